@@ -107,11 +107,27 @@ struct InquireCommand {
   bool details = false;
 };
 
+// What an atomic migration tells the engine (bus/TRANSFERS.md). Answered at once, after a topology that shows it. An
+// error that begins with TRYAGAIN may pass by itself.
+enum class TransferStep : uint8_t {
+  kExpect,   // target, before any key arrives; said again, it takes another epoch if the source's has risen
+  kDoubt,    // target: its job has ended without the slots
+  kMayGive,  // source: whether kGive would be accepted now
+  kGive,     // source: the target has everything, and no command runs on the slots
+  kSwept,    // either: the keys that were left over are deleted
+};
+struct TransferCommand {
+  TransferStep step;
+  std::string id;
+  std::string peer_id = "";
+  std::vector<SlotRange> slots = {};
+};
+
 using OperatorCommand =
     std::variant<MeetCommand, ForgetCommand, ResetCommand, AddSlotsCommand, DelSlotsCommand, FlushSlotsCommand,
                  BumpEpochCommand, SetConfigEpochCommand, SaveConfigCommand, CountFailureReportsCommand, SetSlotCommand,
                  AnnounceCommand, SettingsCommand, SeedsCommand, ReplicateCommand, FailoverCommand, HandOverCommand,
-                 InquireCommand>;
+                 InquireCommand, TransferCommand>;
 
 // The reply, RESP-neutral: an error text (with its code: "ERR Slot 5 is already busy"), a status ("OK", "BUMPED 3"), or
 // a number.

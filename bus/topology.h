@@ -22,6 +22,7 @@ inline constexpr NodeIndex kNobody = 0xffff;
 struct SlotRange {
   uint16_t first;
   uint16_t last;  // inclusive
+  bool operator==(const SlotRange&) const = default;
 };
 
 // Of a member what seldom changes. Snapshots share it.
@@ -70,12 +71,23 @@ struct SlotMove {
   std::string peer_id;  // 40 hex digits: migrating to / importing from
 };
 
+// See bus/TRANSFERS.md. The numbers are those of proto::Transfer::Stage.
+enum class TransferStage : uint8_t { kExpected = 1, kInDoubt, kTaken, kGiven, kLeftOver };
+
+struct SlotTransfer {
+  std::string id;  // 40 hex digits
+  TransferStage stage;
+  std::vector<SlotRange> slots;
+};
+
 struct Topology {
   uint64_t version = 0;                 // grows with each publication of this process
   std::vector<TopologyNode> nodes;      // [0] is this node
   std::array<NodeIndex, kSlots> owner;  // kNobody: not assigned
   std::vector<SlotMove> migrating;      // slots this node gives away (CLUSTER SETSLOT MIGRATING)
   std::vector<SlotMove> importing;      // slots this node takes over
+  std::vector<SlotTransfer> transfers;  // of this node, or of its primary
+  bool transfers_committed = false;     // any successor would inherit them, and no new epoch is pending
   bool ok = false;                      // cluster_state
   std::string why_not_ok;               // for the log, when !ok
   uint64_t current_epoch = 0;

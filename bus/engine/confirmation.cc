@@ -114,7 +114,8 @@ void EngineCore::Answer(Node* from, uint64_t seq, proto::Heartbeat* pong) {
   own_dirty_ |= right_.ToBeYielded(self_->id()) && self_->record().primary_id == from->id() && MayYieldTo(*from);
   pong->set_no_mandate(!MayVoteAbout(*from));
   // Also if this node does not decide about it: it may be about to make it a witness.
-  if (!pong->withheld() && !pong->no_mandate() && from->owner()) promises_.Add(*from, {from->id(), now(), 0, {}});
+  const bool writes = from->owner() || from->record().imports();
+  if (!pong->withheld() && !pong->no_mandate() && writes) promises_.Add(*from, {from->id(), now(), 0, {}});
 }
 
 bool EngineCore::MayYieldTo(const Node& successor) const {

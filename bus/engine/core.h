@@ -178,6 +178,7 @@ class EngineCore final : public Engine {
 
   // ownership.cc
   void RebuildOwners();
+  void RankGivenSlots(SlotSet* lost);
   void ApplyOverrides();
   SlotSet OpenClaims() const { return durable_claims_ & own_claims_ & ~closing_; }
   void GiveUp(const SlotSet& slots, std::vector<Waiting> waiting);
@@ -275,6 +276,31 @@ class EngineCore final : public Engine {
   bool HasAllWrites() const;
   void TendHandOver();
   void HoldForLease();
+
+  // record_commit.cc
+  // Whether every successor of this primary will know its transfers and reserved epoch. Asks the voters if need be.
+  bool CommitRecord();
+  void SayRecordsKept();
+  std::vector<const Node*> Transferring() const;
+  void ReserveEpoch();
+  Node* SuccessorOf(const Node& primary) const;  // a primary of its group that was elected later
+  bool Superseded(const Node& primary) const;    // a successor has inherited what it imports
+  bool Replaceable(const Node& primary) const;   // by an election
+
+  // transfers.cc
+  void On(uint64_t request, const TransferCommand& c);
+  // These return the error, or "".
+  std::string WhyNoTransfer(const Transfer& transfer, const Node& owner) const;
+  std::string Expect(Transfer transfer, const Node& source);
+  std::string Give(Transfer transfer, const Node& target, bool only_ask);
+  void OnTransferVerdict(const proto::TransferVerdict& verdict);
+  void Take(Transfer* transfer, uint64_t above_epoch);
+  void TendTransfers();
+  bool Advance(Transfer* transfer, bool committed);  // false: it is over
+  void SendVerdicts();
+  void RevokeTransfersTo(const Node& forgotten);
+  void DropTransfers();
+  void TransfersChanged() { own_dirty_ = owners_dirty_ = publish_ = urgent_ = true; }
 
   // migration.cc
   void TendMigration();
@@ -418,6 +444,16 @@ class EngineCore final : public Engine {
   // higher epoch would claim it anew from whoever has it now.
   std::vector<OperatorEvent> held_;
   std::map<uint16_t, NodeId> migrating_, importing_;
+
+  // Transfers.
+  Transfers transfers_;  // as they are to be in `own_`
+  GoneMemory<NodeId> refused_transfers_{kMaxRefusedTransfers};
+  struct {
+    std::vector<NodeId> transferring;  // members whose records want to be committed
+    std::vector<NodeId> to_tell;       // of them, who is to hear when our disk has that
+    int64_t next_ask_ms = 0, next_verdicts_ms = 0;
+    bool shown = false;  // Topology::transfers_committed
+  } commit_;
 
   // Persistence.
   proto::NodeRecord own_;

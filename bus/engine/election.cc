@@ -22,7 +22,7 @@ bool Contains(const std::vector<NodeId>& ids, const NodeId& id) {
 
 std::string EngineCore::WhyNotStand(const Node& primary) const {
   if (own_.no_failover()) return "cluster-replica-no-failover is set";
-  if (electorate_.Voters(&primary) - 1 < electorate_.Quorum(&primary)) {
+  if (primary.owner() && electorate_.Voters(&primary) - 1 < electorate_.Quorum(&primary)) {
     return absl::StrCat("without its primary ", electorate_.Voters(&primary) - 1, " of ", electorate_.Voters(&primary),
                         " voters are left, which is no majority");
   }
@@ -63,7 +63,7 @@ void EngineCore::TendElection() {
   if (self_->record().primary() || promote_epoch_ != 0) return;
   Election& e = election_;
   Node* primary = Primary();
-  bool wanted = primary != nullptr && primary->owner() && (primary->fail || e.agreed || e.forced) &&
+  bool wanted = primary != nullptr && Replaceable(*primary) && (primary->fail || e.agreed || e.forced) &&
                 (e.phase == Election::kNone || e.primary == primary->id());
   if (!wanted) {
     if (e.phase != Election::kNone) {
@@ -99,7 +99,7 @@ void EngineCore::TendElection() {
     const bool bound =
         electorate_.Decides(*self_, primary) &&
         (promises_.VotedForAnother(primary->id(), self_->id()) ||
-         (by_hand ? BoundToAnother(*self_, primary->record().claims, primary) : TooEarly(*primary, *self_)));
+         (by_hand ? BoundToAnother(*self_, primary->record().stake(), primary) : TooEarly(*primary, *self_)));
     if (now() < e.at_ms || bound) return;
     if (!by_hand && !WhyNotStand(*primary).empty()) {
       e = Election();
@@ -145,7 +145,7 @@ void EngineCore::AskForVotes(uint64_t epoch) {
   proto::VoteRequest* request = m->mutable_vote_request();
   request->set_epoch(epoch);
   request->set_primary(primary->record().bytes);
-  WriteSlots(e.claims, request->mutable_claim());
+  WriteSlots(e.claims.any() ? e.claims : IncomingSlots(primary->record().transfers), request->mutable_claim());
   for (uint64_t p : positions_) request->add_positions(p);
   request->set_valid_ms(static_cast<uint32_t>(VotingTime(timeout())));
   request->set_agreed(e.agreed);
@@ -220,6 +220,7 @@ void EngineCore::Win(uint64_t epoch, const SlotSet& claims, const Node& primary,
   why_not_stand_.clear();
   own_.clear_primary_id();
   InheritElectorate(primary);
+  transfers_ = Inherited(primary.record().transfers);
   own_.set_config_epoch(std::max(own_.config_epoch(), epoch));  // an operator may have raised it
   own_.set_elected_epoch(epoch);
   current_epoch_ = std::max(current_epoch_, epoch);

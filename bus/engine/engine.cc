@@ -118,6 +118,7 @@ void EngineCore::Finish() {
     ResolveCollision();
   }
   TendCluster();
+  TendTransfers();
   heartbeat_only_ &= !publish_ && !check_state_;
   if (!heartbeat_only_) {
     TendRole();
@@ -164,7 +165,8 @@ int64_t EngineCore::CalmUntil() const {
                     !formation_.decided.empty() || formation_.idle_since_ms != 0 || inquiries_.size() != 0 ||
                     !held_.empty() || promote_epoch_ != 0 || orphans_ || election_.phase != Election::kNone ||
                     by_hand_.until_ms != 0 || freeze_.until_ms != 0 || hand_over_.request != 0 ||
-                    electorate_.owners() <= kFewOwners || owners_dirty_ || stand_down_ || !ok_ || !right_.established();
+                    electorate_.owners() <= kFewOwners || owners_dirty_ || stand_down_ || !ok_ ||
+                    !right_.established() || !transfers_.empty() || !commit_.transferring.empty();
   if (busy) return 0;
   // Pings are sent so often that nothing else need be earlier: members that are due, and with many voters the lease.
   if (!self_->owner() || electorate_.Many()) return next_ping_ms_;
@@ -214,6 +216,10 @@ void EngineCore::OnMessage(const MessageEvent& event) {
       return OnVoteReply(from, m.vote_reply());
     case Body::kHandOver:
       return OnHandOver(from, m.hand_over());
+    case Body::kTransferVerdict:
+      return OnTransferVerdict(m.transfer_verdict());
+    case Body::kRecordKept:
+      return Ping(from, Tell::kNothing);
     case Body::kFormation:
       return OnFormation(from, m.formation());
     case Body::kInquiry:

@@ -80,10 +80,10 @@ bool EngineCore::MayTakePart(const Node& node) const { return node.record().may_
 // It is here, and serves nothing.
 bool EngineCore::IsIdle(const Node& node) const {
   const Record& record = node.record();
-  if (!record.primary() || !record.claims.empty() || node.owned != 0) return false;
+  if (!record.primary() || !record.stake().empty() || node.owned != 0) return false;
   if (node.self) {
     return own_claims_.none() && own_.primary_id().empty() && promote_epoch_ == 0 && closings_.empty() &&
-           importing_.empty();
+           importing_.empty() && transfers_.empty();
   }
   return !node.fail && !node.pfail && node.link() != 0;
 }

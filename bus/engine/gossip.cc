@@ -60,13 +60,19 @@ EngineCore::Taken EngineCore::TakeRecord(std::string_view bytes, Node* from) {
   if (node == nullptr && record.ip.empty()) return Taken::kOld;
   uint64_t known = node == nullptr ? 0 : node->record().version;
   if (record.version <= known) return Taken::kOld;
-  if (record.version - known > kMaxVersionJump || !EpochPlausible(record.config_epoch)) {
+  if (record.version - known > kMaxVersionJump ||
+      !EpochPlausible(std::max(record.config_epoch, record.reserved_epoch))) {
     ++stats_.records_refused;
     return Taken::kRefused;
   }
   if (!IsMembers(record, node, from)) return Taken::kOld;
   if (record.config_epoch > current_epoch_) current_epoch_ = record.config_epoch;
   ++ownership_;
+  if (record.wants_commit()) {
+    if (std::ranges::find(commit_.to_tell, record.id) == commit_.to_tell.end()) commit_.to_tell.push_back(record.id);
+    vote_dirty_ |= self_->voter;
+  }
+  owners_dirty_ |= record.wants_commit() || (node != nullptr && node->record().wants_commit());
   if (node == nullptr) {
     node = table_.Add(*read);
     if (node == nullptr) {
@@ -165,6 +171,10 @@ void EngineCore::PushOwnRecord() {
   };
   for (const auto& [slot, peer] : migrating_) say_first(peer);
   if (assignee != nullptr) say_first(assignee->id());
+  for (const Transfer& t : transfers_) {
+    const uint16_t taker = owner_[t.slots.front().first];
+    if (t.stage == TransferStage::kLeftOver && taker != kNobody) say_first(table_.At(taker)->id());
+  }
   for (Node* peer : PickPeers(n)) SendRecords(*peer, said);
 }
 

@@ -18,7 +18,7 @@ int64_t Lease::MajorityUntil(const std::vector<uint16_t>& others, size_t count, 
   return sent[need - 1] == 0 ? 0 : sent[need - 1] + Length();
 }
 
-int64_t Lease::Count(Terms terms) const {
+int64_t Lease::Count(Terms terms, const NodeTable::Times& confirmed) const {
   const Node& self = *table_->self();
   // Slots that are on their way out are open in the data plane until that has let go of them.
   if (!self.owner()) return terms.closing ? until_ms_ : INT64_MAX;
@@ -27,13 +27,13 @@ int64_t Lease::Count(Terms terms) const {
     const Node* replaced = table_->Find(replaced_);
     if (replaced != nullptr && !replaced->record().claims.empty()) return 0;
   }
-  int64_t until = MajorityUntil(electorate_->own_voters(), Others(), table_->confirmed_ms());
+  int64_t until = MajorityUntil(electorate_->own_voters(), Others(), confirmed);
   for (const PastElectorate& past : electorate_->past()) {
     std::vector<uint16_t> others;
     for (const NodeId& id : past.others) {
       if (const Node* node = table_->Find(id); node != nullptr) others.push_back(node->index);
     }
-    until = std::min(until, MajorityUntil(others, past.others.size(), table_->confirmed_ms()));
+    until = std::min(until, MajorityUntil(others, past.others.size(), confirmed));
   }
   return until;
 }

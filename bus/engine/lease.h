@@ -36,7 +36,9 @@ class Lease {
   // Counts both. Whether that of writing has changed.
   bool Update(Terms terms);
   // What Update would make until_ms().
-  int64_t Count(Terms terms) const;
+  int64_t Count(Terms terms) const { return Count(terms, table_->confirmed_ms()); }
+  // The same if only these confirmations counted.
+  int64_t Count(Terms terms, const NodeTable::Times& confirmed) const;
   // Until when answers bind a majority of this node and `count` others, of whom `others` (Node::index) are known;
   // `when` they were asked. 0: there is no such majority.
   int64_t MajorityUntil(const std::vector<uint16_t>& others, size_t count, const NodeTable::Times& when) const;

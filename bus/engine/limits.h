@@ -35,6 +35,10 @@ inline constexpr size_t kMaxPending = 1024;       // operator requests waiting f
 inline constexpr size_t kMaxInquiries = 256;      // questions to other members, not yet answered
 inline constexpr size_t kMaxInquirers = 1024;     // members that wait for this node's own answer
 
+inline constexpr size_t kMaxTransfers = 32;        // in a record
+inline constexpr size_t kMaxTransferBytes = 4096;  // of them together
+inline constexpr size_t kMaxRefusedTransfers = 4096;
+
 inline constexpr size_t kMaxAccountBytes = 128u << 10;  // what a member says of itself
 
 }  // namespace skein::bus

@@ -36,6 +36,8 @@ absl::StatusOr<Record> ReadRecord(std::string_view bytes) {
   if (const std::string fault = ZoneFault(in.availability_zone()); !fault.empty()) return Bad("its zone " + fault);
   if (!ReadSlots(in, &out.claims)) return Bad("bad slots");
   if (!out.primary() && !out.claims.empty()) return Bad("a replica claims slots");
+  if (!ReadTransfers(in, &out.transfers)) return Bad("bad transfers");
+  if (!out.primary() && !out.transfers.empty()) return Bad("a replica has transfers");
   if (in.elected_epoch() > in.config_epoch()) return Bad("elected with a later epoch than its own");
   if (in.witnesses_size() > static_cast<int>(kMaxWitnesses)) return Bad("too many witnesses");
   if (!out.primary() && (in.own_electorate() || in.witnesses_size() != 0)) return Bad("a replica has an electorate");
@@ -68,6 +70,8 @@ absl::StatusOr<Record> ReadRecord(std::string_view bytes) {
   out.config_epoch = in.config_epoch();
   out.elected_epoch = in.elected_epoch();
   out.no_failover = in.no_failover();
+  out.knows_transfers = in.knows_transfers();
+  out.reserved_epoch = in.reserved_epoch();
   return out;
 }
 
@@ -79,6 +83,8 @@ std::string Name(const Node& node) {
 }
 
 RecordPtr Share(Record record) {
+  const SlotSet incoming = IncomingSlots(record.transfers);
+  record.with_incoming = incoming.any() ? ToRanges(incoming | ToSet(record.claims)) : std::vector<SlotRange>();
   record.identity = std::make_shared<const MemberIdentity>(
       MemberIdentity{record.id.Hex(), record.shard_id.Hex(), record.ip, record.hostname, record.zone});
   return std::make_shared<const Record>(std::move(record));

@@ -15,6 +15,7 @@
 #include "bus/engine/engine.h"
 #include "bus/engine/ids.h"
 #include "bus/engine/slots.h"
+#include "bus/engine/transfer.h"
 #include "bus/topology.h"
 
 namespace skein::bus {
@@ -46,7 +47,17 @@ struct Record {
   std::vector<NodeId> witnesses;
   ClusterId cluster;             // empty: none that has an id
   std::optional<bool> may_form;  // see NodeRecord
+  bool knows_transfers = false;
+  Transfers transfers;
+  uint64_t reserved_epoch = 0;
+  std::vector<SlotRange>
+      with_incoming;  // the claims and the slots on their way to it, if there are such; made by Share
 
+  bool imports() const { return !with_incoming.empty(); }
+  // The slots that it may write to, now or before anybody has its next record.
+  const std::vector<SlotRange>& stake() const { return imports() ? with_incoming : claims; }
+  // Its owner waits until voters have it on their disks.
+  bool wants_commit() const { return !transfers.empty() || reserved_epoch > config_epoch; }
   bool primary() const { return primary_id.empty(); }
 };
 // Never changed once it is shared: engines of one process (the simulator) hold equal records together.

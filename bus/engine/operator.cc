@@ -46,6 +46,7 @@ void EngineCore::ForgetNode(Node* node, int64_t ms, const char* reason) {
   Note(EventKind::kLeave, absl::StrCat("node ", Name(*node), " left: ", reason));
   forgotten_.Add(node->id(), now() + ms);
   LeaveElectorates(node->id());
+  RevokeTransfersTo(*node);
   DropNode(node, "forgotten");
 }
 
@@ -79,6 +80,7 @@ void EngineCore::On(uint64_t request, const ResetCommand& c) {
   LeaveCluster("reset");
   migrating_.clear();
   importing_.clear();
+  DropTransfers();
   overrides_.clear();
   news_.clear();
   failures_.ForgetReports();
@@ -236,6 +238,9 @@ void EngineCore::On(uint64_t request, const SetSlotCommand& c) {
   }
   if (c.slot >= kSlots) return Fail(request, "ERR Invalid or out of range slot");
   bool mine = own_claims_[c.slot] && !closing_[c.slot];
+  if (c.kind != SetSlotKind::kStable && SlotsIn(transfers_)[c.slot]) {
+    return Fail(request, absl::StrCat("ERR Slot ", c.slot, " is part of an atomic migration: wait for its end"));
+  }
   if (c.kind == SetSlotKind::kNode) return SetSlotToNode(request, c);
   if (c.kind == SetSlotKind::kStable) {
     migrating_.erase(c.slot);

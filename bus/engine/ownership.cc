@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <tuple>
 
 #include "absl/strings/str_cat.h"
 #include "bus/engine/core.h"
@@ -49,6 +50,7 @@ void EngineCore::RebuildOwners() {
       std::fill(owner_.begin() + first, owner_.begin() + end, self_->index);
     });
   }
+  RankGivenSlots(&lost);
   ApplyOverrides();
   for (const auto& [slot, o] : overrides_) {
     if (o.target == self_->id()) lost.reset(slot);
@@ -68,6 +70,52 @@ void EngineCore::RebuildOwners() {
     stand_down_ |= (own_claims_ & ~closing_ & ~lost).none() && GroupOwner() != nullptr;
     GiveUp(lost, {});
   }
+}
+
+// A slot that has been given away is claimed with the epoch of that moment, whatever epoch the giver or its successor
+// has since. So nobody takes it back from the target by accident.
+void EngineCore::RankGivenSlots(SlotSet* lost) {
+  SlotSet given;
+  commit_.transferring.clear();
+  commit_.next_verdicts_ms = 0;
+  for (const auto& node : table_.all()) {
+    if (node->record().wants_commit()) commit_.transferring.push_back(node->id());
+    for (const Transfer& t : node->self ? transfers_ : node->record().transfers) {
+      if (t.stage == TransferStage::kGiven) given |= ToSet(t.slots);
+    }
+  }
+  if (given.none()) return;
+  struct Rank {
+    uint64_t epoch = 0, config_epoch = 0;
+    const Node* node = nullptr;
+    bool Beats(const Rank& o) const {
+      return o.node == nullptr ||
+             std::tie(epoch, config_epoch, o.node->id()) > std::tie(o.epoch, o.config_epoch, node->id());
+    }
+  };
+  const auto for_claims = [&](const Node& node, SlotSet slots, uint64_t epoch, auto&& call) {
+    const auto each = [&](const SlotSet& some, uint64_t counts) {
+      for (size_t s = some._Find_first(); s < kSlots; s = some._Find_next(s)) call(s, Rank{counts, epoch, &node});
+    };
+    for (const Transfer& t : node.self ? transfers_ : node.record().transfers) {
+      if (t.stage != TransferStage::kGiven) continue;
+      each(slots & ToSet(t.slots), std::min(t.epoch, epoch));
+      slots &= ~ToSet(t.slots);
+    }
+    each(slots & given, epoch);
+  };
+  std::vector<Rank> best(kSlots);
+  const auto compete = [&](size_t slot, const Rank& rank) {
+    if (!rank.Beats(best[slot])) return;
+    best[slot] = rank;
+    owner_[slot] = rank.node->index;
+  };
+  for (const auto& node : table_.all()) {
+    if (!node->self) for_claims(*node, ToSet(node->record().claims), node->record().config_epoch, compete);
+  }
+  for_claims(*self_, own_claims_ & ~closing_, own_.config_epoch(),
+             [&](size_t slot, const Rank& rank) { lost->set(slot, !rank.Beats(best[slot])); });
+  if (self_->record().primary()) for_claims(*self_, OpenClaims(), self_->record().config_epoch, compete);
 }
 
 void EngineCore::ApplyOverrides() {
@@ -154,8 +202,9 @@ void EngineCore::RunHeld() {
 }
 
 uint64_t EngineCore::MaxEpoch() const {
-  uint64_t max = std::max(current_epoch_, own_.config_epoch());
-  for (const auto& node : table_.all()) max = std::max(max, node->record().config_epoch);
+  uint64_t max = std::max({current_epoch_, own_.config_epoch(), own_.reserved_epoch()});
+  for (const auto& node : table_.all())
+    max = std::max({max, node->record().config_epoch, node->record().reserved_epoch});
   return max;
 }
 
@@ -183,11 +232,14 @@ void EngineCore::ResolveCollision() {
     return;
   }
   uint64_t above = 0;
+  bool reserved = false;
   for (const auto& node : table_.all()) {
+    reserved |= epoch != 0 && node->record().reserved_epoch == epoch;
     above += !node->self && node->record().primary() && node->record().config_epoch == epoch &&
              !node->record().claims.empty() && self_->id() < node->id();
   }
   if (above == 0) return;
+  if (reserved) return ReserveEpoch();  // migrations at the same time collide often, so this has to be safe
   SetConfigEpoch(MaxEpoch() + above, absl::StrCat("collision on epoch ", epoch));
 }
 

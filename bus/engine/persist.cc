@@ -30,6 +30,8 @@ void EngineCore::LoadState(const proto::NodeState& state) {
   primary_since_ = own_.version();
   own_claims_ = durable_claims_ = ToSet(own->claims);
   cluster_ = own->cluster;
+  transfers_ = Inherited(own->transfers);
+  own_dirty_ = transfers_ != own->transfers;
   newcomer_ = state.newcomer();
   if (proto::Formation formation; !state.formation().empty() && formation.ParseFromString(state.formation())) {
     formation_.decided = ReadPlan(formation);
@@ -82,6 +84,7 @@ void EngineCore::SayOptions() {
   own_.set_bus_port(options_.bus_port);
   own_.set_no_failover(options_.no_failover);
   own_.set_software("skein");
+  own_.set_knows_transfers(true);
 }
 
 bool EngineCore::AdoptOptions() {
@@ -121,6 +124,9 @@ void EngineCore::RefreshSelf() {
     if (auto witness = NodeId::FromBytes(bytes)) r.witnesses.push_back(*witness);
   }
   r.claims = ToRanges(durable_claims_);
+  r.knows_transfers = from.knows_transfers();
+  r.reserved_epoch = from.reserved_epoch();
+  CHECK(ReadTransfers(from, &r.transfers)) << "own record has bad transfers";
   if (self_ == nullptr) {
     self_ = table_.AddSelf(Share(std::move(r)));
   } else {
@@ -137,6 +143,7 @@ void EngineCore::WaitDurable(uint64_t request, std::string text) {
 void EngineCore::PersistNow() {
   own_dirty_ = members_dirty_ = state_dirty_ = vote_dirty_ = false;
   WriteSlots(own_claims_, &own_);
+  WriteTransfers(transfers_, &own_);
   // A new version only if there is something new to say: relays and digests go by it.
   const PendingPersist* newest = persists_.empty() ? nullptr : &persists_.back();
   const proto::NodeRecord* said = newest != nullptr      ? newest->own.get()
@@ -217,6 +224,7 @@ void EngineCore::OnPersisted(uint64_t id) {
     TakeDurable(std::move(newest));
   }
   for (const auto& [candidate, epoch] : votes) SendVote(candidate, epoch);
+  SayRecordsKept();
   if (ask_epoch != 0) AskForVotes(ask_epoch);
   for (Waiting& w : done) Reply(w.request, std::move(w.text));
 }
@@ -228,6 +236,7 @@ void EngineCore::TakeDurable(std::shared_ptr<const proto::NodeRecord> own) {
   CHECK(ReadSlots(*durable_own_, &claims)) << "own record has bad slots";
   durable_claims_ = ToSet(claims);
   RefreshSelf();
+  push_to_all_ |= self_->record().wants_commit();
   push_own_ = urgent_ = true;
 }
 

@@ -83,12 +83,12 @@ const Node* Promises::Rival(const CastVote& vote, const Node& primary) const {
   const Node* candidate = table_->Find(vote.candidate);
   if (candidate == nullptr || candidate == &primary || candidate->self) return nullptr;
   if (vote.primary != primary.id() && candidate->record().shard_id != primary.record().shard_id) return nullptr;
-  if (!vote.claims.empty() && !Overlap(vote.claims, primary.record().claims)) return nullptr;
+  if (!vote.claims.empty() && !Overlap(vote.claims, primary.record().stake())) return nullptr;
   if (Lost(*candidate, vote.epoch)) return nullptr;
   // Once it is decided, what it has says what it has won: not the vote's claims, which a restart forgets, and of which
   // some may have been given to others since.
   const bool decided = candidate->decided_epoch >= vote.epoch;
-  return decided && !Overlap(candidate->record().claims, primary.record().claims) ? nullptr : candidate;
+  return decided && !Overlap(candidate->record().stake(), primary.record().stake()) ? nullptr : candidate;
 }
 
 // An old cluster remembers a thousand votes, which are too many to be looked at for each of many heartbeats.
@@ -135,7 +135,7 @@ bool Promises::GaveWay(const Promise& promise) const {
   const Node* node = table_->Find(promise.to);
   if (node == nullptr || node->self) return true;  // what this node itself does is known
   if (promise.epoch > node->record().elected_epoch) return Lost(*node, promise.epoch);
-  return !node->record().primary() || node->record().claims.empty();
+  return !node->record().primary() || node->record().stake().empty();
 }
 
 void Promises::Add(const Node& to, Promise promise) {
@@ -174,7 +174,7 @@ bool Promises::BoundToAnother(const Node& node, const std::vector<SlotRange>& sl
     if (p.to == node.id() || clock_.now() >= p.at_ms + clock_.timeout() || GaveWay(p)) return false;
     if (but != nullptr && p.to == but->id()) return false;
     const Node* other = table_->Find(p.to);
-    return Overlap(slots, p.epoch > other->record().elected_epoch ? p.claims : other->record().claims);
+    return Overlap(slots, p.epoch > other->record().elected_epoch ? p.claims : other->record().stake());
   });
 }
 

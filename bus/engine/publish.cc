@@ -150,6 +150,11 @@ void EngineCore::Publish() {
     if (o.target != self_->id() || giver == kNobody || giver == self_->index || importing_.contains(slot)) continue;
     if (own_claims_[slot] && !closing_[slot]) t->importing.push_back({slot, table_.At(giver)->id().Hex()});
   }
+  const Node* const upstream = Primary();
+  for (const Transfer& one : upstream != nullptr ? upstream->record().transfers : transfers_) {
+    t->transfers.push_back({one.id.Hex(), one.stage, one.slots});
+  }
+  t->transfers_committed = commit_.shown;
   t->ok = ok_;
   t->why_not_ok = why_not_ok_;
   t->current_epoch = current_epoch_;

@@ -9,7 +9,8 @@ void EngineCore::On(uint64_t request, const ReplicateCommand& c) {
   if (node == nullptr) return Fail(request, absl::StrCat("ERR Unknown node ", c.id));
   if (node->self) return Fail(request, "ERR Can't replicate myself");
   if (!node->record().primary()) return Fail(request, "ERR I can only replicate a master, not a replica.");
-  if (own_.primary_id().empty() && (own_claims_.any() || self_->owned != 0 || c.has_keys)) {
+  if (own_.primary_id().empty() &&
+      (own_claims_.any() || self_->owned != 0 || c.has_keys || IncomingSlots(transfers_).any())) {
     return Fail(request, "ERR To set a master the node must be empty and without assigned slots.");
   }
   if (own_.primary_id() != node->id().bytes()) Follow(node, "CLUSTER REPLICATE");
@@ -25,6 +26,7 @@ void EngineCore::Follow(Node* primary, const std::string& why) {
   own_.clear_witnesses();
   migrating_.clear();
   importing_.clear();
+  DropTransfers();
   election_ = Election();
   victory_.epoch = 0;  // a late vote confirms nothing any more
   promote_epoch_ = promote_asked_ = 0;
@@ -73,6 +75,10 @@ void EngineCore::TendRole() {
     if (Node* owner = GroupOwner(); owner != nullptr && owner != primary) {
       return Follow(owner, absl::StrCat("it has taken over from ", Name(*primary)));
     }
+  }
+  if (primary->owned == 0 && !primary->record().transfers.empty()) {
+    if (Node* next = SuccessorOf(*primary))
+      return Follow(next, absl::StrCat("it has taken over from ", Name(*primary)));
   }
   if (own_.shard_id() != primary->record().shard_id.bytes()) {
     own_.set_shard_id(primary->record().shard_id.Bytes());

@@ -46,7 +46,7 @@ void EngineCore::OnVoteRequest(Node* from, const proto::VoteRequest& request) {
 proto::VoteRefusal EngineCore::Judge(const AskedVote& asked, bool* wait) {
   Node* primary = table_.Find(asked.primary);
   Node* candidate = table_.Find(asked.candidate);
-  if (primary == nullptr || !primary->owner()) return proto::VOTE_REFUSAL_UNKNOWN_PRIMARY;
+  if (primary == nullptr || !Replaceable(*primary)) return proto::VOTE_REFUSAL_UNKNOWN_PRIMARY;
   if (!electorate_.Decides(*self_, primary)) return proto::VOTE_REFUSAL_NOT_A_VOTER;
   if (candidate == nullptr || candidate->record().primary_id != asked.primary)
     return proto::VOTE_REFUSAL_NOT_ITS_REPLICA;
@@ -55,6 +55,7 @@ proto::VoteRefusal EngineCore::Judge(const AskedVote& asked, bool* wait) {
     return proto::VOTE_REFUSAL_STALE;
   }
   for (SlotRange range : asked.claims) {
+    if (!primary->owner()) break;  // the slots are on their way to it
     for (uint32_t s = range.first; s <= range.last; ++s) {
       Node* owner = owner_[s] == kNobody ? nullptr : table_.At(owner_[s]);
       if (owner == nullptr || owner == primary || owner->record().config_epoch <= primary->record().config_epoch)
@@ -72,7 +73,7 @@ proto::VoteRefusal EngineCore::Judge(const AskedVote& asked, bool* wait) {
   }
   if (asked.agreed || asked.forced) {
     if (!MayVoteAbout(*primary)) return proto::VOTE_REFUSAL_NOT_A_VOTER;
-    const bool bound = BoundToAnother(*candidate, primary->record().claims, primary);
+    const bool bound = BoundToAnother(*candidate, primary->record().stake(), primary);
     return bound ? proto::VOTE_REFUSAL_RECENTLY_VOTED : proto::VOTE_REFUSAL_NONE;
   }
   if (TooEarly(*primary, *candidate)) {
@@ -88,7 +89,7 @@ proto::VoteRefusal EngineCore::Judge(const AskedVote& asked, bool* wait) {
 // What any other of the group may still write by our promise must have run out.
 bool EngineCore::TooEarly(const Node& primary, const Node& candidate) const {
   return !primary.fail || !promises_.Known() || !MayVoteAbout(primary) ||
-         BoundToAnother(candidate, primary.record().claims);
+         BoundToAnother(candidate, primary.record().stake());
 }
 
 bool EngineCore::BoundToAnother(const Node& node, const std::vector<SlotRange>& slots, const Node* but) const {
@@ -104,8 +105,12 @@ bool EngineCore::BoundToAnother(const Node& node, const std::vector<SlotRange>& 
 // promise to another still counts, or when none of the primary's slots is left.
 bool EngineCore::Withheld(const Node& primary) const {
   if (!primary.record().primary()) return false;
-  if (primary.owned == 0 && !primary.self) return !primary.record().claims.empty();
-  return BoundToAnother(primary, primary.record().claims) || promises_.RivalMayLive(primary);
+  if (primary.owned == 0 && !primary.self) {
+    if (!primary.record().claims.empty()) return true;
+    if (!primary.record().imports()) return false;
+  }
+  if (Superseded(primary)) return true;
+  return BoundToAnother(primary, primary.record().stake()) || promises_.RivalMayLive(primary);
 }
 
 uint64_t EngineCore::DecidedEpoch() const {
@@ -117,11 +122,13 @@ uint64_t EngineCore::DecidedEpoch() const {
 
 // One vote an epoch, also after a restart: it is sent when it is on disk.
 void EngineCore::GrantVote(const AskedVote& asked) {
-  promises_.AddVote({asked.epoch, asked.candidate, asked.primary, now() + asked.valid_ms, asked.claims, asked.agreed});
+  const std::vector<SlotRange> stake =
+      ToRanges(ToSet(asked.claims) | IncomingSlots(table_.Find(asked.primary)->record().transfers));
+  promises_.AddVote({asked.epoch, asked.candidate, asked.primary, now() + asked.valid_ms, stake, asked.agreed});
   unsent_votes_.emplace_back(asked.candidate, asked.epoch);
   vote_dirty_ = lease_dirty_ = true;
   Node* candidate = table_.Find(asked.candidate);
-  promises_.Add(*candidate, {asked.candidate, now(), asked.epoch, asked.claims});
+  promises_.Add(*candidate, {asked.candidate, now(), asked.epoch, stake});
   Note(EventKind::kElection, absl::StrCat("vote for ", Name(*candidate), " in epoch ", asked.epoch));
 }
 
@@ -129,6 +136,8 @@ void EngineCore::SendVote(const NodeId& id, uint64_t epoch) {
   Node* candidate = table_.Find(id);
   if (candidate == nullptr) return;
   ++stats_.votes_given;
+  // The winner will vote in the place of one whose knowledge of these may have been counted on.
+  SendRecords(*candidate, Transferring());
   auto m = std::make_shared<proto::BusMessage>();
   m->mutable_vote_reply()->set_epoch(epoch);
   m->mutable_vote_reply()->set_granted(true);
