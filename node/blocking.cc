@@ -195,8 +195,7 @@ void Blocking::Review() {
       if (!reads && !loop_->is_primary()) GiveUp(id, kStateChanged);
       continue;
     }
-    const SlotState state = routing.state(work.slot);
-    if (state == SlotState::kMigrating || state == SlotState::kImporting) continue;
+    if (routing.Moving(work.slot)) continue;
     const Verdict verdict =
         routing.Decide(work.slot, *work.spec, work.caller, work.multiple_keys,
                        loop_->config().cluster_allow_reads_when_down, [] { return Routing::Presence(); });

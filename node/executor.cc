@@ -216,8 +216,8 @@ bool LoopImpl::ServesChannels(uint16_t slot, const Caller& caller, ReplyWriter* 
     verdict = Verdict::kUnbound;
   } else if (starting_ || (!topology()->ok && !config_->cluster_allow_pubsubshard_when_down)) {
     verdict = Verdict::kDown;
-  } else if (state == SlotState::kOwned || state == SlotState::kMigrating || state == SlotState::kReplica ||
-             (state == SlotState::kImporting && caller.asking)) {
+  } else if (state == SlotState::kOwned || state == SlotState::kMigrating || state == SlotState::kGiven ||
+             state == SlotState::kReplica || (state == SlotState::kImporting && caller.asking)) {
     return true;
   }
   routing_.WriteRedirect(verdict, slot, *config_, caller.tls, reply);

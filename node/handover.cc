@@ -155,8 +155,7 @@ LoopImpl::Outcome LoopImpl::HandOver(ClientSession& s, Prepared& p, Args argv) {
   }
   if (cluster_ && p.keyed && !routing_.Plain(p.slot)) {
     // What needs no look at the keys is answered here.
-    const SlotState state = routing_.state(p.slot);
-    if (state != SlotState::kMigrating && state != SlotState::kImporting) {
+    if (!routing_.Moving(p.slot)) {
       const Verdict verdict =
           routing_.Decide(p.slot, *p.judged_as, CallerOf(s), p.multiple_keys, config_->cluster_allow_reads_when_down,
                           [] { return Routing::Presence(); });

@@ -20,6 +20,7 @@
 namespace skein::node {
 
 class Replication;  // node/replication/replication.h
+class SlotMigrations;  // node/migration/slot_migrations.h
 
 // A reply that is owed. Move-only: the duty moves with it. Complete from any thread, once; `write` runs on the
 // session's loop, unless the session has gone. Destroyed without Complete, it answers "ERR the command was abandoned".
@@ -78,6 +79,7 @@ class Node {
   virtual uint32_t shard_count() const = 0;
   virtual bus::Bus* bus() const = 0;                            // null with cluster-enabled no
   virtual Replication* replication() const { return nullptr; }  // null in tests of commands alone
+  virtual SlotMigrations* migrations() const { return nullptr; }  // likewise
   virtual storage::DataSet& data() const = 0;
   virtual LoadingFigures loading() const { return {}; }
   virtual int64_t start_time_ms() const = 0;       // Unix

@@ -20,6 +20,7 @@
 #include "node/config/text.h"
 #include "node/http/http_server.h"
 #include "node/log/logging.h"
+#include "node/migration/migration_control.h"
 #include "node/replication/replica_control.h"
 
 namespace skein::node {
@@ -64,6 +65,7 @@ NodeImpl::NodeImpl(NodeOptions options)
   }
   start_time_ms_ = ReadClockNanos(CLOCK_REALTIME) / 1'000'000;
   run_id_ = RandomHex(40);
+  migrations_ = std::make_unique<MigrationControl>(this);
 }
 
 NodeImpl::~NodeImpl() {
@@ -134,6 +136,8 @@ void NodeImpl::NoteShape() {
 
 Replication* NodeImpl::replication() const { return control_.get(); }
 
+SlotMigrations* NodeImpl::migrations() const { return migrations_.get(); }
+
 FlowStatus* NodeImpl::flow_status(uint32_t shard) { return control_->flow_status(shard); }
 
 void NodeImpl::OnAcks() {
@@ -165,6 +169,7 @@ void NodeImpl::Publish(bus::TopologyPtr topology) {
       if (left->fetch_sub(1, std::memory_order_acq_rel) == 1) bus()->Fenced(version);
     });
   }
+  migrations_->OnTopology(topology);
 }
 
 void NodeImpl::DataPlane(bus::DataPlane* data_plane) {

@@ -32,6 +32,7 @@ namespace skein::node {
 
 class HttpServer;
 class ListenSocket;
+class MigrationControl;
 class ReplicaControl;
 struct FlowStatus;
 
@@ -131,6 +132,7 @@ class NodeImpl final : public Node {
   uint32_t shard_count() const override { return shard_count_.load(std::memory_order_relaxed); }
   bus::Bus* bus() const override { return bus_.load(std::memory_order_acquire); }
   Replication* replication() const override;
+  SlotMigrations* migrations() const override;
   storage::DataSet& data() const override { return *data_; }
   LoadingFigures loading() const override;
   int64_t start_time_ms() const override { return start_time_ms_; }
@@ -287,6 +289,7 @@ class NodeImpl final : public Node {
   std::mutex swap_mutex_;  // what the bus thread looks at of the data set is being exchanged
   std::mutex together_;    // one reason to stand still at a time
   std::unique_ptr<ReplicaControl> control_;
+  std::unique_ptr<MigrationControl> migrations_;
   // The bus thread's: the reign that it has asked for.
   struct {
     std::atomic<uint64_t> epoch{0};

@@ -20,7 +20,10 @@ void LoopImpl::ApplyGuard(const RoleGuard& guard) {
 
 void LoopImpl::ApplyRole() {
   const bool decides = is_primary() && frozen_until_ms_ == 0;
-  for (ShardHost* host : own_hosts_) host->shard->set_decides_expiry(decides);
+  for (ShardHost* host : own_hosts_) {
+    host->shard->set_decides_expiry(decides);
+    host->shard->set_hidden(routing_.hidden());
+  }
   if (!is_primary()) migrator_.Abandon();
 }
 

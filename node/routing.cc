@@ -31,6 +31,24 @@ void Routing::Apply(bus::TopologyPtr topology) {
   for (const bus::SlotMove& m : t.importing) {
     if (states_[m.slot] == SlotState::kForeign) states_[m.slot] = SlotState::kImporting;
   }
+  ApplyTransfers();
+}
+
+void Routing::ApplyTransfers() {
+  storage::SlotSet hidden;
+  for (const bus::SlotTransfer& transfer : topology_->transfers) {
+    for (const bus::SlotRange range : transfer.slots) {
+      for (uint32_t slot = range.first; slot <= range.last; ++slot) {
+        SlotState& state = states_[slot];
+        if (transfer.stage == bus::TransferStage::kGiven) {
+          if (state == SlotState::kOwned) state = SlotState::kGiven;
+          if (state == SlotState::kReplica) state = SlotState::kForeign;  // the primary is about to delete the keys
+        }
+        hidden[slot] = state == SlotState::kForeign || state == SlotState::kNobody;
+      }
+    }
+  }
+  hidden_ = hidden.any() ? std::make_shared<const storage::SlotSet>(hidden) : nullptr;
 }
 
 std::string_view PreferredEndpoint(const bus::TopologyNode& node, const Config& config) {
@@ -48,6 +66,8 @@ void Routing::WriteRedirect(Verdict verdict, uint16_t slot, const Config& config
       return reply->Error("CROSSSLOT Keys in request don't hash to the same slot");
     case Verdict::kTryAgain:
       return reply->Error("TRYAGAIN Multiple keys request during rehashing of slot");
+    case Verdict::kHandingOver:
+      return reply->Error("TRYAGAIN The slot is being handed over to another shard");
     case Verdict::kDown:
       return reply->Error("CLUSTERDOWN The cluster is down");
     case Verdict::kDownReadOnly:

@@ -5,6 +5,7 @@
 
 #include <array>
 #include <cstdint>
+#include <memory>
 #include <string_view>
 
 #include "bus/topology.h"
@@ -20,6 +21,7 @@ enum class SlotState : uint8_t {
   kForeign = 0,  // another node's
   kOwned,        // ours
   kMigrating,    // ours, being given away
+  kGiven,        // ours in name only: an atomic migration hands it over
   kImporting,    // another node's, being taken over
   kReplica,      // our primary's: READONLY clients may read
   kNobody,       // not assigned
@@ -30,6 +32,7 @@ enum class Verdict : uint8_t {
   kMoved,
   kAsk,
   kTryAgain,
+  kHandingOver,
   kCrossSlot,
   kUnbound,       // CLUSTERDOWN Hash slot not served
   kDown,          // CLUSTERDOWN The cluster is down
@@ -47,6 +50,13 @@ class Routing {
   SlotState state(uint16_t slot) const { return states_[slot]; }
   // Nothing to think about: our slot, in a cluster that is well.
   bool Plain(uint16_t slot) const { return ok_ && states_[slot] == SlotState::kOwned; }
+  // It is on the move: only its shard's loop can tell what becomes of a command.
+  bool Moving(uint16_t slot) const {
+    const SlotState s = states_[slot];
+    return s == SlotState::kMigrating || s == SlotState::kGiven || s == SlotState::kImporting;
+  }
+  // The slots of which an atomic migration keeps keys here that are not this group's. Null: none.
+  const std::shared_ptr<const storage::SlotSet>& hidden() const { return hidden_; }
   bool is_primary() const { return primary_; }
 
   // `missing` and `existing` count the command's keys that are (not) here; asked of `presence` only where the answer
@@ -78,6 +88,8 @@ class Routing {
           return p.missing != 0 && !p.one_key ? Verdict::kTryAgain : Verdict::kServe;
         }
         return Verdict::kMoved;
+      case SlotState::kGiven:
+        return Verdict::kHandingOver;
       case SlotState::kReplica:
         return caller.readonly && !(spec.flags & kFlagWrite) ? Verdict::kServe : Verdict::kMoved;
       case SlotState::kForeign:
@@ -91,7 +103,10 @@ class Routing {
   void WriteRedirect(Verdict verdict, uint16_t slot, const Config& config, bool tls, ReplyWriter* reply) const;
 
  private:
+  void ApplyTransfers();
+
   bus::TopologyPtr topology_;
+  std::shared_ptr<const storage::SlotSet> hidden_;
   bool ok_ = true;
   bool primary_ = true;
   std::array<SlotState, bus::kSlots> states_ = MakeAll(SlotState::kOwned);

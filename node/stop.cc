@@ -14,6 +14,7 @@
 
 #include "node/config/check.h"
 #include "node/http/http_server.h"
+#include "node/migration/migration_control.h"
 #include "node/node_impl.h"
 #include "node/replication/loop_replication.h"
 #include "node/replication/replica_control.h"
@@ -148,6 +149,7 @@ absl::Status NodeImpl::Stop() {
   if (starter_.joinable()) starter_.join();  // a data set is read to its end: who cannot wait ends the process
   const bool ran = running_.load();
   absl::Status status;
+  migrations_->Stop();
   if (control_ != nullptr) control_->BeginStop();  // waits for an exchange of the data set
   // What replication has open in the data set ends before it does.
   if (ran) OnAllLoops([](LoopImpl& l) { l.replication().StopFeeds(); });

@@ -132,12 +132,10 @@ LoopImpl::Outcome LoopImpl::Queue(ClientSession& s, Prepared& p, Args argv) {
   Buffer error;
   ReplyWriter refusal(&error, s.st.resp);
   if (cluster_ && p.keyed && !routing_.Plain(p.slot)) {
-    const SlotState state = routing_.state(p.slot);
-    const Verdict verdict =
-        state == SlotState::kMigrating || state == SlotState::kImporting
-            ? Verdict::kServe
-            : routing_.Decide(p.slot, spec, CallerOf(s), p.multiple_keys, config_->cluster_allow_reads_when_down,
-                              [] { return Routing::Presence(); });
+    const Verdict verdict = routing_.Moving(p.slot) ? Verdict::kServe
+                                                    : routing_.Decide(p.slot, spec, CallerOf(s), p.multiple_keys,
+                                                                      config_->cluster_allow_reads_when_down,
+                                                                      [] { return Routing::Presence(); });
     if (verdict != Verdict::kServe) routing_.WriteRedirect(verdict, p.slot, *config_, s.st.tls, &refusal);
   }
   const ShardHost* const host = p.kind == Prepared::Kind::kHere ? hosts_[p.shard].get() : nullptr;

@@ -10,6 +10,7 @@
 
 #include "fmt/format.h"
 #include "node/commands/cluster_change.h"
+#include "node/commands/cluster_migration.h"
 #include "node/commands/cluster_view.h"
 #include "node/commands/families.h"
 #include "node/commands/help.h"
@@ -128,6 +129,8 @@ void Help(Call& call) {
       "    Assign slots which are between <start-slot> and <end-slot> to current node.",
       "BUMPEPOCH",
       "    Advance the cluster config epoch.",
+      "CANCELSLOTMIGRATIONS",
+      "    Cancel the migrations of which this node is the source.",
       "COUNT-FAILURE-REPORTS <node-id>",
       "    Return number of failure reports for <node-id>.",
       "COUNTKEYSINSLOT <slot>",
@@ -148,6 +151,8 @@ void Help(Call& call) {
       "    Remove a node from the cluster.",
       "GETKEYSINSLOT <slot> <count>",
       "    Return key names stored by current node in a slot.",
+      "GETSLOTMIGRATIONS",
+      "    Return the running and the latest migrations of this node.",
       "INFO",
       "    Return information about the cluster.",
       "KEYSLOT <key>",
@@ -156,6 +161,10 @@ void Help(Call& call) {
       "    Return information about all network links between this node and its peers.",
       "MEET <ip> <port> [<bus-port>]",
       "    Connect nodes into a working cluster.",
+      "MIGRATESLOTS SLOTSRANGE <start slot> <end slot> [...] NODE <node-id> [SLOTSRANGE ...]",
+      "    Move slots with their keys to other primaries, atomically.",
+      "MIGRATION (IMPORT <start slot> <end slot> [...]|STATUS (ID <id>|ALL)|CANCEL (ID <id>|ALL))",
+      "    Move slots with their keys to this node; show or cancel migrations.",
       "MYID",
       "    Return the node id.",
       "MYSHARDID",
@@ -196,6 +205,7 @@ constexpr CommandSpec kSubcommandRows[] = {
     OnSession("addslots", -3, kChange, 0, InCluster<ClusterAddSlots>),
     OnSession("addslotsrange", -4, kChange, 0, InCluster<ClusterAddSlotsRange>),
     OnSession("bumpepoch", 2, kChange, 0, InCluster<ClusterBumpEpoch>),
+    OnSession("cancelslotmigrations", 2, kChange, 0, InCluster<ClusterCancelSlotMigrations>),
     OnSession("count-failure-reports", 3, kAdminRead, 0, InCluster<ClusterCountFailureReports>),
     OnSlot("countkeysinslot", 3, kRead, 0, InCluster<CountKeysInSlot>, RouteBySlot),
     OnSession("delslots", -3, kChange, 0, InCluster<ClusterDelSlots>),
@@ -205,11 +215,14 @@ constexpr CommandSpec kSubcommandRows[] = {
     OnSession("flushslots", 2, kChange, 0, InCluster<ClusterFlushSlots>),
     OnSession("forget", 3, kChange, 0, InCluster<ClusterForget>),
     OnSlot("getkeysinslot", 4, kRead, 0, InCluster<GetKeysInSlot>, RouteBySlot),
+    OnSession("getslotmigrations", 2, kChange, 0, InCluster<ClusterGetSlotMigrations>),
     OnSession("help", 2, kEarly, 0, InCluster<Help>),
     OnSession("info", 2, kRead, 0, InCluster<ClusterInfo>),
     OnSession("keyslot", 3, kRead, 0, InCluster<KeySlotOf>),
     OnSession("links", 2, kRead, 0, InCluster<ClusterLinks>),
     OnSession("meet", -4, kChange, 0, InCluster<ClusterMeet>),
+    OnSession("migrateslots", -4, kChange, 0, InCluster<ClusterMigrateSlots>),
+    OnSession("migration", -4, kChange, 0, InCluster<ClusterMigration>),
     OnSession("myid", 2, kRead, 0, InCluster<MyId>),
     OnSession("myshardid", 2, kRead, 0, InCluster<MyShardId>),
     OnSession("nodes", 2, kRead, 0, InCluster<Nodes>),
@@ -222,6 +235,7 @@ constexpr CommandSpec kSubcommandRows[] = {
     OnSession("shards", 2, kEarly, 0, InCluster<Early<ReplyShards>>),
     OnSession("slaves", 3, kAdminRead, 0, InCluster<Replicas>),
     OnSession("slot-stats", -4, kRead, 0, InCluster<ClusterSlotStats>),
+    OnSession("slotflow", -7, kChange | kFlagNoscript | kFlagNoMulti, 0, InCluster<ClusterSlotFlow>),
     OnSession("slots", 2, kEarly, 0, InCluster<Early<ReplySlots>>),
 };
 constexpr auto kSubcommands = SubcommandsOf("cluster", kSubcommandRows);

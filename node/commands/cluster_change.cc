@@ -1,5 +1,6 @@
 #include "node/commands/cluster_change.h"
 
+#include <algorithm>
 #include <bitset>
 #include <functional>
 #include <memory>
@@ -14,6 +15,7 @@
 #include "node/commands/families.h"
 #include "node/commands/parse.h"
 #include "node/loop.h"
+#include "node/migration/slot_migrations.h"
 #include "node/node.h"
 #include "node/replication/replication.h"
 #include "storage/base/slot.h"
@@ -64,14 +66,54 @@ void AskWithKeyCount(Call& call, std::function<OperatorCommand(uint64_t keys)> m
       });
 }
 
-// Slots as words, or as pairs first..last. False: an error has been written; nothing has changed.
-bool ParseSlots(Call& call, bool ranges, std::vector<SlotRange>* out) {
+template <typename Command>
+void ChangeSlots(Call& call, bool ranges) {
+  std::vector<SlotRange> slots;
+  if (ParseSlots(call, 2, ranges, &slots)) Ask(call, Command{std::move(slots)});
+}
+
+// For a command by which this node takes a slot of that peer.
+void AskWithFunctionsOf(Call& call, const std::string& peer_id, const bus::SetSlotCommand& command) {
+  auto owed = std::make_shared<DeferredReply>(call.node->Defer(call));
+  call.node->migrations()->CopyFunctions(peer_id, [owed, node = call.node, command](const absl::Status& status) {
+    if (status.ok()) return Ask(*node, command, std::move(*owed));
+    owed->Complete([status](ReplyWriter& reply) { reply.Error("ERR " + std::string(status.message())); });
+  });
+}
+
+// Whom SETSLOT NODE takes the slot from without an IMPORTING before; null: nobody.
+const bus::TopologyNode* UnaskedGiver(const bus::Topology& topology, const bus::SetSlotCommand& command) {
+  const bus::NodeIndex owner = topology.owner[command.slot];
+  const bool importing = std::ranges::count(topology.importing, command.slot, &bus::SlotMove::slot) != 0;
+  return command.id != topology.me().id() || importing || owner == 0 || owner == bus::kNobody ? nullptr
+                                                                                              : &topology.nodes[owner];
+}
+
+// Refuses what would make a primary of a node that has a part of its own primary's data only.
+bool RefusesPart(Call& call) {
+  if (call.node->replication() == nullptr) return false;
+  const absl::Status whole = call.node->replication()->CheckWhole();
+  if (!whole.ok()) call.reply->Error("ERR " + std::string(whole.message()));
+  return !whole.ok();
+}
+
+}  // namespace
+
+std::optional<uint16_t> ParseSlot(std::string_view word) {
+  int64_t slot;
+  if (!ParseInt64(word, &slot) || slot < 0 || slot >= storage::kSlots) return std::nullopt;
+  return static_cast<uint16_t>(slot);
+}
+
+void BadSlot(Call& call) { call.reply->Error("ERR Invalid or out of range slot"); }
+
+bool ParseSlots(Call& call, size_t from, bool ranges, std::vector<SlotRange>* out) {
   auto seen = std::make_unique<std::bitset<storage::kSlots>>();
-  if (ranges && call.argv.size() % 2 != 0) {
+  if (ranges && (call.argv.size() - from) % 2 != 0) {
     WrongArity(*call.spec, call.reply);
     return false;
   }
-  for (size_t i = 2; i < call.argv.size(); i += ranges ? 2 : 1) {
+  for (size_t i = from; i < call.argv.size(); i += ranges ? 2 : 1) {
     const auto first = ParseSlot(call.argv[i]), last = ranges ? ParseSlot(call.argv[i + 1]) : first;
     if (!first.has_value() || !last.has_value()) {
       BadSlot(call);
@@ -92,30 +134,6 @@ bool ParseSlots(Call& call, bool ranges, std::vector<SlotRange>* out) {
   }
   return true;
 }
-
-template <typename Command>
-void ChangeSlots(Call& call, bool ranges) {
-  std::vector<SlotRange> slots;
-  if (ParseSlots(call, ranges, &slots)) Ask(call, Command{std::move(slots)});
-}
-
-// Refuses what would make a primary of a node that has a part of its own primary's data only.
-bool RefusesPart(Call& call) {
-  if (call.node->replication() == nullptr) return false;
-  const absl::Status whole = call.node->replication()->CheckWhole();
-  if (!whole.ok()) call.reply->Error("ERR " + std::string(whole.message()));
-  return !whole.ok();
-}
-
-}  // namespace
-
-std::optional<uint16_t> ParseSlot(std::string_view word) {
-  int64_t slot;
-  if (!ParseInt64(word, &slot) || slot < 0 || slot >= storage::kSlots) return std::nullopt;
-  return static_cast<uint16_t>(slot);
-}
-
-void BadSlot(Call& call) { call.reply->Error("ERR Invalid or out of range slot"); }
 
 void ClusterMeet(Call& call) {
   int64_t port, bus_port = 0;
@@ -225,10 +243,12 @@ void ClusterSetSlot(Call& call) {
     }
     if (IsWord(call.argv[3], "IMPORTING")) {
       command.kind = bus::SetSlotKind::kImporting;
-      return Ask(call, command);
+      return call.loop->topology()->Owns(*slot) ? Ask(call, command) : AskWithFunctionsOf(call, command.id, command);
     }
     if (IsWord(call.argv[3], "NODE")) {
       command.kind = bus::SetSlotKind::kNode;
+      if (const auto* giver = UnaskedGiver(*call.loop->topology(), command))
+        return AskWithFunctionsOf(call, giver->id(), command);
       auto owed = std::make_shared<DeferredReply>(call.node->Defer(call));
       return call.loop->CountToGiveAway(*slot, [command, owed, node = call.node](uint64_t keys, auto hold) mutable {
         command.keys_in_slot = keys;

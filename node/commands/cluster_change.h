@@ -5,7 +5,9 @@
 #include <cstdint>
 #include <optional>
 #include <string_view>
+#include <vector>
 
+#include "bus/topology.h"
 #include "node/call.h"
 
 namespace skein::node {
@@ -13,6 +15,8 @@ namespace skein::node {
 // A slot as a word; none if it is no number below 16384. And the error that says so.
 std::optional<uint16_t> ParseSlot(std::string_view word);
 void BadSlot(Call& call);
+// The words from argv[from] on, as slots or as pairs first..last. False: an error has been written.
+bool ParseSlots(Call& call, size_t from, bool ranges, std::vector<bus::SlotRange>* out);
 
 void ClusterAddSlots(Call& call);
 void ClusterAddSlotsRange(Call& call);

@@ -47,7 +47,7 @@ bool ParseIndex(Call& call, std::string_view text, const char* error, int64_t* i
 // A partial is the number of keys in the shard and one of them, chosen about evenly; no key if none was found alive.
 void RunRandomkey(Call& call) {
   const std::optional<std::string> key = call.shard->RandomKey(call.caller.db);
-  PutCount(call, key ? call.shard->KeyCount(call.caller.db) : 0);
+  PutCount(call, key ? call.shard->VisibleKeyCount(call.caller.db) : 0);
   if (key) call.reply->Raw(*key);
 }
 
@@ -65,7 +65,7 @@ void MergeRandomkey(Call& call, Partials partials) {
   }
 }
 
-void RunDbsize(Call& call) { PutCount(call, call.shard->KeyCount(call.caller.db)); }
+void RunDbsize(Call& call) { PutCount(call, call.shard->VisibleKeyCount(call.caller.db)); }
 
 void MergeDbsize(Call& call, Partials partials) {
   uint64_t total = 0;

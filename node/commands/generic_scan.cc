@@ -65,7 +65,9 @@ void RunKeys(Call& call) {
     uint64_t cursor = 0;
     do {
       cursor = call.shard->Scan(call.caller.db, cursor, kAtOnce, slot, [&](const Entry& entry) {
-        if (call.shard->IsExpired(entry) || (!all && !GlobMatch(pattern, entry.key()))) return;
+        if (call.shard->IsExpired(entry) || call.shard->IsHidden(entry.key()) ||
+            (!all && !GlobMatch(pattern, entry.key())))
+          return;
         call.reply->Bulk(entry.key());
         ++count;
       });
@@ -128,7 +130,7 @@ void RunScan(Call& call) {
                             [&](const Entry& entry) {
                               if (!all && !GlobMatch(pattern, entry.key())) return;
                               if (type.data() != nullptr && !IsWord(type, storage::TypeName(entry.type()))) return;
-                              if (call.shard->IsExpired(entry)) return;
+                              if (call.shard->IsExpired(entry) || call.shard->IsHidden(entry.key())) return;
                               keys.Bulk(entry.key());
                               ++total;
                             });

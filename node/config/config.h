@@ -128,6 +128,7 @@ struct Config {
   bool cluster_allow_reads_when_down = false, cluster_allow_pubsubshard_when_down = true;
   bool cluster_replica_no_failover = false;
   uint32_t cluster_replica_validity_factor = 10, cluster_migration_barrier = 1;
+  uint32_t cluster_slot_migration_log_max_len = 1000;
   bool cluster_allow_replica_migration = true;
   uint64_t cluster_link_sendbuf_limit = 0;
   std::vector<std::string> cluster_secret;  // newest first

@@ -366,6 +366,8 @@ void AddCluster(std::vector<Directive>* rows) {
                    "does."},
           Integer("cluster-migration-barrier", &Config::cluster_migration_barrier, 0, kMaxInt, 0,
                   "Replicas that a primary keeps before one of them moves to a primary that has none."),
+          Integer("cluster-slot-migration-log-max-len", &Config::cluster_slot_migration_log_max_len, 0, kMaxInt, 0,
+                  "Finished migrations that CLUSTER GETSLOTMIGRATIONS still lists."),
           Bool("cluster-allow-replica-migration", &Config::cluster_allow_replica_migration, 0,
                "Move to a primary that has lost its last replica."),
           Memory("cluster-link-sendbuf-limit", &Config::cluster_link_sendbuf_limit, 0, 0,

@@ -255,9 +255,8 @@ std::vector<Group> ClusterGroups() {
   return {
       {Role::kFixed, "a cluster has one database", {{"cluster-databases", "", "1", Type::kInteger, 1}}},
       {Role::kKept,
-       "slots are moved key by key, and no list of moves is kept",
-       {{"cluster-slot-migration-log-max-len", "", "1000", Type::kInteger},
-        {"slot-migration-max-failover-repl-bytes", "", "0", Type::kString}}},
+       "a migration freezes its slots once a round of catching up takes a few milliseconds",
+       {{"slot-migration-max-failover-repl-bytes", "", "0", Type::kString}}},
       {Role::kKept,
        "these clocks of the cluster are fixed, or follow cluster-node-timeout",
        {{"cluster-ping-interval", "", "0", Type::kInteger},

@@ -1,8 +1,9 @@
-// The atomic migrations of a node, as commands and the balancer see them. The thread of loop 0.
+// The atomic migrations of a node, as commands and the balancer see them. Any thread.
 #ifndef SKEIN_NODE_MIGRATION_SLOT_MIGRATIONS_H_
 #define SKEIN_NODE_MIGRATION_SLOT_MIGRATIONS_H_
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -11,6 +12,8 @@
 #include "bus/topology.h"
 
 namespace skein::node {
+
+struct Call;
 
 struct ExportOrder {
   std::string target_id;
@@ -39,10 +42,22 @@ struct MigrationJob {
   std::string message;  // why it has failed
   // Unix times; 0: not yet.
   int64_t created_ms = 0, started_ms = 0, updated_ms = 0, heard_ms = 0;
-  uint64_t bytes = 0;  // sent or received so far
+  uint64_t bytes = 0;         // sent or received so far
+  uint64_t unsent_bytes = 0;  // changes that had gathered at the source when it last looked
   int64_t write_pause_ms = 0;
 
   bool ended() const { return state >= MigrationState::kSuccess; }
+};
+
+// What CLUSTER SLOTFLOW asks of the node that it is said to (PROTOCOL.md).
+struct SlotFlowRequest {
+  enum class Kind : uint8_t { kImport, kExport, kFunctions };
+  static constexpr std::string_view kVersion = "1";
+  static constexpr std::string_view kKinds[] = {"IMPORT", "EXPORT", "FUNCTIONS"};
+
+  Kind kind;
+  std::string name, from_id, to_id;
+  std::vector<bus::SlotRange> slots;
 };
 
 class SlotMigrations {
@@ -51,10 +66,19 @@ class SlotMigrations {
 
   // Queues a job and returns its name. An error's message is the reply for a client.
   virtual absl::StatusOr<std::string> Export(const ExportOrder& order) = 0;
+  // All or none.
+  virtual absl::Status ExportAll(const std::vector<ExportOrder>& orders) = 0;
+  // The same job, begun by its target.
+  virtual absl::StatusOr<std::string> Import(const std::vector<bus::SlotRange>& slots) = 0;
   // Those that run and the latest that have ended, the newest first.
   virtual std::vector<MigrationJob> Jobs() const = 0;
   // False: there is no such job, or it is too late.
   virtual bool Cancel(std::string_view name) = 0;
+  // Takes the connection of the running command, or writes an error.
+  virtual void Accept(Call& call, SlotFlowRequest request) = 0;
+  // Takes the function libraries of another primary that this one lacks. `done` is called once, on any thread. A peer
+  // that cannot be asked is no error, so that its slots can be taken over when it is gone.
+  virtual void CopyFunctions(const std::string& peer_id, std::function<void(const absl::Status&)> done) = 0;
 };
 
 }  // namespace skein::node

@@ -25,16 +25,21 @@ void SlotSweeper::Reset() {
 void SlotSweeper::OnTopology(const bus::Topology* before) {
   const bus::Topology& now = *routing_->topology();
   if (before == nullptr || !now.me().primary) return Reset();
-  if (begun_.has_value() && routing_->state(*begun_) != SlotState::kForeign) {
+  // An atomic migration looks after its own.
+  const auto stray = [this](uint16_t slot) {
+    return routing_->state(slot) == SlotState::kForeign &&
+           (routing_->hidden() == nullptr || !(*routing_->hidden())[slot]);
+  };
+  if (begun_.has_value() && !stray(*begun_)) {
     const uint16_t slot = *begun_;
     begun_.reset();
     // The rest must not mix with the keys that are about to arrive.
     bool more = routing_->state(slot) == SlotState::kImporting && HostOf(*loop_, slot)->shard->decides_expiry();
     while (more) more = DeleteSome(slot);
   }
-  std::erase_if(lost_, [this](const auto& lost) { return routing_->state(lost.first) != SlotState::kForeign; });
+  std::erase_if(lost_, [&](const auto& lost) { return !stray(lost.first); });
   for (uint16_t slot = 0; slot < storage::kSlots; ++slot) {
-    if (!before->Owns(slot) || routing_->state(slot) != SlotState::kForeign) continue;
+    if (!before->Owns(slot) || !stray(slot)) continue;
     // After a failover this node is about to follow the new owner, and needs its data for that.
     if (now.nodes[now.owner[slot]].shard_id() == now.me().shard_id()) continue;
     const ShardHost* const host = HostOf(*loop_, slot);

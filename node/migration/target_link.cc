@@ -145,11 +145,29 @@ absl::StatusOr<std::string> TargetLink::ReadReply(Patience patience) {
       return line;
     }
     char buffer[4096];
-    const ssize_t n = channel_->Read(buffer, sizeof buffer);
-    if (n > 0) {
-      in_.append(buffer, static_cast<size_t>(n));
-      continue;
-    }
+    const absl::StatusOr<size_t> n = ReadSome(buffer, sizeof buffer, patience);
+    if (!n.ok()) return n.status();
+    in_.append(buffer, *n);
+  }
+}
+
+absl::Status TargetLink::Read(size_t size, Patience patience, std::string* bytes) {
+  constexpr size_t kAhead = size_t{1} << 20;
+  bytes->assign(in_, 0, size);
+  in_.erase(0, size);
+  for (size_t have = bytes->size(); have < size;) {
+    bytes->resize(std::min(size, have + kAhead));
+    const absl::StatusOr<size_t> n = ReadSome(bytes->data() + have, bytes->size() - have, patience);
+    if (!n.ok()) return n.status();
+    have += *n;
+  }
+  return absl::OkStatus();
+}
+
+absl::StatusOr<size_t> TargetLink::ReadSome(char* to, size_t room, Patience patience) {
+  while (true) {
+    const ssize_t n = channel_->Read(to, room);
+    if (n > 0) return static_cast<size_t>(n);
     if (n != -EAGAIN) return Broken(n);
     if (channel_->has_pending()) continue;
     if (absl::Status status = Await(/*writing=*/false, patience); !status.ok()) return status;

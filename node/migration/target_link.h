@@ -1,4 +1,4 @@
-// A connection to the target of MIGRATE. Its calls wait, so it belongs to a courier's thread and never to a loop.
+// A connection to the other end of MIGRATE or of a slot flow. Its calls wait, so it never belongs to a loop.
 #ifndef SKEIN_NODE_MIGRATION_TARGET_LINK_H_
 #define SKEIN_NODE_MIGRATION_TARGET_LINK_H_
 
@@ -7,6 +7,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -30,15 +31,19 @@ struct Patience {
 
 class TargetLink {
  public:
+  explicit TargetLink(std::unique_ptr<FlowChannel> accepted = nullptr) : channel_(std::move(accepted)) {}
   // Tries the addresses of the host in turn. Unavailable: the last one has refused the connection.
   static absl::StatusOr<TargetLink> Dial(const MigrateTarget& target, Patience patience);
 
-  // Both give Unavailable when the connection has broken.
+  // These give Unavailable when the connection has broken.
   absl::Status Write(std::string_view bytes, Patience patience);
   // A status or an error reply with its sign, without the line end. DataLoss: the target has sent something else.
   absl::StatusOr<std::string> ReadReply(Patience patience);
+  // Exactly so many bytes. Memory is taken as they arrive.
+  absl::Status Read(size_t size, Patience patience, std::string* bytes);
 
  private:
+  absl::StatusOr<size_t> ReadSome(char* to, size_t room, Patience patience);
   absl::Status Connect(const std::string& ip, const MigrateTarget& target, Patience patience);
   absl::Status Await(bool writing, Patience patience) const;
 

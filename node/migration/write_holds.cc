@@ -5,11 +5,25 @@
 
 #include "node/loop_impl.h"
 #include "node/node_impl.h"
+#include "node/transaction_unit.h"
 
 namespace skein::node {
+namespace {
+
+bool HoldsScript(const ShardWork& work) {
+  bool found = false;
+  if (!work.is_transaction()) return false;
+  TransactionUnit(work.argv).ForEach(
+      [&](const TransactionUnit::Command& c) { found |= (c.spec->acl & kAclScripting) != 0; });
+  return found;
+}
+
+}  // namespace
 
 bool WriteHolds::Concerns(const ShardWork& work, uint32_t shard) const {
   const bool script = (work.spec->acl & kAclScripting) != 0 || (work.judged_as->flags & kFlagMayReplicate) != 0;
+  if (frozen_ != nullptr && ((work.slot != storage::kNoSlot && (*frozen_)[work.slot]) || script || HoldsScript(work)))
+    return true;
   if (!script && (work.judged_as->flags & kFlagWrite) == 0) return false;
   if (!slots_.empty() && (script || std::ranges::find(slots_, work.slot) != slots_.end())) return true;
   if (names_.empty() || shard != shard_) return false;
@@ -34,6 +48,11 @@ void WriteHolds::HoldKeys(uint32_t shard, std::unordered_set<std::string_view> n
 
 void WriteHolds::ReleaseKeys() {
   names_ = std::unordered_set<std::string_view>();
+  OnReleased();
+}
+
+void WriteHolds::Freeze(std::shared_ptr<const storage::SlotSet> slots) {
+  frozen_ = std::move(slots);
   OnReleased();
 }
 
@@ -62,7 +81,7 @@ std::shared_ptr<void> WriteHolds::HoldSlot(uint16_t slot) {
 }
 
 void WriteHolds::OnReleased() {
-  any_ = !names_.empty() || !slots_.empty();
+  any_ = !names_.empty() || !slots_.empty() || frozen_ != nullptr;
   for (Postponed& one : std::exchange(postponed_, {})) RunWhenFree(std::move(one.kept), one.shard, std::move(one.run));
   loop_->OnLogProgress();
 }

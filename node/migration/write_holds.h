@@ -28,6 +28,8 @@ class WriteHolds {
   // Holds these names, in all databases. The views live until ReleaseKeys.
   void HoldKeys(uint32_t shard, std::unordered_set<std::string_view> names);
   void ReleaseKeys();
+  // For the end of an atomic migration: holds reads of these slots too. Null releases them.
+  void Freeze(std::shared_ptr<const storage::SlotSet> slots);
   // See Loop::CountToGiveAway. The slot may be that of another loop.
   void CountAndHold(uint16_t slot, Loop::SlotCounted counted);
 
@@ -48,6 +50,7 @@ class WriteHolds {
   uint32_t shard_ = 0;  // of the names
   std::unordered_set<std::string_view> names_;
   std::vector<uint16_t> slots_;  // one for each CLUSTER SETSLOT under way
+  std::shared_ptr<const storage::SlotSet> frozen_;
   std::vector<Postponed> postponed_;
   mutable std::vector<uint32_t> positions_;
 };

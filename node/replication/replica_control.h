@@ -71,6 +71,7 @@ class ReplicaControl final : public Replication {
   bool fetching() const { return catch_up_ != nullptr && catch_up_->fetching(); }
   // What every flow of this node says of it; what it has of the shard is left out.
   LogsyncRequest Request(uint32_t shard) const;
+  std::atomic<uint64_t>* unproven_flows() { return &counts_.unproven; }
   // How flows reach a node; nothing if it has no address yet.
   std::optional<Upstream> UpstreamOf(const bus::TopologyNode& node) const;
   // No further replica is served.

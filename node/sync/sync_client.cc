@@ -18,7 +18,7 @@ namespace {
 
 // How often a waiting thread looks whether its client is still there.
 constexpr std::chrono::milliseconds kLook(50);
-constexpr size_t kPieceBytes = size_t{256} << 10;
+constexpr size_t kFilePieceBytes = size_t{256} << 10;
 
 }  // namespace
 
@@ -129,7 +129,7 @@ absl::Status SyncClient::SendFile(storage::File& file) {
   std::string piece = psync_ ? "+FULLRESYNC " + node_->replication_id() + " " + std::to_string(offset_) + "\r\n" : "";
   absl::Status status = Send(piece + "$" + std::to_string(*size) + "\r\n");
   for (uint64_t at = 0; status.ok() && at < *size; at += piece.size()) {
-    piece.resize(std::min<uint64_t>(kPieceBytes, *size - at));
+    piece.resize(std::min<uint64_t>(kFilePieceBytes, *size - at));
     const absl::StatusOr<size_t> read = file.ReadAt(at, piece.data(), piece.size());
     if (!read.ok()) return read.status();
     if (*read != piece.size()) return absl::DataLossError("the RDB is shorter than it was written");

@@ -16,6 +16,7 @@ struct Armed {
   std::mutex mutex;
   std::string_view name;  // of the list; empty: none
   int left = 0;
+  bool stops = false;
   std::function<void(std::string_view)> hook;
 };
 
@@ -37,6 +38,10 @@ void ReachKillPoint(std::string_view name) {
     const std::lock_guard<std::mutex> lock(armed.mutex);
     hook = armed.hook;
     if (!hook && armed.name == name && --armed.left == 0) {
+      if (armed.stops) {
+        raise(SIGSTOP);
+        return;
+      }
       kill(getpid(), SIGKILL);
       // The signal reaches the process, but not always this thread before it goes on: it must not.
       while (true) pause();
@@ -59,7 +64,10 @@ bool ArmKillPoint(std::string_view name, int nth) {
 }
 
 bool ArmKillPointFromEnvironment() {
-  const char* const text = std::getenv("SKEIN_KILL_AT");
+  // With SKEIN_STOP_AT instead, the process halts there until SIGCONT, so that a test can choose the fault.
+  const char* const stop = std::getenv("SKEIN_STOP_AT");
+  const char* const text = stop != nullptr ? stop : std::getenv("SKEIN_KILL_AT");
+  State().stops = stop != nullptr;
   if (text == nullptr) return true;
   std::string_view name = text;
   int nth = 1;

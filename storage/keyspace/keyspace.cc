@@ -198,6 +198,12 @@ uint64_t Database::Scan(uint64_t cursor, size_t count, uint16_t only_slot,
   }
 }
 
+// A scan goes in the order of bit-reversed hashes, so the lowest bit that differs decides.
+bool Database::ScanHasPassed(uint64_t cursor, uint64_t hash) {
+  const uint64_t inner = cursor >> kSlotBits, differs = inner ^ hash;
+  return (inner & differs & -differs) != 0;
+}
+
 void Database::ForEachInSlot(uint16_t slot, size_t limit, const std::function<void(const Entry&)>& fn) const {
   const Table& table = SlotTable(slot);
   for (uint32_t i = 0; i < table.buckets() && limit > 0; ++i) {

@@ -93,6 +93,8 @@ class Database {
   UnixMillis mean_expiry() const;
   // See Shard::Scan. `only_slot` belongs to this shard, or is kNoSlot.
   uint64_t Scan(uint64_t cursor, size_t count, uint16_t only_slot, const std::function<void(const Entry&)>& fn) const;
+  // Whether a scan of one slot that has come to `cursor` is past the place of a key with this hash.
+  static bool ScanHasPassed(uint64_t cursor, uint64_t hash);
   // Up to `limit` entries of a slot.
   void ForEachInSlot(uint16_t slot, size_t limit, const std::function<void(const Entry&)>& fn) const;
   // The entries with a time to live, one bucket of the index a call; see Table::ScanBucket.

@@ -5,6 +5,7 @@
 #include "storage/base/limits.h"
 #include "storage/log/effect.h"
 #include "storage/shard/effect_rows.h"
+#include "storage/shard/parsed_effects.h"
 #include "storage/shard/shard.h"
 
 namespace skein::storage {
@@ -57,22 +58,9 @@ class BodyReader {
 
 }  // namespace
 
-struct Shard::Effect {
-  const EffectRow* row;
-  uint32_t db;
-  Key key;
-  std::string_view event;
-  size_t begin, end;  // of the words behind the key
-};
-
-struct Shard::Parsed {
-  std::vector<std::string_view> words;
-  std::vector<Effect> effects;
-};
-
-absl::Status Shard::ParseRecord(uint32_t db, std::string_view body, Parsed* parsed) const {
+absl::Status ParseEffects(const ShardOptions& options, uint32_t db, std::string_view body, ParsedEffects* parsed) {
   BodyReader reader(body);
-  if (db >= databases()) {
+  if (db >= options.databases) {
     return absl::DataLossError("record of database " + std::to_string(db) + ", which does not exist");
   }
   if (reader.done()) return absl::DataLossError("record with an empty body");
@@ -90,7 +78,7 @@ absl::Status Shard::ParseRecord(uint32_t db, std::string_view body, Parsed* pars
     const std::string_view name = word.substr(0, mark);
     if (name == "SELECT" && count == 2) {
       int64_t number;
-      if (!ParseCanonicalInteger(words[first + 1], &number) || number < 0 || number >= databases()) {
+      if (!ParseCanonicalInteger(words[first + 1], &number) || number < 0 || number >= options.databases) {
         return bad("no such database");
       }
       db = static_cast<uint32_t>(number);
@@ -104,18 +92,18 @@ absl::Status Shard::ParseRecord(uint32_t db, std::string_view body, Parsed* pars
     }
     const LoggedEffect::Words rest = LoggedEffect::Words(words).subspan(first + own);
     if (row->check != nullptr) {
-      if (const char* why = row->check(rest, databases())) return bad(why);
+      if (const char* why = row->check(rest, options.databases)) return bad(why);
     }
-    const Effect effect{row,
-                        db,
-                        row->keys > 0 ? Key(words[first + 1]) : Key({}, kNoSlot),
-                        mark == std::string_view::npos ? row->event : word.substr(mark + 1),
-                        first + own,
-                        words.size()};
-    const auto is_ours = [&](uint16_t slot) { return slot % options_.count == options_.index; };
+    const ParsedEffect effect{row,
+                              db,
+                              row->keys > 0 ? Key(words[first + 1]) : Key({}, kNoSlot),
+                              mark == std::string_view::npos ? row->event : word.substr(mark + 1),
+                              first + own,
+                              words.size()};
+    const auto is_ours = [&](uint16_t slot) { return slot % options.count == options.index; };
     if ((row->keys > 0 && !is_ours(effect.key.slot)) || (row->keys > 1 && !is_ours(KeySlot(rest[0])))) {
-      return bad("a key of another shard than " + std::to_string(options_.index) + " of " +
-                 std::to_string(options_.count));
+      return bad("a key of another shard than " + std::to_string(options.index) + " of " +
+                 std::to_string(options.count));
     }
     parsed->effects.push_back(effect);
   }
@@ -131,16 +119,16 @@ absl::Status Shard::ApplyRecord(uint32_t db, UnixMillis time, std::string_view b
 absl::Status Shard::ApplyRecords(std::span<const RecordRef> records, size_t* applied) {
   // Room that is kept for the next call.
   constexpr size_t kKeepWords = size_t{1} << 16;
-  thread_local Parsed parsed;
+  thread_local ParsedEffects parsed;
   thread_local std::vector<size_t> ends;  // of each record's effects
-  std::vector<Effect>& effects = parsed.effects;
+  std::vector<ParsedEffect>& effects = parsed.effects;
   parsed.words.clear();
   if (parsed.words.capacity() > kKeepWords) parsed.words.shrink_to_fit();
   effects.clear();
   ends.clear();
   absl::Status status;
   for (const RecordRef& record : records) {
-    if (status = ParseRecord(record.db, record.body, &parsed); !status.ok()) break;
+    if (status = ParseEffects(options_, record.db, record.body, &parsed); !status.ok()) break;
     ends.push_back(effects.size());
   }
   *applied = ends.size();
@@ -148,19 +136,18 @@ absl::Status Shard::ApplyRecords(std::span<const RecordRef> records, size_t* app
   effects.erase(effects.begin() + static_cast<ptrdiff_t>(ends.empty() ? 0 : ends.back()), effects.end());
   if (records.size() > 1) {
     for (int stage = 0; stage < 3; ++stage) {
-      for (const Effect& effect : effects) {
+      for (const ParsedEffect& effect : effects) {
         if (effect.key.slot != kNoSlot) Prefetch(effect.db, effect.key, stage);
       }
     }
   }
   applying_ = true;
   size_t at = 0;
-  const LoggedEffect::Words words(parsed.words);
   for (size_t i = 0; i < ends.size(); ++i) {
     now_ = records[i].time;
     for (; at < ends[i]; ++at) {
-      const Effect& e = effects[at];
-      e.row->apply(*this, {e.db, e.key, words.subspan(e.begin, e.end - e.begin), e.event});
+      const ParsedEffect& e = effects[at];
+      e.row->apply(*this, {e.db, e.key, parsed.WordsOf(e), e.event});
     }
   }
   applying_ = false;

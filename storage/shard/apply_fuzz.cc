@@ -2,10 +2,12 @@
 #include <cstddef>
 #include <cstdint>
 #include <cstdlib>
+#include <memory>
 #include <string_view>
 
 #include "storage/shard/shard.h"
 #include "storage/shard/shard_testing.h"
+#include "storage/shard/slot_import.h"
 
 namespace skein::storage {
 namespace {
@@ -33,5 +35,11 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (!ok) std::abort();
   const Picture before = PictureOf(shard);
   if (!shard.ApplyRecord(0, 1'700'000'000'001, body).ok() && PictureOf(shard) != before) std::abort();
+  // The same bytes from the source of a migration.
+  const auto all = std::make_shared<SlotSet>(SlotSet().set());
+  shard.set_hidden(all);
+  size_t next = 0;
+  SlotImport effects;
+  if (effects.Read(body, *all).ok() && !shard.Import(effects, &next, effects.size()).ok()) std::abort();
   return 0;
 }

@@ -9,6 +9,7 @@
 #include "storage/shard/decimal.h"
 #include "storage/shard/effect_rows.h"
 #include "storage/shard/shard.h"
+#include "storage/shard/slot_export.h"
 
 namespace skein::storage {
 namespace {
@@ -21,6 +22,8 @@ uint16_t CommonSlot(const Key& a, const Key& b) { return a.slot == b.slot ? a.sl
 void Shard::Append(uint32_t db, uint16_t slot, Verb verb, std::string_view event,
                    std::initializer_list<std::string_view> words, std::span<const std::string_view> rest) {
   ++changes_;
+  if (export_ != nullptr) [[unlikely]]
+    export_->OnEffect(*this, db, slot, verb, {words.begin(), words.size()}, rest);
   if (log_ == nullptr || applying_) return;
   const EffectRow& row = RowOf(verb);
   DCHECK_LE(row.level, level_) << row.name << " is not known to all of the group";
@@ -32,7 +35,7 @@ void Shard::Append(uint32_t db, uint16_t slot, Verb verb, std::string_view event
 }
 
 void Shard::Announce(uint32_t db, uint16_t slot, std::string_view key, std::string_view event, bool exists) {
-  if (observers_.empty()) return;
+  if (observers_.empty() || IsHidden(slot)) return;
   const Change change{db, slot, key, event, exists};
   for (MutationObserver* observer : observers_) observer->OnChange(change);
 }

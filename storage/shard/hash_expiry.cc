@@ -90,6 +90,7 @@ uint32_t Shard::ExpireDueFields(uint32_t max_fields) {
     for (DueIndex::Due due = keyspace_->db(db).first_part_due(); due.at != kNoExpiry && due.at <= last;
          due = keyspace_->db(db).first_part_due()) {
       const std::string key(due.entry->key());
+      if (IsHidden(key)) break;  // those behind it wait too; readers do not see them
       if (IsExpired(*due.entry)) {
         DeleteExpired(db, Key(key));
         continue;

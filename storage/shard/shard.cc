@@ -60,7 +60,7 @@ Entry* Shard::Find(uint32_t db, const Key& key, Touch touch) {
   Entry* const entry = Raw(db, key);
   if (entry == nullptr) return nullptr;
   if (IsExpired(*entry)) {
-    if (deletes_expired_) DeleteExpired(db, key);
+    if (deletes_expired_ && !IsHidden(key.slot)) DeleteExpired(db, key);
     return nullptr;
   }
   if (touch == Touch::kYes) {
@@ -87,10 +87,15 @@ Shard::Evicted Shard::EvictSome(const EvictionRule& rule, uint64_t bytes, uint64
   DCHECK(decides_expiry_);
   Evicted gone;
   const uint64_t before = entry_bytes();
-  for (; gone.keys < most && gone.bytes < bytes; ++gone.keys) {
+  // With so many hidden candidates in a row hardly another key is left.
+  constexpr uint32_t kMostHidden = 256;
+  for (uint32_t hidden = 0; gone.keys < most && gone.bytes < bytes;) {
     const std::optional<Evictor::Candidate> next = evictor_.Next(*keyspace_, rule, access_rule_, now_);
-    gone.more = next.has_value();
+    gone.more = next.has_value() && hidden < kMostHidden;
     if (!gone.more) break;
+    hidden = IsHidden(next->key) ? hidden + 1 : 0;
+    if (hidden != 0) continue;
+    ++gone.keys;
     Delete(next->db, Key(next->key), "evicted", /*lazy=*/true);
     gone.bytes = before - entry_bytes();
   }
@@ -127,7 +132,7 @@ Shard::ExpireSlice Shard::ExpireSome(uint32_t max_keys) {
       due.clear();
       expire_cursor_ = db.ScanExpiring(expire_cursor_, [&](Entry* entry) {
         ++held;
-        if (IsExpired(*entry)) due.emplace_back(entry->key());
+        if (IsExpired(*entry) && !IsHidden(entry->key())) due.emplace_back(entry->key());
       });
       keys += held;
       looked += std::max(held, 1u);
@@ -179,6 +184,7 @@ std::optional<std::string> Shard::RandomKey(uint32_t db) {
     const Entry* entry = keyspace_->db(db).Random(random_state_ ^ (random_state_ >> 32));
     if (entry == nullptr) return std::nullopt;
     std::string key(entry->key());
+    if (IsHidden(key)) continue;
     if (!IsExpired(*entry)) return key;
     if (deletes_expired_) DeleteExpired(db, Key(key));
   }
@@ -266,6 +272,7 @@ absl::Status Shard::SlowMayWrite() const {
 }
 
 void Shard::DetachDatabase(uint32_t db) {
+  ++flushes_;
   std::unique_ptr<Database> detached = keyspace_->Detach(db);
   if (snapshot_ != nullptr) snapshot_->Keep(&detached);
   if (detached != nullptr) keyspace_->FreeLater(std::move(detached));

@@ -9,6 +9,7 @@
 #ifndef SKEIN_STORAGE_SHARD_SHARD_H_
 #define SKEIN_STORAGE_SHARD_SHARD_H_
 
+#include <bitset>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -43,7 +44,11 @@ struct ScoredMember;  // storage/values/sorted_block.h
 class SortedTree;     // storage/values/sorted_tree.h
 class Snapshot;       // the shard's side of a running one
 
+class SlotExport;       // storage/shard/slot_export.h
+class SlotImport;       // storage/shard/slot_import.h
 struct StreamCounters;  // storage/keyspace/stream.h
+
+using SlotSet = std::bitset<kSlots>;
 
 // One change of one key, or of a whole database (`key` empty, slot kNoSlot), as observers see it.
 struct Change {
@@ -312,6 +317,24 @@ class Shard {
   };
   ExpireSlice ExpireSome(uint32_t max_keys);
 
+  // ---- Slots that migrate. All of it is about database 0.
+  // The keys of these slots are a copy of another node's: they do not expire, are not evicted, and observers see
+  // nothing of them. Snapshots hold them. Null: there are none.
+  void set_hidden(std::shared_ptr<const SlotSet> slots) { hidden_ = std::move(slots); }
+  bool IsHidden(uint16_t slot) const { return hidden_ != nullptr && slot < kSlots && (*hidden_)[slot]; }
+  bool IsHidden(std::string_view key) const;
+  uint64_t VisibleKeyCount(uint32_t db) const;
+  // It is shown every effect from now on; null: nobody is.
+  void set_export(std::shared_ptr<SlotExport> slots) { export_ = std::move(slots); }
+  SlotExport* running_export() const { return export_.get(); }
+  // Applies and logs up to `most` of this shard's effects from `*next` on, which moves behind them. Inside a bracket.
+  // FailedPrecondition: a member of the group could not read one, or its slot is not hidden.
+  absl::Status Import(SlotImport& effects, size_t* next, size_t most);
+  // Deletes about `count` keys of the slot, unseen by observers. Inside a bracket. `cursor` and the result are Scan's.
+  uint64_t DeleteInSlot(uint16_t slot, uint64_t cursor, size_t count);
+  // Grows whenever a database is emptied.
+  uint64_t flushes() const { return flushes_; }
+
   // ---- Room
   // Deletes keys in the order of the rule, until their entries had `bytes` or `most` have gone. Inside a Begin/End
   // bracket, of a shard that decides expiry. What is large is freed later, but counts as gone.
@@ -371,10 +394,6 @@ class Shard {
   Keyspace& keyspace() { return *keyspace_; }
 
  private:
-  // One parsed effect of a record, and those of several with their words.
-  struct Effect;
-  struct Parsed;
-
   Entry* Raw(uint32_t db, const Key& key) const;
   // Access data of a key that is made or used now; `entry` is what it had, or null.
   uint32_t AccessNow(const Entry* entry);
@@ -405,7 +424,6 @@ class Shard {
   // The same, the other way round, of its entry.
   bool Holds(const Entry& entry, ValueType type) const;
   void PutText(uint32_t db, const Key& key, std::string_view value, UnixMillis expire_at, bool keep_expiry);
-  absl::Status ParseRecord(uint32_t db, std::string_view body, Parsed* parsed) const;
   absl::Status SlowMayWrite() const;
   void EndSnapshot(const absl::Status& status);
   void BeginQueued();
@@ -418,6 +436,8 @@ class Shard {
   Log* log_;
   std::unique_ptr<Keyspace> keyspace_;
   std::vector<MutationObserver*> observers_;
+  std::shared_ptr<const SlotSet> hidden_;
+  std::shared_ptr<SlotExport> export_;
   UnixMillis now_ = 0;
   bool decides_expiry_ = true;
   bool deletes_expired_ = true;  // of this bracket
@@ -440,6 +460,7 @@ class Shard {
   };
   std::deque<QueuedSnapshot> queued_;
   bool loading_ = false;
+  uint64_t flushes_ = 0;
   // Where active expiry goes on.
   uint32_t expire_db_ = 0;
   uint64_t expire_cursor_ = 0;

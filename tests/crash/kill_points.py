@@ -38,7 +38,8 @@ def names():
 
 def places():
     """What there is to visit: "POINT" of a node, "COMMAND:POINT" of ops/aof, and at any instant, ":random"."""
-    points = names()
+    # Those of migrations need a cluster: tests/e2e/test_migration_faults.py visits them.
+    points = [point for point in names() if not point.startswith("migrate.")]
     listed = [point for point in points if point.split(".")[0] in SCENARIOS or replica_kills.place_of(point)]
     listed += ["%s:%s" % (replica_kills.WIPED, point) for point in replica_kills.WIPED_PLACES]
     listed += ["%s:%s" % (scenario, tool_kills.RANDOM) for scenario in AT_ANY_INSTANT]

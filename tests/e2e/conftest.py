@@ -75,6 +75,15 @@ def single(tmp_path_factory):
         node.clean_up()
 
 
+@pytest.fixture(scope="session")
+def faulty_calls(tmp_path_factory):
+    """The library that delays or fails a node's reads, writes and syncs (tests/crash/faulty_disk.c)."""
+    made = tmp_path_factory.mktemp("faults") / "faulty_disk.so"
+    harness.run(["gcc", "-shared", "-fPIC", "-O1", "-o", made, harness.ROOT / "tests" / "crash" / "faulty_disk.c",
+                 "-ldl"])
+    return made
+
+
 @pytest.fixture
 def make_sandbox(tmp_path):
     """make_sandbox(**directives): where the commands of a page under ops/runbooks run."""

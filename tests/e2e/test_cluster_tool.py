@@ -1,6 +1,5 @@
 """redis-cli --cluster on slots with keys of every type, while cluster clients work."""
 
-import binascii
 import concurrent.futures
 import contextlib
 import itertools
@@ -18,6 +17,7 @@ import harness
 import replicas
 import typed_keys
 from conftest import skein_only
+from migrations import fill, libraries_at_work, tags_of
 
 pytestmark = skein_only
 Make = Callable[..., harness.Node]
@@ -32,12 +32,6 @@ def address(node: harness.Node) -> str:
 
 def tool(*words: Any) -> str:
     return str(harness.run(["redis-cli", "--cluster", *words, "--cluster-yes"], timeout=60 + MOVED + KEYS / 200).stdout)
-
-
-def tags_of(slots: range) -> list[str]:
-    """A hash tag for each slot."""
-    tags = {binascii.crc_hqx(b"%d" % number, 0) % harness.SLOTS: number for number in range(110000)}
-    return ["{%d}" % tags[slot] for slot in slots]
 
 
 def owned(node: harness.Node) -> str:
@@ -90,8 +84,7 @@ def test_a_cluster_grows_and_shrinks(make_node: Make) -> None:
     harness.form(nodes)
     # redis-cli moves the lowest slots of a node.
     tags = tags_of(range(MOVED))
-    typed_keys.fill(first, [name + tag for name, tag in zip(typed_keys.names(KEYS), itertools.cycle(tags))])
-    before = typed_keys.content(first)
+    before = fill(first, range(MOVED), KEYS)
     add(nodes, of_first, first)
     add(nodes, new)
     add(nodes, of_new, new)
@@ -119,6 +112,22 @@ def test_a_cluster_grows_and_shrinks(make_node: Make) -> None:
     harness.await_whole(nodes)
     tool("check", address(first))
     assert typed_keys.content(first, second) == before
+
+
+def test_client_libraries_follow_a_reshard(make_node: Make, tmp_path: pathlib.Path) -> None:
+    """The source has just the slots of their keys, and of the others that it is filled with."""
+    source, target = nodes = [make_node(**SETTINGS).start() for _ in range(2)]
+    slots = {harness.key_slot("through:%s:%d" % (name, n))
+             for name in ("python", "ioredis", "glide") for n in range(12)}
+    source.call("CLUSTER", "ADDSLOTS", *slots)
+    target.call("CLUSTER", "ADDSLOTS", *set(range(harness.SLOTS)) - slots)
+    source.call("CLUSTER", "MEET", "127.0.0.1", target.port)
+    harness.await_whole(nodes)
+    before = fill(source, slots, KEYS)
+    with libraries_at_work(nodes, tmp_path):
+        tool("reshard", address(source), "--cluster-from", source.node_id(), "--cluster-to", target.node_id(),
+             "--cluster-slots", len(slots))
+    assert typed_keys.content(target) == before
 
 
 @pytest.mark.parametrize("state", ["open", "importing-only", "migrating-only", "taken"])

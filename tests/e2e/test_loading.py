@@ -19,15 +19,6 @@ LOADING = "LOADING Redis is loading the dataset in memory"
 KEYS = 2000
 
 
-@pytest.fixture(scope="session")
-def library(tmp_path_factory: pytest.TempPathFactory) -> pathlib.Path:
-    """What holds a node's reads back while a test wants it to."""
-    made = tmp_path_factory.mktemp("faults") / "faulty_disk.so"
-    harness.run(["gcc", "-shared", "-fPIC", "-O1", "-o", made, harness.ROOT / "tests" / "crash" / "faulty_disk.c",
-                 "-ldl"])
-    return made
-
-
 class Held:
     """A node with data; shard 0 of it is not read before the test says so."""
 
@@ -50,14 +41,14 @@ class Held:
 
 
 @pytest.fixture
-def held(make_node: Callable[..., harness.Node], library: pathlib.Path) -> Iterator[Callable[..., Held]]:
+def held(make_node: Callable[..., harness.Node], faulty_calls: pathlib.Path) -> Iterator[Callable[..., Held]]:
     def make(**directives: Any) -> Held:
         node = make_node(appendonly="yes", client_loops=2, **directives).start()
         with node.client() as client:
             for index in range(KEYS):
                 client.call("SET", "key:%d" % index, "x" * 100)
         assert node.terminate() == 0
-        return Held(node, library)
+        return Held(node, faulty_calls)
 
     yield make
 
@@ -145,7 +136,7 @@ def test_a_refusal_comes_as_it_did(held: Callable[..., Held]) -> None:
 
 def test_a_replica_takes_over_from_a_primary_that_reads_for_long(make_cluster: Callable[..., list[harness.Node]],
                                                                  make_node: Callable[..., harness.Node],
-                                                                 library: pathlib.Path) -> None:
+                                                                 faulty_calls: pathlib.Path) -> None:
     """To the others it is away until it has its data: it is failed after the node timeout, not before, and it takes no
     write that its successor does not have."""
     nodes = make_cluster(3, appendonly="yes", storage_shards=2, client_loops=2)
@@ -157,7 +148,7 @@ def test_a_replica_takes_over_from_a_primary_that_reads_for_long(make_cluster: C
     assert nodes[0].call("SET", key, "1") == b"OK"
     assert process.wait_until(lambda: replica.info("replication").get("master_link_status") == "up", 20)
     harness.await_voters([*nodes, replica])
-    hold = Held(nodes[0], library)
+    hold = Held(nodes[0], faulty_calls)
     nodes[0].kill()
     hold.launch()
     assert await_answer(nodes[0], "SET", key, "2") == LOADING

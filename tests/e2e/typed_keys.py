@@ -8,7 +8,8 @@ import resp
 
 BATCH = 500
 READERS: dict[bytes, list[Any]] = {b"string": ["GET"], b"hash": ["HGETALL"], b"list": ["LRANGE", 0, -1],
-                                   b"set": ["SMEMBERS"], b"zset": ["ZRANGE", 0, -1, "WITHSCORES"]}
+                                   b"set": ["SMEMBERS"], b"zset": ["ZRANGE", 0, -1, "WITHSCORES"],
+                                   b"stream": ["XRANGE", "-", "+"]}
 
 
 def call_all(node: harness.Node, commands: Sequence[Sequence[Any]]) -> list[Any]:
@@ -21,11 +22,12 @@ def call_all(node: harness.Node, commands: Sequence[Sequence[Any]]) -> list[Any]
 def fill(node: harness.Node, keys: Iterable[str]) -> None:
     commands: list[list[Any]] = []
     for index, key in enumerate(keys):
-        size = 700 if index % 1000 < 5 else 3
+        size = 700 if index % 1000 < 6 else 3
         elements = ["%d-%d" % (index, n) for n in range(size)]
         pairs = [word for pair in enumerate(elements) for word in pair]
         kinds: list[list[Any]] = [["SET", key, "".join(elements) * 30], ["HSET", key, *pairs],
-                                  ["RPUSH", key, *elements], ["SADD", key, *elements], ["ZADD", key, *pairs]]
+                                  ["RPUSH", key, *elements], ["SADD", key, *elements], ["ZADD", key, *pairs],
+                                  ["XADD", key, "1-%d" % index, *pairs]]
         commands.append(kinds[index % len(kinds)])
         if index % 7 == 0:
             commands.append(["EXPIRE", key, 100000])

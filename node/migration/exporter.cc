@@ -1,0 +1,191 @@
+#include "node/migration/exporter.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "bus/engine/slots.h"
+#include "node/clock.h"
+#include "node/migration/function_copy.h"
+#include "node/migration/step.h"
+#include "node/node_impl.h"
+#include "storage/base/kill_point.h"
+#include "storage/shard/slot_export.h"
+
+namespace skein::node {
+namespace {
+
+constexpr size_t kScannedAtOnce = 512;
+constexpr size_t kUsualFrame = size_t{64} << 10;
+// How long commands wait for any one step of the hand-over.
+constexpr int64_t kFrozenStepMs = 2000;
+
+}  // namespace
+
+Exporter::Exporter(MigrationWorker* worker, SlotFlow* flow, uint64_t bytes_per_second)
+    : worker_(*worker),
+      flow_(*flow),
+      bytes_per_second_(bytes_per_second),
+      job_(worker->board().JobOf(*worker->task())),
+      slots_(std::make_shared<const storage::SlotSet>(bus::ToSet(job_.slots))) {}
+
+absl::Status Exporter::Run() {
+  JobBoard& board = worker_.board();
+  absl::Status status = worker_.Until([&] { return board.HasTurn(*worker_.task()); }, "", MigrationWorker::kForEver);
+  if (status.ok()) {
+    status = Transfer();
+    worker_.node().OnAllLoops([](LoopImpl& loop) {
+      loop.ForEachShard([](storage::Shard& shard) { shard.set_export(nullptr); });
+      loop.holds().Freeze(nullptr);
+    });
+    if (frozen_ms_ != 0) board.SetPause(*worker_.task(), ReadMonoMs() - frozen_ms_);
+  }
+  board.EndTurn(*worker_.task());
+  return status.ok() ? AwaitOutcome() : status;
+}
+
+absl::Status Exporter::Transfer() {
+  SKEIN_STEP(worker_.Enter(MigrationState::kConnecting));
+  if (!flow_.open())
+    SKEIN_STEP(flow_.Dial({SlotFlowRequest::Kind::kImport, job_.name, job_.source_id, job_.target_id, job_.slots}));
+  SKEIN_STEP(flow_.Ask(SlotFlow::Frame::kBegin, FunctionsPayload(worker_)));
+  storage::KillPoint("migrate.accepted");
+  SKEIN_STEP(BeginScans());
+  SKEIN_STEP(worker_.Enter(MigrationState::kSnapshot));
+  SKEIN_STEP(SendKeys());
+  SKEIN_STEP(worker_.Enter(MigrationState::kStreaming));
+  SKEIN_STEP(CatchUp());
+  storage::KillPoint("migrate.caught-up");
+  SKEIN_STEP(worker_.Enter(MigrationState::kHandingOver));
+  return HandOver();
+}
+
+absl::Status Exporter::BeginScans() {
+  static constexpr uint64_t kWithoutLimit = uint64_t{1} << 30;
+  const MigrationWorker::ShardStep begin = [this](LoopImpl& loop, ShardHost& host) {
+    if (loop.guard().catching_up || host.shard->loading())
+      return absl::UnavailableError("this node's data is not whole yet");
+    const uint64_t limit = loop.config().output_replica.hard;
+    host.shard->set_export(std::make_shared<storage::SlotExport>(*slots_, limit != 0 ? limit : kWithoutLimit));
+    return absl::OkStatus();
+  };
+  for (uint32_t shard = 0; shard < worker_.shards(); ++shard)
+    SKEIN_STEP(worker_.Retry([&] { return worker_.OnShard(shard, begin); }));
+  return absl::OkStatus();
+}
+
+absl::Status Exporter::Collect(uint32_t shard, size_t keys, bool* scanned) {
+  if (worker_.task()->cancelled().load()) return absl::CancelledError("cancelled");
+  absl::StatusOr<std::vector<storage::SlotExport::Piece>> pieces;
+  SKEIN_STEP(worker_.OnShard(shard, [&](LoopImpl&, ShardHost& host) {
+    storage::SlotExport* const running = host.shard->running_export();
+    if (running == nullptr) return absl::AbortedError("this node has another data set now");
+    pieces = running->Take(*host.shard, keys);
+    if (scanned != nullptr) *scanned &= running->scanned();
+    return pieces.status();
+  }));
+  uint64_t changes = 0;
+  for (const storage::SlotExport::Piece& piece : *pieces) changes += piece.effects.size();
+  worker_.board().SetUnsent(*worker_.task(), changes);
+  for (const storage::SlotExport::Piece& piece : *pieces) {
+    const size_t before = body_.size();
+    storage::EncodePiece(piece, &body_);
+    key_bytes_ += body_.size() - before - piece.effects.size();
+    if (body_.size() >= kUsualFrame) SKEIN_STEP(Flush());
+  }
+  return absl::OkStatus();
+}
+
+absl::Status Exporter::Flush() {
+  if (body_.empty()) return absl::OkStatus();
+  SKEIN_STEP(flow_.Send(SlotFlow::Frame::kEffects, body_));
+  worker_.board().Count(*worker_.task(), body_.size());
+  body_.clear();
+  storage::KillPoint("migrate.piece-sent");
+  return absl::OkStatus();
+}
+
+absl::Status Exporter::SendChanges() {
+  for (uint32_t shard = 0; shard < worker_.shards(); ++shard) SKEIN_STEP(Collect(shard, 0));
+  return Flush();
+}
+
+absl::Status Exporter::SendKeys() {
+  constexpr int64_t kLongestRestMs = 100;
+  const int64_t since_ms = ReadMonoMs();
+  const auto within_budget = [&] {
+    return bytes_per_second_ == 0 ||
+           key_bytes_ * 1000 / bytes_per_second_ <= static_cast<uint64_t>(ReadMonoMs() - since_ms);
+  };
+  for (bool scanned = false; !scanned;) {
+    scanned = true;
+    for (uint32_t shard = 0; shard < worker_.shards(); ++shard) SKEIN_STEP(Collect(shard, kScannedAtOnce, &scanned));
+    // Changes do not count, and go on meanwhile.
+    while (!worker_.Until(within_budget, "", kLongestRestMs).ok()) {
+      SKEIN_STEP(SendChanges());
+      SKEIN_STEP(flow_.Ask(SlotFlow::Frame::kSync));
+    }
+  }
+  return absl::OkStatus();
+}
+
+// Does beforehand all that may take long. What is left for the freeze is what clients write during the last round.
+absl::Status Exporter::CatchUp() {
+  constexpr int kMostRounds = 16;
+  constexpr int64_t kQuickRoundMs = 3;
+  SKEIN_STEP(SendChanges());
+  SKEIN_STEP(flow_.Ask(SlotFlow::Frame::kPrepare, FunctionsPayload(worker_)));
+  SKEIN_STEP(worker_.Retry([this] { return Tell(bus::TransferStep::kMayGive); }));
+  for (int round = 0; round < kMostRounds; ++round) {
+    const int64_t since_ms = ReadMonoMs();
+    SKEIN_STEP(SendChanges());
+    SKEIN_STEP(worker_.AwaitLogs(MigrationWorker::Safety::kCommitted));
+    SKEIN_STEP(flow_.Ask(SlotFlow::Frame::kSync));
+    if (ReadMonoMs() - since_ms <= kQuickRoundMs) break;
+  }
+  return absl::OkStatus();
+}
+
+absl::Status Exporter::HandOver() {
+  worker_.ExchangeTimeout(kFrozenStepMs);
+  frozen_ms_ = ReadMonoMs();
+  // What is asked of a loop from here on stands behind this in its mailbox.
+  for (uint32_t i = 0; i < worker_.node().loop_count(); ++i) {
+    worker_.node().Post(i, [slots = slots_](LoopImpl& loop) { loop.holds().Freeze(slots); });
+  }
+  SKEIN_STEP(SendChanges());
+  storage::KillPoint("migrate.frozen");
+  SKEIN_STEP(flow_.Send(SlotFlow::Frame::kLast));
+  // Replies that still waited for a replica would become errors with this node's last slot.
+  SKEIN_STEP(worker_.AwaitLogs(MigrationWorker::Safety::kCommitted));
+  SKEIN_STEP(flow_.Expect(SlotFlow::Frame::kOk));
+  storage::KillPoint("migrate.acknowledged");
+  SKEIN_STEP(Tell(bus::TransferStep::kGive));
+  storage::KillPoint("migrate.given");
+  // The rest is the engines' business. If they take long, clients are told to try again.
+  worker_.Until([this] { return !StillGiven(); }, "").IgnoreError();
+  return absl::OkStatus();
+}
+
+absl::Status Exporter::AwaitOutcome() {
+  flow_.Send(SlotFlow::Frame::kEnd).IgnoreError();
+  SKEIN_STEP(worker_.Until([this] { return !StillGiven(); }, "", MigrationWorker::kForEver));
+  storage::KillPoint("migrate.lost");
+  const bus::TopologyPtr topology = worker_.board().topology();
+  const bus::NodeIndex owner = topology->owner[job_.slots.front().first];
+  if (owner == bus::kNobody || topology->nodes[owner].shard_id() == topology->me().shard_id()) {
+    return absl::AbortedError("the hand-over was interrupted: CLUSTER SHARDS shows who has the slots");
+  }
+  // Whoever sees the success may count on the memory being free, unless deleting is held up.
+  constexpr int64_t kSweepMs = 30000;
+  worker_.Until([this] { return !worker_.StageOf(job_.name).has_value(); }, "", kSweepMs).IgnoreError();
+  return absl::OkStatus();
+}
+
+absl::Status Exporter::Tell(bus::TransferStep step) {
+  return worker_.Tell({step, job_.name, job_.target_id, job_.slots});
+}
+
+bool Exporter::StillGiven() const { return worker_.StageOf(job_.name) == bus::TransferStage::kGiven; }
+
+}  // namespace skein::node

@@ -1,0 +1,60 @@
+#include "node/migration/function_copy.h"
+
+#include <vector>
+
+#include "node/migration/step.h"
+#include "node/node_impl.h"
+#include "node/scripting/function_cache.h"
+#include "node/scripting/scripts.h"
+#include "storage/rdb/decoder.h"
+#include "storage/rdb/encoder.h"
+#include "storage/shard/effect_rows.h"
+
+namespace skein::node {
+namespace {
+
+absl::Status FindMissing(const std::vector<std::string>& theirs, const storage::Libraries& ours,
+                         std::vector<std::string_view>* missing) {
+  missing->clear();
+  for (const std::string& source : theirs) {
+    const auto found = ours.find(storage::LibraryName(source));
+    if (found == ours.end()) {
+      missing->push_back(source);
+    } else if (*found->second != source) {
+      return absl::AlreadyExistsError(
+          "the function library '" + found->first +
+          "' has other code on the target than on the source: load the same on both (FUNCTION LOAD REPLACE)");
+    }
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+std::string FunctionsPayload(MigrationWorker& worker) {
+  return storage::EncodeLibrariesPayload(worker.node().library_sources().Get());
+}
+
+absl::Status TakeFunctions(MigrationWorker& worker, std::string_view payload) {
+  const absl::StatusOr<std::vector<std::string>> theirs = storage::DecodeLibrariesPayload(payload);
+  SKEIN_STEP(theirs.status());
+  std::vector<std::string_view> missing;
+  SKEIN_STEP(FindMissing(*theirs, worker.node().library_sources().Get(), &missing));
+  if (missing.empty()) return absl::OkStatus();
+  SKEIN_STEP(worker.Write(storage::kLibraryShard, [&](LoopImpl& loop, ShardHost& host) {
+    SKEIN_STEP(FindMissing(*theirs, host.shard->libraries(), &missing));  // a client may have been quicker
+    if (host.shard->level() < storage::RowOf(storage::Verb::kLibrarySet).level) {
+      return absl::FailedPreconditionError(
+          "a replica of the target runs a release without functions: upgrade it first");
+    }
+    const absl::Status fit = loop.scripts().functions().Check(missing, FunctionCache::Policy::kAppend);
+    if (!fit.ok())
+      return absl::AlreadyExistsError("the functions of the source do not load on the target: " +
+                                      std::string(fit.message()));
+    if (!missing.empty()) host.shard->SetLibraries(missing);
+    return absl::OkStatus();
+  }));
+  return worker.AwaitLogs(MigrationWorker::Safety::kCommitted);
+}
+
+}  // namespace skein::node

@@ -1,0 +1,149 @@
+#include "node/migration/importer.h"
+
+#include <chrono>
+#include <optional>
+#include <string>
+#include <thread>
+
+#include "bus/engine/slots.h"
+#include "node/migration/function_copy.h"
+#include "node/migration/step.h"
+#include "node/node_impl.h"
+#include "storage/base/kill_point.h"
+
+namespace skein::node {
+
+Importer::Importer(MigrationWorker* worker, SlotFlow* flow)
+    : worker_(*worker), flow_(*flow), job_(worker->board().JobOf(*worker->task())), slots_(bus::ToSet(job_.slots)) {}
+
+absl::Status Importer::Run() {
+  constexpr int64_t kAwaitEndMs = 5000;
+  absl::Status status = Begin();
+  if (status.ok()) status = Follow();
+  const bool acknowledged = status.ok();
+  if (acknowledged) {
+    storage::KillPoint("migrate.said-so");
+    worker_.ExchangeTimeout(kAwaitEndMs);
+    status = flow_.Expect(SlotFlow::Frame::kEnd);
+  }
+  // The bus refuses it only when it has too much to do.
+  const auto doubt = [this] { return worker_.Tell({bus::TransferStep::kDoubt, job_.name}).ok(); };
+  while (!doubt() && !worker_.node().stopping()) std::this_thread::sleep_for(std::chrono::milliseconds(100));
+  if (!acknowledged) return status;
+
+  const auto owned = [this] { return worker_.board().topology()->Owns(job_.slots.front().first); };
+  const auto decided = [&] {
+    return owned() ||
+           worker_.StageOf(job_.name).value_or(bus::TransferStage::kLeftOver) == bus::TransferStage::kLeftOver;
+  };
+  SKEIN_STEP(worker_.Until(decided, "", MigrationWorker::kForEver));
+  if (!owned())
+    return status.ok() ? absl::AbortedError("the hand-over was interrupted: CLUSTER SHARDS shows who has the slots")
+                       : status;
+  storage::KillPoint("migrate.taken");
+  return absl::OkStatus();
+}
+
+absl::Status Importer::Begin() {
+  SKEIN_STEP(worker_.Enter(MigrationState::kConnecting));
+  const int64_t usual = worker_.patience().timeout_ms;
+  if (!flow_.open()) {
+    SKEIN_STEP(flow_.Dial({SlotFlowRequest::Kind::kExport, job_.name, job_.target_id, job_.source_id, job_.slots}));
+    worker_.ExchangeTimeout(MigrationWorker::kForEver);  // the source may have other jobs first
+  }
+  std::string functions;
+  SKEIN_STEP(flow_.Expect(SlotFlow::Frame::kBegin, &functions));
+  worker_.ExchangeTimeout(usual);
+  SKEIN_STEP(TakeFunctions(worker_, functions));
+  storage::KillPoint("migrate.functions-taken");
+  SKEIN_STEP(Expect());
+  storage::KillPoint("migrate.expected");
+  SKEIN_STEP(worker_.Empty(job_.slots));
+  SKEIN_STEP(CountFlushes(&flushes_));
+  SKEIN_STEP(worker_.Enter(MigrationState::kSnapshot));
+  return flow_.Send(SlotFlow::Frame::kOk);
+}
+
+absl::Status Importer::Expect() {
+  // Less than the source's patience, so that it learns the reason.
+  const int64_t ms = worker_.patience().timeout_ms / 3;
+  SKEIN_STEP(worker_.Retry(
+      [this] {
+        return worker_.Tell({bus::TransferStep::kExpect, job_.name, job_.source_id, job_.slots});
+      },
+      ms));
+  return worker_.Until(
+      [this] { return worker_.board().topology()->transfers_committed; },
+      "the target, or a majority of the primaries, has not saved the migration in its cluster configuration", ms);
+}
+
+absl::Status Importer::Follow() {
+  using Frame = SlotFlow::Frame;
+  std::string payload;
+  for (Frame type{}; type != Frame::kLast;) {
+    SKEIN_STEP(flow_.Receive(&type, &payload));
+    if (type == Frame::kEffects) {
+      SKEIN_STEP(Apply(payload));
+      continue;
+    }
+    if (type == Frame::kPrepare) {
+      SKEIN_STEP(Prepare(payload));
+    } else if (type != Frame::kSync && type != Frame::kLast) {
+      return absl::DataLossError("a frame is out of place");
+    }
+    SKEIN_STEP(Secure());
+    if (type == Frame::kLast) {
+      SKEIN_STEP(worker_.Enter(MigrationState::kHandingOver));
+      storage::KillPoint("migrate.has-all");
+    }
+    SKEIN_STEP(flow_.Send(Frame::kOk));
+  }
+  return absl::OkStatus();
+}
+
+absl::Status Importer::Apply(std::string_view body) {
+  constexpr size_t kAppliedAtOnce = 256;
+  SKEIN_STEP(effects_.Read(body, slots_));
+  for (uint32_t shard = 0; shard < worker_.shards(); ++shard) {
+    size_t next = effects_.NextOf(shard, worker_.shards(), 0);
+    const MigrationWorker::ShardStep slice = [&](LoopImpl& loop, ShardHost& host) {
+      if (loop.config().maxmemory != 0 && !loop.memory().HasRoom(&host)) {
+        return absl::ResourceExhaustedError("the target has no room for the keys (maxmemory)");
+      }
+      return host.shard->Import(effects_, &next, kAppliedAtOnce);
+    };
+    while (next < effects_.size()) SKEIN_STEP(worker_.Write(shard, slice));
+  }
+  worker_.board().Count(*worker_.task(), body.size());
+  storage::KillPoint("migrate.piece-taken");
+  return absl::OkStatus();
+}
+
+absl::Status Importer::Prepare(std::string_view functions) {
+  SKEIN_STEP(worker_.Enter(MigrationState::kStreaming));
+  SKEIN_STEP(TakeFunctions(worker_, functions));
+  // The source has had these keys on its disk for long, whatever appendfsync says.
+  SKEIN_STEP(worker_.AwaitLogs(MigrationWorker::Safety::kDurable));
+  SKEIN_STEP(Expect());
+  storage::KillPoint("migrate.prepared");
+  return absl::OkStatus();
+}
+
+absl::Status Importer::Secure() {
+  SKEIN_STEP(worker_.AwaitLogs(MigrationWorker::Safety::kReplicated));
+  uint64_t flushes = 0;
+  SKEIN_STEP(CountFlushes(&flushes));
+  return flushes == flushes_ ? absl::OkStatus() : absl::AbortedError("the keys of the target have been flushed");
+}
+
+absl::Status Importer::CountFlushes(uint64_t* flushes) {
+  for (uint32_t shard = 0; shard < worker_.shards(); ++shard) {
+    SKEIN_STEP(worker_.OnShard(shard, [flushes](LoopImpl&, ShardHost& host) {
+      *flushes += host.shard->flushes();
+      return absl::OkStatus();
+    }));
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace skein::node

@@ -1,0 +1,43 @@
+// The target's side of an atomic migration, on the job's thread.
+#ifndef SKEIN_NODE_MIGRATION_IMPORTER_H_
+#define SKEIN_NODE_MIGRATION_IMPORTER_H_
+
+#include <cstdint>
+#include <string_view>
+
+#include "node/migration/slot_flow.h"
+#include "node/migration/worker.h"
+#include "storage/shard/slot_import.h"
+
+namespace skein::node {
+
+class Importer {
+ public:
+  // Both outlive this. The flow is dialled unless it is open.
+  Importer(MigrationWorker* worker, SlotFlow* flow);
+
+  // Once. OK: the slots are this node's.
+  absl::Status Run();
+
+ private:
+  absl::Status Begin();
+  // Until the last frame has been acknowledged.
+  absl::Status Follow();
+  absl::Status Apply(std::string_view body);
+  absl::Status Prepare(std::string_view functions);
+  // Until all that has arrived is safe in this group.
+  absl::Status Secure();
+  absl::Status Expect();
+  absl::Status CountFlushes(uint64_t* flushes);
+
+  MigrationWorker& worker_;
+  SlotFlow& flow_;
+  const MigrationJob job_;
+  const storage::SlotSet slots_;
+  storage::SlotImport effects_;
+  uint64_t flushes_ = 0;  // of all shards, before the first key
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_MIGRATION_IMPORTER_H_

@@ -1,0 +1,74 @@
+// The list of a node's atomic migrations, and the topology that they go by. Any thread.
+#ifndef SKEIN_NODE_MIGRATION_JOB_BOARD_H_
+#define SKEIN_NODE_MIGRATION_JOB_BOARD_H_
+
+#include <atomic>
+#include <cstddef>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <string_view>
+#include <vector>
+
+#include "node/migration/slot_migrations.h"
+
+namespace skein::node {
+
+// Null: there is none.
+const bus::TopologyNode* FindMember(const bus::Topology& topology, std::string_view id);
+
+class JobBoard {
+ public:
+  static constexpr size_t kMaxRunning = 256;
+
+  // What a thread works on. Those that are no migration, or none yet, are not listed.
+  class Task {
+   public:
+    // Ends its thread's waits.
+    const std::atomic<bool>& cancelled() const { return cancelled_; }
+    void Interrupt() { cancelled_.store(true); }
+
+   private:
+    friend class JobBoard;
+    std::atomic<bool> cancelled_{false};
+    MigrationJob job_;
+    bool wants_turn_ = false;
+  };
+  using TaskPtr = std::shared_ptr<Task>;
+  struct Listing {
+    TaskPtr task;
+    MigrationJob job;
+  };
+
+  // All or none; of those that have ended `keep` stay. The error is a client's reply.
+  absl::Status Add(const std::vector<Listing>& listings, size_t keep);
+  std::vector<MigrationJob> Jobs() const;
+  MigrationJob JobOf(const Task& task) const;
+  bool Cancel(std::string_view name);
+  // False: it has ended before. From kHandingOver on only its own thread can end it.
+  bool SetState(Task& task, MigrationState state, std::string_view message = {});
+  // The peer has sent or taken something.
+  void Count(Task& task, uint64_t bytes);
+  void SetUnsent(Task& task, uint64_t bytes);
+  void SetPause(Task& task, int64_t ms);
+  // Exports use the shards one at a time, in the order of their arrival.
+  bool HasTurn(const Task& task) const;
+  void EndTurn(Task& task);
+
+  // Once it is in the loops' mailboxes. Ends the jobs that it makes impossible.
+  void OnTopology(bus::TopologyPtr topology);
+  bus::TopologyPtr topology() const;
+
+ private:
+  static bool Change(Task& task, MigrationState state, std::string_view message);
+  static bool Stop(Task& task, MigrationState state, std::string_view message);
+
+  mutable std::mutex mutex_;
+  std::deque<TaskPtr> tasks_;  // the oldest first
+  bus::TopologyPtr topology_;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_MIGRATION_JOB_BOARD_H_

@@ -1,0 +1,221 @@
+#include "node/migration/migration_control.h"
+
+#include <pthread.h>
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "bus/engine/slots.h"
+#include "bus/quiet_signals.h"
+#include "glog/logging.h"
+#include "node/migration/exporter.h"
+#include "node/migration/function_copy.h"
+#include "node/migration/importer.h"
+#include "node/migration/job_checks.h"
+#include "node/migration/step.h"
+#include "node/node_impl.h"
+#include "node/replication/flow_sender.h"
+#include "node/util/random.h"
+#include "storage/base/kill_point.h"
+
+namespace skein::node {
+namespace {
+
+JobBoard::TaskPtr NewTask() { return std::make_shared<JobBoard::Task>(); }
+
+std::string NewJobName() {
+  std::string name(40, '0');
+  for (char& digit : name) digit = "0123456789abcdef"[RandomBelow(16)];
+  return name;
+}
+
+MigrationJob JobBetween(std::string name, bool import, const std::string& me, const std::string& peer,
+                        const std::vector<bus::SlotRange>& slots) {
+  return {.name = std::move(name),
+          .import = import,
+          .source_id = import ? peer : me,
+          .target_id = import ? me : peer,
+          .slots = bus::ToRanges(bus::ToSet(slots)),
+          .message = ""};
+}
+
+void RunJob(MigrationWorker& worker, SlotFlow& flow, uint64_t bytes_per_second) {
+  JobBoard::Task& task = *worker.task();
+  const absl::Status status = worker.board().JobOf(task).import ? Importer(&worker, &flow).Run()
+                                                                : Exporter(&worker, &flow, bytes_per_second).Run();
+  worker.board().SetState(task, status.ok() ? MigrationState::kSuccess : MigrationState::kFailed,
+                          std::string(status.message()));
+  if (!status.ok()) flow.Abort(worker.board().JobOf(task).message);
+}
+
+// A transfer whose keys can go. They stay while a slot has no owner, or another of this group, which this node is about
+// to follow.
+const bus::SlotTransfer* NextLeftOver(const bus::Topology& topology) {
+  const auto settled = [&](bus::SlotRange range) {
+    return std::all_of(&topology.owner[range.first], &topology.owner[range.last] + 1, [&](bus::NodeIndex owner) {
+      return owner == 0 || (owner != bus::kNobody && topology.nodes[owner].shard_id() != topology.me().shard_id());
+    });
+  };
+  for (const bus::SlotTransfer& transfer : topology.transfers) {
+    if (topology.me().primary && transfer.stage == bus::TransferStage::kLeftOver &&
+        std::ranges::all_of(transfer.slots, settled))
+      return &transfer;
+  }
+  return nullptr;
+}
+
+absl::Status SweepLeftOvers(MigrationWorker& worker) {
+  while (true) {
+    const bus::TopologyPtr topology = worker.board().topology();
+    const bus::SlotTransfer* const transfer = NextLeftOver(*topology);
+    if (transfer == nullptr) return absl::OkStatus();
+    SKEIN_STEP(worker.Empty(transfer->slots));
+    SKEIN_STEP(worker.AwaitLogs(MigrationWorker::Safety::kDurable));
+    storage::KillPoint("migrate.swept");
+    SKEIN_STEP(worker.Tell({bus::TransferStep::kSwept, transfer->id}));
+  }
+}
+
+}  // namespace
+
+absl::StatusOr<std::string> MigrationControl::Export(const ExportOrder& order) { return BeginExports({order}); }
+
+absl::StatusOr<std::string> MigrationControl::BeginExports(const std::vector<ExportOrder>& orders) {
+  const bus::TopologyPtr topology = node_->topology();
+  std::vector<JobBoard::Listing> listings;
+  for (const ExportOrder& order : orders) {
+    SKEIN_STEP(CheckExport(*topology, order));
+    listings.push_back(
+        {NewTask(), JobBetween(NewJobName(), /*import=*/false, topology->me().id(), order.target_id, order.slots)});
+  }
+  SKEIN_STEP(List(listings));
+  for (size_t i = 0; i < orders.size(); ++i) StartJob(listings[i].task, orders[i].bytes_per_second);
+  return listings.back().job.name;
+}
+
+absl::StatusOr<std::string> MigrationControl::Import(const std::vector<bus::SlotRange>& slots) {
+  const bus::TopologyPtr topology = node_->topology();
+  const absl::StatusOr<std::string> source = CheckImport(*topology, slots);
+  SKEIN_STEP(source.status());
+  const JobBoard::Listing listing{NewTask(),
+                                  JobBetween(NewJobName(), /*import=*/true, topology->me().id(), *source, slots)};
+  SKEIN_STEP(List({listing}));
+  StartJob(listing.task, 0);
+  return listing.job.name;
+}
+
+absl::Status MigrationControl::List(const std::vector<JobBoard::Listing>& listings) {
+  return board_.Add(listings, node_->config()->cluster_slot_migration_log_max_len);
+}
+
+void MigrationControl::StartJob(const JobBoard::TaskPtr& task, uint64_t bytes_per_second) {
+  const absl::Status started = Start(task, [bytes_per_second](MigrationWorker& worker) {
+    SlotFlow flow(&worker);
+    RunJob(worker, flow, bytes_per_second);
+  });
+  if (started.ok()) return;
+  board_.SetState(*task, MigrationState::kFailed, std::string(started.message()));
+  board_.EndTurn(*task);
+}
+
+void MigrationControl::Accept(Call& call, SlotFlowRequest request) {
+  using Kind = SlotFlowRequest::Kind;
+  const bus::Topology& topology = *call.loop->topology();
+  if (request.to_id != topology.me().id()) return call.reply->Error("ERR another node has this address now");
+  if (request.kind == Kind::kExport) {
+    const absl::Status possible = CheckExport(topology, {request.from_id, request.slots});
+    if (!possible.ok()) return call.reply->Error(std::string(possible.message()));
+  }
+  auto& session = static_cast<ClientSession&>(*call.session);
+  const auto accepted = std::make_shared<NewFlow>(session.loop->Detach(session));
+  const absl::Status started =
+      Start(NewTask(), [this, accepted, request = std::move(request)](MigrationWorker& worker) {
+        SlotFlow flow(&worker);
+        if (const absl::Status proven = flow.Accept(std::move(accepted->channel), request); !proven.ok()) {
+          LOG(WARNING) << "a slot flow from " << accepted->addr << " is refused: " << proven.message();
+          return;
+        }
+        if (request.kind == Kind::kFunctions)
+          return flow.Send(SlotFlow::Frame::kFunctions, FunctionsPayload(worker)).IgnoreError();
+        MigrationJob job =
+            JobBetween(request.name, request.kind == Kind::kImport, request.to_id, request.from_id, request.slots);
+        if (job.import) job.state = MigrationState::kConnecting;
+        const absl::Status listed = List({{worker.task(), std::move(job)}});
+        listed.ok() ? RunJob(worker, flow, 0) : flow.Abort(std::string(listed.message()));
+      });
+  LOG_IF(WARNING, !started.ok()) << "a slot flow is refused: " << started.message();
+}
+
+void MigrationControl::CopyFunctions(const std::string& peer_id, std::function<void(const absl::Status&)> done) {
+  const bus::TopologyPtr topology = node_->topology();
+  const bus::TopologyNode* const peer = FindMember(*topology, peer_id);
+  if (peer == nullptr || peer->myself || !peer->primary || peer->pfail || peer->fail || !topology->me().primary)
+    return done(absl::OkStatus());
+  const SlotFlowRequest request{SlotFlowRequest::Kind::kFunctions, NewJobName(), topology->me().id(), peer_id, {}};
+  const absl::Status started = Start(NewTask(), [request, done](MigrationWorker& worker) {
+    constexpr int64_t kAskMs = 2000;
+    const int64_t usual = worker.ExchangeTimeout(kAskMs);
+    SlotFlow flow(&worker);
+    std::string payload;
+    absl::Status asked = flow.Dial(request);
+    if (asked.ok()) asked = flow.Expect(SlotFlow::Frame::kFunctions, &payload);
+    LOG_IF(WARNING, !asked.ok() && !absl::IsUnimplemented(asked))
+        << "a slot is taken from " << request.to_id << " without its functions: " << asked.message();
+    worker.ExchangeTimeout(usual);
+    done(asked.ok() ? TakeFunctions(worker, payload) : absl::OkStatus());
+  });
+  if (!started.ok()) done(started);
+}
+
+void MigrationControl::OnTopology(const bus::TopologyPtr& topology) {
+  board_.OnTopology(topology);
+  TendLeftOvers();
+}
+
+// After an error the next topology tries again. One comes at least every few seconds.
+void MigrationControl::TendLeftOvers() {
+  if (NextLeftOver(*board_.topology()) == nullptr || sweeping_.exchange(true)) return;
+  const absl::Status started = Start(NewTask(), [this](MigrationWorker& worker) {
+    const absl::Status swept = SweepLeftOvers(worker);
+    LOG_IF(WARNING, !swept.ok()) << "keys that a migration has left over cannot be deleted yet: " << swept.message();
+    sweeping_.store(false);
+    if (swept.ok()) TendLeftOvers();
+  });
+  if (!started.ok()) sweeping_.store(false);
+}
+
+absl::Status MigrationControl::Start(JobBoard::TaskPtr task, std::function<void(MigrationWorker&)> work) {
+  const std::lock_guard lock(mutex_);
+  if (stopped_) return absl::CancelledError("this node stops");
+  threads_.remove_if([](Thread& one) {
+    if (!one.done.load()) return false;
+    one.thread.join();
+    return true;
+  });
+  if (threads_.size() >= 2 * JobBoard::kMaxRunning)
+    return absl::ResourceExhaustedError("too many migrations are under way");
+  Thread& one = threads_.emplace_back();
+  one.task = std::move(task);
+  const bus::QuietSignals quiet;
+  one.thread = std::thread([this, &one, work = std::move(work)]() mutable {
+    pthread_setname_np(pthread_self(), "migration");
+    MigrationWorker worker(node_, &board_, one.task);
+    std::exchange(work, nullptr)(worker);
+    one.done.store(true);
+  });
+  return absl::OkStatus();
+}
+
+void MigrationControl::Stop() {
+  std::list<Thread> threads;
+  {
+    const std::lock_guard lock(mutex_);
+    stopped_ = true;
+    threads.swap(threads_);
+  }
+  for (Thread& one : threads) one.task->Interrupt();
+  for (Thread& one : threads) one.thread.join();
+}
+
+}  // namespace skein::node

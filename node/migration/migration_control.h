@@ -1,0 +1,62 @@
+// Starts and ends the threads of atomic migration: one for each job, and one while keys are left over. Any thread.
+#ifndef SKEIN_NODE_MIGRATION_MIGRATION_CONTROL_H_
+#define SKEIN_NODE_MIGRATION_MIGRATION_CONTROL_H_
+
+#include <atomic>
+#include <functional>
+#include <list>
+#include <mutex>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include "node/migration/job_board.h"
+#include "node/migration/slot_migrations.h"
+
+namespace skein::node {
+
+class MigrationWorker;
+class NodeImpl;
+
+class MigrationControl final : public SlotMigrations {
+ public:
+  explicit MigrationControl(NodeImpl* node) : node_(node) {}
+
+  absl::StatusOr<std::string> Export(const ExportOrder& order) override;
+  absl::Status ExportAll(const std::vector<ExportOrder>& orders) override { return BeginExports(orders).status(); }
+  absl::StatusOr<std::string> Import(const std::vector<bus::SlotRange>& slots) override;
+  std::vector<MigrationJob> Jobs() const override { return board_.Jobs(); }
+  bool Cancel(std::string_view name) override { return board_.Cancel(name); }
+  void Accept(Call& call, SlotFlowRequest request) override;
+  void CopyFunctions(const std::string& peer_id, std::function<void(const absl::Status&)> done) override;
+
+  // Once it is in the loops' mailboxes.
+  void OnTopology(const bus::TopologyPtr& topology);
+  // Waits for the threads, which need the loops and the bus until then. Not on a loop's thread.
+  void Stop();
+
+ private:
+  struct Thread {
+    JobBoard::TaskPtr task;
+    std::thread thread;
+    std::atomic<bool> done{false};
+  };
+
+  // The name of the last one.
+  absl::StatusOr<std::string> BeginExports(const std::vector<ExportOrder>& orders);
+  absl::Status List(const std::vector<JobBoard::Listing>& listings);
+  void StartJob(const JobBoard::TaskPtr& task, uint64_t bytes_per_second);
+  absl::Status Start(JobBoard::TaskPtr task, std::function<void(MigrationWorker&)> work);
+  void TendLeftOvers();
+
+  NodeImpl* const node_;
+  JobBoard board_;
+  std::atomic<bool> sweeping_{false};
+  std::mutex mutex_;
+  std::list<Thread> threads_;
+  bool stopped_ = false;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_MIGRATION_MIGRATION_CONTROL_H_

@@ -1,0 +1,51 @@
+// The connection between the two primaries of an atomic migration: its handshake and frames (PROTOCOL.md). Its calls
+// wait with the worker's patience.
+#ifndef SKEIN_NODE_MIGRATION_SLOT_FLOW_H_
+#define SKEIN_NODE_MIGRATION_SLOT_FLOW_H_
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "node/migration/slot_migrations.h"
+#include "node/migration/target_link.h"
+#include "node/migration/worker.h"
+
+namespace skein::node {
+
+class SlotFlow {
+ public:
+  enum class Frame : uint32_t { kOk = 1, kError, kProof, kBegin, kFunctions, kEffects, kSync, kPrepare, kLast, kEnd };
+
+  // `worker` outlives this.
+  explicit SlotFlow(MigrationWorker* worker) : worker_(worker) {}
+
+  // One of the two comes first.
+  absl::Status Dial(const SlotFlowRequest& request);
+  absl::Status Accept(std::unique_ptr<FlowChannel> channel, const SlotFlowRequest& request);
+  bool open() const { return open_; }
+
+  absl::Status Send(Frame type, std::string_view payload = {});
+  // The peer's kError becomes the status.
+  absl::Status Receive(Frame* type, std::string* payload);
+  absl::Status Expect(Frame type, std::string* payload = nullptr);
+  // Sends, and waits for kOk.
+  absl::Status Ask(Frame type, std::string_view payload = {});
+  // Tells the peer why, unless that would take long, and closes.
+  void Abort(std::string_view why);
+
+ private:
+  absl::Status Write(Frame type, std::string_view payload, Patience patience);
+  absl::StatusOr<std::string> Say(const std::vector<std::string>& words);
+
+  MigrationWorker* const worker_;
+  TargetLink link_;
+  bool open_ = false;  // the peer has proven itself, and no frame is half sent
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_MIGRATION_SLOT_FLOW_H_

@@ -1,0 +1,150 @@
+#include "node/migration/worker.h"
+
+#include <algorithm>
+#include <chrono>
+#include <future>
+#include <thread>
+#include <vector>
+
+#include "bus/engine/slots.h"
+#include "node/clock.h"
+#include "node/migration/step.h"
+#include "node/node_impl.h"
+#include "node/replication/loop_replication.h"
+#include "node/replication/replica_control.h"
+#include "storage/base/kill_point.h"
+
+namespace skein::node {
+namespace {
+
+int64_t WorkingReplicas(const bus::Topology& topology) {
+  return std::ranges::count_if(topology.nodes, [](const bus::TopologyNode& node) {
+    return !node.primary && node.primary_index == 0 && !node.pfail && !node.fail;
+  });
+}
+
+}  // namespace
+
+MigrationWorker::MigrationWorker(NodeImpl* node, JobBoard* board, JobBoard::TaskPtr task)
+    : node_(node),
+      board_(board),
+      task_(std::move(task)),
+      shards_(node->shard_count()),
+      timeout_ms_(int64_t{node->config()->repl_timeout} * 1000) {}
+
+absl::Status MigrationWorker::Enter(MigrationState state) {
+  return board_->SetState(*task_, state) ? absl::OkStatus() : absl::CancelledError("cancelled");
+}
+
+absl::Status MigrationWorker::Retry(const std::function<absl::Status()>& attempt, std::optional<int64_t> timeout_ms) {
+  // Logs, acknowledgements and topologies have no signal in common. Looking adds a sixteenth to a wait.
+  constexpr int64_t kLeastNanos = 100'000, kMostNanos = 20'000'000;
+  const int64_t since = ReadClockNanos(CLOCK_MONOTONIC);
+  while (!task_->cancelled().load()) {
+    absl::Status status = attempt();
+    if (!absl::IsUnavailable(status)) return status;
+    const int64_t waited = ReadClockNanos(CLOCK_MONOTONIC) - since;
+    if (waited / 1'000'000 >= timeout_ms.value_or(timeout_ms_)) return absl::DeadlineExceededError(status.message());
+    std::this_thread::sleep_for(std::chrono::nanoseconds(std::clamp(waited / 16, kLeastNanos, kMostNanos)));
+  }
+  return absl::CancelledError("cancelled");
+}
+
+absl::Status MigrationWorker::Until(const std::function<bool()>& done, std::string_view otherwise,
+                                    std::optional<int64_t> timeout_ms) {
+  const absl::Status not_yet = absl::UnavailableError(std::string(otherwise));
+  return Retry([&] { return done() ? absl::OkStatus() : not_yet; }, timeout_ms);
+}
+
+absl::Status MigrationWorker::OnShard(uint32_t shard, const ShardStep& step) {
+  auto result = std::make_shared<std::promise<absl::Status>>();
+  std::future<absl::Status> future = result->get_future();
+  node_->Post(node_->LoopOf(shard), [this, shard, &step, result](LoopImpl& loop) {
+    result->set_value(loop.node_shard_count() == shards_ ? step(loop, *loop.host(shard))
+                                                         : absl::AbortedError("this node has another data set now"));
+  });
+  return future.get();
+}
+
+absl::Status MigrationWorker::Write(uint32_t shard, const ShardStep& step) {
+  const ShardStep bracket = [&step](LoopImpl& loop, ShardHost& host) {
+    if (loop.starting() || !loop.is_primary() || loop.guard().catching_up ||
+        loop.pause().until_ms > loop.now_mono_ms()) {
+      return absl::UnavailableError("the node takes no writes");
+    }
+    SKEIN_STEP(loop.MayWrite(host));
+    host.shard->Begin(loop.now_unix_ms());
+    absl::Status status = step(loop, host);
+    if (host.shard->End() != 0) host.dirty = true;
+    return status;
+  };
+  return Retry([&] { return OnShard(shard, bracket); });
+}
+
+absl::Status MigrationWorker::AwaitLogs(Safety safety) {
+  std::vector<storage::Lsn> ends(shards_);
+  const ShardStep ask = [&](LoopImpl& loop, ShardHost& host) {
+    if (host.log() == nullptr) return absl::OkStatus();
+    const storage::Lsn end = ends[host.index] = host.log()->end();
+    if (safety == Safety::kDurable) host.log()->AskSync(end);
+    if (safety >= Safety::kReplicated) loop.replication().Ask(host.index, end, 0);
+    return absl::OkStatus();
+  };
+  const ShardStep look = [&](LoopImpl& loop, ShardHost& host) {
+    if (const storage::Log* log = host.log(); log != nullptr && loop.logged()) {
+      if (absl::Status room = log->MayWrite(); absl::IsFailedPrecondition(room)) return room;
+      const storage::Lsn end = ends[host.index];
+      if (loop.Committed(host.index, *log) < end || (safety == Safety::kDurable && log->durable() < end)) {
+        return absl::UnavailableError("the log has not reached its commit point");
+      }
+    }
+    const bool replicated = safety < Safety::kReplicated || node_->control().board().Count(ends, /*durable=*/false) >=
+                                                                WorkingReplicas(*loop.topology());
+    return replicated ? absl::OkStatus() : absl::UnavailableError("a replica has not caught up");
+  };
+  for (uint32_t shard = 0; shard < shards_; ++shard) SKEIN_STEP(OnShard(shard, ask));
+  for (uint32_t shard = 0; shard < shards_; ++shard) SKEIN_STEP(Retry([&] { return OnShard(shard, look); }));
+  return absl::OkStatus();
+}
+
+absl::Status MigrationWorker::Empty(const std::vector<bus::SlotRange>& slots) {
+  constexpr size_t kKeysAtOnce = 256;
+  const bus::SlotSet set = bus::ToSet(slots);
+  for (uint32_t shard = 0; shard < shards_; ++shard) {
+    uint32_t slot = shard;
+    uint64_t cursor = 0;
+    const ShardStep slice = [&](LoopImpl&, ShardHost& host) {
+      const uint64_t before = host.shard->KeyCount(0);
+      while (slot < bus::kSlots && before - host.shard->KeyCount(0) < kKeysAtOnce) {
+        const auto one = static_cast<uint16_t>(slot);
+        cursor = set[one] && host.shard->IsHidden(one) ? host.shard->DeleteInSlot(one, cursor, kKeysAtOnce / 8) : 0;
+        if (cursor == 0) slot += shards_;
+      }
+      return absl::OkStatus();
+    };
+    while (slot < bus::kSlots) {
+      SKEIN_STEP(Write(shard, slice));
+      if (slot < bus::kSlots) storage::KillPoint("migrate.sweeping");
+    }
+  }
+  return absl::OkStatus();
+}
+
+absl::Status MigrationWorker::Tell(const bus::TransferCommand& command) {
+  auto result = std::make_shared<std::promise<bus::OperatorReply>>();
+  std::future<bus::OperatorReply> future = result->get_future();
+  node_->bus()->Submit(command, [result](bus::OperatorReply reply) { result->set_value(std::move(reply)); });
+  const bus::OperatorReply reply = future.get();
+  if (reply.kind != bus::OperatorReply::Kind::kError) return absl::OkStatus();
+  const std::string why = reply.text.substr(reply.text.find(' ') + 1);
+  return reply.text.starts_with("TRYAGAIN") ? absl::UnavailableError(why) : absl::FailedPreconditionError(why);
+}
+
+std::optional<bus::TransferStage> MigrationWorker::StageOf(std::string_view name) const {
+  const bus::TopologyPtr topology = board_->topology();
+  const auto found = std::ranges::find(topology->transfers, name, &bus::SlotTransfer::id);
+  if (!topology->me().primary || found == topology->transfers.end()) return std::nullopt;
+  return found->stage;
+}
+
+}  // namespace skein::node

@@ -1,0 +1,77 @@
+// What a thread of atomic migration asks of its node. Every call waits for its result, so a job reads as a row of
+// steps.
+#ifndef SKEIN_NODE_MIGRATION_WORKER_H_
+#define SKEIN_NODE_MIGRATION_WORKER_H_
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "absl/status/status.h"
+#include "bus/command.h"
+#include "node/migration/job_board.h"
+#include "node/migration/target_link.h"
+#include "node/shard_host.h"
+
+namespace skein::node {
+
+class LoopImpl;
+class NodeImpl;
+
+class MigrationWorker {
+ public:
+  using ShardStep = std::function<absl::Status(LoopImpl&, ShardHost&)>;
+  static constexpr int64_t kForEver = INT64_MAX;
+  // Where records have to be. Each includes the one before.
+  enum class Safety : uint8_t {
+    kCommitted,   // as for a reply, by write-commit
+    kReplicated,  // on every replica that is not suspected
+    kDurable,     // on this node's disk
+  };
+
+  // Node and board outlive this.
+  MigrationWorker(NodeImpl* node, JobBoard* board, JobBoard::TaskPtr task);
+
+  NodeImpl& node() { return *node_; }
+  JobBoard& board() { return *board_; }
+  const JobBoard::TaskPtr& task() const { return task_; }
+  uint32_t shards() const { return shards_; }
+  // For how long a wait may last: repl-timeout, until it is set.
+  Patience patience() const { return {timeout_ms_, &task_->cancelled()}; }
+  int64_t ExchangeTimeout(int64_t ms) { return std::exchange(timeout_ms_, ms); }
+  // Cancelled if the job has ended.
+  absl::Status Enter(MigrationState state);
+
+  // Tries again while the result is Unavailable, which after the time-out becomes DeadlineExceeded.
+  absl::Status Retry(const std::function<absl::Status()>& attempt, std::optional<int64_t> timeout_ms = {});
+  absl::Status Until(const std::function<bool()>& done, std::string_view otherwise,
+                     std::optional<int64_t> timeout_ms = {});
+
+  // On the shard's loop.
+  absl::Status OnShard(uint32_t shard, const ShardStep& step);
+  // The same inside a bracket, once the shard takes writes.
+  absl::Status Write(uint32_t shard, const ShardStep& step);
+  // Until all that the shards have logged so far is that safe.
+  absl::Status AwaitLogs(Safety safety);
+  // Deletes the keys of those of the slots that are hidden.
+  absl::Status Empty(const std::vector<bus::SlotRange>& slots);
+
+  // TRYAGAIN comes as Unavailable.
+  absl::Status Tell(const bus::TransferCommand& command);
+  // Nothing: this primary has no such transfer.
+  std::optional<bus::TransferStage> StageOf(std::string_view name) const;
+
+ private:
+  NodeImpl* const node_;
+  JobBoard* const board_;
+  const JobBoard::TaskPtr task_;
+  const uint32_t shards_;
+  int64_t timeout_ms_;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_MIGRATION_WORKER_H_

@@ -1,0 +1,34 @@
+// Keys of slots that are not, or no longer, this node's.
+#include <vector>
+
+#include "storage/base/slot.h"
+#include "storage/keyspace/keyspace.h"
+#include "storage/shard/effect_rows.h"
+#include "storage/shard/shard.h"
+
+namespace skein::storage {
+
+bool Shard::IsHidden(std::string_view key) const { return hidden_ != nullptr && (*hidden_)[KeySlot(key)]; }
+
+uint64_t Shard::VisibleKeyCount(uint32_t db) const {
+  uint64_t keys = KeyCount(db);
+  for (uint32_t slot = index(); hidden_ != nullptr && slot < kSlots; slot += options_.count) {
+    if ((*hidden_)[slot]) keys -= keyspace_->db(db).size_in_slot(static_cast<uint16_t>(slot));
+  }
+  return keys;
+}
+
+uint64_t Shard::DeleteInSlot(uint16_t slot, uint64_t cursor, size_t count) {
+  std::vector<const Entry*> found;
+  cursor = Scan(0, cursor, count, slot, [&found](const Entry& entry) {
+    __builtin_prefetch(&entry);
+    found.push_back(&entry);
+  });
+  for (const Entry* entry : found) {
+    Append(0, slot, Verb::kDel, "del", {entry->key()});
+    EraseEntry(0, Key(entry->key(), slot));
+  }
+  return cursor;
+}
+
+}  // namespace skein::storage

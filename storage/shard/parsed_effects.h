@@ -1,0 +1,38 @@
+// The body of a record, taken apart and checked. Any thread.
+#ifndef SKEIN_STORAGE_SHARD_PARSED_EFFECTS_H_
+#define SKEIN_STORAGE_SHARD_PARSED_EFFECTS_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <string_view>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "storage/log/effect.h"
+#include "storage/shard/effect_rows.h"
+#include "storage/shard/shard.h"
+
+namespace skein::storage {
+
+struct ParsedEffect {
+  const EffectRow* row;
+  uint32_t db;
+  Key key;
+  std::string_view event;
+  size_t begin, end;  // of the words behind the key
+};
+
+// Views of the bodies.
+struct ParsedEffects {
+  std::vector<std::string_view> words;
+  std::vector<ParsedEffect> effects;
+
+  LoggedEffect::Words WordsOf(const ParsedEffect& e) const { return {words.data() + e.begin, e.end - e.begin}; }
+};
+
+// Appends to `parsed`. DataLoss if the body is malformed, or does not fit a shard with these options.
+absl::Status ParseEffects(const ShardOptions& options, uint32_t db, std::string_view body, ParsedEffects* parsed);
+
+}  // namespace skein::storage
+
+#endif  // SKEIN_STORAGE_SHARD_PARSED_EFFECTS_H_

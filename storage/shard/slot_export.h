@@ -1,0 +1,62 @@
+// Some slots of a shard as one stream of effects, which makes an empty copy equal to them while commands go on.
+//
+// The slots are scanned one after the other. An effect on a key that the scan has passed goes into the stream; an
+// effect on another key does not, because the scan will find its result. So nothing is saved before a change, no write
+// ever waits for the reader, and snapshots run beside it. Thread: the shard's, but for EncodePiece.
+#ifndef SKEIN_STORAGE_SHARD_SLOT_EXPORT_H_
+#define SKEIN_STORAGE_SHARD_SLOT_EXPORT_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "storage/shard/shard.h"
+#include "storage/shard/snapshot_chunk.h"
+
+namespace skein::storage {
+
+class SlotExport {
+ public:
+  // Whole keys, then effects.
+  struct Piece {
+    std::unique_ptr<PackedChunk> values;  // may be null; shares large ones with the shard
+    std::string effects;
+  };
+
+  // `slots` may name those of other shards too. `limit`: bytes of effects that may wait for Take.
+  SlotExport(const SlotSet& slots, uint64_t limit) : slots_(slots), limit_(limit) {}
+
+  // Scans about `keys` more, and gives what has gathered. An error is final: too much has waited, or the keys have been
+  // flushed.
+  absl::StatusOr<std::vector<Piece>> Take(Shard& shard, size_t keys);
+  bool scanned() const { return slot_ == kSlots; }
+
+  // From the shard, before the change itself.
+  void OnEffect(Shard& shard, uint32_t db, uint16_t slot, Verb verb, LoggedEffect::Words words,
+                LoggedEffect::Words rest);
+
+ private:
+  bool Passed(uint16_t slot, std::string_view key) const;
+  void OnRenameOrCopy(Shard& shard, uint16_t slot, Verb verb, LoggedEffect::Words words);
+  void OnHashSetKeep(Shard& shard, std::string_view key, LoggedEffect::Words pairs);
+  void AddValue(const Entry& entry);
+  void AddEffect(Verb verb, LoggedEffect::Words words, LoggedEffect::Words rest = {});
+
+  const SlotSet slots_;
+  const uint64_t limit_;
+  uint32_t slot_ = 0;  // that is being scanned
+  uint64_t cursor_ = 0;
+  std::vector<Piece> pieces_;
+  uint64_t bytes_ = 0;
+  absl::Status status_;
+};
+
+// Appends it in the form of a record's body.
+void EncodePiece(const SlotExport::Piece& piece, std::string* body);
+
+}  // namespace skein::storage
+
+#endif  // SKEIN_STORAGE_SHARD_SLOT_EXPORT_H_

@@ -1,0 +1,140 @@
+#include "storage/shard/slot_export.h"
+
+#include <array>
+#include <memory>
+#include <random>
+#include <string>
+#include <vector>
+
+#include "gtest/gtest.h"
+#include "storage/keyspace/list.h"
+#include "storage/shard/digest.h"
+#include "storage/shard/shard_testing.h"
+#include "storage/shard/slot_import.h"
+
+namespace skein::storage {
+namespace {
+
+constexpr UnixMillis kStart = 1'700'000'000'000;
+
+// The slots of the tags a and b go from one shard to another, whose clock is an hour ahead.
+struct Move {
+  explicit Move(uint64_t seed) : random(seed) {
+    slots.set(Key("a").slot).set(Key("b").slot);
+    target.set_hidden(std::make_shared<SlotSet>(slots));
+  }
+
+  void Begin(uint64_t limit = uint64_t{1} << 30) { source.set_export(std::make_shared<SlotExport>(slots, limit)); }
+
+  // Keys of one first letter have one type. `deletes` in ten changes are deletions.
+  void Change(uint64_t deletes) {
+    const std::string prefix = {"slh"[random() % 3], '{', "abc"[random() % 3], '}'};
+    const std::string name = prefix + std::to_string(random() % 60), other = prefix + std::to_string(random() % 60);
+    const std::string field = std::to_string(random() % 2), value = std::to_string(random());
+    const std::array<std::string_view, 2> pair{field, value};
+    const Key key(name);
+    const uint64_t choice = random() % 8;
+    source.Begin(++now);
+    source.Find(0, key);
+    if (random() % 10 < deletes) {
+      source.Delete(0, key, "del", false);
+    } else if (choice == 0) {
+      source.Rename(0, key, Key(other));
+    } else if (choice == 1) {
+      source.Copy(0, key, 0, Key(other));
+    } else if (choice == 2) {
+      source.SetExpiry(0, key, now + static_cast<int64_t>(random() % 5000));
+    } else if (name[0] == 's') {
+      source.AppendString(0, key, value);
+    } else if (name[0] == 'l') {
+      source.ListPush(0, key, ListEnd::kRight, pair);
+    } else if (choice < 5) {
+      source.HashExpire(0, key, now + static_cast<int64_t>(random() % 5000), {pair.data(), 1}, "hexpire");
+    } else {
+      source.HashSetKeepExpiry(0, key, pair, "hincrby");
+    }
+    source.End();
+  }
+
+  absl::Status Carry(size_t keys) {
+    const auto pieces = source.running_export()->Take(source, keys);
+    if (!pieces.ok()) return pieces.status();
+    absl::Status status;
+    for (const SlotExport::Piece& piece : *pieces) {
+      std::string body;
+      EncodePiece(piece, &body);
+      SlotImport effects;
+      status.Update(effects.Read(body, slots));
+      target.Begin(now + 3'600'000);
+      for (size_t next = 0; status.ok() && next < effects.size();) status = target.Import(effects, &next, 3);
+      target.ExpireSome(8);
+      target.End();
+    }
+    return status;
+  }
+
+  std::mt19937_64 random;
+  UnixMillis now = kStart;
+  SlotSet slots;
+  FakeLog log;
+  Shard source{{}, nullptr}, target{{}, &log};
+};
+
+TEST(SlotExport, TheCopyAndItsLogEndUpEqualWhileTablesGrowAndShrink) {
+  for (uint64_t seed = 0; seed < 30; ++seed) {
+    SCOPED_TRACE(seed);
+    Move move(seed);
+    for (int i = 0; i < (seed % 2 == 0 ? 1500 : 150); ++i) move.Change(0);
+    move.Begin();
+    while (!move.source.running_export()->scanned()) {
+      for (int i = 0; i < 60; ++i) move.Change(seed % 4 == 0 ? 8 : 1);
+      ASSERT_EQ(move.Carry(1), absl::OkStatus());
+    }
+    Digest wanted = DigestOfSlot(move.source, Key("a").slot);
+    wanted ^= DigestOfSlot(move.source, Key("b").slot);
+    EXPECT_EQ(DigestOf(move.target), wanted);
+    Shard replica({}, nullptr);
+    for (const FakeLog::Record& r : move.log.records) ASSERT_TRUE(replica.ApplyRecord(r.db, r.time, r.body).ok());
+    EXPECT_EQ(DigestOf(replica), wanted);
+  }
+}
+
+TEST(SlotExport, EndsWhenTooMuchWaits) {
+  Move move(1);
+  move.Begin(1000);
+  ASSERT_TRUE(move.Carry(1).ok());
+  for (int i = 0; i < 200; ++i) move.Change(0);
+  EXPECT_TRUE(absl::IsResourceExhausted(move.Carry(1)));
+}
+
+TEST(SlotImport, HiddenKeysAreNotEvictedButCanBeDeleted) {
+  Move move(1);
+  for (int i = 0; i < 500; ++i) move.Change(0);
+  move.Begin();
+  ASSERT_TRUE(move.Carry(1000).ok());
+  Shard& target = move.target;
+  EXPECT_GT(target.KeyCount(0), 100u);
+  EXPECT_EQ(target.VisibleKeyCount(0), 0u);
+  target.Begin(move.now);
+  EXPECT_EQ(target.EvictSome({.first = EvictionRule::First::kAny}, 1000, 10).keys, 0u);
+  for (const char* tag : {"a", "b"}) {
+    for (uint64_t cursor = 0; (cursor = target.DeleteInSlot(Key(tag).slot, cursor, 5)) != 0;) {
+    }
+  }
+  target.End();
+  EXPECT_EQ(target.KeyCount(0), 0u);
+}
+
+TEST(SlotImport, RefusesWhatIsNotAboutItsSlots) {
+  const std::vector<std::vector<std::string_view>> effects = {{"FLUSHALL"},         {"SET", "c", "1"},
+                                                              {"RENAME", "a", "b"}, {"MOVE", "a", "1"},
+                                                              {"LIBRESET"},         {"RESTORE", "a", "0", "junk"}};
+  for (const auto& words : effects) {
+    std::string body;
+    AppendResp(words, &body);
+    EXPECT_TRUE(absl::IsDataLoss(SlotImport().Read(body, Move(1).slots))) << words[0];
+  }
+}
+
+}  // namespace
+}  // namespace skein::storage

@@ -1,0 +1,63 @@
+#include "storage/shard/slot_import.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "storage/base/slot.h"
+#include "storage/keyspace/keyspace.h"
+#include "storage/log/log.h"
+
+namespace skein::storage {
+
+absl::Status SlotImport::Read(std::string_view body, const SlotSet& slots) {
+  parsed_.words.clear();
+  parsed_.effects.clear();
+  values_.clear();
+  if (absl::Status status = ParseEffects({.databases = 1}, 0, body, &parsed_); !status.ok()) return status;
+  values_.resize(size());
+  for (size_t i = 0; i < size(); ++i) {
+    ParsedEffect& e = parsed_.effects[i];
+    if (e.row->keys == 0 || !slots[e.key.slot] || (e.row->keys == 2 && KeySlot(parsed_.words[e.begin]) != e.key.slot)) {
+      return absl::DataLossError(std::string(e.row->name) + " is about something else than a key of the slots");
+    }
+    if (e.row != &RowOf(Verb::kRestore)) continue;
+    PayloadStorage storage;
+    const absl::Status status = DecodeDumpPayload(parsed_.WordsOf(e)[1], &storage).status();
+    if (!status.ok() || storage.entry == nullptr)
+      return absl::DataLossError("a value cannot be read: " + std::string(status.message()));
+    if (storage.entry->type() == ValueType::kStream) e.row = &RowOf(Verb::kRestoreStream);
+    values_[i] = std::move(storage.entry);
+  }
+  return absl::OkStatus();
+}
+
+size_t SlotImport::NextOf(uint32_t shard, uint32_t shards, size_t from) const {
+  while (from < size() && parsed_.effects[from].key.slot % shards != shard) ++from;
+  return from;
+}
+
+absl::Status Shard::Import(SlotImport& effects, size_t* next, size_t most) {
+  for (; (*next = effects.NextOf(index(), options_.count, *next)) < effects.size() && most > 0; ++*next, --most) {
+    const ParsedEffect& e = effects.parsed_.effects[*next];
+    const LoggedEffect::Words words = effects.parsed_.WordsOf(e);
+    if (e.row->level > level_)
+      return absl::FailedPreconditionError("a replica runs an older release: upgrade it first");
+    if (!IsHidden(e.key.slot)) return absl::FailedPreconditionError("the slots are no longer expected here");
+    highest_level_ = std::max(highest_level_, e.row->level);
+    if (log_ != nullptr)
+      log_->AppendEffect(0, e.key.slot, LoggedEffect(e.row->name, {}, {&e.key.bytes, 1}, words, e.row->level));
+    applying_ = true;
+    if (EntryPtr& value = effects.values_[*next]; value != nullptr) {
+      int64_t at = 0;
+      ParseCanonicalInteger(words[0], &at);
+      Restore(0, e.key, value.release(), at == 0 ? kNoExpiry : at, e.event, words[1]);
+    } else {
+      e.row->apply(*this, {0, e.key, words, e.event});
+    }
+    applying_ = false;
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace skein::storage

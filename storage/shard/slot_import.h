@@ -1,0 +1,35 @@
+// A part of a SlotExport's stream, made ready for Shard::Import: checked, its keys hashed and its values decoded. That
+// is most of the work, and any thread can do it.
+#ifndef SKEIN_STORAGE_SHARD_SLOT_IMPORT_H_
+#define SKEIN_STORAGE_SHARD_SLOT_IMPORT_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <string_view>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "storage/rdb/decoder.h"
+#include "storage/shard/parsed_effects.h"
+
+namespace skein::storage {
+
+class SlotImport {
+ public:
+  // Replaces what it held by views of `body`. DataLoss: that is malformed, or touches anything but keys of `slots`.
+  absl::Status Read(std::string_view body, const SlotSet& slots);
+
+  size_t size() const { return parsed_.effects.size(); }
+  // The first effect from `from` on that belongs to this shard; size() if there is none.
+  size_t NextOf(uint32_t shard, uint32_t shards, size_t from) const;
+
+ private:
+  friend class Shard;
+
+  ParsedEffects parsed_;
+  std::vector<EntryPtr> values_;  // by effect: of a RESTORE
+};
+
+}  // namespace skein::storage
+
+#endif  // SKEIN_STORAGE_SHARD_SLOT_IMPORT_H_
