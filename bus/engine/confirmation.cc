@@ -85,7 +85,11 @@ void EngineCore::Answered(Node* from, const proto::Heartbeat& pong) {
   if (!pong.withheld() && self_->record().primary() && pong.your_version() >= primary_since_) {
     table_.agreed_ms(*from) = from->ping_sent_ms;
     if (!pong.no_mandate()) table_.confirmed_ms(*from) = from->ping_sent_ms;
-    if (pong.durable()) from->knows_version = pong.your_version();
+    if (pong.durable()) {
+      from->knows_version = pong.your_version();
+      from->knows_rival = !pong.lasting() && self_->owner();
+      if (pong.lasting() && !pong.no_mandate()) from->committed_version = pong.your_version();
+    }
     const bool since = from->ping_sent_ms >= right_.promoted_ms();
     from->lasting |= pong.lasting() && since;
     if (!right_.established() && pong.yields() && from->id() == right_.predecessor() && since) Establish();
@@ -108,13 +112,13 @@ void EngineCore::Answer(Node* from, uint64_t seq, proto::Heartbeat* pong) {
   const bool stalled = from->stalled_ms >= static_cast<uint64_t>(timeout() / 2);
   pong->set_withheld(stalled || Withheld(*from));
   pong->set_yields(right_.YieldedTo(from->id()));
-  pong->set_durable(durable_ownership_ == ownership_);
-  pong->set_lasting(from->owner() && pong->durable() && !promises_.VotedForRival(*from));
+  pong->set_durable(RecordKept(*from));
+  const bool writes = from->owner() || from->record().imports();
+  pong->set_lasting(writes && pong->durable() && !promises_.VotedForRival(*from));
   // It could not be given when this node stood down.
   own_dirty_ |= right_.ToBeYielded(self_->id()) && self_->record().primary_id == from->id() && MayYieldTo(*from);
   pong->set_no_mandate(!MayVoteAbout(*from));
   // Also if this node does not decide about it: it may be about to make it a witness.
-  const bool writes = from->owner() || from->record().imports();
   if (!pong->withheld() && !pong->no_mandate() && writes) promises_.Add(*from, {from->id(), now(), 0, {}});
 }
 

@@ -173,6 +173,7 @@ class EngineCore final : public Engine {
   void OnForgotten(Node* from, const proto::Forgotten& message);
   void SendRecords(const Node& peer, const std::vector<const Node*>& nodes);
   void PushOwnRecord();
+  std::vector<const Node*> TakersAndSelf() const;
   void RelayNews();
   std::vector<Node*> PickPeers(size_t n);
 
@@ -280,6 +281,10 @@ class EngineCore final : public Engine {
   // record_commit.cc
   // Whether every successor of this primary will know its transfers and reserved epoch. Asks the voters if need be.
   bool CommitRecord();
+  bool MayCommit() const;  // false: a successor may have been elected already
+  bool EnoughToCommit(const NodeTable::Times& confirmed) const;
+  void AskForCommit();
+  bool RecordKept(const Node& of);  // on our disk; if not, and its owner waits for that, it is written now
   void SayRecordsKept();
   std::vector<const Node*> Transferring() const;
   void ReserveEpoch();
@@ -308,6 +313,7 @@ class EngineCore final : public Engine {
 
   // own_electorate.cc
   void TendElectorate();
+  void CountElectorate();
   void LeaveElectorates(const NodeId& gone);
   bool Confirmed(const Electorate::Choice& by);
   void InheritElectorate(const Node& primary);
@@ -323,7 +329,8 @@ class EngineCore final : public Engine {
   void UpdateLease();
   // Else another may decide in our place by now about that node.
   bool MayVoteAbout(const Node& about) const {
-    return !self_->owner() || !about.owner() || about.self || about.record().own_electorate || lease_.MayVote();
+    const bool writes = about.owner() || about.record().imports();
+    return !self_->owner() || !writes || about.self || about.record().own_electorate || lease_.MayVote();
   }
 
   // seeds.cc
@@ -452,7 +459,8 @@ class EngineCore final : public Engine {
     std::vector<NodeId> transferring;  // members whose records want to be committed
     std::vector<NodeId> to_tell;       // of them, who is to hear when our disk has that
     int64_t next_ask_ms = 0, next_verdicts_ms = 0;
-    bool shown = false;  // Topology::transfers_committed
+    bool wanted = false;  // in this step: voters are to be asked
+    bool shown = false;   // Topology::transfers_committed
   } commit_;
 
   // Persistence.

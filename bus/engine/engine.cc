@@ -133,6 +133,7 @@ void EngineCore::Finish() {
   bool gathered = !pace_.Many() || now() - last_persist_ms_ >= kGatherMembersMs;
   if (own_dirty_ || (vote_dirty_ && idle) || (members_dirty_ && idle && gathered)) PersistNow();
   if (push_own_) PushOwnRecord();
+  AskForCommit();
   if (confirm_now_) {
     confirm_now_ = false;
     next_lease_ms_ = 0;
@@ -219,7 +220,8 @@ void EngineCore::OnMessage(const MessageEvent& event) {
     case Body::kTransferVerdict:
       return OnTransferVerdict(m.transfer_verdict());
     case Body::kRecordKept:
-      return Ping(from, Tell::kNothing);
+      from->asked_version = 0;  // see AskForCommit
+      return;
     case Body::kFormation:
       return OnFormation(from, m.formation());
     case Body::kInquiry:

@@ -68,10 +68,7 @@ EngineCore::Taken EngineCore::TakeRecord(std::string_view bytes, Node* from) {
   if (!IsMembers(record, node, from)) return Taken::kOld;
   if (record.config_epoch > current_epoch_) current_epoch_ = record.config_epoch;
   ++ownership_;
-  if (record.wants_commit()) {
-    if (std::ranges::find(commit_.to_tell, record.id) == commit_.to_tell.end()) commit_.to_tell.push_back(record.id);
-    vote_dirty_ |= self_->voter;
-  }
+  vote_dirty_ |= record.wants_commit() && self_->voter;
   owners_dirty_ |= record.wants_commit() || (node != nullptr && node->record().wants_commit());
   if (node == nullptr) {
     node = table_.Add(*read);
@@ -107,6 +104,8 @@ EngineCore::Taken EngineCore::TakeRecord(std::string_view bytes, Node* from) {
     node->loading |= node->record().primary() && !record.primary();
     table_.SetRecord(node, *read);
   }
+  node->taken_at = ownership_;
+  if (record.imports()) node->asked_version = 0;  // see AskForCommit
   if (record.primary()) promises_.ReleaseReplaced(*node);
   news_.push_back(node->id());
   state_dirty_ = publish_ = true;
@@ -162,7 +161,7 @@ void EngineCore::PushOwnRecord() {
   size_t n = push_to_all_ ? table_.size() : table_.size() - 1 <= kPushToAll ? kPushToAll : 2 * kRelayFanout;
   push_to_all_ = false;
   // Who hears that this node has no slots any more, and not yet who has them, would think that nobody does.
-  std::vector<const Node*> said = {self_};
+  std::vector<const Node*> said = TakersAndSelf();
   if (const Node* primary = Primary()) said.insert(said.begin(), primary);
   // The same holds for a single slot, so the records of those who take slots come first.
   const auto say_first = [&](const NodeId& id) {
@@ -171,11 +170,17 @@ void EngineCore::PushOwnRecord() {
   };
   for (const auto& [slot, peer] : migrating_) say_first(peer);
   if (assignee != nullptr) say_first(assignee->id());
+  for (Node* peer : PickPeers(n)) SendRecords(*peer, said);
+}
+
+std::vector<const Node*> EngineCore::TakersAndSelf() const {
+  std::vector<const Node*> nodes;
   for (const Transfer& t : transfers_) {
     const uint16_t taker = owner_[t.slots.front().first];
-    if (t.stage == TransferStage::kLeftOver && taker != kNobody) say_first(table_.At(taker)->id());
+    if (!t.incoming() && taker != kNobody && taker != self_->index) nodes.push_back(table_.At(taker));
   }
-  for (Node* peer : PickPeers(n)) SendRecords(*peer, said);
+  nodes.push_back(self_);
+  return nodes;
 }
 
 // What was new to us is probably new to others. In small clusters the owner has told everyone.

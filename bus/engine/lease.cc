@@ -27,7 +27,11 @@ int64_t Lease::Count(Terms terms, const NodeTable::Times& confirmed) const {
     const Node* replaced = table_->Find(replaced_);
     if (replaced != nullptr && !replaced->record().claims.empty()) return 0;
   }
-  int64_t until = MajorityUntil(electorate_->own_voters(), Others(), confirmed);
+  return std::min(MajorityUntil(electorate_->own_voters(), Others(), confirmed), PastUntil(confirmed));
+}
+
+int64_t Lease::PastUntil(const NodeTable::Times& confirmed) const {
+  int64_t until = INT64_MAX;
   for (const PastElectorate& past : electorate_->past()) {
     std::vector<uint16_t> others;
     for (const NodeId& id : past.others) {

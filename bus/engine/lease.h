@@ -42,6 +42,8 @@ class Lease {
   // Until when answers bind a majority of this node and `count` others, of whom `others` (Node::index) are known;
   // `when` they were asked. 0: there is no such majority.
   int64_t MajorityUntil(const std::vector<uint16_t>& others, size_t count, const NodeTable::Times& when) const;
+  // Until when they bind a majority of each past electorate.
+  int64_t PastUntil(const NodeTable::Times& confirmed) const;
 
   // To be asked by every tick: whether it is time to Update, though nothing has happened.
   bool Due();

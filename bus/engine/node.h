@@ -130,6 +130,7 @@ struct Node {
   uint32_t owned = 0;                            // slots it owns in our view
   bool no_address = false;                       // another node answers at its address
   bool had_replicas = false;                     // so that its loss of them all is noticed
+  bool knows_rival = false;                      // it has voted for a successor of ours that may have won
   Introduction introduce = Introduction::kNone;  // until it knows us
   int64_t direct_ms = 0;                         // last message from it itself
   uint64_t stalled_ms = 0;                       // for how long its data plane has, as it says
@@ -146,6 +147,10 @@ struct Node {
   uint64_t offset = 0;         // sum of its log positions
   // In which Promises::rivals_version_ a heartbeat found that no vote of ours was for a rival of this primary.
   mutable uint64_t no_rival_version = 0;
+  // For committed records (record_commit.cc).
+  uint64_t taken_at = 0;           // EngineCore::ownership_ when its record came
+  uint64_t committed_version = 0;  // of our record: it will vote for no successor that lacks it
+  uint64_t asked_version = 0;      // of our record, when it was last asked for that
   int64_t unanswered_unix_ms = 0;
   Text seen_ip;      // where it was reached, or came from
   Text observed_me;  // the address it says our link comes from

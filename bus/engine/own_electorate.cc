@@ -36,6 +36,22 @@ void EngineCore::TendElectorate() {
   OwnChanged();
 }
 
+// Where all owners decide, this node may hear that a voter has no slots any more before it hears who has them. It
+// would count too few voters, after a long absence none at all. So it obeys those that it had until they have agreed.
+void EngineCore::CountElectorate() {
+  const bool gaps = unassigned_ != 0 && self_->voter && self_->owner() && !self_->record().own_electorate;
+  const std::vector<uint16_t>& voters = electorate_.own_voters();
+  const auto left = [&](uint16_t place) { return !table_.At(place)->owner(); };
+  if (gaps && electorate_.past().empty() && voters.size() >= kFewOwners && std::ranges::any_of(voters, left)) {
+    own_.set_version(own_.version() + 1);  // what they have agreed to before does not count
+    PastElectorate past{{}, own_.version()};
+    for (uint16_t place : voters) past.others.push_back(table_.At(place)->id());
+    electorate_.AddPast(std::move(past));
+    OwnChanged();
+  }
+  electorate_.Count();
+}
+
 // An operator's word that a node is gone for ever: it votes no more, and must not be waited for. What is left needs as
 // many votes as before or one less, and never fewer than a majority of itself.
 void EngineCore::LeaveElectorates(const NodeId& gone) {

@@ -61,7 +61,7 @@ void EngineCore::RebuildOwners() {
     end = RunEnd(owner_.data(), s);
     (owner_[s] == kNobody ? unassigned_ : table_.At(owner_[s])->owned) += end - s;
   }
-  electorate_.Count();
+  CountElectorate();
   FindCluster();
   if (owner_ != before) publish_ = true;
   lease_dirty_ = check_state_ = groups_changed_ = true;
@@ -85,37 +85,40 @@ void EngineCore::RankGivenSlots(SlotSet* lost) {
     }
   }
   if (given.none()) return;
-  struct Rank {
-    uint64_t epoch = 0, config_epoch = 0;
-    const Node* node = nullptr;
-    bool Beats(const Rank& o) const {
-      return o.node == nullptr ||
-             std::tie(epoch, config_epoch, o.node->id()) > std::tie(o.epoch, o.config_epoch, node->id());
-    }
+  struct Claim {
+    uint64_t epoch, config_epoch;
+    const Node* node;
+    SlotSet slots;
+    bool wanted;  // by this node, with the epoch that it is about to have: it can be lost, but wins nothing yet
   };
-  const auto for_claims = [&](const Node& node, SlotSet slots, uint64_t epoch, auto&& call) {
-    const auto each = [&](const SlotSet& some, uint64_t counts) {
-      for (size_t s = some._Find_first(); s < kSlots; s = some._Find_next(s)) call(s, Rank{counts, epoch, &node});
-    };
+  std::vector<Claim> claims;
+  const auto add = [&](const Node& node, SlotSet slots, uint64_t epoch, bool wanted) {
+    slots &= given;
     for (const Transfer& t : node.self ? transfers_ : node.record().transfers) {
       if (t.stage != TransferStage::kGiven) continue;
-      each(slots & ToSet(t.slots), std::min(t.epoch, epoch));
-      slots &= ~ToSet(t.slots);
+      claims.push_back({std::min(t.epoch, epoch), epoch, &node, slots & ToSet(t.slots), wanted});
+      slots &= ~claims.back().slots;
     }
-    each(slots & given, epoch);
-  };
-  std::vector<Rank> best(kSlots);
-  const auto compete = [&](size_t slot, const Rank& rank) {
-    if (!rank.Beats(best[slot])) return;
-    best[slot] = rank;
-    owner_[slot] = rank.node->index;
+    if (slots.any()) claims.push_back({epoch, epoch, &node, slots, wanted});
   };
   for (const auto& node : table_.all()) {
-    if (!node->self) for_claims(*node, ToSet(node->record().claims), node->record().config_epoch, compete);
+    const Record& r = node->record();
+    if (!r.claims.empty()) add(*node, node->self ? OpenClaims() : ToSet(r.claims), r.config_epoch, false);
   }
-  for_claims(*self_, own_claims_ & ~closing_, own_.config_epoch(),
-             [&](size_t slot, const Rank& rank) { lost->set(slot, !rank.Beats(best[slot])); });
-  if (self_->record().primary()) for_claims(*self_, OpenClaims(), self_->record().config_epoch, compete);
+  add(*self_, own_claims_ & ~closing_, own_.config_epoch(), true);
+  std::ranges::sort(claims, [](const Claim& a, const Claim& b) {  // the one that wins comes last
+    return std::tie(a.epoch, a.config_epoch, b.node->id()) < std::tie(b.epoch, b.config_epoch, a.node->id());
+  });
+  *lost &= ~given;
+  SlotSet wanted;
+  for (const Claim& claim : claims) {
+    if (claim.wanted) {
+      wanted |= claim.slots;
+      continue;
+    }
+    if (!claim.node->self) *lost |= wanted & claim.slots;
+    for (SlotRange r : ToRanges(claim.slots)) std::fill(&owner_[r.first], &owner_[r.last] + 1, claim.node->index);
+  }
 }
 
 void EngineCore::ApplyOverrides() {
@@ -234,7 +237,7 @@ void EngineCore::ResolveCollision() {
   uint64_t above = 0;
   bool reserved = false;
   for (const auto& node : table_.all()) {
-    reserved |= epoch != 0 && node->record().reserved_epoch == epoch;
+    reserved |= node->record().config_epoch == epoch && node->record().reserved_epoch != 0;
     above += !node->self && node->record().primary() && node->record().config_epoch == epoch &&
              !node->record().claims.empty() && self_->id() < node->id();
   }

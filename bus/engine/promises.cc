@@ -83,8 +83,10 @@ const Node* Promises::Rival(const CastVote& vote, const Node& primary) const {
   const Node* candidate = table_->Find(vote.candidate);
   if (candidate == nullptr || candidate == &primary || candidate->self) return nullptr;
   if (vote.primary != primary.id() && candidate->record().shard_id != primary.record().shard_id) return nullptr;
-  if (!vote.claims.empty() && !Overlap(vote.claims, primary.record().stake())) return nullptr;
   if (Lost(*candidate, vote.epoch)) return nullptr;
+  // A primary without slots follows any successor, and would drop what it imports.
+  if (primary.record().imports() && primary.record().claims.empty()) return candidate;
+  if (!vote.claims.empty() && !Overlap(vote.claims, primary.record().stake())) return nullptr;
   // Once it is decided, what it has says what it has won: not the vote's claims, which a restart forgets, and of which
   // some may have been given to others since.
   const bool decided = candidate->decided_epoch >= vote.epoch;

@@ -7,37 +7,85 @@
 namespace skein::bus {
 
 bool EngineCore::CommitRecord() {
-  // Voters say when they have it (RecordKept). Asking is for lost messages and older releases.
-  constexpr int64_t kAskAgainMs = 50;
   const Record& said = self_->record();
-  if (said.transfers != transfers_ || said.reserved_epoch != own_.reserved_epoch() || Withheld(*self_)) return false;
-  const bool ask = now() >= commit_.next_ask_ms;
-  if (ask) commit_.next_ask_ms = now() + kAskAgainMs;
+  if (said.transfers != transfers_ || said.reserved_epoch != own_.reserved_epoch()) return false;
+  commit_.wanted = true;
   NodeTable::Times confirmed = table_.confirmed_ms();
+  for (const auto& node : table_.all()) {
+    if (node->committed_version < said.version) confirmed[node->index] = 0;
+  }
+  return EnoughToCommit(confirmed);
+}
+
+bool EngineCore::MayCommit() const {
+  NodeTable::Times confirmed = table_.confirmed_ms();
+  for (const auto& node : table_.all()) {
+    if (node->knows_rival) confirmed[node->index] = 0;
+  }
+  return EnoughToCommit(confirmed);
+}
+
+bool EngineCore::EnoughToCommit(const NodeTable::Times& confirmed) const {
+  if (Withheld(*self_) || promises_.VotedForRival(*self_)) return false;
+  if (self_->owner()) return lease_.Count(LeaseTerms(), confirmed) > now();
+  if (!self_->record().claims.empty() || electorate_.owners() == 0) return false;
   std::vector<uint16_t> voters;
   for (const auto& node : table_.all()) {
-    if (node->knows_version < said.version) confirmed[node->index] = 0;
-    if (node->self || !electorate_.Decides(*node, self_)) continue;
-    voters.push_back(node->index);
-    const bool due = confirmed[node->index] == 0 || now() - confirmed[node->index] > timeout() / 3;
-    if (!ask || !due || node->ping_sent_ms != 0) continue;
-    if (node->knows_version < said.version) SendRecords(*node, {self_});
-    Ping(node.get(), Tell::kNothing);
+    if (!node->self && electorate_.Decides(*node, self_)) voters.push_back(node->index);
   }
-  if (self_->owner()) return lease_.Count(LeaseTerms(), confirmed) > now();
-  return said.claims.empty() && lease_.MajorityUntil(voters, voters.size(), confirmed) > now();
+  return std::min(lease_.MajorityUntil(voters, voters.size(), confirmed), lease_.PastUntil(confirmed)) > now();
+}
+
+// Voters are asked once for each version, and say by themselves when their disks have it. Asking again is for lost
+// messages and older releases. Targets without slots are asked as well, by all owners: they may be voters at any
+// moment, and then no lease must lack their answers.
+void EngineCore::AskForCommit() {
+  constexpr int64_t kAskAgainMs = 50;
+  const bool wanted = std::exchange(commit_.wanted, false);
+  const Record& said = self_->record();
+  if (!wanted && (commit_.transferring.empty() || (!self_->owner() && !said.imports()))) return;
+  const bool again = now() >= commit_.next_ask_ms;
+  if (again) commit_.next_ask_ms = now() + kAskAgainMs;
+  const auto ask = [&](Node* node) {
+    if (node == nullptr || node->self) return;
+    const int64_t confirmed = table_.confirmed_ms(*node);
+    const bool lacks = wanted && node->committed_version < said.version;
+    if (!lacks && confirmed != 0 && now() - confirmed <= timeout() / 3) return;
+    // A second ping would void the answer to the first.
+    if (node->ping_sent_ms != 0) return;
+    if (std::exchange(node->asked_version, said.version) == said.version) {
+      if (!again) return;
+      if (node->knows_version < said.version) SendRecords(*node, TakersAndSelf());
+    }
+    Ping(node, Tell::kNothing);
+  };
+  for (const NodeId& id : commit_.transferring) {
+    if (Node* node = table_.Find(id); node != nullptr && !node->owner() && node->record().imports()) ask(node);
+  }
+  if (!wanted) return;
+  for (const auto& node : table_.all()) {
+    if (electorate_.Decides(*node, self_)) ask(node.get());
+  }
+  for (const PastElectorate& past : electorate_.past()) {
+    for (const NodeId& id : past.others) ask(table_.Find(id));
+  }
+}
+
+bool EngineCore::RecordKept(const Node& of) {
+  if (!of.record().wants_commit()) return durable_ownership_ == ownership_;
+  if (durable_ownership_ >= of.taken_at) return true;
+  if (std::ranges::find(commit_.to_tell, of.id()) == commit_.to_tell.end()) commit_.to_tell.push_back(of.id());
+  vote_dirty_ |= persists_.empty() || persists_.back().ownership < of.taken_at;
+  return false;
 }
 
 void EngineCore::SayRecordsKept() {
-  if (commit_.to_tell.empty()) return;
-  if (durable_ownership_ != ownership_) {
-    vote_dirty_ |= self_->voter;
-    return;
-  }
-  auto message = std::make_shared<proto::BusMessage>();
-  message->mutable_record_kept();
   for (const NodeId& id : std::exchange(commit_.to_tell, {})) {
-    if (const Node* node = table_.Find(id); node != nullptr && self_->voter) SendTo(*node, message);
+    const Node* const node = table_.Find(id);
+    if (node == nullptr || !RecordKept(*node)) continue;
+    auto message = std::make_shared<proto::BusMessage>();
+    message->mutable_record_kept();
+    SendTo(*node, std::move(message));
   }
 }
 
@@ -66,8 +114,12 @@ Node* EngineCore::SuccessorOf(const Node& primary) const {
 }
 
 bool EngineCore::Superseded(const Node& primary) const {
-  const Node* const successor = primary.record().imports() ? SuccessorOf(primary) : nullptr;
-  return successor != nullptr && Overlap(successor->record().stake(), primary.record().stake());
+  const Record& r = primary.record();
+  if (!r.imports()) return false;
+  const bool may_win = election_.open() || promote_epoch_ != 0;
+  if (!primary.self && may_win && own_.shard_id() == r.shard_id.bytes()) return true;
+  const Node* const successor = SuccessorOf(primary);
+  return successor != nullptr && (r.claims.empty() || Overlap(successor->record().stake(), r.stake()));
 }
 
 bool EngineCore::Replaceable(const Node& primary) const {

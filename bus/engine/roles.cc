@@ -61,7 +61,15 @@ void EngineCore::StandDown() {
 }
 
 // A replica stays with its group: it follows whoever took its primary's place, and never another replica.
+// So does a primary without slots: its successor may have none either, before or after a migration.
 void EngineCore::TendRole() {
+  if (started() && self_->record().primary() && own_.primary_id().empty() && own_claims_.none() && importing_.empty()) {
+    if (Node* successor = SuccessorOf(*self_)) {
+      right_.Replaced(self_->id());
+      Follow(successor, "it was elected in the place of this node");
+    }
+    return;
+  }
   Node* primary = Primary();
   if (primary == nullptr || promote_epoch_ != 0 || own_.primary_id() != primary->id().bytes()) return;
   if (!primary->record().primary()) {
@@ -76,7 +84,7 @@ void EngineCore::TendRole() {
       return Follow(owner, absl::StrCat("it has taken over from ", Name(*primary)));
     }
   }
-  if (primary->owned == 0 && !primary->record().transfers.empty()) {
+  if (primary->owned == 0) {
     if (Node* next = SuccessorOf(*primary))
       return Follow(next, absl::StrCat("it has taken over from ", Name(*primary)));
   }

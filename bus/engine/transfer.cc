@@ -31,6 +31,11 @@ SlotSet IncomingSlots(const Transfers& transfers) {
   return slots;
 }
 
+bool AnyGiven(const Transfers& transfers, const std::vector<SlotRange>& slots) {
+  return std::ranges::any_of(
+      transfers, [&](const Transfer& t) { return t.stage == TransferStage::kGiven && Overlap(t.slots, slots); });
+}
+
 Transfers Inherited(Transfers transfers) {
   for (Transfer& t : transfers) {
     if (t.stage == TransferStage::kExpected) t.stage = TransferStage::kInDoubt;

@@ -29,6 +29,7 @@ const Transfer* FindTransfer(const Transfers& transfers, const NodeId& id);
 Transfer* FindTransfer(Transfers& transfers, const NodeId& id);
 SlotSet SlotsIn(const Transfers& transfers);
 SlotSet IncomingSlots(const Transfers& transfers);
+bool AnyGiven(const Transfers& transfers, const std::vector<SlotRange>& slots);
 // What they are to a successor, or after a restart: their jobs have ended.
 Transfers Inherited(Transfers transfers);
 

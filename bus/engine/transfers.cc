@@ -72,9 +72,15 @@ std::string EngineCore::Expect(Transfer transfer, const Node& source) {
   if (std::string why = WhyNoTransfer(transfer, source); !why.empty()) return why;
   if (own_claims_.none() && IncomingSlots(transfers_).none()) {
     // From now on the owners may replace this node. What they have answered so far has promised nothing.
+    if (own_.witnesses_size() >= static_cast<int>(kFewOwners)) {
+      // Its last witnesses may have elected a successor that no owner knows of.
+      if (electorate_.past().size() >= kMaxPastElectorates) return "TRYAGAIN former voters have not answered yet";
+      PastElectorate past{{}, own_.version() + 1};
+      for (const std::string& bytes : own_.witnesses()) past.others.push_back(*NodeId::FromBytes(bytes));
+      electorate_.AddPast(std::move(past));
+    }
     own_.set_own_electorate(false);
     own_.clear_witnesses();
-    electorate_.ClearPast();
     primary_since_ = own_.version() + 1;
     for (const auto& node : table_.all()) table_.confirmed_ms(*node) = table_.agreed_ms(*node) = 0;
   }
@@ -94,6 +100,7 @@ std::string EngineCore::Give(Transfer transfer, const Node& target, bool only_as
   }
   if (lease_.over() || freeze_.until_ms != 0) return "TRYAGAIN this primary may not write at the moment";
   if (retry_persist_ms_ != 0) return "TRYAGAIN the cluster configuration cannot be saved";
+  if (!MayCommit()) return "TRYAGAIN a replica of this primary may have been elected: bring it back, or forget it";
   if (only_ask) return "";
   transfer.stage = TransferStage::kGiven;
   transfer.epoch = own_.config_epoch();
@@ -128,12 +135,6 @@ void EngineCore::Take(Transfer* transfer, uint64_t above_epoch) {
 
 void EngineCore::TendTransfers() {
   if (!started() || promote_epoch_ != 0 || !self_->record().primary() || !own_.primary_id().empty()) return;
-  if (!transfers_.empty() && own_claims_.none()) {
-    if (Node* successor = SuccessorOf(*self_)) {
-      right_.Replaced(self_->id());
-      return Follow(successor, "it has taken over during a migration");
-    }
-  }
   const bool reserved = own_.reserved_epoch() > own_.config_epoch();
   const bool committed = (reserved || !transfers_.empty()) && CommitRecord();
   if (reserved && committed && closing_.none()) SetConfigEpoch(own_.reserved_epoch(), "reserved for a migration");
@@ -176,6 +177,8 @@ void EngineCore::SendVerdicts() {
       if (!theirs.awaits_verdict() || owner_[theirs.slots.front().first] != self_->index) continue;
       const Transfer* const ours = FindTransfer(transfers_, theirs.id);
       if (ours != nullptr ? ours->stage != TransferStage::kGiven : theirs.stage != TransferStage::kInDoubt) continue;
+      // Slots that were given to another may be that one's by now, and given on.
+      if (ours == nullptr && AnyGiven(transfers_, theirs.slots)) continue;
       if (!CommitRecord()) return;
       if (ours == nullptr) refused_transfers_.Add(theirs.id, INT64_MAX);
       auto message = std::make_shared<proto::BusMessage>();
