@@ -71,6 +71,7 @@ void World::CheckPublish(int n, const bus::Topology& t) {
     // Clients are sent there.
     if (!member.myself && member.ip().empty()) return Broken("a member without an address was published");
   }
+  if (always_ok && !t.ok) return Broken("node " + std::to_string(n) + " calls the cluster down: " + t.why_not_ok);
   if (me.id() != node.own_id) {
     node.own_id = me.id();
     node.epoch = node.said_version = node.said_epoch = 0;

@@ -20,6 +20,7 @@ void World::PlaneStops(int n) {
   node.healthy = true;
   node.stalled.clear();
   node.writable_until = node.frozen_until = node.applied_at = 0;
+  node.applied_topology = nullptr;
   node.applied_ok = false;
   node.applied_primary = true;
   node.applied.reset();
@@ -94,6 +95,7 @@ void World::Follow(int n) {
   if (node.synced_at >= 0 && now_ < node.synced_at) return;
   node.synced_at = -1;
   node.contact_at = now_;
+  if (on_replicated) on_replicated(n, p);
   node.log = primary.log;
   node.position = primary.fed_position > node.position || !continues ? primary.fed_position : node.position;
 }
@@ -112,8 +114,10 @@ void World::Publish(int n, bus::TopologyPtr topology) {
   wheel_.Add(at, std::move(h));
 }
 
-void World::Apply(int n, const bus::Topology& t) {
+void World::Apply(int n, const bus::TopologyPtr& topology) {
   SimNode& node = *nodes_[n];
+  node.applied_topology = topology;
+  const bus::Topology& t = *topology;
   const bus::TopologyNode& me = t.me();
   bool same = me.slots.size() == node.applied_ranges.size() && t.ok == node.applied_ok;
   for (size_t i = 0; same && i < me.slots.size(); ++i) {
@@ -181,6 +185,10 @@ bool World::Owns(int n) const {
 
 bool World::Follows(int n, int primary) const { return nodes_[n]->follows == nodes_[primary]->own_id; }
 
+bool World::Runs(int n) const { return nodes_[n]->up && !nodes_[n]->frozen && nodes_[n]->healthy; }
+
+const bus::TopologyPtr& World::applied(int n) const { return nodes_[n]->applied_topology; }
+
 bool World::Accepts(int n) const {
   const SimNode& node = *nodes_[n];
   if (!node.up || node.frozen || !node.healthy || !node.applied_ok || !node.applied_primary) return false;
@@ -198,6 +206,7 @@ void World::CheckAccepts(int n) {
   for (int other = 0; other < size(); ++other) {
     if (other == n || !Accepts(other)) continue;
     bus::SlotSet both = node.applied & nodes_[other]->applied & ~excused_;
+    if (both.any() && closed_slots) both &= ~(closed_slots(n) | closed_slots(other));
     if (both.none()) continue;
     return Broken("nodes " + std::to_string(n) + " and " + std::to_string(other) + " both accept writes for slot " +
                   std::to_string(both._Find_first()));

@@ -14,6 +14,7 @@ struct Outcome {
   std::string failure;  // "" if all held
   std::string trace;    // of the last events, if not
   uint64_t hash = 0, steps = 0;
+  uint64_t migrations = 0;  // whose jobs saw them succeed
   int64_t virtual_ms = 0, formed_ms = 0, healed_ms = 0;
   DataStats data;
 };

@@ -14,6 +14,7 @@
 #include <thread>
 
 #include "tests/sim/figures.h"
+#include "tests/sim/migrations.h"
 #include "tests/sim/orders.h"
 #include "tests/sim/scenario.h"
 #include "tests/sim/starts.h"
@@ -32,6 +33,7 @@ DEFINE_string(only, "", "one figure: formation, promotion, accusations, bytes or
 DEFINE_string(plant, "", "an error to plant, or all");
 DEFINE_bool(storms, false, "with --rounds, --minutes and --plant: storms; seeds from 1000000000 on are");
 DEFINE_bool(starts, false, "with --rounds and --minutes: many new nodes at once; seeds from 2000000000 on are");
+DEFINE_bool(migrations, false, "with --rounds and --minutes: slots that move; seeds from 3000000000 on are");
 DEFINE_bool(orders, false,
             "every order in which the first messages of --nodes new nodes can come, of which --late are late");
 DEFINE_int32(late, 2, "with --orders");
@@ -46,7 +48,7 @@ namespace {
 
 int Replay(uint64_t seed) {
   if (seed >= kStarts) {
-    const Outcome out = RunStart(seed);
+    const Outcome out = seed >= kMigrations ? RunMigrations(seed) : RunStart(seed);
     std::printf("%s%s\n", out.trace.c_str(), out.failure.empty() ? "holds" : out.failure.c_str());
     return out.failure.empty() ? 0 : 1;
   }
@@ -70,16 +72,17 @@ int Campaign() {
   auto minutes = [&] { return std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count() / 60; };
   std::atomic<uint64_t> next{FLAGS_seed};
   std::mutex mutex;
-  uint64_t seeds = 0, failed = 0, steps = 0;
+  uint64_t seeds = 0, failed = 0, steps = 0, migrations = 0;
   int64_t virtual_ms = 0, formed = 0, healed = 0;
   DataStats data;
   auto work = [&] {
     for (;;) {
       uint64_t seed = next.fetch_add(1);
       if (FLAGS_rounds > 0 ? seed >= FLAGS_seed + FLAGS_rounds : minutes() >= FLAGS_minutes) return;
-      Outcome out = RunScenario(seed, FLAGS_nodes);
+      Outcome out = seed >= kMigrations ? RunMigrations(seed) : RunScenario(seed, FLAGS_nodes);
       std::lock_guard lock(mutex);
       ++seeds;
+      migrations += out.migrations;
       steps += out.steps;
       virtual_ms += out.virtual_ms;
       formed = std::max(formed, out.formed_ms);
@@ -106,6 +109,7 @@ int Campaign() {
   row("virtual time", static_cast<double>(virtual_ms) / 3.6e6, "hours");
   row("engine steps", static_cast<double>(steps), "");
   row("promotions", static_cast<double>(data.promotions), "");
+  row("migrations", static_cast<double>(migrations), "");
   row("writes acknowledged", static_cast<double>(data.written), "");
   row("of them lost by promotions", static_cast<double>(data.lost), "");
   row("full synchronisations", static_cast<double>(data.full_syncs), "");
@@ -154,6 +158,7 @@ int main(int argc, char** argv) {
   gflags::ParseCommandLineFlags(&argc, &argv, true);
   if (FLAGS_storms && FLAGS_seed < skein::sim::kStorms) FLAGS_seed += skein::sim::kStorms;
   if (FLAGS_starts && FLAGS_seed < skein::sim::kStarts) FLAGS_seed += skein::sim::kStarts;
+  if (FLAGS_migrations && FLAGS_seed < skein::sim::kMigrations) FLAGS_seed += skein::sim::kMigrations;
   if (FLAGS_orders) return skein::sim::AllOrders();
   if (FLAGS_calm) {
     double seconds = FLAGS_hours * 3600 + FLAGS_minutes * 60;

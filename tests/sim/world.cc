@@ -8,12 +8,12 @@
 #include "bus/engine/node.h"
 #include "proto/bus.pb.h"
 #include "proto/node_state.pb.h"
+#include "tests/sim/keys.h"
 #include "tests/sim/released.h"
 #include "tests/sim/world_parts.h"
 
 namespace skein::sim {
 namespace {
-constexpr size_t kTraceLines = 400;
 constexpr int kLeaveOutTicks = 100;  // from so many nodes on
 }  // namespace
 
@@ -27,7 +27,7 @@ void World::Log(std::string line) {
   hash_ = bus::Mix(hash_ ^ std::hash<std::string>()(line));
   if (quiet) return;
   trace_.push_back(std::to_string(now_) + " " + std::move(line));
-  if (trace_.size() > kTraceLines) trace_.pop_front();
+  if (trace_.size() > trace_lines) trace_.pop_front();
 }
 
 std::string World::Trace() const {
@@ -77,10 +77,10 @@ void World::Happen(Happening& h) {
       if (!node.up || node.life != h.life) return;
       auto topology = std::static_pointer_cast<const bus::Topology>(h.data);
       if (!node.healthy || node.frozen) {
-        node.stalled.push_back([this, n = h.node, topology] { Apply(n, *topology); });
+        node.stalled.push_back([this, n = h.node, topology] { Apply(n, topology); });
         return;
       }
-      return Apply(h.node, *topology);
+      return Apply(h.node, topology);
     }
     case Happening::kCall: {
       std::function<void()> run = std::move(calls_[h.number]);
@@ -136,7 +136,8 @@ void World::Upgrade(int n) {
   Start(n, node.disk);
 }
 
-void World::AddCluster(int primaries, int replicas) {
+void World::AddCluster(int primaries, int replicas, int without_slots) {
+  const int owners = primaries - without_slots;
   int first = size(), n = primaries + replicas;
   std::vector<std::string> records;
   std::vector<bus::NodeId> ids, shards;
@@ -157,11 +158,11 @@ void World::AddCluster(int primaries, int replicas) {
     r.set_version(1);
     r.set_cluster_id(ids[0].Bytes());
     r.set_cluster_epoch(static_cast<uint64_t>(primaries));
-    if (i < primaries) {
+    if (i < owners) {
       r.set_config_epoch(static_cast<uint64_t>(i) + 1);
-      r.add_slot_ranges(static_cast<uint32_t>(int64_t{kSlots} * i / primaries));
-      r.add_slot_ranges(static_cast<uint32_t>(int64_t{kSlots} * (i + 1) / primaries - 1));
-    } else {
+      r.add_slot_ranges(static_cast<uint32_t>(int64_t{kSlots} * i / owners));
+      r.add_slot_ranges(static_cast<uint32_t>(int64_t{kSlots} * (i + 1) / owners - 1));
+    } else if (i >= primaries) {
       r.set_primary_id(ids[i % primaries].Bytes());
     }
     records.push_back(r.SerializeAsString());
@@ -242,6 +243,8 @@ int64_t World::CalmUntil(int n) const {
 }
 
 bool World::up(int n) const { return nodes_[n]->up; }
+uint32_t World::life(int n) const { return nodes_[n]->life; }
+void World::SetDiskFull(int n, bool full) { nodes_[n]->disk_full = full; }
 const std::string& World::ip(int n) const { return nodes_[n]->ip; }
 std::string World::id(int n) const { return nodes_[n]->own_id; }
 int World::Find(const std::string& id) const {
@@ -414,13 +417,14 @@ void World::Do(int n, bus::Effect& effect) {
   } else if (auto* until = std::get_if<bus::WritableUntilEffect>(&effect)) {
     bool over = node.writable_until <= clock(n);
     node.writable_until = until->mono_ms;
+    if (always_ok && until->mono_ms <= clock(n)) Broken("node " + std::to_string(n) + " has lost its write lease");
     if (over) CheckAccepts(n);
   } else if (auto* note = std::get_if<bus::NoteEffect>(&effect)) {
     if (on_note) on_note(n, *note);
     Log(std::to_string(n) + ": " + note->text);
     if (quiet) return;
     notes_.emplace_back(n, std::move(note->text));
-    if (notes_.size() > kTraceLines) notes_.pop_front();
+    if (notes_.size() > trace_lines) notes_.pop_front();
   } else if (auto* promote = std::get_if<bus::PromoteEffect>(&effect)) {
     Promote(n, promote->epoch);
   } else if (auto* freeze = std::get_if<bus::FreezeWritesEffect>(&effect)) {
@@ -431,7 +435,7 @@ void World::Do(int n, bus::Effect& effect) {
 }
 
 void World::Persist(int n, const bus::PersistEffect& persist) {
-  bool fail = Chance(faults.persist_fail);
+  bool fail = Chance(faults.persist_fail) || nodes_[n]->disk_full;
   int64_t at = now_ + (Late() ? late_ms : Between(faults.persist_min, faults.persist_max));
   if (plant == Plant::kEarlyPersisted && !fail) {
     At(now_, [this, n, life = nodes_[n]->life, id = persist.id] { Feed(n, life, bus::PersistedEvent{id}); });
@@ -444,10 +448,28 @@ void World::Persist(int n, const bus::PersistEffect& persist) {
     if (id > node.disk_id) {
       node.disk_id = id;
       node.disk_before = node.disk;
+      const uint64_t version = node.disk_version;
       SetDisk(&node, state);
+      if (closed_slots && node.disk_version != version) Log(std::to_string(n) + " has written " + RecordOnDisk(n));
     }
     Feed(n, life, bus::PersistedEvent{id});
   });
+}
+
+std::string World::RecordOnDisk(int n) const {
+  using std::to_string;
+  const absl::StatusOr<bus::Record> r = bus::ReadRecord(nodes_[n]->disk_record);
+  if (!r.ok()) return "nothing";
+  std::string text = "v" + to_string(r->version);
+  if (!r->primary()) return text + " replica of " + to_string(Find(r->primary_id.Hex()));
+  text += " epoch " + to_string(r->config_epoch) + " elected " + to_string(r->elected_epoch) + " reserved " +
+          to_string(r->reserved_epoch) + " parts " + PartsOf(r->claims).to_string();
+  if (r->own_electorate) text += " witnesses";
+  for (const bus::NodeId& id : r->witnesses) text += " " + to_string(Find(id.Hex()));
+  for (const bus::Transfer& t : r->transfers) {
+    text += ", " + t.id.Hex().substr(0, 4) + " " + proto::Transfer::Stage_Name(static_cast<int>(t.stage));
+  }
+  return text;
 }
 
 void World::SetDisk(SimNode* node, bus::StatePtr state) {

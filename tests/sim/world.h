@@ -86,15 +86,18 @@ class World {
   std::function<void(int, bus::EngineOptions*)> configure;
   void Upgrade(int n);
   // Starts a whole cluster from the state that it would have on disk: first `primaries` that share the slots, then as
-  // many replicas, each of the next primary in turn.
-  void AddCluster(int primaries, int replicas);
+  // many replicas, each of the next primary in turn. The last `without_slots` of the primaries get no share.
+  void AddCluster(int primaries, int replicas, int without_slots = 0);
   int size() const { return static_cast<int>(nodes_.size()); }
   bool up(int n) const;
+  uint32_t life(int n) const;  // changes with each crash and start
   void Crash(int n);
   void Restart(int n, bool new_ip = false, bool lose_disk = false);
   void Freeze(int n);
   void Thaw(int n);
   void SetHealthy(int n, bool healthy);  // of the data plane: a stalled one neither writes nor applies anything
+  void SetDiskFull(int n, bool full);
+  std::string RecordOnDisk(int n) const;  // for people
   // Its clock: `rate_ppm` faster than true time. Of a node that is not up: a clock that runs does not jump.
   void SetClock(int n, int64_t offset_ms, int64_t rate_ppm);
   void JumpUnix(int n, int64_t ms);
@@ -119,6 +122,12 @@ class World {
   uint64_t position(int n) const;
   bool Owns(int n) const;  // any slot, by its data plane
   bool Follows(int n, int primary) const;
+  void Follow(int n);                            // a replica catches up now, and not with its next tick
+  bool Runs(int n) const;                        // it is up, and neither frozen nor stalled
+  const bus::TopologyPtr& applied(int n) const;  // the topology that it goes by; null: none yet
+  std::function<void(int replica, int primary)> on_replicated;
+  // Slots that a node owns and does not serve.
+  std::function<bus::SlotSet(int)> closed_slots;
 
   // ---- Network
   Faults faults;
@@ -129,6 +138,8 @@ class World {
   int64_t late_ms = 0;
   uint64_t begun() const { return begun_; }
   void Heal();
+  // When a message between two data planes arrives that is sent now; INT64_MAX: never.
+  int64_t Arrival(int from, int to) { return IsCut(from, to) || Chance(faults.loss) ? INT64_MAX : now_ + Delay(); }
 
   // ---- Time
   int64_t now() const { return now_; }
@@ -140,13 +151,16 @@ class World {
 
   // ---- What should hold
   const std::string& failure() const { return failure_; }  // the first invariant broken, or ""
+  void Broken(std::string what);
+  bool always_ok = false;  // no node may call the cluster down, or lose its write lease
   // What keeps the nodes that are up from agreeing that all is well, or "".
   std::string Disagreement(bool need_ok = true) const;
   // Called for every note, with its node.
   std::function<void(int, const bus::NoteEffect&)> on_note;
   // NoteEffects since the last call, each with the number of its node; only the newest are kept.
   std::vector<std::pair<int, std::string>> TakeNotes();
-  bool quiet = false;                      // no trace
+  bool quiet = false;  // no trace
+  size_t trace_lines = 400;
   std::string Trace() const;               // the last events
   uint64_t hash() const { return hash_; }  // over everything that happened
   uint64_t steps() const { return steps_; }
@@ -185,7 +199,6 @@ class World {
   void Do(int n, bus::Effect& effect);
   void Persist(int n, const bus::PersistEffect& persist);
   void SetDisk(SimNode* node, bus::StatePtr state);
-  void Broken(std::string what);
   bool Late();
   int64_t Delay();
   int64_t Between(int64_t lo, int64_t hi) { return lo + static_cast<int64_t>(random_.Below(hi - lo + 1)); }
@@ -208,9 +221,8 @@ class World {
   // plane.cc
   void PlaneTick(int n);
   void PlaneStops(int n);
-  void Follow(int n);
   void Publish(int n, bus::TopologyPtr topology);
-  void Apply(int n, const bus::Topology& topology);
+  void Apply(int n, const bus::TopologyPtr& topology);
   void Promote(int n, uint64_t epoch);
   void Opened(int n, uint64_t epoch);
   void FreezeWrites(int n, int64_t until);

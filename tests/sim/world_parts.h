@@ -37,6 +37,7 @@ struct alignas(64) World::SimNode {
   bus::StatePtr disk, disk_before;
   uint64_t disk_id = 0;  // of the Persist effect of this life that is on disk
   uint64_t disk_version = 0;
+  bool disk_full = false;
   std::string disk_record;
   bus::SlotSet disk_claims;
 
@@ -64,6 +65,7 @@ struct alignas(64) World::SimNode {
   int64_t frozen_until = 0;    // by its clock
   int64_t applied_at = 0;      // topologies are applied in order
   std::deque<std::function<void()>> stalled;
+  bus::TopologyPtr applied_topology;
   bool applied_ok = false, applied_primary = true;
   bus::SlotSet applied;  // slots open in its shards
   std::vector<std::pair<uint16_t, uint16_t>> applied_ranges;
