@@ -62,7 +62,7 @@ def move(source: harness.Node, target: harness.Node, *ranges: int) -> None:
 
 def stored(node: harness.Node, slots: Iterable[int]) -> int:
     """Keys in these slots, those that clients cannot see included."""
-    return sum(typed_keys.call_all(node, [["CLUSTER", "COUNTKEYSINSLOT", slot] for slot in slots]))
+    return sum(node.call("CLUSTER", "COUNTKEYSINSLOT", slot) for slot in slots)
 
 
 def join(nodes: list[harness.Node], newcomer: harness.Node, primary: harness.Node | None = None) -> harness.Node:
