@@ -13,13 +13,14 @@
 #include "node/node.h"
 #include "node/slot_stats.h"
 #include "storage/base/slot.h"
+#include "storage/keyspace/keyspace.h"
 
 namespace skein::node {
 namespace {
 
 struct Row {
   uint16_t slot;
-  uint64_t keys = 0, usec = 0, bytes_in = 0, bytes_out = 0;
+  uint64_t keys = 0, memory = 0, usec = 0, bytes_in = 0, bytes_out = 0;
 };
 using Metric = uint64_t Row::*;
 
@@ -52,6 +53,7 @@ bool ParseRange(Call& call, Query* query) {
 
 Metric MetricOf(std::string_view word, bool all) {
   if (IsWord(word, "KEY-COUNT")) return &Row::keys;
+  if (IsWord(word, "MEMORY-BYTES")) return &Row::memory;
   if (!all) return nullptr;
   if (IsWord(word, "CPU-USEC")) return &Row::usec;
   if (IsWord(word, "NETWORK-BYTES-IN")) return &Row::bytes_in;
@@ -99,6 +101,7 @@ std::vector<Row> RowsOf(Loop& loop, const Query& query, uint32_t shards) {
       if (owner == bus::kNobody || topology.owner[slot] != owner) continue;
       Row row{.slot = static_cast<uint16_t>(slot)};
       row.keys = shard.KeyCountInSlot(0, row.slot);
+      row.memory = shard.keyspace().db(0).bytes_in_slot(row.slot);
       if (const SlotStats* stats = loop.slot_stats()) {
         const SlotUse& use = (*stats)[row.slot];
         row.usec = static_cast<uint64_t>(loop.NanosOf(use.cycles) / 1000);
@@ -117,13 +120,18 @@ void Write(std::vector<Row> rows, const Query& query, ReplyWriter& reply) {
     return (a.*query.order_by < b.*query.order_by) != query.descending;
   });
   if (rows.size() > static_cast<size_t>(query.limit)) rows.resize(static_cast<size_t>(query.limit));
+  const bool memory = query.order_by == &Row::memory;  // other replies have the fields that Valkey's have
   reply.Array(rows.size());
   for (const Row& row : rows) {
     reply.Array(2);
     reply.Integer(row.slot);
-    reply.Map(query.all_metrics ? 4 : 1);
+    reply.Map((query.all_metrics ? 4 : 1) + (memory ? 1 : 0));
     reply.Bulk("key-count");
     reply.Integer(static_cast<int64_t>(row.keys));
+    if (memory) {
+      reply.Bulk("memory-bytes");
+      reply.Integer(static_cast<int64_t>(row.memory));
+    }
     if (!query.all_metrics) continue;
     reply.Bulk("cpu-usec");
     reply.Integer(static_cast<int64_t>(row.usec));

@@ -64,6 +64,12 @@ void Database::UpdateIndexes(uint64_t hash, const Indexed& before, const Indexed
   }
 }
 
+uint64_t Database::bytes_in_slot(uint16_t slot) const {
+  const uint32_t local = LocalOf(slot);
+  const Page* const page = pages_[local / kPageSlots].page;
+  return page == nullptr ? 0 : page->entry_bytes[local % kPageSlots];
+}
+
 void Database::InsertIntoTable(const Key& key, Entry* entry) {
   const uint32_t local = LocalOf(key.slot);
   DCHECK_EQ(SlotOf(local), key.slot) << "not a slot of this shard";
@@ -81,7 +87,7 @@ void Database::InsertIntoTable(const Key& key, Entry* entry) {
 
 void Database::Insert(const Key& key, Entry* entry) {
   InsertIntoTable(key, entry);
-  CountEntryBytes(entry->memory_usage());
+  CountEntryBytes(key.slot, entry->memory_usage());
   UpdateIndexes(key.hash, Indexed(), Indexed(entry));
 }
 
@@ -95,7 +101,7 @@ Entry* Database::Extract(const Key& key) {
   Entry* const entry = at.entry();
   UpdateIndexes(key.hash, Indexed(entry), Indexed());
   table.Erase(at, &context_);
-  CountEntryBytes(-entry->memory_usage());
+  CountEntryBytes(key.slot, -entry->memory_usage());
   --keys_;
   --ref.keys;
   if (table.size() == 0) ref.occupied &= ~(uint64_t{1} << (local % kPageSlots));
@@ -132,7 +138,7 @@ Entry* Database::Put(const Key& key, const StringValue& value, UnixMillis expire
     return nullptr;
   }
   Entry* const fresh = EntryOps::NewString(key.bytes, value, expire_at, access);
-  CountEntryBytes(fresh->memory_usage() - old->memory_usage());
+  CountEntryBytes(key.slot, fresh->memory_usage() - old->memory_usage());
   MutableTable(key.slot).Replace(at, fresh, &context_);
   UpdateIndexes(key.hash, before, Indexed(fresh));
   return old;
@@ -284,7 +290,7 @@ bool Database::FreeSome(size_t entries, Reclaimer* large) {
     Table& table = ref.page->tables[i];
     if (table.buckets() != 0) Table::BeforeBucketChange(table.BucketAt(table.buckets() - 1), &context_);
     const bool more = table.PopBucket(&context_, [&](Entry* entry) {
-      CountEntryBytes(-entry->memory_usage());
+      CountEntryBytes(SlotOf(free_page_ * kPageSlots + static_cast<uint32_t>(i)), -entry->memory_usage());
       --keys_;
       ++freed;
       if (large != nullptr) {

@@ -58,7 +58,7 @@ class Database {
     const Indexed before(old);
     const size_t usage = old->memory_usage();
     Entry* const fresh = change(old);
-    CountEntryBytes(fresh->memory_usage() - usage);
+    CountEntryBytes(key.slot, fresh->memory_usage() - usage);
     if (fresh != old) MutableTable(key.slot).Replace(at, fresh, &context_);
     UpdateIndexes(key.hash, before, Indexed(fresh));
   }
@@ -88,6 +88,8 @@ class Database {
   // ---- All keys ----------------------------------------------------------------------------------------------------
   uint64_t size() const { return keys_; }
   uint64_t size_in_slot(uint16_t slot) const { return SlotTable(slot).size(); }
+  // Of its entries with their values, without the table.
+  uint64_t bytes_in_slot(uint16_t slot) const;
   uint64_t expiring() const { return expires_.size(); }
   // The mean of the expiry times; 0 if there are none.
   UnixMillis mean_expiry() const;
@@ -146,6 +148,7 @@ class Database {
   static constexpr uint32_t kPageSlots = 64;
   struct Page {
     Table tables[kPageSlots];
+    uint64_t entry_bytes[kPageSlots] = {};
   };
   // A page with its summary, which says what is worth a look without touching the tables.
   struct PageRef {
@@ -184,8 +187,11 @@ class Database {
     UnixMillis expire_at = kNoExpiry;
     UnixMillis part_due = kNoExpiry;
   };
-  // Below 0 it wraps around, and back again.
-  void CountEntryBytes(uint64_t more) {
+  // Below 0 it wraps around, and back again. The slot has a page.
+  void CountEntryBytes(uint16_t slot, uint64_t more) {
+    if (more == 0) return;
+    const uint32_t local = LocalOf(slot);
+    pages_[local / kPageSlots].page->entry_bytes[local % kPageSlots] += more;
     entry_bytes_ += more;
     *sum_ += more;
   }
