@@ -81,6 +81,14 @@ struct SettingsCommand {
   uint32_t migration_barrier = 1;
   bool allow_replica_migration = true;
 };
+// cluster-primaries, cluster-replicas and cluster-auto-balance: said after the start, and when they change.
+struct ScaleCommand {
+  uint32_t primaries = 0, replicas = 0;
+  bool auto_balance = false;
+  friend bool operator==(const ScaleCommand&, const ScaleCommand&) = default;
+};
+// CLUSTER DRAIN [SLOTS | NODE | CANCEL]; kFilled is the balancer's word that this group has its share.
+enum class MarkCommand : uint8_t { kDrainSlots, kDrainNode, kCancelDrain, kFilled };
 // cluster-seeds: replaces those there were.
 struct SeedsCommand {
   std::vector<Seed> seeds;
@@ -111,7 +119,7 @@ using OperatorCommand =
     std::variant<MeetCommand, ForgetCommand, ResetCommand, AddSlotsCommand, DelSlotsCommand, FlushSlotsCommand,
                  BumpEpochCommand, SetConfigEpochCommand, SaveConfigCommand, CountFailureReportsCommand, SetSlotCommand,
                  AnnounceCommand, SettingsCommand, SeedsCommand, ReplicateCommand, FailoverCommand, HandOverCommand,
-                 InquireCommand>;
+                 InquireCommand, ScaleCommand, MarkCommand>;
 
 // The reply, RESP-neutral: an error text (with its code: "ERR Slot 5 is already busy"), a status ("OK", "BUMPED 3"), or
 // a number.

@@ -33,6 +33,19 @@ struct MemberIdentity {
   std::string zone = "";      // availability-zone, or empty
 };
 
+// Whether a replica group shall gain slots or lose them (engine/scaling.cc). The numbers are part of the protocol.
+enum class GroupStage : uint8_t {
+  kNone = 0,
+  kForming = 1,   // new, and waits for its replicas
+  kFilling = 2,   // new, and gets its share of the slots
+  kSettled = 3,   // has had its share: it gets no second one if an operator empties it
+  kDraining = 4,  // gives all its slots away
+};
+inline GroupStage ToGroupStage(uint32_t number) {
+  return number <= static_cast<uint32_t>(GroupStage::kDraining) ? static_cast<GroupStage>(number) : GroupStage::kNone;
+}
+inline bool IsJoining(GroupStage stage) { return stage == GroupStage::kForming || stage == GroupStage::kFilling; }
+
 struct TopologyNode {
   std::shared_ptr<const MemberIdentity> identity;  // never null in a snapshot
   const std::string& id() const { return identity->id; }
@@ -55,6 +68,8 @@ struct TopologyNode {
   bool handshake = false;  // met, not yet proven
   bool no_address = false;
   bool no_failover = false;
+  GroupStage stage = GroupStage::kNone;
+  bool leaving = false;  // CLUSTER DRAIN NODE
   bool loading = false;  // a replica whose data is not whole: it answers no reads
   bool link_up = false;  // outbound link connected
   uint64_t config_epoch = 0;

@@ -347,6 +347,15 @@ class EngineCore final : public Engine {
   Node* PlaceToFill(uint32_t* has) const;
   void FillPlace();
 
+  // scaling.cc
+  void On(uint64_t request, const ScaleCommand& c);
+  void On(uint64_t request, MarkCommand c);
+  void SetStage(GroupStage stage, const char* why);
+  void TendScaling();
+  void TendNewGroup();
+  void TakePartAgain();
+  const Node* NextFounder() const;  // the node that shall start a new group now, or null
+
   // operator.cc
   bool ReadRanges(uint64_t request, const std::vector<SlotRange>& ranges, bool del, SlotSet* slots);
   bool SlotBusy(uint16_t slot) const;
@@ -471,6 +480,8 @@ class EngineCore final : public Engine {
   std::vector<NodeId> strays_;                   // of them, those that this step has found out about
 
   Formation formation_;
+  std::optional<ScaleCommand> scale_;
+  int64_t next_scaling_look_ms_ = 0;
 
   // News to relay: ids of members whose record changed.
   std::vector<NodeId> news_;

@@ -220,6 +220,7 @@ void EngineCore::Win(uint64_t epoch, const SlotSet& claims, const Node& primary,
   why_not_stand_.clear();
   own_.clear_primary_id();
   InheritElectorate(primary);
+  own_.set_group_stage(static_cast<uint32_t>(primary.record().stage));
   own_.set_config_epoch(std::max(own_.config_epoch(), epoch));  // an operator may have raised it
   own_.set_elected_epoch(epoch);
   current_epoch_ = std::max(current_epoch_, epoch);

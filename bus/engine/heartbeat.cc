@@ -58,6 +58,7 @@ void EngineCore::OnTick() {
   PingRound();
   LeaseRound();
   RelayNews();
+  TendScaling();
   TendFormation();
   forgotten_.Purge(now());
   promises_.Purge();
@@ -246,7 +247,8 @@ void EngineCore::OnView(Node* from, const proto::View& view, bool may_sync) {
   }
 }
 
-// That others have heard of a member spares us a ping, but does not excuse a ping that it owes us (see FailureDetector).
+// That others have heard of a member spares us a ping, but does not excuse a ping that it owes us (see
+// FailureDetector).
 void EngineCore::TakeAges(Node* from, const proto::View& view) {
   std::vector<int64_t>& heard = table_.heard();
   const std::string& ages = view.ages();

@@ -68,6 +68,8 @@ absl::StatusOr<Record> ReadRecord(std::string_view bytes) {
   out.config_epoch = in.config_epoch();
   out.elected_epoch = in.elected_epoch();
   out.no_failover = in.no_failover();
+  if (out.primary()) out.stage = ToGroupStage(in.group_stage());
+  out.leaving = in.leaving();
   return out;
 }
 

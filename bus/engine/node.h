@@ -46,6 +46,8 @@ struct Record {
   std::vector<NodeId> witnesses;
   ClusterId cluster;             // empty: none that has an id
   std::optional<bool> may_form;  // see NodeRecord
+  GroupStage stage = GroupStage::kNone;
+  bool leaving = false;
 
   bool primary() const { return primary_id.empty(); }
 };
@@ -143,6 +145,10 @@ struct Node {
   const RecordPtr& shared_record() const { return record_; }
   const NodeId& id() const { return record_->id; }
   bool owner() const { return owned > 0 && record_->primary(); }
+  // The primary of a group that is to have slots in the end.
+  bool keeps_slots() const {
+    return owner() ? record_->stage != GroupStage::kDraining : IsJoining(record_->stage) && !fail;
+  }
   // An open link to it, preferring ours; 0: none.
   LinkId link() const { return out.state == OutLink::kBound ? out.id : in; }
 

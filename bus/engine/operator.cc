@@ -97,6 +97,8 @@ void EngineCore::On(uint64_t request, const ResetCommand& c) {
   own_.clear_primary_id();
   own_.set_own_electorate(false);
   own_.clear_witnesses();
+  own_.clear_group_stage();
+  own_.clear_leaving();
   election_ = Election();
   promote_epoch_ = promote_asked_ = 0;
   held_own_ = nullptr;

@@ -116,6 +116,8 @@ void EngineCore::RefreshSelf() {
   r.elected_epoch = from.elected_epoch();
   if (auto cluster = NodeId::FromBytes(from.cluster_id())) r.cluster = {from.cluster_epoch(), *cluster};
   r.no_failover = from.no_failover();
+  if (r.primary()) r.stage = ToGroupStage(from.group_stage());
+  r.leaving = from.leaving();
   r.own_electorate = from.own_electorate();
   for (const std::string& bytes : from.witnesses()) {
     if (auto witness = NodeId::FromBytes(bytes)) r.witnesses.push_back(*witness);

@@ -1,5 +1,6 @@
 // Places of replicas: nodes that come later, or whose disk is new, become replicas where one is missing, and those that
 // a primary has too many of go there (cluster-replicas). In which zone they stand decides with (zones.h).
+// Nodes that leave neither hold a place nor take one, and the members of a drained group are free (scaling.cc).
 //
 // Neighbouring releases do this together. One whose nodes do not say whether they may form does not look at zones:
 // where such a node may think that it is its turn, the others think so as well.
@@ -35,6 +36,10 @@ const Node* WhoLeaves(const Node& primary, const std::vector<const Node*>& repli
   return leaves;
 }
 
+bool Dissolved(const Node& primary) {
+  return !primary.owner() && (primary.record().stage == GroupStage::kDraining || primary.record().leaving);
+}
+
 }  // namespace
 
 // All who see the same choose differently, so that each place is taken once. Who has chosen by an old view leaves a
@@ -44,7 +49,7 @@ Node* EngineCore::PlaceToFill(uint32_t* has) const {
   std::vector<ReplicaGroup> groups;
   std::vector<size_t> group_of(table_.places(), kNoGroup);
   for (const auto& node : table_.all()) {
-    if (!node->owner() || node->fail) continue;
+    if (!node->keeps_slots() || node->fail) continue;
     group_of[node->index] = owners.size();
     owners.push_back(node.get());
     groups.push_back({node->record().zone, {}});
@@ -54,25 +59,34 @@ Node* EngineCore::PlaceToFill(uint32_t* has) const {
   size_t me = kNoGroup;  // in `idle`
   for (const auto& node : table_.all()) {
     const Record& record = node->record();
-    if (const Node* primary = table_.PrimaryOf(*node); primary != nullptr) {
-      const size_t group = group_of[primary->index];
-      if (node->fail || group == kNoGroup) continue;
+    if (node->fail || record.leaving || group_of[node->index] != kNoGroup) continue;
+    const Node* const primary = table_.PrimaryOf(*node);
+    if (const size_t group = primary == nullptr ? kNoGroup : group_of[primary->index]; group != kNoGroup) {
       groups[group].replicas.push_back(record.zone);
       replicas[group].push_back(node.get());
-    } else if (IsIdle(*node) && MayTakePart(*node) && (node->self || record.cluster == cluster_)) {
+    } else if ((primary == nullptr ? IsIdle(*node) : Dissolved(*primary)) && MayTakePart(*node) &&
+               (node->self || record.cluster == cluster_)) {
       if (node->self) me = idle.size();
       idle.push_back(record.zone);
     }
   }
+  // A primary that leaves needs a successor, also where primaries have no replicas.
+  const auto places = [&](size_t group) {
+    return std::max<size_t>(options_.form_replicas, owners[group]->record().leaving ? 1 : 0);
+  };
   if (me == kNoGroup) {
-    const auto crowded = std::find_if(replicas.begin(), replicas.end(),
-                                      [&](const auto& its) { return its.size() > options_.form_replicas; });
-    if (crowded == replicas.end()) return nullptr;
-    if (WhoLeaves(*owners[static_cast<size_t>(crowded - replicas.begin())], *crowded) != self_) return nullptr;
+    size_t crowded = 0;
+    // The successor of a primary that leaves is not one too many.
+    const auto most = [&] { return options_.form_replicas + (owners[crowded]->record().leaving ? 1 : 0); };
+    while (crowded < owners.size() && replicas[crowded].size() <= most()) ++crowded;
+    if (crowded == owners.size() || WhoLeaves(*owners[crowded], replicas[crowded]) != self_) return nullptr;
     idle = {self_->record().zone};
     me = 0;
   }
-  const size_t group = ChooseGroups(idle, groups, options_.form_replicas)[me];
+  for (size_t group = 0; group < groups.size(); ++group) {
+    if (places(group) == 0) groups[group].replicas.resize(1);  // full
+  }
+  const size_t group = ChooseGroups(idle, groups, std::max<size_t>(options_.form_replicas, 1))[me];
   if (group == kNoGroup) return nullptr;
   *has = static_cast<uint32_t>(replicas[group].size());
   return owners[group];
@@ -83,7 +97,9 @@ void EngineCore::FillPlace() {
   // A newcomer goes on introducing itself first: an owner that does not know it could not count with it.
   const bool settled = ok_ && !cluster_.empty() && !newcomer_ && !self_->owner() && promote_epoch_ == 0 &&
                        by_hand_.until_ms == 0 && election_.phase == Election::kNone;
-  Node* const owner = settled ? PlaceToFill(&has) : nullptr;
+  // New groups come first: a replica cannot start one.
+  const bool free = settled && !IsJoining(ToGroupStage(own_.group_stage())) && NextFounder() == nullptr;
+  Node* const owner = free ? PlaceToFill(&has) : nullptr;
   if (owner == nullptr) {
     formation_.idle_since_ms = 0;
   } else if (formation_.idle_since_ms == 0) {

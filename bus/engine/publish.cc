@@ -88,6 +88,8 @@ TopologyNode EngineCore::Describe(const Node& node) const {
   t.pfail = node.pfail && !node.fail;
   t.no_address = node.no_address;
   t.no_failover = r.no_failover;
+  t.stage = r.stage;
+  t.leaving = r.leaving;
   t.link_up = node.self || node.out.state == OutLink::kBound;
   t.config_epoch = r.config_epoch;
   t.ping_sent_ms = node.unanswered_ms != 0 ? node.unanswered_unix_ms : 0;

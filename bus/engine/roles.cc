@@ -23,6 +23,7 @@ void EngineCore::Follow(Node* primary, const std::string& why) {
   own_.set_shard_id(primary->record().shard_id.Bytes());
   own_.set_own_electorate(false);
   own_.clear_witnesses();
+  own_.clear_group_stage();
   migrating_.clear();
   importing_.clear();
   election_ = Election();
