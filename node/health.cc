@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "node/balance/drain.h"
 #include "node/config/check.h"
 #include "node/http/http_server.h"
 #include "node/listener.h"
@@ -19,12 +20,13 @@ constexpr int64_t kStoodStillMs = 30'000;
 
 // Whether this node serves nothing, while a primary has fewer replicas than it shall have: it will soon follow it.
 bool WillFollow(const bus::Topology& cluster, uint32_t wanted) {
-  if (!cluster.me().primary || cluster.me().slot_count != 0) return false;
+  if (!cluster.me().primary || cluster.me().slot_count != 0 || bus::IsJoining(cluster.me().stage)) return false;
   std::vector<uint32_t> replicas(cluster.nodes.size(), 0);
   for (const bus::TopologyNode& node : cluster.nodes) {
     if (node.primary_index != bus::kNobody && !node.fail) ++replicas[node.primary_index];
   }
   for (size_t i = 0; i < replicas.size(); ++i) {
+    if (cluster.nodes[i].stage == bus::GroupStage::kDraining) continue;
     if (cluster.nodes[i].slot_count != 0 && !cluster.nodes[i].fail && replicas[i] < wanted) return true;
   }
   return false;
@@ -61,6 +63,10 @@ absl::Status NodeImpl::Ready() const {
   if (assigned < bus::kSlots) {
     return absl::UnavailableError(
         absl::StrCat("the node knows of no owner for ", bus::kSlots - assigned, " of ", bus::kSlots, " slots"));
+  }
+  if (cluster->me().leaving &&
+      DrainWaitsFor(*cluster, config()->cluster_primaries == 0 ? 0 : config()->cluster_replicas).empty()) {
+    return absl::UnavailableError("the node is drained, and can be removed");
   }
   if (config()->cluster_primaries != 0 && !has_keys_ && WillFollow(*cluster, config()->cluster_replicas)) {
     return absl::UnavailableError("the node is about to become a replica");

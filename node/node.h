@@ -100,6 +100,10 @@ class Node {
   virtual bus::TopologyPtr topology() const = 0;  // newest; loops use their own snapshot
   virtual void ResetStats() = 0;
 
+  // ---- Loop 0
+  // The reply to CLUSTER DRAIN STATUS.
+  virtual std::string DrainStatus() const { return ""; }
+
   // ---- A session's loop
   // Makes the running command (kSession) answer later; nothing may be written to its reply now. Later replies of the
   // session wait for it.

@@ -17,6 +17,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "node/admission.h"
+#include "node/balance/balancer.h"
 #include "node/loop_impl.h"
 #include "node/monitors.h"
 #include "node/node.h"
@@ -210,6 +211,10 @@ class NodeImpl final : public Node {
   // The configuration tells what the data set is like.
   void NoteShape();
 
+  // balancing.cc; loop 0
+  void TendBalance();
+  std::string DrainStatus() const override;
+
   // Called by a loop that has drained.
   void OnDrained();
 
@@ -302,6 +307,7 @@ class NodeImpl final : public Node {
   std::atomic<bool> has_data_{false};  // and have the shards that were read
   std::atomic<bool> starting_{true};
   std::unique_ptr<Relief> relief_;
+  Balancer balancer_;
   std::unique_ptr<HttpServer> http_;  // ends before the loops
   storage::LoadProgress progress_;
   bool has_keys_ = false;  // at its start

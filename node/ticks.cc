@@ -36,6 +36,7 @@ void LoopImpl::OnTick() {
   } else {
     memory_.MakeRoom();
   }
+  if (index_ == 0 && !starting_ && !draining_) node_->TendBalance();
   AppendTimes();
   // A log that has failed or recovered is also noticed without a writer that says so.
   // Nor do writes wait for ever for the room of a snapshot that is no more.

@@ -6,6 +6,9 @@
 
 namespace skein::node {
 
+// cluster_drain.cc
+void ClusterDrain(Call& call);
+
 // cluster_diagnostics.cc
 void ClusterInfo(Call& call);
 void ClusterLinks(Call& call);

@@ -52,6 +52,9 @@ absl::StatusOr<Config> ConfigSet(const Config& base, const ConfigPairs& pairs, s
     if (status.ok() && directives[i]->name == "dir") status = CheckFolder(&config);
     if (!status.ok()) return SetFailed(pairs[i].first, std::string(status.message()));
   }
+  if ((config.cluster_primaries == 0) != (base.cluster_primaries == 0)) {
+    return SetFailed("cluster-primaries", "a change from or to 0 needs a restart");
+  }
   if (const absl::Status status = CheckCombinations(config); !status.ok()) {
     return SetFailed(pairs.back().first, std::string(status.message()));
   }

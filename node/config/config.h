@@ -40,7 +40,7 @@ struct Config {
   // network
   uint16_t port = 6379;
   uint16_t tls_port = 0;
-  uint16_t http_port = 0;  // 0: none
+  uint16_t http_port = 0;                         // 0: none
   std::vector<std::string> bind = {"*", "-::*"};  // as Redis: a leading '-' makes an address optional
   uint32_t tcp_backlog = 511;
   uint32_t tcp_keepalive = 300;  // seconds, 0 off
@@ -63,7 +63,7 @@ struct Config {
   uint64_t client_query_buffer_limit = 1ull << 30;
   OutputLimit output_normal, output_replica{256u << 20, 64u << 20, 60}, output_pubsub{32u << 20, 8u << 20, 60};
   // threads and data
-  uint32_t client_loops = 0;    // 0: one a core, at least 1, at most 8
+  uint32_t client_loops = 0;  // 0: one a core, at least 1, at most 8
   bool io_uring = true;
   uint32_t storage_shards = 0;  // 0: as many as loops (1 with cluster-enabled no)
   uint32_t databases = 16;
@@ -114,6 +114,9 @@ struct Config {
   bool cluster_enabled = true;
   bool cluster_bootstrap = false;
   uint32_t cluster_primaries = 0, cluster_replicas = 1;  // 0 primaries: an operator makes the cluster
+  bool cluster_auto_balance = false;
+  int64_t cluster_auto_balance_delay = 30000;  // milliseconds
+  uint64_t cluster_balance_rate = 16u << 20;   // bytes a second; 0: no limit
   std::string cluster_config_file = "nodes.conf";
   int64_t cluster_node_timeout = 15000;  // milliseconds
   uint16_t cluster_port = 0;             // 0: port + 10000
@@ -155,12 +158,12 @@ struct Config {
   std::string syslog_ident = "redis", syslog_facility = "local0";
   // the process
   bool daemonize = false;
-  std::string supervised = "no";            // no | upstart | systemd | auto
-  int64_t busy_reply_threshold = 5000;      // milliseconds; 0: never
+  std::string supervised = "no";        // no | upstart | systemd | auto
+  int64_t busy_reply_threshold = 5000;  // milliseconds; 0: never
   uint64_t script_memory_limit = 1ull << 30;
   int64_t slowlog_log_slower_than = 10000;  // microseconds; negative: off, 0: all
   uint64_t slowlog_max_len = 128;
-  int64_t latency_monitor_threshold = 0;    // milliseconds; 0: off
+  int64_t latency_monitor_threshold = 0;                                     // milliseconds; 0: off
   std::string enable_debug_command = "no", enable_protected_configs = "no";  // no | yes | local
   uint32_t shutdown_timeout = 10;                                            // seconds
   // as read: for CONFIG REWRITE and INFO

@@ -305,12 +305,20 @@ void AddCluster(std::vector<Directive>* rows) {
           Bool("cluster-enabled", &Config::cluster_enabled, kImmutable, "Be a node of a cluster."),
           Bool("cluster-bootstrap", &Config::cluster_bootstrap, kImmutable,
                "On an empty folder take all slots: a cluster of one node."),
-          Integer("cluster-primaries", &Config::cluster_primaries, 0, 500, kImmutable,
+          Integer("cluster-primaries", &Config::cluster_primaries, 0, 500, 0,
                   "Form a cluster with so many primaries, and cluster-replicas of each, as soon as that many new nodes "
                   "have found each other by cluster-seeds; a node that comes later becomes a replica where one is "
                   "missing. The same on all nodes; 0: only CLUSTER commands do that."),
-          Integer("cluster-replicas", &Config::cluster_replicas, 0, 10, kImmutable,
+          Integer("cluster-replicas", &Config::cluster_replicas, 0, 10, 0,
                   "Replicas of each primary, with cluster-primaries."),
+          Bool("cluster-auto-balance", &Config::cluster_auto_balance, 0,
+               "Move an equal share of the slots to primaries that join. With cluster-primaries, new nodes start "
+               "replica groups until there are so many. The same on all nodes."),
+          Integer("cluster-auto-balance-delay", &Config::cluster_auto_balance_delay, 0, kMaxInt, 0,
+                  "Milliseconds that cluster-auto-balance waits after a primary has joined or an operator has moved "
+                  "slots."),
+          Memory("cluster-balance-rate", &Config::cluster_balance_rate, 0, 0,
+                 "Bytes a second that this node sends for cluster-auto-balance and CLUSTER DRAIN; 0: no limit."),
           String("cluster-config-file", &Config::cluster_config_file, kImmutable,
                  "File of the node's identity and view of the cluster, inside dir; written by the node."),
           Integer("cluster-node-timeout", &Config::cluster_node_timeout, 1, kMaxInt, 0,

@@ -24,6 +24,7 @@ EXPLAINED = {
     ('cluster|myshardid', ''): 'since 7.2, not in redis-server 7.0',
     ('cluster|slot-stats', ''): 'since Valkey 8.0',
     ('cluster|events', ''): 'ours',
+    ('cluster|drain', ''): 'ours',
     ('script|show', ''): 'since Valkey 8.0',
     ('monitor', 'info/flags'): 'refused when it is queued, not when the transaction runs',
     ('logsync', ''): 'ours',

@@ -1,0 +1,193 @@
+#include "node/balance/balancer.h"
+
+#include <algorithm>
+#include <string_view>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "glog/logging.h"
+#include "node/balance/drain.h"
+#include "node/balance/planner.h"
+
+namespace skein::node {
+namespace {
+
+using bus::GroupStage;
+using bus::TopologyNode;
+
+// After a failure: doubled with each further one, up to 16 s.
+constexpr int64_t kFirstRetryMs = 500;
+constexpr uint32_t kMostDoublings = 5;
+// A failover that does not succeed holds writes back for 5 s.
+constexpr int64_t kFailoverAgainMs = 15000;
+constexpr int64_t kFilledAgainMs = 1000;
+
+bool HasItsShare(const bus::Topology& cluster) {
+  if (cluster.me().stage != GroupStage::kFilling || cluster.me().slot_count == 0 || AnyDrains(cluster)) return false;
+  const std::vector<PlannedMove> plan = PlanMoves(cluster);
+  return std::none_of(plan.begin(), plan.end(), [](const PlannedMove& move) { return move.to == 0; });
+}
+
+bool Takes(const TopologyNode& target, bool drains) {
+  if (target.leaving && target.slot_count == 0) return false;
+  return drains ? target.stage != GroupStage::kDraining : target.stage == GroupStage::kFilling;
+}
+
+template <typename Predicate>
+std::string IdsOf(const bus::Topology& cluster, Predicate chosen) {
+  std::string ids;
+  for (const TopologyNode& node : cluster.nodes) {
+    if (chosen(node)) absl::StrAppend(&ids, ids.empty() ? "" : ",", node.id());
+  }
+  return ids;
+}
+
+}  // namespace
+
+std::vector<bus::OperatorCommand> Balancer::Tick(const View& view, SlotMigrations& migrations) {
+  const bus::Topology& cluster = view.cluster;
+  std::vector<bus::OperatorCommand> commands;
+  if (told_ != view.settings.scale) {
+    told_ = view.settings.scale;
+    commands.emplace_back(view.settings.scale);
+  }
+  if (cluster.ok && view.now_ms >= next_command_ms_) {
+    if (view.has_data && ShallSucceed(cluster)) {
+      commands.emplace_back(bus::FailoverCommand{bus::FailoverKind::kAgreed});
+      next_command_ms_ = view.now_ms + kFailoverAgainMs;
+    } else if (HasItsShare(cluster)) {
+      commands.emplace_back(bus::MarkCommand::kFilled);
+      next_command_ms_ = view.now_ms + kFilledAgainMs;
+    }
+  }
+
+  WatchJoins(view);
+  const bool drains = cluster.me().stage == GroupStage::kDraining;
+  const bool gives = cluster.me().slot_count != 0 && (drains || !joining_.empty());
+  if (!gives && !job_.has_value()) {
+    failures_ = 0;
+    retry_ms_ = 0;
+    last_error_.clear();
+    return commands;
+  }
+  const std::vector<MigrationJob> jobs = migrations.Jobs();
+  const bool busy = OperatorMoves(view, jobs);
+  if (job_.has_value()) {
+    WatchJob(view, jobs, migrations);  // the next one starts a tick later, by a topology that shows this one
+  } else if (!busy && cluster.ok && Rested(view) && (drains || view.now_ms - disturbed_ms_ >= view.settings.delay_ms)) {
+    StartJob(view, migrations);
+  }
+  return commands;
+}
+
+void Balancer::WatchJoins(const View& view) {
+  std::vector<std::string> joining;
+  if (view.settings.scale.auto_balance) {
+    for (const TopologyNode& node : view.cluster.nodes) {
+      if (bus::IsJoining(node.stage) && !node.fail) joining.push_back(node.shard_id());
+    }
+  }
+  std::sort(joining.begin(), joining.end());
+  if (!std::includes(joining_.begin(), joining_.end(), joining.begin(), joining.end())) disturbed_ms_ = view.now_ms;
+  joining_ = std::move(joining);
+}
+
+bool Balancer::OperatorMoves(const View& view, const std::vector<MigrationJob>& jobs) {
+  const bool moves = !view.cluster.migrating.empty() || !view.cluster.importing.empty() ||
+                     std::any_of(jobs.begin(), jobs.end(), [this](const MigrationJob& job) {
+                       return !job.ended() && !(job_.has_value() && job_->name == job.name);
+                     });
+  // A short job begins and ends between two ticks.
+  const bool moved = !jobs.empty() && std::exchange(newest_job_, jobs.front().name) != jobs.front().name;
+  if (moves || moved) disturbed_ms_ = view.now_ms;
+  return moves;
+}
+
+void Balancer::WatchJob(const View& view, const std::vector<MigrationJob>& jobs, SlotMigrations& migrations) {
+  if (!job_.has_value()) return;
+  Job& own = *job_;
+  const auto job = std::find_if(jobs.begin(), jobs.end(), [&](const MigrationJob& j) { return j.name == own.name; });
+  if (job == jobs.end()) return job_.reset();
+  if (!job->ended()) {
+    const auto& nodes = view.cluster.nodes;
+    const bool gives = own.drains ? view.cluster.me().stage == GroupStage::kDraining : view.settings.scale.auto_balance;
+    const bool takes = std::any_of(nodes.begin(), nodes.end(), [&](const TopologyNode& node) {
+      return node.id() == own.target_id && Takes(node, own.drains);
+    });
+    if (!own.withdrawn && !(gives && takes)) own.withdrawn = migrations.Cancel(own.name);
+    return;
+  }
+  last_started_ms_ = own.started_ms;
+  last_bytes_ = job->bytes;
+  if (job->state == MigrationState::kSuccess) {
+    failures_ = 0;
+    last_error_.clear();
+  } else if (job->state == MigrationState::kFailed) {
+    Failed(view.now_ms, job->message);
+  } else if (!own.withdrawn) {
+    disturbed_ms_ = view.now_ms;
+    Failed(view.now_ms, "the migration was cancelled");
+  }
+  job_.reset();
+}
+
+bool Balancer::Rested(const View& view) const {
+  const uint64_t rate = view.settings.bytes_per_second;
+  const auto earned_ms = static_cast<int64_t>(rate == 0 ? 0 : last_bytes_ * 1000 / rate);
+  return view.now_ms >= std::max(retry_ms_, last_started_ms_ + earned_ms);
+}
+
+void Balancer::StartJob(const View& view, SlotMigrations& migrations) {
+  const bus::Topology& cluster = view.cluster;
+  const bool drains = cluster.me().stage == GroupStage::kDraining;
+  std::vector<PlannedMove> plan = PlanMoves(cluster);
+  std::erase_if(plan, [&](const PlannedMove& move) {
+    const TopologyNode& target = cluster.nodes[move.to];
+    return move.from != 0 || target.fail || target.pfail || !Takes(target, drains);
+  });
+  if (plan.empty()) {
+    if (drains) last_error_ = "no primary can take the slots";
+    return;
+  }
+  // One target after the other, so that each gets one range; but one that refuses does not hold up the others.
+  const PlannedMove& move = plan[turn_ % plan.size()];
+  const ExportOrder order{cluster.nodes[move.to].id(),
+                          LastSlots(cluster.me().slots, std::min(move.slots, kSlotsPerJob)),
+                          view.settings.bytes_per_second};
+  const absl::StatusOr<std::string> name = migrations.Export(order);
+  if (!name.ok()) return Failed(view.now_ms, std::string(name.status().message()));
+  newest_job_ = *name;
+  job_ = Job{*name, order.target_id, view.now_ms, drains};
+}
+
+void Balancer::Failed(int64_t now_ms, std::string why) {
+  std::replace_if(
+      why.begin(), why.end(), [](char c) { return c == '\r' || c == '\n'; }, ' ');
+  LOG_IF(WARNING, why != last_error_) << "balancing: slots have not moved, and are tried again: " << why;
+  last_error_ = std::move(why);
+  retry_ms_ = now_ms + (kFirstRetryMs << std::min(failures_++, kMostDoublings));
+  ++turn_;
+}
+
+std::string Balancer::Status(const bus::Topology& cluster, const BalanceSettings& settings) const {
+  const TopologyNode& primary = OwnPrimary(cluster);
+  const bool marked = cluster.me().leaving || primary.stage == GroupStage::kDraining;
+  std::string waits(marked ? DrainWaitsFor(cluster, settings.scale.primaries == 0 ? 0 : settings.scale.replicas) : "");
+  if (!waits.empty() && !cluster.ok) {
+    waits = "the cluster to be up";
+  } else if (!waits.empty() && !(cluster.migrating.empty() && cluster.importing.empty())) {
+    waits = "slots that CLUSTER SETSLOT has left open";
+  }
+  std::string text;
+  const auto line = [&text](const char* name, const auto& value) { absl::StrAppend(&text, name, ":", value, "\r\n"); };
+  line("state", !marked ? "none" : waits.empty() ? "drained" : "draining");
+  line("slots", primary.slot_count);
+  line("waiting_for", waits);
+  line("last_error", last_error_);
+  line("joining_primaries", IdsOf(cluster, [](const TopologyNode& n) { return bus::IsJoining(n.stage) && !n.fail; }));
+  line("draining_primaries", IdsOf(cluster, [](const TopologyNode& n) { return n.stage == GroupStage::kDraining; }));
+  line("leaving_nodes", IdsOf(cluster, [](const TopologyNode& n) { return n.leaving; }));
+  return text;
+}
+
+}  // namespace skein::node

@@ -1,0 +1,75 @@
+// Carries out this node's part of the plan (planner.h), one small migration at a time. It has no clock and keeps
+// nothing that a restart would miss. The thread of loop 0.
+#ifndef SKEIN_NODE_BALANCE_BALANCER_H_
+#define SKEIN_NODE_BALANCE_BALANCER_H_
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "bus/command.h"
+#include "bus/topology.h"
+#include "node/migration/slot_migrations.h"
+
+namespace skein::node {
+
+struct BalanceSettings {
+  bus::ScaleCommand scale;
+  int64_t delay_ms = 0;           // cluster-auto-balance-delay
+  uint64_t bytes_per_second = 0;  // cluster-balance-rate
+};
+
+class Balancer {
+ public:
+  // A failure costs one job's work, and a new rate counts from the next job on.
+  static constexpr uint32_t kSlotsPerJob = 256;
+
+  struct View {
+    const bus::Topology& cluster;
+    BalanceSettings settings;
+    int64_t now_ms;  // monotonic
+    bool has_data;   // of a replica: it has been synchronized with its primary
+  };
+
+  // Starts and cancels migrations, and returns what the bus shall be told.
+  std::vector<bus::OperatorCommand> Tick(const View& view, SlotMigrations& migrations);
+
+  // The reply to CLUSTER DRAIN STATUS.
+  std::string Status(const bus::Topology& cluster, const BalanceSettings& settings) const;
+
+ private:
+  struct Job {
+    std::string name, target_id;
+    int64_t started_ms;
+    bool drains;
+    bool withdrawn = false;  // cancelled by the balancer
+  };
+
+  void WatchJoins(const View& view);
+  // Whether an operator moves slots of this node, which starts the delay again.
+  bool OperatorMoves(const View& view, const std::vector<MigrationJob>& jobs);
+  void WatchJob(const View& view, const std::vector<MigrationJob>& jobs, SlotMigrations& migrations);
+  void StartJob(const View& view, SlotMigrations& migrations);
+  void Failed(int64_t now_ms, std::string why);
+  // Whether the pause after the last job is over.
+  bool Rested(const View& view) const;
+
+  std::optional<bus::ScaleCommand> told_;
+  int64_t next_command_ms_ = 0;
+
+  std::vector<std::string> joining_;  // ids of groups, sorted
+  int64_t disturbed_ms_ = 0;          // when the delay last started
+  std::string newest_job_;            // of this node, whoever has started it
+
+  std::optional<Job> job_;
+  int64_t last_started_ms_ = 0, retry_ms_ = 0;
+  uint64_t last_bytes_ = 0;
+  uint32_t failures_ = 0;  // in a row
+  uint32_t turn_ = 0;      // among the targets
+  std::string last_error_;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_BALANCE_BALANCER_H_

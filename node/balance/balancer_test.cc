@@ -1,0 +1,153 @@
+#include "node/balance/balancer.h"
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+
+#include "node/balance/cluster_testing.h"
+
+namespace skein::node {
+namespace {
+
+using enum bus::GroupStage;
+
+// Plays the migrations as well: a job runs until the test ends it.
+class BalancerTest : public testing::Test, public SlotMigrations {
+ protected:
+  absl::StatusOr<std::string> Export(const ExportOrder& order) override {
+    MigrationJob job;
+    job.name = std::to_string(jobs_.size());
+    job.target_id = order.target_id;
+    job.slots = order.slots;
+    jobs_.insert(jobs_.begin(), job);
+    return job.name;
+  }
+  std::vector<MigrationJob> Jobs() const override { return jobs_; }
+  bool Cancel(std::string_view name) override {
+    EXPECT_EQ(name, jobs_.front().name);
+    jobs_.front().state = MigrationState::kCancelled;
+    return true;
+  }
+
+  // How many jobs there have been by then.
+  size_t Pass(int64_t ms) {
+    for (const int64_t end = now_ + ms; now_ < end; now_ += 100) {
+      for (const auto& command : balancer_.Tick({cluster_, settings_, now_, has_data_}, *this))
+        told_.push_back(command);
+    }
+    return jobs_.size();
+  }
+  template <typename Command>
+  auto Told() const {
+    return std::count_if(told_.begin(), told_.end(), [](const auto& c) { return std::holds_alternative<Command>(c); });
+  }
+  bool Says(const std::string& line) const {
+    return balancer_.Status(cluster_, settings_).find(line + "\r\n") != std::string::npos;
+  }
+  void Follow(size_t replica, bus::NodeIndex primary) {
+    cluster_.nodes[replica].primary = false;
+    cluster_.nodes[replica].primary_index = primary;
+  }
+
+  bus::Topology cluster_ = ClusterOf({{16384}, {0, kFilling}});
+  BalanceSettings settings_{.scale = {0, 1, true}, .delay_ms = 3000, .bytes_per_second = 1000};
+  int64_t now_ = 1'000'000;
+  bool has_data_ = true;
+  std::vector<MigrationJob> jobs_;
+  std::vector<bus::OperatorCommand> told_;
+  Balancer balancer_;
+};
+
+TEST_F(BalancerTest, EachJoinStartsTheDelayAgain) {
+  EXPECT_EQ(Pass(2000), 0u);
+  cluster_ = ClusterOf({{16384}, {0, kFilling}, {0, kFilling}});
+  EXPECT_EQ(Pass(2900), 0u);
+  ASSERT_EQ(Pass(9000), 1u);
+  EXPECT_EQ(jobs_[0].slots[0].first, bus::kSlots - Balancer::kSlotsPerJob);
+}
+
+TEST_F(BalancerTest, AGroupWithoutItsReplicasGetsNothing) {
+  cluster_.nodes[1].stage = kForming;
+  EXPECT_EQ(Pass(9000), 0u);
+}
+
+TEST_F(BalancerTest, TheRateHoldsAcrossJobs) {
+  ASSERT_EQ(Pass(3100), 1u);
+  jobs_[0].state = MigrationState::kSuccess;
+  jobs_[0].bytes = 5000;
+  EXPECT_EQ(Pass(4800), 1u);
+  EXPECT_EQ(Pass(300), 2u);
+}
+
+TEST_F(BalancerTest, AnOperatorComesFirst) {
+  cluster_.migrating = {{1, "b"}};
+  EXPECT_EQ(Pass(9000), 0u);
+  cluster_.migrating.clear();
+  EXPECT_EQ(Pass(2000), 0u);
+  ASSERT_TRUE(Export({"b", {{1, 1}}}).ok());
+  jobs_[0].state = MigrationState::kSuccess;
+  EXPECT_EQ(Pass(2900), 1u);
+  ASSERT_EQ(Pass(300), 2u);
+  jobs_[0].state = MigrationState::kCancelled;
+  EXPECT_EQ(Pass(2900), 2u);
+  EXPECT_EQ(Pass(300), 3u);
+}
+
+TEST_F(BalancerTest, SwitchingOffCancels) {
+  ASSERT_EQ(Pass(4000), 1u);
+  settings_.scale.auto_balance = false;
+  EXPECT_EQ(Pass(9000), 1u);
+  EXPECT_EQ(jobs_[0].state, MigrationState::kCancelled);
+  EXPECT_EQ(Told<bus::ScaleCommand>(), 2);
+}
+
+TEST_F(BalancerTest, ADrainStartsAtOnceAndTriesAnotherTargetAfterAFailure) {
+  settings_.scale.auto_balance = false;
+  cluster_ = ClusterOf({{1000, kDraining}, {10}, {10}});
+  ASSERT_EQ(Pass(100), 1u);
+  jobs_[0].state = MigrationState::kFailed;
+  jobs_[0].message = "no\nroom";
+  EXPECT_EQ(Pass(400), 1u);
+  EXPECT_TRUE(Says("state:draining") && Says("last_error:no room"));
+  ASSERT_EQ(Pass(300), 2u);
+  EXPECT_NE(jobs_[0].target_id, jobs_[1].target_id);
+  cluster_.nodes[0].stage = kNone;
+  EXPECT_EQ(Pass(9000), 2u);
+  EXPECT_EQ(jobs_[0].state, MigrationState::kCancelled);
+  EXPECT_TRUE(Says("state:none") && Says("last_error:"));
+}
+
+TEST_F(BalancerTest, FillingEndsWithTheShare) {
+  cluster_ = ClusterOf({{8191, kFilling}, {8193}});
+  Pass(100);
+  EXPECT_EQ(Told<bus::MarkCommand>(), 0);
+  cluster_ = ClusterOf({{8192, kFilling}, {8192}});
+  Pass(100);
+  EXPECT_EQ(Told<bus::MarkCommand>(), 1);
+}
+
+TEST_F(BalancerTest, AReplicaWithDataSucceedsAPrimaryThatLeaves) {
+  cluster_ = ClusterOf({{0}, {16384}});
+  Follow(0, 1);
+  cluster_.nodes[1].leaving = true;
+  has_data_ = false;
+  Pass(1000);
+  EXPECT_EQ(Told<bus::FailoverCommand>(), 0);
+  has_data_ = true;
+  Pass(9000);
+  EXPECT_EQ(Told<bus::FailoverCommand>(), 1);
+}
+
+TEST_F(BalancerTest, AReplicaIsDrainedWhenAnotherHasItsPlace) {
+  settings_.scale.primaries = 1;
+  cluster_ = ClusterOf({{0}, {16384}, {0}});
+  Follow(0, 1);
+  Follow(2, 1);
+  cluster_.nodes[0].leaving = cluster_.nodes[2].loading = true;
+  EXPECT_TRUE(Says("state:draining"));
+  cluster_.nodes[2].loading = false;
+  EXPECT_TRUE(Says("state:drained"));
+}
+
+}  // namespace
+}  // namespace skein::node

@@ -1,0 +1,24 @@
+// How far the drain of this node has come, by the topology. Pure.
+#ifndef SKEIN_NODE_BALANCE_DRAIN_H_
+#define SKEIN_NODE_BALANCE_DRAIN_H_
+
+#include <cstdint>
+#include <string_view>
+
+#include "bus/topology.h"
+
+namespace skein::node {
+
+// The primary of this node's group; the node itself if it knows of none.
+const bus::TopologyNode& OwnPrimary(const bus::Topology& cluster);
+
+// Of a node that leaves or whose group drains: what has yet to happen, in words. Empty: the cluster can do without it.
+// `replicas`: how many each primary shall keep.
+std::string_view DrainWaitsFor(const bus::Topology& cluster, uint32_t replicas);
+
+// Whether this node is the replica that shall take over from a primary that leaves.
+bool ShallSucceed(const bus::Topology& cluster);
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_BALANCE_DRAIN_H_
