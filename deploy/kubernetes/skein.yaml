@@ -63,6 +63,8 @@ data:
     cluster-node-timeout 5000
     cluster-primaries 3
     cluster-replicas 1
+    cluster-auto-balance yes
+    cluster-auto-balance-delay 5000
     cluster-preferred-endpoint-type ip
     write-commit replica
     appendonly yes
@@ -129,7 +131,7 @@ spec:
         app.kubernetes.io/instance: skein
       annotations:
         # Pods are restarted when their configuration changes, and not when a Secret does.
-        checksum/config: 4b46b5822ccfbb8bc168f6e0061522877b45c589f55b43d2d22be7ec70908e9b
+        checksum/config: 9b7810c434809b67726056c1cc0dbfa5c4d558a3340ecdf8e07c7e23b25289e3
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false

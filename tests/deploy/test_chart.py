@@ -72,8 +72,8 @@ def test_objects_are_valid_for_their_api_version(render: Render, name: str) -> N
 def test_pods_are_confined(render: Render, name: str) -> None:
     """As the Pod Security Standard `restricted` asks, with a root file system that is read-only."""
     objects = render(*SETS[name])
-    specs = [one["spec"]["template"]["spec"] for one in of(objects, "StatefulSet")] + [one["spec"] for one in
-                                                                                       of(objects, "Pod")]
+    specs = [one["spec"]["template"]["spec"] for one in of(objects, "StatefulSet") + of(objects, "Job")]
+    specs += [one["spec"] for one in of(objects, "Pod")]
     for spec in specs:
         assert spec["securityContext"]["runAsNonRoot"] is True
         assert spec["securityContext"]["seccompProfile"] == {"type": "RuntimeDefault"}
@@ -121,10 +121,11 @@ def test_what_an_upgrade_must_not_change(helm: Helm, render: Render) -> None:
     kept["data"] = {"password": "b2xk", "cluster-secret": "MDEyMzQ1Njc4OWFiY2RlZg=="}
     kept.pop("stringData")
     refused: list[tuple[list[str], str]] = [
-            (["primaries=5"], "installed with '3', not '5'"),
+            (["primaries=5", "autoBalance=false"], "installed with '3', not '5'"),
+            (["primaries=5", "replicasPerPrimary=0", "writeCommit=disk"], "only new pods become new primaries"),
             (["zones={a,b}"], "zones: this release was installed with '', not 'a b'"),
             (["tls.enabled=true", "tls.secretName=x"], "tls: this release was installed with 'false', not 'true'"),
-            (["replicasPerPrimary=0", "writeCommit=disk"], "scale statefulset kv-skein --replicas 5"),
+            (["replicasPerPrimary=0", "writeCommit=disk", "formCluster=false"], "statefulset kv-skein --replicas 5"),
             (["auth.password=new"], "nodes with the old and the new password would refuse each other")]
     for words, said in refused:
         assert said in upgrade(plain, *words), words
@@ -132,6 +133,10 @@ def test_what_an_upgrade_must_not_change(helm: Helm, render: Render) -> None:
                               ["auth.password=old"]]
     for more in taken:
         assert "kind: StatefulSet" in upgrade(plain, *more), more
+    # Only another size needs the Job that drains.
+    assert "hook: pre-rollback" in upgrade(plain, "config.maxclients=5")
+    for size in ("primaries=2", "primaries=5", "primaries=2,replicasPerPrimary=2"):
+        assert "hook: pre-upgrade,pre-rollback" in upgrade(plain, size), size
     # Secrets that were made up stay.
     again = [one for one in yaml.safe_load_all(upgrade(plain)) if one]
     assert of(again, "Secret")[0]["stringData"] == {
@@ -159,6 +164,7 @@ def test_pods_restart_for_their_configuration_and_not_for_a_secret(render: Rende
         return of(render(*values), "StatefulSet")[0]["spec"]["template"]
 
     assert template("auth.password=one") == template("auth.password=two")
+    assert template("primaries=3") == template("primaries=6", "replicasPerPrimary=2")
     assert template("config.maxclients=5") != template("config.maxclients=6")
 
 

@@ -33,19 +33,32 @@ class Cluster:
                                 "auth.clusterSecret=0123456789abcdef0123456789abcdef", *self.values, *values))
 
     def apply(self, *values: str) -> None:
-        self.machine.apply(self.objects(*values))
+        """As an upgrade that cannot look at what is installed: the hook runs every time."""
+        objects = self.objects(*values)
+        code, said = self.hook(objects, 300)
+        assert code == 0, said[-4000:] + self.cli("CLUSTER", "NODES")
+        self.machine.apply(objects)
 
-    def install(self, *values: str) -> None:
-        self.values = [*self.early, *values]
+    def hook(self, objects: list[Any], timeout: float) -> tuple[int, str]:
+        """Exit code and log of the Job, if there is one."""
+        for job in (one for one in objects if one["kind"] == "Job"):
+            pod = job["spec"]["template"]
+            pod["metadata"]["name"] = job["metadata"]["name"]
+            return self.machine.run_pod(pod, timeout)
+        return 0, ""
+
+    def install(self, *values: str, primaries: int = 3) -> None:
+        self.values = [*self.early, "primaries=%d" % primaries, *values]
         self.apply()
         if "formCluster=false" in values:
             forming.form([pod["address"] for pod in self.machine.pods().values()], 3, self.ask)
         self.settle()
-        self.await_replicas()
+        self.await_replicas(1, primaries)
 
-    def await_replicas(self, each: int = 1) -> None:
+    def await_replicas(self, each: int = 1, primaries: int = 3) -> None:
         """A pod is ready before it knows whose replica it is to be."""
-        assert process.wait_until(lambda: sorted(map(len, self.groups())) == 3 * [1 + each], 60), self.machine.said()
+        assert process.wait_until(lambda: sorted(map(len, self.groups())) == primaries * [1 + each], 60, 0.2), (
+            self.machine.said() + self.cli("CLUSTER", "NODES"))
 
     def groups(self) -> list[set[str]]:
         """The pods of each primary and its replicas, of those that are there."""
@@ -178,6 +191,8 @@ def test_a_rolling_upgrade_of_the_configuration(cluster: Cluster) -> None:
     with cluster.load("rolling upgrade of the configuration"):
         cluster.apply("config.maxclients=5000")
         cluster.settle(180)
+    owned = re.findall(r"connected (.+)", cluster.cli("CLUSTER", "NODES"))
+    assert sorted(owned) == ["0-5460", "10922-16383", "5461-10921"], "a restart has moved slots"
     for pod in cluster.machine.pods():
         assert cluster.ask(pod + ".kv-skein-nodes", "CONFIG", "GET", "maxclients").split() == ["maxclients", "5000"]
 

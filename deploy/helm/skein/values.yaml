@@ -2,11 +2,14 @@
 
 # ---- The cluster
 # The 16384 slots are shared by so many primaries, and each has so many replicas: primaries * (1 + replicasPerPrimary)
-# pods.
-primaries: 3           # stays as it is once installed
-replicasPerPrimary: 1  # more later: new pods join where a replica is missing. Fewer: see README.md
+# pods. An upgrade can change both (README.md).
+primaries: 3
+replicasPerPrimary: 1
 # Fresh nodes that have found each other share the slots among themselves, once. false: you give them out (README.md).
 formCluster: true
+# With formCluster: new primaries get their share of the slots, and pods are drained before an upgrade takes them away.
+# false: primaries stays as it is installed; also for an image that does not know cluster-auto-balance.
+autoBalance: true
 # Availability zones (label topology.kubernetes.io/zone of the machines), at least 1 + replicasPerPrimary of them.
 # Each gets a StatefulSet of its own, and a primary and its replicas are in different ones. With three, the cluster
 # survives the loss of one; with two, only of that with fewer primaries. Stays as it is once installed. []: one
@@ -73,7 +76,7 @@ tls:
 reload:
   enabled: null        # true, false; null: where TLS is enabled
   seconds: 10          # between two looks
-  # Has valkey-cli or redis-cli with TLS, and a shell. `helm test` uses it as well.
+  # Has valkey-cli or redis-cli with TLS, a shell and awk. `helm test` and the Job that drains pods use it as well.
   image: docker.io/valkey/valkey:9.0
   resources:
     requests: {cpu: 5m, memory: 16Mi}

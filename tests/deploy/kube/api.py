@@ -9,7 +9,7 @@ from typing import Any, Iterator
 
 Object = dict[str, Any]
 
-KINDS = {"v1": ("ConfigMap", "Secret", "Service", "Pod"), "apps/v1": ("StatefulSet",),
+KINDS = {"v1": ("ConfigMap", "Secret", "Service", "Pod"), "apps/v1": ("StatefulSet",), "batch/v1": ("Job",),
          "policy/v1": ("PodDisruptionBudget",), "networking.k8s.io/v1": ("NetworkPolicy",)}
 
 

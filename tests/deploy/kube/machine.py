@@ -85,6 +85,9 @@ class Machine:
     def object(self, kind: str, name: str) -> Object:
         return self._objects[kind, name]
 
+    def has(self, kind: str, name: str) -> bool:
+        return (kind, name) in self._objects
+
     def say(self, what: str) -> None:
         self._said.append("%7.2f %s" % (time.monotonic() - self._began, what))
 

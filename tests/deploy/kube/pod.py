@@ -89,6 +89,8 @@ class Pod:
                 found[one["name"]] = fields[one["valueFrom"]["fieldRef"]["fieldPath"]]
             else:
                 reference = one["valueFrom"]["secretKeyRef"]
+                if reference.get("optional") and not self._machine.has("Secret", reference["name"]):
+                    continue
                 found[one["name"]] = volumes.content(self._machine.object("Secret", reference["name"]))[
                     reference["key"]].decode()
         return found

@@ -40,7 +40,8 @@ def world(node: pathlib.Path, namespace: str = "shop") -> Iterator[Any]:
     try:
         images.make(folder / "images" / "skein", [node])
         images.make(folder / "images" / "valkey", [pathlib.Path("/usr/bin", name) for name in
-                                                   ("redis-cli", "sh", "cat", "date", "grep", "mkdir", "sleep")])
+                                                   ("redis-cli", "sh", "cat", "date", "grep", "mkdir", "sleep", "awk",
+                                                    "seq", "timeout", "tr")])
         started = subprocess.Popen(
             ["unshare", "--mount", "--net", "--pid", "--ipc", "--uts", "--fork", "--kill-child=KILL", "--mount-proc",
              "bash", "-c", SETUP, "bash", str(HERE / "machine.py"), str(folder), namespace],

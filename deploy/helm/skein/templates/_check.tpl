@@ -9,7 +9,7 @@
       "cluster-replicas" "replicasPerPrimary" "availability-zone" "zones" "write-commit" "writeCommit"
       "cluster-preferred-endpoint-type" "endpointType" "tls-cert-file" "tls.secretName" "tls-key-file" "tls.secretName"
       "tls-ca-cert-file" "tls.secretName" "tls-auth-clients" "tls.authClients" "tls-cluster" "tls.enabled"
-      "tls-replication" "tls.enabled" }}
+      "tls-replication" "tls.enabled" "cluster-auto-balance" "autoBalance" }}
 {{- range $name, $_ := $values.config }}
 {{- if hasKey $own (lower $name) }}
 {{- $value := get $own (lower $name) }}
@@ -54,8 +54,16 @@
 {{- $was := dict }}
 {{- if $live }}{{ $was = ($live.metadata.annotations | default dict) }}{{ end }}
 {{- $now := include "skein.fixed" . | fromYaml }}
+{{- $scales := include "skein.scales" . }}
+{{- if and $scales $live }}
+{{- $replicas := regexFind "cluster-replicas [0-9]+" (dig "data" "skein.conf" "" $live) | trimPrefix "cluster-replicas " }}
+{{- if and (gt (int .Values.primaries) (get $was "skein/primaries" | int)) (lt (int .Values.replicasPerPrimary) (int $replicas)) }}
+{{- fail "\n\nprimaries: only new pods become new primaries. Lower replicasPerPrimary in one upgrade, and raise primaries in another" }}
+{{- end }}
+{{- $was = omit $was "skein/primaries" }}
+{{- end }}
 {{- range $key, $why := dict
-      "skein/primaries" "its slots are spread over so many nodes, and an upgrade does not move them. Install another release with the new number, and copy the data"
+      "skein/primaries" "an upgrade moves slots only with formCluster=true and autoBalance=true"
       "skein/zones" "pods and their volumes belong to these zones. Install another release in the new ones, and copy the data"
       "skein/tls" "nodes with and without TLS do not understand each other, so that a rolling upgrade would part the cluster. Install another release, and copy the data" }}
 {{- if and (hasKey $was $key) (ne (get $was $key) (get $now $key)) }}
@@ -66,7 +74,7 @@
 {{- $set := include "skein.set" (list $ $zone) }}
 {{- $running := lookup "apps/v1" "StatefulSet" $.Release.Namespace $set }}
 {{- $wanted := include "skein.podsOfZone" (list $ $index) | int }}
-{{- if $running }}
+{{- if and $running (not $scales) }}
 {{- if gt (int $running.spec.replicas) $wanted }}
 {{- fail (printf "\n\nreplicasPerPrimary: StatefulSet %s has %d pods, and would lose %d at once, perhaps all that have a slot. Take them away one by one first, and wait each time until all pods are ready:\n  kubectl --namespace %s scale statefulset %s --replicas %d" $set (int $running.spec.replicas) (sub (int $running.spec.replicas) $wanted) $.Release.Namespace $set (sub (int $running.spec.replicas) 1)) }}
 {{- end }}
@@ -80,7 +88,7 @@
 {{- end }}
 {{- end }}
 
-{{/* What stays as it is, kept as annotations of the ConfigMap. */}}
+{{/* What an upgrade is compared with, kept as annotations of the ConfigMap. */}}
 {{- define "skein.fixed" -}}
 skein/primaries: {{ .Values.primaries | toString | quote }}
 skein/zones: {{ join " " .Values.zones | quote }}

@@ -28,6 +28,10 @@ cluster-node-timeout {{ int .Values.nodeTimeout }}
 cluster-primaries {{ int .Values.primaries }}
 cluster-replicas {{ int .Values.replicasPerPrimary }}
 {{- end }}
+{{- if include "skein.scales" . }}
+cluster-auto-balance yes
+cluster-auto-balance-delay 5000
+{{- end }}
 cluster-preferred-endpoint-type {{ .Values.endpointType | default (.Values.tls.enabled | ternary "hostname" "ip") }}
 write-commit {{ .Values.writeCommit }}
 appendonly yes

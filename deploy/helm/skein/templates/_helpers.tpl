@@ -30,6 +30,11 @@
 {{- if kindIs "bool" .Values.reload.enabled }}{{ if .Values.reload.enabled }}true{{ end }}{{ else if .Values.tls.enabled }}true{{ end }}
 {{- end }}
 
+{{/* "true" or nothing: whether the cluster follows a change of its size by itself. */}}
+{{- define "skein.scales" -}}
+{{- if and .Values.formCluster .Values.autoBalance }}true{{ end }}
+{{- end }}
+
 {{- define "skein.selector" -}}
 app.kubernetes.io/name: skein
 app.kubernetes.io/instance: {{ .Release.Name }}

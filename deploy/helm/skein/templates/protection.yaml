@@ -12,6 +12,7 @@ spec:
 {{- if .Values.networkPolicy.enabled }}
 {{- $own := dict "podSelector" (dict "matchLabels" (include "skein.selector" . | fromYaml)) }}
 {{- $test := dict "podSelector" (dict "matchLabels" (include "skein.selector" . | replace "name: skein" "name: skein-test" | fromYaml)) }}
+{{- $scale := dict "podSelector" (dict "matchLabels" (include "skein.selector" . | replace "name: skein" "name: skein-scale" | fromYaml)) }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -27,7 +28,7 @@ spec:
       from: {{- toYaml (list $own) | nindent 8 }}
     - ports: [{port: redis}]
       {{- with .Values.networkPolicy.clients }}
-      from: {{- toYaml (concat (list $own $test) .) | nindent 8 }}
+      from: {{- toYaml (concat (list $own $test $scale) .) | nindent 8 }}
       {{- end }}
     - ports: [{port: http}]
       {{- with .Values.networkPolicy.monitoring }}

@@ -1,5 +1,8 @@
 {{- $name := include "skein.name" . }}
 {{- $reloads := include "skein.reloads" . }}
+{{- $conf := include "skein.conf" . }}
+{{- /* Running nodes are told a new size by scale.yaml. */}}
+{{- if include "skein.scales" . }}{{ $conf = regexReplaceAll "cluster-(primaries|replicas) [0-9]+\n" $conf "" }}{{ end }}
 {{- range $index, $zone := (.Values.zones | default (list "")) }}
 {{- $pods := include "skein.podsOfZone" (list $ $index) }}
 {{- with $ }}
@@ -40,7 +43,7 @@ spec:
         {{- with .Values.podLabels }}{{ toYaml . | nindent 8 }}{{ end }}
       annotations:
         # Pods are restarted when their configuration changes, and not when a Secret does.
-        checksum/config: {{ include "skein.conf" . | sha256sum }}
+        checksum/config: {{ sha256sum $conf }}
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
       automountServiceAccountToken: false
