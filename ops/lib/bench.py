@@ -13,6 +13,7 @@
   ops/bench storm       what a storm on the bus costs the loops, p99 and heartbeats, with bus-io-threads auto and 0 in pairs
   ops/bench fullsync  how soon an empty replica holds two million values, and what the primary's clients and memory feel
   ops/bench replica   what one replica costs its primary, as CPU time an operation at pipeline 16
+  ops/bench migration 1000 slots with a million keys move under load: time, errors, p99, pause of writes, CPU time a key
   ops/bench recovery  the time of a restart, from the log, a rewritten log and an RDB file
 
 The server is pinned to one core and the client (redis-benchmark, one thread) to another; both servers are cluster nodes
@@ -32,6 +33,7 @@ import tempfile
 import bench_commands
 import bench_log
 import bench_memory
+import bench_migration
 import bench_replication
 import bench_scripts
 import bench_snapshot
@@ -154,7 +156,7 @@ def main():
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("what", nargs="?", default="throughput",
                         choices=("throughput", "commands", "memory", "stalls", "always", "everysec", "snapshot", "storm",
-                                 "fullsync", "replica", "recovery", "scripts", "all"))
+                                 "fullsync", "replica", "recovery", "scripts", "migration", "all"))
     parser.add_argument("--quick", action="store_true", help="an eighth of the work: a first look")
     parser.add_argument("--json", action="store_true", help="results as JSON on standard output, instead of tables")
     parser.add_argument("--pairs", type=int, help="runs of each server a cell (5; 2 with --quick)")
@@ -168,7 +170,10 @@ def main():
                         help="another build of skein-node as the peer, instead of redis-server: with throughput, commands, "
                              "scripts, memory")
     parser.add_argument("--keys", type=int,
-                        help="keys that commands choose among (1,000,000); with memory and fullsync: keys written")
+                        help="keys that commands choose among (1,000,000); with memory, fullsync, migration: keys written")
+    parser.add_argument("--slots", type=int, help="with migration: slots that move (1000)")
+    parser.add_argument("--valkey", metavar="PATH", type=os.path.abspath,
+                        help="with migration: a valkey-server, 9.0 or newer, to measure as well")
     parser.add_argument("--clients", type=int, default=50, help="connections (50)")
     parser.add_argument("--appendfsync", choices=("always", "everysec", "no"), help="measure with the append-only file")
     parser.add_argument("--load-pipeline", type=int, default=1, metavar="P", help="with snapshot: of the writes (1)")
@@ -178,6 +183,14 @@ def main():
     options.memory_keys = [options.keys] if options.keys else ([200000] if options.quick else [1000000, 10000000])
     options.memory_fields = options.keys or 500000
     options.sync_keys = options.keys or (250000 if options.quick else 2000000)
+    options.migration_keys = options.keys or (125000 if options.quick else 1000000)
+    if options.slots is None:
+        options.slots = 125 if options.quick else 1000
+    if not 0 < options.slots < servers.SLOTS:
+        parser.error("--slots takes 1 to %d" % (servers.SLOTS - 1))
+    if options.valkey is not None and (options.what not in ("migration", "all") or
+                                       not os.access(options.valkey, os.X_OK)):
+        parser.error("--valkey names a program, and is for migration")
     options.keys = options.keys or 1000000
     options.command_pipelines = options.pipelines or [1, 16]
     options.pipelines = options.pipelines or list(PIPELINES)
@@ -202,7 +215,7 @@ def main():
              "stalls": bench_stalls.stalls, "always": bench_log.always,
              "everysec": bench_log.everysec, "snapshot": bench_snapshot.snapshot, "storm": bench_storm.storm,
              "fullsync": bench_replication.fullsync, "replica": bench_replication.replica,
-             "recovery": bench_log.recovery, "scripts": bench_scripts.scripts}
+             "recovery": bench_log.recovery, "scripts": bench_scripts.scripts, "migration": bench_migration.migration}
     parts = every.values() if options.what == "all" else [every[options.what]]
     result = {"load_before": busy}
     try:

@@ -37,7 +37,7 @@ class Server:
     """One server. `name` is what a table calls it; `directives` are as in a configuration file.
 
     `core`: a core, or several. With `keep` the folder outlives it. `full_at`: it serves when it holds so many keys.
-    `empty`: it owns no slots, and serves when it answers. `binary`: a build of Skein to use instead of this one.
+    `empty`: it owns no slots, and serves when it answers. `binary`: the program, if not the usual one.
     """
 
     def __init__(self, name, folder, core, directives, redis=False, keep=False, full_at=None, empty=False, binary=None):
@@ -55,7 +55,7 @@ class Server:
         self.folder.mkdir(parents=True, exist_ok=True)
         if self.redis:
             redis_server.put_on_path()
-        words = ["redis-server" if self.redis else self.binary or built_node()]
+        words = [self.binary or ("redis-server" if self.redis else built_node())]
         for name, value in self.directives.items():
             words += ["--" + name, str(value)]
         log = open(self.folder / "server.log", "ab")

@@ -1,0 +1,160 @@
+"""ops/bench migration: slots move between two primaries under load, atomically and key by key.
+
+Each run has new servers. The source has one core; the target shares the other with the client and redis-cli.
+"""
+
+import argparse
+import dataclasses
+import os
+import statistics
+import subprocess
+import tempfile
+import time
+from typing import Any
+
+import bench_migration_load
+import probe
+import process
+import resp
+import servers
+import terminal
+from bench_migration_load import Keys
+from rebalance_cluster import ENDED, as_map
+
+SOURCE_CORE, TARGET_CORE = 0, 1
+PATIENCE = 1800  # seconds, for one migration
+COLUMNS = {"seconds": "seconds", "calm_p99_ms": "calm p99 ms", "p99_ms": "p99 ms", "p99_ratio": "of calm",
+           "longest_write_ms": "longest SET ms", "write_pause_ms": "pause ms", "loop_us_per_key": "loops µs/key"}
+Figures = dict[str, Any]
+
+
+@dataclasses.dataclass(frozen=True)
+class Way:
+    name: str
+    skein: bool
+    atomic: bool
+    binary: str | None = None
+
+
+ATOMIC = Way("skein, atomic", skein=True, atomic=True)
+BY_KEY = Way("skein, reshard", skein=True, atomic=False)
+REDIS = Way("redis-server, reshard", skein=False, atomic=False)
+
+
+def prepare(source: servers.Server, target: servers.Server, keys: Keys) -> None:
+    source.call("CLUSTER", "MEET", "127.0.0.1", target.port)
+    with resp.Client(source.port, timeout=60) as client:
+        for slot in range(min(keys.slots, keys.count)):
+            client.call("MSET", *(word for number in range(slot, keys.count, keys.slots)
+                                  for word in (keys.name(number), bench_migration_load.value(0))))
+
+    def knows(server: servers.Server, other: servers.Server) -> bool:
+        return (other.call("CLUSTER", "MYID") in server.call("CLUSTER", "NODES") and
+                b"cluster_state:ok" in server.call("CLUSTER", "INFO"))
+
+    if not process.wait_until(lambda: knows(source, target) and knows(target, source), 60):
+        raise RuntimeError("%s: the two servers do not form a cluster" % source.name)
+
+
+def move_atomically(source: servers.Server, target: servers.Server, slots: int) -> None:
+    with resp.Client(source.port, timeout=60) as client:
+        client.call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, slots - 1, "NODE", target.call("CLUSTER", "MYID"))
+
+        def job() -> Figures:
+            return as_map(client.call("CLUSTER", "GETSLOTMIGRATIONS")[0])
+
+        process.wait_until(lambda: job()["state"] in ENDED, PATIENCE, 0.005)
+        if job()["state"] != b"success":
+            raise RuntimeError("%s: the migration has not succeeded: %s" % (source.name, job()))
+
+
+def reshard(source: servers.Server, target: servers.Server, slots: int) -> None:
+    done = subprocess.run(
+        ["taskset", "-c", str(TARGET_CORE), "redis-cli", "--cluster", "reshard", "127.0.0.1:%d" % source.port,
+         "--cluster-from", source.call("CLUSTER", "MYID"), "--cluster-to", target.call("CLUSTER", "MYID"),
+         "--cluster-slots", str(slots), "--cluster-yes"],
+        stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True, timeout=PATIENCE,
+        check=False)
+    if done.returncode != 0:
+        raise RuntimeError("%s: redis-cli ended with code %d: %s" % (source.name, done.returncode, done.stderr[-1000:]))
+
+
+def measure(way: Way, source: servers.Server, target: servers.Server, keys: Keys, calm_seconds: float) -> Figures:
+    def clocks() -> tuple[float, float]:
+        return time.monotonic(), sum(one.cpu_by_thread()["loop" if way.skein else "main"] for one in (source, target))
+
+    with bench_migration_load.Load([source.port, target.port], keys, TARGET_CORE) as load:
+        calm, calm_cpu = clocks()
+        time.sleep(calm_seconds)
+        start, start_cpu = clocks()
+        (move_atomically if way.atomic else reshard)(source, target, keys.slots)
+        seconds = time.monotonic() - start
+        # Deleting the keys at the source is part of the cost.
+        emptied = process.wait_until(lambda: source.call("DBSIZE") == 0, 60)
+        end, end_cpu = clocks()
+        requests, writes, errors = load.finish()
+    if not emptied or target.call("DBSIZE") != keys.count:
+        raise RuntimeError("%s: of %d keys the source has %d and the target %d"
+                           % (way.name, keys.count, source.call("DBSIZE"), target.call("DBSIZE")))
+    # With the first write after it, which meets the new owner.
+    during = (start, next(at for at in writes.times if at >= end) + 1e-6)
+    calm_p99, p99 = (probe.figures(requests.between(*span))["p99_ms"] for span in ((calm, start), during))
+    for_load = (start_cpu - calm_cpu) / (start - calm) * (end - start)
+    figures = {"seconds": seconds, "errors": errors, "calm_p99_ms": calm_p99, "p99_ms": p99,
+               "p99_ratio": p99 / calm_p99, "longest_write_ms": writes.between(*during)[-1] * 1e3,
+               "loop_us_per_key": (end_cpu - start_cpu - for_load) * 1e6 / keys.count}
+    if way == ATOMIC:
+        figures["write_pause_ms"] = as_map(source.call("CLUSTER", "MIGRATION", "STATUS", "ALL")[0])["write_pause_ms"]
+    return figures
+
+
+def one_run(way: Way, keys: Keys, options: argparse.Namespace) -> Figures:
+    directives: dict[str, Any] = {"client-loops": 1, "storage-shards": 1} if way.skein else {}
+    if options.appendfsync is not None:
+        directives |= {"appendonly": "yes", "appendfsync": options.appendfsync}
+    kind = {"directives": directives, "redis": not way.skein, "binary": way.binary}
+    with tempfile.TemporaryDirectory(prefix="skein-bench-") as folder, \
+            servers.Server(way.name, os.path.join(folder, "source"), SOURCE_CORE, **kind) as source, \
+            servers.Server(way.name, os.path.join(folder, "target"), TARGET_CORE, empty=True, **kind) as target:
+        prepare(source, target, keys)
+        return measure(way, source, target, keys, 0.5 if options.quick else 3)
+
+
+def show(result: Figures) -> None:
+    def row(name: str, errors: Any, cells: list[str]) -> str:
+        return "  %-22s %6s" % (name, errors) + "".join(
+            cell.rjust(len(title) + 3) for cell, title in zip(cells, COLUMNS.values()))
+
+    terminal.title(row("", "errors", list(COLUMNS.values())))
+    for name, way in result["ways"].items():
+        terminal.say(row(name, way["errors"], ["%.2f" % way[column] if column in way else "-" for column in COLUMNS]))
+    terminal.say()
+    for name, ratio in result["faster_than"].items():
+        terminal.say("  %.1f times as fast as %s" % (ratio, name))
+    terminal.say("  the loops spend %.2f of what they spend on a key with MIGRATE" % result["loop_cpu_of_migrate"])
+    terminal.say("  %s keys in %d slots, up to %d requests a second on them; medians of runs in turns, all errors"
+                 % (terminal.count(result["keys"]), result["slots"], bench_migration_load.RATE))
+    terminal.say("  pause: of writes, as the source reports it. loops: of both servers, less what the load costs them")
+
+
+def migration(options: argparse.Namespace) -> Figures:
+    keys = Keys(options.migration_keys, options.slots)
+    ways = [ATOMIC, BY_KEY, REDIS]
+    if options.valkey is not None:
+        ways.append(Way("valkey-server, atomic", skein=False, atomic=True, binary=options.valkey))
+    rounds = [{way: one_run(way, keys, options) for way in ways} for _ in range(options.pairs)]
+
+    def ratio(figure: str, above: Way, below: Way) -> float:
+        return float(statistics.median(one[above][figure] / one[below][figure] for one in rounds))
+
+    def medians(runs: list[Figures]) -> Figures:
+        return {**{column: statistics.median(run[column] for run in runs) for column in COLUMNS if column in runs[0]},
+                "errors": sum(sum(run["errors"].values()) for run in runs), "runs": runs}
+
+    result = {"keys": keys.count, "slots": keys.slots,
+              "ways": {way.name: medians([one[way] for one in rounds]) for way in ways},
+              "faster_than": {way.name: ratio("seconds", way, ATOMIC) for way in ways[1:]},
+              "loop_cpu_of_migrate": ratio("loop_us_per_key", ATOMIC, BY_KEY)}
+    if not options.json:
+        show(result)
+    return {"migration": result}
