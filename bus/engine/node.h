@@ -47,11 +47,13 @@ struct Record {
   std::vector<NodeId> witnesses;
   ClusterId cluster;             // empty: none that has an id
   std::optional<bool> may_form;  // see NodeRecord
+  GroupStage stage = GroupStage::kNone;
+  bool leaving = false;
   bool knows_transfers = false;
   Transfers transfers;
   uint64_t reserved_epoch = 0;
-  std::vector<SlotRange>
-      with_incoming;  // the claims and the slots on their way to it, if there are such; made by Share
+  // The claims and the slots on their way to it, if there are such; made by Share.
+  std::vector<SlotRange> with_incoming;
 
   bool imports() const { return !with_incoming.empty(); }
   // The slots that it may write to, now or before anybody has its next record.
@@ -159,6 +161,10 @@ struct Node {
   const RecordPtr& shared_record() const { return record_; }
   const NodeId& id() const { return record_->id; }
   bool owner() const { return owned > 0 && record_->primary(); }
+  // The primary of a group that is to have slots in the end.
+  bool keeps_slots() const {
+    return owner() ? record_->stage != GroupStage::kDraining : IsJoining(record_->stage) && !fail;
+  }
   // An open link to it, preferring ours; 0: none.
   LinkId link() const { return out.state == OutLink::kBound ? out.id : in; }
 
