@@ -141,8 +141,10 @@ void EngineCore::UpdateLease() {
     const std::vector<uint16_t>& voters = electorate_.own_voters();
     const auto lasting =
         std::count_if(voters.begin(), voters.end(), [&](uint16_t place) { return table_.At(place)->lasting; });
-    if (electorate_.voters() <= kFewOwners || lasting >= static_cast<std::ptrdiff_t>(electorate_.Quorum(self_)))
-      Establish();
+    // Of two owners the other is all there is to ask.
+    const bool two = !self_->record().own_electorate && voters.size() == 1;
+    const std::ptrdiff_t needed = two ? 1 : electorate_.Quorum(self_);
+    if (electorate_.voters() <= kFewOwners || lasting >= needed) Establish();
   }
   if (lease_.Update(LeaseTerms())) out_.Add(WritableUntilEffect{lease_.until_ms()});
 }

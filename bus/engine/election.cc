@@ -120,6 +120,7 @@ void EngineCore::Stand(Node* primary) {
   e.claims.reset();
   for (uint32_t s = 0; s < kSlots; ++s) e.claims[s] = owner_[s] == primary->index;
   e.epoch = SpreadEpoch(*primary);
+  e.quorum = electorate_.Quorum(primary);
   e.primary_version = primary->record().version;
   current_epoch_ = e.epoch;
   ++stats_.elections_started;
@@ -188,7 +189,7 @@ void EngineCore::CountVotes() {
   if (primary == nullptr) return;
   // Others may decide by now than those who were asked.
   if (primary->record().version != e.primary_version) return LostElection("its primary's record has changed");
-  if (e.granted.size() < electorate_.Quorum(primary)) return;
+  if (e.granted.size() < std::max(e.quorum, electorate_.Quorum(primary))) return;
   // Only by its own vote is the primary bound not to write again when its freeze has run out.
   if (e.agreed && !Contains(e.granted, primary->id())) return;
   if (e.agreed) promises_.Release(self_->record().shard_id, primary->id());

@@ -28,6 +28,7 @@ struct Election {
   int64_t asked_ms = 0;  // kVoting: since when
   uint64_t epoch = 0;
   uint64_t primary_version = 0;  // of the record that says who decides
+  uint32_t quorum = 0;           // when it stood
   uint32_t rank = 0, attempts = 0;
   bool agreed = false, forced = false;
   SlotSet claims;

@@ -82,11 +82,31 @@ Electorate::Choice Electorate::Choose() const {
   return choice;
 }
 
+bool Electorate::RenewPast(PastElectorate past) {
+  std::erase_if(past_, [&](const PastElectorate& p) { return p.others == past.others; });
+  if (past_.size() >= kMaxPastElectorates) return false;
+  AddPast(std::move(past));
+  return true;
+}
+
+bool Electorate::SuccessorKnows(const Node& primary, uint64_t version) const {
+  const Record& old = primary.record();
+  return old.primary() && std::ranges::any_of(table_->all(), [&](const auto& node) {
+           const Record& r = node->record();
+           return r.primary() && r.shard_id == old.shard_id && r.elected_epoch > old.elected_epoch &&
+                  node->knows_version >= version;
+         });
+}
+
 bool Electorate::DropPast(uint64_t durable_version) {
   return std::erase_if(past_, [&](const PastElectorate& past) {
+           // These may need the word of every owner, so for one that has died its successor speaks.
+           const bool by_successors =
+               past.others.size() == 1 || std::ranges::count(past.others, table_->self()->id()) != 0;
            uint32_t unaware = 0;
            for (const NodeId& id : past.others) {
              Node* node = table_->Find(id);
+             if (by_successors && node != nullptr && !node->self && SuccessorKnows(*node, past.until_version)) continue;
              unaware += node == nullptr || node->knows_version < past.until_version;
            }
            // Without this node: who has not heard of its win believes in the electorate of the one it has replaced.
@@ -97,6 +117,7 @@ bool Electorate::DropPast(uint64_t durable_version) {
 bool Electorate::LeavePast(const NodeId& gone) {
   bool was = false;
   for (PastElectorate& past : past_) was |= std::erase(past.others, gone) != 0;
+  std::erase_if(past_, [&](const PastElectorate& past) { return past.others == std::vector{table_->self()->id()}; });
   return was;
 }
 

@@ -18,6 +18,7 @@ namespace skein::bus {
 
 // An electorate of this node that others may still believe in.
 struct PastElectorate {
+  // If this node was no member, it stands here as one that never answers: then the rest need a majority of their own.
   std::vector<NodeId> others;
   uint64_t until_version;  // of our record: who knows it does not
 };
@@ -64,6 +65,8 @@ class Electorate {
   const std::vector<PastElectorate>& past() const { return past_; }
   // There must be room: fewer than kMaxPastElectorates.
   void AddPast(PastElectorate past) { past_.push_back(std::move(past)); }
+  // The same, but one with the same members is extended instead. False: there is no room.
+  bool RenewPast(PastElectorate past);
   // Drops those that are over; `durable_version`: of our record on disk, 0: none. Whether there were any.
   bool DropPast(uint64_t durable_version);
   // `gone` votes no more and is not waited for. Whether it was in one of them.
@@ -73,6 +76,8 @@ class Electorate {
   void Save(proto::NodeState* state) const;
 
  private:
+  bool SuccessorKnows(const Node& primary, uint64_t version) const;
+
   const NodeTable* table_;
   size_t small_;
   uint32_t owners_ = 0, voters_ = 0;

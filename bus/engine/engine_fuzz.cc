@@ -52,6 +52,7 @@ class Fuzz {
     rig_.Tick();
     rig_.PersistAll();
     rig_.Do(AddSlotsCommand{{{0, 99}}});
+    a_.record.set_knows_transfers(true);
     rig_.Join(&a_);
     rig_.Join(&b_);
     a_.Claim(200, 299, 5);
@@ -108,6 +109,50 @@ class Fuzz {
     }
     if (in_.Byte() % 4 == 0) record.set_slot_bitmap(std::string(in_.Pick<size_t>({2048, 2047, 1}), '\x11'));
     return record.SerializeAsString();
+  }
+
+  std::string TransferId() { return in_.Pick<std::string>({b_.id(), c_.id(), "short"}); }
+  SlotRange TransferSlots() {
+    return in_.Pick<SlotRange>({{200, 299}, {0, 99}, {0, 9}, {50, 250}, {9, 0}, {0, 16384}});
+  }
+
+  // A step of a migration between this node and a, by either of them.
+  void Migrate() {
+    BusMessage m;
+    switch (in_.Byte() % 5) {
+      case 0: {
+        const auto id = NodeId::FromBytes(TransferId());
+        rig_.Command(TransferCommand{static_cast<TransferStep>(in_.Byte() % 5),
+                                     id ? id->Hex() : "x",
+                                     in_.Pick<std::string>({a_.hex(), b_.hex(), me_.id(), ""}),
+                                     {TransferSlots()}});
+        return;
+      }
+      case 1:
+        m.mutable_transfer_verdict()->set_id(TransferId());
+        m.mutable_transfer_verdict()->set_given(in_.Byte() % 2 == 0);
+        m.mutable_transfer_verdict()->set_epoch(in_.Number());
+        break;
+      case 2:
+        m.mutable_record_kept();
+        break;
+      default:
+        a_.Claim(in_.Pick<uint32_t>({200, 0}), 299, a_.record.config_epoch());
+        a_.record.set_reserved_epoch(in_.Number());
+        a_.record.clear_transfers();
+        for (int n = in_.Byte() % 3; n > 0; --n) {
+          proto::Transfer* const t = a_.record.add_transfers();
+          const SlotRange slots = TransferSlots();
+          t->set_id(TransferId());
+          t->set_stage(static_cast<proto::Transfer::Stage>(in_.Byte() % 7));
+          t->set_peer_group(Id());
+          t->mutable_slots()->add_slot_ranges(slots.first);
+          t->mutable_slots()->add_slot_ranges(slots.last);
+          t->set_epoch(in_.Number());
+        }
+        m.mutable_records()->add_record(a_.record.SerializeAsString());
+    }
+    rig_.Receive(m, a_.in, a_.ip);
   }
 
   void FillView(proto::View* view) {
@@ -207,6 +252,8 @@ class Fuzz {
       dialled_.clear();
     } else if (what % 16 == 3 && links_.size() < 32) {
       links_.push_back(rig_.Receive(Message(), 0, "10.1.0.4"));
+    } else if (what % 16 >= 13) {
+      Migrate();
     } else {
       rig_.Receive(Message(), Link(), "10.1.0.3");
     }
@@ -250,6 +297,7 @@ class Fuzz {
     CHECK_EQ(me.port, me_.port);
     CHECK_EQ(me.bus_port, me_.bus_port);
     CHECK_EQ(me.hostname(), me_.hostname());
+    CHECK_LE(topology.transfers.size(), kMaxTransfers);
     std::set<std::string> ids;
     for (size_t i = 0; i < topology.nodes.size(); ++i) {
       CHECK(ids.insert(topology.nodes[i].id()).second) << "a node stands there twice";

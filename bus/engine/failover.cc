@@ -208,6 +208,10 @@ void EngineCore::TendHandOver() {
       Note(EventKind::kRole, "failover by hand not done in time: given up");
       by_hand_ = ByHand();
       election_ = Election();
+    } else if (by_hand_.frozen && !primary->owner()) {
+      Note(EventKind::kRole, "failover by hand given up: the primary has no slots any more");
+      by_hand_ = ByHand();
+      election_ = Election();
     } else if (HasAllWrites() && election_.phase == Election::kNone) {
       StandByHand(*primary, /*agreed=*/true);
     }

@@ -66,6 +66,7 @@ void EngineCore::TendCluster() {
     Node* node = table_.Find(id);
     if (node == nullptr || node->record().cluster == cluster_) continue;
     Note(EventKind::kLeave, absl::StrCat("node ", Name(*node), " left: it has joined another cluster"));
+    electorate_.LeavePast(id);
     DropNode(node, "another cluster");
   }
   strays_.clear();

@@ -45,6 +45,7 @@ int64_t Lease::PastUntil(const NodeTable::Times& confirmed) const {
 bool Lease::Update(Terms terms) {
   if (table_->self()->owner()) {
     vote_until_ms_ = terms.withheld ? 0 : MajorityUntil(electorate_->own_voters(), Others(), table_->agreed_ms());
+    vote_until_ms_ = std::min(vote_until_ms_, PastUntil(table_->agreed_ms()));
   }
   const int64_t until = Count(terms);
   wanted_ = 0;

@@ -5,6 +5,10 @@
 #include "bus/engine/core.h"
 
 namespace skein::bus {
+namespace {
+// It has no slots but those of transfers that are not over.
+bool Joining(const Record& r) { return r.imports() && (ToSet(r.claims) & ~IncomingSlots(r.transfers)).none(); }
+}  // namespace
 
 void EngineCore::TendElectorate() {
   if (electorate_.DropPast(durable_own_ == nullptr ? 0 : durable_own_->version())) lease_dirty_ = state_dirty_ = true;
@@ -42,7 +46,7 @@ void EngineCore::CountElectorate() {
   const bool gaps = unassigned_ != 0 && self_->voter && self_->owner() && !self_->record().own_electorate;
   const std::vector<uint16_t>& voters = electorate_.own_voters();
   const auto left = [&](uint16_t place) { return !table_.At(place)->owner(); };
-  if (gaps && electorate_.past().empty() && voters.size() >= kFewOwners && std::ranges::any_of(voters, left)) {
+  if (gaps && electorate_.past().size() < kMaxPastElectorates && std::ranges::any_of(voters, left)) {
     own_.set_version(own_.version() + 1);  // what they have agreed to before does not count
     PastElectorate past{{}, own_.version()};
     for (uint16_t place : voters) past.others.push_back(table_.At(place)->id());
@@ -50,6 +54,19 @@ void EngineCore::CountElectorate() {
     OwnChanged();
   }
   electorate_.Count();
+}
+
+// Before this node takes slots. That may make it a voter, or their giver none, and after two such changes the old and
+// the new owners can each have a majority. So it obeys the old ones until they know of its claim.
+bool EngineCore::KeepPresentOwners() {
+  if (own_.own_electorate()) return true;
+  PastElectorate past{{}, own_.version() + 1};
+  for (const auto& node : table_.all()) {
+    if (!node->self && node->owner() && !Joining(node->record())) past.others.push_back(node->id());
+  }
+  if (past.others.empty()) return true;
+  if (Joining(self_->record())) past.others.push_back(self_->id());
+  return electorate_.RenewPast(std::move(past));
 }
 
 // An operator's word that a node is gone for ever: it votes no more, and must not be waited for. What is left needs as

@@ -33,7 +33,9 @@ bool EngineCore::EnoughToCommit(const NodeTable::Times& confirmed) const {
   for (const auto& node : table_.all()) {
     if (!node->self && electorate_.Decides(*node, self_)) voters.push_back(node->index);
   }
-  return std::min(lease_.MajorityUntil(voters, voters.size(), confirmed), lease_.PastUntil(confirmed)) > now();
+  // Among the owners it has no voice of its own yet.
+  const size_t count = voters.size() + (self_->record().own_electorate ? 0 : 1);
+  return std::min(lease_.MajorityUntil(voters, count, confirmed), lease_.PastUntil(confirmed)) > now();
 }
 
 // Voters are asked once for each version, and say by themselves when their disks have it. Asking again is for lost
@@ -124,7 +126,10 @@ bool EngineCore::Superseded(const Node& primary) const {
 
 bool EngineCore::Replaceable(const Node& primary) const {
   if (primary.owner()) return true;
-  return primary.record().imports() && primary.record().claims.empty() && SuccessorOf(primary) == nullptr;
+  const Record& r = primary.record();
+  // Without a known owner of what it imports, the record is old and the owners cannot be counted.
+  const auto owned = [&](SlotRange slots) { return owner_[slots.first] != kNobody; };
+  return r.imports() && r.claims.empty() && std::ranges::all_of(r.stake(), owned) && SuccessorOf(primary) == nullptr;
 }
 
 }  // namespace skein::bus

@@ -125,6 +125,7 @@ void EngineCore::Take(Transfer* transfer, uint64_t above_epoch) {
   if (Superseded(*self_) || stand_down_) return;
   current_epoch_ = std::max(current_epoch_, above_epoch);
   if (own_.config_epoch() <= above_epoch) return ReserveEpoch();
+  if (!KeepPresentOwners()) return;
   const SlotSet slots = ToSet(transfer->slots);
   transfer->stage = TransferStage::kTaken;
   own_claims_ |= slots;
