@@ -39,7 +39,7 @@ class Keys {
   // Of each part, the number of the last write that it has; 0: no keys.
   using Copy = std::array<uint64_t, kParts>;
 
-  Keys(int nodes, int groups) : copies_(nodes), excused_(nodes), groups_(groups) {}
+  Keys(int nodes, int groups) : copies_(nodes), excused_(nodes), unswept_(nodes), groups_(groups) {}
 
   int Group(int n) const { return n % groups_; }
   Copy& of(int n) { return copies_[n]; }
@@ -54,7 +54,14 @@ class Keys {
   void Excuse(int n, int part, uint64_t write) {
     if (copies_[n][part] < write) excused_[n][part] = std::max(excused_[n][part], write);
   }
+  // `primary` has ended a deletion. Members that it did not wait for keep those keys if they are elected.
+  void Swept(int primary, Parts parts) {
+    for (size_t n = Group(primary); n < copies_.size(); n += groups_) unswept_[n] |= parts;
+    unswept_[primary] &= ~parts;
+  }
+  bool MissedSweep(int n, int part) const { return unswept_[n][part]; }
   void Replicate(int n, int primary) {
+    unswept_[n] = unswept_[primary];
     copies_[n] = copies_[primary];
     for (int p = 0; p < kParts; ++p) Excuse(n, p, excused_[primary][p]);
   }
@@ -80,6 +87,7 @@ class Keys {
   };
 
   std::vector<Copy> copies_, excused_;
+  std::vector<Parts> unswept_;
   std::array<History, kParts> histories_;
   int groups_;
 };

@@ -203,7 +203,9 @@ void MigrationJobs::Sweep(int n) {
         Delete(n, p);
       }
     }
-    if (!waits && Replicated(n, parts)) world_.Command(n, bus::TransferCommand{TransferStep::kSwept, transfer.id});
+    if (waits || !Replicated(n, parts)) continue;
+    keys_.Swept(n, parts);
+    world_.Command(n, bus::TransferCommand{TransferStep::kSwept, transfer.id});
   }
 }
 
@@ -230,7 +232,8 @@ std::string MigrationJobs::Unfinished() const {
       const bus::NodeIndex owner = t->owner[FirstSlot(p)];
       if (owner == bus::kNobody) return who + " knows no owner of part " + to_string(p);
       const bool foreign = t->nodes[owner].shard_id() != t->me().shard_id();
-      if (foreign && keys_.of(n)[p] != 0) return who + " has left-over keys of part " + to_string(p);
+      if (foreign && keys_.of(n)[p] != 0 && !keys_.MissedSweep(n, p))
+        return who + " has left-over keys of part " + to_string(p);
     }
   }
   return served.all() ? "" : "only these parts are served: " + served.to_string();

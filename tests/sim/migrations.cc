@@ -18,6 +18,8 @@ class MigratingLife {
       GrowAndShrink();
     } else if (seed_ % 8 == 1) {
       OneDeath();
+    } else if (seed_ % 8 == 2) {
+      Split();
     } else {
       Trouble();
     }
@@ -43,7 +45,7 @@ class MigratingLife {
   static bus::EngineOptions Options(uint64_t seed) {
     bus::EngineOptions options;
     options.node_timeout_ms = seed % 8 == 0 ? 4 * kTimeoutMs : kTimeoutMs;
-    options.require_full_coverage = seed % 8 == 0 || seed % 3 == 0;
+    options.require_full_coverage = seed % 8 == 0 || (seed % 8 != 2 && seed % 3 == 0);
     options.small_cluster = seed % 5 == 0 ? 1 : 64;
     options.allow_replica_migration = false;  // see Keys
     return options;
@@ -88,25 +90,33 @@ class MigratingLife {
     if (timed) world_.faults.delay_max = world_.faults.persist_max = world_.faults.fence_max = 1;
     world_.always_ok = true;
     const bool leaps = Below(2) == 0;
-    for (const int owners : {2, 3, 6, 3, 2, 1}) Spread(leaps ? 1 + Below(6) : owners, leaps ? Below(6) : 0);
+    for (const int owners : {2, 3, 6, 3, 2, 1}) {
+      const int first = leaps ? Below(6) : 0;
+      Spread(leaps ? 1 + Below(6) : owners, first);
+    }
     if (timed && jobs_->longest_pause_ms() > kLongestPauseMs) {
       world_.Broken("a slot was not served for " + std::to_string(jobs_->longest_pause_ms()) + " ms");
     }
   }
 
-  // Over `owners` groups from `first` on, with all migrations at once.
-  void Spread(int owners, int first) {
-    if (!world_.failure().empty()) return;
-    uint64_t wanted = jobs_->done();
+  // Over `owners` groups from `first` on, with all migrations at once. Returns their number.
+  int StartSpread(int owners, int first, const std::function<void(MigrationJobs::Step)>& on_step) {
+    int started = 0;
     for (int target = 0; target < groups_; ++target) {
       Parts share;
       for (int p = 0; p < kParts; ++p) share[p] = (first + p * owners / kParts) % groups_ == target;
       for (int source = 0; source < groups_; ++source) {
         if (source == target || (share & jobs_->Owned(source)).none()) continue;
-        jobs_->Start(source, target, share & jobs_->Owned(source));
-        ++wanted;
+        jobs_->Start(source, target, share & jobs_->Owned(source), on_step);
+        ++started;
       }
     }
+    return started;
+  }
+
+  void Spread(int owners, int first) {
+    if (!world_.failure().empty()) return;
+    const uint64_t wanted = jobs_->done() + StartSpread(owners, first, nullptr);
     Await("without faults", [&] { return jobs_->done() == wanted ? "" : "a migration has failed"; });
     Pass(OneOf({20, 200, 2500}));
   }
@@ -134,6 +144,26 @@ class MigratingLife {
       for (int n = 0; n < world_.size(); ++n) served |= jobs_->Served(n);
       return served.all() ? "" : "only these parts are served: " + served.to_string();
     });
+  }
+
+  void Split() {
+    const int owners = OneOf({1, 2, 3, 3, 3, 4, 6});
+    Begin(owners, 6 - owners, 1);
+    world_.faults.persist_max = OneOf({5, 30});
+    const auto split = [this] {
+      const int sides = Below(1 << world_.size());
+      for (int a = 0; a < world_.size(); ++a) {
+        for (int b = 0; b < world_.size(); ++b) {
+          if ((sides >> a & 1) != (sides >> b & 1)) world_.Cut(a, b);
+        }
+      }
+    };
+    const int after = OneOf({2, 3, 3, 5, 6, 6});
+    StartSpread(after, Below(6), [=, this, first = std::make_shared<bool>(true)](MigrationJobs::Step step) {
+      if (step != MigrationJobs::kAwaitOwner || !std::exchange(*first, false)) return;
+      After(5 + Below(4 * world_.faults.persist_max), split);
+    });
+    Pass(8 * kTimeoutMs);
   }
 
   void Trouble() {

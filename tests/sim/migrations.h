@@ -1,6 +1,7 @@
-// Lives in which slots move by atomic migration. A seed chooses one of three kinds:
+// Lives in which slots move by atomic migration. A seed chooses one of four kinds:
 // * seed % 8 == 0: no faults, while the cluster grows and shrinks. Clients must see nothing but short pauses.
 // * seed % 8 == 1: one side of a migration dies for good. All slots must be served again without an operator.
+// * seed % 8 == 2: the network splits in two while several owners come or go at once.
 // * else: several migrations at once, with faults aimed at the instants between their steps.
 #ifndef SKEIN_TESTS_SIM_MIGRATIONS_H_
 #define SKEIN_TESTS_SIM_MIGRATIONS_H_

@@ -21,6 +21,7 @@
 
 DEFINE_uint64(seed, 0, "replay this seed, or the first of --rounds");
 DEFINE_uint64(rounds, 0, "how many seeds to run");
+DEFINE_uint64(stride, 1, "from one seed to the next; 8 with --migrations runs one kind of life");
 DEFINE_double(minutes, 0, "run seeds for so long; with --calm and accusations virtual time");
 DEFINE_int32(jobs, 0, "threads of --rounds and --minutes; 0: all cores");
 DEFINE_int32(nodes, 0, "nodes; 0: by the seed");
@@ -77,8 +78,8 @@ int Campaign() {
   DataStats data;
   auto work = [&] {
     for (;;) {
-      uint64_t seed = next.fetch_add(1);
-      if (FLAGS_rounds > 0 ? seed >= FLAGS_seed + FLAGS_rounds : minutes() >= FLAGS_minutes) return;
+      uint64_t seed = next.fetch_add(FLAGS_stride);
+      if (FLAGS_rounds > 0 ? seed >= FLAGS_seed + FLAGS_rounds * FLAGS_stride : minutes() >= FLAGS_minutes) return;
       Outcome out = seed >= kMigrations ? RunMigrations(seed) : RunScenario(seed, FLAGS_nodes);
       std::lock_guard lock(mutex);
       ++seeds;
