@@ -174,6 +174,7 @@ bool LoopImpl::EndOfTurn() {
   if (!answers_.empty()) SendAnswers();
   ReleaseHeld();
   if (draining_) CheckDrained();
+  if (worked_) worked_ms_ = mono_ms_;
   slicer_->Work(own_hosts_, std::exchange(worked_, false));
   return true;
 }

@@ -136,6 +136,7 @@ class LoopImpl final : public Loop, public LoopClock {
   SecureSessions& secure_sessions() { return secure_; }
   bool starting() const { return starting_; }  // the node is reading its data set
   WarmBuffers& warm_buffers() { return warm_buffers_; }
+  int64_t idle_ms() const { return worked_ ? 0 : mono_ms_ - worked_ms_; }  // since it has run a command
   const RoleGuard& guard() const { return guard_; }
   ScriptRun& script();  // that runs
 
@@ -474,6 +475,7 @@ class LoopImpl final : public Loop, public LoopClock {
   int64_t timed_ms_ = 0;  // when the logs were last told the time
   std::unique_ptr<SnapshotSlicer> slicer_;
   bool worked_ = false;  // commands have run since it was called
+  int64_t worked_ms_ = 0;
 
   std::vector<ClientSession*> sessions_;
   std::unordered_map<uint64_t, ClientSession*> by_id_;

@@ -15,8 +15,9 @@
 namespace skein::node {
 namespace {
 
-constexpr size_t kScannedAtOnce = 512;
-constexpr size_t kUsualFrame = size_t{64} << 10;
+constexpr size_t kUsualFrame = size_t{16} << 10;
+// With so many unsent changes the target is falling behind.
+constexpr size_t kUrgentBytes = size_t{1} << 20;
 // How long commands wait for any one step of the hand-over.
 constexpr int64_t kFrozenStepMs = 2000;
 
@@ -87,6 +88,7 @@ absl::Status Exporter::Collect(uint32_t shard, size_t keys, bool* scanned) {
   uint64_t changes = 0;
   for (const storage::SlotExport::Piece& piece : *pieces) changes += piece.effects.size();
   worker_.board().SetUnsent(*worker_.task(), changes);
+  urgent_ = keys == 0 || changes >= kUrgentBytes;
   for (const storage::SlotExport::Piece& piece : *pieces) {
     const size_t before = body_.size();
     storage::EncodePiece(piece, &body_);
@@ -98,7 +100,7 @@ absl::Status Exporter::Collect(uint32_t shard, size_t keys, bool* scanned) {
 
 absl::Status Exporter::Flush() {
   if (body_.empty()) return absl::OkStatus();
-  SKEIN_STEP(flow_.Send(SlotFlow::Frame::kEffects, body_));
+  SKEIN_STEP(flow_.Send(urgent_ ? SlotFlow::Frame::kUrgentEffects : SlotFlow::Frame::kEffects, body_));
   worker_.board().Count(*worker_.task(), body_.size());
   body_.clear();
   storage::KillPoint("migrate.piece-sent");
@@ -119,7 +121,10 @@ absl::Status Exporter::SendKeys() {
   };
   for (bool scanned = false; !scanned;) {
     scanned = true;
-    for (uint32_t shard = 0; shard < worker_.shards(); ++shard) SKEIN_STEP(Collect(shard, kScannedAtOnce, &scanned));
+    for (uint32_t shard = 0; shard < worker_.shards(); ++shard) {
+      SKEIN_STEP(Collect(shard, worker_.slice(), &scanned));
+      worker_.Rest();
+    }
     // Changes do not count, and go on meanwhile.
     while (!worker_.Until(within_budget, "", kLongestRestMs).ok()) {
       SKEIN_STEP(SendChanges());

@@ -40,6 +40,7 @@ class Exporter {
   const MigrationJob job_;
   const std::shared_ptr<const storage::SlotSet> slots_;
   std::string body_;        // of the next frame
+  bool urgent_ = false;     // likewise
   uint64_t key_bytes_ = 0;  // that the scans have found
   int64_t frozen_ms_ = 0;   // since when; 0: never
 };

@@ -82,8 +82,8 @@ absl::Status Importer::Follow() {
   std::string payload;
   for (Frame type{}; type != Frame::kLast;) {
     SKEIN_STEP(flow_.Receive(&type, &payload));
-    if (type == Frame::kEffects) {
-      SKEIN_STEP(Apply(payload));
+    if (type == Frame::kEffects || type == Frame::kUrgentEffects) {
+      SKEIN_STEP(Apply(payload, type == Frame::kUrgentEffects));
       continue;
     }
     if (type == Frame::kPrepare) {
@@ -101,8 +101,7 @@ absl::Status Importer::Follow() {
   return absl::OkStatus();
 }
 
-absl::Status Importer::Apply(std::string_view body) {
-  constexpr size_t kAppliedAtOnce = 256;
+absl::Status Importer::Apply(std::string_view body, bool urgent) {
   SKEIN_STEP(effects_.Read(body, slots_));
   for (uint32_t shard = 0; shard < worker_.shards(); ++shard) {
     size_t next = effects_.NextOf(shard, worker_.shards(), 0);
@@ -110,9 +109,12 @@ absl::Status Importer::Apply(std::string_view body) {
       if (loop.config().maxmemory != 0 && !loop.memory().HasRoom(&host)) {
         return absl::ResourceExhaustedError("the target has no room for the keys (maxmemory)");
       }
-      return host.shard->Import(effects_, &next, kAppliedAtOnce);
+      return host.shard->Import(effects_, &next, urgent ? MigrationPace::kMostKeys : worker_.slice());
     };
-    while (next < effects_.size()) SKEIN_STEP(worker_.Write(shard, slice));
+    while (next < effects_.size()) {
+      SKEIN_STEP(worker_.Write(shard, slice));
+      if (!urgent) worker_.Rest();
+    }
   }
   worker_.board().Count(*worker_.task(), body.size());
   storage::KillPoint("migrate.piece-taken");

@@ -18,7 +18,19 @@ namespace skein::node {
 
 class SlotFlow {
  public:
-  enum class Frame : uint32_t { kOk = 1, kError, kProof, kBegin, kFunctions, kEffects, kSync, kPrepare, kLast, kEnd };
+  enum class Frame : uint32_t {
+    kOk = 1,
+    kError,
+    kProof,
+    kBegin,
+    kFunctions,
+    kEffects,
+    kSync,
+    kPrepare,
+    kLast,
+    kEnd,
+    kUrgentEffects
+  };
 
   // `worker` outlives this.
   explicit SlotFlow(MigrationWorker* worker) : worker_(worker) {}

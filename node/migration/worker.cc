@@ -59,7 +59,9 @@ absl::Status MigrationWorker::Until(const std::function<bool()>& done, std::stri
 absl::Status MigrationWorker::OnShard(uint32_t shard, const ShardStep& step) {
   auto result = std::make_shared<std::promise<absl::Status>>();
   std::future<absl::Status> future = result->get_future();
-  node_->Post(node_->LoopOf(shard), [this, shard, &step, result](LoopImpl& loop) {
+  const int64_t posted = ReadClockNanos(CLOCK_MONOTONIC);
+  node_->Post(node_->LoopOf(shard), [this, shard, &step, result, posted](LoopImpl& loop) {
+    pace_.Note(ReadClockNanos(CLOCK_MONOTONIC) - posted, loop.idle_ms());
     result->set_value(loop.node_shard_count() == shards_ ? step(loop, *loop.host(shard))
                                                          : absl::AbortedError("this node has another data set now"));
   });
@@ -79,6 +81,10 @@ absl::Status MigrationWorker::Write(uint32_t shard, const ShardStep& step) {
     return status;
   };
   return Retry([&] { return OnShard(shard, bracket); });
+}
+
+void MigrationWorker::Rest() const {
+  if (pace_.rests()) std::this_thread::sleep_for(std::chrono::microseconds(1));  // and the timer's slack of 50
 }
 
 absl::Status MigrationWorker::AwaitLogs(Safety safety) {
@@ -108,22 +114,24 @@ absl::Status MigrationWorker::AwaitLogs(Safety safety) {
 }
 
 absl::Status MigrationWorker::Empty(const std::vector<bus::SlotRange>& slots) {
-  constexpr size_t kKeysAtOnce = 256;
   const bus::SlotSet set = bus::ToSet(slots);
   for (uint32_t shard = 0; shard < shards_; ++shard) {
     uint32_t slot = shard;
     uint64_t cursor = 0;
-    const ShardStep slice = [&](LoopImpl&, ShardHost& host) {
+    const ShardStep some = [&](LoopImpl&, ShardHost& host) {
       const uint64_t before = host.shard->KeyCount(0);
-      while (slot < bus::kSlots && before - host.shard->KeyCount(0) < kKeysAtOnce) {
+      while (slot < bus::kSlots && before - host.shard->KeyCount(0) < slice()) {
         const auto one = static_cast<uint16_t>(slot);
-        cursor = set[one] && host.shard->IsHidden(one) ? host.shard->DeleteInSlot(one, cursor, kKeysAtOnce / 8) : 0;
+        cursor = set[one] && host.shard->IsHidden(one)
+                     ? host.shard->DeleteInSlot(one, cursor, MigrationPace::kLeastKeys / 2)
+                     : 0;
         if (cursor == 0) slot += shards_;
       }
       return absl::OkStatus();
     };
     while (slot < bus::kSlots) {
-      SKEIN_STEP(Write(shard, slice));
+      SKEIN_STEP(Write(shard, some));
+      Rest();
       if (slot < bus::kSlots) storage::KillPoint("migrate.sweeping");
     }
   }

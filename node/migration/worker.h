@@ -13,6 +13,7 @@
 #include "absl/status/status.h"
 #include "bus/command.h"
 #include "node/migration/job_board.h"
+#include "node/migration/pace.h"
 #include "node/migration/target_link.h"
 #include "node/shard_host.h"
 
@@ -54,6 +55,9 @@ class MigrationWorker {
   absl::Status OnShard(uint32_t shard, const ShardStep& step);
   // The same inside a bracket, once the shard takes writes.
   absl::Status Write(uint32_t shard, const ShardStep& step);
+  // Work in bulk takes so many keys at once, and calls Rest in between.
+  size_t slice() const { return pace_.keys(); }
+  void Rest() const;
   // Until all that the shards have logged so far is that safe.
   absl::Status AwaitLogs(Safety safety);
   // Deletes the keys of those of the slots that are hidden.
@@ -70,6 +74,7 @@ class MigrationWorker {
   const JobBoard::TaskPtr task_;
   const uint32_t shards_;
   int64_t timeout_ms_;
+  MigrationPace pace_;
 };
 
 }  // namespace skein::node
