@@ -82,6 +82,11 @@ Electorate::Choice Electorate::Choose() const {
   return choice;
 }
 
+bool Electorate::Joins() const {
+  return std::ranges::any_of(
+      past_, [&](const auto& past) { return std::ranges::count(past.others, table_->self()->id()) != 0; });
+}
+
 bool Electorate::RenewPast(PastElectorate past) {
   std::erase_if(past_, [&](const PastElectorate& p) { return p.others == past.others; });
   if (past_.size() >= kMaxPastElectorates) return false;

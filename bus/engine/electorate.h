@@ -63,6 +63,8 @@ class Electorate {
 
   // Past electorates are obeyed as well, until too few of their members believe in them to act.
   const std::vector<PastElectorate>& past() const { return past_; }
+  // This node is becoming a voter, and no majority of the other owners knows that yet.
+  bool Joins() const;
   // There must be room: fewer than kMaxPastElectorates.
   void AddPast(PastElectorate past) { past_.push_back(std::move(past)); }
   // The same, but one with the same members is extended instead. False: there is no room.

@@ -11,7 +11,10 @@ bool Joining(const Record& r) { return r.imports() && (ToSet(r.claims) & ~Incomi
 }  // namespace
 
 void EngineCore::TendElectorate() {
-  if (electorate_.DropPast(durable_own_ == nullptr ? 0 : durable_own_->version())) lease_dirty_ = state_dirty_ = true;
+  if (electorate_.DropPast(durable_own_ == nullptr ? 0 : durable_own_->version())) {
+    lease_dirty_ = state_dirty_ = true;
+    SayRecordsKept();
+  }
   if (!self_->owner() || promote_epoch_ != 0 || !own_.primary_id().empty()) return;
   Electorate::Choice choice = electorate_.Choose();
   if (choice.own) {

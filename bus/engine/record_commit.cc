@@ -74,10 +74,12 @@ void EngineCore::AskForCommit() {
 }
 
 bool EngineCore::RecordKept(const Node& of) {
-  if (!of.record().wants_commit()) return durable_ownership_ == ownership_;
-  if (durable_ownership_ >= of.taken_at) return true;
+  // Owners that do not know this node as a voter would elect a successor without asking it.
+  const bool counts = !electorate_.Joins();
+  if (!of.record().wants_commit()) return counts && durable_ownership_ == ownership_;
+  if (counts && durable_ownership_ >= of.taken_at) return true;
   if (std::ranges::find(commit_.to_tell, of.id()) == commit_.to_tell.end()) commit_.to_tell.push_back(of.id());
-  vote_dirty_ |= persists_.empty() || persists_.back().ownership < of.taken_at;
+  vote_dirty_ |= (persists_.empty() ? durable_ownership_ : persists_.back().ownership) < of.taken_at;
   return false;
 }
 

@@ -176,6 +176,8 @@ TEST(Transfers, ForgettingTheLastOfTheTargetsGroupReturnsTheSlots) {
 
 TEST(Transfers, VotersWhoseSlotsHaveNoKnownOwnerAreStillObeyed) {
   Side t;
+  t.rig.Run(kTimeout / 2);
+  for (const Peer* peer : {&t.a, &t.b, &t.c}) Confirm(&t.rig, *peer, false, true, /*version=*/1);
   for (Peer* peer : {&t.a, &t.b, &t.c}) {
     peer->record.clear_slot_ranges();
     t.Tell(peer);

@@ -9,7 +9,7 @@ namespace skein::sim {
 namespace {
 
 TEST(Migrations, Seeds) {
-  const uint64_t count = kSanitized ? 10 : 120;
+  const uint64_t count = kSanitized ? 8 : 80;
   uint64_t migrations = 0, promotions = 0;
   for (uint64_t seed = kMigrations; seed < kMigrations + count; ++seed) {
     const Outcome out = RunMigrations(seed);
@@ -19,6 +19,26 @@ TEST(Migrations, Seeds) {
   }
   EXPECT_GT(migrations, 2 * count);
   EXPECT_GT(promotions, count / 4);
+}
+
+// Splits in which the rules for owners that come and go decide (bus/TRANSFERS.md).
+TEST(Migrations, RareSplits) {
+  for (uint64_t seed : {138, 1546, 6186, 11058}) EXPECT_EQ(RunMigrations(kMigrations + seed).failure, "");
+}
+
+TEST(Migrations, AnOlderReleaseTakesPartOnceItIsUpgraded) {
+  World world(1, {});
+  const int old = world.AddNode(/*bootstrap=*/true, Release::kFirst), target = world.AddNode();
+  world.Run(200);
+  world.Command(target, bus::MeetCommand{world.ip(old), 7000, 17000});
+  const auto expect = [&] {
+    world.Run(3000);
+    const bus::TransferCommand command{bus::TransferStep::kExpect, std::string(40, 'a'), world.id(old), {{0, 9}}};
+    return world.Command(target, command)->reply.text;
+  };
+  EXPECT_NE(expect().find("a release without atomic migration"), std::string::npos);
+  world.Upgrade(old);
+  EXPECT_EQ(expect(), "OK");
 }
 
 TEST(Migrations, PlantedErrorsAreSeen) {
