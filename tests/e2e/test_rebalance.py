@@ -90,7 +90,7 @@ def test_by_load_and_by_bytes_with_tls_and_a_password(make_node: Any, tmp_path: 
         assert "%s -> %s" % tuple(map(at, nodes)) in rebalance(at(nodes[0]), "--by=load", "--sample=0.3", "--dry-run")
 
     with nodes[0].client() as first, nodes[1].client() as second:
-        first.call("SET", "large", "x" * 1000000)
+        first.call("SET", "large", "x" * 50000)
         for client in (first, second):
             client.call("CONFIG", "SET", "requirepass", "secret", "masterauth", "secret")
             client.call("AUTH", "secret")
@@ -99,7 +99,7 @@ def test_by_load_and_by_bytes_with_tls_and_a_password(make_node: Any, tmp_path: 
         assert "WRONGPASS" in rebalance(*words, *site.words(), password="wrong", code=1)
         assert "certificate verify failed" in rebalance(*words, "--tls", password="secret", code=1)
         rebalance(*words, *site.words(), password="secret")
-        assert (first.call("STRLEN", "large"), second.call("DBSIZE")) == (1000000, 100)
+        assert (first.call("STRLEN", "large"), second.call("DBSIZE")) == (50000, 100)
 
 
 def test_the_bytes_of_a_slot_follow_its_keys(make_cluster: MakeCluster) -> None:
