@@ -321,13 +321,11 @@ bool EngineCore::StartHandshake(const std::string& ip, uint16_t port, uint16_t b
                                 Introduction as) {
   if (!PlausibleIp(ip, false) || bus_port == 0) return false;
   for (const auto& h : handshakes_) {
-    if (h->ip == ip && h->bus_port == bus_port) {
-      if (as == Introduction::kMeet) {
-        h->meet = true;
-        h->seed = false;
-      }
-      return true;
-    }
+    if (h->ip != ip || h->bus_port != bus_port) continue;
+    if (as != Introduction::kMeet || h->meet) return true;
+    // That one may have greeted otherwise, or be about to give up.
+    DropHandshake(h.get(), "met by an operator");
+    break;
   }
   if (handshakes_.size() >= kMaxHandshakes) return false;
   auto h = std::make_unique<Handshake>();

@@ -77,6 +77,15 @@ void Find(Rig* rig, const Peer& peer, bool fresh) {
   rig->Receive(WelcomeFrom(peer, false, fresh), link, peer.ip);
 }
 
+TEST(Seeds, AMeetDialsAnewWhereASeedIsBeingGreeted) {
+  Rig rig = Started();
+  rig.Step(ResolvedEvent{AwaitLookup(&rig), {"10.0.0.9"}});
+  ASSERT_NE(DialTo(rig, "10.0.0.9"), 0u);
+  const size_t before = rig.effects.size();
+  rig.Step(OperatorEvent{1, MeetCommand{"10.0.0.9", 7000, 17000}});
+  EXPECT_EQ(Dials(rig, before).size(), 1u);
+}
+
 TEST(Seeds, ANodeThatKnowsNobodyGreetsWhomItFinds) {
   Rig rig = Started();
   uint64_t id = AwaitLookup(&rig, 2000);
