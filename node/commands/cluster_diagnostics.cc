@@ -11,6 +11,7 @@
 #include "node/commands/cluster.h"
 #include "node/commands/cluster_view.h"
 #include "node/commands/parse.h"
+#include "node/migration/slot_migrations.h"
 #include "node/node.h"
 #include "node/replication/replication.h"
 
@@ -67,7 +68,9 @@ void ClusterInfo(Call& call) {
   call.node->bus()->GetStats([owed, node = call.node](bus::BusStats stats) {
     owed->Complete([stats = std::move(stats), node](ReplyWriter& reply) {
       const bool serves = node->replication() == nullptr || !node->replication()->catching_up();
-      reply.Verbatim("txt", InfoText(*node->topology(), stats, serves));
+      const auto running = std::ranges::count(node->migrations()->Jobs(), false, &MigrationJob::ended);
+      reply.Verbatim("txt", InfoText(*node->topology(), stats, serves) +
+                                fmt::format("cluster_slot_migration_active_tasks:{}\r\n", running));
     });
   });
 }

@@ -118,6 +118,7 @@ def test_halfway_the_source_alone_has_the_keys(trio: list[harness.Node]) -> None
         listener.call("SSUBSCRIBE", TAG)
         events.call("PSUBSCRIBE", "*")
         with halfway(trio):
+            assert source.cluster_info()["cluster_slot_migration_active_tasks"] == "1"
             assert stored(target, range(10)) == 100
             assert [target.call(*words) for words in (["DBSIZE"], ["KEYS", "*"], ["RANDOMKEY"])] == [0, [], None]
             assert target.call("SCAN", 0, "COUNT", 1000)[1] == []
