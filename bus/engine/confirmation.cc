@@ -117,7 +117,9 @@ void EngineCore::Answer(Node* from, uint64_t seq, proto::Heartbeat* pong) {
   pong->set_lasting(writes && pong->durable() && !promises_.VotedForRival(*from));
   // It could not be given when this node stood down.
   own_dirty_ |= right_.ToBeYielded(self_->id()) && self_->record().primary_id == from->id() && MayYieldTo(*from);
-  pong->set_no_mandate(!MayVoteAbout(*from));
+  // Owners that do not know this node as a voter would not wait for the end of its promise.
+  const bool unknown = electorate_.Joins() && !from->record().own_electorate;
+  pong->set_no_mandate(unknown || !MayVoteAbout(*from));
   // Also if this node does not decide about it: it may be about to make it a witness.
   if (!pong->withheld() && !pong->no_mandate() && writes) promises_.Add(*from, {from->id(), now(), 0, {}});
 }
