@@ -26,6 +26,11 @@ def slots(node: harness.Node) -> list[int]:
     return rebalance_cluster.parse_nodes(node.call("CLUSTER", "NODES").decode(), ("", 0))[node.node_id()].slots
 
 
+def errors(nodes: list[harness.Node]) -> set[str]:
+    """The kinds that they have answered with, those included that a client library hides by trying again."""
+    return {name.removeprefix("errorstat_") for node in nodes for name in node.info("errorstats")}
+
+
 def await_even(owners: list[harness.Node]) -> None:
     """Until these have all slots and all keys, each its share within 5 %."""
     def keys() -> list[int]:

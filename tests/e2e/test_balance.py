@@ -28,6 +28,8 @@ def test_from_three_primaries_to_six_and_back(make_node: MakeNode) -> None:
     old, new = nodes[:3], nodes[3:]
     harness.form(old)
     scaled.fill(old)
+    for node in old + new:
+        node.call("CONFIG", "RESETSTAT")
     with scaled.counting(old[0]):
         for node in new:
             node.call("CLUSTER", "MEET", "127.0.0.1", old[0].port)
@@ -50,6 +52,7 @@ def test_from_three_primaries_to_six_and_back(make_node: MakeNode) -> None:
         for node in new[1:]:
             await_status(node, state="drained", slots="0")
         scaled.await_even(nodes[1:4])
+    assert scaled.errors(nodes) == {"MOVED"}
 
 
 def test_a_drain_is_cancelled_and_outlives_a_restart_and_a_failover(make_node: MakeNode) -> None:

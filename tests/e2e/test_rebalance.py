@@ -11,9 +11,11 @@ from typing import Any, Callable
 import pytest
 
 import harness
+import process
 import rebalance_cluster
 import rebalance_plan
 import scaled
+import test_formation
 import test_tls
 from conftest import skein_only
 
@@ -63,6 +65,8 @@ def test_from_three_primaries_to_six_and_back(make_cluster: MakeCluster, make_no
     assert "-> " + at(new[0]) in rebalance(at(old[0]), "--dry-run")
     assert "nothing was moved" in rebalance(at(old[0]), answer="n\n", code=1)
     assert not any(map(scaled.slots, new))
+    for node in old + new:
+        node.call("CONFIG", "RESETSTAT")
     with scaled.counting(old[0]):
         with subprocess.Popen([PROGRAM, at(old[0]), "--yes", "--batch=8"], stdout=subprocess.PIPE, text=True) as run:
             assert any("] 8 of" in line for line in run.stdout)
@@ -75,6 +79,25 @@ def test_from_three_primaries_to_six_and_back(make_cluster: MakeCluster, make_no
         rebalance(at(old[0]), "--yes", "--batch=1024", "--empty", at(new[0]), "--empty", at(new[1]), "--empty",
                   new[2].node_id()[:8])
         scaled.await_even(old)
+    assert scaled.errors(old + new) == {"MOVED"}
+
+
+def test_it_goes_on_when_the_source_fails_over(make_node: Any) -> None:
+    nodes = test_formation.make(make_node, 6, cluster_primaries=3, write_commit="replica", appendonly="yes")
+    for node in nodes:
+        node.start()
+    assert process.wait_until(
+        lambda: sum(node.info("replication").get("master_link_status") == "up" for node in nodes) == 3, 30)
+    harness.await_voters(nodes)
+    source, *others = [node for node in nodes if scaled.slots(node)]
+    scaled.fill([source, *others])
+    with subprocess.Popen([PROGRAM, at(source), "--yes", "--empty", at(source)], stdout=subprocess.PIPE,
+                          text=True) as run:
+        assert any("] 256 of" in line for line in run.stdout)
+        source.kill()
+        said = run.stdout.read()
+    assert run.returncode == 0 and "trying again" in said, said
+    scaled.await_even(others)
 
 
 def test_by_load_and_by_bytes_with_tls_and_a_password(make_node: Any, tmp_path: pathlib.Path) -> None:
