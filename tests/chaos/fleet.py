@@ -1,220 +1,120 @@
-"""A fleet of replica groups: primaries with replicas, on the machinery of tests/cluster."""
+"""The nodes of a cluster, wherever they run: their roles, and whether they agree."""
 
 import contextlib
-import pathlib
-import shutil
-import sys
-import time
+from typing import Iterable, Sequence
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "tests" / "cluster"))
-sys.path.insert(0, str(ROOT / "ops" / "lib"))
+from errors import NO_ANSWER, Unexpected, await_none, await_true
+from needs import Need
+from node import Node
+from targets.net import Network
 
-import digests  # noqa: E402
-import disk  # noqa: E402
-import fleet as fleets  # noqa: E402
-import process  # noqa: E402
-import resp  # noqa: E402
-from clients import crc16  # noqa: E402
-from fleet import PORT, SLOTS, Unexpected  # noqa: E402,F401
+Roles = dict[Node, list[Node]]  # the replicas of each primary that has slots
 
 
-def slot_of(tag):
-    return crc16(tag.encode()) % SLOTS
+def names(nodes: Iterable[Node]) -> str:
+    return ", ".join(map(str, nodes))
 
 
-class Groups(fleets.Fleet):
-    """`primaries` nodes, then `replicas` of each behind them."""
+class Fleet:
+    """`offers`: what the target can do to its nodes, which must be running. `timeout_ms`: for servers that do not tell
+    their cluster-node-timeout."""
 
-    def __init__(self, folder, net, binary, primaries=3, replicas=1, faulty_disk=None, **options):
-        self.primaries, self.replicas = primaries, replicas
-        super().__init__(folder, net, binary, primaries * (1 + replicas), **options)
-        self.candidates_of = {}
-        self.hit = []  # slots whose primary was hit, as (first, last)
-        self.excuse = None  # what may be gone after this fault, if that is more than its kind allows
-        self.disks = {node: disk.Disk(node, faulty_disk) for node in self.nodes} if faulty_disk else {}
+    def __init__(self, place: str, nodes: Sequence[Node], net: Network, offers: set[Need], timeout_ms: int) -> None:
+        self.place = place
+        self.nodes = list(nodes)
+        self.net = net
+        self.lacks = {need: need.value for need in Need if need not in offers}
+        self.timeout = int(nodes[0].setting("cluster-node-timeout") or timeout_ms) / 1000  # seconds
+        self.patience = max(90.0, 10 * self.timeout)  # seconds that recovery may take
+        self.links_churn = False  # among so many links that are made anew, one is always on its way
 
-    def addresses(self):
-        return [(node.address, PORT) for node in self.nodes]
+    def can(self, need: Need) -> bool:
+        return need not in self.lacks
 
-    def form_groups(self):
-        first = self.nodes[:self.primaries]
-        for index, node in enumerate(first):
-            node.call("CLUSTER", "ADDSLOTSRANGE", SLOTS * index // self.primaries,
-                      SLOTS * (index + 1) // self.primaries - 1)
-            node.call("CLUSTER", "SET-CONFIG-EPOCH", index + 1)
-        for node in self.nodes[1:]:
-            self.nodes[0].call("CLUSTER", "MEET", self.net.announced(node.index) or node.address, PORT)
-        self._await(lambda: all(len(node.view()) == len(self.nodes) for node in self.nodes), 30, "the nodes do not meet")
-        for index, node in enumerate(self.nodes[self.primaries:]):
-            node.call("CLUSTER", "REPLICATE", first[index % self.primaries].id)
-        self.await_well()
+    def survey(self) -> None:
+        """Learns what the servers and the shape of the cluster allow."""
+        roles = self.roles()
+        atomic = all(node.accepts("CLUSTER", "GETSLOTMIGRATIONS") for node in roles)
+        by_key = all(node.accepts("COMMAND", "GETKEYS", "MIGRATE", "host", 1, "key", 0, 1) for node in roles)
+        found = {Need.REPLICAS: all(roles.values()), Need.MAJORITY: len(roles) >= 3, Need.ATOMIC: atomic,
+                 Need.MOVE: len(roles) >= 2 and (atomic or by_key),
+                 Need.LOG: all(node.info("persistence").get("aof_enabled") == "1" for node in self.nodes)}
+        self.lacks = {need: why for need, why in self.lacks.items() if not found.get(need)}
 
-    def load_library(self, code):
-        """Returns when every node has it."""
-        for primary in self.nodes[:self.primaries]:
-            with primary.client(timeout=60) as client:
-                client.call("FUNCTION", "LOAD", code)
-                if client.call("WAIT", self.replicas, 30000) != self.replicas:
-                    raise Unexpected("the library of node %d does not reach its replicas" % primary.index)
+    def all_set(self, directive: str, value: str) -> bool:
+        return all(node.setting(directive) == value for node in self.nodes)
 
-    def by_id(self, name):
-        return next(node for node in self.nodes if node.id == name)
+    def others(self, *nodes: Node) -> list[Node]:
+        return [node for node in self.nodes if node not in nodes]
 
-    def roles(self, witness=None):
-        """{primary: [replicas]} as one running node sees it, without those that have failed."""
-        groups, followers = {}, []
-        witness = witness or next(node for node in self.nodes if node.running())
-        for line in witness.call("CLUSTER", "NODES").decode().splitlines():
-            words = line.split(" ")
-            flags = words[2].split(",")
-            if "fail" in flags:
-                continue
-            if "master" in flags:
-                if len(words) > 8:
-                    groups.setdefault(self.by_id(words[0]), [])
-            else:
-                followers.append((self.by_id(words[0]), words[3]))
-        for node, primary in followers:
-            for other, replicas in groups.items():
-                if other.id == primary:
-                    replicas.append(node)
-        return groups
+    def roles(self) -> Roles:
+        """As each node tells of itself. All must answer."""
+        rows = {node: node.myself() for node in self.nodes}
+        return {primary: [node for node in self.nodes if rows[node].primary == primary.id]
+                for primary in self.nodes if rows[primary].ranges}
 
-    def why_not_well(self):
-        """What keeps all nodes from being there, agreeing, and every replica from having what its primary has."""
-        owners = None
+    def owners(self) -> dict[int, Node]:
+        return {slot: node for node in self.nodes for slot in node.slots()}
+
+    def why_not_well(self) -> str:
+        """What keeps all nodes from being there and agreeing, and every replica from following; or ""."""
+        known = {node.id: node for node in self.nodes}
+        agreed = None
         for node in self.nodes:
+            if node.crash():
+                raise Unexpected(node.crash())
             try:
-                info = node.cluster_info()
-                if info["cluster_state"] != "ok":
-                    return "node %d: cluster_state is %s" % (node.index, info["cluster_state"])
-                view = node.view()
-                state = resp.fields(node.call("INFO", "replication"))
-            except (OSError, resp.Error) as error:
-                return "node %d: %s" % (node.index, error)
-            if any("fail" in flags or "fail?" in flags for _, flags, _, _ in view.values()):
-                return "node %d sees somebody as failed" % node.index
-            mine = {name: (slots, "slave" in flags) for name, (_, flags, slots, _) in view.items()}
-            if owners is not None and mine != owners:
-                return "node %d sees other roles or owners" % node.index
-            owners = mine
-            if state["role"] == "slave" and state["master_link_status"] != "up":
-                return "node %d does not follow: %s" % (node.index, state)
+                state, view, flow = node.cluster_info()["cluster_state"], node.view(), node.info("replication")
+            except NO_ANSWER as error:
+                return "%s: %s" % (node, error)
+            if state != "ok":
+                return "%s: cluster_state is %s" % (node, state)
+            if view.keys() != known.keys():
+                return "%s knows %d nodes, of which %d are among these %d" % (
+                    node, len(view), len(view.keys() & known.keys()), len(known))
+            for row in view.values():
+                if (row.flags - {"myself", "nofailover"} not in ({"master"}, {"slave"})
+                        or known[row.id].announced not in (None, row.address[0] or None)
+                        or not (row.connected or self.links_churn)):
+                    return "%s sees %s at %s as %s, %sconnected" % (
+                        node, known[row.id], row.address[0], ",".join(sorted(row.flags)),
+                        "" if row.connected else "dis")
+            seen = {row.id: (row.ranges, row.primary) for row in view.values()}
+            if agreed not in (None, seen):
+                return "%s sees other roles or owners of slots than %s" % (node, self.nodes[0])
+            agreed = seen
+            if flow["role"] not in view[node.id].flags:
+                return "%s has not taken up its role" % node
+            if flow["role"] == "slave" and flow["master_link_status"] != "up":
+                return "%s does not follow its primary" % node
         return ""
 
-    def await_well(self, seconds=90):
-        began = time.monotonic()
-        self._await(lambda: not self.why_not_well(), seconds, None)
-        return time.monotonic() - began
+    def await_well(self) -> float:
+        return await_none(self.why_not_well, self.patience)
 
-    def _await(self, what, seconds, words):
-        def holds():
-            with contextlib.suppress(OSError, resp.Error, StopIteration):
-                return what()
-            return False
-        if not process.wait_until(holds, seconds, 0.05):
-            raise Unexpected(words or self.why_not_well() or "it took too long")
+    def await_failed(self, lost: Sequence[Node]) -> float:
+        """Until every other node says that these have failed."""
+        def failed() -> bool:
+            views = (node.view() for node in self.others(*lost))
+            return all("fail" in view[node.id].flags for view in views for node in lost)
+        return await_true(failed, 5 * self.timeout + 10, "not every node says that %s failed" % names(lost), 0.05)
 
-    def await_new_primary(self, old, seconds=60):
-        """Who serves what `old` served, once somebody else does."""
-        found = []
+    def await_promotion(self, replicas: Sequence[Node], seconds: float | None = None) -> Node:
+        """The one of them that has become a primary."""
+        found: list[Node] = []
 
-        def taken():
-            for node in self.nodes:
-                if node is old or not node.running():
-                    continue
-                with contextlib.suppress(OSError, resp.Error):
-                    for line in node.call("CLUSTER", "NODES").decode().splitlines():
-                        words = line.split(" ")
-                        if "myself" in words[2] and "master" in words[2] and len(words) > 8 and node in self.candidates:
-                            found.append(node)
-                            return True
-            return False
-        self.candidates = self.candidates_of.get(old, [])
-        self._await(taken, seconds, "nobody takes over from node %d" % old.index)
+        def promoted() -> bool:
+            found.extend(node for node in replicas if node.myself().ranges)
+            return bool(found)
+        await_true(promoted, seconds or max(60, 10 * self.timeout), "no replica takes over: %s" % names(replicas))
         return found[0]
 
-    def pick_primaries(self, count=1):
-        """Before a fault: remembers who may take over from whom. Primaries that have a replica, by chance."""
-        self.candidates_of = self.roles()
-        with_replicas = sorted((node for node, replicas in self.candidates_of.items() if replicas),
-                               key=lambda node: node.index)
-        return self.random.sample(with_replicas, count)
-
-    def remember_hit(self, node):
-        """Of this primary's slots the pause of writers is told."""
-        for words in node.view()[node.id][2]:
-            first, _, last = words.partition("-")
-            self.hit.append((int(first), int(last or first)))
-
-    def fill(self, node, count=20000, size=500):
-        """So much data that a snapshot of this primary takes its time."""
-        first, last = self.slots_of(node)
-        tags = [tag for tag in ("t%d" % number for number in range(10000)) if first <= slot_of(tag) <= last][:8]
-        with node.client(timeout=60) as client:
-            for start in range(0, count, 2000):
-                client.pipeline([("SET", "bulk:{%s}:%d" % (tags[number % len(tags)], number), b"x" * size, "PX",
-                                  100000000 + number) for number in range(start, start + 2000)])
-
-    def slots_of(self, node):
-        first, _, last = node.view()[node.id][2][0].partition("-")
-        return int(first), int(last or first)
-
-    def slots_by_node(self):
-        """By node, the slots of its group."""
-        told = {}
-        for primary, replicas in self.roles().items():
-            first, last = self.slots_of(primary)
-            told.update({node: range(first, last + 1) for node in (primary, *replicas)})
-        return told
-
-    def without_log(self, node):
-        """Started anew with nothing: it has to be synchronized as a whole."""
-        node.kill()
-        shutil.rmtree(node.folder / "appendonlydir")
-        node.start().await_start()
-
-    def await_info(self, node, section, field, value, seconds=10):
-        """False if the field did not take the value in time, which short work may not be seen to do."""
-        def reached():
-            with contextlib.suppress(OSError, resp.Error):
-                return resp.fields(node.call("INFO", section)).get(field) == value
-            return False
-        return process.wait_until(reached, seconds, 0.002)
-
-    def digests_by_slot(self, node, primary=None):
-        """What the node holds of the slots of its group."""
-        first, last = self.slots_of(primary or node)
-        with node.client(timeout=30) as client:
-            return digests.by_slot(client, range(first, last + 1))
-
-    def await_agreement(self, seconds=30):
-        """Primary and replicas hold the same keys, values, expiries and log ends, in every slot. No load runs."""
-        found = ["nobody answers"]
-
-        def difference():
-            roles = self.roles()
-            if sum(1 + len(replicas) for replicas in roles.values()) != len(self.nodes):
-                return "not all nodes are there"
-            for primary, replicas in roles.items():
-                ends = {node: resp.fields(node.call("INFO", "replication")).get(
-                    "master_repl_offset" if node is primary else "slave_repl_offset") for node in (primary, *replicas)}
-                # Who does not see itself yet as the others do has no such field.
-                if len(set(ends.values())) != 1 or None in ends.values():
-                    return "the logs of node %d and its replicas end at %s" % (
-                        primary.index, ", ".join(map(str, ends.values())))
-                whole, held = primary.call("DEBUG", "DIGEST"), self.digests_by_slot(primary)
-                for node in replicas:
-                    words = digests.difference(held, self.digests_by_slot(node, primary))
-                    if words or node.call("DEBUG", "DIGEST") != whole:
-                        return "replica %d holds other data than node %d in %s" % (
-                            node.index, primary.index, words or "slots that are not theirs")
-            return ""
-
-        def agree():
-            found[0] = difference()
-            return not found[0]
-        with contextlib.suppress(Unexpected):
-            return self._await(agree, seconds, "they differ")
-        raise Unexpected(found[0])
+    def promote(self, replica: Node) -> None:
+        """A manual failover. Servers give one up after some seconds, so a slow machine may need several."""
+        for _ in range(10):
+            if replica.call("ROLE")[0] == b"slave":
+                replica.call("CLUSTER", "FAILOVER")
+            with contextlib.suppress(Unexpected):
+                self.await_promotion([replica], 6)
+                return
+        raise Unexpected("%s does not take over after CLUSTER FAILOVER" % replica)

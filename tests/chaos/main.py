@@ -1,178 +1,164 @@
-"""tests/failover/run: replica groups under load, faults, and a judge of everything that clients were told.
-
-Each round draws what it does by chance from its own seed, which is printed: `--seed THAT --only FAULT` does it again, as
-far as the machine's timing lets it.
-"""
+"""tests/chaos/run: opens a target, runs the faults, puts everything back, and reports."""
 
 import argparse
+import contextlib
 import os
 import pathlib
-import random
+import secrets
+import shlex
 import shutil
-import statistics
+import signal
 import sys
 import tempfile
 import time
+import traceback
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "tests" / "cluster"))
-sys.path.insert(0, str(ROOT / "ops" / "lib"))
-
-import bazel  # noqa: E402
-import clients  # noqa: E402
-import disk  # noqa: E402
-import faults  # noqa: E402
-import groups as groups_  # noqa: E402
-import history  # noqa: E402
-import net  # noqa: E402
-import servers  # noqa: E402
-import steps  # noqa: E402
-import wires  # noqa: E402
-
-CALM, CALM_SHORT = 1.0, 0.3  # seconds of load before and after a fault
+import console
+import options as command_line
+import page
+import plan
+from errors import CannotRun
+from faults.fault import Fault
+from fleet import Fleet
+from judge import leaks
+from needs import Need
+from record import Run
+from targets import containers, local, pods, running
+from trials import BROKEN, Trials
+from undo import SIGNALS, Undo
 
 
-def one(groups, name, seed, calm):
-    """One fault under load; (what it saw, verdict, findings that nothing excuses, longest pause of the writers hit)."""
-    fault = faults.FAULTS[name]
-    groups.random.seed("%d %s" % (seed, name))
-    groups.hit, groups.excuse = [], None
-    for node in groups.roles():
-        node.call("FLUSHALL")
-    load = clients.Load(groups.addresses(), seed=seed)
-    try:
-        time.sleep(calm)
-        began = time.monotonic()
-        words = fault.act(groups)
-        time.sleep(calm)
-    finally:
-        load.stop()
-    groups.await_well()
-    verdict = history.judge(load.registers, load.journals, load.reads, load.final())
-    gone = groups.excuse or fault.gone
-    synced = groups.directives["appendfsync"] == "always" or groups.directives.get("write-commit") == "disk"
-    unsynced = gone == faults.UNSYNCED and not synced
-    found = verdict.unexplained(may_lose=unsynced or gone == faults.UNREPLICATED, replicas_too=unsynced)
-    groups.await_agreement()
-    for words_of_one in disk.compare_with_disk(groups.nodes, groups.slots_by_node(), groups.folder, groups.binary):
-        found.append(history.Finding("disk and memory differ", "", words_of_one))
-    for kind in set(clients.KINDS):
-        if not load.acknowledged(kind):
-            found.append(history.Finding("no load", "", "no write to a %s was acknowledged" % kind.__name__))
-    return words, verdict, found, load.pause(groups.hit or [(0, groups_.SLOTS - 1)], began)
+def _open(options: argparse.Namespace, faults: list[Fault], folder: pathlib.Path, undo: Undo) -> Fleet:
+    if options.cluster:
+        fleet = running.open_fleet(options)
+    elif options.containers:
+        fleet = containers.open_fleet(options)
+    elif options.pods:
+        fleet = pods.open_fleet(options, undo)
+    else:
+        fleet = local.open_fleet(options, folder, {need for one in faults for need in one.needs}, undo)
+    if not options.idle:
+        del fleet.lacks[Need.LOAD]
+    fleet.survey()
+    return fleet
 
 
-def names_of(options):
-    """What is run: all that this place can, or what was asked for."""
-    possible = [name for name, fault in faults.FAULTS.items()
-                if (options.namespaces or options.wires or not fault.cuts) and (options.faulty_disk or not fault.disk)]
-    if options.short:
-        return [name for name in possible if faults.FAULTS[name].short == ("wires" if options.wires else options.fsync)]
-    for name in options.only or ():
-        if name not in possible:
-            raise SystemExit("%s needs %s" % (name, "--namespaces or --wires" if faults.FAULTS[name].cuts else "--faulty-disk"))
-    return options.only or possible
+def _fact(run: Run, name: str, words: str) -> None:
+    run.facts[name] = words
+    console.say("%s: %s" % (name, words))
 
 
-def tell_pauses(pauses, timeout_ms):
-    """Of each fault, how long writes to the slots that were hit were out."""
-    print("  %-32s %6s  %s" % ("writers paused", "rounds", "median, least, most (in node timeouts)"))
-    for name, seconds in pauses.items():
-        shown = (statistics.median(seconds), min(seconds), max(seconds))
-        print("  %-32s %6d  %s  (%s)" % (name, len(seconds), ", ".join("%.2f s" % value for value in shown),
-                                         ", ".join("%.2f" % (value * 1000 / timeout_ms) for value in shown)))
+def _describe(run: Run, fleet: Fleet) -> None:
+    node = fleet.nodes[0]
+    server = node.info("server")
+    version = next(("%s %s" % (name, server[name + "_version"]) for name in ("skein", "valkey", "redis")
+                    if name + "_version" in server), "an unknown server")
+    settings = [", %s %s" % (name, value) for name in ("storage-shards", "appendonly", "appendfsync", "write-commit")
+                if (value := node.setting(name))]
+    _fact(run, "target", fleet.place)
+    _fact(run, "cluster", "%d nodes of %s, %d primaries, node timeout %.0f ms%s" % (
+        len(fleet.nodes), version, len(fleet.roles()), fleet.timeout * 1000, "".join(settings)))
 
 
-def run(options, folder):
-    place = net.Namespaces() if options.namespaces else wires.InPath(groups_.PORT) if options.wires else net.Loopback()
-    names = names_of(options)
-    directives = {"appendonly": "yes", "appendfsync": options.fsync, "enable-debug-command": "yes",
-                  "storage-shards": options.shards, "client-loops": options.shards}
-    if options.write_commit:
-        directives["write-commit"] = options.write_commit
-    groups = groups_.Groups(folder, place, options.node, options.primaries, options.replicas,
-                            faulty_disk=options.faulty_disk, timeout_ms=options.timeout, seed=options.seed, **directives)
-    failed = passed = 0
-    pauses = {name: [] for name in names}
-    try:
-        groups.write_hosts()
-        groups.start()
-        groups.form_groups()
-        groups.load_library(steps.LIBRARY)
-        print("%d primaries with %d replicas each, %d shards, appendfsync %s, node timeout %d ms" % (
-            options.primaries, options.replicas, options.shards, options.fsync, options.timeout))
-        for seed in range(options.seed, options.seed + options.rounds):
-            print("seed %d" % seed, flush=True)
-            for name in names:
-                try:
-                    words, verdict, found, pause = one(groups, name, seed, CALM_SHORT if options.short else CALM)
-                except (groups_.Unexpected, AssertionError) as error:
-                    print("  %-24s FAILED (seed %d): %s" % (name, seed, error), flush=True)
-                    return 1
-                pauses[name].append(pause)
-                print("  %-24s %s; writers paused %.2f s" % (name, words, pause))
-                print("  %-24s %s" % ("", verdict.words()), flush=True)
-                for finding in found[:10]:
-                    print("  %-24s WRONG (seed %d): %s: %s %s" % ("", seed, finding.kind, finding.key, finding.words),
-                          flush=True)
-                failed += bool(found)
-                passed += not found
-    finally:
-        groups.close()
+def _run(options: argparse.Namespace, folder: pathlib.Path, run: Run, undo: Undo) -> None:
+    faults = plan.wanted(options)
+    if not faults:
+        raise CannotRun("--skip leaves no fault")
+    fleet = _open(options, faults, folder, undo)
+    _describe(run, fleet)
+    prefix = "%s%s:" % (options.prefix, secrets.token_hex(4))
+    trials = Trials(fleet, options, prefix, run)
+
+    def goes_on_after(fault: Fault, seed: int) -> bool:
+        trial = trials.run(fault, seed)
+        console.tell_trial(trial)
+        # A cluster that others depend on gets no more faults once it has failed.
+        return bool(trial.words) and not run.left and (fleet.can(Need.LOCAL) or trial.outcome == "passed")
+    if options.upgrade_from and faults[0].name == "upgrade":  # What else is possible depends on the new binary.
+        plan.impossible(faults[:1], fleet, options)
+        trials.prepare(undo)
+        if not goes_on_after(faults.pop(0), options.seed):
+            return
+    run.skipped = plan.impossible(faults, fleet, options)
+    faults = [one for one in faults if one.name not in run.skipped]
+    console.tell_skipped(run)
+    if not fleet.can(Need.LOCAL):
+        plan.ask(faults, fleet, prefix, options)
+    if not run.trials:
+        trials.prepare(undo)
+    before = leaks.measure(fleet) if options.idle else None
+    for seed in range(options.seed, options.seed + options.rounds):
+        console.say("seed %d" % seed)
+        if not all(goes_on_after(one, seed) for one in faults):
+            _fact(run, "stopped", "after %s with seed %d" % (run.trials[-1].name, seed))
+            return
     if options.rounds > 1:
-        tell_pauses(pauses, options.timeout)
-    print("%d passed, %d failed" % (passed, failed))
-    return 1 if failed else 0
+        console.tell_pauses(run, fleet.timeout)
+    if before:
+        after = leaks.measure(fleet)
+        _fact(run, "at the end", leaks.in_words(before, after))
+        run.failures += leaks.grown(before, after)
 
 
-def faulty_disk():
-    """The library for faults of a disk: SKEIN_FAULTY_DISK as it is, or built now if the node is, too."""
-    if os.environ.get("SKEIN_FAULTY_DISK"):
-        return os.environ["SKEIN_FAULTY_DISK"]
-    if bazel.build("-c", "opt", "//tests/crash:libfaulty_disk.so") != 0:
-        raise RuntimeError("the build failed")
-    return str(pathlib.Path(bazel.query("info", "-c", "opt", "bazel-bin")[0]) / "tests" / "crash" / "libfaulty_disk.so")
+def _ignore_signals() -> None:
+    for number in SIGNALS:
+        signal.signal(number, lambda *unused: None)
 
 
-def main():
-    parser = argparse.ArgumentParser(prog="tests/failover/run", description=__doc__,
-                                     formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--primaries", type=int, default=3)
-    parser.add_argument("--replicas", type=int, default=1)
-    parser.add_argument("--shards", type=int, default=2)
-    parser.add_argument("--timeout", "--node-timeout", type=int, default=2000, metavar="MS",
-                        help="cluster-node-timeout (2000)")
-    parser.add_argument("--fsync", choices=("always", "everysec", "no"), default="everysec")
-    parser.add_argument("--write-commit", choices=("memory", "disk"), help="when a write is answered")
-    parser.add_argument("--rounds", type=int, default=1)
-    parser.add_argument("--seed", type=int, default=random.randrange(1, 1000000), help="of the first round")
-    parser.add_argument("--short", action="store_true", help="a few of them, with little load: for ops/test")
-    parser.add_argument("--only", nargs="+", choices=sorted(faults.FAULTS), metavar="FAULT",
-                        help="of: " + " ".join(faults.FAULTS))
-    parser.add_argument("--namespaces", action="store_true", help="a network namespace a node: faults that cut (root)")
-    parser.add_argument("--wires", action="store_true",
-                        help="a proxy in front of each node: faults that cut, without rights")
-    parser.add_argument("--node", help="the binary (built if not given)")
-    parser.add_argument("--faulty-disk", metavar="LIB", help="libfaulty_disk.so (built if not given and no --node is)")
-    parser.add_argument("--keep", action="store_true", help="keep the folder with the nodes' logs")
-    options = parser.parse_args()
-    if options.faulty_disk is None and (options.node is None or os.environ.get("SKEIN_FAULTY_DISK")):
-        options.faulty_disk = faulty_disk()
-    options.node = options.node or servers.built_node()
-    folder = tempfile.mkdtemp(prefix="skein-failover-")
-    code = 1
+def _interrupt(*unused: object) -> None:
+    """Only once, so that a second Ctrl-C does not break the clean-up off."""
+    _ignore_signals()
+    with contextlib.suppress(OSError):
+        os.write(sys.stderr.fileno(), b"\ninterrupted: cleaning up\n")
+    raise KeyboardInterrupt
+
+
+def _report(options: argparse.Namespace, folder: pathlib.Path, run: Run) -> None:
+    if options.target == "local" and (options.keep or run.failed):
+        _fact(run, "logs", str(folder))
+    else:
+        shutil.rmtree(folder, ignore_errors=True)
+    if options.page and (run.trials or run.failures):
+        try:
+            options.page.write_text(page.render(run), encoding="utf-8", errors="replace")
+            console.say("page: %s" % options.page.resolve())
+        except OSError as error:
+            run.error = "cannot write the page: %s" % error
+    console.tell_verdict(run)
+    if run.error:
+        print("tests/chaos/run: " + run.error, file=sys.stderr)
+
+
+def main(arguments: list[str]) -> int:
+    options = command_line.parse(arguments)
+    if options.list:
+        console.tell_faults()
+        return 0
+    run = Run({"command": shlex.join(["tests/chaos/run", *arguments]), "seed": str(options.seed),
+               "started": time.strftime("%Y-%m-%d %H:%M:%S %Z")})
+    began, undo = time.monotonic(), Undo(run.left)
+    folder = pathlib.Path(tempfile.mkdtemp(prefix="skein-chaos-")).resolve()
+    for number in SIGNALS:
+        if number != signal.SIGHUP or signal.getsignal(number) != signal.SIG_IGN:  # nohup
+            signal.signal(number, _interrupt)
     try:
-        code = run(options, folder)
+        _run(options, folder, run, undo)
+    except KeyboardInterrupt:
+        run.interrupted = True
+    except CannotRun as error:
+        run.error = str(error)
+    except BROKEN as error:
+        run.failures.append(str(error))
+    except Exception:  # It must not read as a verdict on the cluster.
+        run.error = "the harness has a bug:\n" + traceback.format_exc()
     finally:
-        if options.keep or code:
-            print("logs: %s" % folder)
-        else:
-            shutil.rmtree(folder, ignore_errors=True)
-    return code
+        _ignore_signals()
+        undo.run()
+    if run.trials:
+        _fact(run, "took", "%.0f s" % (time.monotonic() - began))
+    _report(options, folder, run)
+    return run.exit_code
 
 
 if __name__ == "__main__":
-    try:
-        sys.exit(main())
-    except KeyboardInterrupt:
-        sys.exit(130)
+    sys.exit(main(sys.argv[1:]))

@@ -2,11 +2,12 @@
 and returns the commands' replies or raises resp.Error."""
 
 import hashlib
-from typing import Any, Sequence
+from typing import Any, Callable, Sequence
 
 import resp
 
 Commands = Sequence[tuple[Any, ...]]
+Way = Callable[[resp.Client, Commands], list[Any]]
 
 # The code of an error after which some of the commands may have run.
 BEGUN = "BEGUN"
@@ -20,7 +21,8 @@ end
 return replies
 """
 SHA = hashlib.sha1(BODY.encode()).hexdigest()
-LIBRARY = "#!lua name=steps\nredis.register_function('step', function(KEYS, ARGV)%send)" % BODY
+NAME = "skein_chaos"  # of the library, and of its function
+LIBRARY = "#!lua name=%s\nredis.register_function('%s', function(KEYS, ARGV)%send)" % (NAME, NAME, BODY)
 
 
 def by_transaction(connection: resp.Client, commands: Commands) -> list[Any]:
@@ -47,10 +49,10 @@ def by_script(connection: resp.Client, commands: Commands) -> list[Any]:
 
 def by_function(connection: resp.Client, commands: Commands) -> list[Any]:
     """LIBRARY is loaded once, before the first fault: whoever serves the slot later must have it."""
-    return _call(connection, "FCALL", "step", commands)
+    return _call(connection, "FCALL", NAME, commands)
 
 
-SCRIPTED = (by_script, by_function)
+SCRIPTED: tuple[Way, ...] = (by_script, by_function)
 WAYS = (by_transaction, *SCRIPTED)
 
 
@@ -61,6 +63,6 @@ def _call(connection: resp.Client, verb: str, script: str, commands: Commands) -
         return connection.call(verb, script, len(keys), *keys, *arguments)
     except resp.Error as error:
         # An error from inside names the script and the line.
-        if ", on @user_" in str(error):
+        if "@user_" in str(error) or " script: " in str(error):
             raise resp.Error("%s %s" % (BEGUN, error)) from None
         raise

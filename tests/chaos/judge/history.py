@@ -10,6 +10,7 @@ of a transaction or script.
 import bisect
 import dataclasses
 import enum
+from typing import Any, Sequence
 
 
 class Outcome(enum.Enum):
@@ -32,7 +33,7 @@ class Read:
     key: str
     began: float
     ended: float
-    number: int  # of the write whose value was read; 0: the key was not there. Of a Group: a tuple, one a key
+    number: Any  # of the write whose value was read; 0: the key was not there. Of a Group: a tuple, one a key
 
 
 @dataclasses.dataclass
@@ -41,30 +42,36 @@ class Finding:
     key: str
     words: str
 
+    def __str__(self) -> str:
+        return ": ".join(part for part in (self.kind, self.key, self.words) if part)
+
 
 # Which findings a fault may leave behind; everything else is a bug whatever was done to the cluster.
-LOSSES = ("lost", "older value")
+LOSSES = ("lost", "stale read", "hole")
+# What is wrong with a key at the end, how many acknowledged writes it lost, and how many of these a replica had.
+Final = tuple[Finding | None, int, int]
 
 
 class Register:
     """A key that is SET to `number` and read back."""
 
-    def __init__(self, key):
+    def __init__(self, key: str) -> None:
         self.key = key
-        self.writes = []
-        self._acknowledged = None  # those of them, once a read is judged
+        self.writes: list[Write] = []
+        self._acknowledged: list[Write] | None = None  # those of them, once a read is judged
 
-    def begin(self, now):
+    def begin(self, now: float) -> Write:
         self.writes.append(Write(len(self.writes) + 1, now, float("inf"), Outcome.UNKNOWN))
         return self.writes[-1]
 
-    def last(self, *outcomes):
+    def last(self, *outcomes: Outcome) -> int:
         return max((write.number for write in self.writes if write.outcome in outcomes), default=0)
 
-    def _explain(self, number, known, began):
+    def _explain(self, number: int, known: int, began: float) -> Finding | None:
         """Why `number` may not be read where `known` was the last one acknowledged, or None if it may."""
         if number < 0 or number > len(self.writes):
-            return Finding("value nobody wrote", self.key, "write %d of %d" % (number, len(self.writes)))
+            words = "it has no number" if number < 0 else "write %d of %d" % (number, len(self.writes))
+            return Finding("value nobody wrote", self.key, words)
         if number and self.writes[number - 1].outcome is Outcome.REFUSED:
             return Finding("refused write is there", self.key, "write %d" % number)
         if number and self.writes[number - 1].began > began:
@@ -72,9 +79,9 @@ class Register:
         if number >= known or (number and self.writes[number - 1].outcome is Outcome.UNKNOWN):
             return None  # what was never answered may have been carried out late, after what was sent behind it
         between = sum(1 for write in self.writes[number:known] if write.outcome is Outcome.ACKNOWLEDGED)
-        return Finding("older value", self.key, "write %d was read, %d acknowledged ones behind it" % (number, between))
+        return Finding("stale read", self.key, "write %d was read, %d acknowledged ones behind it" % (number, between))
 
-    def judge_read(self, read):
+    def judge_read(self, read: Read) -> Finding | None:
         """Once no more is written."""
         if self._acknowledged is None:
             self._acknowledged = [write for write in self.writes if write.outcome is Outcome.ACKNOWLEDGED]
@@ -83,14 +90,13 @@ class Register:
         known = self._acknowledged[behind - 1].number if behind else 0
         return self._explain(read.number, known, read.ended)
 
-    def judge_final_value(self, value):
+    def judge_final_value(self, value: Any) -> Final:
         return self.judge_final(0 if value is None else int(value))
 
-    def judge_final(self, number):
-        """(finding or None, acknowledged writes lost, of these such that a replica had)."""
+    def judge_final(self, number: int) -> Final:
         known = self.last(Outcome.ACKNOWLEDGED)
         finding = self._explain(number, known, float("inf"))
-        if finding is None or finding.kind != "older value":
+        if finding is None or finding.kind != "stale read":
             return finding, 0, 0
         lost = [write for write in self.writes[number:] if write.outcome is Outcome.ACKNOWLEDGED]
         return (Finding("lost", self.key, "ends at write %d, %d was acknowledged" % (number, known)), len(lost),
@@ -102,15 +108,15 @@ class Group(Register):
 
     HALF = "half a transaction"
 
-    def _half(self, numbers):
+    def _half(self, numbers: Sequence[int]) -> Finding | None:
         if len(set(numbers)) == 1:
             return None
         return Finding(self.HALF, self.key, "its keys are at writes %s" % ", ".join(map(str, numbers)))
 
-    def judge_read(self, read):
+    def judge_read(self, read: Read) -> Finding | None:
         return self._half(read.number) or super().judge_read(dataclasses.replace(read, number=read.number[0]))
 
-    def judge_final_value(self, value):
+    def judge_final_value(self, value: Any) -> Final:
         half = self._half(value)
         return (half, 0, 0) if half else self.judge_final(value[0])
 
@@ -124,9 +130,10 @@ class ScriptGroup(Group):
 class Journal(Register):
     """A key that each write appends its number to: shows what is there twice, and what is missing in between."""
 
-    def judge_final_text(self, text):
-        have, highest = set(), 0
-        for number in (int(word) for word in text.decode().split(";") if word):
+    def judge_final_value(self, value: Any) -> Final:
+        have: set[int] = set()
+        highest = 0
+        for number in (int(word) if word.isdigit() else -1 for word in (value or b"").split(b";") if word):
             finding = self._explain(number, 0, float("inf"))
             if finding is not None:
                 return finding, 0, 0
@@ -140,8 +147,8 @@ class Journal(Register):
                 if write.outcome is Outcome.ACKNOWLEDGED and write.number not in have]
         if not lost:
             return None, 0, 0
-        words = "%d acknowledged ones are missing, the first is %d of %d" % (len(lost), lost[0].number,
-                                                                              len(self.writes))
+        words = "%d acknowledged ones are missing, the first is %d of %d" % (
+            len(lost), lost[0].number, len(self.writes))
         # A hole with acknowledged ones behind it is no lost end: what came later was built upon nothing.
         end = max(have, default=0)
         kind = "hole" if any(write.number < end for write in lost) else "lost"
@@ -156,29 +163,30 @@ class Verdict:
     reads: int = 0
     lost: int = 0
     lost_replicated: int = 0
-    findings: list = dataclasses.field(default_factory=list)
+    findings: list[Finding] = dataclasses.field(default_factory=list)
 
-    def count(self, kind):
+    def count(self, kind: str) -> int:
         return sum(finding.kind == kind for finding in self.findings)
 
-    def unexplained(self, may_lose, replicas_too=False):
-        """What no fault excuses. `may_lose`: acknowledged writes may be gone; `replicas_too`: also those that a replica had."""
-        found = [finding for finding in self.findings if not (may_lose and finding.kind in LOSSES + ("hole",))]
+    def unexplained(self, may_lose: bool, replicas_too: bool = False) -> list[Finding]:
+        """What no fault excuses. `may_lose`: acknowledged writes may be gone; `replicas_too`: replicated ones too."""
+        found = [finding for finding in self.findings if not (may_lose and finding.kind in LOSSES)]
         if self.lost_replicated and not replicas_too:
             found.append(Finding("lost though replicated", "", "%d writes that a replica had" % self.lost_replicated))
         return found
 
-    def words(self):
+    def words(self) -> str:
         kinds = sorted({finding.kind for finding in self.findings})
         told = ", ".join("%s %d" % (kind, self.count(kind)) for kind in kinds) or "nothing to explain"
         return "%d acknowledged, %d refused, %d unknown, %d reads; lost %d (a replica had %d); %s" % (
             self.acknowledged, self.refused, self.unknown, self.reads, self.lost, self.lost_replicated, told)
 
 
-def judge(registers, journals, reads, final):
+def judge(keys: Sequence[Register], reads: Sequence[Read], final: dict[str, Any]) -> Verdict:
     """`final`: what each key holds at the end, bytes or None; of a Group, the numbers of its keys."""
     verdict = Verdict(reads=len(reads))
-    for register in list(registers.values()) + list(journals.values()):
+    registers = {register.key: register for register in keys}
+    for register in keys:
         for write in register.writes:
             verdict.acknowledged += write.outcome is Outcome.ACKNOWLEDGED
             verdict.refused += write.outcome is Outcome.REFUSED
@@ -187,15 +195,10 @@ def judge(registers, journals, reads, final):
         finding = registers[read.key].judge_read(read)
         if finding is not None:
             verdict.findings.append(finding)
-
-    def note(result):
-        finding, lost, replicated = result
+    for register in keys:
+        finding, lost, replicated = register.judge_final_value(final[register.key])
         verdict.lost += lost
         verdict.lost_replicated += replicated
         if finding is not None:
             verdict.findings.append(finding)
-    for key, register in registers.items():
-        note(register.judge_final_value(final[key]))
-    for key, journal in journals.items():
-        note(journal.judge_final_text(final[key] or b""))
     return verdict

@@ -1,46 +1,31 @@
-"""An authority, and a certificate for each node of a fleet, made by the openssl command."""
+"""An authority, and a certificate for each node of a local fleet, made by the openssl command."""
 
 import pathlib
-import subprocess
+
+from targets import tool
 
 
-class Site:
-    def __init__(self, folder):
-        self.folder = pathlib.Path(folder)
-        self.folder.mkdir()
-        self.issued = 0
-        self._key("ca")
-        self._openssl("req", "-x509", "-new", "-key", self._path("ca.key"), "-out", self._path("ca.crt"), "-subj",
-                      "/CN=fleet", "-days", "2")
+class Authority:
+    def __init__(self, folder: pathlib.Path) -> None:
+        folder.mkdir()
+        self._key, self._certificate = folder / "ca.key", folder / "ca.crt"
+        self._issued = 0
+        _make_key(self._key)
+        tool.run("openssl", "req", "-x509", "-new", "-key", self._key, "-out", self._certificate, "-subj", "/CN=fleet",
+                 "-days", 2)
 
-    def directives(self, index):
-        """Of a node, whose first certificate is made now."""
-        self.issue(index)
-        return {"tls-cluster": "yes", "tls-cert-file": self._path("node-%d.crt" % index),
-                "tls-key-file": self._path("node-%d.key" % index), "tls-ca-cert-file": self._path("ca.crt")}
+    def issue(self, name: str) -> dict[str, object]:
+        """A new key and certificate, in the place of those that there may be. Returns the node's directives."""
+        key, certificate = (self._key.with_name("%s.%s.new" % (name, kind)) for kind in ("key", "crt"))
+        _make_key(key)
+        self._issued += 1
+        request = tool.run("openssl", "req", "-new", "-key", key, "-subj", "/CN=" + name)
+        tool.run("openssl", "x509", "-req", "-CA", self._certificate, "-CAkey", self._key, "-set_serial",
+                 1000 + self._issued, "-out", certificate, "-days", 2, text=request)
+        return {"tls-cluster": "yes", "tls-key-file": key.replace(key.with_suffix("")),
+                "tls-cert-file": certificate.replace(certificate.with_suffix("")),
+                "tls-ca-cert-file": self._certificate}
 
-    def issue(self, index):
-        """A new key and certificate of the same names, in the place of those that there may be."""
-        name = "node-%d" % index
-        self._key("new-" + name)
-        self._openssl("req", "-new", "-key", self._path("new-" + name + ".key"), "-out", self._path(name + ".csr"), "-subj",
-                      "/CN=" + name)
-        self._openssl("x509", "-req", "-in", self._path(name + ".csr"), "-CA", self._path("ca.crt"), "-CAkey",
-                      self._path("ca.key"), "-set_serial", str(1000 + self.issued), "-out", self._path("new-" + name + ".crt"),
-                      "-days", "2")
-        for kind in ("key", "crt"):
-            (self.folder / ("new-%s.%s" % (name, kind))).replace(self.folder / ("%s.%s" % (name, kind)))
-        self.issued += 1
 
-    def _key(self, name):
-        self._openssl("ecparam", "-name", "prime256v1", "-genkey", "-noout", "-out", self._path(name + ".key"))
-
-    def _path(self, name):
-        return str(self.folder / name)
-
-    @staticmethod
-    def _openssl(*words):
-        done = subprocess.run(["openssl", *words], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                              stderr=subprocess.STDOUT, timeout=60, check=False)
-        if done.returncode != 0:
-            raise RuntimeError("openssl %s: %s" % (words[0], done.stdout.decode(errors="replace")))
+def _make_key(path: pathlib.Path) -> None:
+    tool.run("openssl", "ecparam", "-name", "prime256v1", "-genkey", "-noout", "-out", path)

@@ -1,109 +1,134 @@
-"""Wires that can be cut without any rights: nodes announce addresses at which a proxy listens, which knows who dials.
+"""Cuts and delay without any rights: local nodes announce addresses at which a proxy listens.
 
-What is cut stands still and goes on after healing, as TCP does. The test reaches the nodes themselves.
+What is cut stands still and goes on after healing, as in TCP. The proxy asks the kernel which node dials, so it works
+with any protocol, and with TLS.
 """
 
+import collections
 import contextlib
+import itertools
+import os
+import select
 import socket
+import sys
 import threading
+import time
+from typing import Sequence
 
-import net
+from needs import Need
+from node import Address, Node
+from targets import net
+from targets.local_node import local
 
-_HELLO = 64  # a link begins with a header of 16 bytes, versions and flags in 8, then the id of who dials
-_REQUEST = 4096  # a flow with a command of less, LOGSYNC VERSION ID ADDRESS ...
+_CHUNK, _CHUNKS_IN_FLIGHT = 65536, 64
+Wire = tuple[Node, Node]  # sender and receiver
 
 
-class InPath(net.Loopback):
-    can_cut = True
+class Wires(net.Loopback):
+    OFFERS = frozenset({Need.CUT, Need.DELAY})
 
-    def __init__(self, port):
+    def __init__(self) -> None:
         super().__init__()
-        self._port = port
-        self._announced = {}
-        self._index_of = {}  # by node id
-        self._cuts = set()  # (source, target)
+        self._listeners: dict[Node, list[socket.socket]] = {}
+        self._cuts: set[Wire] = set()
+        self._delays: dict[Wire, float] = {}
         self._changed = threading.Condition()
-        self._closed = False
-        self._sockets = []
 
-    def new_address(self, index):
-        address, announced = super().new_address(index), super().new_address(index)
-        self._announced[index] = announced
-        for port, is_bus in ((self._port, False), (self._port + 10000, True)):
-            listener = socket.create_server((announced, port), backlog=128)
-            self._sockets.append(listener)
-            threading.Thread(target=self._accept, args=(listener, index, (address, port), is_bus), daemon=True).start()
-        return address
+    def place(self, node: Node) -> None:
+        _shut(*self._listeners.get(node, ()))
+        super().place(node)
+        node.announced = self._next_host()
+        self._listeners[node] = [socket.create_server((node.announced, port)) for port in (net.PORT, net.BUS_PORT)]
+        for listener in self._listeners[node]:
+            threading.Thread(target=self._accept, args=(listener, node), daemon=True).start()
 
-    def announced(self, index):
-        return self._announced[index]
-
-    def directives(self, index):
-        return {"cluster-announce-ip": self._announced[index], "replica-announce-ip": self._announced[index]}
-
-    def name(self, index, node_id):
-        """This is the node's id."""
-        self._index_of[node_id.encode()] = index
-
-    def cut(self, from_nodes, to_nodes):
-        """What `from_nodes` send no longer reaches `to_nodes`."""
+    def cut(self, senders: Sequence[Node], receivers: Sequence[Node]) -> None:
         with self._changed:
-            self._cuts |= {(source, target) for source in from_nodes for target in to_nodes if source != target}
+            self._cuts.update(itertools.product(senders, receivers))
 
-    def heal(self):
+    def delay(self, senders: Sequence[Node], receivers: Sequence[Node], seconds: float) -> None:
+        self._delays.update({wire: seconds for wire in itertools.product(senders, receivers)})
+
+    def heal(self) -> None:
         with self._changed:
             self._cuts.clear()
+            self._delays.clear()
             self._changed.notify_all()
 
-    def close(self):
-        with self._changed:
-            self._closed = True
-            self._changed.notify_all()
-        for one in self._sockets:
-            with contextlib.suppress(OSError):
-                one.shutdown(socket.SHUT_RDWR)
-            one.close()
+    def close(self) -> None:
+        self.heal()
+        _shut(*itertools.chain(*self._listeners.values()))
 
-    def _accept(self, listener, target, behind, is_bus):
-        with contextlib.suppress(OSError):
+    def _accept(self, listener: socket.socket, target: Node) -> None:
+        with listener, contextlib.suppress(OSError):
             while True:
-                near, _ = listener.accept()
-                self._sockets = [one for one in self._sockets if one.fileno() >= 0] + [near]
-                threading.Thread(target=self._join, args=(near, target, behind, is_bus), daemon=True).start()
+                threading.Thread(target=self._join, args=(listener.accept()[0], target), daemon=True).start()
 
-    def _join(self, near, target, behind, is_bus):
-        """A connection: who dials it is known by its first bytes; a client is nobody."""
+    def _join(self, near: socket.socket, target: Node) -> None:
         with near, contextlib.suppress(OSError):
-            first = near.recv(*(_HELLO, socket.MSG_WAITALL) if is_bus else (_REQUEST,))
-            source = self._dials(first, is_bus)
-            self._await_whole(source, target)
-            with socket.create_connection(behind, 10) as far:
+            source = self._dialler(near)
+            if source is None:  # It has hung up already, and what it sent must not pass a cut.
+                return
+            self._await_whole((source, target))
+            with socket.create_connection((target.address[0], near.getsockname()[1]), 10) as far:
                 far.settimeout(None)
-                self._sockets.append(far)
-                far.sendall(first)
-                back = threading.Thread(target=self._carry, args=(far, near, target, source), daemon=True)
+                back = threading.Thread(target=self._carry, args=(far, near, (target, source)), daemon=True)
                 back.start()
-                self._carry(near, far, source, target)
+                self._carry(near, far, (source, target))
                 back.join()
 
-    def _dials(self, first, is_bus):
-        """The node that begins a connection like this; None: a client."""
-        if is_bus:
-            return self._index_of.get(first[24:64])
-        words = first.split(b"\r\n", 9)
-        if len(words) < 10 or words[2] != b"LOGSYNC":
-            return None
-        return next(index for index, address in self._announced.items() if address.encode() == words[8])
+    def _dialler(self, near: socket.socket) -> Node | None:
+        """By the address that it dials from, or else by the process that holds the other end."""
+        nodes, peer = list(self._listeners), near.getpeername()
+        for node in nodes:
+            if node.address[0] == peer[0]:
+                return node
+        ends = "%s %s" % (_in_hex(peer), _in_hex(near.getsockname()))
+        with open("/proc/net/tcp", encoding="ascii") as table:
+            name = next(("socket:[%s]" % row.split()[9] for row in table if ends in row), "")
+        return next((node for node in nodes if name in _files(local(node).pid)), None)
 
-    def _await_whole(self, source, target):
+    def _await_whole(self, wire: Wire) -> None:
         with self._changed:
-            self._changed.wait_for(lambda: self._closed or (source, target) not in self._cuts)
+            self._changed.wait_for(lambda: wire not in self._cuts)
 
-    def _carry(self, taken, given, source, target):
+    def _carry(self, taken: socket.socket, given: socket.socket, wire: Wire) -> None:
+        flying: collections.deque[tuple[float, bytes]] = collections.deque()  # when each is due; no bytes: the end
         with contextlib.suppress(OSError):
-            while data := taken.recv(65536):
-                self._await_whole(source, target)
-                given.sendall(data)
-        for one in (taken, given):
+            given.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            readable = select.poll()
+            readable.register(taken, select.POLLIN)
+            while True:
+                wait = flying[0][0] - time.monotonic() if flying else 0
+                if flying and wait <= 0:
+                    data = flying.popleft()[1]
+                    if not data:
+                        break
+                    self._await_whole(wire)
+                    given.sendall(data)
+                elif len(flying) == _CHUNKS_IN_FLIGHT:
+                    time.sleep(wait)
+                elif not flying or readable.poll(wait * 1000):
+                    data = taken.recv(_CHUNK)
+                    flying.append((time.monotonic() + self._delays.get(wire, 0), data))
+        _shut(taken, given)
+
+
+def _shut(*sockets: socket.socket) -> None:
+    for one in sockets:
+        with contextlib.suppress(OSError):
+            one.shutdown(socket.SHUT_RDWR)
+
+
+def _in_hex(address: Address) -> str:
+    """As /proc/net/tcp writes it."""
+    return "%08X:%04X" % (int.from_bytes(socket.inet_aton(address[0]), sys.byteorder), address[1])
+
+
+def _files(pid: int) -> set[str]:
+    names = set()
+    with contextlib.suppress(OSError):
+        for descriptor in os.listdir("/proc/%d/fd" % pid):
             with contextlib.suppress(OSError):
-                one.shutdown(socket.SHUT_RDWR)
+                names.add(os.readlink("/proc/%d/fd/%s" % (pid, descriptor)))
+    return names

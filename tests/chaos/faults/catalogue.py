@@ -1,0 +1,36 @@
+"""All faults by name, and the sets of them that have names."""
+
+from types import ModuleType
+
+from faults import bus, clocks, commands, cuts, delay, disks, moves, processes, snapshots, upgrades, zoo
+from faults.fault import Fault
+
+
+def _faults(*modules: ModuleType) -> dict[str, Fault]:
+    return {one.name: one for module in modules for one in vars(module).values()
+            if isinstance(one, Fault) and one.act.__module__ == module.__name__}
+
+
+LONG = _faults(commands, processes, snapshots, disks, clocks, cuts, delay, bus, upgrades, moves)
+FAULTS = {**LONG, **_faults(zoo)}
+KINDS = {one.kind: [name for name in FAULTS if FAULTS[name].kind == one.kind] for one in FAULTS.values()}
+ALIASES = {"freeze-one": "stop-primary", "cut-one-way": "mute-primary"}
+
+# What the short forms of the two suites below leave out.
+SHORT = ["clock-jumps", "lag-and-kill", "move-slots", "move-and-kill-both"]
+# The judge must find nothing before the zoo, and nothing after it.
+ZOO = ["calm", *KINDS["zoo"], "calm"]
+SUITES = {
+    "cluster": ["kill-a-few", "stop-primary", "hostile-connections", "restart-one-by-one", "resize-workers",
+                "tls-churn", "cut-minority", "mute-primary", "restart-all-at-once"],
+    "failover": [name for name in (*KINDS["processes"], "failover-by-hand", *KINDS["snapshots"], *KINDS["disks"],
+                                   *KINDS["cuts"]) if name not in ("restart-primary", "kill-a-few", "cut-minority")],
+}
+# With --wires, or else by appendfsync.
+SHORT_FAILOVER = {
+    "everysec": ["kill-primary", "restart-everything", "terminate-primary", "failover-by-hand", "stop-primary",
+                 "hanging-disk"],
+    "always": ["kill-replica", "kill-pair", "kill-everything", "kill-primary-in-full-sync", "kill-pair-in-rewrite",
+               "slow-disk", "full-disk-of-primary"],
+    "wires": ["cut-primary-off", "mute-primary", "cut-replication"],
+}

@@ -1,0 +1,1 @@
+"""What must hold after a fault. Each check returns findings and leaves the cluster as it is."""

@@ -1,0 +1,32 @@
+"""Which acknowledged writes a fault may cost, given how the servers are configured."""
+
+import dataclasses
+import enum
+
+
+class Gone(enum.Flag):
+    """What a fault destroys."""
+
+    NOTHING = 0
+    UNREPLICATED = enum.auto()  # A replica replaces its primary: writes that no replica had.
+    UNSYNCED = enum.auto()  # A whole group dies: writes that no disk had.
+    MEMORY = enum.auto()  # A primary dies and keeps its role: writes that neither its disk nor a replica had.
+
+
+@dataclasses.dataclass(frozen=True)
+class Promise:
+    """Where a write is when it is acknowledged."""
+
+    on_disk: bool
+    on_replica: bool
+
+    def may_lose_replicated(self, gone: Gone) -> bool:
+        return Gone.UNSYNCED in gone and not self.on_disk
+
+    def excuse(self, gone: Gone) -> str:
+        """The writes that may be lost, in words; "" if none may."""
+        if self.may_lose_replicated(gone):
+            return "writes that no disk had"
+        if not self.on_replica and (Gone.UNREPLICATED in gone or Gone.MEMORY in gone and not self.on_disk):
+            return "writes that no replica had"
+        return ""

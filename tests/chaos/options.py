@@ -1,0 +1,167 @@
+"""The command line."""
+
+import argparse
+import difflib
+import os
+import pathlib
+import random
+import re
+from typing import Any, Callable
+
+from faults import catalogue
+from node import Address, parse_address
+
+ABOUT = """Puts a cluster under load and faults, and judges everything that its clients were told.
+Without --cluster, --containers or --pods it starts a cluster on this machine.
+
+Exit code: 0 passed, 1 failed, 2 could not run or clean up, 130 interrupted."""
+DEFAULTS: dict[str, Any] = {
+    "primaries": 3, "replicas": 1, "shards": 2, "timeout": 2000, "fsync": "everysec", "network": "wires", "rate": 2000,
+    "calm": 1.0, "page": pathlib.Path("chaos.html"), "port": 6379, "kubectl": "kubectl",
+    "selector": "app.kubernetes.io/name=skein"}
+SUITE_DEFAULTS: dict[str, dict[str, Any]] = {
+    "cluster": {"primaries": 40, "replicas": 0, "shards": 1, "timeout": 5000, "network": "namespaces", "idle": True,
+                "page": None},
+    "failover": {"network": "loopback", "rate": 0, "page": None}}
+# The options that only some targets take.
+ONLY_FOR = {
+    ("local",): ("node", "upgrade_from", "primaries", "replicas", "shards", "fsync", "write_commit", "set", "network",
+                 "faulty_disk", "idle", "keep", "zoo", "suite"),
+    ("cluster", "containers", "pods"): ("user", "cacert", "cert", "key"), ("containers", "pods"): ("port",),
+    ("containers",): ("engine",), ("pods",): ("kubectl", "context", "selector", "direct")}
+
+
+def _number(least: float, most: float = 10 ** 9, kind: type = int) -> Callable[[str], Any]:
+    def number(text: str) -> Any:
+        if not least <= kind(text) <= most:
+            raise argparse.ArgumentTypeError("%s is not between %d and %d" % (text, least, most))
+        return kind(text)
+    return number
+
+
+def _matching(pattern: str, what: str, convert: Callable[[str], Any] = str) -> Callable[[str], Any]:
+    def check(text: str) -> Any:
+        if not re.fullmatch(pattern, text):
+            raise argparse.ArgumentTypeError("%r is not %s" % (text, what))
+        return convert(text)
+    return check
+
+
+def _address(text: str) -> Address:
+    """The port is 0 if there is none."""
+    if ":" not in text:
+        return text, 0
+    _number(1, 65535)(text.rpartition(":")[2])
+    return parse_address(text)
+
+
+def _fault(text: str) -> str:
+    name = text.replace("_", "-")
+    known = [*catalogue.FAULTS, *catalogue.KINDS, *catalogue.ALIASES]
+    if name not in known:
+        near = "".join("; is it %s?" % one for one in difflib.get_close_matches(name, known, 1))
+        raise argparse.ArgumentTypeError("there is no fault %r (see --list)%s" % (text, near))
+    return catalogue.ALIASES.get(name, name)
+
+
+def _input(text: str) -> str:
+    if not os.path.isfile(text):
+        raise argparse.ArgumentTypeError("there is no file %s" % text)
+    return text
+
+
+def _add_run(add: Callable[..., object], add_one_of: Callable[..., object]) -> None:
+    add_one_of("--only", nargs="+", action="extend", type=_fault, metavar="FAULT", help="these faults or kinds")
+    add_one_of("--zoo", action="store_true", default=None, help="plant damage, and pass if the judge names all of it")
+    add("--short", action="store_true", help="a few faults, with little time between them")
+    add("--skip", nargs="+", action="extend", type=_fault, metavar="FAULT", help="not these faults or kinds")
+    add("--list", action="store_true", help="print all faults by kind, and exit")
+    add("--suite", choices=SUITE_DEFAULTS, help="the faults and defaults of tests/cluster/run (40 idle primaries, "
+        "--namespaces, --timeout 5000) or tests/failover/run (--loopback, --rate 0)")
+    add("--rounds", type=_number(1), default=1, metavar="N", help="how often each fault runs (1)")
+    add("--seed", type=int, default=random.randrange(1, 10 ** 6), metavar="N", help="of the first round (random)")
+    add("--strict", action="store_true", help="fail at any lost write, whatever the servers' configuration allows")
+    add("--rate", type=_number(0), metavar="N", help="calls a second, at most (2000; 0: no limit)")
+    add("--calm", type=_number(0, 86400, float), metavar="SECONDS", help="of load before and after each fault (1)")
+    add("--timeout", "--node-timeout", type=_number(100), metavar="MS",
+        help="cluster-node-timeout of a local fleet (2000), or of servers that refuse CONFIG GET (15000)")
+    add("--tls", action="store_true", help="on the bus of a local fleet, or to the client ports of a running cluster")
+    add("--page", type=pathlib.Path, metavar="FILE", help="where the HTML report goes (chaos.html; none in a suite)")
+
+
+def _add_local(add: Callable[..., object]) -> None:
+    add("--node", metavar="PROGRAM", help="skein-node, redis-server or valkey-server (SKEIN_NODE, else built now)")
+    add("--upgrade-from", metavar="PROGRAM", help="start with this one, and upgrade to --node under load")
+    add("--primaries", "--nodes", type=_number(1, 1000), metavar="N", help="(3)")
+    add("--replicas", type=_number(0, 100), metavar="N", help="of each primary (1)")
+    add("--shards", type=_number(1, 1000), metavar="N", help="storage shards and client loops of a node (2)")
+    add("--fsync", choices=("always", "everysec", "no"), help="appendfsync (everysec)")
+    add("--write-commit", choices=("memory", "disk", "replica"), help="when a write is answered (memory)")
+    add("--set", action="append", type=_matching(r"\w[\w-]*=.*", "NAME=VALUE", lambda text: text.split("=", 1)),
+        metavar="NAME=VALUE", help="another directive of every node")
+    for name, words in (("wires", "a proxy in front of each node: cuts and delay without root (default)"),
+                        ("namespaces", "a network namespace a node: cuts drop packets; needs root and iproute2"),
+                        ("loopback", "direct connections: no cuts and no delay")):
+        add("--" + name, dest="network", action="store_const", const=name, help=words)
+    add("--idle", action="store_true", default=None, help="no clients and no log; look for leaks at the end")
+    add("--faulty-disk", type=_input, metavar="LIB", help="libfaulty_disk.so (SKEIN_FAULTY_DISK, else compiled now)")
+    add("--keep", action="store_true", default=None, help="keep the nodes' folders also if nothing failed")
+
+
+def _add_running(add: Callable[..., object], add_one_of: Callable[..., object]) -> None:
+    command = _matching(r"\S.*", "a command")
+    add_one_of("--cluster", type=_matching(r".+:\d+", "HOST:PORT", _address), metavar="HOST:PORT", help="any node")
+    add_one_of("--containers", nargs="+", type=_matching(r"\w[\w.-]*(:\d+)?", "NAME[:PORT]", _address),
+               metavar="NAME[:PORT]", help="the containers of all nodes")
+    add_one_of("--pods", type=_matching(r"[a-z0-9-]+", "a namespace"), metavar="NAMESPACE", help="of Kubernetes")
+    add("--yes", action="store_true", help="do not ask before the first fault")
+    add("--prefix", type=_matching(r"[^{}]+", "a prefix without braces"), default="skein-chaos:",
+        help="of all keys (skein-chaos:)")
+    add("--port", type=_number(1, 65535), help="for clients, inside a container or pod (6379)")
+    add("--engine", type=command, metavar="COMMAND", help="for containers (podman if it is there, else docker)")
+    add("--kubectl", type=command, metavar="COMMAND", help="(kubectl)")
+    add("--context", help="of kubectl (the current one)")
+    add("--selector", help="labels of the pods (%s)" % DEFAULTS["selector"])
+    add("--direct", action="store_true", default=None, help="connect to the pods' addresses, without port-forward")
+    add("--user", help="for AUTH; the password is read from REDISCLI_AUTH")
+    for name, words in (("cacert", "authority"), ("cert", "client certificate"), ("key", "its key")):
+        add("--" + name, type=_input, metavar="FILE", help="with --tls: " + words)
+
+
+def parse(arguments: list[str]) -> argparse.Namespace:
+    """Adds `target`: local, cluster, containers or pods. Exits with code 2 at bad input."""
+    parser = argparse.ArgumentParser(prog="tests/chaos/run", usage="%(prog)s [options]", description=ABOUT,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    _add_run(parser.add_argument, parser.add_mutually_exclusive_group().add_argument)
+    _add_local(parser.add_argument_group("a local fleet").add_argument)
+    running = parser.add_argument_group("a running cluster")
+    _add_running(running.add_argument, running.add_mutually_exclusive_group().add_argument)
+    options = parser.parse_args(arguments)
+    values = vars(options)
+    options.target = next((name for name in ("cluster", "containers", "pods") if values[name]), "local")
+    for targets, names in ONLY_FOR.items():
+        for name in names:
+            if values[name] is not None and options.target not in targets:
+                parser.error("--%s is only for %s" % (
+                    options.network if name == "network" else name.replace("_", "-"),
+                    " or ".join("a local fleet" if one == "local" else "--" + one for one in targets)))
+    if (options.cacert or options.cert) and not options.tls or options.key and not options.cert:
+        parser.error("--cacert and --cert need --tls, and --key needs --cert")
+    if options.rate and options.rate < 50:
+        parser.error("--rate must be 0, or at least 50")
+    values.update({name: value for name, value in _defaults(options).items() if values[name] is None})
+    page = options.page
+    if page and (page.is_dir() or not os.access(page if page.exists() else page.parent, os.W_OK)):
+        parser.error("cannot write the page to %s: see --page" % page)
+    return options
+
+
+def _defaults(options: argparse.Namespace) -> dict[str, Any]:
+    defaults = {**DEFAULTS, **SUITE_DEFAULTS.get(options.suite, {})}
+    if options.short:
+        defaults["calm"] = 0.3
+    if options.zoo:  # No primary is to be replaced while the judge looks, and no sync to be waited for.
+        defaults.update(calm=0, timeout=15000, fsync="always", shards=1)
+    if options.target != "local":
+        defaults["timeout"] = 15000
+    return defaults

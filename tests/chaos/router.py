@@ -1,0 +1,103 @@
+"""A cluster client that follows MOVED and ASK, and never repeats a call that may have run. One thread each.
+
+It finds nodes by their ids, so it connects only to those of the fleet, and works through forwarded ports.
+"""
+
+import contextlib
+import random
+from typing import Any, Callable, Sequence
+
+import resp
+import steps
+from errors import NO_ANSWER
+from judge.history import Outcome
+from node import Node, parse_address
+
+ANSWER_SECONDS = 1.0  # after which an answer is not waited for any more
+REDIRECTIONS = 16
+# Errors that come before anything is carried out. MISCONF may come after: to a write that waited for its sync.
+REFUSALS = {"MOVED", "ASK", "CLUSTERDOWN", "TRYAGAIN", "READONLY", "LOADING", "MASTERDOWN", "OOM", "NOREPLICAS", "ERR",
+            "NOAUTH", "NOPERM", "CROSSSLOT", "EXECABORT", "BUSY"}
+# An outcome that is not ACKNOWLEDGED comes with the text of the error as its reply.
+Answer = tuple[Any, Outcome]
+
+
+class Router:
+    def __init__(self, nodes: Sequence[Node]) -> None:
+        self._nodes = {node.id.encode(): node for node in nodes}
+        self._ranges: list[tuple[int, int, Node]] = []
+        self._moved: dict[int, Node] = {}  # since the ranges were read
+        self._announced: dict[tuple[str, int], Node] = {}
+        self._connections: dict[Node, resp.Client] = {}
+        self._last: Node | None = None  # which was asked
+
+    def close(self) -> None:
+        for node in list(self._connections):
+            self._drop(node)
+
+    def call(self, slot: int, *words: Any) -> Answer:
+        return self._route(slot, lambda connection: connection.call(*words))
+
+    def step(self, slot: int, way: steps.Way, commands: steps.Commands) -> Answer:
+        return self._route(slot, lambda connection: way(connection, commands))
+
+    def replicated(self) -> bool:
+        """Whether a replica has the write that was just acknowledged."""
+        assert self._last is not None
+        reply, outcome = self._ask(self._last, lambda connection: connection.call("WAIT", 1, 100))
+        return outcome is Outcome.ACKNOWLEDGED and reply >= 1
+
+    def _route(self, slot: int, ask: Callable[[resp.Client], Any]) -> Answer:
+        if self._owner(slot) is None:
+            self._refresh()
+        node, code = self._owner(slot), ""
+        reply, outcome = "unreachable (no node names an owner of slot %d)" % slot, Outcome.REFUSED
+        for _ in range(REDIRECTIONS):
+            if node is None:
+                break
+            reply, outcome = self._ask(node, ask, asking=code == "ASK")
+            if outcome is Outcome.ACKNOWLEDGED:
+                return reply, outcome
+            code = reply.split(" ")[0]
+            if code not in ("MOVED", "ASK"):
+                break
+            node = self._announced.get(parse_address(reply.split(" ")[-1]))
+            if node is not None and code == "MOVED":
+                self._moved[slot] = node
+        self._refresh()
+        return reply, outcome
+
+    def _ask(self, node: Node, ask: Callable[[resp.Client], Any], asking: bool = False) -> Answer:
+        self._last = node
+        try:
+            if node not in self._connections:
+                self._connections[node] = node.client(ANSWER_SECONDS)
+            if asking:
+                self._connections[node].call("ASKING")
+        except NO_ANSWER as error:
+            self._drop(node)
+            return "unreachable (%s: %s)" % (node, error), Outcome.REFUSED  # nothing has been sent
+        try:
+            return ask(self._connections[node]), Outcome.ACKNOWLEDGED
+        except resp.Error as error:
+            return str(error), Outcome.REFUSED if error.code in REFUSALS else Outcome.UNKNOWN
+        except (OSError, ValueError) as error:
+            self._drop(node)
+            return "%s (%s)" % ("timeout" if isinstance(error, TimeoutError) else "disconnected", node), Outcome.UNKNOWN
+
+    def _drop(self, node: Node) -> None:
+        with contextlib.suppress(KeyError):
+            self._connections.pop(node).close()
+
+    def _owner(self, slot: int) -> Node | None:
+        return self._moved.get(slot) or next((node for low, high, node in self._ranges if low <= slot <= high), None)
+
+    def _refresh(self) -> None:
+        for node in random.sample(list(self._nodes.values()), len(self._nodes)):
+            table, outcome = self._ask(node, lambda connection: connection.call("CLUSTER", "SLOTS"))
+            if outcome is Outcome.ACKNOWLEDGED:
+                self._moved.clear()
+                self._ranges = [(row[0], row[1], self._nodes[row[2][2]]) for row in table if row[2][2] in self._nodes]
+                self._announced.update({((host or b"").decode(), port): self._nodes[name] for row in table
+                                        for host, port, name, *_ in row[2:] if name in self._nodes})
+                return

@@ -1,0 +1,136 @@
+"""What a fault works with. Every change made through a Scene is put on the timeline, and can be undone."""
+
+import contextlib
+import functools
+import random
+import time
+from typing import Iterator, Sequence
+
+from ballast import Ballast
+from clients import Load
+from fleet import Fleet, names
+from judge.promise import Gone
+from needs import Need
+from node import Node
+from record import Trial
+from undo import Undo, uninterrupted
+
+_HEAL = "heal the network"
+
+
+class Scene:
+    def __init__(self, fleet: Fleet, load: Load, trial: Trial, gone: Gone, undo: Undo) -> None:
+        self.fleet = fleet
+        self.load = load
+        self.trial = trial
+        self.gone = gone  # A fault adds to it if it turns out worse than planned.
+        self.undo = undo
+        self.random = random.Random("%d %s" % (trial.seed, trial.name))
+        self.ballast = Ballast(fleet, load.prefix)
+        self.roles = fleet.roles()  # before the fault
+        self.hit: set[int] = set()  # the slots whose pause is measured; none: all
+
+    def note(self, words: str) -> None:
+        self.trial.events.append((time.monotonic(), words))
+
+    def last(self, timeouts: float) -> None:
+        """Lets a fault last for so many node timeouts."""
+        time.sleep(self.fleet.timeout * timeouts)
+
+    def well(self) -> str:
+        """Waits for the cluster to recover."""
+        words = "healthy after %.1f s" % self.fleet.await_well()
+        self.note("healthy")
+        return words
+
+    # ---- Whom it hits ----
+
+    def primaries(self, count: int) -> list[Node]:
+        """Groups are drawn in the order of their slots, so that a seed hits the same ones after failovers."""
+        return self.random.sample(sorted(self.roles, key=lambda node: min(node.slots(), default=0)), count)
+
+    def primary(self) -> Node:
+        node, = self.primaries(1)
+        self.hit |= node.slots()
+        return node
+
+    def pair(self) -> tuple[Node, Node]:
+        primary = self.primary()
+        return primary, self.random.choice(self.roles[primary])
+
+    def group(self, primary: Node) -> list[Node]:
+        return [primary, *self.roles[primary]]
+
+    def takeover(self, primary: Node, since: float) -> str:
+        """Waits for a replica to replace a primary that is out of action, where one must."""
+        if not self.roles[primary]:
+            return "it has no replica"
+        if not self.fleet.can(Need.STAY_DOWN):
+            return "restarted by its controller"
+        heir = self.fleet.await_promotion(self.roles[primary])
+        self.note("%s took over" % heir)
+        return "%s took over after %.2f s" % (heir, time.monotonic() - since)
+
+    # ---- Processes ----
+
+    def kill(self, *nodes: Node) -> None:
+        if any(set(self.group(primary)) <= set(nodes) for primary in self.roles):
+            self.gone |= Gone.UNSYNCED
+        self._end(nodes, clean=False)
+
+    def terminate(self, *nodes: Node) -> None:
+        self._end(nodes, clean=True)
+
+    def _end(self, nodes: Sequence[Node], clean: bool) -> None:
+        self.note("%s %s" % ("terminate" if clean else "kill", names(nodes)))
+        with uninterrupted():  # A node that is still on its way down cannot be started.
+            for node in nodes:
+                self.undo.add("start %s" % node, functools.partial(self.start, node))
+                node.end(clean)
+            for node in nodes:
+                node.await_end(clean)
+
+    def start(self, *nodes: Node) -> None:
+        self.note("start " + names(nodes))
+        with uninterrupted():
+            for node in nodes:
+                node.start()
+        for node in nodes:
+            node.await_start()
+            self.undo.drop("start %s" % node)
+
+    @contextlib.contextmanager
+    def frozen(self, *nodes: Node) -> Iterator[None]:
+        self.note("freeze " + names(nodes))
+        with uninterrupted():
+            for node in nodes:
+                self.undo.add("thaw %s" % node, functools.partial(node.freeze, False))
+                node.freeze(True)
+        yield
+        self.note("thaw " + names(nodes))
+        with uninterrupted():
+            for node in nodes:
+                node.freeze(False)
+                self.undo.drop("thaw %s" % node)
+
+    # ---- The network between nodes ----
+
+    def cut(self, senders: Sequence[Node], receivers: Sequence[Node], both_ways: bool = True) -> None:
+        self.note("cut %s %s %s" % (names(senders), "<->" if both_ways else "->", names(receivers)))
+        self.undo.add(_HEAL, self.fleet.net.heal)
+        with uninterrupted():
+            self.fleet.net.cut(senders, receivers)
+            if both_ways:
+                self.fleet.net.cut(receivers, senders)
+
+    def delay(self, some: Sequence[Node], others: Sequence[Node], seconds: float) -> None:
+        self.note("delay %s <-> %s by %.0f ms" % (names(some), names(others), seconds * 1000))
+        self.undo.add(_HEAL, self.fleet.net.heal)
+        self.fleet.net.delay(some, others, seconds)
+        self.fleet.net.delay(others, some, seconds)
+
+    def heal(self) -> None:
+        self.note(_HEAL)
+        with uninterrupted():
+            self.fleet.net.heal()
+            self.undo.drop(_HEAL)

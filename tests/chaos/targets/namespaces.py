@@ -1,0 +1,85 @@
+"""A network namespace for each local node, joined by routes through one more, which the harness itself enters.
+
+Routes, not a bridge: each node has one neighbour, while on a bridge 40 of them would have more than the 1024 that the
+kernel keeps for all namespaces together.
+"""
+
+import ctypes
+import os
+import pathlib
+import shutil
+
+from errors import CannotRun
+from needs import Need
+from node import Node
+from targets import net, tool
+
+_HUB = "10.77.0.1"
+_CLONE_NEWNET = 0x40000000
+
+
+class Namespaces(net.Blackholes, net.Loopback):
+    OFFERS = frozenset({Need.CUT, Need.SEEDS})
+
+    def __init__(self) -> None:
+        if os.geteuid() != 0 or not shutil.which("ip"):
+            raise CannotRun("network namespaces need root and iproute2; --wires and --loopback need neither")
+        super().__init__()
+        self._made: list[str] = []
+        self._devices: dict[Node, str] = {}  # at the hub; the node's namespace is named after it
+        self._add("hub")
+        self._ip("hub", "link set lo up", "addr add %s/32 dev lo" % _HUB)
+        self._home = os.open("/proc/self/ns/net", os.O_RDONLY)
+        _enter("/run/netns/" + _namespace("hub"))
+        pathlib.Path("/proc/sys/net/ipv4/ip_forward").write_text("1", encoding="ascii")
+
+    def place(self, node: Node) -> None:
+        old = node.announced
+        super().place(node)
+        device = self._devices.setdefault(node, "v%d" % len(self._devices))
+        add = "addr add %s/32 dev eth0" % node.announced
+        if old is None:
+            self._add(device)
+            self._ip("hub", "link add %s type veth peer name eth0 netns %s" % (device, _namespace(device)),
+                     "link set %s up" % device)
+            self.ip(node, "link set lo up", "link set eth0 up", add, "route add %s/32 dev eth0" % _HUB,
+                    "route add default via %s dev eth0" % _HUB)
+        else:
+            # After the new one has come: without any, the routes would go, too.
+            self.ip(node, add, "addr del %s/32 dev eth0" % old)
+            self._ip("hub", "route del %s/32 dev %s" % (old, device))
+        self._ip("hub", "route add %s/32 dev %s src %s" % (node.announced, device, _HUB))
+
+    def wrap(self, node: Node, hosts: pathlib.Path) -> list[str]:
+        return ["ip", "netns", "exec", _namespace(self._devices[node]), "sh", "-c",
+                'mount --bind "$0" /etc/hosts && exec "$@"', str(hosts)]
+
+    def ip(self, node: Node, *lines: str) -> None:
+        self._ip(self._devices[node], *lines)
+
+    def close(self) -> None:
+        _enter("/proc/self/fd/%d" % self._home)
+        os.close(self._home)
+        tool.run("ip", "-force", "-batch", "-", text="".join("netns del %s\n" % name for name in self._made))
+
+    def _next_host(self) -> str:
+        self._given += 1
+        return "10.77.%d.%d" % (self._given // 250, self._given % 250 + 1)
+
+    def _add(self, name: str) -> None:
+        tool.run("ip", "netns", "add", _namespace(name))
+        self._made.append(_namespace(name))
+
+    @staticmethod
+    def _ip(name: str, *lines: str) -> None:
+        tool.run("ip", "-n", _namespace(name), "-batch", "-", text="".join(line + "\n" for line in lines))
+
+
+def _namespace(name: str) -> str:
+    return "skein%d-%s" % (os.getpid(), name)
+
+
+def _enter(path: str) -> None:
+    with open(path, "rb") as file:
+        if ctypes.CDLL(None, use_errno=True).setns(file.fileno(), _CLONE_NEWNET) != 0:
+            raise OSError(ctypes.get_errno(), "setns")

@@ -1,0 +1,164 @@
+"""Runs one fault under load, and lets the judge look at what it has left."""
+
+import argparse
+import time
+from typing import Callable
+
+import process
+import resp
+import steps
+from ballast import at_owners
+from clients import Load
+from errors import NO_ANSWER, CannotRun, Unexpected, await_none
+from faults.fault import Fault
+from fleet import Fleet, Roles
+from judge import disk, history, placement, replicas
+from judge.history import Finding
+from judge.promise import Promise
+from needs import Need
+from record import Run, Trial
+from scene import Scene
+from slots import slot_of
+from undo import Undo
+
+BROKEN = (Unexpected, *NO_ANSWER)
+
+
+class Trials:
+    def __init__(self, fleet: Fleet, options: argparse.Namespace, prefix: str, run: Run) -> None:
+        self._fleet, self._options, self._prefix, self._run = fleet, options, prefix, run
+        self._promise = Promise(
+            on_disk=options.strict or fleet.can(Need.LOG) and (fleet.all_set("appendfsync", "always")
+                                                               or fleet.all_set("write-commit", "disk")),
+            on_replica=options.strict or fleet.all_set("write-commit", "replica"))
+        self._functions = fleet.can(Need.LOAD) and all(node.accepts("FUNCTION", "LIST") for node in fleet.roles())
+
+    def prepare(self, undo: Undo) -> None:
+        """Once, as the first change to the cluster. `undo` is that of the whole run."""
+        roles = self._fleet.roles()
+        if not self._fleet.can(Need.LOCAL):
+            undo.add("make these nodes primaries again: %s" % ", ".join(map(str, roles)), lambda: self._restore(roles))
+            if self._functions:
+                undo.add("FUNCTION DELETE " + steps.NAME, self._delete_library)
+        if self._functions:
+            self._load_library(roles)
+
+    def run(self, fault: Fault, seed: int) -> Trial:
+        fleet, ours = self._fleet, self._fleet.can(Need.LOCAL)
+        fleet.await_well()
+        if ours:
+            for node in fleet.roles():
+                node.call("FLUSHALL")
+        trial = Trial(fault.name, seed, fault.planted)
+        load = Load(fleet.nodes, "%s%d:" % (self._prefix, len(self._run.trials)), seed, trial.meter, self._functions)
+        scene = Scene(fleet, load, trial, fault.gone, Undo(self._run.left))
+        self._run.trials.append(trial)
+        if not ours:
+            scene.undo.add("delete the keys under " + load.prefix, lambda: self._delete_keys(scene))
+        try:
+            self._strike(scene, fault)
+            self._judge(scene, patient=bool(trial.words) and not fault.planted)
+            trial.judged = True
+        finally:
+            # A local fleet ends with a fault that broke off, and its files are to show how it was then.
+            if not ours or trial.judged and trial.words:
+                scene.undo.run()
+        return trial
+
+    def _strike(self, scene: Scene, fault: Fault) -> None:
+        trial, loaded = scene.trial, self._fleet.can(Need.LOAD)
+        try:
+            if loaded:
+                scene.load.start(self._options.rate, self._fleet.can(Need.REPLICAS))
+                self._calm(scene)
+            trial.struck = time.monotonic()
+            words = fault.act(scene)
+            trial.healed = time.monotonic()
+            if loaded and not fault.planted:
+                self._calm(scene)
+            trial.words = words
+        except BROKEN as error:
+            if isinstance(error, resp.Error) and str(error).lower().startswith(("noperm", "err unknown")):
+                raise CannotRun("the servers do not allow %s (see --skip): %s" % (fault.name, error)) from None
+            trial.findings.append(Finding("broke off", "", str(error)))
+        finally:
+            trial.ended = time.monotonic()
+            scene.load.stop()
+
+    def _calm(self, scene: Scene) -> None:
+        """Load without a fault, in which every key must be written."""
+        began = time.monotonic()
+        time.sleep(self._options.calm)
+        if not process.wait_until(lambda: not scene.load.unwritten(began), 30):
+            raise Unexpected("some keys take no writes: " + "; ".join(
+                scene.trial.meter.examples[kind] for kind in scene.trial.meter.between(began).errors))
+
+    def _judge(self, scene: Scene, patient: bool) -> None:
+        """`patient`: the cluster is given time to recover and to clean up."""
+        fleet, found = self._fleet, scene.trial.findings
+        seconds = 5 * fleet.timeout + 20 if patient else 0
+        try:
+            await_none(fleet.why_not_well, fleet.patience if patient else 0)
+        except Unexpected as error:
+            found.append(Finding("not healthy", "", str(error)))
+            seconds = 0
+        found += _lasting(lambda: placement.owners(fleet), seconds)
+        if not fleet.can(Need.LOAD):
+            return
+        used = set(map(slot_of, scene.load.names() + scene.ballast.keys))
+        found += _lasting(lambda: self._history(scene, seconds), 0)
+        found += _lasting(lambda: scene.ballast.check(self._promise.may_lose_replicated(scene.gone)), 0)
+        found += _lasting(lambda: placement.strays(fleet, used=used), min(seconds, 5 * fleet.timeout + 5))
+        found += _lasting(lambda: replicas.compare(fleet, scene.load), seconds or 0.2)
+        # It takes longest, and the zoo has no more to learn once something is found.
+        if fleet.can(Need.SKEIN) and fleet.can(Need.LOG) and not any(one.kind == scene.trial.planted for one in found):
+            found += _lasting(lambda: disk.compare(fleet), 0)
+
+    def _history(self, scene: Scene, patience: float) -> list[Finding]:
+        trial, load = scene.trial, scene.load
+        trial.pause = load.pause(scene.hit, trial.struck or trial.began)
+        trial.excuse = self._promise.excuse(scene.gone)
+        trial.verdict = history.judge(load.keys, load.reads, load.final(patience))
+        return trial.verdict.unexplained(bool(trial.excuse), self._promise.may_lose_replicated(scene.gone))
+
+    def _load_library(self, roles: Roles) -> None:
+        for primary, followers in roles.items():
+            loaded, reached = primary.pipeline([("FUNCTION", "LOAD", "REPLACE", steps.LIBRARY),
+                                                ("WAIT", len(followers), 30000)])
+            if isinstance(loaded, resp.Error):
+                raise CannotRun("%s refuses FUNCTION LOAD: %s" % (primary, loaded))
+            if reached != len(followers):
+                raise Unexpected("the library of %s does not reach its replicas: WAIT says %s" % (primary, reached))
+
+    def _delete_library(self) -> None:
+        for primary in self._fleet.roles():
+            if primary.call("FUNCTION", "LIST", "LIBRARYNAME", steps.NAME):
+                primary.call("FUNCTION", "DELETE", steps.NAME)
+
+    def _delete_keys(self, scene: Scene) -> None:
+        def why_not() -> str:
+            why = self._fleet.why_not_well()
+            if not why:
+                at_owners(self._fleet, [("DEL", key) for key in scene.load.names() + scene.ballast.keys])
+            return why
+        await_none(why_not, self._fleet.patience)
+
+    def _restore(self, roles: Roles) -> None:
+        for primary in roles:
+            if not primary.slots():
+                self._fleet.promote(primary)
+                self._fleet.await_well()
+
+
+def _lasting(check: Callable[[], list[Finding]], seconds: float) -> list[Finding]:
+    """What the check still finds after so long. One that cannot look has not passed."""
+    found: list[Finding] = []
+
+    def clean() -> bool:
+        try:
+            found[:] = check()
+        except BROKEN as error:
+            found[:] = [Finding("unreadable", "", str(error))]
+        return not found
+    process.wait_until(clean, seconds, 0.1)
+    return found
