@@ -2,7 +2,7 @@
 
 Stages: linters over new files; the scripts' own checks; unit tests under AddressSanitizer with UBSan; those that start
 threads under ThreadSanitizer; each fuzz target for a few seconds; end-to-end tests with real clients; programs that
-live on Redis (tests/apps); the crash matrix (tests/crash) in its short form.
+live on Redis (tests/apps); the crash matrix (tests/crash) and the chaos harness (tests/chaos) in their short forms.
 Asked for by --optimised: the unit tests as the product is built.
 """
 
@@ -21,10 +21,12 @@ import bazel
 import lint
 import terminal
 
-STAGES = ("lint", "scripts", "asan", "tsan", "fuzz", "unit", "e2e", "apps", "crash", "deploy")
+STAGES = ("lint", "scripts", "asan", "tsan", "fuzz", "unit", "e2e", "apps", "crash", "chaos", "deploy")
 # Each unit test runs once by default; what it checks does not depend on the optimiser. Containers need more packages, and
 # rights that not every machine gives.
 ON_REQUEST = ("unit", "deploy")
+CHAOS = bazel.ROOT / "tests" / "chaos" / "selftest"
+CHAOS_IN_CONTAINERS = CHAOS / "test_containers.py"
 DISK_CACHE = pathlib.Path.home() / ".cache" / "skein-bazel"
 DISK_CACHE_LIMIT = 8 << 30
 
@@ -190,6 +192,16 @@ def crash():
     return counts
 
 
+def chaos() -> bazel.Counts:
+    """The short form of tests/chaos, its zoo, and the harness's own tests."""
+    counts = bazel.Counts()
+    environment = with_node("chaos", counts)
+    if environment is not None:
+        counts.add(run_pytest("chaos", environment, "-q", "-n", "3", "--dist", "loadfile",
+                              "--ignore", str(CHAOS_IN_CONTAINERS), str(CHAOS)))
+    return counts
+
+
 def deploy():
     """What is installed elsewhere: packages, the image, and the chart's pods."""
     counts = bazel.Counts()
@@ -198,6 +210,7 @@ def deploy():
         output = pathlib.Path(bazel.query("info", "-c", "opt", "bazel-bin")[0])
         environment["SKEIN_AOF"] = str(output / "ops" / "skein-aof")
         counts.add(run_pytest("deploy", environment, "-v", "-rP", "--durations=10", str(bazel.ROOT / "tests" / "deploy")))
+        counts.add(run_pytest("deploy", environment, "-v", str(CHAOS_IN_CONTAINERS)))
     return counts
 
 
@@ -235,11 +248,11 @@ def main():
     signal.signal(signal.SIGTERM, lambda *unused: sys.exit(143))
     stages = options.only or [stage for stage in STAGES if stage not in ON_REQUEST or (stage == "unit" and options.optimised)]
     run = {"lint": lint.run, "scripts": scripts, "asan": asan, "tsan": tsan, "fuzz": lambda: fuzz(options.fuzz_seconds),
-           "unit": unit, "e2e": e2e, "apps": apps, "crash": crash, "deploy": deploy}
+           "unit": unit, "e2e": e2e, "apps": apps, "crash": crash, "chaos": chaos, "deploy": deploy}
     names = {"lint": "linters over new files", "scripts": "scripts", "asan": "unit tests under AddressSanitizer and UBSan",
              "tsan": "unit tests with threads, under ThreadSanitizer", "fuzz": "fuzz targets", "unit": "unit tests, optimised",
              "e2e": "end-to-end tests", "apps": "programs that live on Redis", "crash": "crash matrix",
-             "deploy": "packages, images and pods"}
+             "chaos": "chaos harness", "deploy": "packages, images and pods"}
     done = []
     try:
         for stage in STAGES:

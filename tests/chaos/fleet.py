@@ -74,7 +74,7 @@ class Fleet:
                     node, len(view), len(view.keys() & known.keys()), len(known))
             for row in view.values():
                 if (row.flags - {"myself", "nofailover"} not in ({"master"}, {"slave"})
-                        or known[row.id].announced not in (None, row.address[0] or None)
+                        or row.address[0] and known[row.id].announced not in (None, row.address[0])
                         or not (row.connected or self.links_churn)):
                     return "%s sees %s at %s as %s, %sconnected" % (
                         node, known[row.id], row.address[0], ",".join(sorted(row.flags)),

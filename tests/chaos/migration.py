@@ -36,6 +36,9 @@ class Migration(abc.ABC):
         began = time.monotonic()
         if self.slots <= self.target.slots():
             return 0
+        if astray := self.slots - self.source.slots() - self.target.slots():
+            raise Unexpected("slots %s are with neither %s nor %s, but with %s: a replica group may have split" % (
+                in_words(astray), self.source, self.target, self.fleet.owners().get(min(astray), "nobody")))
         self.begin()
         outcome = self.finish()
         took = time.monotonic() - began

@@ -58,7 +58,7 @@ def _trial(index: int, trial: Trial) -> str:
 
 def _verdict(run: Run) -> list[str]:
     verdicts = [trial.verdict for trial in run.trials if trial.verdict]
-    words = "%d passed, %d failed, %d not possible. Of %s acknowledged writes %s were lost" % (
+    words = "%d passed, %d failed, %d not possible. %s writes acknowledged, %s lost" % (
         run.count("passed"), run.failed, len(run.skipped), format(sum(one.acknowledged for one in verdicts), ","),
         format(sum(one.lost for one in verdicts), ","))
     words += ", %s of them as the configuration allows." % format(run.excused, ",") if run.excused else "."

@@ -23,7 +23,7 @@ from slots import slot_of, tag_of
 
 MOVE = (Need.MOVE, Need.LOAD)
 KILL = (*MOVE, Need.KILL, Need.LOG)
-BUSY_SLOTS, BALLAST = 12, 3000
+BALLAST = 250  # keys in each slot that the clients write to
 STEP_SECONDS = 0.02  # of delay between the two primaries, which gives each step of an atomic move a chance to be hit
 
 
@@ -35,10 +35,10 @@ def prepare(scene: Scene, source: Node, target: Node, atomic: bool) -> Migration
     if not tags:
         raise CannotRun("no key of the clients is in a slot that %s can give away: try another seed" % source)
     # Some stay, so that the source still takes writes.
-    tags = scene.random.sample(tags, min(BUSY_SLOTS, (len(tags) + 1) // 2))
+    tags = scene.random.sample(tags, min(12 if atomic else 5, (len(tags) + 1) // 2))
     width = 50 if atomic and scene.fleet.can(Need.LOCAL) else 1
     scene.hit = own & {slot_of(tag) + step for tag in tags for step in range(width)}
-    scene.ballast.fill(source, tags, BALLAST)
+    scene.ballast.fill(source, tags, BALLAST * len(tags))
     return (Atomic if atomic else KeyByKey)(scene.fleet, scene.hit, stays, min(target.slots()))
 
 
@@ -100,7 +100,8 @@ def _during_move(scene: Scene, strike: Callable[[Node, Node], str]) -> str:
         state = back.advance(share, seconds)
         if state != OVER or share == 0:
             break
-        back.settle()  # It was faster this time: once more, with an earlier strike.
+        scene.note("they were back before the fault: once more")
+        back.settle()
         back.complete()
         share = max(0, share - 0.2)
     words = strike(back.source, back.target)

@@ -1,0 +1,47 @@
+"""Runs tests/chaos/run as a user does, and starts clusters for it to be pointed at."""
+
+import contextlib
+import os
+import pathlib
+import subprocess
+from typing import Iterator, Sequence
+
+import options
+from fleet import Fleet
+from targets import local
+from undo import Undo
+
+RUN = pathlib.Path(__file__).resolve().parents[1] / "run"
+
+
+@contextlib.contextmanager
+def started(folder: pathlib.Path, *words: object, stdin: int = subprocess.DEVNULL,
+            before: Sequence[str] = ()) -> Iterator["subprocess.Popen[str]"]:
+    """Its page and logs go to `folder`. It leads a process group, as in a shell."""
+    with subprocess.Popen([*before, RUN, "--page", folder / "chaos.html", *map(str, words)], stdin=stdin, text=True,
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, start_new_session=True,
+                          env=dict(os.environ, TMPDIR=str(folder))) as run:
+        try:
+            yield run
+        finally:
+            run.terminate()
+
+
+def output(run: "subprocess.Popen[str]", code: int) -> str:
+    said = run.communicate(timeout=400)[0]
+    assert run.returncode == code and "Traceback" not in said and "NOT UNDONE" not in said, said
+    return said
+
+
+def chaos(folder: pathlib.Path, *words: object, code: int = 0) -> str:
+    with started(folder, *words) as run:
+        return output(run, code)
+
+
+@contextlib.contextmanager
+def local_fleet(folder: pathlib.Path, *words: str) -> Iterator[Fleet]:
+    undo = Undo([])
+    try:
+        yield local.open_fleet(options.parse(["--shards=1", *words]), folder, set(), undo)
+    finally:
+        undo.run()
