@@ -93,12 +93,14 @@ class Load:
         return [register for register in self.keys if not any(
             write.began >= since and write.outcome is Outcome.ACKNOWLEDGED for write in register.writes[-8:])]
 
-    def pause(self, slots: set[int], since: float) -> float | None:
-        """The longest time from `since` on without an acknowledged write to these slots (none: any), in seconds."""
+    def pause(self, slots: set[int], since: float, until: float) -> float | None:
+        """The longest time in this span without an acknowledged write to these slots (none: any), in seconds."""
         times = sorted(write.ended for register in self.keys if not slots or slot_of(register.key) in slots
                        for write in register.writes if write.outcome is Outcome.ACKNOWLEDGED)
-        times = ([at for at in times if at < since][-1:] or [since]) + [at for at in times if at >= since]
-        return max((later - sooner for sooner, later in zip(times, times[1:])), default=None)
+        if not times:
+            return None
+        times = ([at for at in times if at < since][-1:] or [since]) + [at for at in times if at >= since] + [until]
+        return max(later - sooner for sooner, later in zip(times, times[1:]))
 
     def read(self, router: Router, register: Register, way: steps.Way) -> None:
         began = time.monotonic()

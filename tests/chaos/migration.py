@@ -116,7 +116,7 @@ def _jobs(node: Node) -> list[dict[str, Any]]:
         if "unknown" in str(error).lower():  # an older server, during an upgrade
             return []
         raise
-    return [{name.decode(): value.decode(errors="replace") if isinstance(value, bytes) else value
+    return [{name.decode(): value.decode(errors="replace").strip() if isinstance(value, bytes) else value
              for name, value in zip(row[::2], row[1::2])} for row in rows]
 
 

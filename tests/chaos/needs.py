@@ -13,7 +13,7 @@ class Need(enum.Enum):
     SKEIN = "a local fleet of skein-node"
     DISK = "a local fleet of skein-node, and a C compiler or --faulty-disk"
     CLOCK = "a local fleet and a C compiler"
-    CUT = "--wires, --namespaces or --containers"
+    CUT = "a local fleet with --wires or --namespaces, or --containers"
     DELAY = "a local fleet with --wires"
     SEEDS = "a local fleet of skein-node with --namespaces"
     TLS = "a local fleet of skein-node with --tls"

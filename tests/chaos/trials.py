@@ -116,7 +116,7 @@ class Trials:
 
     def _history(self, scene: Scene, patience: float) -> list[Finding]:
         trial, load = scene.trial, scene.load
-        trial.pause = load.pause(scene.hit, trial.struck or trial.began)
+        trial.pause = load.pause(scene.hit, trial.struck or trial.began, trial.ended)
         trial.excuse = self._promise.excuse(scene.gone)
         trial.verdict = history.judge(load.keys, load.reads, load.final(patience))
         return trial.verdict.unexplained(bool(trial.excuse), self._promise.may_lose_replicated(scene.gone))

@@ -118,6 +118,14 @@ def _start(nodes: Sequence[LocalNode], undo: Undo) -> None:
         raise CannotRun(str(error)) from None
 
 
+def _meet(first: Node, others: Sequence[Node]) -> bool:
+    """Whether it knows them all. Sends MEET where no handshake is under way, since a server may give one up."""
+    view = first.view()
+    for host in {node.announced for node in others} - {row.address[0] for row in view.values()}:
+        first.call("CLUSTER", "MEET", host, net.PORT)
+    return all(node.id in view for node in others)
+
+
 def _form(fleet: Fleet, count: int) -> float:
     """The first `count` nodes become primaries. Returns the seconds from the first MEET until all agree."""
     nodes = fleet.nodes
@@ -127,8 +135,7 @@ def _form(fleet: Fleet, count: int) -> float:
         # Refused to one that the seeds have led to others already; then epochs that collide are told apart later.
         node.accepts("CLUSTER", "SET-CONFIG-EPOCH", index + 1)
     began = time.monotonic()
-    for node in nodes[1:]:
-        nodes[0].call("CLUSTER", "MEET", node.announced, net.PORT)
+    await_true(lambda: _meet(nodes[0], nodes[1:]), 60, "the nodes do not meet", 0.1)
     for index, node in enumerate(nodes[count:]):
         await_true(lambda: node.call("CLUSTER", "REPLICATE", nodes[index % count].id), 30, "the nodes do not meet")
     fleet.await_well()
