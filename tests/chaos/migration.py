@@ -13,6 +13,8 @@ from slots import in_words, ranges
 
 FINAL = ("success", "failed", "cancelled")
 OVER = "over"
+STEP_SECONDS = 0.02  # of network delay, which gives each step of an atomic move a chance to be hit
+HANDOVER_SECONDS = 6 * STEP_SECONDS
 
 
 class Migration(abc.ABC):
@@ -87,7 +89,12 @@ class Atomic(Migration):
         self.source.call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", *bounds, "NODE", self.target.id)
 
     def advance(self, share: float, seconds: float) -> str:
-        process.holds_for(self._state, share * seconds, 0.002)
+        """The change of owner is short and matters most, so it counts as the second half."""
+        if share < 0.5:
+            process.holds_for(self._state, 2 * share * seconds, 0.002)
+        else:
+            process.holds_for(lambda: (state := self._state()) and not state.startswith("failover"), 2 * seconds, 0.002)
+            process.holds_for(self._state, (2 * share - 1) * HANDOVER_SECONDS, 0.002)
         return self._state() or OVER
 
     def finish(self) -> str:

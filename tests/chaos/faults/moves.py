@@ -15,7 +15,7 @@ from faults.processes import replace, restart, stop_cleanly
 from judge import placement
 from judge.history import Finding
 from judge.promise import Gone
-from migration import OVER, Atomic, KeyByKey, Migration
+from migration import OVER, STEP_SECONDS, Atomic, KeyByKey, Migration
 from needs import Need
 from node import Node
 from scene import Scene
@@ -24,7 +24,6 @@ from slots import slot_of, tag_of
 MOVE = (Need.MOVE, Need.LOAD)
 KILL = (*MOVE, Need.KILL, Need.LOG)
 BALLAST = 250  # keys in each slot that the clients write to
-STEP_SECONDS = 0.02  # of delay between the two primaries, which gives each step of an atomic move a chance to be hit
 
 
 def prepare(scene: Scene, source: Node, target: Node, atomic: bool) -> Migration:
@@ -90,8 +89,9 @@ def _during_move(scene: Scene, strike: Callable[[Node, Node], str]) -> str:
     out, back = _round_trip(scene, atomic)
     delayed = atomic and scene.fleet.can(Need.DELAY)
     if delayed:
-        scene.delay([out.source], [out.target], STEP_SECONDS)
-    share = scene.random.random() ** 0.5  # more often late, where the owner changes
+        sides = [out.source, out.target]
+        scene.delay(sides, scene.random.choice((sides, scene.fleet.nodes)), STEP_SECONDS)
+    share = scene.random.random()
     while True:
         seconds = _complete(scene, out)
         _await_placement(scene, out)
