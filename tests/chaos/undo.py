@@ -17,8 +17,8 @@ def uninterrupted() -> Iterator[None]:
     finally:
         for number, handler in zip(SIGNALS, before):
             signal.signal(number, handler)
-    if caught:
-        signal.raise_signal(caught[0])
+        if caught:
+            signal.raise_signal(caught[0])
 
 
 class Undo:
