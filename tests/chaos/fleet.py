@@ -1,0 +1,120 @@
+"""The nodes of a cluster, wherever they run: their roles, and whether they agree."""
+
+import contextlib
+from typing import Iterable, Sequence
+
+from errors import NO_ANSWER, Unexpected, await_none, await_true
+from needs import Need
+from node import Node
+from targets.net import Network
+
+Roles = dict[Node, list[Node]]  # the replicas of each primary that has slots
+
+
+def names(nodes: Iterable[Node]) -> str:
+    return ", ".join(map(str, nodes))
+
+
+class Fleet:
+    """`offers`: what the target can do to its nodes, which must be running. `timeout_ms`: for servers that do not tell
+    their cluster-node-timeout."""
+
+    def __init__(self, place: str, nodes: Sequence[Node], net: Network, offers: set[Need], timeout_ms: int) -> None:
+        self.place = place
+        self.nodes = list(nodes)
+        self.net = net
+        self.lacks = {need: need.value for need in Need if need not in offers}
+        self.timeout = int(nodes[0].setting("cluster-node-timeout") or timeout_ms) / 1000  # seconds
+        self.patience = max(90.0, 10 * self.timeout)  # seconds that recovery may take
+        self.links_churn = False  # among so many links that are made anew, one is always on its way
+
+    def can(self, need: Need) -> bool:
+        return need not in self.lacks
+
+    def survey(self) -> None:
+        """Learns what the servers and the shape of the cluster allow."""
+        roles = self.roles()
+        atomic = all(node.accepts("CLUSTER", "GETSLOTMIGRATIONS") for node in roles)
+        by_key = all(node.accepts("COMMAND", "GETKEYS", "MIGRATE", "host", 1, "key", 0, 1) for node in roles)
+        found = {Need.REPLICAS: all(roles.values()), Need.MAJORITY: len(roles) >= 3, Need.ATOMIC: atomic,
+                 Need.MOVE: len(roles) >= 2 and (atomic or by_key),
+                 Need.LOG: all(node.info("persistence").get("aof_enabled") == "1" for node in self.nodes)}
+        self.lacks = {need: why for need, why in self.lacks.items() if not found.get(need)}
+
+    def all_set(self, directive: str, value: str) -> bool:
+        return all(node.setting(directive) == value for node in self.nodes)
+
+    def others(self, *nodes: Node) -> list[Node]:
+        return [node for node in self.nodes if node not in nodes]
+
+    def roles(self) -> Roles:
+        """As each node tells of itself. All must answer."""
+        rows = {node: node.myself() for node in self.nodes}
+        return {primary: [node for node in self.nodes if rows[node].primary == primary.id]
+                for primary in self.nodes if rows[primary].ranges}
+
+    def owners(self) -> dict[int, Node]:
+        return {slot: node for node in self.nodes for slot in node.slots()}
+
+    def why_not_well(self) -> str:
+        """What keeps all nodes from being there and agreeing, and every replica from following; or ""."""
+        known = {node.id: node for node in self.nodes}
+        agreed = None
+        for node in self.nodes:
+            if node.crash():
+                raise Unexpected(node.crash())
+            try:
+                state, view, flow = node.cluster_info()["cluster_state"], node.view(), node.info("replication")
+            except NO_ANSWER as error:
+                return "%s: %s" % (node, error)
+            if state != "ok":
+                return "%s: cluster_state is %s" % (node, state)
+            if view.keys() != known.keys():
+                return "%s knows %d nodes, of which %d are among these %d" % (
+                    node, len(view), len(view.keys() & known.keys()), len(known))
+            for row in view.values():
+                if (row.flags - {"myself", "nofailover"} not in ({"master"}, {"slave"})
+                        or row.address[0] and known[row.id].announced not in (None, row.address[0])
+                        or not (row.connected or self.links_churn)):
+                    return "%s sees %s at %s as %s, %sconnected" % (
+                        node, known[row.id], row.address[0], ",".join(sorted(row.flags)),
+                        "" if row.connected else "dis")
+            seen = {row.id: (row.ranges, row.primary) for row in view.values()}
+            if agreed not in (None, seen):
+                return "%s sees other roles or owners of slots than %s" % (node, self.nodes[0])
+            agreed = seen
+            if flow["role"] not in view[node.id].flags:
+                return "%s has not taken up its role" % node
+            if flow["role"] == "slave" and flow["master_link_status"] != "up":
+                return "%s does not follow its primary" % node
+        return ""
+
+    def await_well(self) -> float:
+        return await_none(self.why_not_well, self.patience)
+
+    def await_failed(self, lost: Sequence[Node]) -> float:
+        """Until every other node says that these have failed."""
+        def failed() -> bool:
+            views = (node.view() for node in self.others(*lost))
+            return all("fail" in view[node.id].flags for view in views for node in lost)
+        return await_true(failed, 5 * self.timeout + 10, "not every node says that %s failed" % names(lost), 0.05)
+
+    def await_promotion(self, replicas: Sequence[Node], seconds: float | None = None) -> Node:
+        """The one of them that has become a primary."""
+        found: list[Node] = []
+
+        def promoted() -> bool:
+            found.extend(node for node in replicas if node.myself().ranges)
+            return bool(found)
+        await_true(promoted, seconds or max(60, 10 * self.timeout), "no replica takes over: %s" % names(replicas))
+        return found[0]
+
+    def promote(self, replica: Node) -> None:
+        """A manual failover. Servers give one up after some seconds, so a slow machine may need several."""
+        for _ in range(10):
+            if replica.call("ROLE")[0] == b"slave":
+                replica.call("CLUSTER", "FAILOVER")
+            with contextlib.suppress(Unexpected):
+                self.await_promotion([replica], 6)
+                return
+        raise Unexpected("%s does not take over after CLUSTER FAILOVER" % replica)

@@ -1,0 +1,136 @@
+"""A server that the harness starts on this machine, with a disk and a clock that it can disturb."""
+
+import dataclasses
+import os
+import pathlib
+import signal
+import struct
+import subprocess
+import threading
+
+from errors import Unexpected
+from node import Node
+from targets.certificates import Authority
+from targets.net import Loopback
+
+
+@dataclasses.dataclass
+class Setup:
+    """What the nodes of a local fleet have in common."""
+
+    folder: pathlib.Path
+    net: Loopback
+    binary: str  # the one under test
+    skein: bool
+    directives: dict[str, object]
+    preload: list[str]
+    authority: Authority | None  # with it, the bus speaks TLS
+
+
+class LocalNode(Node):
+    def __init__(self, setup: Setup, index: int, binary: str) -> None:
+        super().__init__("node-%d" % index, ("", 0))
+        self.setup = setup
+        self.binary = binary  # of its next start
+        self.folder = setup.folder / self.name
+        self.folder.mkdir()
+        self._process: subprocess.Popen[bytes] | None = None
+        self._trust = setup.authority.issue(self.name) if setup.authority else {}
+        self._certificate_lock = threading.Lock()
+        self._starting = False  # it may be reading its certificate, which nobody changes meanwhile
+        (self.folder / "clock").write_bytes(bytes(8))
+        self.set_disk()
+        setup.net.place(self)
+
+    @property
+    def pid(self) -> int:
+        """0 unless it runs."""
+        return self._process.pid if self._process and self._process.poll() is None else 0
+
+    def start(self) -> None:
+        if self.pid:
+            return
+        host, port = self.address
+        directives = {**self.setup.directives, "bind": host, "port": port, "dir": self.folder, **self._trust}
+        if self.announced != host or not self.setup.skein:
+            directives.update({"cluster-announce-ip": self.announced, "replica-announce-ip": self.announced})
+        if not self.setup.skein:
+            directives["bind-source-addr"] = host
+        words = [*self.setup.net.wrap(self, self.setup.folder / "hosts"), self.binary]
+        for name, value in directives.items():
+            words += ["--" + name, str(value)]
+        environment = dict(os.environ, SKEIN_FAULT_DIR="%s/" % self.folder,
+                           SKEIN_FAULT_CONTROL=str(self.folder / "disk"),
+                           SKEIN_CLOCK_CONTROL=str(self.folder / "clock"),
+                           LD_PRELOAD=" ".join([os.environ.get("LD_PRELOAD", ""), *self.setup.preload]).strip())
+        with self._certificate_lock:
+            self._starting = True
+        with open(self.folder / "node.log", "ab") as log:
+            self._process = subprocess.Popen(words, cwd=self.folder, stdin=subprocess.DEVNULL, stdout=log,
+                                             stderr=subprocess.STDOUT, env=environment)
+
+    def serves(self) -> bool:
+        if self.crash():
+            raise Unexpected(self.crash())
+        return super().serves()
+
+    def await_start(self) -> None:
+        super().await_start()
+        self._starting = False
+
+    def crash(self) -> str:
+        if self._process is None or self.pid:
+            return ""
+        return "%s ended with exit code %d:\n%s" % (self, self._process.returncode, self.log_text()[-2000:])
+
+    def log_text(self) -> str:
+        return (self.folder / "node.log").read_text(encoding="utf-8", errors="replace")
+
+    def end(self, clean: bool) -> None:
+        self._signal(signal.SIGTERM if clean else signal.SIGKILL)
+
+    def await_end(self, clean: bool) -> None:
+        assert self._process is not None
+        try:
+            code = self._process.wait(60)
+        except subprocess.TimeoutExpired:
+            raise Unexpected("%s does not end" % self) from None
+        if code != (0 if clean else -signal.SIGKILL):
+            raise Unexpected(self.crash())
+
+    def freeze(self, frozen: bool) -> None:
+        self._signal(signal.SIGSTOP if frozen else signal.SIGCONT)
+
+    def close(self) -> None:
+        if self._process is not None:
+            self._process.kill()
+            self._process.wait()
+
+    def set_disk(self, *lines: str) -> None:
+        """Lines for tests/crash/faulty_disk.c; none: the disk is sound."""
+        aside = self.folder / "disk.new"
+        aside.write_text("".join(line + "\n" for line in lines), encoding="ascii")
+        aside.replace(self.folder / "disk")
+
+    def set_clock(self, ahead_seconds: int) -> None:
+        with open(self.folder / "clock", "r+b") as file:  # in place: the node has it mapped
+            file.write(struct.pack("q", ahead_seconds))
+
+    def renew_certificate(self) -> bool:
+        """New files, which the node is told to read; False if it does not run at this moment."""
+        assert self.setup.authority is not None
+        with self._certificate_lock:
+            if self._starting or not self.pid:
+                return False
+            self.call("CONFIG", "SET", "tls-cert-file", str(self.setup.authority.issue(self.name)["tls-cert-file"]))
+            return True
+
+    def _signal(self, number: int) -> None:
+        assert self._process is not None
+        self._process.send_signal(number)
+
+
+def local(node: Node) -> LocalNode:
+    """For faults and checks that need a local fleet."""
+    assert isinstance(node, LocalNode)
+    return node
