@@ -285,6 +285,7 @@ class EngineCore final : public Engine {
   bool EnoughToCommit(const NodeTable::Times& confirmed) const;
   void AskForCommit();
   bool RecordKept(const Node& of);  // on our disk; if not, and its owner waits for that, it is written now
+  void BriefTarget(const Node& target, LinkId link);
   void SayRecordsKept();
   std::vector<const Node*> Transferring() const;
   void ReserveEpoch();

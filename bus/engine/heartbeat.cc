@@ -201,6 +201,7 @@ void EngineCore::OnPing(Node* from, LinkId link, const proto::Heartbeat& ping) {
   TakeLoading(from, ping.loading());
   auto m = std::make_shared<proto::BusMessage>();
   proto::Heartbeat* pong = m->mutable_pong();
+  BriefTarget(*from, link);
   Answer(from, ping.seq(), pong);
   if (ping.has_view()) FillView(pong->mutable_view(), ping.view().age_count() == 0 ? Tell::kDigest : Tell::kAll);
   AskBack(from, pong);
@@ -215,6 +216,7 @@ void EngineCore::OnPong(Node* from, LinkId link, const proto::Heartbeat& pong) {
   if (pong.seq() == from->ping_seq && from->ping_sent_ms != 0) Answered(from, pong);
   if (pong.ask() != 0) {
     auto m = std::make_shared<proto::BusMessage>();
+    BriefTarget(*from, link);
     Answer(from, pong.ask(), m->mutable_pong());
     Send(link, std::move(m));
   }

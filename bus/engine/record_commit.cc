@@ -83,6 +83,26 @@ bool EngineCore::RecordKept(const Node& of) {
   return false;
 }
 
+// A target may become a voter, or its source cease to be one. So it must know what the present voters have committed,
+// and whom they have elected. The records go ahead of an answer on the same link: whoever counts that has them.
+void EngineCore::BriefTarget(const Node& target, LinkId link) {
+  constexpr uint32_t kMostOwners = 128;  // the bytes grow with their square
+  if (!target.record().imports() || !self_->record().primary() || electorate_.owners() > kMostOwners) return;
+  auto message = std::make_shared<proto::BusMessage>();
+  size_t bytes = 0;
+  for (const auto& node : table_.all()) {
+    const Record& r = node->record();
+    if (node.get() == &target || (r.stake().empty() && r.config_epoch == 0)) continue;
+    if (bytes >= kMaxRecordsBytes) {
+      Send(link, std::exchange(message, std::make_shared<proto::BusMessage>()));
+      bytes = 0;
+    }
+    message->mutable_records()->add_record(r.bytes);
+    bytes += r.bytes.size();
+  }
+  if (bytes != 0) Send(link, std::move(message));
+}
+
 void EngineCore::SayRecordsKept() {
   for (const NodeId& id : std::exchange(commit_.to_tell, {})) {
     const Node* const node = table_.Find(id);

@@ -88,6 +88,8 @@ proto::VoteRefusal EngineCore::Judge(const AskedVote& asked, bool* wait) {
 
 // What any other of the group may still write by our promise must have run out.
 bool EngineCore::TooEarly(const Node& primary, const Node& candidate) const {
+  // A new owner has not heard yet what the others have committed.
+  if (electorate_.Joins() && !primary.record().own_electorate) return true;
   return !primary.fail || !promises_.Known() || !MayVoteAbout(primary) ||
          BoundToAnother(candidate, primary.record().stake());
 }

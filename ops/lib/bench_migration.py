@@ -24,7 +24,7 @@ from rebalance_cluster import ENDED, as_map
 SOURCE_CORE, TARGET_CORE = 0, 1
 PATIENCE = 1800  # seconds, for one migration
 COLUMNS = {"seconds": "seconds", "calm_p99_ms": "calm p99 ms", "p99_ms": "p99 ms", "p99_ratio": "of calm",
-           "longest_write_ms": "longest SET ms", "write_pause_ms": "pause ms", "loop_us_per_key": "loops µs/key"}
+           "longest_ms": "longest ms", "write_pause_ms": "pause ms", "loop_us_per_key": "loops µs/key"}
 Figures = dict[str, Any]
 
 
@@ -101,7 +101,7 @@ def measure(way: Way, source: servers.Server, target: servers.Server, keys: Keys
     calm_p99, p99 = (probe.figures(requests.between(*span))["p99_ms"] for span in ((calm, start), during))
     for_load = (start_cpu - calm_cpu) / (start - calm) * (end - start)
     figures = {"seconds": seconds, "errors": errors, "calm_p99_ms": calm_p99, "p99_ms": p99,
-               "p99_ratio": p99 / calm_p99, "longest_write_ms": writes.between(*during)[-1] * 1e3,
+               "p99_ratio": p99 / calm_p99, "longest_ms": requests.between(*during)[-1] * 1e3,
                "loop_us_per_key": (end_cpu - start_cpu - for_load) * 1e6 / keys.count}
     if way == ATOMIC:
         figures["write_pause_ms"] = as_map(source.call("CLUSTER", "MIGRATION", "STATUS", "ALL")[0])["write_pause_ms"]

@@ -23,7 +23,8 @@ TEST(Migrations, Seeds) {
 
 // Splits in which the rules for owners that come and go decide (bus/TRANSFERS.md).
 TEST(Migrations, RareSplits) {
-  for (uint64_t seed : {138, 1546, 6186, 11058, 57730}) EXPECT_EQ(RunMigrations(kMigrations + seed).failure, "");
+  for (uint64_t seed : {138, 1546, 6186, 11058, 57730, 58434, 60338})
+    EXPECT_EQ(RunMigrations(kMigrations + seed).failure, "");
 }
 
 TEST(Migrations, AnOlderReleaseTakesPartOnceItIsUpgraded) {
