@@ -314,6 +314,7 @@ class EngineCore final : public Engine {
 
   // own_electorate.cc
   void TendElectorate();
+  bool AnotherJoins(const Node& target) const;
   void CountElectorate();
   bool KeepPresentOwners();  // false: no room for that yet
   void LeaveElectorates(const NodeId& gone);

@@ -72,6 +72,19 @@ bool EngineCore::KeepPresentOwners() {
   return electorate_.RenewPast(std::move(past));
 }
 
+// Whether another primary than `target` may be becoming an owner. Two that join at once each count the owners without
+// the other, and where those are few their majorities need not meet.
+bool EngineCore::AnotherJoins(const Node& target) const {
+  return std::ranges::any_of(Transferring(), [&](const Node* node) {
+    if (node == &target || !Joining(node->record())) return false;
+    return std::ranges::any_of(node->record().transfers, [&](const Transfer& theirs) {
+      const Transfer* const ours = FindTransfer(transfers_, theirs.id);
+      if (ours != nullptr && ours->stage == TransferStage::kGiven) return true;
+      return node->owner() && theirs.stage == TransferStage::kTaken;
+    });
+  });
+}
+
 // An operator's word that a node is gone for ever: it votes no more, and must not be waited for. What is left needs as
 // many votes as before or one less, and never fewer than a majority of itself.
 void EngineCore::LeaveElectorates(const NodeId& gone) {

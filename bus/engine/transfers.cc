@@ -101,7 +101,8 @@ std::string EngineCore::Give(Transfer transfer, const Node& target, bool only_as
   if (lease_.over() || freeze_.until_ms != 0) return "TRYAGAIN this primary may not write at the moment";
   if (retry_persist_ms_ != 0) return "TRYAGAIN the cluster configuration cannot be saved";
   if (!MayCommit()) return "TRYAGAIN a replica of this primary may have been elected: bring it back, or forget it";
-  if (only_ask) return "";
+  // A source hands over one job at a time, so none of its own comes between asking and giving.
+  if (only_ask) return !target.owner() && AnotherJoins(target) ? "TRYAGAIN another primary takes its first slots" : "";
   transfer.stage = TransferStage::kGiven;
   transfer.epoch = own_.config_epoch();
   Note(EventKind::kSlots, absl::StrCat(CountSlots(transfer.slots), " slots are given to ", Name(target)));
@@ -187,6 +188,7 @@ void EngineCore::SendVerdicts() {
       verdict->set_id(theirs.id.Bytes());
       verdict->set_given(ours != nullptr);
       verdict->set_epoch(ours != nullptr ? ours->epoch : 0);
+      if (!node->owner()) BriefTarget(*node, node->link());
       SendTo(*node, std::move(message));
       commit_.next_verdicts_ms = now() + kRepeatMs;
     }

@@ -141,6 +141,7 @@ bool MigrationJobs::Work(Job* job, Side* side) {
       return Say(job, side, TransferStep::kExpect) && world_.applied(n)->transfers_committed;
     case kMayGive:
     case kFreeze:
+      if (job->step == kFreeze && job->reply == nullptr && HandsOver(n)) return false;
       job->sent = keys_.Export(n);
       return Say(job, side, TransferStep::kMayGive);
     case kLoad:
@@ -154,6 +155,14 @@ bool MigrationJobs::Work(Job* job, Side* side) {
     default:
       return (job->parts & ~Owned(n)).none();
   }
+}
+
+// A source freezes for one job at a time.
+bool MigrationJobs::HandsOver(int n) const {
+  return std::ranges::any_of(jobs_, [n](const Job& job) {
+    const bool begun = job.step > kFreeze || (job.step == kFreeze && job.reply != nullptr);
+    return job.source.node == n && !job.source.ended && begun;
+  });
 }
 
 bool MigrationJobs::Acknowledge(const Job& job) {

@@ -78,6 +78,7 @@ class MigrationJobs {
   void End(Job* job, Side* side);
   bool Say(Job* job, Side* side, bus::TransferStep step);
   bool Work(Job* job, Side* side);
+  bool HandsOver(int n) const;
   bool Acknowledge(const Job& job);
   bool Replicated(int n, Parts parts) const;
   void Sweep(int n);

@@ -23,7 +23,7 @@ TEST(Migrations, Seeds) {
 
 // Splits in which the rules for owners that come and go decide (bus/TRANSFERS.md).
 TEST(Migrations, RareSplits) {
-  for (uint64_t seed : {138, 1546, 6186, 11058, 57730, 58434, 60338})
+  for (uint64_t seed : {138, 1546, 6186, 11058, 57730, 58434, 60338, 77450})
     EXPECT_EQ(RunMigrations(kMigrations + seed).failure, "");
 }
 
