@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <cstdlib>
 
 #include "node/balance/cluster_testing.h"
 
@@ -22,6 +23,12 @@ class BalancerTest : public testing::Test, public SlotMigrations {
     jobs_.insert(jobs_.begin(), job);
     return job.name;
   }
+  // The balancer has no business with these.
+  absl::Status ExportAll(const std::vector<ExportOrder>&) override { std::abort(); }
+  absl::StatusOr<std::string> Import(const std::vector<bus::SlotRange>&) override { std::abort(); }
+  void Accept(Call&, SlotFlowRequest) override { std::abort(); }
+  void CopyFunctions(const std::string&, std::function<void(const absl::Status&)>) override { std::abort(); }
+
   std::vector<MigrationJob> Jobs() const override { return jobs_; }
   bool Cancel(std::string_view name) override {
     EXPECT_EQ(name, jobs_.front().name);

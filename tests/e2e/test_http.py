@@ -12,7 +12,7 @@ from prometheus_client.parser import text_string_to_metric_families
 import harness
 import process
 from conftest import skein_only
-from test_loading import Held, held, library  # noqa: F401
+from test_loading import Held, held  # noqa: F401
 
 pytestmark = skein_only
 
