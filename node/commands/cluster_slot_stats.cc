@@ -33,7 +33,7 @@ struct Query {
   bool all_metrics = false;
 };
 
-bool ParseSlot(Call& call, std::string_view word, uint16_t* slot) {
+bool ReadBound(Call& call, std::string_view word, uint16_t* slot) {
   int64_t n;
   if (!ParseInt64(word, &n) || n < 0 || n >= storage::kSlots) {
     call.reply->Error("ERR Invalid or out of range slot");
@@ -44,7 +44,7 @@ bool ParseSlot(Call& call, std::string_view word, uint16_t* slot) {
 }
 
 bool ParseRange(Call& call, Query* query) {
-  if (!ParseSlot(call, call.argv[3], &query->first) || !ParseSlot(call, call.argv[4], &query->last)) return false;
+  if (!ReadBound(call, call.argv[3], &query->first) || !ReadBound(call, call.argv[4], &query->last)) return false;
   if (query->first <= query->last) return true;
   call.reply->Error(
       fmt::format("ERR Start slot number {} is greater than end slot number {}", query->first, query->last));

@@ -76,7 +76,7 @@ def join(nodes: list[harness.Node], newcomer: harness.Node, primary: harness.Nod
 
 
 @contextlib.contextmanager
-def libraries_at_work(nodes: list[harness.Node], folder: pathlib.Path) -> Iterator[Groups]:
+def libraries_at_work(nodes: list[harness.Node], folder: pathlib.Path, key_by_key: bool = False) -> Iterator[Groups]:
     """python3-redis, ioredis and GLIDE write and read meanwhile, and must see no error."""
     with contextlib.ExitStack() as stack:
         groups = Groups(nodes, [stack.enter_context(contextlib.closing(Client(name, program, [nodes[0].port], folder)))
@@ -84,7 +84,12 @@ def libraries_at_work(nodes: list[harness.Node], folder: pathlib.Path) -> Iterat
         groups.await_work()
         yield groups
         groups.await_work()
-        groups.assert_nothing_seen()
+        for client in groups.clients:
+            seen = client.seen()
+            # After ASK, GLIDE now and then ends a command with a redirection. It does so against redis-server too.
+            errors = [word for word in seen["words"] if not (key_by_key and client.name == "glide" and
+                                                             ("Moved: " in word or "Ask: " in word))]
+            assert (errors, seen["lost"]) == ([], []), client.name
 
 
 class Appender(threading.Thread):

@@ -124,7 +124,7 @@ def test_client_libraries_follow_a_reshard(make_node: Make, tmp_path: pathlib.Pa
     source.call("CLUSTER", "MEET", "127.0.0.1", target.port)
     harness.await_whole(nodes)
     before = fill(source, slots, KEYS)
-    with libraries_at_work(nodes, tmp_path):
+    with libraries_at_work(nodes, tmp_path, key_by_key=True):
         tool("reshard", address(source), "--cluster-from", source.node_id(), "--cluster-to", target.node_id(),
              "--cluster-slots", len(slots))
     assert typed_keys.content(target) == before
