@@ -126,6 +126,8 @@ std::vector<std::pair<uint32_t, storage::Lsn>> LoopImpl::BeginReigns(uint64_t ep
 }
 
 void LoopImpl::OnShardReplaced(ShardHost& host) {
+  // A snapshot that is on its way to a replica belongs to an LSN that will mean something else.
+  replication_->CloseSenders(host.index, "the log has been cut or replaced");
   const storage::Lsn end = host.log() == nullptr ? 0 : host.log()->end();
   std::fill(host.slots.begin(), host.slots.end(), 0);
   host.whole = end;

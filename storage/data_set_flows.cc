@@ -140,6 +140,11 @@ absl::StatusOr<std::unique_ptr<ShardReload>> DataSetFlows::BeginReload(Shard* sh
 
 // ---- A loser's end -------------------------------------------------------------------------------------------------
 
+bool DataSetFlows::Rewind(Shard* shard, Lsn lsn) {
+  MemoryLog* const log = memory_[shard->index()].get();
+  return !switching() && shard->log() == log && log->Rewind(lsn);
+}
+
 void DataSetFlows::SetLostRecordsAside(uint32_t shard, Lsn from, Lsn to, LostDone done) {
   const std::shared_ptr<LogSet> logs = switch_->logs();
   if (logs == nullptr) {

@@ -33,6 +33,7 @@ class DataSetFlows final : public Flows {
   absl::StatusOr<std::unique_ptr<LogFeed>> OpenFeed(uint32_t shard, Lsn from) override;
   std::unique_ptr<SnapshotStream> StreamSnapshot(uint32_t shard, SnapshotStream::OnBegin on_begin) override;
   void SetLostRecordsAside(uint32_t shard, Lsn from, Lsn to, LostDone done) override;
+  bool Rewind(Shard* shard, Lsn lsn) override;
   absl::Status CutTo(Shard* shard, Lsn lsn, Done done) override;
   void SetReplicated(uint32_t shard, std::optional<Lsn> durable) override;
   Lsn AwaitedOfReplica(uint32_t shard) const override;

@@ -15,6 +15,11 @@ void FlowReceiver::Part(storage::Lsn lsn) {
   Disconnect();
   storage::Log* const log = host_->log();
   if (log == nullptr || lsn >= log->end()) return Fail("it says that the logs part where this one has nothing");
+  if (loop_->node().data().flows()->Rewind(host_->shard, lsn)) {
+    LOG(INFO) << "shard " << host_->index << ": the log goes back to LSN " << lsn << "; no data was behind that";
+    loop_->OnShardReplaced(*host_);
+    return Dial();
+  }
   LOG(WARNING) << "shard " << host_->index << ": " << upstream_.host << ":" << upstream_.port
                << " has other records from LSN " << lsn << " on; the " << log->end() - lsn
                << " bytes that this log has there leave it";

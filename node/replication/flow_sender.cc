@@ -200,6 +200,8 @@ void FlowSender::OnFed(absl::StatusOr<storage::Lsn> reached) {
   heard_ms_ = loop_->now_mono_ms();
   if (closed_) return;
   if (absl::IsNotFound(reached.status())) {
+    // The handshake has been answered, and only another one can begin a snapshot.
+    if (rerun_) return Close("the files no longer hold what it needs next");
     LOG(INFO) << "replica " << flow_.addr << ", shard " << host_->index << ": the log does not reach back to LSN "
               << from_ << ": " << reached.status().message();
     counts_->partial.fetch_sub(1, std::memory_order_relaxed);

@@ -57,6 +57,12 @@ FlowSender* LoopReplication::FindSender(uint64_t id) {
   return nullptr;
 }
 
+void LoopReplication::CloseSenders(uint32_t shard, std::string_view why) {
+  for (const auto& s : senders_) {
+    if (s->host().index == shard) s->Close(why);
+  }
+}
+
 FlowReceiver* LoopReplication::FindReceiver(uint64_t id) {
   for (const auto& r : receivers_) {
     if (r->id() == id) return r.get();

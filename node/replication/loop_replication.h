@@ -35,6 +35,7 @@ class LoopReplication {
   // A replica has asked for a shard of this loop, which has a log. `error`: empty, or why nobody is served now.
   void Add(NewFlow flow, AckBoard::Seat seat, FlowSender::Counts* counts);
   FlowSender* FindSender(uint64_t id);
+  void CloseSenders(uint32_t shard, std::string_view why);
   // At the end of each batch.
   void Send();
   // In the middle of a long script, without the event loop: replicas are heard, and get what was written before it.

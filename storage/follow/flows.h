@@ -42,6 +42,9 @@ class Flows {
   virtual std::unique_ptr<SnapshotStream> StreamSnapshot(uint32_t shard, SnapshotStream::OnBegin on_begin) = 0;
 
   // ---- A loser's end
+  // The shard's thread. Takes a log in memory back to `lsn` if no data follows there, so that the tables stay as they
+  // are. False, with nothing changed, for any other log.
+  virtual bool Rewind(Shard* shard, Lsn lsn) = 0;
   // Keeps the records from `from`, where the shard's log parts from the new primary's, to `to`, its end, aside before
   // they are cut (CutTo, BeginReload). `done` comes on another thread; without files at once, with nothing kept. Kick
   // has been called.

@@ -19,7 +19,9 @@ constexpr size_t kCacheLine = 64;
 
 }  // namespace
 
-MemoryLog::MemoryLog(Lsn end, std::vector<Reign> history) : end_(end), timed_(end) { history_.Set(std::move(history)); }
+MemoryLog::MemoryLog(Lsn end, std::vector<Reign> history) : end_(end), timed_(end), data_end_(end) {
+  history_.Set(std::move(history));
+}
 
 void MemoryLog::AppendEffect(uint32_t db, uint16_t slot, const LoggedEffect& effect) {
   DCHECK(!follows_);
@@ -92,6 +94,7 @@ Lsn MemoryLog::EndRecord(UnixMillis time) {
   record_size_ = room_ = 0;
   in_backlog_ = false;
   latest_ = std::max(latest_, time);
+  data_end_ = header.end();
   end_.store(header.end(), std::memory_order_relaxed);
   return header.end();
 }
@@ -113,7 +116,10 @@ absl::Status MemoryLog::AppendRecords(std::string_view records) {
   taken_.clear();
   begun_.clear();
   if (absl::Status status = TakeRecords(records, end(), &taken_, &begun_); !status.ok()) return status;
-  for (const RecordView& record : taken_) PutRecord(record.header.time, record.bytes);
+  for (const RecordView& record : taken_) {
+    PutRecord(record.header.time, record.bytes);
+    if (record.header.kind == RecordKind::kData) data_end_ = end();
+  }
   for (const Reign& reign : begun_) history_.Add(reign);
   return absl::OkStatus();
 }
@@ -148,8 +154,16 @@ void MemoryLog::Restart(Lsn end, std::vector<Reign> history) {
   DCHECK(record_ == nullptr) << "inside a record";
   KeepBacklog(0);
   end_.store(end, std::memory_order_relaxed);
-  timed_ = end;
+  timed_ = data_end_ = end;
   history_.Set(std::move(history));
+}
+
+bool MemoryLog::Rewind(Lsn lsn) {
+  const Lsn data_end = data_end_;
+  if (lsn < data_end || lsn > end()) return false;
+  Restart(lsn, history_.UpTo(lsn));
+  data_end_ = data_end;
+  return true;
 }
 
 }  // namespace skein::storage

@@ -45,6 +45,9 @@ class MemoryLog final : public Log {
 
   // Goes on at another place, as the log with this history: its shard has been replaced. The backlog goes.
   void Restart(Lsn end, std::vector<Reign> history);
+  // Goes back to `lsn`, where a record starts, if only times and reigns follow it. The backlog goes. False: data
+  // follows it, or may, and nothing has changed.
+  bool Rewind(Lsn lsn);
 
  private:
   void PutRecord(UnixMillis time, std::string_view bytes);
@@ -64,6 +67,7 @@ class MemoryLog final : public Log {
   std::unique_ptr<char[]> scratch_;
   size_t scratch_size_ = 0;
   Lsn timed_;
+  Lsn data_end_;  // no record of data ends behind this
   UnixMillis latest_ = 0;
   ReignList history_;
   std::unique_ptr<Backlog> backlog_;

@@ -92,5 +92,30 @@ TEST(MemoryLog, CountsTheSameWithoutABacklog) {
   EXPECT_EQ(without.backlog()->Pin(without.end() - 1), nullptr);
 }
 
+TEST(MemoryLog, RewindsOverTimesAndReignsButNotOverData) {
+  MemoryLog primary, replica;
+  primary.KeepBacklog(1000);
+  const auto cursor = primary.backlog()->Pin(0);
+  const Lsn begun = primary.BeginReign(1, 1);
+  primary.AppendEffect(0, 1, {"SET", "key", "value"});
+  const Lsn written = primary.EndRecord(2);
+  primary.AppendTime(3);
+  const Lsn timed = primary.end();
+  const Lsn end = primary.BeginReign(2, 4);
+  ASSERT_TRUE(replica.AppendRecords(All(*primary.backlog(), cursor.get())).ok());
+  for (MemoryLog* const log : {&primary, &replica}) {
+    EXPECT_FALSE(log->Rewind(begun));
+    EXPECT_FALSE(log->Rewind(end + 1));
+    EXPECT_EQ(log->end(), end);
+    EXPECT_TRUE(log->Rewind(timed));
+    EXPECT_EQ(log->history().size(), 1u);
+    EXPECT_TRUE(log->Rewind(written));
+    EXPECT_EQ(log->end(), written);
+  }
+  EXPECT_TRUE(cursor->detached());
+  replica.Restart(end, {});
+  EXPECT_FALSE(replica.Rewind(timed)) << "a snapshot does not tell what came before it";
+}
+
 }  // namespace
 }  // namespace skein::storage

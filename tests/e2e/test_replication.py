@@ -7,6 +7,7 @@ from conftest import skein_only
 from replicas import Load, Wire, await_that, caught_up, follow, linked, replication, same
 
 pytestmark = skein_only
+RECORD_HEADER = 40  # storage/FORMAT.md
 
 
 @pytest.fixture
@@ -144,6 +145,69 @@ def test_no_one_makes_a_primary_and_the_old_one_can_follow(make_alone):
         kept = list(primary.folder.glob("lost-records-*-shard-0.aof"))
         assert len(kept) == 1 and b"mine" in kept[0].read_bytes()
         assert int(replica.info("stats")["sync_full"]) == 0, "what parted has been cut, not made anew"
+
+
+def test_a_log_that_parts_by_no_data_needs_no_full_synchronization(make_alone):
+    primary, middle, last = make_alone().start(), make_alone().start(), make_alone().start()
+    follow(middle, primary)
+    follow(last, middle)
+    primary.call("SET", "a", 1)
+    same(primary, last)
+    # A reign without a write: its first record, and within a second one of the time.
+    middle.call("REPLICAOF", "NO", "ONE")
+    caught_up(middle, last)
+    primary.call("SET", "b", 2)
+    follow(middle, primary)
+    primary.call("SET", "c", 3)
+    await_that(lambda: last.call("GET", "c") == b"3")
+    for upstream, node in (primary, middle), (middle, last):
+        same(upstream, node)
+        assert replication(node)["lost_bytes"] == "0"
+        assert upstream.info("stats")["sync_full"] == "1", "only the first"
+
+
+@pytest.mark.parametrize("writes", [False, True])
+def test_a_log_is_cut_while_its_snapshot_is_on_the_way(make_alone, writes):
+    primary, middle, last = make_alone().start(), make_alone().start(), make_alone().start()
+    with primary.client() as client:
+        client.pipeline([("SET", "key:%d" % i, "x" * 10000) for i in range(3000)])
+    follow(middle, primary)
+    middle.call("REPLICAOF", "NO", "ONE")
+    if writes:
+        middle.call("SET", "mine", "x")
+    wire = Wire(middle.port)
+    wire.limit = 1 << 20
+    last.call("REPLICAOF", "127.0.0.1", wire.port)
+    await_that(lambda: "whole=0" in replication(last)["flow0"])
+    # A record of the other history ends at the snapshot's LSN, so that what follows it would seem to fit.
+    gap = int(replication(middle)["master_repl_offset"]) - int(replication(primary)["master_repl_offset"])
+    size = min(range(300), key=lambda size: abs(RECORD_HEADER + len(resp.encode("SET", "theirs", "y" * size)) - gap))
+    primary.call("SET", "theirs", "y" * size)
+    primary.call("SET", "later", 1)
+    follow(middle, primary)
+    caught_up(primary, middle)
+    wire.limit = None
+    await_that(lambda: last.call("EXISTS", "later"))
+    assert (last.call("EXISTS", "theirs"), last.call("EXISTS", "mine")) == (1, 0)
+    same(primary, last)
+
+
+def test_a_rewrite_takes_the_files_that_a_slow_replica_needs(make_logged):
+    primary, replica = make_logged().start(), make_logged(appendonly="no").start()
+    primary.call("CONFIG", "SET", "client-output-buffer-limit", "replica 1mb 0 0")
+    wire = Wire(primary.port)
+    wire.limit = 1 << 16
+    replica.call("REPLICAOF", "127.0.0.1", wire.port)
+    await_that(lambda: linked(replica))
+    for i in range(400):
+        primary.call("SET", "key:%d" % (i % 10), str(i).ljust(100000))
+    primary.call("BGREWRITEAOF")
+    await_that(lambda: int(primary.info("persistence")["aof_current_size"]) < 2000000)
+    wire.limit = None
+    same(primary, replica)
+    stats = primary.info("stats")
+    assert (stats["sync_full"], stats["sync_partial_ok"]) == ("2", "0")
+    assert "checksum" not in replica.log_text()
 
 
 def test_a_replica_of_a_replica(make_alone):
