@@ -3,13 +3,11 @@
 #include <glog/logging.h>
 #include <signal.h>
 #include <sys/eventfd.h>
-#include <sys/random.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <utility>
 
-#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "bus/tls/validity.h"
 #include "fmt/format.h"
@@ -22,17 +20,10 @@
 #include "node/log/logging.h"
 #include "node/migration/migration_control.h"
 #include "node/replication/replica_control.h"
+#include "node/util/random_id.h"
 
 namespace skein::node {
 namespace {
-
-std::string RandomHex(size_t digits) {
-  std::string bytes((digits + 1) / 2, '\0');
-  PCHECK(getrandom(bytes.data(), bytes.size(), 0) == static_cast<ssize_t>(bytes.size()));
-  std::string hex = absl::BytesToHexString(bytes);
-  hex.resize(digits);
-  return hex;
-}
 
 // Whether a directive whose name begins so is among them.
 bool Names(const std::vector<std::pair<std::string, std::string>>& pairs, std::string_view prefix) {
@@ -64,7 +55,7 @@ NodeImpl::NodeImpl(NodeOptions options)
     options_.start_bus = [](bus::BusOptions o, bus::BusCallbacks c) { return bus::Bus::Start(o, std::move(c)); };
   }
   start_time_ms_ = ReadClockNanos(CLOCK_REALTIME) / 1'000'000;
-  run_id_ = RandomHex(40);
+  run_id_ = RandomId();
   migrations_ = std::make_unique<MigrationControl>(this);
 }
 

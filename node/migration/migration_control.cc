@@ -16,19 +16,13 @@
 #include "node/migration/step.h"
 #include "node/node_impl.h"
 #include "node/replication/flow_sender.h"
-#include "node/util/random.h"
+#include "node/util/random_id.h"
 #include "storage/base/kill_point.h"
 
 namespace skein::node {
 namespace {
 
 JobBoard::TaskPtr NewTask() { return std::make_shared<JobBoard::Task>(); }
-
-std::string NewJobName() {
-  std::string name(40, '0');
-  for (char& digit : name) digit = "0123456789abcdef"[RandomBelow(16)];
-  return name;
-}
 
 MigrationJob JobBetween(std::string name, bool import, const std::string& me, const std::string& peer,
                         const std::vector<bus::SlotRange>& slots) {
@@ -87,7 +81,7 @@ absl::StatusOr<std::string> MigrationControl::BeginExports(const std::vector<Exp
   for (const ExportOrder& order : orders) {
     SKEIN_STEP(CheckExport(*topology, order));
     listings.push_back(
-        {NewTask(), JobBetween(NewJobName(), /*import=*/false, topology->me().id(), order.target_id, order.slots)});
+        {NewTask(), JobBetween(RandomId(), /*import=*/false, topology->me().id(), order.target_id, order.slots)});
   }
   SKEIN_STEP(List(listings));
   for (size_t i = 0; i < orders.size(); ++i) StartJob(listings[i].task, orders[i].bytes_per_second);
@@ -99,7 +93,7 @@ absl::StatusOr<std::string> MigrationControl::Import(const std::vector<bus::Slot
   const absl::StatusOr<std::string> source = CheckImport(*topology, slots);
   SKEIN_STEP(source.status());
   const JobBoard::Listing listing{NewTask(),
-                                  JobBetween(NewJobName(), /*import=*/true, topology->me().id(), *source, slots)};
+                                  JobBetween(RandomId(), /*import=*/true, topology->me().id(), *source, slots)};
   SKEIN_STEP(List({listing}));
   StartJob(listing.task, 0);
   return listing.job.name;
@@ -152,7 +146,7 @@ void MigrationControl::CopyFunctions(const std::string& peer_id, std::function<v
   const bus::TopologyNode* const peer = FindMember(*topology, peer_id);
   if (peer == nullptr || peer->myself || !peer->primary || peer->pfail || peer->fail || !topology->me().primary)
     return done(absl::OkStatus());
-  const SlotFlowRequest request{SlotFlowRequest::Kind::kFunctions, NewJobName(), topology->me().id(), peer_id, {}};
+  const SlotFlowRequest request{SlotFlowRequest::Kind::kFunctions, RandomId(), topology->me().id(), peer_id, {}};
   const absl::Status started = Start(NewTask(), [request, done](MigrationWorker& worker) {
     constexpr int64_t kAskMs = 2000;
     const int64_t usual = worker.ExchangeTimeout(kAskMs);

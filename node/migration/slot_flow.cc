@@ -9,6 +9,7 @@
 #include "node/migration/step.h"
 #include "node/node_impl.h"
 #include "node/replication/flow_proof.h"
+#include "node/replication/logsync.h"
 #include "node/replication/replica_control.h"
 #include "storage/log/record.h"
 
@@ -42,12 +43,6 @@ std::vector<std::string> SlotFlowWords(const SlotFlowRequest& request) {
   return words;
 }
 
-std::string AsResp(const std::vector<std::string>& words) {
-  std::string text;
-  storage::AppendResp({words.begin(), words.end()}, &text);
-  return text;
-}
-
 absl::Status PeerSays(std::string_view text) {
   std::string shown(text.substr(0, kMaxSlotFlowText));
   std::ranges::replace_if(
@@ -63,7 +58,7 @@ absl::Status OfConnection(const absl::Status& status) {
 }  // namespace
 
 absl::StatusOr<std::string> SlotFlow::Say(const std::vector<std::string>& words) {
-  SKEIN_STEP(link_.Write(AsResp(words), worker_->patience()));
+  SKEIN_STEP(link_.Write(EncodeCommand(words), worker_->patience()));
   return link_.ReadReply(worker_->patience());
 }
 
@@ -90,7 +85,8 @@ absl::Status SlotFlow::Dial(const SlotFlowRequest& request) {
   absl::StatusOr<std::string> line = Say(words);
   if (line.ok() && FlowProver::IsChallenge(line->substr(1))) {
     const absl::StatusOr<std::vector<std::string>> proof = prover.Answer(line->substr(1));
-    SKEIN_STEP(OfConnection(proof.ok() ? Write(Frame::kProof, AsResp(*proof), worker_->patience()) : proof.status()));
+    SKEIN_STEP(
+        OfConnection(proof.ok() ? Write(Frame::kProof, EncodeCommand(*proof), worker_->patience()) : proof.status()));
     line = link_.ReadReply(worker_->patience());
   }
   SKEIN_STEP(OfConnection(line.status()));

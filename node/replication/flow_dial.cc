@@ -23,12 +23,6 @@ namespace {
 // The longest line before the frames: a history of all the reigns that are kept.
 constexpr size_t kMaxAnswer = 256u << 10;
 
-std::string Words(const std::vector<std::string>& words) {
-  std::string text = "*" + std::to_string(words.size()) + "\r\n";
-  for (const std::string& word : words) text += "$" + std::to_string(word.size()) + "\r\n" + word + "\r\n";
-  return text;
-}
-
 // How long an address may be silent while there are others.
 constexpr int64_t kPatienceMs = 2000;
 // Of what went wrong at each address, for people.
@@ -148,14 +142,14 @@ void FlowDial::Greet() {
   std::vector<std::string> words{"AUTH"};
   if (!config.masteruser.empty()) words.push_back(config.masteruser);
   words.push_back(config.masterauth);
-  Say(Words(words));
+  Say(EncodeCommand(words));
 }
 
 void FlowDial::Ask() {
   step_ = Step::kAnswer;
   const LogsyncRequest request = callbacks_.request();
   std::vector<std::string> words = EncodeLogsync(request);
-  const std::string text = Words(words);
+  const std::string text = EncodeCommand(words);
   prover_ = std::make_unique<FlowProver>(std::move(words), request.replica_id, loop_->node().secrets());
   Say(text);
 }
@@ -191,7 +185,7 @@ void FlowDial::Read() {
       if (step_ == Step::kAnswer && line.starts_with('+') && FlowProver::IsChallenge(line.substr(1))) {
         absl::StatusOr<std::vector<std::string>> proof = prover_->Answer(line.substr(1));
         if (!proof.ok()) return Fail(std::string(proof.status().message()));
-        Say(Words(*proof));
+        Say(EncodeCommand(*proof));
         continue;
       }
       if (step_ == Step::kAnswer) return OnLine(line);
