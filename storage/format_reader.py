@@ -12,8 +12,8 @@ for n in range(256):
     TABLE.append(n)
 
 
-def crc32c(data):
-    crc = 0xFFFFFFFF
+def crc32c(data, before=0):
+    crc = before ^ 0xFFFFFFFF
     for byte in data:
         crc = TABLE[(crc ^ byte) & 255] ^ crc >> 8
     return crc ^ 0xFFFFFFFF
@@ -322,4 +322,5 @@ def main(folder, state):
         print(" ".join(sorted(word.decode() for word in words)))
 
 
-main(sys.argv[1], sys.argv[2:] == ["state"])
+if __name__ == "__main__":
+    main(sys.argv[1], sys.argv[2:] == ["state"])

@@ -90,6 +90,11 @@ class Node:
         return words
 
     @property
+    def announced(self) -> str:
+        """Where other nodes reach it."""
+        return self.directives.get("cluster_announce_ip", "127.0.0.1")
+
+    @property
     def log(self):
         return self.folder / "node.log"
 
@@ -196,7 +201,7 @@ def form(nodes):
         node.call("CLUSTER", "ADDSLOTSRANGE", first, last)
         node.call("CLUSTER", "SET-CONFIG-EPOCH", index + 1)
     for node in nodes[1:]:
-        nodes[0].call("CLUSTER", "MEET", "127.0.0.1", node.port)
+        nodes[0].call("CLUSTER", "MEET", node.announced, node.port)
     await_whole(nodes)
 
 

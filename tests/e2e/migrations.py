@@ -66,7 +66,7 @@ def stored(node: harness.Node, slots: Iterable[int]) -> int:
 
 
 def join(nodes: list[harness.Node], newcomer: harness.Node, primary: harness.Node | None = None) -> harness.Node:
-    nodes[0].call("CLUSTER", "MEET", "127.0.0.1", newcomer.start().port)
+    nodes[0].call("CLUSTER", "MEET", newcomer.announced, newcomer.start().port)
     nodes.append(newcomer)
     harness.await_whole(nodes)
     if primary is not None:

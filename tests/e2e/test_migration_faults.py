@@ -10,7 +10,8 @@ import os
 import pathlib
 import re
 import signal
-from collections.abc import Callable
+import sys
+from collections.abc import Callable, Iterator
 
 import pytest
 
@@ -20,16 +21,25 @@ from conftest import skein_only
 from migrations import ENDED, Appender, begin, fill, jobs, join, move, stored, tags_of
 from replicas import await_that, linked
 
+sys.path.append(str(harness.ROOT / "tests" / "chaos"))
+from targets.proxy import Proxy  # noqa: E402
+
 pytestmark = skein_only
 STEPS = re.findall(r'"migrate\.([a-z-]+)"', (harness.ROOT / "storage/base/kill_point.h").read_text(encoding="utf-8"))
 TARGET_STEPS = STEPS[STEPS.index("expected"):STEPS.index("taken") + 1]
 FAULTS = ["source-full", "target-full", "source-killed", "source-silent", "target-gone", "both-killed", "source-gone",
-          "target-killed", "target-silent"]
+          "target-killed", "target-silent", "source-cut", "both-cut", "target-cut"]
 CASES = (list(itertools.product(STEPS, FAULTS, ["owner", "empty"])) if os.environ.get("MIGRATION_FAULTS") == "all"
          else list(zip(STEPS, itertools.cycle(FAULTS), itertools.cycle(["empty", "owner"]))))
 SLOTS = range(4)
 SETTINGS = {"client_loops": 1, "storage_shards": 2, "appendonly": "yes", "write_commit": "replica",
             "cluster_allow_replica_migration": "no"}
+
+
+@pytest.fixture
+def proxy() -> Iterator[Proxy[harness.Node]]:
+    with contextlib.closing(Proxy(lambda node: node.process.pid if node.process else 0)) as made:
+        yield made
 
 
 def is_primary(node: harness.Node) -> bool:
@@ -43,6 +53,28 @@ def has_halted(node: harness.Node) -> bool:
 def resume(nodes: list[harness.Node]) -> None:
     for node in nodes:
         node.process.send_signal(signal.SIGCONT)
+
+
+def await_served_without(group: list[harness.Node], writer: Appender) -> None:
+    primary, replica = group
+    await_that(lambda: re.search(rb":%d@\S+ master,fail " % primary.port, replica.call("CLUSTER", "NODES")))
+    writer.await_more()
+
+
+def cut(side: str, groups: dict[str, list[harness.Node]], nodes: list[harness.Node], writer: Appender,
+        proxy: Proxy[harness.Node]) -> None:
+    """One primary from all nodes, or both from each other. Clients still reach them."""
+    source, target = groups["source"][0], groups["target"][0]
+    near, far = ([source], [target]) if side == "both" else (groups[side][:1], nodes)
+    proxy.cut(near, far)
+    proxy.cut(far, near)
+    resume(nodes)
+    if side == "both":
+        await_that(lambda: jobs(source)[0]["state"] in ENDED, lambda: jobs(source))
+        writer.await_more()
+    else:
+        await_served_without(groups[side], writer)
+    proxy.heal()
 
 
 def inflict(fault: str, groups: dict[str, list[harness.Node]], nodes: list[harness.Node], writer: Appender) -> None:
@@ -65,9 +97,7 @@ def inflict(fault: str, groups: dict[str, list[harness.Node]], nodes: list[harne
         for node in hit:
             node.start()
     else:
-        # The slots are served again without it.
-        await_that(lambda: re.search(rb":%d@\S+ master,fail " % hit[0].port, groups[side][1].call("CLUSTER", "NODES")))
-        writer.await_more()
+        await_served_without(groups[side], writer)
         if what == "gone":
             nodes.remove(hit[0])
         resume(nodes)
@@ -93,18 +123,25 @@ def await_calm(nodes: list[harness.Node], groups: dict[str, list[harness.Node]])
 
 @pytest.mark.parametrize("step, fault, kind", CASES)
 def test_nothing_is_lost_or_left(make_node: Callable[..., harness.Node], faulty_calls: pathlib.Path, step: str,
-                                 fault: str, kind: str) -> None:
-    source, target = make_node("source", **SETTINGS), make_node("target", **SETTINGS)
+                                 fault: str, kind: str, proxy: Proxy[harness.Node]) -> None:
+    def make(name: str) -> harness.Node:
+        node = make_node(name, **SETTINGS)
+        if fault.endswith("cut"):
+            node.directives.update(cluster_announce_ip="127.0.0.2", repl_timeout=6)
+            proxy.serve(node, "127.0.0.1", node.announced, (node.port, node.port + 10000))
+        return node
+
+    source, target = make("source"), make("target")
     for node in (source, target):
         node.environment = {"LD_PRELOAD": str(faulty_calls), "SKEIN_FAULT_DIR": str(node.folder),
                             "SKEIN_FAULT_CONTROL": str(node.folder / "control")}
     halting = target if step in TARGET_STEPS else source
     halting.environment["SKEIN_STOP_AT"] = "migrate." + step
-    nodes = [source, make_node(**SETTINGS), target if kind == "owner" else make_node(**SETTINGS)]
+    nodes = [source, make("second"), target if kind == "owner" else make("third")]
     harness.form([node.start() for node in nodes])
     if kind == "empty":
         join(nodes, target)
-    groups = {name: [node, join(nodes, make_node(name + "-replica", **SETTINGS), node)]
+    groups = {name: [node, join(nodes, make(name + "-replica"), node)]
               for name, node in (("source", source), ("target", target))}
     before = fill(source, SLOTS, 1500)
     harness.await_voters(nodes, later_ms=0)
@@ -115,7 +152,10 @@ def test_nothing_is_lost_or_left(make_node: Callable[..., harness.Node], faulty_
         with contextlib.suppress(TimeoutError):  # it may halt before it has answered
             begin(source, target, SLOTS[0], SLOTS[-1])
         await_that(lambda: has_halted(halting), lambda: source.log_text()[-2000:])
-        inflict(fault, groups, nodes, writer)
+        if fault.endswith("cut"):
+            cut(fault.split("-")[0], groups, nodes, writer, proxy)
+        else:
+            inflict(fault, groups, nodes, writer)
         owner, other = await_calm(nodes, groups)
         writer.await_more()
         if not fault.endswith("gone"):

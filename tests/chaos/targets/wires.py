@@ -1,134 +1,20 @@
-"""Cuts and delay without any rights: local nodes announce addresses at which a proxy listens.
-
-What is cut stands still and goes on after healing, as in TCP. The proxy asks the kernel which node dials, so it works
-with any protocol, and with TLS.
-"""
-
-import collections
-import contextlib
-import itertools
-import os
-import select
-import socket
-import sys
-import threading
-import time
-from typing import Sequence
+"""Cuts and delay without any rights: local nodes announce addresses at which a proxy listens."""
 
 from needs import Need
-from node import Address, Node
+from node import Node
 from targets import net
 from targets.local_node import local
-
-_CHUNK, _CHUNKS_IN_FLIGHT = 65536, 64
-Wire = tuple[Node, Node]  # sender and receiver
+from targets.proxy import Proxy
 
 
-class Wires(net.Loopback):
+class Wires(Proxy[Node], net.Loopback):
     OFFERS = frozenset({Need.CUT, Need.DELAY})
 
     def __init__(self) -> None:
-        super().__init__()
-        self._listeners: dict[Node, list[socket.socket]] = {}
-        self._cuts: set[Wire] = set()
-        self._delays: dict[Wire, float] = {}
-        self._changed = threading.Condition()
+        Proxy.__init__(self, lambda node: local(node).pid)
+        net.Loopback.__init__(self)
 
     def place(self, node: Node) -> None:
-        _shut(*self._listeners.get(node, ()))
         super().place(node)
         node.announced = self._next_host()
-        self._listeners[node] = [socket.create_server((node.announced, port)) for port in (net.PORT, net.BUS_PORT)]
-        for listener in self._listeners[node]:
-            threading.Thread(target=self._accept, args=(listener, node), daemon=True).start()
-
-    def cut(self, senders: Sequence[Node], receivers: Sequence[Node]) -> None:
-        with self._changed:
-            self._cuts.update(itertools.product(senders, receivers))
-
-    def delay(self, senders: Sequence[Node], receivers: Sequence[Node], seconds: float) -> None:
-        self._delays.update({wire: seconds for wire in itertools.product(senders, receivers)})
-
-    def heal(self) -> None:
-        with self._changed:
-            self._cuts.clear()
-            self._delays.clear()
-            self._changed.notify_all()
-
-    def close(self) -> None:
-        self.heal()
-        _shut(*itertools.chain(*self._listeners.values()))
-
-    def _accept(self, listener: socket.socket, target: Node) -> None:
-        with listener, contextlib.suppress(OSError):
-            while True:
-                threading.Thread(target=self._join, args=(listener.accept()[0], target), daemon=True).start()
-
-    def _join(self, near: socket.socket, target: Node) -> None:
-        with near, contextlib.suppress(OSError):
-            source = self._dialler(near)
-            if source is None:  # It has hung up already, and what it sent must not pass a cut.
-                return
-            self._await_whole((source, target))
-            with socket.create_connection((target.address[0], near.getsockname()[1]), 10) as far:
-                far.settimeout(None)
-                back = threading.Thread(target=self._carry, args=(far, near, (target, source)), daemon=True)
-                back.start()
-                self._carry(near, far, (source, target))
-                back.join()
-
-    def _dialler(self, near: socket.socket) -> Node | None:
-        """By the address that it dials from, or else by the process that holds the other end."""
-        nodes, peer = list(self._listeners), near.getpeername()
-        for node in nodes:
-            if node.address[0] == peer[0]:
-                return node
-        ends = "%s %s" % (_in_hex(peer), _in_hex(near.getsockname()))
-        with open("/proc/net/tcp", encoding="ascii") as table:
-            name = next(("socket:[%s]" % row.split()[9] for row in table if ends in row), "")
-        return next((node for node in nodes if name in _files(local(node).pid)), None)
-
-    def _await_whole(self, wire: Wire) -> None:
-        with self._changed:
-            self._changed.wait_for(lambda: wire not in self._cuts)
-
-    def _carry(self, taken: socket.socket, given: socket.socket, wire: Wire) -> None:
-        flying: collections.deque[tuple[float, bytes]] = collections.deque()  # when each is due; no bytes: the end
-        with contextlib.suppress(OSError):
-            given.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            readable = select.poll()
-            readable.register(taken, select.POLLIN)
-            while True:
-                wait = flying[0][0] - time.monotonic() if flying else 0
-                if flying and wait <= 0:
-                    data = flying.popleft()[1]
-                    if not data:
-                        break
-                    self._await_whole(wire)
-                    given.sendall(data)
-                elif len(flying) == _CHUNKS_IN_FLIGHT:
-                    time.sleep(wait)
-                elif not flying or readable.poll(wait * 1000):
-                    data = taken.recv(_CHUNK)
-                    flying.append((time.monotonic() + self._delays.get(wire, 0), data))
-        _shut(taken, given)
-
-
-def _shut(*sockets: socket.socket) -> None:
-    for one in sockets:
-        with contextlib.suppress(OSError):
-            one.shutdown(socket.SHUT_RDWR)
-
-
-def _in_hex(address: Address) -> str:
-    """As /proc/net/tcp writes it."""
-    return "%08X:%04X" % (int.from_bytes(socket.inet_aton(address[0]), sys.byteorder), address[1])
-
-
-def _files(pid: int) -> set[str]:
-    names = set()
-    with contextlib.suppress(OSError):
-        for descriptor in os.listdir("/proc/%d/fd" % pid):
-            with contextlib.suppress(OSError):
-                names.add(os.readlink("/proc/%d/fd/%s" % (pid, descriptor)))
-    return names
+        self.serve(node, node.address[0], node.announced, (net.PORT, net.BUS_PORT))
