@@ -76,7 +76,7 @@ def _give_own_data(replica, shards, folder):
 
 def _expect_one_or_the_other(pair, own):
     """What a start finds while nobody sends it anything."""
-    os.kill(pair.primary.process.pid, signal.SIGSTOP)
+    pair.primary.freeze()
     try:
         pair.replica.start()
         with pair.replica.client(timeout=30) as client:

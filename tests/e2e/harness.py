@@ -163,6 +163,11 @@ class Node:
         with open("/proc/%d/statm" % self.process.pid, encoding="ascii") as file:
             return int(file.read().split()[1]) * resource.getpagesize()
 
+    def freeze(self) -> None:
+        """SIGSTOP. Its threads serve on until each has seen the signal, so this waits for the last."""
+        self.process.send_signal(signal.SIGSTOP)
+        os.waitid(os.P_PID, self.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+
     def kill(self):
         self.process.send_signal(signal.SIGKILL)
         self.process.wait(30)

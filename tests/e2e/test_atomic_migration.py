@@ -40,7 +40,7 @@ def trio(make_node: Make) -> list[harness.Node]:
 def halfway(trio: list[harness.Node]) -> Iterator[None]:
     """The keys of the slots 0 to 9 are at the target, which waits for its replica."""
     source, target, replica = trio
-    replica.process.send_signal(signal.SIGSTOP)
+    replica.freeze()
     begin(source, target, 0, 9)
     await_that(lambda: [job["state"] for job in jobs(target)[:1]] == ["waiting-for-paused"], lambda: jobs(source))
     yield

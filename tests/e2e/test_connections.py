@@ -117,8 +117,10 @@ def test_L01_the_count_is_exact_after_every_kind_of_end(make_node):
         assert made[4].at_end() and made[5].at_end()
         for client in made:
             client.close()
-    await_one_client(node)
-    listed = node.call("CLIENT", "LIST").decode().strip().splitlines()
+    # On one connection: one that has just been closed may still be listed.
+    with node.client() as last:
+        assert process.wait_until(lambda: resp.fields(last.call("INFO", "clients"))["connected_clients"] == "1", 15)
+        listed = last.call("CLIENT", "LIST").decode().strip().splitlines()
     assert len(listed) == 1 and "cmd=client|list" in listed[0]
 
 

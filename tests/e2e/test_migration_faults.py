@@ -47,7 +47,7 @@ def is_primary(node: harness.Node) -> bool:
 
 
 def has_halted(node: harness.Node) -> bool:
-    return os.waitid(os.P_PID, node.process.pid, os.WSTOPPED | os.WNOHANG) is not None
+    return os.waitid(os.P_PID, node.process.pid, os.WSTOPPED | os.WNOHANG | os.WNOWAIT) is not None
 
 
 def resume(nodes: list[harness.Node]) -> None:
@@ -85,7 +85,7 @@ def inflict(fault: str, groups: dict[str, list[harness.Node]], nodes: list[harne
         if what == "full":
             control.write_text("pwritev fail %d\nfsync fail %d\n" % (errno.ENOSPC, errno.ENOSPC), encoding="ascii")
         elif what == "silent":
-            node.process.send_signal(signal.SIGSTOP)
+            node.freeze()
         else:
             node.kill()
             node.environment = {}

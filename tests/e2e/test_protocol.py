@@ -189,19 +189,20 @@ def test_a_query_larger_than_its_buffer_may_be_closes_the_connection(make_node):
 
 def test_half_a_request_then_the_end(single):
     """A client that closes its side in the middle of a request is let go; one that asked and closed is answered."""
-    before = int(single.info("clients")["connected_clients"])
     client = single.client()
+    gone = [client.call("CLIENT", "ID")]
     client.send_raw(b"*2\r\n$3\r\nGET\r\n$10\r\nabc")
     client.socket.shutdown(socket.SHUT_WR)
     assert client.at_end()
     client.close()
     client = single.client()
+    gone.append(client.call("CLIENT", "ID"))
     client.send("PING")
     client.socket.shutdown(socket.SHUT_WR)
     assert client.reply() == b"PONG"
     assert client.at_end()
     client.close()
-    assert process.wait_until(lambda: int(single.info("clients")["connected_clients"]) == before, 5)
+    assert process.wait_until(lambda: single.call("CLIENT", "LIST", "ID", *gone) == b"", 5)
 
 
 def test_quit_answers_and_closes(single):

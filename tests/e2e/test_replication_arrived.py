@@ -81,7 +81,7 @@ def test_an_acknowledgement_that_had_arrived_counts(make):
                 client.send("WAIT", 1, 0)
                 assert client.reply() == b"OK"
                 settled(lambda: unread(remote=primary.port))
-                primary.process.send_signal(signal.SIGSTOP)
+                primary.freeze()
             try:
                 # The replica goes on to say that it is there, a few bytes at a time.
                 settled(lambda: unread(local=primary.port), times=3)

@@ -19,7 +19,7 @@ def make(make_node):
 
 @contextlib.contextmanager
 def frozen(node):
-    node.process.send_signal(signal.SIGSTOP)
+    node.freeze()
     try:
         yield
     finally:

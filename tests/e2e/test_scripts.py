@@ -74,7 +74,7 @@ def test_a_script_does_not_write_to_a_key_that_moves_or_has_moved(make_cluster):
     assert source.call("EVAL", "redis.call('del', KEYS[1]) return redis.call('incr', KEYS[1])", 1, "{t}stays") == 1
     hits = source.info("stats")["keyspace_hits"]
     with source.client() as mover, source.client() as client:
-        target.process.send_signal(signal.SIGSTOP)
+        target.freeze()
         mover.send("MIGRATE", "127.0.0.1", target.port, "{t}moves", 0, 10000)
         await_that(lambda: source.info("stats")["keyspace_hits"] != hits)
         client.send("EVAL", "return redis.call('incr', '{t}moves')", 1, "{t}stays")

@@ -2,7 +2,6 @@
 
 import contextlib
 import os
-import pathlib
 import shutil
 import signal
 import threading
@@ -40,11 +39,6 @@ def role(node: harness.Node) -> str:
     return node.info("replication")["role"]
 
 
-def stands_still(node: harness.Node) -> bool:
-    threads = pathlib.Path("/proc", str(node.process.pid), "task").iterdir()
-    return all((thread / "stat").read_text(encoding="ascii").rpartition(")")[2].split()[0] == "T" for thread in threads)
-
-
 def group(nodes: list[harness.Node]) -> tuple[harness.Node, harness.Node, str]:
     """A primary, its replica, and a tag whose slot is theirs."""
     primary = next(node for node in nodes if role(node) == "master")
@@ -62,8 +56,7 @@ def test_a_write_waits_for_the_replica_and_not_for_ever(pair: list[harness.Node]
         for index in range(1000):
             assert client.call("SET", tag + str(index), "value") == b"OK"
         assert client.call("WAIT", 1, 10000) == 1, "the replica is not in step"
-        replica.process.send_signal(signal.SIGSTOP)
-        assert process.wait_until(lambda: stands_still(replica), 10)
+        replica.freeze()
         try:
             start = time.monotonic()
             client.send("SET", tag, "late")
