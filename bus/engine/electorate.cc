@@ -1,7 +1,9 @@
 #include "bus/engine/electorate.h"
 
 #include <algorithm>
+#include <map>
 #include <string>
+#include <tuple>
 #include <utility>
 
 #include "bus/engine/limits.h"
@@ -49,6 +51,29 @@ void Electorate::Count() {
     if (node->self) continue;
     if (!Decides(*node, primary)) continue;
     own_voters_.push_back(node->index);
+  }
+  CountLeavers();
+}
+
+void Electorate::CountLeavers() {
+  leavers_.clear();
+  if (!table_->self()->owner() || table_->self()->record().own_electorate) return;
+  std::map<NodeId, const Node*> givers;  // by group: its latest primary
+  for (const auto& node : table_->all()) {
+    if (!node->owner()) continue;
+    for (const Transfer& transfer : node->record().transfers) {
+      if (transfer.stage == TransferStage::kTaken) givers[transfer.peer_group] = nullptr;
+    }
+  }
+  if (givers.empty()) return;
+  const auto rank = [](const Node& n) { return std::tuple(n.owner(), n.record().primary(), n.record().elected_epoch); };
+  for (const auto& node : table_->all()) {
+    const auto giver = givers.find(node->record().shard_id);
+    if (giver == givers.end()) continue;
+    if (giver->second == nullptr || rank(*node) > rank(*giver->second)) giver->second = node.get();
+  }
+  for (const auto& [group, giver] : givers) {
+    if (giver != nullptr && !giver->owner()) leavers_.push_back(giver->index);
   }
 }
 

@@ -34,7 +34,10 @@ class Electorate {
   // records have changed.
   void Count();
   // A member that goes; what it was counted in is right again after the next Count.
-  void Remove(const Node& node) { std::erase(own_voters_, node.index); }
+  void Remove(const Node& node) {
+    std::erase(own_voters_, node.index);
+    std::erase(leavers_, node.index);
+  }
 
   // By whose electorate is decided what `node` may do: its own, or that of the primary it follows.
   const Node* PrimaryFor(const Node& node) const;
@@ -50,6 +53,9 @@ class Electorate {
   bool Many() const { return voters_ > small_; }
   // Node::index of those who decide about this node, or about its primary; but itself.
   const std::vector<uint16_t>& own_voters() const { return own_voters_; }
+  // Node::index of primaries whose last slots have gone to a claim that is not committed yet. Others may still count
+  // any of them among those who decide about this node.
+  const std::vector<uint16_t>& leavers() const { return leavers_; }
 
   // Whom this node, an owner of slots, should have decide about it. With one or two owners three nodes decide: the
   // owners and as many replicas as are missing. If there are too few replicas the owner decides alone, so that nobody
@@ -78,12 +84,13 @@ class Electorate {
   void Save(proto::NodeState* state) const;
 
  private:
+  void CountLeavers();
   bool SuccessorKnows(const Node& primary, uint64_t version) const;
 
   const NodeTable* table_;
   size_t small_;
   uint32_t owners_ = 0, voters_ = 0;
-  std::vector<uint16_t> own_voters_;
+  std::vector<uint16_t> own_voters_, leavers_;
   std::vector<PastElectorate> past_;
 };
 

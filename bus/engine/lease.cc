@@ -27,7 +27,21 @@ int64_t Lease::Count(Terms terms, const NodeTable::Times& confirmed) const {
     const Node* replaced = table_->Find(replaced_);
     if (replaced != nullptr && !replaced->record().claims.empty()) return 0;
   }
-  return std::min(MajorityUntil(electorate_->own_voters(), Others(), confirmed), PastUntil(confirmed));
+  return VotersUntil(confirmed);
+}
+
+int64_t Lease::VotersUntil(const NodeTable::Times& when) const {
+  int64_t until = std::min(MajorityUntil(electorate_->own_voters(), Others(), when), PastUntil(when));
+  // Half of an electorate keeps it from electing, and a majority is still half with one voter more.
+  if (electorate_->leavers().size() < 2) return until;
+  // The worst electorates are those with the leavers that have been silent longest.
+  std::vector<uint16_t> voters = electorate_->own_voters(), leavers = electorate_->leavers();
+  std::ranges::sort(leavers, {}, [&](uint16_t place) { return when[place]; });
+  for (size_t i = 0; i < leavers.size(); ++i) {
+    voters.push_back(leavers[i]);
+    until = std::min(until, MajorityUntil(voters, Others() + i, when));
+  }
+  return until;
 }
 
 int64_t Lease::PastUntil(const NodeTable::Times& confirmed) const {
@@ -43,10 +57,7 @@ int64_t Lease::PastUntil(const NodeTable::Times& confirmed) const {
 }
 
 bool Lease::Update(Terms terms) {
-  if (table_->self()->owner()) {
-    vote_until_ms_ = terms.withheld ? 0 : MajorityUntil(electorate_->own_voters(), Others(), table_->agreed_ms());
-    vote_until_ms_ = std::min(vote_until_ms_, PastUntil(table_->agreed_ms()));
-  }
+  if (table_->self()->owner()) vote_until_ms_ = terms.withheld ? 0 : VotersUntil(table_->agreed_ms());
   const int64_t until = Count(terms);
   wanted_ = 0;
   if (until <= clock_.now() && electorate_->Many()) {

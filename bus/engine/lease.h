@@ -61,6 +61,8 @@ class Lease {
   int64_t held_until_ms() const { return held_until_ms_; }
 
  private:
+  // Until when answers keep every electorate that somebody may count from replacing this node, an owner.
+  int64_t VotersUntil(const NodeTable::Times& when) const;
   // For how long an answer binds the voter, by our clock: a timeout by its own.
   int64_t Length() const { return clock_.timeout() - clock_.timeout() / 16; }
   // Who decide about this node beside itself. While it is not established, as many of them must agree as would if there

@@ -40,7 +40,7 @@ bool EngineCore::EnoughToCommit(const NodeTable::Times& confirmed) const {
 
 // Voters are asked once for each version, and say by themselves when their disks have it. Asking again is for lost
 // messages and older releases. Targets without slots are asked as well, by all owners: they may be voters at any
-// moment, and then no lease must lack their answers.
+// moment, and then no lease must lack their answers. So are leavers, which others may still count.
 void EngineCore::AskForCommit() {
   constexpr int64_t kAskAgainMs = 50;
   const bool wanted = std::exchange(commit_.wanted, false);
@@ -64,6 +64,7 @@ void EngineCore::AskForCommit() {
   for (const NodeId& id : commit_.transferring) {
     if (Node* node = table_.Find(id); node != nullptr && !node->owner() && node->record().imports()) ask(node);
   }
+  for (uint16_t place : electorate_.leavers()) ask(table_.At(place));
   if (!wanted) return;
   for (const auto& node : table_.all()) {
     if (electorate_.Decides(*node, self_)) ask(node.get());

@@ -20,6 +20,8 @@ class MigratingLife {
       OneDeath();
     } else if (seed_ % 8 == 2) {
       Split();
+    } else if (seed_ % 8 == 7) {
+      UnheardClaims();
     } else {
       Trouble();
     }
@@ -45,7 +47,7 @@ class MigratingLife {
   static bus::EngineOptions Options(uint64_t seed) {
     bus::EngineOptions options;
     options.node_timeout_ms = seed % 8 == 0 ? 4 * kTimeoutMs : kTimeoutMs;
-    options.require_full_coverage = seed % 8 == 0 || (seed % 8 != 2 && seed % 3 == 0);
+    options.require_full_coverage = seed % 8 == 0 || (seed % 8 != 2 && seed % 8 != 7 && seed % 3 == 0);
     options.small_cluster = seed % 5 == 0 ? 1 : 64;
     options.allow_replica_migration = false;  // see Keys
     return options;
@@ -163,6 +165,29 @@ class MigratingLife {
       if (step != MigrationJobs::kAwaitOwner || !std::exchange(*first, false)) return;
       After(5 + Below(4 * world_.faults.persist_max), split);
     });
+    Pass(8 * kTimeoutMs);
+  }
+
+  // Several owners give all that they have. The takers' side of a split hears of the claims, the givers' side does not.
+  void UnheardClaims() {
+    Begin(OneOf({6, 6, 6, 6, 6, kParts}), 0, 1);
+    const int near = (groups_ - 1) / 2, givers = 2 + Below(groups_ - near - 2);
+    const auto cut = [this, near, replicas = Below(1 << groups_)](bool from_near) {
+      const auto is_near = [&](int n) { return n < groups_ ? n < near : (replicas >> (n - groups_) & 1) != 0; };
+      for (int a = 0; a < world_.size(); ++a) {
+        for (int b = 0; b < world_.size(); ++b) {
+          if (is_near(a) == from_near && is_near(b) != from_near) world_.Cut(a, b);
+        }
+      }
+    };
+    const auto on_step = [this, cut, left = std::make_shared<int>(givers)](MigrationJobs::Step step) {
+      if (step != MigrationJobs::kGive || --*left != 0) return;
+      cut(true);
+      After(Below(200), [cut] { cut(false); });
+    };
+    world_.faults.persist_max = OneOf({5, 30, 60});
+    const int takers = 1 + Below(near);
+    for (int n = groups_ - givers; n < groups_; ++n) jobs_->Start(n, Below(takers), jobs_->Owned(n), on_step);
     Pass(8 * kTimeoutMs);
   }
 

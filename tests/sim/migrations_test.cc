@@ -27,6 +27,11 @@ TEST(Migrations, RareSplits) {
     EXPECT_EQ(RunMigrations(kMigrations + seed).failure, "");
 }
 
+TEST(Migrations, OwnersLeaveAndOnlyOneSideHearsOfIt) {
+  for (uint64_t life = 0; life < (kSanitized ? 4 : 40); ++life)
+    EXPECT_EQ(RunMigrations(kMigrations + 8 * life + 7).failure, "");
+}
+
 TEST(Migrations, AnOlderReleaseTakesPartOnceItIsUpgraded) {
   World world(1, {});
   const int old = world.AddNode(/*bootstrap=*/true, Release::kFirst), target = world.AddNode();
