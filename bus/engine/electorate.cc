@@ -7,9 +7,12 @@
 #include <utility>
 
 #include "bus/engine/limits.h"
+#include "bus/engine/slots.h"
 #include "proto/node_state.pb.h"
 
 namespace skein::bus {
+
+bool Joining(const Record& r) { return r.imports() && (ToSet(r.claims) & ~IncomingSlots(r.transfers)).none(); }
 
 const Node* Electorate::PrimaryFor(const Node& node) const {
   if (node.owner()) return &node;
@@ -52,15 +55,16 @@ void Electorate::Count() {
     if (!Decides(*node, primary)) continue;
     own_voters_.push_back(node->index);
   }
-  CountLeavers();
+  CountUnsettled();
 }
 
-void Electorate::CountLeavers() {
-  leavers_.clear();
-  if (!table_->self()->owner() || table_->self()->record().own_electorate) return;
+void Electorate::CountUnsettled() {
+  unsettled_.clear();
+  if (table_->self()->record().own_electorate) return;
   std::map<NodeId, const Node*> givers;  // by group: its latest primary
   for (const auto& node : table_->all()) {
     if (!node->owner()) continue;
+    if (!node->self && Joining(node->record())) unsettled_.push_back(node->index);
     for (const Transfer& transfer : node->record().transfers) {
       if (transfer.stage == TransferStage::kTaken) givers[transfer.peer_group] = nullptr;
     }
@@ -73,7 +77,7 @@ void Electorate::CountLeavers() {
     if (giver->second == nullptr || rank(*node) > rank(*giver->second)) giver->second = node.get();
   }
   for (const auto& [group, giver] : givers) {
-    if (giver != nullptr && !giver->owner()) leavers_.push_back(giver->index);
+    if (giver != nullptr && !giver->owner() && !giver->self) unsettled_.push_back(giver->index);
   }
 }
 

@@ -23,6 +23,9 @@ struct PastElectorate {
   uint64_t until_version;  // of our record: who knows it does not
 };
 
+// It has no slots but those of transfers that are not over.
+bool Joining(const Record& r);
+
 // `primary` is always one that owns slots, or null, which stands for any decision that is not about such a one: all
 // voters take part in that.
 class Electorate {
@@ -36,7 +39,7 @@ class Electorate {
   // A member that goes; what it was counted in is right again after the next Count.
   void Remove(const Node& node) {
     std::erase(own_voters_, node.index);
-    std::erase(leavers_, node.index);
+    std::erase(unsettled_, node.index);
   }
 
   // By whose electorate is decided what `node` may do: its own, or that of the primary it follows.
@@ -53,9 +56,9 @@ class Electorate {
   bool Many() const { return voters_ > small_; }
   // Node::index of those who decide about this node, or about its primary; but itself.
   const std::vector<uint16_t>& own_voters() const { return own_voters_; }
-  // Node::index of primaries whose last slots have gone to a claim that is not committed yet. Others may still count
-  // any of them among those who decide about this node.
-  const std::vector<uint16_t>& leavers() const { return leavers_; }
+  // Node::index of the other primaries that have got their first slots, or lost their last, by a claim that is not
+  // committed yet. Others may count any of them among those who decide about this node, or not.
+  const std::vector<uint16_t>& unsettled() const { return unsettled_; }
 
   // Whom this node, an owner of slots, should have decide about it. With one or two owners three nodes decide: the
   // owners and as many replicas as are missing. If there are too few replicas the owner decides alone, so that nobody
@@ -84,13 +87,13 @@ class Electorate {
   void Save(proto::NodeState* state) const;
 
  private:
-  void CountLeavers();
+  void CountUnsettled();
   bool SuccessorKnows(const Node& primary, uint64_t version) const;
 
   const NodeTable* table_;
   size_t small_;
   uint32_t owners_ = 0, voters_ = 0;
-  std::vector<uint16_t> own_voters_, leavers_;
+  std::vector<uint16_t> own_voters_, unsettled_;
   std::vector<PastElectorate> past_;
 };
 

@@ -6,7 +6,10 @@
 namespace skein::bus {
 
 int64_t Lease::MajorityUntil(const std::vector<uint16_t>& others, size_t count, const NodeTable::Times& when) const {
-  const size_t need = (count + 1) / 2;
+  return AnsweredUntil(others, (count + 1) / 2, when);
+}
+
+int64_t Lease::AnsweredUntil(const std::vector<uint16_t>& others, size_t need, const NodeTable::Times& when) const {
   if (need == 0) return INT64_MAX;
   if (need > others.size()) return 0;
   std::vector<int64_t> sent;
@@ -27,19 +30,21 @@ int64_t Lease::Count(Terms terms, const NodeTable::Times& confirmed) const {
     const Node* replaced = table_->Find(replaced_);
     if (replaced != nullptr && !replaced->record().claims.empty()) return 0;
   }
-  return VotersUntil(confirmed);
+  return VotersUntil(electorate_->own_voters(), Others(), confirmed);
 }
 
-int64_t Lease::VotersUntil(const NodeTable::Times& when) const {
-  int64_t until = std::min(MajorityUntil(electorate_->own_voters(), Others(), when), PastUntil(when));
-  // Half of an electorate keeps it from electing, and a majority is still half with one voter more.
-  if (electorate_->leavers().size() < 2) return until;
-  // The worst electorates are those with the leavers that have been silent longest.
-  std::vector<uint16_t> voters = electorate_->own_voters(), leavers = electorate_->leavers();
-  std::ranges::sort(leavers, {}, [&](uint16_t place) { return when[place]; });
-  for (size_t i = 0; i < leavers.size(); ++i) {
-    voters.push_back(leavers[i]);
-    until = std::min(until, MajorityUntil(voters, Others() + i, when));
+int64_t Lease::VotersUntil(const std::vector<uint16_t>& others, size_t count, const NodeTable::Times& when) const {
+  int64_t until = std::min(MajorityUntil(others, count, when), PastUntil(when));
+  // Half of an electorate keeps it from electing, and a majority is still half with one voter more or less.
+  if (electorate_->unsettled().size() < 2) return until;
+  std::vector<uint16_t> voters = others, unsettled = electorate_->unsettled();
+  for (uint16_t place : unsettled) count -= std::erase(voters, place);
+  until = std::min(until, AnsweredUntil(voters, count / 2, when));
+  // The worst electorates have those of them that have been silent longest.
+  std::ranges::sort(unsettled, {}, [&](uint16_t place) { return when[place]; });
+  for (uint16_t place : unsettled) {
+    voters.push_back(place);
+    until = std::min(until, AnsweredUntil(voters, ++count / 2, when));
   }
   return until;
 }
@@ -57,7 +62,9 @@ int64_t Lease::PastUntil(const NodeTable::Times& confirmed) const {
 }
 
 bool Lease::Update(Terms terms) {
-  if (table_->self()->owner()) vote_until_ms_ = terms.withheld ? 0 : VotersUntil(table_->agreed_ms());
+  if (table_->self()->owner()) {
+    vote_until_ms_ = terms.withheld ? 0 : VotersUntil(electorate_->own_voters(), Others(), table_->agreed_ms());
+  }
   const int64_t until = Count(terms);
   wanted_ = 0;
   if (until <= clock_.now() && electorate_->Many()) {

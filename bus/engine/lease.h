@@ -42,8 +42,8 @@ class Lease {
   // Until when answers bind a majority of this node and `count` others, of whom `others` (Node::index) are known;
   // `when` they were asked. 0: there is no such majority.
   int64_t MajorityUntil(const std::vector<uint16_t>& others, size_t count, const NodeTable::Times& when) const;
-  // Until when they bind a majority of each past electorate.
-  int64_t PastUntil(const NodeTable::Times& confirmed) const;
+  // The same, and they keep every other electorate that somebody may count from replacing this node.
+  int64_t VotersUntil(const std::vector<uint16_t>& others, size_t count, const NodeTable::Times& when) const;
 
   // To be asked by every tick: whether it is time to Update, though nothing has happened.
   bool Due();
@@ -61,8 +61,10 @@ class Lease {
   int64_t held_until_ms() const { return held_until_ms_; }
 
  private:
-  // Until when answers keep every electorate that somebody may count from replacing this node, an owner.
-  int64_t VotersUntil(const NodeTable::Times& when) const;
+  // Until when answers bind `need` of these.
+  int64_t AnsweredUntil(const std::vector<uint16_t>& others, size_t need, const NodeTable::Times& when) const;
+  // Until when they bind a majority of each past electorate.
+  int64_t PastUntil(const NodeTable::Times& confirmed) const;
   // For how long an answer binds the voter, by our clock: a timeout by its own.
   int64_t Length() const { return clock_.timeout() - clock_.timeout() / 16; }
   // Who decide about this node beside itself. While it is not established, as many of them must agree as would if there

@@ -5,10 +5,6 @@
 #include "bus/engine/core.h"
 
 namespace skein::bus {
-namespace {
-// It has no slots but those of transfers that are not over.
-bool Joining(const Record& r) { return r.imports() && (ToSet(r.claims) & ~IncomingSlots(r.transfers)).none(); }
-}  // namespace
 
 void EngineCore::TendElectorate() {
   if (electorate_.DropPast(durable_own_ == nullptr ? 0 : durable_own_->version())) {

@@ -35,12 +35,12 @@ bool EngineCore::EnoughToCommit(const NodeTable::Times& confirmed) const {
   }
   // Among the owners it has no voice of its own yet.
   const size_t count = voters.size() + (self_->record().own_electorate ? 0 : 1);
-  return std::min(lease_.MajorityUntil(voters, count, confirmed), lease_.PastUntil(confirmed)) > now();
+  return lease_.VotersUntil(voters, count, confirmed) > now();
 }
 
 // Voters are asked once for each version, and say by themselves when their disks have it. Asking again is for lost
 // messages and older releases. Targets without slots are asked as well, by all owners: they may be voters at any
-// moment, and then no lease must lack their answers. So are leavers, which others may still count.
+// moment, and then no lease must lack their answers. So are former owners that others may still count.
 void EngineCore::AskForCommit() {
   constexpr int64_t kAskAgainMs = 50;
   const bool wanted = std::exchange(commit_.wanted, false);
@@ -64,7 +64,7 @@ void EngineCore::AskForCommit() {
   for (const NodeId& id : commit_.transferring) {
     if (Node* node = table_.Find(id); node != nullptr && !node->owner() && node->record().imports()) ask(node);
   }
-  for (uint16_t place : electorate_.leavers()) ask(table_.At(place));
+  for (uint16_t place : electorate_.unsettled()) ask(table_.At(place));
   if (!wanted) return;
   for (const auto& node : table_.all()) {
     if (electorate_.Decides(*node, self_)) ask(node.get());

@@ -20,6 +20,8 @@ class MigratingLife {
       OneDeath();
     } else if (seed_ % 8 == 2) {
       Split();
+    } else if (seed_ % 8 == 6) {
+      CreepingSplit();
     } else if (seed_ % 8 == 7) {
       UnheardClaims();
     } else {
@@ -47,7 +49,7 @@ class MigratingLife {
   static bus::EngineOptions Options(uint64_t seed) {
     bus::EngineOptions options;
     options.node_timeout_ms = seed % 8 == 0 ? 4 * kTimeoutMs : kTimeoutMs;
-    options.require_full_coverage = seed % 8 == 0 || (seed % 8 != 2 && seed % 8 != 7 && seed % 3 == 0);
+    options.require_full_coverage = seed % 8 == 0 || (seed % 8 != 2 && seed % 8 < 6 && seed % 3 == 0);
     options.small_cluster = seed % 5 == 0 ? 1 : 64;
     options.allow_replica_migration = false;  // see Keys
     return options;
@@ -148,17 +150,36 @@ class MigratingLife {
     });
   }
 
+  // What the nodes of `side`, a bit each, send to the others is lost.
+  void Mute(int side) {
+    for (int a = 0; a < world_.size(); ++a) {
+      for (int b = 0; b < world_.size(); ++b) {
+        if ((side >> a & 1) > (side >> b & 1)) world_.Cut(a, b);
+      }
+    }
+  }
+
+  // Mutes the side when the last of `jobs` is about to give, and the others soon after.
+  std::function<void(MigrationJobs::Step)> SplitAfter(
+      int jobs, int side, std::function<void()> also = [] {}) {
+    return [this, side, also = std::move(also), left = std::make_shared<int>(jobs)](MigrationJobs::Step step) {
+      if (step != MigrationJobs::kGive || --*left != 0) return;
+      Mute(side);
+      After(Below(200), [this, side, also] {
+        Mute(~side);
+        also();
+      });
+    };
+  }
+
   void Split() {
     const int owners = OneOf({1, 2, 3, 3, 3, 4, 6});
     Begin(owners, 6 - owners, 1);
     world_.faults.persist_max = OneOf({5, 30});
     const auto split = [this] {
       const int sides = Below(1 << world_.size());
-      for (int a = 0; a < world_.size(); ++a) {
-        for (int b = 0; b < world_.size(); ++b) {
-          if ((sides >> a & 1) != (sides >> b & 1)) world_.Cut(a, b);
-        }
-      }
+      Mute(sides);
+      Mute(~sides);
     };
     const int after = OneOf({2, 3, 3, 5, 6, 6});
     StartSpread(after, Below(6), [=, this, first = std::make_shared<bool>(true)](MigrationJobs::Step step) {
@@ -172,22 +193,33 @@ class MigratingLife {
   void UnheardClaims() {
     Begin(OneOf({6, 6, 6, 6, 6, kParts}), 0, 1);
     const int near = (groups_ - 1) / 2, givers = 2 + Below(groups_ - near - 2);
-    const auto cut = [this, near, replicas = Below(1 << groups_)](bool from_near) {
-      const auto is_near = [&](int n) { return n < groups_ ? n < near : (replicas >> (n - groups_) & 1) != 0; };
-      for (int a = 0; a < world_.size(); ++a) {
-        for (int b = 0; b < world_.size(); ++b) {
-          if (is_near(a) == from_near && is_near(b) != from_near) world_.Cut(a, b);
-        }
-      }
-    };
-    const auto on_step = [this, cut, left = std::make_shared<int>(givers)](MigrationJobs::Step step) {
-      if (step != MigrationJobs::kGive || --*left != 0) return;
-      cut(true);
-      After(Below(200), [cut] { cut(false); });
-    };
+    const auto on_step = SplitAfter(givers, Below(1 << groups_) << groups_ | ((1 << near) - 1));
     world_.faults.persist_max = OneOf({5, 30, 60});
     const int takers = 1 + Below(near);
     for (int n = groups_ - givers; n < groups_; ++n) jobs_->Start(n, Below(takers), jobs_->Owned(n), on_step);
+    Pass(8 * kTimeoutMs);
+  }
+
+  // The same with any owners that come or go, mostly with the takers on one side. One of them may die or start again.
+  void CreepingSplit() {
+    const int owners = OneOf({2, 3, 3, 4, 4, 6, 6}), jobs = 2 + Below(owners - 1);
+    Begin(owners, 1 + Below(3), 1);
+    world_.faults.persist_max = OneOf({5, 30, 60});
+    int side = Below(1 << world_.size());
+    std::vector<int> takers;
+    for (int giver = 0; giver < jobs; ++giver) {
+      takers.push_back(jobs + Below(groups_ - jobs));
+      if (Below(5) != 0) side = (side | 1 << takers.back()) & ~(1 << giver);
+    }
+    const auto on_step = SplitAfter(jobs - Below(2), side, [this, victim = OneOf(takers)] {
+      if (Below(2) == 0) return;
+      Kill(victim);
+      if (Below(2) == 0) After(Below(kTimeoutMs), [this] { Revive(std::exchange(dead_, -1)); });
+    });
+    for (int giver = 0; giver < jobs; ++giver) {
+      const Parts all = jobs_->Owned(giver);
+      jobs_->Start(giver, takers[giver], Below(4) != 0 ? all : all & all >> 1, on_step);
+    }
     Pass(8 * kTimeoutMs);
   }
 

@@ -32,6 +32,12 @@ TEST(Migrations, OwnersLeaveAndOnlyOneSideHearsOfIt) {
     EXPECT_EQ(RunMigrations(kMigrations + 8 * life + 7).failure, "");
 }
 
+// A giver must not commit its record by the word of an owner that the other side does not know.
+TEST(Migrations, OneOwnerLeavesWhileAnotherJoins) {
+  for (uint64_t seed : {1094, 2382, 2998, 18142, 37302, 38638})
+    EXPECT_EQ(RunMigrations(kMigrations + seed).failure, "");
+}
+
 TEST(Migrations, AnOlderReleaseTakesPartOnceItIsUpgraded) {
   World world(1, {});
   const int old = world.AddNode(/*bootstrap=*/true, Release::kFirst), target = world.AddNode();
