@@ -3,6 +3,7 @@
 import bisect
 import itertools
 import random
+import statistics
 
 import pytest
 import redis
@@ -78,30 +79,28 @@ def test_a_replica_and_a_restart_have_what_was_not_evicted(make_node):
     assert set(client.scan_iter(count=1000)) == names
 
 
-def ratio(port, figure):
-    """How much a cache of 4000 keys finds of what it is asked for as people ask: some things often, most seldom.
+def ratios(port, figure):
+    """Turn by turn, how much a cache of 4000 keys finds when asked as people ask: some things often, most seldom.
     `figure` of INFO memory is what maxmemory is about."""
     client = redis.Redis(port=port)
     write(client, ("key:%d" % i for i in range(4000)))
     client.config_set("maxmemory", client.info("memory")[figure])
     sums = list(itertools.accumulate(1 / rank for rank in range(1, 20001)))
-    dice, hits, asked = random.Random(1), 0, 0
-    for turn in range(900):
+    dice = random.Random(1)
+    for _ in range(900):
         names = ["key:%d" % bisect.bisect(sums, dice.random() * sums[-1]) for _ in range(100)]
         found = client.mget(names)
         write(client, [name for name, value in zip(names, found) if value is None])
-        if turn >= 300:
-            hits += sum(value is not None for value in found)
-            asked += len(names)
+        yield sum(value is not None for value in found) / len(names)
     assert 3600 < client.dbsize() < 4400
-    return hits / asked
 
 
 @pytest.mark.parametrize("policy", ("allkeys-lru", "allkeys-lfu"))
 def test_as_much_is_found_as_in_redis_server(make_node, tmp_path, policy):
     node = make_node(cluster_enabled="no", maxmemory_policy=policy).start()
-    ours = ratio(node.port, "used_memory_dataset")
     with servers.Server("redis-server", tmp_path / "redis", 0, {"cluster-enabled": "no", "maxmemory-policy": policy},
                         redis=True) as peer:
-        theirs = ratio(peer.port, "used_memory")
+        # In step: LRU clocks count seconds, so a cache that is asked more slowly finds more.
+        turns = list(zip(ratios(node.port, "used_memory_dataset"), ratios(peer.port, "used_memory"), strict=True))
+    ours, theirs = map(statistics.mean, zip(*turns[300:]))
     assert ours > theirs - 0.01, (ours, theirs)
