@@ -281,6 +281,8 @@ class EngineCore final : public Engine {
   // record_commit.cc
   // Whether every successor of this primary will know its transfers and reserved epoch. Asks the voters if need be.
   bool CommitRecord();
+  bool CommitGiven(const NodeId& transfer);  // the same for this one, whatever else has changed since
+  bool CommitVersion(uint64_t version);
   bool MayCommit() const;  // false: a successor may have been elected already
   bool EnoughToCommit(const NodeTable::Times& confirmed) const;
   void AskForCommit();
@@ -470,6 +472,7 @@ class EngineCore final : public Engine {
   struct {
     std::vector<NodeId> transferring;  // members whose records want to be committed
     std::vector<NodeId> to_tell;       // of them, who is to hear when our disk has that
+    std::map<NodeId, uint64_t> given_since;  // by transfer: a version of our record from which on all have it as given
     int64_t next_ask_ms = 0, next_verdicts_ms = 0;
     bool wanted = false;  // in this step: voters are to be asked
     bool shown = false;   // Topology::transfers_committed

@@ -9,10 +9,21 @@ namespace skein::bus {
 bool EngineCore::CommitRecord() {
   const Record& said = self_->record();
   if (said.transfers != transfers_ || said.reserved_epoch != own_.reserved_epoch()) return false;
+  return CommitVersion(said.version);
+}
+
+bool EngineCore::CommitGiven(const NodeId& transfer) {
+  const Record& said = self_->record();
+  const Transfer* const given = FindTransfer(said.transfers, transfer);
+  if (given == nullptr || given->stage != TransferStage::kGiven) return false;
+  return CommitVersion(commit_.given_since.try_emplace(transfer, said.version).first->second);
+}
+
+bool EngineCore::CommitVersion(uint64_t version) {
   commit_.wanted = true;
   NodeTable::Times confirmed = table_.confirmed_ms();
   for (const auto& node : table_.all()) {
-    if (node->committed_version < said.version) confirmed[node->index] = 0;
+    if (node->committed_version < version) confirmed[node->index] = 0;
   }
   return EnoughToCommit(confirmed);
 }

@@ -146,6 +146,7 @@ void EngineCore::TendTransfers() {
     TransfersChanged();
   }
   if (owners_dirty_) RebuildOwners();
+  std::erase_if(commit_.given_since, [&](const auto& g) { return FindTransfer(transfers_, g.first) == nullptr; });
   if (!commit_.transferring.empty()) SendVerdicts();
   const bool shown = committed && !own_dirty_ && self_->record().config_epoch >= own_.reserved_epoch();
   if (std::exchange(commit_.shown, shown) != shown) publish_ = urgent_ = true;
@@ -181,7 +182,7 @@ void EngineCore::SendVerdicts() {
       if (ours != nullptr ? ours->stage != TransferStage::kGiven : theirs.stage != TransferStage::kInDoubt) continue;
       // Slots that were given to another may be that one's by now, and given on.
       if (ours == nullptr && AnyGiven(transfers_, theirs.slots)) continue;
-      if (!CommitRecord()) return;
+      if (!(ours != nullptr ? CommitGiven(ours->id) : CommitRecord())) continue;
       if (ours == nullptr) refused_transfers_.Add(theirs.id, INT64_MAX);
       auto message = std::make_shared<proto::BusMessage>();
       proto::TransferVerdict* const verdict = message->mutable_transfer_verdict();
@@ -210,6 +211,7 @@ void EngineCore::DropTransfers() {
   own_.clear_transfers();
   own_.clear_reserved_epoch();
   commit_.shown = false;
+  commit_.given_since.clear();
 }
 
 }  // namespace skein::bus

@@ -38,6 +38,10 @@ TEST(Migrations, OneOwnerLeavesWhileAnotherJoins) {
     EXPECT_EQ(RunMigrations(kMigrations + seed).failure, "");
 }
 
+TEST(Migrations, ASourceThatImportsMeanwhilePausesNoLonger) {
+  for (uint64_t seed : {2003280, 2008664}) EXPECT_EQ(RunMigrations(kMigrations + seed).failure, "");
+}
+
 TEST(Migrations, AnOlderReleaseTakesPartOnceItIsUpgraded) {
   World world(1, {});
   const int old = world.AddNode(/*bootstrap=*/true, Release::kFirst), target = world.AddNode();
