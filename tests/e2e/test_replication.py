@@ -199,10 +199,13 @@ def test_a_rewrite_takes_the_files_that_a_slow_replica_needs(make_logged):
     wire.limit = 1 << 16
     replica.call("REPLICAOF", "127.0.0.1", wire.port)
     await_that(lambda: linked(replica))
-    for i in range(400):
-        primary.call("SET", "key:%d" % (i % 10), str(i).ljust(100000))
-    primary.call("BGREWRITEAOF")
-    await_that(lambda: int(primary.info("persistence")["aof_current_size"]) < 2000000)
+    # Twice: the flow may have the first file open already, and can then read it to its end.
+    for _ in range(2):
+        for i in range(400):
+            primary.call("SET", "key:%d" % (i % 10), str(i).ljust(100000))
+        primary.call("BGREWRITEAOF")
+        await_that(lambda: int(primary.info("persistence")["aof_current_size"]) < 2000000 and
+                   primary.info("persistence")["aof_rewrite_in_progress"] == "0")
     wire.limit = None
     same(primary, replica)
     stats = primary.info("stats")
