@@ -95,6 +95,12 @@ struct SlotTransfer {
   std::vector<SlotRange> slots;
 };
 
+// The voters of a primary that names its own (bus/ELECTIONS.md).
+struct NamedElectorate {
+  NodeIndex primary;
+  std::vector<NodeIndex> voters;  // including the primary; kNobody for an unknown node
+};
+
 struct Topology {
   uint64_t version = 0;                 // grows with each publication of this process
   std::vector<TopologyNode> nodes;      // [0] is this node
@@ -108,6 +114,8 @@ struct Topology {
   uint64_t current_epoch = 0;
   uint32_t size = 0;  // primaries that own slots
   uint32_t slots_assigned = 0, slots_ok = 0, slots_pfail = 0, slots_fail = 0;
+  std::vector<NamedElectorate> electorates;  // for any other primary, all slot owners vote
+  std::string why_not_candidate;             // why this replica does not replace its failed primary
 
   const TopologyNode& me() const { return nodes[0]; }
   bool Owns(uint16_t slot) const { return owner[slot] == 0; }

@@ -29,7 +29,7 @@ std::string EngineCore::WhyNotStand(const Node& primary) const {
   if (data_age_ms_ < 0) return "its data is not complete";
   int64_t age = data_age_ms_ + now() - data_age_at_ms_ - timeout();
   int64_t limit = timeout() * options_.replica_validity_factor;
-  if (limit > 0 && age > limit) return absl::StrCat("its data is ", age, " ms too old, allowed are ", limit);
+  if (limit > 0 && age > limit) return "its data is older than cluster-replica-validity-factor allows";
   return "";
 }
 
@@ -78,6 +78,7 @@ void EngineCore::TendElection() {
     if (why != why_not_stand_ && !why.empty()) {
       Note(EventKind::kElection, absl::StrCat("not standing for election to replace ", Name(*primary), ": ", why));
     }
+    publish_ |= why != why_not_stand_;
     why_not_stand_ = std::move(why);
     if (!why_not_stand_.empty()) return;
     for (const auto& node : table_.all()) {

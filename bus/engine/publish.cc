@@ -123,6 +123,12 @@ void EngineCore::Publish() {
     if (Node* primary = table_.PrimaryOf(*node)) {
       t->nodes[place[node->index]].primary_index = place[primary->index];
     }
+    if (!node->owner() || !node->record().own_electorate) continue;
+    t->electorates.push_back({place[node->index], {place[node->index]}});
+    for (const NodeId& id : node->record().witnesses) {
+      const Node* const witness = table_.Find(id);
+      t->electorates.back().voters.push_back(witness == nullptr ? kNobody : place[witness->index]);
+    }
   }
   for (const auto& h : handshakes_) {
     if (h->seed) continue;
@@ -159,6 +165,7 @@ void EngineCore::Publish() {
   t->transfers_committed = commit_.shown;
   t->ok = ok_;
   t->why_not_ok = why_not_ok_;
+  t->why_not_candidate = why_not_stand_;
   t->current_epoch = current_epoch_;
   t->size = electorate_.owners();
   t->slots_assigned = kSlots - unassigned_;
