@@ -6,10 +6,6 @@
 
 #include <cstdint>
 
-#if defined(__x86_64__)
-#include <x86intrin.h>
-#endif
-
 namespace skein::node {
 
 inline int64_t ReadClockNanos(clockid_t id) {
@@ -23,7 +19,7 @@ inline int64_t ReadMonoMs() { return ReadClockNanos(CLOCK_MONOTONIC) / 1'000'000
 // Cycles since some start, at a steady rate (the invariant TSC); where there is none, nanoseconds.
 inline uint64_t ReadCycles() {
 #if defined(__x86_64__)
-  return __rdtsc();
+  return __builtin_ia32_rdtsc();
 #else
   return static_cast<uint64_t>(ReadClockNanos(CLOCK_MONOTONIC));
 #endif

@@ -29,7 +29,7 @@
 namespace skein::node {
 namespace {
 
-bool Allowed(Call& call) { return Allows(call.config->enable_debug_command, call.session->state().addr); }
+bool Allowed(Call& call) { return node::Allows(call.config->enable_debug_command, call.session->state().addr); }
 
 void DebugHelp(Call& call) {
   static constexpr std::string_view kLines[] = {

@@ -11,8 +11,7 @@
 namespace skein::node {
 
 NameLookup::NameLookup(LoopImpl* loop)
-    : loop_(loop),
-      resolver_(bus::SystemResolve, [node = &loop->node(), index = loop->index()](uint64_t id, bus::Resolved found) {
+    : resolver_(bus::SystemResolve, [node = &loop->node(), index = loop->index()](uint64_t id, bus::Resolved found) {
         node->Post(index,
                    [id, found = std::move(found)](LoopImpl& home) { home.replication().names().OnFound(id, found); });
       }) {}

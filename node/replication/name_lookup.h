@@ -34,7 +34,6 @@ class NameLookup {
   };
   void OnFound(uint64_t id, const bus::Resolved& found);
 
-  LoopImpl* const loop_;
   std::map<uint64_t, Lookup> lookups_;
   uint64_t next_ = 0;
   bus::Resolver resolver_;
