@@ -6,7 +6,6 @@
 #include <cstdint>
 #include <deque>
 #include <string>
-#include <utility>
 
 #include "bus/event_kind.h"
 
@@ -16,8 +15,9 @@ struct ClusterEvent {
   uint64_t id = 0;  // grows by one with each
   EventKind kind = EventKind::kConfig;
   int64_t unix_ms = 0;  // of the newest
-  uint64_t times = 1;   // in a row
+  uint64_t times = 1;   // occurrences folded into this event
   std::string text;
+  size_t pattern = 0;  // MessagePattern(text)
 };
 
 class ClusterEvents {
@@ -25,17 +25,12 @@ class ClusterEvents {
   static constexpr size_t kMaxEvents = 512;
   static constexpr size_t kMaxText = 512;
 
-  // The same again, right after, only counts.
-  void Add(EventKind kind, std::string text, int64_t unix_ms) {
-    if (text.size() > kMaxText) text.resize(kMaxText);
-    if (!events_.empty() && events_.back().kind == kind && events_.back().text == text) {
-      ++events_.back().times;
-      events_.back().unix_ms = unix_ms;
-      return;
-    }
-    if (events_.size() == kMaxEvents) events_.pop_front();
-    events_.push_back({++last_id_, kind, unix_ms, 1, std::move(text)});
-  }
+  static constexpr size_t kUnfolded = 8;
+  static constexpr int64_t kFoldWithinMs = 60'000;
+
+  // An exact repetition of the newest event is only counted. Once kUnfolded events have the same pattern, another one
+  // within kFoldWithinMs replaces the last of them, so that retries cannot push their cause out of the list.
+  void Add(EventKind kind, std::string text, int64_t unix_ms);
   void Clear() { events_.clear(); }
   const std::deque<ClusterEvent>& events() const { return events_; }  // oldest first
 

@@ -8,11 +8,11 @@ namespace {
 TEST(ClusterEvents, KeepsTheNewest) {
   ClusterEvents log;
   for (size_t i = 0; i < 3 * ClusterEvents::kMaxEvents; ++i) {
-    log.Add(EventKind::kJoin, "node " + std::to_string(i), static_cast<int64_t>(i));
+    log.Add(EventKind::kJoin, "node a" + std::to_string(i), static_cast<int64_t>(i));
   }
   ASSERT_EQ(log.events().size(), ClusterEvents::kMaxEvents);
   EXPECT_EQ(log.events().back().id, 3 * ClusterEvents::kMaxEvents);
-  EXPECT_EQ(log.events().front().text, "node " + std::to_string(2 * ClusterEvents::kMaxEvents));
+  EXPECT_EQ(log.events().front().text, "node a" + std::to_string(2 * ClusterEvents::kMaxEvents));
 }
 
 TEST(ClusterEvents, TheSameInARowOnlyCounts) {
@@ -25,6 +25,21 @@ TEST(ClusterEvents, TheSameInARowOnlyCounts) {
   EXPECT_EQ(log.events()[0].times, 2u);
   EXPECT_EQ(log.events()[0].unix_ms, 2);
   EXPECT_EQ(log.events()[2].times, 1u);
+}
+
+TEST(ClusterEvents, RetriesDoNotPushOutTheirCause) {
+  ClusterEvents log;
+  log.Add(EventKind::kFail, "the cause", 0);
+  for (int i = 1; i <= 1000; ++i) {
+    log.Add(EventKind::kElection, "standing with epoch " + std::to_string(i), i);
+    log.Add(EventKind::kElection, "not elected with epoch " + std::to_string(i), i);
+  }
+  ASSERT_EQ(log.events().size(), 1 + 2 * ClusterEvents::kUnfolded);
+  EXPECT_EQ(log.events().front().text, "the cause");
+  EXPECT_EQ(log.events().back().text, "not elected with epoch 1000");
+  EXPECT_EQ(log.events().back().times, 1001 - ClusterEvents::kUnfolded);
+  log.Add(EventKind::kElection, "standing with epoch 1001", 1001 + ClusterEvents::kFoldWithinMs);
+  EXPECT_EQ(log.events().back().times, 1u) << "a later incident is an event of its own";
 }
 
 TEST(ClusterEvents, LongTextsAreCut) {

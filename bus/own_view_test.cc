@@ -35,7 +35,7 @@ TEST(OwnView, JoinsWhatTheNodeSays) {
 
 TEST(OwnView, TellsTheLastEventsInOrder) {
   ClusterEvents events;
-  for (int i = 0; i < 200; ++i) events.Add(EventKind::kFail, std::to_string(i), i);
+  for (int i = 0; i < 200; ++i) events.Add(EventKind::kFail, std::to_string(i), i * 2 * ClusterEvents::kFoldWithinMs);
   proto::Account account;
   ASSERT_TRUE(account.ParseFromString(OwnView(Three(), events, true)));
   ASSERT_EQ(account.event_size(), 64);

@@ -93,6 +93,7 @@ absl::Status NodeImpl::StartHttp(const Config& config) {
       std::move(sockets),
       {.alive = [this] { return Alive(); },
        .ready = [this] { return Ready(); },
+       .has_cluster_info = [this] { return bus() != nullptr && !starting() && !loading().loading; },
        .serve = [this](int fd) { ServeOwn(fd); },
        .console = {.cluster = [this] { return ShownCluster(); },
                    .inquire = [this](const std::string& id, bool details,

@@ -25,6 +25,7 @@
 #include "node/log/logging.h"
 #include "node/node_impl.h"
 #include "node/service/background.h"
+#include "node/service/original_stderr.h"
 #include "node/service/pid_file.h"
 #include "node/service/supervisor.h"
 #include "storage/base/kill_point.h"
@@ -37,10 +38,9 @@ constexpr char kBackgroundPidFile[] = "/var/run/skein-node.pid";
 // Descriptors that are not clients': logs, listeners, the bus, shared libraries.
 constexpr rlim_t kOtherDescriptors = 512;
 
-int Refuse(const absl::Status& status, Background* background = nullptr) {
+int Refuse(const absl::Status& status) {
   const std::string why(status.message());
   std::fprintf(stderr, "skein-node: %s\n", why.c_str());
-  if (background != nullptr) background->Refuse(why);
   return kRefused;
 }
 
@@ -79,8 +79,8 @@ std::vector<std::string> Warnings(const Config& config) {
 // Until SIGTERM, SIGINT or a SHUTDOWN command; or, if `other` is a descriptor, until that is readable: then false.
 bool AwaitShutdown(NodeImpl& node, int signals, int other = -1) {
   pollfd fds[3] = {{signals, POLLIN, 0}, {node.shutdown_fd(), POLLIN, 0}, {other, POLLIN, 0}};
-  while (poll(fds, 3, -1) < 0 && errno == EINTR) {
-  }
+  constexpr int kSummaryIntervalMs = 5000;
+  while (poll(fds, 3, kSummaryIntervalMs) <= 0) LogRepetitions(/*all=*/false);
   signalfd_siginfo info;
   if (fds[0].revents != 0 && read(signals, &info, sizeof(info)) == sizeof(info)) {
     LOG(INFO) << "received " << (info.ssi_signo == SIGTERM ? "SIGTERM" : "SIGINT") << ", stopping";
@@ -91,8 +91,8 @@ bool AwaitShutdown(NodeImpl& node, int signals, int other = -1) {
 // There is nothing to save, and to take apart what was read would only take time. The files are as after a crash at
 // this moment, of which every start makes the same.
 [[noreturn]] void EndWhileLoading(PidFile* pid_file) {
+  LogRepetitions(/*all=*/true);
   LOG(INFO) << "stopped while the data set was being loaded; nothing was saved";
-  google::FlushLogFiles(google::GLOG_INFO);
   pid_file->Remove();
   _exit(0);
 }
@@ -107,11 +107,15 @@ int Main(int argc, char** argv) {
     std::fputs((mode == LoadMode::kHelp ? HelpText() : VersionText()).c_str(), stdout);
     return 0;
   }
-  if (!loaded.ok()) return Refuse(loaded.status());
-  Config config = *std::move(loaded);
-  if (!storage::ArmKillPointFromEnvironment()) {
-    return Refuse(absl::InvalidArgumentError("SKEIN_KILL_AT names no kill point; it is for tests, unset it"));
+  if (loaded.ok() && !storage::ArmKillPointFromEnvironment()) {
+    loaded = absl::InvalidArgumentError("SKEIN_KILL_AT names no kill point; it is for tests, unset it");
   }
+  if (!loaded.ok()) {
+    // The value of `supervised` is unknown, so $NOTIFY_SOCKET alone decides.
+    if (mode != LoadMode::kCheckConfig) Supervisor("systemd").Refused(std::string(loaded.status().message()));
+    return Refuse(loaded.status());
+  }
+  Config config = *std::move(loaded);
   if (mode == LoadMode::kCheckConfig) {
     if (absl::Status status = CheckAll(config); !status.ok()) return Refuse(status);
     for (const std::string& warning : warnings) std::fprintf(stderr, "skein-node: warning: %s\n", warning.c_str());
@@ -135,12 +139,21 @@ int Main(int argc, char** argv) {
   pthread_sigmask(SIG_BLOCK, &stop, nullptr);
   const int signals = signalfd(-1, &stop, SFD_CLOEXEC);
 
-  if (absl::Status status = StartLogging(argv[0], config); !status.ok()) return Refuse(status, &background);
+  OriginalStderr original_stderr;
+  const auto refuse = [&](const absl::Status& status) {
+    const std::string why(status.message());
+    LogRepetitions(/*all=*/true);
+    original_stderr.Refuse(why);
+    supervisor.Refused(why);
+    background.Refuse(why);
+    return Refuse(status);
+  };
+  if (absl::Status status = StartLogging(argv[0], config); !status.ok()) return refuse(status);
   if (!supervisor.complaint().empty()) LOG(WARNING) << supervisor.complaint();
   for (const std::string& warning : warnings) LOG(WARNING) << "configuration: " << warning;
   if (absl::Status status = CheckBeforeOpening(config); !status.ok()) {
     LOG(ERROR) << status.message();
-    return Refuse(status, &background);
+    return refuse(status);
   }
   supervisor.Loading();
   FitDescriptors(&config);
@@ -149,7 +162,7 @@ int Main(int argc, char** argv) {
   absl::StatusOr<std::unique_ptr<NodeImpl>> node = NodeImpl::Begin(std::move(options));
   if (!node.ok()) {
     LOG(ERROR) << node.status().message();
-    return Refuse(node.status(), &background);
+    return refuse(node.status());
   }
   PidFile pid_file(PidPath(config, in_background));
   // A loop may end the process in the middle of a script (node/scripting/long_script.h).
@@ -160,7 +173,7 @@ int Main(int argc, char** argv) {
   if (asked_to_stop && (*node)->AbandonStart()) EndWhileLoading(&pid_file);
   if (absl::Status status = (*node)->AwaitServing(); !status.ok()) {
     LOG(ERROR) << status.message();
-    return Refuse(status, &background);
+    return refuse(status);
   }
   LogBanner(config, (*node)->loop_count(), (*node)->shard_count());
   for (const std::string& warning : Warnings(config)) LOG(WARNING) << warning;
@@ -168,6 +181,7 @@ int Main(int argc, char** argv) {
   if ((*node)->tls_port() != 0) LOG(INFO) << "ready to accept TLS connections on port " << (*node)->tls_port();
   supervisor.Ready("Ready to accept connections");
   background.Ready();
+  original_stderr.Close();
 
   sigset_t interrupt;
   sigemptyset(&interrupt);
@@ -181,6 +195,7 @@ int Main(int argc, char** argv) {
   supervisor.Stopping();
   const absl::Status status = (*node)->Stop();
   node->reset();
+  LogRepetitions(/*all=*/true);
   if (!status.ok()) {
     LOG(ERROR) << "stopped, but not all data could be saved: " << status.message();
     return 1;

@@ -27,6 +27,7 @@
 #include "node/config/check.h"
 #include "node/config/config.h"
 #include "node/node.h"
+#include "node/util/valid_utf8.h"
 #include "node/version.h"
 
 namespace skein::node {
@@ -335,7 +336,14 @@ void Histograms(const View& v) {
 void Errors(const View& v) {
   std::map<std::string, uint64_t> sum;
   for (const LoopFigures& loop : v.figures->loops) {
-    for (const auto& [code, count] : loop.errors) sum[code] += count;
+    for (const auto& [code, count] : loop.errors) {
+      // Scripts choose their own codes, which must not break the format.
+      std::string name = ValidUtf8(code);
+      for (char& c : name) {
+        if (c == ':' || c == '#' || static_cast<unsigned char>(c) < ' ') c = '_';
+      }
+      sum[name] += count;
+    }
   }
   for (const auto& [code, count] : sum) v.Line("errorstat_" + code, fmt::format("count={}", count));
 }

@@ -3,8 +3,10 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
+#include "bus/link/socket.h"
 #include "node/clock.h"
 #include "node/http/cluster_json.h"
 #include "node/http/console/files.h"
@@ -68,6 +70,15 @@ Console::Entry Console::Admit(const char* authorization, bool local) const {
   if (access.password.empty()) return access.protected_mode && !local ? Entry::kProtected : Entry::kOpen;
   return authorization != nullptr && ProvesPassword(authorization, access.password) ? Entry::kOpen
                                                                                     : Entry::kWantsPassword;
+}
+
+bool Console::IsDirectHost(const char* header) {
+  if (header == nullptr) return true;  // browsers always send it
+  std::string host = absl::AsciiStrToLower(header);
+  const size_t colon = host.find_last_not_of("0123456789");
+  if (colon != std::string::npos && host[colon] == ':') host.resize(colon);
+  if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
+  return host == "localhost" || bus::IsNumericAddress(host);
 }
 
 bool Console::Settled(std::string_view path) {

@@ -45,6 +45,9 @@ class Console {
   // null); where there is no password, in protected mode only from this machine.
   enum class Entry : uint8_t { kOpen, kWantsPassword, kProtected };
   Entry Admit(const char* authorization, bool local) const;
+  // Whether a Host header (null: none) is localhost or an IP address. Any other name may belong to a web site that
+  // points it at this machine to read the console through a local browser (DNS rebinding).
+  static bool IsDirectHost(const char* header);
   // Asks members for what the path's answer needs. True: it is there, or nobody will say it.
   bool Settled(std::string_view path);
   // With what is there. Nothing: there is no such page, or node.

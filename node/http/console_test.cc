@@ -199,6 +199,16 @@ TEST(Console, AdmitsWhomAuthAdmits) {
   EXPECT_EQ(site.console.Admit(nullptr, true), Entry::kWantsPassword);
 }
 
+TEST(Console, TrustsNoHostThatDnsControls) {
+  for (const char* host : {"localhost", "LocalHost:80", "127.0.0.1", "127.0.0.1:8080", "[::1]", "[::1]:8080"}) {
+    EXPECT_TRUE(Console::IsDirectHost(host)) << host;
+  }
+  for (const char* host :
+       {"", ":", "[", "[]", "80", "shop.example:80", "localhost.example", "127.0.0.1.example", "[::1].example"}) {
+    EXPECT_FALSE(Console::IsDirectHost(host)) << host;
+  }
+}
+
 TEST(Console, WithoutAPasswordProtectedModeKeepsOthersOut) {
   EXPECT_EQ(Site({"", true}).console.Admit(nullptr, true), Console::Entry::kOpen);
   EXPECT_EQ(Site({"", true}).console.Admit("Basic ZGVmYXVsdDo=", false), Console::Entry::kProtected);

@@ -25,7 +25,12 @@ namespace {
 
 // More than probes and collectors of metrics open, and few enough that nobody fills the node with them.
 constexpr unsigned kMostConnections = 64;
-constexpr unsigned kMostOfOneAddress = kMostConnections / 2;
+constexpr unsigned kMostWaiting = kMostConnections / 2;
+// Few enough that a new connection is read before later ones can evict it.
+constexpr unsigned kAcceptsPerTurn = 4;
+// Evicted connections count for libmicrohttpd until its next turn.
+constexpr unsigned kMostDescriptors = 3 * kMostConnections;
+constexpr std::string_view kMetricsPath = "/metrics";
 constexpr unsigned kIdleSeconds = 30;
 constexpr int64_t kAnswerMs = 5000;
 constexpr int64_t kConsoleMs = 400;  // who has not answered by then is a gap until the page looks again
@@ -43,11 +48,15 @@ constexpr std::pair<const char*, const char*> kConsoleHeaders[] = {
     {"Cross-Origin-Resource-Policy", "same-origin"},
 };
 
-bool IsLocal(MHD_Connection* connection) {
+int DescriptorOf(MHD_Connection* connection) {
+  return MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+}
+
+std::string PeerAddress(MHD_Connection* connection) {
   const sockaddr* const peer = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS)->client_addr;
   char ip[NI_MAXHOST];
   const socklen_t size = peer->sa_family == AF_INET6 ? sizeof(sockaddr_in6) : sizeof(sockaddr_in);
-  return getnameinfo(peer, size, ip, sizeof(ip), nullptr, 0, NI_NUMERICHOST) == 0 && bus::IsLoopback(ip);
+  return getnameinfo(peer, size, ip, sizeof(ip), nullptr, 0, NI_NUMERICHOST) == 0 ? ip : "";
 }
 
 // "ok", or why not.
@@ -77,7 +86,15 @@ class HttpServer::Callbacks {
     auto* const server = static_cast<HttpServer*>(self);
     const std::optional<Answer> answer =
         server->Respond(connection, url, static_cast<std::unique_ptr<Asking>*>(*context));
+    server->connections_.Touch(DescriptorOf(connection), /*waiting=*/!answer.has_value());
     return answer.has_value() ? Send(connection, *answer) : MHD_YES;
+  }
+  static void OpenedOrClosed(void* self, MHD_Connection* connection, void**, MHD_ConnectionNotificationCode code) {
+    ConnectionTable& table = static_cast<HttpServer*>(self)->connections_;
+    if (code == MHD_CONNECTION_NOTIFY_CLOSED) return table.Remove(DescriptorOf(connection));
+    // libmicrohttpd owns the descriptor, and closes it when it sees the hangup.
+    if (const auto evicted = table.Add(DescriptorOf(connection), PeerAddress(connection)))
+      shutdown(*evicted, SHUT_RDWR);
   }
   static void Completed(void* self, MHD_Connection*, void** context, MHD_RequestTerminationCode) {
     auto* const asking = static_cast<std::unique_ptr<Asking>*>(*context);
@@ -114,18 +131,13 @@ std::optional<HttpServer::Answer> HttpServer::Respond(MHD_Connection* connection
     const absl::Status status = path == "/livez" ? sources_.alive() : sources_.ready();
     return Answer{status.ok() ? 200U : 503U, kText, Line(status)};
   }
-  if (path != "/metrics") return Show(connection, path, asking);
-  if (*asking == nullptr) {
-    const std::vector<std::string_view> questions{"INFO everything", "CLUSTER INFO"};
-    asking->reset(
-        new Asking{connection, std::make_unique<OwnQuery>(sources_.serve, questions), "", ReadMonoMs() + kAnswerMs});
-    Suspend(asking->get());
-    return std::nullopt;
-  }
+  if (path != kMetricsPath) return Show(connection, path, asking);
+  if (*asking == nullptr) return Suspend(connection, path, kAnswerMs, asking);
+  if (!(*asking)->over) return Answer{MHD_HTTP_SERVICE_UNAVAILABLE, kText, "the node is busy or paused\n"};
   const OwnQuery& query = *(*asking)->query;
-  if (!(*asking)->over) return Answer{MHD_HTTP_SERVICE_UNAVAILABLE, kText, "the node is too busy to say\n"};
   if (!query.status().ok()) return Answer{MHD_HTTP_SERVICE_UNAVAILABLE, kText, Line(query.status())};
-  return Answer{MHD_HTTP_OK, kMetricsText, MetricsOf(query.answers()[0], query.answers()[1])};
+  const std::vector<std::string>& answers = query.answers();
+  return Answer{MHD_HTTP_OK, kMetricsText, MetricsOf(answers[0], answers.size() > 1 ? answers[1] : "")};
 }
 
 std::optional<HttpServer::Answer> HttpServer::Show(MHD_Connection* connection, std::string_view path,
@@ -134,45 +146,51 @@ std::optional<HttpServer::Answer> HttpServer::Show(MHD_Connection* connection, s
     return Answer{MHD_HTTP_NOT_FOUND, kText, "here are /livez, /readyz and /metrics, and the console at /\n"};
   }
   const char* const authorization = MHD_lookup_connection_value(connection, MHD_HEADER_KIND, "Authorization");
-  switch (console_.Admit(authorization, IsLocal(connection))) {
+  const char* const host = MHD_lookup_connection_value(connection, MHD_HEADER_KIND, "Host");
+  switch (console_.Admit(authorization, bus::IsLoopback(PeerAddress(connection)) && Console::IsDirectHost(host))) {
     case Console::Entry::kOpen:
       break;
     case Console::Entry::kWantsPassword:
       return Answer{MHD_HTTP_UNAUTHORIZED, kText, "the user is 'default', the password that of this node\n", true};
     case Console::Entry::kProtected:
       return Answer{MHD_HTTP_FORBIDDEN, kText,
-                    "this node is in protected mode: without a password the console answers only its own machine. Set "
-                    "requirepass, or protected-mode no\n",
+                    "this node is in protected mode: without a password the console answers only its own machine, "
+                    "addressed as localhost or by IP address. Set requirepass, or protected-mode no\n",
                     true};
   }
-  if (*asking == nullptr && !console_.Settled(path)) {
-    asking->reset(new Asking{connection, nullptr, std::string(path), ReadMonoMs() + kConsoleMs});
-    Suspend(asking->get());
-    return std::nullopt;
-  }
+  if (*asking == nullptr && !console_.Settled(path)) return Suspend(connection, path, kConsoleMs, asking);
   std::optional<Console::Page> page = console_.Get(path);
   if (!page.has_value()) return Answer{MHD_HTTP_NOT_FOUND, kText, "there is no such node\n", true};
   return Answer{MHD_HTTP_OK, page->type, std::move(page->body), true};
 }
 
-void HttpServer::Suspend(Asking* asking) {
-  asking_.push_back(asking);
-  MHD_suspend_connection(asking->connection);
+std::optional<HttpServer::Answer> HttpServer::Suspend(MHD_Connection* connection, std::string_view path,
+                                                      int64_t wait_ms, std::unique_ptr<Asking>* asking) {
+  if (asking_.size() >= kMostWaiting)
+    return Answer{MHD_HTTP_SERVICE_UNAVAILABLE, kText, "too many requests are waiting\n"};
+  *asking = std::make_unique<Asking>(Asking{connection, nullptr, std::string(path), ReadMonoMs() + wait_ms});
+  asking_.push_back(asking->get());
+  MHD_suspend_connection(connection);
+  Wake();
+  return std::nullopt;
 }
 
 // ---- The thread ----------------------------------------------------------------------------------------------------
 
 HttpServer::HttpServer(std::vector<int> sockets, HttpSources sources)
-    : sockets_(std::move(sockets)), sources_(std::move(sources)), console_(sources_.console, [this] { Wake(); }) {}
+    : sockets_(std::move(sockets)),
+      sources_(std::move(sources)),
+      console_(sources_.console, [this] { Wake(); }),
+      connections_(kMostConnections) {}
 
 absl::StatusOr<std::unique_ptr<HttpServer>> HttpServer::Start(std::vector<int> sockets, HttpSources sources) {
   std::unique_ptr<HttpServer> server(new HttpServer(std::move(sockets), std::move(sources)));
   server->wake_fd_ = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
-  server->daemon_ =
-      MHD_start_daemon(MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME, 0, nullptr, nullptr,
-                       &Callbacks::Handle, server.get(), MHD_OPTION_CONNECTION_LIMIT, kMostConnections,
-                       MHD_OPTION_PER_IP_CONNECTION_LIMIT, kMostOfOneAddress, MHD_OPTION_CONNECTION_TIMEOUT,
-                       kIdleSeconds, MHD_OPTION_NOTIFY_COMPLETED, &Callbacks::Completed, server.get(), MHD_OPTION_END);
+  server->daemon_ = MHD_start_daemon(MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME, 0, nullptr,
+                                     nullptr, &Callbacks::Handle, server.get(), MHD_OPTION_CONNECTION_LIMIT,
+                                     kMostDescriptors, MHD_OPTION_NOTIFY_CONNECTION, &Callbacks::OpenedOrClosed,
+                                     server.get(), MHD_OPTION_CONNECTION_TIMEOUT, kIdleSeconds,
+                                     MHD_OPTION_NOTIFY_COMPLETED, &Callbacks::Completed, server.get(), MHD_OPTION_END);
   if (server->wake_fd_ < 0 || server->daemon_ == nullptr) {
     return absl::InternalError("the HTTP server could not start: no descriptors or no memory are left");
   }
@@ -216,16 +234,13 @@ void HttpServer::Run() {
     } else {
       wait = std::min(wait, accept_again_ms_ - now);
     }
-    for (const Asking* asking : asking_) {
-      const OwnQuery* const query = asking->query.get();
-      if (query != nullptr && query->fd() >= 0) watched.push_back({query->fd(), POLLIN, 0});
-      const bool over = query != nullptr && query->fd() < 0;
-      wait = over ? 0 : std::min(wait, std::max<int64_t>(0, asking->until_ms - now));
-    }
+    if (query_ != nullptr) watched.push_back({query_->fd(), POLLIN, 0});
+    for (const Asking* asking : asking_) wait = std::min(wait, std::max<int64_t>(0, asking->until_ms - now));
     poll(watched.data(), watched.size(), static_cast<int>(wait));
     uint64_t wakes;
     [[maybe_unused]] const ssize_t n = read(wake_fd_, &wakes, sizeof(wakes));
     if (now >= accept_again_ms_) Accept();
+    TendQuery();
     TendAsking();
     MHD_run(daemon_);
   }
@@ -233,7 +248,7 @@ void HttpServer::Run() {
 
 void HttpServer::Accept() {
   for (const int socket : sockets_) {
-    for (unsigned i = 0; i < kMostConnections; ++i) {
+    for (unsigned i = 0; i < kAcceptsPerTurn; ++i) {
       sockaddr_storage peer{};
       socklen_t size = sizeof(peer);
       const int fd = accept4(socket, reinterpret_cast<sockaddr*>(&peer), &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
@@ -250,10 +265,25 @@ void HttpServer::Accept() {
   }
 }
 
+void HttpServer::TendQuery() {
+  if (query_ != nullptr && !query_->Read()) return;
+  query_.reset();
+  for (Asking* asking : asking_) {
+    if (asking->path != kMetricsPath || asking->query != nullptr) continue;
+    if (query_ == nullptr) {
+      std::vector<std::string_view> commands{"INFO everything"};
+      if (sources_.has_cluster_info()) commands.emplace_back("CLUSTER INFO");
+      query_ = std::make_shared<OwnQuery>(sources_.serve, commands);
+    }
+    asking->query = query_;
+  }
+}
+
 void HttpServer::TendAsking() {
   const int64_t now = ReadMonoMs();
   std::erase_if(asking_, [this, now](Asking* asking) {
-    asking->over = asking->query != nullptr ? asking->query->Read() : console_.Settled(asking->path);
+    asking->over = asking->path == kMetricsPath ? asking->query != nullptr && asking->query->fd() < 0
+                                                : console_.Settled(asking->path);
     if (!asking->over && now < asking->until_ms) return false;
     MHD_resume_connection(asking->connection);
     return true;

@@ -19,6 +19,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "node/http/connection_table.h"
 #include "node/http/console.h"
 #include "node/http/own_query.h"
 
@@ -30,6 +31,7 @@ namespace skein::node {
 // Where the answers come from. All are called on the server's thread.
 struct HttpSources {
   std::function<absl::Status()> alive, ready;
+  std::function<bool()> has_cluster_info;  // otherwise asking for it would count as an error reply
   OwnQuery::Serve serve;
   ConsoleSources console;
 };
@@ -53,7 +55,7 @@ class HttpServer {
   // A request for which this node or others are being asked.
   struct Asking {
     MHD_Connection* connection;
-    std::unique_ptr<OwnQuery> query;  // null: for the console
+    std::shared_ptr<OwnQuery> query;  // of /metrics, once one has been started for it
     std::string path;
     int64_t until_ms;  // CLOCK_MONOTONIC
     bool over = false;
@@ -66,17 +68,23 @@ class HttpServer {
   void Accept();
   // Whom answers have come for, or for whom they come too late, is served again.
   void TendAsking();
+  // One query runs at a time, for all requests that arrived before it, so queries cannot pile up in a paused node.
+  void TendQuery();
   // Nothing: the answer comes later, and this is called again then.
   std::optional<Answer> Respond(MHD_Connection* connection, std::string_view path, std::unique_ptr<Asking>* asking);
   std::optional<Answer> Show(MHD_Connection* connection, std::string_view path, std::unique_ptr<Asking>* asking);
   // Until there is an answer, or it is too late for one.
-  void Suspend(Asking* asking);
+  // Answers 503 if too many requests wait already.
+  std::optional<Answer> Suspend(MHD_Connection* connection, std::string_view path, int64_t wait_ms,
+                                std::unique_ptr<Asking>* asking);
 
   const std::vector<int> sockets_;
   const HttpSources sources_;
   MHD_Daemon* daemon_ = nullptr;
   int wake_fd_ = -1;
   Console console_;
+  ConnectionTable connections_;
+  std::shared_ptr<OwnQuery> query_;
   int64_t accept_again_ms_ = 0;  // no descriptors are left until then
   std::vector<Asking*> asking_;
   std::atomic<bool> stopping_{false};

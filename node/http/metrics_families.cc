@@ -2,6 +2,8 @@
 
 #include <cstdio>
 
+#include "node/util/valid_utf8.h"
+
 namespace skein::node {
 namespace {
 
@@ -9,7 +11,7 @@ constexpr const char* kKindNames[] = {"gauge", "counter", "summary", "histogram"
 
 std::string Escaped(std::string_view text) {
   std::string out;
-  for (const char c : text) {
+  for (const char c : ValidUtf8(text)) {
     if (c == '\n') {
       out += "\\n";
     } else {
@@ -38,14 +40,15 @@ void MetricFamilies::Add(std::string_view name, MetricKind kind, std::string_vie
                          const Labels& labels, std::string_view suffix) {
   auto it = families_.find(name);
   if (it == families_.end()) it = families_.emplace(name, Family{kind, std::string(help), {}}).first;
-  std::string& out = it->second.samples;
+  std::string out;
   out.append(name).append(suffix);
   char open = '{';
   for (const auto& [label, text] : labels) {
     out += std::exchange(open, ',');
     out.append(label).append("=\"").append(Escaped(text)) += '"';
   }
-  out.append(labels.empty() ? " " : "} ").append(Number(value)) += '\n';
+  out.append(labels.empty() ? " " : "} ");
+  if (series_.insert(out).second) it->second.samples.append(out).append(Number(value)) += '\n';
 }
 
 std::string MetricFamilies::Text() const {

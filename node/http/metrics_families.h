@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -19,6 +20,7 @@ class MetricFamilies {
   using Labels = std::vector<Label>;
 
   // The help of a name is that of its first sample. `suffix`: "_sum", "_count" or "_bucket" where the kind has them.
+  // Label values may be any bytes. Only the first sample of a series is kept.
   void Add(std::string_view name, MetricKind kind, std::string_view help, double value, const Labels& labels = {},
            std::string_view suffix = "");
   std::string Text() const;
@@ -32,6 +34,7 @@ class MetricFamilies {
     std::string help, samples;
   };
   std::map<std::string, Family, std::less<>> families_;  // in the order of names, so that two answers can be compared
+  std::set<std::string> series_;
 };
 
 }  // namespace skein::node

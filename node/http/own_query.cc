@@ -45,7 +45,8 @@ bool OwnQuery::Read() {
     const ssize_t n = recv(fd_, bytes, sizeof(bytes), 0);
     if (n < 0 && errno == EINTR) continue;
     if (n < 0 && errno == EAGAIN) return false;
-    if (n <= 0) return End(absl::UnavailableError("this node has ended the connection: it is stopping"));
+    if (n <= 0)
+      return End(absl::UnavailableError("the node closed the connection (shutdown, CLIENT KILL or a buffer limit)"));
     if (redisReaderFeed(reader_.get(), bytes, static_cast<size_t>(n)) != REDIS_OK) {
       return End(absl::InternalError(reader_->errstr));
     }
@@ -55,8 +56,9 @@ bool OwnQuery::Read() {
       if (answer == nullptr) break;
       const std::unique_ptr<void, void (*)(void*)> owned(answer, freeReplyObject);
       const auto* const reply = static_cast<const redisReply*>(answer);
-      const bool is_text = reply->type == REDIS_REPLY_STRING;
-      answers_.push_back(is_text ? std::string(reply->str, reply->len) : std::string());
+      std::string text = reply->str == nullptr ? "" : std::string(reply->str, reply->len);
+      if (reply->type != REDIS_REPLY_STRING) return End(absl::UnavailableError(text));
+      answers_.push_back(std::move(text));
     }
     if (answers_.size() == expected_) return End(absl::OkStatus());
   }

@@ -32,7 +32,7 @@ class OwnQuery {
   bool Read();
   // Once it is over: why there are not all answers.
   const absl::Status& status() const { return status_; }
-  // Empty where a command was refused.
+  // Complete only if the status is OK; an error reply becomes the status.
   const std::vector<std::string>& answers() const { return answers_; }
 
  private:

@@ -66,17 +66,15 @@ bool LogFile::Append(std::string_view text) {
   return true;
 }
 
-void LogFile::Write(bool /*force_flush*/, time_t /*timestamp*/, const char* message, size_t length) {
+void LogFile::Write(std::string_view line) {
   const int caller_errno = errno;  // LOG may stand between a failure and the question why
-  if (length != 0) {
-    if (Moved()) Reopen();
-    if (lost_ != 0 && Append(Cat("(", lost_, " lines could not be written here: ", strerror(lost_why_), ")\n"))) {
-      lost_ = 0;
-    }
-    if (!Append({message, length})) {
-      ++lost_;
-      lost_why_ = errno;
-    }
+  if (Moved()) Reopen();
+  if (lost_ != 0 && Append(Cat("(", lost_, " lines could not be written here: ", strerror(lost_why_), ")\n"))) {
+    lost_ = 0;
+  }
+  if (!Append(line)) {
+    ++lost_;
+    lost_why_ = errno;
   }
   errno = caller_errno;
 }

@@ -1,4 +1,4 @@
-// The file of --logfile, as a destination of glog.
+// The file of --logfile.
 //
 // Whoever rotates logs moves the file away and tells nobody. So before each line the name is looked up (one stat);
 // where another file or none has it, it is opened anew, and the line goes there. Copying and truncating works as well:
@@ -6,7 +6,6 @@
 #ifndef SKEIN_NODE_LOG_LOG_FILE_H_
 #define SKEIN_NODE_LOG_LOG_FILE_H_
 
-#include <glog/logging.h>
 #include <sys/types.h>
 
 #include <cstdint>
@@ -18,18 +17,16 @@
 
 namespace skein::node {
 
-// glog calls Write for one line at a time, whichever threads log.
-class LogFile : public google::base::Logger {
+// One thread at a time.
+class LogFile {
  public:
   // Opens the file; from then on standard error goes there too, so that what the runtime says of a crash is found
   // beside the rest. FailedPrecondition with the reason alone if it cannot be opened.
   static absl::StatusOr<std::unique_ptr<LogFile>> Open(std::string path);
-  ~LogFile() override;
+  ~LogFile();
 
   // Lines that cannot be written (a full disk) are lost, and counted; the next one that can says how many.
-  void Write(bool force_flush, time_t timestamp, const char* message, size_t length) override;
-  void Flush() override {}
-  google::uint32 LogSize() override { return 0; }
+  void Write(std::string_view line);
 
  private:
   explicit LogFile(std::string path) : path_(std::move(path)) {}

@@ -10,8 +10,7 @@
 
 #include "node/config/check.h"
 #include "node/config/text.h"
-#include "node/log/log_file.h"
-#include "node/log/system_log.h"
+#include "node/log/log_output.h"
 #include "node/version.h"
 
 namespace skein::node {
@@ -22,36 +21,31 @@ void SetFlag(const char* name, const std::string& value) {
   CHECK(!google::SetCommandLineOption(name, value.c_str()).empty()) << "glog has no flag " << name;
 }
 
-class Nowhere : public google::base::Logger {
- public:
-  void Write(bool, time_t, const char*, size_t) override {}
-  void Flush() override {}
-  google::uint32 LogSize() override { return 0; }
-};
+// Never destroyed: threads may log while the process exits.
+LogOutput& Output() {
+  static LogOutput* const output = new LogOutput;
+  return *output;
+}
 
 }  // namespace
 
 absl::Status StartLogging(const char* program, const Config& config) {
-  const bool to_file = !config.logfile.empty();
-  if (to_file) {
-    absl::StatusOr<std::unique_ptr<LogFile>> file =
-        LogFile::Open(config.logfile.starts_with('/') ? config.logfile : Cat(config.dir, "/", config.logfile));
-    if (!file.ok()) {
-      return absl::FailedPreconditionError(
-          Cat("'logfile ", config.logfile, "': ", std::string(file.status().message())));
-    }
-    // glog gives a line to the destination of its severity and of all below; so the lowest alone has each line once.
-    google::base::SetLogger(google::GLOG_INFO, file->release());  // until the process ends
-    for (const int severity : {google::GLOG_WARNING, google::GLOG_ERROR, google::GLOG_FATAL}) {
-      google::base::SetLogger(severity, new Nowhere);
-    }
-    SetFlag("stderrthreshold", Cat(google::NUM_SEVERITIES));
+  const std::string name = config.logfile.empty() ? "/dev/stderr" : config.logfile;
+  absl::StatusOr<std::unique_ptr<LogFile>> file =
+      LogFile::Open(name.starts_with('/') ? name : Cat(config.dir, "/", name));
+  if (!file.ok() && !config.logfile.empty()) {
+    return absl::FailedPreconditionError(Cat("'logfile ", name, "': ", std::string(file.status().message())));
   }
-  SetFlag("logtostderr", to_file ? "false" : "true");
-  SetFlag("colorlogtostderr", "false");
+  Output().SetDestinations(
+      file.ok() ? *std::move(file) : nullptr,
+      config.syslog_enabled ? std::make_unique<SystemLog>(config.syslog_ident, config.syslog_facility) : nullptr);
+  google::AddLogSink(&Output());
+  // glog itself writes nothing.
+  for (int severity = 0; severity < google::NUM_SEVERITIES; ++severity) google::SetLogDestination(severity, "");
+  SetFlag("stderrthreshold", Cat(google::NUM_SEVERITIES));
+  SetFlag("logtostderr", "false");
   SetLogLevel(config.loglevel);
   if (!google::IsGoogleLoggingInitialized()) google::InitGoogleLogging(program);
-  if (config.syslog_enabled) new SystemLog(config.syslog_ident, config.syslog_facility);  // until the process ends
   // A peer's malformed message is counted by the bus; it must not be able to fill the log.
   google::protobuf::SetLogHandler(nullptr);
   return absl::OkStatus();
@@ -64,7 +58,10 @@ void SetLogLevel(std::string_view loglevel) {
   const int verbosity = loglevel == "debug" ? 2 : loglevel == "verbose" ? 1 : 0;
   SetFlag("minloglevel", Cat(severity));
   SetFlag("v", Cat(verbosity));
+  Output().SetFolding(verbosity == 0);
 }
+
+void LogRepetitions(bool all) { Output().WriteSummaries(all); }
 
 void LogBanner(const Config& config, uint32_t loops, uint32_t shards) {
   std::string mode = "no cluster";

@@ -20,6 +20,10 @@ absl::Status StartLogging(const char* program, const Config& config);
 // only what ends the process.
 void SetLogLevel(std::string_view loglevel);
 
+// Writes the summaries of folded messages (repeat_filter.h). Call it every few seconds, and with `all` before the
+// process exits. Nothing is folded at the levels verbose and debug.
+void LogRepetitions(bool all);
+
 // What was started, on one line, and the directives that have no effect.
 void LogBanner(const Config& config, uint32_t loops, uint32_t shards);
 

@@ -31,17 +31,12 @@ int PriorityOf(google::LogSeverity severity) {
 
 SystemLog::SystemLog(std::string ident, const std::string& facility) : ident_(std::move(ident)) {
   openlog(ident_.c_str(), LOG_PID | LOG_NDELAY | LOG_NOWAIT, FacilityOf(facility));
-  google::AddLogSink(this);
 }
 
-SystemLog::~SystemLog() {
-  google::RemoveLogSink(this);
-  closelog();
-}
+SystemLog::~SystemLog() { closelog(); }
 
-void SystemLog::send(google::LogSeverity severity, const char* /*full_filename*/, const char* /*base_filename*/,
-                     int /*line*/, const google::LogMessageTime& /*time*/, const char* message, size_t length) {
-  syslog(PriorityOf(severity), "%.*s", static_cast<int>(length), message);
+void SystemLog::Write(google::LogSeverity severity, std::string_view message) {
+  syslog(PriorityOf(severity), "%.*s", static_cast<int>(message.size()), message.data());
 }
 
 }  // namespace skein::node

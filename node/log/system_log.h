@@ -5,18 +5,17 @@
 #include <glog/logging.h>
 
 #include <string>
+#include <string_view>
 
 namespace skein::node {
 
-// Receives what is logged while it lives.
-class SystemLog : public google::LogSink {
+class SystemLog {
  public:
   // `facility`: user, local0 … local7.
   SystemLog(std::string ident, const std::string& facility);
-  ~SystemLog() override;
+  ~SystemLog();
 
-  void send(google::LogSeverity severity, const char* full_filename, const char* base_filename, int line,
-            const google::LogMessageTime& time, const char* message, size_t length) override;
+  void Write(google::LogSeverity severity, std::string_view message);
 
  private:
   const std::string ident_;  // syslog(3) keeps a pointer to it

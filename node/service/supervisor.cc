@@ -5,10 +5,13 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdlib>
 #include <cstring>
+
+#include "node/util/valid_utf8.h"
 
 namespace skein::node {
 namespace {
@@ -92,6 +95,14 @@ void Supervisor::EndLoading() {
 void Supervisor::Ready(std::string_view status) {
   EndLoading();
   Notify("READY=1\nSTATUS=" + std::string(status));
+}
+
+void Supervisor::Refused(std::string_view why) {
+  EndLoading();
+  constexpr size_t kMaxStatus = 2048;  // systemd drops datagrams above 4 KiB
+  std::string line = ValidUtf8(why.substr(0, kMaxStatus));
+  std::ranges::replace(line, '\n', ' ');
+  Notify("STATUS=Refused to start: " + line);
 }
 
 void Supervisor::Stopping() { Notify("STOPPING=1\nSTATUS=Stopping"); }

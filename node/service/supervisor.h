@@ -30,6 +30,8 @@ class Supervisor {
   // a rule, would end a node with much data again and again. Starts a thread.
   void Loading();
   void Ready(std::string_view status);
+  // The node will not start; `systemctl status` shows why.
+  void Refused(std::string_view why);
   void Stopping();
 
  private:

@@ -1,0 +1,46 @@
+#include "node/log/log_output.h"
+
+#include <chrono>
+#include <ctime>
+#include <utility>
+
+namespace skein::node {
+namespace {
+
+int64_t SteadyMs() { return std::chrono::steady_clock::now().time_since_epoch() / std::chrono::milliseconds(1); }
+
+}  // namespace
+
+void LogOutput::SetDestinations(std::unique_ptr<LogFile> file, std::unique_ptr<SystemLog> system) {
+  const std::lock_guard lock(mutex_);
+  file_ = std::move(file);
+  system_ = std::move(system);
+}
+
+void LogOutput::SetFolding(bool on) {
+  const std::lock_guard lock(mutex_);
+  folding_ = on;
+}
+
+void LogOutput::WriteSummaries(bool all) {
+  const std::lock_guard lock(mutex_);
+  for (const RepeatFilter::Summary& summary : filter_.TakeSummaries(SteadyMs(), all)) {
+    const double now = std::chrono::duration<double>(std::chrono::system_clock::now().time_since_epoch()).count();
+    Write(summary.severity, "log_output.cc", __LINE__, {static_cast<std::time_t>(now), now}, summary.text);
+  }
+}
+
+void LogOutput::send(google::LogSeverity severity, const char* /*full_filename*/, const char* base_filename, int line,
+                     const google::LogMessageTime& time, const char* message, size_t length) {
+  const std::lock_guard lock(mutex_);
+  if (folding_ && severity != google::GLOG_FATAL && !filter_.Admit(severity, {message, length}, SteadyMs())) return;
+  Write(severity, base_filename, line, time, {message, length});
+}
+
+void LogOutput::Write(google::LogSeverity severity, const char* filename, int line, const google::LogMessageTime& time,
+                      std::string_view message) {
+  if (file_ != nullptr) file_->Write(ToString(severity, filename, line, time, message.data(), message.size()) + '\n');
+  if (system_ != nullptr) system_->Write(severity, message);
+}
+
+}  // namespace skein::node

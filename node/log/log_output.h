@@ -1,0 +1,42 @@
+// Receives every message from glog, folds repetitions, and writes the rest to the log file and to syslog. Any thread.
+#ifndef SKEIN_NODE_LOG_LOG_OUTPUT_H_
+#define SKEIN_NODE_LOG_LOG_OUTPUT_H_
+
+#include <glog/logging.h>
+
+#include <memory>
+#include <mutex>
+#include <string_view>
+
+#include "node/log/log_file.h"
+#include "node/log/repeat_filter.h"
+#include "node/log/system_log.h"
+
+namespace skein::node {
+
+class LogOutput : public google::LogSink {
+ public:
+  // Either may be null.
+  void SetDestinations(std::unique_ptr<LogFile> file, std::unique_ptr<SystemLog> system);
+  void SetFolding(bool on);
+  // See RepeatFilter::TakeSummaries.
+  void WriteSummaries(bool all);
+
+  using google::LogSink::send;
+  void send(google::LogSeverity severity, const char* full_filename, const char* base_filename, int line,
+            const google::LogMessageTime& time, const char* message, size_t length) override;
+
+ private:
+  void Write(google::LogSeverity severity, const char* filename, int line, const google::LogMessageTime& time,
+             std::string_view message);
+
+  std::mutex mutex_;  // guards all below; taken inside glog's lock, so nothing may LOG while holding it
+  std::unique_ptr<LogFile> file_;
+  std::unique_ptr<SystemLog> system_;
+  RepeatFilter filter_;
+  bool folding_ = true;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_LOG_LOG_OUTPUT_H_
