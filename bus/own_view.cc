@@ -13,6 +13,8 @@ constexpr ptrdiff_t kMostEvents = 64;
 std::string OwnView(const Topology& topology, const ClusterEvents& events, bool details) {
   proto::Account account;
   account.set_cluster_ok(topology.ok);
+  account.set_fail_reason(topology.why_not_ok);
+  account.set_why_not_candidate(topology.why_not_candidate);
   uint32_t members = 0, linked = 0;
   for (const TopologyNode& node : topology.nodes) {
     if (node.handshake || node.fail) continue;

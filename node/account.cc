@@ -12,7 +12,10 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "bus/diagnosis.h"
+#include "bus/tls/validity.h"
 #include "node/commands/allocator.h"
+#include "node/config/directives.h"
 #include "node/node_impl.h"
 #include "node/replication/replica_control.h"
 #include "node/version.h"
@@ -177,6 +180,16 @@ proto::Account NodeImpl::OwnAccount() const {
   account.set_storage_shards(shard_count());
   if (const absl::Status ready = Ready(); !ready.ok()) account.set_not_ready(std::string(ready.message()));
   AddReplication(control_->Info(), control_->data_age_ms(), &account);
+  for (const bus::SharedSetting& shared : bus::kSharedSettings) {
+    proto::Account::Setting* const setting = account.add_setting();
+    setting->set_name(shared.name);
+    setting->set_value(DirectiveValue(*FindDirective(shared.name), *now));
+  }
+  if (const bus::TlsContextPtr tls = tls_context(); tls != nullptr) {
+    const bus::CertificateExpiry expiry = bus::FirstExpiry(*tls);
+    account.set_certificate_directive(expiry.directive);
+    account.set_certificate_expiry_unix_seconds(expiry.unix_seconds);
+  }
   return account;
 }
 

@@ -5,9 +5,12 @@
 #include <openssl/pem.h>
 #include <openssl/x509.h>
 
+#include <algorithm>
+#include <ctime>
 #include <memory>
 
 #include "absl/strings/str_cat.h"
+#include "bus/tls/context.h"
 
 namespace skein::bus {
 namespace {
@@ -58,7 +61,36 @@ void Look(const char* directive, const std::string& file, bool any, std::vector<
   if (!complaint.empty()) out->push_back(absl::StrCat("'", directive, " ", file, "': the certificate ", complaint));
 }
 
+int64_t NotAfter(const X509* certificate) {
+  std::tm time{};
+  return ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &time) == 1 ? timegm(&time) : INT64_MAX;
+}
+
+int64_t ChainNotAfter(SSL_CTX* context) {
+  int64_t first = NotAfter(SSL_CTX_get0_certificate(context));
+  STACK_OF(X509)* chain = nullptr;
+  SSL_CTX_get0_chain_certs(context, &chain);
+  for (int i = 0; i < sk_X509_num(chain); ++i) first = std::min(first, NotAfter(sk_X509_value(chain, i)));
+  return first;
+}
+
+int64_t AuthoritiesNotAfter(SSL_CTX* context) {
+  STACK_OF(X509)* const all = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(context));
+  int64_t last = sk_X509_num(all) > 0 ? 0 : INT64_MAX;
+  for (int i = 0; i < sk_X509_num(all); ++i) last = std::max(last, NotAfter(sk_X509_value(all, i)));
+  sk_X509_pop_free(all, X509_free);
+  return last;
+}
+
 }  // namespace
+
+CertificateExpiry FirstExpiry(const TlsContext& context) {
+  const auto& loaded = static_cast<const TlsContextImpl&>(context);
+  const CertificateExpiry all[] = {{"tls-cert-file", ChainNotAfter(loaded.server())},
+                                   {"tls-client-cert-file", ChainNotAfter(loaded.client())},
+                                   {"tls-ca-cert-file", AuthoritiesNotAfter(loaded.server())}};
+  return std::ranges::min(all, {}, &CertificateExpiry::unix_seconds);
+}
 
 std::vector<std::string> CertificatesOutOfTime(const TlsOptions& o) {
   std::vector<std::string> out;

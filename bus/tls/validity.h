@@ -14,6 +14,13 @@ namespace skein::bus {
 // cannot be read are TlsContext::Create's to refuse.
 std::vector<std::string> CertificatesOutOfTime(const TlsOptions& options);
 
+struct CertificateExpiry {
+  const char* directive;
+  int64_t unix_seconds;
+};
+// The first of the loaded certificates to expire, whatever the files hold now. Of the authorities, the last one counts.
+CertificateExpiry FirstExpiry(const TlsContext& context);
+
 }  // namespace skein::bus
 
 #endif  // SKEIN_BUS_TLS_VALIDITY_H_

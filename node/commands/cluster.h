@@ -6,6 +6,9 @@
 
 namespace skein::node {
 
+// cluster_doctor.cc
+void ClusterDoctor(Call& call);
+
 // cluster_drain.cc
 void ClusterDrain(Call& call);
 

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "fmt/format.h"
+#include "node/commands/info_value.h"
 
 namespace skein::node {
 namespace {
@@ -124,6 +125,14 @@ void ReplyShardNode(const TopologyNode& node, const EndpointView& view, ReplyWri
   ReplyZone(node, reply);
 }
 
+// Contains no colon, because client libraries split each line of CLUSTER INFO at every colon.
+std::string FailReason(const Topology& topology, bool serves) {
+  if (topology.ok) return serves ? "none" : "this node is recovering recent writes from its replicas";
+  std::string reason = InfoValue(topology.why_not_ok);
+  std::ranges::replace(reason, ':', ' ');
+  return reason + "; run CLUSTER DOCTOR";
+}
+
 }  // namespace
 
 std::string NodeLine(const Topology& topology, NodeIndex index, const EndpointView& view, bool with_slots) {
@@ -214,6 +223,7 @@ std::string InfoText(const Topology& topology, const bus::BusStats& stats, bool 
       topology.ok && serves ? "ok" : "fail", topology.slots_assigned, topology.slots_ok, topology.slots_pfail,
       topology.slots_fail, topology.nodes.size(), topology.size, topology.current_epoch,
       ConfigEpoch(topology, topology.me()));
+  text += fmt::format("cluster_fail_reason:{}\r\n", FailReason(topology, serves));
   uint64_t sent = 0, received = 0;
   for (const bus::MessageCount& count : stats.messages) {
     if (count.sent != 0) text += fmt::format("cluster_stats_messages_{}_sent:{}\r\n", count.type, count.sent);

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "bus/diagnosis.h"
 #include "node/http/json.h"
 
 namespace skein::node {
@@ -118,6 +119,30 @@ void AddCluster(const ClusterView& view, Json* json) {
   json->Number("slots_assigned", cluster.slots_assigned);
 }
 
+void AddFindings(const ClusterView& view, Json* json) {
+  std::vector<const proto::Account*> accounts;
+  for (const bus::TopologyNode& node : view.cluster->nodes) {
+    const Told* const told = view.told(node.id());
+    accounts.push_back(told == nullptr ? nullptr : &told->account);
+  }
+  json->Array("findings");
+  for (const bus::Finding& finding : bus::Diagnose(*view.cluster, accounts, view.unix_ms)) {
+    json->Line();
+    json->Object();
+    json->Text("severity", bus::SeverityName(finding.severity));
+    json->Text("code", finding.code);
+    json->Text("text", finding.text);
+    json->Text("fix", finding.fix);
+    json->Array("commands");
+    for (const std::string& command : finding.commands) json->Text("", command);
+    json->End();
+    json->Text("may_lose", finding.may_lose);
+    json->Text("runbook", finding.runbook);
+    json->End();
+  }
+  json->End();
+}
+
 }  // namespace
 
 std::string ClusterJson(const ClusterView& view) {
@@ -141,6 +166,7 @@ std::string ClusterJson(const ClusterView& view) {
   for (const auto& [command, id] : slow) AddSlow(*command, *id, &json);
   json.End();
   AddEvents(view.own, kMostEvents, &json);
+  AddFindings(view, &json);
   json.End();
   return json.Take();
 }

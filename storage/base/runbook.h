@@ -24,6 +24,9 @@ inline constexpr std::string_view kRunbooks[] = {
     "from-redis",             // coming from Redis or Valkey: dump.rdb, appendonlydir, appendonly.aof
     "back-to-redis",          // going back
     "restore-point-in-time",  // an earlier state into a new folder
+    "lost-node",              // a cluster node is gone
+    "lost-shard",             // a primary and all its replicas are gone
+    "lost-majority",          // too few voters are left
 };
 
 class Runbook {

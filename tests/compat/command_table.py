@@ -29,6 +29,7 @@ EXPLAINED = {
     ('cluster|migration', ''): 'since Redis 8.4',
     ('cluster|slotflow', ''): 'ours',
     ('cluster|events', ''): 'ours',
+    ('cluster|doctor', ''): 'ours',
     ('cluster|drain', ''): 'ours',
     ('script|show', ''): 'since Valkey 8.0',
     ('monitor', 'info/flags'): 'refused when it is queued, not when the transaction runs',

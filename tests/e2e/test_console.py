@@ -113,8 +113,8 @@ def test_all_nodes_are_shown_and_a_failover_is_followed(make_groups: Callable[..
     nodes = [first, successor, second, third]
     page.await_that(lambda: all("3 of 3" in page.row(node) for node in nodes))
     assert "replica" in page.row(successor) and "primary" in page.row(first)
-    assert page.texts(".health") == ["The cluster serves, with 1 problem"]
-    assert page.texts(".problems li")[0].startswith("2 primaries have no replica that works: ")
+    page.await_that(lambda: page.texts(".health") == ["The cluster serves, with 1 problem"])
+    assert page.texts(".problems li")[0].startswith("No working replica for ")
 
     key = next(key for key in map(str, range(100)) if harness.owner([first, second, third], key) is third)
     third.call("SET", key, "value")
@@ -122,7 +122,8 @@ def test_all_nodes_are_shown_and_a_failover_is_followed(make_groups: Callable[..
 
     first.kill()
     page.await_that(lambda: "failed" in page.row(first) and "primary" in page.row(successor))
-    assert page.texts(".problems li")[0] == "127.0.0.1:%d has failed" % first.port
+    page.await_that(lambda: page.texts(".problems .what")[0] == "127.0.0.1:%d has failed" % first.port)
+    assert "CLUSTER FORGET" in page.texts(".problems code")[0] and "May lose: " in page.texts(".problems li")[0]
     page.await_that(lambda: page.texts(".health") == ["The cluster serves, with 2 problems"])
     assert any("fail" in text for text in page.texts(".log .kind"))
 

@@ -5,7 +5,7 @@ import { h, morph, morphChildren } from "./dom.js";
 import { duration, plural } from "./format.js";
 import { advance, remember } from "./history.js";
 import { nodeView } from "./node.js";
-import { address, isReplica, problems } from "./cluster.js";
+import { address, isReplica } from "./cluster.js";
 import { overview } from "./overview.js";
 
 /** @typedef {import("./types.js").Cluster} Cluster */
@@ -63,7 +63,7 @@ function note(cluster) {
 function bar(cluster) {
   const self = cluster.nodes.find((node) => node.id === cluster.self);
   const silent = performance.now() - state.heard;
-  const wrong = problems(cluster).filter((problem) => problem.level !== "note").length;
+  const wrong = (cluster.findings ?? []).filter((finding) => finding.severity !== "note").length;
   const [look, words] = !cluster.ok ? ["bad", "The cluster does not serve all keys"]
     : wrong > 0 ? ["warn", `The cluster serves, with ${plural(wrong, "problem")}`] : ["ok", "The cluster is well"];
   return h("header", { id: "top", class: state.failed ? "lost" : "" },

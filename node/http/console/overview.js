@@ -1,7 +1,7 @@
 // @ts-check
 // The cluster at a glance: problems first.
 
-import { address, isReplica, linkTo, problems, role, shards, SLOTS, title } from "./cluster.js";
+import { address, isReplica, linkTo, role, shards, SLOTS, title } from "./cluster.js";
 import { line, slotMap } from "./charts.js";
 import { h } from "./dom.js";
 import { brief, bytes, count, duration, GAP, plural } from "./format.js";
@@ -13,7 +13,7 @@ import { behind, events, figure, nodeLink, section, slowCommands } from "./parts
 /** @typedef {import("./cluster.js").Shard} Shard */
 
 const MOST_PROBLEMS = 8;
-const MOST_NAMED = 4;
+const LOOKS = { problem: "bad", risk: "warn", note: "note" };
 
 /** @typedef {"shard" | "zone"} Grouping */
 
@@ -32,18 +32,24 @@ export function overview(cluster, by) {
 
 /** @param {Cluster} cluster */
 function troubles(cluster) {
-  const found = problems(cluster);
+  const found = cluster.findings ?? [];
   if (found.length === 0) return null;
   const rest = found.length - MOST_PROBLEMS;
   return h("ul", { class: "problems", role: "status", "data-key": "problems", "aria-label": "Problems" },
-    found.slice(0, MOST_PROBLEMS).map(({ level, text, nodes: whose }) => {
-      const named = whose.length === 1
-        ? [nodeLink(whose[0]), " ", text]
-        : [text, whose.length > 0 ? ": " : "", ...whose.slice(0, MOST_NAMED).flatMap((node, i) => [i > 0 ? ", " : "",
-          nodeLink(node)]), whose.length > MOST_NAMED ? ` and ${whose.length - MOST_NAMED} more` : ""];
-      return h("li", { class: level }, h("span", {}, named));
-    }),
-    rest > 0 ? h("li", { class: "note" }, h("span", {}, `and ${rest} more`)) : null);
+    found.slice(0, MOST_PROBLEMS).map((one) => finding(cluster, one)),
+    rest > 0 ? h("li", { class: "note" }, `${rest} more: run CLUSTER DOCTOR`) : null);
+}
+
+/** @param {Cluster} cluster @param {import("./types.js").Finding} one */
+function finding(cluster, one) {
+  const linked = one.text.split(/(\S+:\d+)/).map((part) => {
+    const node = cluster.nodes.find(({ ip, port }) => `${ip || "127.0.0.1"}:${port}` === part);
+    return node ? nodeLink(node) : part;
+  });
+  return h("li", { class: LOOKS[one.severity] },
+    h("p", { class: "what" }, linked),
+    h("p", {}, one.fix, " ", h("b", {}, "May lose: "), one.may_lose, one.runbook && ` See ${one.runbook}.`),
+    one.commands.map((command) => h("code", {}, command)));
 }
 
 /** @param {Cluster} cluster */

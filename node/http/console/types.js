@@ -54,6 +54,18 @@
 /** @typedef {{unix_ms: number, kind: string, times: number, text: string}} Happened */
 
 /**
+ * An entry of CLUSTER DOCTOR (bus/diagnosis.h).
+ * @typedef {object} Finding
+ * @property {"problem" | "risk" | "note"} severity
+ * @property {string} code
+ * @property {string} text names nodes as ip:port
+ * @property {string} fix
+ * @property {string[]} commands
+ * @property {string} may_lose
+ * @property {string} runbook
+ */
+
+/**
  * @typedef {object} Cluster
  * @property {number} unix_ms
  * @property {string} self id of the node that serves the page
@@ -62,6 +74,7 @@
  * @property {number} epoch
  * @property {number} slots_assigned
  * @property {Member[]} nodes
+ * @property {Finding[]} [findings] most severe first; in cluster.json only
  * @property {Slow[]} slow newest first
  * @property {Happened[]} events newest first
  */

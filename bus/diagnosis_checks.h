@@ -1,0 +1,70 @@
+// The checks behind Diagnose, and the view of the cluster that they share.
+#ifndef SKEIN_BUS_DIAGNOSIS_CHECKS_H_
+#define SKEIN_BUS_DIAGNOSIS_CHECKS_H_
+
+#include <span>
+#include <string>
+#include <vector>
+
+#include "bus/diagnosis.h"
+#include "proto/bus.pb.h"
+
+namespace skein::bus::diagnosis {
+
+using Nodes = std::vector<NodeIndex>;
+using Findings = std::vector<Finding>;
+using enum Finding::Severity;
+
+template <typename Predicate>
+Nodes Where(Nodes nodes, Predicate keep) {
+  std::erase_if(nodes, [&](NodeIndex node) { return !keep(node); });
+  return nodes;
+}
+
+// Whether text from another node is safe in a line that an operator pastes into a shell.
+bool IsPlainWord(const std::string& word);
+
+// Borrows the arguments of its constructor.
+class Cluster {
+ public:
+  Cluster(const Topology& topology, std::span<const proto::Account* const> accounts);
+
+  const Topology& topology() const { return topology_; }
+  const TopologyNode& operator[](NodeIndex node) const { return topology_.nodes[node]; }
+  // Null if the node is down or has not answered.
+  const proto::Account* account(NodeIndex node) const { return IsUp(node) ? accounts_[node] : nullptr; }
+  const Nodes& members() const { return members_; }
+  const Nodes& owners() const { return owners_; }  // of slots
+  const Nodes& replicas(NodeIndex primary) const { return replicas_[primary]; }
+  // Who decides whether this owner may write or is replaced. May contain kNobody.
+  const Nodes& Voters(NodeIndex owner) const;
+  bool HasMajority(NodeIndex owner) const { return 2 * Up(Voters(owner)).size() > Voters(owner).size(); }
+
+  bool IsUp(NodeIndex node) const { return node != kNobody && !(*this)[node].fail && !(*this)[node].pfail; }
+  Nodes Up(const Nodes& nodes) const;
+  Nodes Down(const Nodes& nodes) const;
+  // Whether a replica has a complete copy.
+  bool IsSynced(NodeIndex replica) const;
+
+  std::string Name(NodeIndex node) const;
+  // The first few, and how many more.
+  std::string Names(const Nodes& nodes) const;
+  // The shell line that sends `words` to the node.
+  std::string Command(NodeIndex node, const std::string& words) const;
+
+ private:
+  std::string Host(NodeIndex node) const;
+
+  const Topology& topology_;
+  std::span<const proto::Account* const> accounts_;
+  Nodes members_, owners_;
+  std::vector<Nodes> replicas_;
+};
+
+void CheckOutages(const Cluster& cluster, Findings* out);                 // diagnosis_outages.cc
+void CheckRedundancy(const Cluster& cluster, Findings* out);              // diagnosis_redundancy.cc
+void CheckNodes(const Cluster& cluster, int64_t unix_ms, Findings* out);  // diagnosis_nodes.cc
+
+}  // namespace skein::bus::diagnosis
+
+#endif  // SKEIN_BUS_DIAGNOSIS_CHECKS_H_

@@ -1,0 +1,124 @@
+// What the members report about themselves: settings, certificates, limits and versions.
+#include <algorithm>
+#include <map>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "bus/diagnosis_checks.h"
+
+namespace skein::bus::diagnosis {
+namespace {
+
+constexpr int64_t kDaySeconds = 86400;
+constexpr int64_t kCertificateWarningDays = 14;
+constexpr int64_t kSilentPrimaryMs = 5000;
+
+bool NearLimit(uint64_t used, uint64_t limit) { return limit != 0 && used >= limit - limit / 10; }
+
+void CheckSetting(const Cluster& cluster, const SharedSetting& shared, Findings* out) {
+  std::map<std::string, Nodes> by_value;
+  for (const NodeIndex node : cluster.members()) {
+    if (cluster.account(node) == nullptr) continue;
+    for (const proto::Account::Setting& setting : cluster.account(node)->setting()) {
+      if (setting.name() == shared.name && IsPlainWord(setting.value())) by_value[setting.value()].push_back(node);
+    }
+  }
+  if (by_value.size() < 2) return;
+  // In a tie, the value that the primaries serve with is the smaller change.
+  const auto weight = [&](const auto& entry) {
+    return std::pair(entry.second.size(),
+                     std::ranges::count_if(entry.second, [&](NodeIndex node) { return cluster[node].primary; }));
+  };
+  const std::string common = std::ranges::max_element(by_value, {}, weight)->first;
+  std::vector<std::string> groups, commands;
+  for (const auto& [value, nodes] : by_value) {
+    groups.push_back(absl::StrCat(value, " on ", cluster.Names(nodes)));
+    if (value == common || shared.needs_restart) continue;
+    for (const NodeIndex node : nodes)
+      commands.push_back(cluster.Command(node, absl::StrCat("CONFIG SET ", shared.name, " ", common)));
+  }
+  out->push_back({kRisk, "unequal-setting", absl::StrCat(shared.name, " differs: ", absl::StrJoin(groups, "; ")),
+                  absl::StrCat("Put one value, such as ", common, ", in every configuration file, and ",
+                               shared.needs_restart ? "restart the changed nodes one at a time." : "apply it."),
+                  std::move(commands), shared.may_lose});
+}
+
+void CheckCertificate(const Cluster& cluster, NodeIndex node, int64_t now_seconds, Findings* out) {
+  const std::string& directive = cluster.account(node)->certificate_directive();
+  const int64_t expiry = cluster.account(node)->certificate_expiry_unix_seconds();
+  if (!IsPlainWord(directive) || expiry >= now_seconds + kCertificateWarningDays * kDaySeconds) return;
+  const bool expired = expiry <= now_seconds;
+  out->push_back(
+      {expired ? kProblem : kRisk,
+       "certificate-expiry",
+       absl::StrCat("The ", directive, " certificate of ", cluster.Name(node),
+                    expired ? " has expired" : absl::StrCat(" expires in ", (expiry - now_seconds) / 3600, " h")),
+       "Renew the certificate and reload it. The path may stay the same.",
+       {cluster.Command(node, absl::StrCat("CONFIG SET ", directive, " NEW_FILE"))}});
+}
+
+void CheckStatus(const Cluster& cluster, NodeIndex node, Findings* out) {
+  const proto::Account& account = *cluster.account(node);
+  const auto add = [&](Finding::Severity severity, const char* code, const std::string& text, const char* fix,
+                       const char* words) {
+    out->push_back({severity, code, absl::StrCat(cluster.Name(node), " ", text), fix, {cluster.Command(node, words)}});
+  };
+  // Findings that would only repeat an outage are left out.
+  const bool slots_missing = cluster.topology().version != 0 && cluster.topology().slots_assigned < kSlots;
+  const bool primary_down = !cluster[node].primary && !cluster.IsUp(cluster[node].primary_index);
+  if (!account.not_ready().empty() && !slots_missing) {
+    add(kRisk, "not-ready", "is not ready: " + account.not_ready(), "Wait, and check its progress.",
+        "INFO persistence replication");
+  } else if (account.data_age_ms() > kSilentPrimaryMs && !primary_down) {
+    add(kRisk, "replication-stalled",
+        absl::StrCat("has not heard from its primary for ", account.data_age_ms() / 1000, " s"),
+        "Check the network, masterauth and the TLS settings. The replica shows its last error.", "INFO replication");
+  }
+  if (NearLimit(account.data(), account.max_memory())) {
+    add(kRisk, "memory-limit", "uses at least 90% of maxmemory",
+        "Unless eviction is intended, add a shard, or raise the limit if the machine has room.",
+        "CONFIG SET maxmemory NEW_LIMIT");
+  }
+  if (NearLimit(account.clients(), account.max_clients())) {
+    add(kRisk, "client-limit", absl::StrCat("has ", account.clients(), " of ", account.max_clients(), " clients"),
+        "Close unused connections, or raise the limit.", "CONFIG SET maxclients NEW_LIMIT");
+  }
+  if (cluster.topology().ok && account.linked() + 1 < account.members()) {
+    add(kNote, "links-missing",
+        absl::StrCat("has bus links to ", account.linked(), " of ", account.members() - 1, " other nodes"),
+        "Check that it can reach the bus port of every node.", "CLUSTER NODES");
+  }
+}
+
+}  // namespace
+
+void CheckNodes(const Cluster& cluster, int64_t unix_ms, Findings* out) {
+  for (const SharedSetting& shared : kSharedSettings) CheckSetting(cluster, shared, out);
+  Nodes silent;
+  std::set<std::string> versions;
+  for (const NodeIndex node : cluster.Up(cluster.members())) {
+    if (cluster.account(node) == nullptr) {
+      silent.push_back(node);
+      continue;
+    }
+    versions.insert(cluster.account(node)->version());
+    CheckCertificate(cluster, node, unix_ms / 1000, out);
+    CheckStatus(cluster, node, out);
+  }
+  if (!silent.empty()) {
+    out->push_back({kNote,
+                    "no-status",
+                    "No status from " + cluster.Names(silent),
+                    "Check whether the node is stopped, busy or running an older version.",
+                    {cluster.Command(silent[0], "INFO server")}});
+  }
+  if (versions.size() > 1) {
+    out->push_back({kNote, "mixed-versions", "Nodes run different versions: " + absl::StrJoin(versions, ", "),
+                    "Complete the upgrade or the rollback."});
+  }
+}
+
+}  // namespace skein::bus::diagnosis

@@ -1,0 +1,190 @@
+// Unreachable nodes and unserved slots.
+#include <algorithm>
+#include <string>
+#include <tuple>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "bus/diagnosis_checks.h"
+
+namespace skein::bus::diagnosis {
+namespace {
+
+constexpr char kLostNode[] = "ops/runbooks/lost-node.md";
+constexpr char kLostShard[] = "ops/runbooks/lost-shard.md";
+constexpr char kLostMajority[] = "ops/runbooks/lost-majority.md";
+constexpr char kSplitBrain[] =
+    " If the unreachable nodes are still running behind a network partition, both sides may accept writes, and the "
+    "writes of one side are lost. Stop those nodes first.";
+
+std::string Forget(const Cluster& cluster, NodeIndex on, NodeIndex gone) {
+  return cluster.Command(on, "CLUSTER FORGET " + cluster[gone].id());
+}
+
+// The reachable primary that should receive slots without an owner; kNobody if there is none.
+NodeIndex SlotRecipient(const Cluster& cluster) {
+  Nodes primaries = cluster.Up(cluster.owners());
+  if (primaries.empty())
+    primaries = Where(cluster.Up(cluster.members()), [&](NodeIndex node) { return cluster[node].primary; });
+  if (primaries.empty()) return kNobody;
+  return std::ranges::min(primaries, {},
+                          [&](NodeIndex node) { return std::tie(cluster[node].slot_count, cluster[node].id()); });
+}
+
+std::string AddSlots(const Cluster& cluster, NodeIndex on, const std::vector<SlotRange>& slots) {
+  std::string words = "CLUSTER ADDSLOTSRANGE";
+  for (const SlotRange& range : slots) absl::StrAppend(&words, " ", range.first, " ", range.last);
+  return cluster.Command(on, words);
+}
+
+void CheckState(const Cluster& cluster, Findings* out) {
+  if (!cluster.topology().ok) {
+    out->push_back({kProblem,
+                    "cluster-down",
+                    "The cluster is down: " + cluster.topology().why_not_ok,
+                    "Resolve the other findings. If there are none, read the recent events.",
+                    {cluster.Command(0, "CLUSTER EVENTS")}});
+    return;
+  }
+  for (const NodeIndex node : cluster.members()) {
+    const proto::Account* const account = cluster.account(node);
+    if (node == 0 || account == nullptr || account->fail_reason().empty()) continue;
+    out->push_back({kProblem,
+                    "cluster-down",
+                    absl::StrCat(cluster.Name(node), " considers the cluster down: ", account->fail_reason()),
+                    "Ask that node for its diagnosis.",
+                    {cluster.Command(node, "CLUSTER DOCTOR")}});
+  }
+}
+
+Finding LostShard(const Cluster& cluster, NodeIndex primary) {
+  Nodes lost = cluster.replicas(primary);
+  lost.push_back(primary);
+  Finding finding{
+      kProblem,
+      "shard-down",
+      absl::StrCat("Every node of a shard with ", cluster[primary].slot_count,
+                   " slots is unreachable: ", cluster.Names(lost)),
+      "Restart one of them with its data directory. Only if all copies are gone, assign the slots to another primary.",
+      {},
+      absl::StrCat("ALL KEYS in these slots.", kSplitBrain),
+      kLostShard};
+  if (const NodeIndex recipient = SlotRecipient(cluster); recipient != kNobody) {
+    for (const NodeIndex node : lost) finding.commands.push_back(Forget(cluster, recipient, node));
+    finding.commands.push_back(AddSlots(cluster, recipient, cluster[primary].slots));
+  }
+  return finding;
+}
+
+// `replicas` are reachable, and there is at least one.
+Finding LostPrimary(const Cluster& cluster, NodeIndex primary, const Nodes& replicas) {
+  const NodeIndex best = std::ranges::max(replicas, {}, [&](NodeIndex node) {
+    return std::tuple(cluster.IsSynced(node), cluster[node].offset, cluster[node].id());
+  });
+  const std::string down = absl::StrCat("Primary ", cluster.Name(primary), " is unreachable");
+  const std::string fix =
+      "Restart the primary with its data directory. If you cannot, promote its most up-to-date replica.";
+  std::string loss = absl::StrCat("Writes that ", cluster.Name(best), " has not received.");
+  if (!cluster.IsSynced(best))
+    loss += " It has not completed a synchronization, so ANY OR ALL KEYS of the shard may be missing.";
+  if (!cluster.HasMajority(primary)) {
+    return {kProblem,
+            "failover-without-majority",
+            down + ", and too few voters are left to elect a replica",
+            fix,
+            {cluster.Command(best, "CLUSTER FAILOVER TAKEOVER")},
+            loss + kSplitBrain,
+            kLostMajority};
+  }
+  const auto declines = [&](NodeIndex node) {
+    return cluster.account(node) != nullptr && !cluster.account(node)->why_not_candidate().empty();
+  };
+  if (std::ranges::all_of(replicas, declines)) {
+    return {kProblem,
+            "failover-blocked",
+            absl::StrCat(down, ", and ", cluster.Name(best),
+                         " does not stand for election: ", cluster.account(best)->why_not_candidate()),
+            fix,
+            {cluster.Command(best, "CLUSTER FAILOVER FORCE")},
+            loss,
+            kLostNode};
+  }
+  return {kProblem,
+          "failover-pending",
+          down + "; an automatic failover is expected",
+          "Wait two node timeouts. If no replica is elected, read its events.",
+          {cluster.Command(best, "CLUSTER EVENTS")},
+          loss,
+          kLostNode};
+}
+
+// A reachable primary cannot write because replicas that vote for it are gone. Adds them to `reported`.
+void CheckWitnesses(const Cluster& cluster, NodeIndex primary, Nodes* reported, Findings* out) {
+  if (cluster.HasMajority(primary)) return;
+  const Nodes gone = cluster.Down(cluster.Voters(primary));
+  // Lost owners have findings of their own, which must be resolved first.
+  if (gone.empty() || std::ranges::any_of(gone, [&](NodeIndex node) { return cluster[node].slot_count != 0; })) return;
+  Finding finding{kProblem,
+                  "voters-down",
+                  absl::StrCat("Primary ", cluster.Name(primary),
+                               " has no majority, because these voters are unreachable: ", cluster.Names(gone)),
+                  "Restart one of them. If they are gone for good, remove them.",
+                  {},
+                  absl::StrCat("Nothing, unless one of them was promoted in the meantime.", kSplitBrain),
+                  kLostMajority};
+  for (const NodeIndex node : gone) finding.commands.push_back(Forget(cluster, primary, node));
+  reported->insert(reported->end(), gone.begin(), gone.end());
+  out->push_back(std::move(finding));
+}
+
+void CheckCoverage(const Cluster& cluster, Findings* out) {
+  const Topology& topology = cluster.topology();
+  if (topology.slots_assigned == kSlots) return;
+  std::vector<SlotRange> gaps;
+  for (uint32_t i = 0; i < kSlots; ++i) {
+    if (topology.owner[i] != kNobody) continue;
+    const auto slot = static_cast<uint16_t>(i);
+    if (gaps.empty() || gaps.back().last + 1 != slot) gaps.push_back({slot, slot});
+    gaps.back().last = slot;
+  }
+  Finding finding{
+      kProblem,
+      "slots-unassigned",
+      absl::StrCat(kSlots - topology.slots_assigned, " slots have no owner"),
+      "If this node has yet to join or form its cluster, wait or use CLUSTER MEET. Otherwise assign the slots.",
+      {},
+      "Any keys that another node still holds in these slots.",
+      kLostShard};
+  if (const NodeIndex recipient = SlotRecipient(cluster); recipient != kNobody)
+    finding.commands.push_back(AddSlots(cluster, recipient, gaps));
+  out->push_back(std::move(finding));
+}
+
+}  // namespace
+
+void CheckOutages(const Cluster& cluster, Findings* out) {
+  CheckState(cluster, out);
+  Nodes reported;
+  for (const NodeIndex primary : cluster.Down(cluster.owners())) {
+    const Nodes& replicas = cluster.replicas(primary);
+    const Nodes reachable = cluster.Up(replicas);
+    out->push_back(reachable.empty() ? LostShard(cluster, primary) : LostPrimary(cluster, primary, reachable));
+    // An unreachable replica may hold the best copy, so it is not offered for removal by itself.
+    reported.insert(reported.end(), replicas.begin(), replicas.end());
+    reported.push_back(primary);
+  }
+  for (const NodeIndex primary : cluster.Up(cluster.owners())) CheckWitnesses(cluster, primary, &reported, out);
+  CheckCoverage(cluster, out);
+  for (const NodeIndex node : cluster.Down(cluster.members())) {
+    if (std::ranges::count(reported, node) != 0) continue;
+    out->push_back({kRisk,
+                    "node-down",
+                    cluster.Name(node) + (cluster[node].fail ? " has failed" : " is unreachable"),
+                    "Restart it. If it is gone for good, remove it.",
+                    {Forget(cluster, 0, node)},
+                    "Nothing, provided that the node is stopped. It owns no slots.",
+                    kLostNode});
+  }
+}
+
+}  // namespace skein::bus::diagnosis

@@ -1,0 +1,191 @@
+#include "bus/diagnosis.h"
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "proto/bus.pb.h"
+
+namespace skein::bus {
+namespace {
+
+class Diagnosis : public testing::Test {
+ protected:
+  using Lines = std::vector<std::string>;
+  static constexpr int64_t kNow = 1'000'000'000;  // seconds
+
+  // Node i has ID "n<i>" and port 7000 + i. Replica i follows primary i % primaries. `zones` has one letter per node.
+  void Make(uint32_t primaries, uint32_t total, const std::string& zones = "") {
+    topology_ = {};
+    topology_.version = 1;
+    topology_.ok = true;
+    topology_.slots_assigned = kSlots;
+    accounts_.assign(total, {});
+    for (uint32_t i = 0; i < total; ++i) {
+      TopologyNode& node = topology_.nodes.emplace_back();
+      node.SetIdentity({Id(i), "", "h", "", zones.empty() ? "" : zones.substr(i, 1)});
+      node.port = static_cast<uint16_t>(7000 + i);
+      node.primary = i < primaries;
+      if (node.primary) {
+        node.slots = {{static_cast<uint16_t>(i * 10), static_cast<uint16_t>(i * 10 + 9)}};
+        node.slot_count = 10;
+      } else {
+        node.primary_index = static_cast<NodeIndex>(i % primaries);
+      }
+    }
+  }
+  static std::string Id(uint32_t node) { return std::string("n").append(std::to_string(node)); }
+  static std::string On(int node, const std::string& words) {
+    return "redis-cli -h h -p " + std::to_string(7000 + node) + " " + words;
+  }
+  void Lose(const std::vector<size_t>& nodes) {
+    for (const size_t node : nodes) topology_.nodes[node].pfail = true;
+  }
+  void Set(size_t node, const char* name, const char* value) {
+    proto::Account::Setting* const setting = accounts_[node].add_setting();
+    setting->set_name(name);
+    setting->set_value(value);
+  }
+  std::vector<Finding> All() const {
+    std::vector<const proto::Account*> accounts(topology_.nodes.size());
+    for (size_t i = 0; i < accounts_.size(); ++i) accounts[i] = &accounts_[i];
+    return Diagnose(topology_, accounts, kNow * 1000);
+  }
+  Lines Codes() const {
+    Lines codes;
+    for (const Finding& finding : All()) codes.push_back(finding.code);
+    return codes;
+  }
+  Finding First() const { return All().at(0); }
+
+  Topology topology_;
+  std::vector<proto::Account> accounts_;
+};
+
+TEST_F(Diagnosis, FindsNothingInAHealthyClusterOrAStandaloneNode) {
+  Make(3, 6, "abcbca");
+  EXPECT_EQ(Codes(), Lines{});
+  Make(1, 1);
+  topology_.version = 0;
+  EXPECT_EQ(Codes(), Lines{});
+}
+
+TEST_F(Diagnosis, EscalatesFromWaitingToForceToTakeover) {
+  Make(3, 9);
+  Lose({1});
+  topology_.nodes[4].offset = 9;
+  accounts_[4].set_why_not_candidate("too old");
+  EXPECT_EQ(Codes(), Lines{"failover-pending"});
+  accounts_[7].set_why_not_candidate("too old");
+  EXPECT_EQ(First().commands, Lines{On(4, "CLUSTER FAILOVER FORCE")});
+  Lose({2});
+  EXPECT_EQ(First().commands, Lines{On(4, "CLUSTER FAILOVER TAKEOVER")});
+  EXPECT_NE(First().may_lose.find("partition"), std::string::npos);
+}
+
+TEST_F(Diagnosis, PrefersACompleteCopyAndWarnsOfAnIncompleteOne) {
+  Make(3, 9);
+  Lose({1, 2});
+  topology_.nodes[7].offset = 9;
+  accounts_[7].set_data_age_ms(-1);
+  EXPECT_EQ(First().commands, Lines{On(4, "CLUSTER FAILOVER TAKEOVER")});
+  EXPECT_EQ(First().may_lose.find("ALL KEYS"), std::string::npos);
+  Lose({4});
+  EXPECT_NE(First().may_lose.find("ALL KEYS"), std::string::npos);
+  EXPECT_EQ(Codes(), Lines(2, "failover-without-majority")) << "the better copy must not be offered for removal";
+}
+
+TEST_F(Diagnosis, ReassignsALostShard) {
+  Make(3, 6);
+  Lose({1, 4});
+  EXPECT_EQ(Codes(), Lines{"shard-down"});
+  EXPECT_EQ(First().commands,
+            (Lines{On(0, "CLUSTER FORGET n4"), On(0, "CLUSTER FORGET n1"), On(0, "CLUSTER ADDSLOTSRANGE 10 19")}));
+  EXPECT_TRUE(First().may_lose.starts_with("ALL KEYS"));
+}
+
+TEST_F(Diagnosis, ListsUnassignedRanges) {
+  Make(3, 6);
+  for (const size_t slot : {0u, 1u, 16383u}) topology_.owner[slot] = kNobody;
+  topology_.slots_assigned -= 3;
+  EXPECT_EQ(First().commands, Lines{On(0, "CLUSTER ADDSLOTSRANGE 0 1 16383 16383")});
+}
+
+TEST_F(Diagnosis, CountsReplicasThatVote) {
+  Make(1, 3);
+  topology_.electorates = {{0, {0, 1, 2}}};
+  Lose({1});
+  EXPECT_EQ(Codes(), Lines{"node-down"});
+  Lose({2});
+  EXPECT_EQ(Codes(), (Lines{"voters-down", "no-replica"}));
+  topology_.electorates[0].voters[2] = kNobody;
+  EXPECT_EQ(First().commands, Lines{On(0, "CLUSTER FORGET n1")});
+}
+
+TEST_F(Diagnosis, WarnsWhenNoFailoverIsPossible) {
+  Make(1, 2);
+  EXPECT_EQ(Codes(), Lines{"too-few-voters"});
+  Make(3, 6);
+  topology_.nodes[5].no_failover = true;
+  EXPECT_EQ(Codes(), Lines{"failover-disabled"});
+}
+
+TEST_F(Diagnosis, OffersOnlyAnEmptyNodeAsAReplica) {
+  Make(3, 6);
+  topology_.nodes[5].primary = true;
+  EXPECT_EQ(First().commands, Lines{On(5, "CLUSTER REPLICATE n2")});
+  accounts_[5].set_keys(1);
+  EXPECT_EQ(First().commands[0], On(2, "CLUSTER MEET NEW_HOST NEW_PORT"));
+}
+
+TEST_F(Diagnosis, SpreadsVotersOnlyWhereThatHelps) {
+  Make(3, 6, "aabbca");
+  EXPECT_EQ(Codes(), Lines{"majority-in-one-zone"});
+  EXPECT_EQ(First().commands, Lines{On(4, "CLUSTER FAILOVER")});
+  Make(3, 6, "aabbba");
+  EXPECT_EQ(First().commands, Lines{});
+  Make(4, 8, "aabcbcaa");
+  EXPECT_EQ(Codes(), Lines{"majority-in-one-zone"}) << "half of the voters is enough to block";
+  Make(3, 6, "abcaca");
+  EXPECT_EQ(Codes(), Lines{"shard-in-one-zone"});
+}
+
+TEST_F(Diagnosis, ComparesSettingsAndKeepsShellSyntaxOutOfCommands) {
+  Make(3, 6);
+  Set(0, "appendonly", "yes");
+  Set(3, "appendonly", "no");
+  for (const size_t node : {1u, 2u}) Set(node, "appendonly", "a;b");
+  EXPECT_EQ(First().commands, Lines{On(3, "CONFIG SET appendonly yes")});
+}
+
+TEST_F(Diagnosis, WarnsTwoWeeksBeforeACertificateExpires) {
+  Make(3, 6);
+  accounts_[1].set_certificate_directive("tls-cert-file");
+  accounts_[1].set_certificate_expiry_unix_seconds(kNow + int64_t{14} * 86400);
+  EXPECT_EQ(Codes(), Lines{});
+  accounts_[1].set_certificate_expiry_unix_seconds(kNow + 7200);
+  EXPECT_EQ(First().text, "The tls-cert-file certificate of h:7001 expires in 2 h");
+  accounts_[1].set_certificate_expiry_unix_seconds(kNow);
+  EXPECT_EQ(First().severity, Finding::Severity::kProblem);
+}
+
+TEST_F(Diagnosis, ReportsNodeStatusBySeverity) {
+  Make(3, 6);
+  accounts_[0].set_members(6);
+  accounts_[0].set_version("9");
+  accounts_[1].set_data(90);
+  accounts_[1].set_max_memory(100);
+  accounts_[2].set_clients(9);
+  accounts_[2].set_max_clients(10);
+  accounts_[3].set_not_ready("loading");
+  accounts_[4].set_data_age_ms(9000);
+  accounts_[4].set_fail_reason("cut off");
+  accounts_.pop_back();
+  EXPECT_EQ(Codes(), (Lines{"cluster-down", "memory-limit", "client-limit", "not-ready", "replication-stalled",
+                            "links-missing", "no-status", "mixed-versions"}));
+}
+
+}  // namespace
+}  // namespace skein::bus

@@ -1,0 +1,183 @@
+"""CLUSTER DOCTOR names each outage, and both its commands and those of the runbooks end it."""
+
+import contextlib
+import pathlib
+import shutil
+from typing import Any, Callable
+
+import pytest
+import redis
+
+import harness
+import process
+import resp
+import runbooks
+from conftest import skein_only
+from replicas import linked
+from test_groups import make_groups as make_groups_fixture
+from test_groups import view
+from test_tls import Site
+
+pytestmark = skein_only
+make_groups = make_groups_fixture
+
+PATIENCE = 60
+KEYS = ("b", "c", "a")  # one in each third of the slots
+Factory = Callable[..., Any]
+Finding = dict[bytes, Any]
+
+
+def findings(node: harness.Node, code: str = "") -> list[Finding]:
+    found = [dict(zip(entry[::2], entry[1::2])) for entry in node.call("CLUSTER", "DOCTOR")]
+    return [finding for finding in found if code in ("", finding[b"code"].decode())]
+
+
+def await_findings(node: harness.Node, code: str, count: int = 1) -> list[Finding]:
+    found: list[Finding] = []
+
+    def reported() -> bool:
+        found[:] = findings(node, code)
+        return len(found) == count
+
+    assert process.wait_until(reported, PATIENCE), findings(node)
+    return found
+
+
+def apply(finding: Finding) -> None:
+    for command in finding[b"commands"]:
+        assert harness.run(command.decode().split()).stdout.strip() == "OK", command
+
+
+def await_writable(node: harness.Node, key: str) -> None:
+    def writes() -> bool:
+        with contextlib.suppress(resp.Error):
+            return bool(node.call("SET", "{%s}probe" % key, 1) == b"OK")
+        return False
+
+    assert process.wait_until(writes, PATIENCE), findings(node)
+
+
+def fill(groups: list[tuple[harness.Node, list[harness.Node]]]) -> None:
+    """Writes a key to every node, once the voters are settled."""
+    harness.await_voters([node for primary, replicas in groups for node in (primary, *replicas)])
+    for key, (primary, replicas) in zip(KEYS, groups):
+        await_writable(primary, key)
+        with primary.client(PATIENCE) as client:
+            client.call("SET", key, "kept")
+            assert client.call("WAIT", len(replicas), 0) == len(replicas)
+
+
+def fill_in(page: runbooks.Page, **values: object) -> runbooks.Page:
+    for name, value in values.items():
+        page.substitute(name, str(value))
+    return page
+
+
+def test_lost_node(make_groups: Factory, make_node: Factory, make_sandbox: Factory) -> None:
+    groups = make_groups((1, 0, 0), cluster_replica_no_failover="yes")
+    fill(groups)
+    (lost, (replica,)), (other, _), _ = groups
+    new, sandbox = make_node().start(), make_sandbox()
+    page = fill_in(runbooks.Page("lost-node"), SURVIVOR_PORT=replica.port, LOST_ID=lost.node_id(),
+                   NEW_HOST="127.0.0.1", NEW_PORT=new.port, PRIMARY_ID=replica.node_id())
+    lost.kill()
+    (finding,) = await_findings(other, "failover-blocked")
+    assert finding[b"commands"] == [b"redis-cli -h 127.0.0.1 -p %d CLUSTER FAILOVER FORCE" % replica.port]
+    other.await_state("fail")
+    with redis.Redis("127.0.0.1", other.port) as client:
+        assert "failed" in client.execute_command("CLUSTER INFO")["cluster_fail_reason"]
+    page.expect(sandbox, page.run(sandbox, 2))
+    await_writable(replica, "b")
+    await_findings(replica, "node-down")
+    page.run(sandbox, 2)
+    assert process.wait_until(lambda: replica.node_id() in view(new), PATIENCE)
+    page.run(sandbox)
+    page.finish()
+    assert process.wait_until(lambda: linked(new), PATIENCE)
+    assert replica.call("GET", "b") == b"kept"
+    await_findings(other, "node-down", 0)
+
+
+def test_lost_shard(make_groups: Factory, make_node: Factory, make_sandbox: Factory) -> None:
+    groups = make_groups((1, 0, 0))
+    fill(groups)
+    (lost, (replica,)), (survivor, _), (third, _) = groups
+    backup, sandbox = make_node(cluster_enabled="no"), make_sandbox()
+    lost.call("SAVE")
+    shutil.copy(lost.folder / "dump.rdb", backup.folder)
+    page = fill_in(runbooks.Page("lost-shard"), SURVIVOR_HOST="127.0.0.1", SURVIVOR_PORT=survivor.port,
+                   LOST_PRIMARY_ID=lost.node_id(), LOST_REPLICA_ID=replica.node_id(), FIRST_SLOT=0,
+                   LAST_SLOT=harness.spread(3)[0][1], BACKUP_HOST="127.0.0.1", BACKUP_PORT=backup.start().port)
+    replica.kill()
+    lost.kill()
+    assert page.quotes(await_findings(survivor, "shard-down")[0][b"text"].decode())
+    survivor.await_state("fail")
+    page.run(sandbox)
+    await_writable(survivor, "c")
+    page.run(sandbox, 2)
+    harness.await_whole([survivor, third])
+    await_writable(survivor, "b")
+    assert survivor.call("GET", "b") is None
+    page.run(sandbox)
+    page.finish()
+    assert survivor.call("GET", "b") == survivor.call("GET", "c") == b"kept"
+
+
+@pytest.mark.core
+def test_lost_majority(make_groups: Factory, make_sandbox: Factory) -> None:
+    pair, trio, sandbox = make_groups((1,)), make_groups((2,)), make_sandbox()
+    fill(pair)
+    fill(trio)
+    (lost, (replica,)), (primary, voters) = pair[0], trio[0]
+    await_findings(primary, "", 0)
+    assert primary.cluster_info()["cluster_fail_reason"] == "none"
+    page = fill_in(runbooks.Page("lost-majority"), REPLICA_PORT=replica.port, PRIMARY_PORT=primary.port,
+                   FIRST_LOST_ID=voters[0].node_id(), SECOND_LOST_ID=voters[1].node_id())
+    for node in (lost, *voters):
+        node.kill()
+    for node, code in ((replica, "failover-without-majority"), (primary, "voters-down")):
+        assert page.quotes(await_findings(node, code)[0][b"text"].decode())
+        node.await_state("fail")
+        assert "CLUSTER DOCTOR" in node.cluster_info()["cluster_fail_reason"]
+        page.run(sandbox)
+        await_writable(node, "b")
+        assert node.call("GET", "b") == b"kept"
+    page.finish()
+
+
+@pytest.mark.parametrize("replicas", [(1, 1, 0), (1, 0, 0), (0, 0, 0)], ids=str)
+def test_advice_recovers_from_two_lost_primaries(make_groups: Factory, replicas: tuple[int, ...]) -> None:
+    groups = make_groups(replicas)
+    fill(groups)
+    survivor = groups[2][0]
+    for primary, _ in groups[:2]:
+        primary.kill()
+    for finding in (await_findings(survivor, "failover-without-majority", sum(replicas)) +
+                    await_findings(survivor, "shard-down", 2 - sum(replicas))):
+        apply(finding)
+    for key, (primary, its) in zip(KEYS, groups):
+        owner = its[0] if its else survivor
+        await_writable(owner, key)
+        assert owner.call("GET", key) == (b"kept" if its or primary is survivor else None)
+
+
+@pytest.mark.core
+def test_advice_equalizes_settings(make_cluster: Factory) -> None:
+    nodes = make_cluster(3)
+    nodes[2].call("CONFIG", "SET", "cluster-node-timeout", 9000, "cluster-require-full-coverage", "no",
+                  "cluster-allow-reads-when-down", "yes", "cluster-replica-validity-factor", 0, "appendfsync", "no",
+                  "min-replicas-to-write", 1, "maxmemory", "1gb", "maxmemory-policy", "allkeys-lru")
+    for finding in await_findings(nodes[0], "unequal-setting", 8):
+        apply(finding)
+    await_findings(nodes[0], "unequal-setting", 0)
+
+
+def test_a_renewed_certificate_counts_once_it_is_loaded(make_node: Factory, tmp_path: pathlib.Path) -> None:
+    site = Site(tmp_path / "site")
+    site.issue("node", days=1)
+    node = make_node(cluster_bootstrap="yes", **site.directives(harness.free_port())).start()
+    site.issue("node", days=90)
+    assert b"tls-cert-file" in await_findings(node, "certificate-expiry")[0][b"text"]
+    node.call("CONFIG", "SET", "tls-cert-file", site.path("node.crt"))
+    # The authority is valid for two days, so it expires next.
+    assert process.wait_until(lambda: b"tls-ca" in await_findings(node, "certificate-expiry")[0][b"text"], PATIENCE)
