@@ -1,7 +1,6 @@
 // The table `redis`, which is also `server`.
-// Source: the Redis documentation, "Redis Lua API reference"; errors as redis-server 7.0.15 words them.
+// Source: the Redis documentation, "Redis Lua API reference"; errors as Redis 8.8 words them.
 #include <algorithm>
-#include <charconv>
 #include <string>
 #include <utility>
 
@@ -10,6 +9,7 @@
 #include "node/scripting/replies.h"
 #include "node/scripting/source.h"
 #include "node/scripting/state.h"
+#include "node/util/numbers.h"
 #include "node/util/words.h"
 #include "node/version.h"
 
@@ -29,13 +29,9 @@ int Raise(lua_State* lua, std::string_view text) {
 
 // ---- Commands ------------------------------------------------------------------------------------------------------
 
-// As printf's %.17g, which loses nothing; Lua's own form has 14 digits.
-std::string_view Spell(double number, std::array<char, 32>& room) {
-  const int64_t whole = Truncate(number);
-  const bool plain = whole != 0 && static_cast<double>(whole) == number && std::fabs(number) < 1e17;
-  char* const end = room.data() + room.size();
-  return {room.data(), plain ? std::to_chars(room.data(), end, whole).ptr
-                             : std::to_chars(room.data(), end, number, std::chars_format::general, 17).ptr};
+// The shortest text that reads back as the same number; Lua's own form has only 14 digits. -0 is the integer 0.
+std::string_view Spell(double number, std::array<char, kDoubleRoom>& room) {
+  return {room.data(), FormatDouble(number == 0 ? 0 : number, room.data())};
 }
 
 // The arguments become state.words. Returns what is wrong with them, or null.

@@ -15,13 +15,14 @@ constexpr double kScalarBytes = 24;  // a number, with what stands between value
 constexpr double kEscapeBytes = 6;   // of one byte in a string
 constexpr double kNullBytes = 5;
 
-// Whether cjson, as it is set, fills the gaps of such an array with null.
-bool FillsGaps(lua_State* lua, double highest, double count) {
+// An upper bound for the length of the array that cjson makes of a table, filling the gaps with null. A highest index
+// that is too sparse does not rule an array out: cjson keeps it in an int, and after an overflow uses a lower one.
+double MaxArrayLength(lua_State* lua, double highest, double count) {
   lua_getfield(lua, LUA_ENVIRONINDEX, "encode_sparse_array");
   lua_call(lua, 0, 3);
   const double ratio = lua_tonumber(lua, -2), safe = lua_tonumber(lua, -1);
   lua_pop(lua, 3);
-  return ratio == 0 || highest <= count * ratio || highest <= safe;
+  return ratio == 0 ? highest : std::min(highest, std::max(count * ratio, safe));
 }
 
 double BytesOf(lua_State* lua, int index) {
@@ -43,7 +44,7 @@ void Measure(lua_State* lua, int depth, double* bytes) {
       *bytes += BytesOf(lua, -2);
       Measure(lua, depth + 1, bytes);
     }
-    if (highest > count && FillsGaps(lua, highest, count)) *bytes += highest * kNullBytes;
+    if (highest > count) *bytes += MaxArrayLength(lua, highest, count) * kNullBytes;
   }
   if (*bytes > kMaxEncoded) luaL_error(lua, "Cannot serialise, the value is too large");
 }
@@ -74,7 +75,7 @@ void PushJson(lua_State* lua) {
   Guard(lua, "encode", Encode);
   Guard(lua, "decode", Decode);
   SetFunction(lua, "new", New);
-  // For FillsGaps, where no script can replace it.
+  // For MaxArrayLength, where no script can replace it.
   lua_getfield(lua, -1, "encode");
   lua_newtable(lua);
   lua_getfield(lua, -3, "encode_sparse_array");

@@ -7,6 +7,7 @@
 #include "node/scripting/replies.h"
 #include "node/scripting/sandbox.h"
 #include "node/scripting/state.h"
+#include "node/scripting/string_table.h"
 
 namespace skein::node {
 
@@ -150,6 +151,7 @@ Vm::Vm(Kind kind) : kind_(kind), state_(std::make_unique<lua::State>()) {
   };
   lua_State* const lua = state_->main = CHECK_NOTNULL(lua_newstate(resize, state_.get()));
   lua_atpanic(lua, [](lua_State* state) -> int { LOG(FATAL) << "Lua: " << lua::ToText(state, -1); });
+  lua::CheckStringTable(lua);
   lua::PushSandbox(lua);
   lua::Guard(lua, "xpcall", lua::Xpcall);
   lua::PushRunningApi(lua, kind);

@@ -2,6 +2,7 @@
 // redis-server in tests/e2e/test_scripts_compared.py.
 #include <string>
 
+#include "absl/strings/str_cat.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "node/scripting/function_cache.h"
@@ -63,6 +64,50 @@ TEST_F(Sandbox, MemoryHasALimitAndComesBack) {
   EXPECT_THAT(Eval(shared + "return cjson.encode(t)"), HasSubstr("too large"));
   EXPECT_THAT(Eval("local j = cjson.new() j.encode_sparse_array(false, 0) return j.encode({[2e9] = 1})"),
               HasSubstr("too large"));
+}
+
+TEST_F(Sandbox, AnIndexBeyondIntDoesNotHideAHugeJsonArray) {
+  for (const std::string settings : {"false, 2, 2^31 - 1", "true, 1e9, 10"}) {
+    for (const std::string table : {"{[2^40] = 1, [2e9] = 1}", "{[2e9] = 1, [2^40] = 1}", "{[1/0] = 1, [2e9] = 1}"}) {
+      EXPECT_THAT(Eval(absl::StrCat("local j = cjson.new() j.encode_sparse_array(", settings, ") j.encode", table)),
+                  HasSubstr("too large"));
+    }
+  }
+}
+
+// Keys with equal hashes form one chain, so `pairs` returns them in the same order whatever their other bytes are.
+TEST_F(Sandbox, EveryByteOfALongStringIsHashed) {
+  EXPECT_EQ(Eval(R"(
+    local function order(size, at, first)
+      local t, values = {}, {}
+      for i = 1, 16 do t[('x'):rep(at - 1) .. string.char(first + i) .. ('x'):rep(size - at)] = i end
+      for _, i in pairs(t) do values[#values + 1] = i end
+      return table.concat(values, ' ')
+    end
+    local ignored = 0
+    for _, size in ipairs{31, 32, 100} do
+      for at = 1, size do
+        if order(size, at, 0) == order(size, at, 101) then ignored = ignored + 1 end
+      end
+    end
+    return ignored)"),
+            ":0\r\n");
+}
+
+TEST_F(Sandbox, LongStringsThatAreCreatedAgainDuringACollectionSurviveIt) {
+  EXPECT_EQ(Eval(R"(
+    local prefix, kept = ('x'):rep(40), {}
+    for i = 1, 2000 do local garbage = prefix .. i end
+    for round = 1, 3 do
+      kept = {}
+      for i = 1, 2000 do
+        kept[i] = prefix .. i
+        collectgarbage('step', 0)
+      end
+      for i = 1, 2000 do assert(kept[i] == prefix .. i and tonumber(kept[i]:sub(41)) == i) end
+    end
+    return #kept)"),
+            ":2000\r\n");
 }
 
 TEST_F(Sandbox, WhatWouldCrashLuaIsAnError) {

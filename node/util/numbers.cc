@@ -78,7 +78,7 @@ bool ParseDouble(std::string_view text, double* value) {
 size_t FormatDouble(double value, char* text) {
   char* const room_end = text + kDoubleRoom;
   constexpr double kMostInteger = 0x1p62;
-  if (value > -kMostInteger && value < kMostInteger && value == std::trunc(value) &&
+  if (value >= -kMostInteger && value <= kMostInteger && value == std::trunc(value) &&
       !(value == 0 && std::signbit(value))) {
     return static_cast<size_t>(std::to_chars(text, room_end, static_cast<int64_t>(value)).ptr - text);
   }

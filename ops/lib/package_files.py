@@ -151,6 +151,10 @@ def owners(paths: list[pathlib.Path]) -> dict[pathlib.Path, str]:
     return found
 
 
+# Packages whose code is inside the programs, where ldd does not show it.
+STATICALLY_LINKED = {"liblua5.1-0"}
+
+
 @functools.cache
 def libraries(programs: tuple[pathlib.Path, ...]) -> list[Library]:
     """All that the programs load, the loader itself among them."""

@@ -38,7 +38,7 @@ def make(build: package_files.Build, out: pathlib.Path) -> pathlib.Path:
         target = tree / "usr" / str(library.path.parent).removeprefix("/usr").lstrip("/")
         target.mkdir(parents=True, exist_ok=True)
         shutil.copy(library.path, target / library.name)
-    packages = {library.package for library in libraries}
+    packages = {library.package for library in libraries} | package_files.STATICALLY_LINKED
     package_files.copy_licences(packages, tree / "usr" / "share" / "doc")
     # Where scanners of images look for packages that dpkg itself did not install.
     for package in sorted(packages):
