@@ -188,7 +188,7 @@ def write_runbooks(folder: pathlib.Path) -> None:
     target = folder / "ops" / "runbooks"
     target.mkdir(parents=True)
     for page in sorted((bazel.ROOT / "ops" / "runbooks").glob("*.md")):
-        text = page.read_text(encoding="utf-8").replace(", and of a checkout in which `ops/aof` is run", "")
+        text = page.read_text(encoding="utf-8")
         (target / page.name).write_text(text.replace("ops/aof", "skein-aof"), encoding="utf-8")
 
 
