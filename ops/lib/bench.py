@@ -39,6 +39,7 @@ import bench_scripts
 import bench_snapshot
 import bench_stalls
 import bench_storm
+import launcher
 import resp
 import servers
 import terminal
@@ -221,7 +222,7 @@ def main():
     try:
         for part in parts:
             result.update(part(options))
-    except (OSError, RuntimeError, resp.Error, subprocess.SubprocessError) as error:
+    except (OSError, RuntimeError, launcher.NotReady, resp.Error, subprocess.SubprocessError) as error:
         print("ops/bench: %s" % error, file=sys.stderr)
         return 1
     if options.json:

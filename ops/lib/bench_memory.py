@@ -54,10 +54,10 @@ def memory(options: argparse.Namespace) -> dict[str, Any]:
                 with started as server:
                     # What a client's buffers cost is not a key's cost.
                     server.write(0, 1000, "SET", "first", "__rand_int__")
-                    resident, used = server.resident(), server.used_memory()
+                    resident, used = server.memory(), server.used_memory()
                     fill(server, count)
                     rows.append({"server": server.name, "what": what, unit + "s": count,
-                                 "rss_bytes_per_" + unit: (server.resident() - resident) / count,
+                                 "rss_bytes_per_" + unit: (server.memory() - resident) / count,
                                  "used_memory_bytes_per_" + unit: (server.used_memory() - used) / count})
                 if not options.json:
                     show(rows[-1], unit, len(rows) == 1)

@@ -48,7 +48,7 @@ class Memory:
         young = children(self.server.process.pid)
         if young:
             return sum(proportional(pid) for pid in (self.server.process.pid, *young))
-        return self.server.resident()
+        return self.server.memory()
 
     def reset(self):
         self.peak = self.now()

@@ -1,8 +1,41 @@
 """Which ports are free, and who holds one that is not."""
 
+import collections
+import contextlib
 import glob
 import os
+import random
 import socket
+
+BUS_OFFSET = 10000
+# Below the bus ports of ops/up and tests/chaos; with BUS_OFFSET added, below the ports of outgoing connections.
+FIRST, END = 11000, 17000
+MAX_RESERVATIONS = 200
+
+_reservations: collections.deque[contextlib.ExitStack] = collections.deque()
+
+
+def reserve(count: int = 1) -> int:
+    """The first of `count` consecutive free ports whose bus ports are free too.
+
+    No other call, in any process, returns them until this process exits or has made MAX_RESERVATIONS more
+    reservations, so a server can start late or restart. The locks are abstract Unix sockets, which leave no files.
+    """
+    for _ in range(1000):
+        first = random.SystemRandom().randrange(FIRST, END - count + 1)
+        wanted = range(first, first + count)
+        with contextlib.ExitStack() as locks:
+            try:
+                for port in wanted:
+                    locks.enter_context(socket.socket(socket.AF_UNIX)).bind("\0skein-port-%d" % port)
+            except OSError:
+                continue
+            if all(is_free(port) and is_free(port + BUS_OFFSET) for port in wanted):
+                _reservations.append(locks.pop_all())
+                if len(_reservations) > MAX_RESERVATIONS:
+                    _reservations.popleft().close()
+                return first
+    raise RuntimeError("no free port between %d and %d" % (FIRST, END))
 
 
 def is_free(port, host="127.0.0.1"):

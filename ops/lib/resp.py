@@ -70,6 +70,23 @@ class Client:
             raise value
         return value
 
+    def raw_reply(self) -> bytes:
+        """The next reply as it was sent, with its attributes and nested replies."""
+        parts, left = [], 1
+        while left:
+            line = self._line()
+            parts.append(line)
+            kind, rest = line[:1], line[1:]
+            if kind in (b"$", b"=", b"!") and rest != b"-1":
+                parts.append(self._exactly(int(rest)))
+            elif kind in (b"*", b"~", b">"):
+                left += max(int(rest), 0)
+            elif kind in (b"%", b"|"):
+                left += 2 * int(rest)
+            if kind != b"|":  # An attribute precedes the reply that it describes.
+                left -= 1
+        return b"\r\n".join(parts) + b"\r\n"
+
     def pipeline(self, commands):
         """Sends all commands at once; returns their replies, errors among them as objects."""
         self.send_raw(b"".join(encode(*command) for command in commands))

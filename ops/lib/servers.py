@@ -2,18 +2,15 @@
 
 import os
 import pathlib
-import random
 import shutil
-import subprocess
 import time
 
 import bazel
-import ports
-import process
+import launcher
 import redis_server
 import resp
 
-SLOTS = 16384
+SLOTS = launcher.SLOTS
 
 
 def built_node():
@@ -25,15 +22,7 @@ def built_node():
     return str(pathlib.Path(bazel.query("info", "-c", "opt", "bazel-bin")[0]) / "node" / "skein-node")
 
 
-def free_port():
-    for _ in range(1000):
-        port = random.randrange(11000, 20000)
-        if ports.is_free(port) and ports.is_free(port + 10000):
-            return port
-    raise RuntimeError("no free port")
-
-
-class Server:
+class Server(launcher.Server):
     """One server. `name` is what a table calls it; `directives` are as in a configuration file.
 
     `core`: a core, or several. With `keep` the folder outlives it. `full_at`: it serves when it holds so many keys.
@@ -41,72 +30,36 @@ class Server:
     """
 
     def __init__(self, name, folder, core, directives, redis=False, keep=False, full_at=None, empty=False, binary=None):
-        self.name, self.folder, self.redis = name, pathlib.Path(folder), redis
+        self.name, self.redis = name, redis
         self.cores = {core} if isinstance(core, int) else set(core)
-        self.keep, self.full_at, self.empty, self.binary = keep, full_at, empty, binary
-        self.port = directives.get("port") or free_port()
-        self.directives = {"bind": "127.0.0.1", "port": self.port, "dir": str(self.folder), "cluster-enabled": "yes",
-                           "appendonly": "no", "protected-mode": "no", "save": "", **directives}
-        if not redis and not empty and self.directives["cluster-enabled"] == "yes":
-            self.directives["cluster-bootstrap"] = "yes"
-        self.process = None
-
-    def __enter__(self):
-        self.folder.mkdir(parents=True, exist_ok=True)
-        if self.redis:
+        self.keep, self.full_at, self.empty = keep, full_at, empty
+        if redis and not binary:
             redis_server.put_on_path()
-        words = [self.binary or ("redis-server" if self.redis else built_node())]
-        for name, value in self.directives.items():
-            words += ["--" + name, str(value)]
-        log = open(self.folder / "server.log", "ab")
-        cores = self.cores
+        super().__init__(binary or ("redis-server" if redis else built_node()), folder,
+                         **{"cluster-enabled": "yes", "appendonly": "no", "protected-mode": "no", **directives})
+        self.wrapper = ["taskset", "--cpu-list", ",".join(map(str, self.cores))]
+        self.owns_slots = not empty and self.directives["cluster-enabled"] == "yes"
+        if self.owns_slots and not redis:
+            self.directives["cluster-bootstrap"] = "yes"
+
+    def start(self):
+        """Sets `ready_after`: seconds from its start to the first PONG."""
+        self.folder.mkdir(parents=True, exist_ok=True)
         self.started = time.monotonic()
-        self.process = subprocess.Popen(words, cwd=self.folder, stdin=subprocess.DEVNULL,
-                                        stdout=log, stderr=subprocess.STDOUT,
-                                        preexec_fn=lambda: os.sched_setaffinity(0, cores))
-        log.close()
-        if not (self._await_full() if self.full_at else process.wait_until(self._serves, 60)):
-            log = (self.folder / "server.log").read_text(errors="replace")[-2000:]
-            self.__exit__()
-            raise RuntimeError("%s does not serve:\n%s" % (self.name, log))
+        self.launch().await_condition(lambda: self.call("PING") == b"PONG", "does not answer", 600, interval=0.001)
+        self.ready_after = time.monotonic() - self.started
+        if self.full_at:
+            held = self.call("DBSIZE")
+            if held != self.full_at:
+                raise RuntimeError("%s came back with %d keys of %d" % (self.name, held, self.full_at))
+        elif self.owns_slots and self.redis:
+            self.take_all_slots()
+        elif self.owns_slots:
+            self.await_state("ok")
         return self
 
-    def _serves(self):
-        if self.process.poll() is not None:
-            raise RuntimeError("%s ended at its start:\n%s"
-                               % (self.name, (self.folder / "server.log").read_text(errors="replace")[-2000:]))
-        try:
-            with resp.Client(self.port) as client:
-                if self.empty or self.directives["cluster-enabled"] == "no":
-                    return client.call("PING") == b"PONG"
-                state = resp.fields(client.call("CLUSTER", "INFO"))
-                if state["cluster_slots_assigned"] == "0":
-                    client.call("CLUSTER", "ADDSLOTSRANGE", 0, SLOTS - 1)
-                return state["cluster_state"] == "ok"
-        except (OSError, resp.Error):
-            return False
-
-    def _await_full(self):
-        """Asks every millisecond, and sets `ready_after`: seconds from its start to the first PONG."""
-        deadline = self.started + 600
-        while time.monotonic() < deadline and self.process.poll() is None:
-            try:
-                with resp.Client(self.port) as client:
-                    if client.call("PING") == b"PONG":
-                        self.ready_after = time.monotonic() - self.started
-                        held = client.call("DBSIZE")
-                        if held != self.full_at:
-                            raise RuntimeError("%s came back with %d keys of %d" % (self.name, held, self.full_at))
-                        return True
-            except (OSError, resp.Error):
-                pass
-            time.sleep(0.001)
-        return False
-
     def __exit__(self, *unused):
-        if self.process and self.process.poll() is None:
-            self.process.kill()
-            self.process.wait(60)
+        self.clean_up()
         if not self.keep:
             shutil.rmtree(self.folder, ignore_errors=True)
 
@@ -131,10 +84,6 @@ class Server:
             found[name] = found.get(name, 0) + nanos / 1e9
         return found
 
-    def resident(self):
-        with open("/proc/%d/statm" % self.process.pid, encoding="ascii") as file:
-            return int(file.read().split()[1]) * os.sysconf("SC_PAGE_SIZE")
-
     def used_memory(self):
         with resp.Client(self.port) as client:
             return int(resp.fields(client.call("INFO", "memory"))["used_memory"])
@@ -142,9 +91,6 @@ class Server:
     def call(self, *words, timeout=600):
         with resp.Client(self.port, timeout=timeout) as client:
             return client.call(*words)
-
-    def info(self, section):
-        return resp.fields(self.call("INFO", section))
 
     def fill(self, first, last, size=16):
         """Writes keys `key:NNNNNNNNNNNN` (16 bytes) with values of `size` bytes, for numbers first to last-1."""

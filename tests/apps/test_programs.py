@@ -1,8 +1,30 @@
 """Each program does the work that it is made for. The head of its driver says what that work is."""
 
+from typing import Callable
+
+import pytest
+
 import drivers
 import harness
 from harness import Node
+
+
+@pytest.fixture
+def alone(make_node: Callable[..., Node]) -> list[Node]:
+    """One node outside a cluster."""
+    return [make_node(cluster_enabled="no", client_loops=2, appendonly="yes").start()]
+
+
+@pytest.fixture
+def three(make_cluster: Callable[..., list[Node]]) -> list[Node]:
+    """A cluster of three, in which a busy machine does not make a node fail."""
+    return make_cluster(3, client_loops=2, storage_shards=2, appendonly="yes", cluster_node_timeout=15000)
+
+
+@pytest.fixture(params=["alone", "three"])
+def nodes(request: pytest.FixtureRequest) -> list[Node]:
+    """Each of the two in turn."""
+    return request.getfixturevalue(request.param)
 
 
 def squares(count: int) -> list[int]:

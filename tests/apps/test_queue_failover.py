@@ -6,7 +6,7 @@ import pytest
 
 import drivers
 import harness
-from e2e.conftest import skein_only
+from conftest import skein_only
 from harness import Node
 from replicas import Wire, await_that, linked, replication
 

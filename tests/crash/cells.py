@@ -14,8 +14,8 @@ sys.path.insert(0, str(ROOT / "ops" / "lib"))
 sys.path.insert(0, str(ROOT / "tests" / "e2e"))
 
 import harness  # noqa: E402
-import judge  # noqa: E402
-import clients  # noqa: E402
+import log_judge  # noqa: E402
+import workload  # noqa: E402
 import resp  # noqa: E402
 import scripts  # noqa: E402
 from model import Scores, now_ms  # noqa: E402
@@ -132,9 +132,9 @@ class Run:
             self.node.clean_up()
         shutil.rmtree(self.folder, ignore_errors=True)
         self.node = Node(self.folder, **self.directives)
-        self.states = [clients.ClientState(number, self.cell.shards, harness.key_slot) for number in range(CLIENTS)]
-        self.ballast = clients.Ballast(self.cell.shards, harness.key_slot)
-        tags = clients.tags_of_shards("shared", self.cell.shards, 1, harness.key_slot)
+        self.states = [workload.ClientState(number, self.cell.shards, harness.key_slot) for number in range(CLIENTS)]
+        self.ballast = workload.Ballast(self.cell.shards, harness.key_slot)
+        tags = workload.tags_of_shards("shared", self.cell.shards, 1, harness.key_slot)
         self.shared_keys = [b"{%s}" % tags[shard][0] for shard in range(self.cell.shards)]
         self.shared_values = [0] * self.cell.shards
         self.lives = 0
@@ -150,9 +150,9 @@ class Run:
         if self.node is None or self.lives >= LIVES:
             self.begin()
         self.lives += 1
-        gate = clients.Gate()
+        gate = workload.Gate()
         chance = self.chance
-        writers = [clients.Writer(self.node.port, client, self.shared_keys, gate, chance.random())
+        writers = [workload.Writer(self.node.port, client, self.shared_keys, gate, chance.random())
                    for client in self.states]
         helpers = []
         try:
@@ -162,8 +162,8 @@ class Run:
             if kill_at is None:
                 raise
         if chance.random() < 0.15:
-            helpers.append(clients.Flusher(self.node.port, self.units, gate, chance.uniform(0, seconds)))
-        rewriter = clients.Rewriter(self.node.port, self.saves) if self.cell.rewrite else None
+            helpers.append(workload.Flusher(self.node.port, self.units, gate, chance.uniform(0, seconds)))
+        rewriter = workload.Rewriter(self.node.port, self.saves) if self.cell.rewrite else None
         if rewriter:
             helpers.append(rewriter)
         for thread in writers + helpers:
@@ -226,7 +226,7 @@ class Run:
     def compare(self):
         found, checked_at = contents(self.node)
         shared = {shard: (key, self.shared_values[shard]) for shard, key in enumerate(self.shared_keys)}
-        verdict = judge.judge(self.units, shared, found, checked_at)
+        verdict = log_judge.judge(self.units, shared, found, checked_at)
         self.rounds += 1
         self.acknowledged += verdict.acknowledged
         self.lost += verdict.lost

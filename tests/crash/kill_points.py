@@ -8,7 +8,8 @@ import subprocess
 import time
 
 import cells
-import harness
+import faulty_disk
+import launcher
 import process
 import redis_server
 import replica_kills
@@ -244,11 +245,9 @@ def _revival(point, folder, library, counts):
     """A sync fails under everysec; on the way back the node dies."""
     data, control = folder / "data", folder / "control"
     data.mkdir(parents=True)
-    control.write_text("")
     node = Node(folder / "node", dir=data, cluster_bootstrap="yes", appendonly="yes", appendfsync="everysec", save="",
                 client_loops=2, storage_shards=2, auto_aof_rewrite_percentage="0")
-    node.environment = {"LD_PRELOAD": str(library), "SKEIN_FAULT_DIR": str(data), "SKEIN_FAULT_CONTROL": str(control),
-                        "SKEIN_KILL_AT": point}
+    node.environment = {**faulty_disk.Disk(library, data, control).environment(), "SKEIN_KILL_AT": point}
     try:
         node.ready()
         with node.client(timeout=30) as client:
@@ -339,18 +338,8 @@ def _redis_folder(folder, chance):
     folder.mkdir(parents=True)
     with_log = chance.random() < 0.6
     redis_server.put_on_path()
-    port = harness.free_port()
-    server = subprocess.Popen(["redis-server", "--port", str(port), "--bind", "127.0.0.1", "--dir", folder, "--save",
-                               "", "--appendonly", "yes" if with_log else "no"],
-                              stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-    try:
-        def client_or_none():
-            try:
-                return resp.Client(port)
-            except OSError:
-                return None
-
-        with process.wait_until(client_or_none, 20) as client:
+    with launcher.Server("redis-server", folder, appendonly="yes" if with_log else "no") as server:
+        with server.client() as client:
             wanted = {b"key:%d" % number: b"value %d" % number for number in range(IMPORTED_KEYS)}
             later = int(now_ms()) + 10 ** 9
             client.pipeline([("SET", key, value, "PXAT", later) if index % 3 == 0 else ("SET", key, value)
@@ -363,8 +352,5 @@ def _redis_folder(folder, chance):
                     wanted[key] += b"+"
             client.send("SHUTDOWN", "NOSAVE" if with_log else "SAVE")
         server.wait(30)
-    finally:
-        if server.poll() is None:
-            server.kill()
-            server.wait(30)
+    server.log.unlink()
     return wanted

@@ -11,10 +11,10 @@ import shutil
 import subprocess
 
 import cells
-import clients
+import workload
 import digests
 import harness
-import judge
+import log_judge
 import process
 import resp
 import scripts
@@ -66,8 +66,8 @@ class Pair:
                             **({"cluster_bootstrap": "yes"} if clustered else {}))
         self.replica = Node(folder / "replica", **directives)
         self.nodes = (self.primary, self.replica)
-        self.states = [clients.ClientState(number, shards, harness.key_slot) for number in range(cells.CLIENTS)]
-        tags = clients.tags_of_shards("shared", shards, 1, harness.key_slot)
+        self.states = [workload.ClientState(number, shards, harness.key_slot) for number in range(cells.CLIENTS)]
+        tags = workload.tags_of_shards("shared", shards, 1, harness.key_slot)
         self.shared_keys = [b"{%s}" % tags[shard][0] for shard in range(shards)]
         self.shared_values = [0] * shards
         self.others = {}  # what else is there: key: value
@@ -119,8 +119,8 @@ class Pair:
     # ---- Clients ----------------------------------------------------------------------------------------------------
 
     def begin_load(self):
-        gate = clients.Gate()
-        self.writers = [clients.Writer(self.primary.port, state, self.shared_keys, gate, self.chance.random())
+        gate = workload.Gate()
+        self.writers = [workload.Writer(self.primary.port, state, self.shared_keys, gate, self.chance.random())
                         for state in self.states]
         for writer in self.writers:
             writer.start()
@@ -145,7 +145,7 @@ class Pair:
             raise Failure("%d keys are lost or wrong, such as %r" % (len(strange), strange[:3]))
         units = [unit for state in self.states for unit in state.units]
         shared = {shard: (key, self.shared_values[shard]) for shard, key in enumerate(self.shared_keys)}
-        verdict = judge.judge(units, shared, found, checked_at)
+        verdict = log_judge.judge(units, shared, found, checked_at)
         self.counts.acknowledged += verdict.acknowledged + len(self.others)
         self.counts.lost += verdict.lost
         if not verdict.ok:

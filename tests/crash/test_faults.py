@@ -1,48 +1,33 @@
 """A real node on a disk that fills up, fails, hangs and writes short: refused with a reason, read all the same, and
 nothing acknowledged is lost.
 
-Needs root, for a small tmpfs. SKEIN_FAULTY_DISK names the library of faulty_disk.c (ops/test sets it).
+Needs root, for a small tmpfs.
 """
 
 import os
-import pathlib
 import subprocess
-import sys
 import threading
 import time
 
 import pytest
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path[:0] = [str(pathlib.Path(__file__).resolve().parent), str(ROOT / "ops" / "lib"), str(ROOT / "tests" / "e2e")]
+import faulty_disk
+import process
+import resp
+from cells import Node
 
-import process  # noqa: E402
-import resp  # noqa: E402
-from cells import Node  # noqa: E402
-
-LIBRARY = os.environ.get("SKEIN_FAULTY_DISK") or str(ROOT / "bazel-bin" / "tests" / "crash" / "libfaulty_disk.so")
 SHARDS = 2
 EIO, ENOSPC, EROFS = 5, 28, 30
 VALUE = "v" * 1000
 
 
-class Disk:
+class Disk(faulty_disk.Disk):
     """The folder of a node under libfaulty_disk.so, and what is wrong with it."""
 
-    def __init__(self, folder):
-        self.folder = folder
-        self.control = folder / "control"
+    def __init__(self, folder, library):
         self.data = folder / "data"
         self.data.mkdir()
-        self.says()
-
-    def says(self, *lines):
-        aside = self.control.with_suffix(".new")
-        aside.write_text("".join(line + "\n" for line in lines), encoding="ascii")
-        os.replace(aside, self.control)
-
-    def environment(self):
-        return {"LD_PRELOAD": LIBRARY, "SKEIN_FAULT_DIR": str(self.data), "SKEIN_FAULT_CONTROL": str(self.control)}
+        super().__init__(library, self.data, folder / "control")
 
 
 class Ledger:
@@ -83,9 +68,8 @@ def tmpfs(tmp_path):
 
 
 @pytest.fixture
-def disk(tmp_path):
-    assert os.path.exists(LIBRARY), "build //tests/crash:libfaulty_disk.so"
-    return Disk(tmp_path)
+def disk(tmp_path, faulty_calls):
+    return Disk(tmp_path, faulty_calls)
 
 
 @pytest.fixture
@@ -181,12 +165,12 @@ def test_L15_a_full_disk_refuses_writes_until_there_is_room(make_node, tmpfs, po
 @pytest.mark.parametrize("errno, reason", ((EIO, "Input/output error"), (EROFS, "Read-only file system")))
 def test_L15_writes_that_fail_are_refused_until_they_work(make_node, disk, policy, errno, reason):
     node = make_node(disk.data, policy, disk.environment()).ready()
-    refused_and_back(node, Ledger(), keys(), lambda: disk.says("pwritev fail %d" % errno), disk.says, reason)
+    refused_and_back(node, Ledger(), keys(), lambda: disk.set("pwritev fail %d" % errno), disk.says, reason)
 
 
 def test_L15_a_disk_that_can_neither_write_nor_truncate(make_node, disk):
     node = make_node(disk.data, "always", disk.environment()).ready()
-    refused_and_back(node, Ledger(), keys(), lambda: disk.says("pwritev fail 5", "ftruncate fail 5"), disk.says,
+    refused_and_back(node, Ledger(), keys(), lambda: disk.set("pwritev fail 5", "ftruncate fail 5"), disk.says,
                      "Input/output error")
 
 
@@ -210,7 +194,7 @@ def test_a_read_only_file_system_refuses_the_start(make_node, tmpfs):
 def test_short_writes_are_made_whole(make_node, disk, policy):
     node = make_node(disk.data, policy, disk.environment()).ready()
     ledger, source = Ledger(), keys()
-    disk.says("pwritev short 13")
+    disk.set("pwritev short 13")
     with node.client() as client:
         for _ in range(200):
             assert ledger.write(client, next(source), "short") == b"OK"
@@ -228,14 +212,14 @@ def test_L15_a_failed_sync_under_always_ends_the_process(make_node, disk):
     with node.client() as client:
         for number in range(50):
             assert ledger.write(client, "key:%d" % number, str(number)) == b"OK"
-        disk.says("fdatasync fail %d" % EIO)
+        disk.set("fdatasync fail %d" % EIO)
         ledger.possible["key:0"] = ["unknown"]
         # No OK may leave: the process is gone, or says that it failed.
         with pytest.raises((resp.Error, OSError)):
             client.call("SET", "key:0", "unknown")
     assert node.wait(30) == 1
     assert "Input/output error" in node.log_text() and "failed-sync" in node.log_text()
-    disk.says()
+    disk.set()
     node.ready()
     ledger.check(node)
 
@@ -246,7 +230,7 @@ def test_L15_a_failed_sync_under_everysec_needs_a_new_base(make_node, disk):
     with node.client(timeout=30) as client:
         for _ in range(100):
             assert ledger.write(client, next(source), "1") == b"OK"
-        disk.says("fdatasync fail %d" % EIO)
+        disk.set("fdatasync fail %d" % EIO)
 
         def refused():
             return ledger.write(client, next(source), "2") != b"OK"
@@ -259,7 +243,7 @@ def test_L15_a_failed_sync_under_everysec_needs_a_new_base(make_node, disk):
         state = node.info("persistence")
         assert state["aof_last_write_status"] == "err"
         assert int(state["aof_fsync_errors"]) > 0
-        disk.says()
+        disk.set()
         await_writes(client, ledger, source, timeout=30)
         state = node.info("persistence")
         assert state["aof_last_write_status"] == "ok"
@@ -281,7 +265,7 @@ def synced(node):
 def test_L06_no_reply_before_the_sync_and_syncs_are_shared(make_node, disk):
     node = make_node(disk.data, "always", disk.environment()).ready()
     node.call("SET", "old", "1")
-    disk.says("fdatasync delay 1000")
+    disk.set("fdatasync delay 1000")
     syncs = int(node.info("persistence")["aof_fsyncs"])
     taken, failures = [], []
 
@@ -317,7 +301,7 @@ def test_L06_no_reply_before_the_sync_and_syncs_are_shared(make_node, disk):
 def test_L06_a_reader_is_not_shown_what_may_yet_be_lost(make_node, disk):
     node = make_node(disk.data, "always", disk.environment()).ready()
     node.call("SET", "key", "old")
-    disk.says("fdatasync delay 1000")
+    disk.set("fdatasync delay 1000")
     with node.client(timeout=30) as writer, node.client(timeout=30) as reader:
         started = time.monotonic()
         writer.send("SET", "key", "new")
@@ -340,7 +324,7 @@ def test_a_slow_disk_pushes_writers_back_and_lets_readers_go_on(make_node, disk)
     ledger, source = Ledger(), keys()
     with node.client(timeout=60) as client, node.client(timeout=60) as reader:
         assert ledger.write(client, "before", "1") == b"OK"
-        disk.says("fdatasync delay 3500")
+        disk.set("fdatasync delay 3500")
         slowest, slowest_read, deadline = 0.0, 0.0, time.monotonic() + 30
         while slowest < 1.0 and time.monotonic() < deadline:
             started = time.monotonic()
@@ -352,7 +336,7 @@ def test_a_slow_disk_pushes_writers_back_and_lets_readers_go_on(make_node, disk)
         assert slowest >= 1.0, "a sync took more than three seconds and nobody was pushed back"
         assert slowest_read < 1.0
         assert int(node.info("persistence")["aof_delayed_fsync"]) > 0
-        disk.says()
+        disk.set()
         await_written(node)
     node.kill()
     node.environment.clear()
@@ -364,7 +348,7 @@ def test_reads_go_on_while_a_write_waits_for_a_slow_disk(make_node, disk):
     node = make_node(disk.data, "everysec", disk.environment()).ready()
     with node.client(timeout=60) as client, node.client(timeout=60) as reader:
         assert client.call("SET", "{tag}read", "1") == b"OK"
-        disk.says("fdatasync delay 3500")
+        disk.set("fdatasync delay 3500")
         pushed_back = threading.Event()
 
         def write():
@@ -383,7 +367,7 @@ def test_reads_go_on_while_a_write_waits_for_a_slow_disk(make_node, disk):
             started = time.monotonic()
             assert reader.call("GET", "{tag}read") == b"1"
             slowest = max(slowest, time.monotonic() - started)
-        disk.says()
+        disk.set()
         thread.join(30)
         assert pushed_back.is_set()
         assert slowest < 1.0, "a read of the same shard waited for the disk"
@@ -397,7 +381,7 @@ def test_a_write_that_hangs_holds_up_who_writes_and_nobody_else(make_node, disk,
     with node.client(timeout=30) as writer, node.client(timeout=30) as reader:
         assert ledger.write(writer, "{tag}read", "1") == b"OK"
         for round_number in range(3):
-            disk.says("pwritev delay 1500")
+            disk.set("pwritev delay 1500")
             key = "{other}%d" % round_number
             ledger.possible.setdefault(key, []).append("hangs")
             began = time.monotonic()
@@ -411,7 +395,7 @@ def test_a_write_that_hangs_holds_up_who_writes_and_nobody_else(make_node, disk,
             assert writer.reply() == b"OK"
             assert time.monotonic() - began >= 1.4, "a reply left before its write had reached the kernel"
             ledger.acknowledged[key] = "hangs"
-            disk.says()
+            disk.set()
     node.kill()
     node.environment.clear()
     node.ready()

@@ -7,17 +7,17 @@ import pytest
 import harness
 import process
 from cells import Node
-from test_faults import LIBRARY, Disk  # noqa: F401
+from test_faults import Disk
 
 NODE_TIMEOUT = 1.5
 
 
 @pytest.fixture
-def cluster(tmp_path):
+def cluster(tmp_path, faulty_calls):
     """Three primaries; the first one's disk does as it is told."""
     folder = tmp_path / "faulty"
     folder.mkdir()
-    disk = Disk(folder)
+    disk = Disk(folder, faulty_calls)
     common = {"appendonly": "yes", "appendfsync": "everysec", "cluster_node_timeout": int(NODE_TIMEOUT * 1000),
               "client_loops": 2, "storage_shards": 2}
     nodes = [Node(tmp_path / "node-0", dir=disk.data, **common)]
@@ -29,7 +29,7 @@ def cluster(tmp_path):
         harness.form(nodes)
         yield nodes, disk
     finally:
-        disk.says()
+        disk.set()
         for node in nodes:
             node.clean_up()
 
@@ -48,7 +48,7 @@ def test_a_hanging_disk_is_a_failed_primary(cluster):
     assert nodes[0].call("SET", keys[0], "1") == b"OK"
 
     # Slow for less than the timeout: nobody minds.
-    disk.says("fdatasync delay %d" % int(NODE_TIMEOUT * 500))
+    disk.set("fdatasync delay %d" % int(NODE_TIMEOUT * 500))
 
     def well():
         for key in keys[:20]:
@@ -57,7 +57,7 @@ def test_a_hanging_disk_is_a_failed_primary(cluster):
     assert process.holds_for(well, 3 * NODE_TIMEOUT)
 
     # A sync that does not return.
-    disk.says("fdatasync delay %d" % int(NODE_TIMEOUT * 6000))
+    disk.set("fdatasync delay %d" % int(NODE_TIMEOUT * 6000))
     hung = time.monotonic()
     for key in keys[:20]:
         nodes[0].call("SET", key, "3")
@@ -68,6 +68,6 @@ def test_a_hanging_disk_is_a_failed_primary(cluster):
     assert "its data plane has stood still" in nodes[1].log_text() + nodes[2].log_text()
     assert nodes[0].call("PING") == b"PONG"
 
-    disk.says()
+    disk.set()
     harness.await_whole(nodes, timeout=40)
     assert nodes[0].call("GET", keys[0]) == b"3"

@@ -4,21 +4,16 @@ The honest node passes first, with the same commands; then every mistake must be
 finds nothing proves nothing.
 """
 
-import pathlib
 import random
-import sys
 
 import pytest
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path[:0] = [str(pathlib.Path(__file__).resolve().parent), str(ROOT / "ops" / "lib"), str(ROOT / "tests" / "e2e")]
-
-import clients  # noqa: E402
-import harness  # noqa: E402
-import judge  # noqa: E402
-from commands import Transaction, any_command  # noqa: E402
-from model import LIBRARY, Held, OpenExpiry, now_ms  # noqa: E402
-from scripts import Script  # noqa: E402
+import workload
+import harness
+import log_judge
+from commands import Transaction, any_command
+from model import LIBRARY, Held, OpenExpiry, now_ms
+from scripts import Script
 
 SHARDS = 4
 SESSIONS = 3
@@ -42,10 +37,10 @@ class FakeNode:
     def __init__(self, seed, unanswered=3, per_client=150, flush=False):
         chance = random.Random(seed)
         self.chance = chance
-        self.sessions = [clients.ClientState(number, SHARDS, harness.key_slot) for number in range(SESSIONS)]
+        self.sessions = [workload.ClientState(number, SHARDS, harness.key_slot) for number in range(SESSIONS)]
         self.units = [unit for session in self.sessions for unit in session.units]
         self.logs = {shard: [] for shard in range(SHARDS)}
-        tags = clients.tags_of_shards("shared", SHARDS, 1, harness.key_slot)
+        tags = workload.tags_of_shards("shared", SHARDS, 1, harness.key_slot)
         self.counters = {shard: b"{%s}" % tags[shard][0] for shard in range(SHARDS)}
         self.values = dict.fromkeys(range(SHARDS), 0)
         self.sent = []
@@ -130,7 +125,7 @@ class FakeNode:
         return 0 if key.startswith(LIBRARY) else harness.key_slot(key) % SHARDS
 
     def judge(self, found):
-        return judge.judge(self.units, {shard: (key, 0) for shard, key in self.counters.items()}, found,
+        return log_judge.judge(self.units, {shard: (key, 0) for shard, key in self.counters.items()}, found,
                            now_ms() + DELAY_MS)
 
     def cut(self, keep):

@@ -13,7 +13,6 @@ import subprocess
 import tempfile
 import time
 
-import cells
 import harness
 import scripts
 from cells import Failure, Node, contents
@@ -82,8 +81,10 @@ def source():
 
 
 def forget_source():
+    global _source
     if _source is not None:
         shutil.rmtree(_source.folder, ignore_errors=True)
+        _source = None
 
 
 def digests(folder):

@@ -9,12 +9,12 @@ import json
 import os
 import pathlib
 import shutil
-import socket
 import subprocess
 from typing import Any, Iterator
 
 import pytest
 
+import ports
 import process
 import resp
 from programs import PROGRAMS, ROOT
@@ -84,11 +84,6 @@ def image(podman: Podman, base: str, tmp_path_factory: pytest.TempPathFactory) -
     return TAG
 
 
-def free_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as probe:
-        return int(probe.getsockname()[1])
-
-
 def await_client(port: int) -> resp.Client:
     made = []
 
@@ -121,7 +116,7 @@ LIMITS = ("--network", "host", "--ulimit", "nofile=20000:20000", "--ulimit", "np
 
 @pytest.mark.parametrize("volume", [[], ["--volume", "skein-data:/data"]], ids=["by itself", "named volume"])
 def test_it_runs_without_rights_on_a_root_that_cannot_be_written(podman: Podman, image: str, volume: list[str]) -> None:
-    port = free_port()
+    port = ports.reserve()
     name = podman("run", "--detach", *LIMITS, "--read-only", "--read-only-tmpfs=false", "--cap-drop", "all",
                   "--security-opt", "no-new-privileges", *volume, image, "--port", port, "--bind", "127.0.0.1",
                   "--cluster-enabled", "no", "--appendonly", "yes").strip()

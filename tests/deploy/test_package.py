@@ -19,6 +19,7 @@ from typing import Any, Callable, Iterator
 
 import pytest
 
+import ports
 import process
 import resp
 from programs import PROGRAMS, ROOT
@@ -106,12 +107,6 @@ def within(root: pathlib.Path, *words: str, code: int = 0) -> str:
     return run("chroot", root, *words, code=code, env=IN_ROOT)
 
 
-def free_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as probe:
-        port = probe.getsockname()[1]
-        return port if port < 55000 else free_port()
-
-
 def directives(root: pathlib.Path) -> dict[str, str]:
     lines = (root / "etc/skein/skein.conf").read_text(encoding="utf-8").splitlines()
     return {line.split(" ", 1)[0]: line.split(" ", 1)[1] for line in lines if line and line[0] != "#"}
@@ -119,7 +114,7 @@ def directives(root: pathlib.Path) -> dict[str, str]:
 
 def set_port(root: pathlib.Path) -> int:
     """As an administrator edits the configuration."""
-    file, port = root / "etc/skein/skein.conf", free_port()
+    file, port = root / "etc/skein/skein.conf", ports.reserve()
     text = file.read_text(encoding="utf-8")
     assert "\nport 6379\n" in text
     file.write_text(text.replace("\nport 6379\n", "\nport %d\n" % port), encoding="utf-8")
@@ -297,7 +292,7 @@ def test_the_service_under_systemd(system: pathlib.Path) -> None:
 
 def test_the_archive_needs_no_library_of_the_system(clean: pathlib.Path, packages: dict[str, pathlib.Path],
                                                     tmp_path: pathlib.Path) -> None:
-    root, port = tmp_path / "system", free_port()
+    root, port = tmp_path / "system", ports.reserve()
     run("cp", "-a", clean, root)
     try:
         run("tar", "-C", root / "opt", "-xf", packages["archive"])

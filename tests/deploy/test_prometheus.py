@@ -5,22 +5,19 @@ import pathlib
 import re
 import shutil
 import subprocess
-import sys
 import urllib.request
 from typing import Any, Callable, Iterator
 
 import pytest
 from redis.cluster import RedisCluster
 
+import faulty_disk
+import harness
 import process
 import resp
 from conftest import ROOT, Objects
 from prometheus import PATIENCE, prometheus
 from test_chart import MONITORING, of, passes
-
-sys.path.append(str(ROOT / "tests" / "e2e"))
-
-import harness  # noqa: E402
 
 pytestmark = pytest.mark.skipif(shutil.which("prometheus") is None,
                                 reason="prometheus is not here: run ops/install deploy")
@@ -40,14 +37,11 @@ TELL = {"Cluster serves": 1, "Nodes that answer": 6, "Keys": KEYS, "Slots withou
 
 
 @pytest.fixture
-def make_nodes(node: pathlib.Path, tmp_path: pathlib.Path,
+def make_nodes(node: pathlib.Path, tmp_path: pathlib.Path, faulty_calls: pathlib.Path,
                monkeypatch: pytest.MonkeyPatch) -> Iterator[Callable[..., Nodes]]:
-    """make_nodes(count, **directives) starts nodes with an HTTP port each; files in `faults` make their disks fail."""
+    """make_nodes(count, **directives) starts nodes with an HTTP port each; the file `faults` controls their disks."""
     monkeypatch.setattr(harness, "BINARY", str(node))
     made: Nodes = []
-    library = tmp_path / "faults.so"
-    harness.run(["gcc", "-shared", "-fPIC", "-O1", "-o", library, ROOT / "tests" / "e2e" / "faults.c", "-ldl"])
-    (tmp_path / "faults").mkdir()
 
     def make(count: int, **directives: Any) -> Nodes:
         ports = [harness.free_port() for _ in range(2 * count)]
@@ -56,7 +50,8 @@ def make_nodes(node: pathlib.Path, tmp_path: pathlib.Path,
         made.extend(harness.Node(tmp_path / ("node-%d" % port), port=port, http_port=http_port, **directives)
                     for port, http_port in zip(ports[:count], ports[count:]))
         for one in made:
-            one.environment = {"LD_PRELOAD": str(library), "SKEIN_FAULTS": str(tmp_path / "faults")}
+            disk = faulty_disk.Disk(faulty_calls, one.folder / "appendonlydir", tmp_path / "faults")
+            one.environment = disk.environment()
             one.start()
         return made
 
@@ -180,8 +175,8 @@ def test_panels_have_data_and_alerts_fire(cluster: Nodes, render: Callable[..., 
         await_alerts("SkeinClientsRefused")
         primaries[0].call("CONFIG", "SET", "maxmemory", primaries[0].info("memory")["used_memory_dataset"])
         await_alerts("SkeinMemoryNearlyFull")
-        fault = tmp_path / "faults" / "write"
-        fault.write_text("appendonlydir")
+        fault = tmp_path / "faults"
+        fault.write_text("pwritev fail 28\n")  # ENOSPC
         write_all(primaries[1])
         await_alerts("SkeinLogNotWritten")
         fault.unlink()

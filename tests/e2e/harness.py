@@ -4,13 +4,12 @@ SKEIN_NODE names the binary (ops/test sets it). With SKEIN_NODE=/usr/bin/redis-s
 peer that they describe, apart from those that speak of Skein alone: that is how the tests themselves are checked.
 """
 
+import binascii
 import contextlib
 import os
 import pathlib
-import random
 import re
 import resource
-import signal
 import subprocess
 import sys
 import time
@@ -18,38 +17,19 @@ import time
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "ops" / "lib"))
 
+import launcher  # noqa: E402
 import ports  # noqa: E402
 import process  # noqa: E402
-import redis_server  # noqa: E402
+import redis_server  # noqa: E402, F401
 import resp  # noqa: E402
 
 BINARY = os.environ.get("SKEIN_NODE") or str(ROOT / "bazel-bin" / "node" / "skein-node")
-IS_SKEIN = "redis-server" not in os.path.basename(BINARY) and "redis-check" not in os.path.basename(BINARY)
-SLOTS = 16384
-START_TIMEOUT = 30
+IS_SKEIN = not launcher.is_peer(BINARY)
+SLOTS = launcher.SLOTS
+START_TIMEOUT = launcher.START_TIMEOUT
 NODE_TIMEOUT_MS = 2000
 
-
-
-def use_ports(mine, workers):
-    """Test processes that run side by side have ports of their own."""
-    global _PORTS, _FIRST_PORT, _next_port
-    _PORTS = 9000 // workers
-    _FIRST_PORT = 11000 + _PORTS * mine
-    _next_port = random.randrange(_FIRST_PORT, _FIRST_PORT + _PORTS)
-
-
-use_ports(int(os.environ.get("PYTEST_XDIST_WORKER", "gw0")[2:]), int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1")))
-
-
-def free_port():
-    """A port that is free, with the bus port 10000 above it; both lie below the range of outgoing connections."""
-    global _next_port
-    for _ in range(_PORTS):
-        _next_port = _FIRST_PORT + (_next_port - _FIRST_PORT + 1) % _PORTS
-        if ports.is_free(_next_port) and ports.is_free(_next_port + 10000):
-            return _next_port
-    raise RuntimeError("no free port")
+free_port = ports.reserve
 
 
 def allow_many_files(wanted=25000):
@@ -64,128 +44,27 @@ def allow_many_files(wanted=25000):
     return max(soft, limit)
 
 
-class Node:
+class Node(launcher.Server):
     """One node: a folder, a port, directives. start() returns when it serves."""
 
-    def __init__(self, folder, port=None, **directives):
-        self.folder = pathlib.Path(folder)
-        self.folder.mkdir(parents=True, exist_ok=True)
-        self.port = port or free_port()
-        self.directives = {"bind": "127.0.0.1", "port": self.port, "dir": str(self.folder), "cluster_enabled": "yes",
-                           "cluster_node_timeout": NODE_TIMEOUT_MS}
-        self.directives["save"] = ""  # what a test does not ask for is not in its way
-        self.directives.update(directives)
-        if not IS_SKEIN:
+    def __init__(self, folder, port=None, binary=None, **directives):
+        super().__init__(binary or BINARY, folder, port,
+                         **{"cluster_enabled": "yes", "cluster_node_timeout": NODE_TIMEOUT_MS, **directives})
+        if launcher.is_peer(self.binary):
             for name in ("client_loops", "storage_shards", "cluster_bootstrap"):
                 self.directives.pop(name, None)
-        self.wants_all_slots = not IS_SKEIN and directives.get("cluster_bootstrap") == "yes"
-        self.process = None
-        self.environment = {}  # beside this process's own
-
-    def command(self):
-        words = [BINARY]
-        for name, value in self.directives.items():
-            words.append("--" + name.replace("_", "-"))
-            words += [str(word) for word in value] if isinstance(value, (list, tuple)) else [str(value)]
-        return words
+        self.wants_all_slots = launcher.is_peer(self.binary) and directives.get("cluster_bootstrap") == "yes"
 
     @property
     def announced(self) -> str:
         """Where other nodes reach it."""
         return self.directives.get("cluster_announce_ip", "127.0.0.1")
 
-    @property
-    def log(self):
-        return self.folder / "node.log"
-
-    def log_text(self):
-        return self.log.read_text(encoding="utf-8", errors="replace") if self.log.exists() else ""
-
-    def launch(self):
-        """Starts the process without waiting for it to serve."""
-        assert self.process is None or self.process.poll() is not None, "it runs already"
-        with open(self.log, "ab") as log:
-            self.process = subprocess.Popen(self.command(), cwd=self.folder, stdin=subprocess.DEVNULL, stdout=log,
-                                            stderr=subprocess.STDOUT, env=dict(os.environ, **self.environment))
-        return self
-
-    def start(self):
-        return self.launch().await_start()
-
     def await_start(self):
-        """Until what was launched answers."""
-        def serves():
-            if self.process.poll() is not None:
-                raise AssertionError("node %d ended with exit code %d:\n%s"
-                                     % (self.port, self.process.returncode, self.log_text()[-3000:]))
-            try:
-                with self.client() as client:
-                    return client.call("PING") == b"PONG"
-            except (OSError, resp.Error):
-                return False
-
-        assert process.wait_until(serves, START_TIMEOUT), "node %d does not answer:\n%s" % (self.port,
-                                                                                           self.log_text()[-3000:])
+        super().await_start()
         if self.wants_all_slots:
-            with self.client() as client:
-                if self.cluster_info()["cluster_slots_assigned"] == "0":
-                    client.call("CLUSTER", "ADDSLOTSRANGE", 0, SLOTS - 1)
-            self.await_state("ok")
+            self.take_all_slots()
         return self
-
-    def client(self, timeout=10):
-        return resp.Client(self.port, timeout=timeout)
-
-    def call(self, *words):
-        with self.client() as client:
-            return client.call(*words)
-
-    def info(self, section="everything"):
-        return resp.fields(self.call("INFO", section))
-
-    def cluster_info(self):
-        return resp.fields(self.call("CLUSTER", "INFO"))
-
-    def node_id(self):
-        return self.call("CLUSTER", "MYID").decode()
-
-    def await_state(self, state, timeout=20):
-        def reached():
-            with contextlib.suppress(OSError, resp.Error):
-                return self.cluster_info()["cluster_state"] == state
-            return False
-
-        assert process.wait_until(reached, timeout), "node %d: cluster_state is not %s:\n%s" % (
-            self.port, state, self.cluster_info())
-
-    def memory(self):
-        """Resident bytes of the process."""
-        with open("/proc/%d/statm" % self.process.pid, encoding="ascii") as file:
-            return int(file.read().split()[1]) * resource.getpagesize()
-
-    def freeze(self) -> None:
-        """SIGSTOP. Its threads serve on until each has seen the signal, so this waits for the last."""
-        self.process.send_signal(signal.SIGSTOP)
-        os.waitid(os.P_PID, self.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
-
-    def kill(self):
-        self.process.send_signal(signal.SIGKILL)
-        self.process.wait(30)
-
-    def terminate(self, timeout=30):
-        """SIGTERM; returns the exit code."""
-        self.process.send_signal(signal.SIGTERM)
-        return self.process.wait(timeout)
-
-    def wait(self, timeout=30):
-        return self.process.wait(timeout)
-
-    def is_running(self):
-        return self.process is not None and self.process.poll() is None
-
-    def clean_up(self):
-        if self.is_running():
-            self.kill()
 
 
 def spread(count):
@@ -285,13 +164,7 @@ def key_slot(key):
         end = key.find(b"}", start + 1)
         if end > start + 1:
             key = key[start + 1:end]
-    crc = 0
-    for byte in key:
-        crc ^= byte << 8
-        for _ in range(8):
-            crc = (crc << 1) ^ 0x1021 if crc & 0x8000 else crc << 1
-        crc &= 0xFFFF
-    return crc % SLOTS
+    return binascii.crc_hqx(key, 0) % SLOTS
 
 
 def within(seconds):

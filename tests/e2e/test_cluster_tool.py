@@ -14,6 +14,8 @@ import pytest
 import redis  # type: ignore[import]
 
 import harness
+import launcher
+import peers
 import replicas
 import typed_keys
 from conftest import skein_only
@@ -177,7 +179,7 @@ def test_import_and_backup(make_cluster: Callable[..., list[harness.Node]], make
                            tmp_path: pathlib.Path) -> None:
     nodes = make_cluster(2, storage_shards=3, **SETTINGS)
     keys, skein = typed_keys.names(KEYS), make_node(cluster_enabled="no").start()
-    with typed_keys.Redis(tmp_path / "redis") as peer:
+    with launcher.Server(peers.valkey(), tmp_path / "redis") as peer:
         typed_keys.fill(peer, keys[::2])
         typed_keys.fill(skein, keys[1::2])
         before = typed_keys.content(peer, skein)

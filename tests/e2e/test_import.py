@@ -2,12 +2,12 @@
 
 import os
 import shutil
-import signal
 import subprocess
 
 import pytest
 
 import harness
+import launcher
 import process
 import resp
 from conftest import skein_only
@@ -15,33 +15,16 @@ from conftest import skein_only
 SECONDS = 30
 
 
-class Peer:
-    """A redis-server on a folder."""
+class Peer(launcher.Server):
+    """Debian's redis-server on a folder. Its log is kept outside the folder."""
 
     def __init__(self, folder, *words):
-        self.port = harness.free_port()
         folder.mkdir(parents=True, exist_ok=True)
-        self.process = subprocess.Popen(["redis-server", "--port", str(self.port), "--bind", "127.0.0.1", "--dir", str(folder),
-                                         "--save", "", *words], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        super().__init__("redis-server", folder.with_name(folder.name + "-peer"), dir=folder)
+        self.words = words
 
-    def __enter__(self):
-        def answers():
-            try:
-                with self.client() as client:
-                    return client.call("PING") == b"PONG"
-            except (OSError, resp.Error):
-                return False
-
-        assert process.wait_until(answers, SECONDS)
-        return self
-
-    def __exit__(self, *_):
-        if self.process.poll() is None:
-            self.process.send_signal(signal.SIGKILL)
-        self.process.wait(SECONDS)
-
-    def client(self):
-        return resp.Client(self.port, timeout=SECONDS)
+    def command(self):
+        return [*super().command(), *self.words]
 
 
 def fill(client, databases):

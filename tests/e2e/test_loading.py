@@ -1,12 +1,12 @@
 """A node whose data set is still being read answers at once, says how far it is, and can be ended."""
 
-import os
 import pathlib
 import time
 from typing import Any, Callable, Iterator
 
 import pytest
 
+import faulty_disk
 import harness
 import process
 import resp
@@ -24,20 +24,15 @@ class Held:
 
     def __init__(self, node: harness.Node, library: pathlib.Path) -> None:
         self.node = node
-        self.control = node.folder / "control"
-        self.under = str(node.folder / "appendonlydir" / "shard-0")
-        self.library = library
+        self.disk = faulty_disk.Disk(library, node.folder / "appendonlydir" / "shard-0", node.folder / "control")
 
     def launch(self) -> harness.Node:
-        self.control.write_text("pread delay 600000\n", encoding="ascii")
-        self.node.environment = {"LD_PRELOAD": str(self.library), "SKEIN_FAULT_DIR": self.under,
-                                 "SKEIN_FAULT_CONTROL": str(self.control)}
+        self.disk.set("pread delay 600000")
+        self.node.environment = self.disk.environment()
         return self.node.launch()
 
     def release(self) -> None:
-        aside = self.control.with_suffix(".new")
-        aside.write_text("", encoding="ascii")
-        os.replace(aside, self.control)
+        self.disk.set()
 
 
 @pytest.fixture

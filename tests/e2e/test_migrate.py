@@ -10,6 +10,8 @@ from typing import Any
 import pytest
 
 import harness
+import launcher
+import peers
 import replicas
 import resp
 import typed_keys
@@ -104,7 +106,7 @@ def test_every_type_goes_to_redis_and_back(make_node: Make, tmp_path: pathlib.Pa
     node, keys = alone(make_node), typed_keys.names(1100)
     typed_keys.fill(node, keys)
     before = typed_keys.content(node)
-    with typed_keys.Redis(tmp_path / "redis") as peer:
+    with launcher.Server(peers.valkey(), tmp_path / "redis") as peer:
         assert node.call("MIGRATE", "localhost", peer.port, "", 0, 5000, "KEYS", *keys) == b"OK"
         node.kill()
         assert node.start().call("DBSIZE") == 0

@@ -10,19 +10,17 @@ import os
 import pathlib
 import re
 import signal
-import sys
 from collections.abc import Callable, Iterator
 
 import pytest
 
+import faulty_disk
 import harness
 import typed_keys
 from conftest import skein_only
 from migrations import ENDED, Appender, begin, fill, jobs, join, move, stored, tags_of
 from replicas import await_that, linked
-
-sys.path.append(str(harness.ROOT / "tests" / "chaos"))
-from targets.proxy import Proxy  # noqa: E402
+from targets.proxy import Proxy
 
 pytestmark = skein_only
 STEPS = re.findall(r'"migrate\.([a-z-]+)"', (harness.ROOT / "storage/base/kill_point.h").read_text(encoding="utf-8"))
@@ -133,8 +131,7 @@ def test_nothing_is_lost_or_left(make_node: Callable[..., harness.Node], faulty_
 
     source, target = make("source"), make("target")
     for node in (source, target):
-        node.environment = {"LD_PRELOAD": str(faulty_calls), "SKEIN_FAULT_DIR": str(node.folder),
-                            "SKEIN_FAULT_CONTROL": str(node.folder / "control")}
+        node.environment = faulty_disk.Disk(faulty_calls, node.folder, node.folder / "control").environment()
     halting = target if step in TARGET_STEPS else source
     halting.environment["SKEIN_STOP_AT"] = "migrate." + step
     nodes = [source, make("second"), target if kind == "owner" else make("third")]

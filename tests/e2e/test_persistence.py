@@ -3,14 +3,14 @@
 import os
 import pathlib
 import shutil
-import subprocess
 import threading
-import time
 
 import pytest
 import redis
 
 import harness
+import launcher
+import peers
 import process
 import resp
 from conftest import skein_only
@@ -76,36 +76,10 @@ def test_redis_server_loads_what_bgsave_wrote(make_node, tmp_path, shards):
     folder = tmp_path / "redis"
     folder.mkdir()
     shutil.copy(dump, folder / "dump.rdb")
-    with Redis(folder) as port, resp.Client(port) as client:
+    with launcher.Server(peers.redis(), folder) as peer, peer.client() as client:
         assert client.call("DBSIZE") == len(values)
         assert everything(client, values) == ours
     assert not list(node.folder.glob("temp-*.rdb"))
-
-
-class Redis:
-    """redis-server on a folder's dump.rdb; gives its port."""
-
-    def __init__(self, folder):
-        self.folder, self.port = folder, harness.free_port()
-
-    def __enter__(self):
-        self.process = subprocess.Popen(
-            ["redis-server", "--port", str(self.port), "--bind", "127.0.0.1", "--dir", str(self.folder),
-             "--save", "", "--databases", "16"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-
-        def serves():
-            try:
-                with resp.Client(self.port) as client:
-                    return client.call("PING") == b"PONG"
-            except (OSError, resp.Error):
-                return False
-
-        assert process.wait_until(serves, 20)
-        return self.port
-
-    def __exit__(self, *_):
-        self.process.kill()
-        self.process.wait(10)
 
 
 @skein_only
@@ -119,7 +93,7 @@ def test_databases_keep_their_numbers(make_node, tmp_path):
     folder = tmp_path / "redis"
     folder.mkdir()
     shutil.copy(node.folder / "dump.rdb", folder / "dump.rdb")
-    with Redis(folder) as port, resp.Client(port) as client:
+    with launcher.Server(peers.redis(), folder) as peer, peer.client() as client:
         for db in (0, 3, 15):
             client.call("SELECT", db)
             assert client.call("GET", "k") == b"in %d" % db
@@ -356,7 +330,7 @@ def test_dump_payloads_are_those_of_redis_server(make_node, tmp_path):
     folder.mkdir()
     values = [b"a" * length for length in (1, 19, 20, 21, 22, 64, 5000)] + [
         b"12345", b"-1", b"2147483648", b"abcdefghijklmnopqrstuvwxyz" * 2, bytes(range(256)), os.urandom(64), b""]
-    with Redis(folder) as port, resp.Client(port) as theirs, node.client() as ours:
+    with launcher.Server(peers.redis(), folder) as peer, peer.client() as theirs, node.client() as ours:
         for choice in ("no", "yes"):
             for client in (theirs, ours):
                 assert client.call("CONFIG", "SET", "rdbcompression", choice) == b"OK"

@@ -8,8 +8,8 @@ import time
 import pytest
 
 import harness
+import launcher
 import resp
-import servers
 from conftest import skein_only
 
 pytestmark = skein_only
@@ -33,21 +33,9 @@ def as_bytes(value):
 def redis_peer(tmp_path_factory):
     """redis-server 7.0, alone."""
     folder = tmp_path_factory.mktemp("peer") / "redis"
-    folder.mkdir()
-    port = servers.free_port()
-    with open(folder / "server.log", "ab") as log:
-        peer = subprocess.Popen(["redis-server", "--port", str(port), "--bind", "127.0.0.1", "--save", "", "--dir",
-                                 str(folder), "--enable-debug-command", "local"],
-                                stdin=subprocess.DEVNULL, stdout=log,
-                                stderr=subprocess.STDOUT)
-    try:
-        assert harness.process.wait_until(lambda: not harness.ports.is_free(port), 30)
-        with resp.Client(port) as client:
-            client.folder = folder
-            yield client
-    finally:
-        peer.terminate()
-        peer.wait(30)
+    with launcher.Server("redis-server", folder, enable_debug_command="local") as peer, peer.client() as client:
+        client.folder = folder
+        yield client
 
 
 @pytest.fixture

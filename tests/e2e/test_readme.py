@@ -56,9 +56,7 @@ ELSEWHERE = ("ops/test", "ops/install", "ops/bench", "tests/crash/run", "tests/c
 
 def free_ports(count):
     """The first of so many in a row, each with its bus port and, behind those, one for HTTP."""
-    return next(port for port in iter(harness.free_port, None)
-                if all(harness.ports.is_free(port + step) for step in range(count)) and
-                all(harness.ports.is_free(port + 10000 + step) for step in range(2 * count)))
+    return harness.ports.reserve(2 * count)
 
 
 @skein_only

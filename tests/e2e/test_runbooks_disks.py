@@ -1,9 +1,10 @@
 """The pages about disks that fail, tried. See test_runbooks.py."""
 
-import pathlib
+import errno
 
 import pytest
 
+import faulty_disk
 import harness
 import runbooks
 from conftest import skein_only
@@ -12,21 +13,11 @@ from runbooks import await_on_disk, fill, keys
 pytestmark = skein_only
 
 
-@pytest.fixture(scope="session")
-def faults(tmp_path_factory):
-    """The library that makes a node's disk fail."""
-    library = tmp_path_factory.mktemp("faults") / "faults.so"
-    harness.run(["gcc", "-shared", "-fPIC", "-O1", "-Wall", "-Werror", "-o", library,
-                 pathlib.Path(__file__).with_name("faults.c"), "-ldl"])
-    return library
-
-
 def with_faults(sandbox, library):
-    """Where to put the files that make the sandbox's next node fail."""
-    folder = sandbox.root / "faults"
-    folder.mkdir()
-    sandbox.preload = {"LD_PRELOAD": str(library), "SKEIN_FAULTS": str(folder)}
-    return folder
+    """The disk that holds the AOF of the sandbox's next node."""
+    disk = faulty_disk.Disk(library, sandbox.dir / "appendonlydir", sandbox.root / "faults")
+    sandbox.preload = disk.environment()
+    return disk
 
 
 def refusal_of_writes(sandbox):
@@ -73,10 +64,10 @@ def small_disk():
         harness.run(["umount", "-l", folder])
 
 
-def test_L46_disk_full(make_sandbox, small_disk, faults):
+def test_L46_disk_full(make_sandbox, small_disk, faulty_calls):
     page = runbooks.Page("disk-full")
     sandbox = make_sandbox()
-    fails = with_faults(sandbox, faults)
+    disk = with_faults(sandbox, faulty_calls)
     real = small_disk(sandbox.dir)
     fill(sandbox)
     ballast = sandbox.dir / "ballast"
@@ -89,14 +80,14 @@ def test_L46_disk_full(make_sandbox, small_disk, faults):
                 pass
     else:
         ballast.touch()
-        (fails / "write").write_text("/incr.")
+        disk.set("pwritev fail %d" % errno.ENOSPC)
     refusal = refusal_of_writes(sandbox)
     assert refusal in page.messages() or page.quotes(refusal), refusal
     page.expect(sandbox, sandbox.node.log_text())
     assert sandbox.node.call("GET", "key:7") == b"value 7", "reads go on"
     page.run(sandbox, 2)
     if not real:
-        (fails / "write").unlink()
+        disk.set()
     takes_writes(sandbox)
     page.run(sandbox, 2)
     page.finish()
@@ -106,17 +97,17 @@ def test_L46_disk_full(make_sandbox, small_disk, faults):
     assert sandbox.node.call("GET", "written") == b"again"
 
 
-def test_L46_failed_sync(make_sandbox, faults):
+def test_L46_failed_sync(make_sandbox, faulty_calls):
     page = runbooks.Page("failed-sync")
     sandbox = make_sandbox()
-    fails = with_faults(sandbox, faults)
+    disk = with_faults(sandbox, faulty_calls)
     fill(sandbox)
-    (fails / "fsync").write_text("/appendonlydir/")
+    disk.set("fdatasync fail %d" % errno.EIO)
     refusal = refusal_of_writes(sandbox)
     assert page.quotes(refusal), refusal
     assert sandbox.node.call("GET", "key:7") == b"value 7", "reads go on"
     page.run(sandbox)
-    (fails / "fsync").unlink()
+    disk.set()
     takes_writes(sandbox)
     page.run(sandbox, 2)
     page.finish()
@@ -126,17 +117,17 @@ def test_L46_failed_sync(make_sandbox, faults):
     assert sandbox.node.call("GET", "written") == b"again" and sandbox.node.call("GET", "key:7") == b"value 7"
 
 
-def test_L46_failed_sync_under_always(make_sandbox, faults):
+def test_L46_failed_sync_under_always(make_sandbox, faulty_calls):
     page = runbooks.Page("failed-sync")
     sandbox = make_sandbox(appendfsync="always")
-    fails = with_faults(sandbox, faults)
+    disk = with_faults(sandbox, faulty_calls)
     fill(sandbox)
-    (fails / "fsync").write_text("/incr.")
+    disk.set("fdatasync fail %d" % errno.EIO)
     with sandbox.node.client() as client:
         client.send("SET", "doubtful", "1")
         client.at_end()
     assert sandbox.node.wait() == 1
     page.expect(sandbox, sandbox.node.log_text())
-    (fails / "fsync").unlink()
+    disk.set()
     sandbox.start()
     assert keys(sandbox) in (50, 51)

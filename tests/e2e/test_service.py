@@ -5,7 +5,6 @@ import os
 import pathlib
 import signal
 import socket
-import subprocess
 
 import pytest
 
@@ -145,9 +144,8 @@ class Manager:
 
 
 def launch_under(node, **environment):
-    with open(node.log, "ab") as log:
-        node.process = subprocess.Popen(node.command(), cwd=node.folder, stdin=subprocess.DEVNULL, stdout=log,
-                                        stderr=log, env={**os.environ, **environment})
+    node.environment = environment
+    node.launch()
 
 
 @pytest.mark.parametrize("supervised, abstract", [("systemd", False), ("systemd", True), ("auto", False)])

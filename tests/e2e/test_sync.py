@@ -12,6 +12,8 @@ from typing import BinaryIO
 import pytest
 
 import harness
+import launcher
+import peers
 import replicas
 import resp
 import typed_keys
@@ -50,7 +52,7 @@ def test_redis_reads_what_redis_cli_has_fetched(node: harness.Node, tmp_path: pa
     typed_keys.fill(node, typed_keys.names(500))
     files = set(node.folder.iterdir())
     harness.run(["redis-cli", "-p", node.port, "--rdb", tmp_path / "dump.rdb"])
-    with typed_keys.Redis(tmp_path) as peer:
+    with launcher.Server(peers.redis(), tmp_path) as peer:
         assert typed_keys.content(peer) == typed_keys.content(node)
     harness.run(["redis-cli", "-p", node.port, "--functions-rdb", tmp_path / "functions.rdb"])
     assert " 0 keys read" in harness.run(["redis-check-rdb", tmp_path / "functions.rdb"]).stdout
@@ -92,7 +94,7 @@ def test_the_changes_begin_where_the_rdb_ends(node: harness.Node, tmp_path: path
     while ended < len(keys):
         changes.append(read_change(stream))
         ended += changes[-1][-1] == b"end"
-    with typed_keys.Redis(tmp_path) as peer:
+    with launcher.Server(peers.redis(), tmp_path) as peer:
         typed_keys.call_all(peer, changes)
         assert typed_keys.content(peer) == typed_keys.content(node)
     stream.close()

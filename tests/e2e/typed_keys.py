@@ -50,17 +50,3 @@ def content(*nodes: harness.Node) -> dict[bytes, Any]:
 
 def names(count: int) -> list[str]:
     return ["key:%d" % index for index in range(count)]
-
-
-class Redis(harness.Node):
-    """A redis-server outside a cluster, for the span of a `with`."""
-
-    def command(self) -> list[str]:
-        return ["redis-server", *super().command()[1:], "--cluster-enabled", "no"]
-
-    def __enter__(self) -> harness.Node:
-        self.start()
-        return self
-
-    def __exit__(self, *unused: object) -> None:
-        self.clean_up()

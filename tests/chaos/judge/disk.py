@@ -2,10 +2,10 @@
 
 import contextlib
 import shutil
-import subprocess
 from typing import Iterator
 
-import servers
+import launcher
+import ports
 from errors import await_true
 from fleet import Fleet
 from judge import replicas
@@ -35,7 +35,7 @@ class Image(Node):
     """A copy of a node's log, opened by a node that knows nobody."""
 
     def __init__(self, node: LocalNode) -> None:
-        super().__init__("the log of %s" % node, ("127.0.0.1", servers.free_port()))
+        super().__init__("the log of %s" % node, ("127.0.0.1", ports.reserve()))
         self._node = node
         self._folder = node.folder.with_name("image-of-" + node.folder.name)
 
@@ -46,19 +46,16 @@ class Image(Node):
         with contextlib.ExitStack() as stack:
             stack.callback(shutil.rmtree, self._folder, ignore_errors=True)
             shutil.copytree(self._node.folder / "appendonlydir", self._folder / "appendonlydir")
-            words = [self._node.binary, "--bind", self.address[0], "--port", self.address[1], "--dir", self._folder,
-                     "--appendonly", "yes", "--save", "", "--enable-debug-command", "yes", "--client-loops", 1,
-                     "--storage-shards", len(self._ends)]
-            log = stack.enter_context(open(self._folder / "node.log", "ab"))
-            self._process = stack.enter_context(subprocess.Popen(
-                list(map(str, words)), stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT))
-            stack.callback(self._process.kill)
+            self._server = launcher.Server(self._node.binary, self._folder, self.address[1], appendonly="yes",
+                                           enable_debug_command="yes", client_loops=1, storage_shards=len(self._ends))
+            stack.callback(self._server.clean_up)
+            self._server.launch()
             yield self
 
     def difference(self) -> str:
-        await_true(lambda: self._process.poll() is not None or self.call("DBSIZE") >= 0, 60, "%s is not loaded" % self)
-        if self._process.poll() is not None:
-            return "it is refused:\n" + (self._folder / "node.log").read_text(errors="replace")[-2000:]
+        await_true(lambda: not self._server.is_running() or self.call("DBSIZE") >= 0, 60, "%s is not loaded" % self)
+        if not self._server.is_running():
+            return "it is refused:\n" + self._server.log_text()[-2000:]
         words = replicas.difference(self._node, self)
         ends = _positions(self.info("persistence"), "end")
         if not words and any(not 0 <= now - then <= OPENING_BYTES for then, now in zip(self._ends, ends)):

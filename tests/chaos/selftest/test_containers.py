@@ -6,17 +6,22 @@ import shlex
 import shutil
 import signal
 import subprocess
+import sys
 import tempfile
 from typing import Iterator
 
 import pytest
 
-import images
 import servers
-import world
 from driver import output, started
 from errors import await_true
 from targets import tool
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "deploy" / "kube"))
+import images  # noqa: E402
+import world  # noqa: E402
+
+pytestmark = pytest.mark.deploy
 
 HOSTS = {"kv-%d" % index: "10.89.78.%d" % (10 + index) for index in range(6)}
 SETUP = ("mount -t tmpfs tmpfs /run && mount -t tmpfs tmpfs /dev/shm && mkdir /run/netns && ip link set lo up && "

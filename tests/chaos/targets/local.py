@@ -7,6 +7,7 @@ import shutil
 import time
 from typing import Sequence
 
+import faulty_disk
 import redis_server
 import servers
 from errors import CannotRun, Unexpected, await_true
@@ -78,7 +79,7 @@ def _is_skein(binary: str) -> bool:
 
 
 def _libraries(options: argparse.Namespace, folder: pathlib.Path, wanted: set[Need]) -> dict[Need, str]:
-    sources = {Need.DISK: HERE.parents[1] / "crash" / "faulty_disk.c", Need.CLOCK: HERE / "skewed_clock.c"}
+    sources = {Need.DISK: faulty_disk.SOURCE, Need.CLOCK: HERE / "skewed_clock.c"}
     given = options.faulty_disk or os.environ.get("SKEIN_FAULTY_DISK")
     libraries: dict[Need, str] = {}
     for need in wanted & sources.keys():

@@ -8,10 +8,12 @@ import struct
 import subprocess
 import threading
 
+import faulty_disk
+import launcher
 from errors import Unexpected
 from node import Node
 from targets.certificates import Authority
-from targets.net import Loopback
+from targets.net import PORT, Loopback
 
 
 @dataclasses.dataclass
@@ -33,19 +35,20 @@ class LocalNode(Node):
         self.setup = setup
         self.binary = binary  # of its next start
         self.folder = setup.folder / self.name
-        self.folder.mkdir()
-        self._process: subprocess.Popen[bytes] | None = None
+        self._server = launcher.Server(binary, self.folder, PORT)
+        preload = " ".join([os.environ.get("LD_PRELOAD", ""), *setup.preload]).strip()
+        self._disk = faulty_disk.Disk(preload, "%s/" % self.folder, self.folder / "disk")
+        self._server.environment = {**self._disk.environment(), "SKEIN_CLOCK_CONTROL": str(self.folder / "clock")}
         self._trust = setup.authority.issue(self.name) if setup.authority else {}
         self._certificate_lock = threading.Lock()
         self._starting = False  # it may be reading its certificate, which nobody changes meanwhile
         (self.folder / "clock").write_bytes(bytes(8))
-        self.set_disk()
         setup.net.place(self)
 
     @property
     def pid(self) -> int:
         """0 unless it runs."""
-        return self._process.pid if self._process and self._process.poll() is None else 0
+        return self._server.process.pid if self._server.is_running() else 0
 
     def start(self) -> None:
         if self.pid:
@@ -56,18 +59,11 @@ class LocalNode(Node):
             directives.update({"cluster-announce-ip": self.announced, "replica-announce-ip": self.announced})
         if not self.setup.skein:
             directives["bind-source-addr"] = host
-        words = [*self.setup.net.wrap(self, self.setup.folder / "hosts"), self.binary]
-        for name, value in directives.items():
-            words += ["--" + name, str(value)]
-        environment = dict(os.environ, SKEIN_FAULT_DIR="%s/" % self.folder,
-                           SKEIN_FAULT_CONTROL=str(self.folder / "disk"),
-                           SKEIN_CLOCK_CONTROL=str(self.folder / "clock"),
-                           LD_PRELOAD=" ".join([os.environ.get("LD_PRELOAD", ""), *self.setup.preload]).strip())
+        self._server.binary, self._server.directives = self.binary, directives
+        self._server.wrapper = self.setup.net.wrap(self, self.setup.folder / "hosts")
         with self._certificate_lock:
             self._starting = True
-        with open(self.folder / "node.log", "ab") as log:
-            self._process = subprocess.Popen(words, cwd=self.folder, stdin=subprocess.DEVNULL, stdout=log,
-                                             stderr=subprocess.STDOUT, env=environment)
+        self._server.launch()
 
     def serves(self) -> bool:
         if self.crash():
@@ -79,20 +75,19 @@ class LocalNode(Node):
         self._starting = False
 
     def crash(self) -> str:
-        if self._process is None or self.pid:
+        if self._server.process is None or self.pid:
             return ""
-        return "%s ended with exit code %d:\n%s" % (self, self._process.returncode, self.log_text()[-2000:])
+        return "%s ended with exit code %d:\n%s" % (self, self._server.process.returncode, self.log_text()[-2000:])
 
     def log_text(self) -> str:
-        return (self.folder / "node.log").read_text(encoding="utf-8", errors="replace")
+        return self._server.log_text()
 
     def end(self, clean: bool) -> None:
         self._signal(signal.SIGTERM if clean else signal.SIGKILL)
 
     def await_end(self, clean: bool) -> None:
-        assert self._process is not None
         try:
-            code = self._process.wait(60)
+            code = self._server.wait(60)
         except subprocess.TimeoutExpired:
             raise Unexpected("%s does not end" % self) from None
         if code != (0 if clean else -signal.SIGKILL):
@@ -102,15 +97,11 @@ class LocalNode(Node):
         self._signal(signal.SIGSTOP if frozen else signal.SIGCONT)
 
     def close(self) -> None:
-        if self._process is not None:
-            self._process.kill()
-            self._process.wait()
+        self._server.clean_up()
 
     def set_disk(self, *lines: str) -> None:
         """Lines for tests/crash/faulty_disk.c; none: the disk is sound."""
-        aside = self.folder / "disk.new"
-        aside.write_text("".join(line + "\n" for line in lines), encoding="ascii")
-        aside.replace(self.folder / "disk")
+        self._disk.set(*lines)
 
     def set_clock(self, ahead_seconds: int) -> None:
         with open(self.folder / "clock", "r+b") as file:  # in place: the node has it mapped
@@ -126,8 +117,7 @@ class LocalNode(Node):
             return True
 
     def _signal(self, number: int) -> None:
-        assert self._process is not None
-        self._process.send_signal(number)
+        self._server.process.send_signal(number)
 
 
 def local(node: Node) -> LocalNode:

@@ -31,7 +31,7 @@ import resp
 import terminal
 import tool_kills
 from cells import Failure
-from clients import Wrong
+from workload import Wrong
 
 
 POWER_LOSS = "//tests/crash:power_loss"
@@ -40,14 +40,12 @@ FAULTY_DISK = "//tests/crash:libfaulty_disk.so"
 PowerCounts = collections.namedtuple("PowerCounts", "rounds acknowledged lost rewrites")
 
 
+SHORT_ROUNDS, SHORT_POWER_ROUNDS, SHORT_SECONDS = 3, 40, 0.5
 WORKERS = 2  # of kill points
 
 
-def begin_worker(count):
-    """Each worker has ports and a source of ops/aof's rounds of its own."""
-    with count.get_lock():
-        harness.use_ports(count.value, WORKERS)
-        count.value += 1
+def begin_worker():
+    """Each worker has a source of ops/aof's rounds of its own."""
     multiprocessing.util.Finalize(None, tool_kills.forget_source, exitpriority=10)
 
 
@@ -150,7 +148,7 @@ def find_node():
 def main():
     parser = argparse.ArgumentParser(prog="tests/crash/run", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--short", action="store_true", help="what ops/test runs: about two minutes")
+    parser.add_argument("--short", action="store_true", help="what ops/test --full runs: about two minutes")
     parser.add_argument("--rounds", type=int, metavar="N", help="rounds a cell (10)")
     parser.add_argument("--seconds", type=float, metavar="S", help="the longest load of a round (1.5; short: 0.5)")
     parser.add_argument("--cell", action="append", metavar="PATTERN", help="these cells alone, as 4-always-* (all)")
@@ -163,9 +161,9 @@ def main():
                         help="where the folders of failed rounds are kept (%(default)s)")
     parser.add_argument("--json", type=pathlib.Path, metavar="FILE", help="also write the table here")
     options = parser.parse_args()
-    options.rounds = options.rounds or ((40 if options.power_loss else 1 if options.kill_points else 3) if options.short
-                                        else 10)
-    options.seconds = options.seconds or (0.5 if options.short else 1.5)
+    short_rounds = SHORT_POWER_ROUNDS if options.power_loss else 1 if options.kill_points else SHORT_ROUNDS
+    options.rounds = options.rounds or (short_rounds if options.short else 10)
+    options.seconds = options.seconds or (SHORT_SECONDS if options.short else 1.5)
     power = None
     if options.power_loss:
         power = pathlib.Path(os.environ.get("SKEIN_POWER_LOSS") or built(POWER_LOSS))
@@ -191,8 +189,7 @@ def main():
     try:
         if options.kill_points:
             # Two at a time, as they mostly wait.
-            with concurrent.futures.ProcessPoolExecutor(WORKERS, multiprocessing.get_context("fork"), begin_worker,
-                                                        (multiprocessing.Value("i", 0),)) as pool:
+            with concurrent.futures.ProcessPoolExecutor(WORKERS, multiprocessing.get_context("fork"), begin_worker) as pool:
                 results += pool.map(run_kill_point, wanted, [options] * len(wanted), [seed] * len(wanted),
                                     [options.keep] * len(wanted))
             wanted = []

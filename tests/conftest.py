@@ -1,17 +1,48 @@
-"""Fixtures: nodes made in a test are ended with it; one cluster of three serves the tests that leave it whole."""
+"""Fixtures and hooks of the system tests. A node's crash or a sanitizer report fails the test during which it occurs.
 
-import sys
+Nodes made in a test are ended with it; one cluster of three serves the tests that leave it whole.
+"""
+
 import pathlib
+import tempfile
 
 import pytest
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
+import faulty_disk
+import harness
+import launcher
+import redis_server
+import runbooks
+import sanitizers
 
-import harness  # noqa: E402
-import runbooks  # noqa: E402
+REPORTS = pytest.StashKey[sanitizers.Reports]()
 
-harness.redis_server.put_on_path()
+redis_server.put_on_path()
 skein_only = pytest.mark.skipif(not harness.IS_SKEIN, reason="speaks of Skein alone")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    if sanitizers.KIND not in ("", "address", "thread"):
+        raise pytest.UsageError("SKEIN_SANITIZER must be address or thread, not %r" % sanitizers.KIND)
+    folder = tempfile.TemporaryDirectory(prefix="skein-sanitizer-")
+    config.add_cleanup(folder.cleanup)
+    config.stash[REPORTS] = sanitizers.Reports(pathlib.Path(folder.name))
+
+
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    if sanitizers.KIND:
+        config.hook.pytest_deselected(items=[item for item in items if item.get_closest_marker("unsanitized")])
+        items[:] = [item for item in items if not item.get_closest_marker("unsanitized")]
+    # The many short files of tests/e2e come last, so that the workers finish together.
+    items.sort(key=lambda item: item.path.parent.name == "e2e")
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_runtest_teardown(item: pytest.Item) -> None:
+    """Runs after the fixtures have stopped their nodes."""
+    problems = item.config.stash[REPORTS].take() + launcher.take_crashes()
+    if problems:
+        pytest.fail("\n\n".join(problems), pytrace=False)
 
 
 @pytest.fixture
@@ -78,10 +109,7 @@ def single(tmp_path_factory):
 @pytest.fixture(scope="session")
 def faulty_calls(tmp_path_factory):
     """The library that delays or fails a node's reads, writes and syncs (tests/crash/faulty_disk.c)."""
-    made = tmp_path_factory.mktemp("faults") / "faulty_disk.so"
-    harness.run(["gcc", "-shared", "-fPIC", "-O1", "-o", made, harness.ROOT / "tests" / "crash" / "faulty_disk.c",
-                 "-ldl"])
-    return made
+    return faulty_disk.library(tmp_path_factory.mktemp("faults"))
 
 
 @pytest.fixture
