@@ -92,6 +92,15 @@ struct KeySpec {
   bool unknown = false;
 };
 
+// Which arguments of a command are credentials. See RedactSecrets (node/secrets.h).
+enum class Secrets : uint8_t {
+  kNone,
+  kAll,
+  kHelloAuth,     // AUTH username password
+  kMigrateAuth,   // AUTH password, AUTH2 username password
+  kConfigValues,  // the values of sensitive directives
+};
+
 // node/commands/rows.h makes one in a line.
 struct CommandSpec {
   const char* name;  // lower case; a subcommand has its own word only ("setname")
@@ -109,6 +118,7 @@ struct CommandSpec {
   // called on the session's loop with shard == null, to write the error.
   std::optional<uint16_t> (*route)(Args) = nullptr;
   const char* parent = nullptr;  // of a subcommand: the container's name
+  Secrets secrets = Secrets::kNone;
 };
 
 // The command of these words (container subcommands resolved), or null. Case-insensitive; no allocation; any thread.

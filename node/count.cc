@@ -5,11 +5,9 @@
 #include <utility>
 #include <vector>
 
-#include "node/config/directives.h"
-#include "node/config/text.h"
 #include "node/loop_impl.h"
-#include "node/migration/migrate_words.h"
 #include "node/node_impl.h"
+#include "node/secrets.h"
 
 namespace skein::node {
 
@@ -58,24 +56,6 @@ void LoopImpl::CountInside(CommandInfo& info, Args argv, uint64_t client, uint64
   LogSlow(*info.stats.spec, argv, s != nullptr ? s->st.addr : "?:0", s != nullptr ? s->st.name : "", cycles);
 }
 
-namespace {
-
-// The credentials of MIGRATE, and what CONFIG SET gives a directive that is a secret, as Redis hides them.
-void HideSecrets(Args argv, std::vector<std::string>* shown) {
-  if (SameName(argv[0], "migrate")) {
-    const MigrateWords words(argv);
-    const size_t end = std::min(words.first_credential + words.credentials, shown->size());
-    for (size_t i = words.first_credential; i < end; ++i) (*shown)[i] = "(redacted)";
-  }
-  if (argv.size() < 4 || !SameName(argv[0], "config") || !SameName(argv[1], "set")) return;
-  for (size_t i = 2; i + 1 < std::min(argv.size(), shown->size()); i += 2) {
-    const Directive* const d = FindDirective(argv[i]);
-    if (d != nullptr && d->Is(Directive::kSensitive)) (*shown)[i + 1] = "(redacted)";
-  }
-}
-
-}  // namespace
-
 void LoopImpl::NoteCycles(LatencyEvent event, uint64_t cycles) {
   latency_monitor_.Note(event, static_cast<int64_t>(rate_.Nanos(cycles) / 1'000'000));
 }
@@ -88,8 +68,8 @@ void LoopImpl::LogSlow(const CommandSpec& spec, Args argv, const std::string& ad
   e.id = node_->NextSlowLogId();
   e.unix_seconds = unix_ms_ / 1000;
   e.micros = static_cast<int64_t>(rate_.Nanos(cycles) / 1000);
-  e.argv = SlowLog::Shorten(argv);
-  HideSecrets(argv, &e.argv);
+  std::vector<std::string_view> redacted;
+  e.argv = SlowLog::Shorten(RedactSecrets(spec, argv, &redacted));
   e.client_addr = addr;
   e.client_name = name;
   slowlog_.Add(std::move(e), config_->slowlog_max_len);

@@ -12,17 +12,25 @@
 #include "storage/base/limits.h"
 
 namespace skein::node {
+namespace {
+
+RespLimits RequestLimits(const ClientState& client, const Config& config) {
+  return {std::min(config.proto_max_bulk_len, storage::kMaxArgument),
+          client.authenticated || config.requirepass.empty()};
+}
+
+}  // namespace
 
 size_t LoopImpl::Execute(ClientSession& s, char* data, size_t size) {
   if (node_->monitors().any()) [[unlikely]]
     node_->monitors().Introduce(s);
   if (s.playlist != nullptr && !Play(s)) return s.closing ? size : 0;
+  if (s.st.close_after_reply || s.st.close_now) return size;
   size_t pos = 0;
   while (pos < size) {
     // 1. Parse. Without a password given, one at a time: AUTH changes the limits of what follows.
-    const bool authenticated = s.st.authenticated || config_->requirepass.empty();
-    const RespLimits limits{std::min(config_->proto_max_bulk_len, storage::kMaxArgument), authenticated};
-    const size_t most = authenticated ? kBatch : 1;
+    const RespLimits limits = RequestLimits(s.st, *config_);
+    const size_t most = limits.authenticated ? kBatch : 1;
     size_t n = 0;
     bool incomplete = false, failed = false;
     args_.clear();
@@ -73,6 +81,12 @@ size_t LoopImpl::Execute(ClientSession& s, char* data, size_t size) {
         start = ReadCycles();  // that was not the command's time; what is before it has been counted
       }
       const Outcome outcome = ExecuteOne(s, p);
+      if (p.kind == Prepared::Kind::kSession && RequestLimits(s.st, *config_) != limits) [[unlikely]] {
+        // RESET or CONFIG SET has changed what the client may send. The rest of the batch is parsed and checked again.
+        n = i + 1;
+        pos = p.end;
+        failed = incomplete = false;
+      }
       const bool flush_run = i + 1 == n || outcome != Outcome::kDone || i + 1 - run_begin == kRun ||
                              p.info == nullptr || !p.info->cheap || batch_[i + 1].info == nullptr ||
                              !batch_[i + 1].info->cheap;

@@ -20,6 +20,7 @@
 #include "bus/tls/validity.h"
 #include "node/config/alone.h"
 #include "node/config/check.h"
+#include "node/config/command_line.h"
 #include "node/config/load.h"
 #include "node/config/start.h"
 #include "node/log/logging.h"
@@ -103,6 +104,7 @@ int Main(int argc, char** argv) {
   LoadMode mode;
   std::vector<std::string> warnings;
   absl::StatusOr<Config> loaded = LoadConfig(argc, argv, &mode, &warnings);
+  RedactCommandLine(argc, argv);
   if (mode == LoadMode::kHelp || mode == LoadMode::kVersion) {
     std::fputs((mode == LoadMode::kHelp ? HelpText() : VersionText()).c_str(), stdout);
     return 0;

@@ -6,8 +6,8 @@
 #include "glog/logging.h"
 #include "node/loop_impl.h"
 #include "node/node_impl.h"
+#include "node/secrets.h"
 #include "node/util/quoted.h"
-#include "node/util/words.h"
 
 namespace skein::node {
 namespace {
@@ -15,18 +15,11 @@ namespace {
 // Of lines that wait for a loop. Past it the loop's monitors are closed, rather than shown a part.
 constexpr size_t kMaxWaitingBytes = 64u << 20;
 
-// How many of the words behind argv[i] are credentials.
-size_t SecretsBehind(std::string_view command, Args argv, size_t i) {
-  if (command == "auth") return argv.size();
-  if (command == "hello") return IsWord(argv[i], "auth") ? 2 : 0;
-  if (command == "migrate" && i > 5) return IsWord(argv[i], "auth") ? 1 : IsWord(argv[i], "auth2") ? 2 : 0;
-  return 0;
-}
-
 }  // namespace
 
 void Monitors::Set(ClientSession& s, bool monitors) {
   if (std::exchange(s.st.monitor, monitors) == monitors) return;
+  if (monitors) Introduce(s);  // for the commands that follow in the same batch
   const std::lock_guard lock(mutex_);
   std::vector<uint64_t>& clients = audiences_[s.loop->index()].clients;
   if (monitors) {
@@ -52,11 +45,12 @@ void Monitors::Forget(ClientSession& s) {
 
 void Monitors::Tell(const CommandSpec& spec, const Caller& caller, Args argv) {
   if ((spec.flags & kFlagAdmin) != 0) return;
+  std::vector<std::string_view> redacted;
   std::string words;
-  for (size_t i = 0, secrets = 0; i < argv.size() && words.size() <= kMaxWaitingBytes; ++i) {
+  for (const std::string_view word : RedactSecrets(spec, argv, &redacted)) {
+    if (words.size() > kMaxWaitingBytes) break;
     words.push_back(' ');
-    AppendQuoted(secrets > 0 ? "(redacted)" : argv[i].substr(0, kMaxWaitingBytes), &words);
-    secrets = secrets > 0 ? secrets - 1 : SecretsBehind(spec.name, argv, i);
+    AppendQuoted(word.substr(0, kMaxWaitingBytes), &words);
   }
   const std::lock_guard lock(mutex_);
   const auto address = addresses_.find(caller.client_id);

@@ -98,6 +98,7 @@ bool LoopImpl::Play(ClientSession& s) {
     if (list.ran[list.next]) {
       const std::string_view bytes = list.TakeUnitReply();
       ++list.next;
+      if (s.st.reply_mode == ClientReplyMode::kOff) continue;
       Buffer* const buffer = s.ReplyBuffer(/*own_segment=*/true);
       const size_t start = buffer->size();
       buffer->Append(bytes);

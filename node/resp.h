@@ -16,6 +16,7 @@ namespace skein::node {
 struct RespLimits {
   uint64_t max_bulk = 512ull << 20;  // proto-max-bulk-len
   bool authenticated = true;         // else: at most 10 arguments of at most 16384 bytes
+  bool operator==(const RespLimits&) const = default;
 };
 
 // Longest line: an inline request, the count of a multibulk, the length of a bulk.

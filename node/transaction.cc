@@ -199,7 +199,7 @@ LoopImpl::Outcome LoopImpl::Exec(ClientSession& s, Prepared& p) {
       // The keys behind it are those of the database that it chooses.
       int64_t chosen;
       if (std::string_view(c.spec->name) == "select" && storage::ParseCanonicalInteger(argv[1], &chosen) &&
-          chosen >= 0 && chosen < config_->databases) {
+          chosen >= 0 && chosen < config_->databases && !cluster_) {
         db = static_cast<uint32_t>(chosen);
       }
       continue;

@@ -249,7 +249,8 @@ constexpr auto kSubcommands = SubcommandsOf("cluster", kSubcommandRows);
 constexpr CommandSpec kRows[] = {
     Container("cluster", kSubcommands),
     OnSession("asking", 1, kFlagFast, kAclConnection, InCluster<Asking>),
-    OnSession("migrate", -6, kFlagWrite | kFlagMovableKeys, kAclKeyspace | kAclDangerous, Migrate, kMigrateKeys),
+    WithSecrets(Secrets::kMigrateAuth, OnSession("migrate", -6, kFlagWrite | kFlagMovableKeys,
+                                                 kAclKeyspace | kAclDangerous, Migrate, kMigrateKeys)),
     OnSession("readonly", 1, kFlagFast | kEarly, kAclConnection, InCluster<Readonly>),
     OnSession("readwrite", 1, kFlagFast | kEarly, kAclConnection, InCluster<Readwrite>),
 };

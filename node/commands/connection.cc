@@ -181,10 +181,10 @@ constexpr uint32_t kEarly = kFlagNoscript | kFlagLoading | kFlagStale | kFlagFas
 
 std::span<const CommandSpec> ConnectionCommands() {
   static const CommandSpec kRows[] = {
-      OnSession("auth", -2, kEarly, kAclConnection, Auth),
+      WithSecrets(Secrets::kAll, OnSession("auth", -2, kEarly, kAclConnection, Auth)),
       Container("client", ClientSubcommands()),
       OnSession("echo", 2, kFlagLoading | kFlagStale | kFlagFast, kAclConnection, Echo),
-      OnSession("hello", -1, kEarly, kAclConnection, Hello),
+      WithSecrets(Secrets::kHelloAuth, OnSession("hello", -1, kEarly, kAclConnection, Hello)),
       OnSession("ping", -1, kFlagFast, kAclConnection, Ping),
       OnSession("quit", -1, kEarly, kAclConnection, Quit),
       OnSession("reset", 1, kEarly, kAclConnection, Reset),

@@ -39,6 +39,12 @@ constexpr CommandSpec OnAllShards(const char* name, int arity, uint32_t flags, u
   return {name, arity, flags, acl, Scope::kAllShards, run, {}, {}, merge, route};
 }
 
+// Marks the arguments that must never be shown.
+constexpr CommandSpec WithSecrets(Secrets secrets, CommandSpec row) {
+  row.secrets = secrets;
+  return row;
+}
+
 // Does nothing but hold subcommands.
 constexpr CommandSpec Container(const char* name, std::span<const CommandSpec> subcommands) {
   return {.name = name,

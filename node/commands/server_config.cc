@@ -77,7 +77,7 @@ constexpr CommandSpec kConfigRows[] = {
     OnSession("help", 2, kFlagLoading | kFlagStale, 0, ConfigHelp),
     OnSession("resetstat", 2, kConfigFlags, 0, ConfigResetstat),
     OnSession("rewrite", 2, kConfigFlags, 0, ConfigRewriteCommand),
-    OnSession("set", -4, kConfigFlags, 0, ConfigSetCommand),
+    WithSecrets(Secrets::kConfigValues, OnSession("set", -4, kConfigFlags, 0, ConfigSetCommand)),
 };
 constexpr auto kConfigSubcommands = SubcommandsOf("config", kConfigRows);
 

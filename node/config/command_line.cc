@@ -110,7 +110,26 @@ void PassThroughGflags(const char* program, const std::map<std::string, std::str
 
 }  // namespace
 
+void RedactCommandLine(int argc, char** argv) {
+  bool secret = false;
+  for (int i = 1; i < argc; ++i) {
+    const std::string_view word = argv[i];
+    size_t value = 0;
+    if (word.starts_with("--")) {
+      const size_t name_end = std::min(word.find('='), word.size());
+      const Directive* const directive = FindDirective(word.substr(2, name_end - 2));
+      secret = directive != nullptr && directive->Is(Directive::kSensitive);
+      value = std::min(name_end + 1, word.size());
+    }
+    if (secret) std::fill(argv[i] + value, argv[i] + word.size(), '*');
+  }
+}
+
 std::string UnknownDirective(std::string_view name) {
+  const Directive* const prefix = FindDirective(name.substr(0, name.find_first_of(" \t=:")));
+  if (prefix != nullptr && prefix->Is(Directive::kSensitive)) {
+    return Cat("'", prefix->name, "' and its value must be separate words");
+  }
   const std::string_view near = NearestDirective(name);
   const std::string hint = near.empty() ? "; --help lists all" : Cat("; did you mean '", near, "'?");
   return Cat("unknown directive '", name, "'", hint);

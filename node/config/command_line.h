@@ -27,6 +27,9 @@ struct CommandLine {
 
 CommandLine ReadCommandLine(int argc, const char* const* argv);
 
+// Overwrites the values of sensitive directives with asterisks, so that ps does not show them.
+void RedactCommandLine(int argc, char** argv);
+
 // "unknown directive 'appendonyl'; did you mean 'appendonly'?"
 std::string UnknownDirective(std::string_view name);
 
