@@ -63,9 +63,11 @@ void Blocking::BeginElsewhere(ClientSession& s, const Prepared& p, const ShardWo
   node.loop(node.LoopOf(p.shard)).mailbox().Post(std::make_unique<BlockedCommand>(std::move(client)));
 }
 
-void Blocking::TakeReply(LoopImpl& loop, uint64_t session_id, uint64_t ticket, const ShardPart& part) {
+void Blocking::TakeReply(LoopImpl& loop, uint64_t session_id, uint64_t ticket, const ShardPart& part,
+                         Overflow overflow) {
   loop.CompleteDeferred(session_id, ticket, [&](ClientSession& s, ReplyWriter& reply) {
     const size_t start = s.out.size();
+    if (overflow != Overflow::kNone && !s.muted()) loop.limits().Drop(s, overflow);
     reply.Raw(part.bytes);
     loop.AddBarriers(s, start, {part});
     End(loop, s);
@@ -88,22 +90,27 @@ void Blocking::Forget(ClientSession& s) {
 
 // ---- The shard's loop ----------------------------------------------------------------------------------------------
 
-void Blocking::Answer(const BlockedClient& client, std::string_view reply, const ShardDone& done) {
+void Blocking::Answer(const BlockedClient& client, std::string_view reply, const ShardDone& done, ReplyBudget budget) {
+  if (budget.overflow() != Overflow::kNone) reply = {};
   ShardPart part{.shard = SlotOf(client) % loop_->node().shard_count(),
                  .bytes = std::string(reply),
                  .error = {},
                  .lsn = done.need,
                  .wrote = done.wrote};
-  if (client.home == loop_->index()) return TakeReply(*loop_, client.client(), client.ticket, part);
-  loop_->node().Post(client.home, [id = client.client(), ticket = client.ticket,
-                                   part = std::move(part)](LoopImpl& home) { TakeReply(home, id, ticket, part); });
+  const Overflow overflow = budget.overflow();
+  if (client.home == loop_->index()) return TakeReply(*loop_, client.client(), client.ticket, part, overflow);
+  // One write may wake many readers. Their replies stay counted while they are in the mailbox.
+  auto counted = reply.size() > ReplyLimit::kStep ? std::make_shared<ReplyBudget>(std::move(budget)) : nullptr;
+  loop_->node().Post(client.home,
+                     [id = client.client(), ticket = client.ticket, part = std::move(part), overflow,
+                      counted = std::move(counted)](LoopImpl& home) { TakeReply(home, id, ticket, part, overflow); });
 }
 
 void Blocking::AnswerWith(const BlockedClient& client, const std::function<void(ReplyWriter&)>& write) {
   Buffer out;
   ReplyWriter reply(&out, client.work().caller.resp);
   write(reply);
-  Answer(client, out.view(), {ShardDone::How::kRefused});
+  Answer(client, out.view(), {ShardDone::How::kRefused}, loop_->limits().Budget(client.work().caller));
 }
 
 void Blocking::Run(std::unique_ptr<BlockedClient> client) {
@@ -112,11 +119,12 @@ void Blocking::Run(std::unique_ptr<BlockedClient> client) {
   loop_->FreshenClock();
   loop_->worked_ = true;
   Buffer out;
-  ReplyWriter reply(&out, client->work().caller.resp);
+  ReplyBudget budget = loop_->limits().Budget(client->work().caller);
+  ReplyWriter reply(&out, client->work().caller.resp, &budget);
   Waiting waiting;
   const ShardDone done = loop_->Run(client->work(), *host, &reply, &waiting);
   if (done.how == ShardDone::How::kNoRoom) return for_room_.push_back(std::move(client));
-  if (done.how != ShardDone::How::kWaits) return Answer(*client, out.view(), done);
+  if (done.how != ShardDone::How::kWaits) return Answer(*client, out.view(), done, std::move(budget));
   clients_.Add(std::move(client), *waiting.awaited, loop_->now_mono_ms());
   loop_->ArmWaitTimer();
 }
@@ -137,7 +145,8 @@ bool Blocking::ServeNext(const BlockedClients::Key& key, uint64_t* arrival) {
   if (client == nullptr) return false;
   *arrival = client->arrival;
   Buffer out;
-  ReplyWriter reply(&out, client->work().caller.resp);
+  ReplyBudget budget = loop_->limits().Budget(client->work().caller);
+  ReplyWriter reply(&out, client->work().caller.resp, &budget);
   const std::string_view written = key.name;
   // As Redis says: the first key that was written to serves it.
   Waiting waiting{.written = {&written, 1}, .after = client->awaited.after};
@@ -147,7 +156,7 @@ bool Blocking::ServeNext(const BlockedClients::Key& key, uint64_t* arrival) {
     return false;
   }
   // A reader of a stream may want a later entry than the readers behind it.
-  if (done.how != ShardDone::How::kWaits) Answer(*clients_.Take(client->client()), out.view(), done);
+  if (done.how != ShardDone::How::kWaits) Answer(*clients_.Take(client->client()), out.view(), done, std::move(budget));
   return true;
 }
 

@@ -16,6 +16,7 @@
 #include "node/command.h"
 #include "node/prepared.h"
 #include "node/reply.h"
+#include "node/reply_budget.h"
 #include "node/shard_work.h"
 
 namespace skein::node {
@@ -58,12 +59,12 @@ class Blocking {
   // The session is owed a reply. Returns its ticket.
   uint64_t Begin(ClientSession& s, const Prepared& p);
   static void End(LoopImpl& loop, ClientSession& s);
-  static void TakeReply(LoopImpl& loop, uint64_t session_id, uint64_t ticket, const ShardPart& part);
+  static void TakeReply(LoopImpl& loop, uint64_t session_id, uint64_t ticket, const ShardPart& part, Overflow overflow);
   // Runs the next one after *arrival that waits for what is in this key, and sets *arrival to its own. False: there is
   // none, or no room to run it.
   bool ServeNext(const BlockedClients::Key& key, uint64_t* arrival);
   void GiveUp(uint64_t client_id, std::string_view why);
-  void Answer(const BlockedClient& client, std::string_view reply, const ShardDone& done);
+  void Answer(const BlockedClient& client, std::string_view reply, const ShardDone& done, ReplyBudget budget);
   void AnswerWith(const BlockedClient& client, const std::function<void(ReplyWriter&)>& write);
 
   LoopImpl* const loop_;

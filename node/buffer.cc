@@ -23,7 +23,7 @@ void* Map(void* old, size_t old_capacity, size_t size, size_t capacity) {
   } else {
     p = mmap(nullptr, capacity, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
   }
-  if (p == MAP_FAILED) throw std::bad_alloc();
+  if (p == MAP_FAILED) return nullptr;
   if (!IsMapped(old_capacity) && old != nullptr) {
     std::memcpy(p, old, size);
     std::free(old);
@@ -34,6 +34,10 @@ void* Map(void* old, size_t old_capacity, size_t size, size_t capacity) {
 }  // namespace
 
 void Buffer::Grow(size_t n) {
+  if (!TryGrow(n)) throw std::bad_alloc();
+}
+
+bool Buffer::TryGrow(size_t n) {
   constexpr size_t kDoubling = 1u << 20;
   const size_t need = size_ + n;
   const size_t step = capacity_ <= kDoubling ? capacity_ : capacity_ / 2;
@@ -44,10 +48,19 @@ void Buffer::Grow(size_t n) {
     p = Map(data_, capacity_, size_, capacity);
   } else {
     p = std::realloc(data_, capacity);
-    if (p == nullptr) throw std::bad_alloc();
   }
+  if (p == nullptr) return false;
   data_ = static_cast<char*>(p);
   capacity_ = capacity;
+  return true;
+}
+
+void Buffer::Shrink() {
+  if (!IsMapped(capacity_) || size_ > capacity_ / 4) return;
+  Buffer smaller;
+  if (!smaller.TryReserve(size_)) return;
+  smaller.Append(view());
+  *this = std::move(smaller);
 }
 
 void Buffer::Free() {

@@ -39,6 +39,8 @@ class Buffer {
     if (capacity_ - size_ < n) Grow(n);
     return data_ + size_;
   }
+  // The same, but returns false if the system has no memory.
+  bool TryReserve(size_t n) { return capacity_ - size_ >= n || TryGrow(n); }
   void Advance(size_t n) { size_ += n; }
   void Append(std::string_view bytes) {
     if (bytes.empty()) return;
@@ -56,6 +58,8 @@ class Buffer {
     size_ -= n;
     if (size_ != 0 && n != 0) std::memmove(data_, data_ + n, size_);
   }
+  // Returns the unused part of a large buffer that is mostly empty.
+  void Shrink();
   // Gives the memory back.
   void Release() {
     if (data_ == nullptr) return;  // as it mostly is; free(nullptr) is not free
@@ -66,6 +70,7 @@ class Buffer {
 
  private:
   void Grow(size_t n);  // to at least size + n: doubling up to 1 MiB, by a half past that
+  bool TryGrow(size_t n);
   void Free();
 
   char* data_ = nullptr;

@@ -41,6 +41,9 @@ struct Caller {
   bool no_touch : 1 = false;  // CLIENT NO-TOUCH on
   bool tls : 1 = false;       // it came by TLS, and is told TLS ports
   bool scripted : 1 = false;  // a script runs the command for it: there is no session, whatever the scope
+  bool no_evict : 1 = false;  // CLIENT NO-EVICT on
+  bool listens : 1 = false;   // a subscriber or monitor: the pubsub output limit applies
+  bool muted : 1 = false;     // the reply will not be sent
 };
 static_assert(sizeof(Caller) == 16, "it is copied for every command, in two registers");
 

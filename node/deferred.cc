@@ -76,6 +76,7 @@ void LoopImpl::CompleteDeferred(uint64_t session_id, uint64_t ticket,
     if (s->barriers.empty() || s->barriers.back().end <= s->out_base + start) s->out.Truncate(start);
     if (s->st.reply_mode == ClientReplyMode::kSkipThis) s->st.reply_mode = ClientReplyMode::kOn;
   }
+  limits_.Check(*s);
   s->deferred_ticket = 0;
   s->st.last_active_ms = mono_ms_;  // who has waited has not been idle
   resume_later_.Push(session_id);

@@ -14,6 +14,9 @@
 namespace skein::node {
 namespace {
 
+// A backlog of input is executed in slices of this size, with other clients in between.
+constexpr size_t kInputSlice = 128u << 10;
+
 RespLimits RequestLimits(const ClientState& client, const Config& config) {
   return {std::min(config.proto_max_bulk_len, storage::kMaxArgument),
           client.authenticated || config.requirepass.empty()};
@@ -25,11 +28,16 @@ size_t LoopImpl::Execute(ClientSession& s, char* data, size_t size) {
   if (node_->monitors().any()) [[unlikely]]
     node_->monitors().Introduce(s);
   if (s.playlist != nullptr && !Play(s)) return s.closing ? size : 0;
-  if (s.st.close_after_reply || s.st.close_now) return size;
+  if (s.st.close_after_reply || s.st.close_now || s.dropped) return size;
   size_t pos = 0;
   while (pos < size) {
+    if (pos >= kInputSlice) [[unlikely]] {
+      ParkSession(s, Park::kTurn);
+      break;
+    }
     // 1. Parse. Without a password given, one at a time: AUTH changes the limits of what follows.
     const RespLimits limits = RequestLimits(s.st, *config_);
+    if (limits.authenticated) s.was_authenticated = true;
     const size_t most = limits.authenticated ? kBatch : 1;
     size_t n = 0;
     bool incomplete = false, failed = false;
@@ -80,6 +88,13 @@ size_t LoopImpl::Execute(ClientSession& s, char* data, size_t size) {
         if (s.closing) return size;
         start = ReadCycles();  // that was not the command's time; what is before it has been counted
       }
+      if (s.output_bytes() > SessionLimits::kMinOutputMark) [[unlikely]] {
+        if (!limits_.Check(s)) return size;
+        if (limits_.Postpones(s, size - p.begin)) {
+          ParkSession(s, Park::kOutput);
+          return p.begin;
+        }
+      }
       const Outcome outcome = ExecuteOne(s, p);
       if (p.kind == Prepared::Kind::kSession && RequestLimits(s.st, *config_) != limits) [[unlikely]] {
         // RESET or CONFIG SET has changed what the client may send. The rest of the batch is parsed and checked again.
@@ -101,10 +116,6 @@ size_t LoopImpl::Execute(ClientSession& s, char* data, size_t size) {
       if (outcome == Outcome::kAgain) return p.begin;
       if (s.st.close_after_reply || s.st.close_now) return size;
       if (outcome == Outcome::kStop) return p.end;
-      if (s.out.size() - s.sent > OutputMark()) {
-        ParkSession(s, Park::kOutput);
-        return p.end;
-      }
     }
     if (failed) {
       ProtocolError(s, parser_.error());
@@ -244,7 +255,16 @@ LoopImpl::Outcome LoopImpl::ExecuteAny(ClientSession& s, Prepared& p, Args argv)
 }
 
 Caller LoopImpl::CallerOf(const ClientSession& s) const {
-  return Caller{s.st.id, s.st.db, s.st.resp, s.st.asking, s.st.readonly, s.st.no_touch, s.st.tls};
+  return {.client_id = s.st.id,
+          .db = s.st.db,
+          .resp = s.st.resp,
+          .asking = s.st.asking,
+          .readonly = s.st.readonly,
+          .no_touch = s.st.no_touch,
+          .tls = s.st.tls,
+          .no_evict = s.st.no_evict,
+          .listens = s.st.listens(),
+          .muted = s.muted()};
 }
 
 ShardWork LoopImpl::WorkOf(const Caller& caller, const Prepared& p, Args argv) {
@@ -283,7 +303,8 @@ LoopImpl::Outcome LoopImpl::ExecuteSession(ClientSession& s, Prepared& p, Args a
   const CommandSpec& spec = *p.info->stats.spec;
   if (MustPark(s, spec)) return Outcome::kAgain;
   const size_t start = s.out.size();
-  ReplyWriter reply(&s.out, s.st.resp);
+  ReplyBudget budget = limits_.Budget(CallerOf(s), s.output_bytes());
+  ReplyWriter reply(&s.out, s.st.resp, &budget);
   // Whatever else is refused, a script can be ended.
   const bool kills = (spec.flags & kFlagAllowBusy) != 0 && (spec.acl & kAclScripting) != 0;
   if (guard_.any() && !kills && !PassesGuard(spec, nullptr, &reply)) {
@@ -302,6 +323,7 @@ LoopImpl::Outcome LoopImpl::ExecuteSession(ClientSession& s, Prepared& p, Args a
   executing_ = nullptr;
   node_->monitors().Show(spec, CallerOf(s), argv);
   retired_config_.reset();
+  limits_.Settle(s, budget, reply);
   if (s.park == Park::kDeferred) {
     TakePushes(s);
     ++p.info->stats.calls;
@@ -323,11 +345,12 @@ LoopImpl::Outcome LoopImpl::ExecuteHere(ClientSession& s, Prepared& p, Args argv
   }
   Buffer* buffer = s.ReplyBuffer(gating_);
   const size_t start = buffer->size();
-  ReplyWriter reply(buffer, s.st.resp);
+  const ShardWork work = WorkOf(CallerOf(s), p, argv);
+  ReplyBudget budget = limits_.Budget(work.caller, s.output_bytes());
+  ReplyWriter reply(buffer, s.st.resp, &budget);
   const ClientReplyMode before = s.st.reply_mode;
   if (waits) first_wait_.awaited.reset();
   executing_ = &s;
-  const ShardWork work = WorkOf(CallerOf(s), p, argv);
   const ShardDone done = Run(work, *hosts_[p.shard], &reply, waits ? &first_wait_ : nullptr);
   executing_ = nullptr;
   if (done.how == ShardDone::How::kWaits) {
@@ -344,6 +367,7 @@ LoopImpl::Outcome LoopImpl::ExecuteHere(ClientSession& s, Prepared& p, Args argv
   s.last_spec = &spec;
   ++s.st.total_commands;
   if (done.wrote != 0) s.NoteWrite(p.shard, done.wrote);
+  limits_.Settle(s, budget, reply);
   Finish(s, p.info, done.how == ShardDone::How::kRan, buffer, start, before);
   if (done.need != 0 && buffer->size() > start) {
     if (s.segments.empty()) {
@@ -390,16 +414,25 @@ LoopImpl::Outcome LoopImpl::ExecuteAllShards(ClientSession& s, Prepared& p, Args
   s.st.asking = false;
   const Caller caller = CallerOf(s);
   node_->monitors().Show(spec, caller, argv);
-  const auto run = [&spec, caller](LoopImpl& loop, storage::Shard& shard, Args words) {
+  // One for each shard, used by that shard's loop until the merge.
+  const auto budgets = std::make_shared<std::vector<ReplyBudget>>();
+  budgets->reserve(hosts_.size());
+  while (budgets->size() < hosts_.size()) budgets->push_back(limits_.Budget(caller));
+  const auto run = [&spec, caller, budgets](LoopImpl& loop, storage::Shard& shard, Args words) {
     Buffer out;
-    ReplyWriter reply(&out, caller.resp);
+    ReplyWriter reply(&out, caller.resp, &(*budgets)[shard.index()]);
     Call call = loop.CallOf(spec, words, &reply, caller);
     call.shard = &shard;
     spec.run(call);
-    return std::string(out.view());
+    return reply.overflowed() ? std::string() : std::string(out.view());
   };
-  const auto merge = [&spec, caller](ClientSession& session, ReplyWriter& reply, Args words,
-                                     const std::vector<ShardPart>& parts) {
+  const auto merge = [&spec, caller, budgets](ClientSession& session, ReplyWriter& reply, Args words,
+                                              const std::vector<ShardPart>& parts) {
+    for (const ReplyBudget& budget : std::exchange(*budgets, {})) {
+      if (budget.overflow() == Overflow::kNone) continue;
+      if (!session.muted()) session.loop->limits_.Drop(session, budget.overflow());
+      return;
+    }
     std::vector<std::string_view> partials;
     for (const ShardPart& part : parts) {
       if (!part.error.empty()) {

@@ -30,10 +30,11 @@ void KeysOf(const ShardWork& work, std::vector<std::string_view>* keys) {
 // A node-wide command to which no other shard has anything to add.
 void RunOnOnlyShard(Call& call) {
   Buffer partial;
-  ReplyWriter writer(&partial, call.caller.resp);
+  ReplyWriter writer = call.reply->Nested(&partial, call.caller.resp);
   Call part = call;
   part.reply = &writer;
   call.spec->run(part);
+  if (writer.overflowed()) return;
   const std::string_view partials[] = {partial.view()};
   call.spec->merge(call, {partials, 1});
 }

@@ -93,6 +93,7 @@ void HandoverBatch::Reset() {
   arg_sizes.clear();
   argv.clear();
   keys.clear();
+  budgets.clear();
   for (Buffer* b : {&bytes, &replies}) {
     b->Clear();
     if (b->capacity() > kKeepBytes) b->Release();
@@ -147,9 +148,9 @@ LoopImpl::Outcome LoopImpl::HandOver(ClientSession& s, Prepared& p, Args argv) {
     ParkSession(s, Park::kPause);
     return Outcome::kAgain;
   }
-  const size_t bytes = OutputIsScarce() ? kOutstandingBytesWhenFull : kOutstandingBytes;
+  const size_t bytes = limits_.OutputIsScarce() ? kOutstandingBytesWhenFull : kOutstandingBytes;
   const size_t window = std::clamp<size_t>(bytes / (s.reply_hint + 1), 1, kMaxSegments);
-  if (s.segments.size() >= window || s.held_bytes > OutputMark()) {
+  if (s.segments.size() >= window) {
     ParkSession(s, Park::kOrder);
     return Outcome::kAgain;
   }
@@ -231,6 +232,7 @@ void LoopImpl::SendBatch(Outbox& box) {
 
 void LoopImpl::TakeBack(std::unique_ptr<HandoverBatch> batch) {
   Outbox& box = outboxes_[batch->target];
+  batch->budgets.clear();  // the sessions count the replies from here on
   size_t begin = 0;
   uint64_t last_id = 0;
   ClientSession* s = nullptr;
@@ -263,7 +265,9 @@ void LoopImpl::TakeBack(std::unique_ptr<HandoverBatch> batch) {
     segment.ready = true;
     Touch(*s);
     s->reply_hint = std::max(reply.size(), s->reply_hint - s->reply_hint / 16);
-    if (segment.discard || reply.empty()) continue;
+    if (c.overflow != Overflow::kNone) limits_.Drop(*s, c.overflow);
+    if (segment.discard || reply.empty() || s->dropped) continue;
+    if (reply.size() > ReplyLimit::kStep && !limits_.Check(*s, reply.size())) continue;
     if (c.sequence == s->first_sequence) {
       // The next one to go out: straight to the output.
       const size_t at = s->out.size();
@@ -322,6 +326,7 @@ void LoopImpl::RunBatch(std::unique_ptr<HandoverBatch> batch) {
   FreshenClock();
   worked_ = true;
   size_t fetched = b.next;
+  size_t pending = 0;  // bytes of replies to the current run of commands from one client
   while (b.next < b.commands.size()) {
     if (b.next == fetched) {
       const size_t end = std::min(b.commands.size(), fetched + kBatch);
@@ -340,7 +345,15 @@ void LoopImpl::RunBatch(std::unique_ptr<HandoverBatch> batch) {
       continue;
     }
     const Args argv(b.argv.data() + c.argv_begin, c.argc);
-    ReplyWriter reply(&b.replies, c.caller.resp);
+    if (b.next == 0 || b.commands[b.next - 1].session_id != c.session_id) {
+      pending = 0;
+    } else if (const RemoteCommand& previous = b.commands[b.next - 1]; previous.overflow != Overflow::kNone) {
+      c.overflow = previous.overflow;  // the client will be dropped
+      c.caller.muted = true;
+    }
+    const size_t reply_begin = b.replies.size();
+    ReplyBudget budget = limits_.Budget(c.caller, pending);
+    ReplyWriter reply(&b.replies, c.caller.resp, &budget);
     const uint64_t start = ReadCycles();
     const ShardDone done = Run({.spec = c.spec,
                                 .judged_as = c.judged_as,
@@ -357,6 +370,13 @@ void LoopImpl::RunBatch(std::unique_ptr<HandoverBatch> batch) {
       fetched = b.next;
       continue;
     }
+    if (reply.overflowed()) [[unlikely]] {
+      reply.Discard();
+      if (!c.caller.muted) c.overflow = budget.overflow();
+    } else if (budget.holds_memory()) {
+      b.budgets.push_back(std::move(budget));
+    }
+    pending += b.replies.size() - reply_begin;
     c.rejected = done.how == ShardDone::How::kRefused;
     c.lsn = done.need;
     c.wrote = done.wrote;

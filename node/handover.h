@@ -13,6 +13,7 @@
 #include "node/buffer.h"
 #include "node/command.h"
 #include "node/mailbox.h"
+#include "node/reply_budget.h"
 #include "storage/base/types.h"
 
 namespace skein::node {
@@ -32,6 +33,7 @@ struct RemoteCommand {
   // The answer.
   bool rejected = false;  // not executed: redirection, MISCONF
   bool moved = false;     // another batch has answered it: see MoveOthers
+  Overflow overflow = Overflow::kNone;
   size_t reply_end = 0;
   uint64_t cycles = 0;
   storage::Lsn lsn = 0;    // what the reply must wait for; 0: nothing
@@ -71,6 +73,7 @@ class HandoverBatch final : public Message {
   std::vector<std::string_view> argv;  // made by the target, views into `bytes`
   std::vector<std::optional<storage::Key>> keys;
   Buffer replies;
+  std::vector<ReplyBudget> budgets;  // of the large ones among them
 };
 
 }  // namespace skein::node

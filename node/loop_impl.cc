@@ -39,6 +39,7 @@ LoopImpl::LoopImpl(NodeImpl* node, uint32_t index)
     : node_(node),
       index_(index),
       starting_(node->starting()),
+      limits_(this, &node->client_memory()),
       notifier_(&publisher_, &watched_, &blocking_.clients(), &node->library_sources()),
       scripts_(std::make_unique<LoopScripts>(this)) {
   CHECK_EQ(uv_loop_init(&uv_), 0);
@@ -320,6 +321,7 @@ void LoopImpl::Adopt(int fd, Admission admission, std::string addr, std::string 
     s->st.tls = true;
   }
   s->st.id = node_->NextClientId();
+  s->memory = {.client = s->st.id, .loop = index_};
   s->st.fd = fd;
   s->st.addr = std::move(addr);
   s->st.laddr = std::move(laddr);
@@ -400,7 +402,7 @@ void LoopImpl::BeginDrain() {
   // No further command starts; what was answered still goes out, gated replies once they are durable.
   const std::vector<ClientSession*> all = sessions_;
   for (ClientSession* s : all) {
-    s->query.Release();
+    s->ConsumeQuery(s->query_buffer_used());
     s->stop_reading = true;
     s->st.close_after_reply = true;
     if (s->wait != nullptr) FinishWait(*s, {});

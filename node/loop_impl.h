@@ -36,6 +36,7 @@
 #include "node/routing.h"
 #include "node/secure_sessions.h"
 #include "node/session_io.h"
+#include "node/session_limits.h"
 #include "node/shard_host.h"
 #include "node/shard_work.h"
 #include "node/slot_stats.h"
@@ -131,6 +132,7 @@ class LoopImpl final : public Loop, public LoopClock {
   ClientSession* Find(uint64_t id);
   MemoryShare& memory() { return memory_; }
   WriteHolds& holds() { return holds_; }
+  SessionLimits& limits() { return limits_; }
   Publisher& publisher() { return publisher_; }
   Blocking& blocking() { return blocking_; }
   SecureSessions& secure_sessions() { return secure_; }
@@ -285,10 +287,6 @@ class LoopImpl final : public Loop, public LoopClock {
 
   // session_io.cc
   void Process(ClientSession& s, char* data, size_t size, bool own);
-  // Replies of one session past which its commands wait until it has read some.
-  size_t OutputMark() const;
-  bool OutputIsScarce() const;
-  bool OverOutputLimit(ClientSession& s);
   // What a read of `n` bytes (or a negative errno) has put behind the `have` bytes of `data`.
   void TakeInput(ClientSession& s, char* data, size_t have, ssize_t n, bool own);
   // The parts of Flush. False: the session has been closed, as too much waits.
@@ -373,7 +371,7 @@ class LoopImpl final : public Loop, public LoopClock {
   // The unit `exec` first, then the playlist.
   Outcome ExecInParts(ClientSession& s, Prepared& q, Args exec, std::vector<bool> in_unit);
   // The unit has run. False: it was refused, or something has changed, and that has been answered.
-  bool BeginPlaying(ClientSession& s, const ShardDone& done, std::string reply);
+  bool BeginPlaying(ClientSession& s, const ShardDone& done, std::string reply, Overflow overflow);
   // Goes on with the playlist; false: it is not at its end.
   bool Play(ClientSession& s);
   // A reply that belongs to no command alone.
@@ -482,6 +480,7 @@ class LoopImpl final : public Loop, public LoopClock {
   std::vector<uint64_t> close_later_, paused_, waiting_for_room_;
   Fifo<uint64_t> resume_later_;
   SecureSessions secure_{this};
+  SessionLimits limits_;
   bool paused_writes_only_ = false;  // when the last of paused_ was parked
   size_t scan_next_ = 0;
   std::atomic<uint32_t> session_count_{0};

@@ -49,6 +49,7 @@ struct LoopStats {
   TimeHistogram commit_waits;
   uint64_t commit_failures = 0;  // replies that became an error: nobody can say any more whether the write is safe
   uint64_t writes_refused = 0;   // before they ran: the log cannot be written, or memory is short
+  uint64_t evicted_clients = 0;  // by maxmemory-clients
   uint64_t wait_timeouts = 0;    // of WAIT and WAITAOF
 };
 
@@ -85,6 +86,8 @@ class Node {
   virtual int64_t start_time_ms() const = 0;       // Unix
   virtual const std::string& run_id() const = 0;   // 40 hex digits
   virtual uint64_t connected_clients() const = 0;  // the exact count of admission tokens
+  // Whether one command can safely allocate this much. For commands that need a multiple of their input.
+  virtual bool HasWorkingMemory(size_t /*bytes*/) { return true; }
   // Begins the clean stop (SHUTDOWN, SIGTERM). Refused (FailedPrecondition) if the log cannot be written and !force.
   virtual absl::Status RequestShutdown(ShutdownRequest request) = 0;
   // Sets directives all or none: the reply is an error text as Redis gives it, or OK. Asynchronous: `done` on the

@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "bus/tls/validity.h"
 #include "fmt/format.h"
+#include "node/available_memory.h"
 #include "node/config/change.h"
 #include "node/config/check.h"
 #include "node/config/directives.h"
@@ -45,7 +46,16 @@ ConfigPtr WithShape(const Config& config, const storage::DataSet& data) {
 }
 
 NodeImpl::NodeImpl(NodeOptions options)
-    : options_(std::move(options)), desk_(options_.config->maxclients), config_(options_.config) {
+    : options_(std::move(options)),
+      desk_(options_.config->maxclients),
+      client_memory_([] { return AvailableMemory(); },
+                     [this](const ClientMemory::Account& account) {
+                       Post(account.loop, [id = account.client](LoopImpl& loop) {
+                         if (ClientSession* const s = loop.Find(id)) loop.limits().Drop(*s, Overflow::kClientMemory);
+                       });
+                     }),
+      config_(options_.config) {
+  client_memory_.Configure(ClientMemoryLimit(*options_.config));
   shutdown_fd_ = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
   drained_fd_ = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
   start_ended_fd_ = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
@@ -268,6 +278,7 @@ void NodeImpl::Spread(ConfigPtr next) {
     config_ = next;
   }
   desk_.set_limit(next->maxclients);
+  client_memory_.Configure(ClientMemoryLimit(*next));
   if (storage::Saver* const saver = data_->saver(); saver != nullptr) saver->SetOptions(SaveOptionsOf(*next));
   if (next->loglevel != before->loglevel) SetLogLevel(next->loglevel);
   if (bus::Bus* b = bus()) {

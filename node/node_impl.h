@@ -18,6 +18,7 @@
 #include "absl/status/statusor.h"
 #include "node/admission.h"
 #include "node/balance/balancer.h"
+#include "node/client_memory.h"
 #include "node/loop_impl.h"
 #include "node/monitors.h"
 #include "node/node.h"
@@ -162,6 +163,10 @@ class NodeImpl final : public Node {
   storage::Log* log(uint32_t shard) const { return logs_[shard].load(std::memory_order_acquire); }
   storage::Lsn ShardEnd(uint32_t shard) { return loops_[LoopOf(shard)]->ShardEnd(shard); }
   AdmissionDesk& desk() { return desk_; }
+  ClientMemory& client_memory() { return client_memory_; }
+  bool HasWorkingMemory(size_t bytes) override {
+    return bytes <= ReplyLimit::kStep || ClientMemory::Reservation(&client_memory_, /*exempt=*/true).GrowTo(bytes, 0);
+  }
   Monitors& monitors() { return monitors_; }
   ScriptSources& script_sources() { return script_sources_; }
   LibrarySources& library_sources() { return library_sources_; }
@@ -281,6 +286,7 @@ class NodeImpl final : public Node {
 
   NodeOptions options_;
   AdmissionDesk desk_;
+  ClientMemory client_memory_;
   ScriptSources script_sources_;
   LibrarySources library_sources_;
   Monitors monitors_{this};

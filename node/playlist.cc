@@ -24,9 +24,12 @@ LoopImpl::Outcome LoopImpl::ExecInParts(ClientSession& s, Prepared& q, Args exec
   s.st.queued = -1;
   s.st.asking = false;
 
-  const auto run = [unit, slot = q.slot](LoopImpl& loop, std::string* reply) {
+  Caller caller = unit->work.caller;
+  caller.muted = false;  // a CLIENT REPLY ON may be queued
+  const auto budget = std::make_shared<ReplyBudget>(limits_.Budget(caller, s.output_bytes()));
+  const auto run = [unit, budget, slot = q.slot](LoopImpl& loop, std::string* reply) {
     Buffer out;
-    ReplyWriter writer(&out, unit->work.caller.resp);
+    ReplyWriter writer(&out, unit->work.caller.resp, budget.get());
     loop.FreshenClock();
     ShardDone done{ShardDone::How::kRefused};
     if (ShardHost* const host = loop.HostOf(slot)) {
@@ -39,22 +42,23 @@ LoopImpl::Outcome LoopImpl::ExecInParts(ClientSession& s, Prepared& q, Args exec
       writer.Error("TRYAGAIN the log has no room for a transaction just now");
       loop.watched_.Forget(unit->work.caller.client_id);
     }
+    if (writer.overflowed()) out.Truncate(sizeof(Playlist::kRan));
     reply->assign(out.view());
     return done;
   };
   if (q.kind == Prepared::Kind::kHere && !holds_.Holds(unit->work, q.shard)) {
     std::string reply;
     const ShardDone done = run(*this, &reply);
-    return !BeginPlaying(s, done, std::move(reply)) || Play(s) ? Outcome::kDone : Outcome::kStop;
+    return !BeginPlaying(s, done, std::move(reply), budget->overflow()) || Play(s) ? Outcome::kDone : Outcome::kStop;
   }
   const uint64_t ticket = DeferReply(s);
-  const auto run_and_answer = [this, run, ticket, id = s.st.id, home = index_](LoopImpl& loop) {
+  const auto run_and_answer = [this, run, budget, ticket, id = s.st.id, home = index_](LoopImpl& loop) {
     std::string reply;
     const ShardDone done = run(loop, &reply);
-    node_->Post(home, [done, ticket, id, reply = std::move(reply)](LoopImpl& home_loop) mutable {
+    node_->Post(home, [done, budget, ticket, id, reply = std::move(reply)](LoopImpl& home_loop) mutable {
       home_loop.CompleteDeferred(id, ticket, [&](ClientSession& session, ReplyWriter&) {
         // It is played when the session goes on.
-        home_loop.BeginPlaying(session, done, std::move(reply));
+        home_loop.BeginPlaying(session, done, std::move(reply), budget->overflow());
       });
     });
   };
@@ -67,7 +71,8 @@ LoopImpl::Outcome LoopImpl::ExecInParts(ClientSession& s, Prepared& q, Args exec
   return Outcome::kStop;
 }
 
-bool LoopImpl::BeginPlaying(ClientSession& s, const ShardDone& done, std::string reply) {
+bool LoopImpl::BeginPlaying(ClientSession& s, const ShardDone& done, std::string reply, Overflow overflow) {
+  if (overflow != Overflow::kNone) limits_.Drop(s, overflow);
   Playlist& list = *s.playlist;
   if (done.wrote != 0) s.NoteWrite(list.shard, done.wrote);
   if (done.how != ShardDone::How::kRan || reply[0] == Playlist::kChanged) {
@@ -129,6 +134,7 @@ bool LoopImpl::Play(ClientSession& s) {
     if (outcome == Outcome::kStop || s.closing || s.st.close_now) return false;
   }
   s.playlist.reset();
+  if (s.dropped) s.Close(/*after_replies=*/false);
   return true;
 }
 

@@ -26,18 +26,36 @@ inline char* PutHeader(char* p, char type, uint64_t n) {
 
 }  // namespace
 
+bool ReplyWriter::Extend(size_t n) {
+  end_ = 0;
+  if (!limit_->Allows(out_->size() - start_ + n)) return false;
+  if (!out_->TryReserve(n + ReplyLimit::kStep)) {
+    limit_->Refuse(Overflow::kClientMemory);
+    return false;
+  }
+  end_ = out_->size() + n + ReplyLimit::kStep;
+  return true;
+}
+
+void ReplyWriter::Discard() {
+  out_->Truncate(start_);
+  out_->Shrink();
+}
+
 void ReplyWriter::Header(char type, uint64_t n) {
+  if (!Fits(kHeaderRoom)) return;
   char* p = out_->Reserve(kHeaderRoom);
   out_->Advance(PutHeader(p, type, n) - p);
 }
 
 void ReplyWriter::Status(std::string_view text) {
-  out_->Append('+');
-  out_->Append(text);
-  out_->Append("\r\n");
+  Raw("+");
+  Raw(text);
+  Raw("\r\n");
 }
 
 void ReplyWriter::Error(std::string_view text) {
+  if (!Fits(text.size() + 3)) return;
   char* p = out_->Reserve(text.size() + 3);
   *p++ = '-';
   for (char c : text) *p++ = (c == '\r' || c == '\n') ? ' ' : c;
@@ -47,6 +65,7 @@ void ReplyWriter::Error(std::string_view text) {
 }
 
 void ReplyWriter::Integer(int64_t n) {
+  if (!Fits(kHeaderRoom)) return;
   char* p = out_->Reserve(kHeaderRoom);
   char* start = p;
   *p++ = ':';
@@ -57,6 +76,7 @@ void ReplyWriter::Integer(int64_t n) {
 }
 
 void ReplyWriter::Bulk(std::string_view bytes) {
+  if (!Fits(kHeaderRoom + bytes.size() + 2)) return;
   char* start = out_->Reserve(kHeaderRoom + bytes.size() + 2);
   char* p = PutHeader(start, '$', bytes.size());
   if (!bytes.empty()) std::memcpy(p, bytes.data(), bytes.size());
@@ -67,6 +87,7 @@ void ReplyWriter::Bulk(std::string_view bytes) {
 }
 
 void ReplyWriter::BulkHead(uint64_t size) {
+  if (!Fits(kHeaderRoom + size + 2)) return;
   char* const start = out_->Reserve(kHeaderRoom + size + 2);
   out_->Advance(PutHeader(start, '$', size) - start);
 }
@@ -77,9 +98,9 @@ void ReplyWriter::BulkInteger(int64_t n) {
   Bulk({text, static_cast<size_t>(end - text)});
 }
 
-void ReplyWriter::Null() { out_->Append(resp_ == 2 ? std::string_view("$-1\r\n") : std::string_view("_\r\n")); }
+void ReplyWriter::Null() { Raw(resp_ == 2 ? std::string_view("$-1\r\n") : std::string_view("_\r\n")); }
 
-void ReplyWriter::NullArray() { out_->Append(resp_ == 2 ? std::string_view("*-1\r\n") : std::string_view("_\r\n")); }
+void ReplyWriter::NullArray() { Raw(resp_ == 2 ? std::string_view("*-1\r\n") : std::string_view("_\r\n")); }
 
 void ReplyWriter::Array(size_t n) { Header('*', n); }
 
@@ -102,16 +123,16 @@ void ReplyWriter::Double(double d) {
     Bulk({text, n});
     return;
   }
-  out_->Append(',');
-  out_->Append({text, n});
-  out_->Append("\r\n");
+  Raw(",");
+  Raw({text, n});
+  Raw("\r\n");
 }
 
 void ReplyWriter::Bool(bool b) {
   if (resp_ == 2) {
-    out_->Append(b ? std::string_view(":1\r\n") : std::string_view(":0\r\n"));
+    Raw(b ? std::string_view(":1\r\n") : std::string_view(":0\r\n"));
   } else {
-    out_->Append(b ? std::string_view("#t\r\n") : std::string_view("#f\r\n"));
+    Raw(b ? std::string_view("#t\r\n") : std::string_view("#f\r\n"));
   }
 }
 
@@ -121,17 +142,15 @@ void ReplyWriter::Verbatim(std::string_view format, std::string_view text) {
     return;
   }
   Header('=', format.size() + 1 + text.size());
-  out_->Append(format);
-  out_->Append(':');
-  out_->Append(text);
-  out_->Append("\r\n");
+  Raw(format);
+  Raw(":");
+  Raw(text);
+  Raw("\r\n");
 }
 
-void ReplyWriter::WrongType() {
-  out_->Append("-WRONGTYPE Operation against a key holding the wrong kind of value\r\n");
-}
-void ReplyWriter::SyntaxError() { out_->Append("-ERR syntax error\r\n"); }
-void ReplyWriter::NotAnInteger() { out_->Append("-ERR value is not an integer or out of range\r\n"); }
-void ReplyWriter::NoSuchKey() { out_->Append("-ERR no such key\r\n"); }
+void ReplyWriter::WrongType() { Raw("-WRONGTYPE Operation against a key holding the wrong kind of value\r\n"); }
+void ReplyWriter::SyntaxError() { Raw("-ERR syntax error\r\n"); }
+void ReplyWriter::NotAnInteger() { Raw("-ERR value is not an integer or out of range\r\n"); }
+void ReplyWriter::NoSuchKey() { Raw("-ERR no such key\r\n"); }
 
 }  // namespace skein::node

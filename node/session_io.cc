@@ -46,10 +46,41 @@ ClientState& ClientSession::state() {
 }
 
 size_t ClientSession::memory_usage() const {
-  return sizeof(*this) + (subscriber != nullptr ? sizeof(Subscriber) + subscriber->memory() : 0) + query.capacity() +
-         out.capacity() + queued_memory() + (transaction != nullptr ? transaction->watched_bytes : 0) + held_bytes +
-         segments.memory() + barriers.memory() +
-         (partial != nullptr ? sizeof(PartialCommand) + partial->args.capacity() * sizeof(PartialCommand::Range) : 0);
+  return sizeof(*this) + buffered_bytes() + query_buffer_free() + (out.capacity() - out.size()) + segments.memory() +
+         barriers.memory();
+}
+
+size_t ClientSession::buffered_bytes() const {
+  size_t bytes = query.size() + out.size() + held_bytes + pushes.size();
+  bytes += st.name.size() + st.lib_name.size() + st.lib_ver.size();
+  if (subscriber != nullptr) bytes += sizeof(Subscriber) + subscriber->memory();
+  if (transaction != nullptr) bytes += transaction->queued.memory() + transaction->watched_bytes;
+  if (partial != nullptr) bytes += sizeof(PartialCommand) + partial->args.capacity() * sizeof(PartialCommand::Range);
+  return bytes;
+}
+
+void ClientSession::Drop() {
+  dropped = deaf = true;
+  if (playlist == nullptr) Close(/*after_replies=*/false);  // otherwise at the end of the transaction
+}
+
+void ClientSession::ReleaseBuffers() {
+  ConsumeQuery(query_buffer_used());
+  out.Release();
+  segments.Clear();
+  barriers.Clear();
+  sent = held_bytes = 0;
+}
+
+void ClientSession::ConsumeQuery(size_t n) {
+  query_done += n;
+  if (query_done == query.size()) {
+    query.Release();
+    query_done = 0;
+  } else if (query_done >= query_buffer_used()) {  // so that a long backlog is moved in linear time
+    query.Consume(std::exchange(query_done, 0));
+    query.Shrink();
+  }
 }
 
 void ClientSession::Close(bool after_replies) {
@@ -138,6 +169,7 @@ void ClientSession::Sent(size_t offered, ssize_t result) {
   if (result >= 0) {
     sent += result;
     st.net_out += result;
+    st.last_active_ms = loop->now_mono_ms();  // a slow reader is not idle
     loop->stats().net_out += result;
     want_write = static_cast<size_t>(result) < offered;
   } else if (result == -EAGAIN || result == -EINTR) {
@@ -159,6 +191,7 @@ void ClientSession::TrimOutput() {
     loop->warm_buffers().TakeBack(&out);
   } else if (sent >= 64 * 1024 && sent >= out.size() / 2) {
     out.Consume(sent);
+    out.Shrink();
     out_base += sent;
     sent = 0;
   }
@@ -208,26 +241,26 @@ void ClientSession::OnPoll(uv_poll_t* handle, int status, int ready) {
 void LoopImpl::OnReadable(ClientSession& s) {
   worked_ = true;
   waits_.Withdraw();
-  if (s.park != Park::kNo || s.end_of_input) {
+  if ((s.park != Park::kNo && s.park != Park::kOutput) || s.end_of_input) {
     // Lazily disarmed: most parks are over before the client sends more.
     s.stop_reading = true;
     s.UpdatePoll();
     return;
   }
   char* data;
-  size_t have = s.query.size(), room;
-  const bool own = have > kSmallRemainder;
+  size_t have = s.query_buffer_used(), room;
+  const bool own = have > kSmallRemainder || s.park == Park::kOutput;
   if (own) {
-    size_t want = 16 * 1024;
+    size_t want = s.park == Park::kOutput ? kReadSize : kSmallRead;
     if (s.partial != nullptr && s.partial->needed() > have) {
       want = std::min(s.partial->needed() - have, std::max(kGrowStep, have));
     }
-    s.query.Reserve(want);
-    data = s.query.data();
+    if (!s.query.TryReserve(want)) return limits_.Drop(s, Overflow::kClientMemory);
+    data = s.query.data() + s.query_done;
     room = want;
   } else {
     data = read_buffer_.get();
-    if (have != 0) std::memcpy(data, s.query.data(), have);
+    if (have != 0) std::memcpy(data, s.query.data() + s.query_done, have);
     room = kReadSize;
   }
   const ssize_t n = s.tls == nullptr ? recv(s.fd, data + have, room, 0) : s.ReadSecure(data + have, room);
@@ -237,7 +270,7 @@ void LoopImpl::OnReadable(ClientSession& s) {
 void LoopImpl::TakeInput(ClientSession& s, char* data, size_t have, ssize_t n, bool own) {
   if (n <= 0) {
     if (n == -EAGAIN || n == -EINTR) return;
-    if (n == 0 && !s.Quiet()) {
+    if ((n == 0 && !s.Quiet()) || s.park == Park::kOutput) {
       // The client has finished sending; what it is owed still goes out.
       s.end_of_input = true;
       s.UpdatePoll();
@@ -258,23 +291,14 @@ void LoopImpl::Process(ClientSession& s, char* data, size_t size, bool own) {
   FreshenClock();
   s.st.last_active_ms = mono_ms_;
   if (s.out.capacity() == 0) warm_buffers_.Lend(&s.out);
-  const size_t done = Execute(s, data, size);
+  if (s.park == Park::kOutput && !limits_.Postpones(s, size)) s.park = Park::kNo;
+  const size_t done = s.park == Park::kOutput ? 0 : Execute(s, data, size);
   if (s.closing) return;
-  if (done == size) {
-    s.query.Release();
-  } else if (own) {
-    s.query.Consume(done);
-  } else {
-    s.query.Clear();
-    s.query.Append({data + done, size - done});
-  }
-  if (s.query.size() > config_->client_query_buffer_limit) {
-    LOG(WARNING) << "closing client " << s.st.addr << ": its query buffer has reached " << s.query.size()
-                 << " bytes (client-query-buffer-limit)";
-    ++stats_.query_buffer_limit_closes;
-    CloseSession(s);
-    return;
-  }
+  s.ConsumeQuery(own ? done : s.query_buffer_used());
+  if (!own) s.query.Append({data + done, size - done});
+  // Smaller amounts are counted after the send, when they are usually gone.
+  if (s.query.size() + s.output_bytes() > ReplyLimit::kStep && limits_.CheckInput(s)) limits_.Check(s);
+  if (s.dropped && s.playlist == nullptr) return CloseSession(s);
   // One whom it has woken has waited longer, and has work to do: that reply leaves first.
   ClientSession* const woken = resume_later_.empty() ? nullptr : Find(resume_later_.front());
   if (woken != nullptr && woken != &s && woken->park == Park::kDeferred && woken->query.empty() &&
@@ -290,7 +314,7 @@ void LoopImpl::Resume(ClientSession& s) {
   s.stop_reading = draining_;
   if ((!s.query.empty() || s.playlist != nullptr) && !s.st.close_after_reply) {
     // Executed where it lies: a session that is parked again has nothing to copy.
-    Process(s, s.query.data(), s.query.size(), true);
+    Process(s, s.query.data() + s.query_done, s.query_buffer_used(), true);
   } else {
     FlushUnlessHeld(s);
   }
@@ -298,6 +322,7 @@ void LoopImpl::Resume(ClientSession& s) {
 
 void LoopImpl::ParkSession(ClientSession& s, Park why) {
   s.park = why;
+  if (why == Park::kTurn) CallLater(s);
   if (why == Park::kRoom) waiting_for_room_.push_back(s.st.id);
   if (why == Park::kPause) {
     paused_.push_back(s.st.id);
@@ -308,39 +333,9 @@ void LoopImpl::ParkSession(ClientSession& s, Park why) {
   }
 }
 
-bool LoopImpl::OutputIsScarce() const {
-  constexpr size_t kTotal = 256u << 20;
-  return stats_.output_bytes >= kTotal;
-}
-
-size_t LoopImpl::OutputMark() const {
-  // Plenty for one client that writes a long pipeline before it reads; little for each of many that never read.
-  constexpr size_t kGenerous = 64u << 20, kMean = 256u << 10;
-  const size_t mark = OutputIsScarce() ? kMean : kGenerous;
-  const uint64_t hard = config_->output_normal.hard;
-  return hard != 0 && hard < mark ? static_cast<size_t>(hard) : mark;
-}
-
-bool LoopImpl::OverOutputLimit(ClientSession& s) {
-  const OutputLimit& limit = s.st.listens() ? config_->output_pubsub : config_->output_normal;
-  if (limit.hard == 0 && limit.soft == 0) return false;
-  const size_t used = s.output_bytes();
-  if (limit.hard != 0 && used > limit.hard) return true;
-  if (limit.soft == 0 || used <= limit.soft) {
-    s.over_soft_limit_since = 0;
-    return false;
-  }
-  if (s.over_soft_limit_since == 0) s.over_soft_limit_since = mono_ms_;
-  return mono_ms_ - s.over_soft_limit_since > limit.soft_seconds * 1000ll;
-}
-
 bool LoopImpl::KeepsOutputLimit(ClientSession& s) {
   // Before sending, as redis-server does: what the kernel would take does not count in the client's favour.
-  if ((s.out.size() == s.sent && !s.want_write) || !OverOutputLimit(s)) return true;
-  LOG(WARNING) << "closing client " << s.st.addr << ": " << s.output_bytes()
-               << " bytes of replies are waiting (client-output-buffer-limit "
-               << (s.st.listens() ? "pubsub)" : "normal)");
-  ++stats_.output_limit_closes;
+  if (limits_.CheckOutput(s) || s.playlist != nullptr) return true;
   CloseSession(s);
   return false;
 }
@@ -365,13 +360,15 @@ void LoopImpl::AfterSend(ClientSession& s) {
     CloseSession(s);
     return;
   }
-  if (s.park == Park::kOutput && held <= OutputMark() / 2) {
-    CallLater(s);
-  }
+  limits_.CheckMemory(s);
+  if (s.park == Park::kOutput && held <= limits_.OutputMark(s) / 2) ParkSession(s, Park::kTurn);
   s.UpdatePoll();
 }
 
-void LoopImpl::CloseLater(ClientSession& s) { close_later_.push_back(s.st.id); }
+void LoopImpl::CloseLater(ClientSession& s) {
+  if (close_later_.empty()) mailbox_.Wake();  // this turn may already be past the point where they are closed
+  close_later_.push_back(s.st.id);
+}
 
 void LoopImpl::CloseSession(ClientSession& s) {
   if (s.closing) return;
@@ -383,6 +380,7 @@ void LoopImpl::CloseSession(ClientSession& s) {
   node_->monitors().Forget(s);
   if (s.st.script_debug == ScriptDebug::kRunning) scripts_->EndDebugging(s.st.id);
   stats_.output_bytes -= s.counted_output;
+  limits_.Forget(s);
   by_id_.erase(s.st.id);
   sessions_.back()->position = s.position;
   sessions_[s.position] = sessions_.back();
@@ -400,9 +398,9 @@ void LoopImpl::CloseSession(ClientSession& s) {
 
 void LoopImpl::PushTo(ClientSession& s, std::string_view bytes) {
   if (s.closing || s.st.close_after_reply || s.st.close_now) return;
-  // It is past its limit, and closed when it is flushed: what waits is never more than the limit and a message.
-  const uint64_t hard = config_->output_pubsub.hard;
-  if (hard != 0 && s.output_bytes() + s.pushes.size() > hard) return;
+  // Before the copy: one message may go to thousands of clients.
+  const size_t pending = s.output_bytes() + s.pushes.size() + bytes.size();
+  if (pending >= ClientMemory::kUnit && !limits_.Check(s, bytes.size())) return;
   if (executing_ == &s) {
     s.pushes.Append(bytes);
   } else {

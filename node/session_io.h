@@ -14,6 +14,7 @@
 #include "bus/tls/tls.h"
 #include "node/admission.h"
 #include "node/buffer.h"
+#include "node/client_memory.h"
 #include "node/loop.h"
 #include "node/pubsub/registry.h"
 #include "node/resp.h"
@@ -130,7 +131,8 @@ enum class Park : uint8_t {
   kCredit,    // too many hand-overs are outstanding
   kRoom,      // the log's buffer is full
   kPause,     // CLIENT PAUSE
-  kOutput,    // the client does not read its replies
+  kOutput,    // the client does not read its replies; input is still buffered
+  kTurn,      // it continues after other clients have had their turn
 };
 
 class ClientSession final : public Session {
@@ -140,12 +142,24 @@ class ClientSession final : public Session {
 
   // Session
   ClientState& state() override;
-  size_t query_buffer_used() const override { return query.size(); }
+  size_t query_buffer_used() const override { return query.size() - query_done; }
   size_t query_buffer_free() const override { return query.capacity() - query.size(); }
   size_t output_bytes() const override { return out.size() - sent + held_bytes; }
   size_t queued_memory() const override { return transaction != nullptr ? transaction->queued.bytes() : 0; }
   size_t memory_usage() const override;
   void Close(bool after_replies) override;
+
+  // ---- For SessionLimits
+  // The memory that depends on what the client has sent, without spare capacity.
+  size_t buffered_bytes() const;
+  // The reply to the current command will not be sent.
+  bool muted() const { return deaf || st.reply_mode != ClientReplyMode::kOn; }
+  void Drop();
+  void ReleaseBuffers();
+
+  // ---- Input
+  // The first `n` bytes of the unexecuted part of `query` are no longer needed.
+  void ConsumeQuery(size_t n);
 
   // ---- Output
   // Where the next reply made on this loop goes: the output, or a segment behind replies that are owed.
@@ -183,12 +197,14 @@ class ClientSession final : public Session {
   std::unique_ptr<SecureChannel> tls;  // null: it does not speak TLS
   uint32_t position = 0;               // in the loop's list of sessions
   Admission admission;
+  ClientMemory::Account memory;
   ClientState st;
   const CommandSpec* last_spec = nullptr;
   uv_poll_t poll;
 
   // input
-  Buffer query;  // what could not be executed yet; a command starts at its first byte
+  Buffer query;  // what could not be executed yet; a command starts at `query_done`
+  size_t query_done = 0;
   std::unique_ptr<PartialCommand> partial;
   bool end_of_input = false;
 
@@ -228,6 +244,8 @@ class ClientSession final : public Session {
   bool introduced = false;  // to the monitors
   bool want_write = false;
   bool deaf = false;  // replies reach nobody any more; what the client had sent before is still executed
+  bool dropped = false;            // it has exceeded a limit
+  bool was_authenticated = false;  // now, or before a RESET
   bool stop_reading = false;
   bool closing = false;
   bool touched = false;  // in a list of sessions to be flushed

@@ -116,15 +116,13 @@ void LoopImpl::ScanSessions() {
       CloseSession(s);
       continue;
     }
-    if (idle_limit != 0 && s.park == Park::kNo && !s.st.listens() && mono_ms_ - s.st.last_active_ms > idle_limit) {
+    const bool waits_for_client = s.park == Park::kNo || s.park == Park::kOutput;
+    if (idle_limit != 0 && waits_for_client && !s.st.listens() && mono_ms_ - s.st.last_active_ms > idle_limit) {
       ++stats_.timeouts;
       CloseSession(s);
       continue;
     }
-    if (s.counted_output != 0 && OverOutputLimit(s)) {
-      ++stats_.output_limit_closes;
-      CloseSession(s);
-    }
+    if (s.counted_output != 0) limits_.CheckOutput(s);
   }
   scan_next_ = at;
 }

@@ -37,6 +37,7 @@ class QueuedCommands {
   }
   const std::vector<Command>& commands() const { return commands_; }
   size_t bytes() const { return bytes_.size() + sizes_.size() * sizeof(size_t); }
+  size_t memory() const { return bytes() + commands_.size() * sizeof(Command); }
   // All words; views that live until the next Add.
   std::vector<std::string_view> Words() const {
     std::vector<std::string_view> words;
@@ -116,8 +117,9 @@ struct Playlist {
   uint32_t shard = 0;
   storage::Lsn need = 0;  // what the unit's replies wait for
 
-  // The reply of the unit's next command.
+  // The reply of the unit's next command; empty if the unit's reply has overflowed.
   std::string_view TakeUnitReply() {
+    if (reply_at == unit_reply.size()) return {};
     uint64_t size;
     std::memcpy(&size, unit_reply.data() + reply_at, sizeof(size));
     const std::string_view bytes(unit_reply.data() + reply_at + sizeof(size), size);

@@ -6,6 +6,7 @@
 #include <unordered_set>
 #include <vector>
 
+#include "node/reply.h"
 #include "node/util/random.h"
 
 namespace skein::node {
@@ -31,13 +32,28 @@ inline std::vector<uint64_t> DrawDifferent(uint64_t size, uint64_t count) {
 }
 
 // What a command means by `count`: so many different ones, or, below 0, so many of which some may come again.
-inline std::vector<uint64_t> Draw(uint64_t size, int64_t count) {
-  if (size == 0) return {};
-  if (count >= 0) return DrawDifferent(size, static_cast<uint64_t>(count));
-  std::vector<uint64_t> places;
-  for (int64_t i = count; i < 0; ++i) places.push_back(RandomBelow(size));
-  return places;
-}
+// Those are drawn on demand, because their number is not bounded by the collection's size.
+class Draw {
+ public:
+  Draw(uint64_t size, int64_t count)
+      : range_(size),
+        different_(DrawDifferent(size, count < 0 ? 0 : static_cast<uint64_t>(count))),
+        count_(count < 0 && size != 0 ? static_cast<uint64_t>(-count) : different_.size()) {}
+
+  uint64_t size() const { return count_; }
+  // Calls `write` with each position, until `reply` overflows.
+  template <typename F>
+  void ForEach(const ReplyWriter& reply, const F& write) const {
+    for (uint64_t i = 0; i < count_ && !reply.overflowed(); ++i) {
+      write(different_.empty() ? RandomBelow(range_) : different_[i]);
+    }
+  }
+
+ private:
+  uint64_t range_;
+  std::vector<uint64_t> different_;
+  uint64_t count_;
+};
 
 }  // namespace skein::node
 

@@ -121,7 +121,7 @@ void RunScan(Call& call) {
   const uint32_t shards = call.node->shard_count();
   const uint64_t shard = cursor & kShardMask;
   Buffer found;  // the number of keys stands before them and is known after them
-  ReplyWriter keys(&found, call.reply->resp());
+  ReplyWriter keys = call.reply->Nested(&found, call.reply->resp());
   size_t total = 0;
   uint64_t next = 0;
   if (shard < shards) {

@@ -131,15 +131,15 @@ void RunHrandfield(Call& call) {
     if (size == 0) return call.reply->Null();
     return call.reply->Bulk(at(RandomBelow(size)).field);
   }
-  const std::vector<uint64_t> places = Draw(size, count);
+  const Draw places(size, count);
   const bool in_pairs = with_values && call.reply->resp() > 2;
   call.reply->Array(places.size() * (with_values && !in_pairs ? 2 : 1));
-  for (const uint64_t place : places) {
+  places.ForEach(*call.reply, [&](uint64_t place) {
     const FieldValue pair = at(place);
     if (in_pairs) call.reply->Array(2);
     call.reply->Bulk(pair.field);
     if (with_values) call.reply->Bulk(pair.value);
-  }
+  });
 }
 
 // ---- HSCAN ---------------------------------------------------------------------------------------------------------
@@ -153,7 +153,7 @@ void RunHscan(Call& call) {
   if (!hash) return ElementScan::Reply(call, 0, 0, {});  // whatever the other words are
   if (!scan.ReadOptions(call, /*may_omit=*/true)) return;
   Buffer found;
-  ReplyWriter pairs(&found, call.reply->resp());
+  ReplyWriter pairs = call.reply->Nested(&found, call.reply->resp());
   size_t total = 0;
   const uint64_t next = hash->all().Scan(scan.cursor(), scan.count(), [&](const FieldValue& pair) {
     if (!hash->IsLive(pair) || !scan.Wants(pair.field)) return;

@@ -92,6 +92,7 @@ LoopStats Figures::Total() const {
     sum.keyspace_misses += s.keyspace_misses;
     sum.errors += s.errors;
     sum.query_buffer_limit_closes += s.query_buffer_limit_closes;
+    sum.evicted_clients += s.evicted_clients;
     sum.output_limit_closes += s.output_limit_closes;
     sum.handed_over += s.handed_over;
     sum.timeouts += s.timeouts;

@@ -248,7 +248,7 @@ void Stats(const View& v) {
   v.Line("expired_subkeys_active", v.figures->actively_expired_fields());
   v.Line("expired_keys", v.figures->expired_keys());
   v.Line("evicted_keys", v.figures->evicted_keys());
-  v.Line("evicted_clients", 0);
+  v.Line("evicted_clients", t.evicted_clients);
   v.Line("keyspace_hits", t.keyspace_hits);
   v.Line("keyspace_misses", t.keyspace_misses);
   v.Line("evicted_scripts", v.figures->Scripts().evicted_scripts);

@@ -91,7 +91,7 @@ void RunSscan(Call& call) {
   if (!set) return ElementScan::Reply(call, 0, 0, {});  // whatever the other words are
   if (!scan.ReadOptions(call, /*may_omit=*/false)) return;
   Buffer found;
-  ReplyWriter members(&found, call.reply->resp());
+  ReplyWriter members = call.reply->Nested(&found, call.reply->resp());
   size_t total = 0;
   const uint64_t next = set->Scan(scan.cursor(), scan.count(), [&](std::string_view member) {
     if (!scan.Wants(member)) return;

@@ -38,7 +38,7 @@ void PopSeveral(Call& call) {
     set->ForEach([&](std::string_view member) { members.emplace_back(member); });
   } else {
     IntText scratch;
-    for (const uint64_t place : Draw(set->size(), count)) members.emplace_back(set->At(place, &scratch));
+    for (const uint64_t place : DrawDifferent(set->size(), count)) members.emplace_back(set->At(place, &scratch));
   }
   Pop(call, key, members);
   call.reply->Set(members.size());
@@ -76,9 +76,9 @@ void RunSrandmember(Call& call) {
     if (!set) return call.reply->Null();
     return call.reply->Bulk(set->At(RandomBelow(set->size()), &scratch));
   }
-  const std::vector<uint64_t> places = Draw(set ? set->size() : 0, count);
+  const Draw places(set ? set->size() : 0, count);
   call.reply->Array(places.size());
-  for (const uint64_t place : places) call.reply->Bulk(set->At(place, &scratch));
+  places.ForEach(*call.reply, [&](uint64_t place) { call.reply->Bulk(set->At(place, &scratch)); });
 }
 
 }  // namespace skein::node

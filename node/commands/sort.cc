@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <unordered_map>
 #include <vector>
 
 #include "node/commands/generic.h"
@@ -16,6 +17,7 @@
 #include "node/commands/lookup.h"
 #include "node/commands/parse.h"
 #include "node/config/config.h"
+#include "node/node.h"
 #include "storage/keyspace/list.h"
 #include "storage/keyspace/set.h"
 #include "storage/keyspace/sorted_set.h"
@@ -29,7 +31,10 @@ using storage::Key;
 using storage::ValueType;
 
 // Texts that stand nowhere else, such as those of numbers.
-using Texts = std::deque<std::string>;
+struct Texts {
+  std::deque<std::string> elements;
+  std::unordered_map<const Entry*, std::string> values;  // one copy of each, however often a pattern names it
+};
 
 class Pattern {
  public:
@@ -67,10 +72,11 @@ class Pattern {
       if (!LiveHash(*entry, call.shard->now()).Find(field_, &found)) return std::nullopt;
       return found.value;
     }
+    if (const auto it = texts->values.find(entry); it != texts->values.end()) return it->second;
     IntText scratch;
     const std::string_view value = entry->string(&scratch);
     const bool stands = scratch.whole == nullptr && entry->encoding() != storage::Encoding::kInt;
-    return stands ? value : texts->emplace_back(value);
+    return stands ? value : texts->values.emplace(entry, value).first->second;
   }
 
  private:
@@ -144,7 +150,7 @@ void ReadElements(const Entry& entry, Texts* texts, std::vector<Item>* items) {
     const storage::Set set(entry);
     items->reserve(set.size());
     set.ForEach([&](std::string_view member) {
-      items->push_back({set.of_integers() ? texts->emplace_back(member) : member, 0, std::nullopt});
+      items->push_back({set.of_integers() ? texts->elements.emplace_back(member) : member, 0, std::nullopt});
     });
     return;
   }
@@ -159,7 +165,7 @@ void ReadElements(const Entry& entry, Texts* texts, std::vector<Item>* items) {
   list.ForEach(0, list.size(), [&](const storage::ListElement& element) {
     storage::ListElement::Scratch scratch;
     const std::string_view text = element.text(&scratch);
-    items->push_back({element.is_number() ? texts->emplace_back(text) : text, 0, std::nullopt});
+    items->push_back({element.is_number() ? texts->elements.emplace_back(text) : text, 0, std::nullopt});
     return true;
   });
 }
@@ -217,13 +223,22 @@ std::pair<size_t, size_t> Limit(const SortOptions& o, size_t size) {
 }
 
 void Store(Call& call, const SortOptions& o, std::span<const Item> items, Texts* texts) {
+  constexpr char kTooLarge[] = "OOM the result of SORT exceeds the available memory; use LIMIT or fewer GET patterns";
+  const size_t count = items.size() * std::max<size_t>(o.get.size(), 1);
+  size_t bytes = count * sizeof(std::string_view);
+  // An import of an append-only file runs without a node.
+  const auto fits = [&] { return call.node == nullptr || call.node->HasWorkingMemory(bytes); };
+  if (!fits()) return call.reply->Error(kTooLarge);
   std::vector<std::string_view> elements;
+  elements.reserve(count);
   for (const Item& item : items) {
     if (o.get.empty()) elements.push_back(item.element);
     for (const Pattern& pattern : o.get) {
       elements.push_back(pattern.LookUp(call, item.element, texts).value_or(std::string_view()));
     }
   }
+  for (const std::string_view element : elements) bytes += element.size();
+  if (!fits()) return call.reply->Error(kTooLarge);
   const Key to(o.store);
   if (elements.empty()) {
     call.shard->Delete(call.caller.db, to, "del", /*lazy=*/true);
@@ -267,6 +282,7 @@ void RunSort(Call& call) {
   if (stores) return Store(call, o, chosen, &texts);
   call.reply->Array(chosen.size() * std::max<size_t>(o.get.size(), 1));
   for (const Item& item : chosen) {
+    if (call.reply->overflowed()) return;
     if (o.get.empty()) call.reply->Bulk(item.element);
     for (const Pattern& pattern : o.get) {
       const std::optional<std::string_view> value = pattern.LookUp(call, item.element, &texts);

@@ -202,7 +202,7 @@ void RunZscan(Call& call) {
   if (!scan.ReadOptions(call, /*may_omit=*/false)) return;
   Buffer found;
   // Scores are bulk strings here, also in RESP3.
-  ReplyWriter members(&found, /*resp=*/2);
+  ReplyWriter members = call.reply->Nested(&found, /*resp=*/2);
   size_t total = 0;
   const uint64_t next = set->Scan(scan.cursor(), scan.count(), [&](const ScoredMember& member) {
     if (!scan.Wants(member.member)) return;

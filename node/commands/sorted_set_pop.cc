@@ -127,9 +127,9 @@ void RunZrandmember(Call& call) {
     if (!set) return call.reply->Null();
     return call.reply->Bulk(set->At(RandomBelow(set->size())).member);
   }
-  const std::vector<uint64_t> places = Draw(set ? set->size() : 0, count);
+  const Draw places(set ? set->size() : 0, count);
   MembersHead(call, places.size(), with_scores);
-  for (const uint64_t place : places) ReplyMember(call, set->At(place), with_scores);
+  places.ForEach(*call.reply, [&](uint64_t place) { ReplyMember(call, set->At(place), with_scores); });
 }
 
 }  // namespace skein::node

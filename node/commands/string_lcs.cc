@@ -12,6 +12,7 @@
 #include "node/commands/parse.h"
 #include "node/commands/string.h"
 #include "node/config/config.h"
+#include "node/node.h"
 
 namespace skein::node {
 namespace {
@@ -154,6 +155,9 @@ void RunLcs(Call& call) {
   if (a.size() >= UINT32_MAX - 1 || b.size() >= UINT32_MAX - 1) return call.reply->Error("ERR String too long for LCS");
   if (uint64_t{a.size() + 1} * (b.size() + 1) > call.config->proto_max_bulk_len / sizeof(uint32_t)) {
     return call.reply->Error("ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len");
+  }
+  if (call.node != nullptr && !call.node->HasWorkingMemory((a.size() + 1) * (b.size() + 1) * sizeof(uint32_t))) {
+    return call.reply->Error("ERR Insufficient memory, transient memory for LCS exceeds the available memory");
   }
   const Lengths lengths(a, b);
   if (!lengths) {

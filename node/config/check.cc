@@ -191,4 +191,10 @@ storage::AppendFsync EffectiveFsync(const Config& c) {
   return c.write_commit == WriteCommit::kDisk ? storage::AppendFsync::kAlways : c.appendfsync;
 }
 
+uint64_t ClientMemoryLimit(const Config& config) {
+  constexpr uint64_t kMinimum = 128u << 10;  // as in Redis: a mistyped limit must not lock everybody out
+  const uint64_t bytes = config.maxmemory_clients * (config.maxmemory_clients_percent ? config.maxmemory / 100 : 1);
+  return bytes == 0 ? 0 : std::clamp<uint64_t>(bytes, kMinimum, INT64_MAX);
+}
+
 }  // namespace skein::node

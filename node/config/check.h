@@ -43,6 +43,9 @@ WriteCommit EffectiveCommit(const Config& config);
 // How the log is synced: write-commit disk syncs as always does.
 storage::AppendFsync EffectiveFsync(const Config& config);
 
+// maxmemory-clients in bytes; 0: the automatic limit applies.
+uint64_t ClientMemoryLimit(const Config& config);
+
 }  // namespace skein::node
 
 #endif  // SKEIN_NODE_CONFIG_CHECK_H_

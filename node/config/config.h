@@ -62,6 +62,8 @@ struct Config {
   uint64_t proto_max_bulk_len = 512ull << 20;
   uint64_t client_query_buffer_limit = 1ull << 30;
   OutputLimit output_normal, output_replica{256u << 20, 64u << 20, 60}, output_pubsub{32u << 20, 8u << 20, 60};
+  uint64_t maxmemory_clients = 0;  // see ClientMemoryLimit
+  bool maxmemory_clients_percent = false;
   // threads and data
   uint32_t client_loops = 0;  // 0: one a core, at least 1, at most 8
   bool io_uring = true;

@@ -144,6 +144,23 @@ Words FormatOutputLimits(const Config& config) {
           line("pubsub", config.output_pubsub)};
 }
 
+absl::Status ParseClientMemory(const Words& words, Config* config) {
+  if (words.size() != 1) return Refused("wrong number of arguments");
+  std::string_view word = words[0];
+  const bool percent = word.ends_with('%');
+  if (percent) word.remove_suffix(1);
+  const std::optional<uint64_t> value = ParseMemory(word);
+  if (!value || (percent && !ParseInteger(word))) return Refused("argument must be a memory or percent value");
+  if (percent && *value > 100) return Refused("percentage argument must be less or equal to 100");
+  config->maxmemory_clients = *value;
+  config->maxmemory_clients_percent = percent && *value != 0;
+  return absl::OkStatus();
+}
+
+Words FormatClientMemory(const Config& config) {
+  return {Cat(config.maxmemory_clients, config.maxmemory_clients_percent ? "%" : "")};
+}
+
 absl::Status ParseSecrets(const Words& words, Config* config) {
   const Words list = SplitBlanks(Join(words, " "));
   for (const std::string& secret : list) {
@@ -208,6 +225,9 @@ void AddNetwork(std::vector<Directive>* rows) {
                  "Memory of the scripts of one loop, and as much for its functions."),
           Memory("client-query-buffer-limit", &Config::client_query_buffer_limit, 1 << 20, 0,
                  "Bytes a client may have sent without completing a command."),
+          Custom("maxmemory-clients", 0, ParseClientMemory, FormatClientMemory,
+                 "Memory of all clients, in bytes or as a percentage of maxmemory, above which the largest are closed; "
+                 "0: a third of the available memory."),
           Custom("client-output-buffer-limit", Directive::kMultiLine, ParseOutputLimits, FormatOutputLimits,
                  "<class> <hard> <soft> <seconds>: replies a client may leave unread; class is normal, replica or "
                  "pubsub."),

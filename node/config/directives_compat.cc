@@ -63,10 +63,6 @@ std::vector<Group> ValueGroups() {
        "eviction takes half a millisecond at a time at most, and frees large values in the background",
        {{"maxmemory-eviction-tenacity", "", "10", Type::kInteger, 0, 100},
         {"lazyfree-lazy-eviction", "", "no", Type::kBool}}},
-      {Role::kFixed,
-       "eviction of clients is not available yet: client-output-buffer-limit and client-query-buffer-limit bound each "
-       "client",
-       {{"maxmemory-clients", "", "0", Type::kString}}},
       {Role::kKept,
        "the clocks of background work do not follow the number of clients",
        {{"dynamic-hz", "", "yes", Type::kBool}}},

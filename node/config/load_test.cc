@@ -174,10 +174,10 @@ TEST(Load, TheLaterWins) {
 }
 
 TEST(Load, TheLastWordCountsForWhatCannotBeHad) {
-  const std::string file = Write("refused.conf", "activedefrag yes\nmaxmemory-clients 1gb\n");
+  const std::string file = Write("refused.conf", "activedefrag yes\nunixsocket /run/node.sock\n");
   EXPECT_EQ(Refusal({file}).substr(0, file.size() + 22), file + ":1: 'activedefrag yes'");
   EXPECT_EQ(Refusal({file, "--activedefrag", "no"}).substr(0, file.size() + 3), file + ":2:");
-  EXPECT_EQ(Refusal({file, "--activedefrag", "no", "--maxmemory-clients", "0"}), "");
+  EXPECT_EQ(Refusal({file, "--activedefrag", "no", "--unixsocket", ""}), "");
   // What adds a line each time cannot be taken back.
   EXPECT_NE(Refusal({"--rename-command", "FLUSHALL", "x", "--rename-command", ""}), "");
 }

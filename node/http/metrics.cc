@@ -80,6 +80,7 @@ constexpr Row kRows[] = {
     {"total_net_output_bytes", "redis_net_output_bytes_total", Kind::kCounter, "Bytes sent to clients."},
     {"expired_keys", "redis_expired_keys_total", Kind::kCounter, "Keys deleted when their time had come."},
     {"evicted_keys", "redis_evicted_keys_total", Kind::kCounter, "Keys deleted for want of memory."},
+    {"evicted_clients", "redis_evicted_clients_total", Kind::kCounter, "Clients closed by maxmemory-clients."},
     {"keyspace_hits", "redis_keyspace_hits_total", Kind::kCounter, "Lookups that found their key."},
     {"keyspace_misses", "redis_keyspace_misses_total", Kind::kCounter, "Lookups that did not."},
     {"pubsub_channels", "redis_pubsub_channels", Kind::kGauge, "Channels with subscribers."},

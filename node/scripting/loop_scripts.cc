@@ -1,5 +1,8 @@
 #include "node/scripting/loop_scripts.h"
 
+#include <algorithm>
+
+#include "node/available_memory.h"
 #include "node/loop_impl.h"
 #include "node/node_impl.h"
 #include "node/scripting/debug_session.h"
@@ -39,8 +42,11 @@ LoopScripts::LoopScripts(LoopImpl* loop)
 LoopScripts::~LoopScripts() = default;
 
 void LoopScripts::Configure(const Config& config) {
-  scripts_.set_memory_limit(config.script_memory_limit);
-  functions_.set_memory_limit(config.script_memory_limit);
+  // The default limit is more than a small container has.
+  static const size_t safe_limit = std::max(ClientMemory::kMinAutomaticLimit, AvailableMemory() / 3);
+  const size_t limit = std::min<size_t>(config.script_memory_limit, safe_limit);
+  scripts_.set_memory_limit(limit);
+  functions_.set_memory_limit(limit);
 }
 
 void LoopScripts::Tick() {
@@ -161,7 +167,8 @@ LoopImpl::Outcome LoopImpl::ExecuteScript(ClientSession& s, Prepared& p, Args ar
 
 bool LoopImpl::PlaceScript(ClientSession& s, Prepared& p, Args argv) {
   const size_t start = s.out.size();
-  ReplyWriter reply(&s.out, s.st.resp);
+  ReplyBudget budget = limits_.Budget(CallerOf(s), s.output_bytes());
+  ReplyWriter reply(&s.out, s.st.resp, &budget);
   Call call = CallOf(*p.info->stats.spec, argv, &reply, CallerOf(s));
   const bool runs = !guard_.any() || PassesGuard(*p.judged_as, nullptr, &reply);
   if (runs) node_->monitors().Show(*call.spec, call.caller, argv);
@@ -177,6 +184,7 @@ bool LoopImpl::PlaceScript(ClientSession& s, Prepared& p, Args argv) {
   s.st.asking = false;
   s.last_spec = call.spec;
   ++s.st.total_commands;
+  limits_.Settle(s, budget, reply);
   Finish(s, p.info, runs, &s.out, start, s.st.reply_mode);
   TakePushes(s);
   return false;

@@ -59,7 +59,7 @@ class ValueWriter {
  public:
   ValueWriter(lua_State* lua, int script_resp, size_t end, ReplyWriter* reply)
       : lua_(lua), script_resp_(script_resp), end_(end), reply_(reply) {}
-  bool too_large() const { return reply_->buffer()->size() > end_; }
+  bool too_large() const { return reply_->buffer()->size() > end_ || reply_->overflowed(); }
 
   // The one on top, which it pops.
   void Value(int depth) {

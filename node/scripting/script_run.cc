@@ -55,9 +55,16 @@ void ScriptRun::Execute(Words command, ReplyWriter* reply) {
     written_ = written_ || (spec->flags & kFlagWrite) != 0;
     inner_.spec = spec;
     inner_.argv = command;
-    inner_.reply = reply;
+    ReplyBudget budget = loop_->limits().Budget(inner_.caller);
+    ReplyWriter limited(reply->buffer(), reply->resp(), &budget);
+    inner_.reply = &limited;
     inner_.caller.resp = static_cast<uint8_t>(reply->resp());
     loop_->RunInside(inner_, *info);
+    inner_.reply = nullptr;
+    if (limited.overflowed()) {
+      limited.Discard();
+      reply->Error("ERR the command has run, but its reply exceeds script-memory-limit or the available memory");
+    }
     return long_.Look(loop_->latest_cycles());
   } else if (!again_.has_value()) {
     ++info->stats.rejected_calls;

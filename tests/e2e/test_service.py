@@ -93,7 +93,7 @@ def test_a_pid_file_that_cannot_be_written_is_no_reason_not_to_start(make_servic
 
 
 @pytest.mark.parametrize("line, word, says", [
-    ("maxmemory-clients 10%", ["--maxmemory-clients", "0"], "eviction of clients"),
+    ("unixsocket /run/node.sock", ["--unixsocket", ""], "socket"),
     ("activedefrag yes", ["--activedefrag", "no"], "active defragmentation")])
 def test_the_last_word_counts_for_what_is_refused_too(tmp_path, line, word, says):
     file = tmp_path / "node.conf"
