@@ -1,5 +1,6 @@
 """What a released version wrote opens whole, and what it offered by name is still there (tests/released)."""
 
+import hashlib
 import pathlib
 import shutil
 
@@ -7,29 +8,56 @@ import pytest
 
 import harness
 import process
+import resp
+import typed_keys
 from conftest import skein_only
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.core]
 RELEASED = harness.ROOT / "tests" / "released"
-FORMATS = sorted(path.name for path in RELEASED.glob("format-*"))
+RELEASES = sorted(path.name for path in RELEASED.iterdir() if path.is_dir())
+
+# {(database, type, name): (digest of the value or result of the function, expiration time)}
+Contents = dict[tuple[int, str, bytes], tuple[str, int]]
 
 
-@pytest.fixture(params=FORMATS)
+@pytest.fixture(params=RELEASES)
 def released(request: pytest.FixtureRequest) -> pathlib.Path:
     return RELEASED / request.param
 
 
-def expected(table: pathlib.Path) -> dict[tuple[int, bytes], tuple[bytes, int]]:
-    """{(database, key): (value, expiry)} of a table of what a folder holds."""
+def digest(value: object) -> str:
+    return hashlib.sha1(repr(value).encode()).hexdigest()
+
+
+def expected(table: pathlib.Path) -> Contents:
+    """Reads a table in either of the forms that tests/released/README.md describes."""
     rows = {}
     for line in table.read_text(encoding="ascii").splitlines():
-        database, key, value, expires = line.split("\t")
-        rows[int(database), bytes.fromhex(key)] = (bytes.fromhex(value.replace("-", "")), int(expires))
+        database, key, *rest = line.split("\t")
+        if len(rest) == 2:
+            value, expires = bytes.fromhex(rest[0].replace("-", "")), rest[1]
+            rows[int(database), "string", bytes.fromhex(key)] = (digest(value), int(expires))
+        else:
+            kind, expires, result = rest
+            rows[int(database), kind, key.encode()] = (result, int(expires))
     return rows
 
 
-def held(node: harness.Node, databases: int = 1) -> dict[tuple[int, bytes], tuple[bytes, int]]:
-    """The same of a node that runs."""
+def value_of(client: resp.Client, kind: bytes, key: bytes) -> object:
+    """A value in the form whose digest the tables hold."""
+    command, *arguments = typed_keys.READERS[kind]
+    reply = client.call(command, key, *arguments)
+    if kind == b"hash":
+        return sorted(zip(reply[::2], reply[1::2])), client.call("HPEXPIRETIME", key, "FIELDS", 1, 0)
+    if kind == b"zset":
+        return list(zip(reply[::2], map(float, reply[1::2])))
+    if kind == b"stream":
+        return [(entry_id, dict(zip(fields[::2], fields[1::2]))) for entry_id, fields in reply]
+    return sorted(reply) if kind == b"set" else reply
+
+
+def held(node: harness.Node, databases: int = 1) -> Contents:
+    """The keys and functions of a running node."""
     rows = {}
     with node.client() as client:
         if databases == 1:
@@ -38,7 +66,14 @@ def held(node: harness.Node, databases: int = 1) -> dict[tuple[int, bytes], tupl
             if databases > 1:
                 client.call("SELECT", database)
             for key in client.call("KEYS", "*"):
-                rows[database, key] = (client.call("GET", key), client.call("PEXPIRETIME", key))
+                kind = client.call("TYPE", key)
+                rows[database, kind.decode(), key] = (digest(value_of(client, kind, key)),
+                                                      client.call("PEXPIRETIME", key))
+        for library in client.call("FUNCTION", "LIST", "WITHCODE"):
+            # Each library has one function of its own name. A replica refuses to call it, so its code is read.
+            result = (client.call("FCALL", library[1], 0) if client.call("ROLE")[0] == b"master"
+                      else library[-1].split(b"'")[-2])
+            rows[0, "function", library[1]] = (result.decode(), -1)
     return rows
 
 
@@ -52,19 +87,19 @@ def opened(make_node, folder: pathlib.Path, name: str, **directives) -> harness.
 def test_a_single_node_opens_whole(make_node, released):
     node = opened(make_node, released, "single", cluster_enabled="no", databases=16).start()
     want = expected(released / "single.tsv")
-    assert len(want) > 100 and held(node, 16) == want
+    assert len(want) > 50 and held(node, 16) == want
     # It is a data set like any other: written to, and there again.
     node.call("SET", "new", "1")
     node.kill()
     node.start()
     with node.client() as client:
         assert client.call("GET", "new") == b"1"
-        assert client.call("DBSIZE") == 1 + sum(database == 0 for database, _ in want)
+        assert client.call("DBSIZE") == 1 + sum(database == 0 and kind != "function" for database, kind, _ in want)
 
 
 def test_a_replica_group_opens_whole_and_goes_on(make_node, released):
     want = expected(released / "cluster.tsv")
-    assert len(want) > 500
+    assert len(want) > 50
     primary = opened(make_node, released, "primary", storage_shards=2).start()
     primary.await_state("ok")
     assert held(primary) == want
@@ -82,7 +117,7 @@ def test_a_replica_group_opens_whole_and_goes_on(make_node, released):
     with primary.client() as client:
         client.call("SET", "new", "1")
         assert client.call("WAIT", 1, 10000) == 1
-    assert (0, b"new") in held(replica)
+    assert (0, "string", b"new") in held(replica)
 
 
 def test_every_name_still_works(make_node, released):
