@@ -9,7 +9,8 @@ import pytest
 import redis
 
 import process
-import servers
+import launcher
+import peers
 from conftest import skein_only
 
 pytestmark = skein_only
@@ -98,8 +99,7 @@ def ratios(port, figure):
 @pytest.mark.parametrize("policy", ("allkeys-lru", "allkeys-lfu"))
 def test_as_much_is_found_as_in_redis_server(make_node, tmp_path, policy):
     node = make_node(cluster_enabled="no", maxmemory_policy=policy).start()
-    with servers.Server("redis-server", tmp_path / "redis", 0, {"cluster-enabled": "no", "maxmemory-policy": policy},
-                        redis=True) as peer:
+    with launcher.Server(peers.redis(), tmp_path / "redis", maxmemory_policy=policy) as peer:
         # In step: LRU clocks count seconds, so a cache that is asked more slowly finds more.
         turns = list(zip(ratios(node.port, "used_memory_dataset"), ratios(peer.port, "used_memory"), strict=True))
     ours, theirs = map(statistics.mean, zip(*turns[300:]))

@@ -6,8 +6,9 @@ import shutil
 import pytest
 
 import harness
+import launcher
+import peers
 import resp
-import servers
 from conftest import skein_only
 from replicas import await_that, caught_up, follow
 
@@ -37,11 +38,6 @@ def fill(client: resp.Client) -> set[str]:
     return {"based", "logged"}
 
 
-def peer(folder: os.PathLike, **directives: str) -> servers.Server:
-    return servers.Server("peer", folder, os.sched_getaffinity(0), {"cluster-enabled": "no", **directives},
-                          redis=True, keep=True)
-
-
 def test_through_a_kill_a_reshard_and_to_redis(make_node, tmp_path):
     node = make_node(**CLUSTER).start()
     node.await_state("ok")
@@ -58,18 +54,20 @@ def test_through_a_kill_a_reshard_and_to_redis(make_node, tmp_path):
     shutil.copy(node.folder / "dump.rdb", tmp_path / "saved.rdb")
     harness.run(["redis-cli", "-p", node.port, "--functions-rdb", tmp_path / "fetched.rdb"])
     for name in ("exported.rdb", "saved.rdb", "fetched.rdb"):
-        with peer(tmp_path, dbfilename=name) as server, resp.Client(server.port) as client:
+        with launcher.Server(peers.redis(), tmp_path, dbfilename=name) as server, server.client() as client:
             assert callable_in(client) == names
 
 
 @pytest.mark.parametrize("appendonly", ["yes", "no"])
 def test_from_the_files_of_redis(make_node, appendonly):
     node = make_node(**{**CLUSTER, "appendonly": appendonly})
-    with peer(node.folder, appendonly=appendonly) as server, resp.Client(server.port) as client:
+    with launcher.Server("redis-server", node.folder, appendonly=appendonly) as server, server.client() as client:
         names = fill(client)
         if appendonly == "no":
             client.call("SAVE")
             shutil.rmtree(node.folder / "appendonlydir")
+        # Under everysec Redis replies but postpones its AOF write while an fsync runs, so SIGKILL could lose the tail.
+        assert server.terminate() == 0
     for _ in range(2):
         assert callable_in(node.start()) == names
         node.kill()

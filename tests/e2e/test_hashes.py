@@ -5,7 +5,8 @@ import redis
 
 import process
 import resp
-import servers
+import launcher
+import peers
 from conftest import skein_only
 
 pytestmark = skein_only
@@ -62,10 +63,10 @@ def test_hashes_survive_the_process_and_reach_a_replica(make_node):
     check(fresh.port)
 
 
-def test_hashes_go_to_redis_server_and_come_back(make_node, tmp_path):
+def test_hashes_go_to_valkey_and_come_back(make_node, tmp_path):
     node = make_node(cluster_enabled="no").start()
     fill(node.port)
-    with servers.Server("redis-server", tmp_path / "redis", 0, {"cluster-enabled": "no"}, redis=True) as peer:
+    with launcher.Server(peers.valkey(), tmp_path / "peer") as peer:
         ours, theirs = redis.Redis(port=node.port), redis.Redis(port=peer.port)
         for key in ("small", "large", "long"):
             theirs.restore(key, max(0, ours.pttl(key)), ours.dump(key))
