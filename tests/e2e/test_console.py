@@ -14,13 +14,10 @@ import process
 from conftest import skein_only
 from test_groups import make_groups  # noqa: F401
 
-webdriver = pytest.importorskip("selenium.webdriver")
-from selenium.common.exceptions import StaleElementReferenceException  # noqa: E402
-from selenium.webdriver.chrome.service import Service  # noqa: E402
-
+# Selenium is imported where it is used: the default tier collects this file without having it installed.
 pytestmark = [skein_only,
               pytest.mark.skipif(not shutil.which("chromium") or not shutil.which("chromedriver"),
-                                 reason="ops/install fetches Chromium")]
+                                 reason="Chromium is not installed: run ops/install full")]
 
 PATIENCE = 30
 WIDTHS = (390, 1280)
@@ -29,6 +26,9 @@ HOSTILE = "<img/src=x/onerror=document.title='owned'>"
 
 @pytest.fixture(scope="session")
 def chromium(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Any]:
+    from selenium import webdriver
+    from selenium.webdriver.chrome.service import Service
+
     options = webdriver.ChromeOptions()
     for argument in ("--headless=new", "--disable-gpu", "--disable-quic", "--no-first-run",
                      "--disable-background-networking", "--disable-component-update", "--disable-sync",
@@ -66,6 +66,8 @@ class Page:
         return "\n".join(self.texts("body"))
 
     def await_that(self, condition: Callable[[], object]) -> None:
+        from selenium.common.exceptions import StaleElementReferenceException
+
         def holds() -> object:
             try:
                 return condition()
