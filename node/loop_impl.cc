@@ -327,6 +327,7 @@ void LoopImpl::Adopt(int fd, Admission admission, std::string addr, std::string 
   s->st.laddr = std::move(laddr);
   s->st.created_ms = s->st.last_active_ms = mono_ms_;
   s->st.authenticated = own || config_->requirepass.empty();
+  s->st.no_evict = own;  // probes and metrics must answer whatever clients do
   s->position = static_cast<uint32_t>(sessions_.size());
   sessions_.push_back(s);
   by_id_.emplace(s->st.id, s);

@@ -30,6 +30,26 @@ void WriteSize(size_t size, char* to) {
   std::memcpy(to, &stored, sizeof(stored));
 }
 
+// Session commands of a transaction run after its unit, but SELECT, HELLO and CLIENT NO-TOUCH affect the commands
+// queued after them. Returns the caller that these commands see, by running `call` on a scratch session.
+Caller CallerAfter(Call call) {
+  const std::string_view name = call.spec->name;
+  if (name != "select" && name != "hello" && name != "no-touch") return call.caller;
+  ClientSession scratch(/*loop=*/nullptr, /*fd=*/-1, Admission());
+  scratch.st.authenticated = true;
+  scratch.st.db = call.caller.db;
+  scratch.st.resp = call.caller.resp;
+  scratch.st.no_touch = call.caller.no_touch;
+  ReplyWriter ignored(&scratch.out, call.caller.resp);
+  call.session = &scratch;
+  call.reply = &ignored;
+  call.spec->run(call);
+  call.caller.db = scratch.st.db;
+  call.caller.resp = scratch.st.resp;
+  call.caller.no_touch = scratch.st.no_touch;
+  return call.caller;
+}
+
 }  // namespace
 
 void SayDiscarded(Buffer* reply, size_t start) {
@@ -171,7 +191,7 @@ LoopImpl::Outcome LoopImpl::Exec(ClientSession& s, Prepared& p) {
   in_unit.reserve(t.queued.commands().size());
   std::optional<uint16_t> slot = t.watched;
   uint32_t flags = 0;
-  uint32_t db = s.st.db;
+  Caller caller = CallerOf(s);
   bool keyed = false;
   bool whole = false;
   bool migrates = false;
@@ -196,12 +216,7 @@ LoopImpl::Outcome LoopImpl::Exec(ClientSession& s, Prepared& p) {
     if (joins && migrates) return abort(kBehindMigrate);
     migrates = migrates || (!joins && std::string_view(c.spec->name) == "migrate");
     if (!joins) {
-      // The keys behind it are those of the database that it chooses.
-      int64_t chosen;
-      if (std::string_view(c.spec->name) == "select" && storage::ParseCanonicalInteger(argv[1], &chosen) &&
-          chosen >= 0 && chosen < config_->databases && !cluster_) {
-        db = static_cast<uint32_t>(chosen);
-      }
+      caller = CallerAfter(CallOf(*c.spec, argv, nullptr, caller));
       continue;
     }
     whole = whole || !q.keyed;
@@ -214,7 +229,7 @@ LoopImpl::Outcome LoopImpl::Exec(ClientSession& s, Prepared& p) {
       keyed = true;
     }
     flags |= script ? scripts_->CommandFlags(*c.spec, argv) : c.spec->flags;
-    unit.Add({c.spec, db, argv, c.key, c.slot});
+    unit.Add({c.spec, caller.db, caller.resp, caller.no_touch, argv, c.key, c.slot});
   }
   const bool mixed = unit.size() != t.queued.commands().size();
 
@@ -263,6 +278,9 @@ void LoopImpl::RunTransaction(Call& call) {
     if (command.key != 0) key.emplace(command.argv[command.key], command.slot);
     one.first_key = key.has_value() ? &*key : nullptr;
     one.caller.db = command.db;
+    one.caller.resp = command.resp;
+    one.caller.no_touch = command.no_touch;
+    one.reply->set_resp(command.resp);
     RunInside(one, *commands_.Find(command.argv));
     if (in_parts) WriteSize(out->size() - start, out->data() + head);
   });

@@ -25,6 +25,8 @@ class TransactionUnit {
   struct Command {
     const CommandSpec* spec;
     uint32_t db;
+    uint8_t resp;
+    bool no_touch;
     Args argv;
     uint32_t key;   // argument index of its only key; 0: not that simple
     uint16_t slot;  // of that key
@@ -39,7 +41,8 @@ class TransactionUnit {
     for (uint32_t i = 0; i < head_.commands; ++i) {
       Entry entry;
       std::memcpy(static_cast<void*>(&entry), words_[at].data(), sizeof(entry));
-      fn(Command{entry.spec, entry.db, words_.subspan(at + 1, entry.argc), entry.key, entry.slot});
+      fn(Command{entry.spec, entry.db, entry.resp, entry.no_touch, words_.subspan(at + 1, entry.argc), entry.key,
+                 entry.slot});
       at += 1 + entry.argc;
     }
   }
@@ -52,6 +55,8 @@ class TransactionUnit {
     uint32_t argc;
     uint32_t key;
     uint16_t slot;
+    uint8_t resp;
+    bool no_touch;
   };
   const Args words_;
   Head head_;
@@ -70,7 +75,7 @@ class TransactionUnitWriter {
 
   void Add(const TransactionUnit::Command& c) {
     DCHECK_LT(entries_.size(), entries_.capacity());
-    entries_.push_back({c.spec, c.db, static_cast<uint32_t>(c.argv.size()), c.key, c.slot});
+    entries_.push_back({c.spec, c.db, static_cast<uint32_t>(c.argv.size()), c.key, c.slot, c.resp, c.no_touch});
     words_.emplace_back(reinterpret_cast<const char*>(&entries_.back()), sizeof(entries_.back()));
     words_.insert(words_.end(), c.argv.begin(), c.argv.end());
   }

@@ -16,8 +16,8 @@
 #include "node/commands/hash_lookup.h"
 #include "node/commands/lookup.h"
 #include "node/commands/parse.h"
+#include "node/commands/working_memory.h"
 #include "node/config/config.h"
-#include "node/node.h"
 #include "storage/keyspace/list.h"
 #include "storage/keyspace/set.h"
 #include "storage/keyspace/sorted_set.h"
@@ -223,12 +223,9 @@ std::pair<size_t, size_t> Limit(const SortOptions& o, size_t size) {
 }
 
 void Store(Call& call, const SortOptions& o, std::span<const Item> items, Texts* texts) {
-  constexpr char kTooLarge[] = "OOM the result of SORT exceeds the available memory; use LIMIT or fewer GET patterns";
   const size_t count = items.size() * std::max<size_t>(o.get.size(), 1);
   size_t bytes = count * sizeof(std::string_view);
-  // An import of an append-only file runs without a node.
-  const auto fits = [&] { return call.node == nullptr || call.node->HasWorkingMemory(bytes); };
-  if (!fits()) return call.reply->Error(kTooLarge);
+  if (!CheckWorkingMemory(call, bytes)) return;
   std::vector<std::string_view> elements;
   elements.reserve(count);
   for (const Item& item : items) {
@@ -238,7 +235,7 @@ void Store(Call& call, const SortOptions& o, std::span<const Item> items, Texts*
     }
   }
   for (const std::string_view element : elements) bytes += element.size();
-  if (!fits()) return call.reply->Error(kTooLarge);
+  if (!CheckWorkingMemory(call, bytes)) return;
   const Key to(o.store);
   if (elements.empty()) {
     call.shard->Delete(call.caller.db, to, "del", /*lazy=*/true);

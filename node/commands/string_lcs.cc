@@ -11,8 +11,8 @@
 #include "node/commands/lookup.h"
 #include "node/commands/parse.h"
 #include "node/commands/string.h"
+#include "node/commands/working_memory.h"
 #include "node/config/config.h"
-#include "node/node.h"
 
 namespace skein::node {
 namespace {
@@ -156,9 +156,7 @@ void RunLcs(Call& call) {
   if (uint64_t{a.size() + 1} * (b.size() + 1) > call.config->proto_max_bulk_len / sizeof(uint32_t)) {
     return call.reply->Error("ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len");
   }
-  if (call.node != nullptr && !call.node->HasWorkingMemory((a.size() + 1) * (b.size() + 1) * sizeof(uint32_t))) {
-    return call.reply->Error("ERR Insufficient memory, transient memory for LCS exceeds the available memory");
-  }
+  if (!CheckWorkingMemory(call, (a.size() + 1) * (b.size() + 1) * sizeof(uint32_t))) return;
   const Lengths lengths(a, b);
   if (!lengths) {
     return call.reply->Error("ERR Insufficient memory, failed allocating transient memory for LCS");

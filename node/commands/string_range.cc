@@ -5,6 +5,7 @@
 #include "node/commands/lookup.h"
 #include "node/commands/parse.h"
 #include "node/commands/string.h"
+#include "node/commands/working_memory.h"
 #include "node/config/config.h"
 #include "storage/base/limits.h"
 
@@ -73,6 +74,8 @@ void RunSetrange(Call& call) {
     return call.reply->Integer(entry == nullptr ? 0 : static_cast<int64_t>(entry->string_size()));
   }
   if (!CheckSize(call, static_cast<uint64_t>(offset), bytes.size())) return;
+  const int64_t padding = offset - (entry == nullptr ? 0 : static_cast<int64_t>(entry->string_size()));
+  if (padding > 0 && !CheckWorkingMemory(call, static_cast<size_t>(padding))) return;
   call.reply->Integer(
       static_cast<int64_t>(call.shard->SetRange(call.caller.db, key, static_cast<size_t>(offset), bytes)));
 }

@@ -89,6 +89,22 @@ def test_limits_apply_while_a_reply_is_built(node: harness.Node, directive: str,
     assert memory(node, "VmHWM") - before < 600 * MB  # sanitizers keep freed memory
 
 
+@pytest.mark.core
+@pytest.mark.parametrize("shards", [1, 2])
+def test_replies_assembled_from_parts_are_limited(make_node: MakeNode, shards: int) -> None:
+    node = make_node(cluster_bootstrap="yes", client_loops=2, storage_shards=shards,
+                     client_output_buffer_limit="normal 500kb 0 0").start()
+    node.await_state("ok")
+    node.call("SET", VALUE, 1)
+    node.call("SADD", "set", VALUE)
+    for command in (("KEYS", "*"), ("SSCAN", "set", 0)):
+        for batch in ([command], [("MULTI",), command, ("DBSIZE",), ("INCR", "{set}ran"), ("EXEC",)]):
+            with node.client() as client, pytest.raises(ConnectionError):
+                client.pipeline(batch)
+    assert node.call("GET", "{set}ran") == b"2"
+
+
+@pytest.mark.unsanitized
 def test_default_settings_survive_huge_replies(node: harness.Node) -> None:
     leave_little_memory(node)
     ask_for_huge_replies(node, "evicted_clients")
@@ -96,11 +112,14 @@ def test_default_settings_survive_huge_replies(node: harness.Node) -> None:
         node.call("EVAL", "return #redis.call('SRANDMEMBER', KEYS[1], -5000000)", 1, "{a}set")
     with pytest.raises(resp.Error, match="available memory"):
         node.call("SORT", "{a}list", *["GET", "{a}string*"] * 1000, "STORE", "{a}sorted")
+    with pytest.raises(resp.Error, match="available memory"):
+        node.call("SETRANGE", "sparse", 500 * MB, "x")
     with node.client() as client, pytest.raises(ConnectionError):
         client.pipeline([("CLIENT", "NO-EVICT", "ON"), ("SRANDMEMBER", "{a}set", -5000000)])
     assert len(node.call("SRANDMEMBER", "{a}set", -10)) == 10
 
 
+@pytest.mark.unsanitized
 @pytest.mark.parametrize("wait, wake", [("SUBSCRIBE news", "PUBLISH news"),
                                         ("XREAD BLOCK 0 STREAMS news 0", "XADD news * field")])
 def test_default_settings_survive_a_fan_out(node: harness.Node, connect: Callable[[], resp.Client], wait: str,

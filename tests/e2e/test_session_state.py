@@ -42,6 +42,17 @@ def test_a_refused_select_in_a_transaction_selects_nothing(make_node: MakeNode) 
         assert client.pipeline([("MULTI",), ("SELECT", 1), ("SET", "a", 1), ("EXEC",), ("GET", "a")])[-1] == b"1"
 
 
+def test_settings_apply_within_a_transaction(make_node: MakeNode) -> None:
+    node = make_node(cluster_enabled="no", maxmemory_policy="allkeys-lfu", lfu_log_factor=0, lfu_decay_time=0).start()
+    read, frequency = ("HGETALL", "h"), ("OBJECT", "FREQ", "h")
+    with node.client() as client:
+        replies = client.pipeline([("HSET", "h", "f", "v"), ("MULTI",), ("CLIENT", "NO-TOUCH", "ON"), frequency,
+                                   ("HELLO", 3, "bad"), read, ("HELLO", 3), read, frequency, ("SELECT", 1), read,
+                                   ("EXEC",)])[-1]
+    assert (replies[3], replies[5], replies[8]) == ([b"f", b"v"], {b"f": b"v"}, {})
+    assert replies[1] == replies[6]
+
+
 def test_reply_off_covers_a_whole_transaction(single: harness.Node) -> None:
     with single.client() as client:
         client.send_raw(b"CLIENT REPLY OFF\r\nMULTI\r\nCLIENT ID\r\nEXISTS a\r\nEXEC\r\nCLIENT REPLY ON\r\n")
