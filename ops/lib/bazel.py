@@ -4,6 +4,7 @@ import dataclasses
 import json
 import os
 import pathlib
+import shutil
 import subprocess
 import tempfile
 import urllib.parse
@@ -50,6 +51,36 @@ def build(*arguments):
                           stdin=subprocess.DEVNULL).returncode
 
 
+def output_folder(*options: str) -> pathlib.Path:
+    return pathlib.Path(query("info", *options, "bazel-bin")[0])
+
+
+def programs(options: list[str], *targets: str) -> list[pathlib.Path]:
+    """Builds the targets and returns their files."""
+    if build(*options, "--keep_going", *targets) != 0:
+        raise RuntimeError("the build failed")
+    folder = output_folder(*options)
+    return [folder / target[2:].replace(":", "/") for target in targets]
+
+
+def llvm_tool(name: str) -> str:
+    """The versioned name of an LLVM program: ops/install installs 16 on Debian 12, and 19 on Debian 13."""
+    for program in (name + "-16", name + "-19"):
+        if shutil.which(program):
+            return program
+    raise RuntimeError("neither %s-16 nor %s-19 is installed: run ops/install" % (name, name))
+
+
+def sanitizer_options(config: str) -> list[str]:
+    return ["--config=" + config, "--repo_env=CC=" + llvm_tool("clang")]
+
+
+def tracked_files() -> list[str]:
+    """The regular files that git tracks."""
+    listed = subprocess.run(["git", "ls-files", "-z"], cwd=ROOT, stdout=subprocess.PIPE, text=True, check=True).stdout
+    return [name for name in listed.split("\0") if (ROOT / name).is_file() and not (ROOT / name).is_symlink()]
+
+
 def shut_down():
     subprocess.run(command("shutdown"), cwd=ROOT, env=environment(), stdin=subprocess.DEVNULL,
                    stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, check=False)
@@ -57,10 +88,11 @@ def shut_down():
 
 @dataclasses.dataclass
 class Counts:
-    """Test cases of one stage; every failure has a name."""
+    """Test cases of one stage; every failure and skip has a name."""
 
     passed: int = 0
     failures: list = dataclasses.field(default_factory=list)
+    skips: list = dataclasses.field(default_factory=list)
 
     @property
     def failed(self):
@@ -69,6 +101,7 @@ class Counts:
     def add(self, other):
         self.passed += other.passed
         self.failures += other.failures
+        self.skips += other.skips
 
     def fail(self, name):
         self.failures.append(name)
@@ -131,7 +164,8 @@ def _count_events(lines, where):
                 else:
                     counts.fail("%s %s: %s" % (where, label, str(result.get("status")).lower()))
                 continue
-            passed, failed, _ = cases
+            passed, failed, skipped = cases
+            counts.skips += ["%s %s %s" % (where, label, name) for name in skipped]
             counts.passed += passed
             for name in failed:
                 counts.fail("%s %s %s" % (where, label, name))

@@ -1,30 +1,28 @@
-"""Linters over the files that are new since the first release; those that were there before, renamed ones too, get no
-pass.
+"""Linters. Files that the first release already had, under any name, are not linted.
 
-C++: clang-format and clang-tidy (as build actions, so that only what has changed is looked at again). Python: flake8,
-and mypy over what is not a test. Pages, old ones too: links.
+C++: clang-format and clang-tidy. Python: flake8, and mypy for everything but tests. All Markdown pages: links.
 """
 
 import pathlib
+import re
 import subprocess
 
 import bazel
+import clang_tidy
 import links
+import releases
 import terminal
 
-FIRST_RELEASE = "4b1a1fa2d9623da738a465d02f40573bd307b275"
-SOURCES = (".cc", ".h")
 
-
-def new_files() -> list[str]:
-    """What git tracks, and did not have under this or another name at the first release."""
-    done = subprocess.run(["git", "-c", "diff.renameLimit=0", "diff", "--find-renames", "--diff-filter=A",
-                           "--name-only", "-z", FIRST_RELEASE, "--"],
+def files_since(commit: str, changes: str) -> set[str]:
+    """The tracked files that differ from the commit, selected as by git diff --diff-filter."""
+    done = subprocess.run(["git", "-c", "diff.renameLimit=0", "diff", "--find-renames", "--diff-filter=" + changes,
+                           "--name-only", "-z", commit, "--"],
                           cwd=bazel.ROOT, stdin=subprocess.DEVNULL, capture_output=True, check=False)
     if done.returncode != 0:
-        raise RuntimeError("git cannot compare with the first release: the linters need a clone with its history "
+        raise RuntimeError("git cannot compare with a release: the linters need a clone with its history "
                            "(git fetch --unshallow).\n%s" % done.stderr.decode(errors="replace").strip())
-    return [name for name in done.stdout.decode().split("\0") if name and (bazel.ROOT / name).is_file()]
+    return {name for name in done.stdout.decode().split("\0") if name and (bazel.ROOT / name).is_file()}
 
 
 def is_test(name: str) -> bool:
@@ -32,68 +30,54 @@ def is_test(name: str) -> bool:
     return path.parts[0] == "tests" or path.name.startswith("test_") or path.stem.endswith("_test")
 
 
-def check(counts: bazel.Counts, tool: str, name: str, *command: str) -> None:
-    """One pass of one tool over one file."""
-    done = subprocess.run([*command, name], cwd=bazel.ROOT, env=bazel.environment(), stdin=subprocess.DEVNULL,
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
-    if done.returncode == 0:
-        counts.passed += 1
-        return
-    terminal.say(done.stdout.decode(errors="replace").rstrip())
-    counts.fail("lint %s %s" % (tool, name))
-
-
-def label(name: str) -> str:
-    """The file as Bazel calls it: below the nearest folder that is a package."""
-    path = pathlib.PurePath(name)
-    package = next(folder for folder in path.parents if (bazel.ROOT / folder / "BUILD.bazel").is_file())
-    return "//%s:%s" % ("" if package == pathlib.PurePath() else package, path.relative_to(package))
-
-
-def tidy_group(name: str) -> str:
-    """As clang_tidy.bzl names the output group of a file."""
-    return "tidy__" + name.replace("/", "__").replace(".", "_").replace("-", "_")
-
-
-def clang_tidy(counts: bazel.Counts, names: list[str]) -> None:
-    # A header is looked at with the source of its name.
-    names = [name for name in names if not (name.endswith(".h") and name[:-2] + ".cc" in names)]
-    targets = bazel.query("query", "kind('cc_.* rule', same_pkg_direct_rdeps(set(%s)))" % " ".join(map(label, names)))
-    aspect = ["-c", "opt", "--aspects=//ops/bazel:clang_tidy.bzl%clang_tidy"]
-
-    def passes(*some: str) -> bool:
-        groups = ",".join(tidy_group(name) for name in some)
-        return bazel.build(*aspect, "--keep_going", "--output_groups=" + groups, *targets) == 0
-
-    # What has been found is cached: asking again, half by half, costs little.
-    def count(some: list[str]) -> None:
-        if passes(*some):
-            counts.passed += len(some)
-        elif len(some) == 1:
-            counts.fail("lint clang-tidy %s" % some[0])
-        else:
-            count(some[:len(some) // 2])
-            count(some[len(some) // 2:])
-
-    count(names)
-
-
-def run() -> bazel.Counts:
+def check(names: list[str], tool: str, *options: str) -> bazel.Counts:
+    """Runs a tool once for all files. Its findings must begin with `file:line:`."""
     counts = bazel.Counts()
-    names = new_files()
-    sources = [name for name in names if name.endswith(SOURCES)]
-    for name in sources:
-        check(counts, "clang-format", name, "clang-format", "--dry-run", "-Werror")
-    if sources:
-        clang_tidy(counts, sources)
-    for name in names:
-        if name.endswith(".py"):
-            check(counts, "flake8", name, "flake8")
-            if not is_test(name):
-                check(counts, "mypy", name, "mypy")
+    if not names:
+        return counts
+    done = subprocess.run([tool, *options, *names], cwd=bazel.ROOT, env=bazel.environment(), stdin=subprocess.DEVNULL,
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, errors="replace", check=False)
+    failed: set[str] = set()
+    if done.returncode != 0:
+        terminal.say(done.stdout.rstrip())
+        failed = set(re.findall(r"^([^\s:]+):\d+:", done.stdout, re.MULTILINE)) or set(names)
+    counts.passed = len(set(names) - failed)
+    for name in sorted(failed):
+        counts.fail("lint %s %s" % (tool, name))
+    return counts
+
+
+def run(full: bool) -> bazel.Counts:
+    """Unless `full`, clang-tidy reads only the files that have changed since the last release."""
+    new = sorted(files_since(releases.FIRST, "A"))
+    changed = files_since(releases.LATEST, "AMR")
+    sources = [name for name in new if name.endswith((".cc", ".h"))]
+    python = [name for name in new if name.endswith(".py")]
+    counts = check(sources, "clang-format", "--dry-run", "-Werror")
+    counts.add(check(python, "flake8"))
+    counts.add(check([name for name in python if not is_test(name)], "mypy"))
+    counts.add(clang_tidy.run([name for name in sources if full or name in changed], use_cache=not full))
     for page in links.pages():
         broken = links.broken(page)
         for line in broken:
             counts.fail("lint links %s" % line)
         counts.passed += not broken
+    return counts
+
+
+def scripts() -> bazel.Counts:
+    """All shell scripts pass shellcheck, and all Python files compile."""
+    counts = bazel.Counts()
+    shell = []
+    for name in bazel.tracked_files():
+        text = (bazel.ROOT / name).read_bytes()
+        if text.startswith((b"#!/bin/bash", b"#!/bin/sh", b"#!/usr/bin/env bash")):
+            shell.append(name)
+        elif name.endswith(".py"):
+            try:
+                compile(text, name, "exec")
+                counts.passed += 1
+            except SyntaxError as error:
+                counts.fail("scripts %s: %s" % (name, error))
+    counts.add(check(shell, "shellcheck", "--format=gcc"))
     return counts
