@@ -7,7 +7,7 @@ metadata:
   labels:
     app.kubernetes.io/name: skein
     app.kubernetes.io/instance: skein
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 spec:
   podSelector:
     matchLabels:
@@ -31,7 +31,7 @@ metadata:
   labels:
     app.kubernetes.io/name: skein
     app.kubernetes.io/instance: skein
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 spec:
   maxUnavailable: 1
   selector:
@@ -46,7 +46,7 @@ metadata:
   labels:
     app.kubernetes.io/name: skein
     app.kubernetes.io/instance: skein
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
   annotations:
     skein/primaries: "3"
     skein/zones: ""
@@ -78,7 +78,7 @@ metadata:
   labels:
     app.kubernetes.io/name: skein
     app.kubernetes.io/instance: skein
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -97,7 +97,7 @@ metadata:
   labels:
     app.kubernetes.io/name: skein
     app.kubernetes.io/instance: skein
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 spec:
   type: ClusterIP
   selector:
@@ -113,7 +113,7 @@ metadata:
   labels:
     app.kubernetes.io/name: skein
     app.kubernetes.io/instance: skein
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 spec:
   replicas: 6
   serviceName: skein-nodes
@@ -152,7 +152,7 @@ spec:
                 labelSelector: {matchLabels: {"app.kubernetes.io/instance":"skein","app.kubernetes.io/name":"skein"}}
       containers:
         - name: skein
-          image: "skein:0.1.0"
+          image: "skein:0.2.0"
           imagePullPolicy: IfNotPresent
           command: [skein-node]
           args:

@@ -3,6 +3,7 @@
 #define SKEIN_NODE_COMMANDS_FAMILIES_H_
 
 #include <span>
+#include <vector>
 
 #include "node/command.h"
 
@@ -27,6 +28,9 @@ std::span<const CommandSpec> ScriptingCommands();      // scripting.cc
 std::span<const CommandSpec> ReplicationCommands();    // replication.cc
 std::span<const CommandSpec> ClusterCommands();        // cluster.cc
 std::span<const CommandSpec> CommandCommands();        // command.cc: COMMAND itself
+
+// The families that need sessions or the bus: node_families.cc.
+std::vector<std::span<const CommandSpec>> NodeFamilies();
 
 }  // namespace skein::node
 

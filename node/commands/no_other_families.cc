@@ -12,12 +12,6 @@ constexpr CommandSpec kUndocumented[] = {OnSession("undocumented", 1, kFlagFast,
 
 }  // namespace
 
-std::span<const CommandSpec> ConnectionCommands() { return {}; }
-std::span<const CommandSpec> ServerCommands() { return kUndocumented; }
-std::span<const CommandSpec> PersistenceCommands() { return {}; }
-std::span<const CommandSpec> PubsubCommands() { return {}; }
-std::span<const CommandSpec> ScriptingCommands() { return {}; }
-std::span<const CommandSpec> ReplicationCommands() { return {}; }
-std::span<const CommandSpec> ClusterCommands() { return {}; }
+std::vector<std::span<const CommandSpec>> NodeFamilies() { return {kUndocumented}; }
 
 }  // namespace skein::node

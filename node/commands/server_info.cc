@@ -126,6 +126,8 @@ void Server(const View& v) {
   const int64_t up = std::max<int64_t>(0, now / 1000 - v.node->start_time_ms()) / 1000;
   v.Line("redis_version", kRedisVersion);
   v.Line("skein_version", kSkeinVersion);
+  v.Line("redis_git_sha1", BuildCommit());
+  v.Line("redis_git_dirty", BuildIsDirty() ? 1 : 0);
   v.Line("redis_mode", v.config->cluster_enabled ? "cluster" : "standalone");
   v.Line("os", fmt::format("{} {} {}", os.sysname, os.release, os.machine));
   v.Line("arch_bits", sizeof(void*) * 8);

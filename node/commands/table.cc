@@ -57,11 +57,11 @@ class Table {
  public:
   Table() {
     std::vector<Entry> entries;
-    for (const auto family :
-         {StringCommands(), HashCommands(), ListCommands(), SetCommands(), SortedSetCommands(), StreamCommands(),
-          TransactionCommands(), GenericCommands(), ExpireCommands(), SerializationCommands(), WaitCommands(),
-          ConnectionCommands(), ServerCommands(), PersistenceCommands(), PubsubCommands(), ReplicationCommands(),
-          ClusterCommands(), CommandCommands(), ScriptingCommands()}) {
+    std::vector families = {StringCommands(),    HashCommands(),          ListCommands(),        SetCommands(),
+                            SortedSetCommands(), StreamCommands(),        TransactionCommands(), GenericCommands(),
+                            ExpireCommands(),    SerializationCommands(), WaitCommands(),        CommandCommands()};
+    for (const auto family : NodeFamilies()) families.push_back(family);
+    for (const auto family : families) {
       for (const CommandSpec& spec : family) {
         all_.push_back(&spec);
         entries.push_back({&spec, nullptr});

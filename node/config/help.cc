@@ -43,6 +43,9 @@ std::string HelpText() {
   return text;
 }
 
-std::string VersionText() { return Cat("skein-node ", kSkeinVersion, " (commands of Redis ", kRedisVersion, ")\n"); }
+std::string VersionText() {
+  return Cat("skein-node ", kSkeinVersion, " (commands of Redis ", kRedisVersion, ") commit ", BuildCommit(),
+             BuildIsDirty() ? "-dirty\n" : "\n");
+}
 
 }  // namespace skein::node

@@ -34,7 +34,16 @@ cc_library(name = "isal", linkopts = ["-lisal"])
 cc_library(name = "lzf", linkopts = ["-llzf"])
 
 # The C++ build, whose errors run destructors; with cjson and bit.
-cc_library(name = "lua", linkopts = ["-llua5.1-cjson", "-llua5.1-bitop", "-llua5.1-c++"])
+# Static, so that node/scripting/string_table.cc can replace luaS_newlstr.
+cc_library(
+    name = "lua",
+    linkopts = [
+        "-llua5.1-cjson",
+        "-llua5.1-bitop",
+        "-l:liblua5.1-c++.a",
+        "-Wl,--wrap=_Z12luaS_newlstrP9lua_StatePKcm",
+    ],
+)
 
 cc_library(name = "fmt", linkopts = ["-lfmt"])
 

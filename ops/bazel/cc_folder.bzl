@@ -1,0 +1,109 @@
+"""The targets of a folder of C++ sources, found by file name."""
+
+# Fewer than join_sources.py puts into a unit, to leave room for sources that it must keep apart.
+_SOURCES_PER_OUTPUT = 12
+_SPARE_OUTPUTS = 4
+
+def _joined_sources_impl(ctx):
+    sources = ctx.files.srcs
+    count = min(len(sources), len(sources) // _SOURCES_PER_OUTPUT + _SPARE_OUTPUTS)
+    outputs = [ctx.actions.declare_file("%s_%d.cc" % (ctx.label.name, index)) for index in range(count)]
+    ctx.actions.run(
+        executable = "/usr/bin/python3",
+        arguments = [ctx.actions.args().add(ctx.file._tool).add_all(sources).add_all("--to", outputs)],
+        inputs = sources + [ctx.file._tool],
+        outputs = outputs,
+        mnemonic = "JoinSources",
+    )
+    return [DefaultInfo(files = depset(outputs))]
+
+_joined_sources = rule(
+    implementation = _joined_sources_impl,
+    attrs = {
+        "srcs": attr.label_list(allow_files = [".cc"]),
+        "_tool": attr.label(default = "//ops/bazel:join_sources.py", allow_single_file = True),
+    },
+)
+
+def _joined(name, sources):
+    if len(sources) < 2:
+        return sources
+    _joined_sources(name = name + "_joined", srcs = sources)
+    return [name + "_joined"]
+
+def joined_test(name, srcs, deps, slow = [], **others):
+    """One GoogleTest binary.
+
+    Args:
+      name: ends in "tests", which .bazelrc relies on.
+      srcs: the test sources.
+      deps: as for cc_test.
+      slow: patterns of the cases that run only with --config=slow.
+      **others: as for cc_test.
+    """
+    native.cc_test(
+        name = name,
+        srcs = _joined(name, srcs),
+        args = ["--gtest_filter=-" + ":".join(slow)] if slow else [],
+        deps = deps + ["//:allocator", "@sys//:gtest_main"],
+        **others
+    )
+
+def cc_folder(name, deps = [], generated = [], exclude = [], test_support = [], test_deps = [], **test_options):
+    """Declares these targets:
+
+    NAME             the library, compiled as a few joined units
+    headers          its headers alone, for folders whose includes form a cycle
+    testing          test support: *_testing.h, *_testing.cc and test_support
+    tests            all *_test.cc
+    X_fuzz, X_bench  a program for each X_fuzz.cc and X_bench.cc
+
+    Args:
+      name: of the library.
+      deps: of the library.
+      generated: generated files that the library includes.
+      exclude: files that belong to other targets.
+      test_support: further files that only tests use.
+      test_deps: of tests, test support, fuzzers and benchmarks.
+      **test_options: as for joined_test. Tests tagged "threads" also run under ThreadSanitizer.
+    """
+    support = native.glob(["*_testing.h", "*_testing.cc"] + test_support, exclude = exclude)
+    tests = native.glob(["*_test.cc"], exclude = exclude)
+    fuzzers = native.glob(["*_fuzz.cc"], exclude = exclude)
+    benchmarks = native.glob(["*_bench.cc"], exclude = exclude)
+    others = exclude + support + tests + fuzzers + benchmarks
+    headers = native.glob(["*.h"], exclude = others)
+
+    native.cc_library(name = "headers", hdrs = headers)
+    native.cc_library(
+        name = name,
+        srcs = _joined(name, native.glob(["*.cc"], exclude = others)) + generated,
+        hdrs = headers,
+        deps = deps,
+    )
+    native.cc_library(
+        name = "testing",
+        testonly = True,
+        srcs = _joined("testing", [file for file in support if file.endswith(".cc")]),
+        hdrs = [file for file in support if file.endswith(".h")],
+        deps = [name, "//tests:sanitized", "@sys//:gmock"] + test_deps,
+    )
+    if tests:
+        joined_test(name = "tests", srcs = tests, deps = [":testing"], **test_options)
+    for source in fuzzers:
+        native.cc_binary(
+            name = source[:-len(".cc")],
+            testonly = True,
+            srcs = [source],
+            linkopts = ["-fsanitize=fuzzer"],
+            tags = ["fuzz", "manual"],
+            deps = [":testing"],
+        )
+    for source in benchmarks:
+        native.cc_binary(
+            name = source[:-len(".cc")],
+            testonly = True,
+            srcs = [source],
+            tags = ["manual"],
+            deps = [":testing", "//:allocator", "@sys//:benchmark"],
+        )
