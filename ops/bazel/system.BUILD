@@ -65,6 +65,7 @@ cc_library(
         "-labsl_raw_hash_set",
         "-labsl_str_format_internal",
         "-labsl_strings",
+        "-labsl_symbolize",
         "-labsl_strings_internal",
         "-labsl_throw_delegate",
         "-labsl_raw_logging_internal",

@@ -24,7 +24,7 @@ DISK_CACHE_LIMIT = 8 << 30
 class Stage:
     title: str
     run: Callable[[argparse.Namespace], bazel.Counts]
-    packages: str = "all"  # the argument of ops/install
+    packages: str = "default"  # the argument of ops/install
 
 
 def build(_: argparse.Namespace) -> bazel.Counts:
@@ -113,7 +113,7 @@ def run_stage(name: str, options: argparse.Namespace) -> bazel.Counts:
     stage = STAGES[name]
     try:
         # ops/test has installed the packages of the default stages.
-        if stage.packages != "all" and not options.no_install:
+        if stage.packages != "default" and not options.no_install:
             subprocess.run([bazel.ROOT / "ops" / "install", stage.packages], check=True)
         return stage.run(options)
     except (OSError, RuntimeError, subprocess.SubprocessError) as error:
