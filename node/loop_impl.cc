@@ -226,7 +226,9 @@ bool LoopImpl::WriteLogs() {
     if (host->log() == nullptr) continue;
     host->end.store(host->log()->end(), std::memory_order_relaxed);
     const uint64_t since = latency_monitor_.on() ? ReadCycles() : 0;
-    if (!threads_.Write([log = host->log()] { log->Write(); })) return false;
+    bool on_loop = true;
+    host->log()->Write([&](absl::FunctionRef<void()> io) { return on_loop = threads_.Write(io); });
+    if (!on_loop) return false;
     if (since != 0) NoteCycles(LatencyEvent::kLogWrite, ReadCycles() - since);
   }
   return true;

@@ -6,19 +6,27 @@ namespace skein::node {
 
 void LoopThreads::Begin() {
   const std::lock_guard<std::mutex> lock(mutex_);
-  threads_.emplace_back([this] {
+  // A thread keeps its stack until it is joined, and a slow disk may replace thousands.
+  threads_.remove_if([](Thread& former) {
+    if (!former.finished.load(std::memory_order_acquire)) return false;
+    former.thread.join();
+    return true;
+  });
+  Thread& next = threads_.emplace_back();
+  next.thread = std::thread([this, &next] {
     if (run_()) ended_.store(true, std::memory_order_release);
+    next.finished.store(true, std::memory_order_release);
   });
 }
 
 void LoopThreads::Join() {
   while (true) {
-    std::vector<std::thread> threads;
+    std::list<Thread> threads;
     {
       const std::lock_guard<std::mutex> lock(mutex_);
       threads.swap(threads_);
     }
-    for (std::thread& thread : threads) thread.join();
+    for (Thread& each : threads) each.thread.join();
     if (!threads.empty()) continue;
     if (ended_.load(std::memory_order_acquire)) return;
     std::this_thread::yield();  // the last one has been relieved, and the next one begins

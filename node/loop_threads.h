@@ -6,9 +6,9 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
+#include <list>
 #include <mutex>
 #include <thread>
-#include <vector>
 
 namespace skein::node {
 
@@ -36,9 +36,14 @@ class LoopThreads {
   bool Relieve();
 
  private:
+  struct Thread {
+    std::thread thread;
+    std::atomic<bool> finished{false};
+  };
+
   const std::function<bool()> run_;
   std::mutex mutex_;
-  std::vector<std::thread> threads_;  // the last one runs the loop
+  std::list<Thread> threads_;  // the last one runs the loop
   std::atomic<bool> ended_{false};
   std::atomic<uint64_t> writes_{0};  // begun and ended ones: odd during one
   uint64_t seen_writes_ = 0;         // by Relieve

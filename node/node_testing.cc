@@ -43,12 +43,12 @@ void StepLog::Kick() {
   if (automatic_) AdvanceTo(end_);
 }
 
-void StepLog::Write() {
+void StepLog::Write(storage::BlockingSection blocking) {
   const storage::Lsn end = end_;  // what comes while it hangs is not in it
-  {
+  blocking([this] {
     std::unique_lock<std::mutex> lock(mutex_);
     hangs_no_more_.wait(lock, [this] { return !hangs_; });
-  }
+  });
   kicked_ = end;
   if (automatic_) AdvanceTo(end);
   if (on_written) on_written(end);

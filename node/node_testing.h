@@ -28,7 +28,7 @@ class StepLog final : public storage::Log {
   void AppendEffect(uint32_t db, uint16_t slot, const storage::LoggedEffect& effect) override;
   storage::Lsn EndRecord(storage::UnixMillis time) override;
   void Kick() override;
-  void Write() override;
+  void Write(storage::BlockingSection blocking) override;
   storage::Lsn end() const override { return end_; }
   storage::Lsn durable() const override;
   storage::Lsn written() const override { return kicked_.load(); }

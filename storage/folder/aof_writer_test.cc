@@ -10,6 +10,7 @@
 
 #include "gtest/gtest.h"
 #include "storage/folder/log_testing.h"
+#include "storage/log/backlog.h"
 
 namespace skein::storage {
 namespace {
@@ -77,7 +78,10 @@ class WriterTest : public testing::Test {
     want_.push_back(Body({"SET", "k", value}));
     log().AppendEffect(0, 5, {"SET", "k", value});
     const Lsn end = log().EndRecord(1);
-    log().Write();
+    log().Write([](absl::FunctionRef<void()> io) {
+      io();
+      return true;
+    });
     return end;
   }
   bool AwaitDurable(Lsn lsn) {
@@ -487,6 +491,47 @@ TEST_F(WriterTest, L21_ClosingDrainsEverythingAndWritesDownHowFar) {
   EXPECT_TRUE(opened_.set->Close().ok()) << "again does nothing";
   opened_ = OpenedSet();
   ExpectAllOn(fs_.AfterPowerLoss(9));
+}
+
+TEST_F(WriterTest, AThreadThatLostItsLoopLeavesTailAndBacklogAlone) {
+  Open(AppendFsync::kNo);
+  log().KeepBacklog(1u << 20);
+  const auto append = [this](const std::string& value) {
+    want_.push_back(Body({"SET", "k", value}));
+    log().AppendEffect(0, 5, {"SET", "k", value});
+    log().EndRecord(1);
+  };
+  // The writer thread may get there first.
+  bool moved = false;
+  ASSERT_TRUE(progress_.Await([&] {
+    append("by the old thread");
+    log().Write([&](absl::FunctionRef<void()> io) {
+      EXPECT_EQ(log().backlog()->end(), log().end()) << "the copy must be over before the loop can move";
+      append(std::string(600'000, 'n'));  // by the new thread, while the disk hangs
+      io();
+      moved = true;
+      return false;
+    });
+    return moved;
+  }));
+  log().Kick();
+  EXPECT_EQ(log().backlog()->end(), log().end());
+  ASSERT_TRUE(progress_.Await([&] { return log().written() == log().end(); }));
+  ExpectAllOn(fs_.AfterKill());
+}
+
+TEST_F(WriterTest, TheLoopCannotMoveWhileALargeRecordIsCopiedToTheBacklog) {
+  Open(AppendFsync::kNo);
+  log().KeepBacklog(1u << 20);
+  log().AppendEffect(0, 5, {"SET", "k", std::string(4u << 20, 'v')});
+  const Lsn end = log().EndRecord(1);
+  log().Write([](absl::FunctionRef<void()> io) {
+    ADD_FAILURE() << "a large record is for the writer thread";
+    io();
+    return true;
+  });
+  EXPECT_EQ(log().backlog()->end(), end);
+  EXPECT_TRUE(progress_.Await([&] { return log().written() == end; }));
 }
 
 }  // namespace

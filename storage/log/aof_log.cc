@@ -150,9 +150,11 @@ void AofLog::Kick() {
   if (Publish()) writer_->Nudge();
 }
 
-void AofLog::Write() {
+void AofLog::Write(BlockingSection blocking) {
   if (!Publish()) return;
-  if (!writer_->WriteHere()) return writer_->Nudge();
+  const AofWriter::LoopWrite result = writer_->WriteHere(blocking);
+  if (result == AofWriter::LoopWrite::kLoopMoved) return;
+  if (result == AofWriter::LoopWrite::kNotWritten) return writer_->Nudge();
   if (backlog_ != nullptr) copied_ = tail_.mark();  // the tail begins anew
 }
 

@@ -45,7 +45,7 @@ class AofLog final : public Log {
   Lsn EndRecord(UnixMillis time) override;
   void AppendTime(UnixMillis now) override;
   void Kick() override;
-  void Write() override;
+  void Write(BlockingSection blocking) override;
   Lsn end() const override { return end_.load(std::memory_order_relaxed); }
   Lsn durable() const override { return writer_->durable(); }
   Lsn written() const override { return writer_->written(); }

@@ -50,6 +50,8 @@ absl::Status AofWriter::Join() {
   stand_in_ends_.store(true, std::memory_order_seq_cst);
   stand_in_.Wake(Parker::kSleep);
   if (stand_in_thread_.joinable()) stand_in_thread_.join();
+  // A former thread of the loop may still be finishing its write.
+  const std::lock_guard<std::mutex> pen(pen_);
   return result_;
 }
 

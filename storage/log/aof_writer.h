@@ -91,8 +91,13 @@ class AofWriter {
   ~AofWriter();
 
   // ---- The shard's loop
-  // Writes what has been published, and returns true; or false, at once, if that is not for the loop to do.
-  bool WriteHere();
+  // Writes what has been published, if that is for the loop to do.
+  enum class LoopWrite : uint8_t {
+    kWritten,
+    kNotWritten,
+    kLoopMoved,  // see BlockingSection; the log and this writer may already be destroyed
+  };
+  LoopWrite WriteHere(BlockingSection blocking);
   // Something new has been published that the loop does not write: wakes whoever does.
   void Nudge() {
     if (syncing() && fsync() != AppendFsync::kAlways) {
@@ -213,8 +218,8 @@ class AofWriter {
   absl::Status PutGroup();
   // It has been written.
   void FinishGroup();
-  // The loop's way, and the stand-in's: one try; after an error the writer thread takes it over.
-  bool WriteOnce(Lsn published);
+  // Ends the single try of the loop or the stand-in; after an error the writer thread takes over. True: written.
+  bool EndTry(const absl::Status& put);
   // Whether others than the writer thread may write at all.
   bool MayStandIn() const {
     return state() == State::kOk && !handed_back_.load(std::memory_order_seq_cst) && !stopping() &&

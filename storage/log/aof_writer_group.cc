@@ -27,16 +27,21 @@ constexpr uint64_t kPlaceStep = 256u << 10;
 
 // ---- The shard's loop ----------------------------------------------------------------------------------------------
 
-bool AofWriter::WriteHere() {
-  if (fsync() == AppendFsync::kAlways || syncing()) return false;
+AofWriter::LoopWrite AofWriter::WriteHere(BlockingSection blocking) {
+  if (fsync() == AppendFsync::kAlways || syncing()) return LoopWrite::kNotWritten;
   const std::unique_lock<std::mutex> pen(pen_, std::try_to_lock);
-  if (!pen.owns_lock()) return false;
+  if (!pen.owns_lock()) return LoopWrite::kNotWritten;
   const Lsn published = tail_->published();
   // Looked at after what is published: as in Run.
-  if (!MayStandIn() || published - written() > kMostHere) return false;
+  if (!MayStandIn() || published - written() > kMostHere) return LoopWrite::kNotWritten;
   const Clock::time_point began = Clock::now();
-  if (began < slow_until_ || !WriteOnce(published)) return false;
-  tail_->Reuse();
+  if (began < slow_until_) return LoopWrite::kNotWritten;
+  Gather(published);
+  absl::Status put;
+  const bool on_loop = blocking([&] { put = PutGroup(); });
+  if (!EndTry(put)) return on_loop ? LoopWrite::kNotWritten : LoopWrite::kLoopMoved;
+  // The pen covers only the consumer's side of the tail. The producer's side belongs to the loop.
+  if (on_loop) tail_->Reuse();
   const Clock::duration took = Clock::now() - began;
   if (took > kPatience) slow_until_ = began + kRespite * took;
   // The writer thread is to sync it, now or later.
@@ -45,7 +50,7 @@ bool AofWriter::WriteHere() {
   } else if (fsync() == AppendFsync::kEverySec) {
     parker_.Wake(Parker::kSleep);
   }
-  return true;
+  return on_loop ? LoopWrite::kWritten : LoopWrite::kLoopMoved;
 }
 
 // ---- The stand-in --------------------------------------------------------------------------------------------------
@@ -61,15 +66,16 @@ void AofWriter::RunStandIn() {
     stand_in_.Cancel();
     const std::lock_guard<std::mutex> pen(pen_);
     const Lsn published = tail_->published();
-    if (StandInNeeded()) WriteOnce(published);
+    if (!StandInNeeded()) continue;
+    Gather(published);
+    EndTry(PutGroup());
   }
 }
 
 // ---- With the pen --------------------------------------------------------------------------------------------------
 
-bool AofWriter::WriteOnce(Lsn published) {
-  Gather(published);
-  if (PutGroup().ok()) {
+bool AofWriter::EndTry(const absl::Status& put) {
+  if (put.ok()) {
     FinishGroup();
     return true;
   }

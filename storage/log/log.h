@@ -12,6 +12,7 @@
 #include <string_view>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "storage/base/types.h"
 #include "storage/log/effect.h"
@@ -22,6 +23,10 @@ class Backlog;  // storage/log/backlog.h
 struct Reign;   // storage/log/record.h
 
 enum class AppendFsync : uint8_t { kAlways, kEverySec, kNo };
+
+// Runs `io`, a system call that may hang. Returns false if another thread has taken over the shard's loop meanwhile:
+// the caller must then touch nothing that belongs to the loop.
+using BlockingSection = absl::FunctionRef<bool(absl::FunctionRef<void()> io)>;
 
 class Log {
  public:
@@ -48,7 +53,8 @@ class Log {
   // Makes what has been appended visible to the writer thread, which writes it. A record that is open stays here.
   virtual void Kick() = 0;
   // The same, but writes it here and now where the disk lets it: written() tells. After a batch of commands.
-  virtual void Write() { Kick(); }
+  // The loop may move to another thread only inside `blocking`, which is called at most once.
+  virtual void Write(BlockingSection /*blocking*/) { Kick(); }
 
   // End of the last record.
   virtual Lsn end() const = 0;
