@@ -47,7 +47,7 @@ void Shard::LoadItems(std::span<const RdbItem> items) {
 void Shard::Restore(uint32_t db, const Key& key, Entry* value, UnixMillis expire_at, std::string_view event,
                     std::string_view payload) {
   std::string written;
-  if (payload.empty() && log_ != nullptr && !applying_) {
+  if (payload.empty() && RecordsEffects()) {
     IntText scratch;
     RdbItem item;
     SetValue(*value, &scratch, &item);

@@ -401,6 +401,8 @@ class Shard {
   // that the arguments may be views of what it frees.
   void Append(uint32_t db, uint16_t slot, Verb verb, std::string_view event,
               std::initializer_list<std::string_view> words, std::span<const std::string_view> rest = {});
+  // Whether the log or a slot migration reads the arguments of Append.
+  bool RecordsEffects() const { return export_ != nullptr || (log_ != nullptr && !applying_); }
   // The mutation hook: tells the observers. After the change itself.
   void Announce(uint32_t db, uint16_t slot, std::string_view key, std::string_view event, bool exists);
   void DeleteExpired(uint32_t db, const Key& key);

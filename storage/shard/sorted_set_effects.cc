@@ -19,7 +19,7 @@ void Shard::SortedSetAdd(uint32_t db, const Key& key, std::span<const ScoredMemb
   if (members.empty() || (at && !Holds(*at.entry(), ValueType::kSortedSet))) return;
   std::deque<Decimal> scores;
   absl::InlinedVector<std::string_view, 8> words;
-  if (log_ != nullptr && !applying_) {
+  if (RecordsEffects()) {
     for (const ScoredMember& member : members) {
       words.push_back(scores.emplace_back(Decimal::OfScore(member.score)).text());
       words.push_back(member.member);
