@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "node/commands/confine.h"
 #include "node/loop_impl.h"
 #include "node/node_impl.h"
 #include "node/scripting/loop_scripts.h"
@@ -119,7 +120,7 @@ ShardDone LoopImpl::Run(const ShardWork& work, ShardHost& host, ReplyWriter* rep
   const uint64_t cycles = counted ? ReadCycles() : 0;
   const size_t replied = counted ? reply->buffer()->size() : 0;
   host.shard->Begin(unix_ms_, may_write);
-  work.spec->run(call);
+  cluster_ ? RunConfined(call, work.slot) : work.spec->run(call);
   const storage::Lsn end = host.shard->End();
   if (counted) [[unlikely]] {
     slot_stats_->Count(work.slot, work.argv, ReadCycles() - cycles, reply->buffer()->size() - replied);
@@ -144,7 +145,11 @@ void LoopImpl::RunInside(Call& call, CommandInfo& info) {
   const size_t start = out.size();
   node_->monitors().Show(spec, call.caller, call.argv);
   const uint64_t began = ReadCycles();
-  spec.scope == Scope::kAllShards ? RunOnOnlyShard(call) : spec.run(call);
+  if (spec.scope == Scope::kAllShards) {
+    RunOnOnlyShard(call);
+  } else {
+    cluster_ ? RunConfined(call, RoutedSlot(call)) : spec.run(call);
+  }
   CountInside(info, call.argv, call.caller.client_id, began);
   ++info.stats.calls;
   ++stats_.commands;

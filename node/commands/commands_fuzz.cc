@@ -1,5 +1,5 @@
 // Any words to any command of the string, generic and COMMAND families: each answers with exactly one well-formed
-// reply, and the log makes the same data again.
+// reply, and the log makes the same data again. In cluster mode it touches only the slot that it was routed for.
 //
 // An input is lines; a line's first byte chooses the command, its words are what stands between spaces
 // (but see FinishPayload).
@@ -11,6 +11,7 @@
 
 #include "glog/logging.h"
 #include "node/command.h"
+#include "node/commands/confine.h"
 #include "node/commands/harness.h"
 #include "storage/rdb/crc64.h"
 #include "storage/shard/shard_testing.h"
@@ -69,7 +70,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   static const auto* const names = new auto(node::AllNames());
   std::string_view in(reinterpret_cast<const char*>(data), size);
   if (in.size() > 4096) return 0;
-  node::Harness h;
+  node::Harness h(1, /*cluster=*/size % 4 >= 2);
   storage::Shard replayed(storage::ShardOptions{}, nullptr);
   h.config.proto_max_bulk_len = 1 << 16;
   h.resp = size % 2 == 0 ? 2 : 3;
@@ -88,6 +89,9 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     const std::string reply = h.Run(words);
     std::string_view rest = reply;
     CHECK(node::TakeReply(&rest, 0) && rest.empty()) << node::Escape(reply);
+    // Only the keys that a pattern of SORT forms are unknown to routing.
+    const bool pattern = words[0].starts_with("sort") && line.find('*') != std::string_view::npos;
+    CHECK(pattern || !reply.starts_with(std::string("-") + node::kOutsideRoutedSlot)) << words[0] << node::Escape(line);
     for (const auto& record : h.log(0).records) {
       CHECK(replayed.ApplyRecord(record.db, record.time, record.body).ok()) << node::Escape(record.body);
     }

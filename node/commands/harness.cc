@@ -5,6 +5,7 @@
 
 #include "glog/logging.h"
 #include "node/command.h"
+#include "node/commands/confine.h"
 #include "storage/shard/shard_testing.h"
 
 namespace skein::node {
@@ -144,7 +145,7 @@ std::string Harness::RunOn(uint32_t shard, Call call) {
   call.reply = &sink.reply;
   call.shard = shards_[shard].get();
   call.shard->Begin(now_ms);
-  call.spec->run(call);
+  config.cluster_enabled ? RunConfined(call, RoutedSlot(call)) : call.spec->run(call);
   call.shard->End();
   return std::string(sink.buffer.view());
 }
@@ -191,6 +192,10 @@ std::string Harness::Run(const std::vector<std::string>& words) {
         first.emplace(argv[positions[0]]);
         slot = first->slot;
         call.first_key = &*first;
+        for (const uint32_t i : positions) {
+          if (!config.cluster_enabled || !checks_slots || storage::KeySlot(argv[i]) == slot) continue;
+          return "-CROSSSLOT Keys in request don't hash to the same slot\r\n";
+        }
       }
     }
     if (slot) return RunOn(static_cast<uint32_t>(*slot % shards_.size()), call);

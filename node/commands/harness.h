@@ -45,6 +45,7 @@ class Harness {
   int64_t now_ms = 1'700'000'000'000;
   int resp = 2;
   uint32_t db = 0;
+  bool checks_slots = true;  // false: routing looks only at the first key, as if a key specification were wrong
 
  private:
   class FakeNode;

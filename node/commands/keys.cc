@@ -12,10 +12,26 @@
 namespace skein::node {
 namespace {
 
+// The destination of SORT, or 0. The last STORE counts, and a pattern or a destination may itself be the word STORE.
+int64_t SortDestination(Args argv) {
+  size_t destination = 0;
+  for (size_t i = 2; i + 1 < argv.size(); ++i) {
+    if (IsWord(argv[i], "store")) {
+      destination = ++i;
+    } else if (IsWord(argv[i], "by") || IsWord(argv[i], "get")) {
+      ++i;
+    } else if (IsWord(argv[i], "limit")) {
+      i += 2;
+    }
+  }
+  return static_cast<int64_t>(destination);
+}
+
 // The first argument that the specification speaks of; 0 if the keyword is not there. A positive start searches
 // forward, a negative one backward from the end, as the specification says of "startfrom".
 int64_t BeginSearch(const KeySpec& spec, Args argv) {
   if (spec.keyword == nullptr) return spec.index;
+  if (spec.unknown) return SortDestination(argv);  // no other command has such a specification
   const int64_t argc = static_cast<int64_t>(argv.size());
   const int step = spec.index >= 0 ? 1 : -1;
   for (int64_t i = spec.index >= 0 ? spec.index : argc + spec.index; i > 0 && i < argc; i += step) {

@@ -50,7 +50,8 @@ class Pattern {
   bool is_element() const { return text_ == "#"; }
   // It names the same for all.
   bool is_constant() const { return star_ == std::string_view::npos; }
-  // Whether all keys that it can name are in this slot.
+  // Whether its hash tag is of this slot. An element in front of the tag may bring a tag of its own; the shard's slot
+  // guard refuses such a key.
   bool StaysIn(uint16_t slot) const {
     const size_t open = text_.find('{');
     const size_t close = open == std::string_view::npos ? open : text_.find('}', open + 1);

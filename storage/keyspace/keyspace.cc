@@ -28,7 +28,7 @@ Database::Database(uint32_t shard_index, uint32_t shard_count, uint64_t* sum)
       shard_count_(shard_count),
       reciprocal_(((uint64_t{1} << 32) + shard_count - 1) / shard_count),
       locals_((kSlots - shard_index + shard_count - 1) / shard_count),
-      pages_((locals_ + kPageSlots - 1) / kPageSlots),
+      pages_(LocalOf(kSlots - 1) / kPageSlots + 1),  // a lookup of another shard's slot stays in bounds
       sum_(sum != nullptr ? sum : &sum_of_its_own_) {
   CHECK_LT(shard_index, shard_count);
   CHECK_LE(shard_count, kSlots);

@@ -19,12 +19,13 @@ uint16_t CommonSlot(const Key& a, const Key& b) { return a.slot == b.slot ? a.sl
 
 }  // namespace
 
-void Shard::Append(uint32_t db, uint16_t slot, Verb verb, std::string_view event,
+bool Shard::Append(uint32_t db, uint16_t slot, Verb verb, std::string_view event,
                    std::initializer_list<std::string_view> words, std::span<const std::string_view> rest) {
+  if (!slot_guard_.Allows(slot)) return false;
   ++changes_;
   if (export_ != nullptr) [[unlikely]]
     export_->OnEffect(*this, db, slot, verb, {words.begin(), words.size()}, rest);
-  if (log_ == nullptr || applying_) return;
+  if (log_ == nullptr || applying_) return true;
   const EffectRow& row = RowOf(verb);
   DCHECK_LE(row.level, level_) << row.name << " is not known to all of the group";
   const bool usual = event == row.event || level_ == 0;
@@ -32,6 +33,7 @@ void Shard::Append(uint32_t db, uint16_t slot, Verb verb, std::string_view event
   highest_level_ = std::max(highest_level_, level);
   log_->AppendEffect(
       db, slot, LoggedEffect(row.name, usual ? std::string_view() : event, {words.begin(), words.size()}, rest, level));
+  return true;
 }
 
 void Shard::Announce(uint32_t db, uint16_t slot, std::string_view key, std::string_view event, bool exists) {
@@ -51,9 +53,9 @@ void Shard::PutText(uint32_t db, const Key& key, std::string_view value, UnixMil
 void Shard::SetString(uint32_t db, const Key& key, std::string_view value, UnixMillis expire_at,
                       std::string_view event) {
   if (expire_at == kNoExpiry) {
-    Append(db, key.slot, Verb::kSet, event, {key.bytes, value});
+    if (!Append(db, key.slot, Verb::kSet, event, {key.bytes, value})) return;
   } else {
-    Append(db, key.slot, Verb::kSet, event, {key.bytes, value, "PXAT", Decimal(expire_at).text()});
+    if (!Append(db, key.slot, Verb::kSet, event, {key.bytes, value, "PXAT", Decimal(expire_at).text()})) return;
   }
   PutText(db, key, value, expire_at, /*keep_expiry=*/false);
   Announce(db, key.slot, key.bytes, event, true);
@@ -61,7 +63,7 @@ void Shard::SetString(uint32_t db, const Key& key, std::string_view value, UnixM
 }
 
 void Shard::SetInteger(uint32_t db, const Key& key, int64_t value, std::string_view event) {
-  Append(db, key.slot, Verb::kSet, event, {key.bytes, Decimal(value).text(), "KEEPTTL"});
+  if (!Append(db, key.slot, Verb::kSet, event, {key.bytes, Decimal(value).text(), "KEEPTTL"})) return;
   const uint32_t access = AccessNow(access_rule_.counts ? Raw(db, key) : nullptr);
   Entry* const replaced = keyspace_->db(db).Put(key, StringValue::Of(value), kNoExpiry, /*keep_expiry=*/true, access);
   if (replaced != nullptr) keyspace_->FreeLater(replaced);
@@ -69,14 +71,14 @@ void Shard::SetInteger(uint32_t db, const Key& key, int64_t value, std::string_v
 }
 
 void Shard::SetStringKeepExpiry(uint32_t db, const Key& key, std::string_view value, std::string_view event) {
-  Append(db, key.slot, Verb::kSet, event, {key.bytes, value, "KEEPTTL"});
+  if (!Append(db, key.slot, Verb::kSet, event, {key.bytes, value, "KEEPTTL"})) return;
   PutText(db, key, value, kNoExpiry, /*keep_expiry=*/true);
   Announce(db, key.slot, key.bytes, event, true);
 }
 
 size_t Shard::AppendString(uint32_t db, const Key& key, std::string_view suffix) {
   if (HoldsOther(db, key, ValueType::kString)) return 0;
-  Append(db, key.slot, Verb::kAppend, "append", {key.bytes, suffix});
+  if (!Append(db, key.slot, Verb::kAppend, "append", {key.bytes, suffix})) return 0;
   const Entry* entry = Raw(db, key);
   size_t size = suffix.size();
   if (entry == nullptr) {
@@ -92,7 +94,9 @@ size_t Shard::AppendString(uint32_t db, const Key& key, std::string_view suffix)
 
 size_t Shard::SetRange(uint32_t db, const Key& key, size_t offset, std::string_view bytes) {
   if (HoldsOther(db, key, ValueType::kString)) return 0;
-  Append(db, key.slot, Verb::kSetRange, "setrange", {key.bytes, Decimal(static_cast<int64_t>(offset)).text(), bytes});
+  if (!Append(db, key.slot, Verb::kSetRange, "setrange", {key.bytes, Decimal(static_cast<int64_t>(offset)).text(), bytes})) {
+    return 0;
+  }
   const Entry* entry = Raw(db, key);
   const size_t size = std::max(entry == nullptr ? 0 : entry->string_size(), offset + bytes.size());
   if (entry == nullptr) PutText(db, key, "", kNoExpiry, /*keep_expiry=*/false);
@@ -126,13 +130,14 @@ bool Shard::Holds(const Entry& entry, ValueType type) const {
 }
 
 bool Shard::Delete(uint32_t db, const Key& key, std::string_view event, bool /*lazy*/) {
+  if (!slot_guard_.Allows(key.slot)) return false;
   const Entry* entry = Raw(db, key);
   if (entry == nullptr) return false;
   if (!applying_ && IsExpired(*entry)) {
     if (decides_expiry_) DeleteExpired(db, key);
     return false;
   }
-  Append(db, key.slot, Verb::kDel, event, {key.bytes});
+  if (!Append(db, key.slot, Verb::kDel, event, {key.bytes})) return false;
   EraseEntry(db, key);
   Announce(db, key.slot, key.bytes, event, false);
   return true;
@@ -140,7 +145,7 @@ bool Shard::Delete(uint32_t db, const Key& key, std::string_view event, bool /*l
 
 void Shard::SetExpiry(uint32_t db, const Key& key, UnixMillis at) {
   if (Raw(db, key) == nullptr) return;
-  Append(db, key.slot, Verb::kPexpireAt, "expire", {key.bytes, Decimal(at).text()});
+  if (!Append(db, key.slot, Verb::kPexpireAt, "expire", {key.bytes, Decimal(at).text()})) return;
   keyspace_->db(db).SetExpiry(key, at);
   Announce(db, key.slot, key.bytes, "expire", true);
 }
@@ -148,7 +153,7 @@ void Shard::SetExpiry(uint32_t db, const Key& key, UnixMillis at) {
 bool Shard::ClearExpiry(uint32_t db, const Key& key) {
   const Entry* entry = Raw(db, key);
   if (entry == nullptr || !entry->has_expiry()) return false;
-  Append(db, key.slot, Verb::kPersist, "persist", {key.bytes});
+  if (!Append(db, key.slot, Verb::kPersist, "persist", {key.bytes})) return false;
   keyspace_->db(db).SetExpiry(key, kNoExpiry);
   Announce(db, key.slot, key.bytes, "persist", true);
   return true;
@@ -156,7 +161,7 @@ bool Shard::ClearExpiry(uint32_t db, const Key& key) {
 
 void Shard::Rename(uint32_t db, const Key& from, const Key& to) {
   if (from.bytes == to.bytes || Raw(db, from) == nullptr) return;
-  Append(db, CommonSlot(from, to), Verb::kRename, "", {from.bytes, to.bytes});
+  if (!Append(db, CommonSlot(from, to), Verb::kRename, "", {from.bytes, to.bytes})) return;
   Entry* const entry = keyspace_->db(db).Extract(from);
   EraseEntry(db, to);
   keyspace_->db(db).Insert(to, EntryOps::RenameAs(entry, to.bytes));
@@ -166,7 +171,7 @@ void Shard::Rename(uint32_t db, const Key& from, const Key& to) {
 
 void Shard::Move(uint32_t db, const Key& key, uint32_t to_db) {
   if (db == to_db || Raw(db, key) == nullptr || Raw(to_db, key) != nullptr) return;
-  Append(db, key.slot, Verb::kMove, "", {key.bytes, Decimal(to_db).text()});
+  if (!Append(db, key.slot, Verb::kMove, "", {key.bytes, Decimal(to_db).text()})) return;
   keyspace_->db(to_db).Insert(key, keyspace_->db(db).Extract(key));
   Announce(db, key.slot, key.bytes, "move_from", false);
   Announce(to_db, key.slot, key.bytes, "move_to", true);
@@ -175,7 +180,9 @@ void Shard::Move(uint32_t db, const Key& key, uint32_t to_db) {
 void Shard::Copy(uint32_t db, const Key& from, uint32_t to_db, const Key& to) {
   const Entry* const source = Raw(db, from);
   if (source == nullptr || (db == to_db && from.bytes == to.bytes)) return;
-  Append(db, CommonSlot(from, to), Verb::kCopy, "", {from.bytes, to.bytes, "DB", Decimal(to_db).text(), "REPLACE"});
+  if (!Append(db, CommonSlot(from, to), Verb::kCopy, "", {from.bytes, to.bytes, "DB", Decimal(to_db).text(), "REPLACE"})) {
+    return;
+  }
   Entry* const copy = EntryOps::CopyAs(source, to.bytes);
   PutEntry(to_db, to, copy);
   Announce(to_db, to.slot, to.bytes, "copy_to", true);
@@ -185,7 +192,7 @@ void Shard::Copy(uint32_t db, const Key& from, uint32_t to_db, const Key& to) {
 
 uint64_t Shard::FlushDb(uint32_t db, bool /*lazy*/) {
   const uint64_t keys = KeyCount(db);
-  Append(db, kNoSlot, Verb::kFlushDb, "", {});
+  if (!Append(db, kNoSlot, Verb::kFlushDb, "", {})) return 0;
   changes_ += keys;
   DetachDatabase(db);
   Announce(db, kNoSlot, {}, "flushdb", false);
@@ -194,7 +201,7 @@ uint64_t Shard::FlushDb(uint32_t db, bool /*lazy*/) {
 
 uint64_t Shard::FlushAll(bool /*lazy*/) {
   uint64_t keys = 0;
-  Append(0, kNoSlot, Verb::kFlushAll, "", {});
+  if (!Append(0, kNoSlot, Verb::kFlushAll, "", {})) return 0;
   for (uint32_t db = 0; db < databases(); ++db) {
     keys += KeyCount(db);
     DetachDatabase(db);
@@ -205,7 +212,7 @@ uint64_t Shard::FlushAll(bool /*lazy*/) {
 }
 
 void Shard::SwapDb(uint32_t a, uint32_t b) {
-  Append(a, kNoSlot, Verb::kSwapDb, "", {Decimal(a).text(), Decimal(b).text()});
+  if (!Append(a, kNoSlot, Verb::kSwapDb, "", {Decimal(a).text(), Decimal(b).text()})) return;
   keyspace_->Swap(a, b);
   Announce(a, kNoSlot, {}, "swapdb", true);
   Announce(b, kNoSlot, {}, "swapdb", true);

@@ -12,7 +12,7 @@ uint64_t Shard::HashSet(uint32_t db, const Key& key, std::span<const std::string
   Database& database = keyspace_->db(db);
   const Table::Position at = database.Locate(key);
   if (at && !Holds(*at.entry(), ValueType::kHash)) return 0;
-  Append(db, key.slot, Verb::kHashSet, event, {key.bytes}, words);
+  if (!Append(db, key.slot, Verb::kHashSet, event, {key.bytes}, words)) return 0;
   uint64_t added = 0;
   const auto set = [&](Entry* entry) {
     for (size_t i = 0; i + 1 < words.size(); i += 2) {

@@ -32,7 +32,7 @@ void Shard::HashSetKeepExpiry(uint32_t db, const Key& key, std::span<const std::
     HashSet(db, key, words, event);
     return;
   }
-  Append(db, key.slot, Verb::kHashSetKeep, event, {key.bytes}, words);
+  if (!Append(db, key.slot, Verb::kHashSetKeep, event, {key.bytes}, words)) return;
   keyspace_->db(db).Edit(key, [&](Entry* entry) {
     for (size_t i = 0; i + 1 < words.size(); i += 2) {
       bool is_new;
@@ -47,9 +47,9 @@ void Shard::HashExpire(uint32_t db, const Key& key, UnixMillis at, std::span<con
                        std::string_view event) {
   if (Raw(db, key) == nullptr || HoldsOther(db, key, ValueType::kHash)) return;
   if (at == kNoExpiry) {
-    Append(db, key.slot, Verb::kHashPersist, event, {key.bytes}, fields);
+    if (!Append(db, key.slot, Verb::kHashPersist, event, {key.bytes}, fields)) return;
   } else {
-    Append(db, key.slot, Verb::kHashPexpireAt, event, {key.bytes, Decimal(at).text()}, fields);
+    if (!Append(db, key.slot, Verb::kHashPexpireAt, event, {key.bytes, Decimal(at).text()}, fields)) return;
   }
   keyspace_->db(db).Edit(key, [&](Entry* entry) {
     for (const std::string_view field : fields) entry = HashOps::SetExpiry(entry, field, at, options_.limits.hash);

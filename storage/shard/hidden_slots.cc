@@ -25,7 +25,7 @@ uint64_t Shard::DeleteInSlot(uint16_t slot, uint64_t cursor, size_t count) {
     found.push_back(&entry);
   });
   for (const Entry* entry : found) {
-    Append(0, slot, Verb::kDel, "del", {entry->key()});
+    if (!Append(0, slot, Verb::kDel, "del", {entry->key()})) return 0;
     EraseEntry(0, Key(entry->key(), slot));
   }
   return cursor;

@@ -16,13 +16,13 @@ void Shard::PutLibraries(std::span<const std::string_view> sources) {
 
 void Shard::SetLibraries(std::span<const std::string_view> sources) {
   if (sources.empty()) return;
-  Append(0, kNoSlot, Verb::kLibrarySet, "", {}, sources);
+  if (!Append(0, kNoSlot, Verb::kLibrarySet, "", {}, sources)) return;
   PutLibraries(sources);
 }
 
 void Shard::ResetLibraries(std::span<const std::string_view> sources) {
   if (sources.empty() && libraries_.empty()) return;
-  Append(0, kNoSlot, Verb::kLibraryReset, "", {}, sources);
+  if (!Append(0, kNoSlot, Verb::kLibraryReset, "", {}, sources)) return;
   libraries_.clear();
   PutLibraries(sources);
 }
@@ -30,7 +30,7 @@ void Shard::ResetLibraries(std::span<const std::string_view> sources) {
 bool Shard::DeleteLibrary(std::string_view name) {
   const auto found = libraries_.find(name);
   if (found == libraries_.end()) return false;
-  Append(0, kNoSlot, Verb::kLibraryDelete, "", {name});
+  if (!Append(0, kNoSlot, Verb::kLibraryDelete, "", {name})) return false;
   libraries_.erase(found);
   PutLibraries({});
   return true;

@@ -33,7 +33,7 @@ uint64_t Shard::ListPush(uint32_t db, const Key& key, ListEnd end, std::span<con
   Database& database = keyspace_->db(db);
   const Table::Position at = database.Locate(key);
   if (at && !Holds(*at.entry(), ValueType::kList)) return 0;
-  Append(db, key.slot, left ? Verb::kListPushLeft : Verb::kListPushRight, event, {key.bytes}, elements);
+  if (!Append(db, key.slot, left ? Verb::kListPushLeft : Verb::kListPushRight, event, {key.bytes}, elements)) return 0;
   uint64_t size = 0;
   const auto push = [&](Entry* entry) {
     entry = ListOps::Push(entry, end, elements, options_.limits.list);
@@ -65,7 +65,9 @@ void Shard::ListPop(uint32_t db, const Key& key, ListEnd end, uint64_t count) {
   if (count == 0) return;
   const bool left = end == ListEnd::kLeft;
   const std::string_view event = left ? "lpop" : "rpop";
-  Append(db, key.slot, left ? Verb::kListPopLeft : Verb::kListPopRight, event, {key.bytes, Text(count).text()});
+  if (!Append(db, key.slot, left ? Verb::kListPopLeft : Verb::kListPopRight, event, {key.bytes, Text(count).text()})) {
+    return;
+  }
   const uint64_t first = left ? 0 : size - count;
   const bool last = Shrink(&database, key, at, [&](Entry* entry) {
     return ListOps::Erase(entry, first, first + count, options_.limits.list,
@@ -78,7 +80,7 @@ void Shard::ListSet(uint32_t db, const Key& key, uint64_t index, std::string_vie
   Database& database = keyspace_->db(db);
   const Table::Position at = database.Locate(key);
   if (!at || !Holds(*at.entry(), ValueType::kList) || index >= List(*at.entry()).size()) return;
-  Append(db, key.slot, Verb::kListSet, "lset", {key.bytes, Text(index).text(), element});
+  if (!Append(db, key.slot, Verb::kListSet, "lset", {key.bytes, Text(index).text(), element})) return;
   database.Edit(key, at, [&](Entry* entry) { return ListOps::Set(entry, index, element, options_.limits.list); });
   Announce(db, key.slot, key.bytes, "lset", true);
 }
@@ -87,7 +89,7 @@ void Shard::ListInsert(uint32_t db, const Key& key, uint64_t index, std::string_
   Database& database = keyspace_->db(db);
   const Table::Position at = database.Locate(key);
   if (!at || !Holds(*at.entry(), ValueType::kList) || index > List(*at.entry()).size()) return;
-  Append(db, key.slot, Verb::kListInsert, "linsert", {key.bytes, Text(index).text(), element});
+  if (!Append(db, key.slot, Verb::kListInsert, "linsert", {key.bytes, Text(index).text(), element})) return;
   database.Edit(key, at, [&](Entry* entry) { return ListOps::Insert(entry, index, element, options_.limits.list); });
   Announce(db, key.slot, key.bytes, "linsert", true);
 }
@@ -102,7 +104,7 @@ uint64_t Shard::ListRemove(uint32_t db, const Key& key, int64_t count, std::stri
   bool found = false;
   list.ForEach(0, list.size(), [&](const ListElement& shown) { return !(found = shown == wanted); });
   if (!found) return 0;
-  Append(db, key.slot, Verb::kListRemove, "lrem", {key.bytes, Decimal(count).text(), element});
+  if (!Append(db, key.slot, Verb::kListRemove, "lrem", {key.bytes, Decimal(count).text(), element})) return 0;
   uint64_t gone = 0;
   const bool last = Shrink(&database, key, at, [&](Entry* entry) {
     return ListOps::Remove(
@@ -116,7 +118,7 @@ void Shard::ListTrim(uint32_t db, const Key& key, uint64_t first, uint64_t last)
   Database& database = keyspace_->db(db);
   const Table::Position at = database.Locate(key);
   if (!at || !Holds(*at.entry(), ValueType::kList)) return;
-  Append(db, key.slot, Verb::kListTrim, "ltrim", {key.bytes, Text(first).text(), Text(last).text()});
+  if (!Append(db, key.slot, Verb::kListTrim, "ltrim", {key.bytes, Text(first).text(), Text(last).text()})) return;
   const uint64_t size = List(*at.entry()).size();
   const uint64_t end = first > last ? 0 : std::min(last, size - 1) + 1;
   const uint64_t begin = std::min(first, end);

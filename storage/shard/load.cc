@@ -53,8 +53,10 @@ void Shard::Restore(uint32_t db, const Key& key, Entry* value, UnixMillis expire
     SetValue(*value, &scratch, &item);
     payload = written = EncodeDumpPayload(item, {.compress = false});
   }
-  Append(db, key.slot, value->type() == ValueType::kStream ? Verb::kRestoreStream : Verb::kRestore, event,
-         {key.bytes, Decimal(expire_at == kNoExpiry ? 0 : expire_at).text(), payload});
+  if (!Append(db, key.slot, value->type() == ValueType::kStream ? Verb::kRestoreStream : Verb::kRestore, event,
+              {key.bytes, Decimal(expire_at == kNoExpiry ? 0 : expire_at).text(), payload})) {
+    return EntryOps::Free(value);
+  }
   PutEntry(db, key, Adopt(EntryOps::RenameAs(value, key.bytes), expire_at, AccessNow(nullptr)));
   Announce(db, key.slot, key.bytes, event, true);
 }

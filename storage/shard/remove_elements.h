@@ -21,7 +21,7 @@ uint64_t Shard::RemoveElements(uint32_t db, const Key& key, ValueType type, Verb
     if (Value(*at.entry()).Contains(element)) present.push_back(element);
   }
   if (present.empty()) return 0;
-  Append(db, key.slot, verb, event, {key.bytes}, present);
+  if (!Append(db, key.slot, verb, event, {key.bytes}, present)) return 0;
   uint64_t gone = 0;  // an element may be named twice
   bool last = false;
   database.Edit(key, at, [&](Entry* entry) {

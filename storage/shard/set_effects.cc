@@ -18,7 +18,7 @@ uint64_t Shard::SetAdd(uint32_t db, const Key& key, std::span<const std::string_
     const Set present(*at.entry());
     if (std::all_of(members.begin(), members.end(), [&](std::string_view m) { return present.Contains(m); })) return 0;
   }
-  Append(db, key.slot, Verb::kSetAdd, event, {key.bytes}, members);
+  if (!Append(db, key.slot, Verb::kSetAdd, event, {key.bytes}, members)) return 0;
   uint64_t added = 0;
   const auto add = [&](Entry* entry) {
     for (const std::string_view member : members) {

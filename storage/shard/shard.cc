@@ -57,6 +57,7 @@ void Shard::PrefetchField(const FieldHint& hint) {
 Entry* Shard::Raw(uint32_t db, const Key& key) const { return keyspace_->db(db).Find(key); }
 
 Entry* Shard::Find(uint32_t db, const Key& key, Touch touch) {
+  if (!slot_guard_.Allows(key.slot)) return nullptr;
   Entry* const entry = Raw(db, key);
   if (entry == nullptr) return nullptr;
   if (IsExpired(*entry)) {
@@ -108,7 +109,7 @@ uint64_t Shard::entry_bytes() const { return keyspace_->entry_bytes(); }
 // ---- Expiry --------------------------------------------------------------------------------------------------------
 
 void Shard::DeleteExpired(uint32_t db, const Key& key) {
-  Append(db, key.slot, Verb::kDel, "expired", {key.bytes});
+  if (!Append(db, key.slot, Verb::kDel, "expired", {key.bytes})) return;
   EraseEntry(db, key);
   ++expired_.keys;
   Announce(db, key.slot, key.bytes, "expired", false);

@@ -31,6 +31,7 @@
 #include "storage/log/effect.h"
 #include "storage/rdb/item.h"
 #include "storage/shard/evictor.h"
+#include "storage/shard/slot_guard.h"
 #include "storage/shard/snapshot.h"
 
 namespace skein::storage {
@@ -105,6 +106,7 @@ class Shard {
   // Closes the record. The end LSN of the record, or 0 if the command changed nothing.
   Lsn End();
   UnixMillis now() const { return now_; }
+  SlotGuard& slot_guard() { return slot_guard_; }
 
   // ---- Lookup
   // --------------------------------------------------------------------------------------------------------- Hints the
@@ -398,9 +400,9 @@ class Shard {
   // Access data of a key that is made or used now; `entry` is what it had, or null.
   uint32_t AccessNow(const Entry* entry);
   // Appends an effect to the open record, unless the effects are being applied from one. Before the change itself, so
-  // that the arguments may be views of what it frees.
-  void Append(uint32_t db, uint16_t slot, Verb verb, std::string_view event,
-              std::initializer_list<std::string_view> words, std::span<const std::string_view> rest = {});
+  // that the arguments may be views of what it frees. False: the slot guard refuses it, and nothing may change.
+  [[nodiscard]] bool Append(uint32_t db, uint16_t slot, Verb verb, std::string_view event,
+                            std::initializer_list<std::string_view> words, std::span<const std::string_view> rest = {});
   // Whether the log or a slot migration reads the arguments of Append.
   bool RecordsEffects() const { return export_ != nullptr || (log_ != nullptr && !applying_); }
   // The mutation hook: tells the observers. After the change itself.
@@ -441,6 +443,7 @@ class Shard {
   std::shared_ptr<const SlotSet> hidden_;
   std::shared_ptr<SlotExport> export_;
   UnixMillis now_ = 0;
+  SlotGuard slot_guard_;
   bool decides_expiry_ = true;
   bool deletes_expired_ = true;  // of this bracket
   bool applying_ = false;

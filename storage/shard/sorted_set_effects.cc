@@ -25,7 +25,7 @@ void Shard::SortedSetAdd(uint32_t db, const Key& key, std::span<const ScoredMemb
       words.push_back(member.member);
     }
   }
-  Append(db, key.slot, Verb::kSortedSetAdd, event, {key.bytes}, words);
+  if (!Append(db, key.slot, Verb::kSortedSetAdd, event, {key.bytes}, words)) return;
   const auto add = [&](Entry* entry) {
     for (const ScoredMember& member : members) {
       bool added;
@@ -57,9 +57,11 @@ void Shard::SortedSetRemoveRange(uint32_t db, const Key& key, uint64_t begin, ui
   const uint64_t size = SortedSet(*at.entry()).size();
   const RankRange range{begin, std::min(end, size)};
   if (range.begin >= range.end) return;
-  Append(db, key.slot, Verb::kSortedSetRemoveRange, event,
-         {key.bytes, Decimal(static_cast<int64_t>(range.begin)).text(),
-          Decimal(static_cast<int64_t>(range.end - 1)).text()});
+  if (!Append(db, key.slot, Verb::kSortedSetRemoveRange, event,
+              {key.bytes, Decimal(static_cast<int64_t>(range.begin)).text(),
+               Decimal(static_cast<int64_t>(range.end - 1)).text()})) {
+    return;
+  }
   const bool all = range.size() == size;
   // A whole one goes as a whole.
   if (!all) database.Edit(key, at, [&](Entry* entry) { return SortedSetOps::EraseRange(entry, range); });

@@ -18,7 +18,7 @@ void Shard::StreamAdd(uint32_t db, const Key& key, StreamId id, std::span<const 
   const Table::Position at = database.Locate(key);
   if (at && !Holds(*at.entry(), ValueType::kStream)) return;
   if (id <= (at ? Stream(*at.entry()).counters().last_id : StreamId())) return;
-  Append(db, key.slot, Verb::kStreamAdd, "xadd", {key.bytes, StreamIdText(id).text()}, words);
+  if (!Append(db, key.slot, Verb::kStreamAdd, "xadd", {key.bytes, StreamIdText(id).text()}, words)) return;
   const auto add = [&](Entry* entry) {
     StreamOps::Add(entry, id, words);
     return entry;
@@ -45,7 +45,7 @@ uint64_t Shard::StreamDelete(uint32_t db, const Key& key, std::span<const Stream
   std::vector<std::string_view> words;
   words.reserve(found.size());
   for (const auto& [index, id] : found) words.push_back(id.text());
-  Append(db, key.slot, Verb::kStreamDelete, "xdel", {key.bytes}, words);
+  if (!Append(db, key.slot, Verb::kStreamDelete, "xdel", {key.bytes}, words)) return 0;
   database.Edit(key, at, [&](Entry* entry) {
     for (const auto& [index, id] : found) StreamOps::Delete(entry, index);
     return entry;
@@ -60,7 +60,9 @@ void Shard::StreamTrim(uint32_t db, const Key& key, uint64_t count) {
   if (!at || !Holds(*at.entry(), ValueType::kStream)) return;
   const uint64_t size = Stream(*at.entry()).size();
   if (size <= count) return;
-  Append(db, key.slot, Verb::kStreamTrim, "xtrim", {key.bytes, "MAXLEN", Decimal(static_cast<int64_t>(count)).text()});
+  if (!Append(db, key.slot, Verb::kStreamTrim, "xtrim", {key.bytes, "MAXLEN", Decimal(static_cast<int64_t>(count)).text()})) {
+    return;
+  }
   database.Edit(key, at, [&](Entry* entry) {
     if (Entry* const removed = StreamOps::RemoveOldest(entry, size - count)) keyspace_->FreeLater(removed);
     return entry;
@@ -72,9 +74,11 @@ void Shard::StreamSetCounters(uint32_t db, const Key& key, const StreamCounters&
   Database& database = keyspace_->db(db);
   const Table::Position at = database.Locate(key);
   if (!at || !Holds(*at.entry(), ValueType::kStream) || counters.last_id < Stream(*at.entry()).highest_id()) return;
-  Append(db, key.slot, Verb::kStreamSetCounters, "xsetid",
-         {key.bytes, StreamIdText(counters.last_id).text(), "ENTRIESADDED", std::to_string(counters.entries_added),
-          "MAXDELETEDID", StreamIdText(counters.max_deleted_id).text()});
+  if (!Append(db, key.slot, Verb::kStreamSetCounters, "xsetid",
+              {key.bytes, StreamIdText(counters.last_id).text(), "ENTRIESADDED", std::to_string(counters.entries_added),
+               "MAXDELETEDID", StreamIdText(counters.max_deleted_id).text()})) {
+    return;
+  }
   database.Edit(key, at, [&](Entry* entry) {
     StreamOps::SetCounters(entry, counters);
     return entry;
