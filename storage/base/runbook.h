@@ -17,6 +17,7 @@ inline constexpr std::string_view kRunbooks[] = {
     "corrupt-file",           // damage before the end of a log, in a base, or in an imported file
     "corrupt-manifest",       // the manifest is damaged or gone
     "missing-file",           // the manifest lists a base or an incr that is not there
+    "misplaced-key",          // SORT of version 0.1.0 stored a key in the wrong storage shard
     "shard-count",            // storage-shards or databases do not fit the data
     "folder-in-use",          // another process has the folder
     "switched-off",           // the log was switched off: what was written since then is not in it

@@ -13,6 +13,7 @@
 #include "storage/folder/aof_reader.h"
 #include "storage/log/base_head.h"
 #include "storage/rdb/decoder.h"
+#include "storage/shard/misplaced_key.h"
 
 namespace skein::storage {
 namespace {
@@ -65,6 +66,7 @@ class BaseVisitor : public RdbVisitor {
       return absl::DataLossError("a key of database " + std::to_string(item.db) + ", which does not exist");
     }
     if (KeySlot(item.key) % manifest_.shards.size() != shard_) {
+      if (SkipMisplacedKey(item)) return absl::OkStatus();
       return absl::DataLossError("a key of another shard than " + PlaceOf(shard_, manifest_.shards.size()));
     }
     ++keys_;

@@ -13,6 +13,7 @@
 #include "storage/log/base_head.h"
 #include "storage/rdb/decoder.h"
 #include "storage/save/save_file.h"
+#include "storage/shard/misplaced_key.h"
 
 namespace skein::storage {
 namespace {
@@ -63,6 +64,7 @@ class Visitor final : public RdbVisitor {
                                            ": set databases to what the primary has");
     }
     if (KeySlot(item.key) % env_.shards != env_.shard) {
+      if (SkipMisplacedKey(item)) return absl::OkStatus();
       return absl::DataLossError("a key of another shard than " + std::to_string(env_.shard) + " of " +
                                  std::to_string(env_.shards));
     }

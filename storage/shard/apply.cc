@@ -5,6 +5,7 @@
 #include "storage/base/limits.h"
 #include "storage/log/effect.h"
 #include "storage/shard/effect_rows.h"
+#include "storage/shard/misplaced_key.h"
 #include "storage/shard/parsed_effects.h"
 #include "storage/shard/shard.h"
 
@@ -102,6 +103,7 @@ absl::Status ParseEffects(const ShardOptions& options, uint32_t db, std::string_
                               words.size()};
     const auto is_ours = [&](uint16_t slot) { return slot % options.count == options.index; };
     if ((row->keys > 0 && !is_ours(effect.key.slot)) || (row->keys > 1 && !is_ours(KeySlot(rest[0])))) {
+      if (SkipMisplacedKey(effect)) continue;
       return bad("a key of another shard than " + std::to_string(options.index) + " of " +
                  std::to_string(options.count));
     }
