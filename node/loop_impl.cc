@@ -161,6 +161,7 @@ void LoopImpl::OnCheck() {
   if (!readable_.empty()) ServeReadable();
   secure_.Serve();
   replication_->OnTurn();
+  memory_.OnTurn();
   EndOfBatch();
 }
 

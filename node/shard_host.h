@@ -19,6 +19,7 @@ struct ShardHost {
   std::vector<storage::Lsn> slots;  // end of the last record of each slot of the shard (index: slot / shard count)
   storage::Lsn whole = 0;           // end of the last record that belongs to no single slot
   bool beyond_slot = false;         // the script that runs has looked at another slot than that of its keys
+  bool expiry_due = false;          // active expiry has not finished since the last tick
   std::atomic<storage::Lsn> end{0};
   // Up to so many bytes of its entries nobody looks how much memory the node uses, unless that is near maxmemory.
   uint64_t room_until = 0;

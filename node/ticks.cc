@@ -31,11 +31,7 @@ void LoopImpl::OnTick() {
   ScanSessions();
   scripts_->Tick();
   for (ShardHost* host : own_hosts_) host->shard->Housekeep();
-  if (config_->maxmemory == 0) {
-    memory_.Publish();
-  } else {
-    memory_.MakeRoom();
-  }
+  memory_.Tick();
   if (index_ == 0 && !starting_ && !draining_) node_->TendBalance();
   AppendTimes();
   // A log that has failed or recovered is also noticed without a writer that says so.
@@ -44,6 +40,7 @@ void LoopImpl::OnTick() {
   OnLogProgress();
   replication_->Tick();
   if (index_ == 0 && !starting_) node_->control().Tick();
+  for (ShardHost* host : own_hosts_) host->expiry_due = true;
   ExpireSlice();
   EndOfBatch();
 }
@@ -81,20 +78,21 @@ void LoopImpl::ExpireSlice() {
   if (pause_.until_ms != 0 && pause_.until_ms > mono_ms_) return;
   const int64_t begin = ReadClockNanos(CLOCK_MONOTONIC);
   int64_t now = begin;
-  bool more = false;
-  for (size_t i = 0; i < own_hosts_.size(); ++i) {
+  // One step for each shard in turn, continued by the next slice.
+  size_t idle = 0;  // shards in a row that had nothing to do
+  while (idle < own_hosts_.size() && now < begin + kExpireSliceNanos) {
     ShardHost& host = *own_hosts_[expire_next_++ % own_hosts_.size()];
-    if (!host.shard->decides_expiry()) continue;
-    storage::Shard::ExpireSlice slice{0, true};
-    while (slice.more_due && now < begin + kExpireSliceNanos) {
-      if (!host.shard->MayWrite().ok()) break;
-      host.shard->Begin(unix_ms_);
-      slice = host.shard->ExpireSome(kExpireKeys);
-      if (host.shard->End() != 0) host.dirty = true;
-      now = ReadClockNanos(CLOCK_MONOTONIC);
+    if (!host.expiry_due || !host.shard->decides_expiry() || !host.shard->MayWrite().ok()) {
+      ++idle;
+      continue;
     }
-    more = more || slice.more_due;
+    idle = 0;
+    host.shard->Begin(unix_ms_);
+    host.expiry_due = host.shard->ExpireSome(kExpireKeys).more_due;
+    if (host.shard->End() != 0) host.dirty = true;
+    now = ReadClockNanos(CLOCK_MONOTONIC);
   }
+  const bool more = idle < own_hosts_.size();
   latency_monitor_.Note(LatencyEvent::kExpireCycle, (now - begin) / 1'000'000);
   if (more) uv_timer_start(&expire_timer_, Call_<&LoopImpl::OnExpireTimer, uv_timer_t>, kExpirePauseMs, 0);
 }

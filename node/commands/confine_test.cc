@@ -120,7 +120,8 @@ TEST(Confine, TheGuardHoldsWhenRoutingMissesAKey) {
 
 TEST(Confine, SortIsRoutedByItsLastStore) {
   Harness h;
-  for (const std::string options : {"STORE x STORE b", "BY store STORE b", "STORE store STORE b", "STORE b GET store"}) {
+  for (const std::string options :
+       {"STORE x STORE b", "BY store STORE b", "STORE store STORE b", "STORE b GET store"}) {
     EXPECT_EQ(h.Run("COMMAND GETKEYS SORT a " + options), "*2\r\n$1\r\na\r\n$1\r\nb\r\n") << options;
   }
 }

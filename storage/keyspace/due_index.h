@@ -32,8 +32,11 @@ class DueIndex {
     if (after.at != kNoExpiry) set_.insert(after);
   }
   uint64_t size() const { return set_.size(); }
-  // The first one to come; at == kNoExpiry if there is none.
-  Due first() const { return set_.empty() ? Due() : *set_.begin(); }
+  // The first one after `due`, which need not be in here; at == kNoExpiry if there is none.
+  Due After(const Due& due) const {
+    const auto next = set_.upper_bound(due);
+    return next == set_.end() ? Due() : *next;
+  }
   // Forgets up to `entries`; how many it has forgotten.
   size_t Forget(size_t entries) {
     size_t forgotten = 0;

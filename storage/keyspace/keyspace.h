@@ -104,9 +104,9 @@ class Database {
   uint64_t ScanExpiring(uint64_t cursor, F&& fn) const {
     return expires_.ScanBucket(cursor, fn);
   }
-  // The entries of which a part goes by itself (fields of hashes), and the first of them to do so.
+  // The entries of which a part goes by itself (fields of hashes), in the order in which they do.
   uint64_t partly_expiring() const { return part_expires_.size(); }
-  DueIndex::Due first_part_due() const { return part_expires_.first(); }
+  DueIndex::Due part_due_after(const DueIndex::Due& due) const { return part_expires_.After(due); }
   // An entry chosen about evenly by the random number `r`, null if there are none.
   const Entry* Random(uint64_t r) const;
   // Shows up to `count` entries that `r` chooses, one at least if there are any; `expiring`: of those with a time to

@@ -29,7 +29,8 @@ void Evictor::Consider(uint64_t score, uint32_t db, const Entry& entry) {
   kept_.insert(at, {score, {db, std::string(key)}});
 }
 
-void Evictor::Gather(const Keyspace& keyspace, const EvictionRule& rule, const AccessRule& access, UnixMillis now) {
+void Evictor::Gather(const Keyspace& keyspace, const EvictionRule& rule, const AccessRule& access, UnixMillis now,
+                     Exempt exempt) {
   const auto score = [&](const Entry& entry) -> uint64_t {
     switch (rule.first) {
       case EvictionRule::First::kLeastRecent:
@@ -42,37 +43,42 @@ void Evictor::Gather(const Keyspace& keyspace, const EvictionRule& rule, const A
   };
   for (uint32_t db = 0; db < keyspace.databases(); ++db) {
     if (keyspace.db(db).size() == 0) continue;
-    keyspace.db(db).Sample(Random(), rule.samples, rule.only_expiring,
-                           [&](const Entry& entry) { Consider(score(entry), db, entry); });
+    keyspace.db(db).Sample(Random(), rule.samples, rule.only_expiring, [&](const Entry& entry) {
+      if (!exempt(entry.key())) Consider(score(entry), db, entry);
+    });
   }
 }
 
 std::optional<Evictor::Candidate> Evictor::Next(const Keyspace& keyspace, const EvictionRule& rule,
-                                                const AccessRule& access, UnixMillis now) {
+                                                const AccessRule& access, UnixMillis now, Exempt exempt) {
   if (!(rule == kept_for_)) {
     kept_.clear();
     kept_for_ = rule;
   }
   if (rule.first == EvictionRule::First::kNone) return std::nullopt;
-  if (rule.first == EvictionRule::First::kAny) {
-    // Each database in its turn.
-    std::optional<Candidate> found;
-    const auto first = static_cast<uint32_t>(Random() % keyspace.databases());
-    for (uint32_t i = 0; !found && i < keyspace.databases(); ++i) {
-      const uint32_t db = (first + i) % keyspace.databases();
-      keyspace.db(db).Sample(Random(), 1, rule.only_expiring, [&](const Entry& entry) {
-        found = {db, std::string(entry.key())};
-      });
+  const auto size = [&](uint32_t db) {
+    return rule.only_expiring ? keyspace.db(db).expiring() : keyspace.db(db).size();
+  };
+  uint64_t keys = 0;
+  for (uint32_t db = 0; db < keyspace.databases(); ++db) keys += size(db);
+  // After so many samples of only exempt keys, hardly another key is left.
+  constexpr int kMostSamples = 256;
+  for (int i = 0; keys != 0 && i < kMostSamples; ++i) {
+    if (rule.first == EvictionRule::First::kAny) {
+      // Each database in proportion to its keys.
+      uint32_t db = 0;
+      for (uint64_t rank = Random() % keys; rank >= size(db); ++db) rank -= size(db);
+      keyspace.db(db).Sample(Random(), 1, rule.only_expiring, [&](const Entry& entry) { Consider(0, db, entry); });
+    } else {
+      Gather(keyspace, rule, access, now, exempt);
     }
-    return found;
-  }
-  Gather(keyspace, rule, access, now);
-  while (!kept_.empty()) {
-    Candidate best = std::move(kept_.back().candidate);
-    kept_.pop_back();
-    const Entry* const entry = keyspace.db(best.db).Find(Key(best.key));
-    // It may have gone since, or have lost its time to live.
-    if (entry != nullptr && (!rule.only_expiring || entry->has_expiry())) return best;
+    while (!kept_.empty()) {
+      Candidate best = std::move(kept_.back().candidate);
+      kept_.pop_back();
+      const Entry* const entry = keyspace.db(best.db).Find(Key(best.key));
+      // It may have gone since, or have lost its time to live.
+      if (entry != nullptr && (!rule.only_expiring || entry->has_expiry()) && !exempt(best.key)) return best;
+    }
   }
   return std::nullopt;
 }

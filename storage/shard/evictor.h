@@ -7,8 +7,10 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "storage/base/types.h"
 #include "storage/keyspace/access.h"
 #include "storage/keyspace/entry.h"
@@ -25,9 +27,12 @@ class Evictor {
     std::string key;
   };
 
+  // Whether a key must stay.
+  using Exempt = absl::FunctionRef<bool(std::string_view key)>;
+
   // The key to go next; none: there is no key that may go. It is there when this returns.
   std::optional<Candidate> Next(const Keyspace& keyspace, const EvictionRule& rule, const AccessRule& access,
-                                UnixMillis now);
+                                UnixMillis now, Exempt exempt);
 
  private:
   struct Scored {
@@ -36,7 +41,8 @@ class Evictor {
   };
   static constexpr size_t kKept = 16;
 
-  void Gather(const Keyspace& keyspace, const EvictionRule& rule, const AccessRule& access, UnixMillis now);
+  void Gather(const Keyspace& keyspace, const EvictionRule& rule, const AccessRule& access, UnixMillis now,
+              Exempt exempt);
   void Consider(uint64_t score, uint32_t db, const Entry& entry);
   uint64_t Random();
 

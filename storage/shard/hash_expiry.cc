@@ -79,40 +79,37 @@ void Shard::ExpireFields(uint32_t db, const Key& key, std::span<const std::strin
   if (!passed.empty()) expired_.fields += HashDelete(db, key, passed, "hexpired");
 }
 
-uint32_t Shard::ExpireDueFields(uint32_t max_fields) {
+uint32_t Shard::ExpireDueFields(uint32_t db, uint32_t budget) {
   if (!DeletesExpiredFields()) return 0;
   const UnixMillis last = now_ - 1;  // the latest time that has passed
-  uint32_t expired = 0;
+  ExpirySchedule::Position& position = expiry_.position(db);
+  uint32_t used = 0;
   std::vector<std::string> names;
   std::vector<std::string_view> fields;
-  for (uint32_t visited = 0; visited < databases(); ++visited) {
-    const uint32_t db = expire_fields_db_;
-    for (DueIndex::Due due = keyspace_->db(db).first_part_due(); due.at != kNoExpiry && due.at <= last;
-         due = keyspace_->db(db).first_part_due()) {
-      const std::string key(due.entry->key());
-      if (IsHidden(key)) break;  // those behind it wait too; readers do not see them
-      if (IsExpired(*due.entry)) {
-        DeleteExpired(db, Key(key));
-        continue;
-      }
-      names.clear();
-      Hash(*due.entry).ForEachDue(last, max_fields - expired, [&](const FieldValue& pair) {
-        names.emplace_back(pair.field);
-      });
+  while (used < budget) {
+    const DueIndex::Due due = keyspace_->db(db).part_due_after({position.skipped_at, position.skipped});
+    if (due.at == kNoExpiry || due.at > last) {
+      position.skipped_at = kNoExpiry;
+      break;
+    }
+    const std::string key(due.entry->key());
+    names.clear();
+    if (IsHidden(key)) {
+      position.skipped_at = due.at;
+      position.skipped = due.entry;
+    } else if (IsExpired(*due.entry)) {
+      DeleteExpired(db, Key(key));
+    } else {
+      Hash(*due.entry).ForEachDue(last, budget - used, [&](const FieldValue& pair) { names.emplace_back(pair.field); });
       DCHECK(!names.empty()) << "nothing is due";
-      if (names.empty()) break;
       fields.assign(names.begin(), names.end());
       HashDelete(db, Key(key), fields, "hexpired");
-      expired += static_cast<uint32_t>(names.size());
-      if (expired == max_fields) break;
+      expired_.fields += names.size();
+      expired_.active_fields += names.size();
     }
-    // The next call goes on with the next one, also where this one had no end.
-    expire_fields_db_ = (db + 1) % databases();
-    if (expired == max_fields) break;
+    used += names.empty() ? 1 : static_cast<uint32_t>(names.size());
   }
-  expired_.fields += expired;
-  expired_.active_fields += expired;
-  return expired;
+  return used;
 }
 
 }  // namespace skein::storage

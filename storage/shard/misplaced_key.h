@@ -8,7 +8,8 @@
 
 namespace skein::storage {
 
-// For a key that belongs to another storage shard: returns true, and logs a warning, if it is to be skipped. Any thread.
+// For a key that belongs to another storage shard: returns true, and logs a warning, if it is to be skipped. Any
+// thread.
 bool SkipMisplacedKey(const RdbItem& item);
 bool SkipMisplacedKey(const ParsedEffect& effect);
 

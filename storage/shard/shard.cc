@@ -88,14 +88,11 @@ Shard::Evicted Shard::EvictSome(const EvictionRule& rule, uint64_t bytes, uint64
   DCHECK(decides_expiry_);
   Evicted gone;
   const uint64_t before = entry_bytes();
-  // With so many hidden candidates in a row hardly another key is left.
-  constexpr uint32_t kMostHidden = 256;
-  for (uint32_t hidden = 0; gone.keys < most && gone.bytes < bytes;) {
-    const std::optional<Evictor::Candidate> next = evictor_.Next(*keyspace_, rule, access_rule_, now_);
-    gone.more = next.has_value() && hidden < kMostHidden;
+  const auto hidden = [this](std::string_view key) { return IsHidden(key); };
+  while (gone.keys < most && gone.bytes < bytes) {
+    const std::optional<Evictor::Candidate> next = evictor_.Next(*keyspace_, rule, access_rule_, now_, hidden);
+    gone.more = next.has_value();
     if (!gone.more) break;
-    hidden = IsHidden(next->key) ? hidden + 1 : 0;
-    if (hidden != 0) continue;
     ++gone.keys;
     Delete(next->db, Key(next->key), "evicted", /*lazy=*/true);
     gone.bytes = before - entry_bytes();
@@ -115,37 +112,45 @@ void Shard::DeleteExpired(uint32_t db, const Key& key) {
   Announce(db, key.slot, key.bytes, "expired", false);
 }
 
-Shard::ExpireSlice Shard::ExpireSome(uint32_t max_keys) {
-  DCHECK(decides_expiry_);
+uint32_t Shard::ExpireDueKeys(uint32_t db, uint32_t budget) {
   // The share of due keys from which on another slice is worth it, as in Redis: one in ten.
   constexpr uint32_t kWorthwhile = 10;
+  ExpirySchedule::Position& position = expiry_.position(db);
   uint32_t looked = 0;  // at keys, and at empty buckets
-  uint32_t keys = 0;
-  uint32_t expired = 0;
-  const bool more_fields = ExpireDueFields(max_keys) == max_keys;
+  uint32_t visible = 0;
   std::vector<std::string> due;
-  for (uint32_t visited = 0; visited <= databases() && looked < max_keys;) {
-    const Database& db = keyspace_->db(expire_db_);
-    if (db.expiring() == 0) {
-      expire_cursor_ = 0;
-    } else {
-      uint32_t held = 0;
-      due.clear();
-      expire_cursor_ = db.ScanExpiring(expire_cursor_, [&](Entry* entry) {
-        ++held;
-        if (IsExpired(*entry) && !IsHidden(entry->key())) due.emplace_back(entry->key());
-      });
-      keys += held;
-      looked += std::max(held, 1u);
-      expired += static_cast<uint32_t>(due.size());
-      for (const std::string& key : due) DeleteExpired(expire_db_, Key(key));
-    }
-    if (expire_cursor_ == 0) {
-      expire_db_ = (expire_db_ + 1) % databases();
-      ++visited;
-    }
+  do {
+    uint32_t held = 0;
+    position.cursor = keyspace_->db(db).ScanExpiring(position.cursor, [&](Entry* entry) {
+      ++held;
+      if (IsHidden(entry->key())) return;
+      ++visible;
+      if (IsExpired(*entry)) due.emplace_back(entry->key());
+    });
+    looked += std::max(held, 1u);
+  } while (position.cursor != 0 && looked < budget);
+  // A scan may deliver a key twice.
+  for (const std::string& name : due) {
+    if (const Key key(name); Raw(db, key) != nullptr) DeleteExpired(db, key);
   }
-  return {expired, more_fields || expired * kWorthwhile > keys};
+  // Empty buckets and hidden keys say nothing about the rest.
+  if (visible != 0 || position.cursor == 0) position.many_due = due.size() * kWorthwhile > visible;
+  return looked;
+}
+
+Shard::ExpireSlice Shard::ExpireSome(uint32_t max_keys) {
+  DCHECK(decides_expiry_);
+  const uint64_t before = expired_.keys;
+  expiry_.Refill(*keyspace_, now_);
+  uint64_t used = 0;
+  for (size_t left = expiry_.size(); left > 0 && used < max_keys; --left) {
+    const uint32_t db = expiry_.Pop();
+    const uint32_t fields = ExpireDueFields(db, max_keys);
+    used += fields;
+    if (ExpiringKeyCount(db) != 0) used += ExpireDueKeys(db, max_keys);
+    if (fields == max_keys || (ExpiringKeyCount(db) != 0 && expiry_.position(db).many_due)) expiry_.Push(db);
+  }
+  return {static_cast<uint32_t>(expired_.keys - before), expiry_.size() != 0};
 }
 
 // ---- Whole-keyspace reads ------------------------------------------------------------------------------------------

@@ -31,6 +31,7 @@
 #include "storage/log/effect.h"
 #include "storage/rdb/item.h"
 #include "storage/shard/evictor.h"
+#include "storage/shard/expiry_schedule.h"
 #include "storage/shard/slot_guard.h"
 #include "storage/shard/snapshot.h"
 
@@ -310,8 +311,8 @@ class Shard {
 
   // ---- Expiry
   // --------------------------------------------------------------------------------------------------------- Deletes
-  // keys whose time has passed, looking at `max_keys` at most, and as many fields of hashes, those first that were due
-  // first. Inside a Begin/End bracket. Returns how many keys went and whether more is known to be due. Never called on
+  // keys whose time has passed, looking at about `max_keys`, and as many fields of hashes, those first that were due
+  // first. Inside a Begin/End bracket. Returns how many keys went and whether to call again soon. Never called on
   // a shard that does not decide expiry.
   struct ExpireSlice {
     uint32_t expired;
@@ -408,7 +409,9 @@ class Shard {
   // The mutation hook: tells the observers. After the change itself.
   void Announce(uint32_t db, uint16_t slot, std::string_view key, std::string_view event, bool exists);
   void DeleteExpired(uint32_t db, const Key& key);
-  uint32_t ExpireDueFields(uint32_t max_fields);
+  // One step of active expiry in a database. Both return how much of `budget` they used.
+  uint32_t ExpireDueKeys(uint32_t db, uint32_t budget);
+  uint32_t ExpireDueFields(uint32_t db, uint32_t budget);
   // Whether what has expired may be deleted here and now, and so be logged.
   bool DeletesExpiredFields() const;
   void Load(const RdbItem& item, const Key& key);
@@ -466,10 +469,7 @@ class Shard {
   std::deque<QueuedSnapshot> queued_;
   bool loading_ = false;
   uint64_t flushes_ = 0;
-  // Where active expiry goes on.
-  uint32_t expire_db_ = 0;
-  uint64_t expire_cursor_ = 0;
-  uint32_t expire_fields_db_ = 0;
+  ExpirySchedule expiry_{options_.databases};
   uint64_t random_state_;
 };
 

@@ -60,7 +60,8 @@ void Shard::StreamTrim(uint32_t db, const Key& key, uint64_t count) {
   if (!at || !Holds(*at.entry(), ValueType::kStream)) return;
   const uint64_t size = Stream(*at.entry()).size();
   if (size <= count) return;
-  if (!Append(db, key.slot, Verb::kStreamTrim, "xtrim", {key.bytes, "MAXLEN", Decimal(static_cast<int64_t>(count)).text()})) {
+  if (!Append(db, key.slot, Verb::kStreamTrim, "xtrim",
+              {key.bytes, "MAXLEN", Decimal(static_cast<int64_t>(count)).text()})) {
     return;
   }
   database.Edit(key, at, [&](Entry* entry) {

@@ -1,0 +1,98 @@
+// Expiry and eviction take bounded steps and are fair across databases and slots.
+#include <gtest/gtest.h>
+
+#include <array>
+#include <memory>
+#include <string>
+
+#include "storage/shard/shard.h"
+
+namespace skein::storage {
+namespace {
+
+class BackgroundWorkTest : public testing::Test {
+ protected:
+  static constexpr UnixMillis kStart = 1'700'000'000'000, kLater = kStart + 100'000, kFar = kLater * 2;
+  static constexpr uint32_t kStep = 32;
+
+  BackgroundWorkTest() { shard_.Begin(kStart); }
+
+  void Fill(uint32_t db, const std::string& prefix, int keys, UnixMillis expire_at = kNoExpiry) {
+    for (int i = 0; i < keys; ++i) shard_.SetString(db, prefix + std::to_string(i), "v", expire_at, "set");
+  }
+  void FillHashes(const std::string& prefix, int keys, UnixMillis field_expires_at) {
+    for (int i = 0; i < keys; ++i) {
+      const std::string key = prefix + std::to_string(i);
+      shard_.HashSet(0, key, std::array<std::string_view, 2>{"f", "v"}, "hset");
+      shard_.HashExpire(0, key, field_expires_at, std::array<std::string_view, 1>{"f"}, "hexpire");
+    }
+  }
+  void Hide(std::string_view tag) { shard_.set_hidden(std::make_shared<SlotSet>(SlotSet().set(KeySlot(tag)))); }
+  // What the loop does after one tick.
+  void ExpireCycle() {
+    shard_.Begin(kLater);
+    for (int steps = 0; shard_.ExpireSome(kStep).more_due; ++steps) ASSERT_LT(steps, 1000);
+  }
+  uint64_t Evict(EvictionRule::First first, uint64_t keys) {
+    return shard_.EvictSome({.first = first}, UINT64_MAX, keys).keys;
+  }
+
+  Shard shard_{{.databases = 40}, nullptr};
+};
+
+TEST_F(BackgroundWorkTest, LongLivedKeysDoNotDelayExpiryInOtherDatabases) {
+  for (uint32_t db = 0; db < 39; ++db) Fill(db, "session", 200, kFar);
+  Fill(39, "timer", 1000, kStart + 1);
+  for (int tick = 0; tick < 3; ++tick) ExpireCycle();
+  EXPECT_EQ(shard_.KeyCount(39), 0U);
+}
+
+TEST_F(BackgroundWorkTest, MassExpiryDoesNotDelayOtherDatabases) {
+  Fill(0, "many", 5000, kStart + 1);
+  shard_.Begin(kStart + 2);
+  ASSERT_TRUE(shard_.ExpireSome(kStep).more_due);
+  Fill(1, "few", 10, kStart + 3);
+  shard_.Begin(kLater);
+  for (int step = 0; step < 2; ++step) shard_.ExpireSome(kStep);
+  EXPECT_EQ(shard_.KeyCount(1), 0U);
+}
+
+TEST_F(BackgroundWorkTest, AnImportDoesNotDelayExpiryInOtherSlots) {
+  Fill(0, "{import}key", 5000, kFar);
+  FillHashes("{import}hash", 100, kStart + 1);
+  Fill(0, "{own}key", 200, kStart + 2);
+  FillHashes("{own}hash", 100, kStart + 2);
+  Hide("import");
+  for (int tick = 0; tick < 15; ++tick) ExpireCycle();
+  EXPECT_EQ(shard_.KeyCount(0), 5100U);
+  shard_.set_hidden(nullptr);
+  ExpireCycle();
+  EXPECT_EQ(shard_.KeyCount(0), 5000U);
+}
+
+TEST_F(BackgroundWorkTest, ExpiredHashesWithDueFieldsGoInSteps) {
+  FillHashes("h", 1000, kStart + 1);
+  for (int i = 0; i < 1000; ++i) shard_.SetExpiry(0, "h" + std::to_string(i), kStart + 1);
+  shard_.Begin(kLater);
+  EXPECT_TRUE(shard_.ExpireSome(kStep).more_due);
+  EXPECT_GT(shard_.KeyCount(0), 850U);
+}
+
+TEST_F(BackgroundWorkTest, RandomEvictionTakesTheSameShareOfEachDatabase) {
+  Fill(0, "k", 1000);
+  Fill(1, "k", 3000);
+  EXPECT_EQ(Evict(EvictionRule::First::kAny, 2000), 2000U);
+  EXPECT_NEAR(static_cast<double>(shard_.KeyCount(0)), 500, 100);
+}
+
+TEST_F(BackgroundWorkTest, OlderKeysOfAnImportDoNotStopEviction) {
+  Fill(0, "{import}", 2000);
+  shard_.Begin(kLater);
+  Fill(0, "{own}", 1000);
+  Hide("import");
+  EXPECT_EQ(Evict(EvictionRule::First::kLeastRecent, 500), 500U);
+  EXPECT_EQ(shard_.KeyCountInSlot(0, KeySlot("import")), 2000U);
+}
+
+}  // namespace
+}  // namespace skein::storage
