@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "node/log/crash_report.h"
+
 namespace skein::node {
 
 void LoopThreads::Begin() {
@@ -14,6 +16,7 @@ void LoopThreads::Begin() {
   });
   Thread& next = threads_.emplace_back();
   next.thread = std::thread([this, &next] {
+    const CrashStack crash_stack;
     if (run_()) ended_.store(true, std::memory_order_release);
     next.finished.store(true, std::memory_order_release);
   });

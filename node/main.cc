@@ -23,6 +23,7 @@
 #include "node/config/command_line.h"
 #include "node/config/load.h"
 #include "node/config/start.h"
+#include "node/log/crash_report.h"
 #include "node/log/logging.h"
 #include "node/node_impl.h"
 #include "node/service/background.h"
@@ -151,6 +152,7 @@ int Main(int argc, char** argv) {
     return Refuse(status);
   };
   if (absl::Status status = StartLogging(argv[0], config); !status.ok()) return refuse(status);
+  InstallCrashReport(argv[0], VersionText(), config.logfile.empty() ? "" : PathOf(config, config.logfile));
   if (!supervisor.complaint().empty()) LOG(WARNING) << supervisor.complaint();
   for (const std::string& warning : warnings) LOG(WARNING) << "configuration: " << warning;
   if (absl::Status status = CheckBeforeOpening(config); !status.ok()) {
