@@ -26,15 +26,19 @@ void CrashOnAThread(void (*crash)()) {
   }).join();
 }
 
-TEST(CrashReportDeathTest, StackOverflow) {
+class CrashReportDeathTest : public testing::Test {
+  void SetUp() override { GTEST_FLAG_SET(death_test_style, "threadsafe"); }
+};
+
+TEST_F(CrashReportDeathTest, StackOverflow) {
   EXPECT_DEATH(CrashOnAThread([] { OverflowTheStack(0); }), "version 1.2.3 ===.SIGSEGV.*OverflowTheStack.*END OF");
 }
 
-TEST(CrashReportDeathTest, FailedCheck) {
+TEST_F(CrashReportDeathTest, FailedCheck) {
   EXPECT_DEATH(CrashOnAThread([] { LOG(FATAL) << "the reason"; }), "the reason.*version 1.2.3 ===.SIGABRT.*#3.*END OF");
 }
 
-TEST(CrashReportDeathTest, UncaughtException) {
+TEST_F(CrashReportDeathTest, UncaughtException) {
   EXPECT_DEATH(CrashOnAThread([] { throw std::runtime_error("the reason"); }), "the reason.*SIGABRT.*END OF");
 }
 

@@ -94,7 +94,8 @@ size_t Shard::AppendString(uint32_t db, const Key& key, std::string_view suffix)
 
 size_t Shard::SetRange(uint32_t db, const Key& key, size_t offset, std::string_view bytes) {
   if (HoldsOther(db, key, ValueType::kString)) return 0;
-  if (!Append(db, key.slot, Verb::kSetRange, "setrange", {key.bytes, Decimal(static_cast<int64_t>(offset)).text(), bytes})) {
+  if (!Append(db, key.slot, Verb::kSetRange, "setrange",
+              {key.bytes, Decimal(static_cast<int64_t>(offset)).text(), bytes})) {
     return 0;
   }
   const Entry* entry = Raw(db, key);
@@ -180,7 +181,8 @@ void Shard::Move(uint32_t db, const Key& key, uint32_t to_db) {
 void Shard::Copy(uint32_t db, const Key& from, uint32_t to_db, const Key& to) {
   const Entry* const source = Raw(db, from);
   if (source == nullptr || (db == to_db && from.bytes == to.bytes)) return;
-  if (!Append(db, CommonSlot(from, to), Verb::kCopy, "", {from.bytes, to.bytes, "DB", Decimal(to_db).text(), "REPLACE"})) {
+  if (!Append(db, CommonSlot(from, to), Verb::kCopy, "",
+              {from.bytes, to.bytes, "DB", Decimal(to_db).text(), "REPLACE"})) {
     return;
   }
   Entry* const copy = EntryOps::CopyAs(source, to.bytes);

@@ -11,6 +11,7 @@
 #include "storage/shard/digest.h"
 #include "storage/shard/shard_testing.h"
 #include "storage/shard/slot_import.h"
+#include "storage/values/sorted_block.h"
 
 namespace skein::storage {
 namespace {
@@ -97,6 +98,20 @@ TEST(SlotExport, TheCopyAndItsLogEndUpEqualWhileTablesGrowAndShrink) {
     for (const FakeLog::Record& r : move.log.records) ASSERT_TRUE(replica.ApplyRecord(r.db, r.time, r.body).ok());
     EXPECT_EQ(DigestOf(replica), wanted);
   }
+}
+
+TEST(SlotExport, ASourceWithoutALogExportsScoresAndStoredValues) {
+  Move move(1);
+  move.Begin();
+  ASSERT_TRUE(move.Carry(1).ok());
+  const std::array<std::string_view, 1> elements{"x"};
+  Entry* const list = ListOps::Push(ListOps::New("b", kNoExpiry, 0, elements), ListEnd::kRight, elements, {});
+  move.source.Begin(move.now);
+  move.source.SortedSetAdd(0, "a", std::array{ScoredMember{"member", 1.5}}, "zadd");
+  move.source.Restore(0, "b", list, kNoExpiry, "sortstore");
+  move.source.End();
+  ASSERT_EQ(move.Carry(1), absl::OkStatus());
+  EXPECT_EQ(DigestOf(move.target), DigestOf(move.source));
 }
 
 TEST(SlotExport, EndsWhenTooMuchWaits) {

@@ -1,0 +1,61 @@
+"""Eviction and expiry let clients through, and are fair across databases and storage shards."""
+
+from collections.abc import Callable
+
+import pytest
+
+import harness
+import process
+from conftest import skein_only
+
+pytestmark = [skein_only, pytest.mark.core]
+MakeNode = Callable[..., harness.Node]
+
+
+def fill(node: harness.Node, tag: str, count: int, *options: object) -> None:
+    script = "for i = ARGV[1], ARGV[1] + 999 do redis.call('SET', KEYS[1] .. i, unpack(ARGV, 2)) end"
+    with node.client(timeout=60) as client:
+        for first in range(0, count, 1000):
+            client.call("EVAL", script, 1, "{%s}" % tag, first, "v" * 100, *options)
+
+
+def used(node: harness.Node) -> int:
+    return int(node.info("memory")["used_memory_dataset"])
+
+
+def test_clients_are_served_while_a_lower_limit_is_reached(make_node: MakeNode) -> None:
+    node = make_node(cluster_enabled="no", client_loops=1, maxmemory_policy="allkeys-lru").start()
+    fill(node, "a", 60000)
+    with node.client(timeout=60) as client:
+        # The write starts the eviction. Each CONFIG SET takes a turn of the loop, however fast this client reads.
+        lower = ["CONFIG", "SET", "maxmemory", used(node) // 10]
+        sizes = client.pipeline([lower, ["SET", "k", "v"], ["DBSIZE"]] * 3)[2::3]
+        assert 30000 < sizes[-1] < 60000
+        assert process.wait_until(lambda: client.call("DBSIZE") < 7000, 60)
+        assert client.call("DBSIZE") > 4000
+
+
+@pytest.mark.parametrize("loops", (1, 2))
+def test_each_storage_shard_loses_the_same_share(make_node: MakeNode, loops: int) -> None:
+    node = make_node(cluster_bootstrap="yes", client_loops=loops, storage_shards=2, maxmemory_policy="allkeys-lru")
+    node.start().await_state("ok")
+    counts = {"a": 40000, "b": 4000}
+    for tag, count in counts.items():
+        fill(node, tag, count)
+    limit = used(node) // 2
+    # With a limit, a write makes its loop publish its usage, which is otherwise up to a tick old.
+    node.call("CONFIG", "SET", "maxmemory", limit * 4)
+    for tag in counts:
+        node.call("SET", tag, "v")
+    node.call("CONFIG", "SET", "maxmemory", limit)
+    assert process.wait_until(lambda: used(node) <= limit * 1.02, 60)
+    for tag, count in counts.items():
+        assert 0.3 < node.call("CLUSTER", "COUNTKEYSINSLOT", node.call("CLUSTER", "KEYSLOT", tag)) / count < 0.7
+
+
+def test_a_large_database_does_not_delay_expiry_in_another(make_node: MakeNode) -> None:
+    node = make_node(cluster_enabled="no").start()
+    fill(node, "session", 40000, "EX", 86400)
+    with node.client() as client:
+        client.pipeline([["SELECT", 1]] + [["SET", i, 1, "PX", 300] for i in range(1000)])
+        assert process.wait_until(lambda: client.call("DBSIZE") == 0, 30)

@@ -1,0 +1,27 @@
+"""A crash leaves the version and a stack trace in the log."""
+
+import resource
+import signal
+from collections.abc import Callable
+
+import pytest
+
+import harness
+from conftest import skein_only
+
+pytestmark = [skein_only, pytest.mark.core, pytest.mark.unsanitized]
+
+
+@pytest.mark.parametrize("destination", ("stderr", "logfile", "rotated logfile"))
+def test_crash_report(make_node: Callable[..., harness.Node], destination: str) -> None:
+    node = make_node(cluster_enabled="no", logfile="" if destination == "stderr" else "skein.log").start()
+    log = node.log if destination == "stderr" else node.folder / "skein.log"
+    if destination == "rotated logfile":
+        log.rename(node.folder / "skein.log.1")
+    resource.prlimit(node.process.pid, resource.RLIMIT_CORE, (0, 0))
+    node.expects_crash = True
+    node.process.send_signal(signal.SIGABRT)
+    assert node.wait() == -signal.SIGABRT
+    text = log.read_text(encoding="utf-8")
+    assert text.count("CRASH REPORT: " + harness.run([harness.BINARY, "--version"]).stdout.splitlines()[0]) == 1
+    assert "SIGABRT in thread" in text and "skein::node::" in text and "END OF CRASH REPORT" in text
