@@ -9,8 +9,8 @@ namespace skein::node {
 bool ClientMemory::Reservation::GrowTo(size_t bytes, size_t pending) {
   if (bytes <= bytes_) return true;
   const size_t more = bytes - bytes_;
-  const std::lock_guard lock(memory_->mutex_);
-  memory_->MeasureIfDue(more + pending);
+  std::unique_lock lock(memory_->mutex_);
+  memory_->MeasureIfDue(more + pending, lock);
   if (!memory_->MayReserve(more, bytes + pending, exempt_)) return false;
   memory_->reserved_ += more;
   if (exempt_) memory_->reserved_exempt_ += more;
@@ -27,20 +27,23 @@ void ClientMemory::Reservation::Release() {
 
 ClientMemory::ClientMemory(std::function<size_t()> available, std::function<void(const Account&)> evict)
     : available_(std::move(available)), evict_(std::move(evict)) {
-  Measure();
+  SetAvailable(available_());
 }
 
 void ClientMemory::Configure(size_t limit) {
-  const std::lock_guard lock(mutex_);
-  if (std::exchange(configured_, limit) == limit) return;
-  Measure();
-  EvictLargest();
+  std::unique_lock lock(mutex_);
+  configured_ = limit;
+  limit_ = limit != 0 ? limit : automatic_;
+  std::vector<Account> victims;
+  EvictLargest(&victims);
+  lock.unlock();
+  for (const Account& victim : victims) evict_(victim);
 }
 
 bool ClientMemory::Resize(Account* account, size_t bytes) {
-  const std::lock_guard lock(mutex_);
+  std::unique_lock lock(mutex_);
   const size_t before = account->bytes;
-  if (bytes > before) MeasureIfDue(bytes - before);
+  if (bytes > before) MeasureIfDue(bytes - before, lock);
   const bool evicted = before != 0 && accounts_.erase(*account) == 0;
   account->bytes = bytes;
   if (evicted) {
@@ -50,10 +53,13 @@ bool ClientMemory::Resize(Account* account, size_t bytes) {
   held_ += bytes - before;
   if (bytes != 0) accounts_.insert(*account);
   if (bytes < before) return true;
+  std::vector<Account> victims;
   // Evicting another client frees its memory only later.
-  if (held_ + evicted_ > Ceiling()) Evict(*account);
-  EvictLargest();
-  return accounts_.contains(*account);
+  if (held_ + evicted_ > Ceiling()) Evict(*account, &victims);
+  EvictLargest(&victims);
+  lock.unlock();
+  for (const Account& victim : victims) evict_(victim);
+  return std::ranges::find(victims, *account) == victims.end();
 }
 
 bool ClientMemory::MayReserve(size_t more, size_t client_total, bool exempt) const {
@@ -65,26 +71,33 @@ bool ClientMemory::MayReserve(size_t more, size_t client_total, bool exempt) con
 
 size_t ClientMemory::SafeLimit() const { return std::max(configured_, automatic_); }
 
-void ClientMemory::MeasureIfDue(size_t more) {
+void ClientMemory::MeasureIfDue(size_t more, std::unique_lock<std::mutex>& lock) {
   constexpr int64_t kPeriodMs = 100;
-  if (Total() + more > kMinAutomaticLimit && ReadMonoMs() - measured_ms_ >= kPeriodMs) Measure();
+  if (Total() + more <= kMinAutomaticLimit) return;
+  const int64_t now = ReadMonoMs();
+  if (now - measured_ms_ < kPeriodMs) return;
+  const size_t used = Total();
+  lock.unlock();
+  const size_t available = available_();
+  lock.lock();
+  measured_ms_ = now;  // not earlier: other threads must not rely on the stale limit meanwhile
+  SetAvailable(available + std::min(used, Total()));
 }
 
-void ClientMemory::Measure() {
-  automatic_ = std::max(kMinAutomaticLimit, (available_() + Total()) / 3);
+void ClientMemory::SetAvailable(size_t bytes) {
+  automatic_ = std::max(kMinAutomaticLimit, bytes / 3);
   limit_ = configured_ != 0 ? configured_ : automatic_;
-  measured_ms_ = ReadMonoMs();
 }
 
-void ClientMemory::Evict(Account account) {
+void ClientMemory::Evict(Account account, std::vector<Account>* victims) {
   accounts_.erase(account);
   held_ -= account.bytes;
   evicted_ += account.bytes;
-  evict_(account);
+  victims->push_back(account);
 }
 
-void ClientMemory::EvictLargest() {
-  while (held_ > limit()) Evict(*accounts_.rbegin());
+void ClientMemory::EvictLargest(std::vector<Account>* victims) {
+  while (held_ > limit()) Evict(*accounts_.rbegin(), victims);
 }
 
 }  // namespace skein::node

@@ -17,6 +17,7 @@
 #include <mutex>
 #include <set>
 #include <utility>
+#include <vector>
 
 namespace skein::node {
 
@@ -57,7 +58,7 @@ class ClientMemory {
   };
 
   // `available` measures the memory left to the process. `evict` asks a loop to close a client later. Both are called
-  // with the lock held.
+  // without the lock.
   ClientMemory(std::function<size_t()> available, std::function<void(const Account&)> evict);
 
   // 0 selects the automatic limit. Evicts clients if necessary.
@@ -74,10 +75,10 @@ class ClientMemory {
   bool Resize(Account* account, size_t bytes);
   // These require mutex_.
   bool MayReserve(size_t more, size_t client_total, bool exempt) const;
-  void MeasureIfDue(size_t more);
-  void Measure();
-  void Evict(Account account);
-  void EvictLargest();
+  void MeasureIfDue(size_t more, std::unique_lock<std::mutex>& lock);  // unlocks while it measures
+  void SetAvailable(size_t bytes);
+  void Evict(Account account, std::vector<Account>* victims);
+  void EvictLargest(std::vector<Account>* victims);
   size_t Total() const { return held_ + evicted_ + reserved_; }
   size_t SafeLimit() const;
   size_t Ceiling() const { return SafeLimit() + SafeLimit() / 2; }

@@ -283,7 +283,10 @@ void LoopImpl::TakeInput(ClientSession& s, char* data, size_t have, ssize_t n, b
   s.st.net_in += n;
   stats_.net_in += n;
   gathering_.Count(&s.gathered);
-  if (own) s.query.Advance(n);
+  if (own) {
+    s.query.Advance(n);
+    if (!limits_.CheckMemory(s)) return;  // before it runs: the last read of a request may be half of it
+  }
   Process(s, data, have + n, own);
 }
 
