@@ -6,11 +6,10 @@
 
 #include <string>
 
+#include "bus/engine/group_rig.h"
 #include "bus/engine/rig.h"
 
 namespace skein::bus {
-
-inline constexpr int64_t kTimeout = 1000;
 
 // This node, two more owners of slots, and a replica of the first of them.
 struct Cluster {

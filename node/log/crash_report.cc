@@ -109,6 +109,9 @@ void OnCrashSignal(int number, siginfo_t* info, void* /*context*/) {
   _exit(128 + number);  // process 1 of a container is not ended by its own signal
 }
 
+// glog's function type has this attribute, which GCC does not see in the type of abort().
+__attribute__((noreturn)) void AbortOnFailedCheck() { abort(); }
+
 }  // namespace
 
 void InstallCrashReport(const char* program, const std::string& version, const std::string& logfile) {
@@ -117,8 +120,8 @@ void InstallCrashReport(const char* program, const std::string& version, const s
   settings.logfile = logfile;
   absl::InitializeSymbolizer(program);
   void* frame = nullptr;
-  backtrace(&frame, 1);                    // the first call loads a library
-  google::InstallFailureFunction(&abort);  // a failed CHECK gets the same report
+  backtrace(&frame, 1);                                // the first call loads a library
+  google::InstallFailureFunction(AbortOnFailedCheck);  // a failed CHECK gets the same report
   struct sigaction action {};
   action.sa_sigaction = OnCrashSignal;
   action.sa_flags = SA_SIGINFO | SA_ONSTACK | SA_NODEFER;
