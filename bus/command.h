@@ -99,7 +99,9 @@ struct ReplicateCommand {
   bool has_keys;
 };
 // CLUSTER FAILOVER [FORCE | TAKEOVER], said to a replica.
-enum class FailoverKind : uint8_t { kAgreed, kForce, kTakeover };
+// kPrimaryLostData is not an operator's: a replica has found that its primary restarted without the shard's data. It
+// is coordinated like kAgreed, but does not wait for the primary's writes. It may be repeated while it is in progress.
+enum class FailoverKind : uint8_t { kAgreed, kForce, kTakeover, kPrimaryLostData };
 struct FailoverCommand {
   FailoverKind kind;
 };

@@ -54,6 +54,7 @@ struct ByHand {
   int64_t until_ms = 0;  // 0: none
   bool frozen = false;   // the primary's writes, at `target`
   std::vector<uint64_t> target;
+  bool primary_lost_data = false;  // so `target` is not waited for
 };
 // The same, seen by the primary.
 struct Freeze {

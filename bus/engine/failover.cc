@@ -20,7 +20,10 @@ void EngineCore::On(uint64_t request, const FailoverCommand& c) {
   if (own_.primary_id().empty()) return Fail(request, "ERR You should send CLUSTER FAILOVER to a replica");
   Node* primary = Primary();
   if (primary == nullptr) return Fail(request, "ERR I'm a replica but my master is unknown to me");
-  bool agreed = c.kind == FailoverKind::kAgreed;
+  const bool lost_data = c.kind == FailoverKind::kPrimaryLostData;
+  if (lost_data && (by_hand_.until_ms != 0 || election_.open())) return Reply(request);
+  if (lost_data && own_.no_failover()) return Fail(request, "ERR cluster-replica-no-failover is set");
+  const bool agreed = c.kind == FailoverKind::kAgreed || lost_data;
   if (agreed && (primary->fail || primary->link() == 0)) {
     return Fail(request, "ERR Master is down or failed, please use CLUSTER FAILOVER FORCE");
   }
@@ -34,6 +37,7 @@ void EngineCore::On(uint64_t request, const FailoverCommand& c) {
   by_hand_ = ByHand();
   if (agreed) {
     AskToFreeze(primary);
+    by_hand_.primary_lost_data = lost_data;
     return Reply(request);
   }
   Note(EventKind::kRole,
@@ -192,6 +196,7 @@ void EngineCore::HoldForLease() {
 
 bool EngineCore::HasAllWrites() const {
   if (!by_hand_.frozen || data_age_ms_ < 0) return false;
+  if (by_hand_.primary_lost_data) return true;
   if (positions_.size() != by_hand_.target.size()) return Sum(positions_) >= Sum(by_hand_.target);
   for (size_t i = 0; i < positions_.size(); ++i) {
     if (positions_[i] < by_hand_.target[i]) return false;
