@@ -1,4 +1,4 @@
-"""ops/bench commands: what each command on data costs the server, in pairs with redis-server or another build.
+"""ops/bench commands: what each command on data costs the server, compared with the peers or another build.
 
 GROUPS is the table of what is measured. In its commands `:N` and `{N}` have a random number of twelve digits.
 Left out are the commands about all keys (KEYS, FLUSHALL, SWAPDB, ...) and MOVE, which no cluster has.
@@ -7,19 +7,18 @@ Left out are the commands about all keys (KEYS, FLUSHALL, SWAPDB, ...) and MOVE,
 import argparse
 import csv
 import io
-import math
-import os
 import statistics
 import subprocess
 import tempfile
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Sequence
 
+import bench_peers
 import bench_replay
 import servers
 import terminal
 
 SERVER_CORE, CLIENT_CORE = 0, 1
-REQUESTS = {1: 40000, 16: 240000, 64: 320000}  # of a cheap command: a third of a second of redis-server, or less
+REQUESTS = {1: 40000, 16: 240000, 64: 320000}  # of a cheap command: a third of a second, or less
 
 
 class Group(NamedTuple):
@@ -151,9 +150,11 @@ def benchmark(server: servers.Server, command: str, pipeline: int, requests: int
         raise RuntimeError("redis-benchmark against %s failed:\n%s%s" % (server.name, done.stdout, done.stderr))
 
 
-def one_run(server: servers.Server, group: Group, command: str, pipeline: int, options: argparse.Namespace) -> float:
+def one_run(server: servers.Server, group: Group, command: str, pipeline: int, options: argparse.Namespace,
+            share: float = 1) -> float:
     """CPU microseconds an operation."""
-    requests = int(REQUESTS[pipeline] * group.share / (8 if options.quick else 1))
+    share *= group.share / (8 if options.quick else 1)
+    requests = max(int(REQUESTS[pipeline] * share), pipeline * options.clients)
     among = max(options.keys // group.divisor, 1)
     if group.taken:
         among = min(among, requests)
@@ -169,67 +170,55 @@ def one_run(server: servers.Server, group: Group, command: str, pipeline: int, o
     return spent * 1e6 / requests
 
 
-def interval(ratios: list[float]) -> tuple[float, float]:
-    """Where their median lies with a confidence of nine tenths or more, whatever their distribution; of fewer than
-    five, the least and the greatest."""
-    ratios, count = sorted(ratios), len(ratios)
-    beyond, outside = 0, 2 / 2 ** count
-    while outside + 2 * math.comb(count, beyond + 1) / 2 ** count <= 0.1:
-        beyond += 1
-        outside += 2 * math.comb(count, beyond) / 2 ** count
-    return ratios[beyond], ratios[-1 - beyond]
-
-
-def measure(skein: servers.Server, peer: servers.Server, group: Group, command: str, pipeline: int,
+def measure(contestants: Sequence[servers.Server], group: Group, command: str, pipeline: int,
             options: argparse.Namespace) -> dict[str, Any]:
-    for server in (skein, peer):  # warms caches and buffers
-        one_run(server, group, command, pipeline, options)
-    pairs = [(one_run(skein, group, command, pipeline, options), one_run(peer, group, command, pipeline, options))
-             for _ in range(options.pairs)]
-    ratios = [theirs / ours for ours, theirs in pairs]
-    low, high = interval(ratios)
+    runs: dict[str, list[float]] = {server.name: [] for server in contestants}
+    for server in contestants:  # warms caches and buffers
+        one_run(server, group, command, pipeline, options, share=0.25)
+    for _ in range(options.pairs):
+        for server in contestants:
+            runs[server.name].append(one_run(server, group, command, pipeline, options))
     return {"command": command.split()[0], "words": command, "where": group.where, "pipeline": pipeline,
-            "skein_us_per_op": statistics.median(ours for ours, _ in pairs),
-            "peer_us_per_op": statistics.median(theirs for _, theirs in pairs),
-            "ratio": statistics.median(ratios), "low": low, "high": high, "pairs": pairs}
+            **bench_peers.compare(runs)}
 
 
-def show(cell: dict[str, Any]) -> None:
-    slower = cell["high"] < 1
-    text = "%5.2fx  %5.2f to %5.2f%s" % (cell["ratio"], cell["low"], cell["high"], "  slower" if slower else "")
-    terminal.say("  %-12s %-10s %8d   %12.2f   %12.2f   %s" % (
-        cell["command"], cell["where"], cell["pipeline"], cell["skein_us_per_op"], cell["peer_us_per_op"],
-        terminal.paint(text, "red") if slower else text))
+def label(cell: dict[str, Any]) -> str:
+    return "%(command)s (%(where)s)" % cell if cell["where"] else str(cell["command"])
+
+
+def summary(cells: list[dict[str, Any]]) -> dict[str, Any]:
+    """Of the commands at one pipeline depth. A command is slower if its whole interval is below 1."""
+    ratios = sorted(cell["ratio"] for cell in cells)
+    return {"pipeline": cells[0]["pipeline"], "cases": len(cells), "median": statistics.median(ratios),
+            "lowest": ratios[0], "highest": ratios[-1], "slower": [label(cell) for cell in cells if cell["high"] < 1]}
 
 
 def commands(options: argparse.Namespace) -> dict[str, Any]:
     """The table, a line for each command and pipeline."""
-    layout = {"client-loops": 1, "storage-shards": 1}
     results: list[dict[str, Any]] = []
     for group in GROUPS:
         chosen = [command for command in group.commands if options.only is None or command.split()[0] in options.only]
         if not chosen:
             continue
         with tempfile.TemporaryDirectory(prefix="skein-bench-") as folder, \
-                servers.Server("skein", os.path.join(folder, "skein"), SERVER_CORE, layout) as skein, \
-                servers.peer(os.path.join(folder, "peer"), SERVER_CORE, {}, options, layout) as peer:
-            if not results and not options.json:
-                terminal.say()
-                terminal.say(terminal.paint("  %-12s %-10s %8s   %12s   %12s   %s" % (
-                    "CPU µs an op", "", "pipeline", skein.name, peer.name, "better by"), "bold"))
-            for server in (skein, peer):
+                bench_peers.running(bench_peers.contestants(folder, SERVER_CORE, options)) as contestants:
+            for server in contestants:
                 if not group.taken:
                     server.write(0, options.keys // group.divisor, *random_words(group.fill))
             for command in chosen:
                 for pipeline in options.command_pipelines:
-                    results.append(measure(skein, peer, group, command, pipeline, options))
-                    if not options.json:
-                        show(results[-1])
+                    results.append(measure(contestants, group, command, pipeline, options))
+                    if options.json:
+                        continue
+                    if len(results) == 1:
+                        bench_peers.show_head("CPU µs per request, by pipeline depth", results[0])
+                    bench_peers.show("%-38s %2d" % (label(results[-1]), pipeline), results[-1])
+    summaries = [summary([cell for cell in results if cell["pipeline"] == depth])
+                 for depth in options.command_pipelines]
     if not options.json:
-        terminal.say()
-        terminal.say("  medians of %d runs of each in turns, and the interval of the median of the pairs' ratios"
-                     % options.pairs)
-        terminal.say("  %s keys or fields, %d connections; %d of %d intervals lie wholly under 1"
-                     % (terminal.count(options.keys), options.clients, sum(cell["high"] < 1 for cell in results),
-                        len(results)))
-    return {"commands": results}
+        bench_peers.show_notes(
+            "medians of %d rounds; %s keys or elements, %d connections"
+            % (options.pairs, terminal.count(options.keys), options.clients),
+            *("pipeline %(pipeline)d, %(cases)d cases: median ratio %(median).2f, lowest %(lowest).2f, "
+              "highest %(highest).2f; slower: " % one + (", ".join(one["slower"]) or "none") for one in summaries))
+    return {"commands": results, "commands_summary": summaries}

@@ -1,6 +1,5 @@
 """ops/bench always, everysec and recovery: what the append-only file costs, and what it gives back."""
 
-import contextlib
 import csv
 import io
 import os
@@ -10,8 +9,8 @@ import subprocess
 import tempfile
 import time
 
+import bench_peers
 import probe
-import servers
 import terminal
 
 SERVER_CORE, CLIENT_CORE = 0, 1
@@ -20,14 +19,8 @@ KEYS = 1000000
 
 
 def folder():
-    """Both servers' files lie in one place, on the disk that is to be measured: SKEIN_BENCH_DIR, or the usual one."""
+    """The servers' files lie in one place, on the disk that is to be measured: SKEIN_BENCH_DIR, or the usual one."""
     return tempfile.TemporaryDirectory(prefix="skein-bench-", dir=os.environ.get("SKEIN_BENCH_DIR"))
-
-
-def pair(place, skein, redis, cores=SERVER_CORE, **keep):
-    """Skein and redis-server, to be entered; `skein`, `redis`: directives."""
-    return (servers.Server("skein", os.path.join(place, "skein"), cores, skein, **keep),
-            servers.Server("redis-server", os.path.join(place, "redis"), cores, redis, redis=True, **keep))
 
 
 def writers(server, pipeline, requests, size=16, keys=KEYS):
@@ -90,27 +83,24 @@ def always(options):
     rows = []
     seconds = 2 if options.quick else 6
     log = {"appendonly": "yes", "appendfsync": "always", "auto-aof-rewrite-percentage": 0}
-    with folder() as place:
-        ours, theirs = pair(place, {"client-loops": 1, "storage-shards": 1, **log}, log)
-        with ours as skein, theirs as redis:
-            for pipeline in (1, 16):
-                runs = {skein: [], redis: []}
-                requests = {server: requests_for(server, pipeline, seconds) for server in runs}
-                for _ in range(options.pairs):
-                    for server in runs:
-                        runs[server].append(one_always(server, pipeline, requests[server], place))
-                mine, other = middle(runs[skein]), middle(runs[redis])
-                rows.append({"pipeline": pipeline, "skein": mine, "redis": other,
-                             "ops_ratio": mine["ops_per_second"] / other["ops_per_second"],
-                             "read_p99_ratio": other["read_p99_ms"] / mine["read_p99_ms"],
-                             "runs": {server.name: runs[server] for server in runs}})
-                if not options.json:
-                    show_always(rows[-1], first=len(rows) == 1)
+    with folder() as place, \
+            bench_peers.running(bench_peers.contestants(place, SERVER_CORE, options, log)) as contestants:
+        for pipeline in (1, 16):
+            runs = {server.name: [] for server in contestants}
+            requests = {server: requests_for(server, pipeline, seconds) for server in contestants}
+            for _ in range(options.pairs):
+                for server in contestants:
+                    runs[server.name].append(one_always(server, pipeline, requests[server], place))
+            rows.append({"pipeline": pipeline, "runs": runs,
+                         "cells": {name: middle(some) for name, some in runs.items()},
+                         "writes": bench_peers.compare_figure(runs, "ops_per_second", more_is_better=True),
+                         "read_p99": bench_peers.compare_figure(runs, "read_p99_ms")})
+            if not options.json:
+                show_always(rows[-1], first=len(rows) == 1)
     if not options.json:
-        terminal.say()
-        terminal.say("  medians of %d runs of about %d s in turns; %d connections write, 10 others read 500 times a second"
-                     % (options.pairs, seconds, CLIENTS))
-        terminal.say("  goals: 1.5 times the writes, reads 3 times faster at p99; control: an echo on the server's core")
+        bench_peers.show_notes(
+            "medians of %d rounds of about %d s; %d connections write, 10 others read 500 times a second"
+            % (options.pairs, seconds, CLIENTS), "control: an echo server on the server's core")
     return {"always": rows}
 
 
@@ -120,14 +110,12 @@ def show_always(row, first):
         terminal.say(terminal.paint("  %8s  %-13s %10s %12s %11s %12s %11s %10s" % (
             "pipeline", "always", "writes/s", "write p99 ms", "read p99 ms", "read max ms", "control p99", "flushes/s"),
             "bold"))
-    for name in ("skein", "redis"):
-        cell = row[name]
+    for name, cell in row["cells"].items():
         terminal.say("  %8d  %-13s %10s %12.2f %11.2f %12.2f %11.2f %10.0f" % (
             row["pipeline"], name, terminal.count(cell["ops_per_second"]), cell["write_p99_ms"], cell["read_p99_ms"],
             cell["read_longest_ms"], cell["control_p99_ms"], cell["disk_flushes_per_second"]))
-    goal = row["ops_ratio"] >= 1.5 and row["read_p99_ratio"] >= 3
-    terminal.say(terminal.paint("  %8s  better by     %9.2fx %12s %10.2fx" % (
-        "", row["ops_ratio"], "", row["read_p99_ratio"]), "green" if goal else "yellow"))
+    terminal.say("  %8s  ratio of writes/s: %s; of read p99: %s" % (
+        "", bench_peers.ratio_text(row["writes"]), bench_peers.ratio_text(row["read_p99"])))
 
 
 # ---- appendfsync everysec -------------------------------------------------------------------------------------------
@@ -140,62 +128,36 @@ def one_cpu(server, requests, pipeline=16):
     loops = spent.pop("main") if server.redis else spent.pop("loop")
     log = sum(spent.pop(name, 0) for name in list(spent) if name.startswith(("log", "bio")))
     return {"loop_us_per_op": loops, "log_us_per_op": log, "other_us_per_op": sum(spent.values()),
-            "ops_per_second": rate, "write_p99_ms": p99}
+            "all_us_per_op": loops + log + sum(spent.values()), "ops_per_second": rate, "write_p99_ms": p99}
 
 
 def everysec(options):
     log = {"appendonly": "yes", "appendfsync": "everysec", "auto-aof-rewrite-percentage": 0}
     requests = 250000 if options.quick else 2000000
-    singles = requests // 5  # at pipeline 1
-    one = {"client-loops": 1, "storage-shards": 1}
-    with folder() as place, contextlib.ExitStack() as stack:
-        runs = {}
-        for label, shared in (("no files", {}), ("everysec", log)):
-            where = os.path.join(place, label.replace(" ", "-"))
-            for server in pair(where, {**one, **shared}, shared):
-                stack.enter_context(server)
+    with folder() as place:
+        without, logging = (bench_peers.contestants(os.path.join(place, name), SERVER_CORE, options, shared)
+                            for name, shared in (("without", {}), ("logging", log)))
+        cases = {"no AOF, pipeline 16": (without, requests, 16), "everysec, pipeline 16": (logging, requests, 16),
+                 "everysec, pipeline 1": (logging, requests // 5, 1)}
+        runs = {case: {server.name: [] for server in logging} for case in cases}
+        with bench_peers.running(without + logging) as contestants:
+            for server in contestants:
                 server.fill(0, KEYS)
                 one_cpu(server, requests // 10)
-                runs[(server.redis, label)] = (server, [])
-        for _ in range(options.pairs):
-            for server, found in runs.values():
-                found.append(one_cpu(server, requests))
-        single = {False: [], True: []}
-        for _ in range(options.pairs):
-            for redis, found in single.items():
-                found.append(one_cpu(runs[(redis, "everysec")][0], singles, pipeline=1))
-    rows = []
-    for redis, name in ((False, "skein"), (True, "redis-server")):
-        without, with_log = middle(runs[(redis, "no files")][1]), middle(runs[(redis, "everysec")][1])
-        rows.append({"server": name, "no_files": without, "everysec": with_log, "pipeline_1": middle(single[redis]),
-                     "loop_cpu_ratio": with_log["loop_us_per_op"] / without["loop_us_per_op"],
-                     "runs": {**{label: runs[(redis, label)][1] for label in ("no files", "everysec")},
-                              "pipeline 1": single[redis]}})
+            for _ in range(options.pairs):
+                for case, (some, count, pipeline) in cases.items():
+                    for server in some:
+                        runs[case][server.name].append(one_cpu(server, count, pipeline))
+    figures = {"loop_us_per_op": "loop µs", "all_us_per_op": "all threads µs", "ops_per_second": "requests/s"}
+    rows = [{"case": case, "runs": runs[case], **{figure: bench_peers.compare_figure(
+        runs[case], figure, more_is_better=figure == "ops_per_second") for figure in figures}} for case in cases]
     if not options.json:
-        show_everysec(rows, options.pairs, requests, singles)
+        bench_peers.show_head("SET", rows[0]["loop_us_per_op"])
+        for figure, words in figures.items():
+            for row in rows:
+                bench_peers.show("%s: %s" % (row["case"], words), row[figure], 0 if figure == "ops_per_second" else 2)
+        bench_peers.show_notes("medians of %d rounds; a peer's loop is its main thread" % options.pairs)
     return {"everysec": rows}
-
-
-def show_everysec(rows, pairs, requests, singles):
-    terminal.say()
-    terminal.say(terminal.paint("  %-13s %-9s %14s %14s %12s %12s" % (
-        "SET", "", "loops, µs/op", "writers, µs/op", "rest, µs/op", "ops/s"), "bold"))
-    for row in rows:
-        for label, cell in (("no files", row["no_files"]), ("everysec", row["everysec"]),
-                            ("  1 deep", row["pipeline_1"])):
-            terminal.say("  %-13s %-9s %14.3f %14.3f %12.3f %12s" % (
-                row["server"], label, cell["loop_us_per_op"], cell["log_us_per_op"], cell["other_us_per_op"],
-                terminal.count(cell["ops_per_second"])))
-        more = (row["loop_cpu_ratio"] - 1) * 100
-        text = "  %-13s the log costs its loops %+.1f %%" % ("", more)
-        terminal.say(terminal.paint(text, "green" if more <= 15 or row["server"] != "skein" else "yellow"))
-    ratio = rows[0]["pipeline_1"]["ops_per_second"] / rows[1]["pipeline_1"]["ops_per_second"]
-    terminal.say(terminal.paint("  at pipeline 1 skein does %.2f times as many a second" % ratio,
-                                "green" if ratio >= 1 else "yellow"))
-    terminal.say()
-    terminal.say("  medians of %d runs in turns: %s at pipeline 16, where the log may cost 15 %%, and %s at 1; redis-server's"
-                 % (pairs, terminal.count(requests), terminal.count(singles)))
-    terminal.say("  loop is its main thread")
 
 
 # ---- Recovery -------------------------------------------------------------------------------------------------------
@@ -227,8 +189,8 @@ def rewrite(server):
 
 # What lies in the folder at the restart, and how it gets there.
 FORMS = (
-    ("incr", "the log alone", {"appendonly": "yes"}, None),
-    ("base", "a rewritten log", {"appendonly": "yes"}, rewrite),
+    ("incr", "the AOF", {"appendonly": "yes"}, None),
+    ("base", "a rewritten AOF", {"appendonly": "yes"}, rewrite),
     ("rdb", "dump.rdb", {"appendonly": "no"}, lambda server: server.call("SAVE")),
 )
 
@@ -238,39 +200,32 @@ def recovery(options):
     rows = []
     for form, text, shared, prepare in FORMS:
         with folder() as place:
-            runs = {}
-            ours = {"client-loops": 2, "storage-shards": 2}
-            both = {"auto-aof-rewrite-percentage": 0, "appendfsync": "no", **shared}
-            cores = {SERVER_CORE, CLIENT_CORE}
-            # redis-server at its best: without a cluster it need not keep the keys of each slot.
-            settings = pair(place, {**ours, **both}, {"cluster-enabled": "no", **both}, cores, keep=True)
-            for server in settings:
+            # The peers load faster outside a cluster, where they need not keep the keys of each slot.
+            contestants = bench_peers.contestants(
+                place, {SERVER_CORE, CLIENT_CORE}, options,
+                {"auto-aof-rewrite-percentage": 0, "appendfsync": "no", **shared},
+                skein={"client-loops": 2, "storage-shards": 2}, peer={"cluster-enabled": "no"}, keep=True)
+            for server in contestants:
                 with server:
                     server.fill(0, keys, 100)
                     if prepare:
                         prepare(server)
                     stop(server)
-                runs[server.redis] = []
+                server.full_at = keys
+            runs = {server.name: [] for server in contestants}
             for _ in range(options.pairs):
-                for server in settings:
-                    again = servers.Server(server.name, server.folder, cores, server.directives, redis=server.redis,
-                                           keep=True, full_at=keys)
-                    with again:
-                        runs[server.redis].append(again.ready_after)
-                        stop(again)
-        mine, other = statistics.median(runs[False]), statistics.median(runs[True])
-        rows.append({"form": form, "keys": keys, "skein_seconds": mine, "redis_seconds": other, "ratio": other / mine,
-                     "runs": {"skein": runs[False], "redis": runs[True]}})
+                for server in contestants:
+                    with server:
+                        runs[server.name].append(server.ready_after)
+                        stop(server)
+        rows.append({"form": form, "keys": keys, **bench_peers.compare(runs)})
         if not options.json:
             if len(rows) == 1:
-                terminal.say()
-                terminal.say(terminal.paint("  %-18s %12s %14s %10s" % ("restart from", "skein", "redis-server", "faster by"),
-                                            "bold"))
-            terminal.say("  %-18s %10.2f s %12.2f s %s" % (text, mine, other, terminal.paint(
-                "%9.2fx" % (other / mine), "green" if other / mine >= 2 else "yellow")))
+                bench_peers.show_head("seconds to restart from", rows[0])
+            bench_peers.show(text, rows[-1], 3)
     if not options.json:
-        terminal.say()
-        terminal.say("  from exec to the first PONG with %s keys of 16 and values of 100 bytes; medians of %d in turns"
-                     % (terminal.count(keys), options.pairs))
-        terminal.say("  Skein with two loops and two shards, both servers on both cores; the goal is 2 times")
+        bench_peers.show_notes(
+            "from exec to the first PONG with %s keys of 16 and values of 100 bytes; medians of %d rounds"
+            % (terminal.count(keys), options.pairs),
+            "all servers on both cores; Skein with two loops and storage shards")
     return {"recovery": rows}

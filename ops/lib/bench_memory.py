@@ -1,18 +1,17 @@
 """ops/bench memory: what a key costs, and an element of each type."""
 
 import argparse
-import os
 import tempfile
 from collections.abc import Callable
 from typing import Any
 
+import bench_peers
 import servers
 import terminal
 
 SERVER_CORE = 0
 Fill = Callable[[servers.Server, int], None]
 FEW = 16  # elements of each of many values
-LAYOUT = {"client-loops": 1, "storage-shards": 1}
 
 
 def fill_keys(server: servers.Server, keys: int) -> None:
@@ -42,37 +41,29 @@ def memory(options: argparse.Namespace) -> dict[str, Any]:
          fill_many("RPUSH", lambda i: ("e%02d:%s" % (i, random),))),
         ("member", "zset", fill_one("ZADD", "zset", random, "mbr:" + random),
          fill_many("ZADD", lambda i: (random, "m%02d:%s" % (i, random)))))
-    shapes: list[tuple[str, str, Fill, int]] = [("key", "keys", fill_keys, count) for count in options.memory_keys]
+    shapes: list[tuple[str, Fill, int]] = [("keys", fill_keys, count) for count in options.memory_keys]
     for unit, name, one, many in types:
-        shapes.append((unit, "%ss of one %s" % (unit, name), one, options.memory_fields))
-        shapes.append((unit, "%ss, %d a %s" % (unit, FEW, name), many, FEW * options.memory_fields))
+        shapes.append(("%ss of one %s" % (unit, name), one, options.memory_fields))
+        shapes.append(("%ss, %d a %s" % (unit, FEW, name), many, FEW * options.memory_fields))
     rows: list[dict[str, Any]] = []
-    with tempfile.TemporaryDirectory(prefix="skein-bench-") as folder:
-        for unit, what, fill, count in shapes:
-            for started in (servers.Server("skein", os.path.join(folder, "skein"), SERVER_CORE, LAYOUT),
-                            servers.peer(os.path.join(folder, "peer"), SERVER_CORE, {}, options, LAYOUT)):
-                with started as server:
-                    # What a client's buffers cost is not a key's cost.
-                    server.write(0, 1000, "SET", "first", "__rand_int__")
-                    resident, used = server.memory(), server.used_memory()
-                    fill(server, count)
-                    rows.append({"server": server.name, "what": what, unit + "s": count,
-                                 "rss_bytes_per_" + unit: (server.memory() - resident) / count,
-                                 "used_memory_bytes_per_" + unit: (server.used_memory() - used) / count})
-                if not options.json:
-                    show(rows[-1], unit, len(rows) == 1)
+    for what, fill, count in shapes:
+        with tempfile.TemporaryDirectory(prefix="skein-bench-") as folder, \
+                bench_peers.running(bench_peers.contestants(folder, SERVER_CORE, options)) as contestants:
+            runs = {server.name: [growth(server, fill, count)] for server in contestants}
+        rows.append({"what": what, "count": count, **{figure: bench_peers.compare_figure(runs, figure)
+                                                      for figure in ("resident", "used_memory")}})
     if not options.json:
-        terminal.say()
-        terminal.say("  names, values and elements of 16 bytes, one loop and one shard")
+        for figure in ("resident", "used_memory"):
+            bench_peers.show_head(figure + " bytes each", rows[0][figure])
+            for row in rows:
+                bench_peers.show("%s %s" % (terminal.count(row["count"]), row["what"]), row[figure], 1)
+        bench_peers.show_notes("one round; names, values and elements of 16 bytes; one loop and one storage shard")
     return {"memory": rows}
 
 
-def show(row: dict[str, Any], unit: str, first: bool) -> None:
-    """One row of the table, the first with its head."""
-    if first:
-        terminal.say()
-        terminal.say(terminal.paint("  %-14s %12s %-20s   %14s   %14s" % (
-            "bytes each", "", "", "resident", "used_memory"), "bold"))
-    terminal.say("  %-14s %12s %-20s   %14.1f   %14.1f" % (
-        row["server"], terminal.count(row[unit + "s"]), row["what"], row["rss_bytes_per_" + unit],
-        row["used_memory_bytes_per_" + unit]))
+def growth(server: servers.Server, fill: Fill, count: int) -> dict[str, float]:
+    """Bytes per key or element."""
+    server.write(0, 1000, "SET", "first", "__rand_int__")  # What a client's buffers cost is not a key's cost.
+    resident, used = server.memory(), server.used_memory()
+    fill(server, count)
+    return {"resident": (server.memory() - resident) / count, "used_memory": (server.used_memory() - used) / count}

@@ -10,9 +10,10 @@ import statistics
 import subprocess
 import tempfile
 import time
-from typing import Any
+from typing import Any, Callable
 
 import bench_migration_load
+import bench_peers
 import probe
 import process
 import resp
@@ -25,20 +26,19 @@ SOURCE_CORE, TARGET_CORE = 0, 1
 PATIENCE = 1800  # seconds, for one migration
 COLUMNS = {"seconds": "seconds", "calm_p99_ms": "calm p99 ms", "p99_ms": "p99 ms", "p99_ratio": "of calm",
            "longest_ms": "longest ms", "write_pause_ms": "pause ms", "loop_us_per_key": "loops µs/key"}
+COMPARED = ("seconds", "p99_ms", "longest_ms")
 Figures = dict[str, Any]
 
 
 @dataclasses.dataclass(frozen=True)
 class Way:
     name: str
-    skein: bool
-    atomic: bool
-    binary: str | None = None
+    move: Callable[[servers.Server, servers.Server, int], None]
+    binary: str | None = None  # of a peer
 
-
-ATOMIC = Way("skein, atomic", skein=True, atomic=True)
-BY_KEY = Way("skein, reshard", skein=True, atomic=False)
-REDIS = Way("redis-server, reshard", skein=False, atomic=False)
+    @property
+    def skein(self) -> bool:
+        return self.binary is None
 
 
 def prepare(source: servers.Server, target: servers.Server, keys: Keys) -> None:
@@ -68,6 +68,19 @@ def move_atomically(source: servers.Server, target: servers.Server, slots: int) 
             raise RuntimeError("%s: the migration has not succeeded: %s" % (source.name, job()))
 
 
+def import_atomically(source: servers.Server, target: servers.Server, slots: int) -> None:
+    """In Redis, the target starts the migration."""
+    with resp.Client(target.port, timeout=60) as client:
+        name = client.call("CLUSTER", "MIGRATION", "IMPORT", 0, slots - 1)
+
+        def task() -> Figures:
+            return as_map(client.call("CLUSTER", "MIGRATION", "STATUS", "ID", name)[0])
+
+        process.wait_until(lambda: task()["state"] in (b"completed", b"failed", b"canceled"), PATIENCE, 0.005)
+        if task()["state"] != b"completed":
+            raise RuntimeError("%s: the migration did not complete: %r" % (source.name, task()))
+
+
 def reshard(source: servers.Server, target: servers.Server, slots: int) -> None:
     done = subprocess.run(
         ["taskset", "-c", str(TARGET_CORE), "redis-cli", "--cluster", "reshard", "127.0.0.1:%d" % source.port,
@@ -87,7 +100,7 @@ def measure(way: Way, source: servers.Server, target: servers.Server, keys: Keys
         calm, calm_cpu = clocks()
         time.sleep(calm_seconds)
         start, start_cpu = clocks()
-        (move_atomically if way.atomic else reshard)(source, target, keys.slots)
+        way.move(source, target, keys.slots)
         seconds = time.monotonic() - start
         # Deleting the keys at the source is part of the cost.
         emptied = process.wait_until(lambda: source.call("DBSIZE") == 0, 60)
@@ -103,7 +116,7 @@ def measure(way: Way, source: servers.Server, target: servers.Server, keys: Keys
     figures = {"seconds": seconds, "errors": errors, "calm_p99_ms": calm_p99, "p99_ms": p99,
                "p99_ratio": p99 / calm_p99, "longest_ms": requests.between(*during)[-1] * 1e3,
                "loop_us_per_key": (end_cpu - start_cpu - for_load) * 1e6 / keys.count}
-    if way == ATOMIC:
+    if way.name == bench_peers.SKEIN:
         figures["write_pause_ms"] = as_map(source.call("CLUSTER", "MIGRATION", "STATUS", "ALL")[0])["write_pause_ms"]
     return figures
 
@@ -129,9 +142,10 @@ def show(result: Figures) -> None:
     for name, way in result["ways"].items():
         terminal.say(row(name, way["errors"], ["%.2f" % way[column] if column in way else "-" for column in COLUMNS]))
     terminal.say()
-    for name, ratio in result["faster_than"].items():
-        terminal.say("  %.1f times as fast as %s" % (ratio, name))
-    terminal.say("  the loops spend %.2f of what they spend on a key with MIGRATE" % result["loop_cpu_of_migrate"])
+    for figure in COMPARED:
+        terminal.say("  atomic migration, ratio of %-12s %s"
+                     % (COLUMNS[figure], bench_peers.ratio_text(result[figure])))
+    terminal.say("  Skein's loops spend %.2f of what they spend on a key with MIGRATE" % result["loop_cpu_of_migrate"])
     terminal.say("  %s keys in %d slots, up to %d requests a second on them; medians of runs in turns, all errors"
                  % (terminal.count(result["keys"]), result["slots"], bench_migration_load.RATE))
     terminal.say("  pause: of writes, as the source reports it. loops: of both servers, less what the load costs them")
@@ -139,13 +153,13 @@ def show(result: Figures) -> None:
 
 def migration(options: argparse.Namespace) -> Figures:
     keys = Keys(options.migration_keys, options.slots)
-    ways = [ATOMIC, BY_KEY, REDIS]
-    if options.valkey is not None:
-        ways.append(Way("valkey-server, atomic", skein=False, atomic=True, binary=options.valkey))
+    binaries = bench_peers.binaries()
+    atomic = [Way(bench_peers.SKEIN, move_atomically), Way("redis", import_atomically, binaries["redis"]),
+              Way("valkey", move_atomically, binaries["valkey"])]
+    by_key = Way("skein, reshard", reshard)
+    ways = [*atomic, by_key]
     rounds = [{way: one_run(way, keys, options) for way in ways} for _ in range(options.pairs)]
-
-    def ratio(figure: str, above: Way, below: Way) -> float:
-        return float(statistics.median(one[above][figure] / one[below][figure] for one in rounds))
+    runs = {way.name: [one[way] for one in rounds] for way in atomic}
 
     def medians(runs: list[Figures]) -> Figures:
         return {**{column: statistics.median(run[column] for run in runs) for column in COLUMNS if column in runs[0]},
@@ -153,8 +167,9 @@ def migration(options: argparse.Namespace) -> Figures:
 
     result = {"keys": keys.count, "slots": keys.slots,
               "ways": {way.name: medians([one[way] for one in rounds]) for way in ways},
-              "faster_than": {way.name: ratio("seconds", way, ATOMIC) for way in ways[1:]},
-              "loop_cpu_of_migrate": ratio("loop_us_per_key", ATOMIC, BY_KEY)}
+              **{figure: bench_peers.compare_figure(runs, figure) for figure in COMPARED},
+              "loop_cpu_of_migrate": statistics.median(
+                  one[atomic[0]]["loop_us_per_key"] / one[by_key]["loop_us_per_key"] for one in rounds)}
     if not options.json:
         show(result)
     return {"migration": result}

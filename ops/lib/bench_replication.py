@@ -5,10 +5,10 @@ import os
 import time
 
 import bench_log
+import bench_peers
 import bench_snapshot
 import probe
 import resp
-import servers
 import terminal
 
 BOTH_CORES = {0, 1}
@@ -109,23 +109,24 @@ def fullsync(options):
     files = {} if options.appendfsync is None else {"appendonly": "yes", "appendfsync": options.appendfsync,
                                                     "auto-aof-rewrite-percentage": 0}
     ours = {"client-loops": 2, "storage-shards": 2, "enable-debug-command": "local", **files}
-    # The last is redis-server at its best: unless told so, a replica writes what it receives to a file and loads that.
-    kinds = (("skein", False, ours), ("redis-server", True, {**REDIS, **files}),
-             ("redis, no file", True, {**REDIS, **files, "repl-diskless-load": "on-empty-db"}))
+    # Unless told otherwise, a peer's replica writes what it receives to a file and loads that, which is slower.
+    theirs = {**REDIS, **files, "repl-diskless-load": "on-empty-db"}
     rows = []
     for writes in (False, True):
-        runs = {name: [] for name, _, _ in kinds}
+        runs = {}
         for _ in range(options.pairs):
-            for name, redis, directives in kinds:
-                with bench_log.folder() as place, \
-                        servers.Server(name, os.path.join(place, "primary"), BOTH_CORES, directives, redis=redis) as primary, \
-                        servers.Server(name + ", replica", os.path.join(place, "replica"), BOTH_CORES, directives,
-                                       redis=redis, empty=True) as replica:
-                    primary.fill(0, keys, VALUE)
-                    runs[name].append(one_fullsync(primary, replica, keys, 1 if options.quick else 3, writes))
-        cells = {name: bench_log.middle(found) for name, found in runs.items()}
-        rows.append({"writes": writes, "keys": keys, "cells": cells, "runs": runs,
-                     "ratio": cells["redis-server"]["seconds"] / cells["skein"]["seconds"]})
+            with bench_log.folder() as place:
+                primaries, replicas = (
+                    bench_peers.contestants(os.path.join(place, role), BOTH_CORES, options, skein=ours, peer=theirs,
+                                            empty=role == "replica") for role in ("primary", "replica"))
+                for primary, replica in zip(primaries, replicas):
+                    with primary, replica:
+                        primary.fill(0, keys, VALUE)
+                        runs.setdefault(primary.name, []).append(
+                            one_fullsync(primary, replica, keys, 1 if options.quick else 3, writes))
+        rows.append({"writes": writes, "keys": keys, "runs": runs,
+                     "seconds": bench_peers.compare_figure(runs, "seconds"),
+                     "cells": {name: bench_log.middle(found) for name, found in runs.items()}})
         if not options.json:
             show_fullsync(rows[-1], first=len(rows) == 1)
     if not options.json:
@@ -134,7 +135,7 @@ def fullsync(options):
                      % (terminal.count(keys), VALUE))
         terminal.say("  all servers on both cores; Skein with two loops and two shards; digests were equal; medians of %d in turns"
                      % options.pairs)
-        terminal.say("  memory: the primary's, over what it was; CPU: seconds that the primary and the replica spent; the goal is 2 times")
+        terminal.say("  memory: the primary's, over what it was; CPU: seconds that the primary and the replica spent")
     return {"fullsync": rows}
 
 
@@ -148,8 +149,7 @@ def show_fullsync(row, first):
             "under writes" if row["writes"] else "at rest", name, cell["seconds"], cell["memory_more"] * 100,
             cell["primary_cpu_seconds"], cell["replica_cpu_seconds"], cell["calm_p99_ms"], cell["p99_ms"],
             cell["longest_ms"], cell["control_longest_ms"]))
-    terminal.say(terminal.paint("  %-13s faster by        %6.2fx" % ("", row["ratio"]),
-                                "green" if row["ratio"] >= 2 else "yellow"))
+    terminal.say("  %-13s ratio of seconds: %s" % ("", bench_peers.ratio_text(row["seconds"])))
 
 
 # ---- What one replica costs -----------------------------------------------------------------------------------------
@@ -169,63 +169,56 @@ def replica(options):
     requests = 250000 if options.quick else 2000000
     one = {"client-loops": 1, "storage-shards": 1, "cluster-enabled": "no", "enable-debug-command": "local"}
     everysec = {"appendonly": "yes", "appendfsync": "everysec", "auto-aof-rewrite-percentage": 0}
-    # With the last one replies wait until the replica has the write, which redis-server does not offer.
+    # With the last one replies wait until the replica has the write, which the peers do not offer.
     forms = (("no files", {}), ("everysec", everysec), ("confirmed", {**everysec, "write-commit": "replica"}))
     rows = []
     for form, files in forms:
-        runs, servers_of = {}, {}
-        kinds = ((False, one), (True, REDIS))[:1 if "write-commit" in files else 2]
-        with bench_log.folder() as place, contextlib.ExitStack() as stack:
-            for redis, directives in kinds:
-                for replicas in (0, 1):
-                    where = os.path.join(place, "%d-%d" % (redis, replicas))
-                    name = "redis-server" if redis else "skein"
-                    primary = stack.enter_context(servers.Server(
-                        name, os.path.join(where, "primary"), SERVER_CORE, {**directives, **files}, redis=redis))
+        runs = {"alone": {}, "with a replica": {}}
+        with bench_log.folder() as place:
+            # The replicas share the client's core.
+            alone, followed, followers = (
+                bench_peers.contestants(os.path.join(place, role), core, options, files, one, REDIS,
+                                        empty=role == "replica")[:1 if "write-commit" in files else None]
+                for role, core in (("alone", SERVER_CORE), ("primary", SERVER_CORE), ("replica", CLIENT_CORE)))
+            cases = [("alone", primary, None) for primary in alone] + [
+                ("with a replica", *both) for both in zip(followed, followers)]
+            with bench_peers.running(alone + followed + followers):
+                for _, primary, follower in cases:
                     primary.fill(0, bench_log.KEYS, VALUE)
-                    follower = None
-                    if replicas:
-                        # Not on the primary's core: there is the client's.
-                        follower = stack.enter_context(servers.Server(
-                            name + ", replica", os.path.join(where, "replica"), CLIENT_CORE, {**directives, **files},
-                            redis=redis, empty=True))
+                    if follower:
                         attach(primary, follower)
                     one_replica(primary, follower, requests // 10)
-                    servers_of[(redis, replicas)], runs[(redis, replicas)] = (primary, follower), []
-            for _ in range(options.pairs):
-                for key, pair in servers_of.items():
-                    runs[key].append(one_replica(*pair, requests))
-            for pair in servers_of.values():
-                if pair[1]:
-                    compare(*pair)
-        for redis, _ in kinds:
-            name = "redis-server" if redis else "skein"
-            alone, followed = bench_log.middle(runs[(redis, 0)]), bench_log.middle(runs[(redis, 1)])
-            rows.append({"server": name, "files": form, "alone": alone, "followed": followed,
-                         "loop_cpu_ratio": followed["loop_us_per_op"] / alone["loop_us_per_op"],
-                         "all_cpu_ratio": followed["all_us_per_op"] / alone["all_us_per_op"],
-                         "runs": {"alone": runs[(redis, 0)], "followed": runs[(redis, 1)]}})
-            if not options.json:
-                show_replica(rows[-1], first=len(rows) == 1)
+                for _ in range(options.pairs):
+                    for case, primary, follower in cases:
+                        runs[case].setdefault(primary.name, []).append(one_replica(primary, follower, requests))
+                for both in zip(followed, followers):
+                    compare(*both)
+        rows.append({"files": form, "runs": runs, "cells": {
+            case: {name: bench_log.middle(some) for name, some in of_servers.items()}
+            for case, of_servers in runs.items()}})
+        if len(alone) > 1:
+            rows[-1]["cpu_with_replica"] = bench_peers.compare_figure(runs["with a replica"], "all_us_per_op")
+        if not options.json:
+            show_replica(rows[-1], first=len(rows) == 1)
     if not options.json:
-        terminal.say()
-        terminal.say("  confirmed: everysec with write-commit replica, so that replies wait for the replica")
-        terminal.say("  medians of %d runs of %s in turns; values of %d bytes; the primary on core %d, its replica and the client on %d"
-                     % (options.pairs, terminal.count(requests), VALUE, SERVER_CORE, CLIENT_CORE))
-        terminal.say("  of the primary's CPU alone; digests were equal in the end; the goal is 15 % for the loops; redis-server's loop"
-                     " is its main thread")
+        bench_peers.show_notes(
+            "confirmed: everysec with write-commit replica, so that replies wait for the replica",
+            "medians of %d rounds of %s writes of %d bytes; the primary on core %d, its replica and the client on %d"
+            % (options.pairs, terminal.count(requests), VALUE, SERVER_CORE, CLIENT_CORE),
+            "CPU time of the primary alone; a peer's loop is its main thread")
     return {"replica": rows}
 
 
 def show_replica(row, first):
     if first:
         terminal.say()
-        terminal.say(terminal.paint("  %-13s %-9s %-12s %13s %18s %10s" % (
-            "SET, 16 deep", "files", "", "loops, µs/op", "all threads, µs/op", "ops/s"), "bold"))
-    for label, cell in (("alone", row["alone"]), ("one replica", row["followed"])):
-        terminal.say("  %-13s %-9s %-12s %13.3f %18.3f %10s" % (
-            row["server"], row["files"], label, cell["loop_us_per_op"], cell["all_us_per_op"],
-            terminal.count(cell["ops_per_second"])))
-    more, all_more = (row["loop_cpu_ratio"] - 1) * 100, (row["all_cpu_ratio"] - 1) * 100
-    terminal.say(terminal.paint("  %-13s a replica costs the loops %+.1f %%, all threads %+.1f %%" % ("", more, all_more),
-                                "green" if more <= 15 or row["server"] != "skein" else "yellow"))
+        terminal.say(terminal.paint("  %-16s %-9s %-14s %13s %18s %10s" % (
+            "SET, pipeline 16", "files", "", "loops, µs/op", "all threads, µs/op", "ops/s"), "bold"))
+    for case, cells in row["cells"].items():
+        for name, cell in cells.items():
+            terminal.say("  %-16s %-9s %-14s %13.3f %18.3f %10s" % (
+                name, row["files"], case, cell["loop_us_per_op"], cell["all_us_per_op"],
+                terminal.count(cell["ops_per_second"])))
+    if "cpu_with_replica" in row:
+        terminal.say("  %-16s ratio of CPU time with a replica: %s"
+                     % ("", bench_peers.ratio_text(row["cpu_with_replica"])))

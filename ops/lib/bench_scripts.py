@@ -1,22 +1,21 @@
-"""ops/bench scripts: what a rate limiter, a hand-over by BLPOP, a job queue and clients that wait cost the server, in
-pairs with redis-server or another build. LOADS is the table of what is measured."""
+"""ops/bench scripts: what a rate limiter, BLPOP wake-ups, a job queue and blocked clients cost the server, compared
+with the peers or another build. LOADS is the table of what is measured."""
 
 import argparse
 import contextlib
 import os
 import resource
-import statistics
 import subprocess
 import tempfile
 import time
-from typing import Any, Callable, NamedTuple
+from typing import Any, Callable, NamedTuple, Sequence
 
 import bazel
 import bench_commands
+import bench_peers
 import process
 import resp
 import servers
-import terminal
 from bench_commands import CLIENT_CORE, SERVER_CORE
 
 LIMITER = """
@@ -89,12 +88,11 @@ def waiters(server: servers.Server, count: int, options: argparse.Namespace) -> 
 class Load(NamedTuple):
     run: Callable[[servers.Server, int, argparse.Namespace], Figures]
     operations: int  # of a run
-    goal: float  # CPU time of redis-server, in that of Skein; the goal of a latency is 1
     parts: int = 1  # of a run, each paired by itself: the machine changes its pace from second to second
 
 
-LOADS = {"limiter": Load(limiter, 640000, 2.0), "handover": Load(handover, 40000, 1.1, parts=20),
-         "queue": Load(queue, 100000, 1.3), "waiters": Load(waiters, 1280000, 1.0)}
+LOADS = {"limiter": Load(limiter, 640000), "handover": Load(handover, 40000, parts=20),
+         "queue": Load(queue, 100000), "waiters": Load(waiters, 1280000)}
 
 
 def names() -> set[str]:
@@ -116,56 +114,35 @@ def one_run(server: servers.Server, load: Load, count: int, options: argparse.Na
     return {CPU: spent * 1e6 / count, **figures}
 
 
-def measure(skein: servers.Server, peer: servers.Server, name: str,
-            options: argparse.Namespace) -> list[dict[str, Any]]:
+def measure(contestants: Sequence[servers.Server], name: str, options: argparse.Namespace) -> list[dict[str, Any]]:
     """A cell for each figure of a load."""
     load = LOADS[name]
     count = load.operations // (8 if options.quick else 1) // load.parts
-    for server in (skein, peer):  # warms caches and buffers
+    runs: dict[str, list[Figures]] = {server.name: [] for server in contestants}
+    for server in contestants:  # warms caches and buffers
         one_run(server, load, count // 10, options)
-    runs = [[one_run(server, load, count, options) for server in (skein, peer)]
-            for _ in range(options.pairs * load.parts)]
-    cells = []
-    for figure in runs[0][0]:
-        pairs = [(ours[figure], theirs[figure]) for ours, theirs in runs]
-        ratios = [theirs / ours for ours, theirs in pairs]
-        low, high = bench_commands.interval(ratios)
-        cells.append({"load": name, "operations": count, "figure": figure,
-                      "skein": statistics.median(ours for ours, _ in pairs),
-                      "peer": statistics.median(theirs for _, theirs in pairs),
-                      "ratio": statistics.median(ratios), "low": low, "high": high,
-                      "goal": load.goal if peer.redis and figure == CPU else 1.0, "pairs": pairs})
-    return cells
-
-
-def show(cell: dict[str, Any]) -> None:
-    ratio = "%5.2fx  %5.2f to %5.2f   %.1fx" % (cell["ratio"], cell["low"], cell["high"], cell["goal"])
-    terminal.say("  %-9s %10s  %-7s %12.2f   %12.2f   %s" % (
-        cell["load"], terminal.count(cell["operations"]), cell["figure"], cell["skein"], cell["peer"],
-        terminal.paint(ratio, "green" if cell["ratio"] >= cell["goal"] else "yellow")))
+    for _ in range(options.pairs * load.parts):
+        for server in contestants:
+            runs[server.name].append(one_run(server, load, count, options))
+    return [{"load": name, "operations": count, "figure": figure, **bench_peers.compare_figure(runs, figure)}
+            for figure in runs[bench_peers.SKEIN][0]]
 
 
 def scripts(options: argparse.Namespace) -> dict[str, Any]:
     """The table; each load has servers of its own."""
     most_files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
-    layout = {"client-loops": 1, "storage-shards": 1}
     results: list[dict[str, Any]] = []
     for name in LOADS:
         if options.only is not None and name.upper() not in options.only:
             continue
         with tempfile.TemporaryDirectory(prefix="skein-bench-") as folder, \
-                servers.Server("skein", os.path.join(folder, "skein"), SERVER_CORE, layout) as skein, \
-                servers.peer(os.path.join(folder, "peer"), SERVER_CORE, {}, options, layout) as peer:
-            if not results and not options.json:
-                terminal.say()
-                terminal.say(terminal.paint("  %-9s %10s  %-7s %12s   %12s   %-22s   goal" % (
-                    "", "operations", "each", skein.name, peer.name, "better by"), "bold"))
-            for cell in measure(skein, peer, name, options):
+                bench_peers.running(bench_peers.contestants(folder, SERVER_CORE, options)) as contestants:
+            for cell in measure(contestants, name, options):
                 results.append(cell)
-                if not options.json:
-                    show(cell)
-    if results and not options.json:
-        terminal.say()
-        terminal.say("  medians of runs in turns, and the interval of the median of the pairs' ratios")
+                if options.json:
+                    continue
+                if len(results) == 1:
+                    bench_peers.show_head("per operation", cell)
+                bench_peers.show("%(load)s: %(figure)s" % cell, cell)
     return {"scripts": results}

@@ -2,12 +2,12 @@
 
 import contextlib
 import os
-import statistics
 import subprocess
 import threading
 import time
 
 import bench_log
+import bench_peers
 import probe
 import terminal
 
@@ -15,6 +15,8 @@ SERVER_CORES, CLIENT_CORE = {0, 1}, 1
 CONTROL_CORE = 0
 VALUE = 100
 BUSY = {"BGSAVE": "rdb_bgsave_in_progress", "BGREWRITEAOF": "aof_rewrite_in_progress"}
+COMPARED = {"seconds": "seconds", "memory_factor": "peak memory, relative to that before", "p99_ms": "p99 ms",
+            "longest_ms": "maximum ms"}
 
 
 def children(pid):
@@ -116,57 +118,47 @@ def rounds(server, options, keys):
             spans.append((command, flush, (calm_start, start), (start, end), before, memory.peak))
         if writer.poll() is not None:
             raise RuntimeError("%s: the load ended early" % server.name)
-    found = []
+    found = {}
     for command, flush, calm, during, before, peak in spans:
         calm_reads = probe.figures(reader.server.between(*calm))
         reads = probe.figures(reader.server.between(*during))
         control = probe.figures(reader.control.between(*during))
-        found.append({"command": command, "flushall": flush, "seconds": during[1] - during[0],
-                      "memory_before": before, "memory_peak": peak, "memory_more": peak / before - 1,
-                      "calm_p99_ms": calm_reads["p99_ms"], "p99_ms": reads["p99_ms"],
-                      "p99_ratio": reads["p99_ms"] / calm_reads["p99_ms"], "calm_longest_ms": calm_reads["longest_ms"],
-                      "longest_ms": reads["longest_ms"], "control_longest_ms": control["longest_ms"],
-                      "beyond_control_ms": reads["longest_ms"] - control["longest_ms"]})
+        found[command + (" with FLUSHALL" if flush else "")] = {
+            "seconds": during[1] - during[0], "memory_before": before, "memory_peak": peak,
+            "memory_factor": peak / before, "calm_p99_ms": calm_reads["p99_ms"], "p99_ms": reads["p99_ms"],
+            "longest_ms": reads["longest_ms"], "control_longest_ms": control["longest_ms"]}
     return found
 
 
 def snapshot(options):
     keys = 250000 if options.quick else 2000000
     log = {"appendonly": "yes", "appendfsync": "everysec", "auto-aof-rewrite-percentage": 0}
-    runs = {False: [], True: []}
+    runs = {}
     # Each round fresh: FLUSHALL ends it, and no allocator carries anything over.
     for _ in range(options.pairs):
         with bench_log.folder() as place:
-            for server in bench_log.pair(place, {"client-loops": 1, "storage-shards": 1, **log}, log, SERVER_CORES):
+            for server in bench_peers.contestants(place, SERVER_CORES, options, log):
                 with server:
                     server.fill(0, keys, VALUE)
-                    runs[server.redis].append(rounds(server, options, keys))
-    rows = []
-    for redis, name in ((False, "skein"), (True, "redis-server")):
-        for index, first in enumerate(runs[redis][0]):
-            cells = [run[index] for run in runs[redis]]
-            numbers = {key: statistics.median(cell[key] for cell in cells)
-                       for key, value in first.items() if isinstance(value, float)}
-            rows.append({"server": name, "command": first["command"], "flushall": first["flushall"], **numbers, "runs": cells})
+                    for what, figures in rounds(server, options, keys).items():
+                        runs.setdefault(what, {}).setdefault(server.name, []).append(figures)
+    rows = [{"what": what, "runs": of_servers,
+             "cells": {name: bench_log.middle(some) for name, some in of_servers.items()},
+             **{figure: bench_peers.compare_figure(of_servers, figure) for figure in COMPARED}}
+            for what, of_servers in runs.items()]
     if not options.json:
         show(rows, options, keys)
     return {"snapshot": rows}
 
 
 def show(rows, options, keys):
-    terminal.say()
-    terminal.say(terminal.paint("  %-13s %-18s %8s %8s %20s %7s %11s %11s %10s" % (
-        "", "", "seconds", "memory", "p99 ms, calm/during", "times", "longest ms", "control ms", "beyond"), "bold"))
     for row in rows:
-        what = row["command"] + (" + FLUSHALL" if row["flushall"] else "")
-        good = row["memory_more"] <= 0.1 and row["p99_ratio"] <= 2 and row["beyond_control_ms"] <= 5
-        line = "  %-13s %-18s %8.2f %+7.1f%% %11.2f / %6.2f %6.1fx %11.2f %11.2f %10.2f" % (
-            row["server"], what, row["seconds"], row["memory_more"] * 100, row["calm_p99_ms"], row["p99_ms"],
-            row["p99_ratio"], row["longest_ms"], row["control_longest_ms"], row["beyond_control_ms"])
-        terminal.say(terminal.paint(line, "dim" if row["server"] != "skein" else "green" if good else "yellow"))
-    terminal.say()
-    terminal.say("  %s values of %d bytes; %d connections write, %d deep, without a rest; reads, 1000 a second, are measured"
-                 % (terminal.count(keys), VALUE, bench_log.CLIENTS, options.load_pipeline))
-    terminal.say("  medians of %d rounds in turns. Memory: the peak of all the server's processes over what it was just before"
-                 % options.pairs)
-    terminal.say("  goals: memory +10 %, p99 twice that of calm, the longest wait 5 ms beyond that of the control")
+        bench_peers.show_head(row["what"], row["seconds"])
+        for figure, words in COMPARED.items():
+            bench_peers.show(words, row[figure])
+        for figure, words in (("calm_p99_ms", "p99 ms before it"), ("control_longest_ms", "maximum ms of the control")):
+            terminal.say("  %-44s%s" % (words, "".join("%12.2f" % cell[figure] for cell in row["cells"].values())))
+    bench_peers.show_notes(
+        "%s values of %d bytes; %d connections write at pipeline %d; the latency is that of 1000 reads a second"
+        % (terminal.count(keys), VALUE, bench_log.CLIENTS, options.load_pipeline),
+        "medians of %d rounds; memory includes child processes; the control is an echo server" % options.pairs)

@@ -124,11 +124,3 @@ class Server(launcher.Server):
                     if not data or b"-" in data:
                         raise RuntimeError("%s refused a write: %r" % (self.name, data[:200]))
                     left -= data.count(b"\n")
-
-
-def peer(folder, core, directives, options, layout=None):
-    """What Skein is measured against: redis-server, or the build of skein-node that `options.against` names, which gets
-    the directives of `layout`, too."""
-    if options.against is None:
-        return Server("redis-server", folder, core, directives, redis=True)
-    return Server("other build", folder, core, {**(layout or {}), **directives}, binary=options.against)

@@ -253,24 +253,22 @@ def test_bench_measures_both_servers(ops):
     layout = json.loads(said)["throughput"][0]
     assert [cell["command"] for cell in layout["cells"]] == ["SET", "GET"]
     for cell in layout["cells"]:
-        assert cell["cpu_ratio"] > 0 and cell["ops_ratio"] > 0
-        assert cell["skein"]["cpu_us_per_op"] > 0 and cell["redis"]["p99_ms"] > 0
+        for figure in ("ops_per_second", "cpu_us_per_op", "p99_ms"):
+            assert list(cell[figure]["medians"]) == ["skein", "redis", "valkey"] and cell[figure]["ratio"] > 0
     code, said = ops("bench", "memory", "--no-install", "--json", "--keys", 50000)
     assert code == 0, said
     memory = json.loads(said)["memory"]
-    assert [row["server"] for row in memory] == 9 * ["skein", "redis-server"]
+    sizes = [row["used_memory"]["medians"]["skein"] for row in memory]
     # What is counted does not hang on the machine; the goal is 70 bytes a key, a little more where the table is small,
     # and 50 for an element of any type.
-    assert memory[0]["used_memory_bytes_per_key"] < 100
-    for row in memory[2::2]:
-        assert next(size for name, size in row.items() if name.startswith("used_memory_bytes_per_")) < 60, row
+    assert len(sizes) == 9 and sizes[0] < 100 and max(sizes[1:]) < 60, sizes
     assert ops("bench", "--no-install", "--pipelines", "3")[0] == 2
     code, said = ops("bench", "commands", "--no-install", "--quick", "--json", "--pairs", 1, "--keys", 10000,
                      "--pipelines", 16, "--only", "hlen,multi")
     assert code == 0, said
     commands = json.loads(said)["commands"]
     assert [cell["command"] for cell in commands] == ["MULTI", "HLEN", "HLEN"]
-    assert all(cell["skein_us_per_op"] > 0 and cell["low"] <= cell["ratio"] <= cell["high"] for cell in commands)
+    assert all(cell["medians"]["skein"] > 0 and cell["low"] <= cell["ratio"] <= cell["high"] for cell in commands)
     assert ops("bench", "commands", "--no-install", "--only", "NOSUCH")[0] == 2
     code, said = ops("bench", "storm", "--no-install", "--quick", "--json", "--pairs", 1, "--keys", 50000)
     assert code == 0, said

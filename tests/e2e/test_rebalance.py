@@ -147,5 +147,5 @@ def test_bench_measures_migrations() -> None:
     said = harness.run([harness.ROOT / "ops" / "bench", "migration", "--no-install", "--quick", "--json", "--pairs=1",
                         "--keys=10000", "--slots=10"], env={**os.environ, "SKEIN_NODE": harness.BINARY}).stdout
     ways = json.loads(said)["migration"]["ways"]
-    assert [way["errors"] for way in ways.values()] == [0, 0, 0]
-    assert ways["skein, atomic"]["loop_us_per_key"] < ways["skein, reshard"]["loop_us_per_key"]
+    assert [way["errors"] for way in ways.values()] == [0, 0, 0, 0]
+    assert ways["skein"]["loop_us_per_key"] < ways["skein, reshard"]["loop_us_per_key"]

@@ -1,0 +1,12 @@
+"""How ops/bench turns rounds into a ratio."""
+
+import bench_peers
+
+RUNS = {"skein": [1.0, 2.0, 4.0], "redis": [3.0, 3.0, 20.0], "valkey": [2.0, 8.0, 6.0]}
+
+
+def test_the_ratio_is_the_median_of_the_pairs_with_the_better_peer() -> None:
+    cost = bench_peers.compare(RUNS)
+    assert [cost[name] for name in ("better_peer", "low", "ratio", "high")] == ["redis", 1.5, 3, 5]
+    rate = bench_peers.compare(RUNS, more_is_better=True)
+    assert [rate[name] for name in ("better_peer", "low", "ratio", "high")] == ["valkey", 1 / 4, 1 / 2, 2 / 3]
