@@ -43,7 +43,7 @@ void ClientSetInfo(Call& call) {
   if (!name && !version) return call.reply->Error(fmt::format("ERR Unrecognized option '{}'", call.argv[2]));
   if (!IsClientName(call.argv[3])) {
     return call.reply->Error(
-        fmt::format("ERR {} cannot contain spaces, newlines or special characters.", name ? "lib-name" : "lib-ver"));
+        fmt::format("ERR {} cannot contain spaces, newlines or special characters.", call.argv[2]));
   }
   (name ? call.session->state().lib_name : call.session->state().lib_ver) = call.argv[3];
   call.reply->Ok();

@@ -139,10 +139,10 @@ void ClusterMeet(Call& call) {
   int64_t port, bus_port = 0;
   if (call.argv.size() > 5) return WrongArity(*call.spec, call.reply);
   if (!ParseInt64(call.argv[3], &port)) {
-    return call.reply->Error(fmt::format("ERR Invalid TCP base port specified: {}", call.argv[3]));
+    return call.reply->Error(fmt::format("ERR Invalid base port specified: {}", call.argv[3]));
   }
   if (call.argv.size() == 5 && !ParseInt64(call.argv[4], &bus_port)) {
-    return call.reply->Error(fmt::format("ERR Invalid TCP bus port specified: {}", call.argv[4]));
+    return call.reply->Error(fmt::format("ERR Invalid bus port specified: {}", call.argv[4]));
   }
   if (call.argv.size() == 4) bus_port = port + 10000;
   if (port < 1 || port > 65535 || bus_port < 1 || bus_port > 65535) {

@@ -12,8 +12,8 @@ constexpr uint32_t kFlags = kFlagLoading | kFlagStale;
 constexpr CommandSpec kSubcommandRows[] = {
     OnSession("count", 2, kFlags, kAclConnection, RunCommandCount),
     OnSession("docs", -2, kFlags, kAclConnection, RunCommandDocs),
-    OnSession("getkeys", -4, kFlags, kAclConnection, RunCommandGetkeys),
-    OnSession("getkeysandflags", -4, kFlags, kAclConnection, RunCommandGetkeysandflags),
+    OnSession("getkeys", -3, kFlags, kAclConnection, RunCommandGetkeys),
+    OnSession("getkeysandflags", -3, kFlags, kAclConnection, RunCommandGetkeysandflags),
     OnSession("help", 2, kFlags, kAclConnection, RunCommandHelp),
     OnSession("info", -2, kFlags, kAclConnection, RunCommandInfo),
     OnSession("list", -2, kFlags, kAclConnection, RunCommandList),

@@ -40,6 +40,8 @@ TEST(Events, AreThoseThatRedisPublishes) {
       {{"SET a 1"}, "GETEX a EX 5", "expire a"},
       {{"SET a 1 EX 5"}, "GETEX a PERSIST", "persist a"},
       {{"SET a 1"}, "GETEX a PXAT 1", "del a"},
+      {{"SET a 1"}, "SET a 2 PXAT 1", "del a"},
+      {{}, "SET a 2 PXAT 1", ""},
       {{"SET a 1"}, "GETEX a", ""},
       {{}, "APPEND a x", "append a"},
       {{}, "SETRANGE a 3 x", "setrange a"},

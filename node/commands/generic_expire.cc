@@ -92,7 +92,7 @@ void TimeToLive(Call& call, Answer answer) {
     at = std::max<UnixMillis>(at - call.shard->now(), 0);
   }
   if (answer == Answer::kSeconds || answer == Answer::kSecondsLeft) {
-    at = at > std::numeric_limits<int64_t>::max() - 500 ? at / 1000 : (at + 500) / 1000;
+    at = at / 1000 + (at % 1000 >= 500 ? 1 : 0);
   }
   call.reply->Integer(at);
 }

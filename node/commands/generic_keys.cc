@@ -95,7 +95,7 @@ void RunCopy(Call& call) {
     }
   }
   if (call.config->cluster_enabled && (call.caller.db != 0 || to_db != 0)) {
-    return call.reply->Error("ERR Copying to another database is not allowed in cluster mode");
+    return call.reply->Error("ERR DB index is out of range");
   }
   const Key from = call.key(1), to = call.key(2);
   if (to_db == call.caller.db && from.bytes == to.bytes) {

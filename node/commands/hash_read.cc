@@ -104,8 +104,10 @@ void RunHexists(Call& call) {
 void RunHrandfield(Call& call) {
   const bool counted = call.argv.size() > 2;
   int64_t count = 1;
-  if (counted && (!ParseInt64(call.argv[2], &count) || count == std::numeric_limits<int64_t>::min())) {
-    return call.reply->NotAnInteger();
+  if (counted && !ParseInt64(call.argv[2], &count)) return call.reply->NotAnInteger();
+  if (count == std::numeric_limits<int64_t>::min()) {
+    return call.reply->Error(
+        "ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807");
   }
   const bool with_values = call.argv.size() == 4 && IsWord(call.argv[3], "withvalues");
   if (call.argv.size() > 4 || (call.argv.size() == 4 && !with_values)) return call.reply->SyntaxError();

@@ -10,15 +10,14 @@ namespace {
 
 constexpr uint32_t kWriteFast = kFlagWrite | kFlagFast;  // takes no more memory
 constexpr uint32_t kStores = kFlagWrite | kFlagDenyOom;
-constexpr uint32_t kWaits = kFlagBlocking | kFlagNoscript;
 
 constexpr CommandSpec kListCommands[] = {
-    OnKeys("blmove", 6, kStores | kWaits, kAclList, RunBlmove, kKeysFromTo),
+    OnKeys("blmove", 6, kStores | kFlagBlocking, kAclList, RunBlmove, kKeysFromTo),
     OnKeys("blmpop", -5, kFlagWrite | kFlagBlocking | kFlagMovableKeys, kAclList, RunBlmpop,
            kTimeoutCountedKeysRwAccessDelete),
-    OnKeys("blpop", -3, kFlagWrite | kWaits, kAclList, RunBlpop, kKeysTimeoutRwAccessDelete),
-    OnKeys("brpop", -3, kFlagWrite | kWaits, kAclList, RunBrpop, kKeysTimeoutRwAccessDelete),
-    OnKeys("brpoplpush", 4, kStores | kWaits, kAclList, RunBrpoplpush, kKeysFromTo),
+    OnKeys("blpop", -3, kFlagWrite | kFlagBlocking, kAclList, RunBlpop, kKeysTimeoutRwAccessDelete),
+    OnKeys("brpop", -3, kFlagWrite | kFlagBlocking, kAclList, RunBrpop, kKeysTimeoutRwAccessDelete),
+    OnKeys("brpoplpush", 4, kStores | kFlagBlocking, kAclList, RunBrpoplpush, kKeysFromTo),
     OnKeys("lindex", 3, kFlagReadonly, kAclList, RunLindex, kKeyRoAccess),
     OnKeys("linsert", 5, kStores, kAclList, RunLinsert, kKeyRwInsert),
     OnKeys("llen", 2, kFlagReadonly | kFlagFast, kAclList, RunLlen, kKeyRo),

@@ -195,6 +195,10 @@ void RunLinsert(Call& call) {
 void RunLrem(Call& call) {
   int64_t count;
   if (!ParseInt64(call.argv[2], &count)) return call.reply->NotAnInteger();
+  if (count == std::numeric_limits<int64_t>::min()) {
+    return call.reply->Error(
+        "ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807");
+  }
   bool refused;
   const std::optional<List> list = Write(call, &refused);
   if (refused) return;

@@ -19,7 +19,7 @@ constexpr CommandSpec kSetCommands[] = {
     OnKeys("sdiffstore", -3, kStores, kAclSet, RunSdiffstore, kKeyOwFromKeys),
     OnKeys("sinter", -2, kFlagReadonly, kAclSet, RunSinter, kKeysRoAccess),
     OnKeys("sintercard", -3, kFlagReadonly | kFlagMovableKeys, kAclSet, RunSintercard, kCountedKeysRoAccess),
-    OnKeys("sinterstore", -3, kStores, kAclSet, RunSinterstore, kKeyRwFromKeys),
+    OnKeys("sinterstore", -3, kStores, kAclSet, RunSinterstore, kKeyOwFromKeys),
     OnKeys("sismember", 3, kReadsFast, kAclSet, RunSismember, kKeyRo),
     OnKeys("smembers", 2, kFlagReadonly, kAclSet, RunSmembers, kKeyRoAccess),
     OnKeys("smismember", -3, kReadsFast, kAclSet, RunSmismember, kKeyRoAccess),

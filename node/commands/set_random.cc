@@ -67,6 +67,10 @@ void RunSrandmember(Call& call) {
   const bool counted = call.argv.size() == 3;
   int64_t count = 1;
   if (counted && !ParseInt64(call.argv[2], &count)) return call.reply->NotAnInteger();
+  if (count == std::numeric_limits<int64_t>::min()) {
+    return call.reply->Error(
+        "ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807");
+  }
   if (count < -kMostDrawn) return call.reply->Error("ERR value is out of range");
   bool refused;
   const std::optional<Set> set = AsSet(call, FindToRead(call, call.key(1)), &refused);

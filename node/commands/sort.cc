@@ -101,7 +101,7 @@ bool TakePattern(Call& call, std::string_view option, const Pattern& pattern, ui
     return true;
   }
   call.reply->Error(std::string("ERR ").append(option).append(
-      " option of SORT denied in cluster mode when keys formed by the pattern may be in different slots."));
+      " option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots."));
   return false;
 }
 

@@ -17,8 +17,8 @@ constexpr uint32_t kStoresCounted = kStores | kFlagMovableKeys;
 
 constexpr CommandSpec kSortedSetCommands[] = {
     OnKeys("bzmpop", -5, kWaits | kFlagMovableKeys, kAclSortedSet, RunBzmpop, kTimeoutCountedKeysRwAccessDelete),
-    OnKeys("bzpopmax", -3, kWaits | kFlagNoscript | kFlagFast, kAclSortedSet, RunBzpopmax, kKeysTimeoutRwAccessDelete),
-    OnKeys("bzpopmin", -3, kWaits | kFlagNoscript | kFlagFast, kAclSortedSet, RunBzpopmin, kKeysTimeoutRwAccessDelete),
+    OnKeys("bzpopmax", -3, kWaits | kFlagFast, kAclSortedSet, RunBzpopmax, kKeysTimeoutRwAccessDelete),
+    OnKeys("bzpopmin", -3, kWaits | kFlagFast, kAclSortedSet, RunBzpopmin, kKeysTimeoutRwAccessDelete),
     OnKeys("zadd", -4, kStores | kFlagFast, kAclSortedSet, RunZadd, kKeyRwUpdate),
     OnKeys("zcard", 2, kReadsFast, kAclSortedSet, RunZcard, kKeyRo),
     OnKeys("zcount", 4, kReadsFast, kAclSortedSet, RunZcount, kKeyRoAccess),

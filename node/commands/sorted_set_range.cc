@@ -144,6 +144,7 @@ struct RangeQuery {
       call.reply->Error("ERR syntax error, WITHSCORES not supported in combination with BYLEX");
       return false;
     }
+    if (what == By::kRank) offset = 0;  // Redis accepts LIMIT with a count of -1 here, and ignores it.
     // Backwards the upper end comes first, but for ranks.
     const bool swapped = is_backwards() && what != By::kRank;
     return range.Read(call, what, call.argv[swapped ? ends + 1 : ends], call.argv[swapped ? ends : ends + 1]);

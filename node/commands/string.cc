@@ -8,6 +8,7 @@
 namespace skein::node {
 namespace {
 
+constexpr KeySpec kDelifeqKeys[] = {{.flags = KeySpec::kRm | KeySpec::kDelete}};
 constexpr KeySpec kSetKey[] = {{.flags = KeySpec::kRw | KeySpec::kAccess | KeySpec::kUpdate | KeySpec::kVariableFlags,
                                 .notes = "RW and ACCESS due to the optional `GET` argument"}};
 constexpr KeySpec kMsetKeys[] = {{.flags = KeySpec::kOw | KeySpec::kUpdate, .last_key = -1, .step = 2}};
@@ -33,8 +34,8 @@ constexpr CommandSpec kStringCommands[] = {
     OnKeys("msetnx", -3, kChanges, kAclString, RunMsetnx, kMsetnxKeys),
     OnKeys("msetex", -4, kChanges | kFlagMovableKeys, kAclString, RunMsetex, kMsetexKeys),
     OnKeys("delex", -2, kFlagWrite | kFlagFast, kAclString, RunDelex, kDelexKey),
-    OnKeys("delifeq", 3, kFlagWrite | kFlagFast, kAclString, RunDelifeq, kKeyRwDelete),
-    OnKeys("digest", 2, kFlagReadonly | kFlagFast, kAclString, RunDigest, kKeyRo),
+    OnKeys("delifeq", 3, kFlagWrite | kFlagFast, kAclString, RunDelifeq, kDelifeqKeys),
+    OnKeys("digest", 2, kFlagReadonly | kFlagFast, kAclString, RunDigest, kKeyRoAccess),
     OnKeys("append", 3, kChanges | kFlagFast, kAclString, RunAppend, kKeyRwInsert),
     OnKeys("strlen", 2, kFlagReadonly | kFlagFast, kAclString, RunStrlen, kKeyRo),
     OnKeys("setrange", 4, kChanges, kAclString, RunSetrange, kKeyRwUpdate),

@@ -61,7 +61,11 @@ void RunSet(Call& call) {
       return;
     }
   }
-  if (o.keepttl) {
+  if (o.has_expire() && o.absolute && *expire_at <= call.shard->now()) {
+    if (FindToWrite(call, key) != nullptr) {
+      call.shard->Delete(call.caller.db, key, "del", call.config->lazyfree_lazy_expire);
+    }
+  } else if (o.keepttl) {
     // An expired key that still lies there must not lend its expiry to the new value: Find takes it away.
     FindToWrite(call, key);
     call.shard->SetStringKeepExpiry(call.caller.db, key, call.argv[2], "set");

@@ -94,7 +94,7 @@ int SetResp(lua_State* lua) {
 // A script may say what need not be kept. All is kept nevertheless: files and replicas read one log, and later records
 // build on what this one has done.
 int SetRepl(lua_State* lua) {
-  if (lua_gettop(lua) != 1) return Raise(lua, "ERR redis.set_repl() requires two arguments.");
+  if (lua_gettop(lua) != 1) return Raise(lua, "ERR redis.set_repl() requires one argument.");
   if ((Truncate(lua_tonumber(lua, 1)) & ~int64_t{kReplicateAll}) == 0) return 0;
   return Raise(lua, "ERR Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.");
 }
@@ -143,7 +143,7 @@ int Log(lua_State* lua) {
   if (lua_gettop(lua) < 2) return Raise(lua, "ERR redis.log() requires two arguments or more.");
   if (lua_isnumber(lua, 1) == 0) return Raise(lua, "ERR First argument must be a number (log level).");
   const int64_t level = Truncate(lua_tonumber(lua, 1));
-  if (level < kDebug || level > kWarning) return Raise(lua, "ERR Invalid debug level.");
+  if (level < kDebug || level > kWarning) return Raise(lua, "ERR Invalid log level.");
   if (level < kNotice && !VLOG_IS_ON(kNotice - level)) return 0;
   std::string line = "script:";
   for (int i = 2; i <= lua_gettop(lua) && line.size() < kMaxLogLine; ++i) {
