@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Writes the replies of a redis-server into scripts of commands: record.py SCRIPT...
+"""Writes the replies of Redis into scripts of commands: record.py SCRIPT...
 
 A script is a text of
     # a comment
@@ -8,15 +8,17 @@ A script is a text of
     ! resp 3                    the protocol from here on
     ! advance 20                lets 20 ms pass
     ! cluster                   in the first line: for a cluster node that owns all slots, else a stand-alone server
-The unit tests of node/commands run the same scripts and compare. Needs redis-server 7.0 on the path.
+The unit tests of node/commands run the same scripts and compare. Needs Redis 8.8 (ops/install full).
 """
-import os
+import pathlib
 import re
 import sys
+import tempfile
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from servers import Server  # noqa: E402
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / 'ops' / 'lib'))
+import launcher  # noqa: E402
+import peers  # noqa: E402
 
 
 def split_words(line):
@@ -69,7 +71,12 @@ def escape(raw):
 def record(path):
     lines = open(path, encoding='ascii').read().split('\n')
     out, skip = [], False
-    with Server('redis-server', cluster=lines[0] == '! cluster') as connection:
+    cluster = lines[0] == '! cluster'
+    with tempfile.TemporaryDirectory() as folder, \
+            launcher.Server(peers.redis(), folder, cluster_enabled='yes' if cluster else 'no') as server, \
+            server.client() as connection:
+        if cluster:
+            server.take_all_slots()
         for line in lines:
             if not line or line[0] in '#>!':
                 skip = False
@@ -77,10 +84,11 @@ def record(path):
                 continue
             out.append(line)
             if line.startswith('> '):
-                out.append(escape(connection.run(*split_words(line[2:]))))
+                connection.send(*split_words(line[2:]))
+                out.append(escape(connection.raw_reply()))
                 skip = True
             elif line.startswith('! resp'):
-                connection.run('HELLO', line.split()[2])
+                connection.call('HELLO', line.split()[2])
             elif line.startswith('! advance'):
                 time.sleep(int(line.split()[2]) / 1000)
     text = '\n'.join(out)

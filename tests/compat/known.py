@@ -1,0 +1,63 @@
+"""Every known difference from Redis 8.8 and Valkey 9.1."""
+
+import dataclasses
+import re
+
+
+@dataclasses.dataclass(frozen=True)
+class Known:
+    """The patterns must match the beginning of the command and of the two replies. A missing reply is `None`."""
+
+    reason: str
+    question: str
+    skein: str = ""
+    redis: str = ""
+
+
+def _missing(reason: str, commands: str) -> Known:
+    """Commands that Skein does not have, with all their subcommands."""
+    return Known(reason, r"(%s)[:|]" % "|".join(map(re.escape, commands.split())), "None$")
+
+
+# Remove an entry when the feature is added: tests/e2e/test_compat.py fails on entries that no longer apply.
+NOT_YET = [
+    _missing("ACL users", "acl|deluser acl|dryrun acl|genpass acl|getuser acl|load acl|log acl|save acl|setuser"),
+    _missing("bitmaps", "bitcount bitfield bitfield_ro bitop bitpos getbit setbit"),
+    _missing("client-side caching", "client|caching client|tracking client|trackinginfo"),
+    _missing("geospatial indexes", "geoadd geodist geohash geopos georadius georadius_ro georadiusbymember "
+             "georadiusbymember_ro geosearch geosearchstore"),
+    _missing("HyperLogLog", "pfadd pfcount pfdebug pfmerge pfselftest"),
+    _missing("consumer groups", "xack xautoclaim xclaim xgroup xinfo|consumers xinfo|groups xpending xreadgroup"),
+    _missing("modules", "module"),
+    _missing("FAILOVER", "failover"),
+    _missing("the peers' own protocol for slot migration", "cluster|syncslots"),
+    Known("CLIENT KILL MAXAGE", r"client\|kill: option MAXAGE", "None$"),
+    Known("the ID + of XREAD", r".*xread.*streams.*\+", "-ERR Invalid stream ID"),
+    Known("the keyspace event classes n and m", "CONFIG SET notify-keyspace-events E[nm]$", "-ERR"),
+    Known("os.clock in Lua", r"EVAL .*(os\.clock|ipairs\{'os')"),
+    Known("WAIT in scripts", r"wait: (flags|categories) @?(noscript|blocking)|EVAL return redis.call\('wait'"),
+    Known("in a script, SORT of a set BY a constant is alphabetical", r"EVAL .*'sort', 'letters', 'by', 'nosort'"),
+]
+
+INTENDED = [
+    Known("commands of Skein alone", r"(logsync|cluster\|[a-z-]+):", redis="None$"),
+    Known("SORT does not convert a small sorted set", "OBJECT ENCODING", r"\$8\\r\\nlistpack", r"\$8\\r\\nskiplist"),
+    Known("SORT reads an empty string as 0", "SORT ", r"\*", "-ERR One or more scores can't be converted"),
+    Known("a whole number from INCRBYFLOAT is stored as an integer", "OBJECT ENCODING", r"\$3\\r\\nint",
+          r"\$6\\r\\nembstr"),
+    Known("a SCAN cursor consists of digits", r"SCAN [+ ]0$", "-ERR invalid cursor"),
+    Known("HSCAN reads an empty cursor as 0", "HSCAN small $"),
+    Known("MONITOR is refused when it is queued, not by EXEC", "monitor: flags no_multi"),
+    Known("these wait for the end of loading", r"cluster\|(info|myid|myshardid|nodes|slot-stats): flags loading"),
+    Known("CONFIG GET returns names in lower case", "CONFIG GET MAXMEMORY$"),
+    Known("COMMAND DOCS shows the empty string in quotes", 'migrate: option ("")?$'),
+    Known("the channel of SPUBLISH is routed as a key", "COMMAND GETKEYS spublish", "-ERR", "-ERR"),
+    Known("other wording", "OBJECT HELP$|REPLICAOF localhost x$|Z?SCAN .*NOVALUES$"),
+]
+
+ALL = NOT_YET + INTENDED
+
+
+def find(question: str, skein: str | None, redis: str | None) -> Known | None:
+    return next((one for one in ALL if re.match(one.question, question, re.IGNORECASE)
+                 and re.match(one.skein, str(skein)) and re.match(one.redis, str(redis))), None)
