@@ -28,7 +28,7 @@ std::string Age(int64_t seconds) {
   return fmt::format("{}d", seconds / 86400);
 }
 
-void Draw(std::span<const Column> columns, std::string* out) {
+void DrawColumns(std::span<const Column> columns, std::string* out) {
   for (int64_t row = kRows - 1; row >= 0; --row) {
     for (const Column& column : columns) {
       const int64_t above = column.height - row * static_cast<int64_t>(kHeights.size());
@@ -61,7 +61,7 @@ std::string DrawLatencies(std::string_view event, const LatencyHistory& history,
   }
   for (size_t begin = 0; begin < columns.size(); begin += kColumns) {
     if (begin != 0) out += '\n';
-    Draw(std::span(columns).subspan(begin, std::min(kColumns, columns.size() - begin)), &out);
+    DrawColumns(std::span(columns).subspan(begin, std::min(kColumns, columns.size() - begin)), &out);
   }
   return out;
 }

@@ -93,9 +93,9 @@ class Result {
   std::deque<std::string> texts_;
 };
 
-using Operation = void (Result::*)(const Sets&);
+using SetOperation = void (Result::*)(const Sets&);
 
-void Reply(Call& call, Operation operation) {
+void Reply(Call& call, SetOperation operation) {
   Sets sets;
   if (!FindSets(call, call.argv.subspan(1), &sets)) return;
   Result result;
@@ -104,7 +104,7 @@ void Reply(Call& call, Operation operation) {
   for (const std::string_view member : result.members()) call.reply->Bulk(member);
 }
 
-void Store(Call& call, Operation operation, std::string_view event) {
+void Store(Call& call, SetOperation operation, std::string_view event) {
   Sets sets;
   if (!FindSets(call, call.argv.subspan(2), &sets) || !MayLogNew(call)) return;
   Result result;

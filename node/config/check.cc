@@ -26,7 +26,7 @@ uint32_t Cores() {
   return 1;
 }
 
-absl::Status Refused(std::string_view why) { return absl::InvalidArgumentError(std::string(why)); }
+absl::Status BadConfig(std::string_view why) { return absl::InvalidArgumentError(std::string(why)); }
 
 // A name that stays inside `dir`.
 bool IsFileName(const std::string& name) {
@@ -42,10 +42,10 @@ absl::Status CheckAddresses(const Config& c) {
   for (const std::string& word : c.bind) {
     const std::string ip = word.starts_with('-') ? word.substr(1) : word;
     if (ip != "*" && ip != "::*" && !IsNumericAddress(ip)) {
-      return Refused(Cat("'bind ", word, "' is not a numeric address"));
+      return BadConfig(Cat("'bind ", word, "' is not a numeric address"));
     }
   }
-  if (c.bind.empty()) return Refused("'bind' names no address: clients could not connect");
+  if (c.bind.empty()) return BadConfig("'bind' names no address: clients could not connect");
   bus::AnnounceCommand announced{};
   announced.ip = c.cluster_announce_ip;
   announced.hostname = c.cluster_announce_hostname;
@@ -58,16 +58,16 @@ uint16_t ClientPort(const Config& c) { return c.port != 0 ? c.port : c.tls_port;
 
 absl::Status CheckPorts(const Config& c) {
   if (c.port == 0 && c.tls_port == 0) {
-    return Refused(
+    return BadConfig(
         "'port 0' without tls-port: there is no other way for a client to connect, as Unix sockets are not available "
         "yet");
   }
   if (c.port == c.tls_port) {
-    return Refused(
+    return BadConfig(
         Cat("'tls-port ", c.tls_port, "' is the port of the clients without TLS; choose another, or set 'port 0'"));
   }
   if (c.http_port != 0 && (c.http_port == c.port || c.http_port == c.tls_port)) {
-    return Refused(Cat("'http-port ", c.http_port, "' is a port of the clients; choose another"));
+    return BadConfig(Cat("'http-port ", c.http_port, "' is a port of the clients; choose another"));
   }
   return absl::OkStatus();
 }
@@ -75,43 +75,43 @@ absl::Status CheckPorts(const Config& c) {
 absl::Status CheckCluster(const Config& c) {
   if (!c.cluster_enabled) {
     if (c.storage_shards > 1) {
-      return Refused(Cat("'storage-shards ", c.storage_shards,
-                         "' with 'cluster-enabled no': a node outside a cluster has exactly one shard, so that "
-                         "every command is atomic; remove storage-shards or set it to 1"));
+      return BadConfig(Cat("'storage-shards ", c.storage_shards,
+                           "' with 'cluster-enabled no': a node outside a cluster has exactly one shard, so that "
+                           "every command is atomic; remove storage-shards or set it to 1"));
     }
     if (c.cluster_bootstrap) {
-      return Refused("'cluster-bootstrap yes' with 'cluster-enabled no': there are no slots to take; remove one");
+      return BadConfig("'cluster-bootstrap yes' with 'cluster-enabled no': there are no slots to take; remove one");
     }
     return absl::OkStatus();
   }
   if (!c.replicaof.empty()) {
-    return Refused(
+    return BadConfig(
         "'replicaof' with 'cluster-enabled yes': in a cluster a node becomes a replica by CLUSTER REPLICATE");
   }
   if (c.cluster_port == 0 && ClientPort(c) > 55535) {
-    return Refused(Cat(c.port != 0 ? "'port " : "'tls-port ", ClientPort(c),
-                       "' leaves no room for the cluster bus at port + 10000; lower it or set "
-                       "cluster-port"));
+    return BadConfig(Cat(c.port != 0 ? "'port " : "'tls-port ", ClientPort(c),
+                         "' leaves no room for the cluster bus at port + 10000; lower it or set "
+                         "cluster-port"));
   }
   if (c.http_port != 0 && BusPort(c) == c.http_port) {
-    return Refused(Cat("'http-port ", c.http_port, "' is the port of the cluster bus; choose another"));
+    return BadConfig(Cat("'http-port ", c.http_port, "' is the port of the cluster bus; choose another"));
   }
   if (BusPort(c) == c.port || BusPort(c) == c.tls_port) {
-    return Refused(Cat("'cluster-port ", c.cluster_port, "' is the port of the clients; choose another"));
+    return BadConfig(Cat("'cluster-port ", c.cluster_port, "' is the port of the clients; choose another"));
   }
   if (auto seeds = bus::ParseSeeds(c.cluster_seeds, BusPort(c)); !seeds.ok()) {
-    return Refused(Cat("cluster-seeds: ", std::string(seeds.status().message())));
+    return BadConfig(Cat("cluster-seeds: ", std::string(seeds.status().message())));
   }
   if (c.cluster_primaries > 0 && c.cluster_bootstrap) {
-    return Refused(
+    return BadConfig(
         "'cluster-primaries' with 'cluster-bootstrap yes': this node would take the slots of all; remove one");
   }
   if (c.cluster_primaries * (1 + c.cluster_replicas) > bus::kMaxFormed) {
-    return Refused(Cat("'cluster-primaries ", c.cluster_primaries, "' with 'cluster-replicas ", c.cluster_replicas,
-                       "': at most ", bus::kMaxFormed, " nodes form a cluster together; add others later"));
+    return BadConfig(Cat("'cluster-primaries ", c.cluster_primaries, "' with 'cluster-replicas ", c.cluster_replicas,
+                         "': at most ", bus::kMaxFormed, " nodes form a cluster together; add others later"));
   }
   if (!IsFileName(c.cluster_config_file)) {
-    return Refused("cluster-config-file must be a file name without a path; it lives in dir");
+    return BadConfig("cluster-config-file must be a file name without a path; it lives in dir");
   }
   return absl::OkStatus();
 }
@@ -131,10 +131,10 @@ storage::EvictionRule Config::eviction_rule() const {
 
 absl::Status CheckFolder(Config* config) {
   char path[PATH_MAX];
-  if (realpath(config->dir.c_str(), path) == nullptr) return Refused(strerror(errno));
+  if (realpath(config->dir.c_str(), path) == nullptr) return BadConfig(strerror(errno));
   struct stat info;
-  if (stat(path, &info) != 0 || !S_ISDIR(info.st_mode)) return Refused("not a folder");
-  if (access(path, R_OK | W_OK | X_OK) != 0) return Refused(strerror(errno));
+  if (stat(path, &info) != 0 || !S_ISDIR(info.st_mode)) return BadConfig("not a folder");
+  if (access(path, R_OK | W_OK | X_OK) != 0) return BadConfig(strerror(errno));
   config->dir = path;
   return absl::OkStatus();
 }
@@ -145,24 +145,24 @@ bool Allows(std::string_view who, std::string_view address) {
 
 absl::Status CheckCombinations(const Config& c) {
   if (c.write_commit == WriteCommit::kQuorum) {
-    return Refused(
+    return BadConfig(
         "'write-commit quorum' is not available: use 'write-commit replica', or 'write-commit disk', with "
         "'appendonly yes'");
   }
   if (c.write_commit == WriteCommit::kDisk && !c.appendonly) {
-    return Refused("'write-commit disk' with 'appendonly no': nothing would ever be durable; set 'appendonly yes'");
+    return BadConfig("'write-commit disk' with 'appendonly no': nothing would ever be durable; set 'appendonly yes'");
   }
   if (c.write_commit == WriteCommit::kReplica && !c.appendonly) {
-    return Refused("'write-commit replica' with 'appendonly no': replies wait for the log; set 'appendonly yes'");
+    return BadConfig("'write-commit replica' with 'appendonly no': replies wait for the log; set 'appendonly yes'");
   }
-  if (!IsFileName(c.dbfilename)) return Refused("dbfilename can't be a path, just a filename");
+  if (!IsFileName(c.dbfilename)) return BadConfig("dbfilename can't be a path, just a filename");
   if (absl::Status status = CheckPorts(c); !status.ok()) return status;
-  if (!IsFileName(c.appendfilename)) return Refused("appendfilename can't be a path, just a filename");
-  if (!IsFileName(c.appenddirname)) return Refused("appenddirname can't be a path, just a dirname");
+  if (!IsFileName(c.appendfilename)) return BadConfig("appendfilename can't be a path, just a filename");
+  if (!IsFileName(c.appenddirname)) return BadConfig("appenddirname can't be a path, just a dirname");
   if (absl::Status status = CheckAddresses(c); !status.ok()) return status;
   if (c.tls_replication && c.tls_port == 0 && c.tls_cert_file.empty() && c.tls_ca_cert_file.empty() &&
       c.tls_ca_cert_dir.empty()) {
-    return Refused("'tls-replication yes' without tls-ca-cert-file: the primary's certificate could not be checked");
+    return BadConfig("'tls-replication yes' without tls-ca-cert-file: the primary's certificate could not be checked");
   }
   return CheckCluster(c);
 }

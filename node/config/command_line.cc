@@ -45,7 +45,7 @@ std::deque<Flag>& Flags() {
   return *flags;
 }
 
-absl::Status Refused(std::string_view why) { return absl::InvalidArgumentError(Cat("command line: ", why)); }
+absl::Status BadArgument(std::string_view why) { return absl::InvalidArgumentError(Cat("command line: ", why)); }
 
 // What the words of argv say, by directive, before gflags holds it.
 struct Rewriter {
@@ -72,9 +72,9 @@ struct Rewriter {
   void Add(const std::string& name, const Words& values) {
     const Directive* const directive = FindDirective(name);
     if (directive == nullptr && !SameName(name, "include")) {
-      out->status = Refused(UnknownDirective(name));
+      out->status = BadArgument(UnknownDirective(name));
     } else if (values.empty()) {
-      out->status = Refused(Cat("'--", name, "' needs a value"));
+      out->status = BadArgument(Cat("'--", name, "' needs a value"));
     } else {
       std::string& text = lines[directive == nullptr ? "include" : std::string(directive->name)];
       Append(&text, text.empty() ? "" : "\n", JoinWords(values));
@@ -156,9 +156,9 @@ CommandLine ReadCommandLine(int argc, const char* const* argv) {
       out.file = word;  // skein-node --check-config file.conf
       ++i;
     } else {
-      out.status = Refused(Cat("'", word,
-                               "' is neither an option nor the value of one; a configuration file comes "
-                               "first"));
+      out.status = BadArgument(Cat("'", word,
+                                   "' is neither an option nor the value of one; a configuration file comes "
+                                   "first"));
     }
   }
   if (!out.status.ok()) return out;

@@ -12,7 +12,7 @@ using Type = Directive::Type;
 using Role = Directive::Role;
 using Words = std::vector<std::string>;
 
-absl::Status Refused(std::string_view why) { return absl::InvalidArgumentError(std::string(why)); }
+absl::Status BadValue(std::string_view why) { return absl::InvalidArgumentError(std::string(why)); }
 absl::Status NotToBeHad(const Directive& d) { return absl::FailedPreconditionError(std::string(d.why)); }
 
 // Checks the one word of a scalar directive and brings it to the form that CONFIG GET shows.
@@ -20,29 +20,29 @@ absl::StatusOr<std::string> Canonical(const Directive& d, const std::string& wor
   switch (d.type) {
     case Type::kBool: {
       const std::string lower = Lower(word);
-      if (lower != "yes" && lower != "no") return Refused("argument must be 'yes' or 'no'");
+      if (lower != "yes" && lower != "no") return BadValue("argument must be 'yes' or 'no'");
       return lower;
     }
     case Type::kInteger: {
       const std::optional<int64_t> number = ParseInteger(word);
-      if (!number) return Refused("argument couldn't be parsed into an integer");
+      if (!number) return BadValue("argument couldn't be parsed into an integer");
       if (*number < d.min || *number > d.max) {
-        return Refused(Cat("argument must be between ", d.min, " and ", d.max, " inclusive"));
+        return BadValue(Cat("argument must be between ", d.min, " and ", d.max, " inclusive"));
       }
       return Cat(*number);
     }
     case Type::kMemory: {
       const std::optional<uint64_t> bytes = ParseMemory(word);
-      if (!bytes) return Refused("argument must be a memory value");
+      if (!bytes) return BadValue("argument must be a memory value");
       if (*bytes < static_cast<uint64_t>(d.min) || *bytes > static_cast<uint64_t>(d.max)) {
-        return Refused(Cat("argument must be between ", d.min, " and ", d.max, " inclusive"));
+        return BadValue(Cat("argument must be between ", d.min, " and ", d.max, " inclusive"));
       }
       return Cat(*bytes);
     }
     case Type::kEnum: {
       const std::string lower = Lower(word);
       if (std::find(d.choices.begin(), d.choices.end(), lower) == d.choices.end()) {
-        return Refused(
+        return BadValue(
             Cat("argument(s) must be one of the following: ", Join({d.choices.begin(), d.choices.end()}, ", ")));
       }
       return lower;
@@ -53,7 +53,7 @@ absl::StatusOr<std::string> Canonical(const Directive& d, const std::string& wor
       break;
   }
   // A file name or an address with a zero byte would be cut where the operating system reads it.
-  if (word.find('\0') != std::string::npos) return Refused("argument contains a zero byte");
+  if (word.find('\0') != std::string::npos) return BadValue("argument contains a zero byte");
   return word;
 }
 
@@ -93,7 +93,7 @@ absl::Status ApplyList(const Directive& d, const Words& words, Config* config) {
 }
 
 absl::Status ApplyScalar(const Directive& d, const Words& words, Config* config) {
-  if (words.size() != 1) return Refused("wrong number of arguments");
+  if (words.size() != 1) return BadValue("wrong number of arguments");
   const absl::StatusOr<std::string> value = Canonical(d, words[0]);
   if (!value.ok()) return value.status();
   switch (d.role) {
@@ -167,7 +167,7 @@ std::string_view NearestDirective(std::string_view name) {
 }
 
 absl::Status ApplyDirective(const Directive& d, const Words& words, Config* config) {
-  if (words.empty()) return Refused("wrong number of arguments");
+  if (words.empty()) return BadValue("wrong number of arguments");
   if (d.type == Type::kCustom) return d.parse(words, config);
   if (d.type == Type::kWords) return ApplyList(d, words, config);
   return ApplyScalar(d, words, config);

@@ -9,7 +9,7 @@ namespace {
 using Type = Directive::Type;
 using Role = Directive::Role;
 
-struct Row {
+struct CompatRow {
   std::string_view name, alias, standard;
   Type type;
   int64_t min = 0, max = std::numeric_limits<int64_t>::max();
@@ -23,7 +23,7 @@ constexpr int64_t kAny = std::numeric_limits<int64_t>::min();
 struct Group {
   Role role;
   std::string_view why;
-  std::vector<Row> rows;
+  std::vector<CompatRow> rows;
 };
 
 std::vector<Group> ValueGroups() {
@@ -277,7 +277,7 @@ std::vector<Directive> CompatDirectives() {
   for (const auto& make :
        {ValueGroups, FileGroups, ReplicationGroups, SecurityGroups, ProcessGroups, FeatureGroups, ClusterGroups}) {
     for (const Group& group : make()) {
-      for (const Row& row : group.rows) {
+      for (const CompatRow& row : group.rows) {
         // A row that sets flags had to write bounds too; an integer never has 0..0.
         const int64_t max = row.max == 0 ? std::numeric_limits<int64_t>::max() : row.max;
         table.push_back({.name = row.name,

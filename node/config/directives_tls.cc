@@ -6,7 +6,7 @@ namespace skein::node {
 namespace {
 
 using Type = Directive::Type;
-constexpr int64_t kMaxInt = std::numeric_limits<int32_t>::max();
+constexpr int64_t kMaxTlsNumber = std::numeric_limits<int32_t>::max();
 
 Directive Row(std::string_view name, Type type, Directive::Field field, std::string_view help, uint32_t flags = 0) {
   return {.name = name, .type = type, .flags = flags, .field = field, .help = help};
@@ -52,9 +52,9 @@ std::vector<Directive> TlsDirectives() {
       Row("tls-prefer-server-ciphers", Type::kBool, &Config::tls_prefer_server_ciphers,
           "Choose ciphers by the server's order, not the client's."),
       Row("tls-session-caching", Type::kBool, &Config::tls_session_caching, "Let clients resume sessions."),
-      Number("tls-session-cache-size", &Config::tls_session_cache_size, 0, kMaxInt,
+      Number("tls-session-cache-size", &Config::tls_session_cache_size, 0, kMaxTlsNumber,
              "TLS 1.2 sessions remembered; 0: any number."),
-      Number("tls-session-cache-timeout", &Config::tls_session_cache_timeout, 0, kMaxInt,
+      Number("tls-session-cache-timeout", &Config::tls_session_cache_timeout, 0, kMaxTlsNumber,
              "Seconds for which a session can be resumed."),
       Number("tls-handshake-timeout", &Config::tls_handshake_timeout, 1, 3600,
              "Seconds that a client may take for its TLS handshake."),

@@ -27,7 +27,7 @@ namespace {
 constexpr int kIncludeDepth = 16;
 constexpr size_t kLargestFile = 16u << 20;
 
-absl::Status Refused(std::string_view where, std::string_view why) {
+absl::Status RefusedAt(std::string_view where, std::string_view why) {
   return absl::InvalidArgumentError(Cat(where, ": ", why));
 }
 
@@ -43,7 +43,7 @@ absl::StatusOr<std::string> ReadAll(std::istream& in, const std::string& name) {
     }
   }
   if (const absl::Status status = bus::CleanText(&text); !status.ok()) {
-    return Refused(name, std::string(status.message()));
+    return RefusedAt(name, std::string(status.message()));
   }
   return text;
 }
@@ -51,11 +51,11 @@ absl::StatusOr<std::string> ReadAll(std::istream& in, const std::string& name) {
 absl::Status LoadFile(const std::string& path, std::string_view where, int depth, Config* config) {
   struct stat info;
   if (stat(path.c_str(), &info) != 0) {
-    return Refused(where, Cat("can't open configuration file '", path, "': ", strerror(errno)));
+    return RefusedAt(where, Cat("can't open configuration file '", path, "': ", strerror(errno)));
   }
-  if (S_ISDIR(info.st_mode)) return Refused(where, Cat("configuration file '", path, "' is a folder"));
+  if (S_ISDIR(info.st_mode)) return RefusedAt(where, Cat("configuration file '", path, "' is a folder"));
   std::ifstream in(path, std::ios::binary);
-  if (!in) return Refused(where, Cat("can't open configuration file '", path, "': ", strerror(errno)));
+  if (!in) return RefusedAt(where, Cat("can't open configuration file '", path, "': ", strerror(errno)));
   const absl::StatusOr<std::string> text = ReadAll(in, path);
   if (!text.ok()) return text.status();
   return Load(*text, path, depth, config);
@@ -64,10 +64,10 @@ absl::Status LoadFile(const std::string& path, std::string_view where, int depth
 // `include pattern`: a pattern that matches nothing is nothing; a plain name must exist. Relative to the working
 // folder.
 absl::Status Include(const std::vector<std::string>& words, const std::string& where, int depth, Config* config) {
-  if (words.size() != 1) return Refused(where, "'include' takes one file name or pattern");
+  if (words.size() != 1) return RefusedAt(where, "'include' takes one file name or pattern");
   if (depth >= kIncludeDepth) {
-    return Refused(where, Cat("'include ", words[0], "' is nested deeper than ", kIncludeDepth,
-                              " files; does a file include itself?"));
+    return RefusedAt(where, Cat("'include ", words[0], "' is nested deeper than ", kIncludeDepth,
+                                " files; does a file include itself?"));
   }
   if (words[0].find_first_of("*?[") == std::string::npos) return LoadFile(words[0], where, depth + 1, config);
   glob_t found;
@@ -85,7 +85,7 @@ absl::Status Apply(const std::vector<std::string>& line, const std::string& wher
   const std::vector<std::string> words(line.begin() + 1, line.end());
   if (SameName(line[0], "include")) return Include(words, where, depth, config);
   const Directive* const directive = FindDirective(line[0]);
-  if (directive == nullptr) return Refused(where, UnknownDirective(line[0]));
+  if (directive == nullptr) return RefusedAt(where, UnknownDirective(line[0]));
   const absl::Status status = ApplyDirective(*directive, words, config);
   // The last word counts: what cannot be had is only refused if nothing behind it takes it back.
   const std::string name(directive->name);
@@ -94,7 +94,7 @@ absl::Status Apply(const std::vector<std::string>& line, const std::string& wher
   }
   if (status.ok()) return status;
   const std::string said = directive->Is(Directive::kSensitive) ? name : JoinWords(line);
-  absl::Status refusal = Refused(where, Cat("'", said, "': ", std::string(status.message())));
+  absl::Status refusal = RefusedAt(where, Cat("'", said, "': ", std::string(status.message())));
   if (!absl::IsFailedPrecondition(status)) return refusal;
   config->refusals.emplace_back(name, std::string(refusal.message()));
   return absl::OkStatus();
@@ -108,7 +108,7 @@ absl::Status Load(std::string_view text, const std::string& name, int depth, Con
     if (line.empty() || line[0] == '#') continue;
     const std::string where = Cat(name, ":", number);
     const auto words = ReadWords(line);
-    if (!words) return Refused(where, "unbalanced quotes in configuration line");
+    if (!words) return RefusedAt(where, "unbalanced quotes in configuration line");
     if (words->empty()) continue;
     if (absl::Status status = Apply(*words, where, depth, config); !status.ok()) return status;
   }

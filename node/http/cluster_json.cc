@@ -23,7 +23,7 @@ const char* StateOf(const bus::TopologyNode& node) {
 }
 
 // What is not known is left out.
-void Rate(Json* json, std::string_view key, double value) {
+void AddRate(Json* json, std::string_view key, double value) {
   if (value >= 0) json->Number(key, value);
 }
 
@@ -53,10 +53,10 @@ void Describe(const Told& told, Json* json) {
   json->Flag("cluster_ok", a.cluster_ok());
   json->Number("members", a.members());
   json->Number("linked", a.linked());
-  Rate(json, "commands", told.commands);
-  Rate(json, "bytes_in", told.bytes_in);
-  Rate(json, "bytes_out", told.bytes_out);
-  Rate(json, "cpu_percent", told.cpu < 0 ? -1 : told.cpu * 100);
+  AddRate(json, "commands", told.commands);
+  AddRate(json, "bytes_in", told.bytes_in);
+  AddRate(json, "bytes_out", told.bytes_out);
+  AddRate(json, "cpu_percent", told.cpu < 0 ? -1 : told.cpu * 100);
   json->End();
 }
 

@@ -8,7 +8,7 @@
 namespace skein::node::lua {
 namespace {
 
-constexpr int kMaxDepth = 2000;
+constexpr int kMaxReplyDepth = 2000;
 
 // Replaces the value on top by a table that has it under this name.
 void Wrap(lua_State* lua, const char* name) {
@@ -82,7 +82,7 @@ class ValueWriter {
 
  private:
   void Table(int depth) {
-    if (depth > kMaxDepth || lua_checkstack(lua_, 5) == 0) return reply_->Error("ERR reached lua stack limit");
+    if (depth > kMaxReplyDepth || lua_checkstack(lua_, 5) == 0) return reply_->Error("ERR reached lua stack limit");
     // One walk over a plain array costs less than asking for each name that makes a table something else.
     int count = 0;
     bool plain = true;

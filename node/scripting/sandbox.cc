@@ -55,7 +55,7 @@ int Load(lua_State* lua) {
 }
 
 // Errors of commands are tables; scripts that catch one have always been given its text.
-int Pcall(lua_State* lua) {
+int GuardedPcall(lua_State* lua) {
   const int results = CallGuarded(lua);
   if (lua_toboolean(lua, 1) != 0 || !lua_istable(lua, -1)) return results;
   lua_getfield(lua, -1, "err");
@@ -64,7 +64,7 @@ int Pcall(lua_State* lua) {
 }
 
 // Lua's own counts the results in an int.
-int Unpack(lua_State* lua) {
+int UnpackTable(lua_State* lua) {
   luaL_checktype(lua, 1, LUA_TTABLE);
   const int64_t first = luaL_optint(lua, 2, 1);
   const int64_t last = luaL_optint(lua, 3, static_cast<lua_Integer>(lua_objlen(lua, 1)));
@@ -170,8 +170,8 @@ void PushSandbox(lua_State* lua) {
   }
   SetFunction(lua, "load", Load);
   SetFunction(lua, "loadstring", LoadString);
-  SetFunction(lua, "unpack", Unpack);
-  Guard(lua, "pcall", Pcall);
+  SetFunction(lua, "unpack", UnpackTable);
+  Guard(lua, "pcall", GuardedPcall);
   TeachAboutViews(lua);
 
   const auto offer = [lua](const char* name) {

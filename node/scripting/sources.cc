@@ -8,7 +8,7 @@ namespace skein::node {
 namespace {
 
 // With its digest and its places in tables.
-size_t BytesOf(std::string_view source) { return source.size() + 256; }
+size_t SourceBytes(std::string_view source) { return source.size() + 256; }
 
 }  // namespace
 
@@ -20,7 +20,7 @@ std::shared_ptr<Script> ScriptSources::Find(std::string_view digest) const {
 
 std::shared_ptr<Script> ScriptSources::Add(std::string_view source, bool stays) {
   auto script = std::make_shared<Script>(Sha1Hex(source), source);
-  const size_t size = BytesOf(source);
+  const size_t size = SourceBytes(source);
   const std::lock_guard lock(mutex_);
   const bool full = stays && bytes() - passing_bytes_ + size > kMaxBytes;
   if (const auto found = by_digest_.find(script->digest); found != by_digest_.end()) {
@@ -45,8 +45,8 @@ void ScriptSources::Evict() {
   }
   Script& script = *passing_.front();
   script.dropped = true;
-  passing_bytes_ -= BytesOf(script.source);
-  bytes_ -= BytesOf(script.source);
+  passing_bytes_ -= SourceBytes(script.source);
+  bytes_ -= SourceBytes(script.source);
   by_digest_.erase(script.digest);
   passing_.pop_front();
   ++evicted_;
@@ -67,7 +67,7 @@ size_t ScriptSources::count() const {
 
 void LibrarySources::Set(const storage::Libraries& libraries) {
   size_t bytes = 0;
-  for (const auto& [name, source] : libraries) bytes += BytesOf(*source);
+  for (const auto& [name, source] : libraries) bytes += SourceBytes(*source);
   const std::lock_guard lock(mutex_);
   libraries_ = libraries;
   bytes_ = bytes;

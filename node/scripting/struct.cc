@@ -134,7 +134,7 @@ double NumberOf(const Field& field, uint64_t bits) {
   return static_cast<double>(static_cast<int64_t>(bits << unused) >> unused);
 }
 
-int Pack(lua_State* lua) {
+int PackStruct(lua_State* lua) {
   Format format(lua);
   lua_pushnil(lua);  // what the error calls an argument that is missing
   std::string out;
@@ -157,7 +157,7 @@ int Pack(lua_State* lua) {
   return 1;
 }
 
-int Unpack(lua_State* lua) {
+int UnpackStruct(lua_State* lua) {
   Format format(lua);
   const std::string_view data = CheckText(lua, 2);
   auto at = static_cast<size_t>(luaL_optinteger(lua, 3, 1));
@@ -209,8 +209,8 @@ int Size(lua_State* lua) {
 
 void PushStruct(lua_State* lua) {
   lua_newtable(lua);
-  SetFunction(lua, "pack", Pack);
-  SetFunction(lua, "unpack", Unpack);
+  SetFunction(lua, "pack", PackStruct);
+  SetFunction(lua, "unpack", UnpackStruct);
   SetFunction(lua, "size", Size);
 }
 

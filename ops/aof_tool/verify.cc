@@ -7,7 +7,7 @@
 namespace skein::ops {
 namespace {
 
-Json ShardJson(uint32_t shard, const ShardJudgement& judgement) {
+Json JudgementJson(uint32_t shard, const ShardJudgement& judgement) {
   Json json = Json::Object();
   json.Set("shard", shard).Set("ok", judgement.status.ok());
   if (!judgement.status.ok()) return json.Set("problem", Message(judgement.status));
@@ -25,7 +25,7 @@ Json ShardJson(uint32_t shard, const ShardJudgement& judgement) {
                                    .Set("reason", recovery.cut_reason));
 }
 
-std::string ShardText(uint32_t shard, const ShardJudgement& judgement) {
+std::string JudgementText(uint32_t shard, const ShardJudgement& judgement) {
   std::string text = "shard " + std::to_string(shard) + ": ";
   if (!judgement.status.ok()) return text + "refused: " + Message(judgement.status) + "\n";
   const storage::ShardRecovery& recovery = judgement.recovery;
@@ -52,7 +52,7 @@ int Verify(const Tool& tool, const Arguments& arguments) {
   }
   if (arguments.json()) {
     Json shards = Json::Array();
-    for (uint32_t shard = 0; shard < judgements.size(); ++shard) shards.Add(ShardJson(shard, judgements[shard]));
+    for (uint32_t shard = 0; shard < judgements.size(); ++shard) shards.Add(JudgementJson(shard, judgements[shard]));
     Json json = Json::Object();
     json.Set("folder", folder->path).Set("in_use", folder->in_use).Set("ok", problem.ok());
     json.Set("problem", problem.ok() ? Json::Null() : Json(Message(problem))).Set("shards", shards);
@@ -60,7 +60,7 @@ int Verify(const Tool& tool, const Arguments& arguments) {
     return ExitCode(problem);
   }
   for (uint32_t shard = 0; shard < judgements.size(); ++shard) {
-    tool.console->Out(ShardText(shard, judgements[shard]));
+    tool.console->Out(JudgementText(shard, judgements[shard]));
   }
   if (!folder->manifest.ok()) tool.console->Out(Message(problem) + "\n");
   tool.console->Out(folder->path + (problem.ok() ? ": ok\n" : ": a start would refuse this\n"));

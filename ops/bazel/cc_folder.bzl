@@ -1,7 +1,9 @@
 """The targets of a folder of C++ sources, found by file name."""
 
+load(":precompiled.bzl", "sanitizer_copts", "sanitizer_deps")
+
 # Fewer than join_sources.py puts into a unit, to leave room for sources that it must keep apart.
-_SOURCES_PER_OUTPUT = 12
+_SOURCES_PER_OUTPUT = 16
 _SPARE_OUTPUTS = 4
 
 def _joined_sources_impl(ctx):
@@ -31,7 +33,7 @@ def _joined(name, sources):
     _joined_sources(name = name + "_joined", srcs = sources)
     return [name + "_joined"]
 
-def joined_test(name, srcs, deps, slow = [], **others):
+def joined_test(name, srcs, deps, slow = [], copts = [], **others):
     """One GoogleTest binary.
 
     Args:
@@ -39,17 +41,27 @@ def joined_test(name, srcs, deps, slow = [], **others):
       srcs: the test sources.
       deps: as for cc_test.
       slow: patterns of the cases that run only with --config=slow.
+      copts: as for cc_test.
       **others: as for cc_test.
     """
     native.cc_test(
         name = name,
         srcs = _joined(name, srcs),
         args = ["--gtest_filter=-" + ":".join(slow)] if slow else [],
-        deps = deps + ["//:allocator", "@sys//:gtest_main"],
+        copts = copts + sanitizer_copts(),
+        deps = deps + ["//:allocator", "@sys//:gtest_main"] + sanitizer_deps(),
         **others
     )
 
-def cc_folder(name, deps = [], generated = [], exclude = [], test_support = [], test_deps = [], **test_options):
+def cc_folder(
+        name,
+        deps = [],
+        generated = [],
+        exclude = [],
+        hot = False,
+        test_support = [],
+        test_deps = [],
+        **test_options):
     """Declares these targets:
 
     NAME             the library, compiled as a few joined units
@@ -63,6 +75,7 @@ def cc_folder(name, deps = [], generated = [], exclude = [], test_support = [], 
       deps: of the library.
       generated: generated files that the library includes.
       exclude: files that belong to other targets.
+      hot: tests spend their time in this code, so sanitizer builds optimise it. That doubles its compile time.
       test_support: further files that only tests use.
       test_deps: of tests, test support, fuzzers and benchmarks.
       **test_options: as for joined_test. Tests tagged "threads" also run under ThreadSanitizer.
@@ -79,14 +92,16 @@ def cc_folder(name, deps = [], generated = [], exclude = [], test_support = [], 
         name = name,
         srcs = _joined(name, native.glob(["*.cc"], exclude = others)) + generated,
         hdrs = headers,
-        deps = deps,
+        copts = sanitizer_copts(hot),
+        deps = deps + sanitizer_deps(hot),
     )
     native.cc_library(
         name = "testing",
         testonly = True,
         srcs = _joined("testing", [file for file in support if file.endswith(".cc")]),
         hdrs = [file for file in support if file.endswith(".h")],
-        deps = [name, "//tests:sanitized", "@sys//:gmock"] + test_deps,
+        copts = sanitizer_copts(),
+        deps = [name, "//tests:sanitized", "@sys//:gmock"] + test_deps + sanitizer_deps(),
     )
     if tests:
         joined_test(name = "tests", srcs = tests, deps = [":testing"], **test_options)
@@ -95,6 +110,7 @@ def cc_folder(name, deps = [], generated = [], exclude = [], test_support = [], 
             name = source[:-len(".cc")],
             testonly = True,
             srcs = [source],
+            copts = sanitizer_copts(),
             linkopts = ["-fsanitize=fuzzer"],
             tags = ["fuzz", "manual"],
             deps = [":testing"],

@@ -11,12 +11,12 @@ import dataclasses
 import pathlib
 import re
 
-SOURCES_PER_UNIT = 16
+SOURCES_PER_UNIT = 28
 
 # These patterns rely on the layout that clang-format gives. A definition that they miss can cause a compiler error,
-# which is fixed by renaming it.
+# which is fixed by renaming it. Aliases are left out, because C++ allows an identical one to be repeated.
 UNNAMED_NAMESPACE = re.compile(r"^namespace \{\n.*?^\}  // namespace$", re.DOTALL | re.MULTILINE)
-TYPE = re.compile(r"(?:class|struct|union|enum class|enum) (\w+)|using (\w+) =")
+TYPE = re.compile(r"(?:class|struct|union|enum class|enum) (\w+)")
 FUNCTION_OR_VARIABLE = re.compile(r"(?!using |template |static_assert|namespace )[\w\[].*?[ *&](\w+)(?: =|[(\[{;])")
 
 
@@ -31,7 +31,7 @@ def local_names(text: str) -> set[str]:
     """The names that a source defines in unnamed namespaces."""
     lines = "\n".join(UNNAMED_NAMESPACE.findall(text)).splitlines()
     matches = (TYPE.match(line) or FUNCTION_OR_VARIABLE.match(line) for line in lines)
-    return {name for match in matches if match for name in match.groups() if name}
+    return {match[1] for match in matches if match}
 
 
 def isolate(source: str, text: str) -> str:

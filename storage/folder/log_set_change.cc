@@ -18,7 +18,7 @@
 namespace skein::storage {
 namespace {
 
-uint64_t RandomSalt() {
+uint64_t NewLogSalt() {
   const Reign random = NewReign(0, 0);
   uint64_t salt = 0;
   for (size_t i = 0; i < 8; ++i) salt = salt << 8 | random.id[i];
@@ -65,7 +65,7 @@ absl::StatusOr<std::shared_ptr<LogSet::NewIncr>> LogSet::MakeIncr(uint32_t shard
   header.shard = shard;
   header.shard_count = shard_count();
   header.sequence = store_->NextSequence(shard);
-  header.salt = RandomSalt();
+  header.salt = NewLogSalt();
   header.created = WallClock();
   // As far as it is certain to be in the file's head in the end: it only gets longer.
   header.history = HistoryUpTo(shard, logs_[shard]->written());

@@ -28,7 +28,7 @@ absl::Status Refused(const std::string& where, std::string_view why) {
                                        "; move the file away to start without its data" + SeeRunbook("from-redis"));
 }
 
-absl::Status Damaged(std::string_view what) {
+absl::Status DamagedAof(std::string_view what) {
   return absl::DataLossError(std::string(what) +
                              "; repair the file with redis-check-aof --fix, or put back an intact copy" +
                              SeeRunbook("from-redis"));
@@ -56,13 +56,13 @@ absl::Status AofRunner::Run(File* file, const std::string& path, uint64_t offset
     tell(kProgressStep);
   }
   tell(0);
-  if (absl::IsDataLoss(found.status())) return Damaged(std::string(found.status().message()));
+  if (absl::IsDataLoss(found.status())) return DamagedAof(std::string(found.status().message()));
   if (!found.ok()) return found.status();
   const bool truncated = *found == RespAof::Found::kTruncated;
   if (!truncated && !in_transaction_) return absl::OkStatus();
   const std::string what = truncated ? "a command ends before its end" : "a transaction has no end";
   const uint64_t from = in_transaction_ ? transaction_offset_ : reader.offset();
-  if (!last) return Damaged(At(path, from) + ": " + what + ", but other files follow this one");
+  if (!last) return DamagedAof(At(path, from) + ": " + what + ", but other files follow this one");
   if (!options_.load_truncated) {
     return absl::FailedPreconditionError(At(path, from) + ": " + what +
                                          ": not left out, because aof-load-truncated is no; set it to yes, or run "
@@ -78,13 +78,13 @@ absl::Status AofRunner::Run(File* file, const std::string& path, uint64_t offset
 absl::Status AofRunner::Take(const std::string& path, uint64_t offset, UnixMillis annotated,
                              const std::vector<std::string_view>& argv) {
   if (IsWord(argv[0], "MULTI")) {
-    if (in_transaction_) return Damaged(At(path, offset) + ": MULTI inside a transaction");
+    if (in_transaction_) return DamagedAof(At(path, offset) + ": MULTI inside a transaction");
     in_transaction_ = true;
     transaction_offset_ = offset;
     return absl::OkStatus();
   }
   if (IsWord(argv[0], "EXEC")) {
-    if (!in_transaction_) return Damaged(At(path, offset) + ": EXEC without MULTI");
+    if (!in_transaction_) return DamagedAof(At(path, offset) + ": EXEC without MULTI");
     in_transaction_ = false;
     std::vector<std::string_view> views;
     for (const Queued& queued : queued_) {
@@ -95,7 +95,7 @@ absl::Status AofRunner::Take(const std::string& path, uint64_t offset, UnixMilli
     return absl::OkStatus();
   }
   if (!in_transaction_) return RunOne(path, offset, annotated, argv);
-  if (queued_.size() == kMaxQueued) return Damaged(At(path, offset) + ": a transaction of too many commands");
+  if (queued_.size() == kMaxQueued) return DamagedAof(At(path, offset) + ": a transaction of too many commands");
   queued_.push_back({offset, {argv.begin(), argv.end()}});
   return absl::OkStatus();
 }
@@ -105,7 +105,7 @@ absl::Status AofRunner::RunOne(const std::string& path, uint64_t offset, UnixMil
   if (IsWord(argv[0], "SELECT")) {
     int64_t db;
     if (argv.size() != 2 || !ParseCanonicalInteger(argv[1], &db) || db < 0) {
-      return Damaged(At(path, offset) + ": malformed SELECT");
+      return DamagedAof(At(path, offset) + ": malformed SELECT");
     }
     if (absl::Status status = CheckImportDatabase(options_, static_cast<uint64_t>(db)); !status.ok()) {
       return Refused(At(path, offset), std::string(status.message()));

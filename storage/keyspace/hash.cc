@@ -13,17 +13,17 @@ namespace skein::storage {
 namespace {
 
 // What may be called "listpack" stays packed up to here, and what may not up to a leaf of a tree.
-constexpr size_t kMostPacked = 60000;
-constexpr size_t kMostPackedTable = 1016;
+constexpr size_t kMostPackedHash = 60000;
+constexpr size_t kMostPackedHashTable = 1016;
 
 // Leaves that are freed in a tenth of a millisecond.
-constexpr size_t kStepLeaves = 512;
+constexpr size_t kHashStepLeaves = 512;
 
 // Trees know times to the second.
 constexpr UnixMillis kSecond = 1000;
 
 // For a packed hash that needs `room` bytes in an entry with `around` others: all that the allocation has.
-size_t WholeRoom(size_t room, size_t around) {
+size_t WholeHashRoom(size_t room, size_t around) {
   return std::min(AllocationSize(around + room) - around, PackedPairs::kMostRoom);
 }
 
@@ -90,12 +90,12 @@ Entry* HashOps::New(std::string_view key, UnixMillis expire_at, uint32_t access,
                     std::span<const std::string_view> words, ValueType type) {
   const size_t each = type == ValueType::kHash ? 2 : 1;
   size_t bytes = 0;
-  for (size_t i = 0; i + each <= words.size() && bytes <= kMostPackedTable; i += each) {
+  for (size_t i = 0; i + each <= words.size() && bytes <= kMostPackedHashTable; i += each) {
     bytes += PackedPairs::SizeOf({words[i], each == 2 ? words[i + 1] : std::string_view(), kNoExpiry});
   }
   size_t room = PackedPairs::RoomFor(words.size() / each, bytes);
-  if (words.empty() || room > kMostPackedTable) room = PackedPairs::RoomFor(1, 0);
-  room = WholeRoom(room, EntryOps::SizeOf(key.size(), expire_at != kNoExpiry, 0));
+  if (words.empty() || room > kMostPackedHashTable) room = PackedPairs::RoomFor(1, 0);
+  room = WholeHashRoom(room, EntryOps::SizeOf(key.size(), expire_at != kNoExpiry, 0));
   Entry* const entry = EntryOps::New(key, expire_at, access, type, Entry::kFormPacked, room);
   PackedPairs::Make(Value(entry), room);
   return entry;
@@ -103,7 +103,7 @@ Entry* HashOps::New(std::string_view key, UnixMillis expire_at, uint32_t access,
 
 Entry* HashOps::Resize(Entry* entry, size_t room) {
   const std::string_view key = entry->key();
-  const size_t all = WholeRoom(room, EntryOps::SizeOf(key.size(), entry->has_expiry(), 0));
+  const size_t all = WholeHashRoom(room, EntryOps::SizeOf(key.size(), entry->has_expiry(), 0));
   Entry* const fresh = EntryOps::New(key, entry->expire_at(), entry->access(), entry->type(), entry->form(), all);
   const PackedPairs pairs(Value(entry));
   PackedPairs::Make(Value(fresh), all).Take(pairs, 0, pairs.size());
@@ -147,7 +147,7 @@ Entry* HashOps::MakeRoom(Entry* entry, uint32_t count, size_t bytes, const HashL
   const PackedPairs pairs(Value(entry));
   const size_t wanted = PackedPairs::RoomFor(pairs.size() + 1, pairs.LiveBytes() + bytes);
   const bool packed = entry->form() == Entry::kFormPacked && count <= limits.fields;
-  return wanted <= (packed ? kMostPacked : kMostPackedTable) ? Resize(entry, wanted) : ToTree(entry);
+  return wanted <= (packed ? kMostPackedHash : kMostPackedHashTable) ? Resize(entry, wanted) : ToTree(entry);
 }
 
 HashTree* HashOps::OwnTree(Entry* entry) {
@@ -198,7 +198,7 @@ Entry* HashOps::ApplyLimits(Entry* entry, const HashLimits& limits) {
   }
   if (within) return entry;
   EntryOps::SetForm(entry, Entry::kFormPackedTable);
-  return pairs.room() > kMostPackedTable ? ToTree(entry) : entry;
+  return pairs.room() > kMostPackedHashTable ? ToTree(entry) : entry;
 }
 
 // ---- The row -------------------------------------------------------------------------------------------------------
@@ -234,7 +234,7 @@ const ValueTypeRow HashOps::kRow = {
         },
     .drop_some =
         [](const Entry& entry) {
-          if (HashTree* const tree = TreeOf(entry)) return HashTree::DropSome(tree, kStepLeaves);
+          if (HashTree* const tree = TreeOf(entry)) return HashTree::DropSome(tree, kHashStepLeaves);
           PackedPairs(Value(&entry)).DropOutside();
           return false;
         },

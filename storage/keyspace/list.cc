@@ -14,10 +14,10 @@ namespace skein::storage {
 namespace {
 
 // What takes more stands in a tree, whose leaves have this room; what has shrunk to a quarter comes back.
-constexpr size_t kMostPacked = 1016;
+constexpr size_t kMostPackedList = 1016;
 
 // Leaves that are freed in a tenth of a millisecond.
-constexpr size_t kStepLeaves = 512;
+constexpr size_t kListStepLeaves = 512;
 
 // Of a listpack, around its elements.
 constexpr uint64_t kListpackHead = 7;
@@ -118,12 +118,12 @@ Entry* ListOps::NewTree(const Entry* like, ListTree* tree) {
 Entry* ListOps::New(std::string_view key, UnixMillis expire_at, uint32_t access,
                     std::span<const std::string_view> elements) {
   size_t bytes = 0;
-  for (size_t i = 0; i < elements.size() && bytes <= kMostPacked; ++i) {
+  for (size_t i = 0; i < elements.size() && bytes <= kMostPackedList; ++i) {
     bytes += PackedElements::SizeOf(ListElement::Of(elements[i]));
   }
   // What is for a tree begins small.
   const size_t room = PackedElements::RoomFor(bytes);
-  return NewPacked(key, expire_at, access, room <= kMostPacked ? room : PackedElements::RoomFor(0));
+  return NewPacked(key, expire_at, access, room <= kMostPackedList ? room : PackedElements::RoomFor(0));
 }
 
 ListTree* ListOps::OwnTree(Entry* entry) {
@@ -137,7 +137,7 @@ Entry* ListOps::MakeRoom(Entry* entry, size_t bytes) {
   const PackedElements elements(Value(entry));
   const size_t wanted = PackedElements::RoomFor(elements.bytes() + bytes);
   Entry* fresh;
-  if (wanted <= kMostPacked) {
+  if (wanted <= kMostPackedList) {
     fresh = NewPacked(entry->key(), entry->expire_at(), entry->access(), wanted);
     PackedElements(Value(fresh)).Take(elements, 0, elements.size());
   } else {
@@ -153,7 +153,7 @@ Entry* ListOps::Compact(Entry* entry) {
   ListTree* const tree = TreeOf(*entry);
   if (tree != nullptr && !tree->InOnePiece(&elements)) return entry;
   const size_t wanted = PackedElements::RoomFor(elements.bytes());
-  if (tree != nullptr ? wanted > kMostPacked / 4 : wanted * 2 >= elements.room()) return entry;
+  if (tree != nullptr ? wanted > kMostPackedList / 4 : wanted * 2 >= elements.room()) return entry;
   Entry* const fresh = NewPacked(entry->key(), entry->expire_at(), entry->access(), wanted);
   PackedElements(Value(fresh)).Take(elements, 0, elements.size());
   SetListpack(fresh, IsListpack(*entry));
@@ -285,7 +285,7 @@ const ValueTypeRow ListOps::kRow = {
         },
     .drop_some =
         [](const Entry& entry) {
-          if (ListTree* const tree = TreeOf(entry)) return ListTree::DropSome(tree, kStepLeaves);
+          if (ListTree* const tree = TreeOf(entry)) return ListTree::DropSome(tree, kListStepLeaves);
           PackedElements(Value(&entry)).DropOutside();
           return false;
         },

@@ -18,7 +18,7 @@ constexpr size_t kMostVarint = 10;
 // Entries up to this size are put together on the stack.
 constexpr size_t kMostOnStack = 1024;
 // Leaves that are freed in a tenth of a millisecond.
-constexpr size_t kStepLeaves = 512;
+constexpr size_t kStreamStepLeaves = 512;
 
 char* PutVarint(char* at, uint64_t number) {
   for (; number >= 0x80; number >>= 7) *at++ = static_cast<char>(number | 0x80);
@@ -194,7 +194,7 @@ const ValueTypeRow StreamOps::kRow = {
     .outside_bytes = [](const Entry& entry) { return HeadOf(entry).entries->bytes(); },
     .share = [](const Entry& entry) { HeadOf(entry).entries->Share(); },
     .drop = [](const Entry& entry) { ListTree::Drop(HeadOf(entry).entries); },
-    .drop_some = [](const Entry& entry) { return ListTree::DropSome(HeadOf(entry).entries, kStepLeaves); },
+    .drop_some = [](const Entry& entry) { return ListTree::DropSome(HeadOf(entry).entries, kStreamStepLeaves); },
     // Nothing is given up early, because the RDB writer walks a stream twice. Adding and trimming copy only its ends.
     .read_once = [](Entry*) {},
     .apply_limits = [](Entry* entry, const ValueLimits&) { return entry; },

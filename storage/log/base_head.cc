@@ -17,7 +17,7 @@ constexpr uint32_t kAll = 15;
 constexpr uint32_t kReignSeen = 16;
 
 template <typename T>
-bool ParseNumber(std::string_view text, T* value) {
+bool ParseField(std::string_view text, T* value) {
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), *value);
   return error == std::errc() && end == text.data() + text.size() && std::to_string(*value) == text;
 }
@@ -30,8 +30,8 @@ bool ParseReign(std::string_view text, Reign* reign) {
   const auto id = ParseReignId(text.substr(0, first));
   if (!id.has_value()) return false;
   reign->id = *id;
-  return ParseNumber(text.substr(first + 1, second - first - 1), &reign->epoch) &&
-         ParseNumber(text.substr(second + 1), &reign->first_lsn);
+  return ParseField(text.substr(first + 1, second - first - 1), &reign->epoch) &&
+         ParseField(text.substr(second + 1), &reign->first_lsn);
 }
 
 }  // namespace
@@ -54,7 +54,7 @@ absl::Status BaseHeadReader::OnAux(std::string_view name, std::string_view value
   const auto once = [&](uint32_t bit, auto* number) -> absl::Status {
     if ((seen_ & bit) != 0) return absl::DataLossError("auxiliary field " + std::string(name) + ": stands twice");
     seen_ |= bit;
-    return ParseNumber(value, number) ? absl::OkStatus() : malformed();
+    return ParseField(value, number) ? absl::OkStatus() : malformed();
   };
   if (name == kShard) return once(1, &head_.shard);
   if (name == kShards) return once(2, &head_.shard_count);

@@ -14,8 +14,8 @@ namespace {
 // Room for records that is kept.
 constexpr size_t kKeep = size_t{1} << 20;
 // How far ahead of the record that is being written its successors' memory is fetched.
-constexpr size_t kFetchAhead = 256;
-constexpr size_t kCacheLine = 64;
+constexpr size_t kPrefetchBytes = 256;
+constexpr size_t kLineBytes = 64;
 
 }  // namespace
 
@@ -27,7 +27,7 @@ void MemoryLog::AppendEffect(uint32_t db, uint16_t slot, const LoggedEffect& eff
   DCHECK(!follows_);
   if (record_ == nullptr) {
     MakeRoom(kRecordHeaderSize + EffectBound(effect));
-    for (size_t line = 0; line < 2; ++line) __builtin_prefetch(record_ + kFetchAhead + line * kCacheLine, /*rw=*/1);
+    for (size_t line = 0; line < 2; ++line) __builtin_prefetch(record_ + kPrefetchBytes + line * kLineBytes, /*rw=*/1);
     record_size_ = kRecordHeaderSize;
     record_db_ = current_db_ = db;
     record_slot_ = slot;

@@ -80,7 +80,7 @@ bool ReadValkeyPairs(RdbReader* reader, HashBuilder* hash) {
 }
 
 // A packed list of fields and values; where `timed`, with the time behind them, 0 for none.
-bool ReadPacked(PackedList::Kind kind, bool timed, RdbReader* reader, HashBuilder* hash) {
+bool ReadPackedHash(PackedList::Kind kind, bool timed, RdbReader* reader, HashBuilder* hash) {
   std::string storage;
   std::string_view bytes;
   if (!reader->String(&storage, &bytes)) return false;
@@ -113,13 +113,13 @@ EntryPtr ReadHash(uint8_t form, bool valkey, RdbReader* reader) {
       read = ReadPairs(/*timed=*/false, first, reader, &hash);
       break;
     case rdb::kTypeHashZipmap:
-      read = ReadPacked(PackedList::Kind::kZipmap, /*timed=*/false, reader, &hash);
+      read = ReadPackedHash(PackedList::Kind::kZipmap, /*timed=*/false, reader, &hash);
       break;
     case rdb::kTypeHashZiplist:
-      read = ReadPacked(PackedList::Kind::kZiplist, /*timed=*/false, reader, &hash);
+      read = ReadPackedHash(PackedList::Kind::kZiplist, /*timed=*/false, reader, &hash);
       break;
     case rdb::kTypeHashListpack:
-      read = ReadPacked(PackedList::Kind::kListpack, /*timed=*/false, reader, &hash);
+      read = ReadPackedHash(PackedList::Kind::kListpack, /*timed=*/false, reader, &hash);
       break;
     case rdb::kTypeHashTimedPreGa:
       read = valkey ? ReadValkeyPairs(reader, &hash) : ReadPairs(/*timed=*/true, first, reader, &hash);
@@ -129,10 +129,10 @@ EntryPtr ReadHash(uint8_t form, bool valkey, RdbReader* reader) {
              ReadPairs(/*timed=*/true, first, reader, &hash);
       break;
     case rdb::kTypeHashListpackTimed:
-      read = reader->Little(&first) && ReadPacked(PackedList::Kind::kListpack, /*timed=*/true, reader, &hash);
+      read = reader->Little(&first) && ReadPackedHash(PackedList::Kind::kListpack, /*timed=*/true, reader, &hash);
       break;
     case rdb::kTypeHashListpackTimedPreGa:
-      read = ReadPacked(PackedList::Kind::kListpack, /*timed=*/true, reader, &hash);
+      read = ReadPackedHash(PackedList::Kind::kListpack, /*timed=*/true, reader, &hash);
       break;
     default:
       break;

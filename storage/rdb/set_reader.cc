@@ -30,7 +30,7 @@ class SetBuilder {
   EntryPtr entry_;
 };
 
-bool ReadMembers(RdbReader* reader, SetBuilder* set) {
+bool ReadSetMembers(RdbReader* reader, SetBuilder* set) {
   uint64_t count;
   if (!reader->Length(&count)) return false;
   std::string storage;
@@ -40,7 +40,7 @@ bool ReadMembers(RdbReader* reader, SetBuilder* set) {
   return true;
 }
 
-bool ReadPacked(RdbReader* reader, SetBuilder* set) {
+bool ReadPackedSet(RdbReader* reader, SetBuilder* set) {
   std::string storage;
   std::string_view bytes;
   if (!reader->String(&storage, &bytes)) return false;
@@ -83,13 +83,13 @@ EntryPtr ReadSet(uint8_t form, RdbReader* reader) {
   bool read = false;
   switch (form) {
     case rdb::kTypeSet:
-      read = ReadMembers(reader, &set);
+      read = ReadSetMembers(reader, &set);
       break;
     case rdb::kTypeSetIntset:
       read = ReadIntegers(reader, &set);
       break;
     case rdb::kTypeSetListpack:
-      read = ReadPacked(reader, &set);
+      read = ReadPackedSet(reader, &set);
       break;
     default:
       break;

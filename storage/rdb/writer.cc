@@ -16,7 +16,7 @@ constexpr size_t kCompressFrom = 21;
 // A compressed string has to save this much, as in Redis.
 constexpr size_t kLeastSaving = 4;
 // What a string needs around its bytes: kind, and two lengths at most.
-constexpr size_t kMaxHead = 19;
+constexpr size_t kMaxStringHead = 19;
 
 // Writes a number's one decimal form as a number of 8, 16 or 32 bits; null if the text is no such number.
 char* PutIfInteger(char* at, std::string_view text) {
@@ -46,7 +46,7 @@ char* PutLength(char* at, uint64_t n) {
 }
 
 void RdbWriter::Length(uint64_t n) {
-  char bytes[kMaxHead];
+  char bytes[kMaxStringHead];
   out_->append(bytes, static_cast<size_t>(PutLength(bytes, n) - bytes));
 }
 
@@ -62,7 +62,7 @@ void RdbWriter::Part(std::string_view bytes) {
 
 void RdbWriter::String(std::string_view text, CompressionLuck* luck) {
   if (stopped_) return;
-  char head[kMaxHead];
+  char head[kMaxStringHead];
   if (const char* end = PutIfInteger(head, text)) {
     out_->append(head, static_cast<size_t>(end - head));
     return;

@@ -15,9 +15,9 @@ namespace {
 
 // Leaves have up to this room, so that with its head one takes a kilobyte. A leaf that holds less than a third of that
 // is joined with a neighbour, if the two then leave a quarter free.
-constexpr size_t kLeafRoom = 1016;
-constexpr size_t kJoinBelow = kLeafRoom / 3;
-constexpr size_t kJoinUpTo = kLeafRoom * 3 / 4;
+constexpr size_t kHashLeafRoom = 1016;
+constexpr size_t kHashJoinBelow = kHashLeafRoom / 3;
+constexpr size_t kHashJoinUpTo = kHashLeafRoom * 3 / 4;
 // How often a leaf that shrinks is looked at: measuring its pairs takes as long as deleting one.
 constexpr uint32_t kSettleEvery = 4;
 
@@ -315,7 +315,7 @@ void HashTree::MakeRoom(const Path& path, size_t bytes) {
   };
   absl::InlinedVector<Placed, 256> placed;
   uint32_t half = 0;  // how many stay, in the order of hashes
-  if (wanted > kLeafRoom && count > 1) {
+  if (wanted > kHashLeafRoom && count > 1) {
     for (uint32_t i = 0; i < count; ++i) placed.push_back({OrderOf(HashKey(pairs.At(i).field)), i});
     std::sort(placed.begin(), placed.end(), [](const Placed& a, const Placed& b) { return a.order < b.order; });
     size_t left = 0;
@@ -417,14 +417,14 @@ void HashTree::Settle(const Path& path) {
   }
   const size_t live = pairs.LiveBytes();
   const size_t wanted = PackedPairs::RoomFor(pairs.size(), live);
-  if (wanted < kJoinBelow && path.depth > 0 && path.nodes[path.depth - 1]->count > 1) {
+  if (wanted < kHashJoinBelow && path.depth > 0 && path.nodes[path.depth - 1]->count > 1) {
     Inner* const parent = path.nodes[path.depth - 1];
     const uint32_t at = path.indexes[path.depth - 1];
     const uint32_t beside = at + 1u < parent->count ? at + 1 : at - 1;
     auto* const neighbour = static_cast<Leaf*>(parent->children[beside].node);
     const PackedPairs others = neighbour->piece();
     const size_t together = PackedPairs::RoomFor(pairs.size() + others.size(), live + others.LiveBytes());
-    if (together <= kJoinUpTo) {
+    if (together <= kHashJoinUpTo) {
       Leaf* const joined = Nodes::NewLeaf(together);
       joined->piece().Take(pairs, 0, pairs.size());
       joined->piece().Take(others, 0, others.size());
@@ -437,7 +437,7 @@ void HashTree::Settle(const Path& path) {
       return JoinInner(path, path.depth);
     }
   }
-  if (pairs.room() - wanted > pairs.room() / 3 && pairs.room() > kJoinBelow) {
+  if (pairs.room() - wanted > pairs.room() / 3 && pairs.room() > kHashJoinBelow) {
     Leaf* const smaller = Nodes::NewLeaf(wanted);
     smaller->piece().Take(pairs, 0, pairs.size());
     bytes_ += Nodes::BytesOf(smaller) - Nodes::BytesOf(leaf);

@@ -13,8 +13,8 @@ namespace {
 
 // Leaves have up to this room, so that with its head one takes a kilobyte. One that is filled to less than a third is
 // joined with a neighbour, if the two then leave a quarter free.
-constexpr size_t kLeafRoom = 1016;
-constexpr size_t kJoinUpTo = kLeafRoom * 3 / 4;
+constexpr size_t kListLeafRoom = 1016;
+constexpr size_t kListJoinUpTo = kListLeafRoom * 3 / 4;
 constexpr size_t kSmallestRoom = 120;
 
 }  // namespace
@@ -215,9 +215,9 @@ void ListTree::Insert(uint64_t index, const ListElement& element) {
     PackedElements piece = path.leaf->piece();
     if (piece.Insert(path.place + (behind ? 1 : 0), element)) return Add(path, SumOf(element));
     const size_t bytes = PackedElements::SizeOf(element);
-    if ((index == 0 || index == size()) && PackedElements::RoomFor(piece.bytes() + bytes) > kLeafRoom) {
+    if ((index == 0 || index == size()) && PackedElements::RoomFor(piece.bytes() + bytes) > kListLeafRoom) {
       // A list that grows at an end has full leaves behind it. The last one of a small list is small.
-      const uint64_t room = std::clamp<uint64_t>(sum_.memory / 8, kSmallestRoom, kLeafRoom);
+      const uint64_t room = std::clamp<uint64_t>(sum_.memory / 8, kSmallestRoom, kListLeafRoom);
       Leaf* const leaf = Nodes::NewLeaf(std::max<size_t>(room, PackedElements::RoomFor(bytes)));
       leaf->piece().Insert(0, element);
       return InsertBeside(path, path.depth, behind, leaf);
@@ -255,7 +255,7 @@ void ListTree::MakeRoom(const Path& path, size_t bytes) {
   const PackedElements piece = leaf->piece();
   const uint32_t count = piece.size();
   const size_t wanted = PackedElements::RoomFor(piece.bytes() + bytes);
-  if (wanted <= kLeafRoom || count < 2) {
+  if (wanted <= kListLeafRoom || count < 2) {
     Leaf* const larger = Nodes::NewLeaf(wanted);
     larger->piece().Take(piece, 0, count);
     *PlaceOf(path, path.depth) = larger;
@@ -335,14 +335,14 @@ void ListTree::Settle(const Path& path) {
     return SettleInner(path, path.depth - 1);
   }
   if (wanted >= piece.room() * 2 / 3 || piece.room() <= kSmallestRoom) return;
-  if (wanted < kLeafRoom / 3 && path.depth > 0 && path.nodes[path.depth - 1]->count > 1) {
+  if (wanted < kListLeafRoom / 3 && path.depth > 0 && path.nodes[path.depth - 1]->count > 1) {
     Inner* const parent = path.nodes[path.depth - 1];
     const uint32_t at = path.indexes[path.depth - 1];
     const uint32_t left = at + 1u < parent->count ? at : at - 1;
     const PackedElements first = static_cast<Leaf*>(parent->children[left].node)->piece();
     const PackedElements second = static_cast<Leaf*>(parent->children[left + 1].node)->piece();
     const size_t together = PackedElements::RoomFor(first.bytes() + second.bytes());
-    if (together <= kJoinUpTo) {
+    if (together <= kListJoinUpTo) {
       Leaf* const joined = Nodes::NewLeaf(together);
       joined->piece().Take(first, 0, first.size());
       joined->piece().Take(second, 0, second.size());

@@ -13,19 +13,19 @@ namespace skein::storage {
 namespace {
 
 // Longer texts stand outside: they would leave a leaf no room for others.
-constexpr size_t kMostInside = 256;
+constexpr size_t kMostInsideElement = 256;
 constexpr size_t kMostShort = 63;  // texts whose length stands in the first byte
 constexpr size_t kMostBack = 127;  // lengths that take one byte behind an element
 
 // A text in an allocation of its own. Never changed; who drops the last share frees it.
-struct Outside {
+struct OutsideElement {
   std::atomic<uint32_t> owners;
   uint32_t size;
   char bytes[];
 
-  static size_t Allocated(size_t size) { return AllocationSize(sizeof(Outside) + size); }
-  static Outside* At(const char* element) {
-    Outside* outside;
+  static size_t Allocated(size_t size) { return AllocationSize(sizeof(OutsideElement) + size); }
+  static OutsideElement* At(const char* element) {
+    OutsideElement* outside;
     std::memcpy(static_cast<void*>(&outside), element + 1, sizeof(void*));
     return outside;
   }
@@ -73,13 +73,13 @@ size_t PackedElements::SizeOf(const ListElement& element) {
   if (element.is_number()) return NumberSize(element.number()) + 1;
   const size_t size = element.text().size();
   if (size <= kMostShort) return 2 + size;
-  if (size > kMostInside) return 1 + sizeof(void*) + 1;
+  if (size > kMostInsideElement) return 1 + sizeof(void*) + 1;
   return 2 + size + (2 + size <= kMostBack ? 1 : 2);
 }
 
 size_t PackedElements::ListpackSizeOf(const ListElement& element) {
   const size_t text = element.text().size();
-  if (element.is_number() || text <= kMostInside) return SizeOf(element);
+  if (element.is_number() || text <= kMostInsideElement) return SizeOf(element);
   size_t size = (text < 4096 ? 2 : 5) + text;
   for (size_t rest = size; rest > 0; rest >>= 7) ++size;
   return size;
@@ -118,7 +118,7 @@ ListElement PackedElements::ReadOther(const char* at) {
       return ListElement::Of(Load<int64_t>(at + 1));
     default: {
       DCHECK_EQ(head, kApart);
-      const Outside* const outside = Outside::At(at);
+      const OutsideElement* const outside = OutsideElement::At(at);
       return ListElement(std::string_view(outside->bytes, outside->size));
     }
   }
@@ -147,9 +147,9 @@ void PackedElements::Write(const ListElement& element, char* at) {
     at[1 + text.size()] = static_cast<char>(1 + text.size());
     return;
   }
-  if (text.size() > kMostInside) {
+  if (text.size() > kMostInsideElement) {
     CHECK_LE(text.size(), UINT32_MAX) << "an element of a list is too long";
-    auto* const outside = new (Allocate(sizeof(Outside) + text.size())) Outside;
+    auto* const outside = new (Allocate(sizeof(OutsideElement) + text.size())) OutsideElement;
     outside->owners.store(1, std::memory_order_relaxed);
     outside->size = static_cast<uint32_t>(text.size());
     std::memcpy(outside->bytes, text.data(), text.size());
@@ -169,7 +169,7 @@ void PackedElements::Write(const ListElement& element, char* at) {
 
 void PackedElements::Drop(const char* at) {
   if (static_cast<uint8_t>(*at) != kApart) return;
-  Outside* const outside = Outside::At(at);
+  OutsideElement* const outside = OutsideElement::At(at);
   if (outside->owners.fetch_sub(1, std::memory_order_acq_rel) == 1) std::free(outside);
 }
 
@@ -289,7 +289,7 @@ uint32_t PackedElements::Middle() const {
 
 size_t PackedElements::BytesOutside(const ListElement& element) {
   const size_t size = element.text().size();
-  return size <= kMostInside ? 0 : Outside::Allocated(size);
+  return size <= kMostInsideElement ? 0 : OutsideElement::Allocated(size);
 }
 
 size_t PackedElements::OutsideBytes() const {
@@ -316,7 +316,7 @@ void PackedElements::ShareOutside() const {
   if (!has_outside()) return;
   const char* const end = at_ + Get(kEndAt);
   for (const char* at = at_ + Get(kBeginAt); at != end; at = Next(at)) {
-    if (static_cast<uint8_t>(*at) == kApart) Outside::At(at)->owners.fetch_add(1, std::memory_order_relaxed);
+    if (static_cast<uint8_t>(*at) == kApart) OutsideElement::At(at)->owners.fetch_add(1, std::memory_order_relaxed);
   }
 }
 
