@@ -29,6 +29,7 @@ def fill(build: package_files.Build, tree: pathlib.Path) -> None:
     package_files.copy_licences(packages, tree / "libraries")
     versions = package_files.output("dpkg-query", "--show", "--showformat=${Package} ${Version}\\n", *sorted(packages))
     (tree / "libraries" / "VERSIONS").write_text(versions, encoding="utf-8")
+    (tree / "VERSION").write_text("%s commit %s\n" % (build.version, build.commit), encoding="utf-8")
     package_manual.write(build, tree / "man")
     package_files.write_runbooks(tree)
     shutil.copy(SOURCES / "skein.conf", tree)

@@ -16,8 +16,8 @@ SOURCES = bazel.ROOT / "deploy" / "package"
 def changelog(build: package_files.Build) -> str:
     control = (SOURCES / "debian" / "control").read_text(encoding="utf-8")
     maintainer = next(line.split(": ", 1)[1] for line in control.splitlines() if line.startswith("Maintainer: "))
-    return ("skein (%s) unstable; urgency=medium\n\n  * Skein %s.\n\n -- %s  %s\n"
-            % (build.version, build.version, maintainer, email.utils.format_datetime(build.date())))
+    return ("skein (%s) unstable; urgency=medium\n\n  * Skein %s, commit %s.\n\n -- %s  %s\n"
+            % (build.version, build.version, build.commit, maintainer, email.utils.format_datetime(build.date())))
 
 
 def make(build: package_files.Build, out: pathlib.Path) -> pathlib.Path:
@@ -32,6 +32,8 @@ def make(build: package_files.Build, out: pathlib.Path) -> pathlib.Path:
         package_manual.write(build, tree / "man")
         package_files.write_runbooks(tree)
         (tree / "debian" / "changelog").write_text(changelog(build), encoding="utf-8")
+        with open(tree / "debian" / "control", "a", encoding="utf-8") as control:  # It ends with the description.
+            control.write(" .\n Built from commit %s.\n" % build.commit)
         environment = dict(bazel.environment(), LC_ALL="C.UTF-8", DEB_RULES_REQUIRES_ROOT="no",
                            SOURCE_DATE_EPOCH=str(build.time))
         # Folders and files must not get the caller's modes.

@@ -60,6 +60,7 @@ class Build:
 
     programs: dict[str, pathlib.Path]
     version: str
+    commit: str  # as skein-node --version shows it
     time: int  # seconds since 1970 that everything in the packages is dated
 
     def date(self) -> datetime.datetime:
@@ -118,7 +119,7 @@ def find_build(binaries: pathlib.Path | None, version: str | None) -> Build:
         raise Refused("%s says that it is '%s', and node/version.h that it is %s: build it anew, or say with "
                       "--package-version what the packages are called"
                       % (programs["skein-node"], " ".join(said[:2]), source_version()))
-    return Build(programs, version or source_version(), source_time())
+    return Build(programs, version or source_version(), said[-1], source_time())
 
 
 def architecture() -> str:

@@ -290,6 +290,11 @@ def test_the_service_under_systemd(system: pathlib.Path) -> None:
         enter("systemctl", "is-active", "skein", code=3)
 
 
+def test_the_debian_package_names_its_commit(binaries: pathlib.Path, packages: dict[str, pathlib.Path]) -> None:
+    commit = run(binaries / "skein-node", "--version").split()[-1]
+    assert "commit %s." % commit in run("dpkg-deb", "--field", packages["deb"], "Description")
+
+
 def test_the_archive_needs_no_library_of_the_system(clean: pathlib.Path, packages: dict[str, pathlib.Path],
                                                     tmp_path: pathlib.Path) -> None:
     root, port = tmp_path / "system", ports.reserve()
@@ -298,6 +303,8 @@ def test_the_archive_needs_no_library_of_the_system(clean: pathlib.Path, package
         run("tar", "-C", root / "opt", "-xf", packages["archive"])
         home = next((root / "opt").iterdir())
         assert home.name == packages["archive"].name.removesuffix(".tar.gz")
+        said = run(home / "bin" / "skein-node", "--version").split()
+        assert (home / "VERSION").read_text().split() == [said[1], "commit", said[-1]]
         start = ["/opt/%s/bin/skein-node" % home.name, "--port", str(port), "--bind", "127.0.0.1", "--dir", "/srv",
                  "--cluster-enabled", "no", "--appendonly", "yes"]
         node = subprocess.Popen(["chroot", str(root), *start], env=IN_ROOT, stdin=subprocess.DEVNULL)

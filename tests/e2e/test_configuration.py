@@ -95,7 +95,20 @@ def test_help_and_version(tmp_path):
     for name in ("--port", "--client-loops", "--storage-shards", "--appendfsync", "--cluster-bootstrap",
                  "--check-config", "--write-commit"):
         assert name in done.stdout, name
-    assert re.search(r"\d+\.\d+", harness.run([harness.BINARY, "--version"], cwd=tmp_path).stdout)
+
+
+@skein_only
+@pytest.mark.core
+def test_one_version_is_shown_everywhere(single: harness.Node) -> None:
+    shown = re.fullmatch(r"skein-node (\S+) .* commit ([0-9a-f]{8})(-dirty)?\n",
+                         harness.run([harness.BINARY, "--version"]).stdout)
+    assert shown
+    version, info = shown[1], single.info("server")
+    assert (info["skein_version"], info["redis_git_sha1"]) == (version, shown[2])
+    for page, pattern in (("deploy/helm/skein/Chart.yaml", r'^(?:version|appVersion): "?([^"\n]+)'),
+                          ("deploy/kubernetes/skein.yaml", r'(?:kubernetes.io/version: "|image: "skein:)([^"]+)'),
+                          ("CHANGELOG.md", r"\A[^#]*#[^#]*## (\S+)")):
+        assert set(re.findall(pattern, (harness.ROOT / page).read_text(encoding="utf-8"), re.M)) == {version}, page
 
 
 def data_set(make_node, shards=2):
