@@ -129,7 +129,8 @@ def test_default_settings_survive_a_fan_out(node: harness.Node, connect: Callabl
     shown = "cmd=" + wait.split()[0].lower()
     assert process.wait_until(lambda: node.call("CLIENT", "LIST").decode().count(shown) == 100, 30)
     leave_little_memory(node)
-    node.call(*wake.split(), VALUE * 7)
+    with contextlib.suppress(ConnectionError):  # The sender is as large as a receiver, so it may be evicted too.
+        node.call(*wake.split(), VALUE * 7)
     assert process.wait_until(lambda: node.info()["evicted_clients"] != "0", 30)
 
 

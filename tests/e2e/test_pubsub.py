@@ -9,12 +9,11 @@ import time
 import pytest
 
 import harness
+import launcher
 import process
 import resp
 from conftest import skein_only
 from test_replication_cluster import replicate
-
-REDIS = "redis-server"
 
 # What one client says and hears, all of it: (words to send, replies to read).
 CONVERSATION = (
@@ -70,18 +69,8 @@ def speak(port, version):
 @pytest.mark.parametrize("version", [2, 3])
 def test_says_what_redis_says(make_node, tmp_path, version):
     node = make_node(cluster_enabled="no").start()
-    port = harness.free_port()
-    with subprocess.Popen([REDIS, "--port", str(port), "--save", "", "--dir", str(tmp_path)],
-                          stdout=subprocess.DEVNULL) as redis:
-        try:
-            def serves():
-                with contextlib.suppress(OSError):
-                    return resp.Client(port).call("PING") == b"PONG"
-                return False
-            assert process.wait_until(serves, 10)
-            expected, ours = speak(port, version), speak(node.port, version)
-        finally:
-            redis.terminate()
+    with launcher.Server("redis-server", tmp_path / "redis") as peer:
+        expected, ours = speak(peer.port, version), speak(node.port, version)
     assert ours == expected
 
 
@@ -260,7 +249,6 @@ def test_what_waits_for_a_silent_subscriber_is_bounded(make_node):
 def test_keyspace_notifications_are_those_of_redis(make_node, tmp_path):
     """The same commands, the same events in the same order."""
     node = make_node(cluster_enabled="no").start()
-    port = harness.free_port()
     commands = [("SET", "a", 1), ("INCR", "a"), ("APPEND", "a", "x"), ("EXPIRE", "a", 100), ("PERSIST", "a"),
                 ("RENAME", "a", "b"), ("SETRANGE", "b", 1, "y"), ("COPY", "b", "c"), ("DEL", "b", "c"),
                 ("SET", "d", 1, "PX", 1), ("GETDEL", "e"), ("MSET", "f", 1, "g", 2), ("FLUSHALL",)]
@@ -286,17 +274,8 @@ def test_keyspace_notifications_are_those_of_redis(make_node, tmp_path):
                 events.append(writer.call("CONFIG", "GET", "notify-keyspace-events")[1])
             return events
 
-    with subprocess.Popen([REDIS, "--port", str(port), "--save", "", "--dir", str(tmp_path)],
-                          stdout=subprocess.DEVNULL) as redis:
-        try:
-            def serves():
-                with contextlib.suppress(OSError):
-                    return resp.Client(port).call("PING") == b"PONG"
-                return False
-            assert process.wait_until(serves, 10)
-            expected = heard(port)
-        finally:
-            redis.terminate()
+    with launcher.Server("redis-server", tmp_path / "redis") as peer:
+        expected = heard(peer.port)
     assert heard(node.port) == expected
 
 

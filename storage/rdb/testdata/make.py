@@ -9,16 +9,13 @@ run.
 """
 import pathlib
 import struct
-import subprocess
 import sys
 import tempfile
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parents[2] / "ops" / "lib"))
 
-import ports  # noqa: E402
-import process  # noqa: E402
-import resp  # noqa: E402
+import launcher  # noqa: E402
 
 
 # ---- By hand: the format, written a second time ------------------------------------------------------------------------
@@ -136,26 +133,16 @@ def by_hand():
 # ---- redis-server ------------------------------------------------------------------------------------------------------
 
 class Server:
-    def __init__(self, *words):
+    def __init__(self, **directives):
         self.folder = tempfile.TemporaryDirectory()
-        port = next(p for p in range(17100, 17999) if ports.is_free(p))
-        self.process = subprocess.Popen(
-            ["redis-server", "--port", str(port), "--bind", "127.0.0.1", "--dir", self.folder.name, "--save", "", *words],
-            stdout=subprocess.DEVNULL)
-        def connected():
-            try:
-                self.client = resp.Client(port)
-                return True
-            except OSError:
-                return self.process.poll() is not None
-        process.wait_until(connected, 10)
+        self.server = launcher.Server("redis-server", self.folder.name, **directives)
 
     def __enter__(self):
+        self.client = self.server.__enter__().client()
         return self
 
     def __exit__(self, *_):
-        self.process.terminate()
-        self.process.wait()
+        self.server.clean_up()
         self.folder.cleanup()
 
     def call(self, *words):
@@ -188,11 +175,11 @@ def by_redis():
         server.save("strings-7.0.rdb")
         server.call("CONFIG", "SET", "rdbcompression", "no")
         server.save("uncompressed-7.0.rdb")
-    with Server("--rdbchecksum", "no") as server:
+    with Server(rdbchecksum="no") as server:
         strings(server)
         server.save("unchecked-7.0.rdb")
     for policy, name in (("allkeys-lru", "lru"), ("allkeys-lfu", "lfu")):
-        with Server("--maxmemory-policy", policy) as server:
+        with Server(maxmemory_policy=policy) as server:
             server.call("SET", "k", "v")
             payload = server.call("DUMP", "k")
             server.call("RESTORE", "idle" if name == "lru" else "freq", "0", payload,
@@ -206,7 +193,7 @@ def by_redis():
         with Server() as server:
             server.call("SADD", "cart:7", *members)
             server.save("%s-7.0.rdb" % name)
-    with Server("--list-max-listpack-size", "3") as server:
+    with Server(list_max_listpack_size="3") as server:
         server.call("RPUSH", "cart:7", "a", "5", "b" * 30, "c", "d", "e" * 9000, "f")
         server.save("list-7.0.rdb")
     for name, member in (("zset-listpack", "a"), ("zset", "a" * 100)):
