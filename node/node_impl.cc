@@ -111,7 +111,6 @@ void NodeImpl::BeginServing() {
 }
 
 void NodeImpl::TakeData(std::unique_ptr<storage::DataSet>* data) {
-  const std::lock_guard lock(swap_mutex_);
   data_.swap(*data);
   data_->GoOnFrom(**data);
   const uint32_t count = data_->shard_count();

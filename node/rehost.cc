@@ -94,7 +94,10 @@ bool NodeImpl::Together(std::function<bool(LoopImpl&)> ready, const std::functio
   }
   std::unique_lock lock(meeting->mutex);
   meeting->changed.wait(lock, [&] { return meeting->here == loops; });
-  const bool changed = meeting->ready && change();
+  const bool all_ready = meeting->ready;
+  lock.unlock();  // `change` may take a lock that it keeps
+  const bool changed = all_ready && change();
+  lock.lock();
   meeting->word = changed ? Word::kGoOn : Word::kAsBefore;
   meeting->changed.notify_all();
   if (changed) meeting->changed.wait(lock, [&] { return meeting->done == loops; });
@@ -102,9 +105,12 @@ bool NodeImpl::Together(std::function<bool(LoopImpl&)> ready, const std::functio
 }
 
 bool NodeImpl::ExchangeData(std::unique_ptr<storage::DataSet>* data) {
+  // Held until every loop has its new shards, because the bus thread reads their positions from the loops.
+  std::unique_lock swapping(swap_mutex_, std::defer_lock);
   return Together([](LoopImpl& loop) { return loop.LeaveShards(); },
                   [&] {
                     if (gathers()) return false;
+                    swapping.lock();
                     TakeData(data);
                     return true;
                   },
