@@ -41,6 +41,7 @@ PowerCounts = collections.namedtuple("PowerCounts", "rounds acknowledged lost re
 
 
 SHORT_ROUNDS, SHORT_POWER_ROUNDS, SHORT_SECONDS = 3, 40, 0.5
+LONGER_ROUNDS = (1, 2, 4, 8)  # seconds; on a busy machine every kill may come before the first rewrite
 WORKERS = 2  # of kill points
 
 
@@ -63,6 +64,9 @@ def run_cell(cell, options, seed, keep):
         try:
             for _ in range(options.rounds):
                 run.round(run.chance.uniform(0.05, options.seconds))
+            for seconds in LONGER_ROUNDS:
+                if cell.rewrite and not run.rewrites:
+                    run.round(seconds)
             if cell.rewrite and not run.rewrites:
                 raise Failure("no rewrite began: %s" % (run.refusals[:1] or "no reply"))
         except (Failure, Wrong, OSError, resp.Error, AssertionError) as error:

@@ -165,12 +165,12 @@ def test_L15_a_full_disk_refuses_writes_until_there_is_room(make_node, tmpfs, po
 @pytest.mark.parametrize("errno, reason", ((EIO, "Input/output error"), (EROFS, "Read-only file system")))
 def test_L15_writes_that_fail_are_refused_until_they_work(make_node, disk, policy, errno, reason):
     node = make_node(disk.data, policy, disk.environment()).ready()
-    refused_and_back(node, Ledger(), keys(), lambda: disk.set("pwritev fail %d" % errno), disk.says, reason)
+    refused_and_back(node, Ledger(), keys(), lambda: disk.set("pwritev fail %d" % errno), disk.set, reason)
 
 
 def test_L15_a_disk_that_can_neither_write_nor_truncate(make_node, disk):
     node = make_node(disk.data, "always", disk.environment()).ready()
-    refused_and_back(node, Ledger(), keys(), lambda: disk.set("pwritev fail 5", "ftruncate fail 5"), disk.says,
+    refused_and_back(node, Ledger(), keys(), lambda: disk.set("pwritev fail 5", "ftruncate fail 5"), disk.set,
                      "Input/output error")
 
 
