@@ -37,13 +37,19 @@ def run(stage: str, folders: list[str], markers: str, variables: dict[str, str] 
     return counts
 
 
+def core_files() -> list[str]:
+    """The files that have core tests. Every worker would need seconds to import the others."""
+    return [str(path.relative_to(bazel.ROOT)) for folder in FOLDERS
+            for path in sorted((bazel.ROOT / folder).glob("test_*.py")) if b"mark.core" in path.read_bytes()]
+
+
 def core() -> bazel.Counts:
-    return run("core", FOLDERS, "core")
+    return run("core", core_files(), "core")
 
 
 def sanitized_core(config: str) -> bazel.Counts:
     node, = bazel.programs(bazel.sanitizer_options(config), PROGRAMS["SKEIN_NODE"])
-    return run("core-" + config, FOLDERS, "core and not unsanitized",
+    return run("core-" + config, core_files(), "core and not unsanitized",
                {"SKEIN_NODE": str(node), "SKEIN_SANITIZER": SANITIZERS[config], "SKEIN_LOOPS": "4"})
 
 

@@ -50,6 +50,7 @@ def test_bee_queue(nodes: list[Node]) -> None:
         "health": {"waiting": 0, "active": 0, "succeeded": 302, "failed": 1, "delayed": 0, "newestJob": 304}}
 
 
+@pytest.mark.core
 def test_redlock(nodes: list[Node]) -> None:
     assert drivers.run("js/redlock.js", nodes) == {
         "counters": [15] * 6, "whileHeld": "LockError", "extended": True, "staleUnlock": "LockError", "locksLeft": 0}

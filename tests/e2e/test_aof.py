@@ -59,6 +59,7 @@ def examples(command):
     return [line.strip() for line in text.stdout.split("Examples:\n")[1].splitlines() if line.strip()]
 
 
+@pytest.mark.core
 def test_L46_examples_of_the_help_work(folder, tmp_path):
     ran = []
     assert set(commands()) >= {"inspect", "verify", "repair", "dump"}

@@ -47,6 +47,7 @@ def halfway(trio: list[harness.Node]) -> Iterator[None]:
     replica.process.send_signal(signal.SIGCONT)
 
 
+@pytest.mark.core
 def test_keys_of_every_type_move_and_stay(trio: list[harness.Node]) -> None:
     source, target, replica = trio
     source.call("SET", "key-long" + TAG, b"x" * (20 << 20))
@@ -109,6 +110,7 @@ def test_what_is_refused(cluster: list[harness.Node]) -> None:
     assert (jobs(cluster[0]), cluster[0].call("CLUSTER", "MIGRATION", "CANCEL", "ALL")) == ([], 0)
 
 
+@pytest.mark.core
 def test_halfway_the_source_alone_has_the_keys(trio: list[harness.Node]) -> None:
     source, target, _ = trio
     fill(source, range(10), 100)

@@ -62,6 +62,7 @@ def test_they_are_served_in_the_order_in_which_they_came(node):
     assert node.info("clients")["total_blocking_keys"] == node.info("clients")["blocked_clients"] == "0"
 
 
+@pytest.mark.core
 def test_what_one_moves_wakes_the_next(node):
     with clients(node, 3) as (mover, taker, other):
         wait(node, taker, "BLMPOP", 0, 2, "{t}to", "{t}none", "RIGHT", "COUNT", 5)
@@ -75,6 +76,7 @@ def test_what_one_moves_wakes_the_next(node):
         assert node.call("DBSIZE") == 0
 
 
+@pytest.mark.core
 def test_only_what_is_left_by_a_transaction_is_there(node):
     with clients(node, 2) as (waiting, other):
         wait(node, waiting, "BRPOP", "{t}a", 0)
@@ -149,6 +151,7 @@ def test_while_writes_are_paused_they_wait_on(node):
         assert writer.reply() == 1 and waiting.reply() == [b"{t}a", b"1"]
 
 
+@pytest.mark.core
 def test_a_slot_that_goes_away_takes_them_along(make_cluster):
     nodes = make_cluster(2, client_loops=2, storage_shards=2)
     key = next("k%d" % i for i in range(99999) if harness.key_slot("k%d" % i) < 100)
@@ -184,6 +187,7 @@ def test_a_replica_serves_nobody_and_has_what_is_left(make_node):
     assert held(primary) == ([b"y"], [b"x"], [b"n"])
 
 
+@pytest.mark.core
 def test_many_wait_at_once(make_node):
     node = make_node(cluster_enabled="no", client_loops=2).start()
     with clients(node, 1000) as waiting:

@@ -65,6 +65,7 @@ def newest_incrs(node):
         yield files[-1]
 
 
+@pytest.mark.core
 def test_a_lost_tail_is_fetched_from_the_replica(pair):
     primary, replica = pair
     write(primary, 500, "kept", durable=(1, 1))

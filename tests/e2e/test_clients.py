@@ -2,6 +2,7 @@
 
 import json
 
+import pytest
 import redis
 from redis.cluster import ClusterNode, RedisCluster
 
@@ -33,6 +34,7 @@ def keys_held(cluster, prefix):
     return held
 
 
+@pytest.mark.core
 def test_python_redis(cluster):
     client = RedisCluster(startup_nodes=[ClusterNode("127.0.0.1", node.port) for node in cluster])
     for first in range(0, COUNT, 500):
@@ -75,6 +77,7 @@ def test_python_redis_without_a_cluster_client(single):
     client.close()
 
 
+@pytest.mark.core
 def test_ioredis(cluster):
     result = with_node("ioredis.js", cluster)
     assert result["good"] == COUNT

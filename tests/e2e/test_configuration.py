@@ -171,6 +171,7 @@ def test_L13_a_missing_log_file_is_refused(make_node):
     assert node.call("DBSIZE") == 200
 
 
+@pytest.mark.core
 def test_a_flipped_bit_in_the_middle_of_a_log_is_refused(make_node):
     """Damage before the last durable mark is not a torn tail: nothing is cut silently."""
     node = data_set(make_node)
@@ -184,6 +185,7 @@ def test_a_flipped_bit_in_the_middle_of_a_log_is_refused(make_node):
     assert file.read_bytes() == bytes(data)
 
 
+@pytest.mark.core
 def test_a_torn_tail_is_cut_and_reported(make_node):
     node = data_set(make_node, 1)
     file = max((node.folder / "appendonlydir").glob("shard-0/incr.*.aof"), key=lambda path: path.stat().st_size)
@@ -224,6 +226,7 @@ def test_a_busy_port_is_named(make_node):
     assert first.call("PING") == b"PONG"
 
 
+@pytest.mark.core
 def test_two_nodes_on_one_folder_are_refused(make_node):
     first = make_node("shared", appendonly="yes").start()
     second = make_node("shared", appendonly="yes")
@@ -236,6 +239,7 @@ def test_two_nodes_on_one_folder_are_refused(make_node):
     second.start()
 
 
+@pytest.mark.core
 def test_config_set_get_and_rewrite(make_node):
     node = make_node(cluster_bootstrap="yes")
     file = node.folder / "skein.conf"

@@ -186,6 +186,7 @@ def test_L05_no_policy_lets_a_dying_process_take_what_it_acknowledged(make_node,
                                                                               written[number])
 
 
+@pytest.mark.core
 def test_L05_every_node_of_a_cluster_is_killed_and_comes_back(make_cluster):
     nodes = make_cluster(3, appendonly="yes", appendfsync="always", client_loops=2, storage_shards=2)
     ids, slots = [node.node_id() for node in nodes], harness.slots_by_node(nodes[0])
@@ -209,6 +210,7 @@ def test_L05_every_node_of_a_cluster_is_killed_and_comes_back(make_cluster):
 
 @pytest.mark.parametrize("way", ("SIGTERM", "SHUTDOWN"))
 @pytest.mark.parametrize("shards", (1, 4))
+@pytest.mark.core
 def test_L21_a_clean_end_loses_nothing_and_exits_with_0(make_node, way, shards):
     node = make_node(cluster_bootstrap="yes", appendonly="yes", appendfsync="no", client_loops=2,
                      storage_shards=shards).start()
@@ -257,6 +259,7 @@ def test_L07_a_write_is_in_its_owners_log_and_nowhere_else(make_node):
             assert holders == [harness.key_slot(key) % shards], key
 
 
+@pytest.mark.core
 def test_expiry_goes_on_across_a_restart(make_node):
     node = make_node(cluster_bootstrap="yes", appendonly="yes", appendfsync="always").start()
     with node.client() as client:

@@ -11,6 +11,7 @@ import resp
 NODE_TIMEOUT = 1.0
 
 
+@pytest.mark.core
 def test_one_of_three_killed_and_back(make_cluster):
     nodes = make_cluster(3, appendonly="yes", appendfsync="always", cluster_node_timeout=int(NODE_TIMEOUT * 1000))
     harness.await_voters(nodes)

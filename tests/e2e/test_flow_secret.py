@@ -75,6 +75,7 @@ def test_a_challenge_is_for_one_connection_and_one_answer(make_node):
     assert replication(primary)["connected_slaves"] == "0"
 
 
+@pytest.mark.core
 def test_in_a_cluster_bus_and_flows_share_the_secret(make_node):
     options = {"client_loops": 2, "storage_shards": 3, "appendonly": "yes", "cluster_secret": SECRET}
     primary = make_node(cluster_bootstrap="yes", **options).start()

@@ -59,6 +59,7 @@ def test_through_a_kill_a_reshard_and_to_redis(make_node, tmp_path):
 
 
 @pytest.mark.parametrize("appendonly", ["yes", "no"])
+@pytest.mark.core
 def test_from_the_files_of_redis(make_node, appendonly):
     node = make_node(**{**CLUSTER, "appendonly": appendonly})
     with launcher.Server("redis-server", node.folder, appendonly=appendonly) as server, server.client() as client:
@@ -90,6 +91,7 @@ def test_a_replica_has_those_of_its_primary_alone(make_alone):
     assert callable_in(replica) == {"last"}
 
 
+@pytest.mark.core
 def test_a_replica_that_takes_over_other_shards_takes_them_too(make_node):
     primary, replica = make_node(**CLUSTER, storage_shards=3).start(), make_node(appendonly="yes").start()
     primary.await_state("ok")

@@ -47,6 +47,7 @@ def node(make_node: Callable[..., harness.Node]) -> Iterator[harness.Node]:
     yield make_node(http_port=harness.free_port(), cluster_bootstrap="yes", client_loops=2, storage_shards=2).start()
 
 
+@pytest.mark.core
 def test_probes_of_a_node_that_serves(node: harness.Node) -> None:
     port = node.directives["http_port"]
     assert get(port, "/livez") == (200, "text/plain; charset=utf-8", "ok\n")
@@ -84,6 +85,7 @@ def test_a_node_that_loads_is_alive_but_not_ready(held: Callable[..., Held]) -> 
     assert process.wait_until(lambda: get(port, "/readyz")[0] == 200, 20)
 
 
+@pytest.mark.core
 def test_metrics_say_what_info_says(node: harness.Node) -> None:
     port = node.directives["http_port"]
     with node.client() as client:

@@ -132,6 +132,7 @@ def test_a_folder_of_redis_is_taken_in(tmp_path, kind, shards):
 
 
 @skein_only
+@pytest.mark.core
 def test_without_appendonly_the_dump_is_loaded(tmp_path):
     folder = tmp_path / "data"
     want = make(folder, "dump", [0, 2])

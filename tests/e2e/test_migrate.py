@@ -178,6 +178,7 @@ def test_nothing_overtakes_it_in_a_transaction(make_node: Make) -> None:
     assert "MIGRATE must come after" in said(source, "MULTI", copy, "DEL a", "EXEC")[-1]
 
 
+@pytest.mark.core
 def test_a_slot_that_is_half_moved(pair: Pair) -> None:
     source, target = pair
     ask, moved = "ASK %d %s:%d" % (SLOT, HOST, target.port), "MOVED %d %s:%d" % (SLOT, HOST, source.port)

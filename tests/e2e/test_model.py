@@ -331,6 +331,7 @@ def check_copies(place, replicas, expected, timed=False):
     assert contents(node.port, timed) == expected, "out of the log"
 
 
+@pytest.mark.core
 def test_all_answer_and_hold_the_same(place, tmp_path):
     chance = random.Random("%s %d" % (place.directives, SEED))
     print("MODEL_SEED=%d" % SEED)

@@ -6,6 +6,8 @@ import harness
 import resp
 from conftest import skein_only
 
+pytestmark = pytest.mark.core
+
 
 def test_without_cluster_every_key_is_served_and_cluster_is_refused(make_node):
     node = make_node(cluster_enabled="no").start()

@@ -117,6 +117,7 @@ def test_python_client(make_node):
 
 @skein_only
 @pytest.mark.parametrize("shards", SHARDS)
+@pytest.mark.core
 def test_l17_rewrite_under_load_then_sigkill(make_node, shards):
     node = make_node(client_loops=2, storage_shards=shards, cluster_bootstrap="yes", appendonly="yes",
                      appendfsync="always").start()
@@ -259,6 +260,7 @@ def test_log_is_rewritten_by_growth(make_node):
 
 @skein_only
 @pytest.mark.parametrize("way", ("SIGTERM", "SHUTDOWN", "SHUTDOWN SAVE", "SHUTDOWN NOSAVE"))
+@pytest.mark.core
 def test_stop_saves_if_there_are_save_points(make_node, way):
     node = make_node(cluster_enabled="no", save="" if way == "SHUTDOWN SAVE" else "3600 1").start()
     node.call("SET", "a", "1")
@@ -337,7 +339,10 @@ def test_dump_payloads_are_those_of_redis_server(make_node, tmp_path):
             for value in values:
                 for client in (theirs, ours):
                     client.call("SET", "k", value)
-                assert ours.call("DUMP", "k") == theirs.call("DUMP", "k"), (choice, value[:30])
+                # The last ten bytes are the RDB version and the checksum, which RESTORE verifies.
+                payload = ours.call("DUMP", "k")
+                assert payload[:-10] == theirs.call("DUMP", "k")[:-10], (choice, value[:30])
+                assert theirs.call("RESTORE", "copy", 0, payload, "REPLACE") == b"OK"
 
 
 @skein_only

@@ -9,6 +9,8 @@ import harness
 import process
 import resp
 
+pytestmark = pytest.mark.core
+
 MEBIBYTE = 1 << 20
 
 # Bytes that are sent, and the error after which the connection is closed.

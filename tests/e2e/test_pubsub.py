@@ -67,6 +67,7 @@ def speak(port, version):
 
 
 @pytest.mark.parametrize("version", [2, 3])
+@pytest.mark.core
 def test_says_what_redis_says(make_node, tmp_path, version):
     node = make_node(cluster_enabled="no").start()
     with launcher.Server("redis-server", tmp_path / "redis") as peer:
@@ -118,6 +119,7 @@ def test_redis_cli_subscribes(make_cluster):
 
 
 @skein_only
+@pytest.mark.core
 def test_long_messages_and_order_across_nodes(make_cluster):
     nodes = make_cluster(3, client_loops=2, storage_shards=2)
     with nodes[2].client(30) as listener, nodes[0].client(30) as publisher:
@@ -246,6 +248,7 @@ def test_what_waits_for_a_silent_subscriber_is_bounded(make_node):
         listener.close()
 
 
+@pytest.mark.core
 def test_keyspace_notifications_are_those_of_redis(make_node, tmp_path):
     """The same commands, the same events in the same order."""
     node = make_node(cluster_enabled="no").start()

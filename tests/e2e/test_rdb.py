@@ -86,6 +86,7 @@ def test_payloads_with_consumer_groups_are_named_and_refused(skein, redis_peer):
     assert skein.call("EXISTS", "k") == 0
 
 
+@pytest.mark.core
 def test_a_restored_key_survives_a_kill(make_node):
     node = make_node(cluster_enabled="no", appendonly="yes", appendfsync="always").start()
     later = int(time.time() * 1000) + 1000000
@@ -102,6 +103,7 @@ def test_a_restored_key_survives_a_kill(make_node):
         assert client.call("GET", "a") is None
 
 
+@pytest.mark.core
 def test_our_file_is_good_for_redis(skein, redis_peer):
     """redis-check-rdb finds nothing wrong, and redis-server holds the same data after loading it."""
     later = int(time.time() * 1000) + 1000000

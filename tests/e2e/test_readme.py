@@ -133,6 +133,7 @@ def ops(tmp_path):
     call("down")
 
 
+@pytest.mark.core
 def test_up_status_down(ops):
     port = free_ports(8)
     assert ops("status") == (3, "no cluster is running here; ops/up starts one\n")

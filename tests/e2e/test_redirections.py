@@ -11,6 +11,8 @@ import harness
 import process
 import resp
 
+pytestmark = pytest.mark.core
+
 
 def error(client, *words):
     with pytest.raises(resp.Error) as caught:

@@ -15,6 +15,7 @@ def make_logged(make_node):
     return lambda **directives: make_node(**{"cluster_enabled": "no", "appendonly": "yes", **directives})
 
 
+@pytest.mark.core
 def test_a_replica_holds_what_its_primary_holds(make_alone):
     primary, replica = make_alone().start(), make_alone().start()
     with primary.client() as client:
@@ -65,6 +66,7 @@ def test_a_killed_replica_goes_on_where_its_log_ends(make_logged):
     assert int(stats["sync_partial_ok"]) >= 3
 
 
+@pytest.mark.core
 def test_a_cut_heals_by_partial_resynchronization(make_alone):
     primary, replica = make_alone(repl_backlog_size="64mb").start(), make_alone().start()
     wire = Wire(primary.port)
@@ -120,6 +122,7 @@ def test_a_full_synchronization_while_writes_go_on(make_alone):
         assert replica.call("DBSIZE") > 20000, "what it holds in memory is on its disk"
 
 
+@pytest.mark.core
 def test_no_one_makes_a_primary_and_the_old_one_can_follow(make_alone):
     primary, replica = make_alone().start(), make_alone().start()
     follow(replica, primary)

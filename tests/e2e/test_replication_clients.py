@@ -27,6 +27,7 @@ def test_hello_says_what_the_node_is(make_alone: Make) -> None:
     assert role(replica) == b"master"
 
 
+@pytest.mark.core
 def test_wait_counts_replicas(make_alone: Make) -> None:
     primary, replica = make_alone().start(), make_alone().start()
     with primary.client() as client:
@@ -107,6 +108,7 @@ def test_too_few_replicas_refuse_writes(make_alone: Make) -> None:
     await_that(refuses)
 
 
+@pytest.mark.core
 def test_expiry_is_the_primary_s_alone(make_alone: Make) -> None:
     primary, replica = make_alone().start(), make_alone().start()
     follow(replica, primary)

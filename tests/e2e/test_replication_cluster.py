@@ -44,6 +44,7 @@ def replicate(replica, primary):
     await_that(lambda: linked(replica), lambda: "%s\n%s" % (replication(replica), replica.log_text()[-3000:]))
 
 
+@pytest.mark.core
 def test_every_shard_is_followed(pair):
     primary, replica = pair
     with primary.client() as client:
@@ -113,6 +114,7 @@ def test_a_restarted_primary_is_followed_on(pair):
     same(primary, replica)
 
 
+@pytest.mark.core
 def test_a_primary_that_ends_hands_over_and_follows_when_it_comes_back(pair):
     primary, replica = pair
     replicate(replica, primary)

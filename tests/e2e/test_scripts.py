@@ -42,6 +42,7 @@ def node(make_node) -> harness.Node:
     return made
 
 
+@pytest.mark.core
 def test_which_keys_a_script_may_touch(node):
     key, neighbour, far = key_in(1), key_in(1, 1), key_in(0)
     write = "return redis.call('incr', ARGV[1])"
@@ -58,6 +59,7 @@ def test_which_keys_a_script_may_touch(node):
     assert node.call("DBSIZE") == 2
 
 
+@pytest.mark.core
 def test_keys_of_other_nodes(cluster):
     other = next(one for one in cluster if one is not harness.owner(cluster, "scripted"))
     assert refusal(other, "EVAL", "return 1", 1, "scripted").startswith("MOVED")
@@ -121,6 +123,7 @@ def test_every_command_can_be_asked_for_without_harm(node):
                 assert client.call("EVAL", script, *keys, *words) == 1, words
 
 
+@pytest.mark.core
 def test_what_a_script_does_is_what_the_plain_command_does(node):
     node.call("CONFIG", "SET", "notify-keyspace-events", "El", "slowlog-log-slower-than", 0)
     with node.client() as listener, node.client() as waiting, node.client() as watcher:
@@ -184,6 +187,7 @@ def test_a_replica_gets_what_came_before_a_long_script_and_the_script_at_once(ma
     assert replica.call("EXISTS", "a", "b") == 2
 
 
+@pytest.mark.core
 def test_L20_a_stop_in_the_middle_of_a_script_keeps_nothing_of_it(make_node):
     node = make_node(cluster_enabled="no", client_loops=1, appendonly="yes", busy_reply_threshold=20, pidfile="pid")
     with node.start().client() as client, node.client() as operator:

@@ -77,6 +77,7 @@ def test_files_of_redis_are_imported(make_node: MakeNode, tmp_path: pathlib.Path
 
 
 @pytest.mark.parametrize("loops", [1, 2])
+@pytest.mark.core
 def test_all_readers_are_woken_and_none_holds_up_another(make_node: MakeNode, loops: int) -> None:
     node = make_node(cluster_bootstrap="yes", client_loops=loops, storage_shards=loops).start()
     node.await_state("ok")
@@ -98,6 +99,7 @@ def test_all_readers_are_woken_and_none_holds_up_another(make_node: MakeNode, lo
             first.call("XREAD", "BLOCK", 0, "STREAMS", "s")
 
 
+@pytest.mark.core
 def test_a_replica_wakes_its_readers_and_publishes(make_node: MakeNode) -> None:
     primary, replica = (make_node(cluster_enabled="no", notify_keyspace_events="Kt").start() for _ in range(2))
     follow(replica, primary)

@@ -98,6 +98,7 @@ def closes(connection):
     return True
 
 
+@pytest.mark.core
 def test_plain_and_tls_side_by_side(make_tls, site):
     node = make_tls(client_loops=2, storage_shards=2)
     plain = harness.run(["redis-cli", "-p", node.port, "set", "a", "1"])
@@ -194,6 +195,7 @@ def test_a_slow_reader_loses_nothing_and_holds_nobody_up(make_tls, site):
 
 
 @pytest.mark.parametrize("auth, without, with_one", [("yes", False, True), ("optional", True, True), ("no", True, True)])
+@pytest.mark.core
 def test_who_must_show_a_certificate(make_tls, site, auth, without, with_one):
     node = make_tls(tls_auth_clients=auth)
 

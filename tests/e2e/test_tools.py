@@ -2,6 +2,8 @@
 
 import re
 
+import pytest
+
 import harness
 
 
@@ -9,6 +11,7 @@ def addresses(nodes):
     return ["127.0.0.1:%d" % node.port for node in nodes]
 
 
+@pytest.mark.core
 def test_create_check_and_info(make_node):
     nodes = [make_node().start() for _ in range(3)]
     done = harness.run(["redis-cli", "--cluster", "create", *addresses(nodes), "--cluster-yes"])
@@ -56,6 +59,7 @@ def test_reshard_moves_empty_slots(make_cluster):
     assert "0-19" in owned[target].split()
 
 
+@pytest.mark.core
 def test_cli_follows_redirections(cluster):
     port = cluster[0].port
     words = ["redis-cli", "-c", "-p", port]

@@ -37,6 +37,7 @@ def plain(reply):
 
 @pytest.mark.parametrize("protocol", (2, 3))
 @pytest.mark.parametrize("loops", (1, 2))
+@pytest.mark.core
 def test_a_story_ends_as_with_redis_server(make_node, tmp_path, loops, protocol):
     node = make_node(cluster_enabled="no", client_loops=loops).start()
     with servers.Server("redis-server", tmp_path / "redis", 0, {"cluster-enabled": "no"}, redis=True) as peer, \
@@ -94,6 +95,7 @@ def test_several_shards_answer_as_one(make_node):
         client.close()
 
 
+@pytest.mark.core
 def test_all_of_it_or_nothing_survives_the_process(make_node):
     """Two keys that only change together are the same after a SIGKILL, and on a replica at any time."""
     primary = make_node("primary", cluster_enabled="no", client_loops=2, appendonly="yes").start()
@@ -127,6 +129,7 @@ def test_all_of_it_or_nothing_survives_the_process(make_node):
     assert pair(primary) >= told[0] > 500
 
 
+@pytest.mark.core
 def test_python_redis_counts_with_optimistic_locks(make_node):
     node = make_node(cluster_enabled="no", client_loops=2).start()
 
