@@ -79,11 +79,10 @@ def value_of(client, key, kind, reply):
 
 
 def contents(node):
-    """({key: (value, PEXPIRETIME)}, when this was asked in milliseconds since 1970). Values are as Held has them.
+    """({key: (value, PEXPIRETIME)}, when the last was read, in milliseconds since 1970). Values are as Held has them.
     Function libraries stand among the keys."""
     with node.client(timeout=60) as client:
         found = scripts.libraries_of(client)
-        checked_at = now_ms()
         keys, cursor = set(), b"0"
         while True:
             cursor, part = client.call("SCAN", cursor, "COUNT", 1000)
@@ -101,7 +100,7 @@ def contents(node):
                 value = value_of(client, key, kind, reply)
                 if value is not None and expires != -2:  # Else its life ended between the questions.
                     found[key] = (value, expires)
-    return found, checked_at
+    return found, now_ms()
 
 
 class Run:
