@@ -33,7 +33,10 @@ def _joined(name, sources):
     _joined_sources(name = name + "_joined", srcs = sources)
     return [name + "_joined"]
 
-def joined_test(name, srcs, deps, slow = [], copts = [], **others):
+def _filter(included, excluded):
+    return ["--gtest_filter=%s-%s" % (":".join(included), ":".join(excluded))]
+
+def joined_test(name, srcs, deps, slow = [], sanitized = ["*"], copts = [], **others):
     """One GoogleTest binary.
 
     Args:
@@ -41,13 +44,18 @@ def joined_test(name, srcs, deps, slow = [], copts = [], **others):
       srcs: the test sources.
       deps: as for cc_test.
       slow: patterns of the cases that run only with --config=slow.
+      sanitized: patterns of the only cases that a sanitizer build runs without --config=slow.
       copts: as for cc_test.
       **others: as for cc_test.
     """
     native.cc_test(
         name = name,
         srcs = _joined(name, srcs),
-        args = ["--gtest_filter=-" + ":".join(slow)] if slow else [],
+        args = select({
+            "//:sanitizer_address": _filter(sanitized, slow),
+            "//:sanitizer_thread": _filter(sanitized, slow),
+            "//conditions:default": _filter(["*"], slow),
+        }),
         copts = copts + sanitizer_copts(),
         deps = deps + ["//:allocator", "@sys//:gtest_main"] + sanitizer_deps(),
         **others
