@@ -34,7 +34,7 @@ def build(_: argparse.Namespace) -> bazel.Counts:
 
 def sanitized_units(config: str, *arguments: str) -> Callable[[argparse.Namespace], bazel.Counts]:
     return lambda options: bazel.test(config, *bazel.sanitizer_options(config), *arguments,
-                                      *(["--config=slow"] if options.full else []), "//...")
+                                      *(["--config=slow", "--config=hot"] if options.full else []), "//...")
 
 
 def folder_stage(title: str, folder: str) -> Stage:
@@ -50,6 +50,7 @@ DEFAULT_STAGES = {
     "scripts": Stage("shellcheck and Python syntax", lambda _: lint.scripts()),
     "build": Stage("optimised build", build),
     "core": Stage("core system tests", lambda _: system_tests.core()),
+    "sim": Stage("cluster simulator, optimised", lambda _: bazel.test("sim", "-c", "opt", "//tests/sim:tests")),
     "asan": Stage("unit tests under ASan and UBSan", sanitized_units("asan")),
     "corpus": Stage("replay of the fuzz corpora", lambda _: fuzzers.replay()),
     "core-asan": Stage("core system tests on the ASan node", lambda _: system_tests.sanitized_core("asan")),

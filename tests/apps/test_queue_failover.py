@@ -31,7 +31,6 @@ def succeeded_on(node: Node) -> set[int]:
     return set(drivers.run("js/bee_queue_drain.js", [node]))
 
 
-@pytest.mark.core
 def test_no_acknowledged_job_is_lost_in_a_cluster(make_cluster: Callable[..., list[Node]],
                                                   make_node: Callable[..., Node]) -> None:
     directives = {"client_loops": 2, "storage_shards": 2, "appendonly": "yes", "write_commit": "replica"}

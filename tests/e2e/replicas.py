@@ -7,8 +7,9 @@ from typing import Any, Callable
 import harness
 import process
 import resp
+import sanitizers
 
-TIMEOUT = 30
+TIMEOUT = 30 * sanitizers.SLOWDOWN
 
 
 def await_that(what: Callable[[], Any], message: str | Callable[[], Any] = "not in time",
