@@ -282,7 +282,8 @@ class Place:
         """Begins to follow; linked() says when it does."""
         if not self.clustered:
             return self.make_node(name, **self.directives, replicaof="127.0.0.1 %d" % of.port).start()
-        node = self.make_node(name, **self.directives).start()
+        # It must not take over while its primary restarts.
+        node = self.make_node(name, **self.directives, cluster_replica_no_failover="yes").start()
         harness.meet(node, of)
         await_that(lambda: node.call("CLUSTER", "REPLICATE", of.node_id()) == b"OK")
         return node
