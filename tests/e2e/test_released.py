@@ -120,6 +120,7 @@ def test_a_replica_group_opens_whole_and_goes_on(make_node, released):
     assert (0, "string", b"new") in held(replica)
 
 
+@pytest.mark.unsanitized  # The allocator fields of INFO need jemalloc.
 def test_every_name_still_works(make_node, released):
     def names(table: str) -> set[str]:
         return set((released / table).read_text(encoding="ascii").split())
