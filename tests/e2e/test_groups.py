@@ -128,6 +128,7 @@ def test_redis_cli_makes_grows_and_shrinks_groups(make_node):
     assert "All 16384 slots covered" in redis_cli("check", at[5])
 
 
+@pytest.mark.core
 def test_a_replica_moves_to_a_primary_that_has_lost_its_own_and_takes_over(make_groups):
     groups = make_groups((2, 1, 0), cluster_node_timeout=2000, cluster_migration_barrier=2)
     (rich, replicas), (orphan, (lost,)), _ = groups

@@ -96,6 +96,7 @@ def test_a_replica_takes_over_the_number_of_shards(make_node, mine, theirs, loop
     assert shards(replica) == theirs and replica.call("DBSIZE") == 3 * KEYS + 200
 
 
+@pytest.mark.core
 def test_a_failover_to_it_keeps_what_was_written(make_node):
     primary, replica = group(make_node, 4, 2)
     replicate(replica, primary)

@@ -70,7 +70,6 @@ def test_a_write_waits_for_the_replica_and_not_for_ever(pair: list[harness.Node]
     assert waited > harness.NODE_TIMEOUT_MS / 1000 / 2, "it did not wait for the replica"
 
 
-@pytest.mark.core
 def test_no_acknowledged_write_is_lost_with_the_primary_and_its_disk(pair: list[harness.Node]) -> None:
     primary, replica, tag = group(pair)
     acknowledged: list[int] = []
