@@ -1,6 +1,8 @@
 """Keys that are written once, before a fault. They make snapshots and migrations take time, and must stay unchanged."""
 
 import collections
+import itertools
+import random
 from typing import Any, Iterable, Sequence
 
 import resp
@@ -25,15 +27,22 @@ def at_owners(fleet: Fleet, commands: Iterable[Command]) -> dict[Command, Any]:
     return replies
 
 
+def tags_of(primary: Node) -> list[str]:
+    """Eight hash tags in the primary's slots."""
+    slots = primary.slots()
+    return list(itertools.islice((tag for tag in map(str, itertools.count()) if slot_of(tag) in slots), 8))
+
+
 def _raise_errors(replies: Iterable[Any]) -> None:
     for reply in replies:
         if isinstance(reply, resp.Error):
             raise reply
 
 
-def _shape(key: str, number: int) -> tuple[Command, Command, Any]:
+def _shape(key: str, number: int, size: int) -> tuple[Command, Command, Any]:
     """How a key is written, how it is read, and the reply to that."""
-    value = (b"%d " % number).ljust(_SIZE, b"x")
+    # Random bytes do not compress, and they show a misplaced part of a large value.
+    value = (b"%d " % number).ljust(size, b"x") if size <= _SIZE else random.Random(number).randbytes(size)
     shapes: Sequence[tuple[Command, Command, Any]] = (
         (("SET", key, value, "PX", 10 ** 8 + number), ("GET", key), value),
         (("SET", key, value), ("GET", key), value),
@@ -49,13 +58,19 @@ class Ballast:
     def __init__(self, fleet: Fleet, prefix: str) -> None:
         self.keys: list[str] = []
         self._fleet, self._prefix = fleet, prefix
+        self._sizes: list[int] = []
         self._deleted: set[str] = set()
 
-    def fill(self, primary: Node, tags: Sequence[str], count: int) -> None:
-        """Spreads keys over hash tags in the primary's slots. Returns when its replicas have them."""
+    def fill(self, primary: Node, tags: Sequence[str], count: int, size: int = _SIZE) -> None:
+        """Spreads values of `size` bytes over hash tags in the primary's slots. Returns when its replicas have them."""
         numbers = range(len(self.keys), len(self.keys) + count)
         self.keys += ["%s{%s}ballast:%d" % (self._prefix, tags[number % len(tags)], number) for number in numbers]
-        self._write(primary, [_shape(self.keys[number], number)[0] for number in numbers])
+        self._sizes += [size] * count
+        self._write(primary, [_shape(self.keys[number], number, size)[0] for number in numbers])
+
+    def fill_anywhere(self, primary: Node, count: int, size: int = _SIZE) -> None:
+        """The same, in eight of the primary's slots."""
+        self.fill(primary, tags_of(primary), count, size)
 
     def thin(self, primary: Node) -> None:
         """Deletes a tenth of the keys, which must not come back. The primary has all of them."""
@@ -70,7 +85,7 @@ class Ballast:
             raise Unexpected("writes to %s do not reach its replicas" % primary)
 
     def check(self, may_lose: bool) -> list[Finding]:
-        shapes = [_shape(key, number) for number, key in enumerate(self.keys)]
+        shapes = [_shape(key, number, self._sizes[number]) for number, key in enumerate(self.keys)]
         held = at_owners(self._fleet, [read for _, read, _ in shapes] + [
             ("PTTL", write[1]) for write, _, _ in shapes if write[0] == "SET"])
         wrong = collections.defaultdict(list)

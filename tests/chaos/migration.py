@@ -97,6 +97,14 @@ class Atomic(Migration):
             process.holds_for(self._state, (2 * share - 1) * HANDOVER_SECONDS, 0.002)
         return self._state() or OVER
 
+    def attempt(self, seconds: float) -> str:
+        """Begins a move that may be refused, fail or wait. Returns its state when it ends, or after `seconds`."""
+        try:
+            self.begin()
+        except resp.Error as error:
+            return "refused: %s" % error
+        return process.holds_for(self._state, seconds, 0.02) or self.finish()
+
     def finish(self) -> str:
         await_true(lambda: not self._state(), self.fleet.patience, "the migration does not end", 0.005)
         return "; ".join(": ".join(filter(None, (job["state"], job.get("message"))))

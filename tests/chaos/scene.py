@@ -3,11 +3,13 @@
 import contextlib
 import functools
 import random
+import threading
 import time
 from typing import Iterator, Sequence
 
 from ballast import Ballast
 from clients import Load
+from errors import Unexpected
 from fleet import Fleet, names
 from judge.promise import Gone
 from needs import Need
@@ -71,6 +73,15 @@ class Scene:
         self.note("%s took over" % heir)
         return "%s took over after %.2f s" % (heir, time.monotonic() - since)
 
+    def optional_takeover(self, primary: Node) -> str:
+        """The same for replicas that lag so far behind that they may refuse to take over."""
+        try:
+            heir = self.fleet.await_promotion(self.roles[primary], 4 * self.fleet.timeout)
+        except Unexpected:
+            return "no replica took over"
+        self.note("%s took over" % heir)
+        return "%s took over" % heir
+
     # ---- Processes ----
 
     def kill(self, *nodes: Node) -> None:
@@ -112,6 +123,26 @@ class Scene:
             for node in nodes:
                 node.freeze(False)
                 self.undo.drop("thaw %s" % node)
+
+    @contextlib.contextmanager
+    def throttled(self, node: Node) -> Iterator[None]:
+        """Lets a local node run for 10 ms in every 110, as a tight CPU quota does."""
+        over = threading.Event()
+
+        def throttle() -> None:
+            while not over.wait(0.01):
+                node.freeze(True)
+                over.wait(0.1)
+                node.freeze(False)
+        self.note("throttle %s" % node)
+        thread = threading.Thread(target=throttle)
+        thread.start()
+        try:
+            yield
+        finally:
+            over.set()
+            thread.join()
+            self.note("stop throttling %s" % node)
 
     # ---- The network between nodes ----
 

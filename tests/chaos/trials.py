@@ -27,10 +27,13 @@ BROKEN = (Unexpected, *NO_ANSWER)
 class Trials:
     def __init__(self, fleet: Fleet, options: argparse.Namespace, prefix: str, run: Run) -> None:
         self._fleet, self._options, self._prefix, self._run = fleet, options, prefix, run
+        on_replica = fleet.all_set("write-commit", "replica")
         self._promise = Promise(
             on_disk=options.strict or fleet.can(Need.LOG) and (fleet.all_set("appendfsync", "always")
                                                                or fleet.all_set("write-commit", "disk")),
-            on_replica=options.strict or fleet.all_set("write-commit", "replica"))
+            on_replica=options.strict or on_replica,
+            replica_required=options.strict or on_replica and all(
+                int(node.setting("min-replicas-to-write") or 0) > 0 for node in fleet.nodes))
         self._functions = fleet.can(Need.LOAD) and all(node.accepts("FUNCTION", "LIST") for node in fleet.roles())
 
     def prepare(self, undo: Undo) -> None:

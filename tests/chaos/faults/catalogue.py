@@ -2,7 +2,8 @@
 
 from types import ModuleType
 
-from faults import bus, clocks, commands, cuts, delay, disks, moves, processes, snapshots, upgrades, zoo
+from faults import (bus, clocks, commands, cuts, delay, disks, large, moves, pairs, processes, snapshots, upgrades,
+                    wipes, zoo)
 from faults.fault import Fault
 
 
@@ -11,7 +12,7 @@ def _faults(*modules: ModuleType) -> dict[str, Fault]:
             if isinstance(one, Fault) and one.act.__module__ == module.__name__}
 
 
-LONG = _faults(commands, processes, snapshots, disks, clocks, cuts, delay, bus, upgrades, moves)
+LONG = _faults(commands, processes, snapshots, disks, wipes, clocks, cuts, delay, bus, upgrades, moves, large, pairs)
 FAULTS = {**LONG, **_faults(zoo)}
 KINDS = {one.kind: [name for name in FAULTS if FAULTS[name].kind == one.kind] for one in FAULTS.values()}
 ALIASES = {"freeze-one": "stop-primary", "cut-one-way": "mute-primary"}

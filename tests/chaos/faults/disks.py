@@ -32,6 +32,10 @@ def _slow(scene: Scene, node: Node, timeouts: float) -> ContextManager[None]:
     return _disk(scene, node, "takes %d ms a sync" % delay, "fdatasync delay %d" % delay, "fsync delay %d" % delay)
 
 
+def slow_writes(scene: Scene, node: Node, millis: int) -> ContextManager[None]:
+    return _disk(scene, node, "takes %d ms a write" % millis, "pwritev delay %d" % millis)
+
+
 @contextlib.contextmanager
 def _full(scene: Scene, node: Node) -> Iterator[None]:
     with _disk(scene, node, "is full", "pwritev fail %d" % errno.ENOSPC):

@@ -41,7 +41,13 @@ def prepare(scene: Scene, source: Node, target: Node, atomic: bool) -> Migration
     return (Atomic if atomic else KeyByKey)(scene.fleet, scene.hit, stays, min(target.slots()))
 
 
-def _round_trip(scene: Scene, atomic: bool) -> tuple[Migration, Migration]:
+def tags_in(scene: Scene, move: Migration) -> list[str]:
+    """The hash tags of the clients' keys that the move takes along."""
+    return [tag_of(register.key) for register in scene.load.keys if slot_of(register.key) in move.slots]
+
+
+def round_trip(scene: Scene, atomic: bool) -> tuple[Migration, Migration]:
+    """A move between two random primaries and its reverse, which also runs when the fault is undone."""
     home, away = scene.primaries(2)
     out = prepare(scene, home, away, atomic)
     back = out.back()
@@ -55,7 +61,7 @@ def _round_trip(scene: Scene, atomic: bool) -> tuple[Migration, Migration]:
     return out, back
 
 
-def _complete(scene: Scene, move: Migration) -> float:
+def complete(scene: Scene, move: Migration) -> float:
     scene.note("move %d slots from %s to %s" % (len(move.slots), move.source, move.target))
     took = move.complete()
     move.settle()
@@ -63,17 +69,17 @@ def _complete(scene: Scene, move: Migration) -> float:
     return took
 
 
-def _await_placement(scene: Scene, move: Migration) -> None:
+def await_placement(scene: Scene, move: Migration) -> None:
     await_none(lambda: "; ".join(map(str, placement.owners(scene.fleet) + placement.strays(scene.fleet, move.slots))),
                5 * scene.fleet.timeout + 5, 0.2)
 
 
 def _there_and_back(scene: Scene, atomic: bool) -> str:
-    out, back = _round_trip(scene, atomic)
+    out, back = round_trip(scene, atomic)
     began = time.monotonic()
-    there = _complete(scene, out)
+    there = complete(scene, out)
     scene.ballast.thin(out.target)  # The old owner may still have its copies.
-    home = _complete(scene, back)
+    home = complete(scene, back)
     errors = scene.trial.meter.between(began).errors
     del errors["timeout"]  # That may be the machine; the pause of the writers shows it.
     if atomic and errors:
@@ -86,15 +92,15 @@ def _there_and_back(scene: Scene, atomic: bool) -> str:
 def _during_move(scene: Scene, strike: Callable[[Node, Node], str]) -> str:
     """`strike` gets the source and the target, and returns when all nodes are back."""
     atomic = scene.fleet.can(Need.ATOMIC)
-    out, back = _round_trip(scene, atomic)
+    out, back = round_trip(scene, atomic)
     delayed = atomic and scene.fleet.can(Need.DELAY)
     if delayed:
         sides = [out.source, out.target]
         scene.delay(sides, scene.random.choice((sides, scene.fleet.nodes)), STEP_SECONDS)
     share = scene.random.random()
     while True:
-        seconds = _complete(scene, out)
-        _await_placement(scene, out)
+        seconds = complete(scene, out)
+        await_placement(scene, out)
         scene.note("begin to move them back")
         back.begin()
         state = back.advance(share, seconds)
@@ -109,7 +115,7 @@ def _during_move(scene: Scene, strike: Callable[[Node, Node], str]) -> str:
         scene.heal()
     outcome = back.settle()
     scene.note("the move has ended: " + outcome)
-    _await_placement(scene, back)
+    await_placement(scene, back)
     repeated = ", then moved the rest" if back.complete() else ""
     return "moving %d slots %s from %s to %s (%s): %s; %s%s" % (
         len(back.slots), back.WAY, out.target, out.source, state, words, outcome, repeated)

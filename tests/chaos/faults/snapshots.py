@@ -1,8 +1,5 @@
 """Faults during a full synchronization, or a rewrite of the log."""
 
-import itertools
-import shutil
-
 from errors import Unexpected, await_true
 from faults.fault import FAILOVER, fault
 from faults.processes import replace, restart
@@ -10,16 +7,13 @@ from judge.promise import Gone
 from needs import Need
 from node import Node
 from scene import Scene
-from slots import slot_of
 from targets.local_node import local
 
 FULL_SYNC = (Need.LOCAL, Need.LOG, Need.REPLICAS)
 
 
 def _fill(scene: Scene, primary: Node) -> None:
-    slots = primary.slots()
-    tags = (tag for tag in map(str, itertools.count()) if slot_of(tag) in slots)
-    scene.ballast.fill(primary, list(itertools.islice(tags, 8)), 20000)
+    scene.ballast.fill_anywhere(primary, 20000)
 
 
 def _during(node: Node, section: str, field: str, seconds: float) -> str:
@@ -35,7 +29,7 @@ def _begin_full_sync(scene: Scene) -> tuple[Node, Node, str]:
     primary, replica = scene.pair()
     _fill(scene, primary)
     scene.kill(replica)
-    shutil.rmtree(local(replica).folder / "appendonlydir")
+    local(replica).delete_data()
     scene.start(replica)
     return primary, replica, "%s the full synchronization of %s: " % (
         _during(replica, "replication", "master_sync_in_progress", 2), replica)

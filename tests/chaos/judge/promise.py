@@ -11,6 +11,7 @@ class Gone(enum.Flag):
     UNREPLICATED = enum.auto()  # A replica replaces its primary: writes that no replica had.
     UNSYNCED = enum.auto()  # A whole group dies: writes that no disk had.
     MEMORY = enum.auto()  # A primary dies and keeps its role: writes that neither its disk nor a replica had.
+    UNCONFIRMED = enum.auto()  # A replica replaces a primary that had stopped waiting for it: writes since then.
 
 
 @dataclasses.dataclass(frozen=True)
@@ -18,7 +19,8 @@ class Promise:
     """Where a write is when it is acknowledged."""
 
     on_disk: bool
-    on_replica: bool
+    on_replica: bool  # unless the primary has stopped waiting for its replicas
+    replica_required: bool = False  # the primary never stops waiting
 
     def may_lose_replicated(self, gone: Gone) -> bool:
         return Gone.UNSYNCED in gone and not self.on_disk
@@ -29,4 +31,6 @@ class Promise:
             return "writes that no disk had"
         if not self.on_replica and (Gone.UNREPLICATED in gone or Gone.MEMORY in gone and not self.on_disk):
             return "writes that no replica had"
+        if Gone.UNCONFIRMED in gone and not self.replica_required:
+            return "writes acknowledged while no replica was reachable"
         return ""

@@ -14,10 +14,11 @@ from undo import Undo
 
 
 @pytest.mark.parametrize("promise, excused", [
-    (Promise(on_disk=False, on_replica=False), [Gone.UNREPLICATED, Gone.UNSYNCED, Gone.MEMORY]),
-    (Promise(on_disk=True, on_replica=False), [Gone.UNREPLICATED]),
-    (Promise(on_disk=False, on_replica=True), [Gone.UNSYNCED]),
-    (Promise(on_disk=True, on_replica=True), [])])
+    (Promise(on_disk=False, on_replica=False), [Gone.UNREPLICATED, Gone.UNSYNCED, Gone.MEMORY, Gone.UNCONFIRMED]),
+    (Promise(on_disk=True, on_replica=False), [Gone.UNREPLICATED, Gone.UNCONFIRMED]),
+    (Promise(on_disk=False, on_replica=True), [Gone.UNSYNCED, Gone.UNCONFIRMED]),
+    (Promise(on_disk=True, on_replica=True), [Gone.UNCONFIRMED]),
+    (Promise(on_disk=True, on_replica=True, replica_required=True), [])])
 def test_a_loss_is_excused_only_by_the_configuration(promise: Promise, excused: list[Gone]) -> None:
     assert [gone for gone in Gone.__members__.values() if promise.excuse(gone)] == excused
 

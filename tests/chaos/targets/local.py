@@ -30,6 +30,8 @@ def open_fleet(options: argparse.Namespace, folder: pathlib.Path, wanted: set[Ne
     binary = _program(options.node)
     first = _program(options.upgrade_from) if options.upgrade_from else binary
     skein = _is_skein(binary)
+    if options.upgrade_from and os.path.samefile(first, binary):
+        raise CannotRun("--upgrade-from names the program under test")
     if skein != _is_skein(first):
         raise CannotRun("skein-node and other servers cannot be in one cluster: see --upgrade-from")
     if not skein and (options.tls or options.write_commit):
@@ -38,7 +40,7 @@ def open_fleet(options: argparse.Namespace, folder: pathlib.Path, wanted: set[Ne
     with uninterrupted():
         network = NETWORKS[options.network]()
         undo.add("remove the network", network.close)
-    setup = Setup(folder, network, binary, skein, _directives(options, skein), list(libraries.values()),
+    setup = Setup(folder, network, binary, first, skein, _directives(options, skein), list(libraries.values()),
                   Authority(folder / "certificates") if options.tls else None)
     nodes = [LocalNode(setup, index, first) for index in range(options.primaries * (1 + options.replicas))]
     _start(nodes, undo)

@@ -3,6 +3,7 @@
 import dataclasses
 import os
 import pathlib
+import shutil
 import signal
 import struct
 import subprocess
@@ -23,6 +24,7 @@ class Setup:
     folder: pathlib.Path
     net: Loopback
     binary: str  # the one under test
+    first_binary: str  # that of --upgrade-from, or the same
     skein: bool
     directives: dict[str, object]
     preload: list[str]
@@ -98,6 +100,18 @@ class LocalNode(Node):
 
     def close(self) -> None:
         self._server.clean_up()
+
+    def delete_data(self) -> None:
+        """Deletes the keys of a stopped node. It keeps its ID, role and slots."""
+        shutil.rmtree(self.folder / "appendonlydir")
+        (self.folder / "dump.rdb").unlink(missing_ok=True)
+
+    def wipe(self) -> None:
+        """Deletes the data and the cluster state of a stopped node. It starts again as a new node."""
+        self.delete_data()
+        for path in self.folder.glob("nodes.conf*"):
+            path.unlink()
+        self.id = ""
 
     def set_disk(self, *lines: str) -> None:
         """Lines for tests/crash/faulty_disk.c; none: the disk is sound."""
