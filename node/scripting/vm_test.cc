@@ -1,5 +1,5 @@
 // What scripts cannot do to a node: outlive their end, take its memory, crash it. What they answer is compared with
-// redis-server in tests/e2e/test_scripts_compared.py.
+// Redis in tests/compat.
 #include <string>
 
 #include "absl/strings/str_cat.h"

@@ -1,0 +1,39 @@
+"""A rolling upgrade from the previous release, and a rollback to it, under load."""
+
+import itertools
+import os
+import pathlib
+import shlex
+
+import pytest
+
+import servers
+from driver import chaos
+
+pytestmark = pytest.mark.upgrade
+
+
+def logging_starts(folder: pathlib.Path, name: str, binary: str) -> pathlib.Path:
+    """A program that runs the binary, and appends `name` to the file `starts` in the node's directory."""
+    program = folder / name
+    program.write_text('#!/bin/sh\n[ "$1" = --version ] || echo %s >>starts\nexec %s "$@"\n'
+                       % (name, shlex.quote(os.path.abspath(binary))))
+    program.chmod(0o755)
+    return program
+
+
+@pytest.mark.parametrize("write_commit, mixed", [
+    ("memory", "a manual failover, a slot migration in each direction"),
+    ("replica", "a manual failover, a slot migration in each direction, an automatic failover")],
+    ids=["memory", "replica"])
+def test_an_upgrade_and_a_rollback_lose_no_write(write_commit: str, mixed: str, tmp_path: pathlib.Path) -> None:
+    previous, current = os.environ.get("SKEIN_PREVIOUS_NODE"), servers.built_node()
+    if not previous:
+        pytest.skip("needs SKEIN_PREVIOUS_NODE; run ops/test --only upgrade")
+    assert pathlib.Path(previous).read_bytes() != pathlib.Path(current).read_bytes()
+    said = chaos(tmp_path, "--only=rollback", "--short", "--strict", "--keep", "--rate=600", "--write-commit",
+                 write_commit, "--upgrade-from", logging_starts(tmp_path, "old", previous),
+                 "--node", logging_starts(tmp_path, "new", current))
+    assert said.endswith("2 passed, 0 failed\n") and said.count("with mixed versions: " + mixed) == 3, said
+    histories = [path.read_text().split() for path in tmp_path.glob("skein-chaos-*/node-*/starts")]
+    assert [[name for name, _ in itertools.groupby(one)] for one in histories] == 6 * [["old", "new", "old", "new"]]
