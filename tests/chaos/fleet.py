@@ -87,6 +87,9 @@ class Fleet:
                 return "%s has not taken up its role" % node
             if flow["role"] == "slave" and flow["master_link_status"] != "up":
                 return "%s does not follow its primary" % node
+            if (view[node.id].ranges and "min_slaves_good_slaves" in flow
+                    and int(flow["min_slaves_good_slaves"]) < int(node.setting("min-replicas-to-write") or 0)):
+                return "%s has too few replicas to accept writes" % node
         return ""
 
     def await_well(self) -> float:
