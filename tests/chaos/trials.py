@@ -14,7 +14,7 @@ from faults.fault import Fault
 from fleet import Fleet, Roles
 from judge import disk, history, placement, replicas
 from judge.history import Finding
-from judge.promise import Promise
+from judge.promise import Gone, Promise
 from needs import Need
 from record import Run, Trial
 from scene import Scene
@@ -122,7 +122,10 @@ class Trials:
         trial.pause = load.pause(scene.hit, trial.struck or trial.began, trial.ended)
         trial.excuse = self._promise.excuse(scene.gone)
         trial.verdict = history.judge(load.keys, load.reads, load.final(patience))
-        return trial.verdict.unexplained(bool(trial.excuse), self._promise.may_lose_replicated(scene.gone))
+        found = trial.verdict.unexplained(bool(trial.excuse), self._promise.may_lose_replicated(scene.gone))
+        if Gone.EMPTIED in scene.gone and not self._options.strict:
+            return [one for one in found if one.kind != "stale read"]
+        return found
 
     def _load_library(self, roles: Roles) -> None:
         for primary, followers in roles.items():

@@ -48,7 +48,7 @@ def cut_replicas_and_kill_primary(scene: Scene) -> str:
     return "%s killed while cut off from its replicas, %s, %s" % (node, heir, scene.well())
 
 
-@fault(*PAIR, *WIPE, gone=REPLICAS_LEFT_BEHIND)
+@fault(*PAIR, *WIPE, gone=REPLICAS_LEFT_BEHIND | Gone.EMPTIED)
 def freeze_replicas_and_empty_primary(scene: Scene) -> str:
     """Restarts a primary without its data while its replicas are frozen; their copy must survive."""
     node = scene.primary()

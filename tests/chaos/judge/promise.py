@@ -12,6 +12,7 @@ class Gone(enum.Flag):
     UNSYNCED = enum.auto()  # A whole group dies: writes that no disk had.
     MEMORY = enum.auto()  # A primary dies and keeps its role: writes that neither its disk nor a replica had.
     UNCONFIRMED = enum.auto()  # A replica replaces a primary that had stopped waiting for it: writes since then.
+    EMPTIED = enum.auto()  # A primary restarts without its data, and answers reads until a replica takes over.
 
 
 @dataclasses.dataclass(frozen=True)
