@@ -5,6 +5,7 @@
 #include <cstdint>
 
 #include "bus/engine/engine.h"
+#include "bus/engine/node.h"
 
 namespace skein::bus {
 
@@ -15,6 +16,8 @@ class Clock {
 
   int64_t now() const { return now_->mono_ms; }  // in milliseconds, like all times of the engine
   int64_t timeout() const { return options_->node_timeout_ms; }
+  // How long a lease of `node` lasts, and so every promise to it.
+  int64_t LeaseOf(const Node& node) const { return node.record().lease_ms != 0 ? node.record().lease_ms : timeout(); }
 
  private:
   const Now* now_;

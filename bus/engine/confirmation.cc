@@ -28,9 +28,9 @@ void EngineCore::LeaseRound() {
   if (!self_->owner() || (electorate_.own_voters().empty() && electorate_.past().empty()) || now() < next_lease_ms_)
     return;
   const bool many = electorate_.Many();
-  next_lease_ms_ = many ? next_ping_ms_ : now() + std::clamp<int64_t>(timeout() / 32, 20, 500);
+  next_lease_ms_ = many ? next_ping_ms_ : now() + std::clamp<int64_t>(lease_.duration_ms() / 32, 20, 500);
   // With many voters a few late answers do not matter.
-  const int64_t fresh = many ? FreshOfMany() : timeout() / 3;
+  const int64_t fresh = many ? FreshOfMany() : lease_.duration_ms() / 3;
   // Beside those that have answered lately so many are asked that there are enough: those that have answered last.
   std::vector<std::pair<int64_t, uint16_t>> stale;
   stale.reserve(electorate_.own_voters().size());
@@ -110,7 +110,9 @@ void EngineCore::Answer(Node* from, uint64_t seq, proto::Heartbeat* pong) {
   pong->set_your_version(from->record().version);
   // Confirmed on, it could never be replaced: its bus lives while its data plane stands still.
   const bool stalled = from->stalled_ms >= static_cast<uint64_t>(timeout() / 2);
-  pong->set_withheld(stalled || Withheld(*from));
+  // After a restart this node must know how long its promise lasts.
+  const bool duration_durable = durable_ownership_ >= from->lease_raised_at;
+  pong->set_withheld(stalled || !duration_durable || Withheld(*from));
   pong->set_yields(right_.YieldedTo(from->id()));
   pong->set_durable(RecordKept(*from));
   const bool writes = from->owner() || from->record().imports();
@@ -120,8 +122,9 @@ void EngineCore::Answer(Node* from, uint64_t seq, proto::Heartbeat* pong) {
   // Owners that do not know this node as a voter would not wait for the end of its promise.
   const bool unknown = electorate_.Joins() && !from->record().own_electorate;
   pong->set_no_mandate(unknown || !MayVoteAbout(*from));
-  // Also if this node does not decide about it: it may be about to make it a witness.
-  if (!pong->withheld() && !pong->no_mandate() && writes) promises_.Add(*from, {from->id(), now(), 0, {}});
+  // Also if this node does not decide about it: it may be about to make it a witness. And without a mandate, because
+  // the answer still extends its voting lease.
+  if (!pong->withheld() && writes) promises_.Add(*from, {from->id(), now(), 0, {}});
 }
 
 bool EngineCore::MayYieldTo(const Node& successor) const {
@@ -146,8 +149,13 @@ void EngineCore::UpdateLease() {
     // Of two owners the other is all there is to ask.
     const bool two = !self_->record().own_electorate && voters.size() == 1;
     const std::ptrdiff_t needed = two ? 1 : electorate_.Quorum(self_);
-    if (electorate_.voters() <= kFewOwners || lasting >= needed) Establish();
+    // After TAKEOVER it votes in the place of an unreachable predecessor, if there is no majority without that vote.
+    const Node* const predecessor = table_.Find(right_.predecessor());
+    const bool seized = right_.took_over() && !lease_.Held() && (predecessor == nullptr || predecessor->pfail) &&
+                        ReachableVoters(*self_) < electorate_.Quorum(self_);
+    if (electorate_.voters() <= kFewOwners || lasting >= needed || seized) Establish();
   }
+  state_dirty_ |= lease_.EndHold();
   if (lease_.Update(LeaseTerms())) out_.Add(WritableUntilEffect{lease_.until_ms()});
 }
 

@@ -33,6 +33,7 @@
 #include "bus/engine/seed_search.h"
 #include "bus/engine/slots.h"
 #include "bus/engine/table.h"
+#include "bus/engine/void_claims.h"
 #include "bus/engine/voting_right.h"
 #include "proto/bus.pb.h"
 #include "proto/node_state.pb.h"
@@ -87,6 +88,10 @@ class EngineCore final : public Engine {
     uint64_t version = 0;  // of the topology that closes them; 0: not yet published
     std::vector<Waiting> waiting;
   };
+  struct HeldCommand {
+    OperatorEvent event;
+    int64_t until_ms;  // then it fails
+  };
   // What an operator has said about the owner of a slot, until records say so or time passes.
   struct Override {
     NodeId target;  // empty: nobody
@@ -140,7 +145,7 @@ class EngineCore final : public Engine {
   uint64_t Asks(Node* node);
   // With many voters: how old an answer may become before another is asked for. Together with the time in which
   // others can be asked if that one does not come, less than the lease it gives.
-  int64_t FreshOfMany() const { return timeout() * 3 / 4; }
+  int64_t FreshOfMany() const { return lease_.duration_ms() * 3 / 4; }
   // In large clusters how fresh others are is told by the rounds of pings alone.
   Tell TellIfSmall() const { return table_.size() <= options_.small_cluster ? Tell::kAll : Tell::kDigest; }
   void PingRound();
@@ -179,16 +184,20 @@ class EngineCore final : public Engine {
 
   // ownership.cc
   void RebuildOwners();
-  void RankGivenSlots(SlotSet* lost);
+  void RankGivenSlots(const VoidClaims& voided, SlotSet* lost);
   void ApplyOverrides();
   SlotSet OpenClaims() const { return durable_claims_ & own_claims_ & ~closing_; }
   void GiveUp(const SlotSet& slots, std::vector<Waiting> waiting);
   void OnFenced(uint64_t version);
   bool HoldForClosing(uint64_t request, OperatorCommand command);
+  bool HoldForEpoch(uint64_t request, const SetSlotCommand& command);
   void RunHeld();
+  void ExpireHeld();
   void ResolveCollision();
   uint64_t MaxEpoch() const;
-  bool BumpEpoch();  // false: already the highest
+  bool HasHighestEpoch() const { return own_.config_epoch() != 0 && own_.config_epoch() == MaxEpoch(); }
+  bool MayHaveSuccessor() const;
+  void RaiseEpoch(uint64_t by, const std::string& why);
   void SetConfigEpoch(uint64_t epoch, const std::string& why);
   void SetOverride(uint16_t slot, const NodeId& target, int64_t ms);
   void DropOverrides(const Node& node, const std::vector<SlotRange>& claims);
@@ -270,6 +279,7 @@ class EngineCore final : public Engine {
   void OnHandOver(Node* from, const proto::HandOver& message);
   void StandByHand(const Node& primary, bool agreed);
   void AskToFreeze(Node* primary);
+  uint32_t ReachableVoters(const Node& primary) const;  // not counting it
   bool SuccessorCanWrite(const Node& primary, bool yields) const;
   void FreezeFor(Node* replica, uint64_t token);
   void Frozen();
@@ -290,7 +300,7 @@ class EngineCore final : public Engine {
   void BriefTarget(const Node& target, LinkId link);
   void SayRecordsKept();
   std::vector<const Node*> Transferring() const;
-  void ReserveEpoch();
+  void ReserveEpoch(uint64_t by = 1);
   Node* SuccessorOf(const Node& primary) const;  // a primary of its group that was elected later
   bool Superseded(const Node& primary) const;    // a successor has inherited what it imports
   bool Replaceable(const Node& primary) const;   // by an election
@@ -318,7 +328,8 @@ class EngineCore final : public Engine {
   void TendElectorate();
   bool AnotherJoins(const Node& target) const;
   void CountElectorate();
-  bool KeepPresentOwners();  // false: no room for that yet
+  bool KeepPresentOwners(const SlotSet& taken);  // false: no room for that yet
+  void NameWitnessesFor(const SlotSet& incoming);
   void LeaveElectorates(const NodeId& gone);
   bool Confirmed(const Electorate::Choice& by);
   void InheritElectorate(const Node& primary);
@@ -463,15 +474,15 @@ class EngineCore final : public Engine {
   std::deque<Closing> closings_;
   // Commands that raise our epoch wait until no slot is on its way out: the record still names such a slot, and a
   // higher epoch would claim it anew from whoever has it now.
-  std::vector<OperatorEvent> held_;
+  std::vector<HeldCommand> held_;
   std::map<uint16_t, NodeId> migrating_, importing_;
 
   // Transfers.
   Transfers transfers_;  // as they are to be in `own_`
   GoneMemory<NodeId> refused_transfers_{kMaxRefusedTransfers};
   struct {
-    std::vector<NodeId> transferring;  // members whose records want to be committed
-    std::vector<NodeId> to_tell;       // of them, who is to hear when our disk has that
+    std::vector<NodeId> transferring;        // members whose records want to be committed
+    std::vector<NodeId> to_tell;             // of them, who is to hear when our disk has that
     std::map<NodeId, uint64_t> given_since;  // by transfer: a version of our record from which on all have it as given
     int64_t next_ask_ms = 0, next_verdicts_ms = 0;
     bool wanted = false;  // in this step: voters are to be asked

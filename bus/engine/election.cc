@@ -27,8 +27,9 @@ std::string EngineCore::WhyNotStand(const Node& primary) const {
                         " voters are left, which is no majority");
   }
   if (data_age_ms_ < 0) return "its data is not complete";
-  int64_t age = data_age_ms_ + now() - data_age_at_ms_ - timeout();
-  int64_t limit = timeout() * options_.replica_validity_factor;
+  const int64_t wait = std::max(timeout(), clock_.LeaseOf(primary));  // before anybody can be elected
+  int64_t age = data_age_ms_ + now() - data_age_at_ms_ - wait;
+  int64_t limit = wait * options_.replica_validity_factor;
   if (limit > 0 && age > limit) return "its data is older than cluster-replica-validity-factor allows";
   return "";
 }
@@ -118,6 +119,8 @@ void EngineCore::Stand(Node* primary) {
   e.primary = primary->id();
   e.granted.clear();
   e.refused.clear();
+  e.confirming.clear();
+  e.primary_lease_ms = 0;
   e.claims.reset();
   for (uint32_t s = 0; s < kSlots; ++s) e.claims[s] = owner_[s] == primary->index;
   e.epoch = SpreadEpoch(*primary);
@@ -130,6 +133,7 @@ void EngineCore::Stand(Node* primary) {
   if (electorate_.Decides(*self_, primary)) {
     promises_.AddVote({e.epoch, self_->id(), primary->id(), now(), {}});
     e.granted.push_back(self_->id());
+    e.primary_lease_ms = promises_.ReliedOnUntil(*primary);
   }
   ask_epoch_ = e.epoch;
   own_dirty_ = publish_ = true;
@@ -161,7 +165,11 @@ void EngineCore::AskForVotes(uint64_t epoch) {
 void EngineCore::OnVoteReply(Node* from, const proto::VoteReply& reply) {
   Election& e = election_;
   Node* primary = Primary();
-  if (reply.granted() && reply.epoch() != 0 && reply.epoch() == victory_.epoch) return Confirm(*from);
+  const bool confirms = reply.lease_ms() == 0 || reply.lease_ms() >= self_->record().lease_ms;
+  if (reply.granted() && reply.epoch() != 0 && reply.epoch() == victory_.epoch) {
+    if (confirms) Confirm(*from);
+    return;
+  }
   if (e.phase != Election::kVoting || reply.epoch() != e.epoch || now() >= e.at_ms || primary == nullptr ||
       !electorate_.Decides(*from, primary) || Contains(e.granted, from->id()) || Contains(e.refused, from->id())) {
     ++stats_.votes_ignored;
@@ -173,6 +181,9 @@ void EngineCore::OnVoteReply(Node* from, const proto::VoteReply& reply) {
     return;
   }
   e.granted.push_back(from->id());
+  if (confirms) e.confirming.push_back(from->id());
+  const int64_t left = reply.has_primary_lease_left_ms() ? reply.primary_lease_left_ms() : clock_.LeaseOf(*primary);
+  e.primary_lease_ms = std::max(e.primary_lease_ms, now() + left);
   CountVotes();
 }
 
@@ -194,7 +205,7 @@ void EngineCore::CountVotes() {
   // Only by its own vote is the primary bound not to write again when its freeze has run out.
   if (e.agreed && !Contains(e.granted, primary->id())) return;
   if (e.agreed) promises_.Release(self_->record().shard_id, primary->id());
-  if (e.forced) lease_.HoldAfter(*primary);
+  if (e.forced) lease_.HoldAfter(*primary, e.primary_lease_ms);
   Win(e.epoch, e.claims, *primary,
       absl::StrCat("elected by ", e.granted.size(), " of ", electorate_.Voters(primary), " voters"));
 }
@@ -215,7 +226,7 @@ void EngineCore::Win(uint64_t epoch, const SlotSet& claims, const Node& primary,
   victory_ = {epoch, election_.asked_ms, election_.agreed};
   // Nobody else's: who voted for us in an election that we have lost may have promised to another since.
   for (const auto& node : table_.all()) table_.confirmed_ms(*node) = 0;
-  for (const NodeId& id : election_.granted) {
+  for (const NodeId& id : election_.confirming) {
     if (const Node* voter = table_.Find(id); voter != nullptr && !voter->self) Confirm(*voter);
   }
   election_ = Election();

@@ -33,6 +33,8 @@ struct Election {
   bool agreed = false, forced = false;
   SlotSet claims;
   std::vector<NodeId> granted, refused;
+  std::vector<NodeId> confirming;  // of `granted`: their votes bind them for as long as this node's lease lasts
+  int64_t primary_lease_ms = 0;    // until then the primary may rely on one of `granted`
 
   // It may be won.
   bool open() const { return phase == kSaving || phase == kVoting; }

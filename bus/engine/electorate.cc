@@ -111,6 +111,30 @@ Electorate::Choice Electorate::Choose() const {
   return choice;
 }
 
+uint32_t Electorate::OwnersAfterTaking(const SlotSet& slots) const {
+  const auto remains = [&](const auto& node) {
+    return node->self || (node->owner() && (ToSet(node->record().claims) & ~slots).any());
+  };
+  return static_cast<uint32_t>(std::ranges::count_if(table_->all(), remains));
+}
+
+std::vector<NodeId> Electorate::WitnessesForTransfer() const {
+  std::vector<NodeId> witnesses;
+  const Node* replica = nullptr;
+  for (const auto& node : table_->all()) {
+    if (node->self) continue;
+    if (node->owner()) witnesses.push_back(node->id());
+    const Node* const primary = table_->PrimaryOf(*node);
+    if (primary == nullptr || node->pfail || (!primary->self && !primary->owner())) continue;
+    // This node's own replicas come first: the source may be giving up all its slots.
+    if (replica == nullptr || primary->self) replica = node.get();
+  }
+  if (witnesses.size() < kFewOwners && replica != nullptr) witnesses.push_back(replica->id());
+  if (witnesses.size() != kFewOwners) return {};
+  std::ranges::sort(witnesses);
+  return witnesses;
+}
+
 bool Electorate::Joins() const {
   return std::ranges::any_of(
       past_, [&](const auto& past) { return std::ranges::count(past.others, table_->self()->id()) != 0; });

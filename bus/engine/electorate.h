@@ -69,6 +69,10 @@ class Electorate {
     bool lonely;                    // it has a replica, but too few for a failover
   };
   Choice Choose() const;
+  // How many owners there are once this node has taken `slots`.
+  uint32_t OwnersAfterTaking(const SlotSet& slots) const;
+  // The other owners and, if there is only one, a replica; sorted. None unless that makes two.
+  std::vector<NodeId> WitnessesForTransfer() const;
 
   // Past electorates are obeyed as well, until too few of their members believe in them to act.
   const std::vector<PastElectorate>& past() const { return past_; }

@@ -56,7 +56,9 @@ void EngineCore::Begin() {
     table_.heard_ms(*node) = node->direct_ms = now();
     node->last_sync_ms = now() - 1000;
   }
+  lease_.Begin();
   promises_.Begin();
+  promises_.UnknownBefore(std::max(now(), lease_.held_until_ms()));
   sync_cursor_ = random_.Below(kMaxNodes);  // nodes that start together ask different ones first
   if (table_.size() > 1) {
     must_sync_ = true;

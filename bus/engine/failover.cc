@@ -27,7 +27,15 @@ void EngineCore::On(uint64_t request, const FailoverCommand& c) {
   if (agreed && (primary->fail || primary->link() == 0)) {
     return Fail(request, "ERR Master is down or failed, please use CLUSTER FAILOVER FORCE");
   }
-  if (c.kind != FailoverKind::kTakeover && !primary->fail && !SuccessorCanWrite(*primary, agreed)) {
+  if (c.kind == FailoverKind::kForce && ReachableVoters(*primary) < electorate_.Quorum(primary)) {
+    return Fail(
+        request,
+        absl::StrCat(
+            "ERR FORCE needs a majority of voters without the primary (reachable: ", ReachableVoters(*primary),
+            ", needed: ", electorate_.Quorum(primary),
+            "). If the primary is running, use CLUSTER FAILOVER; if it is stopped, use CLUSTER FAILOVER TAKEOVER"));
+  }
+  if (agreed && !SuccessorCanWrite(*primary, /*yields=*/true)) {
     return Fail(request,
                 "ERR too few primaries are reachable to confirm another one: wait until they are back, or the slots of "
                 "this primary could not be written");
@@ -50,9 +58,10 @@ void EngineCore::On(uint64_t request, const FailoverCommand& c) {
   }
   SlotSet claims;
   for (uint32_t s = 0; s < kSlots; ++s) claims[s] = owner_[s] == primary->index;
-  lease_.HoldAfter(*primary);
+  lease_.HoldAfter(*primary, now() + clock_.LeaseOf(*primary));
   const NodeId gone = primary->id();
   Win(MaxEpoch() + 1, claims, *primary, "CLUSTER FAILOVER TAKEOVER");
+  right_.TookOver();
   LeaveElectorates(gone);  // an operator has not waited for it, so neither do we
   WaitDurable(request);
 }
@@ -69,13 +78,18 @@ void EngineCore::StandByHand(const Node& primary, bool agreed) {
   TendElection();
 }
 
+uint32_t EngineCore::ReachableVoters(const Node& primary) const {
+  uint32_t count = 0;
+  for (const auto& node : table_.all())
+    count += node.get() != &primary && !node->fail && !node->pfail && electorate_.Decides(*node, &primary);
+  return count;
+}
+
 // A successor is confirmed by as many others as elect one, until it is established. If its primary agrees and yields
 // its voting right, one less will do.
 bool EngineCore::SuccessorCanWrite(const Node& primary, bool yields) const {
   if (primary.record().own_electorate) return true;
-  uint32_t others = yields ? 1 : 0;
-  for (const auto& node : table_.all())
-    others += node.get() != &primary && !node->fail && !node->pfail && electorate_.Decides(*node, &primary);
+  const uint32_t others = ReachableVoters(primary) + (yields ? 1 : 0);
   return electorate_.Voters(&primary) <= kFewOwners || others >= electorate_.Quorum(&primary);
 }
 

@@ -86,8 +86,14 @@ EngineCore::Taken EngineCore::TakeRecord(std::string_view bytes, Node* from) {
   } else {
     owners_dirty_ |= record.config_epoch != node->record().config_epoch ||
                      record.primary_id != node->record().primary_id ||
+                     record.elected_epoch != node->record().elected_epoch ||
+                     (record.lease_ms == 0) != (node->record().lease_ms == 0) ||
                      ToSet(record.claims) != ToSet(node->record().claims);
     DropOverrides(*node, record.claims);
+    if (record.lease_ms > clock_.LeaseOf(*node)) {
+      node->lease_raised_at = ownership_;
+      vote_dirty_ |= self_->voter;
+    }
     if (record.own_electorate != node->record().own_electorate || record.witnesses != node->record().witnesses ||
         record.primary_id != node->record().primary_id) {
       owners_dirty_ = members_dirty_ = true;  // it counts on our not forgetting it

@@ -131,7 +131,7 @@ TEST(HandOver, ThePrimaryFreezesForItsReplicaOnlyAndNotForEver) {
 TEST(HandOver, NoHandOverWhereTheSuccessorCouldNotWrite) {
   Candidate replica;  // of one of three
   replica.Fail(replica.b);
-  EXPECT_TRUE(replica.rig.Do(FailoverCommand{FailoverKind::kForce}).starts_with("ERR too few primaries are reachable"));
+  EXPECT_TRUE(replica.rig.Do(FailoverCommand{FailoverKind::kForce}).starts_with("ERR FORCE needs a majority"));
   EXPECT_EQ(replica.rig.Do(FailoverCommand{FailoverKind::kAgreed}), "OK");
   BusMessage both;
   both.mutable_failed()->add_id(replica.b.id());

@@ -62,6 +62,7 @@ void EngineCore::OnTick() {
   TendFormation();
   forgotten_.Purge(now());
   promises_.Purge();
+  ExpireHeld();
   if (!overrides_.empty()) {
     for (const auto& [slot, o] : overrides_) owners_dirty_ |= now() >= o.until_ms;
   }

@@ -62,6 +62,9 @@ absl::Status CheckPromises(const proto::NodeState& state) {
   if (!state.predecessor().empty() && !IsId(state.predecessor())) {
     return Unreadable("the predecessor", "malformed node id");
   }
+  if (!state.hold_for().empty() && !IsId(state.hold_for())) {
+    return Unreadable("the replaced primary", "malformed node id");
+  }
   if (!state.seat_to().empty() && !IsId(state.seat_to())) {
     return Unreadable("the heir of its voting right", "malformed node id");
   }

@@ -2,8 +2,38 @@
 
 #include <algorithm>
 #include <functional>
+#include <utility>
 
 namespace skein::bus {
+
+void Lease::Load(const proto::NodeState& state, int64_t duration_ms) {
+  recorded_ms_ = duration_ms;
+  if (const auto replaced = NodeId::FromBytes(state.hold_for())) {
+    replaced_ = *replaced;
+    held_until_ms_ = state.hold_ms();
+  }
+}
+
+void Lease::Save(proto::NodeState* state) const {
+  if (clock_.now() >= held_until_ms_) return;
+  state->set_hold_for(replaced_.Bytes());
+  state->set_hold_ms(static_cast<uint32_t>(held_until_ms_ - clock_.now()));
+}
+
+void Lease::Begin() {
+  if (held_until_ms_ != 0) held_until_ms_ += clock_.now();
+}
+
+bool Lease::SetDuration(int64_t ms) {
+  const int64_t longer = ms - std::exchange(recorded_ms_, ms);
+  if (longer <= 0) return false;
+  for (const auto& node : table_->all()) {
+    for (int64_t* asked : {&table_->confirmed_ms(*node), &table_->agreed_ms(*node)}) {
+      *asked = std::max<int64_t>(0, *asked - longer);
+    }
+  }
+  return true;
+}
 
 int64_t Lease::MajorityUntil(const std::vector<uint16_t>& others, size_t count, const NodeTable::Times& when) const {
   return AnsweredUntil(others, (count + 1) / 2, when);
@@ -25,11 +55,7 @@ int64_t Lease::Count(Terms terms, const NodeTable::Times& confirmed) const {
   const Node& self = *table_->self();
   // Slots that are on their way out are open in the data plane until that has let go of them.
   if (!self.owner()) return terms.closing ? until_ms_ : INT64_MAX;
-  if (terms.withheld) return 0;
-  if (clock_.now() < held_until_ms_) {
-    const Node* replaced = table_->Find(replaced_);
-    if (replaced != nullptr && !replaced->record().claims.empty()) return 0;
-  }
+  if (terms.withheld || Held()) return 0;
   return VotersUntil(electorate_->own_voters(), Others(), confirmed);
 }
 
@@ -80,7 +106,7 @@ bool Lease::Update(Terms terms) {
 
 bool Lease::Due() {
   if (clock_.now() < next_look_ms_ && !over()) return false;
-  const int64_t now = clock_.now(), timeout = clock_.timeout();
+  const int64_t now = clock_.now(), timeout = duration_ms();
   // With many voters a look costs their number, and while the lease is long nothing depends on it.
   const int64_t often = electorate_->Few() ? now : now + timeout / 32;
   const int64_t plenty = std::min({until_ms_, vote_until_ms_, now + timeout / 4}) - timeout / 8;
@@ -88,9 +114,17 @@ bool Lease::Due() {
   return true;
 }
 
-void Lease::HoldAfter(const Node& primary) {
+void Lease::HoldAfter(const Node& primary, int64_t until_ms) {
   replaced_ = primary.id();
-  held_until_ms_ = primary.fail ? 0 : clock_.now() + clock_.timeout();
+  held_until_ms_ = until_ms;
 }
+
+bool Lease::Held() const {
+  if (clock_.now() >= held_until_ms_) return false;
+  const Node* replaced = table_->Find(replaced_);
+  return replaced != nullptr && !replaced->record().claims.empty();
+}
+
+bool Lease::EndHold() { return clock_.now() >= held_until_ms_ && !std::exchange(replaced_, NodeId()).empty(); }
 
 }  // namespace skein::bus

@@ -4,6 +4,7 @@
 #ifndef SKEIN_BUS_ENGINE_LEASE_H_
 #define SKEIN_BUS_ENGINE_LEASE_H_
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <vector>
@@ -19,8 +20,21 @@ namespace skein::bus {
 class Lease {
  public:
   // All of them must outlive this.
-  Lease(const NodeTable* table, const Electorate* electorate, const VotingRight* right, Clock clock)
+  Lease(NodeTable* table, const Electorate* electorate, const VotingRight* right, Clock clock)
       : table_(table), electorate_(electorate), right_(right), clock_(clock) {}
+
+  // `duration_ms`: of this node's record on disk.
+  void Load(const proto::NodeState& state, int64_t duration_ms);
+  void Save(proto::NodeState* state) const;
+  // In the first step.
+  void Begin();
+
+  // The node timeout. A longer one applies only once it is in this node's durable record, which tells the voters.
+  int64_t duration_ms() const {
+    return recorded_ms_ == 0 ? clock_.timeout() : std::min(recorded_ms_, clock_.timeout());
+  }
+  // The durable record has this duration now. Returns whether it is longer; earlier answers keep their expiry.
+  bool SetDuration(int64_t ms);
 
   // Of writing, as last told to the data plane; INT64_MAX: for ever.
   int64_t until_ms() const { return until_ms_; }
@@ -55,18 +69,21 @@ class Lease {
     return over() && wanted_ == 0;
   }
 
-  // This node replaces `primary`, which may not know it: no writes for a timeout, unless that has failed, or gives up
-  // its slots earlier.
-  void HoldAfter(const Node& primary);
+  // This node replaces `primary`, which may not know it and may have a lease until `until_ms`. There are no writes here
+  // until then, even after a restart, unless it gives up its slots earlier.
+  void HoldAfter(const Node& primary, int64_t until_ms);
   int64_t held_until_ms() const { return held_until_ms_; }
+  bool Held() const;
+  // Whether a hold has just ended, and need not be on disk any more.
+  bool EndHold();
 
  private:
   // Until when answers bind `need` of these.
   int64_t AnsweredUntil(const std::vector<uint16_t>& others, size_t need, const NodeTable::Times& when) const;
   // Until when they bind a majority of each past electorate.
   int64_t PastUntil(const NodeTable::Times& confirmed) const;
-  // For how long an answer binds the voter, by our clock: a timeout by its own.
-  int64_t Length() const { return clock_.timeout() - clock_.timeout() / 16; }
+  // For how long an answer binds the voter, by our clock: the whole duration by its own.
+  int64_t Length() const { return duration_ms() - duration_ms() / 16; }
   // Who decide about this node beside itself. While it is not established, as many of them must agree as would if there
   // were two more.
   size_t Others() const {
@@ -75,15 +92,16 @@ class Lease {
     return electorate_->Voters(self) - 1 + (more ? 2 : 0);
   }
 
-  const NodeTable* table_;
+  NodeTable* table_;
   const Electorate* electorate_;
   const VotingRight* right_;
   const Clock clock_;
   int64_t until_ms_ = -1, vote_until_ms_ = -1;
   int64_t next_look_ms_ = 0;
-  uint32_t wanted_ = 0;  // so many answers more, at least, before the lease of writing can be anything but over
+  uint32_t wanted_ = 0;      // so many answers more, at least, before the lease of writing can be anything but over
+  int64_t recorded_ms_ = 0;  // the duration in the durable record; 0: none
   NodeId replaced_;
-  int64_t held_until_ms_ = 0;
+  int64_t held_until_ms_ = 0;  // before Begin: what was left of it
 };
 
 }  // namespace skein::bus

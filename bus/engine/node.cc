@@ -74,6 +74,7 @@ absl::StatusOr<Record> ReadRecord(std::string_view bytes) {
   out.leaving = in.leaving();
   out.knows_transfers = in.knows_transfers();
   out.reserved_epoch = in.reserved_epoch();
+  out.lease_ms = in.lease_ms();
   return out;
 }
 

@@ -52,6 +52,7 @@ struct Record {
   bool knows_transfers = false;
   Transfers transfers;
   uint64_t reserved_epoch = 0;
+  uint32_t lease_ms = 0;  // see NodeRecord
   // The claims and the slots on their way to it, if there are such; made by Share.
   std::vector<SlotRange> with_incoming;
 
@@ -151,6 +152,7 @@ struct Node {
   mutable uint64_t no_rival_version = 0;
   // For committed records (record_commit.cc).
   uint64_t taken_at = 0;           // EngineCore::ownership_ when its record came
+  uint64_t lease_raised_at = 0;    // the same for the record that last lengthened its leases
   uint64_t committed_version = 0;  // of our record: it will vote for no successor that lacks it
   uint64_t asked_version = 0;      // of our record, when it was last asked for that
   int64_t unanswered_unix_ms = 0;

@@ -212,8 +212,10 @@ void EngineCore::On(uint64_t request, const FlushSlotsCommand& c) {
 
 void EngineCore::On(uint64_t request, const BumpEpochCommand& c) {
   if (HoldForClosing(request, c)) return;
-  const char* word = BumpEpoch() ? "BUMPED " : "STILL ";
-  WaitDurable(request, absl::StrCat(word, own_.config_epoch()));
+  // It needs no majority: this is how an operator assigns the slots of a majority that is gone.
+  const bool bump = !HasHighestEpoch();
+  if (bump) SetConfigEpoch(MaxEpoch() + 1, "bumped by an operator");
+  WaitDurable(request, absl::StrCat(bump ? "BUMPED " : "STILL ", own_.config_epoch()));
 }
 
 void EngineCore::On(uint64_t request, const SetConfigEpochCommand& c) {
@@ -269,18 +271,20 @@ void EngineCore::SetSlotToNode(uint64_t request, const SetSlotCommand& c) {
     return Fail(request, absl::StrCat("ERR Can't assign hashslot ", c.slot,
                                       " to a different node while I still hold keys for this hash slot."));
   }
-  if (node->self && importing_.contains(c.slot) && HoldForClosing(request, c)) return;
+  const bool imported = node->self && importing_.contains(c.slot);
+  if (imported && (HoldForClosing(request, c) || HoldForEpoch(request, c))) return;
   if (c.keys_in_slot == 0) migrating_.erase(c.slot);
   publish_ = true;
   if (node->self) {
+    // The new epoch is what makes the others believe it.
+    if (imported && !HasHighestEpoch()) RaiseEpoch(1, "bumped by an operator");
+    importing_.erase(c.slot);
     if (!mine) {
       own_claims_.set(c.slot);
       for (Closing& closing : closings_) closing.slots.reset(c.slot);
       closing_.reset(c.slot);
       SetOverride(c.slot, self_->id(), kAssignMs);
     }
-    // The new epoch is what makes the others believe it.
-    if (importing_.erase(c.slot) != 0) BumpEpoch();
     return WaitDurable(request);
   }
   SetOverride(c.slot, node->id(), kAssignMs);
@@ -318,8 +322,9 @@ void EngineCore::On(uint64_t request, const SettingsCommand& c) {
   next_sweep_ms_ = 0;
   lease_.LookSoon();
   for (const auto& node : table_.all()) pace_.Stir(*node);
-  if (options_.no_failover == c.no_failover) return Reply(request);
+  if (options_.no_failover == c.no_failover && own_.lease_ms() == timeout()) return Reply(request);
   own_.set_no_failover(options_.no_failover = c.no_failover);
+  own_.set_lease_ms(static_cast<uint32_t>(timeout()));
   WaitDurable(request);
 }
 

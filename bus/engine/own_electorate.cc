@@ -12,6 +12,9 @@ void EngineCore::TendElectorate() {
     SayRecordsKept();
   }
   if (!self_->owner() || promote_epoch_ != 0 || !own_.primary_id().empty()) return;
+  // A new owner does not count as a voter yet.
+  const auto joins = [](const Node* node) { return node->owner() && Joining(node->record()); };
+  if (own_.own_electorate() && std::ranges::any_of(Transferring(), joins)) return;
   Electorate::Choice choice = electorate_.Choose();
   if (choice.own) {
     if (choice.lonely && !lonely_) {
@@ -57,8 +60,14 @@ void EngineCore::CountElectorate() {
 
 // Before this node takes slots. That may make it a voter, or their giver none, and after two such changes the old and
 // the new owners can each have a majority. So it obeys the old ones until they know of its claim.
-bool EngineCore::KeepPresentOwners() {
-  if (own_.own_electorate()) return true;
+// That is unnecessary if no electorate depends on who the owners are.
+bool EngineCore::KeepPresentOwners(const SlotSet& taken) {
+  const auto counts_owners = [](const auto& node) { return node->owner() && !node->record().own_electorate; };
+  if (own_.own_electorate()) {
+    if (!Joining(self_->record())) return true;
+    const bool few = unassigned_ == 0 && electorate_.OwnersAfterTaking(taken) <= kFewOwners;
+    if (few && std::ranges::none_of(table_.all(), counts_owners)) return true;
+  }
   PastElectorate past{{}, own_.version() + 1};
   for (const auto& node : table_.all()) {
     if (!node->self && node->owner() && !Joining(node->record())) past.others.push_back(node->id());
@@ -66,6 +75,14 @@ bool EngineCore::KeepPresentOwners() {
   if (past.others.empty()) return true;
   if (Joining(self_->record())) past.others.push_back(self_->id());
   return electorate_.RenewPast(std::move(past));
+}
+
+// One or two owners are no majority without each other, so a node that will be one of them names its witnesses in
+// advance. It can then be replaced, and outlive the source, at every step of the transfer.
+void EngineCore::NameWitnessesFor(const SlotSet& incoming) {
+  if (own_.own_electorate() || unassigned_ != 0 || electorate_.OwnersAfterTaking(incoming) > kFewOwners) return;
+  for (const NodeId& id : electorate_.WitnessesForTransfer()) own_.add_witnesses(id.Bytes());
+  own_.set_own_electorate(own_.witnesses_size() != 0);
 }
 
 // Whether another primary than `target` may be becoming an owner. Two that join at once each count the owners without

@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <tuple>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "bus/engine/core.h"
@@ -8,7 +9,7 @@ namespace skein::bus {
 
 // The owner of a slot is the primary that claims it with the highest epoch; between equal epochs the smaller id, which
 // is also the one that takes a new epoch then (ResolveCollision), so its claim stands in the end too. The same records
-// give the same owners everywhere.
+// give the same owners everywhere. Void claims do not count.
 void EngineCore::RebuildOwners() {
   owners_dirty_ = false;
   std::vector<uint16_t> before = owner_;
@@ -22,8 +23,19 @@ void EngineCore::RebuildOwners() {
   };
   std::sort(claimants.begin(), claimants.end(),
             [&](const Node* a, const Node* b) { return before_in_rank(a->record(), b->record()); });
+  Record own;
+  own.shard_id = *NodeId::FromBytes(own_.shard_id());
+  own.config_epoch = own_.config_epoch();
+  own.elected_epoch = own_.elected_epoch();
+  own.lease_ms = own_.lease_ms();
+  own.claims = ToRanges(own_claims_ & ~closing_);
+  const VoidClaims voided(table_, own);
   for (const Node* node : claimants) {
-    for (SlotRange r : node->record().claims) std::fill(&owner_[r.first], &owner_[r.last] + 1, node->index);
+    const auto assign = [&](const std::vector<SlotRange>& slots) {
+      for (SlotRange r : slots) std::fill(&owner_[r.first], &owner_[r.last] + 1, node->index);
+    };
+    const SlotSet* const skipped = voided.Of(*node);
+    skipped == nullptr ? assign(node->record().claims) : assign(ToRanges(ToSet(node->record().claims) & ~*skipped));
   }
   // Calls with each run of slots of `mine` that one other node has, and that node.
   auto contested = [&](const SlotSet& mine, auto&& call) {
@@ -34,6 +46,7 @@ void EngineCore::RebuildOwners() {
       }
     }
   };
+  const SlotSet own_void = voided.Of(*self_) != nullptr ? *voided.Of(*self_) : SlotSet();
   SlotSet lost;
   // A claim of ours counts against others with the epoch that we are about to have.
   const uint64_t own_epoch = own_.config_epoch();
@@ -45,12 +58,13 @@ void EngineCore::RebuildOwners() {
     }
   });
   if (self_->record().primary()) {
-    contested(OpenClaims(), [&](uint32_t first, uint32_t end, const Node* other) {
+    contested(OpenClaims() & ~own_void, [&](uint32_t first, uint32_t end, const Node* other) {
       if (other != nullptr && before_in_rank(self_->record(), other->record())) return;
       std::fill(owner_.begin() + first, owner_.begin() + end, self_->index);
     });
   }
-  RankGivenSlots(&lost);
+  RankGivenSlots(voided, &lost);
+  lost |= own_claims_ & ~closing_ & own_void;
   ApplyOverrides();
   for (const auto& [slot, o] : overrides_) {
     if (o.target == self_->id()) lost.reset(slot);
@@ -74,7 +88,7 @@ void EngineCore::RebuildOwners() {
 
 // A slot that has been given away is claimed with the epoch of that moment, whatever epoch the giver or its successor
 // has since. So nobody takes it back from the target by accident.
-void EngineCore::RankGivenSlots(SlotSet* lost) {
+void EngineCore::RankGivenSlots(const VoidClaims& voided, SlotSet* lost) {
   SlotSet given;
   commit_.transferring.clear();
   commit_.next_verdicts_ms = 0;
@@ -94,6 +108,7 @@ void EngineCore::RankGivenSlots(SlotSet* lost) {
   std::vector<Claim> claims;
   const auto add = [&](const Node& node, SlotSet slots, uint64_t epoch, bool wanted) {
     slots &= given;
+    if (const SlotSet* skipped = voided.Of(node)) slots &= ~*skipped;
     for (const Transfer& t : node.self ? transfers_ : node.record().transfers) {
       if (t.stage != TransferStage::kGiven) continue;
       claims.push_back({std::min(t.epoch, epoch), epoch, &node, slots & ToSet(t.slots), wanted});
@@ -150,8 +165,7 @@ void EngineCore::ApplyOverrides() {
     }  // else ours but not yet durable: until then whoever has it
     ++it;
   }
-  if (outdone && closing_.none())
-    SetConfigEpoch(MaxEpoch() + 1, "the giver of a slot that moved here has raised its own");
+  if (outdone && closing_.none()) RaiseEpoch(1, "the giver of a slot that moved here has raised its own");
 }
 
 void EngineCore::SetOverride(uint16_t slot, const NodeId& target, int64_t ms) {
@@ -193,15 +207,34 @@ void EngineCore::OnFenced(uint64_t version) {
 
 bool EngineCore::HoldForClosing(uint64_t request, OperatorCommand command) {
   if (closing_.none()) return false;
-  held_.push_back({request, std::move(command)});
+  held_.push_back({{request, std::move(command)}, INT64_MAX});
   return true;
+}
+
+// The last step of a key-by-key migration waits until this node's epoch is above that of the slot's owner.
+bool EngineCore::HoldForEpoch(uint64_t request, const SetSlotCommand& command) {
+  const Node* const owner = owner_[command.slot] == kNobody ? nullptr : table_.At(owner_[command.slot]);
+  if (owner == nullptr || owner->self || owner->record().config_epoch < own_.config_epoch() || !MayHaveSuccessor()) {
+    return false;
+  }
+  ReserveEpoch();
+  held_.push_back({{request, command}, now() + std::clamp<int64_t>(timeout(), 1000, 5000)});
+  return true;
+}
+
+void EngineCore::ExpireHeld() {
+  std::erase_if(held_, [&](const HeldCommand& held) {
+    if (now() < held.until_ms) return false;
+    Fail(held.event.request,
+         "TRYAGAIN no majority has confirmed that this node is still a primary, so the slot was not assigned: see "
+         "CLUSTER DOCTOR, then repeat the command");
+    return true;
+  });
 }
 
 void EngineCore::RunHeld() {
   if (closing_.any() || held_.empty()) return;
-  std::vector<OperatorEvent> held = std::move(held_);
-  held_.clear();
-  for (const OperatorEvent& event : held) OnOperator(event);
+  for (const HeldCommand& held : std::exchange(held_, {})) OnOperator(held.event);
 }
 
 uint64_t EngineCore::MaxEpoch() const {
@@ -219,11 +252,17 @@ void EngineCore::SetConfigEpoch(uint64_t epoch, const std::string& why) {
   Note(EventKind::kEpoch, absl::StrCat("config epoch set to ", epoch, ": ", why));
 }
 
-bool EngineCore::BumpEpoch() {
-  uint64_t max = MaxEpoch();
-  if (own_.config_epoch() != 0 && own_.config_epoch() == max) return false;
-  SetConfigEpoch(max + 1, "bumped by an operator");
-  return true;
+bool EngineCore::MayHaveSuccessor() const {
+  const auto in_group = [&](const auto& node) {
+    return !node->self && node->record().shard_id.bytes() == own_.shard_id();
+  };
+  return own_claims_.any() && std::ranges::any_of(table_.all(), in_group);
+}
+
+// A new epoch applies to all slots of this node. If it was replaced without knowing, it would win them back with old
+// keys, so it takes the epoch only after a majority has committed the reservation (TendTransfers).
+void EngineCore::RaiseEpoch(uint64_t by, const std::string& why) {
+  MayHaveSuccessor() ? ReserveEpoch(by) : SetConfigEpoch(MaxEpoch() + by, why);
 }
 
 // Owners of slots must have epochs of their own. Of those that share one, the greatest id keeps it; the others move up,
@@ -243,7 +282,7 @@ void EngineCore::ResolveCollision() {
   }
   if (above == 0) return;
   if (reserved) return ReserveEpoch();  // migrations at the same time collide often, so this has to be safe
-  SetConfigEpoch(MaxEpoch() + above, absl::StrCat("collision on epoch ", epoch));
+  RaiseEpoch(above, absl::StrCat("collision on epoch ", epoch));
 }
 
 }  // namespace skein::bus

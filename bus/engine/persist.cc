@@ -41,6 +41,7 @@ void EngineCore::LoadState(const proto::NodeState& state) {
   durable_epoch_ = state.current_epoch();
   promoting_on_disk_ = state.promoting_epoch();
   right_.Load(state);
+  lease_.Load(state, own->lease_ms);
   promises_.Load(state);
   electorate_.Load(state);
   // An election won, but the data plane may not have heard of it: as then, it comes first.
@@ -85,6 +86,7 @@ void EngineCore::SayOptions() {
   own_.set_no_failover(options_.no_failover);
   own_.set_software("skein");
   own_.set_knows_transfers(true);
+  own_.set_lease_ms(static_cast<uint32_t>(timeout()));
 }
 
 bool EngineCore::AdoptOptions() {
@@ -128,6 +130,7 @@ void EngineCore::RefreshSelf() {
   r.claims = ToRanges(durable_claims_);
   r.knows_transfers = from.knows_transfers();
   r.reserved_epoch = from.reserved_epoch();
+  r.lease_ms = from.lease_ms();
   CHECK(ReadTransfers(from, &r.transfers)) << "own record has bad transfers";
   if (self_ == nullptr) {
     self_ = table_.AddSelf(Share(std::move(r)));
@@ -166,6 +169,7 @@ void EngineCore::PersistNow() {
     }
   }
   right_.Save(state.get());
+  lease_.Save(state.get());
   state->set_newcomer(newcomer_);
   if (!formation_.decided.empty()) {
     state->set_formation(ToProto(formation_.decided, proto::FORMATION_DECIDED).SerializeAsString());
@@ -233,6 +237,12 @@ void EngineCore::OnPersisted(uint64_t id) {
 
 void EngineCore::TakeDurable(std::shared_ptr<const proto::NodeRecord> own) {
   if (own->primary_id().empty() && !self_->record().primary()) primary_since_ = own->version();
+  if (lease_.SetDuration(own->lease_ms())) {
+    // Only voters that know the longer duration can grant it.
+    primary_since_ = own->version();
+    election_.confirming.clear();
+    push_to_all_ |= self_->owner();
+  }
   durable_own_ = std::move(own);
   std::vector<SlotRange> claims;
   CHECK(ReadSlots(*durable_own_, &claims)) << "own record has bad slots";

@@ -33,8 +33,10 @@ void Promises::Save(proto::NodeState* state) const {
 }
 
 void Promises::Begin() {
-  unknown_before_ms_ = clock_.now();
-  for (CastVote& vote : votes_) vote.until_ms = clock_.now() + 2 * clock_.timeout();
+  for (CastVote& vote : votes_) {
+    const Node* const candidate = table_->Find(vote.candidate);
+    vote.until_ms = clock_.now() + 2 * (candidate != nullptr ? clock_.LeaseOf(*candidate) : clock_.timeout());
+  }
 }
 
 void Promises::BeginStep(bool heartbeat) {
@@ -44,7 +46,31 @@ void Promises::BeginStep(bool heartbeat) {
 
 void Promises::Purge() {
   if (promises_.size() <= table_->size()) return;
-  absl::erase_if(promises_, [&](const auto& of) { return clock_.now() >= of.second.back().at_ms + clock_.timeout(); });
+  const auto expired = [&](const Promise& promise) { return Expired(promise); };
+  absl::erase_if(promises_, [&](const auto& of) { return std::ranges::all_of(of.second, expired); });
+}
+
+bool Promises::Expired(const Promise& promise) const {
+  const Node* const node = table_->Find(promise.to);
+  return node == nullptr || clock_.now() >= promise.at_ms + clock_.LeaseOf(*node);
+}
+
+int64_t Promises::UnknownUntil(const Node& primary) const {
+  int64_t longest = 0;
+  for (const auto& node : table_->all()) {
+    if (node->record().shard_id == primary.record().shard_id) longest = std::max(longest, clock_.LeaseOf(*node));
+  }
+  return unknown_before_ms_ + longest;
+}
+
+int64_t Promises::ReliedOnUntil(const Node& primary) const {
+  int64_t until = UnknownUntil(primary);
+  const auto group = promises_.find(primary.record().shard_id);
+  if (group == promises_.end()) return until;
+  for (const Promise& promise : group->second) {
+    if (promise.to == primary.id()) until = std::max(until, promise.at_ms + clock_.LeaseOf(primary));
+  }
+  return until;
 }
 
 void Promises::ForgetVotes() {
@@ -146,9 +172,7 @@ void Promises::Add(const Node& to, Promise promise) {
     group[0] = std::move(promise);
     return;
   }
-  const auto over = [&](const Promise& p) {
-    return p.to == promise.to || clock_.now() >= p.at_ms + clock_.timeout() || GaveWay(p);
-  };
+  const auto over = [&](const Promise& p) { return p.to == promise.to || Expired(p) || GaveWay(p); };
   group.erase(std::remove_if(group.begin(), group.end(), over), group.end());
   group.push_back(std::move(promise));
 }
@@ -173,7 +197,7 @@ bool Promises::BoundToAnother(const Node& node, const std::vector<SlotRange>& sl
   const auto it = promises_.find(node.record().shard_id);
   if (it == promises_.end()) return false;
   return std::any_of(it->second.begin(), it->second.end(), [&](const Promise& p) {
-    if (p.to == node.id() || clock_.now() >= p.at_ms + clock_.timeout() || GaveWay(p)) return false;
+    if (p.to == node.id() || Expired(p) || GaveWay(p)) return false;
     if (but != nullptr && p.to == but->id()) return false;
     const Node* other = table_->Find(p.to);
     return Overlap(slots, p.epoch > other->record().elected_epoch ? p.claims : other->record().stake());

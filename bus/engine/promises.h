@@ -30,7 +30,8 @@ struct CastVote {
   bool agreed = false;            // the primary has to vote for it as well
 };
 
-// A vote for `to`, or a confirmation of it as a primary. It counts for a node timeout, unless `to` gives way earlier.
+// A vote for `to`, or a confirmation of it as a primary. It counts for as long as a lease of `to`, unless `to` gives
+// way earlier.
 struct Promise {
   NodeId to;
   int64_t at_ms = 0;
@@ -46,7 +47,7 @@ class Promises {
 
   void Load(const proto::NodeState& state);
   void Save(proto::NodeState* state) const;
-  // In the first step: elections that were under way may still be won, and of confirmations nothing is known.
+  // In the first step: elections that were under way may still be won.
   void Begin();
   // Before all else of a step. `heartbeat`: it takes a ping or pong, which at most end elections and change no record.
   void BeginStep(bool heartbeat);
@@ -76,15 +77,20 @@ class Promises {
   // Whether one of the group of `node`, but it and `but` (null: nobody), may write to `slots` because of a promise.
   bool BoundToAnother(const Node& node, const std::vector<SlotRange>& slots, const Node* but) const;
   // Before this time there may be promises that are not known here, made before a restart or by the node whose voting
-  // right is now ours; they count for a timeout as well.
+  // right is now ours; they count like the known ones.
   void UnknownBefore(int64_t ms) { unknown_before_ms_ = ms; }
-  bool Known() const { return clock_.now() >= unknown_before_ms_ + clock_.timeout(); }
+  // Whether those to the group of `primary` have expired.
+  bool Known(const Node& primary) const { return clock_.now() >= UnknownUntil(primary); }
+  // Until when `primary` may rely on a promise of this node, known or not.
+  int64_t ReliedOnUntil(const Node& primary) const;
 
  private:
   using OfGroup = absl::InlinedVector<Promise, 1>;
 
   const Node* Rival(const CastVote& vote, const Node& primary) const;
   static bool Lost(const Node& candidate, uint64_t epoch);
+  int64_t UnknownUntil(const Node& primary) const;
+  bool Expired(const Promise& promise) const;
   bool GaveWay(const Promise& promise) const;
 
   const NodeTable* table_;

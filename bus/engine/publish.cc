@@ -24,6 +24,7 @@ std::string EngineCore::Majority() const {
   if (reachable < electorate_.Quorum(primary)) {
     return absl::StrCat("only ", reachable, " of ", electorate_.Voters(primary), " voters are reachable");
   }
+  if (self_->owner() && lease_.Held()) return "waiting until the write lease of the replaced primary has expired";
   if (self_->owner() && lease_.over() && !freeze_.frozen && !victory_.holds)
     return "no majority of voters has confirmed this node lately";
   return "";

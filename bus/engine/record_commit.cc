@@ -133,9 +133,9 @@ std::vector<const Node*> EngineCore::Transferring() const {
   return nodes;
 }
 
-void EngineCore::ReserveEpoch() {
+void EngineCore::ReserveEpoch(uint64_t by) {
   if (own_.reserved_epoch() > own_.config_epoch()) return;
-  own_.set_reserved_epoch(MaxEpoch() + 1);
+  own_.set_reserved_epoch(MaxEpoch() + by);
   OwnChanged();
 }
 

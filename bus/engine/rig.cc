@@ -123,6 +123,7 @@ void Rig::SendRecord(const Peer& from, const Peer& about) {
 void Rig::Pong(const Peer& peer, uint64_t seq) {
   proto::BusMessage m;
   m.mutable_pong()->set_seq(seq);
+  m.mutable_pong()->set_your_version(1);
   Receive(m, peer.out, peer.ip);
 }
 

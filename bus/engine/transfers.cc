@@ -81,6 +81,7 @@ std::string EngineCore::Expect(Transfer transfer, const Node& source) {
     }
     own_.set_own_electorate(false);
     own_.clear_witnesses();
+    NameWitnessesFor(ToSet(transfer.slots));
     primary_since_ = own_.version() + 1;
     for (const auto& node : table_.all()) table_.confirmed_ms(*node) = table_.agreed_ms(*node) = 0;
   }
@@ -126,8 +127,9 @@ void EngineCore::Take(Transfer* transfer, uint64_t above_epoch) {
   if (Superseded(*self_) || stand_down_) return;
   current_epoch_ = std::max(current_epoch_, above_epoch);
   if (own_.config_epoch() <= above_epoch) return ReserveEpoch();
-  if (!KeepPresentOwners()) return;
   const SlotSet slots = ToSet(transfer->slots);
+  if (!KeepPresentOwners(slots)) return;
+  NameWitnessesFor(slots);
   transfer->stage = TransferStage::kTaken;
   own_claims_ |= slots;
   std::erase_if(overrides_, [&](const auto& o) { return slots[o.first]; });
@@ -139,7 +141,11 @@ void EngineCore::TendTransfers() {
   if (!started() || promote_epoch_ != 0 || !self_->record().primary() || !own_.primary_id().empty()) return;
   const bool reserved = own_.reserved_epoch() > own_.config_epoch();
   const bool committed = (reserved || !transfers_.empty()) && CommitRecord();
-  if (reserved && committed && closing_.none()) SetConfigEpoch(own_.reserved_epoch(), "reserved for a migration");
+  // After a partition it first learns which of its slots others have taken.
+  if (reserved && committed && closing_.none() && !must_sync_) {
+    SetConfigEpoch(own_.reserved_epoch(), "a majority has committed its reservation");
+    RunHeld();
+  }
   for (size_t i = transfers_.size(); i-- > 0;) {
     if (Advance(&transfers_[i], committed)) continue;
     transfers_.erase(transfers_.begin() + static_cast<std::ptrdiff_t>(i));

@@ -26,7 +26,7 @@ void EngineCore::OnVoteRequest(Node* from, const proto::VoteRequest& request) {
   from->offset = asked.offset;
   asked.agreed = request.agreed();
   asked.forced = request.forced();
-  asked.valid_ms = static_cast<uint32_t>(std::clamp<int64_t>(request.valid_ms(), 0, 2 * timeout()));
+  asked.valid_ms = static_cast<uint32_t>(std::clamp<int64_t>(request.valid_ms(), 0, 2 * clock_.LeaseOf(*from)));
   asked.until_ms = now() + asked.valid_ms;
   TakeRecord(request.primary(), from);
   if (owners_dirty_) RebuildOwners();
@@ -58,8 +58,11 @@ proto::VoteRefusal EngineCore::Judge(const AskedVote& asked, bool* wait) {
     if (!primary->owner()) break;  // the slots are on their way to it
     for (uint32_t s = range.first; s <= range.last; ++s) {
       Node* owner = owner_[s] == kNobody ? nullptr : table_.At(owner_[s]);
-      if (owner == nullptr || owner == primary || owner->record().config_epoch <= primary->record().config_epoch)
+      if (owner == nullptr || owner == primary) continue;
+      if (owner->record().config_epoch <= primary->record().config_epoch &&
+          !Succeeds(owner->record(), primary->record())) {
         continue;
+      }
       SendRecords(*candidate, {owner});
       return proto::VOTE_REFUSAL_STALE;
     }
@@ -90,8 +93,8 @@ proto::VoteRefusal EngineCore::Judge(const AskedVote& asked, bool* wait) {
 bool EngineCore::TooEarly(const Node& primary, const Node& candidate) const {
   // A new owner has not heard yet what the others have committed.
   if (electorate_.Joins() && !primary.record().own_electorate) return true;
-  return !primary.fail || !promises_.Known() || !MayVoteAbout(primary) ||
-         BoundToAnother(candidate, primary.record().stake());
+  return !primary.fail || !MayVoteAbout(primary) || BoundToAnother(candidate, primary.record().stake()) ||
+         !promises_.Known(primary);
 }
 
 bool EngineCore::BoundToAnother(const Node& node, const std::vector<SlotRange>& slots, const Node* but) const {
@@ -138,11 +141,22 @@ void EngineCore::SendVote(const NodeId& id, uint64_t epoch) {
   Node* candidate = table_.Find(id);
   if (candidate == nullptr) return;
   ++stats_.votes_given;
+  // A longer duration that came after the vote is not on disk with it.
+  const auto lease_ms = durable_ownership_ >= candidate->lease_raised_at ? candidate->record().lease_ms : 1;
   // The winner will vote in the place of one whose knowledge of these may have been counted on.
-  SendRecords(*candidate, Transferring());
+  std::vector<const Node*> known = Transferring();
+  for (const auto& node : table_.all()) {
+    if (node->owner() && clock_.LeaseOf(*node) > clock_.LeaseOf(*candidate)) known.push_back(node.get());
+  }
+  SendRecords(*candidate, known);
   auto m = std::make_shared<proto::BusMessage>();
   m->mutable_vote_reply()->set_epoch(epoch);
   m->mutable_vote_reply()->set_granted(true);
+  m->mutable_vote_reply()->set_lease_ms(lease_ms);
+  if (const Node* primary = table_.PrimaryOf(*candidate); primary != nullptr && !electorate_.Joins()) {
+    const int64_t left = std::max<int64_t>(0, promises_.ReliedOnUntil(*primary) - now());
+    m->mutable_vote_reply()->set_primary_lease_left_ms(static_cast<uint32_t>(left));
+  }
   SendTo(*candidate, std::move(m));
 }
 

@@ -16,10 +16,12 @@ class VotingRight {
   void Load(const proto::NodeState& state) {
     if (auto id = NodeId::FromBytes(state.predecessor())) predecessor_ = *id;
     established_ = predecessor_.empty();
+    took_over_ = state.took_over();
     if (auto id = NodeId::FromBytes(state.seat_to())) heir_ = durable_heir_ = *id;
   }
   void Save(proto::NodeState* state) const {
     if (!predecessor_.empty()) state->set_predecessor(predecessor_.Bytes());
+    state->set_took_over(took_over_);
     if (!heir_.empty()) state->set_seat_to(heir_.Bytes());
   }
 
@@ -28,7 +30,11 @@ class VotingRight {
   void Won(const NodeId& predecessor) {
     predecessor_ = predecessor;
     heir_ = NodeId();
+    took_over_ = false;
   }
+  // It won by FAILOVER TAKEOVER, which is the operator's statement that an unreachable predecessor is gone.
+  void TookOver() { took_over_ = true; }
+  bool took_over() const { return took_over_; }
   // And is a primary now. Until it is established it needs as many others for its lease as for an election.
   void Promoted(int64_t now_ms) {
     established_ = false;
@@ -37,6 +43,7 @@ class VotingRight {
   void Establish() {
     established_ = true;
     predecessor_ = NodeId();
+    took_over_ = false;
   }
   bool established() const { return established_; }
   // While not established, and after, if this node was replaced before that; else nobody.
@@ -58,7 +65,7 @@ class VotingRight {
   bool YieldedTo(const NodeId& node) const { return durable_heir_ == node; }
 
  private:
-  bool established_ = true;
+  bool established_ = true, took_over_ = false;
   NodeId predecessor_;
   int64_t promoted_ms_ = 0;
   NodeId heir_, durable_heir_;  // this node itself: it is to be yielded; see NodeState.seat_to
