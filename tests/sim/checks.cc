@@ -116,7 +116,7 @@ void World::CheckPublish(int n, const bus::Topology& t) {
   }
 }
 
-// What an operator may break: slots given to several nodes, taken without asking, or claimed anew by an old owner.
+// What an operator may break: slots given to several nodes, or taken without an election.
 void World::Excuse(int n, uint64_t request, const bus::OperatorCommand& command) {
   SimNode& node = *nodes_[n];
   auto ranges = [&](const std::vector<bus::SlotRange>& slots) {
@@ -130,11 +130,10 @@ void World::Excuse(int n, uint64_t request, const bus::OperatorCommand& command)
     ranges(del->ranges);
   } else if (auto* set = std::get_if<bus::SetSlotCommand>(&command)) {
     if (set->slot < kSlots && set->kind == bus::SetSlotKind::kNode) excused_.set(set->slot);
-  } else if (std::holds_alternative<bus::BumpEpochCommand>(command) ||
-             std::holds_alternative<bus::SetConfigEpochCommand>(command)) {
+  } else if (std::holds_alternative<bus::SetConfigEpochCommand>(command)) {
     excused_ |= node.disk_claims;
   } else if (auto* failover = std::get_if<bus::FailoverCommand>(&command)) {
-    if (failover->kind == bus::FailoverKind::kAgreed) return;
+    if (failover->kind != bus::FailoverKind::kTakeover) return;
     excused_ |= node.disk_claims;
     if (int p = Find(node.follows); p >= 0) excused_ |= nodes_[p]->disk_claims;
   } else if (auto* forget = std::get_if<bus::ForgetCommand>(&command)) {

@@ -2,7 +2,6 @@
 #ifndef SKEIN_TESTS_SIM_KEYS_H_
 #define SKEIN_TESTS_SIM_KEYS_H_
 
-#include <algorithm>
 #include <array>
 #include <bitset>
 #include <cstdint>
@@ -39,7 +38,7 @@ class Keys {
   // Of each part, the number of the last write that it has; 0: no keys.
   using Copy = std::array<uint64_t, kParts>;
 
-  Keys(int nodes, int groups) : copies_(nodes), excused_(nodes), unswept_(nodes), groups_(groups) {}
+  Keys(int nodes, int groups) : copies_(nodes), unswept_(nodes), groups_(groups) {}
 
   int Group(int n) const { return n % groups_; }
   Copy& of(int n) { return copies_[n]; }
@@ -48,11 +47,7 @@ class Keys {
   // Replication is asynchronous, so a member of the group that wrote last may lack that group's own writes.
   bool Newest(int n, int part) const {
     const History& h = histories_[part];
-    return std::max(copies_[n][part], excused_[n][part]) >= (Group(n) == h.group ? h.taken_at : h.writes);
-  }
-  // If `n` lacks the writes up to `write`, it counts as having them from now on.
-  void Excuse(int n, int part, uint64_t write) {
-    if (copies_[n][part] < write) excused_[n][part] = std::max(excused_[n][part], write);
+    return copies_[n][part] >= (Group(n) == h.group ? h.taken_at : h.writes);
   }
   // `primary` has ended a deletion. Members that it did not wait for keep those keys if they are elected.
   void Swept(int primary, Parts parts) {
@@ -63,7 +58,6 @@ class Keys {
   void Replicate(int n, int primary) {
     unswept_[n] = unswept_[primary];
     copies_[n] = copies_[primary];
-    for (int p = 0; p < kParts; ++p) Excuse(n, p, excused_[primary][p]);
   }
   // What a migration from `n` delivers.
   Copy Export(int n) const {
@@ -86,7 +80,7 @@ class Keys {
     uint64_t writes = 1;
   };
 
-  std::vector<Copy> copies_, excused_;
+  std::vector<Copy> copies_;
   std::vector<Parts> unswept_;
   std::array<History, kParts> histories_;
   int groups_;

@@ -170,21 +170,13 @@ bool MigrationJobs::Acknowledge(const Job& job) {
   for (int n = 0; n < world_.size(); ++n) {
     if (world_.Follows(n, target) && world_.Runs(n)) world_.Follow(n);
   }
-  if (!Replicated(target, job.parts)) return false;
-  // If a member that was not waited for is elected, it lacks the keys as it lacks any other write. That is no fault
-  // of the bus, so it counts as having them.
-  for (int n = 0; n < world_.size(); ++n) {
-    for (int p = 0; p < kParts && keys_.Group(n) == keys_.Group(target); ++p) {
-      if (job.parts[p]) keys_.Excuse(n, p, job.sent[p]);
-    }
-  }
-  return true;
+  return Replicated(target, job.parts, /*also_suspected=*/true);
 }
 
-// Whether the replicas that `n` does not suspect have what it has.
-bool MigrationJobs::Replicated(int n, Parts parts) const {
+// Whether the replicas of `n` have what it has.
+bool MigrationJobs::Replicated(int n, Parts parts, bool also_suspected) const {
   for (const bus::TopologyNode& member : world_.applied(n)->nodes) {
-    if (member.primary_index != 0 || member.pfail || member.fail) continue;
+    if (member.primary_index != 0 || (!also_suspected && (member.pfail || member.fail))) continue;
     const Keys::Copy& theirs = keys_.of(world_.Find(member.id()));
     for (int p = 0; p < kParts; ++p) {
       if (parts[p] && theirs[p] != keys_.of(n)[p]) return false;
@@ -212,7 +204,7 @@ void MigrationJobs::Sweep(int n) {
         Delete(n, p);
       }
     }
-    if (waits || !Replicated(n, parts)) continue;
+    if (waits || !Replicated(n, parts, /*also_suspected=*/false)) continue;
     keys_.Swept(n, parts);
     world_.Command(n, bus::TransferCommand{TransferStep::kSwept, transfer.id});
   }

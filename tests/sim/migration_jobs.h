@@ -80,7 +80,7 @@ class MigrationJobs {
   bool Work(Job* job, Side* side);
   bool HandsOver(int n) const;
   bool Acknowledge(const Job& job);
-  bool Replicated(int n, Parts parts) const;
+  bool Replicated(int n, Parts parts, bool also_suspected) const;
   void Sweep(int n);
   void Delete(int n, int part);
 

@@ -137,10 +137,10 @@ class MigratingLife {
   }
 
   void OneDeath() {
-    const int owners = OneOf({3, 4});
-    Begin(owners, 1, 1 + Below(2));
+    const int owners = 1 + Below(4);
+    Begin(owners, 1, owners <= 2 ? 2 : 1 + Below(2));
     const int target = OneOf({1, owners});
-    const Parts parts = (owners > 3 || target == owners) && Below(2) == 0 ? jobs_->Owned(0) : Parts(1);
+    const Parts parts = Below(2) == 0 ? jobs_->Owned(0) : Parts(1);
     jobs_->Start(0, target, parts, Aim(0, target, [this](int n) { Kill(n); }));
     Pass(6 * kTimeoutMs);
     Await("after one death", [&] {

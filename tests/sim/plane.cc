@@ -199,9 +199,26 @@ bool World::Accepts(int n) const {
 
 bool World::Holds(int n) const { return clock(n) < nodes_[n]->frozen_until; }
 
+// Once a successor has accepted writes for a slot, its predecessor does not serve the slot again with its old keys.
+void World::CheckNotReplaced(int n) {
+  const SimNode& node = *nodes_[n];
+  bus::SlotSet served = node.applied & ~excused_;
+  if (closed_slots) served &= ~closed_slots(n);
+  if ((served & node.replaced).any()) {
+    return Broken("node " + std::to_string(n) + " was replaced, and accepts writes for slot " +
+                  std::to_string((served & node.replaced)._Find_first()) + " again");
+  }
+  for (const auto& other : nodes_) {
+    if (other->disk_elected_epoch < node.disk_elected_epoch && other->disk_group == node.disk_group) {
+      other->replaced |= served & other->disk_claims;
+    }
+  }
+}
+
 // Two nodes never accept writes for a slot at the same instant of true time. To be called when `n` may have begun to.
 void World::CheckAccepts(int n) {
   if (!Accepts(n)) return;
+  CheckNotReplaced(n);
   const SimNode& node = *nodes_[n];
   for (int other = 0; other < size(); ++other) {
     if (other == n || !Accepts(other)) continue;

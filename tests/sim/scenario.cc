@@ -198,6 +198,11 @@ class Life {
         return world_.Crash(a);
       case What::kMend:
         return Mend();
+      case What::kSetTimeout:
+        if (e.x % 2 == 1) world_.Crash(a);
+        world_.SetNodeTimeout(a, static_cast<int64_t>(e.x));
+        if (e.x % 2 == 1) world_.Restart(a);
+        return;
       default:
         if (e.what <= What::kWrites) return Level(e);
         return Operate(e);

@@ -47,6 +47,7 @@ enum class What : uint8_t {
   kAwaitTold,   // until whom an operator last told to fail over may write, for x ms at most
   kMend,        // all is up, thawed, healthy and connected again
   // Operators.
+  kSetTimeout,  // cluster-node-timeout becomes x; if x is odd, by a restart
   kMoveSlot,
   kBumpEpoch,
   kSetConfigEpoch,
@@ -96,6 +97,8 @@ struct Plan {
 // Seeds from here on are storms: short lives of small clusters in which all that happens is aimed at primaries, their
 // replicas and voters, at the moments that matter to elections.
 inline constexpr uint64_t kStorms = 1000000000;
+// In the storms from here on, node timeouts differ and operators give commands while the faults last.
+inline constexpr uint64_t kOperatorStorms = 1500000000;
 Plan MakeStorm(uint64_t seed);
 
 // `nodes` 0: 2 to 10, by the seed.

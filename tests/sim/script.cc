@@ -22,6 +22,13 @@ class Script {
     if (verb == "coverage") return options_.require_full_coverage = w.at(1) == "yes", "";
     if (verb == "seed") return seed_ = Number(w, 1), "";
     if (verb == "seeds") return options_.seeds = {{"members", 17000}}, "";
+    if (verb == "nofailover") return options_.no_failover = true, "";
+    if (verb == "cluster") {
+      world_ = std::make_unique<World>(seed_, options_);
+      world_->AddCluster(static_cast<int>(Number(w, 1)), static_cast<int>(Number(w, 2)));
+      world_->Run(3 * options_.node_timeout_ms);
+      return Failure();
+    }
     if (verb == "nodes") {
       if (world_ == nullptr) world_ = std::make_unique<World>(seed_, options_);
       for (int64_t i = Number(w, 1); i > 0; --i) world_->AddNode();
@@ -50,6 +57,13 @@ class Script {
       world_->Cut(Node(w, 1), Node(w, 2));
       return world_->Cut(Node(w, 2), Node(w, 1)), "";
     }
+    if (verb == "isolate") {
+      for (int n = 0; n < world_->size(); ++n) {
+        world_->Cut(Node(w, 1), n);
+        world_->Cut(n, Node(w, 1));
+      }
+      return "";
+    }
     if (verb == "crash") return world_->Crash(Node(w, 1)), "";
     if (verb == "restart") return world_->Restart(Node(w, 1)), "";
     if (verb == "move") return world_->Restart(Node(w, 1), true), "";
@@ -58,6 +72,8 @@ class Script {
     if (verb == "data") {
       return std::to_string(world_->data().written) + " written, " + std::to_string(world_->data().lost) + " lost\n";
     }
+    if (verb == "node-timeout") return world_->SetNodeTimeout(Node(w, 1), Number(w, 2)), "";
+    if (verb == "writers") return Writers();
     if (verb == "skew") return world_->SetClock(Node(w, 1), Number(w, 2), Number(w, 3)), "";
     if (verb == "freeze") return world_->Freeze(Node(w, 1)), "";
     if (verb == "thaw") return world_->Thaw(Node(w, 1)), "";
@@ -153,10 +169,18 @@ class Script {
       return "unknown step\n";
     }
     ReplyPtr reply = world_->Command(n, std::move(c));
-    world_->RunUntil(1000, [&] { return reply->done; });
+    world_->RunUntil(2000, [&] { return reply->done; });
     if (!reply->done) return Failure() + "(no reply)\n";
     if (reply->reply.kind == bus::OperatorReply::Kind::kInteger) return std::to_string(reply->reply.number) + "\n";
     return Names(reply->reply.text) + "\n";
+  }
+
+  std::string Writers() const {
+    std::string names;
+    for (int n = 0; n < world_->size(); ++n) {
+      if (world_->Accepts(n)) names += (names.empty() ? "n" : " n") + std::to_string(n);
+    }
+    return (names.empty() ? "none" : names) + "\n";
   }
 
   std::string View(int n) {

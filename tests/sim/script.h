@@ -3,7 +3,9 @@
 // A script is a list of steps. A step is one line; if it answers, a line "----" and the answer follow, up to an empty
 // line. "#" begins a comment. Node ids are shown as n0, n1, ... in the order in which the nodes were made.
 //
-//   timeout MS | coverage yes|no | seed N        before `nodes`
+//   timeout MS | coverage yes|no | seed N | nofailover        before `nodes` or `cluster`
+//   cluster P R                                  makes a whole cluster of P primaries and R replicas in all
+//   node-timeout nA MS | isolate nA | writers (the nodes that accept writes now)
 //   nodes N                                      makes N nodes
 //   run MS | crash nA | restart nA | move nA (restart with another address) | wipe nA (and without its disk)
 //   freeze nA | thaw nA | stall nA | unstall nA | cut nA nB (one way) | part nA nB | heal

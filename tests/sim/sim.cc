@@ -33,6 +33,7 @@ DEFINE_bool(figures, false, "measure and print the table of figures");
 DEFINE_string(only, "", "one figure: formation, promotion, accusations, bytes or many; at --nodes, if given");
 DEFINE_string(plant, "", "an error to plant, or all");
 DEFINE_bool(storms, false, "with --rounds, --minutes and --plant: storms; seeds from 1000000000 on are");
+DEFINE_bool(operators, false, "like --storms, with unequal timeouts and operator commands; seeds from 1500000000 on");
 DEFINE_bool(starts, false, "with --rounds and --minutes: many new nodes at once; seeds from 2000000000 on are");
 DEFINE_bool(migrations, false, "with --rounds and --minutes: slots that move; seeds from 3000000000 on are");
 DEFINE_bool(orders, false,
@@ -158,6 +159,7 @@ int Plants() {
 int main(int argc, char** argv) {
   gflags::ParseCommandLineFlags(&argc, &argv, true);
   if (FLAGS_storms && FLAGS_seed < skein::sim::kStorms) FLAGS_seed += skein::sim::kStorms;
+  if (FLAGS_operators && FLAGS_seed < skein::sim::kOperatorStorms) FLAGS_seed += skein::sim::kOperatorStorms;
   if (FLAGS_starts && FLAGS_seed < skein::sim::kStarts) FLAGS_seed += skein::sim::kStarts;
   if (FLAGS_migrations && FLAGS_seed < skein::sim::kMigrations) FLAGS_seed += skein::sim::kMigrations;
   if (FLAGS_orders) return skein::sim::AllOrders();

@@ -20,6 +20,7 @@ TEST(Sim, Seeds1) { RunSeeds(1, SKEIN_SIM_SEEDS); }
 TEST(Sim, Seeds2) { RunSeeds(1 + SKEIN_SIM_SEEDS, SKEIN_SIM_SEEDS); }
 TEST(Sim, Storms1) { RunSeeds(kStorms, SKEIN_SIM_STORMS); }
 TEST(Sim, Storms2) { RunSeeds(kStorms + SKEIN_SIM_STORMS, SKEIN_SIM_STORMS); }
+TEST(Sim, OperatorStorms) { RunSeeds(kOperatorStorms, SKEIN_SIM_STORMS); }
 
 #if SKEIN_SIM_STORMS >= 400  // it is about the checks, and sanitizers have nothing to find in it
 // Every error of the disk, the data plane, a clock or a peer is seen within 400 storms, so that each check is

@@ -21,8 +21,12 @@ class Storm {
 
   Plan Make() {
     Levels();
+    const bool operators = plan_.seed >= kOperatorStorms;
+    if (operators) UnequalSettings();
     for (uint64_t rounds = 2 + Below(4); rounds > 0; --rounds) {
-      Gambit();
+      const int64_t start = at_;
+      operators&& Below(4) == 0 ? ForceAfterReturn() : Gambit();
+      if (operators) OperatorCommands(start);
       if (Below(8) != 0) Add(What::kMend);
       at_ += Timeouts(100, 600);
     }
@@ -129,6 +133,52 @@ class Storm {
         Add(What::kSplit, Whom::kNode, static_cast<int64_t>(Below(100)));
     }
     at_ += elected;
+  }
+
+  uint64_t AnyTimeout() {
+    static constexpr int64_t kFactors[] = {1, 1, 2, 6};
+    return static_cast<uint64_t>(timeout_ * kFactors[Below(4)]);
+  }
+
+  void UnequalSettings() {
+    plan_.options.no_failover = Below(4) == 0;  // then only operators start elections
+    for (int n = 0; n < plan_.nodes(); ++n) {
+      if (Below(3) == 0) AddNumber(What::kSetTimeout, Whom::kNode, 0, n, AnyTimeout());
+    }
+    at_ += Timeouts(0, 300);
+  }
+
+  // At random moments between `start` and now.
+  void OperatorCommands(int64_t start) {
+    static constexpr Whom kAnybody[] = {Whom::kVictim, Whom::kReplica, Whom::kOther};
+    for (uint64_t commands = Below(4); commands > 0; --commands) {
+      const int64_t after = -static_cast<int64_t>(Below(static_cast<uint64_t>(at_ - start)));
+      switch (Below(4)) {
+        case 0:
+          Add(What::kMoveSlot, Whom::kVictim, after);
+          break;
+        case 1:
+          Add(What::kBumpEpoch, Below(4) == 0 ? Whom::kOther : Whom::kVictim, after);
+          break;
+        case 2:
+          Add(What::kFailoverForce, Whom::kReplica, after);
+          break;
+        default:
+          AddNumber(What::kSetTimeout, kAnybody[Below(3)], after, static_cast<int>(Below(12)), AnyTimeout() + Below(2));
+      }
+    }
+  }
+
+  // A primary has its lease again while it is still flagged as failed.
+  void ForceAfterReturn() {
+    Add(What::kFreeze, Whom::kPrimary);
+    at_ += Timeouts(110, 160);
+    Add(What::kThaw, Whom::kVictim);
+    at_ += Timeouts(30, 120);
+    Add(What::kIsolate, Whom::kVictim);
+    Add(What::kFailoverForce, Whom::kReplica, Timeouts(0, 30));
+    if (Below(3) == 0) Add(What::kRestart, Below(2) == 0 ? Whom::kOther : Whom::kReplica, Timeouts(0, 80));
+    at_ += Timeouts(100, 400);
   }
 
   // What comes between an agreed failover and the moment when it is done.

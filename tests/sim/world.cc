@@ -198,6 +198,7 @@ void World::Start(int n, bus::StatePtr state) {
   options.leaves_out_ticks = size() >= kLeaveOutTicks;
   options.bus_port = kBusPort;
   options.port = kClientPort;
+  if (node.timeout_ms != 0) options.node_timeout_ms = node.timeout_ms;
   if (configure) configure(n, &options);
   if (plant == Plant::kSlowClock && n == 0) node.clock_ppm = -300000;
   node.engine = bus::Engine::Create(options, std::move(state));
@@ -262,6 +263,12 @@ bus::EngineSizes World::sizes(int n) const { return nodes_[n]->engine->sizes(); 
 int64_t World::writable_until(int n) const { return nodes_[n]->writable_until; }
 uint64_t World::bytes_sent(int n) const { return nodes_[n]->bytes; }
 uint64_t World::position(int n) const { return nodes_[n]->position; }
+
+void World::SetNodeTimeout(int n, int64_t ms) {
+  nodes_[n]->timeout_ms = ms;
+  longest_timeout_ms_ = std::max(longest_timeout_ms_, ms);
+  Command(n, bus::SettingsCommand{ms, options_.require_full_coverage, options_.no_failover});
+}
 
 int64_t World::clock(int n) const {
   const SimNode& node = *nodes_[n];
@@ -489,6 +496,9 @@ void World::SetDisk(SimNode* node, bus::StatePtr state) {
   node->disk_version = own.version();
   node->disk_record = node->disk->own_record();
   node->disk_claims = bus::ToSet(claims);
+  node->disk_group = own.shard_id();
+  if (std::exchange(node->disk_elected_epoch, own.elected_epoch()) != own.elected_epoch()) node->replaced.reset();
+  node->replaced &= node->disk_claims;
 }
 
 }  // namespace skein::sim

@@ -4,6 +4,7 @@
 #ifndef SKEIN_TESTS_SIM_WORLD_H_
 #define SKEIN_TESTS_SIM_WORLD_H_
 
+#include <algorithm>
 #include <array>
 #include <bitset>
 #include <deque>
@@ -97,7 +98,8 @@ class World {
   void Thaw(int n);
   void SetHealthy(int n, bool healthy);  // of the data plane: a stalled one neither writes nor applies anything
   void SetDiskFull(int n, bool full);
-  std::string RecordOnDisk(int n) const;  // for people
+  void SetNodeTimeout(int n, int64_t ms);  // at once if it is up, and for every later start
+  std::string RecordOnDisk(int n) const;   // for people
   // Its clock: `rate_ppm` faster than true time. Of a node that is not up: a clock that runs does not jump.
   void SetClock(int n, int64_t offset_ms, int64_t rate_ppm);
   void JumpUnix(int n, int64_t ms);
@@ -143,7 +145,7 @@ class World {
 
   // ---- Time
   int64_t now() const { return now_; }
-  int64_t node_timeout_ms() const { return options_.node_timeout_ms; }
+  int64_t node_timeout_ms() const { return std::max(options_.node_timeout_ms, longest_timeout_ms_); }
   // Runs until then, or until a check has failed.
   void Run(int64_t ms);
   // Runs until `done` holds, looked at each 10 ms; false if `ms` pass before.
@@ -229,6 +231,7 @@ class World {
   void FeedPlane(int n);
   void Later(int n, int64_t ms, std::function<void()> run);  // in its data plane; waits while that is stalled
   void CheckAccepts(int n);
+  void CheckNotReplaced(int n);
 
   // checks.cc
   void CheckVotes(int n, const bus::SendEffect& send);
@@ -259,6 +262,7 @@ class World {
   std::vector<std::string> stale_ips_;
   int next_ip_ = 1;
   int64_t last_meet_ = -1;
+  int64_t longest_timeout_ms_ = 0;  // of those given to SetNodeTimeout
 
   DataStats data_;
   uint64_t next_reign_ = 1;

@@ -27,6 +27,7 @@ struct alignas(64) World::SimNode {
   bool up = false, frozen = false, healthy = true;  // healthy: its data plane
   int64_t clock_offset = 0, clock_ppm = 0, unix_offset = 1700000000000;
   bool bootstrap = false;  // by its configuration
+  int64_t timeout_ms = 0;  // 0: that of the world
   Release release = Release::kPresent;
   uint64_t bytes = 0;              // sent
   std::vector<uint32_t> links[2];  // by parity and rank of the LinkId: a place in links_, 0: gone
@@ -40,6 +41,9 @@ struct alignas(64) World::SimNode {
   bool disk_full = false;
   std::string disk_record;
   bus::SlotSet disk_claims;
+  std::string disk_group;
+  uint64_t disk_elected_epoch = 0;
+  bus::SlotSet replaced;  // of its claims: a successor has accepted writes for them
 
   // Network.
   LinkId next_inbound = 2;
