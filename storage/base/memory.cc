@@ -94,9 +94,6 @@ void* AllocateExtent(extent_hooks_t*, void* wanted, size_t size, size_t alignmen
   return p;
 }
 
-// Called by jemalloc's own thread when pages have not been used for some seconds.
-bool ReturnExtent(extent_hooks_t*, void* begin, size_t size, bool, unsigned) { return !Reserve().Return(begin, size); }
-
 template <typename T>
 bool Control(const std::string& name, T value) {
   const int error = mallctl(name.c_str(), nullptr, nullptr, &value, sizeof(value));
@@ -114,7 +111,8 @@ int64_t NewArena() {
   static extent_hooks_t* const hooks = [&] {
     auto* h = new extent_hooks_t(*defaults);
     h->alloc = AllocateExtent;
-    h->dalloc = ReturnExtent;
+    // The default `dalloc` stays: the arena gives pages back to the system but keeps their addresses. jemalloc merges
+    // neighbouring extents without comparing their arenas, so another arena must never get part of an extent.
     return h;
   }();
   unsigned arena = 0;

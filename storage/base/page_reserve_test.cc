@@ -8,7 +8,9 @@
 #include <atomic>
 #include <cstdlib>
 #include <cstring>
+#include <map>
 #include <mutex>
+#include <random>
 #include <thread>
 #include <vector>
 
@@ -254,16 +256,24 @@ TEST_F(ReservedMemory, AllocationsTakeNoPageFaults) {
   }).join();
 }
 
-TEST_F(ReservedMemory, FreedPagesGoBackThroughTheReserve) {
+// jemalloc crashes or hands out a block twice if addresses that one arena has freed reach another.
+TEST_F(ReservedMemory, PartsThatGrowAndShrinkKeepTheirAddressesApart) {
   std::thread([] {
-    ASSERT_TRUE(AllocateFromReserve(2));
-    std::vector<void*> kept;
-    for (int i = 0; i < 100'000; ++i) kept.push_back(Allocate(64));
+    std::mt19937 random(1);
+    std::vector<void*> kept(200);
+    std::map<uintptr_t, uint32_t> part_of_page;
+    for (int i = 0; i < 20'000; ++i) {
+      const size_t at = random() % kept.size();
+      const uint32_t part = 2 + at % 2;
+      ASSERT_TRUE(AllocateFromReserve(part));
+      std::free(kept[at]);
+      kept[at] = Allocate(size_t{64 << 10} << random() % 8);
+      ASSERT_EQ(part_of_page.emplace(reinterpret_cast<uintptr_t>(kept[at]) / kPage, part).first->second, part);
+      if (i % 20 == 0) {
+        ASSERT_EQ(mallctl("arena.4096.purge", nullptr, nullptr, nullptr, 0), 0);
+      }
+    }
     for (void* p : kept) std::free(p);
-    const uint64_t unused = ReadReserve().unused_address_bytes;
-    ASSERT_EQ(mallctl("thread.tcache.flush", nullptr, nullptr, nullptr, 0), 0);
-    ASSERT_EQ(mallctl("arena.4096.purge", nullptr, nullptr, nullptr, 0), 0);
-    EXPECT_GT(ReadReserve().unused_address_bytes, unused + (1 << 20));
   }).join();
 }
 
