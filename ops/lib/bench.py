@@ -28,6 +28,7 @@ import os
 import subprocess
 import sys
 import tempfile
+from typing import Sequence
 
 import bench_commands
 import bench_log
@@ -43,6 +44,7 @@ import launcher
 import resp
 import servers
 import terminal
+from bench_peers import Row
 
 PIPELINES = (1, 16, 64)
 COMMANDS = ("SET", "GET")
@@ -51,7 +53,7 @@ FIGURES = {"ops_per_second": ("requests/s", 0), "cpu_us_per_op": ("CPU µs per r
 SERVER_CORE, CLIENT_CORE = 0, 1
 
 
-def one_run(server, command, pipeline, requests, keys, clients):
+def one_run(server: servers.Server, command: str, pipeline: int, requests: int, keys: int, clients: int) -> Row:
     """One run of redis-benchmark. Returns the FIGURES."""
     before = server.cpu()
     done = subprocess.run(
@@ -66,19 +68,24 @@ def one_run(server, command, pipeline, requests, keys, clients):
             "p99_ms": float(rows[0]["p99_latency_ms"])}
 
 
-def measure(contestants, command, pipeline, options):
+def measure(contestants: Sequence[servers.Server], command: str, pipeline: int, options: argparse.Namespace) -> Row:
     requests = REQUESTS[pipeline] // (8 if options.quick else 1)
-    runs = {server.name: [] for server in contestants}
+    runs: dict[str, list[Row]] = {server.name: [] for server in contestants}
     for server in contestants:  # warms caches and buffers
         one_run(server, command, pipeline, requests // 10, options.keys, options.clients)
     for _ in range(options.pairs):
         for server in contestants:
             runs[server.name].append(one_run(server, command, pipeline, requests, options.keys, options.clients))
-    return {"command": command, "pipeline": pipeline,
-            **{figure: bench_peers.compare_figure(runs, figure, figure == "ops_per_second") for figure in FIGURES}}
+    compared = {figure: bench_peers.compare_figure(runs, figure, figure == "ops_per_second") for figure in FIGURES}
+    by_server = {"peer" if name == "other" else name:
+                 {**bench_log.middle(some), "runs": [list(run.values()) for run in some]}
+                 for name, some in runs.items()}
+    return {"command": command, "pipeline": pipeline, **by_server, **compared,
+            "ops_ratio": compared["ops_per_second"]["ratio_of_medians"],
+            "cpu_ratio": compared["cpu_us_per_op"]["ratio_of_medians"]}
 
 
-def throughput(options):
+def throughput(options: argparse.Namespace) -> Row:
     shared = {} if options.appendfsync is None else {"appendonly": "yes", "appendfsync": options.appendfsync}
     results = []
     for text in options.layouts.split(","):
@@ -106,12 +113,12 @@ def throughput(options):
     return {"throughput": results}
 
 
-def main():
+def main() -> int:
     parser = argparse.ArgumentParser(prog="ops/bench", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("what", nargs="?", default="throughput",
-                        choices=("throughput", "commands", "memory", "stalls", "always", "everysec", "snapshot", "storm",
-                                 "fullsync", "replica", "recovery", "scripts", "migration", "all"))
+                        choices=("throughput", "commands", "memory", "stalls", "always", "everysec", "snapshot",
+                                 "storm", "fullsync", "replica", "recovery", "scripts", "migration", "all"))
     parser.add_argument("--quick", action="store_true", help="an eighth of the work: a first look")
     parser.add_argument("--json", action="store_true", help="results as JSON on standard output, instead of tables")
     parser.add_argument("--pairs", type=int, help="rounds (5; 2 with --quick)")
@@ -121,13 +128,14 @@ def main():
                         metavar="P,...", help="of 1, 16 and 64 (all; with commands 1,16)")
     parser.add_argument("--only", type=lambda text: text.upper().split(","), metavar="NAME,...",
                         help="with commands and scripts: these")
-    parser.add_argument("--against", metavar="PATH", type=os.path.abspath,
+    parser.add_argument("--against", metavar="PATH", type=lambda path: os.path.abspath(path),
                         help="compare with another build of skein-node instead of the peers: with throughput, "
                              "commands, scripts, memory")
     parser.add_argument("--keys", type=int,
-                        help="keys that commands choose among (1,000,000); with memory, fullsync, migration: keys written")
+                        help="keys that commands choose among (1,000,000); with memory, fullsync, migration: "
+                             "keys written")
     parser.add_argument("--slots", type=int, help="with migration: slots that move (1000)")
-    parser.add_argument("--valkey", metavar="PATH", type=os.path.abspath,
+    parser.add_argument("--valkey", metavar="PATH", type=lambda path: os.path.abspath(path),
                         help="the valkey-server to use, like SKEIN_VALKEY_SERVER")
     parser.add_argument("--clients", type=int, default=50, help="connections (50)")
     parser.add_argument("--appendfsync", choices=("always", "everysec", "no"), help="measure with the append-only file")
@@ -144,6 +152,8 @@ def main():
     if not 0 < options.slots < servers.SLOTS:
         parser.error("--slots takes 1 to %d" % (servers.SLOTS - 1))
     if options.valkey is not None:
+        if not os.access(options.valkey, os.X_OK):
+            parser.error("--valkey names a program")
         os.environ["SKEIN_VALKEY_SERVER"] = options.valkey
     options.keys = options.keys or 1000000
     options.command_pipelines = options.pipelines or [1, 16]
@@ -158,20 +168,21 @@ def main():
         parser.error("pipelines are 1, 16 and 64")
     if options.pairs < 1 or options.keys < 1000:
         parser.error("at least one pair and 1000 keys")
-    if os.cpu_count() < 2:
+    if (os.cpu_count() or 1) < 2:
         parser.error("server and client need a core each")
     if options.load_pipeline < 1:
         parser.error("a pipeline is at least 1 deep")
     busy = os.getloadavg()[0]
     if busy > 0.7 and not options.json:
-        terminal.say(terminal.paint("  the machine is busy (load %.1f): the figures are not to be trusted" % busy, "yellow"))
+        terminal.say(terminal.paint("  the machine is busy (load %.1f): the figures are not to be trusted" % busy,
+                                    "yellow"))
     every = {"throughput": throughput, "commands": bench_commands.commands, "memory": bench_memory.memory,
              "stalls": bench_stalls.stalls, "always": bench_log.always,
              "everysec": bench_log.everysec, "snapshot": bench_snapshot.snapshot, "storm": bench_storm.storm,
              "fullsync": bench_replication.fullsync, "replica": bench_replication.replica,
              "recovery": bench_log.recovery, "scripts": bench_scripts.scripts, "migration": bench_migration.migration}
     parts = every.values() if options.what == "all" else [every[options.what]]
-    result = {"load_before": busy}
+    result: Row = {"load_before": busy}
     try:
         for part in parts:
             result.update(part(options))

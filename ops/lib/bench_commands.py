@@ -178,8 +178,9 @@ def measure(contestants: Sequence[servers.Server], group: Group, command: str, p
     for _ in range(options.pairs):
         for server in contestants:
             runs[server.name].append(one_run(server, group, command, pipeline, options))
+    compared = bench_peers.compare(runs)
     return {"command": command.split()[0], "words": command, "where": group.where, "pipeline": pipeline,
-            **bench_peers.compare(runs)}
+            **compared, **bench_peers.first_pair(compared, "_us_per_op")}
 
 
 def label(cell: dict[str, Any]) -> str:

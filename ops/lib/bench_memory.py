@@ -41,22 +41,26 @@ def memory(options: argparse.Namespace) -> dict[str, Any]:
          fill_many("RPUSH", lambda i: ("e%02d:%s" % (i, random),))),
         ("member", "zset", fill_one("ZADD", "zset", random, "mbr:" + random),
          fill_many("ZADD", lambda i: (random, "m%02d:%s" % (i, random)))))
-    shapes: list[tuple[str, Fill, int]] = [("keys", fill_keys, count) for count in options.memory_keys]
+    shapes: list[tuple[str, str, Fill, int]] = [("key", "keys", fill_keys, count) for count in options.memory_keys]
     for unit, name, one, many in types:
-        shapes.append(("%ss of one %s" % (unit, name), one, options.memory_fields))
-        shapes.append(("%ss, %d a %s" % (unit, FEW, name), many, FEW * options.memory_fields))
+        shapes.append((unit, "%ss of one %s" % (unit, name), one, options.memory_fields))
+        shapes.append((unit, "%ss, %d a %s" % (unit, FEW, name), many, FEW * options.memory_fields))
     rows: list[dict[str, Any]] = []
-    for what, fill, count in shapes:
+    table = []
+    for unit, what, fill, count in shapes:
         with tempfile.TemporaryDirectory(prefix="skein-bench-") as folder, \
                 bench_peers.running(bench_peers.contestants(folder, SERVER_CORE, options)) as contestants:
             runs = {server.name: [growth(server, fill, count)] for server in contestants}
-        rows.append({"what": what, "count": count, **{figure: bench_peers.compare_figure(runs, figure)
-                                                      for figure in ("resident", "used_memory")}})
+        compared = {figure: bench_peers.compare_figure(runs, figure) for figure in ("resident", "used_memory")}
+        table.append(("%s %s" % (terminal.count(count), what), compared))
+        rows += bench_peers.server_rows(
+            {name: {"what": what, unit + "s": count, "rss_bytes_per_" + unit: run["resident"],
+                    "used_memory_bytes_per_" + unit: run["used_memory"]} for name, (run,) in runs.items()}, compared)
     if not options.json:
         for figure in ("resident", "used_memory"):
-            bench_peers.show_head(figure + " bytes each", rows[0][figure])
-            for row in rows:
-                bench_peers.show("%s %s" % (terminal.count(row["count"]), row["what"]), row[figure], 1)
+            bench_peers.show_head(figure + " bytes each", table[0][1][figure])
+            for label, compared in table:
+                bench_peers.show(label, compared[figure], 1)
         bench_peers.show_notes("one round; names, values and elements of 16 bytes; one loop and one storage shard")
     return {"memory": rows}
 

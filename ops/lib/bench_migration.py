@@ -165,11 +165,24 @@ def migration(options: argparse.Namespace) -> Figures:
         return {**{column: statistics.median(run[column] for run in runs) for column in COLUMNS if column in runs[0]},
                 "errors": sum(sum(run["errors"].values()) for run in runs), "runs": runs}
 
-    result = {"keys": keys.count, "slots": keys.slots,
-              "ways": {way.name: medians([one[way] for one in rounds]) for way in ways},
-              **{figure: bench_peers.compare_figure(runs, figure) for figure in COMPARED},
-              "loop_cpu_of_migrate": statistics.median(
-                  one[atomic[0]]["loop_us_per_key"] / one[by_key]["loop_us_per_key"] for one in rounds)}
+    result: Figures = {
+        "keys": keys.count, "slots": keys.slots,
+        "ways": {way.name: medians([one[way] for one in rounds]) for way in ways},
+        **{figure: bench_peers.compare_figure(runs, figure) for figure in COMPARED},
+        "loop_cpu_of_migrate": statistics.median(
+            one[atomic[0]]["loop_us_per_key"] / one[by_key]["loop_us_per_key"] for one in rounds)}
     if not options.json:
         show(result)
+        return {}
+    # In JSON, `ways` has Redis moving key by key, and Valkey only with --valkey. `peers` has their atomic migrations.
+    found = result["ways"]
+    redis = Way("redis-server, reshard", reshard, binaries["redis"])
+    others = {by_key.name: found[by_key.name], redis.name: medians([one_run(redis, keys, options) for _ in rounds])}
+    if options.valkey is not None:
+        others["valkey-server, atomic"] = found["valkey"]
+    result["ways"] = {"skein, atomic": found["skein"], **others}
+    result["peers"] = {name: found[name] for name in binaries}
+    result["faster_than"] = {name: statistics.median(theirs["seconds"] / ours["seconds"]
+                                                     for ours, theirs in zip(runs["skein"], way["runs"]))
+                             for name, way in others.items()}
     return {"migration": result}

@@ -19,6 +19,8 @@ SKEIN = "skein"
 ONE_LOOP = {"client-loops": 1, "storage-shards": 1}
 Directives = Mapping[str, Any]
 Comparison = dict[str, Any]
+Row = dict[str, Any]
+LONG_NAMES = {"redis": "redis-server", "other": "other build"}  # in some JSON results
 
 
 def binaries() -> dict[str, str]:
@@ -69,14 +71,32 @@ def compare(runs: Mapping[str, Sequence[float]], more_is_better: bool = False) -
     ratios = [ours / theirs if more_is_better else theirs / ours
               for ours, theirs in zip(runs[SKEIN], runs[better], strict=True)]
     low, high = interval(ratios)
+    above, below = (SKEIN, better) if more_is_better else (better, SKEIN)
     return {"medians": medians, "better_peer": better, "ratio": statistics.median(ratios), "low": low, "high": high,
-            "runs": dict(runs)}
+            "ratio_of_medians": medians[above] / medians[below], "runs": dict(runs)}
 
 
 def compare_figure(runs: Mapping[str, Sequence[Mapping[str, float]]], figure: str,
                    more_is_better: bool = False) -> Comparison:
     """The same for one of several figures of each run."""
     return compare({name: [run[figure] for run in some] for name, some in runs.items()}, more_is_better)
+
+
+def first_pair(comparison: Comparison, suffix: str = "") -> Row:
+    """The medians and runs of Skein and of Redis or the other build, as JSON results name them."""
+    ours, theirs = list(comparison["medians"].values())[:2]
+    return {"skein" + suffix: ours, "peer" + suffix: theirs,
+            "pairs": [one_round[:2] for one_round in zip(*comparison["runs"].values())]}
+
+
+def server_rows(by_server: Mapping[str, Row], compared: Row) -> list[Row]:
+    """JSON rows for Skein and for Redis or the other build. Scripts rely on the positions of rows, so Valkey's row
+    is a key of Skein's, as are the comparisons."""
+    rows: dict[str, Row] = {name: {"server": LONG_NAMES.get(name, name), **row} for name, row in by_server.items()}
+    if "valkey" in rows:
+        rows[SKEIN]["valkey"] = rows.pop("valkey")
+    rows[SKEIN]["compared"] = compared
+    return list(rows.values())
 
 
 def show_head(label: str, comparison: Comparison) -> None:

@@ -1,30 +1,36 @@
 """ops/bench fullsync and replica: what a replica costs its primary, and how soon it holds everything."""
 
+import argparse
 import contextlib
+import functools
 import os
 import time
+from typing import Callable
 
 import bench_log
 import bench_peers
 import bench_snapshot
 import probe
 import resp
+import servers
 import terminal
+from bench_peers import Row
 
 BOTH_CORES = {0, 1}
 SERVER_CORE, CLIENT_CORE = 0, 1
 VALUE = 100
-REDIS = {"cluster-enabled": "no", "repl-diskless-sync": "yes", "repl-diskless-sync-delay": 0,
-         "enable-debug-command": "local"}
+REDIS: bench_peers.Directives = {
+    "cluster-enabled": "no", "repl-diskless-sync": "yes", "repl-diskless-sync-delay": 0,
+    "enable-debug-command": "local"}
 
 
-def settled(server):
+def settled(server: servers.Server) -> bool:
     """Whether the server, a replica, has its primary's data and follows."""
     state = server.info("replication")
     return state["role"] == "slave" and state["master_link_status"] == "up"
 
 
-def wait_for(condition, seconds, text):
+def wait_for(condition: Callable[[], bool], seconds: float, text: str) -> None:
     deadline = time.monotonic() + seconds
     while not condition():
         if time.monotonic() > deadline:
@@ -32,7 +38,7 @@ def wait_for(condition, seconds, text):
         time.sleep(0.005)
 
 
-def introduce(primary, replica):
+def introduce(primary: servers.Server, replica: servers.Server) -> tuple[str | int, ...]:
     """Makes them nodes of one cluster, if they are nodes of clusters; returns the command that attaches the replica."""
     if primary.directives["cluster-enabled"] == "no":
         return "REPLICAOF", "127.0.0.1", primary.port
@@ -43,14 +49,14 @@ def introduce(primary, replica):
     return "CLUSTER", "REPLICATE", name
 
 
-def level(primary, replica):
+def level(primary: servers.Server, replica: servers.Server) -> bool:
     """Whether the replica has received, and says so, all that the primary has."""
     state = primary.info("replication")
     offset = "offset=%s," % state["master_repl_offset"]
     return offset in state.get("slave0", "") + "," and settled(replica)
 
 
-def attach(primary, replica):
+def attach(primary: servers.Server, replica: servers.Server) -> float:
     """Attaches it and waits until it has its primary's data and follows: seconds."""
     command = introduce(primary, replica)
     start = time.monotonic()
@@ -60,25 +66,26 @@ def attach(primary, replica):
     return time.monotonic() - start
 
 
-def compare(primary, replica):
+def compare(primary: servers.Server, replica: servers.Server) -> None:
     """Raises unless both hold the same."""
     wait_for(lambda: level(primary, replica), 60, "%s: the replica is behind" % primary.name)
     for words in (("DBSIZE",), ("DEBUG", "DIGEST")):
         ours, theirs = primary.call(*words), replica.call(*words)
         if ours != theirs:
-            raise RuntimeError("%s: %s: the primary has %r, its replica %r" % (primary.name, " ".join(words), ours, theirs))
+            raise RuntimeError("%s: %s: the primary has %r, its replica %r"
+                               % (primary.name, " ".join(words), ours, theirs))
 
 
 # ---- Full synchronisation -------------------------------------------------------------------------------------------
 
-def spent(server):
+def spent(server: servers.Server) -> float:
     """Seconds of CPU, with that of threads and children which have ended."""
     with open("/proc/%d/stat" % server.process.pid, encoding="ascii") as file:
         words = file.read().rpartition(")")[2].split()
     return sum(int(word) for word in words[11:15]) / os.sysconf("SC_CLK_TCK")
 
 
-def one_fullsync(primary, replica, keys, calm_seconds, writes):
+def one_fullsync(primary: servers.Server, replica: servers.Server, keys: int, calm_seconds: float, writes: bool) -> Row:
     with contextlib.ExitStack() as stack:
         load = stack.enter_context(bench_snapshot.load(primary, keys, 1)) if writes else None
         memory = stack.enter_context(bench_snapshot.Memory(primary))
@@ -104,42 +111,51 @@ def one_fullsync(primary, replica, keys, calm_seconds, writes):
             "longest_ms": reads["longest_ms"], "control_longest_ms": control["longest_ms"]}
 
 
-def fullsync(options):
+def fullsync(options: argparse.Namespace) -> Row:
     keys = options.sync_keys
     files = {} if options.appendfsync is None else {"appendonly": "yes", "appendfsync": options.appendfsync,
                                                     "auto-aof-rewrite-percentage": 0}
     ours = {"client-loops": 2, "storage-shards": 2, "enable-debug-command": "local", **files}
     # Unless told otherwise, a peer's replica writes what it receives to a file and loads that, which is slower.
     theirs = {**REDIS, **files, "repl-diskless-load": "on-empty-db"}
-    rows = []
-    for writes in (False, True):
-        runs = {}
+
+    def measure(writes: bool, peer: bench_peers.Directives, which: slice) -> dict[str, list[Row]]:
+        runs: dict[str, list[Row]] = {}
         for _ in range(options.pairs):
             with bench_log.folder() as place:
                 primaries, replicas = (
-                    bench_peers.contestants(os.path.join(place, role), BOTH_CORES, options, skein=ours, peer=theirs,
-                                            empty=role == "replica") for role in ("primary", "replica"))
+                    bench_peers.contestants(os.path.join(place, role), BOTH_CORES, options, skein=ours, peer=peer,
+                                            empty=role == "replica")[which] for role in ("primary", "replica"))
                 for primary, replica in zip(primaries, replicas):
                     with primary, replica:
                         primary.fill(0, keys, VALUE)
                         runs.setdefault(primary.name, []).append(
                             one_fullsync(primary, replica, keys, 1 if options.quick else 3, writes))
-        rows.append({"writes": writes, "keys": keys, "runs": runs,
-                     "seconds": bench_peers.compare_figure(runs, "seconds"),
+        return runs
+
+    rows = []
+    for writes in (False, True):
+        runs = measure(writes, theirs, slice(None))
+        seconds = bench_peers.compare_figure(runs, "seconds")
+        if options.json:  # also has Redis with its default, a replica that loads from a file
+            runs = {"skein": runs["skein"], "redis-server": measure(writes, {**REDIS, **files}, slice(1, 2))["redis"],
+                    "redis, no file": runs["redis"], "valkey, no file": runs["valkey"]}
+        rows.append({"writes": writes, "keys": keys, "runs": runs, "seconds": seconds,
+                     "ratio": seconds["ratio_of_medians"],
                      "cells": {name: bench_log.middle(found) for name, found in runs.items()}})
         if not options.json:
             show_fullsync(rows[-1], first=len(rows) == 1)
     if not options.json:
         terminal.say()
-        terminal.say("  %s values of %d bytes, from the command that attaches an empty replica until it follows and holds them;"
-                     % (terminal.count(keys), VALUE))
-        terminal.say("  all servers on both cores; Skein with two loops and two shards; digests were equal; medians of %d in turns"
-                     % options.pairs)
+        terminal.say("  %s values of %d bytes, from the command that attaches an empty replica until it follows and "
+                     "holds them;" % (terminal.count(keys), VALUE))
+        terminal.say("  all servers on both cores; Skein with two loops and two shards; digests were equal; "
+                     "medians of %d in turns" % options.pairs)
         terminal.say("  memory: the primary's, over what it was; CPU: seconds that the primary and the replica spent")
     return {"fullsync": rows}
 
 
-def show_fullsync(row, first):
+def show_fullsync(row: Row, first: bool) -> None:
     if first:
         terminal.say()
         terminal.say(terminal.paint("  %-13s %-15s %8s %9s %16s %20s %11s %11s" % (
@@ -154,34 +170,35 @@ def show_fullsync(row, first):
 
 # ---- What one replica costs -----------------------------------------------------------------------------------------
 
-def one_replica(primary, replica, requests):
+def one_replica(primary: servers.Server, replica: servers.Server | None, requests: int) -> Row:
     before = primary.cpu_by_thread()
     rate, p99 = bench_log.write(primary, 16, requests, size=VALUE)
     if replica:
-        wait_for(lambda: level(primary, replica), 60, "%s: the replica is behind" % primary.name)
+        wait_for(functools.partial(level, primary, replica), 60, "%s: the replica is behind" % primary.name)
     after = primary.cpu_by_thread()
     spent = {name: (after[name] - before.get(name, 0)) * 1e6 / requests for name in after}
     return {"loop_us_per_op": spent["main" if primary.redis else "loop"], "all_us_per_op": sum(spent.values()),
             "ops_per_second": rate, "write_p99_ms": p99}
 
 
-def replica(options):
+def replica(options: argparse.Namespace) -> Row:
     requests = 250000 if options.quick else 2000000
     one = {"client-loops": 1, "storage-shards": 1, "cluster-enabled": "no", "enable-debug-command": "local"}
     everysec = {"appendonly": "yes", "appendfsync": "everysec", "auto-aof-rewrite-percentage": 0}
     # With the last one replies wait until the replica has the write, which the peers do not offer.
-    forms = (("no files", {}), ("everysec", everysec), ("confirmed", {**everysec, "write-commit": "replica"}))
-    rows = []
-    for form, files in forms:
-        runs = {"alone": {}, "with a replica": {}}
+    forms: dict[str, bench_peers.Directives] = {
+        "no files": {}, "everysec": everysec, "confirmed": {**everysec, "write-commit": "replica"}}
+    rows: list[Row] = []
+    for form, files in forms.items():
+        runs: dict[str, dict[str, list[Row]]] = {"alone": {}, "with a replica": {}}
         with bench_log.folder() as place:
             # The replicas share the client's core.
             alone, followed, followers = (
                 bench_peers.contestants(os.path.join(place, role), core, options, files, one, REDIS,
                                         empty=role == "replica")[:1 if "write-commit" in files else None]
                 for role, core in (("alone", SERVER_CORE), ("primary", SERVER_CORE), ("replica", CLIENT_CORE)))
-            cases = [("alone", primary, None) for primary in alone] + [
-                ("with a replica", *both) for both in zip(followed, followers)]
+            cases: list[tuple[str, servers.Server, servers.Server | None]] = [("alone", each, None) for each in alone]
+            cases += [("with a replica", *both) for both in zip(followed, followers)]
             with bench_peers.running(alone + followed + followers):
                 for _, primary, follower in cases:
                     primary.fill(0, bench_log.KEYS, VALUE)
@@ -193,13 +210,18 @@ def replica(options):
                         runs[case].setdefault(primary.name, []).append(one_replica(primary, follower, requests))
                 for both in zip(followed, followers):
                     compare(*both)
-        rows.append({"files": form, "runs": runs, "cells": {
-            case: {name: bench_log.middle(some) for name, some in of_servers.items()}
-            for case, of_servers in runs.items()}})
+        by_server, compared = {}, {}
+        for name in runs["alone"]:
+            own = {"alone": runs["alone"][name], "followed": runs["with a replica"][name]}
+            without, with_one = map(bench_log.middle, own.values())
+            by_server[name] = {"files": form, "alone": without, "followed": with_one, "runs": own,
+                               "loop_cpu_ratio": with_one["loop_us_per_op"] / without["loop_us_per_op"],
+                               "all_cpu_ratio": with_one["all_us_per_op"] / without["all_us_per_op"]}
         if len(alone) > 1:
-            rows[-1]["cpu_with_replica"] = bench_peers.compare_figure(runs["with a replica"], "all_us_per_op")
+            compared["cpu_with_replica"] = bench_peers.compare_figure(runs["with a replica"], "all_us_per_op")
         if not options.json:
-            show_replica(rows[-1], first=len(rows) == 1)
+            show_replica(by_server, compared, first=not rows)
+        rows += bench_peers.server_rows(by_server, compared)
     if not options.json:
         bench_peers.show_notes(
             "confirmed: everysec with write-commit replica, so that replies wait for the replica",
@@ -209,16 +231,17 @@ def replica(options):
     return {"replica": rows}
 
 
-def show_replica(row, first):
+def show_replica(by_server: dict[str, Row], compared: Row, first: bool) -> None:
     if first:
         terminal.say()
         terminal.say(terminal.paint("  %-16s %-9s %-14s %13s %18s %10s" % (
             "SET, pipeline 16", "files", "", "loops, µs/op", "all threads, µs/op", "ops/s"), "bold"))
-    for case, cells in row["cells"].items():
-        for name, cell in cells.items():
+    for case, key in (("alone", "alone"), ("with a replica", "followed")):
+        for name, row in by_server.items():
+            cell = row[key]
             terminal.say("  %-16s %-9s %-14s %13.3f %18.3f %10s" % (
                 name, row["files"], case, cell["loop_us_per_op"], cell["all_us_per_op"],
                 terminal.count(cell["ops_per_second"])))
-    if "cpu_with_replica" in row:
+    if compared:
         terminal.say("  %-16s ratio of CPU time with a replica: %s"
-                     % ("", bench_peers.ratio_text(row["cpu_with_replica"])))
+                     % ("", bench_peers.ratio_text(compared["cpu_with_replica"])))

@@ -88,11 +88,12 @@ def waiters(server: servers.Server, count: int, options: argparse.Namespace) -> 
 class Load(NamedTuple):
     run: Callable[[servers.Server, int, argparse.Namespace], Figures]
     operations: int  # of a run
+    goal: float  # CPU time of a peer, in that of Skein; the goal of a latency is 1
     parts: int = 1  # of a run, each paired by itself: the machine changes its pace from second to second
 
 
-LOADS = {"limiter": Load(limiter, 640000), "handover": Load(handover, 40000, parts=20),
-         "queue": Load(queue, 100000), "waiters": Load(waiters, 1280000)}
+LOADS = {"limiter": Load(limiter, 640000, 2.0), "handover": Load(handover, 40000, 1.1, parts=20),
+         "queue": Load(queue, 100000, 1.3), "waiters": Load(waiters, 1280000, 1.0)}
 
 
 def names() -> set[str]:
@@ -124,8 +125,10 @@ def measure(contestants: Sequence[servers.Server], name: str, options: argparse.
     for _ in range(options.pairs * load.parts):
         for server in contestants:
             runs[server.name].append(one_run(server, load, count, options))
-    return [{"load": name, "operations": count, "figure": figure, **bench_peers.compare_figure(runs, figure)}
-            for figure in runs[bench_peers.SKEIN][0]]
+    compared = {figure: bench_peers.compare_figure(runs, figure) for figure in runs[bench_peers.SKEIN][0]}
+    return [{"load": name, "operations": count, "figure": figure, **one, **bench_peers.first_pair(one),
+             "goal": load.goal if options.against is None and figure == CPU else 1.0}
+            for figure, one in compared.items()]
 
 
 def scripts(options: argparse.Namespace) -> dict[str, Any]:

@@ -4,11 +4,13 @@ test's own."""
 import contextlib
 import json
 import os
+import pathlib
 import random
 import re
 import shlex
 import subprocess
 import urllib.request
+from typing import Any, Callable, Iterator
 
 import pytest
 
@@ -19,13 +21,14 @@ import resp
 from conftest import skein_only
 
 PAGES = [harness.ROOT / "README.md", *sorted((harness.ROOT / "docs").glob("*.md"))]
+Ops = Callable[..., tuple[int, str]]
 
 
-def blocks(page, kind):
+def blocks(page: pathlib.Path, kind: str) -> list[str]:
     return re.findall(r"^```%s\n(.*?)^```" % kind, page.read_text(encoding="utf-8"), re.S | re.M)
 
 
-def commands(page):
+def commands(page: pathlib.Path) -> list[str]:
     """What stands in the page's ```sh blocks, without comments: each as many lines as bash needs for a whole one."""
     found = []
     for block in blocks(page, "sh"):
@@ -43,7 +46,7 @@ def commands(page):
     return found
 
 
-def lines_of(script):
+def lines_of(script: str) -> list[list[str]]:
     """All commands that run `script`, as words."""
     return [shlex.split(command) for page in PAGES for command in commands(page) if command.split()[0] == script]
 
@@ -54,14 +57,14 @@ ELSEWHERE = ("ops/test", "ops/install", "ops/bench", "tests/crash/run", "tests/c
              "tests/failover/run", "tests/chaos/run")
 
 
-def free_ports(count):
+def free_ports(count: int) -> int:
     """The first of so many in a row, each with its bus port and, behind those, one for HTTP."""
     return harness.ports.reserve(2 * count)
 
 
 @skein_only
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: page.stem)
-def test_L46_the_commands_of_the_pages_work(tmp_path, page):
+def test_L46_the_commands_of_the_pages_work(tmp_path: pathlib.Path, page: pathlib.Path) -> None:
     port = free_ports(6)
     binary_folder = tmp_path / "bin"
     binary_folder.mkdir()
@@ -97,14 +100,14 @@ def test_L46_the_commands_of_the_pages_work(tmp_path, page):
 
 
 @skein_only
-def test_configurations_of_the_pages_are_taken(tmp_path):
+def test_configurations_of_the_pages_are_taken(tmp_path: pathlib.Path) -> None:
     shown = [text for page in PAGES for text in blocks(page, "conf")]
     assert shown
     for text in shown:
         harness.run([harness.BINARY, "-", "--check-config", "--dir", tmp_path], stdin=None, input=text)
 
 
-def test_links_that_lead_nowhere_are_found(tmp_path, monkeypatch):
+def test_links_that_lead_nowhere_are_found(tmp_path: pathlib.Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """What the linters ask of all pages."""
     monkeypatch.setattr(links.bazel, "ROOT", tmp_path)
     (tmp_path / "other.md").write_text("# What `this` is, and why\n```sh\n# no heading\n```\n")
@@ -114,16 +117,16 @@ def test_links_that_lead_nowhere_are_found(tmp_path, monkeypatch):
     assert links.broken(page) == ["page.md: there is no gone.md", "page.md: other.md#no-heading has no such heading"]
 
 
-def environment_for(tmp_path):
+def environment_for(tmp_path: pathlib.Path) -> dict[str, str]:
     return dict(os.environ, SKEIN_NODE=harness.BINARY, SKEIN_CLUSTER_DIR=str(tmp_path / "cluster"), NO_COLOR="1")
 
 
 @pytest.fixture
-def ops(tmp_path):
+def ops(tmp_path: pathlib.Path) -> Iterator[Ops]:
     """ops("up", ...) runs a script on a cluster of this test's own; returns (exit code, output)."""
     environment = environment_for(tmp_path)
 
-    def call(name, *words):
+    def call(name: str, *words: object) -> tuple[int, str]:
         done = subprocess.run([str(harness.ROOT / "ops" / name), *map(str, words)], env=environment,
                               stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
                               timeout=120, check=False)
@@ -134,7 +137,7 @@ def ops(tmp_path):
 
 
 @pytest.mark.core
-def test_up_status_down(ops):
+def test_up_status_down(ops: Ops) -> None:
     port = free_ports(8)
     assert ops("status") == (3, "no cluster is running here; ops/up starts one\n")
     assert ops("down") == (0, "there is no cluster of ops/up here\n")
@@ -143,7 +146,7 @@ def test_up_status_down(ops):
     for words in ("6 of 6 nodes up, 16,384 of 16,384 slots served", "MOVED", "redis-cli -c -p %d" % port, "ops/down",
                   "0-5460", "5 out, 5 in", "replica of %d, 0 B behind, next" % port):
         assert words in said, said
-    console = re.search(r"http://127\.0\.0\.1:\d+", said).group(0)
+    console = re.findall(r"http://127\.0\.0\.1:\d+", said)[0]
     with urllib.request.urlopen(console + "/cluster.json", timeout=10) as answer:
         assert len(json.load(answer)["nodes"]) == 6
     identity = harness.run(["redis-cli", "-p", port, "CLUSTER", "MYID"]).stdout
@@ -178,7 +181,7 @@ def test_up_status_down(ops):
     assert harness.run(["redis-cli", "-c", "-p", port, "GET", "mine"]).stdout.strip() == ""
 
 
-def test_up_names_a_busy_port(ops, make_node):
+def test_up_names_a_busy_port(ops: Ops, make_node: Callable[..., Any]) -> None:
     node = make_node().start()
     code, said = ops("up", "--no-install", "--port", node.port)
     assert code == 1
@@ -187,20 +190,20 @@ def test_up_names_a_busy_port(ops, make_node):
     assert code == 1 and "port %d" % (node.port + 10000) in said
 
 
-def test_up_refuses_senseless_numbers(ops):
+def test_up_refuses_senseless_numbers(ops: Ops) -> None:
     for words in (("--nodes", "0"), ("--nodes", "many"), ("--port", "60000"), ("--port", "55535", "--nodes", "2")):
         code, said = ops("up", "--no-install", *words)
         assert code == 2 and "usage" in said
 
 
-def test_install_has_nothing_to_do_twice():
+def test_install_has_nothing_to_do_twice() -> None:
     """Runs only what looks: a test must not change the machine."""
     done = harness.run([harness.ROOT / "ops" / "install", "check"])
     assert done.stdout == ""
 
 
 @skein_only
-def test_L46_the_crash_matrix_runs_as_the_pages_say(tmp_path):
+def test_L46_the_crash_matrix_runs_as_the_pages_say(tmp_path: pathlib.Path) -> None:
     lines = lines_of("tests/crash/run")
     assert len(lines) == 2
     for words in lines:
@@ -213,25 +216,25 @@ def test_L46_the_crash_matrix_runs_as_the_pages_say(tmp_path):
 
 
 @skein_only
-def test_L46_real_and_simulated_clusters_run_as_the_pages_say(tmp_path):
-    for script, rest in (("tests/cluster/run", ["--loopback", "--only", "kill_a_few"]), ("tests/sim/run", []),
-                         ("tests/failover/run", ["--rounds", "1", "--only", "kill-replica"])):
+def test_L46_real_and_simulated_clusters_run_as_the_pages_say(tmp_path: pathlib.Path) -> None:
+    for script, rest in (("tests/cluster/run", "--loopback --only kill_a_few"), ("tests/sim/run", ""),
+                         ("tests/failover/run", "--rounds 1 --only kill-replica")):
         lines = lines_of(script)
         assert len(lines) == 1
-        words = ["4" if word.isdigit() else word for word in lines[0]] + rest
+        words = ["4" if word.isdigit() else word for word in lines[0]] + rest.split()
         done = subprocess.run(words, cwd=harness.ROOT, env=environment_for(tmp_path), stdin=subprocess.DEVNULL,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=300, check=False)
         assert done.returncode == 0, done.stdout
 
 
 @skein_only
-def test_every_command_that_bench_measures_succeeds(make_node):
+def test_every_command_that_bench_measures_succeeds(make_node: Callable[..., Any]) -> None:
     """Its numbers are drawn one by one, as redis-benchmark does."""
     node = make_node(cluster_bootstrap="yes").start()
     node.await_state("ok")
     chance = random.Random(1)
 
-    def drawn(command, number=None):
+    def drawn(command: str, number: int | None = None) -> list[str]:
         return [re.sub(r"__rand_int__", lambda _: "%012d" % (chance.randrange(9) if number is None else number), word)
                 for word in bench_commands.random_words(command)]
     with node.client() as client:
@@ -247,29 +250,38 @@ def test_every_command_that_bench_measures_succeeds(make_node):
 
 
 @skein_only
-def test_bench_measures_both_servers(ops):
+def test_bench_measures_both_servers(ops: Ops) -> None:
     code, said = ops("bench", "--no-install", "--quick", "--json", "--pairs", 1, "--layouts", "1x1", "--pipelines", 16,
                      "--keys", 10000)
     assert code == 0, said
     layout = json.loads(said)["throughput"][0]
     assert [cell["command"] for cell in layout["cells"]] == ["SET", "GET"]
     for cell in layout["cells"]:
+        assert cell["cpu_ratio"] > 0 and cell["ops_ratio"] > 0
+        assert cell["skein"]["cpu_us_per_op"] > 0 and cell["redis"]["p99_ms"] > 0
+        assert cell["valkey"]["p99_ms"] > 0
         for figure in ("ops_per_second", "cpu_us_per_op", "p99_ms"):
             assert list(cell[figure]["medians"]) == ["skein", "redis", "valkey"] and cell[figure]["ratio"] > 0
     code, said = ops("bench", "memory", "--no-install", "--json", "--keys", 50000)
     assert code == 0, said
     memory = json.loads(said)["memory"]
-    sizes = [row["used_memory"]["medians"]["skein"] for row in memory]
+    assert [row["server"] for row in memory] == 9 * ["skein", "redis-server"]
     # What is counted does not hang on the machine; the goal is 70 bytes a key, a little more where the table is small,
     # and 50 for an element of any type.
-    assert len(sizes) == 9 and sizes[0] < 100 and max(sizes[1:]) < 60, sizes
+    assert memory[0]["used_memory_bytes_per_key"] < 100
+    for row in memory[2::2]:
+        assert next(size for name, size in row.items() if name.startswith("used_memory_bytes_per_")) < 60, row
+    for row in memory[::2]:
+        assert row["valkey"]["what"] == row["what"] and row["compared"]["used_memory"]["ratio"] > 0
     assert ops("bench", "--no-install", "--pipelines", "3")[0] == 2
     code, said = ops("bench", "commands", "--no-install", "--quick", "--json", "--pairs", 1, "--keys", 10000,
                      "--pipelines", 16, "--only", "hlen,multi")
     assert code == 0, said
     commands = json.loads(said)["commands"]
     assert [cell["command"] for cell in commands] == ["MULTI", "HLEN", "HLEN"]
-    assert all(cell["medians"]["skein"] > 0 and cell["low"] <= cell["ratio"] <= cell["high"] for cell in commands)
+    assert all(cell["skein_us_per_op"] > 0 and cell["low"] <= cell["ratio"] <= cell["high"] for cell in commands)
+    assert all(cell["peer_us_per_op"] == cell["medians"]["redis"] and cell["medians"]["valkey"] > 0
+               for cell in commands)
     assert ops("bench", "commands", "--no-install", "--only", "NOSUCH")[0] == 2
     code, said = ops("bench", "storm", "--no-install", "--quick", "--json", "--pairs", 1, "--keys", 50000)
     assert code == 0, said
@@ -283,9 +295,11 @@ def test_bench_measures_both_servers(ops):
 
 
 @skein_only
-def test_bench_measures_replication(ops):
+def test_bench_measures_replication(ops: Ops) -> None:
     code, said = ops("bench", "fullsync", "--no-install", "--quick", "--json", "--pairs", 1, "--keys", 200000)
     assert code == 0, said
     for row in json.loads(said[said.index("{"):])["fullsync"]:
+        assert list(row["cells"]) == ["skein", "redis-server", "redis, no file", "valkey, no file"]
+        assert row["ratio"] > 0 and row["seconds"]["low"] <= row["seconds"]["high"]
         for cell in row["cells"].values():
             assert cell["seconds"] > 0 and cell["replica_cpu_seconds"] > 0 and cell["longest_ms"] > 0

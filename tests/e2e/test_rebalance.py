@@ -69,7 +69,7 @@ def test_from_three_primaries_to_six_and_back(make_cluster: MakeCluster, make_no
         node.call("CONFIG", "RESETSTAT")
     with scaled.counting(old[0]):
         with subprocess.Popen([PROGRAM, at(old[0]), "--yes", "--batch=8"], stdout=subprocess.PIPE, text=True) as run:
-            assert any("] 8 of" in line for line in run.stdout)
+            assert run.stdout and any("] 8 of" in line for line in run.stdout)
             run.send_signal(signal.SIGINT)
             assert run.wait(30) == 130
         assert 0 < sum(len(scaled.slots(node)) for node in new) < 4000
@@ -93,7 +93,7 @@ def test_it_goes_on_when_the_source_fails_over(make_node: Any) -> None:
     scaled.fill([source, *others])
     with subprocess.Popen([PROGRAM, at(source), "--yes", "--empty", at(source)], stdout=subprocess.PIPE,
                           text=True) as run:
-        assert any("] 256 of" in line for line in run.stdout)
+        assert run.stdout and any("] 256 of" in line for line in run.stdout)
         source.kill()
         said = run.stdout.read()
     assert run.returncode == 0 and "trying again" in said, said
@@ -146,6 +146,10 @@ def test_what_is_refused(single: harness.Node) -> None:
 def test_bench_measures_migrations() -> None:
     said = harness.run([harness.ROOT / "ops" / "bench", "migration", "--no-install", "--quick", "--json", "--pairs=1",
                         "--keys=10000", "--slots=10"], env={**os.environ, "SKEIN_NODE": harness.BINARY}).stdout
-    ways = json.loads(said)["migration"]["ways"]
-    assert [way["errors"] for way in ways.values()] == [0, 0, 0, 0]
-    assert ways["skein"]["loop_us_per_key"] < ways["skein, reshard"]["loop_us_per_key"]
+    result = json.loads(said)["migration"]
+    ways = result["ways"]
+    assert [way["errors"] for way in ways.values()] == [0, 0, 0]
+    assert ways["skein, atomic"]["loop_us_per_key"] < ways["skein, reshard"]["loop_us_per_key"]
+    assert list(result["faster_than"]) == ["skein, reshard", "redis-server, reshard"]
+    assert {name: way["errors"] for name, way in result["peers"].items()} == {"redis": 0, "valkey": 0}
+    assert result["seconds"]["low"] <= result["seconds"]["ratio"] <= result["seconds"]["high"]
