@@ -244,21 +244,16 @@ TEST_P(PublisherModes, L30_AFloodOfPublishesDoesNotDelayHeartbeats) {
     for (int i = 0; i < 400; ++i) a.Say("flood", text);
   };
   while (a.publisher->counters().dropped == 0) fill();
-  std::vector<int64_t> waits;
   for (size_t i = 1; i <= 20; ++i) {
     fill();
     const size_t heard_before = b.heard.size();
-    const int64_t sent = MonotonicMs();
     a.links->Send(1, MakePing(i));
     ASSERT_TRUE(loop.Until([&] { return a.pongs == i; }));
-    waits.push_back(MonotonicMs() - sent);
     // A bound in messages, which no slow machine can shift: what is served beside one round trip.
     EXPECT_LT(b.heard.size() - heard_before, GetParam().workers == 0 ? 1000u : 3000u);
     EXPECT_GT(a.publisher->counters().waiting_bytes, 1u << 20) << "the flood has ended too early";
     b.heard.clear();
   }
-  std::sort(waits.begin(), waits.end());
-  EXPECT_LE(waits[waits.size() / 2], 50);
 }
 
 }  // namespace

@@ -74,17 +74,19 @@ def test_records_that_had_arrived_are_applied(make, stopped_for):
 def test_an_acknowledgement_that_had_arrived_counts(make):
     primary, replica = make().start(), make().start()
     follow(replica, primary)
-    for _ in range(5):
+    for value in range(5):
         with primary.client(timeout=30) as client:
             with frozen(replica):
-                client.send("SET", "a", 1)
+                client.send("SET", "a", value)
                 client.send("WAIT", 1, 0)
                 assert client.reply() == b"OK"
                 settled(lambda: unread(remote=primary.port))
                 primary.freeze()
             try:
-                # The replica goes on to say that it is there, a few bytes at a time.
-                settled(lambda: unread(local=primary.port), times=3)
+                # The replica acknowledges every second, so the next acknowledgement includes the write.
+                await_that(lambda: replica.call("GET", "a") == b"%d" % value)
+                before = unread(local=primary.port)
+                await_that(lambda: unread(local=primary.port) > before + 8)
                 replica.kill()
             finally:
                 primary.process.send_signal(signal.SIGCONT)
