@@ -228,7 +228,7 @@ void TestClient::CloseWriting() { shutdown(fd_, SHUT_WR); }
 
 void TestClient::Send(std::string_view bytes) {
   while (!bytes.empty()) {
-    const ssize_t n = send(fd_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
+    const ssize_t n = TEMP_FAILURE_RETRY(send(fd_, bytes.data(), bytes.size(), MSG_NOSIGNAL));
     if (n <= 0) return;  // closed by the node; what is read next says so
     bytes.remove_prefix(n);
   }
@@ -251,7 +251,9 @@ bool TestClient::Delivered() const {
 
 bool TestClient::Fill() {
   char chunk[65536];
-  const ssize_t n = recv(fd_, chunk, sizeof(chunk), 0);
+  // A call with a timeout is not restarted, and the kernel interrupts this thread when it frees an io_uring that an
+  // earlier test has closed.
+  const ssize_t n = TEMP_FAILURE_RETRY(recv(fd_, chunk, sizeof(chunk), 0));
   if (n <= 0) return false;
   buffer_.append(chunk, n);
   return true;
