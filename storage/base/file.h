@@ -76,6 +76,12 @@ class FileSystem {
   virtual absl::StatusOr<bool> IsLocked(const std::string& path) = 0;
   // When a file was last changed, in milliseconds since 1970; 0 if that is not known.
   virtual int64_t ModifiedAt(const std::string& /*path*/) { return 0; }
+  // Gives a file a second name (a hard link). NotFound if there is no such file.
+  virtual absl::Status Link(const std::string& /*from*/, const std::string& to) {
+    return absl::UnimplementedError(to + ": hard links are not supported");
+  }
+  // Whether a file has more than one name.
+  virtual bool IsLinked(const std::string& /*path*/) { return false; }
 
   // The whole file. ResourceExhausted if it is larger than `limit`.
   absl::StatusOr<std::string> ReadFile(const std::string& path, uint64_t limit);

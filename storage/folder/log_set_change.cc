@@ -287,7 +287,8 @@ void LogSet::RemoveLogged(const std::string& path) {
 void LogSet::RemoveInSteps(const std::string& path) {
   constexpr std::chrono::milliseconds kPause(5);
   const absl::StatusOr<std::unique_ptr<File>> file = fs_->Open(path, FileSystem::Mode::kWrite);
-  if (file.ok()) {
+  // Truncating would also destroy the file under its other names, such as that in before-sync.
+  if (file.ok() && !fs_->IsLinked(path)) {
     for (uint64_t size = (*file)->Size().value_or(0); size > remove_step_;) {
       size -= remove_step_;
       if (!(*file)->Truncate(size).ok()) break;  // then all at once

@@ -172,6 +172,7 @@ absl::StatusOr<bool> ShardReload::Work::TakeFed(bool wait) {
 
 void ShardReload::Work::Run() {
   pthread_setname_np(pthread_self(), ("reload-" + std::to_string(env_.shard)).c_str());
+  if (callbacks_.before) callbacks_.before();
   BaseHead head;
   const absl::Status status = Replace(&head);
   if (!status.ok() && !cancelled()) {

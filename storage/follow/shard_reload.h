@@ -31,8 +31,10 @@ namespace skein::storage {
 
 class ShardReload {
  public:
-  // Both come on the shard's thread, and not once this object is gone.
   struct Callbacks {
+    // On the reload's own thread, before any file is changed. May be null.
+    std::function<void()> before = nullptr;
+    // These come on the shard's thread, and not once this object is gone.
     std::function<void()> on_room;  // Feed may go on
     // The shard is whole, with its log at `lsn`; or why not. Once.
     std::function<void(absl::StatusOr<Lsn> lsn)> done;
@@ -99,7 +101,7 @@ class ShardReload::Work : public std::enable_shared_from_this<ShardReload::Work>
   absl::StatusOr<bool> TakeFed(bool wait);
 
   const Env env_;
-  const Callbacks callbacks_;  // called on the shard's thread only
+  const Callbacks callbacks_;
   const std::shared_ptr<ShardFeeder> feeder_;
   std::mutex mutex_;
   std::condition_variable changed_;
