@@ -96,7 +96,8 @@ void Blocking::Answer(const BlockedClient& client, std::string_view reply, const
                  .bytes = std::string(reply),
                  .error = {},
                  .lsn = done.need,
-                 .wrote = done.wrote};
+                 .wrote = done.wrote,
+                 .write = done.write};
   const Overflow overflow = budget.overflow();
   if (client.home == loop_->index()) return TakeReply(*loop_, client.client(), client.ticket, part, overflow);
   // One write may wake many readers. Their replies stay counted while they are in the mailbox.

@@ -88,29 +88,33 @@ LogWaits::Reached LoopImpl::ReachedOf(uint32_t shard) const {
   return {.committed = Committed(shard, log), .durable = log.durable()};
 }
 
-storage::Lsn LoopImpl::Confirmed(uint32_t shard, storage::Lsn here) const {
-  // An idle replica says once a second that it is there; short of some of these it is only busy.
-  constexpr int64_t kLeastPatienceMs = 3000;
-  storage::Lsn& confirmed = confirmed_[shard];
-  if (confirmed >= here) return here;
-  const int64_t patience = std::max(config_->cluster_node_timeout, kLeastPatienceMs);
+ReplicaCommit::Rules LoopImpl::CommitRules() const {
   const bus::Bus* const bus = node_->bus();
-  if (const auto received = node_->control().board().Replicated(shard, mono_ms_ - patience)) {
-    confirmed = std::max(confirmed, std::min(here, *received));
-  } else if (bus == nullptr || bus->writable_until_ms() > mono_ms_) {
-    // There is none to wait for: the write is safe here alone, unless the others may have replaced this node by now.
-    confirmed = here;
-  }
-  return std::min(confirmed, here);
+  return {.now_ms = mono_ms_,
+          .patience_ms = ReplicaPatienceMs(config_->cluster_node_timeout),
+          .min_replicas = config_->min_replicas_to_write,
+          .has_lease = bus == nullptr || bus->writable_until_ms() > mono_ms_};
 }
 
-void LoopImpl::FailUnconfirmed() {
+storage::Lsn LoopImpl::Confirmed(uint32_t shard, storage::Lsn here) const {
+  if (guard_.replica) return here;
+  return replica_commit_.Confirmed(node_->control().board(), CommitRules(), shard, here);
+}
+
+bool LoopImpl::EnoughReplicasHave(uint32_t shard, storage::Lsn lsn) const {
+  return !counts_replicas() ||
+         replica_commit_.Received(node_->control().board(), config_->min_replicas_to_write, shard) >= lsn;
+}
+
+void LoopImpl::ConfirmExistingData() {
+  for (uint32_t shard = 0; shard < failures_.size(); ++shard) replica_commit_.Begin(shard, node_->ShardEnd(shard));
+}
+
+void LoopImpl::FailUnconfirmed(std::string_view why) {
   if (!for_replica_) return;
   const std::vector<std::string> before = failures_;
-  for (std::string& why : failures_) {
-    if (why.empty()) {
-      why = "UNBLOCKED this node serves no slots any more, and no replica had confirmed the write: it may be lost";
-    }
+  for (std::string& failure : failures_) {
+    if (failure.empty()) failure = why;
   }
   // What was executed in this turn stands in no queue yet.
   for (const uint64_t id : held_) {
@@ -161,7 +165,13 @@ void LoopImpl::PassBarriers(ClientSession& s, bool waited) {
   const uint64_t now = waited ? ReadCycles() : 0;
   while (!s.barriers.empty()) {
     const Barrier& b = s.barriers.front();
-    if (Committed(b.shard, *log(b.shard)) >= b.lsn) {
+    const storage::Lsn committed = Committed(b.shard, *log(b.shard));
+    if (committed >= b.lsn && b.write && !EnoughReplicasHave(b.shard, b.lsn)) {
+      // No replica is left to wait for. Later writes fail together with this one, unless they may still be confirmed.
+      FailBarriers(s, kTooFewConfirmed, [shard = b.shard, committed](const Barrier& other) {
+        return other.shard == shard && other.write && other.lsn <= committed;
+      });
+    } else if (committed >= b.lsn) {
       if (waited) {
         const double nanos = rate_.Nanos(now - b.since);
         stats_.commit_waits.Add(static_cast<uint64_t>(nanos), b.replies);
@@ -240,10 +250,14 @@ void LoopImpl::FailReplies(uint32_t shard, LogWaits::Queue replies) {
   }
 }
 
-// Puts the error in the place of each reply that waits for the shard.
 void LoopImpl::FailBarriers(ClientSession& s, uint32_t shard) {
+  FailBarriers(s, failures_[shard], [shard](const Barrier& b) { return b.shard == shard; });
+}
+
+// Puts the error in the place of each reply whose barrier `fails`.
+void LoopImpl::FailBarriers(ClientSession& s, std::string_view why, absl::FunctionRef<bool(const Barrier&)> fails) {
   Buffer error;
-  ReplyWriter(&error, s.st.resp).Error(failures_[shard]);
+  ReplyWriter(&error, s.st.resp).Error(why);
   Buffer out;
   out.Append({s.out.data() + s.sent, static_cast<size_t>(s.barriers.front().begin - s.out_base) - s.sent});
   const uint64_t base = s.out_base + s.sent;
@@ -258,7 +272,7 @@ void LoopImpl::FailBarriers(ClientSession& s, uint32_t shard) {
     if (b.end <= at) continue;  // the same replies, already answered with the error
     copy_to(b.begin);
     const uint64_t begin = base + out.size();
-    if (b.shard == shard) {
+    if (fails(b)) {
       for (uint32_t n = 0; n < b.replies; ++n) out.Append(error.view());
       stats_.commit_failures += b.replies;
       at = b.end;
@@ -268,11 +282,11 @@ void LoopImpl::FailBarriers(ClientSession& s, uint32_t shard) {
     }
     // Another barrier of the same bytes may follow; the bytes are copied when the last of them has been seen.
     if (i + 1 < s.barriers.size() && s.barriers[i + 1].begin == b.begin) {
-      kept.Push(Barrier{begin, begin + (b.end - b.begin), b.lsn, b.shard, b.replies, b.since});
+      kept.Push(Barrier{begin, begin + (b.end - b.begin), b.lsn, b.shard, b.replies, b.since, b.write});
       continue;
     }
     copy_to(b.end);
-    kept.Push(Barrier{begin, base + out.size(), b.lsn, b.shard, b.replies, b.since});
+    kept.Push(Barrier{begin, base + out.size(), b.lsn, b.shard, b.replies, b.since, b.write});
   }
   copy_to(s.out_base + s.out.size());
   s.out = std::move(out);
@@ -284,7 +298,7 @@ void LoopImpl::FailBarriers(ClientSession& s, uint32_t shard) {
 void LoopImpl::AddBarriers(ClientSession& s, size_t begin, const std::vector<ShardPart>& parts) {
   for (const ShardPart& part : parts) {
     if (part.wrote != 0) s.NoteWrite(part.shard, part.wrote);
-    if (part.lsn != 0) s.AddBarrier(begin, part.shard, part.lsn);
+    if (part.lsn != 0) s.AddBarrier(begin, part.shard, part.lsn, part.write);
   }
 }
 

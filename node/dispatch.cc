@@ -371,10 +371,11 @@ LoopImpl::Outcome LoopImpl::ExecuteHere(ClientSession& s, Prepared& p, Args argv
   Finish(s, p.info, done.how == ShardDone::How::kRan, buffer, start, before);
   if (done.need != 0 && buffer->size() > start) {
     if (s.segments.empty()) {
-      s.AddBarrier(start, p.shard, done.need);
+      s.AddBarrier(start, p.shard, done.need, done.write);
     } else {
       s.segments.back().shard = p.shard;
       s.segments.back().lsn = done.need;
+      s.segments.back().write = done.write;
     }
   }
   TakePushes(s);

@@ -133,7 +133,7 @@ ShardDone LoopImpl::Run(const ShardWork& work, ShardHost& host, ReplyWriter* rep
   // Outside of a cluster the keys of one command may be in any slots.
   const bool whole = std::exchange(host.beyond_slot, false) || work.whole || (work.multiple_keys && !cluster_);
   const ShardDone done{ShardDone::How::kRan, gating_ ? Requirement(host, whole ? storage::kNoSlot : work.slot, end) : 0,
-                       end};
+                       end, (flags & kFlagWrite) != 0 || (may_write && end != 0)};
   if (blocking_.any_ready()) [[unlikely]]
     blocking_.Serve();
   return done;

@@ -272,13 +272,14 @@ void LoopImpl::TakeBack(std::unique_ptr<HandoverBatch> batch) {
       // The next one to go out: straight to the output.
       const size_t at = s->out.size();
       s->out.Append(reply);
-      if (c.lsn != 0) s->AddBarrier(at, c.shard, c.lsn);
+      if (c.lsn != 0) s->AddBarrier(at, c.shard, c.lsn, c.write);
       s->Advance();
       continue;
     }
     segment.bytes.Append(reply);
     segment.shard = c.shard;
     segment.lsn = c.lsn;
+    segment.write = c.write;
     s->held_bytes += reply.size();
   }
   const bool counted = batch->counted;
@@ -380,6 +381,7 @@ void LoopImpl::RunBatch(std::unique_ptr<HandoverBatch> batch) {
     c.rejected = done.how == ShardDone::How::kRefused;
     c.lsn = done.need;
     c.wrote = done.wrote;
+    c.write = done.write;
     c.cycles = ReadCycles() - start;
     c.reply_end = b.replies.size();
     ++b.next;

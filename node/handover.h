@@ -38,6 +38,7 @@ struct RemoteCommand {
   uint64_t cycles = 0;
   storage::Lsn lsn = 0;    // what the reply must wait for; 0: nothing
   storage::Lsn wrote = 0;  // end of the record it appended; 0: none
+  bool write = false;      // see ShardDone
 };
 
 class HandoverBatch final : public Message {

@@ -65,7 +65,7 @@ LoopImpl::LoopImpl(NodeImpl* node, uint32_t index)
   hosts_.resize(node->shard_count());
   waits_.Reset(node->shard_count());
   failures_.resize(node->shard_count());
-  confirmed_.resize(node->shard_count());
+  replica_commit_.Reset(node->shard_count());
   outboxes_.resize(node->loop_count());
   RefreshClock();
 }
@@ -373,11 +373,8 @@ void LoopImpl::ApplyTopology(bus::TopologyPtr topology) {
   const bus::TopologyPtr before = routing_.topology_ptr();
   routing_.Apply(std::move(topology));
   const bool owns = this->topology()->me().slot_count != 0;
-  if (owned && !owns) FailUnconfirmed();
-  // What a new primary has is what the group has.
-  for (uint32_t shard = 0; owns && !owned && shard < confirmed_.size(); ++shard) {
-    confirmed_[shard] = node_->ShardEnd(shard);
-  }
+  if (owned && !owns) FailUnconfirmed(kReplacedUnconfirmed);
+  if (owns && !owned) ConfirmExistingData();
   if (!watched_.empty()) {
     watched_.KeepSlots([this](uint16_t slot) { return routing_.state(slot) != SlotState::kForeign; });
   }

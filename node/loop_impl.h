@@ -15,6 +15,7 @@
 #include <unordered_set>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "node/blocking.h"
 #include "node/command_infos.h"
 #include "node/gathering.h"
@@ -31,6 +32,7 @@
 #include "node/prepared.h"
 #include "node/publisher.h"
 #include "node/refusals.h"
+#include "node/replication/replica_commit.h"
 #include "node/replication/role_guard.h"
 #include "node/resp.h"
 #include "node/routing.h"
@@ -189,8 +191,14 @@ class LoopImpl final : public Loop, public LoopClock {
     return for_replica_ ? Confirmed(shard, here) : here;
   }
   storage::Lsn Confirmed(uint32_t shard, storage::Lsn here) const;
-  // This node has been replaced: whoever waits to hear that a replica has his write is told so.
-  void FailUnconfirmed();
+  ReplicaCommit::Rules CommitRules() const;
+  // Whether replies to writes need min-replicas-to-write replicas, and whether these have the log up to `lsn`.
+  bool counts_replicas() const { return for_replica_ && config_->min_replicas_to_write != 0; }
+  bool EnoughReplicasHave(uint32_t shard, storage::Lsn lsn) const;
+  // This node has become a primary: no reply waits for replicas to confirm what it already has.
+  void ConfirmExistingData();
+  // Replies that wait for replicas get the error `why`.
+  void FailUnconfirmed(std::string_view why);
   // The session's last replies wait for their commit point, perhaps only until the logs are written after this turn.
   void HoldBack(ClientSession& s);
   // Lets go what its log has reached; false if there was nothing to let go.
@@ -415,6 +423,7 @@ class LoopImpl final : public Loop, public LoopClock {
   // `waited`: they have been in the queue of a shard.
   void PassBarriers(ClientSession& s, bool waited = false);
   void FailBarriers(ClientSession& s, uint32_t shard);
+  void FailBarriers(ClientSession& s, std::string_view why, absl::FunctionRef<bool(const Barrier&)> fails);
 
   // wait.cc
   // A shard that holds writes of the session which are not durable; only with logs.
@@ -522,8 +531,7 @@ class LoopImpl final : public Loop, public LoopClock {
   LogWaits waits_;
   Gathering gathering_;
   std::vector<uint64_t> held_;  // sessions that are looked at after this turn
-  // By shard: where there is nothing to wait for, as replicas have it, or there was none. Never taken back.
-  mutable std::vector<storage::Lsn> confirmed_;
+  mutable ReplicaCommit replica_commit_;
   std::vector<std::string> failures_;                      // by shard
   std::set<std::pair<int64_t, uint64_t>> wait_deadlines_;  // with the session's id
   std::vector<uint64_t> log_waiters_;                      // WAITAOF, while the log is being switched on

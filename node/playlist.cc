@@ -81,13 +81,14 @@ bool LoopImpl::BeginPlaying(ClientSession& s, const ShardDone& done, std::string
       if (done.how == ShardDone::How::kRan) return writer.NullArray();
       writer.Raw(reply);
     });
-    if (done.need != 0 && s.out.size() > start) s.AddBarrier(start, list.shard, done.need);
+    if (done.need != 0 && s.out.size() > start) s.AddBarrier(start, list.shard, done.need, done.write);
     s.playlist.reset();
     return false;
   }
   list.unit_reply = std::move(reply);
   list.reply_at = 1;
   list.need = done.need;
+  list.write = done.write;
   Emit(s, [&](ReplyWriter& writer) { writer.Array(list.queued.commands().size()); });
   return true;
 }
@@ -111,8 +112,9 @@ bool LoopImpl::Play(ClientSession& s) {
         s.held_bytes += bytes.size();
         s.segments.back().shard = list.shard;
         s.segments.back().lsn = list.need;
+        s.segments.back().write = list.write;
       } else if (list.need != 0) {
-        s.AddBarrier(start, list.shard, list.need);
+        s.AddBarrier(start, list.shard, list.need, list.write);
       }
       continue;
     }

@@ -18,6 +18,15 @@ inline std::string_view TextOf(const absl::Status& status) {
   return {status.message().data(), status.message().size()};
 }
 
+// For writes that have been executed, under write-commit replica.
+inline constexpr std::string_view kReplacedUnconfirmed =
+    "UNBLOCKED this node serves no slots any more, and no replica had confirmed the write: it may be lost";
+inline constexpr std::string_view kCutOffUnconfirmed =
+    "UNBLOCKED this node cannot reach the majority of the cluster, and no replica has confirmed the write: it may be "
+    "lost";
+inline constexpr std::string_view kTooFewConfirmed =
+    "UNBLOCKED the write was executed, but fewer than min-replicas-to-write replicas confirmed it: it may be lost";
+
 }  // namespace skein::node
 
 #endif  // SKEIN_NODE_REFUSALS_H_

@@ -39,7 +39,7 @@ void LoopImpl::TakeShards() {
   hosts_.resize(count);
   waits_.Reset(count);
   failures_.assign(count, std::string());
-  confirmed_.assign(count, 0);
+  replica_commit_.Reset(count);
   log_waiters_.clear();
   ack_waiters_.clear();
   for (ClientSession* s : sessions_) {

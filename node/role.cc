@@ -6,12 +6,15 @@
 #include "node/loop_impl.h"
 #include "node/node_impl.h"
 #include "node/replication/loop_replication.h"
+#include "node/replication/replica_control.h"
 #include "storage/log/backlog.h"
 #include "storage/log/record.h"
 
 namespace skein::node {
 
 void LoopImpl::ApplyGuard(const RoleGuard& guard) {
+  if (guard.replica && !guard_.replica) FailUnconfirmed(kReplacedUnconfirmed);
+  if (!guard.replica && guard_.replica) ConfirmExistingData();
   guard_ = guard;
   checked_ = cluster_ || starting_ || guard_.any();
   ApplyRole();
@@ -116,8 +119,11 @@ std::vector<std::pair<uint32_t, storage::Lsn>> LoopImpl::BeginReigns(uint64_t ep
     if (host->log() == nullptr) continue;
     host->log()->set_follows(false);
     const std::vector<storage::Reign>& history = host->log()->history();
-    const uint64_t next = history.empty() ? 1 : history.back().epoch + 1;
-    begun.emplace_back(host->index, host->log()->BeginReign(epoch != 0 ? epoch : next, unix_ms_));
+    // A history starts with epoch 0, unless the primary has restarted without one and has not recovered it from its
+    // replicas. They compare these epochs to tell the original data from what came after a loss (data_origin.h).
+    const uint64_t first = node_->control().catching_up() && topology() != nullptr ? topology()->current_epoch + 1 : 0;
+    const uint64_t next = history.empty() ? first : epoch != 0 ? epoch : history.back().epoch + 1;
+    begun.emplace_back(host->index, host->log()->BeginReign(next, unix_ms_));
     host->whole = host->log()->end();
     host->dirty = true;
   }

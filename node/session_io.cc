@@ -109,7 +109,7 @@ void ClientSession::Advance() {
       } else {
         out.Append(s.bytes.view());
       }
-      if (s.lsn != 0) AddBarrier(begin, s.shard, s.lsn);
+      if (s.lsn != 0) AddBarrier(begin, s.shard, s.lsn, s.write);
     }
     segments.Pop();
     ++first_sequence;
@@ -122,15 +122,16 @@ void ClientSession::NoteWrite(uint32_t shard, storage::Lsn end) {
   wrote[shard] = end;
 }
 
-void ClientSession::AddBarrier(size_t begin, uint32_t shard, storage::Lsn lsn) {
+void ClientSession::AddBarrier(size_t begin, uint32_t shard, storage::Lsn lsn, bool write) {
   if (begin == out.size()) return;
+  write = write && loop->counts_replicas();
   const std::string& failure = loop->shard_failure(shard);
   const uint64_t from = out_base + begin, to = out_base + out.size();
   if (!barriers.empty() && failure.empty()) {
     Barrier& last = barriers.back();
     // (Not where several shards' barriers stand over the same bytes.)
     const bool alone = barriers.size() < 2 || barriers[barriers.size() - 2].begin != last.begin;
-    if (last.shard == shard && last.end == from && alone) {
+    if (last.shard == shard && last.end == from && last.write == write && alone) {
       // The same batch, the same write or sync.
       last.end = to;
       last.lsn = std::max(last.lsn, lsn);
@@ -139,14 +140,15 @@ void ClientSession::AddBarrier(size_t begin, uint32_t shard, storage::Lsn lsn) {
     }
   }
   storage::Log* const log = loop->log(shard);
-  if (log == nullptr || loop->Committed(shard, *log) >= lsn) return;
+  if (log == nullptr) return;
+  if (loop->Committed(shard, *log) >= lsn && (!write || loop->EnoughReplicasHave(shard, lsn))) return;
   if (!failure.empty()) {
     out.Truncate(begin);
     ReplyWriter(&out, st.resp).Error(failure);
     ++loop->stats().commit_failures;
     return;
   }
-  barriers.Push(Barrier{from, to, lsn, shard, 1, loop->latest_cycles()});
+  barriers.Push(Barrier{from, to, lsn, shard, 1, loop->latest_cycles(), write});
   loop->HoldBack(*this);
 }
 

@@ -86,12 +86,14 @@ struct Barrier {
   uint32_t shard;
   uint32_t replies;
   uint64_t since;  // ReadCycles, about when the first of them was made
+  bool write;      // they answer writes that need min-replicas-to-write replicas
 };
 
 // A reply that is owed by another loop, or replies made here that stand behind one.
 struct Segment {
   bool ready = false;
   bool discard = false;  // CLIENT REPLY OFF or SKIP
+  bool write = false;    // see ShardDone
   uint32_t shard = 0;
   storage::Lsn lsn = 0;
   Buffer bytes;
@@ -167,8 +169,8 @@ class ClientSession final : public Session {
   uint64_t NextSequence() const { return first_sequence + segments.size(); }
   // Moves replies that are no longer behind an owed one to the output.
   void Advance();
-  // The last bytes of the output, from `begin` (an index into `out`) on, wait for (shard, lsn).
-  void AddBarrier(size_t begin, uint32_t shard, storage::Lsn lsn);
+  // The last bytes of the output, from `begin` (an index into `out`) on, wait for (shard, lsn). `write`: see ShardDone.
+  void AddBarrier(size_t begin, uint32_t shard, storage::Lsn lsn, bool write);
   // Bytes of `out` that may leave.
   size_t Sendable() const { return barriers_empty() ? out.size() : const_cast<ClientSession*>(this)->FrontBegin(); }
   bool barriers_empty() const { return barriers.empty(); }
@@ -236,14 +238,14 @@ class ClientSession final : public Session {
   Park park = Park::kNo;
   SyncWishes sync_wishes;
   uint64_t deferred_ticket = 0;
-  uint8_t armed = 0;      // UV_READABLE | UV_WRITABLE
-  uint32_t gathered = 0;  // of the loop's Gathering
-  bool noted = false;     // in the loop's list of sessions that are read from together
-  bool answered = false;  // in its list of sessions whose replies leave together
-  bool bulky = false;     // its last read took so much that it is read from by itself
+  uint8_t armed = 0;        // UV_READABLE | UV_WRITABLE
+  uint32_t gathered = 0;    // of the loop's Gathering
+  bool noted = false;       // in the loop's list of sessions that are read from together
+  bool answered = false;    // in its list of sessions whose replies leave together
+  bool bulky = false;       // its last read took so much that it is read from by itself
   bool introduced = false;  // to the monitors
   bool want_write = false;
-  bool deaf = false;  // replies reach nobody any more; what the client had sent before is still executed
+  bool deaf = false;               // replies reach nobody any more; what the client had sent before is still executed
   bool dropped = false;            // it has exceeded a limit
   bool was_authenticated = false;  // now, or before a RESET
   bool stop_reading = false;

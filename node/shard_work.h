@@ -74,6 +74,7 @@ struct ShardDone {
   How how;
   storage::Lsn need = 0;   // what the reply must wait for; 0: nothing
   storage::Lsn wrote = 0;  // the end of the record that it appended; 0: none
+  bool write = false;      // the reply confirms a write; a read that deletes an expired key does not
 };
 
 // What one shard answers to a question to all.
@@ -83,6 +84,7 @@ struct ShardPart {
   std::string error;       // not executed, and why (MISCONF)
   storage::Lsn lsn = 0;    // what the answer must wait for; 0: nothing
   storage::Lsn wrote = 0;  // end of the record it appended; 0: none
+  bool write = false;      // see ShardDone
 };
 using ShardTask = std::function<std::string(LoopImpl&, storage::Shard&)>;
 

@@ -146,6 +146,7 @@ absl::Status NodeImpl::Load(const storage::DataSetOptions& options) {
   while (!ExchangeData(&*data)) std::this_thread::sleep_for(kExchangeAgain);
   has_data_.store(true, std::memory_order_release);
   data->reset();
+  control_->LoadOrigins(options);
   {
     const std::lock_guard<std::mutex> one_at_a_time(config_change_);
     // What clients have changed meanwhile counts for the data set as well.

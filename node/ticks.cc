@@ -38,6 +38,8 @@ void LoopImpl::OnTick() {
   // Nor do writes wait for ever for the room of a snapshot that is no more.
   if (frozen_until_ms_ != 0 && mono_ms_ >= frozen_until_ms_) EndFreeze();
   OnLogProgress();
+  if (for_replica_ && replica_commit_.LeaseOverdue(CommitRules()) && !guard_.replica)
+    FailUnconfirmed(kCutOffUnconfirmed);
   replication_->Tick();
   if (index_ == 0 && !starting_) node_->control().Tick();
   for (ShardHost* host : own_hosts_) host->expiry_due = true;

@@ -116,6 +116,7 @@ struct Playlist {
   size_t reply_at = 0;
   uint32_t shard = 0;
   storage::Lsn need = 0;  // what the unit's replies wait for
+  bool write = false;     // see ShardDone
 
   // The reply of the unit's next command; empty if the unit's reply has overflowed.
   std::string_view TakeUnitReply() {

@@ -95,7 +95,7 @@ void LoopImpl::CheckAckWaits() {
   acks_.store(false);
   if (for_replica_) {
     // Remembered, as who has acknowledged may be gone in a moment.
-    for (uint32_t shard = 0; shard < confirmed_.size(); ++shard) {
+    for (uint32_t shard = 0; shard < failures_.size(); ++shard) {
       if (const storage::Log* const log = this->log(shard)) Committed(shard, *log);
     }
     waits_.LookAgain();

@@ -152,6 +152,8 @@ void ClusterMeet(Call& call) {
 }
 
 void ClusterReplicate(Call& call) {
+  if (Replication* const replication = call.node->replication())
+    replication->DiscardLastCopy(std::string(call.argv[2]));
   AskWithKeyCount(call, [id = std::string(call.argv[2])](uint64_t keys) {
     return OperatorCommand(bus::ReplicateCommand{id, keys != 0});
   });

@@ -100,6 +100,8 @@ std::string ReplicationFields(const Node& node, const Config& config, const Repl
 std::string FlowFields(const ReplicationInfo& info) {
   Lines out;
   out.Add("master_catching_up:{}", info.catching_up ? 1 : 0);
+  out.Add("holds_last_copy:{}", info.last_copy.empty() ? 0 : 1);
+  if (!info.last_copy.empty()) out.Add("last_copy_status:{}", InfoValue(info.last_copy));
   out.Add("flows_unproven:{}", info.flows_unproven);
   out.Add("lost_records:{}", info.lost_records);
   out.Add("lost_bytes:{}", info.lost_bytes);

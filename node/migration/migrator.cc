@@ -206,7 +206,7 @@ ShardDone Migrator::DeleteTaken(const Job& job, ShardHost& host) {
   const storage::Lsn end = shard.End();
   if (end != 0) host.dirty = true;
   const uint16_t slot = loop_->cluster_ ? job.slot : storage::kNoSlot;
-  return {ShardDone::How::kRan, loop_->gating_ ? loop_->Requirement(host, slot, end) : 0, end};
+  return {ShardDone::How::kRan, loop_->gating_ ? loop_->Requirement(host, slot, end) : 0, end, /*write=*/end != 0};
 }
 
 void Migrator::Answer(const Job& job, std::string_view bytes, const ShardDone& done) {
@@ -214,7 +214,8 @@ void Migrator::Answer(const Job& job, std::string_view bytes, const ShardDone& d
                        .bytes = std::string(bytes),
                        .error = {},
                        .lsn = done.need,
-                       .wrote = done.wrote};
+                       .wrote = done.wrote,
+                       .write = done.write};
   loop_->node().Post(job.home, [id = job.caller.client_id, ticket = job.ticket, part](LoopImpl& home) {
     home.CompleteDeferred(id, ticket, [&](ClientSession& s, ReplyWriter& reply) {
       const size_t start = s.out.size();

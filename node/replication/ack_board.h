@@ -1,12 +1,14 @@
 // Who follows this node, and how far: written by the loops that host the flows, read by every loop that waits for it.
 //
-// One place a replica and shard, held by a seat while there is a flow. Reading takes no lock.
+// One place a replica and shard, held by a seat while there is a flow. Reading takes no lock. A replica that
+// was in step is still waited for after its flow has ended, until it is released.
 #ifndef SKEIN_NODE_REPLICATION_ACK_BOARD_H_
 #define SKEIN_NODE_REPLICATION_ACK_BOARD_H_
 
 #include <array>
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -59,6 +61,8 @@ class AckBoard {
     void SetStage(Stage stage);
     // It has caught up, and goes on taking what comes: it is waited for (write-commit replica).
     void KeepStep(int64_t mono_ms);
+    // It is not waited for until it has caught up again.
+    void LeaveStep() { KeepStep(-1); }
     // Positions only grow.
     void Acknowledge(storage::Lsn received, storage::Lsn durable, int64_t mono_ms);
 
@@ -71,8 +75,13 @@ class AckBoard {
     uint64_t number_ = 0;
   };
 
-  // A seat for a flow; empty if there are too many replicas. Any thread.
-  Seat Take(const std::string& id, const std::string& ip, uint16_t port, uint32_t shard);
+  // A seat for a flow; empty if there are too many replicas. `anonymous`: see LogsyncRequest. Any thread.
+  Seat Take(const std::string& id, const std::string& ip, uint16_t port, uint32_t shard, bool anonymous = false);
+  // A replica that has not connected yet is waited for as if it had been in step at `mono_ms`. Any thread.
+  void Expect(const std::string& id, uint16_t port, int64_t mono_ms);
+  // Stops waiting for replicas without a flow that were last in step before `since_ms`, or whose ID does not satisfy
+  // `electable`. Anonymous replicas are assumed to be electable. Any thread.
+  void Release(int64_t since_ms, const std::function<bool(const std::string& id)>& electable);
 
   // How many replicas have received (or have durably) what ends at these LSNs, by shard; 0 or absent: does not matter.
   // A replica counts only while all its flows are there. Any thread.
@@ -80,8 +89,10 @@ class AckBoard {
   // What all replicas in step have received of the shard, so that whoever of them takes over has it. None: there is
   // none that has gone on since `since_ms`. Any thread.
   std::optional<storage::Lsn> Replicated(uint32_t shard, int64_t since_ms) const;
-  // Replicas all of whose flows are there and acknowledged since `since_ms`.
-  int64_t CountSince(int64_t since_ms) const;
+  // The highest LSN of the shard that `replicas` connected replicas have received; `replicas` is at least 1.
+  storage::Lsn ReceivedBy(uint32_t shard, uint32_t replicas) const;
+  // Replicas all of whose flows are there and acknowledged since `since_ms`, and were in step since `in_step_ms`.
+  int64_t CountSince(int64_t since_ms, int64_t in_step_ms = -1) const;
   // Whether anybody holds a seat.
   bool any() const { return seats_.load(std::memory_order_relaxed) != 0; }
 
@@ -94,6 +105,7 @@ class AckBoard {
       int64_t acked_ms;
     };
     std::vector<Shard> shards;
+    bool anonymous = false;
   };
   std::vector<View> Look() const;
 
@@ -105,7 +117,14 @@ class AckBoard {
     uint32_t seats = 0;
     std::string id, ip;
     uint16_t port = 0;
+    bool anonymous = false;
   };
+
+  // Under the mutex.
+  // The entry of this replica, else an unused one, prepared for it; null if all have flows.
+  Replica* EntryFor(const std::string& id, uint16_t port, bool anonymous);
+  int64_t LastInStep(const Replica& replica) const;
+  void SetInStep(Replica* replica, int64_t mono_ms) const;
 
   const uint32_t shards_;
   mutable std::mutex mutex_;  // who is who

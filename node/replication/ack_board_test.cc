@@ -36,7 +36,7 @@ TEST(AckBoard, AReplicaCountsOnceAllItsFlowsHaveIt) {
   EXPECT_EQ(board.Count({}, false), 0);
 }
 
-TEST(AckBoard, AllInStepAreWaitedForUntilTheyStandStillOrGo) {
+TEST(AckBoard, AllInStepAreWaitedForUntilTheyStandStillOrLeave) {
   AckBoard board(2);
   AckBoard::Seat a = board.Take("a", "ip", 1, 1), b = board.Take("b", "ip", 2, 1);
   a.SetStage(Stage::kOnline);
@@ -53,8 +53,45 @@ TEST(AckBoard, AllInStepAreWaitedForUntilTheyStandStillOrGo) {
   EXPECT_EQ(board.Replicated(1, 101), std::nullopt) << "it is there, but takes nothing new";
   b.KeepStep(200);
   EXPECT_EQ(board.Replicated(1, 101), 20u) << "the other stands still";
-  { const AckBoard::Seat gone = std::move(b); }
+  b.LeaveStep();
   EXPECT_EQ(board.Replicated(1, 50), 10u);
+}
+
+TEST(AckBoard, AReplicaIsWaitedForAfterItsFlowHasEnded) {
+  AckBoard board(1);
+  board.Take("a", "ip", 1, 0).KeepStep(100);
+  EXPECT_EQ(board.Replicated(0, 100), 0u);
+  EXPECT_EQ(board.Replicated(0, 101), std::nullopt);
+  const AckBoard::Seat other = board.Take("b", "ip", 1, 0);
+  EXPECT_EQ(board.Replicated(0, 100), 0u) << "another replica does not take its place";
+  AckBoard::Seat again = board.Take("a", "ip", 1, 0);
+  EXPECT_EQ(board.Replicated(0, 100), 0u);
+  again.Acknowledge(10, 0, 101);
+  EXPECT_EQ(board.Replicated(0, 100), 10u);
+  again = AckBoard::Seat();
+  board.Release(100, [](const std::string&) { return true; });
+  EXPECT_EQ(board.Replicated(0, 100), 0u);
+  board.Release(100, [](const std::string&) { return false; });
+  EXPECT_EQ(board.Replicated(0, 100), std::nullopt);
+}
+
+TEST(AckBoard, AnExpectedReplicaOfAnOlderReleaseIsRecognizedByItsPort) {
+  AckBoard board(1);
+  board.Expect("node", 7000, 100);
+  EXPECT_EQ(board.Replicated(0, 100), 0u);
+  AckBoard::Seat seat = board.Take("run", "ip", 7000, 0, /*anonymous=*/true);
+  seat.Acknowledge(10, 0, 101);
+  EXPECT_EQ(board.Replicated(0, 100), 10u);
+}
+
+TEST(AckBoard, TellsWhatSoManyReplicasHaveReceived) {
+  AckBoard board(1);
+  AckBoard::Seat a = board.Take("a", "ip", 1, 0), b = board.Take("b", "ip", 2, 0);
+  a.Acknowledge(10, 0, 1);
+  b.Acknowledge(20, 0, 1);
+  EXPECT_EQ(board.ReceivedBy(0, 1), 20u);
+  EXPECT_EQ(board.ReceivedBy(0, 2), 10u);
+  EXPECT_EQ(board.ReceivedBy(0, 3), 0u);
 }
 
 TEST(AckBoard, ANewFlowTakesThePlaceOverAndTheOldOneCannotClearIt) {

@@ -9,6 +9,7 @@
 #include "node/replication/loop_replication.h"
 #include "node/replication/replica_control.h"
 #include "storage/base/kill_point.h"
+#include "storage/follow/flows.h"
 
 namespace skein::node {
 
@@ -25,7 +26,13 @@ void CatchUp::OnTopology(const bus::Topology& topology) {
     }
   }
   if (step == Step::kAsk && peers == peers_) return;
-  if (step == Step::kWait) deadline_ms_ = ReadMonoMs() + node_->config()->cluster_node_timeout;
+  if (step == Step::kWait) {
+    began_ms_ = ReadMonoMs();
+    deadline_ms_ = began_ms_ + node_->config()->cluster_node_timeout;
+    // Without an AOF too, the first reign must show that it began without the replicas' data (LoopImpl::BeginReigns).
+    storage::Flows* const flows = node_->data().flows();
+    if (flows != nullptr && !peers.empty()) flows->StartMemoryLogs(/*follow=*/true, [](const absl::Status&) {});
+  }
   if (!peers.empty()) {
     LOG(INFO) << "asking the " << peers.size() << " replicas of this primary whether they know more than its log; for "
               << (deadline_ms_ - ReadMonoMs()) << " ms at most";

@@ -42,6 +42,8 @@ class CatchUp {
   void Begin();
   // They have been; or it is no primary.
   void End();
+  // When the first inquiry began; CLOCK_MONOTONIC.
+  int64_t began_ms() const { return began_ms_; }
 
   // Any thread. Whether this goes on; and whether somebody knows more, who might as well take over.
   bool active() const { return step_.load(std::memory_order_acquire) != Step::kDone; }
@@ -69,8 +71,9 @@ class CatchUp {
   std::optional<LogCensus> census_;
   bool has_nothing_ = false;         // no log of this node says anything
   std::vector<storage::Lsn> goals_;  // by shard; 0: nothing is fetched
-  int64_t deadline_ms_ = 0;          // CLOCK_MONOTONIC; of asking
-  int64_t linked_ms_ = 0;            // when all flows were last there
+  int64_t began_ms_ = 0;
+  int64_t deadline_ms_ = 0;  // CLOCK_MONOTONIC; of asking
+  int64_t linked_ms_ = 0;    // when all flows were last there
 };
 
 }  // namespace skein::node

@@ -55,7 +55,8 @@ void FlowSender::Read() {
 
 bool FlowSender::OnFrame(const Frame& frame) {
   if (frame.type == FrameType::kEnd) {
-    Close("it ends the flow: " + std::string(frame.payload));
+    seat_.LeaveStep();
+    OnEnd("it ends the flow: " + std::string(frame.payload));
     return false;
   }
   AckPayload ack;

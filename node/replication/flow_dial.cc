@@ -137,12 +137,18 @@ void FlowDial::ShakeHands() {
 
 void FlowDial::Greet() {
   const Config& config = loop_->config();
-  if (config.masterauth.empty()) return Ask();
+  if (config.masterauth.empty()) return Identify();
   step_ = Step::kAuth;
   std::vector<std::string> words{"AUTH"};
   if (!config.masteruser.empty()) words.push_back(config.masteruser);
   words.push_back(config.masterauth);
   Say(EncodeCommand(words));
+}
+
+void FlowDial::Identify() {
+  if (upstream_.id.empty()) return Ask();
+  step_ = Step::kIdentity;
+  Say(EncodeCommand({"CLUSTER", "MYID"}));
 }
 
 void FlowDial::Ask() {
@@ -189,10 +195,19 @@ void FlowDial::Read() {
         continue;
       }
       if (step_ == Step::kAnswer) return OnLine(line);
+      if (step_ == Step::kIdentity) {
+        if (line == "$40") continue;
+        if (line.starts_with('-')) return OnRefused(line);
+        if (line != upstream_.id) {
+          return Fail("the node at this address is " + line.substr(0, upstream_.id.size()) + ", not " + upstream_.id);
+        }
+        Ask();
+        continue;
+      }
       if (!line.starts_with('+')) {
         return Fail("it does not take masterauth: " + line.substr(line.starts_with('-') ? 1 : 0, kMaxEndText));
       }
-      Ask();
+      Identify();
       continue;
     }
     if (in_.size() > kMaxAnswer) return Fail("its answer is no line");
@@ -207,12 +222,14 @@ void FlowDial::Read() {
   }
 }
 
+void FlowDial::OnRefused(std::string_view line) {
+  if (line.starts_with('-')) line.remove_prefix(1);
+  Fail("it refuses: " + std::string(line.substr(0, kMaxEndText)),
+       line.starts_with("LOADING ") ? Reason::kNotReady : Reason::kOther);
+}
+
 void FlowDial::OnLine(std::string_view line) {
-  if (line.empty() || line[0] != '+') {
-    if (line.starts_with('-')) line.remove_prefix(1);
-    return Fail("it refuses: " + std::string(line.substr(0, kMaxEndText)),
-                line.starts_with("LOADING ") ? Reason::kNotReady : Reason::kOther);
-  }
+  if (!line.starts_with('+')) return OnRefused(line);
   line.remove_prefix(1);
   if (absl::Status proven = prover_->Check(&line, FlowProver::AcceptorId(line)); !proven.ok()) {
     return Fail(std::string(proven.message()));

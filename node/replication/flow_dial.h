@@ -1,5 +1,5 @@
-// The beginning of a flow, at the end that dials: resolves, connects, TLS, AUTH, LOGSYNC and the line that answers it.
-// A name's addresses are tried in turn, until one of them answers. On a loop's thread.
+// The beginning of a flow, at the end that dials: resolves, connects, TLS, AUTH, a check of the node ID, LOGSYNC and
+// the line that answers it. A name's addresses are tried in turn, until one of them answers. On a loop's thread.
 #ifndef SKEIN_NODE_REPLICATION_FLOW_DIAL_H_
 #define SKEIN_NODE_REPLICATION_FLOW_DIAL_H_
 
@@ -55,7 +55,7 @@ class FlowDial {
   void OnResolved(const bus::Resolved& found);
 
  private:
-  enum class Step : uint8_t { kResolve, kConnect, kTls, kAuth, kAnswer, kEnded };
+  enum class Step : uint8_t { kResolve, kConnect, kTls, kAuth, kIdentity, kAnswer, kEnded };
 
   // To the next address.
   void Connect();
@@ -63,11 +63,14 @@ class FlowDial {
   void OnConnected();
   void ShakeHands();
   void Greet();
+  // In a cluster, another node may have taken over the address.
+  void Identify();
   void Ask();
   void Say(const std::string& words);
   void Flush();
   void Read();
   void OnLine(std::string_view line);
+  void OnRefused(std::string_view line);
   void Watch();
   // Goes on with the next address, or ends the dial.
   void Fail(const std::string& why, Reason reason = Reason::kOther);

@@ -41,6 +41,7 @@ FlowReceiver::FlowReceiver(LoopImpl* loop, ShardHost* host, FlowStatus* status, 
 }
 
 FlowReceiver::~FlowReceiver() {
+  loop_->node().control().origins().SetRefusing(host_->index, false);
   Disconnect();
   SetState(FlowState::kConnect);
 }
@@ -55,6 +56,7 @@ void FlowReceiver::SetState(FlowState state) {
   const bool changed = shown_ != state;
   shown_ = state;
   status_->state.store(state);
+  NoteOrigin();
   if (changed) loop_->node().OnFlowChanged();
 }
 
@@ -72,6 +74,10 @@ std::optional<FlowClient> FlowReceiver::Client() const {
 
 void FlowReceiver::Kill() {
   if (channel_ != nullptr) Fail("CLIENT KILL");
+}
+
+void FlowReceiver::SayGoodbye() {
+  if (channel_ != nullptr && step_ == Step::kStream) Queue(EncodeEnd("the replica is shutting down"));
 }
 
 uint32_t FlowReceiver::shard() const { return host_->index; }
@@ -135,6 +141,7 @@ void FlowReceiver::Dial() {
     next_ms_ = loop_->now_mono_ms() + kReadyPauseMs;
     return;
   }
+  loop_->node().control().origins().NoteKeys(*host_->shard);
   heard_ms_ = loop_->now_mono_ms();
   step_ = Step::kDial;
   dial_ = std::make_unique<FlowDial>(
@@ -149,7 +156,11 @@ void FlowReceiver::Dial() {
 LogsyncRequest FlowReceiver::Request() {
   LogsyncRequest r = loop_->node().control().Request(host_->index);
   const storage::Log* const log = host_->log();
-  if (log == nullptr || host_->shard->loading() || anew_) {
+  if (inquiry_shards_ != 0) {
+    r.kind = LogsyncRequest::Kind::kAsk;
+    r.shards = inquiry_shards_;
+    r.shard %= inquiry_shards_;
+  } else if (log == nullptr || host_->shard->loading() || anew_) {
     r.kind = LogsyncRequest::Kind::kPart;
   } else {
     NoteLog();
@@ -164,12 +175,20 @@ void FlowReceiver::OnAnswered(FlowDial::Answered answered) {
   const LogsyncAnswer& answer = answered.answer;
   dial_.reset();
   heard_ms_ = loop_->now_mono_ms();
-  status_->heard_ms.store(heard_ms_, std::memory_order_relaxed);
+  if (inquiry_shards_ != 0) return OnInquiryAnswered(answer);
+  if (answer.kind == LogsyncAnswer::Kind::kKnows) return Fail("it answers what it was not asked");
+  const bool related = answer.kind == LogsyncAnswer::Kind::kContinue || answer.kind == LogsyncAnswer::Kind::kParted;
+  if (related) {
+    Allow(Replacement::kSameData, answer.primary_id);
+    status_->heard_ms.store(heard_ms_, std::memory_order_relaxed);
+  } else if (!MayReplace(answer)) {
+    return;
+  }
+  primary_run_id_ = answer.primary_id;
   {
     const std::lock_guard lock(status_->mutex);
     status_->primary_id = answer.primary_id;
   }
-  if (answer.kind == LogsyncAnswer::Kind::kKnows) return Fail("it answers what it was not asked");
   if (answer.kind == LogsyncAnswer::Kind::kParted) {
     if (fetches_) return Fail("its log has other records now");
     return Part(answer.common);
@@ -395,6 +414,7 @@ bool FlowReceiver::Apply(std::string_view records) {
 void FlowReceiver::BeginReload() {
   LOG(INFO) << "shard " << host_->index << ": full synchronization with " << upstream_.host << ":" << upstream_.port;
   storage::ShardReload::Callbacks callbacks;
+  callbacks.before = [control = &loop_->node().control()] { control->KeepFilesIfRequested(); };
   callbacks.on_room = [this] {
     if (fed_) return;
     waits_ = false;
@@ -409,6 +429,7 @@ void FlowReceiver::BeginReload() {
   status_->sync_since_ms.store(loop_->now_unix_ms());
   status_->synced_bytes.store(0);
   status_->whole.store(false);
+  status_->heard_ms.store(heard_ms_, std::memory_order_relaxed);
   storage::KillPoint("follow.base-begun");
   SetState(FlowState::kSync);
   loop_->OnShardReplaced(*host_);
@@ -486,6 +507,7 @@ void FlowReceiver::Tick() {
   if (waits_) OnProgress();
   if (channel_ == nullptr || step_ != Step::kStream) return;
   if (reload_ == nullptr && !Follows()) return Fail(kOwnLogSwitched);
+  NoteOrigin();
   const bool news = reload_ == nullptr && acked_ != Position();
   if (now - acked_ms_ >= (news ? kAckMs : kIdleAckMs)) Acknowledge(/*now=*/true);
 }

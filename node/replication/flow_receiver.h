@@ -13,6 +13,7 @@
 
 #include "absl/status/status.h"
 #include "node/buffer.h"
+#include "node/replication/data_origin.h"
 #include "node/replication/flow_channel.h"
 #include "node/replication/flow_dial.h"
 #include "node/replication/flow_frame.h"
@@ -67,6 +68,8 @@ class FlowReceiver {
   std::optional<FlowClient> Client() const;
   // Its connection ends; it dials again.
   void Kill();
+  // The node is shutting down, so the primary should not wait for it to reconnect.
+  void SayGoodbye();
   uint64_t id() const { return id_; }
   uint32_t shard() const;
 
@@ -84,6 +87,16 @@ class FlowReceiver {
   // The primary's data set has other numbers than this node's.
   void OnShape(const LogsyncAnswer& answer);
   void OnReady(int events);
+
+  // flow_vetting.cc
+  // Records that the data is the primary's, if the flow is connected.
+  void NoteOrigin();
+  DataOrigin Origin() const;
+  // Whether a FULL or SHAPE answer may be acted on. If not, the flow has started to ask for the primary's history.
+  bool MayReplace(const LogsyncAnswer& answer);
+  void OnInquiryAnswered(const LogsyncAnswer& answer);
+  void Allow(Replacement replacement, const std::string& run_id);
+
   // Gives the connection up and tries again later.
   void Fail(std::string_view why, FlowDial::Reason reason = FlowDial::Reason::kOther);
   void Disconnect();
@@ -118,6 +131,9 @@ class FlowReceiver {
   const uint64_t id_;
   const bool fetches_;
   Upstream upstream_;
+  std::string primary_run_id_;   // from the last answer
+  std::string vetted_run_id_;    // the primary process that may replace the data
+  uint32_t inquiry_shards_ = 0;  // while the flow only asks for the primary's history: its storage shard count
   Step step_ = Step::kPause;
   FlowState shown_ = FlowState::kConnect;
   int64_t next_ms_ = 0;  // when the pause ends

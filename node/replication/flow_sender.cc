@@ -69,7 +69,8 @@ void FlowSender::Start() {
   if (asks_only && !host_->shard->loading() && follows) {
     LogsyncAnswer answer;
     answer.kind = LogsyncAnswer::Kind::kKnows;
-    if (log != nullptr) {
+    // A replica that was just moved here still has another shard's data, which its primary must not fetch.
+    if (log != nullptr && !loop_->node().control().origins().foreign(host_->index)) {
       answer.end = log->end();
       answer.history = log->history();
     }
@@ -88,6 +89,7 @@ void FlowSender::Start() {
   // What has been appended is in the backlog from here on.
   log->Kick();
   const LogsyncRequest& r = flow_.request;
+  if (r.history.empty()) seat_.LeaveStep();  // it has no data to be elected with
   constexpr storage::Lsn kNowhere = ~storage::Lsn{0};
   const storage::Lsn common =
       whole ? storage::CommonPoint(log->history(), log->end(), r.history, r.end).value_or(kNowhere) : kNowhere;

@@ -2,6 +2,7 @@
 #ifndef SKEIN_NODE_REPLICATION_LOGSYNC_H_
 #define SKEIN_NODE_REPLICATION_LOGSYNC_H_
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -17,12 +18,14 @@
 
 namespace skein::node {
 
-// With version n a replica reads records up to level n - 1 (storage/log/effect.h).
-inline constexpr uint32_t kFlowVersion = 3;
+inline constexpr uint32_t kFlowVersion = 4;
 inline constexpr uint32_t kOldestFlowVersion = 1;
-// What a replica that speaks this version can read.
+// From this version on, a member of a cluster identifies itself by its node ID.
+inline constexpr uint32_t kNodeIdFlowVersion = 4;
+// The highest record level (storage/log/effect.h) that a replica of this version can read.
 inline uint8_t LevelOf(uint32_t flow_version) {
-  return flow_version < kFlowVersion ? static_cast<uint8_t>(flow_version - 1) : storage::kEffectLevel;
+  static_assert(storage::kEffectLevel == 2, "a new level needs a new flow version; versions 3 and 4 read level 2");
+  return static_cast<uint8_t>(std::min<uint32_t>(flow_version - 1, storage::kEffectLevel));
 }
 
 // What a replica says of itself and of one of its shards.
@@ -39,6 +42,9 @@ struct LogsyncRequest {
   } kind = Kind::kWhole;
   storage::Lsn end = 0;
   std::vector<storage::Reign> history;
+
+  // Whether `replica_id` says nothing about which member of a cluster this is.
+  bool anonymous() const { return version < kNodeIdFlowVersion; }
 };
 
 // argv[0] included. Not more words than a client may send before AUTH, so that it is told what is missing.

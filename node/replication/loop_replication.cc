@@ -6,6 +6,7 @@
 #include "glog/logging.h"
 #include "node/loop_impl.h"
 #include "node/node_impl.h"
+#include "node/replication/replica_control.h"
 #include "storage/follow/flows.h"
 #include "storage/log/backlog.h"
 
@@ -211,6 +212,7 @@ void LoopReplication::Tick() {
   for (size_t i = 0; i < senders_.size(); ++i) senders_[i]->Tick();
   for (size_t i = 0; i < receivers_.size(); ++i) receivers_[i]->Tick();
   for (const auto& inquiry : inquiries_) inquiry->Tick();
+  if (!loop_->starting()) NoteOrigins();
   for (const ShardHost* const host : loop_->own_hosts()) {
     const storage::Backlog* const backlog = host->log() == nullptr ? nullptr : host->log()->backlog();
     FlowStatus& status = *loop_->node().flow_status(host->index);
@@ -236,6 +238,19 @@ void LoopReplication::Tick() {
   if (reap_) Reap();
 }
 
+void LoopReplication::NoteOrigins() {
+  OriginBoard& origins = loop_->node().control().origins();
+  const bus::Topology* const topology = loop_->topology();
+  for (const ShardHost* const host : loop_->own_hosts()) {
+    origins.NoteKeys(*host->shard);
+    if (topology == nullptr || !topology->me().primary || loop_->guard().replica) continue;
+    DataOrigin own{
+        topology->me().shard_id(), topology->me().id(), loop_->node().replication_id(), {}, loop_->now_mono_ms()};
+    if (host->log() != nullptr) own.history = host->log()->history();
+    origins.Set(host->index, std::move(own));
+  }
+}
+
 void LoopReplication::Reap() {
   reap_ = false;
   std::erase_if(senders_, [](const auto& s) { return s->idle(); });
@@ -246,6 +261,7 @@ void LoopReplication::Reap() {
 
 void LoopReplication::StopFeeds() {
   if (drain_until_ms_ == 0) drain_until_ms_ = -1;  // stopping
+  for (const auto& r : receivers_) r->SayGoodbye();
   receivers_.clear();
   inquiries_.clear();
   done_reloads_.clear();

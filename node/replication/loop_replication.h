@@ -82,6 +82,8 @@ class LoopReplication {
 
  private:
   void Reap();
+  // Keeps the node's OriginBoard up to date, as far as receivers do not.
+  void NoteOrigins();
   // Shards write what all that follow them can read.
   void SetLevels();
 

@@ -21,6 +21,7 @@ ReplicaControl::ReplicaControl(NodeImpl* node, bool following, bool asks)
       status_(std::make_unique<FlowStatus[]>(statuses_)),
       following_(following),
       shape_change_(node) {
+  origins_.Reset(statuses_);
   guard_.replica = following;
   guard_.catching_up = asks;
   if (asks) catch_up_ = std::make_unique<CatchUp>(node_, [this] { DoPromote(0, nullptr); });
@@ -101,6 +102,7 @@ void ReplicaControl::DialAll(uint64_t turn) {
 }
 
 void ReplicaControl::OnTopology(const bus::TopologyPtr& topology) {
+  origins_.OnTopology(*topology);
   const bus::TopologyNode& me = topology->me();
   if (me.primary) {
     left_.clear();
@@ -123,7 +125,7 @@ void ReplicaControl::OnTopology(const bus::TopologyPtr& topology) {
 std::optional<Upstream> ReplicaControl::UpstreamOf(const bus::TopologyNode& node) const {
   if (node.ip().empty()) return std::nullopt;
   const bool tls = (node_->config()->tls_replication && node.tls_port != 0) || node.port == 0;
-  return Upstream{node.ip(), tls ? node.tls_port : node.port, tls, node.id()};
+  return Upstream{node.ip(), tls ? node.tls_port : node.port, tls, node.id(), node.shard_id()};
 }
 
 std::optional<std::string> ReplicaControl::follows_id() const {
@@ -136,7 +138,8 @@ std::optional<std::string> ReplicaControl::follows_id() const {
 LogsyncRequest ReplicaControl::Request(uint32_t shard) const {
   const ConfigPtr config = node_->config();
   LogsyncRequest r;
-  r.replica_id = node_->replication_id();
+  const bus::TopologyPtr topology = node_->topology();
+  r.replica_id = topology != nullptr ? topology->me().id() : node_->replication_id();
   r.ip = config->replica_announce_ip;
   r.port = config->replica_announce_port != 0 ? config->replica_announce_port
            : node_->port() != 0               ? node_->port()
@@ -238,6 +241,7 @@ void ReplicaControl::Promoted(uint64_t turn, const absl::Status& status) {
   }
   storage::KillPoint("reign.durable");
   epoch_ = promotion_->epoch;
+  ExpectReplicas();
   following_.store(false, std::memory_order_release);
   if (catching_up()) catch_up_->End();
   UpdateGuard();
@@ -274,7 +278,10 @@ void ReplicaControl::Unfreeze() {
 // ---- What clients may ---------------------------------------------------------------------------------------------
 
 void ReplicaControl::OnFlowChanged() {
-  node_->Post(0, [this](LoopImpl&) { UpdateGuard(); });
+  node_->Post(0, [this](LoopImpl&) {
+    UpdateGuard();
+    TendOrigins();
+  });
 }
 
 void ReplicaControl::OnConfigChanged() {
@@ -296,8 +303,7 @@ void ReplicaControl::UpdateGuard() {
           guard.stale || (!config->replica_serve_stale_data && status_[i].state.load() != FlowState::kConnected);
     }
   } else if (config->min_replicas_to_write != 0 && config->min_replicas_max_lag != 0) {
-    guard.few_replicas =
-        board_->CountSince(ReadMonoMs() - int64_t{config->min_replicas_max_lag} * 1000) < config->min_replicas_to_write;
+    guard.few_replicas = GoodReplicas(*config) < config->min_replicas_to_write;
   }
   if (guard == guard_) return;
   const bool whole_now = guard_.loading && !guard.loading;
@@ -320,6 +326,8 @@ void ReplicaControl::Tick() {
   }
   UpdateGuard();
   TendBacklogs();
+  TendOrigins();
+  ReleaseReplicas();
 }
 
 // What is kept for replicas goes when none has been there for long.
@@ -347,8 +355,9 @@ int64_t ReplicaControl::data_age_ms() const {
   const std::lock_guard<std::mutex> lock(status_mutex_);
   for (uint32_t i = 0; i < statuses_; ++i) {
     const int64_t heard = status_[i].heard_ms.load(std::memory_order_relaxed);
-    if (!status_[i].whole.load() || heard < 0) return -1;
-    oldest = std::max(oldest, now - heard);
+    const std::optional<int64_t> current = heard >= 0 ? heard : origins_.ElectableAsOf(i);
+    if (!status_[i].whole.load() || !current.has_value()) return -1;
+    oldest = std::max(oldest, now - *current);
   }
   return oldest;
 }
@@ -397,7 +406,8 @@ void ReplicaControl::BeginFlow(Call& call) {
     request->ip = from.substr(0, from.rfind(':'));
   }
   AckBoard::Seat seat;
-  if (!asks_only) seat = board_->Take(request->replica_id, request->ip, request->port, request->shard);
+  if (!asks_only)
+    seat = board_->Take(request->replica_id, request->ip, request->port, request->shard, request->anonymous());
   if (!seat && !asks_only)
     return call.reply->Error(fmt::format("ERR LOGSYNC: this node has {} replicas already", AckBoard::kMaxReplicas));
 

@@ -15,8 +15,12 @@
 #include "node/node.h"
 #include "node/replication/ack_board.h"
 #include "node/replication/catch_up.h"
+#include "node/replication/file_keeper.h"
 #include "node/replication/flow_receiver.h"
 #include "node/replication/flow_sender.h"
+#include "node/replication/lost_data_failover.h"
+#include "node/replication/origin_board.h"
+#include "node/replication/origin_file.h"
 #include "node/replication/replication.h"
 #include "node/replication/role_guard.h"
 #include "node/replication/shape_change.h"
@@ -47,6 +51,7 @@ class ReplicaControl final : public Replication {
   bool following() const override { return following_.load(std::memory_order_acquire); }
   bool catching_up() const override { return catch_up_ != nullptr && catch_up_->active(); }
   ReplicationInfo Info() const override;
+  void DiscardLastCopy(const std::string& primary_id) override;
   void BeginFlow(Call& call) override;
   void BeginSync(Call& call) override;
   void Replconf(Call& call) override;
@@ -57,6 +62,12 @@ class ReplicaControl final : public Replication {
   // ---- Any thread
   AckBoard& board() { return *board_; }
   FlowStatus* flow_status(uint32_t shard) { return &status_[shard]; }
+  OriginBoard& origins() { return origins_; }
+  FileKeeper& file_keeper() { return file_keeper_; }
+  // Once, when the data has been loaded. Not on a loop's thread.
+  void LoadOrigins(const storage::DataSetOptions& options);
+  // See FileKeeper. Not on a loop's thread.
+  void KeepFilesIfRequested();
   FlowSender::Counts& counts() { return counts_; }
   SyncClients& sync_clients() { return sync_clients_; }
   // On every loop; `last`, on loop 0, when all have done it.
@@ -79,6 +90,7 @@ class ReplicaControl final : public Replication {
   void BeginStop() {
     stopping_.store(true);
     shape_change_.Stop();
+    origin_file_.Stop();
   }
   // This one, which this node follows, has a data set of other numbers than this node's.
   void OnOtherShape(const Upstream& upstream, DataShape shape);
@@ -112,6 +124,12 @@ class ReplicaControl final : public Replication {
   void EndPromotion(const absl::Status& status);
   void UpdateGuard();
   void TendBacklogs();
+  void TendOrigins();
+  // For write-commit replica: a new primary waits for its replicas to connect, and none waits for a node that has left.
+  void ExpectReplicas();
+  void ReleaseReplicas();
+  // The replicas that count for min-replicas-to-write. Any thread.
+  int64_t GoodReplicas(const Config& config) const;
 
   // After a failure.
   static constexpr int64_t kBeginAgainMs = 1000;
@@ -120,6 +138,10 @@ class ReplicaControl final : public Replication {
   std::unique_ptr<AckBoard> board_;
   FlowSender::Counts counts_;
   SyncClients sync_clients_{node_};
+  OriginBoard origins_;
+  OriginFile origin_file_;
+  FileKeeper file_keeper_;
+  LostDataFailover lost_data_failover_{node_};
   // By shard; exchanged with the data set while all loops stand still, so that only other threads need the lock.
   mutable std::mutex status_mutex_;
   uint32_t statuses_;

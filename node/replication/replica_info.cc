@@ -16,6 +16,7 @@ ReplicationInfo ReplicaControl::Info() const {
     if (following() && !info.catching_up) info.upstream = upstream_ ? *upstream_ : Upstream{};
   }
   if (info.upstream) {
+    info.last_copy = lost_data_failover_.status();
     for (uint32_t i = 0; i < node_->shard_count(); ++i) {
       FlowStatus& s = status_[i];
       ReplicationInfo::Flow& flow = info.flows.emplace_back();
@@ -61,8 +62,7 @@ ReplicationInfo ReplicaControl::Info() const {
   info.sync_partial_ok = counts_.partial.load();
   info.sync_partial_err = counts_.partial_refused.load();
   info.flows_unproven = counts_.unproven.load();
-  const ConfigPtr config = node_->config();
-  info.good_replicas = board_->CountSince(now - int64_t{config->min_replicas_max_lag} * 1000);
+  info.good_replicas = GoodReplicas(*node_->config());
   return info;
 }
 

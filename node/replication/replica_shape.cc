@@ -47,6 +47,7 @@ void ReplicaControl::OnShapeTaken() {
   const std::lock_guard<std::mutex> lock(status_mutex_);
   board_ = std::make_unique<AckBoard>(node_->shard_count());
   statuses_ = node_->shard_count();
+  origins_.Reset(statuses_);
   status_ = std::make_unique<FlowStatus[]>(statuses_);
   for (uint32_t i = 0; i < statuses_; ++i) {
     status_[i].whole.store(!node_->data().shard(i).loading());
@@ -69,11 +70,13 @@ void ReplicaControl::OnReshaped(const absl::Status& status) {
 // could begin one.
 void ReplicaControl::RefuseShape(Call& call, const LogsyncRequest& request, const std::string& proof) {
   if (following() && !CheckWhole().ok()) return call.reply->Error("LOADING this node is being synchronized itself");
-  if (request.kind != LogsyncRequest::Kind::kAsk && !board_->Take(request.replica_id, request.ip, request.port, 0)) {
+  if (request.kind != LogsyncRequest::Kind::kAsk &&
+      !board_->Take(request.replica_id, request.ip, request.port, 0, request.anonymous())) {
     return call.reply->Error(fmt::format("ERR LOGSYNC: this node has {} replicas already", AckBoard::kMaxReplicas));
   }
   LogsyncAnswer answer;
   answer.kind = LogsyncAnswer::Kind::kShape;
+  answer.version = std::min(request.version, kFlowVersion);
   answer.primary_id = node_->replication_id();
   answer.shards = node_->shard_count();
   answer.databases = call.config->databases;

@@ -23,7 +23,8 @@ struct Upstream {
   std::string host;  // a name or an address
   uint16_t port = 0;
   bool tls = false;
-  std::string id;  // its node id (40 hex digits), in a cluster; else empty
+  std::string id;             // its node id (40 hex digits), in a cluster; else empty
+  std::string shard_id = {};  // likewise
 
   bool operator==(const Upstream&) const = default;
 };
@@ -44,6 +45,7 @@ struct ReplicationInfo {
     std::string error;           // why it is not connected, for people
   };
   std::vector<Flow> flows;  // by shard
+  std::string last_copy;    // if the primary has lost the data: what happens next, for the operator
   // ---- As a primary (also of replicas of this replica)
   struct Replica {
     std::string id, ip;
@@ -91,8 +93,8 @@ class Replication {
   // thread) with the ends of the logs by shard, once they can no longer move.
   virtual void Freeze(int64_t until_mono_ms, std::function<void(std::vector<uint64_t> positions)> done) = 0;
   virtual void Unfreeze() = 0;
-  // For how long a replica has had nothing from its primary, the oldest of its flows; -1: some shard is not whole. 0
-  // for a primary.
+  // For how long a replica has had nothing from its primary, the oldest of its flows. -1 if its data is incomplete or
+  // not known to be its shard's. 0 for a primary.
   virtual int64_t data_age_ms() const = 0;
   // An error, in words for a person, where some shard has been synchronized in part only.
   virtual absl::Status CheckWhole() const = 0;
@@ -101,6 +103,8 @@ class Replication {
   // Whether it is a primary that first asks its replicas for what its log may lack; it is following() meanwhile.
   virtual bool catching_up() const = 0;
   virtual ReplicationInfo Info() const = 0;
+  // CLUSTER REPLICATE. If this replica refuses the data of that node, its primary, it now accepts it.
+  virtual void DiscardLastCopy(const std::string& primary_id) = 0;
 
   // ---- A loop's thread ----------------------------------------------------------------------------------------------
   // LOGSYNC: answers, and takes the session's connection away from it.

@@ -17,6 +17,7 @@
 #include "node/node_testing.h"
 #include "node/replication/replica_control.h"
 #include "node/replication/replication.h"
+#include "node/util/random_id.h"
 #include "proto/bus.pb.h"
 #include "proto/node_state.pb.h"
 
@@ -58,6 +59,7 @@ class Live {
       bus_ = bus.get();
       bus->Change([this](bus::Topology* t) {
         AloneWithAllSlots(t);
+        t->nodes[0].SetIdentity({.id = id_, .ip = "127.0.0.1"});
         if (options_.topology) options_.topology(t);
       });
       return bus;
@@ -67,8 +69,9 @@ class Live {
     node_ = *std::move(node);
   }
   void Stop() { node_.reset(); }
-  // It has persisted that a node on this port is its replica.
-  void KnowReplica(uint16_t port) {
+  // It has persisted that this node is its replica.
+  void KnowReplica(Live& replica) { KnowReplica(replica.node().port(), replica.id_); }
+  void KnowReplica(uint16_t port, const std::string& id = RandomId()) {
     proto::NodeRecord own, other;
     own.set_id(std::string(20, '\xaa'));
     other.set_id(std::string(20, '\xbb'));
@@ -83,9 +86,9 @@ class Live {
     state.set_own_record(own.SerializeAsString());
     state.add_nodes()->set_record(other.SerializeAsString());
     ASSERT_TRUE(bus::SaveState(bus::StatePath(dir_, "nodes.conf"), state).ok());
-    options_.topology = [port](bus::Topology* t) {
+    options_.topology = [port, id](bus::Topology* t) {
       t->nodes.resize(2);
-      t->nodes[1].SetIdentity({.id = std::string(40, 'b'), .ip = "127.0.0.1"});
+      t->nodes[1].SetIdentity({.id = id, .ip = "127.0.0.1"});
       t->nodes[1].port = port;
       t->nodes[1].primary = false;
       t->nodes[1].primary_index = 0;
@@ -115,10 +118,9 @@ class Live {
     } else {
       bus_->Change([&](bus::Topology* t) {
         t->nodes.resize(2);
-        t->nodes[0].SetIdentity({.id = std::string(40, 'b'), .ip = "127.0.0.1"});
         t->nodes[0].primary = false;
         t->nodes[0].primary_index = 1;
-        t->nodes[1].SetIdentity({.id = std::string(40, 'a'), .ip = "127.0.0.1"});  // as every node here begins
+        t->nodes[1].SetIdentity({.id = primary.id_, .ip = "127.0.0.1"});
         t->nodes[1].port = primary.node().port();
         t->nodes[1].primary = true;
         t->owner.fill(1);
@@ -136,6 +138,7 @@ class Live {
 
  private:
   Options options_;
+  const std::string id_ = RandomId();
   std::string dir_;
   HandBus* bus_ = nullptr;
   std::unique_ptr<NodeImpl> node_;

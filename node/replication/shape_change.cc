@@ -74,6 +74,7 @@ absl::Status ShapeChange::Change(DataShape shape) {
   // Twice: what loops had sent each other before they knew has come, and what answers it.
   for (int i = 0; i < 2; ++i) node_->OnAllLoops([](LoopImpl&) {});
 
+  node_->control().KeepFilesIfRequested();
   const std::shared_ptr<storage::FileLock> lock = before->lock();
   absl::StatusOr<std::unique_ptr<storage::DataSet>> next = absl::UnavailableError("");
   bool append_only = node_->config()->appendonly;

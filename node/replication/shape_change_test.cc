@@ -214,7 +214,7 @@ TEST(ShapeChange, APrimaryThatHasItsLogDoesNotGiveItUpForItsReplicasNumber) {
   Fill(primary, 0, 50);
   Fill(replica, 0, 10);
   primary.Stop();
-  primary.KnowReplica(replica.node().port());
+  primary.KnowReplica(replica);
   primary.Start();
   EXPECT_TRUE(primary.node().replication()->catching_up());
   ASSERT_TRUE(Await([&] { return !primary.node().replication()->following(); }));

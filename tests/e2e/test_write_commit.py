@@ -1,4 +1,4 @@
-"""write-commit replica: a reply means that a replica has the write, as long as one is there."""
+"""write-commit replica: a reply means that a replica has the write, as long as one is there or is required."""
 
 import contextlib
 import os
@@ -14,6 +14,9 @@ import harness
 import process
 import resp
 from conftest import skein_only
+from migrations import join
+from replicas import Wire, await_that, linked, replication
+from test_replication_directives import frozen
 
 pytestmark = skein_only
 
@@ -130,3 +133,102 @@ def test_nobody_is_refused_while_a_replica_takes_over_by_agreement(pair: list[ha
         for thread in clients:
             thread.join()
     assert answers == {"MOVED"}
+
+
+def wired(make_node: Callable[..., harness.Node], **directives: object) -> tuple[harness.Node, harness.Node, Wire]:
+    """A standalone primary, a replica that is in step, and the connection between them."""
+    primary = make_node(cluster_enabled="no", appendonly="yes", write_commit="replica", client_loops=2,
+                        **directives).start()
+    replica = make_node(cluster_enabled="no", appendonly="yes").start()
+    wire = Wire(primary.port)
+    assert replica.call("REPLICAOF", "127.0.0.1", wire.port) == b"OK"
+    with primary.client() as client:
+        await_that(lambda: client.call("SET", "key", "old") == b"OK" and client.call("WAIT", 1, 10000) == 1)
+    return primary, replica, wire
+
+
+@pytest.mark.core
+def test_a_dropped_link_is_waited_for(make_node: Callable[..., harness.Node]) -> None:
+    primary, replica, wire = wired(make_node, cluster_node_timeout=60000)
+    wire.cut()
+    await_that(lambda: replication(primary)["connected_slaves"] == "0")
+    with primary.client(timeout=0.5) as impatient, pytest.raises(TimeoutError):
+        impatient.call("SET", "key", "unconfirmed")
+    with primary.client() as client:
+        client.send("SET", "key", "new")
+        wire.mend()
+        assert client.reply() == b"OK"
+    assert replica.call("GET", "key") == b"new"
+
+
+def test_a_dropped_link_is_not_waited_for_for_ever(make_node: Callable[..., harness.Node]) -> None:
+    primary, _, wire = wired(make_node)
+    wire.cut()
+    assert primary.call("SET", "key", "alone") == b"OK"
+
+
+def test_a_replica_that_shuts_down_is_not_waited_for(make_node: Callable[..., harness.Node]) -> None:
+    primary, replica, _ = wired(make_node, cluster_node_timeout=600000)
+    assert replica.terminate() == 0
+    assert primary.call("SET", "key", "alone") == b"OK"
+
+
+def test_a_restarted_primary_waits_for_its_replica(make_node: Callable[..., harness.Node]) -> None:
+    directives = {"appendonly": "yes", "write_commit": "replica", "cluster_node_timeout": 60000}
+    nodes = [make_node(cluster_bootstrap="yes", **directives).start()]
+    primary, replica = nodes[0], join(nodes, make_node(**directives), nodes[0])
+    assert primary.call("CLUSTER", "SAVECONFIG") == b"OK"
+    assert replica.call("CONFIG", "SET", "masterauth", "prevents-synchronization") == b"OK"
+    primary.kill()
+    primary.start()
+    await_that(lambda: primary.call("GET", "key") is None and primary.cluster_info()["cluster_state"] == "ok")
+    with primary.client(timeout=0.5) as impatient, pytest.raises(TimeoutError):
+        impatient.call("SET", "key", "unconfirmed")
+    assert replica.call("CONFIG", "SET", "masterauth", "") == b"OK"
+    assert primary.call("SET", "key", "new") == b"OK" and linked(replica)
+
+
+def test_too_few_replicas_never_give_ok(pair: list[harness.Node]) -> None:
+    primary, replica, tag = group(pair)
+    assert primary.call("CONFIG", "SET", "min-replicas-to-write", 1) == b"OK"
+    await_that(lambda: primary.call("SET", tag, "old") == b"OK")
+    requests = [[("SET", tag, "new")], [("EVAL", "return redis.call('SET', KEYS[1], 'new')", 1, tag)],
+                [("MULTI",), ("SET", tag, "new"), ("EXEC",)], [("FLUSHALL",)], [("SET", tag, "new")] * 50]
+    with contextlib.ExitStack() as stack:
+        # Two of each, so that one is forwarded from the other loop.
+        clients = [(stack.enter_context(primary.client()), request) for request in requests for _ in range(2)]
+        with frozen(replica):
+            for client, request in clients:
+                for words in request:
+                    client.send(*words)
+            for client, request in clients:
+                for words in request:
+                    try:
+                        reply = client.reply()
+                    except resp.Error as error:
+                        reply = error
+                    if request[0] != ("MULTI",) or words == ("EXEC",):
+                        assert "min-replicas-to-write" in str(reply) or "NOREPLICAS" in str(reply), (words, reply)
+    await_that(lambda: primary.call("SET", tag, "again") == b"OK")
+
+
+def test_reads_go_on_without_enough_replicas(make_node: Callable[..., harness.Node]) -> None:
+    primary, replica, _ = wired(make_node, min_replicas_to_write=1, enable_debug_command="yes")
+    primary.call("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+    assert primary.call("SET", "expired", "1", "PX", 1) == b"OK"
+    with frozen(replica), primary.client() as client:
+        replies = client.pipeline([("SET", "key", "new"), ("GET", "key")])
+        assert "UNBLOCKED" in str(replies[0]) and replies[1] == b"new"
+        assert client.call("GET", "expired") is None  # logs a deletion
+        await_that(lambda: "NOREPLICAS" in str(client.pipeline([("SET", "key", "newer")])[0]))
+
+
+def test_a_primary_that_is_cut_off_fails_the_writes_that_wait(pair: list[harness.Node]) -> None:
+    primary, _, tag = group(pair)
+    with primary.client() as client, contextlib.ExitStack() as stack:
+        assert client.call("SET", tag, "old") == b"OK" and client.call("WAIT", 1, 10000) == 1
+        for node in pair:
+            if node is not primary:
+                stack.enter_context(frozen(node))
+        with pytest.raises(resp.Error, match="cannot reach the majority|CLUSTERDOWN"):
+            client.call("SET", tag, "new")

@@ -1,0 +1,68 @@
+// The replica's end before a full synchronization: whether the primary's data may replace this storage shard's.
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "node/loop_impl.h"
+#include "node/node_impl.h"
+#include "node/replication/flow_receiver.h"
+#include "node/replication/replica_control.h"
+
+namespace skein::node {
+
+void FlowReceiver::NoteOrigin() {
+  if (fetches_ || shown_ != FlowState::kConnected || !Follows()) return;
+  OriginBoard& origins = loop_->node().control().origins();
+  origins.Set(host_->index, {upstream_.shard_id, upstream_.id, primary_run_id_, log_->history(), heard_ms_});
+}
+
+DataOrigin FlowReceiver::Origin() const {
+  if (!fetches_) return loop_->node().control().origins().Of(host_->index);
+  // A primary that fetches from a replica needs the same protection: the replica may have restarted since it answered.
+  const storage::Log* const log = host_->log();
+  if (log == nullptr || log->history().empty()) return {};
+  return {upstream_.shard_id, upstream_.id, loop_->node().replication_id(), log->history()};
+}
+
+bool FlowReceiver::MayReplace(const LogsyncAnswer& answer) {
+  if (vetted_run_id_ == answer.primary_id) return true;
+  if (const std::optional<Replacement> replacement = JudgeByIdentity(Origin(), upstream_, answer.primary_id)) {
+    Allow(*replacement, answer.primary_id);
+    return true;
+  }
+  inquiry_shards_ = answer.kind == LogsyncAnswer::Kind::kShape ? answer.shards : loop_->node_shard_count();
+  Disconnect();
+  Dial();
+  return false;
+}
+
+void FlowReceiver::OnInquiryAnswered(const LogsyncAnswer& answer) {
+  if (answer.kind != LogsyncAnswer::Kind::kKnows) {
+    inquiry_shards_ = 0;
+    return Fail("it has changed its number of storage shards");
+  }
+  OriginBoard& origins = loop_->node().control().origins();
+  const DataOrigin origin = Origin();
+  const Replacement replacement =
+      JudgeByIdentity(origin, upstream_, answer.primary_id).value_or(JudgeByHistory(origin, upstream_, answer.history));
+  if (replacement == Replacement::kLastCopy && origins.worth_keeping()) {
+    origins.SetRefusing(host_->index, !fetches_);
+    loop_->node().control().file_keeper().Request();  // in case this replica is moved to another shard meanwhile
+    // Further attempts only repeat the inquiry, so that the primary does not start a snapshot each time.
+    return Fail("its data is unrelated to this node's, which may be the last copy; not synchronizing");
+  }
+  Allow(replacement, answer.primary_id);
+  inquiry_shards_ = 0;
+  Disconnect();
+  Dial();
+}
+
+void FlowReceiver::Allow(Replacement replacement, const std::string& run_id) {
+  ReplicaControl& control = loop_->node().control();
+  vetted_run_id_ = run_id;
+  control.origins().SetRefusing(host_->index, false);
+  const bool unrelated = replacement == Replacement::kUnrelated || replacement == Replacement::kLastCopy;
+  if (unrelated && control.origins().has_keys()) control.file_keeper().Request();
+}
+
+}  // namespace skein::node

@@ -1,0 +1,57 @@
+// The origin of each storage shard's data, and which flows refuse to replace it. Any thread.
+#ifndef SKEIN_NODE_REPLICATION_ORIGIN_BOARD_H_
+#define SKEIN_NODE_REPLICATION_ORIGIN_BOARD_H_
+
+#include <cstdint>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "bus/topology.h"
+#include "node/replication/data_origin.h"
+#include "storage/shard/shard.h"
+
+namespace skein::node {
+
+class OriginBoard {
+ public:
+  // The node has a new data set, of unknown origin.
+  void Reset(uint32_t shards);
+  void Set(uint32_t shard, DataOrigin origin);
+  // On the storage shard's thread. While it is being replaced, its previous keys still count: its files have them.
+  void NoteKeys(const storage::Shard& shard);
+  void SetRefusing(uint32_t shard, bool refusing);
+  void OnTopology(const bus::Topology& topology);
+  // The operator gives the data up, so its origin no longer protects it.
+  void Forget();
+
+  DataOrigin Of(uint32_t shard) const;
+  std::vector<DataOrigin> All() const;
+  bool has_keys() const;
+  // Whether losing the data would matter: there are keys, and the shard owns slots.
+  bool worth_keeping() const;
+  // Whether any flow refuses a full synchronization.
+  bool refusing() const;
+  // Whether the data is known to belong to a shard other than this node's.
+  bool foreign(uint32_t shard) const;
+  // For a replica that has not synchronized with its primary since it started or began to follow it: when the data was
+  // last current. Nothing unless the replica may replace the primary with that data.
+  std::optional<int64_t> ElectableAsOf(uint32_t shard) const;
+
+ private:
+  struct Entry {
+    DataOrigin origin;
+    bool has_keys = false, refusing = false;
+  };
+  bool Any(bool Entry::*flag) const;  // under the mutex
+
+  mutable std::mutex mutex_;
+  std::vector<Entry> entries_;  // by storage shard
+  std::string my_id_, shard_id_;
+  bool shard_has_slots_ = true, primary_down_ = false;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_REPLICATION_ORIGIN_BOARD_H_

@@ -1,0 +1,48 @@
+// The node's part in protecting the last copy of its data: loading and saving the origins, and taking over.
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "glog/logging.h"
+#include "node/node_impl.h"
+#include "node/replication/replica_control.h"
+
+namespace skein::node {
+
+void ReplicaControl::LoadOrigins(const storage::DataSetOptions& options) {
+  std::vector<std::vector<storage::Reign>> histories(node_->shard_count());
+  node_->OnAllLoops([&](LoopImpl& loop) {
+    for (const ShardHost* host : loop.own_hosts()) {
+      origins_.NoteKeys(*host->shard);
+      if (host->log() != nullptr) histories[host->index] = host->log()->history();
+    }
+  });
+  if (!node_->config()->cluster_enabled) return;
+  std::vector<DataOrigin> origins = origin_file_.Load(options, histories);
+  for (uint32_t shard = 0; shard < origins.size(); ++shard) origins_.Set(shard, std::move(origins[shard]));
+}
+
+void ReplicaControl::TendOrigins() {
+  bool connected = true;
+  for (uint32_t i = 0; i < node_->shard_count(); ++i) connected &= status_[i].state.load() == FlowState::kConnected;
+  if (connected || !following()) file_keeper_.Reset();
+  const bus::TopologyPtr topology = node_->topology();
+  if (topology == nullptr || node_->starting() || stopping_.load()) return;
+  lost_data_failover_.Tick(origins_.refusing());
+  const ConfigPtr config = node_->config();
+  const bool alone = std::ranges::count(topology->nodes, topology->me().shard_id(), &bus::TopologyNode::shard_id) == 1;
+  // While the storage shard count changes, a restart would load the previous data, which the file describes.
+  if (!config->appendonly || alone || node_->data().aside()) return;
+  constexpr int64_t kShortestPeriodMs = 1000;
+  origin_file_.Save(origins_.All(), std::max(kShortestPeriodMs, config->cluster_node_timeout / 2));
+}
+
+void ReplicaControl::DiscardLastCopy(const std::string& primary_id) {
+  if (!origins_.refusing() || follows_id() != primary_id) return;
+  LOG(WARNING) << "CLUSTER REPLICATE: discarding this replica's copy in favour of the primary's data";
+  origins_.Forget();
+}
+
+void ReplicaControl::KeepFilesIfRequested() { file_keeper_.KeepIfRequested(node_->DataOptions(*node_->config())); }
+
+}  // namespace skein::node

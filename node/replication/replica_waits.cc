@@ -1,0 +1,44 @@
+// Which replicas a primary's writes depend on, under write-commit replica and min-replicas-to-write.
+#include <algorithm>
+#include <string>
+
+#include "node/node_impl.h"
+#include "node/replication/replica_commit.h"
+#include "node/replication/replica_control.h"
+
+namespace skein::node {
+
+void ReplicaControl::ExpectReplicas() {
+  const bus::TopologyPtr topology = node_->topology();
+  if (topology == nullptr) return;
+  for (const bus::TopologyNode& node : topology->nodes) {
+    if (node.myself || node.primary || node.shard_id() != topology->me().shard_id()) continue;
+    if (node.loading || node.pfail || node.fail) continue;
+    const uint16_t port = node.client_port(/*tls=*/false);
+    if (node.link_up) {
+      board_->Expect(node.id(), port, ReadMonoMs());
+    } else if (catching_up()) {
+      board_->Expect(node.id(), port, catch_up_->began_ms());  // the time spent waiting for its answer counts
+    }
+  }
+}
+
+void ReplicaControl::ReleaseReplicas() {
+  const bus::TopologyPtr topology = node_->topology();
+  const auto electable = [&](const std::string& id) {
+    return topology == nullptr || std::ranges::any_of(topology->nodes, [&](const bus::TopologyNode& node) {
+             return node.id() == id && node.shard_id() == topology->me().shard_id();
+           });
+  };
+  board_->Release(ReadMonoMs() - ReplicaPatienceMs(node_->config()->cluster_node_timeout), electable);
+}
+
+int64_t ReplicaControl::GoodReplicas(const Config& config) const {
+  const int64_t now = ReadMonoMs();
+  const int64_t acked_ms = now - int64_t{config.min_replicas_max_lag} * 1000;
+  if (config.write_commit != WriteCommit::kReplica) return board_->CountSince(acked_ms);
+  // Replies do not wait for a replica that is out of step, so the write would be executed only to fail.
+  return board_->CountSince(acked_ms, std::max<int64_t>(0, now - ReplicaPatienceMs(config.cluster_node_timeout)));
+}
+
+}  // namespace skein::node
