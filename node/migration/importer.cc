@@ -12,6 +12,12 @@
 #include "storage/base/kill_point.h"
 
 namespace skein::node {
+namespace {
+
+// Less than the source waits during the cutover, so that it learns the reason.
+constexpr int64_t kCutoverReplicaMs = 1800;
+
+}  // namespace
 
 Importer::Importer(MigrationWorker* worker, SlotFlow* flow)
     : worker_(*worker), flow_(*flow), job_(worker->board().JobOf(*worker->task())), slots_(bus::ToSet(job_.slots)) {}
@@ -91,7 +97,7 @@ absl::Status Importer::Follow() {
     } else if (type != Frame::kSync && type != Frame::kLast) {
       return absl::DataLossError("a frame is out of place");
     }
-    SKEIN_STEP(Secure());
+    SKEIN_STEP(Secure(type == Frame::kLast ? kCutoverReplicaMs : ReplicaTimeoutMs()));
     if (type == Frame::kLast) {
       SKEIN_STEP(worker_.Enter(MigrationState::kHandingOver));
       storage::KillPoint("migrate.has-all");
@@ -125,14 +131,19 @@ absl::Status Importer::Prepare(std::string_view functions) {
   SKEIN_STEP(worker_.Enter(MigrationState::kStreaming));
   SKEIN_STEP(TakeFunctions(worker_, functions));
   // The source has had these keys on its disk for long, whatever appendfsync says.
-  SKEIN_STEP(worker_.AwaitLogs(MigrationWorker::Safety::kDurable));
+  SKEIN_STEP(
+      worker_.AwaitLogs(MigrationWorker::Safety::kDurable, MigrationWorker::Replicas::kElectable, ReplicaTimeoutMs()));
   SKEIN_STEP(Expect());
   storage::KillPoint("migrate.prepared");
   return absl::OkStatus();
 }
 
-absl::Status Importer::Secure() {
-  SKEIN_STEP(worker_.AwaitLogs(MigrationWorker::Safety::kReplicated));
+// Less than the source's patience, so that it learns the reason.
+int64_t Importer::ReplicaTimeoutMs() const { return worker_.patience().timeout_ms * 3 / 4; }
+
+absl::Status Importer::Secure(int64_t timeout_ms) {
+  SKEIN_STEP(
+      worker_.AwaitLogs(MigrationWorker::Safety::kReplicated, MigrationWorker::Replicas::kElectable, timeout_ms));
   uint64_t flushes = 0;
   SKEIN_STEP(CountFlushes(&flushes));
   return flushes == flushes_ ? absl::OkStatus() : absl::AbortedError("the keys of the target have been flushed");

@@ -26,7 +26,8 @@ class Importer {
   absl::Status Apply(std::string_view body, bool urgent);
   absl::Status Prepare(std::string_view functions);
   // Until all that has arrived is safe in this group.
-  absl::Status Secure();
+  absl::Status Secure(int64_t timeout_ms);
+  int64_t ReplicaTimeoutMs() const;
   absl::Status Expect();
   absl::Status CountFlushes(uint64_t* flushes);
 

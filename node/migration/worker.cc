@@ -7,7 +7,9 @@
 #include <vector>
 
 #include "bus/engine/slots.h"
+#include "fmt/format.h"
 #include "node/clock.h"
+#include "node/migration/replica_check.h"
 #include "node/migration/step.h"
 #include "node/node_impl.h"
 #include "node/replication/loop_replication.h"
@@ -17,10 +19,10 @@
 namespace skein::node {
 namespace {
 
-int64_t WorkingReplicas(const bus::Topology& topology) {
-  return std::ranges::count_if(topology.nodes, [](const bus::TopologyNode& node) {
-    return !node.primary && node.primary_index == 0 && !node.pfail && !node.fail;
-  });
+absl::Status ReplicaIsBehind(const bus::TopologyNode& replica) {
+  return absl::UnavailableError(fmt::format(
+      "replica {} ({}:{}) has not caught up: bring it back, or remove it with CLUSTER FORGET, and try again",
+      replica.id(), replica.ip(), replica.client_port(/*tls=*/false)));
 }
 
 }  // namespace
@@ -87,13 +89,13 @@ void MigrationWorker::Rest() const {
   if (pace_.rests()) std::this_thread::sleep_for(std::chrono::microseconds(1));  // and the timer's slack of 50
 }
 
-absl::Status MigrationWorker::AwaitLogs(Safety safety) {
+absl::Status MigrationWorker::AwaitLogs(Safety safety, Replicas replicas, std::optional<int64_t> timeout_ms) {
   std::vector<storage::Lsn> ends(shards_);
   const ShardStep ask = [&](LoopImpl& loop, ShardHost& host) {
     if (host.log() == nullptr) return absl::OkStatus();
     const storage::Lsn end = ends[host.index] = host.log()->end();
     if (safety == Safety::kDurable) host.log()->AskSync(end);
-    if (safety >= Safety::kReplicated) loop.replication().Ask(host.index, end, 0);
+    if (safety >= Safety::kReplicated) loop.replication().Ask(host.index, end, safety == Safety::kDurable ? end : 0);
     return absl::OkStatus();
   };
   const ShardStep look = [&](LoopImpl& loop, ShardHost& host) {
@@ -104,11 +106,16 @@ absl::Status MigrationWorker::AwaitLogs(Safety safety) {
         return absl::UnavailableError("the log has not reached its commit point");
       }
     }
-    const bool replicated = safety < Safety::kReplicated || node_->control().board().Count(ends, /*durable=*/false) >=
-                                                                WorkingReplicas(*loop.topology());
-    return replicated ? absl::OkStatus() : absl::UnavailableError("a replica has not caught up");
+    return absl::OkStatus();
+  };
+  const ShardStep replicated = [&](LoopImpl& loop, ShardHost&) {
+    const ReplicaGoal goal{ends, safety == Safety::kDurable, replicas == Replicas::kElectable};
+    const bus::TopologyNode* const behind = FindLaggingReplica(*loop.topology(), node_->control().board().Look(), goal);
+    return behind == nullptr ? absl::OkStatus() : ReplicaIsBehind(*behind);
   };
   for (uint32_t shard = 0; shard < shards_; ++shard) SKEIN_STEP(OnShard(shard, ask));
+  // Replicas first: with write-commit replica, the commit point would wait for them too, without naming one.
+  if (safety >= Safety::kReplicated) SKEIN_STEP(Retry([&] { return OnShard(0, replicated); }, timeout_ms));
   for (uint32_t shard = 0; shard < shards_; ++shard) SKEIN_STEP(Retry([&] { return OnShard(shard, look); }));
   return absl::OkStatus();
 }

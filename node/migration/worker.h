@@ -29,8 +29,13 @@ class MigrationWorker {
   // Where records have to be. Each includes the one before.
   enum class Safety : uint8_t {
     kCommitted,   // as for a reply, by write-commit
-    kReplicated,  // on every replica that is not suspected
-    kDurable,     // on this node's disk
+    kReplicated,  // on the replicas
+    kDurable,     // on the disks of this node and of the replicas that have an AOF
+  };
+  // Which replicas that means.
+  enum class Replicas : uint8_t {
+    kReachable,
+    kElectable,  // also those that are suspected or have failed, since they may return
   };
 
   // Node and board outlive this.
@@ -58,8 +63,9 @@ class MigrationWorker {
   // Work in bulk takes so many keys at once, and calls Rest in between.
   size_t slice() const { return pace_.keys(); }
   void Rest() const;
-  // Until all that the shards have logged so far is that safe.
-  absl::Status AwaitLogs(Safety safety);
+  // Until all that the shards have logged so far is that safe. The error names a replica that is missing.
+  absl::Status AwaitLogs(Safety safety, Replicas replicas = Replicas::kReachable,
+                         std::optional<int64_t> timeout_ms = {});
   // Deletes the keys of those of the slots that are hidden.
   absl::Status Empty(const std::vector<bus::SlotRange>& slots);
 

@@ -1,0 +1,25 @@
+// Which of a primary's replicas still lack the records of a migration. No I/O.
+#ifndef SKEIN_NODE_MIGRATION_REPLICA_CHECK_H_
+#define SKEIN_NODE_MIGRATION_REPLICA_CHECK_H_
+
+#include <vector>
+
+#include "bus/topology.h"
+#include "node/replication/ack_board.h"
+#include "storage/base/types.h"
+
+namespace skein::node {
+
+struct ReplicaGoal {
+  std::vector<storage::Lsn> ends;  // by storage shard
+  bool durable = false;            // a replica with an AOF must have synced it that far
+  bool unreachable_too = false;    // includes suspected and failed replicas, if they could return and be elected
+};
+
+// A replica of this node that has not reached the goal, or null. `flows` is from AckBoard::Look.
+const bus::TopologyNode* FindLaggingReplica(const bus::Topology& topology, std::vector<AckBoard::View> flows,
+                                            const ReplicaGoal& goal);
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_MIGRATION_REPLICA_CHECK_H_
