@@ -60,6 +60,22 @@ void CheckCertificate(const Cluster& cluster, NodeIndex node, int64_t now_second
        {cluster.Command(node, absl::StrCat("CONFIG SET ", directive, " NEW_FILE"))}});
 }
 
+Finding LastCopy(const Cluster& cluster, NodeIndex replica) {
+  const NodeIndex primary = cluster[replica].primary_index;
+  const Nodes& voters = cluster.Voters(primary);
+  const auto votes = std::ranges::count_if(cluster.Up(voters), [&](NodeIndex voter) { return voter != primary; });
+  return {kProblem,
+          "primary-lost-data",
+          absl::StrCat("Primary ", cluster.Name(primary), " has lost its data, and ", cluster.Name(replica),
+                       " may hold the last copy"),
+          absl::StrCat("Unless the replica takes over within seconds, promote it. To discard its copy instead, send it "
+                       "CLUSTER REPLICATE ",
+                       cluster[primary].id(), "."),
+          {cluster.Command(replica,
+                           2 * votes > std::ssize(voters) ? "CLUSTER FAILOVER FORCE" : "CLUSTER FAILOVER TAKEOVER")},
+          "The writes that the primary has accepted since it restarted."};
+}
+
 void CheckStatus(const Cluster& cluster, NodeIndex node, Findings* out) {
   const proto::Account& account = *cluster.account(node);
   const auto add = [&](Finding::Severity severity, const char* code, const std::string& text, const char* fix,
@@ -69,7 +85,9 @@ void CheckStatus(const Cluster& cluster, NodeIndex node, Findings* out) {
   // Findings that would only repeat an outage are left out.
   const bool slots_missing = cluster.topology().version != 0 && cluster.topology().slots_assigned < kSlots;
   const bool primary_down = !cluster[node].primary && !cluster.IsUp(cluster[node].primary_index);
-  if (!account.not_ready().empty() && !slots_missing) {
+  if (account.holds_last_copy() && !cluster[node].primary && !primary_down) {
+    out->push_back(LastCopy(cluster, node));
+  } else if (!account.not_ready().empty() && !slots_missing) {
     add(kRisk, "not-ready", "is not ready: " + account.not_ready(), "Wait, and check its progress.",
         "INFO persistence replication");
   } else if (account.data_age_ms() > kSilentPrimaryMs && !primary_down) {

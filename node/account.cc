@@ -93,6 +93,7 @@ void AddReplication(const ReplicationInfo& info, int64_t data_age_ms, proto::Acc
   if (!info.upstream) return;
   account->set_follows(absl::StrCat(info.upstream->host, ":", info.upstream->port));
   account->set_data_age_ms(data_age_ms);
+  account->set_holds_last_copy(!info.last_copy.empty());
   uint64_t behind = 0;
   for (const ReplicationInfo::Flow& flow : info.flows)
     behind += flow.upstream_end - std::min(flow.upstream_end, flow.received);

@@ -15,6 +15,7 @@ from migrations import join, tags_of
 from replicas import await_that, caught_up, follow, linked, replication
 from test_catch_up import served
 from test_replication_directives import frozen
+from test_runbooks_cluster import apply, await_findings
 
 pytestmark = skein_only
 Make = Callable[..., harness.Node]
@@ -184,7 +185,7 @@ def test_a_replica_that_must_not_take_over_waits_for_the_operator(make_node: Mak
     assert "CLUSTER REPLICATE " + primary.node_id() in status and status in replica.log_text()
     assert replica.call("DBSIZE") == KEYS and replication(replica)["holds_last_copy"] == "1"
     if choice == "serve":
-        assert replica.call("CLUSTER", "FAILOVER", "TAKEOVER") == b"OK"
+        apply(*await_findings(primary, "primary-lost-data"))
         await_following(primary, replica, KEYS)
     else:
         assert replica.call("CLUSTER", "REPLICATE", primary.node_id()) == b"OK"

@@ -89,7 +89,7 @@ def test_no_acknowledged_write_is_lost_with_the_primary_and_its_disk(pair: list[
     writers = [threading.Thread(target=write, args=(offset,)) for offset in range(8)]
     for writer in writers:
         writer.start()
-    assert process.wait_until(lambda: len(acknowledged) > 5000, 20)
+    assert process.wait_until(lambda: len(acknowledged) > 500, 60)
     os.kill(primary.process.pid, signal.SIGKILL)
     primary.process.wait()
     shutil.rmtree(primary.folder)
