@@ -28,9 +28,11 @@ void EngineCore::LeaseRound() {
   if (!self_->owner() || (electorate_.own_voters().empty() && electorate_.past().empty()) || now() < next_lease_ms_)
     return;
   const bool many = electorate_.Many();
-  next_lease_ms_ = many ? next_ping_ms_ : now() + std::clamp<int64_t>(lease_.duration_ms() / 32, 20, 500);
+  next_lease_ms_ = many ? next_ping_ms_ : now() + std::clamp<int64_t>(lease_.renewal_ms() / 32, 20, 500);
+  // After the duration was raised, what is left of the old lease can be shorter than a round.
+  if (!lease_.over() && lease_.until_ms() - now() < lease_.renewal_ms() / 8) next_lease_ms_ = now() + 20;
   // With many voters a few late answers do not matter.
-  const int64_t fresh = many ? FreshOfMany() : lease_.duration_ms() / 3;
+  const int64_t fresh = many ? FreshOfMany() : lease_.renewal_ms() / 3;
   // Beside those that have answered lately so many are asked that there are enough: those that have answered last.
   std::vector<std::pair<int64_t, uint16_t>> stale;
   stale.reserve(electorate_.own_voters().size());
@@ -156,7 +158,15 @@ void EngineCore::UpdateLease() {
     if (electorate_.voters() <= kFewOwners || lasting >= needed || seized) Establish();
   }
   state_dirty_ |= lease_.EndHold();
-  if (lease_.Update(LeaseTerms())) out_.Add(WritableUntilEffect{lease_.until_ms()});
+  bool changed = lease_.Update(LeaseTerms());
+  // A lower timeout applies here before any voter is told.
+  if (timeout() < own_.lease_ms() && closing_.none() && lease_.MayShorten(timeout())) {
+    own_.set_lease_ms(static_cast<uint32_t>(timeout()));
+    OwnChanged();
+    lease_.SetDuration(std::min(timeout(), lease_.duration_ms()));
+    changed |= lease_.Update(LeaseTerms());
+  }
+  if (changed) out_.Add(WritableUntilEffect{lease_.until_ms()});
 }
 
 }  // namespace skein::bus

@@ -145,7 +145,7 @@ class EngineCore final : public Engine {
   uint64_t Asks(Node* node);
   // With many voters: how old an answer may become before another is asked for. Together with the time in which
   // others can be asked if that one does not come, less than the lease it gives.
-  int64_t FreshOfMany() const { return lease_.duration_ms() * 3 / 4; }
+  int64_t FreshOfMany() const { return lease_.renewal_ms() * 3 / 4; }
   // In large clusters how fresh others are is told by the rounds of pings alone.
   Tell TellIfSmall() const { return table_.size() <= options_.small_cluster ? Tell::kAll : Tell::kDigest; }
   void PingRound();

@@ -24,9 +24,12 @@ void Lease::Begin() {
   if (held_until_ms_ != 0) held_until_ms_ += clock_.now();
 }
 
+bool Lease::MayShorten(int64_t ms) const { return over() || until_ms_ - clock_.now() > Length() - Length(ms) + ms / 2; }
+
 bool Lease::SetDuration(int64_t ms) {
-  const int64_t longer = ms - std::exchange(recorded_ms_, ms);
-  if (longer <= 0) return false;
+  const int64_t before = std::exchange(recorded_ms_, ms);
+  if (ms <= before) return false;
+  const int64_t longer = Length(ms) - Length(before);
   for (const auto& node : table_->all()) {
     for (int64_t* asked : {&table_->confirmed_ms(*node), &table_->agreed_ms(*node)}) {
       *asked = std::max<int64_t>(0, *asked - longer);
@@ -106,7 +109,7 @@ bool Lease::Update(Terms terms) {
 
 bool Lease::Due() {
   if (clock_.now() < next_look_ms_ && !over()) return false;
-  const int64_t now = clock_.now(), timeout = duration_ms();
+  const int64_t now = clock_.now(), timeout = renewal_ms();
   // With many voters a look costs their number, and while the lease is long nothing depends on it.
   const int64_t often = electorate_->Few() ? now : now + timeout / 32;
   const int64_t plenty = std::min({until_ms_, vote_until_ms_, now + timeout / 4}) - timeout / 8;

@@ -29,11 +29,13 @@ class Lease {
   // In the first step.
   void Begin();
 
-  // The node timeout. A longer one applies only once it is in this node's durable record, which tells the voters.
-  int64_t duration_ms() const {
-    return recorded_ms_ == 0 ? clock_.timeout() : std::min(recorded_ms_, clock_.timeout());
-  }
-  // The durable record has this duration now. Returns whether it is longer; earlier answers keep their expiry.
+  // The node timeout, but for the moments in which a change is taking effect (bus/ELECTIONS.md).
+  int64_t duration_ms() const { return recorded_ms_ == 0 ? clock_.timeout() : recorded_ms_; }
+  // The duration for which leases are renewed in time.
+  int64_t renewal_ms() const { return std::min(duration_ms(), clock_.timeout()); }
+  // Whether the duration can be lowered to `ms` without interrupting writes.
+  bool MayShorten(int64_t ms) const;
+  // Returns whether it is longer than before. Then it must be in the durable record; earlier answers keep their expiry.
   bool SetDuration(int64_t ms);
 
   // Of writing, as last told to the data plane; INT64_MAX: for ever.
@@ -83,7 +85,8 @@ class Lease {
   // Until when they bind a majority of each past electorate.
   int64_t PastUntil(const NodeTable::Times& confirmed) const;
   // For how long an answer binds the voter, by our clock: the whole duration by its own.
-  int64_t Length() const { return duration_ms() - duration_ms() / 16; }
+  static int64_t Length(int64_t duration_ms) { return duration_ms - duration_ms / 16; }
+  int64_t Length() const { return Length(duration_ms()); }
   // Who decide about this node beside itself. While it is not established, as many of them must agree as would if there
   // were two more.
   size_t Others() const {
@@ -99,7 +102,7 @@ class Lease {
   int64_t until_ms_ = -1, vote_until_ms_ = -1;
   int64_t next_look_ms_ = 0;
   uint32_t wanted_ = 0;      // so many answers more, at least, before the lease of writing can be anything but over
-  int64_t recorded_ms_ = 0;  // the duration in the durable record; 0: none
+  int64_t recorded_ms_ = 0;  // at most the duration in the durable record; 0: none
   NodeId replaced_;
   int64_t held_until_ms_ = 0;  // before Begin: what was left of it
 };

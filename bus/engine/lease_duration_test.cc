@@ -53,6 +53,8 @@ TEST(LeaseDuration, RaisingTheTimeoutDoesNotExtendEarlierConfirmations) {
 TEST(LeaseDuration, LoweringTheTimeoutShortensTheLeaseBeforeVotersAreTold) {
   Group group(Group::kOwner);
   group.rig.Command(SettingsCommand{kTimeout / 4, true, false});
+  for (Peer* peer : {&group.a, &group.b, &group.c}) Confirm(&group.rig, *peer);
+  EXPECT_GT(WritableUntil(group.rig), group.rig.now.mono_ms);
   EXPECT_LE(WritableUntil(group.rig), group.rig.now.mono_ms + kTimeout / 4);
 }
 

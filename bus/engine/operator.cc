@@ -319,12 +319,13 @@ void EngineCore::On(uint64_t request, const SettingsCommand& c) {
   options_.migration_barrier = c.migration_barrier;
   options_.allow_replica_migration = c.allow_replica_migration;
   check_state_ = lease_dirty_ = publish_ = true;
-  next_sweep_ms_ = 0;
+  next_sweep_ms_ = next_ping_ms_ = 0;
+  confirm_now_ = true;
   lease_.LookSoon();
   for (const auto& node : table_.all()) pace_.Stir(*node);
-  if (options_.no_failover == c.no_failover && own_.lease_ms() == timeout()) return Reply(request);
+  if (options_.no_failover == c.no_failover && own_.lease_ms() >= timeout()) return Reply(request);
   own_.set_no_failover(options_.no_failover = c.no_failover);
-  own_.set_lease_ms(static_cast<uint32_t>(timeout()));
+  own_.set_lease_ms(std::max(own_.lease_ms(), static_cast<uint32_t>(timeout())));  // UpdateLease lowers it
   WaitDurable(request);
 }
 

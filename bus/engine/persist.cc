@@ -86,12 +86,12 @@ void EngineCore::SayOptions() {
   own_.set_no_failover(options_.no_failover);
   own_.set_software("skein");
   own_.set_knows_transfers(true);
-  own_.set_lease_ms(static_cast<uint32_t>(timeout()));
 }
 
 bool EngineCore::AdoptOptions() {
   std::string before = own_.SerializeAsString();
   SayOptions();
+  own_.set_lease_ms(static_cast<uint32_t>(timeout()));
   if (own_.SerializeAsString() == before) return false;
   // The durable record has addresses that are no longer true: say nothing until the new one is durable.
   durable_own_ = nullptr;
@@ -237,11 +237,12 @@ void EngineCore::OnPersisted(uint64_t id) {
 
 void EngineCore::TakeDurable(std::shared_ptr<const proto::NodeRecord> own) {
   if (own->primary_id().empty() && !self_->record().primary()) primary_since_ = own->version();
-  if (lease_.SetDuration(own->lease_ms())) {
+  if (lease_.SetDuration(std::min(own->lease_ms(), own_.lease_ms()))) {
     // Only voters that know the longer duration can grant it.
     primary_since_ = own->version();
     election_.confirming.clear();
     push_to_all_ |= self_->owner();
+    next_lease_ms_ = 0;
   }
   durable_own_ = std::move(own);
   std::vector<SlotRange> claims;

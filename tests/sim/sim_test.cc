@@ -60,6 +60,26 @@ TEST(Sim, AFailingLifeShrinks) {
   FAIL() << "no life failed";
 }
 
+TEST(Sim, ChangingTheNodeTimeoutInterruptsNoWrites) {
+  for (uint64_t seed = 1; seed <= 6; ++seed) {
+    bus::EngineOptions options;
+    options.node_timeout_ms = 2000;
+    World world(seed, options);
+    const int primaries = 1 + static_cast<int>(seed % 3);
+    world.AddCluster(primaries, 2 * primaries);
+    world.Run(60000);
+    world.always_ok = true;
+    for (const int64_t timeout : {15000, 2000, 60000, 1000, 15000}) {
+      for (int n = 0; n < world.size(); ++n) {
+        world.SetNodeTimeout(n, timeout);
+        world.Run(seed % 2 == 0 ? 700 : 1);
+      }
+      world.Run(timeout + static_cast<int64_t>(world.random().Below(timeout)));
+      ASSERT_EQ(world.failure(), "") << "seed " << seed << ", timeout " << timeout << "\n" << world.Trace();
+    }
+  }
+}
+
 TEST(Sim, TheSameSeedGivesTheSameRun) {
   Outcome a = RunScenario(7), b = RunScenario(7), c = RunScenario(8);
   EXPECT_EQ(a.hash, b.hash);
