@@ -66,14 +66,15 @@ Finding LastCopy(const Cluster& cluster, NodeIndex replica) {
   const auto votes = std::ranges::count_if(cluster.Up(voters), [&](NodeIndex voter) { return voter != primary; });
   return {kProblem,
           "primary-lost-data",
-          absl::StrCat("Primary ", cluster.Name(primary), " has lost its data, and ", cluster.Name(replica),
-                       " may hold the last copy"),
+          absl::StrCat("Primary ", cluster.Name(primary), " has restarted without its history, and ",
+                       cluster.Name(replica), " may hold the last copy of the data"),
           absl::StrCat("Unless the replica takes over within seconds, promote it. To discard its copy instead, send it "
                        "CLUSTER REPLICATE ",
                        cluster[primary].id(), "."),
           {cluster.Command(replica,
                            2 * votes > std::ssize(voters) ? "CLUSTER FAILOVER FORCE" : "CLUSTER FAILOVER TAKEOVER")},
-          "The writes that the primary has accepted since it restarted."};
+          "Whatever only the primary has. If it has loaded a snapshot, that may be newer than the replica's copy: "
+          "check last_copy_status in the replica's INFO replication first."};
 }
 
 void CheckStatus(const Cluster& cluster, NodeIndex node, Findings* out) {

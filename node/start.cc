@@ -19,6 +19,7 @@
 #include "node/listener.h"
 #include "node/node_impl.h"
 #include "node/replication/replica_control.h"
+#include "storage/import/import.h"
 
 namespace skein::node {
 namespace {
@@ -140,13 +141,15 @@ absl::Status NodeImpl::Open() {
 }
 
 absl::Status NodeImpl::Load(const storage::DataSetOptions& options) {
+  // Read first, because an import renames the file. Opening the data reports any error.
+  const std::optional<storage::DumpHead> dump = storage::FindDump(options).value_or(std::nullopt);
   absl::StatusOr<std::unique_ptr<storage::DataSet>> data = options_.open_data(options);
   if (!data.ok()) return data.status();
   has_keys_ = HasKeys(**data);
   while (!ExchangeData(&*data)) std::this_thread::sleep_for(kExchangeAgain);
   has_data_.store(true, std::memory_order_release);
   data->reset();
-  control_->LoadOrigins(options);
+  control_->LoadOrigins(options, dump.has_value() ? dump->saved : 0);
   {
     const std::lock_guard<std::mutex> one_at_a_time(config_change_);
     // What clients have changed meanwhile counts for the data set as well.

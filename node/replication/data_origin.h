@@ -18,6 +18,7 @@ struct DataOrigin {
   std::string run_id;      // of that node's process
   std::vector<storage::Reign> history;
   int64_t current_ms = 0;  // when the data was last known to be current; CLOCK_MONOTONIC, negative before a reboot
+  storage::UnixMillis changed_ms = 0;  // of the last write received, by the primary's clock; 0: unknown
 
   bool known() const { return !run_id.empty(); }
 };

@@ -407,6 +407,10 @@ bool FlowReceiver::Apply(std::string_view records) {
   }
   host_->dirty = true;
   host_->whole = end_ = host_->log()->end();
+  if (const auto first = storage::DecodeRecordHeaderUnsummed(records);
+      first.ok() && first->kind == storage::RecordKind::kData) {
+    changed_ms_ = first->time;
+  }
   storage::KillPoint("follow.records-taken");
   return true;
 }
@@ -443,6 +447,7 @@ void FlowReceiver::OnReloaded(const absl::StatusOr<storage::Lsn>& lsn) {
   // Not from within its own callback.
   loop_->replication().DestroyLater(std::move(reload_));
   fed_ = waits_ = false;
+  changed_ms_ = status_->sync_since_ms.load();
   status_->whole.store(true);
   NoteLog();
   loop_->OnShardReplaced(*host_);

@@ -131,9 +131,10 @@ class FlowReceiver {
   const uint64_t id_;
   const bool fetches_;
   Upstream upstream_;
-  std::string primary_run_id_;   // from the last answer
-  std::string vetted_run_id_;    // the primary process that may replace the data
-  uint32_t inquiry_shards_ = 0;  // while the flow only asks for the primary's history: its storage shard count
+  std::string primary_run_id_;          // from the last answer
+  std::string vetted_run_id_;           // the primary process that may replace the data
+  storage::UnixMillis changed_ms_ = 0;  // see DataOrigin
+  uint32_t inquiry_shards_ = 0;         // while the flow only asks for the primary's history: its storage shard count
   Step step_ = Step::kPause;
   FlowState shown_ = FlowState::kConnect;
   int64_t next_ms_ = 0;  // when the pause ends

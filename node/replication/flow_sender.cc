@@ -75,6 +75,7 @@ void FlowSender::Start() {
       answer.history = log->history();
     }
     answer.follows = *follows;
+    answer.snapshot_ms = loop_->node().control().origins().loaded_snapshot_ms();
     answer.primary_id = loop_->node().replication_id();
     Answer(answer);
     storage::KillPoint("flow.told");

@@ -13,7 +13,8 @@ namespace skein::node {
 void FlowReceiver::NoteOrigin() {
   if (fetches_ || shown_ != FlowState::kConnected || !Follows()) return;
   OriginBoard& origins = loop_->node().control().origins();
-  origins.Set(host_->index, {upstream_.shard_id, upstream_.id, primary_run_id_, log_->history(), heard_ms_});
+  origins.Set(host_->index,
+              {upstream_.shard_id, upstream_.id, primary_run_id_, log_->history(), heard_ms_, changed_ms_});
 }
 
 DataOrigin FlowReceiver::Origin() const {
@@ -46,7 +47,7 @@ void FlowReceiver::OnInquiryAnswered(const LogsyncAnswer& answer) {
   const Replacement replacement =
       JudgeByIdentity(origin, upstream_, answer.primary_id).value_or(JudgeByHistory(origin, upstream_, answer.history));
   if (replacement == Replacement::kLastCopy && origins.worth_keeping()) {
-    origins.SetRefusing(host_->index, !fetches_);
+    origins.SetRefusing(host_->index, !fetches_, answer.snapshot_ms);
     loop_->node().control().file_keeper().Request();  // in case this replica is moved to another shard meanwhile
     // Further attempts only repeat the inquiry, so that the primary does not start a snapshot each time.
     return Fail("its data is unrelated to this node's, which may be the last copy; not synchronizing");

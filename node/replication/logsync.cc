@@ -123,8 +123,10 @@ std::string EncodeAnswer(const LogsyncAnswer& a) {
   std::string line = fmt::format("{} {} {}", kKinds[static_cast<size_t>(a.kind)], a.version, a.primary_id);
   if (a.kind == LogsyncAnswer::Kind::kParted) absl::StrAppend(&line, " ", a.common);
   if (a.kind == LogsyncAnswer::Kind::kShape) absl::StrAppend(&line, " ", a.shards, " ", a.databases);
-  if (a.kind == LogsyncAnswer::Kind::kKnows)
+  if (a.kind == LogsyncAnswer::Kind::kKnows) {
     absl::StrAppend(&line, " ", a.end, " ", HistoryText(a.history), " ", a.follows.empty() ? "-" : a.follows);
+    if (a.version >= kNodeIdFlowVersion && a.snapshot_ms != 0) absl::StrAppend(&line, " ", a.snapshot_ms);
+  }
   return line;
 }
 
@@ -157,8 +159,13 @@ absl::StatusOr<LogsyncAnswer> DecodeAnswer(std::string_view line) {
     if (!Number(TakeUntil(&line, ' '), &a.end)) return bad();
     const std::string_view history = TakeUntil(&line, ' ');
     if (history.empty() || !ParseHistory(history, &a.history)) return bad();
-    if (line != "-" && !IsId(line)) return bad();
-    if (line != "-") a.follows = line;
+    const bool has_snapshot = a.version >= kNodeIdFlowVersion && line.find(' ') != std::string_view::npos;
+    const std::string_view follows = has_snapshot ? TakeUntil(&line, ' ') : line;
+    if (follows != "-" && !IsId(follows)) return bad();
+    if (follows != "-") a.follows = follows;
+    uint64_t snapshot_ms = 0;
+    if (has_snapshot && (!Number(line, &snapshot_ms, uint64_t{1} << 52) || snapshot_ms == 0)) return bad();
+    a.snapshot_ms = static_cast<storage::UnixMillis>(snapshot_ms);
   } else if (!line.empty()) {
     return bad();
   }

@@ -68,7 +68,9 @@ struct LogsyncAnswer {
   uint32_t shards = 0, databases = 0;  // kShape
   storage::Lsn end = 0;                // kKnows, and the history
   std::vector<storage::Reign> history;
-  std::string follows;     // kKnows: the node in the cluster that it follows, 40 hex digits; empty: none
+  std::string follows;  // kKnows: the node in the cluster that it follows, 40 hex digits; empty: none
+  // kKnows, from version 4: when the RDB file was saved from which the node started without a history; 0: none.
+  storage::UnixMillis snapshot_ms = 0;
   std::string primary_id;  // 40 hex digits
 };
 // A line without its end, as a status reply holds it.

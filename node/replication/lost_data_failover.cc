@@ -42,6 +42,9 @@ std::string LostDataFailover::Obstacle() const {
   const int64_t age = node_->control().data_age_ms();
   if (age < 0) return "its own data is incomplete; with appendonly yes, a restart loads its previous files";
   if (config->cluster_replica_no_failover) return "cluster-replica-no-failover is set";
+  if (node_->control().origins().PrimaryMayBeNewer()) {
+    return "the primary has loaded a snapshot that may be newer than this copy";
+  }
   // As in an election. The primary's writes since then may be worth more than this copy.
   const int64_t limit = config->cluster_node_timeout * config->cluster_replica_validity_factor;
   if (limit > 0 && age - config->cluster_node_timeout > limit) {
@@ -63,7 +66,7 @@ void LostDataFailover::Report(const std::string& obstacle) {
   const bus::TopologyPtr topology = node_->topology();
   const bus::NodeIndex primary = topology->me().primary_index;
   if (!since_ms_.has_value() || primary >= topology->nodes.size()) return;
-  std::string status = "the primary has lost this shard's data; this replica keeps its copy and ";
+  std::string status = "the primary has restarted without this shard's history; this replica keeps its copy and ";
   if (obstacle.empty()) {
     status += "is taking over";
   } else {

@@ -3,6 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "node/clock.h"
+#include "storage/base/wall_clock.h"
+
 namespace skein::node {
 
 void OriginBoard::Reset(uint32_t shards) {
@@ -23,9 +26,34 @@ void OriginBoard::NoteKeys(const storage::Shard& shard) {
   entries_[shard.index()].has_keys = any;
 }
 
-void OriginBoard::SetRefusing(uint32_t shard, bool refusing) {
+void OriginBoard::SetRefusing(uint32_t shard, bool refusing, storage::UnixMillis snapshot_ms) {
   const std::lock_guard lock(mutex_);
   entries_[shard].refusing = refusing;
+  entries_[shard].snapshot_ms = snapshot_ms;
+}
+
+void OriginBoard::SetLoadedSnapshot(storage::UnixMillis saved_ms) {
+  const std::lock_guard lock(mutex_);
+  loaded_snapshot_ms_ = saved_ms;
+}
+
+storage::UnixMillis OriginBoard::loaded_snapshot_ms() const {
+  const std::lock_guard lock(mutex_);
+  return loaded_snapshot_ms_;
+}
+
+bool OriginBoard::PrimaryMayBeNewer() const {
+  constexpr int64_t kSaveTimePrecisionMs = 1000;
+  const int64_t unix_offset_ms = storage::WallClock() - ReadMonoMs();
+  const std::lock_guard lock(mutex_);
+  storage::UnixMillis snapshot = 0, changed = 0;
+  for (const Entry& entry : entries_) {
+    const DataOrigin& origin = entry.origin;
+    if (!origin.known()) continue;
+    snapshot = std::max(snapshot, entry.snapshot_ms);
+    changed = std::max(changed, origin.changed_ms != 0 ? origin.changed_ms : origin.current_ms + unix_offset_ms);
+  }
+  return snapshot != 0 && changed < snapshot + kSaveTimePrecisionMs;
 }
 
 void OriginBoard::OnTopology(const bus::Topology& topology) {

@@ -21,7 +21,10 @@ class OriginBoard {
   void Set(uint32_t shard, DataOrigin origin);
   // On the storage shard's thread. While it is being replaced, its previous keys still count: its files have them.
   void NoteKeys(const storage::Shard& shard);
-  void SetRefusing(uint32_t shard, bool refusing);
+  // `snapshot_ms`: when the RDB file was saved from which the primary restarted; 0: there was none.
+  void SetRefusing(uint32_t shard, bool refusing, storage::UnixMillis snapshot_ms = 0);
+  // This node has started without a history, from an RDB file saved at that time.
+  void SetLoadedSnapshot(storage::UnixMillis saved_ms);
   void OnTopology(const bus::Topology& topology);
   // The operator gives the data up, so its origin no longer protects it.
   void Forget();
@@ -33,6 +36,9 @@ class OriginBoard {
   bool worth_keeping() const;
   // Whether any flow refuses a full synchronization.
   bool refusing() const;
+  // Whether the refused primary's RDB file may contain every write that this node has received, and later ones.
+  bool PrimaryMayBeNewer() const;
+  storage::UnixMillis loaded_snapshot_ms() const;
   // Whether the data is known to belong to a shard other than this node's.
   bool foreign(uint32_t shard) const;
   // For a replica that has not synchronized with its primary since it started or began to follow it: when the data was
@@ -43,12 +49,14 @@ class OriginBoard {
   struct Entry {
     DataOrigin origin;
     bool has_keys = false, refusing = false;
+    storage::UnixMillis snapshot_ms = 0;  // see SetRefusing
   };
   bool Any(bool Entry::*flag) const;  // under the mutex
 
   mutable std::mutex mutex_;
   std::vector<Entry> entries_;  // by storage shard
   std::string my_id_, shard_id_;
+  storage::UnixMillis loaded_snapshot_ms_ = 0;
   bool shard_has_slots_ = true, primary_down_ = false;
 };
 

@@ -65,7 +65,7 @@ class ReplicaControl final : public Replication {
   OriginBoard& origins() { return origins_; }
   FileKeeper& file_keeper() { return file_keeper_; }
   // Once, when the data has been loaded. Not on a loop's thread.
-  void LoadOrigins(const storage::DataSetOptions& options);
+  void LoadOrigins(const storage::DataSetOptions& options, storage::UnixMillis snapshot_ms);
   // See FileKeeper. Not on a loop's thread.
   void KeepFilesIfRequested();
   FlowSender::Counts& counts() { return counts_; }

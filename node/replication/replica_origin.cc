@@ -9,7 +9,7 @@
 
 namespace skein::node {
 
-void ReplicaControl::LoadOrigins(const storage::DataSetOptions& options) {
+void ReplicaControl::LoadOrigins(const storage::DataSetOptions& options, storage::UnixMillis snapshot_ms) {
   std::vector<std::vector<storage::Reign>> histories(node_->shard_count());
   node_->OnAllLoops([&](LoopImpl& loop) {
     for (const ShardHost* host : loop.own_hosts()) {
@@ -18,6 +18,8 @@ void ReplicaControl::LoadOrigins(const storage::DataSetOptions& options) {
     }
   });
   if (!node_->config()->cluster_enabled) return;
+  if (std::ranges::all_of(histories, [](const auto& history) { return history.empty(); }))
+    origins_.SetLoadedSnapshot(snapshot_ms);
   std::vector<DataOrigin> origins = origin_file_.Load(options, histories);
   for (uint32_t shard = 0; shard < origins.size(); ++shard) origins_.Set(shard, std::move(origins[shard]));
 }

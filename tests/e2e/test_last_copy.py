@@ -193,6 +193,32 @@ def test_a_replica_that_must_not_take_over_waits_for_the_operator(make_node: Mak
         assert keys_in(make_node, replica.folder / "before-sync", appendonly="yes") == KEYS
 
 
+@pytest.mark.parametrize("snapshot", ["newer", "older"])
+def test_a_primary_that_restarts_from_a_snapshot_is_replaced_only_by_a_newer_copy(make_node: Make,
+                                                                                   snapshot: str) -> None:
+    primary, replica = shard(make_node, appendonly="no")
+    if snapshot == "older":
+        primary.call("SAVE")
+        await_that(lambda: int(primary.call("TIME")[0]) > primary.call("LASTSAVE") + 1)
+        write(primary, 5, "later")
+        caught_up(primary, replica)
+    with frozen(replica):
+        if snapshot == "newer":
+            primary.call("FLUSHALL")
+            write(primary, 7, "later")
+            primary.call("SAVE")
+        primary.kill()
+        primary.start()
+        await_that(lambda: primary.call("DEL", TAGS[0]) == 0, primary.log_text)
+        write(primary, 1, "after")
+    if snapshot == "older":
+        await_following(primary, replica, KEYS + 5)
+    else:
+        await_status(replica, "snapshot that may be newer")
+        assert replica.call("CLUSTER", "REPLICATE", primary.node_id()) == b"OK"
+        await_following(replica, primary, 8)
+
+
 def backdate(replica: harness.Node) -> None:
     """The stopped replica last heard from its primary an hour earlier."""
     path = replica.folder / "data-origin"
