@@ -6,10 +6,7 @@
 
 // A status shared by two threads is freed by the one whose count falls to zero; libabsl_status counts where
 // ThreadSanitizer does not look, so that it takes the other's last reading for a race with the freeing.
-// Likewise, glibc protects its time zone state, which glog reads for each message, with a lock that is not seen.
-extern "C" const char* __tsan_default_suppressions() {
-  return "race:absl::*Status::Unref\nrace:google::LogMessageTime::CalcGmtOffset\n";
-}
+extern "C" const char* __tsan_default_suppressions() { return "race:absl::*Status::Unref\n"; }
 
 extern "C" void __sanitizer_syscall_pre_impl_close(long fd);  // of sanitizer/linux_syscall_hooks.h, which GCC lacks
 

@@ -24,6 +24,9 @@ class Reports:
         self._folder = folder
         self._offsets: dict[pathlib.Path, int] = {}
         os.environ[_FOLDER_VARIABLE] = str(folder)
+        if KIND == "thread":
+            # Without TZ, glibc reloads the time zone for each log message, under a lock that TSan cannot see.
+            os.environ.setdefault("TZ", "UTC")
         for name, defaults in _OPTIONS.items():
             os.environ[name] = '%s:%s:log_path="%s"' % (defaults, os.environ.get(name, ""), folder / "report")
 
