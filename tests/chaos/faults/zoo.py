@@ -205,8 +205,9 @@ def plant_two_owners(scene: Scene) -> str:
     owner, other = scene.primaries(2)
     slot = slot_of(_unused_key(scene, owner))
     scene.cut(scene.group(other), scene.fleet.others(*scene.group(other)))
-    other.call("CLUSTER", "SETSLOT", slot, "IMPORTING", owner.id)
-    other.call("CLUSTER", "SETSLOT", slot, "NODE", other.id)
+    other.call("CLUSTER", "DELSLOTS", slot)
+    other.call("CLUSTER", "ADDSLOTS", slot)
+    other.call("CLUSTER", "BUMPEPOCH")
     return "slot %d" % slot
 
 
