@@ -72,10 +72,10 @@ void CatchUp::Inquire(uint64_t turn, std::vector<LogKnowledge> mine) {
   has_nothing_ = std::all_of(mine.begin(), mine.end(), [](const LogKnowledge& log) { return log.end == 0; });
   census_.emplace(std::move(mine), peers_.size());
   for (uint32_t i = 0; i < node_->loop_count(); ++i) {
-    node_->Post(i, [this, turn, peers = peers_](LoopImpl& loop) {
+    node_->Post(i, [this, turn, peers = peers_, me = id_](LoopImpl& loop) {
       loop.replication().Inquire(
           peers,
-          [this, turn, me = id_](size_t peer, uint32_t shard, LogKnowledge theirs, std::string follows) {
+          [this, turn, me](size_t peer, uint32_t shard, LogKnowledge theirs, std::string follows) {
             theirs.elsewhere = follows != me;
             node_->Post(0, [this, turn, peer, shard, theirs = std::move(theirs)](LoopImpl&) mutable {
               Hear(turn, peer, shard, std::move(theirs));
