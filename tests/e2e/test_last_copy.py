@@ -195,7 +195,7 @@ def test_a_replica_that_must_not_take_over_waits_for_the_operator(make_node: Mak
 
 @pytest.mark.parametrize("snapshot", ["newer", "older"])
 def test_a_primary_that_restarts_from_a_snapshot_is_replaced_only_by_a_newer_copy(make_node: Make,
-                                                                                   snapshot: str) -> None:
+                                                                                  snapshot: str) -> None:
     primary, replica = shard(make_node, appendonly="no")
     if snapshot == "older":
         primary.call("SAVE")
