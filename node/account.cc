@@ -14,7 +14,7 @@
 #include "absl/strings/str_cat.h"
 #include "bus/diagnosis.h"
 #include "bus/tls/validity.h"
-#include "node/commands/allocator.h"
+#include "node/commands/server/allocator.h"
 #include "node/config/directives.h"
 #include "node/node_impl.h"
 #include "node/replication/replica_control.h"

@@ -1,4 +1,4 @@
-"""The targets of a folder of C++ sources, found by file name."""
+"""The targets of a folder of C++ sources and its subfolders, found by file name."""
 
 load(":precompiled.bzl", "sanitizer_copts", "sanitizer_deps")
 
@@ -88,17 +88,17 @@ def cc_folder(
       test_deps: of tests, test support, fuzzers and benchmarks.
       **test_options: as for joined_test. Tests tagged "threads" also run under ThreadSanitizer.
     """
-    support = native.glob(["*_testing.h", "*_testing.cc"] + test_support, exclude = exclude)
-    tests = native.glob(["*_test.cc"], exclude = exclude)
-    fuzzers = native.glob(["*_fuzz.cc"], exclude = exclude)
-    benchmarks = native.glob(["*_bench.cc"], exclude = exclude)
+    support = native.glob(["**/*_testing.h", "**/*_testing.cc"] + test_support, exclude = exclude)
+    tests = native.glob(["**/*_test.cc"], exclude = exclude)
+    fuzzers = native.glob(["**/*_fuzz.cc"], exclude = exclude)
+    benchmarks = native.glob(["**/*_bench.cc"], exclude = exclude)
     others = exclude + support + tests + fuzzers + benchmarks
-    headers = native.glob(["*.h"], exclude = others)
+    headers = native.glob(["**/*.h"], exclude = others)
 
     native.cc_library(name = "headers", hdrs = headers)
     native.cc_library(
         name = name,
-        srcs = _joined(name, native.glob(["*.cc"], exclude = others)) + generated,
+        srcs = _joined(name, native.glob(["**/*.cc"], exclude = others)) + generated,
         hdrs = headers,
         copts = sanitizer_copts(hot),
         deps = deps + sanitizer_deps(hot),

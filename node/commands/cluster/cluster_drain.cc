@@ -1,0 +1,39 @@
+// CLUSTER DRAIN. The bus keeps the marks, and node/balance acts on them.
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "node/commands/cluster/cluster.h"
+#include "node/commands/parse.h"
+#include "node/loop.h"
+#include "node/node.h"
+
+namespace skein::node {
+namespace {
+
+void SetDrainMark(Call& call, bus::MarkCommand mark) {
+  auto owed = std::make_shared<DeferredReply>(call.node->Defer(call));
+  call.node->bus()->Submit(mark, [owed](bus::OperatorReply answer) {
+    owed->Complete([answer = std::move(answer)](ReplyWriter& reply) {
+      answer.kind == bus::OperatorReply::Kind::kError ? reply.Error(answer.text) : reply.Ok();
+    });
+  });
+}
+
+}  // namespace
+
+void ClusterDrain(Call& call) {
+  if (call.argv.size() > 3) return call.reply->SyntaxError();
+  const std::string_view what = call.argv.size() == 3 ? call.argv[2] : "SLOTS";
+  if (IsWord(what, "SLOTS")) return SetDrainMark(call, bus::MarkCommand::kDrainSlots);
+  if (IsWord(what, "NODE")) return SetDrainMark(call, bus::MarkCommand::kDrainNode);
+  if (IsWord(what, "CANCEL")) return SetDrainMark(call, bus::MarkCommand::kCancelDrain);
+  if (!IsWord(what, "STATUS")) return call.reply->Error("ERR CLUSTER DRAIN takes SLOTS, NODE, CANCEL or STATUS");
+  call.node->GatherLoops(
+      call, [node = call.node](Loop& loop) { return loop.index() == 0 ? node->DrainStatus() : std::string(); },
+      [](ReplyWriter& reply, const std::vector<std::string>& parts) { reply.Verbatim("txt", parts.front()); });
+}
+
+}  // namespace skein::node

@@ -1,0 +1,204 @@
+// CLIENT and its subcommands; what lists and kills clients is in client_list.cc.
+// Source: the Redis 7.2 documentation of CLIENT; error texts compared with redis-server 7.0.15.
+#include <algorithm>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "fmt/format.h"
+#include "node/commands/connection/client_list.h"
+#include "node/commands/connection/connection.h"
+#include "node/commands/help.h"
+#include "node/commands/parse.h"
+#include "node/commands/rows.h"
+#include "node/config/config.h"
+#include "node/loop.h"
+#include "node/node.h"
+#include "node/session.h"
+
+namespace skein::node {
+namespace {
+
+// ---- Names and settings of the connection itself -------------------------------------------------------------------
+
+void ClientId(Call& call) { call.reply->Integer(static_cast<int64_t>(call.session->state().id)); }
+
+void ClientGetName(Call& call) {
+  const std::string& name = call.session->state().name;
+  if (name.empty()) return call.reply->Null();
+  call.reply->Bulk(name);
+}
+
+void ClientSetName(Call& call) {
+  if (!IsClientName(call.argv[2])) {
+    return call.reply->Error("ERR Client names cannot contain spaces, newlines or special characters.");
+  }
+  call.session->state().name = call.argv[2];
+  call.reply->Ok();
+}
+
+void ClientSetInfo(Call& call) {
+  const bool name = IsWord(call.argv[2], "lib-name"), version = IsWord(call.argv[2], "lib-ver");
+  if (!name && !version) return call.reply->Error(fmt::format("ERR Unrecognized option '{}'", call.argv[2]));
+  if (!IsClientName(call.argv[3])) {
+    return call.reply->Error(
+        fmt::format("ERR {} cannot contain spaces, newlines or special characters.", call.argv[2]));
+  }
+  (name ? call.session->state().lib_name : call.session->state().lib_ver) = call.argv[3];
+  call.reply->Ok();
+}
+
+void ClientReply(Call& call) {
+  ClientState& c = call.session->state();
+  if (IsWord(call.argv[2], "ON")) {
+    c.reply_mode = ClientReplyMode::kOn;
+    call.reply->Ok();
+  } else if (IsWord(call.argv[2], "OFF")) {
+    c.reply_mode = ClientReplyMode::kOff;
+  } else if (IsWord(call.argv[2], "SKIP")) {
+    if (c.reply_mode != ClientReplyMode::kOff) c.reply_mode = ClientReplyMode::kSkipNext;
+  } else {
+    call.reply->SyntaxError();
+  }
+}
+
+void OnOff(Call& call, bool ClientState::*field) {
+  if (IsWord(call.argv[2], "ON")) {
+    call.session->state().*field = true;
+  } else if (IsWord(call.argv[2], "OFF")) {
+    call.session->state().*field = false;
+  } else {
+    return call.reply->SyntaxError();
+  }
+  call.reply->Ok();
+}
+
+void ClientNoEvict(Call& call) { OnOff(call, &ClientState::no_evict); }
+void ClientNoTouch(Call& call) { OnOff(call, &ClientState::no_touch); }
+
+// There is no tracking, so nothing is ever redirected: the answer that Redis gives with tracking off.
+void ClientGetRedir(Call& call) { call.reply->Integer(-1); }
+
+// ---- PAUSE, UNPAUSE, UNBLOCK ---------------------------------------------------------------------------------------
+
+void OnAllLoops(Call& call, std::function<void(Loop&)> change) {
+  call.node->GatherLoops(
+      call,
+      [change = std::move(change)](Loop& loop) {
+        change(loop);
+        return std::string();
+      },
+      [](ReplyWriter& reply, const std::vector<std::string>&) { reply.Ok(); });
+}
+
+void ClientPause(Call& call) {
+  int64_t timeout;
+  if (call.argv.size() > 4) return WrongArity(*call.spec, call.reply);
+  bool writes_only = false;
+  if (call.argv.size() == 4) {
+    if (IsWord(call.argv[3], "WRITE")) {
+      writes_only = true;
+    } else if (!IsWord(call.argv[3], "ALL")) {
+      return call.reply->Error("ERR CLIENT PAUSE mode must be WRITE or ALL");
+    }
+  }
+  if (!ParseInt64(call.argv[2], &timeout)) return call.reply->Error("ERR timeout is not an integer or out of range");
+  if (timeout < 0) return call.reply->Error("ERR timeout is negative");
+  const int64_t now = call.loop->now_mono_ms();
+  if (timeout > INT64_MAX - now) return call.reply->Error("ERR timeout is out of range");
+  const int64_t until = now + timeout;
+  // A pause that is on is only ever extended: in time, and from writes to everything.
+  OnAllLoops(call, [until, writes_only](Loop& loop) {
+    PauseState& pause = loop.pause();
+    const bool on = pause.until_ms > loop.now_mono_ms();
+    pause.writes_only = writes_only && (!on || pause.writes_only);
+    pause.until_ms = on ? std::max(pause.until_ms, until) : until;
+  });
+}
+
+void ClientUnpause(Call& call) {
+  OnAllLoops(call, [](Loop& loop) { loop.pause() = PauseState{}; });
+}
+
+void ClientUnblock(Call& call) {
+  if (call.argv.size() > 4) return WrongArity(*call.spec, call.reply);
+  if (call.argv.size() == 4 && !IsWord(call.argv[3], "TIMEOUT") && !IsWord(call.argv[3], "ERROR")) {
+    return call.reply->Error("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
+  }
+  int64_t id;
+  if (!ParseInt64(call.argv[2], &id)) return call.reply->NotAnInteger();
+  const bool with_error = call.argv.size() == 4 && IsWord(call.argv[3], "ERROR");
+  call.node->GatherLoops(
+      call,
+      [id, with_error](Loop& loop) {
+        return std::string(loop.Unblock(static_cast<uint64_t>(id), with_error) ? "1" : "");
+      },
+      [](ReplyWriter& reply, const std::vector<std::string>& parts) {
+        reply.Integer(std::any_of(parts.begin(), parts.end(), [](const std::string& part) { return !part.empty(); }));
+      });
+}
+
+void ClientHelp(Call& call) {
+  static constexpr std::string_view kLines[] = {
+      "GETREDIR",
+      "    Return the client ID we are redirecting to when tracking is enabled.",
+      "GETNAME",
+      "    Return the name of the current connection.",
+      "ID",
+      "    Return the ID of the current connection.",
+      "INFO",
+      "    Return information about the current client connection.",
+      "KILL <ip:port>",
+      "    Kill connection made from <ip:port>.",
+      "KILL <option> <value> [<option> <value> [...]]",
+      "    Kill connections. Options are ID, TYPE, USER, ADDR, LADDR and SKIPME (default: yes).",
+      "LIST [TYPE <type> | ID <client-id> [...]]",
+      "    Return information about client connections.",
+      "NO-EVICT (ON|OFF)",
+      "    Protect current client connection from eviction.",
+      "NO-TOUCH (ON|OFF)",
+      "    Will not touch LRU/LFU stats when this mode is on.",
+      "PAUSE <timeout> [WRITE|ALL]",
+      "    Suspend all, or just write, clients for <timeout> milliseconds.",
+      "REPLY (ON|OFF|SKIP)",
+      "    Control the replies sent to the current connection.",
+      "SETINFO <option> <value>",
+      "    Set client meta attr. Options are LIB-NAME and LIB-VER.",
+      "SETNAME <name>",
+      "    Assign the name <name> to the current connection.",
+      "UNBLOCK <clientid> [TIMEOUT|ERROR]",
+      "    Unblock the specified blocked client.",
+      "UNPAUSE",
+      "    Stop the current client pause, resuming traffic.",
+  };
+  ReplyHelp(call, "CLIENT", kLines);
+}
+
+constexpr uint32_t kAny = kFlagNoscript | kFlagLoading | kFlagStale;
+constexpr uint32_t kAdmin = kAny | kFlagAdmin;
+
+constexpr CommandSpec kRows[] = {
+    OnSession("getname", 2, kAny, kAclConnection, ClientGetName),
+    OnSession("getredir", 2, kAny, kAclConnection, ClientGetRedir),
+    OnSession("help", 2, kFlagLoading | kFlagStale, kAclConnection, ClientHelp),
+    OnSession("id", 2, kAny, kAclConnection, ClientId),
+    OnSession("info", 2, kAny, kAclConnection, ClientInfo),
+    OnSession("kill", -3, kAdmin, kAclConnection, ClientKill),
+    OnSession("list", -2, kAdmin, kAclConnection, ClientList),
+    OnSession("no-evict", 3, kAdmin, kAclConnection, ClientNoEvict),
+    OnSession("no-touch", 3, kAny, kAclConnection, ClientNoTouch),
+    OnSession("pause", -3, kAdmin, kAclConnection, ClientPause),
+    OnSession("reply", 3, kAny, kAclConnection, ClientReply),
+    OnSession("setinfo", 4, kAny, kAclConnection, ClientSetInfo),
+    OnSession("setname", 3, kAny, kAclConnection, ClientSetName),
+    OnSession("unblock", -3, kAdmin, kAclConnection, ClientUnblock),
+    OnSession("unpause", 2, kAdmin, kAclConnection, ClientUnpause),
+};
+constexpr auto kSubcommands = SubcommandsOf("client", kRows);
+
+}  // namespace
+
+std::span<const CommandSpec> ClientSubcommands() { return kSubcommands; }
+
+}  // namespace skein::node

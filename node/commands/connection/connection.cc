@@ -1,0 +1,196 @@
+// Connection commands: AUTH ECHO HELLO PING QUIT RESET SELECT, and the rows of CLIENT (client.cc).
+// Source: the Redis 7.2 documentation of each command; error texts compared with redis-server 7.0.15.
+#include "node/commands/connection/connection.h"
+
+#include <strings.h>
+
+#include <limits>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "node/commands/families.h"
+#include "node/commands/parse.h"
+#include "node/commands/rows.h"
+#include "node/config/config.h"
+#include "node/loop.h"
+#include "node/node.h"
+#include "node/replication/replication.h"
+#include "node/session.h"
+#include "node/version.h"
+
+namespace skein::node {
+namespace {
+
+// Takes as long for a wrong password as for a right one of the same length.
+bool SameSecret(std::string_view a, std::string_view b) {
+  unsigned char differ = a.size() == b.size() ? 0 : 1;
+  for (size_t i = 0; i < a.size(); ++i) {
+    differ |= static_cast<unsigned char>(a[i]) ^ static_cast<unsigned char>(b.empty() ? 0 : b[i % b.size()]);
+  }
+  return differ == 0;
+}
+
+// There is one user, "default", with the password of `requirepass`; without one, any password is right for it.
+bool Authenticate(Call& call, std::string_view user, std::string_view password) {
+  const std::string& secret = call.config->requirepass;
+  const bool right = user == "default" && (secret.empty() || SameSecret(password, secret));
+  if (!right) {
+    call.reply->Error("WRONGPASS invalid username-password pair or user is disabled.");
+    return false;
+  }
+  call.session->state().authenticated = true;
+  call.session->state().user = "default";
+  return true;
+}
+
+void Auth(Call& call) {
+  if (call.argv.size() > 3) return call.reply->SyntaxError();
+  if (call.argv.size() == 2) {
+    if (call.config->requirepass.empty()) {
+      return call.reply->Error(
+          "ERR AUTH <password> called without any password configured for the default user. Are you sure your "
+          "configuration is correct?");
+    }
+    if (Authenticate(call, "default", call.argv[1])) call.reply->Ok();
+    return;
+  }
+  if (Authenticate(call, call.argv[1], call.argv[2])) call.reply->Ok();
+}
+
+void Echo(Call& call) { call.reply->Bulk(call.argv[1]); }
+
+void Ping(Call& call) {
+  if (call.argv.size() > 2) return WrongArity(*call.spec, call.reply);
+  if (!call.caller.scripted && call.caller.resp == 2 && call.session->state().subscribed()) {
+    // What a client can tell from messages.
+    call.reply->Array(2);
+    call.reply->Bulk("pong");
+    return call.reply->Bulk(call.argv.size() == 2 ? call.argv[1] : std::string_view());
+  }
+  if (call.argv.size() == 2) return call.reply->Bulk(call.argv[1]);
+  call.reply->Status("PONG");
+}
+
+// As INFO and ROLE have it.
+bool IsReplica(const Node& node) {
+  const Replication* const replication = node.replication();
+  return replication != nullptr && replication->following() && !replication->catching_up();
+}
+
+void Hello(Call& call) {
+  int64_t version = call.session->state().resp;
+  size_t next = 1;
+  if (call.argv.size() >= 2) {
+    if (!ParseInt64(call.argv[1], &version)) {
+      return call.reply->Error("ERR Protocol version is not an integer or out of range");
+    }
+    if (version < 2 || version > 3) return call.reply->Error("NOPROTO unsupported protocol version");
+    next = 2;
+  }
+  std::optional<std::string_view> user, password, name;
+  for (size_t i = next; i < call.argv.size();) {
+    const size_t more = call.argv.size() - i - 1;
+    if (IsWord(call.argv[i], "AUTH") && more >= 2) {
+      user = call.argv[i + 1];
+      password = call.argv[i + 2];
+      i += 3;
+    } else if (IsWord(call.argv[i], "SETNAME") && more >= 1) {
+      name = call.argv[i + 1];
+      if (!IsClientName(*name)) {
+        return call.reply->Error("ERR Client names cannot contain spaces, newlines or special characters.");
+      }
+      i += 2;
+    } else {
+      return call.reply->Error("ERR Syntax error in HELLO option '" + std::string(call.argv[i]) + "'");
+    }
+  }
+  if (user.has_value() && !Authenticate(call, *user, *password)) return;
+  ClientState& client = call.session->state();
+  if (!client.authenticated) {
+    return call.reply->Error(
+        "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> "
+        "<pass> option can be used to authenticate the client and select the RESP protocol version at the same time");
+  }
+  if (name.has_value()) client.name = *name;
+  client.resp = static_cast<uint8_t>(version);
+  call.reply->set_resp(static_cast<int>(version));
+
+  ReplyWriter& r = *call.reply;
+  const std::string& zone = call.config->availability_zone;
+  r.Map(zone.empty() ? 7 : 8);
+  r.Bulk("server");
+  r.Bulk("redis");
+  r.Bulk("version");
+  r.Bulk(kRedisVersion);
+  r.Bulk("proto");
+  r.Integer(version);
+  r.Bulk("id");
+  r.Integer(static_cast<int64_t>(client.id));
+  r.Bulk("mode");
+  r.Bulk(call.config->cluster_enabled ? "cluster" : "standalone");
+  r.Bulk("role");
+  r.Bulk(IsReplica(*call.node) ? "replica" : "master");
+  r.Bulk("modules");
+  r.Array(0);
+  if (!zone.empty()) {
+    r.Bulk("availability_zone");
+    r.Bulk(zone);
+  }
+}
+
+void Quit(Call& call) {
+  call.reply->Ok();
+  call.session->Close(/*after_replies=*/true);
+}
+
+void Reset(Call& call) {
+  ClientState& client = call.session->state();
+  call.loop->UnsubscribeAll(*call.session);
+  call.loop->DiscardTransaction(*call.session);
+  call.loop->SetMonitor(*call.session, false);
+  client.script_debug = ScriptDebug::kNo;
+  client.name.clear();
+  client.db = 0;
+  client.resp = 2;
+  client.authenticated = call.config->requirepass.empty();
+  client.user = "default";
+  client.readonly = client.asking = client.no_evict = client.no_touch = false;
+  client.reply_mode = ClientReplyMode::kOn;
+  call.reply->set_resp(2);
+  call.reply->Status("RESET");
+}
+
+void Select(Call& call) {
+  int64_t db;
+  if (!ParseInt64(call.argv[1], &db)) return call.reply->NotAnInteger();
+  if (db < std::numeric_limits<int32_t>::min() || db > std::numeric_limits<int32_t>::max()) {
+    return call.reply->Error("ERR value is out of range, value must between -2147483648 and 2147483647");
+  }
+  if (call.config->cluster_enabled && db != 0) return call.reply->Error("ERR SELECT is not allowed in cluster mode");
+  if (db < 0 || db >= static_cast<int64_t>(call.config->databases)) {
+    return call.reply->Error("ERR DB index is out of range");
+  }
+  (call.caller.scripted ? call.caller.db : call.session->state().db) = static_cast<uint32_t>(db);
+  call.reply->Ok();
+}
+
+constexpr uint32_t kEarly = kFlagNoscript | kFlagLoading | kFlagStale | kFlagFast | kFlagNoAuth | kFlagAllowBusy;
+
+}  // namespace
+
+std::span<const CommandSpec> ConnectionCommands() {
+  static const CommandSpec kRows[] = {
+      WithSecrets(Secrets::kAll, OnSession("auth", -2, kEarly, kAclConnection, Auth)),
+      Container("client", ClientSubcommands()),
+      OnSession("echo", 2, kFlagLoading | kFlagStale | kFlagFast, kAclConnection, Echo),
+      WithSecrets(Secrets::kHelloAuth, OnSession("hello", -1, kEarly, kAclConnection, Hello)),
+      OnSession("ping", -1, kFlagFast, kAclConnection, Ping),
+      OnSession("quit", -1, kEarly, kAclConnection, Quit),
+      OnSession("reset", 1, kEarly, kAclConnection, Reset),
+      OnSession("select", 2, kFlagLoading | kFlagStale | kFlagFast, kAclConnection, Select),
+  };
+  return kRows;
+}
+
+}  // namespace skein::node

@@ -1,0 +1,161 @@
+// DUMP and RESTORE: values as serialized by the RDB format. What RESTORE logs is the value that it set.
+#include <algorithm>
+#include <cstdint>
+#include <limits>
+#include <string>
+
+#include "node/commands/families.h"
+#include "node/commands/generic/generic.h"
+#include "node/commands/key_specs.h"
+#include "node/commands/lookup.h"
+#include "node/commands/parse.h"
+#include "node/commands/rows.h"
+#include "node/config/config.h"
+#include "storage/base/limits.h"
+#include "storage/keyspace/stream.h"
+#include "storage/rdb/decoder.h"
+#include "storage/rdb/encoder.h"
+
+namespace skein::node {
+namespace {
+
+using storage::Entry;
+using storage::IntText;
+using storage::Key;
+using storage::kNoExpiry;
+using storage::RdbItem;
+using storage::UnixMillis;
+
+// A value that was compressed may be larger than its payload. So much is taken whatever proto-max-bulk-len says: it may
+// come from a node where more is allowed.
+constexpr uint64_t kLeastRestored = uint64_t{512} << 20;
+
+// The options of RESTORE.
+struct Options {
+  bool replace = false, absolute = false;
+  int64_t idle_seconds = -1, frequency = -1;  // -1: not given
+};
+
+// Reads the options from argv[4] on. False: the error has been written.
+bool ParseOptions(Call& call, Options* o) {
+  for (size_t i = 4; i < call.argv.size(); ++i) {
+    const std::string_view word = call.argv[i];
+    const bool more = i + 1 < call.argv.size();
+    int64_t* number = nullptr;
+    if (IsWord(word, "replace")) {
+      o->replace = true;
+    } else if (IsWord(word, "absttl")) {
+      o->absolute = true;
+    } else if (more && o->frequency < 0 && IsWord(word, "idletime")) {
+      number = &o->idle_seconds;
+    } else if (more && o->idle_seconds < 0 && IsWord(word, "freq")) {
+      number = &o->frequency;
+    } else {
+      call.reply->SyntaxError();
+      return false;
+    }
+    if (number == nullptr) continue;
+    if (!ParseInt64(call.argv[++i], number)) {
+      call.reply->NotAnInteger();
+      return false;
+    }
+    if (number == &o->idle_seconds && *number < 0) {
+      call.reply->Error("ERR Invalid IDLETIME value, must be >= 0");
+      return false;
+    }
+    if (number == &o->frequency && (*number < 0 || *number > 255)) {
+      call.reply->Error("ERR Invalid FREQ value, must be >= 0 and <= 255");
+      return false;
+    }
+  }
+  return true;
+}
+
+// The time that the argument means, kNoExpiry for 0. False: the error has been written.
+bool ParseTtl(Call& call, bool absolute, UnixMillis* at) {
+  int64_t ttl;
+  if (!ParseInt64(call.argv[2], &ttl)) {
+    call.reply->NotAnInteger();
+    return false;
+  }
+  if (ttl < 0) {
+    call.reply->Error("ERR Invalid TTL value, must be >= 0");
+    return false;
+  }
+  *at = kNoExpiry;
+  if (ttl == 0) return true;
+  const UnixMillis now = call.shard->now();
+  // Redis wraps around here: the key is gone. That is nobody's wish.
+  if (!absolute && ttl > std::numeric_limits<int64_t>::max() - now) {
+    InvalidExpireTime(call);
+    return false;
+  }
+  *at = absolute ? ttl : now + ttl;
+  return true;
+}
+
+void RunDump(Call& call) {
+  const Entry* entry = FindToRead(call, call.key(1));
+  if (entry == nullptr) return call.reply->Null();
+  IntText scratch;
+  RdbItem item;
+  storage::SetValue(*entry, &scratch, &item);
+  call.reply->Bulk(storage::EncodeDumpPayload(
+      item, {.valkey = call.config->rdb_dialect == "valkey", .compress = call.config->rdbcompression}));
+}
+
+void RunRestore(Call& call) {
+  Options o;
+  if (!ParseOptions(call, &o)) return;
+  const Key key = call.key(1);
+  const uint32_t db = call.caller.db;
+  if (!o.replace && FindToWrite(call, key) != nullptr) {
+    return call.reply->Error("BUSYKEY Target key name already exists.");
+  }
+  UnixMillis expire_at;
+  if (!ParseTtl(call, o.absolute, &expire_at)) return;
+  storage::PayloadStorage decoded;
+  const uint64_t most = std::clamp(call.config->proto_max_bulk_len, kLeastRestored, storage::kMaxString);
+  const absl::StatusOr<RdbItem> item = storage::DecodeDumpPayload(call.argv[3], &decoded, most);
+  if (absl::IsOutOfRange(item.status())) {
+    return call.reply->Error("ERR string exceeds maximum allowed size (proto-max-bulk-len)");
+  }
+  if (!item.ok()) return call.reply->Error("ERR " + std::string(item.status().message()));
+  const uint8_t level = item->type == storage::ValueType::kStream ? storage::kStreamLevel : 1;
+  if (item->entry != nullptr && !MayLogNew(call, level)) return;
+  const UnixMillis now = call.shard->now();
+  if (expire_at != kNoExpiry && expire_at <= now) {
+    // Over before it began. Without REPLACE there is nothing to delete.
+    call.shard->Delete(db, key, "del", /*lazy=*/true);
+    return call.reply->Ok();
+  }
+  if (item->entry == nullptr) {
+    call.shard->SetString(db, key, item->string, expire_at, "restore");
+  } else {
+    call.shard->Restore(db, key, decoded.entry.release(), expire_at, "restore", call.argv[3]);
+  }
+  const bool lfu = UsesLfu(*call.config);
+  if (lfu ? o.frequency >= 0 : o.idle_seconds >= 0) {
+    Entry* const entry = call.shard->Find(db, key, Touch::kNo);
+    entry->set_access(lfu ? storage::AccessOfFrequency(now, static_cast<uint8_t>(o.frequency))
+                          : storage::AccessOfIdle(now, static_cast<uint64_t>(o.idle_seconds)));
+  }
+  call.reply->Ok();
+}
+
+// ---- The rows -----------------------------------------------------------------------------------------------------
+
+constexpr uint32_t kRestoreFlags = kFlagWrite | kFlagDenyOom, kRestoreAcl = kAclKeyspace | kAclDangerous;
+
+constexpr CommandSpec kSerializationCommands[] = {
+    OnKeys("dump", 2, kFlagReadonly, kAclKeyspace, RunDump, kKeyRoAccess),
+    OnKeys("restore", -4, kRestoreFlags, kRestoreAcl, RunRestore, kKeyOwUpdate),
+    // As RESTORE, and served for a slot that is being taken over, without ASKING.
+    OnKeys("restore-asking", -4, kRestoreFlags | kFlagAsking, kRestoreAcl, RunRestore, kKeyOwUpdate),
+};
+
+}  // namespace
+
+std::span<const CommandSpec> SerializationCommands() { return kSerializationCommands; }
+
+}  // namespace skein::node

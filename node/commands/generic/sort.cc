@@ -1,0 +1,296 @@
+// SORT and SORT_RO.
+//
+// A pattern names, for each element, a key that has it in the place of '*', or a field of that key's hash behind "->".
+// BY sorts by what stands there, GET replies with it.
+#include <algorithm>
+#include <cmath>
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <vector>
+
+#include "node/commands/generic/generic.h"
+#include "node/commands/hash/hash_lookup.h"
+#include "node/commands/lookup.h"
+#include "node/commands/parse.h"
+#include "node/commands/working_memory.h"
+#include "node/config/config.h"
+#include "storage/keyspace/list.h"
+#include "storage/keyspace/set.h"
+#include "storage/keyspace/sorted_set.h"
+
+namespace skein::node {
+namespace {
+
+using storage::Entry;
+using storage::IntText;
+using storage::Key;
+using storage::ValueType;
+
+// Texts that stand nowhere else, such as those of numbers.
+struct Texts {
+  std::deque<std::string> elements;
+  std::unordered_map<const Entry*, std::string> values;  // one copy of each, however often a pattern names it
+};
+
+class Pattern {
+ public:
+  explicit Pattern(std::string_view text) : text_(text), star_(text.find('*')) {
+    if (star_ == std::string_view::npos) return;
+    after_ = text.substr(star_ + 1);
+    const size_t arrow = after_.find("->");
+    if (arrow == std::string_view::npos || arrow + 2 == after_.size()) return;
+    field_ = after_.substr(arrow + 2);
+    after_ = after_.substr(0, arrow);
+  }
+  // "#": the element itself.
+  bool is_element() const { return text_ == "#"; }
+  // It names the same for all.
+  bool is_constant() const { return star_ == std::string_view::npos; }
+  // Whether its hash tag is of this slot. An element in front of the tag may bring a tag of its own; the shard's slot
+  // guard refuses such a key.
+  bool StaysIn(uint16_t slot) const {
+    const size_t open = text_.find('{');
+    const size_t close = open == std::string_view::npos ? open : text_.find('}', open + 1);
+    if (close == std::string_view::npos || close == open + 1) return false;
+    return (star_ < open || star_ > close) && storage::KeySlot(text_) == slot;
+  }
+  // What it stands for; nothing: there is none. A view of what the shard holds, or of *texts.
+  std::optional<std::string_view> LookUp(Call& call, std::string_view element, Texts* texts) const {
+    if (is_element()) return element;
+    if (is_constant()) return std::nullopt;
+    std::string key(text_.substr(0, star_));
+    key.append(element).append(after_);
+    const Entry* const entry = FindToRead(call, Key(key));
+    if (entry == nullptr || entry->type() != (field_.empty() ? ValueType::kString : ValueType::kHash)) {
+      return std::nullopt;
+    }
+    if (!field_.empty()) {
+      storage::FieldValue found;
+      if (!LiveHash(*entry, call.shard->now()).Find(field_, &found)) return std::nullopt;
+      return found.value;
+    }
+    if (const auto it = texts->values.find(entry); it != texts->values.end()) return it->second;
+    IntText scratch;
+    const std::string_view value = entry->string(&scratch);
+    const bool stands = scratch.whole == nullptr && entry->encoding() != storage::Encoding::kInt;
+    return stands ? value : texts->values.emplace(entry, value).first->second;
+  }
+
+ private:
+  const std::string_view text_;
+  const size_t star_;
+  std::string_view after_, field_;
+};
+
+struct SortOptions {
+  std::optional<Pattern> by;
+  std::vector<Pattern> get;
+  bool descending = false, alphabetic = false;
+  int64_t offset = 0, count = -1;
+  std::string_view store;  // data() null: the reply is the result
+};
+
+// False: the error has been written.
+bool TakePattern(Call& call, std::string_view option, const Pattern& pattern, uint16_t slot) {
+  if (!call.config->cluster_enabled || pattern.is_element() || (option == "BY" && pattern.is_constant()) ||
+      pattern.StaysIn(slot)) {
+    return true;
+  }
+  call.reply->Error(std::string("ERR ").append(option).append(
+      " option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots."));
+  return false;
+}
+
+bool ParseSortOptions(Call& call, SortOptions* o) {
+  const uint16_t slot = call.key(1).slot;
+  for (size_t i = 2; i < call.argv.size(); ++i) {
+    const std::string_view word = call.argv[i];
+    const size_t left = call.argv.size() - i - 1;
+    if (IsWord(word, "asc")) {
+      o->descending = false;
+    } else if (IsWord(word, "desc")) {
+      o->descending = true;
+    } else if (IsWord(word, "alpha")) {
+      o->alphabetic = true;
+    } else if (IsWord(word, "limit") && left >= 2) {
+      if (!ParseInt64(call.argv[i + 1], &o->offset) || !ParseInt64(call.argv[i + 2], &o->count)) {
+        call.reply->NotAnInteger();
+        return false;
+      }
+      i += 2;
+    } else if (IsWord(word, "store") && left >= 1 && (call.spec->flags & kFlagWrite) != 0) {
+      o->store = call.argv[++i];
+    } else if (IsWord(word, "by") && left >= 1) {
+      o->by.emplace(call.argv[++i]);
+      if (!TakePattern(call, "BY", *o->by, slot)) return false;
+    } else if (IsWord(word, "get") && left >= 1) {
+      o->get.emplace_back(call.argv[++i]);
+      if (!TakePattern(call, "GET", o->get.back(), slot)) return false;
+    } else {
+      call.reply->SyntaxError();
+      return false;
+    }
+  }
+  return true;
+}
+
+struct Item {
+  std::string_view element;
+  double score = 0;
+  std::optional<std::string_view> weight;  // what is compared alphabetically
+};
+
+bool HasOrder(const Entry& entry) { return entry.type() == ValueType::kList || entry.type() == ValueType::kSortedSet; }
+
+void ReadElements(const Entry& entry, Texts* texts, std::vector<Item>* items) {
+  if (entry.type() == ValueType::kSet) {
+    const storage::Set set(entry);
+    items->reserve(set.size());
+    set.ForEach([&](std::string_view member) {
+      items->push_back({set.of_integers() ? texts->elements.emplace_back(member) : member, 0, std::nullopt});
+    });
+    return;
+  }
+  if (entry.type() == ValueType::kSortedSet) {
+    const storage::SortedSet set(entry);
+    items->reserve(set.size());
+    set.ForEach([&](const storage::ScoredMember& member) { items->push_back({member.member, 0, std::nullopt}); });
+    return;
+  }
+  const storage::List list(entry);
+  items->reserve(list.size());
+  list.ForEach(0, list.size(), [&](const storage::ListElement& element) {
+    storage::ListElement::Scratch scratch;
+    const std::string_view text = element.text(&scratch);
+    items->push_back({element.is_number() ? texts->elements.emplace_back(text) : text, 0, std::nullopt});
+    return true;
+  });
+}
+
+// A number up to the end or to a zero byte, as Redis reads it.
+bool ReadScore(std::string_view text, double* score) {
+  const std::string copy(text);
+  char* end;
+  errno = 0;
+  *score = std::strtod(copy.c_str(), &end);
+  return *end == '\0' && errno != ERANGE && !std::isnan(*score);
+}
+
+// Below 0, 0 or above: in this order.
+int Compare(const Item& a, const Item& b, bool alphabetic) {
+  if (!alphabetic) {
+    if (a.score != b.score) return a.score < b.score ? -1 : 1;
+    return a.element.compare(b.element);
+  }
+  if (a.weight.has_value() != b.weight.has_value()) return a.weight.has_value() ? 1 : -1;
+  return a.weight.has_value() ? a.weight->compare(*b.weight) : 0;
+}
+
+// Puts the items [begin, end) of the order in their places. False: one of them has no number to be sorted by.
+bool Sort(Call& call, const SortOptions& o, size_t begin, size_t end, Texts* texts, std::vector<Item>* items) {
+  for (Item& item : *items) {
+    const std::optional<std::string_view> weight =
+        o.by.has_value() ? o.by->LookUp(call, item.element, texts) : item.element;
+    if (o.alphabetic) {
+      item.weight = weight;
+      // Redis compares up to a zero byte, but for what it stores.
+      if (weight.has_value() && o.store.data() == nullptr) item.weight = weight->substr(0, weight->find('\0'));
+    } else if (weight.has_value() && !ReadScore(*weight, &item.score)) {
+      return false;
+    }
+  }
+  const auto before = [&o](const Item& a, const Item& b) {
+    const int order = Compare(a, b, o.alphabetic);
+    return o.descending ? order > 0 : order < 0;
+  };
+  if (begin == 0 && end == items->size()) {
+    std::stable_sort(items->begin(), items->end(), before);
+  } else {
+    std::partial_sort(items->begin(), items->begin() + static_cast<ptrdiff_t>(end), items->end(), before);
+  }
+  return true;
+}
+
+// The part of so many that LIMIT means, as Redis bounds it.
+std::pair<size_t, size_t> Limit(const SortOptions& o, size_t size) {
+  const auto all = static_cast<int64_t>(size);
+  const int64_t begin = std::clamp<int64_t>(o.offset, 0, all);
+  const int64_t count = o.count < 0 ? all : std::min(o.count, all);
+  return {static_cast<size_t>(begin), static_cast<size_t>(std::min(begin + count, all))};
+}
+
+void Store(Call& call, const SortOptions& o, std::span<const Item> items, Texts* texts) {
+  const size_t count = items.size() * std::max<size_t>(o.get.size(), 1);
+  size_t bytes = count * sizeof(std::string_view);
+  if (!CheckWorkingMemory(call, bytes)) return;
+  std::vector<std::string_view> elements;
+  elements.reserve(count);
+  for (const Item& item : items) {
+    if (o.get.empty()) elements.push_back(item.element);
+    for (const Pattern& pattern : o.get) {
+      elements.push_back(pattern.LookUp(call, item.element, texts).value_or(std::string_view()));
+    }
+  }
+  for (const std::string_view element : elements) bytes += element.size();
+  if (!CheckWorkingMemory(call, bytes)) return;
+  const Key to(o.store);
+  if (elements.empty()) {
+    call.shard->Delete(call.caller.db, to, "del", /*lazy=*/true);
+  } else {
+    Entry* const list = storage::ListOps::Push(storage::ListOps::New(to.bytes, storage::kNoExpiry, 0, elements),
+                                               storage::ListEnd::kRight, elements, call.config->value_limits().list);
+    call.shard->Restore(call.caller.db, to, list, storage::kNoExpiry, "sortstore");
+  }
+  call.reply->Integer(static_cast<int64_t>(elements.size()));
+}
+
+}  // namespace
+
+void RunSort(Call& call) {
+  SortOptions o;
+  if (!ParseSortOptions(call, &o)) return;
+  const bool stores = o.store.data() != nullptr;
+  const Entry* const entry = FindToRead(call, call.key(1));
+  if (entry != nullptr && entry->type() != ValueType::kSet && !HasOrder(*entry)) {
+    return call.reply->WrongType();
+  }
+  if (stores && !MayLogNew(call)) return;
+  Texts texts;
+  std::vector<Item> items;
+  if (entry != nullptr) ReadElements(*entry, &texts, &items);
+  const auto [begin, end] = Limit(o, items.size());
+  bool sorts = !o.by.has_value() || !o.by->is_constant();
+  if (!sorts && stores && entry != nullptr && entry->type() == ValueType::kSet) {
+    // What is stored is the same wherever it is done again.
+    o.by.reset();
+    o.alphabetic = sorts = true;
+  }
+  if (sorts) {
+    if (!Sort(call, o, begin, end, &texts, &items)) {
+      return call.reply->Error("ERR One or more scores can't be converted into double");
+    }
+  } else if (o.descending && entry != nullptr && HasOrder(*entry)) {
+    std::reverse(items.begin(), items.end());
+  }
+  const std::span<const Item> chosen(items.data() + begin, end - begin);
+  if (stores) return Store(call, o, chosen, &texts);
+  call.reply->Array(chosen.size() * std::max<size_t>(o.get.size(), 1));
+  for (const Item& item : chosen) {
+    if (call.reply->overflowed()) return;
+    if (o.get.empty()) call.reply->Bulk(item.element);
+    for (const Pattern& pattern : o.get) {
+      const std::optional<std::string_view> value = pattern.LookUp(call, item.element, &texts);
+      if (value.has_value()) {
+        call.reply->Bulk(*value);
+      } else {
+        call.reply->Null();
+      }
+    }
+  }
+}
+
+}  // namespace skein::node

@@ -1,0 +1,58 @@
+// What the hash commands share: the hash of a key, without the fields whose time has come.
+#ifndef SKEIN_NODE_COMMANDS_HASH_HASH_LOOKUP_H_
+#define SKEIN_NODE_COMMANDS_HASH_HASH_LOOKUP_H_
+
+#include <cstdint>
+#include <optional>
+#include <string_view>
+
+#include "node/commands/lookup.h"
+#include "storage/keyspace/hash.h"
+
+namespace skein::node {
+
+// A hash as a command sees it. A field whose time has come is not there any more, though only the primary deletes it.
+class LiveHash {
+ public:
+  LiveHash(const storage::Entry& entry, storage::UnixMillis now) : hash_(entry), now_(now) {}
+
+  bool Find(std::string_view field, storage::FieldValue* found) const {
+    return hash_.Find(field, found) && IsLive(*found);
+  }
+  template <typename F>
+  void ForEach(F&& fn) const {
+    hash_.ForEach([&](const storage::FieldValue& pair) {
+      if (IsLive(pair)) fn(pair);
+    });
+  }
+  // How many fields ForEach shows.
+  uint64_t Count() const {
+    if (!hash_.expires()) return hash_.size();
+    uint64_t count = 0;
+    ForEach([&](const storage::FieldValue&) { ++count; });
+    return count;
+  }
+  bool IsLive(const storage::FieldValue& pair) const {
+    return pair.expire_at == storage::kNoExpiry || pair.expire_at >= now_;
+  }
+  // Whether a field may go by itself.
+  bool timed() const { return hash_.expires(); }
+  const storage::Hash& all() const { return hash_; }
+
+ private:
+  const storage::Hash hash_;
+  const storage::UnixMillis now_;
+};
+
+// The hash of an entry that a command has found. Nothing if there is none (`entry` null), or if it holds something
+// else: then *refused is set, and the reply is WRONGTYPE.
+inline std::optional<LiveHash> AsHash(Call& call, const storage::Entry* entry, bool* refused) {
+  *refused = entry != nullptr && entry->type() != storage::ValueType::kHash;
+  if (*refused) call.reply->WrongType();
+  if (entry == nullptr || *refused) return std::nullopt;
+  return LiveHash(*entry, call.shard->now());
+}
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_COMMANDS_HASH_HASH_LOOKUP_H_

@@ -1,0 +1,225 @@
+// FUNCTION. Libraries are data of one shard. Their commands are node-wide all the same: so they keep their place in a
+// pipeline with the calls on other shards.
+// Source: the Redis 7.2 documentation of each command; replies compared with redis-server 7.0.15.
+#include <algorithm>
+#include <bit>
+#include <string>
+#include <vector>
+
+#include "node/commands/help.h"
+#include "node/commands/lookup.h"
+#include "node/commands/parse.h"
+#include "node/commands/rows.h"
+#include "node/commands/scripting/scripting.h"
+#include "node/scripting/function_cache.h"
+#include "node/scripting/scripts.h"
+#include "node/scripting/source.h"
+#include "node/util/glob.h"
+#include "storage/rdb/decoder.h"
+#include "storage/rdb/encoder.h"
+
+namespace skein::node {
+namespace {
+
+using Policy = FunctionCache::Policy;
+constexpr uint8_t kLibraryLevel = 2;
+
+void TooManyWords(Call& call) {
+  call.reply->Error("ERR unknown subcommand or wrong number of arguments for '" + std::string(call.argv[1]) +
+                    "'. Try FUNCTION HELP.");
+}
+
+// All or none. False: the error is in the reply.
+bool Install(Call& call, Args sources, Policy policy) {
+  absl::Status status;
+  if (call.loop != nullptr) {
+    status = call.loop->scripts().functions().Check(sources, policy);
+  } else {
+    // Out of a file that is imported, whose server has run them.
+    for (const std::string_view source : sources) status.Update(NameOfLibrary(source).status());
+  }
+  if (!status.ok()) call.reply->Error(std::string(status.message()));
+  if (!status.ok() || !MayLogNew(call, kLibraryLevel)) return false;
+  policy == Policy::kFlush ? call.shard->ResetLibraries(sources) : call.shard->SetLibraries(sources);
+  return true;
+}
+
+void Load(Call& call) {
+  const Args options = call.argv.subspan(2, call.argv.size() - 3);
+  for (const std::string_view option : options) {
+    if (!IsWord(option, "replace")) return call.reply->Error("ERR Unknown option given: " + std::string(option));
+  }
+  if (!Install(call, call.argv.last(1), options.empty() ? Policy::kAppend : Policy::kReplace)) return;
+  call.reply->Bulk(storage::LibraryName(call.argv.back()));
+}
+
+void Delete(Call& call) {
+  if (!MayLogNew(call, kLibraryLevel)) return;
+  call.shard->DeleteLibrary(call.argv[2]) ? call.reply->Ok() : call.reply->Error("ERR Library not found");
+}
+
+void Flush(Call& call) {
+  if (call.argv.size() > 3) return TooManyWords(call);
+  if (!HasFlushMode(call.argv)) return call.reply->Error("ERR FUNCTION FLUSH only supports SYNC|ASYNC option");
+  if (Install(call, {}, Policy::kFlush)) call.reply->Ok();
+}
+
+void Dump(Call& call) { call.reply->Bulk(storage::EncodeLibrariesPayload(call.shard->libraries())); }
+
+void Restore(Call& call) {
+  if (call.argv.size() > 4) return TooManyWords(call);
+  const std::string_view word = call.argv.size() == 4 ? call.argv[3] : "append";
+  const Policy policy = IsWord(word, "flush")     ? Policy::kFlush
+                        : IsWord(word, "replace") ? Policy::kReplace
+                                                  : Policy::kAppend;
+  if (policy == Policy::kAppend && !IsWord(word, "append")) {
+    return call.reply->Error("ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.");
+  }
+  const absl::StatusOr<std::vector<std::string>> sources = storage::DecodeLibrariesPayload(call.argv[2]);
+  if (!sources.ok()) return call.reply->Error("ERR " + std::string(sources.status().message()));
+  for (const std::string& source : *sources) {
+    const std::string name = storage::LibraryName(source);
+    if (policy == Policy::kAppend && call.shard->libraries().contains(name)) {
+      return call.reply->Error("ERR Library " + name + " already exists");  // LOAD has it in quotes
+    }
+  }
+  if (Install(call, std::vector<std::string_view>(sources->begin(), sources->end()), policy)) call.reply->Ok();
+}
+
+void WriteLibrary(std::string_view name, const FunctionCache::Library& library, bool with_code, ReplyWriter& reply) {
+  reply.Map(with_code ? 4 : 3);
+  reply.Bulk("library_name");
+  reply.Bulk(name);
+  reply.Bulk("engine");
+  reply.Bulk("LUA");
+  reply.Bulk("functions");
+  reply.Array(library.functions.size());
+  for (const Routine& function : library.functions) {
+    reply.Map(3);
+    reply.Bulk("name");
+    reply.Bulk(function.name);
+    reply.Bulk("description");
+    function.description.has_value() ? reply.Bulk(*function.description) : reply.Null();
+    reply.Bulk("flags");
+    reply.Set(std::popcount(function.flags));
+    for (const auto& [word, flag] : kScriptFlagWords) {
+      if ((function.flags & flag) != 0) reply.Status(word);
+    }
+  }
+  if (!with_code) return;
+  reply.Bulk("library_code");
+  reply.Bulk(*library.source);
+}
+
+void List(Call& call) {
+  bool with_code = false;
+  std::optional<std::string> pattern;
+  for (size_t i = 2; i < call.argv.size(); ++i) {
+    if (!with_code && IsWord(call.argv[i], "withcode")) {
+      with_code = true;
+    } else if (!pattern.has_value() && IsWord(call.argv[i], "libraryname")) {
+      if (++i == call.argv.size()) return call.reply->Error("ERR library name argument was not given");
+      pattern = LowerAscii(call.argv[i]);
+    } else {
+      return call.reply->Error("ERR Unknown argument " + std::string(call.argv[i]));
+    }
+  }
+  FunctionCache& functions = call.loop->scripts().functions();
+  functions.Update();
+  const auto wanted = [&](const auto& entry) {
+    return !pattern.has_value() || GlobMatch(*pattern, LowerAscii(entry.first));
+  };
+  call.reply->Array(std::ranges::count_if(functions.libraries(), wanted));
+  for (const auto& entry : functions.libraries()) {
+    if (wanted(entry)) WriteLibrary(entry.first, entry.second, with_code, *call.reply);
+  }
+}
+
+// As a part of the reply of STATS; empty: none runs.
+std::string RunningFunction(Loop& loop, int resp) {
+  const std::optional<RunningScript> running = loop.scripts().running();
+  if (!running.has_value() || !running->is_function) return {};
+  Buffer out;
+  ReplyWriter reply(&out, resp);
+  reply.Map(3);
+  reply.Bulk("name");
+  reply.Bulk(running->command[1]);
+  reply.Bulk("command");
+  reply.Array(running->command.size());
+  for (const std::string_view word : running->command) reply.Bulk(word);
+  reply.Bulk("duration_ms");
+  reply.Integer(running->duration_ms);
+  return std::string(out.view());
+}
+
+void Stats(Call& call) {
+  call.node->GatherLoops(
+      call, [resp = call.caller.resp](Loop& loop) { return RunningFunction(loop, resp); },
+      [figures = call.loop->scripts().Figures()](ReplyWriter& reply, const std::vector<std::string>& parts) {
+        reply.Map(2);
+        reply.Bulk("running_script");
+        const auto running = std::ranges::find_if_not(parts, &std::string::empty);
+        running != parts.end() ? reply.Raw(*running) : reply.Null();
+        reply.Bulk("engines");
+        reply.Map(1);
+        reply.Bulk("LUA");
+        reply.Map(2);
+        reply.Bulk("libraries_count");
+        reply.Integer(static_cast<int64_t>(figures.libraries));
+        reply.Bulk("functions_count");
+        reply.Integer(static_cast<int64_t>(figures.functions));
+      });
+}
+
+void Kill(Call& call) { KillRunning(call, /*functions=*/true); }
+
+void Help(Call& call) {
+  static constexpr std::string_view kLines[] = {
+      "LOAD [REPLACE] <source>",
+      "    Add a library, whose source begins with a line like '#!lua name=mylib'.",
+      "DELETE <library>",
+      "    Remove a library with its functions.",
+      "LIST [LIBRARYNAME <pattern>] [WITHCODE]",
+      "    Describe the libraries and their functions.",
+      "STATS",
+      "    Tell which function runs for long, and how many there are.",
+      "KILL",
+      "    End the functions that run for long and have not written.",
+      "FLUSH [ASYNC|SYNC]",
+      "    Remove all libraries.",
+      "DUMP",
+      "    Return all libraries as a payload for RESTORE.",
+      "RESTORE <payload> [APPEND|REPLACE|FLUSH]",
+      "    Add the libraries of a payload: beside those that are there (the default),",
+      "    instead of those with the same names, or instead of all.",
+  };
+  ReplyHelp(call, "FUNCTION", kLines);
+}
+
+template <void (*kRun)(Call&)>
+constexpr CommandSpec OnLibraries(const char* name, int arity, uint32_t flags) {
+  const auto run = [](Call& call) {
+    if (call.shard->index() == storage::kLibraryShard) kRun(call);
+  };
+  const auto merge = [](Call& call, Args partials) { call.reply->Raw(partials[storage::kLibraryShard]); };
+  return OnAllShards(name, arity, flags | kFlagNoscript, kAclScripting, run, merge);
+}
+
+constexpr auto kSubcommands =
+    SubcommandsOf("function", {
+                                  OnLibraries<Delete>("delete", 3, kFlagWrite),
+                                  OnLibraries<Dump>("dump", 2, 0),
+                                  OnLibraries<Flush>("flush", -2, kFlagWrite),
+                                  OnSession("help", 2, kFlagLoading | kFlagStale, kAclScripting, Help),
+                                  OnSession("kill", 2, kFlagNoscript | kFlagAllowBusy, kAclScripting, Kill),
+                                  OnLibraries<List>("list", -2, 0),
+                                  OnLibraries<Load>("load", -3, kFlagWrite | kFlagDenyOom),
+                                  OnLibraries<Restore>("restore", -3, kFlagWrite | kFlagDenyOom),
+                                  OnSession("stats", 2, kFlagNoscript | kFlagAllowBusy, kAclScripting, Stats),
+                              });
+
+}  // namespace
+
+std::span<const CommandSpec> FunctionSubcommands() { return kSubcommands; }
+
+}  // namespace skein::node

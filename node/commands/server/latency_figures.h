@@ -1,0 +1,40 @@
+// How long commands took on all loops together: INFO latencystats and LATENCY HISTOGRAM.
+#ifndef SKEIN_NODE_COMMANDS_SERVER_LATENCY_FIGURES_H_
+#define SKEIN_NODE_COMMANDS_SERVER_LATENCY_FIGURES_H_
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "node/call.h"
+#include "node/diagnostics.h"
+#include "node/time_histogram.h"
+
+namespace skein::node {
+
+struct Figures;
+
+class CommandLatency {
+ public:
+  void Add(const std::vector<LatencyCount>& counts);
+  uint64_t calls() const { return calls_; }
+  // The time, in microseconds, within which so many of a hundred calls were done.
+  double Percentile(double percent) const;
+  // How many took no longer than this.
+  uint64_t CallsWithin(double micros) const;
+  TimeHistogram Histogram() const;
+
+ private:
+  std::map<double, uint64_t> counts_;  // by microseconds
+  uint64_t calls_ = 0;
+};
+
+// By full name ("client|list"); those that were called.
+std::map<std::string, CommandLatency> LatenciesOf(const Figures& figures);
+
+void LatencyHistogram(Call& call);
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_COMMANDS_SERVER_LATENCY_FIGURES_H_

@@ -1,0 +1,65 @@
+// REPLICAOF, SLAVEOF, ROLE, LOGSYNC, which replicas say, and SYNC, PSYNC and REPLCONF, which tools say.
+// Replies in Redis's words where it has the command.
+#include "node/replication/replication.h"
+
+#include "node/commands/families.h"
+#include "node/commands/rows.h"
+#include "node/commands/server/replication_info.h"
+#include "node/commands/server/server_figures.h"
+#include "node/node.h"
+
+namespace skein::node {
+namespace {
+
+void ReplicaOf(Call& call) { call.node->replication()->ReplicaOf(call); }
+
+void Logsync(Call& call) { call.node->replication()->BeginFlow(call); }
+
+void Sync(Call& call) { call.node->replication()->BeginSync(call); }
+
+void Replconf(Call& call) { call.node->replication()->Replconf(call); }
+
+void Role(Call& call) {
+  const Replication* const replication = call.node->replication();
+  GatherFigures(call, [replication](ReplyWriter& reply, const Figures& figures) {
+    const ReplicationInfo info = replication == nullptr ? ReplicationInfo() : replication->Info();
+    const auto offset = static_cast<int64_t>(figures.offset());
+    if (info.upstream) {
+      reply.Array(5);
+      reply.Bulk("slave");
+      reply.Bulk(info.upstream->host);
+      reply.Integer(info.upstream->port);
+      reply.Bulk(LinkState(info));
+      return reply.Integer(offset);
+    }
+    reply.Array(3);
+    reply.Bulk("master");
+    reply.Integer(offset);
+    reply.Array(info.replicas.size());
+    for (const ReplicationInfo::Replica& r : info.replicas) {
+      reply.Array(3);
+      reply.Bulk(r.ip);
+      reply.Bulk(std::to_string(r.port));
+      reply.Bulk(std::to_string(r.received));
+    }
+  });
+}
+
+constexpr uint32_t kChange = kFlagAdmin | kFlagNoscript | kFlagStale | kFlagNoAsyncLoading;
+constexpr uint32_t kSync = kFlagAdmin | kFlagNoscript | kFlagNoAsyncLoading | kFlagNoMulti;
+
+constexpr CommandSpec kRows[] = {
+    OnSession("logsync", -2, kFlagAdmin | kFlagNoscript | kFlagLoading | kFlagStale | kFlagNoMulti, 0, Logsync),
+    OnSession("psync", -3, kSync, 0, Sync),
+    OnSession("replconf", -1, kFlagAdmin | kFlagNoscript | kFlagLoading | kFlagStale | kFlagAllowBusy, 0, Replconf),
+    OnSession("replicaof", 3, kChange, 0, ReplicaOf),
+    OnSession("role", 1, kFlagNoscript | kFlagLoading | kFlagStale | kFlagFast, kAclAdmin | kAclDangerous, Role),
+    OnSession("slaveof", 3, kChange, 0, ReplicaOf),
+    OnSession("sync", 1, kSync, 0, Sync),
+};
+
+}  // namespace
+
+std::span<const CommandSpec> ReplicationCommands() { return kRows; }
+
+}  // namespace skein::node

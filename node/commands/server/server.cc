@@ -1,0 +1,120 @@
+#include "node/commands/server/server.h"
+
+#include <sys/time.h>
+
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "node/commands/families.h"
+#include "node/commands/parse.h"
+#include "node/commands/rows.h"
+#include "node/commands/server/server_figures.h"
+#include "node/config/check.h"
+#include "node/config/config.h"
+#include "node/loop.h"
+#include "node/node.h"
+#include "node/version.h"
+
+namespace skein::node {
+namespace {
+
+void Time(Call& call) {
+  timeval now;
+  gettimeofday(&now, nullptr);
+  call.reply->Array(2);
+  call.reply->BulkInteger(now.tv_sec);
+  call.reply->BulkInteger(now.tv_usec);
+}
+
+void Lolwut(Call& call) {
+  if (call.argv.size() >= 3 && IsWord(call.argv[1], "VERSION")) {
+    int64_t version;
+    if (!ParseInt64(call.argv[2], &version)) return call.reply->NotAnInteger();
+  }
+  // A skein over the water.
+  std::string art =
+      "                 v\n"
+      "              v     v\n"
+      "           v           v\n"
+      "        v                 v\n"
+      "     v                       v\n"
+      "                                v\n"
+      "~~~~ ~~ ~~~~~~ ~ ~~~~~ ~~~ ~~~~~~~~ ~~\n\n"
+      "Skein ver. ";
+  art.append(kSkeinVersion).append(", Redis ver. ").append(kRedisVersion).append("\n");
+  call.reply->Verbatim("txt", art);
+}
+
+void Monitor(Call& call) {
+  if (call.session->state().monitor) return;  // as in Redis, without a reply
+  call.loop->SetMonitor(*call.session, true);
+  call.reply->Ok();
+}
+
+// On success nothing is answered: the connection closes when the node has ended.
+void Shutdown(Call& call) {
+  bool save = false, nosave = false, now = false, force = false, abort = false;
+  for (const std::string_view word : call.argv.subspan(1)) {
+    if (IsWord(word, "SAVE")) {
+      save = true;
+    } else if (IsWord(word, "NOSAVE")) {
+      nosave = true;
+    } else if (IsWord(word, "NOW")) {
+      now = true;
+    } else if (IsWord(word, "FORCE")) {
+      force = true;
+    } else if (IsWord(word, "ABORT")) {
+      abort = true;
+    } else {
+      return call.reply->SyntaxError();
+    }
+  }
+  if ((abort && (save || nosave || now || force)) || (save && nosave)) return call.reply->SyntaxError();
+  // A stop that has begun has closed its clients: whoever can ask knows that there is none.
+  if (abort) return call.reply->Error("ERR No shutdown in progress.");
+  if (call.loop->busy() != nullptr && !nosave) return call.reply->Error(call.loop->busy());
+  static constexpr char kRefused[] = "ERR Errors trying to SHUTDOWN. Check logs.";
+  ShutdownRequest request;
+  request.save = save     ? ShutdownRequest::Save::kYes
+                 : nosave ? ShutdownRequest::Save::kNo
+                          : ShutdownRequest::Save::kIfConfigured;
+  request.now = now;
+  request.force = force;
+  const bool saves = save || (!nosave && !EffectiveSave(*call.config).empty());
+  if (!saves) {
+    if (!call.node->RequestShutdown(std::move(request)).ok()) call.reply->Error(kRefused);
+    return;
+  }
+  // Whether it stops is known once the data has been saved.
+  auto owed = std::make_shared<DeferredReply>(call.node->Defer(call));
+  const auto refuse = [owed] { owed->Complete([](ReplyWriter& reply) { reply.Error(kRefused); }); };
+  request.refused = refuse;
+  request.accepted = [owed] { owed->Complete([](ReplyWriter&) {}); };
+  if (!call.node->RequestShutdown(std::move(request)).ok()) refuse();
+}
+
+constexpr uint32_t kEarly = kFlagLoading | kFlagStale;
+constexpr uint32_t kAdmin = kFlagAdmin | kFlagNoscript | kEarly;
+
+}  // namespace
+
+std::span<const CommandSpec> ServerCommands() {
+  static const CommandSpec kRows[] = {
+      Container("acl", AclSubcommands()),
+      Container("config", ConfigSubcommands()),
+      OnSession("debug", -2, kAdmin, 0, RunDebug),
+      OnSession("info", -1, kEarly, kAclDangerous, RunInfo),
+      Container("latency", LatencySubcommands()),
+      OnSession("lolwut", -1, kFlagReadonly | kFlagFast, 0, Lolwut),
+      Container("memory", MemorySubcommands()),
+      OnSession("monitor", 1, kAdmin | kFlagNoMulti, 0, Monitor),
+      OnSession("shutdown", -1, kAdmin | kFlagNoMulti | kFlagAllowBusy, 0, Shutdown),
+      Container("slowlog", SlowlogSubcommands()),
+      OnSession("time", 1, kEarly | kFlagFast, 0, Time),
+  };
+  return kRows;
+}
+
+}  // namespace skein::node

@@ -1,0 +1,88 @@
+// CONFIG. The table of directives and its rules are node/config's; here are only the words of the command.
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "node/commands/help.h"
+#include "node/commands/rows.h"
+#include "node/commands/server/server.h"
+#include "node/config/change.h"
+#include "node/node.h"
+#include "node/session.h"
+
+namespace skein::node {
+namespace {
+
+void ConfigGetCommand(Call& call) {
+  const ConfigPtr config = call.node->config();
+  // Of a name that several patterns match, one answer.
+  std::map<std::string, std::string> found;
+  for (const std::string_view pattern : call.argv.subspan(2)) {
+    for (auto& [name, value] : ConfigGet(*config, std::string(pattern))) found.emplace(name, value);
+  }
+  call.reply->Map(found.size());
+  for (const auto& [name, value] : found) {
+    call.reply->Bulk(name);
+    call.reply->Bulk(value);
+  }
+}
+
+void ConfigSetCommand(Call& call) {
+  if (call.argv.size() % 2 != 0) return WrongArity(*call.spec, call.reply);
+  ConfigPairs pairs;
+  for (size_t i = 2; i < call.argv.size(); i += 2) pairs.emplace_back(call.argv[i], call.argv[i + 1]);
+  const ConfigPtr config = call.node->config();
+  const absl::StatusOr<Config> changed = ConfigSet(*config, pairs, call.session->state().addr);
+  if (changed.ok() && changed->appendonly != config->appendonly) {
+    auto owed = std::make_shared<DeferredReply>(call.node->Defer(call));
+    return call.node->SwitchLog(pairs, [owed](const absl::Status& status) {
+      owed->Complete(
+          [status](ReplyWriter& reply) { status.ok() ? reply.Ok() : reply.Error(std::string(status.message())); });
+    });
+  }
+  const absl::Status status = call.node->SetConfig(pairs);
+  if (!status.ok()) return call.reply->Error(std::string(status.message()));
+  call.reply->Ok();
+}
+
+void ConfigRewriteCommand(Call& call) {
+  const absl::Status status = ConfigRewrite(*call.node->config());
+  if (!status.ok()) return call.reply->Error(std::string(status.message()));
+  call.reply->Ok();
+}
+
+void ConfigResetstat(Call& call) {
+  call.node->ResetStats();
+  call.reply->Ok();
+}
+
+void ConfigHelp(Call& call) {
+  static constexpr std::string_view kLines[] = {
+      "GET <pattern>",
+      "    Return parameters matching the glob-like <pattern> and their values.",
+      "SET <directive> <value>",
+      "    Set the configuration <directive> to <value>.",
+      "RESETSTAT",
+      "    Reset statistics reported by the INFO command.",
+      "REWRITE",
+      "    Rewrite the configuration file.",
+  };
+  ReplyHelp(call, "CONFIG", kLines);
+}
+
+constexpr uint32_t kConfigFlags = kFlagAdmin | kFlagNoscript | kFlagLoading | kFlagStale;
+constexpr CommandSpec kConfigRows[] = {
+    OnSession("get", -3, kConfigFlags, 0, ConfigGetCommand),
+    OnSession("help", 2, kFlagLoading | kFlagStale, 0, ConfigHelp),
+    OnSession("resetstat", 2, kConfigFlags, 0, ConfigResetstat),
+    OnSession("rewrite", 2, kConfigFlags, 0, ConfigRewriteCommand),
+    WithSecrets(Secrets::kConfigValues, OnSession("set", -4, kConfigFlags, 0, ConfigSetCommand)),
+};
+constexpr auto kConfigSubcommands = SubcommandsOf("config", kConfigRows);
+
+}  // namespace
+
+std::span<const CommandSpec> ConfigSubcommands() { return kConfigSubcommands; }
+
+}  // namespace skein::node

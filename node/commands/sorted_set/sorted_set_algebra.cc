@@ -1,0 +1,250 @@
+// Unions, intersections and differences of sorted sets, and of sets, whose members count as if they had the score 1.
+#include <algorithm>
+#include <cmath>
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/container/flat_hash_map.h"
+#include "node/commands/parse.h"
+#include "node/commands/sorted_set/sorted_set.h"
+#include "node/commands/sorted_set/sorted_set_lookup.h"
+#include "storage/keyspace/set.h"
+
+namespace skein::node {
+namespace {
+
+using storage::Entry;
+using storage::Key;
+using storage::ScoredMember;
+using storage::SortedSet;
+
+// What stands at one of the keys: a sorted set, a set, or nothing.
+struct Source {
+  std::optional<SortedSet> sorted;
+  std::optional<storage::Set> plain;
+  double weight = 1;
+
+  uint64_t size() const { return sorted ? sorted->size() : plain ? plain->size() : 0; }
+  bool Find(std::string_view member, double* score) const {
+    *score = 1;
+    return sorted ? sorted->Find(member, score) : plain && plain->Contains(member);
+  }
+  template <typename F>
+  void ForEach(F&& fn) const {
+    if (sorted) sorted->ForEach(fn);
+    if (plain) plain->ForEach([&](std::string_view member) { fn(ScoredMember{member, 1}); });
+  }
+  // Of integers there is no text but what is shown.
+  bool lends_members() const { return !plain || !plain->of_integers(); }
+  double Weigh(double score) const {
+    score *= weight;
+    return std::isnan(score) ? 0 : score;
+  }
+};
+using Sources = std::vector<Source>;
+
+enum class Operation : uint8_t { kUnite, kIntersect, kSubtract };
+enum class Aggregate : uint8_t { kSum, kMin, kMax };
+
+double Combine(double a, double b, Aggregate aggregate) {
+  if (aggregate == Aggregate::kMin) return b < a ? b : a;
+  if (aggregate == Aggregate::kMax) return b > a ? b : a;
+  // Both infinities make nothing.
+  return std::isnan(a + b) ? 0 : a + b;
+}
+
+// A command with its words read. The order of what is added decides how sums are rounded: Redis begins with the
+// smallest.
+class Combination {
+ public:
+  // `counted`: where the number of keys stands. `stores`, `counts`: the reply is no list of members. False: the error
+  // has been written.
+  bool Read(Call& call, Operation operation, size_t counted, bool stores, bool counts) {
+    int64_t keys;
+    if (!ParseInt64(call.argv[counted], &keys)) {
+      call.reply->NotAnInteger();
+      return false;
+    }
+    if (keys < 1) {
+      call.reply->Error(std::string("ERR at least 1 input key is needed for '").append(call.spec->name) + "' command");
+      return false;
+    }
+    const Args rest = call.argv.subspan(counted + 1);
+    if (static_cast<uint64_t>(keys) > rest.size()) {
+      call.reply->SyntaxError();
+      return false;
+    }
+    const auto count = static_cast<size_t>(keys);
+    if (!FindSources(call, rest.first(count))) return false;
+    const bool weighs = operation != Operation::kSubtract && !counts;
+    const Args words = rest.subspan(count);
+    for (size_t i = 0; i < words.size(); ++i) {
+      const std::string_view word = words[i];
+      const size_t left = words.size() - i - 1;
+      if (weighs && left >= count && IsWord(word, "weights")) {
+        for (Source& source : sources_) {
+          if (ParseDouble(words[++i], &source.weight)) continue;
+          call.reply->Error("ERR weight value is not a float");
+          return false;
+        }
+      } else if (weighs && left >= 1 && IsWord(word, "aggregate") && ReadAggregate(words[i + 1])) {
+        ++i;
+      } else if (!stores && !counts && IsWord(word, "withscores")) {
+        with_scores_ = true;
+      } else if (counts && left >= 1 && IsWord(word, "limit")) {
+        int64_t limit;
+        if (!ParseInt64(words[++i], &limit) || limit < 0) {
+          call.reply->Error("ERR LIMIT can't be negative");
+          return false;
+        }
+        limit_ = static_cast<uint64_t>(limit);
+      } else {
+        call.reply->SyntaxError();
+        return false;
+      }
+    }
+    if (operation != Operation::kSubtract) {
+      std::stable_sort(sources_.begin(), sources_.end(),
+                       [](const Source& a, const Source& b) { return a.size() < b.size(); });
+    }
+    return true;
+  }
+
+  void Run(Operation operation) {
+    if (operation == Operation::kUnite) {
+      Unite();
+    } else if (operation == Operation::kIntersect) {
+      Intersect([this](const ScoredMember& member) { Add(sources_[0], member); });
+    } else {
+      Subtract();
+    }
+    std::sort(members_.begin(), members_.end(), [](const ScoredMember& a, const ScoredMember& b) {
+      return a.score != b.score ? a.score < b.score : a.member < b.member;
+    });
+  }
+  // How many members all have; no more than the limit, if there is one.
+  uint64_t CountCommon() const {
+    uint64_t count = 0;
+    Intersect([&count](const ScoredMember&) { ++count; });
+    return count;
+  }
+
+  const std::vector<ScoredMember>& members() const { return members_; }
+  bool with_scores() const { return with_scores_; }
+
+ private:
+  bool FindSources(Call& call, Args keys) {
+    for (const std::string_view key : keys) {
+      const Entry* const entry = FindToRead(call, Key(key));
+      Source& source = sources_.emplace_back();
+      if (entry == nullptr) continue;
+      if (entry->type() == storage::ValueType::kSortedSet) {
+        source.sorted.emplace(*entry);
+      } else if (entry->type() == storage::ValueType::kSet) {
+        source.plain.emplace(*entry);
+      } else {
+        call.reply->WrongType();
+        return false;
+      }
+    }
+    return true;
+  }
+  bool ReadAggregate(std::string_view word) {
+    if (IsWord(word, "sum")) {
+      aggregate_ = Aggregate::kSum;
+    } else if (IsWord(word, "min")) {
+      aggregate_ = Aggregate::kMin;
+    } else if (IsWord(word, "max")) {
+      aggregate_ = Aggregate::kMax;
+    } else {
+      return false;
+    }
+    return true;
+  }
+
+  // A member that `from` has just shown, with the score of the result.
+  void Add(const Source& from, ScoredMember member) {
+    if (!from.lends_members()) member.member = texts_.emplace_back(member.member);
+    members_.push_back(member);
+  }
+  void Unite() {
+    absl::flat_hash_map<std::string_view, size_t> places;
+    for (const Source& source : sources_) {
+      source.ForEach([&](const ScoredMember& member) {
+        const double score = source.Weigh(member.score);
+        if (const auto at = places.find(member.member); at != places.end()) {
+          double& combined = members_[at->second].score;
+          combined = Combine(combined, score, aggregate_);
+          return;
+        }
+        Add(source, {member.member, score});
+        places.emplace(members_.back().member, members_.size() - 1);
+      });
+    }
+  }
+  template <typename F>
+  void Intersect(F&& fn) const {
+    uint64_t found = 0;
+    sources_[0].ForEach([&](const ScoredMember& member) {
+      if (limit_ != 0 && found == limit_) return;
+      double score = sources_[0].Weigh(member.score);
+      for (size_t i = 1; i < sources_.size(); ++i) {
+        double other;
+        if (!sources_[i].Find(member.member, &other)) return;
+        score = Combine(score, sources_[i].weight * other, aggregate_);
+      }
+      ++found;
+      fn({member.member, score});
+    });
+  }
+  void Subtract() {
+    sources_[0].ForEach([&](const ScoredMember& member) {
+      double score;
+      const auto has = [&](const Source& source) { return source.Find(member.member, &score); };
+      if (std::none_of(sources_.begin() + 1, sources_.end(), has)) Add(sources_[0], member);
+    });
+  }
+
+  Sources sources_;
+  Aggregate aggregate_ = Aggregate::kSum;
+  bool with_scores_ = false;
+  uint64_t limit_ = 0;
+  std::vector<ScoredMember> members_;
+  std::deque<std::string> texts_;
+};
+
+void Reply(Call& call, Operation operation) {
+  Combination combination;
+  if (!combination.Read(call, operation, /*counted=*/1, /*stores=*/false, /*counts=*/false)) return;
+  combination.Run(operation);
+  MembersHead(call, combination.members().size(), combination.with_scores());
+  for (const ScoredMember& member : combination.members()) ReplyMember(call, member, combination.with_scores());
+}
+
+void Store(Call& call, Operation operation, std::string_view event) {
+  Combination combination;
+  if (!combination.Read(call, operation, /*counted=*/2, /*stores=*/true, /*counts=*/false) || !MayLogNew(call)) return;
+  combination.Run(operation);
+  StoreSortedSet(call, call.key(1), combination.members(), event);
+}
+
+}  // namespace
+
+void RunZunion(Call& call) { Reply(call, Operation::kUnite); }
+void RunZinter(Call& call) { Reply(call, Operation::kIntersect); }
+void RunZdiff(Call& call) { Reply(call, Operation::kSubtract); }
+void RunZunionstore(Call& call) { Store(call, Operation::kUnite, "zunionstore"); }
+void RunZinterstore(Call& call) { Store(call, Operation::kIntersect, "zinterstore"); }
+void RunZdiffstore(Call& call) { Store(call, Operation::kSubtract, "zdiffstore"); }
+
+void RunZintercard(Call& call) {
+  Combination combination;
+  if (!combination.Read(call, Operation::kIntersect, /*counted=*/1, /*stores=*/false, /*counts=*/true)) return;
+  call.reply->Integer(static_cast<int64_t>(combination.CountCommon()));
+}
+
+}  // namespace skein::node
