@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "node/call.h"
+#include "node/api/call.h"
 #include "node/commands/lookup.h"
 #include "node/commands/parse.h"
 

@@ -6,7 +6,7 @@
 #include <span>
 #include <string>
 
-#include "node/command.h"
+#include "node/api/command.h"
 
 namespace skein::node {
 

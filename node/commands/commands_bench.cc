@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "benchmark/benchmark.h"
-#include "node/command.h"
+#include "node/api/command.h"
 #include "node/commands/harness.h"
 
 namespace skein::node {

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "glog/logging.h"
-#include "node/command.h"
+#include "node/api/command.h"
 #include "node/commands/confine.h"
 #include "node/commands/harness.h"
 #include "storage/rdb/crc64.h"

@@ -6,8 +6,8 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "node/call.h"
-#include "node/command.h"
+#include "node/api/call.h"
+#include "node/api/command.h"
 
 namespace skein::node {
 

@@ -6,7 +6,7 @@
 #include <unordered_set>
 #include <vector>
 
-#include "node/reply.h"
+#include "node/resp/reply.h"
 #include "node/util/random.h"
 
 namespace skein::node {

@@ -6,9 +6,9 @@
 #include <string>
 #include <string_view>
 
-#include "node/buffer.h"
-#include "node/call.h"
+#include "node/api/call.h"
 #include "node/commands/parse.h"
+#include "node/util/buffer.h"
 #include "node/util/glob.h"
 
 namespace skein::node {

@@ -5,7 +5,7 @@
 #include <span>
 #include <vector>
 
-#include "node/command.h"
+#include "node/api/command.h"
 
 namespace skein::node {
 

@@ -4,7 +4,7 @@
 #include <optional>
 
 #include "glog/logging.h"
-#include "node/command.h"
+#include "node/api/command.h"
 #include "node/commands/confine.h"
 #include "storage/shard/shard_testing.h"
 

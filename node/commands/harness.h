@@ -9,8 +9,8 @@
 #include <string_view>
 #include <vector>
 
+#include "node/api/node.h"
 #include "node/config/config.h"
-#include "node/node.h"
 #include "storage/shard/shard.h"
 
 namespace skein::storage {

@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "node/call.h"
+#include "node/api/call.h"
 
 namespace skein::node {
 

@@ -5,9 +5,9 @@
 #include <optional>
 #include <string>
 
-#include "node/buffer.h"
-#include "node/command.h"
-#include "node/reply.h"
+#include "node/api/command.h"
+#include "node/resp/reply.h"
+#include "node/util/buffer.h"
 #include "node/util/words.h"
 #include "storage/base/wall_clock.h"
 

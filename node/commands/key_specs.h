@@ -3,7 +3,7 @@
 #ifndef SKEIN_NODE_COMMANDS_KEY_SPECS_H_
 #define SKEIN_NODE_COMMANDS_KEY_SPECS_H_
 
-#include "node/command.h"
+#include "node/api/command.h"
 
 namespace skein::node {
 

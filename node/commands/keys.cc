@@ -5,8 +5,8 @@
 #include <string_view>
 #include <system_error>
 
-#include "node/command.h"
-#include "node/migration/migrate_words.h"
+#include "node/api/command.h"
+#include "node/api/migrate_words.h"
 #include "node/util/words.h"
 
 namespace skein::node {

@@ -6,9 +6,9 @@
 #include <string>
 #include <string_view>
 
-#include "node/call.h"
-#include "node/command.h"
-#include "node/loop.h"
+#include "node/api/call.h"
+#include "node/api/command.h"
+#include "node/api/loop.h"
 #include "storage/keyspace/entry.h"
 #include "storage/shard/shard.h"
 

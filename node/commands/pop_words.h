@@ -7,7 +7,7 @@
 #include <optional>
 #include <string_view>
 
-#include "node/call.h"
+#include "node/api/call.h"
 #include "node/commands/parse.h"
 
 namespace skein::node {

@@ -9,7 +9,7 @@
 #include <span>
 #include <string_view>
 
-#include "node/command.h"
+#include "node/api/command.h"
 
 namespace skein::node {
 

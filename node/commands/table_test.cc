@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "gtest/gtest.h"
-#include "node/command.h"
+#include "node/api/command.h"
 #include "node/commands/harness.h"
 #include "node/util/words.h"
 

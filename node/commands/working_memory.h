@@ -5,8 +5,8 @@
 #include <cstddef>
 #include <string>
 
-#include "node/call.h"
-#include "node/node.h"
+#include "node/api/call.h"
+#include "node/api/node.h"
 
 namespace skein::node {
 

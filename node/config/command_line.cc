@@ -8,7 +8,7 @@
 
 #include "node/config/directives.h"
 #include "node/config/text.h"
-#include "node/version.h"
+#include "node/util/version.h"
 
 namespace skein::node {
 namespace {

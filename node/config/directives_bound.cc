@@ -5,8 +5,8 @@
 
 #include "node/config/check.h"
 #include "node/config/directives.h"
+#include "node/config/keyspace_events.h"
 #include "node/config/text.h"
-#include "node/pubsub/keyspace_events.h"
 
 namespace skein::node {
 namespace {

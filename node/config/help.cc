@@ -2,7 +2,7 @@
 #include "node/config/directives.h"
 #include "node/config/load.h"
 #include "node/config/text.h"
-#include "node/version.h"
+#include "node/util/version.h"
 
 namespace skein::node {
 namespace {

@@ -10,7 +10,7 @@
 #include "node/commands/import_command.h"
 #include "node/config/check.h"
 #include "node/config/text.h"
-#include "node/version.h"
+#include "node/util/version.h"
 #include "storage/base/limits.h"
 
 namespace skein::node {

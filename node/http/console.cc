@@ -7,9 +7,9 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "bus/link/socket.h"
-#include "node/clock.h"
 #include "node/http/cluster_json.h"
 #include "node/http/console/files.h"
+#include "node/util/clock.h"
 #include "storage/base/wall_clock.h"
 
 namespace skein::node {

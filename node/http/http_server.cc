@@ -17,8 +17,8 @@
 #include "absl/strings/str_cat.h"
 #include "bus/link/socket.h"
 #include "bus/quiet_signals.h"
-#include "node/clock.h"
 #include "node/http/metrics.h"
+#include "node/util/clock.h"
 
 namespace skein::node {
 namespace {

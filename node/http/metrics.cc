@@ -8,7 +8,7 @@
 
 #include "node/http/metrics_families.h"
 #include "node/http/metrics_input.h"
-#include "node/time_histogram.h"
+#include "node/util/time_histogram.h"
 
 namespace skein::node {
 namespace {

@@ -11,7 +11,7 @@
 #include "node/config/check.h"
 #include "node/config/text.h"
 #include "node/log/log_output.h"
-#include "node/version.h"
+#include "node/util/version.h"
 
 namespace skein::node {
 namespace {

@@ -8,7 +8,7 @@
 
 #include "absl/strings/escaping.h"
 #include "glog/logging.h"
-#include "node/clock.h"
+#include "node/util/clock.h"
 
 namespace skein::node {
 namespace {

@@ -5,10 +5,10 @@
 #include <vector>
 
 #include "bus/engine/slots.h"
-#include "node/clock.h"
 #include "node/migration/function_copy.h"
 #include "node/migration/step.h"
-#include "node/node_impl.h"
+#include "node/server/node_impl.h"
+#include "node/util/clock.h"
 #include "storage/base/kill_point.h"
 #include "storage/shard/slot_export.h"
 

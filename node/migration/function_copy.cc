@@ -3,9 +3,9 @@
 #include <vector>
 
 #include "node/migration/step.h"
-#include "node/node_impl.h"
 #include "node/scripting/function_cache.h"
 #include "node/scripting/scripts.h"
+#include "node/server/node_impl.h"
 #include "storage/rdb/decoder.h"
 #include "storage/rdb/encoder.h"
 #include "storage/shard/effect_rows.h"

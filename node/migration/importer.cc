@@ -8,7 +8,7 @@
 #include "bus/engine/slots.h"
 #include "node/migration/function_copy.h"
 #include "node/migration/step.h"
-#include "node/node_impl.h"
+#include "node/server/node_impl.h"
 #include "storage/base/kill_point.h"
 
 namespace skein::node {

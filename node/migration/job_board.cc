@@ -6,7 +6,7 @@
 
 #include "bus/engine/slots.h"
 #include "glog/logging.h"
-#include "node/clock.h"
+#include "node/util/clock.h"
 
 namespace skein::node {
 namespace {

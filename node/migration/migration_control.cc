@@ -14,8 +14,8 @@
 #include "node/migration/importer.h"
 #include "node/migration/job_checks.h"
 #include "node/migration/step.h"
-#include "node/node_impl.h"
 #include "node/replication/flow_sender.h"
+#include "node/server/node_impl.h"
 #include "node/util/random_id.h"
 #include "storage/base/kill_point.h"
 

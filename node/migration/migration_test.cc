@@ -8,7 +8,7 @@
 #include "gtest/gtest.h"
 #include "node/migration/pace.h"
 #include "node/migration/slot_migrations.h"
-#include "node/node_testing.h"
+#include "node/tests/node_testing.h"
 #include "node/util/random.h"
 
 namespace skein::node {

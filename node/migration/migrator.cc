@@ -7,10 +7,10 @@
 #include <utility>
 #include <vector>
 
-#include "node/loop_impl.h"
+#include "node/api/migrate_words.h"
 #include "node/migration/courier.h"
-#include "node/migration/migrate_words.h"
-#include "node/node_impl.h"
+#include "node/server/loop_impl.h"
+#include "node/server/node_impl.h"
 #include "node/util/numbers.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/shard/snapshot_chunk.h"

@@ -9,8 +9,8 @@
 #include <memory>
 #include <string_view>
 
-#include "node/call.h"
-#include "node/shard_work.h"
+#include "node/api/call.h"
+#include "node/shards/shard_work.h"
 
 namespace skein::node {
 

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "bus/topology.h"
-#include "node/replication/ack_board.h"
+#include "node/shards/ack_board.h"
 #include "storage/base/types.h"
 
 namespace skein::node {

@@ -7,10 +7,10 @@
 #include <utility>
 
 #include "node/migration/step.h"
-#include "node/node_impl.h"
 #include "node/replication/flow_proof.h"
 #include "node/replication/logsync.h"
 #include "node/replication/replica_control.h"
+#include "node/server/node_impl.h"
 #include "storage/log/record.h"
 
 namespace skein::node {

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "glog/logging.h"
-#include "node/loop_impl.h"
+#include "node/server/loop_impl.h"
 
 namespace skein::node {
 namespace {

@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "bus/resolver.h"
-#include "node/clock.h"
+#include "node/util/clock.h"
 #include "node/util/numbers.h"
 
 namespace skein::node {

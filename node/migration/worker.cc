@@ -8,12 +8,12 @@
 
 #include "bus/engine/slots.h"
 #include "fmt/format.h"
-#include "node/clock.h"
 #include "node/migration/replica_check.h"
 #include "node/migration/step.h"
-#include "node/node_impl.h"
 #include "node/replication/loop_replication.h"
 #include "node/replication/replica_control.h"
+#include "node/server/node_impl.h"
+#include "node/util/clock.h"
 #include "storage/base/kill_point.h"
 
 namespace skein::node {

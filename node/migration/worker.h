@@ -15,7 +15,7 @@
 #include "node/migration/job_board.h"
 #include "node/migration/pace.h"
 #include "node/migration/target_link.h"
-#include "node/shard_host.h"
+#include "node/shards/shard_host.h"
 
 namespace skein::node {
 

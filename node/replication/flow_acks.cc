@@ -4,9 +4,9 @@
 #include <algorithm>
 #include <cstring>
 
-#include "node/loop_impl.h"
-#include "node/node_impl.h"
 #include "node/replication/flow_sender.h"
+#include "node/server/loop_impl.h"
+#include "node/server/node_impl.h"
 
 namespace skein::node {
 namespace {

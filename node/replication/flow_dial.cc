@@ -12,10 +12,10 @@
 #include <utility>
 #include <vector>
 
-#include "node/loop_impl.h"
-#include "node/node_impl.h"
 #include "node/replication/flow_frame.h"
 #include "node/replication/loop_replication.h"
+#include "node/server/loop_impl.h"
+#include "node/server/node_impl.h"
 
 namespace skein::node {
 namespace {

@@ -11,11 +11,11 @@
 #include <vector>
 
 #include "bus/resolver.h"
-#include "node/buffer.h"
 #include "node/replication/flow_channel.h"
 #include "node/replication/flow_proof.h"
 #include "node/replication/logsync.h"
 #include "node/replication/replication.h"
+#include "node/util/buffer.h"
 
 namespace skein::node {
 

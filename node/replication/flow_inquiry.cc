@@ -3,9 +3,9 @@
 #include <utility>
 
 #include "glog/logging.h"
-#include "node/loop_impl.h"
-#include "node/node_impl.h"
 #include "node/replication/replica_control.h"
+#include "node/server/loop_impl.h"
+#include "node/server/node_impl.h"
 
 namespace skein::node {
 namespace {

@@ -2,10 +2,10 @@
 #include <string>
 
 #include "glog/logging.h"
-#include "node/loop_impl.h"
-#include "node/node_impl.h"
 #include "node/replication/flow_receiver.h"
 #include "node/replication/loop_replication.h"
+#include "node/server/loop_impl.h"
+#include "node/server/node_impl.h"
 #include "storage/base/kill_point.h"
 #include "storage/follow/flows.h"
 

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "bus/trust/trust.h"
-#include "node/call.h"
+#include "node/api/call.h"
 #include "node/replication/logsync.h"
 
 namespace skein::node {

@@ -12,13 +12,13 @@
 #include <string_view>
 
 #include "absl/status/status.h"
-#include "node/buffer.h"
 #include "node/replication/data_origin.h"
 #include "node/replication/flow_channel.h"
 #include "node/replication/flow_dial.h"
 #include "node/replication/flow_frame.h"
 #include "node/replication/logsync.h"
 #include "node/replication/replication.h"
+#include "node/util/buffer.h"
 #include "storage/base/types.h"
 #include "storage/follow/lost_records.h"
 #include "storage/follow/shard_reload.h"

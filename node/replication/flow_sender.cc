@@ -8,10 +8,10 @@
 #include <utility>
 
 #include "glog/logging.h"
-#include "node/loop_impl.h"
-#include "node/node_impl.h"
 #include "node/replication/loop_replication.h"
 #include "node/replication/replica_control.h"
+#include "node/server/loop_impl.h"
+#include "node/server/node_impl.h"
 #include "storage/base/kill_point.h"
 #include "storage/log/history.h"
 

@@ -12,13 +12,13 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "node/admission.h"
-#include "node/replication/ack_board.h"
+#include "node/net/admission.h"
 #include "node/replication/flow_channel.h"
 #include "node/replication/flow_feed.h"
 #include "node/replication/flow_frame.h"
 #include "node/replication/logsync.h"
 #include "node/replication/replication.h"
+#include "node/shards/ack_board.h"
 #include "storage/base/types.h"
 #include "storage/log/backlog.h"
 

@@ -3,10 +3,10 @@
 #include <string>
 #include <utility>
 
-#include "node/loop_impl.h"
-#include "node/node_impl.h"
 #include "node/replication/flow_receiver.h"
 #include "node/replication/replica_control.h"
+#include "node/server/loop_impl.h"
+#include "node/server/node_impl.h"
 
 namespace skein::node {
 

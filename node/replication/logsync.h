@@ -11,7 +11,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "node/call.h"
+#include "node/api/call.h"
 #include "storage/base/types.h"
 #include "storage/log/effect.h"
 #include "storage/log/record.h"

@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "glog/logging.h"
-#include "node/loop_impl.h"
-#include "node/node_impl.h"
 #include "node/replication/replica_control.h"
+#include "node/server/loop_impl.h"
+#include "node/server/node_impl.h"
 #include "storage/follow/flows.h"
 #include "storage/log/backlog.h"
 

@@ -5,8 +5,8 @@
 
 #include "bus/command.h"
 #include "glog/logging.h"
-#include "node/node_impl.h"
 #include "node/replication/replica_control.h"
+#include "node/server/node_impl.h"
 
 namespace skein::node {
 namespace {

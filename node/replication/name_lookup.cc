@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "node/loop_impl.h"
-#include "node/node_impl.h"
 #include "node/replication/flow_dial.h"
 #include "node/replication/loop_replication.h"
+#include "node/server/loop_impl.h"
+#include "node/server/node_impl.h"
 
 namespace skein::node {
 

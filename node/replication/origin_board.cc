@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "node/clock.h"
+#include "node/util/clock.h"
 #include "storage/base/wall_clock.h"
 
 namespace skein::node {

@@ -10,7 +10,7 @@
 #include "absl/strings/str_split.h"
 #include "bus/quiet_signals.h"
 #include "glog/logging.h"
-#include "node/clock.h"
+#include "node/util/clock.h"
 #include "storage/folder/layout.h"
 
 namespace skein::node {

@@ -12,8 +12,7 @@
 #include <vector>
 
 #include "bus/topology.h"
-#include "node/node.h"
-#include "node/replication/ack_board.h"
+#include "node/api/node.h"
 #include "node/replication/catch_up.h"
 #include "node/replication/file_keeper.h"
 #include "node/replication/flow_receiver.h"
@@ -22,8 +21,9 @@
 #include "node/replication/origin_board.h"
 #include "node/replication/origin_file.h"
 #include "node/replication/replication.h"
-#include "node/replication/role_guard.h"
 #include "node/replication/shape_change.h"
+#include "node/shards/ack_board.h"
+#include "node/shards/role_guard.h"
 #include "node/sync/sync_clients.h"
 
 namespace skein::node {

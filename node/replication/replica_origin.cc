@@ -4,8 +4,8 @@
 #include <vector>
 
 #include "glog/logging.h"
-#include "node/node_impl.h"
 #include "node/replication/replica_control.h"
+#include "node/server/node_impl.h"
 
 namespace skein::node {
 

@@ -5,10 +5,10 @@
 
 #include "fmt/format.h"
 #include "glog/logging.h"
-#include "node/loop_impl.h"
-#include "node/node_impl.h"
 #include "node/replication/loop_replication.h"
 #include "node/replication/replica_control.h"
+#include "node/server/loop_impl.h"
+#include "node/server/node_impl.h"
 
 namespace skein::node {
 

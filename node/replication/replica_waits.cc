@@ -2,9 +2,9 @@
 #include <algorithm>
 #include <string>
 
-#include "node/node_impl.h"
-#include "node/replication/replica_commit.h"
 #include "node/replication/replica_control.h"
+#include "node/server/node_impl.h"
+#include "node/shards/replica_commit.h"
 
 namespace skein::node {
 

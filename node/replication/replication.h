@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "node/call.h"
+#include "node/api/call.h"
 
 namespace skein::node {
 

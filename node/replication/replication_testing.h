@@ -14,9 +14,9 @@
 
 #include "bus/state_file.h"
 #include "glog/logging.h"
-#include "node/node_testing.h"
 #include "node/replication/replica_control.h"
 #include "node/replication/replication.h"
+#include "node/tests/node_testing.h"
 #include "node/util/random_id.h"
 #include "proto/bus.pb.h"
 #include "proto/node_state.pb.h"

@@ -7,9 +7,9 @@
 
 #include "glog/logging.h"
 #include "node/config/start.h"
-#include "node/loop_impl.h"
-#include "node/node_impl.h"
 #include "node/replication/replica_control.h"
+#include "node/server/loop_impl.h"
+#include "node/server/node_impl.h"
 #include "storage/base/kill_point.h"
 
 namespace skein::node {

@@ -10,8 +10,8 @@
 #include "node/scripting/source.h"
 #include "node/scripting/state.h"
 #include "node/util/numbers.h"
+#include "node/util/version.h"
 #include "node/util/words.h"
-#include "node/version.h"
 
 namespace skein::node::lua {
 namespace {

@@ -6,10 +6,10 @@
 #include <string>
 #include <utility>
 
-#include "node/loop_impl.h"
-#include "node/node_impl.h"
 #include "node/scripting/debugger.h"
 #include "node/scripting/script_run.h"
+#include "node/server/loop_impl.h"
+#include "node/server/node_impl.h"
 #include "storage/folder/layout_writer.h"
 
 namespace skein::node {

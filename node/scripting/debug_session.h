@@ -9,7 +9,7 @@
 #include <memory>
 #include <thread>
 
-#include "node/call.h"
+#include "node/api/call.h"
 
 namespace skein::node {
 

@@ -6,11 +6,11 @@
 
 #include "fmt/format.h"
 #include "fmt/ranges.h"
-#include "node/clock.h"
 #include "node/scripting/replies.h"
 #include "node/scripting/sandbox.h"
 #include "node/scripting/source.h"
 #include "node/scripting/state.h"
+#include "node/util/clock.h"
 #include "node/util/numbers.h"
 #include "node/util/quoted.h"
 #include "node/util/words.h"

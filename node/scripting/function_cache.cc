@@ -5,8 +5,8 @@
 
 #include "absl/strings/escaping.h"
 #include "glog/logging.h"
-#include "node/clock.h"
 #include "node/scripting/source.h"
+#include "node/util/clock.h"
 #include "node/util/words.h"
 
 namespace skein::node {

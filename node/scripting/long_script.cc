@@ -10,11 +10,11 @@
 #include <vector>
 
 #include "glog/logging.h"
-#include "node/listener.h"
-#include "node/loop_impl.h"
-#include "node/node_impl.h"
+#include "node/net/listener.h"
 #include "node/replication/loop_replication.h"
 #include "node/scripting/script_run.h"
+#include "node/server/loop_impl.h"
+#include "node/server/node_impl.h"
 
 namespace skein::node {
 namespace {

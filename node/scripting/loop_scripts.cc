@@ -2,12 +2,12 @@
 
 #include <algorithm>
 
-#include "node/available_memory.h"
-#include "node/loop_impl.h"
-#include "node/node_impl.h"
 #include "node/scripting/debug_session.h"
 #include "node/scripting/script_run.h"
 #include "node/scripting/source.h"
+#include "node/server/loop_impl.h"
+#include "node/server/node_impl.h"
+#include "node/util/available_memory.h"
 #include "node/util/numbers.h"
 
 namespace skein::node {

@@ -5,7 +5,7 @@
 #include <memory>
 #include <unordered_map>
 
-#include "node/prepared.h"
+#include "node/dispatch/prepared.h"
 #include "node/scripting/function_cache.h"
 #include "node/scripting/script_cache.h"
 #include "node/scripting/scripts.h"

@@ -6,7 +6,7 @@
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "node/node_testing.h"
+#include "node/tests/node_testing.h"
 #include "storage/base/slot.h"
 
 namespace skein::node {

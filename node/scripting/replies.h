@@ -5,7 +5,7 @@
 
 #include <string_view>
 
-#include "node/reply.h"
+#include "node/resp/reply.h"
 #include "node/scripting/lua.h"
 
 namespace skein::node::lua {

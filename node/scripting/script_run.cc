@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <string>
 
-#include "node/loop_impl.h"
-#include "node/node_impl.h"
 #include "node/scripting/loop_scripts.h"
 #include "node/scripting/source.h"
+#include "node/server/loop_impl.h"
+#include "node/server/node_impl.h"
 
 namespace skein::node {
 namespace {

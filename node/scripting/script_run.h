@@ -8,10 +8,10 @@
 #include <vector>
 
 #include "bus/published.h"
-#include "node/command_infos.h"
 #include "node/scripting/long_script.h"
 #include "node/scripting/scripts.h"
 #include "node/scripting/vm.h"
+#include "node/stats/command_infos.h"
 
 namespace skein::node {
 

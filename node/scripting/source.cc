@@ -9,7 +9,7 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
-#include "node/resp.h"
+#include "node/resp/resp.h"
 #include "node/util/words.h"
 #include "storage/rdb/libraries.h"
 

@@ -7,10 +7,10 @@
 #include <string_view>
 #include <vector>
 
-#include "node/buffer.h"
 #include "node/scripting/heap.h"
 #include "node/scripting/lua.h"
 #include "node/scripting/vm.h"
+#include "node/util/buffer.h"
 
 namespace skein::node::lua {
 

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "node/reply.h"
+#include "node/resp/reply.h"
 
 namespace skein::node {
 

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "node/clock.h"
+#include "node/util/clock.h"
 #include "storage/log/log.h"
 
 namespace skein::node {

@@ -9,8 +9,8 @@
 
 #include "glog/logging.h"
 #include "node/config/start.h"
-#include "node/node_impl.h"
 #include "node/replication/loop_replication.h"
+#include "node/server/node_impl.h"
 #include "node/sync/change_text.h"
 
 namespace skein::node {

@@ -10,10 +10,10 @@
 #include <thread>
 
 #include "absl/status/statusor.h"
+#include "node/api/sync_wishes.h"
 #include "node/replication/flow_sender.h"
 #include "node/replication/replication.h"
 #include "node/sync/change_feed.h"
-#include "node/sync/sync_wishes.h"
 #include "storage/save/save_run.h"
 
 namespace skein::node {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <string>
 
-#include "node/node_impl.h"
+#include "node/server/node_impl.h"
 #include "node/sync/sync_client.h"
 #include "node/util/numbers.h"
 #include "storage/follow/flows.h"

@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "node/call.h"
+#include "node/api/call.h"
 #include "node/replication/replication.h"
 
 namespace skein::node {

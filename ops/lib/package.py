@@ -30,7 +30,7 @@ def parse(words: list[str]) -> argparse.Namespace:
     parser.add_argument("--binaries", type=pathlib.Path, metavar="DIR",
                         help="folder with skein-node and skein-aof; by default Bazel builds them")
     parser.add_argument("--package-version", metavar="VERSION",
-                        help="what the packages are called, if not as node/version.h says; such as 0.2.0~rc1")
+                        help="what the packages are called, if not as node/util/version.h says; such as 0.2.0~rc1")
     options = parser.parse_args(words)
     for kind in options.kinds:
         if kind not in KINDS:

@@ -71,7 +71,7 @@ def source_version() -> str:
     text = (bazel.ROOT / "node" / "version.h").read_text(encoding="utf-8")
     found = re.search(r'kSkeinVersion\[\] = "([^"]+)"', text)
     if found is None:
-        raise Refused("node/version.h does not define kSkeinVersion")
+        raise Refused("node/util/version.h does not define kSkeinVersion")
     return found[1]
 
 
@@ -116,7 +116,7 @@ def find_build(binaries: pathlib.Path | None, version: str | None) -> Build:
     programs = find_programs(binaries)
     said = output(str(programs["skein-node"]), "--version").split()
     if version is None and said[1:2] != [source_version()]:
-        raise Refused("%s says that it is '%s', and node/version.h that it is %s: build it anew, or say with "
+        raise Refused("%s says that it is '%s', and node/util/version.h that it is %s: build it anew, or say with "
                       "--package-version what the packages are called"
                       % (programs["skein-node"], " ".join(said[:2]), source_version()))
     return Build(programs, version or source_version(), said[-1], source_time())

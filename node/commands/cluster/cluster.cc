@@ -9,6 +9,9 @@
 #include <vector>
 
 #include "fmt/format.h"
+#include "node/api/loop.h"
+#include "node/api/node.h"
+#include "node/api/session.h"
 #include "node/commands/cluster/cluster_change.h"
 #include "node/commands/cluster/cluster_migration.h"
 #include "node/commands/cluster/cluster_view.h"
@@ -17,9 +20,6 @@
 #include "node/commands/parse.h"
 #include "node/commands/rows.h"
 #include "node/config/config.h"
-#include "node/loop.h"
-#include "node/node.h"
-#include "node/session.h"
 #include "storage/base/slot.h"
 
 namespace skein::node {

@@ -12,11 +12,11 @@
 #include "bus/bus.h"
 #include "bus/command.h"
 #include "fmt/format.h"
+#include "node/api/loop.h"
+#include "node/api/node.h"
 #include "node/commands/families.h"
 #include "node/commands/parse.h"
-#include "node/loop.h"
 #include "node/migration/slot_migrations.h"
-#include "node/node.h"
 #include "node/replication/replication.h"
 #include "storage/base/slot.h"
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "bus/topology.h"
-#include "node/call.h"
+#include "node/api/call.h"
 
 namespace skein::node {
 

@@ -8,11 +8,11 @@
 
 #include "bus/bus.h"
 #include "fmt/format.h"
+#include "node/api/node.h"
 #include "node/commands/cluster/cluster.h"
 #include "node/commands/cluster/cluster_view.h"
 #include "node/commands/parse.h"
 #include "node/migration/slot_migrations.h"
-#include "node/node.h"
 #include "node/replication/replication.h"
 
 namespace skein::node {

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "bus/diagnosis.h"
+#include "node/api/node.h"
 #include "node/commands/cluster/cluster.h"
-#include "node/node.h"
 #include "proto/bus.pb.h"
 #include "storage/base/wall_clock.h"
 

@@ -5,10 +5,10 @@
 #include <utility>
 #include <vector>
 
+#include "node/api/loop.h"
+#include "node/api/node.h"
 #include "node/commands/cluster/cluster.h"
 #include "node/commands/parse.h"
-#include "node/loop.h"
-#include "node/node.h"
 
 namespace skein::node {
 namespace {

@@ -8,11 +8,11 @@
 #include <vector>
 
 #include "fmt/format.h"
+#include "node/api/node.h"
 #include "node/commands/cluster/cluster_change.h"
 #include "node/commands/families.h"
 #include "node/commands/parse.h"
 #include "node/migration/slot_migrations.h"
-#include "node/node.h"
 
 namespace skein::node {
 namespace {

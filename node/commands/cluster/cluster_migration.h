@@ -2,7 +2,7 @@
 #ifndef SKEIN_NODE_COMMANDS_CLUSTER_CLUSTER_MIGRATION_H_
 #define SKEIN_NODE_COMMANDS_CLUSTER_CLUSTER_MIGRATION_H_
 
-#include "node/call.h"
+#include "node/api/call.h"
 
 namespace skein::node {
 

@@ -6,12 +6,12 @@
 #include <vector>
 
 #include "fmt/format.h"
+#include "node/api/loop.h"
+#include "node/api/node.h"
+#include "node/api/slot_stats.h"
 #include "node/commands/cluster/cluster.h"
 #include "node/commands/parse.h"
 #include "node/config/config.h"
-#include "node/loop.h"
-#include "node/node.h"
-#include "node/slot_stats.h"
 #include "storage/base/slot.h"
 #include "storage/keyspace/keyspace.h"
 

@@ -9,7 +9,7 @@
 
 #include "bus/bus.h"
 #include "bus/topology.h"
-#include "node/reply.h"
+#include "node/resp/reply.h"
 
 namespace skein::node {
 

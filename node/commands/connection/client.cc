@@ -7,15 +7,15 @@
 #include <vector>
 
 #include "fmt/format.h"
+#include "node/api/loop.h"
+#include "node/api/node.h"
+#include "node/api/session.h"
 #include "node/commands/connection/client_list.h"
 #include "node/commands/connection/connection.h"
 #include "node/commands/help.h"
 #include "node/commands/parse.h"
 #include "node/commands/rows.h"
 #include "node/config/config.h"
-#include "node/loop.h"
-#include "node/node.h"
-#include "node/session.h"
 
 namespace skein::node {
 namespace {

@@ -13,11 +13,11 @@
 #include <vector>
 
 #include "fmt/format.h"
+#include "node/api/loop.h"
+#include "node/api/node.h"
+#include "node/api/session.h"
 #include "node/commands/parse.h"
-#include "node/loop.h"
-#include "node/node.h"
 #include "node/replication/replication.h"
-#include "node/session.h"
 
 namespace skein::node {
 namespace {

@@ -9,15 +9,15 @@
 #include <string>
 #include <string_view>
 
+#include "node/api/loop.h"
+#include "node/api/node.h"
+#include "node/api/session.h"
 #include "node/commands/families.h"
 #include "node/commands/parse.h"
 #include "node/commands/rows.h"
 #include "node/config/config.h"
-#include "node/loop.h"
-#include "node/node.h"
 #include "node/replication/replication.h"
-#include "node/session.h"
-#include "node/version.h"
+#include "node/util/version.h"
 
 namespace skein::node {
 namespace {

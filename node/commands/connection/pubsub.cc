@@ -1,4 +1,4 @@
-// Publish and subscribe. Subscriptions belong to the session's loop (node/publisher.h); what looks at those of all
+// Publish and subscribe. Subscriptions belong to the session's loop (node/replies/publisher.h); what looks at those of all
 // loops is gathered.
 // Source: the Redis 7.2 documentation of each command; replies compared with redis-server 7.0.15.
 #include <algorithm>
@@ -9,13 +9,13 @@
 #include <string_view>
 #include <vector>
 
+#include "node/api/loop.h"
+#include "node/api/node.h"
 #include "node/commands/families.h"
 #include "node/commands/help.h"
 #include "node/commands/parse.h"
 #include "node/commands/rows.h"
 #include "node/config/config.h"
-#include "node/loop.h"
-#include "node/node.h"
 #include "node/pubsub/registry.h"
 #include "node/util/glob.h"
 #include "storage/base/slot.h"

@@ -1,8 +1,8 @@
-// The rows of the transaction commands. What they do is the loop's business: node/transaction.cc.
+// The rows of the transaction commands. What they do is the loop's business: node/dispatch/transaction.cc.
+#include "node/api/loop.h"
 #include "node/commands/families.h"
 #include "node/commands/key_specs.h"
 #include "node/commands/rows.h"
-#include "node/loop.h"
 
 namespace skein::node {
 namespace {

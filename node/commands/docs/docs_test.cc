@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "gtest/gtest.h"
-#include "node/command.h"
+#include "node/api/command.h"
 #include "node/commands/command_words.h"
 
 namespace skein::node {

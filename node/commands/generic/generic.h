@@ -7,7 +7,7 @@
 #include <span>
 #include <string_view>
 
-#include "node/call.h"
+#include "node/api/call.h"
 
 namespace skein::node {
 

@@ -7,11 +7,11 @@
 #include <random>
 #include <string>
 
-#include "node/buffer.h"
 #include "node/commands/generic/generic.h"
 #include "node/commands/lookup.h"
 #include "node/commands/parse.h"
 #include "node/config/config.h"
+#include "node/util/buffer.h"
 
 namespace skein::node {
 namespace {

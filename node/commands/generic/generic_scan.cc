@@ -14,12 +14,12 @@
 #include <optional>
 #include <string>
 
-#include "node/buffer.h"
+#include "node/api/node.h"
 #include "node/commands/generic/generic.h"
 #include "node/commands/lookup.h"
 #include "node/commands/parse.h"
 #include "node/config/config.h"
-#include "node/node.h"
+#include "node/util/buffer.h"
 #include "node/util/glob.h"
 #include "storage/base/slot.h"
 

@@ -1,8 +1,8 @@
 // WAIT and WAITAOF: until the client's own writes are where it wants them. Sources: their documentation for Redis 7.2.
+#include "node/api/loop.h"
 #include "node/commands/families.h"
 #include "node/commands/parse.h"
 #include "node/commands/rows.h"
-#include "node/loop.h"
 
 namespace skein::node {
 namespace {

@@ -3,12 +3,12 @@
 #include <limits>
 #include <vector>
 
-#include "node/buffer.h"
 #include "node/commands/draw.h"
 #include "node/commands/element_scan.h"
 #include "node/commands/hash/hash.h"
 #include "node/commands/hash/hash_lookup.h"
 #include "node/commands/parse.h"
+#include "node/util/buffer.h"
 
 namespace skein::node {
 namespace {

@@ -6,11 +6,11 @@
 #include <string>
 #include <vector>
 
+#include "node/api/loop.h"
 #include "node/commands/families.h"
 #include "node/commands/help.h"
 #include "node/commands/parse.h"
 #include "node/commands/rows.h"
-#include "node/loop.h"
 #include "node/scripting/script_cache.h"
 #include "node/scripting/scripts.h"
 

@@ -4,7 +4,7 @@
 
 #include <span>
 
-#include "node/command.h"
+#include "node/api/command.h"
 
 namespace skein::node {
 

@@ -3,7 +3,7 @@
 #ifndef SKEIN_NODE_COMMANDS_SERVER_COMMAND_H_
 #define SKEIN_NODE_COMMANDS_SERVER_COMMAND_H_
 
-#include "node/call.h"
+#include "node/api/call.h"
 
 namespace skein::node {
 

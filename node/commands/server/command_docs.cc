@@ -4,7 +4,7 @@
 #include <utility>
 #include <vector>
 
-#include "node/command.h"
+#include "node/api/command.h"
 #include "node/commands/command_words.h"
 #include "node/commands/docs/docs.h"
 #include "node/commands/server/command.h"

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "node/command.h"
+#include "node/api/command.h"
 #include "node/commands/command_words.h"
 #include "node/commands/docs/docs.h"
 #include "node/commands/help.h"

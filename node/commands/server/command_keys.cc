@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "node/command.h"
+#include "node/api/command.h"
 #include "node/commands/command_words.h"
 #include "node/commands/parse.h"
 #include "node/commands/server/command.h"

@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
-#include "node/call.h"
-#include "node/diagnostics.h"
-#include "node/time_histogram.h"
+#include "node/api/call.h"
+#include "node/api/diagnostics.h"
+#include "node/util/time_histogram.h"
 
 namespace skein::node {
 

@@ -6,8 +6,8 @@
 #include <string>
 #include <string_view>
 
+#include "node/api/latency_monitor.h"
 #include "node/config/config.h"
-#include "node/latency_monitor.h"
 
 namespace skein::node {
 

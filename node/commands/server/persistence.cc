@@ -4,10 +4,10 @@
 #include <string>
 #include <utility>
 
+#include "node/api/node.h"
 #include "node/commands/families.h"
 #include "node/commands/parse.h"
 #include "node/commands/rows.h"
-#include "node/node.h"
 #include "storage/data_set.h"
 #include "storage/save/saver.h"
 

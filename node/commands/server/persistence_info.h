@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <string>
 
-#include "node/node.h"
+#include "node/api/node.h"
 
 namespace skein::node {
 

@@ -2,11 +2,11 @@
 // Replies in Redis's words where it has the command.
 #include "node/replication/replication.h"
 
+#include "node/api/node.h"
 #include "node/commands/families.h"
 #include "node/commands/rows.h"
 #include "node/commands/server/replication_info.h"
 #include "node/commands/server/server_figures.h"
-#include "node/node.h"
 
 namespace skein::node {
 namespace {

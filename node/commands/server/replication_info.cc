@@ -6,9 +6,9 @@
 #include <iterator>
 
 #include "fmt/format.h"
+#include "node/api/node.h"
 #include "node/commands/server/info_value.h"
 #include "node/config/config.h"
-#include "node/node.h"
 
 namespace skein::node {
 namespace {

@@ -7,15 +7,15 @@
 #include <utility>
 #include <vector>
 
+#include "node/api/loop.h"
+#include "node/api/node.h"
 #include "node/commands/families.h"
 #include "node/commands/parse.h"
 #include "node/commands/rows.h"
 #include "node/commands/server/server_figures.h"
 #include "node/config/check.h"
 #include "node/config/config.h"
-#include "node/loop.h"
-#include "node/node.h"
-#include "node/version.h"
+#include "node/util/version.h"
 
 namespace skein::node {
 namespace {

@@ -7,7 +7,7 @@
 
 #include <span>
 
-#include "node/command.h"
+#include "node/api/command.h"
 
 namespace skein::node {
 

@@ -6,13 +6,13 @@
 #include <vector>
 
 #include "fmt/format.h"
+#include "node/api/session.h"
 #include "node/commands/command_words.h"
 #include "node/commands/help.h"
 #include "node/commands/parse.h"
 #include "node/commands/rows.h"
 #include "node/commands/server/server.h"
 #include "node/config/config.h"
-#include "node/session.h"
 
 namespace skein::node {
 namespace {

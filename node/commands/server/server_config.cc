@@ -4,12 +4,12 @@
 #include <string>
 #include <vector>
 
+#include "node/api/node.h"
+#include "node/api/session.h"
 #include "node/commands/help.h"
 #include "node/commands/rows.h"
 #include "node/commands/server/server.h"
 #include "node/config/change.h"
-#include "node/node.h"
-#include "node/session.h"
 
 namespace skein::node {
 namespace {

@@ -10,14 +10,14 @@
 #include <vector>
 
 #include "fmt/format.h"
+#include "node/api/loop.h"
+#include "node/api/node.h"
+#include "node/api/session.h"
 #include "node/commands/help.h"
 #include "node/commands/parse.h"
 #include "node/commands/server/server.h"
 #include "node/config/check.h"
 #include "node/config/config.h"
-#include "node/loop.h"
-#include "node/node.h"
-#include "node/session.h"
 #include "node/util/glob.h"
 #include "storage/keyspace/entry_ops.h"
 #include "storage/keyspace/keyspace.h"

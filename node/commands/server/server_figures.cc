@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <memory>
 
-#include "node/loop.h"
+#include "node/api/loop.h"
 #include "storage/log/backlog.h"
 #include "storage/log/log.h"
 #include "storage/shard/shard.h"

@@ -10,9 +10,9 @@
 #include <string>
 #include <vector>
 
-#include "node/diagnostics.h"
-#include "node/loop.h"
-#include "node/node.h"
+#include "node/api/diagnostics.h"
+#include "node/api/loop.h"
+#include "node/api/node.h"
 #include "node/pubsub/registry.h"
 #include "node/scripting/scripts.h"
 #include "storage/base/types.h"

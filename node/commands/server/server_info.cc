@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "fmt/format.h"
+#include "node/api/node.h"
 #include "node/commands/command_words.h"
 #include "node/commands/parse.h"
 #include "node/commands/server/allocator.h"
@@ -26,9 +27,8 @@
 #include "node/commands/server/server_figures.h"
 #include "node/config/check.h"
 #include "node/config/config.h"
-#include "node/node.h"
 #include "node/util/valid_utf8.h"
-#include "node/version.h"
+#include "node/util/version.h"
 
 namespace skein::node {
 namespace {

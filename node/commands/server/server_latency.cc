@@ -1,4 +1,4 @@
-// LATENCY. Each loop remembers what took long on it (node/latency_monitor.h); an answer joins them.
+// LATENCY. Each loop remembers what took long on it (node/api/latency_monitor.h); an answer joins them.
 // Source: the Redis 7.2 documentation; replies as redis-server gives them.
 #include <algorithm>
 #include <ctime>
@@ -8,14 +8,14 @@
 #include <utility>
 #include <vector>
 
+#include "node/api/loop.h"
+#include "node/api/node.h"
 #include "node/commands/help.h"
 #include "node/commands/rows.h"
 #include "node/commands/server/latency_figures.h"
 #include "node/commands/server/latency_report.h"
 #include "node/commands/server/server.h"
 #include "node/config/text.h"
-#include "node/loop.h"
-#include "node/node.h"
 
 namespace skein::node {
 namespace {

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "fmt/format.h"
+#include "node/api/node.h"
 #include "node/commands/help.h"
 #include "node/commands/key_specs.h"
 #include "node/commands/parse.h"
@@ -12,7 +13,6 @@
 #include "node/commands/server/server.h"
 #include "node/commands/server/server_figures.h"
 #include "node/config/config.h"
-#include "node/node.h"
 
 namespace skein::node {
 namespace {

@@ -4,13 +4,13 @@
 #include <string>
 #include <vector>
 
+#include "node/api/loop.h"
+#include "node/api/node.h"
 #include "node/commands/help.h"
 #include "node/commands/parse.h"
 #include "node/commands/rows.h"
 #include "node/commands/server/server.h"
 #include "node/config/config.h"
-#include "node/loop.h"
-#include "node/node.h"
 
 namespace skein::node {
 namespace {

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "node/node_testing.h"
+#include "node/tests/node_testing.h"
 
 namespace skein::node {
 namespace {

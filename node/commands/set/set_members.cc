@@ -1,10 +1,10 @@
 // The commands on members that the client names, and on all of them.
 #include <cstdint>
 
-#include "node/buffer.h"
 #include "node/commands/element_scan.h"
 #include "node/commands/set/set.h"
 #include "node/commands/set/set_lookup.h"
+#include "node/util/buffer.h"
 
 namespace skein::node {
 namespace {

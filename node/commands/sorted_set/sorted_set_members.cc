@@ -6,11 +6,11 @@
 
 #include "absl/container/flat_hash_map.h"
 #include "absl/container/inlined_vector.h"
-#include "node/buffer.h"
 #include "node/commands/element_scan.h"
 #include "node/commands/parse.h"
 #include "node/commands/sorted_set/sorted_set.h"
 #include "node/commands/sorted_set/sorted_set_lookup.h"
+#include "node/util/buffer.h"
 
 namespace skein::node {
 namespace {

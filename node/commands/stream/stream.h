@@ -6,7 +6,7 @@
 #include <optional>
 #include <string_view>
 
-#include "node/call.h"
+#include "node/api/call.h"
 #include "storage/keyspace/stream.h"
 
 namespace skein::node {

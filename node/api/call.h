@@ -1,0 +1,100 @@
+// One command being executed, as its implementation sees it.
+//
+// A command's `scope` (CommandSpec) says where it runs and which fields are set:
+//   kSession    on the loop of the client's session: `session` is set. May answer later (Defer, node/api/node.h).
+//   kShard      on the loop that hosts the shard of its keys (or the one its `route` names): `shard` is set and inside
+//   a
+//               Begin/End bracket; `session` is null: the client may live on another loop. `caller` holds what is
+//               needed of it.
+//   kAllShards  `run` once on every shard, each writing a partial of its own form into `reply`; then `merge` on the
+//               session's loop with the partials in shard order, writing the client's reply.
+#ifndef SKEIN_NODE_API_CALL_H_
+#define SKEIN_NODE_API_CALL_H_
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string_view>
+#include <vector>
+
+#include "node/resp/reply.h"
+#include "storage/base/types.h"
+#include "storage/shard/shard.h"
+
+namespace skein::node {
+
+class Loop;
+class Node;
+class Session;
+struct CommandSpec;
+struct Config;
+
+using Args = std::span<const std::string_view>;
+
+// What a command may need to know of its client, copied when the command is handed to another loop.
+struct Caller {
+  uint64_t client_id = 0;
+  uint32_t db = 0;
+  uint8_t resp = 2;
+  bool asking = false;        // ASKING came just before
+  bool readonly = false;      // READONLY was sent
+  bool no_touch : 1 = false;  // CLIENT NO-TOUCH on
+  bool tls : 1 = false;       // it came by TLS, and is told TLS ports
+  bool scripted : 1 = false;  // a script runs the command for it: there is no session, whatever the scope
+  bool no_evict : 1 = false;  // CLIENT NO-EVICT on
+  bool listens : 1 = false;   // a subscriber or monitor: the pubsub output limit applies
+  bool muted : 1 = false;     // the reply will not be sent
+};
+static_assert(sizeof(Caller) == 16, "it is copied for every command, in two registers");
+
+// What a command waits for that has found nothing: that one of its keys holds a value of this type.
+struct Awaited {
+  storage::ValueType type;
+  uint32_t first_key, keys;  // where they stand in argv, and how many
+  int64_t timeout_ms;        // 0: for as long as it takes
+  // Of streams, for each key: it waits for an entry with a higher id than this.
+  std::vector<storage::StreamId> after = {};
+};
+
+// One run of a command that may wait.
+struct Waiting {
+  // It has run before, and only these of its keys have been written to; empty: it looks at all.
+  Args written = {};
+  // What its first run left in Awaited::after.
+  std::span<const storage::StreamId> after = {};
+  // Set by the command: it has found nothing, and replies nothing.
+  std::optional<Awaited> awaited = {};
+};
+
+struct Call {
+  const CommandSpec* spec;
+  Args argv;  // argv[0] is the name as the client sent it; views that live until `run` returns
+  ReplyWriter* reply;
+  Caller caller;
+  storage::Shard* shard = nullptr;
+  Session* session = nullptr;
+  Loop* loop = nullptr;  // the loop this runs on
+  Node* node = nullptr;
+  const Config* config = nullptr;  // the loop's snapshot
+  // The first key, already hashed, when the command table finds one (kShard).
+  const storage::Key* first_key = nullptr;
+
+  // Null: it may not wait, as in a transaction, and replies at once (node/commands/await.h).
+  Waiting* waiting = nullptr;
+
+  // The argument as a key: the precomputed one where it is the first key.
+  storage::Key key(size_t i) const {
+    if (first_key != nullptr && argv[i].data() == first_key->bytes.data() &&
+        argv[i].size() == first_key->bytes.size()) {
+      return *first_key;
+    }
+    return storage::Key(argv[i]);
+  }
+  storage::Shard::Touch touch() const {
+    return caller.no_touch ? storage::Shard::Touch::kNo : storage::Shard::Touch::kYes;
+  }
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_API_CALL_H_

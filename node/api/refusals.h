@@ -1,0 +1,32 @@
+// Errors that commands are refused with in more than one place.
+#ifndef SKEIN_NODE_API_REFUSALS_H_
+#define SKEIN_NODE_API_REFUSALS_H_
+
+#include <string_view>
+
+#include "absl/status/status.h"
+
+namespace skein::node {
+
+inline constexpr char kLoading[] = "LOADING Redis is loading the dataset in memory";
+inline constexpr char kReshaping[] = "LOADING this replica takes over its primary's number of shards";
+inline constexpr char kOutOfMemory[] = "OOM command not allowed when used memory > 'maxmemory'.";
+inline constexpr char kFrozen[] = "TRYAGAIN writes are held back for a moment, a failover is under way";
+
+// (Debian's absl has a string_view of its own.)
+inline std::string_view TextOf(const absl::Status& status) {
+  return {status.message().data(), status.message().size()};
+}
+
+// For writes that have been executed, under write-commit replica.
+inline constexpr std::string_view kReplacedUnconfirmed =
+    "UNBLOCKED this node serves no slots any more, and no replica had confirmed the write: it may be lost";
+inline constexpr std::string_view kCutOffUnconfirmed =
+    "UNBLOCKED this node cannot reach the majority of the cluster, and no replica has confirmed the write: it may be "
+    "lost";
+inline constexpr std::string_view kTooFewConfirmed =
+    "UNBLOCKED the write was executed, but fewer than min-replicas-to-write replicas confirmed it: it may be lost";
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_API_REFUSALS_H_

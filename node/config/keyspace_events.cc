@@ -1,0 +1,74 @@
+#include "node/config/keyspace_events.h"
+
+#include <algorithm>
+#include <iterator>
+
+namespace skein::node {
+namespace {
+
+struct Letter {
+  char letter;
+  uint32_t bit;
+};
+constexpr Letter kClasses[] = {{'g', kGeneric}, {'$', kStrings}, {'l', kLists},   {'s', kSets},    {'h', kHashes},
+                               {'z', kSorted},  {'x', kExpired}, {'e', kEvicted}, {'t', kStreams}, {'d', kModules}};
+constexpr Letter kWhere[] = {{'K', kByKey}, {'E', kByEvent}};
+
+constexpr uint32_t kAll = [] {
+  uint32_t all = 0;
+  for (const Letter& l : kClasses) all |= l.bit;
+  return all;
+}();
+
+constexpr std::string_view kOfStrings[] = {"set", "setrange", "append", "incrby", "incrbyfloat"};
+constexpr std::string_view kOfLists[] = {"lpush",   "rpush", "lpop",  "rpop",     "lset",
+                                         "linsert", "lrem",  "ltrim", "sortstore"};
+constexpr std::string_view kOfSets[] = {"sadd", "srem", "spop", "sinterstore", "sunionstore", "sdiffstore"};
+
+template <size_t N>
+bool IsOneOf(std::string_view event, const std::string_view (&events)[N]) {
+  return std::find(std::begin(events), std::end(events), event) != std::end(events);
+}
+
+}  // namespace
+
+std::optional<uint32_t> ParseKeyspaceEvents(std::string_view letters) {
+  uint32_t events = 0;
+  for (const char c : letters) {
+    uint32_t bit = c == 'A' ? kAll : 0;
+    for (const Letter& l : kClasses) bit |= l.letter == c ? l.bit : 0;
+    for (const Letter& l : kWhere) bit |= l.letter == c ? l.bit : 0;
+    if (bit == 0) return std::nullopt;
+    events |= bit;
+  }
+  return events;
+}
+
+std::string FormatKeyspaceEvents(uint32_t events) {
+  std::string letters;
+  if ((events & kAll) == kAll) {
+    letters += 'A';
+  } else {
+    for (const Letter& l : kClasses) {
+      if ((events & l.bit) != 0) letters += l.letter;
+    }
+  }
+  for (const Letter& l : kWhere) {
+    if ((events & l.bit) != 0) letters += l.letter;
+  }
+  return letters;
+}
+
+uint32_t ClassOfEvent(std::string_view event) {
+  if (IsOneOf(event, kOfStrings)) return kStrings;
+  if (event.starts_with('h')) return kHashes;  // hset, hdel, hexpired, …
+  if (event.starts_with('z')) return kSorted;  // zadd, zincr, zrem, …
+  if (event.starts_with('x')) return kStreams;
+  if (IsOneOf(event, kOfSets)) return kSets;
+  if (IsOneOf(event, kOfLists)) return kLists;
+  if (event == "expired") return kExpired;
+  if (event == "evicted") return kEvicted;
+  return kGeneric;
+}
+
+}  // namespace skein::node

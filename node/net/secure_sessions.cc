@@ -1,0 +1,114 @@
+#include "node/net/secure_sessions.h"
+
+#include <errno.h>
+#include <glog/logging.h>
+
+#include <algorithm>
+#include <string_view>
+#include <utility>
+
+#include "node/server/loop_impl.h"
+#include "node/util/clock.h"
+
+namespace skein::node {
+namespace {
+
+// Handshakes of one turn of the loop: one step at least, and no further one once this has passed.
+constexpr int64_t kHandshakeSliceNanos = 300'000;
+// Bytes encrypted for one session before others have their turn.
+constexpr size_t kSendSlice = 256u << 10;
+
+}  // namespace
+
+// ---- The session ---------------------------------------------------------------------------------------------------
+
+ssize_t ClientSession::ReadSecure(void* to, size_t length) {
+  const ssize_t n = tls->stream->Read(to, length);
+  if (n >= 0) return n;
+  errno = static_cast<int>(-n);
+  return -1;
+}
+
+ssize_t ClientSession::SendSecure(const void* from, size_t length) {
+  const ssize_t n = tls->stream->Write(from, std::min(length, kSendSlice));
+  if (n >= 0) return n;
+  errno = static_cast<int>(-n);
+  return -1;
+}
+
+uint8_t ClientSession::SecureEvents(uint8_t events) {
+  if (tls->shaking) return tls->queued ? 0 : tls->wants_write ? UV_WRITABLE : UV_READABLE;
+  if ((events & UV_READABLE) != 0 && !tls->ready && tls->stream->pending() != 0)
+    loop->secure_sessions().ReadLater(*this);
+  return events;
+}
+
+// ---- The loop's side -----------------------------------------------------------------------------------------------
+
+void SecureSessions::QueueHandshake(ClientSession& s) {
+  if (s.tls->queued) return;
+  s.tls->queued = true;
+  handshakes_.Push(s.st.id);
+  s.UpdatePoll();
+}
+
+void SecureSessions::ShakeHands() {
+  const int64_t deadline = ReadClockNanos(CLOCK_MONOTONIC) + kHandshakeSliceNanos;
+  do {
+    ClientSession* const s = loop_->Find(handshakes_.front());
+    handshakes_.Pop();
+    if (s != nullptr) ShakeHands(*s);
+  } while (!handshakes_.empty() && ReadClockNanos(CLOCK_MONOTONIC) < deadline);
+  if (!handshakes_.empty()) loop_->mailbox().Wake();
+}
+
+void SecureSessions::ShakeHands(ClientSession& s) {
+  SecureChannel& tls = *s.tls;
+  tls.queued = false;
+  const int result = tls.stream->Handshake();
+  if (result == -EAGAIN) {
+    tls.wants_write = tls.stream->wants_write();
+    s.UpdatePoll();
+    return;
+  }
+  if (result != 0) {
+    VLOG(1) << "TLS handshake with client " << s.st.addr << " failed: " << tls.stream->error();
+    ++loop_->stats().tls_handshake_failures;
+    loop_->CloseSession(s);
+    return;
+  }
+  tls.shaking = false;
+  ++loop_->stats().tls_handshakes;
+  s.st.last_active_ms = loop_->now_mono_ms();
+  if (!tls.denial.empty()) {
+    s.out.Append(tls.denial);
+    s.st.close_after_reply = true;
+    loop_->Flush(s);
+    return;
+  }
+  s.UpdatePoll();
+}
+
+bool SecureSessions::HandshakeOverdue(const ClientSession& s) const {
+  return s.tls != nullptr && s.tls->shaking &&
+         loop_->now_mono_ms() - s.st.created_ms > static_cast<int64_t>(loop_->config().tls_handshake_timeout) * 1000;
+}
+
+void SecureSessions::ReadLater(ClientSession& s) {
+  s.tls->ready = true;
+  if (read_ahead_.empty()) loop_->mailbox().Wake();
+  read_ahead_.push_back(s.st.id);
+}
+
+void SecureSessions::ReadAhead() {
+  std::vector<uint64_t> ids;
+  ids.swap(read_ahead_);
+  for (const uint64_t id : ids) {
+    ClientSession* const s = loop_->Find(id);
+    if (s == nullptr) continue;
+    s->tls->ready = false;
+    loop_->OnReadable(*s);
+  }
+}
+
+}  // namespace skein::node

@@ -1,0 +1,89 @@
+#include "node/net/session_limits.h"
+
+#include <algorithm>
+#include <cstdint>
+
+#include "glog/logging.h"
+#include "node/server/loop_impl.h"
+
+namespace skein::node {
+
+ReplyBudget SessionLimits::Budget(const Caller& caller, size_t pending) const {
+  return {memory_, loop_->config(), caller, pending};
+}
+
+bool SessionLimits::Check(ClientSession& s, size_t more) { return CheckOutput(s, more) && CheckMemory(s, more); }
+
+bool SessionLimits::CheckOutput(ClientSession& s, size_t more) {
+  const OutputLimit& limit = s.st.listens() ? loop_->config().output_pubsub : loop_->config().output_normal;
+  const size_t used = s.output_bytes() + s.pushes.size() + more;
+  bool over = limit.hard != 0 && used > limit.hard;
+  if (limit.soft != 0 && used > limit.soft) {
+    const int64_t now = loop_->now_mono_ms();
+    if (s.over_soft_limit_since == 0) s.over_soft_limit_since = now;
+    over = over || now - s.over_soft_limit_since > int64_t{limit.soft_seconds} * 1000;
+  } else {
+    s.over_soft_limit_since = 0;
+  }
+  if (over) Drop(s, Overflow::kOutputLimit);
+  return !s.dropped;
+}
+
+bool SessionLimits::CheckMemory(ClientSession& s, size_t more) {
+  if (s.dropped || s.closing) return false;
+  if (!memory_->Update(&s.memory, s.st.no_evict ? 0 : s.buffered_bytes() + more)) Drop(s, Overflow::kClientMemory);
+  return !s.dropped;
+}
+
+bool SessionLimits::CheckInput(ClientSession& s) {
+  constexpr size_t kUnauthenticatedLimit = 1u << 20;
+  const size_t used = s.query_buffer_used();
+  if (used <= (s.was_authenticated ? loop_->config().client_query_buffer_limit : kUnauthenticatedLimit)) return true;
+  LOG(WARNING) << "closing client " << s.st.addr << ": its query buffer has reached " << used << " bytes ("
+               << (s.was_authenticated ? "client-query-buffer-limit)" : "the limit before authentication)");
+  ++loop_->stats().query_buffer_limit_closes;
+  s.Drop();
+  return false;
+}
+
+void SessionLimits::Drop(ClientSession& s, Overflow why) {
+  if (s.dropped || s.closing) return;
+  if (why == Overflow::kOutputLimit) {
+    LOG(WARNING) << "closing client " << s.st.addr << " (last command: " << s.state().last_command
+                 << "): its replies exceed client-output-buffer-limit " << (s.st.listens() ? "pubsub" : "normal");
+    ++loop_->stats().output_limit_closes;
+  } else {
+    LOG(WARNING) << "evicting client " << s.st.addr << " (last command: " << s.state().last_command
+                 << "): client buffers are limited to " << memory_->limit()
+                 << " bytes. Use smaller requests, add memory or raise maxmemory-clients";
+    ++loop_->stats().evicted_clients;
+  }
+  s.Drop();
+}
+
+void SessionLimits::Forget(ClientSession& s) {
+  // The session is destroyed at the end of the turn, and many more may be dropped before then.
+  if (s.dropped) s.ReleaseBuffers();
+  memory_->Update(&s.memory, 0);
+}
+
+bool SessionLimits::Postpones(const ClientSession& s, size_t input) const {
+  const size_t output = s.output_bytes();
+  // The backlog of a subscriber may never drain unless its UNSUBSCRIBE runs.
+  if (output <= OutputMark(s) || s.st.listens()) return false;
+  // Waiting saves memory only while the commands are smaller than the replies.
+  return !s.was_authenticated || input < std::min<size_t>(output, loop_->config().client_query_buffer_limit / 2);
+}
+
+size_t SessionLimits::OutputMark(const ClientSession& s) const {
+  constexpr size_t kMaxOutputMark = 64u << 20;
+  if (OutputIsScarce() || !s.was_authenticated) return kMinOutputMark;
+  return std::clamp(memory_->limit() / 8, kMinOutputMark, kMaxOutputMark);
+}
+
+bool SessionLimits::OutputIsScarce() const {
+  constexpr size_t kPerLoop = 256u << 20;
+  return loop_->stats().output_bytes >= kPerLoop || memory_->scarce();
+}
+
+}  // namespace skein::node

@@ -1,0 +1,53 @@
+// Applies the buffer limits to the sessions of one loop: client-output-buffer-limit, client-query-buffer-limit and
+// maxmemory-clients. Also decides when the commands of a client that does not read are postponed.
+#ifndef SKEIN_NODE_NET_SESSION_LIMITS_H_
+#define SKEIN_NODE_NET_SESSION_LIMITS_H_
+
+#include <cstddef>
+
+#include "node/net/client_memory.h"
+#include "node/net/client_session.h"
+#include "node/net/reply_budget.h"
+
+namespace skein::node {
+
+// The loop's thread only.
+class SessionLimits {
+ public:
+  // No command is postponed while less output than this is pending.
+  static constexpr size_t kMinOutputMark = 256u << 10;
+
+  SessionLimits(LoopImpl* loop, ClientMemory* memory) : loop_(loop), memory_(memory) {}
+
+  ReplyBudget Budget(const Caller& caller, size_t pending = 0) const;
+  // Call when a command has written `reply` under `budget`. An overflowed reply is removed and its client dropped.
+  void Settle(ClientSession& s, const ReplyBudget& budget, ReplyWriter& reply) {
+    if (budget.overflow() == Overflow::kNone) return;
+    reply.Discard();
+    if (!s.muted()) Drop(s, budget.overflow());
+  }
+  // Whether the session is within its limits with `more` bytes of output added. If not, it is dropped.
+  bool Check(ClientSession& s, size_t more = 0);
+  bool CheckOutput(ClientSession& s, size_t more = 0);
+  bool CheckMemory(ClientSession& s, size_t more = 0);
+  bool CheckInput(ClientSession& s);
+  // Sends nothing more to the client, and closes it once its current command or transaction has finished.
+  void Drop(ClientSession& s, Overflow why);
+  // The session is closing.
+  void Forget(ClientSession& s);
+
+  // Whether `input` bytes of commands should wait until the client has read some replies. The node keeps reading
+  // meanwhile, because many clients write a whole pipeline before they read.
+  bool Postpones(const ClientSession& s, size_t input) const;
+  // The pending output of a session above which its commands may be postponed.
+  size_t OutputMark(const ClientSession& s) const;
+  bool OutputIsScarce() const;
+
+ private:
+  LoopImpl* const loop_;
+  ClientMemory* const memory_;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_NET_SESSION_LIMITS_H_

@@ -1,0 +1,31 @@
+// Sees to it that no loop stands still for the disk: loops write their logs themselves (storage/log/aof_writer.h), and
+// a write may hang.
+#ifndef SKEIN_NODE_RUNTIME_STALL_WATCHDOG_H_
+#define SKEIN_NODE_RUNTIME_STALL_WATCHDOG_H_
+
+#include <condition_variable>
+#include <functional>
+#include <mutex>
+#include <thread>
+
+namespace skein::node {
+
+class Relief {
+ public:
+  // Calls `look` ten times a second, on a thread of its own, until it is destroyed.
+  explicit Relief(std::function<void()> look);
+  ~Relief();
+
+ private:
+  void Run();
+
+  const std::function<void()> look_;
+  std::mutex mutex_;
+  std::condition_variable changed_;
+  bool stop_ = false;
+  std::thread thread_;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_RUNTIME_STALL_WATCHDOG_H_

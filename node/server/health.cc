@@ -1,0 +1,111 @@
+// What probes and collectors of metrics are told, over HTTP.
+#include <glog/logging.h>
+
+#include <algorithm>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "node/balance/drain.h"
+#include "node/config/check.h"
+#include "node/http/http_server.h"
+#include "node/net/listener.h"
+#include "node/replication/replica_control.h"
+#include "node/server/node_impl.h"
+
+namespace skein::node {
+namespace {
+
+// No command takes so long that is worth waiting for, and what a loop waits for itself ends sooner.
+constexpr int64_t kStoodStillMs = 30'000;
+
+// Whether this node serves nothing, while a primary has fewer replicas than it shall have: it will soon follow it.
+bool WillFollow(const bus::Topology& cluster, uint32_t wanted) {
+  if (!cluster.me().primary || cluster.me().slot_count != 0 || bus::IsJoining(cluster.me().stage)) return false;
+  std::vector<uint32_t> replicas(cluster.nodes.size(), 0);
+  for (const bus::TopologyNode& node : cluster.nodes) {
+    if (node.primary_index != bus::kNobody && !node.fail) ++replicas[node.primary_index];
+  }
+  for (size_t i = 0; i < replicas.size(); ++i) {
+    if (cluster.nodes[i].stage == bus::GroupStage::kDraining) continue;
+    if (cluster.nodes[i].slot_count != 0 && !cluster.nodes[i].fail && replicas[i] < wanted) return true;
+  }
+  return false;
+}
+
+}  // namespace
+
+absl::Status NodeImpl::Alive() const {
+  const int64_t now = ReadMonoMs();
+  for (const auto& loop : loops_) {
+    const int64_t still = now - loop->alive_ms();
+    if (loop->alive_ms() != 0 && still > kStoodStillMs) {
+      return absl::UnavailableError(absl::StrCat("loop ", loop->index(), " has stood still for ", still / 1000, " s"));
+    }
+  }
+  return absl::OkStatus();
+}
+
+absl::Status NodeImpl::Ready() const {
+  if (stopping_.load(std::memory_order_relaxed)) return absl::UnavailableError("the node is stopping");
+  if (const LoadingFigures now = loading(); now.loading) {
+    return absl::UnavailableError(
+        absl::StrCat("data is being loaded: ", now.loaded_bytes, " of ", now.total_bytes, " bytes"));
+  }
+  if (control_->catching_up()) {
+    return absl::UnavailableError("the node asks its replicas for what its log may lack");
+  }
+  if (control_->following() && control_->data_age_ms() < 0) {
+    return absl::UnavailableError("the node does not have the data of its primary yet");
+  }
+  if (!config()->cluster_enabled) return absl::OkStatus();
+  const bus::TopologyPtr cluster = topology();
+  const uint32_t assigned = cluster == nullptr ? 0 : cluster->slots_assigned;
+  if (assigned < bus::kSlots) {
+    return absl::UnavailableError(
+        absl::StrCat("the node knows of no owner for ", bus::kSlots - assigned, " of ", bus::kSlots, " slots"));
+  }
+  if (cluster->me().leaving &&
+      DrainWaitsFor(*cluster, config()->cluster_primaries == 0 ? 0 : config()->cluster_replicas).empty()) {
+    return absl::UnavailableError("the node is drained, and can be removed");
+  }
+  if (config()->cluster_primaries != 0 && !has_keys_ && WillFollow(*cluster, config()->cluster_replicas)) {
+    return absl::UnavailableError("the node is about to become a replica");
+  }
+  return absl::OkStatus();
+}
+
+void NodeImpl::ServeOwn(int fd) {
+  LoopImpl& home = loop(0);
+  home.Expect();
+  home.mailbox().Post(
+      std::make_unique<NewClient>(fd, Admission(), "http:0", "http:0", nullptr, std::string_view(), /*own=*/true));
+}
+
+absl::Status NodeImpl::StartHttp(const Config& config) {
+  if (config.http_port == 0) return absl::OkStatus();
+  absl::StatusOr<std::vector<ListenSocket>> bound = BindAll(config.bind, options_.any_port ? 0 : config.http_port,
+                                                            static_cast<int>(config.tcp_backlog), /*tls=*/false);
+  if (!bound.ok()) return absl::FailedPreconditionError(absl::StrCat("http-port: ", bound.status().message()));
+  http_port_ = bound->front().port();
+  std::vector<int> sockets;
+  for (ListenSocket& socket : *bound) sockets.push_back(socket.Release());
+  absl::StatusOr<std::unique_ptr<HttpServer>> started = HttpServer::Start(
+      std::move(sockets),
+      {.alive = [this] { return Alive(); },
+       .ready = [this] { return Ready(); },
+       .has_cluster_info = [this] { return bus() != nullptr && !starting() && !loading().loading; },
+       .serve = [this](int fd) { ServeOwn(fd); },
+       .console = {.cluster = [this] { return ShownCluster(); },
+                   .inquire = [this](const std::string& id, bool details,
+                                     std::function<void(std::string)> done) { Inquire(id, details, std::move(done)); },
+                   .access =
+                       [this] {
+                         const ConfigPtr now = this->config();
+                         return ConsoleAccess{now->requirepass, now->protected_mode};
+                       }}});
+  if (!started.ok()) return started.status();
+  http_ = *std::move(started);
+  return absl::OkStatus();
+}
+
+}  // namespace skein::node

@@ -1,0 +1,214 @@
+// skein-node: one node.
+//
+// Exit codes: 0 a clean stop; 1 it ended because it could not go on (a failed sync under `always`, a failed last sync);
+// 2 it refused to start (configuration, data folder, ports).
+#include <glog/logging.h>
+#include <malloc.h>
+#include <poll.h>
+#include <signal.h>
+#include <sys/resource.h>
+#include <sys/signalfd.h>
+#include <unistd.h>
+
+#include <cstdio>
+#include <cstdlib>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "bus/tls/validity.h"
+#include "node/config/alone.h"
+#include "node/config/check.h"
+#include "node/config/command_line.h"
+#include "node/config/load.h"
+#include "node/config/start.h"
+#include "node/log/crash_report.h"
+#include "node/log/logging.h"
+#include "node/server/node_impl.h"
+#include "node/service/background.h"
+#include "node/service/original_stderr.h"
+#include "node/service/pid_file.h"
+#include "node/service/supervisor.h"
+#include "storage/base/kill_point.h"
+
+namespace skein::node {
+namespace {
+
+constexpr int kRefused = 2;
+constexpr char kBackgroundPidFile[] = "/var/run/skein-node.pid";
+// Descriptors that are not clients': logs, listeners, the bus, shared libraries.
+constexpr rlim_t kOtherDescriptors = 512;
+
+int Refuse(const absl::Status& status) {
+  const std::string why(status.message());
+  std::fprintf(stderr, "skein-node: %s\n", why.c_str());
+  return kRefused;
+}
+
+// Room for maxclients descriptors; where the system does not allow that, maxclients gives way, aloud.
+void FitDescriptors(Config* config) {
+  rlimit limit;
+  if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return;
+  const rlim_t want = config->maxclients + kOtherDescriptors;
+  if (limit.rlim_cur >= want) return;
+  rlimit raised = limit;
+  raised.rlim_cur = want;
+  raised.rlim_max = std::max(limit.rlim_max, want);
+  if (setrlimit(RLIMIT_NOFILE, &raised) == 0) return;
+  raised.rlim_cur = raised.rlim_max = limit.rlim_max;
+  if (setrlimit(RLIMIT_NOFILE, &raised) == 0) limit = raised;
+  if (limit.rlim_cur >= want) return;
+  const rlim_t room = limit.rlim_cur > 2 * kOtherDescriptors ? limit.rlim_cur - kOtherDescriptors : limit.rlim_cur / 2;
+  LOG(WARNING) << "maxclients is lowered from " << config->maxclients << " to " << room
+               << ": the system allows this process " << limit.rlim_cur << " open files (ulimit -n)";
+  config->maxclients = static_cast<uint32_t>(room);
+}
+
+std::string PidPath(const Config& config, bool background) {
+  if (config.pidfile.empty()) return background ? kBackgroundPidFile : "";
+  return PathOf(config, config.pidfile);
+}
+
+// What is no reason not to start, but why others may wonder.
+std::vector<std::string> Warnings(const Config& config) {
+  std::vector<std::string> warnings;
+  if (TlsInUse(config)) warnings = bus::CertificatesOutOfTime(TlsOptionsOf(config));
+  if (AloneWithoutSlots(config)) warnings.push_back(kAlone);
+  return warnings;
+}
+
+// Until SIGTERM, SIGINT or a SHUTDOWN command; or, if `other` is a descriptor, until that is readable: then false.
+bool AwaitShutdown(NodeImpl& node, int signals, int other = -1) {
+  pollfd fds[3] = {{signals, POLLIN, 0}, {node.shutdown_fd(), POLLIN, 0}, {other, POLLIN, 0}};
+  constexpr int kSummaryIntervalMs = 5000;
+  while (poll(fds, 3, kSummaryIntervalMs) <= 0) LogRepetitions(/*all=*/false);
+  signalfd_siginfo info;
+  if (fds[0].revents != 0 && read(signals, &info, sizeof(info)) == sizeof(info)) {
+    LOG(INFO) << "received " << (info.ssi_signo == SIGTERM ? "SIGTERM" : "SIGINT") << ", stopping";
+  }
+  return fds[0].revents != 0 || fds[1].revents != 0;
+}
+
+// There is nothing to save, and to take apart what was read would only take time. The files are as after a crash at
+// this moment, of which every start makes the same.
+[[noreturn]] void EndWhileLoading(PidFile* pid_file) {
+  LogRepetitions(/*all=*/true);
+  LOG(INFO) << "stopped while the data set was being loaded; nothing was saved";
+  pid_file->Remove();
+  _exit(0);
+}
+
+int Main(int argc, char** argv) {
+  signal(SIGPIPE, SIG_IGN);
+  signal(SIGHUP, SIG_IGN);
+  LoadMode mode;
+  std::vector<std::string> warnings;
+  absl::StatusOr<Config> loaded = LoadConfig(argc, argv, &mode, &warnings);
+  RedactCommandLine(argc, argv);
+  if (mode == LoadMode::kHelp || mode == LoadMode::kVersion) {
+    std::fputs((mode == LoadMode::kHelp ? HelpText() : VersionText()).c_str(), stdout);
+    return 0;
+  }
+  if (loaded.ok() && !storage::ArmKillPointFromEnvironment()) {
+    loaded = absl::InvalidArgumentError("SKEIN_KILL_AT names no kill point; it is for tests, unset it");
+  }
+  if (!loaded.ok()) {
+    // The value of `supervised` is unknown, so $NOTIFY_SOCKET alone decides.
+    if (mode != LoadMode::kCheckConfig) Supervisor("systemd").Refused(std::string(loaded.status().message()));
+    return Refuse(loaded.status());
+  }
+  Config config = *std::move(loaded);
+  if (mode == LoadMode::kCheckConfig) {
+    if (absl::Status status = CheckAll(config); !status.ok()) return Refuse(status);
+    for (const std::string& warning : warnings) std::fprintf(stderr, "skein-node: warning: %s\n", warning.c_str());
+    std::puts("the configuration is valid");
+    for (const std::string& warning : Warnings(config)) std::puts(warning.c_str());
+    return 0;
+  }
+  Supervisor supervisor(config.supervised);
+  Background background;
+  const bool in_background = config.daemonize && !supervisor.present();
+  if (in_background) {
+    absl::StatusOr<Background> entered = Background::Enter(config.dir);
+    if (!entered.ok()) return Refuse(entered.status());
+    background = *std::move(entered);
+  }
+  // SIGTERM and SIGINT are read from a descriptor; a second SIGINT is not waited for: it ends the process.
+  sigset_t stop;
+  sigemptyset(&stop);
+  sigaddset(&stop, SIGTERM);
+  sigaddset(&stop, SIGINT);
+  pthread_sigmask(SIG_BLOCK, &stop, nullptr);
+  const int signals = signalfd(-1, &stop, SFD_CLOEXEC);
+
+  OriginalStderr original_stderr;
+  const auto refuse = [&](const absl::Status& status) {
+    const std::string why(status.message());
+    LogRepetitions(/*all=*/true);
+    original_stderr.Refuse(why);
+    supervisor.Refused(why);
+    background.Refuse(why);
+    return Refuse(status);
+  };
+  if (absl::Status status = StartLogging(argv[0], config); !status.ok()) return refuse(status);
+  InstallCrashReport(argv[0], VersionText(), config.logfile.empty() ? "" : PathOf(config, config.logfile));
+  if (!supervisor.complaint().empty()) LOG(WARNING) << supervisor.complaint();
+  for (const std::string& warning : warnings) LOG(WARNING) << "configuration: " << warning;
+  if (absl::Status status = CheckBeforeOpening(config); !status.ok()) {
+    LOG(ERROR) << status.message();
+    return refuse(status);
+  }
+  supervisor.Loading();
+  FitDescriptors(&config);
+  NodeOptions options;
+  options.config = std::make_shared<const Config>(config);
+  absl::StatusOr<std::unique_ptr<NodeImpl>> node = NodeImpl::Begin(std::move(options));
+  if (!node.ok()) {
+    LOG(ERROR) << node.status().message();
+    return refuse(node.status());
+  }
+  PidFile pid_file(PidPath(config, in_background));
+  // A loop may end the process in the middle of a script (node/scripting/long_script.h).
+  static PidFile* const to_remove = &pid_file;
+  std::at_quick_exit([] { to_remove->Remove(); });
+  // Clients may have been served before this thread looks: then it is a stop like any other.
+  bool asked_to_stop = AwaitShutdown(**node, signals, (*node)->start_ended_fd());
+  if (asked_to_stop && (*node)->AbandonStart()) EndWhileLoading(&pid_file);
+  if (absl::Status status = (*node)->AwaitServing(); !status.ok()) {
+    LOG(ERROR) << status.message();
+    return refuse(status);
+  }
+  LogBanner(config, (*node)->loop_count(), (*node)->shard_count());
+  for (const std::string& warning : Warnings(config)) LOG(WARNING) << warning;
+  if ((*node)->port() != 0) LOG(INFO) << "ready to accept connections on port " << (*node)->port();
+  if ((*node)->tls_port() != 0) LOG(INFO) << "ready to accept TLS connections on port " << (*node)->tls_port();
+  supervisor.Ready("Ready to accept connections");
+  background.Ready();
+  original_stderr.Close();
+
+  sigset_t interrupt;
+  sigemptyset(&interrupt);
+  sigaddset(&interrupt, SIGINT);
+  while (true) {
+    if (!std::exchange(asked_to_stop, false)) AwaitShutdown(**node, signals);
+    pthread_sigmask(SIG_UNBLOCK, &interrupt, nullptr);
+    if ((*node)->PrepareStop().ok()) break;
+    pthread_sigmask(SIG_BLOCK, &interrupt, nullptr);
+  }
+  supervisor.Stopping();
+  const absl::Status status = (*node)->Stop();
+  node->reset();
+  LogRepetitions(/*all=*/true);
+  if (!status.ok()) {
+    LOG(ERROR) << "stopped, but not all data could be saved: " << status.message();
+    return 1;
+  }
+  LOG(INFO) << "stopped";
+  return 0;
+}
+
+}  // namespace
+}  // namespace skein::node
+
+int main(int argc, char** argv) { return skein::node::Main(argc, argv); }

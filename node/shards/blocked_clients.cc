@@ -1,0 +1,101 @@
+#include "node/shards/blocked_clients.h"
+
+#include <cstring>
+
+namespace skein::node {
+
+void BlockedClients::Filter::Count(std::string_view key, int change) {
+  uint8_t& count = counts_[PlaceOf(storage::KeySlot(key), key)];
+  if (count != UINT8_MAX) count += change;
+}
+
+const std::string& BlockedClients::NameOf(uint32_t db, std::string_view key) const {
+  return name_.assign(reinterpret_cast<const char*>(&db), sizeof(db)).append(key);
+}
+
+void BlockedClients::Add(std::unique_ptr<BlockedClient> client, const Awaited& awaited, int64_t now_ms) {
+  BlockedClient& c = *client;
+  c.awaited = awaited;
+  c.arrival = ++arrivals_;
+  for (const std::string_view key : c.keys()) {
+    Queue& queue = queues_[NameOf(c.work().caller.db, key)];
+    if (queue.clients.empty()) awaited_.Count(key, 1);
+    queue.clients.emplace(std::pair(awaited.type, c.arrival), &c);
+  }
+  // The millisecond that has begun is not counted: it waits as long as it says, or longer.
+  c.deadline_ms = awaited.timeout_ms == 0 ? 0 : now_ms + 1 + awaited.timeout_ms;
+  if (c.deadline_ms != 0) deadlines_.emplace(c.deadline_ms, c.client());
+  clients_[c.client()] = std::move(client);
+}
+
+std::unique_ptr<BlockedClient> BlockedClients::Take(uint64_t client) {
+  const auto at = clients_.find(client);
+  if (at == clients_.end()) return nullptr;
+  std::unique_ptr<BlockedClient> taken = std::move(at->second);
+  clients_.erase(at);
+  if (taken->deadline_ms != 0) deadlines_.erase({taken->deadline_ms, client});
+  for (const std::string_view key : taken->keys()) {
+    const auto queue = queues_.find(NameOf(taken->work().caller.db, key));
+    if (queue == queues_.end()) continue;  // the key was named twice
+    queue->second.clients.erase({taken->awaited.type, taken->arrival});
+    if (!queue->second.clients.empty()) continue;
+    queues_.erase(queue);
+    awaited_.Count(key, -1);
+  }
+  return taken;
+}
+
+BlockedClient* BlockedClients::First(const Key& key, storage::ValueType type, uint64_t after) const {
+  const auto queue = queues_.find(NameOf(key.db, key.name));
+  if (queue == queues_.end()) return nullptr;
+  const auto first = queue->second.clients.lower_bound({type, after + 1});
+  return first == queue->second.clients.end() || first->first.first != type ? nullptr : first->second;
+}
+
+std::vector<uint64_t> BlockedClients::All() const {
+  std::vector<uint64_t> ids;
+  ids.reserve(clients_.size());
+  for (const auto& [id, client] : clients_) ids.push_back(id);
+  return ids;
+}
+
+void BlockedClients::MarkReady(const std::string& name) {
+  const auto queue = queues_.find(name);
+  if (queue == queues_.end() || queue->second.ready) return;
+  queue->second.ready = true;
+  ready_.push_back(name);
+}
+
+void BlockedClients::OnChange(const storage::Change& change) {
+  if (!change.key.empty() || change.slot != storage::kNoSlot) {
+    if (change.exists && awaited_.MayHave(change.slot, change.key)) MarkReady(NameOf(change.db, change.key));
+    return;
+  }
+  // A whole database: it may hold other things now.
+  for (const auto& [name, queue] : queues_) {
+    uint32_t db;
+    std::memcpy(&db, name.data(), sizeof(db));
+    if (db == change.db) MarkReady(name);
+  }
+}
+
+std::optional<BlockedClients::Key> BlockedClients::TakeReady() {
+  while (!ready_.empty()) {
+    const std::string name = std::move(ready_.front());
+    ready_.pop_front();
+    const auto queue = queues_.find(name);
+    if (queue == queues_.end()) continue;  // nobody waits for it any more
+    queue->second.ready = false;
+    Key key{0, name.substr(sizeof(key.db))};
+    std::memcpy(&key.db, name.data(), sizeof(key.db));
+    return key;
+  }
+  return std::nullopt;
+}
+
+std::unique_ptr<BlockedClient> BlockedClients::TakeDue(int64_t now_ms) {
+  if (deadlines_.empty() || deadlines_.begin()->first > now_ms) return nullptr;
+  return Take(deadlines_.begin()->second);
+}
+
+}  // namespace skein::node

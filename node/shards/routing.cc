@@ -1,0 +1,106 @@
+#include "node/shards/routing.h"
+
+#include <string>
+#include <utility>
+
+#include "node/config/alone.h"
+
+namespace skein::node {
+
+void Routing::Apply(bus::TopologyPtr topology) {
+  topology_ = std::move(topology);
+  if (topology_ == nullptr) {
+    ok_ = primary_ = true;
+    states_.fill(SlotState::kOwned);
+    return;
+  }
+  const bus::Topology& t = *topology_;
+  ok_ = t.ok;
+  primary_ = t.me().primary;
+  const bus::NodeIndex upstream = primary_ ? bus::kNobody : t.me().primary_index;
+  for (uint32_t slot = 0; slot < bus::kSlots; ++slot) {
+    const bus::NodeIndex owner = t.owner[slot];
+    states_[slot] = owner == 0              ? SlotState::kOwned
+                    : owner == bus::kNobody ? SlotState::kNobody
+                    : owner == upstream     ? SlotState::kReplica
+                                            : SlotState::kForeign;
+  }
+  for (const bus::SlotMove& m : t.migrating) {
+    if (states_[m.slot] == SlotState::kOwned) states_[m.slot] = SlotState::kMigrating;
+  }
+  for (const bus::SlotMove& m : t.importing) {
+    if (states_[m.slot] == SlotState::kForeign) states_[m.slot] = SlotState::kImporting;
+  }
+  ApplyTransfers();
+}
+
+void Routing::ApplyTransfers() {
+  storage::SlotSet hidden;
+  for (const bus::SlotTransfer& transfer : topology_->transfers) {
+    for (const bus::SlotRange range : transfer.slots) {
+      for (uint32_t slot = range.first; slot <= range.last; ++slot) {
+        SlotState& state = states_[slot];
+        if (transfer.stage == bus::TransferStage::kGiven) {
+          if (state == SlotState::kOwned) state = SlotState::kGiven;
+          if (state == SlotState::kReplica) state = SlotState::kForeign;  // the primary is about to delete the keys
+        }
+        hidden[slot] = state == SlotState::kForeign || state == SlotState::kNobody;
+      }
+    }
+  }
+  hidden_ = hidden.any() ? std::make_shared<const storage::SlotSet>(hidden) : nullptr;
+}
+
+std::string_view PreferredEndpoint(const bus::TopologyNode& node, const Config& config) {
+  if (config.cluster_preferred_endpoint_type == "hostname") {
+    if (node.hostname().empty()) return "?";
+    return node.hostname();
+  }
+  if (config.cluster_preferred_endpoint_type == "unknown-endpoint") return "";
+  return node.ip();
+}
+
+void Routing::WriteRedirect(Verdict verdict, uint16_t slot, const Config& config, bool tls, ReplyWriter* reply) const {
+  switch (verdict) {
+    case Verdict::kCrossSlot:
+      return reply->Error("CROSSSLOT Keys in request don't hash to the same slot");
+    case Verdict::kTryAgain:
+      return reply->Error("TRYAGAIN Multiple keys request during rehashing of slot");
+    case Verdict::kHandingOver:
+      return reply->Error("TRYAGAIN The slot is being handed over to another shard");
+    case Verdict::kDown:
+      return reply->Error("CLUSTERDOWN The cluster is down");
+    case Verdict::kDownReadOnly:
+      return reply->Error("CLUSTERDOWN The cluster is down and only accepts read commands");
+    case Verdict::kServe:
+    case Verdict::kUnbound: {
+      const bool alone = topology_ != nullptr && topology_->nodes.size() == 1 && topology_->slots_assigned == 0;
+      return reply->Error(alone ? std::string("CLUSTERDOWN Hash slot not served; ") + kAlone
+                                : "CLUSTERDOWN Hash slot not served");
+    }
+    case Verdict::kMoved:
+    case Verdict::kAsk:
+      break;
+  }
+  const bus::TopologyNode* to = nullptr;
+  if (verdict == Verdict::kAsk) {
+    for (const bus::SlotMove& m : topology_->migrating) {
+      if (m.slot != slot) continue;
+      for (const bus::TopologyNode& n : topology_->nodes) {
+        if (n.id() == m.peer_id) to = &n;
+      }
+    }
+  } else if (topology_->owner[slot] < topology_->nodes.size()) {
+    to = &topology_->nodes[topology_->owner[slot]];
+  }
+  if (to == nullptr) return reply->Error("CLUSTERDOWN Hash slot not served");
+  std::string text = verdict == Verdict::kAsk ? "ASK " : "MOVED ";
+  text += std::to_string(slot);
+  text += ' ';
+  text += PreferredEndpoint(*to, config);
+  text += ':';
+  text += std::to_string(to->client_port(tls));
+  reply->Error(text);
+}
+
+}  // namespace skein::node

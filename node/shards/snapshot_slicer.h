@@ -1,0 +1,45 @@
+// Slices of running snapshots, between a loop's batches of commands (storage/shard/snapshot.h). The loop's thread.
+#ifndef SKEIN_NODE_SHARDS_SNAPSHOT_SLICER_H_
+#define SKEIN_NODE_SHARDS_SNAPSHOT_SLICER_H_
+
+#include <uv.h>
+
+#include <cstdint>
+#include <functional>
+#include <vector>
+
+#include "node/api/latency_monitor.h"
+#include "node/shards/shard_host.h"
+#include "node/shards/slice_pace.h"
+
+namespace skein::node {
+
+class SnapshotSlicer {
+ public:
+  // `on_done`: a shard's snapshot has got to its end, and lets writes go on that waited for it.
+  SnapshotSlicer(uv_loop_t* uv, LatencyMonitor* latencies, std::function<void()> on_done);
+
+  // After each turn of the loop, which has executed commands in it, or not.
+  void Work(const std::vector<ShardHost*>& hosts, bool executed);
+  // The loop will come back without waiting for events.
+  bool busy() const { return uv_is_active(reinterpret_cast<const uv_handle_t*>(&idle_)) != 0; }
+  // Before the event loop ends, which it outlives.
+  void Close();
+
+ private:
+  // Works until `begin` + `length`; false if no shard has anything to do now.
+  bool Slice(const std::vector<ShardHost*>& hosts, int64_t begin, int64_t length);
+  void Pause();
+
+  LatencyMonitor* const latencies_;
+  const std::function<void()> on_done_;
+  uv_idle_t idle_;
+  uv_timer_t timer_;
+  SlicePace pace_;
+  uint32_t next_ = 0;   // of the shards
+  bool armed_ = false;  // one of the handles may be
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_SHARDS_SNAPSHOT_SLICER_H_

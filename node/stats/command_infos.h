@@ -1,0 +1,59 @@
+// The rows of the commands as one loop knows them: what it wants to know at each call, and what they have cost it.
+#ifndef SKEIN_NODE_STATS_COMMAND_INFOS_H_
+#define SKEIN_NODE_STATS_COMMAND_INFOS_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <unordered_map>
+
+#include "node/api/command.h"
+#include "node/api/diagnostics.h"
+#include "node/util/latencies.h"
+
+namespace skein::node {
+
+// The commands of transactions, which are about the session's queue.
+enum class TransactionWord : uint8_t { kNone, kMulti, kExec, kDiscard, kWatch, kUnwatch };
+
+struct CommandInfo {
+  CommandStats stats;  // nanos and latencies excepted: see the next ones
+  uint64_t cycles = 0;
+  Latencies latencies;
+  int single_key = 0;  // argument index of its only key; 0: not that simple
+  int field = 0;       // argument index of a hash's field or a set's member, worth a hint; 0: none
+  TransactionWord word = TransactionWord::kNone;
+  bool cheap = false;        // timed in runs
+  bool waits = false;        // for what its keys do not hold yet
+  bool cached = false;       // its name alone says it
+  bool script = false;       // it runs one
+  bool for_scripts = false;  // they may call it
+};
+
+class CommandInfos {
+ public:
+  // The command that the words name; null: there is none.
+  CommandInfo* Find(Args argv);
+  CommandInfo* Of(const CommandSpec* spec);
+  template <typename F>
+  void ForEach(F&& fn) const {
+    for (const auto& [spec, info] : infos_) fn(*info);
+  }
+  void ResetStats();
+
+ private:
+  // Short names are found by their bytes, without hashing a string.
+  struct Line {
+    uint64_t a = 0, b = 0;
+    uint32_t size = 0;
+    CommandInfo* info = nullptr;
+  };
+  static constexpr size_t kLines = 256;
+
+  Line lines_[kLines];
+  std::unordered_map<const CommandSpec*, std::unique_ptr<CommandInfo>> infos_;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_STATS_COMMAND_INFOS_H_

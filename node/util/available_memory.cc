@@ -1,0 +1,58 @@
+#include "node/util/available_memory.h"
+
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <fstream>
+#include <optional>
+#include <string_view>
+
+namespace skein::node {
+namespace {
+
+// Reads a line such as "VmRSS:  1234 kB", in bytes.
+std::optional<size_t> ReadKilobyteField(const std::string& path, std::string_view name) {
+  std::ifstream file(path);
+  size_t kilobytes = 0;
+  for (std::string word; file >> word;) {
+    if (word == name && file >> kilobytes) return kilobytes << 10;
+  }
+  return std::nullopt;
+}
+
+size_t CgroupMemoryLimit(const std::string& root) {
+  size_t lowest = SIZE_MAX;
+  std::ifstream groups(root + "/proc/self/cgroup");
+  for (std::string line; std::getline(groups, line);) {
+    const bool v2 = line.starts_with("0::/");
+    if (!v2 && line.find(":memory:/") == std::string::npos) continue;
+    const std::string mount = root + (v2 ? "/sys/fs/cgroup" : "/sys/fs/cgroup/memory");
+    for (std::string path = mount + line.substr(line.find('/')); path.size() >= mount.size();
+         path.resize(path.rfind('/'))) {
+      std::ifstream file(path + (v2 ? "/memory.max" : "/memory.limit_in_bytes"));
+      if (size_t limit = 0; file >> limit) lowest = std::min(lowest, limit);
+    }
+  }
+  return lowest;
+}
+
+}  // namespace
+
+size_t AvailableMemory(const std::string& root) {
+  const size_t physical = static_cast<size_t>(sysconf(_SC_PHYS_PAGES)) * static_cast<size_t>(sysconf(_SC_PAGESIZE));
+  size_t available = ReadKilobyteField(root + "/proc/meminfo", "MemAvailable:").value_or(physical);
+  const auto apply = [&](size_t limit, std::string_view usage) {
+    if (limit == SIZE_MAX) return;
+    const size_t used = ReadKilobyteField(root + "/proc/self/status", usage).value_or(0);
+    available = std::min(available, limit - std::min(limit, used));
+  };
+  apply(CgroupMemoryLimit(root), "VmRSS:");
+  rlimit limit{};
+  if (getrlimit(RLIMIT_DATA, &limit) == 0) apply(limit.rlim_cur, "VmData:");
+  if (getrlimit(RLIMIT_AS, &limit) == 0) apply(limit.rlim_cur, "VmSize:");
+  return available;
+}
+
+}  // namespace skein::node

@@ -1,0 +1,16 @@
+// How much more memory the process can use before an allocation fails or the kernel kills it.
+#ifndef SKEIN_NODE_UTIL_AVAILABLE_MEMORY_H_
+#define SKEIN_NODE_UTIL_AVAILABLE_MEMORY_H_
+
+#include <cstddef>
+#include <string>
+
+namespace skein::node {
+
+// The smallest number of bytes left under the machine's memory, the limits of the process's cgroup and its ancestors,
+// RLIMIT_DATA and RLIMIT_AS. Reads several files of /proc and /sys below `root`. Any thread.
+size_t AvailableMemory(const std::string& root = "");
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_UTIL_AVAILABLE_MEMORY_H_
