@@ -68,7 +68,7 @@ class Build:
 
 
 def source_version() -> str:
-    text = (bazel.ROOT / "node" / "version.h").read_text(encoding="utf-8")
+    text = (bazel.ROOT / "node" / "util" / "version.h").read_text(encoding="utf-8")
     found = re.search(r'kSkeinVersion\[\] = "([^"]+)"', text)
     if found is None:
         raise Refused("node/util/version.h does not define kSkeinVersion")
