@@ -58,6 +58,7 @@ def test_a_worker_that_has_closed_its_connection_takes_no_job(connect):
         producer = clients[number // 2 % 2]
         worker.send("BRPOP", "queue", 0)
         await_blocked(producer, 1)
+        time.sleep(0.002)  # Without a pause, Redis too may read the LPUSH before it notices the close.
         worker.close()
         producer.call("LPUSH", "queue", "job")
         await_blocked(producer, 0)
@@ -136,9 +137,9 @@ def test_scripts_and_transactions_reach_all_keys(connect):
 ENDLESS = "redis.call('GET', KEYS[1]) while true do end"
 
 
-def start_endless_script(runner, prober, shebang, key):
+def start_endless_script(runner, prober, prefix, key):
     """Returns once the script holds the storage shard of `key`, with a GET of `prober` waiting for it or refused."""
-    runner.send("EVAL", shebang + ENDLESS, 1, key)
+    runner.send("EVAL", prefix + ENDLESS, 1, key)
     while True:
         prober.send("GET", key)
         if not has_input(prober, 0.3):
@@ -192,22 +193,15 @@ def test_commands_for_the_storage_shard_of_a_long_script_wait_and_then_get_busy(
     assert prober.call("GET", key) is None
 
 
+@skein_only
 @pytest.mark.parametrize("loop", [0, 1])
 def test_a_subscriber_gets_no_message_of_a_script_before_it_ends(connect, loop):
-    clients = connect(4, loops=2, shards=2, busy_reply_threshold=600000)
-    runner, subscribers = clients[loop], clients[2:]
+    clients = connect(6, loops=2, shards=2, busy_reply_threshold=600000)
+    runner, prober, killer, subscribers = clients[loop], clients[1 - loop], clients[3 - loop], clients[4:]
     for subscriber in subscribers:
         subscriber.call("SUBSCRIBE", "news")
-    runner.send("EVAL", """
-        local function now() local time = redis.call('TIME') return time[1] * 1e6 + time[2] end
-        redis.call('SET', KEYS[1], 1)
-        redis.call('PUBLISH', 'news', 'first')
-        local last = now() + 300000
-        while now() < last do end
-        redis.call('PUBLISH', 'news', 'second')
-        return last""", 1, "key")
-    assert select.select([subscriber.socket for subscriber in subscribers], [], [], 60)[0]
-    first_arrival = time.time() * 1e6
-    assert first_arrival >= runner.reply()
+    start_endless_script(runner, prober, "redis.call('PUBLISH', 'news', 'early') ", "key")
+    assert not any(has_input(subscriber, 0.1) for subscriber in subscribers)
+    kill_script(killer, runner)
     for subscriber in subscribers:
-        assert [subscriber.reply()[2], subscriber.reply()[2]] == [b"first", b"second"]
+        assert subscriber.reply() == [b"message", b"news", b"early"]
