@@ -1,7 +1,6 @@
 #include "node/config/check.h"
 
 #include <arpa/inet.h>
-#include <sched.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -15,15 +14,15 @@
 #include "bus/engine/limits.h"
 #include "bus/seeds.h"
 #include "node/config/text.h"
+#include "node/util/available_cpus.h"
 
 namespace skein::node {
 namespace {
 
+// Read once, so that the defaults stay the same if the quota changes while the node runs.
 uint32_t Cores() {
-  cpu_set_t set;
-  // What taskset or a container left to this process, not what the machine has.
-  if (sched_getaffinity(0, sizeof set, &set) == 0) return static_cast<uint32_t>(CPU_COUNT(&set));
-  return 1;
+  static const uint32_t cores = AvailableCpus();
+  return cores;
 }
 
 absl::Status BadConfig(std::string_view why) { return absl::InvalidArgumentError(std::string(why)); }

@@ -24,7 +24,7 @@ bool Allows(std::string_view who, std::string_view address);
 inline bool DirMoved(const Config& config) { return !config.home.empty() && config.dir != config.home; }
 
 // ---- What follows from the directives -------------------------------------------------------------------------------
-// Loops to start: client-loops, or one a core, at least 1 and at most 8.
+// Loops to start: client-loops, or one per available CPU, at least 1 and at most 8.
 uint32_t LoopCount(const Config& config);
 // Shards of an empty data folder: storage-shards, or as many as loops; 1 with cluster-enabled no.
 uint32_t ShardCount(const Config& config);

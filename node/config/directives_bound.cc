@@ -239,7 +239,7 @@ void AddData(std::vector<Directive>* rows) {
       rows->end(),
       {
           Integer("client-loops", &Config::client_loops, 0, 256, kImmutable,
-                  "Threads that serve clients; 0: one a core, at most 8."),
+                  "Threads that serve clients; 0: one per available CPU (affinity mask and cgroup quota), at most 8."),
           Bool("io-uring", &Config::io_uring, kImmutable,
                "Read from several clients with one system call, and answer them with one, if the kernel offers "
                "io_uring."),

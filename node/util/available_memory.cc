@@ -9,6 +9,8 @@
 #include <optional>
 #include <string_view>
 
+#include "node/util/cgroup.h"
+
 namespace skein::node {
 namespace {
 
@@ -24,16 +26,9 @@ std::optional<size_t> ReadKilobyteField(const std::string& path, std::string_vie
 
 size_t CgroupMemoryLimit(const std::string& root) {
   size_t lowest = SIZE_MAX;
-  std::ifstream groups(root + "/proc/self/cgroup");
-  for (std::string line; std::getline(groups, line);) {
-    const bool v2 = line.starts_with("0::/");
-    if (!v2 && line.find(":memory:/") == std::string::npos) continue;
-    const std::string mount = root + (v2 ? "/sys/fs/cgroup" : "/sys/fs/cgroup/memory");
-    for (std::string path = mount + line.substr(line.find('/')); path.size() >= mount.size();
-         path.resize(path.rfind('/'))) {
-      std::ifstream file(path + (v2 ? "/memory.max" : "/memory.limit_in_bytes"));
-      if (size_t limit = 0; file >> limit) lowest = std::min(lowest, limit);
-    }
+  for (const Cgroup& group : EnclosingCgroups("memory", root)) {
+    std::ifstream file(group.folder + (group.v2 ? "/memory.max" : "/memory.limit_in_bytes"));
+    if (size_t limit = 0; file >> limit) lowest = std::min(lowest, limit);
   }
   return lowest;
 }

@@ -1,5 +1,6 @@
 """A replica takes over the number of storage shards (and databases) that its primary has, while it runs."""
 
+import os
 import pathlib
 import shutil
 
@@ -237,3 +238,15 @@ def test_a_primary_that_lost_its_log_takes_its_replicas_number(make_node, append
     await_that(lambda: linked(replica))
     same(primary, replica)
     assert shards(replica) == 3
+
+
+def test_data_keeps_its_number_of_shards_when_the_default_number_of_loops_falls(make_node):
+    """As under a new CPU quota, for which an affinity mask of one CPU stands in."""
+    node = make_node(cluster_bootstrap="yes", client_loops=4, appendonly="yes").start()
+    node.await_state("ok")
+    fill(node)
+    node.terminate()
+    node.directives["client_loops"] = 0
+    node.wrapper = ["taskset", "--cpu-list", str(min(os.sched_getaffinity(0)))]
+    node.start().await_state("ok")
+    assert (len(node.info("loops")), shards(node), node.call("DBSIZE")) == (1, 4, KEYS)
