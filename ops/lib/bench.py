@@ -4,6 +4,8 @@
   ops/bench commands   server CPU time of each data command at pipeline 1 and 16; --only HSET,HGET
   ops/bench scripts    server CPU time of a rate limiter, BLPOP wake-ups, a job queue, and blocked clients;
                        --only limiter,handover,queue,waiters
+  ops/bench threads    two loops against the peers and against one loop; with --against, one loop against that build;
+                       --only lone,clients,pipeline,publish,scaling,scripts,baseline
   ops/bench memory     bytes per key, and per element of each type
   ops/bench always     appendfsync always: writes per second, and p99 latency of concurrent reads
   ops/bench everysec   CPU time that the AOF adds to a write
@@ -40,6 +42,7 @@ import bench_scripts
 import bench_snapshot
 import bench_stalls
 import bench_storm
+import bench_threads
 import launcher
 import resp
 import servers
@@ -118,7 +121,7 @@ def main() -> int:
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("what", nargs="?", default="throughput",
                         choices=("throughput", "commands", "memory", "stalls", "always", "everysec", "snapshot",
-                                 "storm", "fullsync", "replica", "recovery", "scripts", "migration", "all"))
+                                 "storm", "fullsync", "replica", "recovery", "scripts", "migration", "threads", "all"))
     parser.add_argument("--quick", action="store_true", help="an eighth of the work: a first look")
     parser.add_argument("--json", action="store_true", help="results as JSON on standard output, instead of tables")
     parser.add_argument("--pairs", type=int, help="rounds (5; 2 with --quick)")
@@ -127,10 +130,10 @@ def main() -> int:
     parser.add_argument("--pipelines", type=lambda text: [int(part) for part in text.split(",")],
                         metavar="P,...", help="of 1, 16 and 64 (all; with commands 1,16)")
     parser.add_argument("--only", type=lambda text: text.upper().split(","), metavar="NAME,...",
-                        help="with commands and scripts: these")
+                        help="with commands, scripts and threads: these")
     parser.add_argument("--against", metavar="PATH", type=lambda path: os.path.abspath(path),
                         help="compare with another build of skein-node instead of the peers: with throughput, "
-                             "commands, scripts, memory")
+                             "commands, scripts, memory. With threads: the build for the baseline rows")
     parser.add_argument("--keys", type=int,
                         help="keys that commands choose among (1,000,000); with memory, fullsync, migration: "
                              "keys written")
@@ -158,10 +161,12 @@ def main() -> int:
     options.keys = options.keys or 1000000
     options.command_pipelines = options.pipelines or [1, 16]
     options.pipelines = options.pipelines or list(PIPELINES)
-    if options.against is not None and (options.what not in ("throughput", "commands", "scripts", "memory") or
-                                        not os.access(options.against, os.X_OK)):
-        parser.error("--against names a program, and is for throughput, commands, scripts and memory")
-    names = bench_scripts.names() if options.what == "scripts" else bench_commands.names()
+    comparable = ("throughput", "commands", "scripts", "memory", "threads")
+    if options.against is not None and (options.what not in comparable or not os.access(options.against, os.X_OK)):
+        parser.error("--against names a program, and is for %s" % ", ".join(comparable))
+    names = {"scripts": bench_scripts.names, "threads": bench_threads.names}.get(options.what, bench_commands.names)()
+    if options.what == "threads" and "BASELINE" in (options.only or ()) and options.against is None:
+        parser.error("--only baseline needs --against")
     if options.only is not None and not set(options.only) <= names:
         parser.error("--only takes %s" % ", ".join(sorted(names)))
     if not set(options.pipelines) <= set(PIPELINES):
@@ -180,7 +185,8 @@ def main() -> int:
              "stalls": bench_stalls.stalls, "always": bench_log.always,
              "everysec": bench_log.everysec, "snapshot": bench_snapshot.snapshot, "storm": bench_storm.storm,
              "fullsync": bench_replication.fullsync, "replica": bench_replication.replica,
-             "recovery": bench_log.recovery, "scripts": bench_scripts.scripts, "migration": bench_migration.migration}
+             "recovery": bench_log.recovery, "scripts": bench_scripts.scripts, "migration": bench_migration.migration,
+             "threads": bench_threads.threads}
     parts = every.values() if options.what == "all" else [every[options.what]]
     result: Row = {"load_before": busy}
     try:

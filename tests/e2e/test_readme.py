@@ -295,6 +295,21 @@ def test_bench_measures_both_servers(ops: Ops) -> None:
 
 
 @skein_only
+def test_bench_measures_threads(ops: Ops) -> None:
+    code, said = ops("bench", "threads", "--no-install", "--quick", "--json", "--pairs", 1, "--keys", 10000,
+                     "--only", "lone,publish,scaling,scripts,baseline", "--against", harness.BINARY)
+    assert code == 0, said
+    cells = json.loads(said)["threads"]
+    assert [(cell["load"], list(cell["medians"])) for cell in cells] == [
+        *((load, ["skein", "redis", "valkey"]) for load in ("lone", "publish", "publish")),
+        *2 * [("scaling", ["skein", "one loop"])], ("scripts", ["skein", "shebang"]),
+        *4 * [("baseline", ["skein", "other"])]]
+    assert all(0 < cell["low"] <= cell["ratio"] <= cell["high"] for cell in cells)
+    assert ops("bench", "threads", "--no-install", "--only", "baseline")[0] == 2
+    assert ops("bench", "threads", "--no-install", "--only", "GET")[0] == 2
+
+
+@skein_only
 def test_bench_measures_replication(ops: Ops) -> None:
     code, said = ops("bench", "fullsync", "--no-install", "--quick", "--json", "--pairs", 1, "--keys", 200000)
     assert code == 0, said
