@@ -11,6 +11,7 @@ import random
 import selectors
 from typing import Any, Callable, Iterator, Mapping, Sequence
 
+import harness
 import placement
 import resp
 from serial_order import EVENT_CLASSES, EVENTS, STEADY_CHANNELS, Anomaly, Client, Line, Op
@@ -73,6 +74,11 @@ class Load:
         work = {**draw(WORKERS, self._work), **draw(READERS, self._read_or_publish),
                 **draw([SWITCHER], lambda: [self._switch()]),
                 **{name: [self._pop() for _ in range(pipelines)] for name in POPPERS}}
+        for name in WORKERS:  # A WATCH one round trip before its EXEC is often broken, even on one loop.
+            for earlier, later in list(itertools.pairwise(work[name]))[::4]:
+                tag = self._tag()
+                earlier.append(command("WATCH", tag + "log"))
+                later[:0] = transaction(*self._body([tag]))
         release = [command("RPUSH", queue, self._value()) for queue in QUEUES for _ in POPPERS]
         final = [command("LRANGE", key, "0", "-1") for key in (*QUEUES, *(tag + "log" for tag in TAGS))]
         return [subscribe, work, {WORKERS[0]: [release]}, {WORKERS[0]: [final]}, {name: [[]] for name in SUBSCRIBERS}]
@@ -109,7 +115,10 @@ class Load:
             return self._publish()
         if not self.overwrite:
             return command("KEYS", "*temp")
-        return command("FLUSHDB") if chance > 0.995 else self.random.choice((command("DBSIZE"), command("KEYS", "*")))
+        # In a Redis 8.8 cluster, FLUSHDB in a transaction with keys does not break a WATCH in another slot.
+        if chance > 0.995 and (harness.IS_SKEIN or not self.cluster):
+            return command("FLUSHDB")
+        return self.random.choice((command("DBSIZE"), command("KEYS", "*")))
 
     def _body(self, tags: Sequence[str]) -> list[Op]:
         """Commands of a transaction or script. It pushes to at most one queue."""
