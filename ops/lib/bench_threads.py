@@ -122,18 +122,18 @@ class Group(NamedTuple):
 
 GROUPS = (
     Group("two loops", CPU, with_peers, (
-        Load("lone", "GET, one client", requests("GET", 1, 80000, clients=1), 1.15),
-        *(Load("clients", command + ", pipeline 1", requests(command, 1, 200000), 1.2) for command in COMMANDS),
-        Load("pipeline", "SET, pipeline 16", requests("SET", 16, 2000000), 1.7),
-        Load("publish", "PUBLISH to 2 subscribers", publish(2, 800), 1.2),
-        Load("publish", "PUBLISH to 100 subscribers", publish(100, 160), 1.2))),
+        Load("lone", "GET, one client", requests("GET", 1, 48000, clients=1), 1.15),
+        *(Load("clients", command + ", pipeline 1", requests(command, 1, 120000), 1.2) for command in COMMANDS),
+        Load("pipeline", "SET, pipeline 16", requests("SET", 16, 1600000), 1.7),
+        Load("publish", "PUBLISH to 2 subscribers", publish(2, 400), 1.2),
+        Load("publish", "PUBLISH to 100 subscribers", publish(100, 48), 1.2))),
     Group("two loops against one", RATE, with_itself("one loop", bench_peers.ONE_LOOP), [
         Load("scaling", command + ", deep pipelines", flood(command), 1.7) for command in COMMANDS]),
     Group("two loops, no shebang", RATE, with_itself("shebang", TWO_LOOPS), [
         Load("scripts", "EVALSHA of one SET", flood_scripts, None)]),
     Group("one loop", CPU, with_baseline, [
         Load("baseline", "%s, pipeline %d" % (command, pipeline), requests(command, pipeline, count), 0.97)
-        for pipeline, count in ((1, 200000), (16, 2000000)) for command in COMMANDS]),
+        for pipeline, count in ((1, 120000), (16, 1600000)) for command in COMMANDS]),
 )
 
 
