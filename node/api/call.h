@@ -1,13 +1,12 @@
 // One command being executed, as its implementation sees it.
 //
-// A command's `scope` (CommandSpec) says where it runs and which fields are set:
-//   kSession    on the loop of the client's session: `session` is set. May answer later (Defer, node/api/node.h).
-//   kShard      on the loop that hosts the shard of its keys (or the one its `route` names): `shard` is set and inside
-//   a
-//               Begin/End bracket; `session` is null: the client may live on another loop. `caller` holds what is
-//               needed of it.
-//   kAllShards  `run` once on every shard, each writing a partial of its own form into `reply`; then `merge` on the
-//               session's loop with the partials in shard order, writing the client's reply.
+// A command's `scope` (CommandSpec) says which fields are set:
+//   kSession    `session` is set, unless a script runs it. May answer later (Node::Defer).
+//   kShard      `shard` is the shard of its keys (or the one that its `route` names): locked, and inside a Begin/End
+//               bracket. `caller` holds what is needed of the client.
+//   kAllShards  with all shards locked, `run` once on each, writing a partial of its own form into `reply`; then
+//   `merge`
+//               with the partials in shard order, writing the client's reply.
 #ifndef SKEIN_NODE_API_CALL_H_
 #define SKEIN_NODE_API_CALL_H_
 
@@ -31,7 +30,7 @@ struct Config;
 
 using Args = std::span<const std::string_view>;
 
-// What a command may need to know of its client, copied when the command is handed to another loop.
+// What a command may need to know of its client. A blocked command keeps a copy, because any loop may run it again.
 struct Caller {
   uint64_t client_id = 0;
   uint32_t db = 0;
@@ -44,6 +43,7 @@ struct Caller {
   bool no_evict : 1 = false;  // CLIENT NO-EVICT on
   bool listens : 1 = false;   // a subscriber or monitor: the pubsub output limit applies
   bool muted : 1 = false;     // the reply will not be sent
+  bool queued : 1 = false;    // it is part of a transaction
 };
 static_assert(sizeof(Caller) == 16, "it is copied for every command, in two registers");
 

@@ -37,8 +37,10 @@ enum CommandFlag : uint32_t {
   kFlagNoMulti = 1u << 17,
   kFlagMovableKeys = 1u << 18,
   kFlagNoAsyncLoading = 1u << 19,
-  // Ours, not shown: of scope kSession, but it needs no session, so it runs in its place among those of a transaction.
-  kFlagAnyLoop = 1u << 31,
+  // Ours, not shown. Of scope kSession, but it runs with the locks of all storage shards.
+  kFlagLocksAll = 1u << 30,
+  // Likewise: it only uses the script cache.
+  kFlagScriptCache = 1u << 31,
 };
 
 // ACL categories, as Redis names them ("@keyspace", …).
@@ -114,8 +116,8 @@ struct CommandSpec {
   std::span<const CommandSpec> subcommands = {};
   // kAllShards: makes the reply of the shards' partials.
   void (*merge)(Call&, std::span<const std::string_view> partials) = nullptr;
-  // kShard without keys: the slot whose shard runs it (SCAN by cursor, CLUSTER COUNTKEYSINSLOT). nullopt: `run` is
-  // called on the session's loop with shard == null, to write the error.
+  // kShard without keys: the slot whose shard runs it (CLUSTER COUNTKEYSINSLOT). nullopt: `run` is
+  // called with shard == null, to write the error.
   std::optional<uint16_t> (*route)(Args) = nullptr;
   const char* parent = nullptr;  // of a subcommand: the container's name
   Secrets secrets = Secrets::kNone;

@@ -1,24 +1,29 @@
-// A loop: a thread with a uv_loop_t that serves client sessions and hosts storage shards. This is what commands may ask
-// of the loop they run on; the implementation is in node/server/loop_impl.h.
+// A loop: a thread that serves client sessions, and is the home of some storage shards. This is what commands may ask
+// of the loop that they run on; the implementation is in node/server/loop_impl.h.
 #ifndef SKEIN_NODE_API_LOOP_H_
 #define SKEIN_NODE_API_LOOP_H_
 
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <string_view>
+#include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "bus/topology.h"
+#include "node/api/call.h"
 #include "node/api/diagnostics.h"
 #include "node/api/latency_monitor.h"
 #include "node/api/node.h"
 #include "node/api/session.h"
+#include "node/api/shard_figures.h"
+#include "node/api/slot_stats.h"
 #include "node/config/config.h"
 #include "node/pubsub/registry.h"
 
 namespace skein::node {
 
 class Scripts;  // node/scripting/scripts.h
-class SlotStats;
 
 // CLIENT PAUSE, per loop: set on all loops through their mailboxes.
 struct PauseState {
@@ -36,72 +41,80 @@ struct WaitFor {
   int64_t timeout_ms = 0;  // 0: for ever
 };
 
-// What clients watch (WATCH) of the keys on a loop, and what they wait for there (BLPOP).
+// Clients that watch keys (WATCH), and clients that are blocked with a timeout.
 struct WatchFigures {
-  uint64_t clients = 0, keys = 0;
-  uint64_t awaited_keys = 0, timeouts = 0;
+  uint64_t clients = 0, timeouts = 0;
 };
 
 class Loop {
  public:
   virtual ~Loop() = default;
+
   virtual uint32_t index() const = 0;
   virtual const Config& config() const = 0;           // this loop's snapshot
   virtual const bus::Topology* topology() const = 0;  // this loop's snapshot; null with cluster-enabled no
   virtual int64_t now_mono_ms() const = 0;            // cached at the start of the batch
   virtual int64_t now_unix_ms() const = 0;
-  virtual LoopStats& stats() = 0;
   virtual PauseState& pause() = 0;
-  virtual SlowLog& slowlog() = 0;
-  virtual LatencyMonitor& latency_monitor() = 0;
-  // Null unless cluster-slot-stats-enabled.
-  virtual const SlotStats* slot_stats() const = 0;
-  virtual double NanosOf(uint64_t cycles) const = 0;
-  // Of every command that this loop's clients have sent, in no order. Commands handed to another loop count here, where
-  // their client is.
-  virtual void ForEachCommandStats(const std::function<void(const CommandStats&)>& fn) = 0;
-  virtual const ErrorStats& error_stats() const = 0;
-  // All sessions of this loop. `fn` may mark sessions for closing, not destroy them.
-  virtual void ForEachSession(const std::function<void(Session&)>& fn) = 0;
-  virtual Session* FindSession(uint64_t client_id) = 0;
   // Whether this node takes writes itself, by this loop's snapshot of the topology.
   virtual bool is_primary() const = 0;
+
+  // ---- Statistics
+  virtual LoopStats& stats() = 0;
+  virtual SlowLog& slowlog() = 0;
+  virtual LatencyMonitor& latency_monitor() = 0;
+  virtual double NanosOf(uint64_t cycles) const = 0;
+  // Of every command that this loop's clients have sent, in no order.
+  virtual void ForEachCommandStats(const std::function<void(const CommandStats&)>& fn) = 0;
+  virtual const ErrorStats& error_stats() const = 0;
+  virtual WatchFigures watched() const = 0;
+  // Of this loop's home shards.
+  virtual std::vector<ShardFigures> shard_figures() = 0;
+  // Messages that this loop's inbox had no room for.
+  virtual uint64_t published_dropped() const = 0;
+  virtual size_t migrate_cached_sockets() const = 0;
+
+  // ---- Sessions
+  // All sessions of this loop. `fn` may mark sessions for closing, not destroy them.
+  virtual void ForEachSession(const std::function<void(Session&)>& fn) = 0;
   // Answers the running command (kSession), now or once what the session has written is where `what` says, or its time
   // is over: how many have it. The session's later commands wait behind it.
   virtual void Wait(Call& call, const WaitFor& what) = 0;
   // Ends the wait of one of this loop's sessions, as its time-out would, or with the error of CLIENT UNBLOCK. False if
   // it has no such session that waits.
   virtual bool Unblock(uint64_t client_id, bool with_error) = 0;
+  // What the session has queued since MULTI, and what it watches, is forgotten.
+  virtual void DiscardTransaction(Session& session) = 0;
+
+  // ---- Data
+  // All storage shards of the node, in order, for a command with kFlagLocksAll. `stats` is null unless
+  // cluster-slot-stats-enabled is yes.
+  virtual void ForEachShard(absl::FunctionRef<void(storage::Shard& shard, const SlotStats* stats)> fn) = 0;
   // Answers the running MIGRATE (kSession), now or once its target has.
   virtual void Migrate(Call& call) = 0;
-  virtual size_t migrate_cached_sockets() const = 0;
-  // Counts the keys of a slot, and calls `counted` on the slot's loop. If it is ours and empty, writes to it wait for
-  // as long as `hold` lives, so the count stays true.
+  // Counts the keys of a slot, and calls `counted` on the slot's home loop. If it is ours and empty, writes to it wait
+  // for as long as `hold` lives, so the count stays true.
   using SlotCounted = std::function<void(uint64_t keys, std::shared_ptr<void> hold)>;
   virtual void CountToGiveAway(uint16_t slot, SlotCounted counted) = 0;
-  // Publish and subscribe. Each name is confirmed to the session, behind the reply of its running command, as Redis
-  // does; without names, all of the kind are taken back. UnsubscribeAll says nothing.
+
+  // ---- Pub/Sub
+  // Each name is confirmed to the session, as Redis does; without names, all of the kind are taken back. UnsubscribeAll
+  // says nothing.
   virtual void Subscribe(Session& session, SubscriptionKind kind, Args names) = 0;
   virtual void Unsubscribe(Session& session, SubscriptionKind kind, Args names) = 0;
   virtual void UnsubscribeAll(Session& session) = 0;
   // Whether shard channels of the slot are this node's to serve; else writes the redirection.
   virtual bool ServesChannels(uint16_t slot, const Caller& caller, ReplyWriter* reply) const = 0;
-  // Answers the running command (argv: name, channel, message), now or once other loops have counted.
+  // Answers the running command (argv: name, channel, message).
   virtual void Publish(Call& call, bool sharded) = 0;
-  // The commands of a transaction, whose words are call.argv (node/dispatch/transaction_unit.h), on call.shard.
-  virtual void RunTransaction(Call& call) = 0;
-  // What the session has queued since MULTI, and what it watches, is forgotten.
-  virtual void DiscardTransaction(Session& session) = 0;
+  // The subscriptions of each of the node's loops.
+  virtual void ForEachRegistry(absl::FunctionRef<void(const Registry&)> fn) const = 0;
   virtual void SetMonitor(Session& session, bool monitors) = 0;
+
+  // ---- Scripts
   virtual Scripts& scripts() = 0;
-  // While commands are served in the middle of a script: the error for those that cannot be. Else null.
+  // The BUSY error while a script of this node has run past busy-reply-threshold. Else null.
   virtual const char* busy() const = 0;
-  virtual const Registry& subscriptions() const = 0;
-  // Messages of other nodes that this loop had no room for. Any thread.
-  virtual uint64_t published_dropped() const = 0;
-  virtual WatchFigures watched() const = 0;
-  // All shards of this loop.
-  virtual void ForEachShard(const std::function<void(storage::Shard&)>& fn) = 0;
 };
 
 }  // namespace skein::node

@@ -7,6 +7,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -19,24 +20,27 @@
 
 namespace skein::node {
 
-class Replication;  // node/replication/replication.h
+class Replication;     // node/replication/replication.h
 class SlotMigrations;  // node/migration/slot_migrations.h
 
 // A reply that is owed. Move-only: the duty moves with it. Complete from any thread, once; `write` runs on the
 // session's loop, unless the session has gone. Destroyed without Complete, it answers "ERR the command was abandoned".
 class DeferredReply {
  public:
-  DeferredReply();
-  DeferredReply(DeferredReply&&) noexcept;
-  DeferredReply& operator=(DeferredReply&&) noexcept;
-  ~DeferredReply();
-  void Complete(std::function<void(ReplyWriter&)> write);
+  using Write = std::function<void(ReplyWriter&)>;
+
+  // `deliver` passes the reply to the session's loop.
+  explicit DeferredReply(std::function<void(Write)> deliver) : deliver_(std::move(deliver)) {}
+  DeferredReply(DeferredReply&& other) noexcept : deliver_(std::exchange(other.deliver_, nullptr)) {}
+  DeferredReply& operator=(DeferredReply&&) = delete;
+  ~DeferredReply() {
+    if (deliver_) Complete([](ReplyWriter& reply) { reply.Error("ERR the command was abandoned"); });
+  }
+
+  void Complete(Write write) { std::exchange(deliver_, nullptr)(std::move(write)); }
 
  private:
-  friend class NodeImpl;
-  struct State;
-  explicit DeferredReply(std::unique_ptr<State> state);
-  std::unique_ptr<State> state_;
+  std::function<void(Write)> deliver_;
 };
 
 // Counters of one loop, kept by it alone and gathered for INFO.
@@ -51,6 +55,11 @@ struct LoopStats {
   uint64_t writes_refused = 0;   // before they ran: the log cannot be written, or memory is short
   uint64_t evicted_clients = 0;  // by maxmemory-clients
   uint64_t wait_timeouts = 0;    // of WAIT and WAITAOF
+  // Shard locks: how often this loop took one, for how long (a sample, scaled up), how often it had to spin, and how
+  // often it gave up and did other work first.
+  uint64_t lock_holds = 0, lock_hold_nanos = 0, lock_spins = 0, lock_waits = 0;
+  uint64_t script_restarts = 0;
+  uint64_t clients_moved = 0;  // to other loops
 };
 
 // SHUTDOWN's words.
@@ -78,8 +87,8 @@ class Node {
   // ---- Any thread ---------------------------------------------------------------------------------------------------
   virtual uint32_t loop_count() const = 0;
   virtual uint32_t shard_count() const = 0;
-  virtual bus::Bus* bus() const = 0;                            // null with cluster-enabled no
-  virtual Replication* replication() const { return nullptr; }  // null in tests of commands alone
+  virtual bus::Bus* bus() const = 0;                              // null with cluster-enabled no
+  virtual Replication* replication() const { return nullptr; }    // null in tests of commands alone
   virtual SlotMigrations* migrations() const { return nullptr; }  // likewise
   virtual storage::DataSet& data() const = 0;
   virtual LoadingFigures loading() const { return {}; }
@@ -114,16 +123,10 @@ class Node {
   // session wait for it.
   virtual DeferredReply Defer(Call& call) = 0;
   // `part` on every loop (on that loop's thread), then `whole` on the caller's loop with the parts in loop order.
-  // `part` may run in the middle of a script: it must neither change data nor show any.
+  // `part` may run in the middle of a script: it must neither change data nor show any. Inside a transaction or a
+  // script, this waits for the other loops.
   virtual void GatherLoops(Call& call, std::function<std::string(Loop&)> part,
                            std::function<void(ReplyWriter&, const std::vector<std::string>&)> whole) = 0;
-  // `part` on every shard (on its loop's thread), then `done` on the calling loop with the parts in shard order. Writes
-  // no reply by itself: pair it with Defer when more has to happen before the answer.
-  virtual void CollectShards(Loop& from, std::function<std::string(storage::Shard&)> part,
-                             std::function<void(std::vector<std::string>)> done) = 0;
-  // The same for shards.
-  virtual void GatherShards(Call& call, std::function<std::string(storage::Shard&)> part,
-                            std::function<void(ReplyWriter&, const std::vector<std::string>&)> whole) = 0;
 };
 
 }  // namespace skein::node

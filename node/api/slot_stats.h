@@ -1,10 +1,12 @@
-// What each slot has cost, while cluster-slot-stats-enabled is yes (CLUSTER SLOT-STATS). One a loop, counting what runs
-// on the loop's shards; owned and read there.
+// What each slot of one storage shard has cost, while cluster-slot-stats-enabled is yes (CLUSTER SLOT-STATS). Guarded
+// by the shard's lock.
 #ifndef SKEIN_NODE_API_SLOT_STATS_H_
 #define SKEIN_NODE_API_SLOT_STATS_H_
 
-#include <array>
+#include <algorithm>
 #include <cstdint>
+#include <string_view>
+#include <vector>
 
 #include "node/api/call.h"
 #include "storage/base/slot.h"
@@ -19,15 +21,17 @@ struct SlotUse {
 
 class SlotStats {
  public:
-  const SlotUse& operator[](uint16_t slot) const { return uses_[slot]; }
-  void Count(uint16_t slot, Args argv, uint64_t cycles, uint64_t reply_bytes) {
-    SlotUse& use = uses_[slot];
-    use.cycles += cycles;
-    use.bytes_in += WireSize(argv);
-    use.bytes_out += reply_bytes;
+  explicit SlotStats(uint32_t shards) : shards_(shards), uses_(storage::kSlots / shards + 1) {}
+
+  const SlotUse& operator[](uint16_t slot) const { return uses_[slot / shards_]; }
+  void Count(uint16_t slot, const SlotUse& more) {
+    SlotUse& use = uses_[slot / shards_];
+    use.cycles += more.cycles;
+    use.bytes_in += more.bytes_in;
+    use.bytes_out += more.bytes_out;
   }
-  void Reset() { uses_.fill({}); }
-  void Reset(uint16_t slot) { uses_[slot] = {}; }
+  void Reset() { std::ranges::fill(uses_, SlotUse()); }
+  void Reset(uint16_t slot) { uses_[slot / shards_] = {}; }
 
   // Bytes of a command on the wire: "*<n>\r\n", and for each word "$<length>\r\n<word>\r\n".
   static uint64_t WireSize(Args argv) {
@@ -43,7 +47,8 @@ class SlotStats {
     return digits;
   }
 
-  std::array<SlotUse, storage::kSlots> uses_{};
+  const uint32_t shards_;
+  std::vector<SlotUse> uses_;
 };
 
 }  // namespace skein::node

@@ -11,7 +11,7 @@
 
 #include "glog/logging.h"
 #include "node/api/command.h"
-#include "node/commands/confine.h"
+#include "node/api/confine.h"
 #include "node/commands/harness.h"
 #include "storage/rdb/crc64.h"
 #include "storage/shard/shard_testing.h"

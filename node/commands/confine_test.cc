@@ -1,6 +1,6 @@
 // Seeded fuzzing of the commands on keys. Arguments follow the syntax of COMMAND DOCS, with options repeated and words
 // out of place.
-#include "node/commands/confine.h"
+#include "node/api/confine.h"
 
 #include <gtest/gtest.h>
 

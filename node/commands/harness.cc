@@ -5,7 +5,7 @@
 
 #include "glog/logging.h"
 #include "node/api/command.h"
-#include "node/commands/confine.h"
+#include "node/api/confine.h"
 #include "storage/shard/shard_testing.h"
 
 namespace skein::node {
@@ -81,14 +81,6 @@ class Harness::FakeNode : public Node {
   DeferredReply Defer(Call&) override { std::abort(); }
   void GatherLoops(Call&, std::function<std::string(Loop&)>,
                    std::function<void(ReplyWriter&, const std::vector<std::string>&)>) override {
-    std::abort();
-  }
-  void CollectShards(Loop&, std::function<std::string(storage::Shard&)>,
-                     std::function<void(std::vector<std::string>)>) override {
-    std::abort();
-  }
-  void GatherShards(Call&, std::function<std::string(storage::Shard&)>,
-                    std::function<void(ReplyWriter&, const std::vector<std::string>&)>) override {
     std::abort();
   }
 

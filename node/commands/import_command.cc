@@ -133,7 +133,7 @@ absl::Status RunImportedCommand(const Config& config, const std::vector<storage:
   const CommandSpec* spec = FindCommand(argv);
   if (spec == nullptr || spec->run == nullptr) return Unknown(argv[0]);
   // Before 7.0 Redis logged what it did to its cache of scripts, which is no data.
-  if ((spec->flags & kFlagAnyLoop) != 0) return absl::OkStatus();
+  if ((spec->flags & kFlagScriptCache) != 0) return absl::OkStatus();
   if (RunsScript(*spec)) {
     return absl::UnimplementedError("it is a script, not its effects: run BGREWRITEAOF on the server that wrote it");
   }

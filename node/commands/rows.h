@@ -19,7 +19,7 @@ constexpr CommandSpec OnKeys(const char* name, int arity, uint32_t flags, uint32
   return {name, arity, flags, acl, Scope::kShard, run, keys};
 }
 
-// On the loop of the client's session, without a shard. `keys`: what clients choose the node by (SPUBLISH).
+// With the client's session, without a shard. `keys`: what clients choose the node by (SPUBLISH).
 constexpr CommandSpec OnSession(const char* name, int arity, uint32_t flags, uint32_t acl, void (*run)(Call&),
                                 std::span<const KeySpec> keys = {}) {
   return {name, arity, flags, acl, Scope::kSession, run, keys};

@@ -7,7 +7,6 @@
 #include <cstring>
 
 #include "bus/seeds.h"
-#include "node/commands/import_command.h"
 #include "node/config/check.h"
 #include "node/config/text.h"
 #include "node/util/version.h"
@@ -40,7 +39,7 @@ std::string PathOf(const Config& config, const std::string& file) {
   return file.starts_with('/') ? file : Cat(config.dir, "/", file);
 }
 
-storage::DataSetOptions DataSetOptionsOf(const Config& config) {
+storage::DataSetOptions DataSetOptionsOf(const Config& config, ImportCommand import) {
   storage::DataSetOptions options;
   options.dir = config.dir;
   options.append_dir = config.appenddirname;
@@ -55,10 +54,12 @@ storage::DataSetOptions DataSetOptionsOf(const Config& config) {
   // What another server has taken is not for this one's limits to refuse.
   Config lenient = config;
   lenient.proto_max_bulk_len = storage::kMaxString;
-  options.run_command = [lenient](const std::vector<storage::Shard*>& shards, uint32_t db, storage::UnixMillis,
-                                  const std::vector<std::string_view>& argv) {
-    return RunImportedCommand(lenient, shards, db, argv);
-  };
+  if (import != nullptr) {
+    options.run_command = [lenient, import](const std::vector<storage::Shard*>& shards, uint32_t db,
+                                            storage::UnixMillis, const std::vector<std::string_view>& argv) {
+      return import(lenient, shards, db, argv);
+    };
+  }
   options.follow = !config.replicaof.empty();
   options.shards = ShardCount(config);
   // Outside a cluster one shard is not a default but the only number there is.
@@ -164,9 +165,9 @@ absl::Status CheckBeforeOpening(const Config& config) {
   return config.cluster_enabled ? bus::Bus::Check(options) : bus::LoadSecrets(options).status();
 }
 
-absl::Status CheckAll(const Config& config) {
+absl::Status CheckAll(const Config& config, ImportCommand import) {
   if (absl::Status status = CheckBeforeOpening(config); !status.ok()) return status;
-  return storage::DataSet::Check(DataSetOptionsOf(config));
+  return storage::DataSet::Check(DataSetOptionsOf(config, import));
 }
 
 }  // namespace skein::node

@@ -14,8 +14,12 @@
 
 namespace skein::node {
 
+// Runs one command of an append-only file that Redis or Valkey has written. Without it, such files cannot be read.
+using ImportCommand = absl::Status (*)(const Config& config, const std::vector<storage::Shard*>& shards, uint32_t db,
+                                       const std::vector<std::string_view>& argv);
+
 // Callbacks are the caller's to add.
-storage::DataSetOptions DataSetOptionsOf(const Config& config);
+storage::DataSetOptions DataSetOptionsOf(const Config& config, ImportCommand import = nullptr);
 storage::SaveOptions SaveOptionsOf(const Config& config);
 // With cluster-enabled yes.
 bus::BusOptions BusOptionsOf(const Config& config);
@@ -31,7 +35,7 @@ absl::Status CheckBeforeOpening(const Config& config);
 
 // Everything that starting would refuse: combinations, folders and files, the data folder, the bus's state. Changes
 // nothing. The process exits with code 2 on an error.
-absl::Status CheckAll(const Config& config);
+absl::Status CheckAll(const Config& config, ImportCommand import = nullptr);
 
 // A file that a directive names: relative names live in `dir`.
 std::string PathOf(const Config& config, const std::string& file);

@@ -214,7 +214,8 @@ TEST(Start, L45_OptionsCarryEveryDirective) {
   c.appendonly = true;
   c.write_commit = WriteCommit::kDisk;
   c.cluster_enabled = false;
-  const storage::DataSetOptions d = DataSetOptionsOf(c);
+  const storage::DataSetOptions d =
+      DataSetOptionsOf(c, [](const auto&, const auto&, uint32_t, const auto&) { return absl::OkStatus(); });
   EXPECT_EQ(d.dir, "/d");
   EXPECT_EQ(d.append_dir, "a");
   EXPECT_TRUE(d.append_only);

@@ -1,12 +1,8 @@
 #include "node/dispatch/blocking.h"
 
-#include <algorithm>
 #include <optional>
 #include <string>
 #include <utility>
-
-#include "node/server/loop_impl.h"
-#include "node/server/node_impl.h"
 
 namespace skein::node {
 namespace {
@@ -14,212 +10,186 @@ namespace {
 constexpr char kStateChanged[] =
     "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)";
 
-uint16_t SlotOf(const BlockedClient& client) {
-  return client.work().slot == storage::kNoSlot ? uint16_t{0} : client.work().slot;
-}
-
-// A command on its way to its shard's loop.
-class BlockedCommand final : public Message {
- public:
-  explicit BlockedCommand(std::unique_ptr<BlockedClient> client) : client_(std::move(client)) {}
-  void Run(LoopImpl& loop, std::unique_ptr<Message>) override { loop.blocking().Run(std::move(client_)); }
-  bool OvertakesScript(LoopImpl& loop, uint64_t) override { return loop.busy() != nullptr; }
-
- private:
-  std::unique_ptr<BlockedClient> client_;
-};
-
 }  // namespace
 
-// ---- The client's loop ---------------------------------------------------------------------------------------------
+Blocking::Blocking(EventLoop* loop, PerLoop<Blocking>* peers, ShardLocks* locks, HomeShards* home, Executor* executor,
+                   MessageOutbox* outbox, Connections* connections, DeferredReplies* deferred)
+    : loop_(loop),
+      peers_(peers),
+      locks_(locks),
+      home_(home),
+      executor_(executor),
+      outbox_(outbox),
+      connections_(connections),
+      deferred_(deferred),
+      deadlines_(loop, [this](uint64_t client) { Cancel(*connections_->Find(client), {}); }) {
+  peers->Register(loop->index(), this);
+}
 
-uint64_t Blocking::Begin(ClientSession& s, const Prepared& p) {
-  s.blocked_slot = p.slot;
+// ---- This loop's clients
+
+void Blocking::Begin(ClientSession& s, const ShardWork& work, const Awaited& awaited, ShardHost& host) {
+  // The millisecond that has begun is not counted: it waits as long as it says, or longer.
+  const int64_t deadline_ms = awaited.timeout_ms == 0 ? 0 : loop_->now_mono_ms() + 1 + awaited.timeout_ms;
+  s.block =
+      std::make_unique<PendingBlock>(PendingBlock{work.slot, deadline_ms, std::make_shared<ConnectionProbe>(s.fd)});
+  deadlines_.Add(deadline_ms, s.st.id);
   s.st.blocked = true;
-  ++loop_->stats_.blocked;
-  s.st.asking = false;
-  s.last_spec = p.info->stats.spec;
-  ++s.st.total_commands;
-  ++p.info->stats.calls;
-  ++loop_->stats_.commands;
-  return loop_->DeferReply(s);
+  ++loop_->stats().blocked;
+  host.state().blocked.Add(std::make_unique<BlockedClient>(work, loop_->index(), deferred_->Defer(s), s.block->probe),
+                           awaited);
 }
 
-void Blocking::End(LoopImpl& loop, ClientSession& s) {
-  if (!s.blocked_slot.has_value()) return;
-  s.blocked_slot.reset();
+void Blocking::End(ClientSession& s) {
+  deadlines_.Remove(s.block->deadline_ms, s.st.id);
+  s.block.reset();
   s.st.blocked = false;
-  --loop.stats_.blocked;
+  --loop_->stats().blocked;
 }
 
-void Blocking::BeginHere(ClientSession& s, const Prepared& p, const ShardWork& work, const Awaited& awaited) {
-  clients_.Add(std::make_unique<BlockedClient>(work, loop_->index(), Begin(s, p)), awaited, loop_->now_mono_ms());
-  if (awaited.timeout_ms != 0) loop_->ArmWaitTimer();
-}
-
-void Blocking::BeginElsewhere(ClientSession& s, const Prepared& p, const ShardWork& work) {
-  auto client = std::make_unique<BlockedClient>(work, loop_->index(), Begin(s, p));
-  NodeImpl& node = loop_->node();
-  node.loop(node.LoopOf(p.shard)).mailbox().Post(std::make_unique<BlockedCommand>(std::move(client)));
-}
-
-void Blocking::TakeReply(LoopImpl& loop, uint64_t session_id, uint64_t ticket, const ShardPart& part,
-                         Overflow overflow) {
-  loop.CompleteDeferred(session_id, ticket, [&](ClientSession& s, ReplyWriter& reply) {
-    const size_t start = s.out.size();
-    if (overflow != Overflow::kNone && !s.muted()) loop.limits().Drop(s, overflow);
-    reply.Raw(part.bytes);
-    loop.AddBarriers(s, start, {part});
-    End(loop, s);
-  });
-}
-
-void Blocking::Release(const ClientSession& s, std::string_view why) {
-  const uint16_t slot = *s.blocked_slot;
-  if (loop_->HostOf(slot) != nullptr) return GiveUp(s.st.id, why);
-  NodeImpl& node = loop_->node();
-  node.Post(node.LoopOf(slot % node.shard_count()),
-            [id = s.st.id, why = std::string(why)](LoopImpl& loop) { loop.blocking_.GiveUp(id, why); });
+void Blocking::Cancel(const ClientSession& s, std::string_view why) {
+  const auto cancel = [this, client = s.st.id, ticket = s.deferred_ticket, why = std::string(why)](ShardHost& host) {
+    const BlockedClient* const waiting = host.state().blocked.Get(client);
+    if (waiting == nullptr || waiting->ticket != ticket) return;  // its reply is on its way, or has arrived
+    GiveUp(host, client, [&](ReplyWriter& reply) { why.empty() ? reply.NullArray() : reply.Error(why); });
+    SendAnswers();
+  };
+  locks_->WithShard(locks_->shards().OfSlot(s.block->slot), cancel);
 }
 
 void Blocking::Forget(ClientSession& s) {
-  if (!s.blocked_slot.has_value()) return;
-  Release(s, {});
-  End(*loop_, s);
+  if (s.block == nullptr) return;
+  s.block->probe->OnClose();
+  Cancel(s, {});
+  if (s.block != nullptr) End(s);
 }
 
-// ---- The shard's loop ----------------------------------------------------------------------------------------------
+void Blocking::TakeReply(const PendingAnswer& answer) {
+  ClientSession* const s = connections_->Find(answer.client);
+  if (s == nullptr || s->closing || s->deferred_ticket != answer.ticket) return;
+  if (answer.overflow != Overflow::kNone && !s->muted()) connections_->limits().Drop(*s, answer.overflow);
+  End(*s);
+  deferred_->Complete(answer.client, answer.ticket, [&](ReplyWriter& writer) { writer.Raw(answer.reply); },
+                      {&answer.point, 1});
+}
 
-void Blocking::Answer(const BlockedClient& client, std::string_view reply, const ShardDone& done, ReplyBudget budget) {
-  if (budget.overflow() != Overflow::kNone) reply = {};
-  ShardPart part{.shard = SlotOf(client) % loop_->node().shard_count(),
-                 .bytes = std::string(reply),
-                 .error = {},
-                 .lsn = done.need,
-                 .wrote = done.wrote,
-                 .write = done.write};
+// ---- Any loop's clients
+
+void Blocking::Answer(const BlockedClient& client, std::string_view reply, const LogPoint& point, ReplyBudget budget) {
   const Overflow overflow = budget.overflow();
-  if (client.home == loop_->index()) return TakeReply(*loop_, client.client(), client.ticket, part, overflow);
-  // One write may wake many readers. Their replies stay counted while they are in the mailbox.
-  auto counted = reply.size() > ReplyLimit::kStep ? std::make_shared<ReplyBudget>(std::move(budget)) : nullptr;
-  loop_->node().Post(client.home,
-                     [id = client.client(), ticket = client.ticket, part = std::move(part), overflow,
-                      counted = std::move(counted)](LoopImpl& home) { TakeReply(home, id, ticket, part, overflow); });
+  if (overflow != Overflow::kNone) reply = {};
+  answers_.push_back({client.home, client.client(), client.ticket, std::string(reply), point, overflow,
+                      reply.size() > ReplyLimit::kStep ? std::make_shared<ReplyBudget>(std::move(budget)) : nullptr});
 }
 
-void Blocking::AnswerWith(const BlockedClient& client, const std::function<void(ReplyWriter&)>& write) {
+void Blocking::DeliverAnswers() {
+  // A client's next command must come after the messages of this one.
+  if (!outbox_->empty()) outbox_->Commit();
+  for (PendingAnswer& answer : std::exchange(answers_, {})) {
+    const uint32_t home = answer.home;
+    if (home == loop_->index()) {
+      answer.counted.reset();
+      TakeReply(answer);
+    } else {
+      loop_->PostLater(home, [there = &(*peers_)[home], answer = std::move(answer)] { there->TakeReply(answer); });
+    }
+  }
+}
+
+void Blocking::GiveUp(ShardHost& host, uint64_t client, absl::FunctionRef<void(ReplyWriter&)> write) {
+  const std::unique_ptr<BlockedClient> taken = host.state().blocked.Take(client);
   Buffer out;
-  ReplyWriter reply(&out, client.work().caller.resp);
+  ReplyWriter reply(&out, taken->work().caller.resp);
   write(reply);
-  Answer(client, out.view(), {ShardDone::How::kRefused}, loop_->limits().Budget(client.work().caller));
+  Answer(*taken, out.view(), {}, connections_->limits().Budget(taken->work().caller));
 }
 
-void Blocking::Run(std::unique_ptr<BlockedClient> client) {
-  ShardHost* const host = loop_->HostOf(SlotOf(*client));
-  if (host == nullptr) return AnswerWith(*client, [](ReplyWriter& reply) { reply.Error(kReshaping); });
-  loop_->FreshenClock();
-  loop_->worked_ = true;
-  Buffer out;
-  ReplyBudget budget = loop_->limits().Budget(client->work().caller);
-  ReplyWriter reply(&out, client->work().caller.resp, &budget);
-  Waiting waiting;
-  const ShardDone done = loop_->Run(client->work(), *host, &reply, &waiting);
-  if (done.how == ShardDone::How::kNoRoom) return for_room_.push_back(std::move(client));
-  if (done.how != ShardDone::How::kWaits) return Answer(*client, out.view(), done, std::move(budget));
-  clients_.Add(std::move(client), *waiting.awaited, loop_->now_mono_ms());
-  loop_->ArmWaitTimer();
-}
-
-void Blocking::Retry() {
-  std::vector<std::unique_ptr<BlockedClient>> clients;
-  clients.swap(for_room_);
-  for (std::unique_ptr<BlockedClient>& client : clients) Run(std::move(client));
-}
-
-bool Blocking::ServeNext(const BlockedClients::Key& key, uint64_t* arrival) {
+bool Blocking::ServeNext(ShardHost& host, const BlockedClients::Key& key, uint64_t* arrival) {
+  BlockedClients& clients = host.state().blocked;
   const storage::Key name(key.name);
-  ShardHost& host = *loop_->HostOf(name.slot);
-  host.shard->Begin(loop_->now_unix_ms(), /*admitted=*/false);
-  const storage::Entry* const entry = host.shard->Find(key.db, name, storage::Shard::Touch::kNo);
-  BlockedClient* const client = entry == nullptr ? nullptr : clients_.First(key, entry->type(), *arrival);
-  if (host.shard->End() != 0) host.dirty = true;
+  storage::Shard& shard = *host.shard();
+  shard.Begin(loop_->now_unix_ms(), /*admitted=*/false);
+  const storage::Entry* const entry = shard.Find(key.db, name, storage::Shard::Touch::kNo);
+  BlockedClient* const client = entry == nullptr ? nullptr : clients.First(key, entry->type(), *arrival);
+  executor_->PointOf(host, name.slot, shard.End(), /*write=*/false);
   if (client == nullptr) return false;
   *arrival = client->arrival;
+  // The one system call under a shard's lock: an element that went to a closed connection would be lost.
+  if (client->work().may_write() && !client->probe->Connected()) {
+    GiveUp(host, client->client(), [](ReplyWriter& reply) { reply.NullArray(); });
+    return true;
+  }
+
   Buffer out;
-  ReplyBudget budget = loop_->limits().Budget(client->work().caller);
+  ReplyBudget budget = connections_->limits().Budget(client->work().caller);
   ReplyWriter reply(&out, client->work().caller.resp, &budget);
   const std::string_view written = key.name;
   // As Redis says: the first key that was written to serves it.
   Waiting waiting{.written = {&written, 1}, .after = client->awaited.after};
-  const ShardDone done = loop_->Run(client->work(), host, &reply, &waiting);
-  if (done.how == ShardDone::How::kNoRoom) {
-    clients_.PutBack(key);
+  const ShardDone done = executor_->Run(client->work(), host, &reply, &waiting);
+  if (done.how == WorkResult::kNoRoom) {
+    clients.PutBack(key);
     return false;
   }
   // A reader of a stream may want a later entry than the readers behind it.
-  if (done.how != ShardDone::How::kWaits) Answer(*clients_.Take(client->client()), out.view(), done, std::move(budget));
+  if (done.how != WorkResult::kWaits)
+    Answer(*clients.Take(client->client()), out.view(), done.point, std::move(budget));
   return true;
 }
 
-void Blocking::Serve() {
+void Blocking::ServeReady(ShardHost& host) {
   // While nobody may write, those who wait for others' writes wait on.
-  if (serving_ || loop_->pause().until_ms > loop_->now_mono_ms()) return;
-  serving_ = true;
+  if (loop_->paused()) return;
+  BlockedClients& clients = host.state().blocked;
   // What one takes from a key another may wait for in its new place. Keys without room are looked at once.
-  for (size_t left = clients_.ready_count() + clients_.size(); left > 0; --left) {
-    const std::optional<BlockedClients::Key> key = clients_.TakeReady();
+  for (size_t left = clients.ready_count() + clients.size(); left > 0; --left) {
+    const std::optional<BlockedClients::Key> key = clients.TakeReady();
     if (!key.has_value()) break;
-    for (uint64_t arrival = 0; ServeNext(*key, &arrival);) {
+    for (uint64_t arrival = 0; ServeNext(host, *key, &arrival);) {
     }
   }
-  serving_ = false;
 }
 
-void Blocking::GiveUp(uint64_t client_id, std::string_view why) {
-  std::unique_ptr<BlockedClient> client = clients_.Take(client_id);
-  const auto at = std::find_if(for_room_.begin(), for_room_.end(),
-                               [client_id](const auto& one) { return one->client() == client_id; });
-  if (at != for_room_.end()) {
-    client = std::move(*at);
-    for_room_.erase(at);
+void Blocking::ServeHomeShards() {
+  for (ShardHost* host : home_->hosts()) {
+    if (!host->has_ready_clients()) continue;
+    if (const ShardGuard guard(locks_, host); guard) Serve(*host);
+    SendAnswers();
   }
-  if (client == nullptr) return;  // its reply is on its way
-  AnswerWith(*client, [why](ReplyWriter& reply) { why.empty() ? reply.NullArray() : reply.Error(why); });
 }
 
 void Blocking::GiveUpAll() {
-  for (const uint64_t id : clients_.All()) GiveUp(id, kStateChanged);
-  while (!for_room_.empty()) GiveUp(for_room_.back()->client(), kStateChanged);
+  for (ShardHost* host : home_->hosts()) {
+    for (const uint64_t id : host->state().blocked.All()) {
+      GiveUp(*host, id, [](ReplyWriter& reply) { reply.Error(kStateChanged); });
+    }
+  }
+  SendAnswers();
 }
 
 void Blocking::Review() {
-  const Routing& routing = loop_->routing_;
-  for (const uint64_t id : clients_.All()) {
-    const ShardWork& work = clients_.Get(id)->work();
-    // A reader may wait on a replica. It looks again, because loading a snapshot announces no keys.
-    const bool reads = (work.spec->flags & kFlagWrite) == 0;
-    if (reads) {
-      for (const std::string_view key : clients_.Get(id)->keys()) clients_.PutBack({work.caller.db, std::string(key)});
+  const WriteGate& gate = home_->gate();
+  const Config& config = loop_->config();
+  for (ShardHost* host : home_->hosts()) {
+    BlockedClients& clients = host->state().blocked;
+    for (const uint64_t id : clients.All()) {
+      const BlockedClient& client = *clients.Get(id);
+      const ShardWork& work = client.work();
+      // A reader may wait on a replica. It looks again, because loading a snapshot announces no keys.
+      if (!work.may_write()) {
+        for (const std::string_view key : client.keys()) clients.PutBack({work.caller.db, std::string(key)});
+      }
+      Buffer error;
+      ReplyWriter refusal(&error, work.caller.resp);
+      if (config.cluster_enabled) {
+        gate.PassesRouting(work.slot, *work.spec, work.caller, config, &refusal);
+      } else if (work.may_write() && !gate.is_primary()) {
+        refusal.Error(kStateChanged);
+      }
+      if (!error.empty()) GiveUp(*host, id, [&](ReplyWriter& reply) { reply.Raw(error.view()); });
     }
-    if (!loop_->cluster_) {
-      if (!reads && !loop_->is_primary()) GiveUp(id, kStateChanged);
-      continue;
-    }
-    if (routing.Moving(work.slot)) continue;
-    const Verdict verdict =
-        routing.Decide(work.slot, *work.spec, work.caller, work.multiple_keys,
-                       loop_->config().cluster_allow_reads_when_down, [] { return Routing::Presence(); });
-    if (verdict == Verdict::kServe) continue;
-    AnswerWith(*clients_.Take(id), [&, slot = work.slot, tls = work.caller.tls](ReplyWriter& reply) {
-      routing.WriteRedirect(verdict, slot, loop_->config(), tls, &reply);
-    });
   }
-}
-
-void Blocking::EndOverdue(int64_t now_ms) {
-  while (const std::unique_ptr<BlockedClient> client = clients_.TakeDue(now_ms)) {
-    AnswerWith(*client, [](ReplyWriter& reply) { reply.NullArray(); });
-  }
+  SendAnswers();
 }
 
 }  // namespace skein::node

@@ -1,76 +1,94 @@
 // Commands that wait for what their keys do not hold yet: BLPOP and its relatives, and XREAD.
 //
-// Such a command runs on its shard's loop like any other. If it finds nothing it is kept there (blocked_clients.h), and
-// its client is owed a reply. As soon as a command has put a value into one of its keys, it is run again, by the same
-// executor, before anybody else's: so it is logged, counted and refused as the plain command would be.
+// Such a command runs like any other. If it finds nothing, its shard keeps it (shards/blocked_clients.h), and its
+// client is owed a reply. The loop that later puts a value into one of its keys runs it again, under the same lock and
+// by the same executor: so it is logged, counted and refused as the plain command would be.
 #ifndef SKEIN_NODE_DISPATCH_BLOCKING_H_
 #define SKEIN_NODE_DISPATCH_BLOCKING_H_
 
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <string_view>
-#include <vector>
 
-#include "node/api/command.h"
-#include "node/dispatch/prepared.h"
-#include "node/net/reply_budget.h"
-#include "node/resp/reply.h"
-#include "node/shards/blocked_clients.h"
-#include "node/shards/shard_work.h"
+#include "absl/functional/function_ref.h"
+#include "node/net/connections.h"
+#include "node/replies/deadlines.h"
+#include "node/replies/deferred_replies.h"
+#include "node/runtime/loops.h"
+#include "node/shards/executor.h"
 
 namespace skein::node {
 
-class ClientSession;
-class LoopImpl;
-struct ShardPart;
-
+// One for each loop; its thread.
 class Blocking {
  public:
-  explicit Blocking(LoopImpl* loop) : loop_(loop) {}
+  Blocking(EventLoop* loop, PerLoop<Blocking>* peers, ShardLocks* locks, HomeShards* home, Executor* executor,
+           MessageOutbox* outbox, Connections* connections, DeferredReplies* deferred);
 
-  // ---- On the client's loop
-  // Its command has run here and found nothing.
-  void BeginHere(ClientSession& s, const Prepared& p, const ShardWork& work, const Awaited& awaited);
-  // Its shard is another loop's: it runs there.
-  void BeginElsewhere(ClientSession& s, const Prepared& p, const ShardWork& work);
+  // ---- This loop's clients
+  // With the shard's lock: the command has found nothing.
+  void Begin(ClientSession& s, const ShardWork& work, const Awaited& awaited, ShardHost& host);
   // It waits no more: `why` is the error, or empty as if its time had passed.
-  void Release(const ClientSession& s, std::string_view why);
-  // It is closed.
+  void Cancel(const ClientSession& s, std::string_view why);
+  // It is being closed.
   void Forget(ClientSession& s);
+  Deadlines& deadlines() { return deadlines_; }
+  size_t timeouts() const { return deadlines_.size(); }
 
-  // ---- On the shard's loop
-  BlockedClients& clients() { return clients_; }
-  const BlockedClients& clients() const { return clients_; }
-  void Run(std::unique_ptr<BlockedClient> client);
-  bool any_ready() const { return clients_.any_ready(); }
-  // After a command that may have put there what others wait for.
-  void Serve();
-  // Those for whom there was no room to run at all.
-  void Retry();
-  // Slots or the role have gone elsewhere, and those who wait are told so.
+  // ---- Any loop's clients
+  // With the shard's lock, after a command that may have put there what others wait for.
+  void Serve(ShardHost& host) {
+    if (host.state().blocked.any_ready()) [[unlikely]]
+      ServeReady(host);
+  }
+  // The same for all shards whose locks the loop holds.
+  void ServeHeld() {
+    for (ShardHost* host : locks_->held()) Serve(*host);
+  }
+  // After those two, and after the reply of the command that has caused it: so the command and those that it has
+  // served are one step for subscribers.
+  void SendAnswers() {
+    if (!answers_.empty()) [[unlikely]]
+      DeliverAnswers();
+  }
+  // Those that replication or expiry has made ready, or that could not be served when they became so.
+  void ServeHomeShards();
+  // With the locks of the home shards. Slots or the role have gone elsewhere, and those who wait are told so.
   void Review();
-  // The shards go.
+  // Likewise: the shards go.
   void GiveUpAll();
-  // Who has waited for as long as he wanted to.
-  void EndOverdue(int64_t now_ms);
 
  private:
-  // The session is owed a reply. Returns its ticket.
-  uint64_t Begin(ClientSession& s, const Prepared& p);
-  static void End(LoopImpl& loop, ClientSession& s);
-  static void TakeReply(LoopImpl& loop, uint64_t session_id, uint64_t ticket, const ShardPart& part, Overflow overflow);
+  struct PendingAnswer {
+    uint32_t home;
+    uint64_t client, ticket;
+    std::string reply;
+    LogPoint point;
+    Overflow overflow;
+    std::shared_ptr<ReplyBudget> counted;  // a large reply stays counted until it has arrived
+  };
+
+  void ServeReady(ShardHost& host);
+  void DeliverAnswers();
   // Runs the next one after *arrival that waits for what is in this key, and sets *arrival to its own. False: there is
   // none, or no room to run it.
-  bool ServeNext(const BlockedClients::Key& key, uint64_t* arrival);
-  void GiveUp(uint64_t client_id, std::string_view why);
-  void Answer(const BlockedClient& client, std::string_view reply, const ShardDone& done, ReplyBudget budget);
-  void AnswerWith(const BlockedClient& client, const std::function<void(ReplyWriter&)>& write);
+  bool ServeNext(ShardHost& host, const BlockedClients::Key& key, uint64_t* arrival);
+  void GiveUp(ShardHost& host, uint64_t client, absl::FunctionRef<void(ReplyWriter&)> write);
+  void Answer(const BlockedClient& client, std::string_view reply, const LogPoint& point, ReplyBudget budget);
+  // On the client's loop.
+  void TakeReply(const PendingAnswer& answer);
+  void End(ClientSession& s);
 
-  LoopImpl* const loop_;
-  BlockedClients clients_;
-  std::vector<std::unique_ptr<BlockedClient>> for_room_;
-  bool serving_ = false;
+  EventLoop* const loop_;
+  PerLoop<Blocking>* const peers_;
+  ShardLocks* const locks_;
+  HomeShards* const home_;
+  Executor* const executor_;
+  MessageOutbox* const outbox_;
+  Connections* const connections_;
+  DeferredReplies* const deferred_;
+  Deadlines deadlines_;
+  std::vector<PendingAnswer> answers_;
 };
 
 }  // namespace skein::node

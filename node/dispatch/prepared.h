@@ -5,37 +5,63 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <vector>
 
+#include "node/api/call.h"
+#include "node/api/session.h"
+#include "node/config/config.h"
+#include "node/shards/shard_work.h"
 #include "node/stats/command_infos.h"
-#include "storage/base/types.h"
+#include "storage/shard/shard.h"
 
 namespace skein::node {
 
 struct Prepared {
   enum class Kind : uint8_t {
+    // It cannot run, whatever the state of things is.
     kUnknown,
     kArity,
     kNoAuth,
     kHostile,
+    // It names keys of several slots.
     kCrossSlot,
-    kSession,
+    kSession,  // also a command on a shard whose arguments name none: it only writes its error
     kAllShards,
-    kHere,
-    kElsewhere,
-    kNowhere
+    kShard,
   };
-  CommandInfo* info;
+
+  bool recognized() const { return kind > Kind::kHostile; }
+  const CommandSpec& spec() const { return *info->stats.spec; }
+  ShardWork Work(const Caller& caller, Args argv) const {
+    return {.spec = info->stats.spec,
+            .judged_as = info->stats.spec,
+            .caller = caller,
+            .argv = argv,
+            .first_key = key_index >= 0 ? &*key : nullptr,
+            .slot = key_index >= 0 ? slot : storage::kNoSlot,
+            .multiple_keys = multiple_keys};
+  }
+
+  CommandInfo* info;  // null: it is unknown, or its time is not that of a call
   uint32_t argv_begin, argc;
   size_t begin, end;  // bytes of the input
   Kind kind;
   bool multiple_keys;
-  bool keyed;                    // the slot is that of its keys
-  bool whole;                    // see ShardWork
-  const CommandSpec* judged_as;  // see ShardWork
-  uint16_t slot;                 // kNoSlot: none
+  uint16_t slot;  // that selects its shard; kNoSlot: none
   uint32_t shard;
-  int32_t key_index;
+  int32_t key_index;  // of its first key; -1: none
   std::optional<storage::Key> key;
+};
+
+// Fills in all but the positions in the input. `positions` is scratch space.
+void Prepare(Args argv, const ClientState& client, const Config& config, uint32_t shards, CommandInfos* commands,
+             std::vector<uint32_t>* positions, Prepared* p);
+
+// What has become of a command.
+enum class Outcome : uint8_t {
+  kDone,
+  kAgain,  // nothing has happened, and the session is parked
+  kStop,   // it has run, and the session waits for its reply
 };
 
 }  // namespace skein::node

@@ -6,8 +6,9 @@
 
 #include "bus/engine/slots.h"
 #include "node/migration/function_copy.h"
+#include "node/migration/loop_migration.h"
 #include "node/migration/step.h"
-#include "node/server/node_impl.h"
+#include "node/replication/loop_replication.h"
 #include "node/util/clock.h"
 #include "storage/base/kill_point.h"
 #include "storage/shard/slot_export.h"
@@ -35,10 +36,13 @@ absl::Status Exporter::Run() {
   absl::Status status = worker_.Until([&] { return board.HasTurn(*worker_.task()); }, "", MigrationWorker::kForEver);
   if (status.ok()) {
     status = Transfer();
-    worker_.node().OnAllLoops([](LoopImpl& loop) {
-      loop.ForEachShard([](storage::Shard& shard) { shard.set_export(nullptr); });
-      loop.holds().Freeze(nullptr);
+    worker_.node().OnAllLoops([](LoopReplication& loop) {
+      for (ShardHost* host : loop.home().hosts()) {
+        host->shard()->set_export(nullptr);
+        host->state().holds.Freeze(nullptr);
+      }
     });
+    worker_.node().loops().NotifyProgress();
     if (frozen_ms_ != 0) board.SetPause(*worker_.task(), ReadMonoMs() - frozen_ms_);
   }
   board.EndTurn(*worker_.task());
@@ -63,11 +67,11 @@ absl::Status Exporter::Transfer() {
 
 absl::Status Exporter::BeginScans() {
   static constexpr uint64_t kWithoutLimit = uint64_t{1} << 30;
-  const MigrationWorker::ShardStep begin = [this](LoopImpl& loop, ShardHost& host) {
-    if (loop.guard().catching_up || host.shard->loading())
+  const MigrationWorker::ShardStep begin = [this](const MigrationParts& parts, ShardHost& host) {
+    if (parts.home->gate().guard.catching_up || host.loading())
       return absl::UnavailableError("this node's data is not whole yet");
-    const uint64_t limit = loop.config().output_replica.hard;
-    host.shard->set_export(std::make_shared<storage::SlotExport>(*slots_, limit != 0 ? limit : kWithoutLimit));
+    const uint64_t limit = parts.loop->config().output_replica.hard;
+    host.shard()->set_export(std::make_shared<storage::SlotExport>(*slots_, limit != 0 ? limit : kWithoutLimit));
     return absl::OkStatus();
   };
   for (uint32_t shard = 0; shard < worker_.shards(); ++shard)
@@ -78,10 +82,10 @@ absl::Status Exporter::BeginScans() {
 absl::Status Exporter::Collect(uint32_t shard, size_t keys, bool* scanned) {
   if (worker_.task()->cancelled().load()) return absl::CancelledError("cancelled");
   absl::StatusOr<std::vector<storage::SlotExport::Piece>> pieces;
-  SKEIN_STEP(worker_.OnShard(shard, [&](LoopImpl&, ShardHost& host) {
-    storage::SlotExport* const running = host.shard->running_export();
+  SKEIN_STEP(worker_.OnShard(shard, [&](const MigrationParts&, ShardHost& host) {
+    storage::SlotExport* const running = host.shard()->running_export();
     if (running == nullptr) return absl::AbortedError("this node has another data set now");
-    pieces = running->Take(*host.shard, keys);
+    pieces = running->Take(*host.shard(), keys);
     if (scanned != nullptr) *scanned &= running->scanned();
     return pieces.status();
   }));
@@ -156,7 +160,9 @@ absl::Status Exporter::HandOver() {
   frozen_ms_ = ReadMonoMs();
   // What is asked of a loop from here on stands behind this in its mailbox.
   for (uint32_t i = 0; i < worker_.node().loop_count(); ++i) {
-    worker_.node().Post(i, [slots = slots_](LoopImpl& loop) { loop.holds().Freeze(slots); });
+    worker_.node().Post(i, [slots = slots_](LoopReplication& loop) {
+      for (ShardHost* host : loop.home().hosts()) host->state().holds.Freeze(slots);
+    });
   }
   SKEIN_STEP(SendChanges());
   storage::KillPoint("migrate.frozen");

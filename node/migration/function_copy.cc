@@ -2,10 +2,10 @@
 
 #include <vector>
 
+#include "node/migration/loop_migration.h"
 #include "node/migration/step.h"
 #include "node/scripting/function_cache.h"
 #include "node/scripting/scripts.h"
-#include "node/server/node_impl.h"
 #include "storage/rdb/decoder.h"
 #include "storage/rdb/encoder.h"
 #include "storage/shard/effect_rows.h"
@@ -32,26 +32,26 @@ absl::Status FindMissing(const std::vector<std::string>& theirs, const storage::
 }  // namespace
 
 std::string FunctionsPayload(MigrationWorker& worker) {
-  return storage::EncodeLibrariesPayload(worker.node().library_sources().Get());
+  return storage::EncodeLibrariesPayload(worker.node().libraries());
 }
 
 absl::Status TakeFunctions(MigrationWorker& worker, std::string_view payload) {
   const absl::StatusOr<std::vector<std::string>> theirs = storage::DecodeLibrariesPayload(payload);
   SKEIN_STEP(theirs.status());
   std::vector<std::string_view> missing;
-  SKEIN_STEP(FindMissing(*theirs, worker.node().library_sources().Get(), &missing));
+  SKEIN_STEP(FindMissing(*theirs, worker.node().libraries(), &missing));
   if (missing.empty()) return absl::OkStatus();
-  SKEIN_STEP(worker.Write(storage::kLibraryShard, [&](LoopImpl& loop, ShardHost& host) {
-    SKEIN_STEP(FindMissing(*theirs, host.shard->libraries(), &missing));  // a client may have been quicker
-    if (host.shard->level() < storage::RowOf(storage::Verb::kLibrarySet).level) {
+  SKEIN_STEP(worker.Write(storage::kLibraryShard, [&](const MigrationParts& parts, ShardHost& host) {
+    SKEIN_STEP(FindMissing(*theirs, host.shard()->libraries(), &missing));  // a client may have been quicker
+    if (host.shard()->level() < storage::RowOf(storage::Verb::kLibrarySet).level) {
       return absl::FailedPreconditionError(
           "a replica of the target runs a release without functions: upgrade it first");
     }
-    const absl::Status fit = loop.scripts().functions().Check(missing, FunctionCache::Policy::kAppend);
+    const absl::Status fit = parts.scripts->functions().Check(missing, FunctionCache::Policy::kAppend);
     if (!fit.ok())
       return absl::AlreadyExistsError("the functions of the source do not load on the target: " +
                                       std::string(fit.message()));
-    if (!missing.empty()) host.shard->SetLibraries(missing);
+    if (!missing.empty()) host.shard()->SetLibraries(missing);
     return absl::OkStatus();
   }));
   return worker.AwaitLogs(MigrationWorker::Safety::kCommitted);

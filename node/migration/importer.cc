@@ -7,8 +7,8 @@
 
 #include "bus/engine/slots.h"
 #include "node/migration/function_copy.h"
+#include "node/migration/loop_migration.h"
 #include "node/migration/step.h"
-#include "node/server/node_impl.h"
 #include "storage/base/kill_point.h"
 
 namespace skein::node {
@@ -111,11 +111,11 @@ absl::Status Importer::Apply(std::string_view body, bool urgent) {
   SKEIN_STEP(effects_.Read(body, slots_));
   for (uint32_t shard = 0; shard < worker_.shards(); ++shard) {
     size_t next = effects_.NextOf(shard, worker_.shards(), 0);
-    const MigrationWorker::ShardStep slice = [&](LoopImpl& loop, ShardHost& host) {
-      if (loop.config().maxmemory != 0 && !loop.memory().HasRoom(&host)) {
+    const MigrationWorker::ShardStep slice = [&](const MigrationParts& parts, ShardHost& host) {
+      if (!parts.memory->HasRoom(host)) {
         return absl::ResourceExhaustedError("the target has no room for the keys (maxmemory)");
       }
-      return host.shard->Import(effects_, &next, urgent ? MigrationPace::kMostKeys : worker_.slice());
+      return host.shard()->Import(effects_, &next, urgent ? MigrationPace::kMostKeys : worker_.slice());
     };
     while (next < effects_.size()) {
       SKEIN_STEP(worker_.Write(shard, slice));
@@ -151,8 +151,8 @@ absl::Status Importer::Secure(int64_t timeout_ms) {
 
 absl::Status Importer::CountFlushes(uint64_t* flushes) {
   for (uint32_t shard = 0; shard < worker_.shards(); ++shard) {
-    SKEIN_STEP(worker_.OnShard(shard, [flushes](LoopImpl&, ShardHost& host) {
-      *flushes += host.shard->flushes();
+    SKEIN_STEP(worker_.OnShard(shard, [flushes](const MigrationParts&, ShardHost& host) {
+      *flushes += host.shard()->flushes();
       return absl::OkStatus();
     }));
   }

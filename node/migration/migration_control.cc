@@ -13,9 +13,9 @@
 #include "node/migration/function_copy.h"
 #include "node/migration/importer.h"
 #include "node/migration/job_checks.h"
+#include "node/migration/loop_migration.h"
 #include "node/migration/step.h"
 #include "node/replication/flow_sender.h"
-#include "node/server/node_impl.h"
 #include "node/util/random_id.h"
 #include "storage/base/kill_point.h"
 
@@ -121,8 +121,7 @@ void MigrationControl::Accept(Call& call, SlotFlowRequest request) {
     const absl::Status possible = CheckExport(topology, {request.from_id, request.slots});
     if (!possible.ok()) return call.reply->Error(std::string(possible.message()));
   }
-  auto& session = static_cast<ClientSession&>(*call.session);
-  const auto accepted = std::make_shared<NewFlow>(session.loop->Detach(session));
+  const auto accepted = std::make_shared<NewFlow>(DetachFlow(*call.session));
   const absl::Status started =
       Start(NewTask(), [this, accepted, request = std::move(request)](MigrationWorker& worker) {
         SlotFlow flow(&worker);
@@ -194,7 +193,7 @@ absl::Status MigrationControl::Start(JobBoard::TaskPtr task, std::function<void(
   const bus::QuietSignals quiet;
   one.thread = std::thread([this, &one, work = std::move(work)]() mutable {
     pthread_setname_np(pthread_self(), "migration");
-    MigrationWorker worker(node_, &board_, one.task);
+    MigrationWorker worker(node_, &loops_, &board_, one.task);
     std::exchange(work, nullptr)(worker);
     one.done.store(true);
   });

@@ -12,15 +12,18 @@
 
 #include "node/migration/job_board.h"
 #include "node/migration/slot_migrations.h"
+#include "node/replication/host.h"
 
 namespace skein::node {
 
 class MigrationWorker;
-class NodeImpl;
+class LoopMigration;
 
 class MigrationControl final : public SlotMigrations {
  public:
-  explicit MigrationControl(NodeImpl* node) : node_(node) {}
+  explicit MigrationControl(ReplicationHost* node) : node_(node), loops_(&node->loops()) {}
+
+  PerLoop<LoopMigration>& loops() { return loops_; }
 
   absl::StatusOr<std::string> Export(const ExportOrder& order) override;
   absl::Status ExportAll(const std::vector<ExportOrder>& orders) override { return BeginExports(orders).status(); }
@@ -49,7 +52,8 @@ class MigrationControl final : public SlotMigrations {
   absl::Status Start(JobBoard::TaskPtr task, std::function<void(MigrationWorker&)> work);
   void TendLeftOvers();
 
-  NodeImpl* const node_;
+  ReplicationHost* const node_;
+  PerLoop<LoopMigration> loops_;
   JobBoard board_;
   std::atomic<bool> sweeping_{false};
   std::mutex mutex_;

@@ -9,14 +9,17 @@
 
 #include "node/api/migrate_words.h"
 #include "node/migration/courier.h"
-#include "node/server/loop_impl.h"
-#include "node/server/node_impl.h"
+#include "node/migration/loop_migration.h"
 #include "node/util/numbers.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/shard/snapshot_chunk.h"
+#include "node/api/refusals.h"
 
 namespace skein::node {
 namespace {
+
+// Whose job Pack is for.
+thread_local Migrator* packing = nullptr;
 
 constexpr size_t kMaxJobs = 1024;
 constexpr int64_t kDefaultTimeoutMs = 1000;
@@ -34,7 +37,8 @@ bool SpeaksTls(const MigrateTarget& target, const Loop& loop) {
 }
 
 // Fills in all but the values. Returns the error reply, or null.
-const char* AddressParcel(Args argv, const MigrateWords& words, LoopImpl& loop, Parcel* parcel) {
+const char* AddressParcel(Args argv, const MigrateWords& words, const Loop& loop, const ReplicationHost& node,
+                          Parcel* parcel) {
   if (words.error != nullptr) return words.error;
   if (!ParseInt64(argv[MigrateWords::kTimeout], &parcel->timeout_ms) ||
       !ParseInt64(argv[MigrateWords::kDb], &parcel->db)) {
@@ -44,7 +48,7 @@ const char* AddressParcel(Args argv, const MigrateWords& words, LoopImpl& loop, 
   parcel->target.host = argv[MigrateWords::kHost];
   parcel->target.port = argv[MigrateWords::kPort];
   if (SpeaksTls(parcel->target, loop)) {
-    parcel->target.tls = loop.node().tls_context();
+    parcel->target.tls = node.tls_context();
     if (parcel->target.tls == nullptr) return "ERR the target speaks TLS, and this node has no certificates";
   }
   const Args credentials = argv.subspan(words.first_credential, words.credentials);
@@ -72,7 +76,8 @@ struct Migrator::Job {
   std::optional<Receipt> receipt;
 };
 
-Migrator::Migrator(LoopImpl* loop) : loop_(loop) {}
+Migrator::Migrator(const MigrationParts* parts, const PerLoop<LoopMigration>* peers)
+    : parts_(*parts), loop_(parts->loop), peers_(peers) {}
 Migrator::~Migrator() = default;
 
 void Migrator::Begin(Call& call) {
@@ -81,18 +86,20 @@ void Migrator::Begin(Call& call) {
   auto job = std::make_shared<Job>();
   job->slot = keys.empty() ? 0 : storage::KeySlot(keys.front());
   const auto elsewhere = [&job](std::string_view key) { return storage::KeySlot(key) != job->slot; };
-  if (loop_->cluster_ && std::ranges::any_of(keys, elsewhere)) {
-    return loop_->routing_.WriteRedirect(Verdict::kCrossSlot, job->slot, *call.config, call.caller.tls, call.reply);
+  if (call.config->cluster_enabled && std::ranges::any_of(keys, elsewhere)) {
+    return parts_.home->routing().WriteRedirect(Verdict::kCrossSlot, job->slot, *call.config, call.caller.tls,
+                                                call.reply);
   }
-  if (const char* error = AddressParcel(call.argv, words, *loop_, &job->parcel)) return call.reply->Error(error);
+  if (const char* error = AddressParcel(call.argv, words, *call.loop, *parts_.node, &job->parcel))
+    return call.reply->Error(error);
   if (keys.empty()) return call.reply->Status("NOKEY");
   job->keys.assign(keys.begin(), keys.end());
   job->copy = words.copy;
   job->caller = call.caller;
   job->home = loop_->index();
-  job->ticket = loop_->DeferReply(static_cast<ClientSession&>(*call.session));
-  NodeImpl& node = loop_->node();
-  node.Post(node.LoopOf(job->slot % node.shard_count()), [job](LoopImpl& loop) { loop.migrator_.Enqueue(job); });
+  job->ticket = parts_.deferred->Defer(static_cast<ClientSession&>(*call.session));
+  const uint32_t home = parts_.locks->shards().OfSlot(job->slot).home;
+  loop_->PostLater(home, [job, there = &(*peers_)[home]] { there->migrator().Enqueue(job); });
 }
 
 void Migrator::Enqueue(std::shared_ptr<Job> job) {
@@ -102,20 +109,25 @@ void Migrator::Enqueue(std::shared_ptr<Job> job) {
 
 void Migrator::AdvanceJobs() {
   loop_->FreshenClock();
-  if (loop_->pause().until_ms > loop_->now_mono_ms() && !loop_->draining_) return;
+  if (loop_->paused() && !loop_->draining()) return;
   Job& job = *jobs_.front();
   const bool flying = !job.flying.empty();
-  if (!(flying ? Land(job) : Start(job))) return;
-  if (flying) loop_->holds().ReleaseKeys();
+  if (flying && !job.receipt.has_value()) return;
+  ShardHost& host = parts_.locks->shards().OfSlot(job.slot);
+  const ShardGuard guard(parts_.locks, &host);
+  if (!guard || !(flying ? Land(job, host) : Start(job, host))) return;
+  if (flying) {
+    host.state().holds.SetKeys({});
+    loop_->NotifyProgressLater(~LoopSet{0});
+  }
   jobs_.pop_front();
   // The next one starts in another turn, so that a row of them does not starve the writers.
-  loop_->mailbox().Wake();
+  loop_->WakeLater(LoopBit(loop_->index()));
 }
 
-bool Migrator::Start(Job& job) {
-  ShardHost* const host = loop_->HostOf(job.slot);
-  if (host == nullptr || loop_->draining_) {
-    Refuse(job, host == nullptr ? kReshaping : "ERR this node is stopping");
+bool Migrator::Start(Job& job, ShardHost& host) {
+  if (host.home != loop_->index() || loop_->draining()) {
+    Refuse(job, loop_->draining() ? "ERR this node is stopping" : kReshaping);
     return true;
   }
   // This row names no keys and needs no ASKING: a slot on the move is served at both ends, whatever keys are there.
@@ -124,25 +136,25 @@ bool Migrator::Start(Job& job) {
   static constexpr std::string_view kWords[] = {"MIGRATE"};
   Buffer out;
   ReplyWriter reply(&out, job.caller.resp);
-  const ShardDone done = loop_->Run({.spec = &kPack,
-                                     .judged_as = &kPack,
-                                     .caller = job.caller,
-                                     .argv = kWords,
-                                     .first_key = nullptr,
-                                     .slot = job.slot,
-                                     .multiple_keys = false,
-                                     .whole = !loop_->cluster_},
-                                    *host, &reply);
-  if (done.how == ShardDone::How::kNoRoom) return false;
+  packing = this;
+  const ShardDone done = parts_.executor->Run({.spec = &kPack,
+                                               .judged_as = &kPack,
+                                               .caller = job.caller,
+                                               .argv = kWords,
+                                               .first_key = nullptr,
+                                               .slot = job.slot,
+                                               .multiple_keys = false,
+                                               .whole = !loop_->config().cluster_enabled},
+                                              host, &reply);
+  if (done.how == WorkResult::kNoRoom) return false;
   if (job.flying.empty()) {
     Answer(job, out.view(), done);
     return true;
   }
   if (courier_ == nullptr) {
     courier_ = std::make_unique<Courier>([this](Receipt receipt) {
-      loop_->node().Post(loop_->index(), [this, receipt = std::move(receipt)](LoopImpl&) mutable {
-        jobs_.front()->receipt = std::move(receipt);
-      });
+      loop_->Post([this, receipt = std::move(receipt)]() mutable { jobs_.front()->receipt = std::move(receipt); },
+                  MessageKind::kImmediate);
     });
   }
   courier_->Send(std::move(job.parcel));
@@ -150,8 +162,8 @@ bool Migrator::Start(Job& job) {
 }
 
 void Migrator::Pack(Call& call) {
-  auto& loop = static_cast<LoopImpl&>(*call.loop);
-  Job& job = *loop.migrator_.jobs_.front();
+  Loop& loop = *call.loop;
+  Job& job = *packing->jobs_.front();
   std::unordered_set<std::string_view> names;
   std::vector<const storage::Entry*> entries;
   size_t bytes = 0;
@@ -169,20 +181,20 @@ void Migrator::Pack(Call& call) {
   for (const storage::Entry* const entry : entries) values->Add(job.caller.db, entry);
   job.parcel.values = std::move(values);
   job.database = &call.shard->keyspace().db(job.caller.db);
-  if (!job.copy) loop.holds().HoldKeys(call.shard->index(), std::move(names));
+  if (!job.copy) packing->parts_.locks->shards().at(call.shard->index()).state().holds.SetKeys(std::move(names));
 }
 
-bool Migrator::Land(Job& job) {
+bool Migrator::Land(Job& job, ShardHost& host) {
   if (!job.receipt.has_value()) return false;
   const std::string& error = job.receipt->error;
   // A failover has frozen the logs. Its outcome decides whether this node may still delete.
-  const bool frozen = loop_->frozen_until_ms_ != 0;
-  if (job.abandoned || (frozen && loop_->draining_)) {
+  const bool frozen = parts_.home->frozen();
+  if (job.abandoned || (frozen && loop_->draining())) {
     Refuse(job, "UNBLOCKED this node takes no writes any more: it has deleted no key, and the target may have copies");
     return true;
   }
   if (frozen) return false;
-  const ShardDone done = DeleteTaken(job, *loop_->HostOf(job.slot));
+  const ShardDone done = DeleteTaken(job, host);
   Buffer out;
   ReplyWriter reply(&out, job.caller.resp);
   error.empty() ? reply.Ok() : reply.Error(error);
@@ -192,9 +204,9 @@ bool Migrator::Land(Job& job) {
 
 // The log is not asked for room again: a command that has started may always append.
 ShardDone Migrator::DeleteTaken(const Job& job, ShardHost& host) {
-  if (job.copy || !job.receipt.has_value()) return {ShardDone::How::kRan};
+  if (job.copy || !job.receipt.has_value()) return {WorkResult::kRan};
   const std::vector<bool>& taken = job.receipt->taken;
-  storage::Shard& shard = *host.shard;
+  storage::Shard& shard = *host.shard();
   shard.Begin(loop_->now_unix_ms());
   // SWAPDB and FLUSHDB are not held, so the database may have another number by now, or be gone.
   for (uint32_t db = 0; db < shard.databases(); ++db) {
@@ -204,31 +216,20 @@ ShardDone Migrator::DeleteTaken(const Job& job, ShardHost& host) {
     }
   }
   const storage::Lsn end = shard.End();
-  if (end != 0) host.dirty = true;
-  const uint16_t slot = loop_->cluster_ ? job.slot : storage::kNoSlot;
-  return {ShardDone::How::kRan, loop_->gating_ ? loop_->Requirement(host, slot, end) : 0, end, /*write=*/end != 0};
+  const uint16_t slot = loop_->config().cluster_enabled ? job.slot : storage::kNoSlot;
+  return {WorkResult::kRan, parts_.executor->PointOf(host, slot, end, /*write=*/end != 0)};
 }
 
 void Migrator::Answer(const Job& job, std::string_view bytes, const ShardDone& done) {
-  const ShardPart part{.shard = job.slot % loop_->node().shard_count(),
-                       .bytes = std::string(bytes),
-                       .error = {},
-                       .lsn = done.need,
-                       .wrote = done.wrote,
-                       .write = done.write};
-  loop_->node().Post(job.home, [id = job.caller.client_id, ticket = job.ticket, part](LoopImpl& home) {
-    home.CompleteDeferred(id, ticket, [&](ClientSession& s, ReplyWriter& reply) {
-      const size_t start = s.out.size();
-      reply.Raw(part.bytes);
-      home.AddBarriers(s, start, {part});
-    });
-  });
+  (*peers_)[job.home].parts().deferred->Post(job.caller.client_id, job.ticket,
+                                             [bytes = std::string(bytes)](ReplyWriter& reply) { reply.Raw(bytes); },
+                                             {done.point});
 }
 
 void Migrator::Refuse(const Job& job, std::string_view error) {
   Buffer out;
   ReplyWriter(&out, job.caller.resp).Error(error);
-  Answer(job, out.view(), {ShardDone::How::kRefused});
+  Answer(job, out.view(), {WorkResult::kRefused});
 }
 
 void Migrator::Abandon() {

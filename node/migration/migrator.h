@@ -10,17 +10,17 @@
 #include <string_view>
 
 #include "node/api/call.h"
+#include "node/migration/migration_parts.h"
 #include "node/shards/shard_work.h"
 
 namespace skein::node {
 
 class Courier;
-class LoopImpl;
-struct ShardHost;
+class LoopMigration;
 
 class Migrator {
  public:
-  explicit Migrator(LoopImpl* loop);
+  Migrator(const MigrationParts* parts, const PerLoop<LoopMigration>* peers);
   ~Migrator();
   Migrator(const Migrator&) = delete;
   Migrator& operator=(const Migrator&) = delete;
@@ -43,15 +43,17 @@ class Migrator {
   void Enqueue(std::shared_ptr<Job> job);
   void AdvanceJobs();
   // Both return whether the job has been answered.
-  bool Start(Job& job);
-  bool Land(Job& job);
+  bool Start(Job& job, ShardHost& host);
+  bool Land(Job& job, ShardHost& host);
   // Takes the values of the first job, in the executor's bracket.
   static void Pack(Call& call);
   ShardDone DeleteTaken(const Job& job, ShardHost& host);
   void Answer(const Job& job, std::string_view bytes, const ShardDone& done);
   void Refuse(const Job& job, std::string_view error);
 
-  LoopImpl* const loop_;
+  const MigrationParts& parts_;
+  EventLoop* const loop_;
+  const PerLoop<LoopMigration>* const peers_;
   std::deque<std::shared_ptr<Job>> jobs_;  // only the first may be in flight
   std::unique_ptr<Courier> courier_;       // made when it is first needed
 };

@@ -6,11 +6,11 @@
 #include <optional>
 #include <utility>
 
+#include "node/migration/loop_migration.h"
 #include "node/migration/step.h"
 #include "node/replication/flow_proof.h"
 #include "node/replication/logsync.h"
 #include "node/replication/replica_control.h"
-#include "node/server/node_impl.h"
 #include "storage/log/record.h"
 
 namespace skein::node {
@@ -63,7 +63,7 @@ absl::StatusOr<std::string> SlotFlow::Say(const std::vector<std::string>& words)
 }
 
 absl::Status SlotFlow::Dial(const SlotFlowRequest& request) {
-  NodeImpl& node = worker_->node();
+  ReplicationHost& node = worker_->node();
   const bus::TopologyPtr topology = worker_->board().topology();
   const bus::TopologyNode* const peer = FindMember(*topology, request.to_id);
   const std::optional<Upstream> to = peer == nullptr ? std::nullopt : node.control().UpstreamOf(*peer);

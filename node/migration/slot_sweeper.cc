@@ -5,15 +5,12 @@
 #include <vector>
 
 #include "glog/logging.h"
-#include "node/server/loop_impl.h"
 
 namespace skein::node {
 namespace {
 
 constexpr size_t kKeysPerSlice = 256;
 constexpr int64_t kNever = INT64_MAX;
-
-ShardHost* HostOf(LoopImpl& loop, uint32_t slot) { return loop.host(slot % loop.node_shard_count()); }
 
 }  // namespace
 
@@ -23,18 +20,18 @@ void SlotSweeper::Reset() {
 }
 
 void SlotSweeper::OnTopology(const bus::Topology* before) {
-  const bus::Topology& now = *routing_->topology();
+  const bus::Topology& now = *home_->routing().topology();
   if (before == nullptr || !now.me().primary) return Reset();
   // An atomic migration looks after its own.
   const auto stray = [this](uint16_t slot) {
-    return routing_->state(slot) == SlotState::kForeign &&
-           (routing_->hidden() == nullptr || !(*routing_->hidden())[slot]);
+    return home_->routing().state(slot) == SlotState::kForeign &&
+           (home_->routing().hidden() == nullptr || !(*home_->routing().hidden())[slot]);
   };
   if (begun_.has_value() && !stray(*begun_)) {
     const uint16_t slot = *begun_;
     begun_.reset();
     // The rest must not mix with the keys that are about to arrive.
-    bool more = routing_->state(slot) == SlotState::kImporting && HostOf(*loop_, slot)->shard->decides_expiry();
+    bool more = home_->routing().state(slot) == SlotState::kImporting && HostOf(slot).shard()->decides_expiry();
     while (more) more = DeleteSome(slot);
   }
   std::erase_if(lost_, [&](const auto& lost) { return !stray(lost.first); });
@@ -42,8 +39,8 @@ void SlotSweeper::OnTopology(const bus::Topology* before) {
     if (!before->Owns(slot) || !stray(slot)) continue;
     // After a failover this node is about to follow the new owner, and needs its data for that.
     if (now.nodes[now.owner[slot]].shard_id() == now.me().shard_id()) continue;
-    const ShardHost* const host = HostOf(*loop_, slot);
-    if (host != nullptr && host->shard->KeyCountInSlot(0, slot) != 0) lost_[slot] = kNever;
+    const ShardHost& host = HostOf(slot);
+    if (host.home == loop_->index() && host.shard()->KeyCountInSlot(0, slot) != 0) lost_[slot] = kNever;
   }
   const int64_t due_ms = loop_->now_mono_ms() + loop_->config().cluster_node_timeout;
   for (auto& [slot, at_ms] : lost_) at_ms = std::min(at_ms, due_ms);
@@ -60,8 +57,10 @@ void SlotSweeper::BeginNext() {
   for (const auto& [slot, at_ms] : lost_) {
     next_ms_ = std::min(next_ms_, at_ms);
     if (at_ms > now_ms) continue;
+    const ShardGuard guard(locks_, &HostOf(slot));
+    if (!guard) return;
     begun_ = slot;
-    LOG(WARNING) << "deleting the " << HostOf(*loop_, slot)->shard->KeyCountInSlot(0, slot) << " keys of slot " << slot
+    LOG(WARNING) << "deleting the " << HostOf(slot).shard()->KeyCountInSlot(0, slot) << " keys of slot " << slot
                  << ", which now belongs to another primary";
     return;
   }
@@ -71,23 +70,25 @@ void SlotSweeper::Slice() {
   if (!begun_.has_value()) BeginNext();
   if (!begun_.has_value()) return;
   const uint16_t slot = *begun_;
-  const storage::Shard& shard = *HostOf(*loop_, slot)->shard;
+  const ShardGuard guard(locks_, &HostOf(slot));
+  if (!guard) return;
+  const storage::Shard& shard = *HostOf(slot).shard();
   // It deletes whenever expiry could. The loop's tick tries again.
-  if (!shard.decides_expiry() || !shard.MayWrite().ok() || loop_->pause().until_ms > loop_->now_mono_ms()) return;
+  if (!shard.decides_expiry() || !shard.MayWrite().ok() || loop_->paused()) return;
   if (!DeleteSome(slot)) {
     lost_.erase(slot);
     begun_.reset();
   }
-  loop_->mailbox().Wake();
+  loop_->WakeLater(LoopBit(loop_->index()));
 }
 
 bool SlotSweeper::DeleteSome(uint16_t slot) {
-  ShardHost& host = *HostOf(*loop_, slot);
+  ShardHost& host = HostOf(slot);
   std::vector<std::string> keys;
-  host.shard->KeysInSlot(0, slot, kKeysPerSlice, [&keys](std::string_view key) { keys.emplace_back(key); });
-  host.shard->Begin(loop_->now_unix_ms());
-  for (const std::string& key : keys) host.shard->Delete(0, storage::Key(key, slot), "del", /*lazy=*/true);
-  if (host.shard->End() != 0) host.dirty = true;
+  host.shard()->KeysInSlot(0, slot, kKeysPerSlice, [&keys](std::string_view key) { keys.emplace_back(key); });
+  host.shard()->Begin(loop_->now_unix_ms());
+  for (const std::string& key : keys) host.shard()->Delete(0, storage::Key(key, slot), "del", /*lazy=*/true);
+  host.shard()->End();
   return !keys.empty();
 }
 

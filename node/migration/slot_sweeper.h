@@ -11,18 +11,15 @@
 #include <optional>
 
 #include "bus/topology.h"
+#include "node/migration/migration_parts.h"
 
 namespace skein::node {
 
-class LoopImpl;
-class Routing;
-
 class SlotSweeper {
  public:
-  // Both outlive this.
-  SlotSweeper(LoopImpl* loop, const Routing* routing) : loop_(loop), routing_(routing) {}
+  explicit SlotSweeper(const MigrationParts* parts) : loop_(parts->loop), locks_(parts->locks), home_(parts->home) {}
 
-  // The routing has a new topology instead of `before`, which may be null.
+  // With the home shards' locks: the routing has a new topology instead of `before`, which may be null.
   void OnTopology(const bus::Topology* before);
   // The loop has other shards.
   void Reset();
@@ -32,14 +29,16 @@ class SlotSweeper {
   }
 
  private:
+  ShardHost& HostOf(uint16_t slot) const { return locks_->shards().OfSlot(slot); }
   // Chooses a slot whose time has come.
   void BeginNext();
   void Slice();
   // Deletes some keys of the slot as one record. False: there were none.
   bool DeleteSome(uint16_t slot);
 
-  LoopImpl* const loop_;
-  const Routing* const routing_;
+  EventLoop* const loop_;
+  ShardLocks* const locks_;
+  HomeShards* const home_;
   std::map<uint16_t, int64_t> lost_;  // by slot: when its keys go (CLOCK_MONOTONIC)
   int64_t next_ms_ = 0;               // none is due before
   std::optional<uint16_t> begun_;     // the one that is being emptied

@@ -1,10 +1,6 @@
 #include "node/migration/target_link.h"
 
-#include <arpa/inet.h>
-#include <netdb.h>
-#include <netinet/tcp.h>
 #include <poll.h>
-#include <sys/socket.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -17,6 +13,7 @@
 #include <vector>
 
 #include "bus/resolver.h"
+#include "node/replication/dialer.h"
 #include "node/util/clock.h"
 #include "node/util/numbers.h"
 
@@ -38,11 +35,13 @@ absl::Status WaitInSlices(Patience patience, const std::function<bool(int ms)>& 
   return absl::DeadlineExceededError("no progress for " + std::to_string(patience.timeout_ms) + " ms");
 }
 
+absl::Status AwaitReady(int fd, bool writing, Patience patience) {
+  pollfd watched{fd, static_cast<int16_t>(writing ? POLLOUT : POLLIN), 0};
+  return WaitInSlices(patience, [&](int ms) { return poll(&watched, 1, ms) > 0; });
+}
+
 absl::StatusOr<std::vector<std::string>> AddressesOf(const std::string& host, Patience patience) {
-  in6_addr any{};
-  if (inet_pton(AF_INET, host.c_str(), &any) == 1 || inet_pton(AF_INET6, host.c_str(), &any) == 1) {
-    return std::vector<std::string>{host};
-  }
+  if (Dialer::IsAddress(host)) return std::vector<std::string>{host};
   // The system's resolver cannot be interrupted. It gets a thread that may outlive the wait.
   static std::atomic<int> lookups{0};
   if (lookups.load() >= kMaxLookups) return absl::ResourceExhaustedError("too many names are being looked up");
@@ -84,39 +83,20 @@ absl::StatusOr<TargetLink> TargetLink::Dial(const MigrateTarget& target, Patienc
 }
 
 absl::Status TargetLink::Connect(const std::string& ip, const MigrateTarget& target, Patience patience) {
-  addrinfo hints{};
-  hints.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV;
-  hints.ai_socktype = SOCK_STREAM;
-  addrinfo* to = nullptr;
-  if (const int error = getaddrinfo(ip.c_str(), target.port.c_str(), &hints, &to); error != 0) {
-    return absl::InvalidArgumentError(gai_strerror(error));
+  Dialer dialer(ip, target.port, target.tls);
+  while (true) {
+    const absl::StatusOr<Dialer::Next> next = dialer.Advance();
+    if (!next.ok()) return next.status();
+    if (*next == Dialer::Next::kDone) break;
+    if (absl::Status status = AwaitReady(dialer.fd(), *next == Dialer::Next::kWritable, patience); !status.ok())
+      return status;
   }
-  const std::unique_ptr<addrinfo, void (*)(addrinfo*)> owned(to, freeaddrinfo);
-  const int fd = socket(to->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-  if (fd < 0) return absl::ResourceExhaustedError(std::strerror(errno));
-  channel_ = std::make_unique<FlowChannel>(fd, nullptr);
-  const int on = 1;
-  setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-  if (connect(fd, to->ai_addr, to->ai_addrlen) != 0 && errno != EINPROGRESS) return Broken(-errno);
-  if (absl::Status status = Await(/*writing=*/true, patience); !status.ok()) return status;
-  int error = 0;
-  socklen_t size = sizeof error;
-  getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size);
-  if (error != 0) return Broken(-error);
-  if (target.tls == nullptr) return absl::OkStatus();
-
-  channel_->set_tls(bus::TlsStream::Create(target.tls, fd, bus::TlsStream::Role::kDial));
-  while (const int result = channel_->tls()->Handshake()) {
-    if (result != -EAGAIN) return absl::PermissionDeniedError("TLS handshake: " + channel_->tls()->error());
-    if (absl::Status status = Await(/*writing=*/false, patience); !status.ok()) return status;
-  }
+  channel_ = dialer.TakeChannel();
   return absl::OkStatus();
 }
 
 absl::Status TargetLink::Await(bool writing, Patience patience) const {
-  if (channel_->tls() != nullptr) writing = channel_->tls()->wants_write();
-  pollfd watched{channel_->fd(), static_cast<int16_t>(writing ? POLLOUT : POLLIN), 0};
-  return WaitInSlices(patience, [&](int ms) { return poll(&watched, 1, ms) > 0; });
+  return AwaitReady(channel_->fd(), channel_->tls() != nullptr ? channel_->tls()->wants_write() : writing, patience);
 }
 
 absl::Status TargetLink::Write(std::string_view bytes, Patience patience) {

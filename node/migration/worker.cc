@@ -8,11 +8,11 @@
 
 #include "bus/engine/slots.h"
 #include "fmt/format.h"
+#include "node/migration/loop_migration.h"
 #include "node/migration/replica_check.h"
 #include "node/migration/step.h"
 #include "node/replication/loop_replication.h"
 #include "node/replication/replica_control.h"
-#include "node/server/node_impl.h"
 #include "node/util/clock.h"
 #include "storage/base/kill_point.h"
 
@@ -27,8 +27,10 @@ absl::Status ReplicaIsBehind(const bus::TopologyNode& replica) {
 
 }  // namespace
 
-MigrationWorker::MigrationWorker(NodeImpl* node, JobBoard* board, JobBoard::TaskPtr task)
+MigrationWorker::MigrationWorker(ReplicationHost* node, const PerLoop<LoopMigration>* loops, JobBoard* board,
+                                 JobBoard::TaskPtr task)
     : node_(node),
+      loops_(loops),
       board_(board),
       task_(std::move(task)),
       shards_(node->shard_count()),
@@ -62,24 +64,27 @@ absl::Status MigrationWorker::OnShard(uint32_t shard, const ShardStep& step) {
   auto result = std::make_shared<std::promise<absl::Status>>();
   std::future<absl::Status> future = result->get_future();
   const int64_t posted = ReadClockNanos(CLOCK_MONOTONIC);
-  node_->Post(node_->LoopOf(shard), [this, shard, &step, result, posted](LoopImpl& loop) {
-    pace_.Note(ReadClockNanos(CLOCK_MONOTONIC) - posted, loop.idle_ms());
-    result->set_value(loop.node_shard_count() == shards_ ? step(loop, *loop.host(shard))
-                                                         : absl::AbortedError("this node has another data set now"));
+  loops_->Post(node_->LoopOf(shard), [this, shard, &step, result, posted](LoopMigration& home) {
+    const MigrationParts& parts = home.parts();
+    if (node_->shard_count() != shards_)
+      return result->set_value(absl::AbortedError("this node has another data set now"));
+    ShardHost& host = node_->shards().at(shard);
+    pace_.Note(ReadClockNanos(CLOCK_MONOTONIC) - posted, parts.loop->now_mono_ms() - host.state().last_command_ms);
+    result->set_value(step(parts, host));
   });
   return future.get();
 }
 
 absl::Status MigrationWorker::Write(uint32_t shard, const ShardStep& step) {
-  const ShardStep bracket = [&step](LoopImpl& loop, ShardHost& host) {
-    if (loop.starting() || !loop.is_primary() || loop.guard().catching_up ||
-        loop.pause().until_ms > loop.now_mono_ms()) {
+  const ShardStep bracket = [&step](const MigrationParts& parts, ShardHost& host) {
+    const WriteGate& gate = parts.home->gate();
+    if (gate.starting || !gate.is_primary() || gate.guard.catching_up || parts.loop->paused()) {
       return absl::UnavailableError("the node takes no writes");
     }
-    SKEIN_STEP(loop.MayWrite(host));
-    host.shard->Begin(loop.now_unix_ms());
-    absl::Status status = step(loop, host);
-    if (host.shard->End() != 0) host.dirty = true;
+    SKEIN_STEP(parts.executor->MayWrite(host));
+    host.shard()->Begin(parts.loop->now_unix_ms());
+    absl::Status status = step(parts, host);
+    host.shard()->End();
     return status;
   };
   return Retry([&] { return OnShard(shard, bracket); });
@@ -91,26 +96,28 @@ void MigrationWorker::Rest() const {
 
 absl::Status MigrationWorker::AwaitLogs(Safety safety, Replicas replicas, std::optional<int64_t> timeout_ms) {
   std::vector<storage::Lsn> ends(shards_);
-  const ShardStep ask = [&](LoopImpl& loop, ShardHost& host) {
+  const ShardStep ask = [&](const MigrationParts&, ShardHost& host) {
     if (host.log() == nullptr) return absl::OkStatus();
     const storage::Lsn end = ends[host.index] = host.log()->end();
     if (safety == Safety::kDurable) host.log()->AskSync(end);
-    if (safety >= Safety::kReplicated) loop.replication().Ask(host.index, end, safety == Safety::kDurable ? end : 0);
+    if (safety >= Safety::kReplicated)
+      node_->flows_of(host.home).AskReplicas(host.index, end, safety == Safety::kDurable ? end : 0);
     return absl::OkStatus();
   };
-  const ShardStep look = [&](LoopImpl& loop, ShardHost& host) {
-    if (const storage::Log* log = host.log(); log != nullptr && loop.logged()) {
+  const ShardStep look = [&](const MigrationParts& parts, ShardHost& host) {
+    if (const storage::Log* log = host.log(); log != nullptr && parts.commits->logged()) {
       if (absl::Status room = log->MayWrite(); absl::IsFailedPrecondition(room)) return room;
       const storage::Lsn end = ends[host.index];
-      if (loop.Committed(host.index, *log) < end || (safety == Safety::kDurable && log->durable() < end)) {
+      if (parts.commits->Committed(host.index, *log) < end || (safety == Safety::kDurable && log->durable() < end)) {
         return absl::UnavailableError("the log has not reached its commit point");
       }
     }
     return absl::OkStatus();
   };
-  const ShardStep replicated = [&](LoopImpl& loop, ShardHost&) {
+  const ShardStep replicated = [&](const MigrationParts& parts, ShardHost&) {
     const ReplicaGoal goal{ends, safety == Safety::kDurable, replicas == Replicas::kElectable};
-    const bus::TopologyNode* const behind = FindLaggingReplica(*loop.topology(), node_->control().board().Look(), goal);
+    const bus::TopologyNode* const behind =
+        FindLaggingReplica(*parts.home->topology(), node_->control().board().Look(), goal);
     return behind == nullptr ? absl::OkStatus() : ReplicaIsBehind(*behind);
   };
   for (uint32_t shard = 0; shard < shards_; ++shard) SKEIN_STEP(OnShard(shard, ask));
@@ -125,12 +132,12 @@ absl::Status MigrationWorker::Empty(const std::vector<bus::SlotRange>& slots) {
   for (uint32_t shard = 0; shard < shards_; ++shard) {
     uint32_t slot = shard;
     uint64_t cursor = 0;
-    const ShardStep some = [&](LoopImpl&, ShardHost& host) {
-      const uint64_t before = host.shard->KeyCount(0);
-      while (slot < bus::kSlots && before - host.shard->KeyCount(0) < slice()) {
+    const ShardStep some = [&](const MigrationParts&, ShardHost& host) {
+      const uint64_t before = host.shard()->KeyCount(0);
+      while (slot < bus::kSlots && before - host.shard()->KeyCount(0) < slice()) {
         const auto one = static_cast<uint16_t>(slot);
-        cursor = set[one] && host.shard->IsHidden(one)
-                     ? host.shard->DeleteInSlot(one, cursor, MigrationPace::kLeastKeys / 2)
+        cursor = set[one] && host.shard()->IsHidden(one)
+                     ? host.shard()->DeleteInSlot(one, cursor, MigrationPace::kLeastKeys / 2)
                      : 0;
         if (cursor == 0) slot += shards_;
       }

@@ -13,18 +13,18 @@
 #include "absl/status/status.h"
 #include "bus/command.h"
 #include "node/migration/job_board.h"
+#include "node/migration/migration_parts.h"
 #include "node/migration/pace.h"
 #include "node/migration/target_link.h"
 #include "node/shards/shard_host.h"
 
 namespace skein::node {
 
-class LoopImpl;
-class NodeImpl;
+class LoopMigration;
 
 class MigrationWorker {
  public:
-  using ShardStep = std::function<absl::Status(LoopImpl&, ShardHost&)>;
+  using ShardStep = std::function<absl::Status(const MigrationParts&, ShardHost&)>;
   static constexpr int64_t kForEver = INT64_MAX;
   // Where records have to be. Each includes the one before.
   enum class Safety : uint8_t {
@@ -39,9 +39,9 @@ class MigrationWorker {
   };
 
   // Node and board outlive this.
-  MigrationWorker(NodeImpl* node, JobBoard* board, JobBoard::TaskPtr task);
+  MigrationWorker(ReplicationHost* node, const PerLoop<LoopMigration>* loops, JobBoard* board, JobBoard::TaskPtr task);
 
-  NodeImpl& node() { return *node_; }
+  ReplicationHost& node() { return *node_; }
   JobBoard& board() { return *board_; }
   const JobBoard::TaskPtr& task() const { return task_; }
   uint32_t shards() const { return shards_; }
@@ -56,7 +56,7 @@ class MigrationWorker {
   absl::Status Until(const std::function<bool()>& done, std::string_view otherwise,
                      std::optional<int64_t> timeout_ms = {});
 
-  // On the shard's loop.
+  // On the shard's home loop, with its lock.
   absl::Status OnShard(uint32_t shard, const ShardStep& step);
   // The same inside a bracket, once the shard takes writes.
   absl::Status Write(uint32_t shard, const ShardStep& step);
@@ -75,7 +75,8 @@ class MigrationWorker {
   std::optional<bus::TransferStage> StageOf(std::string_view name) const;
 
  private:
-  NodeImpl* const node_;
+  ReplicationHost* const node_;
+  const PerLoop<LoopMigration>* const loops_;
   JobBoard* const board_;
   const JobBoard::TaskPtr task_;
   const uint32_t shards_;

@@ -14,11 +14,11 @@ namespace skein::node {
 class Admission;
 
 // The node's count of connected clients. Any thread. Outlives every admission.
-class AdmissionDesk {
+class ClientLimiter {
  public:
-  explicit AdmissionDesk(uint64_t limit) : limit_(limit) {}
-  AdmissionDesk(const AdmissionDesk&) = delete;
-  AdmissionDesk& operator=(const AdmissionDesk&) = delete;
+  explicit ClientLimiter(uint64_t limit) : limit_(limit) {}
+  ClientLimiter(const ClientLimiter&) = delete;
+  ClientLimiter& operator=(const ClientLimiter&) = delete;
 
   // An empty admission if the house is full (counted as a refusal).
   Admission Admit();
@@ -37,28 +37,28 @@ class AdmissionDesk {
 class Admission {
  public:
   Admission() = default;
-  Admission(Admission&& o) noexcept : desk_(std::exchange(o.desk_, nullptr)) {}
+  Admission(Admission&& o) noexcept : limiter_(std::exchange(o.limiter_, nullptr)) {}
   Admission& operator=(Admission&& o) noexcept {
     if (this != &o) {
       Release();
-      desk_ = std::exchange(o.desk_, nullptr);
+      limiter_ = std::exchange(o.limiter_, nullptr);
     }
     return *this;
   }
   ~Admission() { Release(); }
-  explicit operator bool() const { return desk_ != nullptr; }
+  explicit operator bool() const { return limiter_ != nullptr; }
 
  private:
-  friend class AdmissionDesk;
-  explicit Admission(AdmissionDesk* desk) : desk_(desk) {}
+  friend class ClientLimiter;
+  explicit Admission(ClientLimiter* limiter) : limiter_(limiter) {}
   void Release() {
-    if (desk_ != nullptr) std::exchange(desk_, nullptr)->count_.fetch_sub(1, std::memory_order_relaxed);
+    if (limiter_ != nullptr) std::exchange(limiter_, nullptr)->count_.fetch_sub(1, std::memory_order_relaxed);
   }
 
-  AdmissionDesk* desk_ = nullptr;
+  ClientLimiter* limiter_ = nullptr;
 };
 
-inline Admission AdmissionDesk::Admit() {
+inline Admission ClientLimiter::Admit() {
   uint64_t n = count_.load(std::memory_order_relaxed);
   do {
     if (n >= limit_.load(std::memory_order_relaxed)) {

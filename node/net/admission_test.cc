@@ -11,42 +11,42 @@ namespace skein::node {
 namespace {
 
 TEST(Admission, L02_MovesWithItsDutyAndIsGivenBackOnce) {
-  AdmissionDesk desk(10);
+  ClientLimiter limiter(10);
   {
-    Admission a = desk.Admit();
+    Admission a = limiter.Admit();
     EXPECT_TRUE(a);
-    EXPECT_EQ(desk.count(), 1u);
+    EXPECT_EQ(limiter.count(), 1u);
     Admission b = std::move(a);
     EXPECT_FALSE(a);  // NOLINT: what a move leaves behind is the point
-    EXPECT_EQ(desk.count(), 1u);
-    Admission c = desk.Admit();
-    EXPECT_EQ(desk.count(), 2u);
+    EXPECT_EQ(limiter.count(), 1u);
+    Admission c = limiter.Admit();
+    EXPECT_EQ(limiter.count(), 2u);
     c = std::move(b);  // gives its own place back first
-    EXPECT_EQ(desk.count(), 1u);
+    EXPECT_EQ(limiter.count(), 1u);
     Admission& self = c;
     c = std::move(self);
-    EXPECT_EQ(desk.count(), 1u);
+    EXPECT_EQ(limiter.count(), 1u);
   }
-  EXPECT_EQ(desk.count(), 0u);
+  EXPECT_EQ(limiter.count(), 0u);
 }
 
 TEST(Admission, L03_RefusesAtTheLimitAndCountsIt) {
-  AdmissionDesk desk(2);
-  Admission a = desk.Admit();
+  ClientLimiter limiter(2);
+  Admission a = limiter.Admit();
   {
-    Admission b = desk.Admit();
-    EXPECT_FALSE(desk.Admit());
-    EXPECT_EQ(desk.refused(), 1u);
-    EXPECT_EQ(desk.count(), 2u);
+    Admission b = limiter.Admit();
+    EXPECT_FALSE(limiter.Admit());
+    EXPECT_EQ(limiter.refused(), 1u);
+    EXPECT_EQ(limiter.count(), 2u);
   }
-  EXPECT_TRUE(desk.Admit());
-  desk.set_limit(0);
-  EXPECT_FALSE(desk.Admit());
-  EXPECT_EQ(desk.count(), 1u);
+  EXPECT_TRUE(limiter.Admit());
+  limiter.set_limit(0);
+  EXPECT_FALSE(limiter.Admit());
+  EXPECT_EQ(limiter.count(), 1u);
 }
 
 TEST(Admission, L01_ExactUnderThreads) {
-  AdmissionDesk desk(50);
+  ClientLimiter limiter(50);
   std::atomic<uint64_t> refused{0};
   std::atomic<bool> over{false};
   std::vector<std::thread> threads;
@@ -54,8 +54,8 @@ TEST(Admission, L01_ExactUnderThreads) {
     threads.emplace_back([&] {
       std::vector<Admission> mine;
       for (int i = 0; i < 5000; ++i) {
-        Admission a = desk.Admit();
-        if (desk.count() > 50) over = true;
+        Admission a = limiter.Admit();
+        if (limiter.count() > 50) over = true;
         if (!a) {
           ++refused;
           mine.clear();
@@ -66,9 +66,9 @@ TEST(Admission, L01_ExactUnderThreads) {
     });
   }
   for (std::thread& t : threads) t.join();
-  EXPECT_EQ(desk.count(), 0u);
+  EXPECT_EQ(limiter.count(), 0u);
   EXPECT_FALSE(over);
-  EXPECT_EQ(desk.refused(), refused);
+  EXPECT_EQ(limiter.refused(), refused);
   EXPECT_GT(refused, 0u);
 }
 

@@ -13,8 +13,7 @@
 #include <string_view>
 #include <utility>
 
-#include "node/server/loop_impl.h"
-#include "node/server/node_impl.h"
+#include "node/net/connections.h"
 #include "node/util/address.h"
 
 namespace skein::node {
@@ -121,22 +120,17 @@ absl::StatusOr<std::vector<ListenSocket>> BindAll(const std::vector<std::string>
   return sockets;
 }
 
-Listener::Listener(NodeImpl* node, std::vector<ListenSocket> sockets) : node_(node) {
-  for (ListenSocket& s : sockets) watches_.push_back(std::make_unique<Watch>(std::move(s)));
-}
-
-Listener::~Listener() = default;
-
-void Listener::Start(LoopImpl* loop) {
-  loop_ = loop;
-  for (auto& w : watches_) {
-    w->listener = this;
-    uv_poll_init(loop->uv(), &w->poll, w->socket.fd());
-    w->poll.data = w.get();
+Listener::Listener(EventLoop* loop, ClientPlacement* placement, ClientLimiter* limiter,
+                   std::function<bus::TlsContextPtr()> tls_context, std::vector<ListenSocket> sockets)
+    : loop_(loop), placement_(placement), limiter_(limiter), tls_context_(std::move(tls_context)), again_(loop, [this] {
+        Arm();
+      }) {
+  for (ListenSocket& socket : sockets) {
+    Watch& watch = *watches_.emplace_back(std::make_unique<Watch>(std::move(socket)));
+    watch.listener = this;
+    uv_poll_init(loop->uv(), &watch.poll, watch.socket.fd());
+    watch.poll.data = &watch;
   }
-  again_ = new uv_timer_t;
-  uv_timer_init(loop->uv(), again_);
-  again_->data = this;
   Arm();
 }
 
@@ -155,10 +149,7 @@ void Listener::Stop() {
     w.release();
   }
   watches_.clear();
-  if (again_ != nullptr) {
-    uv_close(reinterpret_cast<uv_handle_t*>(again_), [](uv_handle_t* h) { delete reinterpret_cast<uv_timer_t*>(h); });
-    again_ = nullptr;
-  }
+  again_.Stop();
 }
 
 void Listener::OnReadable(Watch& watch) {
@@ -172,8 +163,7 @@ void Listener::OnReadable(Watch& watch) {
     if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
       PLOG_EVERY_N(WARNING, 100) << "accepting a client connection";
       for (auto& w : watches_) uv_poll_stop(&w->poll);
-      uv_timer_start(
-          again_, [](uv_timer_t* t) { static_cast<Listener*>(t->data)->Arm(); }, kOutOfDescriptorsPauseMs, 0);
+      again_.Start(kOutOfDescriptorsPauseMs);
     }
     return;
   }
@@ -182,7 +172,7 @@ void Listener::OnReadable(Watch& watch) {
 void Listener::Admit(int fd, bool tls) {
   LoopStats& stats = loop_->stats();
   const Config& config = loop_->config();
-  Admission admission = node_->desk().Admit();
+  Admission admission = limiter_->Admit();
   if (!admission) {
     ++stats.rejected;
     // One that speaks TLS could not read it: it sees the end, as in Redis.
@@ -207,23 +197,16 @@ void Listener::Admit(int fd, bool tls) {
   SetKeepAlive(fd, static_cast<int>(config.tcp_keepalive));
   ++stats.connections;
 
-  // The loop with the fewest sessions; among equals the next in turn.
-  const uint32_t loops = node_->loop_count();
-  uint32_t best = next_loop_ % loops;
-  for (uint32_t i = 1; i < loops; ++i) {
-    const uint32_t candidate = (next_loop_ + i) % loops;
-    if (node_->loop(candidate).session_count() < node_->loop(best).session_count()) best = candidate;
+  auto session = std::make_unique<ClientSession>(fd, std::move(admission));
+  session->st.addr = AddressText(peer);
+  session->st.laddr = AddressText(own);
+  session->st.tls = tls;
+  if (tls) {
+    session->tls = std::make_unique<SecureChannel>();
+    session->tls->stream = bus::TlsStream::Create(tls_context_(), fd, bus::TlsStream::Role::kAcceptClient);
+    session->tls->denial = denial;
   }
-  next_loop_ = best + 1;
-  LoopImpl& target = node_->loop(best);
-  target.Expect();
-  bus::TlsContextPtr context = tls ? node_->tls_context() : nullptr;
-  if (&target == loop_) {
-    target.Adopt(fd, std::move(admission), AddressText(peer), AddressText(own), std::move(context), denial);
-  } else {
-    target.mailbox().Post(std::make_unique<NewClient>(fd, std::move(admission), AddressText(peer), AddressText(own),
-                                                      std::move(context), denial));
-  }
+  placement_->connections()[placement_->Place()].Hand(std::move(session));
 }
 
 }  // namespace skein::node

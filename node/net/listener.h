@@ -5,6 +5,7 @@
 #include <uv.h>
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
@@ -12,11 +13,12 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "bus/tls/tls.h"
+#include "node/net/admission.h"
+#include "node/net/client_placement.h"
+#include "node/runtime/timer.h"
 
 namespace skein::node {
-
-class LoopImpl;
-class NodeImpl;
 
 // A bound and listening socket. Closes it.
 class ListenSocket {
@@ -43,10 +45,9 @@ absl::StatusOr<std::vector<ListenSocket>> BindAll(const std::vector<std::string>
 
 class Listener {
  public:
-  Listener(NodeImpl* node, std::vector<ListenSocket> sockets);
-  ~Listener();
-  // On the loop's thread (or before it runs).
-  void Start(LoopImpl* loop);
+  // Before the loop runs. `tls_context` gives the certificates for a new connection.
+  Listener(EventLoop* loop, ClientPlacement* placement, ClientLimiter* limiter,
+           std::function<bus::TlsContextPtr()> tls_context, std::vector<ListenSocket> sockets);
   // Takes who is there, without the event loop.
   void Accept() {
     for (const auto& watch : watches_) OnReadable(*watch);
@@ -65,11 +66,12 @@ class Listener {
   void Admit(int fd, bool tls);
   void Arm();
 
-  NodeImpl* const node_;
-  LoopImpl* loop_ = nullptr;
+  EventLoop* const loop_;
+  ClientPlacement* const placement_;
+  ClientLimiter* const limiter_;
+  const std::function<bus::TlsContextPtr()> tls_context_;
   std::vector<std::unique_ptr<Watch>> watches_;
-  uv_timer_t* again_ = nullptr;  // after running out of descriptors
-  uint32_t next_loop_ = 0;
+  Timer again_;  // after running out of descriptors
 };
 
 }  // namespace skein::node

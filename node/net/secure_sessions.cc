@@ -7,7 +7,7 @@
 #include <string_view>
 #include <utility>
 
-#include "node/server/loop_impl.h"
+#include "node/net/connections.h"
 #include "node/util/clock.h"
 
 namespace skein::node {
@@ -15,51 +15,31 @@ namespace {
 
 // Handshakes of one turn of the loop: one step at least, and no further one once this has passed.
 constexpr int64_t kHandshakeSliceNanos = 300'000;
-// Bytes encrypted for one session before others have their turn.
-constexpr size_t kSendSlice = 256u << 10;
 
 }  // namespace
 
-// ---- The session ---------------------------------------------------------------------------------------------------
-
-ssize_t ClientSession::ReadSecure(void* to, size_t length) {
-  const ssize_t n = tls->stream->Read(to, length);
-  if (n >= 0) return n;
-  errno = static_cast<int>(-n);
-  return -1;
-}
-
-ssize_t ClientSession::SendSecure(const void* from, size_t length) {
-  const ssize_t n = tls->stream->Write(from, std::min(length, kSendSlice));
-  if (n >= 0) return n;
-  errno = static_cast<int>(-n);
-  return -1;
-}
-
-uint8_t ClientSession::SecureEvents(uint8_t events) {
-  if (tls->shaking) return tls->queued ? 0 : tls->wants_write ? UV_WRITABLE : UV_READABLE;
-  if ((events & UV_READABLE) != 0 && !tls->ready && tls->stream->pending() != 0)
-    loop->secure_sessions().ReadLater(*this);
+uint8_t SecureSessions::Events(ClientSession& s, uint8_t events) {
+  const SecureChannel& tls = *s.tls;
+  if (tls.shaking) return tls.queued ? 0 : tls.wants_write ? UV_WRITABLE : UV_READABLE;
+  if ((events & UV_READABLE) != 0 && !tls.ready && tls.stream->pending() != 0) ReadLater(s);
   return events;
 }
-
-// ---- The loop's side -----------------------------------------------------------------------------------------------
 
 void SecureSessions::QueueHandshake(ClientSession& s) {
   if (s.tls->queued) return;
   s.tls->queued = true;
   handshakes_.Push(s.st.id);
-  s.UpdatePoll();
+  connections_->io().UpdatePoll(s);
 }
 
 void SecureSessions::ShakeHands() {
   const int64_t deadline = ReadClockNanos(CLOCK_MONOTONIC) + kHandshakeSliceNanos;
   do {
-    ClientSession* const s = loop_->Find(handshakes_.front());
+    ClientSession* const s = connections_->Find(handshakes_.front());
     handshakes_.Pop();
     if (s != nullptr) ShakeHands(*s);
   } while (!handshakes_.empty() && ReadClockNanos(CLOCK_MONOTONIC) < deadline);
-  if (!handshakes_.empty()) loop_->mailbox().Wake();
+  if (!handshakes_.empty()) loop_->Wake();
 }
 
 void SecureSessions::ShakeHands(ClientSession& s) {
@@ -68,13 +48,13 @@ void SecureSessions::ShakeHands(ClientSession& s) {
   const int result = tls.stream->Handshake();
   if (result == -EAGAIN) {
     tls.wants_write = tls.stream->wants_write();
-    s.UpdatePoll();
+    connections_->io().UpdatePoll(s);
     return;
   }
   if (result != 0) {
     VLOG(1) << "TLS handshake with client " << s.st.addr << " failed: " << tls.stream->error();
     ++loop_->stats().tls_handshake_failures;
-    loop_->CloseSession(s);
+    connections_->Close(s);
     return;
   }
   tls.shaking = false;
@@ -83,10 +63,10 @@ void SecureSessions::ShakeHands(ClientSession& s) {
   if (!tls.denial.empty()) {
     s.out.Append(tls.denial);
     s.st.close_after_reply = true;
-    loop_->Flush(s);
+    connections_->io().Flush(s);
     return;
   }
-  s.UpdatePoll();
+  connections_->io().UpdatePoll(s);
 }
 
 bool SecureSessions::HandshakeOverdue(const ClientSession& s) const {
@@ -96,7 +76,7 @@ bool SecureSessions::HandshakeOverdue(const ClientSession& s) const {
 
 void SecureSessions::ReadLater(ClientSession& s) {
   s.tls->ready = true;
-  if (read_ahead_.empty()) loop_->mailbox().Wake();
+  if (read_ahead_.empty()) loop_->Wake();
   read_ahead_.push_back(s.st.id);
 }
 
@@ -104,10 +84,11 @@ void SecureSessions::ReadAhead() {
   std::vector<uint64_t> ids;
   ids.swap(read_ahead_);
   for (const uint64_t id : ids) {
-    ClientSession* const s = loop_->Find(id);
+    ClientSession* const s = connections_->Find(id);
     if (s == nullptr) continue;
     s->tls->ready = false;
-    loop_->OnReadable(*s);
+    if (s->executing) continue;  // it is listed again when it is flushed
+    connections_->io().Read(*s);
   }
 }
 

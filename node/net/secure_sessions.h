@@ -10,19 +10,19 @@
 #include <vector>
 
 #include "node/net/client_session.h"
+#include "node/runtime/event_loop.h"
 
 namespace skein::node {
 
-class LoopImpl;
-
 class SecureSessions {
  public:
-  explicit SecureSessions(LoopImpl* loop) : loop_(loop) {}
+  SecureSessions(EventLoop* loop, Connections* connections) : loop_(loop), connections_(connections) {}
 
   // Its handshake can go on: it waits for its turn, once.
   void QueueHandshake(ClientSession& s);
-  // It has input that its descriptor no longer tells of.
-  void ReadLater(ClientSession& s);
+  // What its descriptor is watched for, if a plain one's would be for `events`. Input that has been read ahead, which
+  // the descriptor no longer tells of, is remembered.
+  uint8_t Events(ClientSession& s, uint8_t events);
   // Once a turn.
   void Serve() {
     if (!handshakes_.empty()) ShakeHands();
@@ -34,9 +34,11 @@ class SecureSessions {
  private:
   void ShakeHands();
   void ShakeHands(ClientSession& s);
+  void ReadLater(ClientSession& s);
   void ReadAhead();
 
-  LoopImpl* const loop_;
+  EventLoop* const loop_;
+  Connections* const connections_;
   Fifo<uint64_t> handshakes_;
   std::vector<uint64_t> read_ahead_;
 };

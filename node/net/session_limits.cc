@@ -4,13 +4,8 @@
 #include <cstdint>
 
 #include "glog/logging.h"
-#include "node/server/loop_impl.h"
 
 namespace skein::node {
-
-ReplyBudget SessionLimits::Budget(const Caller& caller, size_t pending) const {
-  return {memory_, loop_->config(), caller, pending};
-}
 
 bool SessionLimits::Check(ClientSession& s, size_t more) { return CheckOutput(s, more) && CheckMemory(s, more); }
 

@@ -8,6 +8,7 @@
 #include "node/net/client_memory.h"
 #include "node/net/client_session.h"
 #include "node/net/reply_budget.h"
+#include "node/runtime/event_loop.h"
 
 namespace skein::node {
 
@@ -17,9 +18,11 @@ class SessionLimits {
   // No command is postponed while less output than this is pending.
   static constexpr size_t kMinOutputMark = 256u << 10;
 
-  SessionLimits(LoopImpl* loop, ClientMemory* memory) : loop_(loop), memory_(memory) {}
+  SessionLimits(EventLoop* loop, ClientMemory* memory) : loop_(loop), memory_(memory) {}
 
-  ReplyBudget Budget(const Caller& caller, size_t pending = 0) const;
+  ReplyBudget Budget(const Caller& caller, size_t pending = 0) const {
+    return {memory_, loop_->config(), caller, pending};
+  }
   // Call when a command has written `reply` under `budget`. An overflowed reply is removed and its client dropped.
   void Settle(ClientSession& s, const ReplyBudget& budget, ReplyWriter& reply) {
     if (budget.overflow() == Overflow::kNone) return;
@@ -44,7 +47,7 @@ class SessionLimits {
   bool OutputIsScarce() const;
 
  private:
-  LoopImpl* const loop_;
+  EventLoop* const loop_;
   ClientMemory* const memory_;
 };
 

@@ -25,7 +25,6 @@ std::vector<std::string> Subscriber::names(SubscriptionKind kind) const {
 }
 
 bool Registry::Subscribe(Subscriber* subscriber, SubscriptionKind kind, std::string_view name, uint16_t slot) {
-  const std::lock_guard lock(counting_);
   Names& names = all_[At(kind)];
   auto found = names.find(name);
   if (found == names.end()) {
@@ -34,11 +33,6 @@ bool Registry::Subscribe(Subscriber* subscriber, SubscriptionKind kind, std::str
     made->slot = slot;
     const std::string_view key = made->name;
     found = names.emplace(key, std::move(made)).first;
-    if (kind == SubscriptionKind::kPattern) {
-      interest_->AddPattern();
-    } else {
-      interest_->Add(kind == SubscriptionKind::kShardChannel, name);
-    }
   }
   Channel* const channel = found->second.get();
   if (!subscriber->held_[At(kind)].try_emplace(channel, channel->subscribers.size()).second) return false;
@@ -48,7 +42,6 @@ bool Registry::Subscribe(Subscriber* subscriber, SubscriptionKind kind, std::str
 }
 
 void Registry::Remove(Subscriber* subscriber, SubscriptionKind kind, Channel* channel) {
-  const std::lock_guard lock(counting_);
   auto held = subscriber->held_[At(kind)].find(channel);
   const size_t place = held->second;
   subscriber->held_[At(kind)].erase(held);
@@ -60,11 +53,6 @@ void Registry::Remove(Subscriber* subscriber, SubscriptionKind kind, Channel* ch
     last->held_[At(kind)][channel] = place;
   }
   if (!channel->subscribers.empty()) return;
-  if (kind == SubscriptionKind::kPattern) {
-    interest_->RemovePattern();
-  } else {
-    interest_->Remove(kind == SubscriptionKind::kShardChannel, channel->name);
-  }
   all_[At(kind)].erase(std::string_view(channel->name));
 }
 
@@ -83,7 +71,7 @@ void Registry::Drop(Subscriber* subscriber) {
   }
 }
 
-void Registry::ForEachReceiver(bool sharded, std::string_view channel, const Receiver& fn) const {
+void Registry::ForEachReceiver(bool sharded, std::string_view channel, Receiver fn) const {
   const Names& names = all_[At(sharded ? SubscriptionKind::kShardChannel : SubscriptionKind::kChannel)];
   if (const auto found = names.find(channel); found != names.end()) {
     for (Subscriber* subscriber : found->second->subscribers) fn(*subscriber, nullptr);
@@ -96,9 +84,12 @@ void Registry::ForEachReceiver(bool sharded, std::string_view channel, const Rec
 }
 
 size_t Registry::CountReceivers(bool sharded, std::string_view channel) const {
-  const std::lock_guard lock(counting_);
-  size_t count = 0;
-  ForEachReceiver(sharded, channel, [&count](Subscriber&, const Channel*) { ++count; });
+  if (empty()) return 0;
+  if (sharded) return subscribers(SubscriptionKind::kShardChannel, channel);
+  size_t count = subscribers(SubscriptionKind::kChannel, channel);
+  for (const auto& [name, pattern] : all_[At(SubscriptionKind::kPattern)]) {
+    if (Matches(pattern->name, channel)) count += pattern->subscribers.size();
+  }
   return count;
 }
 

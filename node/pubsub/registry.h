@@ -1,4 +1,4 @@
-// Who of a loop's clients is subscribed to what. One loop's thread; subscribing, unsubscribing and leaving cost the
+// Who of a loop's clients is subscribed to what. Guarded by the Broker; subscribing, unsubscribing and leaving cost the
 // same however many others are subscribed.
 #ifndef SKEIN_NODE_PUBSUB_REGISTRY_H_
 #define SKEIN_NODE_PUBSUB_REGISTRY_H_
@@ -8,13 +8,12 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <string_view>
 #include <unordered_map>
 #include <vector>
 
-#include "node/pubsub/interest.h"
+#include "absl/functional/function_ref.h"
 
 namespace skein::node {
 
@@ -52,8 +51,6 @@ class Subscriber {
 
 class Registry {
  public:
-  explicit Registry(Interest* interest) : interest_(interest) {}
-
   // False: it was subscribed already.
   bool Subscribe(Subscriber* subscriber, SubscriptionKind kind, std::string_view name, uint16_t slot = 0);
   // False: it was not subscribed.
@@ -63,11 +60,11 @@ class Registry {
 
   // Calls `fn` for each who is to get what is published to `channel`; `pattern`: by which, null if it is by the channel
   // itself. One who is subscribed by several ways is called several times. `fn` changes no subscription.
-  using Receiver = std::function<void(Subscriber& subscriber, const Channel* pattern)>;
-  void ForEachReceiver(bool sharded, std::string_view channel, const Receiver& fn) const;
-  // Any thread: a script cannot wait for other loops to count.
+  using Receiver = absl::FunctionRef<void(Subscriber& subscriber, const Channel* pattern)>;
+  void ForEachReceiver(bool sharded, std::string_view channel, Receiver fn) const;
   size_t CountReceivers(bool sharded, std::string_view channel) const;
 
+  bool empty() const { return all_[0].empty() && all_[1].empty() && all_[2].empty(); }
   size_t size(SubscriptionKind kind) const { return all_[static_cast<size_t>(kind)].size(); }
   size_t subscribers(SubscriptionKind kind, std::string_view name) const;
   // `fn` changes no subscription.
@@ -77,8 +74,6 @@ class Registry {
   using Names = std::unordered_map<std::string_view, std::unique_ptr<Channel>>;  // keys: views of the channels' names
   void Remove(Subscriber* subscriber, SubscriptionKind kind, Channel* channel);
 
-  Interest* const interest_;
-  mutable std::mutex counting_;  // held to count, and to change subscriptions
   std::array<Names, kSubscriptionKinds> all_;
 };
 

@@ -15,8 +15,7 @@ namespace {
 using Kind = SubscriptionKind;
 
 struct Rig {
-  Interest interest;
-  Registry registry{&interest};
+  Registry registry;
   // Names of those who get it, with the pattern if it is by one.
   std::multiset<std::string> Receivers(std::string_view channel, bool sharded = false) {
     std::multiset<std::string> receivers;
@@ -52,26 +51,6 @@ TEST(Registry, ChannelsPatternsAndShardChannelsAreApart) {
   rig.registry.Drop(&two);
   EXPECT_EQ(one.memory() + two.memory(), 0u);
   for (const Kind kind : {Kind::kChannel, Kind::kPattern, Kind::kShardChannel}) EXPECT_EQ(rig.registry.size(kind), 0u);
-}
-
-// What other loops are told is never "no" where somebody listens, and "no" again when nobody does.
-TEST(Registry, L39_InterestFollowsTheFirstAndTheLast) {
-  Rig rig;
-  Subscriber one(nullptr), two(nullptr);
-  EXPECT_FALSE(rig.interest.Maybe(false, "x"));
-  rig.registry.Subscribe(&one, Kind::kChannel, "x");
-  rig.registry.Subscribe(&two, Kind::kChannel, "x");
-  EXPECT_TRUE(rig.interest.Maybe(false, "x"));
-  EXPECT_FALSE(rig.interest.Maybe(true, "x"));
-  rig.registry.Drop(&one);
-  EXPECT_TRUE(rig.interest.Maybe(false, "x"));
-  rig.registry.Drop(&two);
-  EXPECT_FALSE(rig.interest.Maybe(false, "x"));
-  rig.registry.Subscribe(&one, Kind::kPattern, "y");
-  EXPECT_TRUE(rig.interest.Maybe(false, "anything"));
-  EXPECT_FALSE(rig.interest.Maybe(true, "anything"));
-  rig.registry.Drop(&one);
-  EXPECT_FALSE(rig.interest.Maybe(false, "anything"));
 }
 
 // Against a model that is too simple to be wrong; also that memory is counted back to nothing.

@@ -6,14 +6,12 @@
 #include "glog/logging.h"
 #include "node/replication/loop_replication.h"
 #include "node/replication/replica_control.h"
-#include "node/server/loop_impl.h"
-#include "node/server/node_impl.h"
 #include "storage/base/kill_point.h"
 #include "storage/follow/flows.h"
 
 namespace skein::node {
 
-CatchUp::CatchUp(NodeImpl* node, std::function<void()> begin) : node_(node), begin_(std::move(begin)) {}
+CatchUp::CatchUp(ReplicationHost* node, std::function<void()> begin) : node_(node), begin_(std::move(begin)) {}
 
 void CatchUp::OnTopology(const bus::Topology& topology) {
   id_ = topology.me().id();
@@ -29,7 +27,7 @@ void CatchUp::OnTopology(const bus::Topology& topology) {
   if (step == Step::kWait) {
     began_ms_ = ReadMonoMs();
     deadline_ms_ = began_ms_ + node_->config()->cluster_node_timeout;
-    // Without an AOF too, the first reign must show that it began without the replicas' data (LoopImpl::BeginReigns).
+    // Without an AOF too, the first reign must show that it began without the replicas' data (HomeShards::BeginReigns).
     storage::Flows* const flows = node_->data().flows();
     if (flows != nullptr && !peers.empty()) flows->StartMemoryLogs(/*follow=*/true, [](const absl::Status&) {});
   }
@@ -53,15 +51,15 @@ void CatchUp::Ask(std::vector<Upstream> peers) {
   round->mine.resize(node_->shard_count());
   round->left = node_->loop_count();
   for (uint32_t i = 0; i < node_->loop_count(); ++i) {
-    node_->Post(i, [this, round, turn](LoopImpl& loop) {
-      loop.FollowLogs(true);
-      for (const ShardHost* host : loop.own_hosts()) {
-        if (host->log() != nullptr && !host->shard->loading()) {
+    node_->Post(i, [this, round, turn](LoopReplication& loop) {
+      loop.home().FollowLogs(true);
+      for (const ShardHost* host : loop.home().hosts()) {
+        if (host->log() != nullptr && !host->loading()) {
           round->mine[host->index] = {host->log()->end(), host->log()->history()};
         }
       }
       if (round->left.fetch_sub(1) == 1) {
-        node_->Post(0, [this, round, turn](LoopImpl&) { Inquire(turn, std::move(round->mine)); });
+        node_->Post(0, [this, round, turn](LoopReplication&) { Inquire(turn, std::move(round->mine)); });
       }
     });
   }
@@ -72,17 +70,17 @@ void CatchUp::Inquire(uint64_t turn, std::vector<LogKnowledge> mine) {
   has_nothing_ = std::all_of(mine.begin(), mine.end(), [](const LogKnowledge& log) { return log.end == 0; });
   census_.emplace(std::move(mine), peers_.size());
   for (uint32_t i = 0; i < node_->loop_count(); ++i) {
-    node_->Post(i, [this, turn, peers = peers_, me = id_](LoopImpl& loop) {
-      loop.replication().Inquire(
+    node_->Post(i, [this, turn, peers = peers_, me = id_](LoopReplication& loop) {
+      loop.Inquire(
           peers,
           [this, turn, me](size_t peer, uint32_t shard, LogKnowledge theirs, std::string follows) {
             theirs.elsewhere = follows != me;
-            node_->Post(0, [this, turn, peer, shard, theirs = std::move(theirs)](LoopImpl&) mutable {
+            node_->Post(0, [this, turn, peer, shard, theirs = std::move(theirs)](LoopReplication&) mutable {
               Hear(turn, peer, shard, std::move(theirs));
             });
           },
           [this, turn](DataShape shape) {
-            node_->Post(0, [this, turn, shape](LoopImpl&) { OnOtherShape(turn, shape); });
+            node_->Post(0, [this, turn, shape](LoopReplication&) { OnOtherShape(turn, shape); });
           });
     });
   }
@@ -129,7 +127,7 @@ void CatchUp::Fetch() {
   }
   linked_ms_ = ReadMonoMs();
   for (uint32_t i = 0; i < node_->loop_count(); ++i) {
-    node_->Post(i, [from](LoopImpl& loop) { loop.replication().Fetch(from); });
+    node_->Post(i, [from](LoopReplication& loop) { loop.Fetch(from); });
   }
   step_.store(Step::kFetch, std::memory_order_release);
   storage::KillPoint("ask.fetching");
@@ -137,7 +135,8 @@ void CatchUp::Fetch() {
 
 bool CatchUp::Fetched() const {
   for (uint32_t shard = 0; shard < goals_.size(); ++shard) {
-    if (goals_[shard] != 0 && (!node_->flow_status(shard)->whole.load() || node_->ShardEnd(shard) < goals_[shard]))
+    if (goals_[shard] != 0 &&
+        (!node_->control().flow_status(shard)->whole.load() || node_->ShardEnd(shard) < goals_[shard]))
       return false;
   }
   return true;
@@ -154,7 +153,7 @@ void CatchUp::Tick() {
     }
     bool linked = true;
     for (uint32_t shard = 0; shard < goals_.size(); ++shard) {
-      const FlowState state = node_->flow_status(shard)->state.load();
+      const FlowState state = node_->control().flow_status(shard)->state.load();
       linked = linked && (goals_[shard] == 0 || state == FlowState::kConnected || state == FlowState::kSync);
     }
     if (linked) linked_ms_ = now;
@@ -166,7 +165,7 @@ void CatchUp::Tick() {
   if (step != Step::kAsk || !census_ || now < deadline_ms_) return;
   if (census_->knows_more()) return Fetch();
   for (uint32_t shard = 0; shard < node_->shard_count(); ++shard) {
-    if (node_->flow_status(shard)->whole.load()) continue;
+    if (node_->control().flow_status(shard)->whole.load()) continue;
     LOG(ERROR) << "shard " << shard << " has been fetched from a replica in part only, and nobody has the rest: this "
                << "node serves nothing until a replica is there, or it is restarted with what it had before";
     deadline_ms_ = now + timeout;

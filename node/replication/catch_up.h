@@ -26,12 +26,12 @@
 
 namespace skein::node {
 
-class NodeImpl;
+class ReplicationHost;
 
 class CatchUp {
  public:
   // `begin`: nobody knows more than this node has now, or nobody was found in time.
-  CatchUp(NodeImpl* node, std::function<void()> begin);
+  CatchUp(ReplicationHost* node, std::function<void()> begin);
 
   // It is a primary, by this topology.
   void OnTopology(const bus::Topology& topology);
@@ -62,7 +62,7 @@ class CatchUp {
   bool Fetched() const;
   void Settle();
 
-  NodeImpl* const node_;
+  ReplicationHost* const node_;
   const std::function<void()> begin_;
   std::atomic<Step> step_{Step::kWait};
   uint64_t turn_ = 0;  // late answers to an earlier round are none

@@ -5,7 +5,7 @@
 namespace skein::node {
 namespace {
 
-// 0, unless a primary started this history without its replicas' data (LoopImpl::BeginReigns).
+// 0, unless a primary started this history without its replicas' data (HomeShards::BeginReigns).
 uint64_t FirstEpoch(const std::vector<storage::Reign>& history) { return history.empty() ? 0 : history.front().epoch; }
 
 }  // namespace

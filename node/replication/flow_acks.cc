@@ -5,8 +5,7 @@
 #include <cstring>
 
 #include "node/replication/flow_sender.h"
-#include "node/server/loop_impl.h"
-#include "node/server/node_impl.h"
+#include "node/replication/loop_replication.h"
 
 namespace skein::node {
 namespace {
@@ -70,9 +69,9 @@ bool FlowSender::OnFrame(const Frame& frame) {
   const storage::Lsn received = std::min(ack.received, sent);
   seat_.Acknowledge(received, std::min(ack.durable, sent), heard_ms_);
   if (host_->log() == log_) {
-    in_step_ |= received + kInStepBytes >= log_->end();
+    in_step_ |= received + kInStepBytes >= host_->end();
     // One that is there but takes nothing, as its disk is full, is not waited for.
-    if (in_step_ && (received > received_ || received >= log_->end())) seat_.KeepStep(heard_ms_);
+    if (in_step_ && (received > received_ || received >= host_->end())) seat_.KeepStep(heard_ms_);
   }
   received_ = std::max(received_, received);
   loop_->node().OnAcks();
@@ -88,8 +87,8 @@ void FlowSender::Ask(storage::Lsn received, storage::Lsn durable) {
 }
 
 void FlowSender::AskForNew() {
-  if (closed_ || host_->log() != log_ || log_->end() <= asked_.received) return;
-  asked_.received = log_->end();
+  if (closed_ || host_->log() != log_ || host_->end() <= asked_.received) return;
+  asked_.received = host_->end();
   ask_due_ = true;
 }
 

@@ -1,11 +1,6 @@
 #include "node/replication/flow_dial.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
-#include <netdb.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
-#include <sys/socket.h>
 
 #include <algorithm>
 #include <cstring>
@@ -14,8 +9,6 @@
 
 #include "node/replication/flow_frame.h"
 #include "node/replication/loop_replication.h"
-#include "node/server/loop_impl.h"
-#include "node/server/node_impl.h"
 
 namespace skein::node {
 namespace {
@@ -30,7 +23,7 @@ constexpr size_t kMaxErrors = 1000;
 
 }  // namespace
 
-FlowDial::FlowDial(LoopImpl* loop, Upstream upstream, Callbacks callbacks)
+FlowDial::FlowDial(LoopReplication* loop, Upstream upstream, Callbacks callbacks)
     : loop_(loop),
       upstream_(std::move(upstream)),
       callbacks_(std::move(callbacks)),
@@ -52,10 +45,7 @@ void FlowDial::Fail(const std::string& why, Reason reason) {
 
 void FlowDial::Start() {
   callbacks_.state(FlowState::kConnecting);
-  in6_addr any;
-  if (inet_pton(AF_INET, upstream_.host.c_str(), &any) != 1 && inet_pton(AF_INET6, upstream_.host.c_str(), &any) != 1) {
-    return loop_->replication().names().Find(upstream_.host, self_);
-  }
+  if (!Dialer::IsAddress(upstream_.host)) return loop_->names().Find(upstream_.host, self_);
   addresses_ = {upstream_.host};
   Connect();
 }
@@ -68,7 +58,7 @@ void FlowDial::OnResolved(const bus::Resolved& found) {
 }
 
 void FlowDial::Tick() {
-  if (next_ >= addresses_.size() || (step_ != Step::kConnect && step_ != Step::kTls)) return;
+  if (next_ >= addresses_.size() || step_ != Step::kConnect) return;
   // All of them have their turn before the caller loses its own patience.
   const int64_t share = int64_t{loop_->config().repl_timeout} * 1000 / static_cast<int64_t>(addresses_.size() + 1);
   if (loop_->now_mono_ms() - tried_ms_ > std::min(kPatienceMs, share)) Fail("it does not answer");
@@ -84,54 +74,28 @@ void FlowDial::Connect() {
   tried_ms_ = loop_->now_mono_ms();
   step_ = Step::kConnect;
   callbacks_.state(FlowState::kConnecting);
-  // (Numeric: nothing is looked up.)
-  addrinfo hints{}, *to = nullptr;
-  hints.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV;
-  hints.ai_socktype = SOCK_STREAM;
-  if (const int error = getaddrinfo(address.c_str(), std::to_string(upstream_.port).c_str(), &hints, &to); error != 0) {
-    return Fail(std::string("it is no address: ") + gai_strerror(error));
-  }
-  const std::unique_ptr<addrinfo, void (*)(addrinfo*)> owned(to, freeaddrinfo);
-  const int fd = socket(to->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-  if (fd < 0) return Fail(std::strerror(errno));
-  channel_ = std::make_unique<FlowChannel>(fd, nullptr);
-  const int on = 1;
-  setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-  if (connect(fd, to->ai_addr, to->ai_addrlen) != 0 && errno != EINPROGRESS) {
-    return Fail(std::string("it cannot be reached: ") + std::strerror(errno));
-  }
-  if (!watch_.Open(loop_->uv(), fd, [this](int events) { OnReady(events); })) {
-    return Fail("its descriptor cannot be watched");
-  }
-  watch_.Arm(UV_WRITABLE);
+  bus::TlsContextPtr tls = upstream_.tls ? loop_->node().tls_context() : nullptr;
+  if (upstream_.tls && tls == nullptr) return Fail("there are no certificates for TLS");
+  dialer_.emplace(address, std::to_string(upstream_.port), std::move(tls));
+  AdvanceDialer();
 }
 
 void FlowDial::OnReady(int events) {
   loop_->FreshenClock();
-  if (step_ == Step::kConnect) return OnConnected();
-  if (step_ == Step::kTls) return ShakeHands();
+  if (step_ == Step::kConnect) return AdvanceDialer();
   if ((events & UV_WRITABLE) != 0 || channel_->tls() != nullptr) Flush();
   if ((events & UV_READABLE) != 0 || channel_->tls() != nullptr) Read();
 }
 
-void FlowDial::OnConnected() {
-  int error = 0;
-  socklen_t size = sizeof error;
-  getsockopt(channel_->fd(), SOL_SOCKET, SO_ERROR, &error, &size);
-  if (error != 0) return Fail(std::string("it cannot be reached: ") + std::strerror(error));
+void FlowDial::AdvanceDialer() {
+  const absl::StatusOr<Dialer::Next> next = dialer_->Advance();
+  if (!next.ok()) return Fail(std::string(next.status().message()));
+  if (!watch_.open() && !watch_.Open(loop_->uv(), dialer_->fd(), [this](int events) { OnReady(events); })) {
+    return Fail("its descriptor cannot be watched");
+  }
+  if (*next != Dialer::Next::kDone) return watch_.Arm(*next == Dialer::Next::kWritable ? UV_WRITABLE : UV_READABLE);
+  channel_ = dialer_->TakeChannel();
   callbacks_.state(FlowState::kHandshake);
-  if (!upstream_.tls) return Greet();
-  bus::TlsContextPtr context = loop_->node().tls_context();
-  if (context == nullptr) return Fail("there are no certificates for TLS");
-  channel_->set_tls(bus::TlsStream::Create(std::move(context), channel_->fd(), bus::TlsStream::Role::kDial));
-  step_ = Step::kTls;
-  ShakeHands();
-}
-
-void FlowDial::ShakeHands() {
-  const int result = channel_->tls()->Handshake();
-  if (result == -EAGAIN) return watch_.Arm(channel_->tls()->wants_write() ? UV_WRITABLE : UV_READABLE);
-  if (result != 0) return Fail("TLS handshake: " + channel_->tls()->error());
   Greet();
 }
 

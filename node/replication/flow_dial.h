@@ -6,11 +6,13 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "bus/resolver.h"
+#include "node/replication/dialer.h"
 #include "node/replication/flow_channel.h"
 #include "node/replication/flow_proof.h"
 #include "node/replication/logsync.h"
@@ -19,7 +21,7 @@
 
 namespace skein::node {
 
-class LoopImpl;
+class LoopReplication;
 
 class FlowDial {
  public:
@@ -43,7 +45,7 @@ class FlowDial {
     std::function<void(Answered)> answered;
   };
 
-  FlowDial(LoopImpl* loop, Upstream upstream, Callbacks callbacks);
+  FlowDial(LoopReplication* loop, Upstream upstream, Callbacks callbacks);
   ~FlowDial();
   FlowDial(const FlowDial&) = delete;
   FlowDial& operator=(const FlowDial&) = delete;
@@ -55,13 +57,12 @@ class FlowDial {
   void OnResolved(const bus::Resolved& found);
 
  private:
-  enum class Step : uint8_t { kResolve, kConnect, kTls, kAuth, kIdentity, kAnswer, kEnded };
+  enum class Step : uint8_t { kResolve, kConnect, kAuth, kIdentity, kAnswer, kEnded };
 
   // To the next address.
   void Connect();
   void OnReady(int events);
-  void OnConnected();
-  void ShakeHands();
+  void AdvanceDialer();
   void Greet();
   // In a cluster, another node may have taken over the address.
   void Identify();
@@ -75,7 +76,7 @@ class FlowDial {
   // Goes on with the next address, or ends the dial.
   void Fail(const std::string& why, Reason reason = Reason::kOther);
 
-  LoopImpl* const loop_;
+  LoopReplication* const loop_;
   const Upstream upstream_;
   Callbacks callbacks_;
   // For what outlives it: a name that is being resolved.
@@ -85,6 +86,7 @@ class FlowDial {
   size_t next_ = 0;       // of them
   int64_t tried_ms_ = 0;  // when the one before it was dialled
   std::string errors_;    // of each of several
+  std::optional<Dialer> dialer_;
   std::unique_ptr<FlowChannel> channel_;
   FlowWatch watch_;
   std::string out_, in_;

@@ -3,9 +3,8 @@
 #include <utility>
 
 #include "glog/logging.h"
+#include "node/replication/loop_replication.h"
 #include "node/replication/replica_control.h"
-#include "node/server/loop_impl.h"
-#include "node/server/node_impl.h"
 
 namespace skein::node {
 namespace {
@@ -16,7 +15,7 @@ constexpr int64_t kAnswerPatienceMs = 2000;
 
 }  // namespace
 
-FlowInquiry::FlowInquiry(LoopImpl* loop, uint32_t shard, Upstream peer, Done done,
+FlowInquiry::FlowInquiry(LoopReplication* loop, uint32_t shard, Upstream peer, Done done,
                          std::function<void(DataShape)> other_shape)
     : loop_(loop),
       shard_(shard),

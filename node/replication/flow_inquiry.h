@@ -20,7 +20,8 @@ class FlowInquiry {
 
   // `done`: once, if ever. `other_shape`: the data set there has other numbers of shards or databases, each time that
   // it says so.
-  FlowInquiry(LoopImpl* loop, uint32_t shard, Upstream peer, Done done, std::function<void(DataShape)> other_shape);
+  FlowInquiry(LoopReplication* loop, uint32_t shard, Upstream peer, Done done,
+              std::function<void(DataShape)> other_shape);
   FlowInquiry(const FlowInquiry&) = delete;
   FlowInquiry& operator=(const FlowInquiry&) = delete;
 
@@ -33,7 +34,7 @@ class FlowInquiry {
   void OnFailed(const std::string& why);
   void OnAnswered(FlowDial::Answered answered);
 
-  LoopImpl* const loop_;
+  LoopReplication* const loop_;
   const uint32_t shard_;
   const Upstream peer_;
   Done done_;

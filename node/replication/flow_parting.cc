@@ -4,10 +4,10 @@
 #include "glog/logging.h"
 #include "node/replication/flow_receiver.h"
 #include "node/replication/loop_replication.h"
-#include "node/server/loop_impl.h"
-#include "node/server/node_impl.h"
+#include "node/replication/replica_control.h"
 #include "storage/base/kill_point.h"
 #include "storage/follow/flows.h"
+#include "node/api/refusals.h"
 
 namespace skein::node {
 
@@ -15,7 +15,7 @@ void FlowReceiver::Part(storage::Lsn lsn) {
   Disconnect();
   storage::Log* const log = host_->log();
   if (log == nullptr || lsn >= log->end()) return Fail("it says that the logs part where this one has nothing");
-  if (loop_->node().data().flows()->Rewind(host_->shard, lsn)) {
+  if (loop_->node().data().flows()->Rewind(host_->shard(), lsn)) {
     LOG(INFO) << "shard " << host_->index << ": the log goes back to LSN " << lsn << "; no data was behind that";
     loop_->OnShardReplaced(*host_);
     return Dial();
@@ -31,8 +31,8 @@ void FlowReceiver::Part(storage::Lsn lsn) {
       host_->index, lsn, log->end(),
       [node = &loop_->node(), index = loop_->index(), id = id_, attempt = attempt_,
        lsn](const absl::StatusOr<storage::LostRecords>& lost) {
-        node->Post(index, [id, attempt, lsn, lost](LoopImpl& loop) {
-          if (FlowReceiver* const r = loop.replication().FindReceiver(id)) r->OnSetAside(attempt, lsn, lost);
+        node->Post(index, [id, attempt, lsn, lost](LoopReplication& loop) {
+          if (FlowReceiver* const r = loop.FindReceiver(id)) r->OnSetAside(attempt, lsn, lost);
         });
       });
 }
@@ -56,9 +56,8 @@ void FlowReceiver::OnSetAside(uint64_t attempt, storage::Lsn lsn, const absl::St
 
 void FlowReceiver::Cut(storage::Lsn lsn) {
   const absl::Status begun = loop_->node().data().flows()->CutTo(
-      host_->shard, lsn, [id = id_, attempt = attempt_, lsn](const absl::Status& status) {
-        LoopImpl* const loop = LoopImpl::Current();
-        FlowReceiver* const r = loop->replication().FindReceiver(id);
+      host_->shard(), lsn, [loop = loop_, id = id_, attempt = attempt_, lsn](const absl::Status& status) {
+        FlowReceiver* const r = loop->FindReceiver(id);
         if (r != nullptr) r->OnCut(attempt, lsn, status);
       });
   if (begun.ok()) {
@@ -74,9 +73,9 @@ void FlowReceiver::Cut(storage::Lsn lsn) {
 void FlowReceiver::OnCut(uint64_t attempt, storage::Lsn lsn, const absl::Status& status) {
   loop_->FreshenClock();
   loop_->OnShardReplaced(*host_);
-  const bool whole = host_->log() != nullptr && !host_->shard->loading();
+  const bool whole = host_->log() != nullptr && !host_->loading();
   status_->whole.store(whole);
-  loop_->node().OnFlowChanged();
+  loop_->node().control().OnFlowChanged();
   if (attempt != attempt_ || step_ != Step::kCut) return;
   if (!status.ok()) return Fail("the log could not be cut: " + std::string(TextOf(status)));
   LOG(INFO) << "shard " << host_->index << ": the log has been cut at LSN " << lsn;

@@ -9,12 +9,11 @@
 #include "glog/logging.h"
 #include "node/replication/loop_replication.h"
 #include "node/replication/replica_control.h"
-#include "node/server/loop_impl.h"
-#include "node/server/node_impl.h"
 #include "storage/base/kill_point.h"
 #include "storage/base/limits.h"
 #include "storage/follow/flows.h"
 #include "storage/follow/follow.h"
+#include "node/api/refusals.h"
 
 namespace skein::node {
 namespace {
@@ -33,11 +32,11 @@ constexpr std::string_view kOwnLogSwitched = "the log has been switched on or of
 
 }  // namespace
 
-FlowReceiver::FlowReceiver(LoopImpl* loop, ShardHost* host, FlowStatus* status, uint64_t id, bool fetches)
+FlowReceiver::FlowReceiver(LoopReplication* loop, ShardHost* host, FlowStatus* status, uint64_t id, bool fetches)
     : loop_(loop), host_(host), status_(status), id_(id), fetches_(fetches) {
   status_->down_since_ms.store(loop_->now_mono_ms());
   status_->upstream_end.store(0);
-  status_->whole.store(!host_->shard->loading());
+  status_->whole.store(!host_->loading());
 }
 
 FlowReceiver::~FlowReceiver() {
@@ -57,7 +56,7 @@ void FlowReceiver::SetState(FlowState state) {
   shown_ = state;
   status_->state.store(state);
   NoteOrigin();
-  if (changed) loop_->node().OnFlowChanged();
+  if (changed) loop_->node().control().OnFlowChanged();
 }
 
 std::optional<FlowClient> FlowReceiver::Client() const {
@@ -96,7 +95,10 @@ void FlowReceiver::Disconnect() {
   dial_.reset();
   watch_.Close();
   channel_.reset();
-  reload_.reset();
+  if (reload_ != nullptr) {
+    const ShardGuard guard(loop_->locks(), host_, ShardGuard::Mode::kWait);
+    reload_.reset();
+  }
   out_.clear();
   out_sent_ = 0;
   in_.Release();
@@ -141,7 +143,9 @@ void FlowReceiver::Dial() {
     next_ms_ = loop_->now_mono_ms() + kReadyPauseMs;
     return;
   }
-  loop_->node().control().origins().NoteKeys(*host_->shard);
+  if (const ShardGuard guard(loop_->locks(), host_, ShardGuard::Mode::kWait); guard) {
+    loop_->node().control().origins().NoteKeys(*host_->shard());
+  }
   heard_ms_ = loop_->now_mono_ms();
   step_ = Step::kDial;
   dial_ = std::make_unique<FlowDial>(
@@ -149,7 +153,7 @@ void FlowReceiver::Dial() {
       FlowDial::Callbacks{.request = [this] { return Request(); },
                           .state = [this](FlowState state) { SetState(state); },
                           .failed = [this](FlowDial::Reason reason, const std::string& why) { Fail(why, reason); },
-                          .answered = [this](FlowDial::Answered answered) { OnAnswered(std::move(answered)); }});
+                          .answered = [this](FlowDial::Answered answered) { LockForAnswer(std::move(answered)); }});
   dial_->Start();
 }
 
@@ -160,7 +164,7 @@ LogsyncRequest FlowReceiver::Request() {
     r.kind = LogsyncRequest::Kind::kAsk;
     r.shards = inquiry_shards_;
     r.shard %= inquiry_shards_;
-  } else if (log == nullptr || host_->shard->loading() || anew_) {
+  } else if (log == nullptr || host_->loading() || anew_) {
     r.kind = LogsyncRequest::Kind::kPart;
   } else {
     NoteLog();
@@ -168,6 +172,14 @@ LogsyncRequest FlowReceiver::Request() {
     r.history = log->history();
   }
   return r;
+}
+
+void FlowReceiver::LockForAnswer(FlowDial::Answered answered) {
+  loop_->locks()->WithShard(*host_, [loop = loop_, id = id_, attempt = attempt_,
+                                     kept = std::make_shared<FlowDial::Answered>(std::move(answered))](ShardHost&) {
+    FlowReceiver* const receiver = loop->FindReceiver(id);
+    if (receiver != nullptr && receiver->attempt_ == attempt) receiver->OnAnswered(std::move(*kept));
+  });
 }
 
 void FlowReceiver::OnAnswered(FlowDial::Answered answered) {
@@ -195,7 +207,7 @@ void FlowReceiver::OnAnswered(FlowDial::Answered answered) {
   }
   if (answer.kind == LogsyncAnswer::Kind::kShape) return OnShape(answer);
   channel_ = std::move(answered.channel);
-  client_id_ = loop_->node().NextClientId();
+  client_id_ = loop_->node().loops().NextClientId();
   connected_ms_ = heard_ms_;
   if (!watch_.Open(loop_->uv(), channel_->fd(), [this](int events) { OnReady(events); })) {
     return Fail("its descriptor cannot be watched");
@@ -214,7 +226,7 @@ void FlowReceiver::OnAnswered(FlowDial::Answered answered) {
   }
   if (channel_ == nullptr) return;
   Watch();
-  Resume();
+  loop_->CallLater(id_);
 }
 
 void FlowReceiver::OnShape(const LogsyncAnswer& answer) {
@@ -264,6 +276,7 @@ void FlowReceiver::Watch() {
 // ---- What the primary says ------------------------------------------------------------------------------------------
 
 void FlowReceiver::TakeRest() {
+  OnProgress();
   for (int i = 0; i < kTurns && channel_ != nullptr && step_ == Step::kStream; ++i) {
     if (!Read()) return;
   }
@@ -298,7 +311,7 @@ bool FlowReceiver::Read() {
   Acknowledge(/*now=*/false);
   Watch();
   // Its descriptor does not tell of what TLS has read ahead.
-  if (!waits_ && channel_->has_pending()) loop_->replication().CallLater(id_);
+  if (!waits_ && channel_->has_pending()) loop_->CallLater(id_);
   return !waits_;
 }
 
@@ -311,6 +324,11 @@ bool FlowReceiver::Process() {
     if (result == FrameResult::kIncomplete) return true;
     if (result == FrameResult::kBad) {
       Fail(why);
+      return false;
+    }
+    std::optional<ShardGuard> guard;
+    if (frame.type == FrameType::kRecords && reload_ == nullptr && !guard.emplace(loop_->locks(), host_)) {
+      waits_ = true;
       return false;
     }
     in_done_ += used;
@@ -349,7 +367,7 @@ bool FlowReceiver::OnFrame(const Frame& frame) {
       if (!DecodeAck(frame.payload, &asked_)) break;
       if (asked_.durable != 0 && host_->log() != nullptr && host_->log()->durable() < asked_.durable) {
         host_->log()->AskSync(std::min(asked_.durable, host_->log()->end()));
-        loop_->waits().AddDisk(host_->index, asked_.durable, /*session_id=*/0, /*wait=*/false);
+        loop_->commits().waits().AddDisk(host_->index, asked_.durable, /*session_id=*/0, /*wait=*/false);
       }
       return true;
     case FrameType::kEnd:
@@ -391,22 +409,20 @@ bool FlowReceiver::OnRecords(storage::Lsn lsn, std::string_view bytes) {
   }
   if (rest_.empty() && rest_.capacity() > kReadBytes) rest_ = std::string();
   // What is appended is always taken; more of it waits for room.
-  if (!host_->shard->MayWrite().ok()) waits_ = true;
+  if (!host_->shard()->MayWrite().ok()) waits_ = true;
   return true;
 }
 
 bool FlowReceiver::Apply(std::string_view records) {
-  if (const absl::Status status = storage::FollowRecords(host_->shard, records); !status.ok()) {
-    host_->dirty = true;
+  if (const absl::Status status = storage::FollowRecords(host_->shard(), records); !status.ok()) {
     LOG(ERROR) << "shard " << host_->index << ": a record of " << upstream_.host << ":" << upstream_.port
                << " cannot be applied: " << status.message();
     if (status.code() == absl::StatusCode::kDataLoss)
-      host_->shard->set_loading(true);  // a full synchronization mends it
+      host_->shard()->set_loading(true);  // a full synchronization mends it
     Fail(TextOf(status));
     return false;
   }
-  host_->dirty = true;
-  host_->whole = end_ = host_->log()->end();
+  host_->state().whole = end_ = host_->log()->end();
   if (const auto first = storage::DecodeRecordHeaderUnsummed(records);
       first.ok() && first->kind == storage::RecordKind::kData) {
     changed_ms_ = first->time;
@@ -426,7 +442,7 @@ void FlowReceiver::BeginReload() {
   };
   callbacks.done = [this](const absl::StatusOr<storage::Lsn>& lsn) { OnReloaded(lsn); };
   absl::StatusOr<std::unique_ptr<storage::ShardReload>> begun =
-      loop_->node().data().flows()->BeginReload(host_->shard, std::move(callbacks));
+      loop_->node().data().flows()->BeginReload(host_->shard(), std::move(callbacks));
   if (!begun.ok()) return Fail(TextOf(begun.status()), FlowDial::Reason::kNotReady);
   reload_ = *std::move(begun);
   anew_ = false;
@@ -445,7 +461,7 @@ void FlowReceiver::OnReloaded(const absl::StatusOr<storage::Lsn>& lsn) {
   LOG(INFO) << "shard " << host_->index << ": full synchronization done, at LSN " << *lsn;
   storage::KillPoint("follow.base-done");
   // Not from within its own callback.
-  loop_->replication().DestroyLater(std::move(reload_));
+  loop_->DestroyLater(std::move(reload_));
   fed_ = waits_ = false;
   changed_ms_ = status_->sync_since_ms.load();
   status_->whole.store(true);
@@ -458,7 +474,8 @@ void FlowReceiver::OnReloaded(const absl::StatusOr<storage::Lsn>& lsn) {
 // ---- Time and room --------------------------------------------------------------------------------------------------
 
 void FlowReceiver::OnProgress() {
-  if (!waits_ || reload_ != nullptr || !host_->shard->MayWrite().ok()) return;
+  if (!waits_ || reload_ != nullptr) return;
+  if (const ShardGuard guard(loop_->locks(), host_); !guard || !host_->shard()->MayWrite().ok()) return;
   waits_ = false;
   Resume();
 }
@@ -478,7 +495,7 @@ void FlowReceiver::OnDurable() {
 
 AckPayload FlowReceiver::Position() const {
   if (!Follows()) return {};
-  return {end_, loop_->config().appendonly && !loop_->logged() ? 0 : log_->durable()};
+  return {end_, loop_->config().appendonly && !loop_->commits().logged() ? 0 : log_->durable()};
 }
 
 void FlowReceiver::Acknowledge(bool now) {

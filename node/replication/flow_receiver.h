@@ -25,8 +25,8 @@
 
 namespace skein::node {
 
-class LoopImpl;
-struct ShardHost;
+class LoopReplication;
+class ShardHost;
 
 // What a shard's loop says of its part in replication: written there, read anywhere. All but the backlog is its
 // receiver's.
@@ -47,7 +47,7 @@ struct FlowStatus {
 class FlowReceiver {
  public:
   // `fetches`: it takes what it lacks and cuts nothing off.
-  FlowReceiver(LoopImpl* loop, ShardHost* host, FlowStatus* status, uint64_t id, bool fetches = false);
+  FlowReceiver(LoopReplication* loop, ShardHost* host, FlowStatus* status, uint64_t id, bool fetches = false);
   ~FlowReceiver();
   FlowReceiver(const FlowReceiver&) = delete;
   FlowReceiver& operator=(const FlowReceiver&) = delete;
@@ -83,6 +83,7 @@ class FlowReceiver {
 
   void Dial();
   LogsyncRequest Request();
+  void LockForAnswer(FlowDial::Answered answered);
   void OnAnswered(FlowDial::Answered answered);
   // The primary's data set has other numbers than this node's.
   void OnShape(const LogsyncAnswer& answer);
@@ -125,7 +126,7 @@ class FlowReceiver {
   AckPayload Position() const;
   void Acknowledge(bool now);
 
-  LoopImpl* const loop_;
+  LoopReplication* const loop_;
   ShardHost* const host_;
   FlowStatus* const status_;
   const uint64_t id_;
@@ -149,7 +150,7 @@ class FlowReceiver {
   size_t in_done_ = 0;
   std::string rest_;         // the beginning of a record whose end has not come
   uint64_t rest_needs_ = 0;  // bytes of it before it is worth another look
-  bool waits_ = false;       // for room, or for the reload: nothing is read
+  bool waits_ = false;       // for room, the lock or the reload: nothing is read
   std::unique_ptr<storage::ShardReload> reload_;
   const storage::Log* log_ = nullptr;  // what records are appended to, and how far they have been
   storage::Lsn end_ = 0;

@@ -8,12 +8,12 @@
 #include <utility>
 
 #include "glog/logging.h"
+#include "node/net/connections.h"
 #include "node/replication/loop_replication.h"
 #include "node/replication/replica_control.h"
-#include "node/server/loop_impl.h"
-#include "node/server/node_impl.h"
 #include "storage/base/kill_point.h"
 #include "storage/log/history.h"
+#include "node/api/refusals.h"
 
 namespace skein::node {
 namespace {
@@ -25,7 +25,22 @@ constexpr std::string_view kSwitched = "the log has been switched on or off";
 
 }  // namespace
 
-FlowSender::FlowSender(LoopImpl* loop, ShardHost* host, NewFlow flow, AckBoard::Seat seat, uint64_t id, Counts* counts)
+NewFlow DetachFlow(Session& session) {
+  auto& s = static_cast<ClientSession&>(session);
+  NewFlow flow;
+  flow.channel =
+      std::make_unique<FlowChannel>(std::exchange(s.fd, -1), s.tls != nullptr ? std::move(s.tls->stream) : nullptr);
+  flow.admission = std::move(s.admission);
+  flow.addr = s.st.addr;
+  flow.client_id = s.st.id;
+  flow.created_ms = s.st.created_ms;
+  s.tls.reset();
+  s.owner->Close(s);
+  return flow;
+}
+
+FlowSender::FlowSender(LoopReplication* loop, ShardHost* host, NewFlow flow, AckBoard::Seat seat, uint64_t id,
+                       Counts* counts)
     : loop_(loop), host_(host), flow_(std::move(flow)), seat_(std::move(seat)), id_(id), counts_(counts) {
   heard_ms_ = sent_ms_ = loop_->now_mono_ms();
 }
@@ -66,7 +81,7 @@ void FlowSender::Start() {
   const bool asks_only = flow_.request.kind == LogsyncRequest::Kind::kAsk;
   const bool whole = flow_.request.kind == LogsyncRequest::Kind::kWhole;
   const std::optional<std::string> follows = loop_->node().control().follows_id();
-  if (asks_only && !host_->shard->loading() && follows) {
+  if (asks_only && !host_->loading() && follows) {
     LogsyncAnswer answer;
     answer.kind = LogsyncAnswer::Kind::kKnows;
     // A replica that was just moved here still has another shard's data, which its primary must not fetch.
@@ -81,7 +96,7 @@ void FlowSender::Start() {
     storage::KillPoint("flow.told");
     return Close({});
   }
-  if (log == nullptr || host_->shard->loading() || asks_only) {
+  if (log == nullptr || host_->loading() || asks_only) {
     return Refuse("LOADING the shard is being synchronized with its own primary, or has no log; try again");
   }
   log_ = log;
@@ -95,7 +110,7 @@ void FlowSender::Start() {
   const storage::Lsn common =
       whole ? storage::CommonPoint(log->history(), log->end(), r.history, r.end).value_or(kNowhere) : kNowhere;
   // What stands in the log behind its end may be of a level that it does not know: then it gets the state instead.
-  const bool readable = r.end == log->end() || host_->shard->highest_level() <= LevelOf(r.version);
+  const bool readable = r.end == log->end() || host_->shard()->highest_level() <= LevelOf(r.version);
   if (common == r.end && readable) return Continue(r.end);
   if (whole && r.end != 0) counts_->partial_refused.fetch_add(1, std::memory_order_relaxed);
   if (common == kNowhere || !readable) return FullSync();
@@ -175,13 +190,12 @@ void FlowSender::Feed(bool records, storage::Lsn from, storage::Lsn to, std::str
   job.to = to;
   job.head = std::move(head);
   job.timeout_ms = int64_t{loop_->config().repl_timeout} * 1000;
-  job.on_begin = [id = id_](storage::Lsn lsn) {
-    LoopImpl* const loop = LoopImpl::Current();
-    if (FlowSender* const sender = loop->replication().FindSender(id)) sender->OnSnapshotBegun(lsn);
+  job.on_begin = [id = id_, loop = loop_](storage::Lsn lsn) {
+    if (FlowSender* const sender = loop->FindSender(id)) sender->OnSnapshotBegun(lsn);
   };
   job.done = [id = id_, node = &loop_->node(), index = loop_->index()](absl::StatusOr<storage::Lsn> reached) {
-    node->Post(index, [id, reached = std::move(reached)](LoopImpl& loop) {
-      if (FlowSender* const sender = loop.replication().FindSender(id)) sender->OnFed(reached);
+    node->Post(index, [id, reached = std::move(reached)](LoopReplication& loop) {
+      if (FlowSender* const sender = loop.FindSender(id)) sender->OnFed(reached);
     });
   };
   feed_ = std::make_unique<FlowFeed>(flow_.channel.get(), loop_->node().data().flows(), std::move(job));
@@ -241,7 +255,7 @@ void FlowSender::GoOnline() {
   heard_ms_ = loop_->now_mono_ms();
   seat_.SetStage(AckBoard::Stage::kOnline);
   ask_due_ = asked_ != AckPayload{};
-  later_ += EncodePing({host_->log()->end(), loop_->now_unix_ms()});
+  later_ += EncodePing({host_->end(), loop_->now_unix_ms()});
   Watch();
   Send();
   Read();  // TLS may have read ahead
@@ -308,7 +322,6 @@ void FlowSender::Send() {
   if (rerun_ && pending_.empty() && frame_left_ == 0) {
     // From the files, up to what is pinned anew.
     online_ = false;
-    host_->log()->Kick();
     cursor_ = backlog()->Pin(backlog()->end());
     return Feed(/*records=*/true, rerun_from_, cursor_->lsn(), {});
   }
@@ -391,7 +404,7 @@ void FlowSender::Tick() {
   if (config.cluster_enabled) period = std::clamp<int64_t>(config.cluster_node_timeout / 4, 50, period);
   if (now - sent_ms_ >= period && later_.empty()) {
     sent_ms_ = now;
-    later_ += EncodePing({host_->log()->end(), loop_->now_unix_ms()});
+    later_ += EncodePing({host_->end(), loop_->now_unix_ms()});
   }
   Send();
   const auto silent = [&] { return !closed_ && !lent_ && now - heard_ms_ > int64_t{config.repl_timeout} * 1000; };
@@ -404,18 +417,16 @@ void FlowSender::Tick() {
 void FlowSender::OnEnd(std::string_view why) {
   last_seat_ = std::move(seat_);
   Close(why);
-  loop_->node().control().OnLoops([](LoopImpl& loop) { loop.CheckAckWaits(); },
-                                  [id = id_, node = &loop_->node(), home = loop_->index()] {
-                                    node->Post(home, [id](LoopImpl& loop) {
-                                      if (FlowSender* const sender = loop.replication().FindSender(id))
-                                        sender->GiveUpSeat();
-                                    });
-                                  });
+  loop_->node().CheckAcks([id = id_, node = &loop_->node(), home = loop_->index()] {
+    node->Post(home, [id](LoopReplication& loop) {
+      if (FlowSender* const sender = loop.FindSender(id)) sender->GiveUpSeat();
+    });
+  });
 }
 
 void FlowSender::GiveUpSeat() {
   last_seat_ = AckBoard::Seat();
-  loop_->replication().ReapLater();
+  loop_->ReapLater();
 }
 
 void FlowSender::Close(std::string_view why) {
@@ -436,7 +447,7 @@ void FlowSender::Close(std::string_view why) {
   } else {
     shutdown(flow_.channel->fd(), SHUT_WR);
   }
-  loop_->replication().ReapLater();
+  loop_->ReapLater();
 }
 
 }  // namespace skein::node

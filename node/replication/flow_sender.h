@@ -12,6 +12,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "node/api/session.h"
 #include "node/net/admission.h"
 #include "node/replication/flow_channel.h"
 #include "node/replication/flow_feed.h"
@@ -24,8 +25,8 @@
 
 namespace skein::node {
 
-class LoopImpl;
-struct ShardHost;
+class LoopReplication;
+class ShardHost;
 
 // A replica's connection on its way from the session that said LOGSYNC to the shard's loop.
 struct NewFlow {
@@ -38,6 +39,9 @@ struct NewFlow {
   std::string proof;       // of cluster-secret, to be shown to the replica with the answer; empty: none was asked for
 };
 
+// Ends the session of the running command, and keeps its connection.
+NewFlow DetachFlow(Session& session);
+
 class FlowSender {
  public:
   // What senders of a node count, for INFO.
@@ -45,7 +49,7 @@ class FlowSender {
     std::atomic<uint64_t> full{0}, partial{0}, partial_refused{0}, unproven{0};
   };
 
-  FlowSender(LoopImpl* loop, ShardHost* host, NewFlow flow, AckBoard::Seat seat, uint64_t id, Counts* counts);
+  FlowSender(LoopReplication* loop, ShardHost* host, NewFlow flow, AckBoard::Seat seat, uint64_t id, Counts* counts);
   ~FlowSender();
   FlowSender(const FlowSender&) = delete;
   FlowSender& operator=(const FlowSender&) = delete;
@@ -112,7 +116,7 @@ class FlowSender {
   void KeepLimit();
   storage::Backlog* backlog() const;
 
-  LoopImpl* const loop_;
+  LoopReplication* const loop_;
   ShardHost* const host_;
   NewFlow flow_;
   AckBoard::Seat seat_, last_seat_;

@@ -4,9 +4,8 @@
 #include <utility>
 
 #include "node/replication/flow_receiver.h"
+#include "node/replication/loop_replication.h"
 #include "node/replication/replica_control.h"
-#include "node/server/loop_impl.h"
-#include "node/server/node_impl.h"
 
 namespace skein::node {
 
@@ -31,7 +30,7 @@ bool FlowReceiver::MayReplace(const LogsyncAnswer& answer) {
     Allow(*replacement, answer.primary_id);
     return true;
   }
-  inquiry_shards_ = answer.kind == LogsyncAnswer::Kind::kShape ? answer.shards : loop_->node_shard_count();
+  inquiry_shards_ = answer.kind == LogsyncAnswer::Kind::kShape ? answer.shards : loop_->node().shard_count();
   Disconnect();
   Dial();
   return false;

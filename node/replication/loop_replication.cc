@@ -5,8 +5,6 @@
 
 #include "glog/logging.h"
 #include "node/replication/replica_control.h"
-#include "node/server/loop_impl.h"
-#include "node/server/node_impl.h"
 #include "storage/follow/flows.h"
 #include "storage/log/backlog.h"
 
@@ -18,11 +16,14 @@ constexpr int64_t kDrainMs = 1000;
 
 }  // namespace
 
-LoopReplication::LoopReplication(LoopImpl* loop) : loop_(loop), names_(loop) {}
+LoopReplication::LoopReplication(ReplicationHost* node, EventLoop* loop, ShardLocks* locks, HomeShards* home,
+                                 CommitQueue* commits)
+    : node_(node), loop_(loop), locks_(locks), home_(home), commits_(commits), names_(this) {}
 LoopReplication::~LoopReplication() = default;
 
 void LoopReplication::Add(NewFlow flow, AckBoard::Seat seat, FlowSender::Counts* counts) {
-  ShardHost* const host = loop_->host(flow.request.shard);
+  ShardHost* const host = &node_->shards().at(flow.request.shard);
+  host->set_followed(true);
   // The same replica again: what was there is a connection that it has lost.
   for (const auto& s : senders_) {
     if (flow.request.kind != LogsyncRequest::Kind::kAsk && s->host().index == host->index &&
@@ -31,19 +32,21 @@ void LoopReplication::Add(NewFlow flow, AckBoard::Seat seat, FlowSender::Counts*
     }
   }
   senders_.push_back(
-      std::make_unique<FlowSender>(loop_, host, std::move(flow), std::move(seat), loop_->node().NextFlowId(), counts));
+      std::make_unique<FlowSender>(this, host, std::move(flow), std::move(seat), next_flow_id_++, counts));
   SetLevels();
   senders_.back()->Start();
 }
 
 void LoopReplication::SetLevels() {
-  for (ShardHost* const host : loop_->own_hosts()) {
+  for (ShardHost* const host : home_->hosts()) {
     uint8_t level = storage::kEffectLevel;
     for (const auto& s : senders_) {
       if (s->host().index == host->index && !s->closed()) level = std::min(level, LevelOf(s->flow_version()));
     }
-    if (level == host->shard->level()) continue;
-    host->shard->set_level(level);
+    const ShardGuard guard(locks_, host);
+    reap_ = reap_ || !guard;
+    if (!guard || level == host->shard()->level()) continue;
+    host->shard()->set_level(level);
     LOG(INFO) << "shard " << host->index
               << (level < storage::kEffectLevel
                       ? ": a replica runs an older version: what is new in this one is refused until it is upgraded"
@@ -73,19 +76,34 @@ FlowReceiver* LoopReplication::FindReceiver(uint64_t id) {
 
 void LoopReplication::Send() {
   for (size_t i = 0; i < senders_.size(); ++i) senders_[i]->Send();
-  std::erase_if(taps_, [this](const auto& tap) { return !tap->Pump(loop_->config().output_replica); });
+  std::erase_if(readers_, [this](const auto& reader) { return !reader->Pump(loop_->config().output_replica); });
 }
 
-void LoopReplication::Tap(uint32_t shard, std::shared_ptr<ChangeFeed> feed) {
-  taps_.push_back(
-      std::make_unique<ChangeTap>(loop_->host(shard)->shard, std::move(feed), loop_->config().repl_backlog_size));
+void LoopReplication::AddReader(uint32_t shard, std::unique_ptr<BacklogReader> reader) {
+  node_->shards().at(shard).set_followed(true);
+  readers_.push_back(std::move(reader));
+}
+
+void LoopReplication::OnShardReplaced(ShardHost& host) {
+  CloseSenders(host.index, "the log has been cut or replaced");
+  home_->OnShardReplaced(host);
+}
+
+void LoopReplication::DestroyLater(std::unique_ptr<storage::ShardReload> reload) {
+  done_reloads_.push_back(std::move(reload));
+  loop_->Post([this] { done_reloads_.clear(); }, MessageKind::kControl);
 }
 
 void LoopReplication::KeepFeeding() {
   for (const auto& sender : senders_) sender->Poll();
 }
 
-void LoopReplication::Ask(uint32_t shard, storage::Lsn received, storage::Lsn durable) {
+void LoopReplication::AskReplicas(uint32_t shard, storage::Lsn received, storage::Lsn durable) {
+  if (const uint32_t home = node_->LoopOf(shard); home != index()) {
+    if (!node_->shards().at(shard).followed()) return;
+    return loop_->PostLater(home,
+                            [=, there = &node_->flows_of(home)] { there->AskReplicas(shard, received, durable); });
+  }
   for (size_t i = 0; i < senders_.size(); ++i) {
     if (senders_[i]->host().index == shard) senders_[i]->Ask(received, durable);
   }
@@ -123,9 +141,9 @@ void LoopReplication::Follow(const std::optional<Upstream>& upstream) {
   inquiries_.clear();
   // Nobody is dialled any more by a node that stops.
   if (!upstream || drain_until_ms_ != 0) return;
-  for (ShardHost* const host : loop_->own_hosts()) {
-    receivers_.push_back(std::make_unique<FlowReceiver>(loop_, host, loop_->node().flow_status(host->index),
-                                                        loop_->node().NextFlowId()));
+  for (ShardHost* const host : home_->hosts()) {
+    receivers_.push_back(
+        std::make_unique<FlowReceiver>(this, host, node_->control().flow_status(host->index), next_flow_id_++));
     receivers_.back()->Begin(*upstream);
   }
 }
@@ -135,10 +153,10 @@ void LoopReplication::Inquire(const std::vector<Upstream>& peers,
                               std::function<void(DataShape)> other_shape) {
   inquiries_.clear();
   if (drain_until_ms_ != 0) return;
-  for (ShardHost* const host : loop_->own_hosts()) {
+  for (ShardHost* const host : home_->hosts()) {
     for (size_t peer = 0; peer < peers.size(); ++peer) {
       inquiries_.push_back(std::make_unique<FlowInquiry>(
-          loop_, host->index, peers[peer],
+          this, host->index, peers[peer],
           [heard, peer, shard = host->index](LogKnowledge theirs, std::string follows) {
             heard(peer, shard, std::move(theirs), std::move(follows));
           },
@@ -152,10 +170,10 @@ void LoopReplication::Fetch(const std::vector<std::optional<Upstream>>& from) {
   inquiries_.clear();
   receivers_.clear();
   if (drain_until_ms_ != 0) return;
-  for (ShardHost* const host : loop_->own_hosts()) {
+  for (ShardHost* const host : home_->hosts()) {
     if (!from[host->index]) continue;
-    receivers_.push_back(std::make_unique<FlowReceiver>(loop_, host, loop_->node().flow_status(host->index),
-                                                        loop_->node().NextFlowId(), /*fetches=*/true));
+    receivers_.push_back(std::make_unique<FlowReceiver>(this, host, node_->control().flow_status(host->index),
+                                                        next_flow_id_++, /*fetches=*/true));
     receivers_.back()->Begin(*from[host->index]);
   }
 }
@@ -188,7 +206,7 @@ void LoopReplication::OnDurable(uint32_t shard) {
 }
 
 void LoopReplication::CallLater(uint64_t receiver) {
-  if (again_.empty()) loop_->mailbox().Wake();
+  if (again_.empty()) loop_->Wake();
   again_.push_back(receiver);
 }
 
@@ -200,7 +218,6 @@ void LoopReplication::OnTurn() {
       if (FlowReceiver* const r = FindReceiver(id)) r->Resume();
     }
   }
-  done_reloads_.clear();
   if (reap_) Reap();
 }
 
@@ -212,11 +229,12 @@ void LoopReplication::Tick() {
   for (size_t i = 0; i < senders_.size(); ++i) senders_[i]->Tick();
   for (size_t i = 0; i < receivers_.size(); ++i) receivers_[i]->Tick();
   for (const auto& inquiry : inquiries_) inquiry->Tick();
-  if (!loop_->starting()) NoteOrigins();
-  for (const ShardHost* const host : loop_->own_hosts()) {
+  if (!home_->gate().starting) NoteOrigins();
+  for (ShardHost* const host : home_->hosts()) {
     const storage::Backlog* const backlog = host->log() == nullptr ? nullptr : host->log()->backlog();
-    FlowStatus& status = *loop_->node().flow_status(host->index);
+    FlowStatus& status = *node_->control().flow_status(host->index);
     status.keeps_backlog.store(backlog != nullptr, std::memory_order_relaxed);
+    host->set_followed(has_senders());
     std::optional<storage::Lsn> replicated;
     for (const auto& s : senders_) {
       // One that keeps no log never has anything durable: there is nothing to wait for.
@@ -224,14 +242,14 @@ void LoopReplication::Tick() {
         replicated = std::max(replicated.value_or(0), s->durable());
       }
     }
-    storage::Flows* const flows = loop_->node().data().flows();
+    storage::Flows* const flows = node_->data().flows();
     if (replicated != told_[host->index] && flows != nullptr && loop_->config().appendonly) {
       told_[host->index] = replicated;
       flows->SetReplicated(host->index, replicated);
     }
     if (replicated.has_value() && flows != nullptr) {
       const storage::Lsn awaited = flows->AwaitedOfReplica(host->index);
-      if (awaited > *replicated) Ask(host->index, 0, awaited);
+      if (awaited > *replicated) AskReplicas(host->index, 0, awaited);
     }
     status.backlog_bytes.store(backlog == nullptr ? 0 : backlog->bytes(), std::memory_order_relaxed);
   }
@@ -239,13 +257,14 @@ void LoopReplication::Tick() {
 }
 
 void LoopReplication::NoteOrigins() {
-  OriginBoard& origins = loop_->node().control().origins();
-  const bus::Topology* const topology = loop_->topology();
-  for (const ShardHost* const host : loop_->own_hosts()) {
-    origins.NoteKeys(*host->shard);
-    if (topology == nullptr || !topology->me().primary || loop_->guard().replica) continue;
-    DataOrigin own{
-        topology->me().shard_id(), topology->me().id(), loop_->node().replication_id(), {}, loop_->now_mono_ms()};
+  OriginBoard& origins = node_->control().origins();
+  const bus::Topology* const topology = home_->topology();
+  for (ShardHost* const host : home_->hosts()) {
+    const ShardGuard guard(locks_, host);
+    if (!guard) continue;
+    origins.NoteKeys(*host->shard());
+    if (topology == nullptr || !topology->me().primary || home_->gate().guard.replica) continue;
+    DataOrigin own{topology->me().shard_id(), topology->me().id(), node_->replication_id(), {}, loop_->now_mono_ms()};
     if (host->log() != nullptr) own.history = host->log()->history();
     origins.Set(host->index, std::move(own));
   }
@@ -285,7 +304,7 @@ void LoopReplication::Stop() {
   StopFeeds();
   for (const auto& s : senders_) s->Close("this node stops");
   senders_.clear();
-  taps_.clear();
+  readers_.clear();
   names_.Stop();
 }
 

@@ -13,25 +13,49 @@
 #include "node/replication/flow_inquiry.h"
 #include "node/replication/flow_receiver.h"
 #include "node/replication/flow_sender.h"
+#include "node/replication/host.h"
 #include "node/replication/name_lookup.h"
 #include "node/replication/shape_change.h"
-#include "node/sync/change_feed.h"
+#include "node/replies/commit_queue.h"
+#include "node/shards/home_shards.h"
+#include "node/shards/log_followers.h"
 
 namespace skein::node {
 
-class LoopImpl;
-
-class LoopReplication {
+// Reads a shard's log on its home loop, for somebody other than a replica.
+class BacklogReader {
  public:
-  explicit LoopReplication(LoopImpl* loop);
+  virtual ~BacklogReader() = default;
+  // Passes on what is new. False: it has ended.
+  virtual bool Pump(const OutputLimit& limit) = 0;
+};
+
+class LoopReplication final : public LogFollowers {
+ public:
+  // `commits` may be constructed later.
+  LoopReplication(ReplicationHost* node, EventLoop* loop, ShardLocks* locks, HomeShards* home, CommitQueue* commits);
   ~LoopReplication();
   LoopReplication(const LoopReplication&) = delete;
   LoopReplication& operator=(const LoopReplication&) = delete;
 
+  // ---- For its flows
+  ReplicationHost& node() const { return *node_; }
+  ShardLocks* locks() const { return locks_; }
+  HomeShards& home() const { return *home_; }
+  CommitQueue& commits() const { return *commits_; }
+  uint32_t index() const { return loop_->index(); }
+  uv_loop_t* uv() const { return loop_->uv(); }
+  const Config& config() const { return loop_->config(); }
+  LoopStats& stats() const { return loop_->stats(); }
+  int64_t now_mono_ms() const { return loop_->now_mono_ms(); }
+  int64_t now_unix_ms() const { return loop_->now_unix_ms(); }
+  void FreshenClock() const { loop_->FreshenClock(); }
+  // With the shard's lock: its content is being replaced, or has been.
+  void OnShardReplaced(ShardHost& host);
+
   // ---- Primary's ends
-  bool has_senders() const { return !senders_.empty() || !taps_.empty(); }
-  // What the shard appends from now on goes to a client of SYNC too.
-  void Tap(uint32_t shard, std::shared_ptr<ChangeFeed> feed);
+  bool has_senders() const { return !senders_.empty() || !readers_.empty(); }
+  void AddReader(uint32_t shard, std::unique_ptr<BacklogReader> reader);
   // A replica has asked for a shard of this loop, which has a log. `error`: empty, or why nobody is served now.
   void Add(NewFlow flow, AckBoard::Seat seat, FlowSender::Counts* counts);
   FlowSender* FindSender(uint64_t id);
@@ -40,7 +64,7 @@ class LoopReplication {
   void Send();
   // In the middle of a long script, without the event loop: replicas are heard, and get what was written before it.
   void KeepFeeding();
-  void Ask(uint32_t shard, storage::Lsn received, storage::Lsn durable);
+  void AskReplicas(uint32_t shard, storage::Lsn received, storage::Lsn durable) override;
   // Replicas are to acknowledge at once what is sent to them from now on.
   void AskForNew();
   // No connection is served any more: sends what there is, then closes. True: all of it has gone out, or cannot.
@@ -58,10 +82,10 @@ class LoopReplication {
   // Takes what these, by shard, know more. Follow ends it.
   void Fetch(const std::vector<std::optional<Upstream>>& from);
   FlowReceiver* FindReceiver(uint64_t id);
-  void OnDurable(uint32_t shard);
+  void OnDurable(uint32_t shard) override;
   // Goes on with this receiver in the loop's next turn.
   void CallLater(uint64_t receiver);
-  void DestroyLater(std::unique_ptr<storage::ShardReload> reload) { done_reloads_.push_back(std::move(reload)); }
+  void DestroyLater(std::unique_ptr<storage::ShardReload> reload);
 
   // ---- Both
   NameLookup& names() { return names_; }
@@ -87,13 +111,18 @@ class LoopReplication {
   // Shards write what all that follow them can read.
   void SetLevels();
 
-  LoopImpl* const loop_;
+  ReplicationHost* const node_;
+  EventLoop* const loop_;
+  ShardLocks* const locks_;
+  HomeShards* const home_;
+  CommitQueue* const commits_;
   NameLookup names_;
   std::vector<std::unique_ptr<FlowSender>> senders_;
-  std::vector<std::unique_ptr<ChangeTap>> taps_;
+  std::vector<std::unique_ptr<BacklogReader>> readers_;
   std::vector<std::unique_ptr<FlowReceiver>> receivers_;
   std::vector<std::unique_ptr<FlowInquiry>> inquiries_;
   std::vector<std::unique_ptr<storage::ShardReload>> done_reloads_;
+  uint64_t next_flow_id_ = 1;
   std::vector<uint64_t> again_;
   std::map<uint32_t, std::optional<storage::Lsn>> told_;  // by shard: what rewrites know of replicas
   bool reap_ = false;

@@ -5,8 +5,8 @@
 
 #include "bus/command.h"
 #include "glog/logging.h"
+#include "node/replication/loop_replication.h"
 #include "node/replication/replica_control.h"
-#include "node/server/node_impl.h"
 
 namespace skein::node {
 namespace {
@@ -32,8 +32,8 @@ void LostDataFailover::Tick(bool needed) {
   const bus::FailoverCommand command{bus::FailoverKind::kPrimaryLostData};
   node_->bus()->Submit(command, [this](const bus::OperatorReply& reply) {
     const bool refused = reply.kind == bus::OperatorReply::Kind::kError;
-    node_->Post(0,
-                [this, why = refused ? reply.text.substr(reply.text.find(' ') + 1) : ""](LoopImpl&) { Report(why); });
+    node_->Post(
+        0, [this, why = refused ? reply.text.substr(reply.text.find(' ') + 1) : ""](LoopReplication&) { Report(why); });
   });
 }
 

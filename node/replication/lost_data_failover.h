@@ -11,11 +11,11 @@
 
 namespace skein::node {
 
-class NodeImpl;
+class ReplicationHost;
 
 class LostDataFailover {
  public:
-  explicit LostDataFailover(NodeImpl* node) : node_(node) {}
+  explicit LostDataFailover(ReplicationHost* node) : node_(node) {}
 
   // Loop 0, on every tick. `needed`: this replica refuses its primary's data.
   void Tick(bool needed);
@@ -30,7 +30,7 @@ class LostDataFailover {
   // Loop 0. `obstacle` is empty if the failover proceeds.
   void Report(const std::string& obstacle);
 
-  NodeImpl* const node_;
+  ReplicationHost* const node_;
   std::optional<int64_t> since_ms_;  // CLOCK_MONOTONIC; when the failover became necessary
   int64_t next_ms_ = 0;
   mutable std::mutex mutex_;

@@ -5,15 +5,12 @@
 
 #include "node/replication/flow_dial.h"
 #include "node/replication/loop_replication.h"
-#include "node/server/loop_impl.h"
-#include "node/server/node_impl.h"
 
 namespace skein::node {
 
-NameLookup::NameLookup(LoopImpl* loop)
+NameLookup::NameLookup(LoopReplication* loop)
     : resolver_(bus::SystemResolve, [node = &loop->node(), index = loop->index()](uint64_t id, bus::Resolved found) {
-        node->Post(index,
-                   [id, found = std::move(found)](LoopImpl& home) { home.replication().names().OnFound(id, found); });
+        node->Post(index, [id, found = std::move(found)](LoopReplication& home) { home.names().OnFound(id, found); });
       }) {}
 
 void NameLookup::Find(const std::string& host, std::shared_ptr<FlowDial*> dial) {

@@ -14,11 +14,11 @@
 namespace skein::node {
 
 class FlowDial;
-class LoopImpl;
+class LoopReplication;
 
 class NameLookup {
  public:
-  explicit NameLookup(LoopImpl* loop);
+  explicit NameLookup(LoopReplication* loop);
   NameLookup(const NameLookup&) = delete;
   NameLookup& operator=(const NameLookup&) = delete;
 

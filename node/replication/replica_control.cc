@@ -7,32 +7,33 @@
 #include "glog/logging.h"
 #include "node/config/text.h"
 #include "node/replication/loop_replication.h"
-#include "node/server/loop_impl.h"
-#include "node/server/node_impl.h"
 #include "storage/base/kill_point.h"
 #include "storage/follow/flows.h"
+#include "node/api/refusals.h"
 
 namespace skein::node {
 
-ReplicaControl::ReplicaControl(NodeImpl* node, bool following, bool asks)
+ReplicaControl::ReplicaControl(ReplicationHost* node, bool following, bool asks)
     : node_(node),
       board_(std::make_unique<AckBoard>(node->shard_count())),
       statuses_(node->shard_count()),
       status_(std::make_unique<FlowStatus[]>(statuses_)),
       following_(following),
       shape_change_(node) {
+  node_->shards().set_acks(board_.get());
   origins_.Reset(statuses_);
   guard_.replica = following;
   guard_.catching_up = asks;
   if (asks) catch_up_ = std::make_unique<CatchUp>(node_, [this] { DoPromote(0, nullptr); });
 }
 
-void ReplicaControl::OnLoops(std::function<void(LoopImpl&)> each, std::function<void()> last) {
+void ReplicaControl::OnLoops(std::function<void(LoopReplication&)> each, std::function<void()> last) {
   auto left = std::make_shared<std::atomic<uint32_t>>(node_->loop_count());
   for (uint32_t i = 0; i < node_->loop_count(); ++i) {
-    node_->Post(i, [this, each, last, left](LoopImpl& loop) {
+    node_->Post(i, [this, each, last, left](LoopReplication& loop) {
       each(loop);
-      if (left->fetch_sub(1, std::memory_order_acq_rel) == 1 && last) node_->Post(0, [last](LoopImpl&) { last(); });
+      if (left->fetch_sub(1, std::memory_order_acq_rel) == 1 && last)
+        node_->Post(0, [last](LoopReplication&) { last(); });
     });
   }
 }
@@ -40,7 +41,7 @@ void ReplicaControl::OnLoops(std::function<void(LoopImpl&)> each, std::function<
 // ---- Following ------------------------------------------------------------------------------------------------------
 
 void ReplicaControl::Follow(std::optional<Upstream> upstream) {
-  node_->Post(0, [this, upstream = std::move(upstream)](LoopImpl&) {
+  node_->Post(0, [this, upstream = std::move(upstream)](LoopReplication&) {
     if (upstream) return DoFollow(*upstream);
     if (!following() || promotion_ != nullptr) return;
     DoPromote(0, nullptr);
@@ -67,10 +68,10 @@ void ReplicaControl::DoFollow(const Upstream& upstream) {
   guard_.catching_up = false;
   // First nobody writes any more, then the logs follow.
   OnLoops(
-      [guard = guard_](LoopImpl& loop) {
-        loop.replication().Follow(std::nullopt);
-        loop.ApplyGuard(guard);
-        loop.FollowLogs(true);
+      [guard = guard_](LoopReplication& loop) {
+        loop.Follow(std::nullopt);
+        loop.home().ApplyGuard(guard);
+        loop.home().FollowLogs(true);
       },
       [this, turn] { Link(turn); });
   UpdateGuard();
@@ -79,10 +80,10 @@ void ReplicaControl::DoFollow(const Upstream& upstream) {
 void ReplicaControl::Link(uint64_t turn) {
   if (turn != turn_ || reshaping_.load()) return;
   bool logs = true;
-  for (uint32_t i = 0; i < node_->shard_count(); ++i) logs = logs && node_->log(i) != nullptr;
+  for (uint32_t i = 0; i < node_->shard_count(); ++i) logs = logs && node_->shards().at(i).last_log() != nullptr;
   if (logs || node_->data().flows() == nullptr) return DialAll(turn);
   node_->data().flows()->StartMemoryLogs(/*follow=*/true, [this, turn](const absl::Status& status) {
-    node_->Post(0, [this, turn, status](LoopImpl&) {
+    node_->Post(0, [this, turn, status](LoopReplication&) {
       if (!status.ok()) LOG(ERROR) << "no log in memory: " << status.message();
       if (turn == turn_ && !reshaping_.load()) DialAll(turn);
     });
@@ -92,10 +93,10 @@ void ReplicaControl::Link(uint64_t turn) {
 void ReplicaControl::DialAll(uint64_t turn) {
   backlogs_ = true;
   OnLoops(
-      [upstream = *upstream_](LoopImpl& loop) {
-        loop.FollowLogs(true);
-        loop.KeepBacklogs(true);
-        loop.replication().Follow(upstream);
+      [upstream = *upstream_](LoopReplication& loop) {
+        loop.home().FollowLogs(true);
+        loop.home().KeepBacklogs(true);
+        loop.Follow(upstream);
       },
       nullptr);
   CHECK_EQ(turn, turn_);
@@ -153,7 +154,7 @@ LogsyncRequest ReplicaControl::Request(uint32_t shard) const {
 // ---- Taking over ----------------------------------------------------------------------------------------------------
 
 void ReplicaControl::Promote(uint64_t epoch, Done done) {
-  node_->Post(0, [this, epoch, done = std::move(done)](LoopImpl&) { DoPromote(epoch, done); });
+  node_->Post(0, [this, epoch, done = std::move(done)](LoopReplication&) { DoPromote(epoch, done); });
 }
 
 absl::Status ReplicaControl::CheckWhole() const {
@@ -211,11 +212,15 @@ void ReplicaControl::DoPromote(uint64_t epoch, Done done) {
   auto ends = std::make_shared<Ends>();
   ends->lsns.resize(node_->shard_count());
   OnLoops(
-      [ends, epoch](LoopImpl& loop) {
-        loop.replication().TakeRest();
-        loop.replication().Follow(std::nullopt);
+      [ends, epoch](LoopReplication& loop) {
+        loop.TakeRest();
+        loop.Follow(std::nullopt);
         std::string error;
-        const std::vector<std::pair<uint32_t, storage::Lsn>> begun = loop.BeginReigns(epoch, &error);
+        // A history that begins without the replicas' data must show that: see JudgeByHistory.
+        const bus::Topology* const topology = loop.home().topology();
+        const uint64_t first =
+            loop.home().gate().guard.catching_up && topology != nullptr ? topology->current_epoch + 1 : 0;
+        const std::vector<std::pair<uint32_t, storage::Lsn>> begun = loop.home().BeginReigns(epoch, first, &error);
         const std::lock_guard lock(ends->mutex);
         for (const auto& [shard, lsn] : begun) ends->lsns[shard] = lsn;
         if (!error.empty()) ends->error = error;
@@ -226,7 +231,7 @@ void ReplicaControl::DoPromote(uint64_t epoch, Done done) {
         storage::KillPoint("reign.begun");
         if (node_->data().flows() == nullptr) return Promoted(turn, absl::OkStatus());
         node_->data().flows()->ListReigns(ends->lsns, [this, turn](const absl::Status& status) {
-          node_->Post(0, [this, turn, status](LoopImpl&) { Promoted(turn, status); });
+          node_->Post(0, [this, turn, status](LoopReplication&) { Promoted(turn, status); });
         });
       });
 }
@@ -245,7 +250,7 @@ void ReplicaControl::Promoted(uint64_t turn, const absl::Status& status) {
   following_.store(false, std::memory_order_release);
   if (catching_up()) catch_up_->End();
   UpdateGuard();
-  OnLoops([guard = guard_](LoopImpl& loop) { loop.ApplyGuard(guard); },
+  OnLoops([guard = guard_](LoopReplication& loop) { loop.home().ApplyGuard(guard); },
           [this, turn] {
             if (turn != turn_) return;
             LOG(INFO) << "this node is a primary";
@@ -262,9 +267,9 @@ void ReplicaControl::EndPromotion(const absl::Status& status) {
 void ReplicaControl::Freeze(int64_t until_mono_ms, std::function<void(std::vector<uint64_t>)> done) {
   auto ends = std::make_shared<std::vector<uint64_t>>(node_->shard_count());
   OnLoops(
-      [ends, until_mono_ms](LoopImpl& loop) {
-        loop.Freeze(until_mono_ms);
-        for (const ShardHost* host : loop.own_hosts()) {
+      [ends, until_mono_ms](LoopReplication& loop) {
+        loop.home().Freeze(until_mono_ms);
+        for (const ShardHost* host : loop.home().hosts()) {
           if (host->log() != nullptr && host->index < ends->size()) (*ends)[host->index] = host->log()->end();
         }
       },
@@ -272,20 +277,20 @@ void ReplicaControl::Freeze(int64_t until_mono_ms, std::function<void(std::vecto
 }
 
 void ReplicaControl::Unfreeze() {
-  OnLoops([](LoopImpl& loop) { loop.Freeze(0); }, nullptr);
+  OnLoops([](LoopReplication& loop) { loop.home().Freeze(0); }, nullptr);
 }
 
 // ---- What clients may ---------------------------------------------------------------------------------------------
 
 void ReplicaControl::OnFlowChanged() {
-  node_->Post(0, [this](LoopImpl&) {
+  node_->Post(0, [this](LoopReplication&) {
     UpdateGuard();
     TendOrigins();
   });
 }
 
 void ReplicaControl::OnConfigChanged() {
-  const LoopImpl* const here = LoopImpl::Current();
+  const EventLoop* const here = EventLoop::Current();
   if (here == nullptr || here->index() != 0) return OnFlowChanged();
   UpdateGuard();
 }
@@ -309,13 +314,9 @@ void ReplicaControl::UpdateGuard() {
   const bool whole_now = guard_.loading && !guard.loading;
   guard_ = guard;
   // What a client of this loop asks next is judged by it already.
-  if (LoopImpl* const here = LoopImpl::Current()) here->ApplyGuard(guard);
-  OnLoops(
-      [guard, whole_now](LoopImpl& loop) {
-        loop.ApplyGuard(guard);
-        if (whole_now) loop.ApplyGating();  // an inherited data set's log counts from now on
-      },
-      nullptr);
+  if (const EventLoop* const here = EventLoop::Current()) node_->flows_of(here->index()).home().ApplyPolicy(guard);
+  OnLoops([guard](LoopReplication& loop) { loop.home().ApplyGuard(guard); }, nullptr);
+  if (whole_now) node_->ReviewCommitPoint();  // an inherited data set's log counts from now on
 }
 
 void ReplicaControl::Tick() {
@@ -342,8 +343,8 @@ void ReplicaControl::TendBacklogs() {
   if (ttl == 0 || now - no_replica_since_ms_ < int64_t{ttl} * 1000) return;
   backlogs_ = false;
   OnLoops(
-      [](LoopImpl& loop) {
-        if (!loop.replication().has_senders()) loop.KeepBacklogs(false);
+      [](LoopReplication& loop) {
+        if (!loop.has_senders()) loop.home().KeepBacklogs(false);
       },
       nullptr);
 }
@@ -400,7 +401,6 @@ void ReplicaControl::BeginFlow(Call& call) {
   if (request->shards != node_->shard_count() || (!asks_only && request->databases < call.config->databases)) {
     return RefuseShape(call, *request, proof);
   }
-  auto& loop = static_cast<LoopImpl&>(*call.loop);
   if (request->ip.empty()) {
     const std::string& from = session.st.addr;
     request->ip = from.substr(0, from.rfind(':'));
@@ -416,15 +416,14 @@ void ReplicaControl::BeginFlow(Call& call) {
     AckBoard::Seat seat;
   };
   auto moving = std::make_shared<Moving>();
-  moving->flow = loop.Detach(session);
+  moving->flow = DetachFlow(session);
   moving->flow.request = *std::move(request);
   moving->flow.proof = std::move(proof);
   moving->seat = std::move(seat);
   const uint32_t shard = moving->flow.request.shard;
   const auto add = [this, moving, shard] {
-    node_->Post(node_->LoopOf(shard), [this, moving](LoopImpl& home) {
-      if (!stopping_.load() && !reshaping_.load())
-        home.replication().Add(std::move(moving->flow), std::move(moving->seat), &counts_);
+    node_->Post(node_->LoopOf(shard), [this, moving](LoopReplication& home) {
+      if (!stopping_.load() && !reshaping_.load()) home.Add(std::move(moving->flow), std::move(moving->seat), &counts_);
     });
   };
   if (asks_only || node_->data().logged()) return add();
@@ -437,13 +436,13 @@ void ReplicaControl::BeginFlow(Call& call) {
 void ReplicaControl::BeginSync(Call& call) {
   if (stopping_.load() || node_->data().flows() == nullptr) return call.reply->Error("LOADING the node is stopping");
   if (reshaping_.load()) return call.reply->Error(kReshaping);
-  if (!sync_clients_.Begin(call)) return;
+  if (!node_->sync_clients().Begin(call)) return;
   ++counts_.full;
-  node_->Post(0, [this](LoopImpl&) { backlogs_ = true; });
+  node_->Post(0, [this](LoopReplication&) { backlogs_ = true; });
 }
 
 void ReplicaControl::Replconf(Call& call) {
-  static_cast<ClientSession&>(*call.session).sync_wishes.Take(call.argv, call.reply);
+  static_cast<ClientSession&>(*call.session).replconf.Take(call.argv, call.reply);
 }
 
 void ReplicaControl::ReplicaOf(Call& call) {
@@ -452,7 +451,7 @@ void ReplicaControl::ReplicaOf(Call& call) {
     node_->NoteReplicaOf({});
     if (!following()) return call.reply->Ok();
     auto owed = std::make_shared<DeferredReply>(node_->Defer(call));
-    node_->Post(0, [this, owed](LoopImpl&) {
+    node_->Post(0, [this, owed](LoopReplication&) {
       DoPromote(0, [owed](const absl::Status& status) {
         owed->Complete([status](ReplyWriter& reply) {
           status.ok() ? reply.Ok() : reply.Error("ERR " + std::string(status.message()));
@@ -477,14 +476,14 @@ void ReplicaControl::ReplicaOf(Call& call) {
 }
 
 std::vector<FlowClient> ReplicaControl::Flows(Loop& loop) const {
-  std::vector<FlowClient> clients = static_cast<LoopImpl&>(loop).replication().Clients();
-  if (loop.index() == 0) sync_clients_.List(&clients);
+  std::vector<FlowClient> clients = node_->flows_of(loop.index()).Clients();
+  if (loop.index() == 0) node_->sync_clients().List(&clients);
   return clients;
 }
 
 void ReplicaControl::CloseFlow(Loop& loop, uint64_t id) {
-  static_cast<LoopImpl&>(loop).replication().CloseFlow(id);
-  sync_clients_.Kill(id);
+  node_->flows_of(loop.index()).CloseFlow(id);
+  node_->sync_clients().Kill(id);
 }
 
 }  // namespace skein::node

@@ -17,6 +17,7 @@
 #include "node/replication/file_keeper.h"
 #include "node/replication/flow_receiver.h"
 #include "node/replication/flow_sender.h"
+#include "node/replication/host.h"
 #include "node/replication/lost_data_failover.h"
 #include "node/replication/origin_board.h"
 #include "node/replication/origin_file.h"
@@ -24,17 +25,14 @@
 #include "node/replication/shape_change.h"
 #include "node/shards/ack_board.h"
 #include "node/shards/role_guard.h"
-#include "node/sync/sync_clients.h"
 
 namespace skein::node {
-
-class NodeImpl;
 
 class ReplicaControl final : public Replication {
  public:
   // `following`: the data set was opened without beginning a reign (DataSetOptions::follow). `asks`: not as a
   // replica's, but as that of a primary whose replicas may know more than its log.
-  ReplicaControl(NodeImpl* node, bool following, bool asks);
+  ReplicaControl(ReplicationHost* node, bool following, bool asks);
 
   // ---- Replication
   void Follow(std::optional<Upstream> upstream) override;
@@ -69,9 +67,8 @@ class ReplicaControl final : public Replication {
   // See FileKeeper. Not on a loop's thread.
   void KeepFilesIfRequested();
   FlowSender::Counts& counts() { return counts_; }
-  SyncClients& sync_clients() { return sync_clients_; }
   // On every loop; `last`, on loop 0, when all have done it.
-  void OnLoops(std::function<void(LoopImpl&)> each, std::function<void()> last);
+  void OnLoops(std::function<void(LoopReplication&)> each, std::function<void()> last);
   // The state of a flow has changed.
   void OnFlowChanged();
   // The directives by which writes are allowed may have changed.
@@ -134,10 +131,9 @@ class ReplicaControl final : public Replication {
   // After a failure.
   static constexpr int64_t kBeginAgainMs = 1000;
 
-  NodeImpl* const node_;
+  ReplicationHost* const node_;
   std::unique_ptr<AckBoard> board_;
   FlowSender::Counts counts_;
-  SyncClients sync_clients_{node_};
   OriginBoard origins_;
   OriginFile origin_file_;
   FileKeeper file_keeper_;

@@ -2,8 +2,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "node/replication/loop_replication.h"
 #include "node/replication/replica_control.h"
-#include "node/server/node_impl.h"
 
 namespace skein::node {
 

@@ -4,16 +4,16 @@
 #include <vector>
 
 #include "glog/logging.h"
+#include "node/replication/loop_replication.h"
 #include "node/replication/replica_control.h"
-#include "node/server/node_impl.h"
 
 namespace skein::node {
 
 void ReplicaControl::LoadOrigins(const storage::DataSetOptions& options, storage::UnixMillis snapshot_ms) {
   std::vector<std::vector<storage::Reign>> histories(node_->shard_count());
-  node_->OnAllLoops([&](LoopImpl& loop) {
-    for (const ShardHost* host : loop.own_hosts()) {
-      origins_.NoteKeys(*host->shard);
+  node_->OnAllLoops([&](LoopReplication& loop) {
+    for (const ShardHost* host : loop.home().hosts()) {
+      origins_.NoteKeys(*host->shard());
       if (host->log() != nullptr) histories[host->index] = host->log()->history();
     }
   });

@@ -7,13 +7,11 @@
 #include "glog/logging.h"
 #include "node/replication/loop_replication.h"
 #include "node/replication/replica_control.h"
-#include "node/server/loop_impl.h"
-#include "node/server/node_impl.h"
 
 namespace skein::node {
 
 void ReplicaControl::OnOtherShape(const Upstream& upstream, DataShape shape) {
-  node_->Post(0, [this, upstream, shape](LoopImpl&) {
+  node_->Post(0, [this, upstream, shape](LoopReplication&) {
     if (!following() || promotion_ != nullptr || upstream_ != upstream) return;
     const DataShape mine{node_->shard_count(), node_->config()->databases};
     const DataShape next{shape.shards, std::max(shape.databases, mine.databases)};
@@ -31,13 +29,13 @@ bool ReplicaControl::Reshape(DataShape shape) {
   ++turn_;
   UpdateGuard();
   OnLoops(
-      [this](LoopImpl& loop) {
-        loop.replication().Leave("this node takes over another number of shards");
-        for (const ShardHost* host : loop.own_hosts()) status_[host->index].whole.store(false);
+      [this](LoopReplication& loop) {
+        loop.Leave("this node takes over another number of shards");
+        for (const ShardHost* host : loop.home().hosts()) status_[host->index].whole.store(false);
       },
       [this, shape] {
         shape_change_.Begin(shape, [this](const absl::Status& status) {
-          node_->Post(0, [this, status](LoopImpl&) { OnReshaped(status); });
+          node_->Post(0, [this, status](LoopReplication&) { OnReshaped(status); });
         });
       });
   return true;
@@ -46,6 +44,7 @@ bool ReplicaControl::Reshape(DataShape shape) {
 void ReplicaControl::OnShapeTaken() {
   const std::lock_guard<std::mutex> lock(status_mutex_);
   board_ = std::make_unique<AckBoard>(node_->shard_count());
+  node_->shards().set_acks(board_.get());
   statuses_ = node_->shard_count();
   origins_.Reset(statuses_);
   status_ = std::make_unique<FlowStatus[]>(statuses_);

@@ -2,8 +2,8 @@
 #include <algorithm>
 #include <string>
 
+#include "node/replication/loop_replication.h"
 #include "node/replication/replica_control.h"
-#include "node/server/node_impl.h"
 #include "node/shards/replica_commit.h"
 
 namespace skein::node {

@@ -100,7 +100,7 @@ TEST(Replication, WhatHadArrivedIsAppliedBeforeAPromotion) {
   replica.Follow(primary);
   ASSERT_TRUE(Await([&] { return replica.linked(); }));
   std::promise<void> gate, promoted;
-  replica.node().Post(0, [open = gate.get_future().share()](LoopImpl&) { open.wait(); });
+  replica.node().OnLoop(0, [open = gate.get_future().share()](LoopImpl&) { open.wait(); });
   TestClient client(primary.node().port());
   for (int i = 0; i < 200; ++i) EXPECT_EQ(Set(client, i), "+OK\r\n");
   EXPECT_EQ(client.Ask({"PING"}), "+PONG\r\n");  // what was written before is on its way

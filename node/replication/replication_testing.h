@@ -99,12 +99,12 @@ class Live {
   // As commands get them: on a loop, where nothing is exchanged meanwhile.
   ReplicationInfo Info() {
     std::promise<ReplicationInfo> info;
-    node_->Post(0, [&](LoopImpl&) { info.set_value(node_->replication()->Info()); });
+    node_->OnLoop(0, [&](LoopImpl&) { info.set_value(node_->replication()->Info()); });
     return info.get_future().get();
   }
   uint64_t offset() {
     std::promise<uint64_t> offset;
-    node_->Post(0, [&](LoopImpl&) {
+    node_->OnLoop(0, [&](LoopImpl&) {
       uint64_t sum = 0;
       for (uint32_t i = 0; i < node_->shard_count(); ++i) sum += node_->ShardEnd(i);
       offset.set_value(sum);

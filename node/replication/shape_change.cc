@@ -7,9 +7,8 @@
 
 #include "glog/logging.h"
 #include "node/config/start.h"
+#include "node/replication/loop_replication.h"
 #include "node/replication/replica_control.h"
-#include "node/server/loop_impl.h"
-#include "node/server/node_impl.h"
 #include "storage/base/kill_point.h"
 
 namespace skein::node {
@@ -72,7 +71,7 @@ absl::Status ShapeChange::Change(DataShape shape) {
   const std::lock_guard one_at_a_time(node_->layout_mutex());
   storage::DataSet* const before = &node_->data();
   // Twice: what loops had sent each other before they knew has come, and what answers it.
-  for (int i = 0; i < 2; ++i) node_->OnAllLoops([](LoopImpl&) {});
+  for (int i = 0; i < 2; ++i) node_->OnAllLoops([](LoopReplication&) {});
 
   node_->control().KeepFilesIfRequested();
   const std::shared_ptr<storage::FileLock> lock = before->lock();
@@ -83,9 +82,13 @@ absl::Status ShapeChange::Change(DataShape shape) {
     next = Open(shape, lock, append_only);
     if (!next.ok()) return next.status();
   }
-  node_->control().sync_clients().EndAll("this node takes over another number of shards");
+  node_->sync_clients().EndAll("this node takes over another number of shards");
   before->EndServing();
-  node_->OnAllLoops([](LoopImpl& loop) { loop.KickLogs(); });
+  node_->OnAllLoops([](LoopReplication& loop) {
+    for (const ShardHost* host : loop.home().hosts()) {
+      if (host->log() != nullptr) host->log()->Kick();
+    }
+  });
   if (const absl::Status closed = before->Close(); !closed.ok()) {
     LOG(ERROR) << "closing what the primary's data will replace: " << closed.message();
   }
@@ -100,8 +103,8 @@ absl::Status ShapeChange::Change(DataShape shape) {
     if (!Pause(kOpenAgainMs)) return next.status();
   }
   // What could not be written is told to all loops now.
-  node_->OnAllLoops([](LoopImpl& loop) { loop.OnLogProgress(); });
-  node_->OnAllLoops([](LoopImpl&) {});
+  node_->OnAllLoops([](LoopReplication& loop) { loop.commits().CheckLogs(); });
+  node_->OnAllLoops([](LoopReplication&) {});
   for (int left = kSwapsWhileStopping; !node_->ExchangeData(&*next);) {
     if (!Pause(kSwapAgainMs) && --left == 0) return absl::AbortedError("the node is stopping");
   }

@@ -23,14 +23,14 @@
 
 namespace skein::node {
 
-class NodeImpl;
+class ReplicationHost;
 
 class ShapeChange {
  public:
   // On the thread that has made the change: it has been made, or nothing has changed, and why.
   using Done = std::function<void(const absl::Status&)>;
 
-  explicit ShapeChange(NodeImpl* node) : node_(node) {}
+  explicit ShapeChange(ReplicationHost* node) : node_(node) {}
   ~ShapeChange() { Stop(); }
   ShapeChange(const ShapeChange&) = delete;
   ShapeChange& operator=(const ShapeChange&) = delete;
@@ -47,7 +47,7 @@ class ShapeChange {
   // False: Stop has been called.
   bool Pause(int64_t ms);
 
-  NodeImpl* const node_;
+  ReplicationHost* const node_;
   std::mutex mutex_;
   std::condition_variable changed_;
   bool stopping_ = false;

@@ -1,102 +1,74 @@
-// Publish and subscribe, as a loop does it: it knows the subscriptions of its own sessions, and delivers to them what
-// its clients publish, what other loops hand it, and what other nodes have published.
-//
-// A message goes to the loops that may have a subscriber for it (Interest), by their mailboxes, so the order of one
-// publisher's messages stays; the publisher's later commands wait until those loops have counted, so it has at most one
-// message on its way to them. What comes from other nodes, and what scripts and changes of keys say to other loops, is
-// bounded in bytes for each loop, and dropped past that.
+// Pub/Sub and MONITOR for the sessions of one loop: their subscriptions, and the delivery of what the Broker has put
+// into the loop's inbox. The loop's thread.
 #ifndef SKEIN_NODE_REPLIES_PUBLISHER_H_
 #define SKEIN_NODE_REPLIES_PUBLISHER_H_
 
-#include <atomic>
 #include <cstddef>
 #include <cstdint>
-#include <memory>
-#include <string>
 #include <string_view>
 #include <vector>
 
-#include "bus/bus.h"
 #include "node/api/call.h"
-#include "node/net/client_session.h"
-#include "node/pubsub/registry.h"
-#include "node/scripting/sources.h"
-#include "node/shards/blocked_clients.h"
-#include "node/shards/routing.h"
-#include "node/shards/watched_keys.h"
-#include "storage/shard/shard.h"
+#include "node/api/node.h"
+#include "node/net/connections.h"
+#include "node/pubsub/broker.h"
+#include "node/runtime/message_outbox.h"
+#include "node/shards/home_shards.h"
 
 namespace skein::node {
 
-class LoopImpl;
-
 class Publisher {
  public:
-  explicit Publisher(LoopImpl* loop) : loop_(loop) {}
+  Publisher(EventLoop* loop, Node* node, MessageOutbox* outbox, HomeShards* home, Connections* connections)
+      : loop_(loop), node_(node), outbox_(outbox), broker_(outbox->broker()), home_(home), connections_(connections) {}
 
-  // ---- Any thread
-  // What the loop's clients may be subscribed to.
-  const Interest& interest() const { return interest_; }
-  // From other nodes; `bytes` of them.
-  void Take(const std::shared_ptr<const std::vector<bus::PublishedMessage>>& messages, size_t bytes);
-  // So many messages found no room.
-  uint64_t dropped() const { return dropped_.load(std::memory_order_relaxed); }
-
-  // ---- The loop
-  const Registry& subscriptions() const { return subscriptions_; }
-  // As in Loop.
-  void Subscribe(Session& session, SubscriptionKind kind, Args names);
-  void Unsubscribe(Session& session, SubscriptionKind kind, Args names);
-  void UnsubscribeAll(Session& session);
+  // ---- Commands, as in Loop
+  void Subscribe(ClientSession& s, SubscriptionKind kind, Args names);
+  void Unsubscribe(ClientSession& s, SubscriptionKind kind, Args names);
+  void UnsubscribeAll(ClientSession& s);
+  void SetMonitor(ClientSession& s, bool monitors);
   void Publish(Call& call, bool sharded);
+
   // The session ends.
-  void Forget(ClientSession& s) {
-    if (s.subscriber != nullptr) subscriptions_.Drop(s.subscriber.get());
+  void Forget(ClientSession& s);
+  // Slots that this node's group no longer has take their channels along, and the clients are told.
+  void DropForeignChannels();
+
+  // ---- Delivery
+  size_t pending_bytes() const { return broker_.inbox_bytes(loop_->index()); }
+  // Copies what is in the inbox to the sessions.
+  void Deliver() {
+    if (pending_bytes() != 0) TakeAndDeliver();
   }
-  // To this node's subscribers alone, on all loops; nobody waits for it.
-  void PublishHere(bool sharded, std::string_view channel, std::string_view message);
-  // The same, and to other nodes.
-  void PublishAndForget(bool sharded, std::string_view channel, std::string_view message);
-  // Slots that this node's group has no more take their channels along, and the clients are told.
-  void DropForeignChannels(const Routing& routing);
-  // What has been published goes to the other nodes.
-  void EndOfBatch() {
-    if (!for_peers_.empty()) HandToBus();
-  }
+  // Commits the messages of a command of a session that listens. Messages that were committed earlier go in front of
+  // its reply, which begins at `start`. Returns where the reply begins then.
+  size_t CommitBehindReply(ClientSession& s, size_t start);
+  // Passes what has been published to the bus, if it is at least so much.
+  void SendToPeers(size_t least_bytes = 1);
 
  private:
-  // Tells the session of a change that has been made. `what` empty: only counts anew.
+  // What was published before a subscription changes goes to the old subscribers.
+  void CatchUp(ClientSession& s);
+  // Tells the session of a change that has been made.
   void Confirm(ClientSession& s, std::string_view what, SubscriptionKind kind, const std::string_view* name);
-  // To this loop's subscribers: how many there are.
-  size_t Deliver(bool sharded, std::string_view channel, std::string_view message);
-  void TellPeers(bool sharded, std::string_view channel, std::string_view message);
-  void PublishFromScript(Call& call, bool sharded);
-  void HandToBus();
+  void TakeAndDeliver();
+  void Deliver(Broker::Inbox* inbox);
+  void DeliverOne(const ListedMessage& message);
+  // Messages that have the same receivers are copied to each of them at once.
+  void AddToRun(const ListedMessage& message);
+  void FlushRun();
 
-  LoopImpl* const loop_;
-  Interest interest_;
-  Registry subscriptions_{&interest_};
-  std::vector<bus::PublishedMessage> for_peers_;
-  size_t for_peers_bytes_ = 0;
-  std::atomic<size_t> backlog_{0};  // bytes of other nodes in the mailbox
-  std::atomic<uint64_t> dropped_{0};
-};
-
-// Publishes what changes in a shard, as notify-keyspace-events says, and tells who watches it or waits for it. The
-// shard's loop.
-class KeyspaceNotifier final : public storage::MutationObserver {
- public:
-  KeyspaceNotifier(Publisher* publisher, WatchedKeys* watched, BlockedClients* blocked, LibrarySources* libraries)
-      : publisher_(publisher), watched_(watched), blocked_(blocked), libraries_(libraries) {}
-  void OnChange(const storage::Change& change) override;
-  void OnLibraries(const storage::Libraries& libraries) override { libraries_->Set(libraries); }
-  uint32_t events = 0;  // what is published
-
- private:
-  Publisher* const publisher_;
-  WatchedKeys* const watched_;
-  BlockedClients* const blocked_;
-  LibrarySources* const libraries_;
+  EventLoop* const loop_;
+  Node* const node_;
+  MessageOutbox* const outbox_;
+  Broker& broker_;
+  HomeShards* const home_;
+  Connections* const connections_;
+  std::vector<ClientSession*> monitors_;
+  Broker::Inbox taken_;
+  std::vector<ListedMessage> run_;
+  size_t run_bytes_ = 0;
+  Buffer encoded_[2];  // RESP2, RESP3
 };
 
 }  // namespace skein::node

@@ -2,7 +2,7 @@
 //
 // Where many clients have a request under way each, being woken for every one costs more than to answer it. If they
 // come some at a time, all are served sooner. A loop with few clients or few requests, or one that has found enough in
-// its last turn, looks at once; so does one that others wait for.
+// its last turn, looks at once.
 // Who sends many commands at a time feels a pause less, and comes less often: there it is longer.
 #ifndef SKEIN_NODE_RUNTIME_GATHERING_H_
 #define SKEIN_NODE_RUNTIME_GATHERING_H_
@@ -26,8 +26,6 @@ class Gathering {
   }
   // What a client has sent held so many commands.
   void CountCommands(size_t commands) { commands_ += commands; }
-  // Other loops have to do with what has come: each pause would be theirs, too.
-  void NoteOthers() { others_ = true; }
 
   // At the end of a turn: how long to wait, or 0.
   int64_t PauseNanos(int64_t now_ms) {
@@ -44,12 +42,11 @@ class Gathering {
   static constexpr uint32_t kManyAtOnce = 4;  // commands a read
 
   void Judge(int64_t now_ms) {
-    const bool pays = !others_ && clients_ >= kClients && reads_ >= kReadsPerMs * (now_ms - since_ms_);
+    const bool pays = clients_ >= kClients && reads_ >= kReadsPerMs * (now_ms - since_ms_);
     pause_ = !pays ? 0 : commands_ >= kManyAtOnce * uint64_t{reads_} ? kLongPauseNanos : kPauseNanos;
     since_ms_ = now_ms;
     reads_ = clients_ = 0;
     commands_ = 0;
-    others_ = false;
     if (++window_ == 0) window_ = 1;
   }
 
@@ -57,7 +54,6 @@ class Gathering {
   uint32_t window_ = 1, turn_ = 0, reads_ = 0, clients_ = 0;
   uint64_t commands_ = 0;
   int64_t pause_ = 0;
-  bool others_ = false;
 };
 
 }  // namespace skein::node

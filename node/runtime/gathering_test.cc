@@ -63,12 +63,5 @@ TEST_F(GatheringTest, WaitsLongerForWhoSendsMuchAtATime) {
   EXPECT_EQ(pause_, Gathering::kPauseNanos);
 }
 
-TEST_F(GatheringTest, DoesNotKeepOtherLoopsWaiting) {
-  Pauses(5, 50);
-  gathering_.NoteOthers();
-  EXPECT_LT(Pauses(5, 50), 100);
-  EXPECT_EQ(Pauses(5, 50), 100);
-}
-
 }  // namespace
 }  // namespace skein::node

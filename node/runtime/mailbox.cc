@@ -18,15 +18,10 @@ Mailbox::~Mailbox() {
   close(fd_);
 }
 
-void Mailbox::Push(Message* message) {
-  message->next_.store(nullptr, std::memory_order_relaxed);
+void Mailbox::Link(Message* message) {
+  message->next.store(nullptr, std::memory_order_relaxed);
   Message* previous = head_.exchange(message, std::memory_order_acq_rel);
-  previous->next_.store(message, std::memory_order_release);
-}
-
-void Mailbox::Post(std::unique_ptr<Message> message) {
-  Push(message.release());
-  Wake();
+  previous->next.store(message, std::memory_order_release);
 }
 
 void Mailbox::Wake() {
@@ -44,35 +39,18 @@ void Mailbox::Acknowledge() {
 }
 
 std::unique_ptr<Message> Mailbox::Take() {
-  if (passed_over_.empty()) return Pop();
-  std::unique_ptr<Message> message = std::move(passed_over_.front());
-  passed_over_.pop_front();
-  return message;
-}
-
-std::vector<std::unique_ptr<Message>> Mailbox::TakeIf(const std::function<bool(Message&)>& wanted) {
-  while (std::unique_ptr<Message> message = Pop()) passed_over_.push_back(std::move(message));
-  std::vector<std::unique_ptr<Message>> taken;
-  for (std::unique_ptr<Message>& message : passed_over_) {
-    if (wanted(*message)) taken.push_back(std::move(message));
-  }
-  std::erase(passed_over_, nullptr);
-  return taken;
-}
-
-std::unique_ptr<Message> Mailbox::Pop() {
   Message* tail = tail_;
-  Message* next = tail->next_.load(std::memory_order_acquire);
+  Message* next = tail->next.load(std::memory_order_acquire);
   if (tail == &stub_) {
     if (next == nullptr) return nullptr;
     tail_ = tail = next;
-    next = tail->next_.load(std::memory_order_acquire);
+    next = tail->next.load(std::memory_order_acquire);
   }
   if (next == nullptr) {
     // The last one can only be taken with another behind it: the stub goes there.
     if (tail != head_.load(std::memory_order_acquire)) return nullptr;
-    Push(&stub_);
-    next = tail->next_.load(std::memory_order_acquire);
+    Link(&stub_);
+    next = tail->next.load(std::memory_order_acquire);
     if (next == nullptr) return nullptr;
   }
   tail_ = next;

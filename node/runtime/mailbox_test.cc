@@ -12,13 +12,12 @@
 namespace skein::node {
 namespace {
 
-struct Numbered : Message {
-  Numbered(int from, int n, std::atomic<int>* alive) : from(from), n(n), alive(alive) { ++*alive; }
-  ~Numbered() override { --*alive; }
-  void Run(LoopImpl&, std::unique_ptr<Message>) override {}
-  const int from, n;
-  std::atomic<int>* alive;
-};
+// `alive` counts the messages that exist.
+std::unique_ptr<Message> Counted(std::atomic<int>* alive, std::function<void()> run = [] {}) {
+  ++*alive;
+  const std::shared_ptr<void> token(alive, [](std::atomic<int>* count) { --*count; });
+  return std::make_unique<Message>([token, run = std::move(run)] { run(); }, MessageKind::kImmediate);
+}
 
 bool Readable(const Mailbox& box, int timeout_ms) {
   pollfd p{box.fd(), POLLIN, 0};
@@ -30,20 +29,19 @@ TEST(Mailbox, EverythingOnceAndInTheOrderOfEachPoster) {
   std::atomic<int> alive{0};
   {
     Mailbox box;
+    std::vector<int> next(kPosters, 0);
     std::vector<std::thread> posters;
     for (int p = 0; p < kPosters; ++p) {
       posters.emplace_back([&, p] {
-        for (int i = 0; i < kEach; ++i) box.Post(std::make_unique<Numbered>(p, i, &alive));
+        for (int i = 0; i < kEach; ++i) box.Post(Counted(&alive, [&next, p, i] { EXPECT_EQ(i, next[p]++); }));
       });
     }
-    std::vector<int> next(kPosters, 0);
     int taken = 0;
     while (taken < kPosters * kEach) {
       ASSERT_TRUE(Readable(box, 10000)) << "a wake-up was lost after " << taken;
       box.Acknowledge();
       while (std::unique_ptr<Message> m = box.Take()) {
-        auto& numbered = static_cast<Numbered&>(*m);
-        ASSERT_EQ(numbered.n, next[numbered.from]++);
+        m->run();
         ++taken;
       }
     }
@@ -58,7 +56,7 @@ TEST(Mailbox, FreesWhatNobodyTook) {
   std::atomic<int> alive{0};
   {
     Mailbox box;
-    for (int i = 0; i < 3; ++i) box.Post(std::make_unique<Numbered>(0, i, &alive));
+    for (int i = 0; i < 3; ++i) box.Post(Counted(&alive));
     EXPECT_EQ(alive, 3);
     box.Take();
     EXPECT_EQ(alive, 2);
@@ -74,7 +72,7 @@ TEST(Mailbox, WakesOnceABatch) {
   EXPECT_TRUE(Readable(box, 0));
   box.Acknowledge();
   EXPECT_FALSE(Readable(box, 0));
-  box.Post(std::make_unique<Numbered>(0, 0, &alive));
+  box.Post(Counted(&alive));
   EXPECT_TRUE(Readable(box, 0));
 }
 

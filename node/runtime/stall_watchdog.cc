@@ -12,11 +12,11 @@ constexpr std::chrono::milliseconds kPeriod(100);
 
 }  // namespace
 
-Relief::Relief(std::function<void()> look) : look_(std::move(look)) {
+StallWatchdog::StallWatchdog(std::function<void()> look) : look_(std::move(look)) {
   thread_ = std::thread([this] { Run(); });
 }
 
-Relief::~Relief() {
+StallWatchdog::~StallWatchdog() {
   {
     const std::lock_guard<std::mutex> lock(mutex_);
     stop_ = true;
@@ -25,7 +25,7 @@ Relief::~Relief() {
   thread_.join();
 }
 
-void Relief::Run() {
+void StallWatchdog::Run() {
   pthread_setname_np(pthread_self(), "relief");
   std::unique_lock<std::mutex> lock(mutex_);
   while (!changed_.wait_for(lock, kPeriod, [this] { return stop_; })) look_();

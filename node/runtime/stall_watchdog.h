@@ -10,11 +10,11 @@
 
 namespace skein::node {
 
-class Relief {
+class StallWatchdog {
  public:
   // Calls `look` ten times a second, on a thread of its own, until it is destroyed.
-  explicit Relief(std::function<void()> look);
-  ~Relief();
+  explicit StallWatchdog(std::function<void()> look);
+  ~StallWatchdog();
 
  private:
   void Run();

@@ -6,10 +6,10 @@
 #include <string>
 #include <utility>
 
+#include "node/api/refusals.h"
+#include "node/runtime/loops.h"
 #include "node/scripting/debugger.h"
 #include "node/scripting/script_run.h"
-#include "node/server/loop_impl.h"
-#include "node/server/node_impl.h"
 #include "storage/folder/layout_writer.h"
 
 namespace skein::node {
@@ -68,14 +68,13 @@ class ScratchData {
 
 class DebugSession::Console final : public DebugConsole, public std::enable_shared_from_this<Console> {
  public:
-  Console(LoopImpl* loop, const ClientSession& s, Args eval, size_t keys, uint8_t flags, uint64_t ticket)
-      : node_(loop->node()),
-        home_(loop->index()),
+  Console(const ScriptEnvironment* env, const ClientSession& s, Args eval, size_t keys, uint8_t flags, uint64_t ticket)
+      : env_(*env),
         eval_(eval),
         keys_(eval_.args().subspan(3, keys)),
         flags_(flags),
         on_copies_(s.st.script_debug == ScriptDebug::kOnCopies),
-        caller_(loop->CallerOf(s)),
+        caller_(s.caller()),
         ticket_(ticket) {
     if (keys > 0) slot_ = storage::KeySlot(keys_[0]);
   }
@@ -93,7 +92,7 @@ class DebugSession::Console final : public DebugConsole, public std::enable_shar
 
   // ---- The debugger's thread
   void Run() {
-    const ConfigPtr config = node_.config();
+    const ConfigPtr config = env_.loop->loops().config();
     const int64_t patience = config->busy_reply_threshold != 0 ? config->busy_reply_threshold : kDefaultPatienceMs;
     const Args eval = eval_.args();
     Answer(DebugScript(
@@ -112,9 +111,14 @@ class DebugSession::Console final : public DebugConsole, public std::enable_shar
       std::vector<uint32_t> positions;
       if (const CommandSpec* const spec = FindCommand(command)) FindKeys(*spec, command, &positions);
       if (!slot_.has_value() && !positions.empty()) slot_ = storage::KeySlot(command[positions[0]]);
-      node_.Post(node_.LoopOf(slot_.value_or(0) % node_.shard_count()),
-                 [self = shared_from_this(), words = std::make_shared<KeptWords>(command),
-                  resp = reply->resp()](LoopImpl& loop) { self->ExecuteOn(loop, words->args(), resp); });
+      // The copies are those of one shard.
+      const uint16_t slot =
+          on_copies_ || positions.empty() ? slot_.value_or(0) : storage::KeySlot(command[positions[0]]);
+      const auto run = [self = shared_from_this(), words = std::make_shared<KeptWords>(command),
+                        resp = reply->resp()](ShardHost& host) { self->ExecuteOn(host, words->args(), resp); };
+      // Of kind kControl, so that it does not begin in the middle of another script.
+      env_.loop->Post([locks = env_.locks, slot, run] { locks->WithShard(locks->shards().OfSlot(slot), run); },
+                      MessageKind::kControl);
     }
     reply->Raw(Await(&executed_).value_or("-ERR the client has gone\r\n"));
   }
@@ -134,52 +138,53 @@ class DebugSession::Console final : public DebugConsole, public std::enable_shar
   }
   void Answer(std::string bytes, bool last) {
     if (gone_) return;
-    ShardPart part = std::exchange(seen_, {});
-    part.bytes = std::move(bytes);
-    node_.Post(home_, [id = caller_.client_id, ticket = ticket_, part = std::move(part), last](LoopImpl& loop) {
-      loop.CompleteDeferred(id, ticket, [&](ClientSession& s, ReplyWriter& reply) {
-        const size_t start = s.out.size();
-        reply.Raw(part.bytes);
-        if (part.shard < loop.node_shard_count()) loop.AddBarriers(s, start, {part});
-        if (last) s.Close(/*after_replies=*/true);
-      });
-    });
+    const auto write = [bytes = std::move(bytes), last, connections = env_.connections,
+                        id = caller_.client_id](ReplyWriter& reply) {
+      reply.Raw(bytes);
+      if (last) connections->Find(id)->Close(/*after_replies=*/true);
+    };
+    env_.deferred->Post(caller_.client_id, ticket_, write, seen_);
+    seen_.clear();
   }
 
-  // ---- The shard's loop, while the debugger's thread waits
-  void ExecuteOn(LoopImpl& loop, Args command, int resp) {
-    // The executor runs rows, whose functions carry no state.
-    static thread_local Console* executing;
-    static constexpr CommandSpec kStep{
-        "eval", -1, kFlagAdmin, kAclScripting, Scope::kShard, [](Call& call) { executing->Step(call); }};
-    executing = this;
+  // ---- The client's loop, while the debugger's thread waits
+  void ExecuteOn(ShardHost& host, Args command, int resp) {
+    static constexpr CommandSpec kStep{"eval", -1, kFlagAdmin, kAclScripting, Scope::kShard, nullptr};
     Buffer out;
     ReplyWriter reply(&out, resp);
-    loop.FreshenClock();
-    ShardHost* const host = loop.HostOf(slot_.value_or(0));
+    env_.loop->FreshenClock();
     const ShardWork work{&kStep, &JudgedAs(kFlagMayReplicate), caller_, command, nullptr, storage::kNoSlot, false};
-    if (host != nullptr && (on_copies_ || !loop.PausedFor(*work.judged_as))) {
-      const ShardDone done = loop.Run(work, *host, &reply);
-      seen_.shard = host->index;
-      seen_.lsn = done.need;
+    ShardHost* const hosts[] = {&host};
+    const bool may_run = !env_.loop->in_script() && (on_copies_ || !env_.loop->paused());
+    if (may_run && env_.executor->BeginUnit(work, hosts, &reply).how == WorkResult::kRan) {
+      Call call = env_.executor->CallOf(kStep, command, &reply, caller_);
+      call.shard = host.shard();
+      Step(call);
+      for (const LogPoint& point : env_.executor->EndUnit(work)) {
+        if (seen_.size() <= point.shard) seen_.resize(point.shard + 1);
+        seen_[point.shard] = {.shard = point.shard, .need = point.need};
+      }
+      env_.locks->UnlockCrossShard();
+      env_.locks->UnlockAll(&host);
     }
     if (out.empty()) reply.Error("TRYAGAIN the node takes no writes just now");
     Change([&] { executed_ = out.view(); });
   }
+
   void Step(Call& call) {
     const CommandSpec* const spec = FindCommand(call.argv);
+    ScriptRun run(&env_, call, keys_, flags_, /*may_restart=*/false);
     if (spec != nullptr && on_copies_) {
       if (std::string_view(spec->name).ends_with("publish")) return call.reply->Integer(0);  // nobody is to hear it
       if (spec->scope != Scope::kSession) call.shard = copies_.For(call, *spec, call.argv);
       if (call.shard == nullptr) return;
+      run.set_scratch(call.shard);
     }
-    ScriptRun run(static_cast<LoopImpl*>(call.loop), call, keys_, flags_);
     run.Execute(call.argv, call.reply);
     caller_.db = run.db();
   }
 
-  NodeImpl& node_;
-  const uint32_t home_;
+  const ScriptEnvironment& env_;
   const KeptWords eval_;
   const Args keys_;
   const uint8_t flags_;
@@ -188,7 +193,7 @@ class DebugSession::Console final : public DebugConsole, public std::enable_shar
   Caller caller_;
   uint64_t ticket_;
   std::optional<uint16_t> slot_;
-  ShardPart seen_;  // what the next reply waits for
+  LogPoints seen_;  // what the next reply waits for
   ScratchData copies_;
 
   std::mutex mutex_;
@@ -198,9 +203,9 @@ class DebugSession::Console final : public DebugConsole, public std::enable_shar
   std::atomic<bool> gone_{false};
 };
 
-DebugSession::DebugSession(LoopImpl* loop, const ClientSession& s, Args eval, size_t keys, uint8_t flags,
+DebugSession::DebugSession(const ScriptEnvironment* env, const ClientSession& s, Args eval, size_t keys, uint8_t flags,
                            uint64_t ticket)
-    : console_(std::make_shared<Console>(loop, s, eval, keys, flags, ticket)), thread_([this] { console_->Run(); }) {}
+    : console_(std::make_shared<Console>(env, s, eval, keys, flags, ticket)), thread_([this] { console_->Run(); }) {}
 
 DebugSession::~DebugSession() {
   console_->Leave();

@@ -78,6 +78,8 @@ void FunctionCache::Rebuild() {
       absl::StatusOr<std::vector<Routine>> functions = Load(*source, kAcceptedLoadMs);
       if (functions.ok()) {
         library.functions = *std::move(functions);
+        const uint8_t found = FindAllKeysCommand(*library.source);
+        for (Routine& function : library.functions) function.flags |= found;
       } else {
         LOG(ERROR) << "the function library '" << absl::CEscape(name)
                    << "' is kept, but does not load; FUNCTION LOAD REPLACE mends it: "

@@ -1,53 +1,46 @@
 // What a loop does in the middle of a script that runs for long.
 //
-// The script holds the loop's stack and an open record, so the event loop cannot turn. Instead the script's hook comes
-// here about once a millisecond, and does what touches no data:
-//  * after 10 ms: says that the loop is alive, keeps logs and replicas fed with what was written before, accepts
-//  clients,
-//    and answers what is asked of all loops (INFO, SCRIPT KILL);
-//  * after busy-reply-threshold: also serves the other clients, by the usual ways. The executor refuses them with BUSY.
-// All other messages stay in the mailbox, in their order.
+// The script holds the loop's stack, so the event loop cannot turn. After 10 ms the script's hook comes here about once
+// a millisecond, and serves the other clients (BusyService). Commands that need one of the script's locks wait, and get
+// BUSY after busy-reply-threshold.
 #ifndef SKEIN_NODE_SCRIPTING_LONG_SCRIPT_H_
 #define SKEIN_NODE_SCRIPTING_LONG_SCRIPT_H_
 
 #include <cstdint>
-#include <functional>
+
+#include "node/scripting/script_environment.h"
 
 namespace skein::node {
 
-class ClientSession;
-class LoopImpl;
 class ScriptRun;
 
 class LongScript {
  public:
   // `client` has sent the script.
-  LongScript(LoopImpl* loop, ScriptRun* run, uint64_t client) : loop_(loop), run_(run), client_(client) {}
+  LongScript(const ScriptEnvironment* env, ScriptRun* run, uint64_t client) : env_(*env), run_(run), client_(client) {}
+  ~LongScript();
+  LongScript(const LongScript&) = delete;
+  LongScript& operator=(const LongScript&) = delete;
 
   // Often, with ReadCycles.
   void Look(uint64_t now) {
     if (now >= next_) OnDue(now);
   }
-  // See ScriptRun.
-  bool Await(const std::function<bool()>& done);
   int64_t duration_ms() const;
+  // The BUSY error once it has passed the threshold; else null.
+  const char* overdue() const;
 
  private:
-  class Interruption;
-
   void OnDue(uint64_t now);
   void Attend();
-  void TakeMessages();
-  void ServeOthers();
-  void PollSessions();
   void HeedStop();
-  [[noreturn]] void EndProcess();
 
-  LoopImpl* const loop_;
+  const ScriptEnvironment& env_;
   ScriptRun* const run_;
   const uint64_t client_;
   uint64_t began_ = 0, next_ = 0;  // cycles; 0: it has not been looked at
-  bool busy_ = false;
+  bool attended_ = false;
+  const char* busy_ = nullptr;
 };
 
 }  // namespace skein::node

@@ -2,11 +2,11 @@
 
 #include <algorithm>
 
+#include "node/api/refusals.h"
+#include "node/runtime/loops.h"
 #include "node/scripting/debug_session.h"
 #include "node/scripting/script_run.h"
 #include "node/scripting/source.h"
-#include "node/server/loop_impl.h"
-#include "node/server/node_impl.h"
 #include "node/util/available_memory.h"
 #include "node/util/numbers.h"
 
@@ -36,8 +36,8 @@ const char* CountKeys(const CommandSpec& spec, Args argv, size_t* keys) {
 
 }  // namespace
 
-LoopScripts::LoopScripts(LoopImpl* loop)
-    : loop_(loop), scripts_(&loop->node().script_sources()), functions_(&loop->node().library_sources()) {}
+LoopScripts::LoopScripts(const ScriptEnvironment& env, ScriptSources* scripts, LibrarySources* libraries)
+    : env_(env), scripts_(scripts), functions_(libraries) {}
 
 LoopScripts::~LoopScripts() = default;
 
@@ -62,7 +62,8 @@ const Routine* LoopScripts::Find(const CommandSpec& spec, std::string_view word,
   if (CallsFunction(spec)) {
     functions_.Update();
     const Routine* const function = functions_.Find(word);
-    return function != nullptr ? function : refuse(loop_->guard().loading ? kLoading : "ERR Function not found");
+    return function != nullptr ? function
+                               : refuse(env_.home->gate().guard.loading ? kLoading : "ERR Function not found");
   }
   if (TakesSource(spec)) {
     const absl::StatusOr<const Routine*> script = scripts_.BySource(word, /*stays=*/false);
@@ -72,19 +73,24 @@ const Routine* LoopScripts::Find(const CommandSpec& spec, std::string_view word,
   return script != nullptr ? script : refuse("NOSCRIPT No matching script. Please use EVAL.");
 }
 
-uint32_t LoopScripts::CommandFlags(const CommandSpec& spec, Args argv) {
+ScriptEngine::Traits LoopScripts::Inspect(const CommandSpec& spec, Args argv) {
   const uint8_t flags = FlagsOf(spec, Find(spec, argv[1], nullptr));
-  const uint32_t stale = (flags & kScriptAllowStale) != 0 ? uint32_t{kFlagStale} : 0;
-  if ((flags & kScriptNoWrites) != 0) return stale;
-  if ((flags & kScriptUndeclared) != 0) return stale | kFlagMayReplicate;
-  return stale | kFlagWrite | ((flags & kScriptAllowOom) != 0 ? 0 : uint32_t{kFlagDenyOom});
+  Traits traits{(flags & kScriptAllowStale) != 0 ? uint32_t{kFlagStale} : 0,
+                MayCrossShards(flags) && env_.locks->shards().count() > 1 && env_.loop->loops().count() > 1};
+  if ((flags & kScriptNoWrites) != 0) return traits;
+  if ((flags & kScriptUndeclared) != 0) {
+    traits.flags |= kFlagMayReplicate;
+  } else {
+    traits.flags |= kFlagWrite | ((flags & kScriptAllowOom) != 0 ? 0 : uint32_t{kFlagDenyOom});
+  }
+  return traits;
 }
 
 const Routine* LoopScripts::Admit(const CommandSpec& spec, Args argv, size_t* keys, ReplyWriter* reply) {
   const Routine* const routine = Find(spec, argv[1], reply);
   if (routine == nullptr) return nullptr;
   const char* wrong = CountKeys(spec, argv, keys);
-  if ((routine->flags & kScriptNoCluster) != 0 && loop_->config().cluster_enabled) {
+  if ((routine->flags & kScriptNoCluster) != 0 && env_.loop->config().cluster_enabled) {
     wrong = "ERR Can not run script on cluster, 'no-cluster' flag is set.";
   } else if (wrong == nullptr && (spec.flags & kFlagReadonly) != 0 &&
              (routine->flags & (kScriptNoWrites | kScriptUndeclared)) == 0) {
@@ -95,17 +101,21 @@ const Routine* LoopScripts::Admit(const CommandSpec& spec, Args argv, size_t* ke
   return nullptr;
 }
 
-std::optional<uint16_t> LoopScripts::RunOrFindSlot(Call& call) {
+void LoopScripts::Run(Call& call) {
   size_t count = 0;
   const Routine* const routine = Admit(*call.spec, call.argv, &count, call.reply);
-  if (routine == nullptr) return std::nullopt;
+  if (routine == nullptr) return;
   const Args keys = call.argv.subspan(kFirstKey, count);
   const size_t start = call.reply->buffer()->size();
-  ScriptRun run(loop_, call, keys, FlagsOf(*call.spec, routine));
+  ScriptRun run(&env_, call, keys, FlagsOf(*call.spec, routine), /*may_restart=*/!call.caller.queued);
+  run_ = &run;
   Vm& vm = CallsFunction(*call.spec) ? functions_.vm() : scripts_.vm();
   vm.Run(*routine, keys, call.argv.subspan(kFirstKey + count), &run, call.reply);
-  return run.End(start);
+  run_ = nullptr;
+  retry_ = run.End(start);
 }
+
+const char* LoopScripts::overdue() const { return run_ == nullptr ? nullptr : run_->overdue(); }
 
 ScriptFigures LoopScripts::Figures() {
   if (run_ == nullptr) Tick();
@@ -125,12 +135,16 @@ std::optional<RunningScript> LoopScripts::running() const {
   return run_->Describe();
 }
 
-void LoopScripts::Kill() { run_->Abort("ERR Script killed by user with SCRIPT KILL..."); }
+void LoopScripts::Kill() {
+  run_->Abort("ERR Script killed by user with SCRIPT KILL...");
+  // The next command of whoever has killed it waits for its end instead of being refused.
+  env_.locks->ClearBusy();
+}
 
 // ---- Debugging -----------------------------------------------------------------------------------------------------
 
 void LoopScripts::Debug(ClientSession& s, const CommandSpec* spec, Args argv) {
-  const uint64_t ticket = loop_->DeferReply(s);
+  const uint64_t ticket = env_.deferred->Defer(s);
   if (s.st.script_debug == ScriptDebug::kRunning) return debugged_.at(s.st.id)->Hear(argv, ticket);
   Buffer error;
   ReplyWriter refusal(&error, s.st.resp);
@@ -140,54 +154,13 @@ void LoopScripts::Debug(ClientSession& s, const CommandSpec* spec, Args argv) {
   } else if (debugged_.size() == kMaxDebugged) {
     refusal.Error("ERR too many scripts are being debugged: end one of the sessions");
   } else if (const Routine* const script = Admit(*spec, argv, &keys, &refusal)) {
-    debugged_[s.st.id] = std::make_unique<DebugSession>(loop_, s, argv, keys, FlagsOf(*spec, script), ticket);
+    debugged_[s.st.id] = std::make_unique<DebugSession>(&env_, s, argv, keys, FlagsOf(*spec, script), ticket);
     s.st.script_debug = ScriptDebug::kRunning;
     return;
   }
-  loop_->CompleteDeferred(s.st.id, ticket, [&](ClientSession&, ReplyWriter& reply) { reply.Raw(error.view()); });
+  env_.deferred->Complete(s.st.id, ticket, [&](ReplyWriter& reply) { reply.Raw(error.view()); });
 }
 
 void LoopScripts::EndDebugging(uint64_t client) { debugged_.erase(client); }
-
-// ---- From a session ------------------------------------------------------------------------------------------------
-
-LoopImpl::Outcome LoopImpl::ExecuteScript(ClientSession& s, Prepared& p, Args argv) {
-  const CommandSpec& spec = *p.info->stats.spec;
-  p.judged_as = &JudgedAs(scripts_->CommandFlags(spec, argv));
-  const bool debugged = s.st.script_debug != ScriptDebug::kNo && !CallsFunction(spec);
-  const bool placed = p.keyed || hosts_.size() == 1;
-  if ((debugged || !placed) && MustPark(s, *p.judged_as)) return Outcome::kAgain;
-  if (debugged) {
-    scripts_->Debug(s, &spec, argv);
-    return Outcome::kStop;
-  }
-  if (!placed && !PlaceScript(s, p, argv)) return Outcome::kDone;
-  return p.kind == Prepared::Kind::kHere ? ExecuteHere(s, p, argv) : HandOver(s, p, argv);
-}
-
-bool LoopImpl::PlaceScript(ClientSession& s, Prepared& p, Args argv) {
-  const size_t start = s.out.size();
-  ReplyBudget budget = limits_.Budget(CallerOf(s), s.output_bytes());
-  ReplyWriter reply(&s.out, s.st.resp, &budget);
-  Call call = CallOf(*p.info->stats.spec, argv, &reply, CallerOf(s));
-  const bool runs = !guard_.any() || PassesGuard(*p.judged_as, nullptr, &reply);
-  if (runs) node_->monitors().Show(*call.spec, call.caller, argv);
-  executing_ = &s;
-  const std::optional<uint16_t> slot = runs ? scripts_->RunOrFindSlot(call) : std::nullopt;
-  executing_ = nullptr;
-  if (slot.has_value()) {
-    p.shard = *slot % hosts_.size();
-    p.kind = hosts_[p.shard] != nullptr ? Prepared::Kind::kHere : Prepared::Kind::kElsewhere;
-    return true;
-  }
-  p.kind = Prepared::Kind::kHere;
-  s.st.asking = false;
-  s.last_spec = call.spec;
-  ++s.st.total_commands;
-  limits_.Settle(s, budget, reply);
-  Finish(s, p.info, runs, &s.out, start, s.st.reply_mode);
-  TakePushes(s);
-  return false;
-}
 
 }  // namespace skein::node

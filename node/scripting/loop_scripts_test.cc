@@ -128,13 +128,15 @@ TEST_P(Scripting, ThoseWhoCameWithALongScriptAreAnsweredAndCountedOnce) {
 
 TEST(ScriptingInACluster, OneThatOutlastsTheLeaseIsNotAcknowledged) {
   TestNode node({.loops = 2, .shards = 2, .configure = {}});
-  TestClient client(node), one(node), other(node);
-  client.Send(TestClient::Encode(
-      {"EVAL", "redis.call('incr', KEYS[1]) while redis.call('publish', 'c', '') == 0 do end for i = 1, 1e6 do end",
-       "1", "key"}));
+  TestClient client(node);
+  client.Send(TestClient::Encode({"EVAL",
+                                  "redis.call('incr', KEYS[1]) "
+                                  "while not redis.call('info', 'clients'):find('connected_clients:2') do end "
+                                  "for i = 1, 1e6 do end",
+                                  "1", "key"}));
   ASSERT_TRUE(Await([&] { return !node.log(storage::KeySlot("key") % 2).slots().empty(); }));
   node.bus().set_writable_until(0);
-  for (TestClient* listener : {&one, &other}) listener->Send("SUBSCRIBE c\r\n");
+  const TestClient second(node);
   EXPECT_THAT(client.ReadReply(), StartsWith("-UNBLOCKED"));
 }
 

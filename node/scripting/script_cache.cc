@@ -43,7 +43,8 @@ absl::StatusOr<Routine> ScriptCache::Compile(std::string_view source) {
   vm_->set_memory_limit(memory_limit_);
   absl::StatusOr<Code> code = vm_->Compile(WithoutShebang(source));
   if (!code.ok()) return code.status();
-  return Routine{.name = {}, .flags = *flags, .code = *std::move(code)};
+  return Routine{
+      .name = {}, .flags = static_cast<uint8_t>(*flags | FindAllKeysCommand(source)), .code = *std::move(code)};
 }
 
 const Routine* ScriptCache::Keep(std::shared_ptr<Script> script, Routine routine) {

@@ -3,15 +3,13 @@
 #include <algorithm>
 #include <string>
 
-#include "node/scripting/loop_scripts.h"
+#include "node/api/refusals.h"
+#include "node/runtime/loops.h"
 #include "node/scripting/source.h"
-#include "node/server/loop_impl.h"
-#include "node/server/node_impl.h"
 
 namespace skein::node {
 namespace {
 
-constexpr size_t kMaxWithheldBytes = 1u << 20;
 constexpr char kTwoSlots[] = "ERR Script attempted to access keys that do not hash to the same slot";
 
 bool Refuse(ReplyWriter* reply, std::string_view why) {
@@ -27,48 +25,49 @@ const char* ErrorOf(Verdict verdict) {
 
 }  // namespace
 
-ScriptRun::ScriptRun(LoopImpl* loop, const Call& call, Args keys, uint8_t flags)
-    : loop_(loop),
+ScriptRun::ScriptRun(const ScriptEnvironment* env, const Call& call, Args keys, uint8_t flags, bool may_restart)
+    : env_(*env),
+      shards_(env->locks->shards()),
       call_(call),
       keys_(keys),
       flags_(flags),
+      may_restart_(may_restart),
+      spills_(env->outbox->spills()),
       inner_(call),
       slot_(keys.empty()                ? storage::kNoSlot
             : call.first_key != nullptr ? call.first_key->slot
                                         : storage::KeySlot(keys[0])),
-      long_(loop, this, call.caller.client_id) {
+      long_(env, this, call.caller.client_id) {
   inner_.caller.scripted = true;
-  loop_->scripts_->set_run(this);
+  inner_.session = nullptr;
 }
 
-ScriptRun::~ScriptRun() { loop_->scripts_->set_run(nullptr); }
-
-void ScriptRun::OnProgress() { long_.Look(ReadCycles()); }
-
 void ScriptRun::Execute(Words command, ReplyWriter* reply) {
-  CommandInfo* const info = loop_->commands_.Find(command);
+  CommandInfo* const info = env_.meter->commands().Find(command);
   const CommandSpec* const spec = info == nullptr ? nullptr : info->stats.spec;
   inner_.first_key = nullptr;
+  inner_.shard = nullptr;
   if (spec == nullptr || (!spec->subcommands.empty() && command.size() > 1)) {
-    reply->Error("ERR Unknown Redis command called from script");
-  } else if (MayRun(*info, command, reply)) {
-    written_ = written_ || (spec->flags & kFlagWrite) != 0;
-    inner_.spec = spec;
-    inner_.argv = command;
-    ReplyBudget budget = loop_->limits().Budget(inner_.caller);
-    ReplyWriter limited(reply->buffer(), reply->resp(), &budget);
-    inner_.reply = &limited;
-    inner_.caller.resp = static_cast<uint8_t>(reply->resp());
-    loop_->RunInside(inner_, *info);
-    inner_.reply = nullptr;
-    if (limited.overflowed()) {
-      limited.Discard();
-      reply->Error("ERR the command has run, but its reply exceeds script-memory-limit or the available memory");
-    }
-    return long_.Look(loop_->latest_cycles());
-  } else if (!again_.has_value()) {
-    ++info->stats.rejected_calls;
+    return reply->Error("ERR Unknown Redis command called from script");
   }
+  if (!MayRun(*info, command, reply)) {
+    if (retry_ == ScriptRetry::kNo) ++info->stats.rejected_calls;
+    return;
+  }
+  written_ = written_ || (spec->flags & kFlagWrite) != 0;
+  inner_.spec = spec;
+  inner_.argv = command;
+  ReplyBudget budget = env_.connections->limits().Budget(inner_.caller);
+  ReplyWriter limited(reply->buffer(), reply->resp(), &budget);
+  inner_.reply = &limited;
+  inner_.caller.resp = static_cast<uint8_t>(reply->resp());
+  env_.executor->RunInside(inner_, *info);
+  inner_.reply = nullptr;
+  if (limited.overflowed()) {
+    limited.Discard();
+    reply->Error("ERR the command has run, but its reply exceeds script-memory-limit or the available memory");
+  }
+  long_.Look(env_.loop->latest_cycles());
 }
 
 bool ScriptRun::MayRun(const CommandInfo& info, Words command, ReplyWriter* reply) {
@@ -76,30 +75,34 @@ bool ScriptRun::MayRun(const CommandInfo& info, Words command, ReplyWriter* repl
   if (!ArityOk(spec, command.size()))
     return Refuse(reply, "ERR Wrong number of args calling Redis command from script");
   if (!info.for_scripts) return Refuse(reply, "ERR This Redis command is not allowed from script");
-  if (loop_->guard().stale && (spec.flags & kFlagStale) == 0)
+  if (env_.home->gate().guard.stale && (spec.flags & kFlagStale) == 0)
     return Refuse(reply, "ERR Can not execute the command on a stale replica");
-  const bool write = (spec.flags & kFlagWrite) != 0;
-  if ((flags_ & kScriptNoWrites) != 0 && (write || std::string_view(spec.name).ends_with("publish"))) {
+  if ((flags_ & kScriptNoWrites) != 0 && ((spec.flags & kFlagWrite) != 0 || info.publishes)) {
     return Refuse(reply, "ERR Write commands are not allowed from read-only scripts.");
   }
   if (spec.scope == Scope::kSession) return true;
-  if (write && !MayWrite(spec, reply)) return false;
   return spec.keys.empty() ? MayTouchAll(spec, command, reply) : MayTouchKeys(info, command, reply);
 }
 
-// Asked before its first write alone: one that has begun to write must be able to finish.
-bool ScriptRun::MayWrite(const CommandSpec& spec, ReplyWriter* reply) {
-  if (written_ || call_.shard == nullptr) return true;
-  ShardHost& host = *loop_->host(call_.shard->index());
+// Asked before its first write to a shard alone: one that has begun to write must be able to finish.
+bool ScriptRun::MayWrite(const CommandSpec& spec, ShardHost& host, ReplyWriter* reply) {
+  if (std::ranges::find(writable_, &host) != writable_.end()) return true;
+  Executor& executor = *env_.executor;
   const ShardWork work{&spec, &spec, call_.caller, {}, nullptr, storage::kNoSlot, false};
-  if (loop_->checked_ && !loop_->MayServe(work, host, reply)) return false;
-  if (const absl::Status room = loop_->MayWrite(host); !room.ok()) {
-    if (absl::IsFailedPrecondition(room)) return Refuse(reply, TextOf(room));
-    // A function that has been replaced since it was admitted as one that does not write.
-    if (loop_->frozen_until_ms_ != 0) return Refuse(reply, kFrozen);
+  if (!executor.MayServe(work, host, reply)) return false;
+  const absl::Status room = executor.MayWrite(host);
+  if (absl::IsFailedPrecondition(room)) return Refuse(reply, TextOf(room));
+  if (host.state().frozen) return Refuse(reply, kFrozen);
+  if (!written_) {
+    const bool needs_memory = (flags_ & kScriptUndeclared) != 0 && (spec.flags & kFlagDenyOom) != 0;
+    if (needs_memory && executor.unit().over_memory) return Refuse(reply, kOutOfMemory);
+    const bool may_wait =
+        MayCrossShards(flags_) && executor.unit().hosts.size() < shards_.count() && env_.loop->loops().count() > 1;
+    if (may_wait && restartable() && !env_.locks->TryLockCrossShard())
+      return Restart(ScriptRetry::kCrossShardLock, reply);
   }
-  const bool needs_memory = (flags_ & kScriptUndeclared) != 0 && (spec.flags & kFlagDenyOom) != 0;
-  return !needs_memory || !loop_->scripts_->over_memory() || Refuse(reply, kOutOfMemory);
+  writable_.push_back(&host);
+  return true;
 }
 
 bool ScriptRun::MayTouchKeys(const CommandInfo& info, Words command, ReplyWriter* reply) {
@@ -112,86 +115,105 @@ bool ScriptRun::MayTouchKeys(const CommandInfo& info, Words command, ReplyWriter
     inner_.first_key = &*key_;
     return MayTouch(spec, name, key_->slot, reply);
   }
-  std::vector<uint32_t>& positions = loop_->positions_;
   // Without valid keys the command itself finds the error, on any shard.
-  if (!FindKeys(spec, command, &positions) || positions.empty()) return call_.shard != nullptr || HasShardOf(0, reply);
-  const uint16_t first = storage::KeySlot(command[positions[0]]);
-  return std::ranges::all_of(positions, [&](uint32_t i) {
-    const uint16_t slot = i == positions[0] ? first : storage::KeySlot(command[i]);
-    return slot != first && loop_->cluster_ ? Refuse(reply, kTwoSlots) : MayTouch(spec, command[i], slot, reply);
+  if (!FindKeys(spec, command, &positions_) || positions_.empty())
+    return Use(spec, *env_.executor->unit().hosts.front(), reply);
+  const uint16_t first = storage::KeySlot(command[positions_[0]]);
+  return std::ranges::all_of(positions_, [&](uint32_t i) {
+    const uint16_t slot = i == positions_[0] ? first : storage::KeySlot(command[i]);
+    return slot != first && call_.config->cluster_enabled ? Refuse(reply, kTwoSlots)
+                                                          : MayTouch(spec, command[i], slot, reply);
   });
 }
 
 bool ScriptRun::MayTouchAll(const CommandSpec& spec, Words command, ReplyWriter* reply) {
-  if (loop_->node_shard_count() == 1) return HasShardOf(0, reply);
-  // The slot of a cursor is only where a scan has come to.
-  const bool routed = spec.route != nullptr && std::string_view(spec.name) != "scan";
-  if (const std::optional<uint16_t> slot = routed ? spec.route(command) : std::nullopt) return HasShardOf(*slot, reply);
-  return Refuse(reply,
-                "ERR '" + std::string(spec.name) +
-                    "' is about all keys, and cannot be called from a script where a node has several storage shards");
+  env_.executor->unit().beyond_slot = true;
+  if (const std::optional<uint16_t> slot = spec.route != nullptr ? spec.route(command) : std::nullopt) {
+    return Use(spec, shards_.OfSlot(*slot), reply);
+  }
+  if (spec.scope == Scope::kShard) return true;  // it only writes its error
+  return std::ranges::all_of(shards_.hosts(), [&](ShardHost* host) { return Use(spec, *host, reply); });
 }
 
 bool ScriptRun::MayTouch(const CommandSpec& spec, std::string_view key, uint16_t slot, ReplyWriter* reply) {
-  const Routing& routing = loop_->routing_;
-  if (slot == slot_ && routing.Plain(slot)) [[likely]]
-    return true;
+  ShardHost& host = shards_.OfSlot(slot);
+  if (slot == slot_ && env_.locks->Holds(host) && host.state().gate.routing->Plain(slot)) [[likely]]
+    return Use(spec, host, reply);
+  if (call_.config->cluster_enabled && slot != slot_ && slot_ != storage::kNoSlot && (flags_ & kScriptCrossSlot) == 0 &&
+      env_.home->routing().state(slot) != SlotState::kForeign) {
+    return Refuse(reply, kTwoSlots);
+  }
+  if (!env_.locks->Holds(host) && !Join(host, reply)) return false;
   // In a slot that moves, a key that is not here may be at the other end. Those that it has declared were here.
   const auto presence = [&] {
-    const bool other_shard = call_.shard == nullptr || slot % loop_->node_shard_count() != call_.shard->index();
-    const bool here = other_shard || std::ranges::find(keys_, key) != keys_.end() ||
-                      call_.shard->Find(db(), storage::Key(key, slot), storage::Shard::Touch::kNo) != nullptr;
+    const bool here = std::ranges::find(keys_, key) != keys_.end() ||
+                      host.shard()->Find(db(), storage::Key(key, slot), storage::Shard::Touch::kNo) != nullptr;
     return Routing::Presence{.missing = here ? 0u : 1u, .existing = here ? 1u : 0u};
   };
-  const Verdict verdict = routing.Decide(slot, spec, call_.caller, /*multiple_keys=*/true,
-                                         loop_->config().cluster_allow_reads_when_down, presence);
+  const Verdict verdict = host.state().gate.routing->Decide(slot, spec, call_.caller, /*multiple_keys=*/true,
+                                                            call_.config->cluster_allow_reads_when_down, presence);
   if (verdict != Verdict::kServe) return Refuse(reply, ErrorOf(verdict));
-  if (slot == slot_) return true;
-  if (loop_->cluster_ && slot_ != storage::kNoSlot && (flags_ & kScriptCrossSlot) == 0) return Refuse(reply, kTwoSlots);
-  if (!HasShardOf(slot, reply)) return false;
+  if (slot != slot_) env_.executor->unit().beyond_slot = true;
   if (slot_ == storage::kNoSlot) slot_ = slot;
+  return Use(spec, host, reply);
+}
+
+bool ScriptRun::Use(const CommandSpec& spec, ShardHost& host, ReplyWriter* reply) {
+  if (!env_.locks->Holds(host) && !Join(host, reply)) return false;
+  if ((spec.flags & kFlagWrite) != 0 && !MayWrite(spec, host, reply)) return false;
+  if (scratch_ != nullptr && scratch_->index() != host.index) {
+    return Refuse(reply, "ERR keys of several storage shards can only be debugged after SCRIPT DEBUG SYNC");
+  }
+  inner_.shard = scratch_ != nullptr ? scratch_ : host.shard();
   return true;
 }
 
-bool ScriptRun::HasShardOf(uint16_t slot, ReplyWriter* reply) {
-  if (call_.shard == nullptr) {
-    BeginAgain(slot);
-    return Refuse(reply, aborted());
+bool ScriptRun::Join(ShardHost& host, ReplyWriter* reply) {
+  ShardLocks& locks = *env_.locks;
+  Executor& executor = *env_.executor;
+  const auto meanwhile = [this] {
+    OnProgress();
+    return aborted().empty();
+  };
+  if (restartable() ? !locks.TryLock(host) : !locks.LockInPlace(host, meanwhile)) {
+    if (restartable()) return Restart(ScriptRetry::kAllShards, reply);
+    return Refuse(reply, !aborted().empty()
+                             ? aborted()
+                             : "TRYAGAIN another script waits for this one's keys: declare allow-cross-slot-keys "
+                               "in a script that uses all keys after a write");
   }
-  if (slot % loop_->node_shard_count() != call_.shard->index()) {
-    return Refuse(reply, std::string(kTwoSlots) +
-                             ", and lie in different storage shards: give them one hash tag, and declare one of them");
+  const ShardWork work{call_.spec,   &JudgedAs(executor.unit().may_write ? uint32_t{kFlagMayReplicate} : 0),
+                       call_.caller, {},
+                       nullptr,      storage::kNoSlot,
+                       false};
+  const bool held = host.state().holds.Holds(work);
+  const bool waits = held || executor.Lags(host) || (work.may_write() && absl::IsUnavailable(executor.MayWrite(host)));
+  // The checks of a script that starts with all shards can wait.
+  const bool restarts = waits && restartable();
+  if (restarts || held || host.loading()) {
+    locks.Unlock(host);
+    if (restarts) return Restart(ScriptRetry::kAllShards, reply);
+    return Refuse(reply, held ? "TRYAGAIN keys that the script may use are being migrated" : kLoading);
   }
-  loop_->host(call_.shard->index())->beyond_slot = true;
+  executor.Join(host);
   return true;
 }
 
-void ScriptRun::BeginAgain(uint16_t slot) {
-  again_ = slot;
-  Abort("ERR the script begins again");
+bool ScriptRun::Restart(ScriptRetry with, ReplyWriter* reply) {
+  retry_ = with;
+  Abort("ERR the script starts again");
+  return Refuse(reply, aborted());
 }
 
-bool ScriptRun::Withhold(bool sharded, std::string_view channel, std::string_view message) {
-  if (call_.shard != nullptr) return false;
-  withheld_.push_back({sharded, std::string(channel), std::string(message)});
-  withheld_bytes_ += sizeof(bus::PublishedMessage) + withheld_.back().bytes();
-  if (withheld_bytes_ > kMaxWithheldBytes) BeginAgain(0);
-  return true;
-}
-
-std::optional<uint16_t> ScriptRun::End(size_t start) {
-  if (again_.has_value()) {
-    call_.reply->buffer()->Truncate(start);
-    return again_;
-  }
-  for (const bus::PublishedMessage& m : withheld_) loop_->publisher().PublishAndForget(m.sharded, m.channel, m.message);
-  loop_->FreshenClock();
-  if (written_ && !loop_->WritableNow()) {
+ScriptRetry ScriptRun::End(size_t start) {
+  if (retry_ != ScriptRetry::kNo) return retry_;
+  env_.loop->FreshenClock();
+  if (written_ && !env_.executor->HasLease()) {
     call_.reply->buffer()->Truncate(start);
     call_.reply->Error(
         "UNBLOCKED this node has lost the right to write while the script ran: what it wrote may be lost");
   }
-  return std::nullopt;
+  return ScriptRetry::kNo;
 }
 
 RunningScript ScriptRun::Describe() const {

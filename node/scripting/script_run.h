@@ -1,14 +1,21 @@
-// One run of a script on a loop: which of its commands may run. Those that may go through the executor, inside the
-// bracket of the script's own command.
+// One run of a script on a loop: which of its commands may run, and on which storage shards. They go through the
+// executor, as part of the unit that the script's own command has begun.
+//
+// A script starts with the shard of its keys, and locks others when it reaches them. Until it has written, it starts
+// again rather than wait for a lock. Afterwards it has to wait in place, which only the holder of the cross-shard lock
+// may do. So a script that may reach other shards takes that lock before its first write.
 #ifndef SKEIN_NODE_SCRIPTING_SCRIPT_RUN_H_
 #define SKEIN_NODE_SCRIPTING_SCRIPT_RUN_H_
 
+#include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <string_view>
 #include <vector>
 
-#include "bus/published.h"
+#include "node/api/call.h"
 #include "node/scripting/long_script.h"
+#include "node/scripting/script_environment.h"
 #include "node/scripting/scripts.h"
 #include "node/scripting/vm.h"
 #include "node/stats/command_infos.h"
@@ -20,44 +27,50 @@ inline bool CallsFunction(const CommandSpec& spec) { return spec.name[0] == 'f';
 
 class ScriptRun final : public ScriptHost {
  public:
-  // `call` outlives it; without a shard, see LoopScripts::RunOrFindSlot. `flags`: ScriptFlag.
-  ScriptRun(LoopImpl* loop, const Call& call, Args keys, uint8_t flags);
-  ~ScriptRun() override;
+  // `call` outlives it. `flags`: ScriptFlag. `may_restart`: nothing else is part of the unit.
+  ScriptRun(const ScriptEnvironment* env, const Call& call, Args keys, uint8_t flags, bool may_restart);
 
   void Execute(Words command, ReplyWriter* reply) override;
   bool IsCommand(Words command) const override { return FindCommand(command) != nullptr; }
-  void OnProgress() override;
-  // Its reply has been written from `start` on. Returns the slot on whose shard it is to begin again, if it is.
-  std::optional<uint16_t> End(size_t start);
+  void OnProgress() override { long_.Look(ReadCycles()); }
 
+  // For the debugger: commands run on this copy instead of the data.
+  void set_scratch(storage::Shard* shard) { scratch_ = shard; }
+  // Its reply has been written from `start` on. Returns what it needs if it is to start again.
+  ScriptRetry End(size_t start);
   RunningScript Describe() const;
+  const char* overdue() const { return long_.overdue(); }
   uint32_t db() const { return inner_.caller.db; }
-  // Waits for other loops, and answers theirs meanwhile. False: `done` has not come true in time.
-  bool Await(const std::function<bool()>& done) { return long_.Await(done); }
-  // What it publishes while it may yet begin again is held back until it has ended. False: this is not.
-  bool Withhold(bool sharded, std::string_view channel, std::string_view message);
 
  private:
-  // These write the error if they return false.
+  // These write the error if they return false or null.
   bool MayRun(const CommandInfo& info, Words command, ReplyWriter* reply);
-  bool MayWrite(const CommandSpec& spec, ReplyWriter* reply);
+  bool MayWrite(const CommandSpec& spec, ShardHost& host, ReplyWriter* reply);
   bool MayTouchKeys(const CommandInfo& info, Words command, ReplyWriter* reply);
   bool MayTouchAll(const CommandSpec& spec, Words command, ReplyWriter* reply);
   bool MayTouch(const CommandSpec& spec, std::string_view key, uint16_t slot, ReplyWriter* reply);
-  bool HasShardOf(uint16_t slot, ReplyWriter* reply);
-  void BeginAgain(uint16_t slot);
+  // Makes the shard that of the next command, locking it if need be.
+  bool Use(const CommandSpec& spec, ShardHost& host, ReplyWriter* reply);
+  bool Join(ShardHost& host, ReplyWriter* reply);
 
-  LoopImpl* const loop_;
+  bool restartable() const { return may_restart_ && !written_ && env_.outbox->spills() == spills_; }
+  bool Restart(ScriptRetry with, ReplyWriter* reply);
+
+  const ScriptEnvironment& env_;
+  ShardSet& shards_;
   const Call& call_;
   const Args keys_;
   const uint8_t flags_;
+  const bool may_restart_;
+  const uint64_t spills_;
   Call inner_;                       // the command that it runs
   std::optional<storage::Key> key_;  // of that
-  uint16_t slot_;                    // of its keys, else of its first access
+  std::vector<uint32_t> positions_;
+  uint16_t slot_;  // of its keys, else of its first access
+  storage::Shard* scratch_ = nullptr;
   bool written_ = false;
-  std::optional<uint16_t> again_;
-  std::vector<bus::PublishedMessage> withheld_;
-  size_t withheld_bytes_ = 0;
+  absl::InlinedVector<const ShardHost*, 2> writable_;  // the shards that have admitted its writes
+  ScriptRetry retry_ = ScriptRetry::kNo;
   LongScript long_;
 };
 

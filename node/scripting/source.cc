@@ -28,7 +28,39 @@ std::optional<std::vector<std::string>> FirstLineWords(std::string_view source) 
   return std::vector<std::string>(words.begin(), words.end());
 }
 
+// Whether `rest`, which follows the name of redis.call, begins an argument list with a command name in quotes.
+bool NamesItsCommand(std::string_view rest) {
+  const auto skip = [&rest](std::string_view any_of) {
+    rest = rest.substr(std::min(rest.size(), rest.find_first_not_of(" \t\r\n")));
+    if (rest.empty() || any_of.find(rest.front()) == std::string_view::npos) return false;
+    rest.remove_prefix(1);
+    return true;
+  };
+  if (!skip("(") || !skip("'\"")) return false;
+  while (!rest.empty() && (absl::ascii_isalpha(rest.front()) || rest.front() == '_')) rest.remove_prefix(1);
+  return skip("'\"") && skip(",)");
+}
+
 }  // namespace
+
+uint8_t FindAllKeysCommand(std::string_view source) {
+  for (const std::string_view call : {".call", ".pcall"}) {
+    for (size_t at = 0; (at = source.find(call, at)) != std::string_view::npos;) {
+      at += call.size();
+      if (!NamesItsCommand(source.substr(at))) return kScriptNamesAllKeys;
+    }
+  }
+  constexpr std::string_view kNames[] = {"countkeysinslot", "dbsize", "flushall",  "flushdb",
+                                         "getkeysinslot",   "keys",   "randomkey", "scan"};
+  for (size_t quote = 0; (quote = source.find_first_of("'\"", quote)) != std::string_view::npos; ++quote) {
+    const std::string_view rest = source.substr(quote + 1);
+    for (const std::string_view name : kNames) {
+      if (rest.size() > name.size() && rest[name.size()] == source[quote] && IsWord(rest.substr(0, name.size()), name))
+        return kScriptNamesAllKeys;
+    }
+  }
+  return 0;
+}
 
 uint8_t ScriptFlagOf(std::string_view word) {
   for (const auto& [name, flag] : kScriptFlagWords) {

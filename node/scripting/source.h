@@ -18,7 +18,8 @@ enum ScriptFlag : uint8_t {
   kScriptAllowStale = 4,
   kScriptNoCluster = 8,
   kScriptCrossSlot = 16,
-  kScriptUndeclared = 32,  // it has no shebang: each of its commands is judged when it comes
+  kScriptUndeclared = 32,    // it has no shebang: each of its commands is judged when it comes
+  kScriptNamesAllKeys = 64,  // its source names a command on all keys, such as DBSIZE
 };
 inline constexpr std::pair<std::string_view, ScriptFlag> kScriptFlagWords[] = {
     {"no-writes", kScriptNoWrites},
@@ -30,6 +31,11 @@ inline constexpr uint8_t kFlagsWithoutShebang = kScriptUndeclared | kScriptCross
 
 inline constexpr char kBadName[] =
     "ERR Library names can only contain letters, numbers, or underscores(_) and must be at least one character long";
+
+// Whether a routine may use other storage shards than that of its keys.
+constexpr bool MayCrossShards(uint8_t flags) { return (flags & (kScriptCrossSlot | kScriptNamesAllKeys)) != 0; }
+// kScriptNamesAllKeys if the source has the name of such a command in quotes, or computes the name of a command.
+uint8_t FindAllKeysCommand(std::string_view source);
 
 // 0: there is no such flag.
 uint8_t ScriptFlagOf(std::string_view word);

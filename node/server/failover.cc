@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "glog/logging.h"
-#include "node/replication/replication.h"
+#include "node/replication/replica_control.h"
 #include "node/server/node_impl.h"
 
 namespace skein::node {
@@ -33,14 +33,14 @@ void NodeImpl::OnPromote(uint64_t epoch) {
                                 std::memory_order_release);
       return;
     }
-    Post(0, [this, epoch](LoopImpl&) { bus()->Promoted(epoch); });
+    OnLoop(0, [this, epoch](LoopImpl&) { bus()->Promoted(epoch); });
   });
 }
 
 void NodeImpl::OnFreeze(int64_t until_mono_ms) {
   if (until_mono_ms == 0) return replication()->Unfreeze();
   replication()->Freeze(until_mono_ms, [this](std::vector<uint64_t> positions) {
-    Post(0, [this, positions = std::move(positions)](LoopImpl&) mutable { bus()->Frozen(std::move(positions)); });
+    OnLoop(0, [this, positions = std::move(positions)](LoopImpl&) mutable { bus()->Frozen(std::move(positions)); });
   });
 }
 
@@ -62,20 +62,22 @@ void NodeImpl::TendPromotion() {
 void NodeImpl::BecomeEmptyPrimary(std::function<void(const absl::Status&)> done) {
   replication()->Promote(topology()->current_epoch, [this, done = std::move(done)](const absl::Status& status) {
     if (!status.ok()) return done(status);
-    Post(0, [this, done](LoopImpl& loop) {
-      AskShards(
-          loop, /*write=*/true,
-          [](LoopImpl&, storage::Shard& shard) {
-            shard.FlushAll(/*lazy=*/true);
-            shard.ResetLibraries({});
-            return std::string();
-          },
-          [done](LoopImpl&, const std::vector<ShardPart>& parts) {
-            for (const ShardPart& part : parts) {
-              if (!part.error.empty()) return done(absl::FailedPreconditionError(part.error));
-            }
-            done(absl::OkStatus());
-          });
+    const auto flush = [](LoopReplication& loop) {
+      for (ShardHost* host : loop.home().hosts()) {
+        storage::Shard& shard = *host->shard();
+        shard.Begin(loop.now_unix_ms());
+        shard.FlushAll(/*lazy=*/true);
+        shard.ResetLibraries({});
+        shard.End();
+        if (host->log() != nullptr) host->state().whole = host->log()->end();
+      }
+    };
+    control_->OnLoops(flush, [this, done] {
+      for (const ShardHost* host : shards().hosts()) {
+        const storage::Log* const log = host->current_log();
+        if (log != nullptr && absl::IsFailedPrecondition(log->MayWrite())) return done(log->MayWrite());
+      }
+      done(absl::OkStatus());
     });
   });
 }

@@ -37,8 +37,8 @@ bool WillFollow(const bus::Topology& cluster, uint32_t wanted) {
 absl::Status NodeImpl::Alive() const {
   const int64_t now = ReadMonoMs();
   for (const auto& loop : loops_) {
-    const int64_t still = now - loop->alive_ms();
-    if (loop->alive_ms() != 0 && still > kStoodStillMs) {
+    const int64_t still = now - loop->events().alive_ms();
+    if (loop->events().alive_ms() != 0 && still > kStoodStillMs) {
       return absl::UnavailableError(absl::StrCat("loop ", loop->index(), " has stood still for ", still / 1000, " s"));
     }
   }
@@ -75,10 +75,10 @@ absl::Status NodeImpl::Ready() const {
 }
 
 void NodeImpl::ServeOwn(int fd) {
-  LoopImpl& home = loop(0);
-  home.Expect();
-  home.mailbox().Post(
-      std::make_unique<NewClient>(fd, Admission(), "http:0", "http:0", nullptr, std::string_view(), /*own=*/true));
+  auto session = std::make_unique<ClientSession>(fd, Admission());
+  session->st.addr = session->st.laddr = "http:0";
+  shared_.placement.Count(0, 1);
+  loop(0).connections().Hand(std::move(session), /*internal=*/true);
 }
 
 absl::Status NodeImpl::StartHttp(const Config& config) {

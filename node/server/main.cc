@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "bus/tls/validity.h"
+#include "node/commands/import_command.h"
 #include "node/config/alone.h"
 #include "node/config/check.h"
 #include "node/config/command_line.h"
@@ -120,7 +121,7 @@ int Main(int argc, char** argv) {
   }
   Config config = *std::move(loaded);
   if (mode == LoadMode::kCheckConfig) {
-    if (absl::Status status = CheckAll(config); !status.ok()) return Refuse(status);
+    if (absl::Status status = CheckAll(config, RunImportedCommand); !status.ok()) return Refuse(status);
     for (const std::string& warning : warnings) std::fprintf(stderr, "skein-node: warning: %s\n", warning.c_str());
     std::puts("the configuration is valid");
     for (const std::string& warning : Warnings(config)) std::puts(warning.c_str());

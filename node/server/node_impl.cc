@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "bus/tls/validity.h"
 #include "fmt/format.h"
+#include "node/commands/import_command.h"
 #include "node/config/change.h"
 #include "node/config/check.h"
 #include "node/config/directives.h"
@@ -20,8 +21,9 @@
 #include "node/log/logging.h"
 #include "node/migration/migration_control.h"
 #include "node/replication/replica_control.h"
-#include "node/util/available_memory.h"
+#include "node/sync/sync_clients.h"
 #include "node/util/random_id.h"
+#include "node/api/refusals.h"
 
 namespace skein::node {
 namespace {
@@ -47,15 +49,9 @@ ConfigPtr WithShape(const Config& config, const storage::DataSet& data) {
 
 NodeImpl::NodeImpl(NodeOptions options)
     : options_(std::move(options)),
-      desk_(options_.config->maxclients),
-      client_memory_([] { return AvailableMemory(); },
-                     [this](const ClientMemory::Account& account) {
-                       Post(account.loop, [id = account.client](LoopImpl& loop) {
-                         if (ClientSession* const s = loop.Find(id)) loop.limits().Drop(*s, Overflow::kClientMemory);
-                       });
-                     }),
-      config_(options_.config) {
-  client_memory_.Configure(ClientMemoryLimit(*options_.config));
+      limiter_(options_.config->maxclients),
+      shared_(LoopCount(*options_.config), options_.config) {
+  shared_.client_memory.Configure(ClientMemoryLimit(*options_.config));
   shutdown_fd_ = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
   drained_fd_ = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
   start_ended_fd_ = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
@@ -66,6 +62,7 @@ NodeImpl::NodeImpl(NodeOptions options)
   }
   start_time_ms_ = ReadClockNanos(CLOCK_REALTIME) / 1'000'000;
   run_id_ = RandomId();
+  sync_clients_ = std::make_unique<SyncClients>(this);
   migrations_ = std::make_unique<MigrationControl>(this);
 }
 
@@ -73,6 +70,10 @@ NodeImpl::~NodeImpl() {
   if (!stopped_) Stop().IgnoreError();
   bus_.store(nullptr);
   owned_bus_.reset();
+  // A message that is destroyed may post another.
+  for (int pass = 0; pass < 2; ++pass) {
+    for (auto& loop : loops_) loop->events().DiscardMessages();
+  }
   loops_.clear();
   data_.reset();
   close(shutdown_fd_);
@@ -83,29 +84,34 @@ NodeImpl::~NodeImpl() {
 // ---- The data set --------------------------------------------------------------------------------------------------
 
 storage::DataSetOptions NodeImpl::DataOptions(const Config& config) {
-  storage::DataSetOptions options = DataSetOptionsOf(config);
+  storage::DataSetOptions options = DataSetOptionsOf(config, RunImportedCommand);
   // Writers run before the loops have their shards; those are there before anything is appended.
   options.on_progress = [this](uint32_t) {
     if (!has_data_.load(std::memory_order_acquire)) return;
-    for (auto& loop : loops_) loop->OnProgress();
+    loops().NotifyProgress();
   };
   options.on_durable = [this](uint32_t shard, storage::Lsn durable) {
     if (!has_data_.load(std::memory_order_acquire)) return;
-    for (auto& loop : loops_) loop->OnDurable(shard, durable);
+    for (auto& loop : loops_) {
+      if (loop->commits().waits().OnDurable(shard, durable)) loop->events().Wake();
+    }
   };
   options.on_written = [this](uint32_t shard, storage::Lsn written) {
     if (!has_data_.load(std::memory_order_acquire)) return;
-    for (auto& loop : loops_) loop->OnWritten(shard, written);
+    for (auto& loop : loops_) {
+      if (loop->commits().waits().OnWritten(shard, written)) loop->events().Wake();
+    }
   };
   return options;
 }
 
 void NodeImpl::BeginServing() {
   data_->BeginServing([this, data = data_.get()](uint32_t shard, std::function<void(storage::Shard&)> fn) {
-    Post(LoopOf(shard), [this, data, shard, fn = std::move(fn)](LoopImpl&) {
+    OnLoop(LoopOf(shard), [this, data, shard, fn = std::move(fn)](LoopImpl&) {
       if (data_.get() != data) return;  // it has ended since, and nobody waits for this
       fn(data->shard(shard));
-      NoteLog(shard);  // it may have been given another
+      // It may have been given another log, which other threads are to find before they hear of it.
+      if (shards().at(shard).Publish()) data->shard(shard).log()->Kick();
     });
   });
 }
@@ -113,10 +119,7 @@ void NodeImpl::BeginServing() {
 void NodeImpl::TakeData(std::unique_ptr<storage::DataSet>* data) {
   data_.swap(*data);
   data_->GoOnFrom(**data);
-  const uint32_t count = data_->shard_count();
-  shard_count_ = count;
-  logs_ = std::vector<std::atomic<storage::Log*>>(count);
-  for (uint32_t i = 0; i < count; ++i) NoteLog(i);
+  shards().Reset(data_.get());
   control_->OnShapeTaken();
   BeginServing();
 }
@@ -138,13 +141,15 @@ Replication* NodeImpl::replication() const { return control_.get(); }
 
 SlotMigrations* NodeImpl::migrations() const { return migrations_.get(); }
 
-FlowStatus* NodeImpl::flow_status(uint32_t shard) { return control_->flow_status(shard); }
+SyncService& NodeImpl::sync_clients() { return *sync_clients_; }
 
 void NodeImpl::OnAcks() {
-  for (auto& loop : loops_) loop->OnAcks();
+  for (auto& loop : loops_) loop->commits().NotifyAcks();
 }
 
-void NodeImpl::OnFlowChanged() { control_->OnFlowChanged(); }
+void NodeImpl::CheckAcks(std::function<void()> done) {
+  control_->OnLoops([this](LoopReplication& flows) { loop(flows.index()).waits().CheckAcks(); }, std::move(done));
+}
 
 void NodeImpl::NoteReplicaOf(std::vector<std::string> words) {
   const std::lock_guard<std::mutex> one_at_a_time(config_change_);
@@ -163,9 +168,10 @@ void NodeImpl::Publish(bus::TopologyPtr topology) {
   // The last loop to apply it says so: from then on nobody serves by an older one.
   auto left = std::make_shared<std::atomic<uint32_t>>(loop_count());
   for (uint32_t i = 0; i < loop_count(); ++i) {
-    Post(i, [this, topology, left](LoopImpl& loop) {
+    OnLoop(i, [this, topology, left](LoopImpl& loop) {
       const uint64_t version = topology->version;
-      loop.ApplyTopology(topology);
+      loop.home().ApplyTopology(topology);
+      if (loop.index() == 0 && !loop.home().gate().starting) control_->OnTopology(topology);
       if (left->fetch_sub(1, std::memory_order_acq_rel) == 1) bus()->Fenced(version);
     });
   }
@@ -174,8 +180,8 @@ void NodeImpl::Publish(bus::TopologyPtr topology) {
 
 void NodeImpl::DataPlane(bus::DataPlane* data_plane) {
   const std::lock_guard lock(swap_mutex_);
-  data_plane->positions.resize(shard_count_);
-  for (uint32_t i = 0; i < shard_count_; ++i) data_plane->positions[i] = loops_[LoopOf(i)]->ShardEnd(i);
+  data_plane->positions.resize(shard_count());
+  for (uint32_t i = 0; i < shard_count(); ++i) data_plane->positions[i] = ShardEnd(i);
   data_plane->data_age_ms = control_->catching_up() ? 0 : control_->data_age_ms();
   data_plane->loading = control_->loading();
   if (control_->fetching()) data_plane->healthy = false;
@@ -185,20 +191,16 @@ void NodeImpl::DataPlane(bus::DataPlane* data_plane) {
   // What is longer than usual work; the bus counts for how long it lasts, and others judge by that.
   const int64_t limit = std::max<int64_t>(100, config()->cluster_node_timeout / 4);
   for (auto& loop : loops_) {
-    const int64_t alive = loop->alive_ms();
+    const int64_t alive = loop->events().alive_ms();
     if (alive != 0 && now - alive > limit) data_plane->healthy = false;
   }
-  for (const storage::Log* log : logs_) {
+  for (const ShardHost* host : shards().hosts()) {
+    const storage::Log* const log = host->last_log();
     if (log != nullptr && log->DiskBusyMs() > limit) data_plane->healthy = false;
   }
 }
 
 // ---- Configuration -------------------------------------------------------------------------------------------------
-
-ConfigPtr NodeImpl::config() const {
-  std::lock_guard<std::mutex> lock(mutex_);
-  return config_;
-}
 
 bus::TlsContextPtr NodeImpl::tls_context() const {
   std::lock_guard<std::mutex> lock(mutex_);
@@ -272,12 +274,9 @@ absl::Status NodeImpl::ChangeConfig(const std::vector<std::pair<std::string, std
 
 void NodeImpl::Spread(ConfigPtr next) {
   const ConfigPtr before = config();
-  {
-    std::lock_guard<std::mutex> lock(mutex_);
-    config_ = next;
-  }
-  desk_.set_limit(next->maxclients);
-  client_memory_.Configure(ClientMemoryLimit(*next));
+  loops().SetConfig(next);
+  limiter_.set_limit(next->maxclients);
+  shared_.client_memory.Configure(ClientMemoryLimit(*next));
   if (storage::Saver* const saver = data_->saver(); saver != nullptr) saver->SetOptions(SaveOptionsOf(*next));
   if (next->loglevel != before->loglevel) SetLogLevel(next->loglevel);
   if (bus::Bus* b = bus()) {
@@ -303,23 +302,12 @@ void NodeImpl::Spread(ConfigPtr next) {
     }
     if (o.seeds != was.seeds) b->Submit(bus::SeedsCommand{o.seeds}, [](bus::OperatorReply) {});
   }
-  LoopImpl* here = LoopImpl::Current();
-  for (uint32_t i = 0; i < loop_count(); ++i) {
-    if (here != nullptr && here->index() == i && &loop(i) == here) {
-      here->ApplyConfig(next);  // what this client asks next sees it
-    } else {
-      Post(i, [next](LoopImpl& l) { l.ApplyConfig(next); });
-    }
-  }
+  // What this client asks next sees it.
+  if (EventLoop* const here = EventLoop::Current()) here->RefreshConfig();
   control().OnConfigChanged();
 }
 
 // ---- The log, switched on and off ----------------------------------------------------------------------------------
-
-void NodeImpl::NoteLog(uint32_t shard) {
-  storage::Log* const log = data_->shard(shard).log();
-  if (log != nullptr) logs_[shard].store(log, std::memory_order_release);
-}
 
 void NodeImpl::SwitchLog(const std::vector<std::pair<std::string, std::string>>& pairs,
                          std::function<void(const absl::Status&)> done) {
@@ -348,15 +336,15 @@ void NodeImpl::SwitchLog(const std::vector<std::pair<std::string, std::string>>&
            [this](const absl::Status& status) {
              if (!status.ok()) return LogIsOff(status);
              LOG(INFO) << "appendonly is yes: the log is the data from now on";
-             GateAnew();
+             ReviewCommitPoint();
              LOG(WARNING) << "the configuration file does not know that yet: CONFIG REWRITE tells it. A start "
                              "with appendonly no would switch the log off again";
            }});
 }
 
-void NodeImpl::GateAnew() {
+void NodeImpl::ReviewCommitPoint() {
   for (uint32_t i = 0; i < loop_count(); ++i) {
-    Post(i, [](LoopImpl& l) { l.ApplyGating(); });
+    OnLoop(i, [](LoopImpl& l) { l.OnConfig(); });
   }
 }
 
@@ -373,14 +361,26 @@ void NodeImpl::LogIsOff(const absl::Status& why) {
 
 void NodeImpl::ResetStats() {
   data_->ResetStats();
-  LoopImpl* here = LoopImpl::Current();
+  const EventLoop* const here = EventLoop::Current();
   for (uint32_t i = 0; i < loop_count(); ++i) {
-    if (&loop(i) == here) {
-      here->ResetStats();
-    } else {
-      Post(i, [](LoopImpl& l) { l.ResetStats(); });
-    }
+    // Of the same kind as the questions of INFO, so that they cannot overtake it.
+    const auto reset = [this, i] {
+      loop(i).ResetStats();
+      loop(i).home().ResetStats();
+    };
+    here == &loops().at(i) ? reset() : loops().Post(i, reset, MessageKind::kImmediate);
   }
+}
+
+// ---- Replies that come later
+
+DeferredReply NodeImpl::Defer(Call& call) {
+  return loop(call.loop->index()).deferred().DeferAnywhere(static_cast<ClientSession&>(*call.session));
+}
+
+void NodeImpl::GatherLoops(Call& call, std::function<std::string(Loop&)> part,
+                           std::function<void(ReplyWriter&, const std::vector<std::string>&)> whole) {
+  loop(call.loop->index()).survey().Ask(call, part, std::move(whole));
 }
 
 }  // namespace skein::node

@@ -40,12 +40,12 @@ struct Part {
 Part PartOf(Loop& loop, size_t entries) {
   Part part;
   part.stats = loop.stats();
-  loop.ForEachShard([&part](storage::Shard& shard) {
-    part.data += shard.used_bytes();
-    part.expired += shard.expired_keys();
-    part.evicted += shard.evicted_keys();
-    for (uint32_t db = 0; db < shard.databases(); ++db) part.keys += shard.KeyCount(db);
-  });
+  for (const ShardFigures& shard : loop.shard_figures()) {
+    part.data += shard.used_bytes;
+    part.expired += shard.expired_keys;
+    part.evicted += shard.evicted_keys;
+    part.keys += shard.keys;
+  }
   const auto& slow = loop.slowlog().entries();
   part.slow.assign(slow.begin(), slow.begin() + std::min<ptrdiff_t>(std::ssize(slow), static_cast<ptrdiff_t>(entries)));
   return part;
@@ -108,8 +108,9 @@ uint64_t Millis(const timeval& t) {
 
 void NodeImpl::Describe(bool details, std::function<void(std::string)> done) {
   struct Gather {
-    explicit Gather(NodeImpl* node) : counted(node), parts(node->loop_count()), left(node->loop_count()) {}
-    Gathering counted;
+    explicit Gather(NodeImpl* node)
+        : survey(node->shared_.placement.BeginSurvey()), parts(node->loop_count()), left(node->loop_count()) {}
+    std::shared_ptr<void> survey;
     std::vector<Part> parts;
     std::atomic<uint32_t> left;
     std::function<void(std::string)> done;
@@ -118,19 +119,22 @@ void NodeImpl::Describe(bool details, std::function<void(std::string)> done) {
   auto gather = std::make_shared<Gather>(this);
   gather->done = std::move(done);
   for (uint32_t i = 0; i < loop_count(); ++i) {
-    Post(i, [this, gather, limits](LoopImpl& loop) {
-      gather->parts[loop.index()] = PartOf(loop, limits.entries);
-      // The last one has seen what all have written.
-      if (gather->left.fetch_sub(1, std::memory_order_acq_rel) != 1) return;
-      proto::Account account = OwnAccount();
-      std::vector<SlowLogEntry> slow;
-      for (Part& part : gather->parts) {
-        Add(part, &account);
-        std::move(part.slow.begin(), part.slow.end(), std::back_inserter(slow));
-      }
-      AddSlow(std::move(slow), limits, &account);
-      gather->done(account.SerializeAsString());
-    });
+    loops().Post(
+        i,
+        [this, gather, limits, i] {
+          gather->parts[i] = PartOf(loop(i), limits.entries);
+          // The last one has seen what all have written.
+          if (gather->left.fetch_sub(1, std::memory_order_acq_rel) != 1) return;
+          proto::Account account = OwnAccount();
+          std::vector<SlowLogEntry> slow;
+          for (Part& part : gather->parts) {
+            Add(part, &account);
+            std::move(part.slow.begin(), part.slow.end(), std::back_inserter(slow));
+          }
+          AddSlow(std::move(slow), limits, &account);
+          gather->done(account.SerializeAsString());
+        },
+        MessageKind::kImmediate);
   }
 }
 

@@ -10,56 +10,31 @@
 #include "glog/logging.h"
 #include "node/server/loop_impl.h"
 #include "node/server/node_impl.h"
+#include "node/api/refusals.h"
 
 namespace skein::node {
 
 bool LoopImpl::LeaveShards() {
-  KickLogs();
-  ReleaseHeld();
-  ReleaseDurable();
+  commits_.ReleaseHeld();
+  commits_.ReleaseDurable();
   // The log has been closed: what is not durable now will not be.
-  if (!waits_.empty()) {
-    for (uint32_t shard = 0; shard < failures_.size(); ++shard) FailShard(shard, kReshaping);
-  }
-  for (ClientSession* s : std::vector<ClientSession*>(sessions_)) {
-    if (s->wait != nullptr) FinishWait(*s, {});
-  }
+  commits_.FailAllShards(kReshaping);
+  waits_.FinishAll();
   blocking_.GiveUpAll();
-  if (!stalled_.empty()) RunStalled();
-  return stalled_.empty() && touched_.empty() &&
-         std::all_of(outboxes_.begin(), outboxes_.end(), [](const Outbox& box) { return box.outstanding == 0; });
+  return !connections_.io().has_touched();
 }
 
 void LoopImpl::TakeShards() {
-  const uint32_t count = node_->shard_count();
-  own_hosts_.clear();
-  hosts_.clear();
-  watched_ = WatchedKeys();  // whoever watched a key finds that it has changed
-  sweeper_.Reset();
-  hosts_.resize(count);
-  waits_.Reset(count);
-  failures_.assign(count, std::string());
-  replica_commit_.Reset(count);
-  log_waiters_.clear();
-  ack_waiters_.clear();
-  for (ClientSession* s : sessions_) {
-    CHECK(s->barriers.empty());
-    s->wrote.clear();
-    s->gate = Gate::kNone;
-    s->wait_registered = false;
-  }
-  for (uint32_t shard = 0; shard < count; ++shard) {
-    if (node_->LoopOf(shard) == index_) Host(&node_->data().shard(shard));
-  }
-  saver_ = node_->data().saver();
-  ApplyRole();
-  ApplyGating();
-  memory_.Publish();
-}
-
-void LoopImpl::Serve() {
-  starting_ = false;
-  ApplyGuard(guard_);
+  locks_.Reset();
+  home_.Reset();
+  executor_.Reset();
+  commits_.Reset();
+  migration_.Reset();
+  OnConfig();
+  home_.WithLocks([this] {
+    for (ShardHost* host : home_.hosts()) MemoryLimit::Publish(*host);
+  });
+  loop_.NotifyProgress();
 }
 
 bool NodeImpl::Together(std::function<bool(LoopImpl&)> ready, const std::function<bool()>& change,
@@ -76,8 +51,9 @@ bool NodeImpl::Together(std::function<bool(LoopImpl&)> ready, const std::functio
   const auto meeting = std::make_shared<Meeting>();
   const uint32_t loops = loop_count();
   for (uint32_t i = 0; i < loops; ++i) {
-    Post(i, [meeting, loops, ready, go_on](LoopImpl& loop) {
+    OnLoop(i, [meeting, loops, ready, go_on](LoopImpl& loop) {
       const bool mine = ready(loop);
+      loop.ReleaseLocks();  // a script on another loop may be waiting for one
       std::unique_lock lock(meeting->mutex);
       meeting->ready = meeting->ready && mine;
       ++meeting->here;
@@ -105,11 +81,11 @@ bool NodeImpl::Together(std::function<bool(LoopImpl&)> ready, const std::functio
 }
 
 bool NodeImpl::ExchangeData(std::unique_ptr<storage::DataSet>* data) {
-  // Held until every loop has its new shards, because the bus thread reads their positions from the loops.
+  // Held until every loop has its new shards, because the bus thread reads their positions.
   std::unique_lock swapping(swap_mutex_, std::defer_lock);
   return Together([](LoopImpl& loop) { return loop.LeaveShards(); },
                   [&] {
-                    if (gathers()) return false;
+                    if (!shared_.placement.idle()) return false;
                     swapping.lock();
                     TakeData(data);
                     return true;

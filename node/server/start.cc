@@ -75,7 +75,7 @@ absl::Status NodeImpl::Bind(const Config& config, std::vector<ListenSocket>* soc
 }
 
 absl::Status NodeImpl::Open() {
-  const ConfigPtr configured = config_;
+  const ConfigPtr configured = this->config();
   const Config& config = *configured;
   if (absl::Status status = CheckCombinations(config); !status.ok()) return status;
   absl::StatusOr<bus::TlsContextPtr> tls = TlsContextOf(config);
@@ -103,25 +103,26 @@ absl::Status NodeImpl::Open() {
   absl::StatusOr<std::unique_ptr<storage::DataSet>> empty = storage::DataSet::OpenInherited(nothing, nullptr);
   if (!empty.ok()) return empty.status();
   data_ = *std::move(empty);
-  shard_count_ = data_->shard_count();
-  logs_ = std::vector<std::atomic<storage::Log*>>(shard_count_);
+  shards().Reset(data_.get());
 
   control_ = std::make_unique<ReplicaControl>(this, data_options.follow, begins == Begins::kPrimaryWithReplicas);
-  const uint32_t loops = LoopCount(config);
-  loops_.resize(loops);  // the number is known to each
-  for (uint32_t i = 0; i < loops; ++i) loops_[i] = std::make_unique<LoopImpl>(this, i);
-  for (uint32_t i = 0; i < shard_count_; ++i) loops_[LoopOf(i)]->Host(&data_->shard(i));
-  if (!sockets.empty()) loops_[0]->Listen(std::make_unique<Listener>(this, std::move(sockets)));
+  for (uint32_t i = 0; i < loop_count(); ++i) loops_.push_back(std::make_unique<LoopImpl>(this, &shared_, i));
+  if (!sockets.empty()) loops_[0]->Listen(std::move(sockets), &limiter_);
   if (const bus::TopologyPtr known = config.cluster_enabled ? bus::Bus::LastKnown(bus_options) : nullptr) {
     bus::Topology shown = *known;
     shown.nodes[0].loading = true;
     const auto topology = std::make_shared<const bus::Topology>(std::move(shown));
-    for (auto& loop : loops_) loop->ApplyTopology(topology);
+    for (auto& loop : loops_) loop->home().WithLocks([&] { loop->home().ApplyTopology(topology); });
   }
   running_.store(true, std::memory_order_release);
-  for (auto& loop : loops_) loop->Start();
-  relief_ = std::make_unique<Relief>([this] {
-    for (auto& loop : loops_) loop->Relieve();
+  for (auto& loop : loops_) loop->events().Start();
+  watchdog_ = std::make_unique<StallWatchdog>([this] {
+    for (auto& loop : loops_) {
+      if (!loop->events().threads().Relieve()) continue;
+      LOG(WARNING) << "loop " << loop->index()
+                   << ": the disk does not let go of a write to the log; another thread serves the "
+                   << "clients meanwhile. Is the disk busy?";
+    }
   });
 
   if (absl::Status status = StartHttp(config); !status.ok()) return status;
@@ -154,7 +155,7 @@ absl::Status NodeImpl::Load(const storage::DataSetOptions& options) {
     const std::lock_guard<std::mutex> one_at_a_time(config_change_);
     // What clients have changed meanwhile counts for the data set as well.
     const ConfigPtr now = config();
-    const bool differs = shard_count_ != ShardCount(*now) || data_->databases() != now->databases;
+    const bool differs = shard_count() != ShardCount(*now) || data_->databases() != now->databases;
     Spread(differs ? WithShape(*now, *data_) : now);
   }
   if (config()->cluster_enabled) {
@@ -167,10 +168,10 @@ absl::Status NodeImpl::Load(const storage::DataSetOptions& options) {
                                  if (!abandoned_) starting_.store(false, std::memory_order_release);
                                  return !abandoned_;
                                },
-                               [](LoopImpl& loop) { loop.Serve(); });
+                               [](LoopImpl& loop) { loop.home().WithLocks([&] { loop.home().BeginServing(); }); });
   if (!serves) return absl::CancelledError("stopped while the data set was being loaded");
-  Post(0, [this](LoopImpl& loop) {
-    if (loop.topology() != nullptr) control_->OnTopology(loop.topology_ptr());
+  OnLoop(0, [this](LoopImpl& loop) {
+    if (loop.topology() != nullptr) control_->OnTopology(loop.home().routing().topology_ptr());
   });
   const ConfigPtr now = config();
   if (!now->replicaof.empty()) {
@@ -183,7 +184,7 @@ absl::Status NodeImpl::Load(const storage::DataSetOptions& options) {
 absl::Status NodeImpl::JoinCluster() {
   bus::BusCallbacks callbacks;
   callbacks.publish = [this](bus::TopologyPtr t) { FromBus([this, t = std::move(t)] { Publish(t); }); };
-  callbacks.deliver = [this](std::vector<bus::PublishedMessage> m) { Deliver(std::move(m)); };
+  callbacks.deliver = [this](const std::vector<bus::PublishedMessage>& m) { loops().Wake(shared_.broker.Receive(m)); };
   callbacks.promote = [this](uint64_t epoch) { FromBus([this, epoch] { OnPromote(epoch); }); };
   callbacks.freeze = [this](int64_t until_mono_ms) { FromBus([this, until_mono_ms] { OnFreeze(until_mono_ms); }); };
   callbacks.describe = [this](bool details, std::function<void(std::string)> done) {

@@ -50,25 +50,6 @@ absl::Status NodeImpl::RequestShutdown(ShutdownRequest request) {
   return absl::OkStatus();
 }
 
-void NodeImpl::OnAllLoops(std::function<void(LoopImpl&)> fn) {
-  struct Round {
-    std::mutex mutex;
-    std::condition_variable done;
-    uint32_t left;
-  };
-  auto round = std::make_shared<Round>();
-  round->left = loop_count();
-  for (uint32_t i = 0; i < loop_count(); ++i) {
-    Post(i, [fn, round](LoopImpl& loop) {
-      fn(loop);
-      std::lock_guard<std::mutex> lock(round->mutex);
-      if (--round->left == 0) round->done.notify_all();
-    });
-  }
-  std::unique_lock<std::mutex> lock(round->mutex);
-  round->done.wait(lock, [&] { return round->left == 0; });
-}
-
 absl::Status NodeImpl::SaveAndWait() {
   storage::Saver* const saver = data_->saver();
   if (saver == nullptr) return data_->SaveNow();
@@ -106,16 +87,13 @@ absl::Status NodeImpl::PrepareStop() {
     const std::lock_guard same_data(layout_mutex_);
     LOG(INFO) << "saving the data before stopping; writes wait";
     std::vector<PauseState> before(loop_count());
-    OnAllLoops([&before](LoopImpl& loop) {
-      before[loop.index()] = loop.pause();
-      loop.pause() = PauseState{std::numeric_limits<int64_t>::max() / 2, true};
+    loops().RunOnAll([&](uint32_t i) {
+      before[i] = std::exchange(loop(i).pause(), PauseState{std::numeric_limits<int64_t>::max() / 2, true});
     });
-    // Once more round: what a loop had handed to another before it stopped has been executed.
-    OnAllLoops([](LoopImpl&) {});
     status = SaveAndWait();
     if (!status.ok()) {
       LOG(ERROR) << "the data could not be saved: " << status.message();
-      if (!request.force) OnAllLoops([&before](LoopImpl& loop) { loop.pause() = before[loop.index()]; });
+      if (!request.force) loops().RunOnAll([&](uint32_t i) { loop(i).pause() = before[i]; });
     }
     save_on_stop_ = status.ok();
     if (has_part()) status = absl::OkStatus();  // a synchronization has begun meanwhile
@@ -138,7 +116,7 @@ void NodeImpl::OnDrained() { Signal(drained_fd_); }
 
 bool NodeImpl::ChangedSinceSave() const {
   uint64_t changes = 0;
-  for (uint32_t i = 0; i < shard_count_; ++i) changes += data_->shard(i).changes();
+  for (uint32_t i = 0; i < shard_count(); ++i) changes += data_->shard(i).changes();
   return data_->saver() == nullptr || data_->saver()->status().changes_at_save != changes;
 }
 
@@ -152,13 +130,13 @@ absl::Status NodeImpl::Stop() {
   migrations_->Stop();
   if (control_ != nullptr) control_->BeginStop();  // waits for an exchange of the data set
   // What replication has open in the data set ends before it does.
-  if (ran) OnAllLoops([](LoopImpl& l) { l.replication().StopFeeds(); });
-  if (ran) control_->sync_clients().EndAll("this node stops");
+  if (ran) OnAllLoops([](LoopReplication& flows) { flows.StopFeeds(); });
+  if (ran) sync_clients().EndAll("this node stops");
   if (data_ != nullptr) data_->EndServing();
   if (ran) {
     // Sessions stop: no further command starts, what was answered goes out.
     for (uint32_t i = 0; i < loop_count(); ++i) {
-      Post(i, [](LoopImpl& l) { l.BeginDrain(); });
+      OnLoop(i, [](LoopImpl& l) { l.BeginDrain(); });
     }
     const int64_t deadline =
         ReadClockNanos(CLOCK_MONOTONIC) / 1'000'000 + std::max<int64_t>(1, config()->shutdown_timeout) * 1000;
@@ -179,10 +157,14 @@ absl::Status NodeImpl::Stop() {
     http_.reset();
     // Shards finish: their threads end.
     for (uint32_t i = 0; i < loop_count(); ++i) {
-      Post(i, [](LoopImpl& l) { l.Stop(); });
+      OnLoop(i, [](LoopImpl& l) { l.Stop(); });
     }
-    for (auto& loop : loops_) loop->Join();
-    relief_.reset();
+    for (auto& loop : loops_) loop->events().threads().Join();
+    watchdog_.reset();
+    // A loop's last turn writes nothing.
+    for (const ShardHost* host : shards().hosts()) {
+      if (host->log() != nullptr) host->log()->Kick();
+    }
   }
   if (save_on_stop_ && ChangedSinceSave()) {
     status = data_->SaveNow();

@@ -1,8 +1,16 @@
 #include "node/shards/blocked_clients.h"
 
+#include <poll.h>
+
 #include <cstring>
 
 namespace skein::node {
+
+bool ConnectionProbe::Connected() const {
+  pollfd watched{fd_, POLLRDHUP, 0};
+  // In this order: once it is closed, the number may be another connection's.
+  return poll(&watched, 1, 0) <= 0 && !closed_.load();
+}
 
 void BlockedClients::Filter::Count(std::string_view key, int change) {
   uint8_t& count = counts_[PlaceOf(storage::KeySlot(key), key)];
@@ -13,7 +21,7 @@ const std::string& BlockedClients::NameOf(uint32_t db, std::string_view key) con
   return name_.assign(reinterpret_cast<const char*>(&db), sizeof(db)).append(key);
 }
 
-void BlockedClients::Add(std::unique_ptr<BlockedClient> client, const Awaited& awaited, int64_t now_ms) {
+void BlockedClients::Add(std::unique_ptr<BlockedClient> client, const Awaited& awaited) {
   BlockedClient& c = *client;
   c.awaited = awaited;
   c.arrival = ++arrivals_;
@@ -22,9 +30,6 @@ void BlockedClients::Add(std::unique_ptr<BlockedClient> client, const Awaited& a
     if (queue.clients.empty()) awaited_.Count(key, 1);
     queue.clients.emplace(std::pair(awaited.type, c.arrival), &c);
   }
-  // The millisecond that has begun is not counted: it waits as long as it says, or longer.
-  c.deadline_ms = awaited.timeout_ms == 0 ? 0 : now_ms + 1 + awaited.timeout_ms;
-  if (c.deadline_ms != 0) deadlines_.emplace(c.deadline_ms, c.client());
   clients_[c.client()] = std::move(client);
 }
 
@@ -33,7 +38,6 @@ std::unique_ptr<BlockedClient> BlockedClients::Take(uint64_t client) {
   if (at == clients_.end()) return nullptr;
   std::unique_ptr<BlockedClient> taken = std::move(at->second);
   clients_.erase(at);
-  if (taken->deadline_ms != 0) deadlines_.erase({taken->deadline_ms, client});
   for (const std::string_view key : taken->keys()) {
     const auto queue = queues_.find(NameOf(taken->work().caller.db, key));
     if (queue == queues_.end()) continue;  // the key was named twice
@@ -91,11 +95,6 @@ std::optional<BlockedClients::Key> BlockedClients::TakeReady() {
     return key;
   }
   return std::nullopt;
-}
-
-std::unique_ptr<BlockedClient> BlockedClients::TakeDue(int64_t now_ms) {
-  if (deadlines_.empty() || deadlines_.begin()->first > now_ms) return nullptr;
-  return Take(deadlines_.begin()->second);
 }
 
 }  // namespace skein::node

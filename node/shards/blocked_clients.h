@@ -1,16 +1,15 @@
-// Clients that wait until a key of one of the loop's shards holds a value, in the order in which they came.
-//
-// The clients may live on other loops: they are known by their ids. The shards' loop alone.
+// Clients that wait until a key of one storage shard holds a value, in the order in which they came. Guarded by the
+// shard's lock.
 #ifndef SKEIN_NODE_SHARDS_BLOCKED_CLIENTS_H_
 #define SKEIN_NODE_SHARDS_BLOCKED_CLIENTS_H_
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
 #include <map>
 #include <memory>
 #include <optional>
-#include <set>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -22,9 +21,24 @@
 
 namespace skein::node {
 
+// Lets any thread find out whether a blocked client is still connected.
+class ConnectionProbe {
+ public:
+  explicit ConnectionProbe(int fd) : fd_(fd) {}
+  // Before the descriptor is closed.
+  void OnClose() { closed_.store(true); }
+  // Asks the kernel, because the client's loop may not have noticed yet.
+  bool Connected() const;
+
+ private:
+  const int fd_;
+  std::atomic<bool> closed_{false};
+};
+
 // A client's command that will be run again, and whom its reply is owed to.
 struct BlockedClient {
-  BlockedClient(const ShardWork& from, uint32_t home, uint64_t ticket) : kept(from), home(home), ticket(ticket) {}
+  BlockedClient(const ShardWork& from, uint32_t home, uint64_t ticket, std::shared_ptr<const ConnectionProbe> probe)
+      : kept(from), home(home), ticket(ticket), probe(std::move(probe)) {}
 
   const ShardWork& work() const { return kept.work; }
   uint64_t client() const { return work().caller.client_id; }
@@ -34,10 +48,10 @@ struct BlockedClient {
   const uint32_t home;    // the loop of its session
   const uint64_t ticket;  // of the reply there
 
+  const std::shared_ptr<const ConnectionProbe> probe;
   // BlockedClients' own.
   Awaited awaited{};
   uint64_t arrival = 0;
-  int64_t deadline_ms = 0;
 };
 
 class BlockedClients {
@@ -51,20 +65,20 @@ class BlockedClients {
   bool empty() const { return clients_.empty(); }
   size_t size() const { return clients_.size(); }
   size_t keys() const { return queues_.size(); }
-  size_t timeouts() const { return deadlines_.size(); }
 
-  // It waits from `now_ms` on.
-  void Add(std::unique_ptr<BlockedClient> client, const Awaited& awaited, int64_t now_ms);
+  void Add(std::unique_ptr<BlockedClient> client, const Awaited& awaited);
   // It waits no more. Null: it did not.
   std::unique_ptr<BlockedClient> Take(uint64_t client);
   // The one that has waited longest for a value of this type in this key, of those whose arrival is later than
   // `after`; null: nobody does.
   BlockedClient* First(const Key& key, storage::ValueType type, uint64_t after) const;
-  // One that waits.
-  const BlockedClient* Get(uint64_t client) const { return clients_.at(client).get(); }
+  // Null: it does not wait.
+  const BlockedClient* Get(uint64_t client) const {
+    const auto found = clients_.find(client);
+    return found == clients_.end() ? nullptr : found->second.get();
+  }
   std::vector<uint64_t> All() const;
 
-  // Of one of the loop's shards.
   void OnChange(const storage::Change& change);
   bool any_ready() const { return !ready_.empty(); }
   size_t ready_count() const { return ready_.size(); }
@@ -72,11 +86,6 @@ class BlockedClients {
   std::optional<Key> TakeReady();
   // It is to be looked at again.
   void PutBack(const Key& key) { MarkReady(NameOf(key.db, key.name)); }
-
-  // When the next one has waited long enough (CLOCK_MONOTONIC); 0: none ever will.
-  int64_t next_deadline_ms() const { return deadlines_.empty() ? 0 : deadlines_.begin()->first; }
-  // One whose time has come by now; null: there is none.
-  std::unique_ptr<BlockedClient> TakeDue(int64_t now_ms);
 
  private:
   struct Queue {
@@ -104,7 +113,6 @@ class BlockedClients {
   std::unordered_map<std::string, Queue> queues_;  // by database and name
   Filter awaited_;                                 // the keys of those
   std::deque<std::string> ready_;
-  std::set<std::pair<int64_t, uint64_t>> deadlines_;  // with the client's id
   uint64_t arrivals_ = 0;
   mutable std::string name_;
 };

@@ -1,46 +1,15 @@
-// The one way to run a command on a shard's data: what is checked, in which order, and what is owed afterwards.
-//
-// Sessions come here with what is on their own loop, batches with what other loops have handed over, and transactions
-// with all that they hold at once. What a transaction or a script is made of runs inside of its bracket.
+#include "node/shards/executor.h"
+
 #include <algorithm>
 #include <array>
+#include <iterator>
 #include <string_view>
-#include <utility>
-#include <vector>
 
-#include "node/commands/confine.h"
-#include "node/dispatch/transaction.h"
-#include "node/dispatch/transaction_unit.h"
-#include "node/scripting/loop_scripts.h"
-#include "node/server/loop_impl.h"
-#include "node/server/node_impl.h"
+#include "node/api/confine.h"
+#include "node/api/refusals.h"
+#include "storage/save/saver.h"
 
 namespace skein::node {
-namespace {
-
-void KeysOf(const ShardWork& work, std::vector<std::string_view>* keys) {
-  const auto add = [keys](const CommandSpec& spec, Args argv) {
-    std::vector<uint32_t> positions;
-    FindKeys(spec, argv, &positions);
-    for (const uint32_t i : positions) keys->push_back(argv[i]);
-  };
-  if (!work.is_transaction()) return add(*work.spec, work.argv);
-  TransactionUnit(work.argv).ForEach([&](const TransactionUnit::Command& c) { add(*c.spec, c.argv); });
-}
-
-// A node-wide command to which no other shard has anything to add.
-void RunOnOnlyShard(Call& call) {
-  Buffer partial;
-  ReplyWriter writer = call.reply->Nested(&partial, call.caller.resp);
-  Call part = call;
-  part.reply = &writer;
-  call.spec->run(part);
-  if (writer.overflowed()) return;
-  const std::string_view partials[] = {partial.view()};
-  call.spec->merge(call, {partials, 1});
-}
-
-}  // namespace
 
 const CommandSpec& JudgedAs(uint32_t flags) {
   static constexpr uint32_t kJudged[] = {kFlagWrite, kFlagDenyOom, kFlagMayReplicate, kFlagStale};
@@ -57,177 +26,269 @@ const CommandSpec& JudgedAs(uint32_t flags) {
   return kRows[i];
 }
 
-Call LoopImpl::CallOf(const CommandSpec& spec, Args argv, ReplyWriter* reply, const Caller& caller) {
-  return {.spec = &spec,
-          .argv = argv,
-          .reply = reply,
-          .caller = caller,
-          .loop = this,
-          .node = node_,
-          .config = config_.get()};
+Executor::Executor(EventLoop* loop, Loop* api, Node* node, ShardLocks* locks, HomeShards* home, MemoryLimit* memory,
+                   CommandMeter* meter)
+    : loop_(loop),
+      api_(api),
+      node_(node),
+      locks_(locks),
+      home_(home),
+      memory_(memory),
+      meter_(meter),
+      cluster_(loop->config().cluster_enabled) {}
+
+// ---- Admission
+
+bool Executor::HasLease() {
+  const int64_t now = loop_->now_mono_ms();
+  if (!cluster_ || lease_checked_ms_ == now) return true;
+  if (node_->bus()->writable_until_ms() <= now) return false;
+  lease_checked_ms_ = now;
+  return true;
 }
 
-ShardDone LoopImpl::Refused(const ShardWork& work, ShardHost& host, ReplyWriter* reply, size_t start) {
-  if (work.is_transaction()) {
-    SayDiscarded(reply->buffer(), start);
-    // A transaction that does not run has been all that its client watched for.
-    if (!watched_.empty()) watched_.Forget(work.caller.client_id);
-  }
-  // ASK waits until the key's deletion is committed, or a crash could bring it back over the client's next write.
-  const bool asks = gating_ && reply->buffer()->view().substr(start).starts_with("-ASK ");
-  return {ShardDone::How::kRefused, asks ? Requirement(host, work.slot, 0) : 0};
+absl::Status Executor::MayWrite(ShardHost& host) const {
+  const ShardHost::State& state = host.state();
+  // Nothing waits for room that will not come: the guard refuses it.
+  if (state.gate.guard.reshaping) [[unlikely]]
+    return absl::OkStatus();
+  if (state.frozen) [[unlikely]]
+    return absl::UnavailableError("frozen");
+  if (saver_ != nullptr && saver_->refuses_writes()) [[unlikely]]
+    return absl::FailedPreconditionError(saver_->refusal());
+  return host.shard()->MayWrite();
 }
 
-ShardDone LoopImpl::Run(const ShardWork& work, ShardHost& host, ReplyWriter* reply, Waiting* waiting) {
-  const size_t start = reply->buffer()->size();
-  if (busy_ != nullptr) [[unlikely]] {
-    reply->Error(busy_);
-    return Refused(work, host, reply, start);
+Routing::Presence Executor::FindKeysOf(const ShardWork& work, ShardHost& host) {
+  std::vector<std::string_view> keys;
+  const auto add = [&keys](const QueuedCall& call) {
+    std::vector<uint32_t> positions;
+    if (call.spec->scope != Scope::kSession || (call.spec->acl & kAclTransaction) != 0) {
+      FindKeys(*call.spec, call.argv, &positions);
+    }
+    for (const uint32_t i : positions) keys.push_back(call.argv[i]);
+  };
+  add({work.spec, work.argv});
+  std::ranges::for_each(work.queued, add);
+  Routing::Presence found{.one_key = true};
+  storage::Shard& shard = *host.shard();
+  shard.Begin(loop_->now_unix_ms(), /*admitted=*/false);
+  for (const std::string_view key : keys) {
+    const bool here = shard.Find(work.caller.db, storage::Key(key, work.slot), storage::Shard::Touch::kNo) != nullptr;
+    ++(here ? found.existing : found.missing);
+    found.one_key = found.one_key && key == keys.front();
   }
-  if (holds_.Holds(work, host.index)) [[unlikely]]
-    return {ShardDone::How::kNoRoom};
-  const uint32_t flags = work.judged_as->flags;
-  const bool may_write = (flags & (kFlagWrite | kFlagMayReplicate)) != 0;
-  absl::Status room;
-  if (may_write) {
-    room = MayWrite(host);
-    if (room.code() == absl::StatusCode::kUnavailable) return {ShardDone::How::kNoRoom};
-  }
-  if ((flags & kFlagMayReplicate) != 0) [[unlikely]] {
-    // It is refused when it turns out to write.
-    if ((flags & kFlagWrite) == 0) room = absl::OkStatus();
-    scripts_->set_over_memory(OverMemory(JudgedAs(kFlagDenyOom), &host));
-  }
-  if (room.ok() && OverMemory(*work.judged_as, &host)) room = absl::ResourceExhaustedError(kOutOfMemory);
-  // What MayServe would find of nearly every command.
-  const bool usual = !checked_ || (work.slot != storage::kNoSlot && routing_.Plain(work.slot) && !starting_ &&
-                                   !guard_.any() && (!may_write || WritableNow()));
-  if (!usual && !MayServe(work, host, reply)) return Refused(work, host, reply, start);
-  if (!room.ok()) {
-    ++stats_.writes_refused;
-    reply->Error(TextOf(room));
-    return Refused(work, host, reply, start);
-  }
-  if (node_->monitors().any() && !work.is_transaction() && (waiting == nullptr || waiting->written.empty()))
-      [[unlikely]] {
-    node_->monitors().Show(*work.spec, work.caller, work.argv);
-  }
-  Call call = CallOf(*work.spec, work.argv, reply, work.caller);
-  call.shard = host.shard;
-  call.first_key = work.first_key;
-  call.waiting = waiting;
-  const bool counted = slot_stats_ != nullptr && work.slot != storage::kNoSlot;
-  const uint64_t cycles = counted ? ReadCycles() : 0;
-  const size_t replied = counted ? reply->buffer()->size() : 0;
-  host.shard->Begin(unix_ms_, may_write);
-  cluster_ ? RunConfined(call, work.slot) : work.spec->run(call);
-  const storage::Lsn end = host.shard->End();
-  if (counted) [[unlikely]] {
-    slot_stats_->Count(work.slot, work.argv, ReadCycles() - cycles, reply->buffer()->size() - replied);
-  }
-  if (end != 0) host.dirty = true;
-  // What a client deletes makes room for what it writes next, on whatever loop that is.
-  if (node_->short_of_memory() && may_write) [[unlikely]]
-    memory_.Publish();
-  if (waiting != nullptr && waiting->awaited.has_value()) return {ShardDone::How::kWaits};
-  // Outside of a cluster the keys of one command may be in any slots.
-  const bool whole = std::exchange(host.beyond_slot, false) || work.whole || (work.multiple_keys && !cluster_);
-  const ShardDone done{ShardDone::How::kRan, gating_ ? Requirement(host, whole ? storage::kNoSlot : work.slot, end) : 0,
-                       end, (flags & kFlagWrite) != 0 || (may_write && end != 0)};
-  if (blocking_.any_ready()) [[unlikely]]
-    blocking_.Serve();
-  return done;
+  PointOf(host, work.slot, shard.End(), /*write=*/false);
+  return found;
 }
 
-void LoopImpl::RunInside(Call& call, CommandInfo& info) {
-  const CommandSpec& spec = *call.spec;
-  const Buffer& out = *call.reply->buffer();
-  const size_t start = out.size();
-  node_->monitors().Show(spec, call.caller, call.argv);
-  const uint64_t began = ReadCycles();
-  if (spec.scope == Scope::kAllShards) {
-    RunOnOnlyShard(call);
-  } else {
-    cluster_ ? RunConfined(call, RoutedSlot(call)) : spec.run(call);
-  }
-  CountInside(info, call.argv, call.caller.client_id, began);
-  ++info.stats.calls;
-  ++stats_.commands;
-  if (out.size() == start || out.data()[start] != '-') return;
-  ++info.stats.failed_calls;
-  // That of a script's command is counted if the script ends with it.
-  if (!call.caller.scripted) CountError(out.view().substr(start));
-}
-
-storage::Lsn LoopImpl::Requirement(ShardHost& host, uint16_t slot, storage::Lsn end) {
-  if (host.log() == nullptr) return 0;
-  if (slot == storage::kNoSlot) {
-    if (end != 0) host.whole = end;
-    return host.log()->end();
-  }
-  storage::Lsn& last = host.slots[slot / node_->shard_count()];
-  if (end != 0) last = end;
-  return std::max(last, host.whole);
-}
-
-bool LoopImpl::MayServe(const ShardWork& work, ShardHost& host, ReplyWriter* reply) {
+bool Executor::MayServe(const ShardWork& work, ShardHost& host, ReplyWriter* reply) {
   const CommandSpec& spec = *work.judged_as;
-  const Caller& caller = work.caller;
-  const uint16_t slot = work.slot;
-  const bool write = spec.flags & kFlagWrite;
-  if (starting_) {  // nor is it known where the slot is
+  const Config& config = loop_->config();
+  const WriteGate &own = home_->gate(), &gate = host.state().gate;
+  const bool write = (spec.flags & kFlagWrite) != 0;
+  if (own.starting || gate.starting) {
     reply->Error(kLoading);
     return false;
   }
-  if (!cluster_) return PassesGuard(spec, &host, reply);
-  if (slot == storage::kNoSlot) {
-    if (write && !routing_.is_primary()) {
-      reply->Error("READONLY You can't write against a read only replica.");
-      return false;
-    }
-  } else if (!routing_.Plain(slot)) {
-    const auto presence = [&] {
-      Routing::Presence found{.one_key = true};
-      std::vector<std::string_view> keys;
-      KeysOf(work, &keys);
-      host.shard->Begin(unix_ms_, /*admitted=*/false);
-      for (const std::string_view key : keys) {
-        // Database 0 is the only one that a cluster has; others are looked at where this node allows them.
-        const bool here = host.shard->Find(caller.db, storage::Key(key, slot), storage::Shard::Touch::kNo) != nullptr;
-        ++(here ? found.existing : found.missing);
-        found.one_key = found.one_key && key == keys.front();
-      }
-      if (host.shard->End() != 0) host.dirty = true;
-      return found;
-    };
-    const Verdict verdict =
-        routing_.Decide(slot, spec, caller, work.multiple_keys, config_->cluster_allow_reads_when_down, presence);
-    if (verdict != Verdict::kServe) {
-      routing_.WriteRedirect(verdict, slot, *config_, caller.tls, reply);
-      return false;
-    }
-  }
-  if (write && !WritableNow()) {
-    routing_.WriteRedirect(Verdict::kDown, slot, *config_, caller.tls, reply);
+  if (cluster_ && work.slot == storage::kNoSlot && write &&
+      !(own.routing->is_primary() && gate.routing->is_primary())) {
+    reply->Error(kReadOnly);
     return false;
   }
-  return !guard_.any() || PassesGuard(spec, &host, reply);
+  if (cluster_ && work.slot != storage::kNoSlot) {
+    if (!own.PassesRouting(work.slot, spec, work.caller, config, reply)) return false;
+    const Verdict verdict =
+        gate.routing->Decide(work.slot, spec, work.caller, work.multiple_keys, config.cluster_allow_reads_when_down,
+                             [&] { return FindKeysOf(work, host); });
+    if (verdict != Verdict::kServe) {
+      gate.routing->WriteRedirect(verdict, work.slot, config, work.caller.tls, reply);
+      return false;
+    }
+  }
+  if (write && !HasLease()) {
+    gate.routing->WriteRedirect(Verdict::kDown, work.slot, config, work.caller.tls, reply);
+    return false;
+  }
+  const auto target = host.loading() ? WriteGate::Target::kLoadingShard : WriteGate::Target::kShard;
+  return own.PassesGuard(spec, target, reply) && gate.PassesGuard(spec, target, reply);
 }
 
-bool LoopImpl::ServesChannels(uint16_t slot, const Caller& caller, ReplyWriter* reply) const {
-  if (!cluster_) return true;
-  const SlotState state = routing_.state(slot);
-  Verdict verdict = Verdict::kMoved;
-  if (state == SlotState::kNobody) {
-    verdict = Verdict::kUnbound;
-  } else if (starting_ || (!topology()->ok && !config_->cluster_allow_pubsubshard_when_down)) {
-    verdict = Verdict::kDown;
-  } else if (state == SlotState::kOwned || state == SlotState::kMigrating || state == SlotState::kGiven ||
-             state == SlotState::kReplica || (state == SlotState::kImporting && caller.asking)) {
-    return true;
+inline ShardDone Executor::Admit(const ShardWork& work, ShardHost& host, ReplyWriter* reply) {
+  ShardHost::State& state = host.state();
+  if (state.last_command_ms != loop_->now_mono_ms()) state.last_command_ms = loop_->now_mono_ms();
+  const WriteGate& own = home_->gate();
+  // What the checks would find of nearly every command.
+  const bool usual = work.slot != storage::kNoSlot && state.gate.changes == own.changes && own.Open(work.slot) &&
+                     state.gate.Open(work.slot) && !state.holds.any() &&
+                     (!work.may_write() || (loop_->config().maxmemory == 0 && HasLease() && MayWrite(host).ok()));
+  return usual ? ShardDone{WorkResult::kRan} : AdmitWithChecks(work, host, reply);
+}
+
+ShardDone Executor::AdmitWithChecks(const ShardWork& work, ShardHost& host, ReplyWriter* reply) {
+  if (Lags(host) || host.state().holds.Holds(work)) return {WorkResult::kNoRoom};
+  const uint32_t flags = work.judged_as->flags;
+  absl::Status room;
+  if (work.may_write()) room = MayWrite(host);
+  // FLUSHALL and its like append little, so only a freeze holds them up.
+  if (absl::IsUnavailable(room) && work.spec->scope == Scope::kAllShards && !host.state().frozen)
+    room = absl::OkStatus();
+  if (absl::IsUnavailable(room)) return {WorkResult::kNoRoom};
+  // A script that may turn out to write is refused when it does.
+  if ((flags & kFlagWrite) == 0) room = absl::OkStatus();
+  if (room.ok() && (flags & kFlagDenyOom) != 0 && !memory_->HasRoom(host)) {
+    room = absl::ResourceExhaustedError(kOutOfMemory);
   }
-  routing_.WriteRedirect(verdict, slot, *config_, caller.tls, reply);
-  return false;
+  const size_t start = reply->buffer()->size();
+  if (!MayServe(work, host, reply)) {
+    // ASK waits until the key's deletion is committed, or a crash could bring it back over the client's next write.
+    const bool asks = reply->buffer()->view().substr(start).starts_with("-ASK ");
+    return {WorkResult::kRefused, asks ? PointOf(host, work.slot, 0, /*write=*/false) : LogPoint()};
+  }
+  if (room.ok()) return {WorkResult::kRan};
+  ++loop_->stats().writes_refused;
+  reply->Error(TextOf(room));
+  return {WorkResult::kRefused};
+}
+
+LogPoint Executor::PointOf(ShardHost& host, uint16_t slot, storage::Lsn end, bool write) {
+  LogPoint point{.shard = host.index, .write = write, .wrote = end};
+  if (host.log() == nullptr || (end == 0 && !gating_)) return point;
+  ShardHost::State& state = host.state();
+  storage::Lsn& last = slot == storage::kNoSlot ? state.whole : state.slots[slot / locks_->shards().count()];
+  if (end != 0) last = end;
+  if (gating_) point.need = slot == storage::kNoSlot ? host.log()->end() : std::max(last, state.whole);
+  return point;
+}
+
+// ---- Single commands
+
+ShardDone Executor::Run(const ShardWork& work, ShardHost& host, ReplyWriter* reply, Waiting* waiting) {
+  if (const ShardDone admitted = Admit(work, host, reply); admitted.how != WorkResult::kRan) [[unlikely]]
+    return admitted;
+  if (waiting == nullptr || waiting->written.empty()) meter_->Show(*work.spec, work.caller, work.argv);
+  Call call = CallOf(*work.spec, work.argv, reply, work.caller);
+  call.shard = host.shard();
+  call.first_key = work.first_key;
+  call.waiting = waiting;
+  SlotStats* const slot_stats = work.slot != storage::kNoSlot ? host.state().slot_stats.get() : nullptr;
+  const uint64_t began = slot_stats != nullptr ? ReadCycles() : 0;
+  const size_t start = reply->buffer()->size();
+  const bool may_write = work.may_write();
+  call.shard->Begin(loop_->now_unix_ms(), may_write);
+  cluster_ ? RunConfined(call, work.slot) : work.spec->run(call);
+  const storage::Lsn end = call.shard->End();
+  if (slot_stats != nullptr) [[unlikely]] {
+    slot_stats->Count(work.slot,
+                      {ReadCycles() - began, SlotStats::WireSize(work.argv), reply->buffer()->size() - start});
+  }
+  // What a client deletes makes room for what it writes next, on whatever shard that is.
+  if (may_write && locks_->shards().short_of_memory()) [[unlikely]]
+    MemoryLimit::Publish(host);
+  // Outside of a cluster the keys of one command may be in any slots.
+  const bool whole = work.whole || (work.multiple_keys && !cluster_);
+  const bool waits = waiting != nullptr && waiting->awaited.has_value();
+  return {waits ? WorkResult::kWaits : WorkResult::kRan,
+          PointOf(host, whole ? storage::kNoSlot : work.slot, end, may_write)};
+}
+
+// ---- Units
+
+ShardDone Executor::BeginUnit(const ShardWork& work, std::span<ShardHost* const> hosts, ReplyWriter* reply) {
+  DCHECK(unit_.hosts.empty());
+  ShardHost* const keyed = work.slot != storage::kNoSlot ? &locks_->shards().OfSlot(work.slot) : nullptr;
+  // A redirection comes before any other refusal.
+  ShardDone done = keyed != nullptr ? Admit(work, *keyed, reply) : ShardDone{WorkResult::kRan};
+  for (size_t i = 0; i < hosts.size() && done.how == WorkResult::kRan; ++i) {
+    if (hosts[i] == keyed) continue;
+    ShardWork keyless = work;
+    keyless.slot = storage::kNoSlot;
+    done = Admit(keyless, *hosts[i], reply);
+  }
+  if (done.how != WorkResult::kRan) return done;
+  unit_.now_ms = loop_->now_unix_ms();
+  unit_.may_write = work.may_write();
+  unit_.beyond_slot = false;
+  unit_.over_memory =
+      (work.judged_as->flags & kFlagMayReplicate) != 0 && !memory_->HasRoom(keyed != nullptr ? *keyed : *hosts.front());
+  for (ShardHost* host : hosts) Join(*host);
+  if (keyed != nullptr && keyed->state().slot_stats != nullptr) {
+    unit_.timed = {ReadCycles(), reply->buffer(), reply->buffer()->size()};
+  }
+  return done;
+}
+
+void Executor::Join(ShardHost& host) {
+  host.shard()->Begin(unit_.now_ms, unit_.may_write);
+  unit_.hosts.push_back(&host);
+}
+
+LogPoints Executor::EndUnit(const ShardWork& work) {
+  const bool whole = unit_.beyond_slot || work.whole || (work.multiple_keys && !cluster_);
+  LogPoints points;
+  for (ShardHost* host : unit_.hosts) {
+    const storage::Lsn end = host->shard()->End();
+    const bool keyed = work.slot != storage::kNoSlot && &locks_->shards().OfSlot(work.slot) == host;
+    const bool write = (work.judged_as->flags & kFlagWrite) != 0 || (unit_.may_write && end != 0);
+    points.push_back(PointOf(*host, keyed && !whole ? work.slot : storage::kNoSlot, end, write));
+    if (unit_.may_write && locks_->shards().short_of_memory()) MemoryLimit::Publish(*host);
+    if (!keyed || !unit_.timed.has_value() || host->state().slot_stats == nullptr) continue;
+    const Unit::Timed& timed = *unit_.timed;
+    SlotUse use{ReadCycles() - timed.began, SlotStats::WireSize(work.argv),
+                timed.reply->size() - std::min(timed.reply->size(), timed.start)};
+    for (const QueuedCall& call : work.queued) use.bytes_in += SlotStats::WireSize(call.argv);
+    host->state().slot_stats->Count(work.slot, use);
+  }
+  unit_.hosts.clear();
+  unit_.timed.reset();
+  return points;
+}
+
+void Executor::RunOnAllShards(Call& call) {
+  const std::span<ShardHost* const> hosts = locks_->shards().hosts();
+  std::vector<Buffer> partials(hosts.size());
+  std::vector<std::string_view> views;
+  for (ShardHost* host : hosts) {
+    ReplyWriter writer = call.reply->Nested(&partials[host->index], call.caller.resp);
+    Call part = call;
+    part.reply = &writer;
+    // A script may have only the shard that the arguments confine the command to.
+    part.shard = locks_->Holds(*host) ? host->shard() : nullptr;
+    if (part.shard != nullptr) call.spec->run(part);
+    if (writer.overflowed()) return;
+    if (part.shard != nullptr) views.push_back(partials[host->index].view());
+  }
+  call.spec->merge(call, views);
+}
+
+void Executor::RunInside(Call& call, CommandInfo& info) {
+  const CommandSpec& spec = *call.spec;
+  const Buffer& out = *call.reply->buffer();
+  const size_t start = out.size();
+  meter_->Show(spec, call.caller, call.argv);
+  const uint64_t began = ReadCycles();
+  if (spec.scope == Scope::kAllShards) {
+    RunOnAllShards(call);
+  } else if (cluster_ && call.shard != nullptr) {
+    RunConfined(call, RoutedSlot(call));
+  } else {
+    spec.run(call);
+  }
+  meter_->CountTime(info, call.argv, call.caller.client_id, loop_->NoteCycles() - began);
+  meter_->CountCall(&info);
+  if (out.size() <= start || out.data()[start] != '-') return;
+  ++info.stats.failed_calls;
+  // That of a script's command is counted if the script ends with it.
+  if (!call.caller.scripted) meter_->CountError(out.view().substr(start));
+}
+
+void Executor::ForEachShard(absl::FunctionRef<void(storage::Shard&, const SlotStats*)> fn) {
+  for (ShardHost* host : locks_->shards().hosts()) {
+    if (unit_.hosts.empty()) host->shard()->Begin(loop_->now_unix_ms(), /*admitted=*/false);
+    fn(*host->shard(), host->state().slot_stats.get());
+    if (unit_.hosts.empty())
+      observed_.push_back(PointOf(*host, storage::kNoSlot, host->shard()->End(), /*write=*/false));
+  }
 }
 
 }  // namespace skein::node

@@ -1,28 +1,118 @@
-// A shard as its loop keeps it. The loop's thread, but for `end`.
+// A storage shard with its lock, and with everything else that the lock guards.
+//
+// Any loop that holds the lock may run commands on it. Its home loop also does its background work: expiry, snapshots
+// and replication. Only the home loop changes which log the shard has, whether it is loading and whether a snapshot
+// runs, so it may read these without the lock.
 #ifndef SKEIN_NODE_SHARDS_SHARD_HOST_H_
 #define SKEIN_NODE_SHARDS_SHARD_HOST_H_
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
+#include <memory>
 #include <vector>
 
+#include "node/api/shard_figures.h"
+#include "node/api/slot_stats.h"
+#include "node/config/config.h"
+#include "node/runtime/message_outbox.h"
+#include "node/shards/blocked_clients.h"
+#include "node/shards/shard_lock.h"
+#include "node/shards/watched_keys.h"
+#include "node/shards/write_gate.h"
+#include "node/shards/write_holds.h"
+#include "storage/base/mutex.h"
 #include "storage/log/log.h"
 #include "storage/shard/shard.h"
 
 namespace skein::node {
 
-struct ShardHost {
-  uint32_t index = 0;
-  storage::Shard* shard = nullptr;
-  storage::Log* log() const { return shard->log(); }  // null: off
-  bool dirty = false;                                 // appended since the last Kick
-  std::vector<storage::Lsn> slots;  // end of the last record of each slot of the shard (index: slot / shard count)
-  storage::Lsn whole = 0;           // end of the last record that belongs to no single slot
-  bool beyond_slot = false;         // the script that runs has looked at another slot than that of its keys
-  bool expiry_due = false;          // active expiry has not finished since the last tick
-  std::atomic<storage::Lsn> end{0};
-  // Up to so many bytes of its entries nobody looks how much memory the node uses, unless that is near maxmemory.
-  uint64_t room_until = 0;
+class ShardHost final : public storage::MutationObserver {
+ public:
+  using LibraryListener = std::function<void(const storage::Libraries&)>;
+
+  struct State {
+    MessageOutbox* outbox = nullptr;  // of the holder
+    uint64_t config_version = 0;
+    uint32_t keyspace_events = 0;
+    WriteGate gate;
+    bool frozen = false;              // for a failover: nothing is appended
+    storage::Lsn whole = 0;           // end of the last record that belongs to no single slot
+    std::vector<storage::Lsn> slots;  // end of the last record of each slot (index: slot / shard count)
+    int64_t last_command_ms = 0;      // CLOCK_MONOTONIC
+    std::unique_ptr<SlotStats> slot_stats;
+    WriteHolds holds;
+    WatchedKeys watched;
+    BlockedClients blocked;
+    // See MemoryLimit.
+    uint64_t room_until = 0, evicted = 0, entry_bytes = 0;
+  };
+
+  // The shard's part of maxmemory. Any thread.
+  struct alignas(64) MemoryUse {
+    std::atomic<uint64_t> used{0};
+    std::atomic<bool> may_evict{true};  // false: at the last try there was nothing
+    std::atomic<uint64_t> quota{0};     // bytes to evict in this round
+  };
+
+  ShardHost(storage::Shard* shard, uint32_t shard_count, uint32_t home, LibraryListener on_libraries);
+
+  const uint32_t index;
+  const uint32_t home;  // the loop
+
+  // ---- With the lock
+  storage::Shard* shard() const {
+    lock_.AssertHeld();
+    return shard_;
+  }
+  State& state() {
+    lock_.AssertHeld();
+    return state_;
+  }
+  ShardFigures Figures();
+  void Configure(const Config& config, uint64_t version);
+  // Makes what the holder has done visible to threads without the lock. Returns whether the log has grown.
+  bool Publish();
+  void PublishFigures();
+  // The shard's content is gone, and with it its place in the log.
+  void ClearEnd() { end_.store(0, std::memory_order_relaxed); }
+
+  // ---- With the lock, or on the home loop
+  storage::Log* log() const { return shard_->log(); }  // null: off
+  bool loading() const { return shard_->loading(); }
+  bool snapshot_running() const { return shard_->snapshot_running(); }
+
+  // ---- Any thread
+  ShardLock& lock() { return lock_; }
+  MemoryUse& memory() { return memory_; }
+  // These are as of the last Publish. The last log is the newest that the shard has or had: where its LSNs are.
+  storage::Log* current_log() const { return has_log_.load(std::memory_order_acquire) ? last_log() : nullptr; }
+  storage::Log* last_log() const { return last_log_.load(std::memory_order_acquire); }
+  storage::Lsn end() const { return end_.load(std::memory_order_relaxed); }
+  bool has_ready_clients() const { return ready_.load(std::memory_order_relaxed); }
+  // As of the last PublishFigures.
+  ShardFigures published_figures() const;
+  // Whether its home loop sends its log to anybody.
+  bool followed() const { return followed_.load(std::memory_order_relaxed); }
+  void set_followed(bool yes) { followed_.store(yes, std::memory_order_relaxed); }
+
+ private:
+  void OnChange(const storage::Change& change) override;
+  void OnLibraries(const storage::Libraries& libraries) override { on_libraries_(libraries); }
+
+  storage::Shard* const shard_;
+  const uint32_t shard_count_;
+  const LibraryListener on_libraries_;
+  std::atomic<storage::Log*> last_log_{nullptr};
+  std::atomic<bool> has_log_{false}, ready_{false}, followed_{false};
+
+  ShardLock lock_;
+  std::atomic<storage::Lsn> end_{0};
+  State state_ ABSL_GUARDED_BY(lock_);
+  MemoryUse memory_;
+
+  mutable storage::Mutex figures_mutex_;
+  ShardFigures figures_ ABSL_GUARDED_BY(figures_mutex_);
 };
 
 }  // namespace skein::node

@@ -14,15 +14,26 @@ constexpr uint64_t kBusyWaitMs = 1;
 
 }  // namespace
 
-SnapshotSlicer::SnapshotSlicer(uv_loop_t* uv, LatencyMonitor* latencies, std::function<void()> on_done)
-    : latencies_(latencies), on_done_(std::move(on_done)) {
-  uv_idle_init(uv, &idle_);
-  uv_timer_init(uv, &timer_);
+SnapshotSlicer::SnapshotSlicer(EventLoop* loop, ShardLocks* locks) : loop_(loop), locks_(locks) {
+  uv_idle_init(loop->uv(), &idle_);
+  uv_timer_init(loop->uv(), &timer_);
+}
+
+storage::SnapshotStep SnapshotSlicer::Step(ShardHost& host) {
+  if (!host.snapshot_running()) return storage::SnapshotStep::kNone;
+  const ShardGuard guard(locks_, &host);
+  if (!guard) return storage::SnapshotStep::kFull;  // the loop is woken when the lock is free
+  // The clients of other loops wait for the shard as well.
+  if (loop_->now_mono_ms() - host.state().last_command_ms <= 1) pace_.Worked(ReadClockNanos(CLOCK_MONOTONIC));
+  const storage::SnapshotStep step = host.shard()->StepSnapshot(kStepEntries);
+  // Writes may have waited for its end.
+  if (step == storage::SnapshotStep::kDone) loop_->NotifyProgressLater(~LoopSet{0});
+  return step;
 }
 
 void SnapshotSlicer::Work(const std::vector<ShardHost*>& hosts, bool executed) {
   bool running = false;
-  for (const ShardHost* host : hosts) running = running || host->shard->snapshot_running();
+  for (const ShardHost* host : hosts) running = running || host->snapshot_running();
   if (!running) {
     if (armed_) Pause();
     return;
@@ -52,8 +63,7 @@ bool SnapshotSlicer::Slice(const std::vector<ShardHost*>& hosts, int64_t begin, 
   int64_t now = begin;
   size_t without = 0;  // shards in a row that have nothing to do now
   while (without < count && now < begin + length) {
-    const storage::SnapshotStep step = hosts[next_ % count]->shard->StepSnapshot(kStepEntries);
-    if (step == storage::SnapshotStep::kDone) on_done_();
+    const storage::SnapshotStep step = Step(*hosts[next_ % count]);
     if (step == storage::SnapshotStep::kMore) {
       without = 0;
     } else {
@@ -61,7 +71,7 @@ bool SnapshotSlicer::Slice(const std::vector<ShardHost*>& hosts, int64_t begin, 
       ++next_;
     }
     const int64_t before = std::exchange(now, ReadClockNanos(CLOCK_MONOTONIC));
-    latencies_->Note(LatencyEvent::kSnapshotStep, (now - before) / 1'000'000);
+    loop_->latency_monitor().Note(LatencyEvent::kSnapshotStep, (now - before) / 1'000'000);
   }
   ++next_;  // the next slice is another shard's
   pace_.Took(begin, now);

@@ -5,19 +5,18 @@
 #include <uv.h>
 
 #include <cstdint>
-#include <functional>
 #include <vector>
 
-#include "node/api/latency_monitor.h"
+#include "node/runtime/event_loop.h"
 #include "node/shards/shard_host.h"
+#include "node/shards/shard_locks.h"
 #include "node/shards/slice_pace.h"
 
 namespace skein::node {
 
 class SnapshotSlicer {
  public:
-  // `on_done`: a shard's snapshot has got to its end, and lets writes go on that waited for it.
-  SnapshotSlicer(uv_loop_t* uv, LatencyMonitor* latencies, std::function<void()> on_done);
+  SnapshotSlicer(EventLoop* loop, ShardLocks* locks);
 
   // After each turn of the loop, which has executed commands in it, or not.
   void Work(const std::vector<ShardHost*>& hosts, bool executed);
@@ -29,10 +28,11 @@ class SnapshotSlicer {
  private:
   // Works until `begin` + `length`; false if no shard has anything to do now.
   bool Slice(const std::vector<ShardHost*>& hosts, int64_t begin, int64_t length);
+  storage::SnapshotStep Step(ShardHost& host);
   void Pause();
 
-  LatencyMonitor* const latencies_;
-  const std::function<void()> on_done_;
+  EventLoop* const loop_;
+  ShardLocks* const locks_;
   uv_idle_t idle_;
   uv_timer_t timer_;
   SlicePace pace_;

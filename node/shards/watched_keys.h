@@ -1,6 +1,6 @@
-// The keys of a loop's shards that clients watch, and whose watched keys have changed since.
+// The keys of one storage shard that clients watch, and whether they have changed since. Guarded by the shard's lock.
 //
-// The clients may live on other loops: they are known by their ids. The shards' loop alone.
+// A "client" here is one client from its first WATCH to its EXEC or UNWATCH, known by an ID that is never used again.
 #ifndef SKEIN_NODE_SHARDS_WATCHED_KEYS_H_
 #define SKEIN_NODE_SHARDS_WATCHED_KEYS_H_
 
@@ -19,7 +19,6 @@ namespace skein::node {
 class WatchedKeys {
  public:
   bool empty() const { return clients_.empty(); }
-  size_t clients() const { return clients_.size(); }
   size_t keys() const { return by_key_.size(); }
 
   // From now on a change of the key is remembered for the client. Inside a bracket of the shard. Returns about how many
@@ -30,7 +29,6 @@ class WatchedKeys {
   // Whether one of its keys has changed, or has expired since. Inside a bracket of the shard.
   bool Changed(uint64_t client);
 
-  // Of one of the loop's shards.
   void OnChange(const storage::Change& change);
   // Keys of slots that this is not true of any more are not this node's to answer for: they count as changed.
   void KeepSlots(const std::function<bool(uint16_t slot)>& is_ours);

@@ -54,6 +54,11 @@ int FieldOf(const CommandSpec& spec) {
   return words == 3 ? 2 : (spec.flags & kFlagWrite) != 0 ? 3 : 0;
 }
 
+CommandLocks LocksOf(const CommandSpec& spec) {
+  if ((spec.flags & kFlagLocksAll) != 0) return CommandLocks::kAll;
+  return (spec.flags & kFlagPubsub) != 0 ? CommandLocks::kAny : CommandLocks::kNone;
+}
+
 bool ScriptsMayCall(const CommandSpec& spec) {
   // What would wait answers at once, as in a transaction.
   if (spec.scope != Scope::kSession) return (spec.flags & kFlagNoscript) == 0 || (spec.flags & kFlagBlocking) != 0;
@@ -86,6 +91,12 @@ CommandInfo* CommandInfos::Of(const CommandSpec* spec) {
     info->cheap = (spec->flags & kFlagFast) || SameName("set", spec->name);
     info->script = RunsScript(*spec);
     info->for_scripts = ScriptsMayCall(*spec);
+    info->publishes = std::string_view(spec->name).ends_with("publish");
+    const bool admin = (spec->flags & kFlagAdmin) != 0;
+    info->runs_in_script = (spec->flags & kFlagAllowBusy) != 0 || (!admin && (spec->acl & kAclScripting) == 0);
+    info->answers_at_once = (spec->flags & (kFlagFast | kFlagPubsub | kFlagScriptCache)) != 0 ||
+                            (!admin && (spec->acl & kAclConnection) != 0);
+    info->locks = LocksOf(*spec);
     info->cached = spec->subcommands.empty() && spec->parent == nullptr;
   }
   return info.get();

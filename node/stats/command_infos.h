@@ -16,6 +16,9 @@ namespace skein::node {
 // The commands of transactions, which are about the session's queue.
 enum class TransactionWord : uint8_t { kNone, kMulti, kExec, kDiscard, kWatch, kUnwatch };
 
+// The shard locks of a command of scope kSession. See node/pubsub/broker.h for those of Pub/Sub.
+enum class CommandLocks : uint8_t { kNone, kAny, kAll };
+
 struct CommandInfo {
   CommandStats stats;  // nanos and latencies excepted: see the next ones
   uint64_t cycles = 0;
@@ -28,6 +31,10 @@ struct CommandInfo {
   bool cached = false;       // its name alone says it
   bool script = false;       // it runs one
   bool for_scripts = false;  // they may call it
+  bool publishes = false;
+  bool runs_in_script = false;   // a loop can run it for another client in the middle of a long script
+  bool answers_at_once = false;  // inside a transaction, it never defers its reply
+  CommandLocks locks = CommandLocks::kNone;
 };
 
 class CommandInfos {

@@ -77,12 +77,12 @@ bool ChangeTap::Pump(const OutputLimit& limit) {
     feed_->End("the log has been switched or replaced");
     return false;
   }
-  if (cursor_->lsn() == log_->end()) return true;
-  if (cursor_->lsn() + cursor_->lag() != log_->end()) log_->Kick();
+  const uint64_t size = cursor_->lag();  // whole records; other loops may add more meanwhile
+  if (size == 0) return true;
   std::string records;
-  records.reserve(cursor_->lag());
-  for (iovec piece{}; cursor_->lag() != 0; cursor_->Skip(piece.iov_len)) {
-    cursor_->Peek(&piece, 1, cursor_->lag());
+  records.reserve(size);
+  for (iovec piece{}; records.size() < size; cursor_->Skip(piece.iov_len)) {
+    cursor_->Peek(&piece, 1, size - records.size());
     records.append(static_cast<const char*>(piece.iov_base), piece.iov_len);
   }
   feed_->Push(std::move(records), limit);

@@ -14,6 +14,7 @@
 
 #include "absl/status/statusor.h"
 #include "node/config/config.h"
+#include "node/replication/loop_replication.h"
 #include "storage/log/backlog.h"
 #include "storage/shard/shard.h"
 
@@ -45,11 +46,11 @@ class ChangeFeed {
 };
 
 // Reads one shard's log from now on, for a feed. The shard's loop.
-class ChangeTap {
+class ChangeTap final : public BacklogReader {
  public:
+  // With the shard's lock.
   ChangeTap(storage::Shard* shard, std::shared_ptr<ChangeFeed> feed, uint64_t backlog_bytes);
-  // Between commands: pushes what is new. False: the feed has ended.
-  bool Pump(const OutputLimit& limit);
+  bool Pump(const OutputLimit& limit) override;
 
  private:
   const storage::Shard* const shard_;

@@ -10,8 +10,8 @@
 #include "glog/logging.h"
 #include "node/config/start.h"
 #include "node/replication/loop_replication.h"
-#include "node/server/node_impl.h"
 #include "node/sync/change_text.h"
+#include "node/api/refusals.h"
 
 namespace skein::node {
 namespace {
@@ -22,7 +22,8 @@ constexpr size_t kFilePieceBytes = size_t{256} << 10;
 
 }  // namespace
 
-SyncClient::SyncClient(NodeImpl* node, NewFlow connection, SyncWishes wishes, bool psync, std::mutex* saving)
+SyncClient::SyncClient(ReplicationHost* node, NewFlow connection, ReplconfOptions wishes, bool psync,
+                       std::mutex* saving)
     : node_(node),
       connection_(std::move(connection)),
       described_{.id = connection_.client_id,
@@ -98,13 +99,18 @@ absl::Status SyncClient::SaveInto(std::unique_ptr<storage::File> file, const sto
   storage::SaverEnv env;
   env.shards = node_->shard_count();
   env.run_on_shard = [node = node_](uint32_t shard, std::function<void(storage::Shard&)> fn) {
-    node->Post(node->LoopOf(shard), [shard, fn = std::move(fn)](LoopImpl& loop) { fn(*loop.host(shard)->shard); });
+    node->Post(node->LoopOf(shard),
+               [shard, fn = std::move(fn)](LoopReplication& loop) { fn(*loop.node().shards().at(shard).shard()); });
   };
   // This is asked at the instant of a shard's snapshot, so the changes begin where the RDB ends. The file is told no
   // place: it will not lie beside these logs.
   env.place_of = [this](const storage::Shard& shard) {
     if (shard.log() != nullptr) offset_ += shard.log()->end();
-    if (!wishes_.rdb_only) node_->loop(node_->LoopOf(shard.index())).replication().Tap(shard.index(), feed_);
+    if (!wishes_.rdb_only) {
+      LoopReplication& home = node_->flows_of(node_->LoopOf(shard.index()));
+      storage::Shard* const locked = node_->shards().at(shard.index()).shard();
+      home.AddReader(shard.index(), std::make_unique<ChangeTap>(locked, feed_, home.config().repl_backlog_size));
+    }
     return std::optional<storage::LogPlace>();
   };
   storage::SaveRun::Plan plan;
@@ -118,7 +124,7 @@ absl::Status SyncClient::SaveInto(std::unique_ptr<storage::File> file, const sto
   for (uint32_t shard = 0; shard < env.shards; ++shard) {
     plan.shards.push_back(shard);
     plan.progress->budgets.push_back(std::make_shared<storage::SnapshotBudget>(
-        options.buffer_limit, [loop = &node_->loop(node_->LoopOf(shard))] { loop->OnProgress(); }));
+        options.buffer_limit, [loops = &node_->loops()] { loops->NotifyProgress(); }));
   }
   return storage::SaveRun(env, std::move(plan)).Execute();
 }

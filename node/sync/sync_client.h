@@ -10,7 +10,7 @@
 #include <thread>
 
 #include "absl/status/statusor.h"
-#include "node/api/sync_wishes.h"
+#include "node/api/replconf_options.h"
 #include "node/replication/flow_sender.h"
 #include "node/replication/replication.h"
 #include "node/sync/change_feed.h"
@@ -18,12 +18,12 @@
 
 namespace skein::node {
 
-class NodeImpl;
+class ReplicationHost;
 
 class SyncClient {
  public:
   // `saving` is held while the RDB is written, and outlives this.
-  SyncClient(NodeImpl* node, NewFlow connection, SyncWishes wishes, bool psync, std::mutex* saving);
+  SyncClient(ReplicationHost* node, NewFlow connection, ReplconfOptions wishes, bool psync, std::mutex* saving);
   // Waits for the thread, which may need the loops until it has finished().
   ~SyncClient() { thread_.join(); }
   SyncClient(const SyncClient&) = delete;
@@ -46,10 +46,10 @@ class SyncClient {
   // Drops what the client has sent, such as REPLCONF ACK. An error: it has gone.
   absl::Status SkipInput() const;
 
-  NodeImpl* const node_;
+  ReplicationHost* const node_;
   NewFlow connection_;
   const FlowClient described_;
-  const SyncWishes wishes_;
+  const ReplconfOptions wishes_;
   const bool psync_;
   std::mutex* const saving_;
   const std::shared_ptr<ChangeFeed> feed_ = std::make_shared<ChangeFeed>();

@@ -3,10 +3,11 @@
 #include <algorithm>
 #include <string>
 
-#include "node/server/node_impl.h"
+#include "node/replication/loop_replication.h"
 #include "node/sync/sync_client.h"
 #include "node/util/numbers.h"
 #include "storage/follow/flows.h"
+#include "node/api/refusals.h"
 
 namespace skein::node {
 namespace {
@@ -16,7 +17,7 @@ constexpr size_t kMaxClients = 8;
 
 }  // namespace
 
-SyncClients::SyncClients(NodeImpl* node) : node_(node) {}
+SyncClients::SyncClients(ReplicationHost* node) : node_(node) {}
 SyncClients::~SyncClients() = default;
 
 const char* SyncClients::Refusal(const Call& call) const {
@@ -24,7 +25,7 @@ const char* SyncClients::Refusal(const Call& call) const {
   int64_t offset = 0;
   if (call.argv.size() > 1 && !ParseInt64(call.argv[2], &offset)) return "ERR value is not an integer or out of range";
   // It would misread some effects, and differ from this node without knowing.
-  if (call.argv.size() > 3 || (session.sync_wishes.server && !session.sync_wishes.rdb_only)) {
+  if (call.argv.size() > 3 || (session.replconf.server && !session.replconf.rdb_only)) {
     return "ERR only a Skein node can be a replica of this one; redis-cli --rdb copies the data";
   }
   if (session.output_bytes() != 0) return "ERR SYNC and PSYNC are invalid with pending output";
@@ -49,13 +50,13 @@ bool SyncClients::Begin(Call& call) {
     return false;
   }
   auto& session = static_cast<ClientSession&>(*call.session);
-  const SyncWishes wishes = session.sync_wishes;
+  const ReplconfOptions wishes = session.replconf;
   if (!wishes.rdb_only && !node_->data().logged()) {
     // The loops do this before the snapshots, which come through the same mailboxes. A tap reports a missing log.
     node_->data().flows()->StartMemoryLogs(node_->replication()->following(), [](const absl::Status&) {});
   }
   const bool psync = call.argv.size() > 1;
-  clients_.push_back(std::make_unique<SyncClient>(node_, session.loop->Detach(session), wishes, psync, &saving_));
+  clients_.push_back(std::make_unique<SyncClient>(node_, DetachFlow(session), wishes, psync, &saving_));
   return true;
 }
 

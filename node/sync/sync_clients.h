@@ -9,33 +9,30 @@
 #include <vector>
 
 #include "node/api/call.h"
+#include "node/replication/host.h"
 #include "node/replication/replication.h"
 
 namespace skein::node {
 
-class NodeImpl;
 class SyncClient;
 
-class SyncClients {
+class SyncClients final : public SyncService {
  public:
-  explicit SyncClients(NodeImpl* node);
+  explicit SyncClients(ReplicationHost* node);
   ~SyncClients();
   SyncClients(const SyncClients&) = delete;
   SyncClients& operator=(const SyncClients&) = delete;
 
-  // On the session's loop: takes its connection, or writes why not and returns false.
-  bool Begin(Call& call);
-  // For CLIENT LIST and CLIENT KILL. Any thread.
-  void List(std::vector<FlowClient>* clients) const;
-  void Kill(uint64_t client_id);
-  // None uses the data set when this returns. While the loops run, and not on one of them.
-  void EndAll(std::string_view why);
+  bool Begin(Call& call) override;
+  void List(std::vector<FlowClient>* clients) const override;
+  void Kill(uint64_t client_id) override;
+  void EndAll(std::string_view why) override;
 
  private:
   // The error reply, or null.
   const char* Refusal(const Call& call) const;
 
-  NodeImpl* const node_;
+  ReplicationHost* const node_;
   std::mutex saving_;
   mutable std::mutex mutex_;
   std::vector<std::unique_ptr<SyncClient>> clients_;

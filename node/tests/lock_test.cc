@@ -1,4 +1,4 @@
-// Commands take no lock: every lock that a loop's thread takes is counted, by standing in for pthread_mutex_lock.
+// Commands take no mutex, only their shard's lock: every mutex that a loop's thread takes is counted, by standing in for pthread_mutex_lock.
 // (Under ThreadSanitizer, which does the same, nothing is counted.)
 #include <dlfcn.h>
 #include <gtest/gtest.h>
@@ -57,7 +57,7 @@ TEST(Locks, L38_CommandsAndTheReadingOfTheTopologyTakeNone) {
   TestNode node({.loops = 2, .shards = 2, .logs = false, .configure = {}});
   std::string batch;
   for (int i = 0; i < kCommands / 2; ++i) {
-    // Keys of both shards: half of them are handed over to the other loop.
+    // Keys of both shards: half of them belong to the other loop.
     const std::string key = "key:" + std::to_string(i);
     batch += TestClient::Encode({"SET", key, "value"}) + TestClient::Encode({"GET", key});
   }

@@ -145,7 +145,7 @@ TEST_P(NodeShapes, WhatAClientHadSentIsExecutedThoughItTakesNoReply) {
   // The loops stand still until all of it is there, and the reset behind it.
   std::promise<void> gate;
   const std::shared_future<void> open = gate.get_future().share();
-  for (uint32_t i = 0; i < node.node().loop_count(); ++i) node.node().Post(i, [open](LoopImpl&) { open.wait(); });
+  for (uint32_t i = 0; i < node.node().loop_count(); ++i) node.node().OnLoop(i, [open](LoopImpl&) { open.wait(); });
   constexpr int kCommands = 500;
   std::string send;
   for (int i = 0; i < kCommands; ++i) send += TestClient::Encode({"SET", Key(i), std::string(1000, 'v')});
@@ -221,7 +221,7 @@ TEST(Node, L03_FullHouse) {
     TestClient refused(node);
     EXPECT_EQ(refused.ReadToEnd(), "-ERR max number of clients reached\r\n");
   }
-  EXPECT_EQ(node.node().desk().refused(), 1u);
+  EXPECT_EQ(node.node().limiter().refused(), 1u);
   clients.pop_back();
   EXPECT_TRUE(Await([&] { return node.node().connected_clients() == 2; }));
   TestClient next(node);

@@ -39,18 +39,24 @@ storage::Lsn StepLog::EndRecord(storage::UnixMillis) {
 }
 
 void StepLog::Kick() {
-  kicked_ = end_;
-  if (automatic_) AdvanceTo(end_);
+  Publish();
+  NoteWritten(end_);
+}
+
+void StepLog::NoteWritten(storage::Lsn end) {
+  const std::lock_guard<std::mutex> lock(writing_);
+  if (end <= kicked_) return;
+  kicked_ = end;
+  if (automatic_) AdvanceTo(end);
 }
 
 void StepLog::Write(storage::BlockingSection blocking) {
-  const storage::Lsn end = end_;  // what comes while it hangs is not in it
+  const storage::Lsn end = published_;  // what comes while it hangs is not in it
   blocking([this] {
     std::unique_lock<std::mutex> lock(mutex_);
     hangs_no_more_.wait(lock, [this] { return !hangs_; });
   });
-  kicked_ = end;
-  if (automatic_) AdvanceTo(end);
+  NoteWritten(end);
   if (on_written) on_written(end);
 }
 
@@ -62,7 +68,7 @@ void StepLog::HangWrites(bool yes) {
 
 storage::Lsn StepLog::durable() const {
   const storage::Lsn found = durable_.load();
-  if (looks_.load() > 0 && LoopImpl::Current() != nullptr && kicked_.load() > found && looks_.fetch_sub(1) == 1) {
+  if (looks_.load() > 0 && EventLoop::Current() != nullptr && kicked_.load() > found && looks_.fetch_sub(1) == 1) {
     const_cast<StepLog*>(this)->Advance();
   }
   return found;

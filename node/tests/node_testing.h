@@ -28,6 +28,7 @@ class StepLog final : public storage::Log {
   void AppendEffect(uint32_t db, uint16_t slot, const storage::LoggedEffect& effect) override;
   storage::Lsn EndRecord(storage::UnixMillis time) override;
   void Kick() override;
+  void Publish() override { published_ = end_; }
   void Write(storage::BlockingSection blocking) override;
   storage::Lsn end() const override { return end_; }
   storage::Lsn durable() const override;
@@ -63,12 +64,16 @@ class StepLog final : public storage::Log {
   std::function<void(storage::Lsn)> on_durable, on_written;
 
  private:
+  // Raises kicked_, which several loops may do at once.
+  void NoteWritten(storage::Lsn end);
+
   storage::Lsn end_ = 0;
   bool open_ = false;
-  std::atomic<storage::Lsn> kicked_{0}, durable_{0}, asked_{0};
+  std::atomic<storage::Lsn> published_{0}, kicked_{0}, durable_{0}, asked_{0};
   mutable std::atomic<int> looks_{0};
   std::atomic<bool> automatic_{true};
   mutable std::mutex mutex_;
+  std::mutex writing_;
   std::condition_variable hangs_no_more_;
   bool hangs_ = false;
   absl::Status may_write_;

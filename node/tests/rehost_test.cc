@@ -19,12 +19,13 @@ class HeldDataSet final : public storage::DataSet {
   uint32_t databases() const override { return shard_.databases(); }
   bool aside() const override { return false; }
   std::shared_ptr<storage::FileLock> lock() const override { return nullptr; }
-  storage::Shard& shard(uint32_t /*index*/) override {
-    if (LoopImpl::Current() != nullptr && !std::exchange(asked_, true)) {
+  storage::Shard& shard(uint32_t /*index*/) override { return shard_; }
+  storage::Saver* saver() override {
+    if (EventLoop::Current() != nullptr && !std::exchange(asked_, true)) {
       reached.set_value();
       release.get_future().wait();
     }
-    return shard_;
+    return nullptr;
   }
   const storage::RecoveryReport& report() const override { return report_; }
   Stats stats() const override { return {}; }

@@ -265,7 +265,7 @@ TEST_F(SessionTls, L03_FullHouse) {
   EXPECT_TRUE(Await([&] { return node.node().connected_clients() == 1; }));
   SecureClient next(node.node().tls_port(), &site_);
   EXPECT_EQ(next.Ask({"PING"}), "+PONG");
-  EXPECT_EQ(node.node().desk().refused(), 2u);
+  EXPECT_EQ(node.node().limiter().refused(), 2u);
 }
 
 TEST_F(SessionTls, ClientsInTheirHandshakeCanBeKilledAndDoNotHoldUpTheStop) {

@@ -47,14 +47,14 @@ class SnapshotSlicesTest : public testing::TestWithParam<Shape> {
     for (uint32_t shard = 0; shard < GetParam().shards; ++shard) {
       Running& r = running_[shard];
       r.budget = std::make_shared<storage::SnapshotBudget>(limit, [this] {
-        for (uint32_t i = 0; i < GetParam().loops; ++i) node_.node().loop(i).OnProgress();
+        node_.node().loops().NotifyProgress();
       });
       OnShard(shard, [&r](storage::Shard& s) { EXPECT_TRUE(s.BeginSnapshot({r.budget, r.sink}).ok()); });
     }
   }
   void OnShard(uint32_t shard, const std::function<void(storage::Shard&)>& fn) {
     std::promise<void> done;
-    node_.node().Post(node_.node().LoopOf(shard), [&](LoopImpl&) {
+    node_.node().OnLoop(node_.node().LoopOf(shard), [&](LoopImpl&) {
       fn(node_.node().data().shard(shard));
       done.set_value();
     });

@@ -11,7 +11,7 @@
 namespace skein::node {
 namespace {
 
-TEST(Relief, ClientsAreServedWhileAWriteHangs) {
+TEST(StallWatchdog, ClientsAreServedWhileAWriteHangs) {
   TestNode node({.loops = 1, .shards = 2, .configure = {}});
   const uint32_t shard = 0;
   std::string key, other;  // of both shards

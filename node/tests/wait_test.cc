@@ -205,22 +205,16 @@ TEST_P(WaitTest, L21_WhatTheLastBatchOfALoopAppendsIsHandedToTheLog) {
   storage::Lsn end = 0;
   // Once it is drained, so that nothing but its end is still asked of the loop.
   std::function<void(LoopImpl&)> append = [&](LoopImpl& loop) {
-    if (!loop.drained()) return node_.node().Post(loop.index(), append);
-    std::vector<ShardPart> parts;
-    loop.RunOnShards(
-        [this](LoopImpl&, storage::Shard& s) {
-          std::string key = "last";
-          while (storage::KeySlot(key) % shards_ != s.index()) key += '.';
-          s.SetString(0, storage::Key(key), "words", storage::kNoExpiry, "set");
-          return std::string();
-        },
-        /*write=*/true, &parts);
-    for (const ShardPart& part : parts) {
-      if (part.shard == shard) end = part.wrote;
-    }
+    if (!loop.drained()) return node_.node().OnLoop(loop.index(), append);
+    storage::Shard& s = *node_.node().shards().at(shard).shard();
+    std::string key = "last";
+    while (storage::KeySlot(key) % shards_ != shard) key += '.';
+    s.Begin(loop.now_unix_ms());
+    s.SetString(0, storage::Key(key), "words", storage::kNoExpiry, "set");
+    end = s.End();
     loop.Stop();
   };
-  node_.node().Post(shard % GetParam().loops, append);
+  node_.node().OnLoop(shard % GetParam().loops, append);
   EXPECT_TRUE(node_.Stop().ok());
   EXPECT_GT(end, 0u);
   EXPECT_EQ(node_.log(shard).kicked(), end);

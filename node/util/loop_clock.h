@@ -1,4 +1,4 @@
-// What a loop knows of the time: clocks that it reads once a batch of commands, and how long cycles are.
+// The clocks that a loop reads once for each batch of commands, and the length of a cycle.
 #ifndef SKEIN_NODE_UTIL_LOOP_CLOCK_H_
 #define SKEIN_NODE_UTIL_LOOP_CLOCK_H_
 
@@ -10,33 +10,35 @@ namespace skein::node {
 
 class LoopClock {
  public:
+  int64_t now_mono_ms() const { return mono_ms_; }
+  int64_t now_unix_ms() const { return unix_ms_; }
+  const CycleRate& rate() const { return rate_; }
+
   void RefreshClock() {
     clock_read_ = ReadCycles();
     mono_ms_ = ReadClockNanos(CLOCK_MONOTONIC) / 1'000'000;
     unix_ms_ = ReadClockNanos(CLOCK_REALTIME) / 1'000'000;
   }
-  // Unless it was read just now: half a millisecond ago at most, also after the thread stood still.
+  // The same, unless the clocks were read in the last half millisecond.
   void FreshenClock() {
-    latest_cycles_ = ReadCycles();
-    if (latest_cycles_ - clock_read_ > fresh_cycles_) RefreshClock();
+    if (NoteCycles() - clock_read_ > fresh_cycles_) RefreshClock();
   }
-  // ReadCycles, as of the last time that the loop had a reason to call it: when the run of commands began that is being
-  // executed, or after.
-  uint64_t latest_cycles() const { return latest_cycles_; }
-
- protected:
-  // Now and then: cycles are measured ever more exactly.
+  // Call periodically: the rate becomes more exact.
   void RefineClock() {
     constexpr double kFreshNanos = 500'000;
     rate_.Refine();
     fresh_cycles_ = rate_.Cycles(kFreshNanos);
   }
 
+  // ReadCycles, remembered as latest_cycles.
+  uint64_t NoteCycles() { return latest_cycles_ = ReadCycles(); }
+  // No earlier than the start of the current run of commands.
+  uint64_t latest_cycles() const { return latest_cycles_; }
+
+ private:
   int64_t mono_ms_ = 0, unix_ms_ = 0;
   uint64_t latest_cycles_ = 0;
   CycleRate rate_;
-
- private:
   uint64_t clock_read_ = 0;    // ReadCycles at the last RefreshClock
   uint64_t fresh_cycles_ = 0;  // a clock that was read so long ago is stale
 };

@@ -78,10 +78,12 @@ class WriterTest : public testing::Test {
     want_.push_back(Body({"SET", "k", value}));
     log().AppendEffect(0, 5, {"SET", "k", value});
     const Lsn end = log().EndRecord(1);
+    log().Publish();
     log().Write([](absl::FunctionRef<void()> io) {
       io();
       return true;
     });
+    log().Recycle();
     return end;
   }
   bool AwaitDurable(Lsn lsn) {
@@ -505,6 +507,7 @@ TEST_F(WriterTest, AThreadThatLostItsLoopLeavesTailAndBacklogAlone) {
   bool moved = false;
   ASSERT_TRUE(progress_.Await([&] {
     append("by the old thread");
+    log().Publish();
     log().Write([&](absl::FunctionRef<void()> io) {
       EXPECT_EQ(log().backlog()->end(), log().end()) << "the copy must be over before the loop can move";
       append(std::string(600'000, 'n'));  // by the new thread, while the disk hangs
@@ -525,6 +528,7 @@ TEST_F(WriterTest, TheLoopCannotMoveWhileALargeRecordIsCopiedToTheBacklog) {
   log().KeepBacklog(1u << 20);
   log().AppendEffect(0, 5, {"SET", "k", std::string(4u << 20, 'v')});
   const Lsn end = log().EndRecord(1);
+  log().Publish();
   log().Write([](absl::FunctionRef<void()> io) {
     ADD_FAILURE() << "a large record is for the writer thread";
     io();

@@ -137,25 +137,25 @@ void AofLog::AppendTime(UnixMillis now) {
   end_.store(timed_, std::memory_order_relaxed);
 }
 
-bool AofLog::Publish() {
+void AofLog::Publish() {
   const Lsn end = this->end();
-  if (end == kicked_) return false;
+  if (end == kicked_) return;
   kicked_ = end;
   if (backlog_ != nullptr) CopyToBacklog();
   tail_.Publish(end);
-  return true;
 }
 
 void AofLog::Kick() {
-  if (Publish()) writer_->Nudge();
+  Publish();
+  if (writer_->written() < kicked_) writer_->Nudge();
+}
+
+void AofLog::Recycle() {
+  if (end() == kicked_ && writer_->ReuseTail() && backlog_ != nullptr) copied_ = tail_.mark();
 }
 
 void AofLog::Write(BlockingSection blocking) {
-  if (!Publish()) return;
-  const AofWriter::LoopWrite result = writer_->WriteHere(blocking);
-  if (result == AofWriter::LoopWrite::kLoopMoved) return;
-  if (result == AofWriter::LoopWrite::kNotWritten) return writer_->Nudge();
-  if (backlog_ != nullptr) copied_ = tail_.mark();  // the tail begins anew
+  if (writer_->WriteHere(blocking) == AofWriter::LoopWrite::kNotWritten) writer_->Nudge();
 }
 
 // ---- Replication ---------------------------------------------------------------------------------------------------
@@ -203,7 +203,8 @@ void AofLog::KeepBacklog(uint64_t bytes) {
 
 // Before they are published: from then on they are the writer's, which changes them.
 void AofLog::CopyToBacklog() {
-  tail_.ReadFrom(&copied_, end(), [this](std::string_view piece) { backlog_->Append(piece); });
+  tail_.ReadFrom(&copied_, end(), [this](std::string_view piece) { backlog_->Stage(piece); });
+  backlog_->Expose();
 }
 
 }  // namespace skein::storage

@@ -45,6 +45,8 @@ class AofLog final : public Log {
   Lsn EndRecord(UnixMillis time) override;
   void AppendTime(UnixMillis now) override;
   void Kick() override;
+  void Publish() override;
+  void Recycle() override;
   void Write(BlockingSection blocking) override;
   Lsn end() const override { return end_.load(std::memory_order_relaxed); }
   Lsn durable() const override { return writer_->durable(); }
@@ -76,12 +78,10 @@ class AofLog final : public Log {
   void Encode(const LoggedEffect& effect);
   absl::Status WhyNot() const;
   void PutRecord(UnixMillis time, std::string_view bytes);
-  // False: there is nothing new.
-  bool Publish();
   void CopyToBacklog();
 
   const AofOptions options_;
-  // The loop's own, but for the end, which others may read.
+  // Guarded by the shard's lock, but for the end, which others may read.
   std::atomic<Lsn> end_{0};
   std::atomic<bool> provisional_{false};
   Lsn kicked_ = 0;

@@ -2,7 +2,7 @@
 // with marks between them, synced by policy, and it is published how far they have come.
 //
 // Who writes. A reply waits until its record is in the kernel, so a wake-up of another thread would cost every batch of
-// commands more than the write itself. The shard's loop therefore writes what it has appended, one system call a batch.
+// commands more than the write itself. A loop therefore writes what it has appended, one system call a batch.
 // It leaves that to others where the disk might keep it: while a sync runs, the stand-in writes; under `always`, after
 // an error, for a while after a write that took long, and for very much at once, the writer thread does. The same
 // thread syncs, changes files and finds the way back from errors. Whoever writes holds the pen.
@@ -90,7 +90,11 @@ class AofWriter {
   // Ends the threads as Stop and Join do.
   ~AofWriter();
 
-  // ---- The shard's loop
+  // ---- With the shard's lock
+  // See LogTail::Reuse. False: somebody is writing.
+  bool ReuseTail();
+
+  // ---- Any loop
   // Writes what has been published, if that is for the loop to do.
   enum class LoopWrite : uint8_t {
     kWritten,

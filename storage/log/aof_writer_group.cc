@@ -1,4 +1,4 @@
-// Groups of records on their way to the file: written by the shard's loop, by the stand-in, or by the writer thread.
+// Groups of records on their way to the file: written by a loop, by the stand-in, or by the writer thread.
 #include <pthread.h>
 
 #include <algorithm>
@@ -6,6 +6,7 @@
 #include <string>
 
 #include "glog/logging.h"
+#include "storage/base/spin_pause.h"
 #include "storage/log/aof_writer.h"
 #include "storage/log/record.h"
 
@@ -20,17 +21,29 @@ constexpr uint64_t kMostHere = 1u << 20;
 // so that a slow disk never has more than a small part of the loop's time.
 constexpr std::chrono::milliseconds kPatience(5);
 constexpr int kRespite = 10;
+// How long a loop spins while another thread holds the pen.
+constexpr std::chrono::microseconds kOtherWrite(40);
 // Records so far apart are found again by the index of places.
 constexpr uint64_t kPlaceStep = 256u << 10;
 
 }  // namespace
 
-// ---- The shard's loop ----------------------------------------------------------------------------------------------
+// ---- A loop --------------------------------------------------------------------------------------------------------
 
 AofWriter::LoopWrite AofWriter::WriteHere(BlockingSection blocking) {
+  const Lsn wanted = tail_->published();
+  if (written() >= wanted) return LoopWrite::kWritten;
   if (fsync() == AppendFsync::kAlways || syncing()) return LoopWrite::kNotWritten;
-  const std::unique_lock<std::mutex> pen(pen_, std::try_to_lock);
-  if (!pen.owns_lock()) return LoopWrite::kNotWritten;
+  std::unique_lock<std::mutex> pen(pen_, std::try_to_lock);
+  if (!pen.owns_lock()) {
+    // Another loop's write ends sooner than the writer thread would wake up.
+    const Clock::time_point deadline = Clock::now() + kOtherWrite;
+    while (written() < wanted && !pen.try_lock()) {
+      if (Clock::now() > deadline) return LoopWrite::kNotWritten;
+      for (int i = 0; i < 8; ++i) SpinPause();
+    }
+  }
+  if (written() >= wanted) return LoopWrite::kWritten;
   const Lsn published = tail_->published();
   // Looked at after what is published: as in Run.
   if (!MayStandIn() || published - written() > kMostHere) return LoopWrite::kNotWritten;
@@ -40,8 +53,6 @@ AofWriter::LoopWrite AofWriter::WriteHere(BlockingSection blocking) {
   absl::Status put;
   const bool on_loop = blocking([&] { put = PutGroup(); });
   if (!EndTry(put)) return on_loop ? LoopWrite::kNotWritten : LoopWrite::kLoopMoved;
-  // The pen covers only the consumer's side of the tail. The producer's side belongs to the loop.
-  if (on_loop) tail_->Reuse();
   const Clock::duration took = Clock::now() - began;
   if (took > kPatience) slow_until_ = began + kRespite * took;
   // The writer thread is to sync it, now or later.
@@ -73,6 +84,13 @@ void AofWriter::RunStandIn() {
 }
 
 // ---- With the pen --------------------------------------------------------------------------------------------------
+
+bool AofWriter::ReuseTail() {
+  const std::unique_lock<std::mutex> pen(pen_, std::try_to_lock);
+  if (!pen.owns_lock() || !MayStandIn()) return false;
+  tail_->Reuse();
+  return true;
+}
 
 bool AofWriter::EndTry(const absl::Status& put) {
   if (put.ok()) {

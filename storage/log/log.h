@@ -1,9 +1,9 @@
 // A shard's log: the single point where its LSNs are issued. A record has the same LSN in the files, in the backlog and
 // on a replica.
 //
-// The shard's loop appends, and writes whole records to the file; the shard's writer thread syncs it and publishes what
-// is durable. What a command does is one record, which is there whole or not at all after any crash. Formats:
-// storage/FORMAT.md.
+// The holder of the shard's lock appends, and any loop writes whole records to the file. The shard's writer thread
+// syncs it and publishes what is durable. What a command does is one record, which is there whole or not at all after
+// any crash. Formats: storage/FORMAT.md.
 #ifndef SKEIN_STORAGE_LOG_LOG_H_
 #define SKEIN_STORAGE_LOG_LOG_H_
 
@@ -24,7 +24,7 @@ struct Reign;   // storage/log/record.h
 
 enum class AppendFsync : uint8_t { kAlways, kEverySec, kNo };
 
-// Runs `io`, a system call that may hang. Returns false if another thread has taken over the shard's loop meanwhile:
+// Runs `io`, a system call that may hang. Returns false if another thread has taken over the calling loop meanwhile:
 // the caller must then touch nothing that belongs to the loop.
 using BlockingSection = absl::FunctionRef<bool(absl::FunctionRef<void()> io)>;
 
@@ -32,7 +32,7 @@ class Log {
  public:
   virtual ~Log() = default;
 
-  // ---- The shard's loop
+  // ---- With the shard's lock
   // Whether a write command may start. OK, or: Unavailable "room" (buffer full: park the session, try again on the
   // durable callback), FailedPrecondition with the MISCONF text (writes are off, and why). A command that has started
   // may always append.
@@ -52,14 +52,15 @@ class Log {
 
   // Makes what has been appended visible to the writer thread, which writes it. A record that is open stays here.
   virtual void Kick() = 0;
-  // The same, but writes it here and now where the disk lets it: written() tells. After a batch of commands.
-  // The loop may move to another thread only inside `blocking`, which is called at most once.
-  virtual void Write(BlockingSection /*blocking*/) { Kick(); }
+  // The same without waking that thread, so without a system call. Write must follow.
+  virtual void Publish() {}
+  // After Write: lets the next records reuse memory that is still in the processor's cache. Outside of any open record.
+  virtual void Recycle() {}
 
   // End of the last record.
   virtual Lsn end() const = 0;
 
-  // ---- Replication; the shard's loop, outside of any open record ---------------------------------------------------
+  // ---- Replication; with the shard's lock, outside of any open record ----------------------------------------------
   // The reigns of this log, oldest first, the newest kMaxReigns. The reference stays; what it shows moves on.
   virtual const std::vector<Reign>& history() const = 0;
   // Appends records of the log that this one follows, byte for byte: whole ones, the first of which starts at end().
@@ -73,10 +74,13 @@ class Log {
   virtual void set_follows(bool yes) = 0;
   // Keeps so many bytes of its newest records in memory, from now on, or no more (0).
   virtual void KeepBacklog(uint64_t bytes) = 0;
-  // Null while none is kept. What has been appended is in it after Kick.
+  // Null while none is kept. What has been appended is in it after Kick or Publish.
   virtual Backlog* backlog() = 0;
 
   // ---- Any thread
+  // Writes what has been published, here and now if the disk allows it, or else on the writer thread: written() tells.
+  // The calling loop may move to another thread only inside `blocking`, which is called at most once.
+  virtual void Write(BlockingSection /*blocking*/) {}
   // Everything before this is on disk by the sync policy's own call (fsync done). Only grows, except that it is 0 until
   // the first sync.
   virtual Lsn durable() const = 0;

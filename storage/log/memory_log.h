@@ -1,6 +1,6 @@
 // A shard's log without files (appendonly no): it issues LSNs and feeds those who follow, from memory alone.
 //
-// Thread: the shard's loop; end() and written() any. Nothing of it is ever durable.
+// Guarded by the shard's lock; end() and written() any. Nothing of it is ever durable.
 #ifndef SKEIN_STORAGE_LOG_MEMORY_LOG_H_
 #define SKEIN_STORAGE_LOG_MEMORY_LOG_H_
 

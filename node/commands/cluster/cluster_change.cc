@@ -50,20 +50,12 @@ void Ask(Node& node, OperatorCommand command, DeferredReply deferred, std::share
 void Ask(Call& call, OperatorCommand command) { Ask(*call.node, std::move(command), call.node->Defer(call)); }
 
 // Counts keys of all shards and databases first, then asks with the number.
-void AskWithKeyCount(Call& call, std::function<OperatorCommand(uint64_t keys)> make) {
-  auto owed = std::make_shared<DeferredReply>(call.node->Defer(call));
-  call.node->CollectShards(
-      *call.loop,
-      [](storage::Shard& shard) {
-        uint64_t keys = 0;
-        for (uint32_t db = 0; db < shard.databases(); ++db) keys += shard.KeyCount(db);
-        return std::to_string(keys);
-      },
-      [owed, node = call.node, make = std::move(make)](std::vector<std::string> parts) {
-        uint64_t keys = 0;
-        for (const std::string& part : parts) keys += std::stoull(part);
-        Ask(*node, make(keys), std::move(*owed));
-      });
+void AskWithKeyCount(Call& call, const std::function<OperatorCommand(uint64_t keys)>& make) {
+  uint64_t keys = 0;
+  call.loop->ForEachShard([&](storage::Shard& shard, const SlotStats*) {
+    for (uint32_t db = 0; db < shard.databases(); ++db) keys += shard.KeyCount(db);
+  });
+  Ask(call, make(keys));
 }
 
 template <typename Command>

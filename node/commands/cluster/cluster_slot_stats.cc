@@ -90,19 +90,19 @@ bool ParseOrder(Call& call, Query* query) {
   return true;
 }
 
-// The rows of the slots that this loop's shards hold and that this node's group owns.
+// The rows of the slots that this node's group owns.
 std::vector<Row> RowsOf(Loop& loop, const Query& query, uint32_t shards) {
   const bus::Topology& topology = *loop.topology();
   const bus::NodeIndex owner = topology.me().primary ? 0 : topology.me().primary_index;
   std::vector<Row> rows;
-  loop.ForEachShard([&](storage::Shard& shard) {
+  loop.ForEachShard([&](storage::Shard& shard, const SlotStats* stats) {
     const uint32_t aligned = query.first - query.first % shards + shard.index();
     for (uint32_t slot = aligned < query.first ? aligned + shards : aligned; slot <= query.last; slot += shards) {
       if (owner == bus::kNobody || topology.owner[slot] != owner) continue;
       Row row{.slot = static_cast<uint16_t>(slot)};
       row.keys = shard.KeyCountInSlot(0, row.slot);
       row.memory = shard.keyspace().db(0).bytes_in_slot(row.slot);
-      if (const SlotStats* stats = loop.slot_stats()) {
+      if (stats != nullptr) {
         const SlotUse& use = (*stats)[row.slot];
         row.usec = static_cast<uint64_t>(loop.NanosOf(use.cycles) / 1000);
         row.bytes_in = use.bytes_in;
@@ -155,18 +155,7 @@ void ClusterSlotStats(Call& call) {
     return call.reply->Error(
         fmt::format("ERR unknown subcommand or wrong number of arguments for '{}'. Try CLUSTER HELP.", call.argv[1]));
   }
-  auto parts = std::make_shared<std::vector<std::vector<Row>>>(call.node->loop_count());
-  call.node->GatherLoops(
-      call,
-      [parts, query, shards = call.node->shard_count()](Loop& loop) {
-        (*parts)[loop.index()] = RowsOf(loop, query, shards);  // each loop its own element
-        return std::string();
-      },
-      [parts, query](ReplyWriter& reply, const std::vector<std::string>&) {
-        std::vector<Row> rows;
-        for (const std::vector<Row>& part : *parts) rows.insert(rows.end(), part.begin(), part.end());
-        Write(std::move(rows), query, reply);
-      });
+  Write(RowsOf(*call.loop, query, call.node->shard_count()), query, *call.reply);
 }
 
 }  // namespace skein::node

@@ -146,8 +146,8 @@ void Quit(Call& call) {
 
 void Reset(Call& call) {
   ClientState& client = call.session->state();
-  call.loop->UnsubscribeAll(*call.session);
   call.loop->DiscardTransaction(*call.session);
+  call.loop->UnsubscribeAll(*call.session);
   call.loop->SetMonitor(*call.session, false);
   client.script_debug = ScriptDebug::kNo;
   client.name.clear();

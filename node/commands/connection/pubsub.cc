@@ -1,5 +1,4 @@
-// Publish and subscribe. Subscriptions belong to the session's loop (node/replies/publisher.h); what looks at those of all
-// loops is gathered.
+// Publish and subscribe. The work is done by node/replies/publisher.h and node/pubsub/broker.h.
 // Source: the Redis 7.2 documentation of each command; replies compared with redis-server 7.0.15.
 #include <algorithm>
 #include <map>
@@ -64,38 +63,15 @@ void SPublish(Call& call) {
 
 // ---- PUBSUB --------------------------------------------------------------------------------------------------------
 
-// Names between the loops: each after its length and a colon.
-void AddName(std::string* text, std::string_view name) {
-  text->append(std::to_string(name.size())).append(":").append(name);
-}
-
-std::set<std::string_view> NamesOf(const std::vector<std::string>& parts) {
-  std::set<std::string_view> names;
-  for (const std::string& part : parts) {
-    for (std::string_view rest = part; !rest.empty();) {
-      const size_t colon = rest.find(':');
-      int64_t size = 0;
-      ParseInt64(rest.substr(0, colon), &size);
-      names.insert(rest.substr(colon + 1, static_cast<size_t>(size)));
-      rest.remove_prefix(colon + 1 + static_cast<size_t>(size));
-    }
-  }
-  return names;
-}
-
 // What somebody on any loop is subscribed to, each once.
-void GatherNames(Call& call, Kind kind, std::optional<std::string> pattern,
-                 void (*write)(ReplyWriter&, const std::set<std::string_view>&)) {
-  call.node->GatherLoops(
-      call,
-      [kind, pattern = std::move(pattern)](Loop& loop) {
-        std::string names;
-        loop.subscriptions().ForEach(kind, [&](const Channel& channel) {
-          if (!pattern.has_value() || GlobMatch(*pattern, channel.name)) AddName(&names, channel.name);
-        });
-        return names;
-      },
-      [write](ReplyWriter& reply, const std::vector<std::string>& parts) { write(reply, NamesOf(parts)); });
+std::set<std::string> NamesOf(const Call& call, Kind kind, std::string_view pattern = {}) {
+  std::set<std::string> names;
+  call.loop->ForEachRegistry([&](const Registry& registry) {
+    registry.ForEach(kind, [&](const Channel& channel) {
+      if (pattern.data() == nullptr || GlobMatch(pattern, channel.name)) names.insert(channel.name);
+    });
+  });
+  return names;
 }
 
 template <Kind kKind>
@@ -105,51 +81,23 @@ void Channels(Call& call) {
     text.append(call.argv[1]).append("'. Try PUBSUB HELP.");
     return call.reply->Error(text);
   }
-  std::optional<std::string> pattern;
-  if (call.argv.size() == 3) pattern = call.argv[2];
-  GatherNames(call, kKind, std::move(pattern), [](ReplyWriter& reply, const std::set<std::string_view>& names) {
-    reply.Array(names.size());
-    for (const std::string_view name : names) reply.Bulk(name);
-  });
+  const std::set<std::string> names = NamesOf(call, kKind, call.argv.size() == 3 ? call.argv[2] : std::string_view());
+  call.reply->Array(names.size());
+  for (const std::string& name : names) call.reply->Bulk(name);
 }
 
-void NumPat(Call& call) {
-  GatherNames(call, Kind::kPattern, std::nullopt, [](ReplyWriter& reply, const std::set<std::string_view>& names) {
-    reply.Integer(static_cast<int64_t>(names.size()));
-  });
-}
+void NumPat(Call& call) { call.reply->Integer(static_cast<int64_t>(NamesOf(call, Kind::kPattern).size())); }
 
 template <Kind kKind>
 void NumSub(Call& call) {
-  const Args words = call.argv.subspan(2);
-  const std::vector<std::string> names(words.begin(), words.end());
-  call.node->GatherLoops(
-      call,
-      [names](Loop& loop) {
-        std::string counts;
-        for (const std::string& name : names) {
-          counts += std::to_string(loop.subscriptions().subscribers(kKind, name)) + ' ';
-        }
-        return counts;
-      },
-      [names](ReplyWriter& reply, const std::vector<std::string>& parts) {
-        std::vector<int64_t> sums(names.size());
-        for (const std::string& part : parts) {
-          std::string_view rest = part;
-          for (int64_t& sum : sums) {
-            const size_t end = rest.find(' ');
-            int64_t n = 0;
-            ParseInt64(rest.substr(0, end), &n);
-            sum += n;
-            rest.remove_prefix(end + 1);
-          }
-        }
-        reply.Array(names.size() * 2);
-        for (size_t i = 0; i < names.size(); ++i) {
-          reply.Bulk(names[i]);
-          reply.Integer(sums[i]);
-        }
-      });
+  const Args names = call.argv.subspan(2);
+  call.reply->Array(names.size() * 2);
+  for (const std::string_view name : names) {
+    size_t subscribers = 0;
+    call.loop->ForEachRegistry([&](const Registry& registry) { subscribers += registry.subscribers(kKind, name); });
+    call.reply->Bulk(name);
+    call.reply->Integer(static_cast<int64_t>(subscribers));
+  }
 }
 
 void PubsubHelp(Call& call) {
@@ -171,7 +119,7 @@ void PubsubHelp(Call& call) {
 
 // ---- Rows ----------------------------------------------------------------------------------------------------------
 
-constexpr uint32_t kSubscribing = kFlagPubsub | kFlagNoscript | kFlagLoading | kFlagStale;
+constexpr uint32_t kSubscribing = kFlagPubsub | kFlagNoscript | kFlagLoading | kFlagStale | kFlagLocksAll;
 constexpr uint32_t kPublishing = kFlagPubsub | kFlagLoading | kFlagStale | kFlagFast;
 constexpr uint32_t kLooking = kFlagPubsub | kFlagLoading | kFlagStale;
 

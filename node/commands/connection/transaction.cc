@@ -1,4 +1,4 @@
-// The rows of the transaction commands. What they do is the loop's business: node/dispatch/transaction.cc.
+// The rows of the transaction commands. What they do is in node/dispatch/transactions.h.
 #include "node/api/loop.h"
 #include "node/commands/families.h"
 #include "node/commands/key_specs.h"
@@ -10,12 +10,10 @@ namespace {
 constexpr uint32_t kFlags = kFlagNoscript | kFlagLoading | kFlagStale;
 constexpr uint32_t kFastFlags = kFlags | kFlagFast | kFlagAllowBusy;
 
-// The loop takes the words of a client before they are run; EXEC alone comes here, with what a shard is to run.
+// The dispatcher handles them itself. Only an UNWATCH inside a transaction comes here, and EXEC forgets the keys
+// anyway.
 void Run(Call& call) {
-  if (call.shard == nullptr || call.loop == nullptr) {
-    return call.reply->Error("ERR transactions are a matter of clients' connections");
-  }
-  call.loop->RunTransaction(call);
+  call.caller.queued ? call.reply->Ok() : call.reply->Error("ERR transactions are a matter of clients' connections");
 }
 
 constexpr CommandSpec kTransactionCommands[] = {

@@ -52,7 +52,7 @@ constexpr CommandSpec kGenericCommands[] = {
     OnKeys("copy", -3, kFlagWrite | kFlagDenyOom, kAclKeyspace, RunCopy, kCopyKeys),
     OnKeys("move", 3, kFlagWrite | kFlagFast, kAclKeyspace, RunMove, kKeyRwAccessUpdate),
     OnAllShards("keys", 2, kFlagReadonly, kDangerous, RunKeys, MergeKeys, RouteKeys),
-    OnSlot("scan", -2, kFlagReadonly, kAclKeyspace, RunScan, RouteScan),
+    OnAllShards("scan", -2, kFlagReadonly, kAclKeyspace, RunScan, MergeScan),
     OnAllShards("randomkey", 1, kFlagReadonly, kAclKeyspace, RunRandomkey, MergeRandomkey),
     OnAllShards("dbsize", 1, kFlagReadonly | kFlagFast, kAclKeyspace, RunDbsize, MergeDbsize),
     OnAllShards("flushdb", -1, kFlagWrite, kDangerous, RunFlushdb, MergeAllSucceeded),

@@ -41,7 +41,7 @@ void RunKeys(Call& call);
 void MergeKeys(Call& call, Partials partials);
 void RunScan(Call& call);
 std::optional<uint16_t> RouteKeys(Args argv);
-std::optional<uint16_t> RouteScan(Args argv);
+void MergeScan(Call& call, Partials partials);
 // generic_database.cc
 void RunRandomkey(Call& call);
 void MergeRandomkey(Call& call, Partials partials);

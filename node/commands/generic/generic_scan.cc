@@ -2,13 +2,13 @@
 //
 // SCAN walks the shards one after the other. Its cursor is all the state there is:
 //
-//     bits 0..13    the shard's index (a slot number: shard i hosts slot i, and that slot routes the call)
+//     bits 0..13    the shard's index
 //     bits 14..61   where the shard's own scan stands
 //
-// 0 starts and ends. A call works on one shard only, so its work is bounded by COUNT; when the shard's scan is through,
-// the cursor names the next shard. A key that is there throughout is in one shard throughout, and that shard's scan
-// delivers it; so the guarantee of one shard is the guarantee of the node. A cursor that names a shard that is not
-// there (made up, or from before a restart with fewer shards) ends the scan.
+// 0 starts and ends. A call goes on in the cursor's shard, and then takes each following shard whole for as long as
+// that stays within COUNT. A key that is there throughout is in one shard throughout, and that shard's scan delivers
+// it; so the guarantee of one shard is the guarantee of the node. A cursor that names a shard that is not there (made
+// up, or from before a restart with fewer shards) ends the scan.
 #include <cstdint>
 #include <cstring>
 #include <optional>
@@ -33,7 +33,38 @@ constexpr int kShardBits = 14;
 constexpr uint64_t kShardMask = (uint64_t{1} << kShardBits) - 1;
 constexpr uint64_t kScanMask = (uint64_t{1} << 48) - 1;
 constexpr int64_t kDefaultCount = 10;
-static_assert(storage::kSlots == kShardMask + 1);
+
+struct ScanQuery {
+  uint64_t cursor = 0;
+  int64_t count = kDefaultCount;
+  std::string_view pattern = "*", type;
+};
+
+// One shard's partial of SCAN, followed by its keys as bulk strings.
+struct ScanPage {
+  uint64_t next = 0;  // the shard's own cursor
+  uint64_t visited = 0, keys = 0;
+};
+
+// Returns the error, or null.
+const char* ParseScan(Args argv, ScanQuery* query) {
+  static constexpr char kSyntax[] = "ERR syntax error";
+  if (!ParseUint64(argv[1], &query->cursor)) return "ERR invalid cursor";
+  for (size_t i = 2; i < argv.size(); i += 2) {
+    if (i + 1 == argv.size()) return kSyntax;
+    if (IsWord(argv[i], "count")) {
+      if (!ParseInt64(argv[i + 1], &query->count)) return "ERR value is not an integer or out of range";
+      if (query->count < 1) return kSyntax;
+    } else if (IsWord(argv[i], "match")) {
+      query->pattern = argv[i + 1];
+    } else if (IsWord(argv[i], "type")) {
+      query->type = argv[i + 1];
+    } else {
+      return kSyntax;
+    }
+  }
+  return nullptr;
+}
 
 bool MatchesEverything(std::string_view pattern) { return pattern == "*"; }
 
@@ -92,58 +123,52 @@ std::optional<uint16_t> RouteKeys(Args argv) {
   return slot == kNoSlot ? std::nullopt : std::optional(slot);
 }
 
-std::optional<uint16_t> RouteScan(Args argv) {
-  uint64_t cursor = 0;
-  if (argv.size() < 2 || !ParseUint64(argv[1], &cursor)) return std::nullopt;
-  return static_cast<uint16_t>(cursor & kShardMask);
+// Writes nothing for a shard that the call cannot reach.
+void RunScan(Call& call) {
+  ScanQuery query;
+  if (ParseScan(call.argv, &query) != nullptr) return;
+  const storage::Shard& shard = *call.shard;
+  const uint64_t first = query.cursor & kShardMask;
+  const auto count = static_cast<uint64_t>(query.count);
+  if (shard.index() < first || (shard.index() > first && shard.KeyCount(call.caller.db) > count)) return;
+
+  ScanPage page;
+  Buffer* const out = call.reply->buffer();
+  const size_t head = out->size();
+  out->Append({reinterpret_cast<const char*>(&page), sizeof(page)});
+  const bool all = MatchesEverything(query.pattern);
+  const uint64_t from = shard.index() == first ? (query.cursor >> kShardBits) & kScanMask : 0;
+  page.next = shard.Scan(call.caller.db, from, count, kNoSlot, [&](const Entry& entry) {
+    ++page.visited;
+    if (!all && !GlobMatch(query.pattern, entry.key())) return;
+    if (query.type.data() != nullptr && !IsWord(query.type, storage::TypeName(entry.type()))) return;
+    if (shard.IsExpired(entry) || shard.IsHidden(entry.key())) return;
+    call.reply->Bulk(entry.key());
+    ++page.keys;
+  });
+  std::memcpy(out->data() + head, &page, sizeof(page));
 }
 
-void RunScan(Call& call) {
-  uint64_t cursor = 0;
-  if (!ParseUint64(call.argv[1], &cursor)) return call.reply->Error("ERR invalid cursor");
-  int64_t count = kDefaultCount;
-  std::string_view pattern = "*", type;
-  for (size_t i = 2; i < call.argv.size(); i += 2) {
-    const std::string_view word = call.argv[i];
-    if (i + 1 == call.argv.size()) return call.reply->SyntaxError();
-    if (IsWord(word, "count")) {
-      if (!ParseInt64(call.argv[i + 1], &count)) return call.reply->NotAnInteger();
-      if (count < 1) return call.reply->SyntaxError();
-    } else if (IsWord(word, "match")) {
-      pattern = call.argv[i + 1];
-    } else if (IsWord(word, "type")) {
-      type = call.argv[i + 1];
-    } else {
-      return call.reply->SyntaxError();
+void MergeScan(Call& call, Partials partials) {
+  ScanQuery query;
+  if (const char* const error = ParseScan(call.argv, &query)) return call.reply->Error(error);
+  const uint64_t first = query.cursor & kShardMask;
+  uint64_t end = first, next = 0, visited = 0, keys = 0;
+  for (; end < partials.size() && next == 0; ++end) {
+    ScanPage page;
+    if (!partials[end].empty()) std::memcpy(static_cast<void*>(&page), partials[end].data(), sizeof(page));
+    visited += page.visited;
+    if (end > first && (partials[end].empty() || visited > static_cast<uint64_t>(query.count))) {
+      next = end;
+      break;
     }
-  }
-
-  const uint32_t shards = call.node->shard_count();
-  const uint64_t shard = cursor & kShardMask;
-  Buffer found;  // the number of keys stands before them and is known after them
-  ReplyWriter keys = call.reply->Nested(&found, call.reply->resp());
-  size_t total = 0;
-  uint64_t next = 0;
-  if (shard < shards) {
-    const bool all = MatchesEverything(pattern);
-    next = call.shard->Scan(call.caller.db, (cursor >> kShardBits) & kScanMask, static_cast<size_t>(count), kNoSlot,
-                            [&](const Entry& entry) {
-                              if (!all && !GlobMatch(pattern, entry.key())) return;
-                              if (type.data() != nullptr && !IsWord(type, storage::TypeName(entry.type()))) return;
-                              if (call.shard->IsExpired(entry) || call.shard->IsHidden(entry.key())) return;
-                              keys.Bulk(entry.key());
-                              ++total;
-                            });
-    if (next != 0) {
-      next = next << kShardBits | shard;
-    } else if (shard + 1 < shards) {
-      next = shard + 1;
-    }
+    keys += page.keys;
+    if (page.next != 0) next = page.next << kShardBits | end;
   }
   call.reply->Array(2);
   call.reply->Bulk(std::to_string(next));
-  call.reply->Array(total);
-  call.reply->Raw(found.view());
+  call.reply->Array(keys);
+  for (uint64_t i = first; i < end; ++i) call.reply->Raw(partials[i].substr(sizeof(ScanPage)));
 }
 
 }  // namespace skein::node

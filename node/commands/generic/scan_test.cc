@@ -85,8 +85,10 @@ TEST(Scan, ACallDoesBoundedWorkAndAQuietScanDeliversEachKeyOnce) {
 TEST(Scan, CursorsNameTheShardAndAnyNumberEnds) {
   Harness h(4, true);
   for (int i = 0; i < 100; ++i) h.Run({"SET", "k" + std::to_string(i), "v"});
-  // One call empties the first shard; the cursor then names the second.
-  EXPECT_EQ(Scan(h, "0", {"COUNT", "1000"}).cursor, "1");
+  // One call goes on into further shards, as far as COUNT allows.
+  EXPECT_EQ(Scan(h, "0", {"COUNT", "1000"}).keys.size(), 100u);
+  EXPECT_EQ(Scan(h, "0", {"COUNT", "1000"}).cursor, "0");
+  EXPECT_NE(Scan(h, "0", {"COUNT", "40"}).cursor, "0");
   EXPECT_EQ(Scan(h, "3", {"COUNT", "1000"}).cursor, "0");
   for (const char* made_up : {"4", "16383", "18446744073709551615", "123456789012345", "9007199254740993"}) {
     std::string cursor = made_up;

@@ -85,7 +85,7 @@ constexpr KeySpec kNotedReadKeys[] = {
     Declared(KeySpec::kRo, "We cannot tell how the keys will be used so we assume the worst, RO and ACCESS")};
 
 constexpr uint32_t kRuns = kFlagNoscript | kFlagStale | kFlagSkipMonitor | kFlagNoMandatoryKeys | kFlagMovableKeys;
-constexpr uint32_t kOfCache = kFlagNoscript | kFlagAnyLoop;
+constexpr uint32_t kOfCache = kFlagNoscript | kFlagScriptCache;
 
 constexpr auto kScriptSubcommands =
     SubcommandsOf("script", {

@@ -101,7 +101,7 @@ void WriteLibrary(std::string_view name, const FunctionCache::Library& library, 
     reply.Bulk("description");
     function.description.has_value() ? reply.Bulk(*function.description) : reply.Null();
     reply.Bulk("flags");
-    reply.Set(std::popcount(function.flags));
+    reply.Set(std::popcount(static_cast<uint8_t>(function.flags & ~kScriptNamesAllKeys)));
     for (const auto& [word, flag] : kScriptFlagWords) {
       if ((function.flags & flag) != 0) reply.Status(word);
     }

@@ -77,22 +77,10 @@ void DebugSleep(Call& call) {
       [](ReplyWriter& reply, const std::vector<std::string>&) { reply.Ok(); });
 }
 
-void GatherDigests(Call& call, std::function<storage::Digest(storage::Shard&)> of) {
-  call.node->GatherShards(
-      call,
-      [of = std::move(of)](storage::Shard& shard) {
-        const storage::Digest digest = of(shard);
-        return std::string(reinterpret_cast<const char*>(&digest), sizeof(digest));
-      },
-      [](ReplyWriter& reply, const std::vector<std::string>& parts) {
-        storage::Digest whole;
-        for (const std::string& part : parts) {
-          storage::Digest digest;
-          std::memcpy(&digest, part.data(), sizeof(digest));
-          whole ^= digest;
-        }
-        reply.Status(whole.Hex());
-      });
+void GatherDigests(Call& call, const std::function<storage::Digest(storage::Shard&)>& of) {
+  storage::Digest whole;
+  call.loop->ForEachShard([&](storage::Shard& shard, const SlotStats*) { whole ^= of(shard); });
+  call.reply->Status(whole.Hex());
 }
 
 // The same wherever the same keys are: on a primary and on its replicas, before and after a restart.
@@ -123,26 +111,16 @@ storage::Digest DigestOfValue(storage::Shard& shard, uint32_t db, const storage:
 
 // redis-cli asks this when a key that it moves is at the target already.
 void DebugDigestValue(Call& call) {
-  const std::vector<std::string> names(call.argv.begin() + 2, call.argv.end());
-  call.node->GatherShards(
-      call,
-      [names, db = call.caller.db, shards = call.node->shard_count()](storage::Shard& shard) {
-        std::string digests;
-        for (const std::string& name : names) {
-          const storage::Key key(name);
-          if (key.slot % shards == shard.index()) digests += DigestOfValue(shard, db, key).Hex();
-        }
-        return digests;
-      },
-      [names](ReplyWriter& reply, const std::vector<std::string>& parts) {
-        const size_t digits = storage::Digest().Hex().size();
-        std::vector<size_t> taken(parts.size());
-        reply.Array(names.size());
-        for (const std::string& name : names) {
-          const size_t shard = storage::KeySlot(name) % parts.size();
-          reply.Status(parts[shard].substr(digits * taken[shard]++, digits));
-        }
-      });
+  const Args names = call.argv.subspan(2);
+  std::vector<storage::Digest> digests(names.size());
+  call.loop->ForEachShard([&](storage::Shard& shard, const SlotStats*) {
+    for (size_t i = 0; i < names.size(); ++i) {
+      const storage::Key key(names[i]);
+      if (key.slot % call.node->shard_count() == shard.index()) digests[i] = DigestOfValue(shard, call.caller.db, key);
+    }
+  });
+  call.reply->Array(names.size());
+  for (const storage::Digest& digest : digests) call.reply->Status(digest.Hex());
 }
 
 // What the value would take in an RDB file, without compression.
@@ -178,15 +156,11 @@ std::string Describe(storage::Shard& shard, uint32_t db, const std::string& name
 void DebugObject(Call& call) {
   const std::string name(call.argv[2]);
   const uint32_t owner = storage::KeySlot(name) % call.node->shard_count();
-  call.node->GatherShards(
-      call,
-      [name, owner, db = call.caller.db, now = call.loop->now_unix_ms() / 1000](storage::Shard& shard) {
-        return shard.index() == owner ? Describe(shard, db, name, now) : std::string();
-      },
-      [owner](ReplyWriter& reply, const std::vector<std::string>& parts) {
-        if (parts[owner].empty()) return reply.NoSuchKey();
-        reply.Status(parts[owner]);
-      });
+  std::string line;
+  call.loop->ForEachShard([&](storage::Shard& shard, const SlotStats*) {
+    if (shard.index() == owner) line = Describe(shard, call.caller.db, name, call.loop->now_unix_ms() / 1000);
+  });
+  line.empty() ? call.reply->NoSuchKey() : call.reply->Status(line);
 }
 
 void DebugSetActiveExpire(Call& call) {

@@ -6,60 +6,21 @@
 #include <memory>
 
 #include "node/api/loop.h"
-#include "storage/log/backlog.h"
-#include "storage/log/log.h"
 #include "storage/shard/shard.h"
 
 namespace skein::node {
 namespace {
 
-ShardFigures OfShard(const storage::Shard& shard) {
-  ShardFigures f;
-  f.index = shard.index();
-  f.used_bytes = shard.used_bytes();
-  f.expired_keys = shard.expired_keys();
-  f.evicted_keys = shard.evicted_keys();
-  f.expired_fields = shard.expired_fields();
-  f.actively_expired_fields = shard.actively_expired_fields();
-  f.changes = shard.changes();
-  f.snapshot_kept_bytes = shard.snapshot_kept_bytes();
-  if (storage::Log* const log = shard.log(); log != nullptr) {
-    f.pending_bytes = log->pending_bytes();
-    if (const storage::Backlog* const backlog = log->backlog()) {
-      f.backlog_bytes = backlog->memory();
-      f.backlog_extra_bytes = backlog->extra_memory();
-    }
-    f.end = log->end();
-    f.durable = log->durable();
-  }
-  f.databases.resize(shard.databases());
-  for (uint32_t db = 0; db < shard.databases(); ++db) {
-    DatabaseFigures& d = f.databases[db];
-    d.keys = shard.KeyCount(db);
-    if (d.keys == 0) continue;
-    d.expires = shard.ExpiringKeyCount(db);
-    d.partly_expires = shard.PartlyExpiringKeyCount(db);
-    d.ttl_weight = shard.AverageTtlMillis(db) * d.expires;
-    f.keys += d.keys;
-  }
-  return f;
-}
-
 LoopFigures OfLoop(Loop& loop) {
   LoopFigures f;
   f.stats = loop.stats();
   f.scripts = loop.scripts().Figures();
-  loop.ForEachShard([&f](storage::Shard& shard) { f.shards.push_back(OfShard(shard)); });
+  f.shards = loop.shard_figures();
   loop.ForEachCommandStats([&f](const CommandStats& stats) { f.commands.push_back(stats); });
   f.errors = loop.error_stats();
   f.published_dropped = loop.published_dropped();
   f.migrate_cached_sockets = loop.migrate_cached_sockets();
   f.watched = loop.watched();
-  for (size_t kind = 0; kind < kSubscriptionKinds; ++kind) {
-    loop.subscriptions().ForEach(static_cast<SubscriptionKind>(kind), [&](const Channel& channel) {
-      f.subscriptions[kind].push_back(std::hash<std::string>()(channel.name));
-    });
-  }
   rusage usage;
   if (getrusage(RUSAGE_THREAD, &usage) == 0) {
     f.cpu_user_micros = Micros(usage.ru_utime);
@@ -108,6 +69,12 @@ LoopStats Figures::Total() const {
     sum.commit_failures += s.commit_failures;
     sum.writes_refused += s.writes_refused;
     sum.wait_timeouts += s.wait_timeouts;
+    sum.lock_holds += s.lock_holds;
+    sum.lock_hold_nanos += s.lock_hold_nanos;
+    sum.lock_spins += s.lock_spins;
+    sum.lock_waits += s.lock_waits;
+    sum.script_restarts += s.script_restarts;
+    sum.clients_moved += s.clients_moved;
   }
   return sum;
 }
@@ -191,8 +158,6 @@ WatchFigures Figures::watched() const {
   WatchFigures sum;
   for (const LoopFigures& loop : loops) {
     sum.clients += loop.watched.clients;
-    sum.keys += loop.watched.keys;
-    sum.awaited_keys += loop.watched.awaited_keys;
     sum.timeouts += loop.watched.timeouts;
   }
   return sum;
@@ -203,20 +168,27 @@ uint64_t Figures::published_dropped() const {
   for (const LoopFigures& loop : loops) sum += loop.published_dropped;
   return sum;
 }
-size_t Figures::subscriptions(SubscriptionKind kind) const {
-  std::vector<uint64_t> all;
-  for (const LoopFigures& loop : loops) {
-    const std::vector<uint64_t>& names = loop.subscriptions[static_cast<size_t>(kind)];
-    all.insert(all.end(), names.begin(), names.end());
-  }
-  std::sort(all.begin(), all.end());
-  return static_cast<size_t>(std::unique(all.begin(), all.end()) - all.begin());
+uint64_t Figures::watched_keys() const {
+  return SumOfShards(*this, [](const ShardFigures& s) { return s.watched_keys; });
+}
+
+uint64_t Figures::awaited_keys() const {
+  return SumOfShards(*this, [](const ShardFigures& s) { return s.awaited_keys; });
 }
 
 void GatherFigures(Call& call, std::function<void(ReplyWriter&, const Figures&)> whole) {
   // Each loop writes the element of its own; the gathering orders that before `whole`.
   auto figures = std::make_shared<Figures>();
   figures->loops.resize(call.node->loop_count());
+  for (size_t kind = 0; kind < kSubscriptionKinds; ++kind) {
+    std::vector<uint64_t> hashes;  // loops may have the same names
+    call.loop->ForEachRegistry([&](const Registry& registry) {
+      registry.ForEach(static_cast<SubscriptionKind>(kind),
+                       [&](const Channel& channel) { hashes.push_back(std::hash<std::string>()(channel.name)); });
+    });
+    std::sort(hashes.begin(), hashes.end());
+    figures->subscribed_names[kind] = static_cast<size_t>(std::unique(hashes.begin(), hashes.end()) - hashes.begin());
+  }
   call.node->GatherLoops(
       call,
       [figures](Loop& loop) {

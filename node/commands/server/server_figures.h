@@ -21,23 +21,6 @@ namespace skein::node {
 
 inline int64_t Micros(const timeval& t) { return t.tv_sec * int64_t{1000000} + t.tv_usec; }
 
-struct DatabaseFigures {
-  uint64_t keys = 0, expires = 0, partly_expires = 0;
-  uint64_t ttl_weight = 0;  // average TTL in milliseconds times `expires`
-  uint64_t AverageTtl() const { return expires == 0 ? 0 : ttl_weight / expires; }
-};
-
-struct ShardFigures {
-  uint32_t index = 0;
-  uint64_t used_bytes = 0, pending_bytes = 0, expired_keys = 0, evicted_keys = 0, keys = 0;
-  uint64_t expired_fields = 0, actively_expired_fields = 0;
-  uint64_t backlog_bytes = 0, backlog_extra_bytes = 0;  // memory; the second: of it, what only replicas' lag keeps
-  uint64_t changes = 0;                                 // since the start, as save points count them
-  uint64_t snapshot_kept_bytes = 0;                     // held only for a snapshot
-  storage::Lsn end = 0, durable = 0;
-  std::vector<DatabaseFigures> databases;
-};
-
 struct LoopFigures {
   LoopStats stats;
   std::vector<ShardFigures> shards;
@@ -48,12 +31,11 @@ struct LoopFigures {
   uint64_t published_dropped = 0;
   uint64_t migrate_cached_sockets = 0;
   WatchFigures watched;
-  // Of the names that clients are subscribed to, by kind: a hash of each, since loops may have the same ones.
-  std::array<std::vector<uint64_t>, kSubscriptionKinds> subscriptions;
 };
 
 struct Figures {
   std::vector<LoopFigures> loops;
+  std::array<size_t, kSubscriptionKinds> subscribed_names{};
 
   LoopStats Total() const;
   // In order of index.
@@ -76,8 +58,10 @@ struct Figures {
   uint64_t client_bytes() const;
   uint64_t published_dropped() const;
   WatchFigures watched() const;
+  uint64_t watched_keys() const;
+  uint64_t awaited_keys() const;
   // Names that any client is subscribed to.
-  size_t subscriptions(SubscriptionKind kind) const;
+  size_t subscriptions(SubscriptionKind kind) const { return subscribed_names[static_cast<size_t>(kind)]; }
 };
 
 // Each loop fills its part on its own thread, then `whole` on the caller's loop writes the reply.

@@ -159,8 +159,8 @@ void Clients(const View& v) {
   const WatchFigures watched = v.figures->watched();
   v.Line("watching_clients", watched.clients);
   v.Line("clients_in_timeout_table", watched.timeouts);
-  v.Line("total_watched_keys", watched.keys);
-  v.Line("total_blocking_keys", watched.awaited_keys);
+  v.Line("total_watched_keys", v.figures->watched_keys());
+  v.Line("total_blocking_keys", v.figures->awaited_keys());
 }
 
 void ScriptMemory(const View& v) {
@@ -268,6 +268,12 @@ void Stats(const View& v) {
   v.Line("client_output_buffer_limit_disconnections", t.output_limit_closes);
   v.Line("client_timeout_disconnections", t.timeouts);
   v.Line("commands_handed_over", t.handed_over);
+  v.Line("shard_lock_holds", t.lock_holds);
+  v.Line("shard_lock_hold_usec", t.lock_hold_nanos / 1000);
+  v.Line("shard_lock_spins", t.lock_spins);
+  v.Line("shard_lock_waits", t.lock_waits);
+  v.Line("script_restarts", t.script_restarts);
+  v.Line("clients_moved", t.clients_moved);
   v.Line("tls_handshakes", t.tls_handshakes);
   v.Line("tls_handshake_failures", t.tls_handshake_failures);
   v.Line("tls_handshake_timeouts", t.tls_handshake_timeouts);

@@ -1,0 +1,39 @@
+#include "node/api/replconf_options.h"
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "node/util/numbers.h"
+#include "node/util/words.h"
+
+namespace skein::node {
+
+void ReplconfOptions::Take(Args argv, ReplyWriter* reply) {
+  constexpr size_t kShown = 128;
+  if (argv.size() % 2 == 0) return reply->SyntaxError();
+  for (size_t i = 1; i < argv.size(); i += 2) {
+    const std::string_view option = argv[i];
+    const std::string_view value = argv[i + 1];
+    int64_t number = 0;
+    if (IsWord(option, "ack") || IsWord(option, "getack")) return;  // these are never answered
+    if (IsWord(option, "listening-port")) {
+      if (!ParseInt64(value, &number)) return reply->NotAnInteger();
+      server = true;
+    } else if (IsWord(option, "rdb-only")) {
+      if (!ParseInt64(value, &number)) return reply->NotAnInteger();
+      if (number != 0 && number != 1) return reply->Error("ERR value is out of range, value must between 0 and 1");
+      rdb_only = number == 1;
+    } else if (IsWord(option, "rdb-filter-only")) {
+      if (!value.empty() && !IsWord(value, "functions")) {
+        return reply->Error("ERR Unsupported rdb-filter-only option: " + std::string(value.substr(0, kShown)));
+      }
+      without_keys = true;
+    } else if (!IsWord(option, "capa") && !IsWord(option, "ip-address")) {
+      return reply->Error("ERR Unrecognized REPLCONF option: " + std::string(option.substr(0, kShown)));
+    }
+  }
+  reply->Ok();
+}
+
+}  // namespace skein::node

@@ -1,0 +1,20 @@
+// REPLCONF: what a client says about itself before SYNC or PSYNC. Pure.
+#ifndef SKEIN_NODE_API_REPLCONF_OPTIONS_H_
+#define SKEIN_NODE_API_REPLCONF_OPTIONS_H_
+
+#include "node/api/call.h"
+
+namespace skein::node {
+
+struct ReplconfOptions {
+  // Takes the options of one REPLCONF, and writes its reply if it has one.
+  void Take(Args argv, ReplyWriter* reply);
+
+  bool rdb_only = false;      // no changes follow the RDB
+  bool without_keys = false;  // rdb-filter-only
+  bool server = false;        // it has a listening port, so it means to be a replica
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_API_REPLCONF_OPTIONS_H_

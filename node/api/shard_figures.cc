@@ -1,0 +1,40 @@
+#include "node/api/shard_figures.h"
+
+#include "storage/log/backlog.h"
+#include "storage/log/log.h"
+
+namespace skein::node {
+
+ShardFigures ShardFigures::Of(const storage::Shard& shard) {
+  ShardFigures f;
+  f.index = shard.index();
+  f.used_bytes = shard.used_bytes();
+  f.expired_keys = shard.expired_keys();
+  f.evicted_keys = shard.evicted_keys();
+  f.expired_fields = shard.expired_fields();
+  f.actively_expired_fields = shard.actively_expired_fields();
+  f.changes = shard.changes();
+  f.snapshot_kept_bytes = shard.snapshot_kept_bytes();
+  if (storage::Log* const log = shard.log(); log != nullptr) {
+    f.pending_bytes = log->pending_bytes();
+    if (const storage::Backlog* const backlog = log->backlog()) {
+      f.backlog_bytes = backlog->memory();
+      f.backlog_extra_bytes = backlog->extra_memory();
+    }
+    f.end = log->end();
+    f.durable = log->durable();
+  }
+  f.databases.resize(shard.databases());
+  for (uint32_t db = 0; db < shard.databases(); ++db) {
+    DatabaseFigures& d = f.databases[db];
+    d.keys = shard.KeyCount(db);
+    if (d.keys == 0) continue;
+    d.expires = shard.ExpiringKeyCount(db);
+    d.partly_expires = shard.PartlyExpiringKeyCount(db);
+    d.ttl_weight = shard.AverageTtlMillis(db) * d.expires;
+    f.keys += d.keys;
+  }
+  return f;
+}
+
+}  // namespace skein::node

@@ -1,0 +1,35 @@
+// The statistics of one storage shard at one instant, for INFO, MEMORY and the console.
+#ifndef SKEIN_NODE_API_SHARD_FIGURES_H_
+#define SKEIN_NODE_API_SHARD_FIGURES_H_
+
+#include <cstdint>
+#include <vector>
+
+#include "storage/base/types.h"
+#include "storage/shard/shard.h"
+
+namespace skein::node {
+
+struct DatabaseFigures {
+  uint64_t keys = 0, expires = 0, partly_expires = 0;
+  uint64_t ttl_weight = 0;  // average TTL in milliseconds times `expires`
+  uint64_t AverageTtl() const { return expires == 0 ? 0 : ttl_weight / expires; }
+};
+
+struct ShardFigures {
+  static ShardFigures Of(const storage::Shard& shard);
+
+  uint32_t index = 0;
+  uint64_t used_bytes = 0, pending_bytes = 0, expired_keys = 0, evicted_keys = 0, keys = 0;
+  uint64_t expired_fields = 0, actively_expired_fields = 0;
+  uint64_t backlog_bytes = 0, backlog_extra_bytes = 0;  // memory; the second: of it, what only replicas' lag keeps
+  uint64_t changes = 0;                                 // since the start, as save points count them
+  uint64_t snapshot_kept_bytes = 0;                     // held only for a snapshot
+  uint64_t watched_keys = 0, awaited_keys = 0;          // by WATCH, and by blocked clients
+  storage::Lsn end = 0, durable = 0;
+  std::vector<DatabaseFigures> databases;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_API_SHARD_FIGURES_H_

@@ -1,0 +1,104 @@
+// From a session's bytes to executed commands: parses a batch, prefetches what it will touch, and runs each command
+// with the locks that it needs. One for each loop; its thread.
+//
+// Locks are kept from one cheap command of a batch to the next, unless another loop asks for one.
+#ifndef SKEIN_NODE_DISPATCH_DISPATCHER_H_
+#define SKEIN_NODE_DISPATCH_DISPATCHER_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "node/dispatch/blocking.h"
+#include "node/dispatch/prepared.h"
+#include "node/dispatch/responder.h"
+#include "node/dispatch/script_engine.h"
+#include "node/dispatch/transactions.h"
+#include "node/net/connection_handler.h"
+#include "node/replies/ack_waits.h"
+#include "node/resp/resp.h"
+
+namespace skein::node {
+
+class Dispatcher final : public ConnectionHandler {
+ public:
+  struct Parts {
+    EventLoop* loop;
+    MessageOutbox* outbox;
+    ShardLocks* locks;
+    HomeShards* home;
+    MemoryLimit* memory;
+    CommandMeter* meter;
+    Executor* executor;
+    Connections* connections;
+    Publisher* publisher;
+    CommitQueue* commits;
+    AckWaits* waits;
+    Blocking* blocking;
+    ScriptEngine* scripts;
+  };
+  explicit Dispatcher(const Parts& parts);
+  ~Dispatcher();
+
+  size_t OnInput(ClientSession& s, char* data, size_t size) override;
+  void OnClose(ClientSession& s) override;
+  void OnLeave(ClientSession& s) override { transactions_.OnLeave(s); }
+  void OnArrive(ClientSession& s) override { transactions_.OnArrive(s); }
+
+  Transactions& transactions() { return transactions_; }
+  const Transactions& transactions() const { return transactions_; }
+
+  struct Batch;
+  // While it lives, other sessions' input can be executed in the middle of a command.
+  class Suspension {
+   public:
+    explicit Suspension(Dispatcher* dispatcher);
+    ~Suspension();
+    Suspension(const Suspension&) = delete;
+    Suspension& operator=(const Suspension&) = delete;
+
+   private:
+    Dispatcher* const dispatcher_;
+    std::unique_ptr<Batch> batch_;
+    Executor::Unit unit_;
+  };
+
+ private:
+  // Runs what is left of s.exec. False: it has to wait again.
+  bool ContinueExec(ClientSession& s);
+  size_t ExecuteInput(ClientSession& s, char* data, size_t size);
+  // Reads commands from `*position` on into the batch. Returns why it stopped.
+  ParseResult Parse(ClientSession& s, const RespLimits& limits, std::string_view input, size_t* position);
+  void Prefetch(const ClientSession& s);
+  // Returns how much of the input is done with, if the session cannot go on with the next batch.
+  std::optional<size_t> ExecuteBatch(ClientSession& s, const RespLimits& limits, size_t size);
+  // The commands [begin, end) of the batch have taken `cycles` together.
+  void CountTime(const ClientSession& s, size_t begin, size_t end, uint64_t cycles);
+
+  Outcome Execute(ClientSession& s, Prepared& p, Args argv);
+  // Refuses what cannot run in the session's or the node's present state. False: it can.
+  bool Refuse(ClientSession& s, Prepared& p, Args argv);
+  Outcome ExecuteOnShard(ClientSession& s, Prepared& p, Args argv);
+  Outcome ExecuteOnSession(ClientSession& s, Prepared& p, Args argv);
+  // A script, or a command on all shards.
+  Outcome ExecuteUnit(ClientSession& s, Prepared& p, Args argv);
+  Outcome RunUnit(ClientSession& s, Prepared& p, const ShardWork& work, std::span<ShardHost* const> hosts);
+
+  const Parts parts_;
+  ShardLocks& locks_;
+  ShardSet& shards_;
+  Responder responder_;
+  Transactions transactions_;
+  std::unique_ptr<Batch> batch_;
+  std::vector<uint32_t> positions_;
+  Waiting first_wait_;  // kept, so that it need not be cleared for every command
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_DISPATCH_DISPATCHER_H_

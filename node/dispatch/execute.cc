@@ -1,0 +1,203 @@
+// Single commands: which locks each needs, and how it runs.
+#include <string>
+
+#include "absl/cleanup/cleanup.h"
+#include "glog/logging.h"
+#include "node/api/refusals.h"
+#include "node/dispatch/dispatcher.h"
+
+namespace skein::node {
+namespace {
+
+// With RESP2 a subscribed client could not tell a reply from a message, so it may not ask for any other.
+bool AllowedToSubscriber(const CommandSpec& spec) {
+  const std::string_view name = spec.name;
+  return name.ends_with("subscribe") || name == "ping" || name == "quit" || name == "reset";
+}
+
+std::string SubscriberError(const CommandSpec& spec) {
+  std::string text = "ERR Can't execute '";
+  if (spec.parent != nullptr) text.append(spec.parent).append("|");
+  return text.append(spec.name).append(
+      "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context");
+}
+
+// Whether it waits for EXEC if it comes after MULTI.
+bool IsQueued(const Prepared& p) {
+  if (p.kind != Prepared::Kind::kSession) return true;
+  if (p.info->word != TransactionWord::kNone) return p.info->word == TransactionWord::kUnwatch;
+  const std::string_view name = p.spec().name;
+  return p.spec().parent != nullptr || (name != "reset" && name != "quit");
+}
+
+}  // namespace
+
+Outcome Dispatcher::Execute(ClientSession& s, Prepared& p, Args argv) {
+  const bool debugging = s.st.script_debug == ScriptDebug::kRunning;
+  if (p.kind == Prepared::Kind::kShard && !p.info->script && !s.st.subscribed() && !s.queuing() && !debugging)
+      [[likely]]
+    return ExecuteOnShard(s, p, argv);
+  if (debugging) {
+    parts_.scripts->Debug(s, nullptr, argv);
+    return Outcome::kStop;
+  }
+  if (Refuse(s, p, argv)) return Outcome::kDone;
+  if (s.queuing() && IsQueued(p)) return transactions_.Queue(s, p, argv);
+  if (p.info->word != TransactionWord::kNone) return transactions_.Execute(s, p, argv);
+  if (p.kind == Prepared::Kind::kSession) return ExecuteOnSession(s, p, argv);
+  return p.kind == Prepared::Kind::kAllShards || p.info->script ? ExecuteUnit(s, p, argv) : ExecuteOnShard(s, p, argv);
+}
+
+bool Dispatcher::Refuse(ClientSession& s, Prepared& p, Args argv) {
+  using Kind = Prepared::Kind;
+  if (p.kind == Kind::kHostile) {
+    LOG(WARNING) << "possible SECURITY ATTACK detected from " << s.st.addr
+                 << ": it sends HTTP (POST or Host:), as a web page would that is made to attack a server. Aborted.";
+    s.st.close_now = true;
+    return true;
+  }
+  const bool subscriber = p.recognized() && s.st.subscribed() && s.st.resp == 2 && !AllowedToSubscriber(p.spec());
+  const bool loading = p.recognized() && parts_.home->gate().starting && (p.spec().flags & kFlagLoading) == 0;
+  if (p.recognized() && p.kind != Kind::kCrossSlot && !subscriber && !loading) return false;
+
+  const auto write = [&, spec = p.info != nullptr ? &p.spec() : nullptr](ReplyWriter& reply) {
+    if (p.kind == Kind::kUnknown) return UnknownCommand(argv, &reply);
+    if (p.kind == Kind::kArity) return WrongArity(*spec, &reply);
+    if (p.kind == Kind::kNoAuth) return reply.Error("NOAUTH Authentication required.");
+    subscriber ? reply.Error(SubscriberError(*spec)) : reply.Error(loading ? kLoading : kCrossSlot);
+  };
+  if (p.info != nullptr && p.info->word == TransactionWord::kExec) {
+    transactions_.Abort(s, p, write);
+    return true;
+  }
+  if (s.queuing()) s.transaction->broken = true;
+  responder_.Reject(s, p, write);
+  return true;
+}
+
+Outcome Dispatcher::ExecuteOnShard(ClientSession& s, Prepared& p, Args argv) {
+  if (responder_.Paused(p.spec().flags)) return responder_.Park(s, Park::kPause);
+  ShardHost& host = shards_.at(p.shard);
+  if (!locks_.SwitchTo(host)) [[unlikely]]
+    return responder_.ParkUnlessBusy(s, p, Park::kProgress, host.lock().busy());
+  const ShardWork work = p.Work(s.caller(), argv);
+  Waiting* const waiting = p.info->waits ? &first_wait_ : nullptr;
+  if (waiting != nullptr) waiting->awaited.reset();
+  {
+    Responder::Reply reply(&responder_, s, work.caller);
+    const ShardDone done = parts_.executor->Run(work, host, reply.writer(), waiting);
+    if (done.how == WorkResult::kNoRoom) [[unlikely]]
+      return responder_.Park(s, Park::kProgress);
+    s.st.asking = false;
+    parts_.loop->stats().handed_over += host.home != parts_.loop->index() ? 1 : 0;
+    if (done.how == WorkResult::kWaits) [[unlikely]] {
+      parts_.blocking->Begin(s, work, *waiting->awaited, host);
+      reply.EndDeferred(p.info);
+      return Outcome::kStop;
+    }
+    parts_.blocking->Serve(host);
+    reply.End(p.info, done.how == WorkResult::kRan, {&done.point, 1});
+  }
+  parts_.blocking->SendAnswers();
+  return Outcome::kDone;
+}
+
+Outcome Dispatcher::ExecuteOnSession(ClientSession& s, Prepared& p, Args argv) {
+  const CommandSpec& spec = p.spec();
+  if (responder_.Paused(spec.flags)) return responder_.Park(s, Park::kPause);
+  if (parts_.loop->in_script() && !p.info->runs_in_script)
+    return responder_.ParkUnlessBusy(s, p, Park::kScript, responder_.BusyHere(s));
+  if (p.info->publishes && parts_.outbox->broker().congested()) [[unlikely]] {
+    parts_.publisher->Deliver();
+    if (parts_.outbox->broker().congested()) return responder_.Park(s, Park::kProgress);
+  }
+  // As in Redis, a node whose data is all held by a script answers next to nothing.
+  const bool probes = shards_.any_held_long() && (spec.flags & kFlagAllowBusy) == 0 && !s.internal;
+  if (p.info->locks == CommandLocks::kAll) {
+    if (ShardHost* const missing = locks_.TryLockAll(shards_.hosts()))
+      return responder_.ParkUnlessBusy(s, p, Park::kProgress, missing->lock().busy());
+  } else if ((p.info->locks == CommandLocks::kAny || probes) && locks_.TryLockAny() == nullptr) {
+    return responder_.ParkUnlessBusy(s, p, Park::kProgress, shards_.AllBusy());
+  }
+  if (p.info->locks == CommandLocks::kNone) locks_.UnlockAll();
+
+  const Caller caller = s.caller();
+  Responder::Reply reply(&responder_, s, caller);
+  s.st.asking = false;  // one command long; ASKING itself sets it again
+  // Whatever else is refused, a script can be ended.
+  const bool kills = (spec.flags & kFlagAllowBusy) != 0 && (spec.acl & kAclScripting) != 0;
+  const WriteGate& gate = parts_.home->gate();
+  if (gate.guard.any() && !kills && !gate.PassesGuard(spec, WriteGate::Target::kNoShard, reply.writer())) {
+    reply.End(p.info, /*executed=*/false);
+    return Outcome::kDone;
+  }
+  Call call = parts_.executor->CallOf(spec, argv, reply.writer(), caller);
+  call.session = &s;
+  s.last_spec = &spec;
+  spec.run(call);
+  parts_.meter->Show(spec, s.caller(), argv);
+  const LogPoints points = parts_.executor->TakeObserved();
+  if (s.park == Park::kDeferred) {
+    reply.EndDeferred(p.info);
+    return Outcome::kStop;
+  }
+  reply.End(p.info, /*executed=*/true, points);
+  return Outcome::kDone;
+}
+
+Outcome Dispatcher::ExecuteUnit(ClientSession& s, Prepared& p, Args argv) {
+  const CommandSpec& spec = p.spec();
+  if (parts_.loop->in_script() && !p.info->runs_in_script)
+    return responder_.ParkUnlessBusy(s, p, Park::kScript, responder_.BusyHere(s));
+  ShardWork work = p.Work(s.caller(), argv);
+  if (p.info->script) work.judged_as = &JudgedAs(parts_.scripts->Inspect(spec, argv).flags);
+  if (responder_.Paused(work.judged_as->flags)) return responder_.Park(s, Park::kPause);
+  if (p.info->script && s.st.script_debug != ScriptDebug::kNo && spec.name[0] == 'e') {
+    parts_.scripts->Debug(s, &spec, argv);
+    return Outcome::kStop;
+  }
+
+  const absl::Cleanup unlock = [this] { locks_.UnlockCrossShard(); };
+  if (s.script_retry == ScriptRetry::kCrossShardLock) {
+    locks_.UnlockAll();
+    if (!locks_.TryLockCrossShard())
+      return responder_.ParkUnlessBusy(s, p, Park::kProgress, shards_.cross_shard_lock().busy());
+  }
+  // A script that declares no keys may use any.
+  const bool all = p.key_index < 0 || s.script_retry == ScriptRetry::kAllShards;
+  const std::span<ShardHost* const> hosts = all ? shards_.hosts() : shards_.hosts().subspan(p.shard, 1);
+  if (ShardHost* const missing = locks_.TryLockAll(hosts))
+    return responder_.ParkUnlessBusy(s, p, Park::kProgress, missing->lock().busy());
+  const Outcome outcome = RunUnit(s, p, work, hosts);
+  parts_.blocking->SendAnswers();
+  return outcome;
+}
+
+Outcome Dispatcher::RunUnit(ClientSession& s, Prepared& p, const ShardWork& work, std::span<ShardHost* const> hosts) {
+  Executor& executor = *parts_.executor;
+  Responder::Reply reply(&responder_, s, work.caller);
+  const ShardDone admitted = executor.BeginUnit(work, hosts, reply.writer());
+  if (admitted.how == WorkResult::kNoRoom) return responder_.Park(s, Park::kProgress);
+  LogPoints points{admitted.point};
+  s.script_retry = ScriptRetry::kNo;
+  if (admitted.how == WorkResult::kRan) {
+    parts_.meter->Show(*work.spec, work.caller, work.argv);
+    Call call = executor.CallOf(*work.spec, work.argv, reply.writer(), work.caller);
+    call.first_key = work.first_key;
+    p.info->script ? work.spec->run(call) : executor.RunOnAllShards(call);
+    points = executor.EndUnit(work);
+    if (p.info->script) s.script_retry = parts_.scripts->TakeRetry();
+  }
+  if (s.script_retry != ScriptRetry::kNo) {
+    ++parts_.loop->stats().script_restarts;
+    parts_.outbox->Retract();
+    s.replies()->Truncate(reply.start());
+    return responder_.Park(s, Park::kTurn);
+  }
+  s.st.asking = false;
+  parts_.blocking->ServeHeld();
+  reply.End(p.info, admitted.how == WorkResult::kRan, points);
+  return Outcome::kDone;
+}
+
+}  // namespace skein::node

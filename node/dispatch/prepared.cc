@@ -1,0 +1,50 @@
+#include "node/dispatch/prepared.h"
+
+#include <algorithm>
+
+#include "node/util/words.h"
+#include "storage/base/slot.h"
+#include "node/config/text.h"
+
+namespace skein::node {
+
+void Prepare(Args argv, const ClientState& client, const Config& config, uint32_t shards, CommandInfos* commands,
+             std::vector<uint32_t>* positions, Prepared* p) {
+  using Kind = Prepared::Kind;
+  const auto decide = [p](Kind kind) { p->kind = kind; };
+  p->info = commands->Find(argv);
+  p->multiple_keys = false;
+  p->slot = storage::kNoSlot;
+  p->key_index = -1;
+  if (p->info == nullptr)
+    return decide(SameName(argv[0], "post") || SameName(argv[0], "host:") ? Kind::kHostile : Kind::kUnknown);
+  const CommandSpec& spec = p->spec();
+  if (!ArityOk(spec, argv.size())) return decide(Kind::kArity);
+  if (!client.authenticated && !config.requirepass.empty() && (spec.flags & kFlagNoAuth) == 0)
+    return decide(Kind::kNoAuth);
+  // The container's own row: its subcommand is not known.
+  if (!spec.subcommands.empty() && (spec.run == nullptr || argv.size() > 1)) return decide(Kind::kUnknown);
+  if (spec.scope != Scope::kShard) return decide(spec.scope == Scope::kSession ? Kind::kSession : Kind::kAllShards);
+
+  if (p->info->single_key != 0) {
+    p->key_index = p->info->single_key;
+    p->slot = storage::KeySlot(argv[p->key_index]);
+  } else if (spec.route != nullptr) {
+    p->slot = spec.route(argv).value_or(storage::kNoSlot);
+    if (p->slot == storage::kNoSlot) return decide(Kind::kSession);
+  } else if (positions->clear(); FindKeys(spec, argv, positions) && !positions->empty()) {
+    p->key_index = static_cast<int32_t>(positions->front());
+    p->slot = storage::KeySlot(argv[p->key_index]);
+    p->multiple_keys = positions->size() > 1;
+    const auto elsewhere = [&](uint32_t i) { return storage::KeySlot(argv[i]) != p->slot; };
+    if (config.cluster_enabled && std::any_of(positions->begin() + 1, positions->end(), elsewhere))
+      return decide(Kind::kCrossSlot);
+  } else {
+    p->slot = 0;  // without valid keys the command itself finds the error, on any shard
+  }
+  p->kind = Kind::kShard;
+  p->shard = shards == 1 ? 0 : p->slot % shards;
+  if (p->key_index >= 0) p->key.emplace(argv[p->key_index], p->slot);
+}
+
+}  // namespace skein::node

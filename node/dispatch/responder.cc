@@ -1,0 +1,47 @@
+#include "node/dispatch/responder.h"
+
+#include <utility>
+
+namespace skein::node {
+
+void Responder::Answer(ClientSession& s, CommandInfo* rejected, Write write) {
+  if (s.st.listens()) publisher_->Deliver();
+  const size_t start = s.replies()->size();
+  ReplyWriter reply(s.replies(), s.st.resp);
+  write(reply);
+  CountUnusual(s, rejected, /*executed=*/false, start, s.st.reply_mode);
+  if (!outbox_->empty()) outbox_->Commit();
+}
+
+Outcome Responder::Reject(ClientSession& s, Prepared& p, Write write) {
+  s.st.asking = false;
+  s.script_retry = ScriptRetry::kNo;
+  Answer(s, std::exchange(p.info, nullptr), write);
+  return Outcome::kDone;
+}
+
+void Responder::CountUnusual(ClientSession& s, CommandInfo* info, bool executed, size_t start, ClientReplyMode mode) {
+  Buffer& out = *s.replies();
+  if (executed) {
+    meter_->CountCall(info);
+  } else if (info != nullptr) {
+    ++info->stats.rejected_calls;
+  }
+  if (out.size() > start && out.data()[start] == '-') {
+    if (executed) ++info->stats.failed_calls;
+    meter_->CountError(out.view().substr(start));
+  }
+  ClientReplyMode& now = s.st.reply_mode;
+  const bool skipped = mode == ClientReplyMode::kSkipThis && now == mode;
+  if (skipped || now == ClientReplyMode::kOff) out.Truncate(start);
+  if (skipped) now = ClientReplyMode::kOn;
+  if (now == ClientReplyMode::kSkipNext) now = ClientReplyMode::kSkipThis;
+}
+
+size_t Responder::CommitMessages(ClientSession& s, size_t start, bool listened) {
+  if (listened && !std::exchange(s.caught_up, false)) return publisher_->CommitBehindReply(s, start);
+  outbox_->Commit();
+  return start;
+}
+
+}  // namespace skein::node

@@ -1,0 +1,146 @@
+// What surrounds every command of a session: waiting for its turn, refusals, statistics, CLIENT REPLY, the commit point
+// and the place of push messages. The loop's thread.
+#ifndef SKEIN_NODE_DISPATCH_RESPONDER_H_
+#define SKEIN_NODE_DISPATCH_RESPONDER_H_
+
+#include <cstddef>
+#include <span>
+
+#include "absl/functional/function_ref.h"
+#include "node/dispatch/prepared.h"
+#include "node/dispatch/script_engine.h"
+#include "node/net/connections.h"
+#include "node/replies/commit_queue.h"
+#include "node/replies/publisher.h"
+#include "node/runtime/message_outbox.h"
+#include "node/stats/command_meter.h"
+
+namespace skein::node {
+
+class Responder {
+ public:
+  using Write = absl::FunctionRef<void(ReplyWriter&)>;
+
+  Responder(EventLoop* loop, Connections* connections, CommitQueue* commits, Publisher* publisher,
+            MessageOutbox* outbox, CommandMeter* meter, ScriptEngine* scripts)
+      : loop_(loop),
+        connections_(connections),
+        commits_(commits),
+        publisher_(publisher),
+        outbox_(outbox),
+        meter_(meter),
+        scripts_(scripts) {}
+
+  // The reply of one command. Make it once the command has its locks, and end it before they are released.
+  class Reply {
+   public:
+    Reply(Responder* responder, ClientSession& s, const Caller& caller)
+        : responder_(*responder),
+          s_(s),
+          start_(responder->Begin(s)),
+          mode_(s.st.reply_mode),
+          listened_(caller.listens),
+          budget_(responder->connections_->limits().Budget(caller, s.output_bytes())),
+          writer_(s.replies(), s.st.resp, &budget_) {}
+    ~Reply() {
+      s_.executing = false;
+      s_.TakePushes();
+    }
+    Reply(const Reply&) = delete;
+    Reply& operator=(const Reply&) = delete;
+
+    ReplyWriter* writer() { return &writer_; }
+    size_t start() const { return start_; }
+
+    // `executed` false: it was refused before it started.
+    void End(CommandInfo* info, bool executed, std::span<const LogPoint> points = {}) {
+      responder_.connections_->limits().Settle(s_, budget_, writer_);
+      responder_.Count(s_, info, executed, start_, mode_);
+      Commit(info);
+      responder_.commits_->Hold(s_, start_, points);
+    }
+    // The command has started, and answers later.
+    void EndDeferred(CommandInfo* info) {
+      responder_.connections_->limits().Settle(s_, budget_, writer_);
+      responder_.meter_->CountCall(info);
+      Commit(info);
+    }
+
+   private:
+    void Commit(const CommandInfo* info) {
+      s_.last_spec = info->stats.spec;
+      ++s_.st.total_commands;
+      if (listened_ || !responder_.outbox_->empty()) [[unlikely]]
+        start_ = responder_.CommitMessages(s_, start_, listened_);
+    }
+
+    Responder& responder_;
+    ClientSession& s_;
+    size_t start_;
+    const ClientReplyMode mode_;
+    const bool listened_;
+    ReplyBudget budget_;
+    ReplyWriter writer_;
+  };
+
+  // A short reply that is not counted as a call.
+  void Emit(ClientSession& s, Write write) { Answer(s, nullptr, write); }
+  // Refuses a command before it starts.
+  Outcome Reject(ClientSession& s, Prepared& p, Write write);
+  Outcome Reject(ClientSession& s, Prepared& p, std::string_view error) {
+    return Reject(s, p, [error](ReplyWriter& reply) { reply.Error(error); });
+  }
+
+  // ---- Waiting
+  Outcome Park(ClientSession& s, node::Park why) {
+    connections_->Park(s, why);
+    return Outcome::kAgain;
+  }
+  // Whether CLIENT PAUSE holds a command with these flags.
+  bool Paused(uint32_t flags) const {
+    if (!loop_->paused() || ((flags & kFlagAllowBusy) != 0 && loop_->in_script())) [[likely]]
+      return false;
+    return !loop_->pause().writes_only || (flags & (kFlagWrite | kFlagMayReplicate)) != 0;
+  }
+  // For a command that cannot run in the middle of the loop's script: its BUSY error, or null if it is to wait.
+  const char* BusyHere(const ClientSession& s) const {
+    return connections_->CanMove(s) ? nullptr : scripts_->overdue();
+  }
+  // Parks the session, unless `busy` is an error to refuse the command with.
+  Outcome ParkUnlessBusy(ClientSession& s, Prepared& p, node::Park why, const char* busy) {
+    return busy != nullptr ? Reject(s, p, busy) : Park(s, why);
+  }
+
+ private:
+  // Returns where the reply begins.
+  size_t Begin(ClientSession& s) {
+    // It must not see the effects of a command before that command's messages.
+    if (s.st.listens()) [[unlikely]]
+      publisher_->Deliver();
+    s.executing = true;
+    s.caught_up = false;
+    return s.replies()->size();
+  }
+  void Count(ClientSession& s, CommandInfo* info, bool executed, size_t start, ClientReplyMode mode) {
+    const Buffer& out = *s.replies();
+    const bool failed = out.size() > start && out.data()[start] == '-';
+    if (executed && !failed && mode == ClientReplyMode::kOn && s.st.reply_mode == mode) [[likely]]
+      return meter_->CountCall(info);
+    CountUnusual(s, info, executed, start, mode);
+  }
+  void CountUnusual(ClientSession& s, CommandInfo* info, bool executed, size_t start, ClientReplyMode mode);
+  size_t CommitMessages(ClientSession& s, size_t start, bool listened);
+  void Answer(ClientSession& s, CommandInfo* rejected, Write write);
+
+  EventLoop* const loop_;
+  Connections* const connections_;
+  CommitQueue* const commits_;
+  Publisher* const publisher_;
+  MessageOutbox* const outbox_;
+  CommandMeter* const meter_;
+  ScriptEngine* const scripts_;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_DISPATCH_RESPONDER_H_

@@ -1,0 +1,374 @@
+#include "node/dispatch/transactions.h"
+
+#include <algorithm>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "absl/cleanup/cleanup.h"
+#include "node/api/refusals.h"
+#include "node/runtime/loops.h"
+
+namespace skein::node {
+namespace {
+
+constexpr char kBehindMigrate[] =
+    "EXECABORT Transaction discarded because of: MIGRATE must come after all other commands on keys";
+
+// Behind `start` stands the error for which an EXEC was refused: it becomes EXECABORT and names that. Errors that send
+// a client to another node stay as they are, for it to follow.
+void SayDiscarded(Buffer* reply, size_t start) {
+  std::string_view error = reply->view().substr(start);
+  for (const char* word : {"-MOVED ", "-ASK ", "-CLUSTERDOWN ", "-CROSSSLOT ", "-TRYAGAIN ", "-EXECABORT "}) {
+    if (error.starts_with(word)) return;
+  }
+  error.remove_prefix(error.starts_with("-ERR ") ? 5 : 1);
+  const std::string why(error);
+  reply->Truncate(start);
+  reply->Append("-EXECABORT Transaction discarded because of: ");
+  reply->Append(why);
+}
+
+bool Watches(const ClientSession& s) { return s.transaction != nullptr && s.transaction->watch_id != 0; }
+
+}  // namespace
+
+Transactions::Transactions(EventLoop* loop, Responder* responder, ShardLocks* locks, HomeShards* home,
+                           Executor* executor, MemoryLimit* memory, CommandMeter* meter, CommitQueue* commits,
+                           Blocking* blocking, ScriptEngine* scripts)
+    : loop_(loop),
+      responder_(responder),
+      locks_(locks),
+      shards_(locks->shards()),
+      home_(home),
+      executor_(executor),
+      memory_(memory),
+      meter_(meter),
+      commits_(commits),
+      blocking_(blocking),
+      scripts_(scripts) {}
+
+Transaction& Transactions::Of(ClientSession& s) {
+  if (s.transaction == nullptr) s.transaction = spare_ != nullptr ? std::move(spare_) : std::make_unique<Transaction>();
+  return *s.transaction;
+}
+
+void Transactions::Discard(ClientSession& s) {
+  s.st.queued = -1;
+  s.st.asking = false;  // said before MULTI, it has held until now
+  if (s.transaction == nullptr) return;
+  watchers_ -= Watches(s) ? 1 : 0;
+  std::unique_ptr<Transaction> ended = std::move(s.transaction);
+  for (const uint16_t slot : ended->watched_slots) {
+    const auto forget = [id = ended->watch_id](ShardHost& host) { host.state().watched.Forget(id); };
+    ShardHost& host = shards_.OfSlot(slot);
+    locks_->Holds(host) ? forget(host) : locks_->WithShard(host, forget);
+  }
+  constexpr size_t kMostKept = size_t{16} << 10;
+  if (ended->queued.bytes() > kMostKept) return;
+  ended->queued.Clear();
+  ended->watched_slots.clear();
+  ended->queuing = ended->broken = false;
+  ended->watch_id = ended->watched_bytes = 0;
+  spare_ = std::move(ended);
+}
+
+void Transactions::OnLeave(const ClientSession& s) { watchers_ -= Watches(s) ? 1 : 0; }
+
+void Transactions::OnArrive(ClientSession& s) {
+  watchers_ += Watches(s) ? 1 : 0;
+  if (s.transaction != nullptr) s.transaction->queued.Rebind(&meter_->commands());
+}
+
+Outcome Transactions::Execute(ClientSession& s, Prepared& p, Args argv) {
+  const bool queuing = s.queuing();
+  switch (p.info->word) {
+    case TransactionWord::kMulti:
+      if (queuing) return responder_->Reject(s, p, "ERR MULTI calls can not be nested");
+      Of(s).queuing = true;
+      s.st.queued = 0;
+      break;
+    case TransactionWord::kExec:
+      return queuing ? Exec(s, p, argv) : responder_->Reject(s, p, "ERR EXEC without MULTI");
+    case TransactionWord::kWatch:
+      return queuing ? responder_->Reject(s, p, "ERR WATCH inside MULTI is not allowed") : Watch(s, p, argv);
+    case TransactionWord::kDiscard:
+      if (!queuing) return responder_->Reject(s, p, "ERR DISCARD without MULTI");
+      [[fallthrough]];
+    default:
+      Discard(s);
+  }
+  ++s.st.total_commands;
+  s.last_spec = &p.spec();
+  meter_->CountCall(p.info);
+  meter_->Show(p.spec(), s.caller(), argv);
+  responder_->Emit(s, [](ReplyWriter& reply) { reply.Ok(); });
+  return Outcome::kDone;
+}
+
+// ---- WATCH
+
+Outcome Transactions::Watch(ClientSession& s, Prepared& p, Args argv) {
+  const Config& config = loop_->config();
+  const Args keys = argv.subspan(1);
+  const uint16_t slot = storage::KeySlot(keys.front());
+  if (config.cluster_enabled && std::ranges::any_of(keys, [slot](auto key) { return storage::KeySlot(key) != slot; })) {
+    return responder_->Reject(s, p, kCrossSlot);
+  }
+  if (s.transaction != nullptr && s.transaction->watched_bytes > config.client_query_buffer_limit) {
+    return responder_->Reject(s, p,
+                              "ERR the watched keys have grown past client-query-buffer-limit: UNWATCH them first");
+  }
+  ShardHost& host = shards_.OfSlot(slot);
+  if (!locks_->SwitchTo(host)) return responder_->ParkUnlessBusy(s, p, Park::kProgress, host.lock().busy());
+  if (executor_->Lags(host)) return responder_->Park(s, Park::kProgress);
+
+  const ShardWork work{&p.spec(), &JudgedAs(0), s.caller(), argv, nullptr, slot, keys.size() > 1};
+  Responder::Reply reply(responder_, s, work.caller);
+  s.st.asking = false;
+  const bool served = executor_->MayServe(work, host, reply.writer());
+  if (served) {
+    Transaction& t = Of(s);
+    if (t.watch_id == 0) {
+      t.watch_id = ++watches_ * loop_->loops().count() + loop_->index();
+      ++watchers_;
+    }
+    const auto same_shard = [&](uint16_t other) { return &shards_.OfSlot(other) == &host; };
+    if (std::ranges::none_of(t.watched_slots, same_shard)) t.watched_slots.push_back(slot);
+    meter_->Show(p.spec(), work.caller, argv);
+    host.shard()->Begin(loop_->now_unix_ms(), /*admitted=*/false);
+    for (const std::string_view key : keys)
+      t.watched_bytes += host.state().watched.Watch(t.watch_id, host.shard(), s.st.db, key);
+    executor_->PointOf(host, storage::kNoSlot, host.shard()->End(), /*write=*/false);
+    reply.writer()->Ok();
+  }
+  reply.End(p.info, served);
+  return Outcome::kDone;
+}
+
+bool Transactions::WatchedKeyChanged(const Transaction& t) {
+  return std::ranges::any_of(t.watched_slots,
+                             [&](uint16_t slot) { return shards_.OfSlot(slot).state().watched.Changed(t.watch_id); });
+}
+
+// ---- Queuing
+
+Outcome Transactions::Queue(ClientSession& s, Prepared& p, Args argv) {
+  Transaction& t = *s.transaction;
+  const CommandSpec& spec = p.spec();
+  const Config& config = loop_->config();
+  const WriteGate& gate = home_->gate();
+  // What would be refused now is, as if it were to run.
+  Buffer error;
+  ReplyWriter refusal(&error, s.st.resp);
+  if (const char* const busy = shards_.AllBusy(); busy != nullptr && (spec.flags & kFlagAllowBusy) == 0) {
+    refusal.Error(busy);
+  } else if ((spec.flags & kFlagNoMulti) != 0) {
+    refusal.Error("ERR Command not allowed inside a transaction");
+  } else if (p.key_index >= 0 && !gate.PassesRouting(p.slot, spec, s.caller(), config, &refusal)) {
+  } else if (gate.guard.any() && !gate.PassesGuard(spec, WriteGate::Target::kNoShard, &refusal)) {
+  } else if ((spec.flags & kFlagDenyOom) != 0 && memory_->Exhausted()) {
+    refusal.Error(kOutOfMemory);
+  } else if (t.queued.bytes() > config.client_query_buffer_limit) {
+    refusal.Error("ERR the transaction has grown past client-query-buffer-limit");
+  }
+  if (!error.empty()) {
+    t.broken = true;
+    return responder_->Reject(s, p, [&](ReplyWriter& reply) { reply.Raw(error.view()); });
+  }
+  // It is timed when it runs.
+  t.queued.Add(std::exchange(p.info, nullptr), argv, p.key_index, p.slot);
+  s.st.queued = static_cast<int32_t>(t.queued.commands().size());
+  ++s.st.total_commands;
+  responder_->Emit(s, [](ReplyWriter& reply) { reply.Raw("+QUEUED\r\n"); });
+  return Outcome::kDone;
+}
+
+// ---- EXEC
+
+Outcome Transactions::Abort(ClientSession& s, Prepared& p, Responder::Write write) {
+  Discard(s);
+  return responder_->Reject(s, p, [&](ReplyWriter& reply) {
+    const size_t start = reply.buffer()->size();
+    write(reply);
+    SayDiscarded(reply.buffer(), start);
+  });
+}
+
+const char* Transactions::MakePlan(const Transaction& t, Plan* plan) {
+  plan->words = t.queued.Words();
+  plan->calls.reserve(t.queued.commands().size());
+  const auto need = [&](uint16_t slot) {
+    ShardHost* const host = &shards_.OfSlot(slot);
+    if (std::ranges::find(plan->hosts, host) == plan->hosts.end()) plan->hosts.push_back(host);
+  };
+  bool all_shards = false, migrates = false;
+  for (const QueuedCommands::Command& c : t.queued.commands()) {
+    const CommandSpec& spec = *c.spec;
+    const Args argv = plan->calls.emplace_back(QueuedCall{&spec, Args(plan->words).subspan(c.begin, c.argc)}).argv;
+    if (spec.scope == Scope::kSession) {
+      // Whatever it reports or changes may be about any shard.
+      all_shards = all_shards || (spec.flags & (kFlagFast | kFlagScriptCache)) == 0 || (spec.flags & kFlagAdmin) != 0;
+      migrates = migrates || (spec.flags & kFlagWrite) != 0;
+      continue;
+    }
+    // MIGRATE finishes after the unit, so this would overtake it.
+    if (migrates) return kBehindMigrate;
+    if (c.key_index >= 0) {
+      if (loop_->config().cluster_enabled && plan->slot != storage::kNoSlot && plan->slot != c.slot) return kCrossSlot;
+      plan->slot = c.slot;
+    } else {
+      plan->whole = true;
+      all_shards = all_shards || spec.scope == Scope::kAllShards || c.info->script;
+    }
+    if (c.slot != storage::kNoSlot) need(c.slot);
+    const ScriptEngine::Traits traits =
+        c.info->script ? scripts_->Inspect(spec, argv) : ScriptEngine::Traits{spec.flags, false};
+    plan->flags |= traits.flags;
+    plan->may_cross = plan->may_cross || traits.may_cross;
+  }
+  std::ranges::for_each(t.watched_slots, need);
+  std::ranges::sort(plan->hosts, {}, &ShardHost::index);
+  if (all_shards) plan->hosts.assign(shards_.hosts().begin(), shards_.hosts().end());
+  plan->may_cross = plan->may_cross && !all_shards;
+  return nullptr;
+}
+
+const ShardLock* Transactions::Lock(Plan* plan) {
+  // Its scripts cannot start again, because earlier commands will have run.
+  if (plan->may_cross) {
+    locks_->UnlockAll();
+    if (!locks_->TryLockCrossShard()) return &shards_.cross_shard_lock();
+  }
+  if (plan->hosts.empty()) {
+    ShardHost* const any = locks_->TryLockAny();
+    if (any == nullptr) return &shards_.at(0).lock();
+    plan->hosts.push_back(any);
+  }
+  ShardHost* const missing = locks_->TryLockAll(plan->hosts);
+  return missing == nullptr ? nullptr : &missing->lock();
+}
+
+Outcome Transactions::Exec(ClientSession& s, Prepared& p, Args argv) {
+  const Transaction& t = *s.transaction;
+  const auto abort = [&](const char* why) { return Abort(s, p, [why](ReplyWriter& reply) { reply.Error(why); }); };
+  if (t.broken) return abort("EXECABORT Transaction discarded because of previous errors.");
+  if (loop_->in_script() &&
+      !std::ranges::all_of(t.queued.commands(), [](const auto& c) { return c.info->runs_in_script; })) {
+    const char* const busy = responder_->BusyHere(s);
+    return busy != nullptr ? abort(busy) : responder_->Park(s, Park::kScript);
+  }
+  Plan plan;
+  if (const char* const error = MakePlan(t, &plan)) return abort(error);
+  if (responder_->Paused(plan.flags)) return responder_->Park(s, Park::kPause);
+  const absl::Cleanup unlock = [this] { locks_->UnlockCrossShard(); };
+  if (const ShardLock* const missing = Lock(&plan)) {
+    const char* const busy = missing->busy();
+    return busy != nullptr ? abort(busy) : responder_->Park(s, Park::kProgress);
+  }
+  const Outcome outcome = Run(s, p, argv, plan);
+  blocking_->SendAnswers();
+  return outcome;
+}
+
+Outcome Transactions::Run(ClientSession& s, Prepared& p, Args argv, const Plan& plan) {
+  const ShardWork work{.spec = &p.spec(),
+                       .judged_as = &JudgedAs(plan.flags & ~kFlagStale),
+                       .caller = s.caller(),
+                       .argv = argv,
+                       .first_key = nullptr,
+                       .slot = plan.slot,
+                       .multiple_keys = true,  // the keys are compared where it matters
+                       .whole = plan.whole,
+                       .queued = plan.calls};
+  Responder::Reply reply(responder_, s, work.caller);
+  const ShardDone admitted = executor_->BeginUnit(work, plan.hosts, reply.writer());
+  if (admitted.how == WorkResult::kNoRoom) return responder_->Park(s, Park::kProgress);
+  if (admitted.how == WorkResult::kRefused) {
+    SayDiscarded(&s.out, reply.start());
+    Discard(s);
+    reply.End(p.info, /*executed=*/false, {&admitted.point, 1});
+    return Outcome::kDone;
+  }
+
+  std::unique_ptr<PendingExec> rest;
+  if (WatchedKeyChanged(*s.transaction)) {
+    reply.writer()->NullArray();
+  } else {
+    rest = RunCommands(s, plan, reply.writer());
+  }
+  meter_->Show(p.spec(), s.caller(), argv);
+  LogPoints points = executor_->EndUnit(work);
+  blocking_->ServeHeld();
+  if (rest == nullptr) {
+    Discard(s);
+    reply.End(p.info, /*executed=*/true, points);
+    return Outcome::kDone;
+  }
+
+  // The reply so far moves out of the output, up to the place of the one that is owed.
+  rest->muted = s.muted() || reply.writer()->overflowed();
+  if (!rest->muted) rest->made.Append(s.out.view().substr(reply.start()));
+  s.out.Truncate(reply.start());
+  for (size_t i = 0; i < rest->postponed.size(); ++i) rest->postponed[i].offset -= reply.start();
+  rest->copied = rest->muted ? 0 : rest->copied - reply.start();
+  rest->reply.Append(rest->made.view().substr(0, rest->copied));
+  rest->queued = std::exchange(s.transaction->queued, {});
+  rest->words = rest->queued.Words();
+  s.exec = std::move(rest);
+  commits_->Hold(s, 0, points);
+  Discard(s);
+  reply.EndDeferred(p.info);
+  return Outcome::kStop;
+}
+
+std::unique_ptr<PendingExec> Transactions::RunCommands(ClientSession& s, const Plan& plan, ReplyWriter* reply) {
+  const std::vector<QueuedCommands::Command>& commands = s.transaction->queued.commands();
+  std::unique_ptr<PendingExec> rest;
+  reply->Array(commands.size());
+  for (size_t i = 0; i < commands.size(); ++i) {
+    const QueuedCommands::Command& c = commands[i];
+    if (rest != nullptr && c.spec->scope == Scope::kSession && !c.info->answers_at_once) {
+      rest->postponed.Push(PendingExec::Postponed{s.out.size(), i});
+      continue;
+    }
+    Call call = executor_->CallOf(*c.spec, plan.calls[i].argv, reply, s.caller());
+    call.caller.queued = true;
+    call.session = &s;
+    if (c.slot != storage::kNoSlot) call.shard = shards_.OfSlot(c.slot).shard();
+    std::optional<storage::Key> key;
+    if (c.key_index >= 0) call.first_key = &key.emplace(call.argv[c.key_index], c.slot);
+    reply->set_resp(s.st.resp);
+    executor_->RunInside(call, *c.info);
+    if (c.spec->scope != Scope::kSession) continue;
+    for (ShardHost* host : plan.hosts) {
+      if (host->state().config_version < loop_->config_version())
+        host->Configure(loop_->config(), loop_->config_version());
+    }
+    if (rest == nullptr && s.park == Park::kDeferred) {
+      rest = std::make_unique<PendingExec>();
+      rest->copied = s.out.size();
+    }
+  }
+  return rest;
+}
+
+std::optional<Args> Transactions::NextPostponed(ClientSession& s) {
+  PendingExec& rest = *s.exec;
+  const size_t until = std::min(rest.made.size(), rest.postponed.empty() ? SIZE_MAX : rest.postponed.front().offset);
+  rest.reply.Append(rest.made.view().substr(rest.copied, until - rest.copied));
+  rest.copied = until;
+  if (!rest.postponed.empty()) {
+    const QueuedCommands::Command& c = rest.queued.commands()[rest.postponed.front().command];
+    return Args(rest.words).subspan(c.begin, c.argc);
+  }
+  const std::unique_ptr<PendingExec> ended = std::move(s.exec);
+  const size_t start = s.out.size();
+  if (!ended->muted) s.out.Append(ended->reply.view());
+  commits_->Hold(s, start, ended->points);
+  s.TakePushes();
+  if (s.dropped) s.Close(/*after_replies=*/false);
+  return std::nullopt;
+}
+
+}  // namespace skein::node

@@ -1,0 +1,87 @@
+// MULTI, EXEC, DISCARD, WATCH and UNWATCH. One for each loop; its thread.
+//
+// A session queues what comes after MULTI. EXEC takes the locks of all shards that these commands need, and runs them
+// in order as one unit. Only an administrative command that answers later, such as BGSAVE, breaks that order: it and
+// the administrative commands after it finish when the locks have been released (PendingExec).
+#ifndef SKEIN_NODE_DISPATCH_TRANSACTIONS_H_
+#define SKEIN_NODE_DISPATCH_TRANSACTIONS_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "node/dispatch/blocking.h"
+#include "node/dispatch/prepared.h"
+#include "node/dispatch/responder.h"
+#include "node/dispatch/script_engine.h"
+#include "node/shards/executor.h"
+
+namespace skein::node {
+
+class Transactions {
+ public:
+  Transactions(EventLoop* loop, Responder* responder, ShardLocks* locks, HomeShards* home, Executor* executor,
+               MemoryLimit* memory, CommandMeter* meter, CommitQueue* commits, Blocking* blocking,
+               ScriptEngine* scripts);
+
+  // One of the five commands.
+  Outcome Execute(ClientSession& s, Prepared& p, Args argv);
+  // Any other command after MULTI.
+  Outcome Queue(ClientSession& s, Prepared& p, Args argv);
+  // Refuses EXEC with this error, and discards the transaction.
+  Outcome Abort(ClientSession& s, Prepared& p, Responder::Write write);
+  // Forgets what the session has queued, and what it watches.
+  void Discard(ClientSession& s);
+
+  // The next command of s.exec that has yet to run; pop it when it has. Nothing: the EXEC has been answered.
+  std::optional<Args> NextPostponed(ClientSession& s);
+
+  // Sessions that watch keys.
+  size_t watchers() const { return watchers_; }
+  void OnLeave(const ClientSession& s);
+  void OnArrive(ClientSession& s);
+
+ private:
+  // What a transaction needs before it can run.
+  struct Plan {
+    std::vector<std::string_view> words;
+    std::vector<QueuedCall> calls;
+    std::vector<ShardHost*> hosts;  // in ascending order; none: any one
+    uint16_t slot = storage::kNoSlot;
+    uint32_t flags = 0;
+    bool whole = false, may_cross = false;
+  };
+
+  Transaction& Of(ClientSession& s);
+  Outcome Watch(ClientSession& s, Prepared& p, Args argv);
+  Outcome Exec(ClientSession& s, Prepared& p, Args argv);
+  // Returns the error, or null.
+  const char* MakePlan(const Transaction& t, Plan* plan);
+  // Returns the lock that is missing, or null.
+  const ShardLock* Lock(Plan* plan);
+  Outcome Run(ClientSession& s, Prepared& p, Args argv, const Plan& plan);
+  bool WatchedKeyChanged(const Transaction& t);
+  // Returns what is left to do, or null.
+  std::unique_ptr<PendingExec> RunCommands(ClientSession& s, const Plan& plan, ReplyWriter* reply);
+
+  EventLoop* const loop_;
+  Responder* const responder_;
+  ShardLocks* const locks_;
+  ShardSet& shards_;
+  HomeShards* const home_;
+  Executor* const executor_;
+  MemoryLimit* const memory_;
+  CommandMeter* const meter_;
+  CommitQueue* const commits_;
+  Blocking* const blocking_;
+  ScriptEngine* const scripts_;
+  std::unique_ptr<Transaction> spare_;  // one that has ended, for the next session
+  uint64_t watches_ = 0;
+  size_t watchers_ = 0;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_DISPATCH_TRANSACTIONS_H_

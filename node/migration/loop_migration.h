@@ -1,0 +1,41 @@
+// One loop's part in moving keys to other nodes. The loop's thread.
+#ifndef SKEIN_NODE_MIGRATION_LOOP_MIGRATION_H_
+#define SKEIN_NODE_MIGRATION_LOOP_MIGRATION_H_
+
+#include "node/migration/migration_parts.h"
+#include "node/migration/migrator.h"
+#include "node/migration/slot_sweeper.h"
+
+namespace skein::node {
+
+class LoopMigration {
+ public:
+  LoopMigration(const MigrationParts& parts, const PerLoop<LoopMigration>* peers)
+      : parts_(parts), migrator_(&parts_, peers), sweeper_(&parts_) {}
+
+  const MigrationParts& parts() const { return parts_; }
+  Migrator& migrator() { return migrator_; }
+  const Migrator& migrator() const { return migrator_; }
+
+  // At the end of a batch.
+  void Advance() {
+    migrator_.Advance();
+    if (!parts_.loop->draining()) sweeper_.Advance();
+  }
+  // See HomeShards::Observer.
+  void OnGateChanged(const bus::Topology* before) {
+    if (!parts_.home->gate().is_primary()) migrator_.Abandon();
+    if (before != parts_.home->topology()) sweeper_.OnTopology(before);
+  }
+  // The loop has other shards.
+  void Reset() { sweeper_.Reset(); }
+
+ private:
+  const MigrationParts parts_;
+  Migrator migrator_;
+  SlotSweeper sweeper_;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_MIGRATION_LOOP_MIGRATION_H_

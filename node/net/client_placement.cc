@@ -1,0 +1,58 @@
+#include "node/net/client_placement.h"
+
+namespace skein::node {
+namespace {
+
+// A loop gets so many clients before the next one gets any, unless its load is above kLightLoad.
+constexpr uint32_t kFirstClients = 4;
+// In percent of a core.
+constexpr uint32_t kLightLoad = 50, kSaturatedLoad = 85;
+
+std::shared_ptr<void> Counted(std::atomic<uint32_t>* count) {
+  ++*count;
+  return {count, [](std::atomic<uint32_t>* counted) { --*counted; }};
+}
+
+}  // namespace
+
+uint32_t ClientPlacement::Place() {
+  std::optional<uint32_t> best;
+  for (uint32_t i = 0; i < loops_->count(); ++i) {
+    const EventLoop& loop = loops_->at(i);
+    if (loop.in_script()) continue;
+    const bool first = count(i) < kFirstClients && loop.load() <= kLightLoad;
+    if (first || !best.has_value() || count(i) < count(*best)) best = i;
+    if (first) break;
+  }
+  Count(best.value_or(0), 1);
+  return best.value_or(0);
+}
+
+std::optional<uint32_t> ClientPlacement::LeastLoaded(uint32_t from) const {
+  std::optional<uint32_t> best;
+  for (uint32_t i = 0; i < loops_->count(); ++i) {
+    if (i == from || loops_->at(i).in_script()) continue;
+    if (!best.has_value() || loops_->at(i).load() < loops_->at(*best).load()) best = i;
+  }
+  return best;
+}
+
+std::optional<uint32_t> ClientPlacement::ReliefFor(uint32_t from) const {
+  if (loops_->at(from).load() < kSaturatedLoad) return std::nullopt;
+  const std::optional<uint32_t> other = LeastLoaded(from);
+  return other.has_value() && loops_->at(*other).load() <= kLightLoad ? other : std::nullopt;
+}
+
+std::shared_ptr<void> ClientPlacement::BeginSurvey() {
+  const storage::MutexLock lock(&mutex_);
+  return Counted(&surveys_);
+}
+
+bool ClientPlacement::Move(absl::FunctionRef<void(std::shared_ptr<void>)> post) {
+  const storage::MutexLock lock(&mutex_);
+  if (surveys_.load() != 0) return false;
+  post(Counted(&moves_));
+  return true;
+}
+
+}  // namespace skein::node

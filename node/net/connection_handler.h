@@ -1,0 +1,27 @@
+#ifndef SKEIN_NODE_NET_CONNECTION_HANDLER_H_
+#define SKEIN_NODE_NET_CONNECTION_HANDLER_H_
+
+#include <cstddef>
+
+#include "node/net/client_session.h"
+
+namespace skein::node {
+
+// What a loop does with the requests of its sessions.
+class ConnectionHandler {
+ public:
+  // Executes the complete commands among these bytes, until the session is parked. Returns how many are done with.
+  virtual size_t OnInput(ClientSession& s, char* data, size_t size) = 0;
+  // The session is ending: whatever it waits for or has subscribed to is forgotten.
+  virtual void OnClose(ClientSession& s) = 0;
+  // The session is about to move to another loop, or has come from one.
+  virtual void OnLeave(ClientSession& s) = 0;
+  virtual void OnArrive(ClientSession& s) = 0;
+
+ protected:
+  ~ConnectionHandler() = default;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_NET_CONNECTION_HANDLER_H_

@@ -1,0 +1,237 @@
+#include "node/net/connections.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <utility>
+
+namespace skein::node {
+namespace {
+
+// Sessions looked at in one tick at least, for time-outs and soft limits.
+constexpr size_t kSessionsPerTick = 64;
+// How often paused sessions look whether CLIENT PAUSE is over.
+constexpr uint64_t kPausePollMs = 5;
+// A session that has sent or received something in this time adds to the load.
+constexpr int64_t kActiveMs = 10;
+
+}  // namespace
+
+Connections::Connections(EventLoop* loop, ClientPlacement* placement, ClientMemory* memory, ConnectionHandler* handler)
+    : loop_(loop),
+      placement_(placement),
+      handler_(handler),
+      io_(loop, this, handler),
+      limits_(loop, memory),
+      secure_(loop, this),
+      pause_timer_(loop, [this] { OnPauseTimer(); }) {
+  placement->connections().Register(loop->index(), this);
+}
+
+// ---- Beginning and end
+
+void Connections::Hand(std::unique_ptr<ClientSession> session, bool internal) {
+  // If the message never arrives, the session dies with it.
+  const auto adopt = [this, internal, held = std::make_shared<std::unique_ptr<ClientSession>>(std::move(session))] {
+    ClientSession& s = **held;
+    s.st.id = loop_->loops().NextClientId();
+    s.st.fd = s.fd;
+    s.st.created_ms = s.st.last_active_ms = loop_->now_mono_ms();
+    s.st.authenticated = internal || loop_->config().requirepass.empty();
+    s.st.no_evict = s.internal = internal;  // probes and metrics must answer whatever clients do
+    Attach(std::move(*held));
+  };
+  EventLoop::Current() == loop_ ? adopt() : loop_->Post(adopt, MessageKind::kImmediate);
+}
+
+bool Connections::Attach(std::unique_ptr<ClientSession> session) {
+  auto poll = std::make_unique<uv_poll_t>();
+  if (loop_->draining() || uv_poll_init(loop_->uv(), poll.get(), session->fd) != 0) {
+    placement_->Count(loop_->index(), -1);
+    session->owner = this;
+    handler_->OnClose(*session);
+    return false;
+  }
+  ClientSession& s = *session.release();
+  s.owner = this;
+  s.poll = poll.release();
+  s.poll->data = &s;
+  s.memory = {.client = s.st.id, .loop = loop_->index()};
+  s.position = static_cast<uint32_t>(sessions_.size());
+  sessions_.push_back(&s);
+  by_id_.emplace(s.st.id, &s);
+  loop_->stats().clients = sessions_.size();
+  io_.UpdatePoll(s);
+  return true;
+}
+
+void Connections::Remove(ClientSession& s, bool destroy) {
+  loop_->stats().output_bytes -= std::exchange(s.counted_output, 0);
+  limits_.Forget(s);
+  by_id_.erase(s.st.id);
+  sessions_.back()->position = s.position;
+  sessions_[s.position] = sessions_.back();
+  sessions_.pop_back();
+  placement_->Count(loop_->index(), -1);
+  loop_->stats().clients = sessions_.size();
+  // The session is freed at the end of the turn, when no list has it any more.
+  if (!destroy) s.poll->data = nullptr;
+  uv_close(reinterpret_cast<uv_handle_t*>(std::exchange(s.poll, nullptr)), [](uv_handle_t* handle) {
+    delete static_cast<ClientSession*>(handle->data);
+    delete reinterpret_cast<uv_poll_t*>(handle);
+  });
+}
+
+void Connections::Close(ClientSession& s) {
+  if (std::exchange(s.closing, true)) return;
+  handler_->OnClose(s);
+  Remove(s, /*destroy=*/true);
+  if (s.tls != nullptr) s.tls->stream->Shutdown();
+  // The place is free when the client sees the end of its connection.
+  s.admission = Admission();
+  if (s.fd >= 0) close(std::exchange(s.fd, -1));
+}
+
+void Connections::CloseLater(ClientSession& s) {
+  if (close_later_.empty()) loop_->Wake();  // this turn may already be past the point where they are closed
+  close_later_.push_back(s.st.id);
+}
+
+void Connections::CloseAll() {
+  while (!sessions_.empty()) Close(*sessions_.back());
+}
+
+// ---- Waiting
+
+void Connections::Park(ClientSession& s, node::Park why) {
+  s.park = why;
+  if (why == Park::kTurn) ResumeLater(s);
+  if (why == Park::kProgress) awaiting_progress_.push_back(s.st.id);
+  if (why == Park::kScript) awaiting_script_.push_back(s.st.id);
+  if (why != Park::kPause) return;
+  paused_.push_back(s.st.id);
+  paused_writes_only_ = loop_->pause().writes_only;
+  if (!pause_timer_.active()) pause_timer_.Start(kPausePollMs, kPausePollMs);
+}
+
+void Connections::OnProgress() {
+  for (std::vector<uint64_t>* ids : {&awaiting_progress_, &awaiting_script_}) {
+    for (const uint64_t id : *ids) resume_later_.Push(id);
+    ids->clear();
+  }
+}
+
+void Connections::OnPauseTimer() {
+  // A pause of writes that has replaced one of everything lets the readers go; else all wait for its end.
+  if (loop_->paused() && loop_->pause().writes_only == paused_writes_only_) return;
+  if (!loop_->paused()) loop_->pause() = PauseState{};
+  pause_timer_.Stop();
+  // Those whose command is still not allowed are parked again.
+  for (const uint64_t id : std::exchange(paused_, {})) resume_later_.Push(id);
+}
+
+void Connections::ResumeSessions() {
+  // One at a time out of the queue: a long script of one of them comes here for the others.
+  for (size_t left = resume_later_.size(); left > 0 && !resume_later_.empty(); --left) {
+    ClientSession* const s = NextToResume();
+    resume_later_.Pop();
+    // A session that has moved away and back may be listed although it is not waiting for this.
+    const bool owed = s != nullptr && s->deferred_ticket != 0;
+    if (s != nullptr && !s->executing && !owed) io_.Resume(*s);
+  }
+}
+
+void Connections::Push(ClientSession& s, std::string_view bytes) {
+  if (s.closing || s.st.close_after_reply || s.st.close_now) return;
+  // Before the copy: one message may go to thousands of clients.
+  const size_t pending = s.output_bytes() + s.pushes.size() + bytes.size();
+  if (pending >= ClientMemory::kUnit && !limits_.Check(s, bytes.size())) return;
+  if (s.executing || s.exec != nullptr) return s.pushes.Append(bytes);
+  s.out.Append(bytes);
+  io_.Touch(s);
+}
+
+void Connections::FlushPending() {
+  io_.FlushTouched();
+  if (close_later_.empty()) return;
+  for (const uint64_t id : std::exchange(close_later_, {})) {
+    if (ClientSession* const s = Find(id)) io_.Flush(*s);
+  }
+}
+
+// ---- Moving to other loops
+
+bool Connections::Move(ClientSession& s, uint32_t target) {
+  if (!s.movable() || !s.barriers.empty() || s.noted || s.answered || loop_->draining()) return false;
+  return placement_->Move([&](std::shared_ptr<void> token) {
+    handler_->OnLeave(s);
+    Remove(s, /*destroy=*/false);
+    s.armed = 0;
+    s.gate = Gate::kNone;
+    s.touched = s.wait_registered = false;
+    if (s.tls != nullptr) s.tls->ready = false;
+    ++loop_->stats().clients_moved;
+    placement_->Count(target, 1);
+    const auto arrive = [token, held = std::make_shared<std::unique_ptr<ClientSession>>(&s)](Connections& there) {
+      ClientSession& moved = **held;
+      there.handler_->OnArrive(moved);
+      if (there.Attach(std::move(*held))) there.Park(moved, Park::kTurn);
+    };
+    placement_->connections().Post(target, arrive, MessageKind::kImmediate);
+  });
+}
+
+void Connections::MoveScriptWaiters() {
+  const std::optional<uint32_t> target = placement_->LeastLoaded(loop_->index());
+  std::erase_if(awaiting_script_, [&](uint64_t id) {
+    ClientSession* const s = Find(id);
+    return s == nullptr || (target.has_value() && Move(*s, *target));
+  });
+}
+
+void Connections::Rebalance() {
+  const std::optional<uint32_t> target = placement_->ReliefFor(loop_->index());
+  if (!target.has_value()) return;
+  std::vector<ClientSession*> active;
+  for (ClientSession* s : sessions_) {
+    if (loop_->now_mono_ms() - s->st.last_active_ms <= kActiveMs && s->movable()) active.push_back(s);
+  }
+  // A quarter of them in each tick approaches an even split without passing it by much.
+  size_t left = active.size() < 2 ? 0 : std::max<size_t>(1, active.size() / 4);
+  for (size_t i = 0; i < active.size() && left > 0; ++i) left -= Move(*active[i], *target) ? 1 : 0;
+}
+
+// ---- Timeouts
+
+void Connections::Tick() {
+  ScanSessions();
+  Rebalance();
+}
+
+void Connections::ScanSessions() {
+  const size_t total = sessions_.size();
+  const Config& config = loop_->config();
+  size_t n = std::min(total, std::max(kSessionsPerTick, total / std::max<uint32_t>(1, config.hz)));
+  const int64_t idle_limit = int64_t{config.timeout} * 1000;
+  // Closing one puts another in its place: backwards, each is looked at once.
+  size_t at = std::min(scan_next_ == 0 ? total : scan_next_, total);
+  for (; n > 0 && !sessions_.empty(); --n) {
+    if (at == 0) at = sessions_.size();
+    ClientSession& s = *sessions_[--at];
+    s.barriers.Release();
+    const bool waits_for_client = s.park == Park::kNo || s.park == Park::kOutput;
+    if (secure_.HandshakeOverdue(s)) {
+      ++loop_->stats().tls_handshake_timeouts;
+      Close(s);
+    } else if (idle_limit != 0 && waits_for_client && !s.st.listens() &&
+               loop_->now_mono_ms() - s.st.last_active_ms > idle_limit) {
+      ++loop_->stats().timeouts;
+      Close(s);
+    } else if (s.counted_output != 0) {
+      limits_.CheckOutput(s);
+    }
+  }
+  scan_next_ = at;
+}
+
+}  // namespace skein::node

@@ -1,0 +1,103 @@
+// What a session keeps of a transaction. The commands are in node/dispatch/transactions.h.
+#ifndef SKEIN_NODE_NET_TRANSACTION_STATE_H_
+#define SKEIN_NODE_NET_TRANSACTION_STATE_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "node/api/call.h"
+#include "node/api/command.h"
+#include "node/shards/shard_work.h"
+#include "node/stats/command_infos.h"
+#include "node/util/buffer.h"
+#include "node/util/fifo.h"
+
+namespace skein::node {
+
+// Commands with their words, one after the other.
+class QueuedCommands {
+ public:
+  struct Command {
+    const CommandSpec* spec;
+    CommandInfo* info;     // of the session's loop
+    uint32_t begin, argc;  // of its words
+    int32_t key_index;     // of its first key; -1: none
+    uint16_t slot;         // that selects its shard; kNoSlot: it needs none
+  };
+
+  void Add(CommandInfo* info, Args argv, int32_t key_index, uint16_t slot) {
+    commands_.push_back({info->stats.spec, info, static_cast<uint32_t>(sizes_.size()),
+                         static_cast<uint32_t>(argv.size()), key_index, slot});
+    for (const std::string_view word : argv) {
+      bytes_.Append(word);
+      sizes_.push_back(word.size());
+    }
+  }
+  const std::vector<Command>& commands() const { return commands_; }
+  size_t bytes() const { return bytes_.size() + sizes_.size() * sizeof(size_t); }
+  size_t memory() const { return bytes() + commands_.size() * sizeof(Command); }
+
+  // All words; views that live until the next Add.
+  std::vector<std::string_view> Words() const {
+    std::vector<std::string_view> words;
+    words.reserve(sizes_.size());
+    const char* at = bytes_.data();
+    for (const size_t size : sizes_) {
+      words.emplace_back(at, size);
+      at += size;
+    }
+    return words;
+  }
+
+  // For a session that has moved to the loop that owns `infos`.
+  void Rebind(CommandInfos* infos) {
+    for (Command& command : commands_) command.info = infos->Of(command.spec);
+  }
+
+  // Keeps its memory.
+  void Clear() {
+    commands_.clear();
+    bytes_.Clear();
+    sizes_.clear();
+  }
+
+ private:
+  std::vector<Command> commands_;
+  Buffer bytes_;
+  std::vector<size_t> sizes_;
+};
+
+struct Transaction {
+  bool queuing = false;  // MULTI has come
+  bool broken = false;   // a command was refused since: EXEC does nothing
+  QueuedCommands queued;
+
+  uint64_t watch_id = 0;                // see WatchedKeys; 0: nothing is watched
+  std::vector<uint16_t> watched_slots;  // one for each shard that has watched keys
+  size_t watched_bytes = 0;
+};
+
+// An EXEC whose transaction has run, except for administrative commands: one of them answers later, and those after it
+// run when it has. The reply is sent when it is complete.
+struct PendingExec {
+  struct Postponed {
+    size_t offset;   // in `made`, where its reply belongs
+    size_t command;  // in `queued`
+  };
+
+  Buffer reply;  // so far
+  Buffer made;   // the replies of all that has run
+  size_t copied = 0;
+  Fifo<Postponed> postponed;
+  QueuedCommands queued;
+  std::vector<std::string_view> words;
+  LogPoints points;
+  bool muted = false;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_NET_TRANSACTION_STATE_H_

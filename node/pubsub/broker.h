@@ -1,0 +1,99 @@
+// The subscriptions of all loops, and the single order in which a node's messages are delivered.
+//
+// A command's messages are committed together, before it releases its shard locks, into the inbox of each loop that has
+// a receiver. That loop copies them to its clients later; the publisher does not wait.
+//
+// A command that subscribes or unsubscribes holds the locks of all storage shards, and one that publishes holds at
+// least one. So the receivers that PUBLISH has counted are still the receivers when its messages are committed.
+#ifndef SKEIN_NODE_PUBSUB_BROKER_H_
+#define SKEIN_NODE_PUBSUB_BROKER_H_
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string_view>
+#include <vector>
+
+#include "absl/functional/function_ref.h"
+#include "bus/published.h"
+#include "node/pubsub/message_list.h"
+#include "node/pubsub/registry.h"
+#include "node/util/loop_set.h"
+#include "storage/base/mutex.h"
+
+namespace skein::node {
+
+// Thread-safe.
+class Broker {
+ public:
+  // Above the first size of any inbox, PUBLISH waits. Above the second, what cannot wait is dropped.
+  static constexpr size_t kCongestedBytes = size_t{8} << 20, kMaxInboxBytes = size_t{64} << 20;
+
+  struct Receivers {
+    size_t count = 0;
+    LoopSet loops = 0;
+  };
+  struct Inbox {
+    MessageList messages;
+    bool lost_monitor_lines = false;
+  };
+
+  explicit Broker(uint32_t loops);
+
+  // ---- Subscriptions
+  bool has_subscriptions() const { return subscribed_.load(std::memory_order_relaxed); }
+  LoopSet monitors() const { return monitors_.load(std::memory_order_relaxed); }
+  Receivers Find(bool sharded, std::string_view channel) const;
+  void ForEachRegistry(absl::FunctionRef<void(const Registry&)> fn) const;
+  // Only a loop itself changes its registry, so it can read it without the mutex.
+  const Registry& registry(uint32_t loop) const ABSL_NO_THREAD_SAFETY_ANALYSIS { return audiences_[loop].registry; }
+  void Change(uint32_t loop, absl::FunctionRef<void(Registry&)> change);
+  void SetMonitored(uint32_t loop, bool monitored);
+
+  // ---- Messages
+  // Returns the loops to wake. With `earlier`, first moves the inbox of `loop` there.
+  LoopSet Commit(const MessageList& messages, uint32_t loop = 0, Inbox* earlier = nullptr);
+  // The same for the messages of other nodes.
+  LoopSet Receive(const std::vector<bus::PublishedMessage>& messages);
+  // Exchanges the loop's inbox with `empty`.
+  void Take(uint32_t loop, Inbox* empty);
+  size_t inbox_bytes(uint32_t loop) const { return sizes_[loop].bytes.load(std::memory_order_acquire); }
+  bool congested() const { return congested_.load(std::memory_order_relaxed) != 0; }
+  uint64_t dropped(uint32_t loop) const;
+
+  size_t bytes_for_peers() const { return peer_bytes_.load(std::memory_order_relaxed); }
+  // Passes the messages for other nodes to `send`, in order.
+  void SendToPeers(absl::FunctionRef<void(std::vector<bus::PublishedMessage>)> send);
+
+ private:
+  struct Audience {
+    Registry registry;
+    bool monitored = false;
+    Inbox inbox;
+    uint64_t dropped = 0;
+  };
+  struct alignas(64) InboxSize {
+    std::atomic<size_t> bytes{0};
+  };
+
+  Receivers FindLocked(bool sharded, std::string_view channel) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  LoopSet Enqueue(const ListedMessage& message) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void TakeLocked(uint32_t loop, Inbox* empty) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+
+  std::atomic<bool> subscribed_{false};
+  std::atomic<LoopSet> monitors_{0};
+  std::atomic<uint32_t> congested_{0};  // inboxes
+  std::vector<InboxSize> sizes_;        // by loop
+
+  storage::Mutex sending_ ABSL_ACQUIRED_BEFORE(mutex_);
+  alignas(64) mutable storage::Mutex mutex_;
+  std::vector<Audience> audiences_ ABSL_GUARDED_BY(mutex_);  // by loop
+  std::vector<bus::PublishedMessage> for_peers_ ABSL_GUARDED_BY(mutex_);
+  std::atomic<size_t> peer_bytes_{0};
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_PUBSUB_BROKER_H_

@@ -1,0 +1,69 @@
+// Pub/Sub messages and MONITOR lines in order, in one buffer.
+#ifndef SKEIN_NODE_PUBSUB_MESSAGE_LIST_H_
+#define SKEIN_NODE_PUBSUB_MESSAGE_LIST_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <cstring>
+#include <string_view>
+
+#include "node/util/buffer.h"
+#include "node/util/loop_set.h"
+
+namespace skein::node {
+
+struct ListedMessage {
+  enum class Kind : uint8_t { kChannel, kShardChannel, kKeyspaceEvent, kMonitorLine };
+
+  Kind kind;
+  std::string_view channel, text;
+  LoopSet loops = 0;       // that have a receiver
+  bool for_peers = false;  // other nodes get it too
+
+  bool sharded() const { return kind == Kind::kShardChannel; }
+};
+
+class MessageList {
+ public:
+  bool empty() const { return bytes_.empty(); }
+  size_t bytes() const { return bytes_.size(); }
+
+  void Add(const ListedMessage& message) {
+    const Header header{message.channel.size(), message.text.size(), message.loops, message.kind, message.for_peers};
+    bytes_.Append({reinterpret_cast<const char*>(&header), sizeof(header)});
+    bytes_.Append(message.channel);
+    bytes_.Append(message.text);
+  }
+
+  // `fn` must not change the list.
+  template <typename F>
+  void ForEach(F&& fn) const {
+    for (const char *at = bytes_.data(), *end = at + bytes_.size(); at != end;) {
+      Header header{};
+      std::memcpy(&header, at, sizeof(header));
+      const std::string_view channel(at + sizeof(header), header.channel_size);
+      const std::string_view text(channel.data() + channel.size(), header.text_size);
+      fn(ListedMessage{header.kind, channel, text, header.loops, header.for_peers});
+      at = text.data() + text.size();
+    }
+  }
+
+  void Clear() {
+    constexpr size_t kKeptBytes = size_t{256} << 10;
+    bytes_.capacity() > kKeptBytes ? bytes_.Release() : bytes_.Clear();
+  }
+
+ private:
+  struct Header {
+    size_t channel_size, text_size;
+    LoopSet loops;
+    ListedMessage::Kind kind;
+    bool for_peers;
+  };
+
+  Buffer bytes_;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_PUBSUB_MESSAGE_LIST_H_

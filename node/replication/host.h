@@ -1,0 +1,97 @@
+// What replication, SYNC and slot migration need of their node, beyond what commands do. Any thread.
+#ifndef SKEIN_NODE_REPLICATION_HOST_H_
+#define SKEIN_NODE_REPLICATION_HOST_H_
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "bus/bus.h"
+#include "bus/tls/tls.h"
+#include "node/api/node.h"
+#include "node/replication/replication.h"
+#include "node/runtime/loops.h"
+#include "node/shards/shard_set.h"
+#include "storage/data_set.h"
+
+namespace skein::node {
+
+class LoopReplication;
+class ReplicaControl;
+
+// The clients of SYNC and PSYNC.
+class SyncService {
+ public:
+  // On the session's loop: takes its connection, or writes the error and returns false.
+  virtual bool Begin(Call& call) = 0;
+  // For CLIENT LIST and CLIENT KILL.
+  virtual void List(std::vector<FlowClient>* clients) const = 0;
+  virtual void Kill(uint64_t client_id) = 0;
+  // None uses the data set when this returns. While the loops run, and not on one of them.
+  virtual void EndAll(std::string_view why) = 0;
+
+ protected:
+  ~SyncService() = default;
+};
+
+class ReplicationHost : public Node {
+ public:
+  virtual Loops& loops() = 0;
+  virtual ShardSet& shards() = 0;
+  virtual LoopReplication& flows_of(uint32_t loop) = 0;
+  virtual ReplicaControl& control() = 0;
+  virtual SyncService& sync_clients() = 0;
+
+  virtual uint16_t port() const = 0;
+  virtual uint16_t tls_port() const = 0;  // 0: none
+  // The certificates for new connections; null if nothing uses TLS.
+  virtual bus::TlsContextPtr tls_context() const = 0;
+  // cluster-secret; null if there is none.
+  virtual bus::SecretsPtr secrets() const = 0;
+  virtual storage::Libraries libraries() = 0;
+  // Its data set is being read.
+  virtual bool starting() const = 0;
+  // A stop has been asked for.
+  virtual bool stopping() const = 0;
+  // Sets `replicaof` in the configuration, which CONFIG REWRITE writes; empty: none.
+  virtual void NoteReplicaOf(std::vector<std::string> words) = 0;
+  // Every loop decides again whether replies wait for the logs.
+  virtual void ReviewCommitPoint() = 0;
+  // Every loop answers the clients that replicas' acknowledgements have satisfied; then `done` runs on loop 0.
+  virtual void CheckAcks(std::function<void()> done) = 0;
+  // A replica has acknowledged.
+  virtual void OnAcks() = 0;
+
+  // ---- Exchanging the data set (shape_change.h)
+  // Held while the data set is being exchanged, or must not be.
+  virtual std::mutex& layout_mutex() = 0;
+  // What the configuration says, with this node's callbacks.
+  virtual storage::DataSetOptions DataOptions(const Config& config) = 0;
+  // All loops stand still and, if nothing that they have begun needs the old shards, take those of *data, which is the
+  // old data set then. False: not yet. Not on a loop's thread.
+  virtual bool ExchangeData(std::unique_ptr<storage::DataSet>* data) = 0;
+  // Updates the configuration with the data set's numbers of shards and databases.
+  virtual void NoteShape() = 0;
+
+  // What this node calls itself in flows.
+  const std::string& replication_id() const { return run_id(); }
+  uint32_t LoopOf(uint32_t shard) { return shards().HomeOf(shard); }
+  storage::Lsn ShardEnd(uint32_t shard) { return shards().at(shard).end(); }
+  // Runs `fn` on a loop, with the locks of its home shards.
+  void Post(uint32_t loop, std::function<void(LoopReplication&)> fn) {
+    loops().Post(loop, [this, loop, fn = std::move(fn)] { fn(flows_of(loop)); });
+  }
+  // The same on every loop, and waits. Not on a loop's thread.
+  void OnAllLoops(const std::function<void(LoopReplication&)>& fn) {
+    loops().RunOnAll([this, &fn](uint32_t loop) { fn(flows_of(loop)); });
+  }
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_REPLICATION_HOST_H_

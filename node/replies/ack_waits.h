@@ -1,0 +1,68 @@
+// WAIT and WAITAOF: sessions that wait until their own writes are where they want them. The loop's thread.
+//
+// They stand in the same queues as the replies that wait for their commit point, at most once: what a session has
+// written only grows, so an entry left by a wait that has timed out is never too late for the next one.
+#ifndef SKEIN_NODE_REPLIES_ACK_WAITS_H_
+#define SKEIN_NODE_REPLIES_ACK_WAITS_H_
+
+#include <cstdint>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "node/api/loop.h"
+#include "node/net/connections.h"
+#include "node/replies/commit_queue.h"
+#include "node/replies/deadlines.h"
+#include "node/replies/deferred_replies.h"
+#include "node/shards/log_followers.h"
+#include "node/shards/shard_set.h"
+
+namespace skein::node {
+
+class AckWaits {
+ public:
+  AckWaits(EventLoop* loop, ShardSet* shards, Connections* connections, CommitQueue* commits, DeferredReplies* deferred,
+           LogFollowers* followers);
+
+  // See Loop::Wait.
+  void Wait(Call& call, const WaitFor& what);
+  // Answers with how far it has come, or with the error.
+  void Finish(ClientSession& s, std::string_view error);
+  void FinishAll();
+  void Forget(ClientSession& s);
+  Deadlines& deadlines() { return deadlines_; }
+  size_t timeouts() const { return deadlines_.size(); }
+
+  // See CommitQueue::WaitListener.
+  void OnQueueEntry(ClientSession& s, std::string_view error);
+  // Answers those who have waited for what replicas have acknowledged by now.
+  void CheckAcks();
+  // Before and after CommitQueue::Configure.
+  void FailIfLogIsOff();
+  void ResumeIfLogged();
+
+ private:
+  // A shard that holds writes of the session which are not durable; only with logs.
+  std::optional<uint32_t> ShardNotDurable(const ClientSession& s) const;
+  bool OwnWritesDurable(const ClientSession& s) const { return commits_->logged() && !ShardNotDurable(s).has_value(); }
+  int64_t Replicas(const ClientSession& s, bool aof) const { return shards_->acks().Count(s.wrote, aof); }
+  bool Satisfied(const ClientSession& s) const;
+  void WriteAcknowledged(const ClientSession& s, bool aof, ReplyWriter& reply) const;
+  // Until `shard`, in which it has written, may be durable; without one, until there are logs.
+  void Register(ClientSession& s, std::optional<uint32_t> shard);
+
+  EventLoop* const loop_;
+  ShardSet* const shards_;
+  Connections* const connections_;
+  CommitQueue* const commits_;
+  DeferredReplies* const deferred_;
+  LogFollowers* const followers_;
+  Deadlines deadlines_;
+  std::vector<uint64_t> log_waiters_;  // WAITAOF, while the log is being switched on
+  std::vector<uint64_t> ack_waiters_;  // sessions that wait for replicas
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_REPLIES_ACK_WAITS_H_

@@ -1,0 +1,129 @@
+// Replies that wait for their commit point: a queue for each shard, ordered by LSN. The loop's thread.
+#ifndef SKEIN_NODE_REPLIES_COMMIT_QUEUE_H_
+#define SKEIN_NODE_REPLIES_COMMIT_QUEUE_H_
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/functional/function_ref.h"
+#include "node/api/node.h"
+#include "node/net/connections.h"
+#include "node/runtime/event_loop.h"
+#include "node/shards/home_shards.h"
+#include "node/shards/log_followers.h"
+#include "node/shards/log_waits.h"
+#include "node/shards/replica_commit.h"
+#include "node/shards/shard_locks.h"
+#include "node/shards/shard_work.h"
+
+namespace skein::node {
+
+class CommitQueue {
+ public:
+  // Tells a session that waits in WAITAOF that the entry which it has queued is reached, or (`error`) never will be.
+  using WaitListener = std::function<void(ClientSession& s, std::string_view error)>;
+
+  CommitQueue(EventLoop* loop, Node* node, ShardLocks* locks, HomeShards* home, Connections* connections,
+              LogFollowers* followers, WaitListener on_wait);
+  // The node has other shards.
+  void Reset();
+  // The configuration or the log has changed.
+  void Configure();
+
+  // Whether replies and promises rely on what the logs say is durable: not while bases are being written.
+  bool logged() const { return logged_; }
+  uint32_t shard_count() const { return shards_.count(); }
+  bool for_replica() const { return for_replica_; }
+  LogWaits& waits() { return waits_; }
+  storage::Log* log(uint32_t shard) const { return shards_.at(shard).last_log(); }
+  // Why replies for the shard fail; empty: they do not.
+  const std::string& failure(uint32_t shard) const { return failures_[shard]; }
+  // How far the log has come for replies: into the kernel, or onto the disk or to a replica if write-commit says so.
+  storage::Lsn Committed(uint32_t shard, const storage::Log& log);
+
+  // The session's latest reply, from `begin` in s.replies() on, depends on this point.
+  void Hold(ClientSession& s, size_t begin, const LogPoint& point) {
+    if (point.wrote != 0) NoteWrite(s, point);
+    if (point.need != 0) AddBarrier(s, begin, point, /*may_merge=*/true);
+  }
+  void Hold(ClientSession& s, size_t begin, std::span<const LogPoint> points) {
+    for (const LogPoint& point : points) {
+      if (point.wrote != 0) NoteWrite(s, point);
+      if (point.need != 0) AddBarrier(s, begin, point, /*may_merge=*/points.size() == 1);
+    }
+  }
+  bool has_held() const { return !held_.empty(); }
+  // After the logs have been written: sends what waited for no more than that, and queues the rest.
+  void ReleaseHeld();
+  // Lets go what its log has reached; false if there was nothing.
+  bool ReleaseDurable();
+  // Before the loop sleeps: asks the writers to wake it. False: something has been reached meanwhile.
+  bool Announce();
+
+  // Notices logs that have failed or recovered.
+  void CheckLogs();
+  void Tick();
+  // This node begins or ceases to take writes.
+  void OnLeadership(bool primary);
+  // Replies that wait for this shard get `why`, now and until its log recovers.
+  void FailShard(uint32_t shard, const std::string& why);
+  void FailAllShards(const std::string& why);
+
+  // ---- Acknowledgements of replicas
+  // Any thread. Wakes the loop if anything on it waits for one.
+  void NotifyAcks();
+  // `now`: some may have come already.
+  void ExpectAcks(bool now);
+  bool has_acks() const { return acks_.load(std::memory_order_relaxed); }
+  // `others_wait` runs after the flag is cleared, and tells whether anything else still waits for them.
+  void TakeAcks(absl::FunctionRef<bool()> others_wait);
+
+ private:
+  void NoteWrite(ClientSession& s, const LogPoint& point) {
+    if (point.shard >= s.wrote.size()) [[unlikely]]
+      s.wrote.resize(shards_.count());
+    s.wrote[point.shard] = point.wrote;
+  }
+  void AddBarrier(ClientSession& s, size_t begin, const LogPoint& point, bool may_merge);
+  ReplicaCommit::Rules Rules() const;
+  LogWaits::Reached ReachedOf(uint32_t shard);
+  // Whether replies to writes need min-replicas-to-write replicas, and whether these have the log up to `lsn`.
+  bool counts_replicas() const { return for_replica_ && loop_->config().min_replicas_to_write != 0; }
+  bool EnoughReplicasHave(uint32_t shard, storage::Lsn lsn);
+  // `waited`: they have been in the queue of a shard.
+  void PassBarriers(ClientSession& s, bool waited = false);
+  // Replies that wait for replicas get the error `why`.
+  void FailUnconfirmed(std::string_view why);
+  void FailReplies(uint32_t shard, LogWaits::Queue replies);
+  void FailBarriers(ClientSession& s, uint32_t shard);
+  // Puts the error in the place of each reply whose barrier `fails`.
+  void FailBarriers(ClientSession& s, std::string_view why, absl::FunctionRef<bool(const Barrier&)> fails);
+
+  EventLoop* const loop_;
+  Node* const node_;
+  ShardLocks* const locks_;
+  ShardSet& shards_;
+  HomeShards* const home_;
+  Connections* const connections_;
+  LogFollowers* const followers_;
+  const WaitListener on_wait_;
+
+  LogWaits waits_;
+  std::vector<uint64_t> held_;  // sessions that are looked at after this turn
+  ReplicaCommit replica_commit_;
+  std::vector<std::string> failures_;  // by shard
+  bool logged_ = false;
+  bool for_replica_ = false;  // the commit point is a replica that has the write, where there is one
+  bool for_disk_ = false;     // it is on the disk
+  std::atomic<bool> awaits_acks_{false}, acks_{false};
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_REPLIES_COMMIT_QUEUE_H_

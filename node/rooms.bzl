@@ -1,0 +1,31 @@
+"""The folders of node/ in order. Each may depend only on those before it."""
+
+ROOMS = [
+    "util",
+    "resp",
+    "config",
+    "log",
+    "service",
+    "pubsub",
+    "api",
+    "runtime",
+    "stats",
+    "shards",
+    "net",
+    "replies",
+    "dispatch",
+    "scripting",
+    "replication",
+    "sync",
+    "migration",
+    "balance",
+    "http",
+    "commands",
+    "server",
+    "tests",
+]
+
+def later_rooms():
+    """The visibility of the calling package's targets: the folders after it, and the program."""
+    room = native.package_name().split("/")[1]
+    return ["//node:__pkg__"] + ["//node/%s:__subpackages__" % later for later in ROOMS[ROOMS.index(room) + 1:]]

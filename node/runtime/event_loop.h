@@ -1,0 +1,159 @@
+// The thread and the libuv loop of a client loop, with what all of its parts need: clock, configuration and counters.
+// The loop's thread, unless stated otherwise.
+#ifndef SKEIN_NODE_RUNTIME_EVENT_LOOP_H_
+#define SKEIN_NODE_RUNTIME_EVENT_LOOP_H_
+
+#include <uv.h>
+
+#include <atomic>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <vector>
+
+#include "node/api/latency_monitor.h"
+#include "node/api/loop.h"
+#include "node/api/node.h"
+#include "node/config/config.h"
+#include "node/runtime/loop_threads.h"
+#include "node/runtime/mailbox.h"
+#include "node/runtime/timer.h"
+#include "node/util/loop_clock.h"
+#include "node/util/loop_set.h"
+
+namespace skein::node {
+
+class Loops;
+
+class EventLoop : public LoopClock {
+ public:
+  // What the loop does in each turn, in this order.
+  class Handler {
+   public:
+    // The last step before it waits for events.
+    virtual void BeforeWait() = 0;
+    // Something that clients or flows wait for may have happened: see NotifyProgress.
+    virtual void OnProgress() = 0;
+    // Runs a kControl message. False: not now, and OnProgress will follow.
+    virtual bool RunControl(const std::function<void()>& fn) = 0;
+    // After the events, and after each timer.
+    virtual void AfterEvents() = 0;
+    // Outside of libuv, so it may write logs (see Write). False: this thread has lost the loop.
+    virtual bool EndOfTurn() = 0;
+
+    virtual void OnThreadStart() = 0;
+    virtual void OnConfig() = 0;
+
+   protected:
+    ~Handler() = default;
+  };
+
+  EventLoop(Loops* loops, uint32_t index, Handler* handler);
+  EventLoop(const EventLoop&) = delete;
+  EventLoop& operator=(const EventLoop&) = delete;
+
+  // Null on other threads.
+  static EventLoop* Current();
+
+  // ---- Any thread
+  uint32_t index() const { return index_; }
+  Loops& loops() const { return *loops_; }
+  void Post(std::function<void()> fn, MessageKind kind) {
+    mailbox_.Post(std::make_unique<Message>(std::move(fn), kind));
+  }
+  // Makes the loop take another turn.
+  void Wake() { mailbox_.Wake(); }
+  // A log has room or has failed, a lock is free, or writes are no longer held.
+  void NotifyProgress();
+  // CLOCK_MONOTONIC, of its last tick.
+  int64_t alive_ms() const { return alive_ms_.load(std::memory_order_relaxed); }
+  // The loop is in the middle of a long script, and serves other clients only between the script's steps.
+  bool in_script() const { return in_script_.load(std::memory_order_relaxed); }
+  // The share of the last tick that its thread was running, in percent.
+  uint32_t load() const { return load_.load(std::memory_order_relaxed); }
+  LoopThreads& threads() { return threads_; }
+
+  // ---- Life cycle
+  void Start();
+  // Closes its handles. The thread ends when all others are closed too.
+  void Stop();
+  bool stopped() const { return stopped_; }
+  // For a loop that was never started, after Stop.
+  void Finish();
+  // After the end of all loops, while their parts still exist. Destroying a message may post another.
+  void DiscardMessages();
+  bool finished() const { return finished_; }
+
+  // ---- State
+  uv_loop_t* uv() { return &uv_; }
+  // Valid until the end of the turn.
+  const Config& config() const { return *config_; }
+  uint64_t config_version() const { return config_version_; }
+  // Adopts the newest configuration.
+  void RefreshConfig();
+  LoopStats& stats() { return stats_; }
+  LatencyMonitor& latency_monitor() { return latency_monitor_; }
+  PauseState& pause() { return pause_; }
+  // Whether any CLIENT PAUSE is in force.
+  bool paused() const { return pause_.until_ms > now_mono_ms(); }
+  bool draining() const { return draining_; }
+  void BeginDrain() { draining_ = true; }
+  void set_in_script(bool yes) { in_script_.store(yes, std::memory_order_relaxed); }
+  // Reports that the loop is alive, and measures its load.
+  void Heartbeat();
+
+  // ---- Waking other loops takes a system call, so it waits until no lock is held
+  void PostLater(uint32_t loop, std::function<void()> fn);
+  void WakeLater(LoopSet loops) { wakes_ |= loops; }
+  void NotifyProgressLater(LoopSet loops);
+  bool has_wakes() const { return wakes_ != 0; }
+  void FlushWakes() {
+    if (wakes_ != 0) WakeOthers();
+  }
+
+  // For a command that keeps the loop from turning: runs the kImmediate messages, and leaves the others.
+  void RunImmediateMessages();
+  // Likewise. Returns whether NotifyProgress has been called since the last time.
+  bool TakeProgress() { return progress_.exchange(false, std::memory_order_acq_rel); }
+
+ private:
+  friend class Timer;
+
+  bool Run();
+  void OnMailbox();
+  // False: it has to wait.
+  bool RunHeldMessages();
+  void WakeOthers();
+
+  Loops* const loops_;
+  const uint32_t index_;
+  Handler* const handler_;
+  Mailbox mailbox_;
+  std::deque<std::unique_ptr<Message>> held_;  // kControl messages that wait for a script, in order
+  LoopThreads threads_{[this] { return Run(); }};
+  uv_loop_t uv_{};
+  uv_poll_t mailbox_poll_{};
+  uv_check_t check_{};
+  uv_prepare_t prepare_{};
+  std::vector<uv_timer_t*> timers_;
+  uint64_t turn_began_ms_ = 0;  // uv_now
+  LoopSet wakes_ = 0;
+
+  ConfigPtr config_;
+  uint64_t config_version_ = 0;
+  std::vector<ConfigPtr> retired_configs_;
+  LoopStats stats_;
+  LatencyMonitor latency_monitor_;
+  PauseState pause_;
+  bool draining_ = false, stopped_ = false, finished_ = false;
+  int64_t cpu_nanos_ = 0, cpu_read_ms_ = 0;
+
+  alignas(64) std::atomic<bool> progress_{false}, in_script_{false};
+  std::atomic<int64_t> alive_ms_{0};
+  std::atomic<uint32_t> load_{0};
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_RUNTIME_EVENT_LOOP_H_

@@ -1,0 +1,72 @@
+// The client loops of a node, as any thread can reach them.
+#ifndef SKEIN_NODE_RUNTIME_LOOPS_H_
+#define SKEIN_NODE_RUNTIME_LOOPS_H_
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <utility>
+#include <vector>
+
+#include "node/config/config.h"
+#include "node/runtime/event_loop.h"
+#include "node/runtime/mailbox.h"
+#include "node/util/loop_set.h"
+#include "storage/base/mutex.h"
+
+namespace skein::node {
+
+class Loops {
+ public:
+  Loops(uint32_t count, ConfigPtr config) : loops_(count), config_(std::move(config)) {}
+  // Each loop does this before any starts.
+  void Register(EventLoop* loop) { loops_[loop->index()] = loop; }
+
+  uint32_t count() const { return static_cast<uint32_t>(loops_.size()); }
+  EventLoop& at(uint32_t index) const { return *loops_[index]; }
+
+  void Post(uint32_t loop, std::function<void()> fn, MessageKind kind = MessageKind::kControl) const {
+    at(loop).Post(std::move(fn), kind);
+  }
+  // Runs `fn` as a control message on every loop, with its index, and waits for all. Not on a loop's thread.
+  void RunOnAll(const std::function<void(uint32_t loop)>& fn) const;
+  void Wake(LoopSet loops) const;
+  void NotifyProgress() const;
+
+  uint64_t NextClientId() { return next_client_id_.fetch_add(1, std::memory_order_relaxed); }
+  uint64_t NextSlowLogId() { return next_slowlog_id_.fetch_add(1, std::memory_order_relaxed); }
+
+  // The newest configuration. Loops adopt it before their next command.
+  ConfigPtr config(uint64_t* version = nullptr) const;
+  uint64_t config_version() const { return config_version_.load(std::memory_order_acquire); }
+  void SetConfig(ConfigPtr config);
+
+ private:
+  std::vector<EventLoop*> loops_;
+  std::atomic<uint64_t> config_version_{1};
+  alignas(64) mutable storage::Mutex mutex_;
+  ConfigPtr config_ ABSL_GUARDED_BY(mutex_);
+  std::atomic<uint64_t> next_client_id_{1}, next_slowlog_id_{0};
+};
+
+// One part of every loop, so that a part can reach its counterpart on the loop that a message is for.
+template <typename T>
+class PerLoop {
+ public:
+  explicit PerLoop(const Loops* loops) : loops_(loops), parts_(loops->count()) {}
+  void Register(uint32_t loop, T* part) { parts_[loop] = part; }
+
+  T& operator[](uint32_t loop) const { return *parts_[loop]; }
+  void Post(uint32_t loop, std::function<void(T&)> fn, MessageKind kind = MessageKind::kControl) const {
+    loops_->Post(
+        loop, [part = parts_[loop], fn = std::move(fn)] { fn(*part); }, kind);
+  }
+
+ private:
+  const Loops* const loops_;
+  std::vector<T*> parts_;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_RUNTIME_LOOPS_H_

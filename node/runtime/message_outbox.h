@@ -1,0 +1,51 @@
+// The messages of the command, transaction or script that a loop is running. Nobody sees them until Commit, so they
+// appear as one step. The loop's thread.
+#ifndef SKEIN_NODE_RUNTIME_MESSAGE_OUTBOX_H_
+#define SKEIN_NODE_RUNTIME_MESSAGE_OUTBOX_H_
+
+#include <cstddef>
+#include <string_view>
+#include <utility>
+
+#include "node/pubsub/broker.h"
+#include "node/pubsub/message_list.h"
+#include "node/runtime/event_loop.h"
+
+namespace skein::node {
+
+class MessageOutbox {
+ public:
+  MessageOutbox(EventLoop* loop, Broker* broker) : loop_(loop), broker_(broker) {}
+
+  Broker& broker() const { return *broker_; }
+  bool empty() const { return messages_.empty(); }
+
+  // With a shard's lock. Returns the number of receivers on this node.
+  size_t Publish(ListedMessage::Kind kind, std::string_view channel, std::string_view text, bool for_peers);
+  void AddMonitorLine(std::string_view line) {
+    Add({ListedMessage::Kind::kMonitorLine, {}, line, broker_->monitors()});
+  }
+
+  // Before the shard locks are released. See Broker::Commit for `earlier`.
+  void Commit(Broker::Inbox* earlier = nullptr);
+  // The same, but keeps the lines for monitors, which follow at the end of the transaction.
+  void CommitPublished();
+  // For a script that starts again. Keyspace events stay, because keys that have expired meanwhile are gone.
+  void Retract();
+  // Exchanges the messages of the two.
+  void Swap(MessageOutbox* other) { std::swap(messages_, other->messages_); }
+  // Grows when the messages of an unfinished command are committed because they take too much memory.
+  uint64_t spills() const { return spills_; }
+
+ private:
+  void Add(const ListedMessage& message);
+
+  EventLoop* const loop_;
+  Broker* const broker_;
+  MessageList messages_;
+  uint64_t spills_ = 0;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_RUNTIME_MESSAGE_OUTBOX_H_

@@ -1,0 +1,23 @@
+#include "node/server/shared_parts.h"
+
+#include "node/net/connections.h"
+#include "node/util/available_memory.h"
+
+namespace skein::node {
+
+SharedParts::SharedParts(uint32_t loop_count, ConfigPtr config)
+    : loops(loop_count, std::move(config)),
+      client_memory([] { return AvailableMemory(); },
+                    [this](const ClientMemory::Account& account) {
+                      const auto drop = [id = account.client](Connections& connections) {
+                        if (ClientSession* const s = connections.Find(id))
+                          connections.limits().Drop(*s, Overflow::kClientMemory);
+                      };
+                      placement.connections().Post(account.loop, drop, MessageKind::kImmediate);
+                    }),
+      broker(loop_count),
+      shards(
+          loop_count, [this](const storage::Libraries& now) { libraries.Set(now); },
+          [this] { return scripts.bytes() + libraries.bytes(); }) {}
+
+}  // namespace skein::node

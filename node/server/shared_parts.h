@@ -1,0 +1,34 @@
+#ifndef SKEIN_NODE_SERVER_SHARED_PARTS_H_
+#define SKEIN_NODE_SERVER_SHARED_PARTS_H_
+
+#include <cstdint>
+#include <utility>
+
+#include "node/dispatch/blocking.h"
+#include "node/net/client_memory.h"
+#include "node/net/client_placement.h"
+#include "node/pubsub/broker.h"
+#include "node/runtime/loops.h"
+#include "node/scripting/sources.h"
+#include "node/shards/shard_set.h"
+
+namespace skein::node {
+
+// What the loops of a node have in common. Each part is safe on any thread.
+struct SharedParts {
+  SharedParts(uint32_t loop_count, ConfigPtr config);
+
+  Loops loops;
+  PerLoop<Loop> apis{&loops};
+  PerLoop<Blocking> blocking{&loops};
+  ClientPlacement placement{&loops};
+  ClientMemory client_memory;
+  Broker broker;
+  ScriptSources scripts;
+  LibrarySources libraries;
+  ShardSet shards;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_SERVER_SHARED_PARTS_H_

@@ -1,0 +1,104 @@
+// The order of what a loop does in each turn, and at each tick.
+#include <time.h>
+
+#include "node/replication/replica_control.h"
+#include "node/server/loop_impl.h"
+#include "node/server/node_impl.h"
+
+namespace skein::node {
+
+void LoopImpl::OnThreadStart() {
+  if (config().io_uring) connections_.io().OpenRing();
+}
+
+void LoopImpl::OnProgress() {
+  commits_.CheckLogs();
+  commits_.ReleaseDurable();
+  replication_.OnProgress();
+  connections_.OnProgress();
+}
+
+void LoopImpl::AfterEvents() {
+  commits_.waits().Withdraw();
+  if (commits_.has_acks()) waits_.CheckAcks();
+  connections_.io().ServeReadable();
+  connections_.secure().Serve();
+  replication_.OnTurn();
+  memory_.OnTurn();
+  EndOfBatch();
+}
+
+void LoopImpl::EndOfBatch() {
+  blocking_.ServeHomeShards();
+  deferred_.CompleteEarly();
+  connections_.ResumeSessions();
+  migration_.Advance();
+  locks_.RunTasks();
+  publisher_.Deliver();
+  connections_.FlushPending();
+  publisher_.SendToPeers();
+  loop_.FlushWakes();
+}
+
+bool LoopImpl::EndOfTurn() {
+  if (!locks_.WriteLogs()) return false;
+  if (loop_.stopped()) return true;
+  // After the write, so that replicas get what a restart would find.
+  if (replication_.has_senders()) {
+    if (commits_.for_replica()) replication_.AskForNew();
+    replication_.Send();
+  }
+  commits_.ReleaseHeld();
+  if (loop_.draining()) CheckDrained();
+  upkeep_.EndOfTurn(connections_.io().TakeWorked());
+  return true;
+}
+
+void LoopImpl::BeforeWait() {
+  if (commits_.waits().worth_a_look()) {
+    // Released clients may run commands, which may wait in their turn.
+    constexpr int kPasses = 2;
+    for (int pass = 0; pass < kPasses && commits_.ReleaseDurable(); ++pass) EndOfBatch();
+    if (!commits_.Announce()) loop_.Wake();
+  }
+  loop_.FlushWakes();
+  if (locks_.has_unwritten() || commits_.has_held() || connections_.has_work() || publisher_.pending_bytes() != 0) {
+    return loop_.Wake();
+  }
+  const timespec pause{0, connections_.io().gathering().PauseNanos(now_mono_ms())};
+  if (pause.tv_nsec != 0 && !commits_.waits().worth_a_look() && !upkeep_.busy()) {
+    clock_nanosleep(CLOCK_MONOTONIC, 0, &pause, nullptr);
+  }
+}
+
+void LoopImpl::Tick() {
+  loop_.Heartbeat();
+  loop_.RefineClock();
+  meter_.Configure();
+  connections_.Tick();
+  scripts_.Tick();
+  memory_.Tick();
+  home_.Tick();
+  const bool leads = index() == 0 && !home_.gate().starting;
+  if (leads && !loop_.draining()) node_->TendBalance();
+  // A log that has failed or recovered is noticed even if its writer does not say so.
+  OnProgress();
+  commits_.Tick();
+  replication_.Tick();
+  if (leads) node_->control().Tick();
+  upkeep_.Tick();
+}
+
+void LoopImpl::CheckDrained() {
+  if (drained() || !connections_.sessions().empty()) return;
+  if (drain_.exchange(Drain::kClientsGone) == Drain::kNo) loop_.loops().Wake(~LoopSet{0});
+  // Clients of other loops may still be waiting for this loop's replicas.
+  for (uint32_t i = 0; i < loop_.loops().count(); ++i) {
+    if (connections_.placement().count(i) != 0) return;
+  }
+  if (!replication_.Drain()) return;
+  drain_.store(Drain::kDone, std::memory_order_release);
+  node_->OnDrained();
+}
+
+}  // namespace skein::node

@@ -1,0 +1,117 @@
+// The one way to run commands on the data of storage shards: what is checked, in which order, and what the reply must
+// wait for. The caller holds the shards' locks. The loop's thread.
+//
+// A single command uses Run. A unit (a transaction, a script, or a command on all shards) is admitted once, and then
+// runs its commands between BeginUnit and EndUnit, with one clock and one log record for each shard.
+#ifndef SKEIN_NODE_SHARDS_EXECUTOR_H_
+#define SKEIN_NODE_SHARDS_EXECUTOR_H_
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "absl/functional/function_ref.h"
+#include "absl/status/status.h"
+#include "node/api/call.h"
+#include "node/api/node.h"
+#include "node/runtime/event_loop.h"
+#include "node/shards/home_shards.h"
+#include "node/shards/memory_limit.h"
+#include "node/shards/shard_locks.h"
+#include "node/shards/shard_work.h"
+#include "node/stats/command_meter.h"
+
+namespace skein::node {
+
+class Executor {
+ public:
+  // `api` is what commands get as Call::loop.
+  Executor(EventLoop* loop, Loop* api, Node* node, ShardLocks* locks, HomeShards* home, MemoryLimit* memory,
+           CommandMeter* meter);
+  // The node has another data set.
+  void Reset() { saver_ = node_->data().saver(); }
+  // Whether replies wait for their commit point.
+  void set_gating(bool yes) { gating_ = yes; }
+
+  // Without shard or session.
+  Call CallOf(const CommandSpec& spec, Args argv, ReplyWriter* reply, const Caller& caller) const {
+    return {.spec = &spec,
+            .argv = argv,
+            .reply = reply,
+            .caller = caller,
+            .loop = api_,
+            .node = node_,
+            .config = &loop_->config()};
+  }
+
+  // `waiting` null: it may not wait.
+  ShardDone Run(const ShardWork& work, ShardHost& host, ReplyWriter* reply, Waiting* waiting = nullptr);
+
+  // ---- Units
+  struct Unit {
+    std::vector<ShardHost*> hosts;
+    int64_t now_ms = 0;
+    bool may_write = false;
+    bool over_memory = false;  // when it began: room cannot be made inside a record
+    bool beyond_slot = false;  // it has looked at another slot than that of its keys
+    // For slot statistics.
+    struct Timed {
+      uint64_t began;
+      const Buffer* reply;
+      size_t start;
+    };
+    std::optional<Timed> timed;
+  };
+  // Admits the unit on all of `hosts`, and begins it if the result is kRan. A refusal may have to wait too.
+  ShardDone BeginUnit(const ShardWork& work, std::span<ShardHost* const> hosts, ReplyWriter* reply);
+  // Adds a shard that a script has reached. Nothing is checked.
+  void Join(ShardHost& host);
+  LogPoints EndUnit(const ShardWork& work);
+  Unit& unit() { return unit_; }
+  // One command of the unit. A command of scope kShard needs call.shard; one of kAllShards, all shards in the unit.
+  void RunInside(Call& call, CommandInfo& info);
+  // The same without statistics, for a command on all shards that is a unit by itself.
+  void RunOnAllShards(Call& call);
+  // See Loop::ForEachShard.
+  void ForEachShard(absl::FunctionRef<void(storage::Shard&, const SlotStats*)> fn);
+  // What the reply of a command that has called it outside of a unit must wait for.
+  LogPoints TakeObserved() { return observed_.empty() ? LogPoints() : std::exchange(observed_, {}); }
+
+  // ---- Checks
+  // Ownership and role. Writes the error and returns false.
+  bool MayServe(const ShardWork& work, ShardHost& host, ReplyWriter* reply);
+  // Whether the shard has yet to learn of a topology or role that this loop has already shown to clients.
+  bool Lags(ShardHost& host) const {
+    return host.state().gate.changes < home_->gate().changes && !locks_->shards().any_held_long();
+  }
+  // Whether a write may start: OK, Unavailable (wait for room) or FailedPrecondition (the error for the client).
+  absl::Status MayWrite(ShardHost& host) const;
+  // Whether the node holds its write lease.
+  bool HasLease();
+  // What a reply waits for that has looked at the slot (kNoSlot: at the shard), and appended up to `end` (0: nothing).
+  LogPoint PointOf(ShardHost& host, uint16_t slot, storage::Lsn end, bool write);
+
+ private:
+  ShardDone Admit(const ShardWork& work, ShardHost& host, ReplyWriter* reply);
+  ShardDone AdmitWithChecks(const ShardWork& work, ShardHost& host, ReplyWriter* reply);
+  Routing::Presence FindKeysOf(const ShardWork& work, ShardHost& host);
+
+  EventLoop* const loop_;
+  Loop* const api_;
+  Node* const node_;
+  ShardLocks* const locks_;
+  HomeShards* const home_;
+  MemoryLimit* const memory_;
+  CommandMeter* const meter_;
+  const bool cluster_;
+  const storage::Saver* saver_ = nullptr;
+  bool gating_ = false;
+  int64_t lease_checked_ms_ = -1;  // when the node last had its lease
+  Unit unit_;
+  LogPoints observed_;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_SHARDS_EXECUTOR_H_

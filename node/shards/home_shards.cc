@@ -1,0 +1,176 @@
+#include "node/shards/home_shards.h"
+
+#include <algorithm>
+
+#include "node/runtime/loops.h"
+#include "storage/log/record.h"
+
+namespace skein::node {
+
+HomeShards::HomeShards(EventLoop* loop, ShardLocks* locks, Observer* observer, const RoleGuard& guard)
+    : loop_(loop), locks_(locks), observer_(observer) {
+  gate_.guard = guard;
+  Reset();
+}
+
+void HomeShards::Reset() {
+  hosts_.clear();
+  for (ShardHost* host : locks_->shards().hosts()) {
+    if (host->home == loop_->index()) hosts_.push_back(host);
+  }
+  CHECK(WithLocks([this] { Distribute(); }));
+}
+
+bool HomeShards::WithLocks(const std::function<void()>& fn) {
+  DCHECK(!locks_->holds_any());
+  const bool locked = std::ranges::all_of(hosts_, [this](ShardHost* host) { return locks_->Lock(*host); });
+  if (locked) fn();
+  locks_->UnlockAll();
+  loop_->FlushWakes();
+  return locked;
+}
+
+void HomeShards::Distribute() {
+  for (ShardHost* host : hosts_) {
+    ShardHost::State& state = host->state();
+    state.gate = gate_;
+    // Each loop judges these by its own gate, which follows CONFIG SET sooner.
+    state.gate.guard.stale = state.gate.guard.few_replicas = false;
+    state.frozen = frozen();
+    // Who takes no writes decides no expiry.
+    host->shard()->set_decides_expiry(gate_.is_primary() && !frozen());
+    host->shard()->set_hidden(routing().hidden());
+  }
+}
+
+void HomeShards::ApplyTopology(bus::TopologyPtr topology) {
+  const std::shared_ptr<const Routing> before = gate_.routing;
+  const bool owned = before->topology() != nullptr && before->topology()->me().slot_count != 0;
+  if (const bool owns = topology->me().slot_count != 0; owns != owned) observer_->OnLeadership(owns);
+  auto next = std::make_shared<Routing>();
+  next->Apply(std::move(topology));
+  gate_.routing = std::move(next);
+  ++gate_.changes;
+  Distribute();
+  const bus::Topology& now = *this->topology();
+  for (ShardHost* host : hosts_) {
+    ShardHost::State& state = host->state();
+    state.watched.KeepSlots([this](uint16_t slot) { return routing().state(slot) != SlotState::kForeign; });
+    if (state.slot_stats == nullptr || !now.me().primary) continue;
+    for (uint32_t slot = host->index; slot < storage::kSlots; slot += locks_->shards().count()) {
+      if (!now.Owns(static_cast<uint16_t>(slot))) state.slot_stats->Reset(static_cast<uint16_t>(slot));
+    }
+  }
+  observer_->OnGateChanged(before->topology());
+  loop_->NotifyProgressLater(~LoopSet{0});
+}
+
+void HomeShards::ApplyGuard(const RoleGuard& guard) {
+  if (guard.replica != gate_.guard.replica) observer_->OnLeadership(!guard.replica);
+  gate_.guard = guard;
+  ++gate_.changes;
+  Distribute();
+  observer_->OnGateChanged(topology());
+  loop_->NotifyProgressLater(~LoopSet{0});
+}
+
+void HomeShards::ApplyPolicy(const RoleGuard& guard) {
+  gate_.guard.stale = guard.stale;
+  gate_.guard.few_replicas = guard.few_replicas;
+}
+
+void HomeShards::BeginServing() {
+  gate_.starting = false;
+  ApplyGuard(gate_.guard);
+}
+
+void HomeShards::Freeze(int64_t until_mono_ms) {
+  frozen_until_ms_ = until_mono_ms;
+  Distribute();
+  if (!frozen()) loop_->NotifyProgressLater(~LoopSet{0});
+}
+
+void HomeShards::Tick() {
+  if (frozen() && loop_->now_mono_ms() >= frozen_until_ms_) WithLocks([this] { Freeze(0); });
+}
+
+void HomeShards::FollowLogs(bool yes) {
+  for (ShardHost* host : hosts_) {
+    if (host->log() != nullptr) host->log()->set_follows(yes);
+  }
+}
+
+void HomeShards::KeepBacklogs(bool yes) {
+  for (ShardHost* host : hosts_) {
+    if (host->log() != nullptr) host->log()->KeepBacklog(yes ? loop_->config().repl_backlog_size : 0);
+  }
+}
+
+std::vector<std::pair<uint32_t, storage::Lsn>> HomeShards::BeginReigns(uint64_t epoch, uint64_t first_epoch,
+                                                                       std::string* error) {
+  loop_->RefreshClock();
+  std::vector<std::pair<uint32_t, storage::Lsn>> begun;
+  for (ShardHost* host : hosts_) {
+    if (host->loading()) {
+      *error = "shard " + std::to_string(host->index) +
+               " has been synchronized in part only; let it follow a primary, or restart it with what it had before";
+      continue;
+    }
+    storage::Log* const log = host->log();
+    if (log == nullptr) continue;
+    log->set_follows(false);
+    const std::vector<storage::Reign>& history = log->history();
+    const uint64_t next = history.empty() ? first_epoch : epoch != 0 ? epoch : history.back().epoch + 1;
+    begun.emplace_back(host->index, log->BeginReign(next, loop_->now_unix_ms()));
+    host->state().whole = log->end();
+    log->Kick();
+  }
+  return begun;
+}
+
+void HomeShards::OnShardReplaced(ShardHost& host) {
+  storage::Log* const log = host.log();
+  std::ranges::fill(host.state().slots, 0);
+  host.state().whole = log == nullptr ? 0 : log->end();
+  if (log == nullptr) return host.ClearEnd();
+  log->set_follows(true);
+  log->KeepBacklog(loop_->config().repl_backlog_size);
+  host.Publish();
+}
+
+void HomeShards::CountAndHold(uint16_t slot, const Loop::SlotCounted& counted) {
+  ShardSet& shards = locks_->shards();
+  ShardHost& host = shards.OfSlot(slot);
+  uint64_t keys = 0;
+  for (uint32_t db = 0; db < host.shard()->databases(); ++db) keys += host.shard()->KeyCountInSlot(db, slot);
+  if (keys != 0 || !topology()->Owns(slot)) return counted(keys, nullptr);
+  host.state().holds.HoldSlot(slot);
+  const auto release = [this, slot] {
+    ShardHost& now = locks_->shards().OfSlot(slot);
+    if (locks_->Holds(now)) now.state().holds.ReleaseSlot(slot);
+    loop_->NotifyProgressLater(~LoopSet{0});
+  };
+  counted(0, {loop_, [release](EventLoop* loop) { loop->Post(release, MessageKind::kControl); }});
+}
+
+std::vector<ShardFigures> HomeShards::Figures() {
+  std::vector<ShardFigures> figures;
+  for (ShardHost* host : hosts_) {
+    const ShardGuard guard(locks_, host, ShardGuard::Mode::kWait);
+    figures.push_back(guard ? host->Figures() : host->published_figures());
+  }
+  return figures;
+}
+
+void HomeShards::ResetStats() {
+  const auto reset = [](ShardHost& host) {
+    host.shard()->ResetExpired();
+    if (host.state().slot_stats != nullptr) host.state().slot_stats->Reset();
+  };
+  for (ShardHost* host : hosts_) {
+    const ShardGuard guard(locks_, host);
+    guard ? reset(*host) : locks_->WithShard(*host, reset);
+  }
+}
+
+}  // namespace skein::node

@@ -1,0 +1,88 @@
+// A loop's view of the node's role, and what that means for the shards whose home it is.
+//
+// The methods that change something run in control messages (MessageKind::kControl), so those shards are locked.
+#ifndef SKEIN_NODE_SHARDS_HOME_SHARDS_H_
+#define SKEIN_NODE_SHARDS_HOME_SHARDS_H_
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "node/api/node.h"
+#include "node/runtime/event_loop.h"
+#include "node/shards/shard_locks.h"
+#include "node/shards/write_gate.h"
+
+namespace skein::node {
+
+class HomeShards {
+ public:
+  // What else on the loop depends on the role.
+  class Observer {
+   public:
+    // Called before the gate changes. `primary`: the node begins to take writes; else it ceases to.
+    virtual void OnLeadership(bool primary) = 0;
+    // The gate has changed; `before` is the topology that it had.
+    virtual void OnGateChanged(const bus::Topology* before) = 0;
+
+   protected:
+    ~Observer() = default;
+  };
+
+  HomeShards(EventLoop* loop, ShardLocks* locks, Observer* observer, const RoleGuard& guard);
+  // The node has other shards.
+  void Reset();
+
+  const std::vector<ShardHost*>& hosts() const { return hosts_; }
+  const WriteGate& gate() const { return gate_; }
+  const Routing& routing() const { return *gate_.routing; }
+  const bus::Topology* topology() const { return routing().topology(); }
+  bool frozen() const { return frozen_until_ms_ != 0; }
+
+  // Runs `fn` with the locks of all home shards. False: a script holds one of them.
+  bool WithLocks(const std::function<void()>& fn);
+
+  void ApplyTopology(bus::TopologyPtr topology);
+  void ApplyGuard(const RoleGuard& guard);
+  // The part of a guard that follows from directives, ahead of the rest. Needs no lock.
+  void ApplyPolicy(const RoleGuard& guard);
+  // The node has its data and its place in the cluster.
+  void BeginServing();
+  // Nothing is appended until then (CLOCK_MONOTONIC), whatever clients ask; 0: no longer.
+  void Freeze(int64_t until_mono_ms);
+  // Ends a freeze whose time is over. Needs no lock.
+  void Tick();
+
+  // The logs take records from others, or no longer.
+  void FollowLogs(bool yes);
+  void KeepBacklogs(bool yes);
+  // Begins a reign in each log, and returns where each record ends. `epoch` 0: the one after the log's last, or
+  // `first_epoch` for a log without any. `error` is set if a shard cannot.
+  std::vector<std::pair<uint32_t, storage::Lsn>> BeginReigns(uint64_t epoch, uint64_t first_epoch, std::string* error);
+  // Its content is being replaced, or has been.
+  void OnShardReplaced(ShardHost& host);
+
+  // See Loop::CountToGiveAway.
+  void CountAndHold(uint16_t slot, const Loop::SlotCounted& counted);
+  // These need no lock.
+  void ResetStats();
+  std::vector<ShardFigures> Figures();
+
+ private:
+  void Distribute();
+
+  EventLoop* const loop_;
+  ShardLocks* const locks_;
+  Observer* const observer_;
+  std::vector<ShardHost*> hosts_;
+  WriteGate gate_;
+  int64_t frozen_until_ms_ = 0;  // CLOCK_MONOTONIC; 0: it is not frozen
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_SHARDS_HOME_SHARDS_H_

@@ -1,0 +1,77 @@
+// The lock of a storage shard. It never blocks a thread: a loop that cannot take it asks to be woken, and does other
+// work meanwhile. Loops use it through ShardLocks. Thread-safe.
+#ifndef SKEIN_NODE_SHARDS_SHARD_LOCK_H_
+#define SKEIN_NODE_SHARDS_SHARD_LOCK_H_
+
+#include <atomic>
+#include <cstdint>
+
+#include "absl/base/thread_annotations.h"
+#include "glog/logging.h"
+#include "node/runtime/event_loop.h"
+#include "node/util/clock.h"
+#include "node/util/loop_set.h"
+
+namespace skein::node {
+
+class ABSL_LOCKABLE alignas(64) ShardLock {
+ public:
+  static constexpr uint32_t kNobody = UINT32_MAX;
+
+  bool TryLock(uint32_t loop) {
+    if (holder() != kNobody || !MayTake(loop)) return false;
+    uint32_t nobody = kNobody;
+    return holder_.compare_exchange_strong(nobody, loop, std::memory_order_acquire, std::memory_order_relaxed);
+  }
+  // Returns the loops to wake.
+  LoopSet Unlock() {
+    holder_.store(kNobody, std::memory_order_seq_cst);
+    return waiters_.load(std::memory_order_seq_cst) == 0 ? 0 : waiters_.exchange(0, std::memory_order_seq_cst);
+  }
+  uint32_t holder() const { return holder_.load(std::memory_order_seq_cst); }
+  void AssertHeld() const ABSL_ASSERT_EXCLUSIVE_LOCK() {
+    DCHECK(EventLoop::Current() == nullptr || holder() == EventLoop::Current()->index());
+  }
+
+  // The next Unlock returns this loop. The caller must try again afterwards, in case that has just happened.
+  void AddWaiter(uint32_t loop) { waiters_.fetch_or(LoopBit(loop), std::memory_order_seq_cst); }
+  bool HasWaiter(uint32_t loop) const { return (waiters_.load(std::memory_order_relaxed) & LoopBit(loop)) != 0; }
+  LoopSet TakeWaiters() { return waiters_.exchange(0, std::memory_order_seq_cst); }
+
+  // Keeps other loops from taking the lock until `until` (ReadCycles), unless one of them has reserved it first.
+  // Without this, a loop that releases the lock would always have it again before a woken one arrives.
+  void Reserve(uint32_t loop, uint64_t until) {
+    if (MayTake(loop)) reservation_.store((until & ~kLoopMask) | loop, std::memory_order_relaxed);
+  }
+  void CancelReservation(uint32_t loop) {
+    uint64_t reservation = reservation_.load(std::memory_order_relaxed);
+    if (reservation != 0 && (reservation & kLoopMask) == loop) reservation_.compare_exchange_strong(reservation, 0);
+  }
+
+  // The holder is a script or a transaction that keeps it for long, or waits for another loop: nobody may wait in
+  // place.
+  bool held_long() const { return held_long_.load(std::memory_order_acquire); }
+  void set_held_long(bool yes) { held_long_.store(yes, std::memory_order_release); }
+  // The BUSY error once that script has passed busy-reply-threshold; else null.
+  const char* busy() const { return busy_.load(std::memory_order_acquire); }
+  void set_busy(const char* error) { busy_.store(error, std::memory_order_release); }
+
+ private:
+  static constexpr uint64_t kLoopMask = 0xff;
+
+  bool MayTake(uint32_t loop) {
+    uint64_t reservation = reservation_.load(std::memory_order_relaxed);
+    if (reservation == 0 || (reservation & kLoopMask) == loop) return true;
+    return reservation < ReadCycles() && reservation_.compare_exchange_strong(reservation, 0);
+  }
+
+  std::atomic<uint32_t> holder_{kNobody};
+  std::atomic<bool> held_long_{false};
+  std::atomic<LoopSet> waiters_{0};
+  std::atomic<uint64_t> reservation_{0};  // its end, with the loop in the low bits
+  std::atomic<const char*> busy_{nullptr};
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_SHARDS_SHARD_LOCK_H_

@@ -1,0 +1,298 @@
+#include "node/shards/shard_locks.h"
+
+#include <algorithm>
+#include <chrono>
+#include <thread>
+
+#include "node/runtime/loops.h"
+#include "storage/base/spin_pause.h"
+
+namespace skein::node {
+namespace {
+
+// Longer than a batch of ordinary commands, and about what sleeping and being woken costs.
+constexpr double kSpinNanos = 25'000;
+// After so long the holder is asked to release what its next command does not need. Waiting for the end of a short
+// batch is cheaper than moving the shard between two caches for every command.
+constexpr double kAskNanos = 4'000;
+// A loop that has waited so long reserves the lock, for so long.
+constexpr double kStarvingNanos = 500'000, kReservationNanos = 3'000'000;
+constexpr uint64_t kRetryMs = 1;
+constexpr std::chrono::microseconds kLockSleep(20);
+// One hold in so many is timed. A prime, so that it does not keep step with a workload.
+constexpr uint64_t kTimedHolds = 31;
+
+}  // namespace
+
+ShardLocks::ShardLocks(EventLoop* loop, ShardSet* shards, MessageOutbox* outbox)
+    : loop_(loop), shards_(shards), outbox_(outbox), wanted_(shards->wanted_from(loop->index())), retry_(loop, [loop] {
+        loop->NotifyProgress();
+      }) {
+  Reset();
+}
+
+void ShardLocks::Reset() {
+  DCHECK(!holds_any());
+  marks_.assign(shards_->count(), {});
+  unwritten_.clear();
+  reserved_.clear();
+  tasks_.clear();
+}
+
+// ---- Taking
+
+void ShardLocks::OnTaken(ShardHost& host) {
+  Marks& marks = marks_[host.index];
+  marks.held = true;
+  marks.waiting_since = 0;
+  held_.push_back(&host);
+  ShardHost::State& state = host.state();
+  state.outbox = outbox_;
+  if (state.config_version < loop_->config_version()) [[unlikely]] {
+    host.Configure(loop_->config(), loop_->config_version());
+  }
+  if (++loop_->stats().lock_holds % kTimedHolds == 0 && timed_ == nullptr) [[unlikely]] {
+    timed_ = &host;
+    timed_since_ = ReadCycles();
+  }
+}
+
+bool ShardLocks::SpinFor(ShardHost& host) {
+  if (!Spin(host.lock(), &marks_[host.index].waiting_since)) return false;
+  OnTaken(host);
+  return true;
+}
+
+bool ShardLocks::Spin(ShardLock& lock, uint64_t* waiting_since) {
+  const uint32_t me = loop_->index();
+  const uint64_t began = ReadCycles();
+  // As a waiter, this loop has already seen the present holder outlast a spin.
+  if (!lock.held_long() && !lock.HasWaiter(me)) {
+    ++loop_->stats().lock_spins;
+    const uint64_t deadline = began + loop_->rate().Cycles(kSpinNanos);
+    const uint64_t ask_at = began + loop_->rate().Cycles(kAskNanos);
+    uint32_t asked = ShardLock::kNobody;
+    for (uint64_t now = began; now < deadline; now = ReadCycles()) {
+      if (lock.TryLock(me)) return true;
+      const uint32_t holder = lock.holder();
+      if (now > ask_at && holder != asked && holder != ShardLock::kNobody) {
+        shards_->wanted_from(asked = holder).store(true, std::memory_order_relaxed);
+      }
+      for (int i = 0; i < 4; ++i) storage::SpinPause();
+    }
+  }
+  lock.AddWaiter(me);
+  if (lock.TryLock(me)) return true;
+  ++loop_->stats().lock_waits;
+  if (*waiting_since == 0) *waiting_since = began;
+  if (began - *waiting_since > loop_->rate().Cycles(kStarvingNanos)) {
+    lock.Reserve(me, began + loop_->rate().Cycles(kReservationNanos));
+    if (std::ranges::find(reserved_, &lock) == reserved_.end()) reserved_.push_back(&lock);
+  }
+  if (!lock.held_long() && !retry_.active()) retry_.Start(kRetryMs);
+  return false;
+}
+
+ShardHost* ShardLocks::TryLockAll(std::span<ShardHost* const> hosts) {
+  UnlockAll(hosts.empty() ? nullptr : hosts.front());
+  for (ShardHost* host : hosts) {
+    if (TryLock(*host)) continue;
+    // The reservations stay, so that the next attempt gets further.
+    const std::vector<ShardLock*> reserved = std::exchange(reserved_, {});
+    UnlockAll();
+    reserved_ = reserved;
+    return host;
+  }
+  return nullptr;
+}
+
+ShardHost* ShardLocks::TryLockAny() {
+  if (holds_any()) return held_.front();
+  const uint32_t count = shards_->count();
+  const auto nth = [&](uint32_t i) -> ShardHost& { return shards_->at((loop_->index() + i) % count); };
+  for (uint32_t i = 0; i < count; ++i) {
+    if (Take(nth(i))) return &nth(i);
+  }
+  for (uint32_t i = 0; i < count; ++i) {
+    if (SpinFor(nth(i))) return &nth(i);
+  }
+  return nullptr;
+}
+
+bool ShardLocks::Lock(ShardHost& host) {
+  while (!TryLock(host)) {
+    if (host.lock().held_long()) return false;
+    loop_->FlushWakes();
+    std::this_thread::sleep_for(kLockSleep);
+  }
+  return true;
+}
+
+// ---- Scripts
+
+bool ShardLocks::TryLockCrossShard() {
+  ShardLock& lock = shards_->cross_shard_lock();
+  cross_shard_ = cross_shard_ || lock.TryLock(loop_->index()) || Spin(lock, &cross_shard_waiting_since_);
+  if (cross_shard_) cross_shard_waiting_since_ = 0;
+  return cross_shard_;
+}
+
+void ShardLocks::UnlockCrossShard() {
+  if (std::exchange(cross_shard_, false)) Release(shards_->cross_shard_lock());
+}
+
+bool ShardLocks::LockInPlace(ShardHost& host, absl::FunctionRef<bool()> meanwhile) {
+  while (!TryLock(host)) {
+    if (TryLockCrossShard()) {
+      shards_->awaited().store(&host);
+    } else if (const ShardHost* const awaited = shards_->awaited().load(); awaited != nullptr && Holds(*awaited)) {
+      break;
+    }
+    MarkLong();
+    if (!meanwhile()) break;
+    std::this_thread::sleep_for(kLockSleep);
+  }
+  if (cross_shard_) shards_->awaited().store(nullptr);
+  return Holds(host);
+}
+
+void ShardLocks::MarkLong(const char* busy) {
+  const auto mark = [&](ShardLock& lock) {
+    if (!lock.held_long()) {
+      lock.set_held_long(true);
+      ++shards_->long_holds();
+    }
+    if (busy == nullptr || lock.busy() == busy) return;
+    lock.set_busy(busy);
+    loop_->NotifyProgressLater(lock.TakeWaiters());
+  };
+  for (ShardHost* host : held_) {
+    if (host->lock().held_long()) {
+      mark(host->lock());
+      continue;
+    }
+    // Earlier commands of the same batch may have written.
+    if (host->Publish()) NoteUnwritten(host->index);
+    host->PublishFigures();
+    mark(host->lock());
+  }
+  if (cross_shard_) mark(shards_->cross_shard_lock());
+  loop_->FlushWakes();
+}
+
+void ShardLocks::ClearBusy() {
+  const auto clear = [this](ShardLock& lock) {
+    if (lock.holder() == loop_->index()) lock.set_busy(nullptr);
+  };
+  for (ShardHost* host : shards_->hosts()) clear(host->lock());
+  clear(shards_->cross_shard_lock());
+}
+
+ShardLocks::Suspension::Suspension(ShardLocks* locks)
+    : locks_(locks),
+      held_(std::exchange(locks->held_, {})),
+      cross_shard_(std::exchange(locks->cross_shard_, false)),
+      outbox_(locks->loop_, &locks->outbox_->broker()) {
+  for (const ShardHost* host : held_) locks_->marks_[host->index].held = false;
+  locks_->outbox_->Swap(&outbox_);
+}
+
+ShardLocks::Suspension::~Suspension() {
+  DCHECK(!locks_->holds_any());
+  for (const ShardHost* host : held_) locks_->marks_[host->index].held = true;
+  locks_->held_ = std::move(held_);
+  locks_->cross_shard_ = cross_shard_;
+  locks_->outbox_->Swap(&outbox_);
+}
+
+// ---- Releasing
+
+void ShardLocks::Release(ShardLock& lock) {
+  if (lock.held_long()) [[unlikely]] {
+    lock.set_busy(nullptr);
+    lock.set_held_long(false);
+    --shards_->long_holds();
+  }
+  if (!reserved_.empty() && std::erase(reserved_, &lock) != 0) [[unlikely]] {
+    lock.CancelReservation(loop_->index());
+  }
+  if (const LoopSet waiters = lock.Unlock()) loop_->NotifyProgressLater(waiters);
+}
+
+void ShardLocks::Release(ShardHost& host) {
+  if (host.Publish()) NoteUnwritten(host.index);
+  marks_[host.index].held = false;
+  if (timed_ == &host) [[unlikely]] {
+    timed_ = nullptr;
+    loop_->stats().lock_hold_nanos +=
+        kTimedHolds * static_cast<uint64_t>(loop_->rate().Nanos(ReadCycles() - timed_since_));
+  }
+  Release(host.lock());
+}
+
+void ShardLocks::Unlock(ShardHost& host) {
+  std::erase(held_, &host);
+  // Other locks are those of a unit that has not ended.
+  if (!holds_any() && !outbox_->empty()) outbox_->Commit();
+  Release(host);
+  if (!holds_any()) loop_->FlushWakes();
+}
+
+void ShardLocks::ReleaseAll(const ShardHost* kept) {
+  if (!outbox_->empty()) outbox_->Commit();
+  std::erase_if(held_, [&](ShardHost* host) {
+    if (host != kept) Release(*host);
+    return host != kept;
+  });
+  if (!holds_any() && contended()) wanted_.store(false, std::memory_order_relaxed);
+}
+
+// ---- Tasks
+
+void ShardLocks::WithShard(ShardHost& host, std::function<void(ShardHost&)> task) {
+  tasks_.emplace_back(&host, std::move(task));
+  if (holds_any()) return loop_->WakeLater(LoopBit(loop_->index()));
+  // Others that wait have their wake-up coming.
+  if (const ShardGuard guard(this, &host); guard) {
+    const auto last = std::move(tasks_.back().second);
+    tasks_.pop_back();
+    last(host);
+  }
+}
+
+void ShardLocks::RunPendingTasks() {
+  for (auto& [host, task] : std::exchange(tasks_, {})) WithShard(*host, std::move(task));
+}
+
+// ---- Logs
+
+bool ShardLocks::WriteLogs() {
+  LatencyMonitor& latencies = loop_->latency_monitor();
+  while (!unwritten_.empty()) {
+    ShardHost& host = shards_->at(unwritten_.back());
+    unwritten_.pop_back();
+    marks_[host.index].unwritten = false;
+    storage::Log* const log = host.current_log();
+    if (log == nullptr) continue;
+    const uint64_t since = latencies.on() ? ReadCycles() : 0;
+    bool on_loop = true, wrote = false;
+    log->Write([&](absl::FunctionRef<void()> io) {
+      wrote = true;
+      if (!loop_->in_script()) return on_loop = loop_->threads().Write(io);
+      io();
+      return true;
+    });
+    if (!on_loop) return false;
+    if (since != 0)
+      latencies.Note(LatencyEvent::kLogWrite, static_cast<int64_t>(loop_->rate().Nanos(ReadCycles() - since) / 1e6));
+    if (host.followed() && host.home != loop_->index()) loop_->WakeLater(LoopBit(host.home));
+    if (wrote && Take(host)) {
+      if (host.log() == log) log->Recycle();
+      Unlock(host);
+    }
+  }
+  loop_->FlushWakes();
+  return true;
+}
+
+}  // namespace skein::node

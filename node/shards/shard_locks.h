@@ -1,0 +1,167 @@
+// The shard locks that one loop holds, and how it gets them. The loop's thread.
+//
+// A loop spins briefly for a lock. If that fails, the caller puts its work aside, and EventLoop::NotifyProgress tells
+// it when to try again. Several locks are taken in ascending order, and given up if one is missing.
+//
+// Releasing a lock commits the loop's messages and publishes the log's new records. System calls, such as writing those
+// records and waking other loops, come afterwards.
+#ifndef SKEIN_NODE_SHARDS_SHARD_LOCKS_H_
+#define SKEIN_NODE_SHARDS_SHARD_LOCKS_H_
+
+#include <cstdint>
+#include <functional>
+#include <span>
+#include <utility>
+#include <vector>
+
+#include "absl/functional/function_ref.h"
+#include "node/runtime/event_loop.h"
+#include "node/runtime/message_outbox.h"
+#include "node/runtime/timer.h"
+#include "node/shards/shard_host.h"
+#include "node/shards/shard_set.h"
+
+namespace skein::node {
+
+class ShardLocks {
+ public:
+  ShardLocks(EventLoop* loop, ShardSet* shards, MessageOutbox* outbox);
+  // The node has other shards.
+  void Reset();
+
+  ShardSet& shards() const { return *shards_; }
+  bool Holds(const ShardHost& host) const { return marks_[host.index].held; }
+  const std::vector<ShardHost*>& held() const { return held_; }
+  bool holds_any() const { return !held_.empty(); }
+  // Another loop wants one of its locks.
+  bool contended() const { return wanted_.load(std::memory_order_relaxed); }
+
+  // ---- Taking. These succeed if the lock is held already.
+  // Without spinning, and without a later notification.
+  bool LockIfFree(ShardHost& host) { return Holds(host) || Take(host); }
+  bool TryLock(ShardHost& host) { return LockIfFree(host) || SpinFor(host); }
+  // The same, but releases the other locks before it spins.
+  bool SwitchTo(ShardHost& host) {
+    if (LockIfFree(host)) return true;
+    UnlockAll();
+    return SpinFor(host);
+  }
+  // Exactly these, which are in ascending order. Returns null, or one that is missing: then none is held.
+  ShardHost* TryLockAll(std::span<ShardHost* const> hosts);
+  // Any one. Null: none is to be had.
+  ShardHost* TryLockAny();
+  // Waits, unless the lock is held_long. For rare work that cannot easily be put aside.
+  bool Lock(ShardHost& host);
+
+  // ---- Scripts, which find out late what they need
+  bool TryLockCrossShard();
+  // Waits for a lock while holding others, calling `meanwhile` until that returns false. Only the holder of the
+  // cross-shard lock may do that, so there is no deadlock. A script that did not take that lock before its first write
+  // fails here if the holder is waiting for it.
+  bool LockInPlace(ShardHost& host, absl::FunctionRef<bool()> meanwhile);
+  // The locks that are held now will stay so for long. `busy`: see ShardLock::busy.
+  void MarkLong(const char* busy = nullptr);
+  // The script that holds them is about to end.
+  void ClearBusy();
+
+  // While it lives, the loop can run other commands as if another loop held the present locks.
+  class Suspension {
+   public:
+    explicit Suspension(ShardLocks* locks);
+    ~Suspension();
+    Suspension(const Suspension&) = delete;
+    Suspension& operator=(const Suspension&) = delete;
+
+   private:
+    ShardLocks* const locks_;
+    std::vector<ShardHost*> held_;
+    const bool cross_shard_;
+    MessageOutbox outbox_;
+  };
+
+  // ---- Releasing
+  void Unlock(ShardHost& host);
+  // All but `kept`, which may be null.
+  void UnlockAll(const ShardHost* kept = nullptr) {
+    if (holds_any()) ReleaseAll(kept);
+  }
+  void UnlockCrossShard();
+
+  // Runs `task` with the shard's lock: now if that is possible and no lock is held, or else in a later RunTasks. Tasks
+  // are dropped when the node takes other shards.
+  void WithShard(ShardHost& host, std::function<void(ShardHost&)> task);
+  void RunTasks() {
+    if (!tasks_.empty()) RunPendingTasks();
+  }
+
+  // ---- Logs
+  // The log is written at the end of the turn.
+  void NoteUnwritten(uint32_t shard) {
+    if (!std::exchange(marks_[shard].unwritten, true)) unwritten_.push_back(shard);
+  }
+  bool has_unwritten() const { return !unwritten_.empty(); }
+  // False: this thread has lost the loop (LoopThreads::Write), which cannot happen in the middle of a script.
+  bool WriteLogs();
+
+ private:
+  struct Marks {
+    bool held = false, unwritten = false;
+    uint64_t waiting_since = 0;  // cycles; 0: the last attempt succeeded
+  };
+
+  bool Take(ShardHost& host) {
+    if (!host.lock().TryLock(loop_->index())) return false;
+    OnTaken(host);
+    return true;
+  }
+  void OnTaken(ShardHost& host);
+  bool SpinFor(ShardHost& host);
+  bool Spin(ShardLock& lock, uint64_t* waiting_since);
+  void Release(ShardHost& host);
+  void Release(ShardLock& lock);
+  void ReleaseAll(const ShardHost* kept);
+  void RunPendingTasks();
+
+  EventLoop* const loop_;
+  ShardSet* const shards_;
+  MessageOutbox* const outbox_;
+  std::atomic<bool>& wanted_;
+  std::vector<Marks> marks_;  // by shard
+  std::vector<ShardHost*> held_;
+  std::vector<uint32_t> unwritten_;
+  bool cross_shard_ = false;  // that lock is held
+  uint64_t cross_shard_waiting_since_ = 0;
+  std::vector<ShardLock*> reserved_;
+  Timer retry_;  // a reservation ends without a wake-up
+  std::vector<std::pair<ShardHost*, std::function<void(ShardHost&)>>> tasks_;
+  const ShardHost* timed_ = nullptr;  // a hold that is being timed
+  uint64_t timed_since_ = 0;
+};
+
+// Holds a shard's lock for a scope, if it is to be had. A lock that was held before stays so.
+class ShardGuard {
+ public:
+  enum class Mode : uint8_t { kTry, kWait };
+
+  ShardGuard(ShardLocks* locks, ShardHost* host, Mode mode = Mode::kTry)
+      : locks_(locks),
+        host_(host),
+        held_before_(locks->Holds(*host)),
+        held_(mode == Mode::kTry ? locks->TryLock(*host) : locks->Lock(*host)) {}
+  ~ShardGuard() {
+    if (!held_before_ && locks_->Holds(*host_)) locks_->Unlock(*host_);
+  }
+  ShardGuard(const ShardGuard&) = delete;
+  ShardGuard& operator=(const ShardGuard&) = delete;
+
+  explicit operator bool() const { return held_; }
+
+ private:
+  ShardLocks* const locks_;
+  ShardHost* const host_;
+  const bool held_before_, held_;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_SHARDS_SHARD_LOCKS_H_

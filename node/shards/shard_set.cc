@@ -1,0 +1,33 @@
+#include "node/shards/shard_set.h"
+
+namespace skein::node {
+
+void ShardSet::Reset(storage::DataSet* data) {
+  const uint32_t shards = data->shard_count();
+  hosts_.clear();
+  owned_.clear();
+  for (uint32_t i = 0; i < shards; ++i) {
+    owned_.push_back(std::make_unique<ShardHost>(&data->shard(i), shards, HomeOf(i), on_libraries_));
+    hosts_.push_back(owned_.back().get());
+  }
+  count_.store(shards, std::memory_order_relaxed);
+}
+
+const char* ShardSet::AnyBusy() const {
+  for (ShardHost* host : hosts_) {
+    if (const char* const error = host->lock().busy()) return error;
+  }
+  return nullptr;
+}
+
+const char* ShardSet::AllBusy() const {
+  if (!any_held_long()) return nullptr;
+  const char* error = nullptr;
+  for (ShardHost* host : hosts_) {
+    error = host->lock().busy();
+    if (error == nullptr) break;
+  }
+  return error;
+}
+
+}  // namespace skein::node

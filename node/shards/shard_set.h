@@ -1,0 +1,81 @@
+// The storage shards of a node, as its loops share them. Any thread; the set changes only while all loops stand still.
+#ifndef SKEIN_NODE_SHARDS_SHARD_SET_H_
+#define SKEIN_NODE_SHARDS_SHARD_SET_H_
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <span>
+#include <utility>
+#include <vector>
+
+#include "node/shards/ack_board.h"
+#include "node/shards/shard_host.h"
+#include "node/shards/shard_lock.h"
+#include "storage/data_set.h"
+
+namespace skein::node {
+
+class ShardSet {
+ public:
+  // `other_bytes` tells what counts for maxmemory beside the shards.
+  ShardSet(uint32_t loops, ShardHost::LibraryListener on_libraries, std::function<uint64_t()> other_bytes)
+      : on_libraries_(std::move(on_libraries)), other_bytes_(std::move(other_bytes)), wanted_(loops) {}
+
+  // Takes the shards of another data set.
+  void Reset(storage::DataSet* data);
+
+  uint32_t count() const { return count_.load(std::memory_order_relaxed); }
+  std::span<ShardHost* const> hosts() const { return hosts_; }
+  ShardHost& at(uint32_t shard) const { return *hosts_[shard]; }
+  ShardHost& OfSlot(uint16_t slot) const { return at(slot % count()); }
+  uint32_t HomeOf(uint32_t shard) const { return shard % wanted_.size(); }
+
+  // What replicas have acknowledged.
+  AckBoard& acks() const { return *acks_; }
+  void set_acks(AckBoard* acks) { acks_ = acks; }
+
+  // ---- Locks
+  // Only the holder of this lock may wait for a shard while it holds another one. See ShardLocks::LockInPlace.
+  ShardLock& cross_shard_lock() { return cross_shard_lock_; }
+  // The shard that it waits for; null: none.
+  std::atomic<ShardHost*>& awaited() { return awaited_; }
+  // Set while another loop wants a lock that this loop holds.
+  std::atomic<bool>& wanted_from(uint32_t loop) { return wanted_[loop].flag; }
+  // The number of locks that are held_long.
+  std::atomic<uint32_t>& long_holds() { return long_holds_; }
+  bool any_held_long() const { return long_holds_.load(std::memory_order_relaxed) != 0; }
+  // The BUSY error of a shard, if any has one, or if all have.
+  const char* AnyBusy() const;
+  const char* AllBusy() const;
+
+  // ---- maxmemory
+  uint64_t other_bytes() const { return other_bytes_(); }
+  // Whether the last look found that nearly all of it is used.
+  bool short_of_memory() const { return short_of_memory_.load(std::memory_order_relaxed); }
+  void set_short_of_memory(bool yes) {
+    if (short_of_memory() != yes) short_of_memory_.store(yes, std::memory_order_relaxed);
+  }
+
+ private:
+  struct alignas(64) Wanted {
+    std::atomic<bool> flag{false};
+  };
+
+  const ShardHost::LibraryListener on_libraries_;
+  const std::function<uint64_t()> other_bytes_;
+  std::vector<std::unique_ptr<ShardHost>> owned_;
+  std::vector<ShardHost*> hosts_;
+  std::atomic<uint32_t> count_{0};
+  AckBoard* acks_ = nullptr;
+  std::vector<Wanted> wanted_;  // by loop
+  std::atomic<uint32_t> long_holds_{0};
+  std::atomic<ShardHost*> awaited_{nullptr};
+  std::atomic<bool> short_of_memory_{false};
+  ShardLock cross_shard_lock_;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_SHARDS_SHARD_SET_H_

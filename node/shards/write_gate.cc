@@ -1,0 +1,57 @@
+#include "node/shards/write_gate.h"
+
+#include "node/api/refusals.h"
+
+namespace skein::node {
+
+bool WriteGate::PassesGuard(const CommandSpec& spec, Target target, ReplyWriter* reply) const {
+  const auto refuse = [reply](const char* error) {
+    reply->Error(error);
+    return false;
+  };
+  const bool write = (spec.flags & kFlagWrite) != 0;
+  const bool uses_data = target != Target::kNoShard || spec.scope == Scope::kAllShards;
+  if (guard.catching_up && (write || uses_data) && (spec.flags & kFlagLoading) == 0) {
+    // What Redis says at this moment, and what cluster clients retry on.
+    return refuse("CLUSTERDOWN The cluster is down: this node first asks its replicas for what its log may lack");
+  }
+  if (write && guard.few_replicas) return refuse("NOREPLICAS Not enough good replicas to write.");
+  if (write && guard.replica) return refuse(kReadOnly);
+  if (guard.stale && (spec.flags & kFlagStale) == 0) {
+    return refuse("MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.");
+  }
+  if (guard.reshaping && uses_data) return refuse(kReshaping);
+  // Commands that touch no data and may run on stale data are served while loading, so that an operator can intervene.
+  // So are administrative ones, which report by themselves why they cannot run. PING is not: it asks for readiness.
+  const bool of_session = target == Target::kNoShard && spec.scope == Scope::kSession;
+  const uint32_t served = of_session ? kFlagLoading | kFlagStale | kFlagAdmin : kFlagLoading;
+  const bool loading = target == Target::kNoShard ? guard.loading : target == Target::kLoadingShard;
+  return !loading || (spec.flags & served) != 0 || refuse(kLoading);
+}
+
+bool WriteGate::PassesRouting(uint16_t slot, const CommandSpec& spec, const Caller& caller, const Config& config,
+                              ReplyWriter* reply) const {
+  if (routing->Plain(slot) || routing->Moving(slot)) return true;
+  const Verdict verdict = routing->Decide(slot, spec, caller, /*multiple_keys=*/false,
+                                          config.cluster_allow_reads_when_down, [] { return Routing::Presence(); });
+  if (verdict != Verdict::kServe) routing->WriteRedirect(verdict, slot, config, caller.tls, reply);
+  return verdict == Verdict::kServe;
+}
+
+bool WriteGate::ServesChannels(uint16_t slot, const Caller& caller, const Config& config, ReplyWriter* reply) const {
+  if (!config.cluster_enabled) return true;
+  const SlotState state = routing->state(slot);
+  Verdict verdict = Verdict::kMoved;
+  if (state == SlotState::kNobody) {
+    verdict = Verdict::kUnbound;
+  } else if (starting || (!routing->topology()->ok && !config.cluster_allow_pubsubshard_when_down)) {
+    verdict = Verdict::kDown;
+  } else if (state == SlotState::kOwned || state == SlotState::kMigrating || state == SlotState::kGiven ||
+             state == SlotState::kReplica || (state == SlotState::kImporting && caller.asking)) {
+    return true;
+  }
+  routing->WriteRedirect(verdict, slot, config, caller.tls, reply);
+  return false;
+}
+
+}  // namespace skein::node

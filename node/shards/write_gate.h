@@ -1,0 +1,41 @@
+// What the topology and the node's role allow. Every loop has one, and gives each of its home shards a copy. A command
+// must pass both that of its own loop and that of its shard.
+#ifndef SKEIN_NODE_SHARDS_WRITE_GATE_H_
+#define SKEIN_NODE_SHARDS_WRITE_GATE_H_
+
+#include <cstdint>
+#include <memory>
+
+#include "node/api/call.h"
+#include "node/api/command.h"
+#include "node/config/config.h"
+#include "node/resp/reply.h"
+#include "node/shards/role_guard.h"
+#include "node/shards/routing.h"
+
+namespace skein::node {
+
+struct WriteGate {
+  std::shared_ptr<const Routing> routing = std::make_shared<const Routing>();
+  RoleGuard guard;
+  bool starting = true;  // the node is reading its data set
+  // Counts the topologies and guards that have been applied. All loops get the same ones.
+  uint64_t changes = 0;
+
+  // Whether commands for the slot need no further check.
+  bool Open(uint16_t slot) const { return !starting && !guard.any() && routing->Plain(slot); }
+  bool is_primary() const { return routing->is_primary() && !guard.replica; }
+
+  // Where a command runs, as far as the guard cares.
+  enum class Target : uint8_t { kNoShard, kShard, kLoadingShard };
+  // These write the error if they return false.
+  bool PassesGuard(const CommandSpec& spec, Target target, ReplyWriter* reply) const;
+  // Without a look at the keys, so a slot that is moving passes.
+  bool PassesRouting(uint16_t slot, const CommandSpec& spec, const Caller& caller, const Config& config,
+                     ReplyWriter* reply) const;
+  bool ServesChannels(uint16_t slot, const Caller& caller, const Config& config, ReplyWriter* reply) const;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_SHARDS_WRITE_GATE_H_
