@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <iterator>
 
+#include "storage/log/effect.h"
+
 namespace skein::node {
 namespace {
 
@@ -20,7 +22,7 @@ constexpr uint32_t kAll = [] {
   return all;
 }();
 
-constexpr std::string_view kOfStrings[] = {"set", "setrange", "append", "incrby", "incrbyfloat"};
+constexpr std::string_view kOfStrings[] = {"set", "setrange", "append", "incrby", "incrbyfloat", "setbit", "pfadd"};
 constexpr std::string_view kOfLists[] = {"lpush",   "rpush", "lpop",  "rpop",     "lset",
                                          "linsert", "lrem",  "ltrim", "sortstore"};
 constexpr std::string_view kOfSets[] = {"sadd", "srem", "spop", "sinterstore", "sunionstore", "sdiffstore"};
@@ -63,11 +65,13 @@ uint32_t ClassOfEvent(std::string_view event) {
   if (IsOneOf(event, kOfStrings)) return kStrings;
   if (event.starts_with('h')) return kHashes;  // hset, hdel, hexpired, …
   if (event.starts_with('z')) return kSorted;  // zadd, zincr, zrem, …
+  if (event.starts_with("geo")) return kSorted;
   if (event.starts_with('x')) return kStreams;
   if (IsOneOf(event, kOfSets)) return kSets;
   if (IsOneOf(event, kOfLists)) return kLists;
   if (event == "expired") return kExpired;
   if (event == "evicted") return kEvicted;
+  if (event == storage::kSilentEvent) return 0;
   return kGeneric;
 }
 

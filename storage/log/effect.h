@@ -44,6 +44,9 @@ struct LoggedEffect {
 // Between the name of an effect and that of its event.
 inline constexpr char kEventMark = ':';
 
+// The event of a change that observers see but that has no keyspace notification.
+inline constexpr std::string_view kSilentEvent = "silent";
+
 }  // namespace skein::storage
 
 #endif  // SKEIN_STORAGE_LOG_EFFECT_H_

@@ -179,7 +179,7 @@ constexpr EffectRow kRows[] = {
      [](Shard& s, const AppliedEffect& e) { s.AppendString(e.db, e.key, e.words[0]); }},
     {"SETRANGE", "setrange", 0, 1, 2, 2, CheckRange,
      [](Shard& s, const AppliedEffect& e) {
-       s.SetRange(e.db, e.key, static_cast<size_t>(Number(e.words[0])), e.words[1]);
+       s.SetRange(e.db, e.key, static_cast<size_t>(Number(e.words[0])), e.words[1], e.event);
      }},
     {"DEL", "del", 0, 1, 0, 0, nullptr,
      [](Shard& s, const AppliedEffect& e) { s.Delete(e.db, e.key, e.event, /*lazy=*/true); }},

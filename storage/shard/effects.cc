@@ -92,17 +92,16 @@ size_t Shard::AppendString(uint32_t db, const Key& key, std::string_view suffix)
   return size;
 }
 
-size_t Shard::SetRange(uint32_t db, const Key& key, size_t offset, std::string_view bytes) {
+size_t Shard::SetRange(uint32_t db, const Key& key, size_t offset, std::string_view bytes, std::string_view event) {
   if (HoldsOther(db, key, ValueType::kString)) return 0;
-  if (!Append(db, key.slot, Verb::kSetRange, "setrange",
-              {key.bytes, Decimal(static_cast<int64_t>(offset)).text(), bytes})) {
+  if (!Append(db, key.slot, Verb::kSetRange, event, {key.bytes, Decimal(static_cast<int64_t>(offset)).text(), bytes})) {
     return 0;
   }
   const Entry* entry = Raw(db, key);
   const size_t size = std::max(entry == nullptr ? 0 : entry->string_size(), offset + bytes.size());
   if (entry == nullptr) PutText(db, key, "", kNoExpiry, /*keep_expiry=*/false);
   keyspace_->db(db).WriteString(key, offset, bytes);
-  Announce(db, key.slot, key.bytes, "setrange", true);
+  Announce(db, key.slot, key.bytes, event, true);
   return size;
 }
 

@@ -147,7 +147,8 @@ class Shard {
   // "APPEND key suffix". Returns the new length. The caller has checked type and size limit; creates the key.
   size_t AppendString(uint32_t db, const Key& key, std::string_view suffix);
   // "SETRANGE key offset bytes"; pads with zero bytes. Returns the new length.
-  size_t SetRange(uint32_t db, const Key& key, size_t offset, std::string_view bytes);
+  size_t SetRange(uint32_t db, const Key& key, size_t offset, std::string_view bytes,
+                  std::string_view event = "setrange");
   // "DEL key". False if there is no such key (expired ones count as there is none, but are deleted). A large value is
   // freed on the background thread, whatever `lazy` says.
   bool Delete(uint32_t db, const Key& key, std::string_view event, bool lazy);
