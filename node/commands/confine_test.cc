@@ -126,6 +126,13 @@ TEST(Confine, SortIsRoutedByItsLastStore) {
   }
 }
 
+TEST(Confine, GeoradiusIsRoutedByItsLastStore) {
+  Harness h;
+  for (const std::string options : {"STORE x STORE b", "STORE storedist STORE b", "STOREDIST store STOREDIST b ASC"}) {
+    EXPECT_EQ(h.Run("COMMAND GETKEYS GEORADIUS a 0 0 1 m " + options), "*2\r\n$1\r\na\r\n$1\r\nb\r\n") << options;
+  }
+}
+
 TEST(Confine, NothingIsStoredAfterARefusedRead) {
   Harness h(1, /*cluster=*/true);
   h.Run("RPUSH a {b}");

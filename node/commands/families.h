@@ -10,6 +10,9 @@
 namespace skein::node {
 
 std::span<const CommandSpec> StringCommands();         // string.cc
+std::span<const CommandSpec> BitmapCommands();         // bitmap.cc
+std::span<const CommandSpec> HyperLogLogCommands();    // hyperloglog.cc
+std::span<const CommandSpec> GeoCommands();            // geo.cc
 std::span<const CommandSpec> HashCommands();           // hash.cc
 std::span<const CommandSpec> ListCommands();           // list.cc
 std::span<const CommandSpec> SetCommands();            // set.cc

@@ -20,15 +20,8 @@ struct Foreign {
   std::string_view what;
 };
 constexpr Foreign kForeign[] = {
-    {"xgroup", "a consumer group"},
-    {"xreadgroup", "a consumer group"},
-    {"xack", "a consumer group"},
-    {"xclaim", "a consumer group"},
-    {"xautoclaim", "a consumer group"},
-    {"geo", "positions on the earth"},
-    {"pf", "a HyperLogLog"},
-    {"setbit", "a bitmap"},
-    {"bit", "a bitmap"},
+    {"xgroup", "a consumer group"}, {"xreadgroup", "a consumer group"}, {"xack", "a consumer group"},
+    {"xclaim", "a consumer group"}, {"xautoclaim", "a consumer group"},
 };
 
 absl::Status Unknown(std::string_view name) {
@@ -137,6 +130,8 @@ absl::Status RunImportedCommand(const Config& config, const std::vector<storage:
   if (RunsScript(*spec)) {
     return absl::UnimplementedError("it is a script, not its effects: run BGREWRITEAOF on the server that wrote it");
   }
+  // Redis logs a PFCOUNT that updates the cached cardinality. Here the next PFCOUNT computes it again.
+  if (IsWord(argv[0], "pfcount")) return absl::OkStatus();
   if ((spec->flags & kFlagWrite) == 0) return absl::UnimplementedError("it is not a command that changes data");
   if (!ArityOk(*spec, argv.size())) return absl::InvalidArgumentError("it has a wrong number of arguments");
   Runner runner(config, db);

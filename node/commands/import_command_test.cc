@@ -69,7 +69,6 @@ TEST_F(Import, NothingExpiresWhileTheCommandsOfAFileRun) {
 
 TEST_F(Import, WhatCannotBeRunIsNamed) {
   EXPECT_EQ(Run("XGROUP CREATE s g 0"), "it is about a consumer group, which this version does not hold");
-  EXPECT_EQ(Run("PFADD h x"), "it is about a HyperLogLog, which this version does not hold");
   EXPECT_EQ(Run("NOSUCH x"), "this version does not know it");
   EXPECT_EQ(Run("GET x"), "it is not a command that changes data");
   EXPECT_EQ(Run("SET x"), "it has a wrong number of arguments");

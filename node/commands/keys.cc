@@ -27,11 +27,23 @@ int64_t SortDestination(Args argv) {
   return static_cast<int64_t>(destination);
 }
 
+// The argument of the last STORE or STOREDIST of GEORADIUS, whichever the specification names, or 0. A destination may
+// itself be one of these words.
+int64_t GeoradiusDestination(const KeySpec& spec, Args argv) {
+  size_t destination = 0;
+  for (auto i = static_cast<size_t>(spec.index); i + 1 < argv.size(); ++i) {
+    if (IsWord(argv[i], spec.keyword)) destination = i + 1;
+    if (IsWord(argv[i], "store") || IsWord(argv[i], "storedist")) ++i;
+  }
+  return static_cast<int64_t>(destination);
+}
+
 // The first argument that the specification speaks of; 0 if the keyword is not there. A positive start searches
 // forward, a negative one backward from the end, as the specification says of "startfrom".
 int64_t BeginSearch(const KeySpec& spec, Args argv) {
   if (spec.keyword == nullptr) return spec.index;
   if (spec.unknown) return SortDestination(argv);  // no other command has such a specification
+  if (std::string_view(spec.keyword).starts_with("STORE")) return GeoradiusDestination(spec, argv);
   const int64_t argc = static_cast<int64_t>(argv.size());
   const int step = spec.index >= 0 ? 1 : -1;
   for (int64_t i = spec.index >= 0 ? spec.index : argc + spec.index; i > 0 && i < argc; i += step) {

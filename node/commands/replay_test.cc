@@ -92,14 +92,28 @@ class Words {
     static const char* const kOnStreams[] = {
         "XADD k * h v", "XADD k n h v h v",  "XADD k MAXLEN 2 * h v",    "XADD k d h v",
         "XDEL k d d",   "XTRIM k MINID ~ n", "XSETID k n ENTRIESADDED n"};
+    static const char* const kOnBitsAndPositions[] = {"SETBIT k n 1",
+                                                      "SETBIT k t 0",
+                                                      "BITOP XOR k k k",
+                                                      "BITOP NOT k k",
+                                                      "BITFIELD k SET u8 n n INCRBY i13 t n",
+                                                      "BITFIELD k OVERFLOW FAIL SET u2 t n",
+                                                      "PFADD k v h n",
+                                                      "PFCOUNT k",
+                                                      "PFMERGE k k k",
+                                                      "PFDEBUG TODENSE k",
+                                                      "GEOADD k f f h d d h",
+                                                      "GEORADIUS k f f n km STOREDIST k",
+                                                      "GEOSEARCHSTORE k k FROMMEMBER h BYBOX n n km"};
     size_t which = Below(std::size(kTemplates));
     if (which >= std::size(kTemplates) - 2 && Below(20) != 0) which = 0;  // flushes are rare
-    const size_t type = Below(8);
+    const size_t type = Below(9);
     std::vector<std::string> words = SplitWords(type < 2    ? kOnHashes[Below(std::size(kOnHashes))]
                                                 : type == 2 ? kOnSets[Below(std::size(kOnSets))]
                                                 : type == 3 ? kOnLists[Below(std::size(kOnLists))]
                                                 : type == 4 ? kOnSortedSets[Below(std::size(kOnSortedSets))]
                                                 : type == 5 ? kOnStreams[Below(std::size(kOnStreams))]
+                                                : type == 6 ? kOnBitsAndPositions[Below(std::size(kOnBitsAndPositions))]
                                                             : kTemplates[which]);
     for (size_t i = 1; i < words.size(); ++i) {
       std::string& w = words[i];

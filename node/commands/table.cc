@@ -59,7 +59,8 @@ class Table {
     std::vector<Entry> entries;
     std::vector families = {StringCommands(),    HashCommands(),          ListCommands(),        SetCommands(),
                             SortedSetCommands(), StreamCommands(),        TransactionCommands(), GenericCommands(),
-                            ExpireCommands(),    SerializationCommands(), WaitCommands(),        CommandCommands()};
+                            ExpireCommands(),    SerializationCommands(), WaitCommands(),        CommandCommands(),
+                            BitmapCommands(),    HyperLogLogCommands(),   GeoCommands()};
     for (const auto family : NodeFamilies()) families.push_back(family);
     for (const auto family : families) {
       for (const CommandSpec& spec : family) {

@@ -171,7 +171,7 @@ TEST(Change, RewrittenFileMeansTheSame) {
   config.appendfsync = storage::AppendFsync::kAlways;
   config.save = "900 1 300 10";
   config.cluster_announce_hostname = "";
-  config.kept["hll-sparse-max-bytes"] = "2000";
+  config.kept["active-expire-effort"] = "2";
   config.output_replica = {1, 2, 3};
   Config read;
   const absl::Status status = LoadText(*RewriteText("", "f.conf", config), "f.conf", &read);

@@ -94,6 +94,7 @@ struct Config {
   int64_t list_max_listpack_size = -2;
   uint64_t stream_node_max_entries = 100;
   uint64_t stream_node_max_bytes = 4096;
+  uint64_t hll_sparse_max_bytes = 3000;
   storage::ValueLimits value_limits() const {
     return {{hash_max_listpack_entries, hash_max_listpack_value},
             {set_max_intset_entries, set_max_listpack_entries, set_max_listpack_value},

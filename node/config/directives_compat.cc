@@ -29,9 +29,6 @@ struct Group {
 std::vector<Group> ValueGroups() {
   return {
       {Role::kKept,
-       "values of that type do not exist in this version",
-       {{"hll-sparse-max-bytes", "", "3000", Type::kMemory}}},
-      {Role::kKept,
        "XADD has no idempotent form in this version",
        {{"stream-idmp-duration", "", "100", Type::kInteger, 1, 86400},
         {"stream-idmp-maxsize", "", "100", Type::kInteger, 1, 10000}}},

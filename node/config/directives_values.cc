@@ -46,6 +46,8 @@ std::vector<Directive> ValueDirectives() {
               "Most entries in one step of trimming a stream with ~; 0: no limit."),
       bytes("stream-node-max-bytes", "", &Config::stream_node_max_bytes,
             "Most bytes in one step of trimming a stream with ~; 0: no limit."),
+      bytes("hll-sparse-max-bytes", "", &Config::hll_sparse_max_bytes,
+            "Bytes up to which a HyperLogLog uses the sparse encoding."),
       {.name = "list-max-listpack-size",
        .alias = "list-max-ziplist-size",
        .type = Type::kInteger,

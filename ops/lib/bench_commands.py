@@ -48,6 +48,10 @@ def sorted_set_of(members: int) -> str:
     return "ZADD zset:N " + " ".join("%d entry:%010d" % (i, i) for i in range(members))
 
 
+def hyperloglog_of(elements: int) -> str:
+    return "PFADD {tag}:N " + " ".join(map(str, range(elements)))
+
+
 GROUPS = (
     Group("", "SET key:N value:0123456789", (
         "GET key:N", "STRLEN key:N", "GETRANGE key:N 4 11", "SUBSTR key:N 4 11", "EXISTS key:N", "TYPE key:N",
@@ -127,6 +131,23 @@ GROUPS = (
         "ZINTERCARD 2 {tag}:N {tag}:N", "ZUNIONSTORE {tag}to:N 2 {tag}:N {tag}:N",
         "ZINTERSTORE {tag}to:N 2 {tag}:N {tag}:N", "ZDIFFSTORE {tag}to:N 2 {tag}:N {tag}:N",
         "ZRANGESTORE {tag}to:N {tag}:N 0 -1"), divisor=100, share=0.3),
+    Group("128 bytes", "SETBIT bits:N 1023 1", (
+        "GETBIT bits:N 700", "BITCOUNT bits:N", "BITPOS bits:N 1", "BITFIELD_RO bits:N GET u16 #7",
+        "SETBIT bits:N 700 1", "BITFIELD bits:N INCRBY u16 #7 1"), divisor=10),
+    Group("16 KiB", "SETBIT {tag}:N 131071 1", (
+        "BITCOUNT {tag}:N", "BITPOS {tag}:N 1", "BITOP AND {tag}to {tag}:N {tag}:N"), divisor=1000, share=0.1),
+    Group("sparse", hyperloglog_of(100), (
+        "PFCOUNT {tag}:N", "PFCOUNT {tag}:N {tag}:N", "PFMERGE {tag}to {tag}:N", "PFADD {tag}:N element:N"),
+        divisor=1000, share=0.1),
+    Group("dense", hyperloglog_of(2500), (
+        "PFCOUNT {tag}:N", "PFCOUNT {tag}:N {tag}:N", "PFMERGE {tag}to {tag}:N", "PFADD {tag}:N element:N"),
+        divisor=1000, share=0.1),
+    Group("100 places", "GEOADD {tag}:N " + " ".join("13.%d 52.%d p%d" % (i % 10, i // 10, i) for i in range(100)), (
+        "GEOPOS {tag}:N p55", "GEOHASH {tag}:N p55", "GEODIST {tag}:N p7 p55", "GEORADIUS {tag}:N 13.5 52.5 15 km",
+        "GEORADIUS_RO {tag}:N 13.5 52.5 15 km", "GEORADIUSBYMEMBER {tag}:N p55 15 km",
+        "GEORADIUSBYMEMBER_RO {tag}:N p55 15 km", "GEOSEARCH {tag}:N FROMMEMBER p55 BYBOX 30 30 km ASC WITHDIST",
+        "GEOSEARCHSTORE {tag}to:N {tag}:N FROMMEMBER p55 BYRADIUS 15 km", "GEOADD {tag}:N 13.__rand_int__ 52.5 p7"),
+        divisor=100, share=0.3),
 )
 
 

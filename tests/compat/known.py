@@ -22,11 +22,7 @@ def _missing(reason: str, commands: str) -> Known:
 # Remove an entry when the feature is added: tests/e2e/test_compat.py fails on entries that no longer apply.
 NOT_YET = [
     _missing("ACL users", "acl|deluser acl|dryrun acl|genpass acl|getuser acl|load acl|log acl|save acl|setuser"),
-    _missing("bitmaps", "bitcount bitfield bitfield_ro bitop bitpos getbit setbit"),
     _missing("client-side caching", "client|caching client|tracking client|trackinginfo"),
-    _missing("geospatial indexes", "geoadd geodist geohash geopos georadius georadius_ro georadiusbymember "
-             "georadiusbymember_ro geosearch geosearchstore"),
-    _missing("HyperLogLog", "pfadd pfcount pfdebug pfmerge pfselftest"),
     _missing("consumer groups", "xack xautoclaim xclaim xgroup xinfo|consumers xinfo|groups xpending xreadgroup"),
     _missing("modules", "module"),
     _missing("FAILOVER", "failover"),

@@ -12,6 +12,7 @@ import command_table
 import known
 import launcher
 import peers
+import random_bits
 import random_commands
 import script_cases
 from transcript import Session, Transcript
@@ -50,6 +51,8 @@ SCENARIOS = {
     "cluster-resp3": Scenario(random_commands.commands, 3, cluster=True),
     "scripts-resp2": Scenario(random_commands.scripts, 2),
     "scripts-resp3": Scenario(random_commands.scripts, 3),
+    **{"%s-resp%d" % (run.__name__, protocol): Scenario(run, protocol, cluster=protocol == 3)
+       for run in (random_bits.bitmaps, random_bits.hyperloglogs, random_bits.positions) for protocol in (2, 3)},
     "edge-cases": _listed("edge_cases.txt", cluster=False),
     "cluster-edge-cases": _listed("cluster_edge_cases.txt", cluster=True),
     "command-table": _fixed(command_table.table, 3),

@@ -2,6 +2,7 @@
 
 import dataclasses
 import hashlib
+import re
 import time
 from typing import Any, Sequence
 
@@ -61,10 +62,20 @@ def _expiration(value: int, per_second: int, relative: bool) -> bytes:
     return b"at about %.6g" % at if relative else b"at %d" % value
 
 
+def _shortest_doubles(raw: bytes) -> bytes:
+    """For about one double in a thousand, Redis prints more digits than are needed to identify it."""
+    def shortest(match: re.Match[bytes]) -> bytes:
+        text = repr(float(match[2])).encode()
+        return (b"," if match[1] == b"," else b"$%d\r\n" % len(text)) + text
+    return re.sub(rb"(,|\$\d+\r\n)(?=[-.\d]{17})(-?\d+\.\d+)(?=\r\n)", shortest, raw)
+
+
 def canonical(words: Words, raw: bytes) -> bytes:
     name = _bytes(words[0]).upper()
     if name.startswith(b"Z"):  # The peers keep the sign of a zero score in one encoding only.
         raw = raw.replace(b"$2\r\n-0\r\n", b"$1\r\n0\r\n").replace(b",-0\r\n", b",0\r\n")
+    if name.startswith(b"GEO") or name == b"ZRANGE":
+        raw = _shortest_doubles(raw)
     if name.removeprefix(b"H") in _EXPIRATIONS and raw[:1] in b":*":
         values = parse(raw)
         return raw[:1] + b", ".join(_expiration(value, *_EXPIRATIONS[name.removeprefix(b"H")])

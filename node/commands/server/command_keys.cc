@@ -11,8 +11,19 @@
 namespace skein::node {
 namespace {
 
-// What a command does with its key whose specification says that this depends on the arguments: SET and DELEX.
+// Whether the arguments of BITFIELD are only complete GET and OVERFLOW operations.
+bool BitfieldOnlyReads(Args argv) {
+  size_t i = 2;
+  while (i < argv.size() && (IsWord(argv[i], "get") || IsWord(argv[i], "overflow")))
+    i += IsWord(argv[i], "get") ? 3 : 2;
+  return i == argv.size();
+}
+
+// What a command does with its key whose specification says that this depends on the arguments: SET, DELEX, BITFIELD.
 uint32_t FlagsByArguments(const CommandSpec& spec, Args argv) {
+  if (std::string_view(spec.name) == "bitfield") {
+    return KeySpec::kAccess | (BitfieldOnlyReads(argv) ? KeySpec::kRo : KeySpec::kRw | KeySpec::kUpdate);
+  }
   if (std::string_view(spec.name) == "delex") return (argv.size() > 2 ? KeySpec::kRw : KeySpec::kRm) | KeySpec::kDelete;
   for (size_t i = 3; i < argv.size(); ++i) {
     if (IsWord(argv[i], "get")) return KeySpec::kRw | KeySpec::kAccess | KeySpec::kUpdate;

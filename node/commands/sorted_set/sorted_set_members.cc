@@ -9,6 +9,7 @@
 #include "node/commands/element_scan.h"
 #include "node/commands/parse.h"
 #include "node/commands/sorted_set/sorted_set.h"
+#include "node/commands/sorted_set/sorted_set_add.h"
 #include "node/commands/sorted_set/sorted_set_lookup.h"
 #include "node/util/buffer.h"
 
@@ -21,41 +22,37 @@ using storage::SortedSet;
 
 // ---- ZADD and ZINCRBY ----------------------------------------------------------------------------------------------
 
-struct AddOptions {
-  bool only_new = false, only_present = false;    // NX, XX
-  bool only_greater = false, only_less = false;   // GT, LT
-  bool count_changed = false, increment = false;  // CH, INCR
+// Whether the word is an option; if so, sets it.
+bool ReadAddOption(std::string_view word, AddOptions* options) {
+  struct Row {
+    const char* word;
+    bool AddOptions::*option;
+  };
+  static constexpr Row kRows[] = {{"nx", &AddOptions::only_new},      {"xx", &AddOptions::only_present},
+                                  {"ch", &AddOptions::count_changed}, {"incr", &AddOptions::increment},
+                                  {"gt", &AddOptions::only_greater},  {"lt", &AddOptions::only_less}};
+  for (const Row& row : kRows) {
+    if (!IsWord(word, row.word)) continue;
+    options->*row.option = true;
+    return true;
+  }
+  return false;
+}
 
-  // Whether the word is one of them.
-  bool Read(std::string_view word) {
-    struct Row {
-      const char* word;
-      bool AddOptions::*option;
-    };
-    static constexpr Row kRows[] = {{"nx", &AddOptions::only_new},      {"xx", &AddOptions::only_present},
-                                    {"ch", &AddOptions::count_changed}, {"incr", &AddOptions::increment},
-                                    {"gt", &AddOptions::only_greater},  {"lt", &AddOptions::only_less}};
-    for (const Row& row : kRows) {
-      if (!IsWord(word, row.word)) continue;
-      this->*row.option = true;
-      return true;
-    }
-    return false;
+// The error for these options with so many members, or null.
+const char* CheckAddOptions(const AddOptions& options, size_t members) {
+  if (options.only_new && options.only_present) return "ERR XX and NX options at the same time are not compatible";
+  if (int{options.only_new} + int{options.only_greater} + int{options.only_less} > 1) {
+    return "ERR GT, LT, and/or NX options at the same time are not compatible";
   }
-  // What is wrong with them for so many members; null: nothing.
-  const char* Check(size_t members) const {
-    if (only_new && only_present) return "ERR XX and NX options at the same time are not compatible";
-    if ((only_greater && only_new) || (only_less && only_new) || (only_greater && only_less)) {
-      return "ERR GT, LT, and/or NX options at the same time are not compatible";
-    }
-    if (increment && members > 1) return "ERR INCR option supports a single increment-element pair";
-    return nullptr;
-  }
-  // Whether a member that has this score takes the other one.
-  bool Takes(double old, double score) const {
-    return !only_new && !(only_greater && score <= old) && !(only_less && score >= old);
-  }
-};
+  if (options.increment && members > 1) return "ERR INCR option supports a single increment-element pair";
+  return nullptr;
+}
+
+// Whether a member with the score `old` takes the new score.
+bool TakesScore(const AddOptions& options, double old, double score) {
+  return !options.only_new && !(options.only_greater && score <= old) && !(options.only_less && score >= old);
+}
 
 // What a command is about to change: members with their last scores, each once.
 class Additions {
@@ -91,43 +88,16 @@ class Additions {
 
 void Add(Call& call, AddOptions options) {
   size_t first = 2;
-  while (first < call.argv.size() && options.Read(call.argv[first])) ++first;
+  while (first < call.argv.size() && ReadAddOption(call.argv[first], &options)) ++first;
   const Args words = call.argv.subspan(first);
   if (words.empty() || words.size() % 2 != 0) return call.reply->SyntaxError();
-  if (const char* const wrong = options.Check(words.size() / 2)) return call.reply->Error(wrong);
-  absl::InlinedVector<double, 4> scores(words.size() / 2);
-  for (size_t i = 0; i < scores.size(); ++i) {
-    if (!ParseDouble(words[2 * i], &scores[i])) return call.reply->Error("ERR value is not a valid float");
+  if (const char* const wrong = CheckAddOptions(options, words.size() / 2)) return call.reply->Error(wrong);
+  absl::InlinedVector<ScoredMember, 4> members(words.size() / 2);
+  for (size_t i = 0; i < members.size(); ++i) {
+    members[i].member = words[2 * i + 1];
+    if (!ParseDouble(words[2 * i], &members[i].score)) return call.reply->Error("ERR value is not a valid float");
   }
-  const Key key = call.key(1);
-  bool refused;
-  const std::optional<SortedSet> set = AsSortedSet(call, FindToWrite(call, key), &refused);
-  if (refused || !MayLogNew(call)) return;
-  Additions additions(set, scores.size());
-  int64_t added = 0, changed = 0;
-  bool taken = false;  // of the last one
-  double score = 0;
-  for (size_t i = 0; i < scores.size(); ++i) {
-    const std::string_view member = words[2 * i + 1];
-    score = scores[i];
-    double old;
-    if (!additions.Find(member, &old)) {
-      taken = !options.only_present;
-      if (!taken) continue;
-      ++added;
-    } else {
-      if (options.increment && !options.only_new) score += old;
-      if (std::isnan(score)) return call.reply->Error("ERR resulting score is not a number (NaN)");
-      taken = options.Takes(old, score);
-      if (!taken || score == old) continue;
-      ++changed;
-    }
-    additions.Set({member, score});
-  }
-  call.shard->SortedSetAdd(call.caller.db, key, additions.members(), options.increment ? "zincr" : "zadd");
-  if (!options.increment) return call.reply->Integer(options.count_changed ? added + changed : added);
-  if (!taken) return call.reply->Null();
-  call.reply->Double(score);
+  AddToSortedSet(call, options, members);
 }
 
 void Rank(Call& call, bool from_last) {
@@ -153,6 +123,37 @@ void ReplyScore(Call& call, const std::optional<SortedSet>& set, std::string_vie
 }
 
 }  // namespace
+
+void AddToSortedSet(Call& call, const AddOptions& options, std::span<const ScoredMember> members) {
+  const Key key = call.key(1);
+  bool refused;
+  const std::optional<SortedSet> set = AsSortedSet(call, FindToWrite(call, key), &refused);
+  if (refused || !MayLogNew(call)) return;
+  Additions additions(set, members.size());
+  int64_t added = 0, changed = 0;
+  bool taken = false;  // of the last one
+  double score = 0;
+  for (const auto& [member, given] : members) {
+    score = given;
+    double old;
+    if (!additions.Find(member, &old)) {
+      taken = !options.only_present;
+      if (!taken) continue;
+      ++added;
+    } else {
+      if (options.increment && !options.only_new) score += old;
+      if (std::isnan(score)) return call.reply->Error("ERR resulting score is not a number (NaN)");
+      taken = TakesScore(options, old, score);
+      if (!taken || score == old) continue;
+      ++changed;
+    }
+    additions.Set({member, score});
+  }
+  call.shard->SortedSetAdd(call.caller.db, key, additions.members(), options.increment ? "zincr" : "zadd");
+  if (!options.increment) return call.reply->Integer(options.count_changed ? added + changed : added);
+  if (!taken) return call.reply->Null();
+  call.reply->Double(score);
+}
 
 void RunZadd(Call& call) { Add(call, {}); }
 void RunZincrby(Call& call) { Add(call, {.increment = true}); }

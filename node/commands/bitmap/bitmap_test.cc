@@ -1,0 +1,116 @@
+// Replies are compared with those of Redis in testdata/bits*.txt. These tests cover long strings, the log and events.
+#include <algorithm>
+#include <bit>
+#include <random>
+#include <string>
+
+#include "gtest/gtest.h"
+#include "node/commands/bitmap/bit_kernels.h"
+#include "node/commands/harness.h"
+
+namespace skein::node {
+namespace {
+
+std::string RandomBitmap(std::mt19937& random, size_t size) {
+  std::string bytes(size, '\0');
+  for (char& byte : bytes) byte = static_cast<char>(random());
+  return bytes;
+}
+
+TEST(BitKernels, EveryInstructionSetAgreesWithABytewiseLoop) {
+  std::mt19937 random(1);
+  for (const Simd simd : {Simd::kPortable, Simd::kAvx2, Simd::kAvx512}) {
+    if (simd > SupportedSimd()) continue;
+    EXPECT_EQ(CountBits(std::string(5000, '\xff'), simd), 40000u);
+    for (size_t size = 0; size < 2100; size += 1 + size / 20) {
+      const std::string padded = RandomBitmap(random, size + 3), old = RandomBitmap(random, size + 2);
+      const std::string_view source = std::string_view(padded).substr(3);
+      uint64_t count = 0;
+      for (const char byte : source) count += std::popcount(static_cast<uint8_t>(byte));
+      ASSERT_EQ(CountBits(source, simd), count) << size;
+      for (int op = 0; op <= static_cast<int>(BitOperator::kNot); ++op) {
+        std::string actual = old, expected = old;
+        for (size_t i = 0; i < size; ++i) {
+          const uint8_t a = old[i + 1], b = source[i];
+          const int results[] = {a & b, a | b, a ^ b, a & ~b, ~b};
+          expected[i + 1] = static_cast<char>(results[op]);
+        }
+        CombineBits(static_cast<BitOperator>(op), &actual[1], source, simd);
+        ASSERT_EQ(actual, expected) << size << " bytes, operator " << op;
+      }
+    }
+  }
+}
+
+TEST(Bitmaps, AWriteToAHugeStringLogsOnlyTheChangedBytes) {
+  Harness h;
+  h.Run("SETBIT k 4294967295 1");
+  EXPECT_LT(h.shard(0).used_bytes(), 1u << 20);
+  h.TakeLog();
+  h.Run("SETBIT k 8000001 1");
+  EXPECT_EQ(h.TakeLog(), Escape("*4\r\n$15\r\nSETRANGE:setbit\r\n$1\r\nk\r\n$7\r\n1000000\r\n$1\r\n@\r\n"));
+  h.Run("BITFIELD k SET u8 #90000 66 GET u8 #5000 SET u8 #7 65 SET u8 #8 0");
+  EXPECT_EQ(h.TakeLog(), Escape("*4\r\n$15\r\nSETRANGE:silent\r\n$1\r\nk\r\n$1\r\n7\r\n$1\r\nA\r\n"
+                                "*4\r\n$15\r\nSETRANGE:setbit\r\n$1\r\nk\r\n$5\r\n90000\r\n$1\r\nB\r\n"));
+  h.Run("SETBIT k 8000001 1");
+  h.Run("BITFIELD k SET u8 #7 65 INCRBY u8 #9 0");
+  EXPECT_EQ(h.TakeLog(), "");
+  EXPECT_EQ(h.Run("BITPOS k 1 1000001"), ":4294967295\r\n");
+  EXPECT_EQ(h.Run("BITCOUNT k 0 2000000"), ":5\r\n");
+}
+
+TEST(Bitmaps, EventsAreThoseOfRedis) {
+  Harness h;
+  const std::pair<const char*, const char*> steps[] = {
+      {"SETBIT a 1 1", "setbit a"},
+      {"SETBIT a 1 1", ""},
+      {"SETBIT a 100 0", "setbit a"},
+      {"BITFIELD a SET u8 0 1 SET u8 80 3", "setbit a"},
+      {"BITFIELD a SET u8 0 1", ""},
+      {"BITFIELD a SET u8 800 0", "setbit a"},
+      {"BITFIELD a OVERFLOW FAIL SET u8 900 300", "silent a"},
+      {"BITOP OR b a", "set b"},
+      {"BITOP OR b missing", "del b"},
+      {"BITOP OR b missing", ""},
+  };
+  for (const auto& [command, events] : steps) {
+    h.Run(command);
+    EXPECT_EQ(h.TakeEvents(), events) << command;
+  }
+}
+
+TEST(Bitmaps, BitopSpansBlocksAndPieces) {
+  Harness h;
+  std::mt19937 random(2);
+  std::string a = RandomBitmap(random, 70001), b = RandomBitmap(random, 90003), c = RandomBitmap(random, 9000);
+  h.Run({"MSET", "a", a, "b", b, "c", c});
+  a.resize(b.size());
+  c.resize(b.size());
+  const char* const names[] = {"AND", "OR", "XOR", "DIFF", "DIFF1", "ANDOR", "ONE"};
+  for (size_t op = 0; op < std::size(names); ++op) {
+    std::string expected = b;
+    for (size_t i = 0; i < b.size(); ++i) {
+      const uint8_t x = a[i], y = b[i], z = c[i];
+      const int results[] = {
+          x & y & z, x | y | z, x ^ y ^ z, x & ~(y | z), ~x & (y | z), x & (y | z), (x ^ y ^ z) & ~(x & y & z)};
+      expected[i] = static_cast<char>(results[op]);
+    }
+    EXPECT_EQ(h.Run({"BITOP", names[op], "to", "a", "b", "c"}), ":90003\r\n");
+    EXPECT_TRUE(h.Run("GET to") == "$90003\r\n" + expected + "\r\n") << names[op];
+  }
+}
+
+TEST(Bitmaps, BitcountAcceptsAStartAloneAsValkeyDoes) {
+  Harness h;
+  h.Run({"SET", "k", "\xff\x03\x01"});
+  EXPECT_EQ(h.Run("BITCOUNT k 1"), ":3\r\n");
+  EXPECT_EQ(h.Run("BITCOUNT k -1"), ":1\r\n");
+}
+
+TEST(Bitmaps, TheLowestIntegerSaturatesAtTheMinimum) {
+  Harness h;
+  EXPECT_EQ(h.Run("BITFIELD k OVERFLOW SAT SET i8 0 -9223372036854775808 GET i8 0"), "*2\r\n:0\r\n:-128\r\n");
+}
+
+}  // namespace
+}  // namespace skein::node

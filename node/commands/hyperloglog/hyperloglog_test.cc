@@ -1,0 +1,128 @@
+// Replies and bytes are compared with those of Redis in testdata/ and by tests/compat.
+#include <random>
+#include <string>
+
+#include "gtest/gtest.h"
+#include "node/commands/harness.h"
+#include "node/commands/hyperloglog/hll_dense.h"
+#include "node/commands/hyperloglog/hll_sparse.h"
+
+namespace skein::node {
+namespace {
+
+TEST(HllDense, EveryInstructionSetAgreesWithSingleRegisterAccess) {
+  std::mt19937 random(1);
+  for (const Simd simd : {Simd::kPortable, Simd::kAvx2}) {
+    if (simd > SupportedSimd()) continue;
+    for (const unsigned values : {1, 9, 64}) {
+      hll::Registers registers, merged, expected;
+      hll::Histogram histogram{};
+      std::string dense = std::string("HYLL").append(hll::kHeaderSize - 4 + hll::kDenseBodySize, '\0');
+      for (uint32_t i = 0; i < hll::kRegisterCount; ++i) {
+        registers[i] = static_cast<uint8_t>(random() % values);
+        merged[i] = static_cast<uint8_t>(random() % values);
+        expected[i] = std::max(registers[i], merged[i]);
+        ++histogram[registers[i]];
+        const hll::DenseRegister where(i);
+        where.Store(reinterpret_cast<uint8_t*>(&dense[where.offset()]), registers[i]);
+      }
+      EXPECT_TRUE(hll::EncodeDense(dense, registers, simd) == dense);
+      hll::MergeDense(hll::BodyOf(dense), &merged, simd);
+      EXPECT_TRUE(merged == expected);
+      EXPECT_EQ(hll::HistogramOf(registers, simd), histogram);
+    }
+  }
+}
+
+TEST(HllSparse, AResumedSearchGivesTheSameBytesAsAFreshOne) {
+  std::mt19937 random(2);
+  hll::SparseEditor resumed(hll::EmptyValue(), SIZE_MAX);
+  std::string fresh(hll::EmptyValue());
+  for (uint32_t i = 0, index = 0; i < 2000; ++i) {
+    index = (index + random() % 4) % 700;
+    const hll::Observation observation{index, static_cast<uint8_t>(1 + i / 700 + random() % 2)};
+    hll::SparseEditor editor(fresh, SIZE_MAX);
+    ASSERT_EQ(resumed.Raise(observation), editor.Raise(observation));
+    fresh = std::string(editor.value());
+    ASSERT_EQ(resumed.value(), fresh) << i;
+  }
+}
+
+TEST(HyperLogLog, ADenseAddLogsOnlyTheChangedBytes) {
+  Harness h;
+  h.Run("PFADD k");
+  h.Run("PFDEBUG TODENSE k");
+  h.TakeLog();
+  h.Run("PFADD k a");  // rank 2 in register 12711
+  EXPECT_EQ(h.TakeLog(), Escape("*4\r\n$14\r\nSETRANGE:pfadd\r\n$1\r\nk\r\n$4\r\n9549\r\n$1\r\n\x08\r\n"));
+  h.Run("PFADD k a");
+  EXPECT_EQ(h.TakeLog(), "");
+  EXPECT_EQ(h.Run("PFCOUNT k"), ":1\r\n");
+  h.Run("PFADD k b c");
+  EXPECT_LT(h.TakeLog().size(), 400u);
+  EXPECT_EQ(h.Run("PFCOUNT k"), ":3\r\n");
+}
+
+TEST(HyperLogLog, OnlyAPrimaryCachesTheCardinality) {
+  Harness h;
+  h.Run("PFADD k a b");
+  h.TakeLog();
+  h.shard(0).set_decides_expiry(false);
+  EXPECT_EQ(h.Run("PFCOUNT k"), ":2\r\n");
+  EXPECT_EQ(h.TakeLog(), "");
+  h.shard(0).set_decides_expiry(true);
+  EXPECT_EQ(h.Run("PFCOUNT k"), ":2\r\n");
+  EXPECT_NE(h.TakeLog(), "");
+  EXPECT_EQ(h.Run("PFCOUNT k"), ":2\r\n");
+  EXPECT_EQ(h.TakeLog(), "");
+}
+
+TEST(HyperLogLog, EventsAreThoseOfRedisAndTheExpiryStays) {
+  Harness h;
+  const std::pair<const char*, const char*> steps[] = {
+      {"PFADD p", "pfadd p"},     {"EXPIRE p 50", "expire p"},       {"PFADD p a", "pfadd p"},
+      {"PFADD p a", ""},          {"PFCOUNT p", "silent p"},         {"PFMERGE q p", "pfadd q"},
+      {"PFMERGE q p", "pfadd q"}, {"PFDEBUG TODENSE p", "silent p"}, {"PFADD p b", "silent p, pfadd p"},
+      {"PFADD q c", "pfadd q"},   {"PFMERGE p q", "pfadd p"},        {"PFCOUNT p q", ""},
+  };
+  for (const auto& [command, events] : steps) {
+    h.Run(command);
+    EXPECT_EQ(h.TakeEvents(), events) << command;
+  }
+  EXPECT_EQ(h.Run("TTL p"), ":50\r\n");
+}
+
+TEST(HyperLogLog, ACommandThatFindsCorruptionChangesNothing) {
+  Harness h;
+  h.config.hll_sparse_max_bytes = 60;
+  std::mt19937 random(3);
+  int errors = 0;
+  for (int round = 0; round < 200; ++round) {
+    h.Run("DEL k to");
+    h.Run("PFADD k a b c d e f g h i j k l");
+    h.Run({"SETRANGE", "k", std::to_string(random() % 60), std::string(1 + random() % 3, static_cast<char>(random()))});
+    for (const char* command : {"PFCOUNT k", "PFCOUNT k k", "PFMERGE to k", "PFDEBUG DECODE k", "PFADD k m n o p",
+                                "PFMERGE k", "PFDEBUG TODENSE k"}) {
+      h.TakeLog();
+      const std::string reply = h.Run(command);
+      if (!reply.starts_with('-')) continue;
+      errors += reply.starts_with("-INVALIDOBJ") ? 1 : 0;
+      ASSERT_EQ(h.TakeLog(), "") << command;
+    }
+  }
+  EXPECT_GT(errors, 300);
+}
+
+TEST(HyperLogLog, RunsFarBeyondTheLastRegisterAreAnError) {
+  Harness h;
+  // The lengths add up to 2^32 + 16384, which a 32-bit index would take for a complete value.
+  std::string value(hll::EmptyValue());
+  for (int i = 0; i < 1 << 18; ++i) value += "\x7f\xff";
+  h.Run({"SET", "k", value});
+  for (const char* command : {"PFCOUNT k", "PFCOUNT k k", "PFMERGE to k", "PFDEBUG GETREG k"}) {
+    EXPECT_EQ(h.Run(command), "-INVALIDOBJ Corrupted HLL object detected\r\n") << command;
+  }
+}
+
+}  // namespace
+}  // namespace skein::node

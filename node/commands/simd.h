@@ -1,0 +1,28 @@
+// Run-time choice of vector instructions. The binary itself needs only the baseline of its architecture.
+#ifndef SKEIN_NODE_COMMANDS_SIMD_H_
+#define SKEIN_NODE_COMMANDS_SIMD_H_
+
+#include <cstdint>
+
+namespace skein::node {
+
+// Each level includes those before it.
+enum class Simd : uint8_t {
+  kPortable,
+  kAvx2,    // with POPCNT
+  kAvx512,  // with VPOPCNTDQ
+};
+
+// The highest level that this processor supports. Any thread.
+inline Simd SupportedSimd() {
+#if defined(__x86_64__)
+  if (!__builtin_cpu_supports("avx2") || !__builtin_cpu_supports("popcnt")) return Simd::kPortable;
+  return __builtin_cpu_supports("avx512f") && __builtin_cpu_supports("avx512vpopcntdq") ? Simd::kAvx512 : Simd::kAvx2;
+#else
+  return Simd::kPortable;
+#endif
+}
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_COMMANDS_SIMD_H_
