@@ -49,7 +49,8 @@ static_assert(sizeof(Caller) == 16, "it is copied for every command, in two regi
 
 // What a command waits for that has found nothing: that one of its keys holds a value of this type.
 struct Awaited {
-  storage::ValueType type;
+  // Nothing: it runs again after any change to a key, including its deletion (XREADGROUP).
+  std::optional<storage::ValueType> type;
   uint32_t first_key, keys;  // where they stand in argv, and how many
   int64_t timeout_ms;        // 0: for as long as it takes
   // Of streams, for each key: it waits for an entry with a higher id than this.

@@ -32,7 +32,7 @@ inline std::optional<int64_t> ParseTimeout(Call& call, std::string_view word) {
 }
 
 // There is nothing yet. False: the client may not wait, and is to be told so. `after`: Awaited::after.
-inline bool Await(Call& call, storage::ValueType type, Args keys, int64_t timeout_ms,
+inline bool Await(Call& call, std::optional<storage::ValueType> type, Args keys, int64_t timeout_ms,
                   std::vector<storage::StreamId> after = {}) {
   if (call.waiting == nullptr) return false;
   call.waiting->awaited = Awaited{type, static_cast<uint32_t>(keys.data() - call.argv.data()),

@@ -110,7 +110,8 @@ bool Blocking::ServeNext(ShardHost& host, const BlockedClients::Key& key, uint64
   storage::Shard& shard = *host.shard();
   shard.Begin(loop_->now_unix_ms(), /*admitted=*/false);
   const storage::Entry* const entry = shard.Find(key.db, name, storage::Shard::Touch::kNo);
-  BlockedClient* const client = entry == nullptr ? nullptr : clients.First(key, entry->type(), *arrival);
+  BlockedClient* const client =
+      clients.First(key, entry == nullptr ? std::nullopt : std::optional(entry->type()), *arrival);
   executor_->PointOf(host, name.slot, shard.End(), /*write=*/false);
   if (client == nullptr) return false;
   *arrival = client->arrival;

@@ -25,6 +25,7 @@ void BlockedClients::Add(std::unique_ptr<BlockedClient> client, const Awaited& a
   BlockedClient& c = *client;
   c.awaited = awaited;
   c.arrival = ++arrivals_;
+  if (!awaited.type) ++untyped_;
   for (const std::string_view key : c.keys()) {
     Queue& queue = queues_[NameOf(c.work().caller.db, key)];
     if (queue.clients.empty()) awaited_.Count(key, 1);
@@ -38,6 +39,7 @@ std::unique_ptr<BlockedClient> BlockedClients::Take(uint64_t client) {
   if (at == clients_.end()) return nullptr;
   std::unique_ptr<BlockedClient> taken = std::move(at->second);
   clients_.erase(at);
+  if (!taken->awaited.type) --untyped_;
   for (const std::string_view key : taken->keys()) {
     const auto queue = queues_.find(NameOf(taken->work().caller.db, key));
     if (queue == queues_.end()) continue;  // the key was named twice
@@ -49,11 +51,16 @@ std::unique_ptr<BlockedClient> BlockedClients::Take(uint64_t client) {
   return taken;
 }
 
-BlockedClient* BlockedClients::First(const Key& key, storage::ValueType type, uint64_t after) const {
+BlockedClient* BlockedClients::First(const Key& key, std::optional<storage::ValueType> type, uint64_t after) const {
   const auto queue = queues_.find(NameOf(key.db, key.name));
   if (queue == queues_.end()) return nullptr;
-  const auto first = queue->second.clients.lower_bound({type, after + 1});
-  return first == queue->second.clients.end() || first->first.first != type ? nullptr : first->second;
+  const auto first_for = [&](std::optional<storage::ValueType> awaited) {
+    const auto first = queue->second.clients.lower_bound({awaited, after + 1});
+    return first == queue->second.clients.end() || first->first.first != awaited ? nullptr : first->second;
+  };
+  BlockedClient* const typed = first_for(type);
+  BlockedClient* const untyped = untyped_ == 0 ? nullptr : first_for(std::nullopt);
+  return untyped == nullptr || (typed != nullptr && typed->arrival < untyped->arrival) ? typed : untyped;
 }
 
 std::vector<uint64_t> BlockedClients::All() const {
@@ -72,7 +79,8 @@ void BlockedClients::MarkReady(const std::string& name) {
 
 void BlockedClients::OnChange(const storage::Change& change) {
   if (!change.key.empty() || change.slot != storage::kNoSlot) {
-    if (change.exists && awaited_.MayHave(change.slot, change.key)) MarkReady(NameOf(change.db, change.key));
+    const bool matters = change.exists || untyped_ > 0;
+    if (matters && awaited_.MayHave(change.slot, change.key)) MarkReady(NameOf(change.db, change.key));
     return;
   }
   // A whole database: it may hold other things now.

@@ -69,9 +69,9 @@ class BlockedClients {
   void Add(std::unique_ptr<BlockedClient> client, const Awaited& awaited);
   // It waits no more. Null: it did not.
   std::unique_ptr<BlockedClient> Take(uint64_t client);
-  // The one that has waited longest for a value of this type in this key, of those whose arrival is later than
-  // `after`; null: nobody does.
-  BlockedClient* First(const Key& key, storage::ValueType type, uint64_t after) const;
+  // The one that has waited longest for a value of this type in this key, or for any change to it, of those whose
+  // arrival is later than `after`; null: nobody does. No type: the key does not exist.
+  BlockedClient* First(const Key& key, std::optional<storage::ValueType> type, uint64_t after) const;
   // Null: it does not wait.
   const BlockedClient* Get(uint64_t client) const {
     const auto found = clients_.find(client);
@@ -89,7 +89,7 @@ class BlockedClients {
 
  private:
   struct Queue {
-    std::map<std::pair<storage::ValueType, uint64_t>, BlockedClient*> clients;  // by arrival
+    std::map<std::pair<std::optional<storage::ValueType>, uint64_t>, BlockedClient*> clients;  // by arrival
     bool ready = false;
   };
   // Tells of most keys that nobody waits for them, without hashing them again: a counting filter.
@@ -114,6 +114,7 @@ class BlockedClients {
   Filter awaited_;                                 // the keys of those
   std::deque<std::string> ready_;
   uint64_t arrivals_ = 0;
+  size_t untyped_ = 0;  // clients that wait for any change
   mutable std::string name_;
 };
 
