@@ -290,8 +290,8 @@ TEST(Restore, DiffersFromRedisWhereThatLosesData) {
     EXPECT_EQ(h.Run({"RESTORE", "a", "0", Payload("\xc0\x07", version), "REPLACE"}), "+OK\r\n") << version;
     EXPECT_EQ(h.Run("GET a"), "$1\r\n7\r\n");
   }
-  EXPECT_EQ(h.Run({"RESTORE", "b", "0", Payload({"\0\0\0\0\1", 5}, 10, /*type=*/15)}),
-            "-ERR the value is a stream with a consumer group, which this version cannot hold\r\n");
+  EXPECT_EQ(h.Run({"RESTORE", "b", "0", Payload("\1", 10, /*type=*/7)}),
+            "-ERR the value is a module value, which this version cannot hold\r\n");
   EXPECT_EQ(h.Run("EXISTS b"), ":0\r\n");
 }
 

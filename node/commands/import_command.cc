@@ -14,27 +14,6 @@
 namespace skein::node {
 namespace {
 
-// What a command that is not in the table is about, for words that help.
-struct Foreign {
-  std::string_view prefix;
-  std::string_view what;
-};
-constexpr Foreign kForeign[] = {
-    {"xgroup", "a consumer group"}, {"xreadgroup", "a consumer group"}, {"xack", "a consumer group"},
-    {"xclaim", "a consumer group"}, {"xautoclaim", "a consumer group"},
-};
-
-absl::Status Unknown(std::string_view name) {
-  const std::string lower = LowerAscii(name.substr(0, 64));
-  for (const Foreign& foreign : kForeign) {
-    if (lower.starts_with(foreign.prefix)) {
-      return absl::UnimplementedError("it is about " + std::string(foreign.what) +
-                                      ", which this version does not hold");
-    }
-  }
-  return absl::UnimplementedError("this version does not know it");
-}
-
 // Whether a time in the arguments counts from the moment at which the command runs.
 bool HasRelativeTime(const CommandSpec& spec, Args argv) {
   const std::string_view name = spec.name;
@@ -124,7 +103,7 @@ absl::Status RunSplit(Runner& runner, const CommandSpec& spec, const std::vector
 absl::Status RunImportedCommand(const Config& config, const std::vector<storage::Shard*>& shards, uint32_t db,
                                 const std::vector<std::string_view>& argv) {
   const CommandSpec* spec = FindCommand(argv);
-  if (spec == nullptr || spec->run == nullptr) return Unknown(argv[0]);
+  if (spec == nullptr || spec->run == nullptr) return absl::UnimplementedError("this version does not know it");
   // Before 7.0 Redis logged what it did to its cache of scripts, which is no data.
   if ((spec->flags & kFlagScriptCache) != 0) return absl::OkStatus();
   if (RunsScript(*spec)) {

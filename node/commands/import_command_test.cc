@@ -6,6 +6,7 @@
 
 #include "gtest/gtest.h"
 #include "node/commands/harness.h"
+#include "storage/keyspace/stream.h"
 #include "storage/shard/shard_testing.h"
 
 namespace skein::node {
@@ -67,8 +68,19 @@ TEST_F(Import, NothingExpiresWhileTheCommandsOfAFileRun) {
   EXPECT_GT(All().at({0, "r"}).expire_at, 1'700'000'000'000);
 }
 
+TEST_F(Import, PendingEntriesKeepTheirTimesEvenIfTheKeyHasExpired) {
+  for (const char* command : {"XADD s 1-1 f v", "PEXPIREAT s 1000", "XGROUP CREATE s g 0",
+                              "XCLAIM s g c 0 1-1 TIME 1600000000000 RETRYCOUNT 4 FORCE JUSTID LASTID 1-1"}) {
+    EXPECT_EQ(Run(command), "") << command;
+  }
+  const storage::Key key("s");
+  const storage::Stream stream(*shards_[key.slot % shards_.size()]->Find(0, key));
+  const storage::Delivery& delivery = stream.groups().front().pending().front().delivery;
+  EXPECT_EQ(delivery.time, 1'600'000'000'000);
+  EXPECT_EQ(delivery.count, 4u);
+}
+
 TEST_F(Import, WhatCannotBeRunIsNamed) {
-  EXPECT_EQ(Run("XGROUP CREATE s g 0"), "it is about a consumer group, which this version does not hold");
   EXPECT_EQ(Run("NOSUCH x"), "this version does not know it");
   EXPECT_EQ(Run("GET x"), "it is not a command that changes data");
   EXPECT_EQ(Run("SET x"), "it has a wrong number of arguments");

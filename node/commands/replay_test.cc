@@ -89,9 +89,21 @@ class Words {
                                                 "ZUNIONSTORE k 2 k k WEIGHTS 1 0.3",
                                                 "ZINTERSTORE k 2 k k",
                                                 "ZDIFFSTORE k 2 k k"};
-    static const char* const kOnStreams[] = {
-        "XADD k * h v", "XADD k n h v h v",  "XADD k MAXLEN 2 * h v",    "XADD k d h v",
-        "XDEL k d d",   "XTRIM k MINID ~ n", "XSETID k n ENTRIESADDED n"};
+    static const char* const kOnStreams[] = {"XADD k * h v",
+                                             "XADD k n h v h v",
+                                             "XADD k MAXLEN 2 * h v",
+                                             "XADD k d h v",
+                                             "XDEL k d d",
+                                             "XTRIM k MINID ~ n",
+                                             "XSETID k n ENTRIESADDED n",
+                                             "XGROUP CREATE k g 0 MKSTREAM",
+                                             "XGROUP SETID k g d",
+                                             "XREADGROUP GROUP g h COUNT 2 STREAMS k >",
+                                             "XREADGROUP GROUP g h STREAMS k 0",
+                                             "XACK k g d n",
+                                             "XCLAIM k g h d d d FORCE",
+                                             "XAUTOCLAIM k g h d 0",
+                                             "XGROUP DELCONSUMER k g h"};
     static const char* const kOnBitsAndPositions[] = {"SETBIT k n 1",
                                                       "SETBIT k t 0",
                                                       "BITOP XOR k k k",

@@ -18,14 +18,14 @@
 
 namespace skein::node {
 
-inline constexpr uint32_t kFlowVersion = 4;
+inline constexpr uint32_t kFlowVersion = 5;
 inline constexpr uint32_t kOldestFlowVersion = 1;
 // From this version on, a member of a cluster identifies itself by its node ID.
 inline constexpr uint32_t kNodeIdFlowVersion = 4;
 // The highest record level (storage/log/effect.h) that a replica of this version can read.
 inline uint8_t LevelOf(uint32_t flow_version) {
-  static_assert(storage::kEffectLevel == 2, "a new level needs a new flow version; versions 3 and 4 read level 2");
-  return static_cast<uint8_t>(std::min<uint32_t>(flow_version - 1, storage::kEffectLevel));
+  static_assert(storage::kEffectLevel == 3, "a new level needs a new flow version; versions 3 and 4 read level 2");
+  return static_cast<uint8_t>(flow_version >= 5 ? 3 : std::min<uint32_t>(flow_version - 1, 2));
 }
 
 // What a replica says of itself and of one of its shards.

@@ -73,6 +73,24 @@ void ShowSortedSet(const RdbItem& item, Show fn) {
   fn(effect);
 }
 
+void ShowGroup(const RdbItem& item, const storage::ConsumerGroup& group, Show fn) {
+  const storage::StreamIdText last(group.position().last_id);
+  const std::string read = std::to_string(group.position().entries_read);
+  fn({item.db, {"XGCREATE", item.key, group.name(), last.text(), read}});
+  group.consumers().ForEach([&](const storage::Consumer& consumer) {
+    std::deque<std::string> texts = {std::to_string(consumer.times.seen), std::to_string(consumer.times.active)};
+    consumer.pending.ForEach([&](const storage::Consumer::PendingId& pending) {
+      const storage::Delivery& delivery = group.pending().Find(pending.id)->delivery;
+      texts.emplace_back(storage::StreamIdText(delivery.id).text());
+      texts.push_back(std::to_string(delivery.time));
+      texts.push_back(std::to_string(static_cast<int64_t>(delivery.count)));
+    });
+    Effect effect{item.db, {"XGCONSUMER", item.key, group.name(), consumer.name.view()}};
+    effect.argv.insert(effect.argv.end(), texts.begin(), texts.end());
+    fn(effect);
+  });
+}
+
 void ShowStream(const RdbItem& item, Show fn) {
   const storage::Stream stream(*item.entry);
   stream.ForEach(0, stream.size(), [&](const storage::StreamEntry& entry) {
@@ -92,6 +110,7 @@ void ShowStream(const RdbItem& item, Show fn) {
   const storage::StreamIdText last(stream.counters().last_id), deleted(stream.counters().max_deleted_id);
   const std::string added = std::to_string(stream.counters().entries_added);
   fn({item.db, {"XSETID", item.key, last.text(), "ENTRIESADDED", added, "MAXDELETEDID", deleted.text()}});
+  stream.groups().ForEach([&](const storage::ConsumerGroup& group) { ShowGroup(item, group, fn); });
 }
 
 }  // namespace

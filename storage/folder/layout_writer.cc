@@ -166,7 +166,8 @@ absl::StatusOr<uint64_t> WritePlainRdb(FileSystem* fs, const std::string& path,
   if (!file.ok()) return file.status();
   Meter meter(shards, options.progress);
   Appender out(file->get());
-  RdbEncoder encoder({.valkey = options.valkey, .compress = options.compress}, out.buffer());
+  RdbEncoder encoder({.valkey = options.valkey, .compress = options.compress, .active_times = options.valkey},
+                     out.buffer());
   encoder.Begin(std::ranges::any_of(shards, [](const auto& shard) { return HasTimedFields(*shard); }));
   encoder.Aux("ctime", std::to_string(WallClock() / 1000));
   for (const std::unique_ptr<Shard>& shard : shards) encoder.AddLibraries(shard->libraries());

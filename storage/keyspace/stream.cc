@@ -6,6 +6,7 @@
 #include <charconv>
 #include <cstring>
 #include <type_traits>
+#include <utility>
 
 #include "absl/container/fixed_array.h"
 #include "glog/logging.h"
@@ -127,6 +128,64 @@ void Stream::ForEachBackwards(uint64_t first, uint64_t last, Visit fn) const {
   head_.entries->ForEachBackwards(first, last, AsEntries(fn));
 }
 
+// ---- Positions of consumer groups ----------------------------------------------------------------------------------
+
+const SharedMap<ConsumerGroup>& Stream::groups() const {
+  static const SharedMap<ConsumerGroup> kNone;
+  return head_.groups == nullptr ? kNone : head_.groups->all();
+}
+
+uint64_t Stream::FirstUnread(const GroupPosition& position) const {
+  if (position.last_id >= counters().last_id) return size();
+  // Unless unread entries were deleted, the counters give the index without a search.
+  const uint64_t unread = counters().entries_added - static_cast<uint64_t>(position.entries_read);
+  if (unread < size() && At(size() - unread - 1).id() == position.last_id) return size() - unread;
+  return CountUpTo(position.last_id);
+}
+
+bool Stream::HasGapFrom(StreamId id, StreamId lowest) const {
+  const StreamId deleted = counters().max_deleted_id;
+  return size() > 0 && deleted != StreamId() && deleted >= lowest && deleted >= id;
+}
+
+int64_t Stream::AddedUpTo(StreamId id, StreamId lowest) const {
+  const StreamCounters& c = counters();
+  if (c.entries_added == 0) return 0;
+  const auto count = [](uint64_t number) { return std::max(static_cast<int64_t>(number), GroupPosition::kUnknown); };
+  if (size() == 0 && id <= c.last_id) return count(c.entries_added);
+  if (id != StreamId() && id < c.max_deleted_id) return GroupPosition::kUnknown;
+  if (id == c.last_id) return count(c.entries_added);
+  if (id > c.last_id || id > lowest || HasGapFrom(StreamId(), lowest)) return GroupPosition::kUnknown;
+  return count(c.entries_added - size() + (id == lowest ? 1 : 0));
+}
+
+GroupPosition Stream::Advance(GroupPosition position, uint64_t first, uint64_t last,
+                              absl::FunctionRef<void(StreamId)> fn) const {
+  const StreamId lowest = lowest_id();
+  ForEach(first, last, [&](const StreamEntry& entry) {
+    const bool counted = position.entries_read != GroupPosition::kUnknown && position.entries_read != INT64_MAX;
+    if (counted && position.last_id >= lowest && !HasGapFrom(position.last_id, lowest)) {
+      ++position.entries_read;
+    } else if (counters().entries_added != 0) {
+      position.entries_read = AddedUpTo(entry.id(), lowest);
+    }
+    position.last_id = entry.id();
+    fn(entry.id());
+  });
+  return position;
+}
+
+std::optional<int64_t> Stream::Lag(const GroupPosition& position) const {
+  if (counters().entries_added == 0 || size() == 0) return 0;
+  const StreamId lowest = lowest_id();
+  if (position.last_id < lowest && counters().max_deleted_id < lowest) return static_cast<int64_t>(size());
+  int64_t read = position.entries_read;
+  if (read == GroupPosition::kUnknown || HasGapFrom(position.last_id, lowest))
+    read = AddedUpTo(position.last_id, lowest);
+  if (read == GroupPosition::kUnknown) return std::nullopt;
+  return static_cast<int64_t>(counters().entries_added - static_cast<uint64_t>(read));
+}
+
 // ---- Changing ------------------------------------------------------------------------------------------------------
 
 StreamOps::Head StreamOps::HeadOf(const Entry& entry) {
@@ -146,7 +205,7 @@ void StreamOps::SetHead(Entry* entry, const Head& head) { std::memcpy(EntryOps::
 
 Entry* StreamOps::NewWith(std::string_view key, uint32_t access, ListTree* entries) {
   Entry* const entry = EntryOps::New(key, kNoExpiry, access, ValueType::kStream, Entry::kFormTree, sizeof(Head));
-  SetHead(entry, {entries, {}});
+  SetHead(entry, {entries, {}, nullptr});
   return entry;
 }
 
@@ -182,7 +241,42 @@ Entry* StreamOps::RemoveOldest(Entry* entry, uint64_t count) {
 
 void StreamOps::SetCounters(Entry* entry, const StreamCounters& counters) {
   DCHECK(Stream(*entry).highest_id() <= counters.last_id);
-  SetHead(entry, {HeadOf(*entry).entries, counters});
+  Head head = HeadOf(*entry);
+  head.counters = counters;
+  SetHead(entry, head);
+}
+
+StreamGroups& StreamOps::OwnGroups(Entry* entry) {
+  Head head = HeadOf(*entry);
+  head.groups = StreamGroups::Own(head.groups);
+  SetHead(entry, head);
+  return *head.groups;
+}
+
+void StreamOps::AddGroup(Entry* entry, ConsumerGroup group) { OwnGroups(entry).Add(std::move(group)); }
+
+void StreamOps::ChangeGroup(Entry* entry, std::string_view name, absl::FunctionRef<void(ConsumerGroup&)> change) {
+  OwnGroups(entry).Change(name, change);
+}
+
+Entry* StreamOps::RemoveGroup(Entry* entry, std::string_view name) {
+  Entry* const removed = New({}, 0);
+  AddGroup(removed, OwnGroups(entry).Take(name));
+  if (Head head = HeadOf(*entry); head.groups->all().empty()) {
+    StreamGroups::Drop(std::exchange(head.groups, nullptr));
+    SetHead(entry, head);
+  }
+  return removed;
+}
+
+bool StreamOps::DropSome(Entry* entry) {
+  Head head = HeadOf(*entry);
+  if (head.groups == nullptr) return ListTree::DropSome(head.entries, kStreamStepLeaves);
+  if (!StreamGroups::DropSome(head.groups, kStreamStepLeaves)) {
+    head.groups = nullptr;
+    SetHead(entry, head);
+  }
+  return true;
 }
 
 // ---- The row -------------------------------------------------------------------------------------------------------
@@ -191,17 +285,33 @@ const ValueTypeRow StreamOps::kRow = {
     .name = "stream",
     .encoding = [](const Entry&) { return Encoding::kStream; },
     .size = [](const Entry& entry) { return Stream(entry).size(); },
-    .outside_bytes = [](const Entry& entry) { return HeadOf(entry).entries->bytes(); },
-    .share = [](const Entry& entry) { HeadOf(entry).entries->Share(); },
-    .drop = [](const Entry& entry) { ListTree::Drop(HeadOf(entry).entries); },
-    .drop_some = [](const Entry& entry) { return ListTree::DropSome(HeadOf(entry).entries, kStreamStepLeaves); },
+    .outside_bytes =
+        [](const Entry& entry) {
+          const Head head = HeadOf(entry);
+          return head.entries->bytes() + (head.groups == nullptr ? 0 : head.groups->bytes());
+        },
+    .share =
+        [](const Entry& entry) {
+          const Head head = HeadOf(entry);
+          head.entries->Share();
+          if (head.groups != nullptr) head.groups->Share();
+        },
+    .drop =
+        [](const Entry& entry) {
+          const Head head = HeadOf(entry);
+          ListTree::Drop(head.entries);
+          if (head.groups != nullptr) StreamGroups::Drop(head.groups);
+        },
+    // An entry that is being freed belongs to the caller alone.
+    .drop_some = [](const Entry& entry) { return DropSome(const_cast<Entry*>(&entry)); },
     // Nothing is given up early, because the RDB writer walks a stream twice. Adding and trimming copy only its ends.
     .read_once = [](Entry*) {},
     .apply_limits = [](Entry* entry, const ValueLimits&) { return entry; },
     .digest =
         [](const Entry& entry, uint64_t seed) {
           const Head head = HeadOf(entry);
-          return DigestOf(*head.entries, head.counters, seed);
+          const ValueDigest digest = DigestOf(*head.entries, head.counters, seed);
+          return head.groups == nullptr ? digest : head.groups->Digest(digest);
         },
 };
 

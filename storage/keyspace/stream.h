@@ -1,4 +1,5 @@
-// A stream: entries of fields and values in the order of their ids, and counters that outlive the entries.
+// A stream: entries of fields and values in the order of their ids, counters that outlive the entries, and consumer
+// groups.
 //
 // Each entry is one element of a ListTree, so streams are shared, trimmed and freed as large lists are. Ids only grow,
 // which lets a binary search by index find them. Thread: the shard's; a key that is in no table may be read and made on
@@ -13,6 +14,7 @@
 #include <string_view>
 
 #include "absl/functional/function_ref.h"
+#include "storage/keyspace/consumer_group.h"
 #include "storage/keyspace/entry.h"
 #include "storage/keyspace/stream_id.h"
 #include "storage/keyspace/value_type.h"
@@ -86,13 +88,30 @@ class Stream {
   void ForEach(uint64_t first, uint64_t last, Visit fn) const;
   void ForEachBackwards(uint64_t first, uint64_t last, Visit fn) const;
 
+  const SharedMap<ConsumerGroup>& groups() const;
+  // The index of the first entry that a group at this position has not read.
+  uint64_t FirstUnread(const GroupPosition& position) const;
+  // The position after reading the entries [first, last), which are the next unread ones. `fn` is given their IDs.
+  GroupPosition Advance(GroupPosition position, uint64_t first, uint64_t last,
+                        absl::FunctionRef<void(StreamId)> fn) const;
+  // How many entries the group has yet to read. Nothing if deletions or an arbitrary position keep the counters from
+  // telling, as in Redis.
+  std::optional<int64_t> Lag(const GroupPosition& position) const;
+  // How many entries were ever added up to `id`, or GroupPosition::kUnknown.
+  int64_t AddedUpTo(StreamId id) const { return AddedUpTo(id, lowest_id()); }
+
  private:
   friend class StreamOps;
 
-  // The value bytes of the key. Consumer groups belong here too, as a second shared pointer.
+  // Whether XDEL has removed an entry at or after `id` from between those that are there. `lowest`: lowest_id().
+  bool HasGapFrom(StreamId id, StreamId lowest) const;
+  int64_t AddedUpTo(StreamId id, StreamId lowest) const;
+
+  // The value bytes of the key.
   struct Head {
     ListTree* entries;
     StreamCounters counters;
+    StreamGroups* groups;  // null: there are none
   };
   Head head_;
 };
@@ -110,6 +129,13 @@ class StreamOps {
   // No entry has an id above counters.last_id.
   static void SetCounters(Entry* entry, const StreamCounters& counters);
 
+  // The stream has no group of this name.
+  static void AddGroup(Entry* entry, ConsumerGroup group);
+  // The group exists.
+  static void ChangeGroup(Entry* entry, std::string_view name, absl::FunctionRef<void(ConsumerGroup&)> change);
+  // The group exists. Returns what the caller is to free for it.
+  [[nodiscard]] static Entry* RemoveGroup(Entry* entry, std::string_view name);
+
   static const ValueTypeRow kRow;
 
  private:
@@ -121,6 +147,9 @@ class StreamOps {
   // The same with a tree that may be changed. SetHead must follow.
   static Head OwnHead(const Entry& entry);
   static void SetHead(Entry* entry, const Head& head);
+  // The stream's groups, which may now be changed.
+  static StreamGroups& OwnGroups(Entry* entry);
+  static bool DropSome(Entry* entry);
 };
 
 }  // namespace skein::storage

@@ -71,7 +71,7 @@ TEST_P(Damage, EveryFlipIsDefinedWithoutTheChecksum) {
 INSTANTIATE_TEST_SUITE_P(Files, Damage,
                          testing::Values("strings-7.0.rdb", "lru-7.0.rdb", "lfu-7.0.rdb", "version-6.rdb",
                                          "version-7.rdb", "version-9.rdb", "version-12.rdb", "version-80.rdb",
-                                         "stream-7.0.rdb", "stream-15.rdb"));
+                                         "stream-7.0.rdb", "stream-15.rdb", "group-15.rdb", "group-27.rdb"));
 
 TEST(Checksum, OfZeroIsNotChecked) {
   std::string file = Fixture("unchecked-7.0.rdb");

@@ -237,6 +237,8 @@ absl::Status Reading::RefuseModuleData() {
 }
 
 absl::Status Reading::RefuseSlotImport() {
+  // Redis has another use for this opcode.
+  if (!info_.valkey) return absl::UnimplementedError("a key has metadata of a module, which this version cannot hold");
   std::string_view id;
   if (!reader_.String(&value_, &id)) return reader_.status();
   return absl::UnimplementedError(

@@ -151,15 +151,14 @@ TEST(RdbDecoder, NamesWhatItCannotHold) {
   const Refusal refusals[] = {
       {"6-module-preview", "key 'cart:7' is a module value (preview of 4.0), which"},
       {"7-module", "key 'cart:7' is a module value of module ReJSON-RL, which"},
-      {"15-stream", "key 'cart:7': a stream with a consumer group, which"},
-      {"19-stream", "key 'cart:7': a stream with a consumer group, which"},
-      {"21-stream-3", "key 'cart:7': a stream with a consumer group, which"},
+      {"stream-released", "key 'cart:7': a stream with pending entries that XNACK has released"},
+      {"key-metadata", "a key has metadata of a module"},
       {"stream-growth", "a node that is too large when it is unpacked"},
       {"function-preview", "the function library 'mylib'"},
       {"module-aux", "data of the module ReJSON-RL"},
       {"slot-import", "slots were being moved to this node (import '0123456789abcdef')"},
       {"version-5", "RDB version 5 is not known"},
-      {"version-13", "RDB version 13 is not known"},
+      {"version-15", "RDB version 15 is not known"},
       {"version-81", "RDB version 81 of Valkey is not known"},
       {"version-valkey-11", "RDB version 11 of Valkey is not known"},
   };
@@ -179,11 +178,30 @@ TEST(RdbDecoder, ReadsStreamsOfEveryVersion) {
   const std::pair<const char*, const char*> files[] = {
       {"stream-7.0.rdb", "<1-5 f=v, 3-0 f=-7, 4-0 g=w 8=x; last 4-0, deleted 2-0, added 4>"},
       {"stream-15.rdb", "<1-1 f=v; last 5-0, deleted 0-0, added 1>"},
-      {"stream-21.rdb", "<1-1 f=v; last 5-0, deleted 4-0, added 3>"}};
+      {"stream-21.rdb", "<1-1 f=v; last 5-0, deleted 4-0, added 3>"},
+      {"group-15.rdb", "<1-1 f=v; last 5-0, deleted 0-0, added 1; group g at 1-1 read 1, c active 7: 1-1@6*2>"},
+      {"group-19.rdb", "<; last 0-0, deleted 0-0, added 0; group g at 0-0 read -1>"},
+      {"group-21.rdb", "<1-1 f=v; last 5-0, deleted 4-0, added 3; group g at 1-1 read 2, c active 6: 1-1@6*2>"},
+      {"group-27.rdb", "<1-1 f=v; last 5-0, deleted 4-0, added 3; group g at 1-1 read 2, c active 6: 1-1@6*2>"}};
   for (const auto& [name, text] : files) {
     Remembered seen;
     ASSERT_TRUE(ReadBytes(Fixture(name), &seen).ok()) << name;
     EXPECT_EQ(seen.items, std::vector<Item>{Plain("cart:7", text)});
+  }
+}
+
+TEST(RdbDecoder, RefusesInconsistentConsumerGroups) {
+  const Refusal damages[] = {{"unowned", "a pending entry has no consumer"},
+                             {"not-pending", "a consumer has an entry that is not pending"},
+                             {"two-owners", "or that has an owner already"},
+                             {"pending-twice", "the pending entries of a group are out of order"},
+                             {"consumer-twice", "two consumers of the same name"},
+                             {"twice", "two groups of the same name"}};
+  for (const Refusal& damage : damages) {
+    Remembered seen;
+    const auto info = ReadBytes(Fixture(std::string("damaged-group-") + damage.fixture + ".rdb"), &seen);
+    EXPECT_TRUE(absl::IsDataLoss(info.status())) << damage.fixture;
+    EXPECT_NE(MessageOf(info.status()).find(damage.message), std::string::npos) << MessageOf(info.status());
   }
 }
 

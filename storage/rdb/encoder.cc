@@ -19,6 +19,13 @@ void WriteLibraries(const Libraries& libraries, RdbWriter* writer) {
   }
 }
 
+// The lowest version that has this type.
+uint16_t VersionOf(uint8_t type) {
+  if (type == rdb::kTypeValkeyHashTimed) return rdb::kValkeyVersion;
+  if (type == rdb::kTypeHashTimed) return kRdbVersionOfTimedFields;
+  return type == rdb::kTypeStream3 ? kRdbVersionOfActiveTimes : kRdbVersion;
+}
+
 }  // namespace
 
 RdbEncoder::RdbEncoder(const RdbEncoderOptions& options, std::string* out)
@@ -89,13 +96,14 @@ void RdbEncoder::Add(const RdbItem& item) {
   char bytes[1 + sizeof(item.expire_at) + 1];
   char* end = bytes;
   if (item.expire_at != kNoExpiry) end = PutLittle(PutByte(end, rdb::kExpireTimeMs), item.expire_at);
-  end = PutByte(end, ValueTypeOf(item, options_.valkey));
+  const uint8_t type = ValueTypeOf(item, options_.valkey, options_.active_times);
+  end = PutByte(end, type);
   out_->append(bytes, static_cast<size_t>(end - bytes));
   writer_.String(item.key, &keys_);
   if (item.entry == nullptr) {
     writer_.String(item.string, &values_);
   } else {
-    WriteValue(item, options_.valkey, &values_, &writer_, [this] { Drain(); });
+    WriteValue(item, type, &values_, &writer_, [this] { Drain(); });
   }
   EndCall();
 }
@@ -113,18 +121,15 @@ std::string EncodeDumpPayload(const RdbItem& item, const RdbEncoderOptions& opti
   std::string payload;
   RdbWriter writer(options.compress, &payload);
   CompressionLuck luck;
-  const uint8_t type = ValueTypeOf(item, options.valkey);
+  const uint8_t type = ValueTypeOf(item, options.valkey, options.active_times);
   writer.Byte(type);
   if (item.entry == nullptr) {
     payload.reserve(1 + kMaxHead + item.string.size() + rdb::kFooterSize);
     writer.String(item.string, &luck);
   } else {
-    WriteValue(item, options.valkey, &luck, &writer, [] {});
+    WriteValue(item, type, &luck, &writer, [] {});
   }
-  const bool timed = type == rdb::kTypeHashTimed || type == rdb::kTypeValkeyHashTimed;
-  writer.Little(static_cast<uint16_t>(!timed           ? kRdbVersion
-                                      : options.valkey ? rdb::kValkeyVersion
-                                                       : kRdbVersionOfTimedFields));
+  writer.Little(VersionOf(type));
   const uint64_t checksum = RdbCrc64(0, payload);
   writer.Little(checksum);
   return payload;

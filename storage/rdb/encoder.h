@@ -19,6 +19,7 @@
 namespace skein::storage {
 
 inline constexpr int kRdbVersion = 10;               // what is written: redis-server 7.0 refuses 11
+inline constexpr int kRdbVersionOfActiveTimes = 11;  // of a payload with the active times of stream consumers
 inline constexpr int kRdbVersionOfTimedFields = 12;  // where hashes have fields that go by themselves
 
 struct RdbEncoderOptions {
@@ -26,6 +27,8 @@ struct RdbEncoderOptions {
   bool valkey = false;
   bool compress = true;  // LZF for strings of more than 20 bytes, where it saves something (rdbcompression)
   bool checksum = true;  // rdbchecksum; without it the checksum is written as 0, as Redis does
+  // Whether stream consumers keep an active time that differs from their seen time, which Redis 7.0 cannot read.
+  bool active_times = true;
 };
 
 // One file, written from front to back: Begin, then Aux, SizeHint and Add in any number, then End. Every call appends

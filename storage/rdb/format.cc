@@ -54,6 +54,10 @@ std::string_view TypeName(uint8_t type, bool valkey) {
       return valkey ? "" : "hash (fields that expire)";
     case 25:
       return valkey ? "" : "hash (listpack, fields that expire)";
+    case 26:
+      return valkey ? "" : "stream (version 4)";
+    case 27:
+      return valkey ? "" : "stream (version 5)";
     default:
       return "";
   }

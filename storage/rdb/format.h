@@ -1,4 +1,4 @@
-// The numbers of the RDB format, and the names of what it can hold. Source: Redis 7.4 and Valkey 9.0.
+// The numbers of the RDB format, and the names of what it can hold. Source: Redis 7.4, 8.8 and Valkey 9.0.
 #ifndef SKEIN_STORAGE_RDB_FORMAT_H_
 #define SKEIN_STORAGE_RDB_FORMAT_H_
 
@@ -14,7 +14,7 @@ inline constexpr size_t kHeadSize = 9;
 
 // Versions that are read. Valkey left 12 to 79 to others, and began its own magic with 80.
 inline constexpr int kMinVersion = 6;
-inline constexpr int kMaxRedisVersion = 12;
+inline constexpr int kMaxRedisVersion = 14;
 inline constexpr int kValkeyVersion = 80;
 
 // What stands before a key, or instead of one.
@@ -59,7 +59,9 @@ inline constexpr uint8_t kTypeHashListpackTimed = 25;
 inline constexpr uint8_t kTypeValkeyHashTimed = 22;
 inline constexpr uint8_t kTypeStream = 15;
 inline constexpr uint8_t kTypeStream2 = 19;  // with more counters
-inline constexpr uint8_t kTypeStream3 = 21;  // differs only in its consumer groups
+inline constexpr uint8_t kTypeStream3 = 21;  // with the consumers' active times
+inline constexpr uint8_t kTypeStream4 = 26;  // Redis 8.6: with the state of idempotent producers
+inline constexpr uint8_t kTypeStream5 = 27;  // Redis 8.8: with the entries released by XNACK
 inline constexpr uint8_t kTypeModulePreGa = 6;
 inline constexpr uint8_t kTypeModule = 7;  // begins with the module's id
 

@@ -45,11 +45,11 @@ TEST(DumpPayload, IsNotCopiedWithoutNeed) {
   EXPECT_EQ(item->string.data(), payload.data() + 2);
 }
 
-TEST(DumpPayload, IsTakenUpToVersion12AndOf80) {
+TEST(DumpPayload, IsTakenUpToVersion14AndOf80) {
   for (uint16_t version = 0; version < 300; ++version) {
     PayloadStorage storage;
     const auto item = DecodeDumpPayload(Payload(std::string_view("\0\1v", 3), version), &storage);
-    if (version <= 12 || version == 80) {
+    if (version <= 14 || version == 80) {
       EXPECT_TRUE(item.ok()) << version;
     } else {
       EXPECT_EQ(MessageOf(item.status()), "DUMP payload version or checksum are wrong") << version;
@@ -65,8 +65,6 @@ TEST(DumpPayload, NamesTypesThatCannotBeHeld) {
     return MessageOf(item.status());
   };
   EXPECT_EQ(message("\x07\1", 10), "the value is a module value, which this version cannot hold");
-  EXPECT_EQ(message({"\x0f\0\0\0\0\1", 6}, 10),
-            "the value is a stream with a consumer group, which this version cannot hold");
 }
 
 TEST(DumpPayload, OfBadDataIsRefused) {

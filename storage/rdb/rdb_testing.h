@@ -48,7 +48,22 @@ class BytesFile : public File {
   const size_t piece_;
 };
 
-// "<id f=v f=v, id f=v; last id, deleted id, added count>".
+// "; group name at id read count, consumer active time: id@time*count". Seen times are left out: not all are logged.
+inline std::string TextOf(const ConsumerGroup& group) {
+  std::ostringstream text;
+  text << "; group " << group.name() << " at " << StreamIdText(group.position().last_id).text() << " read "
+       << group.position().entries_read;
+  group.consumers().ForEach([&](const Consumer& consumer) {
+    text << ", " << consumer.name.view() << " active " << consumer.times.active << ":";
+    consumer.pending.ForEach([&](const Consumer::PendingId& pending) {
+      const Delivery& delivery = group.pending().Find(pending.id)->delivery;
+      text << " " << StreamIdText(delivery.id).text() << "@" << delivery.time << "*" << delivery.count;
+    });
+  });
+  return text.str();
+}
+
+// "<id f=v f=v, id f=v; last id, deleted id, added count>", with the groups before the ">".
 inline std::string TextOf(const Stream& stream) {
   std::string text;
   stream.ForEach(0, stream.size(), [&](const StreamEntry& entry) {
@@ -58,7 +73,9 @@ inline std::string TextOf(const Stream& stream) {
   });
   text.append("; last ").append(StreamIdText(stream.counters().last_id).text());
   text.append(", deleted ").append(StreamIdText(stream.counters().max_deleted_id).text());
-  return "<" + text + ", added " + std::to_string(stream.counters().entries_added) + ">";
+  text.append(", added ").append(std::to_string(stream.counters().entries_added));
+  stream.groups().ForEach([&text](const ConsumerGroup& group) { text += TextOf(group); });
+  return "<" + text + ">";
 }
 
 // The string, the fields of a hash as "{f=v, f=v @time}", the members of a set as "[m, m]", the elements of a list as

@@ -1,8 +1,10 @@
 // Streams as the RDB format has them; storage/rdb/README.md describes the layout.
+#include <algorithm>
 #include <cstring>
 #include <deque>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "storage/keyspace/stream.h"
@@ -150,18 +152,132 @@ bool ReadCounters(uint8_t form, RdbReader* reader, Entry* entry) {
   return true;
 }
 
-bool ReadGroups(RdbReader* reader) {
+// Reads one consumer group. The file lists its pending entries first, and then the IDs that each consumer owns.
+class GroupReader {
+ public:
+  GroupReader(uint8_t form, RdbReader* reader) : form_(form), reader_(reader) {}
+
+  bool ReadInto(Entry* entry) {
+    std::string_view name;
+    if (!ReadName(&name)) return false;
+    const Stream stream(*entry);
+    if (stream.groups().Find(name) != nullptr) return reader_->Damaged("a stream has two groups of the same name");
+    ConsumerGroup group(name, {});
+    GroupPosition position;
+    if (!ReadPosition(stream, &position) || !ReadPending() || !ReadConsumers(&group) || !ReadReleased()) return false;
+    if (group.pending().size() != deliveries_.size()) return reader_->Damaged("a pending entry has no consumer");
+    group.set_position(position);
+    StreamOps::AddGroup(entry, std::move(group));
+    return true;
+  }
+
+ private:
+  bool ReadName(std::string_view* name) {
+    if (!reader_->String(&name_, name)) return false;
+    if (!SharedName::Fits(*name)) return reader_->CannotHold("a stream with a group or consumer name of 4 GiB");
+    if (name->data() != name_.data()) *name = name_.assign(*name);
+    return true;
+  }
+  bool ReadRawId(StreamId* id) {
+    if (!reader_->Little(&id->ms) || !reader_->Little(&id->sequence)) return false;
+    *id = {__builtin_bswap64(id->ms), __builtin_bswap64(id->sequence)};
+    return true;
+  }
+  bool ReadPosition(const Stream& stream, GroupPosition* position) {
+    if (!ReadId(reader_, &position->last_id)) return false;
+    if (form_ == rdb::kTypeStream) {
+      position->entries_read = stream.AddedUpTo(position->last_id);
+      return true;
+    }
+    uint64_t read;
+    if (!reader_->Length(&read)) return false;
+    position->entries_read = std::max(static_cast<int64_t>(read), GroupPosition::kUnknown);
+    return true;
+  }
+  bool ReadPending() {
+    uint64_t count;
+    if (!reader_->Length(&count)) return false;
+    for (; count > 0; --count) {
+      Delivery one;
+      if (!ReadRawId(&one.id) || !reader_->Little(&one.time) || !reader_->Length(&one.count)) return false;
+      if (!deliveries_.empty() && one.id <= deliveries_.back().id) {
+        return reader_->Damaged("the pending entries of a group are out of order");
+      }
+      deliveries_.push_back(one);
+    }
+    return true;
+  }
+  bool ReadConsumers(ConsumerGroup* group) {
+    uint64_t count;
+    if (!reader_->Length(&count)) return false;
+    for (; count > 0; --count) {
+      if (!ReadConsumer(group)) return false;
+    }
+    return true;
+  }
+  bool ReadConsumer(ConsumerGroup* group) {
+    std::string_view name;
+    ConsumerTimes times;
+    uint64_t count;
+    if (!ReadName(&name) || !reader_->Little(&times.seen)) return false;
+    times.active = times.seen;
+    if ((form_ >= rdb::kTypeStream3 && !reader_->Little(&times.active)) || !reader_->Length(&count)) return false;
+    if (!group->PutConsumer(name, times)) return reader_->Damaged("a group has two consumers of the same name");
+    for (; count > 0; --count) {
+      StreamId id;
+      if (!ReadRawId(&id)) return false;
+      const auto at = std::ranges::lower_bound(deliveries_, id, {}, &Delivery::id);
+      if (at == deliveries_.end() || at->id != id || group->pending().Find(id) != nullptr) {
+        return reader_->Damaged("a consumer has an entry that is not pending, or that has an owner already");
+      }
+      group->PutConsumer(name, times, {&*at, 1});
+    }
+    return true;
+  }
+  bool ReadReleased() {
+    uint64_t count = 0;
+    if (form_ >= rdb::kTypeStream5 && !reader_->Length(&count)) return false;
+    return count == 0 || reader_->CannotHold("a stream with pending entries that XNACK has released");
+  }
+
+  const uint8_t form_;
+  RdbReader* const reader_;
+  std::string name_;
+  std::deque<Delivery> deliveries_;  // by ID
+};
+
+bool ReadGroups(uint8_t form, RdbReader* reader, Entry* entry) {
   uint64_t groups;
-  return reader->Length(&groups) && (groups == 0 || reader->CannotHold("a stream with a consumer group"));
+  if (!reader->Length(&groups)) return false;
+  for (; groups > 0; --groups) {
+    if (!GroupReader(form, reader).ReadInto(entry)) return false;
+  }
+  return true;
+}
+
+// Skips what Redis remembers to recognize a repeated XADD IDMP, an option that is not supported here.
+bool SkipProducers(RdbReader* reader) {
+  uint64_t unused, producers, messages;
+  std::string storage;
+  std::string_view name;
+  StreamId id;
+  if (!reader->Length(&unused) || !reader->Length(&unused) || !reader->Length(&producers)) return false;
+  for (; producers > 0; --producers) {
+    if (!reader->String(&storage, &name) || !reader->Length(&messages)) return false;
+    for (; messages > 0; --messages) {
+      if (!reader->String(&storage, &name) || !ReadId(reader, &id)) return false;
+    }
+  }
+  return reader->Length(&unused) && reader->Length(&unused);
 }
 
 }  // namespace
 
 EntryPtr ReadStream(uint8_t form, RdbReader* reader) {
   EntryPtr entry(StreamOps::New({}, 0));
-  if (!ReadNodes(reader, entry.get()) || !ReadCounters(form, reader, entry.get()) || !ReadGroups(reader))
-    return nullptr;
-  return entry;
+  const bool read = ReadNodes(reader, entry.get()) && ReadCounters(form, reader, entry.get()) &&
+                    ReadGroups(form, reader, entry.get()) && (form < rdb::kTypeStream4 || SkipProducers(reader));
+  return read ? std::move(entry) : nullptr;
 }
 
 }  // namespace skein::storage

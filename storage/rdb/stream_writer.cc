@@ -123,9 +123,50 @@ void WriteNode(Node node, CompressionLuck* luck, RdbWriter* writer) {
   writer->String(list.Finish(), luck);
 }
 
+void WriteRawId(StreamId id, RdbWriter* writer) {
+  writer->Little(__builtin_bswap64(id.ms));
+  writer->Little(__builtin_bswap64(id.sequence));
+}
+
+void WriteGroup(const ConsumerGroup& group, uint8_t type, RdbWriter* writer, absl::FunctionRef<void()> pause) {
+  writer->String(group.name(), nullptr);
+  writer->Length(group.position().last_id.ms);
+  writer->Length(group.position().last_id.sequence);
+  writer->Length(static_cast<uint64_t>(group.position().entries_read));
+  writer->Length(group.pending().size());
+  group.pending().ForEach([&](const PendingEntry& entry) {
+    WriteRawId(entry.delivery.id, writer);
+    writer->Little(entry.delivery.time);
+    writer->Length(entry.delivery.count);
+    pause();
+  });
+  writer->Length(group.consumers().size());
+  group.consumers().ForEach([&](const Consumer& consumer) {
+    writer->String(consumer.name.view(), nullptr);
+    writer->Little(consumer.times.seen);
+    if (type == rdb::kTypeStream3) writer->Little(consumer.times.active);
+    writer->Length(consumer.pending.size());
+    consumer.pending.ForEach([&](const Consumer::PendingId& pending) {
+      WriteRawId(pending.id, writer);
+      pause();
+    });
+    pause();
+  });
+  pause();
+}
+
 }  // namespace
 
-void WriteStream(const Stream& stream, CompressionLuck* luck, RdbWriter* writer, absl::FunctionRef<void()> pause) {
+bool NeedsActiveTimes(const Stream& stream) {
+  bool differs = false;
+  stream.groups().ForEach([&differs](const ConsumerGroup& group) {
+    group.consumers().ForEach([&differs](const Consumer& one) { differs |= one.times.active != one.times.seen; });
+  });
+  return differs;
+}
+
+void WriteStream(const Stream& stream, uint8_t type, CompressionLuck* luck, RdbWriter* writer,
+                 absl::FunctionRef<void()> pause) {
   uint64_t nodes = 0;
   ForEachNode(stream, [&nodes](Node) { ++nodes; });
   writer->Length(nodes);
@@ -139,7 +180,8 @@ void WriteStream(const Stream& stream, CompressionLuck* luck, RdbWriter* writer,
     writer->Length(id.sequence);
   }
   writer->Length(stream.counters().entries_added);
-  writer->Length(0);  // consumer groups
+  writer->Length(stream.groups().size());
+  stream.groups().ForEach([&](const ConsumerGroup& group) { WriteGroup(group, type, writer, pause); });
 }
 
 }  // namespace skein::storage

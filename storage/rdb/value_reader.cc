@@ -40,6 +40,10 @@ std::optional<ValueType> HeldType(uint8_t form, bool valkey) {
     case rdb::kTypeStream2:
     case rdb::kTypeStream3:
       return ValueType::kStream;
+    case rdb::kTypeStream4:
+    case rdb::kTypeStream5:
+      if (valkey) return std::nullopt;
+      return ValueType::kStream;
     default:
       return std::nullopt;
   }

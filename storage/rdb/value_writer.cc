@@ -93,7 +93,7 @@ void WriteValkeyHash(const Hash& hash, CompressionLuck* luck, RdbWriter* writer,
 
 }  // namespace
 
-uint8_t ValueTypeOf(const RdbItem& item, bool valkey) {
+uint8_t ValueTypeOf(const RdbItem& item, bool valkey, bool active_times) {
   if (item.type == ValueType::kString) return rdb::kTypeString;
   CHECK(item.entry != nullptr);
   switch (item.type) {
@@ -107,22 +107,22 @@ uint8_t ValueTypeOf(const RdbItem& item, bool valkey) {
     case ValueType::kSortedSet:
       return rdb::kTypeSortedSet;
     case ValueType::kStream:
-      return rdb::kTypeStream2;
+      return active_times && NeedsActiveTimes(Stream(*item.entry)) ? rdb::kTypeStream3 : rdb::kTypeStream2;
     default:
       LOG(FATAL) << "a type that cannot be held";
   }
 }
 
-void WriteValue(const RdbItem& item, bool valkey, CompressionLuck* luck, RdbWriter* writer,
+void WriteValue(const RdbItem& item, uint8_t type, CompressionLuck* luck, RdbWriter* writer,
                 absl::FunctionRef<void()> pause) {
   if (item.type == ValueType::kString) return WriteLongString(*item.entry, luck, writer, pause);
   if (item.type == ValueType::kList) return WriteList(List(*item.entry), luck, writer, pause);
   if (item.type == ValueType::kSet) return WriteSet(Set(*item.entry), luck, writer, pause);
   if (item.type == ValueType::kSortedSet) return WriteSortedSet(SortedSet(*item.entry), luck, writer, pause);
-  if (item.type == ValueType::kStream) return WriteStream(Stream(*item.entry), luck, writer, pause);
+  if (item.type == ValueType::kStream) return WriteStream(Stream(*item.entry), type, luck, writer, pause);
   const Hash hash(*item.entry);
-  if (hash.NextExpiry() == kNoExpiry) return WriteHash(hash, luck, writer, pause);
-  if (valkey) return WriteValkeyHash(hash, luck, writer, pause);
+  if (type == rdb::kTypeHash) return WriteHash(hash, luck, writer, pause);
+  if (type == rdb::kTypeValkeyHashTimed) return WriteValkeyHash(hash, luck, writer, pause);
   WriteTimedHash(hash, luck, writer, pause);
 }
 

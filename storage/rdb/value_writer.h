@@ -10,11 +10,12 @@
 
 namespace skein::storage {
 
-// The number that stands before the key and says how the value is written. `valkey`: for Valkey, where it differs.
-uint8_t ValueTypeOf(const RdbItem& item, bool valkey);
+// The number that stands before the key and says how the value is written. See RdbEncoderOptions for the flags.
+uint8_t ValueTypeOf(const RdbItem& item, bool valkey, bool active_times);
 
-// The value of an item that has an entry. `pause` is called after each part of it, and may take away what there is.
-void WriteValue(const RdbItem& item, bool valkey, CompressionLuck* luck, RdbWriter* writer,
+// The value of an item that has an entry, as the `type` that ValueTypeOf gave. `pause` is called after each part of it,
+// and may take away what there is.
+void WriteValue(const RdbItem& item, uint8_t type, CompressionLuck* luck, RdbWriter* writer,
                 absl::FunctionRef<void()> pause);
 
 }  // namespace skein::storage

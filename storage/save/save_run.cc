@@ -106,10 +106,12 @@ absl::Status SaveRun::Execute() {
 // ---- Beginning -----------------------------------------------------------------------------------------------------
 
 absl::Status SaveRun::BeginRdb() {
-  rdb_output_ = std::make_unique<Output>(
-      env_.fs, JoinPath(RdbDir(), TempName()), plan_.options.incremental_sync, &pace_,
-      RdbEncoderOptions{
-          .valkey = plan_.options.valkey, .compress = plan_.options.compress, .checksum = plan_.options.checksum});
+  rdb_output_ =
+      std::make_unique<Output>(env_.fs, JoinPath(RdbDir(), TempName()), plan_.options.incremental_sync, &pace_,
+                               RdbEncoderOptions{.valkey = plan_.options.valkey,
+                                                 .compress = plan_.options.compress,
+                                                 .checksum = plan_.options.checksum,
+                                                 .active_times = plan_.options.valkey});
   if (elsewhere_) {
     rdb_output_->file.Use(std::move(plan_.into));
   } else if (absl::Status status = rdb_output_->file.Open(); !status.ok()) {

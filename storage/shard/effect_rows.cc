@@ -145,11 +145,13 @@ const char* CheckStreamEntry(Words words, uint32_t databases) {
   return StreamEntry::Fits(words.subspan(1)) ? CheckPairs(words.subspan(1), databases) : "an entry that is too large";
 }
 
-void ApplyStreamDelete(Shard& shard, const AppliedEffect& e) {
+absl::InlinedVector<StreamId, 8> Ids(Words words) {
   absl::InlinedVector<StreamId, 8> ids;
-  for (const std::string_view word : e.words) ids.push_back(Id(word));
-  shard.StreamDelete(e.db, e.key, ids);
+  for (const std::string_view word : words) ids.push_back(Id(word));
+  return ids;
 }
+
+void ApplyStreamDelete(Shard& shard, const AppliedEffect& e) { shard.StreamDelete(e.db, e.key, Ids(e.words)); }
 
 const char* CheckStreamTrim(Words words, uint32_t /*databases*/) {
   return words[0] == "MAXLEN" && IsCount(words[1]) ? nullptr : "malformed XTRIM";
@@ -171,6 +173,52 @@ void ApplyCounters(Shard& shard, const AppliedEffect& e) {
   ParseCounters(e.words, &counters);
   shard.StreamSetCounters(e.db, e.key, counters);
 }
+
+// The first word of an effect on a consumer group is the group's name.
+GroupRef GroupOf(const AppliedEffect& e) { return {e.db, e.key, e.words[0]}; }
+
+bool IsInteger(std::string_view text) { return CheckNumber({&text, 1}, 0) == nullptr; }
+
+// "id entries-read".
+bool IsPosition(Words words) {
+  return CheckIds(words.first(1), 0) == nullptr && IsInteger(words[1]) && Number(words[1]) >= GroupPosition::kUnknown;
+}
+
+GroupPosition PositionOf(Words words) { return {Id(words[0]), Number(words[1])}; }
+
+const char* CheckGroupPosition(Words words, uint32_t /*databases*/) {
+  return SharedName::Fits(words[0]) && IsPosition(words.subspan(1)) ? nullptr : "malformed consumer group";
+}
+
+const char* CheckConsumer(Words words, uint32_t databases) {
+  if (!SharedName::Fits(words[1]) || !IsInteger(words[2]) || !IsInteger(words[3])) return "malformed consumer";
+  for (words = words.subspan(4); !words.empty(); words = words.subspan(3)) {
+    if (words.size() < 3 || CheckIds(words.first(1), databases) != nullptr || !IsInteger(words[1]) ||
+        !IsInteger(words[2])) {
+      return "malformed pending entry";
+    }
+  }
+  return nullptr;
+}
+
+void ApplyConsumer(Shard& shard, const AppliedEffect& e) {
+  absl::InlinedVector<Delivery, 8> deliveries;
+  for (size_t i = 4; i < e.words.size(); i += 3) {
+    deliveries.push_back({Id(e.words[i]), Number(e.words[i + 1]), Count(e.words[i + 2])});
+  }
+  shard.GroupPutConsumer(GroupOf(e), e.words[1], {Number(e.words[2]), Number(e.words[3])}, deliveries);
+}
+
+const char* CheckGroupRead(Words words, uint32_t databases) {
+  if (!SharedName::Fits(words[1]) || !IsInteger(words[2]) || !IsPosition(words.subspan(3))) return "malformed XGREAD";
+  return CheckIds(words.subspan(5), databases);
+}
+
+void ApplyGroupRead(Shard& shard, const AppliedEffect& e) {
+  shard.GroupRead(GroupOf(e), e.words[1], Number(e.words[2]), PositionOf(e.words.subspan(3)), Ids(e.words.subspan(5)));
+}
+
+const char* CheckAcknowledge(Words words, uint32_t databases) { return CheckIds(words.subspan(1), databases); }
 
 // By Verb.
 constexpr EffectRow kRows[] = {
@@ -254,11 +302,30 @@ constexpr EffectRow kRows[] = {
     {"XSETID", "xsetid", kStreamLevel, 1, 5, 5, CheckCounters, ApplyCounters},
     // The same effect as the other RESTORE, but a reader of level 1 would not know its payload.
     {"RESTORE", "restore", kStreamLevel, 1, 2, 2, CheckTime, ApplyRestore},
+    {"XGCREATE", "xgroup-create", kGroupLevel, 1, 3, 3, CheckGroupPosition,
+     [](Shard& s, const AppliedEffect& e) { s.GroupCreate(GroupOf(e), PositionOf(e.words.subspan(1))); }},
+    {"XGSETID", "xgroup-setid", kGroupLevel, 1, 3, 3, CheckGroupPosition,
+     [](Shard& s, const AppliedEffect& e) { s.GroupSetPosition(GroupOf(e), PositionOf(e.words.subspan(1))); }},
+    {"XGDESTROY", "xgroup-destroy", kGroupLevel, 1, 1, 1, nullptr,
+     [](Shard& s, const AppliedEffect& e) { s.GroupDestroy(GroupOf(e)); }},
+    {"XGCONSUMER", "", kGroupLevel, 1, 4, EffectRow::kAny, CheckConsumer, ApplyConsumer},
+    {"XGDELCONSUMER", "xgroup-delconsumer", kGroupLevel, 1, 2, 2, nullptr,
+     [](Shard& s, const AppliedEffect& e) { s.GroupDeleteConsumer(GroupOf(e), e.words[1]); }},
+    {"XGREAD", "", kGroupLevel, 1, 5, EffectRow::kAny, CheckGroupRead, ApplyGroupRead},
+    {"XACK", "", kGroupLevel, 1, 2, EffectRow::kAny, CheckAcknowledge,
+     [](Shard& s, const AppliedEffect& e) { s.GroupAcknowledge(GroupOf(e), Ids(e.words.subspan(1))); }},
+    // RESTORE again, of a stream with consumer groups.
+    {"RESTORE", "restore", kGroupLevel, 1, 2, 2, CheckTime, ApplyRestore},
 };
 
 }  // namespace
 
 const EffectRow& RowOf(Verb verb) { return kRows[static_cast<size_t>(verb)]; }
+
+Verb RestoreVerbOf(const Entry& value) {
+  if (value.type() != ValueType::kStream) return Verb::kRestore;
+  return Stream(value).groups().empty() ? Verb::kRestoreStream : Verb::kRestoreGroups;
+}
 
 const EffectRow* FindEffect(std::string_view name) {
   for (const EffectRow& row : kRows) {

@@ -13,6 +13,7 @@
 
 namespace skein::storage {
 
+class Entry;
 class Shard;
 
 enum class Verb : uint8_t {
@@ -55,6 +56,14 @@ enum class Verb : uint8_t {
   kStreamTrim,
   kStreamSetCounters,
   kRestoreStream,
+  kGroupCreate,
+  kGroupSetPosition,
+  kGroupDestroy,
+  kGroupPutConsumer,
+  kGroupDeleteConsumer,
+  kGroupRead,
+  kGroupAcknowledge,
+  kRestoreGroups,
 };
 
 // An effect out of a record, its words checked.
@@ -79,6 +88,8 @@ struct EffectRow {
 };
 
 const EffectRow& RowOf(Verb verb);
+// The RESTORE whose level a reader needs for this value, which is not a string.
+Verb RestoreVerbOf(const Entry& value);
 // Null: there is none.
 const EffectRow* FindEffect(std::string_view name);
 

@@ -53,7 +53,7 @@ void Shard::Restore(uint32_t db, const Key& key, Entry* value, UnixMillis expire
     SetValue(*value, &scratch, &item);
     payload = written = EncodeDumpPayload(item, {.compress = false});
   }
-  if (!Append(db, key.slot, value->type() == ValueType::kStream ? Verb::kRestoreStream : Verb::kRestore, event,
+  if (!Append(db, key.slot, RestoreVerbOf(*value), event,
               {key.bytes, Decimal(expire_at == kNoExpiry ? 0 : expire_at).text(), payload})) {
     return EntryOps::Free(value);
   }

@@ -49,6 +49,9 @@ class Snapshot;       // the shard's side of a running one
 class SlotExport;       // storage/shard/slot_export.h
 class SlotImport;       // storage/shard/slot_import.h
 struct StreamCounters;  // storage/keyspace/stream.h
+struct ConsumerTimes;   // storage/keyspace/consumer_group.h, as the next two
+struct Delivery;
+struct GroupPosition;
 
 using SlotSet = std::bitset<kSlots>;
 
@@ -61,6 +64,13 @@ struct Change {
   std::string_view event;
   // Whether the key exists after the change.
   bool exists;
+};
+
+// Names a consumer group of the stream at `key`.
+struct GroupRef {
+  uint32_t db;
+  const Key& key;
+  std::string_view name;
 };
 
 // The one mutation hook. Called on the shard's thread, after the change is in the tables and in the log buffer, before
@@ -223,6 +233,31 @@ class Shard {
   void StreamTrim(uint32_t db, const Key& key, uint64_t count);
   // "XSETID key id ENTRIESADDED count MAXDELETEDID id". Nothing if an entry has an id above the new last id.
   void StreamSetCounters(uint32_t db, const Key& key, const StreamCounters& counters);
+
+  // ---- Consumer groups. Except for GroupCreate, these do nothing if the group does not exist. The key's Entry and
+  // views of the stream's entries stay valid; views of its groups do not. Observers see only the changes that have a
+  // keyspace event. "XGCREATE key group id entries-read": also creates the stream if needed. Nothing if the group
+  // exists.
+  void GroupCreate(const GroupRef& ref, const GroupPosition& position);
+  // "XGSETID key group id entries-read".
+  void GroupSetPosition(const GroupRef& ref, const GroupPosition& position);
+  // "XGDESTROY key group". A large group is freed in the background.
+  void GroupDestroy(const GroupRef& ref);
+  // "XGCONSUMER key group consumer seen active [id time count ...]": see ConsumerGroup::PutConsumer.
+  void GroupPutConsumer(const GroupRef& ref, std::string_view consumer, const ConsumerTimes& times,
+                        std::span<const Delivery> deliveries);
+  // "XGDELCONSUMER key group consumer": with its pending entries.
+  void GroupDeleteConsumer(const GroupRef& ref, std::string_view consumer);
+  // "XGREAD key group consumer time id entries-read [id ...]": the group moves to `position`, and `ids` become pending
+  // for the consumer, delivered once. The consumer is created if needed; it was seen at `time`, and active if it got
+  // any.
+  void GroupRead(const GroupRef& ref, std::string_view consumer, UnixMillis time, const GroupPosition& position,
+                 std::span<const StreamId> ids);
+  // "XACK key group id ...": of those that are pending. Returns how many were.
+  uint64_t GroupAcknowledge(const GroupRef& ref, std::span<const StreamId> ids);
+  // Sets when a consumer was last seen. Like the access time of a key, this is not an effect and is not logged, so that
+  // polling an idle stream causes no disk writes.
+  void GroupTouchConsumer(const GroupRef& ref, std::string_view consumer, UnixMillis time);
 
   // "FLUSHDB" / "FLUSHALL" of this shard. Tables are detached at once; freed in the background if `lazy`. Returns how
   // many keys went.

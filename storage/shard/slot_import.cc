@@ -26,7 +26,7 @@ absl::Status SlotImport::Read(std::string_view body, const SlotSet& slots) {
     const absl::Status status = DecodeDumpPayload(parsed_.WordsOf(e)[1], &storage).status();
     if (!status.ok() || storage.entry == nullptr)
       return absl::DataLossError("a value cannot be read: " + std::string(status.message()));
-    if (storage.entry->type() == ValueType::kStream) e.row = &RowOf(Verb::kRestoreStream);
+    e.row = &RowOf(RestoreVerbOf(*storage.entry));
     values_[i] = std::move(storage.entry);
   }
   return absl::OkStatus();

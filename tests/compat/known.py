@@ -23,12 +23,10 @@ def _missing(reason: str, commands: str) -> Known:
 NOT_YET = [
     _missing("ACL users", "acl|deluser acl|dryrun acl|genpass acl|getuser acl|load acl|log acl|save acl|setuser"),
     _missing("client-side caching", "client|caching client|tracking client|trackinginfo"),
-    _missing("consumer groups", "xack xautoclaim xclaim xgroup xinfo|consumers xinfo|groups xpending xreadgroup"),
     _missing("modules", "module"),
     _missing("FAILOVER", "failover"),
     _missing("the peers' own protocol for slot migration", "cluster|syncslots"),
     Known("CLIENT KILL MAXAGE", r"client\|kill: option MAXAGE", "None$"),
-    Known("the ID + of XREAD", r".*xread.*streams.*\+", "-ERR Invalid stream ID"),
     Known("the keyspace event classes n and m", "CONFIG SET notify-keyspace-events E[nm]$", "-ERR"),
     Known("os.clock in Lua", r"EVAL .*(os\.clock|ipairs\{'os')"),
     Known("WAIT in scripts", r"wait: (flags|categories) @?(noscript|blocking)|EVAL return redis.call\('wait'"),

@@ -5,7 +5,7 @@ Generator.word() makes the others.
 """
 
 import random
-from typing import Any
+from typing import Any, Sequence
 
 import random_scripts
 from transcript import FAR_FUTURE, TTL_STEP, Session
@@ -75,6 +75,18 @@ INFO junk; MEMORY USAGE NOKEY; MEMORY junk; SLOWLOG junk; SLOWLOG GET junk; DEBU
 ACL WHOAMI; ACL CAT junk; WAIT 0 nocount; BLPOP l badtimeout; BZPOPMIN z badtimeout
 """
 
+# Consumer groups have a scenario of their own, because they need a few long-lived streams.
+GROUP_TEMPLATES = """
+XGROUP CREATE x group groupid groupopt; XGROUP SETID x group groupid groupopt; XGROUP CREATECONSUMER x group consumer;
+XGROUP DELCONSUMER x group consumer; XREADGROUP GROUP group consumer readopt STREAMS x readid;
+XREADGROUP GROUP group consumer COUNT 2 STREAMS x >; XREADGROUP GROUP group consumer readopt STREAMS x x readid readid;
+XACK x group oldid oldid; XPENDING x group; XPENDING x group edge edge n; XPENDING x group - + 100 consumer;
+XPENDING x group IDLE minidle - + 5; XCLAIM x group consumer minidle oldid oldid claimopt claimopt;
+XAUTOCLAIM x group consumer minidle edge; XAUTOCLAIM x group consumer 0 oldid COUNT n JUSTID; XINFO GROUPS x;
+XINFO GROUPS x; XINFO CONSUMERS x group; XINFO STREAM x FULL COUNT n;
+6 XADD x nextid F V; XDEL x oldid; XREAD STREAMS x +; rarely
+"""
+
 _LONG_MAX, _LONG_MIN = str(2**63 - 1), str(-2**63)
 _NOT_A_TIME = [_LONG_MAX, _LONG_MIN, "X", "''", "1.5", "+5"]
 # Alternatives are templates too; '' is the empty string.
@@ -108,6 +120,18 @@ CHOICES = {
     "zaddopt": ["NX", "XX", "GT", "LT", "CH", "INCR"],
     "edge": ["-", "-", "+", "+", "id", "(5-1", "(-"],
     "trim": ["MAXLEN 3", "MAXLEN = 0", "MAXLEN n", "MINID id", "MAXLEN 2 LIMIT 1"],
+    "rarely": ["XGROUP DESTROY x group", "XTRIM x MAXLEN 3", "XTRIM x MINID oldid", "DEL x", "COPY x x REPLACE",
+               "RENAME x x", "XSETID x nextid", "XGROUP CREATE x group 0 MKSTREAM", "XGROUP CREATE x group $"],
+    "group": ["G1", "G1", "G1", "G2"],
+    "consumer": ["C1", "C1", "C2", "C3", "''"],
+    "groupid": ["0", "0", "$", "id", "oldid", "-", "+"],
+    "groupopt": ["", "MKSTREAM", "MKSTREAM", "ENTRIESREAD n", "ENTRIESREAD 2 MKSTREAM", "ENTRIESREAD"],
+    "readopt": ["", "COUNT 1", "COUNT 2", "COUNT n", "NOACK", "NOSUCH"],
+    "readid": [">", ">", ">", "0", "oldid", "$", "+"],
+    # Either every pending entry has been idle for so long, or none.
+    "minidle": ["0", "0", "0", "-1", "9999999999999", "X"],
+    "claimopt": ["", "", "FORCE", "FORCE", "JUSTID", "RETRYCOUNT 7", "RETRYCOUNT -1", "RETRYCOUNT X", "IDLE n",
+                 "TIME n", "LASTID oldid", "LASTID", "NOSUCH"],
     "db": ["0", "0", "0", "0", "0", "0", *map(str, DATABASES), "16", "-1", "X", "99999999999"],
     "switch": ["ON", "OFF", "MAYBE"],
     "version": ["4", "1", "X", "''"],
@@ -135,18 +159,18 @@ zpopmin zpopmax zmpop zunion zinter zdiff zunionstore zinterstore zdiffstore zin
 
 
 class Generator:
-    def __init__(self, chance: random.Random) -> None:
+    def __init__(self, chance: random.Random, templates: str = TEMPLATES, tags: Sequence[str] = TAGS) -> None:
         self._chance = chance
         self._templates: list[str] = []
-        for entry in map(str.strip, TEMPLATES.split(";")):
+        for entry in map(str.strip, templates.split(";")):
             weight, _, rest = entry.partition(" ")
             self._templates += [rest] * int(weight) if weight.isdigit() else [entry]
         self._spans: list[int] = []
-        self._tag = ""
+        self._tags, self._tag = tags, ""
         self._last_id = 0
 
     def command(self) -> list[Any]:
-        self._tag = self._chance.choice(TAGS)
+        self._tag = self._chance.choice(self._tags)
         return self.expand(self._chance.choice(self._templates))
 
     def expand(self, template: str) -> list[Any]:
@@ -182,6 +206,11 @@ class Generator:
             self._last_id += 1
             return chance.choice(("%d-1", "%d-1", "%d-*", "%d", "%d-x")) % chance.choice(
                 (self._last_id, self._last_id, chance.randrange(self._last_id)))
+        if kind == "nextid":
+            self._last_id += 1
+            return "%d-1" % self._last_id
+        if kind == "oldid":
+            return "%d-%s" % (max(self._last_id - chance.randrange(25), 0), "1" if chance.random() < 0.98 else "x")
         if kind == "field":
             return "F%d" % chance.randrange(12) if chance.random() < 0.95 else self.value()
         if kind == "member":
@@ -222,6 +251,13 @@ def commands(session: Session, chance: random.Random, count: int) -> None:
             session.pipeline(batch)
             left -= len(batch)
         _compare_data(session, (0,) if session.server.directives["cluster_enabled"] == "yes" else DATABASES)
+
+
+def groups(session: Session, chance: random.Random, count: int) -> None:
+    """Commands on the consumer groups of a few streams."""
+    generator = Generator(chance, GROUP_TEMPLATES, TAGS[:1])
+    for _ in range(count // 20):
+        session.pipeline([generator.command() for _ in range(20)])
 
 
 def scripts(session: Session, chance: random.Random, count: int) -> None:

@@ -53,6 +53,8 @@ SCENARIOS = {
     "scripts-resp3": Scenario(random_commands.scripts, 3),
     **{"%s-resp%d" % (run.__name__, protocol): Scenario(run, protocol, cluster=protocol == 3)
        for run in (random_bits.bitmaps, random_bits.hyperloglogs, random_bits.positions) for protocol in (2, 3)},
+    "groups-resp2": Scenario(random_commands.groups, 2),
+    "groups-resp3": Scenario(random_commands.groups, 3),
     "edge-cases": _listed("edge_cases.txt", cluster=False),
     "cluster-edge-cases": _listed("cluster_edge_cases.txt", cluster=True),
     "command-table": _fixed(command_table.table, 3),

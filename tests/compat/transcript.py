@@ -70,6 +70,26 @@ def _shortest_doubles(raw: bytes) -> bytes:
     return re.sub(rb"(,|\$\d+\r\n)(?=[-.\d]{17})(-?\d+\.\d+)(?=\r\n)", shortest, raw)
 
 
+# Fields of XINFO that depend on time, or on how the server stores a stream, or that only Redis has.
+_STREAM_TIMES = (b"idle", b"inactive", b"seen-time", b"active-time")
+_STREAM_INTERNALS = (b"radix-tree-", b"idmp-", b"pids-", b"iids-", b"nacked-count")
+
+
+def _stream_info(value: Any) -> Any:
+    """A reply of XINFO, or a part of one. Of a time, only whether it is set remains."""
+    if isinstance(value, list) and value[:1] in ([b"name"], [b"length"]):
+        value = dict(zip(value[::2], value[1::2]))
+    if not isinstance(value, dict):
+        return [_stream_info(element) for element in value] if isinstance(value, list) else value
+    return [(name, field >= 0 if name in _STREAM_TIMES else
+             _without_times(field) if name == b"pending" and isinstance(field, list) else _stream_info(field))
+            for name, field in value.items() if not name.startswith(_STREAM_INTERNALS)]
+
+
+def _without_times(pending: list[list[Any]]) -> list[list[Any]]:
+    return [entry[:-2] + entry[-1:] for entry in pending]
+
+
 def canonical(words: Words, raw: bytes) -> bytes:
     name = _bytes(words[0]).upper()
     if name.startswith(b"Z"):  # The peers keep the sign of a zero score in one encoding only.
@@ -85,6 +105,10 @@ def canonical(words: Words, raw: bytes) -> bytes:
             cursor, page = _elements(raw)[1]
             return cursor + _sorted(page, _UNORDERED[name])
         return _sorted(raw, _UNORDERED[name])
+    if name == b"XINFO" and raw[:1] in b"*%":
+        return b"%d maps: %r" % (raw.count(b"\n%") + raw.startswith(b"%"), _stream_info(parse(raw)))
+    if name == b"XPENDING" and len(words) > 3 and raw[:1] == b"*":
+        return b"%r" % _without_times(parse(raw))
     if name == b"SCAN" and raw[:1] == b"*":  # Session.scan() compares complete iterations.
         return b"a page"
     if name == b"RANDOMKEY" and raw[:1] == b"$" and parse(raw) is not None:

@@ -160,12 +160,13 @@ def test_what_cannot_be_held_is_named(tmp_path):
     folder = tmp_path / "data"
     with Peer(folder, "--appendonly", "yes", "--appendfsync", "always") as peer, peer.client() as client:
         client.call("SET", "a", "1")
-        client.call("XGROUP", "CREATE", "cart", "g", "0", "MKSTREAM")
+    with open(next(folder.glob("appendonlydir/*.incr.aof")), "ab") as file:
+        file.write(resp.encode("JSON.SET", "cart", "$", "{}"))
     node = harness.Node(folder, cluster_enabled="no", appendonly="yes")
     try:
         node.launch()
         assert node.wait() == 2
-        assert "command 'XGROUP' cannot be run: it is about a consumer group" in node.log_text()
+        assert "command 'JSON.SET' cannot be run: this version does not know it" in node.log_text()
         assert not any(".imported-" in path.name for path in folder.iterdir())
     finally:
         node.clean_up()

@@ -30,7 +30,8 @@ READ = {"string": lambda client, key: client.get(key),
         "hash": lambda client, key: sorted(client.hgetall(key).items()),
         "set": lambda client, key: sorted(client.smembers(key)),
         "list": lambda client, key: client.lrange(key, 0, -1),
-        "zset": lambda client, key: client.zrange(key, 0, -1, withscores=True)}
+        "zset": lambda client, key: client.zrange(key, 0, -1, withscores=True),
+        "stream": lambda client, key: (client.xrange(key), client.xinfo_groups(key))}
 
 
 def check(port, folder):
@@ -41,7 +42,11 @@ def check(port, folder):
     for name, kind, expires, encoding, digest in lines:
         key = bytes.fromhex(name)
         assert client.type(key).decode() == kind, key
-        assert hashlib.sha1(repr(READ[kind](client, key)).encode()).hexdigest() == digest, key
+        content = READ[kind](client, key)
+        if kind == "stream" and folder.name == "redis-6.2":
+            for group in content[1]:
+                del group["entries-read"], group["lag"]
+        assert hashlib.sha1(repr(content).encode()).hexdigest() == digest, key
         assert (client.ttl(key) >= 0) == (expires == "True"), key
         if encoding and folder.name in ("redis-7.2", "valkey-8"):
             assert client.object("encoding", key).decode() == encoding, key

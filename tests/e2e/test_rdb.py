@@ -9,7 +9,6 @@ import pytest
 
 import harness
 import launcher
-import resp
 from conftest import skein_only
 
 pytestmark = skein_only
@@ -75,15 +74,6 @@ def test_lists_pass_both_ways(skein, redis_peer, times):
         source.call("RPUSH", "list", *elements)
         assert target.call("RESTORE", "list", 0, source.call("DUMP", "list"), "REPLACE") == b"OK"
         assert target.call("LRANGE", "list", 0, -1) == elements
-
-
-def test_payloads_with_consumer_groups_are_named_and_refused(skein, redis_peer):
-    redis_peer.call("XADD", "k", "*", "f", "v")
-    redis_peer.call("XGROUP", "CREATE", "k", "g", "0")
-    with pytest.raises(resp.Error) as caught:
-        skein.call("RESTORE", "k", 0, redis_peer.call("DUMP", "k"))
-    assert str(caught.value) == "ERR the value is a stream with a consumer group, which this version cannot hold"
-    assert skein.call("EXISTS", "k") == 0
 
 
 @pytest.mark.core

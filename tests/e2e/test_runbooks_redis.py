@@ -50,14 +50,10 @@ def test_L46_from_redis(make_sandbox, left):
 def test_L46_from_redis_what_cannot_be_held(make_sandbox):
     page = runbooks.Page("from-redis")
     sandbox = make_sandbox()
-    server = redis(sandbox, "--save", "3600 1")
-    server.call("XGROUP", "CREATE", "stream", "group", "0", "MKSTREAM")
-    harness.run(["redis-cli", "-p", sandbox.other_port, "SHUTDOWN"])
-    server.wait()
-    shutil.copy(sandbox.root / "lib" / "redis" / "dump.rdb", sandbox.dir)
+    shutil.copy(harness.ROOT / "storage" / "rdb" / "testdata" / "refused-stream-released.rdb", sandbox.dir / "dump.rdb")
     said = sandbox.refused()
     page.expect(sandbox, said)
-    assert "consumer group" in said
+    assert "XNACK" in said
 
 
 def test_L46_back_to_redis(make_sandbox):

@@ -12,9 +12,9 @@
 #include "node/commands/rows.h"
 #include "node/config/config.h"
 #include "storage/base/limits.h"
-#include "storage/keyspace/stream.h"
 #include "storage/rdb/decoder.h"
 #include "storage/rdb/encoder.h"
+#include "storage/shard/effect_rows.h"
 
 namespace skein::node {
 namespace {
@@ -121,8 +121,7 @@ void RunRestore(Call& call) {
     return call.reply->Error("ERR string exceeds maximum allowed size (proto-max-bulk-len)");
   }
   if (!item.ok()) return call.reply->Error("ERR " + std::string(item.status().message()));
-  const uint8_t level = item->type == storage::ValueType::kStream ? storage::kStreamLevel : 1;
-  if (item->entry != nullptr && !MayLogNew(call, level)) return;
+  if (item->entry != nullptr && !MayLogNew(call, storage::RowOf(storage::RestoreVerbOf(*item->entry)).level)) return;
   const UnixMillis now = call.shard->now();
   if (expire_at != kNoExpiry && expire_at <= now) {
     // Over before it began. Without REPLACE there is nothing to delete.

@@ -1,4 +1,4 @@
-// The stream commands, and what they share. Source of the replies: Redis 7.2.
+// The stream commands, and what they share. Source of the replies: Redis 7.2 and 8.8.
 #ifndef SKEIN_NODE_COMMANDS_STREAM_STREAM_H_
 #define SKEIN_NODE_COMMANDS_STREAM_STREAM_H_
 
@@ -18,12 +18,33 @@ void RunXsetid(Call& call);
 void RunXtrim(Call& call);
 
 // stream_read.cc
-void RunXinfoHelp(Call& call);
-void RunXinfoStream(Call& call);
 void RunXlen(Call& call);
 void RunXrange(Call& call);
-void RunXread(Call& call);
 void RunXrevrange(Call& call);
+
+// stream_consume.cc
+void RunXread(Call& call);
+void RunXreadgroup(Call& call);
+
+// stream_info.cc
+void RunXinfoConsumers(Call& call);
+void RunXinfoGroups(Call& call);
+void RunXinfoHelp(Call& call);
+void RunXinfoStream(Call& call);
+
+// stream_groups.cc
+void RunXgroupCreate(Call& call);
+void RunXgroupCreateConsumer(Call& call);
+void RunXgroupDelConsumer(Call& call);
+void RunXgroupDestroy(Call& call);
+void RunXgroupHelp(Call& call);
+void RunXgroupSetId(Call& call);
+
+// stream_pending.cc
+void RunXack(Call& call);
+void RunXautoclaim(Call& call);
+void RunXclaim(Call& call);
+void RunXpending(Call& call);
 
 // stream.cc. Where these return false, the error is in the reply.
 namespace streams {
@@ -36,7 +57,33 @@ bool Refuse(Call& call, std::string_view error);
 bool ParseNumber(Call& call, std::string_view word, int64_t* number);
 // "milliseconds-sequence", or the milliseconds alone, which get `default_sequence`.
 bool ParseId(Call& call, std::string_view word, storage::StreamId* id, uint64_t default_sequence = 0);
+// The same without an error reply.
+bool IsId(std::string_view word, storage::StreamId* id, uint64_t default_sequence = 0);
+// One end of a range, as the outermost id that is inside: an id, "(id", "-" or "+".
+bool ParseBound(Call& call, std::string_view word, bool upper, storage::StreamId* id);
+// For options of a subcommand that make no sense. Always false.
+bool RefuseSubcommand(Call& call, std::string_view container);
+
 void ReplyId(Call& call, storage::StreamId id);
+void ReplyEntry(Call& call, const storage::StreamEntry& entry);
+enum class Order : uint8_t { kOldestFirst, kNewestFirst };
+// The entries [first, last); no more than `most` of them, if that is above 0.
+void ReplyEntries(Call& call, const storage::Stream& stream, uint64_t first, uint64_t last, int64_t most, Order order);
+
+// The group of a stream that may not exist. Null: the reply is NOGROUP, and ends with `suffix`.
+const storage::ConsumerGroup* FindGroup(Call& call, const std::optional<storage::Stream>& stream, std::string_view key,
+                                        std::string_view name, std::string_view suffix = {});
+// The same for XGROUP and XINFO, which word the error differently. Key and group follow the subcommand.
+const storage::ConsumerGroup* FindSubcommandGroup(Call& call, const storage::Stream& stream);
+// Whether effects on groups may be logged, and a group or consumer may have this name.
+bool MayChangeGroup(Call& call, std::string_view name = {});
+// Notes an attempt that gave a consumer nothing, and creates the consumer if needed. Invalidates `group`.
+void SeeConsumer(Call& call, const storage::GroupRef& ref, const storage::ConsumerGroup& group, std::string_view name);
+// The time of deliveries and of consumers' activity.
+storage::UnixMillis GroupClock(const Call& call);
+// The time that has passed since `then`, which may come from a file or from another node's clock. At least 0.
+int64_t Elapsed(storage::UnixMillis then, storage::UnixMillis now);
+
 // How many entries of this stream's average size make a node by the stream-node-max-* directives; at least 1.
 // Approximate trimming removes whole nodes, and XINFO counts them.
 uint64_t EntriesPerNode(const Config& config, const storage::Stream& stream);

@@ -110,22 +110,47 @@ def by_hand():
         write("refused-%s.rdb" % name, head, fine + rest)
 
     for number, name, body in (
-            (15, "stream", bytes(4) + b"\x01" + string(b"g") + bytes(4)),
             (6, "module-preview", module_id("graphdata", 5)),
             (7, "module", module_id("ReJSON-RL", 3) + b"\x00")):
         refuse("%d-%s" % (number, name), redis(9), bytes([number]) + string(b"cart:7") + body)
-    refuse("21-stream-3", redis(12), b"\x15" + string(b"cart:7") + bytes(9) + b"\x01" + string(b"g") + bytes(5))
     # Streams: a node, the length, the counters, no groups. The last one names a long field once for 1000 entries.
     one = string(b"cart:7") + stream_node(b"f", 1) + b"\x01\x05\x00"
     write("stream-15.rdb", redis(9), SELECT + b"\x0f" + one + b"\x00")
     write("stream-21.rdb", redis(11), SELECT + b"\x15" + one + b"\x01\x01\x04\x00\x03\x00")
+    # Consumer groups. The entry 1-1 was delivered twice, last at time 6; its consumer was last seen at time 7.
+    entry, counters = struct.pack(">QQ", 1, 1), b"\x01\x01\x04\x00\x03"
+    pending, producers = entry + struct.pack("<q", 6) + b"\x02", b"\x09\x09\x01\x01p\x01\x01i\x01\x01\x01\x00"
+
+    def counted(*parts):
+        return length(len(parts)) + b"".join(parts)
+
+    def consumer(name, *entries, times=(7, 6)):
+        return string(name) + struct.pack("<%dq" % len(times), *times) + counted(*entries)
+
+    def group(entries, *consumers, read=b"\x02"):
+        return string(b"g") + b"\x01\x01" + read + counted(*entries) + counted(*consumers)
+
+    owner = consumer(b"c", entry)
+    sound = group([pending], owner)
+    write("group-15.rdb", redis(9),
+          SELECT + b"\x0f" + one + counted(group([pending], consumer(b"c", entry, times=[7]), read=b"")))
+    write("group-21.rdb", redis(11), SELECT + b"\x15" + one + counters + counted(sound))
+    write("group-27.rdb", redis(14), SELECT + b"\x1b" + one + counters + counted(sound + counted()) + producers)
+    refuse("stream-released", redis(14),
+           b"\x1b" + one + counters + counted(group([pending]) + counted(entry)) + producers)
+    for name, groups in (("unowned", [group([pending])]), ("not-pending", [group([], owner)]),
+                         ("two-owners", [group([pending], owner, consumer(b"d", entry))]),
+                         ("pending-twice", [group([pending, pending], owner)]),
+                         ("consumer-twice", [group([pending], owner, consumer(b"c"))]), ("twice", [sound, sound])):
+        write("damaged-group-%s.rdb" % name, redis(11), SELECT + b"\x15" + one + counters + counted(*groups))
+    refuse("key-metadata", redis(13), b"\xf3\x01")
     many = string(b"cart:7") + stream_node(b"f" * 4000, 1000) + length(1000) + b"\x05\x00"
     refuse("stream-growth", redis(9), b"\x0f" + many + b"\x00")
     refuse("slot-import", VALKEY, b"\xf3" + string(b"0123456789abcdef") + b"\x01" + length(5) + length(9))
     refuse("module-aux", redis(9), b"\xf7" + module_id("ReJSON-RL", 3) + b"\x02\x02\x00")
     refuse("function-preview", redis(10), b"\xf6" + string(b"mylib") + string(b"LUA") + b"\x00" + string(b"return 1"))
     write("refused-version-5.rdb", redis(5), fine)
-    write("refused-version-13.rdb", redis(13), fine)
+    write("refused-version-15.rdb", redis(15), fine)
     write("refused-version-81.rdb", b"VALKEY081", fine)
     write("refused-version-valkey-11.rdb", b"VALKEY011", fine)
 
@@ -205,7 +230,7 @@ def by_redis():
             server.call("XADD", "cart:7", *entry.split())
         server.call("XDEL", "cart:7", "2-0")
         server.save("stream-7.0.rdb")
-    for name, words in (("refused-19-stream", ("XGROUP", "CREATE", "cart:7", "g", "0", "MKSTREAM")),
+    for name, words in (("group-19", ("XGROUP", "CREATE", "cart:7", "g", "0", "MKSTREAM")),
                         ("function-7.0", ("FUNCTION", "LOAD", "#!lua name=mylib\nredis.register_function('f', function() end)"))):
         with Server() as server:
             server.call(*words)

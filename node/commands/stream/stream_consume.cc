@@ -1,0 +1,257 @@
+// The commands that follow streams, and may wait for entries: XREAD, XREADGROUP.
+#include <algorithm>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "absl/container/inlined_vector.h"
+#include "fmt/format.h"
+#include "node/commands/await.h"
+#include "node/commands/lookup.h"
+#include "node/commands/parse.h"
+#include "node/commands/stream/stream.h"
+
+namespace skein::node {
+namespace {
+
+using storage::Consumer;
+using storage::ConsumerGroup;
+using storage::GroupRef;
+using storage::Stream;
+using storage::StreamId;
+using streams::AsStream;
+using streams::ParseId;
+using streams::ParseNumber;
+using streams::Refuse;
+
+struct ReadOptions {
+  uint64_t count = UINT64_MAX;
+  int64_t timeout_ms = -1;  // -1: it does not wait
+  Args keys, ids;
+  // Of XREADGROUP.
+  std::optional<std::string_view> group;
+  std::string_view consumer;
+  bool no_ack = false;
+};
+
+bool ParseMilliseconds(Call& call, std::string_view word, int64_t* timeout_ms) {
+  if (!ParseInt64(word, timeout_ms)) return Refuse(call, "ERR timeout is not an integer or out of range");
+  if (*timeout_ms < 0) return Refuse(call, "ERR timeout is negative");
+  return *timeout_ms <= INT64_MAX / 2 || Refuse(call, "ERR timeout is out of range");
+}
+
+// `words` follow STREAMS.
+bool ParseStreams(Call& call, bool grouped, Args words, ReadOptions* read) {
+  read->keys = words.first(words.size() / 2);
+  read->ids = words.last(words.size() / 2);
+  if (words.size() % 2 == 0) return !grouped || read->group || Refuse(call, "ERR Missing GROUP option for XREADGROUP");
+  return Refuse(
+      call, grouped
+                ? "ERR Unbalanced 'xreadgroup' list of streams: for each stream key an ID or '>' must be specified."
+                : "ERR Unbalanced 'xread' list of streams: for each stream key an ID, '+', or '$' must be specified.");
+}
+
+bool ParseRead(Call& call, bool grouped, ReadOptions* read) {
+  for (Args words = call.argv.subspan(1); !words.empty();) {
+    const size_t more = words.size() - 1;
+    size_t used = 2;
+    if (more > 0 && IsWord(words[0], "block")) {
+      if (!ParseMilliseconds(call, words[1], &read->timeout_ms)) return false;
+    } else if (more > 0 && IsWord(words[0], "count")) {
+      int64_t count;
+      if (!ParseNumber(call, words[1], &count)) return false;
+      read->count = count > 0 ? static_cast<uint64_t>(count) : UINT64_MAX;
+    } else if (more > 0 && IsWord(words[0], "streams")) {
+      return ParseStreams(call, grouped, words.subspan(1), read);
+    } else if (more > 1 && IsWord(words[0], "group")) {
+      if (!grouped)
+        return Refuse(call, "ERR The GROUP option is only supported by XREADGROUP. You called XREAD instead.");
+      read->group = words[1];
+      read->consumer = words[2];
+      used = 3;
+    } else if (IsWord(words[0], "noack")) {
+      if (!grouped)
+        return Refuse(call, "ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead.");
+      read->no_ack = true;
+      used = 1;
+    } else {
+      break;
+    }
+    words = words.subspan(used);
+  }
+  return Refuse(call, "ERR syntax error");
+}
+
+// What one stream has for the reader.
+struct Served {
+  std::string_view key;
+  Stream stream;
+  uint64_t first = 0, last = 0;                       // the indexes of new entries
+  std::optional<std::vector<StreamId>> history = {};  // instead, a consumer's pending entries
+};
+using AllServed = absl::InlinedVector<Served, 2>;
+
+Served UpToCount(std::string_view key, const Stream& stream, uint64_t first, const ReadOptions& read) {
+  return {key, stream, first, first + std::min(stream.size() - first, read.count)};
+}
+
+void ReplyHistory(Call& call, const Stream& stream, const std::vector<StreamId>& ids) {
+  call.reply->Array(ids.size());
+  for (const StreamId id : ids) {
+    if (const std::optional<uint64_t> index = stream.IndexOf(id)) {
+      streams::ReplyEntry(call, stream.At(*index));
+    } else {
+      call.reply->Array(2);
+      streams::ReplyId(call, id);
+      call.reply->NullArray();
+    }
+  }
+}
+
+void ReplyServed(Call& call, const AllServed& all) {
+  const bool as_map = call.reply->resp() == 3;
+  as_map ? call.reply->Map(all.size()) : call.reply->Array(all.size());
+  for (const Served& served : all) {
+    if (!as_map) call.reply->Array(2);
+    call.reply->Bulk(served.key);
+    if (served.history) {
+      ReplyHistory(call, served.stream, *served.history);
+    } else {
+      streams::ReplyEntries(call, served.stream, served.first, served.last, 0, streams::Order::kOldestFirst);
+    }
+  }
+}
+
+// ---- XREAD
+
+// The id after which the key with this number is read. "$" keeps the meaning that it had when the wait began.
+bool ParseStart(Call& call, const ReadOptions& read, size_t number, const std::optional<Stream>& stream,
+                StreamId* after) {
+  const std::string_view word = read.ids[number];
+  if (word == ">") {
+    return Refuse(
+        call, "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.");
+  }
+  if (word != "$" && word != "+") return ParseId(call, word, after);
+  if (word == "$" && call.waiting != nullptr && !call.waiting->after.empty()) {
+    *after = call.waiting->after[number];
+  } else if (stream) {
+    *after = word == "$" ? stream->counters().last_id : stream->highest_id().Previous().value_or(StreamId());
+  }
+  return true;
+}
+
+// ---- XREADGROUP
+
+// One stream to read for a group.
+struct GroupSource {
+  storage::Key key;
+  const storage::Entry* entry;
+  StreamId after;  // StreamId::Max(): new entries; otherwise the consumer's pending ones
+};
+
+bool ParseGroupStart(Call& call, std::string_view word, StreamId* after) {
+  if (word == "$" || word == "+") {
+    return Refuse(call, fmt::format("ERR The {0} ID is meaningless in the context of XREADGROUP: you want to read the "
+                                    "history of this consumer by specifying a proper ID, or use the > ID to get new "
+                                    "messages. The {0} ID would just return an empty result set.",
+                                    word));
+  }
+  *after = StreamId::Max();
+  return word == ">" || ParseId(call, word, after);
+}
+
+// Delivers the entries that the group has not read yet.
+void ServeNew(Call& call, const ReadOptions& read, const GroupRef& ref, const Stream& stream, AllServed* all) {
+  const ConsumerGroup& group = *stream.groups().Find(ref.name);
+  const Served served = UpToCount(ref.key.bytes, stream, stream.FirstUnread(group.position()), read);
+  if (served.first == served.last) {
+    // A blocked client that is woken in vain has made no new attempt, and must not bring back a deleted consumer.
+    const bool woken = call.waiting != nullptr && !call.waiting->written.empty();
+    if (!woken) streams::SeeConsumer(call, ref, group, read.consumer);
+    return;
+  }
+  absl::InlinedVector<StreamId, 16> ids;
+  const storage::GroupPosition position = stream.Advance(group.position(), served.first, served.last, [&](StreamId id) {
+    if (!read.no_ack) ids.push_back(id);
+  });
+  call.shard->GroupRead(ref, read.consumer, streams::GroupClock(call), position, ids);
+  all->push_back(served);
+}
+
+// Delivers the consumer's pending entries again. Those that were deleted from the stream do not count as delivered.
+void ServeHistory(Call& call, const ReadOptions& read, const GroupRef& ref, const Stream& stream, StreamId from,
+                  AllServed* all) {
+  const ConsumerGroup& group = *stream.groups().Find(ref.name);
+  const Consumer* const consumer = group.consumers().Find(read.consumer);
+  const storage::UnixMillis now = streams::GroupClock(call);
+  std::vector<StreamId> ids;
+  std::vector<storage::Delivery> deliveries;
+  if (consumer != nullptr) {
+    consumer->pending.ForEachFrom(from, [&](const Consumer::PendingId& pending) {
+      ids.push_back(pending.id);
+      if (stream.IndexOf(pending.id)) {
+        deliveries.push_back({pending.id, now, group.pending().Find(pending.id)->delivery.count + 1});
+      }
+      return ids.size() < read.count;
+    });
+  }
+  if (deliveries.empty()) {
+    streams::SeeConsumer(call, ref, group, read.consumer);
+  } else {
+    call.shard->GroupPutConsumer(ref, read.consumer, {now, consumer->times.active}, deliveries);
+  }
+  all->push_back({.key = ref.key.bytes, .stream = stream, .history = std::move(ids)});
+}
+
+}  // namespace
+
+void RunXread(Call& call) {
+  ReadOptions read;
+  if (!ParseRead(call, /*grouped=*/false, &read)) return;
+  std::vector<StreamId> after(read.keys.size());
+  AllServed all;
+  for (size_t i = 0; i < read.keys.size(); ++i) {
+    bool refused;
+    const std::optional<Stream> stream = AsStream(call, FindToRead(call, storage::Key(read.keys[i])), &refused);
+    if (refused || !ParseStart(call, read, i, stream, &after[i])) return;
+    if (!stream) continue;
+    const uint64_t first = stream->CountUpTo(after[i]);
+    if (first < stream->size()) all.push_back(UpToCount(read.keys[i], *stream, first, read));
+  }
+  if (!all.empty()) return ReplyServed(call, all);
+  if (read.timeout_ms < 0 || !Await(call, storage::ValueType::kStream, read.keys, read.timeout_ms, std::move(after))) {
+    call.reply->NullArray();
+  }
+}
+
+void RunXreadgroup(Call& call) {
+  ReadOptions read;
+  if (!ParseRead(call, /*grouped=*/true, &read)) return;
+  absl::InlinedVector<GroupSource, 2> sources;
+  for (size_t i = 0; i < read.keys.size(); ++i) {
+    const storage::Key key = call.key(static_cast<size_t>(&read.keys[i] - call.argv.data()));
+    GroupSource& source = sources.emplace_back(GroupSource{key, FindToRead(call, key), {}});
+    bool refused;
+    const std::optional<Stream> stream = AsStream(call, source.entry, &refused);
+    if (refused || !streams::FindGroup(call, stream, key.bytes, *read.group, " in XREADGROUP with GROUP option"))
+      return;
+    if (!ParseGroupStart(call, read.ids[i], &source.after)) return;
+  }
+  if (!streams::MayChangeGroup(call, read.consumer)) return;
+  AllServed all;
+  for (const GroupSource& source : sources) {
+    // A key may be named twice, so each turn looks at its group anew.
+    const GroupRef ref{call.caller.db, source.key, *read.group};
+    if (const std::optional<StreamId> from = source.after.Next()) {
+      ServeHistory(call, read, ref, Stream(*source.entry), *from, &all);
+    } else {
+      ServeNew(call, read, ref, Stream(*source.entry), &all);
+    }
+  }
+  if (!all.empty()) return ReplyServed(call, all);
+  // Any change wakes it: if the key or the group is gone, the next run replies with the error.
+  if (read.timeout_ms < 0 || !Await(call, std::nullopt, read.keys, read.timeout_ms)) call.reply->NullArray();
+}
+
+}  // namespace skein::node

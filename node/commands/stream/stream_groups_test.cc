@@ -1,0 +1,281 @@
+// Consumer groups: their effects, their times, and seeded commands against plain maps.
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <random>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "fmt/format.h"
+#include "gtest/gtest.h"
+#include "node/commands/harness.h"
+#include "storage/shard/digest.h"
+#include "storage/shard/shard_testing.h"
+#include "storage/shard/snapshot_testing.h"
+
+namespace skein::node {
+namespace {
+
+// The strings and numbers of RESP text, separated by spaces.
+std::string Flat(std::string_view resp) {
+  std::string flat;
+  for (size_t end; (end = resp.find("\r\n")) != std::string_view::npos; resp.remove_prefix(end + 2)) {
+    std::string_view line = resp.substr(0, end);
+    if (line == "$-1" || line == "*-1") line = "nil";
+    if (line.starts_with('*') || line.starts_with('$')) continue;
+    flat.append(flat.empty() ? "" : " ").append(line.substr(line.starts_with(':') ? 1 : 0));
+  }
+  return flat;
+}
+
+class ConsumerGroups : public testing::Test {
+ protected:
+  std::string Ask(std::string_view line) { return Flat(h_.Run(line)); }
+  // The effects that a command logs.
+  std::string Effects(std::string_view line) {
+    const size_t before = h_.log(0).records.size();
+    h_.Run(line);
+    return h_.log(0).records.size() == before ? "" : Flat(h_.log(0).records.back().body);
+  }
+  std::string Payload(const std::string& key) {
+    const std::string reply = h_.Run("DUMP " + key);
+    const size_t begin = reply.find('\n') + 1;
+    return reply.substr(begin, reply.size() - begin - 2);
+  }
+  void AddEntries(int count) {
+    for (int i = 1; i <= count; ++i) h_.Run(fmt::format("XADD s {} f v", i));
+  }
+  void ExpectReplayEqual() {
+    storage::Shard replayed(storage::ShardOptions{}, nullptr);
+    for (const auto& record : h_.log(0).records) {
+      ASSERT_TRUE(replayed.ApplyRecord(record.db, record.time, record.body).ok());
+    }
+    EXPECT_EQ(storage::PictureOf(replayed), storage::PictureOf(h_.shard(0)));
+    EXPECT_EQ(storage::DigestOf(replayed).Hex(), storage::DigestOf(h_.shard(0)).Hex());
+    EXPECT_EQ(replayed.entry_bytes(), h_.shard(0).entry_bytes());
+  }
+
+  Harness h_;
+};
+
+TEST_F(ConsumerGroups, LogWhatWasDecided) {
+  h_.now_ms = 50;
+  EXPECT_EQ(Effects("XGROUP CREATE s g $ MKSTREAM"), "XGCREATE s g 0-0 -1");
+  EXPECT_EQ(h_.TakeEvents(), "xgroup-create s");
+  AddEntries(4);
+  h_.TakeEvents();
+  EXPECT_EQ(Effects("XREADGROUP GROUP g a COUNT 3 STREAMS s >"), "XGREAD s g a 50 3-0 3 1-0 2-0 3-0");
+  EXPECT_EQ(Effects("XREADGROUP GROUP g a NOACK STREAMS s >"), "XGREAD s g a 50 4-0 4");
+  EXPECT_EQ(Effects("XREADGROUP GROUP g b STREAMS s >"), "XGCONSUMER s g b 50 -1");
+  h_.now_ms = 60;
+  for (const char* idle :
+       {"XREADGROUP GROUP g b STREAMS s >", "XREADGROUP GROUP g b STREAMS s 0", "XACK s g 4", "XCLAIM s g b 11 1",
+        "XAUTOCLAIM s g b 11 0", "XGROUP CREATECONSUMER s g b", "XGROUP DELCONSUMER s g c", "XGROUP DESTROY s h"}) {
+    EXPECT_EQ(Effects(idle), "") << idle;
+  }
+  EXPECT_EQ(Effects("XREADGROUP GROUP g a STREAMS s 2"), "XGCONSUMER s g a 60 50 3-0 60 2");
+  h_.Run("XDEL s 1");
+  EXPECT_EQ(Effects("XAUTOCLAIM s g b 10 0"), "XGCONSUMER s g b 60 60 2-0 60 2 XACK s g 1-0");
+  EXPECT_EQ(Effects("XCLAIM s g b 0 3 IDLE 5 RETRYCOUNT 9 LASTID 7"),
+            "XGREAD s g b 60 7-0 4 XGCONSUMER s g b 60 60 3-0 55 9");
+  EXPECT_EQ(Effects("XACK s g 3 9 3"), "XACK s g 3-0");
+  EXPECT_EQ(Effects("XGROUP SETID s g $ ENTRIESREAD 2"), "XGSETID s g 4-0 2");
+  ExpectReplayEqual();
+  EXPECT_EQ(Effects("XGROUP DELCONSUMER s g b"), "XGDELCONSUMER s g b");
+  EXPECT_EQ(Effects("XGROUP DESTROY s g"), "XGDESTROY s g");
+  EXPECT_EQ(h_.TakeEvents(),
+            "xgroup-createconsumer s, xgroup-createconsumer s, xdel s, xgroup-setid s, xgroup-delconsumer s, "
+            "xgroup-destroy s");
+  ExpectReplayEqual();
+}
+
+TEST_F(ConsumerGroups, TellIdleTimesAndKeepThemInPayloads) {
+  AddEntries(2);
+  h_.Run("XGROUP CREATE s g 0");
+  h_.Run("XGROUP CREATECONSUMER s g b");
+  h_.Run("XREADGROUP GROUP g a COUNT 1 STREAMS s >");
+  h_.now_ms += 100;
+  h_.Run("XREADGROUP GROUP g a STREAMS s >");
+  h_.now_ms += 20;
+  h_.Run("XREADGROUP GROUP g a STREAMS s >");
+  h_.now_ms += 3;
+  ASSERT_EQ(h_.Run({"RESTORE", "t", "0", Payload("s")}), "+OK\r\n");
+  EXPECT_EQ(Ask("XINFO CONSUMERS t g"), "name a pending 2 idle 3 inactive 23 name b pending 0 idle 123 inactive -1");
+  EXPECT_EQ(Ask("XPENDING t g - + 9"), "1-0 a 123 1 2-0 a 23 1");
+  EXPECT_EQ(Ask("XPENDING t g IDLE 24 - + 9 a"), "1-0 a 123 1");
+  h_.now_ms -= 50;
+  EXPECT_EQ(Ask("XPENDING t g (1 + 9"), "2-0 a 0 1") << "the clock was set back";
+}
+
+TEST_F(ConsumerGroups, NeedLevelThree) {
+  AddEntries(2);
+  h_.Run("XGROUP CREATE s g 0");
+  EXPECT_EQ(h_.log(0).records.back().level, 3);
+  h_.Run("XREADGROUP GROUP g a COUNT 1 STREAMS s >");
+  h_.Run({"RESTORE", "t", "0", Payload("s")});
+  EXPECT_EQ(h_.log(0).records.back().level, 3);
+  h_.shard(0).set_level(2);
+  for (const char* write :
+       {"XGROUP CREATE s h 0", "XGROUP SETID s g 0", "XGROUP DESTROY s g", "XACK s g 1", "XGROUP CREATECONSUMER s g b",
+        "XGROUP DELCONSUMER s g a", "XCLAIM s g b 0 1", "XREADGROUP GROUP g a STREAMS s >", "XAUTOCLAIM s g b 0 0"}) {
+    EXPECT_TRUE(h_.Run(write).starts_with("-ERR a replica")) << write;
+  }
+  EXPECT_TRUE(h_.Run({"RESTORE", "u", "0", Payload("s")}).starts_with("-ERR a replica"));
+  EXPECT_EQ(Effects("XADD s 3 f v"), "XADD s 3-0 f v");
+}
+
+TEST_F(ConsumerGroups, MalformedEffectsAreRefused) {
+  for (const char* effect : {"XGCREATE s g 1 0", "XGCREATE s g 1-0 -2", "XGSETID s g 1-0 x", "XGCONSUMER s g c x 0",
+                             "XGCONSUMER s g c 0 0 1-0 5", "XGCONSUMER s g c 0 0 1-0 5 x", "XGREAD s g c x 1-0 0",
+                             "XGREAD s g c 0 1-0 0 x", "XACK s g x", "XACK s g"}) {
+    std::string body = fmt::format("*{}\r\n", SplitWords(effect).size());
+    for (const std::string& word : SplitWords(effect)) body += fmt::format("${}\r\n{}\r\n", word.size(), word);
+    EXPECT_TRUE(absl::IsDataLoss(h_.shard(0).ApplyRecord(0, 0, body))) << effect;
+  }
+}
+
+TEST_F(ConsumerGroups, AreCountedInMemoryAndInTheDigest) {
+  AddEntries(10000);
+  const uint64_t plain = h_.shard(0).entry_bytes();
+  std::set<std::string> digests = {storage::DigestOf(h_.shard(0)).Hex()};
+  for (const char* change : {"XGROUP CREATE s g 0", "XREADGROUP GROUP g a STREAMS s >", "XGROUP CREATECONSUMER s g b",
+                             "XCLAIM s g b 0 7 JUSTID", "XCLAIM s g b 0 7", "XCLAIM s g b 0 7 JUSTID IDLE 1",
+                             "XACK s g 8", "XGROUP SETID s g $"}) {
+    h_.Run(change);
+    EXPECT_TRUE(digests.insert(storage::DigestOf(h_.shard(0)).Hex()).second) << change;
+  }
+  EXPECT_NEAR(static_cast<double>(h_.shard(0).entry_bytes() - plain) / 10000, 60, 4) << "bytes a pending entry";
+  h_.Run("XGROUP DESTROY s g");
+  EXPECT_EQ(h_.shard(0).entry_bytes(), plain);
+  EXPECT_GT(h_.shard(0).reclaiming_bytes(), 500'000u) << "it is freed later";
+  while (h_.shard(0).Housekeep()) {
+  }
+  EXPECT_EQ(h_.shard(0).reclaiming_bytes(), 0u);
+}
+
+TEST_F(ConsumerGroups, ASnapshotHoldsTheStateOfItsBeginning) {
+  AddEntries(3000);
+  h_.Run("XGROUP CREATE s g 0");
+  h_.Run("XREADGROUP GROUP g a COUNT 2000 STREAMS s >");
+  const storage::Contents before = storage::ContentsOf(h_.shard(0));
+  const auto sink = std::make_shared<storage::ThreadSink>();
+  ASSERT_TRUE(h_.shard(0).BeginSnapshot({std::make_shared<storage::SnapshotBudget>(1u << 24, nullptr), sink}).ok());
+  for (const char* change : {"XACK s g 5", "XAUTOCLAIM s g b 0 900", "XREADGROUP GROUP g c STREAMS s >",
+                             "XGROUP DELCONSUMER s g a", "XGROUP CREATE s h $"}) {
+    h_.Run(change);
+  }
+  while (h_.shard(0).StepSnapshot(1) != storage::SnapshotStep::kDone) {
+  }
+  EXPECT_TRUE(sink->Join().contents() == before);
+  EXPECT_FALSE(storage::ContentsOf(h_.shard(0)) == before);
+}
+
+// One group of a stream whose IDs are whole numbers. Each method returns the expected reply, as Flat gives it.
+class GroupModel {
+ public:
+  std::string Add() { return IdText(*entries_.insert(++last_added_).first); }
+  std::string Delete(uint64_t id) { return std::to_string(entries_.erase(id)); }
+  std::string Acknowledge(uint64_t id) { return std::to_string(pending_.erase(id) + pending_.erase(id + 1)); }
+  std::string SetId(uint64_t id) {
+    last_delivered_ = id;
+    return "+OK";
+  }
+  std::string ReadNew(const std::string& consumer, size_t count, int64_t now) {
+    std::string reply;
+    for (auto at = entries_.upper_bound(last_delivered_); at != entries_.end() && count-- > 0; ++at) {
+      pending_[last_delivered_ = *at] = {consumer, now, 1};
+      reply += " " + IdText(*at) + " f v";
+    }
+    return reply.empty() ? "nil" : "s" + reply;
+  }
+  std::string ReadHistory(const std::string& consumer, uint64_t after, size_t count, int64_t now) {
+    std::string reply = "s";
+    for (auto at = pending_.upper_bound(after); at != pending_.end() && count > 0; ++at) {
+      if (at->second.consumer != consumer) continue;
+      --count;
+      if (entries_.contains(at->first)) at->second = {consumer, now, at->second.count + 1};
+      reply += " " + IdText(at->first) + (entries_.contains(at->first) ? " f v" : " nil");
+    }
+    return reply;
+  }
+  std::string Claim(const std::string& consumer, uint64_t id, int64_t min_idle, int64_t now) {
+    if (!entries_.contains(id)) pending_.erase(id);
+    const auto at = pending_.find(id);
+    if (at == pending_.end() || now - at->second.time < min_idle) return "";
+    at->second = {consumer, now, at->second.count + 1};
+    return IdText(id) + " f v";
+  }
+  std::string DeleteConsumer(const std::string& consumer) {
+    return std::to_string(std::erase_if(pending_, [&](const auto& one) { return one.second.consumer == consumer; }));
+  }
+  // Of all consumers if `consumer` is empty.
+  std::string Pending(const std::string& consumer, int64_t now) const {
+    std::string reply;
+    for (const auto& [id, one] : pending_) {
+      if (!consumer.empty() && one.consumer != consumer) continue;
+      reply +=
+          fmt::format("{}{} {} {} {}", reply.empty() ? "" : " ", IdText(id), one.consumer, now - one.time, one.count);
+    }
+    return reply;
+  }
+  uint64_t last_added() const { return last_added_; }
+
+ private:
+  struct Delivered {
+    std::string consumer;
+    int64_t time, count;
+  };
+  static std::string IdText(uint64_t id) { return std::to_string(id) + "-0"; }
+
+  std::set<uint64_t> entries_;
+  std::map<uint64_t, Delivered> pending_;
+  uint64_t last_added_ = 0, last_delivered_ = 0;
+};
+
+// A command, and the reply that the model expects.
+std::pair<std::string, std::string> RandomGroupCommand(std::mt19937& random, GroupModel& model, int64_t now) {
+  const std::string who = "c" + std::to_string(random() % (random() % 2 == 0 ? 3 : 80));
+  const uint64_t id = random() % (model.last_added() + 2), choice = random() % 1000;
+  const size_t count = 1 + random() % 30;
+  if (choice < 450) {
+    const std::string added = model.Add();
+    return {"XADD s " + added + " f v", added};
+  }
+  if (choice < 480) return {fmt::format("XDEL s {}", id), model.Delete(id)};
+  if (choice < 620) return {fmt::format("XACK s g {} {}", id, id + 1), model.Acknowledge(id)};
+  const std::string read = fmt::format("XREADGROUP GROUP g {} COUNT {} STREAMS s ", who, count);
+  if (choice < 720) return {read + ">", model.ReadNew(who, count, now)};
+  if (choice < 780) return {read + std::to_string(id), model.ReadHistory(who, id, count, now)};
+  if (choice < 980) return {fmt::format("XCLAIM s g {} 500 {}", who, id), model.Claim(who, id, 500, now)};
+  if (choice < 982) return {fmt::format("XGROUP SETID s g {}", id), model.SetId(id)};
+  if (choice < 988) return {"XGROUP DELCONSUMER s g " + who, model.DeleteConsumer(who)};
+  return {"XPENDING s g - + 99999 " + who, model.Pending(who, now)};
+}
+
+class ConsumerGroupsModel : public ConsumerGroups, public testing::WithParamInterface<uint32_t> {};
+
+TEST_P(ConsumerGroupsModel, FollowsAModelAndLeavesCopiesAlone) {
+  std::mt19937 random(GetParam());
+  GroupModel model;
+  h_.Run("XGROUP CREATE s g 0 MKSTREAM");
+  std::string copied = Ask("XINFO STREAM copy FULL COUNT 0");
+  for (int step = 1; step <= 8000; ++step) {
+    const auto [command, expected] = RandomGroupCommand(random, model, ++h_.now_ms);
+    ASSERT_EQ(Ask(command), expected) << command;
+    if (step % 1000 != 0) continue;
+    ASSERT_EQ(Ask("XPENDING s g - + 99999"), model.Pending("", h_.now_ms));
+    ASSERT_EQ(Ask("XINFO STREAM copy FULL COUNT 0"), copied);
+    h_.Run("COPY s new");
+    h_.Run("RENAME new copy");
+    copied = Ask("XINFO STREAM s FULL COUNT 0");
+    h_.Run({"RESTORE", "restored", "0", Payload("s"), "REPLACE"});
+    ASSERT_EQ(Ask("XINFO STREAM restored FULL COUNT 0"), copied);
+  }
+  ExpectReplayEqual();
+}
+
+INSTANTIATE_TEST_SUITE_P(Seeds, ConsumerGroupsModel, testing::Values(1, 2));
+
+}  // namespace
+}  // namespace skein::node

@@ -1,0 +1,188 @@
+// The effects on the consumer groups of streams.
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "absl/container/inlined_vector.h"
+#include "storage/keyspace/keyspace.h"
+#include "storage/keyspace/stream.h"
+#include "storage/shard/decimal.h"
+#include "storage/shard/effect_rows.h"
+#include "storage/shard/shard.h"
+
+namespace skein::storage {
+namespace {
+
+// A group in the tables, if it exists.
+class LocatedGroup {
+ public:
+  LocatedGroup(Keyspace& keyspace, const GroupRef& ref)
+      : database_(keyspace.db(ref.db)), ref_(ref), at_(database_.Locate(ref.key)) {
+    if (at_ && at_.entry()->type() == ValueType::kStream) group_ = Stream(*at_.entry()).groups().Find(ref.name);
+  }
+
+  explicit operator bool() const { return group_ != nullptr; }
+  // Valid until Change.
+  const ConsumerGroup* operator->() const { return group_; }
+  void Change(absl::FunctionRef<void(ConsumerGroup&)> change) {
+    database_.Edit(ref_.key, at_, [&](Entry* entry) {
+      StreamOps::ChangeGroup(entry, ref_.name, change);
+      return entry;
+    });
+  }
+
+ private:
+  Database& database_;
+  const GroupRef& ref_;
+  const Table::Position at_;
+  const ConsumerGroup* group_ = nullptr;
+};
+
+// IDs as the words of an effect.
+class IdWords {
+ public:
+  explicit IdWords(std::span<const StreamId> ids) : texts_(ids.begin(), ids.end()) {
+    for (const StreamIdText& text : texts_) words_.push_back(text.text());
+  }
+  std::span<const std::string_view> words() const { return words_; }
+
+ private:
+  const absl::InlinedVector<StreamIdText, 16> texts_;
+  absl::InlinedVector<std::string_view, 16> words_;
+};
+
+}  // namespace
+
+void Shard::GroupCreate(const GroupRef& ref, const GroupPosition& position) {
+  Database& database = keyspace_->db(ref.db);
+  const Table::Position at = database.Locate(ref.key);
+  if (at && (!Holds(*at.entry(), ValueType::kStream) || Stream(*at.entry()).groups().Find(ref.name) != nullptr)) return;
+  if (!Append(
+          ref.db, ref.key.slot, Verb::kGroupCreate, "xgroup-create",
+          {ref.key.bytes, ref.name, StreamIdText(position.last_id).text(), Decimal(position.entries_read).text()})) {
+    return;
+  }
+  const auto add = [&](Entry* entry) {
+    StreamOps::AddGroup(entry, ConsumerGroup(ref.name, position));
+    return entry;
+  };
+  if (at) {
+    database.Edit(ref.key, at, add);
+  } else {
+    database.Insert(ref.key, add(StreamOps::New(ref.key.bytes, AccessNow(nullptr))));
+  }
+  Announce(ref.db, ref.key.slot, ref.key.bytes, "xgroup-create", true);
+}
+
+void Shard::GroupSetPosition(const GroupRef& ref, const GroupPosition& position) {
+  LocatedGroup group(*keyspace_, ref);
+  if (!group) return;
+  if (!Append(
+          ref.db, ref.key.slot, Verb::kGroupSetPosition, "xgroup-setid",
+          {ref.key.bytes, ref.name, StreamIdText(position.last_id).text(), Decimal(position.entries_read).text()})) {
+    return;
+  }
+  group.Change([&](ConsumerGroup& changed) { changed.set_position(position); });
+  Announce(ref.db, ref.key.slot, ref.key.bytes, "xgroup-setid", true);
+}
+
+void Shard::GroupDestroy(const GroupRef& ref) {
+  if (!LocatedGroup(*keyspace_, ref)) return;
+  if (!Append(ref.db, ref.key.slot, Verb::kGroupDestroy, "xgroup-destroy", {ref.key.bytes, ref.name})) return;
+  keyspace_->db(ref.db).Edit(ref.key, [&](Entry* entry) {
+    keyspace_->FreeLater(StreamOps::RemoveGroup(entry, ref.name));
+    return entry;
+  });
+  Announce(ref.db, ref.key.slot, ref.key.bytes, "xgroup-destroy", true);
+}
+
+void Shard::GroupPutConsumer(const GroupRef& ref, std::string_view consumer, const ConsumerTimes& times,
+                             std::span<const Delivery> deliveries) {
+  LocatedGroup group(*keyspace_, ref);
+  if (!group) return;
+  struct Texts {
+    StreamIdText id;
+    Decimal time, count;
+  };
+  absl::InlinedVector<Texts, 4> texts;
+  absl::InlinedVector<std::string_view, 12> words;
+  if (RecordsEffects()) {
+    for (const Delivery& one : deliveries) {
+      texts.push_back({StreamIdText(one.id), Decimal(one.time), Decimal(static_cast<int64_t>(one.count))});
+    }
+    for (const Texts& one : texts) words.insert(words.end(), {one.id.text(), one.time.text(), one.count.text()});
+  }
+  if (!Append(ref.db, ref.key.slot, Verb::kGroupPutConsumer, "",
+              {ref.key.bytes, ref.name, consumer, Decimal(times.seen).text(), Decimal(times.active).text()}, words)) {
+    return;
+  }
+  bool created = false;
+  group.Change([&](ConsumerGroup& changed) { created = changed.PutConsumer(consumer, times, deliveries); });
+  if (created) Announce(ref.db, ref.key.slot, ref.key.bytes, "xgroup-createconsumer", true);
+}
+
+void Shard::GroupDeleteConsumer(const GroupRef& ref, std::string_view consumer) {
+  LocatedGroup group(*keyspace_, ref);
+  if (!group || group->consumers().Find(consumer) == nullptr) return;
+  if (!Append(ref.db, ref.key.slot, Verb::kGroupDeleteConsumer, "xgroup-delconsumer",
+              {ref.key.bytes, ref.name, consumer})) {
+    return;
+  }
+  group.Change([&](ConsumerGroup& changed) { changed.DeleteConsumer(consumer); });
+  Announce(ref.db, ref.key.slot, ref.key.bytes, "xgroup-delconsumer", true);
+}
+
+void Shard::GroupRead(const GroupRef& ref, std::string_view consumer, UnixMillis time, const GroupPosition& position,
+                      std::span<const StreamId> ids) {
+  LocatedGroup group(*keyspace_, ref);
+  if (!group) return;
+  if (!Append(ref.db, ref.key.slot, Verb::kGroupRead, "",
+              {ref.key.bytes, ref.name, consumer, Decimal(time).text(), StreamIdText(position.last_id).text(),
+               Decimal(position.entries_read).text()},
+              IdWords(RecordsEffects() ? ids : ids.first(0)).words())) {
+    return;
+  }
+  ConsumerTimes times{time, time};
+  if (ids.empty()) {
+    const Consumer* const known = group->consumers().Find(consumer);
+    times.active = known == nullptr ? ConsumerTimes::kNever : known->times.active;
+  }
+  absl::InlinedVector<Delivery, 16> deliveries;
+  for (const StreamId id : ids) deliveries.push_back({id, time, 1});
+  bool created = false;
+  group.Change([&](ConsumerGroup& changed) {
+    changed.set_position(position);
+    created = changed.PutConsumer(consumer, times, deliveries);
+  });
+  if (created) Announce(ref.db, ref.key.slot, ref.key.bytes, "xgroup-createconsumer", true);
+}
+
+uint64_t Shard::GroupAcknowledge(const GroupRef& ref, std::span<const StreamId> ids) {
+  LocatedGroup group(*keyspace_, ref);
+  if (!group) return 0;
+  absl::InlinedVector<StreamId, 16> found;
+  for (const StreamId id : ids) {
+    if (group->pending().Find(id) != nullptr) found.push_back(id);
+  }
+  if (found.empty()) return 0;
+  std::sort(found.begin(), found.end());
+  found.erase(std::unique(found.begin(), found.end()), found.end());
+  if (!Append(ref.db, ref.key.slot, Verb::kGroupAcknowledge, "", {ref.key.bytes, ref.name},
+              IdWords({found.data(), RecordsEffects() ? found.size() : 0}).words())) {
+    return 0;
+  }
+  group.Change([&](ConsumerGroup& changed) {
+    for (const StreamId id : found) changed.Acknowledge(id);
+  });
+  return found.size();
+}
+
+void Shard::GroupTouchConsumer(const GroupRef& ref, std::string_view consumer, UnixMillis time) {
+  LocatedGroup group(*keyspace_, ref);
+  const Consumer* const known = group ? group->consumers().Find(consumer) : nullptr;
+  if (known == nullptr || known->times.seen == time) return;
+  const ConsumerTimes times{time, known->times.active};
+  group.Change([&](ConsumerGroup& changed) { changed.PutConsumer(consumer, times); });
+}
+
+}  // namespace skein::storage

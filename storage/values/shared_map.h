@@ -1,0 +1,314 @@
+// An ordered map that is shared, not copied: a B+ tree whose nodes count their owners.
+//
+// Copying a map takes a share in its root. A change replaces the shared nodes on its path, once each, so the other
+// copies keep their content. Items may contain maps themselves.
+//
+// An Item has a type `Key` and a method `key()`. The key may be a view of memory that the item and its copies keep
+// alive. Items are moved with memmove, so they must not point into themselves.
+//
+// Thread: one thread changes a map; a copy may be read and destroyed on any other.
+#ifndef SKEIN_STORAGE_VALUES_SHARED_MAP_H_
+#define SKEIN_STORAGE_VALUES_SHARED_MAP_H_
+
+#include <algorithm>
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <cstdlib>
+#include <cstring>
+#include <functional>
+#include <memory>
+#include <new>
+#include <span>
+#include <utility>
+
+#include "storage/base/memory.h"
+
+namespace skein::storage {
+
+template <typename Item>
+class SharedMap {
+ public:
+  using Key = typename Item::Key;
+
+  // ---- Reading. Pointers and references are valid until the next change.
+  uint64_t size() const { return size_; }
+  bool empty() const { return size_ == 0; }
+  // Bytes of the nodes as the allocator counts them, including shared ones.
+  size_t bytes() const { return bytes_; }
+  // Null if there is none.
+  const Item* Find(const Key& key) const {
+    const Node* node = root_.get();
+    if (node == nullptr) return nullptr;
+    while (node->level > 0) node = Children(node)[ChildFor(node, key)].node.get();
+    const size_t at = LowerBound(node, key);
+    return at < node->count && Items(node)[at].key() == key ? &Items(node)[at] : nullptr;
+  }
+  // The map is not empty.
+  const Item& front() const { return *Find(FirstKey(root_.get())); }
+  const Item& back() const {
+    const Node* node = root_.get();
+    while (node->level > 0) node = Children(node).back().node.get();
+    return Items(node).back();
+  }
+  // Visits the items whose keys are not below `from`, in order, until `fn` returns false.
+  template <typename F>
+  void ForEachFrom(const Key& from, F&& fn) const {
+    if (!empty()) Visit(root_.get(), from, fn);
+  }
+  template <typename F>
+  void ForEach(F&& fn) const {
+    if (empty()) return;
+    ForEachFrom(FirstKey(root_.get()), [&fn](const Item& item) {
+      fn(item);
+      return true;
+    });
+  }
+
+  // ---- Changing
+  // The item with this key, which must exist. The caller may change anything but its key.
+  Item& Change(const Key& key) {
+    Node* node = Own(&root_);
+    while (node->level > 0) node = Own(&Children(node)[ChildFor(node, key)].node);
+    return Items(node)[LowerBound(node, key)];
+  }
+  // No item has its key.
+  void Insert(Item item) {
+    if (size_++ == 0) root_ = NewNode<Item>(0, 1);
+    Ref right = InsertBelow(&root_, std::move(item), /*rightmost=*/true);
+    if (right.get() == nullptr) return;
+    Ref root = NewNode<Child>(root_.get()->level + 1, 2);
+    Place(root.get(), 0, ChildOf(std::move(root_)));
+    Place(root.get(), 1, ChildOf(std::move(right)));
+    root_ = std::move(root);
+  }
+  // An item has this key. `key` may be a view of that item.
+  void Erase(const Key& key) {
+    EraseBelow(&root_, key);
+    if (--size_ == 0) {
+      *this = SharedMap();
+      return;
+    }
+    while (root_.get()->level > 0 && root_.get()->count == 1) {
+      bytes_ -= BytesOf(root_.get());
+      root_ = Ref(Children(root_.get())[0].node);
+    }
+  }
+  // Gives up about `*budget` nodes, which it subtracts; true if more is left. The map can then only be dropped further
+  // or destroyed. Items that have a DropSome method are dropped in steps too.
+  bool DropSome(size_t* budget) { return DropSomeBelow(&root_, budget); }
+
+ private:
+  // Its elements follow it: items in a leaf, children otherwise. Only the root can have less than the full capacity.
+  struct alignas(8) Node {
+    std::atomic<uint32_t> owners{1};
+    uint8_t level = 0;  // 0: a leaf
+    uint8_t count = 0;
+    uint8_t capacity = 0;
+  };
+
+  // One share in a node.
+  class Ref {
+   public:
+    Ref() = default;
+    explicit Ref(Node* node) : node_(node) {}
+    Ref(const Ref& other) : node_(other.node_) {
+      if (node_ != nullptr) node_->owners.fetch_add(1, std::memory_order_relaxed);
+    }
+    Ref(Ref&& other) noexcept : node_(std::exchange(other.node_, nullptr)) {}
+    Ref& operator=(Ref other) noexcept {
+      std::swap(node_, other.node_);
+      return *this;
+    }
+    ~Ref() {
+      if (node_ != nullptr && node_->owners.fetch_sub(1, std::memory_order_acq_rel) == 1) Free(node_);
+    }
+    Node* get() const { return node_; }
+    // Pairs with the release of a dropped share: its reads happen before the changes that follow this.
+    bool unique() const { return node_->owners.load(std::memory_order_acquire) == 1; }
+
+   private:
+    Node* node_ = nullptr;
+  };
+
+  struct Child {
+    Key first;  // always that of the first item below it, so a view never outlives its item
+    Ref node;
+  };
+
+  static constexpr size_t kNodeBytes = 1024;
+  template <typename T>
+  static constexpr size_t kCapacity = (kNodeBytes - sizeof(Node)) / sizeof(T);
+
+  template <typename T>
+  static std::span<T> Elements(const Node* node) {
+    static_assert(alignof(T) <= alignof(Node) && kCapacity<T> >= 6 && kCapacity<T> <= UINT8_MAX);
+    return {reinterpret_cast<T*>(const_cast<Node*>(node) + 1), node->count};
+  }
+  static std::span<Item> Items(const Node* node) { return Elements<Item>(node); }
+  static std::span<Child> Children(const Node* node) { return Elements<Child>(node); }
+  static Key FirstKey(const Node* node) { return node->level == 0 ? Items(node)[0].key() : Children(node)[0].first; }
+  static Child ChildOf(Ref node) { return {FirstKey(node.get()), std::move(node)}; }
+  static size_t BytesOf(const Node* node) {
+    return AllocationSize(sizeof(Node) + node->capacity * (node->level == 0 ? sizeof(Item) : sizeof(Child)));
+  }
+
+  static size_t LowerBound(const Node* leaf, const Key& key) {
+    const std::span<Item> items = Items(leaf);
+    return std::partition_point(items.begin(), items.end(), [&key](const Item& item) { return item.key() < key; }) -
+           items.begin();
+  }
+  static size_t ChildFor(const Node* inner, const Key& key) {
+    const std::span<Child> rest = Children(inner).subspan(1);
+    return std::partition_point(rest.begin(), rest.end(), [&key](const Child& child) { return child.first <= key; }) -
+           rest.begin();
+  }
+  template <typename F>
+  static bool Visit(const Node* node, const Key& from, F& fn) {
+    if (node->level == 0) return std::ranges::all_of(Items(node).subspan(LowerBound(node, from)), std::ref(fn));
+    for (const Child& child : Children(node).subspan(ChildFor(node, from))) {
+      if (!Visit(child.node.get(), from, fn)) return false;
+    }
+    return true;
+  }
+
+  template <typename T>
+  static Ref AllocateNode(int level, size_t capacity) {
+    Node* const node = new (Allocate(sizeof(Node) + capacity * sizeof(T))) Node;
+    node->level = static_cast<uint8_t>(level);
+    node->capacity = static_cast<uint8_t>(capacity);
+    return Ref(node);
+  }
+  template <typename T>
+  Ref NewNode(int level, size_t capacity) {
+    Ref node = AllocateNode<T>(level, capacity);
+    bytes_ += BytesOf(node.get());
+    return node;
+  }
+  static void Free(Node* node) {
+    node->level == 0 ? void(std::ranges::destroy(Items(node))) : void(std::ranges::destroy(Children(node)));
+    std::free(node);
+  }
+  template <typename T>
+  static Ref CopyOf(const Node* node) {
+    Ref copy = AllocateNode<T>(node->level, node->capacity);
+    std::uninitialized_copy_n(Elements<T>(node).data(), node->count, Elements<T>(copy.get()).data());
+    copy.get()->count = node->count;
+    return copy;
+  }
+  // Replaces a shared node with a copy, so that it may be changed.
+  static Node* Own(Ref* ref) {
+    if (!ref->unique()) *ref = ref->get()->level == 0 ? CopyOf<Item>(ref->get()) : CopyOf<Child>(ref->get());
+    return ref->get();
+  }
+
+  template <typename T>
+  static void Relocate(const T* from, size_t count, T* to) {
+    std::memmove(static_cast<void*>(to), from, count * sizeof(T));
+  }
+  template <typename T>
+  static void Place(Node* node, size_t at, T element) {
+    T* const place = Elements<T>(node).data() + at;
+    Relocate(place, node->count++ - at, place + 1);
+    new (place) T(std::move(element));
+  }
+  template <typename T>
+  static void Remove(Node* node, size_t at) {
+    T* const place = Elements<T>(node).data() + at;
+    std::destroy_at(place);
+    Relocate(place + 1, --node->count - at, place);
+  }
+  // Moves the elements from `begin` on to the end of `to`.
+  template <typename T>
+  static void MoveTail(Node* from, size_t begin, Node* to) {
+    Relocate(Elements<T>(from).data() + begin, from->count - begin, Elements<T>(to).data() + to->count);
+    to->count = static_cast<uint8_t>(to->count + from->count - begin);
+    from->count = static_cast<uint8_t>(begin);
+  }
+
+  // Puts an element into a node that is not shared. Returns the new right sibling if the node had to be split.
+  template <typename T>
+  Ref Put(Ref* ref, size_t at, T element, bool rightmost) {
+    if (const size_t count = ref->get()->count; count == ref->get()->capacity && count < kCapacity<T>) {
+      Ref larger = NewNode<T>(ref->get()->level, std::min(2 * count + 1, kCapacity<T>));
+      MoveTail<T>(ref->get(), 0, larger.get());
+      bytes_ -= BytesOf(ref->get());
+      *ref = std::move(larger);
+    }
+    Node* const node = ref->get();
+    if (node->count < node->capacity) {
+      Place(node, at, std::move(element));
+      return Ref();
+    }
+    // Ascending keys leave full nodes behind.
+    const size_t keep = rightmost && at == node->count ? at : node->count / 2;
+    Ref right = NewNode<T>(node->level, kCapacity<T>);
+    MoveTail<T>(node, keep, right.get());
+    at < keep ? Place(node, at, std::move(element)) : Place(right.get(), at - keep, std::move(element));
+    return right;
+  }
+  Ref InsertBelow(Ref* ref, Item&& item, bool rightmost) {
+    Node* const node = Own(ref);
+    if (node->level == 0) {
+      const size_t at = LowerBound(node, item.key());
+      return Put(ref, at, std::move(item), rightmost);
+    }
+    const size_t at = ChildFor(node, item.key());
+    Child& child = Children(node)[at];
+    Ref right = InsertBelow(&child.node, std::move(item), rightmost && at + 1 == node->count);
+    child.first = FirstKey(child.node.get());
+    return right.get() == nullptr ? Ref() : Put(ref, at + 1, ChildOf(std::move(right)), rightmost);
+  }
+
+  void EraseBelow(Ref* ref, const Key& key) {
+    Node* const node = Own(ref);
+    if (node->level == 0) return Remove<Item>(node, LowerBound(node, key));
+    const size_t at = ChildFor(node, key);
+    Child& child = Children(node)[at];
+    EraseBelow(&child.node, key);
+    if (child.node.get()->count == 0) return RemoveChild(node, at);
+    child.first = FirstKey(child.node.get());
+    node->level == 1 ? JoinIfSmall<Item>(node, at) : JoinIfSmall<Child>(node, at);
+  }
+  void RemoveChild(Node* parent, size_t at) {
+    bytes_ -= BytesOf(Children(parent)[at].node.get());
+    Remove<Child>(parent, at);
+  }
+  // Joins a child that is at most a third full with a neighbor that has room for it.
+  template <typename T>
+  void JoinIfSmall(Node* parent, size_t at) {
+    const std::span<Child> children = Children(parent);
+    if (children[at].node.get()->count > kCapacity<T> / 3) return;
+    for (size_t left = at == 0 ? 0 : at - 1; left <= at && left + 1 < children.size(); ++left) {
+      if (size_t{children[left].node.get()->count} + children[left + 1].node.get()->count >= kCapacity<T>) continue;
+      MoveTail<T>(Own(&children[left + 1].node), 0, Own(&children[left].node));
+      return RemoveChild(parent, left + 1);
+    }
+  }
+
+  static bool DropSomeBelow(Ref* ref, size_t* budget) {
+    Node* const node = ref->get();
+    if (node == nullptr) return false;
+    if (*budget == 0) return true;
+    if (ref->unique() && node->level > 0) {
+      for (; node->count > 0; Remove<Child>(node, node->count - 1)) {
+        if (DropSomeBelow(&Children(node).back().node, budget)) return true;
+      }
+    } else if constexpr (requires(Item item) { item.DropSome(budget); }) {
+      for (; ref->unique() && node->level == 0 && node->count > 0; Remove<Item>(node, node->count - 1)) {
+        if (Items(node).back().DropSome(budget)) return true;
+      }
+    }
+    *ref = Ref();
+    *budget -= std::min<size_t>(*budget, 1);
+    return false;
+  }
+
+  Ref root_;
+  uint64_t size_ = 0;
+  size_t bytes_ = 0;
+};
+
+}  // namespace skein::storage
+
+#endif  // SKEIN_STORAGE_VALUES_SHARED_MAP_H_
