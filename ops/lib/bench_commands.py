@@ -52,6 +52,14 @@ def hyperloglog_of(elements: int) -> str:
     return "PFADD {tag}:N " + " ".join(map(str, range(elements)))
 
 
+def stream_of(entries: int, pending: int) -> str:
+    """A script that makes a stream with a group, and whose reply is one line."""
+    calls = ["'DEL',k", "'XGROUP','CREATE',k,'group',0,'MKSTREAM'",
+             *("'XADD',k,%d,'field','value:0123456789'" % (i + 1) for i in range(entries)),
+             "'XREADGROUP','GROUP','group','worker','COUNT',%d,'STREAMS',k,'>'" % pending]
+    return "EVAL (function(k)%s;end)(KEYS[1]);return(1) 1 stream:N" % ";".join(map("redis.call({})".format, calls))
+
+
 GROUPS = (
     Group("", "SET key:N value:0123456789", (
         "GET key:N", "STRLEN key:N", "GETRANGE key:N 4 11", "SUBSTR key:N 4 11", "EXISTS key:N", "TYPE key:N",
@@ -60,7 +68,7 @@ GROUPS = (
         "GETSET key:N value:0123456789", "SETRANGE key:N 4 word", "EXPIRE key:N 100000",
         "PEXPIRE key:N 100000000", "EXPIREAT key:N 33177117420", "PEXPIREAT key:N 33177117420000", "PERSIST key:N",
         "GETEX key:N EX 100000", "SETEX key:N 100000 value:0123456789", "PSETEX key:N 100000000 value:0123456789")),
-    Group("", "SET {N}a value:0123456789", ("MULTI", "RENAME", "RENAMENX", "RESTORE")),
+    Group("", "SET {N}a value:0123456789", ("MULTI", "RENAME", "RENAMENX", "RESTORE", bench_replay.STREAM_CYCLE)),
     Group("", "SET key:N 100", ("INCR key:N", "DECR key:N", "INCRBY key:N 7", "DECRBY key:N 7", "APPEND key:N 1",
                                 "INCRBYFLOAT key:N 0.5"), divisor=10),
     Group("one slot", "SET {tag}:N value:0123456789", (
@@ -148,6 +156,13 @@ GROUPS = (
         "GEORADIUSBYMEMBER_RO {tag}:N p55 15 km", "GEOSEARCH {tag}:N FROMMEMBER p55 BYBOX 30 30 km ASC WITHDIST",
         "GEOSEARCHSTORE {tag}to:N {tag}:N FROMMEMBER p55 BYRADIUS 15 km", "GEOADD {tag}:N 13.__rand_int__ 52.5 p7"),
         divisor=100, share=0.3),
+    Group("16 entries, 8 pending", stream_of(16, 8), (
+        "XPENDING stream:N group", "XPENDING stream:N group - + 10", "XINFO GROUPS stream:N",
+        "XINFO CONSUMERS stream:N group", "XREADGROUP GROUP group worker COUNT 4 STREAMS stream:N 0",
+        "XCLAIM stream:N group other 0 7", "XAUTOCLAIM stream:N group other 0 0 COUNT 4", "XREAD STREAMS stream:N +",
+        "XGROUP SETID stream:N group 8"), divisor=16, share=0.3),
+    Group("16 entries, 8 pending", stream_of(16, 8), (
+        "XREADGROUP GROUP group worker COUNT 1 STREAMS stream:N >", "XACK stream:N group 7"), taken=True, share=0.1),
 )
 
 
@@ -181,7 +196,7 @@ def one_run(server: servers.Server, group: Group, command: str, pipeline: int, o
         among = min(among, requests)
         server.write(0, among, *random_words(group.fill))
     errors, before = int(server.info("stats")["total_error_replies"]), server.cpu()
-    if command in bench_replay.OPERATIONS:
+    if command in bench_replay.NAMES:
         requests = bench_replay.run(server.port, command, pipeline, requests, among, options.clients, CLIENT_CORE)
     else:
         benchmark(server, command, pipeline, requests, among, options.clients)
