@@ -35,7 +35,7 @@ std::vector<std::string_view> WithoutTrimLimit(std::vector<std::string_view> arg
       at = argv.erase(at, at + 2);
     } else if (IsWord(*at, "maxlen") || IsWord(*at, "minid")) {
       at += at[1] == "=" && argv.end() - at > 2 ? 3 : 2;
-    } else if (IsWord(*at, "nomkstream")) {
+    } else if (IsWord(*at, "nomkstream") || IsWord(*at, "keepref") || IsWord(*at, "delref") || IsWord(*at, "acked")) {
       ++at;
     } else {
       break;

@@ -103,7 +103,9 @@ class Words {
                                              "XACK k g d n",
                                              "XCLAIM k g h d d d FORCE",
                                              "XAUTOCLAIM k g h d 0",
-                                             "XGROUP DELCONSUMER k g h"};
+                                             "XGROUP DELCONSUMER k g h",
+                                             "XNACK k g FAIL IDS 2 d n FORCE",
+                                             "XTRIM k MAXLEN d ACKED"};
     static const char* const kOnBitsAndPositions[] = {"SETBIT k n 1",
                                                       "SETBIT k t 0",
                                                       "BITOP XOR k k k",

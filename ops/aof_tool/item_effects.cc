@@ -89,6 +89,11 @@ void ShowGroup(const RdbItem& item, const storage::ConsumerGroup& group, Show fn
     effect.argv.insert(effect.argv.end(), texts.begin(), texts.end());
     fn(effect);
   });
+  group.pending().ForEach([&](const storage::PendingEntry& entry) {
+    if (!entry.released()) return;
+    const std::string count = std::to_string(static_cast<int64_t>(entry.delivery.count));
+    fn({item.db, {"XGRELEASE", item.key, group.name(), storage::StreamIdText(entry.key()).text(), count}});
+  });
 }
 
 void ShowStream(const RdbItem& item, Show fn) {

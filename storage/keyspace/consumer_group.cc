@@ -46,12 +46,27 @@ void ConsumerGroup::DeleteConsumer(std::string_view name) {
   consumers_.Erase(name);
 }
 
+void ConsumerGroup::Release(StreamId id, uint64_t count) {
+  const PendingEntry entry{{id, 0, count}, nullptr};
+  if (const PendingEntry* const before = pending_.Find(id)) {
+    Disown(*before);
+    pending_.Change(id) = entry;
+  } else {
+    pending_.Insert(entry);
+  }
+  ++released_;
+}
+
 void ConsumerGroup::Acknowledge(StreamId id) {
   Disown(*pending_.Find(id));
   pending_.Erase(id);
 }
 
 void ConsumerGroup::Disown(const PendingEntry& entry) {
+  if (entry.released()) {
+    --released_;
+    return;
+  }
   Consumer& owner = consumers_.Change(entry.consumer());
   consumer_bytes_ -= owner.pending.bytes();
   owner.pending.Erase(entry.key());
@@ -99,7 +114,7 @@ ValueDigest StreamGroups::Digest(ValueDigest digest) const {
     add(group.pending().size());
     group.pending().ForEach([&](const PendingEntry& entry) {
       add(entry.delivery);
-      add_text(entry.consumer());
+      entry.released() ? add(entry.key()) : add_text(entry.consumer());
     });
   });
   return digest;

@@ -42,6 +42,10 @@ struct ConsumerTimes {
 
 // When a pending entry was last delivered, and how often.
 struct Delivery {
+  // XNACK FATAL sets this count, and further deliveries keep it.
+  static constexpr uint64_t kMostCount = INT64_MAX;
+  uint64_t NextCount() const { return count < kMostCount ? count + 1 : count; }
+
   StreamId id;
   UnixMillis time = 0;
   uint64_t count = 0;
@@ -71,10 +75,11 @@ class SharedName {
 struct PendingEntry {
   using Key = StreamId;
   Key key() const { return delivery.id; }
-  std::string_view consumer() const { return owner->view(); }
+  bool released() const { return owner == nullptr; }
+  std::string_view consumer() const { return released() ? std::string_view() : owner->view(); }
 
   Delivery delivery;
-  const SharedBytes* owner;  // the name of a consumer of the same group, which keeps it alive
+  const SharedBytes* owner;  // the name of a consumer of the same group, which keeps it alive; null: released
 };
 
 struct Consumer {
@@ -93,7 +98,7 @@ struct Consumer {
   SharedMap<PendingId> pending;
 };
 
-// Each pending entry belongs to exactly one consumer.
+// Each pending entry belongs to exactly one consumer, unless it has been released.
 class ConsumerGroup {
  public:
   ConsumerGroup(std::string_view name, const GroupPosition& position) : name_(name), position_(position) {}
@@ -102,6 +107,8 @@ class ConsumerGroup {
   const GroupPosition& position() const { return position_; }
   const SharedMap<PendingEntry>& pending() const { return pending_; }
   const SharedMap<Consumer>& consumers() const { return consumers_; }
+  // How many pending entries have no consumer.
+  uint64_t released() const { return released_; }
   // What it takes outside of this object.
   size_t bytes() const { return name_.bytes() + pending_.bytes() + consumers_.bytes() + consumer_bytes_; }
 
@@ -111,6 +118,8 @@ class ConsumerGroup {
   bool PutConsumer(std::string_view name, const ConsumerTimes& times, std::span<const Delivery> deliveries = {});
   // Deletes a consumer that exists, with its pending entries.
   void DeleteConsumer(std::string_view name);
+  // Makes an entry pending without a consumer and with a delivery time of 0, so that anyone can claim it at once.
+  void Release(StreamId id, uint64_t count);
   // Removes an entry that is pending.
   void Acknowledge(StreamId id);
 
@@ -120,13 +129,14 @@ class ConsumerGroup {
   bool DropSome(size_t* budget) { return pending_.DropSome(budget) || consumers_.DropSome(budget); }
 
  private:
-  // Removes the ID from its owner's list only.
+  // Removes the ID from its owner's list, or from the count of released entries.
   void Disown(const PendingEntry& entry);
 
   SharedName name_;
   GroupPosition position_;
   SharedMap<PendingEntry> pending_;
   SharedMap<Consumer> consumers_;
+  uint64_t released_ = 0;
   size_t consumer_bytes_ = 0;  // of their names and lists
 };
 

@@ -151,7 +151,6 @@ TEST(RdbDecoder, NamesWhatItCannotHold) {
   const Refusal refusals[] = {
       {"6-module-preview", "key 'cart:7' is a module value (preview of 4.0), which"},
       {"7-module", "key 'cart:7' is a module value of module ReJSON-RL, which"},
-      {"stream-released", "key 'cart:7': a stream with pending entries that XNACK has released"},
       {"key-metadata", "a key has metadata of a module"},
       {"stream-growth", "a node that is too large when it is unpacked"},
       {"function-preview", "the function library 'mylib'"},
@@ -182,6 +181,7 @@ TEST(RdbDecoder, ReadsStreamsOfEveryVersion) {
       {"group-15.rdb", "<1-1 f=v; last 5-0, deleted 0-0, added 1; group g at 1-1 read 1, c active 7: 1-1@6*2>"},
       {"group-19.rdb", "<; last 0-0, deleted 0-0, added 0; group g at 0-0 read -1>"},
       {"group-21.rdb", "<1-1 f=v; last 5-0, deleted 4-0, added 3; group g at 1-1 read 2, c active 6: 1-1@6*2>"},
+      {"group-released.rdb", "<1-1 f=v; last 5-0, deleted 4-0, added 3; group g at 1-1 read 2, released 1-1*2>"},
       {"group-27.rdb", "<1-1 f=v; last 5-0, deleted 4-0, added 3; group g at 1-1 read 2, c active 6: 1-1@6*2>"}};
   for (const auto& [name, text] : files) {
     Remembered seen;

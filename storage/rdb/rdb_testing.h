@@ -60,6 +60,9 @@ inline std::string TextOf(const ConsumerGroup& group) {
       text << " " << StreamIdText(delivery.id).text() << "@" << delivery.time << "*" << delivery.count;
     });
   });
+  group.pending().ForEach([&text](const PendingEntry& entry) {
+    if (entry.released()) text << ", released " << StreamIdText(entry.key()).text() << "*" << entry.delivery.count;
+  });
   return text.str();
 }
 

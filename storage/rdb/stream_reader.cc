@@ -164,7 +164,8 @@ class GroupReader {
     if (stream.groups().Find(name) != nullptr) return reader_->Damaged("a stream has two groups of the same name");
     ConsumerGroup group(name, {});
     GroupPosition position;
-    if (!ReadPosition(stream, &position) || !ReadPending() || !ReadConsumers(&group) || !ReadReleased()) return false;
+    if (!ReadPosition(stream, &position) || !ReadPending() || !ReadConsumers(&group) || !ReadReleased(&group))
+      return false;
     if (group.pending().size() != deliveries_.size()) return reader_->Damaged("a pending entry has no consumer");
     group.set_position(position);
     StreamOps::AddGroup(entry, std::move(group));
@@ -224,20 +225,30 @@ class GroupReader {
     if ((form_ >= rdb::kTypeStream3 && !reader_->Little(&times.active)) || !reader_->Length(&count)) return false;
     if (!group->PutConsumer(name, times)) return reader_->Damaged("a group has two consumers of the same name");
     for (; count > 0; --count) {
-      StreamId id;
-      if (!ReadRawId(&id)) return false;
-      const auto at = std::ranges::lower_bound(deliveries_, id, {}, &Delivery::id);
-      if (at == deliveries_.end() || at->id != id || group->pending().Find(id) != nullptr) {
-        return reader_->Damaged("a consumer has an entry that is not pending, or that has an owner already");
-      }
-      group->PutConsumer(name, times, {&*at, 1});
+      const Delivery* const delivery = ReadUnassigned(*group);
+      if (delivery == nullptr) return false;
+      group->PutConsumer(name, times, {delivery, 1});
     }
     return true;
   }
-  bool ReadReleased() {
+  bool ReadReleased(ConsumerGroup* group) {
     uint64_t count = 0;
     if (form_ >= rdb::kTypeStream5 && !reader_->Length(&count)) return false;
-    return count == 0 || reader_->CannotHold("a stream with pending entries that XNACK has released");
+    for (; count > 0; --count) {
+      const Delivery* const delivery = ReadUnassigned(*group);
+      if (delivery == nullptr) return false;
+      group->Release(delivery->id, delivery->count);
+    }
+    return true;
+  }
+  // Reads the ID of a pending entry that the group does not have yet. Null on error.
+  const Delivery* ReadUnassigned(const ConsumerGroup& group) {
+    StreamId id;
+    if (!ReadRawId(&id)) return nullptr;
+    const auto at = std::ranges::lower_bound(deliveries_, id, {}, &Delivery::id);
+    if (at != deliveries_.end() && at->id == id && group.pending().Find(id) == nullptr) return &*at;
+    reader_->Damaged("a consumer has an entry that is not pending, or that has an owner already");
+    return nullptr;
   }
 
   const uint8_t form_;

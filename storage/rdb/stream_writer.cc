@@ -144,7 +144,7 @@ void WriteGroup(const ConsumerGroup& group, uint8_t type, RdbWriter* writer, abs
   group.consumers().ForEach([&](const Consumer& consumer) {
     writer->String(consumer.name.view(), nullptr);
     writer->Little(consumer.times.seen);
-    if (type == rdb::kTypeStream3) writer->Little(consumer.times.active);
+    if (type >= rdb::kTypeStream3) writer->Little(consumer.times.active);
     writer->Length(consumer.pending.size());
     consumer.pending.ForEach([&](const Consumer::PendingId& pending) {
       WriteRawId(pending.id, writer);
@@ -152,17 +152,32 @@ void WriteGroup(const ConsumerGroup& group, uint8_t type, RdbWriter* writer, abs
     });
     pause();
   });
+  if (type >= rdb::kTypeStream5) {
+    writer->Length(group.released());
+    group.pending().ForEach([&](const PendingEntry& entry) {
+      if (entry.released()) WriteRawId(entry.key(), writer);
+      pause();
+    });
+  }
   pause();
+}
+
+// The default limits of Redis for idempotent producers, no producers, and two counters.
+void WriteNoProducers(RdbWriter* writer) {
+  for (const uint64_t number : {100, 100, 0, 0, 0}) writer->Length(number);
 }
 
 }  // namespace
 
-bool NeedsActiveTimes(const Stream& stream) {
-  bool differs = false;
-  stream.groups().ForEach([&differs](const ConsumerGroup& group) {
+uint8_t StreamTypeOf(const Stream& stream, bool active_times) {
+  bool released = false, differs = false;
+  stream.groups().ForEach([&](const ConsumerGroup& group) {
+    released |= group.released() > 0;
+    // Readers of the oldest type take the seen time for the active time.
     group.consumers().ForEach([&differs](const Consumer& one) { differs |= one.times.active != one.times.seen; });
   });
-  return differs;
+  if (released) return rdb::kTypeStream5;
+  return active_times && differs ? rdb::kTypeStream3 : rdb::kTypeStream2;
 }
 
 void WriteStream(const Stream& stream, uint8_t type, CompressionLuck* luck, RdbWriter* writer,
@@ -182,6 +197,7 @@ void WriteStream(const Stream& stream, uint8_t type, CompressionLuck* luck, RdbW
   writer->Length(stream.counters().entries_added);
   writer->Length(stream.groups().size());
   stream.groups().ForEach([&](const ConsumerGroup& group) { WriteGroup(group, type, writer, pause); });
+  if (type >= rdb::kTypeStream4) WriteNoProducers(writer);
 }
 
 }  // namespace skein::storage

@@ -1,4 +1,4 @@
-// Writes a stream as Redis 7.0 or 7.2 does; storage/rdb/README.md describes the layout.
+// Writes a stream as Redis 7.0, 7.2 or 8.8 does; storage/rdb/README.md describes the layout.
 #ifndef SKEIN_STORAGE_RDB_STREAM_WRITER_H_
 #define SKEIN_STORAGE_RDB_STREAM_WRITER_H_
 
@@ -8,11 +8,10 @@
 
 namespace skein::storage {
 
-// Whether rdb::kTypeStream2 would lose something: its readers take a consumer's seen time for the active time.
-bool NeedsActiveTimes(const Stream& stream);
+// The oldest type that holds the stream. `active_times`: see RdbEncoderOptions.
+uint8_t StreamTypeOf(const Stream& stream, bool active_times);
 
-// `type` is rdb::kTypeStream2 or kTypeStream3. `pause` is called after each part, and may take away what has been
-// written.
+// `type`: what StreamTypeOf gave. `pause` is called after each part, and may take away what has been written.
 void WriteStream(const Stream& stream, uint8_t type, CompressionLuck* luck, RdbWriter* writer,
                  absl::FunctionRef<void()> pause);
 

@@ -107,7 +107,7 @@ uint8_t ValueTypeOf(const RdbItem& item, bool valkey, bool active_times) {
     case ValueType::kSortedSet:
       return rdb::kTypeSortedSet;
     case ValueType::kStream:
-      return active_times && NeedsActiveTimes(Stream(*item.entry)) ? rdb::kTypeStream3 : rdb::kTypeStream2;
+      return StreamTypeOf(Stream(*item.entry), active_times);
     default:
       LOG(FATAL) << "a type that cannot be held";
   }

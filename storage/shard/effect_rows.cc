@@ -220,6 +220,21 @@ void ApplyGroupRead(Shard& shard, const AppliedEffect& e) {
 
 const char* CheckAcknowledge(Words words, uint32_t databases) { return CheckIds(words.subspan(1), databases); }
 
+const char* CheckRelease(Words words, uint32_t databases) {
+  for (words = words.subspan(1); !words.empty(); words = words.subspan(2)) {
+    if (words.size() < 2 || CheckIds(words.first(1), databases) != nullptr || !IsInteger(words[1])) {
+      return "malformed pending entry";
+    }
+  }
+  return nullptr;
+}
+
+void ApplyRelease(Shard& shard, const AppliedEffect& e) {
+  absl::InlinedVector<Delivery, 8> deliveries;
+  for (size_t i = 1; i < e.words.size(); i += 2) deliveries.push_back({Id(e.words[i]), 0, Count(e.words[i + 1])});
+  shard.GroupRelease(GroupOf(e), deliveries);
+}
+
 // By Verb.
 constexpr EffectRow kRows[] = {
     {"SET", "set", 0, 1, 1, 3, CheckSet, ApplySet},
@@ -314,6 +329,9 @@ constexpr EffectRow kRows[] = {
     {"XGREAD", "", kGroupLevel, 1, 5, EffectRow::kAny, CheckGroupRead, ApplyGroupRead},
     {"XACK", "", kGroupLevel, 1, 2, EffectRow::kAny, CheckAcknowledge,
      [](Shard& s, const AppliedEffect& e) { s.GroupAcknowledge(GroupOf(e), Ids(e.words.subspan(1))); }},
+    {"XGRELEASE", "", kGroupLevel, 1, 3, EffectRow::kAny, CheckRelease, ApplyRelease},
+    {"XTRIMIDS", "xtrim", kGroupLevel, 1, 1, EffectRow::kAny, CheckIds,
+     [](Shard& s, const AppliedEffect& e) { s.StreamTrimEntries(e.db, e.key, Ids(e.words)); }},
     // RESTORE again, of a stream with consumer groups.
     {"RESTORE", "restore", kGroupLevel, 1, 2, 2, CheckTime, ApplyRestore},
 };

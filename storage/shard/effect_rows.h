@@ -63,6 +63,8 @@ enum class Verb : uint8_t {
   kGroupDeleteConsumer,
   kGroupRead,
   kGroupAcknowledge,
+  kGroupRelease,
+  kStreamTrimEntries,
   kRestoreGroups,
 };
 

@@ -1,6 +1,6 @@
 // The effects on the consumer groups of streams.
 #include <algorithm>
-#include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/container/inlined_vector.h"
@@ -155,6 +155,21 @@ void Shard::GroupRead(const GroupRef& ref, std::string_view consumer, UnixMillis
     created = changed.PutConsumer(consumer, times, deliveries);
   });
   if (created) Announce(ref.db, ref.key.slot, ref.key.bytes, "xgroup-createconsumer", true);
+}
+
+void Shard::GroupRelease(const GroupRef& ref, std::span<const Delivery> deliveries) {
+  LocatedGroup group(*keyspace_, ref);
+  if (!group || deliveries.empty()) return;
+  std::vector<std::pair<StreamIdText, Decimal>> texts;
+  std::vector<std::string_view> words;
+  if (RecordsEffects()) {
+    for (const Delivery& one : deliveries) texts.emplace_back(one.id, static_cast<int64_t>(one.count));
+    for (const auto& [id, count] : texts) words.insert(words.end(), {id.text(), count.text()});
+  }
+  if (!Append(ref.db, ref.key.slot, Verb::kGroupRelease, "", {ref.key.bytes, ref.name}, words)) return;
+  group.Change([&](ConsumerGroup& changed) {
+    for (const Delivery& one : deliveries) changed.Release(one.id, one.count);
+  });
 }
 
 uint64_t Shard::GroupAcknowledge(const GroupRef& ref, std::span<const StreamId> ids) {

@@ -229,6 +229,8 @@ class Shard {
   void StreamAdd(uint32_t db, const Key& key, StreamId id, std::span<const std::string_view> words);
   // "XDEL key id ...": of those that are there. How many went.
   uint64_t StreamDelete(uint32_t db, const Key& key, std::span<const StreamId> ids);
+  // "XTRIMIDS key id ...": the same as a trim, which leaves the highest deleted id as it is.
+  uint64_t StreamTrimEntries(uint32_t db, const Key& key, std::span<const StreamId> ids);
   // "XTRIM key MAXLEN count": leaves so many of the newest entries. Nothing if there are no more.
   void StreamTrim(uint32_t db, const Key& key, uint64_t count);
   // "XSETID key id ENTRIESADDED count MAXDELETEDID id". Nothing if an entry has an id above the new last id.
@@ -253,6 +255,8 @@ class Shard {
   // any.
   void GroupRead(const GroupRef& ref, std::string_view consumer, UnixMillis time, const GroupPosition& position,
                  std::span<const StreamId> ids);
+  // "XGRELEASE key group id count ...": see ConsumerGroup::Release. The deliveries' times are ignored.
+  void GroupRelease(const GroupRef& ref, std::span<const Delivery> deliveries);
   // "XACK key group id ...": of those that are pending. Returns how many were.
   uint64_t GroupAcknowledge(const GroupRef& ref, std::span<const StreamId> ids);
   // Sets when a consumer was last seen. Like the access time of a key, this is not an effect and is not logged, so that
@@ -458,6 +462,8 @@ class Shard {
   template <typename Value, typename Ops>
   uint64_t RemoveElements(uint32_t db, const Key& key, ValueType type, Verb verb,
                           std::span<const std::string_view> elements, std::string_view event);
+  // `verb`: kStreamDelete or kStreamTrimEntries.
+  uint64_t RemoveStreamEntries(uint32_t db, const Key& key, Verb verb, std::span<const StreamId> ids);
   // A part of the value has gone; `last`: so does the key.
   void AnnounceShrunk(uint32_t db, const Key& key, std::string_view event, bool last);
   // The key holds this entry, which is its own; what it held goes.

@@ -32,6 +32,14 @@ void Shard::StreamAdd(uint32_t db, const Key& key, StreamId id, std::span<const 
 }
 
 uint64_t Shard::StreamDelete(uint32_t db, const Key& key, std::span<const StreamId> ids) {
+  return RemoveStreamEntries(db, key, Verb::kStreamDelete, ids);
+}
+
+uint64_t Shard::StreamTrimEntries(uint32_t db, const Key& key, std::span<const StreamId> ids) {
+  return RemoveStreamEntries(db, key, Verb::kStreamTrimEntries, ids);
+}
+
+uint64_t Shard::RemoveStreamEntries(uint32_t db, const Key& key, Verb verb, std::span<const StreamId> ids) {
   Database& database = keyspace_->db(db);
   const Table::Position at = database.Locate(key);
   if (!at || !Holds(*at.entry(), ValueType::kStream)) return 0;
@@ -45,12 +53,14 @@ uint64_t Shard::StreamDelete(uint32_t db, const Key& key, std::span<const Stream
   std::vector<std::string_view> words;
   words.reserve(found.size());
   for (const auto& [index, id] : found) words.push_back(id.text());
-  if (!Append(db, key.slot, Verb::kStreamDelete, "xdel", {key.bytes}, words)) return 0;
+  const std::string_view event = RowOf(verb).event;
+  if (!Append(db, key.slot, verb, event, {key.bytes}, words)) return 0;
   database.Edit(key, at, [&](Entry* entry) {
     for (const auto& [index, id] : found) StreamOps::Delete(entry, index);
+    if (verb == Verb::kStreamTrimEntries) StreamOps::SetCounters(entry, stream.counters());
     return entry;
   });
-  Announce(db, key.slot, key.bytes, "xdel", true);
+  Announce(db, key.slot, key.bytes, event, true);
   return found.size();
 }
 

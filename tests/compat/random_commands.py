@@ -86,6 +86,12 @@ XAUTOCLAIM x group consumer minidle edge; XAUTOCLAIM x group consumer 0 oldid CO
 XINFO GROUPS x; XINFO CONSUMERS x group; XINFO STREAM x FULL COUNT n;
 6 XADD x nextid F V; XDEL x oldid; XREAD STREAMS x +; rarely
 """
+# What only Redis has.
+REDIS_GROUP_TEMPLATES = GROUP_TEMPLATES + """;
+XDELEX x references ids; XACKDEL x group references ids; XNACK x group nackmode ids nackopt;
+XADD x references MAXLEN 6 nextid F V; XTRIM x MINID oldid references; XTRIM x references MAXLEN 4;
+3 XADD x nextid F V; 2 XREADGROUP GROUP group consumer STREAMS x >; XACK x group oldid oldid oldid oldid; XLEN x
+"""
 
 _LONG_MAX, _LONG_MIN = str(2**63 - 1), str(-2**63)
 _NOT_A_TIME = [_LONG_MAX, _LONG_MIN, "X", "''", "1.5", "+5"]
@@ -122,6 +128,10 @@ CHOICES = {
     "trim": ["MAXLEN 3", "MAXLEN = 0", "MAXLEN n", "MINID id", "MAXLEN 2 LIMIT 1"],
     "rarely": ["XGROUP DESTROY x group", "XTRIM x MAXLEN 3", "XTRIM x MINID oldid", "DEL x", "COPY x x REPLACE",
                "RENAME x x", "XSETID x nextid", "XGROUP CREATE x group 0 MKSTREAM", "XGROUP CREATE x group $"],
+    "references": ["", "KEEPREF", "DELREF", "DELREF", "ACKED", "ACKED", "ACKED", "ACKED DELREF"],
+    "ids": ["IDS 1 oldid", "IDS 3 oldid oldid oldid", "IDS 4 oldid oldid oldid oldid", "IDS n oldid oldid"],
+    "nackmode": ["SILENT", "FAIL", "FATAL", "SILENT", "FAIL", "NOSUCH"],
+    "nackopt": ["", "", "FORCE", "FORCE", "RETRYCOUNT n"],
     "group": ["G1", "G1", "G1", "G2"],
     "consumer": ["C1", "C1", "C2", "C3", "''"],
     "groupid": ["0", "0", "$", "id", "oldid", "-", "+"],
@@ -253,11 +263,15 @@ def commands(session: Session, chance: random.Random, count: int) -> None:
         _compare_data(session, (0,) if session.server.directives["cluster_enabled"] == "yes" else DATABASES)
 
 
-def groups(session: Session, chance: random.Random, count: int) -> None:
+def groups(session: Session, chance: random.Random, count: int, templates: str = GROUP_TEMPLATES) -> None:
     """Commands on the consumer groups of a few streams."""
-    generator = Generator(chance, GROUP_TEMPLATES, TAGS[:1])
+    generator = Generator(chance, templates, TAGS[:1])
     for _ in range(count // 20):
         session.pipeline([generator.command() for _ in range(20)])
+
+
+def redis_groups(session: Session, chance: random.Random, count: int) -> None:
+    groups(session, chance, count, REDIS_GROUP_TEMPLATES)
 
 
 def scripts(session: Session, chance: random.Random, count: int) -> None:

@@ -55,6 +55,7 @@ SCENARIOS = {
        for run in (random_bits.bitmaps, random_bits.hyperloglogs, random_bits.positions) for protocol in (2, 3)},
     "groups-resp2": Scenario(random_commands.groups, 2),
     "groups-resp3": Scenario(random_commands.groups, 3),
+    "groups-of-redis": Scenario(random_commands.redis_groups, 2, on_valkey=False),
     "edge-cases": _listed("edge_cases.txt", cluster=False),
     "cluster-edge-cases": _listed("cluster_edge_cases.txt", cluster=True),
     "command-table": _fixed(command_table.table, 3),

@@ -117,6 +117,30 @@ def test_an_aof_is_imported(make_node: MakeNode, tmp_path: pathlib.Path, binary:
     assert picture(make_node("node", **ALONE).start(), "seen-time", "active-time") == expected
 
 
+def test_what_only_redis_has(make_node: MakeNode, tmp_path: pathlib.Path) -> None:
+    with launcher.Server(peers.redis(), tmp_path / "peer", appendonly="yes", sanitize_dump_payload="yes") as peer:
+        fill(peer, "s")
+        for command in ("XNACK s work FATAL IDS 2 80 81", "XNACK s work FAIL IDS 1 290 FORCE", "XGROUP SETID s 12 $",
+                        "XACKDEL s work ACKED IDS 1 83", "XDELEX s DELREF IDS 1 84", "XTRIM s MINID 50 ACKED",
+                        "XADD s DELREF MAXLEN ~ 220 LIMIT 500 * f v"):
+            peer.call(*command.split())
+        peer.terminate()
+        shutil.copytree(tmp_path / "peer" / "appendonlydir", tmp_path / "node" / "appendonlydir")
+        node = make_node("node", **ALONE).start()
+        assert picture(node, "seen-time", "active-time") == picture(peer.start(), "seen-time", "active-time")
+        assert node.call("XRANGE", "s", "-", "+") == peer.call("XRANGE", "s", "-", "+")
+        assert node.call("XNACK", "s", "work", "SILENT", "IDS", 1, 86) == 1
+        expected = picture(node)[b"s"]
+        peer.call("RESTORE", "s", 0, node.call("DUMP", "s"), "REPLACE")
+        assert picture(peer)[b"s"] == expected
+        peer.call("XADD", "s", "IDMP", "producer", "message", "*", "f", "v")
+        node.call("RESTORE", "back", 0, peer.call("DUMP", "s"))
+        assert picture(node)[b"back"] == picture(peer)[b"s"]
+    node.kill()
+    assert picture(node.start())[b"s"] == expected
+    assert 'XGRELEASE "s" "work" "290-0"' in harness.run([runbooks.AOF, "dump", node.folder / "appendonlydir"]).stdout
+
+
 def test_an_older_replica_holds_groups_back(make_node: MakeNode) -> None:
     """Version 4 of the replication protocol reads streams, but no groups."""
     node = make_node(**ALONE).start()

@@ -50,10 +50,10 @@ def test_L46_from_redis(make_sandbox, left):
 def test_L46_from_redis_what_cannot_be_held(make_sandbox):
     page = runbooks.Page("from-redis")
     sandbox = make_sandbox()
-    shutil.copy(harness.ROOT / "storage" / "rdb" / "testdata" / "refused-stream-released.rdb", sandbox.dir / "dump.rdb")
+    shutil.copy(harness.ROOT / "storage" / "rdb" / "testdata" / "refused-7-module.rdb", sandbox.dir / "dump.rdb")
     said = sandbox.refused()
     page.expect(sandbox, said)
-    assert "XNACK" in said
+    assert "ReJSON-RL" in said
 
 
 def test_L46_back_to_redis(make_sandbox):

@@ -19,6 +19,7 @@ constexpr uint32_t kStoresFast = kFlagWrite | kFlagDenyOom | kFlagFast;
 
 constexpr KeySpec kXaddKey[] = {{.flags = KeySpec::kRw | KeySpec::kUpdate,
                                  .notes = "UPDATE instead of INSERT because of the optional trimming feature"}};
+constexpr KeySpec kXackdelKey[] = {{.flags = KeySpec::kRw | KeySpec::kUpdate | KeySpec::kDelete}};
 constexpr KeySpec kXinfoKey[] = {{.flags = KeySpec::kRo | KeySpec::kAccess, .index = 2}};
 constexpr KeySpec kXreadKeys[] = {
     {.flags = KeySpec::kRo | KeySpec::kAccess, .keyword = "STREAMS", .last_key = -1, .limit = 2}};
@@ -48,13 +49,16 @@ constexpr auto kXinfoSubcommands = SubcommandsOf("xinfo", kXinfoRows);
 
 constexpr CommandSpec kStreamCommands[] = {
     OnKeys("xack", -4, kFlagWrite | kFlagFast, kAclStream, RunXack, kKeyRwUpdate),
+    OnKeys("xackdel", -6, kFlagWrite | kFlagFast, kAclStream, RunXackdel, kXackdelKey),
     OnKeys("xadd", -5, kStoresFast, kAclStream, RunXadd, kXaddKey),
     OnKeys("xautoclaim", -6, kFlagWrite | kFlagFast, kAclStream, RunXautoclaim, kKeyRwDelete),
     OnKeys("xclaim", -6, kFlagWrite | kFlagFast, kAclStream, RunXclaim, kKeyRwUpdate),
     OnKeys("xdel", -3, kFlagWrite | kFlagFast, kAclStream, RunXdel, kKeyRwDelete),
+    OnKeys("xdelex", -5, kFlagWrite | kFlagFast, kAclStream, RunXdelex, kKeyRwDelete),
     Container("xgroup", kXgroupSubcommands),
     Container("xinfo", kXinfoSubcommands),
     OnKeys("xlen", 2, kFlagReadonly | kFlagFast, kAclStream, RunXlen, kKeyRo),
+    OnKeys("xnack", -7, kFlagWrite | kFlagFast, kAclStream, RunXnack, kKeyRwUpdate),
     OnKeys("xpending", -3, kFlagReadonly, kAclStream, RunXpending, kKeyRoAccess),
     OnKeys("xrange", -4, kFlagReadonly, kAclStream, RunXrange, kKeyRoAccess),
     OnKeys("xread", -4, kFlagReadonly | kFlagBlocking | kFlagMovableKeys, kAclStream, RunXread, kXreadKeys),

@@ -44,7 +44,12 @@ void RunXgroupSetId(Call& call);
 void RunXack(Call& call);
 void RunXautoclaim(Call& call);
 void RunXclaim(Call& call);
+void RunXnack(Call& call);
 void RunXpending(Call& call);
+
+// stream_references.cc
+void RunXackdel(Call& call);
+void RunXdelex(Call& call);
 
 // stream.cc. Where these return false, the error is in the reply.
 namespace streams {
@@ -87,6 +92,18 @@ int64_t Elapsed(storage::UnixMillis then, storage::UnixMillis now);
 // How many entries of this stream's average size make a node by the stream-node-max-* directives; at least 1.
 // Approximate trimming removes whole nodes, and XINFO counts them.
 uint64_t EntriesPerNode(const Config& config, const storage::Stream& stream);
+
+// ---- stream_references.cc
+
+// What a deletion does about groups that still refer to an entry: KEEPREF, DELREF, or ACKED, which spares the entry.
+enum class References : uint8_t { kKeep, kDelete, kAcknowledged };
+// Takes one of these options off `words`, unless one was given before. False: it took nothing, and replied nothing.
+bool TakeReferences(Args* words, std::optional<References>* references);
+// Removes the `count` (above 0) oldest entries from the pending entries of all groups.
+void DropReferencesToOldest(Call& call, const storage::Key& key, const storage::Stream& stream, uint64_t count);
+// Trims up to `most` of the entries before the index `end` that all groups have acknowledged. Returns how many.
+uint64_t TrimAcknowledged(Call& call, const storage::Key& key, const storage::Stream& stream, uint64_t end,
+                          uint64_t most);
 
 }  // namespace streams
 }  // namespace skein::node

@@ -191,7 +191,7 @@ void ServeHistory(Call& call, const ReadOptions& read, const GroupRef& ref, cons
     consumer->pending.ForEachFrom(from, [&](const Consumer::PendingId& pending) {
       ids.push_back(pending.id);
       if (stream.IndexOf(pending.id)) {
-        deliveries.push_back({pending.id, now, group.pending().Find(pending.id)->delivery.count + 1});
+        deliveries.push_back({pending.id, now, group.pending().Find(pending.id)->delivery.NextCount()});
       }
       return ids.size() < read.count;
     });

@@ -108,6 +108,26 @@ TEST_F(ConsumerGroups, TellIdleTimesAndKeepThemInPayloads) {
   EXPECT_EQ(Ask("XPENDING t g (1 + 9"), "2-0 a 0 1") << "the clock was set back";
 }
 
+TEST_F(ConsumerGroups, DeletionsAndReleasesLogWhatWasDecided) {
+  AddEntries(9);
+  h_.Run("XGROUP CREATE s g 0");
+  h_.Run("XREADGROUP GROUP g a COUNT 8 STREAMS s >");
+  h_.TakeEvents();
+  EXPECT_EQ(Effects("XACKDEL s g ACKED IDS 2 1 9"), "XACK s g 1-0 XDEL s 1-0");
+  EXPECT_EQ(Effects("XDELEX s ACKED IDS 2 2 9"), "");
+  EXPECT_EQ(Effects("XDELEX s DELREF IDS 1 2"), "XACK s g 2-0 XDEL s 2-0");
+  h_.Run("XACK s g 3 4 6");
+  EXPECT_EQ(Effects("XTRIM s MAXLEN 6 ACKED"), "XTRIM s MAXLEN 6");
+  EXPECT_EQ(Effects("XTRIM s MAXLEN 0 ACKED"), "XTRIMIDS s 6-0 4-0");
+  EXPECT_NE(Ask("XINFO STREAM s").find("max-deleted-entry-id 2-0"), std::string::npos);
+  EXPECT_EQ(Effects("XADD s DELREF MAXLEN 4 10 f v"), "XADD s 10-0 f v XACK s g 5-0 XTRIM s MAXLEN 4");
+  EXPECT_EQ(Effects("XNACK s g SILENT IDS 2 7 9"), "XGRELEASE s g 7-0 0");
+  EXPECT_EQ(h_.TakeEvents(), "xdel s, xdel s, xtrim s, xtrim s, xadd s, xtrim s");
+  ASSERT_EQ(h_.Run({"RESTORE", "t", "0", Payload("s")}), "+OK\r\n");
+  EXPECT_EQ(Ask("XPENDING t g - + 9"), "7-0  -1 0 8-0 a 0 1");
+  ExpectReplayEqual();
+}
+
 TEST_F(ConsumerGroups, NeedLevelThree) {
   AddEntries(2);
   h_.Run("XGROUP CREATE s g 0");
@@ -118,7 +138,9 @@ TEST_F(ConsumerGroups, NeedLevelThree) {
   h_.shard(0).set_level(2);
   for (const char* write :
        {"XGROUP CREATE s h 0", "XGROUP SETID s g 0", "XGROUP DESTROY s g", "XACK s g 1", "XGROUP CREATECONSUMER s g b",
-        "XGROUP DELCONSUMER s g a", "XCLAIM s g b 0 1", "XREADGROUP GROUP g a STREAMS s >", "XAUTOCLAIM s g b 0 0"}) {
+        "XGROUP DELCONSUMER s g a", "XCLAIM s g b 0 1", "XREADGROUP GROUP g a STREAMS s >", "XAUTOCLAIM s g b 0 0",
+        "XNACK s g FAIL IDS 1 1", "XACKDEL s g IDS 1 1", "XDELEX s DELREF IDS 1 1", "XTRIM s MAXLEN 0 ACKED",
+        "XADD s DELREF MAXLEN 0 3 f v"}) {
     EXPECT_TRUE(h_.Run(write).starts_with("-ERR a replica")) << write;
   }
   EXPECT_TRUE(h_.Run({"RESTORE", "u", "0", Payload("s")}).starts_with("-ERR a replica"));
@@ -126,9 +148,10 @@ TEST_F(ConsumerGroups, NeedLevelThree) {
 }
 
 TEST_F(ConsumerGroups, MalformedEffectsAreRefused) {
-  for (const char* effect : {"XGCREATE s g 1 0", "XGCREATE s g 1-0 -2", "XGSETID s g 1-0 x", "XGCONSUMER s g c x 0",
-                             "XGCONSUMER s g c 0 0 1-0 5", "XGCONSUMER s g c 0 0 1-0 5 x", "XGREAD s g c x 1-0 0",
-                             "XGREAD s g c 0 1-0 0 x", "XACK s g x", "XACK s g"}) {
+  for (const char* effect :
+       {"XGCREATE s g 1 0", "XGCREATE s g 1-0 -2", "XGSETID s g 1-0 x", "XGCONSUMER s g c x 0",
+        "XGCONSUMER s g c 0 0 1-0 5", "XGCONSUMER s g c 0 0 1-0 5 x", "XGREAD s g c x 1-0 0", "XGREAD s g c 0 1-0 0 x",
+        "XGRELEASE s g 1-0 1 2-0", "XGRELEASE s g 1-0 x", "XTRIMIDS s 1", "XACK s g x", "XACK s g"}) {
     std::string body = fmt::format("*{}\r\n", SplitWords(effect).size());
     for (const std::string& word : SplitWords(effect)) body += fmt::format("${}\r\n{}\r\n", word.size(), word);
     EXPECT_TRUE(absl::IsDataLoss(h_.shard(0).ApplyRecord(0, 0, body))) << effect;

@@ -1,4 +1,4 @@
-// The commands on a group's pending entries: XACK, XPENDING, XCLAIM, XAUTOCLAIM.
+// The commands on a group's pending entries: XACK, XPENDING, XCLAIM, XAUTOCLAIM, XNACK.
 #include <algorithm>
 #include <map>
 #include <optional>
@@ -82,7 +82,7 @@ void ReplyPendingRange(Call& call, const ConsumerGroup& group, const PendingRang
   absl::InlinedVector<const PendingEntry*, 16> found;
   const auto take = [&](const PendingEntry& entry) {
     if (static_cast<int64_t>(found.size()) >= range.count || entry.key() > range.highest) return false;
-    if (Elapsed(entry.delivery.time, now) >= range.min_idle) found.push_back(&entry);
+    if (entry.released() || Elapsed(entry.delivery.time, now) >= range.min_idle) found.push_back(&entry);
     return true;
   };
   if (!range.consumer) {
@@ -96,7 +96,7 @@ void ReplyPendingRange(Call& call, const ConsumerGroup& group, const PendingRang
     call.reply->Array(4);
     ReplyId(call, entry->key());
     call.reply->Bulk(entry->consumer());
-    call.reply->Integer(Elapsed(entry->delivery.time, now));
+    call.reply->Integer(entry->released() ? -1 : Elapsed(entry->delivery.time, now));
     call.reply->Integer(static_cast<int64_t>(entry->delivery.count));
   }
 }
@@ -119,12 +119,14 @@ class Claim {
       : call_(call), stream_(stream), group_(group), options_(options), now_(streams::GroupClock(call)) {}
 
   // `before`: the entry's last delivery, or null if it is not pending. Returns its new one, if it is claimed.
-  std::optional<Delivery> Consider(StreamId id, const Delivery* before) {
+  std::optional<Delivery> Consider(StreamId id, const Delivery* before, bool released) {
     if (before == nullptr && !options_.force) return std::nullopt;
     const std::optional<uint64_t> index = stream_.IndexOf(id);
     if (!index && before != nullptr) deleted_.push_back(id);
-    if (!index || (before != nullptr && Elapsed(before->time, now_) < options_.min_idle)) return std::nullopt;
-    uint64_t count = (before == nullptr ? 1 : before->count) + (options_.just_id ? 0 : 1);
+    if (!index) return std::nullopt;
+    if (before != nullptr && !released && Elapsed(before->time, now_) < options_.min_idle) return std::nullopt;
+    const Delivery last = before == nullptr ? Delivery{id, 0, 1} : *before;
+    uint64_t count = options_.just_id ? last.count : last.NextCount();
     if (options_.retry_count >= 0) count = static_cast<uint64_t>(options_.retry_count);
     indexes_.push_back(*index);
     return claimed_.emplace_back(Delivery{id, options_.time, count});
@@ -221,6 +223,52 @@ bool ParseAutoclaim(Call& call, ClaimOptions* o, StreamId* start, int64_t* count
   return true;
 }
 
+// ---- XNACK
+
+struct NackOptions {
+  // What becomes of the delivery count: it goes down by one, stays, or is set to the highest.
+  enum class Mode : uint8_t { kSilent, kFail, kFatal } mode = Mode::kFail;
+  int64_t retry_count = -1;  // overrides the mode, unless it is -1
+  bool force = false;        // entries that are not pending are released too
+  Args ids;
+
+  uint64_t CountAfter(uint64_t count) const {
+    if (retry_count >= 0) return static_cast<uint64_t>(retry_count);
+    if (mode == Mode::kFatal) return Delivery::kMostCount;
+    return mode == Mode::kSilent && count > 0 ? count - 1 : count;
+  }
+};
+
+bool ParseNack(Call& call, NackOptions* o) {
+  if (IsWord(call.argv[3], "silent")) {
+    o->mode = NackOptions::Mode::kSilent;
+  } else if (IsWord(call.argv[3], "fatal")) {
+    o->mode = NackOptions::Mode::kFatal;
+  } else if (!IsWord(call.argv[3], "fail")) {
+    return Refuse(call, "ERR mode must be SILENT, FAIL, or FATAL");
+  }
+  for (size_t i = 4; i < call.argv.size(); ++i) {
+    const size_t more = call.argv.size() - i - 1;
+    if (more > 0 && IsWord(call.argv[i], "ids")) {
+      int64_t count;
+      if (!ParseInt64(call.argv[++i], &count) || count < 1 || count > INT32_MAX) {
+        return Refuse(call, "ERR numids must be a positive integer");
+      }
+      if (static_cast<uint64_t>(count) >= more) return Refuse(call, "ERR number of IDs doesn't match numids");
+      o->ids = call.argv.subspan(i + 1, static_cast<size_t>(count));
+      i += o->ids.size();
+    } else if (more > 0 && IsWord(call.argv[i], "retrycount")) {
+      if (!ParseNumber(call, call.argv[++i], &o->retry_count)) return false;
+      if (o->retry_count < 0) return Refuse(call, "ERR Invalid RETRYCOUNT value, must be >= 0");
+    } else if (IsWord(call.argv[i], "force")) {
+      o->force = true;
+    } else {
+      return Refuse(call, fmt::format("ERR Unrecognized XNACK option '{}'", call.argv[i]));
+    }
+  }
+  return !o->ids.empty() || Refuse(call, "ERR syntax error, expected IDS keyword");
+}
+
 }  // namespace
 
 void RunXack(Call& call) {
@@ -265,7 +313,8 @@ void RunXclaim(Call& call) {
     const Delivery* const before = repeated != earlier.end() ? &repeated->second
                                    : pending != nullptr      ? &pending->delivery
                                                              : nullptr;
-    const std::optional<Delivery> delivery = claim.Consider(id, before);
+    const std::optional<Delivery> delivery =
+        claim.Consider(id, before, repeated == earlier.end() && pending != nullptr && pending->released());
     if (delivery && &id != &ids.back()) earlier[id] = *delivery;
   }
   claim.Apply(key);
@@ -290,7 +339,7 @@ void RunXautoclaim(Call& call) {
       cursor = entry.key();
       return false;
     }
-    claim.Consider(entry.key(), &entry.delivery);
+    claim.Consider(entry.key(), &entry.delivery, entry.released());
     return true;
   });
   claim.Apply(key);
@@ -298,6 +347,28 @@ void RunXautoclaim(Call& call) {
   ReplyId(call, cursor);
   claim.ReplyClaimed();
   claim.ReplyDeleted();
+}
+
+void RunXnack(Call& call) {
+  const Key key = call.key(1);
+  std::optional<Stream> stream;
+  const ConsumerGroup* const group = FindNamedGroup(call, key, &stream);
+  NackOptions o;
+  if (group == nullptr || !ParseNack(call, &o)) return;
+  std::vector<Delivery> released;
+  std::map<StreamId, uint64_t> counts;  // an ID that is repeated is released again
+  for (const std::string_view word : o.ids) {
+    StreamId id;
+    if (!streams::ParseId(call, word, &id)) return;
+    const PendingEntry* const pending = group->pending().Find(id);
+    if (pending == nullptr && !(o.force && stream->IndexOf(id))) continue;
+    uint64_t& count = counts.try_emplace(id, pending == nullptr ? 0 : pending->delivery.count).first->second;
+    count = o.CountAfter(count);
+    released.push_back({id, 0, count});
+  }
+  if (!streams::MayChangeGroup(call)) return;
+  call.shard->GroupRelease({call.caller.db, key, call.argv[2]}, released);
+  call.reply->Integer(static_cast<int64_t>(released.size()));
 }
 
 }  // namespace skein::node

@@ -18,6 +18,7 @@ using storage::StreamId;
 using streams::AsStream;
 using streams::ParseId;
 using streams::ParseNumber;
+using streams::References;
 using streams::Refuse;
 
 // The options of XADD and XTRIM.
@@ -29,6 +30,7 @@ struct Options {
   bool approximate = false;
   int64_t limit = -1;  // of entries that go; 0: none, -1: not given
   bool creates = true;
+  std::optional<References> references;
 };
 
 // Takes "MAXLEN|MINID [=|~] threshold" off `words`, which are at least two.
@@ -60,7 +62,7 @@ bool ParseOptions(Call& call, bool adds, Args* words, Options* o) {
     } else if (adds && IsWord(word, "nomkstream")) {
       o->creates = false;
       *words = words->subspan(1);
-    } else {
+    } else if (!streams::TakeReferences(words, &o->references)) {
       break;
     }
   }
@@ -83,6 +85,15 @@ uint64_t LimitOf(const Config& config, const Options& o) {
   return 100 * (config.stream_node_max_entries == 0 ? 100 : std::min<uint64_t>(config.stream_node_max_entries, 10'000));
 }
 
+// Whether the trim must look at consumer groups.
+bool MindsGroups(const Stream& stream, const Options& o) {
+  return o.references.value_or(References::kKeep) != References::kKeep && !stream.groups().empty();
+}
+
+bool MayLogTrim(Call& call, const std::optional<Stream>& stream, const Options& o) {
+  return MayLogNew(call, stream && MindsGroups(*stream, o) ? storage::kGroupLevel : kStreamLevel);
+}
+
 // Returns how many entries went.
 uint64_t Trim(Call& call, const Key& key, const Stream& stream, const Options& o) {
   const uint64_t size = stream.size();
@@ -92,7 +103,13 @@ uint64_t Trim(Call& call, const Key& key, const Stream& stream, const Options& o
     count = std::min(count, LimitOf(*call.config, o));
     if (count < size) count -= count % streams::EntriesPerNode(*call.config, stream);
   }
-  if (count > 0) call.shard->StreamTrim(call.caller.db, key, size - count);
+  if (count == 0) return 0;
+  if (MindsGroups(stream, o) && o.references == References::kAcknowledged) {
+    return streams::TrimAcknowledged(call, key, stream,
+                                     o.trim == Options::Trim::kMinId ? stream.CountBelow(o.min_id) : size, count);
+  }
+  if (MindsGroups(stream, o)) streams::DropReferencesToOldest(call, key, stream, count);
+  call.shard->StreamTrim(call.caller.db, key, size - count);
   return count;
 }
 
@@ -182,7 +199,7 @@ void RunXadd(Call& call) {
   if (!ChooseId(call, wanted, stream ? stream->counters().last_id : StreamId(), &id)) return;
   const Args pairs = words.subspan(1);
   if (!storage::StreamEntry::Fits(pairs)) return call.reply->Error("ERR Elements are too large to be stored");
-  if (!MayLogNew(call, kStreamLevel)) return;
+  if (!MayLogTrim(call, stream, o)) return;
   call.shard->StreamAdd(call.caller.db, key, id, pairs);
   streams::ReplyId(call, id);
   if (o.trim == Options::Trim::kNone) return;
@@ -201,7 +218,7 @@ void RunXtrim(Call& call) {
   const std::optional<Stream> stream = AsStream(call, FindToWrite(call, key), &refused);
   if (refused) return;
   if (!stream) return call.reply->Integer(0);
-  if (MayLogNew(call, kStreamLevel)) call.reply->Integer(static_cast<int64_t>(Trim(call, key, *stream, o)));
+  if (MayLogTrim(call, stream, o)) call.reply->Integer(static_cast<int64_t>(Trim(call, key, *stream, o)));
 }
 
 void RunXdel(Call& call) {

@@ -136,8 +136,8 @@ def by_hand():
           SELECT + b"\x0f" + one + counted(group([pending], consumer(b"c", entry, times=[7]), read=b"")))
     write("group-21.rdb", redis(11), SELECT + b"\x15" + one + counters + counted(sound))
     write("group-27.rdb", redis(14), SELECT + b"\x1b" + one + counters + counted(sound + counted()) + producers)
-    refuse("stream-released", redis(14),
-           b"\x1b" + one + counters + counted(group([pending]) + counted(entry)) + producers)
+    write("group-released.rdb", redis(14),
+          SELECT + b"\x1b" + one + counters + counted(group([pending]) + counted(entry)) + producers)
     for name, groups in (("unowned", [group([pending])]), ("not-pending", [group([], owner)]),
                          ("two-owners", [group([pending], owner, consumer(b"d", entry))]),
                          ("pending-twice", [group([pending, pending], owner)]),
