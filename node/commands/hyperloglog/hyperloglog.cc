@@ -35,7 +35,7 @@ constexpr CommandSpec kHyperLogLogCommands[] = {
     OnKeys("pfcount", -2, kFlagReadonly, kAclHyperLogLog, RunPfcount, kPfcountKeys),
     OnKeys("pfmerge", -2, kFlagWrite | kFlagDenyOom, kAclHyperLogLog, RunPfmerge, kPfmergeKeys),
     OnKeys("pfdebug", 3, kFlagWrite | kFlagDenyOom | kFlagAdmin, kAclHyperLogLog, RunPfdebug, kPfdebugKey),
-    OnSession("pfselftest", 1, kFlagAdmin | kFlagAnyLoop, kAclHyperLogLog, RunPfselftest),
+    OnSession("pfselftest", 1, kFlagAdmin, kAclHyperLogLog, RunPfselftest),
 };
 
 // Raises the registers of a stored dense value, and logs only the bytes that change. Returns whether any do.
