@@ -65,6 +65,7 @@ struct Config {
   uint64_t maxmemory_clients = 0;  // see ClientMemoryLimit
   bool maxmemory_clients_percent = false;
   // threads and data
+  uint32_t clients_per_loop = 64;
   uint32_t client_loops = 0;  // 0: one per available CPU, at least 1, at most 8
   bool io_uring = true;
   uint32_t storage_shards = 0;  // 0: as many as loops (1 with cluster-enabled no)

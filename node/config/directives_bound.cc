@@ -240,6 +240,8 @@ void AddData(std::vector<Directive>* rows) {
       {
           Integer("client-loops", &Config::client_loops, 0, 256, kImmutable,
                   "Threads that serve clients; 0: one per available CPU (affinity mask and cgroup quota), at most 8."),
+          Integer("clients-per-loop", &Config::clients_per_loop, 1, 1'000'000, 0,
+                  "Clients that a lightly loaded loop takes before the next loop gets any; 1 spreads them evenly."),
           Bool("io-uring", &Config::io_uring, kImmutable,
                "Read from several clients with one system call, and answer them with one, if the kernel offers "
                "io_uring."),

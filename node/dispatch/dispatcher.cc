@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <array>
+#include <span>
 #include <utility>
 
+#include "absl/container/inlined_vector.h"
 #include "glog/logging.h"
 #include "storage/base/limits.h"
 
@@ -161,19 +163,34 @@ ParseResult Dispatcher::Parse(ClientSession& s, const RespLimits& limits, std::s
   return result;
 }
 
+// Takes the shards of the whole batch at once. If two loops each held a part of them, they would exchange locks, and
+// the shards' cache lines, for every command.
+void Dispatcher::LockBatch() {
+  absl::InlinedVector<uint32_t, kBatchCommands> needed;
+  for (const Prepared& p : std::span(batch_->commands).first(batch_->size)) {
+    if (p.kind == Prepared::Kind::kShard && std::ranges::find(needed, p.shard) == needed.end())
+      needed.push_back(p.shard);
+  }
+  std::ranges::sort(needed);
+  for (const uint32_t shard : needed) {
+    if (!locks_.TryLock(shards_.at(shard))) break;
+  }
+}
+
 // One stage over all commands before the next. A table may be read only under its lock, so shards that are in use are
 // left out.
 void Dispatcher::Prefetch(const ClientSession& s) {
   if (s.queuing()) return;
+  LockBatch();
   const Batch& batch = *batch_;
   std::array<const storage::Shard*, kBatchCommands> shards;  // NOLINT(cppcoreguidelines-pro-type-member-init)
-  bool first = true, fields = false;
+  bool fields = false;
   for (size_t i = 0; i < batch.size; ++i) {
     const Prepared& p = batch.commands[i];
     shards[i] = nullptr;
     if (p.kind != Prepared::Kind::kShard || p.key_index < 0) continue;
     ShardHost& host = shards_.at(p.shard);
-    if (!(std::exchange(first, false) ? locks_.TryLock(host) : locks_.LockIfFree(host))) continue;
+    if (!locks_.Holds(host)) continue;
     shards[i] = host.shard();
     shards[i]->Prefetch(s.st.db, *p.key, 0);
     if (host.log() != nullptr) __builtin_prefetch(&host.state().slots[p.slot / shards_.count()], /*rw=*/1);

@@ -3,8 +3,6 @@
 namespace skein::node {
 namespace {
 
-// A loop gets so many clients before the next one gets any, unless its load is above kLightLoad.
-constexpr uint32_t kFirstClients = 4;
 // In percent of a core.
 constexpr uint32_t kLightLoad = 50, kSaturatedLoad = 85;
 
@@ -15,12 +13,12 @@ std::shared_ptr<void> Counted(std::atomic<uint32_t>* count) {
 
 }  // namespace
 
-uint32_t ClientPlacement::Place() {
+uint32_t ClientPlacement::Place(uint32_t clients_per_loop) {
   std::optional<uint32_t> best;
   for (uint32_t i = 0; i < loops_->count(); ++i) {
     const EventLoop& loop = loops_->at(i);
     if (loop.in_script()) continue;
-    const bool first = count(i) < kFirstClients && loop.load() <= kLightLoad;
+    const bool first = count(i) < clients_per_loop && loop.load() <= kLightLoad;
     if (first || !best.has_value() || count(i) < count(*best)) best = i;
     if (first) break;
   }

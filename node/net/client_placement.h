@@ -25,7 +25,7 @@ class ClientPlacement {
   PerLoop<Connections>& connections() { return connections_; }
 
   // Chooses the loop of a new client, and counts it there at once.
-  uint32_t Place();
+  uint32_t Place(uint32_t clients_per_loop);
   void Count(uint32_t loop, int change) { counts_[loop].fetch_add(change, std::memory_order_relaxed); }
   uint32_t count(uint32_t loop) const { return counts_[loop].load(std::memory_order_relaxed); }
 

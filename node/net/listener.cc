@@ -206,7 +206,7 @@ void Listener::Admit(int fd, bool tls) {
     session->tls->stream = bus::TlsStream::Create(tls_context_(), fd, bus::TlsStream::Role::kAcceptClient);
     session->tls->denial = denial;
   }
-  placement_->connections()[placement_->Place()].Hand(std::move(session));
+  placement_->connections()[placement_->Place(config.clients_per_loop)].Hand(std::move(session));
 }
 
 }  // namespace skein::node

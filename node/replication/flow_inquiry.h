@@ -1,4 +1,4 @@
-// Asks a node what it has of one shard, again and again until it answers. On the loop that hosts the shard.
+// Asks a node what it has of one shard, again and again until it answers. On the shard's home loop.
 #ifndef SKEIN_NODE_REPLICATION_FLOW_INQUIRY_H_
 #define SKEIN_NODE_REPLICATION_FLOW_INQUIRY_H_
 

@@ -1,4 +1,4 @@
-// The replica's end of a flow: on the loop that hosts the shard. Dials, asks for what the shard lacks, appends and
+// The replica's end of a flow: on the shard's home loop. Dials, asks for what the shard lacks, appends and
 // applies it, acknowledges; begins anew, after a pause, when something goes wrong.
 #ifndef SKEIN_NODE_REPLICATION_FLOW_RECEIVER_H_
 #define SKEIN_NODE_REPLICATION_FLOW_RECEIVER_H_

@@ -1,4 +1,4 @@
-// The primary's end of a flow: on the loop that hosts the shard.
+// The primary's end of a flow: on the shard's home loop.
 #ifndef SKEIN_NODE_REPLICATION_FLOW_SENDER_H_
 #define SKEIN_NODE_REPLICATION_FLOW_SENDER_H_
 

@@ -1,8 +1,8 @@
 // Replication, as the rest of the node asks for it: whom this node follows, what it is when it follows nobody, and how
 // far its replicas are.
 //
-// One flow a storage shard: a connection from the replica's loop that hosts the shard to the primary's loop that hosts
-// it, so that both ends touch log and tables on the thread that owns them. See node/replication/README.md.
+// One flow a storage shard: a connection between that shard's home loops on the replica and on the primary.
+// See node/replication/README.md.
 #ifndef SKEIN_NODE_REPLICATION_REPLICATION_H_
 #define SKEIN_NODE_REPLICATION_REPLICATION_H_
 

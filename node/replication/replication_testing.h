@@ -47,6 +47,7 @@ class Live {
     config->dir = dir_;
     config->save = "";
     config->client_loops = options_.loops;
+    config->clients_per_loop = 1;
     config->storage_shards = options_.cluster ? options_.shards : 0;
     config->cluster_enabled = options_.cluster;
     config->appendonly = options_.logs;

@@ -26,7 +26,7 @@ StallWatchdog::~StallWatchdog() {
 }
 
 void StallWatchdog::Run() {
-  pthread_setname_np(pthread_self(), "relief");
+  pthread_setname_np(pthread_self(), "watchdog");
   std::unique_lock<std::mutex> lock(mutex_);
   while (!changed_.wait_for(lock, kPeriod, [this] { return stop_; })) look_();
 }

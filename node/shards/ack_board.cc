@@ -21,7 +21,7 @@ void AckBoard::Seat::KeepStep(int64_t mono_ms) {
 void AckBoard::Seat::Acknowledge(storage::Lsn received, storage::Lsn durable, int64_t mono_ms) {
   Place* const place = Mine();
   if (place == nullptr) return;
-  // Read by loops that have announced that they wait (LoopImpl::OnAcks).
+  // Read by loops that have announced that they wait (CommitQueue::NotifyAcks).
   if (received > place->received.load(std::memory_order_relaxed)) place->received.store(received);
   if (durable > place->durable.load(std::memory_order_relaxed)) place->durable.store(durable);
   place->acked_ms.store(mono_ms, std::memory_order_release);

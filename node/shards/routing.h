@@ -50,7 +50,7 @@ class Routing {
   SlotState state(uint16_t slot) const { return states_[slot]; }
   // Nothing to think about: our slot, in a cluster that is well.
   bool Plain(uint16_t slot) const { return ok_ && states_[slot] == SlotState::kOwned; }
-  // It is on the move: only its shard's loop can tell what becomes of a command.
+  // It is on the move: only a look at its shard can tell what becomes of a command.
   bool Moving(uint16_t slot) const {
     const SlotState s = states_[slot];
     return s == SlotState::kMigrating || s == SlotState::kGiven || s == SlotState::kImporting;

@@ -14,7 +14,7 @@ namespace {
 constexpr double kSpinNanos = 25'000;
 // After so long the holder is asked to release what its next command does not need. Waiting for the end of a short
 // batch is cheaper than moving the shard between two caches for every command.
-constexpr double kAskNanos = 4'000;
+constexpr double kAskNanos = 15'000;
 // A loop that has waited so long reserves the lock, for so long.
 constexpr double kStarvingNanos = 500'000, kReservationNanos = 3'000'000;
 constexpr uint64_t kRetryMs = 1;

@@ -158,6 +158,7 @@ TestNode::TestNode(Options options) {
   auto config = std::make_shared<Config>();
   config->bind = {"127.0.0.1"};
   config->client_loops = options.loops;
+  config->clients_per_loop = 1;
   config->storage_shards = options.shards;
   config->cluster_enabled = options.cluster;
   config->appendonly = options.logs;

@@ -1,6 +1,6 @@
 // A storage shard: one partition of a node's data (`shard = slot mod count`), with its databases and its log.
 //
-// Thread: the loop that hosts it; nothing here is thread-safe. During recovery a recovery thread owns it.
+// Thread: the holder of the node's lock for it; nothing here is thread-safe. During recovery a recovery thread owns it.
 //
 // Everything that changes data goes through the effect methods below. An effect is deterministic (absolute times, no
 // random choice); it changes the tables, appends itself to the open record of the log, and tells the observers, in that

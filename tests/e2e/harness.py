@@ -53,6 +53,8 @@ class Node(launcher.Server):
         if launcher.is_peer(self.binary):
             for name in ("client_loops", "storage_shards", "cluster_bootstrap"):
                 self.directives.pop(name, None)
+        elif self.binary == BINARY and "client_loops" in self.directives:
+            self.directives.setdefault("clients_per_loop", 1)  # so that a few clients reach all loops
         self.wants_all_slots = launcher.is_peer(self.binary) and directives.get("cluster_bootstrap") == "yes"
 
     @property
