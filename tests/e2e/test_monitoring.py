@@ -73,19 +73,17 @@ def test_a_scrape_counts_as_no_error(port: int) -> None:
     assert metrics(port).get("redis_errors_total") == metrics(port).get("redis_errors_total")
 
 
-def test_metrics_are_unavailable_during_a_busy_script(node: harness.Node, port: int) -> None:
-    def unavailable() -> bool:
-        status, _, text = get(port, "/metrics")
-        assert status == 503 or 'redis_db_keys{db="db0"} 1\n' in text
-        return status == 503
-
+def test_metrics_are_served_during_a_busy_script(node: harness.Node, port: int) -> None:
     node.call("SET", "key", "value")
+    node.call("CONFIG", "SET", "busy-reply-threshold", 20)
     with node.client() as client:
-        client.socket.sendall(b'EVAL "while true do end" 1 key\r\n')
-        assert process.wait_until(unavailable, 30)
+        client.send("EVAL", "while true do end", 1, "key")
+        with pytest.raises(resp.Error, match="BUSY"):
+            process.wait_until(lambda: node.call("GET", "key") is None, 30)
+        status, _, text = get(port, "/metrics")
+        assert status == 200 and 'redis_db_keys{db="db0"} 1\n' in text
         assert get(port, "/livez")[0] == 200
         node.call("SCRIPT", "KILL")
-    assert process.wait_until(lambda: not unavailable(), 30)
 
 
 @pytest.mark.parametrize("level, lines", [("notice", 21), ("verbose", 50)])

@@ -15,7 +15,8 @@ from replicas import await_that, caught_up, follow
 
 pytestmark = skein_only
 # Runs until somebody subscribes to `stop`, which another loop lets him do.
-UNTIL_TOLD = "while redis.call('pubsub', 'numsub', 'stop')[2] == 0 do for i = 1, 1e5 do end end "
+UNTIL_CROWDED = ("while tonumber(redis.call('info', 'clients'):match('connected_clients:(%d+)')) < 20 do "
+                 "for i = 1, 1e5 do end end ")
 
 
 def key_in(shard: int, skip: int = 0) -> str:
@@ -50,13 +51,14 @@ def test_which_keys_a_script_may_touch(node):
     assert node.call("EVAL", write, 1, key, neighbour) == 1
     assert node.call("EVAL", "#!lua flags=allow-cross-slot-keys\n" + write, 1, key, neighbour) == 2
     assert "do not hash to the same slot" in refusal(node, "EVAL", "#!lua\n" + write, 1, key, neighbour)
-    assert "different storage shards" in refusal(node, "EVAL", write, 1, key, far)
+    assert node.call("EVAL", write, 1, key, far) == 1
     assert refusal(node, "EVAL", write, 2, key, neighbour).startswith("CROSSSLOT")
     assert "no-cluster" in refusal(node, "EVAL", "#!lua flags=no-cluster\nreturn 1", 0)
     assert node.call("EVAL", "return redis.call('keys', ARGV[1])", 0, "{%s}*" % key) == [b"{%s}built" % key.encode()]
     for words in (["dbsize"], ["keys", "*"], ["scan", 0], ["flushall"]):
-        assert "about all keys" in refusal(node, "EVAL", "return redis.call(unpack(ARGV))", 1, far, *words)
-    assert node.call("DBSIZE") == 2
+        expected = b"OK" if words == ["flushall"] else node.call(*words)
+        assert node.call("EVAL", "return redis.call(unpack(ARGV))", 1, far, *words) == expected
+    assert node.call("DBSIZE") == 0
 
 
 @pytest.mark.core
@@ -152,7 +154,7 @@ def test_a_pause_of_writes_holds_up_what_may_write(node):
         assert writer.reply() == 1
 
 
-def test_a_node_in_a_long_script_stays_a_member_and_its_other_loop_serves(make_cluster):
+def test_a_node_in_a_long_script_stays_a_member_and_serves_its_other_storage_shard(make_cluster):
     nodes = make_cluster(3, client_loops=2, storage_shards=2, cluster_node_timeout=1500, busy_reply_threshold=20)
     key = key_in(0)
     node = harness.owner(nodes, key)
@@ -165,7 +167,7 @@ def test_a_node_in_a_long_script_stays_a_member_and_its_other_loop_serves(make_c
         assert not any(b"fail" in other.call("CLUSTER", "NODES") for other in nodes if other is not node)
         with contextlib.ExitStack() as stack:
             said = {refusal(stack.enter_context(node.client()), "SET", far, 1)[:4] for _ in range(8)}
-        assert said == {"", "BUSY"}
+        assert said == {""}
         assert "FUNCTION KILL" in refusal(node, "SCRIPT", "KILL")
         assert node.call("FUNCTION", "KILL") == b"OK"
         with pytest.raises(resp.Error, match="killed by user"):
@@ -176,12 +178,13 @@ def test_a_replica_gets_what_came_before_a_long_script_and_the_script_at_once(ma
     primary, replica = (make_alone(client_loops=2, busy_reply_threshold=20).start() for _ in range(2))
     follow(replica, primary)
     with primary.client() as client, contextlib.ExitStack() as stack:
-        script = "redis.call('set', 'a', string.rep('x', 1e6)) " + UNTIL_TOLD + "return redis.call('incr', 'b')"
+        script = "redis.call('set', 'a', string.rep('x', 1e6)) " + UNTIL_CROWDED + "return redis.call('incr', 'b')"
         client.send_raw(resp.encode("SET", "before", 1) + resp.encode("EVAL", script, 0))
         await_busy(primary)
         await_that(lambda: replica.call("KEYS", "*") == [b"before"])
         assert refusal(primary, "SCRIPT", "KILL").startswith("UNKILLABLE")
-        await_that(lambda: stack.enter_context(primary.client()).call("SUBSCRIBE", "stop"))
+        for _ in range(20):
+            stack.enter_context(primary.client())
         assert [client.reply(), client.reply()] == [b"OK", 1]
     caught_up(primary, replica)
     assert replica.call("EXISTS", "a", "b") == 2
