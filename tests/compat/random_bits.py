@@ -65,8 +65,10 @@ class Generator:
         self._region = REGIONS[0]
 
     def command(self) -> list[Any]:
-        self._region = self._chance.choice(REGIONS)
-        return self.expand(self._chance.choice(self._templates))
+        template = self._chance.choice(self._templates)
+        # For a polygon that spans most of the globe, Valkey may find nothing.
+        self._region = self._chance.choice(REGIONS[:-1] if "polygon" in template else REGIONS)
+        return self.expand(template)
 
     def expand(self, template: str) -> list[Any]:
         words: list[Any] = []
