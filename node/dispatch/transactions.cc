@@ -98,11 +98,11 @@ Outcome Transactions::Execute(ClientSession& s, Prepared& p, Args argv) {
     default:
       Discard(s);
   }
-  ++s.st.total_commands;
-  s.last_spec = &p.spec();
-  meter_->CountCall(p.info);
-  meter_->Show(p.spec(), s.caller(), argv);
-  responder_->Emit(s, [](ReplyWriter& reply) { reply.Ok(); });
+  const Caller caller = s.caller();
+  Responder::Reply reply(responder_, s, caller);
+  meter_->Show(p.spec(), caller, argv);
+  reply.writer()->Ok();
+  reply.End(p.info, /*executed=*/true);
   return Outcome::kDone;
 }
 
