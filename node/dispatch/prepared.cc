@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
+#include "node/config/text.h"
 #include "node/util/words.h"
 #include "storage/base/slot.h"
-#include "node/config/text.h"
 
 namespace skein::node {
 

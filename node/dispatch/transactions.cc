@@ -165,8 +165,9 @@ Outcome Transactions::Queue(ClientSession& s, Prepared& p, Args argv) {
     refusal.Error(busy);
   } else if ((spec.flags & kFlagNoMulti) != 0) {
     refusal.Error("ERR Command not allowed inside a transaction");
-  } else if (p.key_index >= 0 && !gate.PassesRouting(p.slot, spec, s.caller(), config, &refusal)) {
-  } else if (gate.guard.any() && !gate.PassesGuard(spec, WriteGate::Target::kNoShard, &refusal)) {
+  } else if ((p.key_index >= 0 && !gate.PassesRouting(p.slot, spec, s.caller(), config, &refusal)) ||
+             (gate.guard.any() && !gate.PassesGuard(spec, WriteGate::Target::kNoShard, &refusal))) {
+    // They have written the error.
   } else if ((spec.flags & kFlagDenyOom) != 0 && memory_->Exhausted()) {
     refusal.Error(kOutOfMemory);
   } else if (t.queued.bytes() > config.client_query_buffer_limit) {

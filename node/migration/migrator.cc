@@ -8,12 +8,12 @@
 #include <vector>
 
 #include "node/api/migrate_words.h"
+#include "node/api/refusals.h"
 #include "node/migration/courier.h"
 #include "node/migration/loop_migration.h"
 #include "node/util/numbers.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/shard/snapshot_chunk.h"
-#include "node/api/refusals.h"
 
 namespace skein::node {
 namespace {

@@ -172,7 +172,8 @@ bool Connections::Move(ClientSession& s, uint32_t target) {
     if (s.tls != nullptr) s.tls->ready = false;
     ++loop_->stats().clients_moved;
     placement_->Count(target, 1);
-    const auto arrive = [token, held = std::make_shared<std::unique_ptr<ClientSession>>(&s)](Connections& there) {
+    const auto arrive = [token = std::move(token),
+                         held = std::make_shared<std::unique_ptr<ClientSession>>(&s)](Connections& there) {
       ClientSession& moved = **held;
       there.handler_->OnArrive(moved);
       if (there.Attach(std::move(*held))) there.Park(moved, Park::kTurn);

@@ -22,7 +22,7 @@ struct Survey {
 
 }  // namespace
 
-void LoopSurvey::Ask(Call& call, const Part& part, Whole whole) {
+void LoopSurvey::Ask(Call& call, const Part& part, const Whole& whole) {
   const uint32_t count = loop_->loops().count();
   if (count == 1) return whole(*call.reply, {part(*call.loop)});
   const bool in_unit = call.caller.scripted || call.caller.queued;

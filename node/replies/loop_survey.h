@@ -25,7 +25,7 @@ class LoopSurvey {
              DeferredReplies* deferred)
       : loop_(loop), apis_(apis), placement_(placement), locks_(locks), deferred_(deferred) {}
 
-  void Ask(Call& call, const Part& part, Whole whole);
+  void Ask(Call& call, const Part& part, const Whole& whole);
 
  private:
   EventLoop* const loop_;

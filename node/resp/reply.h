@@ -63,7 +63,7 @@ class ReplyWriter {
   void Error(std::string_view text);
   void Integer(int64_t n);
   void Bulk(std::string_view bytes);
-  void BulkHead(uint64_t size);  // so many bytes and a line break follow, by Raw
+  void BulkHead(uint64_t size);                                   // so many bytes and a line break follow, by Raw
   void BulkInteger(int64_t n);                                    // the number as a bulk string
   void Null();                                                    // RESP2 "$-1", RESP3 "_"
   void NullArray();                                               // RESP2 "*-1", RESP3 "_"

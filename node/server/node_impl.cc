@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "bus/tls/validity.h"
 #include "fmt/format.h"
+#include "node/api/refusals.h"
 #include "node/commands/import_command.h"
 #include "node/config/change.h"
 #include "node/config/check.h"
@@ -23,7 +24,6 @@
 #include "node/replication/replica_control.h"
 #include "node/sync/sync_clients.h"
 #include "node/util/random_id.h"
-#include "node/api/refusals.h"
 
 namespace skein::node {
 namespace {
@@ -380,7 +380,7 @@ DeferredReply NodeImpl::Defer(Call& call) {
 
 void NodeImpl::GatherLoops(Call& call, std::function<std::string(Loop&)> part,
                            std::function<void(ReplyWriter&, const std::vector<std::string>&)> whole) {
-  loop(call.loop->index()).survey().Ask(call, part, std::move(whole));
+  loop(call.loop->index()).survey().Ask(call, part, whole);
 }
 
 }  // namespace skein::node

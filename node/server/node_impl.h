@@ -167,8 +167,8 @@ class NodeImpl final : public ReplicationHost {
   // rehost.cc
   // All loops stand still. If `ready` says so on each, and then `change` on the calling thread, each does `go_on`, and
   // none serves before all have done it. False: they go on as before.
-  bool Together(std::function<bool(LoopImpl&)> ready, const std::function<bool()>& change,
-                std::function<void(LoopImpl&)> go_on);
+  bool Together(const std::function<bool(LoopImpl&)>& ready, const std::function<bool()>& change,
+                const std::function<void(LoopImpl&)>& go_on);
   void TakeData(std::unique_ptr<storage::DataSet>* data);
   void Publish(bus::TopologyPtr topology);
   void DataPlane(bus::DataPlane* data_plane);

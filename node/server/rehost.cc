@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "glog/logging.h"
+#include "node/api/refusals.h"
 #include "node/server/loop_impl.h"
 #include "node/server/node_impl.h"
-#include "node/api/refusals.h"
 
 namespace skein::node {
 
@@ -37,8 +37,8 @@ void LoopImpl::TakeShards() {
   loop_.NotifyProgress();
 }
 
-bool NodeImpl::Together(std::function<bool(LoopImpl&)> ready, const std::function<bool()>& change,
-                        std::function<void(LoopImpl&)> go_on) {
+bool NodeImpl::Together(const std::function<bool(LoopImpl&)>& ready, const std::function<bool()>& change,
+                        const std::function<void(LoopImpl&)>& go_on) {
   const std::lock_guard<std::mutex> one_at_a_time(together_);
   enum class Word : uint8_t { kWait, kAsBefore, kGoOn };
   struct Meeting {

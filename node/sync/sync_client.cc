@@ -8,10 +8,10 @@
 #include <utility>
 
 #include "glog/logging.h"
+#include "node/api/refusals.h"
 #include "node/config/start.h"
 #include "node/replication/loop_replication.h"
 #include "node/sync/change_text.h"
-#include "node/api/refusals.h"
 
 namespace skein::node {
 namespace {

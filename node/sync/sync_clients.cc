@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <string>
 
+#include "node/api/refusals.h"
 #include "node/replication/loop_replication.h"
 #include "node/sync/sync_client.h"
 #include "node/util/numbers.h"
 #include "storage/follow/flows.h"
-#include "node/api/refusals.h"
 
 namespace skein::node {
 namespace {

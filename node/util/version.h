@@ -5,7 +5,8 @@
 namespace skein::node {
 
 inline constexpr char kSkeinVersion[] = "0.2.0";
-// The abbreviated git commit of this build, or zeros if it is unknown, and whether the checkout had uncommitted changes.
+// The abbreviated git commit of this build, or zeros if it is unknown, and whether the checkout had uncommitted
+// changes.
 const char* BuildCommit();
 bool BuildIsDirty();
 

@@ -204,7 +204,7 @@ class SharedMap {
 
   template <typename T>
   static void Relocate(const T* from, size_t count, T* to) {
-    std::memmove(static_cast<void*>(to), from, count * sizeof(T));
+    std::memmove(static_cast<void*>(to), static_cast<const void*>(from), count * sizeof(T));
   }
   template <typename T>
   static void Place(Node* node, size_t at, T element) {

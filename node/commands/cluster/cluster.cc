@@ -56,11 +56,12 @@ void Early(Call& call) {
 
 void Replicas(Call& call) {
   const bus::Topology& topology = *call.loop->topology();
-  for (bus::NodeIndex i = 0; i < topology.nodes.size(); ++i) {
+  const auto count = static_cast<bus::NodeIndex>(topology.nodes.size());
+  for (bus::NodeIndex i = 0; i < count; ++i) {
     if (topology.nodes[i].id() != call.argv[2]) continue;
     if (!topology.nodes[i].primary) return call.reply->Error("ERR The specified node is not a master");
     std::vector<std::string> lines;
-    for (bus::NodeIndex r = 0; r < topology.nodes.size(); ++r) {
+    for (bus::NodeIndex r = 0; r < count; ++r) {
       if (topology.nodes[r].primary || topology.nodes[r].primary_index != i) continue;
       lines.push_back(NodeLine(topology, r, ViewOf(call), /*with_slots=*/false));
       lines.back().pop_back();  // the line break
