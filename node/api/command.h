@@ -123,13 +123,9 @@ struct CommandSpec {
   Secrets secrets = Secrets::kNone;
 };
 
-// The command of these words (container subcommands resolved), or null. Case-insensitive; no allocation; any thread.
-// For a container with an unknown subcommand the container's own row is returned.
-const CommandSpec* FindCommand(Args argv);
-// The command of this name, as COMMAND INFO takes it: "get", "object|freq". Null if there is none.
-const CommandSpec* FindCommandByName(std::string_view name);
-// All commands, containers not expanded.
-std::span<const CommandSpec* const> AllCommands();
+// Finds the command of these words, as FindCommand in commands/table.h does.
+using CommandLookup = const CommandSpec* (*)(Args argv);
+
 // Number of words is right for the command.
 inline bool ArityOk(const CommandSpec& spec, size_t argc) {
   return spec.arity >= 0 ? argc == static_cast<size_t>(spec.arity) : argc >= static_cast<size_t>(-spec.arity);
@@ -141,7 +137,7 @@ inline bool RunsScript(const CommandSpec& spec) { return (spec.acl & kAclScripti
 bool FindKeys(const CommandSpec& spec, Args argv, std::vector<uint32_t>* positions);
 // "ERR unknown command 'x', with args beginning with: 'a' 'b' " and the arity and subcommand errors, as Redis words
 // them.
-void UnknownCommand(Args argv, ReplyWriter* reply);
+void UnknownCommand(Args argv, CommandLookup lookup, ReplyWriter* reply);
 void WrongArity(const CommandSpec& spec, ReplyWriter* reply);
 
 }  // namespace skein::node

@@ -7,6 +7,7 @@
 #include "benchmark/benchmark.h"
 #include "node/api/command.h"
 #include "node/commands/harness.h"
+#include "node/commands/table.h"
 
 namespace skein::node {
 namespace {

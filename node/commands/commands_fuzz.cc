@@ -13,6 +13,7 @@
 #include "node/api/command.h"
 #include "node/api/confine.h"
 #include "node/commands/harness.h"
+#include "node/commands/table.h"
 #include "storage/rdb/crc64.h"
 #include "storage/shard/shard_testing.h"
 

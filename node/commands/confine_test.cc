@@ -12,6 +12,7 @@
 
 #include "node/commands/docs/docs.h"
 #include "node/commands/harness.h"
+#include "node/commands/table.h"
 #include "storage/shard/shard_testing.h"
 
 namespace skein::node {

@@ -6,6 +6,7 @@
 #include "glog/logging.h"
 #include "node/api/command.h"
 #include "node/api/confine.h"
+#include "node/commands/table.h"
 #include "storage/shard/shard_testing.h"
 
 namespace skein::node {
@@ -148,7 +149,7 @@ std::string Harness::Run(const std::vector<std::string>& words) {
   Sink sink(resp);
   const CommandSpec* spec = FindCommand(argv);
   if (spec == nullptr) {
-    UnknownCommand(argv, &sink.reply);
+    UnknownCommand(argv, FindCommand, &sink.reply);
     return std::string(sink.buffer.view());
   }
   if (!ArityOk(*spec, argv.size())) {
@@ -156,7 +157,7 @@ std::string Harness::Run(const std::vector<std::string>& words) {
     return std::string(sink.buffer.view());
   }
   if (spec->run == nullptr) {
-    UnknownCommand(argv, &sink.reply);
+    UnknownCommand(argv, FindCommand, &sink.reply);
     return std::string(sink.buffer.view());
   }
   Call call{.spec = spec, .argv = argv, .reply = &sink.reply, .caller = {}};

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "node/api/command.h"
+#include "node/commands/table.h"
 #include "node/resp/reply.h"
 #include "node/util/buffer.h"
 #include "node/util/words.h"

@@ -4,6 +4,8 @@
 // of up to 16 bytes is two overlapping 8-byte loads; case is folded by setting bit 5 for the hash, and the comparison
 // ignores that bit only where the name has a letter. The multiplier of the hash is chosen so that nearly every name
 // sits in its home slot.
+#include "node/commands/table.h"
+
 #include <bit>
 #include <cstdint>
 #include <cstring>
@@ -153,14 +155,6 @@ const Table& TheTable() {
   return *table;
 }
 
-// At most `limit` bytes, up to the first zero byte: how much of a client's word an error text repeats.
-std::string_view Excerpt(std::string_view word, size_t limit) {
-  word = word.substr(0, limit);
-  return word.substr(0, word.find('\0'));
-}
-
-constexpr size_t kExcerpt = 128;
-
 }  // namespace
 
 const CommandSpec* FindCommand(Args argv) {
@@ -179,29 +173,5 @@ const CommandSpec* FindCommandByName(std::string_view name) {
 }
 
 std::span<const CommandSpec* const> AllCommands() { return TheTable().all(); }
-
-void UnknownCommand(Args argv, ReplyWriter* reply) {
-  const std::string_view name = argv.empty() ? std::string_view() : argv[0];
-  std::string text;
-  if (argv.size() >= 2 && TheTable().Find(name, nullptr) != nullptr) {
-    text = "ERR unknown subcommand '" + std::string(Excerpt(argv[1], kExcerpt)) + "'. Try ";
-    for (char c : name) text += UpperAscii(c);
-    text += " HELP.";
-  } else {
-    std::string args;
-    for (size_t i = 1; i < argv.size() && args.size() < kExcerpt; ++i) {
-      args += "'" + std::string(Excerpt(argv[i], kExcerpt - args.size())) + "' ";
-    }
-    text = "ERR unknown command '" + std::string(Excerpt(name, kExcerpt)) + "', with args beginning with: " + args;
-  }
-  reply->Error(text);
-}
-
-void WrongArity(const CommandSpec& spec, ReplyWriter* reply) {
-  std::string text = "ERR wrong number of arguments for '";
-  if (spec.parent != nullptr) text.append(spec.parent).append("|");
-  text.append(spec.name).append("' command");
-  reply->Error(text);
-}
 
 }  // namespace skein::node

@@ -1,3 +1,5 @@
+#include "node/commands/table.h"
+
 #include <cstdint>
 #include <set>
 #include <string>

@@ -121,6 +121,7 @@ bool Blocking::ServeNext(ShardHost& host, const BlockedClients::Key& key, uint64
     return true;
   }
 
+  if (!client->probe->BeginServing()) return true;  // its own loop removes it
   Buffer out;
   ReplyBudget budget = connections_->limits().Budget(client->work().caller);
   ReplyWriter reply(&out, client->work().caller.resp, &budget);
@@ -128,6 +129,7 @@ bool Blocking::ServeNext(ShardHost& host, const BlockedClients::Key& key, uint64
   // As Redis says: the first key that was written to serves it.
   Waiting waiting{.written = {&written, 1}, .after = client->awaited.after};
   const ShardDone done = executor_->Run(client->work(), host, &reply, &waiting);
+  client->probe->EndServing(done.how == WorkResult::kRan || done.how == WorkResult::kRefused);
   if (done.how == WorkResult::kNoRoom) {
     clients.PutBack(key);
     return false;

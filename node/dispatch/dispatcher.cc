@@ -248,7 +248,8 @@ std::optional<size_t> Dispatcher::ExecuteBatch(ClientSession& s, const RespLimit
       batch.size = i + 1;
     if (i + 1 == batch.size || outcome != Outcome::kDone || i + 1 - run_begin == kTimedRun || !IsCheap(p) ||
         !IsCheap(batch.commands[i + 1])) {
-      const uint64_t now = loop.NoteCycles();
+      loop.FreshenClock();  // for the next command
+      const uint64_t now = loop.latest_cycles();
       const size_t end = outcome == Outcome::kAgain ? i : i + 1;  // what has run: [run_begin, end)
       if (end > run_begin) CountTime(s, run_begin, end, now - start);
       start = now;

@@ -61,7 +61,7 @@ bool Dispatcher::Refuse(ClientSession& s, Prepared& p, Args argv) {
   if (p.recognized() && p.kind != Kind::kCrossSlot && !subscriber && !loading) return false;
 
   const auto write = [&, spec = p.info != nullptr ? &p.spec() : nullptr](ReplyWriter& reply) {
-    if (p.kind == Kind::kUnknown) return UnknownCommand(argv, &reply);
+    if (p.kind == Kind::kUnknown) return UnknownCommand(argv, parts_.meter->commands().lookup(), &reply);
     if (p.kind == Kind::kArity) return WrongArity(*spec, &reply);
     if (p.kind == Kind::kNoAuth) return reply.Error("NOAUTH Authentication required.");
     subscriber ? reply.Error(SubscriberError(*spec)) : reply.Error(loading ? kLoading : kCrossSlot);

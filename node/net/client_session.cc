@@ -43,12 +43,13 @@ size_t ClientSession::buffered_bytes() const {
 
 bool ClientSession::movable() const {
   const bool ending = closing || dropped || st.close_now || st.close_after_reply;
-  const bool waiting = park == Park::kDeferred || park == Park::kPause || exec != nullptr || waits_long();
+  const bool waiting = park == Park::kDeferred || exec != nullptr || waits_long();
   return !ending && !waiting && !executing && !st.listens() && (tls == nullptr || !tls->shaking);
 }
 
 void ClientSession::Close(bool after_replies) {
   (after_replies ? st.close_after_reply : st.close_now) = true;
+  if (block != nullptr && !after_replies) block->probe->Cancel();
   owner->CloseLater(*this);
 }
 

@@ -114,7 +114,7 @@ class ClientSession final : public Session {
             .muted = muted()};
   }
   bool queuing() const { return transaction != nullptr && transaction->queuing; }
-  bool waits_long() const { return st.blocked || st.script_debug == ScriptDebug::kRunning; }
+  bool waits_long() const { return st.blocked || park == Park::kPause || st.script_debug == ScriptDebug::kRunning; }
   // Whether it has no ties to its loop that would keep it from moving to another, beyond replies that are held back.
   bool movable() const;
 

@@ -105,11 +105,12 @@ class DebugSession::Console final : public DebugConsole, public std::enable_shar
     return Await(&said_);
   }
   bool gone() const override { return gone_; }
-  bool IsCommand(Args command) const override { return FindCommand(command) != nullptr; }
+  bool IsCommand(Args command) const override { return env_.meter->commands().lookup()(command) != nullptr; }
   void Execute(Args command, ReplyWriter* reply) override {
     if (!gone_) {
       std::vector<uint32_t> positions;
-      if (const CommandSpec* const spec = FindCommand(command)) FindKeys(*spec, command, &positions);
+      if (const CommandSpec* const spec = env_.meter->commands().lookup()(command))
+        FindKeys(*spec, command, &positions);
       if (!slot_.has_value() && !positions.empty()) slot_ = storage::KeySlot(command[positions[0]]);
       // The copies are those of one shard.
       const uint16_t slot =
@@ -172,7 +173,7 @@ class DebugSession::Console final : public DebugConsole, public std::enable_shar
   }
 
   void Step(Call& call) {
-    const CommandSpec* const spec = FindCommand(call.argv);
+    const CommandSpec* const spec = env_.meter->commands().lookup()(call.argv);
     ScriptRun run(&env_, call, keys_, flags_, /*may_restart=*/false);
     if (spec != nullptr && on_copies_) {
       if (std::string_view(spec->name).ends_with("publish")) return call.reply->Integer(0);  // nobody is to hear it

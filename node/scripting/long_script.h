@@ -26,6 +26,8 @@ class LongScript {
   void Look(uint64_t now) {
     if (now >= next_) OnDue(now);
   }
+  // Whether it has run so long that the loop has put off other work.
+  bool attended() const { return attended_; }
   int64_t duration_ms() const;
   // The BUSY error once it has passed the threshold; else null.
   const char* overdue() const;

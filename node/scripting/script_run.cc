@@ -208,7 +208,8 @@ bool ScriptRun::Restart(ScriptRetry with, ReplyWriter* reply) {
 ScriptRetry ScriptRun::End(size_t start) {
   if (retry_ != ScriptRetry::kNo) return retry_;
   env_.loop->FreshenClock();
-  if (written_ && !env_.executor->HasLease()) {
+  const auto outdated = [this] { return long_.attended() && env_.executor->Outdated(*writable_.front(), slot_); };
+  if (written_ && (!env_.executor->HasLease() || (!writable_.empty() && outdated()))) {
     call_.reply->buffer()->Truncate(start);
     call_.reply->Error(
         "UNBLOCKED this node has lost the right to write while the script ran: what it wrote may be lost");

@@ -31,7 +31,7 @@ class ScriptRun final : public ScriptHost {
   ScriptRun(const ScriptEnvironment* env, const Call& call, Args keys, uint8_t flags, bool may_restart);
 
   void Execute(Words command, ReplyWriter* reply) override;
-  bool IsCommand(Words command) const override { return FindCommand(command) != nullptr; }
+  bool IsCommand(Words command) const override { return env_.meter->commands().lookup()(command) != nullptr; }
   void OnProgress() override { long_.Look(ReadCycles()); }
 
   // For the debugger: commands run on this copy instead of the data.
@@ -69,7 +69,7 @@ class ScriptRun final : public ScriptHost {
   uint16_t slot_;  // of its keys, else of its first access
   storage::Shard* scratch_ = nullptr;
   bool written_ = false;
-  absl::InlinedVector<const ShardHost*, 2> writable_;  // the shards that have admitted its writes
+  absl::InlinedVector<ShardHost*, 2> writable_;  // the shards that have admitted its writes
   ScriptRetry retry_ = ScriptRetry::kNo;
   LongScript long_;
 };

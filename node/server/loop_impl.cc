@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "node/commands/table.h"
 #include "node/migration/migration_control.h"
 #include "node/replication/replica_control.h"
 #include "node/server/node_impl.h"
@@ -19,7 +20,7 @@ LoopImpl::LoopImpl(NodeImpl* node, SharedParts* shared, uint32_t index)
             {.catching_up = node->control().catching_up(), .replica = node->control().following()}),
       memory_(&loop_, &locks_, &home_),
       upkeep_(&loop_, &locks_, &home_),
-      meter_(&loop_, &outbox_,
+      meter_(&loop_, &outbox_, FindCommand,
              [this](uint64_t id) -> const ClientState* {
                const ClientSession* const s = connections_.Find(id);
                return s == nullptr ? nullptr : &s->st;
@@ -87,6 +88,7 @@ void LoopImpl::ResetStats() {
 
 void LoopImpl::ForEachSession(const std::function<void(Session&)>& fn) {
   for (ClientSession* s : connections_.sessions()) {
+    if (s->st.close_now) continue;
     fn(*s);
     if (s->st.close_now) connections_.CloseLater(*s);
   }
@@ -95,6 +97,7 @@ void LoopImpl::ForEachSession(const std::function<void(Session&)>& fn) {
 bool LoopImpl::Unblock(uint64_t client_id, bool with_error) {
   ClientSession* const s = connections_.Find(client_id);
   if (s == nullptr || (s->wait == nullptr && s->block == nullptr)) return false;
+  if (s->block != nullptr && !s->block->probe->Cancel()) return false;
   const std::string_view why = with_error ? "UNBLOCKED client unblocked via CLIENT UNBLOCK" : "";
   s->wait != nullptr ? waits_.Finish(*s, why) : blocking_.Cancel(*s, why);
   return true;

@@ -3,6 +3,7 @@
 #include <poll.h>
 
 #include <cstring>
+#include <thread>
 
 namespace skein::node {
 
@@ -10,6 +11,16 @@ bool ConnectionProbe::Connected() const {
   pollfd watched{fd_, POLLRDHUP, 0};
   // In this order: once it is closed, the number may be another connection's.
   return poll(&watched, 1, 0) <= 0 && !closed_.load();
+}
+
+bool ConnectionProbe::Cancel() {
+  // Another loop may be running the command at this moment.
+  for (State state = State::kWaiting; !state_.compare_exchange_strong(state, State::kCancelled);
+       state = State::kWaiting) {
+    if (state != State::kServing) return false;
+    std::this_thread::yield();
+  }
+  return true;
 }
 
 void BlockedClients::Filter::Count(std::string_view key, int change) {

@@ -21,7 +21,7 @@
 
 namespace skein::node {
 
-// Lets any thread find out whether a blocked client is still connected.
+// Lets any thread find out whether a blocked client is still connected, and still wants to be served.
 class ConnectionProbe {
  public:
   explicit ConnectionProbe(int fd) : fd_(fd) {}
@@ -30,14 +30,26 @@ class ConnectionProbe {
   // Asks the kernel, because the client's loop may not have noticed yet.
   bool Connected() const;
 
+  // Before the command is run again. False: the wait has been cancelled.
+  bool BeginServing() {
+    State waiting = State::kWaiting;
+    return state_.compare_exchange_strong(waiting, State::kServing);
+  }
+  void EndServing(bool served) { state_.store(served ? State::kServed : State::kWaiting); }
+  // The command will not run again. False: it has been served or cancelled already.
+  bool Cancel();
+
  private:
+  enum class State : uint8_t { kWaiting, kServing, kServed, kCancelled };
+
   const int fd_;
+  std::atomic<State> state_{State::kWaiting};
   std::atomic<bool> closed_{false};
 };
 
 // A client's command that will be run again, and whom its reply is owed to.
 struct BlockedClient {
-  BlockedClient(const ShardWork& from, uint32_t home, uint64_t ticket, std::shared_ptr<const ConnectionProbe> probe)
+  BlockedClient(const ShardWork& from, uint32_t home, uint64_t ticket, std::shared_ptr<ConnectionProbe> probe)
       : kept(from), home(home), ticket(ticket), probe(std::move(probe)) {}
 
   const ShardWork& work() const { return kept.work; }
@@ -48,7 +60,7 @@ struct BlockedClient {
   const uint32_t home;    // the loop of its session
   const uint64_t ticket;  // of the reply there
 
-  const std::shared_ptr<const ConnectionProbe> probe;
+  const std::shared_ptr<ConnectionProbe> probe;
   // BlockedClients' own.
   Awaited awaited{};
   uint64_t arrival = 0;

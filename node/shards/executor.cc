@@ -11,6 +11,15 @@
 
 namespace skein::node {
 
+namespace {
+
+// During CLIENT PAUSE a read hides an expired key instead of deleting it, as on a replica. This ends that.
+void RestoreExpiry(ShardHost& host) {
+  host.shard()->set_decides_expiry(host.state().gate.is_primary() && !host.state().frozen);
+}
+
+}  // namespace
+
 const CommandSpec& JudgedAs(uint32_t flags) {
   static constexpr uint32_t kJudged[] = {kFlagWrite, kFlagDenyOom, kFlagMayReplicate, kFlagStale};
   static constexpr auto kRows = [] {
@@ -45,6 +54,14 @@ bool Executor::HasLease() {
   if (node_->bus()->writable_until_ms() <= now) return false;
   lease_checked_ms_ = now;
   return true;
+}
+
+bool Executor::Outdated(ShardHost& host, uint16_t slot) const {
+  const bus::TopologyPtr newest = node_->topology();
+  const bus::Topology* const known = host.state().gate.routing->topology();
+  if (newest == nullptr || known == nullptr) return false;
+  if (known->me().primary && !newest->me().primary) return true;
+  return slot != storage::kNoSlot && known->Owns(slot) && !newest->Owns(slot);
 }
 
 absl::Status Executor::MayWrite(ShardHost& host) const {
@@ -106,7 +123,7 @@ bool Executor::MayServe(const ShardWork& work, ShardHost& host, ReplyWriter* rep
       return false;
     }
   }
-  if (write && !HasLease()) {
+  if ((write && !HasLease()) || (work.may_write() && locks_->shards().any_held_long() && Outdated(host, work.slot))) {
     gate.routing->WriteRedirect(Verdict::kDown, work.slot, config, work.caller.tls, reply);
     return false;
   }
@@ -121,7 +138,8 @@ inline ShardDone Executor::Admit(const ShardWork& work, ShardHost& host, ReplyWr
   // What the checks would find of nearly every command.
   const bool usual = work.slot != storage::kNoSlot && state.gate.changes == own.changes && own.Open(work.slot) &&
                      state.gate.Open(work.slot) && !state.holds.any() &&
-                     (!work.may_write() || (loop_->config().maxmemory == 0 && HasLease() && MayWrite(host).ok()));
+                     (!work.may_write() || (loop_->config().maxmemory == 0 && !locks_->shards().any_held_long() &&
+                                            HasLease() && MayWrite(host).ok()));
   return usual ? ShardDone{WorkResult::kRan} : AdmitWithChecks(work, host, reply);
 }
 
@@ -175,9 +193,14 @@ ShardDone Executor::Run(const ShardWork& work, ShardHost& host, ReplyWriter* rep
   const uint64_t began = slot_stats != nullptr ? ReadCycles() : 0;
   const size_t start = reply->buffer()->size();
   const bool may_write = work.may_write();
+  const bool hides = loop_->paused() && !may_write;
+  if (hides) [[unlikely]]
+    call.shard->set_decides_expiry(false);
   call.shard->Begin(loop_->now_unix_ms(), may_write);
   cluster_ ? RunConfined(call, work.slot) : work.spec->run(call);
   const storage::Lsn end = call.shard->End();
+  if (hides) [[unlikely]]
+    RestoreExpiry(host);
   if (slot_stats != nullptr) [[unlikely]] {
     slot_stats->Count(work.slot,
                       {ReadCycles() - began, SlotStats::WireSize(work.argv), reply->buffer()->size() - start});
@@ -219,6 +242,8 @@ ShardDone Executor::BeginUnit(const ShardWork& work, std::span<ShardHost* const>
 }
 
 void Executor::Join(ShardHost& host) {
+  if (loop_->paused() && !unit_.may_write) [[unlikely]]
+    host.shard()->set_decides_expiry(false);
   host.shard()->Begin(unit_.now_ms, unit_.may_write);
   unit_.hosts.push_back(&host);
 }
@@ -228,6 +253,7 @@ LogPoints Executor::EndUnit(const ShardWork& work) {
   LogPoints points;
   for (ShardHost* host : unit_.hosts) {
     const storage::Lsn end = host->shard()->End();
+    RestoreExpiry(*host);
     const bool keyed = work.slot != storage::kNoSlot && &locks_->shards().OfSlot(work.slot) == host;
     const bool write = (work.judged_as->flags & kFlagWrite) != 0 || (unit_.may_write && end != 0);
     points.push_back(PointOf(*host, keyed && !whole ? work.slot : storage::kNoSlot, end, write));

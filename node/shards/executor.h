@@ -89,6 +89,8 @@ class Executor {
   absl::Status MayWrite(ShardHost& host) const;
   // Whether the node holds its write lease.
   bool HasLease();
+  // Whether the node has lost its role or the slot, and a long script has kept the shard from learning that.
+  bool Outdated(ShardHost& host, uint16_t slot) const;
   // What a reply waits for that has looked at the slot (kNoSlot: at the shard), and appended up to `end` (0: nothing).
   LogPoint PointOf(ShardHost& host, uint16_t slot, storage::Lsn end, bool write);
 

@@ -105,7 +105,7 @@ CommandInfo* CommandInfos::Of(const CommandSpec* spec) {
 CommandInfo* CommandInfos::Find(Args argv) {
   const std::string_view name = argv[0];
   if (name.empty() || name.size() > 16) {
-    const CommandSpec* spec = FindCommand(argv);
+    const CommandSpec* spec = lookup_(argv);
     return spec == nullptr ? nullptr : Of(spec);
   }
   uint64_t a, b;
@@ -114,7 +114,7 @@ CommandInfo* CommandInfos::Find(Args argv) {
   Line& line = lines_[mixed >> 56];
   static_assert(kLines == 256);
   if (line.a == a && line.b == b && line.size == name.size()) return line.info;
-  const CommandSpec* spec = FindCommand(argv);
+  const CommandSpec* spec = lookup_(argv);
   if (spec == nullptr) return nullptr;
   CommandInfo* info = Of(spec);
   if (info->cached) line = Line{a, b, static_cast<uint32_t>(name.size()), info};

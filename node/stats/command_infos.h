@@ -39,6 +39,10 @@ struct CommandInfo {
 
 class CommandInfos {
  public:
+  explicit CommandInfos(CommandLookup lookup) : lookup_(lookup) {}
+
+  // Any thread.
+  CommandLookup lookup() const { return lookup_; }
   // The command that the words name; null: there is none.
   CommandInfo* Find(Args argv);
   CommandInfo* Of(const CommandSpec* spec);
@@ -49,6 +53,8 @@ class CommandInfos {
   void ResetStats();
 
  private:
+  const CommandLookup lookup_;
+
   // Short names are found by their bytes, without hashing a string.
   struct Line {
     uint64_t a = 0, b = 0;

@@ -22,8 +22,12 @@ class CommandMeter {
   // Null if the client is gone, or is another loop's.
   using FindClient = std::function<const ClientState*(uint64_t id)>;
 
-  CommandMeter(EventLoop* loop, MessageOutbox* outbox, FindClient find_client)
-      : loop_(loop), outbox_(outbox), broker_(outbox->broker()), find_client_(std::move(find_client)) {}
+  CommandMeter(EventLoop* loop, MessageOutbox* outbox, CommandLookup lookup, FindClient find_client)
+      : loop_(loop),
+        outbox_(outbox),
+        broker_(outbox->broker()),
+        find_client_(std::move(find_client)),
+        commands_(lookup) {}
   // After the configuration has changed, or the rate of cycles has been refined.
   void Configure();
   void ResetStats();

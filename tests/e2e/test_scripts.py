@@ -174,6 +174,25 @@ def test_a_node_in_a_long_script_stays_a_member_and_serves_its_other_storage_sha
             client.reply()
 
 
+@pytest.mark.parametrize("loops", [1, 2])
+def test_no_write_is_acknowledged_after_a_takeover_during_a_long_script(make_node, loops):
+    primary = make_node(client_loops=loops, storage_shards=2, cluster_bootstrap="yes", busy_reply_threshold=20,
+                        cluster_node_timeout=60000).start()
+    replica = make_node(cluster_node_timeout=60000).start()
+    harness.meet(replica, primary)
+    await_that(lambda: not refusal(replica, "CLUSTER", "REPLICATE", primary.node_id()))
+    await_that(lambda: replica.info("replication").get("master_link_status") == "up")
+    with primary.client() as client, contextlib.ExitStack() as stack:
+        client.send("EVAL", "redis.call('incr', KEYS[1]) " + UNTIL_CROWDED, 1, key_in(0))
+        await_busy(primary, key_in(0))
+        replica.call("CLUSTER", "FAILOVER", "TAKEOVER")
+        await_that(lambda: refusal(primary, "SET", key_in(1), 1).startswith(("CLUSTERDOWN", "MOVED")))
+        for _ in range(20):
+            stack.enter_context(primary.client())
+        with pytest.raises(resp.Error, match="UNBLOCKED"):
+            client.reply()
+
+
 def test_a_replica_gets_what_came_before_a_long_script_and_the_script_at_once(make_alone):
     primary, replica = (make_alone(client_loops=2, busy_reply_threshold=20).start() for _ in range(2))
     follow(replica, primary)

@@ -205,3 +205,46 @@ def test_a_subscriber_gets_no_message_of_a_script_before_it_ends(connect, loop):
     kill_script(killer, runner)
     for subscriber in subscribers:
         assert subscriber.reply() == [b"message", b"news", b"early"]
+
+
+@pytest.mark.parametrize("loops", [1, 4])
+@pytest.mark.parametrize("in_transaction", [False, True])
+@pytest.mark.parametrize("verb", [("KILL", "ID"), ("UNBLOCK",)])
+def test_a_client_that_was_killed_or_unblocked_takes_no_element(connect, loops, in_transaction, verb):
+    pusher, *victims = connect(9, loops=loops, shards=loops)
+    for count, victim in enumerate(victims, 1):
+        commands = [("CLIENT", *verb, victim.call("CLIENT", "ID")), ("RPUSH", "{q}%d" % count, "job")]
+        victim.send("BLPOP", "{q}%d" % count, 0)
+        await_blocked(pusher, 1)
+        if in_transaction:
+            commands = [("MULTI",), *commands, ("EXEC",)]
+        pusher.send_raw(b"".join(resp.encode(*words) for words in commands))
+        replies = [pusher.reply() for _ in commands]
+        assert (replies[-1] if in_transaction else replies) == [1, 1]
+        await_blocked(pusher, 0)
+        assert pusher.call("LLEN", "{q}%d" % count) == 1
+
+
+def test_a_slow_command_does_not_shorten_a_later_ttl_of_its_pipeline(connect):
+    client, = connect(1, loops=1, slowlog_log_slower_than=0)
+    client.call("MSET", "a", "x" * 4000, "b", "y" * 4000)
+    sent_ms = time.time() * 1000
+    client.send_raw(resp.encode("LCS", "a", "b", "LEN") + resp.encode("SET", "k", 1, "PX", 100000))
+    assert [client.reply(), client.reply()] == [0, b"OK"]
+    took_ms = next(entry[2] for entry in client.call("SLOWLOG", "GET") if entry[3][0] == b"LCS") / 1000
+    assert client.call("PEXPIRETIME", "k") - 100000 >= sent_ms + took_ms / 2
+
+
+def test_a_pause_leaves_the_data_unchanged(connect):
+    admin, writer = connect(2, loops=2, shards=2, enable_debug_command="yes")
+    admin.call("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+    admin.call("SET", "brief", 1, "PX", 1)
+    admin.call("CLIENT", "PAUSE", 100000, "WRITE")
+    assert process.wait_until(lambda: admin.call("GET", "brief") is None, 30)
+    assert admin.call("DBSIZE") == 1
+    abandoned = writer.call("CLIENT", "ID")
+    writer.send("INCR", "n")
+    writer.socket.shutdown(socket.SHUT_RDWR)
+    assert process.wait_until(lambda: not admin.call("CLIENT", "LIST", "ID", abandoned), 30)
+    admin.call("CLIENT", "UNPAUSE")
+    assert [admin.call("GET", "n"), admin.call("GET", "brief"), admin.call("DBSIZE")] == [None, None, 0]

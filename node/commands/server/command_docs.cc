@@ -8,6 +8,7 @@
 #include "node/commands/command_words.h"
 #include "node/commands/docs/docs.h"
 #include "node/commands/server/command.h"
+#include "node/commands/table.h"
 
 namespace skein::node {
 namespace {

@@ -10,6 +10,7 @@
 #include "node/commands/help.h"
 #include "node/commands/parse.h"
 #include "node/commands/server/command.h"
+#include "node/commands/table.h"
 #include "node/util/glob.h"
 
 namespace skein::node {
@@ -135,7 +136,7 @@ uint32_t CategoryOf(std::string_view name) {
 }  // namespace
 
 void RunCommand(Call& call) {
-  if (call.argv.size() > 1) return UnknownCommand(call.argv, call.reply);
+  if (call.argv.size() > 1) return UnknownCommand(call.argv, FindCommand, call.reply);
   ReplyAllInfo(*call.reply);
 }
 

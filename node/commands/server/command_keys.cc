@@ -7,6 +7,7 @@
 #include "node/commands/command_words.h"
 #include "node/commands/parse.h"
 #include "node/commands/server/command.h"
+#include "node/commands/table.h"
 
 namespace skein::node {
 namespace {

@@ -12,6 +12,7 @@
 #include "node/commands/parse.h"
 #include "node/commands/rows.h"
 #include "node/commands/server/server.h"
+#include "node/commands/table.h"
 #include "node/config/config.h"
 
 namespace skein::node {
