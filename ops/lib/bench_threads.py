@@ -73,12 +73,25 @@ def _pipelines(command: str, keys: int) -> list[bytes]:
     return bench_flood.encode_pipelines(bench_commands.random_words(command), keys)
 
 
+def _lock_use(server: servers.Server) -> tuple[int, int]:
+    stats = server.info("stats")
+    return int(stats["shard_lock_holds"]), int(stats["shard_lock_hold_usec"])
+
+
+def _shards(server: servers.Server) -> int:
+    return int(server.call("CONFIG", "GET", "storage-shards")[1]) or len(server.info("loops"))
+
+
 def _flood(server: servers.Server, command: str, reply_size: int, share: float, keys: int) -> Figures:
     pipelines = _pipelines(command, keys)
+    locks_before = _lock_use(server)
     server_before, own_before = server.cpu(), time.process_time()
     count, seconds = bench_flood.run(server.port, pipelines, reply_size, FLOOD_SECONDS * share)
-    return {RATE: count / seconds, "server cores": (server.cpu() - server_before) / seconds,
-            "client cores": (time.process_time() - own_before) / seconds}
+    holds, held_usec = (after - before for before, after in zip(locks_before, _lock_use(server)))
+    return {RATE: count / seconds, "server cores used": (server.cpu() - server_before) / seconds,
+            "client cores used": (time.process_time() - own_before) / seconds,
+            "µs for which a lock is held": held_usec / max(holds, 1),
+            "share of the time that it is held": held_usec / 1e6 / seconds / _shards(server)}
 
 
 def flood(command: str) -> Run:
@@ -162,13 +175,13 @@ def measure(contestants: Sequence[servers.Server], figure: str, load: Load, opti
     compared = bench_peers.compare_figure(runs, figure, more_is_better=figure == RATE)
     others = {other: bench_peers.compare_figure(runs, other)["medians"] for other in runs[SKEIN][0] if other != figure}
     return {"load": load.name, "label": load.label, "figure": figure, "goal": load.goal, **compared,
-            **bench_peers.first_pair(compared), "cores_used": others}
+            **bench_peers.first_pair(compared), "details": others}
 
 
 def show(cell: Row) -> None:
     bench_peers.show("%(load)s: %(label)s" % cell, cell, 0 if cell["figure"] == RATE else 2)
-    for what, medians in cell["cores_used"].items():
-        terminal.say("    %-42s%s" % (what + " used", "".join("%12.2f" % median for median in medians.values())))
+    for what, medians in cell["details"].items():
+        terminal.say("    %-42s%s" % (what, "".join("%12.2f" % median for median in medians.values())))
 
 
 def threads(options: argparse.Namespace) -> Row:
