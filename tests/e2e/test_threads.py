@@ -248,3 +248,27 @@ def test_a_pause_leaves_the_data_unchanged(connect):
     assert process.wait_until(lambda: not admin.call("CLIENT", "LIST", "ID", abandoned), 30)
     admin.call("CLIENT", "UNPAUSE")
     assert [admin.call("GET", "n"), admin.call("GET", "brief"), admin.call("DBSIZE")] == [None, None, 0]
+
+
+@skein_only
+@pytest.mark.parametrize("changed", [False, True])
+def test_a_client_keeps_its_transaction_when_it_moves_to_another_loop(make_node, changed):
+    node = make_node(client_loops=2, clients_per_loop=64, storage_shards=2, cluster_bootstrap="yes",
+                     busy_reply_threshold=20).start()
+    node.await_state("ok")
+    held, key = placement.tag(0, 2), placement.tag(1, 2)
+    with node.client() as spinner, node.client() as mover, node.client() as other:
+        mover.call("CLIENT", "SETNAME", "mover")
+        mover.call("WATCH", key)
+        if changed:
+            other.call("SET", key, 10)
+        mover.call("MULTI")
+        mover.call("INCR", key)
+        mover.call("EVAL", "return redis.call('incr', KEYS[1])", 1, key)
+        spinner.send("EVAL", "while true do end", 1, held)
+        with pytest.raises(resp.Error, match="BUSY"):
+            process.wait_until(lambda: other.call("EXISTS", held), 30)
+        assert mover.call("EXEC") == (None if changed else [1, 2])  # A loop runs one script at a time.
+        other.call("SCRIPT", "KILL")
+        assert mover.call("CLIENT", "GETNAME") == b"mover"
+        assert int(node.info("stats")["clients_moved"]) >= 1
