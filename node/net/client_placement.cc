@@ -3,7 +3,7 @@
 namespace skein::node {
 namespace {
 
-// In percent of a core.
+// See EventLoop::load.
 constexpr uint32_t kLightLoad = 50, kSaturatedLoad = 85;
 
 std::shared_ptr<void> Counted(std::atomic<uint32_t>* count) {

@@ -66,6 +66,7 @@ void SessionIo::UpdatePoll(ClientSession& s) {
 }
 
 void SessionIo::OnPoll(ClientSession& s, int status, int ready) {
+  loop_->EndIdle();
   if (s.closing) return;
   // An error (a reset, mostly): the system calls find out what is wrong, perhaps only behind data that came before.
   // libuv has stopped watching.

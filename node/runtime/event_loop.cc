@@ -38,6 +38,7 @@ Timer::Timer(EventLoop* loop, std::function<void()> on_time) : loop_(loop), on_t
 }
 
 void Timer::OnTime() {
+  loop_->EndIdle();
   loop_->RefreshClock();
   on_time_();
   loop_->handler_->AfterEvents();
@@ -60,6 +61,7 @@ void EventLoop::Start() {
   uv_poll_start(&mailbox_poll_, UV_READABLE, [](uv_poll_t* handle, int, int) { OwnerOf(handle).OnMailbox(); });
   uv_check_start(&check_, [](uv_check_t* handle) {
     EventLoop& loop = OwnerOf(handle);
+    loop.EndIdle();
     loop.turn_began_ms_ = uv_now(&loop.uv_);
     loop.handler_->AfterEvents();
   });
@@ -124,9 +126,9 @@ void EventLoop::Heartbeat() {
   constexpr int64_t kLeastMs = 50;
   const int64_t now = now_mono_ms();
   alive_ms_.store(now, std::memory_order_relaxed);
-  if (now - cpu_read_ms_ < kLeastMs) return;
-  const int64_t cpu = ReadClockNanos(CLOCK_THREAD_CPUTIME_ID);
-  const int64_t percent = (cpu - std::exchange(cpu_nanos_, cpu)) / 10'000 / (now - std::exchange(cpu_read_ms_, now));
+  if (now - load_read_ms_ < kLeastMs) return;
+  const auto idle_nanos = static_cast<int64_t>(rate().Nanos(std::exchange(idle_cycles_, 0)));
+  const int64_t percent = 100 - idle_nanos / 10'000 / (now - std::exchange(load_read_ms_, now));
   load_.store(static_cast<uint32_t>(std::clamp<int64_t>(percent, 0, 100)), std::memory_order_relaxed);
 }
 
@@ -150,6 +152,7 @@ void EventLoop::NotifyProgressLater(LoopSet loops) {
 void EventLoop::WakeOthers() { loops_->Wake(std::exchange(wakes_, 0)); }
 
 void EventLoop::OnMailbox() {
+  EndIdle();
   mailbox_.Acknowledge();
   FreshenClock();
   RefreshConfig();

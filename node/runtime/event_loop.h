@@ -70,7 +70,7 @@ class EventLoop : public LoopClock {
   int64_t alive_ms() const { return alive_ms_.load(std::memory_order_relaxed); }
   // The loop is in the middle of a long script, and serves other clients only between the script's steps.
   bool in_script() const { return in_script_.load(std::memory_order_relaxed); }
-  // The share of the last tick that its thread was running, in percent.
+  // The share of the last tick in which it had work, in percent. Waiting for a core counts as work.
   uint32_t load() const { return load_.load(std::memory_order_relaxed); }
   LoopThreads& threads() { return threads_; }
 
@@ -102,6 +102,11 @@ class EventLoop : public LoopClock {
   void set_in_script(bool yes) { in_script_.store(yes, std::memory_order_relaxed); }
   // Reports that the loop is alive, and measures its load.
   void Heartbeat();
+  // The time between these two does not count as load. Only the first EndIdle counts.
+  void BeginIdle() { idle_since_ = ReadCycles(); }
+  void EndIdle() {
+    if (idle_since_ != 0) idle_cycles_ += ReadCycles() - std::exchange(idle_since_, 0);
+  }
 
   // ---- Waking other loops takes a system call, so it waits until no lock is held
   void PostLater(uint32_t loop, std::function<void()> fn);
@@ -147,7 +152,8 @@ class EventLoop : public LoopClock {
   LatencyMonitor latency_monitor_;
   PauseState pause_;
   bool draining_ = false, stopped_ = false, finished_ = false;
-  int64_t cpu_nanos_ = 0, cpu_read_ms_ = 0;
+  uint64_t idle_since_ = 0, idle_cycles_ = 0;  // the sum is since load_read_ms_
+  int64_t load_read_ms_ = 0;
 
   alignas(64) std::atomic<bool> progress_{false}, in_script_{false};
   std::atomic<int64_t> alive_ms_{0};

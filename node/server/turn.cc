@@ -65,6 +65,7 @@ void LoopImpl::BeforeWait() {
   if (locks_.has_unwritten() || commits_.has_held() || connections_.has_work() || publisher_.pending_bytes() != 0) {
     return loop_.Wake();
   }
+  loop_.BeginIdle();
   const timespec pause{0, connections_.io().gathering().PauseNanos(now_mono_ms())};
   if (pause.tv_nsec != 0 && !commits_.waits().worth_a_look() && !upkeep_.busy()) {
     clock_nanosleep(CLOCK_MONOTONIC, 0, &pause, nullptr);

@@ -2,8 +2,10 @@
 
 import contextlib
 import itertools
+import os
 import select
 import socket
+import subprocess
 import time
 
 import pytest
@@ -52,13 +54,13 @@ def test_a_worker_that_pops_a_job_finds_what_was_pipelined_before_it(connect):
         assert [producer.reply(), producer.reply()] == [b"OK", 1]
 
 
+@skein_only  # Redis may read the LPUSH before it notices the close.
 def test_a_worker_that_has_closed_its_connection_takes_no_job(connect):
     clients = connect(102, loops=2)
     for number, worker in enumerate(clients[2:]):
         producer = clients[number // 2 % 2]
         worker.send("BRPOP", "queue", 0)
         await_blocked(producer, 1)
-        time.sleep(0.002)  # Without a pause, Redis too may read the LPUSH before it notices the close.
         worker.close()
         producer.call("LPUSH", "queue", "job")
         await_blocked(producer, 0)
@@ -272,3 +274,24 @@ def test_a_client_keeps_its_transaction_when_it_moves_to_another_loop(make_node,
         other.call("SCRIPT", "KILL")
         assert mover.call("CLIENT", "GETNAME") == b"mover"
         assert int(node.info("stats")["clients_moved"]) >= 1
+
+
+@skein_only
+def test_a_saturated_loop_passes_clients_on_even_if_it_gets_little_cpu_time(make_node):
+    core = str(min(os.sched_getaffinity(0)))
+    node = make_node(client_loops=2, clients_per_loop=64, cluster_enabled="no")
+    node.wrapper = ["taskset", "-c", core]
+    node.start().call("MSET", "a", "x" * 500, "b", "y" * 500)
+    depth = 200
+    with contextlib.ExitStack() as stack:
+        hog = stack.enter_context(subprocess.Popen([*node.wrapper, "sh", "-c", "while :; do :; done"]))
+        stack.callback(hog.kill)
+        clients = [stack.enter_context(node.client(timeout=60)) for _ in range(4)]
+
+        def work_and_count_moves():
+            for client in clients:
+                client.send_raw(depth * resp.encode("LCS", "a", "b", "LEN"))
+            assert all(client.reply() == 0 for client in clients for _ in range(depth))
+            return int(node.info("stats")["clients_moved"])
+
+        assert process.wait_until(work_and_count_moves, 20, 0)
