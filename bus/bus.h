@@ -98,7 +98,7 @@ struct BusCallbacks {
   // No shard may write until `until_mono_ms` (0: from now on they may again); once none does, and with where their logs
   // end then, call Bus::Frozen. Null: nothing writes. Must not block.
   std::function<void(int64_t until_mono_ms)> freeze;
-  // Somebody asks what this node says of itself: `done`, on any thread, once, with a serialized proto::Account, to
+  // Somebody asks what this node says of itself: `done`, on any thread, once, with a serialized proto::NodeStatus, to
   // which the bus adds what it knows itself. Null: nothing. Must not block.
   std::function<void(bool details, std::function<void(std::string account)> done)> describe = nullptr;
   // What other nodes have published, in each one's order. On the bus thread; must not block.

@@ -110,8 +110,8 @@ struct FailoverCommand {
 // kAgreed. Answered "OK" once this node is its replica and that is durable, else with an error within a bounded time.
 struct HandOverCommand {};
 
-// What a member says of itself (the console). The reply's text is a proto::Account, serialized; an error if the member
-// cannot be asked or does not answer in time, as one of an older version never does.
+// What a member says of itself (the console). The reply's text is a proto::NodeStatus, serialized; an error if the
+// member cannot be asked or does not answer in time, as one of an older version never does.
 struct InquireCommand {
   std::string id;
   bool details = false;

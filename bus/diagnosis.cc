@@ -9,7 +9,7 @@
 namespace skein::bus {
 namespace diagnosis {
 
-Cluster::Cluster(const Topology& topology, std::span<const proto::Account* const> accounts)
+Cluster::Cluster(const Topology& topology, std::span<const proto::NodeStatus* const> accounts)
     : topology_(topology), accounts_(accounts), replicas_(topology.nodes.size()) {
   for (size_t i = 0; i < topology.nodes.size(); ++i) {
     const TopologyNode& node = topology.nodes[i];
@@ -76,7 +76,7 @@ const char* SeverityName(Finding::Severity severity) {
   return kNames[static_cast<size_t>(severity)];
 }
 
-std::vector<Finding> Diagnose(const Topology& topology, std::span<const proto::Account* const> accounts,
+std::vector<Finding> Diagnose(const Topology& topology, std::span<const proto::NodeStatus* const> accounts,
                               int64_t unix_ms) {
   const diagnosis::Cluster cluster(topology, accounts);
   std::vector<Finding> findings;

@@ -12,7 +12,7 @@
 #include "bus/topology.h"
 
 namespace skein::proto {
-class Account;
+class NodeStatus;
 }
 
 namespace skein::bus {
@@ -56,7 +56,7 @@ inline constexpr size_t kMaxFindings = 256;
 
 // The most severe first; empty for a healthy cluster. `accounts` has one entry for each of topology.nodes, null if the
 // node has not answered.
-std::vector<Finding> Diagnose(const Topology& topology, std::span<const proto::Account* const> accounts,
+std::vector<Finding> Diagnose(const Topology& topology, std::span<const proto::NodeStatus* const> accounts,
                               int64_t unix_ms);
 
 }  // namespace skein::bus

@@ -27,12 +27,12 @@ bool IsPlainWord(const std::string& word);
 // Borrows the arguments of its constructor.
 class Cluster {
  public:
-  Cluster(const Topology& topology, std::span<const proto::Account* const> accounts);
+  Cluster(const Topology& topology, std::span<const proto::NodeStatus* const> accounts);
 
   const Topology& topology() const { return topology_; }
   const TopologyNode& operator[](NodeIndex node) const { return topology_.nodes[node]; }
   // Null if the node is down or has not answered.
-  const proto::Account* account(NodeIndex node) const { return IsUp(node) ? accounts_[node] : nullptr; }
+  const proto::NodeStatus* account(NodeIndex node) const { return IsUp(node) ? accounts_[node] : nullptr; }
   const Nodes& members() const { return members_; }
   const Nodes& owners() const { return owners_; }  // of slots
   const Nodes& replicas(NodeIndex primary) const { return replicas_[primary]; }
@@ -56,7 +56,7 @@ class Cluster {
   std::string Host(NodeIndex node) const;
 
   const Topology& topology_;
-  std::span<const proto::Account* const> accounts_;
+  std::span<const proto::NodeStatus* const> accounts_;
   Nodes members_, owners_;
   std::vector<Nodes> replicas_;
 };

@@ -22,7 +22,7 @@ void CheckSetting(const Cluster& cluster, const SharedSetting& shared, Findings*
   std::map<std::string, Nodes> by_value;
   for (const NodeIndex node : cluster.members()) {
     if (cluster.account(node) == nullptr) continue;
-    for (const proto::Account::Setting& setting : cluster.account(node)->setting()) {
+    for (const proto::NodeStatus::Setting& setting : cluster.account(node)->setting()) {
       if (setting.name() == shared.name && IsPlainWord(setting.value())) by_value[setting.value()].push_back(node);
     }
   }
@@ -78,7 +78,7 @@ Finding LastCopy(const Cluster& cluster, NodeIndex replica) {
 }
 
 void CheckStatus(const Cluster& cluster, NodeIndex node, Findings* out) {
-  const proto::Account& account = *cluster.account(node);
+  const proto::NodeStatus& account = *cluster.account(node);
   const auto add = [&](Finding::Severity severity, const char* code, const std::string& text, const char* fix,
                        const char* words) {
     out->push_back({severity, code, absl::StrCat(cluster.Name(node), " ", text), fix, {cluster.Command(node, words)}});

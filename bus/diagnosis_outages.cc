@@ -47,7 +47,7 @@ void CheckState(const Cluster& cluster, Findings* out) {
     return;
   }
   for (const NodeIndex node : cluster.members()) {
-    const proto::Account* const account = cluster.account(node);
+    const proto::NodeStatus* const account = cluster.account(node);
     if (node == 0 || account == nullptr || account->fail_reason().empty()) continue;
     out->push_back({kProblem,
                     "cluster-down",

@@ -44,12 +44,12 @@ class Diagnosis : public testing::Test {
     for (const size_t node : nodes) topology_.nodes[node].pfail = true;
   }
   void Set(size_t node, const char* name, const char* value) {
-    proto::Account::Setting* const setting = accounts_[node].add_setting();
+    proto::NodeStatus::Setting* const setting = accounts_[node].add_setting();
     setting->set_name(name);
     setting->set_value(value);
   }
   std::vector<Finding> All() const {
-    std::vector<const proto::Account*> accounts(topology_.nodes.size());
+    std::vector<const proto::NodeStatus*> accounts(topology_.nodes.size());
     for (size_t i = 0; i < accounts_.size(); ++i) accounts[i] = &accounts_[i];
     return Diagnose(topology_, accounts, kNow * 1000);
   }
@@ -61,7 +61,7 @@ class Diagnosis : public testing::Test {
   Finding First() const { return All().at(0); }
 
   Topology topology_;
-  std::vector<proto::Account> accounts_;
+  std::vector<proto::NodeStatus> accounts_;
 };
 
 TEST_F(Diagnosis, FindsNothingInAHealthyClusterOrAStandaloneNode) {

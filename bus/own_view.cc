@@ -11,7 +11,7 @@ constexpr ptrdiff_t kMostEvents = 64;
 }  // namespace
 
 std::string OwnView(const Topology& topology, const ClusterEvents& events, bool details) {
-  proto::Account account;
+  proto::NodeStatus account;
   account.set_cluster_ok(topology.ok);
   account.set_fail_reason(topology.why_not_ok);
   account.set_why_not_candidate(topology.why_not_candidate);

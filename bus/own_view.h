@@ -1,4 +1,5 @@
-// What the bus adds to this node's account of itself (proto::Account): how it sees the cluster, and what has happened.
+// What the bus adds to this node's account of itself (proto::NodeStatus): how it sees the cluster, and what has
+// happened.
 #ifndef SKEIN_BUS_OWN_VIEW_H_
 #define SKEIN_BUS_OWN_VIEW_H_
 

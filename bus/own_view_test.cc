@@ -23,7 +23,7 @@ Topology Three() {
 TEST(OwnView, JoinsWhatTheNodeSays) {
   ClusterEvents events;
   events.Add(EventKind::kFail, "a \xff name", 5);
-  proto::Account account;
+  proto::NodeStatus account;
   account.set_keys(7);
   ASSERT_TRUE(account.ParseFromString(account.SerializeAsString() + OwnView(Three(), events, false)));
   EXPECT_EQ(account.keys(), 7u);
@@ -36,7 +36,7 @@ TEST(OwnView, JoinsWhatTheNodeSays) {
 TEST(OwnView, TellsTheLastEventsInOrder) {
   ClusterEvents events;
   for (int i = 0; i < 200; ++i) events.Add(EventKind::kFail, std::to_string(i), i * 2 * ClusterEvents::kFoldWithinMs);
-  proto::Account account;
+  proto::NodeStatus account;
   ASSERT_TRUE(account.ParseFromString(OwnView(Three(), events, true)));
   ASSERT_EQ(account.event_size(), 64);
   EXPECT_EQ(account.event(0).text(), "136");

@@ -92,7 +92,7 @@ struct LinkUpEvent {
 struct LinkDownEvent {
   LinkId link;
   bool self = false;  // it was this node that answered
-};  // of either direction; dialled ones also if connecting failed
+};                    // of either direction; dialled ones also if connecting failed
 struct OperatorEvent {
   uint64_t request;
   OperatorCommand command;
@@ -128,15 +128,15 @@ struct ResolvedEvent {
   uint64_t id;
   std::vector<std::string> ips;
 };
-// The answer to Describe: a proto::Account, serialized.
+// The answer to Describe: a proto::NodeStatus, serialized.
 struct DescribedEvent {
   bool details;
   std::string account;
 };
 
-using Event = std::variant<MessageEvent, TickEvent, LinkUpEvent, LinkDownEvent, OperatorEvent, PersistedEvent,
-                           PersistFailedEvent, FencedEvent, DataPlaneEvent, PromotedEvent, ResolvedEvent,
-                           DescribedEvent>;
+using Event =
+    std::variant<MessageEvent, TickEvent, LinkUpEvent, LinkDownEvent, OperatorEvent, PersistedEvent, PersistFailedEvent,
+                 FencedEvent, DataPlaneEvent, PromotedEvent, ResolvedEvent, DescribedEvent>;
 
 // ---- Effects -------------------------------------------------------------------------------------------------------
 struct SendEffect {
@@ -196,9 +196,9 @@ struct DescribeEffect {
   bool details;
 };
 
-using Effect = std::variant<SendEffect, DialEffect, CloseEffect, PersistEffect, PublishEffect, ReplyEffect,
-                            WritableUntilEffect, NoteEffect, PromoteEffect, FreezeWritesEffect, ResolveEffect,
-                            DescribeEffect>;
+using Effect =
+    std::variant<SendEffect, DialEffect, CloseEffect, PersistEffect, PublishEffect, ReplyEffect, WritableUntilEffect,
+                 NoteEffect, PromoteEffect, FreezeWritesEffect, ResolveEffect, DescribeEffect>;
 using Effects = std::vector<Effect>;
 
 inline constexpr size_t kVoteRefusals = 12;
@@ -234,9 +234,9 @@ class Engine {
 
   // The newest snapshot (what the last PublishEffect held, or the first). Never null after the first Step.
   virtual TopologyPtr topology() const = 0;
-  // Ticks before this time would do nothing that cannot wait for it, unless another event comes first, after which it is
-  // to be asked again; 0: every tick is wanted, as always without EngineOptions::leaves_out_ticks. For drivers of very
-  // many engines.
+  // Ticks before this time would do nothing that cannot wait for it, unless another event comes first, after which it
+  // is to be asked again; 0: every tick is wanted, as always without EngineOptions::leaves_out_ticks. For drivers of
+  // very many engines.
   virtual int64_t calm_until_ms() const { return 0; }
   virtual const EngineStats& stats() const = 0;
   // Walks the members; not for the hot path.

@@ -17,8 +17,8 @@ double Rate(uint64_t now, uint64_t before, uint64_t ms) {
   return now < before ? -1 : static_cast<double>(now - before) * 1000 / static_cast<double>(ms);
 }
 
-void Learn(proto::Account account, int64_t now_ms, Told* told) {
-  const proto::Account& old = told->account;
+void Learn(proto::NodeStatus account, int64_t now_ms, Told* told) {
+  const proto::NodeStatus& old = told->account;
   if (told->at_ms != 0 && account.uptime_ms() > old.uptime_ms()) {
     const uint64_t ms = account.uptime_ms() - old.uptime_ms();
     told->commands = Rate(account.commands(), old.commands(), ms);
@@ -54,7 +54,7 @@ void Accounts::Take(int64_t now_ms) {
     --asking_;
     Member& member = members_[id];
     member.asking = false;
-    proto::Account account;
+    proto::NodeStatus account;
     if (bytes.empty() || !account.ParseFromString(bytes)) {
       member.again_ms = now_ms + kSilentPauseMs;
     } else {

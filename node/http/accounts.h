@@ -19,7 +19,7 @@ namespace skein::node {
 
 // A member's account, and what follows from it and the one before.
 struct Told {
-  proto::Account account;
+  proto::NodeStatus account;
   int64_t at_ms = 0;  // CLOCK_MONOTONIC
   // A second; less than 0: not known yet.
   double commands = -1, bytes_in = -1, bytes_out = -1;
@@ -28,7 +28,7 @@ struct Told {
 
 class Accounts {
  public:
-  // `done` once, on any thread, with a serialized proto::Account; empty: there is no answer.
+  // `done` once, on any thread, with a serialized proto::NodeStatus; empty: there is no answer.
   using Inquire = std::function<void(const std::string& id, bool details, std::function<void(std::string)> done)>;
 
   // `wake` is called on any thread when an answer has come, and never once this has ended.

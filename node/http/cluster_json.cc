@@ -28,7 +28,7 @@ void AddRate(Json* json, std::string_view key, double value) {
 }
 
 void Describe(const Told& told, Json* json) {
-  const proto::Account& a = told.account;
+  const proto::NodeStatus& a = told.account;
   json->Object("says");
   json->Text("name", a.name());
   json->Text("version", a.version());
@@ -120,7 +120,7 @@ void AddCluster(const ClusterView& view, Json* json) {
 }
 
 void AddFindings(const ClusterView& view, Json* json) {
-  std::vector<const proto::Account*> accounts;
+  std::vector<const proto::NodeStatus*> accounts;
   for (const bus::TopologyNode& node : view.cluster->nodes) {
     const Told* const told = view.told(node.id());
     accounts.push_back(told == nullptr ? nullptr : &told->account);

@@ -71,7 +71,7 @@ struct Members {
     };
   }
   void Answer(size_t i, uint64_t uptime_ms, uint64_t commands) {
-    proto::Account account;
+    proto::NodeStatus account;
     account.set_uptime_ms(uptime_ms);
     account.set_commands(commands);
     asked.at(i).second(account.SerializeAsString());
@@ -156,7 +156,7 @@ TEST(Console, TellsOfEachMemberWhatIsKnown) {
   Site site;
   EXPECT_FALSE(site.console.Settled("/cluster.json"));
   ASSERT_EQ(site.members.asked.size(), 3u);  // this node also with its events
-  proto::Account account;
+  proto::NodeStatus account;
   account.set_name("<b>\xff");
   proto::SlowCommand* const slow = account.add_slow();
   slow->set_text("GET <i>");

@@ -1,4 +1,4 @@
-// What one MIGRATE says to its target: AUTH, SELECT, and a RESTORE for each key. Runs on a courier's thread.
+// What one MIGRATE says to its target: AUTH, SELECT, and a RESTORE for each key. Runs on a worker's thread.
 #ifndef SKEIN_NODE_MIGRATION_DELIVERY_H_
 #define SKEIN_NODE_MIGRATION_DELIVERY_H_
 

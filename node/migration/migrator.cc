@@ -9,8 +9,8 @@
 
 #include "node/api/migrate_words.h"
 #include "node/api/refusals.h"
-#include "node/migration/courier.h"
 #include "node/migration/loop_migration.h"
+#include "node/migration/migrate_worker.h"
 #include "node/util/numbers.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/shard/snapshot_chunk.h"
@@ -151,13 +151,13 @@ bool Migrator::Start(Job& job, ShardHost& host) {
     Answer(job, out.view(), done);
     return true;
   }
-  if (courier_ == nullptr) {
-    courier_ = std::make_unique<Courier>([this](Receipt receipt) {
+  if (worker_ == nullptr) {
+    worker_ = std::make_unique<MigrateWorker>([this](Receipt receipt) {
       loop_->Post([this, receipt = std::move(receipt)]() mutable { jobs_.front()->receipt = std::move(receipt); },
                   MessageKind::kImmediate);
     });
   }
-  courier_->Send(std::move(job.parcel));
+  worker_->Send(std::move(job.parcel));
   return false;
 }
 
@@ -233,13 +233,13 @@ void Migrator::Refuse(const Job& job, std::string_view error) {
 }
 
 void Migrator::Abandon() {
-  if (courier_ == nullptr || jobs_.empty() || jobs_.front()->flying.empty()) return;
+  if (worker_ == nullptr || jobs_.empty() || jobs_.front()->flying.empty()) return;
   jobs_.front()->abandoned = true;
-  courier_->Cancel();
+  worker_->Cancel();
 }
 
-void Migrator::Stop() { courier_.reset(); }
+void Migrator::Stop() { worker_.reset(); }
 
-size_t Migrator::cached_links() const { return courier_ == nullptr ? 0 : courier_->cached_links(); }
+size_t Migrator::cached_links() const { return worker_ == nullptr ? 0 : worker_->cached_links(); }
 
 }  // namespace skein::node

@@ -1,4 +1,4 @@
-// MIGRATE on a loop: it holds the keys, lets the courier deliver them, and deletes those that the target has taken.
+// MIGRATE on a loop: it holds the keys, lets the worker deliver them, and deletes those that the target has taken.
 //
 // One command is in flight at a time; the others wait in order. The loop's thread.
 #ifndef SKEIN_NODE_MIGRATION_MIGRATOR_H_
@@ -15,7 +15,7 @@
 
 namespace skein::node {
 
-class Courier;
+class MigrateWorker;
 class LoopMigration;
 
 class Migrator {
@@ -55,7 +55,7 @@ class Migrator {
   EventLoop* const loop_;
   const PerLoop<LoopMigration>* const peers_;
   std::deque<std::shared_ptr<Job>> jobs_;  // only the first may be in flight
-  std::unique_ptr<Courier> courier_;       // made when it is first needed
+  std::unique_ptr<MigrateWorker> worker_;  // made when it is first needed
 };
 
 }  // namespace skein::node

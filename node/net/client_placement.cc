@@ -35,7 +35,7 @@ std::optional<uint32_t> ClientPlacement::LeastLoaded(uint32_t from) const {
   return best;
 }
 
-std::optional<uint32_t> ClientPlacement::ReliefFor(uint32_t from) const {
+std::optional<uint32_t> ClientPlacement::RebalanceTarget(uint32_t from) const {
   if (loops_->at(from).load() < kSaturatedLoad) return std::nullopt;
   const std::optional<uint32_t> other = LeastLoaded(from);
   return other.has_value() && loops_->at(*other).load() <= kLightLoad ? other : std::nullopt;

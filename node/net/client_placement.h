@@ -32,7 +32,7 @@ class ClientPlacement {
   // The least loaded loop other than `from` that is not running a long script.
   std::optional<uint32_t> LeastLoaded(uint32_t from) const;
   // The loop that a saturated one should give a session to.
-  std::optional<uint32_t> ReliefFor(uint32_t from) const;
+  std::optional<uint32_t> RebalanceTarget(uint32_t from) const;
 
   // A question to all loops must meet each session once. So none moves while a question is open, and the loop that asks
   // takes its own part from its mailbox if a session may be on its way. These return tokens to hold meanwhile.

@@ -191,7 +191,7 @@ void Connections::MoveScriptWaiters() {
 }
 
 void Connections::Rebalance() {
-  const std::optional<uint32_t> target = placement_->ReliefFor(loop_->index());
+  const std::optional<uint32_t> target = placement_->RebalanceTarget(loop_->index());
   if (!target.has_value()) return;
   std::vector<ClientSession*> active;
   for (ClientSession* s : sessions_) {

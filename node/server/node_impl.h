@@ -25,7 +25,7 @@
 #include "storage/folder/load_progress.h"
 
 namespace skein::proto {
-class Account;
+class NodeStatus;
 }
 
 namespace skein::node {
@@ -151,9 +151,9 @@ class NodeImpl final : public ReplicationHost {
   absl::Status JoinCluster();
   // What the bus wants done is done in its order, once bus() is there to be answered.
   void FromBus(std::function<void()> fn);
-  // node_status.cc. A serialized proto::Account, on some thread; never where the loops end first.
+  // node_status.cc. A serialized proto::NodeStatus, on some thread; never where the loops end first.
   void Describe(bool details, std::function<void(std::string account)> done);
-  proto::Account OwnAccount() const;
+  proto::NodeStatus OwnStatus() const;
   // The same of any member; empty: it does not answer.
   void Inquire(const std::string& id, bool details, std::function<void(std::string account)> done);
   // The newest topology; with cluster-enabled no, one of this node alone.

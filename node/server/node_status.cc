@@ -59,7 +59,7 @@ void Shorten(std::string* text, size_t bytes) {
   text->append("…");
 }
 
-void Add(const Part& part, proto::Account* account) {
+void Add(const Part& part, proto::NodeStatus* account) {
   account->set_keys(account->keys() + part.keys);
   account->set_data(account->data() + part.data);
   account->set_expired(account->expired() + part.expired);
@@ -71,7 +71,7 @@ void Add(const Part& part, proto::Account* account) {
   account->set_bytes_out(account->bytes_out() + part.stats.net_out);
 }
 
-void AddSlow(std::vector<SlowLogEntry> all, SlowLimits limits, proto::Account* account) {
+void AddSlow(std::vector<SlowLogEntry> all, SlowLimits limits, proto::NodeStatus* account) {
   std::stable_sort(all.begin(), all.end(), [](const SlowLogEntry& a, const SlowLogEntry& b) {
     return a.unix_seconds != b.unix_seconds ? a.unix_seconds < b.unix_seconds : a.id < b.id;
   });
@@ -89,7 +89,7 @@ void AddSlow(std::vector<SlowLogEntry> all, SlowLimits limits, proto::Account* a
   }
 }
 
-void AddReplication(const ReplicationInfo& info, int64_t data_age_ms, proto::Account* account) {
+void AddReplication(const ReplicationInfo& info, int64_t data_age_ms, proto::NodeStatus* account) {
   if (!info.upstream) return;
   account->set_follows(absl::StrCat(info.upstream->host, ":", info.upstream->port));
   account->set_data_age_ms(data_age_ms);
@@ -125,7 +125,7 @@ void NodeImpl::Describe(bool details, std::function<void(std::string)> done) {
           gather->parts[i] = PartOf(loop(i), limits.entries);
           // The last one has seen what all have written.
           if (gather->left.fetch_sub(1, std::memory_order_acq_rel) != 1) return;
-          proto::Account account = OwnAccount();
+          proto::NodeStatus account = OwnStatus();
           std::vector<SlowLogEntry> slow;
           for (Part& part : gather->parts) {
             Add(part, &account);
@@ -166,8 +166,8 @@ bus::TopologyPtr NodeImpl::ShownCluster() const {
 }
 
 // What no loop has to be asked for.
-proto::Account NodeImpl::OwnAccount() const {
-  proto::Account account;
+proto::NodeStatus NodeImpl::OwnStatus() const {
+  proto::NodeStatus account;
   const ConfigPtr now = config();
   account.set_name(now->cluster_announce_human_nodename);
   account.set_version(kSkeinVersion);
@@ -186,7 +186,7 @@ proto::Account NodeImpl::OwnAccount() const {
   if (const absl::Status ready = Ready(); !ready.ok()) account.set_not_ready(std::string(ready.message()));
   AddReplication(control_->Info(), control_->data_age_ms(), &account);
   for (const bus::SharedSetting& shared : bus::kSharedSettings) {
-    proto::Account::Setting* const setting = account.add_setting();
+    proto::NodeStatus::Setting* const setting = account.add_setting();
     setting->set_name(shared.name);
     setting->set_value(DirectiveValue(*FindDirective(shared.name), *now));
   }

@@ -63,7 +63,7 @@ class StatusSurvey : public std::enable_shared_from_this<StatusSurvey> {
   }
 
  private:
-  using Answers = std::map<std::string, std::optional<proto::Account>>;  // by node ID
+  using Answers = std::map<std::string, std::optional<proto::NodeStatus>>;  // by node ID
 
   void FinishOne() {
     if (--pending_ == 0) AskNextBatch();
@@ -72,7 +72,7 @@ class StatusSurvey : public std::enable_shared_from_this<StatusSurvey> {
   void Write(ReplyWriter& reply) const {
     // Read again, because a failover may have completed during the survey.
     const bus::TopologyPtr topology = node_->topology();
-    std::vector<const proto::Account*> accounts;
+    std::vector<const proto::NodeStatus*> accounts;
     for (const bus::TopologyNode& member : topology->nodes) {
       const auto answer = answers_.find(member.id());
       accounts.push_back(answer != answers_.end() && answer->second.has_value() ? &*answer->second : nullptr);

@@ -1,7 +1,7 @@
 // The thread that encodes and sends what a loop's MIGRATE commands move, and the connections that it keeps for the
 // next.
-#ifndef SKEIN_NODE_MIGRATION_COURIER_H_
-#define SKEIN_NODE_MIGRATION_COURIER_H_
+#ifndef SKEIN_NODE_MIGRATION_MIGRATE_WORKER_H_
+#define SKEIN_NODE_MIGRATION_MIGRATE_WORKER_H_
 
 #include <atomic>
 #include <condition_variable>
@@ -18,14 +18,14 @@
 
 namespace skein::node {
 
-class Courier {
+class MigrateWorker {
  public:
-  // `done` is called on the courier's thread, once for each parcel.
-  explicit Courier(std::function<void(Receipt)> done);
+  // `done` is called on the worker's thread, once for each parcel.
+  explicit MigrateWorker(std::function<void(Receipt)> done);
   // Cancels what is under way, and waits for the thread.
-  ~Courier();
-  Courier(const Courier&) = delete;
-  Courier& operator=(const Courier&) = delete;
+  ~MigrateWorker();
+  MigrateWorker(const MigrateWorker&) = delete;
+  MigrateWorker& operator=(const MigrateWorker&) = delete;
 
   // The next parcel may be sent once `done` has been called for this one.
   void Send(Parcel parcel);
@@ -59,4 +59,4 @@ class Courier {
 
 }  // namespace skein::node
 
-#endif  // SKEIN_NODE_MIGRATION_COURIER_H_
+#endif  // SKEIN_NODE_MIGRATION_MIGRATE_WORKER_H_

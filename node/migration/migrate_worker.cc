@@ -1,4 +1,4 @@
-#include "node/migration/courier.h"
+#include "node/migration/migrate_worker.h"
 
 #include <pthread.h>
 
@@ -27,9 +27,9 @@ void LogFailure(const MigrateTarget& target, const absl::Status& status) {
 
 }  // namespace
 
-Courier::Courier(std::function<void(Receipt)> done) : done_(std::move(done)), thread_([this] { Run(); }) {}
+MigrateWorker::MigrateWorker(std::function<void(Receipt)> done) : done_(std::move(done)), thread_([this] { Run(); }) {}
 
-Courier::~Courier() {
+MigrateWorker::~MigrateWorker() {
   {
     const std::lock_guard lock(mutex_);
     stopping_ = true;
@@ -39,7 +39,7 @@ Courier::~Courier() {
   thread_.join();
 }
 
-void Courier::Send(Parcel parcel) {
+void MigrateWorker::Send(Parcel parcel) {
   cancel_.store(false);
   {
     const std::lock_guard lock(mutex_);
@@ -48,7 +48,7 @@ void Courier::Send(Parcel parcel) {
   changed_.notify_one();
 }
 
-void Courier::Run() {
+void MigrateWorker::Run() {
   pthread_setname_np(pthread_self(), "migrate");
   while (true) {
     std::optional<Parcel> parcel;
@@ -68,7 +68,7 @@ void Courier::Run() {
   }
 }
 
-Receipt Courier::Deliver(const Parcel& parcel) {
+Receipt MigrateWorker::Deliver(const Parcel& parcel) {
   Receipt receipt;
   if (const auto at = std::ranges::find(cache_, parcel.target, &Cached::target); at != cache_.end()) {
     Cached cached = std::move(*at);
@@ -92,7 +92,7 @@ Receipt Courier::Deliver(const Parcel& parcel) {
   return receipt;
 }
 
-absl::Status Courier::DeliverOn(Cached cached, const Parcel& parcel, Receipt* receipt) {
+absl::Status MigrateWorker::DeliverOn(Cached cached, const Parcel& parcel, Receipt* receipt) {
   absl::Status status =
       Delivery(parcel, &cached.link, {parcel.timeout_ms, &cancel_}, receipt).Run(cached.db != parcel.db);
   if (!status.ok()) return status;
