@@ -3,16 +3,46 @@
 #define SKEIN_NODE_COMMANDS_DRAW_H_
 
 #include <cstdint>
+#include <optional>
+#include <string_view>
 #include <unordered_set>
 #include <vector>
 
+#include "node/api/call.h"
 #include "node/resp/reply.h"
+#include "node/util/numbers.h"
 #include "node/util/random.h"
+#include "node/util/words.h"
 
 namespace skein::node {
 
 // Elements that one command may draw again and again: more would fill the memory of any client, and of this node.
 inline constexpr int64_t kMostDrawn = 1 << 24;
+
+// The arguments of HRANDFIELD and ZRANDMEMBER: key [count [option]].
+struct DrawOptions {
+  bool counted = false;
+  int64_t count = 1;
+  bool with_values = false;
+};
+
+// Nothing: the error has been written.
+inline std::optional<DrawOptions> ParseDrawOptions(Call& call, std::string_view option) {
+  DrawOptions parsed{.counted = call.argv.size() > 2,
+                     .with_values = call.argv.size() == 4 && IsWord(call.argv[3], option)};
+  if (parsed.counted && !ParseInt64(call.argv[2], &parsed.count)) {
+    call.reply->NotAnInteger();
+  } else if (parsed.count == INT64_MIN) {
+    call.reply->Error("ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807");
+  } else if (call.argv.size() > 3 && !parsed.with_values) {
+    call.reply->SyntaxError();
+  } else if (parsed.count < -kMostDrawn || (parsed.with_values && parsed.count > INT64_MAX / 2)) {
+    call.reply->Error("ERR value is out of range");
+  } else {
+    return parsed;
+  }
+  return std::nullopt;
+}
 
 // `count` different numbers below `size`, or all if there are no more, then in their order.
 inline std::vector<uint64_t> DrawDifferent(uint64_t size, uint64_t count) {

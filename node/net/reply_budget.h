@@ -18,8 +18,6 @@ class ReplyBudget final : public ReplyLimit {
   ReplyBudget(ClientMemory* memory, const Config& config, const Caller& caller, size_t pending)
       : reservation_(memory, caller.no_evict || caller.scripted), hard_(HardLimit(config, caller)), pending_(pending) {}
 
-  bool holds_memory() const { return reservation_.bytes() != 0; }
-
  private:
   static size_t HardLimit(const Config& config, const Caller& caller) {
     if (caller.scripted) return config.script_memory_limit;  // the reply goes to the script, not to the client

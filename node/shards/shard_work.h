@@ -34,7 +34,6 @@ struct ShardWork {
   bool whole = false;                       // beside its keys it looks at, or changes, the whole shard
   std::span<const QueuedCall> queued = {};  // of a transaction
 
-  bool is_transaction() const { return spec->scope == Scope::kSession && spec->keys.empty(); }
   bool may_write() const { return (judged_as->flags & (kFlagWrite | kFlagMayReplicate)) != 0; }
 };
 

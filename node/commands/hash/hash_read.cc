@@ -102,18 +102,10 @@ void RunHexists(Call& call) {
 // ---- HRANDFIELD ----------------------------------------------------------------------------------------------------
 
 void RunHrandfield(Call& call) {
-  const bool counted = call.argv.size() > 2;
-  int64_t count = 1;
-  if (counted && !ParseInt64(call.argv[2], &count)) return call.reply->NotAnInteger();
-  if (count == std::numeric_limits<int64_t>::min()) {
-    return call.reply->Error(
-        "ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807");
-  }
-  const bool with_values = call.argv.size() == 4 && IsWord(call.argv[3], "withvalues");
-  if (call.argv.size() > 4 || (call.argv.size() == 4 && !with_values)) return call.reply->SyntaxError();
-  if (count < -kMostDrawn || (with_values && count > std::numeric_limits<int64_t>::max() / 2)) {
-    return call.reply->Error("ERR value is out of range");
-  }
+  const std::optional<DrawOptions> options = ParseDrawOptions(call, "withvalues");
+  if (!options) return;
+  const bool counted = options->counted, with_values = options->with_values;
+  const int64_t count = options->count;
   bool refused;
   const std::optional<LiveHash> hash = Read(call, &refused);
   if (refused) return;

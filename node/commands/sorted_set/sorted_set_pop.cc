@@ -110,18 +110,10 @@ void RunBzmpop(Call& call) {
 }
 
 void RunZrandmember(Call& call) {
-  const bool counted = call.argv.size() > 2;
-  int64_t count = 1;
-  if (counted && !ParseInt64(call.argv[2], &count)) return call.reply->NotAnInteger();
-  if (count == std::numeric_limits<int64_t>::min()) {
-    return call.reply->Error(
-        "ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807");
-  }
-  const bool with_scores = call.argv.size() == 4 && IsWord(call.argv[3], "withscores");
-  if (call.argv.size() > 4 || (call.argv.size() == 4 && !with_scores)) return call.reply->SyntaxError();
-  if (count < -kMostDrawn || (with_scores && count > std::numeric_limits<int64_t>::max() / 2)) {
-    return call.reply->Error("ERR value is out of range");
-  }
+  const std::optional<DrawOptions> options = ParseDrawOptions(call, "withscores");
+  if (!options) return;
+  const bool counted = options->counted, with_scores = options->with_values;
+  const int64_t count = options->count;
   bool refused;
   const std::optional<SortedSet> set = ReadSortedSet(call, &refused);
   if (refused) return;
