@@ -80,6 +80,8 @@ class FlowReceiver {
 
  private:
   enum class Step : uint8_t { kPause, kDial, kStream, kCut };
+  static constexpr std::string_view kOwnLogSwitched =
+      "the log has been switched on or off; a full synchronization is next";
 
   void Dial();
   LogsyncRequest Request();

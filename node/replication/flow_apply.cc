@@ -1,0 +1,226 @@
+// The replica's end of a flow: reads the primary's frames, and applies their records or snapshot.
+#include <errno.h>
+
+#include <algorithm>
+#include <cstring>
+#include <optional>
+#include <utility>
+
+#include "glog/logging.h"
+#include "node/api/refusals.h"
+#include "node/replication/flow_receiver.h"
+#include "node/replication/loop_replication.h"
+#include "node/replication/replica_control.h"
+#include "storage/base/kill_point.h"
+#include "storage/base/limits.h"
+#include "storage/follow/flows.h"
+#include "storage/follow/follow.h"
+
+namespace skein::node {
+namespace {
+
+constexpr size_t kReadBytes = 256u << 10;
+// What one call reads before others have their turn, and how many such turns hold all that the kernel keeps for one
+// connection.
+constexpr int kReads = 4;
+constexpr int kTurns = 64;
+
+}  // namespace
+
+void FlowReceiver::TakeRest() {
+  OnProgress();
+  for (int i = 0; i < kTurns && channel_ != nullptr && step_ == Step::kStream; ++i) {
+    if (!Read()) return;
+  }
+}
+
+bool FlowReceiver::Read() {
+  for (int i = 0; i < kReads; ++i) {
+    if (channel_ == nullptr || waits_) return false;
+    if (in_done_ != 0) {
+      in_.Consume(in_done_);
+      in_done_ = 0;
+    }
+    char* const to = in_.Reserve(kReadBytes);
+    const ssize_t n = channel_->Read(to, kReadBytes);
+    if (n == -EAGAIN) return false;
+    if (n <= 0) {
+      Fail(n == 0 ? "it has closed the connection" : std::strerror(static_cast<int>(-n)));
+      return false;
+    }
+    in_.Advance(static_cast<size_t>(n));
+    loop_->stats().net_in += static_cast<uint64_t>(n);
+    heard_ms_ = loop_->now_mono_ms();
+    status_->heard_ms.store(heard_ms_, std::memory_order_relaxed);
+    if (!Process()) break;
+    if (static_cast<size_t>(n) < kReadBytes && !channel_->has_pending()) break;
+  }
+  if (channel_ == nullptr) return false;
+  if (in_done_ == in_.size()) {
+    in_.Clear();
+    in_done_ = 0;
+  }
+  Acknowledge(/*now=*/false);
+  Watch();
+  // Its descriptor does not tell of what TLS has read ahead.
+  if (!waits_ && channel_->has_pending()) loop_->CallLater(id_);
+  return !waits_;
+}
+
+bool FlowReceiver::Process() {
+  while (true) {
+    Frame frame;
+    size_t used;
+    std::string why;
+    const FrameResult result = DecodeFrame(in_.view().substr(in_done_), &frame, &used, &why);
+    if (result == FrameResult::kIncomplete) return true;
+    if (result == FrameResult::kBad) {
+      Fail(why);
+      return false;
+    }
+    std::optional<ShardGuard> guard;
+    if (frame.type == FrameType::kRecords && reload_ == nullptr && !guard.emplace(loop_->locks(), host_)) {
+      waits_ = true;
+      return false;
+    }
+    in_done_ += used;
+    if (!OnFrame(frame)) return false;
+    if (waits_) return false;
+  }
+}
+
+bool FlowReceiver::OnFrame(const Frame& frame) {
+  storage::Lsn lsn;
+  switch (frame.type) {
+    case FrameType::kRecords: {
+      std::string_view bytes;
+      if (reload_ != nullptr || !DecodeRecords(frame.payload, &lsn, &bytes)) break;
+      return OnRecords(lsn, bytes);
+    }
+    case FrameType::kSnapshot:
+      if (reload_ == nullptr || fed_) break;
+      status_->synced_bytes.fetch_add(frame.payload.size(), std::memory_order_relaxed);
+      if (!reload_->Feed(std::string(frame.payload))) waits_ = true;
+      storage::KillPoint("follow.base-piece");
+      return true;
+    case FrameType::kSnapshotEnd:
+      if (reload_ == nullptr || fed_ || !DecodeSnapshotEnd(frame.payload, &lsn)) break;
+      storage::KillPoint("follow.base-fed");
+      fed_ = waits_ = true;
+      reload_->Finish();
+      return true;
+    case FrameType::kPing: {
+      PingPayload ping;
+      if (!DecodePing(frame.payload, &ping)) break;
+      status_->upstream_end.store(ping.end, std::memory_order_relaxed);
+      return true;
+    }
+    case FrameType::kAsk:
+      if (!DecodeAck(frame.payload, &asked_)) break;
+      if (asked_.durable != 0 && host_->log() != nullptr && host_->log()->durable() < asked_.durable) {
+        host_->log()->AskSync(std::min(asked_.durable, host_->log()->end()));
+        loop_->commits().waits().AddDisk(host_->index, asked_.durable, /*session_id=*/0, /*wait=*/false);
+      }
+      return true;
+    case FrameType::kEnd:
+      Fail("it ends the flow: " + std::string(frame.payload.substr(0, kMaxEndText)));
+      return false;
+    case FrameType::kAck:
+      break;
+  }
+  Fail("it sends a frame that does not belong there");
+  return false;
+}
+
+bool FlowReceiver::OnRecords(storage::Lsn lsn, std::string_view bytes) {
+  if (!Follows()) {
+    Fail(kOwnLogSwitched);
+    return false;
+  }
+  const storage::Lsn expected = end_ + rest_.size();
+  if (lsn != expected) {
+    Fail("records from LSN " + std::to_string(lsn) + ", and not from " + std::to_string(expected));
+    return false;
+  }
+  const bool joined = !rest_.empty();
+  if (joined) {
+    rest_ += bytes;
+    if (rest_.size() < rest_needs_) return true;
+    bytes = rest_;
+  }
+  size_t whole;
+  if (!WholeRecords(bytes, storage::kMaxRecordBody, &whole, &rest_needs_)) {
+    Fail("a record that is too long");
+    return false;
+  }
+  if (whole != 0 && !Apply(bytes.substr(0, whole))) return false;
+  if (joined) {
+    rest_.erase(0, whole);
+  } else {
+    rest_ = bytes.substr(whole);
+  }
+  if (rest_.empty() && rest_.capacity() > kReadBytes) rest_ = std::string();
+  // What is appended is always taken; more of it waits for room.
+  if (!host_->shard()->MayWrite().ok()) waits_ = true;
+  return true;
+}
+
+bool FlowReceiver::Apply(std::string_view records) {
+  if (const absl::Status status = storage::FollowRecords(host_->shard(), records); !status.ok()) {
+    LOG(ERROR) << "shard " << host_->index << ": a record of " << upstream_.host << ":" << upstream_.port
+               << " cannot be applied: " << status.message();
+    if (status.code() == absl::StatusCode::kDataLoss)
+      host_->shard()->set_loading(true);  // a full synchronization mends it
+    Fail(TextOf(status));
+    return false;
+  }
+  host_->state().whole = end_ = host_->log()->end();
+  if (const auto first = storage::DecodeRecordHeaderUnsummed(records);
+      first.ok() && first->kind == storage::RecordKind::kData) {
+    changed_ms_ = first->time;
+  }
+  storage::KillPoint("follow.records-taken");
+  return true;
+}
+
+void FlowReceiver::BeginReload() {
+  LOG(INFO) << "shard " << host_->index << ": full synchronization with " << upstream_.host << ":" << upstream_.port;
+  storage::ShardReload::Callbacks callbacks;
+  callbacks.before = [control = &loop_->node().control()] { control->KeepFilesIfRequested(); };
+  callbacks.on_room = [this] {
+    if (fed_) return;
+    waits_ = false;
+    Resume();
+  };
+  callbacks.done = [this](const absl::StatusOr<storage::Lsn>& lsn) { OnReloaded(lsn); };
+  absl::StatusOr<std::unique_ptr<storage::ShardReload>> begun =
+      loop_->node().data().flows()->BeginReload(host_->shard(), std::move(callbacks));
+  if (!begun.ok()) return Fail(TextOf(begun.status()), FlowDial::Reason::kNotReady);
+  reload_ = *std::move(begun);
+  anew_ = false;
+  status_->sync_since_ms.store(loop_->now_unix_ms());
+  status_->synced_bytes.store(0);
+  status_->whole.store(false);
+  status_->heard_ms.store(heard_ms_, std::memory_order_relaxed);
+  storage::KillPoint("follow.base-begun");
+  SetState(FlowState::kSync);
+  loop_->OnShardReplaced(*host_);
+}
+
+void FlowReceiver::OnReloaded(const absl::StatusOr<storage::Lsn>& lsn) {
+  loop_->FreshenClock();
+  if (!lsn.ok()) return Fail("the full synchronization has failed: " + std::string(TextOf(lsn.status())));
+  LOG(INFO) << "shard " << host_->index << ": full synchronization done, at LSN " << *lsn;
+  storage::KillPoint("follow.base-done");
+  // Not from within its own callback.
+  loop_->DestroyLater(std::move(reload_));
+  fed_ = waits_ = false;
+  changed_ms_ = status_->sync_since_ms.load();
+  status_->whole.store(true);
+  NoteLog();
+  loop_->OnShardReplaced(*host_);
+  SetState(FlowState::kConnected);
+  Resume();
+}
+
+}  // namespace skein::node
