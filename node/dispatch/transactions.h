@@ -46,9 +46,9 @@ class Transactions {
  private:
   // What a transaction needs before it can run.
   struct Plan {
-    std::vector<std::string_view> words;
-    std::vector<QueuedCall> calls;
-    std::vector<ShardHost*> hosts;  // in ascending order; none: any one
+    QueuedCommands::Views words;
+    absl::InlinedVector<QueuedCall, 8> calls;
+    absl::InlinedVector<ShardHost*, 8> hosts;  // in ascending order; none: any one
     uint16_t slot = storage::kNoSlot;
     uint32_t flags = 0;
     bool whole = false, may_cross = false;

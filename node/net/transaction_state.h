@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "absl/container/inlined_vector.h"
 #include "node/api/call.h"
 #include "node/api/command.h"
 #include "node/shards/shard_work.h"
@@ -20,6 +21,8 @@ namespace skein::node {
 // Commands with their words, one after the other.
 class QueuedCommands {
  public:
+  using Views = absl::InlinedVector<std::string_view, 32>;
+
   struct Command {
     const CommandSpec* spec;
     CommandInfo* info;     // of the session's loop
@@ -41,8 +44,8 @@ class QueuedCommands {
   size_t memory() const { return bytes() + commands_.size() * sizeof(Command); }
 
   // All words; views that live until the next Add.
-  std::vector<std::string_view> Words() const {
-    std::vector<std::string_view> words;
+  Views Words() const {
+    Views words;
     words.reserve(sizes_.size());
     const char* at = bytes_.data();
     for (const size_t size : sizes_) {
@@ -93,7 +96,7 @@ struct PendingExec {
   size_t copied = 0;
   Fifo<Postponed> postponed;
   QueuedCommands queued;
-  std::vector<std::string_view> words;
+  QueuedCommands::Views words;
   LogPoints points;
   bool muted = false;
 };
