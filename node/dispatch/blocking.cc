@@ -115,7 +115,7 @@ bool Blocking::ServeNext(ShardHost& host, const BlockedClients::Key& key, uint64
   executor_->PointOf(host, name.slot, shard.End(), /*write=*/false);
   if (client == nullptr) return false;
   *arrival = client->arrival;
-  // The one system call under a shard's lock: an element that went to a closed connection would be lost.
+  // This is a system call under the lock, but an element that went to a closed connection would be lost.
   if (client->work().may_write() && !client->probe->Connected()) {
     GiveUp(host, client->client(), [](ReplyWriter& reply) { reply.NullArray(); });
     return true;
