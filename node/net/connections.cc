@@ -12,8 +12,6 @@ namespace {
 constexpr size_t kSessionsPerTick = 64;
 // How often paused sessions look whether CLIENT PAUSE is over.
 constexpr uint64_t kPausePollMs = 5;
-// A session that has sent or received something in this time adds to the load.
-constexpr int64_t kActiveMs = 10;
 
 }  // namespace
 
@@ -191,11 +189,13 @@ void Connections::MoveScriptWaiters() {
 }
 
 void Connections::Rebalance() {
+  // Ticks are far apart when turns are long.
+  const int64_t since_ms = std::exchange(rebalanced_ms_, loop_->now_mono_ms());
   const std::optional<uint32_t> target = placement_->RebalanceTarget(loop_->index());
   if (!target.has_value()) return;
   std::vector<ClientSession*> active;
   for (ClientSession* s : sessions_) {
-    if (loop_->now_mono_ms() - s->st.last_active_ms <= kActiveMs && s->movable()) active.push_back(s);
+    if (s->st.last_active_ms >= since_ms && s->movable()) active.push_back(s);
   }
   // A quarter of them in each tick approaches an even split without passing it by much.
   size_t left = active.size() < 2 ? 0 : std::max<size_t>(1, active.size() / 4);

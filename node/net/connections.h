@@ -94,6 +94,7 @@ class Connections {
   Timer pause_timer_;
   bool paused_writes_only_ = false;  // when the last of paused_ was parked
   size_t scan_next_ = 0;
+  int64_t rebalanced_ms_ = 0;
 };
 
 }  // namespace skein::node

@@ -83,6 +83,7 @@ bool EventLoop::Run() {
   prctl(PR_SET_TIMERSLACK, 1);  // short sleeps must be exact
   handler_->OnThreadStart();
   RefreshClock();
+  load_read_ms_ = now_mono_ms();
   Heartbeat();
   mailbox_.Wake();  // what has been posted before is looked at first
   bool relieved = false, goes_on = true;

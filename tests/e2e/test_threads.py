@@ -254,44 +254,42 @@ def test_a_pause_leaves_the_data_unchanged(connect):
 
 @skein_only
 @pytest.mark.parametrize("changed", [False, True])
-def test_a_client_keeps_its_transaction_when_it_moves_to_another_loop(make_node, changed):
-    node = make_node(client_loops=2, clients_per_loop=64, storage_shards=2, cluster_bootstrap="yes",
-                     busy_reply_threshold=20).start()
-    node.await_state("ok")
+def test_a_client_keeps_its_transaction_when_it_moves_to_another_loop(connect, changed):
+    spinner, mover, other = connect(6, loops=2, shards=2, busy_reply_threshold=20)[::2]  # all on one loop
     held, key = placement.tag(0, 2), placement.tag(1, 2)
-    with node.client() as spinner, node.client() as mover, node.client() as other:
-        mover.call("CLIENT", "SETNAME", "mover")
-        mover.call("WATCH", key)
-        if changed:
-            other.call("SET", key, 10)
-        mover.call("MULTI")
-        mover.call("INCR", key)
-        mover.call("EVAL", "return redis.call('incr', KEYS[1])", 1, key)
-        spinner.send("EVAL", "while true do end", 1, held)
-        with pytest.raises(resp.Error, match="BUSY"):
-            process.wait_until(lambda: other.call("EXISTS", held), 30)
-        assert mover.call("EXEC") == (None if changed else [1, 2])  # A loop runs one script at a time.
-        other.call("SCRIPT", "KILL")
-        assert mover.call("CLIENT", "GETNAME") == b"mover"
-        assert int(node.info("stats")["clients_moved"]) >= 1
+    mover.call("CLIENT", "SETNAME", "mover")
+    mover.call("WATCH", key)
+    if changed:
+        other.call("SET", key, 10)
+    mover.call("MULTI")
+    mover.call("INCR", key)
+    mover.call("EVAL", "return redis.call('incr', KEYS[1])", 1, key)
+    spinner.send("EVAL", "while true do end", 1, held)
+    with pytest.raises(resp.Error, match="BUSY"):
+        process.wait_until(lambda: other.call("EXISTS", held), 30)
+    assert mover.call("EXEC") == (None if changed else [1, 2])  # A loop runs one script at a time.
+    other.call("SCRIPT", "KILL")
+    assert mover.call("CLIENT", "GETNAME") == b"mover"
+    assert int(resp.fields(other.call("INFO", "stats"))["clients_moved"]) >= 1
 
 
 @skein_only
 def test_a_saturated_loop_passes_clients_on_even_if_it_gets_little_cpu_time(make_node):
     core = str(min(os.sched_getaffinity(0)))
-    node = make_node(client_loops=2, clients_per_loop=64, cluster_enabled="no")
+    node = make_node(client_loops=2, cluster_enabled="no")
     node.wrapper = ["taskset", "-c", core]
-    node.start().call("MSET", "a", "x" * 500, "b", "y" * 500)
+    node.start()
     depth = 200
     with contextlib.ExitStack() as stack:
         hog = stack.enter_context(subprocess.Popen([*node.wrapper, "sh", "-c", "while :; do :; done"]))
         stack.callback(hog.kill)
-        clients = [stack.enter_context(node.client(timeout=60)) for _ in range(4)]
+        clients = stack.enter_context(placement.spread_clients(node, 8))[::2]  # all on one loop
+        clients[0].call("MSET", "a", "x" * 500, "b", "y" * 500)
 
         def work_and_count_moves():
             for client in clients:
                 client.send_raw(depth * resp.encode("LCS", "a", "b", "LEN"))
             assert all(client.reply() == 0 for client in clients for _ in range(depth))
-            return int(node.info("stats")["clients_moved"])
+            return int(resp.fields(clients[0].call("INFO", "stats"))["clients_moved"])
 
         assert process.wait_until(work_and_count_moves, 20, 0)
