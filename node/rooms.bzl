@@ -8,6 +8,7 @@ ROOMS = [
     "service",
     "pubsub",
     "api",
+    "acl",
     "runtime",
     "stats",
     "shards",

@@ -35,8 +35,8 @@ struct Caller {
   uint64_t client_id = 0;
   uint32_t db = 0;
   uint8_t resp = 2;
-  bool asking = false;        // ASKING came just before
-  bool readonly = false;      // READONLY was sent
+  bool asking : 1 = false;    // ASKING came just before
+  bool readonly : 1 = false;  // READONLY was sent
   bool no_touch : 1 = false;  // CLIENT NO-TOUCH on
   bool tls : 1 = false;       // it came by TLS, and is told TLS ports
   bool scripted : 1 = false;  // a script runs the command for it: there is no session, whatever the scope
@@ -44,6 +44,7 @@ struct Caller {
   bool listens : 1 = false;   // a subscriber or monitor: the pubsub output limit applies
   bool muted : 1 = false;     // the reply will not be sent
   bool queued : 1 = false;    // it is part of a transaction
+  bool tracks : 1 = false;    // CLIENT TRACKING remembers the keys that it reads
 };
 static_assert(sizeof(Caller) == 16, "it is copied for every command, in two registers");
 

@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "node/api/call.h"
 
 namespace skein::node {
@@ -135,9 +136,12 @@ inline bool RunsScript(const CommandSpec& spec) { return (spec.acl & kAclScripti
 // Positions of the keys in argv, by the key specifications. Empty if there are none. Returns false if the arguments are
 // invalid for the specification (keynum not a number, …).
 bool FindKeys(const CommandSpec& spec, Args argv, std::vector<uint32_t>* positions);
+// Calls `fn` with the position of each key and what the command does with it (KeySpec::Flag). Specifications for which
+// the arguments are invalid are skipped.
+void ForEachKey(const CommandSpec& spec, Args argv, absl::FunctionRef<void(uint32_t position, uint32_t flags)> fn);
 // "ERR unknown command 'x', with args beginning with: 'a' 'b' " and the arity and subcommand errors, as Redis words
 // them.
-void UnknownCommand(Args argv, CommandLookup lookup, ReplyWriter* reply);
+void UnknownCommand(Args argv, absl::FunctionRef<const CommandSpec*(Args)> lookup, ReplyWriter* reply);
 void WrongArity(const CommandSpec& spec, ReplyWriter* reply);
 
 }  // namespace skein::node

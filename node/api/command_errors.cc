@@ -15,7 +15,7 @@ std::string_view Excerpt(std::string_view word, size_t limit) {
 
 }  // namespace
 
-void UnknownCommand(Args argv, CommandLookup lookup, ReplyWriter* reply) {
+void UnknownCommand(Args argv, absl::FunctionRef<const CommandSpec*(Args)> lookup, ReplyWriter* reply) {
   const std::string_view name = argv.empty() ? std::string_view() : argv[0];
   constexpr size_t kExcerpt = 128;
   std::string text;

@@ -38,11 +38,20 @@ int64_t GeoradiusDestination(const KeySpec& spec, Args argv) {
   return static_cast<int64_t>(destination);
 }
 
+// The argument after STREAMS, or 0. A group or a consumer may have that name too.
+int64_t FirstStream(Args argv) {
+  for (size_t i = 1; i < argv.size(); i += IsWord(argv[i], "group") ? 3 : 1) {
+    if (IsWord(argv[i], "streams")) return static_cast<int64_t>(i) + 1;
+  }
+  return 0;
+}
+
 // The first argument that the specification speaks of; 0 if the keyword is not there. A positive start searches
 // forward, a negative one backward from the end, as the specification says of "startfrom".
 int64_t BeginSearch(const KeySpec& spec, Args argv) {
   if (spec.keyword == nullptr) return spec.index;
   if (spec.unknown) return SortDestination(argv);  // no other command has such a specification
+  if (std::string_view(spec.keyword) == "STREAMS") return FirstStream(argv);
   if (std::string_view(spec.keyword).starts_with("STORE")) return GeoradiusDestination(spec, argv);
   const int64_t argc = static_cast<int64_t>(argv.size());
   const int step = spec.index >= 0 ? 1 : -1;
@@ -60,8 +69,29 @@ bool LeadingInteger(std::string_view text, int64_t* number) {
   return std::from_chars(text.data(), text.data() + text.size(), *number).ec != std::errc::result_out_of_range;
 }
 
-// Appends the keys of one specification.
-bool KeysOf(const KeySpec& spec, Args argv, std::vector<uint32_t>* positions) {
+// Whether the arguments of BITFIELD are only complete GET and OVERFLOW operations.
+bool BitfieldOnlyReads(Args argv) {
+  size_t i = 2;
+  while (i < argv.size() && (IsWord(argv[i], "get") || IsWord(argv[i], "overflow")))
+    i += IsWord(argv[i], "get") ? 3 : 2;
+  return i == argv.size();
+}
+
+// What a command does with its key whose specification says that this depends on the arguments: SET, DELEX, BITFIELD.
+uint32_t FlagsByArguments(const CommandSpec& spec, Args argv) {
+  if (std::string_view(spec.name) == "bitfield") {
+    return KeySpec::kAccess | (BitfieldOnlyReads(argv) ? KeySpec::kRo : KeySpec::kRw | KeySpec::kUpdate);
+  }
+  if (std::string_view(spec.name) == "delex") return (argv.size() > 2 ? KeySpec::kRw : KeySpec::kRm) | KeySpec::kDelete;
+  for (size_t i = 3; i < argv.size(); ++i) {
+    if (IsWord(argv[i], "get")) return KeySpec::kRw | KeySpec::kAccess | KeySpec::kUpdate;
+  }
+  return KeySpec::kOw | KeySpec::kUpdate;
+}
+
+// Calls `fn` with the position of each key of one specification.
+template <typename F>
+bool KeysOf(const KeySpec& spec, Args argv, F&& fn) {
   const int64_t argc = static_cast<int64_t>(argv.size());
   if (spec.unknown && spec.keyword == nullptr) return true;
   const int64_t begin = BeginSearch(spec, argv);
@@ -86,23 +116,40 @@ bool KeysOf(const KeySpec& spec, Args argv, std::vector<uint32_t>* positions) {
   }
   if (first >= argc && last >= first) return false;
   if (last >= argc) return false;
-  for (int64_t i = first; i <= last; i += step) positions->push_back(static_cast<uint32_t>(i));
+  for (int64_t i = first; i <= last; i += step) fn(static_cast<uint32_t>(i));
   return true;
+}
+
+// Only MIGRATE has an incomplete specification: one of its keys or passwords may be the word KEYS.
+bool IsMigrate(const CommandSpec& spec) {
+  return !spec.keys.empty() && (spec.keys.back().flags & KeySpec::kIncomplete) != 0;
 }
 
 }  // namespace
 
+void ForEachKey(const CommandSpec& spec, Args argv, absl::FunctionRef<void(uint32_t, uint32_t)> fn) {
+  if (IsMigrate(spec)) {
+    const MigrateWords words(argv);
+    for (size_t i = 0; i < words.keys; ++i) fn(static_cast<uint32_t>(words.first_key + i), spec.keys.front().flags);
+    return;
+  }
+  for (const KeySpec& keys : spec.keys) {
+    if ((keys.flags & KeySpec::kNotKey) != 0) continue;
+    const uint32_t flags = (keys.flags & KeySpec::kVariableFlags) == 0 ? keys.flags : FlagsByArguments(spec, argv);
+    KeysOf(keys, argv, [&](uint32_t position) { fn(position, flags); });
+  }
+}
+
 bool FindKeys(const CommandSpec& spec, Args argv, std::vector<uint32_t>* positions) {
   positions->clear();
-  // Only MIGRATE has an incomplete specification: one of its keys or passwords may be the word KEYS.
-  if (!spec.keys.empty() && (spec.keys.back().flags & KeySpec::kIncomplete) != 0) {
+  if (IsMigrate(spec)) {
     const MigrateWords words(argv);
     for (size_t i = 0; i < words.keys; ++i) positions->push_back(static_cast<uint32_t>(words.first_key + i));
     return true;
   }
   for (const KeySpec& keys : spec.keys) {
     if ((keys.flags & KeySpec::kNotKey) != 0) continue;
-    if (!KeysOf(keys, argv, positions)) {
+    if (!KeysOf(keys, argv, [positions](uint32_t position) { positions->push_back(position); })) {
       positions->clear();
       return false;
     }

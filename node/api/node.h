@@ -20,6 +20,8 @@
 
 namespace skein::node {
 
+class AccessControl;   // node/acl/access_control.h
+class Trackers;        // node/pubsub/trackers.h
 class Replication;     // node/replication/replication.h
 class SlotMigrations;  // node/migration/slot_migrations.h
 
@@ -90,6 +92,8 @@ class Node {
   virtual bus::Bus* bus() const = 0;                              // null with cluster-enabled no
   virtual Replication* replication() const { return nullptr; }    // null in tests of commands alone
   virtual SlotMigrations* migrations() const { return nullptr; }  // likewise
+  virtual AccessControl* acl() { return nullptr; }                // likewise
+  virtual Trackers* trackers() { return nullptr; }                // likewise
   virtual storage::DataSet& data() const = 0;
   virtual LoadingFigures loading() const { return {}; }
   virtual int64_t start_time_ms() const = 0;       // Unix

@@ -4,6 +4,7 @@
 #define SKEIN_NODE_API_SESSION_H_
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 
@@ -15,6 +16,25 @@ enum class ClientReplyMode : uint8_t { kOn, kOff, kSkipNext, kSkipThis };
 // SCRIPT DEBUG NO, YES, SYNC; and once the EVAL has come.
 enum class ScriptDebug : uint8_t { kNo, kOnCopies, kOnData, kRunning };
 
+class Subscriber;  // node/pubsub/registry.h
+class User;        // node/acl/user.h
+
+// CLIENT TRACKING.
+struct TrackingState {
+  enum class Mode : uint8_t { kOff, kDefault, kOptIn, kOptOut, kBroadcast };
+
+  Mode mode = Mode::kOff;
+  bool noloop = false;
+  bool caching = false;   // CLIENT CACHING applies to the next command or transaction
+  bool broken = false;    // the receiver has disconnected
+  uint64_t redirect = 0;  // the receiver of its invalidations; 0: itself
+
+  bool on() const { return mode != Mode::kOff; }
+  bool tracks_reads() const {
+    return on() && (mode == Mode::kDefault || mode == (caching ? Mode::kOptIn : Mode::kOptOut));
+  }
+};
+
 // What CLIENT LIST and CLIENT KILL look at, on the session's loop.
 struct ClientState {
   uint64_t id = 0;
@@ -22,6 +42,7 @@ struct ClientState {
   int fd = -1;
   std::string name, lib_name, lib_ver;
   std::string user = "default";
+  std::shared_ptr<const User> account;         // may be outdated: see AccessControl::Refresh
   int64_t created_ms = 0, last_active_ms = 0;  // CLOCK_MONOTONIC
   uint32_t db = 0;
   uint8_t resp = 2;
@@ -33,6 +54,10 @@ struct ClientState {
   bool monitor = false;
   // It is sent what it has not asked for one by one.
   bool listens() const { return subscribed() || monitor; }
+  TrackingState tracking;
+  bool receives_redirects = false;  // a CLIENT TRACKING has named it
+  // Messages for it arrive in its loop's inbox, so it cannot move to another loop.
+  bool receives_pushes() const { return listens() || tracking.on() || receives_redirects; }
   ScriptDebug script_debug = ScriptDebug::kNo;
   bool blocked = false;  // waits in WAIT or WAITAOF
   int32_t queued = -1;   // commands since MULTI; -1: there was none
@@ -52,6 +77,7 @@ class Session {
   virtual size_t output_bytes() const = 0;   // not yet sent, "oll"/"omem"
   virtual size_t queued_memory() const = 0;  // what has come since MULTI
   virtual size_t memory_usage() const = 0;
+  virtual const Subscriber* subscriptions() const = 0;  // null: none
   // Closes once what is queued has been sent (QUIT, CLIENT KILL of oneself), or at once.
   virtual void Close(bool after_replies) = 0;
 };

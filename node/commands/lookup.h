@@ -9,6 +9,7 @@
 #include "node/api/call.h"
 #include "node/api/command.h"
 #include "node/api/loop.h"
+#include "node/config/keyspace_events.h"
 #include "storage/keyspace/entry.h"
 #include "storage/shard/shard.h"
 
@@ -22,6 +23,8 @@ inline storage::Entry* FindToRead(Call& call, const storage::Key& key, Touch tou
   if (call.loop != nullptr) {
     LoopStats& stats = call.loop->stats();
     ++(entry != nullptr ? stats.keyspace_hits : stats.keyspace_misses);
+    if (entry == nullptr && (call.config->notify_keyspace_events & kKeyMisses) != 0) [[unlikely]]
+      call.shard->ReportKeyEvent(call.caller.db, key.slot, key.bytes, "keymiss");
   }
   return entry;
 }

@@ -48,6 +48,15 @@ struct Config {
   bool protected_mode = true;
   uint32_t maxclients = 10000;
   std::string requirepass;
+  // access control
+  std::map<std::string, std::vector<std::string>> users;  // the rules of `user` lines; ACL SETUSER does not change them
+  std::string aclfile;
+  std::string acl_pubsub_default = "resetchannels";
+  uint64_t acllog_max_len = 128;
+  std::string tls_auth_clients_user = "off";  // off | CN | URI
+  std::vector<std::pair<std::string, std::string>> renamed_commands;
+  // client-side caching
+  uint64_t tracking_table_max_keys = 1'000'000;  // 0: no limit
   // TLS: for clients (tls-port), and for the bus where it uses it
   std::string tls_cert_file, tls_key_file, tls_key_file_pass;
   std::string tls_client_cert_file, tls_client_key_file, tls_client_key_file_pass;

@@ -37,7 +37,7 @@ struct Directive {
                              int64_t Config::*, std::string Config::*, std::vector<std::string> Config::*>;
   // Reads a custom directive's words into the configuration.
   using Parse = absl::Status (*)(const std::vector<std::string>& words, Config*);
-  // A custom directive's lines as CONFIG REWRITE writes them (without the name), at least one.
+  // A custom directive's lines as CONFIG REWRITE writes them (without the name); none only if it is hidden.
   using Format = std::vector<std::string> (*)(const Config&);
 
   std::string_view name;
@@ -78,6 +78,7 @@ namespace internal {
 // The parts of the table, each in a file of its name.
 std::vector<Directive> BoundDirectives();
 std::vector<Directive> ValueDirectives();
+std::vector<Directive> AccessDirectives();
 std::vector<Directive> TlsDirectives();
 std::vector<Directive> ReplicationDirectives();
 std::vector<Directive> CompatDirectives();

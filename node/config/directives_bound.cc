@@ -82,7 +82,7 @@ Words FormatPercentiles(const Config& config) {
 absl::Status ParseEvents(const Words& words, Config* config) {
   if (words.size() != 1) return Refused("wrong number of arguments");
   const std::optional<uint32_t> events = ParseKeyspaceEvents(words[0]);
-  if (!events) return Refused("Invalid event class character. Use 'Ag$lshzxeKEtd'.");
+  if (!events) return Refused("Invalid event class character. Use 'Ag$lshzxeKEtmdn'.");
   config->notify_keyspace_events = *events;
   return absl::OkStatus();
 }

@@ -32,7 +32,8 @@ std::string HelpText() {
       "Directives, with their defaults:\n";
   const Config defaults;
   for (const Directive& d : Directives()) {
-    if (d.role != Directive::Role::kBound || d.Is(Directive::kHidden)) continue;
+    if (d.role != Directive::Role::kBound || (d.Is(Directive::kHidden) && !d.Is(Directive::kMultiLine))) continue;
+    if (d.Is(Directive::kHidden)) Append(&text, "  --", d.name, "\n");
     for (const std::string& line : DirectiveLines(d, defaults)) Append(&text, "  --", line, "\n");
     Append(&text, "        ", d.help, d.Is(Directive::kImmutable) ? " Set at start only.\n" : "\n");
   }

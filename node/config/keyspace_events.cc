@@ -14,7 +14,7 @@ struct Letter {
 };
 constexpr Letter kClasses[] = {{'g', kGeneric}, {'$', kStrings}, {'l', kLists},   {'s', kSets},    {'h', kHashes},
                                {'z', kSorted},  {'x', kExpired}, {'e', kEvicted}, {'t', kStreams}, {'d', kModules}};
-constexpr Letter kWhere[] = {{'K', kByKey}, {'E', kByEvent}};
+constexpr Letter kNotInAll[] = {{'n', kNewKeys}, {'K', kByKey}, {'E', kByEvent}, {'m', kKeyMisses}};
 
 constexpr uint32_t kAll = [] {
   uint32_t all = 0;
@@ -39,7 +39,7 @@ std::optional<uint32_t> ParseKeyspaceEvents(std::string_view letters) {
   for (const char c : letters) {
     uint32_t bit = c == 'A' ? kAll : 0;
     for (const Letter& l : kClasses) bit |= l.letter == c ? l.bit : 0;
-    for (const Letter& l : kWhere) bit |= l.letter == c ? l.bit : 0;
+    for (const Letter& l : kNotInAll) bit |= l.letter == c ? l.bit : 0;
     if (bit == 0) return std::nullopt;
     events |= bit;
   }
@@ -55,7 +55,7 @@ std::string FormatKeyspaceEvents(uint32_t events) {
       if ((events & l.bit) != 0) letters += l.letter;
     }
   }
-  for (const Letter& l : kWhere) {
+  for (const Letter& l : kNotInAll) {
     if ((events & l.bit) != 0) letters += l.letter;
   }
   return letters;
@@ -69,6 +69,8 @@ uint32_t ClassOfEvent(std::string_view event) {
   if (event.starts_with('x')) return kStreams;
   if (IsOneOf(event, kOfSets)) return kSets;
   if (IsOneOf(event, kOfLists)) return kLists;
+  if (event == "new") return kNewKeys;
+  if (event == "keymiss") return kKeyMisses;
   if (event == "expired") return kExpired;
   if (event == "evicted") return kEvicted;
   if (event == storage::kSilentEvent) return 0;

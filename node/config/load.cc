@@ -14,18 +14,17 @@
 #include <utility>
 #include <vector>
 
-#include "bus/text_file.h"
 #include "node/config/check.h"
 #include "node/config/command_line.h"
 #include "node/config/directives.h"
 #include "node/config/old_names.h"
 #include "node/config/text.h"
+#include "node/config/text_files.h"
 
 namespace skein::node {
 namespace {
 
 constexpr int kIncludeDepth = 16;
-constexpr size_t kLargestFile = 16u << 20;
 
 absl::Status RefusedAt(std::string_view where, std::string_view why) {
   return absl::InvalidArgumentError(Cat(where, ": ", why));
@@ -33,32 +32,10 @@ absl::Status RefusedAt(std::string_view where, std::string_view why) {
 
 absl::Status Load(std::string_view text, const std::string& name, int depth, Config* config);
 
-absl::StatusOr<std::string> ReadAll(std::istream& in, const std::string& name) {
-  std::string text;
-  char block[65536];
-  while (in.read(block, sizeof block), in.gcount() > 0) {
-    text.append(block, static_cast<size_t>(in.gcount()));
-    if (text.size() > kLargestFile) {
-      return absl::InvalidArgumentError(Cat(name, ": larger than ", kLargestFile >> 20, " MiB"));
-    }
-  }
-  if (const absl::Status status = bus::CleanText(&text); !status.ok()) {
-    return RefusedAt(name, std::string(status.message()));
-  }
-  return text;
-}
-
 absl::Status LoadFile(const std::string& path, std::string_view where, int depth, Config* config) {
-  struct stat info;
-  if (stat(path.c_str(), &info) != 0) {
-    return RefusedAt(where, Cat("can't open configuration file '", path, "': ", strerror(errno)));
-  }
-  if (S_ISDIR(info.st_mode)) return RefusedAt(where, Cat("configuration file '", path, "' is a folder"));
-  std::ifstream in(path, std::ios::binary);
-  if (!in) return RefusedAt(where, Cat("can't open configuration file '", path, "': ", strerror(errno)));
-  const absl::StatusOr<std::string> text = ReadAll(in, path);
-  if (!text.ok()) return text.status();
-  return Load(*text, path, depth, config);
+  const absl::StatusOr<std::string> text = ReadTextFile(path, "configuration file");
+  if (absl::IsNotFound(text.status())) return RefusedAt(where, std::string(text.status().message()));
+  return text.ok() ? Load(*text, path, depth, config) : text.status();
 }
 
 // `include pattern`: a pattern that matches nothing is nothing; a plain name must exist. Relative to the working
@@ -159,7 +136,7 @@ absl::StatusOr<Config> LoadConfig(int argc, const char* const* argv, LoadMode* m
     if (realpath(line.file.c_str(), path) != nullptr) config.config_file = path;
   }
   if (line.standard_input) {
-    const absl::StatusOr<std::string> text = ReadAll(std::cin, "standard input");
+    const absl::StatusOr<std::string> text = ReadText(std::cin, "standard input");
     if (!text.ok()) return text.status();
     if (absl::Status status = Load(*text, "standard input", 0, &config); !status.ok()) return status;
   }

@@ -15,6 +15,7 @@
 #include "node/config/directives.h"
 #include "node/config/load.h"
 #include "node/config/text.h"
+#include "node/config/text_files.h"
 
 namespace skein::node {
 namespace {
@@ -41,6 +42,7 @@ bool SaysTheSame(const Directive& d, const std::vector<std::string_view>& lines,
     if (!ApplyDirective(d, {words->begin() + 1, words->end()}, &said).ok()) return false;
   }
   if (d.name == "dir") return SameFolder(said.dir, config.dir);
+  if (d.name == "rename-command") return true;  // it cannot have changed, and a name cannot be taken twice
   return DirectiveValue(d, said) == DirectiveValue(d, config);
 }
 
@@ -50,7 +52,8 @@ absl::Status AddMissing(const std::string& name, const Config& config, std::stri
   if (absl::Status status = LoadText(*text, name, &said); !status.ok()) return status;
   std::string added;
   for (const Directive& d : Directives()) {
-    if (d.Is(Directive::kHidden) || DirectiveValue(d, said) == DirectiveValue(d, config)) continue;
+    if (d.Is(Directive::kHidden) && d.name != "user") continue;
+    if (DirectiveValue(d, said) == DirectiveValue(d, config)) continue;
     if (d.name == "dir" && SameFolder(said.dir, config.dir)) continue;  // it was made absolute at start
     for (const std::string& line : DirectiveLines(d, config)) Append(&added, line, "\n");
   }
@@ -61,42 +64,8 @@ absl::Status AddMissing(const std::string& name, const Config& config, std::stri
   return absl::OkStatus();
 }
 
-// Writes the whole text and syncs it. Returns the name of what failed, or null.
-const char* WriteAndSync(int fd, std::string_view text) {
-  while (!text.empty()) {
-    const ssize_t n = write(fd, text.data(), text.size());
-    if (n < 0 && errno == EINTR) continue;
-    if (n <= 0) return "write";
-    text.remove_prefix(static_cast<size_t>(n));
-  }
-  return fsync(fd) == 0 ? nullptr : "fsync";
-}
-
 absl::Status Failed(std::string_view what, int error) {
   return absl::InternalError(Cat("ERR Rewriting config file: ", what, ": ", strerror(error)));
-}
-
-absl::Status ReplaceFile(const std::string& path, const std::string& text) {
-  struct stat old;
-  if (stat(path.c_str(), &old) != 0) return Failed(path, errno);
-  const std::string aside = Cat(path, ".rewrite-", getpid());
-  const int fd = open(aside.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-  if (fd < 0) return Failed(aside, errno);
-  // The owner may only be kept where the process may give files away; the mode always can.
-  const char* failed = fchmod(fd, old.st_mode & 07777) == 0 ? WriteAndSync(fd, text) : "fchmod";
-  int error = errno;
-  if (close(fd) != 0 && failed == nullptr) failed = "close", error = errno;
-  if (failed == nullptr && rename(aside.c_str(), path.c_str()) != 0) failed = "rename", error = errno;
-  if (failed != nullptr) {
-    unlink(aside.c_str());
-    return Failed(failed, error);
-  }
-  const std::string folder = path.substr(0, std::max<size_t>(path.rfind('/'), 1));
-  const int dir = open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (dir < 0) return Failed(folder, errno);
-  const int synced = fsync(dir), why = errno;
-  close(dir);
-  return synced == 0 ? absl::OkStatus() : Failed(folder, why);
 }
 
 }  // namespace
@@ -149,7 +118,8 @@ absl::Status ConfigRewrite(const Config& config) {
   if (!text.ok()) {
     return absl::FailedPreconditionError(Cat("ERR Rewriting config file: ", std::string(text.status().message())));
   }
-  return ReplaceFile(config.config_file, *text);
+  const absl::Status status = ReplaceTextFile(config.config_file, *text);
+  return status.ok() ? status : absl::InternalError(Cat("ERR Rewriting config file: ", std::string(status.message())));
 }
 
 }  // namespace skein::node

@@ -36,8 +36,9 @@ void Blocking::Begin(ClientSession& s, const ShardWork& work, const Awaited& awa
   deadlines_.Add(deadline_ms, s.st.id);
   s.st.blocked = true;
   ++loop_->stats().blocked;
-  host.state().blocked.Add(std::make_unique<BlockedClient>(work, loop_->index(), deferred_->Defer(s), s.block->probe),
-                           awaited);
+  auto client = std::make_unique<BlockedClient>(work, loop_->index(), deferred_->Defer(s), s.block->probe);
+  client->user = s.st.account;
+  host.state().blocked.Add(std::move(client), awaited);
 }
 
 void Blocking::End(ClientSession& s) {
@@ -104,6 +105,17 @@ void Blocking::GiveUp(ShardHost& host, uint64_t client, absl::FunctionRef<void(R
   Answer(*taken, out.view(), {}, connections_->limits().Budget(taken->work().caller));
 }
 
+bool Blocking::Authorize(ShardHost& host, BlockedClient* client) {
+  AccessControl& acl = loop_->loops().acl();
+  acl.Refresh(&client->user);
+  const ShardWork& work = client->work();
+  // The session is unknown here if it belongs to another loop.
+  const std::optional<std::string> error = acl.Authorize(*client->user, *work.spec, work.argv, work.caller.db,
+                                                         AclContext::kTopLevel, connections_->Find(client->client()));
+  if (error.has_value()) GiveUp(host, client->client(), [&](ReplyWriter& reply) { reply.Error(*error); });
+  return !error.has_value();
+}
+
 bool Blocking::ServeNext(ShardHost& host, const BlockedClients::Key& key, uint64_t* arrival) {
   BlockedClients& clients = host.state().blocked;
   const storage::Key name(key.name);
@@ -121,6 +133,7 @@ bool Blocking::ServeNext(ShardHost& host, const BlockedClients::Key& key, uint64
     return true;
   }
 
+  if (!client->user->needs_no_check() && !Authorize(host, client)) return true;
   if (!client->probe->BeginServing()) return true;  // its own loop removes it
   Buffer out;
   ReplyBudget budget = connections_->limits().Budget(client->work().caller);
@@ -143,6 +156,7 @@ bool Blocking::ServeNext(ShardHost& host, const BlockedClients::Key& key, uint64
 void Blocking::ServeReady(ShardHost& host) {
   // While nobody may write, those who wait for others' writes wait on.
   if (loop_->paused()) return;
+  outbox_->set_author(0);  // what follows is the work of other clients
   BlockedClients& clients = host.state().blocked;
   // What one takes from a key another may wait for in its new place. Keys without room are looked at once.
   for (size_t left = clients.ready_count() + clients.size(); left > 0; --left) {

@@ -73,6 +73,8 @@ class Blocking {
   // Runs the next one after *arrival that waits for what is in this key, and sets *arrival to its own. False: there is
   // none, or no room to run it.
   bool ServeNext(ShardHost& host, const BlockedClients::Key& key, uint64_t* arrival);
+  // Ends the wait of a client whose user may no longer run its command, and returns false.
+  bool Authorize(ShardHost& host, BlockedClient* client);
   void GiveUp(ShardHost& host, uint64_t client, absl::FunctionRef<void(ReplyWriter&)> write);
   void Answer(const BlockedClient& client, std::string_view reply, const LogPoint& point, ReplyBudget budget);
   // On the client's loop.

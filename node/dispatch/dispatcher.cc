@@ -20,11 +20,6 @@ constexpr size_t kTimedRun = 8;
 // Messages are delivered, and passed to the bus, at the end of the turn or when they are so many bytes.
 constexpr size_t kMessageBytes = size_t{256} << 10;
 
-RespLimits RequestLimits(const ClientState& client, const Config& config) {
-  return {std::min(config.proto_max_bulk_len, storage::kMaxArgument),
-          client.authenticated || config.requirepass.empty()};
-}
-
 bool IsCheap(const Prepared& p) { return p.info != nullptr && p.info->cheap; }
 
 }  // namespace
@@ -41,6 +36,7 @@ struct Dispatcher::Batch {
 
 Dispatcher::Dispatcher(const Parts& parts)
     : parts_(parts),
+      acl_(parts.loop->loops().acl()),
       locks_(*parts.locks),
       shards_(parts.locks->shards()),
       responder_(parts.loop, parts.connections, parts.commits, parts.publisher, parts.outbox, parts.meter,
@@ -59,6 +55,10 @@ Dispatcher::Suspension::Suspension(Dispatcher* dispatcher)
 Dispatcher::Suspension::~Suspension() {
   dispatcher_->batch_ = std::move(batch_);
   dispatcher_->parts_.executor->unit() = std::move(unit_);
+}
+
+RespLimits Dispatcher::RequestLimits(const ClientSession& s) const {
+  return {std::min(parts_.loop->config().proto_max_bulk_len, storage::kMaxArgument), s.st.authenticated || acl_.open()};
 }
 
 void Dispatcher::OnClose(ClientSession& s) {
@@ -83,7 +83,7 @@ bool Dispatcher::ContinueExec(ClientSession& s) {
     Prepared p{};
     p.info = parts_.meter->commands().Find(*argv);
     const uint64_t began = ReadCycles();
-    const Outcome outcome = ExecuteOnSession(s, p, *argv);
+    const Outcome outcome = Authorize(s, p, *argv, AclContext::kExec) ? ExecuteOnSession(s, p, *argv) : Outcome::kDone;
     if (outcome == Outcome::kAgain) return false;
     if (p.info != nullptr) parts_.meter->CountTime(*p.info, *argv, s.st.id, ReadCycles() - began);
     s.exec->postponed.Pop();
@@ -101,14 +101,16 @@ size_t Dispatcher::ExecuteInput(ClientSession& s, char* data, size_t size) {
       break;
     }
     const Config& config = parts_.loop->config();
-    const RespLimits limits = RequestLimits(s.st, config);
+    const RespLimits limits = RequestLimits(s);
     if (limits.authenticated) s.was_authenticated = true;
     const ParseResult stopped = Parse(s, limits, {data, size}, &position);
     Batch& batch = *batch_;
     const size_t parsed = batch.size;
     parts_.connections->io().gathering().CountCommands(parsed);
     for (size_t i = 0; i < parsed; ++i) {
-      Prepare(batch.argv(i), s.st, config, shards_.count(), &parts_.meter->commands(), &positions_, &batch.commands[i]);
+      CommandInfos& infos = parts_.meter->commands();
+      CommandInfo* const info = s.internal ? infos.FindOriginal(batch.argv(i)) : infos.Find(batch.argv(i));
+      Prepare(batch.argv(i), info, limits.authenticated, config, shards_.count(), &positions_, &batch.commands[i]);
     }
     if (parsed > 1) Prefetch(s);
     if (const std::optional<size_t> done = ExecuteBatch(s, limits, size)) return *done;
@@ -116,7 +118,7 @@ size_t Dispatcher::ExecuteInput(ClientSession& s, char* data, size_t size) {
     if (parts_.publisher->pending_bytes() > kMessageBytes) parts_.publisher->Deliver();
     parts_.publisher->SendToPeers(kMessageBytes);
 
-    if (RequestLimits(s.st, parts_.loop->config()) != limits && parsed != 0) [[unlikely]] {
+    if (RequestLimits(s) != limits && parsed != 0) [[unlikely]] {
       position = batch.commands[batch.size - 1].end;  // the rest is parsed and checked again
     } else if (stopped == ParseResult::kError) {
       const std::string& text = batch.parser.error();
@@ -244,7 +246,7 @@ std::optional<size_t> Dispatcher::ExecuteBatch(ClientSession& s, const RespLimit
 
     const Outcome outcome = Execute(s, p, batch.argv(i));
     // RESET or CONFIG SET may have changed what the client may send.
-    if (p.kind == Prepared::Kind::kSession && RequestLimits(s.st, loop.config()) != limits) [[unlikely]]
+    if (p.kind == Prepared::Kind::kSession && RequestLimits(s) != limits) [[unlikely]]
       batch.size = i + 1;
     if (i + 1 == batch.size || outcome != Outcome::kDone || i + 1 - run_begin == kTimedRun || !IsCheap(p) ||
         !IsCheap(batch.commands[i + 1])) {

@@ -71,6 +71,7 @@ class Dispatcher final : public ConnectionHandler {
  private:
   // Runs what is left of s.exec. False: it has to wait again.
   bool ContinueExec(ClientSession& s);
+  RespLimits RequestLimits(const ClientSession& s) const;
   size_t ExecuteInput(ClientSession& s, char* data, size_t size);
   // Reads commands from `*position` on into the batch. Returns why it stopped.
   ParseResult Parse(ClientSession& s, const RespLimits& limits, std::string_view input, size_t* position);
@@ -84,6 +85,10 @@ class Dispatcher final : public ConnectionHandler {
   Outcome Execute(ClientSession& s, Prepared& p, Args argv);
   // Refuses what cannot run in the session's or the node's present state. False: it can.
   bool Refuse(ClientSession& s, Prepared& p, Args argv);
+  // Refuses what the user may not do, and returns false.
+  bool Authorize(ClientSession& s, Prepared& p, Args argv, AclContext context);
+  // The refusal also ends or breaks a transaction.
+  void Reject(ClientSession& s, Prepared& p, Responder::Write write);
   Outcome ExecuteOnShard(ClientSession& s, Prepared& p, Args argv);
   Outcome ExecuteOnSession(ClientSession& s, Prepared& p, Args argv);
   // A script, or a command on all shards.
@@ -91,6 +96,7 @@ class Dispatcher final : public ConnectionHandler {
   Outcome RunUnit(ClientSession& s, Prepared& p, const ShardWork& work, std::span<ShardHost* const> hosts);
 
   const Parts parts_;
+  AccessControl& acl_;
   ShardLocks& locks_;
   ShardSet& shards_;
   Responder responder_;

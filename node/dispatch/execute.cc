@@ -34,6 +34,10 @@ bool IsQueued(const Prepared& p) {
 
 Outcome Dispatcher::Execute(ClientSession& s, Prepared& p, Args argv) {
   const bool debugging = s.st.script_debug == ScriptDebug::kRunning;
+  if (!s.st.account->needs_no_check() && p.recognized() && !debugging) [[unlikely]] {
+    if (!Authorize(s, p, argv, s.queuing() && IsQueued(p) ? AclContext::kQueued : AclContext::kTopLevel))
+      return Outcome::kDone;
+  }
   if (p.kind == Prepared::Kind::kShard && !p.info->script && !s.st.subscribed() && !s.queuing() && !debugging)
       [[likely]]
     return ExecuteOnShard(s, p, argv);
@@ -61,18 +65,36 @@ bool Dispatcher::Refuse(ClientSession& s, Prepared& p, Args argv) {
   if (p.recognized() && p.kind != Kind::kCrossSlot && !subscriber && !loading) return false;
 
   const auto write = [&, spec = p.info != nullptr ? &p.spec() : nullptr](ReplyWriter& reply) {
-    if (p.kind == Kind::kUnknown) return UnknownCommand(argv, parts_.meter->commands().lookup(), &reply);
+    const auto lookup = [this](Args words) { return parts_.meter->commands().Lookup(words); };
+    if (p.kind == Kind::kUnknown) return UnknownCommand(argv, lookup, &reply);
     if (p.kind == Kind::kArity) return WrongArity(*spec, &reply);
     if (p.kind == Kind::kNoAuth) return reply.Error("NOAUTH Authentication required.");
     subscriber ? reply.Error(SubscriberError(*spec)) : reply.Error(loading ? kLoading : kCrossSlot);
   };
+  Reject(s, p, write);
+  return true;
+}
+
+bool Dispatcher::Authorize(ClientSession& s, Prepared& p, Args argv, AclContext context) {
+  // A client of a deleted user is disconnected, but a transaction that has begun is answered first.
+  if (!acl_.Refresh(&s.st.account) && context != AclContext::kExec) {
+    s.st.close_after_reply = true;
+    p.info = nullptr;
+    return false;
+  }
+  s.last_spec = &p.spec();  // for ACL LOG
+  const std::optional<std::string> error = acl_.Authorize(*s.st.account, p.spec(), argv, s.st.db, context, &s);
+  if (error.has_value()) Reject(s, p, [&](ReplyWriter& reply) { reply.Error(*error); });
+  return !error.has_value();
+}
+
+void Dispatcher::Reject(ClientSession& s, Prepared& p, Responder::Write write) {
   if (p.info != nullptr && p.info->word == TransactionWord::kExec) {
     transactions_.Abort(s, p, write);
-    return true;
+    return;
   }
   if (s.queuing()) s.transaction->broken = true;
   responder_.Reject(s, p, write);
-  return true;
 }
 
 Outcome Dispatcher::ExecuteOnShard(ClientSession& s, Prepared& p, Args argv) {
@@ -184,6 +206,7 @@ Outcome Dispatcher::RunUnit(ClientSession& s, Prepared& p, const ShardWork& work
     parts_.meter->Show(*work.spec, work.caller, work.argv);
     Call call = executor.CallOf(*work.spec, work.argv, reply.writer(), work.caller);
     call.first_key = work.first_key;
+    if (p.info->script) call.session = &s;
     p.info->script ? work.spec->run(call) : executor.RunOnAllShards(call);
     points = executor.EndUnit(work);
     if (p.info->script) s.script_retry = parts_.scripts->TakeRetry();

@@ -8,11 +8,11 @@
 
 namespace skein::node {
 
-void Prepare(Args argv, const ClientState& client, const Config& config, uint32_t shards, CommandInfos* commands,
+void Prepare(Args argv, CommandInfo* info, bool authenticated, const Config& config, uint32_t shards,
              std::vector<uint32_t>* positions, Prepared* p) {
   using Kind = Prepared::Kind;
   const auto decide = [p](Kind kind) { p->kind = kind; };
-  p->info = commands->Find(argv);
+  p->info = info;
   p->multiple_keys = false;
   p->slot = storage::kNoSlot;
   p->key_index = -1;
@@ -20,8 +20,7 @@ void Prepare(Args argv, const ClientState& client, const Config& config, uint32_
     return decide(SameName(argv[0], "post") || SameName(argv[0], "host:") ? Kind::kHostile : Kind::kUnknown);
   const CommandSpec& spec = p->spec();
   if (!ArityOk(spec, argv.size())) return decide(Kind::kArity);
-  if (!client.authenticated && !config.requirepass.empty() && (spec.flags & kFlagNoAuth) == 0)
-    return decide(Kind::kNoAuth);
+  if (!authenticated && (spec.flags & kFlagNoAuth) == 0) return decide(Kind::kNoAuth);
   // The container's own row: its subcommand is not known.
   if (!spec.subcommands.empty() && (spec.run == nullptr || argv.size() > 1)) return decide(Kind::kUnknown);
   if (spec.scope != Scope::kShard) return decide(spec.scope == Scope::kSession ? Kind::kSession : Kind::kAllShards);

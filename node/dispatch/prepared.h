@@ -53,8 +53,8 @@ struct Prepared {
   std::optional<storage::Key> key;
 };
 
-// Fills in all but the positions in the input. `positions` is scratch space.
-void Prepare(Args argv, const ClientState& client, const Config& config, uint32_t shards, CommandInfos* commands,
+// Fills in all but the positions in the input. `info` null: the command is unknown. `positions` is scratch space.
+void Prepare(Args argv, CommandInfo* info, bool authenticated, const Config& config, uint32_t shards,
              std::vector<uint32_t>* positions, Prepared* p);
 
 // What has become of a command.

@@ -5,7 +5,7 @@
 namespace skein::node {
 
 void Responder::Answer(ClientSession& s, CommandInfo* rejected, Write write) {
-  if (s.st.listens()) publisher_->Deliver();
+  if (s.st.receives_pushes()) publisher_->Deliver();
   const size_t start = s.replies()->size();
   ReplyWriter reply(s.replies(), s.st.resp);
   write(reply);
@@ -16,8 +16,20 @@ void Responder::Answer(ClientSession& s, CommandInfo* rejected, Write write) {
 Outcome Responder::Reject(ClientSession& s, Prepared& p, Write write) {
   s.st.asking = false;
   s.script_retry = ScriptRetry::kNo;
+  EndCaching(s, nullptr);
   Answer(s, std::exchange(p.info, nullptr), write);
   return Outcome::kDone;
+}
+
+void Responder::EndTracked() {
+  outbox_->set_author(0);
+  // The invalidations of its own write leave with the reply, so that its next read cannot hit the old value.
+  publisher_->Deliver();
+}
+
+void Responder::EndCaching(ClientSession& s, const CommandSpec* spec) {
+  const std::string_view name = spec == nullptr ? "" : spec->parent != nullptr ? spec->parent : spec->name;
+  if (!s.queuing() && name != "client" && name != "asking") s.st.tracking.caching = false;
 }
 
 void Responder::CountUnusual(ClientSession& s, CommandInfo* info, bool executed, size_t start, ClientReplyMode mode) {

@@ -45,6 +45,8 @@ class Responder {
     ~Reply() {
       s_.executing = false;
       s_.TakePushes();
+      if (s_.st.tracking.on()) [[unlikely]]
+        responder_.EndTracked();
     }
     Reply(const Reply&) = delete;
     Reply& operator=(const Reply&) = delete;
@@ -70,6 +72,8 @@ class Responder {
     void Commit(const CommandInfo* info) {
       s_.last_spec = info->stats.spec;
       ++s_.st.total_commands;
+      if (s_.st.tracking.caching) [[unlikely]]
+        EndCaching(s_, info->stats.spec);
       if (listened_ || !responder_.outbox_->empty()) [[unlikely]]
         start_ = responder_.CommitMessages(s_, start_, listened_);
     }
@@ -115,8 +119,10 @@ class Responder {
   // Returns where the reply begins.
   size_t Begin(ClientSession& s) {
     // It must not see the effects of a command before that command's messages.
-    if (s.st.listens()) [[unlikely]]
+    if (s.st.receives_pushes()) [[unlikely]] {
       publisher_->Deliver();
+      if (s.st.tracking.noloop) outbox_->set_author(s.st.id);
+    }
     s.executing = true;
     s.caught_up = false;
     return s.replies()->size();
@@ -128,6 +134,10 @@ class Responder {
       return meter_->CountCall(info);
     CountUnusual(s, info, executed, start, mode);
   }
+  // After the command of a tracking client.
+  void EndTracked();
+  // CLIENT CACHING ends with this command, unless that belongs to the preparation of the next. Null: it was refused.
+  static void EndCaching(ClientSession& s, const CommandSpec* spec);
   void CountUnusual(ClientSession& s, CommandInfo* info, bool executed, size_t start, ClientReplyMode mode);
   size_t CommitMessages(ClientSession& s, size_t start, bool listened);
   void Answer(ClientSession& s, CommandInfo* rejected, Write write);

@@ -323,6 +323,16 @@ Outcome Transactions::Run(ClientSession& s, Prepared& p, Args argv, const Plan& 
   return Outcome::kStop;
 }
 
+bool Transactions::Authorize(ClientSession& s, const QueuedCommands::Command& command, Args argv, ReplyWriter* reply) {
+  const std::optional<std::string> error =
+      loop_->loops().acl().Authorize(*s.st.account, *command.spec, argv, s.st.db, AclContext::kExec, &s);
+  if (!error.has_value()) return true;
+  reply->Error(*error);
+  ++command.info->stats.rejected_calls;
+  meter_->CountError("-" + *error);
+  return false;
+}
+
 std::unique_ptr<PendingExec> Transactions::RunCommands(ClientSession& s, const Plan& plan, ReplyWriter* reply) {
   const std::vector<QueuedCommands::Command>& commands = s.transaction->queued.commands();
   std::unique_ptr<PendingExec> rest;
@@ -333,6 +343,7 @@ std::unique_ptr<PendingExec> Transactions::RunCommands(ClientSession& s, const P
       rest->postponed.Push(PendingExec::Postponed{s.out.size(), i});
       continue;
     }
+    if (!s.st.account->allows_all() && !Authorize(s, c, plan.calls[i].argv, reply)) continue;
     Call call = executor_->CallOf(*c.spec, plan.calls[i].argv, reply, s.caller());
     call.caller.queued = true;
     call.session = &s;
@@ -342,6 +353,8 @@ std::unique_ptr<PendingExec> Transactions::RunCommands(ClientSession& s, const P
     reply->set_resp(s.st.resp);
     executor_->RunInside(call, *c.info);
     if (c.spec->scope != Scope::kSession) continue;
+    // The transaction sees its own changes of permissions.
+    if ((c.spec->flags & kFlagAdmin) != 0) loop_->loops().acl().Refresh(&s.st.account);
     for (ShardHost* host : plan.hosts) {
       if (host->state().config_version < loop_->config_version())
         host->Configure(loop_->config(), loop_->config_version());

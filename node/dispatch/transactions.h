@@ -63,6 +63,8 @@ class Transactions {
   const ShardLock* Lock(Plan* plan);
   Outcome Run(ClientSession& s, Prepared& p, Args argv, const Plan& plan);
   bool WatchedKeyChanged(const Transaction& t);
+  // Permissions may have changed since the command was queued. Writes the error and returns false.
+  bool Authorize(ClientSession& s, const QueuedCommands::Command& command, Args argv, ReplyWriter* reply);
   // Returns what is left to do, or null.
   std::unique_ptr<PendingExec> RunCommands(ClientSession& s, const Plan& plan, ReplyWriter* reply);
 

@@ -33,25 +33,14 @@ const ConsoleFile* FileAt(std::string_view path) {
   return nullptr;
 }
 
-// Takes as long for a wrong password as for a right one of the same length.
-bool SameSecret(std::string_view said, std::string_view secret) {
-  unsigned differ = said.size() == secret.size() ? 0 : 1;
-  for (size_t i = 0; i < said.size(); ++i) {
-    differ |= static_cast<unsigned char>(said[i]) ^ static_cast<unsigned char>(secret[i % secret.size()]);
-  }
-  return differ == 0;
-}
-
 // HTTP Basic (RFC 7617).
-bool ProvesPassword(const char* authorization, std::string_view secret) {
+ConsoleAccess::Login LogInWith(const char* authorization, const ConsoleAccess& access) {
   std::string pair;
-  if (!absl::StartsWithIgnoreCase(authorization, "Basic ") || !absl::Base64Unescape(authorization + 6, &pair)) {
-    return false;
-  }
+  const bool basic = authorization != nullptr && absl::StartsWithIgnoreCase(authorization, "Basic ") &&
+                     absl::Base64Unescape(authorization + 6, &pair);
   const size_t colon = pair.find(':');
-  if (colon == std::string::npos) return false;
-  const std::string_view user = std::string_view(pair).substr(0, colon);
-  return (user.empty() || user == "default") && SameSecret(std::string_view(pair).substr(colon + 1), secret);
+  if (!basic || colon == std::string::npos) return ConsoleAccess::Login::kRejected;
+  return access.log_in(colon == 0 ? "default" : pair.substr(0, colon), pair.substr(colon + 1));
 }
 
 }  // namespace
@@ -67,9 +56,12 @@ bool Console::Has(std::string_view path) {
 
 Console::Entry Console::Admit(const char* authorization, bool local) const {
   const ConsoleAccess access = sources_.access();
-  if (access.password.empty()) return access.protected_mode && !local ? Entry::kProtected : Entry::kOpen;
-  return authorization != nullptr && ProvesPassword(authorization, access.password) ? Entry::kOpen
-                                                                                    : Entry::kWantsPassword;
+  if (access.open) return access.protected_mode && !local ? Entry::kProtected : Entry::kOpen;
+  using Login = ConsoleAccess::Login;
+  const Login login = LogInWith(authorization, access);
+  return login == Login::kAccepted   ? Entry::kOpen
+         : login == Login::kRejected ? Entry::kWantsPassword
+                                     : Entry::kNotPermitted;
 }
 
 bool Console::IsDirectHost(const char* header) {

@@ -17,10 +17,13 @@
 
 namespace skein::node {
 
-// By the directives requirepass and protected-mode.
+// Who may see the console.
 struct ConsoleAccess {
-  std::string password;  // empty: nobody is asked for one
+  enum class Login : uint8_t { kRejected, kNotPermitted, kAccepted };
+
+  bool open = true;  // nobody is asked for a password
   bool protected_mode = false;
+  std::function<Login(std::string_view user, std::string_view password)> log_in = nullptr;
 };
 
 struct ConsoleSources {
@@ -43,7 +46,7 @@ class Console {
   static bool Has(std::string_view path);
   // As clients are let in: with a name and password that AUTH would take (`authorization`: the header of HTTP Basic, or
   // null); where there is no password, in protected mode only from this machine.
-  enum class Entry : uint8_t { kOpen, kWantsPassword, kProtected };
+  enum class Entry : uint8_t { kOpen, kWantsPassword, kNotPermitted, kProtected };
   Entry Admit(const char* authorization, bool local) const;
   // Whether a Host header (null: none) is localhost or an IP address. Any other name may belong to a web site that
   // points it at this machine to read the console through a local browser (DNS rebinding).

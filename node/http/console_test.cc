@@ -142,6 +142,13 @@ TEST(Accounts, AnswersMayOutliveWhoAsked) {
   members.Answer(0, 1, 1);
 }
 
+ConsoleAccess WithPassword(const std::string& secret, bool protected_mode) {
+  return {false, protected_mode, [secret](std::string_view user, std::string_view password) {
+            return user == "default" && password == secret ? ConsoleAccess::Login::kAccepted
+                                                           : ConsoleAccess::Login::kRejected;
+          }};
+}
+
 struct Site {
   explicit Site(ConsoleAccess access = {})
       : console({.cluster = TwoNodes,
@@ -186,7 +193,7 @@ TEST(Console, HasAPageForEachMemberAndNoOther) {
 
 TEST(Console, AdmitsWhomAuthAdmits) {
   using Entry = Console::Entry;
-  const Site site({"a:b ü", false});
+  const Site site(WithPassword("a:b ü", false));
   for (const char* const right : {"Basic ZGVmYXVsdDphOmIgw7w=", "basic OmE6YiDDvA=="}) {  // default:a:b ü, :a:b ü
     EXPECT_EQ(site.console.Admit(right, false), Entry::kOpen) << right;
   }
@@ -210,10 +217,10 @@ TEST(Console, TrustsNoHostThatDnsControls) {
 }
 
 TEST(Console, WithoutAPasswordProtectedModeKeepsOthersOut) {
-  EXPECT_EQ(Site({"", true}).console.Admit(nullptr, true), Console::Entry::kOpen);
-  EXPECT_EQ(Site({"", true}).console.Admit("Basic ZGVmYXVsdDo=", false), Console::Entry::kProtected);
-  EXPECT_EQ(Site({"", false}).console.Admit(nullptr, false), Console::Entry::kOpen);
-  EXPECT_EQ(Site({"x", true}).console.Admit(nullptr, false), Console::Entry::kWantsPassword);
+  EXPECT_EQ(Site({true, true}).console.Admit(nullptr, true), Console::Entry::kOpen);
+  EXPECT_EQ(Site({true, true}).console.Admit("Basic ZGVmYXVsdDo=", false), Console::Entry::kProtected);
+  EXPECT_EQ(Site({true, false}).console.Admit(nullptr, false), Console::Entry::kOpen);
+  EXPECT_EQ(Site(WithPassword("x", true)).console.Admit(nullptr, false), Console::Entry::kWantsPassword);
 }
 
 }  // namespace

@@ -151,7 +151,11 @@ std::optional<HttpServer::Answer> HttpServer::Show(MHD_Connection* connection, s
     case Console::Entry::kOpen:
       break;
     case Console::Entry::kWantsPassword:
-      return Answer{MHD_HTTP_UNAUTHORIZED, kText, "the user is 'default', the password that of this node\n", true};
+      return Answer{MHD_HTTP_UNAUTHORIZED, kText, "log in as an ACL user of this node, such as 'default'\n", true};
+    case Console::Entry::kNotPermitted:
+      // Not 403, after which a browser would never ask for another user.
+      return Answer{MHD_HTTP_UNAUTHORIZED, kText,
+                    "the console needs a user who may run INFO, SLOWLOG GET and CLUSTER NODES\n", true};
     case Console::Entry::kProtected:
       return Answer{MHD_HTTP_FORBIDDEN, kText,
                     "this node is in protected mode: without a password the console answers only its own machine, "

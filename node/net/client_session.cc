@@ -44,7 +44,7 @@ size_t ClientSession::buffered_bytes() const {
 bool ClientSession::movable() const {
   const bool ending = closing || dropped || st.close_now || st.close_after_reply;
   const bool waiting = park == Park::kDeferred || exec != nullptr || waits_long();
-  return !ending && !waiting && !executing && !st.listens() && (tls == nullptr || !tls->shaking);
+  return !ending && !waiting && !executing && !st.receives_pushes() && (tls == nullptr || !tls->shaking);
 }
 
 void ClientSession::Close(bool after_replies) {

@@ -99,6 +99,7 @@ class ClientSession final : public Session {
   size_t output_bytes() const override { return out.size() - sent; }
   size_t queued_memory() const override { return transaction != nullptr ? transaction->queued.bytes() : 0; }
   size_t memory_usage() const override;
+  const Subscriber* subscriptions() const override { return subscriber.get(); }
   void Close(bool after_replies) override;
 
   Caller caller() const {
@@ -111,7 +112,8 @@ class ClientSession final : public Session {
             .tls = st.tls,
             .no_evict = st.no_evict,
             .listens = st.listens(),
-            .muted = muted()};
+            .muted = muted(),
+            .tracks = st.tracking.tracks_reads()};
   }
   bool queuing() const { return transaction != nullptr && transaction->queuing; }
   bool waits_long() const { return st.blocked || park == Park::kPause || st.script_debug == ScriptDebug::kRunning; }

@@ -35,7 +35,8 @@ void Connections::Hand(std::unique_ptr<ClientSession> session, bool internal) {
     s.st.id = loop_->loops().NextClientId();
     s.st.fd = s.fd;
     s.st.created_ms = s.st.last_active_ms = loop_->now_mono_ms();
-    s.st.authenticated = internal || loop_->config().requirepass.empty();
+    const AccessControl& acl = loop_->loops().acl();
+    internal ? acl.GrantAll(&s.st) : acl.Reset(&s.st);
     s.st.no_evict = s.internal = internal;  // probes and metrics must answer whatever clients do
     Attach(std::move(*held));
   };

@@ -187,7 +187,7 @@ void Listener::Admit(int fd, bool tls) {
     return;
   }
   std::string_view denial;
-  if (config.protected_mode && config.requirepass.empty() && !IsLoopback(peer)) {
+  if (config.protected_mode && loop_->loops().acl().open() && !IsLoopback(peer)) {
     ++stats.rejected;
     if (!tls) return Refuse(fd, kProtectedMode);
     denial = kProtectedMode;

@@ -16,6 +16,17 @@ namespace {
 // Handshakes of one turn of the loop: one step at least, and no further one once this has passed.
 constexpr int64_t kHandshakeSliceNanos = 300'000;
 
+// `field`: "CN" or "URI".
+std::vector<std::string> UserNamesIn(const bus::TlsPeer& certificate, std::string_view field) {
+  constexpr std::string_view kUri = "URI:";
+  std::vector<std::string> names;
+  if (field == "CN" && !certificate.common_name.empty()) names.push_back(certificate.common_name);
+  for (const std::string& name : certificate.names) {
+    if (field == "URI" && name.starts_with(kUri)) names.push_back(name.substr(kUri.size()));
+  }
+  return names;
+}
+
 }  // namespace
 
 uint8_t SecureSessions::Events(ClientSession& s, uint8_t events) {
@@ -66,6 +77,8 @@ void SecureSessions::ShakeHands(ClientSession& s) {
     connections_->io().Flush(s);
     return;
   }
+  if (const std::string& field = loop_->config().tls_auth_clients_user; field != "off")
+    loop_->loops().acl().AuthenticateByCertificate(UserNamesIn(tls.stream->peer(), field), s);
   connections_->io().UpdatePoll(s);
 }
 

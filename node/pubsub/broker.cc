@@ -55,6 +55,8 @@ LoopSet Broker::Enqueue(const ListedMessage& message) {
     if (before > kMaxInboxBytes) {
       if (message.kind == ListedMessage::Kind::kMonitorLine) {
         audience.inbox.lost_monitor_lines = true;
+      } else if (message.invalidates()) {
+        audience.inbox.lost_invalidations = true;
       } else {
         ++audience.dropped;
       }

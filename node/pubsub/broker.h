@@ -20,6 +20,7 @@
 #include "bus/published.h"
 #include "node/pubsub/message_list.h"
 #include "node/pubsub/registry.h"
+#include "node/pubsub/trackers.h"
 #include "node/util/loop_set.h"
 #include "storage/base/mutex.h"
 
@@ -37,10 +38,12 @@ class Broker {
   };
   struct Inbox {
     MessageList messages;
-    bool lost_monitor_lines = false;
+    bool lost_monitor_lines = false, lost_invalidations = false;
   };
 
   explicit Broker(uint32_t loops);
+
+  Trackers& trackers() { return trackers_; }
 
   // ---- Subscriptions
   bool has_subscriptions() const { return subscribed_.load(std::memory_order_relaxed); }
@@ -82,6 +85,7 @@ class Broker {
   LoopSet Enqueue(const ListedMessage& message) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void TakeLocked(uint32_t loop, Inbox* empty) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
+  Trackers trackers_;
   std::atomic<bool> subscribed_{false};
   std::atomic<LoopSet> monitors_{0};
   std::atomic<uint32_t> congested_{0};  // inboxes

@@ -1,4 +1,4 @@
-// Pub/Sub messages and MONITOR lines in order, in one buffer.
+// Pub/Sub messages, MONITOR lines and invalidations in order, in one buffer.
 #ifndef SKEIN_NODE_PUBSUB_MESSAGE_LIST_H_
 #define SKEIN_NODE_PUBSUB_MESSAGE_LIST_H_
 
@@ -13,13 +13,15 @@
 namespace skein::node {
 
 struct ListedMessage {
-  enum class Kind : uint8_t { kChannel, kShardChannel, kKeyspaceEvent, kMonitorLine };
+  // An invalidation has its key in `channel`, and an array of Trackers::Recipient in `text`.
+  enum class Kind : uint8_t { kChannel, kShardChannel, kKeyspaceEvent, kMonitorLine, kInvalidateKey, kInvalidateAll };
 
   Kind kind;
   std::string_view channel, text;
   LoopSet loops = 0;       // that have a receiver
   bool for_peers = false;  // other nodes get it too
 
+  bool invalidates() const { return kind >= Kind::kInvalidateKey; }
   bool sharded() const { return kind == Kind::kShardChannel; }
 };
 

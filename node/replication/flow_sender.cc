@@ -8,12 +8,12 @@
 #include <utility>
 
 #include "glog/logging.h"
+#include "node/api/refusals.h"
 #include "node/net/connections.h"
 #include "node/replication/loop_replication.h"
 #include "node/replication/replica_control.h"
 #include "storage/base/kill_point.h"
 #include "storage/log/history.h"
-#include "node/api/refusals.h"
 
 namespace skein::node {
 namespace {
@@ -33,6 +33,7 @@ NewFlow DetachFlow(Session& session) {
   flow.admission = std::move(s.admission);
   flow.addr = s.st.addr;
   flow.client_id = s.st.id;
+  flow.account = s.st.account;
   flow.created_ms = s.st.created_ms;
   s.tls.reset();
   s.owner->Close(s);
@@ -60,7 +61,8 @@ FlowClient FlowSender::Client() const {
           .created_ms = flow_.created_ms,
           .last_io_ms = std::max(heard_ms_, sent_ms_),
           .to_replica = true,
-          .output = cursor_ == nullptr ? 0 : cursor_->lag()};
+          .output = cursor_ == nullptr ? 0 : cursor_->lag(),
+          .account = flow_.account};
 }
 
 // ---- From where -----------------------------------------------------------------------------------------------------

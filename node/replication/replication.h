@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "node/acl/user.h"
 #include "node/api/call.h"
 
 namespace skein::node {
@@ -75,6 +76,7 @@ struct FlowClient {
   int64_t created_ms = 0, last_io_ms = 0;  // CLOCK_MONOTONIC
   bool to_replica = true;                  // else to this node's primary
   uint64_t output = 0;                     // bytes that wait for it
+  UserPtr account = nullptr;               // as which a replica has authenticated
 };
 
 class Replication {

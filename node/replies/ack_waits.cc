@@ -39,14 +39,17 @@ void AckWaits::WriteAcknowledged(const ClientSession& s, bool aof, ReplyWriter& 
 }
 
 void AckWaits::Wait(Call& call, const WaitFor& what) {
-  auto& s = static_cast<ClientSession&>(*call.session);
+  ClientSession* const session = connections_->Find(call.caller.client_id);
+  if (session == nullptr) return call.reply->Error("ERR the client that started the script has disconnected");
+  ClientSession& s = *session;
   const bool logged = commits_->logged();
   // Looked at once: the writers go on meanwhile, and what was not durable now must be answered by the queue.
   const std::optional<uint32_t> not_durable = what.local && logged ? ShardNotDurable(s) : std::nullopt;
   const bool local_missing = what.local && (!logged || not_durable.has_value());
   const bool replicas_missing = what.replicas > Replicas(s, what.aof);
-  // As in Redis, a transaction does not wait.
-  if (call.caller.queued || (!replicas_missing && !local_missing)) return WriteAcknowledged(s, what.aof, *call.reply);
+  // As in Redis, a transaction or a script does not wait.
+  if (call.caller.queued || call.caller.scripted || (!replicas_missing && !local_missing))
+    return WriteAcknowledged(s, what.aof, *call.reply);
   for (uint32_t shard = 0; local_missing && shard < s.wrote.size(); ++shard) {
     if (s.wrote[shard] == 0 || commits_->log(shard)->durable() >= s.wrote[shard]) continue;
     if (!commits_->failure(shard).empty()) return call.reply->Error(commits_->failure(shard));

@@ -33,7 +33,7 @@ ClientSession* DeferredReplies::Complete(uint64_t client, uint64_t ticket, absl:
                                          std::span<const LogPoint> points) {
   ClientSession* const s = connections_->Find(client);
   if (s == nullptr || s->deferred_ticket != ticket) return nullptr;
-  if (s->st.listens()) publisher_->Deliver();
+  if (s->st.receives_pushes()) publisher_->Deliver();
   Buffer& out = *s->replies();
   const size_t start = out.size();
   ReplyWriter reply(&out, s->st.resp);

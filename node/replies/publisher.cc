@@ -98,6 +98,7 @@ void Publisher::SetMonitor(ClientSession& s, bool monitors) {
 void Publisher::Forget(ClientSession& s) {
   UnsubscribeAll(s);
   SetMonitor(s, false);
+  if (s.st.tracking.on() || s.st.receives_redirects) broker_.trackers().Remove(s.st.id);
 }
 
 void Publisher::DropForeignChannels() {
@@ -161,11 +162,14 @@ void Publisher::Deliver(Broker::Inbox* inbox) {
   if (inbox->messages.bytes() > Broker::kCongestedBytes) loop_->NotifyProgressLater(~LoopSet{0});
   const bool has_patterns = broker_.registry(loop_->index()).size(SubscriptionKind::kPattern) != 0;
   inbox->messages.ForEach([&](const ListedMessage& message) {
-    if (message.kind == Kind::kMonitorLine || message.sharded() || !has_patterns) return AddToRun(message);
+    const bool joins_run = message.kind == Kind::kMonitorLine || message.sharded() || !has_patterns;
+    if (joins_run && !message.invalidates()) return AddToRun(message);
     FlushRun();
-    DeliverOne(message);
+    message.invalidates() ? invalidations_.Send(message) : DeliverOne(message);
   });
   FlushRun();
+  invalidations_.Finish();
+  if (std::exchange(inbox->lost_invalidations, false)) invalidations_.SendFlush(broker_.trackers());
   inbox->messages.Clear();
   for (Buffer& text : encoded_) {
     if (text.capacity() > 4 * kRunBytes) text.Release();

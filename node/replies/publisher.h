@@ -12,6 +12,7 @@
 #include "node/api/node.h"
 #include "node/net/connections.h"
 #include "node/pubsub/broker.h"
+#include "node/replies/invalidation_sender.h"
 #include "node/runtime/message_outbox.h"
 #include "node/shards/home_shards.h"
 
@@ -64,6 +65,7 @@ class Publisher {
   Broker& broker_;
   HomeShards* const home_;
   Connections* const connections_;
+  InvalidationSender invalidations_{connections_};
   std::vector<ClientSession*> monitors_;
   Broker::Inbox taken_;
   std::vector<ListedMessage> run_;

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "node/acl/access_control.h"
 #include "node/config/config.h"
 #include "node/runtime/event_loop.h"
 #include "node/runtime/mailbox.h"
@@ -18,7 +19,7 @@ namespace skein::node {
 
 class Loops {
  public:
-  Loops(uint32_t count, ConfigPtr config) : loops_(count), config_(std::move(config)) {}
+  Loops(uint32_t count, ConfigPtr config, AccessControl* acl) : loops_(count), acl_(acl), config_(std::move(config)) {}
   // Each loop does this before any starts.
   void Register(EventLoop* loop) { loops_[loop->index()] = loop; }
 
@@ -33,6 +34,7 @@ class Loops {
   void Wake(LoopSet loops) const;
   void NotifyProgress() const;
 
+  AccessControl& acl() const { return *acl_; }
   uint64_t NextClientId() { return next_client_id_.fetch_add(1, std::memory_order_relaxed); }
   uint64_t NextSlowLogId() { return next_slowlog_id_.fetch_add(1, std::memory_order_relaxed); }
 
@@ -43,6 +45,7 @@ class Loops {
 
  private:
   std::vector<EventLoop*> loops_;
+  AccessControl* const acl_;
   std::atomic<uint64_t> config_version_{1};
   alignas(64) mutable storage::Mutex mutex_;
   ConfigPtr config_ ABSL_GUARDED_BY(mutex_);

@@ -13,6 +13,36 @@ size_t MessageOutbox::Publish(ListedMessage::Kind kind, std::string_view channel
   return receivers.count;
 }
 
+void MessageOutbox::InvalidateForReaders(std::string_view key, std::span<const uint64_t> readers, uint64_t author) {
+  broker_->trackers().FindReaders(readers, author, &recipients_);
+  AddInvalidation(ListedMessage::Kind::kInvalidateKey, key);
+}
+
+void MessageOutbox::InvalidateForPrefixes(std::string_view key, uint64_t author) {
+  broker_->trackers().FindByPrefix(key, author, &recipients_);
+  AddInvalidation(ListedMessage::Kind::kInvalidateKey, key);
+}
+
+void MessageOutbox::InvalidateAll() {
+  const Trackers& trackers = broker_->trackers();
+  const uint64_t version = trackers.version();
+  if (trackers.count() == 0 || invalidated_all_ == version) return;
+  trackers.FindAll(&recipients_);
+  AddInvalidation(ListedMessage::Kind::kInvalidateAll, "");
+  if (!recipients_.list.empty()) invalidated_all_ = version;
+}
+
+void MessageOutbox::AddInvalidation(ListedMessage::Kind kind, std::string_view key) {
+  const auto bytes = std::as_bytes(std::span(recipients_.list));
+  if (!bytes.empty()) Add({kind, key, {reinterpret_cast<const char*>(bytes.data()), bytes.size()}, recipients_.loops});
+}
+
+void MessageOutbox::Swap(MessageOutbox* other) {
+  std::swap(messages_, other->messages_);
+  std::swap(author_, other->author_);
+  std::swap(invalidated_all_, other->invalidated_all_);
+}
+
 void MessageOutbox::Add(const ListedMessage& message) {
   constexpr size_t kMaxBytes = size_t{32} << 20;
   if (messages_.bytes() > kMaxBytes) {
@@ -25,6 +55,7 @@ void MessageOutbox::Add(const ListedMessage& message) {
 void MessageOutbox::Commit(Broker::Inbox* earlier) {
   const LoopSet wake = broker_->Commit(messages_, loop_->index(), earlier);
   messages_.Clear();
+  invalidated_all_ = 0;
   // This loop looks at its inbox in every turn. Its bit may stand for other loops too.
   loop_->WakeLater(loop_->loops().count() <= 64 ? wake & ~LoopBit(loop_->index()) : wake);
 }
@@ -40,7 +71,7 @@ void MessageOutbox::CommitPublished() {
 
 void MessageOutbox::Retract() {
   std::exchange(messages_, {}).ForEach([this](const ListedMessage& message) {
-    if (message.kind == ListedMessage::Kind::kKeyspaceEvent) messages_.Add(message);
+    if (message.kind == ListedMessage::Kind::kKeyspaceEvent || message.invalidates()) messages_.Add(message);
   });
 }
 

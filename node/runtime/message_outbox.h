@@ -26,24 +26,39 @@ class MessageOutbox {
     Add({ListedMessage::Kind::kMonitorLine, {}, line, broker_->monitors()});
   }
 
+  // ---- CLIENT TRACKING, with a shard's lock
+  // The client whose command is making changes, for NOLOOP; 0: none.
+  uint64_t author() const { return author_; }
+  void set_author(uint64_t client) { author_ = client; }
+  void InvalidateForReaders(std::string_view key, std::span<const uint64_t> readers, uint64_t author);
+  void InvalidateForPrefixes(std::string_view key, uint64_t author);
+  // All tracking clients drop their caches. They are told once, however many shards and databases a command empties.
+  void InvalidateAll();
+
   // Before the shard locks are released. See Broker::Commit for `earlier`.
   void Commit(Broker::Inbox* earlier = nullptr);
   // The same, but keeps the lines for monitors, which follow at the end of the transaction.
   void CommitPublished();
-  // For a script that starts again. Keyspace events stay, because keys that have expired meanwhile are gone.
+  // For a script that starts again. Keyspace events and invalidations stay, because keys that have expired meanwhile
+  // are gone.
   void Retract();
   // Exchanges the messages of the two.
-  void Swap(MessageOutbox* other) { std::swap(messages_, other->messages_); }
+  void Swap(MessageOutbox* other);
   // Grows when the messages of an unfinished command are committed because they take too much memory.
   uint64_t spills() const { return spills_; }
 
  private:
   void Add(const ListedMessage& message);
+  // For recipients_.
+  void AddInvalidation(ListedMessage::Kind kind, std::string_view key);
 
   EventLoop* const loop_;
   Broker* const broker_;
   MessageList messages_;
   uint64_t spills_ = 0;
+  uint64_t author_ = 0;
+  uint64_t invalidated_all_ = 0;  // Trackers::version, if messages_ holds a kInvalidateAll
+  Trackers::Recipients recipients_;
 };
 
 }  // namespace skein::node

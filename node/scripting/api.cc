@@ -74,12 +74,13 @@ int Pcall(lua_State* lua) {
   return 1;
 }
 
-// There is one user, who may run every command.
 int AclCheck(lua_State* lua) {
   State& state = State::Of(lua);
   if (const char* const wrong = TakeWords(lua, state)) return Raise(lua, wrong);
-  if (!state.host->IsCommand(state.words)) return Raise(lua, "ERR Invalid command passed to redis.acl_check_cmd()");
-  lua_pushboolean(lua, 1);
+  const AclAnswer answer = state.host->CheckAcl(state.words);
+  if (answer == AclAnswer::kUnknownCommand) return Raise(lua, "ERR Invalid command passed to redis.acl_check_cmd()");
+  if (answer == AclAnswer::kWrongArity) return Raise(lua, "ERR Wrong number of args for redis.acl_check_cmd()");
+  lua_pushboolean(lua, answer == AclAnswer::kAllowed ? 1 : 0);
   return 1;
 }
 

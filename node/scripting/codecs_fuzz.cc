@@ -20,7 +20,7 @@ constexpr char kScript[] = R"(
 
 struct NoHost final : ScriptHost {
   void Execute(Words, ReplyWriter* reply) override { reply->Null(); }
-  bool IsCommand(Words) const override { return false; }
+  AclAnswer CheckAcl(Words) const override { return AclAnswer::kUnknownCommand; }
   void OnProgress() override {}
 };
 

@@ -74,6 +74,7 @@ class DebugSession::Console final : public DebugConsole, public std::enable_shar
         keys_(eval_.args().subspan(3, keys)),
         flags_(flags),
         on_copies_(s.st.script_debug == ScriptDebug::kOnCopies),
+        user_(s.st.account),
         caller_(s.caller()),
         ticket_(ticket) {
     if (keys > 0) slot_ = storage::KeySlot(keys_[0]);
@@ -105,12 +106,13 @@ class DebugSession::Console final : public DebugConsole, public std::enable_shar
     return Await(&said_);
   }
   bool gone() const override { return gone_; }
-  bool IsCommand(Args command) const override { return env_.meter->commands().lookup()(command) != nullptr; }
+  AclAnswer CheckAcl(Args command) const override {
+    return CheckScriptCommand(env_.meter->commands(), user_.get(), command, caller_.db);
+  }
   void Execute(Args command, ReplyWriter* reply) override {
     if (!gone_) {
       std::vector<uint32_t> positions;
-      if (const CommandSpec* const spec = env_.meter->commands().lookup()(command))
-        FindKeys(*spec, command, &positions);
+      if (const CommandSpec* const spec = env_.meter->commands().Lookup(command)) FindKeys(*spec, command, &positions);
       if (!slot_.has_value() && !positions.empty()) slot_ = storage::KeySlot(command[positions[0]]);
       // The copies are those of one shard.
       const uint16_t slot =
@@ -173,8 +175,9 @@ class DebugSession::Console final : public DebugConsole, public std::enable_shar
   }
 
   void Step(Call& call) {
-    const CommandSpec* const spec = env_.meter->commands().lookup()(call.argv);
-    ScriptRun run(&env_, call, keys_, flags_, /*may_restart=*/false);
+    const CommandSpec* const spec = env_.meter->commands().Lookup(call.argv);
+    env_.loop->loops().acl().Refresh(&user_);
+    ScriptRun run(&env_, call, user_, keys_, flags_, /*may_restart=*/false);
     if (spec != nullptr && on_copies_) {
       if (std::string_view(spec->name).ends_with("publish")) return call.reply->Integer(0);  // nobody is to hear it
       if (spec->scope != Scope::kSession) call.shard = copies_.For(call, *spec, call.argv);
@@ -190,6 +193,7 @@ class DebugSession::Console final : public DebugConsole, public std::enable_shar
   const Args keys_;
   const uint8_t flags_;
   const bool on_copies_;
+  UserPtr user_;  // of whoever has the turn
   // Of whoever has the turn: the debugger, or the loop that it waits for.
   Caller caller_;
   uint64_t ticket_;

@@ -126,7 +126,7 @@ class Debugger final : public ScriptHost, public Tracer {
     ShowReply(&resp, &shown);
     Log(Cut(std::move(shown)));
   }
-  bool IsCommand(Words command) const override { return console_->IsCommand(command); }
+  AclAnswer CheckAcl(Words command) const override { return console_->CheckAcl(command); }
   void OnProgress() override {
     if (console_->gone()) return Abort(kAborted);
     if (ReadMonoMs() - resumed_ms_ < job_.patience_ms) return;

@@ -23,7 +23,7 @@ class DebugConsole {
   virtual bool gone() const = 0;
   // As in ScriptHost.
   virtual void Execute(ScriptHost::Words command, ReplyWriter* reply) = 0;
-  virtual bool IsCommand(ScriptHost::Words command) const = 0;
+  virtual AclAnswer CheckAcl(ScriptHost::Words command) const = 0;
 };
 
 struct DebugJob {

@@ -21,7 +21,7 @@ class LoadingHost final : public ScriptHost {
  public:
   explicit LoadingHost(int64_t limit_ms) : end_(ReadClockNanos(CLOCK_THREAD_CPUTIME_ID) + limit_ms * 1'000'000) {}
   void Execute(Words, ReplyWriter* reply) override { reply->Error("ERR a library runs no commands while it loads"); }
-  bool IsCommand(Words) const override { return false; }
+  AclAnswer CheckAcl(Words) const override { return AclAnswer::kUnknownCommand; }
   void OnProgress() override {
     if (ReadClockNanos(CLOCK_THREAD_CPUTIME_ID) > end_) Abort("ERR FUNCTION LOAD timeout");
   }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "node/scripting/codecs.h"
+#include "node/scripting/json_arrays.h"
 
 namespace skein::node::lua {
 
@@ -10,6 +11,7 @@ extern "C" int luaopen_cjson(lua_State* lua);
 
 namespace {
 
+constexpr char kTagsArrays[] = "decode_array_with_array_mt";
 constexpr int kMaxDepth = 1000;
 constexpr double kScalarBytes = 24;  // a number, with what stands between values
 constexpr double kEscapeBytes = 6;   // of one byte in a string
@@ -30,8 +32,8 @@ double BytesOf(lua_State* lua, int index) {
   return kScalarBytes + (text ? kEscapeBytes * static_cast<double>(lua_objlen(lua, index)) : 0);
 }
 
-// Adds what the value on top takes at most.
-void Measure(lua_State* lua, int depth, double* bytes) {
+// Adds what the value on top takes at most, and notes whether it holds a table for which IsEmptyArray is true.
+void Measure(lua_State* lua, int depth, double* bytes, bool* empty_arrays) {
   *bytes += BytesOf(lua, -1);
   if (lua_istable(lua, -1)) {
     if (depth > kMaxDepth || lua_checkstack(lua, 4) == 0) {
@@ -42,7 +44,11 @@ void Measure(lua_State* lua, int depth, double* bytes) {
       ++count;
       if (lua_type(lua, -2) == LUA_TNUMBER) highest = std::max(highest, lua_tonumber(lua, -2));
       *bytes += BytesOf(lua, -2);
-      Measure(lua, depth + 1, bytes);
+      Measure(lua, depth + 1, bytes, empty_arrays);
+    }
+    if (count == 0 && IsEmptyArray(lua)) {
+      *empty_arrays = true;
+      *bytes += 2 * kScalarBytes;  // its marker
     }
     if (highest > count) *bytes += MaxArrayLength(lua, highest, count) * kNullBytes;
   }
@@ -51,15 +57,51 @@ void Measure(lua_State* lua, int depth, double* bytes) {
 
 int Encode(lua_State* lua) {
   double bytes = 0;
-  if (lua_gettop(lua) == 1) Measure(lua, 1, &bytes);
-  return CallGuarded(lua);
+  bool empty_arrays = false;
+  if (lua_gettop(lua) == 1) Measure(lua, 1, &bytes, &empty_arrays);
+  if (!empty_arrays) return CallGuarded(lua);
+  CopyWithMarkers(lua);
+  CallGuarded(lua);
+  Push(lua, RemoveMarkers(ToText(lua, -1)));
+  return 1;
 }
 
-int Decode(lua_State* lua) {
+int DecodeText(lua_State* lua) {
   if (lua_type(lua, 1) == LUA_TSTRING && lua_objlen(lua, 1) > kMaxEncoded) {
     return luaL_error(lua, "Cannot parse, the text is too large");
   }
   return CallGuarded(lua);
+}
+
+bool TagsArrays(lua_State* lua) {
+  lua_getfield(lua, LUA_ENVIRONINDEX, kTagsArrays);
+  const bool tags = lua_toboolean(lua, -1) != 0;
+  lua_pop(lua, 1);
+  return tags;
+}
+
+int Decode(lua_State* lua) {
+  // The original text first, so that errors have its positions.
+  DecodeText(lua);
+  if (!TagsArrays(lua)) return 1;
+  if (const std::string marked = MarkEmptyArrays(ToText(lua, 1)); !marked.empty()) {
+    lua_settop(lua, 0);
+    Push(lua, marked);
+    DecodeText(lua);
+  }
+  TagArrays(lua);
+  return 1;
+}
+
+int SetTagsArrays(lua_State* lua) {
+  static constexpr const char* kChoices[] = {"off", "on", nullptr};
+  luaL_argcheck(lua, lua_gettop(lua) <= 1, 2, "found too many arguments");
+  if (!lua_isnoneornil(lua, 1)) {
+    lua_pushboolean(lua, lua_isboolean(lua, 1) ? lua_toboolean(lua, 1) : luaL_checkoption(lua, 1, nullptr, kChoices));
+    lua_setfield(lua, LUA_ENVIRONINDEX, kTagsArrays);
+  }
+  lua_pushboolean(lua, TagsArrays(lua) ? 1 : 0);
+  return 1;
 }
 
 int New(lua_State* lua) {
@@ -75,12 +117,17 @@ void PushJson(lua_State* lua) {
   Guard(lua, "encode", Encode);
   Guard(lua, "decode", Decode);
   SetFunction(lua, "new", New);
-  // For MaxArrayLength, where no script can replace it.
-  lua_getfield(lua, -1, "encode");
+  SetFunction(lua, kTagsArrays, SetTagsArrays);
+  // What these functions share, where no script can replace it.
   lua_newtable(lua);
-  lua_getfield(lua, -3, "encode_sparse_array");
+  lua_getfield(lua, -2, "encode_sparse_array");
   lua_setfield(lua, -2, "encode_sparse_array");
-  lua_setfenv(lua, -2);
+  for (const char* name : {"encode", "decode", kTagsArrays}) {
+    lua_getfield(lua, -2, name);
+    lua_pushvalue(lua, -2);
+    lua_setfenv(lua, -2);
+    lua_pop(lua, 1);
+  }
   lua_pop(lua, 1);
 }
 

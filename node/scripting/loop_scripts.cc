@@ -107,7 +107,8 @@ void LoopScripts::Run(Call& call) {
   if (routine == nullptr) return;
   const Args keys = call.argv.subspan(kFirstKey, count);
   const size_t start = call.reply->buffer()->size();
-  ScriptRun run(&env_, call, keys, FlagsOf(*call.spec, routine), /*may_restart=*/!call.caller.queued);
+  const UserPtr& user = static_cast<ClientSession*>(call.session)->st.account;
+  ScriptRun run(&env_, call, user, keys, FlagsOf(*call.spec, routine), /*may_restart=*/!call.caller.queued);
   run_ = &run;
   Vm& vm = CallsFunction(*call.spec) ? functions_.vm() : scripts_.vm();
   vm.Run(*routine, keys, call.argv.subspan(kFirstKey + count), &run, call.reply);

@@ -4,6 +4,7 @@
 #include <array>
 #include <climits>
 #include <cstdlib>
+#include <ctime>
 #include <random>
 #include <string>
 
@@ -130,6 +131,12 @@ void MendMath(lua_State* lua) {
   lua_setfield(lua, -2, "randomseed");
 }
 
+// Seconds of processor time that the process has used.
+int ProcessClock(lua_State* lua) {
+  lua_pushnumber(lua, static_cast<double>(std::clock()) / CLOCKS_PER_SEC);
+  return 1;
+}
+
 void MendString(lua_State* lua) {
   for (const char* name : {"match", "gmatch", "gfind", "gsub"}) Guard(lua, name, Matches);
   Guard(lua, "find", Find);
@@ -188,6 +195,9 @@ void PushSandbox(lua_State* lua) {
   offer_standard("string", MendString);
   offer_standard("math", MendMath);
   offer_standard("bit", [](lua_State* state) { Guard(state, "tohex", ToHex); });
+  lua_newtable(lua);
+  SetFunction(lua, "clock", ProcessClock);
+  offer("os");
   PushJson(lua);
   offer("cjson");
   PushMsgpack(lua);

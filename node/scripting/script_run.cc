@@ -25,7 +25,15 @@ const char* ErrorOf(Verdict verdict) {
 
 }  // namespace
 
-ScriptRun::ScriptRun(const ScriptEnvironment* env, const Call& call, Args keys, uint8_t flags, bool may_restart)
+AclAnswer CheckScriptCommand(const CommandInfos& commands, const User* user, Args command, uint32_t db) {
+  const CommandSpec* const spec = commands.Lookup(command);
+  if (spec == nullptr || (!spec->subcommands.empty() && command.size() > 1)) return AclAnswer::kUnknownCommand;
+  if (!ArityOk(*spec, command.size())) return AclAnswer::kWrongArity;
+  return user != nullptr && user->Check(*spec, command, db) ? AclAnswer::kDenied : AclAnswer::kAllowed;
+}
+
+ScriptRun::ScriptRun(const ScriptEnvironment* env, const Call& call, const UserPtr& user, Args keys, uint8_t flags,
+                     bool may_restart)
     : env_(*env),
       shards_(env->locks->shards()),
       call_(call),
@@ -40,6 +48,7 @@ ScriptRun::ScriptRun(const ScriptEnvironment* env, const Call& call, Args keys, 
       long_(env, this, call.caller.client_id) {
   inner_.caller.scripted = true;
   inner_.session = nullptr;
+  if (!user->allows_all()) user_ = user;
 }
 
 void ScriptRun::Execute(Words command, ReplyWriter* reply) {
@@ -77,6 +86,11 @@ bool ScriptRun::MayRun(const CommandInfo& info, Words command, ReplyWriter* repl
   if (!info.for_scripts) return Refuse(reply, "ERR This Redis command is not allowed from script");
   if (env_.home->gate().guard.stale && (spec.flags & kFlagStale) == 0)
     return Refuse(reply, "ERR Can not execute the command on a stale replica");
+  if (user_ != nullptr) {
+    const std::optional<std::string> error = env_.loop->loops().acl().Authorize(
+        *user_, spec, command, db(), AclContext::kScript, env_.connections->Find(call_.caller.client_id));
+    if (error.has_value()) return Refuse(reply, *error);
+  }
   if ((flags_ & kScriptNoWrites) != 0 && ((spec.flags & kFlagWrite) != 0 || info.publishes)) {
     return Refuse(reply, "ERR Write commands are not allowed from read-only scripts.");
   }

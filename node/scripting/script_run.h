@@ -25,13 +25,19 @@ namespace skein::node {
 // FCALL or FCALL_RO, of the commands that run a routine.
 inline bool CallsFunction(const CommandSpec& spec) { return spec.name[0] == 'f'; }
 
+// `user` null: everything is allowed.
+AclAnswer CheckScriptCommand(const CommandInfos& commands, const User* user, Args command, uint32_t db);
+
 class ScriptRun final : public ScriptHost {
  public:
   // `call` outlives it. `flags`: ScriptFlag. `may_restart`: nothing else is part of the unit.
-  ScriptRun(const ScriptEnvironment* env, const Call& call, Args keys, uint8_t flags, bool may_restart);
+  ScriptRun(const ScriptEnvironment* env, const Call& call, const UserPtr& user, Args keys, uint8_t flags,
+            bool may_restart);
 
   void Execute(Words command, ReplyWriter* reply) override;
-  bool IsCommand(Words command) const override { return env_.meter->commands().lookup()(command) != nullptr; }
+  AclAnswer CheckAcl(Words command) const override {
+    return CheckScriptCommand(env_.meter->commands(), user_.get(), command, db());
+  }
   void OnProgress() override { long_.Look(ReadCycles()); }
 
   // For the debugger: commands run on this copy instead of the data.
@@ -63,6 +69,7 @@ class ScriptRun final : public ScriptHost {
   const uint8_t flags_;
   const bool may_restart_;
   const uint64_t spills_;
+  UserPtr user_;                     // as it was when the script began; null: it may do everything
   Call inner_;                       // the command that it runs
   std::optional<storage::Key> key_;  // of that
   std::vector<uint32_t> positions_;

@@ -22,6 +22,9 @@ struct State;  // node/scripting/state.h
 class Tracer;
 }  // namespace lua
 
+// The result of redis.acl_check_cmd.
+enum class AclAnswer : uint8_t { kUnknownCommand, kWrongArity, kDenied, kAllowed };
+
 // What a running script has of the world.
 class ScriptHost {
  public:
@@ -29,7 +32,7 @@ class ScriptHost {
   virtual ~ScriptHost() = default;
   // redis.call: writes one reply.
   virtual void Execute(Words command, ReplyWriter* reply) = 0;
-  virtual bool IsCommand(Words command) const = 0;
+  virtual AclAnswer CheckAcl(Words command) const = 0;
   // Every few microseconds of a script's own work.
   virtual void OnProgress() = 0;
 

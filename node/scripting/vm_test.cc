@@ -17,7 +17,7 @@ using testing::StartsWith;
 // Ends a script that has reported its progress so many times.
 struct ImpatientHost final : ScriptHost {
   void Execute(Words, ReplyWriter* reply) override { reply->Integer(++commands); }
-  bool IsCommand(Words) const override { return true; }
+  AclAnswer CheckAcl(Words) const override { return AclAnswer::kAllowed; }
   void OnProgress() override {
     if (--patience == 0) Abort("ERR enough");
   }

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "node/balance/drain.h"
+#include "node/commands/table.h"
 #include "node/config/check.h"
 #include "node/http/http_server.h"
 #include "node/net/listener.h"
@@ -13,6 +14,24 @@
 #include "node/server/node_impl.h"
 
 namespace skein::node {
+namespace {
+
+// The console shows what these commands return.
+bool MayUseConsole(const User& user) {
+  const std::vector<std::string_view> commands[] = {{"info"}, {"slowlog", "get"}, {"cluster", "nodes"}};
+  return std::ranges::none_of(commands, [&](Args argv) { return bool{user.Check(*FindCommand(argv), argv, 0)}; });
+}
+
+ConsoleAccess ConsoleAccessOf(AccessControl* acl, const Config& config) {
+  const auto log_in = [acl](std::string_view name, std::string_view password) {
+    const UserPtr user = acl->Authenticate(name, password, "console", /*session=*/nullptr);
+    if (user == nullptr) return ConsoleAccess::Login::kRejected;
+    return MayUseConsole(*user) ? ConsoleAccess::Login::kAccepted : ConsoleAccess::Login::kNotPermitted;
+  };
+  return {acl->open() && MayUseConsole(*acl->Find(kDefaultUser)), config.protected_mode, log_in};
+}
+
+}  // namespace
 namespace {
 
 // No command takes so long that is worth waiting for, and what a loop waits for itself ends sooner.
@@ -98,11 +117,7 @@ absl::Status NodeImpl::StartHttp(const Config& config) {
        .console = {.cluster = [this] { return ShownCluster(); },
                    .inquire = [this](const std::string& id, bool details,
                                      std::function<void(std::string)> done) { Inquire(id, details, std::move(done)); },
-                   .access =
-                       [this] {
-                         const ConfigPtr now = this->config();
-                         return ConsoleAccess{now->requirepass, now->protected_mode};
-                       }}});
+                   .access = [this] { return ConsoleAccessOf(&shared_.acl, *this->config()); }}});
   if (!started.ok()) return started.status();
   http_ = *std::move(started);
   return absl::OkStatus();

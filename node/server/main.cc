@@ -19,6 +19,7 @@
 
 #include "bus/tls/validity.h"
 #include "node/commands/import_command.h"
+#include "node/commands/table.h"
 #include "node/config/alone.h"
 #include "node/config/check.h"
 #include "node/config/command_line.h"
@@ -121,6 +122,8 @@ int Main(int argc, char** argv) {
   }
   Config config = *std::move(loaded);
   if (mode == LoadMode::kCheckConfig) {
+    AccessControl acl(AllCommands(), FindCommand, /*describe_client=*/nullptr);
+    if (absl::Status status = acl.Start(config); !status.ok()) return Refuse(status);
     if (absl::Status status = CheckAll(config, RunImportedCommand); !status.ok()) return Refuse(status);
     for (const std::string& warning : warnings) std::fprintf(stderr, "skein-node: warning: %s\n", warning.c_str());
     std::puts("the configuration is valid");

@@ -260,6 +260,7 @@ absl::Status NodeImpl::ChangeConfig(const std::vector<std::pair<std::string, std
     std::lock_guard<std::mutex> lock(mutex_);
     tls_context_ = *std::move(made);
   }
+  if (Names(pairs, "requirepass")) shared_.acl.SetRequirepass(next->requirepass);
   Spread(std::move(next));
   if (new_secrets) {
     std::lock_guard<std::mutex> lock(mutex_);
@@ -276,6 +277,7 @@ void NodeImpl::Spread(ConfigPtr next) {
   const ConfigPtr before = config();
   loops().SetConfig(next);
   limiter_.set_limit(next->maxclients);
+  shared_.acl.Configure(*next);
   shared_.client_memory.Configure(ClientMemoryLimit(*next));
   if (storage::Saver* const saver = data_->saver(); saver != nullptr) saver->SetOptions(SaveOptionsOf(*next));
   if (next->loglevel != before->loglevel) SetLogLevel(next->loglevel);
@@ -361,6 +363,7 @@ void NodeImpl::LogIsOff(const absl::Status& why) {
 
 void NodeImpl::ResetStats() {
   data_->ResetStats();
+  shared_.acl.log().ResetCounters();
   const EventLoop* const here = EventLoop::Current();
   for (uint32_t i = 0; i < loop_count(); ++i) {
     // Of the same kind as the questions of INFO, so that they cannot overtake it.

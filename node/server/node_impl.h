@@ -81,6 +81,8 @@ class NodeImpl final : public ReplicationHost {
   bus::Bus* bus() const override { return bus_.load(std::memory_order_acquire); }
   Replication* replication() const override;
   SlotMigrations* migrations() const override;
+  AccessControl* acl() override { return &shared_.acl; }
+  Trackers* trackers() override { return &shared_.broker.trackers(); }
   storage::DataSet& data() const override { return *data_; }
   LoadingFigures loading() const override;
   int64_t start_time_ms() const override { return start_time_ms_; }

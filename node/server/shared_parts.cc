@@ -1,12 +1,15 @@
 #include "node/server/shared_parts.h"
 
+#include "node/commands/connection/client_list.h"
+#include "node/commands/table.h"
 #include "node/net/connections.h"
 #include "node/util/available_memory.h"
 
 namespace skein::node {
 
 SharedParts::SharedParts(uint32_t loop_count, ConfigPtr config)
-    : loops(loop_count, std::move(config)),
+    : acl(AllCommands(), FindCommand, DescribeClient),
+      loops(loop_count, std::move(config), &acl),
       client_memory([] { return AvailableMemory(); },
                     [this](const ClientMemory::Account& account) {
                       const auto drop = [id = account.client](Connections& connections) {

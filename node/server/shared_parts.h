@@ -18,6 +18,7 @@ namespace skein::node {
 struct SharedParts {
   SharedParts(uint32_t loop_count, ConfigPtr config);
 
+  AccessControl acl;
   Loops loops;
   PerLoop<Loop> apis{&loops};
   PerLoop<Blocking> blocking{&loops};

@@ -78,6 +78,7 @@ absl::Status NodeImpl::Open() {
   const ConfigPtr configured = this->config();
   const Config& config = *configured;
   if (absl::Status status = CheckCombinations(config); !status.ok()) return status;
+  if (absl::Status status = shared_.acl.Start(config); !status.ok()) return status;
   absl::StatusOr<bus::TlsContextPtr> tls = TlsContextOf(config);
   if (!tls.ok()) return tls.status();
   tls_context_ = *std::move(tls);

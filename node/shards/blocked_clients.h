@@ -16,6 +16,7 @@
 #include <utility>
 #include <vector>
 
+#include "node/acl/user.h"
 #include "node/shards/shard_work.h"
 #include "storage/shard/shard.h"
 
@@ -61,6 +62,7 @@ struct BlockedClient {
   const uint64_t ticket;  // of the reply there
 
   const std::shared_ptr<ConnectionProbe> probe;
+  UserPtr user;  // its permissions are checked again when the client wakes
   // BlockedClients' own.
   Awaited awaited{};
   uint64_t arrival = 0;

@@ -18,6 +18,13 @@ void RestoreExpiry(ShardHost& host) {
   host.shard()->set_decides_expiry(host.state().gate.is_primary() && !host.state().frozen);
 }
 
+// After the command, so that a key that it found expired stays tracked. A script's commands are tracked one by one.
+void TrackReads(const Call& call, ShardHost& host) {
+  if ((call.spec->flags & kFlagReadonly) == 0 || RunsScript(*call.spec)) return;
+  ForEachKey(*call.spec, call.argv,
+             [&](uint32_t key, uint32_t) { host.TrackKey(call.argv[key], call.caller.client_id); });
+}
+
 }  // namespace
 
 const CommandSpec& JudgedAs(uint32_t flags) {
@@ -198,6 +205,8 @@ ShardDone Executor::Run(const ShardWork& work, ShardHost& host, ReplyWriter* rep
     call.shard->set_decides_expiry(false);
   call.shard->Begin(loop_->now_unix_ms(), may_write);
   cluster_ ? RunConfined(call, work.slot) : work.spec->run(call);
+  if (call.caller.tracks) [[unlikely]]
+    TrackReads(call, host);
   const storage::Lsn end = call.shard->End();
   if (hides) [[unlikely]]
     RestoreExpiry(host);
@@ -300,6 +309,8 @@ void Executor::RunInside(Call& call, CommandInfo& info) {
   } else {
     spec.run(call);
   }
+  if (call.caller.tracks && call.shard != nullptr) [[unlikely]]
+    TrackReads(call, locks_->shards().at(call.shard->index()));
   meter_->CountTime(info, call.argv, call.caller.client_id, loop_->NoteCycles() - began);
   meter_->CountCall(&info);
   if (out.size() <= start || out.data()[start] != '-') return;

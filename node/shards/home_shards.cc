@@ -6,6 +6,27 @@
 #include "storage/log/record.h"
 
 namespace skein::node {
+namespace {
+
+// How surely this node learns of every write to a slot. A change to a lower rank can leave clients' caches stale.
+int AuthorityOver(SlotState state) {
+  if (state == SlotState::kOwned || state == SlotState::kMigrating) return 2;
+  return state == SlotState::kReplica || state == SlotState::kImporting ? 1 : 0;
+}
+
+// Whether another node may now take writes for slots of this storage shard that clients have read here.
+bool LosesSlots(const Routing& before, const Routing& now, uint32_t shard, uint32_t shards) {
+  if (before.topology() == nullptr) return false;
+  // The majority may have promoted a replica.
+  if (before.topology()->ok && !now.topology()->ok) return true;
+  for (uint32_t i = shard; i < storage::kSlots; i += shards) {
+    const auto slot = static_cast<uint16_t>(i);
+    if (AuthorityOver(now.state(slot)) < AuthorityOver(before.state(slot))) return true;
+  }
+  return false;
+}
+
+}  // namespace
 
 HomeShards::HomeShards(EventLoop* loop, ShardLocks* locks, Observer* observer, const RoleGuard& guard)
     : loop_(loop), locks_(locks), observer_(observer) {
@@ -18,7 +39,10 @@ void HomeShards::Reset() {
   for (ShardHost* host : locks_->shards().hosts()) {
     if (host->home == loop_->index()) hosts_.push_back(host);
   }
-  CHECK(WithLocks([this] { Distribute(); }));
+  CHECK(WithLocks([this] {
+    Distribute();
+    for (ShardHost* host : hosts_) host->InvalidateAll();
+  }));
 }
 
 bool HomeShards::WithLocks(const std::function<void()>& fn) {
@@ -55,6 +79,7 @@ void HomeShards::ApplyTopology(bus::TopologyPtr topology) {
   const bus::Topology& now = *this->topology();
   for (ShardHost* host : hosts_) {
     ShardHost::State& state = host->state();
+    if (LosesSlots(*before, routing(), host->index, locks_->shards().count())) host->InvalidateAll();
     state.watched.KeepSlots([this](uint16_t slot) { return routing().state(slot) != SlotState::kForeign; });
     if (state.slot_stats == nullptr || !now.me().primary) continue;
     for (uint32_t slot = host->index; slot < storage::kSlots; slot += locks_->shards().count()) {
@@ -92,6 +117,10 @@ void HomeShards::Freeze(int64_t until_mono_ms) {
 
 void HomeShards::Tick() {
   if (frozen() && loop_->now_mono_ms() >= frozen_until_ms_) WithLocks([this] { Freeze(0); });
+  for (ShardHost* host : hosts_) {
+    if (!host->has_tracked_keys()) continue;
+    if (const ShardGuard guard(locks_, host); guard) host->MaintainTracking();
+  }
 }
 
 void HomeShards::FollowLogs(bool yes) {
@@ -129,6 +158,7 @@ std::vector<std::pair<uint32_t, storage::Lsn>> HomeShards::BeginReigns(uint64_t 
 }
 
 void HomeShards::OnShardReplaced(ShardHost& host) {
+  host.InvalidateAll();
   storage::Log* const log = host.log();
   std::ranges::fill(host.state().slots, 0);
   host.state().whole = log == nullptr ? 0 : log->end();

@@ -48,6 +48,9 @@ void ShardHost::Configure(const Config& config, uint64_t version) {
   State& s = state();
   s.config_version = version;
   s.keyspace_events = (config.notify_keyspace_events & (kByKey | kByEvent)) != 0 ? config.notify_keyspace_events : 0;
+  shard_->set_reports_new_keys((s.keyspace_events & kNewKeys) != 0);
+  const uint64_t tracked = config.tracking_table_max_keys;
+  s.tracked.set_max_keys(tracked == 0 ? 0 : std::max<uint64_t>(1, tracked / shard_count_));
   s.room_until = 0;
   shard_->set_limits(config.value_limits());
   shard_->set_access_rule(config.access_rule());
@@ -82,15 +85,54 @@ void ShardHost::OnChange(const storage::Change& change) {
   State& s = state();
   if (!s.watched.empty()) s.watched.OnChange(change);
   if (!s.blocked.empty()) s.blocked.OnChange(change);
+  if (s.outbox != nullptr && s.outbox->broker().trackers().count() != 0) [[unlikely]]
+    Invalidate(change);
+  if (s.keyspace_events != 0 && !change.key.empty()) OnKeyEvent(change.db, change.key, change.event);
+}
+
+void ShardHost::OnKeyEvent(uint32_t db, std::string_view key, std::string_view event) {
+  State& s = state();
   const uint32_t events = s.keyspace_events;
-  if (events == 0 || change.key.empty() || (events & ClassOfEvent(change.event)) == 0) return;
-  if (!s.outbox->broker().has_subscriptions()) return;
+  if ((events & ClassOfEvent(event)) == 0 || !s.outbox->broker().has_subscriptions()) return;
   const auto publish = [&](const char* prefix, std::string_view name, std::string_view text) {
-    s.outbox->Publish(ListedMessage::Kind::kKeyspaceEvent, absl::StrCat(prefix, change.db, "__:").append(name), text,
+    s.outbox->Publish(ListedMessage::Kind::kKeyspaceEvent, absl::StrCat(prefix, db, "__:").append(name), text,
                       /*for_peers=*/false);
   };
-  if ((events & kByKey) != 0) publish("__keyspace@", change.key, change.event);
-  if ((events & kByEvent) != 0) publish("__keyevent@", change.event, change.key);
+  if ((events & kByKey) != 0) publish("__keyspace@", key, event);
+  if ((events & kByEvent) != 0) publish("__keyevent@", event, key);
+}
+
+// ---- CLIENT TRACKING
+
+void ShardHost::Invalidate(const storage::Change& change) {
+  if (change.key.empty() && change.slot == storage::kNoSlot) return InvalidateAll();
+  MessageOutbox& outbox = *state().outbox;
+  // A client does not know what its command has caused to expire or to be evicted.
+  const uint64_t author = change.event.ends_with("expired") || change.event == "evicted" ? 0 : outbox.author();
+  state().tracked.Remove(change.key,
+                         [&](auto key, auto readers) { outbox.InvalidateForReaders(key, readers, author); });
+  if (outbox.broker().trackers().prefix_count() != 0) outbox.InvalidateForPrefixes(change.key, author);
+}
+
+void ShardHost::InvalidateAll() {
+  state().tracked.Clear();
+  state().outbox->InvalidateAll();
+}
+
+void ShardHost::TrackKey(std::string_view key, uint64_t client) {
+  if (!has_tracked_keys()) tracks_.store(true, std::memory_order_relaxed);
+  MessageOutbox& outbox = *state().outbox;
+  state().tracked.Add(key, client,
+                      [&](auto evicted, auto readers) { outbox.InvalidateForReaders(evicted, readers, 0); });
+}
+
+void ShardHost::MaintainTracking() {
+  constexpr size_t kKeysPerTick = 2000;
+  MessageOutbox& outbox = *state().outbox;
+  TrackedKeys& tracked = state().tracked;
+  if (outbox.broker().trackers().count() == 0) tracked.Clear();
+  const auto invalidate = [&](auto evicted, auto readers) { outbox.InvalidateForReaders(evicted, readers, 0); };
+  tracks_.store(tracked.Maintain(kKeysPerTick, invalidate), std::memory_order_relaxed);
 }
 
 }  // namespace skein::node

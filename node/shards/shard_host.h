@@ -18,6 +18,7 @@
 #include "node/runtime/message_outbox.h"
 #include "node/shards/blocked_clients.h"
 #include "node/shards/shard_lock.h"
+#include "node/shards/tracked_keys.h"
 #include "node/shards/watched_keys.h"
 #include "node/shards/write_gate.h"
 #include "node/shards/write_holds.h"
@@ -44,6 +45,7 @@ class ShardHost final : public storage::MutationObserver {
     WriteHolds holds;
     WatchedKeys watched;
     BlockedClients blocked;
+    TrackedKeys tracked;
     // See MemoryLimit.
     uint64_t room_until = 0, evicted = 0, entry_bytes = 0;
   };
@@ -74,6 +76,12 @@ class ShardHost final : public storage::MutationObserver {
   // Makes what the holder has done visible to threads without the lock. Returns whether the log has grown.
   bool Publish();
   void PublishFigures();
+  // A tracking client has read the key.
+  void TrackKey(std::string_view key, uint64_t client);
+  // Keys have changed or moved away without being announced one by one.
+  void InvalidateAll();
+  // Does a bounded amount of eviction and freeing in the tracking table.
+  void MaintainTracking();
   // The shard's content is gone, and with it its place in the log.
   void ClearEnd() { end_.store(0, std::memory_order_relaxed); }
 
@@ -90,6 +98,8 @@ class ShardHost final : public storage::MutationObserver {
   storage::Log* last_log() const { return last_log_.load(std::memory_order_acquire); }
   storage::Lsn end() const { return end_.load(std::memory_order_relaxed); }
   bool has_ready_clients() const { return ready_.load(std::memory_order_relaxed); }
+  // Whether MaintainTracking may have work.
+  bool has_tracked_keys() const { return tracks_.load(std::memory_order_relaxed); }
   // As of the last PublishFigures.
   ShardFigures published_figures() const;
   // Whether its home loop sends its log to anybody.
@@ -98,13 +108,15 @@ class ShardHost final : public storage::MutationObserver {
 
  private:
   void OnChange(const storage::Change& change) override;
+  void OnKeyEvent(uint32_t db, std::string_view key, std::string_view event) override;
+  void Invalidate(const storage::Change& change);
   void OnLibraries(const storage::Libraries& libraries) override { on_libraries_(libraries); }
 
   storage::Shard* const shard_;
   const uint32_t shard_count_;
   const LibraryListener on_libraries_;
   std::atomic<storage::Log*> last_log_{nullptr};
-  std::atomic<bool> has_log_{false}, ready_{false}, followed_{false};
+  std::atomic<bool> has_log_{false}, ready_{false}, followed_{false}, tracks_{false};
 
   ShardLock lock_;
   std::atomic<storage::Lsn> end_{0};

@@ -62,9 +62,9 @@ void WatchedKeys::OnChange(const storage::Change& change) {
   // A whole database: those keys have changed that were there, or are there now.
   for (auto& [id, client] : clients_) {
     for (const Key& key : client.keys) {
-      const bool touched = key.db == change.db &&
-                           (key.existed || key.shard->keyspace().db(key.db).Find(storage::Key(key.name)) != nullptr);
-      client.changed = client.changed || touched;
+      if (key.db != change.db) continue;
+      const storage::Entry* const entry = key.shard->keyspace().db(key.db).Find(storage::Key(key.name));
+      client.changed = client.changed || key.existed || (entry != nullptr && !key.shard->IsExpired(*entry));
     }
   }
 }

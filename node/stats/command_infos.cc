@@ -63,8 +63,9 @@ bool ScriptsMayCall(const CommandSpec& spec) {
   // What would wait answers at once, as in a transaction.
   if (spec.scope != Scope::kSession) return (spec.flags & kFlagNoscript) == 0 || (spec.flags & kFlagBlocking) != 0;
   // These touch no session, and wait for nothing but other loops.
-  constexpr std::string_view kCommands[] = {"command", "echo",   "info",   "lastsave", "lolwut",   "memory", "ping",
-                                            "publish", "pubsub", "select", "slowlog",  "spublish", "time"};
+  constexpr std::string_view kCommands[] = {"command", "echo",     "info",    "lastsave", "lolwut",
+                                            "memory",  "ping",     "publish", "pubsub",   "select",
+                                            "slowlog", "spublish", "time",    "wait",     "waitaof"};
   constexpr std::string_view kSubcommands[] = {"help",     "keyslot", "myid",   "myshardid", "nodes",
                                                "replicas", "shards",  "slaves", "slots"};
   return std::ranges::count(kCommands, spec.parent != nullptr ? spec.parent : spec.name) != 0 ||
@@ -102,10 +103,15 @@ CommandInfo* CommandInfos::Of(const CommandSpec* spec) {
   return info.get();
 }
 
+CommandInfo* CommandInfos::FindOriginal(Args argv) {
+  const CommandSpec* const spec = lookup_(argv);
+  return spec == nullptr ? nullptr : Of(spec);
+}
+
 CommandInfo* CommandInfos::Find(Args argv) {
   const std::string_view name = argv[0];
   if (name.empty() || name.size() > 16) {
-    const CommandSpec* spec = lookup_(argv);
+    const CommandSpec* spec = Lookup(argv);
     return spec == nullptr ? nullptr : Of(spec);
   }
   uint64_t a, b;
@@ -114,7 +120,7 @@ CommandInfo* CommandInfos::Find(Args argv) {
   Line& line = lines_[mixed >> 56];
   static_assert(kLines == 256);
   if (line.a == a && line.b == b && line.size == name.size()) return line.info;
-  const CommandSpec* spec = lookup_(argv);
+  const CommandSpec* spec = Lookup(argv);
   if (spec == nullptr) return nullptr;
   CommandInfo* info = Of(spec);
   if (info->cached) line = Line{a, b, static_cast<uint32_t>(name.size()), info};

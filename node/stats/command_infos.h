@@ -7,6 +7,7 @@
 #include <memory>
 #include <unordered_map>
 
+#include "node/acl/command_renames.h"
 #include "node/api/command.h"
 #include "node/api/diagnostics.h"
 #include "node/util/latencies.h"
@@ -39,12 +40,14 @@ struct CommandInfo {
 
 class CommandInfos {
  public:
-  explicit CommandInfos(CommandLookup lookup) : lookup_(lookup) {}
+  CommandInfos(CommandLookup lookup, const CommandRenames* renames) : lookup_(lookup), renames_(renames) {}
 
   // Any thread.
-  CommandLookup lookup() const { return lookup_; }
+  const CommandSpec* Lookup(Args argv) const { return renames_->Find(argv); }
   // The command that the words name; null: there is none.
   CommandInfo* Find(Args argv);
+  // The same, regardless of rename-command.
+  CommandInfo* FindOriginal(Args argv);
   CommandInfo* Of(const CommandSpec* spec);
   template <typename F>
   void ForEach(F&& fn) const {
@@ -54,6 +57,7 @@ class CommandInfos {
 
  private:
   const CommandLookup lookup_;
+  const CommandRenames* const renames_;
 
   // Short names are found by their bytes, without hashing a string.
   struct Line {

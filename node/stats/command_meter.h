@@ -12,6 +12,7 @@
 #include "node/api/diagnostics.h"
 #include "node/api/session.h"
 #include "node/runtime/event_loop.h"
+#include "node/runtime/loops.h"
 #include "node/runtime/message_outbox.h"
 #include "node/stats/command_infos.h"
 
@@ -27,7 +28,7 @@ class CommandMeter {
         outbox_(outbox),
         broker_(outbox->broker()),
         find_client_(std::move(find_client)),
-        commands_(lookup) {}
+        commands_(lookup, &loop->loops().acl().renames()) {}
   // After the configuration has changed, or the rate of cycles has been refined.
   void Configure();
   void ResetStats();

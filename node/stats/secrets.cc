@@ -40,7 +40,7 @@ Args RedactSecrets(const CommandSpec& spec, Args argv, std::vector<std::string_v
   if (spec.secrets == Secrets::kNone) return argv;
   copy->assign(argv.begin(), argv.end());
   size_t secrets_end = 0;
-  for (size_t i = 0; i < argv.size(); ++i) {
+  for (size_t i = spec.parent != nullptr ? 1 : 0; i < argv.size(); ++i) {
     if (i < secrets_end) {
       (*copy)[i] = "(redacted)";
     } else if (spec.secrets == Secrets::kMigrateAuth && i >= MigrateWords::kOptions && IsWord(argv[i], "keys")) {

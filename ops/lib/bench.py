@@ -6,6 +6,7 @@
                        --only limiter,handover,queue,waiters
   ops/bench threads    two loops against the peers and against one loop; with --against, one loop against that build;
                        --only lone,clients,pipeline,publish,scaling,scripts,baseline
+  ops/bench acl        Skein alone: CPU time of a restricted user against an unrestricted one
   ops/bench memory     bytes per key, and per element of each type
   ops/bench always     appendfsync always: writes per second, and p99 latency of concurrent reads
   ops/bench everysec   CPU time that the AOF adds to a write
@@ -32,6 +33,7 @@ import sys
 import tempfile
 from typing import Sequence
 
+import bench_acl
 import bench_commands
 import bench_log
 import bench_memory
@@ -121,7 +123,8 @@ def main() -> int:
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("what", nargs="?", default="throughput",
                         choices=("throughput", "commands", "memory", "stalls", "always", "everysec", "snapshot",
-                                 "storm", "fullsync", "replica", "recovery", "scripts", "migration", "threads", "all"))
+                                 "storm", "fullsync", "replica", "recovery", "scripts", "migration", "threads",
+                                 "acl", "all"))
     parser.add_argument("--quick", action="store_true", help="an eighth of the work: a first look")
     parser.add_argument("--json", action="store_true", help="results as JSON on standard output, instead of tables")
     parser.add_argument("--pairs", type=int, help="rounds (5; 2 with --quick)")
@@ -186,7 +189,7 @@ def main() -> int:
              "everysec": bench_log.everysec, "snapshot": bench_snapshot.snapshot, "storm": bench_storm.storm,
              "fullsync": bench_replication.fullsync, "replica": bench_replication.replica,
              "recovery": bench_log.recovery, "scripts": bench_scripts.scripts, "migration": bench_migration.migration,
-             "threads": bench_threads.threads}
+             "threads": bench_threads.threads, "acl": bench_acl.acl}
     parts = every.values() if options.what == "all" else [every[options.what]]
     result: Row = {"load_before": busy}
     try:

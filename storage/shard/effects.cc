@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <cstring>
 #include <string>
+#include <utility>
 
 #include "glog/logging.h"
 #include "storage/keyspace/keyspace.h"
@@ -23,6 +24,8 @@ bool Shard::Append(uint32_t db, uint16_t slot, Verb verb, std::string_view event
                    std::initializer_list<std::string_view> words, std::span<const std::string_view> rest) {
   if (!slot_guard_.Allows(slot)) return false;
   ++changes_;
+  if (reports_new_keys_) [[unlikely]]
+    keys_before_effect_ = KeyCount(db);
   if (export_ != nullptr) [[unlikely]]
     export_->OnEffect(*this, db, slot, verb, {words.begin(), words.size()}, rest);
   if (log_ == nullptr || applying_) return true;
@@ -38,8 +41,21 @@ bool Shard::Append(uint32_t db, uint16_t slot, Verb verb, std::string_view event
 
 void Shard::Announce(uint32_t db, uint16_t slot, std::string_view key, std::string_view event, bool exists) {
   if (observers_.empty() || IsHidden(slot)) return;
+  if (reports_new_keys_ && slot != kNoSlot) [[unlikely]] {
+    if (KeyCount(db) > std::exchange(keys_before_effect_, UINT64_MAX)) ReportKeyEvent(db, slot, key, "new");
+  }
   const Change change{db, slot, key, event, exists};
   for (MutationObserver* observer : observers_) observer->OnChange(change);
+}
+
+void Shard::ReportKeyEvent(uint32_t db, uint16_t slot, std::string_view key, std::string_view event) {
+  if (IsHidden(slot)) return;
+  for (MutationObserver* observer : observers_) observer->OnKeyEvent(db, key, event);
+}
+
+void Shard::ReportNewKey(uint32_t db, const Key& key) {
+  keys_before_effect_ = UINT64_MAX;
+  if (reports_new_keys_) ReportKeyEvent(db, key.slot, key.bytes, "new");
 }
 
 // ---- Strings -------------------------------------------------------------------------------------------------------
@@ -165,6 +181,7 @@ void Shard::Rename(uint32_t db, const Key& from, const Key& to) {
   Entry* const entry = keyspace_->db(db).Extract(from);
   EraseEntry(db, to);
   keyspace_->db(db).Insert(to, EntryOps::RenameAs(entry, to.bytes));
+  ReportNewKey(db, to);
   Announce(db, from.slot, from.bytes, "rename_from", false);
   Announce(db, to.slot, to.bytes, "rename_to", true);
 }
@@ -173,6 +190,7 @@ void Shard::Move(uint32_t db, const Key& key, uint32_t to_db) {
   if (db == to_db || Raw(db, key) == nullptr || Raw(to_db, key) != nullptr) return;
   if (!Append(db, key.slot, Verb::kMove, "", {key.bytes, Decimal(to_db).text()})) return;
   keyspace_->db(to_db).Insert(key, keyspace_->db(db).Extract(key));
+  ReportNewKey(to_db, key);
   Announce(db, key.slot, key.bytes, "move_from", false);
   Announce(to_db, key.slot, key.bytes, "move_to", true);
 }
@@ -186,6 +204,7 @@ void Shard::Copy(uint32_t db, const Key& from, uint32_t to_db, const Key& to) {
   }
   Entry* const copy = EntryOps::CopyAs(source, to.bytes);
   PutEntry(to_db, to, copy);
+  ReportNewKey(to_db, to);
   Announce(to_db, to.slot, to.bytes, "copy_to", true);
 }
 

@@ -79,6 +79,8 @@ class MutationObserver {
  public:
   virtual ~MutationObserver() = default;
   virtual void OnChange(const Change& change) = 0;
+  // An event that changes nothing by itself: "keymiss", or "new" before the change that creates the key.
+  virtual void OnKeyEvent(uint32_t /*db*/, std::string_view /*key*/, std::string_view /*event*/) {}
   // The function libraries are these now; also when they are loaded.
   virtual void OnLibraries(const Libraries& /*libraries*/) {}
 };
@@ -107,6 +109,10 @@ class Shard {
   // From now on changes go to this one, whose LSNs go on from the other's; null: nowhere. Not inside a bracket.
   void SetLog(Log* log) { log_ = log; }
   void AddObserver(MutationObserver* observer);
+  // Whether observers get the event "new". Default false.
+  void set_reports_new_keys(bool yes) { reports_new_keys_ = yes; }
+  // Passes the event to MutationObserver::OnKeyEvent.
+  void ReportKeyEvent(uint32_t db, uint16_t slot, std::string_view key, std::string_view event);
 
   // ---- The bracket of a command -------------------------------------------------------------------------------------
   // Every command, and every slice of active expiry, runs between Begin and End. `now` is the command's clock: every
@@ -448,6 +454,8 @@ class Shard {
   bool RecordsEffects() const { return export_ != nullptr || (log_ != nullptr && !applying_); }
   // The mutation hook: tells the observers. After the change itself.
   void Announce(uint32_t db, uint16_t slot, std::string_view key, std::string_view event, bool exists);
+  // For effects that put a whole value in place, which is a new key even if it replaces one.
+  void ReportNewKey(uint32_t db, const Key& key);
   void DeleteExpired(uint32_t db, const Key& key);
   // One step of active expiry in a database. Both return how much of `budget` they used.
   uint32_t ExpireDueKeys(uint32_t db, uint32_t budget);
@@ -492,6 +500,8 @@ class Shard {
   bool decides_expiry_ = true;
   bool deletes_expired_ = true;  // of this bracket
   bool applying_ = false;
+  bool reports_new_keys_ = false;
+  uint64_t keys_before_effect_ = UINT64_MAX;  // of its database, until a new key has been reported
   uint8_t level_ = kEffectLevel;
   uint8_t highest_level_ = 0;
   struct Expired {

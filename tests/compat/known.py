@@ -21,16 +21,10 @@ def _missing(reason: str, commands: str) -> Known:
 
 # Remove an entry when the feature is added: tests/e2e/test_compat.py fails on entries that no longer apply.
 NOT_YET = [
-    _missing("ACL users", "acl|deluser acl|dryrun acl|genpass acl|getuser acl|load acl|log acl|save acl|setuser"),
-    _missing("client-side caching", "client|caching client|tracking client|trackinginfo"),
     _missing("modules", "module"),
     _missing("FAILOVER", "failover"),
     _missing("the peers' own protocol for slot migration", "cluster|syncslots"),
     Known("CLIENT KILL MAXAGE", r"client\|kill: option MAXAGE", "None$"),
-    Known("the keyspace event classes n and m", "CONFIG SET notify-keyspace-events E[nm]$", "-ERR"),
-    Known("os.clock in Lua", r"EVAL .*(os\.clock|ipairs\{'os')"),
-    Known("WAIT in scripts", r"wait: (flags|categories) @?(noscript|blocking)|EVAL return redis.call\('wait'"),
-    Known("in a script, SORT of a set BY a constant is alphabetical", r"EVAL .*'sort', 'letters', 'by', 'nosort'"),
 ]
 
 INTENDED = [

@@ -12,6 +12,7 @@ import command_table
 import known
 import launcher
 import peers
+import random_access
 import random_bits
 import random_commands
 import script_cases
@@ -56,6 +57,11 @@ SCENARIOS = {
     "groups-resp2": Scenario(random_commands.groups, 2),
     "groups-resp3": Scenario(random_commands.groups, 3),
     "groups-of-redis": Scenario(random_commands.redis_groups, 2, on_valkey=False),
+    "acl-resp2": Scenario(random_access.permissions, 2),
+    "acl-resp3": Scenario(random_access.permissions, 3),
+    "acl-databases": Scenario(random_access.database_permissions, 2),
+    "invalidations": Scenario(random_access.invalidations, 3),
+    "new-keys": Scenario(random_access.new_keys, 3),
     "edge-cases": _listed("edge_cases.txt", cluster=False),
     "cluster-edge-cases": _listed("cluster_edge_cases.txt", cluster=True),
     "command-table": _fixed(command_table.table, 3),

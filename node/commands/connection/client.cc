@@ -11,6 +11,7 @@
 #include "node/api/node.h"
 #include "node/api/session.h"
 #include "node/commands/connection/client_list.h"
+#include "node/commands/connection/client_tracking.h"
 #include "node/commands/connection/connection.h"
 #include "node/commands/help.h"
 #include "node/commands/parse.h"
@@ -77,9 +78,6 @@ void OnOff(Call& call, bool ClientState::*field) {
 void ClientNoEvict(Call& call) { OnOff(call, &ClientState::no_evict); }
 void ClientNoTouch(Call& call) { OnOff(call, &ClientState::no_touch); }
 
-// There is no tracking, so nothing is ever redirected: the answer that Redis gives with tracking off.
-void ClientGetRedir(Call& call) { call.reply->Integer(-1); }
-
 // ---- PAUSE, UNPAUSE, UNBLOCK ---------------------------------------------------------------------------------------
 
 void OnAllLoops(Call& call, std::function<void(Loop&)> change) {
@@ -141,6 +139,8 @@ void ClientUnblock(Call& call) {
 
 void ClientHelp(Call& call) {
   static constexpr std::string_view kLines[] = {
+      "CACHING (YES|NO)",
+      "    Track the keys of the next command (OPTIN mode), or do not (OPTOUT mode).",
       "GETREDIR",
       "    Return the client ID we are redirecting to when tracking is enabled.",
       "GETNAME",
@@ -167,6 +167,10 @@ void ClientHelp(Call& call) {
       "    Set client meta attr. Options are LIB-NAME and LIB-VER.",
       "SETNAME <name>",
       "    Assign the name <name> to the current connection.",
+      "TRACKING (ON|OFF) [REDIRECT <id>] [BCAST] [PREFIX <prefix> ...] [OPTIN] [OPTOUT] [NOLOOP]",
+      "    Control invalidation messages for client-side caching.",
+      "TRACKINGINFO",
+      "    Return the tracking settings of the current connection.",
       "UNBLOCK <clientid> [TIMEOUT|ERROR]",
       "    Unblock the specified blocked client.",
       "UNPAUSE",
@@ -179,6 +183,7 @@ constexpr uint32_t kAny = kFlagNoscript | kFlagLoading | kFlagStale;
 constexpr uint32_t kAdmin = kAny | kFlagAdmin;
 
 constexpr CommandSpec kRows[] = {
+    OnSession("caching", 3, kAny, kAclConnection, ClientCaching),
     OnSession("getname", 2, kAny, kAclConnection, ClientGetName),
     OnSession("getredir", 2, kAny, kAclConnection, ClientGetRedir),
     OnSession("help", 2, kFlagLoading | kFlagStale, kAclConnection, ClientHelp),
@@ -192,6 +197,8 @@ constexpr CommandSpec kRows[] = {
     OnSession("reply", 3, kAny, kAclConnection, ClientReply),
     OnSession("setinfo", 4, kAny, kAclConnection, ClientSetInfo),
     OnSession("setname", 3, kAny, kAclConnection, ClientSetName),
+    OnSession("tracking", -3, kAny, kAclConnection, ClientTracking),
+    OnSession("trackinginfo", 2, kAny, kAclConnection, ClientTrackingInfo),
     OnSession("unblock", -3, kAdmin, kAclConnection, ClientUnblock),
     OnSession("unpause", 2, kAdmin, kAclConnection, ClientUnpause),
 };

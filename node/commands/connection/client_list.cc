@@ -18,6 +18,7 @@
 #include "node/api/session.h"
 #include "node/commands/parse.h"
 #include "node/replication/replication.h"
+#include "node/util/clock.h"
 
 namespace skein::node {
 namespace {
@@ -141,6 +142,8 @@ void UnknownType(Call& call, std::string_view word) {
 }
 
 }  // namespace
+
+std::string DescribeClient(Session& session) { return Line(session, ReadMonoMs()); }
 
 void ClientList(Call& call) {
   auto ids = std::make_shared<std::set<uint64_t>>();

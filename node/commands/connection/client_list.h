@@ -6,6 +6,9 @@
 
 namespace skein::node {
 
+// Its line of CLIENT LIST.
+std::string DescribeClient(Session& session);
+
 void ClientList(Call& call);
 void ClientInfo(Call& call);
 void ClientKill(Call& call);

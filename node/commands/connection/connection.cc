@@ -9,9 +9,11 @@
 #include <string>
 #include <string_view>
 
+#include "node/acl/access_control.h"
 #include "node/api/loop.h"
 #include "node/api/node.h"
 #include "node/api/session.h"
+#include "node/commands/connection/client_tracking.h"
 #include "node/commands/families.h"
 #include "node/commands/parse.h"
 #include "node/commands/rows.h"
@@ -22,32 +24,20 @@
 namespace skein::node {
 namespace {
 
-// Takes as long for a wrong password as for a right one of the same length.
-bool SameSecret(std::string_view a, std::string_view b) {
-  unsigned char differ = a.size() == b.size() ? 0 : 1;
-  for (size_t i = 0; i < a.size(); ++i) {
-    differ |= static_cast<unsigned char>(a[i]) ^ static_cast<unsigned char>(b.empty() ? 0 : b[i % b.size()]);
-  }
-  return differ == 0;
-}
-
-// There is one user, "default", with the password of `requirepass`; without one, any password is right for it.
-bool Authenticate(Call& call, std::string_view user, std::string_view password) {
-  const std::string& secret = call.config->requirepass;
-  const bool right = user == "default" && (secret.empty() || SameSecret(password, secret));
-  if (!right) {
+bool Authenticate(Call& call, std::string_view name, std::string_view password) {
+  UserPtr user = call.node->acl()->Authenticate(name, password, call.argv[0], call.session);
+  if (user == nullptr) {
     call.reply->Error("WRONGPASS invalid username-password pair or user is disabled.");
     return false;
   }
-  call.session->state().authenticated = true;
-  call.session->state().user = "default";
+  LogIn(std::move(user), &call.session->state());
   return true;
 }
 
 void Auth(Call& call) {
   if (call.argv.size() > 3) return call.reply->SyntaxError();
   if (call.argv.size() == 2) {
-    if (call.config->requirepass.empty()) {
+    if (call.node->acl()->Find(kDefaultUser)->rules().nopass) {
       return call.reply->Error(
           "ERR AUTH <password> called without any password configured for the default user. Are you sure your "
           "configuration is correct?");
@@ -153,8 +143,8 @@ void Reset(Call& call) {
   client.name.clear();
   client.db = 0;
   client.resp = 2;
-  client.authenticated = call.config->requirepass.empty();
-  client.user = "default";
+  call.node->acl()->Reset(&client);
+  StopTracking(call);
   client.readonly = client.asking = client.no_evict = client.no_touch = false;
   client.reply_mode = ClientReplyMode::kOn;
   call.reply->set_resp(2);

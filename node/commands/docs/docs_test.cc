@@ -7,7 +7,7 @@
 
 #include "gtest/gtest.h"
 #include "node/api/command.h"
-#include "node/commands/command_words.h"
+#include "node/api/command_words.h"
 #include "node/commands/table.h"
 
 namespace skein::node {

@@ -60,7 +60,7 @@ void RunWaitaof(Call& call) {
 }
 
 constexpr CommandSpec kWaitCommands[] = {
-    OnSession("wait", 3, kFlagNoscript, kAclConnection, RunWait),
+    OnSession("wait", 3, kFlagBlocking, kAclConnection, RunWait),
     OnSession("waitaof", 4, kFlagBlocking, kAclConnection, RunWaitaof),
 };
 

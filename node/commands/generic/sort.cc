@@ -264,8 +264,8 @@ void RunSort(Call& call) {
   if (entry != nullptr) ReadElements(*entry, &texts, &items);
   const auto [begin, end] = Limit(o, items.size());
   bool sorts = !o.by.has_value() || !o.by->is_constant();
-  if (!sorts && stores && entry != nullptr && entry->type() == ValueType::kSet) {
-    // What is stored is the same wherever it is done again.
+  if (!sorts && (stores || call.caller.scripted) && entry != nullptr && entry->type() == ValueType::kSet) {
+    // What is stored, or what a script sees, is the same wherever it is done again.
     o.by.reset();
     o.alphabetic = sorts = true;
   }

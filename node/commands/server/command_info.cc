@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "node/api/command.h"
-#include "node/commands/command_words.h"
+#include "node/api/command_words.h"
 #include "node/commands/docs/docs.h"
 #include "node/commands/help.h"
 #include "node/commands/parse.h"

@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "node/api/command.h"
-#include "node/commands/command_words.h"
+#include "node/api/command_words.h"
 #include "node/commands/parse.h"
 #include "node/commands/server/command.h"
 #include "node/commands/table.h"
@@ -12,39 +12,13 @@
 namespace skein::node {
 namespace {
 
-// Whether the arguments of BITFIELD are only complete GET and OVERFLOW operations.
-bool BitfieldOnlyReads(Args argv) {
-  size_t i = 2;
-  while (i < argv.size() && (IsWord(argv[i], "get") || IsWord(argv[i], "overflow")))
-    i += IsWord(argv[i], "get") ? 3 : 2;
-  return i == argv.size();
-}
-
-// What a command does with its key whose specification says that this depends on the arguments: SET, DELEX, BITFIELD.
-uint32_t FlagsByArguments(const CommandSpec& spec, Args argv) {
-  if (std::string_view(spec.name) == "bitfield") {
-    return KeySpec::kAccess | (BitfieldOnlyReads(argv) ? KeySpec::kRo : KeySpec::kRw | KeySpec::kUpdate);
-  }
-  if (std::string_view(spec.name) == "delex") return (argv.size() > 2 ? KeySpec::kRw : KeySpec::kRm) | KeySpec::kDelete;
-  for (size_t i = 3; i < argv.size(); ++i) {
-    if (IsWord(argv[i], "get")) return KeySpec::kRw | KeySpec::kAccess | KeySpec::kUpdate;
-  }
-  return KeySpec::kOw | KeySpec::kUpdate;
-}
-
 // What the command does with the key at `position`.
 uint32_t FlagsOf(const CommandSpec& spec, Args argv, uint32_t position) {
-  for (const KeySpec& k : spec.keys) {
-    CommandSpec one = spec;
-    one.keys = {&k, 1};
-    std::vector<uint32_t> positions;
-    FindKeys(one, argv, &positions);
-    for (const uint32_t p : positions) {
-      if (p != position) continue;
-      return (k.flags & KeySpec::kVariableFlags) == 0 ? k.flags & ~KeySpec::kIncomplete : FlagsByArguments(spec, argv);
-    }
-  }
-  return 0;
+  std::optional<uint32_t> found;
+  ForEachKey(spec, argv, [&](uint32_t key, uint32_t flags) {
+    if (key == position && !found.has_value()) found = flags;
+  });
+  return found.value_or(0);
 }
 
 void GetKeys(Call& call, bool with_flags) {

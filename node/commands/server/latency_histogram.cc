@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "node/commands/command_words.h"
+#include "node/api/command_words.h"
 #include "node/commands/parse.h"
 #include "node/commands/server/latency_figures.h"
 #include "node/commands/server/server_figures.h"

@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "node/acl/access_control.h"
 #include "node/api/node.h"
 #include "node/api/session.h"
 #include "node/commands/help.h"
@@ -47,7 +48,9 @@ void ConfigSetCommand(Call& call) {
 }
 
 void ConfigRewriteCommand(Call& call) {
-  const absl::Status status = ConfigRewrite(*call.node->config());
+  Config config = *call.node->config();
+  call.node->acl()->Export(&config);
+  const absl::Status status = ConfigRewrite(config);
   if (!status.ok()) return call.reply->Error(std::string(status.message()));
   call.reply->Ok();
 }

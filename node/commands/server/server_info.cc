@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "fmt/format.h"
+#include "node/api/command_words.h"
 #include "node/api/node.h"
-#include "node/commands/command_words.h"
 #include "node/commands/parse.h"
 #include "node/commands/server/allocator.h"
 #include "node/commands/server/info_value.h"

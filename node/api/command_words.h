@@ -1,6 +1,6 @@
 // The words that COMMAND has for flags and categories, in the order in which Redis lists them.
-#ifndef SKEIN_NODE_COMMANDS_COMMAND_WORDS_H_
-#define SKEIN_NODE_COMMANDS_COMMAND_WORDS_H_
+#ifndef SKEIN_NODE_API_COMMAND_WORDS_H_
+#define SKEIN_NODE_API_COMMAND_WORDS_H_
 
 #include <cstdint>
 #include <span>
@@ -104,4 +104,4 @@ inline std::string FullName(const CommandSpec& spec) {
 
 }  // namespace skein::node
 
-#endif  // SKEIN_NODE_COMMANDS_COMMAND_WORDS_H_
+#endif  // SKEIN_NODE_API_COMMAND_WORDS_H_

@@ -1,0 +1,174 @@
+#include "node/acl/access_control.h"
+
+#include "node/config/text.h"
+#include "node/config/text_files.h"
+#include "storage/base/wall_clock.h"
+
+namespace skein::node {
+
+using storage::MutexLock;
+
+AccessControl::AccessControl(CommandTable commands, CommandLookup lookup, DescribeClient describe_client)
+    : commands_(commands),
+      lookup_(lookup),
+      describe_client_(describe_client),
+      superuser_(std::make_shared<User>("(superuser)", kSuperuserId, ImplicitDefaultUser("", {commands}))),
+      renames_(lookup) {}
+
+absl::Status AccessControl::Start(const Config& config) {
+  absl::StatusOr<CommandRenames> renames = CommandRenames::Of(config, lookup_);
+  if (!renames.ok()) return renames.status();
+  renames_ = *std::move(renames);
+  Configure(config);
+  return Load(config);
+}
+
+void AccessControl::Configure(const Config& config) {
+  all_channels_.store(config.acl_pubsub_default == "allchannels", std::memory_order_relaxed);
+  log_.set_max_entries(config.acllog_max_len);
+}
+
+// ---- Users
+
+UserPtr AccessControl::Find(std::string_view name) const {
+  const MutexLock lock(&mutex_);
+  const auto found = users_.find(name);
+  return found == users_.end() ? nullptr : found->second;
+}
+
+std::vector<UserPtr> AccessControl::All() const {
+  const MutexLock lock(&mutex_);
+  std::vector<UserPtr> all;
+  all.reserve(users_.size());
+  for (const auto& [name, user] : users_) all.push_back(user);
+  return all;
+}
+
+void AccessControl::Put(std::string_view name, UserRules rules) {
+  if (name == kDefaultUser) open_.store(rules.enabled && rules.nopass, std::memory_order_relaxed);
+  UserPtr& user = users_[std::string(name)];
+  if (user != nullptr) user->MarkOutdated();
+  user = std::make_shared<User>(std::string(name), user != nullptr ? user->id() : next_id_++, std::move(rules));
+}
+
+absl::Status AccessControl::SetUser(std::string_view name, Args rules) {
+  const auto refuse = [](const std::string& why) { return absl::InvalidArgumentError("ERR " + why); };
+  if (const absl::Status status = CheckUserName(name); !status.ok()) return refuse(std::string(status.message()));
+  const AclEnvironment env = environment();
+  const MutexLock lock(&mutex_);
+  const auto old = users_.find(name);
+  if (old == users_.end() && users_.size() >= kMaxUsers)
+    return refuse(Cat("A node can have at most ", kMaxUsers, " users: delete unused ones first"));
+  UserRules changed = old == users_.end() ? UserRules(env) : old->second->rules();
+  if (const std::optional<RuleError> error = changed.Apply(rules, env)) {
+    return refuse(error->rule.empty() ? error->reason
+                                      : Cat("Error in ACL SETUSER modifier '", error->rule, "': ", error->reason));
+  }
+  Put(name, std::move(changed));
+  return absl::OkStatus();
+}
+
+size_t AccessControl::DeleteUsers(Args names) {
+  const MutexLock lock(&mutex_);
+  size_t deleted = 0;
+  for (const std::string_view name : names) {
+    const auto found = users_.find(name);
+    if (found == users_.end()) continue;
+    found->second->MarkOutdated();
+    users_.erase(found);
+    ++deleted;
+  }
+  return deleted;
+}
+
+void AccessControl::SetRequirepass(const std::string& password) {
+  const MutexLock lock(&mutex_);
+  UserRules rules = users_.find(kDefaultUser)->second->rules();
+  SetOnlyPassword(password, environment(), &rules);
+  Put(kDefaultUser, std::move(rules));
+}
+
+absl::Status AccessControl::Load(const Config& config) {
+  const MutexLock file_lock(&file_mutex_);
+  absl::StatusOr<UserDefinitions> defined = ReadUserDefinitions(config, environment());
+  if (!defined.ok()) return defined.status();
+  const MutexLock lock(&mutex_);
+  std::erase_if(users_, [&](const auto& entry) {
+    entry.second->MarkOutdated();
+    return !defined->contains(entry.first);
+  });
+  for (auto& [name, rules] : *defined) Put(name, std::move(rules));
+  return absl::OkStatus();
+}
+
+absl::Status AccessControl::Save(const std::string& path) const {
+  const MutexLock file_lock(&file_mutex_);
+  std::string text;
+  for (const UserPtr& user : All()) Append(&text, "user ", user->name(), " ", user->rules().Describe(), "\n");
+  return ReplaceTextFile(path, text);
+}
+
+void AccessControl::Export(Config* config) const {
+  if (!config->aclfile.empty()) return;
+  // Without a line for the default user, editing requirepass in the file keeps working.
+  const std::string implicit = ImplicitDefaultUser(config->requirepass, environment()).Describe();
+  config->users.clear();
+  for (const UserPtr& user : All()) {
+    const std::string rules = user->rules().Describe();
+    if (user->name() != kDefaultUser || rules != implicit) config->users[user->name()] = SplitBlanks(rules);
+  }
+}
+
+// ---- Sessions
+
+void AccessControl::Reset(ClientState* client) const {
+  LogIn(Find(kDefaultUser), client);
+  client->authenticated = client->account->rules().enabled && client->account->rules().nopass;
+}
+
+void AccessControl::GrantAll(ClientState* client) const { LogIn(superuser_, client); }
+
+UserPtr AccessControl::Authenticate(std::string_view name, std::string_view password, std::string_view command,
+                                    Session* session) {
+  UserPtr user = Find(name);
+  // The time taken does not show whether the user exists.
+  if ((user != nullptr ? user : superuser_)->AcceptsPassword(password) && user != nullptr) return user;
+  const bool queued = session != nullptr && session->state().queued >= 0;
+  Record(Denial::Reason::kPassword, queued ? AclContext::kExec : AclContext::kTopLevel, std::string(command), name,
+         session);
+  return nullptr;
+}
+
+void AccessControl::AuthenticateByCertificate(const std::vector<std::string>& names, Session& session) {
+  for (const std::string& name : names) {
+    UserPtr user = Find(name);
+    if (user != nullptr && user->rules().enabled) return LogIn(std::move(user), &session.state());
+  }
+  if (!names.empty()) Record(Denial::Reason::kCertificate, AclContext::kTopLevel, "", names.front(), &session);
+}
+
+bool AccessControl::Replace(UserPtr* user) const {
+  UserPtr newest = Find((*user)->name());
+  const bool exists = newest != nullptr && newest->id() == (*user)->id();
+  *user = exists ? std::move(newest) : std::make_shared<User>((*user)->name(), kDeletedId, UserRules({commands_}));
+  return exists;
+}
+
+// ---- Denials
+
+std::string AccessControl::Deny(const Denial& denial, const User& user, const CommandSpec& spec, Args argv,
+                                AclContext context, Session* session) {
+  Record(denial.reason, context, denial.Object(spec, argv), user.name(), session);
+  return denial.Error(user.name(), spec, argv, context);
+}
+
+void AccessControl::Record(Denial::Reason reason, AclContext context, std::string object, std::string_view user,
+                           Session* session) {
+  const char* const where = context == AclContext::kTopLevel ? "toplevel"
+                            : context == AclContext::kScript ? "lua"
+                                                             : "multi";
+  log_.Add({reason, where, std::move(object), std::string(user), session != nullptr ? describe_client_(*session) : ""},
+           storage::WallClock());
+}
+
+}  // namespace skein::node

@@ -1,0 +1,114 @@
+// The users of a node, and the one check that decides whether a command may run.
+//
+// A session keeps a pointer to its User, so a check takes no lock. After a change that User is marked as outdated, and
+// the session fetches the new one before its next command.
+#ifndef SKEIN_NODE_ACL_ACCESS_CONTROL_H_
+#define SKEIN_NODE_ACL_ACCESS_CONTROL_H_
+
+#include <atomic>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "node/acl/acl_log.h"
+#include "node/acl/command_renames.h"
+#include "node/acl/user.h"
+#include "node/acl/user_definitions.h"
+#include "node/api/session.h"
+#include "node/config/config.h"
+#include "storage/base/mutex.h"
+
+namespace skein::node {
+
+// Thread-safe, except for Start.
+class AccessControl {
+ public:
+  // Returns a client's line of CLIENT LIST. Called on the client's loop.
+  using DescribeClient = std::string (*)(Session&);
+
+  AccessControl(CommandTable commands, CommandLookup lookup, DescribeClient describe_client);
+
+  // Reads the users and the renamed commands, before any loop runs.
+  absl::Status Start(const Config& config);
+  // Applies the directives that can change at run time, other than requirepass.
+  void Configure(const Config& config);
+
+  const CommandRenames& renames() const { return renames_; }
+  AclLog& log() { return log_; }
+
+  // ---- Users. A change is all or nothing.
+  UserPtr Find(std::string_view name) const;
+  std::vector<UserPtr> All() const;  // by name
+  // The error's message is the whole reply.
+  absl::Status SetUser(std::string_view name, Args rules);
+  // Returns how many existed. None is the default user.
+  size_t DeleteUsers(Args names);
+  void SetRequirepass(const std::string& password);
+  // Replaces all users with those that the configuration or its aclfile defines.
+  absl::Status Load(const Config& config);
+  absl::Status Save(const std::string& path) const;
+  // Puts the present users into a configuration that is about to be rewritten.
+  void Export(Config* config) const;
+
+  // ---- Sessions
+  // Whether new clients are the default user without AUTH.
+  bool open() const { return open_.load(std::memory_order_relaxed); }
+  // Makes the client the default user, as a new connection is.
+  void Reset(ClientState* client) const;
+  // For the node's own connections.
+  void GrantAll(ClientState* client) const;
+  // Failures are logged. `session` may be null, as for the console.
+  UserPtr Authenticate(std::string_view name, std::string_view password, std::string_view command, Session* session);
+  // Logs the client in as the first of these users that exists and is enabled.
+  void AuthenticateByCertificate(const std::vector<std::string>& names, Session& session);
+  // Replaces an outdated user. False: it was deleted, and its replacement may do nothing.
+  bool Refresh(UserPtr* user) const { return !(*user)->outdated() ? (*user)->id() != kDeletedId : Replace(user); }
+
+  // ---- The check
+  // Returns the error reply, or nothing if the user may run the command. A denial is logged.
+  std::optional<std::string> Authorize(const User& user, const CommandSpec& spec, Args argv, uint32_t db,
+                                       AclContext context, Session* session) {
+    if (user.allows_all()) return std::nullopt;
+    // A queued SELECT has not run yet.
+    const Denial denial = user.Check(spec, argv, context == AclContext::kQueued ? std::nullopt : std::optional(db));
+    if (!denial) return std::nullopt;
+    return Deny(denial, user, spec, argv, context, session);
+  }
+
+ private:
+  static constexpr uint64_t kDeletedId = 0, kSuperuserId = 1;
+
+  AclEnvironment environment() const { return {commands_, all_channels_.load(std::memory_order_relaxed)}; }
+  void Put(std::string_view name, UserRules rules) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  bool Replace(UserPtr* user) const;
+  std::string Deny(const Denial& denial, const User& user, const CommandSpec& spec, Args argv, AclContext context,
+                   Session* session);
+  void Record(Denial::Reason reason, AclContext context, std::string object, std::string_view user, Session* session);
+
+  const CommandTable commands_;
+  const CommandLookup lookup_;
+  const DescribeClient describe_client_;
+  const UserPtr superuser_;
+  CommandRenames renames_;
+  std::atomic<bool> open_{false}, all_channels_{false};
+  AclLog log_;
+  mutable storage::Mutex file_mutex_;  // orders ACL SAVE and ACL LOAD
+  mutable storage::Mutex mutex_;
+  std::map<std::string, UserPtr, std::less<>> users_ ABSL_GUARDED_BY(mutex_);
+  uint64_t next_id_ ABSL_GUARDED_BY(mutex_) = kSuperuserId + 1;
+};
+
+// Makes the client this user.
+inline void LogIn(UserPtr user, ClientState* client) {
+  client->user = user->name();
+  client->account = std::move(user);
+  client->authenticated = true;
+}
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_ACL_ACCESS_CONTROL_H_

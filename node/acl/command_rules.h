@@ -1,0 +1,58 @@
+// The commands that a selector allows: rules such as +@read and -config|set, of which the last that matches decides.
+#ifndef SKEIN_NODE_ACL_COMMAND_RULES_H_
+#define SKEIN_NODE_ACL_COMMAND_RULES_H_
+
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/container/flat_hash_set.h"
+#include "absl/status/status.h"
+#include "node/api/command.h"
+
+namespace skein::node {
+
+// All commands, without their subcommands.
+using CommandTable = std::span<const CommandSpec* const>;
+
+// The most passwords, selectors, or rules or patterns of one kind in a selector.
+inline constexpr size_t kMaxAclItems = 10'000;
+absl::Status AclSyntaxError();
+absl::Status TooManyAclItems();
+
+class CommandRules {
+ public:
+  // `rule` begins with + or -. Call Compile after the last one.
+  absl::Status Add(std::string_view rule, CommandTable table);
+  void Compile(CommandTable table);
+
+  bool allows_all() const { return base_ && rules_.empty(); }
+  bool Allows(const CommandSpec& spec, Args argv) const {
+    return allows_all() || allowed_.contains(&spec) || AllowsFirstArgument(spec, argv);
+  }
+  // Begins with +@all or -@all.
+  std::string Describe() const;
+
+ private:
+  struct Rule {
+    bool allow = false;
+    std::string name;           // lower case: "get", "config|set", "@read" or "select|0"
+    uint32_t category = 0;      // of "@read"; 0 if Skein has no command in it
+    size_t first_argument = 0;  // where it begins in "select|0"; else 0
+  };
+
+  static absl::Status Resolve(CommandTable table, Rule* rule);
+  void Compile(const CommandSpec& spec, const CommandSpec& container);
+  bool AllowsFirstArgument(const CommandSpec& spec, Args argv) const;
+
+  bool base_ = false;
+  std::vector<Rule> rules_;
+  // Derived from the above.
+  absl::flat_hash_set<const CommandSpec*> allowed_;
+  std::vector<std::pair<const CommandSpec*, std::string>> first_arguments_;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_ACL_COMMAND_RULES_H_

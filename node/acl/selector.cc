@@ -1,0 +1,218 @@
+#include "node/acl/selector.h"
+
+#include <algorithm>
+
+#include "node/api/command_words.h"
+#include "node/config/text.h"
+#include "node/util/glob.h"
+#include "node/util/words.h"
+
+namespace skein::node {
+namespace {
+
+using Reason = Denial::Reason;
+
+absl::Status PatternAfterAll(std::string_view what, std::string_view items) {
+  return absl::InvalidArgumentError(Cat("Adding a pattern after the * pattern (or the 'all", what,
+                                        "' flag) is not valid and does not have any effect. Try 'reset", what,
+                                        "' to start with an empty list of ", items));
+}
+
+// The positions of the arguments that name databases.
+std::vector<uint32_t> DatabaseArguments(std::string_view command, Args argv) {
+  if (command == "select") return {1};
+  if (command == "swapdb") return {1, 2};
+  if (command == "move") return {2};
+  std::vector<uint32_t> positions;
+  for (uint32_t i = 3; command == "copy" && i + 1 < argv.size(); ++i) {
+    if (IsWord(argv[i], "db")) positions.push_back(++i);
+  }
+  return positions;
+}
+
+}  // namespace
+
+bool IsAclWord(std::string_view word) {
+  return std::ranges::none_of(word, [](char c) { return c == ' ' || c == '\0' || (c >= '\t' && c <= '\r'); });
+}
+
+// ---- Rules
+
+absl::Status Selector::Apply(std::string_view rule, CommandTable table) {
+  if (rule.empty() || !IsAclWord(rule)) return AclSyntaxError();
+  if (rule == "~*" || IsWord(rule, "allkeys") || IsWord(rule, "resetkeys")) {
+    all_keys_ = !IsWord(rule, "resetkeys");
+    keys_.clear();
+  } else if (rule == "&*" || IsWord(rule, "allchannels") || IsWord(rule, "resetchannels")) {
+    all_channels_ = !IsWord(rule, "resetchannels");
+    channels_.clear();
+  } else if (IsWord(rule, "alldbs")) {
+    databases_.reset();
+  } else if (IsWord(rule, "resetdbs")) {
+    databases_.emplace();
+  } else if (IsWord(rule.substr(0, 3), "db=")) {
+    return SetDatabases(rule.substr(3));
+  } else if (IsWord(rule, "allcommands") || IsWord(rule, "nocommands")) {
+    return commands_.Add(IsWord(rule, "allcommands") ? "+@all" : "-@all", table);
+  } else if (rule[0] == '+' || rule[0] == '-') {
+    return commands_.Add(rule, table);
+  } else if (rule[0] == '~' || rule[0] == '%') {
+    return AddKeyPattern(rule);
+  } else {
+    return rule[0] == '&' ? AddChannelPattern(rule.substr(1)) : AclSyntaxError();
+  }
+  return absl::OkStatus();
+}
+
+absl::Status Selector::AddKeyPattern(std::string_view rule) {
+  if (all_keys_) return PatternAfterAll("keys", "patterns");
+  const size_t tilde = std::min(rule.find('~'), rule.size());
+  uint8_t access = tilde == 0 ? kRead | kWrite : 0;
+  for (size_t i = 1; i < tilde; ++i) {
+    const char letter = UpperAscii(rule[i]);
+    const uint8_t bit = letter == 'R' ? kRead : letter == 'W' ? kWrite : 0;
+    if (bit == 0 || (access & bit) != 0) return AclSyntaxError();
+    access |= bit;
+  }
+  if (access == 0) return AclSyntaxError();
+  const std::string_view glob = rule.substr(std::min(tilde + 1, rule.size()));
+  auto known = std::ranges::find(keys_, glob, &KeyPattern::glob);
+  if (known == keys_.end()) {
+    if (keys_.size() == kMaxAclItems) return TooManyAclItems();
+    const bool is_prefix = glob.ends_with('*') && GlobIsLiteral(glob.substr(0, glob.size() - 1));
+    known = keys_.insert(known, {std::string(glob), 0, is_prefix});
+  }
+  known->access |= access;
+  return absl::OkStatus();
+}
+
+absl::Status Selector::AddChannelPattern(std::string_view glob) {
+  if (all_channels_) return PatternAfterAll("channels", "channels");
+  if (std::ranges::find(channels_, glob) != channels_.end()) return absl::OkStatus();
+  if (channels_.size() == kMaxAclItems) return TooManyAclItems();
+  channels_.emplace_back(glob);
+  return absl::OkStatus();
+}
+
+absl::Status Selector::SetDatabases(std::string_view list) {
+  std::vector<int64_t> ids;
+  for (size_t begin = 0; begin <= list.size();) {
+    const size_t end = std::min(list.find(',', begin), list.size());
+    const int64_t id = ParseInteger(list.substr(begin, end - begin)).value_or(-1);
+    if (id < 0) return AclSyntaxError();
+    if (ids.size() == kMaxAclItems) return TooManyAclItems();
+    ids.push_back(id);
+    begin = end + 1;
+  }
+  std::ranges::sort(ids);
+  ids.erase(std::unique(ids.begin(), ids.end()), ids.end());
+  databases_ = std::move(ids);
+  return absl::OkStatus();
+}
+
+// ---- Checks
+
+Denial Selector::Check(const CommandSpec& spec, Args argv, std::optional<uint32_t> db) const {
+  if (databases_.has_value()) {
+    if (const Denial denial = CheckDatabases(spec, argv, db)) return denial;
+  }
+  if ((spec.flags & kFlagNoAuth) == 0 && !commands_.Allows(spec, argv)) return {Reason::kCommand};
+  if ((spec.flags & kFlagPubsub) != 0) return all_channels_ ? Denial() : CheckChannels(spec, argv);
+  return all_keys_ ? Denial() : CheckKeys(spec, argv);
+}
+
+bool Selector::AllowsKey(std::string_view key, uint32_t key_spec_flags) const {
+  const bool reads = (key_spec_flags & KeySpec::kAccess) != 0;
+  const bool writes = (key_spec_flags & (KeySpec::kInsert | KeySpec::kUpdate | KeySpec::kDelete)) != 0;
+  const int needed = (reads ? kRead : 0) | (writes ? kWrite : 0);
+  return std::ranges::any_of(keys_, [&](const KeyPattern& pattern) {
+    const std::string_view glob = pattern.glob;
+    return (pattern.access & needed) == needed &&
+           (pattern.is_prefix ? key.starts_with(glob.substr(0, glob.size() - 1)) : GlobMatch(glob, key));
+  });
+}
+
+Denial Selector::CheckKeys(const CommandSpec& spec, Args argv) const {
+  Denial denial;
+  ForEachKey(spec, argv, [&](uint32_t position, uint32_t flags) {
+    if (!denial && !AllowsKey(argv[position], flags)) denial = {Reason::kKey, position};
+  });
+  // Only SORT and SORT_RO use keys that their arguments do not name.
+  return !denial && !spec.keys.empty() && spec.keys.back().unknown ? CheckSortPatterns(argv) : denial;
+}
+
+Denial Selector::CheckSortPatterns(Args argv) const {
+  const auto reads_all = [](const KeyPattern& pattern) { return pattern.glob == "*" && (pattern.access & kRead) != 0; };
+  if (std::ranges::any_of(keys_, reads_all)) return {};
+  for (uint32_t i = 2; i + 1 < argv.size(); ++i) {
+    const bool by = IsWord(argv[i], "by");
+    if (IsWord(argv[i], "get") || (by && argv[i + 1].find('*') != std::string_view::npos))
+      return {Reason::kSortPattern, i + 1};
+    if (by || IsWord(argv[i], "store")) ++i;
+  }
+  return {};
+}
+
+bool Selector::AllowsChannel(std::string_view channel, bool is_pattern) const {
+  const auto matches = [&](std::string_view glob) { return is_pattern ? glob == channel : GlobMatch(glob, channel); };
+  return all_channels_ || std::ranges::any_of(channels_, matches);
+}
+
+Denial Selector::CheckChannels(const CommandSpec& spec, Args argv) const {
+  const std::string_view name = spec.name;
+  if (spec.parent != nullptr || name.ends_with("unsubscribe")) return {};
+  const size_t end = name.ends_with("publish") ? 2 : argv.size();
+  for (uint32_t i = 1; i < end; ++i) {
+    if (!AllowsChannel(argv[i], name == "psubscribe")) return {Reason::kChannel, i};
+  }
+  return {};
+}
+
+Denial Selector::CheckDatabases(const CommandSpec& spec, Args argv, std::optional<uint32_t> db) const {
+  const auto allowed = [this](int64_t id) { return !databases_ || std::ranges::binary_search(*databases_, id); };
+  const std::string name = FullName(spec);
+  constexpr std::string_view kOnAll[] = {"flushall", "cluster|flushslot", "cluster|migrateslots", "cluster|slotflow",
+                                         "cluster|cancelslotmigrations"};
+  if (std::ranges::count(kOnAll, name) != 0) return {Reason::kDatabase};
+  for (const uint32_t position : DatabaseArguments(name, argv)) {
+    // The command itself rejects what is not a number.
+    const std::optional<int64_t> id = ParseInteger(argv[position]);
+    if (id.has_value() && !allowed(*id)) return {Reason::kDatabase, position};
+  }
+  const bool uses_selected = name != "swapdb" && (name == "watch" || name.ends_with("keysinslot") ||
+                                                  (CategoriesOf(spec) & (kAclKeyspace | kAclRead | kAclWrite)) != 0);
+  return uses_selected && db.has_value() && !allowed(*db) ? Denial{Reason::kDatabase} : Denial();
+}
+
+// ---- Descriptions
+
+std::string Selector::DescribeKeys() const {
+  if (all_keys_) return "~*";
+  std::vector<std::string> rules;
+  for (const KeyPattern& pattern : keys_) {
+    // A plain ~* would not accept the patterns after it when it is read back.
+    const char* const both = pattern.glob == "*" && keys_.size() > 1 ? "%RW~" : "~";
+    rules.push_back(Cat(pattern.access == kRead ? "%R~" : pattern.access == kWrite ? "%W~" : both, pattern.glob));
+  }
+  return Join(rules, " ");
+}
+
+std::string Selector::DescribeChannels() const {
+  return all_channels_ ? "&*" : channels_.empty() ? "" : Cat("&", Join(channels_, " &"));
+}
+
+std::string Selector::DescribeDatabases() const {
+  if (!databases_.has_value()) return "";
+  std::string text;
+  for (const int64_t id : *databases_) Append(&text, text.empty() ? "db=" : ",", id);
+  return text.empty() ? "resetdbs" : text;
+}
+
+std::string Selector::Describe() const {
+  std::vector<std::string> parts{DescribeKeys(), all_channels_ ? "" : "resetchannels", DescribeChannels(),
+                                 DescribeDatabases(), DescribeCommands()};
+  std::erase(parts, "");
+  return Join(parts, " ");
+}
+
+}  // namespace skein::node

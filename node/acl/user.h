@@ -1,0 +1,80 @@
+// An ACL user. A User never changes: ACL SETUSER makes a new one, and marks the old one as outdated.
+#ifndef SKEIN_NODE_ACL_USER_H_
+#define SKEIN_NODE_ACL_USER_H_
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "node/acl/selector.h"
+
+namespace skein::node {
+
+// What rules are interpreted against.
+struct AclEnvironment {
+  CommandTable commands;
+  bool all_channels = false;  // acl-pubsub-default
+};
+
+// A rule that could not be applied.
+struct RuleError {
+  std::string rule;  // empty: `reason` is a whole sentence
+  std::string reason;
+};
+
+struct UserRules {
+  // A disabled user without passwords or permissions.
+  explicit UserRules(const AclEnvironment& env) : selectors{Selector(env.all_channels)} {}
+
+  // A selector in parentheses may span several words. After an error, the object is partly changed.
+  std::optional<RuleError> Apply(Args words, const AclEnvironment& env);
+  // Rules that reproduce it.
+  std::string Describe() const;
+  std::vector<std::string_view> Flags() const;
+
+  bool enabled = false, nopass = false;
+  bool skip_sanitize = false;          // only stored: Skein validates every payload
+  std::vector<std::string> passwords;  // SHA-256, in hexadecimal
+  std::vector<Selector> selectors;     // the first holds the rules outside parentheses
+};
+
+class User {
+ public:
+  // `id` stays the same while the user exists, and is never reused.
+  User(std::string name, uint64_t id, UserRules rules);
+
+  const std::string& name() const { return name_; }
+  uint64_t id() const { return id_; }
+  const UserRules& rules() const { return rules_; }
+
+  bool AcceptsPassword(std::string_view password) const;
+  Denial Check(const CommandSpec& spec, Args argv, std::optional<uint32_t> db) const;
+  bool AllowsChannel(std::string_view channel, bool is_pattern) const;
+
+  // Whether it may do everything, regardless of later changes.
+  bool allows_all() const { return allows_all_; }
+  // It may do everything and is not outdated. This is the only cost of ACLs for such a user.
+  bool needs_no_check() const { return state_.load(std::memory_order_relaxed) == State::kUnrestricted; }
+  bool outdated() const { return state_.load(std::memory_order_relaxed) == State::kOutdated; }
+  void MarkOutdated() const { state_.store(State::kOutdated); }
+
+ private:
+  enum class State : uint8_t { kUnrestricted, kRestricted, kOutdated };
+
+  const std::string name_;
+  const uint64_t id_;
+  const UserRules rules_;
+  const bool allows_all_;
+  mutable std::atomic<State> state_;
+};
+
+using UserPtr = std::shared_ptr<const User>;
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_ACL_USER_H_

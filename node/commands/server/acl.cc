@@ -1,0 +1,293 @@
+// The ACL command. Users and rules are in node/acl.
+#include <openssl/rand.h>
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "absl/strings/escaping.h"
+#include "glog/logging.h"
+#include "node/acl/access_control.h"
+#include "node/api/command_words.h"
+#include "node/api/loop.h"
+#include "node/api/node.h"
+#include "node/api/session.h"
+#include "node/commands/help.h"
+#include "node/commands/parse.h"
+#include "node/commands/rows.h"
+#include "node/commands/server/server.h"
+#include "node/commands/table.h"
+#include "node/config/text.h"
+#include "node/replication/replication.h"
+
+namespace skein::node {
+namespace {
+
+void WrongAclArguments(Call& call) {
+  call.reply->Error(Cat("ERR unknown subcommand or wrong number of arguments for '", call.argv[1], "'. Try ACL HELP."));
+}
+
+// ---- Changes
+
+bool MayKeepSubscriptions(const User& user, const Subscriber* subscriber) {
+  if (subscriber == nullptr || user.allows_all()) return true;
+  for (const auto kind : {SubscriptionKind::kChannel, SubscriptionKind::kPattern, SubscriptionKind::kShardChannel}) {
+    for (const std::string& name : subscriber->names(kind)) {
+      if (!user.AllowsChannel(name, kind == SubscriptionKind::kPattern)) return false;
+    }
+  }
+  return true;
+}
+
+// Disconnects the clients and replicas of deleted users, and subscribers that have lost a channel. Then replies.
+void FinishChange(Call& call, std::function<void(ReplyWriter&)> write) {
+  const auto review = [node = call.node, self = call.caller.client_id](Loop& loop) {
+    loop.ForEachSession([&](Session& session) {
+      ClientState& client = session.state();
+      if (!client.account->outdated() && !client.subscribed()) return;
+      // The session keeps its outdated user, which a running transaction or script may be using.
+      UserPtr user = client.account;
+      if (!node->acl()->Refresh(&user) || !MayKeepSubscriptions(*user, session.subscriptions()))
+        session.Close(/*after_replies=*/client.id == self);
+    });
+    for (FlowClient& flow : node->replication()->Flows(loop)) {
+      if (flow.account != nullptr && !node->acl()->Refresh(&flow.account))
+        node->replication()->CloseFlow(loop, flow.id);
+    }
+    return std::string();
+  };
+  call.node->GatherLoops(call, review, [write = std::move(write)](ReplyWriter& reply, const auto&) { write(reply); });
+}
+
+void AclSetUser(Call& call) {
+  const absl::Status status = call.node->acl()->SetUser(call.argv[2], call.argv.subspan(3));
+  if (!status.ok()) return call.reply->Error(std::string(status.message()));
+  FinishChange(call, &ReplyWriter::Ok);
+}
+
+void AclDelUser(Call& call) {
+  const Args names = call.argv.subspan(2);
+  if (std::ranges::count(names, kDefaultUser) != 0)
+    return call.reply->Error("ERR The 'default' user cannot be removed");
+  const auto deleted = static_cast<int64_t>(call.node->acl()->DeleteUsers(names));
+  FinishChange(call, [deleted](ReplyWriter& reply) { reply.Integer(deleted); });
+}
+
+bool HasAclFile(Call& call) {
+  if (!call.config->aclfile.empty()) return true;
+  call.reply->Error(
+      "ERR This Redis instance is not configured to use an ACL file. You may want to specify users via the ACL SETUSER "
+      "command and then issue a CONFIG REWRITE (assuming you have a Redis configuration file set) in order to store "
+      "users in the Redis configuration.");
+  return false;
+}
+
+void AclLoad(Call& call) {
+  if (!HasAclFile(call)) return;
+  if (const absl::Status status = call.node->acl()->Load(*call.config); !status.ok()) {
+    return call.reply->Error(
+        Cat("ERR ", std::string(status.message()),
+            ". WARNING: ACL errors detected, no change to the previously active ACL rules was performed"));
+  }
+  FinishChange(call, &ReplyWriter::Ok);
+}
+
+void AclSave(Call& call) {
+  if (!HasAclFile(call)) return;
+  const absl::Status status = call.node->acl()->Save(AclFilePath(*call.config));
+  if (status.ok()) return call.reply->Ok();
+  call.reply->Error(Cat("ERR There was an error trying to save the ACLs: ", std::string(status.message())));
+}
+
+// ---- Questions
+
+void AclCat(Call& call) {
+  if (call.argv.size() > 3) return WrongAclArguments(call);
+  if (call.argv.size() == 2) {
+    call.reply->Array(std::size(kAclCategoryWords));
+    for (const FlagWord& w : kAclCategoryWords) call.reply->Bulk(w.word + 1);  // without the '@'
+    return;
+  }
+  const auto* const word =
+      std::ranges::find_if(kAclCategoryWords, [&](const FlagWord& w) { return IsWord(call.argv[2], w.word + 1); });
+  if (word == std::end(kAclCategoryWords))
+    return call.reply->Error(Cat("ERR Unknown category '", call.argv[2].substr(0, 128), "'"));
+  std::vector<std::string> names;
+  for (const CommandSpec* spec : AllCommands()) {
+    if ((CategoriesOf(*spec) & word->flag) != 0) names.push_back(FullName(*spec));
+    for (const CommandSpec& sub : spec->subcommands) {
+      if ((CategoriesOf(sub) & word->flag) != 0) names.push_back(FullName(sub));
+    }
+  }
+  call.reply->Array(names.size());
+  for (const std::string& name : names) call.reply->Bulk(name);
+}
+
+// Begins a map that also has `others` fields, which `write_first` may write before the selector's.
+void WriteSelector(const Selector& selector, size_t others, const std::function<void()>& write_first,
+                   ReplyWriter& reply) {
+  std::vector<std::pair<const char*, std::string>> fields{{"commands", selector.DescribeCommands()},
+                                                          {"keys", selector.DescribeKeys()},
+                                                          {"channels", selector.DescribeChannels()}};
+  if (std::string databases = selector.DescribeDatabases(); !databases.empty())
+    fields.emplace_back("databases", databases == "resetdbs" ? "" : std::move(databases));
+  reply.Map(others + fields.size());
+  if (write_first) write_first();
+  for (const auto& [name, value] : fields) {
+    reply.Bulk(name);
+    reply.Bulk(value);
+  }
+}
+
+void AclGetUser(Call& call) {
+  const UserPtr user = call.node->acl()->Find(call.argv[2]);
+  ReplyWriter& reply = *call.reply;
+  if (user == nullptr) return reply.Null();
+  const UserRules& rules = user->rules();
+  const auto write_login = [&] {
+    reply.Bulk("flags");
+    reply.Set(rules.Flags().size());
+    for (const std::string_view flag : rules.Flags()) reply.Bulk(flag);
+    reply.Bulk("passwords");
+    reply.Array(rules.passwords.size());
+    for (const std::string& hash : rules.passwords) reply.Bulk(hash);
+  };
+  WriteSelector(rules.selectors.front(), 3, write_login, reply);
+  reply.Bulk("selectors");
+  reply.Array(rules.selectors.size() - 1);
+  for (size_t i = 1; i < rules.selectors.size(); ++i) WriteSelector(rules.selectors[i], 0, nullptr, reply);
+}
+
+void AclList(Call& call) {
+  const std::vector<UserPtr> users = call.node->acl()->All();
+  call.reply->Array(users.size());
+  for (const UserPtr& user : users) call.reply->Bulk(Cat("user ", user->name(), " ", user->rules().Describe()));
+}
+
+void AclUsers(Call& call) {
+  const std::vector<UserPtr> users = call.node->acl()->All();
+  call.reply->Array(users.size());
+  for (const UserPtr& user : users) call.reply->Bulk(user->name());
+}
+
+void AclWhoami(Call& call) { call.reply->Bulk(call.session->state().account->name()); }
+
+void AclDryRun(Call& call) {
+  const UserPtr user = call.node->acl()->Find(call.argv[2]);
+  if (user == nullptr) return call.reply->Error(Cat("ERR User '", call.argv[2], "' not found"));
+  const Args argv = call.argv.subspan(3);
+  const CommandSpec* const spec = call.node->acl()->renames().Find(argv);
+  if (spec == nullptr || (!spec->subcommands.empty() && argv.size() > 1))
+    return call.reply->Error(Cat("ERR Command '", argv[0], "' not found"));
+  if (!ArityOk(*spec, argv.size())) return WrongArity(*spec, call.reply);
+  const Denial denial = user->Check(*spec, argv, call.caller.db);
+  denial ? call.reply->Bulk(denial.Explain(user->name(), *spec, argv)) : call.reply->Ok();
+}
+
+void AclGenPass(Call& call) {
+  constexpr int64_t kMaxBits = 4096;
+  if (call.argv.size() > 3) return WrongAclArguments(call);
+  int64_t bits = 256;
+  if (call.argv.size() == 3 && !ParseInt64(call.argv[2], &bits)) return call.reply->NotAnInteger();
+  if (bits <= 0 || bits > kMaxBits) {
+    return call.reply->Error(
+        "ERR ACL GENPASS argument must be the number of bits for the output password, a positive number up to 4096");
+  }
+  std::string bytes((bits + 7) / 8, '\0');
+  if (RAND_bytes(reinterpret_cast<unsigned char*>(bytes.data()), static_cast<int>(bytes.size())) != 1)
+    return call.reply->Error("ERR the system's random number generator failed");
+  call.reply->Bulk(absl::BytesToHexString(bytes).substr(0, (bits + 3) / 4));
+}
+
+void WriteLogEntry(const AclLog::Entry& entry, int64_t now_ms, ReplyWriter& reply) {
+  constexpr const char* kReasons[] = {"", "database", "command", "key", "key", "channel", "auth", "tls-cert"};
+  const auto text = [&](const char* name, std::string_view value) {
+    reply.Bulk(name);
+    reply.Bulk(value);
+  };
+  const auto number = [&](const char* name, auto value) {
+    reply.Bulk(name);
+    reply.Integer(static_cast<int64_t>(value));
+  };
+  reply.Map(10);
+  number("count", entry.count);
+  text("reason", kReasons[static_cast<size_t>(entry.reason)]);
+  text("context", entry.context);
+  text("object", entry.object);
+  text("username", entry.user);
+  reply.Bulk("age-seconds");
+  reply.Double(static_cast<double>(std::max<int64_t>(0, now_ms - entry.updated_ms)) / 1000);
+  text("client-info", entry.client);
+  number("entry-id", entry.id);
+  number("timestamp-created", entry.created_ms);
+  number("timestamp-last-updated", entry.updated_ms);
+}
+
+void AclLogCommand(Call& call) {
+  if (call.argv.size() > 3) return WrongAclArguments(call);
+  AclLog& log = call.node->acl()->log();
+  if (call.argv.size() == 3 && IsWord(call.argv[2], "reset")) {
+    log.Clear();
+    return call.reply->Ok();
+  }
+  int64_t count = 10;
+  if (call.argv.size() == 3 && !ParseInt64(call.argv[2], &count)) return call.reply->NotAnInteger();
+  const std::vector<AclLog::Entry> entries = log.Latest(std::max<int64_t>(0, count));
+  call.reply->Array(entries.size());
+  for (const AclLog::Entry& entry : entries) WriteLogEntry(entry, call.loop->now_unix_ms(), *call.reply);
+}
+
+void AclHelp(Call& call) {
+  static constexpr std::string_view kLines[] = {
+      "CAT [<category>]",
+      "    List all commands that belong to <category>, or all command categories",
+      "    when no category is specified.",
+      "DELUSER <username> [<username> ...]",
+      "    Delete users and close their connections.",
+      "DRYRUN <username> <command> [<arg> ...]",
+      "    Tell whether the user may run the command, without running it.",
+      "GENPASS [<bits>]",
+      "    Generate a random password of 256 bits, or of <bits>.",
+      "GETUSER <username>",
+      "    Show the rules of a user.",
+      "LIST",
+      "    Show users details in config file format.",
+      "LOAD",
+      "    Replace all users with those in the ACL file.",
+      "LOG [<count> | RESET]",
+      "    Show or clear recent denials and failed logins.",
+      "SAVE",
+      "    Write all users to the ACL file.",
+      "SETUSER <username> [<rule> ...]",
+      "    Create or change a user.",
+      "USERS",
+      "    List all the registered usernames.",
+      "WHOAMI",
+      "    Return the current connection username.",
+  };
+  ReplyHelp(call, "ACL", kLines);
+}
+
+constexpr uint32_t kAclOpen = kFlagNoscript | kFlagLoading | kFlagStale, kAclAdminOnly = kAclOpen | kFlagAdmin;
+constexpr CommandSpec kAclRows[] = {
+    OnSession("cat", -2, kAclOpen, 0, AclCat),
+    WithSecrets(Secrets::kAll, OnSession("deluser", -3, kAclAdminOnly, 0, AclDelUser)),
+    WithSecrets(Secrets::kAll, OnSession("dryrun", -4, kAclAdminOnly, 0, AclDryRun)),
+    OnSession("genpass", -2, kAclOpen, 0, AclGenPass),
+    WithSecrets(Secrets::kAll, OnSession("getuser", 3, kAclAdminOnly, 0, AclGetUser)),
+    OnSession("help", 2, kFlagLoading | kFlagStale, 0, AclHelp),
+    OnSession("list", 2, kAclAdminOnly, 0, AclList),
+    OnSession("load", 2, kAclAdminOnly, 0, AclLoad),
+    OnSession("log", -2, kAclAdminOnly, 0, AclLogCommand),
+    OnSession("save", 2, kAclAdminOnly, 0, AclSave),
+    WithSecrets(Secrets::kAll, OnSession("setuser", -3, kAclAdminOnly, 0, AclSetUser)),
+    OnSession("users", 2, kAclAdminOnly, 0, AclUsers),
+    OnSession("whoami", 2, kAclOpen, 0, AclWhoami),
+};
+constexpr auto kAclSubcommands = SubcommandsOf("acl", kAclRows);
+
+}  // namespace
+
+std::span<const CommandSpec> AclSubcommands() { return kAclSubcommands; }
+
+}  // namespace skein::node

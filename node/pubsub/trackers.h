@@ -1,0 +1,87 @@
+// The clients that have CLIENT TRACKING on, and who receives their invalidation messages. Which keys they have read is
+// kept by each storage shard (node/shards/tracked_keys.h).
+#ifndef SKEIN_NODE_PUBSUB_TRACKERS_H_
+#define SKEIN_NODE_PUBSUB_TRACKERS_H_
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <set>
+#include <span>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "node/util/loop_set.h"
+#include "storage/base/mutex.h"
+
+namespace skein::node {
+
+// Thread-safe.
+class Trackers {
+ public:
+  struct Options {
+    uint64_t redirect = 0;  // the receiver; 0: the client itself
+    bool noloop = false, broadcast = false;
+    std::vector<std::string> prefixes = {};
+  };
+  struct Recipient {
+    uint64_t client;
+    uint64_t broken_redirect;  // other than 0: the client is told that this receiver is gone
+    bool redirected, broadcast;
+  };
+  struct Recipients {
+    std::vector<Recipient> list;
+    LoopSet loops = 0;
+  };
+
+  // A receiver stays on its loop until it is removed.
+  void AddReceiver(uint64_t client, uint32_t loop);
+  bool IsReceiver(uint64_t client) const;
+  // Turns tracking on, or changes its options and adds prefixes. The error's message is the whole reply.
+  absl::Status Enable(uint64_t client, uint32_t loop, const Options& options);
+  void Disable(uint64_t client);
+  // The connection has closed.
+  void Remove(uint64_t client);
+
+  std::vector<std::string> PrefixesOf(uint64_t client) const;
+  size_t count() const { return count_.load(std::memory_order_relaxed); }
+  size_t prefix_count() const { return prefix_count_.load(std::memory_order_relaxed); }
+  // Grows with every Enable.
+  uint64_t version() const { return version_.load(std::memory_order_relaxed); }
+
+  // These replace the contents of `out`.
+  // `readers` have read the key. `author` has changed it, or is 0.
+  void FindReaders(std::span<const uint64_t> readers, uint64_t author, Recipients* out) const;
+  void FindByPrefix(std::string_view key, uint64_t author, Recipients* out) const;
+  void FindAll(Recipients* out) const;
+
+ private:
+  struct Tracker {
+    uint32_t loop = 0;
+    uint64_t redirect = 0;
+    bool noloop = false, broadcast = false;
+    std::set<std::string, std::less<>> prefixes;
+    size_t prefix_bytes = 0;
+  };
+
+  static absl::Status CheckPrefixes(const Tracker& tracker, const std::vector<std::string>& added);
+  void AddPrefix(uint64_t client, const std::string& prefix, Tracker* tracker) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void Address(uint64_t client, const Tracker& tracker, uint64_t author, Recipients* out) const
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+
+  std::atomic<size_t> count_{0}, prefix_count_{0};
+  std::atomic<uint64_t> version_{0};
+  alignas(64) mutable storage::Mutex mutex_;
+  std::unordered_map<uint64_t, Tracker> trackers_ ABSL_GUARDED_BY(mutex_);
+  std::unordered_map<uint64_t, uint32_t> receivers_ ABSL_GUARDED_BY(mutex_);  // with their loops
+  std::map<std::string, std::set<uint64_t>, std::less<>> by_prefix_ ABSL_GUARDED_BY(mutex_);
+  std::map<size_t, size_t> prefix_lengths_ ABSL_GUARDED_BY(mutex_);  // how many of by_prefix_ have each length
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_PUBSUB_TRACKERS_H_

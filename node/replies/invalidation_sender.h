@@ -1,0 +1,39 @@
+// Writes the invalidation messages of CLIENT TRACKING to the sessions of one loop. The loop's thread.
+#ifndef SKEIN_NODE_REPLIES_INVALIDATION_SENDER_H_
+#define SKEIN_NODE_REPLIES_INVALIDATION_SENDER_H_
+
+#include <cstdint>
+#include <map>
+#include <string_view>
+#include <vector>
+
+#include "node/net/connections.h"
+#include "node/pubsub/message_list.h"
+#include "node/pubsub/trackers.h"
+
+namespace skein::node {
+
+class InvalidationSender {
+ public:
+  explicit InvalidationSender(Connections* connections) : connections_(connections) {}
+
+  // The message must stay valid until Finish.
+  void Send(const ListedMessage& message);
+  // Sends one message to each receiver of broadcasts, with all its keys.
+  void Finish();
+  // Tells all receivers to drop everything, because messages for them were lost.
+  void SendFlush(const Trackers& trackers);
+
+ private:
+  // Null if the recipient is not on this loop, or cannot be sent invalidations.
+  ClientSession* Resolve(const Trackers::Recipient& recipient);
+  // No keys: everything is invalid.
+  void Write(ClientSession& s, Args keys);
+
+  Connections* const connections_;
+  std::map<uint64_t, std::vector<std::string_view>> broadcasts_;  // by receiver
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_REPLIES_INVALIDATION_SENDER_H_
