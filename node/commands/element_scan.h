@@ -22,11 +22,12 @@ class ElementScan {
     call.reply->Error("ERR invalid cursor");
     return false;
   }
-  // Reads what follows it. `may_omit`: NOVALUES may be among it. False: the error has been written.
-  bool ReadOptions(Call& call, bool may_omit) {
+  // Reads what follows it. `omit`: the option that leaves out values or scores, if the command has one. False: the
+  // error has been written.
+  bool ReadOptions(Call& call, std::string_view omit = {}) {
     for (size_t i = 3; i < call.argv.size(); ++i) {
       const std::string_view word = call.argv[i];
-      if (may_omit && IsWord(word, "novalues")) {
+      if (!omit.empty() && IsWord(word, omit)) {
         values_ = false;
         continue;
       }

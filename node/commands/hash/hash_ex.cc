@@ -1,5 +1,6 @@
 // Reading and writing fields of a hash together with their times to live: HGETEX, HSETEX, HGETDEL.
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -21,6 +22,7 @@ struct Words {
   enum class Expiry { kUnsaid, kAt, kWord } expiry = Expiry::kUnsaid;
   UnixMillis at = kNoExpiry;
   enum class Condition { kNone, kAllThere, kNoneThere } condition = Condition::kNone;
+  std::optional<bool> key_exists;  // what NX or XX of Valkey asks for
 };
 
 class Parser {
@@ -60,6 +62,11 @@ class Parser {
     if (IsWord(word, sets_ ? "keepttl" : "persist")) {
       if (!FirstExpiry(*words)) return false;
       words->expiry = Words::Expiry::kWord;
+      return true;
+    }
+    if (const bool exists = IsWord(word, "xx"); sets_ && (exists || IsWord(word, "nx"))) {
+      if (words->key_exists == !exists) return Refuse("ERR syntax error");
+      words->key_exists = exists;
       return true;
     }
     const bool all = IsWord(word, "fxx");
@@ -125,6 +132,8 @@ void RunHsetex(Call& call) {
   const uint32_t db = call.caller.db;
   std::vector<std::string_view> fields;
   for (size_t i = 0; i < words.fields.size(); i += 2) fields.push_back(words.fields[i]);
+  if (words.key_exists && FindToChange(call, key, fields).has_value() != *words.key_exists)
+    return call.reply->Integer(0);
   if (words.condition != Words::Condition::kNone) {
     const std::optional<LiveHash> hash = FindToChange(call, key, fields);
     const bool wanted = words.condition == Words::Condition::kAllThere;

@@ -145,7 +145,7 @@ void RunHscan(Call& call) {
   const std::optional<LiveHash> hash = Read(call, &refused);
   if (refused) return;
   if (!hash) return ElementScan::Reply(call, 0, 0, {});  // whatever the other words are
-  if (!scan.ReadOptions(call, /*may_omit=*/true)) return;
+  if (!scan.ReadOptions(call, "novalues")) return;
   Buffer found;
   ReplyWriter pairs = call.reply->Nested(&found, call.reply->resp());
   size_t total = 0;

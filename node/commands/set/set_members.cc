@@ -89,7 +89,7 @@ void RunSscan(Call& call) {
   const std::optional<Set> set = Read(call, &refused);
   if (refused) return;
   if (!set) return ElementScan::Reply(call, 0, 0, {});  // whatever the other words are
-  if (!scan.ReadOptions(call, /*may_omit=*/false)) return;
+  if (!scan.ReadOptions(call)) return;
   Buffer found;
   ReplyWriter members = call.reply->Nested(&found, call.reply->resp());
   size_t total = 0;

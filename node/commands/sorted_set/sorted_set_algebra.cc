@@ -48,7 +48,7 @@ struct Source {
 using Sources = std::vector<Source>;
 
 enum class Operation : uint8_t { kUnite, kIntersect, kSubtract };
-enum class Aggregate : uint8_t { kSum, kMin, kMax };
+enum class Aggregate : uint8_t { kSum, kMin, kMax, kCount };
 
 double Combine(double a, double b, Aggregate aggregate) {
   if (aggregate == Aggregate::kMin) return b < a ? b : a;
@@ -160,12 +160,16 @@ class Combination {
       aggregate_ = Aggregate::kMin;
     } else if (IsWord(word, "max")) {
       aggregate_ = Aggregate::kMax;
+    } else if (IsWord(word, "count")) {
+      aggregate_ = Aggregate::kCount;
     } else {
       return false;
     }
     return true;
   }
 
+  // COUNT is a sum in which every score is 1.
+  double Counted(double score) const { return aggregate_ == Aggregate::kCount ? 1 : score; }
   // A member that `from` has just shown, with the score of the result.
   void Add(const Source& from, ScoredMember member) {
     if (!from.lends_members()) member.member = texts_.emplace_back(member.member);
@@ -175,7 +179,7 @@ class Combination {
     absl::flat_hash_map<std::string_view, size_t> places;
     for (const Source& source : sources_) {
       source.ForEach([&](const ScoredMember& member) {
-        const double score = source.Weigh(member.score);
+        const double score = source.Weigh(Counted(member.score));
         if (const auto at = places.find(member.member); at != places.end()) {
           double& combined = members_[at->second].score;
           combined = Combine(combined, score, aggregate_);
@@ -191,11 +195,11 @@ class Combination {
     uint64_t found = 0;
     sources_[0].ForEach([&](const ScoredMember& member) {
       if (limit_ != 0 && found == limit_) return;
-      double score = sources_[0].Weigh(member.score);
+      double score = sources_[0].Weigh(Counted(member.score));
       for (size_t i = 1; i < sources_.size(); ++i) {
         double other;
         if (!sources_[i].Find(member.member, &other)) return;
-        score = Combine(score, sources_[i].weight * other, aggregate_);
+        score = Combine(score, sources_[i].weight * Counted(other), aggregate_);
       }
       ++found;
       fn({member.member, score});

@@ -200,7 +200,7 @@ void RunZscan(Call& call) {
   const std::optional<SortedSet> set = ReadSortedSet(call, &refused);
   if (refused) return;
   if (!set) return ElementScan::Reply(call, 0, 0, {});  // whatever the other words are
-  if (!scan.ReadOptions(call, /*may_omit=*/false)) return;
+  if (!scan.ReadOptions(call, "noscores")) return;
   Buffer found;
   // Scores are bulk strings here, also in RESP3.
   ReplyWriter members = call.reply->Nested(&found, /*resp=*/2);
@@ -208,8 +208,8 @@ void RunZscan(Call& call) {
   const uint64_t next = set->Scan(scan.cursor(), scan.count(), [&](const ScoredMember& member) {
     if (!scan.Wants(member.member)) return;
     members.Bulk(member.member);
-    members.Double(member.score);
-    total += 2;
+    if (scan.values()) members.Double(member.score);
+    total += scan.values() ? 2 : 1;
   });
   ElementScan::Reply(call, next, total, found);
 }
