@@ -10,14 +10,16 @@ namespace skein::node {
 enum class Simd : uint8_t {
   kPortable,
   kAvx2,    // with POPCNT
-  kAvx512,  // with VPOPCNTDQ
+  kAvx512,  // with BW, VBMI and VPOPCNTDQ
 };
 
 // The highest level that this processor supports. Any thread.
 inline Simd SupportedSimd() {
 #if defined(__x86_64__)
   if (!__builtin_cpu_supports("avx2") || !__builtin_cpu_supports("popcnt")) return Simd::kPortable;
-  return __builtin_cpu_supports("avx512f") && __builtin_cpu_supports("avx512vpopcntdq") ? Simd::kAvx512 : Simd::kAvx2;
+  const bool wide = __builtin_cpu_supports("avx512f") && __builtin_cpu_supports("avx512bw") &&
+                    __builtin_cpu_supports("avx512vbmi") && __builtin_cpu_supports("avx512vpopcntdq");
+  return wide ? Simd::kAvx512 : Simd::kAvx2;
 #else
   return Simd::kPortable;
 #endif

@@ -1,7 +1,8 @@
-"""Bitmaps, HyperLogLogs and geospatial indexes: after a kill, on a replica, in imported files and as events."""
+"""Bitmaps, HyperLogLogs and geospatial indexes: after a kill, on a replica, migrated, evicted, imported, as events."""
 
 from __future__ import annotations
 
+import itertools
 import pathlib
 from typing import Callable
 
@@ -10,6 +11,7 @@ import pytest
 import harness
 import resp
 from conftest import skein_only
+from migrations import begin, ended, jobs
 from replicas import await_that, caught_up, follow
 from test_import import Peer
 
@@ -59,6 +61,53 @@ def test_a_replica_and_a_kill(make_node: MakeNode, tmp_path: pathlib.Path) -> No
     assert picture(replica) == expected
     primary.kill()
     assert picture(primary.start()) == expected
+
+
+def test_a_migration_while_they_change(make_node: MakeNode, tmp_path: pathlib.Path) -> None:
+    source, target = nodes = [make_node().start() for _ in range(2)]
+    harness.form(nodes)
+    slot = harness.key_slot("ccg")
+    with Peer(tmp_path / "peer") as peer, peer.client() as theirs, source.client() as ours:
+        for client in (ours, theirs):
+            fill(client, "{ccg}")
+        begin(source, target, slot, slot)
+        for n in itertools.count():
+            commands: list[list[object]] = [
+                ["SETBIT", "{ccg}bits", n * 977, 1], ["BITFIELD", "{ccg}not", "INCRBY", "u13", n, 5],
+                ["PFADD", "{ccg}few", -n], ["PFADD", "{ccg}many", "e%d" % n], ["GEOADD", "{ccg}places", 1, n % 80, n]]
+            replies = ours.pipeline(commands)
+            theirs.pipeline([words for words, reply in zip(commands, replies) if not isinstance(reply, resp.Error)])
+            if jobs(source)[0]["state"] in ("success", "failed"):
+                break
+        assert ended(source)["state"] == "success"
+        assert picture(target) == picture(theirs)
+
+
+@pytest.mark.parametrize("command", [
+    ["SETBIT", 80000, 1], ["BITFIELD", "SET", "u8", 80000, 1], ["PFADD", *range(2500)],
+    ["GEOADD", *(word for n in range(400) for word in (n / 7, n / 11, n))]], ids=lambda command: command[0])
+def test_they_are_evicted_or_refused_at_maxmemory(make_node: MakeNode, command: list[object]) -> None:
+    limit, keys = 2 << 20, 600
+    node = make_node(cluster_enabled="no", maxmemory=limit).start()
+    commands = [[command[0], "key%d" % n, *command[1:]] for n in range(keys)]
+    with node.client(timeout=60) as client:
+        assert str(client.pipeline(commands)[-1]).startswith("OOM ")
+        client.pipeline([["FLUSHALL"], ["CONFIG", "SET", "maxmemory-policy", "allkeys-lru"]])
+        await_that(lambda: int(node.info("memory")["used_memory_dataset"]) < limit / 4)
+        assert not [reply for reply in client.pipeline(commands) if isinstance(reply, resp.Error)]
+    await_that(lambda: int(node.info("memory")["used_memory_dataset"]) <= limit * 1.05)
+    await_that(lambda: 0 < int(node.info("stats")["evicted_keys"]) == keys - node.call("DBSIZE") < keys - 50)
+
+
+def test_a_sparse_hyperloglog_logs_less_than_its_value(make_node: MakeNode, tmp_path: pathlib.Path) -> None:
+    node = make_node(cluster_enabled="no", appendonly="yes").start()
+    commands: list[list[object]] = [["PFADD", "k", n] if n % 10 else ["PFCOUNT", "k"] for n in range(1600)]
+    with Peer(tmp_path / "peer") as peer, peer.client() as theirs, node.client() as ours:
+        assert ours.pipeline(commands) == theirs.pipeline(commands)
+        value = theirs.call("GET", "k")
+    node.kill()
+    assert sum(path.stat().st_size for path in node.folder.rglob("incr.*")) < len(commands) * len(value) / 3
+    assert node.start().call("GET", "k") == value
 
 
 def test_an_append_only_file_of_redis_is_imported(make_node: MakeNode, tmp_path: pathlib.Path) -> None:

@@ -25,10 +25,11 @@ namespace {
 
 // Processes as many whole `Lane`s as fit, from `done` on. Returns the new `done`.
 template <BitOperator kOp, typename Lane>
-[[gnu::always_inline]] inline size_t CombineLanes(char* target, std::string_view source, size_t done) {
+[[gnu::always_inline]] inline size_t CombineLanes(char* target, const char* left, std::string_view source,
+                                                  size_t done) {
   for (; done + sizeof(Lane) <= source.size(); done += sizeof(Lane)) {
     Lane a, b;
-    std::memcpy(&a, target + done, sizeof(Lane));
+    std::memcpy(&a, left + done, sizeof(Lane));
     std::memcpy(&b, source.data() + done, sizeof(Lane));
     if constexpr (kOp == BitOperator::kAnd) a &= b;
     if constexpr (kOp == BitOperator::kOr) a |= b;
@@ -41,30 +42,35 @@ template <BitOperator kOp, typename Lane>
 }
 
 template <BitOperator kOp, typename Lane>
-[[gnu::always_inline]] inline void CombineAll(char* target, std::string_view source) {
-  CombineLanes<kOp, uint8_t>(target, source, CombineLanes<kOp, Lane>(target, source, 0));
+[[gnu::always_inline]] inline void CombineAll(char* target, const char* left, std::string_view source) {
+  CombineLanes<kOp, uint8_t>(target, left, source, CombineLanes<kOp, Lane>(target, left, source, 0));
 }
 
 template <typename Lane>
-[[gnu::always_inline]] inline void CombineWith(BitOperator op, char* target, std::string_view source) {
+[[gnu::always_inline]] inline void CombineWith(BitOperator op, char* target, const char* left,
+                                               std::string_view source) {
   switch (op) {
     case BitOperator::kAnd:
-      return CombineAll<BitOperator::kAnd, Lane>(target, source);
+      return CombineAll<BitOperator::kAnd, Lane>(target, left, source);
     case BitOperator::kOr:
-      return CombineAll<BitOperator::kOr, Lane>(target, source);
+      return CombineAll<BitOperator::kOr, Lane>(target, left, source);
     case BitOperator::kXor:
-      return CombineAll<BitOperator::kXor, Lane>(target, source);
+      return CombineAll<BitOperator::kXor, Lane>(target, left, source);
     case BitOperator::kAndNot:
-      return CombineAll<BitOperator::kAndNot, Lane>(target, source);
+      return CombineAll<BitOperator::kAndNot, Lane>(target, left, source);
     case BitOperator::kNot:
-      return CombineAll<BitOperator::kNot, Lane>(target, source);
+      return CombineAll<BitOperator::kNot, Lane>(target, left, source);
   }
 }
 
 #if defined(__x86_64__)
 
-[[gnu::target("avx2")]] void CombineAvx2(BitOperator op, char* target, std::string_view source) {
-  CombineWith<uint64_t __attribute__((vector_size(32)))>(op, target, source);
+[[gnu::target("avx2")]] void CombineAvx2(BitOperator op, char* target, const char* left, std::string_view source) {
+  CombineWith<uint64_t __attribute__((vector_size(32)))>(op, target, left, source);
+}
+
+[[gnu::target("avx512f")]] void CombineAvx512(BitOperator op, char* target, const char* left, std::string_view source) {
+  CombineWith<uint64_t __attribute__((vector_size(64)))>(op, target, left, source);
 }
 
 // Looks up the count of each nibble with a byte shuffle.
@@ -119,11 +125,12 @@ size_t CountLeadingBytes(std::string_view bytes, uint8_t filler) {
   return count;
 }
 
-void CombineBits(BitOperator op, char* target, std::string_view source, [[maybe_unused]] Simd simd) {
+void CombineBits(BitOperator op, char* target, const char* left, std::string_view source, [[maybe_unused]] Simd simd) {
 #if defined(__x86_64__)
-  if (simd >= Simd::kAvx2) return CombineAvx2(op, target, source);
+  if (simd == Simd::kAvx512) return CombineAvx512(op, target, left, source);
+  if (simd >= Simd::kAvx2) return CombineAvx2(op, target, left, source);
 #endif
-  CombineWith<uint64_t>(op, target, source);
+  CombineWith<uint64_t>(op, target, left, source);
 }
 
 }  // namespace skein::node

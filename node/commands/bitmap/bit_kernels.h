@@ -17,15 +17,18 @@ uint64_t CountBits(std::string_view bytes, Simd simd = SupportedSimd());
 size_t CountLeadingBytes(std::string_view bytes, uint8_t filler);
 
 enum class BitOperator : uint8_t {
-  kAnd,     // target & source
-  kOr,      // target | source
-  kXor,     // target ^ source
-  kAndNot,  // target & ~source
+  kAnd,     // left & source
+  kOr,      // left | source
+  kXor,     // left ^ source
+  kAndNot,  // left & ~source
   kNot,     // ~source
 };
 
-// Replaces source.size() bytes at `target`, which must not overlap `source`, with the result of the operator.
-void CombineBits(BitOperator op, char* target, std::string_view source, Simd simd = SupportedSimd());
+// Writes source.size() bytes of the result to `target`, which may equal `left` but overlaps nothing else.
+void CombineBits(BitOperator op, char* target, const char* left, std::string_view source, Simd simd = SupportedSimd());
+inline void CombineBits(BitOperator op, char* target, std::string_view source, Simd simd = SupportedSimd()) {
+  CombineBits(op, target, target, source, simd);
+}
 
 }  // namespace skein::node
 

@@ -45,6 +45,15 @@ struct BitopBlock {
         source, [this](size_t at, std::string_view part) { std::memcpy(bytes + at, part.data(), part.size()); });
     std::memset(bytes + done, 0, size - done);
   }
+  bool CoveredBy(const Entry* source) const { return source != nullptr && source->string_size() >= offset + size; }
+  // Assign and Combine in one pass. Both sources cover the range.
+  void AssignCombined(BitOperator op, const Entry* left, const Entry* right) const {
+    ForEachPart(left, [&](size_t begin, std::string_view outer) {
+      BitopBlock{bytes + begin, offset + begin, outer.size()}.ForEachPart(right, [&](size_t at, std::string_view part) {
+        CombineBits(op, bytes + begin + at, outer.data() + at, part);
+      });
+    });
+  }
   void Combine(BitOperator op, BitopSources sources) const {
     for (const Entry* source : sources) {
       const size_t done =
@@ -56,8 +65,9 @@ struct BitopBlock {
 
 template <BitOperator kOp>
 void FoldSources(const BitopBlock& block, BitopSources sources) {
-  block.Assign(sources[0]);
-  block.Combine(kOp, sources.subspan(1));
+  const bool pair = sources.size() > 1 && block.CoveredBy(sources[0]) && block.CoveredBy(sources[1]);
+  pair ? block.AssignCombined(kOp, sources[0], sources[1]) : block.Assign(sources[0]);
+  block.Combine(kOp, sources.subspan(pair ? 2 : 1));
 }
 
 void InvertSource(const BitopBlock& block, BitopSources sources) { block.Combine(BitOperator::kNot, sources); }

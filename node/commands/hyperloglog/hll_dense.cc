@@ -1,4 +1,4 @@
-// Three bytes hold a group of four registers. The vector loops process eight groups at a time.
+// Three bytes hold a group of four registers. The AVX2 loops process eight groups at a time.
 #include "node/commands/hyperloglog/hll_dense.h"
 
 #include <algorithm>
@@ -54,6 +54,24 @@ constexpr size_t kVectorGroups = kRegisterGroups - 8;
   }
 }
 
+// Sixteen groups at a time, up to the last.
+[[gnu::target("avx512f,avx512bw,avx512vbmi")]] void MergeGroupsAvx512(const uint8_t* body, uint8_t* registers) {
+  constexpr __mmask64 kAll = ~uint64_t{0}, kSixteenGroups = kAll >> 16;
+  constexpr int64_t kFirstSix = 0x0000'0504'0302'0100, kNextSix = 0x0000'0606'0606'0606;
+  // Each lane of eight bytes gets six, and then picks its registers by their bit offsets.
+  const __m512i spread = _mm512_set_epi64(kFirstSix + 7 * kNextSix, kFirstSix + 6 * kNextSix, kFirstSix + 5 * kNextSix,
+                                          kFirstSix + 4 * kNextSix, kFirstSix + 3 * kNextSix, kFirstSix + 2 * kNextSix,
+                                          kFirstSix + kNextSix, kFirstSix);
+  const __m512i offsets = _mm512_set1_epi64(0x2a24'1e18'120c'0600);
+  for (size_t group = 0; group < kRegisterGroups; group += 16) {
+    const __m512i lanes =
+        _mm512_maskz_permutexvar_epi8(kAll, spread, _mm512_maskz_loadu_epi8(kSixteenGroups, body + 3 * group));
+    const __m512i ranks = _mm512_maskz_multishift_epi64_epi8(kAll, offsets, lanes) & _mm512_set1_epi8(63);
+    uint8_t* const to = registers + 4 * group;
+    _mm512_store_si512(to, _mm512_max_epu8(_mm512_load_si512(to), ranks));
+  }
+}
+
 [[gnu::target("avx2")]] void PackGroupsAvx2(const uint8_t* registers, uint8_t* body) {
   const __m256i squeeze =
       _mm256_broadcastsi128_si256(_mm_setr_epi8(0, 1, 2, 4, 5, 6, 8, 9, 10, 12, 13, 14, -1, -1, -1, -1));
@@ -105,6 +123,7 @@ void MergeDense(std::string_view body, Registers* registers, [[maybe_unused]] Si
   const auto* const bytes = reinterpret_cast<const uint8_t*>(body.data());
   size_t done = 0;
 #if defined(__x86_64__)
+  if (simd == Simd::kAvx512) return MergeGroupsAvx512(bytes, registers->data());
   if (simd >= Simd::kAvx2) {
     MergeGroupsAvx2(bytes, registers->data());
     done = kVectorGroups;

@@ -27,7 +27,7 @@ inline constexpr uint8_t kStaleBit = 0x80;
 inline constexpr size_t kDenseBodySize = kRegisterCount * kRegisterBits / 8;
 
 // One byte per register, each below 64.
-struct alignas(32) Registers : std::array<uint8_t, kRegisterCount> {};
+struct alignas(64) Registers : std::array<uint8_t, kRegisterCount> {};
 // How many registers have each value.
 using Histogram = std::array<uint32_t, 1u << kRegisterBits>;
 

@@ -1,6 +1,8 @@
 #include "node/commands/hyperloglog/hll_sparse.h"
 
 #include <algorithm>
+#include <bit>
+#include <cstring>
 
 namespace skein::node::hll {
 namespace {
@@ -27,6 +29,35 @@ struct SparseRun {
     *to++ = static_cast<char>(rank == 0 ? length - 1 : 0x80 | (rank - 1) << 2 | (length - 1));
     return to;
   }
+};
+
+// The whole runs in eight bytes that begin with a run, added up without a branch for each.
+struct SparseBlock {
+  static constexpr size_t kSize = 8;
+
+  explicit SparseBlock(const char* at) {
+    static_assert(std::endian::native == std::endian::little);
+    constexpr uint64_t kEach = 0x0101'0101'0101'0101, kEachOther = 0x00ff'00ff'00ff'00ff;
+    const auto sum = [](uint64_t eight) {
+      return static_cast<uint32_t>(((eight & kEachOther) + (eight >> 8 & kEachOther)) * 0x0001'0001'0001'0001 >> 48);
+    };
+    uint64_t word;
+    std::memcpy(&word, at, kSize);
+    // Flags are the lowest bit of a byte. A byte 01xxxxxx begins a two-byte run unless it ends one.
+    const uint64_t candidates = word >> 6 & ~(word >> 7) & kEach;
+    uint64_t firsts = candidates;
+    for (int round = 1; round < 8 && firsts != (candidates & ~(firsts << 8)); ++round)
+      firsts = candidates & ~(firsts << 8);
+    const uint64_t cut = firsts & uint64_t{1} << 56;  // its second byte is beyond the block
+    const uint64_t seconds = firsts << 8, singles = kEach & ~firsts & ~seconds, ranked = singles & word >> 7;
+    bytes = kSize - (cut >> 56);
+    // Each run is one longer than it says.
+    const uint64_t low = (word & (seconds * 255 | ranked * 3 | (singles ^ ranked) * 63)) + (singles | (firsts ^ cut));
+    registers = sum(low) + (sum(word & (firsts ^ cut) * 63) << 8);
+  }
+
+  size_t bytes;
+  uint32_t registers;
 };
 
 // Calls fn(first index, run) for runs within the registers. Returns whether the body covers exactly all of them.
@@ -77,7 +108,15 @@ std::optional<SparseEditor::Position> SparseEditor::Locate(uint32_t index) {
   // The search can resume only if it will pass at least one run, which then becomes previous_.
   if (index < previous_.index + SparseRun::At(value_, previous_.offset).length) previous_ = {};
   const std::string_view value = value_;
-  for (Position at = previous_, before = previous_;;) {
+  // Skips to the last block that ends before the register.
+  Position start = previous_;
+  for (Position next = start; next.offset + SparseBlock::kSize <= value.size();) {
+    const SparseBlock block(&value[next.offset]);
+    if (next.index + block.registers > index) break;
+    start = next;
+    next = {next.offset + block.bytes, next.index + block.registers};
+  }
+  for (Position at = start, before = start;;) {
     const SparseRun run = SparseRun::At(value, at.offset);
     if (run.bytes == 0) return std::nullopt;
     if (index < at.index + run.length) {

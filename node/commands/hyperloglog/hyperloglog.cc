@@ -83,6 +83,20 @@ std::optional<bool> RaiseSparse(hll::SparseEditor& editor, HllObservations obser
   return true;
 }
 
+// Turns a stored sparse value into another that is not shorter. The runs before the first change are not logged.
+void PatchStoredSparse(Call& call, const Key& key, std::string_view before, std::string_view after) {
+  const auto body = [](std::string_view value) { return value.begin() + hll::kHeaderSize; };
+  const size_t begin = std::mismatch(body(before), before.end(), body(after)).first - before.begin();
+  size_t end = after.size();
+  while (before.size() == after.size() && end > begin + 1 && before[end - 1] == after[end - 1]) --end;
+  // `before` is a view of the stored value, which the first effect may move.
+  if (hll::CachedCardinality(before)) {
+    call.shard->SetRange(call.caller.db, key, hll::kStaleOffset, after.substr(hll::kStaleOffset, 1),
+                         storage::kSilentEvent);
+  }
+  call.shard->SetRange(call.caller.db, key, begin, after.substr(begin, end - begin), "pfadd");
+}
+
 // Merges the keys from argv[1] on. Returns whether any is dense; on nullopt it has written the error.
 std::optional<bool> MergeHllKeys(Call& call, hll::Registers* registers) {
   bool any_dense = false;
@@ -181,7 +195,13 @@ void RunPfadd(Call& call) {
   const std::optional<bool> raised = RaiseSparse(editor, observations, &dense);
   if (!raised) return ReplyCorruptHll(call);
   if (!*raised && entry != nullptr) return call.reply->Integer(0);
-  call.shard->SetStringKeepExpiry(call.caller.db, key, dense.empty() ? editor.value() : dense, "pfadd");
+  // A short value takes less room in the log than a second effect.
+  constexpr size_t kShortValue = 128;
+  if (dense.empty() && value->size() > kShortValue && editor.value().size() >= value->size()) {
+    PatchStoredSparse(call, key, *value, editor.value());
+  } else {
+    call.shard->SetStringKeepExpiry(call.caller.db, key, dense.empty() ? editor.value() : dense, "pfadd");
+  }
   call.reply->Integer(1);
 }
 

@@ -12,7 +12,7 @@ namespace {
 
 TEST(HllDense, EveryInstructionSetAgreesWithSingleRegisterAccess) {
   std::mt19937 random(1);
-  for (const Simd simd : {Simd::kPortable, Simd::kAvx2}) {
+  for (const Simd simd : {Simd::kPortable, Simd::kAvx2, Simd::kAvx512}) {
     if (simd > SupportedSimd()) continue;
     for (const unsigned values : {1, 9, 64}) {
       hll::Registers registers, merged, expected;
