@@ -55,6 +55,8 @@ struct Awaited {
   int64_t timeout_ms;        // 0: for as long as it takes
   // Of streams, for each key: it waits for an entry with a higher id than this.
   std::vector<storage::StreamId> after = {};
+  // It runs again after so many milliseconds even if no key changes (XREADGROUP CLAIM); 0: it does not.
+  int64_t retry_ms = 0;
 };
 
 // One run of a command that may wait.

@@ -6,6 +6,9 @@
 #include <string>
 
 #include "node/api/command.h"
+#include "node/commands/key_specs.h"
+#include "node/commands/rows.h"
+#include "node/commands/stream/stream.h"
 #include "node/commands/table.h"
 #include "node/resp/reply.h"
 #include "node/util/buffer.h"
@@ -14,6 +17,19 @@
 
 namespace skein::node {
 namespace {
+
+// Commands that Redis logs in a form that clients cannot send.
+constexpr CommandSpec kLoggedCommands[] = {
+    OnKeys("xadd", -5, kFlagWrite, kAclStream, RunLoggedXadd, kKeyRwUpdate),
+    OnKeys("xidmprecord", 5, kFlagWrite, kAclStream, RunLoggedXidmprecord, kKeyRwUpdate),
+};
+
+const CommandSpec* FindLoggedCommand(Args argv) {
+  for (const CommandSpec& spec : kLoggedCommands) {
+    if (!argv.empty() && IsWord(argv[0], spec.name)) return &spec;
+  }
+  return FindCommand(argv);
+}
 
 // Whether a time in the arguments counts from the moment at which the command runs.
 bool HasRelativeTime(const CommandSpec& spec, Args argv) {
@@ -36,6 +52,8 @@ std::vector<std::string_view> WithoutTrimLimit(std::vector<std::string_view> arg
       at = argv.erase(at, at + 2);
     } else if (IsWord(*at, "maxlen") || IsWord(*at, "minid")) {
       at += at[1] == "=" && argv.end() - at > 2 ? 3 : 2;
+    } else if (streams::BeginsWithIdempotence({at, argv.end()})) {
+      at += IsWord(*at, "idmp") ? 3 : 2;
     } else if (IsWord(*at, "nomkstream") || IsWord(*at, "keepref") || IsWord(*at, "delref") || IsWord(*at, "acked")) {
       ++at;
     } else {
@@ -103,7 +121,7 @@ absl::Status RunSplit(Runner& runner, const CommandSpec& spec, const std::vector
 
 absl::Status RunImportedCommand(const Config& config, const std::vector<storage::Shard*>& shards, uint32_t db,
                                 const std::vector<std::string_view>& argv) {
-  const CommandSpec* spec = FindCommand(argv);
+  const CommandSpec* spec = FindLoggedCommand(argv);
   if (spec == nullptr || spec->run == nullptr) return absl::UnimplementedError("this version does not know it");
   // Before 7.0 Redis logged what it did to its cache of scripts, which is no data.
   if ((spec->flags & kFlagScriptCache) != 0) return absl::OkStatus();

@@ -95,6 +95,7 @@ struct Config {
   int64_t list_max_listpack_size = -2;
   uint64_t stream_node_max_entries = 100;
   uint64_t stream_node_max_bytes = 4096;
+  uint64_t stream_idmp_duration = 100, stream_idmp_maxsize = 100;
   uint64_t hll_sparse_max_bytes = 3000;
   storage::ValueLimits value_limits() const {
     return {{hash_max_listpack_entries, hash_max_listpack_value},

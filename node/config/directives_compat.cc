@@ -29,10 +29,6 @@ struct Group {
 std::vector<Group> ValueGroups() {
   return {
       {Role::kKept,
-       "XADD has no idempotent form in this version",
-       {{"stream-idmp-duration", "", "100", Type::kInteger, 1, 86400},
-        {"stream-idmp-maxsize", "", "100", Type::kInteger, 1, 10000}}},
-      {Role::kKept,
        "lists have one limit, list-max-listpack-size, and are not compressed",
        {{"list-max-ziplist-entries", "", "512", Type::kInteger},  // of Redis 3, and still in many files
         {"list-max-ziplist-value", "", "64", Type::kMemory},

@@ -22,7 +22,11 @@ Blocking::Blocking(EventLoop* loop, PerLoop<Blocking>* peers, ShardLocks* locks,
       outbox_(outbox),
       connections_(connections),
       deferred_(deferred),
-      deadlines_(loop, [this](uint64_t client) { Cancel(*connections_->Find(client), {}); }) {
+      deadlines_(loop, [this](uint64_t client) { Cancel(*connections_->Find(client), {}); }),
+      retries_(loop, locks, [this](ShardHost& host) {
+        Serve(host);
+        SendAnswers();
+      }) {
   peers->Register(loop->index(), this);
 }
 
@@ -38,6 +42,7 @@ void Blocking::Begin(ClientSession& s, const ShardWork& work, const Awaited& awa
   ++loop_->stats().blocked;
   host.state().blocked.Add(std::make_unique<BlockedClient>(work, loop_->index(), deferred_->Defer(s), s.block->probe),
                            awaited);
+  retries_.Schedule(host, s.st.id, awaited);
 }
 
 void Blocking::End(ClientSession& s) {
@@ -134,6 +139,7 @@ bool Blocking::ServeNext(ShardHost& host, const BlockedClients::Key& key, uint64
     clients.PutBack(key);
     return false;
   }
+  if (done.how == WorkResult::kWaits) retries_.Schedule(host, client->client(), *waiting.awaited);
   // A reader of a stream may want a later entry than the readers behind it.
   if (done.how != WorkResult::kWaits)
     Answer(*clients.Take(client->client()), out.view(), done.point, std::move(budget));

@@ -14,6 +14,7 @@
 #include "node/net/connections.h"
 #include "node/replies/deadlines.h"
 #include "node/replies/deferred_replies.h"
+#include "node/replies/retry_timers.h"
 #include "node/runtime/loops.h"
 #include "node/shards/executor.h"
 
@@ -88,6 +89,7 @@ class Blocking {
   Connections* const connections_;
   DeferredReplies* const deferred_;
   Deadlines deadlines_;
+  RetryTimers retries_;
   std::vector<PendingAnswer> answers_;
 };
 

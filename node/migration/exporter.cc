@@ -21,6 +21,8 @@ constexpr size_t kUsualFrame = size_t{16} << 10;
 constexpr size_t kUrgentBytes = size_t{1} << 20;
 // How long commands wait for any one step of the hand-over.
 constexpr int64_t kFrozenStepMs = 2000;
+// The record level of a target that does not state one.
+constexpr uint8_t kUnstatedLevel = 2;
 
 }  // namespace
 
@@ -53,9 +55,11 @@ absl::Status Exporter::Transfer() {
   SKEIN_STEP(worker_.Enter(MigrationState::kConnecting));
   if (!flow_.open())
     SKEIN_STEP(flow_.Dial({SlotFlowRequest::Kind::kImport, job_.name, job_.source_id, job_.target_id, job_.slots}));
-  SKEIN_STEP(flow_.Ask(SlotFlow::Frame::kBegin, FunctionsPayload(worker_)));
+  std::string level;
+  SKEIN_STEP(flow_.Send(SlotFlow::Frame::kBegin, FunctionsPayload(worker_)));
+  SKEIN_STEP(flow_.Expect(SlotFlow::Frame::kOk, &level));
   storage::KillPoint("migrate.accepted");
-  SKEIN_STEP(BeginScans());
+  SKEIN_STEP(BeginScans(level.empty() ? kUnstatedLevel : static_cast<uint8_t>(level[0])));
   SKEIN_STEP(worker_.Enter(MigrationState::kSnapshot));
   SKEIN_STEP(SendKeys());
   SKEIN_STEP(worker_.Enter(MigrationState::kStreaming));
@@ -65,14 +69,14 @@ absl::Status Exporter::Transfer() {
   return HandOver();
 }
 
-absl::Status Exporter::BeginScans() {
+absl::Status Exporter::BeginScans(uint8_t level) {
   static constexpr uint64_t kWithoutLimit = uint64_t{1} << 30;
-  const MigrationWorker::ShardStep begin = [this](const MigrationParts& parts, ShardHost& host) {
+  const MigrationWorker::ShardStep begin = [this, level](const MigrationParts& parts, ShardHost& host) {
     if (parts.home->gate().guard.catching_up || host.loading())
       return absl::UnavailableError("this node's data is not whole yet");
     const uint64_t limit = parts.loop->config().output_replica.hard;
-    host.shard()->set_export(std::make_shared<storage::SlotExport>(*slots_, limit != 0 ? limit : kWithoutLimit));
-    return absl::OkStatus();
+    host.shard()->set_export(std::make_shared<storage::SlotExport>(*slots_, limit != 0 ? limit : kWithoutLimit, level));
+    return host.shard()->running_export()->CheckLevel(*host.shard());
   };
   for (uint32_t shard = 0; shard < worker_.shards(); ++shard)
     SKEIN_STEP(worker_.Retry([&] { return worker_.OnShard(shard, begin); }));

@@ -22,7 +22,8 @@ class Exporter {
 
  private:
   absl::Status Transfer();
-  absl::Status BeginScans();
+  // `level`: the highest record level that the target takes.
+  absl::Status BeginScans(uint8_t level);
   absl::Status SendKeys();
   absl::Status CatchUp();
   absl::Status HandOver();

@@ -1,5 +1,6 @@
 #include "node/migration/importer.h"
 
+#include <algorithm>
 #include <chrono>
 #include <optional>
 #include <string>
@@ -67,7 +68,14 @@ absl::Status Importer::Begin() {
   SKEIN_STEP(worker_.Empty(job_.slots));
   SKEIN_STEP(CountFlushes(&flushes_));
   SKEIN_STEP(worker_.Enter(MigrationState::kSnapshot));
-  return flow_.Send(SlotFlow::Frame::kOk);
+  uint8_t level = storage::kEffectLevel;
+  for (uint32_t shard = 0; shard < worker_.shards(); ++shard) {
+    SKEIN_STEP(worker_.OnShard(shard, [&level](const MigrationParts&, ShardHost& host) {
+      level = std::min(level, host.shard()->level());
+      return absl::OkStatus();
+    }));
+  }
+  return flow_.Send(SlotFlow::Frame::kOk, std::string(1, static_cast<char>(level)));
 }
 
 absl::Status Importer::Expect() {

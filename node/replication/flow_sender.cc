@@ -8,12 +8,12 @@
 #include <utility>
 
 #include "glog/logging.h"
+#include "node/api/refusals.h"
 #include "node/net/connections.h"
 #include "node/replication/loop_replication.h"
 #include "node/replication/replica_control.h"
 #include "storage/base/kill_point.h"
 #include "storage/log/history.h"
-#include "node/api/refusals.h"
 
 namespace skein::node {
 namespace {
@@ -99,6 +99,8 @@ void FlowSender::Start() {
   if (log == nullptr || host_->loading() || asks_only) {
     return Refuse("LOADING the shard is being synchronized with its own primary, or has no log; try again");
   }
+  if (LevelOf(flow_.request.version) < storage::kEffectLevel && host_->needs_newest_level())
+    return Refuse(kReplicaTooOld);
   log_ = log;
   const Config& config = loop_->config();
   log->KeepBacklog(config.repl_backlog_size);

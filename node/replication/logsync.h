@@ -28,6 +28,9 @@ inline uint8_t LevelOf(uint32_t flow_version) {
   return static_cast<uint8_t>(flow_version >= 5 ? 3 : std::min<uint32_t>(flow_version - 1, 2));
 }
 
+inline constexpr char kReplicaTooOld[] =
+    "ERR LOGSYNC: upgrade this replica first: it cannot load the primary's consumer groups or idempotent producers";
+
 // What a replica says of itself and of one of its shards.
 struct LogsyncRequest {
   uint32_t version = kFlowVersion;

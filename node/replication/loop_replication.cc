@@ -33,8 +33,9 @@ void LoopReplication::Add(NewFlow flow, AckBoard::Seat seat, FlowSender::Counts*
   }
   senders_.push_back(
       std::make_unique<FlowSender>(this, host, std::move(flow), std::move(seat), next_flow_id_++, counts));
-  SetLevels();
   senders_.back()->Start();
+  // A flow that was refused does not lower the level.
+  SetLevels();
 }
 
 void LoopReplication::SetLevels() {

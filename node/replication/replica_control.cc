@@ -5,11 +5,11 @@
 
 #include "fmt/format.h"
 #include "glog/logging.h"
+#include "node/api/refusals.h"
 #include "node/config/text.h"
 #include "node/replication/loop_replication.h"
 #include "storage/base/kill_point.h"
 #include "storage/follow/flows.h"
-#include "node/api/refusals.h"
 
 namespace skein::node {
 
@@ -400,6 +400,10 @@ void ReplicaControl::BeginFlow(Call& call) {
   if (reshaping_.load()) return call.reply->Error(kReshaping);
   if (request->shards != node_->shard_count() || (!asks_only && request->databases < call.config->databases)) {
     return RefuseShape(call, *request, proof);
+  }
+  // On every flow, so that such a replica restricts no storage shard.
+  for (uint32_t i = 0; i < request->shards && !asks_only && LevelOf(request->version) < storage::kEffectLevel; ++i) {
+    if (node_->shards().at(i).needs_newest_level()) return call.reply->Error(kReplicaTooOld);
   }
   if (request->ip.empty()) {
     const std::string& from = session.st.addr;

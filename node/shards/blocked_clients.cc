@@ -50,6 +50,7 @@ std::unique_ptr<BlockedClient> BlockedClients::Take(uint64_t client) {
   if (at == clients_.end()) return nullptr;
   std::unique_ptr<BlockedClient> taken = std::move(at->second);
   clients_.erase(at);
+  retries_.erase({taken->retry_at_ms, client});
   if (!taken->awaited.type) --untyped_;
   for (const std::string_view key : taken->keys()) {
     const auto queue = queues_.find(NameOf(taken->work().caller.db, key));
@@ -86,6 +87,19 @@ void BlockedClients::MarkReady(const std::string& name) {
   if (queue == queues_.end() || queue->second.ready) return;
   queue->second.ready = true;
   ready_.push_back(name);
+}
+
+void BlockedClients::SetRetry(uint64_t client, int64_t at_ms) {
+  retries_.erase({std::exchange(clients_.at(client)->retry_at_ms, at_ms), client});
+  if (at_ms != 0) retries_.emplace(at_ms, client);
+}
+
+void BlockedClients::MarkRetriesReady(int64_t now_ms) {
+  while (!retries_.empty() && next_retry_ms() <= now_ms) {
+    const BlockedClient& client = *Get(retries_.begin()->second);
+    MarkReady(NameOf(client.work().caller.db, client.keys().front()));
+    SetRetry(client.client(), 0);
+  }
 }
 
 void BlockedClients::OnChange(const storage::Change& change) {

@@ -10,6 +10,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -64,6 +65,7 @@ struct BlockedClient {
   // BlockedClients' own.
   Awaited awaited{};
   uint64_t arrival = 0;
+  int64_t retry_at_ms = 0;
 };
 
 class BlockedClients {
@@ -99,6 +101,12 @@ class BlockedClients {
   // It is to be looked at again.
   void PutBack(const Key& key) { MarkReady(NameOf(key.db, key.name)); }
 
+  // Clients that also wait for a time (Awaited::retry_ms). Times are of CLOCK_MONOTONIC; 0 means never.
+  void SetRetry(uint64_t client, int64_t at_ms);
+  int64_t next_retry_ms() const { return retries_.empty() ? 0 : retries_.begin()->first; }
+  // Makes a key of each client ready whose time has come.
+  void MarkRetriesReady(int64_t now_ms);
+
  private:
   struct Queue {
     std::map<std::pair<std::optional<storage::ValueType>, uint64_t>, BlockedClient*> clients;  // by arrival
@@ -125,6 +133,7 @@ class BlockedClients {
   std::unordered_map<std::string, Queue> queues_;  // by database and name
   Filter awaited_;                                 // the keys of those
   std::deque<std::string> ready_;
+  std::set<std::pair<int64_t, uint64_t>> retries_;  // time and client
   uint64_t arrivals_ = 0;
   size_t untyped_ = 0;  // clients that wait for any change
   mutable std::string name_;

@@ -85,6 +85,7 @@ class ShardHost final : public storage::MutationObserver {
   // ---- Any thread
   ShardLock& lock() { return lock_; }
   MemoryUse& memory() { return memory_; }
+  bool needs_newest_level() const { return shard_->NeedsNewestLevel(); }
   // These are as of the last Publish. The last log is the newest that the shard has or had: where its LSNs are.
   storage::Log* current_log() const { return has_log_.load(std::memory_order_acquire) ? last_log() : nullptr; }
   storage::Log* last_log() const { return last_log_.load(std::memory_order_acquire); }
@@ -98,6 +99,7 @@ class ShardHost final : public storage::MutationObserver {
 
  private:
   void OnChange(const storage::Change& change) override;
+  void OnClaimable(const storage::Change& change) override { state().blocked.OnChange(change); }
   void OnLibraries(const storage::Libraries& libraries) override { on_libraries_(libraries); }
 
   storage::Shard* const shard_;

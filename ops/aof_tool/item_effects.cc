@@ -3,6 +3,7 @@
 #include <charconv>
 #include <deque>
 #include <iterator>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -11,6 +12,7 @@
 #include "storage/keyspace/set.h"
 #include "storage/keyspace/sorted_set.h"
 #include "storage/keyspace/stream.h"
+#include "storage/shard/group_text.h"
 
 namespace skein::ops {
 namespace {
@@ -74,25 +76,23 @@ void ShowSortedSet(const RdbItem& item, Show fn) {
 }
 
 void ShowGroup(const RdbItem& item, const storage::ConsumerGroup& group, Show fn) {
-  const storage::StreamIdText last(group.position().last_id);
-  const std::string read = std::to_string(group.position().entries_read);
-  fn({item.db, {"XGCREATE", item.key, group.name(), last.text(), read}});
-  group.consumers().ForEach([&](const storage::Consumer& consumer) {
-    std::deque<std::string> texts = {std::to_string(consumer.times.seen), std::to_string(consumer.times.active)};
-    consumer.pending.ForEach([&](const storage::Consumer::PendingId& pending) {
-      const storage::Delivery& delivery = group.pending().Find(pending.id)->delivery;
-      texts.emplace_back(storage::StreamIdText(delivery.id).text());
-      texts.push_back(std::to_string(delivery.time));
-      texts.push_back(std::to_string(static_cast<int64_t>(delivery.count)));
-    });
-    Effect effect{item.db, {"XGCONSUMER", item.key, group.name(), consumer.name.view()}};
-    effect.argv.insert(effect.argv.end(), texts.begin(), texts.end());
+  storage::ForEachGroupEffect(item.key, group, [&](storage::Verb verb, std::span<const std::string_view> words) {
+    Effect effect{item.db, {storage::RowOf(verb).name}};
+    effect.argv.insert(effect.argv.end(), words.begin(), words.end());
     fn(effect);
   });
-  group.pending().ForEach([&](const storage::PendingEntry& entry) {
-    if (!entry.released()) return;
-    const std::string count = std::to_string(static_cast<int64_t>(entry.delivery.count));
-    fn({item.db, {"XGRELEASE", item.key, group.name(), storage::StreamIdText(entry.key()).text(), count}});
+}
+
+void ShowProducers(const RdbItem& item, const storage::StreamProducers& producers, Show fn) {
+  const storage::ProducerSettings& settings = producers.settings();
+  const std::string seconds = std::to_string(settings.limits.seconds), most = std::to_string(settings.limits.messages);
+  // Each XIDMPADD counts its message again.
+  const std::string added = std::to_string(settings.added - producers.messages());
+  fn({item.db, {"XIDMPSET", item.key, seconds, most, added, std::to_string(settings.duplicates)}});
+  producers.all().ForEach([&](const storage::Producer& producer) {
+    producer.ForEach([&](std::string_view name, storage::StreamId id) {
+      fn({item.db, {"XIDMPADD", item.key, producer.name(), name, storage::StreamIdText(id).text()}});
+    });
   });
 }
 
@@ -116,6 +116,7 @@ void ShowStream(const RdbItem& item, Show fn) {
   const std::string added = std::to_string(stream.counters().entries_added);
   fn({item.db, {"XSETID", item.key, last.text(), "ENTRIESADDED", added, "MAXDELETEDID", deleted.text()}});
   stream.groups().ForEach([&](const storage::ConsumerGroup& group) { ShowGroup(item, group, fn); });
+  if (stream.producers() != nullptr) ShowProducers(item, *stream.producers(), fn);
 }
 
 }  // namespace

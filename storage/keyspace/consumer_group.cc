@@ -1,10 +1,7 @@
 #include "storage/keyspace/consumer_group.h"
 
-#include <xxhash.h>
-
-#include <cstdlib>
-#include <new>
-#include <type_traits>
+#include "absl/container/inlined_vector.h"
+#include "storage/keyspace/digest_chain.h"
 
 namespace skein::storage {
 
@@ -29,28 +26,60 @@ bool ConsumerGroup::PutConsumer(std::string_view name, const ConsumerTimes& time
       if (before != nullptr) Disown(*before);
       consumer.pending.Insert({delivery.id});
     }
-    before == nullptr ? pending_.Insert(entry) : void(pending_.Change(delivery.id) = entry);
+    before == nullptr ? pending_.Insert(entry) : pending_.Update(delivery.id, [&](PendingEntry& old) { old = entry; });
   }
   consumer_bytes_ += consumer.pending.bytes();
   return created;
 }
 
-void ConsumerGroup::DeleteConsumer(std::string_view name) {
+SharedMap<PendingEntry> ConsumerGroup::PendingWithout(const Consumer& consumer) const {
+  SharedMap<PendingEntry> rest;
+  consumers_.ForEach([&](const Consumer& other) {
+    if (&other == &consumer) return;
+    other.pending.ForEach([&](const Consumer::PendingId& pending) { rest.Insert(*pending_.Find(pending.id)); });
+  });
+  ForEachReleased([&rest](const PendingEntry& entry) { rest.Insert(entry); });
+  return rest;
+}
+
+void ConsumerGroup::ForEachReleased(absl::FunctionRef<void(const PendingEntry&)> fn) const {
+  if (released_ == 0) return;
+  pending_.ForEachFrom(StreamId(), /*highest_rank=*/0, [fn](const PendingEntry& entry) {
+    if (entry.released()) fn(entry);
+    return true;
+  });
+}
+
+ConsumerGroup ConsumerGroup::DeleteConsumer(std::string_view name) {
+  constexpr size_t kBatch = 512;
+  // Copying an entry costs about as much as erasing this many.
+  constexpr uint64_t kCopyCost = 8;
   const Consumer& consumer = *consumers_.Find(name);
-  if (consumer.pending.size() == pending_.size()) {
-    pending_ = {};
+  ConsumerGroup remains(name, {});
+  if ((pending_.size() - consumer.pending.size() + consumers_.size()) * kCopyCost < consumer.pending.size()) {
+    remains.pending_ = std::exchange(pending_, PendingWithout(consumer));
   } else {
-    consumer.pending.ForEach([this](const Consumer::PendingId& pending) { pending_.Erase(pending.id); });
+    absl::InlinedVector<StreamId, kBatch> batch;
+    uint64_t left = consumer.pending.size();
+    consumer.pending.ForEach([&](const Consumer::PendingId& pending) {
+      batch.push_back(pending.id);
+      if (--left > 0 && batch.size() < kBatch) return;
+      pending_.EraseAll({batch.data(), batch.size()});
+      batch.clear();
+    });
   }
-  consumer_bytes_ -= consumer.name.bytes() + consumer.pending.bytes();
+  remains.consumer_bytes_ = consumer.name.bytes() + consumer.pending.bytes();
+  remains.consumers_.Insert(consumer);
+  consumer_bytes_ -= remains.consumer_bytes_;
   consumers_.Erase(name);
+  return remains;
 }
 
 void ConsumerGroup::Release(StreamId id, uint64_t count) {
   const PendingEntry entry{{id, 0, count}, nullptr};
   if (const PendingEntry* const before = pending_.Find(id)) {
     Disown(*before);
-    pending_.Change(id) = entry;
+    pending_.Update(id, [&](PendingEntry& old) { old = entry; });
   } else {
     pending_.Insert(entry);
   }
@@ -75,49 +104,20 @@ void ConsumerGroup::Disown(const PendingEntry& entry) {
 
 // ---- All groups of a stream ----------------------------------------------------------------------------------------
 
-StreamGroups* StreamGroups::Own(StreamGroups* groups) {
-  if (groups != nullptr && groups->owners_.load(std::memory_order_acquire) == 1) return groups;
-  auto* const own = new (Allocate(sizeof(StreamGroups))) StreamGroups;
-  if (groups == nullptr) return own;
-  own->groups_ = groups->groups_;
-  own->group_bytes_ = groups->group_bytes_;
-  Drop(groups);
-  return own;
-}
-
-void StreamGroups::Drop(StreamGroups* groups) {
-  if (groups->owners_.fetch_sub(1, std::memory_order_acq_rel) != 1) return;
-  groups->~StreamGroups();
-  std::free(groups);
-}
-
-bool StreamGroups::DropSome(StreamGroups* groups, size_t nodes) {
-  if (groups->owners_.load(std::memory_order_acquire) == 1 && groups->groups_.DropSome(&nodes)) return true;
-  Drop(groups);
-  return false;
-}
-
-ValueDigest StreamGroups::Digest(ValueDigest digest) const {
-  const auto add_text = [&digest](std::string_view text) {
-    const XXH128_hash_t hash = XXH3_128bits_withSeed(text.data(), text.size(), digest.low ^ digest.high);
-    digest = {hash.low64, hash.high64};
-  };
-  const auto add = [&add_text]<typename T>(const T& value) {
-    static_assert(std::has_unique_object_representations_v<T>);
-    add_text({reinterpret_cast<const char*>(&value), sizeof(value)});
-  };
+ValueDigest StreamGroups::Digest(ValueDigest before) const {
+  DigestChain chain{before};
   groups_.ForEach([&](const ConsumerGroup& group) {
-    add_text(group.name());
-    add(group.position());
-    add(group.consumers().size());
-    group.consumers().ForEach([&](const Consumer& consumer) { add_text(consumer.key()); });
-    add(group.pending().size());
+    chain.AddText(group.name());
+    chain.Add(group.position());
+    chain.Add(group.consumers().size());
+    group.consumers().ForEach([&](const Consumer& consumer) { chain.AddText(consumer.key()); });
+    chain.Add(group.pending().size());
     group.pending().ForEach([&](const PendingEntry& entry) {
-      add(entry.delivery);
-      entry.released() ? add(entry.key()) : add_text(entry.consumer());
+      chain.Add(entry.delivery);
+      entry.released() ? chain.Add(entry.key()) : chain.AddText(entry.consumer());
     });
   });
-  return digest;
+  return chain.digest;
 }
 
 void StreamGroups::Add(ConsumerGroup group) {

@@ -6,7 +6,6 @@
 #ifndef SKEIN_STORAGE_KEYSPACE_CONSUMER_GROUP_H_
 #define SKEIN_STORAGE_KEYSPACE_CONSUMER_GROUP_H_
 
-#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <span>
@@ -22,7 +21,7 @@
 
 namespace skein::storage {
 
-// The level of records that knows consumer groups (storage/log/effect.h).
+// The level of records that knows consumer groups and idempotent producers (storage/log/effect.h).
 inline constexpr uint8_t kGroupLevel = 3;
 
 // How far a group has read its stream.
@@ -75,6 +74,7 @@ class SharedName {
 struct PendingEntry {
   using Key = StreamId;
   Key key() const { return delivery.id; }
+  int64_t rank() const { return delivery.time; }
   bool released() const { return owner == nullptr; }
   std::string_view consumer() const { return released() ? std::string_view() : owner->view(); }
 
@@ -109,6 +109,7 @@ class ConsumerGroup {
   const SharedMap<Consumer>& consumers() const { return consumers_; }
   // How many pending entries have no consumer.
   uint64_t released() const { return released_; }
+  void ForEachReleased(absl::FunctionRef<void(const PendingEntry&)> fn) const;
   // What it takes outside of this object.
   size_t bytes() const { return name_.bytes() + pending_.bytes() + consumers_.bytes() + consumer_bytes_; }
 
@@ -116,8 +117,9 @@ class ConsumerGroup {
   // Creates the consumer if needed, sets its times, and makes it the owner of these pending entries, whether or not
   // they were pending before. Returns whether the consumer is new.
   bool PutConsumer(std::string_view name, const ConsumerTimes& times, std::span<const Delivery> deliveries = {});
-  // Deletes a consumer that exists, with its pending entries.
-  void DeleteConsumer(std::string_view name);
+  // Deletes a consumer that exists, with its pending entries. Returns a group that holds what is left to be freed, and
+  // is good for nothing else.
+  ConsumerGroup DeleteConsumer(std::string_view name);
   // Makes an entry pending without a consumer and with a delivery time of 0, so that anyone can claim it at once.
   void Release(StreamId id, uint64_t count);
   // Removes an entry that is pending.
@@ -131,6 +133,7 @@ class ConsumerGroup {
  private:
   // Removes the ID from its owner's list, or from the count of released entries.
   void Disown(const PendingEntry& entry);
+  SharedMap<PendingEntry> PendingWithout(const Consumer& consumer) const;
 
   SharedName name_;
   GroupPosition position_;
@@ -140,18 +143,11 @@ class ConsumerGroup {
   size_t consumer_bytes_ = 0;  // of their names and lists
 };
 
-// The groups of one stream. The stream's key holds a share in this object.
+// The groups of one stream.
 class StreamGroups {
  public:
-  // Turns a share into the only one in an object of the same content, which may then be changed. Null: an empty one.
-  static StreamGroups* Own(StreamGroups* groups);
-  void Share() { owners_.fetch_add(1, std::memory_order_relaxed); }
-  static void Drop(StreamGroups* groups);
-  // The same in steps of about `nodes` nodes; true if more is left, which cannot be read any more.
-  static bool DropSome(StreamGroups* groups, size_t nodes);
-
   const SharedMap<ConsumerGroup>& all() const { return groups_; }
-  size_t bytes() const { return AllocationSize(sizeof(*this)) + groups_.bytes() + group_bytes_; }
+  size_t bytes() const { return groups_.bytes() + group_bytes_; }
   // Leaves out the consumers' times, which a replica need not share (Shard::GroupTouchConsumer).
   ValueDigest Digest(ValueDigest before) const;
 
@@ -160,11 +156,9 @@ class StreamGroups {
   // The group exists.
   void Change(std::string_view name, absl::FunctionRef<void(ConsumerGroup&)> change);
   ConsumerGroup Take(std::string_view name);
+  bool DropSome(size_t* budget) { return groups_.DropSome(budget); }
 
  private:
-  StreamGroups() = default;
-
-  std::atomic<uint32_t> owners_{1};
   SharedMap<ConsumerGroup> groups_;
   size_t group_bytes_ = 0;
 };

@@ -1,4 +1,5 @@
-// The entries of which a part goes by itself (fields of hashes), in the order of the times at which it does.
+// The entries of which a part goes by itself (fields of hashes, messages of a stream's producers), in the order of
+// the times at which it does.
 #ifndef SKEIN_STORAGE_KEYSPACE_DUE_INDEX_H_
 #define SKEIN_STORAGE_KEYSPACE_DUE_INDEX_H_
 

@@ -8,6 +8,7 @@
 #include "glog/logging.h"
 #include "storage/base/memory.h"
 #include "storage/keyspace/reclaimer.h"
+#include "storage/keyspace/stream.h"
 
 namespace skein::storage {
 namespace {
@@ -23,13 +24,14 @@ constexpr size_t kBucketsPerEntry = 10;
 
 const Table Database::kEmptyTable;
 
-Database::Database(uint32_t shard_index, uint32_t shard_count, uint64_t* sum)
+Database::Database(uint32_t shard_index, uint32_t shard_count, uint64_t* sum, std::atomic<uint64_t>* newest_level_keys)
     : shard_index_(shard_index),
       shard_count_(shard_count),
       reciprocal_(((uint64_t{1} << 32) + shard_count - 1) / shard_count),
       locals_((kSlots - shard_index + shard_count - 1) / shard_count),
       pages_(LocalOf(kSlots - 1) / kPageSlots + 1),  // a lookup of another shard's slot stays in bounds
-      sum_(sum != nullptr ? sum : &sum_of_its_own_) {
+      sum_(sum != nullptr ? sum : &sum_of_its_own_),
+      level_census_(newest_level_keys) {
   CHECK_LT(shard_index, shard_count);
   CHECK_LE(shard_count, kSlots);
 }
@@ -52,16 +54,25 @@ void Database::UpdateIndex(Table* index, uint64_t hash, Entry* before, Entry* af
   }
 }
 
-void Database::UpdateIndexes(uint64_t hash, const Indexed& before, const Indexed& after) {
+void Database::Indexed::ReadStream() {
+  const Stream stream(*entry);
+  newest_level = stream.level() == kGroupLevel;
+  if (stream.producers() != nullptr) part_due = stream.producers()->NextDue();
+}
+
+void Database::UpdateIndexes(const Key& key, const Indexed& before, const Indexed& after) {
   const bool had = before.expire_at != kNoExpiry;
   const bool has = after.expire_at != kNoExpiry;
   if (had || has) {
-    UpdateIndex(&expires_, hash, had ? before.entry : nullptr, has ? after.entry : nullptr);
+    UpdateIndex(&expires_, key.hash, had ? before.entry : nullptr, has ? after.entry : nullptr);
     expiry_sum_ += (has ? after.expire_at : 0) - (had ? before.expire_at : 0);
   }
   if (before.part_due != kNoExpiry || after.part_due != kNoExpiry) {
     part_expires_.Replace({before.part_due, before.entry}, {after.part_due, after.entry});
+    partly_expiring_streams_ += after.newest_level && after.part_due != kNoExpiry ? 1 : 0;
+    partly_expiring_streams_ -= before.newest_level && before.part_due != kNoExpiry ? 1 : 0;
   }
+  if (before.newest_level != after.newest_level) level_census_.Count(key.slot, after.newest_level ? 1 : -1);
 }
 
 uint64_t Database::bytes_in_slot(uint16_t slot) const {
@@ -88,7 +99,7 @@ void Database::InsertIntoTable(const Key& key, Entry* entry) {
 void Database::Insert(const Key& key, Entry* entry) {
   InsertIntoTable(key, entry);
   CountEntryBytes(key.slot, entry->memory_usage());
-  UpdateIndexes(key.hash, Indexed(), Indexed(entry));
+  UpdateIndexes(key, Indexed(), Indexed(entry));
 }
 
 Entry* Database::Extract(const Key& key) {
@@ -99,7 +110,7 @@ Entry* Database::Extract(const Key& key) {
   const Table::Position at = table.Find(key.hash, key.bytes);
   if (!at) return nullptr;
   Entry* const entry = at.entry();
-  UpdateIndexes(key.hash, Indexed(entry), Indexed());
+  UpdateIndexes(key, Indexed(entry), Indexed());
   table.Erase(at, &context_);
   CountEntryBytes(key.slot, -entry->memory_usage());
   --keys_;
@@ -134,13 +145,13 @@ Entry* Database::Put(const Key& key, const StringValue& value, UnixMillis expire
   // In place, the size class and so the count of bytes stay the same.
   if (EntryOps::RewriteString(old, value, expire_at)) {
     old->set_access(access);
-    if (before.expire_at != expire_at) UpdateIndexes(key.hash, before, Indexed(old));
+    if (before.expire_at != expire_at) UpdateIndexes(key, before, Indexed(old));
     return nullptr;
   }
   Entry* const fresh = EntryOps::NewString(key.bytes, value, expire_at, access);
   CountEntryBytes(key.slot, fresh->memory_usage() - old->memory_usage());
   MutableTable(key.slot).Replace(at, fresh, &context_);
-  UpdateIndexes(key.hash, before, Indexed(fresh));
+  UpdateIndexes(key, before, Indexed(fresh));
   return old;
 }
 
@@ -374,7 +385,7 @@ size_t Database::NextBuckets(Walk* walk, Bucket** out, size_t max) const {
 Keyspace::Keyspace(uint32_t databases, uint32_t shard_index, uint32_t shard_count, BackgroundFree* background)
     : shard_index_(shard_index), shard_count_(shard_count), reclaimer_(std::make_unique<Reclaimer>(background)) {
   for (uint32_t i = 0; i < databases; ++i) {
-    databases_.push_back(std::make_unique<Database>(shard_index, shard_count, &entry_bytes_));
+    databases_.push_back(std::make_unique<Database>(shard_index, shard_count, &entry_bytes_, &newest_level_keys_));
   }
 }
 
@@ -382,7 +393,8 @@ Keyspace::~Keyspace() = default;
 
 std::unique_ptr<Database> Keyspace::Detach(uint32_t db) {
   databases_[db]->LeaveSum();
-  return std::exchange(databases_[db], std::make_unique<Database>(shard_index_, shard_count_, &entry_bytes_));
+  return std::exchange(databases_[db],
+                       std::make_unique<Database>(shard_index_, shard_count_, &entry_bytes_, &newest_level_keys_));
 }
 
 void Keyspace::FreeLater(std::unique_ptr<Database> detached) { reclaimer_->Add(std::move(detached)); }

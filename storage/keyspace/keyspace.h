@@ -5,6 +5,7 @@
 #ifndef SKEIN_STORAGE_KEYSPACE_KEYSPACE_H_
 #define SKEIN_STORAGE_KEYSPACE_KEYSPACE_H_
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -17,6 +18,7 @@
 #include "storage/keyspace/entry.h"
 #include "storage/keyspace/entry_ops.h"
 #include "storage/keyspace/hash.h"
+#include "storage/keyspace/level_census.h"
 #include "storage/keyspace/table.h"
 
 namespace skein::storage {
@@ -26,8 +28,9 @@ class Reclaimer;  // memory that is no longer part of the data, but not yet free
 class Database {
  public:
   // For the slots s with s % shard_count == shard_index. The bytes of its entries are also counted in *sum, until
-  // LeaveSum; null: nowhere else.
-  Database(uint32_t shard_index, uint32_t shard_count, uint64_t* sum = nullptr);
+  // LeaveSum; null: nowhere else. `newest_level_keys`: likewise, for its LevelCensus.
+  Database(uint32_t shard_index, uint32_t shard_count, uint64_t* sum = nullptr,
+           std::atomic<uint64_t>* newest_level_keys = nullptr);
   ~Database();
   Database(const Database&) = delete;
   Database& operator=(const Database&) = delete;
@@ -60,7 +63,7 @@ class Database {
     Entry* const fresh = change(old);
     CountEntryBytes(key.slot, fresh->memory_usage() - usage);
     if (fresh != old) MutableTable(key.slot).Replace(at, fresh, &context_);
-    UpdateIndexes(key.hash, before, Indexed(fresh));
+    UpdateIndexes(key, before, Indexed(fresh));
   }
   // See EntryOps::WriteString. The key exists.
   void WriteString(const Key& key, size_t offset, std::string_view bytes);
@@ -104,8 +107,11 @@ class Database {
   uint64_t ScanExpiring(uint64_t cursor, F&& fn) const {
     return expires_.ScanBucket(cursor, fn);
   }
-  // The entries of which a part goes by itself (fields of hashes), in the order in which they do.
+  // The entries of which a part goes by itself (fields of hashes, messages of producers), in the order in which they
+  // do.
   uint64_t partly_expiring() const { return part_expires_.size(); }
+  uint64_t partly_expiring_hashes() const { return part_expires_.size() - partly_expiring_streams_; }
+  const LevelCensus& level_census() const { return level_census_; }
   DueIndex::Due part_due_after(const DueIndex::Due& due) const { return part_expires_.After(due); }
   // An entry chosen about evenly by the random number `r`, null if there are none.
   const Entry* Random(uint64_t r) const;
@@ -121,6 +127,7 @@ class Database {
   void LeaveSum() {
     *sum_ -= entry_bytes_;
     sum_ = &sum_of_its_own_;
+    level_census_.Leave();
   }
   // Of the tables, and of the index of expiring keys.
   const TableContext& context() const { return context_; }
@@ -184,10 +191,14 @@ class Database {
     explicit Indexed(Entry* e)
         : entry(e),
           expire_at(e->expire_at()),
-          part_due(e->type() == ValueType::kHash ? Hash(*e).NextDue() : kNoExpiry) {}
+          part_due(e->type() == ValueType::kHash ? Hash(*e).NextDue() : kNoExpiry) {
+      if (e->type() == ValueType::kStream) ReadStream();
+    }
+    void ReadStream();
     Entry* entry = nullptr;  // null: there is none
     UnixMillis expire_at = kNoExpiry;
     UnixMillis part_due = kNoExpiry;
+    bool newest_level = false;  // it is a stream that LevelCensus counts
   };
   // Below 0 it wraps around, and back again. The slot has a page.
   void CountEntryBytes(uint16_t slot, uint64_t more) {
@@ -198,7 +209,7 @@ class Database {
     *sum_ += more;
   }
   // Keeps the indexes and their sum in step.
-  void UpdateIndexes(uint64_t hash, const Indexed& before, const Indexed& after);
+  void UpdateIndexes(const Key& key, const Indexed& before, const Indexed& after);
   void UpdateIndex(Table* index, uint64_t hash, Entry* before, Entry* after);
 
   static const Table kEmptyTable;
@@ -217,6 +228,8 @@ class Database {
   TableContext index_context_;
   Table expires_;
   DueIndex part_expires_;
+  uint64_t partly_expiring_streams_ = 0;
+  LevelCensus level_census_;
   __int128 expiry_sum_ = 0;
   uint32_t free_page_ = 0;
   // Versions have 16 bits: a bucket must not keep one until it comes round. All buckets are of the last `age_` versions
@@ -253,6 +266,8 @@ class Keyspace {
   uint64_t bytes() const;
   // The entries of all databases, without their tables. Costs nothing to ask.
   uint64_t entry_bytes() const { return entry_bytes_; }
+  // What the LevelCensus of all databases counts. Any thread.
+  uint64_t newest_level_keys() const { return newest_level_keys_.load(std::memory_order_relaxed); }
   // Bytes that wait to be freed.
   uint64_t reclaiming_bytes() const;
   // Frees a bounded amount of what waits and is not the background thread's; true if more is left.
@@ -263,6 +278,7 @@ class Keyspace {
   const uint32_t shard_index_;
   const uint32_t shard_count_;
   uint64_t entry_bytes_ = 0;
+  std::atomic<uint64_t> newest_level_keys_{0};
   std::vector<std::unique_ptr<Database>> databases_;
   std::unique_ptr<Reclaimer> reclaimer_;
 };

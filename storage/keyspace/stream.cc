@@ -15,6 +15,9 @@
 namespace skein::storage {
 namespace {
 
+using GroupsBox = SharedBox<StreamGroups>;
+using ProducersBox = SharedBox<StreamProducers>;
+
 constexpr size_t kMostVarint = 10;
 // Entries up to this size are put together on the stack.
 constexpr size_t kMostOnStack = 1024;
@@ -97,16 +100,11 @@ uint64_t Stream::CountBelow(StreamId id) const {
   // Most readers ask for one of the two ends.
   if (id > counters().last_id) return size();
   if (id <= lowest_id()) return 0;
-  uint64_t low = 0, high = size();
-  while (low < high) {
-    const uint64_t middle = low + (high - low) / 2;
-    if (At(middle).id() < id) {
-      low = middle + 1;
-    } else {
-      high = middle;
-    }
-  }
-  return low;
+  return head_.entries->PartitionPoint([id](const ListElement& element) {
+    std::string_view encoded = element.text();
+    const uint64_t ms = TakeVarint(&encoded);
+    return ms != id.ms ? ms < id.ms : TakeVarint(&encoded) < id.sequence;
+  });
 }
 
 uint64_t Stream::CountUpTo(StreamId id) const {
@@ -132,7 +130,7 @@ void Stream::ForEachBackwards(uint64_t first, uint64_t last, Visit fn) const {
 
 const SharedMap<ConsumerGroup>& Stream::groups() const {
   static const SharedMap<ConsumerGroup> kNone;
-  return head_.groups == nullptr ? kNone : head_.groups->all();
+  return head_.groups == nullptr ? kNone : head_.groups->value().all();
 }
 
 uint64_t Stream::FirstUnread(const GroupPosition& position) const {
@@ -205,7 +203,7 @@ void StreamOps::SetHead(Entry* entry, const Head& head) { std::memcpy(EntryOps::
 
 Entry* StreamOps::NewWith(std::string_view key, uint32_t access, ListTree* entries) {
   Entry* const entry = EntryOps::New(key, kNoExpiry, access, ValueType::kStream, Entry::kFormTree, sizeof(Head));
-  SetHead(entry, {entries, {}, nullptr});
+  SetHead(entry, {entries, {}, nullptr, nullptr});
   return entry;
 }
 
@@ -248,9 +246,9 @@ void StreamOps::SetCounters(Entry* entry, const StreamCounters& counters) {
 
 StreamGroups& StreamOps::OwnGroups(Entry* entry) {
   Head head = HeadOf(*entry);
-  head.groups = StreamGroups::Own(head.groups);
+  StreamGroups& groups = GroupsBox::Own(&head.groups);
   SetHead(entry, head);
-  return *head.groups;
+  return groups;
 }
 
 void StreamOps::AddGroup(Entry* entry, ConsumerGroup group) { OwnGroups(entry).Add(std::move(group)); }
@@ -259,23 +257,54 @@ void StreamOps::ChangeGroup(Entry* entry, std::string_view name, absl::FunctionR
   OwnGroups(entry).Change(name, change);
 }
 
+Entry* StreamOps::NewWith(ConsumerGroup group) {
+  Entry* const entry = New({}, 0);
+  AddGroup(entry, std::move(group));
+  return entry;
+}
+
 Entry* StreamOps::RemoveGroup(Entry* entry, std::string_view name) {
-  Entry* const removed = New({}, 0);
-  AddGroup(removed, OwnGroups(entry).Take(name));
-  if (Head head = HeadOf(*entry); head.groups->all().empty()) {
-    StreamGroups::Drop(std::exchange(head.groups, nullptr));
+  Entry* const removed = NewWith(OwnGroups(entry).Take(name));
+  if (Head head = HeadOf(*entry); head.groups->value().all().empty()) {
+    GroupsBox::Drop(std::exchange(head.groups, nullptr));
     SetHead(entry, head);
   }
   return removed;
 }
 
+Entry* StreamOps::RemoveConsumer(Entry* entry, std::string_view group, std::string_view consumer) {
+  Entry* removed = nullptr;
+  ChangeGroup(entry, group, [&](ConsumerGroup& changed) { removed = NewWith(changed.DeleteConsumer(consumer)); });
+  return removed;
+}
+
+StreamProducers& StreamOps::OwnProducers(Entry* entry) {
+  Head head = HeadOf(*entry);
+  StreamProducers& producers = ProducersBox::Own(&head.producers);
+  SetHead(entry, head);
+  return producers;
+}
+
+Entry* StreamOps::RemoveProducers(Entry* entry) {
+  Entry* const removed = New({}, 0);
+  Head from = HeadOf(*entry), to = HeadOf(*removed);
+  std::swap(from.producers, to.producers);
+  SetHead(entry, from);
+  SetHead(removed, to);
+  return removed;
+}
+
 bool StreamOps::DropSome(Entry* entry) {
   Head head = HeadOf(*entry);
-  if (head.groups == nullptr) return ListTree::DropSome(head.entries, kStreamStepLeaves);
-  if (!StreamGroups::DropSome(head.groups, kStreamStepLeaves)) {
-    head.groups = nullptr;
-    SetHead(entry, head);
+  if (head.groups != nullptr) {
+    GroupsBox::DropSome(&head.groups, kStreamStepLeaves);
+  } else if (head.producers != nullptr) {
+    // Each message has an allocation of its own.
+    ProducersBox::DropSome(&head.producers, kStreamStepLeaves / 8);
+  } else {
+    return ListTree::DropSome(head.entries, kStreamStepLeaves);
   }
+  SetHead(entry, head);
   return true;
 }
 
@@ -288,19 +317,21 @@ const ValueTypeRow StreamOps::kRow = {
     .outside_bytes =
         [](const Entry& entry) {
           const Head head = HeadOf(entry);
-          return head.entries->bytes() + (head.groups == nullptr ? 0 : head.groups->bytes());
+          return head.entries->bytes() + GroupsBox::BytesOf(head.groups) + ProducersBox::BytesOf(head.producers);
         },
     .share =
         [](const Entry& entry) {
           const Head head = HeadOf(entry);
           head.entries->Share();
-          if (head.groups != nullptr) head.groups->Share();
+          GroupsBox::Share(head.groups);
+          ProducersBox::Share(head.producers);
         },
     .drop =
         [](const Entry& entry) {
           const Head head = HeadOf(entry);
           ListTree::Drop(head.entries);
-          if (head.groups != nullptr) StreamGroups::Drop(head.groups);
+          GroupsBox::Drop(head.groups);
+          ProducersBox::Drop(head.producers);
         },
     // An entry that is being freed belongs to the caller alone.
     .drop_some = [](const Entry& entry) { return DropSome(const_cast<Entry*>(&entry)); },
@@ -310,8 +341,9 @@ const ValueTypeRow StreamOps::kRow = {
     .digest =
         [](const Entry& entry, uint64_t seed) {
           const Head head = HeadOf(entry);
-          const ValueDigest digest = DigestOf(*head.entries, head.counters, seed);
-          return head.groups == nullptr ? digest : head.groups->Digest(digest);
+          ValueDigest digest = DigestOf(*head.entries, head.counters, seed);
+          if (head.groups != nullptr) digest = head.groups->value().Digest(digest);
+          return head.producers == nullptr ? digest : head.producers->value().Digest(digest);
         },
 };
 

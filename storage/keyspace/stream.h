@@ -1,8 +1,8 @@
-// A stream: entries of fields and values in the order of their ids, counters that outlive the entries, and consumer
-// groups.
+// A stream: entries of fields and values in the order of their ids, counters that outlive the entries, consumer
+// groups, and the messages of idempotent producers.
 //
 // Each entry is one element of a ListTree, so streams are shared, trimmed and freed as large lists are. Ids only grow,
-// which lets a binary search by index find them. Thread: the shard's; a key that is in no table may be read and made on
+// which lets a binary search find them. Thread: the shard's; a key that is in no table may be read and made on
 // any.
 #ifndef SKEIN_STORAGE_KEYSPACE_STREAM_H_
 #define SKEIN_STORAGE_KEYSPACE_STREAM_H_
@@ -17,8 +17,10 @@
 #include "storage/keyspace/consumer_group.h"
 #include "storage/keyspace/entry.h"
 #include "storage/keyspace/stream_id.h"
+#include "storage/keyspace/stream_producers.h"
 #include "storage/keyspace/value_type.h"
 #include "storage/values/list_tree.h"
+#include "storage/values/shared_box.h"
 
 namespace skein::storage {
 
@@ -88,6 +90,11 @@ class Stream {
   void ForEach(uint64_t first, uint64_t last, Visit fn) const;
   void ForEachBackwards(uint64_t first, uint64_t last, Visit fn) const;
 
+  // The record level that a reader needs for this stream.
+  uint8_t level() const { return head_.groups != nullptr || head_.producers != nullptr ? kGroupLevel : kStreamLevel; }
+  // Null until the stream gets limits or a message of a producer.
+  const StreamProducers* producers() const { return head_.producers == nullptr ? nullptr : &head_.producers->value(); }
+
   const SharedMap<ConsumerGroup>& groups() const;
   // The index of the first entry that a group at this position has not read.
   uint64_t FirstUnread(const GroupPosition& position) const;
@@ -111,7 +118,8 @@ class Stream {
   struct Head {
     ListTree* entries;
     StreamCounters counters;
-    StreamGroups* groups;  // null: there are none
+    SharedBox<StreamGroups>* groups;  // null: there are none
+    SharedBox<StreamProducers>* producers;
   };
   Head head_;
 };
@@ -135,6 +143,13 @@ class StreamOps {
   static void ChangeGroup(Entry* entry, std::string_view name, absl::FunctionRef<void(ConsumerGroup&)> change);
   // The group exists. Returns what the caller is to free for it.
   [[nodiscard]] static Entry* RemoveGroup(Entry* entry, std::string_view name);
+  // The group and the consumer exist. Returns what the caller is to free for it.
+  [[nodiscard]] static Entry* RemoveConsumer(Entry* entry, std::string_view group, std::string_view consumer);
+
+  // The stream's producers, which are created if needed and may now be changed.
+  static StreamProducers& OwnProducers(Entry* entry);
+  // Removes the producers with their settings. Returns what the caller is to free for them.
+  [[nodiscard]] static Entry* RemoveProducers(Entry* entry);
 
   static const ValueTypeRow kRow;
 
@@ -143,6 +158,7 @@ class StreamOps {
   using Head = Stream::Head;
 
   static Entry* NewWith(std::string_view key, uint32_t access, ListTree* entries);
+  static Entry* NewWith(ConsumerGroup group);
   static Head HeadOf(const Entry& entry);
   // The same with a tree that may be changed. SetHead must follow.
   static Head OwnHead(const Entry& entry);

@@ -15,7 +15,7 @@ namespace skein::storage {
 //   0  strings, keys and databases
 //   1  the other types; names of events; serialized values
 //   2  function libraries; streams
-//   3  consumer groups
+//   3  consumer groups; idempotent producers
 inline constexpr uint8_t kEffectLevel = 3;
 
 // Views; whoever makes one says how long they live.

@@ -181,8 +181,12 @@ TEST(RdbDecoder, ReadsStreamsOfEveryVersion) {
       {"group-15.rdb", "<1-1 f=v; last 5-0, deleted 0-0, added 1; group g at 1-1 read 1, c active 7: 1-1@6*2>"},
       {"group-19.rdb", "<; last 0-0, deleted 0-0, added 0; group g at 0-0 read -1>"},
       {"group-21.rdb", "<1-1 f=v; last 5-0, deleted 4-0, added 3; group g at 1-1 read 2, c active 6: 1-1@6*2>"},
-      {"group-released.rdb", "<1-1 f=v; last 5-0, deleted 4-0, added 3; group g at 1-1 read 2, released 1-1*2>"},
-      {"group-27.rdb", "<1-1 f=v; last 5-0, deleted 4-0, added 3; group g at 1-1 read 2, c active 6: 1-1@6*2>"}};
+      {"group-released.rdb",
+       "<1-1 f=v; last 5-0, deleted 4-0, added 3; group g at 1-1 read 2, released 1-1*2"
+       "; producers 9 9 1 0, p: i@1-1>"},
+      {"group-27.rdb",
+       "<1-1 f=v; last 5-0, deleted 4-0, added 3; group g at 1-1 read 2, c active 6: 1-1@6*2"
+       "; producers 9 9 1 0, p: i@1-1>"}};
   for (const auto& [name, text] : files) {
     Remembered seen;
     ASSERT_TRUE(ReadBytes(Fixture(name), &seen).ok()) << name;

@@ -23,6 +23,7 @@ void WriteLibraries(const Libraries& libraries, RdbWriter* writer) {
 uint16_t VersionOf(uint8_t type) {
   if (type == rdb::kTypeValkeyHashTimed) return rdb::kValkeyVersion;
   if (type == rdb::kTypeHashTimed) return kRdbVersionOfTimedFields;
+  if (type == rdb::kTypeStream4) return kRdbVersionOfProducers;
   if (type == rdb::kTypeStream5) return kRdbVersionOfReleasedEntries;
   return type == rdb::kTypeStream3 ? kRdbVersionOfActiveTimes : kRdbVersion;
 }

@@ -21,10 +21,12 @@ namespace skein::storage {
 inline constexpr int kRdbVersion = 10;                   // what is written: redis-server 7.0 refuses 11
 inline constexpr int kRdbVersionOfActiveTimes = 11;      // of a payload with the active times of stream consumers
 inline constexpr int kRdbVersionOfTimedFields = 12;      // where hashes have fields that go by themselves
+inline constexpr int kRdbVersionOfProducers = 13;        // of a payload with the state of idempotent producers
 inline constexpr int kRdbVersionOfReleasedEntries = 14;  // of a payload with pending entries that XNACK released
 
 struct RdbEncoderOptions {
   // Fields that go by themselves are written for Valkey 9 and its version 80, not for Redis 7.4 (rdb-dialect).
+  // Streams lose their idempotent producers, which Valkey does not have.
   bool valkey = false;
   bool compress = true;  // LZF for strings of more than 20 bytes, where it saves something (rdbcompression)
   bool checksum = true;  // rdbchecksum; without it the checksum is written as 0, as Redis does

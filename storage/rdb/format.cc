@@ -57,7 +57,7 @@ std::string_view TypeName(uint8_t type, bool valkey) {
     case 26:
       return valkey ? "" : "stream (version 4)";
     case 27:
-      return valkey ? "" : "stream (version 5)";
+      return "stream (version 5)";
     default:
       return "";
   }

@@ -66,7 +66,20 @@ inline std::string TextOf(const ConsumerGroup& group) {
   return text.str();
 }
 
-// "<id f=v f=v, id f=v; last id, deleted id, added count>", with the groups before the ">".
+// "; producers seconds messages added duplicates, producer: message@id".
+inline std::string TextOf(const StreamProducers& producers) {
+  const ProducerSettings& s = producers.settings();
+  std::ostringstream text;
+  text << "; producers " << s.limits.seconds << " " << s.limits.messages << " " << s.added << " " << s.duplicates;
+  producers.all().ForEach([&text](const Producer& producer) {
+    text << ", " << producer.name() << ":";
+    producer.ForEach(
+        [&text](std::string_view name, StreamId id) { text << " " << name << "@" << StreamIdText(id).text(); });
+  });
+  return text.str();
+}
+
+// "<id f=v f=v, id f=v; last id, deleted id, added count>", with the groups and producers before the ">".
 inline std::string TextOf(const Stream& stream) {
   std::string text;
   stream.ForEach(0, stream.size(), [&](const StreamEntry& entry) {
@@ -78,6 +91,9 @@ inline std::string TextOf(const Stream& stream) {
   text.append(", deleted ").append(StreamIdText(stream.counters().max_deleted_id).text());
   text.append(", added ").append(std::to_string(stream.counters().entries_added));
   stream.groups().ForEach([&text](const ConsumerGroup& group) { text += TextOf(group); });
+  if (const StreamProducers* const producers = stream.producers(); producers != nullptr && !producers->pristine()) {
+    text += TextOf(*producers);
+  }
   return "<" + text + ">";
 }
 

@@ -266,20 +266,42 @@ bool ReadGroups(uint8_t form, RdbReader* reader, Entry* entry) {
   return true;
 }
 
-// Skips what Redis remembers to recognize a repeated XADD IDMP, an option that is not supported here.
-bool SkipProducers(RdbReader* reader) {
-  uint64_t unused, producers, messages;
-  std::string storage;
-  std::string_view name;
-  StreamId id;
-  if (!reader->Length(&unused) || !reader->Length(&unused) || !reader->Length(&producers)) return false;
-  for (; producers > 0; --producers) {
-    if (!reader->String(&storage, &name) || !reader->Length(&messages)) return false;
-    for (; messages > 0; --messages) {
-      if (!reader->String(&storage, &name) || !ReadId(reader, &id)) return false;
-    }
+// A producer's or a message's.
+bool ReadProducedName(RdbReader* reader, std::string* name) {
+  std::string_view view;
+  if (!reader->String(name, &view)) return false;
+  if (view.data() != name->data()) name->assign(view);
+  name->resize(view.size());
+  return SharedName::Fits(*name) || reader->CannotHold("a stream with a producer or message name of 4 GiB");
+}
+
+bool ReadProducer(RdbReader* reader, StreamProducers* producers) {
+  std::string producer, name;
+  uint64_t messages;
+  if (!ReadProducedName(reader, &producer) || !reader->Length(&messages)) return false;
+  for (StreamId id; messages > 0; --messages) {
+    if (!ReadProducedName(reader, &name) || !ReadId(reader, &id)) return false;
+    producers->Record({producer, name}, id);
   }
-  return reader->Length(&unused) && reader->Length(&unused);
+  return true;
+}
+
+// Expired messages are kept, so that a replica has what its primary has.
+bool ReadProducers(RdbReader* reader, Entry* entry) {
+  ProducerSettings settings;
+  uint64_t count;
+  if (!reader->Length(&settings.limits.seconds) || !reader->Length(&settings.limits.messages)) return false;
+  if (!settings.limits.valid()) return reader->Damaged("the limits of a stream's producers are out of range");
+  StreamProducers producers;
+  producers.set_settings(settings);
+  if (!reader->Length(&count)) return false;
+  for (; count > 0; --count) {
+    if (!ReadProducer(reader, &producers)) return false;
+  }
+  if (!reader->Length(&settings.added) || !reader->Length(&settings.duplicates)) return false;
+  producers.set_settings(settings);
+  if (!producers.pristine()) StreamOps::OwnProducers(entry) = std::move(producers);
+  return true;
 }
 
 }  // namespace
@@ -287,7 +309,8 @@ bool SkipProducers(RdbReader* reader) {
 EntryPtr ReadStream(uint8_t form, RdbReader* reader) {
   EntryPtr entry(StreamOps::New({}, 0));
   const bool read = ReadNodes(reader, entry.get()) && ReadCounters(form, reader, entry.get()) &&
-                    ReadGroups(form, reader, entry.get()) && (form < rdb::kTypeStream4 || SkipProducers(reader));
+                    ReadGroups(form, reader, entry.get()) &&
+                    (form < rdb::kTypeStream4 || ReadProducers(reader, entry.get()));
   return read ? std::move(entry) : nullptr;
 }
 

@@ -154,22 +154,35 @@ void WriteGroup(const ConsumerGroup& group, uint8_t type, RdbWriter* writer, abs
   });
   if (type >= rdb::kTypeStream5) {
     writer->Length(group.released());
-    group.pending().ForEach([&](const PendingEntry& entry) {
-      if (entry.released()) WriteRawId(entry.key(), writer);
+    group.ForEachReleased([&](const PendingEntry& entry) {
+      WriteRawId(entry.key(), writer);
       pause();
     });
   }
   pause();
 }
 
-// The default limits of Redis for idempotent producers, no producers, and two counters.
-void WriteNoProducers(RdbWriter* writer) {
-  for (const uint64_t number : {100, 100, 0, 0, 0}) writer->Length(number);
+void WriteProducers(const StreamProducers& producers, RdbWriter* writer, absl::FunctionRef<void()> pause) {
+  writer->Length(producers.settings().limits.seconds);
+  writer->Length(producers.settings().limits.messages);
+  writer->Length(producers.all().size());
+  producers.all().ForEach([&](const Producer& producer) {
+    writer->String(producer.name(), nullptr);
+    writer->Length(producer.size());
+    producer.ForEach([&](std::string_view name, StreamId id) {
+      writer->String(name, nullptr);
+      writer->Length(id.ms);
+      writer->Length(id.sequence);
+      pause();
+    });
+  });
+  writer->Length(producers.settings().added);
+  writer->Length(producers.settings().duplicates);
 }
 
 }  // namespace
 
-uint8_t StreamTypeOf(const Stream& stream, bool active_times) {
+uint8_t StreamTypeOf(const Stream& stream, bool valkey, bool active_times) {
   bool released = false, differs = false;
   stream.groups().ForEach([&](const ConsumerGroup& group) {
     released |= group.released() > 0;
@@ -177,6 +190,7 @@ uint8_t StreamTypeOf(const Stream& stream, bool active_times) {
     group.consumers().ForEach([&differs](const Consumer& one) { differs |= one.times.active != one.times.seen; });
   });
   if (released) return rdb::kTypeStream5;
+  if (!valkey && stream.producers() != nullptr && !stream.producers()->pristine()) return rdb::kTypeStream4;
   return active_times && differs ? rdb::kTypeStream3 : rdb::kTypeStream2;
 }
 
@@ -197,7 +211,8 @@ void WriteStream(const Stream& stream, uint8_t type, CompressionLuck* luck, RdbW
   writer->Length(stream.counters().entries_added);
   writer->Length(stream.groups().size());
   stream.groups().ForEach([&](const ConsumerGroup& group) { WriteGroup(group, type, writer, pause); });
-  if (type >= rdb::kTypeStream4) WriteNoProducers(writer);
+  if (type < rdb::kTypeStream4) return;
+  WriteProducers(stream.producers() != nullptr ? *stream.producers() : StreamProducers(), writer, pause);
 }
 
 }  // namespace skein::storage

@@ -1,4 +1,4 @@
-// Writes a stream as Redis 7.0, 7.2 or 8.8 does; storage/rdb/README.md describes the layout.
+// Writes a stream as Redis 7.0, 7.2, 8.6 or 8.8 does; storage/rdb/README.md describes the layout.
 #ifndef SKEIN_STORAGE_RDB_STREAM_WRITER_H_
 #define SKEIN_STORAGE_RDB_STREAM_WRITER_H_
 
@@ -8,8 +8,8 @@
 
 namespace skein::storage {
 
-// The oldest type that holds the stream. `active_times`: see RdbEncoderOptions.
-uint8_t StreamTypeOf(const Stream& stream, bool active_times);
+// The oldest type that holds the stream. `valkey`, `active_times`: see RdbEncoderOptions.
+uint8_t StreamTypeOf(const Stream& stream, bool valkey, bool active_times);
 
 // `type`: what StreamTypeOf gave. `pause` is called after each part, and may take away what has been written.
 void WriteStream(const Stream& stream, uint8_t type, CompressionLuck* luck, RdbWriter* writer,

@@ -39,9 +39,9 @@ std::optional<ValueType> HeldType(uint8_t form, bool valkey) {
     case rdb::kTypeStream:
     case rdb::kTypeStream2:
     case rdb::kTypeStream3:
+    case rdb::kTypeStream5:  // also in the files that are written for Valkey, which has no such type
       return ValueType::kStream;
     case rdb::kTypeStream4:
-    case rdb::kTypeStream5:
       if (valkey) return std::nullopt;
       return ValueType::kStream;
     default:

@@ -107,7 +107,7 @@ uint8_t ValueTypeOf(const RdbItem& item, bool valkey, bool active_times) {
     case ValueType::kSortedSet:
       return rdb::kTypeSortedSet;
     case ValueType::kStream:
-      return StreamTypeOf(Stream(*item.entry), active_times);
+      return StreamTypeOf(Stream(*item.entry), valkey, active_times);
     default:
       LOG(FATAL) << "a type that cannot be held";
   }

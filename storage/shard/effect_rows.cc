@@ -235,6 +235,28 @@ void ApplyRelease(Shard& shard, const AppliedEffect& e) {
   shard.GroupRelease(GroupOf(e), deliveries);
 }
 
+bool ParseProducerSettings(Words words, ProducerSettings* settings) {
+  return ParseUnsigned(words[0], &settings->limits.seconds) && ParseUnsigned(words[1], &settings->limits.messages) &&
+         ParseUnsigned(words[2], &settings->added) && ParseUnsigned(words[3], &settings->duplicates) &&
+         settings->limits.valid();
+}
+
+const char* CheckProducerSettings(Words words, uint32_t /*databases*/) {
+  ProducerSettings settings;
+  return ParseProducerSettings(words, &settings) ? nullptr : "malformed XIDMPSET";
+}
+
+void ApplyProducerSettings(Shard& shard, const AppliedEffect& e) {
+  ProducerSettings settings;
+  ParseProducerSettings(e.words, &settings);
+  shard.ProducersSet(e.db, e.key, settings);
+}
+
+const char* CheckProducedMessage(Words words, uint32_t databases) {
+  if (!SharedName::Fits(words[0]) || !SharedName::Fits(words[1])) return "malformed XIDMPADD";
+  return CheckIds(words.subspan(2), databases);
+}
+
 // By Verb.
 constexpr EffectRow kRows[] = {
     {"SET", "set", 0, 1, 1, 3, CheckSet, ApplySet},
@@ -332,8 +354,14 @@ constexpr EffectRow kRows[] = {
     {"XGRELEASE", "", kGroupLevel, 1, 3, EffectRow::kAny, CheckRelease, ApplyRelease},
     {"XTRIMIDS", "xtrim", kGroupLevel, 1, 1, EffectRow::kAny, CheckIds,
      [](Shard& s, const AppliedEffect& e) { s.StreamTrimEntries(e.db, e.key, Ids(e.words)); }},
-    // RESTORE again, of a stream with consumer groups.
+    // RESTORE again, of a stream with consumer groups or idempotent producers.
     {"RESTORE", "restore", kGroupLevel, 1, 2, 2, CheckTime, ApplyRestore},
+    {"XIDMPSET", "", kGroupLevel, 1, 4, 4, CheckProducerSettings, ApplyProducerSettings},
+    {"XIDMPADD", "", kGroupLevel, 1, 3, 3, CheckProducedMessage,
+     [](Shard& s,
+        const AppliedEffect& e) { s.ProducersRecord(e.db, e.key, {e.words[0], e.words[1]}, Id(e.words[2])); }},
+    {"XIDMPEXPIRE", "", kGroupLevel, 1, 2, 2, CheckCounts,
+     [](Shard& s, const AppliedEffect& e) { s.ProducersExpire(e.db, e.key, Number(e.words[0]), Count(e.words[1])); }},
 };
 
 }  // namespace
@@ -342,7 +370,7 @@ const EffectRow& RowOf(Verb verb) { return kRows[static_cast<size_t>(verb)]; }
 
 Verb RestoreVerbOf(const Entry& value) {
   if (value.type() != ValueType::kStream) return Verb::kRestore;
-  return Stream(value).groups().empty() ? Verb::kRestoreStream : Verb::kRestoreGroups;
+  return Stream(value).level() == kStreamLevel ? Verb::kRestoreStream : Verb::kRestoreGroups;
 }
 
 const EffectRow* FindEffect(std::string_view name) {

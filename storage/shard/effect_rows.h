@@ -66,6 +66,9 @@ enum class Verb : uint8_t {
   kGroupRelease,
   kStreamTrimEntries,
   kRestoreGroups,
+  kProducersSet,
+  kProducersRecord,
+  kProducersExpire,
 };
 
 // An effect out of a record, its words checked.

@@ -25,6 +25,7 @@ bool Shard::Append(uint32_t db, uint16_t slot, Verb verb, std::string_view event
   ++changes_;
   if (export_ != nullptr) [[unlikely]]
     export_->OnEffect(*this, db, slot, verb, {words.begin(), words.size()}, rest);
+  if (applying_) highest_level_ = std::max(highest_level_, RowOf(verb).level);
   if (log_ == nullptr || applying_) return true;
   const EffectRow& row = RowOf(verb);
   DCHECK_LE(row.level, level_) << row.name << " is not known to all of the group";

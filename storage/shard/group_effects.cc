@@ -53,6 +53,12 @@ class IdWords {
 
 }  // namespace
 
+void Shard::AnnounceClaimable(const GroupRef& ref) {
+  if (IsHidden(ref.key.slot)) return;
+  const Change change{ref.db, ref.key.slot, ref.key.bytes, kSilentEvent, true};
+  for (MutationObserver* observer : observers_) observer->OnClaimable(change);
+}
+
 void Shard::GroupCreate(const GroupRef& ref, const GroupPosition& position) {
   Database& database = keyspace_->db(ref.db);
   const Table::Position at = database.Locate(ref.key);
@@ -117,7 +123,13 @@ void Shard::GroupPutConsumer(const GroupRef& ref, std::string_view consumer, con
     return;
   }
   bool created = false;
-  group.Change([&](ConsumerGroup& changed) { created = changed.PutConsumer(consumer, times, deliveries); });
+  bool earlier = std::ranges::any_of(deliveries, [&times](const Delivery& one) { return one.time < times.seen; });
+  group.Change([&](ConsumerGroup& changed) {
+    const uint64_t before = changed.pending().size();
+    created = changed.PutConsumer(consumer, times, deliveries);
+    earlier |= changed.pending().size() > before;
+  });
+  if (earlier) AnnounceClaimable(ref);
   if (created) Announce(ref.db, ref.key.slot, ref.key.bytes, "xgroup-createconsumer", true);
 }
 
@@ -128,7 +140,10 @@ void Shard::GroupDeleteConsumer(const GroupRef& ref, std::string_view consumer) 
               {ref.key.bytes, ref.name, consumer})) {
     return;
   }
-  group.Change([&](ConsumerGroup& changed) { changed.DeleteConsumer(consumer); });
+  keyspace_->db(ref.db).Edit(ref.key, [&](Entry* entry) {
+    keyspace_->FreeLater(StreamOps::RemoveConsumer(entry, ref.name, consumer));
+    return entry;
+  });
   Announce(ref.db, ref.key.slot, ref.key.bytes, "xgroup-delconsumer", true);
 }
 
@@ -136,12 +151,13 @@ void Shard::GroupRead(const GroupRef& ref, std::string_view consumer, UnixMillis
                       std::span<const StreamId> ids) {
   LocatedGroup group(*keyspace_, ref);
   if (!group) return;
-  if (!Append(ref.db, ref.key.slot, Verb::kGroupRead, "",
-              {ref.key.bytes, ref.name, consumer, Decimal(time).text(), StreamIdText(position.last_id).text(),
-               Decimal(position.entries_read).text()},
-              IdWords(RecordsEffects() ? ids : ids.first(0)).words())) {
-    return;
-  }
+  const bool appended = RecordsEffects()
+                            ? Append(ref.db, ref.key.slot, Verb::kGroupRead, "",
+                                     {ref.key.bytes, ref.name, consumer, Decimal(time).text(),
+                                      StreamIdText(position.last_id).text(), Decimal(position.entries_read).text()},
+                                     IdWords(ids).words())
+                            : Append(ref.db, ref.key.slot, Verb::kGroupRead, "", {});
+  if (!appended) return;
   ConsumerTimes times{time, time};
   if (ids.empty()) {
     const Consumer* const known = group->consumers().Find(consumer);
@@ -170,6 +186,7 @@ void Shard::GroupRelease(const GroupRef& ref, std::span<const Delivery> deliveri
   group.Change([&](ConsumerGroup& changed) {
     for (const Delivery& one : deliveries) changed.Release(one.id, one.count);
   });
+  AnnounceClaimable(ref);
 }
 
 uint64_t Shard::GroupAcknowledge(const GroupRef& ref, std::span<const StreamId> ids) {

@@ -1,12 +1,15 @@
-// Fields of hashes that go by themselves: the effects on their times, and their removal.
+// Fields of hashes that go by themselves: the effects on their times, and their removal. The same sweep forgets the
+// expired messages of idempotent producers.
 //
 // As with keys, a time has passed once it is earlier than now, and only a shard that decides expiry deletes.
+#include <algorithm>
 #include <string>
 #include <vector>
 
 #include "glog/logging.h"
 #include "storage/keyspace/hash.h"
 #include "storage/keyspace/keyspace.h"
+#include "storage/keyspace/stream.h"
 #include "storage/shard/decimal.h"
 #include "storage/shard/effect_rows.h"
 #include "storage/shard/shard.h"
@@ -79,35 +82,42 @@ void Shard::ExpireFields(uint32_t db, const Key& key, std::span<const std::strin
   if (!passed.empty()) expired_.fields += HashDelete(db, key, passed, "hexpired");
 }
 
+uint32_t Shard::ExpireDueFieldsOf(uint32_t db, const Key& key, const Entry& entry, uint32_t most) {
+  std::vector<std::string> names;
+  Hash(entry).ForEachDue(now_ - 1, most, [&](const FieldValue& pair) { names.emplace_back(pair.field); });
+  DCHECK(!names.empty()) << "nothing is due";
+  HashDelete(db, key, std::vector<std::string_view>(names.begin(), names.end()), "hexpired");
+  expired_.fields += names.size();
+  expired_.active_fields += names.size();
+  return static_cast<uint32_t>(names.size());
+}
+
 uint32_t Shard::ExpireDueFields(uint32_t db, uint32_t budget) {
   if (!DeletesExpiredFields()) return 0;
-  const UnixMillis last = now_ - 1;  // the latest time that has passed
   ExpirySchedule::Position& position = expiry_.position(db);
   uint32_t used = 0;
-  std::vector<std::string> names;
-  std::vector<std::string_view> fields;
   while (used < budget) {
     const DueIndex::Due due = keyspace_->db(db).part_due_after({position.skipped_at, position.skipped});
-    if (due.at == kNoExpiry || due.at > last) {
+    if (due.at == kNoExpiry || due.at >= now_) {
       position.skipped_at = kNoExpiry;
       break;
     }
     const std::string key(due.entry->key());
-    names.clear();
-    if (IsHidden(key)) {
+    const bool stream = due.entry->type() == ValueType::kStream;
+    uint32_t gone = 0;
+    if (IsHidden(key) || (stream && level_ < RowOf(Verb::kProducersExpire).level)) {
       position.skipped_at = due.at;
       position.skipped = due.entry;
     } else if (IsExpired(*due.entry)) {
       DeleteExpired(db, Key(key));
+    } else if (stream) {
+      const uint64_t before = Stream(*due.entry).producers()->messages();
+      ProducersExpire(db, Key(key), now_, budget - used);
+      gone = static_cast<uint32_t>(before - Stream(*due.entry).producers()->messages());
     } else {
-      Hash(*due.entry).ForEachDue(last, budget - used, [&](const FieldValue& pair) { names.emplace_back(pair.field); });
-      DCHECK(!names.empty()) << "nothing is due";
-      fields.assign(names.begin(), names.end());
-      HashDelete(db, Key(key), fields, "hexpired");
-      expired_.fields += names.size();
-      expired_.active_fields += names.size();
+      gone = ExpireDueFieldsOf(db, Key(key), *due.entry, budget - used);
     }
-    used += names.empty() ? 1 : static_cast<uint32_t>(names.size());
+    used += std::max(gone, 1u);
   }
   return used;
 }

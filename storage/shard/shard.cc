@@ -159,7 +159,9 @@ uint64_t Shard::KeyCount(uint32_t db) const { return keyspace_->db(db).size(); }
 
 uint64_t Shard::ExpiringKeyCount(uint32_t db) const { return keyspace_->db(db).expiring(); }
 
-uint64_t Shard::PartlyExpiringKeyCount(uint32_t db) const { return keyspace_->db(db).partly_expiring(); }
+uint64_t Shard::PartlyExpiringKeyCount(uint32_t db) const { return keyspace_->db(db).partly_expiring_hashes(); }
+
+bool Shard::NeedsNewestLevel() const { return keyspace_->newest_level_keys() != 0; }
 
 uint64_t Shard::AverageTtlMillis(uint32_t db) const {
   const UnixMillis mean = keyspace_->db(db).mean_expiry();

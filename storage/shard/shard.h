@@ -52,6 +52,8 @@ struct StreamCounters;  // storage/keyspace/stream.h
 struct ConsumerTimes;   // storage/keyspace/consumer_group.h, as the next two
 struct Delivery;
 struct GroupPosition;
+struct ProducedMessage;  // storage/keyspace/stream_producers.h, as the next
+struct ProducerSettings;
 
 using SlotSet = std::bitset<kSlots>;
 
@@ -79,6 +81,8 @@ class MutationObserver {
  public:
   virtual ~MutationObserver() = default;
   virtual void OnChange(const Change& change) = 0;
+  // A pending entry of the stream may now be claimed earlier than before. This has no keyspace event.
+  virtual void OnClaimable(const Change& /*change*/) {}
   // The function libraries are these now; also when they are loaded.
   virtual void OnLibraries(const Libraries& /*libraries*/) {}
 };
@@ -263,6 +267,14 @@ class Shard {
   // polling an idle stream causes no disk writes.
   void GroupTouchConsumer(const GroupRef& ref, std::string_view consumer, UnixMillis time);
 
+  // ---- Idempotent producers. These do nothing unless the key holds a stream, and observers see none of them.
+  // "XIDMPSET key seconds messages added duplicates". If the limits change, all messages are forgotten.
+  void ProducersSet(uint32_t db, const Key& key, const ProducerSettings& settings);
+  // "XIDMPADD key producer message id": see StreamProducers::Record.
+  void ProducersRecord(uint32_t db, const Key& key, const ProducedMessage& message, StreamId id);
+  // "XIDMPEXPIRE key time most": see StreamProducers::Expire.
+  void ProducersExpire(uint32_t db, const Key& key, UnixMillis time, uint64_t most);
+
   // "FLUSHDB" / "FLUSHALL" of this shard. Tables are detached at once; freed in the background if `lazy`. Returns how
   // many keys went.
   uint64_t FlushDb(uint32_t db, bool lazy);
@@ -300,8 +312,10 @@ class Shard {
   // come; names of events are left out below level 1.
   void set_level(uint8_t level) { level_ = level; }
   uint8_t level() const { return level_; }
-  // The highest that has been written since this shard was made.
+  // The highest that has been written or applied since this shard was made.
   uint8_t highest_level() const { return highest_level_; }
+  // Whether it has a key that only a reader of the newest level can load. Any thread.
+  bool NeedsNewestLevel() const;
   // What small collections may be called from now on.
   void set_limits(const ValueLimits& limits) { options_.limits = limits; }
 
@@ -448,10 +462,13 @@ class Shard {
   bool RecordsEffects() const { return export_ != nullptr || (log_ != nullptr && !applying_); }
   // The mutation hook: tells the observers. After the change itself.
   void Announce(uint32_t db, uint16_t slot, std::string_view key, std::string_view event, bool exists);
+  void AnnounceClaimable(const GroupRef& ref);
   void DeleteExpired(uint32_t db, const Key& key);
   // One step of active expiry in a database. Both return how much of `budget` they used.
   uint32_t ExpireDueKeys(uint32_t db, uint32_t budget);
   uint32_t ExpireDueFields(uint32_t db, uint32_t budget);
+  // The part of that for a hash. Returns how many fields went.
+  uint32_t ExpireDueFieldsOf(uint32_t db, const Key& key, const Entry& entry, uint32_t most);
   // Whether what has expired may be deleted here and now, and so be logged.
   bool DeletesExpiredFields() const;
   void Load(const RdbItem& item, const Key& key);

@@ -6,10 +6,12 @@
 
 #include "storage/keyspace/hash.h"
 #include "storage/keyspace/keyspace.h"
+#include "storage/keyspace/stream.h"
 #include "storage/log/effect_text.h"
 #include "storage/rdb/encoder.h"
 #include "storage/shard/decimal.h"
 #include "storage/shard/effect_rows.h"
+#include "storage/shard/group_text.h"
 
 namespace skein::storage {
 namespace {
@@ -32,7 +34,38 @@ void WriteItem(const RdbItem& item, std::string* out) {
   WriteEffect(Verb::kSet, {words, item.expire_at == kNoExpiry ? 2u : 4u}, {}, out);
 }
 
+// The target and its replicas apply an effect in one step, so groups with many pending entries follow their stream as
+// small effects.
+void WriteStreamItem(const RdbItem& item, std::string* out) {
+  constexpr uint64_t kMostInPayload = 1000;
+  const Stream stream(*item.entry);
+  uint64_t pending = 0;
+  stream.groups().ForEach([&pending](const ConsumerGroup& group) { pending += group.pending().size(); });
+  if (pending <= kMostInPayload) return WriteItem(item, out);
+  const EntryPtr bare(EntryOps::CopyAs(item.entry, {}));
+  stream.groups().ForEach(
+      [&bare](const ConsumerGroup& group) { EntryOps::Free(StreamOps::RemoveGroup(bare.get(), group.name())); });
+  RdbItem without_groups = item;
+  without_groups.entry = bare.get();
+  WriteItem(without_groups, out);
+  stream.groups().ForEach([&](const ConsumerGroup& group) {
+    ForEachGroupEffect(item.key, group,
+                       [out](Verb verb, LoggedEffect::Words words) { WriteEffect(verb, words, {}, out); });
+  });
+}
+
+absl::Status TargetIsOlder() {
+  return absl::FailedPreconditionError(
+      "the slots hold a stream with consumer groups or idempotent producers, and the target or one of its replicas "
+      "runs an older release: upgrade it first");
+}
+
 }  // namespace
+
+absl::Status SlotExport::CheckLevel(Shard& shard) const {
+  return level_ < kEffectLevel && shard.keyspace().db(0).level_census().AnyIn(slots_) ? TargetIsOlder()
+                                                                                      : absl::OkStatus();
+}
 
 absl::StatusOr<std::vector<SlotExport::Piece>> SlotExport::Take(Shard& shard, size_t keys) {
   // Few enough to bound what large values add, and enough to fetch their memory together.
@@ -71,7 +104,9 @@ void SlotExport::OnEffect(Shard& shard, uint32_t db, uint16_t slot, Verb verb, L
     status_ = absl::AbortedError("the keys of the source have been flushed");
   }
   if (db != 0 || slot >= kSlots || !slots_[slot]) return;
-  if (RowOf(verb).keys == 2) {
+  if (level_ < kEffectLevel && RowOf(verb).level == kEffectLevel) {
+    status_ = TargetIsOlder();
+  } else if (RowOf(verb).keys == 2) {
     OnRenameOrCopy(shard, slot, verb, words);
   } else if (Passed(slot, words[0])) {
     verb == Verb::kHashSetKeep ? OnHashSetKeep(shard, words[0], rest) : AddEffect(verb, words, rest);
@@ -118,7 +153,10 @@ void SlotExport::AddEffect(Verb verb, LoggedEffect::Words words, LoggedEffect::W
 }
 
 void EncodePiece(const SlotExport::Piece& piece, std::string* body) {
-  if (piece.values != nullptr) piece.values->ForEach([body](const RdbItem& item) { WriteItem(item, body); });
+  if (piece.values != nullptr)
+    piece.values->ForEach([body](const RdbItem& item) {
+      item.type == ValueType::kStream ? WriteStreamItem(item, body) : WriteItem(item, body);
+    });
   *body += piece.effects;
 }
 

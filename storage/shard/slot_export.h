@@ -26,11 +26,16 @@ class SlotExport {
     std::string effects;
   };
 
-  // `slots` may name those of other shards too. `limit`: bytes of effects that may wait for Take.
-  SlotExport(const SlotSet& slots, uint64_t limit) : slots_(slots), limit_(limit) {}
+  // `slots` may name those of other shards too. `limit`: bytes of effects that may wait for Take. `level`: the
+  // highest record level that the target takes.
+  SlotExport(const SlotSet& slots, uint64_t limit, uint8_t level = kEffectLevel)
+      : slots_(slots), limit_(limit), level_(level) {}
 
-  // Scans about `keys` more, and gives what has gathered. An error is final: too much has waited, or the keys have been
-  // flushed.
+  // Before the first Take: FailedPrecondition if the slots hold a key that the target cannot take.
+  absl::Status CheckLevel(Shard& shard) const;
+
+  // Scans about `keys` more, and gives what has gathered. An error is final: too much has waited, the keys have been
+  // flushed, or the target cannot take an effect.
   absl::StatusOr<std::vector<Piece>> Take(Shard& shard, size_t keys);
   bool scanned() const { return slot_ == kSlots; }
 
@@ -47,6 +52,7 @@ class SlotExport {
 
   const SlotSet slots_;
   const uint64_t limit_;
+  const uint8_t level_;
   uint32_t slot_ = 0;  // that is being scanned
   uint64_t cursor_ = 0;
   std::vector<Piece> pieces_;

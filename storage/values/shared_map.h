@@ -6,6 +6,9 @@
 // An Item has a type `Key` and a method `key()`. The key may be a view of memory that the item and its copies keep
 // alive. Items are moved with memmove, so they must not point into themselves.
 //
+// An Item may also have a method `int64_t rank()`. Each inner node then knows the lowest rank below each child, so the
+// items can be visited by rank without a second index.
+//
 // Thread: one thread changes a map; a copy may be read and destroyed on any other.
 #ifndef SKEIN_STORAGE_VALUES_SHARED_MAP_H_
 #define SKEIN_STORAGE_VALUES_SHARED_MAP_H_
@@ -20,8 +23,11 @@
 #include <memory>
 #include <new>
 #include <span>
+#include <tuple>
+#include <type_traits>
 #include <utility>
 
+#include "absl/container/inlined_vector.h"
 #include "storage/base/memory.h"
 
 namespace skein::storage {
@@ -30,6 +36,7 @@ template <typename Item>
 class SharedMap {
  public:
   using Key = typename Item::Key;
+  static constexpr bool kRanked = requires(const Item& item) { item.rank(); };
 
   // ---- Reading. Pointers and references are valid until the next change.
   uint64_t size() const { return size_; }
@@ -45,7 +52,12 @@ class SharedMap {
     return at < node->count && Items(node)[at].key() == key ? &Items(node)[at] : nullptr;
   }
   // The map is not empty.
-  const Item& front() const { return *Find(FirstKey(root_.get())); }
+  const Item& front() const {
+    const Node* node = root_.get();
+    while (node->level > 0) node = Children(node).front().node.get();
+    return Items(node).front();
+  }
+  int64_t lowest_rank() const { return LowestRank(root_.get(), INT64_MIN); }
   const Item& back() const {
     const Node* node = root_.get();
     while (node->level > 0) node = Children(node).back().node.get();
@@ -54,7 +66,29 @@ class SharedMap {
   // Visits the items whose keys are not below `from`, in order, until `fn` returns false.
   template <typename F>
   void ForEachFrom(const Key& from, F&& fn) const {
-    if (!empty()) Visit(root_.get(), from, fn);
+    ForEachFrom(from, INT64_MAX, fn);
+  }
+  // The same, but skips the items with a rank above `highest_rank`.
+  template <typename F>
+  void ForEachFrom(const Key& from, int64_t highest_rank, F&& fn) const {
+    if (!empty()) Visit(root_.get(), from, highest_rank, fn);
+  }
+  // Visits the same items ordered by rank, and by key among equal ranks.
+  template <typename F>
+  void ForEachByRank(const Key& from, int64_t highest_rank, F&& fn) const {
+    if (empty()) return;
+    Frontier frontier;
+    Expand(root_.get(), from, highest_rank, &frontier);
+    while (!frontier.empty()) {
+      std::pop_heap(frontier.begin(), frontier.end());
+      const Candidate next = frontier.back();
+      frontier.pop_back();
+      if (next.item == nullptr) {
+        Expand(next.node, from, highest_rank, &frontier);
+      } else if (!fn(*next.item)) {
+        return;
+      }
+    }
   }
   template <typename F>
   void ForEach(F&& fn) const {
@@ -66,11 +100,16 @@ class SharedMap {
   }
 
   // ---- Changing
-  // The item with this key, which must exist. The caller may change anything but its key.
+  // The item with this key, which must exist. The caller may change anything but its key and its rank.
   Item& Change(const Key& key) {
     Node* node = Own(&root_);
     while (node->level > 0) node = Own(&Children(node)[ChildFor(node, key)].node);
     return Items(node)[LowerBound(node, key)];
+  }
+  // The same through `change`, which may also change its rank.
+  template <typename F>
+  void Update(const Key& key, F&& change) {
+    UpdateBelow(&root_, key, change);
   }
   // No item has its key.
   void Insert(Item item) {
@@ -83,9 +122,12 @@ class SharedMap {
     root_ = std::move(root);
   }
   // An item has this key. `key` may be a view of that item.
-  void Erase(const Key& key) {
-    EraseBelow(&root_, key);
-    if (--size_ == 0) {
+  void Erase(const Key& key) { EraseAll({&key, 1}); }
+  // The same for one or more keys in ascending order. Those in one leaf are erased together.
+  void EraseAll(std::span<const Key> keys) {
+    EraseBelow(&root_, keys);
+    size_ -= keys.size();
+    if (size_ == 0) {
       *this = SharedMap();
       return;
     }
@@ -134,7 +176,19 @@ class SharedMap {
   struct Child {
     Key first;  // always that of the first item below it, so a view never outlives its item
     Ref node;
+    [[no_unique_address]] std::conditional_t<kRanked, int64_t, std::tuple<>> lowest_rank = {};
   };
+
+  // An item, or a subtree with a lower bound of its items, that ForEachByRank has yet to visit.
+  struct Candidate {
+    // The top of a heap is its greatest element.
+    bool operator<(const Candidate& other) const { return std::tie(other.rank, other.key) < std::tie(rank, key); }
+    int64_t rank;
+    Key key;
+    const Node* node;
+    const Item* item;
+  };
+  using Frontier = absl::InlinedVector<Candidate, 128>;
 
   static constexpr size_t kNodeBytes = 1024;
   template <typename T>
@@ -148,7 +202,36 @@ class SharedMap {
   static std::span<Item> Items(const Node* node) { return Elements<Item>(node); }
   static std::span<Child> Children(const Node* node) { return Elements<Child>(node); }
   static Key FirstKey(const Node* node) { return node->level == 0 ? Items(node)[0].key() : Children(node)[0].first; }
-  static Child ChildOf(Ref node) { return {FirstKey(node.get()), std::move(node)}; }
+  static Child ChildOf(Ref node) {
+    Child child{{}, std::move(node)};
+    Refresh(&child, INT64_MIN);
+    return child;
+  }
+  // Without ranks, all have the lowest.
+  template <typename T>
+  static int64_t RankOf(const T& element) {
+    if constexpr (!kRanked) {
+      return INT64_MIN;
+    } else if constexpr (std::is_same_v<T, Child>) {
+      return element.lowest_rank;
+    } else {
+      return element.rank();
+    }
+  }
+  // No rank is below `floor`, so the search ends there.
+  static int64_t LowestRank(const Node* node, int64_t floor) {
+    const auto lowest_of = [floor](auto elements) {
+      int64_t lowest = INT64_MAX;
+      for (size_t i = 0; i < elements.size() && lowest > floor; ++i) lowest = std::min(lowest, RankOf(elements[i]));
+      return lowest;
+    };
+    return node->level == 0 ? lowest_of(Items(node)) : lowest_of(Children(node));
+  }
+  // After a change below a child, which has brought no rank below `new_rank` there.
+  static void Refresh(Child* child, int64_t new_rank) {
+    child->first = FirstKey(child->node.get());
+    if constexpr (kRanked) child->lowest_rank = LowestRank(child->node.get(), std::min(child->lowest_rank, new_rank));
+  }
   static size_t BytesOf(const Node* node) {
     return AllocationSize(sizeof(Node) + node->capacity * (node->level == 0 ? sizeof(Item) : sizeof(Child)));
   }
@@ -164,12 +247,30 @@ class SharedMap {
            rest.begin();
   }
   template <typename F>
-  static bool Visit(const Node* node, const Key& from, F& fn) {
-    if (node->level == 0) return std::ranges::all_of(Items(node).subspan(LowerBound(node, from)), std::ref(fn));
+  static bool Visit(const Node* node, const Key& from, int64_t highest_rank, F& fn) {
+    if (node->level == 0) {
+      return std::ranges::all_of(Items(node).subspan(LowerBound(node, from)),
+                                 [&](const Item& item) { return RankOf(item) > highest_rank || fn(item); });
+    }
     for (const Child& child : Children(node).subspan(ChildFor(node, from))) {
-      if (!Visit(child.node.get(), from, fn)) return false;
+      if (RankOf(child) <= highest_rank && !Visit(child.node.get(), from, highest_rank, fn)) return false;
     }
     return true;
+  }
+  static void Expand(const Node* node, const Key& from, int64_t highest_rank, Frontier* frontier) {
+    const auto add = [&](const Candidate& candidate) {
+      if (candidate.rank > highest_rank) return;
+      frontier->push_back(candidate);
+      std::push_heap(frontier->begin(), frontier->end());
+    };
+    if (node->level == 0) {
+      for (const Item& item : Items(node).subspan(LowerBound(node, from)))
+        add({item.rank(), item.key(), nullptr, &item});
+      return;
+    }
+    for (const Child& child : Children(node).subspan(ChildFor(node, from))) {
+      add({child.lowest_rank, child.first, child.node.get(), nullptr});
+    }
   }
 
   template <typename T>
@@ -255,20 +356,57 @@ class SharedMap {
     }
     const size_t at = ChildFor(node, item.key());
     Child& child = Children(node)[at];
+    const int64_t rank = RankOf(item);
     Ref right = InsertBelow(&child.node, std::move(item), rightmost && at + 1 == node->count);
-    child.first = FirstKey(child.node.get());
+    Refresh(&child, rank);
     return right.get() == nullptr ? Ref() : Put(ref, at + 1, ChildOf(std::move(right)), rightmost);
   }
 
-  void EraseBelow(Ref* ref, const Key& key) {
+  // Returns the item's new rank.
+  template <typename F>
+  static int64_t UpdateBelow(Ref* ref, const Key& key, F& change) {
     Node* const node = Own(ref);
-    if (node->level == 0) return Remove<Item>(node, LowerBound(node, key));
-    const size_t at = ChildFor(node, key);
-    Child& child = Children(node)[at];
-    EraseBelow(&child.node, key);
-    if (child.node.get()->count == 0) return RemoveChild(node, at);
-    child.first = FirstKey(child.node.get());
-    node->level == 1 ? JoinIfSmall<Item>(node, at) : JoinIfSmall<Child>(node, at);
+    if (node->level == 0) {
+      Item& item = Items(node)[LowerBound(node, key)];
+      change(item);
+      return RankOf(item);
+    }
+    Child& child = Children(node)[ChildFor(node, key)];
+    const int64_t rank = UpdateBelow(&child.node, key, change);
+    Refresh(&child, rank);
+    return rank;
+  }
+
+  static void Prefetch(const Node* node) {
+    for (size_t at = 0; at < kNodeBytes; at += 64) __builtin_prefetch(reinterpret_cast<const char*>(node) + at);
+  }
+  static void RemoveItems(Node* leaf, std::span<const Key> keys) {
+    Item* const items = Items(leaf).data();
+    size_t kept = LowerBound(leaf, keys.front()), at = kept;
+    for (const Key& key : keys) {
+      while (items[at].key() != key) Relocate(&items[at++], 1, &items[kept++]);
+      std::destroy_at(&items[at++]);
+    }
+    Relocate(items + at, leaf->count - at, items + kept);
+    leaf->count = static_cast<uint8_t>(leaf->count - keys.size());
+  }
+  void EraseBelow(Ref* ref, std::span<const Key> keys) {
+    Node* const node = Own(ref);
+    if (node->level == 0) return RemoveItems(node, keys);
+    while (!keys.empty()) {
+      const size_t at = ChildFor(node, keys.back());
+      Child& child = Children(node)[at];
+      const size_t before = std::lower_bound(keys.begin(), keys.end() - 1, child.first) - keys.begin();
+      if (before > 0) Prefetch(Children(node)[at - 1].node.get());
+      EraseBelow(&child.node, keys.subspan(before));
+      keys = keys.first(before);
+      if (child.node.get()->count == 0) {
+        RemoveChild(node, at);
+        continue;
+      }
+      Refresh(&child, INT64_MAX);
+      node->level == 1 ? JoinIfSmall<Item>(node, at) : JoinIfSmall<Child>(node, at);
+    }
   }
   void RemoveChild(Node* parent, size_t at) {
     bytes_ -= BytesOf(Children(parent)[at].node.get());
@@ -282,6 +420,7 @@ class SharedMap {
     for (size_t left = at == 0 ? 0 : at - 1; left <= at && left + 1 < children.size(); ++left) {
       if (size_t{children[left].node.get()->count} + children[left + 1].node.get()->count >= kCapacity<T>) continue;
       MoveTail<T>(Own(&children[left + 1].node), 0, Own(&children[left].node));
+      Refresh(&children[left], RankOf(children[left + 1]));
       return RemoveChild(parent, left + 1);
     }
   }

@@ -1,9 +1,11 @@
 #include "storage/values/shared_map.h"
 
+#include <algorithm>
 #include <array>
 #include <map>
 #include <memory>
 #include <random>
+#include <vector>
 
 #include "gtest/gtest.h"
 
@@ -82,6 +84,60 @@ TEST(SharedMap, AChangeCopiesOneLeafAndDroppingTakesSteps) {
   for (budget = 10; map.DropSome(&budget); budget = 10) ++steps;
   EXPECT_GT(steps, 30);
   EXPECT_EQ(alive.use_count(), 1);
+}
+
+struct RankedItem {
+  using Key = std::array<uint64_t, 12>;
+  Key key() const { return {number}; }
+  int64_t rank() const { return value; }
+  uint64_t number;
+  int64_t value;
+};
+
+void ExpectRanksOf(const SharedMap<RankedItem>& map, const std::map<uint64_t, int64_t>& plain, uint64_t from,
+                   int64_t highest) {
+  using Pairs = std::vector<std::pair<int64_t, uint64_t>>;
+  Pairs expected, by_key, by_rank;
+  for (const auto& [number, rank] : plain) {
+    if (number >= from && rank <= highest) expected.emplace_back(rank, number);
+  }
+  const auto into = [](Pairs* pairs) {
+    return [pairs](const RankedItem& item) { return pairs->emplace_back(item.value, item.number), true; };
+  };
+  map.ForEachFrom({from}, highest, into(&by_key));
+  map.ForEachByRank({from}, highest, into(&by_rank));
+  EXPECT_EQ(by_key, expected);
+  std::ranges::sort(expected);
+  EXPECT_EQ(by_rank, expected);
+  if (plain.empty()) return;
+  EXPECT_EQ(map.lowest_rank(), std::ranges::min_element(plain, {}, [](const auto& one) { return one.second; })->second);
+}
+
+TEST(SharedMap, FindsItemsByRankAndErasesManyAtOnce) {
+  std::mt19937 random(1);
+  SharedMap<RankedItem> map, copy;
+  std::map<uint64_t, int64_t> plain, plain_copy;
+  for (int step = 1; step <= 20000; ++step) {
+    const uint64_t number = random() % 5000;
+    const int64_t rank = step / 10 - static_cast<int64_t>(random() % 300);
+    plain.contains(number) ? map.Update({number}, [rank](RankedItem& item) { item.value = rank; })
+                           : map.Insert({number, rank});
+    plain[number] = rank;
+    if (step % 500 != 0) continue;
+    std::vector<RankedItem::Key> keys;
+    const uint64_t one_in = 1 + random() % 4, end = number + random() % 1500;
+    std::erase_if(plain, [&](const auto& one) {
+      const bool goes = one.first == number || (one.first > number && one.first < end && random() % one_in == 0);
+      if (goes) keys.push_back({one.first});
+      return goes;
+    });
+    map.EraseAll(keys);
+    ASSERT_EQ(map.size(), plain.size());
+    ExpectRanksOf(map, plain, random() % 3000, rank);
+    ExpectRanksOf(copy, plain_copy, 0, INT64_MAX);
+    copy = map;
+    plain_copy = plain;
+  }
 }
 
 }  // namespace

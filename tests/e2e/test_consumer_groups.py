@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import itertools
 import pathlib
+import re
 import shutil
 import threading
 from typing import Any, Callable
@@ -138,7 +139,8 @@ def test_what_only_redis_has(make_node: MakeNode, tmp_path: pathlib.Path) -> Non
         assert picture(node)[b"back"] == picture(peer)[b"s"]
     node.kill()
     assert picture(node.start())[b"s"] == expected
-    assert 'XGRELEASE "s" "work" "290-0"' in harness.run([runbooks.AOF, "dump", node.folder / "appendonlydir"]).stdout
+    said = harness.run([runbooks.AOF, "dump", node.folder / "appendonlydir"]).stdout
+    assert re.search('XGRELEASE "s" "work" .*"290-0"', said)
 
 
 def test_an_older_replica_holds_groups_back(make_node: MakeNode) -> None:
@@ -150,6 +152,19 @@ def test_an_older_replica_holds_groups_back(make_node: MakeNode) -> None:
         with pytest.raises(resp.Error, match="older version"):
             node.call("XGROUP", "CREATE", "s", "g", 0)
     await_that(lambda: node.call("XGROUP", "CREATE", "s", "g", 0))
+
+
+def test_an_older_replica_is_refused_once_there_are_groups(make_node: MakeNode) -> None:
+    node = make_node(cluster_bootstrap="yes", appendonly="yes", storage_shards=2).start()
+    node.await_state("ok")
+    node.call("XGROUP", "CREATE", "s", "g", 0, "MKSTREAM")
+    node.kill()
+    node.start().await_state("ok")
+    for flow in ("0/2", "1/2"):
+        with pytest.raises(resp.Error, match="upgrade this replica first"):
+            node.call("LOGSYNC", 4, "a" * 40, "-", 7000, flow, 16, "part", 0, "-")
+    assert node.call("XGROUP", "DESTROY", "s", "g") == 1
+    assert node.call("LOGSYNC", 4, "a" * 40, "-", 7000, "0/2", 16, "part", 0, "-").startswith(b"FULL 4 ")
 
 
 def read(consumer: str, *keys: str) -> list[object]:
@@ -197,6 +212,39 @@ def test_a_waiting_consumer_is_told_when_its_group_is_gone(make_node: MakeNode) 
                 assert reader.raw_reply().startswith(b"-" + error.encode()), command
 
 
+def claim(consumer: str, min_idle: int, *keys: str) -> list[object]:
+    return ["XREADGROUP", "GROUP", "g", consumer, "CLAIM", min_idle, *read(consumer, *keys)[4:]]
+
+
+@pytest.mark.parametrize("loops", [1, 2])
+@pytest.mark.core
+def test_a_waiting_consumer_claims_an_entry_when_it_becomes_idle(make_node: MakeNode, loops: int) -> None:
+    node, hour = make_node(cluster_bootstrap="yes", client_loops=loops, storage_shards=loops).start(), 3600_000
+    node.await_state("ok")
+    for key in ("s", "{s}t"):
+        node.call("XGROUP", "CREATE", key, "g", "$", "MKSTREAM")
+    with clients(node, 4) as (plain, patient, first, second):
+        wait(node, plain, *read("plain", "s"))
+        wait(node, patient, *claim("patient", hour, "s"))
+        wait(node, first, *claim("first", 100, "{s}t", "s"))
+        wait(node, second, *claim("second", 150, "s"))
+        node.call("XADD", "s", 1, "f", "v")
+        assert plain.reply() == [[b"s", [[b"1-0", [b"f", b"v"]]]]]
+        for client, min_idle, deliveries in ((first, 100, 1), (second, 150, 2)):
+            [[key, [[entry, _, idle, count]]]] = client.reply()
+            assert (key, entry, count) == (b"s", b"1-0", deliveries) and idle >= min_idle
+        blocked(node, 1)
+        node.call("XNACK", "s", "g", "FAIL", "IDS", 1, 1)
+        assert patient.reply()[0][1][0][3] == 3
+        wait(node, patient, *claim("patient", hour, "s"))
+        node.call("XCLAIM", "s", "g", "other", 0, 1, "IDLE", hour - 50, "JUSTID")
+        assert patient.reply()[0][1][0][2] >= hour
+        assert first.call("XREADGROUP", "GROUP", "g", "c", "CLAIM", hour, "BLOCK", 20, "STREAMS", "s", ">") is None
+        assert first.call(*claim("first", 50, "s"))[0][1][0][3] == 5
+        node.call("XDEL", "s", 1)
+        assert first.call("XREADGROUP", "GROUP", "g", "c", "CLAIM", 0, "BLOCK", 20, "STREAMS", "s", ">") is None
+
+
 class Worker(threading.Thread):
     """Adds entries, reads them for a group and acknowledges every other one, at whichever node serves the stream."""
 
@@ -228,6 +276,7 @@ def test_workers_go_through_a_migration_and_a_failover(make_node: MakeNode) -> N
     source, target, replica = nodes[0], nodes[1], join(nodes, make_node(**settings), nodes[1])
     key, slot = "{ccg}jobs", harness.key_slot("ccg")
     fill(source, "{ccg}still", 20000)
+    source.call("XNACK", "{ccg}still", "work", "FAIL", "IDS", 100, *range(300, 400))
     still = picture(source)[b"{ccg}still"]
     source.call("XGROUP", "CREATE", key, "g", 0, "MKSTREAM")
     workers = [Worker(nodes, key) for _ in range(3)]
@@ -252,3 +301,5 @@ def test_workers_go_through_a_migration_and_a_failover(make_node: MakeNode) -> N
     assert {entry[0]: entry[1].decode() for entry in replica.call("XPENDING", key, "g", "-", "+", 10**6)} == {
         entry: worker.name for worker in workers for entry in worker.delivered if entry not in worker.acknowledged}
     assert picture(replica)[b"{ccg}still"] == still
+    target.kill()
+    assert 'XGRELEASE "{ccg}still"' in harness.run([runbooks.AOF, "dump", target.folder / "appendonlydir"]).stdout

@@ -21,6 +21,7 @@ from format_reader import crc32c  # noqa: E402
 
 pytestmark = skein_only
 OK, ERROR, BEGIN, EFFECTS, SYNC, PREPARE, LAST, END = 1, 2, 4, 6, 7, 8, 9, 10
+RECORD_LEVEL = b"\x03"
 MOVING, STAYING = tags_of([0, harness.SLOTS - 1])
 
 
@@ -45,7 +46,8 @@ def refusal(pair: list[harness.Node], sent: bytes) -> str:
         assert answers.readline() == b"+OK\r\n"
         flow.sendall(frame(BEGIN, source.call("FUNCTION", "DUMP")) +
                      frame(EFFECTS, resp.encode("SET", MOVING, "wrong")) + frame(SYNC))
-        assert answers.read(2 * len(frame(OK))) == 2 * frame(OK) and stored(target, [0]) == 1
+        accepted = frame(OK, RECORD_LEVEL) + frame(OK)
+        assert answers.read(len(accepted)) == accepted and stored(target, [0]) == 1
         with contextlib.suppress(OSError):  # it may hang up first
             flow.sendall(sent)
             flow.shutdown(socket.SHUT_WR)

@@ -34,9 +34,13 @@ def fill(client: resp.Client, prefix: str) -> None:
 
 
 def picture(server: resp.Client | harness.Node) -> dict[bytes, object]:
-    """All that the streams tell, but for the figures of the radix tree."""
-    return {key: (server.call("XINFO", "STREAM", key, "FULL", "COUNT", 0)[6:], server.call("XREVRANGE", key, "+", "-"),
-                  server.call("XLEN", key), server.call("PEXPIRETIME", key)) for key in server.call("KEYS", "*")}
+    """All that the streams tell, but for the figures of the radix tree and of producers, which Redis 7.0 lacks."""
+    def info(key: bytes) -> object:
+        words = server.call("XINFO", "STREAM", key, "FULL", "COUNT", 0)
+        return words[6:14] + words[-4:]
+
+    return {key: (info(key), server.call("XREVRANGE", key, "+", "-"), server.call("XLEN", key),
+                  server.call("PEXPIRETIME", key)) for key in server.call("KEYS", "*")}
 
 
 def test_a_replica_a_kill_and_a_file_for_redis(make_node: MakeNode, tmp_path: pathlib.Path) -> None:

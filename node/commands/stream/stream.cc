@@ -52,6 +52,7 @@ constexpr CommandSpec kStreamCommands[] = {
     OnKeys("xackdel", -6, kFlagWrite | kFlagFast, kAclStream, RunXackdel, kXackdelKey),
     OnKeys("xadd", -5, kStoresFast, kAclStream, RunXadd, kXaddKey),
     OnKeys("xautoclaim", -6, kFlagWrite | kFlagFast, kAclStream, RunXautoclaim, kKeyRwDelete),
+    OnKeys("xcfgset", -2, kFlagWrite | kFlagFast, kAclStream, RunXcfgset, kKeyRwUpdate),
     OnKeys("xclaim", -6, kFlagWrite | kFlagFast, kAclStream, RunXclaim, kKeyRwUpdate),
     OnKeys("xdel", -3, kFlagWrite | kFlagFast, kAclStream, RunXdel, kKeyRwDelete),
     OnKeys("xdelex", -5, kFlagWrite | kFlagFast, kAclStream, RunXdelex, kKeyRwDelete),
@@ -137,8 +138,8 @@ bool RefuseSubcommand(Call& call, std::string_view container) {
 
 void ReplyId(Call& call, StreamId id) { call.reply->Bulk(storage::StreamIdText(id).text()); }
 
-void ReplyEntry(Call& call, const StreamEntry& entry) {
-  call.reply->Array(2);
+void ReplyEntry(Call& call, const StreamEntry& entry, size_t more) {
+  call.reply->Array(2 + more);
   ReplyId(call, entry.id());
   call.reply->Array(entry.words());
   entry.ForEachPair([&call](std::string_view field, std::string_view value) {

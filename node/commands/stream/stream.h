@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <string_view>
 
 #include "node/api/call.h"
@@ -13,6 +14,8 @@ namespace skein::node {
 
 // stream_write.cc
 void RunXadd(Call& call);
+// XADD as Redis logs it: an idempotent one has its ID if it added an entry, and "*" if it was a duplicate.
+void RunLoggedXadd(Call& call);
 void RunXdel(Call& call);
 void RunXsetid(Call& call);
 void RunXtrim(Call& call);
@@ -47,6 +50,11 @@ void RunXclaim(Call& call);
 void RunXnack(Call& call);
 void RunXpending(Call& call);
 
+// stream_producers.cc
+void RunXcfgset(Call& call);
+// XIDMPRECORD, which Redis writes into an AOF. Clients cannot send it.
+void RunLoggedXidmprecord(Call& call);
+
 // stream_references.cc
 void RunXackdel(Call& call);
 void RunXdelex(Call& call);
@@ -70,7 +78,8 @@ bool ParseBound(Call& call, std::string_view word, bool upper, storage::StreamId
 bool RefuseSubcommand(Call& call, std::string_view container);
 
 void ReplyId(Call& call, storage::StreamId id);
-void ReplyEntry(Call& call, const storage::StreamEntry& entry);
+// `more`: how many elements the caller adds to its array.
+void ReplyEntry(Call& call, const storage::StreamEntry& entry, size_t more = 0);
 enum class Order : uint8_t { kOldestFirst, kNewestFirst };
 // The entries [first, last); no more than `most` of them, if that is above 0.
 void ReplyEntries(Call& call, const storage::Stream& stream, uint64_t first, uint64_t last, int64_t most, Order order);
@@ -86,12 +95,35 @@ bool MayChangeGroup(Call& call, std::string_view name = {});
 void SeeConsumer(Call& call, const storage::GroupRef& ref, const storage::ConsumerGroup& group, std::string_view name);
 // The time of deliveries and of consumers' activity.
 storage::UnixMillis GroupClock(const Call& call);
+// The latest delivery time of the pending entries that have been idle for `min_idle` milliseconds at `now`.
+inline storage::UnixMillis IdleSince(int64_t min_idle, storage::UnixMillis now) {
+  return min_idle <= 0 ? INT64_MAX : now - min_idle;
+}
 // The time that has passed since `then`, which may come from a file or from another node's clock. At least 0.
 int64_t Elapsed(storage::UnixMillis then, storage::UnixMillis now);
 
 // How many entries of this stream's average size make a node by the stream-node-max-* directives; at least 1.
 // Approximate trimming removes whole nodes, and XINFO counts them.
 uint64_t EntriesPerNode(const Config& config, const storage::Stream& stream);
+
+// ---- stream_producers.cc
+
+// The option IDMP or IDMPAUTO of XADD.
+struct Idempotence {
+  std::string_view producer;
+  std::string_view message;  // empty: IDMPAUTO
+};
+// Whether `words` begin with one of these options and its arguments.
+bool BeginsWithIdempotence(Args words);
+// Takes that option off `words`.
+bool ParseIdempotence(Call& call, Args* words, std::optional<Idempotence>* idempotence);
+// The message name that IDMPAUTO derives from fields and values.
+std::string ContentName(Args pairs);
+// The stream's own settings or, until it has any, those of the stream-idmp-* directives.
+storage::ProducerSettings SettingsOf(const Config& config, const storage::Stream& stream);
+// The key holds a stream.
+void RecordMessage(Call& call, const storage::Key& key, const storage::ProducedMessage& message, storage::StreamId id);
+void CountDuplicate(Call& call, const storage::Key& key, const storage::Stream& stream);
 
 // ---- stream_references.cc
 

@@ -1,6 +1,7 @@
 // The commands that follow streams, and may wait for entries: XREAD, XREADGROUP.
 #include <algorithm>
 #include <optional>
+#include <span>
 #include <utility>
 #include <vector>
 
@@ -32,12 +33,19 @@ struct ReadOptions {
   std::optional<std::string_view> group;
   std::string_view consumer;
   bool no_ack = false;
+  int64_t min_idle = -1;  // of CLAIM; -1: nothing is claimed
 };
 
 bool ParseMilliseconds(Call& call, std::string_view word, int64_t* timeout_ms) {
   if (!ParseInt64(word, timeout_ms)) return Refuse(call, "ERR timeout is not an integer or out of range");
   if (*timeout_ms < 0) return Refuse(call, "ERR timeout is negative");
   return *timeout_ms <= INT64_MAX / 2 || Refuse(call, "ERR timeout is out of range");
+}
+
+bool ParseMinIdle(Call& call, bool grouped, std::string_view word, int64_t* min_idle) {
+  if (!grouped) return Refuse(call, "ERR The CLAIM option is only supported by XREADGROUP. You called XREAD instead.");
+  if (!ParseInt64(word, min_idle)) return Refuse(call, "ERR min-idle-time is not an integer or out of range");
+  return *min_idle >= 0 || Refuse(call, "ERR min-idle-time must be a positive integer");
 }
 
 // `words` follow STREAMS.
@@ -69,6 +77,8 @@ bool ParseRead(Call& call, bool grouped, ReadOptions* read) {
       read->group = words[1];
       read->consumer = words[2];
       used = 3;
+    } else if (more > 0 && IsWord(words[0], "claim")) {
+      if (!ParseMinIdle(call, grouped, words[1], &read->min_idle)) return false;
     } else if (IsWord(words[0], "noack")) {
       if (!grouped)
         return Refuse(call, "ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead.");
@@ -82,17 +92,25 @@ bool ParseRead(Call& call, bool grouped, ReadOptions* read) {
   return Refuse(call, "ERR syntax error");
 }
 
+// A pending entry that CLAIM has taken, with the idle time and the delivery count that it had.
+struct ClaimedEntry {
+  uint64_t index;
+  int64_t idle;
+  uint64_t count;
+};
+
 // What one stream has for the reader.
 struct Served {
   std::string_view key;
   Stream stream;
-  uint64_t first = 0, last = 0;                       // the indexes of new entries
-  std::optional<std::vector<StreamId>> history = {};  // instead, a consumer's pending entries
+  uint64_t first = 0, last = 0;                           // the indexes of new entries
+  std::optional<std::vector<StreamId>> history = {};      // instead, a consumer's pending entries
+  std::optional<std::vector<ClaimedEntry>> claimed = {};  // with CLAIM: what precedes the new entries
 };
 using AllServed = absl::InlinedVector<Served, 2>;
 
-Served UpToCount(std::string_view key, const Stream& stream, uint64_t first, const ReadOptions& read) {
-  return {key, stream, first, first + std::min(stream.size() - first, read.count)};
+Served UpToCount(std::string_view key, const Stream& stream, uint64_t first, uint64_t count) {
+  return {key, stream, first, first + std::min(stream.size() - first, count)};
 }
 
 void ReplyHistory(Call& call, const Stream& stream, const std::vector<StreamId>& ids) {
@@ -108,6 +126,17 @@ void ReplyHistory(Call& call, const Stream& stream, const std::vector<StreamId>&
   }
 }
 
+void ReplyWithClaimed(Call& call, const Served& served) {
+  const auto reply = [&call](const storage::StreamEntry& entry, int64_t idle, uint64_t count) {
+    streams::ReplyEntry(call, entry, /*more=*/2);
+    call.reply->Integer(idle);
+    call.reply->Integer(static_cast<int64_t>(count));
+  };
+  call.reply->Array(served.claimed->size() + served.last - served.first);
+  for (const ClaimedEntry& one : *served.claimed) reply(served.stream.At(one.index), one.idle, one.count);
+  served.stream.ForEach(served.first, served.last, [&reply](const storage::StreamEntry& entry) { reply(entry, 0, 0); });
+}
+
 void ReplyServed(Call& call, const AllServed& all) {
   const bool as_map = call.reply->resp() == 3;
   as_map ? call.reply->Map(all.size()) : call.reply->Array(all.size());
@@ -116,6 +145,8 @@ void ReplyServed(Call& call, const AllServed& all) {
     call.reply->Bulk(served.key);
     if (served.history) {
       ReplyHistory(call, served.stream, *served.history);
+    } else if (served.claimed) {
+      ReplyWithClaimed(call, served);
     } else {
       streams::ReplyEntries(call, served.stream, served.first, served.last, 0, streams::Order::kOldestFirst);
     }
@@ -161,22 +192,73 @@ bool ParseGroupStart(Call& call, std::string_view word, StreamId* after) {
   return word == ">" || ParseId(call, word, after);
 }
 
-// Delivers the entries that the group has not read yet.
-void ServeNew(Call& call, const ReadOptions& read, const GroupRef& ref, const Stream& stream, AllServed* all) {
+// Calls fn(entry, index in the stream) for the pending entries that were delivered up to `latest`, the longest idle
+// first, until it returns false. As in Redis, those that were deleted from the stream stay pending and are left out.
+template <typename F>
+void ForEachClaimable(const Stream& stream, const ConsumerGroup& group, storage::UnixMillis latest, const F& fn) {
+  if (stream.size() == 0) return;
+  group.pending().ForEachByRank(stream.lowest_id(), latest, [&](const storage::PendingEntry& entry) {
+    const std::optional<uint64_t> index = stream.IndexOf(entry.key());
+    return !index || fn(entry, *index);
+  });
+}
+
+// Gives the consumer the pending entries that have been idle for long enough. Invalidates `group`, if there are any.
+std::vector<ClaimedEntry> ClaimIdle(Call& call, const ReadOptions& read, const GroupRef& ref, const Stream& stream,
+                                    const ConsumerGroup& group) {
+  const storage::UnixMillis now = streams::GroupClock(call);
+  std::vector<ClaimedEntry> claimed;
+  absl::InlinedVector<storage::Delivery, 16> deliveries;
+  ForEachClaimable(stream, group, streams::IdleSince(read.min_idle, now),
+                   [&](const storage::PendingEntry& entry, uint64_t index) {
+                     claimed.push_back({index, streams::Elapsed(entry.delivery.time, now), entry.delivery.count});
+                     deliveries.push_back({entry.key(), now, entry.delivery.NextCount()});
+                     return claimed.size() < read.count;
+                   });
+  if (!claimed.empty()) call.shard->GroupPutConsumer(ref, read.consumer, {now, now}, deliveries);
+  return claimed;
+}
+
+// Milliseconds until a pending entry of one of the streams can be claimed; 0 if there is none.
+int64_t TimeUntilClaim(Call& call, const ReadOptions& read, std::span<const GroupSource> sources) {
+  constexpr int64_t kLongest = INT64_MAX / 8;  // leaves room for sums
+  std::optional<storage::UnixMillis> oldest;
+  for (const GroupSource& source : sources) {
+    const Stream stream(*source.entry);
+    ForEachClaimable(stream, *stream.groups().Find(*read.group), oldest.value_or(INT64_MAX),
+                     [&oldest](const storage::PendingEntry& entry, uint64_t) {
+                       oldest = entry.delivery.time;
+                       return false;
+                     });
+  }
+  if (!oldest) return 0;
+  const int64_t due = std::clamp(*oldest, -kLongest, kLongest) + std::min(read.min_idle, kLongest);
+  return std::max<int64_t>(due - streams::GroupClock(call), 1);
+}
+
+// Delivers what CLAIM finds, and then the entries that the group has not read yet.
+void ServeNew(Call& call, const ReadOptions& read, const GroupRef& ref, const storage::Entry& entry, AllServed* all) {
+  const Stream stream(entry);
   const ConsumerGroup& group = *stream.groups().Find(ref.name);
-  const Served served = UpToCount(ref.key.bytes, stream, stream.FirstUnread(group.position()), read);
-  if (served.first == served.last) {
+  const storage::GroupPosition before = group.position();
+  std::optional<std::vector<ClaimedEntry>> claimed;
+  if (read.min_idle >= 0) claimed = ClaimIdle(call, read, ref, stream, group);
+  const uint64_t claims = claimed ? claimed->size() : 0;
+  Served served = UpToCount(ref.key.bytes, stream, stream.FirstUnread(before), read.count - claims);
+  if (served.first != served.last) {
+    absl::InlinedVector<StreamId, 16> ids;
+    const storage::GroupPosition position = stream.Advance(before, served.first, served.last, [&](StreamId id) {
+      if (!read.no_ack) ids.push_back(id);
+    });
+    call.shard->GroupRead(ref, read.consumer, streams::GroupClock(call), position, ids);
+  } else if (claims == 0) {
     // A blocked client that is woken in vain has made no new attempt, and must not bring back a deleted consumer.
     const bool woken = call.waiting != nullptr && !call.waiting->written.empty();
     if (!woken) streams::SeeConsumer(call, ref, group, read.consumer);
     return;
   }
-  absl::InlinedVector<StreamId, 16> ids;
-  const storage::GroupPosition position = stream.Advance(group.position(), served.first, served.last, [&](StreamId id) {
-    if (!read.no_ack) ids.push_back(id);
-  });
-  call.shard->GroupRead(ref, read.consumer, streams::GroupClock(call), position, ids);
-  all->push_back(served);
+  served.claimed = std::move(claimed);
+  all->push_back(std::move(served));
 }
 
 // Delivers the consumer's pending entries again. Those that were deleted from the stream do not count as delivered.
@@ -217,7 +299,7 @@ void RunXread(Call& call) {
     if (refused || !ParseStart(call, read, i, stream, &after[i])) return;
     if (!stream) continue;
     const uint64_t first = stream->CountUpTo(after[i]);
-    if (first < stream->size()) all.push_back(UpToCount(read.keys[i], *stream, first, read));
+    if (first < stream->size()) all.push_back(UpToCount(read.keys[i], *stream, first, read.count));
   }
   if (!all.empty()) return ReplyServed(call, all);
   if (read.timeout_ms < 0 || !Await(call, storage::ValueType::kStream, read.keys, read.timeout_ms, std::move(after))) {
@@ -246,12 +328,13 @@ void RunXreadgroup(Call& call) {
     if (const std::optional<StreamId> from = source.after.Next()) {
       ServeHistory(call, read, ref, Stream(*source.entry), *from, &all);
     } else {
-      ServeNew(call, read, ref, Stream(*source.entry), &all);
+      ServeNew(call, read, ref, *source.entry, &all);
     }
   }
   if (!all.empty()) return ReplyServed(call, all);
   // Any change wakes it: if the key or the group is gone, the next run replies with the error.
-  if (read.timeout_ms < 0 || !Await(call, std::nullopt, read.keys, read.timeout_ms)) call.reply->NullArray();
+  if (read.timeout_ms < 0 || !Await(call, std::nullopt, read.keys, read.timeout_ms)) return call.reply->NullArray();
+  if (read.min_idle >= 0) call.waiting->awaited->retry_ms = TimeUntilClaim(call, read, sources);
 }
 
 }  // namespace skein::node

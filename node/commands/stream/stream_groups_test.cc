@@ -128,6 +128,96 @@ TEST_F(ConsumerGroups, DeletionsAndReleasesLogWhatWasDecided) {
   ExpectReplayEqual();
 }
 
+TEST_F(ConsumerGroups, DeletingTheMainConsumerLeavesTheOtherPendingEntries) {
+  AddEntries(3000);
+  for (const char* command : {"XGROUP CREATE s g 0", "XREADGROUP GROUP g a STREAMS s >", "XCLAIM s g b 0 2000 5 JUSTID",
+                              "XCLAIM s g c 0 900 IDLE 7", "XNACK s g FAIL IDS 1 70"}) {
+    h_.Run(command);
+  }
+  EXPECT_EQ(Ask("XGROUP DELCONSUMER s g a"), "2996");
+  EXPECT_EQ(Ask("XPENDING s g - + 9"), "5-0 b 0 1 70-0  -1 1 900-0 c 7 2 2000-0 b 0 1");
+  ExpectReplayEqual();
+}
+
+TEST_F(ConsumerGroups, TrimmingPassesLongRunsOfPendingEntries) {
+  AddEntries(1000);
+  for (const char* command :
+       {"XGROUP CREATE s g 0", "XGROUP CREATE s h 600", "XREADGROUP GROUP g a COUNT 900 STREAMS s >",
+        "XREADGROUP GROUP h a COUNT 100 STREAMS s >", "XREADGROUP GROUP h a NOACK STREAMS s >", "XDEL s 300",
+        "XACK s g 256 257 258 599 650 701 800 900"}) {
+    h_.Run(command);
+  }
+  EXPECT_EQ(Effects("XTRIM s MAXLEN 994 ACKED"), "XTRIMIDS s 701-0 599-0 258-0 257-0 256-0");
+  EXPECT_EQ(Effects("XTRIM s MAXLEN 0 ACKED"), "XTRIMIDS s 900-0 800-0");
+}
+
+TEST_F(ConsumerGroups, AReadClaimsTheLongestIdleEntriesFirst) {
+  h_.now_ms = 1000;
+  AddEntries(7);
+  for (const char* command :
+       {"XGROUP CREATE s g 0", "XREADGROUP GROUP g a COUNT 5 STREAMS s >", "XNACK s g FAIL IDS 1 4",
+        "XCLAIM s g a 0 3 IDLE 500", "XCLAIM s g a 0 1 2 IDLE 400", "XDEL s 2"}) {
+    h_.Run(command);
+  }
+  EXPECT_EQ(Ask("XREADGROUP GROUP g b COUNT 2 CLAIM 400 STREAMS s >"), "s 4-0 f v 1000 1 3-0 f v 500 2");
+  EXPECT_EQ(Effects("XREADGROUP GROUP g b CLAIM 401 COUNT 1 STREAMS s >"), "XGREAD s g b 1000 6-0 6 6-0");
+  EXPECT_EQ(Ask("XREADGROUP GROUP g c NOACK CLAIM 400 STREAMS s >"), "s 1-0 f v 400 2 7-0 f v 0 0");
+  EXPECT_EQ(Ask("XREADGROUP GROUP g c CLAIM 1 STREAMS s >"), "nil");
+  EXPECT_EQ(Ask("XPENDING s g - + 9"), "1-0 c 0 3 2-0 a 400 2 3-0 b 0 3 4-0 b 0 2 5-0 a 0 1 6-0 b 0 1");
+  ExpectReplayEqual();
+}
+
+TEST_F(ConsumerGroups, ProducersAreLoggedCountedAndForgotten) {
+  h_.now_ms = 5000;
+  h_.config.stream_idmp_duration = 2;
+  EXPECT_EQ(Effects("XADD s IDMP p i * f v"), "XADD s 5000-0 f v XIDMPSET s 2 100 0 0 XIDMPADD s p i 5000-0");
+  h_.config.stream_idmp_duration = 50;
+  h_.now_ms = 7000;
+  EXPECT_EQ(Effects("XADD s IDMP p i * f v"), "XIDMPSET s 2 100 1 1");
+  EXPECT_EQ(h_.TakeEvents(), "xadd s");
+  h_.now_ms = 7001;
+  EXPECT_EQ(Ask("XADD s IDMP p i * f v"), "7001-0") << "it has expired, although it is still held";
+  for (int i = 0; i < 3000; ++i) h_.Run(fmt::format("XADD s IDMP p{} m{} * f v", i % 20, i));
+  h_.now_ms = 8000;
+  h_.Run("XADD s IDMP p0 last * f v");
+  EXPECT_NE(Ask("XINFO STREAM s").find("pids-tracked 21 iids-tracked 2001"), std::string::npos);
+  h_.Run("COPY s copy");
+  h_.Run({"RESTORE", "restored", "0", Payload("s")});
+  EXPECT_EQ(h_.log(0).records.back().level, 3);
+  EXPECT_EQ(h_.shard(0).PartlyExpiringKeyCount(0), 0u) << "these are no hashes";
+
+  const uint64_t before = h_.shard(0).entry_bytes();
+  int slices = 0;
+  for (bool more = true; more; ++slices) {
+    h_.shard(0).Begin(9002);
+    more = h_.shard(0).ExpireSome(32).more_due;
+    h_.shard(0).End();
+  }
+  EXPECT_GT(slices, 3 * 2000 / 33);
+  EXPECT_GT(before - h_.shard(0).entry_bytes(), 3 * 2000 * 60u);
+  for (const char* key : {"s", "copy", "restored"}) {
+    EXPECT_NE(Ask(fmt::format("XINFO STREAM {}", key)).find("pids-tracked 1 iids-tracked 1 "), std::string::npos)
+        << key;
+  }
+  ExpectReplayEqual();
+}
+
+TEST_F(ConsumerGroups, TheShardKnowsWhetherAKeyNeedsLevelThree) {
+  for (const auto& [command, needs] :
+       std::initializer_list<std::pair<const char*, bool>>{{"XADD s 1 f v", false},
+                                                           {"XGROUP CREATE s g 0", true},
+                                                           {"COPY s t DB 1", true},
+                                                           {"XGROUP DESTROY s g", true},
+                                                           {"SWAPDB 0 1", true},
+                                                           {"RENAME t u", true},
+                                                           {"SET u text", false},
+                                                           {"XADD v IDMPAUTO p * f v", true},
+                                                           {"FLUSHDB", false}}) {
+    h_.Run(command);
+    EXPECT_EQ(h_.shard(0).NeedsNewestLevel(), needs) << command;
+  }
+}
+
 TEST_F(ConsumerGroups, NeedLevelThree) {
   AddEntries(2);
   h_.Run("XGROUP CREATE s g 0");
@@ -140,7 +230,7 @@ TEST_F(ConsumerGroups, NeedLevelThree) {
        {"XGROUP CREATE s h 0", "XGROUP SETID s g 0", "XGROUP DESTROY s g", "XACK s g 1", "XGROUP CREATECONSUMER s g b",
         "XGROUP DELCONSUMER s g a", "XCLAIM s g b 0 1", "XREADGROUP GROUP g a STREAMS s >", "XAUTOCLAIM s g b 0 0",
         "XNACK s g FAIL IDS 1 1", "XACKDEL s g IDS 1 1", "XDELEX s DELREF IDS 1 1", "XTRIM s MAXLEN 0 ACKED",
-        "XADD s DELREF MAXLEN 0 3 f v"}) {
+        "XADD s DELREF MAXLEN 0 3 f v", "XADD s IDMP p i * f v", "XCFGSET s IDMP-MAXSIZE 5"}) {
     EXPECT_TRUE(h_.Run(write).starts_with("-ERR a replica")) << write;
   }
   EXPECT_TRUE(h_.Run({"RESTORE", "u", "0", Payload("s")}).starts_with("-ERR a replica"));
@@ -151,7 +241,8 @@ TEST_F(ConsumerGroups, MalformedEffectsAreRefused) {
   for (const char* effect :
        {"XGCREATE s g 1 0", "XGCREATE s g 1-0 -2", "XGSETID s g 1-0 x", "XGCONSUMER s g c x 0",
         "XGCONSUMER s g c 0 0 1-0 5", "XGCONSUMER s g c 0 0 1-0 5 x", "XGREAD s g c x 1-0 0", "XGREAD s g c 0 1-0 0 x",
-        "XGRELEASE s g 1-0 1 2-0", "XGRELEASE s g 1-0 x", "XTRIMIDS s 1", "XACK s g x", "XACK s g"}) {
+        "XGRELEASE s g 1-0 1 2-0", "XGRELEASE s g 1-0 x", "XTRIMIDS s 1", "XACK s g x", "XACK s g",
+        "XIDMPSET s 0 1 0 0", "XIDMPSET s 1 10001 0 0", "XIDMPADD s p i 1", "XIDMPEXPIRE s 1 -1"}) {
     std::string body = fmt::format("*{}\r\n", SplitWords(effect).size());
     for (const std::string& word : SplitWords(effect)) body += fmt::format("${}\r\n{}\r\n", word.size(), word);
     EXPECT_TRUE(absl::IsDataLoss(h_.shard(0).ApplyRecord(0, 0, body))) << effect;
@@ -205,11 +296,7 @@ class GroupModel {
     return "+OK";
   }
   std::string ReadNew(const std::string& consumer, size_t count, int64_t now) {
-    std::string reply;
-    for (auto at = entries_.upper_bound(last_delivered_); at != entries_.end() && count-- > 0; ++at) {
-      pending_[last_delivered_ = *at] = {consumer, now, 1};
-      reply += " " + IdText(*at) + " f v";
-    }
+    const std::string reply = Deliver(consumer, count, now, "");
     return reply.empty() ? "nil" : "s" + reply;
   }
   std::string ReadHistory(const std::string& consumer, uint64_t after, size_t count, int64_t now) {
@@ -229,14 +316,29 @@ class GroupModel {
     at->second = {consumer, now, at->second.count + 1};
     return IdText(id) + " f v";
   }
+  // XREADGROUP CLAIM.
+  std::string ReadIdle(const std::string& consumer, size_t count, int64_t min_idle, int64_t now) {
+    std::set<std::pair<int64_t, uint64_t>> idle;
+    for (const auto& [id, one] : pending_) {
+      if (entries_.contains(id) && now - one.time >= min_idle) idle.emplace(one.time, id);
+    }
+    std::string reply;
+    for (auto at = idle.begin(); at != idle.end() && count > 0; ++at, --count) {
+      Delivered& one = pending_[at->second];
+      reply += fmt::format(" {} f v {} {}", IdText(at->second), now - one.time, one.count);
+      one = {consumer, now, one.count + 1};
+    }
+    reply += Deliver(consumer, count, now, " 0 0");
+    return reply.empty() ? "nil" : "s" + reply;
+  }
   std::string DeleteConsumer(const std::string& consumer) {
     return std::to_string(std::erase_if(pending_, [&](const auto& one) { return one.second.consumer == consumer; }));
   }
   // Of all consumers if `consumer` is empty.
-  std::string Pending(const std::string& consumer, int64_t now) const {
+  std::string Pending(const std::string& consumer, int64_t now, int64_t min_idle = 0) const {
     std::string reply;
     for (const auto& [id, one] : pending_) {
-      if (!consumer.empty() && one.consumer != consumer) continue;
+      if ((!consumer.empty() && one.consumer != consumer) || now - one.time < min_idle) continue;
       reply +=
           fmt::format("{}{} {} {} {}", reply.empty() ? "" : " ", IdText(id), one.consumer, now - one.time, one.count);
     }
@@ -250,6 +352,14 @@ class GroupModel {
     int64_t time, count;
   };
   static std::string IdText(uint64_t id) { return std::to_string(id) + "-0"; }
+  std::string Deliver(const std::string& consumer, size_t count, int64_t now, const char* suffix) {
+    std::string reply;
+    for (auto at = entries_.upper_bound(last_delivered_); at != entries_.end() && count-- > 0; ++at) {
+      pending_[last_delivered_ = *at] = {consumer, now, 1};
+      reply += " " + IdText(*at) + " f v" + suffix;
+    }
+    return reply;
+  }
 
   std::set<uint64_t> entries_;
   std::map<uint64_t, Delivered> pending_;
@@ -270,9 +380,14 @@ std::pair<std::string, std::string> RandomGroupCommand(std::mt19937& random, Gro
   const std::string read = fmt::format("XREADGROUP GROUP g {} COUNT {} STREAMS s ", who, count);
   if (choice < 720) return {read + ">", model.ReadNew(who, count, now)};
   if (choice < 780) return {read + std::to_string(id), model.ReadHistory(who, id, count, now)};
+  if (choice < 800) {
+    return {fmt::format("XREADGROUP GROUP g {} COUNT {} CLAIM {} STREAMS s >", who, count, id),
+            model.ReadIdle(who, count, static_cast<int64_t>(id), now)};
+  }
   if (choice < 980) return {fmt::format("XCLAIM s g {} 500 {}", who, id), model.Claim(who, id, 500, now)};
   if (choice < 982) return {fmt::format("XGROUP SETID s g {}", id), model.SetId(id)};
   if (choice < 988) return {"XGROUP DELCONSUMER s g " + who, model.DeleteConsumer(who)};
+  if (choice < 994) return {"XPENDING s g IDLE 300 - + 99999 " + who, model.Pending(who, now, 300)};
   return {"XPENDING s g - + 99999 " + who, model.Pending(who, now)};
 }
 

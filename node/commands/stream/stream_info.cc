@@ -49,10 +49,9 @@ void PositionFields(Call& call, const Stream& stream, const storage::GroupPositi
   NumberField(call, "lag", stream.Lag(position));
 }
 
-// Two pairs: the size of a list of pending entries, and the first `most` of them, each written by `reply`.
+// One pair: the first `most` of a list of pending entries, each written by `reply`.
 template <typename Item, typename F>
-void PendingFields(Call& call, const storage::SharedMap<Item>& pending, uint64_t most, const F& reply) {
-  NumberField(call, "pel-count", pending.size());
+void PendingField(Call& call, const storage::SharedMap<Item>& pending, uint64_t most, const F& reply) {
   call.reply->Bulk("pending");
   call.reply->Array(std::min(pending.size(), most));
   pending.ForEachFrom(StreamId(), [&](const Item& item) {
@@ -70,17 +69,20 @@ void ReplyDelivery(Call& call, const storage::PendingEntry& entry, bool with_con
 }
 
 void ReplyFullGroup(Call& call, const Stream& stream, const ConsumerGroup& group, uint64_t most) {
-  BeginNamed(call, group.name(), 6);
+  BeginNamed(call, group.name(), 7);
   PositionFields(call, stream, group.position());
-  PendingFields(call, group.pending(), most,
-                [&](const storage::PendingEntry& entry) { ReplyDelivery(call, entry, /*with_consumer=*/true); });
+  NumberField(call, "pel-count", group.pending().size());
+  NumberField(call, "nacked-count", group.released());
+  PendingField(call, group.pending(), most,
+               [&](const storage::PendingEntry& entry) { ReplyDelivery(call, entry, /*with_consumer=*/true); });
   call.reply->Bulk("consumers");
   call.reply->Array(group.consumers().size());
   group.consumers().ForEach([&](const Consumer& consumer) {
     BeginNamed(call, consumer.name.view(), 4);
     NumberField(call, "seen-time", consumer.times.seen);
     NumberField(call, "active-time", consumer.times.active);
-    PendingFields(call, consumer.pending, most, [&](const Consumer::PendingId& pending) {
+    NumberField(call, "pel-count", consumer.pending.size());
+    PendingField(call, consumer.pending, most, [&](const Consumer::PendingId& pending) {
       ReplyDelivery(call, *group.pending().Find(pending.id), /*with_consumer=*/false);
     });
   });
@@ -91,7 +93,7 @@ void ReplyFigures(Call& call, const Stream& stream, size_t more) {
   // There is no radix tree, but clients expect its figures: these are of one with a root and full nodes.
   const uint64_t per_node = streams::EntriesPerNode(*call.config, stream);
   const uint64_t nodes = (stream.size() + per_node - 1) / per_node;
-  call.reply->Map(7 + more);
+  call.reply->Map(13 + more);
   NumberField(call, "length", stream.size());
   NumberField(call, "radix-tree-keys", nodes);
   NumberField(call, "radix-tree-nodes", nodes + 1);
@@ -99,6 +101,14 @@ void ReplyFigures(Call& call, const Stream& stream, size_t more) {
   IdField(call, "max-deleted-entry-id", stream.counters().max_deleted_id);
   NumberField(call, "entries-added", stream.counters().entries_added);
   IdField(call, "recorded-first-entry-id", stream.lowest_id());
+  const storage::ProducerSettings settings = streams::SettingsOf(*call.config, stream);
+  const storage::StreamProducers* const producers = stream.producers();
+  NumberField(call, "idmp-duration", settings.limits.seconds);
+  NumberField(call, "idmp-maxsize", settings.limits.messages);
+  NumberField(call, "pids-tracked", producers == nullptr ? 0 : producers->all().size());
+  NumberField(call, "iids-tracked", producers == nullptr ? 0 : producers->messages());
+  NumberField(call, "iids-added", settings.added);
+  NumberField(call, "iids-duplicates", settings.duplicates);
 }
 
 // `words`: "FULL [COUNT count]".

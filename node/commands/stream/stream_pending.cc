@@ -85,9 +85,19 @@ void ReplyPendingRange(Call& call, const ConsumerGroup& group, const PendingRang
     if (entry.released() || Elapsed(entry.delivery.time, now) >= range.min_idle) found.push_back(&entry);
     return true;
   };
+  // Released entries have the time 0, and always match.
+  const UnixMillis latest = std::max<UnixMillis>(streams::IdleSince(range.min_idle, now), 0);
+  const Consumer* const consumer = range.consumer ? group.consumers().Find(*range.consumer) : nullptr;
+  // Looking an entry up costs about as much as passing this many.
+  constexpr uint64_t kLookupCost = 16;
   if (!range.consumer) {
-    group.pending().ForEachFrom(range.lowest, take);
-  } else if (const Consumer* const consumer = group.consumers().Find(*range.consumer)) {
+    group.pending().ForEachFrom(range.lowest, latest, take);
+  } else if (consumer != nullptr && range.min_idle > 0 &&
+             consumer->pending.size() > group.pending().size() / kLookupCost) {
+    group.pending().ForEachFrom(range.lowest, latest, [&](const PendingEntry& entry) {
+      return entry.owner != consumer->name.get() || take(entry);
+    });
+  } else if (consumer != nullptr) {
     consumer->pending.ForEachFrom(range.lowest,
                                   [&](const Consumer::PendingId& one) { return take(*group.pending().Find(one.id)); });
   }

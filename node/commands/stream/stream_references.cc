@@ -62,6 +62,26 @@ void DropReferences(Call& call, const Key& key, const Stream& stream,
   for (const auto& [name, ids] : chosen) call.shard->GroupAcknowledge({call.caller.db, key, name}, ids);
 }
 
+// The IDs of the entries [first, last).
+std::vector<StreamId> IdsBetween(const Stream& stream, uint64_t first, uint64_t last) {
+  std::vector<StreamId> ids;
+  ids.reserve(last - first);
+  stream.ForEach(first, last, [&ids](const storage::StreamEntry& entry) { ids.push_back(entry.id()); });
+  return ids;
+}
+
+// Removes from ascending `ids` those that are pending in the group.
+void RemovePending(const ConsumerGroup& group, std::vector<StreamId>* ids) {
+  if (ids->empty()) return;
+  auto kept = ids->begin(), at = kept;
+  group.pending().ForEachFrom(ids->front(), [&](const storage::PendingEntry& entry) {
+    while (at != ids->end() && *at < entry.key()) *kept++ = *at++;
+    if (at != ids->end() && *at == entry.key()) ++at;
+    return at != ids->end();
+  });
+  ids->erase(kept, at);
+}
+
 // `group_name`: that of XACKDEL, which deletes only what it acknowledges.
 void DeleteEntries(Call& call, Args words, std::optional<std::string_view> group_name) {
   const Key key = call.key(1);
@@ -144,8 +164,12 @@ uint64_t TrimAcknowledged(Call& call, const Key& key, const Stream& stream, uint
     });
   });
   std::vector<StreamId> later;
-  for (uint64_t index = oldest; index < end && oldest + later.size() < most; ++index) {
-    if (const StreamId id = stream.At(index).id(); !IsStillNeeded(stream, id)) later.push_back(id);
+  constexpr uint64_t kBatch = 256;
+  for (uint64_t index = oldest; index < end && oldest + later.size() < most; index += kBatch) {
+    std::vector<StreamId> ids = IdsBetween(stream, index, std::min(index + kBatch, end));
+    stream.groups().ForEach([&ids](const ConsumerGroup& group) { RemovePending(group, &ids); });
+    ids.resize(std::min<uint64_t>(ids.size(), most - oldest - later.size()));
+    later.insert(later.end(), ids.begin(), ids.end());
   }
   if (later.empty()) {
     call.shard->StreamTrim(call.caller.db, key, stream.size() - oldest);

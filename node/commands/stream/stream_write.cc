@@ -1,6 +1,7 @@
 // The commands that change a stream: XADD, XTRIM, XDEL, XSETID.
 #include <algorithm>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "node/commands/lookup.h"
@@ -31,6 +32,7 @@ struct Options {
   int64_t limit = -1;  // of entries that go; 0: none, -1: not given
   bool creates = true;
   std::optional<References> references;
+  std::optional<streams::Idempotence> idempotence;
 };
 
 // Takes "MAXLEN|MINID [=|~] threshold" off `words`, which are at least two.
@@ -52,6 +54,7 @@ bool ParseThreshold(Call& call, Args* words, Options* o) {
 bool ParseOptions(Call& call, bool adds, Args* words, Options* o) {
   while (!words->empty()) {
     const std::string_view word = words->front();
+    if (word == "*" || (!word.empty() && word[0] >= '0' && word[0] <= '9')) break;  // an ID
     const bool more = words->size() > 1;
     if (more && (IsWord(word, "maxlen") || IsWord(word, "minid"))) {
       if (!ParseThreshold(call, words, o)) return false;
@@ -62,6 +65,8 @@ bool ParseOptions(Call& call, bool adds, Args* words, Options* o) {
     } else if (adds && IsWord(word, "nomkstream")) {
       o->creates = false;
       *words = words->subspan(1);
+    } else if (adds && streams::BeginsWithIdempotence(*words)) {
+      if (!streams::ParseIdempotence(call, words, &o->idempotence)) return false;
     } else if (!streams::TakeReferences(words, &o->references)) {
       break;
     }
@@ -91,7 +96,7 @@ bool MindsGroups(const Stream& stream, const Options& o) {
 }
 
 bool MayLogTrim(Call& call, const std::optional<Stream>& stream, const Options& o) {
-  return MayLogNew(call, stream && MindsGroups(*stream, o) ? storage::kGroupLevel : kStreamLevel);
+  return MayLogNew(call, o.idempotence || (stream && MindsGroups(*stream, o)) ? storage::kGroupLevel : kStreamLevel);
 }
 
 // Returns how many entries went.
@@ -139,6 +144,70 @@ bool ChooseId(Call& call, const WantedId& wanted, StreamId last, StreamId* id) {
   return *id > last || Refuse(call, "ERR The ID specified in XADD is equal or smaller than the target stream top item");
 }
 
+// The words of XADD.
+struct Addition {
+  Options options;
+  WantedId wanted;
+  Args pairs;
+  std::string content_name;  // of IDMPAUTO
+
+  // Of an idempotent addition.
+  storage::ProducedMessage message() const {
+    return {options.idempotence->producer, content_name.empty() ? options.idempotence->message : content_name};
+  }
+};
+
+// `logged`: an idempotent addition may have an ID.
+bool ParseAddition(Call& call, bool logged, Addition* a) {
+  Args words = call.argv.subspan(2);
+  if (!ParseOptions(call, /*adds=*/true, &words, &a->options)) return false;
+  if (!words.empty() && !ParseWantedId(call, words[0], &a->wanted)) return false;
+  if (a->options.idempotence && a->wanted.given != WantedId::Given::kNothing && !logged) {
+    return Refuse(call, "ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs");
+  }
+  if (!CheckOptions(call, /*adds=*/true, a->options)) return false;
+  if (words.size() < 3 || words.size() % 2 == 0) {
+    WrongArity(*call.spec, call.reply);
+    return false;
+  }
+  a->pairs = words.subspan(1);
+  if (a->options.idempotence && a->options.idempotence->message.empty())
+    a->content_name = streams::ContentName(a->pairs);
+  return a->wanted.given != WantedId::Given::kAll || a->wanted.id != StreamId() ||
+         Refuse(call, "ERR The ID specified in XADD must be greater than 0-0");
+}
+
+// The ID with which an idempotent addition is answered if it repeats an earlier one.
+std::optional<StreamId> EarlierId(const Call& call, const Stream& stream, const Addition& a, bool logged) {
+  // The server that wrote the log has decided, at another time and perhaps with other limits.
+  if (logged) return a.wanted.id <= stream.counters().last_id ? std::optional(a.wanted.id) : std::nullopt;
+  return stream.producers() == nullptr ? std::nullopt : stream.producers()->Find(a.message(), call.shard->now());
+}
+
+void AddStreamEntry(Call& call, bool logged) {
+  Addition a;
+  if (!ParseAddition(call, logged, &a)) return;
+  const Key key = call.key(1);
+  bool refused;
+  const std::optional<Stream> stream = AsStream(call, FindToWrite(call, key), &refused);
+  if (refused) return;
+  if (!stream && !a.options.creates) return call.reply->Null();
+  if (!MayLogTrim(call, stream, a.options)) return;
+  if (const auto earlier = stream && a.options.idempotence ? EarlierId(call, *stream, a, logged) : std::nullopt) {
+    streams::CountDuplicate(call, key, *stream);
+    return streams::ReplyId(call, *earlier);
+  }
+  StreamId id;
+  if (!ChooseId(call, a.wanted, stream ? stream->counters().last_id : StreamId(), &id)) return;
+  if (!storage::StreamEntry::Fits(a.pairs)) return call.reply->Error("ERR Elements are too large to be stored");
+  call.shard->StreamAdd(call.caller.db, key, id, a.pairs);
+  if (a.options.idempotence) streams::RecordMessage(call, key, a.message(), id);
+  streams::ReplyId(call, id);
+  if (a.options.trim == Options::Trim::kNone) return;
+  if (const storage::Entry* grown = call.shard->Find(call.caller.db, key, Touch::kNo))
+    Trim(call, key, Stream(*grown), a.options);
+}
+
 // The words of XSETID.
 struct NewCounters {
   StreamId last_id;
@@ -179,33 +248,8 @@ bool CheckCounters(Call& call, const Stream& stream, const NewCounters& c) {
 
 }  // namespace
 
-void RunXadd(Call& call) {
-  Args words = call.argv.subspan(2);
-  Options o;
-  WantedId wanted;
-  if (!ParseOptions(call, /*adds=*/true, &words, &o)) return;
-  if (!words.empty() && !ParseWantedId(call, words[0], &wanted)) return;
-  if (!CheckOptions(call, /*adds=*/true, o)) return;
-  if (words.size() < 3 || words.size() % 2 == 0) return WrongArity(*call.spec, call.reply);
-  if (wanted.given == WantedId::Given::kAll && wanted.id == StreamId()) {
-    return call.reply->Error("ERR The ID specified in XADD must be greater than 0-0");
-  }
-  const Key key = call.key(1);
-  bool refused;
-  const std::optional<Stream> stream = AsStream(call, FindToWrite(call, key), &refused);
-  if (refused) return;
-  if (!stream && !o.creates) return call.reply->Null();
-  StreamId id;
-  if (!ChooseId(call, wanted, stream ? stream->counters().last_id : StreamId(), &id)) return;
-  const Args pairs = words.subspan(1);
-  if (!storage::StreamEntry::Fits(pairs)) return call.reply->Error("ERR Elements are too large to be stored");
-  if (!MayLogTrim(call, stream, o)) return;
-  call.shard->StreamAdd(call.caller.db, key, id, pairs);
-  streams::ReplyId(call, id);
-  if (o.trim == Options::Trim::kNone) return;
-  if (const storage::Entry* grown = call.shard->Find(call.caller.db, key, Touch::kNo))
-    Trim(call, key, Stream(*grown), o);
-}
+void RunXadd(Call& call) { AddStreamEntry(call, /*logged=*/false); }
+void RunLoggedXadd(Call& call) { AddStreamEntry(call, /*logged=*/true); }
 
 void RunXtrim(Call& call) {
   Args words = call.argv.subspan(2);
