@@ -15,6 +15,7 @@ sys.path.insert(0, str(ROOT / "tests" / "e2e"))
 
 import harness  # noqa: E402
 import log_judge  # noqa: E402
+import newer_types  # noqa: E402
 import workload  # noqa: E402
 import resp  # noqa: E402
 import scripts  # noqa: E402
@@ -62,7 +63,7 @@ class Node(harness.Node):
 
 
 READS = {b"string": (b"GET",), b"hash": (b"HGETALL",), b"set": (b"SMEMBERS",), b"list": (b"LRANGE", 0, -1),
-         b"zset": (b"ZRANGE", 0, -1, b"WITHSCORES")}
+         b"zset": (b"ZRANGE", 0, -1, b"WITHSCORES"), b"stream": (b"XLEN",)}
 
 
 def value_of(client, key, kind, reply):
@@ -73,6 +74,10 @@ def value_of(client, key, kind, reply):
         pairs = dict(zip(reply[::2], reply[1::2]))
         ends = client.call(b"HPEXPIRETIME", key, b"FIELDS", len(pairs), *pairs)
         return {field: value if end < 0 else (value, end) for (field, value), end in zip(pairs.items(), ends)}
+    if kind == b"stream":
+        return newer_types.Stream.of(client, key) or "a stream that no commands leave"
+    if key.endswith(b"}Registers"):
+        return newer_types.Registers.of(reply)
     if kind == b"zset":
         return Scores(zip(reply[::2], map(float, reply[1::2])))
     return frozenset(reply) if kind == b"set" else tuple(reply) if kind == b"list" else reply

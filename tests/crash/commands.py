@@ -1,5 +1,6 @@
 """Random commands on the keys of one slot, with the reply that each must have and what it must change."""
 
+import newer_types
 import resp
 from model import Expiry, Held, OpenExpiry, Scores, now_ms
 from scripts import Script
@@ -295,4 +296,5 @@ def _write_scores(chance, tag, state, counter):
 _KINDS, _WEIGHTS = zip((_set, 30), (_short_lived, 2), (_count, 16), (_append, 12), (_set_range, 6), (_delete, 8),
                        (_get_and_delete, 2), (_expire, 6), (_persist, 2), (_rename, 4), (_copy, 3), (_set_several, 8),
                        (_set_fields, 16), (_delete_fields, 5), (_count_field, 6), (_write_members, 10), (_push, 10),
-                       (_change_list, 8), (_write_scores, 12))
+                       (_change_list, 8), (_write_scores, 12), (newer_types.write_bits, 6),
+                       (newer_types.add_elements, 5), (newer_types.add_place, 3), (newer_types.write_stream, 16))

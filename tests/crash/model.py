@@ -31,8 +31,9 @@ class Scores(dict):
 
 
 class Held:
-    """A value with its expiry (None: it has none): bytes, a frozenset, a tuple for a list, Scores, or for a hash
-    {field: value or (value, when it ends)}. Never changed, but for the end of an open interval."""
+    """A value with its expiry (None: it has none): bytes, a frozenset, a tuple for a list, Scores, a class of
+    newer_types.py, or for a hash {field: value or (value, when it ends)}. Never changed, but for the end of an open
+    interval."""
 
     __slots__ = ("value", "expiry")
 
