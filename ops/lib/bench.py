@@ -130,7 +130,8 @@ def main() -> int:
     parser.add_argument("--pipelines", type=lambda text: [int(part) for part in text.split(",")],
                         metavar="P,...", help="of 1, 16 and 64 (all; with commands 1,16)")
     parser.add_argument("--only", type=lambda text: text.upper().split(","), metavar="NAME,...",
-                        help="with commands, scripts and threads: these")
+                        help="with commands, scripts and threads: these; commands also takes the families "
+                             "bitmap, hyperloglog, geo and groups")
     parser.add_argument("--against", metavar="PATH", type=lambda path: os.path.abspath(path),
                         help="compare with another build of skein-node instead of the peers: with throughput, "
                              "commands, scripts, memory. With threads: the build for the baseline rows")

@@ -30,6 +30,8 @@ class Group(NamedTuple):
     divisor: int = 1  # of --keys: how many numbers there are
     share: float = 1  # of REQUESTS: less for dear commands
     taken: bool = False  # the commands take the data away: it is filled before each run
+    family: str = ""  # a name for --only
+    redis_only: bool = False  # Valkey does not have the commands
 
 
 def hash_of(fields: int) -> str:
@@ -68,7 +70,7 @@ GROUPS = (
         "GETSET key:N value:0123456789", "SETRANGE key:N 4 word", "EXPIRE key:N 100000",
         "PEXPIRE key:N 100000000", "EXPIREAT key:N 33177117420", "PEXPIREAT key:N 33177117420000", "PERSIST key:N",
         "GETEX key:N EX 100000", "SETEX key:N 100000 value:0123456789", "PSETEX key:N 100000000 value:0123456789")),
-    Group("", "SET {N}a value:0123456789", ("MULTI", "RENAME", "RENAMENX", "RESTORE", bench_replay.STREAM_CYCLE)),
+    Group("", "SET {N}a value:0123456789", ("MULTI", "RENAME", "RENAMENX", "RESTORE")),
     Group("", "SET key:N 100", ("INCR key:N", "DECR key:N", "INCRBY key:N 7", "DECRBY key:N 7", "APPEND key:N 1",
                                 "INCRBYFLOAT key:N 0.5"), divisor=10),
     Group("one slot", "SET {tag}:N value:0123456789", (
@@ -141,33 +143,45 @@ GROUPS = (
         "ZRANGESTORE {tag}to:N {tag}:N 0 -1"), divisor=100, share=0.3),
     Group("128 bytes", "SETBIT bits:N 1023 1", (
         "GETBIT bits:N 700", "BITCOUNT bits:N", "BITPOS bits:N 1", "BITFIELD_RO bits:N GET u16 #7",
-        "SETBIT bits:N 700 1", "BITFIELD bits:N INCRBY u16 #7 1"), divisor=10),
+        "SETBIT", "BITFIELD bits:N INCRBY u16 #7 1"), divisor=10, family="BITMAP"),
     Group("16 KiB", "SETBIT {tag}:N 131071 1", (
-        "BITCOUNT {tag}:N", "BITPOS {tag}:N 1", "BITOP AND {tag}to {tag}:N {tag}:N"), divisor=1000, share=0.1),
+        "BITCOUNT {tag}:N", "BITPOS {tag}:N 1", "BITOP AND {tag}to {tag}:N {tag}:N"), divisor=1000, share=0.1,
+        family="BITMAP"),
     Group("sparse", hyperloglog_of(100), (
         "PFCOUNT {tag}:N", "PFCOUNT {tag}:N {tag}:N", "PFMERGE {tag}to {tag}:N", "PFADD {tag}:N element:N"),
-        divisor=1000, share=0.1),
+        divisor=1000, share=0.1, family="HYPERLOGLOG"),
     Group("dense", hyperloglog_of(2500), (
         "PFCOUNT {tag}:N", "PFCOUNT {tag}:N {tag}:N", "PFMERGE {tag}to {tag}:N", "PFADD {tag}:N element:N"),
-        divisor=1000, share=0.1),
+        divisor=1000, share=0.1, family="HYPERLOGLOG"),
     Group("100 places", "GEOADD {tag}:N " + " ".join("13.%d 52.%d p%d" % (i % 10, i // 10, i) for i in range(100)), (
         "GEOPOS {tag}:N p55", "GEOHASH {tag}:N p55", "GEODIST {tag}:N p7 p55", "GEORADIUS {tag}:N 13.5 52.5 15 km",
         "GEORADIUS_RO {tag}:N 13.5 52.5 15 km", "GEORADIUSBYMEMBER {tag}:N p55 15 km",
         "GEORADIUSBYMEMBER_RO {tag}:N p55 15 km", "GEOSEARCH {tag}:N FROMMEMBER p55 BYBOX 30 30 km ASC WITHDIST",
         "GEOSEARCHSTORE {tag}to:N {tag}:N FROMMEMBER p55 BYRADIUS 15 km", "GEOADD {tag}:N 13.__rand_int__ 52.5 p7"),
-        divisor=100, share=0.3),
+        divisor=100, share=0.3, family="GEO"),
     Group("16 entries, 8 pending", stream_of(16, 8), (
         "XPENDING stream:N group", "XPENDING stream:N group - + 10", "XINFO GROUPS stream:N",
         "XINFO CONSUMERS stream:N group", "XREADGROUP GROUP group worker COUNT 4 STREAMS stream:N 0",
         "XCLAIM stream:N group other 0 7", "XAUTOCLAIM stream:N group other 0 0 COUNT 4", "XREAD STREAMS stream:N +",
-        "XGROUP SETID stream:N group 8"), divisor=16, share=0.3),
+        "XGROUP SETID stream:N group 8", "XGROUP(CREATE+DESTROY)", "XGROUP(CREATECONSUMER+DELCONSUMER)",
+        bench_replay.STREAM_CYCLE), divisor=16, share=0.3, family="GROUPS"),
     Group("16 entries, 8 pending", stream_of(16, 8), (
-        "XREADGROUP GROUP group worker COUNT 1 STREAMS stream:N >", "XACK stream:N group 7"), taken=True, share=0.1),
+        "XREADGROUP GROUP group worker COUNT 1 STREAMS stream:N >", "XACK stream:N group 7"), taken=True, share=0.1,
+        family="GROUPS"),
+    Group("Redis 8", stream_of(16, 8), (
+        "XREADGROUP GROUP group other COUNT 4 CLAIM 0 STREAMS stream:N >", "XNACK stream:N group FAIL IDS 1 7",
+        "XADD stream:N IDMP producer __rand_int__ * field value:0123456789",
+        "XADD stream:N IDMPAUTO producer * field value:__rand_int__", "XCFGSET stream:N IDMP-MAXSIZE 50"),
+        divisor=16, share=0.3, family="GROUPS", redis_only=True),
+    Group("Redis 8", stream_of(16, 8), ("XACKDEL stream:N group IDS 1 7", "XDELEX stream:N DELREF IDS 1 7"),
+          taken=True, share=0.1, family="GROUPS", redis_only=True),
 )
 
 
 def names() -> set[str]:
-    return {command.split()[0] for group in GROUPS for command in group.commands}
+    """What --only takes: commands and families."""
+    families = {group.family for group in GROUPS if group.family}
+    return families | {command.split()[0] for group in GROUPS for command in group.commands}
 
 
 def random_words(command: str) -> list[str]:
@@ -234,11 +248,13 @@ def commands(options: argparse.Namespace) -> dict[str, Any]:
     """The table, a line for each command and pipeline."""
     results: list[dict[str, Any]] = []
     for group in GROUPS:
-        chosen = [command for command in group.commands if options.only is None or command.split()[0] in options.only]
+        chosen = [command for command in group.commands
+                  if options.only is None or {command.split()[0], group.family} & set(options.only)]
         if not chosen:
             continue
         with tempfile.TemporaryDirectory(prefix="skein-bench-") as folder, \
-                bench_peers.running(bench_peers.contestants(folder, SERVER_CORE, options)) as contestants:
+                bench_peers.running([server for server in bench_peers.contestants(folder, SERVER_CORE, options)
+                                     if server.name != "valkey" or not group.redis_only]) as contestants:
             for server in contestants:
                 if not group.taken:
                     server.write(0, options.keys // group.divisor, *random_words(group.fill))
@@ -247,8 +263,8 @@ def commands(options: argparse.Namespace) -> dict[str, Any]:
                     results.append(measure(contestants, group, command, pipeline, options))
                     if options.json:
                         continue
-                    if len(results) == 1:
-                        bench_peers.show_head("CPU µs per request, by pipeline depth", results[0])
+                    if len(results) == 1 or results[-1]["medians"].keys() != results[-2]["medians"].keys():
+                        bench_peers.show_head("CPU µs per request, by pipeline depth", results[-1])
                     bench_peers.show("%-38s %2d" % (label(results[-1]), pipeline), results[-1])
     summaries = [summary([cell for cell in results if cell["pipeline"] == depth])
                  for depth in options.command_pipelines]

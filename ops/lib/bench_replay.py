@@ -24,12 +24,19 @@ class Operation(NamedTuple):
 
 
 THERE, BACK = "{%s}a" % RANDOM, "{%s}b" % RANDOM
+STREAM = "stream:" + RANDOM
 OPERATIONS = {
     "MULTI": Operation([("MULTI",), *(("SET", "{%s}%d" % (RANDOM, i), VALUE) for i in range(10)), ("EXEC",)],
                        OK + 10 * b"+QUEUED\r\n" + b"*10\r\n" + 10 * OK),
     "RENAME": Operation([("RENAME", THERE, BACK), ("RENAME", BACK, THERE)], OK + OK, 2),
     "RENAMENX": Operation([("RENAMENX", THERE, BACK), ("RENAMENX", BACK, THERE)], b":1\r\n:1\r\n", 2),
     "RESTORE": Operation([("RESTORE", THERE, "0", None, "REPLACE")], OK),
+    # Each of the two changes the bit.
+    "SETBIT": Operation([("SETBIT", "bits:" + RANDOM, "700", bit) for bit in "10"], b":0\r\n:1\r\n", 2),
+    "XGROUP(CREATE+DESTROY)": Operation(
+        [("XGROUP", "CREATE", STREAM, "new", "$"), ("XGROUP", "DESTROY", STREAM, "new")], OK + b":1\r\n", 2),
+    "XGROUP(CREATECONSUMER+DELCONSUMER)": Operation(
+        [("XGROUP", verb, STREAM, "group", "new") for verb in ("CREATECONSUMER", "DELCONSUMER")], b":1\r\n:0\r\n", 2),
 }
 # One entry's way through a consumer group, which counts as one operation.
 STREAM_CYCLE = "XADD+XREADGROUP+XACK"
