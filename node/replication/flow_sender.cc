@@ -101,6 +101,8 @@ void FlowSender::Start() {
   if (log == nullptr || host_->loading() || asks_only) {
     return Refuse("LOADING the shard is being synchronized with its own primary, or has no log; try again");
   }
+  if (LevelOf(flow_.request.version) < storage::kEffectLevel && host_->needs_newest_level())
+    return Refuse(kReplicaTooOld);
   log_ = log;
   const Config& config = loop_->config();
   log->KeepBacklog(config.repl_backlog_size);
