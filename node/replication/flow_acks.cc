@@ -6,6 +6,7 @@
 
 #include "node/replication/flow_sender.h"
 #include "node/replication/loop_replication.h"
+#include "node/replication/replica_control.h"
 
 namespace skein::node {
 namespace {
@@ -75,6 +76,7 @@ bool FlowSender::OnFrame(const Frame& frame) {
   }
   received_ = std::max(received_, received);
   loop_->node().OnAcks();
+  loop_->node().control().failover().OnAck();
   return true;
 }
 

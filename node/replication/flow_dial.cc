@@ -36,7 +36,7 @@ void FlowDial::Fail(const std::string& why, Reason reason) {
   if (addresses_.size() > 1 && errors_.size() < kMaxErrors) {
     errors_ += (errors_.empty() ? "" : "; ") + addresses_[next_ - 1] + ": " + why;
   }
-  if (reason == Reason::kOther && next_ < addresses_.size()) return Connect();
+  if (reason != Reason::kNotReady && next_ < addresses_.size()) return Connect();
   step_ = Step::kEnded;
   const auto failed = std::move(callbacks_.failed);
   const std::string all = errors_.empty() ? why : errors_;
@@ -189,7 +189,7 @@ void FlowDial::Read() {
 void FlowDial::OnRefused(std::string_view line) {
   if (line.starts_with('-')) line.remove_prefix(1);
   Fail("it refuses: " + std::string(line.substr(0, kMaxEndText)),
-       line.starts_with("LOADING ") ? Reason::kNotReady : Reason::kOther);
+       line.starts_with("LOADING ") ? Reason::kNotReady : Reason::kRefused);
 }
 
 void FlowDial::OnLine(std::string_view line) {

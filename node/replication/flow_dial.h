@@ -33,7 +33,8 @@ class FlowDial {
   };
   // Why there is no answer.
   enum class Reason : uint8_t {
-    kOther,     // it cannot be reached, or does not take this node
+    kOther,     // it cannot be reached, or the handshake has failed
+    kRefused,   // it has answered the request with an error
     kNotReady,  // it is there, and could answer soon
   };
   // One of `failed` and `answered` is called, once, as the last thing that the dial does: it may be destroyed in them.

@@ -65,7 +65,7 @@ absl::Status Refused(std::string_view what) {
 }  // namespace
 
 std::vector<std::string> EncodeLogsync(const LogsyncRequest& r) {
-  constexpr const char* kWords[] = {"whole", "part", "ask"};
+  constexpr const char* kWords[] = {"whole", "part", "ask", "failover"};
   return {"LOGSYNC",
           std::to_string(r.version),
           r.replica_id,
@@ -104,8 +104,10 @@ absl::StatusOr<LogsyncRequest> DecodeLogsync(Args argv) {
     r.kind = LogsyncRequest::Kind::kPart;
   } else if (argv[7] == "ask") {
     r.kind = LogsyncRequest::Kind::kAsk;
+  } else if (argv[7] == "failover") {
+    r.kind = LogsyncRequest::Kind::kFailover;
   } else if (argv[7] != "whole") {
-    return Refused("'whole', 'part' or 'ask' is expected");
+    return Refused("'whole', 'part', 'ask' or 'failover' is expected");
   }
   if (!Number(argv[8], &r.end)) return Refused("the end of the log is none");
   if (!ParseHistory(argv[9], &r.history)) return Refused("the history is none");

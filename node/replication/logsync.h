@@ -36,9 +36,10 @@ struct LogsyncRequest {
   uint16_t port = 0;       // of its clients
   uint32_t shard = 0, shards = 1, databases = 16;
   enum class Kind : uint8_t {
-    kWhole,  // it has what its log says
-    kPart,   // what it has is a part of a snapshot, nothing of it counts
-    kAsk,    // it only wants to be told what the log here is
+    kWhole,     // it has what its log says
+    kPart,      // what it has is a part of a snapshot, nothing of it counts
+    kAsk,       // it only wants to be told what the log here is
+    kFailover,  // it is this node's primary, and asks it to take over if its log reaches `end`
   } kind = Kind::kWhole;
   storage::Lsn end = 0;
   std::vector<storage::Reign> history;

@@ -280,6 +280,7 @@ void LoopReplication::Reap() {
 
 void LoopReplication::StopFeeds() {
   if (drain_until_ms_ == 0) drain_until_ms_ = -1;  // stopping
+  if (index() == 0) node_->control().failover().Stop();
   for (const auto& r : receivers_) r->SayGoodbye();
   receivers_.clear();
   inquiries_.clear();

@@ -5,11 +5,11 @@
 
 #include "fmt/format.h"
 #include "glog/logging.h"
+#include "node/api/refusals.h"
 #include "node/config/text.h"
 #include "node/replication/loop_replication.h"
 #include "storage/base/kill_point.h"
 #include "storage/follow/flows.h"
-#include "node/api/refusals.h"
 
 namespace skein::node {
 
@@ -142,9 +142,9 @@ LogsyncRequest ReplicaControl::Request(uint32_t shard) const {
   const bus::TopologyPtr topology = node_->topology();
   r.replica_id = topology != nullptr ? topology->me().id() : node_->replication_id();
   r.ip = config->replica_announce_ip;
-  r.port = config->replica_announce_port != 0 ? config->replica_announce_port
-           : node_->port() != 0               ? node_->port()
-                                              : node_->tls_port();
+  // After a FAILOVER, a standalone primary connects to this port.
+  const bool tls = node_->port() == 0 || (topology == nullptr && config->tls_replication && node_->tls_port() != 0);
+  r.port = config->replica_announce_port != 0 ? config->replica_announce_port : tls ? node_->tls_port() : node_->port();
   r.shard = shard;
   r.shards = node_->shard_count();
   r.databases = config->databases;
@@ -326,6 +326,7 @@ void ReplicaControl::Tick() {
     if (catch_up_->begins() && promotion_ == nullptr && ReadMonoMs() >= begin_again_ms_) DoPromote(0, nullptr);
   }
   UpdateGuard();
+  failover_.Tick();
   TendBacklogs();
   TendOrigins();
   ReleaseReplicas();
@@ -393,6 +394,7 @@ void ReplicaControl::BeginFlow(Call& call) {
   if (stopping_.load() || node_->data().flows() == nullptr) return call.reply->Error("LOADING the node is stopping");
   if (request->replica_id == node_->replication_id())
     return call.reply->Error("ERR LOGSYNC: this node is the replica itself");
+  if (request->kind == LogsyncRequest::Kind::kFailover) return failover_.AnswerPrimary(call, *request, proof);
   const bool asks_only = request->kind == LogsyncRequest::Kind::kAsk;
   if (catching_up() && !asks_only) {
     return call.reply->Error("LOADING this primary first asks its replicas whether they know more than its log");
@@ -404,6 +406,7 @@ void ReplicaControl::BeginFlow(Call& call) {
   if (request->ip.empty()) {
     const std::string& from = session.st.addr;
     request->ip = from.substr(0, from.rfind(':'));
+    std::erase_if(request->ip, [](char c) { return c == '[' || c == ']'; });
   }
   AckBoard::Seat seat;
   if (!asks_only)
@@ -447,6 +450,8 @@ void ReplicaControl::Replconf(Call& call) {
 
 void ReplicaControl::ReplicaOf(Call& call) {
   if (call.config->cluster_enabled) return call.reply->Error("ERR REPLICAOF not allowed in cluster mode.");
+  if (failover_.state() != FailoverState::kNone)
+    return call.reply->Error("ERR REPLICAOF not allowed while failing over.");
   if (SameName(call.argv[1], "no") && SameName(call.argv[2], "one")) {
     node_->NoteReplicaOf({});
     if (!following()) return call.reply->Ok();

@@ -14,6 +14,7 @@
 #include "bus/topology.h"
 #include "node/api/node.h"
 #include "node/replication/catch_up.h"
+#include "node/replication/coordinated_failover.h"
 #include "node/replication/file_keeper.h"
 #include "node/replication/flow_receiver.h"
 #include "node/replication/flow_sender.h"
@@ -54,6 +55,7 @@ class ReplicaControl final : public Replication {
   void BeginSync(Call& call) override;
   void Replconf(Call& call) override;
   void ReplicaOf(Call& call) override;
+  void Failover(Call& call, const FailoverRequest& request) override { failover_.Command(call, request); }
   std::vector<FlowClient> Flows(Loop& loop) const override;
   void CloseFlow(Loop& loop, uint64_t id) override;
 
@@ -61,6 +63,7 @@ class ReplicaControl final : public Replication {
   AckBoard& board() { return *board_; }
   FlowStatus* flow_status(uint32_t shard) { return &status_[shard]; }
   OriginBoard& origins() { return origins_; }
+  CoordinatedFailover& failover() { return failover_; }
   FileKeeper& file_keeper() { return file_keeper_; }
   // Once, when the data has been loaded. Not on a loop's thread.
   void LoadOrigins(const storage::DataSetOptions& options, storage::UnixMillis snapshot_ms);
@@ -138,6 +141,7 @@ class ReplicaControl final : public Replication {
   OriginFile origin_file_;
   FileKeeper file_keeper_;
   LostDataFailover lost_data_failover_{node_};
+  CoordinatedFailover failover_{node_};
   // By shard; exchanged with the data set while all loops stand still, so that only other threads need the lock.
   mutable std::mutex status_mutex_;
   uint32_t statuses_;

@@ -58,6 +58,7 @@ ReplicationInfo ReplicaControl::Info() const {
     info.lost_records += status_[i].lost_records.load();
     info.lost_bytes += status_[i].lost_bytes.load();
   }
+  info.failover = failover_.state();
   info.sync_full = counts_.full.load();
   info.sync_partial_ok = counts_.partial.load();
   info.sync_partial_err = counts_.partial_refused.load();

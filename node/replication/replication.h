@@ -32,6 +32,19 @@ struct Upstream {
 // What a replica knows of one of its flows. A state's name is what INFO shows.
 enum class FlowState : uint8_t { kConnect, kConnecting, kHandshake, kSync, kConnected };
 
+// The arguments of FAILOVER.
+struct FailoverRequest {
+  struct Target {
+    std::string host;
+    int64_t port = 0;
+  };
+  std::optional<Target> target;  // none: the first replica that catches up
+  int64_t timeout_ms = 0;        // 0: none
+  bool force = false, abort = false;
+};
+
+enum class FailoverState : uint8_t { kNone, kWaitingForSync, kInProgress };
+
 struct ReplicationInfo {
   // ---- As a replica
   std::optional<Upstream> upstream;  // none: it is a primary
@@ -62,6 +75,7 @@ struct ReplicationInfo {
   bool catching_up = false;                   // a primary that first asks its replicas for what its log may lack
   uint64_t lost_records = 0, lost_bytes = 0;  // set aside: what this node had and the primary it came back to had not
   std::string primary_id;                     // what the primary calls itself; empty: not known, or it is this node
+  FailoverState failover = FailoverState::kNone;
   bool backlog_active = false;
   uint64_t backlog_bytes = 0;  // of all shards
   int64_t good_replicas = 0;   // that min-replicas-max-lag lets count
@@ -117,6 +131,8 @@ class Replication {
   virtual void CloseFlow(Loop& loop, uint64_t id) = 0;
   // REPLICAOF with cluster-enabled no: writes the reply.
   virtual void ReplicaOf(Call& call) = 0;
+  // FAILOVER, likewise.
+  virtual void Failover(Call& call, const FailoverRequest& request) = 0;
 };
 
 }  // namespace skein::node

@@ -24,7 +24,6 @@ NOT_YET = [
     _missing("ACL users", "acl|deluser acl|dryrun acl|genpass acl|getuser acl|load acl|log acl|save acl|setuser"),
     _missing("client-side caching", "client|caching client|tracking client|trackinginfo"),
     _missing("modules", "module"),
-    _missing("FAILOVER", "failover"),
     _missing("the peers' own protocol for slot migration", "cluster|syncslots"),
     Known("CLIENT KILL MAXAGE", r"client\|kill: option MAXAGE", "None$"),
     Known("the keyspace event classes n and m", "CONFIG SET notify-keyspace-events E[nm]$", "-ERR"),

@@ -1,9 +1,10 @@
-// REPLICAOF, SLAVEOF, ROLE, LOGSYNC, which replicas say, and SYNC, PSYNC and REPLCONF, which tools say.
+// REPLICAOF, SLAVEOF, FAILOVER, ROLE, LOGSYNC, which replicas say, and SYNC, PSYNC and REPLCONF, which tools say.
 // Replies in Redis's words where it has the command.
 #include "node/replication/replication.h"
 
 #include "node/api/node.h"
 #include "node/commands/families.h"
+#include "node/commands/parse.h"
 #include "node/commands/rows.h"
 #include "node/commands/server/replication_info.h"
 #include "node/commands/server/server_figures.h"
@@ -12,6 +13,29 @@ namespace skein::node {
 namespace {
 
 void ReplicaOf(Call& call) { call.node->replication()->ReplicaOf(call); }
+
+void Failover(Call& call) {
+  if (call.config->cluster_enabled) return call.reply->Error("ERR FAILOVER not allowed in cluster mode.");
+  FailoverRequest request;
+  request.abort = call.argv.size() == 2 && IsWord(call.argv[1], "ABORT");
+  for (Args words = call.argv.subspan(request.abort ? 2 : 1); !words.empty();) {
+    if (IsWord(words[0], "TIMEOUT") && words.size() >= 2 && request.timeout_ms == 0) {
+      if (!ParseInt64(words[1], &request.timeout_ms)) return call.reply->NotAnInteger();
+      if (request.timeout_ms <= 0) return call.reply->Error("ERR FAILOVER timeout must be greater than 0");
+      words = words.subspan(2);
+    } else if (IsWord(words[0], "TO") && words.size() >= 3 && !request.target) {
+      request.target = FailoverRequest::Target{std::string(words[1])};
+      if (!ParseInt64(words[2], &request.target->port)) return call.reply->NotAnInteger();
+      words = words.subspan(3);
+    } else if (IsWord(words[0], "FORCE") && !request.force) {
+      request.force = true;
+      words = words.subspan(1);
+    } else {
+      return call.reply->SyntaxError();
+    }
+  }
+  call.node->replication()->Failover(call, request);
+}
 
 void Logsync(Call& call) { call.node->replication()->BeginFlow(call); }
 
@@ -49,6 +73,7 @@ constexpr uint32_t kChange = kFlagAdmin | kFlagNoscript | kFlagStale | kFlagNoAs
 constexpr uint32_t kSync = kFlagAdmin | kFlagNoscript | kFlagNoAsyncLoading | kFlagNoMulti;
 
 constexpr CommandSpec kRows[] = {
+    OnSession("failover", -1, kFlagAdmin | kFlagNoscript | kFlagStale, 0, Failover),
     OnSession("logsync", -2, kFlagAdmin | kFlagNoscript | kFlagLoading | kFlagStale | kFlagNoMulti, 0, Logsync),
     OnSession("psync", -3, kSync, 0, Sync),
     OnSession("replconf", -1, kFlagAdmin | kFlagNoscript | kFlagLoading | kFlagStale | kFlagAllowBusy, 0, Replconf),

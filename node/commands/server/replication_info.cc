@@ -84,7 +84,8 @@ std::string ReplicationFields(const Node& node, const Config& config, const Repl
     out.Add("slave{}:ip={},port={},state={},offset={},lag={}", i, r.ip, r.port, r.state, r.received,
             std::max<int64_t>(r.lag_ms, 0) / 1000);
   }
-  out.Add("master_failover_state:no-failover");
+  constexpr const char* kFailoverStates[] = {"no-failover", "waiting-for-sync", "failover-in-progress"};
+  out.Add("master_failover_state:{}", kFailoverStates[static_cast<size_t>(info.failover)]);
   out.Add("master_replid:{}", info.primary_id.empty() ? node.run_id() : info.primary_id);
   out.Add("master_replid2:{}", std::string(40, '0'));
   out.Add("master_repl_offset:{}", offset);
