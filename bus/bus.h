@@ -32,6 +32,8 @@ struct BusOptions {
   uint16_t announce_bus_port = 0;          // 0: bus_port
   std::string announce_ip, announce_hostname;
   uint16_t port = 6379, tls_port = 0;  // announced client ports
+  ClientAddress announce_client;
+  uint32_t databases = 1;  // cluster-databases
   int64_t node_timeout_ms = 15000;
   bool require_full_coverage = true;
   bool bootstrap = false;

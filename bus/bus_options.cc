@@ -55,6 +55,8 @@ EngineOptions MakeEngineOptions(const BusOptions& options, uint16_t bus_port) {
   engine.seed = (static_cast<uint64_t>(random()) << 32) | random();
   engine.ip = options.announce_ip;
   engine.hostname = options.announce_hostname;
+  engine.client = options.announce_client;
+  engine.databases = options.databases;
   engine.port = options.port;
   engine.tls_port = options.tls_port;
   engine.bus_port = options.announce_bus_port != 0 ? options.announce_bus_port : bus_port;
@@ -90,6 +92,7 @@ absl::Status CheckBusOptions(const BusOptions& options) {
   AnnounceCommand announced{};
   announced.ip = options.announce_ip;
   announced.hostname = options.announce_hostname;
+  announced.client = options.announce_client;
   announced.name = options.announce_human_name;
   announced.availability_zone = options.availability_zone;
   if (absl::Status good = CheckAnnounced(announced); !good.ok()) return good;

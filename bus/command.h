@@ -4,6 +4,7 @@
 #define SKEIN_BUS_COMMAND_H_
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <variant>
 #include <vector>
@@ -71,6 +72,7 @@ struct AnnounceCommand {
   std::string name = "";  // cluster-announce-human-nodename
   EndpointPreference preferred_endpoint = EndpointPreference::kIp;
   std::string availability_zone = "";
+  ClientAddress client = {};
 };
 // Run-time settings of the engine (CONFIG SET cluster-node-timeout, cluster-require-full-coverage, …).
 struct SettingsCommand {
@@ -95,7 +97,7 @@ struct SeedsCommand {
 };
 // CLUSTER REPLICATE. `has_keys`: filled by the node (a primary must be empty and without slots).
 struct ReplicateCommand {
-  std::string id;
+  std::optional<std::string> id;  // none: NO ONE, which makes a replica the primary of a new, empty shard
   bool has_keys;
 };
 // CLUSTER FAILOVER [FORCE | TAKEOVER], said to a replica.

@@ -25,6 +25,13 @@ struct SlotRange {
   bool operator==(const SlotRange&) const = default;
 };
 
+// cluster-announce-client-*: what clients are told instead of the address that nodes use. Empty or 0: no override.
+struct ClientAddress {
+  std::string ipv4 = "", ipv6 = "";
+  uint16_t port = 0, tls_port = 0;
+  bool operator==(const ClientAddress&) const = default;
+};
+
 // Of a member what seldom changes. Snapshots share it.
 struct MemberIdentity {
   std::string id = "";        // 40 hex digits
@@ -32,6 +39,7 @@ struct MemberIdentity {
   std::string ip = "";        // announced address; empty if not known yet (own address before the first MEET)
   std::string hostname = "";  // cluster-announce-hostname, or empty
   std::string zone = "";      // availability-zone, or empty
+  ClientAddress client = {};
 };
 
 // Whether a replica group shall gain slots or lose them (engine/scaling.cc). The numbers are part of the protocol.
@@ -60,7 +68,20 @@ struct TopologyNode {
   uint16_t tls_port = 0;  // client port, TLS; 0 if none
   // The one that a client is told that came by TLS, or not; the other if there is no such.
   uint16_t client_port(bool tls) const { return (tls && tls_port != 0) || port == 0 ? tls_port : port; }
+  // Address and ports for redirections and topology replies, with the overrides. `ipv6`: the client is connected by
+  // IPv6.
+  const std::string& announced_ip(bool ipv6) const {
+    const std::string& special = ipv6 ? identity->client.ipv6 : identity->client.ipv4;
+    return special.empty() ? ip() : special;
+  }
+  uint16_t announced_plain_port() const { return identity->client.port != 0 ? identity->client.port : port; }
+  uint16_t announced_tls_port() const { return identity->client.tls_port != 0 ? identity->client.tls_port : tls_port; }
+  uint16_t announced_port(bool tls) const {
+    const uint16_t plain = announced_plain_port(), secure = announced_tls_port();
+    return (tls && secure != 0) || plain == 0 ? secure : plain;
+  }
   uint16_t bus_port = 0;
+  uint32_t databases = 1;  // cluster-databases
   bool primary = true;
   NodeIndex primary_index = kNobody;  // of a replica
   bool myself = false;

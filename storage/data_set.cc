@@ -24,6 +24,18 @@
 namespace skein::storage {
 namespace {
 
+// Fails if a recovered key is in a database that clients could not select.
+absl::Status CheckUsedDatabases(const DataSetOptions& options, const std::vector<std::unique_ptr<Shard>>& shards) {
+  for (uint32_t db = options.databases; db-- > 0;) {
+    if (std::ranges::all_of(shards, [db](const auto& shard) { return shard->KeyCount(db) == 0; })) continue;
+    const absl::Status status = CheckImportDatabase(options, db);
+    if (status.ok()) break;
+    return absl::FailedPreconditionError(AppendDir(options) + ": " + std::string(status.message()) +
+                                         SeeRunbook("shard-count"));
+  }
+  return absl::OkStatus();
+}
+
 class DataSetImpl : public DataSet {
  public:
   // `logs` may be null.
@@ -62,6 +74,7 @@ class DataSetImpl : public DataSet {
       verdict = Weigh(options_, log, &shards_);
       if (!verdict.ok()) return verdict.status();
       if (verdict->newest != Newest::kLog) return absl::CancelledError("there is newer data");
+      if (absl::Status status = CheckUsedDatabases(options_, shards_); !status.ok()) return status;
       if (manifest.off != 0 && !log.untouched) SayWhenItEnded(manifest.off);
       return absl::OkStatus();
     };
@@ -230,8 +243,9 @@ absl::Status CheckFolder(const DataSetOptions& configured, const std::string& di
   if (!status.ok()) return status;
   verdict = Weigh(options, FoundIn(**manifest, found), &shards);
   if (!verdict.ok()) return verdict.status();
+  if (verdict->newest == Newest::kLog) return CheckUsedDatabases(options, shards);
   shards.clear();
-  return verdict->newest == Newest::kLog ? absl::OkStatus() : CheckWithoutLogs(options);
+  return CheckWithoutLogs(options);
 }
 
 absl::StatusOr<std::unique_ptr<DataSet>> OpenWithoutLogs(const DataSetOptions& options,

@@ -30,6 +30,11 @@ absl::Status Wrong(const char* directive, const std::string& value, const std::s
                                                  value.size() > kShown ? "..." : "", "' ", fault));
 }
 
+bool IsEmptyOrOfFamily(const std::string& ip, int family) {
+  in6_addr parsed;
+  return ip.empty() || (PlausibleIp(ip, false) && inet_pton(family, ip.c_str(), &parsed) == 1);
+}
+
 bool IsNumeric(const std::string& ip) {
   in6_addr any;
   return inet_pton(AF_INET, ip.c_str(), &any) == 1 || inet_pton(AF_INET6, ip.c_str(), &any) == 1;
@@ -101,6 +106,10 @@ absl::Status CheckAnnounced(const AnnounceCommand& announced) {
                  "is what a node listens on to be reached at all its addresses, and nobody can connect to it: give one "
                  "of those, or none, and the other nodes find it out");
   }
+  if (!IsEmptyOrOfFamily(announced.client.ipv4, AF_INET))
+    return Wrong("cluster-announce-client-ipv4", announced.client.ipv4, "is not an IPv4 address");
+  if (!IsEmptyOrOfFamily(announced.client.ipv6, AF_INET6))
+    return Wrong("cluster-announce-client-ipv6", announced.client.ipv6, "is not an IPv6 address");
   if (const std::string fault = HostnameFault(announced.hostname); !fault.empty()) {
     return Wrong("cluster-announce-hostname", announced.hostname, fault);
   }

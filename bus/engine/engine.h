@@ -51,6 +51,8 @@ struct EngineOptions {
   uint16_t port = 6379;  // announced client port, 0 if only TLS
   uint16_t tls_port = 0;
   uint16_t bus_port = 16379;
+  ClientAddress client;
+  uint32_t databases = 1;  // cluster-databases
   int64_t node_timeout_ms = 15000;
   bool require_full_coverage = true;
   bool bootstrap = false;  // an empty state gives this node all slots

@@ -12,6 +12,12 @@ namespace {
 absl::Status Bad(const std::string& what) { return absl::InvalidArgumentError(absl::StrCat("node record: ", what)); }
 }  // namespace
 
+void ReadClientFields(const proto::NodeRecord& in, Record* out) {
+  out->client = {in.client_ipv4(), in.client_ipv6(), static_cast<uint16_t>(in.client_port()),
+                 static_cast<uint16_t>(in.client_tls_port())};
+  out->databases = std::max(in.databases(), 1u);
+}
+
 absl::StatusOr<Record> ReadRecord(std::string_view bytes) {
   if (bytes.size() > kMaxRecordBytes) return Bad("too long");
   proto::NodeRecord in;
@@ -31,6 +37,8 @@ absl::StatusOr<Record> ReadRecord(std::string_view bytes) {
   if (in.version() == 0) return Bad("no version");
   if (in.port() > 65535 || in.tls_port() > 65535 || in.bus_port() > 65535 || in.bus_port() == 0) return Bad("bad port");
   if (!PlausibleIp(in.ip(), true) || !PlausibleIp(in.ipv6(), true)) return Bad("bad address");
+  if (in.client_port() > 65535 || in.client_tls_port() > 65535) return Bad("bad client port");
+  if (!PlausibleIp(in.client_ipv4(), true) || !PlausibleIp(in.client_ipv6(), true)) return Bad("bad client address");
   if (const std::string fault = HostnameFault(in.hostname()); !fault.empty()) return Bad("its host name " + fault);
   if (const std::string fault = NodeNameFault(in.name()); !fault.empty()) return Bad("its name " + fault);
   if (const std::string fault = ZoneFault(in.availability_zone()); !fault.empty()) return Bad("its zone " + fault);
@@ -60,9 +68,10 @@ absl::StatusOr<Record> ReadRecord(std::string_view bytes) {
   out.hostname = in.hostname();
   out.name = in.name();
   out.zone = in.availability_zone();
+  ReadClientFields(in, &out);
   if (in.has_may_form()) out.may_form = in.may_form();
   out.identity = std::make_shared<const MemberIdentity>(
-      MemberIdentity{out.id.Hex(), out.shard_id.Hex(), in.ip(), in.hostname(), in.availability_zone()});
+      MemberIdentity{out.id.Hex(), out.shard_id.Hex(), in.ip(), in.hostname(), in.availability_zone(), out.client});
   out.ip_fixed = in.ip_fixed();
   out.port = static_cast<uint16_t>(in.port());
   out.tls_port = static_cast<uint16_t>(in.tls_port());
@@ -89,7 +98,7 @@ RecordPtr Share(Record record) {
   const SlotSet incoming = IncomingSlots(record.transfers);
   record.with_incoming = incoming.any() ? ToRanges(incoming | ToSet(record.claims)) : std::vector<SlotRange>();
   record.identity = std::make_shared<const MemberIdentity>(
-      MemberIdentity{record.id.Hex(), record.shard_id.Hex(), record.ip, record.hostname, record.zone});
+      MemberIdentity{record.id.Hex(), record.shard_id.Hex(), record.ip, record.hostname, record.zone, record.client});
   return std::make_shared<const Record>(std::move(record));
 }
 

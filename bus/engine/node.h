@@ -39,6 +39,8 @@ struct Record {
   std::shared_ptr<const MemberIdentity> identity;  // of it all, as snapshots show it; made by Share
   bool ip_fixed = false;
   uint16_t port = 0, tls_port = 0, bus_port = 0;
+  ClientAddress client;
+  uint32_t databases = 1;
   NodeId primary_id;  // empty: it is a primary
   uint64_t config_epoch = 0, elected_epoch = 0;
   std::vector<SlotRange> claims;
@@ -69,6 +71,9 @@ RecordPtr Share(Record record);
 
 // Checks everything that can be checked without knowing other nodes. InvalidArgument names what is wrong.
 absl::StatusOr<Record> ReadRecord(std::string_view bytes);
+
+// Copies the fields that concern clients only, unchecked.
+void ReadClientFields(const proto::NodeRecord& in, Record* out);
 
 // Records by their bytes, while anybody holds them. Not safe for threads.
 class RecordPool {

@@ -303,6 +303,7 @@ void EngineCore::On(uint64_t request, const AnnounceCommand& c) {
   options_.name = c.name;
   options_.availability_zone = c.availability_zone;
   options_.preferred_endpoint = c.preferred_endpoint;
+  options_.client = c.client;
   options_.port = c.port;
   options_.tls_port = c.tls_port;
   if (c.bus_port != 0) options_.bus_port = c.bus_port;

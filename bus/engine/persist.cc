@@ -83,6 +83,11 @@ void EngineCore::SayOptions() {
   own_.set_port(options_.port);
   own_.set_tls_port(options_.tls_port);
   own_.set_bus_port(options_.bus_port);
+  own_.set_client_ipv4(options_.client.ipv4);
+  own_.set_client_ipv6(options_.client.ipv6);
+  own_.set_client_port(options_.client.port);
+  own_.set_client_tls_port(options_.client.tls_port);
+  own_.set_databases(options_.databases > 1 ? options_.databases : 0);
   own_.set_no_failover(options_.no_failover);
   own_.set_software("skein");
   own_.set_knows_transfers(true);
@@ -112,6 +117,7 @@ void EngineCore::RefreshSelf() {
   r.hostname = from.hostname();
   r.name = from.name();
   r.zone = from.availability_zone();
+  ReadClientFields(from, &r);
   if (from.has_may_form()) r.may_form = from.may_form();
   r.port = static_cast<uint16_t>(from.port());
   r.tls_port = static_cast<uint16_t>(from.tls_port());

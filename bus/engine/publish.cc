@@ -78,11 +78,12 @@ TopologyNode EngineCore::Describe(const Node& node) const {
   const Record& r = node.record();
   t.identity = r.identity;
   if (r.ip.empty() && !node.seen_ip.empty()) {
-    t.SetIdentity({r.identity->id, r.identity->shard_id, node.seen_ip.str(), r.hostname, r.zone});
+    t.SetIdentity({r.identity->id, r.identity->shard_id, node.seen_ip.str(), r.hostname, r.zone, r.client});
   }
   t.port = r.port;
   t.tls_port = r.tls_port;
   t.bus_port = r.bus_port;
+  t.databases = r.databases;
   t.primary = r.primary();
   t.myself = node.self;
   t.fail = node.fail;

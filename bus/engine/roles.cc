@@ -5,10 +5,28 @@
 namespace skein::bus {
 
 void EngineCore::On(uint64_t request, const ReplicateCommand& c) {
-  Node* node = table_.FindHex(c.id);
-  if (node == nullptr) return Fail(request, absl::StrCat("ERR Unknown node ", c.id));
+  if (!c.id.has_value()) {
+    if (own_.primary_id().empty()) return Fail(request, "ERR This node has just become a primary");
+    // Its former group may still need its voting right (voting_right.h).
+    const Node* const primary = Primary();
+    const bool yielding = right_.ToBeYielded(self_->id()) && primary != nullptr && primary->owner();
+    if (yielding || promote_epoch_ != 0 || election_.phase != Election::kNone || by_hand_.until_ms != 0) {
+      return Fail(request, "ERR A failover is in progress in this shard: try again when it has ended");
+    }
+    own_.clear_primary_id();
+    own_.set_shard_id(NodeId::Make(&random_).Bytes());
+    publish_ = urgent_ = true;
+    Note(EventKind::kRole, "primary of a new shard: CLUSTER REPLICATE NO ONE");
+    return WaitDurable(request);
+  }
+  Node* node = table_.FindHex(*c.id);
+  if (node == nullptr) return Fail(request, absl::StrCat("ERR Unknown node ", *c.id));
   if (node->self) return Fail(request, "ERR Can't replicate myself");
   if (!node->record().primary()) return Fail(request, "ERR I can only replicate a master, not a replica.");
+  if (node->record().databases > options_.databases) {
+    return Fail(request, absl::StrCat("ERR The primary has ", node->record().databases,
+                                      " databases: set cluster-databases to at least that and restart this node"));
+  }
   if (own_.primary_id().empty() &&
       (own_claims_.any() || self_->owned != 0 || c.has_keys || IncomingSlots(transfers_).any())) {
     return Fail(request, "ERR To set a master the node must be empty and without assigned slots.");

@@ -44,6 +44,7 @@ struct Caller {
   bool listens : 1 = false;   // a subscriber or monitor: the pubsub output limit applies
   bool muted : 1 = false;     // the reply will not be sent
   bool queued : 1 = false;    // it is part of a transaction
+  bool ipv6 : 1 = false;      // it came by IPv6, and is told IPv6 addresses
 };
 static_assert(sizeof(Caller) == 16, "it is copied for every command, in two registers");
 

@@ -23,6 +23,7 @@
 
 namespace skein::node {
 
+class Routing;  // node/shards/routing.h
 class Scripts;  // node/scripting/scripts.h
 
 // CLIENT PAUSE, per loop: set on all loops through their mailboxes.
@@ -53,6 +54,7 @@ class Loop {
   virtual uint32_t index() const = 0;
   virtual const Config& config() const = 0;           // this loop's snapshot
   virtual const bus::Topology* topology() const = 0;  // this loop's snapshot; null with cluster-enabled no
+  virtual const Routing& routing() const = 0;         // by the same snapshot
   virtual int64_t now_mono_ms() const = 0;            // cached at the start of the batch
   virtual int64_t now_unix_ms() const = 0;
   virtual PauseState& pause() = 0;

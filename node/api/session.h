@@ -27,7 +27,7 @@ struct ClientState {
   uint8_t resp = 2;
   bool authenticated = false;
   bool readonly = false, asking = false, no_evict = false, no_touch = false;
-  bool tls = false;
+  bool tls = false, ipv6 = false;
   uint32_t channels = 0, patterns = 0, shard_channels = 0;  // subscribed to
   bool subscribed() const { return channels + patterns + shard_channels != 0; }
   bool monitor = false;

@@ -28,6 +28,7 @@ class BalancerTest : public testing::Test, public SlotMigrations {
   absl::StatusOr<std::string> Import(const std::vector<bus::SlotRange>&) override { std::abort(); }
   void Accept(Call&, SlotFlowRequest) override { std::abort(); }
   void CopyFunctions(const std::string&, std::function<void(const absl::Status&)>) override { std::abort(); }
+  void CheckOtherDatabases(const std::string&, uint16_t, std::function<void(const absl::Status&)>) override {}
 
   std::vector<MigrationJob> Jobs() const override { return jobs_; }
   bool Cancel(std::string_view name) override {

@@ -48,6 +48,7 @@ absl::Status CheckAddresses(const Config& c) {
   bus::AnnounceCommand announced{};
   announced.ip = c.cluster_announce_ip;
   announced.hostname = c.cluster_announce_hostname;
+  announced.client = {c.cluster_announce_client_ipv4, c.cluster_announce_client_ipv6};
   announced.name = c.cluster_announce_human_nodename;
   announced.availability_zone = c.availability_zone;
   return bus::CheckAnnounced(announced);

@@ -69,7 +69,7 @@ struct Config {
   uint32_t client_loops = 0;  // 0: one per available CPU, at least 1, at most 8
   bool io_uring = true;
   uint32_t storage_shards = 0;  // 0: as many as loops (1 with cluster-enabled no)
-  uint32_t databases = 16;
+  uint32_t databases = 16, cluster_databases = 1;
   std::string dir = ".";
   bool appendonly = false;
   // "900 1 300 10". Not said at all: kDefaultSave with appendonly no, and none with appendonly yes (EffectiveSave).
@@ -128,6 +128,8 @@ struct Config {
   std::string availability_zone;
   std::vector<std::string> cluster_seeds;  // host[:bus-port]
   uint16_t cluster_announce_port = 0, cluster_announce_tls_port = 0, cluster_announce_bus_port = 0;
+  std::string cluster_announce_client_ipv4, cluster_announce_client_ipv6;
+  uint16_t cluster_announce_client_port = 0, cluster_announce_client_tls_port = 0;
   std::string cluster_preferred_endpoint_type = "ip";  // ip | hostname | unknown-endpoint
   bool cluster_require_full_coverage = true;
   bool cluster_slot_stats_enabled = false;
@@ -136,6 +138,7 @@ struct Config {
   bool cluster_replica_no_failover = false;
   uint32_t cluster_replica_validity_factor = 10, cluster_migration_barrier = 1;
   uint32_t cluster_slot_migration_log_max_len = 1000;
+  int64_t cluster_slot_migration_write_pause_timeout = 10000;  // milliseconds
   bool cluster_allow_replica_migration = true;
   uint64_t cluster_link_sendbuf_limit = 0;
   std::vector<std::string> cluster_secret;  // newest first
@@ -186,6 +189,11 @@ struct Config {
 // What CONFIG REWRITE writes: shards 0 where nothing was said.
 inline DataShape ConfiguredShape(const Config& config) {
   return config.said_shape.value_or(DataShape{config.storage_shards, config.databases});
+}
+
+// How many databases clients can select. In a cluster, the data set may have more.
+inline uint32_t UsableDatabases(const Config& config) {
+  return config.cluster_enabled ? config.cluster_databases : config.databases;
 }
 
 using ConfigPtr = std::shared_ptr<const Config>;

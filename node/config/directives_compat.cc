@@ -246,10 +246,10 @@ std::vector<Group> FeatureGroups() {
 
 std::vector<Group> ClusterGroups() {
   return {
-      {Role::kFixed, "a cluster has one database", {{"cluster-databases", "", "1", Type::kInteger, 1}}},
       {Role::kKept,
        "a migration freezes its slots once a round of catching up takes a few milliseconds",
-       {{"slot-migration-max-failover-repl-bytes", "", "0", Type::kString}}},
+       {{"slot-migration-max-failover-repl-bytes", "", "0", Type::kString},
+        {"cluster-slot-migration-handoff-max-lag-bytes", "", "1048576", Type::kMemory}}},
       {Role::kKept,
        "these clocks of the cluster are fixed, or follow cluster-node-timeout",
        {{"cluster-ping-interval", "", "0", Type::kInteger},

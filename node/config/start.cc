@@ -46,11 +46,11 @@ storage::DataSetOptions DataSetOptionsOf(const Config& config, ImportCommand imp
   options.append_only = config.appendonly;
   options.fsync = EffectiveFsync(config);
   options.load_truncated = config.aof_load_truncated;
-  options.databases = config.databases;
+  options.databases = std::max(config.databases, UsableDatabases(config));
   options.limits = config.value_limits();
   options.save = SaveOptionsOf(config);
   options.append_file = config.appendfilename;
-  if (config.cluster_enabled) options.import_databases = 1;
+  if (config.cluster_enabled) options.cluster_databases = config.cluster_databases;
   // What another server has taken is not for this one's limits to refuse.
   Config lenient = config;
   lenient.proto_max_bulk_len = storage::kMaxString;
@@ -99,6 +99,9 @@ bus::BusOptions BusOptionsOf(const Config& config) {
   options.announce_bus_port = config.cluster_announce_bus_port;
   options.announce_ip = config.cluster_announce_ip;
   options.announce_hostname = config.cluster_announce_hostname;
+  options.announce_client = {config.cluster_announce_client_ipv4, config.cluster_announce_client_ipv6,
+                             config.cluster_announce_client_port, config.cluster_announce_client_tls_port};
+  options.databases = config.cluster_databases;
   options.announce_human_name = config.cluster_announce_human_nodename;
   options.availability_zone = config.availability_zone;
   options.preferred_endpoint = config.cluster_preferred_endpoint_type == "hostname" ? bus::EndpointPreference::kHostname

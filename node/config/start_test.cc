@@ -221,7 +221,7 @@ TEST(Start, L45_OptionsCarryEveryDirective) {
   EXPECT_TRUE(d.append_only);
   EXPECT_EQ(d.append_file, "old.aof");
   EXPECT_TRUE(d.run_command != nullptr);
-  EXPECT_EQ(d.import_databases, 0u);
+  EXPECT_EQ(d.cluster_databases, 0u);
   EXPECT_EQ(d.fsync, storage::AppendFsync::kAlways);
   EXPECT_EQ(d.shards, 1u);
   EXPECT_TRUE(d.shards_configured);

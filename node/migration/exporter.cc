@@ -67,11 +67,15 @@ absl::Status Exporter::Transfer() {
 
 absl::Status Exporter::BeginScans() {
   static constexpr uint64_t kWithoutLimit = uint64_t{1} << 30;
-  const MigrationWorker::ShardStep begin = [this](const MigrationParts& parts, ShardHost& host) {
+  const bus::TopologyPtr topology = worker_.board().topology();
+  const bus::TopologyNode* const target = FindMember(*topology, job_.target_id);
+  if (target == nullptr) return absl::NotFoundError("the target has left the cluster");
+  const MigrationWorker::ShardStep begin = [this, target](const MigrationParts& parts, ShardHost& host) {
     if (parts.home->gate().guard.catching_up || host.loading())
       return absl::UnavailableError("this node's data is not whole yet");
     const uint64_t limit = parts.loop->config().output_replica.hard;
-    host.shard()->set_export(std::make_shared<storage::SlotExport>(*slots_, limit != 0 ? limit : kWithoutLimit));
+    host.shard()->set_export(
+        std::make_shared<storage::SlotExport>(*slots_, limit != 0 ? limit : kWithoutLimit, target->databases));
     return absl::OkStatus();
   };
   for (uint32_t shard = 0; shard < worker_.shards(); ++shard)
@@ -156,7 +160,8 @@ absl::Status Exporter::CatchUp() {
 }
 
 absl::Status Exporter::HandOver() {
-  worker_.ExchangeTimeout(kFrozenStepMs);
+  const int64_t limit_ms = worker_.node().config()->cluster_slot_migration_write_pause_timeout;
+  worker_.ExchangeTimeout(std::min(kFrozenStepMs, limit_ms));
   frozen_ms_ = ReadMonoMs();
   // What is asked of a loop from here on stands behind this in its mailbox.
   for (uint32_t i = 0; i < worker_.node().loop_count(); ++i) {
@@ -171,6 +176,8 @@ absl::Status Exporter::HandOver() {
   SKEIN_STEP(worker_.AwaitLogs(MigrationWorker::Safety::kCommitted));
   SKEIN_STEP(flow_.Expect(SlotFlow::Frame::kOk));
   storage::KillPoint("migrate.acknowledged");
+  if (ReadMonoMs() - frozen_ms_ >= limit_ms)
+    return absl::DeadlineExceededError("the pause has exceeded cluster-slot-migration-write-pause-timeout");
   SKEIN_STEP(Tell(bus::TransferStep::kGive));
   storage::KillPoint("migrate.given");
   // The rest is the engines' business. If they take long, clients are told to try again.

@@ -108,7 +108,7 @@ absl::Status Importer::Follow() {
 }
 
 absl::Status Importer::Apply(std::string_view body, bool urgent) {
-  SKEIN_STEP(effects_.Read(body, slots_));
+  SKEIN_STEP(effects_.Read(body, slots_, worker_.node().config()->cluster_databases));
   for (uint32_t shard = 0; shard < worker_.shards(); ++shard) {
     size_t next = effects_.NextOf(shard, worker_.shards(), 0);
     const MigrationWorker::ShardStep slice = [&](const MigrationParts& parts, ShardHost& host) {

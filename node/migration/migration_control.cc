@@ -22,6 +22,9 @@
 namespace skein::node {
 namespace {
 
+// How long CLUSTER SETSLOT waits for the other primary.
+constexpr int64_t kAskPeerMs = 2000;
+
 JobBoard::TaskPtr NewTask() { return std::make_shared<JobBoard::Task>(); }
 
 MigrationJob JobBetween(std::string name, bool import, const std::string& me, const std::string& peer,
@@ -57,6 +60,17 @@ const bus::SlotTransfer* NextLeftOver(const bus::Topology& topology) {
       return &transfer;
   }
   return nullptr;
+}
+
+// Answers DATABASES.
+void ReportOtherDatabases(MigrationWorker& worker, SlotFlow& flow, uint16_t slot) {
+  const absl::Status empty = worker.OnShard(slot % worker.shards(), [slot](const MigrationParts&, ShardHost& host) {
+    if (host.shard()->KeyCountInSlot(slot) == host.shard()->KeyCountInSlot(0, slot)) return absl::OkStatus();
+    return absl::FailedPreconditionError("slot " + std::to_string(slot) +
+                                         " still has keys outside database 0: move them first, for example with "
+                                         "valkey-cli --cluster fix");
+  });
+  empty.ok() ? flow.Send(SlotFlow::Frame::kOk).IgnoreError() : flow.Abort(std::string(empty.message()));
 }
 
 absl::Status SweepLeftOvers(MigrationWorker& worker) {
@@ -131,6 +145,7 @@ void MigrationControl::Accept(Call& call, SlotFlowRequest request) {
         }
         if (request.kind == Kind::kFunctions)
           return flow.Send(SlotFlow::Frame::kFunctions, FunctionsPayload(worker)).IgnoreError();
+        if (request.kind == Kind::kDatabases) return ReportOtherDatabases(worker, flow, request.slots.front().first);
         MigrationJob job =
             JobBetween(request.name, request.kind == Kind::kImport, request.to_id, request.from_id, request.slots);
         if (job.import) job.state = MigrationState::kConnecting;
@@ -147,8 +162,7 @@ void MigrationControl::CopyFunctions(const std::string& peer_id, std::function<v
     return done(absl::OkStatus());
   const SlotFlowRequest request{SlotFlowRequest::Kind::kFunctions, RandomId(), topology->me().id(), peer_id, {}};
   const absl::Status started = Start(NewTask(), [request, done](MigrationWorker& worker) {
-    constexpr int64_t kAskMs = 2000;
-    const int64_t usual = worker.ExchangeTimeout(kAskMs);
+    const int64_t usual = worker.ExchangeTimeout(kAskPeerMs);
     SlotFlow flow(&worker);
     std::string payload;
     absl::Status asked = flow.Dial(request);
@@ -157,6 +171,24 @@ void MigrationControl::CopyFunctions(const std::string& peer_id, std::function<v
         << "a slot is taken from " << request.to_id << " without its functions: " << asked.message();
     worker.ExchangeTimeout(usual);
     done(asked.ok() ? TakeFunctions(worker, payload) : absl::OkStatus());
+  });
+  if (!started.ok()) done(started);
+}
+
+void MigrationControl::CheckOtherDatabases(const std::string& peer_id, uint16_t slot,
+                                           std::function<void(const absl::Status&)> done) {
+  const bus::TopologyPtr topology = node_->topology();
+  const bus::TopologyNode* const peer = FindMember(*topology, peer_id);
+  if (peer == nullptr || peer->databases == 1 || peer->pfail || peer->fail) return done(absl::OkStatus());
+  const SlotFlowRequest request{
+      SlotFlowRequest::Kind::kDatabases, RandomId(), topology->me().id(), peer_id, {{slot, slot}}};
+  const absl::Status started = Start(NewTask(), [request, done](MigrationWorker& worker) {
+    worker.ExchangeTimeout(kAskPeerMs);
+    SlotFlow flow(&worker);
+    const absl::Status dialled = flow.Dial(request);
+    LOG_IF(WARNING, !dialled.ok()) << "a slot is taken from " << request.to_id
+                                   << " without a check of its other databases: " << dialled.message();
+    done(dialled.ok() ? flow.Expect(SlotFlow::Frame::kOk) : absl::OkStatus());
   });
   if (!started.ok()) done(started);
 }

@@ -32,6 +32,8 @@ class MigrationControl final : public SlotMigrations {
   bool Cancel(std::string_view name) override { return board_.Cancel(name); }
   void Accept(Call& call, SlotFlowRequest request) override;
   void CopyFunctions(const std::string& peer_id, std::function<void(const absl::Status&)> done) override;
+  void CheckOtherDatabases(const std::string& peer_id, uint16_t slot,
+                           std::function<void(const absl::Status&)> done) override;
 
   // Once it is in the loops' mailboxes.
   void OnTopology(const bus::TopologyPtr& topology);

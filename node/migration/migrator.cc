@@ -28,9 +28,13 @@ constexpr int64_t kDefaultTimeoutMs = 1000;
 bool SpeaksTls(const MigrateTarget& target, const Loop& loop) {
   if (loop.topology() != nullptr) {
     for (const bus::TopologyNode& node : loop.topology()->nodes) {
-      if (target.host != node.ip() && target.host != node.hostname()) continue;
-      if (target.port == std::to_string(node.tls_port)) return true;
-      if (target.port == std::to_string(node.port)) return false;
+      if (target.host != node.ip() && target.host != node.hostname() &&
+          target.host != node.announced_ip(/*ipv6=*/false) && target.host != node.announced_ip(/*ipv6=*/true)) {
+        continue;
+      }
+      const auto is = [&target](uint16_t port) { return target.port == std::to_string(port); };
+      if (is(node.tls_port) || is(node.announced_tls_port())) return true;
+      if (is(node.port) || is(node.announced_plain_port())) return false;
     }
   }
   return loop.config().tls_cluster;
@@ -87,8 +91,7 @@ void Migrator::Begin(Call& call) {
   job->slot = keys.empty() ? 0 : storage::KeySlot(keys.front());
   const auto elsewhere = [&job](std::string_view key) { return storage::KeySlot(key) != job->slot; };
   if (call.config->cluster_enabled && std::ranges::any_of(keys, elsewhere)) {
-    return parts_.home->routing().WriteRedirect(Verdict::kCrossSlot, job->slot, *call.config, call.caller.tls,
-                                                call.reply);
+    return parts_.home->routing().WriteRedirect(Verdict::kCrossSlot, job->slot, *call.config, call.caller, call.reply);
   }
   if (const char* error = AddressParcel(call.argv, words, *call.loop, *parts_.node, &job->parcel))
     return call.reply->Error(error);

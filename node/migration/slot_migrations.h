@@ -51,9 +51,9 @@ struct MigrationJob {
 
 // What CLUSTER SLOTFLOW asks of the node that it is said to (PROTOCOL.md).
 struct SlotFlowRequest {
-  enum class Kind : uint8_t { kImport, kExport, kFunctions };
+  enum class Kind : uint8_t { kImport, kExport, kFunctions, kDatabases };
   static constexpr std::string_view kVersion = "1";
-  static constexpr std::string_view kKinds[] = {"IMPORT", "EXPORT", "FUNCTIONS"};
+  static constexpr std::string_view kKinds[] = {"IMPORT", "EXPORT", "FUNCTIONS", "DATABASES"};
 
   Kind kind;
   std::string name, from_id, to_id;
@@ -79,6 +79,9 @@ class SlotMigrations {
   // Takes the function libraries of another primary that this one lacks. `done` is called once, on any thread. A peer
   // that cannot be asked is no error, so that its slots can be taken over when it is gone.
   virtual void CopyFunctions(const std::string& peer_id, std::function<void(const absl::Status&)> done) = 0;
+  // Fails if that primary still has keys of the slot outside database 0. Otherwise as CopyFunctions.
+  virtual void CheckOtherDatabases(const std::string& peer_id, uint16_t slot,
+                                   std::function<void(const absl::Status&)> done) = 0;
 };
 
 }  // namespace skein::node

@@ -40,7 +40,7 @@ void SlotSweeper::OnTopology(const bus::Topology* before) {
     // After a failover this node is about to follow the new owner, and needs its data for that.
     if (now.nodes[now.owner[slot]].shard_id() == now.me().shard_id()) continue;
     const ShardHost& host = HostOf(slot);
-    if (host.home == loop_->index() && host.shard()->KeyCountInSlot(0, slot) != 0) lost_[slot] = kNever;
+    if (host.home == loop_->index() && host.shard()->KeyCountInSlot(slot) != 0) lost_[slot] = kNever;
   }
   const int64_t due_ms = loop_->now_mono_ms() + loop_->config().cluster_node_timeout;
   for (auto& [slot, at_ms] : lost_) at_ms = std::min(at_ms, due_ms);
@@ -60,7 +60,7 @@ void SlotSweeper::BeginNext() {
     const ShardGuard guard(locks_, &HostOf(slot));
     if (!guard) return;
     begun_ = slot;
-    LOG(WARNING) << "deleting the " << HostOf(slot).shard()->KeyCountInSlot(0, slot) << " keys of slot " << slot
+    LOG(WARNING) << "deleting the " << HostOf(slot).shard()->KeyCountInSlot(slot) << " keys of slot " << slot
                  << ", which now belongs to another primary";
     return;
   }
@@ -85,9 +85,11 @@ void SlotSweeper::Slice() {
 bool SlotSweeper::DeleteSome(uint16_t slot) {
   ShardHost& host = HostOf(slot);
   std::vector<std::string> keys;
-  host.shard()->KeysInSlot(0, slot, kKeysPerSlice, [&keys](std::string_view key) { keys.emplace_back(key); });
+  uint32_t db = 0;
+  while (db + 1 < host.shard()->databases() && host.shard()->KeyCountInSlot(db, slot) == 0) ++db;
+  host.shard()->KeysInSlot(db, slot, kKeysPerSlice, [&keys](std::string_view key) { keys.emplace_back(key); });
   host.shard()->Begin(loop_->now_unix_ms());
-  for (const std::string& key : keys) host.shard()->Delete(0, storage::Key(key, slot), "del", /*lazy=*/true);
+  for (const std::string& key : keys) host.shard()->Delete(db, storage::Key(key, slot), "del", /*lazy=*/true);
   host.shard()->End();
   return !keys.empty();
 }

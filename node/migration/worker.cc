@@ -130,23 +130,27 @@ absl::Status MigrationWorker::AwaitLogs(Safety safety, Replicas replicas, std::o
 absl::Status MigrationWorker::Empty(const std::vector<bus::SlotRange>& slots) {
   const bus::SlotSet set = bus::ToSet(slots);
   for (uint32_t shard = 0; shard < shards_; ++shard) {
-    uint32_t slot = shard;
+    uint32_t db = 0, slot = shard;
     uint64_t cursor = 0;
+    bool done = false;
     const ShardStep some = [&](const MigrationParts&, ShardHost& host) {
-      const uint64_t before = host.shard()->KeyCount(0);
-      while (slot < bus::kSlots && before - host.shard()->KeyCount(0) < slice()) {
+      storage::Shard& data = *host.shard();
+      for (uint64_t deleted = 0; !done && deleted < slice();) {
         const auto one = static_cast<uint16_t>(slot);
-        cursor = set[one] && host.shard()->IsHidden(one)
-                     ? host.shard()->DeleteInSlot(one, cursor, MigrationPace::kLeastKeys / 2)
-                     : 0;
+        const uint64_t before = data.KeyCount(db);
+        cursor = set[one] && data.IsHidden(one) ? data.DeleteInSlot(db, one, cursor, MigrationPace::kLeastKeys / 2) : 0;
+        deleted += before - data.KeyCount(db);
         if (cursor == 0) slot += shards_;
+        if (slot < bus::kSlots && before != 0) continue;
+        slot = shard;
+        done = ++db == data.databases();
       }
       return absl::OkStatus();
     };
-    while (slot < bus::kSlots) {
+    while (!done) {
       SKEIN_STEP(Write(shard, some));
       Rest();
-      if (slot < bus::kSlots) storage::KillPoint("migrate.sweeping");
+      if (!done) storage::KillPoint("migrate.sweeping");
     }
   }
   return absl::OkStatus();

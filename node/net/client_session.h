@@ -111,7 +111,8 @@ class ClientSession final : public Session {
             .tls = st.tls,
             .no_evict = st.no_evict,
             .listens = st.listens(),
-            .muted = muted()};
+            .muted = muted(),
+            .ipv6 = st.ipv6};
   }
   bool queuing() const { return transaction != nullptr && transaction->queuing; }
   bool waits_long() const { return st.blocked || park == Park::kPause || st.script_debug == ScriptDebug::kRunning; }

@@ -201,6 +201,7 @@ void Listener::Admit(int fd, bool tls) {
   session->st.addr = AddressText(peer);
   session->st.laddr = AddressText(own);
   session->st.tls = tls;
+  session->st.ipv6 = peer.ss_family == AF_INET6;
   if (tls) {
     session->tls = std::make_unique<SecureChannel>();
     session->tls->stream = bus::TlsStream::Create(tls_context_(), fd, bus::TlsStream::Role::kAcceptClient);

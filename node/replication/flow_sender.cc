@@ -8,12 +8,13 @@
 #include <utility>
 
 #include "glog/logging.h"
+#include "node/api/refusals.h"
 #include "node/net/connections.h"
+#include "node/replication/database_check.h"
 #include "node/replication/loop_replication.h"
 #include "node/replication/replica_control.h"
 #include "storage/base/kill_point.h"
 #include "storage/log/history.h"
-#include "node/api/refusals.h"
 
 namespace skein::node {
 namespace {
@@ -398,6 +399,9 @@ void FlowSender::Tick() {
   if (closed_) return;
   const Config& config = loop_->config();
   const int64_t now = loop_->now_mono_ms();
+  // The replica may have connected before its new node record arrived.
+  if (const absl::Status fits = CheckReplicaDatabases(loop_->home().topology(), flow_.request); !fits.ok())
+    return Close(TextOf(fits));
   if (lent_) return KeepLimit();
   if (host_->log() != log_ || cursor_->detached()) return Close("the shard is being replaced, or its log switched");
   int64_t period = int64_t{config.repl_ping_replica_period} * 1000;

@@ -7,6 +7,7 @@
 #include "glog/logging.h"
 #include "node/api/refusals.h"
 #include "node/config/text.h"
+#include "node/replication/database_check.h"
 #include "node/replication/loop_replication.h"
 #include "storage/base/kill_point.h"
 #include "storage/follow/flows.h"
@@ -400,6 +401,8 @@ void ReplicaControl::BeginFlow(Call& call) {
     return call.reply->Error("LOADING this primary first asks its replicas whether they know more than its log");
   }
   if (reshaping_.load()) return call.reply->Error(kReshaping);
+  if (const absl::Status fits = CheckReplicaDatabases(call.loop->topology(), *request); !fits.ok())
+    return call.reply->Error(TextOf(fits));
   if (request->shards != node_->shard_count() || (!asks_only && request->databases < call.config->databases)) {
     return RefuseShape(call, *request, proof);
   }

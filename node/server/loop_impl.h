@@ -77,6 +77,7 @@ class LoopImpl final : public Loop, private EventLoop::Handler, private HomeShar
   uint32_t index() const override { return loop_.index(); }
   const Config& config() const override { return loop_.config(); }
   const bus::Topology* topology() const override { return home_.topology(); }
+  const Routing& routing() const override { return home_.routing(); }
   int64_t now_mono_ms() const override { return loop_.now_mono_ms(); }
   int64_t now_unix_ms() const override { return loop_.now_unix_ms(); }
   PauseState& pause() override { return loop_.pause(); }

@@ -98,7 +98,7 @@ absl::Status NodeImpl::Open() {
   data_options.progress = &progress_;
 
   storage::DataSetOptions nothing;
-  nothing.databases = config.databases;
+  nothing.databases = data_options.databases;
   nothing.shards_inherited = true;
   absl::StatusOr<std::unique_ptr<storage::DataSet>> empty = storage::DataSet::OpenInherited(nothing, nullptr);
   if (!empty.ok()) return empty.status();

@@ -119,12 +119,12 @@ bool Executor::MayServe(const ShardWork& work, ShardHost& host, ReplyWriter* rep
         gate.routing->Decide(work.slot, spec, work.caller, work.multiple_keys, config.cluster_allow_reads_when_down,
                              [&] { return FindKeysOf(work, host); });
     if (verdict != Verdict::kServe) {
-      gate.routing->WriteRedirect(verdict, work.slot, config, work.caller.tls, reply);
+      gate.routing->WriteRedirect(verdict, work.slot, config, work.caller, reply);
       return false;
     }
   }
   if ((write && !HasLease()) || (work.may_write() && locks_->shards().any_held_long() && Outdated(host, work.slot))) {
-    gate.routing->WriteRedirect(Verdict::kDown, work.slot, config, work.caller.tls, reply);
+    gate.routing->WriteRedirect(Verdict::kDown, work.slot, config, work.caller, reply);
     return false;
   }
   const auto target = host.loading() ? WriteGate::Target::kLoadingShard : WriteGate::Target::kShard;

@@ -141,8 +141,7 @@ void HomeShards::OnShardReplaced(ShardHost& host) {
 void HomeShards::CountAndHold(uint16_t slot, const Loop::SlotCounted& counted) {
   ShardSet& shards = locks_->shards();
   ShardHost& host = shards.OfSlot(slot);
-  uint64_t keys = 0;
-  for (uint32_t db = 0; db < host.shard()->databases(); ++db) keys += host.shard()->KeyCountInSlot(db, slot);
+  const uint64_t keys = host.shard()->KeyCountInSlot(slot);
   if (keys != 0 || !topology()->Owns(slot)) return counted(keys, nullptr);
   host.state().holds.HoldSlot(slot);
   const auto release = [this, slot] {

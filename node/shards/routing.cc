@@ -51,16 +51,17 @@ void Routing::ApplyTransfers() {
   hidden_ = hidden.any() ? std::make_shared<const storage::SlotSet>(hidden) : nullptr;
 }
 
-std::string_view PreferredEndpoint(const bus::TopologyNode& node, const Config& config) {
+std::string_view PreferredEndpoint(const bus::TopologyNode& node, const Config& config, bool ipv6) {
   if (config.cluster_preferred_endpoint_type == "hostname") {
     if (node.hostname().empty()) return "?";
     return node.hostname();
   }
   if (config.cluster_preferred_endpoint_type == "unknown-endpoint") return "";
-  return node.ip();
+  return node.announced_ip(ipv6);
 }
 
-void Routing::WriteRedirect(Verdict verdict, uint16_t slot, const Config& config, bool tls, ReplyWriter* reply) const {
+void Routing::WriteRedirect(Verdict verdict, uint16_t slot, const Config& config, const Caller& caller,
+                            ReplyWriter* reply) const {
   switch (verdict) {
     case Verdict::kCrossSlot:
       return reply->Error("CROSSSLOT Keys in request don't hash to the same slot");
@@ -97,9 +98,9 @@ void Routing::WriteRedirect(Verdict verdict, uint16_t slot, const Config& config
   std::string text = verdict == Verdict::kAsk ? "ASK " : "MOVED ";
   text += std::to_string(slot);
   text += ' ';
-  text += PreferredEndpoint(*to, config);
+  text += PreferredEndpoint(*to, config, caller.ipv6);
   text += ':';
-  text += std::to_string(to->client_port(tls));
+  text += std::to_string(to->announced_port(caller.tls));
   reply->Error(text);
 }
 

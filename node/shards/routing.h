@@ -99,8 +99,9 @@ class Routing {
     return Verdict::kMoved;
   }
 
-  // The error reply of a verdict other than kServe. `tls`: the client came by TLS.
-  void WriteRedirect(Verdict verdict, uint16_t slot, const Config& config, bool tls, ReplyWriter* reply) const;
+  // The error reply of a verdict other than kServe.
+  void WriteRedirect(Verdict verdict, uint16_t slot, const Config& config, const Caller& caller,
+                     ReplyWriter* reply) const;
 
  private:
   void ApplyTransfers();
@@ -119,7 +120,7 @@ class Routing {
 };
 
 // The endpoint by which clients are told to reach a node (cluster-preferred-endpoint-type).
-std::string_view PreferredEndpoint(const bus::TopologyNode& node, const Config& config);
+std::string_view PreferredEndpoint(const bus::TopologyNode& node, const Config& config, bool ipv6);
 
 }  // namespace skein::node
 

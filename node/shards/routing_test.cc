@@ -41,7 +41,7 @@ class RoutingTest : public testing::Test {
   std::string Text(Verdict v, uint16_t slot, bool tls = false) {
     Buffer out;
     ReplyWriter reply(&out, 2);
-    routing_.WriteRedirect(v, slot, config_, tls, &reply);
+    routing_.WriteRedirect(v, slot, config_, {.tls = tls}, &reply);
     return std::string(out.view());
   }
 

@@ -34,7 +34,7 @@ bool WriteGate::PassesRouting(uint16_t slot, const CommandSpec& spec, const Call
   if (routing->Plain(slot) || routing->Moving(slot)) return true;
   const Verdict verdict = routing->Decide(slot, spec, caller, /*multiple_keys=*/false,
                                           config.cluster_allow_reads_when_down, [] { return Routing::Presence(); });
-  if (verdict != Verdict::kServe) routing->WriteRedirect(verdict, slot, config, caller.tls, reply);
+  if (verdict != Verdict::kServe) routing->WriteRedirect(verdict, slot, config, caller, reply);
   return verdict == Verdict::kServe;
 }
 
@@ -50,7 +50,7 @@ bool WriteGate::ServesChannels(uint16_t slot, const Caller& caller, const Config
              state == SlotState::kReplica || (state == SlotState::kImporting && caller.asking)) {
     return true;
   }
-  routing->WriteRedirect(verdict, slot, config, caller.tls, reply);
+  routing->WriteRedirect(verdict, slot, config, caller, reply);
   return false;
 }
 

@@ -101,7 +101,8 @@ absl::StatusOr<std::optional<Manifest>> LoadManifestFrom(const std::string& dir,
         ": the number of shards of a data set is part of it; set storage-shards to " + std::to_string(count) +
         ", or change it with skein-aof reshard" + SeeRunbook("shard-count"));
   }
-  if (manifest->databases > options.databases && !inherited) {
+  // A cluster node is limited by the databases that hold keys, which is checked after loading.
+  if (manifest->databases > options.databases && !inherited && options.cluster_databases == 0) {
     return absl::FailedPreconditionError(path + ": databases: manifest=" + std::to_string(manifest->databases) +
                                          ", config=" + std::to_string(options.databases) +
                                          ": set databases to at least " + std::to_string(manifest->databases) +

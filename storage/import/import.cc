@@ -243,14 +243,15 @@ absl::StatusOr<std::optional<ImportSource>> FindImport(const DataSetOptions& opt
 }
 
 absl::Status CheckImportDatabase(const DataSetOptions& options, uint64_t db) {
+  if (options.cluster_databases != 0 && db >= options.cluster_databases) {
+    return absl::FailedPreconditionError("the data is in database " + std::to_string(db) +
+                                         ", but cluster-databases is " + std::to_string(options.cluster_databases) +
+                                         ": set it to more than " + std::to_string(db));
+  }
   if (db >= options.databases) {
     return absl::FailedPreconditionError("the data is in database " + std::to_string(db) + ", but databases is " +
                                          std::to_string(options.databases) + ": set it to more than " +
                                          std::to_string(db));
-  }
-  if (options.import_databases != 0 && db >= options.import_databases) {
-    return absl::FailedPreconditionError("the data is in database " + std::to_string(db) +
-                                         ", but with cluster-enabled yes there is database 0 only");
   }
   return absl::OkStatus();
 }

@@ -18,15 +18,15 @@ uint64_t Shard::VisibleKeyCount(uint32_t db) const {
   return keys;
 }
 
-uint64_t Shard::DeleteInSlot(uint16_t slot, uint64_t cursor, size_t count) {
+uint64_t Shard::DeleteInSlot(uint32_t db, uint16_t slot, uint64_t cursor, size_t count) {
   std::vector<const Entry*> found;
-  cursor = Scan(0, cursor, count, slot, [&found](const Entry& entry) {
+  cursor = Scan(db, cursor, count, slot, [&found](const Entry& entry) {
     __builtin_prefetch(&entry);
     found.push_back(&entry);
   });
   for (const Entry* entry : found) {
-    if (!Append(0, slot, Verb::kDel, "del", {entry->key()})) return 0;
-    EraseEntry(0, Key(entry->key(), slot));
+    if (!Append(db, slot, Verb::kDel, "del", {entry->key()})) return 0;
+    EraseEntry(db, Key(entry->key(), slot));
   }
   return cursor;
 }

@@ -171,6 +171,12 @@ uint64_t Shard::KeyCountInSlot(uint32_t db, uint16_t slot) const {
   return keyspace_->db(db).size_in_slot(slot);
 }
 
+uint64_t Shard::KeyCountInSlot(uint16_t slot) const {
+  uint64_t keys = 0;
+  for (uint32_t db = 0; db < databases(); ++db) keys += KeyCountInSlot(db, slot);
+  return keys;
+}
+
 void Shard::KeysInSlot(uint32_t db, uint16_t slot, size_t limit,
                        const std::function<void(std::string_view key)>& fn) const {
   if (KeyCountInSlot(db, slot) == 0) return;

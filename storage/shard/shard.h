@@ -360,7 +360,7 @@ class Shard {
   };
   ExpireSlice ExpireSome(uint32_t max_keys);
 
-  // ---- Slots that migrate. All of it is about database 0.
+  // ---- Slots that migrate.
   // The keys of these slots are a copy of another node's: they do not expire, are not evicted, and observers see
   // nothing of them. Snapshots hold them. Null: there are none.
   void set_hidden(std::shared_ptr<const SlotSet> slots) { hidden_ = std::move(slots); }
@@ -374,7 +374,7 @@ class Shard {
   // FailedPrecondition: a member of the group could not read one, or its slot is not hidden.
   absl::Status Import(SlotImport& effects, size_t* next, size_t most);
   // Deletes about `count` keys of the slot, unseen by observers. Inside a bracket. `cursor` and the result are Scan's.
-  uint64_t DeleteInSlot(uint16_t slot, uint64_t cursor, size_t count);
+  uint64_t DeleteInSlot(uint32_t db, uint16_t slot, uint64_t cursor, size_t count);
   // Grows whenever a database is emptied.
   uint64_t flushes() const { return flushes_; }
 
@@ -399,6 +399,7 @@ class Shard {
   uint64_t PartlyExpiringKeyCount(uint32_t db) const;  // hashes with fields that go by themselves
   uint64_t AverageTtlMillis(uint32_t db) const;        // 0 if unknown
   uint64_t KeyCountInSlot(uint32_t db, uint16_t slot) const;
+  uint64_t KeyCountInSlot(uint16_t slot) const;  // of all databases
   // Up to `limit` keys of a slot.
   void KeysInSlot(uint32_t db, uint16_t slot, size_t limit, const std::function<void(std::string_view key)>& fn) const;
   // SCAN within this shard. `cursor` 0 starts; returns 0 at the end. Guarantee: a key present from the first call to

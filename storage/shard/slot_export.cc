@@ -7,6 +7,7 @@
 #include "storage/keyspace/hash.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/log/effect_text.h"
+#include "storage/log/record.h"
 #include "storage/rdb/encoder.h"
 #include "storage/shard/decimal.h"
 #include "storage/shard/effect_rows.h"
@@ -20,6 +21,8 @@ void WriteEffect(Verb verb, LoggedEffect::Words words, LoggedEffect::Words rest,
   out->resize(before + EffectBound(effect));
   out->resize(static_cast<size_t>(PutEffect(out->data() + before, effect) - out->data()));
 }
+
+void WriteSelect(uint32_t db, std::string* out) { AppendResp({"SELECT", Decimal(db).text()}, out); }
 
 void WriteItem(const RdbItem& item, std::string* out) {
   const Decimal time(item.expire_at == kNoExpiry ? 0 : item.expire_at);
@@ -44,23 +47,28 @@ absl::StatusOr<std::vector<SlotExport::Piece>> SlotExport::Take(Shard& shard, si
   for (size_t done = 0; done < keys && bytes < kEnoughBytes && !scanned();) {
     if (slots_[slot_]) {
       found.clear();
-      cursor_ = shard.Scan(0, cursor_, std::min(keys, kAtOnce), static_cast<uint16_t>(slot_), [&](const Entry& entry) {
-        __builtin_prefetch(&entry);
-        found.push_back(&entry);
-      });
+      cursor_ =
+          shard.Scan(db_, cursor_, std::min(keys, kAtOnce), static_cast<uint16_t>(slot_), [&](const Entry& entry) {
+            __builtin_prefetch(&entry);
+            found.push_back(&entry);
+          });
       for (const Entry* entry : found) {
-        AddValue(*entry);
+        AddValue(db_, *entry);
         bytes += entry->memory_usage();
       }
       done += found.size();
     }
-    if (cursor_ == 0) ++slot_;
+    if (cursor_ != 0 || (++slot_ < kSlots && shard.KeyCount(db_) != 0)) continue;
+    slot_ = 0;
+    db_ = db_ + 1 < shard.databases() ? db_ + 1 : kScanned;
   }
+  if (!status_.ok()) return status_;
   bytes_ = 0;
   return std::exchange(pieces_, {});
 }
 
-bool SlotExport::Passed(uint16_t slot, std::string_view key) const {
+bool SlotExport::Passed(uint32_t db, uint16_t slot, std::string_view key) const {
+  if (db != db_) return db < db_;
   return slot < slot_ || (slot == slot_ && Database::ScanHasPassed(cursor_, Key(key, slot).hash));
 }
 
@@ -70,11 +78,11 @@ void SlotExport::OnEffect(Shard& shard, uint32_t db, uint16_t slot, Verb verb, L
   if (verb == Verb::kFlushAll || verb == Verb::kFlushDb || verb == Verb::kSwapDb) {
     status_ = absl::AbortedError("the keys of the source have been flushed");
   }
-  if (db != 0 || slot >= kSlots || !slots_[slot]) return;
-  if (RowOf(verb).keys == 2) {
-    OnRenameOrCopy(shard, slot, verb, words);
-  } else if (Passed(slot, words[0])) {
-    verb == Verb::kHashSetKeep ? OnHashSetKeep(shard, words[0], rest) : AddEffect(verb, words, rest);
+  if (slot >= kSlots || !slots_[slot]) return;
+  if (RowOf(verb).keys == 2 || verb == Verb::kMove) {
+    OnTwoKeys(shard, db, slot, verb, words);
+  } else if (Passed(db, slot, words[0])) {
+    verb == Verb::kHashSetKeep ? OnHashSetKeep(shard, db, words[0], rest) : AddEffect(db, verb, words, rest);
   }
   if (bytes_ <= limit_) return;
   status_ = absl::ResourceExhaustedError(
@@ -82,43 +90,68 @@ void SlotExport::OnEffect(Shard& shard, uint32_t db, uint16_t slot, Verb verb, L
   pieces_.clear();
 }
 
-// The copy must end up with those of the two keys that the scan has passed, and without the others.
-void SlotExport::OnRenameOrCopy(Shard& shard, uint16_t slot, Verb verb, LoggedEffect::Words words) {
-  const bool from = Passed(slot, words[0]), to = Passed(slot, words[1]);
-  if (to && !from) AddValue(*shard.keyspace().db(0).Find(Key(words[0], slot)));
-  if (to) AddEffect(verb, words);
-  if (verb == Verb::kRename ? from && !to : to && !from) AddEffect(Verb::kDel, words.first(1));
+// RENAME, COPY and MOVE. The copy must end up with those of the two keys that the scan has passed, and without the
+// others.
+void SlotExport::OnTwoKeys(Shard& shard, uint32_t db, uint16_t slot, Verb verb, LoggedEffect::Words words) {
+  int64_t to_db = db;
+  if (verb != Verb::kRename) ParseCanonicalInteger(words[verb == Verb::kMove ? 1 : 3], &to_db);
+  const bool from = Passed(db, slot, words[0]);
+  const bool to = Passed(static_cast<uint32_t>(to_db), slot, words[verb == Verb::kMove ? 0 : 1]);
+  if (to && !from) AddValue(db, *shard.keyspace().db(db).Find(Key(words[0], slot)));
+  if (to) {
+    Require(static_cast<uint32_t>(to_db));
+    AddEffect(db, verb, words);
+  }
+  if (verb == Verb::kCopy ? to && !from : from && !to) AddEffect(db, Verb::kDel, words.first(1));
 }
 
 // The only effect that looks at the clock. It is spelled out, since the copy has another.
-void SlotExport::OnHashSetKeep(Shard& shard, std::string_view key, LoggedEffect::Words pairs) {
-  AddEffect(Verb::kHashSet, {&key, 1}, pairs);
-  const Hash hash(*shard.keyspace().db(0).Find(Key(key)));
+void SlotExport::OnHashSetKeep(Shard& shard, uint32_t db, std::string_view key, LoggedEffect::Words pairs) {
+  AddEffect(db, Verb::kHashSet, {&key, 1}, pairs);
+  const Hash hash(*shard.keyspace().db(db).Find(Key(key)));
   for (size_t i = 0; i < pairs.size(); i += 2) {
     FieldValue found;
     if (!hash.Find(pairs[i], &found) || found.expire_at == kNoExpiry || found.expire_at < shard.now()) continue;
-    AddEffect(Verb::kHashPexpireAt, std::array{key, Decimal(found.expire_at).text(), pairs[i]});
+    AddEffect(db, Verb::kHashPexpireAt, std::array{key, Decimal(found.expire_at).text(), pairs[i]});
   }
 }
 
-void SlotExport::AddValue(const Entry& entry) {
-  if (!pieces_.empty() && pieces_.back().effects.empty() && pieces_.back().values->Add(0, &entry)) return;
-  pieces_.push_back({std::make_unique<PackedChunk>(EntryOps::PackedSize(&entry)), {}});
-  bytes_ += pieces_.back().values->bytes();
-  pieces_.back().values->Add(0, &entry);
+void SlotExport::Require(uint32_t db) {
+  if (db < databases_) return;
+  status_ = absl::FailedPreconditionError("the slots have keys in database " + std::to_string(db) +
+                                          ", but cluster-databases is " + std::to_string(databases_) +
+                                          " on the target: raise it, after an upgrade if necessary");
 }
 
-void SlotExport::AddEffect(Verb verb, LoggedEffect::Words words, LoggedEffect::Words rest) {
+void SlotExport::AddValue(uint32_t db, const Entry& entry) {
+  Require(db);
+  if (!pieces_.empty() && pieces_.back().effects.empty() && pieces_.back().values->Add(db, &entry)) return;
+  pieces_.push_back({std::make_unique<PackedChunk>(EntryOps::PackedSize(&entry)), {}});
+  bytes_ += pieces_.back().values->bytes();
+  pieces_.back().values->Add(db, &entry);
+}
+
+void SlotExport::AddEffect(uint32_t db, Verb verb, LoggedEffect::Words words, LoggedEffect::Words rest) {
+  Require(db);
   // A string that went on growing would be copied on the loop.
   if (pieces_.empty() || pieces_.back().effects.size() >= PackedChunk::kBytes) pieces_.emplace_back();
   std::string& out = pieces_.back().effects;
   const size_t before = out.size();
+  if (db != 0) WriteSelect(db, &out);
   WriteEffect(verb, words, rest, &out);
+  if (db != 0) WriteSelect(0, &out);
   bytes_ += out.size() - before;
 }
 
 void EncodePiece(const SlotExport::Piece& piece, std::string* body) {
-  if (piece.values != nullptr) piece.values->ForEach([body](const RdbItem& item) { WriteItem(item, body); });
+  uint32_t db = 0;
+  if (piece.values != nullptr) {
+    piece.values->ForEach([&](const RdbItem& item) {
+      if (std::exchange(db, item.db) != item.db) WriteSelect(db, body);
+      WriteItem(item, body);
+    });
+  }
+  if (db != 0) WriteSelect(0, body);
   *body += piece.effects;
 }
 

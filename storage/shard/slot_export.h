@@ -1,6 +1,6 @@
 // Some slots of a shard as one stream of effects, which makes an empty copy equal to them while commands go on.
 //
-// The slots are scanned one after the other. An effect on a key that the scan has passed goes into the stream; an
+// The databases are scanned in turn, slot by slot. An effect on a key that the scan has passed goes into the stream; an
 // effect on another key does not, because the scan will find its result. So nothing is saved before a change, no write
 // ever waits for the reader, and snapshots run beside it. Thread: the shard's, but for EncodePiece.
 #ifndef SKEIN_STORAGE_SHARD_SLOT_EXPORT_H_
@@ -27,34 +27,42 @@ class SlotExport {
   };
 
   // `slots` may name those of other shards too. `limit`: bytes of effects that may wait for Take.
-  SlotExport(const SlotSet& slots, uint64_t limit) : slots_(slots), limit_(limit) {}
+  // `databases`: how many the copy has.
+  SlotExport(const SlotSet& slots, uint64_t limit, uint32_t databases = 1)
+      : slots_(slots), limit_(limit), databases_(databases) {}
 
-  // Scans about `keys` more, and gives what has gathered. An error is final: too much has waited, or the keys have been
-  // flushed.
+  // Scans about `keys` more, and gives what has gathered. An error is final: too much has waited, the keys have been
+  // flushed, or one is in a database that the copy lacks.
   absl::StatusOr<std::vector<Piece>> Take(Shard& shard, size_t keys);
-  bool scanned() const { return slot_ == kSlots; }
+  bool scanned() const { return db_ == kScanned; }
+  bool Covers(uint16_t slot) const { return slots_[slot]; }
 
   // From the shard, before the change itself.
   void OnEffect(Shard& shard, uint32_t db, uint16_t slot, Verb verb, LoggedEffect::Words words,
                 LoggedEffect::Words rest);
 
  private:
-  bool Passed(uint16_t slot, std::string_view key) const;
-  void OnRenameOrCopy(Shard& shard, uint16_t slot, Verb verb, LoggedEffect::Words words);
-  void OnHashSetKeep(Shard& shard, std::string_view key, LoggedEffect::Words pairs);
-  void AddValue(const Entry& entry);
-  void AddEffect(Verb verb, LoggedEffect::Words words, LoggedEffect::Words rest = {});
+  static constexpr uint32_t kScanned = UINT32_MAX;
+
+  bool Passed(uint32_t db, uint16_t slot, std::string_view key) const;
+  void OnTwoKeys(Shard& shard, uint32_t db, uint16_t slot, Verb verb, LoggedEffect::Words words);
+  void OnHashSetKeep(Shard& shard, uint32_t db, std::string_view key, LoggedEffect::Words pairs);
+  // Fails the export if the copy lacks the database.
+  void Require(uint32_t db);
+  void AddValue(uint32_t db, const Entry& entry);
+  void AddEffect(uint32_t db, Verb verb, LoggedEffect::Words words, LoggedEffect::Words rest = {});
 
   const SlotSet slots_;
   const uint64_t limit_;
-  uint32_t slot_ = 0;  // that is being scanned
+  const uint32_t databases_;
+  uint32_t db_ = 0, slot_ = 0;  // that are being scanned
   uint64_t cursor_ = 0;
   std::vector<Piece> pieces_;
   uint64_t bytes_ = 0;
   absl::Status status_;
 };
 
-// Appends it in the form of a record's body.
+// Appends it in the form of a record's body. Every piece starts and ends in database 0, so pieces can be concatenated.
 void EncodePiece(const SlotExport::Piece& piece, std::string* body);
 
 }  // namespace skein::storage

@@ -25,7 +25,9 @@ struct Move {
     target.set_hidden(std::make_shared<SlotSet>(slots));
   }
 
-  void Begin(uint64_t limit = uint64_t{1} << 30) { source.set_export(std::make_shared<SlotExport>(slots, limit)); }
+  void Begin(uint64_t limit = uint64_t{1} << 30) {
+    source.set_export(std::make_shared<SlotExport>(slots, limit, databases));
+  }
 
   // Keys of one first letter have one type. `deletes` in ten changes are deletions.
   void Change(uint64_t deletes) {
@@ -35,24 +37,27 @@ struct Move {
     const std::array<std::string_view, 2> pair{field, value};
     const Key key(name);
     const uint64_t choice = random() % 8;
+    const auto db = static_cast<uint32_t>(random() % databases), to_db = static_cast<uint32_t>(random() % databases);
     source.Begin(++now);
-    source.Find(0, key);
+    source.Find(db, key);
     if (random() % 10 < deletes) {
-      source.Delete(0, key, "del", false);
+      source.Delete(db, key, "del", false);
     } else if (choice == 0) {
-      source.Rename(0, key, Key(other));
+      source.Rename(db, key, Key(other));
+    } else if (choice == 1 && random() % 2 == 0) {
+      source.Move(db, key, to_db);
     } else if (choice == 1) {
-      source.Copy(0, key, 0, Key(other));
+      source.Copy(db, key, to_db, Key(other));
     } else if (choice == 2) {
-      source.SetExpiry(0, key, now + static_cast<int64_t>(random() % 5000));
+      source.SetExpiry(db, key, now + static_cast<int64_t>(random() % 5000));
     } else if (name[0] == 's') {
-      source.AppendString(0, key, value);
+      source.AppendString(db, key, value);
     } else if (name[0] == 'l') {
-      source.ListPush(0, key, ListEnd::kRight, pair);
+      source.ListPush(db, key, ListEnd::kRight, pair);
     } else if (choice < 5) {
-      source.HashExpire(0, key, now + static_cast<int64_t>(random() % 5000), {pair.data(), 1}, "hexpire");
+      source.HashExpire(db, key, now + static_cast<int64_t>(random() % 5000), {pair.data(), 1}, "hexpire");
     } else {
-      source.HashSetKeepExpiry(0, key, pair, "hincrby");
+      source.HashSetKeepExpiry(db, key, pair, "hincrby");
     }
     source.End();
   }
@@ -65,7 +70,7 @@ struct Move {
       std::string body;
       EncodePiece(piece, &body);
       SlotImport effects;
-      status.Update(effects.Read(body, slots));
+      status.Update(effects.Read(body, slots, databases));
       target.Begin(now + 3'600'000);
       for (size_t next = 0; status.ok() && next < effects.size();) status = target.Import(effects, &next, 3);
       target.ExpireSome(8);
@@ -77,6 +82,7 @@ struct Move {
   std::mt19937_64 random;
   UnixMillis now = kStart;
   SlotSet slots;
+  uint32_t databases = 1;
   FakeLog log;
   Shard source{{}, nullptr}, target{{}, &log};
 };
@@ -85,6 +91,7 @@ TEST(SlotExport, TheCopyAndItsLogEndUpEqualWhileTablesGrowAndShrink) {
   for (uint64_t seed = 0; seed < 30; ++seed) {
     SCOPED_TRACE(seed);
     Move move(seed);
+    move.databases = seed % 3 == 0 ? 1 : 3;
     for (int i = 0; i < (seed % 2 == 0 ? 1500 : 150); ++i) move.Change(0);
     move.Begin();
     while (!move.source.running_export()->scanned()) {
@@ -122,6 +129,19 @@ TEST(SlotExport, EndsWhenTooMuchWaits) {
   EXPECT_TRUE(absl::IsResourceExhausted(move.Carry(1)));
 }
 
+TEST(SlotExport, EndsWhenAKeyReachesADatabaseThatTheCopyLacks) {
+  Move move(1);
+  move.Begin();
+  ASSERT_TRUE(move.Carry(1).ok());
+  move.source.Begin(move.now);
+  move.source.SetString(0, "a", "1", kNoExpiry, "set");
+  move.source.SetString(1, "c", "1", kNoExpiry, "set");
+  EXPECT_EQ(move.Carry(1), absl::OkStatus());
+  move.source.Move(0, "a", 1);
+  move.source.End();
+  EXPECT_TRUE(absl::IsFailedPrecondition(move.Carry(1)));
+}
+
 TEST(SlotImport, HiddenKeysAreNotEvictedButCanBeDeleted) {
   Move move(1);
   for (int i = 0; i < 500; ++i) move.Change(0);
@@ -133,7 +153,7 @@ TEST(SlotImport, HiddenKeysAreNotEvictedButCanBeDeleted) {
   target.Begin(move.now);
   EXPECT_EQ(target.EvictSome({.first = EvictionRule::First::kAny}, 1000, 10).keys, 0u);
   for (const char* tag : {"a", "b"}) {
-    for (uint64_t cursor = 0; (cursor = target.DeleteInSlot(Key(tag).slot, cursor, 5)) != 0;) {
+    for (uint64_t cursor = 0; (cursor = target.DeleteInSlot(0, Key(tag).slot, cursor, 5)) != 0;) {
     }
   }
   target.End();

@@ -10,11 +10,11 @@
 
 namespace skein::storage {
 
-absl::Status SlotImport::Read(std::string_view body, const SlotSet& slots) {
+absl::Status SlotImport::Read(std::string_view body, const SlotSet& slots, uint32_t databases) {
   parsed_.words.clear();
   parsed_.effects.clear();
   values_.clear();
-  if (absl::Status status = ParseEffects({.databases = 1}, 0, body, &parsed_); !status.ok()) return status;
+  if (absl::Status status = ParseEffects({.databases = databases}, 0, body, &parsed_); !status.ok()) return status;
   values_.resize(size());
   for (size_t i = 0; i < size(); ++i) {
     ParsedEffect& e = parsed_.effects[i];
@@ -46,14 +46,14 @@ absl::Status Shard::Import(SlotImport& effects, size_t* next, size_t most) {
     if (!IsHidden(e.key.slot)) return absl::FailedPreconditionError("the slots are no longer expected here");
     highest_level_ = std::max(highest_level_, e.row->level);
     if (log_ != nullptr)
-      log_->AppendEffect(0, e.key.slot, LoggedEffect(e.row->name, {}, {&e.key.bytes, 1}, words, e.row->level));
+      log_->AppendEffect(e.db, e.key.slot, LoggedEffect(e.row->name, {}, {&e.key.bytes, 1}, words, e.row->level));
     applying_ = true;
     if (EntryPtr& value = effects.values_[*next]; value != nullptr) {
       int64_t at = 0;
       ParseCanonicalInteger(words[0], &at);
-      Restore(0, e.key, value.release(), at == 0 ? kNoExpiry : at, e.event, words[1]);
+      Restore(e.db, e.key, value.release(), at == 0 ? kNoExpiry : at, e.event, words[1]);
     } else {
-      e.row->apply(*this, {0, e.key, words, e.event});
+      e.row->apply(*this, {e.db, e.key, words, e.event});
     }
     applying_ = false;
   }

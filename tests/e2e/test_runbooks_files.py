@@ -123,8 +123,15 @@ def test_L46_shard_count(make_sandbox):
     page.finish()
     assert keys(sandbox) == 50
     sandbox.stop()
-    sandbox.write_configuration(databases=4)
+    sandbox.write_configuration(storage_shards=4, cluster_databases=2)
+    sandbox.start().call("EVAL", "redis.call('SELECT', 1) redis.call('SET', KEYS[1], 1)", 1, "key")
+    sandbox.stop()
+    sandbox.write_configuration(cluster_databases=1)
     page.expect(sandbox, sandbox.refused())
+    alone = make_sandbox(cluster_enabled="no", cluster_bootstrap="no", storage_shards=1)
+    stopped(alone)
+    alone.write_configuration(databases=4)
+    page.expect(alone, alone.refused())
 
 
 def test_L46_switched_off(make_sandbox):

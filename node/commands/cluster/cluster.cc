@@ -36,6 +36,7 @@ EndpointView ViewOf(Call& call) {
   EndpointView view;
   view.preferred = call.config->cluster_preferred_endpoint_type;
   view.tls = call.caller.tls;
+  view.ipv6 = call.caller.ipv6;
   return view;
 }
 
@@ -73,28 +74,12 @@ void Replicas(Call& call) {
   call.reply->Error(fmt::format("ERR Unknown node {}", call.argv[2]));
 }
 
-// ---- Keys of a slot ------------------------------------------------------------------------------------------------
+// ---- Keys ----------------------------------------------------------------------------------------------------------
 
 std::optional<uint16_t> RouteBySlot(Args argv) { return argv.size() > 2 ? ParseSlot(argv[2]) : std::nullopt; }
 
-// Without a shard: the slot did not parse.
-void CountKeysInSlot(Call& call) {
-  int64_t slot;
-  if (!ParseInt64(call.argv[2], &slot)) return call.reply->NotAnInteger();
-  if (call.shard == nullptr) return call.reply->Error("ERR Invalid slot");
-  call.reply->Integer(static_cast<int64_t>(call.shard->KeyCountInSlot(0, static_cast<uint16_t>(slot))));
-}
-
-void GetKeysInSlot(Call& call) {
-  int64_t slot, limit;
-  if (!ParseInt64(call.argv[2], &slot) || !ParseInt64(call.argv[3], &limit)) return call.reply->NotAnInteger();
-  if (call.shard == nullptr || limit < 0) return call.reply->Error("ERR Invalid slot or number of keys");
-  std::vector<std::string> keys;
-  call.shard->KeysInSlot(0, static_cast<uint16_t>(slot), static_cast<size_t>(limit),
-                         [&keys](std::string_view key) { keys.emplace_back(key); });
-  call.reply->Array(keys.size());
-  for (const std::string& key : keys) call.reply->Bulk(key);
-}
+// Clients choose the node by the hash tag in the cursor.
+constexpr KeySpec kScanCursor[] = {{.flags = KeySpec::kNotKey}};
 
 // What it does is in node/migration/. It works without a cluster too.
 void Migrate(Call& call) { call.loop->Migrate(call); }
@@ -150,6 +135,8 @@ void Help(Call& call) {
       "    Forget these events.",
       "FAILOVER [FORCE|TAKEOVER]",
       "    Promote current replica node to being a master.",
+      "FLUSHSLOT <slot> [ASYNC|SYNC]",
+      "    Delete the keys of <slot> in all databases.",
       "FLUSHSLOTS",
       "    Delete current node own slots information.",
       "FORGET <node-id>",
@@ -177,8 +164,8 @@ void Help(Call& call) {
       "NODES",
       "    Return cluster configuration seen by node. Output format:",
       "    <id> <ip:port@bus-port[,hostname]> <flags> <master> <pings> <pongs> <epoch> <link> <slot> ...",
-      "REPLICATE <node-id>",
-      "    Configure current node as replica to <node-id>.",
+      "REPLICATE (<node-id>|NO ONE)",
+      "    Configure current node as replica to <node-id>, or turn a replica into an empty primary.",
       "REPLICAS <node-id>",
       "    Return <node-id> replicas.",
       "RESET [HARD|SOFT]",
@@ -187,7 +174,7 @@ void Help(Call& call) {
       "    Force saving cluster configuration on disk.",
       "SET-CONFIG-EPOCH <epoch>",
       "    Set config epoch of current node.",
-      "SETSLOT <slot> (IMPORTING <node-id>|MIGRATING <node-id>|STABLE|NODE <node-id>)",
+      "SETSLOT <slot> (IMPORTING <node-id>|MIGRATING <node-id>|STABLE|NODE <node-id>) [TIMEOUT <ms>]",
       "    Set slot state.",
       "SHARDS",
       "    Return information about slot range mappings and the nodes associated with them.",
@@ -212,16 +199,18 @@ constexpr CommandSpec kSubcommandRows[] = {
     OnSession("bumpepoch", 2, kChange, 0, InCluster<ClusterBumpEpoch>),
     OnSession("cancelslotmigrations", 2, kChange, 0, InCluster<ClusterCancelSlotMigrations>),
     OnSession("count-failure-reports", 3, kAdminRead, 0, InCluster<ClusterCountFailureReports>),
-    OnSlot("countkeysinslot", 3, kRead, 0, InCluster<CountKeysInSlot>, RouteBySlot),
+    OnSlot("countkeysinslot", 3, kRead, 0, InCluster<ClusterCountKeysInSlot>, RouteBySlot),
     OnSession("delslots", -3, kChange, 0, InCluster<ClusterDelSlots>),
     OnSession("delslotsrange", -4, kChange, 0, InCluster<ClusterDelSlotsRange>),
     OnSession("doctor", 2, kAdminRead | kFlagNoscript, 0, InCluster<ClusterDoctor>),
     OnSession("drain", -2, kChange, 0, InCluster<ClusterDrain>),
     OnSession("events", -2, kRead, 0, InCluster<ClusterEvents>),
     OnSession("failover", -2, kChange, 0, InCluster<ClusterFailover>),
+    OnSlot("flushslot", -3, kFlagWrite | kFlagAdmin | kFlagNoAsyncLoading, kAclKeyspace, InCluster<ClusterFlushSlot>,
+           RouteBySlot),
     OnSession("flushslots", 2, kChange | kFlagLocksAll, 0, InCluster<ClusterFlushSlots>),
     OnSession("forget", 3, kChange, 0, InCluster<ClusterForget>),
-    OnSlot("getkeysinslot", 4, kRead, 0, InCluster<GetKeysInSlot>, RouteBySlot),
+    OnSlot("getkeysinslot", 4, kRead, 0, InCluster<ClusterGetKeysInSlot>, RouteBySlot),
     OnSession("getslotmigrations", 2, kChange, 0, InCluster<ClusterGetSlotMigrations>),
     OnSession("help", 2, kEarly, 0, InCluster<Help>),
     OnSession("info", 2, kRead, 0, InCluster<ClusterInfo>),
@@ -234,7 +223,7 @@ constexpr CommandSpec kSubcommandRows[] = {
     OnSession("myshardid", 2, kRead, 0, InCluster<MyShardId>),
     OnSession("nodes", 2, kRead, 0, InCluster<Nodes>),
     OnSession("replicas", 3, kAdminRead, 0, InCluster<Replicas>),
-    OnSession("replicate", 3, kChange | kFlagLocksAll, 0, InCluster<ClusterReplicate>),
+    OnSession("replicate", -3, kChange | kFlagLocksAll, 0, InCluster<ClusterReplicate>),
     OnSession("reset", -2, kAdminRead | kFlagNoscript | kFlagLocksAll, 0, InCluster<ClusterReset>),
     OnSession("saveconfig", 2, kChange, 0, InCluster<ClusterSaveConfig>),
     OnSession("set-config-epoch", 3, kChange, 0, InCluster<ClusterSetConfigEpoch>),
@@ -250,6 +239,7 @@ constexpr auto kSubcommands = SubcommandsOf("cluster", kSubcommandRows);
 constexpr CommandSpec kRows[] = {
     Container("cluster", kSubcommands),
     OnSession("asking", 1, kFlagFast, kAclConnection, InCluster<Asking>),
+    OnSession("clusterscan", -2, kFlagReadonly | kFlagLocksAll, kAclKeyspace, InCluster<ClusterScan>, kScanCursor),
     WithSecrets(Secrets::kMigrateAuth, OnSession("migrate", -6, kFlagWrite | kFlagMovableKeys,
                                                  kAclKeyspace | kAclDangerous, Migrate, kMigrateKeys)),
     OnSession("readonly", 1, kFlagFast | kEarly, kAclConnection, InCluster<Readonly>),

@@ -17,6 +17,14 @@ void ClusterInfo(Call& call);
 void ClusterLinks(Call& call);
 void ClusterEvents(Call& call);
 
+// cluster_keys.cc. `shard` is null if the slot is invalid.
+void ClusterCountKeysInSlot(Call& call);
+void ClusterGetKeysInSlot(Call& call);
+void ClusterFlushSlot(Call& call);
+
+// cluster_scan.cc
+void ClusterScan(Call& call);
+
 // cluster_slot_stats.cc
 void ClusterSlotStats(Call& call);
 

@@ -64,13 +64,18 @@ void ChangeSlots(Call& call, bool ranges) {
   if (ParseSlots(call, 2, ranges, &slots)) Ask(call, Command{std::move(slots)});
 }
 
-// For a command by which this node takes a slot of that peer.
-void AskWithFunctionsOf(Call& call, const std::string& peer_id, const bus::SetSlotCommand& command) {
+// Defers the reply. The result takes the outcome of a preparatory step, and asks the engine if that has succeeded.
+std::function<void(const absl::Status&)> AskAfterwards(Call& call, const bus::SetSlotCommand& command) {
   auto owed = std::make_shared<DeferredReply>(call.node->Defer(call));
-  call.node->migrations()->CopyFunctions(peer_id, [owed, node = call.node, command](const absl::Status& status) {
+  return [owed, node = call.node, command](const absl::Status& status) {
     if (status.ok()) return Ask(*node, command, std::move(*owed));
     owed->Complete([status](ReplyWriter& reply) { reply.Error("ERR " + std::string(status.message())); });
-  });
+  };
+}
+
+// For a command by which this node takes a slot of that peer.
+void AskWithFunctionsOf(Call& call, const std::string& peer_id, const bus::SetSlotCommand& command) {
+  call.node->migrations()->CopyFunctions(peer_id, AskAfterwards(call, command));
 }
 
 // Whom SETSLOT NODE takes the slot from without an IMPORTING before; null: nobody.
@@ -87,6 +92,23 @@ bool RefusesPart(Call& call) {
   const absl::Status whole = call.node->replication()->CheckWhole();
   if (!whole.ok()) call.reply->Error("ERR " + std::string(whole.message()));
   return !whole.ok();
+}
+
+// For a command that turns this replica into a primary without slots: deletes the data once the engine has agreed.
+void DetachReplica(Call& call, OperatorCommand command) {
+  if (RefusesPart(call)) return;  // before the bus lets go of anything
+  auto owed = std::make_shared<DeferredReply>(call.node->Defer(call));
+  const auto complete = [owed](OperatorReply reply) {
+    owed->Complete([reply = std::move(reply)](ReplyWriter& writer) { WriteOperatorReply(writer, reply); });
+  };
+  call.node->bus()->Submit(std::move(command), [complete, node = call.node](OperatorReply answer) {
+    if (answer.kind == OperatorReply::Kind::kError) return complete(std::move(answer));
+    node->BecomeEmptyPrimary([complete, answer](const absl::Status& status) {
+      if (status.ok()) return complete(answer);
+      complete({OperatorReply::Kind::kError,
+                fmt::format("ERR reset, but not emptied: {}", std::string(status.message())), 0});
+    });
+  });
 }
 
 }  // namespace
@@ -144,6 +166,9 @@ void ClusterMeet(Call& call) {
 }
 
 void ClusterReplicate(Call& call) {
+  if (call.argv.size() == 4 && IsWord(call.argv[2], "NO") && IsWord(call.argv[3], "ONE"))
+    return call.loop->is_primary() ? call.reply->Ok() : DetachReplica(call, bus::ReplicateCommand{std::nullopt, false});
+  if (call.argv.size() != 3) return WrongArity(*call.spec, call.reply);
   if (Replication* const replication = call.node->replication())
     replication->DiscardLastCopy(std::string(call.argv[2]));
   AskWithKeyCount(call, [id = std::string(call.argv[2])](uint64_t keys) {
@@ -184,23 +209,7 @@ void ClusterReset(Call& call) {
     hard = IsWord(call.argv[2], "HARD");
     if (!hard && !IsWord(call.argv[2], "SOFT")) return call.reply->SyntaxError();
   }
-  if (!call.loop->is_primary()) {
-    if (RefusesPart(call)) return;  // before the bus lets go of anything
-    auto owed = std::make_shared<DeferredReply>(call.node->Defer(call));
-    call.node->bus()->Submit(
-        bus::ResetCommand{hard, /*has_keys=*/false}, [owed, node = call.node](OperatorReply answer) {
-          const auto complete = [owed](OperatorReply reply) {
-            owed->Complete([reply = std::move(reply)](ReplyWriter& writer) { WriteOperatorReply(writer, reply); });
-          };
-          if (answer.kind == OperatorReply::Kind::kError) return complete(std::move(answer));
-          node->BecomeEmptyPrimary([complete, answer](const absl::Status& status) {
-            if (status.ok()) return complete(answer);
-            complete({OperatorReply::Kind::kError,
-                      fmt::format("ERR reset, but not emptied: {}", std::string(status.message())), 0});
-          });
-        });
-    return;
-  }
+  if (!call.loop->is_primary()) return DetachReplica(call, bus::ResetCommand{hard, /*has_keys=*/false});
   AskWithKeyCount(call, [hard](uint64_t keys) { return OperatorCommand(bus::ResetCommand{hard, keys != 0}); });
 }
 
@@ -243,6 +252,11 @@ void ClusterSetSlot(Call& call) {
       command.kind = bus::SetSlotKind::kNode;
       if (const auto* giver = UnaskedGiver(*call.loop->topology(), command))
         return AskWithFunctionsOf(call, giver->id(), command);
+      // Tools that know only database 0 would leave the other keys behind, where they are deleted later.
+      const bus::Topology& topology = *call.loop->topology();
+      const auto import = std::ranges::find(topology.importing, *slot, &bus::SlotMove::slot);
+      if (command.id == topology.me().id() && import != topology.importing.end() && !topology.Owns(*slot))
+        return call.node->migrations()->CheckOtherDatabases(import->peer_id, *slot, AskAfterwards(call, command));
       auto owed = std::make_shared<DeferredReply>(call.node->Defer(call));
       return call.loop->CountToGiveAway(*slot, [command, owed, node = call.node](uint64_t keys, auto hold) mutable {
         command.keys_in_slot = keys;

@@ -86,7 +86,8 @@ void WriteAsRedis(const MigrationJob& job, ReplyWriter& reply) {
 
 // Takes "SLOTSRANGE a b ... NODE id" off the front of the words. Returns the error, or "".
 std::string TakeOrder(Args* words, ExportOrder* order) {
-  if (!IsWord(words->front(), "SLOTSRANGE")) return "ERR syntax error";
+  // valkey-cli 9.1.0 sends the keyword with a trailing NUL byte.
+  if (!IsWord(words->front().substr(0, words->front().find('\0')), "SLOTSRANGE")) return "ERR syntax error";
   int64_t number;
   for (*words = words->subspan(1); !words->empty() && ParseInt64(words->front(), &number); *words = words->subspan(2)) {
     if (words->size() < 2) return "ERR No end slot for final slot range";

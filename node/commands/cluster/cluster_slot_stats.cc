@@ -96,12 +96,18 @@ std::vector<Row> RowsOf(Loop& loop, const Query& query, uint32_t shards) {
   const bus::NodeIndex owner = topology.me().primary ? 0 : topology.me().primary_index;
   std::vector<Row> rows;
   loop.ForEachShard([&](storage::Shard& shard, const SlotStats* stats) {
+    std::vector<uint32_t> used;
+    for (uint32_t db = 0; db < shard.databases(); ++db) {
+      if (shard.KeyCount(db) != 0) used.push_back(db);
+    }
     const uint32_t aligned = query.first - query.first % shards + shard.index();
     for (uint32_t slot = aligned < query.first ? aligned + shards : aligned; slot <= query.last; slot += shards) {
       if (owner == bus::kNobody || topology.owner[slot] != owner) continue;
       Row row{.slot = static_cast<uint16_t>(slot)};
-      row.keys = shard.KeyCountInSlot(0, row.slot);
-      row.memory = shard.keyspace().db(0).bytes_in_slot(row.slot);
+      for (const uint32_t db : used) {
+        row.keys += shard.KeyCountInSlot(db, row.slot);
+        row.memory += shard.keyspace().db(db).bytes_in_slot(row.slot);
+      }
       if (stats != nullptr) {
         const SlotUse& use = (*stats)[row.slot];
         row.usec = static_cast<uint64_t>(loop.NanosOf(use.cycles) / 1000);

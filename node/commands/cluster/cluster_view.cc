@@ -40,7 +40,7 @@ uint64_t ConfigEpoch(const Topology& topology, const TopologyNode& node) {
   return (of_known ? topology.nodes[node.primary_index] : node).config_epoch;
 }
 
-uint16_t Port(const TopologyNode& node, const EndpointView& view) { return node.client_port(view.tls); }
+uint16_t Port(const TopologyNode& node, const EndpointView& view) { return node.announced_port(view.tls); }
 
 // As Valkey 9.1: only of nodes that have one.
 void ReplyZone(const TopologyNode& node, ReplyWriter* reply) {
@@ -54,7 +54,7 @@ void ReplyNode(const TopologyNode& node, const EndpointView& view, ReplyWriter* 
   reply->Array(4);
   const bool by_ip = view.preferred == "ip", by_name = view.preferred == "hostname";
   if (by_ip) {
-    reply->Bulk(node.ip());
+    reply->Bulk(node.announced_ip(view.ipv6));
   } else if (by_name) {
     reply->Bulk(node.hostname().empty() ? "?" : node.hostname());
   } else {
@@ -66,7 +66,7 @@ void ReplyNode(const TopologyNode& node, const EndpointView& view, ReplyWriter* 
   reply->Map((by_ip ? 0 : 1) + (more_name ? 1 : 0) + (node.zone().empty() ? 0 : 1));
   if (!by_ip) {
     reply->Bulk("ip");
-    reply->Bulk(node.ip());
+    reply->Bulk(node.announced_ip(view.ipv6));
   }
   if (more_name) {
     reply->Bulk("hostname");
@@ -86,27 +86,28 @@ std::map<NodeIndex, std::vector<NodeIndex>> Replicas(const Topology& topology) {
 }
 
 void ReplyShardNode(const TopologyNode& node, const EndpointView& view, ReplyWriter* reply) {
+  const uint16_t port = node.announced_plain_port(), tls_port = node.announced_tls_port();
   size_t pairs = 6;
-  if (node.port != 0) ++pairs;
-  if (node.tls_port != 0) ++pairs;
+  if (port != 0) ++pairs;
+  if (tls_port != 0) ++pairs;
   if (!node.hostname().empty()) ++pairs;
   if (!node.zone().empty()) ++pairs;
   reply->Map(pairs);
   reply->Bulk("id");
   reply->Bulk(node.id());
-  if (node.port != 0) {
+  if (port != 0) {
     reply->Bulk("port");
-    reply->Integer(node.port);
+    reply->Integer(port);
   }
-  if (node.tls_port != 0) {
+  if (tls_port != 0) {
     reply->Bulk("tls-port");
-    reply->Integer(node.tls_port);
+    reply->Integer(tls_port);
   }
   reply->Bulk("ip");
-  reply->Bulk(node.ip());
+  reply->Bulk(node.announced_ip(view.ipv6));
   reply->Bulk("endpoint");
   if (view.preferred == "ip") {
-    reply->Bulk(node.ip());
+    reply->Bulk(node.announced_ip(view.ipv6));
   } else if (view.preferred == "hostname") {
     reply->Bulk(node.hostname().empty() ? "?" : node.hostname());
   } else {
@@ -137,7 +138,8 @@ std::string FailReason(const Topology& topology, bool serves) {
 
 std::string NodeLine(const Topology& topology, NodeIndex index, const EndpointView& view, bool with_slots) {
   const TopologyNode& node = topology.nodes[index];
-  std::string line = fmt::format("{} {}:{}@{}", node.id(), node.ip(), Port(node, view), node.bus_port);
+  std::string line =
+      fmt::format("{} {}:{}@{}", node.id(), node.announced_ip(view.ipv6), Port(node, view), node.bus_port);
   if (!node.hostname().empty()) line += fmt::format(",{}", node.hostname());
   const bool of_known = !node.primary && node.primary_index != bus::kNobody;
   line += fmt::format(" {} {} {} {} {} {}", FlagsText(node), of_known ? topology.nodes[node.primary_index].id() : "-",

@@ -18,6 +18,7 @@ namespace skein::node {
 struct EndpointView {
   std::string_view preferred = "ip";  // cluster-preferred-endpoint-type
   bool tls = false;                   // the client came by TLS: it gets TLS ports
+  bool ipv6 = false;                  // likewise
 };
 
 // One line of CLUSTER NODES with its line break; `with_slots`: as NODES prints it (REPLICAS leaves them out).

@@ -167,8 +167,9 @@ void Select(Call& call) {
   if (db < std::numeric_limits<int32_t>::min() || db > std::numeric_limits<int32_t>::max()) {
     return call.reply->Error("ERR value is out of range, value must between -2147483648 and 2147483647");
   }
-  if (call.config->cluster_enabled && db != 0) return call.reply->Error("ERR SELECT is not allowed in cluster mode");
-  if (db < 0 || db >= static_cast<int64_t>(call.config->databases)) {
+  if (call.config->cluster_enabled && call.config->cluster_databases == 1 && db != 0)
+    return call.reply->Error("ERR SELECT is not allowed in cluster mode");
+  if (db < 0 || db >= int64_t{UsableDatabases(*call.config)}) {
     return call.reply->Error("ERR DB index is out of range");
   }
   (call.caller.scripted ? call.caller.db : call.session->state().db) = static_cast<uint32_t>(db);

@@ -1,8 +1,10 @@
 // Commands on keys of any type: DEL, UNLINK, EXISTS, TOUCH, TYPE, RENAME, RENAMENX, COPY, MOVE.
+#include <algorithm>
 #include <cstdint>
 #include <limits>
 #include <string>
 
+#include "node/api/node.h"
 #include "node/commands/generic/generic.h"
 #include "node/commands/lookup.h"
 #include "node/commands/parse.h"
@@ -39,11 +41,23 @@ bool ParseDatabase(Call& call, std::string_view text, uint32_t* db) {
     call.reply->Error("ERR value is out of range, value must between -2147483648 and 2147483647");
     return false;
   }
-  if (n < 0 || n >= call.shard->databases()) {
+  if (n < 0 || n >= (call.config->cluster_enabled ? call.config->cluster_databases : call.shard->databases())) {
     call.reply->Error("ERR DB index is out of range");
     return false;
   }
   *db = static_cast<uint32_t>(n);
+  return true;
+}
+
+// While a slot moves key by key, the key in the other database may be on the other node. Writes the error.
+bool RefusesMovingSlot(Call& call, uint16_t slot) {
+  const bus::TopologyPtr topology =
+      call.config->cluster_enabled && call.node != nullptr ? call.node->topology() : nullptr;
+  if (topology == nullptr || (std::ranges::count(topology->migrating, slot, &bus::SlotMove::slot) == 0 &&
+                              std::ranges::count(topology->importing, slot, &bus::SlotMove::slot) == 0)) {
+    return false;
+  }
+  call.reply->Error("TRYAGAIN Multiple keys request during rehashing of slot");
   return true;
 }
 
@@ -94,13 +108,11 @@ void RunCopy(Call& call) {
       return call.reply->SyntaxError();
     }
   }
-  if (call.config->cluster_enabled && (call.caller.db != 0 || to_db != 0)) {
-    return call.reply->Error("ERR DB index is out of range");
-  }
   const Key from = call.key(1), to = call.key(2);
   if (to_db == call.caller.db && from.bytes == to.bytes) {
     return call.reply->Error("ERR source and destination objects are the same");
   }
+  if (to_db != call.caller.db && RefusesMovingSlot(call, from.slot)) return;
   if (FindToRead(call, from) == nullptr) return call.reply->Integer(0);
   if (call.shard->Find(to_db, to, call.touch()) != nullptr && !replace) return call.reply->Integer(0);
   call.shard->Copy(call.caller.db, from, to_db, to);
@@ -108,11 +120,13 @@ void RunCopy(Call& call) {
 }
 
 void RunMove(Call& call) {
-  if (call.config->cluster_enabled) return call.reply->Error("ERR MOVE is not allowed in cluster mode");
+  if (call.config->cluster_enabled && call.config->cluster_databases == 1)
+    return call.reply->Error("ERR MOVE is not allowed in cluster mode");
   uint32_t to_db = 0;
   if (!ParseDatabase(call, call.argv[2], &to_db)) return;
   if (to_db == call.caller.db) return call.reply->Error("ERR source and destination objects are the same");
   const Key key = call.key(1);
+  if (RefusesMovingSlot(call, key.slot)) return;
   if (FindToWrite(call, key) == nullptr) return call.reply->Integer(0);
   if (call.shard->Find(to_db, key, call.touch()) != nullptr) return call.reply->Integer(0);
   call.shard->Move(call.caller.db, key, to_db);

@@ -16,6 +16,7 @@
 
 #include "node/api/node.h"
 #include "node/commands/generic/generic.h"
+#include "node/commands/generic/scan_filter.h"
 #include "node/commands/lookup.h"
 #include "node/commands/parse.h"
 #include "node/config/config.h"
@@ -32,12 +33,10 @@ using storage::kNoSlot;
 constexpr int kShardBits = 14;
 constexpr uint64_t kShardMask = (uint64_t{1} << kShardBits) - 1;
 constexpr uint64_t kScanMask = (uint64_t{1} << 48) - 1;
-constexpr int64_t kDefaultCount = 10;
 
 struct ScanQuery {
   uint64_t cursor = 0;
-  int64_t count = kDefaultCount;
-  std::string_view pattern = "*", type;
+  ScanFilter filter;
 };
 
 // One shard's partial of SCAN, followed by its keys as bulk strings.
@@ -48,36 +47,12 @@ struct ScanPage {
 
 // Returns the error, or null.
 const char* ParseScan(Args argv, ScanQuery* query) {
-  static constexpr char kSyntax[] = "ERR syntax error";
   if (!ParseUint64(argv[1], &query->cursor)) return "ERR invalid cursor";
   for (size_t i = 2; i < argv.size(); i += 2) {
-    if (i + 1 == argv.size()) return kSyntax;
-    if (IsWord(argv[i], "count")) {
-      if (!ParseInt64(argv[i + 1], &query->count)) return "ERR value is not an integer or out of range";
-      if (query->count < 1) return kSyntax;
-    } else if (IsWord(argv[i], "match")) {
-      query->pattern = argv[i + 1];
-    } else if (IsWord(argv[i], "type")) {
-      query->type = argv[i + 1];
-    } else {
-      return kSyntax;
-    }
+    if (i + 1 == argv.size()) return "ERR syntax error";
+    if (const char* const error = query->filter.Set(argv[i], argv[i + 1])) return error;
   }
   return nullptr;
-}
-
-bool MatchesEverything(std::string_view pattern) { return pattern == "*"; }
-
-// The one slot that all keys matching `pattern` are in, if the pattern says so: it is a literal, or a literal up to the
-// end of its hash tag.
-uint16_t SlotOfPattern(std::string_view pattern) {
-  if (GlobIsLiteral(pattern)) return storage::KeySlot(pattern);
-  const size_t open = pattern.find('{');
-  if (open == std::string_view::npos) return kNoSlot;
-  const size_t close = pattern.find('}', open + 1);
-  if (close == std::string_view::npos || close == open + 1) return kNoSlot;
-  const std::string_view head = pattern.substr(0, close + 1);
-  return GlobIsLiteral(head) ? storage::KeySlot(head) : kNoSlot;
 }
 
 }  // namespace
@@ -89,7 +64,7 @@ void RunKeys(Call& call) {
   const size_t head = out->size();
   uint64_t count = 0;
   out->Append({reinterpret_cast<const char*>(&count), sizeof(count)});
-  const bool all = MatchesEverything(pattern);
+  const bool all = pattern == "*";
   const uint16_t slot = SlotOfPattern(pattern);
   if (slot == kNoSlot || slot % call.node->shard_count() == call.shard->index()) {
     constexpr size_t kAtOnce = 4096;
@@ -129,20 +104,17 @@ void RunScan(Call& call) {
   if (ParseScan(call.argv, &query) != nullptr) return;
   const storage::Shard& shard = *call.shard;
   const uint64_t first = query.cursor & kShardMask;
-  const auto count = static_cast<uint64_t>(query.count);
+  const auto count = static_cast<uint64_t>(query.filter.count);
   if (shard.index() < first || (shard.index() > first && shard.KeyCount(call.caller.db) > count)) return;
 
   ScanPage page;
   Buffer* const out = call.reply->buffer();
   const size_t head = out->size();
   out->Append({reinterpret_cast<const char*>(&page), sizeof(page)});
-  const bool all = MatchesEverything(query.pattern);
   const uint64_t from = shard.index() == first ? (query.cursor >> kShardBits) & kScanMask : 0;
   page.next = shard.Scan(call.caller.db, from, count, kNoSlot, [&](const Entry& entry) {
     ++page.visited;
-    if (!all && !GlobMatch(query.pattern, entry.key())) return;
-    if (query.type.data() != nullptr && !IsWord(query.type, storage::TypeName(entry.type()))) return;
-    if (shard.IsExpired(entry) || shard.IsHidden(entry.key())) return;
+    if (!query.filter.Matches(entry) || shard.IsExpired(entry) || shard.IsHidden(entry.key())) return;
     call.reply->Bulk(entry.key());
     ++page.keys;
   });
@@ -158,7 +130,7 @@ void MergeScan(Call& call, Partials partials) {
     ScanPage page;
     if (!partials[end].empty()) std::memcpy(static_cast<void*>(&page), partials[end].data(), sizeof(page));
     visited += page.visited;
-    if (end > first && (partials[end].empty() || visited > static_cast<uint64_t>(query.count))) {
+    if (end > first && (partials[end].empty() || visited > static_cast<uint64_t>(query.filter.count))) {
       next = end;
       break;
     }
