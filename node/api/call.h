@@ -45,6 +45,7 @@ struct Caller {
   bool muted : 1 = false;     // the reply will not be sent
   bool queued : 1 = false;    // it is part of a transaction
   bool tracks : 1 = false;    // CLIENT TRACKING remembers the keys that it reads
+  bool ipv6 : 1 = false;      // it came by IPv6, and is told IPv6 addresses
 };
 static_assert(sizeof(Caller) == 16, "it is copied for every command, in two registers");
 

@@ -113,7 +113,8 @@ class ClientSession final : public Session {
             .no_evict = st.no_evict,
             .listens = st.listens(),
             .muted = muted(),
-            .tracks = st.tracking.tracks_reads()};
+            .tracks = st.tracking.tracks_reads(),
+            .ipv6 = st.ipv6};
   }
   bool queuing() const { return transaction != nullptr && transaction->queuing; }
   bool waits_long() const { return st.blocked || park == Park::kPause || st.script_debug == ScriptDebug::kRunning; }

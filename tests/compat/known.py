@@ -22,7 +22,6 @@ def _missing(reason: str, commands: str) -> Known:
 # Remove an entry when the feature is added: tests/e2e/test_compat.py fails on entries that no longer apply.
 NOT_YET = [
     _missing("modules", "module"),
-    _missing("FAILOVER", "failover"),
     _missing("the peers' own protocol for slot migration", "cluster|syncslots"),
     Known("CLIENT KILL MAXAGE", r"client\|kill: option MAXAGE", "None$"),
 ]
