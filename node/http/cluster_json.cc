@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "bus/diagnosis.h"
-#include "node/http/json.h"
+#include "node/util/json.h"
 
 namespace skein::node {
 namespace {

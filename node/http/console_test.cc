@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "node/http/cluster_json.h"
-#include "node/http/json.h"
+#include "node/util/json.h"
 
 namespace skein::node {
 namespace {

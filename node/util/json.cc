@@ -1,4 +1,4 @@
-#include "node/http/json.h"
+#include "node/util/json.h"
 
 #include <cmath>
 

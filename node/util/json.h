@@ -1,7 +1,7 @@
 // Writes JSON, in the order in which it is told. Texts may be any bytes, as clients have sent them: what is not UTF-8
 // becomes the replacement character, and nothing in a text could end it, in a page either.
-#ifndef SKEIN_NODE_HTTP_JSON_H_
-#define SKEIN_NODE_HTTP_JSON_H_
+#ifndef SKEIN_NODE_UTIL_JSON_H_
+#define SKEIN_NODE_UTIL_JSON_H_
 
 #include <concepts>
 #include <string>
@@ -45,4 +45,4 @@ class Json {
 
 }  // namespace skein::node
 
-#endif  // SKEIN_NODE_HTTP_JSON_H_
+#endif  // SKEIN_NODE_UTIL_JSON_H_
