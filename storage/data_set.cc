@@ -19,6 +19,7 @@
 #include "storage/folder/recovery.h"
 #include "storage/import/import.h"
 #include "storage/log_switch.h"
+#include "storage/reload.h"
 #include "storage/settle.h"
 
 namespace skein::storage {
@@ -138,6 +139,7 @@ class DataSetImpl : public DataSet {
   Flows* flows() override { return saver_.saver() == nullptr ? nullptr : &flows_; }
   Saver* saver() override { return saver_.saver(); }
   absl::Status SaveNow() override { return saver_.SaveNow(AllShards()); }
+  absl::StatusOr<std::vector<std::unique_ptr<Shard>>> ReadBack(Source source, const ValueLimits& limits) override;
   void TurnOn(AppendFsync fsync, SwitchCallbacks callbacks) override { switch_.TurnOn(fsync, std::move(callbacks)); }
   void TurnOff(Done done) override { switch_.TurnOff(std::move(done)); }
   bool logged() const override { return switch_.logged(); }
@@ -188,6 +190,35 @@ class DataSetImpl : public DataSet {
   std::vector<std::unique_ptr<Shard>> shards_;
   DataSetSaver saver_;  // ends before the shards and logs go
 };
+
+absl::StatusOr<std::vector<std::unique_ptr<Shard>>> DataSetImpl::ReadBack(Source source, const ValueLimits& limits) {
+  const auto busy = [](const auto& shard) { return shard->snapshot_running() || shard->running_export() != nullptr; };
+  if (switch_.switching() || saver()->status().running != SaveStatus::Kind::kNone ||
+      std::ranges::any_of(shards_, busy)) {
+    return absl::UnavailableError("a save, rewrite, synchronization or slot migration is in progress");
+  }
+  if (std::ranges::any_of(shards_, &Shard::loading)) {
+    return absl::FailedPreconditionError("the data is being replaced by a full synchronization");
+  }
+  if (source == Source::kLogs && !logged()) {
+    return absl::FailedPreconditionError("appendonly is no: there is no append-only file to load");
+  }
+  DataSetOptions options = options_;
+  options.progress = nullptr;
+  options.limits = limits;
+  options.save = saver_.impl()->options();
+  std::vector<std::unique_ptr<Shard>> read = ScratchShards(options, shard_count());
+  absl::Status status;
+  if (source == Source::kRdbAfterSave) status = saver_.impl()->SaveHere(AllShards());
+  if (source == Source::kLogs) {
+    status = ReplayLogs(options, switch_.logs().get(), AllShards(), read);
+  } else if (status.ok()) {
+    const std::string& dir = options.save.rdb_dir.empty() ? options.dir : options.save.rdb_dir;
+    status = ReadRdbFile(options, JoinPath(dir, options.save.rdb_name), /*now=*/0, read).status();
+  }
+  if (!status.ok()) return status;
+  return read;
+}
 
 absl::Status CheckOptions(const DataSetOptions& options) {
   if (options.shards == 0 || options.shards > kMaxShards) {

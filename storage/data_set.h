@@ -69,6 +69,14 @@ class DataSet {
   // Saves the RDB file in the calling thread, as SHUTDOWN SAVE does. After EndServing, when the loops have ended.
   virtual absl::Status SaveNow() { return absl::OkStatus(); }
 
+  // Reads the node's own files into new shards without logs, including keys that have expired. After BeginServing,
+  // while no other thread uses the shards. Unavailable while a save, a snapshot or a slot export is running.
+  enum class Source : uint8_t { kRdb, kRdbAfterSave, kLogs };
+  virtual absl::StatusOr<std::vector<std::unique_ptr<Shard>>> ReadBack(Source /*source*/,
+                                                                       const ValueLimits& /*limits*/) {
+    return absl::UnimplementedError("this data set has no files");
+  }
+
   // ---- CONFIG SET appendonly. Any thread, after BeginServing; both return at once. Callbacks come on another thread,
   // each once, or at once if it is refused; either may be null.
   using Done = std::function<void(const absl::Status&)>;

@@ -420,6 +420,14 @@ void SaveRun::Close(Part& part) {
 
 // ---- Beside the saver ----------------------------------------------------------------------------------------------
 
+void SaveRun::StepShardsInline(const std::vector<Shard*>& shards, SaverEnv* env, Plan* plan) {
+  env->run_on_shard = [&shards](uint32_t shard, const std::function<void(Shard&)>& fn) { fn(*shards[shard]); };
+  plan->rate = [] { return uint64_t{0}; };
+  plan->step = [&shards] {
+    for (Shard* const shard : shards) shard->StepSnapshot(256);
+  };
+}
+
 absl::Status SaveRdbNow(FileSystem* fs, const std::string& dir, const SaveOptions& options,
                         const std::vector<Shard*>& shards,
                         const std::function<std::optional<LogPlace>(const Shard&)>& place_of) {
@@ -428,20 +436,16 @@ absl::Status SaveRdbNow(FileSystem* fs, const std::string& dir, const SaveOption
   env.fs = fs;
   env.dir = dir;
   env.shards = static_cast<uint32_t>(shards.size());
-  env.run_on_shard = [&shards](uint32_t shard, const std::function<void(Shard&)>& fn) { fn(*shards[shard]); };
   SaveRun::Plan plan;
   plan.kind = SaveStatus::Kind::kRdb;
   plan.options = options;
-  plan.rate = [] { return uint64_t{0}; };
   plan.queue = std::make_shared<SaveQueue>();
   plan.progress = std::make_shared<SaveProgress>();
   for (uint32_t i = 0; i < env.shards; ++i) {
     plan.shards.push_back(i);
     plan.progress->budgets.push_back(std::make_shared<SnapshotBudget>(options.buffer_limit, nullptr));
   }
-  plan.step = [&shards] {
-    for (Shard* const shard : shards) shard->StepSnapshot(256);
-  };
+  SaveRun::StepShardsInline(shards, &env, &plan);
   return SaveRun(env, std::move(plan)).Execute();
 }
 

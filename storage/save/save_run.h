@@ -160,6 +160,9 @@ class SaveRun {
     std::unique_ptr<File> into;
     bool without_keys = false;  // the RDB has its head only
   };
+  // Prepares a run whose thread has the shards to itself, and runs at full speed. `shards` outlives it.
+  static void StepShardsInline(const std::vector<Shard*>& shards, SaverEnv* env, Plan* plan);
+
   SaveRun(const SaverEnv& env, Plan plan);
   ~SaveRun();
 

@@ -98,9 +98,6 @@ absl::Status SaverImpl::StartRdb(bool schedule, bool* scheduled, Callbacks callb
 absl::Status SaverImpl::StartRewrite(bool* scheduled, Callbacks callbacks) {
   const std::lock_guard lock(mutex_);
   *scheduled = false;
-  if (logs_ == nullptr && first_logs_ == nullptr && !(scheduled_rewrite_.has_value() && scheduled_rewrite_->first)) {
-    return absl::FailedPreconditionError("appendonly is no: there is no append-only file to rewrite");
-  }
   if (stopping_ || cancelling_) return Stopping();
   if (status_.running == Kind::kRewrite) {
     return absl::FailedPreconditionError("Background append only file rewriting already in progress");
@@ -122,12 +119,15 @@ absl::Status SaverImpl::StartFirstRewrite(SaverLogs* logs, bool* scheduled, Call
   const std::lock_guard lock(mutex_);
   *scheduled = false;
   if (stopping_ || cancelling_) return Stopping();
-  CHECK(logs_ == nullptr && first_logs_ == nullptr && !scheduled_rewrite_.has_value());
+  CHECK(logs_ == nullptr && first_logs_ == nullptr && !(scheduled_rewrite_.has_value() && scheduled_rewrite_->first));
   Request request{.kind = Kind::kRewrite, .shards = AllShards(), .callbacks = {std::move(callbacks)}};
   request.first = logs;
   if (status_.running == Kind::kNone) {
     Begin(std::move(request));
   } else {
+    if (scheduled_rewrite_.has_value()) {  // by BGREWRITEAOF, which this one satisfies
+      for (Callbacks& waiting : scheduled_rewrite_->callbacks) request.callbacks.push_back(std::move(waiting));
+    }
     scheduled_rewrite_ = std::move(request);
     *scheduled = status_.rewrite_scheduled = true;
   }
@@ -169,6 +169,30 @@ void SaverImpl::TellAll(const std::vector<Callbacks>& all, const absl::Status& s
     if (callbacks.begun) callbacks.begun(status);
     if (callbacks.ended) callbacks.ended(status);
   }
+}
+
+absl::Status SaverImpl::SaveHere(const std::vector<Shard*>& shards) {
+  std::unique_lock lock(mutex_);
+  if (stopping_) return Stopping();
+  if (status_.running != Kind::kNone || cancelling_) return absl::UnavailableError("a background save is in progress");
+  Begin({.kind = Kind::kRdb, .shards = AllShards(), .callbacks = {}});
+  return RunOne(lock, &shards);
+}
+
+Saver::Cancelled SaverImpl::CancelRdb() {
+  std::vector<Callbacks> dropped;
+  {
+    const std::lock_guard lock(mutex_);
+    if (status_.running == Kind::kRdb) {
+      queue_->Interrupt();
+      return Cancelled::kRunning;
+    }
+    if (!scheduled_rdb_.has_value()) return Cancelled::kNothing;
+    dropped = std::move(std::exchange(scheduled_rdb_, std::nullopt)->callbacks);
+    status_.rdb_scheduled = false;
+  }
+  TellAll(dropped, absl::CancelledError("cancelled"));
+  return Cancelled::kScheduled;
 }
 
 void SaverImpl::Cancel() {
@@ -244,7 +268,7 @@ void SaverImpl::ThreadMain() {
   std::unique_lock lock(mutex_);
   while (true) {
     if (next_.has_value()) {
-      RunOne(lock);
+      RunOne(lock).IgnoreError();  // logged, and given to the callbacks
       continue;
     }
     if (stopping_) return;
@@ -253,14 +277,14 @@ void SaverImpl::ThreadMain() {
   }
 }
 
-void SaverImpl::RunOne(std::unique_lock<std::mutex>& lock) {
+absl::Status SaverImpl::RunOne(std::unique_lock<std::mutex>& lock, const std::vector<Shard*>* here) {
   const Request request = *std::exchange(next_, std::nullopt);
   SaveRun::Plan plan;
-  plan.kind = request.kind;
   plan.shards = request.shards;
   plan.first = request.first != nullptr;
   SaverEnv env = env_;
   env.logs = plan.first ? request.first : logs_;
+  plan.kind = env.logs == nullptr ? Kind::kRdb : request.kind;
   plan.options = options_;
   plan.rate = [this] { return rate_.load(std::memory_order_relaxed); };
   plan.queue = queue_;
@@ -270,8 +294,10 @@ void SaverImpl::RunOne(std::unique_lock<std::mutex>& lock) {
       if (callbacks.begun) callbacks.begun(status);
     }
   };
+  if (here != nullptr) SaveRun::StepShardsInline(*here, &env, &plan);
   lock.unlock();
   LOG(INFO) << (request.kind == Kind::kRdb ? "background saving" : "rewriting of the append-only files") << " has begun"
+            << (plan.kind != request.kind ? "; with appendonly no it writes " + plan.options.rdb_name : "")
             << (request.reviving ? ", to let writes in again after a failed sync" : "");
   absl::Status result;
   uint64_t changes = 0;
@@ -289,6 +315,7 @@ void SaverImpl::RunOne(std::unique_lock<std::mutex>& lock) {
     if (callbacks.ended) callbacks.ended(result);
   }
   lock.lock();
+  return result;
 }
 
 void SaverImpl::Finished(const Request& request, const absl::Status& result, uint64_t changes, int64_t seconds) {

@@ -63,8 +63,11 @@ class Saver {
   // append-only files are being rewritten and `schedule` is not set. `*scheduled`: it begins once that has ended.
   virtual absl::Status StartRdb(bool schedule, bool* scheduled, Callbacks callbacks) = 0;
   // BGREWRITEAOF, all shards. `*scheduled`: it begins once the running RDB save has ended. FailedPrecondition if
-  // one is running, or appendonly is no.
+  // one is running. Without append-only files it writes the RDB file, from which a start would make them.
   virtual absl::Status StartRewrite(bool* scheduled, Callbacks callbacks) = 0;
+  // BGSAVE CANCEL: tells the running RDB save to end, or else drops the scheduled one. Does not wait.
+  enum class Cancelled : uint8_t { kNothing, kRunning, kScheduled };
+  virtual Cancelled CancelRdb() = 0;
   // Ends what is running, and forgets what is scheduled, without a trace on disk; returns once it has. Not on a shard's
   // or the saver's thread.
   virtual void Cancel() = 0;

@@ -39,6 +39,9 @@ class SaverImpl final : public Saver {
   // Ends a rewrite that runs or is scheduled, and forgets the logs: when this returns nobody uses them. Not on a
   // shard's or the saver's thread.
   void ForgetLogs();
+  // Saves the RDB file on the calling thread, which has the shards to itself. Unavailable while another save runs.
+  absl::Status SaveHere(const std::vector<Shard*>& shards);
+  Cancelled CancelRdb() override;
   void Cancel() override;
   SaveStatus status() const override;
   void SetOptions(const SaveOptions& options) override;
@@ -61,7 +64,8 @@ class SaverImpl final : public Saver {
   };
 
   void ThreadMain();
-  void RunOne(std::unique_lock<std::mutex>& lock);
+  // `here`: see SaveHere; null on the saver's thread.
+  absl::Status RunOne(std::unique_lock<std::mutex>& lock, const std::vector<Shard*>* here = nullptr);
   void Finished(const Request& request, const absl::Status& status, uint64_t changes, int64_t seconds);
   // With the lock held: from now on it runs.
   void Begin(Request request);

@@ -129,12 +129,6 @@ TEST(Saver, OneAtATimeWithTheRepliesOfRedis) {
 
 TEST(Saver, L17_NeverSaysItHasBegunWhenNothingHas) {
   FaultFileSystem fs;
-  {
-    ServedData data(ServedData::OptionsOn(&fs, false, 2));
-    bool scheduled = false;
-    EXPECT_NE(data.saver().StartRewrite(&scheduled, {}).message().find("appendonly is no"), std::string::npos);
-    EXPECT_EQ(data.saver().status().running, SaveStatus::Kind::kNone);
-  }
   ServedData data(ServedData::OptionsOn(&fs, true, 2));
   Fill(&data, 50, "v");
   fs.SetHook([](Op op, const std::string& path) { return op == Op::kOpen && path.ends_with(".rdb") ? ENOSPC : 0; });

@@ -286,7 +286,7 @@ def nothing_is_switched(replica, logged):
         assert client.call("CONFIG", "GET", "appendonly")[1] == logged.encode()
         assert client.call("CONFIG", "GET", "hz")[1] == b"10", "all or none"
         assert client.call("CONFIG", "SET", "appendonly", logged) == b"OK"
-        with pytest.raises(resp.Error, match="being replaced by its primary's" if logged == "yes" else "appendonly is no"):
+        with pytest.raises(resp.Error, match="being replaced by its primary's" if logged == "yes" else "not whole"):
             client.call("BGREWRITEAOF")
     assert not list(replica.folder.glob("*.replaced-*")) and not list(replica.folder.glob("*/manifest.tmp"))
 

@@ -182,10 +182,6 @@ def test_l17_replies_say_what_is(make_node):
         await_idle(node)
         fields = node.info("persistence")
         assert fields["rdb_saves"] == "1" and fields["rdb_last_bgsave_status"] == "ok"
-    plain = make_node(cluster_enabled="no").start()
-    with plain.client() as client, pytest.raises(resp.Error, match="appendonly is no"):
-        client.call("BGREWRITEAOF")
-    assert plain.info("persistence")["aof_rewrite_in_progress"] == "0"
 
 
 @skein_only

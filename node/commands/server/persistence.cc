@@ -41,13 +41,31 @@ storage::Saver* SaverOf(Call& call) {
 
 std::string TextOf(const absl::Status& status) { return "ERR " + std::string(status.message()); }
 
+void CancelBgsave(Call& call, storage::Saver* saver) {
+  using Cancelled = storage::Saver::Cancelled;
+  switch (saver->CancelRdb()) {
+    case Cancelled::kRunning:
+      return call.reply->Status("Background saving cancelled");
+    case Cancelled::kScheduled:
+      return call.reply->Status("Scheduled background saving cancelled");
+    case Cancelled::kNothing:
+      return call.reply->Error("ERR Background saving is currently not in progress or scheduled");
+  }
+}
+
 void Bgsave(Call& call) {
   const bool schedule = call.argv.size() == 2 && IsWord(call.argv[1], "SCHEDULE");
-  if (call.argv.size() > 1 && !schedule) return call.reply->SyntaxError();
+  const bool cancel = call.argv.size() == 2 && IsWord(call.argv[1], "CANCEL");
+  if (call.argv.size() > 1 && !schedule && !cancel) return call.reply->SyntaxError();
   storage::Saver* const saver = SaverOf(call);
   if (saver == nullptr) return;
-  auto owed = std::make_shared<OwedReply>(call.node->Defer(call));
+  if (cancel) return CancelBgsave(call, saver);
   bool scheduled = false;
+  if (call.caller.queued) {  // the snapshots begin when the transaction has released its locks
+    const absl::Status status = saver->StartRdb(/*schedule=*/true, &scheduled, {});
+    return status.ok() ? call.reply->Status("Background saving scheduled") : call.reply->Error(TextOf(status));
+  }
+  auto owed = std::make_shared<OwedReply>(call.node->Defer(call));
   const absl::Status started = saver->StartRdb(
       schedule, &scheduled,
       {.begun =
@@ -83,8 +101,13 @@ void Lastsave(Call& call) {
 void Bgrewriteaof(Call& call) {
   storage::Saver* const saver = SaverOf(call);
   if (saver == nullptr) return;
-  auto owed = std::make_shared<OwedReply>(call.node->Defer(call));
+  static constexpr char kScheduled[] = "Background append only file rewriting scheduled";
   bool scheduled = false;
+  if (call.caller.queued) {
+    const absl::Status status = saver->StartRewrite(&scheduled, {});
+    return status.ok() ? call.reply->Status(kScheduled) : call.reply->Error(TextOf(status));
+  }
+  auto owed = std::make_shared<OwedReply>(call.node->Defer(call));
   const absl::Status started = saver->StartRewrite(
       &scheduled, {.begun =
                        [owed](const absl::Status& status) {
@@ -94,7 +117,7 @@ void Bgrewriteaof(Call& call) {
                        },
                    .ended = nullptr});
   if (!started.ok()) return owed->Error(TextOf(started));
-  if (scheduled) owed->Status("Background append only file rewriting scheduled");
+  if (scheduled) owed->Status(kScheduled);
 }
 
 constexpr uint32_t kAdmin = kFlagAdmin | kFlagNoscript | kFlagNoAsyncLoading;
