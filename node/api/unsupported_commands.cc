@@ -1,0 +1,42 @@
+#include "node/api/unsupported_commands.h"
+
+#include <algorithm>
+
+#include "node/util/words.h"
+
+namespace skein::node {
+namespace {
+
+constexpr UnsupportedCommands kUnsupported[] = {
+    {"module|load module|loadex module|unload", "Skein does not support modules"},
+    {"json.*", "Skein does not support JSON"},
+    {"bf.* cf.* cms.* tdigest.* topk.*", "Skein does not support Bloom filters and other probabilistic types"},
+    {"ft.*", "Skein does not support search indexes"},
+    {"ts.*", "Skein does not support time series"},
+    {"arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen armget armset arnext arop "
+     "arring arscan arseek arset",
+     "Skein does not support arrays"},
+    {"vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim",
+     "Skein does not support vector sets"},
+    {"cluster|syncslots trimslots", "Skein does not support the internal slot migration commands of Redis and Valkey"},
+    {"xidmprecord", "Skein does not support this internal command of Redis; use XADD with IDMP"},
+    {"client|import-source", "Skein does not support the import mode of Valkey"},
+};
+
+}  // namespace
+
+std::span<const UnsupportedCommands> AllUnsupportedCommands() { return kUnsupported; }
+
+std::string_view UnsupportedReason(std::string_view name) {
+  for (const UnsupportedCommands& row : kUnsupported) {
+    for (std::string_view rest = row.names; !rest.empty();) {
+      const std::string_view listed = rest.substr(0, rest.find(' '));
+      rest.remove_prefix(std::min(listed.size() + 1, rest.size()));
+      const size_t prefix = listed.find('*');
+      if (IsWord(name.substr(0, prefix), listed.substr(0, prefix))) return row.reason;
+    }
+  }
+  return {};
+}
+
+}  // namespace skein::node
