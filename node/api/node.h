@@ -62,14 +62,19 @@ struct LoopStats {
   uint64_t clients_moved = 0;  // to other loops
 };
 
-// SHUTDOWN's words.
 struct ShutdownRequest {
-  enum class Save : uint8_t { kIfConfigured, kYes, kNo };
-  Save save = Save::kIfConfigured;  // the RDB file; kIfConfigured: if there are save points
-  bool now = false, force = false;
+  ShutdownOptions options;
   // One of both is called once, on any thread, if RequestShutdown returned OK: the data has been saved as asked and the
   // clients are about to be closed; or it could not be, and the node goes on. May be null.
   std::function<void()> accepted, refused;
+};
+
+// DEBUG RELOAD and DEBUG LOADAOF.
+struct ReloadRequest {
+  bool from_aof = false;  // else from the RDB file, to which the rest applies
+  bool save = true;       // write it first
+  bool flush = true;      // else its keys are added to the data
+  bool merge = false;     // and may replace existing ones
 };
 
 // While data comes, from this node's files at its start, or from its primary by a full synchronization.
@@ -97,7 +102,7 @@ class Node {
   virtual uint64_t connected_clients() const = 0;  // the exact count of admission tokens
   // Whether one command can safely allocate this much. For commands that need a multiple of their input.
   virtual bool HasWorkingMemory(size_t /*bytes*/) { return true; }
-  // Begins the clean stop (SHUTDOWN, SIGTERM). Refused (FailedPrecondition) if the log cannot be written and !force.
+  // Begins the clean stop (SHUTDOWN, SIGTERM). Refused (FailedPrecondition) if the log cannot be written, or by `safe`.
   virtual absl::Status RequestShutdown(ShutdownRequest request) = 0;
   // Sets directives all or none: the reply is an error text as Redis gives it, or OK. Asynchronous: `done` on the
   // calling session's loop.
@@ -107,6 +112,10 @@ class Node {
   virtual void SwitchLog(const std::vector<std::pair<std::string, std::string>>& pairs,
                          std::function<void(const absl::Status&)> done) {
     done(SetConfig(pairs));
+  }
+  // Replaces the data with what the node's files hold. `done` on any thread; after an error the data is unchanged.
+  virtual void Reload(const ReloadRequest& /*request*/, std::function<void(const absl::Status&)> done) {
+    done(absl::UnimplementedError("this node has no files"));
   }
   // After CLUSTER RESET of a replica: a primary of its own, without a key, as Redis does. `done` on any thread.
   virtual void BecomeEmptyPrimary(std::function<void(const absl::Status&)> done) { done(absl::OkStatus()); }

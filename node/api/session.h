@@ -28,6 +28,7 @@ struct ClientState {
   bool authenticated = false;
   bool readonly = false, asking = false, no_evict = false, no_touch = false;
   bool tls = false;
+  bool unix_socket = false;                                 // then both addresses are "/path:0"
   uint32_t channels = 0, patterns = 0, shard_channels = 0;  // subscribed to
   bool subscribed() const { return channels + patterns + shard_channels != 0; }
   bool monitor = false;

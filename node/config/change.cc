@@ -8,13 +8,10 @@
 #include "node/config/text.h"
 
 namespace skein::node {
-namespace {
 
 absl::Status SetFailed(std::string_view name, std::string_view why) {
   return absl::InvalidArgumentError(Cat("ERR CONFIG SET failed (possibly related to argument '", name, "') - ", why));
 }
-
-}  // namespace
 
 ConfigPairs ConfigGet(const Config& config, const std::string& pattern) {
   ConfigPairs found;
@@ -55,6 +52,8 @@ absl::StatusOr<Config> ConfigSet(const Config& base, const ConfigPairs& pairs, s
   if ((config.cluster_primaries == 0) != (base.cluster_primaries == 0)) {
     return SetFailed("cluster-primaries", "a change from or to 0 needs a restart");
   }
+  // The bus stays on its port, so the configuration must no longer derive another one.
+  if (config.cluster_enabled && BusPort(config) != BusPort(base)) config.cluster_port = BusPort(base);
   if (const absl::Status status = CheckCombinations(config); !status.ok()) {
     return SetFailed(pairs.back().first, std::string(status.message()));
   }

@@ -21,9 +21,12 @@ using ConfigPairs = std::vector<std::pair<std::string, std::string>>;
 ConfigPairs ConfigGet(const Config& config, const std::string& pattern);
 
 // `base` with all of `pairs` set, or an error whose message is the whole reply as Redis words it ("ERR CONFIG SET
-// failed (possibly related to argument 'port') - can't set immutable config"). The combinations are checked. `from`:
+// failed (possibly related to argument 'logfile') - can't set immutable config"). The combinations are checked. `from`:
 // the address ("ip:port") of the client that asks, for what enable-protected-configs allows to this machine alone.
 absl::StatusOr<Config> ConfigSet(const Config& base, const ConfigPairs& pairs, std::string_view from = kThisMachine);
+
+// The reply of a CONFIG SET that fails because of this directive.
+absl::Status SetFailed(std::string_view name, std::string_view why);
 
 // Brings config.config_file up to `config`: lines that still say the same stay as they are, others are changed in
 // place, what the file does not say is added at its end; comments and order stay. The new file replaces the old one in

@@ -78,6 +78,7 @@ TEST(Change, ProtectedDirectives) {
   EXPECT_EQ(ask("local", "10.0.0.1:5000"), kRefused);
   EXPECT_EQ(ask("local", "127.0.0.1:5000"), "x.rdb");
   EXPECT_EQ(ask("local", "[::1]:5000"), "x.rdb");
+  EXPECT_EQ(ask("local", "/run/node.sock:0"), "x.rdb");
 }
 
 TEST(Change, ADirThatWasSetAtRunTimeIsNotWrittenWhereANodeWouldNotFindItself) {
@@ -101,8 +102,8 @@ TEST(Change, SetIsAllOrNothingAndWordsErrorsAsRedisDoes) {
   EXPECT_EQ(config->hz, 20u);
   EXPECT_EQ(config->maxmemory, 2u << 20);
   EXPECT_EQ(SetError({{"nosuch", "1"}}), "ERR Unknown option or number of arguments for CONFIG SET - 'nosuch'");
-  EXPECT_EQ(SetError({{"hz", "20"}, {"port", "1"}}),
-            "ERR CONFIG SET failed (possibly related to argument 'port') - can't set immutable config");
+  EXPECT_EQ(SetError({{"hz", "20"}, {"logfile", "x"}}),
+            "ERR CONFIG SET failed (possibly related to argument 'logfile') - can't set immutable config");
   EXPECT_EQ(SetError({{"hz", "20"}, {"hz", "21"}}),
             "ERR CONFIG SET failed (possibly related to argument 'hz') - duplicate parameter");
   EXPECT_EQ(SetError({{"hz", "20"}, {"maxmemory", "x"}}),

@@ -44,7 +44,9 @@ absl::Status CheckAddresses(const Config& c) {
       return BadConfig(Cat("'bind ", word, "' is not a numeric address"));
     }
   }
-  if (c.bind.empty()) return BadConfig("'bind' names no address: clients could not connect");
+  if (c.bind.empty() && (c.unixsocket.empty() || c.cluster_enabled || c.http_port != 0)) {
+    return BadConfig("'bind' names no address: clients could not connect");
+  }
   bus::AnnounceCommand announced{};
   announced.ip = c.cluster_announce_ip;
   announced.hostname = c.cluster_announce_hostname;
@@ -56,12 +58,14 @@ absl::Status CheckAddresses(const Config& c) {
 uint16_t ClientPort(const Config& c) { return c.port != 0 ? c.port : c.tls_port; }
 
 absl::Status CheckPorts(const Config& c) {
-  if (c.port == 0 && c.tls_port == 0) {
-    return BadConfig(
-        "'port 0' without tls-port: there is no other way for a client to connect, as Unix sockets are not available "
-        "yet");
+  if (ClientPort(c) == 0 && c.unixsocket.empty()) {
+    return BadConfig("'port 0' without tls-port or unixsocket: clients could not connect");
   }
-  if (c.port == c.tls_port) {
+  if (ClientPort(c) == 0 && c.cluster_enabled) {
+    return BadConfig(
+        "'port 0' without tls-port: a cluster node needs a TCP port; 'cluster-enabled no' makes it a single server");
+  }
+  if (c.port != 0 && c.port == c.tls_port) {
     return BadConfig(
         Cat("'tls-port ", c.tls_port, "' is the port of the clients without TLS; choose another, or set 'port 0'"));
   }
@@ -85,7 +89,8 @@ absl::Status CheckCluster(const Config& c) {
   }
   if (!c.replicaof.empty()) {
     return BadConfig(
-        "'replicaof' with 'cluster-enabled yes': in a cluster a node becomes a replica by CLUSTER REPLICATE");
+        "'replicaof' with 'cluster-enabled yes': in a cluster a node becomes a replica by CLUSTER REPLICATE; "
+        "'cluster-enabled no' makes it a single server");
   }
   if (c.cluster_port == 0 && ClientPort(c) > 55535) {
     return BadConfig(Cat(c.port != 0 ? "'port " : "'tls-port ", ClientPort(c),
@@ -139,7 +144,8 @@ absl::Status CheckFolder(Config* config) {
 }
 
 bool Allows(std::string_view who, std::string_view address) {
-  return who == "yes" || (who == "local" && (address.starts_with("127.") || address.starts_with("[::1]")));
+  return who == "yes" ||
+         (who == "local" && (address.starts_with("127.") || address.starts_with("[::1]") || address.starts_with('/')));
 }
 
 absl::Status CheckCombinations(const Config& c) {

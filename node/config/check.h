@@ -17,7 +17,7 @@ absl::Status CheckCombinations(const Config& config);
 
 // Makes `dir` absolute, if it is a folder that can be written; else the reason alone.
 absl::Status CheckFolder(Config* config);
-// Whether a client at `address` ("ip:port") may do what `who` (no, yes, local) allows.
+// Whether a client at `address` ("ip:port", or "/path:0" on the Unix socket) may do what `who` (no, yes, local) allows.
 bool Allows(std::string_view who, std::string_view address);
 
 // Whether `dir` has been set since the start: then only RDB files go there.

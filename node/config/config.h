@@ -6,6 +6,7 @@
 #ifndef SKEIN_NODE_CONFIG_CONFIG_H_
 #define SKEIN_NODE_CONFIG_CONFIG_H_
 
+#include <array>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -14,6 +15,7 @@
 #include <utility>
 #include <vector>
 
+#include "node/config/shutdown_options.h"
 #include "storage/keyspace/access.h"
 #include "storage/keyspace/limits.h"
 #include "storage/log/log.h"
@@ -42,6 +44,8 @@ struct Config {
   uint16_t tls_port = 0;
   uint16_t http_port = 0;                         // 0: none
   std::vector<std::string> bind = {"*", "-::*"};  // as Redis: a leading '-' makes an address optional
+  std::string unixsocket, unixsocketgroup;
+  uint32_t unixsocketperm = 0;  // 0: as the umask allows
   uint32_t tcp_backlog = 511;
   uint32_t tcp_keepalive = 300;  // seconds, 0 off
   uint32_t timeout = 0;          // seconds of idleness, 0 off
@@ -58,6 +62,7 @@ struct Config {
   bool tls_session_caching = true;
   int64_t tls_session_cache_size = 20480, tls_session_cache_timeout = 300;  // sessions, seconds
   uint32_t tls_handshake_timeout = 10;                                      // seconds
+  uint32_t tls_auto_reload_interval = 0;                                    // seconds; 0: never
   // limits of the protocol
   uint64_t proto_max_bulk_len = 512ull << 20;
   uint64_t client_query_buffer_limit = 1ull << 30;
@@ -159,9 +164,13 @@ struct Config {
   std::string loglevel = "notice";  // debug verbose notice warning nothing
   std::string logfile;              // empty: standard error
   std::string pidfile;
+  std::string log_format = "legacy", log_timestamp_format = "legacy";
   bool syslog_enabled = false;  // the system's log as well
   std::string syslog_ident = "redis", syslog_facility = "local0";
   // the process
+  ShutdownOptions shutdown_on_sigterm, shutdown_on_sigint;
+  std::string oom_score_adj = "no";                         // no | yes | relative | absolute
+  std::array<int, 3> oom_score_adj_values = {0, 200, 800};  // primary, replica, and one that is unused
   bool daemonize = false;
   std::string supervised = "no";        // no | upstart | systemd | auto
   int64_t busy_reply_threshold = 5000;  // milliseconds; 0: never

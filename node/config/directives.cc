@@ -1,6 +1,7 @@
 #include "node/config/directives.h"
 
 #include <algorithm>
+#include <map>
 
 #include "absl/status/statusor.h"
 #include "node/config/text.h"
@@ -96,6 +97,9 @@ absl::Status ApplyScalar(const Directive& d, const Words& words, Config* config)
   if (words.size() != 1) return BadValue("wrong number of arguments");
   const absl::StatusOr<std::string> value = Canonical(d, words[0]);
   if (!value.ok()) return value.status();
+  if (d.check != nullptr) {
+    if (absl::Status status = d.check(*value); !status.ok()) return status;
+  }
   switch (d.role) {
     case Role::kBound:
       Store(d, *value, config);
@@ -134,6 +138,7 @@ std::span<const Directive> Directives() {
   static const std::vector<Directive>* const table = [] {
     auto* rows = new std::vector<Directive>(internal::BoundDirectives());
     for (Directive& row : internal::ValueDirectives()) rows->push_back(std::move(row));
+    for (Directive& row : internal::ProcessDirectives()) rows->push_back(std::move(row));
     for (Directive& row : internal::TlsDirectives()) rows->push_back(std::move(row));
     for (Directive& row : internal::ReplicationDirectives()) rows->push_back(std::move(row));
     for (Directive& row : internal::CompatDirectives()) rows->push_back(std::move(row));
@@ -198,6 +203,18 @@ std::vector<std::string> DirectiveLines(const Directive& d, const Config& config
     lines.push_back(Cat(d.name, " ", QuoteWord(value)));
   }
   return lines;
+}
+
+// An ordinary redis.conf has dozens of them, so they are grouped.
+std::vector<std::string> NoEffectNotes(const Words& names) {
+  std::map<std::string_view, Words> by_reason;
+  for (const std::string& name : names) {
+    const Directive* const d = FindDirective(name);
+    if (d != nullptr && d->role == Role::kKept) by_reason[d->why].emplace_back(d->name);
+  }
+  Words notes;
+  for (const auto& [why, group] : by_reason) notes.push_back(Cat("no effect: ", Join(group, ", "), " (", why, ")"));
+  return notes;
 }
 
 }  // namespace skein::node

@@ -4,7 +4,7 @@
 // A directive is one of three:
 //   bound    to a field of Config (or to a pair of functions, where a field has a form of its own);
 //   kept     known to Redis, accepted with any value that Redis would accept, and without effect here: its `why` says
-//            so, and it is logged at start when given. Its value comes back from CONFIG GET;
+//            so, and it is logged at start and by CONFIG SET. Its value comes back from CONFIG GET;
 //   fixed    known to Redis, and only its default can be had here: any other value is refused with its `why`.
 #ifndef SKEIN_NODE_CONFIG_DIRECTIVES_H_
 #define SKEIN_NODE_CONFIG_DIRECTIVES_H_
@@ -37,6 +37,8 @@ struct Directive {
                              int64_t Config::*, std::string Config::*, std::vector<std::string> Config::*>;
   // Reads a custom directive's words into the configuration.
   using Parse = absl::Status (*)(const std::vector<std::string>& words, Config*);
+  // A further check of a kept directive's value, beyond its type and range.
+  using Check = absl::Status (*)(const std::string& value);
   // A custom directive's lines as CONFIG REWRITE writes them (without the name), at least one.
   using Format = std::vector<std::string> (*)(const Config&);
 
@@ -53,6 +55,7 @@ struct Directive {
   std::string_view why = {};  // kept and fixed
   Parse parse = nullptr;
   Format format = nullptr;
+  Check check = nullptr;
 
   bool Is(Flag flag) const { return (flags & flag) != 0; }
 };
@@ -74,10 +77,14 @@ std::string DirectiveValue(const Directive& directive, const Config& config);
 // The lines that set this value, as CONFIG REWRITE writes them, name included; mostly one.
 std::vector<std::string> DirectiveLines(const Directive& directive, const Config& config);
 
+// For the log: one line for each reason why these directives have no effect. Other names are ignored.
+std::vector<std::string> NoEffectNotes(const std::vector<std::string>& names);
+
 namespace internal {
 // The parts of the table, each in a file of its name.
 std::vector<Directive> BoundDirectives();
 std::vector<Directive> ValueDirectives();
+std::vector<Directive> ProcessDirectives();
 std::vector<Directive> TlsDirectives();
 std::vector<Directive> ReplicationDirectives();
 std::vector<Directive> CompatDirectives();

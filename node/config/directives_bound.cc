@@ -197,12 +197,11 @@ void AddNetwork(std::vector<Directive>* rows) {
   rows->insert(
       rows->end(),
       {
-          Integer("port", &Config::port, 0, 65535, kImmutable, "TCP port for clients."),
+          Integer("port", &Config::port, 0, 65535, 0, "TCP port for clients; 0: none."),
           Integer("http-port", &Config::http_port, 0, 65535, kImmutable,
                   "TCP port for the console at /, and for /livez, /readyz and /metrics (Prometheus); 0: none."),
           {.name = "bind",
            .type = Type::kWords,
-           .flags = kImmutable,
            .field = &Config::bind,
            .help = "Addresses to listen on; one that begins with '-' may be missing on this machine."},
           Integer("tcp-backlog", &Config::tcp_backlog, 0, kMaxInt, kImmutable, "Length of the queue of accepts."),

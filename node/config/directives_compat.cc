@@ -1,7 +1,13 @@
 // The directives of Redis 6.2 to 8 and Valkey 7.2 to 9 that set nothing here: kept (accepted, without effect, and why)
 // or fixed (only the default can be had, and why). So an ordinary redis.conf starts a node, or is refused at the line
 // that asks for what is not there. Promises (security, durability, copies) are never kept, only fixed.
+#include <locale.h>
+
+#include <bit>
+
+#include "absl/strings/str_replace.h"
 #include "node/config/directives.h"
+#include "node/config/text.h"
 
 namespace skein::node {
 namespace {
@@ -15,9 +21,37 @@ struct CompatRow {
   int64_t min = 0, max = std::numeric_limits<int64_t>::max();
   uint32_t flags = 0;
   std::vector<std::string_view> choices = {};  // of kEnum
+  Directive::Check check = nullptr;
 };
 
-constexpr int64_t kAny = std::numeric_limits<int64_t>::min();
+constexpr int64_t kMin32 = std::numeric_limits<int32_t>::min(), kMax32 = std::numeric_limits<int32_t>::max();
+
+absl::Status CheckSliceSize(const std::string& value) {
+  if (std::has_single_bit(*ParseMemory(value))) return absl::OkStatus();
+  return absl::InvalidArgumentError("array-slice-size must be a power of two");
+}
+
+absl::Status CheckTitleTemplate(const std::string& value) {
+  std::string rest = absl::StrReplaceAll(value, {{"{{", "x"}});
+  for (const char* name : {"title", "listen-addr", "server-mode", "config-file", "port", "tls-port", "unixsocket"}) {
+    rest = absl::StrReplaceAll(rest, {{Cat("{", name, "}"), "x"}});
+  }
+  if (!SplitBlanks(rest).empty() && rest.find('{') == std::string::npos) return absl::OkStatus();
+  return absl::InvalidArgumentError("template format is invalid or contains unknown variables");
+}
+
+absl::Status CheckLocale(const std::string& value) {
+  if (value.empty()) return absl::OkStatus();
+  const locale_t locale = newlocale(LC_COLLATE_MASK, value.c_str(), nullptr);
+  if (locale == nullptr) return absl::InvalidArgumentError("Invalid locale name");
+  freelocale(locale);
+  return absl::OkStatus();
+}
+
+absl::Status CheckSizeOrUnlimited(const std::string& value) {
+  if (value == "-1" || ParseMemory(value).value_or(UINT64_MAX) <= INT64_MAX) return absl::OkStatus();
+  return absl::InvalidArgumentError("argument must be a memory value");
+}
 
 // Each group shares one reason.
 struct Group {
@@ -36,7 +70,14 @@ std::vector<Group> ValueGroups() {
        "lists have one limit, list-max-listpack-size, and are not compressed",
        {{"list-max-ziplist-entries", "", "512", Type::kInteger},  // of Redis 3, and still in many files
         {"list-max-ziplist-value", "", "64", Type::kMemory},
-        {"list-compress-depth", "", "0", Type::kInteger}}},
+        {"list-compress-depth", "", "0", Type::kInteger, 0, kMax32}}},
+      {Role::kKept,
+       "arrays and vector sets are not supported",
+       {{"array-slice-size", "", "4096", Type::kInteger, 256, 65536, 0, {}, CheckSliceSize},
+        {"array-sparse-kmax", "", "10", Type::kInteger, 0, 256},
+        {"array-sparse-kmin", "", "5", Type::kInteger, 0, 256},
+        {"vset-force-single-threaded-execution", "", "no", Type::kBool}}},
+      {Role::kKept, "there are no histograms of key sizes", {{"key-memory-histograms", "", "no", Type::kBool}}},
       {Role::kKept,
        "tables grow and shrink by themselves, and the allocator is left as it is",
        {{"activerehashing", "", "yes", Type::kBool},
@@ -49,7 +90,7 @@ std::vector<Group> ValueGroups() {
         {"active-defrag-max-scan-fields", "", "1000", Type::kInteger, 1},
         {"active-defrag-threshold-lower", "", "10", Type::kInteger, 0, 1000},
         {"active-defrag-threshold-upper", "", "100", Type::kInteger, 0, 1000}}},
-      {Role::kFixed, "active defragmentation is not available", {{"activedefrag", "", "no", Type::kBool}}},
+      {Role::kKept, "active defragmentation is not available", {{"activedefrag", "", "no", Type::kBool}}},
       {Role::kKept,
        "the search for expired keys is bounded by time",
        {{"active-expire-effort", "", "1", Type::kInteger, 1, 10}}},
@@ -72,8 +113,8 @@ std::vector<Group> FileGroups() {
        "files are neither saved nor loaded by other ways than this",
        {{"rdb-del-sync-files", "", "no", Type::kBool},
         {"sanitize-dump-payload", "", "no", Type::kEnum, 0, 0, 0, {"no", "yes", "clients"}},
-        {"rdb-key-save-delay", "", "0", Type::kInteger, kAny},
-        {"key-load-delay", "", "0", Type::kInteger, kAny}}},
+        {"rdb-key-save-delay", "", "0", Type::kInteger, kMin32, kMax32},
+        {"key-load-delay", "", "0", Type::kInteger, kMin32, kMax32}}},
       {Role::kKept,
        "the log is synced by its policy also while a base is written, a base is always an RDB, and a file that the "
        "manifest does not list any more is always removed",
@@ -81,7 +122,10 @@ std::vector<Group> FileGroups() {
         {"aof-use-rdb-preamble", "", "yes", Type::kBool},
         {"aof-disable-auto-gc", "", "no", Type::kBool}}},
       {Role::kKept, "every record of the log carries its time", {{"aof-timestamp-enabled", "", "no", Type::kBool}}},
-      {Role::kFixed,
+      {Role::kKept,
+       "a torn tail is truncated as aof-load-truncated says, and other damage needs 'ops/aof repair'",
+       {{"aof-load-corrupt-tail-max-size", "", "0", Type::kInteger}}},
+      {Role::kKept,
        "an RDB file of a version that is not known is not read",
        {{"rdb-version-check", "", "strict", Type::kEnum, 0, 0, 0, {"strict", "relaxed"}}}},
       {Role::kFixed,
@@ -94,10 +138,17 @@ std::vector<Group> ReplicationGroups() {
   return {
       {Role::kKept,
        "a full synchronization streams the snapshot while it is made, from memory to memory, to each replica by itself",
-       {{"repl-diskless-load", "", "disabled", Type::kEnum, 0, 0, 0, {"disabled", "on-empty-db", "swapdb"}},
+       {{"repl-diskless-load",
+         "",
+         "disabled",
+         Type::kEnum,
+         0,
+         0,
+         0,
+         {"disabled", "on-empty-db", "swapdb", "flushdb", "flush-before-load"}},
         {"repl-diskless-sync", "", "yes", Type::kBool},
-        {"repl-diskless-sync-delay", "", "5", Type::kInteger},
-        {"repl-diskless-sync-max-replicas", "", "0", Type::kInteger},
+        {"repl-diskless-sync-delay", "", "5", Type::kInteger, 0, kMax32},
+        {"repl-diskless-sync-max-replicas", "", "0", Type::kInteger, 0, kMax32},
         {"dual-channel-replication-enabled", "", "no", Type::kBool},
         {"repl-rdb-channel", "", "no", Type::kBool},
         {"replica-full-sync-buffer-limit", "", "0", Type::kMemory}}},
@@ -116,7 +167,7 @@ std::vector<Group> ReplicationGroups() {
       {Role::kKept,
        "a replica takes no writes of its own",
        {{"close-on-replica-write", "", "yes", Type::kBool},
-        {"propagation-error-behavior", "", "ignore", Type::kString}}},
+        {"propagation-error-behavior", "", "ignore", Type::kEnum, 0, 0, 0, {"ignore", "panic", "panic-on-replicas"}}}},
   };
 }
 
@@ -130,32 +181,24 @@ std::vector<Group> SecurityGroups() {
         {"acl-pubsub-default", "", "resetchannels", Type::kString}}},
       {Role::kKept, "refused calls are not recorded in this version", {{"acllog-max-len", "", "128", Type::kInteger}}},
       {Role::kFixed, "commands cannot be renamed", {{"rename-command", "", "", Type::kWords, 0, 0, kHidden}}},
-      {Role::kFixed,
-       "modules are not available",
-       {{"loadmodule", "", "", Type::kWords, 0, 0, kHidden},
-        {"enable-module-command", "", "no", Type::kString, 0, 0, Directive::kImmutable}}},
-      {Role::kFixed,
-       "Unix sockets are not available: clients connect over TCP",
-       {{"unixsocket", "", "", Type::kString}}},
+      {Role::kFixed, "modules are not supported", {{"loadmodule", "", "", Type::kWords, 0, 0, kHidden}}},
       {Role::kKept,
-       "there is no Unix socket",
-       {{"unixsocketperm", "", "0", Type::kString}, {"unixsocketgroup", "", "", Type::kString}}},
+       "modules are not supported",
+       {{"enable-module-command", "", "no", Type::kEnum, 0, 0, Directive::kImmutable, {"no", "yes", "local"}}}},
       {Role::kFixed,
        "a client's certificate does not choose its user: it authenticates by AUTH",
        {{"tls-auth-clients-user", "", "off", Type::kEnum, 0, 0, 0, {"off", "cn", "uri"}}}},
-      {Role::kFixed,
-       "certificates are read again when CONFIG SET names a tls- directive",
-       {{"tls-auto-reload-interval", "", "0", Type::kInteger}}},
       {Role::kFixed, "the Gopher protocol is not spoken", {{"gopher-enabled", "", "no", Type::kBool}}},
       {Role::kFixed,
-       "clients and replicas connect over plain TCP or TLS",
+       "RDMA is not available",
+       {{"rdma-port", "", "0", Type::kInteger, 0, 65535}, {"rdma-bind", "", "", Type::kWords}}},
+      {Role::kKept,
+       "connections use plain TCP, to which Multipath TCP peers fall back",
        {{"mptcp", "", "no", Type::kBool, 0, 0, Directive::kImmutable},
-        {"repl-mptcp", "", "no", Type::kBool, 0, 0, Directive::kImmutable},
-        {"rdma-port", "", "0", Type::kInteger},
-        {"rdma-bind", "", "", Type::kWords}}},
+        {"repl-mptcp", "", "no", Type::kBool, 0, 0, Directive::kImmutable}}},
       {Role::kKept,
        "RDMA is not available",
-       {{"rdma-rx-size", "", "1048576", Type::kMemory, 0, 0, Directive::kImmutable},
+       {{"rdma-rx-size", "", "1048576", Type::kMemory, 65536, 16777216, Directive::kImmutable},
         {"rdma-completion-vector", "", "-1", Type::kInteger, -1, 1024, Directive::kImmutable}}},
   };
 }
@@ -167,54 +210,54 @@ std::vector<Group> ProcessGroups() {
        "the process title is not changed and no logo is shown",
        {{"always-show-logo", "", "no", Type::kBool, 0, 0, kImmutable},
         {"set-proc-title", "", "yes", Type::kBool, 0, 0, kImmutable},
-        {"proc-title-template", "", "{title} {listen-addr} {server-mode}", Type::kString}}},
+        {"proc-title-template",
+         "",
+         "{title} {listen-addr} {server-mode}",
+         Type::kString,
+         0,
+         0,
+         0,
+         {},
+         CheckTitleTemplate}}},
       {Role::kKept,
        "client-loops says how many threads serve clients",
-       {{"io-threads", "", "1", Type::kInteger, 1, 128, kImmutable},
+       {{"io-threads", "", "1", Type::kInteger, 1, 256},
         {"io-threads-do-reads", "", "no", Type::kBool, 0, 0, kImmutable},
         {"io-threads-always-active", "", "no", Type::kBool},
         {"events-per-io-thread", "", "2", Type::kInteger},
-        {"min-io-threads-avoid-copy-reply", "", "7", Type::kInteger},
-        {"min-string-size-avoid-copy-reply", "", "16384", Type::kInteger},
-        {"min-string-size-avoid-copy-reply-threaded", "", "65536", Type::kInteger}}},
+        {"min-io-threads-avoid-copy-reply", "", "7", Type::kInteger, 0, kMax32},
+        {"min-string-size-avoid-copy-reply", "", "16384", Type::kInteger, 0, kMax32},
+        {"min-string-size-avoid-copy-reply-threaded", "", "65536", Type::kInteger, 0, kMax32}}},
       {Role::kKept,
        "a turn of a loop is bounded by time, whatever it serves",
        {{"prefetch-batch-max-size", "", "16", Type::kInteger, 0, 128},
-        {"lookahead", "", "16", Type::kInteger, 1},
+        {"lookahead", "", "16", Type::kInteger, 1, kMax32},
         {"max-new-connections-per-cycle", "", "10", Type::kInteger, 1, 1000},
         {"max-new-tls-connections-per-cycle", "", "1", Type::kInteger, 1, 1000},
-        {"loading-process-events-interval-bytes", "", "2097152", Type::kMemory}}},
-      {Role::kFixed,
+        {"loading-process-events-interval-bytes", "", "2097152", Type::kInteger, 1024, kMax32}}},
+      {Role::kKept,
        "threads are not bound to processors: use taskset or a cpuset",
        {{"server-cpulist", "server_cpulist", "", Type::kString, 0, 0, kImmutable},
         {"bio-cpulist", "bio_cpulist", "", Type::kString, 0, 0, kImmutable},
         {"aof-rewrite-cpulist", "aof_rewrite_cpulist", "", Type::kString, 0, 0, kImmutable},
         {"bgsave-cpulist", "bgsave_cpulist", "", Type::kString, 0, 0, kImmutable}}},
-      {Role::kFixed,
-       "the OOM score is not changed: set it where the process is started",
-       {{"oom-score-adj", "", "no", Type::kString}}},
-      {Role::kKept, "the OOM score is not changed", {{"oom-score-adj-values", "", "0 200 800", Type::kWords}}},
       {Role::kKept,
        "a crash is left to the operating system's core dump",
        {{"crash-log-enabled", "", "yes", Type::kBool},
         {"crash-memcheck-enabled", "", "yes", Type::kBool},
         {"use-exit-on-panic", "", "no", Type::kBool}}},
-      {Role::kFixed,
-       "a signal always begins the same clean stop",
-       {{"shutdown-on-sigint", "", "default", Type::kString}, {"shutdown-on-sigterm", "", "default", Type::kString}}},
       {Role::kKept, "no warning refuses to start", {{"ignore-warnings", "", "", Type::kString}}},
-      {Role::kFixed,
-       "outgoing connections are made from any local address",
+      {Role::kKept,
+       "the routing table chooses the source address, except that the cluster bus uses the bind address if there is "
+       "only one",
        {{"bind-source-addr", "", "", Type::kString}}},
       {Role::kKept,
        "nothing that a client sends is ever logged",
        {{"hide-user-data-from-log", "", "yes", Type::kBool}}},
+      {Role::kFixed, "sockets are not marked", {{"socket-mark-id", "", "0", Type::kInteger, 0, UINT32_MAX}}},
       {Role::kKept,
-       "lines of the log have one form",
-       {{"log-format", "", "legacy", Type::kEnum, 0, 0, 0, {"legacy", "logfmt", "json"}},
-        {"log-timestamp-format", "", "legacy", Type::kEnum, 0, 0, 0, {"legacy", "iso8601", "milliseconds"}}}},
-      {Role::kFixed, "sockets are not marked", {{"socket-mark-id", "", "0", Type::kInteger}}},
-      {Role::kFixed, "text is compared byte by byte", {{"locale-collate", "", "", Type::kString}}},
+       "SORT and scripts compare strings byte by byte",
+       {{"locale-collate", "", "", Type::kString, 0, 0, 0, {}, CheckLocale}}},
   };
 }
 
@@ -249,12 +292,12 @@ std::vector<Group> ClusterGroups() {
       {Role::kFixed, "a cluster has one database", {{"cluster-databases", "", "1", Type::kInteger, 1}}},
       {Role::kKept,
        "a migration freezes its slots once a round of catching up takes a few milliseconds",
-       {{"slot-migration-max-failover-repl-bytes", "", "0", Type::kString}}},
+       {{"slot-migration-max-failover-repl-bytes", "", "0", Type::kString, 0, 0, 0, {}, CheckSizeOrUnlimited}}},
       {Role::kKept,
        "these clocks of the cluster are fixed, or follow cluster-node-timeout",
        {{"cluster-ping-interval", "", "0", Type::kInteger},
         {"cluster-message-gossip-perc", "", "10", Type::kInteger, 1, 100},
-        {"cluster-manual-failover-timeout", "", "5000", Type::kInteger, 1},
+        {"cluster-manual-failover-timeout", "", "5000", Type::kInteger, 1, kMax32},
         {"cluster-blacklist-ttl", "", "60", Type::kInteger}}},
       {Role::kKept,
        "what a node promises to others is always on disk first",
@@ -286,7 +329,8 @@ std::vector<Directive> CompatDirectives() {
                          .max = max,
                          .choices = row.choices,
                          .standard = row.standard,
-                         .why = group.why});
+                         .why = group.why,
+                         .check = row.check});
       }
     }
   }

@@ -1,4 +1,4 @@
-// The directives of TLS, as Redis has them. All but the port may be set at run time: certificates are read again then,
+// The directives of TLS, as Redis has them. All may be set at run time: certificates are read again then,
 // and connections made from then on use the new ones.
 #include "node/config/directives.h"
 
@@ -21,14 +21,12 @@ namespace internal {
 
 std::vector<Directive> TlsDirectives() {
   constexpr uint32_t kSecret = Directive::kSensitive;
-  Directive port = Number("tls-port", &Config::tls_port, 0, 65535, "TCP port for clients that speak TLS; 0: none.");
-  port.flags = Directive::kImmutable;
   Directive auth =
       Row("tls-auth-clients", Type::kEnum, &Config::tls_auth_clients,
           "Whether clients must show a certificate of the authority: no, yes, or optional (checked if shown).");
   auth.choices = {"no", "yes", "optional"};
   return {
-      port,
+      Number("tls-port", &Config::tls_port, 0, 65535, "TCP port for clients that speak TLS; 0: none."),
       auth,
       Row("tls-cert-file", Type::kString, &Config::tls_cert_file,
           "Certificate of this node, PEM; its chain may follow."),
@@ -56,6 +54,8 @@ std::vector<Directive> TlsDirectives() {
              "TLS 1.2 sessions remembered; 0: any number."),
       Number("tls-session-cache-timeout", &Config::tls_session_cache_timeout, 0, kMaxTlsNumber,
              "Seconds for which a session can be resumed."),
+      Number("tls-auto-reload-interval", &Config::tls_auto_reload_interval, 0, kMaxTlsNumber,
+             "Seconds between checks for changed certificate and key files; 0: only CONFIG SET reloads them."),
       Number("tls-handshake-timeout", &Config::tls_handshake_timeout, 1, 3600,
              "Seconds that a client may take for its TLS handshake."),
       Number("cluster-announce-tls-port", &Config::cluster_announce_tls_port, 0, 65535,

@@ -10,7 +10,6 @@
 #include <fstream>
 #include <iostream>
 #include <iterator>
-#include <map>
 #include <utility>
 #include <vector>
 
@@ -115,18 +114,6 @@ absl::Status Load(std::string_view text, const std::string& name, int depth, Con
   return absl::OkStatus();
 }
 
-// One line a reason, not one a directive: an ordinary redis.conf holds dozens of them.
-std::vector<std::string> Notes(const Config& config) {
-  std::map<std::string_view, std::string> by_reason;
-  for (const auto& [name, value] : config.kept) {
-    std::string& names = by_reason[FindDirective(name)->why];
-    Append(&names, names.empty() ? "" : ", ", name);
-  }
-  std::vector<std::string> notes;
-  for (const auto& [why, names] : by_reason) notes.push_back(Cat("no effect: ", names, " (", why, ")"));
-  return notes;
-}
-
 }  // namespace
 
 absl::Status LoadText(std::string_view text, const std::string& name, Config* config) {
@@ -142,7 +129,9 @@ absl::Status FinishLoading(Config* config, std::vector<std::string>* warnings) {
   std::vector<std::string> unheard;
   DropOldNames(config, warnings != nullptr ? warnings : &unheard);
   if (absl::Status status = CheckCombinations(*config); !status.ok()) return status;
-  config->notes = Notes(*config);
+  std::vector<std::string> kept;
+  for (const auto& [name, value] : config->kept) kept.push_back(name);
+  config->notes = NoEffectNotes(kept);
   return absl::OkStatus();
 }
 

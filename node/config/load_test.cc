@@ -174,10 +174,10 @@ TEST(Load, TheLaterWins) {
 }
 
 TEST(Load, TheLastWordCountsForWhatCannotBeHad) {
-  const std::string file = Write("refused.conf", "activedefrag yes\nunixsocket /run/node.sock\n");
-  EXPECT_EQ(Refusal({file}).substr(0, file.size() + 22), file + ":1: 'activedefrag yes'");
-  EXPECT_EQ(Refusal({file, "--activedefrag", "no"}).substr(0, file.size() + 3), file + ":2:");
-  EXPECT_EQ(Refusal({file, "--activedefrag", "no", "--unixsocket", ""}), "");
+  const std::string file = Write("refused.conf", "import-mode yes\nrdma-port 6380\n");
+  EXPECT_EQ(Refusal({file}).substr(0, file.size() + 21), file + ":1: 'import-mode yes'");
+  EXPECT_EQ(Refusal({file, "--import-mode", "no"}).substr(0, file.size() + 3), file + ":2:");
+  EXPECT_EQ(Refusal({file, "--import-mode", "no", "--rdma-port", "0"}), "");
   // What adds a line each time cannot be taken back.
   EXPECT_NE(Refusal({"--rename-command", "FLUSHALL", "x", "--rename-command", ""}), "");
 }

@@ -1,6 +1,8 @@
 #include "node/config/start.h"
 
+#include <grp.h>
 #include <sys/stat.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -157,9 +159,35 @@ absl::StatusOr<bus::TlsContextPtr> TlsContextOf(const Config& config) {
   return bus::TlsContext::Create(TlsOptionsOf(config));
 }
 
+absl::StatusOr<UnixSocketOptions> UnixSocketOptionsOf(const Config& config) {
+  if (config.unixsocket.empty()) return UnixSocketOptions();
+  UnixSocketOptions options{PathOf(config, config.unixsocket), config.unixsocketperm, std::nullopt};
+  const auto refused = [&](std::string_view why) {
+    return absl::FailedPreconditionError(Cat("'unixsocket ", config.unixsocket, "': ", why));
+  };
+  constexpr size_t kLongest = sizeof(sockaddr_un::sun_path) - 1;
+  if (options.path.size() > kLongest) return refused(Cat("the absolute path is longer than ", kLongest, " bytes"));
+  if (struct stat info; lstat(options.path.c_str(), &info) == 0 && !S_ISSOCK(info.st_mode)) {
+    return refused("the file exists and is not a socket");
+  }
+  const std::string folder = options.path.substr(0, options.path.rfind('/') + 1);
+  if (access(folder.c_str(), W_OK | X_OK) != 0) return refused(strerror(errno));
+  if (config.unixsocketgroup.empty()) return options;
+  std::vector<char> buffer(1 << 20);  // holds the names of all members
+  group entry, *found = nullptr;
+  const int error = getgrnam_r(config.unixsocketgroup.c_str(), &entry, buffer.data(), buffer.size(), &found);
+  if (found == nullptr) {
+    return absl::FailedPreconditionError(
+        Cat("'unixsocketgroup ", config.unixsocketgroup, "': ", error == 0 ? "no such group" : strerror(error)));
+  }
+  options.group = found->gr_gid;
+  return options;
+}
+
 absl::Status CheckBeforeOpening(const Config& config) {
   if (absl::Status status = CheckCombinations(config); !status.ok()) return status;
   if (absl::Status status = CheckWritable(config, "logfile", config.logfile); !status.ok()) return status;
+  if (absl::Status status = UnixSocketOptionsOf(config).status(); !status.ok()) return status;
   if (absl::Status status = TlsContextOf(config).status(); !status.ok()) return status;
   const bus::BusOptions options = BusOptionsOf(config);
   return config.cluster_enabled ? bus::Bus::Check(options) : bus::LoadSecrets(options).status();

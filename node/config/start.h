@@ -3,6 +3,7 @@
 #ifndef SKEIN_NODE_CONFIG_START_H_
 #define SKEIN_NODE_CONFIG_START_H_
 
+#include <optional>
 #include <string>
 
 #include "absl/status/status.h"
@@ -28,6 +29,14 @@ bus::BusOptions BusOptionsOf(const Config& config);
 bus::TlsOptions TlsOptionsOf(const Config& config);
 // The certificates, if anything needs them (TlsInUse); else null.
 absl::StatusOr<bus::TlsContextPtr> TlsContextOf(const Config& config);
+
+struct UnixSocketOptions {
+  std::string path;   // absolute; empty: no socket
+  uint32_t mode = 0;  // 0: as the umask allows
+  std::optional<uint32_t> group;
+};
+// An error if the path or the group cannot be used. Changes nothing.
+absl::StatusOr<UnixSocketOptions> UnixSocketOptionsOf(const Config& config);
 
 // What starting refuses before it opens the data folder (which reads all of it, and refuses in the words of
 // DataSet::Check): combinations, files, the bus's state. Changes nothing.

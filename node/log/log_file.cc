@@ -66,13 +66,13 @@ bool LogFile::Append(std::string_view text) {
   return true;
 }
 
-void LogFile::Write(std::string_view line) {
+void LogFile::Write(std::string_view message, absl::FunctionRef<std::string(std::string_view)> format) {
   const int caller_errno = errno;  // LOG may stand between a failure and the question why
   if (Moved()) Reopen();
-  if (lost_ != 0 && Append(Cat("(", lost_, " lines could not be written here: ", strerror(lost_why_), ")\n"))) {
+  if (lost_ != 0 && Append(format(Cat("(", lost_, " lines could not be written here: ", strerror(lost_why_), ")")))) {
     lost_ = 0;
   }
-  if (!Append(line)) {
+  if (!Append(format(message))) {
     ++lost_;
     lost_why_ = errno;
   }

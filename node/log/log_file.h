@@ -13,6 +13,7 @@
 #include <string>
 #include <string_view>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
 
 namespace skein::node {
@@ -25,8 +26,9 @@ class LogFile {
   static absl::StatusOr<std::unique_ptr<LogFile>> Open(std::string path);
   ~LogFile();
 
-  // Lines that cannot be written (a full disk) are lost, and counted; the next one that can says how many.
-  void Write(std::string_view line);
+  // Lines that cannot be written (a full disk) are lost, and counted; the next one that can says how many. `format`
+  // makes a line of a message.
+  void Write(std::string_view message, absl::FunctionRef<std::string(std::string_view)> format);
 
  private:
   explicit LogFile(std::string path) : path_(std::move(path)) {}

@@ -22,6 +22,11 @@ void LogOutput::SetFolding(bool on) {
   folding_ = on;
 }
 
+void LogOutput::SetFormat(LogFormat format) {
+  const std::lock_guard lock(mutex_);
+  format_ = std::move(format);
+}
+
 void LogOutput::WriteSummaries(bool all) {
   const std::lock_guard lock(mutex_);
   for (const RepeatFilter::Summary& summary : filter_.TakeSummaries(SteadyMs(), all)) {
@@ -39,7 +44,10 @@ void LogOutput::send(google::LogSeverity severity, const char* /*full_filename*/
 
 void LogOutput::Write(google::LogSeverity severity, const char* filename, int line, const google::LogMessageTime& time,
                       std::string_view message) {
-  if (file_ != nullptr) file_->Write(ToString(severity, filename, line, time, message.data(), message.size()) + '\n');
+  const auto format = [&](std::string_view text) {
+    return format_.Line({severity, filename, line, time, primary_.load(std::memory_order_relaxed), text});
+  };
+  if (file_ != nullptr) file_->Write(message, format);
   if (system_ != nullptr) system_->Write(severity, message);
 }
 

@@ -4,11 +4,13 @@
 
 #include <glog/logging.h>
 
+#include <atomic>
 #include <memory>
 #include <mutex>
 #include <string_view>
 
 #include "node/log/log_file.h"
+#include "node/log/log_format.h"
 #include "node/log/repeat_filter.h"
 #include "node/log/system_log.h"
 
@@ -19,6 +21,8 @@ class LogOutput : public google::LogSink {
   // Either may be null.
   void SetDestinations(std::unique_ptr<LogFile> file, std::unique_ptr<SystemLog> system);
   void SetFolding(bool on);
+  void SetFormat(LogFormat format);
+  void SetRole(bool primary) { primary_.store(primary, std::memory_order_relaxed); }
   // See RepeatFilter::TakeSummaries.
   void WriteSummaries(bool all);
 
@@ -30,9 +34,11 @@ class LogOutput : public google::LogSink {
   void Write(google::LogSeverity severity, const char* filename, int line, const google::LogMessageTime& time,
              std::string_view message);
 
+  std::atomic<bool> primary_{true};
   std::mutex mutex_;  // guards all below; taken inside glog's lock, so nothing may LOG while holding it
   std::unique_ptr<LogFile> file_;
   std::unique_ptr<SystemLog> system_;
+  LogFormat format_;
   RepeatFilter filter_;
   bool folding_ = true;
 };

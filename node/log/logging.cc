@@ -39,6 +39,8 @@ absl::Status StartLogging(const char* program, const Config& config) {
   Output().SetDestinations(
       file.ok() ? *std::move(file) : nullptr,
       config.syslog_enabled ? std::make_unique<SystemLog>(config.syslog_ident, config.syslog_facility) : nullptr);
+  SetLogFormat(config);
+  SetLogRole(config.replicaof.empty());
   google::AddLogSink(&Output());
   // glog itself writes nothing.
   for (int severity = 0; severity < google::NUM_SEVERITIES; ++severity) google::SetLogDestination(severity, "");
@@ -60,6 +62,10 @@ void SetLogLevel(std::string_view loglevel) {
   SetFlag("v", Cat(verbosity));
   Output().SetFolding(verbosity == 0);
 }
+
+void SetLogFormat(const Config& config) { Output().SetFormat({config.log_format, config.log_timestamp_format}); }
+
+void SetLogRole(bool primary) { Output().SetRole(primary); }
 
 void LogRepetitions(bool all) { Output().WriteSummaries(all); }
 

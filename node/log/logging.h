@@ -20,6 +20,11 @@ absl::Status StartLogging(const char* program, const Config& config);
 // only what ends the process.
 void SetLogLevel(std::string_view loglevel);
 
+// Applies log-format and log-timestamp-format. Any thread.
+void SetLogFormat(const Config& config);
+// The role that logfmt and JSON lines show. Any thread.
+void SetLogRole(bool primary);
+
 // Writes the summaries of folded messages (repeat_filter.h). Call it every few seconds, and with `all` before the
 // process exits. Nothing is folded at the levels verbose and debug.
 void LogRepetitions(bool all);

@@ -3,7 +3,6 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <glog/logging.h>
-#include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/socket.h>
@@ -37,6 +36,7 @@ constexpr std::string_view kProtectedMode =
 constexpr std::string_view kFull = "-ERR max number of clients reached\r\n";
 
 bool IsLoopback(const sockaddr_storage& a) {
+  if (a.ss_family == AF_UNIX) return true;
   if (a.ss_family == AF_INET) {
     return (ntohl(reinterpret_cast<const sockaddr_in&>(a).sin_addr.s_addr) >> 24) == 127;
   }
@@ -60,77 +60,27 @@ void Refuse(int fd, std::string_view text) {
   close(fd);
 }
 
-absl::Status BindError(const std::string& address, uint16_t port, int error) {
-  return absl::FailedPreconditionError("cannot listen on " + address + " port " + std::to_string(port) + ": " +
-                                       std::strerror(error));
-}
-
 }  // namespace
 
-ListenSocket::~ListenSocket() {
-  if (fd_ >= 0) close(fd_);
-}
-
-uint16_t ListenSocket::port() const {
-  sockaddr_storage a;
-  socklen_t size = sizeof(a);
-  if (getsockname(fd_, reinterpret_cast<sockaddr*>(&a), &size) != 0) return 0;
-  return ntohs(a.ss_family == AF_INET ? reinterpret_cast<sockaddr_in&>(a).sin_port
-                                      : reinterpret_cast<sockaddr_in6&>(a).sin6_port);
-}
-
-absl::StatusOr<std::vector<ListenSocket>> BindAll(const std::vector<std::string>& bind_to, uint16_t port, int backlog,
-                                                  bool tls) {
-  std::vector<ListenSocket> sockets;
-  for (const std::string& entry : bind_to) {
-    const bool optional = !entry.empty() && entry[0] == '-';
-    std::string address = optional ? entry.substr(1) : entry;
-    const std::string shown = address;
-    if (address == "*") address = "0.0.0.0";
-    if (address == "::*") address = "::";
-    addrinfo hints{}, *found = nullptr;
-    hints.ai_family = AF_UNSPEC;
-    hints.ai_socktype = SOCK_STREAM;
-    hints.ai_flags = AI_PASSIVE;
-    const int rc = getaddrinfo(address.c_str(), std::to_string(port).c_str(), &hints, &found);
-    if (rc != 0) {
-      if (optional) continue;
-      return absl::FailedPreconditionError("cannot listen on " + shown + ": " + gai_strerror(rc));
-    }
-    const int fd = socket(found->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    int error = fd < 0 ? errno : 0;
-    if (fd >= 0) {
-      const int on = 1;
-      setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
-      if (found->ai_family == AF_INET6) setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof(on));
-      if (bind(fd, found->ai_addr, found->ai_addrlen) != 0 || listen(fd, backlog) != 0) {
-        error = errno;
-        close(fd);
-      }
-    }
-    freeaddrinfo(found);
-    if (error != 0) {
-      // Optional covers addresses that this machine does not have, not ports that somebody else has.
-      if (optional && (error == EADDRNOTAVAIL || error == EAFNOSUPPORT || error == EPROTONOSUPPORT)) continue;
-      return BindError(shown, port, error);
-    }
-    sockets.emplace_back(fd, tls);
-  }
-  if (sockets.empty()) return absl::FailedPreconditionError("there is no address to listen on (bind)");
-  return sockets;
-}
-
 Listener::Listener(EventLoop* loop, ClientPlacement* placement, ClientLimiter* limiter,
-                   std::function<bus::TlsContextPtr()> tls_context, std::vector<ListenSocket> sockets)
+                   std::function<bus::TlsContextPtr()> tls_context)
     : loop_(loop), placement_(placement), limiter_(limiter), tls_context_(std::move(tls_context)), again_(loop, [this] {
         Arm();
-      }) {
-  for (ListenSocket& socket : sockets) {
-    Watch& watch = *watches_.emplace_back(std::make_unique<Watch>(std::move(socket)));
+      }) {}
+
+void Listener::SetSockets(const ListenSockets& sockets) {
+  for (std::unique_ptr<Watch>& watch : std::exchange(watches_, {})) {
+    uv_close(reinterpret_cast<uv_handle_t*>(&watch.release()->poll),
+             [](uv_handle_t* h) { delete static_cast<Watch*>(h->data); });
+  }
+  for (const std::shared_ptr<const ListenSocket>& socket : sockets) {
+    Watch& watch = *watches_.emplace_back(std::make_unique<Watch>());
+    watch.socket = socket;
     watch.listener = this;
-    uv_poll_init(loop->uv(), &watch.poll, watch.socket.fd());
+    uv_poll_init(loop_->uv(), &watch.poll, socket->fd());
     watch.poll.data = &watch;
   }
+  again_.Stop();
   Arm();
 }
 
@@ -143,20 +93,11 @@ void Listener::Arm() {
   }
 }
 
-void Listener::Stop() {
-  for (auto& w : watches_) {
-    uv_close(reinterpret_cast<uv_handle_t*>(&w->poll), [](uv_handle_t* h) { delete static_cast<Watch*>(h->data); });
-    w.release();
-  }
-  watches_.clear();
-  again_.Stop();
-}
-
 void Listener::OnReadable(Watch& watch) {
   for (int i = 0; i < kAcceptsPerEvent; ++i) {
-    const int fd = accept4(watch.socket.fd(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
+    const int fd = accept4(watch.socket->fd(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
     if (fd >= 0) {
-      Admit(fd, watch.socket.tls());
+      Admit(fd, watch.socket->tls());
       continue;
     }
     if (errno == EINTR || errno == ECONNABORTED) continue;
@@ -192,18 +133,24 @@ void Listener::Admit(int fd, bool tls) {
     if (!tls) return Refuse(fd, kProtectedMode);
     denial = kProtectedMode;
   }
-  const int on = 1;
-  setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
-  SetKeepAlive(fd, static_cast<int>(config.tcp_keepalive));
+  bus::TlsContextPtr certificates = tls ? tls_context_() : nullptr;
+  if (tls && certificates == nullptr) return Refuse(fd, {});  // CONFIG SET has just closed the TLS port
+  const bool unix_socket = own.ss_family == AF_UNIX;
+  if (!unix_socket) {
+    const int on = 1;
+    setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
+    SetKeepAlive(fd, static_cast<int>(config.tcp_keepalive));
+  }
   ++stats.connections;
 
   auto session = std::make_unique<ClientSession>(fd, std::move(admission));
-  session->st.addr = AddressText(peer);
+  session->st.addr = AddressText(unix_socket ? own : peer);
   session->st.laddr = AddressText(own);
   session->st.tls = tls;
+  session->st.unix_socket = unix_socket;
   if (tls) {
     session->tls = std::make_unique<SecureChannel>();
-    session->tls->stream = bus::TlsStream::Create(tls_context_(), fd, bus::TlsStream::Role::kAcceptClient);
+    session->tls->stream = bus::TlsStream::Create(std::move(certificates), fd, bus::TlsStream::Role::kAcceptClient);
     session->tls->denial = denial;
   }
   placement_->connections()[placement_->Place(config.clients_per_loop)].Hand(std::move(session));

@@ -4,61 +4,35 @@
 
 #include <uv.h>
 
-#include <cstdint>
 #include <functional>
 #include <memory>
-#include <string>
-#include <utility>
 #include <vector>
 
-#include "absl/status/status.h"
-#include "absl/status/statusor.h"
 #include "bus/tls/tls.h"
 #include "node/net/admission.h"
 #include "node/net/client_placement.h"
+#include "node/net/listen_socket.h"
 #include "node/runtime/timer.h"
 
 namespace skein::node {
-
-// A bound and listening socket. Closes it.
-class ListenSocket {
- public:
-  ListenSocket(int fd, bool tls) : fd_(fd), tls_(tls) {}
-  ListenSocket(ListenSocket&& o) noexcept : fd_(o.fd_), tls_(o.tls_) { o.fd_ = -1; }
-  ListenSocket& operator=(ListenSocket&&) = delete;
-  ~ListenSocket();
-  int fd() const { return fd_; }
-  // Whoever calls owns it from now on.
-  int Release() { return std::exchange(fd_, -1); }
-  bool tls() const { return tls_; }  // its clients speak TLS
-  uint16_t port() const;
-
- private:
-  int fd_;
-  bool tls_;
-};
-
-// Binds every address of `bind` ("*", "::*", an address; a leading '-' makes it optional) on `port`. An address that
-// cannot be had is named in the error, as is one that is in use.
-absl::StatusOr<std::vector<ListenSocket>> BindAll(const std::vector<std::string>& bind, uint16_t port, int backlog,
-                                                  bool tls);
 
 class Listener {
  public:
   // Before the loop runs. `tls_context` gives the certificates for a new connection.
   Listener(EventLoop* loop, ClientPlacement* placement, ClientLimiter* limiter,
-           std::function<bus::TlsContextPtr()> tls_context, std::vector<ListenSocket> sockets);
+           std::function<bus::TlsContextPtr()> tls_context);
+  // Accepts from these sockets from now on. Not after Stop.
+  void SetSockets(const ListenSockets& sockets);
   // Takes who is there, without the event loop.
   void Accept() {
     for (const auto& watch : watches_) OnReadable(*watch);
   }
   // Stops accepting; the descriptors close at once, the handles when the loop next runs.
-  void Stop();
+  void Stop() { SetSockets({}); }
 
  private:
   struct Watch {
-    explicit Watch(ListenSocket s) : socket(std::move(s)) {}
-    ListenSocket socket;
+    std::shared_ptr<const ListenSocket> socket;
     Listener* listener = nullptr;
     uv_poll_t poll;
   };

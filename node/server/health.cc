@@ -8,7 +8,7 @@
 #include "node/balance/drain.h"
 #include "node/config/check.h"
 #include "node/http/http_server.h"
-#include "node/net/listener.h"
+#include "node/net/listen_socket.h"
 #include "node/replication/replica_control.h"
 #include "node/server/node_impl.h"
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "node/commands/table.h"
+#include "node/log/logging.h"
 #include "node/migration/migration_control.h"
 #include "node/replication/replica_control.h"
 #include "node/server/node_impl.h"
@@ -55,9 +56,12 @@ LoopImpl::~LoopImpl() {
   loop_.Finish();
 }
 
-void LoopImpl::Listen(std::vector<ListenSocket> sockets, ClientLimiter* limiter) {
-  listener_.emplace(
-      &loop_, &connections_.placement(), limiter, [this] { return node_->tls_context(); }, std::move(sockets));
+void LoopImpl::Listen(const ListenSockets& sockets, ClientLimiter* limiter) {
+  if (loop_.draining() || loop_.stopped()) return;
+  if (!listener_.has_value()) {
+    listener_.emplace(&loop_, &connections_.placement(), limiter, [this] { return node_->tls_context(); });
+  }
+  listener_->SetSockets(sockets);
 }
 
 void LoopImpl::OnConfig() {
@@ -73,6 +77,7 @@ void LoopImpl::OnConfig() {
 }
 
 void LoopImpl::OnGateChanged(const bus::Topology* before) {
+  if (index() == 0) SetLogRole(is_primary());
   if (topology() != before) publisher_.DropForeignChannels();
   migration_.OnGateChanged(before);
   blocking_.Review();

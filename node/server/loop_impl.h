@@ -52,8 +52,8 @@ class LoopImpl final : public Loop, private EventLoop::Handler, private HomeShar
   LoopSurvey& survey() { return survey_; }
   LoopReplication& replication() { return replication_; }
 
-  // Before the loop starts.
-  void Listen(std::vector<ListenSocket> sockets, ClientLimiter* limiter);
+  // Accepts clients from these sockets, instead of any previous ones. Also before the loop starts.
+  void Listen(const ListenSockets& sockets, ClientLimiter* limiter);
   // The configuration or the state of the logs has changed.
   void OnConfig() override;
   void ResetStats();

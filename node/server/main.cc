@@ -17,6 +17,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "bus/tls/validity.h"
 #include "node/commands/import_command.h"
 #include "node/config/alone.h"
@@ -28,6 +29,8 @@
 #include "node/log/logging.h"
 #include "node/server/node_impl.h"
 #include "node/service/background.h"
+#include "node/service/certificate_watch.h"
+#include "node/service/oom_score.h"
 #include "node/service/original_stderr.h"
 #include "node/service/pid_file.h"
 #include "node/service/supervisor.h"
@@ -79,25 +82,52 @@ std::vector<std::string> Warnings(const Config& config) {
   return warnings;
 }
 
-// Until SIGTERM, SIGINT or a SHUTDOWN command; or, if `other` is a descriptor, until that is readable: then false.
-bool AwaitShutdown(NodeImpl& node, int signals, int other = -1) {
+// What ended a wait: a signal, a SHUTDOWN command, or neither.
+struct StopCause {
+  int signal = 0;
+  bool command = false;
+  explicit operator bool() const { return signal != 0 || command; }
+};
+
+// Until SIGTERM, SIGINT or a SHUTDOWN command; or, if `other` is a descriptor, until that is readable. Calls `tick`
+// every second meanwhile.
+StopCause AwaitShutdown(NodeImpl& node, int signals, int other, absl::FunctionRef<void()> tick) {
   pollfd fds[3] = {{signals, POLLIN, 0}, {node.shutdown_fd(), POLLIN, 0}, {other, POLLIN, 0}};
-  constexpr int kSummaryIntervalMs = 5000;
-  while (poll(fds, 3, kSummaryIntervalMs) <= 0) LogRepetitions(/*all=*/false);
+  constexpr int kTickMs = 1000;
+  do {
+    LogRepetitions(/*all=*/false);
+    tick();
+  } while (poll(fds, 3, kTickMs) <= 0);
+  StopCause cause{.command = fds[1].revents != 0};
   signalfd_siginfo info;
   if (fds[0].revents != 0 && read(signals, &info, sizeof(info)) == sizeof(info)) {
-    LOG(INFO) << "received " << (info.ssi_signo == SIGTERM ? "SIGTERM" : "SIGINT") << ", stopping";
+    cause.signal = static_cast<int>(info.ssi_signo);
+    LOG(INFO) << "received " << (cause.signal == SIGTERM ? "SIGTERM" : "SIGINT") << ", stopping";
   }
-  return fds[0].revents != 0 || fds[1].revents != 0;
+  return cause;
+}
+
+// Returns when a shutdown has been accepted. `cause`: one that was asked for during the start.
+void ServeUntilShutdown(NodeImpl& node, int signals, StopCause cause, absl::FunctionRef<void()> tick) {
+  sigset_t interrupt;
+  sigemptyset(&interrupt);
+  sigaddset(&interrupt, SIGINT);
+  for (;; cause = {}) {
+    if (!cause) cause = AwaitShutdown(node, signals, -1, tick);
+    pthread_sigmask(SIG_UNBLOCK, &interrupt, nullptr);
+    const ConfigPtr config = node.config();
+    if (node.PrepareStop(cause.signal == SIGINT ? config->shutdown_on_sigint : config->shutdown_on_sigterm).ok())
+      return;
+    pthread_sigmask(SIG_BLOCK, &interrupt, nullptr);
+  }
 }
 
 // There is nothing to save, and to take apart what was read would only take time. The files are as after a crash at
 // this moment, of which every start makes the same.
-[[noreturn]] void EndWhileLoading(PidFile* pid_file) {
+[[noreturn]] void EndWhileLoading() {
   LogRepetitions(/*all=*/true);
   LOG(INFO) << "stopped while the data set was being loaded; nothing was saved";
-  pid_file->Remove();
-  _exit(0);
+  std::quick_exit(0);
 }
 
 int Main(int argc, char** argv) {
@@ -162,6 +192,7 @@ int Main(int argc, char** argv) {
   }
   supervisor.Loading();
   FitDescriptors(&config);
+  CertificateWatch certificates(config);
   NodeOptions options;
   options.config = std::make_shared<const Config>(config);
   absl::StatusOr<std::unique_ptr<NodeImpl>> node = NodeImpl::Begin(std::move(options));
@@ -172,10 +203,19 @@ int Main(int argc, char** argv) {
   PidFile pid_file(PidPath(config, in_background));
   // A loop may end the process in the middle of a script (node/scripting/long_script.h).
   static PidFile* const to_remove = &pid_file;
-  std::at_quick_exit([] { to_remove->Remove(); });
+  static NodeImpl* const to_close = node->get();
+  std::at_quick_exit([] {
+    to_remove->Remove();
+    to_close->CloseEndpoints();
+  });
+  OomScore oom_score;
+  const auto update_oom_score = [&] {
+    const Replication& replication = *(*node)->replication();
+    oom_score.Update(*(*node)->config(), /*primary=*/!replication.following() || replication.catching_up());
+  };
   // Clients may have been served before this thread looks: then it is a stop like any other.
-  bool asked_to_stop = AwaitShutdown(**node, signals, (*node)->start_ended_fd());
-  if (asked_to_stop && (*node)->AbandonStart()) EndWhileLoading(&pid_file);
+  const StopCause early_stop = AwaitShutdown(**node, signals, (*node)->start_ended_fd(), update_oom_score);
+  if (early_stop && (*node)->AbandonStart()) EndWhileLoading();
   if (absl::Status status = (*node)->AwaitServing(); !status.ok()) {
     LOG(ERROR) << status.message();
     return refuse(status);
@@ -184,19 +224,15 @@ int Main(int argc, char** argv) {
   for (const std::string& warning : Warnings(config)) LOG(WARNING) << warning;
   if ((*node)->port() != 0) LOG(INFO) << "ready to accept connections on port " << (*node)->port();
   if ((*node)->tls_port() != 0) LOG(INFO) << "ready to accept TLS connections on port " << (*node)->tls_port();
+  if (!config.unixsocket.empty()) LOG(INFO) << "ready to accept connections at " << PathOf(config, config.unixsocket);
   supervisor.Ready("Ready to accept connections");
   background.Ready();
   original_stderr.Close();
 
-  sigset_t interrupt;
-  sigemptyset(&interrupt);
-  sigaddset(&interrupt, SIGINT);
-  while (true) {
-    if (!std::exchange(asked_to_stop, false)) AwaitShutdown(**node, signals);
-    pthread_sigmask(SIG_UNBLOCK, &interrupt, nullptr);
-    if ((*node)->PrepareStop().ok()) break;
-    pthread_sigmask(SIG_BLOCK, &interrupt, nullptr);
-  }
+  ServeUntilShutdown(**node, signals, early_stop, [&] {
+    update_oom_score();
+    certificates.Check(*(*node)->config(), [&] { return (*node)->ReloadCertificates(); });
+  });
   supervisor.Stopping();
   const absl::Status status = (*node)->Stop();
   node->reset();

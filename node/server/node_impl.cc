@@ -250,17 +250,20 @@ absl::Status NodeImpl::ChangeConfig(const std::vector<std::pair<std::string, std
   const auto of_tls = std::find_if(pairs.begin(), pairs.end(), [](const auto& pair) {
     return pair.first.size() > 4 && SameName(std::string_view(pair.first).substr(0, 4), "tls-");
   });
+  absl::StatusOr<bus::TlsContextPtr> made = tls_context();
+  if (of_tls != pairs.end()) made = TlsContextOf(*next);
+  if (!made.ok()) return SetFailed(of_tls->first, TextOf(made.status()));
+  // The last step that can fail.
+  if (absl::Status status = Rebind(*before, *next, *made); !status.ok()) return status;
   if (of_tls != pairs.end()) {
-    absl::StatusOr<bus::TlsContextPtr> made = TlsContextOf(*next);
-    if (!made.ok()) {
-      return absl::InvalidArgumentError(
-          Cat("ERR CONFIG SET failed (possibly related to argument '", of_tls->first, "') - ", TextOf(made.status())));
-    }
     for (const std::string& warning : bus::CertificatesOutOfTime(TlsOptionsOf(*next))) LOG(WARNING) << warning;
     std::lock_guard<std::mutex> lock(mutex_);
     tls_context_ = *std::move(made);
   }
   Spread(std::move(next));
+  std::vector<std::string> names;
+  for (const auto& [name, value] : pairs) names.push_back(name);
+  for (const std::string& note : NoEffectNotes(names)) LOG(INFO) << "CONFIG SET: " << note;
   if (new_secrets) {
     std::lock_guard<std::mutex> lock(mutex_);
     secrets_ = trust.secrets;
@@ -272,6 +275,38 @@ absl::Status NodeImpl::ChangeConfig(const std::vector<std::pair<std::string, std
   return absl::OkStatus();
 }
 
+absl::Status NodeImpl::Rebind(const Config& before, const Config& next, const bus::TlsContextPtr& tls) {
+  if (!ClientEndpoints::Differ(before, next)) return absl::OkStatus();
+  const absl::Status status = endpoints_.Rebind(before, next);
+  if (status.ok()) {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    tls_context_ = tls;
+  }
+  // Also after an error, because sockets have paused.
+  loops().Post(
+      0, [this] { loop(0).Listen(endpoints_.sockets(), &limiter_); }, MessageKind::kImmediate);
+  const bool addresses = next.bind != before.bind;
+  if (!status.ok())
+    return SetFailed(addresses ? "bind" : next.port != before.port ? "port" : "tls-port", TextOf(status));
+  LOG(INFO) << "accepting clients on " << Join(next.bind, " ") << ", port " << next.port << ", tls-port "
+            << next.tls_port;
+  LOG_IF(WARNING, addresses && (next.cluster_enabled || next.http_port != 0))
+      << "the cluster bus and http-port keep their addresses until the node restarts";
+  return absl::OkStatus();
+}
+
+absl::Status NodeImpl::ReloadCertificates() {
+  const std::lock_guard<std::mutex> one_at_a_time(config_change_);
+  const ConfigPtr now = config();
+  const absl::StatusOr<bus::TlsContextPtr> made = TlsContextOf(*now);
+  if (!made.ok()) return made.status();
+  for (const std::string& warning : bus::CertificatesOutOfTime(TlsOptionsOf(*now))) LOG(WARNING) << warning;
+  if (bus() != nullptr && now->tls_cluster) bus()->SetTls(*made);
+  const std::lock_guard<std::mutex> lock(mutex_);
+  tls_context_ = *made;
+  return absl::OkStatus();
+}
+
 void NodeImpl::Spread(ConfigPtr next) {
   const ConfigPtr before = config();
   loops().SetConfig(next);
@@ -279,6 +314,7 @@ void NodeImpl::Spread(ConfigPtr next) {
   shared_.client_memory.Configure(ClientMemoryLimit(*next));
   if (storage::Saver* const saver = data_->saver(); saver != nullptr) saver->SetOptions(SaveOptionsOf(*next));
   if (next->loglevel != before->loglevel) SetLogLevel(next->loglevel);
+  SetLogFormat(*next);
   if (bus::Bus* b = bus()) {
     b->Submit(bus::SettingsCommand{next->cluster_node_timeout, next->cluster_require_full_coverage,
                                    next->cluster_replica_no_failover, next->cluster_replica_validity_factor,
@@ -314,6 +350,15 @@ void NodeImpl::SwitchLog(const std::vector<std::pair<std::string, std::string>>&
   if (starting()) return done(absl::UnavailableError(kLoading));
   const absl::StatusOr<Config> changed = ConfigSet(*config(), pairs);
   if (!changed.ok()) return done(changed.status());
+  // Either can fail, and neither can be undone without a trace.
+  if (ClientEndpoints::Differ(*config(), *changed)) {
+    return done(SetFailed("appendonly", "change it separately from bind, port and tls-port"));
+  }
+  // ChangeConfig reads these files only after the switch.
+  absl::Status files;
+  if (Names(pairs, "tls-")) files = TlsContextOf(*changed).status();
+  if (files.ok() && Names(pairs, "cluster-secret")) files = bus::LoadSecrets(BusOptionsOf(*changed)).status();
+  if (!files.ok()) return done(absl::InvalidArgumentError(Cat("ERR CONFIG SET failed - ", TextOf(files))));
   const auto failed = [](std::string_view what, const absl::Status& status) {
     return absl::FailedPreconditionError(
         fmt::format("ERR CONFIG SET failed (possibly related to argument 'appendonly') - Unable to turn {} AOF: {}",

@@ -18,9 +18,11 @@
 #include "absl/status/statusor.h"
 #include "node/balance/balancer.h"
 #include "node/net/admission.h"
+#include "node/net/client_endpoints.h"
 #include "node/replication/host.h"
 #include "node/runtime/stall_watchdog.h"
 #include "node/server/loop_impl.h"
+#include "node/server/reloader.h"
 #include "node/server/shared_parts.h"
 #include "storage/folder/load_progress.h"
 
@@ -31,7 +33,6 @@ class NodeStatus;
 namespace skein::node {
 
 class HttpServer;
-class ListenSocket;
 class MigrationControl;
 class SyncClients;
 
@@ -66,13 +67,16 @@ class NodeImpl final : public ReplicationHost {
 
   // Readable once a shutdown has been asked for.
   int shutdown_fd() const { return shutdown_fd_; }
-  // Saves the RDB file if the request says so, or if none has come and save points are set (a signal): writes are held
-  // back meanwhile. An error if it could not be saved and the request does not insist; then the node goes on. Not on a
-  // loop's thread.
-  absl::Status PrepareStop();
+  // Fails over and saves the RDB file, as the request says or, if none has come, `of_signal`; writes are held back
+  // meanwhile. After an error the node goes on. Not on a loop's thread.
+  absl::Status PrepareStop(const ShutdownOptions& of_signal = {});
   // The clean stop: sessions stop, shards finish, logs drain and sync, writers end, the bus stops. In this order no
   // record is lost. Not on a loop's thread. The status is that of the last syncs.
   absl::Status Stop();
+  // For a process that exits without Stop.
+  void CloseEndpoints() { endpoints_.Close(); }
+  // Reads the files of the tls- directives again, for new connections.
+  absl::Status ReloadCertificates();
   uint16_t http_port() const { return http_port_; }  // 0: none
 
   // ---- Node
@@ -90,6 +94,10 @@ class NodeImpl final : public ReplicationHost {
   absl::Status SetConfig(const std::vector<std::pair<std::string, std::string>>& pairs) override;
   void SwitchLog(const std::vector<std::pair<std::string, std::string>>& pairs,
                  std::function<void(const absl::Status&)> done) override;
+  void Reload(const ReloadRequest& request, std::function<void(const absl::Status&)> done) override {
+    if (starting()) return done(absl::UnavailableError("the node is starting"));
+    reloader_.Start(request, std::move(done));
+  }
   void BecomeEmptyPrimary(std::function<void(const absl::Status&)> done) override;  // failover.cc
   ConfigPtr config() const override { return shared_.loops.config(); }
   bus::TopologyPtr topology() const override;
@@ -108,8 +116,8 @@ class NodeImpl final : public ReplicationHost {
   LoopReplication& flows_of(uint32_t loop) override { return loops_[loop]->replication(); }
   ReplicaControl& control() override { return *control_; }
   SyncService& sync_clients() override;
-  uint16_t port() const override { return port_; }
-  uint16_t tls_port() const override { return tls_port_; }
+  uint16_t port() const override { return endpoints_.port(); }
+  uint16_t tls_port() const override { return endpoints_.tls_port(); }
   bus::TlsContextPtr tls_context() const override;
   bus::SecretsPtr secrets() const override;
   storage::Libraries libraries() override { return shared_.libraries.Get(); }
@@ -130,6 +138,10 @@ class NodeImpl final : public ReplicationHost {
   void OnLoop(uint32_t i, std::function<void(LoopImpl&)> fn) {
     loops().Post(i, [this, i, fn = std::move(fn)] { fn(loop(i)); });
   }
+  // rehost.cc. All loops stand still. If `ready` says so on each, and then `change` on the calling thread, each does
+  // `go_on`, and none serves before all have done it. False: they go on as before. Not on a loop's thread.
+  bool Together(const std::function<bool(LoopImpl&)>& ready, const std::function<bool()>& change,
+                const std::function<void(LoopImpl&)>& go_on);
   MigrationControl& migration_control() { return *migrations_; }
   const ClientLimiter& limiter() const { return limiter_; }
   // A stop has been asked for with SHUTDOWN NOSAVE, which does not wait for a script that has written.
@@ -146,7 +158,6 @@ class NodeImpl final : public ReplicationHost {
   explicit NodeImpl(NodeOptions options);
   // start.cc
   absl::Status Open();
-  absl::Status Bind(const Config& config, std::vector<ListenSocket>* sockets);
   absl::Status Load(const storage::DataSetOptions& options);
   absl::Status JoinCluster();
   // What the bus wants done is done in its order, once bus() is there to be answered.
@@ -164,11 +175,6 @@ class NodeImpl final : public ReplicationHost {
   absl::Status Ready() const;
   // Serves the connection as a client of loop 0.
   void ServeOwn(int fd);
-  // rehost.cc
-  // All loops stand still. If `ready` says so on each, and then `change` on the calling thread, each does `go_on`, and
-  // none serves before all have done it. False: they go on as before.
-  bool Together(const std::function<bool(LoopImpl&)>& ready, const std::function<bool()>& change,
-                const std::function<void(LoopImpl&)>& go_on);
   void TakeData(std::unique_ptr<storage::DataSet>* data);
   void Publish(bus::TopologyPtr topology);
   void DataPlane(bus::DataPlane* data_plane);
@@ -182,9 +188,13 @@ class NodeImpl final : public ReplicationHost {
   void RedirectClients(uint64_t to_stay) const;
   void Spread(ConfigPtr config);
   absl::Status ChangeConfig(const std::vector<std::pair<std::string, std::string>>& pairs, bool switched);
+  // Moves the client sockets, or changes nothing. `tls`: the certificates that go with `next`.
+  absl::Status Rebind(const Config& before, const Config& next, const bus::TlsContextPtr& tls);
   // appendonly is no from now on, whatever was configured.
   void LogIsOff(const absl::Status& why);
   void BeginServing();
+  // Refuses SAFE, and makes NOSAVE abandon a running script.
+  absl::Status AdmitShutdown(const ShutdownOptions& options);
   absl::Status SaveAndWait();
   // When the loops have ended.
   bool ChangedSinceSave() const;
@@ -209,13 +219,15 @@ class NodeImpl final : public ReplicationHost {
   std::atomic<bus::Bus*> bus_{nullptr};
   int64_t start_time_ms_ = 0;
   std::string run_id_;
-  uint16_t port_ = 0, tls_port_ = 0, http_port_ = 0;
+  ClientEndpoints endpoints_;
+  uint16_t http_port_ = 0;
   int shutdown_fd_ = -1, drained_fd_ = -1, start_ended_fd_ = -1;
   std::atomic<bool> running_{false};   // loops have been started
   std::atomic<bool> has_data_{false};  // and have the shards that were read
   std::atomic<bool> starting_{true};
   std::unique_ptr<StallWatchdog> watchdog_;
   Balancer balancer_;
+  Reloader reloader_{this};
   std::unique_ptr<HttpServer> http_;  // ends before the loops
   storage::LoadProgress progress_;
   bool has_keys_ = false;  // at its start

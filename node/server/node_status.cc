@@ -152,8 +152,8 @@ bus::TopologyPtr NodeImpl::ShownCluster() const {
   auto alone = std::make_shared<bus::Topology>();
   bus::TopologyNode& me = alone->nodes.emplace_back();
   me.SetIdentity({run_id_, run_id_, "", ""});
-  me.port = port_;
-  me.tls_port = tls_port_;
+  me.port = port();
+  me.tls_port = tls_port();
   me.myself = true;
   alone->ok = !config()->cluster_enabled;
   if (alone->ok) {

@@ -16,7 +16,6 @@
 
 #include "bus/quiet_signals.h"
 #include "node/config/check.h"
-#include "node/net/listener.h"
 #include "node/replication/replica_control.h"
 #include "node/server/node_impl.h"
 #include "storage/import/import.h"
@@ -59,21 +58,6 @@ absl::Status NodeImpl::AwaitServing() {
   return start_ended_.value_or(absl::OkStatus());
 }
 
-absl::Status NodeImpl::Bind(const Config& config, std::vector<ListenSocket>* sockets) {
-  const auto bind = [&](uint16_t port, bool secure, uint16_t* bound) -> absl::Status {
-    absl::StatusOr<std::vector<ListenSocket>> made =
-        BindAll(config.bind, options_.any_port ? 0 : port, static_cast<int>(config.tcp_backlog), secure);
-    if (!made.ok()) return made.status();
-    *bound = made->front().port();
-    for (ListenSocket& s : *made) sockets->push_back(std::move(s));
-    return absl::OkStatus();
-  };
-  absl::Status status;
-  if (config.port != 0) status = bind(config.port, false, &port_);
-  if (status.ok() && config.tls_port != 0) status = bind(config.tls_port, true, &tls_port_);
-  return status;
-}
-
 absl::Status NodeImpl::Open() {
   const ConfigPtr configured = this->config();
   const Config& config = *configured;
@@ -85,8 +69,7 @@ absl::Status NodeImpl::Open() {
   absl::StatusOr<bus::SecretsPtr> secrets = bus::LoadSecrets(bus_options);
   if (!secrets.ok()) return secrets.status();
   secrets_ = *std::move(secrets);
-  std::vector<ListenSocket> sockets;
-  if (absl::Status status = Bind(config, &sockets); !status.ok()) return status;
+  if (absl::Status status = endpoints_.Open(config, options_.any_port); !status.ok()) return status;
 
   // A primary that has replicas begins its reign when it knows that none of them has more of its log.
   using Begins = bus::Bus::Begins;
@@ -107,7 +90,7 @@ absl::Status NodeImpl::Open() {
 
   control_ = std::make_unique<ReplicaControl>(this, data_options.follow, begins == Begins::kPrimaryWithReplicas);
   for (uint32_t i = 0; i < loop_count(); ++i) loops_.push_back(std::make_unique<LoopImpl>(this, &shared_, i));
-  if (!sockets.empty()) loops_[0]->Listen(std::move(sockets), &limiter_);
+  loops_[0]->Listen(endpoints_.sockets(), &limiter_);
   if (const bus::TopologyPtr known = config.cluster_enabled ? bus::Bus::LastKnown(bus_options) : nullptr) {
     bus::Topology shown = *known;
     shown.nodes[0].loading = true;

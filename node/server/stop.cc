@@ -29,8 +29,19 @@ void Signal(int fd) {
 
 }  // namespace
 
+absl::Status NodeImpl::AdmitShutdown(const ShutdownOptions& options) {
+  const bus::TopologyPtr cluster = topology();
+  if (options.safe && cluster != nullptr && cluster->me().primary && cluster->me().slot_count != 0) {
+    LOG(WARNING) << (options.force ? "shutting down by FORCE although" : "shutdown refused by SAFE because")
+                 << " this node is a primary with slots";
+    if (!options.force) return absl::FailedPreconditionError("this node is a primary with slots");
+  }
+  if (options.nosave) abandons_scripts_.store(true, std::memory_order_relaxed);
+  return absl::OkStatus();
+}
+
 absl::Status NodeImpl::RequestShutdown(ShutdownRequest request) {
-  if (!request.force) {
+  if (!request.options.force) {
     // Not where data would be left behind that may still be saved once the log can be written again.
     const storage::DataSet::Stats stats = data_->stats();
     if (stats.enabled && !stats.last_write_ok && stats.pending_bytes != 0) {
@@ -39,7 +50,7 @@ absl::Status NodeImpl::RequestShutdown(ShutdownRequest request) {
       return absl::FailedPreconditionError("the append-only file cannot be written");
     }
   }
-  if (request.save == ShutdownRequest::Save::kNo) abandons_scripts_.store(true, std::memory_order_relaxed);
+  if (absl::Status status = AdmitShutdown(request.options); !status.ok()) return status;
   {
     std::lock_guard<std::mutex> lock(mutex_);
     if (shutdown_.has_value()) return absl::FailedPreconditionError("a shutdown is under way");
@@ -63,19 +74,23 @@ absl::Status NodeImpl::SaveAndWait() {
   return started.ok() ? ended->get_future().get() : started;
 }
 
-absl::Status NodeImpl::PrepareStop() {
+absl::Status NodeImpl::PrepareStop(const ShutdownOptions& of_signal) {
   uint64_t n;
   [[maybe_unused]] const ssize_t r = read(shutdown_fd_, &n, sizeof(n));
-  ShutdownRequest request;
+  std::optional<ShutdownRequest> by_command;
   {
     std::lock_guard<std::mutex> lock(mutex_);
-    if (shutdown_.has_value()) request = *shutdown_;
+    by_command = shutdown_;
   }
+  if (!by_command.has_value()) {
+    if (absl::Status status = AdmitShutdown(of_signal); !status.ok()) return status;
+  }
+  const ShutdownRequest request = by_command.value_or(ShutdownRequest{of_signal, nullptr, nullptr});
+  const ShutdownOptions& options = request.options;
   stopping_.store(true, std::memory_order_relaxed);
   // Who has said SHUTDOWN waits for the end of it.
-  if (!request.now) HandOver(/*clients_to_stay=*/request.accepted ? 1 : 0);
-  using Save = ShutdownRequest::Save;
-  bool save = request.save == Save::kYes || (request.save == Save::kIfConfigured && !EffectiveSave(*config()).empty());
+  if (!options.now || options.failover) HandOver(/*clients_to_stay=*/request.accepted ? 1 : 0);
+  bool save = options.save || (!options.nosave && !EffectiveSave(*config()).empty());
   // A part of what is its primary's does not replace what an RDB file holds.
   const auto has_part = [this] { return control_ != nullptr && !control_->CheckWhole().ok(); };
   if (save && has_part()) {
@@ -93,7 +108,7 @@ absl::Status NodeImpl::PrepareStop() {
     status = SaveAndWait();
     if (!status.ok()) {
       LOG(ERROR) << "the data could not be saved: " << status.message();
-      if (!request.force) loops().RunOnAll([&](uint32_t i) { loop(i).pause() = before[i]; });
+      if (!options.force) loops().RunOnAll([&](uint32_t i) { loop(i).pause() = before[i]; });
     }
     save_on_stop_ = status.ok();
     if (has_part()) status = absl::OkStatus();  // a synchronization has begun meanwhile
@@ -102,7 +117,7 @@ absl::Status NodeImpl::PrepareStop() {
     std::lock_guard<std::mutex> lock(mutex_);
     shutdown_.reset();
   }
-  if (!status.ok() && !request.force) {
+  if (!status.ok() && !options.force) {
     LOG(ERROR) << "not stopping, so that the data is not lost (SHUTDOWN NOSAVE or FORCE gives it up)";
     stopping_.store(false, std::memory_order_relaxed);
     if (request.refused) request.refused();
@@ -127,6 +142,8 @@ absl::Status NodeImpl::Stop() {
   if (starter_.joinable()) starter_.join();  // a data set is read to its end: who cannot wait ends the process
   const bool ran = running_.load();
   absl::Status status;
+  reloader_.Stop();
+  endpoints_.Close();
   migrations_->Stop();
   if (control_ != nullptr) control_->BeginStop();  // waits for an exchange of the data set
   // What replication has open in the data set ends before it does.

@@ -2,6 +2,9 @@
 
 #include <arpa/inet.h>
 #include <netinet/in.h>
+#include <sys/un.h>
+
+#include <cstring>
 
 namespace skein::node {
 
@@ -11,6 +14,10 @@ std::string AddressText(const sockaddr_storage& address) {
     const auto& in = reinterpret_cast<const sockaddr_in&>(address);
     inet_ntop(AF_INET, &in.sin_addr, host, sizeof host);
     return std::string(host) + ":" + std::to_string(ntohs(in.sin_port));
+  }
+  if (address.ss_family == AF_UNIX) {
+    const auto& local = reinterpret_cast<const sockaddr_un&>(address);
+    return std::string(local.sun_path, strnlen(local.sun_path, sizeof local.sun_path)) + ":0";
   }
   if (address.ss_family != AF_INET6) return "?:0";
   const auto& in = reinterpret_cast<const sockaddr_in6&>(address);

@@ -8,7 +8,7 @@
 
 namespace skein::node {
 
-// "192.0.2.7:6379" or "[2001:db8::7]:6379"; "?:0" for any other family. Neither resolves a name nor blocks.
+// "192.0.2.7:6379", "[2001:db8::7]:6379" or "/run/skein.sock:0"; "?:0" for any other family. Does not resolve names.
 std::string AddressText(const sockaddr_storage& address);
 
 }  // namespace skein::node

@@ -25,7 +25,7 @@ TEST(Address, OfEachFamilyInWords) {
 
   address = {};
   EXPECT_EQ("?:0", AddressText(address));
-  address.ss_family = AF_UNIX;
+  address.ss_family = AF_PACKET;
   EXPECT_EQ("?:0", AddressText(address));
 }
 

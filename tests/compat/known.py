@@ -23,7 +23,6 @@ def _missing(reason: str, commands: str) -> Known:
 NOT_YET = [
     _missing("ACL users", "acl|deluser acl|dryrun acl|genpass acl|getuser acl|load acl|log acl|save acl|setuser"),
     _missing("client-side caching", "client|caching client|tracking client|trackinginfo"),
-    _missing("modules", "module"),
     _missing("FAILOVER", "failover"),
     _missing("the peers' own protocol for slot migration", "cluster|syncslots"),
     Known("CLIENT KILL MAXAGE", r"client\|kill: option MAXAGE", "None$"),
@@ -34,6 +33,7 @@ NOT_YET = [
 ]
 
 INTENDED = [
+    _missing("modules cannot be loaded", "module|load module|loadex module|unload"),
     Known("commands of Skein alone", r"(logsync|cluster\|[a-z-]+):", redis="None$"),
     Known("SORT does not convert a small sorted set", "OBJECT ENCODING", r"\$8\\r\\nlistpack", r"\$8\\r\\nskiplist"),
     Known("SORT reads an empty string as 0", "SORT ", r"\*", "-ERR One or more scores can't be converted"),

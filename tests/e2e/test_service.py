@@ -93,8 +93,8 @@ def test_a_pid_file_that_cannot_be_written_is_no_reason_not_to_start(make_servic
 
 
 @pytest.mark.parametrize("line, word, says", [
-    ("unixsocket /run/node.sock", ["--unixsocket", ""], "socket"),
-    ("activedefrag yes", ["--activedefrag", "no"], "active defragmentation")])
+    ("rdma-port 6380", ["--rdma-port", "0"], "RDMA"),
+    ("gopher-enabled yes", ["--gopher-enabled", "no"], "Gopher")])
 def test_the_last_word_counts_for_what_is_refused_too(tmp_path, line, word, says):
     file = tmp_path / "node.conf"
     file.write_text("hz 10\n%s\n" % line, encoding="utf-8")

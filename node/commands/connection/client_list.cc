@@ -32,6 +32,7 @@ std::string Flags(const ClientState& c) {
   if (c.blocked) flags += 'b';
   if (c.close_after_reply) flags += 'c';
   if (c.close_now) flags += 'A';
+  if (c.unix_socket) flags += 'U';
   if (c.readonly) flags += 'r';
   if (c.no_evict) flags += 'e';
   if (c.no_touch) flags += 'T';

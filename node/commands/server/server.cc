@@ -10,6 +10,7 @@
 #include "node/api/loop.h"
 #include "node/api/node.h"
 #include "node/commands/families.h"
+#include "node/commands/help.h"
 #include "node/commands/parse.h"
 #include "node/commands/rows.h"
 #include "node/commands/server/server_figures.h"
@@ -55,34 +56,25 @@ void Monitor(Call& call) {
 
 // On success nothing is answered: the connection closes when the node has ended.
 void Shutdown(Call& call) {
-  bool save = false, nosave = false, now = false, force = false, abort = false;
+  ShutdownRequest request;
+  ShutdownOptions& options = request.options;
+  bool abort = false;
   for (const std::string_view word : call.argv.subspan(1)) {
-    if (IsWord(word, "SAVE")) {
-      save = true;
-    } else if (IsWord(word, "NOSAVE")) {
-      nosave = true;
-    } else if (IsWord(word, "NOW")) {
-      now = true;
-    } else if (IsWord(word, "FORCE")) {
-      force = true;
-    } else if (IsWord(word, "ABORT")) {
+    if (IsWord(word, "ABORT")) {
       abort = true;
-    } else {
+    } else if (!options.Set(word)) {
       return call.reply->SyntaxError();
     }
   }
-  if ((abort && (save || nosave || now || force)) || (save && nosave)) return call.reply->SyntaxError();
+  if ((abort && options != ShutdownOptions()) || (options.save && options.nosave)) return call.reply->SyntaxError();
   // A stop that has begun has closed its clients: whoever can ask knows that there is none.
   if (abort) return call.reply->Error("ERR No shutdown in progress.");
-  if (call.loop->busy() != nullptr && !nosave) return call.reply->Error(call.loop->busy());
+  if (options.failover && !call.config->cluster_enabled) {
+    return call.reply->Error("ERR SHUTDOWN FAILOVER is only supported in cluster mode.");
+  }
+  if (call.loop->busy() != nullptr && !options.nosave) return call.reply->Error(call.loop->busy());
   static constexpr char kRefused[] = "ERR Errors trying to SHUTDOWN. Check logs.";
-  ShutdownRequest request;
-  request.save = save     ? ShutdownRequest::Save::kYes
-                 : nosave ? ShutdownRequest::Save::kNo
-                          : ShutdownRequest::Save::kIfConfigured;
-  request.now = now;
-  request.force = force;
-  const bool saves = save || (!nosave && !EffectiveSave(*call.config).empty());
+  const bool saves = options.save || (!options.nosave && !EffectiveSave(*call.config).empty());
   if (!saves) {
     if (!call.node->RequestShutdown(std::move(request)).ok()) call.reply->Error(kRefused);
     return;
@@ -95,8 +87,24 @@ void Shutdown(Call& call) {
   if (!call.node->RequestShutdown(std::move(request)).ok()) refuse();
 }
 
+void ModuleList(Call& call) { call.reply->Array(0); }
+
+void ModuleHelp(Call& call) {
+  static constexpr std::string_view kLines[] = {
+      "LIST",
+      "    Return the loaded modules. The list is empty, because Skein does not support modules.",
+  };
+  ReplyHelp(call, "MODULE", kLines);
+}
+
 constexpr uint32_t kEarly = kFlagLoading | kFlagStale;
 constexpr uint32_t kAdmin = kFlagAdmin | kFlagNoscript | kEarly;
+
+constexpr CommandSpec kModuleRows[] = {
+    OnSession("help", 2, kEarly, 0, ModuleHelp),
+    OnSession("list", 2, kFlagAdmin | kFlagNoscript, 0, ModuleList),
+};
+constexpr auto kModuleSubcommands = SubcommandsOf("module", kModuleRows);
 
 }  // namespace
 
@@ -109,6 +117,7 @@ std::span<const CommandSpec> ServerCommands() {
       Container("latency", LatencySubcommands()),
       OnSession("lolwut", -1, kFlagReadonly | kFlagFast, 0, Lolwut),
       Container("memory", MemorySubcommands()),
+      Container("module", kModuleSubcommands),
       OnSession("monitor", 1, kAdmin | kFlagNoMulti | kFlagLocksAll, 0, Monitor),
       OnSession("shutdown", -1, kAdmin | kFlagNoMulti | kFlagAllowBusy, 0, Shutdown),
       Container("slowlog", SlowlogSubcommands()),

@@ -5,6 +5,7 @@
 #include <ctime>
 #include <functional>
 #include <limits>
+#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
@@ -40,12 +41,17 @@ void DebugHelp(Call& call) {
       "ERROR <string>",
       "    Return a Redis protocol error with <string> as message. Useful for clients",
       "    unit tests to simulate Redis errors.",
+      "LOADAOF",
+      "    Sync the append-only files and load the data from them.",
       "OBJECT <key>",
       "    Show low level info about `key` and associated value.",
       "PROTOCOL <type>",
       "    Reply with a test value of the specified type. <type> can be: string,",
       "    integer, double, bignum, null, array, set, map, attrib, push, verbatim,",
       "    true, false.",
+      "RELOAD [NOSAVE] [NOFLUSH] [MERGE]",
+      "    Save the RDB file, unless NOSAVE is given, and load the data from it. NOFLUSH",
+      "    keeps the existing keys, and MERGE lets the file replace them.",
       "SET-ACTIVE-EXPIRE <0|1>",
       "    Setting it to 0 disables expiring keys in background when they are not",
       "    accessed (otherwise the Redis behavior). Setting it to 1 reenables back the",
@@ -227,10 +233,32 @@ void DebugProtocol(Call& call) {
       "string|integer|double|bignum|null|array|set|map|attrib|push|verbatim|true|false");
 }
 
+void RequestReload(Call& call, const ReloadRequest& request) {
+  auto owed = std::make_shared<DeferredReply>(call.node->Defer(call));
+  call.node->Reload(request, [owed, source = request.from_aof ? "AOF" : "RDB dump"](const absl::Status& status) {
+    owed->Complete([status, source](ReplyWriter& reply) {
+      if (status.ok()) return reply.Ok();
+      reply.Error(fmt::format("ERR Error trying to load the {}: {}", source, std::string(status.message())));
+    });
+  });
+}
+
+void DebugLoadAof(Call& call) { RequestReload(call, {.from_aof = true}); }
+
 void DebugReload(Call& call) {
-  call.reply->Error(fmt::format(
-      "ERR DEBUG {} is not available: data is read when the node starts, from its own files; restart it instead",
-      call.argv[1]));
+  ReloadRequest request;
+  for (const std::string_view word : call.argv.subspan(2)) {
+    if (IsWord(word, "NOSAVE")) {
+      request.save = false;
+    } else if (IsWord(word, "NOFLUSH")) {
+      request.flush = false;
+    } else if (IsWord(word, "MERGE")) {
+      request.merge = true;
+    } else {
+      return call.reply->Error("ERR DEBUG RELOAD only supports the MERGE, NOFLUSH and NOSAVE options.");
+    }
+  }
+  RequestReload(call, request);
 }
 
 struct Subcommand {
@@ -243,7 +271,7 @@ constexpr Subcommand kDebugSubcommands[] = {
     {"digest", 2, DebugDigest},
     {"digest-value", 0, DebugDigestValue},
     {"help", 2, DebugHelp},
-    {"loadaof", 2, DebugReload},
+    {"loadaof", 2, DebugLoadAof},
     {"object", 3, DebugObject},
     {"protocol", 3, DebugProtocol},
     {"reload", 0, DebugReload},

@@ -99,8 +99,8 @@ TEST(Server, ConfigIsSetOnEveryLoopAllOrNothing) {
     EXPECT_EQ(client->Ask({"CONFIG", "GET", "timeout", "slowlog-max*", "TIMEOUT"}),
               "*4\r\n" + Bulk("slowlog-max-len") + Bulk("7") + Bulk("timeout") + Bulk("77"));
   }
-  EXPECT_EQ(a.Ask({"CONFIG", "SET", "timeout", "5", "port", "1"}),
-            "-ERR CONFIG SET failed (possibly related to argument 'port') - can't set immutable config\r\n");
+  EXPECT_EQ(a.Ask({"CONFIG", "SET", "timeout", "5", "logfile", "x"}),
+            "-ERR CONFIG SET failed (possibly related to argument 'logfile') - can't set immutable config\r\n");
   EXPECT_EQ(a.Ask({"CONFIG", "SET", "timeout", "5", "hz"}),
             "-ERR wrong number of arguments for 'config|set' command\r\n");
   EXPECT_EQ(b.Ask({"CONFIG", "GET", "timeout"}), "*2\r\n" + Bulk("timeout") + Bulk("77"));
@@ -163,7 +163,6 @@ TEST(Server, DebugIsGuarded) {
   EXPECT_EQ(client.Ask({"DEBUG", "STRINGMATCH-LEN", "5", "a*"}), ":1\r\n");
   EXPECT_EQ(client.Ask({"DEBUG", "SLEEP"}),
             "-ERR unknown subcommand or wrong number of arguments for 'SLEEP'. Try DEBUG HELP.\r\n");
-  EXPECT_TRUE(client.Ask({"DEBUG", "RELOAD"}).starts_with("-ERR DEBUG RELOAD is not available"));
 }
 
 TEST(Server, DebugSetActiveExpireStopsAndStartsTheSearch) {

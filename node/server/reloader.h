@@ -1,0 +1,42 @@
+// DEBUG RELOAD and DEBUG LOADAOF, on a thread of their own while all loops stand still.
+//
+// The files are read into separate shards first, so an error leaves the data as it was. Loading bypasses the log, so it
+// may change the content only of a standalone node that has neither an AOF nor replicas. Elsewhere the files must have
+// the digest of the data, and replicas notice nothing.
+#ifndef SKEIN_NODE_SERVER_RELOADER_H_
+#define SKEIN_NODE_SERVER_RELOADER_H_
+
+#include <functional>
+#include <thread>
+
+#include "absl/status/status.h"
+#include "node/api/node.h"
+#include "storage/base/mutex.h"
+
+namespace skein::node {
+
+class NodeImpl;
+
+class Reloader {
+ public:
+  explicit Reloader(NodeImpl* node) : node_(node) {}
+
+  // Any thread. One at a time. Waits for running saves and synchronizations, with a limit.
+  void Start(const ReloadRequest& request, std::function<void(const absl::Status&)> done);
+  // Waits for the thread; Start fails from then on. While the loops still run, and not on one of them.
+  void Stop();
+
+ private:
+  absl::Status Run(const ReloadRequest& request);
+  absl::Status TryOnce(const ReloadRequest& request);
+
+  NodeImpl* const node_;
+  storage::Mutex mutex_;
+  std::thread thread_ ABSL_GUARDED_BY(mutex_);
+  bool running_ ABSL_GUARDED_BY(mutex_) = false;
+  bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_SERVER_RELOADER_H_
