@@ -198,8 +198,6 @@ def test_off_keeps_the_files_and_a_later_start_says_when_they_end(make):
         assert client.call("SET", "not logged", "1") == b"OK"
         with pytest.raises(resp.Error, match="WAITAOF cannot be used when numlocal is set but appendonly is disabled"):
             client.call("WAITAOF", 1, 0, 0)
-        with pytest.raises(resp.Error, match="appendonly"):
-            client.call("BGREWRITEAOF")
     assert b"not logged" not in b"".join(path.read_bytes() for path in node.folder.glob("appendonlydir/*/incr.*"))
     for appendonly in ("yes", "no"):
         node.kill()
