@@ -21,12 +21,12 @@ def _missing(reason: str, commands: str) -> Known:
 
 # Remove an entry when the feature is added: tests/e2e/test_compat.py fails on entries that no longer apply.
 NOT_YET = [
-    _missing("modules", "module"),
     _missing("the peers' own protocol for slot migration", "cluster|syncslots"),
     Known("CLIENT KILL MAXAGE", r"client\|kill: option MAXAGE", "None$"),
 ]
 
 INTENDED = [
+    _missing("modules cannot be loaded", "module|load module|loadex module|unload"),
     Known("commands of Skein alone", r"(logsync|cluster\|[a-z-]+):", redis="None$"),
     Known("SORT does not convert a small sorted set", "OBJECT ENCODING", r"\$8\\r\\nlistpack", r"\$8\\r\\nskiplist"),
     Known("SORT reads an empty string as 0", "SORT ", r"\*", "-ERR One or more scores can't be converted"),
