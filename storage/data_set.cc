@@ -89,6 +89,8 @@ class DataSetImpl : public DataSet {
     if (!report.ok()) return report.status();
     for (const std::unique_ptr<Shard>& shard : shards_) shard->set_decides_expiry(!options_.follow);
     report_.seconds = std::chrono::duration<double>(std::chrono::steady_clock::now() - started).count();
+    report_.rdb_keys = report->keys;
+    report_.rdb_expired = report->expired;
     if (report->keys + report->expired > 0) {
       LOG(INFO) << path << ": loaded " << report->keys << " keys; " << report->expired << " were past their time";
       LOG(INFO) << "data set loaded in " << report_.seconds << " seconds";

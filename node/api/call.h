@@ -37,6 +37,7 @@ struct Caller {
   uint8_t resp = 2;
   bool asking = false;        // ASKING came just before
   bool readonly = false;      // READONLY was sent
+  bool redirect : 1 = false;  // CLIENT CAPA redirect
   bool no_touch : 1 = false;  // CLIENT NO-TOUCH on
   bool tls : 1 = false;       // it came by TLS, and is told TLS ports
   bool scripted : 1 = false;  // a script runs the command for it: there is no session, whatever the scope

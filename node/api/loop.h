@@ -23,7 +23,9 @@
 
 namespace skein::node {
 
-class Scripts;  // node/scripting/scripts.h
+class CommandLogs;  // node/stats/command_logs.h
+class HotKeys;      // node/stats/hot_keys.h
+class Scripts;      // node/scripting/scripts.h
 
 // CLIENT PAUSE, per loop: set on all loops through their mailboxes.
 struct PauseState {
@@ -41,9 +43,16 @@ struct WaitFor {
   int64_t timeout_ms = 0;  // 0: for ever
 };
 
-// Clients that watch keys (WATCH), and clients that are blocked with a timeout.
+// Clients that watch keys (WATCH), that are blocked with a timeout, and that wait for the end of CLIENT PAUSE.
 struct WatchFigures {
-  uint64_t clients = 0, timeouts = 0;
+  uint64_t clients = 0, timeouts = 0, paused = 0;
+};
+
+// What a loop has sampled lately (node/stats/loop_sampler.h).
+struct RecentFigures {
+  double commands = 0, net_in = 0, net_out = 0, repl_in = 0, repl_out = 0, turns = 0, busy_nanos = 0;  // per second
+  uint64_t largest_input = 0, largest_output = 0;  // bytes in the buffers of one client
+  uint64_t bus_links = 0, bus_link_bytes = 0;      // loop 0
 };
 
 class Loop {
@@ -61,7 +70,10 @@ class Loop {
 
   // ---- Statistics
   virtual LoopStats& stats() = 0;
-  virtual SlowLog& slowlog() = 0;
+  virtual RecentFigures recent() = 0;
+  // These two are shared by all loops.
+  virtual CommandLogs& command_logs() = 0;
+  virtual HotKeys& hot_keys() = 0;
   virtual LatencyMonitor& latency_monitor() = 0;
   virtual double NanosOf(uint64_t cycles) const = 0;
   // Of every command that this loop's clients have sent, in no order.

@@ -48,7 +48,16 @@ struct LoopStats {
   uint64_t commands = 0, connections = 0, rejected = 0, net_in = 0, net_out = 0, keyspace_hits = 0, keyspace_misses = 0,
            errors = 0, query_buffer_limit_closes = 0, output_limit_closes = 0, handed_over = 0, timeouts = 0,
            tls_handshakes = 0, tls_handshake_failures = 0, tls_handshake_timeouts = 0, io_uring_calls = 0;
-  uint64_t clients = 0, blocked = 0, output_bytes = 0, query_bytes = 0;
+  uint64_t reads = 0, writes = 0;      // of client sockets
+  uint64_t repl_in = 0, repl_out = 0;  // the part of net_in and net_out that is replication
+  uint64_t turns = 0, busy_cycles = 0;
+  uint64_t nested_cycles = 0;                                 // of commands inside transactions and scripts
+  uint64_t expire_nanos = 0, expire_slices_cut = 0;           // active expiration, and how often it ran out of time
+  uint64_t over_maxmemory_ms = 0, over_maxmemory_now_ms = 0;  // loop 0: in total, and since it was last below
+  uint64_t payloads_checked = 0;                              // by RESTORE
+  uint64_t largest_input = 0, largest_output = 0;             // buffers of one client, since LoopSampler took them
+  // Gauges. `session_bytes` excludes `output_bytes`, and lags by up to a second.
+  uint64_t clients = 0, blocked = 0, subscribers = 0, output_bytes = 0, session_bytes = 0;
   // Replies that had to wait for what write-commit asks for when their turn had ended, and how long since the command.
   TimeHistogram commit_waits;
   uint64_t commit_failures = 0;  // replies that became an error: nobody can say any more whether the write is safe
@@ -60,6 +69,24 @@ struct LoopStats {
   uint64_t lock_holds = 0, lock_hold_nanos = 0, lock_spins = 0, lock_waits = 0;
   uint64_t script_restarts = 0;
   uint64_t clients_moved = 0;  // to other loops
+
+  // CONFIG RESETSTAT: clears everything but the gauges.
+  void ResetCounters() {
+    const LoopStats before = std::exchange(*this, LoopStats());
+    clients = before.clients;
+    blocked = before.blocked;
+    subscribers = before.subscribers;
+    output_bytes = before.output_bytes;
+    session_bytes = before.session_bytes;
+  }
+  void CountReplicationInput(uint64_t bytes) {
+    net_in += bytes;
+    repl_in += bytes;
+  }
+  void CountReplicationOutput(uint64_t bytes) {
+    net_out += bytes;
+    repl_out += bytes;
+  }
 };
 
 // SHUTDOWN's words.

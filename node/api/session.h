@@ -28,6 +28,7 @@ struct ClientState {
   bool authenticated = false;
   bool readonly = false, asking = false, no_evict = false, no_touch = false;
   bool tls = false;
+  bool redirect = false;                                    // CLIENT CAPA redirect
   uint32_t channels = 0, patterns = 0, shard_channels = 0;  // subscribed to
   bool subscribed() const { return channels + patterns + shard_channels != 0; }
   bool monitor = false;
@@ -52,6 +53,8 @@ class Session {
   virtual size_t output_bytes() const = 0;   // not yet sent, "oll"/"omem"
   virtual size_t queued_memory() const = 0;  // what has come since MULTI
   virtual size_t memory_usage() const = 0;
+  virtual size_t watched_keys() const = 0;
+  virtual bool paused() const = 0;  // its next command waits for the end of CLIENT PAUSE
   // Closes once what is queued has been sent (QUIT, CLIENT KILL of oneself), or at once.
   virtual void Close(bool after_replies) = 0;
 };

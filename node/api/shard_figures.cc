@@ -1,11 +1,29 @@
 #include "node/api/shard_figures.h"
 
+#include "node/util/random.h"
+#include "storage/base/wall_clock.h"
+#include "storage/keyspace/reclaimer.h"
 #include "storage/log/backlog.h"
 #include "storage/log/log.h"
 
 namespace skein::node {
+namespace {
 
-ShardFigures ShardFigures::Of(const storage::Shard& shard) {
+// The database has keys with a TTL.
+double StaleFraction(const storage::Database& database) {
+  constexpr size_t kSampledKeys = 16;
+  const storage::UnixMillis now = storage::WallClock();
+  double seen = 0, stale = 0;
+  database.Sample(RandomBelow(UINT64_MAX), kSampledKeys, /*expiring=*/true, [&](const storage::Entry& entry) {
+    ++seen;
+    stale += entry.expire_at() < now ? 1 : 0;
+  });
+  return stale / seen;
+}
+
+}  // namespace
+
+ShardFigures ShardFigures::Of(storage::Shard& shard) {
   ShardFigures f;
   f.index = shard.index();
   f.used_bytes = shard.used_bytes();
@@ -15,6 +33,8 @@ ShardFigures ShardFigures::Of(const storage::Shard& shard) {
   f.actively_expired_fields = shard.actively_expired_fields();
   f.changes = shard.changes();
   f.snapshot_kept_bytes = shard.snapshot_kept_bytes();
+  f.lazyfree_pending = shard.keyspace().reclaimer()->pending_objects();
+  f.lazyfreed = shard.keyspace().reclaimer()->freed_objects();
   if (storage::Log* const log = shard.log(); log != nullptr) {
     f.pending_bytes = log->pending_bytes();
     if (const storage::Backlog* const backlog = log->backlog()) {
@@ -32,6 +52,10 @@ ShardFigures ShardFigures::Of(const storage::Shard& shard) {
     d.expires = shard.ExpiringKeyCount(db);
     d.partly_expires = shard.PartlyExpiringKeyCount(db);
     d.ttl_weight = shard.AverageTtlMillis(db) * d.expires;
+    const storage::Database& database = shard.keyspace().db(db);
+    if (d.expires != 0) d.stale = StaleFraction(database) * static_cast<double>(d.expires);
+    d.table_bytes = database.context().bytes;
+    d.expiry_index_bytes = database.index_context().bytes;
     f.keys += d.keys;
   }
   return f;

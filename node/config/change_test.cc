@@ -41,7 +41,7 @@ TEST(Change, GetMatchesPatternsAndOlderNames) {
   EXPECT_EQ(Get(config, "slaveof"), "");
   EXPECT_EQ(Get(config, "client-output-buffer-limit"),
             "normal 0 0 0 slave 268435456 67108864 60 pubsub 33554432 8388608 60");
-  EXPECT_EQ(ConfigGet(config, "slowlog-*").size(), 2u);
+  EXPECT_EQ(ConfigGet(config, "slowlog-*").size(), 4u);
   EXPECT_EQ(ConfigGet(config, "nosuch").size(), 0u);
   std::set<std::string> names;
   for (const auto& [name, value] : ConfigGet(config, "*")) EXPECT_TRUE(names.insert(name).second) << name;

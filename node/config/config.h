@@ -168,6 +168,9 @@ struct Config {
   uint64_t script_memory_limit = 1ull << 30;
   int64_t slowlog_log_slower_than = 10000;  // microseconds; negative: off, 0: all
   uint64_t slowlog_max_len = 128;
+  uint64_t slowlog_entry_max_argc = 32, slowlog_entry_max_string_len = 128;
+  int64_t commandlog_request_larger_than = 1 << 20, commandlog_reply_larger_than = 1 << 20;  // bytes; negative: off
+  uint64_t commandlog_large_request_max_len = 128, commandlog_large_reply_max_len = 128;
   int64_t latency_monitor_threshold = 0;                                     // milliseconds; 0: off
   std::string enable_debug_command = "no", enable_protected_configs = "no";  // no | yes | local
   uint32_t shutdown_timeout = 10;                                            // seconds

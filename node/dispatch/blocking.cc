@@ -186,7 +186,8 @@ void Blocking::Review() {
       ReplyWriter refusal(&error, work.caller.resp);
       if (config.cluster_enabled) {
         gate.PassesRouting(work.slot, *work.spec, work.caller, config, &refusal);
-      } else if (work.may_write() && !gate.is_primary()) {
+      } else if (!gate.Redirects(work.spec->flags, work.caller, config, &refusal) && work.may_write() &&
+                 !gate.is_primary()) {
         refusal.Error(kStateChanged);
       }
       if (!error.empty()) GiveUp(*host, id, [&](ReplyWriter& reply) { reply.Raw(error.view()); });

@@ -215,6 +215,7 @@ std::optional<size_t> Dispatcher::ExecuteBatch(ClientSession& s, const RespLimit
   Batch& batch = *batch_;
   EventLoop& loop = *parts_.loop;
   SessionIo& io = parts_.connections->io();
+  CommandMeter& meter = *parts_.meter;
   uint64_t start = loop.NoteCycles();
   size_t run_begin = 0;
   for (size_t i = 0; i < batch.size; ++i) {
@@ -242,7 +243,13 @@ std::optional<size_t> Dispatcher::ExecuteBatch(ClientSession& s, const RespLimit
       }
     }
 
+    if (p.info != nullptr) s.last_spec = p.info->stats.spec;
+    const uint64_t began = meter.Begin();
     const Outcome outcome = Execute(s, p, batch.argv(i));
+    if (p.info != nullptr && outcome != Outcome::kAgain) [[likely]] {
+      if (outcome == Outcome::kStop) s.deferred_call.Keep(p.info, batch.argv(i), s.st.blocked);
+      if (!meter.End(s.st, *p.info, batch.argv(i), p.end - p.begin, began)) p.info = nullptr;
+    }
     // RESET or CONFIG SET may have changed what the client may send.
     if (p.kind == Prepared::Kind::kSession && RequestLimits(s.st, loop.config()) != limits) [[unlikely]]
       batch.size = i + 1;

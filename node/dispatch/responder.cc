@@ -16,6 +16,7 @@ void Responder::Answer(ClientSession& s, CommandInfo* rejected, Write write) {
 Outcome Responder::Reject(ClientSession& s, Prepared& p, Write write) {
   s.st.asking = false;
   s.script_retry = ScriptRetry::kNo;
+  if (p.kind == Prepared::Kind::kUnknown) p.info = nullptr;  // an unknown subcommand is not a call of its container
   Answer(s, std::exchange(p.info, nullptr), write);
   return Outcome::kDone;
 }

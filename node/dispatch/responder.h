@@ -56,20 +56,19 @@ class Responder {
     void End(CommandInfo* info, bool executed, std::span<const LogPoint> points = {}) {
       responder_.connections_->limits().Settle(s_, budget_, writer_);
       responder_.Count(s_, info, executed, start_, mode_);
-      Commit(info);
+      responder_.meter_->NoteReply(executed, s_.replies()->size() - start_);
+      Commit();
       responder_.commits_->Hold(s_, start_, points);
     }
     // The command has started, and answers later.
     void EndDeferred(CommandInfo* info) {
       responder_.connections_->limits().Settle(s_, budget_, writer_);
-      responder_.meter_->CountCall(info);
-      Commit(info);
+      responder_.meter_->NoteDeferred(info, s_.st.blocked);
+      Commit();
     }
 
    private:
-    void Commit(const CommandInfo* info) {
-      s_.last_spec = info->stats.spec;
-      ++s_.st.total_commands;
+    void Commit() {
       if (listened_ || !responder_.outbox_->empty()) [[unlikely]]
         start_ = responder_.CommitMessages(s_, start_, listened_);
     }
@@ -89,6 +88,14 @@ class Responder {
   Outcome Reject(ClientSession& s, Prepared& p, Write write);
   Outcome Reject(ClientSession& s, Prepared& p, std::string_view error) {
     return Reject(s, p, [error](ReplyWriter& reply) { reply.Error(error); });
+  }
+  // Answers with an error that counts as a failed call, not as a rejected one.
+  Outcome Fail(ClientSession& s, Prepared& p, std::string_view error) {
+    s.st.asking = false;
+    Reply reply(this, s, s.caller());
+    reply.writer()->Error(error);
+    reply.End(p.info, /*executed=*/true);
+    return Outcome::kDone;
   }
 
   // ---- Waiting

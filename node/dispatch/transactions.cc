@@ -19,7 +19,8 @@ constexpr char kBehindMigrate[] =
 // a client to another node stay as they are, for it to follow.
 void SayDiscarded(Buffer* reply, size_t start) {
   std::string_view error = reply->view().substr(start);
-  for (const char* word : {"-MOVED ", "-ASK ", "-CLUSTERDOWN ", "-CROSSSLOT ", "-TRYAGAIN ", "-EXECABORT "}) {
+  for (const char* word :
+       {"-MOVED ", "-ASK ", "-REDIRECT ", "-CLUSTERDOWN ", "-CROSSSLOT ", "-TRYAGAIN ", "-EXECABORT "}) {
     if (error.starts_with(word)) return;
   }
   error.remove_prefix(error.starts_with("-ERR ") ? 5 : 1);
@@ -69,7 +70,7 @@ void Transactions::Discard(ClientSession& s) {
   ended->queued.Clear();
   ended->watched_slots.clear();
   ended->queuing = ended->broken = false;
-  ended->watch_id = ended->watched_bytes = 0;
+  ended->watch_id = ended->watched_bytes = ended->watched_keys = 0;
   spare_ = std::move(ended);
 }
 
@@ -84,16 +85,16 @@ Outcome Transactions::Execute(ClientSession& s, Prepared& p, Args argv) {
   const bool queuing = s.queuing();
   switch (p.info->word) {
     case TransactionWord::kMulti:
-      if (queuing) return responder_->Reject(s, p, "ERR MULTI calls can not be nested");
+      if (queuing) return responder_->Fail(s, p, "ERR MULTI calls can not be nested");
       Of(s).queuing = true;
       s.st.queued = 0;
       break;
     case TransactionWord::kExec:
-      return queuing ? Exec(s, p, argv) : responder_->Reject(s, p, "ERR EXEC without MULTI");
+      return queuing ? Exec(s, p, argv) : responder_->Fail(s, p, "ERR EXEC without MULTI");
     case TransactionWord::kWatch:
-      return queuing ? responder_->Reject(s, p, "ERR WATCH inside MULTI is not allowed") : Watch(s, p, argv);
+      return queuing ? responder_->Fail(s, p, "ERR WATCH inside MULTI is not allowed") : Watch(s, p, argv);
     case TransactionWord::kDiscard:
-      if (!queuing) return responder_->Reject(s, p, "ERR DISCARD without MULTI");
+      if (!queuing) return responder_->Fail(s, p, "ERR DISCARD without MULTI");
       [[fallthrough]];
     default:
       Discard(s);
@@ -138,7 +139,7 @@ Outcome Transactions::Watch(ClientSession& s, Prepared& p, Args argv) {
     meter_->Show(p.spec(), work.caller, argv);
     host.shard()->Begin(loop_->now_unix_ms(), /*admitted=*/false);
     for (const std::string_view key : keys)
-      t.watched_bytes += host.state().watched.Watch(t.watch_id, host.shard(), s.st.db, key);
+      t.CountWatch(host.state().watched.Watch(t.watch_id, host.shard(), s.st.db, key));
     executor_->PointOf(host, storage::kNoSlot, host.shard()->End(), /*write=*/false);
     reply.writer()->Ok();
   }
@@ -165,7 +166,8 @@ Outcome Transactions::Queue(ClientSession& s, Prepared& p, Args argv) {
     refusal.Error(busy);
   } else if ((spec.flags & kFlagNoMulti) != 0) {
     refusal.Error("ERR Command not allowed inside a transaction");
-  } else if ((p.key_index >= 0 && !gate.PassesRouting(p.slot, spec, s.caller(), config, &refusal)) ||
+  } else if (gate.Redirects(spec.flags, s.caller(), config, &refusal) ||
+             (p.key_index >= 0 && !gate.PassesRouting(p.slot, spec, s.caller(), config, &refusal)) ||
              (gate.guard.any() && !gate.PassesGuard(spec, WriteGate::Target::kNoShard, &refusal))) {
     // They have written the error.
   } else if ((spec.flags & kFlagDenyOom) != 0 && memory_->Exhausted()) {
@@ -180,7 +182,6 @@ Outcome Transactions::Queue(ClientSession& s, Prepared& p, Args argv) {
   // It is timed when it runs.
   t.queued.Add(std::exchange(p.info, nullptr), argv, p.key_index, p.slot);
   s.st.queued = static_cast<int32_t>(t.queued.commands().size());
-  ++s.st.total_commands;
   responder_->Emit(s, [](ReplyWriter& reply) { reply.Raw("+QUEUED\r\n"); });
   return Outcome::kDone;
 }
@@ -253,7 +254,10 @@ const ShardLock* Transactions::Lock(Plan* plan) {
 Outcome Transactions::Exec(ClientSession& s, Prepared& p, Args argv) {
   const Transaction& t = *s.transaction;
   const auto abort = [&](const char* why) { return Abort(s, p, [why](ReplyWriter& reply) { reply.Error(why); }); };
-  if (t.broken) return abort("EXECABORT Transaction discarded because of previous errors.");
+  if (t.broken) {
+    Discard(s);
+    return responder_->Fail(s, p, "EXECABORT Transaction discarded because of previous errors.");
+  }
   if (loop_->in_script() &&
       !std::ranges::all_of(t.queued.commands(), [](const auto& c) { return c.info->runs_in_script; })) {
     const char* const busy = responder_->BusyHere(s);

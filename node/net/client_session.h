@@ -22,6 +22,7 @@
 #include "node/pubsub/registry.h"
 #include "node/resp/resp.h"
 #include "node/shards/blocked_clients.h"
+#include "node/stats/deferred_call.h"
 #include "node/util/buffer.h"
 #include "node/util/fifo.h"
 #include "storage/base/types.h"
@@ -99,6 +100,8 @@ class ClientSession final : public Session {
   size_t output_bytes() const override { return out.size() - sent; }
   size_t queued_memory() const override { return transaction != nullptr ? transaction->queued.bytes() : 0; }
   size_t memory_usage() const override;
+  size_t watched_keys() const override { return transaction != nullptr ? transaction->watched_keys : 0; }
+  bool paused() const override { return park == Park::kPause; }
   void Close(bool after_replies) override;
 
   Caller caller() const {
@@ -107,6 +110,7 @@ class ClientSession final : public Session {
             .resp = st.resp,
             .asking = st.asking,
             .readonly = st.readonly,
+            .redirect = st.redirect,
             .no_touch = st.no_touch,
             .tls = st.tls,
             .no_evict = st.no_evict,
@@ -165,6 +169,7 @@ class ClientSession final : public Session {
   size_t sent = 0;            // of `out`
   uint64_t out_base = 0;      // position of out's first byte in the session's output stream
   size_t counted_output = 0;  // what the loop's sum holds of this session
+  size_t counted_memory = 0;  // likewise, of its other memory
   Buffer pushes;              // what goes out behind the reply of the command that runs
   Fifo<Barrier> barriers;
   Gate gate = Gate::kNone;
@@ -183,6 +188,7 @@ class ClientSession final : public Session {
   ReplconfOptions replconf;
   uint64_t deferred_ticket = 0;  // of the reply that is owed; 0: none is
   uint64_t tickets = 0;
+  DeferredCall deferred_call;
   Park park = Park::kNo;
   ScriptRetry script_retry = ScriptRetry::kNo;
   bool caught_up = false;  // its running command has delivered the messages that precede it

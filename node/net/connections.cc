@@ -65,6 +65,7 @@ bool Connections::Attach(std::unique_ptr<ClientSession> session) {
 
 void Connections::Remove(ClientSession& s, bool destroy) {
   loop_->stats().output_bytes -= std::exchange(s.counted_output, 0);
+  loop_->stats().session_bytes -= std::exchange(s.counted_memory, 0);
   limits_.Forget(s);
   by_id_.erase(s.st.id);
   sessions_.back()->position = s.position;
@@ -110,6 +111,10 @@ void Connections::Park(ClientSession& s, node::Park why) {
   paused_.push_back(s.st.id);
   paused_writes_only_ = loop_->pause().writes_only;
   if (!pause_timer_.active()) pause_timer_.Start(kPausePollMs, kPausePollMs);
+}
+
+size_t Connections::CountPaused() const {
+  return std::ranges::count_if(paused_, [this](uint64_t id) { return Find(id) != nullptr; });
 }
 
 void Connections::OnProgress() {
@@ -209,6 +214,14 @@ void Connections::Tick() {
   Rebalance();
 }
 
+void Connections::Measure(ClientSession& s) {
+  LoopStats& stats = loop_->stats();
+  const size_t memory = s.memory_usage() - s.output_bytes();
+  stats.session_bytes += memory - std::exchange(s.counted_memory, memory);
+  stats.largest_input = std::max<uint64_t>(stats.largest_input, s.query_buffer_used());
+  stats.largest_output = std::max<uint64_t>(stats.largest_output, s.output_bytes());
+}
+
 void Connections::ScanSessions() {
   const size_t total = sessions_.size();
   const Config& config = loop_->config();
@@ -220,6 +233,7 @@ void Connections::ScanSessions() {
     if (at == 0) at = sessions_.size();
     ClientSession& s = *sessions_[--at];
     s.barriers.Release();
+    Measure(s);
     const bool waits_for_client = s.park == Park::kNo || s.park == Park::kOutput;
     if (secure_.HandshakeOverdue(s)) {
       ++loop_->stats().tls_handshake_timeouts;

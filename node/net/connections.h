@@ -53,6 +53,7 @@ class Connections {
   // Those that are parked for kProgress, or for kScript, try again.
   void OnProgress();
   void ResumeSessions();
+  size_t CountPaused() const;
   bool has_work() const { return !resume_later_.empty() || io_.has_touched(); }
 
   // Appends to what the session gets, outside of any reply.
@@ -78,6 +79,8 @@ class Connections {
   bool Move(ClientSession& s, uint32_t target);
   void Rebalance();
   void ScanSessions();
+  // Updates the memory statistics of the loop.
+  void Measure(ClientSession& s);
   void OnPauseTimer();
 
   EventLoop* const loop_;

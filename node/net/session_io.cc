@@ -196,6 +196,8 @@ void SessionIo::Read(ClientSession& s) {
 
 void SessionIo::TakeInput(ClientSession& s, char* data, size_t have, ssize_t n, bool own) {
   if (n == -EAGAIN || n == -EINTR) return;
+  LoopStats& stats = loop_->stats();
+  ++stats.reads;
   if (n <= 0) {
     if ((n < 0 || s.Quiet()) && s.park != Park::kOutput) return connections_->Close(s);
     // The client has finished sending; what it is owed still goes out.
@@ -205,7 +207,8 @@ void SessionIo::TakeInput(ClientSession& s, char* data, size_t have, ssize_t n, 
   worked_ = true;
   s.bulky = static_cast<size_t>(n) >= kSmallRead;
   s.st.net_in += n;
-  loop_->stats().net_in += n;
+  stats.net_in += n;
+  stats.largest_input = std::max<uint64_t>(stats.largest_input, have + n);
   gathering_.Count(&s.gathered);
   if (own) {
     s.query.Advance(n);
@@ -322,11 +325,14 @@ void SessionIo::Send(ClientSession& s) {
 }
 
 void SessionIo::Sent(ClientSession& s, size_t offered, ssize_t result) {
+  LoopStats& stats = loop_->stats();
+  ++stats.writes;
+  stats.largest_output = std::max<uint64_t>(stats.largest_output, s.output_bytes());
   if (result >= 0) {
     s.sent += result;
     s.st.net_out += result;
     s.st.last_active_ms = loop_->now_mono_ms();  // a slow reader is not idle
-    loop_->stats().net_out += result;
+    stats.net_out += result;
     s.want_write = static_cast<size_t>(result) < offered;
   } else if (result == -EAGAIN || result == -EINTR) {
     s.want_write = true;

@@ -80,7 +80,13 @@ struct Transaction {
 
   uint64_t watch_id = 0;                // see WatchedKeys; 0: nothing is watched
   std::vector<uint16_t> watched_slots;  // one for each shard that has watched keys
-  size_t watched_bytes = 0;
+  size_t watched_bytes = 0, watched_keys = 0;
+
+  // `bytes` is 0 for a key that was watched already.
+  void CountWatch(size_t bytes) {
+    watched_bytes += bytes;
+    watched_keys += bytes != 0 ? 1 : 0;
+  }
 };
 
 // An EXEC whose transaction has run, except for administrative commands: one of them answers later, and those after it

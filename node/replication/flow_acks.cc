@@ -32,7 +32,7 @@ void FlowSender::Read() {
     const ssize_t n = flow_.channel->Read(buffer, sizeof buffer);
     if (n == -EAGAIN) return;
     if (n <= 0) return OnEnd(n == 0 ? "it has closed the connection" : std::strerror(static_cast<int>(-n)));
-    loop_->stats().net_in += static_cast<uint64_t>(n);
+    loop_->stats().CountReplicationInput(static_cast<uint64_t>(n));
     heard_ms_ = loop_->now_mono_ms();
     in_.append(buffer, static_cast<size_t>(n));
     size_t at = 0;

@@ -49,7 +49,7 @@ bool FlowReceiver::Read() {
       return false;
     }
     in_.Advance(static_cast<size_t>(n));
-    loop_->stats().net_in += static_cast<uint64_t>(n);
+    loop_->stats().CountReplicationInput(static_cast<uint64_t>(n));
     heard_ms_ = loop_->now_mono_ms();
     status_->heard_ms.store(heard_ms_, std::memory_order_relaxed);
     if (!Process()) break;

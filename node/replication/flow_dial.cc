@@ -181,7 +181,7 @@ void FlowDial::Read() {
       return Fail(n == 0 ? std::string("it has closed the connection")
                          : std::string(std::strerror(static_cast<int>(-n))));
     }
-    loop_->stats().net_in += static_cast<uint64_t>(n);
+    loop_->stats().CountReplicationInput(static_cast<uint64_t>(n));
     in_.append(buffer, static_cast<size_t>(n));
   }
 }

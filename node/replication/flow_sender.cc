@@ -8,12 +8,12 @@
 #include <utility>
 
 #include "glog/logging.h"
+#include "node/api/refusals.h"
 #include "node/net/connections.h"
 #include "node/replication/loop_replication.h"
 #include "node/replication/replica_control.h"
 #include "storage/base/kill_point.h"
 #include "storage/log/history.h"
-#include "node/api/refusals.h"
 
 namespace skein::node {
 namespace {
@@ -302,7 +302,7 @@ void FlowSender::Send() {
       break;
     }
     sent_ms_ = loop_->now_mono_ms();
-    loop_->stats().net_out += static_cast<uint64_t>(n);
+    loop_->stats().CountReplicationOutput(static_cast<uint64_t>(n));
     total += static_cast<uint64_t>(n);
     if (!pending_.empty()) {
       const size_t of_pending = std::min(static_cast<size_t>(n), pending_.size() - pending_sent_);

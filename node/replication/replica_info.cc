@@ -59,7 +59,8 @@ ReplicationInfo ReplicaControl::Info() const {
     info.lost_bytes += status_[i].lost_bytes.load();
   }
   info.sync_full = counts_.full.load();
-  info.sync_partial_ok = counts_.partial.load();
+  // It wraps if CONFIG RESETSTAT comes just before a partial synchronization is taken back.
+  info.sync_partial_ok = static_cast<uint64_t>(std::max<int64_t>(0, static_cast<int64_t>(counts_.partial.load())));
   info.sync_partial_err = counts_.partial_refused.load();
   info.flows_unproven = counts_.unproven.load();
   info.good_replicas = GoodReplicas(*node_->config());

@@ -38,7 +38,7 @@ ClientSession* DeferredReplies::Complete(uint64_t client, uint64_t ticket, absl:
   const size_t start = out.size();
   ReplyWriter reply(&out, s->st.resp);
   write(reply);
-  if (out.size() > start && out.data()[start] == '-') meter_->CountError(out.view().substr(start));
+  meter_->CountDeferredReply(s->st, s->deferred_call, out.view().substr(start));
   if (s->st.reply_mode != ClientReplyMode::kOn) {
     out.Truncate(start);
     if (s->st.reply_mode == ClientReplyMode::kSkipThis) s->st.reply_mode = ClientReplyMode::kOn;

@@ -16,10 +16,12 @@ constexpr std::string_view kSubscribed[] = {"subscribe", "psubscribe", "ssubscri
 constexpr std::string_view kUnsubscribed[] = {"unsubscribe", "punsubscribe", "sunsubscribe"};
 constexpr size_t kRunBytes = size_t{16} << 10;
 
-void CountSubscriptions(ClientSession& s) {
+void CountSubscriptions(ClientSession& s, LoopStats& stats) {
+  stats.subscribers -= s.st.subscribed() ? 1 : 0;
   s.st.channels = static_cast<uint32_t>(s.subscriber->count(SubscriptionKind::kChannel));
   s.st.patterns = static_cast<uint32_t>(s.subscriber->count(SubscriptionKind::kPattern));
   s.st.shard_channels = static_cast<uint32_t>(s.subscriber->count(SubscriptionKind::kShardChannel));
+  stats.subscribers += s.st.subscribed() ? 1 : 0;
 }
 
 void EncodeMessage(const ListedMessage& message, const Channel* pattern, int resp, Buffer* out) {
@@ -44,7 +46,7 @@ void Publisher::CatchUp(ClientSession& s) {
 }
 
 void Publisher::Confirm(ClientSession& s, std::string_view what, SubscriptionKind kind, const std::string_view* name) {
-  CountSubscriptions(s);
+  CountSubscriptions(s, loop_->stats());
   Buffer text;
   ReplyWriter reply(&text, s.st.resp);
   reply.Push(3);
@@ -84,7 +86,7 @@ void Publisher::UnsubscribeAll(ClientSession& s) {
   if (!s.st.subscribed()) return;
   if (!s.closing) CatchUp(s);
   broker_.Change(loop_->index(), [&](Registry& all) { all.Drop(s.subscriber.get()); });
-  CountSubscriptions(s);
+  CountSubscriptions(s, loop_->stats());
 }
 
 void Publisher::SetMonitor(ClientSession& s, bool monitors) {

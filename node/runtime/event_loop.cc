@@ -62,6 +62,7 @@ void EventLoop::Start() {
   uv_check_start(&check_, [](uv_check_t* handle) {
     EventLoop& loop = OwnerOf(handle);
     loop.EndIdle();
+    ++loop.stats_.turns;
     loop.turn_began_ms_ = uv_now(&loop.uv_);
     loop.handler_->AfterEvents();
   });

@@ -103,9 +103,14 @@ class EventLoop : public LoopClock {
   // Reports that the loop is alive, and measures its load.
   void Heartbeat();
   // The time between these two does not count as load. Only the first EndIdle counts.
-  void BeginIdle() { idle_since_ = ReadCycles(); }
+  void BeginIdle() {
+    idle_since_ = ReadCycles();
+    if (busy_since_ != 0) stats_.busy_cycles += idle_since_ - std::exchange(busy_since_, 0);
+  }
   void EndIdle() {
-    if (idle_since_ != 0) idle_cycles_ += ReadCycles() - std::exchange(idle_since_, 0);
+    if (idle_since_ == 0) return;
+    busy_since_ = ReadCycles();
+    idle_cycles_ += busy_since_ - std::exchange(idle_since_, 0);
   }
 
   // ---- Waking other loops takes a system call, so it waits until no lock is held
@@ -153,6 +158,7 @@ class EventLoop : public LoopClock {
   PauseState pause_;
   bool draining_ = false, stopped_ = false, finished_ = false;
   uint64_t idle_since_ = 0, idle_cycles_ = 0;  // the sum is since load_read_ms_
+  uint64_t busy_since_ = 0;
   int64_t load_read_ms_ = 0;
 
   alignas(64) std::atomic<bool> progress_{false}, in_script_{false};

@@ -34,7 +34,6 @@ class Loops {
   void NotifyProgress() const;
 
   uint64_t NextClientId() { return next_client_id_.fetch_add(1, std::memory_order_relaxed); }
-  uint64_t NextSlowLogId() { return next_slowlog_id_.fetch_add(1, std::memory_order_relaxed); }
 
   // The newest configuration. Loops adopt it before their next command.
   ConfigPtr config(uint64_t* version = nullptr) const;
@@ -46,7 +45,7 @@ class Loops {
   std::atomic<uint64_t> config_version_{1};
   alignas(64) mutable storage::Mutex mutex_;
   ConfigPtr config_ ABSL_GUARDED_BY(mutex_);
-  std::atomic<uint64_t> next_client_id_{1}, next_slowlog_id_{0};
+  std::atomic<uint64_t> next_client_id_{1};
 };
 
 // One part of every loop, so that a part can reach its counterpart on the loop that a message is for.

@@ -20,7 +20,7 @@ LoopImpl::LoopImpl(NodeImpl* node, SharedParts* shared, uint32_t index)
             {.catching_up = node->control().catching_up(), .replica = node->control().following()}),
       memory_(&loop_, &locks_, &home_),
       upkeep_(&loop_, &locks_, &home_),
-      meter_(&loop_, &outbox_, FindCommand,
+      meter_(&loop_, &outbox_, &shared->command_logs, &shared->hot_keys, FindCommand,
              [this](uint64_t id) -> const ClientState* {
                const ClientSession* const s = connections_.Find(id);
                return s == nullptr ? nullptr : &s->st;
@@ -79,10 +79,8 @@ void LoopImpl::OnGateChanged(const bus::Topology* before) {
 }
 
 void LoopImpl::ResetStats() {
-  const LoopStats before = std::exchange(stats(), {});
-  stats().blocked = before.blocked;
-  stats().clients = before.clients;
-  stats().output_bytes = before.output_bytes;
+  stats().ResetCounters();
+  sampler_.Reset();
   meter_.ResetStats();
 }
 

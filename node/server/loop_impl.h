@@ -32,6 +32,7 @@
 #include "node/shards/shard_locks.h"
 #include "node/shards/shard_upkeep.h"
 #include "node/stats/command_meter.h"
+#include "node/stats/loop_sampler.h"
 
 namespace skein::node {
 
@@ -82,13 +83,16 @@ class LoopImpl final : public Loop, private EventLoop::Handler, private HomeShar
   PauseState& pause() override { return loop_.pause(); }
   bool is_primary() const override { return home_.gate().is_primary(); }
   LoopStats& stats() override { return loop_.stats(); }
-  SlowLog& slowlog() override { return meter_.slowlog(); }
+  RecentFigures recent() override { return sampler_.Figures(); }
+  CommandLogs& command_logs() override { return meter_.logs(); }
+  HotKeys& hot_keys() override { return meter_.hot_keys(); }
   LatencyMonitor& latency_monitor() override { return loop_.latency_monitor(); }
   double NanosOf(uint64_t cycles) const override { return loop_.rate().Nanos(cycles); }
   void ForEachCommandStats(const std::function<void(const CommandStats&)>& fn) override { meter_.ForEach(fn); }
   const ErrorStats& error_stats() const override { return meter_.errors(); }
   WatchFigures watched() const override {
-    return {dispatcher_.transactions().watchers(), blocking_.timeouts() + waits_.timeouts()};
+    return {dispatcher_.transactions().watchers(), blocking_.timeouts() + waits_.timeouts(),
+            connections_.CountPaused()};
   }
   std::vector<ShardFigures> shard_figures() override { return home_.Figures(); }
   uint64_t published_dropped() const override { return outbox_.broker().dropped(index()); }
@@ -149,6 +153,7 @@ class LoopImpl final : public Loop, private EventLoop::Handler, private HomeShar
   MemoryLimit memory_;
   ShardUpkeep upkeep_;
   CommandMeter meter_;
+  LoopSampler sampler_{&loop_};
   Executor executor_;
   Connections connections_;
   Publisher publisher_;

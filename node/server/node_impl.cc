@@ -361,6 +361,8 @@ void NodeImpl::LogIsOff(const absl::Status& why) {
 
 void NodeImpl::ResetStats() {
   data_->ResetStats();
+  FlowSender::Counts& syncs = control_->counts();
+  syncs.full = syncs.partial = syncs.partial_refused = 0;
   const EventLoop* const here = EventLoop::Current();
   for (uint32_t i = 0; i < loop_count(); ++i) {
     // Of the same kind as the questions of INFO, so that they cannot overtake it.

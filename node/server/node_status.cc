@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <atomic>
 #include <functional>
-#include <iterator>
 #include <memory>
 #include <optional>
 #include <string>
@@ -34,10 +33,9 @@ constexpr size_t kClientBytes = 128;
 struct Part {
   LoopStats stats;
   uint64_t keys = 0, data = 0, expired = 0, evicted = 0;
-  std::vector<SlowLogEntry> slow;
 };
 
-Part PartOf(Loop& loop, size_t entries) {
+Part PartOf(Loop& loop) {
   Part part;
   part.stats = loop.stats();
   for (const ShardFigures& shard : loop.shard_figures()) {
@@ -46,8 +44,6 @@ Part PartOf(Loop& loop, size_t entries) {
     part.evicted += shard.evicted_keys;
     part.keys += shard.keys;
   }
-  const auto& slow = loop.slowlog().entries();
-  part.slow.assign(slow.begin(), slow.begin() + std::min<ptrdiff_t>(std::ssize(slow), static_cast<ptrdiff_t>(entries)));
   return part;
 }
 
@@ -71,19 +67,18 @@ void Add(const Part& part, proto::NodeStatus* account) {
   account->set_bytes_out(account->bytes_out() + part.stats.net_out);
 }
 
-void AddSlow(std::vector<SlowLogEntry> all, SlowLimits limits, proto::NodeStatus* account) {
-  std::stable_sort(all.begin(), all.end(), [](const SlowLogEntry& a, const SlowLogEntry& b) {
-    return a.unix_seconds != b.unix_seconds ? a.unix_seconds < b.unix_seconds : a.id < b.id;
-  });
-  for (size_t i = all.size() - std::min(all.size(), limits.entries); i < all.size(); ++i) {
+void AddSlow(const CommandLogs& logs, SlowLimits limits, proto::NodeStatus* account) {
+  std::vector<CommandLogEntry> entries = logs.Newest(CommandLogType::kSlow, limits.entries);
+  std::ranges::reverse(entries);
+  for (const CommandLogEntry& entry : entries) {
     proto::SlowCommand* const slow = account->add_slow();
-    slow->set_unix_seconds(all[i].unix_seconds);
-    slow->set_micros(all[i].micros);
-    std::string text, client = all[i].client_addr;
-    for (const std::string& word : all[i].argv) absl::StrAppend(&text, text.empty() ? "" : " ", word);
+    slow->set_unix_seconds(entry.unix_seconds);
+    slow->set_micros(entry.value);
+    std::string text, client = entry.client_addr;
+    for (const std::string& word : entry.argv) absl::StrAppend(&text, text.empty() ? "" : " ", word);
     Shorten(&text, limits.text_bytes);
     slow->set_text(std::move(text));
-    if (!all[i].client_name.empty()) absl::StrAppend(&client, " ", all[i].client_name);
+    if (!entry.client_name.empty()) absl::StrAppend(&client, " ", entry.client_name);
     Shorten(&client, kClientBytes);
     slow->set_client(std::move(client));
   }
@@ -122,16 +117,12 @@ void NodeImpl::Describe(bool details, std::function<void(std::string)> done) {
     loops().Post(
         i,
         [this, gather, limits, i] {
-          gather->parts[i] = PartOf(loop(i), limits.entries);
+          gather->parts[i] = PartOf(loop(i));
           // The last one has seen what all have written.
           if (gather->left.fetch_sub(1, std::memory_order_acq_rel) != 1) return;
           proto::NodeStatus account = OwnStatus();
-          std::vector<SlowLogEntry> slow;
-          for (Part& part : gather->parts) {
-            Add(part, &account);
-            std::move(part.slow.begin(), part.slow.end(), std::back_inserter(slow));
-          }
-          AddSlow(std::move(slow), limits, &account);
+          for (const Part& part : gather->parts) Add(part, &account);
+          AddSlow(shared_.command_logs, limits, &account);
           gather->done(account.SerializeAsString());
         },
         MessageKind::kImmediate);

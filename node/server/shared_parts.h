@@ -11,6 +11,8 @@
 #include "node/runtime/loops.h"
 #include "node/scripting/sources.h"
 #include "node/shards/shard_set.h"
+#include "node/stats/command_logs.h"
+#include "node/stats/hot_keys.h"
 
 namespace skein::node {
 
@@ -23,6 +25,8 @@ struct SharedParts {
   PerLoop<Blocking> blocking{&loops};
   ClientPlacement placement{&loops};
   ClientMemory client_memory;
+  CommandLogs command_logs;
+  HotKeys hot_keys{loops.count()};
   Broker broker;
   ScriptSources scripts;
   LibrarySources libraries;

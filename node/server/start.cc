@@ -15,6 +15,7 @@
 #include <utility>
 
 #include "bus/quiet_signals.h"
+#include "node/commands/server/memory_peak.h"
 #include "node/config/check.h"
 #include "node/net/listener.h"
 #include "node/replication/replica_control.h"
@@ -127,6 +128,7 @@ absl::Status NodeImpl::Open() {
 
   if (absl::Status status = StartHttp(config); !status.ok()) return status;
 
+  NoteStartupMemory();
   starter_ = std::thread([this, data_options = std::move(data_options)] {
     pthread_setname_np(pthread_self(), "start");
     const absl::Status status = Load(data_options);

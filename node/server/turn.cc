@@ -1,6 +1,7 @@
 // The order of what a loop does in each turn, and at each tick.
 #include <time.h>
 
+#include "node/commands/server/memory_peak.h"
 #include "node/replication/replica_control.h"
 #include "node/server/loop_impl.h"
 #include "node/server/node_impl.h"
@@ -77,11 +78,15 @@ void LoopImpl::Tick() {
   loop_.RefineClock();
   meter_.Configure();
   connections_.Tick();
+  sampler_.Tick();
+  meter_.hot_keys().Tick();
+  TrackPeakMemory(now_mono_ms());
   scripts_.Tick();
   memory_.Tick();
   home_.Tick();
   const bool leads = index() == 0 && !home_.gate().starting;
   if (leads && !loop_.draining()) node_->TendBalance();
+  if (leads && !loop_.draining() && node_->bus() != nullptr) sampler_.SampleLinks(*node_->bus());
   // A log that has failed or recovered is noticed even if its writer does not say so.
   OnProgress();
   commits_.Tick();

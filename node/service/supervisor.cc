@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <cstdlib>
@@ -25,7 +26,11 @@ std::string Environment(const char* name) {
   return value != nullptr ? value : "";
 }
 
+std::atomic<const char*> supervised_by{"no"};
+
 }  // namespace
+
+const char* SupervisedBy() { return supervised_by; }
 
 Supervisor::Supervisor(std::string_view supervised) {
   const std::string socket = Environment("NOTIFY_SOCKET"), job = Environment("UPSTART_JOB");
@@ -53,6 +58,7 @@ Supervisor::Supervisor(std::string_view supervised) {
       complaint_ = "NOTIFY_SOCKET=" + socket + " names no Unix socket: nobody is told when the node serves";
     }
   }
+  if (present_) supervised_by = upstart ? "upstart" : "systemd";
 }
 
 Supervisor::~Supervisor() { EndLoading(); }

@@ -11,6 +11,9 @@
 
 namespace skein::node {
 
+// "systemd", "upstart" or "no", for INFO. Any thread.
+const char* SupervisedBy();
+
 // The main thread's.
 class Supervisor {
  public:

@@ -2,6 +2,7 @@
 
 #include <poll.h>
 
+#include <algorithm>
 #include <cstring>
 #include <thread>
 
@@ -72,6 +73,15 @@ BlockedClient* BlockedClients::First(const Key& key, std::optional<storage::Valu
   BlockedClient* const typed = first_for(type);
   BlockedClient* const untyped = untyped_ == 0 ? nullptr : first_for(std::nullopt);
   return untyped == nullptr || (typed != nullptr && typed->arrival < untyped->arrival) ? typed : untyped;
+}
+
+size_t BlockedClients::KeysAwaitedForAnyChange() const {
+  if (untyped_ == 0) return 0;
+  // Clients without a type sort first.
+  return std::ranges::count_if(queues_, [](const auto& named) {
+    const auto& clients = named.second.clients;
+    return !clients.empty() && !clients.begin()->first.first.has_value();
+  });
 }
 
 std::vector<uint64_t> BlockedClients::All() const {

@@ -77,6 +77,8 @@ class BlockedClients {
   bool empty() const { return clients_.empty(); }
   size_t size() const { return clients_.size(); }
   size_t keys() const { return queues_.size(); }
+  // Keys whose deletion wakes a client.
+  size_t KeysAwaitedForAnyChange() const;
 
   void Add(std::unique_ptr<BlockedClient> client, const Awaited& awaited);
   // It waits no more. Null: it did not.

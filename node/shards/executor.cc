@@ -145,6 +145,7 @@ inline ShardDone Executor::Admit(const ShardWork& work, ShardHost& host, ReplyWr
 
 ShardDone Executor::AdmitWithChecks(const ShardWork& work, ShardHost& host, ReplyWriter* reply) {
   if (Lags(host) || host.state().holds.Holds(work)) return {WorkResult::kNoRoom};
+  if (home_->gate().Redirects(work.all_flags(), work.caller, loop_->config(), reply)) return {WorkResult::kRefused};
   const uint32_t flags = work.judged_as->flags;
   absl::Status room;
   if (work.may_write()) room = MayWrite(host);
@@ -300,12 +301,7 @@ void Executor::RunInside(Call& call, CommandInfo& info) {
   } else {
     spec.run(call);
   }
-  meter_->CountTime(info, call.argv, call.caller.client_id, loop_->NoteCycles() - began);
-  meter_->CountCall(&info);
-  if (out.size() <= start || out.data()[start] != '-') return;
-  ++info.stats.failed_calls;
-  // That of a script's command is counted if the script ends with it.
-  if (!call.caller.scripted) meter_->CountError(out.view().substr(start));
+  meter_->CountInside(call, info, loop_->NoteCycles() - began, out.view().substr(std::min(start, out.size())));
 }
 
 void Executor::ForEachShard(absl::FunctionRef<void(storage::Shard&, const SlotStats*)> fn) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "node/runtime/loops.h"
+#include "storage/keyspace/reclaimer.h"
 #include "storage/log/record.h"
 
 namespace skein::node {
@@ -165,6 +166,7 @@ std::vector<ShardFigures> HomeShards::Figures() {
 void HomeShards::ResetStats() {
   const auto reset = [](ShardHost& host) {
     host.shard()->ResetExpired();
+    host.shard()->keyspace().reclaimer()->ResetStats();
     if (host.state().slot_stats != nullptr) host.state().slot_stats->Reset();
   };
   for (ShardHost* host : hosts_) {

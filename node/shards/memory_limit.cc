@@ -62,6 +62,18 @@ void MemoryLimit::Tend(ShardHost& host) {
 
 void MemoryLimit::Tick() {
   for (ShardHost* host : home_->hosts()) Tend(*host);
+  if (loop_->index() == 0) TimeExcess();
+}
+
+void MemoryLimit::TimeExcess() {
+  const uint64_t limit = loop_->config().maxmemory;
+  const int64_t now = loop_->now_mono_ms();
+  const bool over = limit != 0 && UsedByAll() > limit;
+  const int64_t before = std::exchange(seen_over_ms_, over ? now : 0);
+  const auto elapsed = static_cast<uint64_t>(before == 0 ? 0 : now - before);
+  LoopStats& stats = loop_->stats();
+  stats.over_maxmemory_ms += elapsed;
+  stats.over_maxmemory_now_ms = over ? stats.over_maxmemory_now_ms + elapsed : 0;
 }
 
 void MemoryLimit::OnTurn() {

@@ -42,6 +42,8 @@ class MemoryLimit {
   // Keeps the node below the limit as far as this shard can. False: there is no room.
   bool MakeRoom(ShardHost& host);
   void Tend(ShardHost& host);
+  // Counts the time that the node spends above its limit, from one tick to the next.
+  void TimeExcess();
   uint64_t UsedByAll() const;
   // Bytes of the shards that have keys to evict.
   uint64_t EvictableByAll() const;
@@ -55,7 +57,8 @@ class MemoryLimit {
   ShardLocks* const locks_;
   ShardSet& shards_;
   HomeShards* const home_;
-  int64_t spent_nanos_ = 0;  // on eviction in this turn
+  int64_t spent_nanos_ = 0;   // on eviction in this turn
+  int64_t seen_over_ms_ = 0;  // the last tick, if the node was above its limit then
 };
 
 }  // namespace skein::node

@@ -30,6 +30,7 @@ ShardFigures ShardHost::Figures() {
   ShardFigures figures = ShardFigures::Of(*shard());
   figures.watched_keys = state().watched.keys();
   figures.awaited_keys = state().blocked.keys();
+  figures.awaited_for_any_change = state().blocked.KeysAwaitedForAnyChange();
   return figures;
 }
 

@@ -58,7 +58,10 @@ void ShardUpkeep::ExpireSlice() {
     now = ReadClockNanos(CLOCK_MONOTONIC);
   }
   loop_->latency_monitor().Note(LatencyEvent::kExpireCycle, (now - begin) / 1'000'000);
-  if (idle < count) timer_.Start(kExpirePauseMs);
+  loop_->stats().expire_nanos += static_cast<uint64_t>(now - begin);
+  if (idle == count) return;
+  ++loop_->stats().expire_slices_cut;
+  timer_.Start(kExpirePauseMs);
 }
 
 }  // namespace skein::node

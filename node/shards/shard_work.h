@@ -35,6 +35,12 @@ struct ShardWork {
   std::span<const QueuedCall> queued = {};  // of a transaction
 
   bool may_write() const { return (judged_as->flags & (kFlagWrite | kFlagMayReplicate)) != 0; }
+  // Includes the flags that `judged_as` omits, such as kFlagReadonly.
+  uint32_t all_flags() const {
+    uint32_t flags = spec->flags | judged_as->flags;
+    for (const QueuedCall& call : queued) flags |= call.spec->flags;
+    return flags;
+  }
 };
 
 // A row that has those of the flags by which work is admitted. kFlagMayReplicate: it may turn out to write.

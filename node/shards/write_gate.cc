@@ -1,5 +1,6 @@
 #include "node/shards/write_gate.h"
 
+#include "fmt/format.h"
 #include "node/api/refusals.h"
 
 namespace skein::node {
@@ -27,6 +28,13 @@ bool WriteGate::PassesGuard(const CommandSpec& spec, Target target, ReplyWriter*
   const uint32_t served = of_session ? kFlagLoading | kFlagStale | kFlagAdmin : kFlagLoading;
   const bool loading = target == Target::kNoShard ? guard.loading : target == Target::kLoadingShard;
   return !loading || (spec.flags & served) != 0 || refuse(kLoading);
+}
+
+bool WriteGate::Redirects(uint32_t flags, const Caller& caller, const Config& config, ReplyWriter* reply) const {
+  if (!caller.redirect || !guard.replica || config.cluster_enabled || config.replicaof.empty()) return false;
+  if ((flags & (caller.readonly ? kFlagWrite : kFlagWrite | kFlagReadonly)) == 0) return false;
+  reply->Error(fmt::format("REDIRECT {}:{}", config.replicaof[0], config.replicaof[1]));
+  return true;
 }
 
 bool WriteGate::PassesRouting(uint16_t slot, const CommandSpec& spec, const Caller& caller, const Config& config,

@@ -63,8 +63,9 @@ bool ScriptsMayCall(const CommandSpec& spec) {
   // What would wait answers at once, as in a transaction.
   if (spec.scope != Scope::kSession) return (spec.flags & kFlagNoscript) == 0 || (spec.flags & kFlagBlocking) != 0;
   // These touch no session, and wait for nothing but other loops.
-  constexpr std::string_view kCommands[] = {"command", "echo",   "info",   "lastsave", "lolwut",   "memory", "ping",
-                                            "publish", "pubsub", "select", "slowlog",  "spublish", "time"};
+  constexpr std::string_view kCommands[] = {"command", "commandlog", "echo",     "info",    "lastsave",
+                                            "lolwut",  "memory",     "ping",     "publish", "pubsub",
+                                            "select",  "slowlog",    "spublish", "time"};
   constexpr std::string_view kSubcommands[] = {"help",     "keyslot", "myid",   "myshardid", "nodes",
                                                "replicas", "shards",  "slaves", "slots"};
   return std::ranges::count(kCommands, spec.parent != nullptr ? spec.parent : spec.name) != 0 ||

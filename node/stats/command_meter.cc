@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "fmt/format.h"
-#include "node/runtime/loops.h"
+#include "node/api/slot_stats.h"
 #include "node/stats/secrets.h"
 #include "node/util/quoted.h"
 
@@ -21,16 +21,14 @@ void CommandMeter::Configure() {
   logged_cycles_ = logged < 0 ? UINT64_MAX : cycles(logged, 1e3);
   slow_cycles_ = monitored == 0 ? logged_cycles_ : std::min(logged_cycles_, cycles(monitored, 1e6));
   tracks_latency_ = config.latency_tracking;
-  slowlog_.Trim(config.slowlog_max_len);
+  const auto bytes = [](int64_t threshold) { return threshold < 0 ? kDeferred : static_cast<size_t>(threshold); };
+  large_request_ = bytes(config.commandlog_request_larger_than);
+  large_reply_ = bytes(config.commandlog_reply_larger_than);
+  logs_.Configure(config, loop_->config_version());
   loop_->latency_monitor().set_threshold(monitored);
 }
 
 void CommandMeter::ResetStats() {
-  LoopStats& stats = loop_->stats();
-  const LoopStats before = std::exchange(stats, {});
-  stats.blocked = before.blocked;
-  stats.clients = before.clients;
-  stats.output_bytes = before.output_bytes;
   errors_.clear();
   commands_.ResetStats();
 }
@@ -49,6 +47,7 @@ void CommandMeter::ForEach(const std::function<void(const CommandStats&)>& fn) c
 }
 
 void CommandMeter::CountError(std::string_view reply) {
+  if (!script_error_.empty() && reply.starts_with(script_error_)) return script_error_.clear();
   ++loop_->stats().errors;
   constexpr size_t kMaxCodes = 128;
   size_t end = 1;
@@ -59,21 +58,87 @@ void CommandMeter::CountError(std::string_view reply) {
   ++it->second;
 }
 
+bool CommandMeter::EndUnusual(ClientState& client, const CommandInfo& info, Args argv, size_t request_bytes,
+                              uint64_t began) {
+  const size_t reply_bytes = std::exchange(reply_bytes_, 0);
+  if (reply_bytes == kRefused) return false;
+  const CommandSpec& spec = *info.stats.spec;
+  const bool replied = reply_bytes < kDeferred;
+  if (began != 0) CountHotKeys(spec, argv, ReadCycles() - began, request_bytes + (replied ? reply_bytes : 0));
+  if (reply_bytes != kBlocked) ++client.total_commands;
+  if (info.script) client.total_commands += EndScript(client.id);
+  if (request_bytes >= large_request_) Log(CommandLogType::kLargeRequest, spec, argv, client.id, request_bytes);
+  if (replied && reply_bytes >= large_reply_) Log(CommandLogType::kLargeReply, spec, argv, client.id, reply_bytes);
+  return true;
+}
+
+void CommandMeter::CountDeferredReply(ClientState& client, DeferredCall& call, std::string_view reply) {
+  const bool failed = reply.starts_with('-');
+  if (failed) CountError(reply);
+  CommandInfo* const info = call.info();
+  if (info == nullptr) return;
+  call.Clear();
+  if (call.blocked()) {
+    CountCall(info);
+    ++client.total_commands;
+  }
+  if (failed) ++info->stats.failed_calls;
+  const CommandSpec& spec = *info->stats.spec;
+  if (reply.size() >= large_reply_) Log(CommandLogType::kLargeReply, spec, call.Arguments(), client.id, reply.size());
+  if (hot_keys_.active()) CountHotKeys(spec, call.Arguments(), 0, reply.size());
+}
+
+void CommandMeter::CountInside(const Call& call, CommandInfo& info, uint64_t cycles, std::string_view reply) {
+  const uint64_t client = call.caller.client_id;
+  const size_t reply_bytes = reply.size();
+  CountTime(info, call.argv, client, cycles);
+  CountCall(&info);
+  if (reply.starts_with('-')) [[unlikely]] {
+    ++info.stats.failed_calls;
+    if (call.caller.scripted) script_error_.clear();
+    CountError(reply);
+    if (call.caller.scripted) script_error_ = reply.substr(0, reply.find('\r'));
+  }
+  loop_->stats().nested_cycles += cycles;
+  if (reply_bytes >= large_reply_) Log(CommandLogType::kLargeReply, *call.spec, call.argv, client, reply_bytes);
+  if (call.caller.scripted) {
+    // The cost of a script is attributed to its declared keys.
+    script_calls_ = std::exchange(script_client_, client) == client ? script_calls_ + 1 : 1;
+    return;
+  }
+  call.session->state().total_commands += 1 + (info.script ? EndScript(client) : 0);
+  const size_t request_bytes = SlotStats::WireSize(call.argv);
+  if (request_bytes >= large_request_) Log(CommandLogType::kLargeRequest, *call.spec, call.argv, client, request_bytes);
+  if (hot_keys_.active()) CountHotKeys(*call.spec, call.argv, cycles, request_bytes + reply_bytes);
+}
+
+uint64_t CommandMeter::EndScript(uint64_t client) {
+  script_error_.clear();
+  return std::exchange(script_client_, 0) == client ? script_calls_ : 0;
+}
+
+void CommandMeter::CountHotKeys(const CommandSpec& spec, Args argv, uint64_t cycles, size_t bytes) {
+  hot_keys_.Count(loop_->index(), spec, argv, {static_cast<uint64_t>(loop_->rate().Nanos(cycles)), bytes});
+}
+
 void CommandMeter::LogSlow(const CommandSpec& spec, Args argv, uint64_t client, uint64_t cycles) {
   const double nanos = loop_->rate().Nanos(cycles);
   loop_->latency_monitor().Note((spec.flags & kFlagFast) != 0 ? LatencyEvent::kFastCommand : LatencyEvent::kCommand,
                                 static_cast<int64_t>(nanos / 1e6));
-  if (cycles < logged_cycles_ || (spec.flags & kFlagSkipSlowlog) != 0) return;
-  SlowLogEntry entry;
-  entry.id = loop_->loops().NextSlowLogId();
+  if (cycles >= logged_cycles_) Log(CommandLogType::kSlow, spec, argv, client, static_cast<uint64_t>(nanos / 1000));
+}
+
+void CommandMeter::Log(CommandLogType type, const CommandSpec& spec, Args argv, uint64_t client, uint64_t value) {
+  if ((spec.flags & kFlagSkipSlowlog) != 0) return;
+  CommandLogEntry entry;
   entry.unix_seconds = loop_->now_unix_ms() / 1000;
-  entry.micros = static_cast<int64_t>(nanos / 1000);
+  entry.value = static_cast<int64_t>(value);
   std::vector<std::string_view> redacted;
-  entry.argv = SlowLog::Shorten(RedactSecrets(spec, argv, &redacted));
+  entry.argv = ShortenArguments(RedactSecrets(spec, argv, &redacted), loop_->config());
   const ClientState* const state = find_client_(client);
   entry.client_addr = state != nullptr ? state->addr : "?:0";
   if (state != nullptr) entry.client_name = state->name;
-  slowlog_.Add(std::move(entry), loop_->config().slowlog_max_len);
+  logs_.Add(type, std::move(entry));
 }
 
 void CommandMeter::AddMonitorLine(const CommandSpec& spec, const Caller& caller, Args argv) {

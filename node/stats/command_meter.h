@@ -1,10 +1,11 @@
-// What is recorded about the commands of one loop: INFO commandstats and errorstats, the slow log, LATENCY and MONITOR.
-// The loop's thread.
+// What is recorded about the commands of one loop: INFO commandstats and errorstats, the command logs, HOTKEYS, LATENCY
+// and MONITOR. The loop's thread.
 #ifndef SKEIN_NODE_STATS_COMMAND_METER_H_
 #define SKEIN_NODE_STATS_COMMAND_METER_H_
 
 #include <cstdint>
 #include <functional>
+#include <string>
 #include <string_view>
 #include <utility>
 
@@ -14,6 +15,9 @@
 #include "node/runtime/event_loop.h"
 #include "node/runtime/message_outbox.h"
 #include "node/stats/command_infos.h"
+#include "node/stats/command_logs.h"
+#include "node/stats/deferred_call.h"
+#include "node/stats/hot_keys.h"
 
 namespace skein::node {
 
@@ -22,10 +26,13 @@ class CommandMeter {
   // Null if the client is gone, or is another loop's.
   using FindClient = std::function<const ClientState*(uint64_t id)>;
 
-  CommandMeter(EventLoop* loop, MessageOutbox* outbox, CommandLookup lookup, FindClient find_client)
+  CommandMeter(EventLoop* loop, MessageOutbox* outbox, CommandLogs* logs, HotKeys* hot_keys, CommandLookup lookup,
+               FindClient find_client)
       : loop_(loop),
         outbox_(outbox),
         broker_(outbox->broker()),
+        logs_(*logs),
+        hot_keys_(*hot_keys),
         find_client_(std::move(find_client)),
         commands_(lookup) {}
   // After the configuration has changed, or the rate of cycles has been refined.
@@ -33,7 +40,8 @@ class CommandMeter {
   void ResetStats();
 
   CommandInfos& commands() { return commands_; }
-  SlowLog& slowlog() { return slowlog_; }
+  CommandLogs& logs() { return logs_; }
+  HotKeys& hot_keys() { return hot_keys_; }
   const ErrorStats& errors() const { return errors_; }
   void ForEach(const std::function<void(const CommandStats&)>& fn) const;
 
@@ -56,6 +64,28 @@ class CommandMeter {
   bool IsSlow(uint64_t cycles) const { return cycles >= slow_cycles_; }
   void LogSlow(const CommandSpec& spec, Args argv, uint64_t client, uint64_t cycles);
 
+  // ---- A command that a client has sent: Begin, NoteReply or NoteDeferred, then End
+  // Returns the `began` of End.
+  uint64_t Begin() const { return hot_keys_.active() ? ReadCycles() : 0; }
+  void NoteReply(bool executed, size_t bytes) { reply_bytes_ = executed ? bytes : kRefused; }
+  // A command that blocks counts as a call when it is answered, as in Redis.
+  void NoteDeferred(CommandInfo* info, bool blocked) {
+    if (!blocked) CountCall(info);
+    reply_bytes_ = blocked ? kBlocked : kDeferred;
+  }
+  // False: the command was refused, and is not to be timed.
+  bool End(ClientState& client, const CommandInfo& info, Args argv, size_t request_bytes, uint64_t began) {
+    if (request_bytes >= large_request_ || reply_bytes_ >= large_reply_ || began != 0 || info.script) [[unlikely]]
+      return EndUnusual(client, info, argv, request_bytes, began);
+    ++client.total_commands;
+    return true;
+  }
+  // The reply that `call` was owed has been written.
+  void CountDeferredReply(ClientState& client, DeferredCall& call, std::string_view reply);
+
+  // A command inside a transaction or a script has run.
+  void CountInside(const Call& call, CommandInfo& info, uint64_t cycles, std::string_view reply);
+
   // Shows a command to the monitors, together with the messages that it publishes.
   void Show(const CommandSpec& spec, const Caller& caller, Args argv) {
     if (broker_.monitors() != 0) [[unlikely]]
@@ -63,17 +93,30 @@ class CommandMeter {
   }
 
  private:
+  // Values of reply_bytes_ that are not sizes.
+  static constexpr size_t kDeferred = SIZE_MAX - 2, kBlocked = SIZE_MAX - 1, kRefused = SIZE_MAX;
+
+  bool EndUnusual(ClientState& client, const CommandInfo& info, Args argv, size_t request_bytes, uint64_t began);
+  // Returns how many commands the client's script has called.
+  uint64_t EndScript(uint64_t client);
+  void Log(CommandLogType type, const CommandSpec& spec, Args argv, uint64_t client, uint64_t value);
+  void CountHotKeys(const CommandSpec& spec, Args argv, uint64_t cycles, size_t bytes);
   void AddMonitorLine(const CommandSpec& spec, const Caller& caller, Args argv);
 
   EventLoop* const loop_;
   MessageOutbox* const outbox_;
   const Broker& broker_;
+  CommandLogs& logs_;
+  HotKeys& hot_keys_;
   const FindClient find_client_;
-  uint64_t slow_cycles_ = UINT64_MAX;    // a command that takes as long is looked at
-  uint64_t logged_cycles_ = UINT64_MAX;  // likewise, and logged as slow
+  uint64_t slow_cycles_ = UINT64_MAX;                           // a command that takes as long is looked at
+  uint64_t logged_cycles_ = UINT64_MAX;                         // likewise, and logged as slow
+  size_t large_request_ = kDeferred, large_reply_ = kDeferred;  // sizes from which a command is logged
+  size_t reply_bytes_ = 0;                                      // of the command that has just run
   bool tracks_latency_ = true;
+  uint64_t script_client_ = 0, script_calls_ = 0;  // of the running script
+  std::string script_error_;                       // of its last failed command; not counted again if it ends with it
   CommandInfos commands_;
-  SlowLog slowlog_;
   ErrorStats errors_;
 };
 

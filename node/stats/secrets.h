@@ -1,4 +1,4 @@
-// Keeps credentials out of everything that shows commands: the slow log (and so the console) and MONITOR.
+// Keeps credentials out of everything that shows commands: the command logs (and so the console) and MONITOR.
 #ifndef SKEIN_NODE_STATS_SECRETS_H_
 #define SKEIN_NODE_STATS_SECRETS_H_
 

@@ -103,6 +103,7 @@ struct RecoveryReport {
   };
   std::vector<PerShard> shards;
   double seconds = 0;
+  uint64_t rdb_keys = 0, rdb_expired = 0;  // loaded from the RDB file, and skipped in it
 };
 
 // Of all logs of a data set, for INFO persistence.

@@ -33,18 +33,28 @@ class Reclaimer {
   bool Step();
   uint64_t bytes() const;
 
+  // An object is a large value, or a key of a database. Those that are freed at once are not counted.
+  uint64_t pending_objects() const { return handed_objects_ - freed_->objects; }
+  uint64_t freed_objects() const { return freed_->objects - objects_at_reset_; }
+  void ResetStats() { objects_at_reset_ = freed_->objects; }
+  // The bytes of the largest job that the calling thread has given to any reclaimer since its last call.
+  static uint64_t TakeLargestJobOfThread();
+
  private:
   class DatabaseJob;
   class EntryJob;
-  using Freed = std::atomic<uint64_t>;
+  struct Freed {
+    std::atomic<uint64_t> bytes{0}, objects{0};
+  };
 
-  // `bytes` are the job's.
-  void Hand(std::unique_ptr<BackgroundFree::Job> job, uint64_t bytes);
+  // `bytes` and `objects` are the job's.
+  void Hand(std::unique_ptr<BackgroundFree::Job> job, uint64_t bytes, uint64_t objects);
+  void HandDatabase(std::unique_ptr<Database> detached, uint64_t keys);
 
   BackgroundFree* const background_;
   // Shared with the jobs, which may outlive the shard.
-  std::shared_ptr<Freed> freed_ = std::make_shared<Freed>(0);
-  uint64_t handed_ = 0;
+  std::shared_ptr<Freed> freed_ = std::make_shared<Freed>();
+  uint64_t handed_ = 0, handed_objects_ = 0, objects_at_reset_ = 0;
   std::deque<std::unique_ptr<BackgroundFree::Job>> jobs_;  // for Step
 };
 

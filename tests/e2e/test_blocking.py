@@ -146,7 +146,7 @@ def test_while_writes_are_paused_they_wait_on(node):
         wait(node, waiting, "BLPOP", "{t}a", 0)
         assert node.call("CLIENT", "PAUSE", 60000, "WRITE") == b"OK"
         writer.send("RPUSH", "{t}a", 1)
-        blocked(node, 1)
+        blocked(node, 2)  # a paused client counts as blocked
         assert node.call("CLIENT", "UNPAUSE") == b"OK"
         assert writer.reply() == 1 and waiting.reply() == [b"{t}a", b"1"]
 

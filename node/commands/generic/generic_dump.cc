@@ -116,6 +116,7 @@ void RunRestore(Call& call) {
   if (!ParseTtl(call, o.absolute, &expire_at)) return;
   storage::PayloadStorage decoded;
   const uint64_t most = std::clamp(call.config->proto_max_bulk_len, kLeastRestored, storage::kMaxString);
+  if (call.loop != nullptr) ++call.loop->stats().payloads_checked;
   const absl::StatusOr<RdbItem> item = storage::DecodeDumpPayload(call.argv[3], &decoded, most);
   if (absl::IsOutOfRange(item.status())) {
     return call.reply->Error("ERR string exceeds maximum allowed size (proto-max-bulk-len)");

@@ -3,7 +3,9 @@
 #include <malloc.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdio>
+#include <utility>
 
 // jemalloc's own functions, absent where it is not linked.
 extern "C" {
@@ -33,7 +35,19 @@ std::optional<AllocatorFigures> ReadAllocator() {
   if (!Read("stats.allocated", &allocated) || !Read("stats.active", &active) || !Read("stats.resident", &resident)) {
     return std::nullopt;
   }
-  return AllocatorFigures{allocated, active, resident};
+  size_t muzzy_pages = 0;
+  Read("stats.arenas.4096.pmuzzy", &muzzy_pages);  // 4096: all arenas
+  return AllocatorFigures{allocated, active, resident, muzzy_pages * static_cast<uint64_t>(sysconf(_SC_PAGESIZE))};
+}
+
+ThreadGrowth TakeThreadGrowth() {
+  thread_local uint64_t held_before = 0;
+  uint64_t allocated = 0, freed = 0, peak = 0;
+  if (!HasJemalloc() || !Read("thread.allocated", &allocated) || !Read("thread.deallocated", &freed)) return {};
+  // Before jemalloc 5.3 there is no peak, only the present level.
+  if (Read("thread.peak.read", &peak)) mallctl("thread.peak.reset", nullptr, nullptr, nullptr, 0);
+  const auto now = static_cast<int64_t>(allocated - freed - std::exchange(held_before, allocated - freed));
+  return {std::max(static_cast<int64_t>(peak), now), now};
 }
 
 std::string AllocatorName() {

@@ -12,10 +12,16 @@ struct AllocatorFigures {
   uint64_t allocated = 0;  // bytes the process has and has not given back
   uint64_t active = 0;     // bytes of the pages they lie in
   uint64_t resident = 0;   // bytes of pages that the allocator keeps mapped
+  uint64_t muzzy = 0;      // bytes of free pages that the system may take back
 };
 
 // With jemalloc linked; sanitizer builds have an allocator that keeps no such figures.
 std::optional<AllocatorFigures> ReadAllocator();
+// How far the calling thread's allocations, less its frees, have risen since its last call: at most, and by now.
+struct ThreadGrowth {
+  int64_t peak = 0, now = 0;
+};
+ThreadGrowth TakeThreadGrowth();
 // "jemalloc-5.3.0", "libc".
 std::string AllocatorName();
 // The allocator's own report; empty if it has none.

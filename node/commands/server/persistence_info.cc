@@ -60,6 +60,11 @@ std::string PersistenceFields(const Node& node, uint64_t changes, uint64_t kept_
   line("rdb_current_bgsave_time_sec", rdb ? seconds : -1);
   line("rdb_saves", save.saves);
   line("rdb_last_cow_size", save.last_save_peak);
+  const storage::RecoveryReport& loaded = node.data().report();
+  uint64_t keys_loaded = loaded.rdb_keys;
+  for (const storage::RecoveryReport::PerShard& shard : loaded.shards) keys_loaded += shard.keys;
+  line("rdb_last_load_keys_expired", loaded.rdb_expired);
+  line("rdb_last_load_keys_loaded", keys_loaded);
   line("aof_enabled", log.enabled ? 1 : 0);
   line("aof_rewrite_in_progress", rewrite ? 1 : 0);
   line("aof_rewrite_scheduled", save.rewrite_scheduled ? 1 : 0);

@@ -103,8 +103,10 @@ constexpr uint32_t kAdmin = kFlagAdmin | kFlagNoscript | kEarly;
 std::span<const CommandSpec> ServerCommands() {
   static const CommandSpec kRows[] = {
       Container("acl", AclSubcommands()),
+      Container("commandlog", CommandlogSubcommands()),
       Container("config", ConfigSubcommands()),
       OnSession("debug", -2, kAdmin | kFlagLocksAll, 0, RunDebug),
+      Container("hotkeys", HotkeysSubcommands()),
       OnSession("info", -1, kEarly, kAclDangerous, RunInfo),
       Container("latency", LatencySubcommands()),
       OnSession("lolwut", -1, kFlagReadonly | kFlagFast, 0, Lolwut),

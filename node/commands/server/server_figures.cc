@@ -6,12 +6,14 @@
 #include <memory>
 
 #include "node/api/loop.h"
+#include "node/commands/server/memory_peak.h"
 #include "storage/shard/shard.h"
 
 namespace skein::node {
 namespace {
 
 LoopFigures OfLoop(Loop& loop) {
+  TrackPeakMemory(loop.now_mono_ms());
   LoopFigures f;
   f.stats = loop.stats();
   f.scripts = loop.scripts().Figures();
@@ -21,6 +23,10 @@ LoopFigures OfLoop(Loop& loop) {
   f.published_dropped = loop.published_dropped();
   f.migrate_cached_sockets = loop.migrate_cached_sockets();
   f.watched = loop.watched();
+  f.recent = loop.recent();
+  f.busy_nanos = loop.NanosOf(f.stats.busy_cycles);
+  for (const CommandStats& command : f.commands) f.command_nanos += static_cast<double>(command.nanos);
+  f.command_nanos = std::max(0.0, f.command_nanos - loop.NanosOf(f.stats.nested_cycles));
   rusage usage;
   if (getrusage(RUSAGE_THREAD, &usage) == 0) {
     f.cpu_user_micros = Micros(usage.ru_utime);
@@ -64,7 +70,18 @@ LoopStats Figures::Total() const {
     sum.clients += s.clients;
     sum.blocked += s.blocked;
     sum.output_bytes += s.output_bytes;
-    sum.query_bytes += s.query_bytes;
+    sum.session_bytes += s.session_bytes;
+    sum.subscribers += s.subscribers;
+    sum.reads += s.reads;
+    sum.writes += s.writes;
+    sum.repl_in += s.repl_in;
+    sum.repl_out += s.repl_out;
+    sum.turns += s.turns;
+    sum.expire_nanos += s.expire_nanos;
+    sum.expire_slices_cut += s.expire_slices_cut;
+    sum.over_maxmemory_ms += s.over_maxmemory_ms;
+    sum.over_maxmemory_now_ms += s.over_maxmemory_now_ms;
+    sum.payloads_checked += s.payloads_checked;
     sum.commit_waits.Join(s.commit_waits);
     sum.commit_failures += s.commit_failures;
     sum.writes_refused += s.writes_refused;
@@ -77,6 +94,29 @@ LoopStats Figures::Total() const {
     sum.clients_moved += s.clients_moved;
   }
   return sum;
+}
+
+RecentFigures Figures::Recent() const {
+  RecentFigures sum;
+  for (const LoopFigures& loop : loops) {
+    const RecentFigures& r = loop.recent;
+    sum.commands += r.commands;
+    sum.net_in += r.net_in;
+    sum.net_out += r.net_out;
+    sum.repl_in += r.repl_in;
+    sum.repl_out += r.repl_out;
+    sum.turns += r.turns;
+    sum.busy_nanos += r.busy_nanos;
+    sum.bus_links += r.bus_links;
+    sum.bus_link_bytes += r.bus_link_bytes;
+    sum.largest_input = std::max(sum.largest_input, r.largest_input);
+    sum.largest_output = std::max(sum.largest_output, r.largest_output);
+  }
+  return sum;
+}
+
+uint64_t Figures::Sum(uint64_t ShardFigures::*field) const {
+  return SumOfShards(*this, [field](const ShardFigures& s) { return s.*field; });
 }
 
 std::vector<ShardFigures> Figures::Shards() const {
@@ -96,6 +136,9 @@ std::vector<DatabaseFigures> Figures::Databases() const {
         sum[db].expires += shard.databases[db].expires;
         sum[db].partly_expires += shard.databases[db].partly_expires;
         sum[db].ttl_weight += shard.databases[db].ttl_weight;
+        sum[db].stale += shard.databases[db].stale;
+        sum[db].table_bytes += shard.databases[db].table_bytes;
+        sum[db].expiry_index_bytes += shard.databases[db].expiry_index_bytes;
       }
     }
   }
@@ -150,7 +193,7 @@ uint64_t Figures::offset() const {
 }
 uint64_t Figures::client_bytes() const {
   uint64_t sum = 0;
-  for (const LoopFigures& loop : loops) sum += loop.stats.output_bytes + loop.stats.query_bytes;
+  for (const LoopFigures& loop : loops) sum += loop.stats.output_bytes + loop.stats.session_bytes;
   return sum;
 }
 
@@ -159,6 +202,7 @@ WatchFigures Figures::watched() const {
   for (const LoopFigures& loop : loops) {
     sum.clients += loop.watched.clients;
     sum.timeouts += loop.watched.timeouts;
+    sum.paused += loop.watched.paused;
   }
   return sum;
 }

@@ -31,6 +31,8 @@ struct LoopFigures {
   uint64_t published_dropped = 0;
   uint64_t migrate_cached_sockets = 0;
   WatchFigures watched;
+  RecentFigures recent;
+  double busy_nanos = 0, command_nanos = 0;  // not waiting for events; of that, running commands
 };
 
 struct Figures {
@@ -38,6 +40,9 @@ struct Figures {
   std::array<size_t, kSubscriptionKinds> subscribed_names{};
 
   LoopStats Total() const;
+  RecentFigures Recent() const;
+  // The sum of one field over all storage shards.
+  uint64_t Sum(uint64_t ShardFigures::*field) const;
   // In order of index.
   std::vector<ShardFigures> Shards() const;
   std::vector<DatabaseFigures> Databases() const;

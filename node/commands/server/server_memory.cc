@@ -1,6 +1,8 @@
 // MEMORY. What a key takes is asked of its shard; everything else is about the process.
 #include <algorithm>
 #include <string>
+#include <utility>
+#include <variant>
 #include <vector>
 
 #include "fmt/format.h"
@@ -10,6 +12,7 @@
 #include "node/commands/parse.h"
 #include "node/commands/rows.h"
 #include "node/commands/server/allocator.h"
+#include "node/commands/server/memory_use.h"
 #include "node/commands/server/server.h"
 #include "node/commands/server/server_figures.h"
 #include "node/config/config.h"
@@ -32,44 +35,67 @@ void MemoryUsage(Call& call) {
 
 struct Field {
   std::string name;
-  double value;
-  bool whole;  // an integer
+  std::variant<int64_t, double, DatabaseFigures> value;
 };
 
 std::vector<Field> Describe(const Figures& figures) {
-  const uint64_t data = figures.used_bytes(), keys = figures.keys(), rss = ResidentBytes();
-  const std::optional<AllocatorFigures> allocator = ReadAllocator();
-  const uint64_t used = allocator ? allocator->allocated : data;
+  const MemoryUse m(figures);
+  const ScriptFigures scripts = figures.Scripts();
   std::vector<Field> fields;
-  const auto whole = [&](std::string name, uint64_t n) {
-    fields.push_back({std::move(name), static_cast<double>(n), true});
-  };
-  const auto real = [&](std::string name, double x) { fields.push_back({std::move(name), x, false}); };
-  const auto share = [](uint64_t a, uint64_t b) {
-    return b == 0 ? 0.0 : static_cast<double>(a) / static_cast<double>(b);
-  };
-  whole("total.allocated", used);
+  const auto whole = [&](std::string name, auto n) { fields.push_back({std::move(name), static_cast<int64_t>(n)}); };
+  const auto real = [&](std::string name, double x) { fields.push_back({std::move(name), x}); };
+  whole("peak.allocated", m.peak);
+  whole("total.allocated", m.used);
+  whole("startup.allocated", m.startup);
   whole("replication.backlog", figures.backlog_bytes() - figures.backlog_extra_bytes());
   whole("clients.slaves", figures.backlog_extra_bytes());
   whole("clients.normal", figures.client_bytes());
+  whole("cluster.links", figures.Recent().bus_link_bytes);
   whole("aof.buffer", figures.pending_bytes());
-  whole("overhead.total", used - std::min(used, data));
-  whole("keys.count", keys);
-  whole("keys.bytes-per-key", keys == 0 ? 0 : data / keys);
-  whole("dataset.bytes", data);
-  real("dataset.percentage", 100 * share(data, used));
-  if (allocator) {
+  whole("lua.caches", scripts.script_bytes);
+  whole("functions.caches", scripts.library_bytes);
+  const std::vector<DatabaseFigures> databases = figures.Databases();
+  uint64_t tables = 0;
+  for (size_t db = 0; db < databases.size(); ++db) {
+    if (databases[db].keys != 0) fields.push_back({fmt::format("db.{}", db), databases[db]});
+    tables += databases[db].table_bytes + databases[db].expiry_index_bytes;
+  }
+  whole("overhead.db.hashtable.lut", tables);
+  whole("overhead.db.hashtable.rehashing", 0);  // tables grow one bucket at a time, without a second copy
+  whole("overhead.total", m.overhead());
+  whole("db.dict.rehashing.count", 0);
+  whole("keys.count", figures.keys());
+  whole("keys.bytes-per-key", RatioOf(m.data, figures.keys()));
+  whole("dataset.bytes", m.data);
+  real("dataset.percentage", m.data_percent());
+  real("peak.percentage", m.peak_percent());
+  if (const std::optional<AllocatorFigures>& allocator = m.allocator) {
     whole("allocator.allocated", allocator->allocated);
     whole("allocator.active", allocator->active);
     whole("allocator.resident", allocator->resident);
-    real("allocator-fragmentation.ratio", share(allocator->active, allocator->allocated));
+    whole("allocator.muzzy", allocator->muzzy);
+    real("allocator-fragmentation.ratio", RatioOf(allocator->active, allocator->allocated));
     whole("allocator-fragmentation.bytes", allocator->active - allocator->allocated);
-    real("allocator-rss.ratio", share(allocator->resident, allocator->active));
-    real("rss-overhead.ratio", share(rss, allocator->resident));
+    real("allocator-rss.ratio", RatioOf(allocator->resident, allocator->active));
+    whole("allocator-rss.bytes", Difference(allocator->resident, allocator->active));
+    real("rss-overhead.ratio", RatioOf(m.rss, allocator->resident));
+    whole("rss-overhead.bytes", Difference(m.rss, allocator->resident));
   }
-  real("fragmentation", share(rss, used));
-  fields.push_back({"fragmentation.bytes", static_cast<double>(rss) - static_cast<double>(used), true});
+  real("fragmentation", RatioOf(m.rss, m.used));
+  whole("fragmentation.bytes", Difference(m.rss, m.used));
   return fields;
+}
+
+void WriteStat(ReplyWriter& reply, int64_t value) { reply.Integer(value); }
+
+void WriteStat(ReplyWriter& reply, double value) { reply.Double(value); }
+
+void WriteStat(ReplyWriter& reply, const DatabaseFigures& database) {
+  reply.Map(2);
+  reply.Bulk("overhead.hashtable.main");
+  reply.Integer(static_cast<int64_t>(database.table_bytes));
+  reply.Bulk("overhead.hashtable.expires");
+  reply.Integer(static_cast<int64_t>(database.expiry_index_bytes));
 }
 
 void MemoryStats(Call& call) {
@@ -78,11 +104,7 @@ void MemoryStats(Call& call) {
     reply.Map(fields.size());
     for (const Field& field : fields) {
       reply.Bulk(field.name);
-      if (field.whole) {
-        reply.Integer(static_cast<int64_t>(field.value));
-      } else {
-        reply.Double(field.value);
-      }
+      std::visit([&reply](const auto& value) { WriteStat(reply, value); }, field.value);
     }
   });
 }

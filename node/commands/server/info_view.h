@@ -1,0 +1,48 @@
+// What the sections of INFO read, and how they write their lines. server_info.cc has the table of sections.
+#ifndef SKEIN_NODE_COMMANDS_SERVER_INFO_VIEW_H_
+#define SKEIN_NODE_COMMANDS_SERVER_INFO_VIEW_H_
+
+#include <cstdint>
+#include <iterator>
+#include <string>
+#include <string_view>
+
+#include "fmt/format.h"
+#include "node/api/node.h"
+#include "node/commands/server/server_figures.h"
+#include "node/config/config.h"
+#include "node/replication/replication.h"
+
+namespace skein::node {
+
+struct InfoView {
+  Node* node;
+  ConfigPtr config;
+  const Figures* figures;
+  LoopStats total;
+  ReplicationInfo replication;
+  std::string* out;
+
+  template <typename Value>
+  void Line(std::string_view field, const Value& value) const {
+    fmt::format_to(std::back_inserter(*out), "{}:{}\r\n", field, value);
+  }
+  void Decimal(std::string_view field, double value) const { Line(field, fmt::format("{:.2f}", value)); }
+  void Seconds(std::string_view field, int64_t micros) const {
+    fmt::format_to(std::back_inserter(*out), "{}:{}.{:06}\r\n", field, micros / 1000000, micros % 1000000);
+  }
+};
+
+// memory_info.cc
+void WriteMemoryInfo(const InfoView& v);
+// stats_info.cc
+void WriteStatsInfo(const InfoView& v);
+// commandstats_info.cc
+void WriteCommandStats(const InfoView& v);
+void WriteErrorStats(const InfoView& v);
+void WriteLatencyStats(const InfoView& v);
+void WriteLatencyHistograms(const InfoView& v);
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_COMMANDS_SERVER_INFO_VIEW_H_

@@ -1,0 +1,49 @@
+#include "node/stats/heavy_hitters.h"
+
+#include <algorithm>
+#include <functional>
+#include <tuple>
+
+namespace skein::node {
+
+void HeavyHitters::Add(std::string_view key, uint64_t weight) {
+  const uint64_t hash = std::hash<std::string_view>()(key);
+  if (const auto found = counters_.find(hash); found != counters_.end()) {
+    found->second.item.weight += weight;
+    return;
+  }
+  if (counters_.size() >= kCapacity) DropLighterHalf();
+  counters_.emplace(hash, Counter{{std::string(key.substr(0, kMaxNameBytes)), weight}, dropped_priority_});
+}
+
+void HeavyHitters::DropLighterHalf() {
+  std::vector<uint64_t> priorities;
+  priorities.reserve(counters_.size());
+  for (const auto& [hash, counter] : counters_) priorities.push_back(counter.priority());
+  const auto median = priorities.begin() + std::ssize(priorities) / 2;
+  std::ranges::nth_element(priorities, median);
+  dropped_priority_ = *median;
+  std::erase_if(counters_, [this](const auto& pair) { return pair.second.priority() <= dropped_priority_; });
+}
+
+void HeavyHitters::Merge(const HeavyHitters& other) {
+  for (const auto& [hash, counter] : other.counters_) {
+    const auto [at, added] = counters_.try_emplace(hash, counter);
+    if (!added) at->second.item.weight += counter.item.weight;
+  }
+}
+
+std::vector<HeavyHitters::Item> HeavyHitters::Top(size_t count) const {
+  std::vector<const Item*> all;
+  all.reserve(counters_.size());
+  for (const auto& [hash, counter] : counters_) all.push_back(&counter.item);
+  const auto end = all.begin() + static_cast<ptrdiff_t>(std::min(count, all.size()));
+  std::partial_sort(all.begin(), end, all.end(), [](const Item* a, const Item* b) {
+    return std::tie(b->weight, a->name) < std::tie(a->weight, b->name);
+  });
+  std::vector<Item> top;
+  for (auto item = all.begin(); item != end; ++item) top.push_back(**item);
+  return top;
+}
+
+}  // namespace skein::node

@@ -1,0 +1,49 @@
+// The figures of INFO that need a history: rates over the last 1.6 seconds and the largest client buffers of the last
+// 8 seconds, as in Redis. One for each loop; its thread.
+#ifndef SKEIN_NODE_STATS_LOOP_SAMPLER_H_
+#define SKEIN_NODE_STATS_LOOP_SAMPLER_H_
+
+#include <atomic>
+#include <cstdint>
+#include <deque>
+#include <memory>
+
+#include "bus/bus.h"
+#include "node/api/loop.h"
+#include "node/runtime/event_loop.h"
+
+namespace skein::node {
+
+class LoopSampler {
+ public:
+  explicit LoopSampler(EventLoop* loop) : loop_(loop) { Reset(); }
+
+  // Call after the loop's counters have been reset.
+  void Reset();
+  void Tick();
+  // Asks for the bus's links at most once a second. They are cached because INFO cannot wait for the bus's thread.
+  void SampleLinks(bus::Bus& bus);
+
+  RecentFigures Figures() const;
+
+ private:
+  struct Sample {
+    int64_t at_ms;
+    uint64_t commands, net_in, net_out, repl_in, repl_out, turns, busy_cycles, largest_input, largest_output;
+  };
+  // Written by the bus's thread, possibly after the loop has ended.
+  struct Links {
+    std::atomic<uint64_t> count{0}, bytes{0};
+  };
+
+  Sample Now() const;
+
+  EventLoop* const loop_;
+  std::deque<Sample> samples_;  // oldest first; never empty
+  const std::shared_ptr<Links> links_ = std::make_shared<Links>();
+  int64_t links_asked_ms_ = 0;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_STATS_LOOP_SAMPLER_H_
