@@ -26,7 +26,6 @@ NOT_YET = [
     _missing("modules", "module"),
     _missing("FAILOVER", "failover"),
     _missing("the peers' own protocol for slot migration", "cluster|syncslots"),
-    Known("CLIENT KILL MAXAGE", r"client\|kill: option MAXAGE", "None$"),
     Known("the keyspace event classes n and m", "CONFIG SET notify-keyspace-events E[nm]$", "-ERR"),
     Known("os.clock in Lua", r"EVAL .*(os\.clock|ipairs\{'os')"),
     Known("WAIT in scripts", r"wait: (flags|categories) @?(noscript|blocking)|EVAL return redis.call\('wait'"),

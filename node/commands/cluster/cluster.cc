@@ -112,6 +112,12 @@ void Asking(Call& call) {
   call.reply->Ok();
 }
 
+// A standalone replica also redirects clients that have sent CLIENT CAPA redirect.
+template <void (*run)(Call&)>
+void WithRedirections(Call& call) {
+  call.caller.redirect ? run(call) : InCluster<run>(call);
+}
+
 void Readonly(Call& call) {
   call.session->state().readonly = true;
   call.reply->Ok();
@@ -252,8 +258,8 @@ constexpr CommandSpec kRows[] = {
     OnSession("asking", 1, kFlagFast, kAclConnection, InCluster<Asking>),
     WithSecrets(Secrets::kMigrateAuth, OnSession("migrate", -6, kFlagWrite | kFlagMovableKeys,
                                                  kAclKeyspace | kAclDangerous, Migrate, kMigrateKeys)),
-    OnSession("readonly", 1, kFlagFast | kEarly, kAclConnection, InCluster<Readonly>),
-    OnSession("readwrite", 1, kFlagFast | kEarly, kAclConnection, InCluster<Readwrite>),
+    OnSession("readonly", 1, kFlagFast | kEarly, kAclConnection, WithRedirections<Readonly>),
+    OnSession("readwrite", 1, kFlagFast | kEarly, kAclConnection, WithRedirections<Readwrite>),
 };
 
 }  // namespace

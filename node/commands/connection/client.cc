@@ -49,6 +49,14 @@ void ClientSetInfo(Call& call) {
   call.reply->Ok();
 }
 
+// Unknown capabilities are ignored, so that clients can announce those of later versions.
+void ClientCapa(Call& call) {
+  for (const std::string_view word : call.argv.subspan(2)) {
+    if (IsWord(word, "redirect")) call.session->state().redirect = true;
+  }
+  call.reply->Ok();
+}
+
 void ClientReply(Call& call) {
   ClientState& c = call.session->state();
   if (IsWord(call.argv[2], "ON")) {
@@ -143,6 +151,8 @@ void ClientHelp(Call& call) {
   static constexpr std::string_view kLines[] = {
       "GETREDIR",
       "    Return the client ID we are redirecting to when tracking is enabled.",
+      "CAPA <capability> [<capability> ...]",
+      "    Announce capabilities. With REDIRECT, a standalone replica redirects commands to its primary.",
       "GETNAME",
       "    Return the name of the current connection.",
       "ID",
@@ -152,9 +162,10 @@ void ClientHelp(Call& call) {
       "KILL <ip:port>",
       "    Kill connection made from <ip:port>.",
       "KILL <option> <value> [<option> <value> [...]]",
-      "    Kill connections. Options are ID, TYPE, USER, ADDR, LADDR and SKIPME (default: yes).",
-      "LIST [TYPE <type> | ID <client-id> [...]]",
-      "    Return information about client connections.",
+      "    Kill the connections that match all options: ID, TYPE, USER, ADDR, LADDR, IP, NAME, LIB-NAME, LIB-VER, DB,",
+      "    FLAGS and CAPA, each of which NOT- negates, and MAXAGE, IDLE and SKIPME (default: yes).",
+      "LIST [<option> <value> [...]]",
+      "    Return information about client connections. Options are those of KILL; SKIPME defaults to no.",
       "NO-EVICT (ON|OFF)",
       "    Protect current client connection from eviction.",
       "NO-TOUCH (ON|OFF)",
@@ -179,6 +190,7 @@ constexpr uint32_t kAny = kFlagNoscript | kFlagLoading | kFlagStale;
 constexpr uint32_t kAdmin = kAny | kFlagAdmin;
 
 constexpr CommandSpec kRows[] = {
+    OnSession("capa", -3, kAny | kFlagAllowBusy, kAclConnection, ClientCapa),
     OnSession("getname", 2, kAny, kAclConnection, ClientGetName),
     OnSession("getredir", 2, kAny, kAclConnection, ClientGetRedir),
     OnSession("help", 2, kFlagLoading | kFlagStale, kAclConnection, ClientHelp),
