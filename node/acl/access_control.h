@@ -104,7 +104,6 @@ class AccessControl {
 
 // Makes the client this user.
 inline void LogIn(UserPtr user, ClientState* client) {
-  client->user = user->name();
   client->account = std::move(user);
   client->authenticated = true;
 }

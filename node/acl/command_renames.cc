@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "node/api/unsupported_commands.h"
 #include "node/config/text.h"
 #include "node/util/words.h"
 
@@ -19,6 +20,7 @@ absl::StatusOr<CommandRenames> CommandRenames::Of(const Config& config, CommandL
       return absl::InvalidArgumentError(Cat("'rename-command ", name, "': ", why));
     };
     const CommandSpec* const spec = find(from);
+    if (spec == nullptr && !UnsupportedReason(from).empty()) continue;
     if (spec == nullptr) return refuse("No such command in rename-command");
     if (config.cluster_enabled && IsWord(spec->name, "cluster")) {
       return refuse("nodes need this command for replication and migration; restrict it with ACL rules instead");

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "node/api/command_words.h"
+#include "node/api/unsupported_commands.h"
 #include "node/config/text.h"
 #include "node/util/words.h"
 
@@ -12,10 +13,6 @@ namespace {
 // Categories of Redis whose commands are out of scope. Rules may name them, so that its ACL files load.
 constexpr std::string_view kForeignCategories[] = {"@array",  "@bloom",   "@cms",        "@cuckoo", "@json",
                                                    "@search", "@tdigest", "@timeseries", "@topk"};
-
-bool IsForeignCommand(std::string_view name) {
-  return name.find('.') != std::string_view::npos || name == "cluster|syncslots";
-}
 
 absl::Status UnknownName() { return absl::InvalidArgumentError("Unknown command or category name in ACL"); }
 
@@ -51,7 +48,7 @@ absl::Status CommandRules::Resolve(CommandTable table, Rule* rule) {
     if (known != std::end(kAclCategoryWords)) rule->category = known->flag;
     return rule->category != 0 || std::ranges::count(kForeignCategories, name) != 0 ? absl::OkStatus() : UnknownName();
   }
-  if (FindByName(table, name) != nullptr || IsForeignCommand(name)) return absl::OkStatus();
+  if (FindByName(table, name) != nullptr || !UnsupportedReason(name).empty()) return absl::OkStatus();
   const size_t bar = name.rfind('|');
   const CommandSpec* const spec = bar == std::string_view::npos ? nullptr : FindByName(table, name.substr(0, bar));
   if (spec == nullptr || !rule->allow) return UnknownName();

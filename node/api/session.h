@@ -30,6 +30,8 @@ struct TrackingState {
   uint64_t redirect = 0;  // the receiver of its invalidations; 0: itself
 
   bool on() const { return mode != Mode::kOff; }
+  // As GETREDIR and CLIENT LIST show it.
+  int64_t reported_redirect() const { return on() ? static_cast<int64_t>(redirect) : -1; }
   bool tracks_reads() const {
     return on() && (mode == Mode::kDefault || mode == (caching ? Mode::kOptIn : Mode::kOptOut));
   }
@@ -41,7 +43,6 @@ struct ClientState {
   std::string addr, laddr;  // "ip:port", IPv6 in brackets
   int fd = -1;
   std::string name, lib_name, lib_ver;
-  std::string user = "default";
   std::shared_ptr<const User> account;         // may be outdated: see AccessControl::Refresh
   int64_t created_ms = 0, last_active_ms = 0;  // CLOCK_MONOTONIC
   uint32_t db = 0;
@@ -50,6 +51,7 @@ struct ClientState {
   bool readonly = false, asking = false, no_evict = false, no_touch = false;
   bool tls = false, ipv6 = false;
   bool unix_socket = false;                                 // then both addresses are "/path:0"
+  bool redirect = false;                                    // CLIENT CAPA redirect
   uint32_t channels = 0, patterns = 0, shard_channels = 0;  // subscribed to
   bool subscribed() const { return channels + patterns + shard_channels != 0; }
   bool monitor = false;
@@ -79,6 +81,8 @@ class Session {
   virtual size_t queued_memory() const = 0;  // what has come since MULTI
   virtual size_t memory_usage() const = 0;
   virtual const Subscriber* subscriptions() const = 0;  // null: none
+  virtual size_t watched_keys() const = 0;
+  virtual bool paused() const = 0;  // its next command waits for the end of CLIENT PAUSE
   // Closes once what is queued has been sent (QUIT, CLIENT KILL of oneself), or at once.
   virtual void Close(bool after_replies) = 0;
 };

@@ -20,6 +20,12 @@ constexpr size_t kTimedRun = 8;
 // Messages are delivered, and passed to the bus, at the end of the turn or when they are so many bytes.
 constexpr size_t kMessageBytes = size_t{256} << 10;
 
+// CLIENT CACHING lasts through a transaction, and through commands that only prepare the next one.
+bool KeepsCaching(const ClientSession& s, const Prepared& p) {
+  const std::string_view name = p.info == nullptr ? "" : p.spec().parent != nullptr ? p.spec().parent : p.spec().name;
+  return s.queuing() || name == "client" || name == "asking";
+}
+
 bool IsCheap(const Prepared& p) { return p.info != nullptr && p.info->cheap; }
 
 }  // namespace
@@ -217,6 +223,7 @@ std::optional<size_t> Dispatcher::ExecuteBatch(ClientSession& s, const RespLimit
   Batch& batch = *batch_;
   EventLoop& loop = *parts_.loop;
   SessionIo& io = parts_.connections->io();
+  CommandMeter& meter = *parts_.meter;
   uint64_t start = loop.NoteCycles();
   size_t run_begin = 0;
   for (size_t i = 0; i < batch.size; ++i) {
@@ -244,7 +251,15 @@ std::optional<size_t> Dispatcher::ExecuteBatch(ClientSession& s, const RespLimit
       }
     }
 
+    if (p.info != nullptr) s.last_spec = p.info->stats.spec;
+    const uint64_t began = meter.Begin();
     const Outcome outcome = Execute(s, p, batch.argv(i));
+    if (p.info != nullptr && outcome != Outcome::kAgain) [[likely]] {
+      if (outcome == Outcome::kStop) s.deferred_call.Keep(p.info, batch.argv(i), s.st.blocked);
+      if (!meter.End(s.st, *p.info, batch.argv(i), p.end - p.begin, began)) p.info = nullptr;
+    }
+    if (s.st.tracking.caching && outcome != Outcome::kAgain) [[unlikely]]
+      s.st.tracking.caching = KeepsCaching(s, p);
     // RESET or CONFIG SET may have changed what the client may send.
     if (p.kind == Prepared::Kind::kSession && RequestLimits(s) != limits) [[unlikely]]
       batch.size = i + 1;

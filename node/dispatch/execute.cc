@@ -82,7 +82,6 @@ bool Dispatcher::Authorize(ClientSession& s, Prepared& p, Args argv, AclContext 
     p.info = nullptr;
     return false;
   }
-  s.last_spec = &p.spec();  // for ACL LOG
   const std::optional<std::string> error = acl_.Authorize(*s.st.account, p.spec(), argv, s.st.db, context, &s);
   if (error.has_value()) Reject(s, p, [&](ReplyWriter& reply) { reply.Error(*error); });
   return !error.has_value();

@@ -58,22 +58,19 @@ class Responder {
     void End(CommandInfo* info, bool executed, std::span<const LogPoint> points = {}) {
       responder_.connections_->limits().Settle(s_, budget_, writer_);
       responder_.Count(s_, info, executed, start_, mode_);
-      Commit(info);
+      responder_.meter_->NoteReply(executed, s_.replies()->size() - start_);
+      Commit();
       responder_.commits_->Hold(s_, start_, points);
     }
     // The command has started, and answers later.
     void EndDeferred(CommandInfo* info) {
       responder_.connections_->limits().Settle(s_, budget_, writer_);
-      responder_.meter_->CountCall(info);
-      Commit(info);
+      responder_.meter_->NoteDeferred(info, s_.st.blocked);
+      Commit();
     }
 
    private:
-    void Commit(const CommandInfo* info) {
-      s_.last_spec = info->stats.spec;
-      ++s_.st.total_commands;
-      if (s_.st.tracking.caching) [[unlikely]]
-        EndCaching(s_, info->stats.spec);
+    void Commit() {
       if (listened_ || !responder_.outbox_->empty()) [[unlikely]]
         start_ = responder_.CommitMessages(s_, start_, listened_);
     }
@@ -93,6 +90,14 @@ class Responder {
   Outcome Reject(ClientSession& s, Prepared& p, Write write);
   Outcome Reject(ClientSession& s, Prepared& p, std::string_view error) {
     return Reject(s, p, [error](ReplyWriter& reply) { reply.Error(error); });
+  }
+  // Answers with an error that counts as a failed call, not as a rejected one.
+  Outcome Fail(ClientSession& s, Prepared& p, std::string_view error) {
+    s.st.asking = false;
+    Reply reply(this, s, s.caller());
+    reply.writer()->Error(error);
+    reply.End(p.info, /*executed=*/true);
+    return Outcome::kDone;
   }
 
   // ---- Waiting
@@ -136,8 +141,6 @@ class Responder {
   }
   // After the command of a tracking client.
   void EndTracked();
-  // CLIENT CACHING ends with this command, unless that belongs to the preparation of the next. Null: it was refused.
-  static void EndCaching(ClientSession& s, const CommandSpec* spec);
   void CountUnusual(ClientSession& s, CommandInfo* info, bool executed, size_t start, ClientReplyMode mode);
   size_t CommitMessages(ClientSession& s, size_t start, bool listened);
   void Answer(ClientSession& s, CommandInfo* rejected, Write write);

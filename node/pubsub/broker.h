@@ -43,7 +43,7 @@ class Broker {
 
   explicit Broker(uint32_t loops);
 
-  Trackers& trackers() { return trackers_; }
+  Trackers& trackers() const { return trackers_; }
 
   // ---- Subscriptions
   bool has_subscriptions() const { return subscribed_.load(std::memory_order_relaxed); }
@@ -85,7 +85,7 @@ class Broker {
   LoopSet Enqueue(const ListedMessage& message) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void TakeLocked(uint32_t loop, Inbox* empty) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
-  Trackers trackers_;
+  mutable Trackers trackers_;
   std::atomic<bool> subscribed_{false};
   std::atomic<LoopSet> monitors_{0};
   std::atomic<uint32_t> congested_{0};  // inboxes

@@ -307,7 +307,7 @@ void FlowSender::Send() {
       break;
     }
     sent_ms_ = loop_->now_mono_ms();
-    loop_->stats().net_out += static_cast<uint64_t>(n);
+    loop_->stats().CountReplicationOutput(static_cast<uint64_t>(n));
     total += static_cast<uint64_t>(n);
     if (!pending_.empty()) {
       const size_t of_pending = std::min(static_cast<size_t>(n), pending_.size() - pending_sent_);

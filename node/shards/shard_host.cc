@@ -29,7 +29,10 @@ ShardHost::ShardHost(storage::Shard* shard, uint32_t shard_count, uint32_t home,
 ShardFigures ShardHost::Figures() {
   ShardFigures figures = ShardFigures::Of(*shard());
   figures.watched_keys = state().watched.keys();
+  figures.tracked_keys = state().tracked.keys();
+  figures.tracked_items = state().tracked.items();
   figures.awaited_keys = state().blocked.keys();
+  figures.awaited_for_any_change = state().blocked.KeysAwaitedForAnyChange();
   return figures;
 }
 

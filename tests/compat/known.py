@@ -19,13 +19,9 @@ def _missing(reason: str, commands: str) -> Known:
     return Known(reason, r"(%s)[:|]" % "|".join(map(re.escape, commands.split())), "None$")
 
 
-# Remove an entry when the feature is added: tests/e2e/test_compat.py fails on entries that no longer apply.
-NOT_YET = [
+# docs/commands.md describes them for users. tests/e2e/test_compat.py fails on entries that no longer apply.
+ALL = [
     _missing("the peers' own protocol for slot migration", "cluster|syncslots"),
-    Known("CLIENT KILL MAXAGE", r"client\|kill: option MAXAGE", "None$"),
-]
-
-INTENDED = [
     _missing("modules cannot be loaded", "module|load module|loadex module|unload"),
     Known("commands of Skein alone", r"(logsync|cluster\|[a-z-]+):", redis="None$"),
     Known("SORT does not convert a small sorted set", "OBJECT ENCODING", r"\$8\\r\\nlistpack", r"\$8\\r\\nskiplist"),
@@ -41,8 +37,6 @@ INTENDED = [
     Known("the channel of SPUBLISH is routed as a key", "COMMAND GETKEYS spublish", "-ERR", "-ERR"),
     Known("other wording", "OBJECT HELP$|REPLICAOF localhost x$|Z?SCAN .*NOVALUES$"),
 ]
-
-ALL = NOT_YET + INTENDED
 
 
 def find(question: str, skein: str | None, redis: str | None) -> Known | None:

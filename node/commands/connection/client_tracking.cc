@@ -98,10 +98,6 @@ void StartRedirectedTracking(Call& call, const TrackingRequest& request) {
   call.node->GatherLoops(call, pin, start);
 }
 
-int64_t RedirectOf(const TrackingState& tracking) {
-  return tracking.on() ? static_cast<int64_t>(tracking.redirect) : -1;
-}
-
 }  // namespace
 
 void StopTracking(Call& call) {
@@ -140,7 +136,7 @@ void ClientCaching(Call& call) {
   call.reply->Ok();
 }
 
-void ClientGetRedir(Call& call) { call.reply->Integer(RedirectOf(call.session->state().tracking)); }
+void ClientGetRedir(Call& call) { call.reply->Integer(call.session->state().tracking.reported_redirect()); }
 
 void ClientTrackingInfo(Call& call) {
   const TrackingState& tracking = call.session->state().tracking;
@@ -158,7 +154,7 @@ void ClientTrackingInfo(Call& call) {
   reply.Set(flags.size());
   for (const char* flag : flags) reply.Bulk(flag);
   reply.Bulk("redirect");
-  reply.Integer(RedirectOf(tracking));
+  reply.Integer(tracking.reported_redirect());
   reply.Bulk("prefixes");
   const std::vector<std::string> prefixes = call.node->trackers()->PrefixesOf(call.caller.client_id);
   reply.Array(prefixes.size());
