@@ -179,7 +179,7 @@ Denial Selector::CheckDatabases(const CommandSpec& spec, Args argv, std::optiona
     const std::optional<int64_t> id = ParseInteger(argv[position]);
     if (id.has_value() && !allowed(*id)) return {Reason::kDatabase, position};
   }
-  const bool uses_selected = name != "swapdb" && (name == "watch" || name.ends_with("keysinslot") ||
+  const bool uses_selected = name != "swapdb" && (name == "watch" || RunsScript(spec) || name.ends_with("keysinslot") ||
                                                   (CategoriesOf(spec) & (kAclKeyspace | kAclRead | kAclWrite)) != 0);
   return uses_selected && db.has_value() && !allowed(*db) ? Denial{Reason::kDatabase} : Denial();
 }

@@ -17,17 +17,24 @@ namespace skein::node {
 
 using Touch = storage::Shard::Touch;
 
-// The live entry for a command that only reads it, counted as a hit or a miss of the keyspace.
-inline storage::Entry* FindToRead(Call& call, const storage::Key& key, Touch touch) {
+// The live entry for a command that only looks at its metadata, counted as a hit or a miss of the keyspace.
+inline storage::Entry* FindToInspect(Call& call, const storage::Key& key, Touch touch = Touch::kNo) {
   storage::Entry* entry = call.shard->Find(call.caller.db, key, touch);
   if (call.loop != nullptr) {
     LoopStats& stats = call.loop->stats();
     ++(entry != nullptr ? stats.keyspace_hits : stats.keyspace_misses);
-    if (entry == nullptr && (call.config->notify_keyspace_events & kKeyMisses) != 0) [[unlikely]]
-      call.shard->ReportKeyEvent(call.caller.db, key.slot, key.bytes, "keymiss");
   }
   return entry;
 }
+
+// The same for a command that only reads it. A miss is also a keyspace event.
+inline storage::Entry* FindToRead(Call& call, const storage::Key& key, Touch touch) {
+  storage::Entry* entry = FindToInspect(call, key, touch);
+  if (entry == nullptr && call.loop != nullptr && (call.config->notify_keyspace_events & kKeyMisses) != 0) [[unlikely]]
+    call.shard->ReportKeyEvent(call.caller.db, key.slot, key.bytes, "keymiss");
+  return entry;
+}
+
 inline storage::Entry* FindToRead(Call& call, const storage::Key& key) { return FindToRead(call, key, call.touch()); }
 
 // The live entry for a command that is about to change it.

@@ -43,7 +43,8 @@ bool Shard::Append(uint32_t db, uint16_t slot, Verb verb, std::string_view event
 void Shard::Announce(uint32_t db, uint16_t slot, std::string_view key, std::string_view event, bool exists) {
   if (observers_.empty() || IsHidden(slot)) return;
   if (reports_new_keys_ && slot != kNoSlot) [[unlikely]] {
-    if (KeyCount(db) > std::exchange(keys_before_effect_, UINT64_MAX)) ReportKeyEvent(db, slot, key, "new");
+    const bool grown = KeyCount(db) > std::exchange(keys_before_effect_, UINT64_MAX);
+    if (grown || event == "restore") ReportKeyEvent(db, slot, key, "new");
   }
   const Change change{db, slot, key, event, exists};
   for (MutationObserver* observer : observers_) observer->OnChange(change);

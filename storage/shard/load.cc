@@ -58,7 +58,6 @@ void Shard::Restore(uint32_t db, const Key& key, Entry* value, UnixMillis expire
     return EntryOps::Free(value);
   }
   PutEntry(db, key, Adopt(EntryOps::RenameAs(value, key.bytes), expire_at, AccessNow(nullptr)));
-  if (event == "restore") ReportNewKey(db, key);
   Announce(db, key.slot, key.bytes, event, true);
 }
 

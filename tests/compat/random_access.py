@@ -62,7 +62,8 @@ def _pushes(client: resp.Client) -> list[Any]:
 
 
 def _any_command(source: random_commands.Generator) -> list[Any]:
-    while str((words := source.command())[0]).upper() in ("SELECT", "SWAPDB"):
+    """Without those after which only Skein invalidates."""
+    while str((words := source.command())[0]).upper() in ("SELECT", "SWAPDB", "XSETID"):
         pass
     return words
 
@@ -89,5 +90,6 @@ def new_keys(session: Session, chance: random.Random, count: int) -> None:
         subscriber.call("HELLO", 3)
         subscriber.call("PSUBSCRIBE", "*")
         for _ in range(count // 4):
-            session.call(*_any_command(source))
-            session.note("events", b" ".join(sorted({b" ".join(push[2:]) for push in _pushes(subscriber)})))
+            session.call(*(words := _any_command(source)))
+            session.note("events of %s" % words,
+                         b" ".join(sorted({b" ".join(push[2:]) for push in _pushes(subscriber)})))

@@ -13,9 +13,9 @@ import launcher
 import peers
 import resp
 from conftest import skein_only
-from migrations import join, move
+from migrations import begin, ended, join, move
 from placement import spread_clients
-from replicas import await_that, follow, linked
+from replicas import await_that, linked
 from test_blocking import wait
 from test_configuration import base, check_both
 from test_tls import Site
@@ -181,7 +181,8 @@ def test_acl_files_are_exchanged_with_the_peers(make_node: MakeNode, tmp_path: p
 def test_acl_load_is_all_or_nothing(make_node: MakeNode, tmp_path: pathlib.Path) -> None:
     path = tmp_path / "users.acl"
     path.write_bytes(b"\xef\xbb\xbf# users\r\nuser a on >pw +@all\r\n\r\n  user b on >pw +@all")
-    node = make_node(**ALONE, aclfile=str(path), requirepass="main").start()
+    node = make_node(**ALONE, aclfile=str(path), requirepass="main").launch()
+    await_that(lambda: run(node, "PING").startswith("NOAUTH"))
     with logged_in(node, "a") as kept, logged_in(node, "b") as removed:
         path.write_text("user a on >pw +@all -ping\nuser c on my-password\n")
         error = run(kept, "ACL LOAD")
@@ -257,7 +258,7 @@ def test_a_replica_needs_the_rules_of_a_redis_replica(make_node: MakeNode) -> No
     replica.call("REPLICAOF", "127.0.0.1", primary.port)
     await_that(lambda: "NOPERM" in replica.log_text())
     run(primary, "ACL SETUSER repl +psync +replconf")
-    follow(replica, primary)
+    await_that(lambda: linked(replica))
     assert b"user=repl" in primary.call("CLIENT", "LIST", "TYPE", "replica")
     primary.call("ACL", "DELUSER", "repl")
     await_that(lambda: not linked(replica))
@@ -271,8 +272,8 @@ def test_replication_and_migration_in_a_cluster_use_masteruser(make_node: MakeNo
     join(nodes, make_node(**settings), target)
     source.call("SET", "{ccg}k", "v")
     slot = harness.key_slot("ccg")
-    with pytest.raises(AssertionError, match="NOPERM"):
-        move(source, target, slot, slot)
+    begin(source, target, slot, slot)
+    assert "NOPERM" in str(ended(source))
     target.call("ACL", "SETUSER", "repl", "+cluster|syncslots")
     move(source, target, slot, slot)
     assert target.call("GET", "{ccg}k") == b"v"

@@ -13,7 +13,7 @@ using storage::Entry;
 
 // The entry that OBJECT looks at, without being seen to; if there is none, the reply is null.
 const Entry* Examine(Call& call) {
-  const Entry* entry = FindToRead(call, call.key(2), Touch::kNo);
+  const Entry* entry = FindToInspect(call, call.key(2));
   if (entry == nullptr) call.reply->Null();
   return entry;
 }
