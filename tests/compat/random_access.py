@@ -1,6 +1,7 @@
 """The differential fuzzer for ACL rules, invalidation messages, and the keyspace events of new and missing keys."""
 
 import random
+import re
 from typing import Any
 
 import random_commands
@@ -34,6 +35,10 @@ def _rules(chance: random.Random, words: list[str]) -> list[str]:
     return chance.choices(rules, k=chance.randint(1, 3))
 
 
+def _is_malformed_count(word: Any) -> bool:
+    return re.fullmatch(r"[ +0]\d.*|\d+\D.*", str(word), re.DOTALL) is not None
+
+
 def permissions(session: Session, chance: random.Random, count: int) -> None:
     source = random_commands.Generator(chance)
     for _ in range(count // 12):
@@ -41,8 +46,8 @@ def permissions(session: Session, chance: random.Random, count: int) -> None:
         session.call("ACL", "GETUSER", "u")
         for _ in range(10):
             words = chance.choice(_OTHERS).split() if chance.random() < 0.2 else source.command()
-            # The peers check the patterns of SORT only when it runs.
-            if str(words[0]).upper() not in ("SORT", "SORT_RO"):
+            # The peers check the patterns of SORT only when it runs, and find no keys after a malformed count.
+            if str(words[0]).upper() not in ("SORT", "SORT_RO") and not any(map(_is_malformed_count, words[1:3])):
                 session.call("ACL", "DRYRUN", "u", *words)
 
 
@@ -77,10 +82,10 @@ def invalidations(session: Session, chance: random.Random, count: int) -> None:
             client.call("CLIENT", "TRACKING", "ON", *options.split())
         for _ in range(count // 4):
             reader.call("EXISTS", *chance.sample(_KEYS, 3))
-            session.call(*_any_command(source))
+            session.raw(*(words := _any_command(source)))
             for client in (reader, broadcast):
                 keys = {key for _, names in _pushes(client) for key in names or [b"all"]}
-                session.note("invalidated", b" ".join(sorted(keys)))
+                session.note("invalidated by %s" % words, b" ".join(sorted(keys)))
 
 
 def new_keys(session: Session, chance: random.Random, count: int) -> None:
@@ -90,6 +95,6 @@ def new_keys(session: Session, chance: random.Random, count: int) -> None:
         subscriber.call("HELLO", 3)
         subscriber.call("PSUBSCRIBE", "*")
         for _ in range(count // 4):
-            session.call(*(words := _any_command(source)))
+            session.raw(*(words := _any_command(source)))
             session.note("events of %s" % words,
                          b" ".join(sorted({b" ".join(push[2:]) for push in _pushes(subscriber)})))
