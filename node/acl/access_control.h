@@ -73,8 +73,7 @@ class AccessControl {
   std::optional<std::string> Authorize(const User& user, const CommandSpec& spec, Args argv, uint32_t db,
                                        AclContext context, Session* session) {
     if (user.allows_all()) return std::nullopt;
-    // A queued SELECT has not run yet.
-    const Denial denial = user.Check(spec, argv, context == AclContext::kQueued ? std::nullopt : std::optional(db));
+    const Denial denial = user.Check(spec, argv, db);
     if (!denial) return std::nullopt;
     return Deny(denial, user, spec, argv, context, session);
   }

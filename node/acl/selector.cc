@@ -112,7 +112,7 @@ absl::Status Selector::SetDatabases(std::string_view list) {
 
 // ---- Checks
 
-Denial Selector::Check(const CommandSpec& spec, Args argv, std::optional<uint32_t> db) const {
+Denial Selector::Check(const CommandSpec& spec, Args argv, uint32_t db) const {
   if (databases_.has_value()) {
     if (const Denial denial = CheckDatabases(spec, argv, db)) return denial;
   }
@@ -168,7 +168,7 @@ Denial Selector::CheckChannels(const CommandSpec& spec, Args argv) const {
   return {};
 }
 
-Denial Selector::CheckDatabases(const CommandSpec& spec, Args argv, std::optional<uint32_t> db) const {
+Denial Selector::CheckDatabases(const CommandSpec& spec, Args argv, uint32_t db) const {
   const auto allowed = [this](int64_t id) { return !databases_ || std::ranges::binary_search(*databases_, id); };
   const std::string name = FullName(spec);
   constexpr std::string_view kOnAll[] = {"flushall", "cluster|flushslot", "cluster|migrateslots", "cluster|slotflow",
@@ -181,7 +181,7 @@ Denial Selector::CheckDatabases(const CommandSpec& spec, Args argv, std::optiona
   }
   const bool uses_selected = name != "swapdb" && (name == "watch" || RunsScript(spec) || name.ends_with("keysinslot") ||
                                                   (CategoriesOf(spec) & (kAclKeyspace | kAclRead | kAclWrite)) != 0);
-  return uses_selected && db.has_value() && !allowed(*db) ? Denial{Reason::kDatabase} : Denial();
+  return uses_selected && !allowed(db) ? Denial{Reason::kDatabase} : Denial();
 }
 
 // ---- Descriptions

@@ -28,8 +28,8 @@ class Selector {
   void Compile(CommandTable table) { commands_.Compile(table); }
 
   bool allows_all() const { return all_keys_ && all_channels_ && !databases_.has_value() && commands_.allows_all(); }
-  // The arity is valid. `db`: the selected database, if it is known yet.
-  Denial Check(const CommandSpec& spec, Args argv, std::optional<uint32_t> db) const;
+  // The arity is valid. `db`: the selected database.
+  Denial Check(const CommandSpec& spec, Args argv, uint32_t db) const;
   // A pattern, as in PSUBSCRIBE, must equal an allowed one.
   bool AllowsChannel(std::string_view channel, bool is_pattern) const;
 
@@ -56,7 +56,7 @@ class Selector {
   Denial CheckKeys(const CommandSpec& spec, Args argv) const;
   Denial CheckSortPatterns(Args argv) const;
   Denial CheckChannels(const CommandSpec& spec, Args argv) const;
-  Denial CheckDatabases(const CommandSpec& spec, Args argv, std::optional<uint32_t> db) const;
+  Denial CheckDatabases(const CommandSpec& spec, Args argv, uint32_t db) const;
 
   CommandRules commands_;
   bool all_keys_ = false, all_channels_;

@@ -124,7 +124,7 @@ bool User::AcceptsPassword(std::string_view password) const {
   return rules_.enabled && (rules_.nopass || std::ranges::any_of(rules_.passwords, same));
 }
 
-Denial User::Check(const CommandSpec& spec, Args argv, std::optional<uint32_t> db) const {
+Denial User::Check(const CommandSpec& spec, Args argv, uint32_t db) const {
   Denial furthest;
   for (const Selector& selector : rules_.selectors) {
     const Denial denial = selector.Check(spec, argv, db);

@@ -53,7 +53,7 @@ class User {
   const UserRules& rules() const { return rules_; }
 
   bool AcceptsPassword(std::string_view password) const;
-  Denial Check(const CommandSpec& spec, Args argv, std::optional<uint32_t> db) const;
+  Denial Check(const CommandSpec& spec, Args argv, uint32_t db) const;
   bool AllowsChannel(std::string_view channel, bool is_pattern) const;
 
   // Whether it may do everything, regardless of later changes.

@@ -141,15 +141,15 @@ class Node {
   // The same where appendonly is among them and changes: the log is switched first, `done` comes when that has begun
   // (on) or ended (off), on any thread.
   virtual void SwitchLog(const std::vector<std::pair<std::string, std::string>>& pairs,
-                         std::function<void(const absl::Status&)> done) {
+                         const std::function<void(const absl::Status&)>& done) {
     done(SetConfig(pairs));
   }
   // Replaces the data with what the node's files hold. `done` on any thread; after an error the data is unchanged.
-  virtual void Reload(const ReloadRequest& /*request*/, std::function<void(const absl::Status&)> done) {
+  virtual void Reload(const ReloadRequest& /*request*/, const std::function<void(const absl::Status&)>& done) {
     done(absl::UnimplementedError("this node has no files"));
   }
   // After CLUSTER RESET of a replica: a primary of its own, without a key, as Redis does. `done` on any thread.
-  virtual void BecomeEmptyPrimary(std::function<void(const absl::Status&)> done) { done(absl::OkStatus()); }
+  virtual void BecomeEmptyPrimary(const std::function<void(const absl::Status&)>& done) { done(absl::OkStatus()); }
   virtual ConfigPtr config() const = 0;           // newest; loops use their own snapshot
   virtual bus::TopologyPtr topology() const = 0;  // newest; loops use their own snapshot
   virtual void ResetStats() = 0;

@@ -31,7 +31,8 @@ absl::StatusOr<Config> ConfigSet(const Config& base, const ConfigPairs& pairs, s
   std::set<const Directive*> seen;
   for (const auto& [name, value] : pairs) {
     const Directive* const d = FindDirective(name);
-    if (d == nullptr || (d->Is(Directive::kHidden) && d->role != Directive::Role::kBound)) {
+    if (d == nullptr ||
+        (d->Is(Directive::kHidden) && (d->role != Directive::Role::kBound || d->Is(Directive::kImmutable)))) {
       return absl::InvalidArgumentError(Cat("ERR Unknown option or number of arguments for CONFIG SET - '", name, "'"));
     }
     if (d->Is(Directive::kImmutable)) return SetFailed(name, "can't set immutable config");

@@ -52,6 +52,7 @@ TEST(Change, GetMatchesPatternsAndOlderNames) {
 TEST(Change, EveryDefaultReadsBackTheSame) {
   for (const Directive& d : Directives()) {
     Config config;
+    if (DirectiveLines(d, config).empty()) continue;  // a list without a default
     const std::string value = DirectiveValue(d, config);
     ASSERT_TRUE(ApplyDirective(d, {value}, &config).ok()) << d.name << " '" << value << "'";
     EXPECT_EQ(DirectiveValue(d, config), value) << d.name;

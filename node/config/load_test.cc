@@ -131,8 +131,7 @@ TEST(Load, EveryBadLineNamesFileAndLine) {
       {"replica-read-only no",
        "f.conf:3: 'replica-read-only no': a replica's log is its primary's, byte for byte: it takes no writes of its "
        "own"},
-      {"user bob on nopass", "f.conf:3: 'user': users besides 'default' are not available yet: use requirepass"},
-      {"rename-command FLUSHALL x", "f.conf:3: 'rename-command FLUSHALL x': commands cannot be renamed"},
+      {"rename-command FLUSHALL", "f.conf:3: 'rename-command': wrong number of arguments"},
       {"maxmemory-policy lru",
        "f.conf:3: 'maxmemory-policy lru': argument(s) must be one of the following: noeviction, allkeys-lru, "
        "volatile-lru, allkeys-lfu, volatile-lfu, allkeys-random, volatile-random, volatile-ttl"},

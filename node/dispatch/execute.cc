@@ -82,7 +82,8 @@ bool Dispatcher::Authorize(ClientSession& s, Prepared& p, Args argv, AclContext 
     p.info = nullptr;
     return false;
   }
-  const std::optional<std::string> error = acl_.Authorize(*s.st.account, p.spec(), argv, s.st.db, context, &s);
+  const uint32_t db = context == AclContext::kQueued ? s.transaction->db : s.st.db;
+  const std::optional<std::string> error = acl_.Authorize(*s.st.account, p.spec(), argv, db, context, &s);
   if (error.has_value()) Reject(s, p, [&](ReplyWriter& reply) { reply.Error(*error); });
   return !error.has_value();
 }

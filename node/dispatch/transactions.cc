@@ -87,6 +87,7 @@ Outcome Transactions::Execute(ClientSession& s, Prepared& p, Args argv) {
     case TransactionWord::kMulti:
       if (queuing) return responder_->Fail(s, p, "ERR MULTI calls can not be nested");
       Of(s).queuing = true;
+      s.transaction->db = s.st.db;
       s.st.queued = 0;
       break;
     case TransactionWord::kExec:
@@ -179,6 +180,7 @@ Outcome Transactions::Queue(ClientSession& s, Prepared& p, Args argv) {
     t.broken = true;
     return responder_->Reject(s, p, [&](ReplyWriter& reply) { reply.Raw(error.view()); });
   }
+  t.db = DatabaseAfter({&spec, argv}, t.db, config);
   // It is timed when it runs.
   t.queued.Add(std::exchange(p.info, nullptr), argv, p.key_index, p.slot);
   s.st.queued = static_cast<int32_t>(t.queued.commands().size());

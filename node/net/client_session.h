@@ -178,7 +178,8 @@ class ClientSession final : public Session {
   Gate gate = Gate::kNone;
   // By shard, the end of the last record that it wrote; empty until it has written one.
   std::vector<storage::Lsn> wrote;
-  int64_t over_soft_limit_since = 0;  // CLOCK_MONOTONIC ms; 0: below
+  bool wrote_before_demotion = false;  // and not since: its last write may have been discarded
+  int64_t over_soft_limit_since = 0;   // CLOCK_MONOTONIC ms; 0: below
 
   // commands
   std::unique_ptr<Transaction> transaction;  // null: it has neither said MULTI nor WATCH

@@ -76,6 +76,7 @@ class QueuedCommands {
 struct Transaction {
   bool queuing = false;  // MULTI has come
   bool broken = false;   // a command was refused since: EXEC does nothing
+  uint32_t db = 0;       // in which the next queued command will run
   QueuedCommands queued;
 
   uint64_t watch_id = 0;                // see WatchedKeys; 0: nothing is watched

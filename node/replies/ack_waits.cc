@@ -5,6 +5,12 @@
 #include <utility>
 
 namespace skein::node {
+namespace {
+
+constexpr char kDemoted[] =
+    "UNBLOCKED this node stopped being a primary after the client's last write, which may be lost";
+
+}  // namespace
 
 AckWaits::AckWaits(EventLoop* loop, ShardSet* shards, Connections* connections, CommitQueue* commits,
                    DeferredReplies* deferred, LogFollowers* followers)
@@ -42,6 +48,7 @@ void AckWaits::Wait(Call& call, const WaitFor& what) {
   ClientSession* const session = connections_->Find(call.caller.client_id);
   if (session == nullptr) return call.reply->Error("ERR the client that started the script has disconnected");
   ClientSession& s = *session;
+  if (s.wrote_before_demotion) return call.reply->Error(kDemoted);
   const bool logged = commits_->logged();
   // Looked at once: the writers go on meanwhile, and what was not durable now must be answered by the queue.
   const std::optional<uint32_t> not_durable = what.local && logged ? ShardNotDurable(s) : std::nullopt;
@@ -132,6 +139,15 @@ void AckWaits::Finish(ClientSession& s, std::string_view error) {
   deferred_->Complete(s.st.id, wait.ticket, [&](ReplyWriter& reply) {
     error.empty() ? WriteAcknowledged(s, wait.what.aof, reply) : reply.Error(error);
   });
+}
+
+void AckWaits::OnDemotion() {
+  for (ClientSession* s : connections_->sessions()) {
+    if (s->wait != nullptr) Finish(*s, kDemoted);
+    s->wrote_before_demotion = s->wrote_before_demotion || !s->wrote.empty();
+    s->wrote.clear();
+    s->wait_registered = false;
+  }
 }
 
 void AckWaits::FinishAll() {

@@ -30,6 +30,8 @@ class AckWaits {
   // Answers with how far it has come, or with the error.
   void Finish(ClientSession& s, std::string_view error);
   void FinishAll();
+  // The node is no longer a primary. Its log may be replaced, and old positions would then confirm other writes.
+  void OnDemotion();
   void Forget(ClientSession& s);
   Deadlines& deadlines() { return deadlines_; }
   size_t timeouts() const { return deadlines_.size(); }

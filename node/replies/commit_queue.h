@@ -86,8 +86,10 @@ class CommitQueue {
 
  private:
   void NoteWrite(ClientSession& s, const LogPoint& point) {
-    if (point.shard >= s.wrote.size()) [[unlikely]]
+    if (point.shard >= s.wrote.size()) [[unlikely]] {
       s.wrote.resize(shards_.count());
+      s.wrote_before_demotion = false;
+    }
     s.wrote[point.shard] = point.wrote;
   }
   void AddBarrier(ClientSession& s, size_t begin, const LogPoint& point, bool may_merge);

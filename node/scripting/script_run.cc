@@ -158,9 +158,10 @@ bool ScriptRun::MayTouch(const CommandSpec& spec, std::string_view key, uint16_t
     return Refuse(reply, kTwoSlots);
   }
   if (!env_.locks->Holds(host) && !Join(host, reply)) return false;
-  // In a slot that moves, a key that is not here may be at the other end. Those that it has declared were here.
+  // In a slot that moves, a key that is not here may be at the other end. Those that it has declared were here, in
+  // the database that it started in.
   const auto presence = [&] {
-    const bool here = std::ranges::find(keys_, key) != keys_.end() ||
+    const bool here = (db() == call_.caller.db && std::ranges::find(keys_, key) != keys_.end()) ||
                       host.shard()->Find(db(), storage::Key(key, slot), storage::Shard::Touch::kNo) != nullptr;
     return Routing::Presence{.missing = here ? 0u : 1u, .existing = here ? 1u : 0u};
   };

@@ -137,7 +137,7 @@ TEST_F(Sandbox, NoTableThatCanBeReachedCanBeChanged) {
     visit(_G)
     visit(getmetatable(''))
     return count)"),
-            ":11\r\n");
+            ":12\r\n");
 }
 
 TEST(FunctionCache, ALibraryThatDoesNotLoadIsRefusedOrKeptAside) {

@@ -59,8 +59,8 @@ void NodeImpl::TendPromotion() {
   OnPromote(epoch);
 }
 
-void NodeImpl::BecomeEmptyPrimary(std::function<void(const absl::Status&)> done) {
-  replication()->Promote(topology()->current_epoch, [this, done = std::move(done)](const absl::Status& status) {
+void NodeImpl::BecomeEmptyPrimary(const std::function<void(const absl::Status&)>& done) {
+  replication()->Promote(topology()->current_epoch, [this, done](const absl::Status& status) {
     if (!status.ok()) return done(status);
     const auto flush = [](LoopReplication& loop) {
       for (ShardHost* host : loop.home().hosts()) {

@@ -143,7 +143,10 @@ class LoopImpl final : public Loop, private EventLoop::Handler, private HomeShar
   void CheckDrained();
 
   // ---- HomeShards::Observer
-  void OnLeadership(bool primary) override { commits_.OnLeadership(primary); }
+  void OnLeadership(bool primary) override {
+    commits_.OnLeadership(primary);
+    if (!primary) waits_.OnDemotion();
+  }
   void OnGateChanged(const bus::Topology* before) override;
 
   NodeImpl* const node_;

@@ -349,7 +349,7 @@ void NodeImpl::Spread(ConfigPtr next) {
 // ---- The log, switched on and off ----------------------------------------------------------------------------------
 
 void NodeImpl::SwitchLog(const std::vector<std::pair<std::string, std::string>>& pairs,
-                         std::function<void(const absl::Status&)> done) {
+                         const std::function<void(const absl::Status&)>& done) {
   if (starting()) return done(absl::UnavailableError(kLoading));
   const absl::StatusOr<Config> changed = ConfigSet(*config(), pairs);
   if (!changed.ok()) return done(changed.status());

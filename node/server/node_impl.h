@@ -95,12 +95,12 @@ class NodeImpl final : public ReplicationHost {
   absl::Status RequestShutdown(ShutdownRequest request) override;
   absl::Status SetConfig(const std::vector<std::pair<std::string, std::string>>& pairs) override;
   void SwitchLog(const std::vector<std::pair<std::string, std::string>>& pairs,
-                 std::function<void(const absl::Status&)> done) override;
-  void Reload(const ReloadRequest& request, std::function<void(const absl::Status&)> done) override {
+                 const std::function<void(const absl::Status&)>& done) override;
+  void Reload(const ReloadRequest& request, const std::function<void(const absl::Status&)>& done) override {
     if (starting()) return done(absl::UnavailableError("the node is starting"));
-    reloader_.Start(request, std::move(done));
+    reloader_.Start(request, done);
   }
-  void BecomeEmptyPrimary(std::function<void(const absl::Status&)> done) override;  // failover.cc
+  void BecomeEmptyPrimary(const std::function<void(const absl::Status&)>& done) override;  // failover.cc
   ConfigPtr config() const override { return shared_.loops.config(); }
   bus::TopologyPtr topology() const override;
   void ResetStats() override;

@@ -115,6 +115,7 @@ absl::Status Reloader::TryOnce(const ReloadRequest& request) {
                     CHECK(loop.home().WithLocks([&] {
                       for (ShardHost* host : loop.home().hosts()) {
                         Install(*read, request, loop.now_unix_ms(), host->shard());
+                        host->InvalidateAll();
                         MemoryLimit::Publish(*host);
                       }
                     }));

@@ -7,6 +7,7 @@
 
 #include "node/api/confine.h"
 #include "node/api/refusals.h"
+#include "node/util/numbers.h"
 #include "storage/save/saver.h"
 
 namespace skein::node {
@@ -26,6 +27,13 @@ void TrackReads(const Call& call, ShardHost& host) {
 }
 
 }  // namespace
+
+uint32_t DatabaseAfter(const QueuedCall& call, uint32_t db, const Config& config) {
+  int64_t chosen = 0;
+  const bool selects = call.spec->scope == Scope::kSession && std::string_view(call.spec->name) == "select" &&
+                       ParseInt64(call.argv[1], &chosen) && chosen >= 0 && chosen < int64_t{UsableDatabases(config)};
+  return selects ? static_cast<uint32_t>(chosen) : db;
+}
 
 const CommandSpec& JudgedAs(uint32_t flags) {
   static constexpr uint32_t kJudged[] = {kFlagWrite, kFlagDenyOom, kFlagMayReplicate, kFlagStale};
@@ -84,21 +92,23 @@ absl::Status Executor::MayWrite(ShardHost& host) const {
 }
 
 Routing::Presence Executor::FindKeysOf(const ShardWork& work, ShardHost& host) {
-  std::vector<std::string_view> keys;
-  const auto add = [&keys](const QueuedCall& call) {
+  std::vector<std::pair<uint32_t, std::string_view>> keys;  // with their databases
+  uint32_t db = work.caller.db;
+  const auto add = [&](const QueuedCall& call) {
+    db = DatabaseAfter(call, db, loop_->config());
     std::vector<uint32_t> positions;
     if (call.spec->scope != Scope::kSession || (call.spec->acl & kAclTransaction) != 0) {
       FindKeys(*call.spec, call.argv, &positions);
     }
-    for (const uint32_t i : positions) keys.push_back(call.argv[i]);
+    for (const uint32_t i : positions) keys.emplace_back(db, call.argv[i]);
   };
   add({work.spec, work.argv});
   std::ranges::for_each(work.queued, add);
   Routing::Presence found{.one_key = true};
   storage::Shard& shard = *host.shard();
   shard.Begin(loop_->now_unix_ms(), /*admitted=*/false);
-  for (const std::string_view key : keys) {
-    const bool here = shard.Find(work.caller.db, storage::Key(key, work.slot), storage::Shard::Touch::kNo) != nullptr;
+  for (const auto& key : keys) {
+    const bool here = shard.Find(key.first, storage::Key(key.second, work.slot), storage::Shard::Touch::kNo) != nullptr;
     ++(here ? found.existing : found.missing);
     found.one_key = found.one_key && key == keys.front();
   }

@@ -22,6 +22,9 @@ struct QueuedCall {
   Args argv;
 };
 
+// The selected database after a queued command has run in `db`.
+uint32_t DatabaseAfter(const QueuedCall& call, uint32_t db, const Config& config);
+
 struct ShardWork {
   const CommandSpec* spec;
   // The flags by which it is admitted: the spec's, those of all that a transaction holds, or what a script declares.

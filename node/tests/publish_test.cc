@@ -208,7 +208,7 @@ TEST_P(Publishing, KeyspaceNotifications) {
   TestNode node(options);
   std::vector<TestClient> clients = Clients(node, 4);
   TestClient& own = clients[0];
-  EXPECT_EQ(own.Ask({"CONFIG", "SET", "notify-keyspace-events", "Km"}).substr(0, 4), "-ERR");
+  EXPECT_EQ(own.Ask({"CONFIG", "SET", "notify-keyspace-events", "K?"}).substr(0, 4), "-ERR");
   for (TestClient& c : clients) {
     c.Ask({"HELLO", "3"});
     EXPECT_EQ(c.Ask({"PSUBSCRIBE", "__key*@0__:*"}), ">3\r\n$10\r\npsubscribe\r\n$12\r\n__key*@0__:*\r\n:1\r\n");

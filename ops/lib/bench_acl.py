@@ -17,10 +17,11 @@ PIPELINE = 16
 
 def acl(options: argparse.Namespace) -> dict[str, Any]:
     group = bench_commands.GROUPS[0]
+    variants: dict[str, dict[str, str]] = {bench_peers.SKEIN: {"user": RULES}, "no rules": {}}
     with tempfile.TemporaryDirectory(prefix="skein-bench-") as folder:
         pair = [servers.Server(name, os.path.join(folder, name), bench_commands.SERVER_CORE,
                                {**bench_peers.ONE_LOOP, **more})
-                for name, more in ((bench_peers.SKEIN, {"user": RULES}), ("no rules", {}))]
+                for name, more in variants.items()]
         with bench_peers.running(pair):
             for server in pair:
                 server.fill(0, options.keys)

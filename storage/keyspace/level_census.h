@@ -20,7 +20,9 @@ class LevelCensus {
 
   // `change` is 1 or -1.
   void Count(uint16_t slot, int change) {
-    if ((by_slot_[slot] += change) == 0) by_slot_.erase(slot);
+    auto& count = by_slot_[slot];
+    count += change;
+    if (count == 0) by_slot_.erase(slot);
     if (total_ != nullptr) total_->fetch_add(change, std::memory_order_relaxed);
   }
   bool AnyIn(const std::bitset<kSlots>& slots) const {

@@ -12,8 +12,8 @@ _RULES = """
     on off nopass resetpass >a >b <a #bad reset resetkeys allkeys resetchannels allchannels allcommands nocommands
     clearselectors skip-sanitize-payload +@read +@write -@write +@string -@fast +@slow -@dangerous +@keyspace +@pubsub
     +@hash +@list +@set +@sortedset +@stream +@all +get -get +SET +del -sort +object -object|encoding +object|freq
-    +select|1 +config|nosuch +nosuch +@nosuch ~{s}* ~*k? %R~{[st]}* %W~{t}* %W~*[01] %RW~{u}* %R~*z* %X~a &news* &a &[bc]
-    (+@read %R~*) (+@write ~{v}* &x) (+@all ~{t}*) (on)
+    +select|1 +config|nosuch +nosuch +@nosuch ~{s}* ~*k? %R~{[st]}* %W~{t}* %W~*[01] %RW~{u}* %R~*z* %X~a &news* &a
+    &[bc] (+@read %R~*) (+@write ~{v}* &x) (+@all ~{t}*) (on)
 """.split()
 _KEYS = [key for key in random_commands.KEYS if key[1] in "st"]
 _DATABASE_RULES = "alldbs resetdbs db=0 db=1,0 db=2,15 db=x (+@all ~* db=1)".split()
@@ -35,8 +35,16 @@ def _rules(chance: random.Random, words: list[str]) -> list[str]:
     return chance.choices(rules, k=chance.randint(1, 3))
 
 
-def _is_malformed_count(word: Any) -> bool:
-    return re.fullmatch(r"[ +0]\d.*|\d+\D.*", str(word), re.DOTALL) is not None
+def _is_comparable(words: list[Any]) -> bool:
+    """The peers check the patterns of SORT only when it runs, match no pattern with an empty key, and check no key of
+    a command whose number of keys is invalid."""
+    name, *rest = (str(word).upper() for word in words)
+    if name in ("SORT", "SORT_RO") or any(word in ("", b"") for word in words):
+        return False
+    if not re.fullmatch("Z(UNION|INTER|DIFF).*|SINTERCARD|B?[LZ]MPOP|MSETEX", name):
+        return True
+    count, *others = rest[1 if name.endswith("STORE") or name.startswith("B") else 0:] or [""]
+    return count in map(str, range(1, len(others) // (2 if name == "MSETEX" else 1) + 1))
 
 
 def permissions(session: Session, chance: random.Random, count: int) -> None:
@@ -46,8 +54,7 @@ def permissions(session: Session, chance: random.Random, count: int) -> None:
         session.call("ACL", "GETUSER", "u")
         for _ in range(10):
             words = chance.choice(_OTHERS).split() if chance.random() < 0.2 else source.command()
-            # The peers check the patterns of SORT only when it runs, and find no keys after a malformed count.
-            if str(words[0]).upper() not in ("SORT", "SORT_RO") and not any(map(_is_malformed_count, words[1:3])):
+            if _is_comparable(words):
                 session.call("ACL", "DRYRUN", "u", *words)
 
 

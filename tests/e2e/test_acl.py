@@ -80,7 +80,8 @@ def test_one_check_covers_commands_transactions_and_scripts(node: harness.Node) 
         assert "ACLs rules changed" in str(denied) and value == b"v"
         assert run(app, "AUTH app wrong").startswith("WRONGPASS")
     assert acl_log(node) == [
-        ("auth", "toplevel", "AUTH", "app", 1), ("command", "multi", "del", "app", 1), ("key", "lua", "secret", "app", 1),
+        ("auth", "toplevel", "AUTH", "app", 1), ("command", "multi", "del", "app", 1),
+        ("key", "lua", "secret", "app", 1),
         ("channel", "multi", "other", "app", 1), ("command", "toplevel", "flushall", "app", 1),
         ("key", "toplevel", "ro:1", "app", 2)]
     stats = node.info("stats")
@@ -277,3 +278,12 @@ def test_replication_and_migration_in_a_cluster_use_masteruser(make_node: MakeNo
     target.call("ACL", "SETUSER", "repl", "+cluster|syncslots")
     move(source, target, slot, slot)
     assert target.call("GET", "{ccg}k") == b"v"
+
+
+def test_database_rules_follow_a_queued_select(node: harness.Node) -> None:
+    run(node, "ACL SETUSER app db=0 (+@all ~one:* db=1)")
+    with logged_in(node, "app") as app:
+        assert app.pipeline([["MULTI"], ["SELECT", 1], ["SET", "one:k", 1], ["EXEC"]])[-1] == [b"OK", b"OK"]
+        assert run(app, "SELECT 2") == "NOPERM No permissions to access database" and app.call("SELECT", 0) == b"OK"
+        replies = app.pipeline([["MULTI"], ["SET", "app:k", 1], ["SELECT", 1], ["SET", "app:k", 1], ["EXEC"]])
+        assert [reply.code for reply in replies[3:]] == ["NOPERM", "EXECABORT"]

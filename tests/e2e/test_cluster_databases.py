@@ -196,6 +196,28 @@ def test_key_by_key(make_cluster):
     assert (sizes(source), sizes(target)) == ({}, {3: 1})
 
 
+def test_a_moving_key_is_looked_for_in_the_database_that_select_has_chosen(make_cluster):
+    source, target = make_cluster(2, cluster_databases=4)
+    key, other = TAG + "key", TAG + "other"
+    for db in (0, 2):
+        run(source, db, ["MSET", key, db, other, db])
+    target.call("CLUSTER", "SETSLOT", 0, "IMPORTING", source.node_id())
+    source.call("CLUSTER", "SETSLOT", 0, "MIGRATING", target.node_id())
+    assert run(source, 2, ["MIGRATE", "127.0.0.1", target.port, "", 2, 5000, "KEYS", key, other]) == [b"OK"]
+
+    def transaction(node, db, *commands):
+        return run(node, db, ["ASKING"], ["MULTI"], *commands, ["EXEC"])[-1]
+
+    assert transaction(source, 0, ["SELECT", 2], ["INCR", key]).startswith("ASK")
+    assert transaction(source, 0, ["GET", key], ["SELECT", 2], ["INCR", key]).startswith("TRYAGAIN")
+    assert transaction(source, 1, ["SELECT", 0], ["SELECT", 4], ["GET", key])[-1] == b"0"
+    assert transaction(target, 2, ["SELECT", 0], ["MGET", key, other]).startswith("TRYAGAIN")
+    assert transaction(target, 2, ["GET", key], ["SELECT", 0], ["SET", key, 1]).startswith("TRYAGAIN")
+    script = "redis.call('SELECT', 2) return redis.call('INCR', KEYS[1])"
+    assert "non local key" in run(source, 0, ["EVAL", script, 1, key])[0]
+    assert (sizes(source), sizes(target)) == ({0: 2}, {2: 2})
+
+
 @pytest.mark.parametrize("more", [[], ["--cluster-use-atomic-slot-migration"]], ids=["key-by-key", "atomic"])
 def test_reshard_with_valkey_cli(make_cluster, more):
     program = pathlib.Path(peers.valkey()).with_name("valkey-cli")

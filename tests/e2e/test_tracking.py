@@ -161,6 +161,8 @@ def test_databases_and_synchronization(make_node: MakeNode) -> None:
     with tracking(replica) as cache:
         replica.call("SWAPDB", 0, 1)
         assert cache.take() == [EVERYTHING]
+        replica.call("DEBUG", "RELOAD")
+        assert cache.take() == [EVERYTHING]
         primary.call("SET", "k", 1)
         follow(replica, primary)
         cache.await_invalid(EVERYTHING)

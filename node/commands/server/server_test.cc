@@ -184,7 +184,7 @@ TEST(Server, SmallCommands) {
   EXPECT_TRUE(client.Ask({"TIME"}).starts_with("*2\r\n$10\r\n"));
   EXPECT_NE(client.Ask({"LOLWUT"}).find("Redis ver. 7.2.4\n"), std::string::npos);
   EXPECT_EQ(client.Ask({"ACL", "WHOAMI"}), Bulk("default"));
-  EXPECT_EQ(client.Ask({"ACL", "LIST"}), "*1\r\n" + Bulk("user default on nopass ~* &* +@all"));
+  EXPECT_EQ(client.Ask({"ACL", "LIST"}), "*1\r\n" + Bulk("user default on nopass sanitize-payload ~* &* +@all"));
   EXPECT_EQ(client.Ask({"ACL", "CAT", "nosuch"}), "-ERR Unknown category 'nosuch'\r\n");
   EXPECT_NE(client.Ask({"ACL", "CAT", "dangerous"}).find(Bulk("config|set")), std::string::npos);
   for (const Words& words :
