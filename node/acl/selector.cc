@@ -79,8 +79,7 @@ absl::Status Selector::AddKeyPattern(std::string_view rule) {
   auto known = std::ranges::find(keys_, glob, &KeyPattern::glob);
   if (known == keys_.end()) {
     if (keys_.size() == kMaxAclItems) return TooManyAclItems();
-    const bool is_prefix = glob.ends_with('*') && GlobIsLiteral(glob.substr(0, glob.size() - 1));
-    known = keys_.insert(known, {std::string(glob), 0, is_prefix});
+    known = keys_.emplace(known, glob);
   }
   known->access |= access;
   return absl::OkStatus();
@@ -112,24 +111,43 @@ absl::Status Selector::SetDatabases(std::string_view list) {
 
 // ---- Checks
 
+Selector::KeyPattern::KeyPattern(std::string_view text)
+    : glob(text), literal(std::min(text.find_first_of("*?[\\"), text.size())), is_prefix(text.substr(literal) == "*") {}
+
+inline bool Selector::KeyPattern::Matches(std::string_view key) const {
+  if (key.size() < literal) return false;
+  // Most patterns differ from a key in the first character, which is too little for a call of memcmp.
+  for (size_t i = 0; i < literal; ++i) {
+    if (key[i] != glob[i]) return false;
+  }
+  return is_prefix || GlobMatch(glob, key);
+}
+
+inline bool Selector::AllowsOnlyKey(const CommandSpec& spec, Args argv) const {
+  if (spec.keys.size() != 1) return false;
+  const KeySpec& only = spec.keys.front();
+  if (only.keyword != nullptr || only.by_keynum || only.index != 1 || only.last_key != 0) return false;
+  for (const KeyPattern& pattern : keys_) {
+    if (pattern.access == (kRead | kWrite) && pattern.Matches(argv[1])) return true;
+  }
+  return false;
+}
+
 Denial Selector::Check(const CommandSpec& spec, Args argv, uint32_t db) const {
   if (databases_.has_value()) {
     if (const Denial denial = CheckDatabases(spec, argv, db)) return denial;
   }
   if ((spec.flags & kFlagNoAuth) == 0 && !commands_.Allows(spec, argv)) return {Reason::kCommand};
   if ((spec.flags & kFlagPubsub) != 0) return all_channels_ ? Denial() : CheckChannels(spec, argv);
-  return all_keys_ ? Denial() : CheckKeys(spec, argv);
+  return all_keys_ || AllowsOnlyKey(spec, argv) ? Denial() : CheckKeys(spec, argv);
 }
 
 bool Selector::AllowsKey(std::string_view key, uint32_t key_spec_flags) const {
   const bool reads = (key_spec_flags & KeySpec::kAccess) != 0;
   const bool writes = (key_spec_flags & (KeySpec::kInsert | KeySpec::kUpdate | KeySpec::kDelete)) != 0;
   const int needed = (reads ? kRead : 0) | (writes ? kWrite : 0);
-  return std::ranges::any_of(keys_, [&](const KeyPattern& pattern) {
-    const std::string_view glob = pattern.glob;
-    return (pattern.access & needed) == needed &&
-           (pattern.is_prefix ? key.starts_with(glob.substr(0, glob.size() - 1)) : GlobMatch(glob, key));
-  });
+  return std::ranges::any_of(
+      keys_, [&](const KeyPattern& pattern) { return (pattern.access & needed) == needed && pattern.Matches(key); });
 }
 
 Denial Selector::CheckKeys(const CommandSpec& spec, Args argv) const {

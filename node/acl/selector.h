@@ -43,15 +43,21 @@ class Selector {
  private:
   enum Access : uint8_t { kRead = 1, kWrite = 2 };
   struct KeyPattern {
+    explicit KeyPattern(std::string_view text);
+    bool Matches(std::string_view key) const;
+
     std::string glob;
-    uint8_t access;
+    size_t literal;  // characters before the first special one
     bool is_prefix;  // the only special character is a final *
+    uint8_t access = 0;
   };
 
   absl::Status AddKeyPattern(std::string_view rule);
   absl::Status AddChannelPattern(std::string_view glob);
   absl::Status SetDatabases(std::string_view list);
 
+  // The usual case: the only key is the first argument, and a pattern allows all access to it.
+  bool AllowsOnlyKey(const CommandSpec& spec, Args argv) const;
   bool AllowsKey(std::string_view key, uint32_t key_spec_flags) const;
   Denial CheckKeys(const CommandSpec& spec, Args argv) const;
   Denial CheckSortPatterns(Args argv) const;

@@ -105,7 +105,7 @@ class ClientSession final : public Session {
   bool paused() const override { return park == Park::kPause; }
   void Close(bool after_replies) override;
 
-  Caller caller() const {
+  [[gnu::always_inline]] Caller caller() const {
     return {.client_id = st.id,
             .db = st.db,
             .resp = st.resp,

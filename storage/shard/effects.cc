@@ -42,17 +42,21 @@ bool Shard::Append(uint32_t db, uint16_t slot, Verb verb, std::string_view event
 
 void Shard::Announce(uint32_t db, uint16_t slot, std::string_view key, std::string_view event, bool exists) {
   if (observers_.empty() || IsHidden(slot)) return;
-  if (reports_new_keys_ && slot != kNoSlot) [[unlikely]] {
-    const bool grown = KeyCount(db) > std::exchange(keys_before_effect_, UINT64_MAX);
-    if (grown || event == "restore") ReportKeyEvent(db, slot, key, "new");
-  }
   const Change change{db, slot, key, event, exists};
+  if (reports_new_keys_) [[unlikely]]
+    ReportIfNew(change);
   for (MutationObserver* observer : observers_) observer->OnChange(change);
 }
 
 void Shard::ReportKeyEvent(uint32_t db, uint16_t slot, std::string_view key, std::string_view event) {
   if (IsHidden(slot)) return;
   for (MutationObserver* observer : observers_) observer->OnKeyEvent(db, key, event);
+}
+
+[[gnu::noinline]] void Shard::ReportIfNew(const Change& change) {
+  const bool grown = KeyCount(change.db) > std::exchange(keys_before_effect_, UINT64_MAX);
+  if (change.slot != kNoSlot && (grown || change.event == "restore"))
+    ReportKeyEvent(change.db, change.slot, change.key, "new");
 }
 
 void Shard::ReportNewKey(uint32_t db, const Key& key) {

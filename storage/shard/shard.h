@@ -469,6 +469,7 @@ class Shard {
   bool RecordsEffects() const { return export_ != nullptr || (log_ != nullptr && !applying_); }
   // The mutation hook: tells the observers. After the change itself.
   void Announce(uint32_t db, uint16_t slot, std::string_view key, std::string_view event, bool exists);
+  void ReportIfNew(const Change& change);
   // For effects that put a whole value in place, which is a new key even if it replaces one.
   void ReportNewKey(uint32_t db, const Key& key);
   void AnnounceClaimable(const GroupRef& ref);
