@@ -35,6 +35,8 @@ OUTERMOST = ("storage/folder/layout.cc", "storage/folder/recovery.cc", "storage/
 WITHOUT_PAGE = {
     # They name the directive that is wrong; there is nothing more to say.
     "storage-shards must be 1 to ", "databases must be 1 to ", 'appenddirname must be a name, not a path: "',
+    # Replies to DEBUG RELOAD and LOADAOF, after which nothing needs repair.
+    "the data is being replaced by a full synchronization", "appendonly is no: there is no append-only file to load",
     # Parts of a message: what calls them adds the page.
     "a key of database ", "a key of another shard than ", "the file is incomplete", "its checksum does not match",
     "written by a newer version", 'not a name: "', "the data is in database ", "; choose a folder without a data set",
