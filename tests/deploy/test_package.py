@@ -178,12 +178,12 @@ def test_what_is_installed(system: pathlib.Path) -> None:
 def test_the_manual_has_every_directive(installed: pathlib.Path) -> None:
     need("man", "man-db")
     said = within(installed, "skein-node", "--help")
-    names = re.findall(r"^  (--[a-z-]+)", said, re.MULTILINE)
+    names = re.findall(r"^  (--[a-z0-9-]+)", said, re.MULTILINE)
     assert "--appendonly" in names
     done = subprocess.run(["man", "--warnings", installed / "usr/share/man/man1/skein-node.1.gz"], capture_output=True,
                           text=True, env={"PATH": IN_ROOT["PATH"], "LC_ALL": "C.UTF-8", "MANWIDTH": "120"}, check=True)
     assert done.stderr == ""
-    assert [name for name in names if name + " " not in done.stdout] == []
+    assert [name for name in names if name not in done.stdout.split()] == []
 
 
 def test_an_upgrade_keeps_data_and_configuration(system: pathlib.Path) -> None:
