@@ -69,6 +69,7 @@ def test_the_modes(node: harness.Node) -> None:
             cache.call("GET a")
             if cache in caches[1:3]:
                 cache.call("CLIENT CACHING " + ("YES" if cache is caches[1] else "NO"))
+                cache.call("ASKING")
             for line in ("MULTI", "GET b", "EVAL redis.call('GET',KEYS[1]) 1 {b}", "EXEC", "STRLEN c"):
                 cache.call(line)
         for key in ("a", "b", "{b}", "c"):
