@@ -13,7 +13,7 @@ namespace skein::bus {
 void EngineCore::LeaseRound() {
   // Of a majority some are to spare, all of a small cluster.
   const size_t enough = electorate_.Quorum(self_) - 1 + electorate_.Quorum(self_) / 16 + 8;
-  if (must_sync_ && self_->owner() && now() >= next_fast_sync_ms_) {
+  if (status_.must_sync && self_->owner() && now() >= next_fast_sync_ms_) {
     next_fast_sync_ms_ = now() + 200;
     size_t left = enough;
     for (size_t i = 0; i < electorate_.own_voters().size() && left > 0; ++i) {
@@ -84,7 +84,7 @@ void EngineCore::AskBack(Node* from, proto::Heartbeat* pong) {
 // The answer to our newest question.
 void EngineCore::Answered(Node* from, const proto::Heartbeat& pong) {
   // It counts only of those who know that we are a primary.
-  if (!pong.withheld() && self_->record().primary() && pong.your_version() >= primary_since_) {
+  if (!pong.withheld() && self_->record().primary() && pong.your_version() >= own_.primary_since) {
     table_.agreed_ms(*from) = from->ping_sent_ms;
     if (!pong.no_mandate()) table_.confirmed_ms(*from) = from->ping_sent_ms;
     if (pong.durable()) {
@@ -100,8 +100,8 @@ void EngineCore::Answered(Node* from, const proto::Heartbeat& pong) {
   from->unanswered_ms = 0;
   // With many voters the next tick is soon enough, unless writes wait for this answer.
   const bool regained = lease_.Answered();
-  DCHECK(regained || lease_dirty_ || !lease_.over() || lease_.Count(LeaseTerms()) <= now());
-  lease_dirty_ |= electorate_.Few() || !right_.established() || regained;
+  DCHECK(regained || dirty_.lease || !lease_.over() || lease_.Count(rules_.LeaseTerms()) <= now());
+  dirty_.lease |= electorate_.Few() || !right_.established() || regained;
 }
 
 // To its question `seq`, that has just come.
@@ -113,17 +113,17 @@ void EngineCore::Answer(Node* from, uint64_t seq, proto::Heartbeat* pong) {
   // Confirmed on, it could never be replaced: its bus lives while its data plane stands still.
   const bool stalled = from->stalled_ms >= static_cast<uint64_t>(timeout() / 2);
   // After a restart this node must know how long its promise lasts.
-  const bool duration_durable = durable_ownership_ >= from->lease_raised_at;
-  pong->set_withheld(stalled || !duration_durable || Withheld(*from));
+  const bool duration_durable = disk_.durable_ownership >= from->lease_raised_at;
+  pong->set_withheld(stalled || !duration_durable || rules_.Withheld(*from));
   pong->set_yields(right_.YieldedTo(from->id()));
-  pong->set_durable(RecordKept(*from));
+  pong->set_durable(commit_.RecordKept(*from));
   const bool writes = from->owner() || from->record().imports();
   pong->set_lasting(writes && pong->durable() && !promises_.VotedForRival(*from));
   // It could not be given when this node stood down.
-  own_dirty_ |= right_.ToBeYielded(self_->id()) && self_->record().primary_id == from->id() && MayYieldTo(*from);
+  own_.dirty |= right_.ToBeYielded(self_->id()) && self_->record().primary_id == from->id() && MayYieldTo(*from);
   // Owners that do not know this node as a voter would not wait for the end of its promise.
   const bool unknown = electorate_.Joins() && !from->record().own_electorate;
-  pong->set_no_mandate(unknown || !MayVoteAbout(*from));
+  pong->set_no_mandate(unknown || !rules_.MayVoteAbout(*from));
   // Also if this node does not decide about it: it may be about to make it a witness. And without a mandate, because
   // the answer still extends its voting lease.
   if (!pong->withheld() && writes) promises_.Add(*from, {from->id(), now(), 0, {}});
@@ -136,14 +136,14 @@ bool EngineCore::MayYieldTo(const Node& successor) const {
 // From now on as many must confirm this node as confirm any other primary.
 void EngineCore::Establish() {
   if (Node* node = table_.Find(right_.predecessor()); node != nullptr) {
-    SendHandOver(*node, proto::HAND_OVER_SETTLED, 0);
+    failover_.SendSettled(*node);
   }
   right_.Establish();
-  state_dirty_ = lease_dirty_ = true;
+  dirty_.state = dirty_.lease = true;
 }
 
 void EngineCore::UpdateLease() {
-  lease_dirty_ = false;
+  dirty_.lease = false;
   if (self_->owner() && !right_.established()) {
     const std::vector<uint16_t>& voters = electorate_.own_voters();
     const auto lasting =
@@ -154,17 +154,17 @@ void EngineCore::UpdateLease() {
     // After TAKEOVER it votes in the place of an unreachable predecessor, if there is no majority without that vote.
     const Node* const predecessor = table_.Find(right_.predecessor());
     const bool seized = right_.took_over() && !lease_.Held() && (predecessor == nullptr || predecessor->pfail) &&
-                        ReachableVoters(*self_) < electorate_.Quorum(self_);
+                        electorate_.ReachableVoters(*self_) < electorate_.Quorum(self_);
     if (electorate_.voters() <= kFewOwners || lasting >= needed || seized) Establish();
   }
-  state_dirty_ |= lease_.EndHold();
-  bool changed = lease_.Update(LeaseTerms());
+  dirty_.state |= lease_.EndHold();
+  bool changed = lease_.Update(rules_.LeaseTerms());
   // A lower timeout applies here before any voter is told.
-  if (timeout() < own_.lease_ms() && closing_.none() && lease_.MayShorten(timeout())) {
-    own_.set_lease_ms(static_cast<uint32_t>(timeout()));
-    OwnChanged();
+  if (timeout() < own_.record.lease_ms() && own_.closing.none() && lease_.MayShorten(timeout())) {
+    own_.record.set_lease_ms(static_cast<uint32_t>(timeout()));
+    own_.Changed();
     lease_.SetDuration(std::min(timeout(), lease_.duration_ms()));
-    changed |= lease_.Update(LeaseTerms());
+    changed |= lease_.Update(rules_.LeaseTerms());
   }
   if (changed) out_.Add(WritableUntilEffect{lease_.until_ms()});
 }

@@ -197,4 +197,11 @@ void Electorate::Save(proto::NodeState* state) const {
   }
 }
 
+uint32_t Electorate::ReachableVoters(const Node& primary) const {
+  uint32_t count = 0;
+  for (const auto& node : table_->all())
+    count += node.get() != &primary && !node->fail && !node->pfail && Decides(*node, &primary);
+  return count;
+}
+
 }  // namespace skein::bus

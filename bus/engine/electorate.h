@@ -47,6 +47,8 @@ class Electorate {
   bool Decides(const Node& voter, const Node* primary) const;
   uint32_t Voters(const Node* primary) const;
   uint32_t Quorum(const Node* primary) const { return Voters(primary) / 2 + 1; }
+  // Those of its voters that are neither suspected nor failed, not counting `primary` itself.
+  uint32_t ReachableVoters(const Node& primary) const;
 
   // In the cluster. Owners of slots are voters.
   uint32_t owners() const { return owners_; }

@@ -15,13 +15,13 @@ std::unique_ptr<Engine> Engine::Create(const EngineOptions& options, StatePtr st
 }
 
 EngineCore::EngineCore(const EngineOptions& options, StatePtr state)
-    : options_(options), random_(Mix(options.seed ^ 0x736b65696eULL)), owner_(kSlots, kNobody) {
+    : options_(options), random_(Mix(options.seed ^ 0x736b65696eULL)) {
   options_.node_timeout_ms = std::max<int64_t>(options_.node_timeout_ms, 1);
   if (state != nullptr) {
     LoadState(*state);
   } else {
     NewIdentity();
-    if (options_.bootstrap) own_claims_.set();
+    if (options_.bootstrap) own_.claims.set();
   }
   AdoptOptions();
   RefreshSelf();
@@ -36,11 +36,11 @@ EngineSizes EngineCore::sizes() const {
   s.forgotten = forgotten_.size();
   s.gone_links = gone_links_.size();
   for (const auto& node : table_.all()) s.reports += node->trouble().reports.size();
-  s.overrides = overrides_.size();
+  s.overrides = slots_.overrides.size();
   for (const auto& p : persists_) s.waiting += 1 + p.waiting.size();
-  for (const auto& c : closings_) s.waiting += 1 + c.waiting.size();
-  s.waiting += wait_next_persist_.size() + held_.size() + (hand_over_.request != 0);
-  s.votes = promises_.votes() + asked_.size();
+  for (const auto& c : own_.closings) s.waiting += 1 + c.waiting.size();
+  s.waiting += own_.waiting.size() + held_.size() + failover_.handing_over();
+  s.votes = promises_.votes() + voter_.waiting();
   s.news = news_.size();
   s.lookups = seeds_.lookups();
   s.inquiries = inquiries_.size();
@@ -61,12 +61,12 @@ void EngineCore::Begin() {
   promises_.UnknownBefore(std::max(now(), lease_.held_until_ms()));
   sync_cursor_ = random_.Below(kMaxNodes);  // nodes that start together ask different ones first
   if (table_.size() > 1) {
-    must_sync_ = true;
+    status_.must_sync = true;
     must_sync_since_ms_ = now();
     sync_delay_ms_ = 2000;
   }
   // A restart whose own record did not change need not write before it speaks.
-  if (!started()) own_dirty_ = true;
+  if (!own_.started()) own_.dirty = true;
 }
 
 void EngineCore::Step(const Event& event, Now now, Effects* effects) {
@@ -86,22 +86,24 @@ void EngineCore::Step(const Event& event, Now now, Effects* effects) {
     void operator()(const PersistedEvent& v) { e->OnPersisted(v.id); }
     void operator()(const PersistFailedEvent& v) { e->OnPersistFailed(v.id, v.why); }
     void operator()(const FencedEvent& v) { e->OnFenced(v.version); }
-    void operator()(const PromotedEvent& v) { e->OnPromoted(v.epoch); }
+    void operator()(const PromotedEvent& v) {
+      e->promotion_.OnPromoted(v.epoch, [this](auto record) { e->TakeDurable(std::move(record)); });
+    }
     void operator()(const ResolvedEvent& v) { e->OnResolved(v.id, v.ips); }
     void operator()(const DescribedEvent& v) { e->inquiries_.OnDescribed(v); }
     void operator()(const DataPlaneEvent& v) {
-      e->data_age_ms_ = v.data_age_ms;
-      e->data_age_at_ms_ = e->now();
-      e->positions_ = v.positions;
-      if (e->positions_.size() > kMaxPositions) e->positions_.resize(kMaxPositions);
+      e->data_.age_ms = v.data_age_ms;
+      e->data_.age_at_ms = e->now();
+      e->data_.positions = v.positions;
+      if (e->data_.positions.size() > kMaxPositions) e->data_.positions.resize(kMaxPositions);
       if (v.healthy) {
         e->stalled_since_ms_ = -1;
       } else if (e->stalled_since_ms_ < 0) {
         e->stalled_since_ms_ = e->now();
       }
-      if (e->self_->loading != v.loading) e->urgent_ = e->publish_ = true;
+      if (e->self_->loading != v.loading) e->dirty_.urgent = e->dirty_.publish = true;
       e->self_->loading = v.loading;
-      if (v.frozen) e->Frozen();
+      if (v.frozen && !e->promotion_.TakeFrozen()) e->failover_.OnFrozen();
     }
   };
   heartbeat_only_ = false;
@@ -114,62 +116,62 @@ void EngineCore::Step(const Event& event, Now now, Effects* effects) {
 
 // What follows from a step, in the order in which one causes the next.
 void EngineCore::Finish() {
-  if (failures_.TakeChange()) publish_ = check_state_ = true;
-  for (int i = 0; owners_dirty_ && i < 4; ++i) {
+  if (failures_.TakeChange()) dirty_.publish = dirty_.check_state = true;
+  for (int i = 0; dirty_.owners && i < 4; ++i) {
     RebuildOwners();
     ResolveCollision();
   }
   TendCluster();
-  TendTransfers();
-  heartbeat_only_ &= !publish_ && !check_state_;
+  transfers_.Tend();
+  heartbeat_only_ &= !dirty_.publish && !dirty_.check_state;
   if (!heartbeat_only_) {
     TendRole();
-    TendHandOver();
-    TendElection();
+    failover_.Tend();
+    candidacy_.Tend();
     TendMigration();
-    if (electorate_.owners() <= kFewOwners || own_.own_electorate() || !electorate_.past().empty()) TendElectorate();
+    if (electorate_.owners() <= kFewOwners || own_.record.own_electorate() || !electorate_.past().empty())
+      own_electorate_.Tend();
   }
-  RecheckAsked();
-  bool idle = persists_.empty() && retry_persist_ms_ == 0;
+  voter_.Tend();
+  bool idle = persists_.empty() && disk_.retry_ms == 0;
   // What is written grows with the members, so many of them that join or move are written together.
   bool gathered = !pace_.Many() || now() - last_persist_ms_ >= kGatherMembersMs;
-  if (own_dirty_ || (vote_dirty_ && idle) || (members_dirty_ && idle && gathered)) PersistNow();
+  if (own_.dirty || (dirty_.vote && idle) || (dirty_.members && idle && gathered)) PersistNow();
   if (push_own_) PushOwnRecord();
-  AskForCommit();
-  if (confirm_now_) {
-    confirm_now_ = false;
+  commit_.AskForCommit();
+  if (dirty_.confirm_now) {
+    dirty_.confirm_now = false;
     next_lease_ms_ = 0;
     LeaseRound();
   }
   failures_.SendReports();
   failures_.SendFailed(false);
-  if (lease_dirty_) UpdateLease();
-  HoldForLease();
+  if (dirty_.lease) UpdateLease();
+  promotion_.HoldForLease(failover_.freezing());
   // A snapshot costs its size, so in a storm of news only some are made; what this node does itself is shown at once,
   // and before the answer that tells of it.
   int64_t pause = std::min<int64_t>(500, 5 + static_cast<int64_t>(table_.size()) / 4);
-  auto due = [&] { return urgent_ || !replies_.empty() || now() - last_publish_ms_ >= pause; };
-  publish_pending_ |= publish_;
-  if (check_state_ || (publish_pending_ && due()) || (publish_ && !pace_.Many())) UpdateState();
-  publish_pending_ |= publish_;
-  publish_ = false;
+  auto due = [&] { return dirty_.urgent || out_.has_replies() || now() - last_publish_ms_ >= pause; };
+  publish_pending_ |= dirty_.publish;
+  if (dirty_.check_state || (publish_pending_ && due()) || (dirty_.publish && !pace_.Many())) UpdateState();
+  publish_pending_ |= dirty_.publish;
+  dirty_.publish = false;
   if ((publish_pending_ || times_old_) && due()) Publish();
-  for (ReplyEffect& reply : replies_) out_.Add(std::move(reply));
-  replies_.clear();
+  out_.SendReplies();
   if (options_.leaves_out_ticks && !heartbeat_only_) calm_until_ms_ = CalmUntil();
 }
 
 // Anything that is under way makes it 0: then every tick is wanted.
 int64_t EngineCore::CalmUntil() const {
-  const bool busy = !pace_.Many() || !started() || must_sync_ || stalled_since_ms_ >= 0 || !failures_.Calm() ||
-                    !suspects_.empty() || !handshakes_.empty() || !news_.empty() || !asked_.empty() ||
-                    !persists_.empty() || retry_persist_ms_ != 0 || state_dirty_ || members_dirty_ || own_dirty_ ||
-                    publish_pending_ || !electorate_.past().empty() || !overrides_.empty() || !closings_.empty() ||
-                    !formation_.decided.empty() || formation_.idle_since_ms != 0 || inquiries_.size() != 0 ||
-                    !held_.empty() || promote_epoch_ != 0 || orphans_ || election_.phase != Election::kNone ||
-                    by_hand_.until_ms != 0 || freeze_.until_ms != 0 || hand_over_.request != 0 ||
-                    electorate_.owners() <= kFewOwners || owners_dirty_ || stand_down_ || !ok_ ||
-                    !right_.established() || !transfers_.empty() || !commit_.transferring.empty();
+  const bool busy = !pace_.Many() || !own_.started() || status_.must_sync || stalled_since_ms_ >= 0 ||
+                    !failures_.Calm() || !suspects_.empty() || !handshakes_.empty() || !news_.empty() ||
+                    voter_.waiting() != 0 || !persists_.empty() || disk_.retry_ms != 0 || dirty_.state ||
+                    dirty_.members || own_.dirty || publish_pending_ || !electorate_.past().empty() ||
+                    !slots_.overrides.empty() || !own_.closings.empty() || formation_.spreading() ||
+                    places_.waiting() || inquiries_.size() != 0 || !held_.empty() || promotion_.pending() || orphans_ ||
+                    candidacy_.active() || failover_.requested() || failover_.freezing() || failover_.handing_over() ||
+                    electorate_.owners() <= kFewOwners || dirty_.owners || own_.stand_down || !status_.ok ||
+                    !right_.established() || !own_.transfers.empty() || commit_.any_transferring();
   if (busy) return 0;
   // Pings are sent so often that nothing else need be earlier: members that are due, and with many voters the lease.
   if (!self_->owner() || electorate_.Many()) return next_ping_ms_;
@@ -185,7 +187,7 @@ void EngineCore::OnMessage(const MessageEvent& event) {
     ++stats_.late_events;
     return;
   }
-  if (!started()) {  // nothing may be said yet, so nothing can be answered
+  if (!own_.started()) {  // nothing may be said yet, so nothing can be answered
     if (event.link % 2 == 0) Close(event.link, "starting");
     return;
   }
@@ -214,18 +216,18 @@ void EngineCore::OnMessage(const MessageEvent& event) {
     case Body::kForgotten:
       return OnForgotten(from, m.forgotten());
     case Body::kVoteRequest:
-      return OnVoteRequest(from, m.vote_request());
+      return voter_.OnVoteRequest(from, m.vote_request());
     case Body::kVoteReply:
-      return OnVoteReply(from, m.vote_reply());
+      return candidacy_.OnVoteReply(from, m.vote_reply());
     case Body::kHandOver:
-      return OnHandOver(from, m.hand_over());
+      return failover_.OnMessage(from, m.hand_over());
     case Body::kTransferVerdict:
-      return OnTransferVerdict(m.transfer_verdict());
+      return transfers_.OnVerdict(m.transfer_verdict());
     case Body::kRecordKept:
       from->asked_version = 0;  // see AskForCommit
       return;
     case Body::kFormation:
-      return OnFormation(from, m.formation());
+      return formation_.OnMessage(from, m.formation());
     case Body::kInquiry:
       heartbeat_only_ = pace_.Many();
       return inquiries_.OnInquiry(event.link, m.inquiry());
@@ -239,7 +241,7 @@ void EngineCore::OnMessage(const MessageEvent& event) {
 
 void EngineCore::Refuse(LinkId link, const char* why) {
   ++stats_.messages_refused;
-  if (why != nullptr) Close(link, why);
+  Close(link, why);
 }
 
 }  // namespace skein::bus

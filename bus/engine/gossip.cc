@@ -19,12 +19,6 @@ absl::StatusOr<RecordPtr> EngineCore::Read(std::string_view bytes) {
   return Share(*std::move(read));
 }
 
-bool EngineCore::EpochPlausible(uint64_t epoch) {
-  if (epoch <= current_epoch_ || epoch - current_epoch_ <= options_.max_epoch_jump) return true;
-  ++stats_.epoch_jumps_refused;
-  return false;
-}
-
 // Records come several times each, and most of the cost of one is taking it apart. They begin with id and version.
 bool EngineCore::Known(std::string_view bytes) const {
   constexpr size_t kVersionAt = 2 + 20 + 1;
@@ -61,15 +55,15 @@ EngineCore::Taken EngineCore::TakeRecord(std::string_view bytes, Node* from) {
   uint64_t known = node == nullptr ? 0 : node->record().version;
   if (record.version <= known) return Taken::kOld;
   if (record.version - known > kMaxVersionJump ||
-      !EpochPlausible(std::max(record.config_epoch, record.reserved_epoch))) {
+      !epochs_.Plausible(std::max(record.config_epoch, record.reserved_epoch))) {
     ++stats_.records_refused;
     return Taken::kRefused;
   }
   if (!IsMembers(record, node, from)) return Taken::kOld;
-  if (record.config_epoch > current_epoch_) current_epoch_ = record.config_epoch;
-  ++ownership_;
-  vote_dirty_ |= record.wants_commit() && self_->voter;
-  owners_dirty_ |= record.wants_commit() || (node != nullptr && node->record().wants_commit());
+  epochs_.Observe(record.config_epoch);
+  ++disk_.ownership;
+  dirty_.vote |= record.wants_commit() && self_->voter;
+  dirty_.owners |= record.wants_commit() || (node != nullptr && node->record().wants_commit());
   if (node == nullptr) {
     node = table_.Add(*read);
     if (node == nullptr) {
@@ -79,29 +73,30 @@ EngineCore::Taken EngineCore::TakeRecord(std::string_view bytes, Node* from) {
     table_.heard_ms(*node) = node->direct_ms = now();
     node->last_sync_ms = now() - 1000;
     node->out.next_try_ms = now();
-    members_dirty_ = groups_changed_ = true;
-    owners_dirty_ |= !node->record().claims.empty();
+    dirty_.members = groups_changed_ = true;
+    dirty_.owners |= !node->record().claims.empty();
     Note(EventKind::kJoin, absl::StrCat("node ", Name(*node), " joined: told by ", Name(*from)));
     TendLink(node);
   } else {
-    owners_dirty_ |= record.config_epoch != node->record().config_epoch ||
+    dirty_.owners |= record.config_epoch != node->record().config_epoch ||
                      record.primary_id != node->record().primary_id ||
                      record.elected_epoch != node->record().elected_epoch ||
                      (record.lease_ms == 0) != (node->record().lease_ms == 0) ||
                      ToSet(record.claims) != ToSet(node->record().claims);
     DropOverrides(*node, record.claims);
     if (record.lease_ms > clock_.LeaseOf(*node)) {
-      node->lease_raised_at = ownership_;
-      vote_dirty_ |= self_->voter;
+      node->lease_raised_at = disk_.ownership;
+      dirty_.vote |= self_->voter;
     }
     if (record.own_electorate != node->record().own_electorate || record.witnesses != node->record().witnesses ||
         record.primary_id != node->record().primary_id) {
-      owners_dirty_ = members_dirty_ = true;  // it counts on our not forgetting it
+      dirty_.owners = dirty_.members = true;  // it counts on our not forgetting it
     }
-    confirm_now_ |= !right_.established() && record.id == right_.predecessor() && record.primary_id == self_->id();
+    dirty_.confirm_now |=
+        !right_.established() && record.id == right_.predecessor() && record.primary_id == self_->id();
     if (record.ip != node->record().ip || record.bus_port != node->record().bus_port) {
       node->no_address = false;
-      members_dirty_ = true;  // where to find it after a restart
+      dirty_.members = true;  // where to find it after a restart
       node->out.next_try_ms = std::min(node->out.next_try_ms, now());
     }
     node->had_replicas |=
@@ -110,28 +105,33 @@ EngineCore::Taken EngineCore::TakeRecord(std::string_view bytes, Node* from) {
     node->loading |= node->record().primary() && !record.primary();
     table_.SetRecord(node, *read);
   }
-  node->taken_at = ownership_;
+  node->taken_at = disk_.ownership;
   if (record.imports()) node->asked_version = 0;  // see AskForCommit
   if (record.primary()) promises_.ReleaseReplaced(*node);
   news_.push_back(node->id());
-  state_dirty_ = publish_ = true;
-  lease_dirty_ |= !pace_.Many();  // else by the tick, or when owners change
+  dirty_.state = dirty_.publish = true;
+  dirty_.lease |= !pace_.Many();  // else by the tick, or when owners change
   return Taken::kNew;
+}
+
+void EngineCore::LearnRecord(std::string_view bytes, Node* from) {
+  TakeRecord(bytes, from);
+  if (dirty_.owners) RebuildOwners();
 }
 
 // Someone holds a newer record of us than we do, so our disk is behind (restored from a copy): speak over it.
 void EngineCore::SawOwnRecord(const Record& record) {
-  if (record.version <= own_.version() || record.version - own_.version() > kMaxVersionJump) return;
-  own_.set_version(record.version);
-  OwnChanged();
-  if (EpochPlausible(record.config_epoch) && record.config_epoch > current_epoch_) current_epoch_ = record.config_epoch;
+  if (record.version <= own_.record.version() || record.version - own_.record.version() > kMaxVersionJump) return;
+  own_.record.set_version(record.version);
+  own_.Changed();
+  if (epochs_.Plausible(record.config_epoch)) epochs_.Observe(record.config_epoch);
 }
 
 void EngineCore::SendRecords(const Node& peer, const std::vector<const Node*>& nodes) {
   std::shared_ptr<proto::BusMessage> m;
   size_t bytes = 0;
   for (const Node* node : nodes) {
-    if (node->self && !started()) continue;
+    if (node->self && !own_.started()) continue;
     if (m == nullptr) m = std::make_shared<proto::BusMessage>();
     m->mutable_records()->add_record(node->record().bytes);
     bytes += node->record().bytes.size();
@@ -157,15 +157,15 @@ std::vector<Node*> EngineCore::PickPeers(size_t n) {
 void EngineCore::PushOwnRecord() {
   // The operator's word that a slot has moved can overtake the new owner's record. The push waits a moment for that.
   constexpr int64_t kAwaitClaimMs = 250;
-  const auto newest = std::ranges::max_element(overrides_, {}, [](const auto& o) { return o.second.since_ms; });
-  const Node* assignee = newest == overrides_.end() ? nullptr : table_.Find(newest->second.target);
+  const auto newest = std::ranges::max_element(slots_.overrides, {}, [](const auto& o) { return o.second.since_ms; });
+  const Node* assignee = newest == slots_.overrides.end() ? nullptr : table_.Find(newest->second.target);
   if (assignee != nullptr && !assignee->self && now() - newest->second.since_ms < kAwaitClaimMs &&
       !ToSet(assignee->record().claims)[newest->first]) {
     return;
   }
   push_own_ = false;
-  size_t n = push_to_all_ ? table_.size() : table_.size() - 1 <= kPushToAll ? kPushToAll : 2 * kRelayFanout;
-  push_to_all_ = false;
+  size_t n = dirty_.push_to_all ? table_.size() : table_.size() - 1 <= kPushToAll ? kPushToAll : 2 * kRelayFanout;
+  dirty_.push_to_all = false;
   // Who hears that this node has no slots any more, and not yet who has them, would think that nobody does.
   std::vector<const Node*> said = TakersAndSelf();
   if (const Node* primary = Primary()) said.insert(said.begin(), primary);
@@ -174,15 +174,15 @@ void EngineCore::PushOwnRecord() {
     const Node* taker = table_.Find(id);
     if (taker != nullptr && std::ranges::find(said, taker) == said.end()) said.insert(said.begin(), taker);
   };
-  for (const auto& [slot, peer] : migrating_) say_first(peer);
+  for (const auto& [slot, peer] : own_.migrating) say_first(peer);
   if (assignee != nullptr) say_first(assignee->id());
   for (Node* peer : PickPeers(n)) SendRecords(*peer, said);
 }
 
 std::vector<const Node*> EngineCore::TakersAndSelf() const {
   std::vector<const Node*> nodes;
-  for (const Transfer& t : transfers_) {
-    const uint16_t taker = owner_[t.slots.front().first];
+  for (const Transfer& t : own_.transfers) {
+    const uint16_t taker = slots_.owner[t.slots.front().first];
     if (!t.incoming() && taker != kNobody && taker != self_->index) nodes.push_back(table_.At(taker));
   }
   nodes.push_back(self_);

@@ -58,25 +58,25 @@ void EngineCore::OnTick() {
   PingRound();
   LeaseRound();
   RelayNews();
-  TendScaling();
-  TendFormation();
+  scaling_.Tend();
+  formation_.Tend();
   forgotten_.Purge(now());
   promises_.Purge();
   ExpireHeld();
-  if (!overrides_.empty()) {
-    for (const auto& [slot, o] : overrides_) owners_dirty_ |= now() >= o.until_ms;
+  if (!slots_.overrides.empty()) {
+    for (const auto& [slot, o] : slots_.overrides) dirty_.owners |= now() >= o.until_ms;
   }
-  lease_dirty_ |= lease_.Due();
-  check_state_ |= must_sync_ || lapsed_ != lease_.over();
-  if (retry_persist_ms_ != 0 && now() >= retry_persist_ms_) {
-    retry_persist_ms_ = 0;
-    own_dirty_ = true;
+  dirty_.lease |= lease_.Due();
+  dirty_.check_state |= status_.must_sync || lapsed_ != lease_.over();
+  if (disk_.retry_ms != 0 && now() >= disk_.retry_ms) {
+    disk_.retry_ms = 0;
+    own_.dirty = true;
   }
-  if (state_dirty_ && persists_.empty() && now() - last_persist_ms_ >= 1000) own_dirty_ = true;
+  if (dirty_.state && persists_.empty() && now() - last_persist_ms_ >= 1000) own_.dirty = true;
   // Times of pings and pongs are shown to people only, so they may be a little old; of many members nothing else is
   // looked at for their sake.
   if (now() - last_publish_ms_ >= std::max<int64_t>(1000, static_cast<int64_t>(table_.size()) * 40)) {
-    (pace_.Many() ? times_old_ : publish_) = true;
+    (pace_.Many() ? times_old_ : dirty_.publish) = true;
   }
 }
 
@@ -157,10 +157,10 @@ void EngineCore::FillView(proto::View* view, Tell tell) {
   view->set_digest(table_.digest());
   view->set_members(table_.members());
   view->set_node_count(static_cast<uint32_t>(table_.size()));
-  view->set_current_epoch(current_epoch_);
-  view->set_version(promote_epoch_ != 0 ? own_.version() : self_->record().version);
+  view->set_current_epoch(epochs_.current());
+  view->set_version(promotion_.pending() ? own_.record.version() : self_->record().version);
   view->set_decided_epoch(DecidedEpoch());
-  for (uint64_t p : positions_) view->add_positions(p);
+  for (uint64_t p : data_.positions) view->add_positions(p);
   for (size_t i = 0; i < std::min(suspects_.size(), kSuspectsInView); ++i) {
     if (++suspect_cursor_ >= suspects_.size()) suspect_cursor_ = 0;
     const Node* node = table_.At(suspects_[suspect_cursor_]);
@@ -194,7 +194,7 @@ void EngineCore::TakeStall(Node* from, uint64_t ms) {
 }
 
 void EngineCore::TakeLoading(Node* from, bool loading) {
-  if (std::exchange(from->loading, loading) != loading && !from->record().primary()) publish_ = true;
+  if (std::exchange(from->loading, loading) != loading && !from->record().primary()) dirty_.publish = true;
 }
 
 void EngineCore::OnPing(Node* from, LinkId link, const proto::Heartbeat& ping) {
@@ -202,7 +202,7 @@ void EngineCore::OnPing(Node* from, LinkId link, const proto::Heartbeat& ping) {
   TakeLoading(from, ping.loading());
   auto m = std::make_shared<proto::BusMessage>();
   proto::Heartbeat* pong = m->mutable_pong();
-  BriefTarget(*from, link);
+  commit_.BriefTarget(*from, link);
   Answer(from, ping.seq(), pong);
   if (ping.has_view()) FillView(pong->mutable_view(), ping.view().age_count() == 0 ? Tell::kDigest : Tell::kAll);
   AskBack(from, pong);
@@ -217,7 +217,7 @@ void EngineCore::OnPong(Node* from, LinkId link, const proto::Heartbeat& pong) {
   if (pong.seq() == from->ping_seq && from->ping_sent_ms != 0) Answered(from, pong);
   if (pong.ask() != 0) {
     auto m = std::make_shared<proto::BusMessage>();
-    BriefTarget(*from, link);
+    commit_.BriefTarget(*from, link);
     Answer(from, pong.ask(), m->mutable_pong());
     Send(link, std::move(m));
   }
@@ -225,11 +225,8 @@ void EngineCore::OnPong(Node* from, LinkId link, const proto::Heartbeat& pong) {
 }
 
 void EngineCore::OnView(Node* from, const proto::View& view, bool may_sync) {
-  if (!EpochPlausible(view.current_epoch())) return;
-  if (view.current_epoch() > current_epoch_) {
-    current_epoch_ = view.current_epoch();
-    state_dirty_ = publish_ = true;
-  }
+  if (!epochs_.Plausible(view.current_epoch())) return;
+  if (epochs_.Observe(view.current_epoch())) dirty_.state = dirty_.publish = true;
   if (view.positions_size() <= static_cast<int>(kMaxPositions)) {
     from->offset = 0;
     for (uint64_t p : view.positions()) from->offset += p;
@@ -243,7 +240,7 @@ void EngineCore::OnView(Node* from, const proto::View& view, bool may_sync) {
   }
   if (view.digest() == table_.digest()) {
     from->synced_ms = now();
-    check_state_ |= must_sync_ && electorate_.Few();  // of many the next tick is soon enough
+    dirty_.check_state |= status_.must_sync && electorate_.Few();  // of many the next tick is soon enough
   } else if (may_sync && now() - from->last_sync_ms >= 100) {
     from->last_sync_ms = now();
     StartSync(from);

@@ -21,20 +21,20 @@ bool Nobody(const Record& record) { return record.cluster.empty() && record.clai
 }  // namespace
 
 void EngineCore::JoinCluster(const ClusterId& cluster) {
-  if (cluster == cluster_) return;
-  if (cluster_.empty() && newcomer_) {  // who was found before and has joined another one meanwhile
+  if (cluster == own_.cluster) return;
+  if (own_.cluster.empty() && own_.newcomer) {  // who was found before and has joined another one meanwhile
     for (const auto& node : table_.all()) {
       if (!node->self && !node->record().cluster.empty() && node->record().cluster != cluster) Stray(*node);
     }
   }
-  cluster_ = cluster;
+  own_.cluster = cluster;
   if (cluster.empty()) {
-    own_.clear_cluster_id();
+    own_.record.clear_cluster_id();
   } else {
-    own_.set_cluster_id(cluster.id.Bytes());
+    own_.record.set_cluster_id(cluster.id.Bytes());
   }
-  own_.set_cluster_epoch(cluster.epoch);
-  OwnChanged();
+  own_.record.set_cluster_epoch(cluster.epoch);
+  own_.Changed();
 }
 
 // As a new node from now on, which knows nobody and may join any cluster.
@@ -44,15 +44,15 @@ void EngineCore::LeaveCluster(const char* reason) {
     if (!node->self) others.push_back(node.get());
   }
   for (Node* node : others) DropNode(node, reason);
-  formation_ = Formation();
-  newcomer_ = true;
+  formation_.Reset();
+  own_.newcomer = true;
   JoinCluster(ClusterId());
 }
 
 // What members that have no slots say does not bind this node while it knows of no slots either: whom they have found
 // may be gone.
 void EngineCore::FindCluster() {
-  if (!cluster_.empty() || (unassigned_ == kSlots && own_claims_.none())) return;
+  if (!own_.cluster.empty() || (slots_.unassigned == kSlots && own_.claims.none())) return;
   ClusterId least;
   for (const auto& node : table_.all()) {
     const ClusterId& its = node->record().cluster;
@@ -64,46 +64,46 @@ void EngineCore::FindCluster() {
 void EngineCore::TendCluster() {
   for (const NodeId& id : strays_) {
     Node* node = table_.Find(id);
-    if (node == nullptr || node->record().cluster == cluster_) continue;
+    if (node == nullptr || node->record().cluster == own_.cluster) continue;
     Note(EventKind::kLeave, absl::StrCat("node ", Name(*node), " left: it has joined another cluster"));
     electorate_.LeavePast(id);
     DropNode(node, "another cluster");
   }
   strays_.clear();
-  if (!cluster_.empty()) {
+  if (!own_.cluster.empty()) {
     // Nothing is left of it: an operator may make another one of this node.
-    if (table_.size() == 1 && unassigned_ == kSlots && own_claims_.none() && started()) {
+    if (table_.size() == 1 && slots_.unassigned == kSlots && own_.claims.none() && own_.started()) {
       LeaveCluster("nothing left");
     }
     return;
   }
-  if (!own_.primary_id().empty() || !self_->record().primary()) return;
+  if (!own_.record.primary_id().empty() || !self_->record().primary()) return;
   // With all slots claimed by this node its record tells of both at once, so that nobody finds a whole cluster without
   // id.
-  const bool whole = unassigned_ == 0 && owner_[0] == self_->index && ok_;
-  if (!whole && !(own_claims_ & ~closing_).all()) return;
+  const bool whole = slots_.unassigned == 0 && slots_.owner[0] == self_->index && status_.ok;
+  if (!whole && !(own_.claims & ~own_.closing).all()) return;
   FindCluster();  // others may remember the one that has lost all its slots
-  if (cluster_.empty()) JoinCluster({MaxEpoch(), NodeId::Make(&random_)});
+  if (own_.cluster.empty()) JoinCluster({epochs_.Max(), NodeId::Make(&random_)});
 }
 
 void EngineCore::TendNewcomer() {
-  if (!newcomer_) return;
-  bool known = own_claims_.any() || !own_.primary_id().empty();
+  if (!own_.newcomer) return;
+  bool known = own_.claims.any() || !own_.record.primary_id().empty();
   for (const auto& node : table_.all()) known |= node->knows_version != 0 && !node->record().claims.empty();
   if (!known) return;
-  newcomer_ = false;
-  state_dirty_ = true;
+  own_.newcomer = false;
+  dirty_.state = true;
 }
 
 Introduction EngineCore::IntroductionTo(const Node& node) const {
   if (node.introduce != Introduction::kNone) return node.introduce;
-  return newcomer_ && !node.record().claims.empty() ? Introduction::kSeed : Introduction::kNone;
+  return own_.newcomer && !node.record().claims.empty() ? Introduction::kSeed : Introduction::kNone;
 }
 
 bool EngineCore::IsMembers(const Record& record, const Node* node, const Node* from) {
   if (record.cluster.empty()) return node != nullptr || !departed_.Has(record.id, now());
-  if (cluster_.empty() && (!record.claims.empty() || unassigned_ != kSlots)) JoinCluster(record.cluster);
-  if (cluster_.empty() || record.cluster == cluster_) return true;
+  if (own_.cluster.empty() && (!record.claims.empty() || slots_.unassigned != kSlots)) JoinCluster(record.cluster);
+  if (own_.cluster.empty() || record.cluster == own_.cluster) return true;
   if (node == nullptr) return false;
   if (Nobody(node->record())) {
     Stray(*node);
@@ -112,9 +112,9 @@ bool EngineCore::IsMembers(const Record& record, const Node* node, const Node* f
   // One cluster that has two ids: its first owner of slot 0 was lost before its id had spread. Only what the member
   // says itself counts: it knows us, so it is still one.
   if (node != from) return false;
-  if (record.cluster < cluster_) {
-    Note(EventKind::kConfig,
-         absl::StrCat("the id of the cluster is now ", record.cluster.id.Hex(), ", older than ", cluster_.id.Hex()));
+  if (record.cluster < own_.cluster) {
+    Note(EventKind::kConfig, absl::StrCat("the id of the cluster is now ", record.cluster.id.Hex(), ", older than ",
+                                          own_.cluster.id.Hex()));
     JoinCluster(record.cluster);
   }
   return true;
@@ -125,8 +125,12 @@ void EngineCore::Stray(const Node& node) {
   strays_.push_back(node.id());
 }
 
+bool EngineCore::InAnotherCluster(const NodeId& id) const {
+  return departed_.Has(id, now()) || strangers_.Has(id, now());
+}
+
 bool EngineCore::HasLeft(const Node& node, std::string_view record) {
-  if (cluster_.empty() || Known(record)) return false;
+  if (own_.cluster.empty() || Known(record)) return false;
   absl::StatusOr<RecordPtr> read = Read(record);
   if (!read.ok() || !Elsewhere(**read)) return false;
   if (Nobody(node.record())) Stray(node);

@@ -60,7 +60,7 @@ void EngineCore::Greet(OutLink* out, const NodeId& expected, Introduction as) {
   hello->set_meet(as == Introduction::kMeet);
   if (as == Introduction::kSeed) {
     hello->set_introduce(true);
-    hello->set_fresh(Fresh() || (newcomer_ && !expected.empty()));
+    hello->set_fresh(Fresh() || (own_.newcomer && !expected.empty()));
   }
   hello->set_your_ip(out->ip.str());
   hello->set_record(self_->record().bytes);
@@ -76,7 +76,7 @@ void EngineCore::OnLinkUp(LinkId link) {
   OutLink* out = it->second.node != nullptr ? &it->second.node->out : &it->second.handshake->out;
   if (out->state != OutLink::kDialing) return;
   out->since_ms = now();
-  if (!started()) return Close(link, "starting");
+  if (!own_.started()) return Close(link, "starting");
   if (it->second.node != nullptr) {
     Greet(out, it->second.node->id(), IntroductionTo(*it->second.node));
   } else {
@@ -122,7 +122,7 @@ void EngineCore::OnLinkDown(LinkId link) {
   OutLink* out = whom.node != nullptr ? &whom.node->out : &whom.handshake->out;
   LostOut(out);
   if (Node* node = whom.node; node != nullptr) {
-    publish_ = true;
+    dirty_.publish = true;
     pace_.Stir(*node);
     node->ping_sent_ms = 0;
     if (node->unanswered_ms == 0) {
@@ -153,7 +153,7 @@ void EngineCore::OnHello(const MessageEvent& event, const proto::Hello& hello) {
   const bool knows_us = hello.expected_id() == self_->id().bytes();
   if (node != nullptr && !knows_us && HasLeft(*node, hello.record())) node = nullptr;
   // A stranger may tell us our address if we have none; to move it takes a member.
-  if (hello.meet() && *id != self_->id() && (node != nullptr || own_.ip().empty())) {
+  if (hello.meet() && *id != self_->id() && (node != nullptr || own_.record.ip().empty())) {
     LearnOwnIp(hello.your_ip(), "CLUSTER MEET");
   }
   // A seed is no operator: it brings no forgotten node back, and joins only those of whom one is fresh.
@@ -170,7 +170,7 @@ void EngineCore::OnHello(const MessageEvent& event, const proto::Hello& hello) {
     if (PlausibleIp(event.remote_ip, false) && node->seen_ip.str() != event.remote_ip) {
       node->seen_ip = Text(event.remote_ip, node->shared_record());
       node->no_address = false;
-      members_dirty_ = publish_ = true;
+      dirty_.members = dirty_.publish = true;
     }
     if (TakeRecord(hello.record(), node) == Taken::kRefused) ++stats_.messages_refused;
     Heard(node);
@@ -178,7 +178,7 @@ void EngineCore::OnHello(const MessageEvent& event, const proto::Hello& hello) {
     if (node->out.state == OutLink::kNone || node->out.state == OutLink::kGreeting) {
       node->out.next_try_ms = std::min(node->out.next_try_ms, now());
     }
-  } else if ((hello.meet() || introduced) && *id != self_->id() && started()) {
+  } else if ((hello.meet() || introduced) && *id != self_->id() && own_.started()) {
     absl::StatusOr<Record> record = ReadRecord(hello.record());
     if (!record.ok() || record->id != *id) return Refuse(event.link, "bad hello");
     // Two clusters: the other side says so, as it has found us.
@@ -193,7 +193,7 @@ void EngineCore::OnHello(const MessageEvent& event, const proto::Hello& hello) {
   proto::Welcome* welcome = m->mutable_welcome();
   welcome->set_id(self_->id().Bytes());
   welcome->set_known(node != nullptr);
-  welcome->set_fresh(Fresh() || (newcomer_ && node != nullptr));
+  welcome->set_fresh(Fresh() || (own_.newcomer && node != nullptr));
   if (PlausibleIp(event.remote_ip, false)) welcome->set_your_ip(event.remote_ip);
   welcome->set_record(self_->record().bytes);
   Send(event.link, std::move(m));
@@ -226,18 +226,18 @@ void EngineCore::WelcomeFromHandshake(Handshake* handshake, const NodeId& id, co
   Node* node = table_.Find(id);
   if (node == nullptr) {
     absl::StatusOr<RecordPtr> record = Read(welcome.record());
-    if (!record.ok() || (*record)->id != id || !EpochPlausible((*record)->config_epoch)) {
+    if (!record.ok() || (*record)->id != id || !epochs_.Plausible((*record)->config_epoch)) {
       ++stats_.messages_refused;
       return DropHandshake(handshake, "bad welcome");
     }
     if (!MayAdopt(*handshake, **record, welcome)) {
       return DropHandshake(handshake, Elsewhere(**record) ? "another cluster" : "not adopted");
     }
-    if (cluster_.empty() && !(*record)->claims.empty()) JoinCluster((*record)->cluster);
+    if (own_.cluster.empty() && !(*record)->claims.empty()) JoinCluster((*record)->cluster);
     if (!welcome.fresh() && (*record)->cluster.empty()) attached_until_ms_ = now() + kAttachedMs;
     forgotten_.Expire(id);  // an operator's MEET is stronger than an earlier FORGET
     departed_.Expire(id);
-    current_epoch_ = std::max(current_epoch_, (*record)->config_epoch);
+    epochs_.Observe((*record)->config_epoch);
     node = table_.Add(*std::move(record));
     if (node == nullptr) return DropHandshake(handshake, "too many nodes");
     table_.heard_ms(*node) = node->direct_ms = now();
@@ -250,8 +250,8 @@ void EngineCore::WelcomeFromHandshake(Handshake* handshake, const NodeId& id, co
       node->introduce = Introduction::kMeet;
     }
     news_.push_back(id);
-    ++ownership_;  // its record is not on disk yet
-    owners_dirty_ = members_dirty_ = publish_ = lease_dirty_ = true;
+    ++disk_.ownership;  // its record is not on disk yet
+    dirty_.owners = dirty_.members = dirty_.publish = dirty_.lease = true;
     Note(EventKind::kJoin, absl::StrCat("node ", Name(*node), " joined: ", handshake->seed ? "found by a seed" : "met",
                                         " at ", handshake->ip, ":", handshake->bus_port));
   }
@@ -274,7 +274,7 @@ void EngineCore::WelcomeFromNode(Node* node, const NodeId& id, const proto::Welc
     if (!node->no_address) {
       Note(EventKind::kAddress, absl::StrCat("another node, ", id.Hex(), ", answers at the address of ", Name(*node)));
     }
-    node->no_address = publish_ = true;
+    node->no_address = dirty_.publish = true;
     node->out.failures = std::max<uint32_t>(node->out.failures, 6);
     return Close(link, id == self_->id() ? "self" : "wrong node");
   }
@@ -296,7 +296,7 @@ void EngineCore::WelcomeFromNode(Node* node, const NodeId& id, const proto::Welc
     node->out.next_try_ms = now() + std::min<int64_t>(slow, kHelloRetryMs * node->out.failures);
     if (node->out.state == OutLink::kBound) {
       node->out.state = OutLink::kGreeting;
-      publish_ = true;
+      dirty_.publish = true;
       pace_.Stir(*node);
     }
     return;
@@ -312,7 +312,7 @@ void EngineCore::Bound(Node* node) {
   node->out.asked_ms = 0;
   node->unanswered_ms = 0;
   node->ping_sent_ms = 0;
-  publish_ = true;
+  dirty_.publish = true;
   Ping(node, TellIfSmall());
 }
 
@@ -339,8 +339,8 @@ bool EngineCore::StartHandshake(const std::string& ip, uint16_t port, uint16_t b
   h->until_ms = now() + (h->seed ? std::clamp<int64_t>(timeout() / 2, 1000, 5000) : std::max<int64_t>(timeout(), 1000));
   h->out.next_try_ms = now();
   handshakes_.push_back(std::move(h));
-  publish_ |= !handshakes_.back()->seed;
-  if (started())
+  dirty_.publish |= !handshakes_.back()->seed;
+  if (own_.started())
     Dial(&handshakes_.back()->out, {nullptr, handshakes_.back().get()}, Text(ip, self_->shared_record()), bus_port);
   return true;
 }
@@ -349,7 +349,7 @@ void EngineCore::DropHandshake(Handshake* handshake, const char* reason) {
   Close(handshake->out.id, reason);
   auto it = std::find_if(handshakes_.begin(), handshakes_.end(), [&](const auto& h) { return h.get() == handshake; });
   handshakes_.erase(it);
-  publish_ = true;
+  dirty_.publish = true;
 }
 
 void EngineCore::TendHandshakes() {
@@ -360,7 +360,7 @@ void EngineCore::TendHandshakes() {
       if (!h->seed)
         Note(EventKind::kAddress, absl::StrCat("no node proved itself at ", h->ip, ":", h->bus_port, ": given up"));
       DropHandshake(h, "handshake timeout");
-    } else if (h->out.state == OutLink::kNone && now() >= h->out.next_try_ms && started()) {
+    } else if (h->out.state == OutLink::kNone && now() >= h->out.next_try_ms && own_.started()) {
       Dial(&h->out, {nullptr, h}, Text(h->ip, self_->shared_record()), h->bus_port);
     } else if (h->out.state == OutLink::kGreeting && now() >= h->out.next_try_ms + 1000) {
       Close(h->out.id, "no welcome");
@@ -372,7 +372,7 @@ void EngineCore::TendHandshakes() {
 void EngineCore::TendLink(Node* node) {
   OutLink& out = node->out;
   int64_t patience = std::max<int64_t>(timeout() / 2, 500);
-  if (out.state == OutLink::kNone && started() && dials_left_ > 0 && now() >= out.next_try_ms) {
+  if (out.state == OutLink::kNone && own_.started() && dials_left_ > 0 && now() >= out.next_try_ms) {
     const Record& r = node->record();
     // The record's address, unless that has failed and the node was seen elsewhere.
     bool seen = r.ip.empty() || (out.failures % 2 == 1 && !node->seen_ip.empty());
@@ -395,10 +395,10 @@ void EngineCore::TendLink(Node* node) {
 }
 
 void EngineCore::LearnOwnIp(const std::string& ip, const char* how) {
-  if (options_.ip.empty() && PlausibleIp(ip, false) && own_.ip() != ip) {
+  if (options_.ip.empty() && PlausibleIp(ip, false) && own_.record.ip() != ip) {
     Note(EventKind::kAddress, absl::StrCat("own address is ", ip, ", learnt from ", how));
-    own_.set_ip(ip);
-    OwnChanged();
+    own_.record.set_ip(ip);
+    own_.Changed();
   }
 }
 
@@ -406,11 +406,11 @@ void EngineCore::LearnOwnIp(const std::string& ip, const char* how) {
 void EngineCore::Observe(Node* from, const std::string& ip) {
   if (!PlausibleIp(ip, false)) return;
   from->observed_me = Text(ip, self_->shared_record());
-  if (own_.ip() == ip || !options_.ip.empty()) return;
+  if (own_.record.ip() == ip || !options_.ip.empty()) return;
   size_t news = 0, olds = 0;
   for (const auto& node : table_.all()) {
     news += node->observed_me.str() == ip;
-    olds += !own_.ip().empty() && node->observed_me.str() == own_.ip();
+    olds += !own_.record.ip().empty() && node->observed_me.str() == own_.record.ip();
   }
   if (news > olds) LearnOwnIp(ip, "how others see us");
 }
@@ -423,7 +423,7 @@ void EngineCore::DropNode(Node* node, const char* reason) {
     ++it;
     if (its) Close(link, reason);
   }
-  for (auto* moves : {&migrating_, &importing_}) {
+  for (auto* moves : {&own_.migrating, &own_.importing}) {
     for (auto it = moves->begin(); it != moves->end();) {
       it = it->second == node->id() ? moves->erase(it) : std::next(it);
     }
@@ -431,7 +431,7 @@ void EngineCore::DropNode(Node* node, const char* reason) {
   failures_.Remove(*node);
   electorate_.Remove(*node);
   table_.Remove(node);
-  owners_dirty_ = members_dirty_ = publish_ = lease_dirty_ = true;
+  dirty_.owners = dirty_.members = dirty_.publish = dirty_.lease = true;
 }
 
 }  // namespace skein::bus

@@ -27,7 +27,7 @@ bool EngineCore::Orphaned(const Node& primary) const {
 void EngineCore::TendMigration() {
   if (now() < next_migration_look_ms_) return;
   next_migration_look_ms_ = now() + kOrphanLookMs;
-  if (!groups_changed_ && !check_state_ && !orphans_ && pace_.Many()) {
+  if (!groups_changed_ && !dirty_.check_state && !orphans_ && pace_.Many()) {
     DCHECK(std::none_of(table_.all().begin(), table_.all().end(), [&](const auto& n) { return Orphaned(*n); }));
     return;
   }
@@ -53,8 +53,8 @@ void EngineCore::TendMigration() {
     }
   }
   Node* primary = Primary();
-  if (orphan == nullptr || primary == nullptr || !options_.allow_replica_migration || !ok_) return;
-  if (promote_epoch_ != 0 || by_hand_.until_ms != 0 || election_.phase != Election::kNone) return;
+  if (orphan == nullptr || primary == nullptr || !options_.allow_replica_migration || !status_.ok) return;
+  if (FailoverInProgress()) return;
   uint32_t ours = working[primary->index];
   if (ours <= std::max<uint32_t>(options_.migration_barrier, 1) || ours != most) return;
   const Node* moves = nullptr;

@@ -156,7 +156,7 @@ struct Node {
   // In which Promises::rivals_version_ a heartbeat found that no vote of ours was for a rival of this primary.
   mutable uint64_t no_rival_version = 0;
   // For committed records (record_commit.cc).
-  uint64_t taken_at = 0;           // EngineCore::ownership_ when its record came
+  uint64_t taken_at = 0;           // DiskState::ownership when its record came
   uint64_t lease_raised_at = 0;    // the same for the record that last lengthened its leases
   uint64_t committed_version = 0;  // of our record: it will vote for no successor that lacks it
   uint64_t asked_version = 0;      // of our record, when it was last asked for that

@@ -2,8 +2,10 @@
 #ifndef SKEIN_BUS_ENGINE_OUTBOX_H_
 #define SKEIN_BUS_ENGINE_OUTBOX_H_
 
+#include <cstdint>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "bus/engine/engine.h"
 #include "bus/engine/node.h"
@@ -24,8 +26,25 @@ class Outbox {
     if (const LinkId link = node.link(); link != 0) Send(link, std::move(message));
   }
 
+  // Replies to operator requests are kept until SendReplies, so that they follow the topology that they tell of.
+  void Reply(uint64_t request, std::string text = "OK") {
+    replies_.push_back({request, {OperatorReply::Kind::kStatus, std::move(text), 0}});
+  }
+  void ReplyInteger(uint64_t request, int64_t value) {
+    replies_.push_back({request, {OperatorReply::Kind::kInteger, "", value}});
+  }
+  void Fail(uint64_t request, std::string text) {
+    replies_.push_back({request, {OperatorReply::Kind::kError, std::move(text), 0}});
+  }
+  bool has_replies() const { return !replies_.empty(); }
+  void SendReplies() {
+    for (ReplyEffect& reply : replies_) Add(std::move(reply));
+    replies_.clear();
+  }
+
  private:
   Effects* effects_ = nullptr;
+  std::vector<ReplyEffect> replies_;
 };
 
 }  // namespace skein::bus

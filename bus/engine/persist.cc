@@ -9,10 +9,10 @@
 namespace skein::bus {
 
 void EngineCore::NewIdentity() {
-  own_.Clear();
-  own_.set_id(NodeId::Make(&random_).Bytes());
-  own_.set_shard_id(NodeId::Make(&random_).Bytes());
-  newcomer_ = true;
+  own_.record.Clear();
+  own_.record.set_id(NodeId::Make(&random_).Bytes());
+  own_.record.set_shard_id(NodeId::Make(&random_).Bytes());
+  own_.newcomer = true;
 }
 
 void EngineCore::LoadState(const proto::NodeState& state) {
@@ -25,18 +25,16 @@ void EngineCore::LoadState(const proto::NodeState& state) {
     LOG_IF(WARNING, *taken != *kept) << "cluster: the name '" << absl::Utf8SafeCEscape(*taken)
                                      << "' is dropped: an older version took it, but no other node can read it";
   }
-  own_ = *durable;
-  durable_own_ = std::move(durable);
-  primary_since_ = own_.version();
-  own_claims_ = durable_claims_ = ToSet(own->claims);
-  cluster_ = own->cluster;
-  transfers_ = Inherited(own->transfers);
-  own_dirty_ = transfers_ != own->transfers;
-  newcomer_ = state.newcomer();
-  if (proto::Formation formation; !state.formation().empty() && formation.ParseFromString(state.formation())) {
-    formation_.decided = ReadPlan(formation);
-  }
-  current_epoch_ = std::max(state.current_epoch(), own->config_epoch);
+  own_.record = *durable;
+  own_.durable = std::move(durable);
+  own_.primary_since = own_.record.version();
+  own_.claims = durable_claims_ = ToSet(own->claims);
+  own_.cluster = own->cluster;
+  own_.transfers = Inherited(own->transfers);
+  own_.dirty = own_.transfers != own->transfers;
+  own_.newcomer = state.newcomer();
+  formation_.Load(state);
+  epochs_.Observe(std::max(state.current_epoch(), own->config_epoch));
   names_checked_ = state.names_checked();
   durable_epoch_ = state.current_epoch();
   promoting_on_disk_ = state.promoting_epoch();
@@ -46,19 +44,20 @@ void EngineCore::LoadState(const proto::NodeState& state) {
   electorate_.Load(state);
   // An election won, but the data plane may not have heard of it: as then, it comes first.
   if (state.promoting_epoch() != 0 && own->primary() && state.promoting_epoch() == own->elected_epoch) {
-    promote_epoch_ = own->elected_epoch;
-    durable_own_ = nullptr;
+    promotion_.Resume(own->elected_epoch);
+    own_.durable = nullptr;
     durable_claims_.reset();
   }
   RefreshSelf();
   for (const proto::KnownNode& known : state.nodes()) {
     absl::StatusOr<RecordPtr> record = Read(known.record());
     if (!record.ok() || table_.Find((*record)->id) != nullptr) continue;
-    current_epoch_ = std::max(current_epoch_, (*record)->config_epoch);
+    epochs_.Observe((*record)->config_epoch);
     Node* node = table_.Add(*std::move(record));
     if (node != nullptr && PlausibleIp(known.ip(), true)) node->seen_ip = Text(known.ip(), node->shared_record());
   }
-  for (const auto& [moves, into] : {std::pair{&state.migrating(), &migrating_}, {&state.importing(), &importing_}}) {
+  for (const auto& [moves, into] :
+       {std::pair{&state.migrating(), &own_.migrating}, {&state.importing(), &own_.importing}}) {
     for (const proto::SlotMoveState& move : *moves) {
       auto peer = NodeId::FromBytes(move.peer());
       if (move.slot() < kSlots && peer && table_.Find(*peer) != nullptr) {
@@ -70,43 +69,43 @@ void EngineCore::LoadState(const proto::NodeState& state) {
 
 void EngineCore::SayOptions() {
   if (!options_.ip.empty()) {
-    own_.set_ip(options_.ip);
-  } else if (own_.ip_fixed()) {
-    own_.clear_ip();
+    own_.record.set_ip(options_.ip);
+  } else if (own_.record.ip_fixed()) {
+    own_.record.clear_ip();
   }
-  own_.set_ip_fixed(!options_.ip.empty());
-  own_.set_hostname(options_.hostname);
-  own_.set_name(options_.name);
-  own_.set_availability_zone(options_.availability_zone);
-  own_.set_may_form(options_.form_primaries != 0);
-  own_.set_preferred_endpoint(static_cast<proto::EndpointType>(options_.preferred_endpoint));
-  own_.set_port(options_.port);
-  own_.set_tls_port(options_.tls_port);
-  own_.set_bus_port(options_.bus_port);
-  own_.set_client_ipv4(options_.client.ipv4);
-  own_.set_client_ipv6(options_.client.ipv6);
-  own_.set_client_port(options_.client.port);
-  own_.set_client_tls_port(options_.client.tls_port);
-  own_.set_databases(options_.databases > 1 ? options_.databases : 0);
-  own_.set_no_failover(options_.no_failover);
-  own_.set_software("skein");
-  own_.set_knows_transfers(true);
+  own_.record.set_ip_fixed(!options_.ip.empty());
+  own_.record.set_hostname(options_.hostname);
+  own_.record.set_name(options_.name);
+  own_.record.set_availability_zone(options_.availability_zone);
+  own_.record.set_may_form(options_.form_primaries != 0);
+  own_.record.set_preferred_endpoint(static_cast<proto::EndpointType>(options_.preferred_endpoint));
+  own_.record.set_port(options_.port);
+  own_.record.set_tls_port(options_.tls_port);
+  own_.record.set_bus_port(options_.bus_port);
+  own_.record.set_client_ipv4(options_.client.ipv4);
+  own_.record.set_client_ipv6(options_.client.ipv6);
+  own_.record.set_client_port(options_.client.port);
+  own_.record.set_client_tls_port(options_.client.tls_port);
+  own_.record.set_databases(options_.databases > 1 ? options_.databases : 0);
+  own_.record.set_no_failover(options_.no_failover);
+  own_.record.set_software("skein");
+  own_.record.set_knows_transfers(true);
 }
 
 bool EngineCore::AdoptOptions() {
-  std::string before = own_.SerializeAsString();
+  std::string before = own_.record.SerializeAsString();
   SayOptions();
-  own_.set_lease_ms(static_cast<uint32_t>(timeout()));
-  if (own_.SerializeAsString() == before) return false;
+  own_.record.set_lease_ms(static_cast<uint32_t>(timeout()));
+  if (own_.record.SerializeAsString() == before) return false;
   // The durable record has addresses that are no longer true: say nothing until the new one is durable.
-  durable_own_ = nullptr;
+  own_.durable = nullptr;
   return true;
 }
 
 // The self node's record is the durable one. Before there is one it shows the identity and addresses, and claims
 // nothing.
 void EngineCore::RefreshSelf() {
-  const proto::NodeRecord& from = durable_own_ != nullptr ? *durable_own_ : own_;
+  const proto::NodeRecord& from = own_.durable != nullptr ? *own_.durable : own_.record;
   Record r;
   r.bytes = from.SerializeAsString();
   r.id = *NodeId::FromBytes(from.id());
@@ -143,43 +142,37 @@ void EngineCore::RefreshSelf() {
   } else {
     table_.SetRecord(self_, Share(std::move(r)));
   }
-  owners_dirty_ = publish_ = lease_dirty_ = true;
-}
-
-void EngineCore::WaitDurable(uint64_t request, std::string text) {
-  wait_next_persist_.push_back({request, std::move(text)});
-  own_dirty_ = true;
+  dirty_.owners = dirty_.publish = dirty_.lease = true;
 }
 
 void EngineCore::PersistNow() {
-  own_dirty_ = members_dirty_ = state_dirty_ = vote_dirty_ = false;
-  WriteSlots(own_claims_, &own_);
-  WriteTransfers(transfers_, &own_);
+  own_.dirty = dirty_.members = dirty_.state = dirty_.vote = false;
+  WriteSlots(own_.claims, &own_.record);
+  WriteTransfers(own_.transfers, &own_.record);
   // A new version only if there is something new to say: relays and digests go by it.
   const PendingPersist* newest = persists_.empty() ? nullptr : &persists_.back();
-  const proto::NodeRecord* said = newest != nullptr      ? newest->own.get()
-                                  : held_own_ != nullptr ? held_own_.get()
-                                                         : durable_own_.get();
-  if (said == nullptr || said->SerializeAsString() != own_.SerializeAsString()) own_.set_version(own_.version() + 1);
-  auto own = std::make_shared<proto::NodeRecord>(own_);
+  const proto::NodeRecord* said = newest != nullptr                     ? newest->own.get()
+                                  : promotion_.held_record() != nullptr ? promotion_.held_record()
+                                                                        : own_.durable.get();
+  if (said == nullptr || said->SerializeAsString() != own_.record.SerializeAsString())
+    own_.record.set_version(own_.record.version() + 1);
+  auto own = std::make_shared<proto::NodeRecord>(own_.record);
   auto state = std::make_shared<proto::NodeState>();
   state->set_format(1);
   state->set_names_checked(names_checked_);
   state->set_own_record(own->SerializeAsString());
-  state->set_current_epoch(current_epoch_);
-  state->set_promoting_epoch(promote_epoch_);
+  state->set_current_epoch(epochs_.current());
+  state->set_promoting_epoch(promotion_.epoch());
   if (right_.ToBeYielded(self_->id())) {
-    auto primary = NodeId::FromBytes(own_.primary_id());
+    auto primary = NodeId::FromBytes(own_.record.primary_id());
     if (Node* node = primary ? table_.Find(*primary) : nullptr; node != nullptr && MayYieldTo(*node)) {
       right_.YieldTo(node->id());
     }
   }
   right_.Save(state.get());
   lease_.Save(state.get());
-  state->set_newcomer(newcomer_);
-  if (!formation_.decided.empty()) {
-    state->set_formation(ToProto(formation_.decided, proto::FORMATION_DECIDED).SerializeAsString());
-  }
+  state->set_newcomer(own_.newcomer);
+  formation_.Save(state.get());
   electorate_.Save(state.get());
   promises_.Save(state.get());
   for (const auto& node : table_.all()) {
@@ -188,22 +181,21 @@ void EngineCore::PersistNow() {
     known->set_record(node->record().bytes);
     known->set_ip(node->seen_ip.str());
   }
-  for (const auto& [slot, peer] : migrating_) {
+  for (const auto& [slot, peer] : own_.migrating) {
     auto* move = state->add_migrating();
     move->set_slot(slot);
     move->set_peer(peer.Bytes());
   }
-  for (const auto& [slot, peer] : importing_) {
+  for (const auto& [slot, peer] : own_.importing) {
     auto* move = state->add_importing();
     move->set_slot(slot);
     move->set_peer(peer.Bytes());
   }
   uint64_t id = next_persist_++;
-  persists_.push_back({id, std::move(own), std::move(wait_next_persist_), std::move(unsent_votes_), ask_epoch_,
-                       promote_epoch_, current_epoch_, ownership_, right_.heir()});
-  wait_next_persist_.clear();
-  unsent_votes_.clear();
-  ask_epoch_ = 0;
+  persists_.push_back({id, std::move(own), std::move(own_.waiting), voter_.TakeUnsent(), candidacy_.TakeEpochToSave(),
+                       promotion_.epoch(), epochs_.current(), disk_.ownership, right_.heir()});
+  own_.waiting.clear();
+  disk_.writing_ownership = disk_.ownership;
   last_persist_ms_ = now();
   out_.Add(PersistEffect{id, std::move(state)});
 }
@@ -219,7 +211,7 @@ void EngineCore::OnPersisted(uint64_t id) {
       newest = p.own;
       durable_epoch_ = p.epoch;
       promoting_on_disk_ = p.promote_epoch;
-      durable_ownership_ = p.ownership;
+      disk_.durable_ownership = p.ownership;
       right_.HeirDurable(p.heir);
       promote_epoch = p.promote_epoch;
       votes.insert(votes.end(), p.votes.begin(), p.votes.end());
@@ -228,35 +220,33 @@ void EngineCore::OnPersisted(uint64_t id) {
     for (Waiting& w : p.waiting) done.push_back(std::move(w));
     persists_.pop_front();
   }
-  if (newest != nullptr && promote_epoch != 0 && promote_epoch == promote_epoch_) {
-    held_own_ = std::move(newest);  // not said before the data plane has carried it out
-    if (promote_asked_ != promote_epoch_) out_.Add(PromoteEffect{promote_epoch_});
-    promote_asked_ = promote_epoch_;
-  } else if (newest != nullptr && (durable_own_ == nullptr || newest->version() > durable_own_->version())) {
+  if (persists_.empty()) disk_.writing_ownership.reset();
+  if (newest != nullptr && !promotion_.HoldRecord(promote_epoch, newest) &&
+      (own_.durable == nullptr || newest->version() > own_.durable->version())) {
     TakeDurable(std::move(newest));
   }
-  for (const auto& [candidate, epoch] : votes) SendVote(candidate, epoch);
-  SayRecordsKept();
-  if (ask_epoch != 0) AskForVotes(ask_epoch);
-  for (Waiting& w : done) Reply(w.request, std::move(w.text));
+  for (const auto& [candidate, epoch] : votes) voter_.SendVote(candidate, epoch);
+  commit_.SayRecordsKept();
+  if (ask_epoch != 0) candidacy_.AskForVotes(ask_epoch);
+  for (Waiting& w : done) out_.Reply(w.request, std::move(w.text));
 }
 
 void EngineCore::TakeDurable(std::shared_ptr<const proto::NodeRecord> own) {
-  if (own->primary_id().empty() && !self_->record().primary()) primary_since_ = own->version();
-  if (lease_.SetDuration(std::min(own->lease_ms(), own_.lease_ms()))) {
+  if (own->primary_id().empty() && !self_->record().primary()) own_.primary_since = own->version();
+  if (lease_.SetDuration(std::min(own->lease_ms(), own_.record.lease_ms()))) {
     // Only voters that know the longer duration can grant it.
-    primary_since_ = own->version();
-    election_.confirming.clear();
-    push_to_all_ |= self_->owner();
+    own_.primary_since = own->version();
+    candidacy_.ForgetConfirmations();
+    dirty_.push_to_all |= self_->owner();
     next_lease_ms_ = 0;
   }
-  durable_own_ = std::move(own);
+  own_.durable = std::move(own);
   std::vector<SlotRange> claims;
-  CHECK(ReadSlots(*durable_own_, &claims)) << "own record has bad slots";
+  CHECK(ReadSlots(*own_.durable, &claims)) << "own record has bad slots";
   durable_claims_ = ToSet(claims);
   RefreshSelf();
-  push_to_all_ |= self_->record().wants_commit();
-  push_own_ = urgent_ = true;
+  dirty_.push_to_all |= self_->record().wants_commit();
+  push_own_ = dirty_.urgent = true;
 }
 
 // Nothing was promised yet, so nothing is taken back: the change stays wanted, and is written again after a while.
@@ -265,19 +255,25 @@ void EngineCore::OnPersistFailed(uint64_t id, const std::string& why) {
   while (!persists_.empty() && persists_.front().id <= id) {
     any = true;
     for (Waiting& w : persists_.front().waiting) {
-      Fail(w.request, absl::StrCat("ERR error saving the cluster node config: ", why));
+      out_.Fail(w.request, absl::StrCat("ERR error saving the cluster node config: ", why));
     }
     for (const auto& [candidate, epoch] : persists_.front().votes) {
-      RefuseVote(candidate, epoch, proto::VOTE_REFUSAL_NOT_DURABLE);
+      voter_.RefuseVote(candidate, epoch, proto::VOTE_REFUSAL_NOT_DURABLE);
     }
-    if (persists_.front().ask_epoch == election_.epoch && election_.phase == Election::kSaving) {
-      LostElection("its epoch could not be saved");
-    }
+    candidacy_.OnEpochNotSaved(persists_.front().ask_epoch);
     persists_.pop_front();
   }
   if (!any) return;
+  if (persists_.empty()) disk_.writing_ownership.reset();
   Note(EventKind::kConfig, absl::StrCat("cluster configuration could not be saved: ", why));
-  retry_persist_ms_ = now() + 1000;
+  disk_.retry_ms = now() + 1000;
+}
+
+uint64_t EngineCore::DecidedEpoch() const {
+  uint64_t open = promotion_.pending() ? promotion_.epoch() : promoting_on_disk_;
+  for (const PendingPersist& p : persists_) open = std::max(open, p.promote_epoch);
+  if (open == 0 && candidacy_.open()) open = candidacy_.epoch();
+  return open == 0 ? durable_epoch_ : std::min(durable_epoch_, open - 1);
 }
 
 }  // namespace skein::bus

@@ -4,11 +4,13 @@
 //
 // Neighbouring releases do this together. One whose nodes do not say whether they may form does not look at zones:
 // where such a node may think that it is its turn, the others think so as well.
+#include "bus/engine/places.h"
+
 #include <algorithm>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "bus/engine/core.h"
+#include "bus/engine/idle.h"
 #include "bus/engine/zones.h"
 
 namespace skein::bus {
@@ -42,13 +44,24 @@ bool Dissolved(const Node& primary) {
 
 }  // namespace
 
+Places::Places(const NodeTable* table, const OwnState* own, const ClusterStatus* status, const Promotion* promotion,
+               const Scaling* scaling, Membership* membership, const EngineOptions* options, Clock clock)
+    : table_(table),
+      own_(own),
+      status_(status),
+      promotion_(promotion),
+      scaling_(scaling),
+      membership_(membership),
+      options_(options),
+      clock_(clock) {}
+
 // All who see the same choose differently, so that each place is taken once. Who has chosen by an old view leaves a
 // primary that has too many, one at a time.
-Node* EngineCore::PlaceToFill(uint32_t* has) const {
+Node* Places::PlaceToFill(uint32_t* has) const {
   std::vector<Node*> owners;
   std::vector<ReplicaGroup> groups;
-  std::vector<size_t> group_of(table_.places(), kNoGroup);
-  for (const auto& node : table_.all()) {
+  std::vector<size_t> group_of(table_->places(), kNoGroup);
+  for (const auto& node : table_->all()) {
     if (!node->keeps_slots() || node->fail) continue;
     group_of[node->index] = owners.size();
     owners.push_back(node.get());
@@ -57,56 +70,57 @@ Node* EngineCore::PlaceToFill(uint32_t* has) const {
   std::vector<std::vector<const Node*>> replicas(owners.size());
   Zones idle;
   size_t me = kNoGroup;  // in `idle`
-  for (const auto& node : table_.all()) {
+  for (const auto& node : table_->all()) {
     const Record& record = node->record();
     if (node->fail || record.leaving || group_of[node->index] != kNoGroup) continue;
-    const Node* const primary = table_.PrimaryOf(*node);
+    const Node* const primary = table_->PrimaryOf(*node);
     if (const size_t group = primary == nullptr ? kNoGroup : group_of[primary->index]; group != kNoGroup) {
       groups[group].replicas.push_back(record.zone);
       replicas[group].push_back(node.get());
-    } else if ((primary == nullptr ? IsIdle(*node) : Dissolved(*primary)) && MayTakePart(*node) &&
-               (node->self || record.cluster == cluster_)) {
+    } else if ((primary == nullptr ? IsIdle(*node, *own_, *promotion_) : Dissolved(*primary)) && MayTakePart(*node) &&
+               (node->self || record.cluster == own_->cluster)) {
       if (node->self) me = idle.size();
       idle.push_back(record.zone);
     }
   }
   // A primary that leaves needs a successor, also where primaries have no replicas.
   const auto places = [&](size_t group) {
-    return std::max<size_t>(options_.form_replicas, owners[group]->record().leaving ? 1 : 0);
+    return std::max<size_t>(options_->form_replicas, owners[group]->record().leaving ? 1 : 0);
   };
   if (me == kNoGroup) {
     size_t crowded = 0;
     // The successor of a primary that leaves is not one too many.
-    const auto most = [&] { return options_.form_replicas + (owners[crowded]->record().leaving ? 1 : 0); };
+    const auto most = [&] { return options_->form_replicas + (owners[crowded]->record().leaving ? 1 : 0); };
     while (crowded < owners.size() && replicas[crowded].size() <= most()) ++crowded;
-    if (crowded == owners.size() || WhoLeaves(*owners[crowded], replicas[crowded]) != self_) return nullptr;
-    idle = {self_->record().zone};
+    if (crowded == owners.size() || WhoLeaves(*owners[crowded], replicas[crowded]) != table_->self()) return nullptr;
+    idle = {table_->self()->record().zone};
     me = 0;
   }
   for (size_t group = 0; group < groups.size(); ++group) {
     if (places(group) == 0) groups[group].replicas.resize(1);  // full
   }
-  const size_t group = ChooseGroups(idle, groups, std::max<size_t>(options_.form_replicas, 1))[me];
+  const size_t group = ChooseGroups(idle, groups, std::max<size_t>(options_->form_replicas, 1))[me];
   if (group == kNoGroup) return nullptr;
   *has = static_cast<uint32_t>(replicas[group].size());
   return owners[group];
 }
 
-void EngineCore::FillPlace() {
+void Places::Tend() {
   uint32_t has = 0;
   // A newcomer goes on introducing itself first: an owner that does not know it could not count with it.
-  const bool settled = ok_ && !cluster_.empty() && !newcomer_ && !self_->owner() && promote_epoch_ == 0 &&
-                       by_hand_.until_ms == 0 && election_.phase == Election::kNone;
+  const bool settled = status_->ok && !own_->cluster.empty() && !own_->newcomer && !table_->self()->owner() &&
+                       !membership_->FailoverInProgress();
   // New groups come first: a replica cannot start one.
-  const bool free = settled && !IsJoining(ToGroupStage(own_.group_stage())) && NextFounder() == nullptr;
+  const bool free =
+      settled && !IsJoining(ToGroupStage(own_->record.group_stage())) && scaling_->NextFounder() == nullptr;
   Node* const owner = free ? PlaceToFill(&has) : nullptr;
   if (owner == nullptr) {
-    formation_.idle_since_ms = 0;
-  } else if (formation_.idle_since_ms == 0) {
-    formation_.idle_since_ms = now();
-  } else if (now() - formation_.idle_since_ms >= kIdleMs) {
-    formation_.idle_since_ms = 0;
-    Follow(owner, absl::StrCat("it has ", has, " of ", options_.form_replicas, " replicas"));
+    idle_since_ms_ = 0;
+  } else if (idle_since_ms_ == 0) {
+    idle_since_ms_ = clock_.now();
+  } else if (clock_.now() - idle_since_ms_ >= kIdleMs) {
+    idle_since_ms_ = 0;
+    membership_->Follow(owner, absl::StrCat("it has ", has, " of ", options_->form_replicas, " replicas"));
   }
 }
 

@@ -7,7 +7,7 @@ namespace skein::bus {
 
 std::string EngineCore::Coverage() const {
   if (!options_.require_full_coverage) return "";
-  if (unassigned_ != 0) return absl::StrCat(unassigned_, " slots are not assigned");
+  if (slots_.unassigned != 0) return absl::StrCat(slots_.unassigned, " slots are not assigned");
   for (const auto& node : table_.all()) {
     if (node->fail && node->owned > 0) return absl::StrCat(node->owned, " slots belong to the failed ", Name(*node));
   }
@@ -25,7 +25,7 @@ std::string EngineCore::Majority() const {
     return absl::StrCat("only ", reachable, " of ", electorate_.Voters(primary), " voters are reachable");
   }
   if (self_->owner() && lease_.Held()) return "waiting until the write lease of the replaced primary has expired";
-  if (self_->owner() && lease_.over() && !freeze_.frozen && !victory_.holds)
+  if (self_->owner() && lease_.over() && !failover_.frozen() && !promotion_.holds_writes())
     return "no majority of voters has confirmed this node lately";
   return "";
 }
@@ -39,7 +39,7 @@ bool EngineCore::Synced() const {
 }
 
 void EngineCore::UpdateState() {
-  check_state_ = false;
+  dirty_.check_state = false;
   groups_changed_ = true;
   lapsed_ = lease_.over();
   suspects_.clear();
@@ -49,27 +49,27 @@ void EngineCore::UpdateState() {
   std::string why = Majority();
   if (!why.empty()) {
     if (electorate_.voters() > 1) {
-      must_sync_ = true;
+      status_.must_sync = true;
       must_sync_since_ms_ = now();
       sync_delay_ms_ = std::clamp<int64_t>(timeout(), 500, 5000);
     }
     regained_ms_ = -1;
   } else {
     if (regained_ms_ < 0) regained_ms_ = now();
-    if (must_sync_ && (Synced() || now() - regained_ms_ >= sync_delay_ms_)) must_sync_ = false;
-    if (must_sync_) why = "waiting until a majority of voters agrees on the configuration";
+    if (status_.must_sync && (Synced() || now() - regained_ms_ >= sync_delay_ms_)) status_.must_sync = false;
+    if (status_.must_sync) why = "waiting until a majority of voters agrees on the configuration";
   }
   // What an operator wants to know first.
   if (std::string coverage = Coverage(); !coverage.empty()) why = std::move(coverage);
   bool ok = why.empty();
-  if (ok != ok_) {
-    urgent_ = true;
+  if (ok != status_.ok) {
+    dirty_.urgent = true;
     Note(EventKind::kState,
          ok ? std::string("cluster state changed: ok") : absl::StrCat("cluster state changed: fail: ", why));
   }
-  if (ok != ok_ || why != why_not_ok_) publish_ = true;
-  ok_ = ok;
-  formation_.served |= ok && own_claims_.any();
+  if (ok != status_.ok || why != why_not_ok_) dirty_.publish = true;
+  status_.ok = ok;
+  if (ok && own_.claims.any()) formation_.MarkServed();
   why_not_ok_ = std::move(why);
 }
 
@@ -102,11 +102,11 @@ TopologyNode EngineCore::Describe(const Node& node) const {
 }
 
 void EngineCore::Publish() {
-  publish_pending_ = urgent_ = times_old_ = false;
+  publish_pending_ = dirty_.urgent = times_old_ = false;
   last_publish_ms_ = now();
   auto t = std::make_shared<Topology>();
   t->version = ++version_;
-  for (Closing& c : closings_) {
+  for (Closing& c : own_.closings) {
     if (c.version == 0) c.version = version_;
   }
   std::vector<NodeIndex> place(table_.places(), kNobody);
@@ -116,7 +116,7 @@ void EngineCore::Publish() {
   };
   t->nodes.reserve(table_.size() + handshakes_.size());
   self_->offset = 0;
-  for (uint64_t p : positions_) self_->offset += p;
+  for (uint64_t p : data_.positions) self_->offset += p;
   add(*self_);
   for (const auto& node : table_.all()) {
     if (!node->self) add(*node);
@@ -143,34 +143,34 @@ void EngineCore::Publish() {
     t->nodes.push_back(std::move(n));
   }
   for (uint32_t s = 0, end; s < kSlots; s = end) {
-    end = RunEnd(owner_.data(), s);
-    NodeIndex index = owner_[s] == kNobody ? kNobody : place[owner_[s]];
+    end = RunEnd(slots_.owner.data(), s);
+    NodeIndex index = slots_.owner[s] == kNobody ? kNobody : place[slots_.owner[s]];
     std::fill(t->owner.begin() + s, t->owner.begin() + end, index);
     if (index == kNobody) continue;
     TopologyNode& n = t->nodes[index];
     n.slot_count += end - s;
     n.slots.push_back({static_cast<uint16_t>(s), static_cast<uint16_t>(end - 1)});
   }
-  for (const auto& [slot, peer] : migrating_) t->migrating.push_back({slot, peer.Hex()});
-  for (const auto& [slot, peer] : importing_) t->importing.push_back({slot, peer.Hex()});
+  for (const auto& [slot, peer] : own_.migrating) t->migrating.push_back({slot, peer.Hex()});
+  for (const auto& [slot, peer] : own_.importing) t->importing.push_back({slot, peer.Hex()});
   // A slot that has been assigned to this node is imported until the claim is durable. Otherwise its giver's ASK and
   // this node's MOVED would send clients back and forth.
-  for (const auto& [slot, o] : overrides_) {
-    const uint16_t giver = owner_[slot];
-    if (o.target != self_->id() || giver == kNobody || giver == self_->index || importing_.contains(slot)) continue;
-    if (own_claims_[slot] && !closing_[slot]) t->importing.push_back({slot, table_.At(giver)->id().Hex()});
+  for (const auto& [slot, o] : slots_.overrides) {
+    const uint16_t giver = slots_.owner[slot];
+    if (o.target != self_->id() || giver == kNobody || giver == self_->index || own_.importing.contains(slot)) continue;
+    if (own_.claims[slot] && !own_.closing[slot]) t->importing.push_back({slot, table_.At(giver)->id().Hex()});
   }
   const Node* const upstream = Primary();
-  for (const Transfer& one : upstream != nullptr ? upstream->record().transfers : transfers_) {
+  for (const Transfer& one : upstream != nullptr ? upstream->record().transfers : own_.transfers) {
     t->transfers.push_back({one.id.Hex(), one.stage, one.slots});
   }
-  t->transfers_committed = commit_.shown;
-  t->ok = ok_;
+  t->transfers_committed = transfers_.committed();
+  t->ok = status_.ok;
   t->why_not_ok = why_not_ok_;
-  t->why_not_candidate = why_not_stand_;
-  t->current_epoch = current_epoch_;
+  t->why_not_candidate = candidacy_.why_not_stand();
+  t->current_epoch = epochs_.current();
   t->size = electorate_.owners();
-  t->slots_assigned = kSlots - unassigned_;
+  t->slots_assigned = kSlots - slots_.unassigned;
   for (const TopologyNode& n : t->nodes) {
     (n.fail ? t->slots_fail : n.pfail ? t->slots_pfail : t->slots_ok) += n.slot_count;
   }

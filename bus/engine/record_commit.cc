@@ -1,169 +1,163 @@
-// When a primary's record is committed, so that no successor can be elected without knowing it (bus/TRANSFERS.md).
+#include "bus/engine/record_commit.h"
+
 #include <algorithm>
 #include <utility>
 
-#include "bus/engine/core.h"
+#include "bus/engine/limits.h"
 
 namespace skein::bus {
 
-bool EngineCore::CommitRecord() {
-  const Record& said = self_->record();
-  if (said.transfers != transfers_ || said.reserved_epoch != own_.reserved_epoch()) return false;
+RecordCommit::RecordCommit(const NodeTable* table, const Electorate* electorate, const Promises* promises,
+                           const Lease* lease, const OwnState* own, const DiskState* disk, Dirty* dirty,
+                           const VotingRules* rules, Gossip* gossip, Clock clock, Outbox* out)
+    : table_(table),
+      electorate_(electorate),
+      promises_(promises),
+      lease_(lease),
+      own_(own),
+      disk_(disk),
+      dirty_(dirty),
+      rules_(rules),
+      gossip_(gossip),
+      clock_(clock),
+      out_(out) {}
+
+bool RecordCommit::CommitRecord() {
+  const Record& said = table_->self()->record();
+  if (said.transfers != own_->transfers || said.reserved_epoch != own_->record.reserved_epoch()) return false;
   return CommitVersion(said.version);
 }
 
-bool EngineCore::CommitGiven(const NodeId& transfer) {
-  const Record& said = self_->record();
+bool RecordCommit::CommitGiven(const NodeId& transfer) {
+  const Record& said = table_->self()->record();
   const Transfer* const given = FindTransfer(said.transfers, transfer);
   if (given == nullptr || given->stage != TransferStage::kGiven) return false;
-  return CommitVersion(commit_.given_since.try_emplace(transfer, said.version).first->second);
+  return CommitVersion(given_since_.try_emplace(transfer, said.version).first->second);
 }
 
-bool EngineCore::CommitVersion(uint64_t version) {
-  commit_.wanted = true;
-  NodeTable::Times confirmed = table_.confirmed_ms();
-  for (const auto& node : table_.all()) {
+bool RecordCommit::CommitVersion(uint64_t version) {
+  wanted_ = true;
+  NodeTable::Times confirmed = table_->confirmed_ms();
+  for (const auto& node : table_->all()) {
     if (node->committed_version < version) confirmed[node->index] = 0;
   }
   return EnoughToCommit(confirmed);
 }
 
-bool EngineCore::MayCommit() const {
-  NodeTable::Times confirmed = table_.confirmed_ms();
-  for (const auto& node : table_.all()) {
+bool RecordCommit::MayCommit() const {
+  NodeTable::Times confirmed = table_->confirmed_ms();
+  for (const auto& node : table_->all()) {
     if (node->knows_rival) confirmed[node->index] = 0;
   }
   return EnoughToCommit(confirmed);
 }
 
-bool EngineCore::EnoughToCommit(const NodeTable::Times& confirmed) const {
-  if (Withheld(*self_) || promises_.VotedForRival(*self_)) return false;
-  if (self_->owner()) return lease_.Count(LeaseTerms(), confirmed) > now();
-  if (!self_->record().claims.empty() || electorate_.owners() == 0) return false;
+bool RecordCommit::EnoughToCommit(const NodeTable::Times& confirmed) const {
+  if (rules_->Withheld(*table_->self()) || promises_->VotedForRival(*table_->self())) return false;
+  if (table_->self()->owner()) return lease_->Count(rules_->LeaseTerms(), confirmed) > clock_.now();
+  if (!table_->self()->record().claims.empty() || electorate_->owners() == 0) return false;
   std::vector<uint16_t> voters;
-  for (const auto& node : table_.all()) {
-    if (!node->self && electorate_.Decides(*node, self_)) voters.push_back(node->index);
+  for (const auto& node : table_->all()) {
+    if (!node->self && electorate_->Decides(*node, table_->self())) voters.push_back(node->index);
   }
   // Among the owners it has no voice of its own yet.
-  const size_t count = voters.size() + (self_->record().own_electorate ? 0 : 1);
-  return lease_.VotersUntil(voters, count, confirmed) > now();
+  const size_t count = voters.size() + (table_->self()->record().own_electorate ? 0 : 1);
+  return lease_->VotersUntil(voters, count, confirmed) > clock_.now();
 }
 
 // Voters are asked once for each version, and say by themselves when their disks have it. Asking again is for lost
 // messages and older releases. Targets without slots are asked as well, by all owners: they may be voters at any
 // moment, and then no lease must lack their answers. So are former owners that others may still count.
-void EngineCore::AskForCommit() {
+void RecordCommit::AskForCommit() {
   constexpr int64_t kAskAgainMs = 50;
-  const bool wanted = std::exchange(commit_.wanted, false);
-  const Record& said = self_->record();
-  if (!wanted && (commit_.transferring.empty() || (!self_->owner() && !said.imports()))) return;
-  const bool again = now() >= commit_.next_ask_ms;
-  if (again) commit_.next_ask_ms = now() + kAskAgainMs;
+  const bool wanted = std::exchange(wanted_, false);
+  const Record& said = table_->self()->record();
+  if (!wanted && (transferring_.empty() || (!table_->self()->owner() && !said.imports()))) return;
+  const bool again = clock_.now() >= next_ask_ms_;
+  if (again) next_ask_ms_ = clock_.now() + kAskAgainMs;
   const auto ask = [&](Node* node) {
     if (node == nullptr || node->self) return;
-    const int64_t confirmed = table_.confirmed_ms(*node);
+    const int64_t confirmed = table_->confirmed_ms()[node->index];
     const bool lacks = wanted && node->committed_version < said.version;
-    if (!lacks && confirmed != 0 && now() - confirmed <= timeout() / 3) return;
+    if (!lacks && confirmed != 0 && clock_.now() - confirmed <= clock_.timeout() / 3) return;
     // A second ping would void the answer to the first.
     if (node->ping_sent_ms != 0) return;
     if (std::exchange(node->asked_version, said.version) == said.version) {
       if (!again) return;
-      if (node->knows_version < said.version) SendRecords(*node, TakersAndSelf());
+      if (node->knows_version < said.version) gossip_->SendOwnRecord(*node);
     }
-    Ping(node, Tell::kNothing);
+    gossip_->Ping(node, Tell::kNothing);
   };
-  for (const NodeId& id : commit_.transferring) {
-    if (Node* node = table_.Find(id); node != nullptr && !node->owner() && node->record().imports()) ask(node);
+  for (const NodeId& id : transferring_) {
+    if (Node* node = table_->Find(id); node != nullptr && !node->owner() && node->record().imports()) ask(node);
   }
-  for (uint16_t place : electorate_.unsettled()) ask(table_.At(place));
+  for (uint16_t place : electorate_->unsettled()) ask(table_->At(place));
   if (!wanted) return;
-  for (const auto& node : table_.all()) {
-    if (electorate_.Decides(*node, self_)) ask(node.get());
+  for (const auto& node : table_->all()) {
+    if (electorate_->Decides(*node, table_->self())) ask(node.get());
   }
-  for (const PastElectorate& past : electorate_.past()) {
-    for (const NodeId& id : past.others) ask(table_.Find(id));
+  for (const PastElectorate& past : electorate_->past()) {
+    for (const NodeId& id : past.others) ask(table_->Find(id));
   }
 }
 
-bool EngineCore::RecordKept(const Node& of) {
+bool RecordCommit::RecordKept(const Node& of) {
   // Owners that do not know this node as a voter would elect a successor without asking it.
-  const bool counts = !electorate_.Joins();
-  if (!of.record().wants_commit()) return counts && durable_ownership_ == ownership_;
-  if (counts && durable_ownership_ >= of.taken_at) return true;
-  if (std::ranges::find(commit_.to_tell, of.id()) == commit_.to_tell.end()) commit_.to_tell.push_back(of.id());
-  vote_dirty_ |= (persists_.empty() ? durable_ownership_ : persists_.back().ownership) < of.taken_at;
+  const bool counts = !electorate_->Joins();
+  if (!of.record().wants_commit()) return counts && disk_->durable_ownership == disk_->ownership;
+  if (counts && disk_->durable_ownership >= of.taken_at) return true;
+  if (std::ranges::find(to_tell_, of.id()) == to_tell_.end()) to_tell_.push_back(of.id());
+  dirty_->vote |= disk_->writing_ownership.value_or(disk_->durable_ownership) < of.taken_at;
   return false;
 }
 
 // A target may become a voter, or its source cease to be one. So it must know what the present voters have committed,
 // and whom they have elected. The records go ahead of an answer on the same link: whoever counts that has them.
-void EngineCore::BriefTarget(const Node& target, LinkId link) {
+void RecordCommit::BriefTarget(const Node& target, LinkId link) {
   constexpr uint32_t kMostOwners = 128;  // the bytes grow with their square
-  if (!target.record().imports() || !self_->record().primary() || electorate_.owners() > kMostOwners) return;
+  if (!target.record().imports() || !table_->self()->record().primary() || electorate_->owners() > kMostOwners) return;
   auto message = std::make_shared<proto::BusMessage>();
   size_t bytes = 0;
-  for (const auto& node : table_.all()) {
+  for (const auto& node : table_->all()) {
     const Record& r = node->record();
     if (node.get() == &target || (r.stake().empty() && r.config_epoch == 0)) continue;
     if (bytes >= kMaxRecordsBytes) {
-      Send(link, std::exchange(message, std::make_shared<proto::BusMessage>()));
+      out_->Send(link, std::exchange(message, std::make_shared<proto::BusMessage>()));
       bytes = 0;
     }
     message->mutable_records()->add_record(r.bytes);
     bytes += r.bytes.size();
   }
-  if (bytes != 0) Send(link, std::move(message));
+  if (bytes != 0) out_->Send(link, std::move(message));
 }
 
-void EngineCore::SayRecordsKept() {
-  for (const NodeId& id : std::exchange(commit_.to_tell, {})) {
-    const Node* const node = table_.Find(id);
+void RecordCommit::SayRecordsKept() {
+  for (const NodeId& id : std::exchange(to_tell_, {})) {
+    const Node* const node = table_->Find(id);
     if (node == nullptr || !RecordKept(*node)) continue;
     auto message = std::make_shared<proto::BusMessage>();
     message->mutable_record_kept();
-    SendTo(*node, std::move(message));
+    out_->SendTo(*node, std::move(message));
   }
 }
 
-std::vector<const Node*> EngineCore::Transferring() const {
+std::vector<const Node*> RecordCommit::Transferring() const {
   std::vector<const Node*> nodes;
-  for (const NodeId& id : commit_.transferring) {
-    if (const Node* node = table_.Find(id)) nodes.push_back(node);
+  for (const NodeId& id : transferring_) {
+    if (const Node* node = table_->Find(id)) nodes.push_back(node);
   }
   return nodes;
 }
 
-void EngineCore::ReserveEpoch(uint64_t by) {
-  if (own_.reserved_epoch() > own_.config_epoch()) return;
-  own_.set_reserved_epoch(MaxEpoch() + by);
-  OwnChanged();
-}
-
-Node* EngineCore::SuccessorOf(const Node& primary) const {
-  Node* latest = nullptr;
-  for (const auto& node : table_.all()) {
-    const Record& r = node->record();
-    if (!r.primary() || r.shard_id != primary.record().shard_id) continue;
-    if (r.elected_epoch > (latest != nullptr ? *latest : primary).record().elected_epoch) latest = node.get();
+void RecordCommit::FindTransferring() {
+  transferring_.clear();
+  for (const auto& node : table_->all()) {
+    if (node->record().wants_commit()) transferring_.push_back(node->id());
   }
-  return latest;
 }
 
-bool EngineCore::Superseded(const Node& primary) const {
-  const Record& r = primary.record();
-  if (!r.imports()) return false;
-  const bool may_win = election_.open() || promote_epoch_ != 0;
-  if (!primary.self && may_win && own_.shard_id() == r.shard_id.bytes()) return true;
-  const Node* const successor = SuccessorOf(primary);
-  return successor != nullptr && (r.claims.empty() || Overlap(successor->record().stake(), r.stake()));
-}
-
-bool EngineCore::Replaceable(const Node& primary) const {
-  if (primary.owner()) return true;
-  const Record& r = primary.record();
-  // Without a known owner of what it imports, the record is old and the owners cannot be counted.
-  const auto owned = [&](SlotRange slots) { return owner_[slots.first] != kNobody; };
-  return r.imports() && r.claims.empty() && std::ranges::all_of(r.stake(), owned) && SuccessorOf(primary) == nullptr;
+void RecordCommit::ForgetEndedTransfers() {
+  std::erase_if(given_since_, [&](const auto& g) { return FindTransfer(own_->transfers, g.first) == nullptr; });
 }
 
 }  // namespace skein::bus

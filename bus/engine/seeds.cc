@@ -10,24 +10,25 @@
 namespace skein::bus {
 
 bool EngineCore::Fresh() const {
-  return now() >= attached_until_ms_ && unassigned_ == kSlots && own_claims_.none() && self_->record().primary();
+  return now() >= attached_until_ms_ && slots_.unassigned == kSlots && own_.claims.none() && self_->record().primary();
 }
 
 void EngineCore::On(uint64_t request, const SeedsCommand& c) {
-  if (c.seeds.size() > kMaxSeeds) return Fail(request, absl::StrCat("ERR more than ", kMaxSeeds, " cluster-seeds"));
+  if (c.seeds.size() > kMaxSeeds)
+    return out_.Fail(request, absl::StrCat("ERR more than ", kMaxSeeds, " cluster-seeds"));
   options_.seeds = c.seeds;
   seeds_.Restart();
-  Reply(request);
+  out_.Reply(request);
 }
 
 void EngineCore::TendSeeds() {
-  if (options_.seeds.empty() || !started()) return;
+  if (options_.seeds.empty() || !own_.started()) return;
   seeds_.Continue([this](const std::string& ip, uint16_t bus_port) { GreetSeed(ip, bus_port); });
   if (!seeds_.Due()) return;
   strangers_.Purge(now());
   doubtful_.Purge(now());
   departed_.Purge(now());
-  seeds_.Look(unassigned_ == kSlots);
+  seeds_.Look(slots_.unassigned == kSlots);
 }
 
 void EngineCore::OnResolved(uint64_t id, const std::vector<std::string>& ips) {
