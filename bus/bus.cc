@@ -34,7 +34,8 @@ Bus::Begins Bus::BeginsAs(const BusOptions& options) {
   const absl::StatusOr<StatePtr> state = LoadState(StatePath(options.dir, options.config_file));
   proto::NodeRecord own, other;
   if (!state.ok() || *state == nullptr || !own.ParseFromString((*state)->own_record())) return Begins::kPrimary;
-  if (!own.primary_id().empty() || (*state)->promoting_epoch() != 0) return Begins::kReplica;
+  const bool governed = own.has_configuration() && !own.configuration().ended();
+  if (!own.primary_id().empty() || (*state)->promoting_epoch() != 0 || governed) return Begins::kReplica;
   const bool followed =
       !own.id().empty() &&
       std::any_of((*state)->nodes().begin(), (*state)->nodes().end(), [&](const proto::KnownNode& known) {

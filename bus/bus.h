@@ -14,6 +14,7 @@
 #include "absl/status/statusor.h"
 #include "bus/cluster_events.h"
 #include "bus/command.h"
+#include "bus/copy_report.h"
 #include "bus/published.h"
 #include "bus/tls/tls.h"
 #include "bus/topology.h"
@@ -41,6 +42,8 @@ struct BusOptions {
   bool no_failover = false;
   uint32_t replica_validity_factor = 10, migration_barrier = 1;  // as in EngineOptions
   bool allow_replica_migration = true;
+  bool quorum = false;                                              // write-commit quorum
+  uint32_t min_replicas = 0;                                        // min-replicas-to-write
   std::string announce_human_name;                                  // cluster-announce-human-nodename
   EndpointPreference preferred_endpoint = EndpointPreference::kIp;  // cluster-preferred-endpoint-type
   std::string availability_zone;                                    // availability-zone
@@ -87,6 +90,7 @@ struct DataPlane {
   int64_t data_age_ms = 0;
   // It answers no reads: a full synchronization is about to fill it, does so, or has ended halfway.
   bool loading = false;
+  CopyReport copies = {};
 };
 
 struct BusCallbacks {
@@ -154,7 +158,8 @@ class Bus {
   // and a running node's lock, so that the configuration of a running node can be checked.
   static absl::Status Check(const BusOptions& options);
 
-  // What this node is to begin as, by what it has persisted. A replica, or one that takes over, begins no reign of its
+  // What this node is to begin as, by what it has persisted. A replica, one that takes over or one that must be
+  // elected again (write-commit quorum) begins no reign of its
   // own before the bus says so. kPrimary if nothing readable is there (Start says why). Changes nothing.
   enum class Begins : uint8_t { kPrimary, kPrimaryWithReplicas, kReplica };
   static Begins BeginsAs(const BusOptions& options);

@@ -69,6 +69,8 @@ EngineOptions MakeEngineOptions(const BusOptions& options, uint16_t bus_port) {
   engine.replica_validity_factor = options.replica_validity_factor;
   engine.migration_barrier = options.migration_barrier;
   engine.allow_replica_migration = options.allow_replica_migration;
+  engine.quorum = options.quorum;
+  engine.min_replicas = options.min_replicas;
   engine.name = options.announce_human_name;
   engine.availability_zone = options.availability_zone;
   engine.preferred_endpoint = options.preferred_endpoint;

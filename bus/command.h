@@ -82,6 +82,8 @@ struct SettingsCommand {
   uint32_t replica_validity_factor = 10;
   uint32_t migration_barrier = 1;
   bool allow_replica_migration = true;
+  bool quorum = false;        // write-commit quorum
+  uint32_t min_replicas = 0;  // min-replicas-to-write
 };
 // cluster-primaries, cluster-replicas and cluster-auto-balance: said after the start, and when they change.
 struct ScaleCommand {
@@ -106,6 +108,7 @@ struct ReplicateCommand {
 enum class FailoverKind : uint8_t { kAgreed, kForce, kTakeover, kPrimaryLostData };
 struct FailoverCommand {
   FailoverKind kind;
+  bool accept_data_loss = false;  // kTakeover needs it under write-commit quorum
 };
 
 // Said to a primary that is about to stop (SIGTERM, SHUTDOWN): its best replica takes over as by FailoverCommand
@@ -133,6 +136,7 @@ struct TransferCommand {
   std::string id;
   std::string peer_id = "";
   std::vector<SlotRange> slots = {};
+  uint64_t term = 0;  // QuorumStatus::term when the job began; kMayGive, kGive and kSwept fail in any other
 };
 
 using OperatorCommand =

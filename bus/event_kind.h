@@ -20,7 +20,8 @@ enum class EventKind : uint8_t {
   kRole,      // a node follows another primary, was promoted, stood down
   kClose,     // links closed otherwise than by the end of their peer
   kConfig,    // reset, configuration not saved, …
-  kLast = kConfig,
+  kQuorum,    // write-commit quorum: its state, and the configurations of this shard
+  kLast = kQuorum,
 };
 
 constexpr const char* EventKindName(EventKind kind) {
@@ -51,6 +52,8 @@ constexpr const char* EventKindName(EventKind kind) {
       return "close";
     case EventKind::kConfig:
       return "config";
+    case EventKind::kQuorum:
+      return "quorum";
   }
   return "config";
 }

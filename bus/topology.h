@@ -122,6 +122,38 @@ struct NamedElectorate {
   std::vector<NodeIndex> voters;  // including the primary; kNobody for an unknown node
 };
 
+// Whether the promise of write-commit quorum holds for all slots (kOn), or for none (kOff).
+enum class QuorumState : uint8_t { kOff, kStarting, kOn, kStopping };
+constexpr const char* QuorumStateName(QuorumState state) {
+  constexpr const char* kNames[] = {"off", "starting", "on", "stopping"};
+  return kNames[static_cast<size_t>(state)];
+}
+
+// The configuration of a replica group (bus/quorum/README.md). Unknown nodes are kNobody.
+struct ShardConfiguration {
+  std::string shard_id;
+  uint64_t number = 0;
+  uint32_t takeovers = 0;
+  NodeIndex primary = kNobody;
+  std::vector<NodeIndex> members;  // the in-sync copies, including the primary
+  std::vector<NodeIndex> voters;
+};
+
+struct QuorumStatus {
+  QuorumState state = QuorumState::kOff;
+  std::string waiting_for;  // what keeps the state from becoming kOn or kOff
+  std::vector<ShardConfiguration> groups;
+
+  // ---- This node.
+  bool governed = false;          // its group follows configurations
+  bool leading = false;           // it is the elected primary of `term`
+  uint64_t term = 0;              // only flows of this term count; 0 unless governed
+  uint64_t copy = 0;              // the ID of its data; 0 if it has none on disk
+  std::vector<uint64_t> awaited;  // while leading: the other copies that every reply waits for
+  uint32_t good_replicas = 0;     // while leading: how many of them respond
+  std::string stopped;            // why it does not serve although it is a primary
+};
+
 struct Topology {
   uint64_t version = 0;                 // grows with each publication of this process
   std::vector<TopologyNode> nodes;      // [0] is this node
@@ -137,6 +169,7 @@ struct Topology {
   uint32_t slots_assigned = 0, slots_ok = 0, slots_pfail = 0, slots_fail = 0;
   std::vector<NamedElectorate> electorates;  // for any other primary, all slot owners vote
   std::string why_not_candidate;             // why this replica does not replace its failed primary
+  QuorumStatus quorum;
 
   const TopologyNode& me() const { return nodes[0]; }
   bool Owns(uint16_t slot) const { return owner[slot] == 0; }

@@ -166,7 +166,10 @@ void EngineCore::UpdateLease() {
     lease_.SetDuration(std::min(timeout(), lease_.duration_ms()));
     changed |= lease_.Update(rules_.LeaseTerms());
   }
-  if (changed) out_.Add(WritableUntilEffect{lease_.until_ms()});
+  const bool waived = quorum_.replaces_lease();
+  if (quorum_.TakeLeaseChange() || (changed && !waived)) {
+    out_.Add(WritableUntilEffect{waived ? INT64_MAX : lease_.until_ms()});
+  }
 }
 
 }  // namespace skein::bus

@@ -30,6 +30,7 @@
 #include "bus/engine/places.h"
 #include "bus/engine/promises.h"
 #include "bus/engine/promotion.h"
+#include "bus/engine/quorum_mode.h"
 #include "bus/engine/record_commit.h"
 #include "bus/engine/scaling.h"
 #include "bus/engine/seed_search.h"
@@ -217,7 +218,8 @@ class EngineCore final : public Engine, private Gossip, private Membership, priv
   // roles.cc
   void On(uint64_t request, const ReplicateCommand& c);
   Node* Primary() const { return own_.PrimaryIn(table_); }
-  bool FailoverInProgress() const override;
+  bool FailoverInProgress() const;
+  bool MayChangeGroup() const override { return !FailoverInProgress() && quorum_.MayLeaveGroup(); }
   void Follow(Node* primary, const std::string& why) override;
   void TendRole();
   void StandDown();
@@ -306,7 +308,7 @@ class EngineCore final : public Engine, private Gossip, private Membership, priv
   Promotion promotion_{&table_, &promises_, &right_, &lease_, &own_, &dirty_, &epochs_, &stats_, clock_, &out_};
 
   // Deciding who is a primary and who gets slots.
-  VotingRules rules_{&table_, &electorate_, &promises_, &lease_, &own_, &slots_, &promotion_, &candidacy_};
+  VotingRules rules_{&table_, &electorate_, &promises_, &lease_, &own_, &slots_, &promotion_, &candidacy_, &quorum_};
   RecordCommit commit_{&table_, &electorate_, &promises_, &lease_, &own_, &disk_,
                        &dirty_, &rules_,      this,       clock_,  &out_};
   OwnElectorate own_electorate_{&table_,     &electorate_, &lease_,  &own_, &slots_, &dirty_,
@@ -325,6 +327,9 @@ class EngineCore final : public Engine, private Gossip, private Membership, priv
   Places places_{&table_, &own_, &status_, &promotion_, &scaling_, this, &options_, clock_};
   Formation formation_{&table_, &own_,     &slots_, &dirty_,  &epochs_, &promotion_, &places_,
                        this,    &options_, &stats_, &random_, clock_,   &out_};
+
+  QuorumMode quorum_{{&table_, &own_, &slots_, &status_, &dirty_, &epochs_, &lease_, &promotion_, &right_, &commit_,
+                      &formation_, this, &options_, &stats_, &random_, clock_, &out_}};
 
   // Links.
   std::vector<std::unique_ptr<Handshake>> handshakes_;

@@ -39,7 +39,7 @@ EngineSizes EngineCore::sizes() const {
   s.overrides = slots_.overrides.size();
   for (const auto& p : persists_) s.waiting += 1 + p.waiting.size();
   for (const auto& c : own_.closings) s.waiting += 1 + c.waiting.size();
-  s.waiting += own_.waiting.size() + held_.size() + failover_.handing_over();
+  s.waiting += own_.waiting.size() + held_.size() + failover_.handing_over() + quorum_.waiting();
   s.votes = promises_.votes() + voter_.waiting();
   s.news = news_.size();
   s.lookups = seeds_.lookups();
@@ -85,7 +85,10 @@ void EngineCore::Step(const Event& event, Now now, Effects* effects) {
     void operator()(const OperatorEvent& v) { e->OnOperator(v); }
     void operator()(const PersistedEvent& v) { e->OnPersisted(v.id); }
     void operator()(const PersistFailedEvent& v) { e->OnPersistFailed(v.id, v.why); }
-    void operator()(const FencedEvent& v) { e->OnFenced(v.version); }
+    void operator()(const FencedEvent& v) {
+      e->OnFenced(v.version);
+      e->quorum_.OnFenced(v.version);
+    }
     void operator()(const PromotedEvent& v) {
       e->promotion_.OnPromoted(v.epoch, [this](auto record) { e->TakeDurable(std::move(record)); });
     }
@@ -104,6 +107,7 @@ void EngineCore::Step(const Event& event, Now now, Effects* effects) {
       if (e->self_->loading != v.loading) e->dirty_.urgent = e->dirty_.publish = true;
       e->self_->loading = v.loading;
       if (v.frozen && !e->promotion_.TakeFrozen()) e->failover_.OnFrozen();
+      e->quorum_.OnDataPlane(v);
     }
   };
   heartbeat_only_ = false;
@@ -117,15 +121,16 @@ void EngineCore::Step(const Event& event, Now now, Effects* effects) {
 // What follows from a step, in the order in which one causes the next.
 void EngineCore::Finish() {
   if (failures_.TakeChange()) dirty_.publish = dirty_.check_state = true;
+  if (!heartbeat_only_) quorum_.Tend();
   for (int i = 0; dirty_.owners && i < 4; ++i) {
     RebuildOwners();
-    ResolveCollision();
+    if (!quorum_.governed()) ResolveCollision();
   }
   TendCluster();
-  transfers_.Tend();
+  if (!quorum_.governed()) transfers_.Tend();
   heartbeat_only_ &= !dirty_.publish && !dirty_.check_state;
   if (!heartbeat_only_) {
-    TendRole();
+    if (!quorum_.governed()) TendRole();
     failover_.Tend();
     candidacy_.Tend();
     TendMigration();
@@ -171,7 +176,7 @@ int64_t EngineCore::CalmUntil() const {
                     places_.waiting() || inquiries_.size() != 0 || !held_.empty() || promotion_.pending() || orphans_ ||
                     candidacy_.active() || failover_.requested() || failover_.freezing() || failover_.handing_over() ||
                     electorate_.owners() <= kFewOwners || dirty_.owners || own_.stand_down || !status_.ok ||
-                    !right_.established() || !own_.transfers.empty() || commit_.any_transferring();
+                    !right_.established() || !own_.transfers.empty() || commit_.any_transferring() || quorum_.in_use();
   if (busy) return 0;
   // Pings are sent so often that nothing else need be earlier: members that are due, and with many voters the lease.
   if (!self_->owner() || electorate_.Many()) return next_ping_ms_;
@@ -220,9 +225,15 @@ void EngineCore::OnMessage(const MessageEvent& event) {
     case Body::kVoteReply:
       return candidacy_.OnVoteReply(from, m.vote_reply());
     case Body::kHandOver:
-      return failover_.OnMessage(from, m.hand_over());
+      if (!quorum_.governed()) failover_.OnMessage(from, m.hand_over());
+      return;
     case Body::kTransferVerdict:
-      return transfers_.OnVerdict(m.transfer_verdict());
+      if (!quorum_.governed()) transfers_.OnVerdict(m.transfer_verdict());
+      return;
+    case Body::kPaxos:
+      return quorum_.OnMessage(*from, m.paxos());
+    case Body::kResignation:
+      return quorum_.OnMessage(*from, m.resignation());
     case Body::kRecordKept:
       from->asked_version = 0;  // see AskForCommit
       return;

@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "bus/command.h"
+#include "bus/copy_report.h"
 #include "bus/event_kind.h"
 #include "bus/topology.h"
 
@@ -68,6 +69,8 @@ struct EngineOptions {
   // cluster-primaries and cluster-replicas, of each: fresh nodes form such a cluster among themselves, and those that
   // serve nothing become replicas where one is missing. 0 primaries: not this node.
   uint32_t form_primaries = 0, form_replicas = 0;
+  bool quorum = false;        // write-commit quorum
+  uint32_t min_replicas = 0;  // min-replicas-to-write
   // Up to so many members, or voters, everything is looked at in each step; of more, what a step has not changed waits
   // for a tick, and what is sent to all says less. Tests lower it, so that both ways are tried.
   size_t small_cluster = 64;
@@ -120,6 +123,7 @@ struct DataPlaneEvent {
   // The answer to FreezeWrites: writes are frozen and `positions` no longer move.
   bool frozen = false;
   bool loading = false;  // this node answers no reads, as its data is not whole: others are told
+  CopyReport copies = {};
 };
 // The data plane has carried out Promote(epoch): every shard has opened its reign and can take writes.
 struct PromotedEvent {

@@ -81,7 +81,9 @@ void FailureDetector::Returned(Node* node) {
   if (!node->fail) return;
   // A primary that replicas may be replacing at this moment stays failed for a while.
   bool contested = false;
-  if (node->owner()) {
+  // A configuration needs no such protection.
+  const quorum::ConfigurationPtr& configuration = node->record().configuration;
+  if (node->owner() && (configuration == nullptr || configuration->ended)) {
     for (const auto& other : table_->all()) contested |= other->record().primary_id == node->id() && !other->fail;
   }
   if (contested && clock_.now() - node->trouble().fail_ms <= 2 * clock_.timeout()) return;

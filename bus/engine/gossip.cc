@@ -55,11 +55,13 @@ EngineCore::Taken EngineCore::TakeRecord(std::string_view bytes, Node* from) {
   uint64_t known = node == nullptr ? 0 : node->record().version;
   if (record.version <= known) return Taken::kOld;
   if (record.version - known > kMaxVersionJump ||
-      !epochs_.Plausible(std::max(record.config_epoch, record.reserved_epoch))) {
+      !epochs_.Plausible(std::max({record.config_epoch, record.reserved_epoch,
+                                   record.configuration != nullptr ? record.configuration->epoch : 0}))) {
     ++stats_.records_refused;
     return Taken::kRefused;
   }
   if (!IsMembers(record, node, from)) return Taken::kOld;
+  quorum_.OnRecord(record);
   epochs_.Observe(record.config_epoch);
   ++disk_.ownership;
   dirty_.vote |= record.wants_commit() && self_->voter;

@@ -17,7 +17,8 @@ constexpr uint32_t kDeadDialsPerTick = 4;
 }  // namespace
 
 uint64_t EngineCore::StalledMs() const {
-  return stalled_since_ms_ < 0 ? 0 : static_cast<uint64_t>(std::max<int64_t>(1, now() - stalled_since_ms_));
+  return stalled_since_ms_ < 0 ? quorum_.StalledMs()
+                               : static_cast<uint64_t>(std::max<int64_t>(1, now() - stalled_since_ms_));
 }
 
 void EngineCore::OnTick() {

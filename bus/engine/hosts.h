@@ -37,8 +37,8 @@ class Membership {
   // Whether this node knows of no slot that anybody owns, and has joined no cluster.
   virtual bool Fresh() const = 0;
   virtual bool InAnotherCluster(const NodeId& id) const = 0;
-  // Whether this node is on its way to replace its primary.
-  virtual bool FailoverInProgress() const = 0;
+  // Whether this node may move to another replica group unasked.
+  virtual bool MayChangeGroup() const = 0;
   virtual void JoinCluster(const ClusterId& cluster) = 0;
   // Forgets all other members and resets the formation.
   virtual void LeaveCluster(const char* reason) = 0;

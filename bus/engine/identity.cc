@@ -46,6 +46,9 @@ void EngineCore::LeaveCluster(const char* reason) {
   for (Node* node : others) DropNode(node, reason);
   formation_.Reset();
   own_.newcomer = true;
+  // Its group's configuration may still name it.
+  if (quorum_.governed()) own_.record.set_shard_id(NodeId::Make(&random_).Bytes());
+  quorum_.NoteGroup();
   JoinCluster(ClusterId());
 }
 
@@ -140,6 +143,14 @@ bool EngineCore::HasLeft(const Node& node, std::string_view record) {
 bool EngineCore::MayAdopt(const Handshake& handshake, const Record& record, const proto::Welcome& welcome) {
   const bool elsewhere = Elsewhere(record);
   const std::string who = absl::StrCat(record.id.Hex(), " at ", handshake.ip, ":", handshake.bus_port);
+  if (!record.knows_quorum && quorum_.any_governed()) {
+    if (!strangers_.Has(record.id, now())) {
+      Note(EventKind::kAddress,
+           absl::StrCat("the node ", who, " runs a release without write-commit quorum: upgrade it, then it can join"));
+    }
+    strangers_.Add(record.id, now() + kStrangerMs);
+    return false;
+  }
   if (!handshake.seed) {
     if (elsewhere) {
       Note(EventKind::kAddress,

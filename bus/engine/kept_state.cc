@@ -9,13 +9,14 @@
 #include "bus/engine/ids.h"
 #include "bus/engine/limits.h"
 #include "bus/engine/node.h"
+#include "bus/quorum/acceptor.h"
 #include "proto/bus.pb.h"
 #include "proto/node_state.pb.h"
 
 namespace skein::bus {
 namespace {
 
-constexpr uint32_t kFormat = 1;
+constexpr uint32_t kFormat = 2;
 
 absl::Status Unreadable(const std::string& part, const std::string& why) {
   return absl::InvalidArgumentError(absl::StrCat(part, ": ", why));
@@ -84,13 +85,15 @@ absl::StatusOr<Record> ReadOwnRecord(const proto::NodeState& state) {
 }
 
 absl::Status CheckState(const proto::NodeState& state) {
-  if (state.format() != kFormat) {
-    return Unreadable("its contents", absl::StrCat("of format ", state.format(), ", this program reads ", kFormat));
+  if (state.format() < 1 || state.format() > kFormat) {
+    return Unreadable("its contents",
+                      absl::StrCat("of format ", state.format(), ", this program reads up to ", kFormat));
   }
   const absl::StatusOr<Record> own = ReadOwnRecord(state);
   if (!own.ok()) return Unreadable("this node's own record", std::string(own.status().message()));
   if (absl::Status members = CheckMembers(state, own->id); !members.ok()) return members;
   if (absl::Status promises = CheckPromises(state); !promises.ok()) return promises;
+  if (!quorum::Acceptor().Load(state)) return Unreadable("the votes of write-commit quorum", "malformed");
   if (absl::Status moves = CheckMoves(state.migrating(), "the slots that migrate"); !moves.ok()) return moves;
   return CheckMoves(state.importing(), "the slots that are imported");
 }

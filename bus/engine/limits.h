@@ -7,22 +7,22 @@
 
 namespace skein::bus {
 
-inline constexpr size_t kMaxNodes = 16384;              // members; NodeIndex has room for them
-inline constexpr size_t kMaxHandshakes = 256;           // addresses met and not yet proven
-inline constexpr size_t kMaxFormed = 1024;              // nodes that form a cluster together
-inline constexpr size_t kMaxForgotten = 16384;          // ids not to be learnt anew
-inline constexpr size_t kMaxSeeds = 64;                 // names and addresses in cluster-seeds
-inline constexpr size_t kMaxLookups = 4;                // names being resolved at once
-inline constexpr size_t kMaxSeedAddresses = 64;         // of one name, greeted at once
-inline constexpr size_t kMaxStrangers = 1024;           // ids of other clusters that seeds have led to
-inline constexpr int64_t kForgetMs = 60000;             // for how long, as Redis does
-inline constexpr size_t kMaxGoneLinks = 16384;          // links whose late events must not bring them back
-inline constexpr size_t kMaxRecordBytes = 8192;         // one NodeRecord
-inline constexpr size_t kMaxRecordsBytes = 256u << 10;  // of records in one message that we send
-inline constexpr size_t kMaxHostName = 253;             // DNS
-inline constexpr size_t kMaxIpText = 45;                // INET6_ADDRSTRLEN without the NUL
-inline constexpr size_t kMaxPositions = 1024;           // storage shards of one node
-inline constexpr size_t kMaxStateBytes = 64u << 20;     // the persisted state
+inline constexpr size_t kMaxNodes = 16384;                      // members; NodeIndex has room for them
+inline constexpr size_t kMaxHandshakes = 256;                   // addresses met and not yet proven
+inline constexpr size_t kMaxFormed = 1024;                      // nodes that form a cluster together
+inline constexpr size_t kMaxForgotten = 16384;                  // ids not to be learnt anew
+inline constexpr size_t kMaxSeeds = 64;                         // names and addresses in cluster-seeds
+inline constexpr size_t kMaxLookups = 4;                        // names being resolved at once
+inline constexpr size_t kMaxSeedAddresses = 64;                 // of one name, greeted at once
+inline constexpr size_t kMaxStrangers = 1024;                   // ids of other clusters that seeds have led to
+inline constexpr int64_t kForgetMs = 60000;                     // for how long, as Redis does
+inline constexpr size_t kMaxGoneLinks = 16384;                  // links whose late events must not bring them back
+inline constexpr size_t kMaxRecordBytes = 24576;                // one NodeRecord
+inline constexpr size_t kMaxRecordsBytes = 256u << 10;          // of records in one message that we send
+inline constexpr size_t kMaxHostName = 253;                     // DNS
+inline constexpr size_t kMaxIpText = 45;                        // INET6_ADDRSTRLEN without the NUL
+inline constexpr size_t kMaxPositions = 1024;                   // storage shards of one node
+inline constexpr size_t kMaxStateBytes = 64u << 20;             // the persisted state
 inline constexpr uint64_t kMaxVersionJump = uint64_t{1} << 32;  // of a record between two sightings
 // Ranges in a record before it uses the bitmap, which takes 2048 bytes.
 inline constexpr size_t kMaxRangesInRecord = 400;

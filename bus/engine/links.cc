@@ -250,6 +250,7 @@ void EngineCore::WelcomeFromHandshake(Handshake* handshake, const NodeId& id, co
       node->introduce = Introduction::kMeet;
     }
     news_.push_back(id);
+    quorum_.OnRecord(node->record());
     ++disk_.ownership;  // its record is not on disk yet
     dirty_.owners = dirty_.members = dirty_.publish = dirty_.lease = true;
     Note(EventKind::kJoin, absl::StrCat("node ", Name(*node), " joined: ", handshake->seed ? "found by a seed" : "met",

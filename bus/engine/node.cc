@@ -18,6 +18,18 @@ void ReadClientFields(const proto::NodeRecord& in, Record* out) {
   out->databases = std::max(in.databases(), 1u);
 }
 
+bool ReadQuorumFields(const proto::NodeRecord& in, Record* out) {
+  out->knows_quorum = in.knows_quorum();
+  out->wants_quorum = in.wants_quorum();
+  out->founding = in.founding();
+  if (!in.has_configuration()) return true;
+  out->configuration = quorum::Decode(in.configuration());
+  if (out->configuration == nullptr) return false;
+  if (out->configuration->group.bytes() == in.shard_id()) return true;
+  // An earlier release keeps this field when it changes its group.
+  return std::exchange(out->configuration, nullptr)->ended;
+}
+
 absl::StatusOr<Record> ReadRecord(std::string_view bytes) {
   if (bytes.size() > kMaxRecordBytes) return Bad("too long");
   proto::NodeRecord in;
@@ -46,6 +58,7 @@ absl::StatusOr<Record> ReadRecord(std::string_view bytes) {
   if (!out.primary() && !out.claims.empty()) return Bad("a replica claims slots");
   if (!ReadTransfers(in, &out.transfers)) return Bad("bad transfers");
   if (!out.primary() && !out.transfers.empty()) return Bad("a replica has transfers");
+  if (!ReadQuorumFields(in, &out)) return Bad("bad configuration");
   if (in.elected_epoch() > in.config_epoch()) return Bad("elected with a later epoch than its own");
   if (in.witnesses_size() > static_cast<int>(kMaxWitnesses)) return Bad("too many witnesses");
   if (!out.primary() && (in.own_electorate() || in.witnesses_size() != 0)) return Bad("a replica has an electorate");

@@ -16,6 +16,7 @@
 #include "bus/engine/ids.h"
 #include "bus/engine/slots.h"
 #include "bus/engine/transfer.h"
+#include "bus/quorum/configuration.h"
 #include "bus/topology.h"
 
 namespace skein::bus {
@@ -55,6 +56,8 @@ struct Record {
   Transfers transfers;
   uint64_t reserved_epoch = 0;
   uint32_t lease_ms = 0;  // see NodeRecord
+  bool knows_quorum = false, wants_quorum = false, founding = false;
+  quorum::ConfigurationPtr configuration;  // null: none
   // The claims and the slots on their way to it, if there are such; made by Share.
   std::vector<SlotRange> with_incoming;
 
@@ -62,7 +65,7 @@ struct Record {
   // The slots that it may write to, now or before anybody has its next record.
   const std::vector<SlotRange>& stake() const { return imports() ? with_incoming : claims; }
   // Its owner waits until voters have it on their disks.
-  bool wants_commit() const { return !transfers.empty() || reserved_epoch > config_epoch; }
+  bool wants_commit() const { return !transfers.empty() || reserved_epoch > config_epoch || founding; }
   bool primary() const { return primary_id.empty(); }
 };
 // Never changed once it is shared: engines of one process (the simulator) hold equal records together.
@@ -74,6 +77,8 @@ absl::StatusOr<Record> ReadRecord(std::string_view bytes);
 
 // Copies the fields that concern clients only, unchecked.
 void ReadClientFields(const proto::NodeRecord& in, Record* out);
+// Copies the fields of write-commit quorum. False: the configuration is malformed, or another group's.
+bool ReadQuorumFields(const proto::NodeRecord& in, Record* out);
 
 // Records by their bytes, while anybody holds them. Not safe for threads.
 class RecordPool {

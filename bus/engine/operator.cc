@@ -25,6 +25,7 @@ void EngineCore::OnOperator(const OperatorEvent& event) {
   if (!std::holds_alternative<InquireCommand>(event.command) && sizes().waiting >= kMaxPending) {
     return out_.Fail(event.request, "ERR too many cluster commands wait for the disk or the data plane");
   }
+  if (quorum_.OnOperator(event)) return;
   const uint64_t request = event.request;
   std::visit(Overloaded{
                  [&](const FailoverCommand& c) { failover_.On(request, c); },
@@ -55,7 +56,7 @@ void EngineCore::ForgetNode(Node* node, int64_t ms, const char* reason) {
   Note(EventKind::kLeave, absl::StrCat("node ", Name(*node), " left: ", reason));
   forgotten_.Add(node->id(), now() + ms);
   own_electorate_.Remove(node->id());
-  transfers_.RevokeTo(*node);
+  quorum_.governed() ? quorum_.OnForgotten(*node) : transfers_.RevokeTo(*node);
   DropNode(node, "forgotten");
 }
 
@@ -133,6 +134,7 @@ void EngineCore::On(uint64_t request, const ResetCommand& c) {
     Note(EventKind::kConfig, "reset: all other nodes and slots forgotten");
   }
   // Nothing is said in the meantime, and no older record that is still being written may come back as ours.
+  quorum_.NoteGroup();
   own_.durable = nullptr;
   persist_floor_ = next_persist_;
   RefreshSelf();
@@ -175,7 +177,7 @@ bool EngineCore::ReadRanges(uint64_t request, const std::vector<SlotRange>& rang
 
 void EngineCore::On(uint64_t request, const AddSlotsCommand& c) {
   SlotSet slots;
-  if (!ReadRanges(request, c.ranges, false, &slots)) return;
+  if (!ReadRanges(request, c.ranges, false, &slots) || quorum_.commands().AddSlots(request, slots)) return;
   for (uint32_t s = 0; s < kSlots; ++s) {
     if (!slots[s]) continue;
     own_.importing.erase(static_cast<uint16_t>(s));
@@ -204,7 +206,7 @@ void EngineCore::On(uint64_t request, const DelSlotsCommand& c) {
   }
   dirty_.state = true;
   if (mine.none()) return out_.Reply(request);
-  GiveUp(mine, {{request, "OK"}});
+  GiveUp(mine, quorum_.commands().DeleteSlots(request, mine));
 }
 
 void EngineCore::On(uint64_t request, const FlushSlotsCommand& c) {
@@ -215,7 +217,7 @@ void EngineCore::On(uint64_t request, const FlushSlotsCommand& c) {
   for (uint32_t s = 0; s < kSlots; ++s) {
     if (mine[s]) slots_.overrides.erase(static_cast<uint16_t>(s));
   }
-  GiveUp(mine, {{request, "OK"}});
+  GiveUp(mine, quorum_.commands().DeleteSlots(request, mine));
 }
 
 void EngineCore::On(uint64_t request, const BumpEpochCommand& c) {
@@ -328,13 +330,18 @@ void EngineCore::On(uint64_t request, const SettingsCommand& c) {
   options_.require_full_coverage = c.require_full_coverage;
   options_.replica_validity_factor = c.replica_validity_factor;
   options_.migration_barrier = c.migration_barrier;
+  options_.min_replicas = c.min_replicas;
+  options_.quorum = c.quorum;
   options_.allow_replica_migration = c.allow_replica_migration;
   dirty_.check_state = dirty_.lease = dirty_.publish = true;
   next_sweep_ms_ = next_ping_ms_ = 0;
   dirty_.confirm_now = true;
   lease_.LookSoon();
   for (const auto& node : table_.all()) pace_.Stir(*node);
-  if (options_.no_failover == c.no_failover && own_.record.lease_ms() >= timeout()) return out_.Reply(request);
+  if (options_.no_failover == c.no_failover && own_.record.wants_quorum() == c.quorum &&
+      own_.record.lease_ms() >= timeout())
+    return out_.Reply(request);
+  own_.record.set_wants_quorum(c.quorum);
   own_.record.set_no_failover(options_.no_failover = c.no_failover);
   own_.record.set_lease_ms(
       std::max(own_.record.lease_ms(), static_cast<uint32_t>(timeout())));  // UpdateLease lowers it

@@ -24,6 +24,8 @@ void EngineCore::RebuildOwners() {
   std::sort(claimants.begin(), claimants.end(),
             [&](const Node* a, const Node* b) { return before_in_rank(a->record(), b->record()); });
   Record own;
+  own.id = self_->id();
+  own.configuration = quorum_.groups().Newest(*NodeId::FromBytes(own_.record.shard_id()));
   own.shard_id = *NodeId::FromBytes(own_.record.shard_id());
   own.config_epoch = own_.record.config_epoch();
   own.elected_epoch = own_.record.elected_epoch();

@@ -56,6 +56,7 @@ void EngineCore::LoadState(const proto::NodeState& state) {
     Node* node = table_.Add(*std::move(record));
     if (node != nullptr && PlausibleIp(known.ip(), true)) node->seen_ip = Text(known.ip(), node->shared_record());
   }
+  quorum_.Load(state);
   for (const auto& [moves, into] :
        {std::pair{&state.migrating(), &own_.migrating}, {&state.importing(), &own_.importing}}) {
     for (const proto::SlotMoveState& move : *moves) {
@@ -90,6 +91,8 @@ void EngineCore::SayOptions() {
   own_.record.set_no_failover(options_.no_failover);
   own_.record.set_software("skein");
   own_.record.set_knows_transfers(true);
+  own_.record.set_knows_quorum(true);
+  own_.record.set_wants_quorum(options_.quorum);
 }
 
 bool EngineCore::AdoptOptions() {
@@ -136,6 +139,7 @@ void EngineCore::RefreshSelf() {
   r.knows_transfers = from.knows_transfers();
   r.reserved_epoch = from.reserved_epoch();
   r.lease_ms = from.lease_ms();
+  CHECK(ReadQuorumFields(from, &r)) << "own record has a bad configuration";
   CHECK(ReadTransfers(from, &r.transfers)) << "own record has bad transfers";
   if (self_ == nullptr) {
     self_ = table_.AddSelf(Share(std::move(r)));
@@ -146,6 +150,7 @@ void EngineCore::RefreshSelf() {
 }
 
 void EngineCore::PersistNow() {
+  quorum_.NoteGroup();
   own_.dirty = dirty_.members = dirty_.state = dirty_.vote = false;
   WriteSlots(own_.claims, &own_.record);
   WriteTransfers(own_.transfers, &own_.record);
@@ -192,6 +197,7 @@ void EngineCore::PersistNow() {
     move->set_peer(peer.Bytes());
   }
   uint64_t id = next_persist_++;
+  quorum_.Save(id, state.get());
   persists_.push_back({id, std::move(own), std::move(own_.waiting), voter_.TakeUnsent(), candidacy_.TakeEpochToSave(),
                        promotion_.epoch(), epochs_.current(), disk_.ownership, right_.heir()});
   own_.waiting.clear();
@@ -226,6 +232,7 @@ void EngineCore::OnPersisted(uint64_t id) {
     TakeDurable(std::move(newest));
   }
   for (const auto& [candidate, epoch] : votes) voter_.SendVote(candidate, epoch);
+  quorum_.OnSaved(id);
   commit_.SayRecordsKept();
   if (ask_epoch != 0) candidacy_.AskForVotes(ask_epoch);
   for (Waiting& w : done) out_.Reply(w.request, std::move(w.text));

@@ -109,7 +109,7 @@ void Places::Tend() {
   uint32_t has = 0;
   // A newcomer goes on introducing itself first: an owner that does not know it could not count with it.
   const bool settled = status_->ok && !own_->cluster.empty() && !own_->newcomer && !table_->self()->owner() &&
-                       !membership_->FailoverInProgress();
+                       membership_->MayChangeGroup();
   // New groups come first: a replica cannot start one.
   const bool free =
       settled && !IsJoining(ToGroupStage(own_->record.group_stage())) && scaling_->NextFounder() == nullptr;

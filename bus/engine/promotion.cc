@@ -28,7 +28,7 @@ Promotion::Promotion(NodeTable* table, Promises* promises, VotingRight* right, c
 void Promotion::Win(const Victory& victory, const Node& primary, const std::string& why) {
   const uint64_t epoch = victory.epoch;
   ++stats_->elections_won;
-  right_->Won(primary.id());
+  if (!primary.self) right_->Won(primary.id());
   own_->claims = victory.claims;
   won_ = {epoch, victory.asked_ms, victory.agreed};
   // Nobody else's: who voted for us in an election that we have lost may have promised to another since.
@@ -37,7 +37,7 @@ void Promotion::Win(const Victory& victory, const Node& primary, const std::stri
     if (const Node* voter = table_->Find(id); voter != nullptr && !voter->self) Confirm(*voter);
   }
   own_->record.clear_primary_id();
-  InheritElectorate(primary);
+  if (!primary.self) InheritElectorate(primary);
   own_->record.set_group_stage(static_cast<uint32_t>(primary.record().stage));
   own_->transfers = Inherited(primary.record().transfers);
   own_->record.set_config_epoch(std::max(own_->record.config_epoch(), epoch));  // an operator may have raised it

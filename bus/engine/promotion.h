@@ -39,6 +39,7 @@ class Promotion {
             Epochs* epochs, EngineStats* stats, Clock clock, Outbox* out);
 
   // Takes the claims of `victory`, and the electorate, stage and transfers of `primary`. Not while pending().
+  // `primary` is this node if it is elected again, or does not know its predecessor.
   void Win(const Victory& victory, const Node& primary, const std::string& why);
   // After a restart: the loaded record tells of a victory that the data plane may not have heard of.
   void Resume(uint64_t epoch) { epoch_ = epoch; }

@@ -46,8 +46,11 @@ void EngineCore::UpdateState() {
   for (const auto& node : table_.all()) {
     if (node->pfail || node->fail) suspects_.push_back(node->index);
   }
-  std::string why = Majority();
-  if (!why.empty()) {
+  const bool by_configuration = quorum_.decides_service();
+  std::string why = by_configuration ? quorum_.stopped() : Majority();
+  if (by_configuration) {
+    status_.must_sync = false;
+  } else if (!why.empty()) {
     if (electorate_.voters() > 1) {
       status_.must_sync = true;
       must_sync_since_ms_ = now();
@@ -165,6 +168,7 @@ void EngineCore::Publish() {
     t->transfers.push_back({one.id.Hex(), one.stage, one.slots});
   }
   t->transfers_committed = transfers_.committed();
+  quorum_.Publish(place, t.get());
   t->ok = status_.ok;
   t->why_not_ok = why_not_ok_;
   t->why_not_candidate = candidacy_.why_not_stand();

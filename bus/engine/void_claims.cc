@@ -3,8 +3,19 @@
 #include "absl/container/inlined_vector.h"
 
 namespace skein::bus {
+namespace {
+
+bool Leads(const Record& record) {
+  return record.configuration != nullptr && !record.configuration->ended && record.configuration->primary == record.id;
+}
+
+}  // namespace
 
 bool Succeeds(const Record& later, const Record& earlier) {
+  // A takeover outranks whatever the former generation has decided.
+  if (later.shard_id == earlier.shard_id && Leads(later) && Leads(earlier)) {
+    return later.configuration->version > earlier.configuration->version;
+  }
   return later.shard_id == earlier.shard_id && later.elected_epoch > earlier.elected_epoch && later.lease_ms != 0 &&
          earlier.lease_ms != 0;
 }

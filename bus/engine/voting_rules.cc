@@ -3,12 +3,13 @@
 #include <algorithm>
 
 #include "bus/engine/candidacy.h"
+#include "bus/engine/quorum_mode.h"
 
 namespace skein::bus {
 
 VotingRules::VotingRules(const NodeTable* table, const Electorate* electorate, const Promises* promises,
                          const Lease* lease, const OwnState* own, const SlotMap* slots, const Promotion* promotion,
-                         const Candidacy* candidacy)
+                         const Candidacy* candidacy, const QuorumMode* quorum)
     : table_(table),
       electorate_(electorate),
       promises_(promises),
@@ -16,7 +17,8 @@ VotingRules::VotingRules(const NodeTable* table, const Electorate* electorate, c
       own_(own),
       slots_(slots),
       promotion_(promotion),
-      candidacy_(candidacy) {}
+      candidacy_(candidacy),
+      quorum_(quorum) {}
 
 Node* VotingRules::SuccessorOf(const Node& primary) const {
   Node* latest = nullptr;
@@ -38,8 +40,9 @@ bool VotingRules::Superseded(const Node& primary) const {
 }
 
 bool VotingRules::Replaceable(const Node& primary) const {
-  if (primary.owner()) return true;
   const Record& r = primary.record();
+  if (r.founding || Governed(quorum_->groups(), r.shard_id)) return false;
+  if (primary.owner()) return true;
   // Without a known owner of what it imports, the record is old and the owners cannot be counted.
   const auto owned = [&](SlotRange slots) { return slots_->owner[slots.first] != kNobody; };
   return r.imports() && r.claims.empty() && std::ranges::all_of(r.stake(), owned) && SuccessorOf(primary) == nullptr;

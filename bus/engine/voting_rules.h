@@ -15,12 +15,14 @@
 namespace skein::bus {
 
 class Candidacy;
+class QuorumMode;
 
 class VotingRules {
  public:
   // All of them must outlive this.
   VotingRules(const NodeTable* table, const Electorate* electorate, const Promises* promises, const Lease* lease,
-              const OwnState* own, const SlotMap* slots, const Promotion* promotion, const Candidacy* candidacy);
+              const OwnState* own, const SlotMap* slots, const Promotion* promotion, const Candidacy* candidacy,
+              const QuorumMode* quorum);
 
   Node* SuccessorOf(const Node& primary) const;  // a primary of its group that was elected later, or null
   bool Superseded(const Node& primary) const;    // a successor has inherited what it imports
@@ -44,6 +46,7 @@ class VotingRules {
   const SlotMap* slots_;
   const Promotion* promotion_;
   const Candidacy* candidacy_;
+  const QuorumMode* quorum_;
 };
 
 }  // namespace skein::bus

@@ -29,6 +29,12 @@ inline constexpr std::string_view kCutOffUnconfirmed =
 inline constexpr std::string_view kTooFewConfirmed =
     "UNBLOCKED the write was executed, but fewer than min-replicas-to-write replicas confirmed it: it may be lost";
 
+// For commands that have been executed, under write-commit quorum. A write gets kInDoubt in place of the first word.
+inline constexpr std::string_view kInDoubt = "INDOUBT The write may or may not have taken effect:";
+inline constexpr std::string_view kDeposed = "CLUSTERDOWN this node is no longer the elected primary of its shard";
+inline constexpr std::string_view kQuorumOverdue =
+    "CLUSTERDOWN an in-sync copy has not answered, and could not be removed: see CLUSTER DOCTOR";
+
 }  // namespace skein::node
 
 #endif  // SKEIN_NODE_API_REFUSALS_H_

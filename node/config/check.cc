@@ -150,10 +150,13 @@ bool Allows(std::string_view who, std::string_view address) {
 }
 
 absl::Status CheckCombinations(const Config& c) {
-  if (c.write_commit == WriteCommit::kQuorum) {
+  if (c.write_commit == WriteCommit::kQuorum && !c.appendonly) {
+    return BadConfig("'write-commit quorum' with 'appendonly no': every copy must be on disk; set 'appendonly yes'");
+  }
+  if (c.write_commit == WriteCommit::kQuorum && !c.cluster_enabled) {
     return BadConfig(
-        "'write-commit quorum' is not available: use 'write-commit replica', or 'write-commit disk', with "
-        "'appendonly yes'");
+        "'write-commit quorum' with 'cluster-enabled no': the voters are cluster nodes; set 'cluster-enabled yes', or "
+        "use 'write-commit replica'");
   }
   if (c.write_commit == WriteCommit::kDisk && !c.appendonly) {
     return BadConfig("'write-commit disk' with 'appendonly no': nothing would ever be durable; set 'appendonly yes'");
@@ -189,13 +192,19 @@ uint16_t BusPort(const Config& c) {
 std::string EffectiveSave(const Config& c) { return c.save.value_or(c.appendonly ? "" : kDefaultSave); }
 
 WriteCommit EffectiveCommit(const Config& c) {
-  const bool always = c.appendonly && c.appendfsync == storage::AppendFsync::kAlways;
-  return always || c.write_commit == WriteCommit::kDisk ? WriteCommit::kDisk : WriteCommit::kMemory;
+  return c.appendonly && EffectiveFsync(c) == storage::AppendFsync::kAlways ? WriteCommit::kDisk : WriteCommit::kMemory;
 }
 
 storage::AppendFsync EffectiveFsync(const Config& c) {
-  return c.write_commit == WriteCommit::kDisk ? storage::AppendFsync::kAlways : c.appendfsync;
+  const bool always = c.write_commit == WriteCommit::kDisk || c.write_commit == WriteCommit::kQuorum;
+  return always ? storage::AppendFsync::kAlways : c.appendfsync;
 }
+
+bool WaitsForReplicas(const Config& c) {
+  return c.write_commit == WriteCommit::kReplica || c.write_commit == WriteCommit::kQuorum;
+}
+
+uint32_t MinReplicas(const Config& c) { return c.min_replicas_max_lag != 0 ? c.min_replicas_to_write : 0; }
 
 uint64_t ClientMemoryLimit(const Config& config) {
   constexpr uint64_t kMinimum = 128u << 10;  // as in Redis: a mistyped limit must not lock everybody out

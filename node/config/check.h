@@ -40,7 +40,11 @@ uint16_t BusPort(const Config& config);
 std::string EffectiveSave(const Config& config);
 // What a reply waits for here, disk or memory: `appendfsync always` implies disk.
 WriteCommit EffectiveCommit(const Config& config);
-// How the log is synced: write-commit disk syncs as always does.
+// write-commit replica; also write-commit quorum, which behaves like it until the node's group is governed.
+bool WaitsForReplicas(const Config& config);
+// min-replicas-to-write, or 0 if min-replicas-max-lag disables it.
+uint32_t MinReplicas(const Config& config);
+// How the log is synced: write-commit disk and quorum sync as always does.
 storage::AppendFsync EffectiveFsync(const Config& config);
 
 // maxmemory-clients in bytes; 0: the automatic limit applies.

@@ -295,10 +295,11 @@ void AddData(std::vector<Directive>* rows) {
           Custom("appendfsync", 0, ParseNamed<&Config::appendfsync, kFsyncNames>,
                  FormatNamed<&Config::appendfsync, kFsyncNames>,
                  "When the log is synced: always (before the reply), everysec, or no."),
-          Custom("write-commit", kImmutable, ParseNamed<&Config::write_commit, kCommitNames>,
+          Custom("write-commit", 0, ParseNamed<&Config::write_commit, kCommitNames>,
                  FormatNamed<&Config::write_commit, kCommitNames>,
                  "What a reply to a write waits for: memory (the log has it here), disk (durable here), replica (the "
-                 "replicas have it; where none is there, as memory)."),
+                 "replicas have it; where none is there, as memory), quorum (durable on every in-sync copy, so that no "
+                 "failover loses it; set it on all nodes)."),
           Bool("lazyfree-lazy-user-del", &Config::lazyfree_lazy_user_del, 0, "DEL frees in the background, as UNLINK."),
           Bool("lazyfree-lazy-user-flush", &Config::lazyfree_lazy_user_flush, 0,
                "FLUSHALL and FLUSHDB without a word free in the background."),

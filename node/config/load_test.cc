@@ -194,7 +194,10 @@ TEST(Load, IncludesMayNotCircleOrBeAbsent) {
 TEST(Load, Combinations) {
   EXPECT_NE(Refusal({"--write-commit", "disk", "--appendonly", "no"}).find("'write-commit disk' with 'appendonly no'"),
             std::string::npos);
-  EXPECT_NE(Refusal({"--write-commit", "quorum"}).find("is not available"), std::string::npos);
+  EXPECT_NE(Refusal({"--write-commit", "quorum", "--appendonly", "no"}).find("set 'appendonly yes'"),
+            std::string::npos);
+  EXPECT_NE(Refusal({"--write-commit", "quorum", "--appendonly", "yes", "--cluster-enabled", "no"}).find("voters"),
+            std::string::npos);
   EXPECT_NE(Refusal({"--cluster-enabled", "no", "--storage-shards", "2"}).find("'storage-shards 2'"),
             std::string::npos);
   EXPECT_NE(Refusal({"--port", "60000"}).find("no room for the cluster bus"), std::string::npos);

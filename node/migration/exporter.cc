@@ -59,6 +59,7 @@ absl::Status Exporter::Transfer() {
   SKEIN_STEP(flow_.Send(SlotFlow::Frame::kBegin, FunctionsPayload(worker_)));
   SKEIN_STEP(flow_.Expect(SlotFlow::Frame::kOk, &level));
   storage::KillPoint("migrate.accepted");
+  worker_.PinTerm();
   SKEIN_STEP(BeginScans(level.empty() ? kUnstatedLevel : static_cast<uint8_t>(level[0])));
   SKEIN_STEP(worker_.Enter(MigrationState::kSnapshot));
   SKEIN_STEP(SendKeys());
@@ -185,7 +186,8 @@ absl::Status Exporter::HandOver() {
   SKEIN_STEP(Tell(bus::TransferStep::kGive));
   storage::KillPoint("migrate.given");
   // The rest is the engines' business. If they take long, clients are told to try again.
-  worker_.Until([this] { return !StillGiven(); }, "").IgnoreError();
+  const auto moved = [this] { return !StillGiven() || !worker_.board().topology()->Owns(job_.slots.front().first); };
+  worker_.Until(moved, "").IgnoreError();
   return absl::OkStatus();
 }
 

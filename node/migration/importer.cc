@@ -64,6 +64,7 @@ absl::Status Importer::Begin() {
   SKEIN_STEP(TakeFunctions(worker_, functions));
   storage::KillPoint("migrate.functions-taken");
   SKEIN_STEP(Expect());
+  worker_.PinTerm();
   storage::KillPoint("migrate.expected");
   SKEIN_STEP(worker_.Empty(job_.slots));
   SKEIN_STEP(CountFlushes(&flushes_));

@@ -54,6 +54,7 @@ const bus::SlotTransfer* NextLeftOver(const bus::Topology& topology) {
       return owner == 0 || (owner != bus::kNobody && topology.nodes[owner].shard_id() != topology.me().shard_id());
     });
   };
+  if (topology.quorum.governed && !topology.quorum.leading) return nullptr;
   for (const bus::SlotTransfer& transfer : topology.transfers) {
     if (topology.me().primary && transfer.stage == bus::TransferStage::kLeftOver &&
         std::ranges::all_of(transfer.slots, settled))
@@ -75,6 +76,7 @@ void ReportOtherDatabases(MigrationWorker& worker, SlotFlow& flow, uint16_t slot
 
 absl::Status SweepLeftOvers(MigrationWorker& worker) {
   while (true) {
+    worker.PinTerm();
     const bus::TopologyPtr topology = worker.board().topology();
     const bus::SlotTransfer* const transfer = NextLeftOver(*topology);
     if (transfer == nullptr) return absl::OkStatus();

@@ -40,6 +40,15 @@ absl::Status MigrationWorker::Enter(MigrationState state) {
   return board_->SetState(*task_, state) ? absl::OkStatus() : absl::CancelledError("cancelled");
 }
 
+void MigrationWorker::PinTerm() { term_ = board_->topology()->quorum.term; }
+
+absl::Status MigrationWorker::CheckTerm(const bus::Topology* topology) const {
+  if (!term_.has_value() || topology == nullptr) return absl::OkStatus();
+  const bus::QuorumStatus& quorum = topology->quorum;
+  if (quorum.term == *term_ && quorum.governed == (*term_ != 0 && quorum.leading)) return absl::OkStatus();
+  return absl::AbortedError("the primary of this shard or its write-commit mode has changed during the migration");
+}
+
 absl::Status MigrationWorker::Retry(const std::function<absl::Status()>& attempt, std::optional<int64_t> timeout_ms) {
   // Logs, acknowledgements and topologies have no signal in common. Looking adds a sixteenth to a wait.
   constexpr int64_t kLeastNanos = 100'000, kMostNanos = 20'000'000;
@@ -77,6 +86,7 @@ absl::Status MigrationWorker::OnShard(uint32_t shard, const ShardStep& step) {
 
 absl::Status MigrationWorker::Write(uint32_t shard, const ShardStep& step) {
   const ShardStep bracket = [&step](const MigrationParts& parts, ShardHost& host) {
+    SKEIN_STEP(CheckTerm(parts.home->topology()));
     const WriteGate& gate = parts.home->gate();
     if (gate.starting || !gate.is_primary() || gate.guard.catching_up || parts.loop->paused()) {
       return absl::UnavailableError("the node takes no writes");
@@ -105,6 +115,7 @@ absl::Status MigrationWorker::AwaitLogs(Safety safety, Replicas replicas, std::o
     return absl::OkStatus();
   };
   const ShardStep look = [&](const MigrationParts& parts, ShardHost& host) {
+    SKEIN_STEP(CheckTerm(parts.home->topology()));
     if (const storage::Log* log = host.log(); log != nullptr && parts.commits->logged()) {
       if (absl::Status room = log->MayWrite(); absl::IsFailedPrecondition(room)) return room;
       const storage::Lsn end = ends[host.index];
@@ -115,7 +126,9 @@ absl::Status MigrationWorker::AwaitLogs(Safety safety, Replicas replicas, std::o
     return absl::OkStatus();
   };
   const ShardStep replicated = [&](const MigrationParts& parts, ShardHost&) {
-    const ReplicaGoal goal{ends, safety == Safety::kDurable, replicas == Replicas::kElectable};
+    // Under write-commit quorum only in-sync copies can be elected, and the commit point includes them all.
+    const bool electable = replicas == Replicas::kElectable && !parts.home->routing().governed();
+    const ReplicaGoal goal{ends, safety == Safety::kDurable, electable};
     const bus::TopologyNode* const behind =
         FindLaggingReplica(*parts.home->topology(), node_->control().board().Look(), goal);
     return behind == nullptr ? absl::OkStatus() : ReplicaIsBehind(*behind);
@@ -156,7 +169,8 @@ absl::Status MigrationWorker::Empty(const std::vector<bus::SlotRange>& slots) {
   return absl::OkStatus();
 }
 
-absl::Status MigrationWorker::Tell(const bus::TransferCommand& command) {
+absl::Status MigrationWorker::Tell(bus::TransferCommand command) {
+  command.term = term_.value_or(0);
   auto result = std::make_shared<std::promise<bus::OperatorReply>>();
   std::future<bus::OperatorReply> future = result->get_future();
   node_->bus()->Submit(command, [result](bus::OperatorReply reply) { result->set_value(std::move(reply)); });

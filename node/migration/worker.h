@@ -51,6 +51,10 @@ class MigrationWorker {
   // Cancelled if the job has ended.
   absl::Status Enter(MigrationState state);
 
+  // Under write-commit quorum, ties the rest of the job to this node's present term as primary. In any other, records
+  // that the job has read or written may have been discarded.
+  void PinTerm();
+
   // Tries again while the result is Unavailable, which after the time-out becomes DeadlineExceeded.
   absl::Status Retry(const std::function<absl::Status()>& attempt, std::optional<int64_t> timeout_ms = {});
   absl::Status Until(const std::function<bool()>& done, std::string_view otherwise,
@@ -70,11 +74,13 @@ class MigrationWorker {
   absl::Status Empty(const std::vector<bus::SlotRange>& slots);
 
   // TRYAGAIN comes as Unavailable.
-  absl::Status Tell(const bus::TransferCommand& command);
+  absl::Status Tell(bus::TransferCommand command);
   // Nothing: this primary has no such transfer.
   std::optional<bus::TransferStage> StageOf(std::string_view name) const;
 
  private:
+  absl::Status CheckTerm(const bus::Topology* topology) const;
+
   ReplicationHost* const node_;
   const PerLoop<LoopMigration>* const loops_;
   JobBoard* const board_;
@@ -82,6 +88,7 @@ class MigrationWorker {
   const uint32_t shards_;
   int64_t timeout_ms_;
   MigrationPace pace_;
+  std::optional<uint64_t> term_;  // 0: the group is not governed
 };
 
 }  // namespace skein::node

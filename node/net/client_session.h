@@ -40,7 +40,9 @@ struct Barrier {
   uint32_t shard;
   uint32_t replies;
   uint64_t since;  // ReadCycles, about when the first of them was made
-  bool write;      // they answer writes that need min-replicas-to-write replicas
+  bool write;      // they answer writes; set only where that matters: min-replicas-to-write and write-commit quorum
+  bool quorum = false;  // see LogPoint
+  uint64_t probe = 0;   // that the in-sync copies must also have answered; 0: none
 };
 
 // A WAIT or WAITAOF that has not been answered.

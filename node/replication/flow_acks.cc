@@ -56,8 +56,15 @@ void FlowSender::Read() {
 bool FlowSender::OnFrame(const Frame& frame) {
   if (frame.type == FrameType::kEnd) {
     seat_.LeaveStep();
+    if (quorum_.has_value()) quorum_->OnLeft();
     OnEnd("it ends the flow: " + std::string(frame.payload));
     return false;
+  }
+  if (uint64_t probe = 0; frame.type == FrameType::kProbeAnswer && quorum_.has_value() &&
+                          DecodeProbe(frame.payload, &probe) && quorum_->OnProbeAnswer(probe)) {
+    quorum_->Watch(host_->end(), heard_ms_);
+    loop_->node().OnAcks();
+    return true;
   }
   AckPayload ack;
   if (frame.type != FrameType::kAck || !DecodeAck(frame.payload, &ack)) {
@@ -70,6 +77,10 @@ bool FlowSender::OnFrame(const Frame& frame) {
   const storage::Lsn received = std::min(ack.received, sent);
   seat_.Acknowledge(received, std::min(ack.durable, sent), heard_ms_);
   if (host_->log() == log_) {
+    if (quorum_.has_value()) {
+      quorum_->OnDurable(durable_);
+      quorum_->Watch(host_->end(), heard_ms_);
+    }
     in_step_ |= received + kInStepBytes >= host_->end();
     // One that is there but takes nothing, as its disk is full, is not waited for.
     if (in_step_ && (received > received_ || received >= host_->end())) seat_.KeepStep(heard_ms_);
@@ -89,7 +100,8 @@ void FlowSender::Ask(storage::Lsn received, storage::Lsn durable) {
 }
 
 void FlowSender::AskForNew() {
-  if (closed_ || host_->log() != log_ || host_->end() <= asked_.received) return;
+  // A replica that has named a term acknowledges every sync unasked.
+  if (closed_ || quorum_.has_value() || host_->log() != log_ || host_->end() <= asked_.received) return;
   asked_.received = host_->end();
   ask_due_ = true;
 }

@@ -60,6 +60,7 @@ bool FlowReceiver::Read() {
     in_.Clear();
     in_done_ = 0;
   }
+  AwaitDurable();
   Acknowledge(/*now=*/false);
   Watch();
   // Its descriptor does not tell of what TLS has read ahead.
@@ -125,7 +126,11 @@ bool FlowReceiver::OnFrame(const Frame& frame) {
     case FrameType::kEnd:
       Fail("it ends the flow: " + std::string(frame.payload.substr(0, kMaxEndText)));
       return false;
+    case FrameType::kProbe:
+      if (upstream_.term == 0 || !DecodeProbe(frame.payload, &probe_)) break;
+      return true;
     case FrameType::kAck:
+    case FrameType::kProbeAnswer:
       break;
   }
   Fail("it sends a frame that does not belong there");

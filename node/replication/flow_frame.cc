@@ -25,6 +25,8 @@ bool Known(uint8_t type) {
     case FrameType::kPing:
     case FrameType::kAsk:
     case FrameType::kAck:
+    case FrameType::kProbe:
+    case FrameType::kProbeAnswer:
     case FrameType::kEnd:
       return true;
   }
@@ -103,6 +105,18 @@ std::string EncodeSnapshotEnd(storage::Lsn lsn) {
   char payload[8];
   Put64(payload, lsn);
   return EncodeFrame(FrameType::kSnapshotEnd, {payload, sizeof payload});
+}
+
+std::string EncodeProbe(FrameType type, uint64_t number) {
+  char payload[8];
+  Put64(payload, number);
+  return EncodeFrame(type, {payload, sizeof payload});
+}
+
+bool DecodeProbe(std::string_view payload, uint64_t* number) {
+  if (payload.size() != 8) return false;
+  *number = Get64(payload.data());
+  return true;
 }
 
 std::string EncodeEnd(std::string_view why) { return EncodeFrame(FrameType::kEnd, why.substr(0, kMaxEndText)); }

@@ -21,8 +21,10 @@ enum class FrameType : uint8_t {
   kSnapshotEnd = 3,  // the stream has ended; where it ends, the records that follow begin
   kPing = 4,         // the end of the primary's log, its clock
   kAsk = 5,          // acknowledge as soon as these are reached: received, durable (0: not asked)
+  kProbe = 6,        // a number, to be repeated by kProbeAnswer
   // From the replica
-  kAck = 16,  // received, durable
+  kAck = 16,          // received, durable
+  kProbeAnswer = 17,  // the number of the last probe
   // From both
   kEnd = 32,  // why the flow ends: a text for people
 };
@@ -67,11 +69,13 @@ struct AckPayload {  // kAck and kAsk
 std::string EncodePing(const PingPayload& ping);
 std::string EncodeAck(FrameType type, const AckPayload& ack);
 std::string EncodeSnapshotEnd(storage::Lsn lsn);
+std::string EncodeProbe(FrameType type, uint64_t number);
 std::string EncodeEnd(std::string_view why);
 // False: not that.
 bool DecodeRecords(std::string_view payload, storage::Lsn* lsn, std::string_view* bytes);
 bool DecodePing(std::string_view payload, PingPayload* ping);
 bool DecodeAck(std::string_view payload, AckPayload* ack);
+bool DecodeProbe(std::string_view payload, uint64_t* number);
 bool DecodeSnapshotEnd(std::string_view payload, storage::Lsn* lsn);
 
 // How many bytes at the start of `bytes` are whole records, by the lengths in their headers (not checked: the log does

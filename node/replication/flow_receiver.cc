@@ -99,6 +99,7 @@ void FlowReceiver::Disconnect() {
   waits_ = fed_ = false;
   log_ = nullptr;
   acked_ = asked_ = AckPayload();
+  probe_ = awaited_ = 0;
   step_ = Step::kPause;
 }
 
@@ -161,6 +162,10 @@ LogsyncRequest FlowReceiver::Request() {
     NoteLog();
     r.end = log->end();
     r.history = log->history();
+  }
+  if (inquiry_shards_ == 0) {
+    r.term = upstream_.term;
+    r.copy = upstream_.copy;
   }
   return r;
 }
@@ -279,6 +284,8 @@ void FlowReceiver::Resume() {
     if (channel_ != nullptr) Watch();
     return;
   }
+  AwaitDurable();
+  Acknowledge(/*now=*/false);
   Read();
 }
 
@@ -297,12 +304,19 @@ void FlowReceiver::Acknowledge(bool now) {
   const AckPayload ack = Position();
   const bool asked = (asked_.received != 0 && ack.received >= asked_.received && acked_.received < asked_.received) ||
                      (asked_.durable != 0 && ack.durable >= asked_.durable && acked_.durable < asked_.durable);
-  if (!now && !asked) return;
+  const bool due = now || asked || (upstream_.term != 0 && ack.durable > acked_.durable);
   // One that cannot be sent is not followed by another.
-  if (!out_.empty()) return;
+  if ((!due && probe_ == 0) || !out_.empty()) return;
+  if (probe_ != 0) out_ = EncodeProbe(FrameType::kProbeAnswer, std::exchange(probe_, 0));
+  if (!due) return Flush();
   acked_ = ack;
   acked_ms_ = loop_->now_mono_ms();
   Queue(EncodeAck(FrameType::kAck, ack));
+}
+
+void FlowReceiver::AwaitDurable() {
+  if (upstream_.term == 0 || !Follows() || log_->durable() >= end_ || std::exchange(awaited_, end_) == end_) return;
+  loop_->commits().waits().AddDisk(host_->index, end_, /*session_id=*/0, /*wait=*/false);
 }
 
 void FlowReceiver::Tick() {
@@ -324,7 +338,7 @@ void FlowReceiver::Tick() {
   if (reload_ == nullptr && !Follows()) return Fail(kOwnLogSwitched);
   NoteOrigin();
   const bool news = reload_ == nullptr && acked_ != Position();
-  if (now - acked_ms_ >= (news ? kAckMs : kIdleAckMs)) Acknowledge(/*now=*/true);
+  Acknowledge(/*now=*/now - acked_ms_ >= (news ? kAckMs : kIdleAckMs));
 }
 
 }  // namespace skein::node

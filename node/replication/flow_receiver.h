@@ -127,6 +127,8 @@ class FlowReceiver {
   // How far this replica is; durable is what a start would find. Nothing unless it follows.
   AckPayload Position() const;
   void Acknowledge(bool now);
+  // Under write-commit quorum: OnDurable is called when what the log has now is durable.
+  void AwaitDurable();
 
   LoopReplication* const loop_;
   ShardHost* const host_;
@@ -162,6 +164,8 @@ class FlowReceiver {
   int64_t connected_ms_ = 0;
   int64_t heard_ms_ = 0, acked_ms_ = 0;
   AckPayload acked_, asked_;
+  storage::Lsn awaited_ = 0;  // by AwaitDurable
+  uint64_t probe_ = 0;        // not answered yet; 0: none
 };
 
 }  // namespace skein::node

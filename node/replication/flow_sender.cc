@@ -104,6 +104,14 @@ void FlowSender::Start() {
   }
   if (LevelOf(flow_.request.version) < storage::kEffectLevel && host_->needs_newest_level())
     return Refuse(kReplicaTooOld);
+  if (flow_.request.term != 0) {
+    const bus::Topology* const topology = loop_->home().topology();
+    if (topology == nullptr || !topology->quorum.leading || topology->quorum.term != flow_.request.term)
+      return Refuse("LOADING this node is not the elected primary of the replica's term; try again");
+    ShardSet& shards = loop_->node().shards();
+    quorum_.emplace(shards.copies().Find(flow_.request.term, flow_.request.copy, shards.count(), replica()),
+                    host_->index);
+  }
   log_ = log;
   const Config& config = loop_->config();
   log->KeepBacklog(config.repl_backlog_size);
@@ -187,6 +195,7 @@ void FlowSender::FullSync() {
 void FlowSender::Feed(bool records, storage::Lsn from, storage::Lsn to, std::string head) {
   watch_.Close();
   lent_ = true;
+  if (quorum_.has_value()) quorum_->SetConnected(false);
   from_ = from;
   FlowFeed::Job job;
   job.shard = host_->index;
@@ -260,6 +269,8 @@ void FlowSender::GoOnline() {
   heard_ms_ = loop_->now_mono_ms();
   seat_.SetStage(AckBoard::Stage::kOnline);
   ask_due_ = asked_ != AckPayload{};
+  if (quorum_.has_value()) quorum_->SetConnected(true);
+  Probe(loop_->node().shards().copies().last_probe());
   later_ += EncodePing({host_->end(), loop_->now_unix_ms()});
   Watch();
   Send();
@@ -269,8 +280,8 @@ void FlowSender::GoOnline() {
 // ---- Out of memory --------------------------------------------------------------------------------------------------
 
 bool FlowSender::drained() const {
-  return closed_ ||
-         (online_ && pending_.empty() && later_.empty() && !ask_due_ && frame_left_ == 0 && cursor_->lag() == 0);
+  return closed_ || (online_ && pending_.empty() && later_.empty() && !ask_due_ &&
+                     !(quorum_.has_value() && quorum_->probe_due()) && frame_left_ == 0 && cursor_->lag() == 0);
 }
 
 void FlowSender::Send() {
@@ -284,6 +295,7 @@ void FlowSender::Send() {
     if (frame_left_ == 0) {
       if (!later_.empty()) pending_ += std::exchange(later_, {});
       if (std::exchange(ask_due_, false)) pending_ += EncodeAck(FrameType::kAsk, asked_);
+      if (quorum_.has_value() && quorum_->probe_due()) pending_ += quorum_->TakeProbe();
       if (cursor_->lag() != 0 && !rerun_) {
         const size_t n = cursor_->Peek(pieces, kPieces, kFrameBytes);
         for (size_t i = 0; i < n; ++i) frame_left_ += pieces[i].iov_len;
@@ -415,6 +427,7 @@ void FlowSender::Tick() {
     later_ += EncodePing({host_->end(), loop_->now_unix_ms()});
   }
   Send();
+  if (quorum_.has_value()) quorum_->Watch(host_->end(), now);
   const auto silent = [&] { return !closed_ && !lent_ && now - heard_ms_ > int64_t{config.repl_timeout} * 1000; };
   // Where this node itself has stood still, what the replica said meanwhile has not been read yet.
   if (silent()) Read();
@@ -440,6 +453,8 @@ void FlowSender::GiveUpSeat() {
 void FlowSender::Close(std::string_view why) {
   if (closed_) return;
   closed_ = true;
+  if (quorum_.has_value()) quorum_->SetConnected(false);
+  quorum_.reset();
   if (!why.empty()) {
     LOG(WARNING) << "replica " << flow_.addr << ", shard " << host_->index << ": connection closed: " << why;
   }

@@ -18,6 +18,7 @@
 #include "node/replication/flow_feed.h"
 #include "node/replication/flow_frame.h"
 #include "node/replication/logsync.h"
+#include "node/replication/quorum_flow.h"
 #include "node/replication/replication.h"
 #include "node/shards/ack_board.h"
 #include "storage/base/types.h"
@@ -70,6 +71,10 @@ class FlowSender {
   void Ask(storage::Lsn received, storage::Lsn durable);
   // What has been appended by now, with the next Send.
   void AskForNew();
+  // Under write-commit quorum: sends a probe with the next Send.
+  void Probe(uint64_t number) {
+    if (quorum_.has_value()) quorum_->Probe(number);
+  }
   // Says why, if that can be said at once, and closes. The loop removes it once it may be: see idle.
   void Close(std::string_view why);
 
@@ -147,6 +152,7 @@ class FlowSender {
   AckPayload asked_;
   bool in_step_ = false;                     // see AckBoard::Seat::KeepStep
   storage::Lsn received_ = 0, durable_ = 0;  // acknowledged
+  std::optional<QuorumFlow> quorum_;
 };
 
 }  // namespace skein::node

@@ -73,7 +73,7 @@ std::vector<std::string> EncodeLogsync(const LogsyncRequest& r) {
           std::to_string(r.port),
           absl::StrCat(r.shard, "/", r.shards),
           std::to_string(r.databases),
-          kWords[static_cast<size_t>(r.kind)],
+          kWords[static_cast<size_t>(r.kind)] + (r.term == 0 ? "" : absl::StrCat(":", r.term, ":", r.copy)),
           std::to_string(r.end),
           HistoryText(r.history)};
 }
@@ -100,13 +100,18 @@ absl::StatusOr<LogsyncRequest> DecodeLogsync(Args argv) {
     return Refused("the shard is none");
   }
   if (!Number(argv[6], &r.databases, UINT32_MAX)) return Refused("the number of databases is none");
-  if (argv[7] == "part") {
+  std::string_view quorum = argv[7];
+  const std::string_view kind = TakeUntil(&quorum, ':');
+  if (kind != argv[7] && (!Number(TakeUntil(&quorum, ':'), &r.term) || r.term == 0 || !Number(quorum, &r.copy))) {
+    return Refused("the term or the copy ID is not a number");
+  }
+  if (kind == "part") {
     r.kind = LogsyncRequest::Kind::kPart;
-  } else if (argv[7] == "ask") {
+  } else if (kind == "ask") {
     r.kind = LogsyncRequest::Kind::kAsk;
-  } else if (argv[7] == "failover") {
+  } else if (kind == "failover") {
     r.kind = LogsyncRequest::Kind::kFailover;
-  } else if (argv[7] != "whole") {
+  } else if (kind != "whole") {
     return Refused("'whole', 'part', 'ask' or 'failover' is expected");
   }
   if (!Number(argv[8], &r.end)) return Refused("the end of the log is none");

@@ -44,6 +44,8 @@ struct LogsyncRequest {
     kAsk,       // it only wants to be told what the log here is
     kFailover,  // it is this node's primary, and asks it to take over if its log reaches `end`
   } kind = Kind::kWhole;
+  // Under write-commit quorum: the term of the replica's configuration, and the ID of its data. Else 0.
+  uint64_t term = 0, copy = 0;
   storage::Lsn end = 0;
   std::vector<storage::Reign> history;
 

@@ -114,6 +114,17 @@ void LoopReplication::AskForNew() {
   for (const auto& sender : senders_) sender->AskForNew();
 }
 
+void LoopReplication::Probe() {
+  if (home_->hosts().empty()) {
+    const uint32_t home = node_->LoopOf(0);
+    return loop_->PostLater(home, [there = &node_->flows_of(home)] { there->Probe(); });
+  }
+  const uint64_t number = node_->shards().copies().NextProbe();
+  for (const auto& sender : senders_) {
+    if (&sender->host() == home_->hosts().front()) sender->Probe(number);
+  }
+}
+
 bool LoopReplication::Drain() {
   if (drain_until_ms_ <= 0) {
     drain_until_ms_ = loop_->now_mono_ms() + kDrainMs;

@@ -67,6 +67,9 @@ class LoopReplication final : public LogFollowers {
   void AskReplicas(uint32_t shard, storage::Lsn received, storage::Lsn durable) override;
   // Replicas are to acknowledge at once what is sent to them from now on.
   void AskForNew();
+  // Asks the replicas whether they still follow this primary. One flow each is enough: a replica ends all its flows
+  // before it serves as a primary.
+  void Probe();
   // No connection is served any more: sends what there is, then closes. True: all of it has gone out, or cannot.
   bool Drain();
 

@@ -51,6 +51,7 @@ void ReplicaControl::Follow(std::optional<Upstream> upstream) {
 
 void ReplicaControl::DoFollow(const Upstream& upstream) {
   if (following() && upstream_ == upstream) return;
+  const bool same_node = following() && upstream_.has_value() && !upstream.id.empty() && upstream_->id == upstream.id;
   LOG(INFO) << "replica of " << upstream.host << ":" << upstream.port
             << (upstream.id.empty() ? "" : " (" + upstream.id + ")");
   if (catching_up()) catch_up_->End();
@@ -61,7 +62,7 @@ void ReplicaControl::DoFollow(const Upstream& upstream) {
   if (!following_.exchange(true, std::memory_order_acq_rel)) newcomer_.store(true);
   const uint64_t turn = ++turn_;
   EndPromotion(absl::AbortedError("it follows another node instead"));
-  for (uint32_t i = 0; i < node_->shard_count(); ++i) {
+  for (uint32_t i = 0; i < node_->shard_count() && !same_node; ++i) {
     status_[i].down_since_ms.store(ReadMonoMs());
     status_[i].heard_ms.store(-1);  // of this one
   }
@@ -110,13 +111,17 @@ void ReplicaControl::OnTopology(const bus::TopologyPtr& topology) {
     left_.clear();
     if (catching_up()) return catch_up_->OnTopology(*topology);
     // It has become one otherwise than by an election that asked for it: CLUSTER RESET.
-    if (following() && promotion_ == nullptr) DoPromote(topology->current_epoch, nullptr);
+    const bool unelected = topology->quorum.governed && !topology->quorum.leading;
+    if (following() && promotion_ == nullptr && !unelected) DoPromote(topology->current_epoch, nullptr);
+    if (topology->quorum.governed) UpdateGuard();
     return;
   }
   if (me.primary_index >= topology->nodes.size()) return;
   const bus::TopologyNode& primary = topology->nodes[me.primary_index];
-  const std::optional<Upstream> upstream = UpstreamOf(primary);
+  std::optional<Upstream> upstream = UpstreamOf(primary);
   if (!upstream || primary.id() == me.id()) return;
+  upstream->term = topology->quorum.term;
+  upstream->copy = topology->quorum.copy;
   // While it is taking over it follows nobody, whatever the older topologies say.
   if (promotion_ != nullptr) return;
   // Nor after that, as long as these do not know of it.
@@ -330,6 +335,7 @@ void ReplicaControl::Tick() {
   failover_.Tick();
   TendBacklogs();
   TendOrigins();
+  TendFolderId();
   ReleaseReplicas();
 }
 

@@ -18,6 +18,7 @@
 #include "node/replication/file_keeper.h"
 #include "node/replication/flow_receiver.h"
 #include "node/replication/flow_sender.h"
+#include "node/replication/folder_id.h"
 #include "node/replication/host.h"
 #include "node/replication/lost_data_failover.h"
 #include "node/replication/origin_board.h"
@@ -69,6 +70,8 @@ class ReplicaControl final : public Replication {
   void LoadOrigins(const storage::DataSetOptions& options, storage::UnixMillis snapshot_ms);
   // See FileKeeper. Not on a loop's thread.
   void KeepFilesIfRequested();
+  // For the bus.
+  bus::CopyReport Copies() const;
   FlowSender::Counts& counts() { return counts_; }
   // On every loop; `last`, on loop 0, when all have done it.
   void OnLoops(std::function<void(LoopReplication&)> each, std::function<void()> last);
@@ -125,6 +128,7 @@ class ReplicaControl final : public Replication {
   void UpdateGuard();
   void TendBacklogs();
   void TendOrigins();
+  void TendFolderId();
   // For write-commit replica: a new primary waits for its replicas to connect, and none waits for a node that has left.
   void ExpectReplicas();
   void ReleaseReplicas();
@@ -139,6 +143,7 @@ class ReplicaControl final : public Replication {
   FlowSender::Counts counts_;
   OriginBoard origins_;
   OriginFile origin_file_;
+  FolderId folder_id_;
   FileKeeper file_keeper_;
   LostDataFailover lost_data_failover_{node_};
   CoordinatedFailover failover_{node_};

@@ -18,6 +18,7 @@ void ReplicaControl::LoadOrigins(const storage::DataSetOptions& options, storage
     }
   });
   if (!node_->config()->cluster_enabled) return;
+  if (node_->config()->write_commit == WriteCommit::kQuorum) folder_id_.Load(options);
   if (std::ranges::all_of(histories, [](const auto& history) { return history.empty(); }))
     origins_.SetLoadedSnapshot(snapshot_ms);
   std::vector<DataOrigin> origins = origin_file_.Load(options, histories);

@@ -1,7 +1,8 @@
-// Which replicas a primary's writes depend on, under write-commit replica and min-replicas-to-write.
+// Which replicas a primary's writes depend on, under write-commit replica and quorum, and min-replicas-to-write.
 #include <algorithm>
 #include <string>
 
+#include "node/config/check.h"
 #include "node/replication/loop_replication.h"
 #include "node/replication/replica_control.h"
 #include "node/shards/replica_commit.h"
@@ -33,10 +34,32 @@ void ReplicaControl::ReleaseReplicas() {
   board_->Release(ReadMonoMs() - ReplicaPatienceMs(node_->config()->cluster_node_timeout), electable);
 }
 
+bus::CopyReport ReplicaControl::Copies() const {
+  return {.folder = folder_id_.get(),
+          .whole = CheckWhole().ok() && !catching_up(),
+          .replicas = node_->shards().copies().Report(ReadMonoMs())};
+}
+
+void ReplicaControl::TendFolderId() {
+  const ConfigPtr config = node_->config();
+  const bus::TopologyPtr topology = node_->topology();
+  if (topology == nullptr || stopping_.load()) return;
+  if (!config->appendonly) return folder_id_.Clear();
+  const bool wanted = config->write_commit == WriteCommit::kQuorum || topology->quorum.governed;
+  if (wanted && node_->data().logged() && !node_->data().aside() && folder_id_.needs_load()) {
+    folder_id_.LoadInBackground(node_->DataOptions(*config));
+  }
+}
+
 int64_t ReplicaControl::GoodReplicas(const Config& config) const {
   const int64_t now = ReadMonoMs();
   const int64_t acked_ms = now - int64_t{config.min_replicas_max_lag} * 1000;
-  if (config.write_commit != WriteCommit::kReplica) return board_->CountSince(acked_ms);
+  const bus::TopologyPtr topology = node_->topology();
+  if (topology != nullptr && topology->quorum.governed &&
+      topology->quorum.awaited.size() >= config.min_replicas_to_write) {
+    return topology->quorum.good_replicas;
+  }
+  if (!WaitsForReplicas(config)) return board_->CountSince(acked_ms);
   // Replies do not wait for a replica that is out of step, so the write would be executed only to fail.
   return board_->CountSince(acked_ms, std::max<int64_t>(0, now - ReplicaPatienceMs(config.cluster_node_timeout)));
 }

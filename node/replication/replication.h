@@ -24,8 +24,9 @@ struct Upstream {
   std::string host;  // a name or an address
   uint16_t port = 0;
   bool tls = false;
-  std::string id;             // its node id (40 hex digits), in a cluster; else empty
-  std::string shard_id = {};  // likewise
+  std::string id;               // its node id (40 hex digits), in a cluster; else empty
+  std::string shard_id = {};    // likewise
+  uint64_t term = 0, copy = 0;  // see LogsyncRequest
 
   bool operator==(const Upstream&) const = default;
 };

@@ -23,7 +23,7 @@ CommitQueue::CommitQueue(EventLoop* loop, Node* node, ShardLocks* locks, HomeSha
 }
 
 void CommitQueue::Reset() {
-  waits_.Reset(shards_.count());
+  waits_.Reset(probe_queue() + 1);
   failures_.assign(shards_.count(), std::string());
   replica_commit_.Reset(shards_.count());
   for (ClientSession* s : connections_->sessions()) {
@@ -38,8 +38,9 @@ void CommitQueue::Reset() {
 void CommitQueue::Configure() {
   const Config& config = loop_->config();
   logged_ = config.appendonly && node_->data().logged();
-  for_disk_ = EffectiveCommit(config) != WriteCommit::kMemory;
-  for_replica_ = config.write_commit == WriteCommit::kReplica;
+  const bool governed = home_->routing().governed();
+  for_disk_ = governed || EffectiveCommit(config) != WriteCommit::kMemory;
+  for_replica_ = governed || WaitsForReplicas(config);
   // What waits may have to wait for something else now.
   waits_.LookAgain();
   if (config.appendonly) return;
@@ -51,6 +52,15 @@ void CommitQueue::Configure() {
     FailShard(shard, "MISCONF the log was switched off, and what was written last is not known to be on disk" +
                          storage::SeeRunbook("switched-off"));
   }
+}
+
+void CommitQueue::OnTopology(const bus::Topology& topology) {
+  if (quorum_.Deposes(topology)) {
+    ReleaseDurable();
+    FailUnconfirmed(kDeposed);
+  }
+  quorum_.Apply(topology, shards_.count());
+  if (!waits_.empty()) waits_.LookAgain();
 }
 
 // ---- The commit point
@@ -65,12 +75,18 @@ ReplicaCommit::Rules CommitQueue::Rules() const {
 }
 
 storage::Lsn CommitQueue::Committed(uint32_t shard, const storage::Log& log) {
-  const storage::Lsn here = for_disk_ ? log.durable() : log.written();
+  storage::Lsn here = for_disk_ ? log.durable() : log.written();
+  if (quorum_.governs()) [[unlikely]] {
+    here = quorum_.Confirmed(shard, here);
+    // Only until enough replicas are in sync, as after the mode is switched on.
+    if (!counts_replicas()) return here;
+  }
   if (!for_replica_ || home_->gate().guard.replica) return here;
   return replica_commit_.Confirmed(shards_.acks(), Rules(), shard, here);
 }
 
 LogWaits::Reached CommitQueue::ReachedOf(uint32_t shard) {
+  if (shard == probe_queue()) return {.committed = quorum_.AnsweredProbe(), .durable = 0};
   const storage::Log& log = *this->log(shard);
   return {.committed = Committed(shard, log), .durable = log.durable()};
 }
@@ -84,28 +100,37 @@ bool CommitQueue::EnoughReplicasHave(uint32_t shard, storage::Lsn lsn) {
 
 void CommitQueue::AddBarrier(ClientSession& s, size_t begin, const LogPoint& point, bool may_merge) {
   if (s.exec != nullptr) [[unlikely]]
-    return s.exec->points.push_back({point.shard, point.write, point.need});
+    return s.exec->points.push_back({point.shard, point.write, point.quorum, point.need});
   if (begin >= s.out.size()) return;
   const uint32_t shard = point.shard;
-  const bool write = point.write && counts_replicas();
+  const bool write =
+      point.write && (counts_replicas() || point.quorum || loop_->config().write_commit == WriteCommit::kQuorum);
+  // A record that every copy has taken proves as much as a probe.
+  const uint64_t probe = point.quorum && point.wrote == 0 ? quorum_.RequestProbe() : 0;
   const uint64_t from = s.out_base + begin, to = s.out_base + s.out.size();
   if (may_merge && !s.barriers.empty()) {
     Barrier& last = s.barriers.back();
     // (Not where several shards' barriers stand over the same bytes.)
     const bool alone = s.barriers.size() < 2 || s.barriers[s.barriers.size() - 2].begin != last.begin;
-    if (last.shard == shard && last.end == from && last.write == write && alone) {
+    // A barrier that is being timed must not grow for ever.
+    const bool timed = point.quorum && s.gate == Gate::kQueue && s.barriers.size() == 1;
+    if (last.shard == shard && last.end == from && last.write == write && last.quorum == point.quorum && alone &&
+        !timed) {
       // The same batch, the same write or sync.
       last.end = to;
       last.lsn = std::max(last.lsn, point.need);
+      last.probe = std::max(last.probe, probe);
       ++last.replies;
       return;
     }
   }
   storage::Log* const log = this->log(shard);
   if (log == nullptr) return;
-  if (point.wrote == 0 && Committed(shard, *log) >= point.need && (!write || EnoughReplicasHave(shard, point.need)))
+  if (point.wrote == 0 && probe == 0 && !(point.quorum && quorum_.deposed()) && Committed(shard, *log) >= point.need &&
+      (!write || EnoughReplicasHave(shard, point.need))) {
     return;
-  s.barriers.Push(Barrier{from, to, point.need, shard, 1, loop_->latest_cycles(), write});
+  }
+  s.barriers.Push(Barrier{from, to, point.need, shard, 1, loop_->latest_cycles(), write, point.quorum, probe});
   // The loop that has appended it may be busy.
   locks_->NoteUnwritten(shard);
   if (s.gate != Gate::kNone) return;
@@ -136,12 +161,15 @@ void CommitQueue::PassBarriers(ClientSession& s, bool waited) {
   while (!s.barriers.empty()) {
     const Barrier& b = s.barriers.front();
     const storage::Lsn committed = Committed(b.shard, *log(b.shard));
-    if (committed >= b.lsn && b.write && !EnoughReplicasHave(b.shard, b.lsn)) {
+    const bool probed = b.probe == 0 || quorum_.AnsweredProbe() >= b.probe;
+    if (b.quorum && quorum_.deposed()) {
+      FailBarriers(s, kDeposed, [](const Barrier& other) { return other.quorum; });
+    } else if (committed >= b.lsn && b.write && !EnoughReplicasHave(b.shard, b.lsn)) {
       // No replica is left to wait for. Later writes fail together with this one, unless they may still be confirmed.
       FailBarriers(s, kTooFewConfirmed, [shard = b.shard, committed](const Barrier& other) {
         return other.shard == shard && other.write && other.lsn <= committed;
       });
-    } else if (committed >= b.lsn) {
+    } else if (committed >= b.lsn && probed) {
       if (waited) {
         const double nanos = loop_->rate().Nanos(now - b.since);
         loop_->stats().commit_waits.Add(static_cast<uint64_t>(nanos), b.replies);
@@ -152,7 +180,7 @@ void CommitQueue::PassBarriers(ClientSession& s, bool waited) {
     } else if (!failures_[b.shard].empty()) {
       FailBarriers(s, b.shard);
     } else {
-      waits_.AddReply(b.shard, b.lsn, s.st.id);
+      committed >= b.lsn ? waits_.AddReply(probe_queue(), b.probe, s.st.id) : waits_.AddReply(b.shard, b.lsn, s.st.id);
       if (for_replica_) ExpectAcks(/*now=*/false);  // before the log is looked at once more (log_waits.h)
       s.gate = Gate::kQueue;
       return;
@@ -203,12 +231,29 @@ void CommitQueue::TakeAcks(absl::FunctionRef<bool()> others_wait) {
 }
 
 void CommitQueue::OnLeadership(bool primary) {
+  // Without slots it is still elected, and OnTopology sees when it no longer is.
+  if (!primary && quorum_.governs()) return;
   if (!primary) return FailUnconfirmed(kReplacedUnconfirmed);
   // No reply waits for replicas to confirm what the node already has.
   for (ShardHost* host : shards_.hosts()) replica_commit_.Begin(host->index, host->end());
 }
 
+bool CommitQueue::AnyOverdue() const {
+  constexpr int64_t kDecisionMs = 1000;
+  const double limit_nanos = static_cast<double>(2 * loop_->config().cluster_node_timeout + kDecisionMs) * 1e6;
+  const uint64_t now = ReadCycles();
+  return std::ranges::any_of(connections_->sessions(), [&](const ClientSession* s) {
+    if (s->gate != Gate::kQueue || s->barriers.empty()) return false;
+    const uint64_t since = s->barriers.front().since;
+    return now > since && loop_->rate().Nanos(now - since) > limit_nanos;
+  });
+}
+
 void CommitQueue::Tick() {
+  if (quorum_.governs()) {
+    if (!waits_.empty() && AnyOverdue()) FailUnconfirmed(kQuorumOverdue);
+    return;
+  }
   if (for_replica_ && replica_commit_.LeaseOverdue(Rules()) && !home_->gate().guard.replica)
     FailUnconfirmed(kCutOffUnconfirmed);
 }
@@ -237,6 +282,13 @@ void CommitQueue::FailUnconfirmed(std::string_view why) {
     if (ClientSession* const s = connections_->Find(id); s != nullptr && s->gate == Gate::kTurn) PassBarriers(*s);
   }
   for (uint32_t shard = 0; shard < failures_.size(); ++shard) FailReplies(shard, waits_.TakeReplies(shard));
+  for (LogWaits::Queue probes = waits_.TakeReplies(probe_queue()); !probes.empty(); probes.pop()) {
+    ClientSession* const s = connections_->Find(probes.top().session_id);
+    if (s == nullptr) continue;
+    s->gate = Gate::kNone;
+    PassBarriers(*s);
+    connections_->io().Touch(*s);
+  }
   failures_ = before;
 }
 
@@ -271,8 +323,10 @@ void CommitQueue::FailBarriers(ClientSession& s, uint32_t shard) {
 }
 
 void CommitQueue::FailBarriers(ClientSession& s, std::string_view why, absl::FunctionRef<bool(const Barrier&)> fails) {
-  Buffer error;
+  Buffer error, in_doubt;
   ReplyWriter(&error, s.st.resp).Error(why);
+  ReplyWriter(&in_doubt, s.st.resp)
+      .Error(std::string(kInDoubt).append(why.substr(std::min(why.find(' '), why.size()))));
   Buffer out;
   out.Append({s.out.data() + s.sent, static_cast<size_t>(s.barriers.front().begin - s.out_base) - s.sent});
   const uint64_t base = s.out_base + s.sent;
@@ -288,20 +342,23 @@ void CommitQueue::FailBarriers(ClientSession& s, std::string_view why, absl::Fun
     copy_to(b.begin);
     const uint64_t begin = base + out.size();
     if (fails(b)) {
-      for (uint32_t n = 0; n < b.replies; ++n) out.Append(error.view());
+      // A reply of several shards may have written to any of them.
+      bool write = b.write || (!kept.empty() && kept.back().begin == begin && kept.back().write);
+      for (size_t j = i + 1; j < s.barriers.size() && s.barriers[j].begin == b.begin; ++j) write |= s.barriers[j].write;
+      const bool doubtful = write && (b.quorum || quorum_.governs());
+      for (uint32_t n = 0; n < b.replies; ++n) out.Append((doubtful ? in_doubt : error).view());
       loop_->stats().commit_failures += b.replies;
       at = b.end;
       // A reply of several shards stands here once for each.
       while (!kept.empty() && kept.back().begin == begin) kept.PopBack();
       continue;
     }
+    Barrier moved = b;
+    moved.begin = begin;
+    moved.end = begin + (b.end - b.begin);
+    kept.Push(moved);
     // Another barrier of the same bytes may follow; the bytes are copied when the last of them has been seen.
-    if (i + 1 < s.barriers.size() && s.barriers[i + 1].begin == b.begin) {
-      kept.Push(Barrier{begin, begin + (b.end - b.begin), b.lsn, b.shard, b.replies, b.since, b.write});
-      continue;
-    }
-    copy_to(b.end);
-    kept.Push(Barrier{begin, base + out.size(), b.lsn, b.shard, b.replies, b.since, b.write});
+    if (i + 1 == s.barriers.size() || s.barriers[i + 1].begin != b.begin) copy_to(b.end);
   }
   copy_to(s.out_base + s.out.size());
   s.out = std::move(out);

@@ -18,6 +18,7 @@
 #include "node/shards/home_shards.h"
 #include "node/shards/log_followers.h"
 #include "node/shards/log_waits.h"
+#include "node/shards/quorum_commit.h"
 #include "node/shards/replica_commit.h"
 #include "node/shards/shard_locks.h"
 #include "node/shards/shard_work.h"
@@ -35,6 +36,7 @@ class CommitQueue {
   void Reset();
   // The configuration or the log has changed.
   void Configure();
+  void OnTopology(const bus::Topology& topology);
 
   // Whether replies and promises rely on what the logs say is durable: not while bases are being written.
   bool logged() const { return logged_; }
@@ -58,6 +60,8 @@ class CommitQueue {
       if (point.need != 0) AddBarrier(s, begin, point, /*may_merge=*/points.size() == 1);
     }
   }
+  // Whether a reply waits for a probe that has not been requested yet (LoopReplication::Probe).
+  bool TakeProbeRequest() { return quorum_.TakeProbeRequest(); }
   bool has_held() const { return !held_.empty(); }
   // After the logs have been written: sends what waited for no more than that, and queues the rest.
   void ReleaseHeld();
@@ -96,10 +100,16 @@ class CommitQueue {
   ReplicaCommit::Rules Rules() const;
   LogWaits::Reached ReachedOf(uint32_t shard);
   // Whether replies to writes need min-replicas-to-write replicas, and whether these have the log up to `lsn`.
-  bool counts_replicas() const { return for_replica_ && loop_->config().min_replicas_to_write != 0; }
+  bool counts_replicas() const {
+    return for_replica_ && loop_->config().min_replicas_to_write > (quorum_.governs() ? quorum_.awaited() : 0);
+  }
   bool EnoughReplicasHave(uint32_t shard, storage::Lsn lsn);
   // `waited`: they have been in the queue of a shard.
   void PassBarriers(ClientSession& s, bool waited = false);
+  // Replies wait for probes in the queue after those of the shards.
+  uint32_t probe_queue() const { return shards_.count(); }
+  // Whether a reply has waited for longer than the removal of a failed in-sync copy takes.
+  bool AnyOverdue() const;
   // Replies that wait for replicas get the error `why`.
   void FailUnconfirmed(std::string_view why);
   void FailReplies(uint32_t shard, LogWaits::Queue replies);
@@ -119,6 +129,7 @@ class CommitQueue {
   LogWaits waits_;
   std::vector<uint64_t> held_;  // sessions that are looked at after this turn
   ReplicaCommit replica_commit_;
+  QuorumCommit quorum_{&shards_.copies()};
   std::vector<std::string> failures_;  // by shard
   bool logged_ = false;
   bool for_replica_ = false;  // the commit point is a replica that has the write, where there is one

@@ -39,6 +39,7 @@ void BusyLoop::SendReplies() {
   CommitQueue& commits = *parts_.commits;
   parts_.locks->WriteLogs();
   if (commits.for_replica()) parts_.replication->AskForNew();
+  if (commits.TakeProbeRequest()) parts_.replication->Probe();
   parts_.replication->KeepFeeding();
   if (commits.has_acks()) parts_.waits->CheckAcks();
   commits.ReleaseHeld();

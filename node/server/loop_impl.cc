@@ -78,7 +78,11 @@ void LoopImpl::OnConfig() {
 
 void LoopImpl::OnGateChanged(const bus::Topology* before) {
   if (index() == 0) SetLogRole(is_primary());
-  if (topology() != before) publisher_.DropForeignChannels();
+  if (topology() != before) {
+    commits_.OnTopology(*topology());
+    if (topology()->quorum.governed != (before != nullptr && before->quorum.governed)) OnConfig();
+    publisher_.DropForeignChannels();
+  }
   migration_.OnGateChanged(before);
   blocking_.Review();
 }

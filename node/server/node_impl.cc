@@ -184,6 +184,7 @@ void NodeImpl::DataPlane(bus::DataPlane* data_plane) {
   for (uint32_t i = 0; i < shard_count(); ++i) data_plane->positions[i] = ShardEnd(i);
   data_plane->data_age_ms = control_->catching_up() ? 0 : control_->data_age_ms();
   data_plane->loading = control_->loading();
+  data_plane->copies = control_->Copies();
   if (control_->fetching()) data_plane->healthy = false;
   if (!running_.load(std::memory_order_acquire)) return;
   TendPromotion();
@@ -320,7 +321,8 @@ void NodeImpl::Spread(ConfigPtr next) {
   if (bus::Bus* b = bus()) {
     b->Submit(bus::SettingsCommand{next->cluster_node_timeout, next->cluster_require_full_coverage,
                                    next->cluster_replica_no_failover, next->cluster_replica_validity_factor,
-                                   next->cluster_migration_barrier, next->cluster_allow_replica_migration},
+                                   next->cluster_migration_barrier, next->cluster_allow_replica_migration,
+                                   next->write_commit == WriteCommit::kQuorum, MinReplicas(*next)},
               [](bus::OperatorReply) {});
     if (next->bus_io_threads != before->bus_io_threads)
       b->SetIoThreads(next->bus_io_threads.value_or(bus::kAutoIoThreads));
@@ -368,6 +370,9 @@ void NodeImpl::SwitchLog(const std::vector<std::pair<std::string, std::string>>&
                     what, std::string_view(status.message().data(), status.message().size())));
   };
   if (!changed->appendonly) {
+    if (const bus::TopologyPtr cluster = topology(); cluster != nullptr && cluster->quorum.governed) {
+      return done(SetFailed("appendonly", "write-commit quorum is still in force: change it on every node first"));
+    }
     data_->TurnOff([this, pairs, done, failed](const absl::Status& status) {
       done(status.ok() ? ChangeConfig(pairs, /*switched=*/true) : failed("off", status));
     });

@@ -45,6 +45,7 @@ bool LoopImpl::EndOfTurn() {
   if (!locks_.WriteLogs()) return false;
   if (loop_.stopped()) return true;
   // After the write, so that replicas get what a restart would find.
+  if (commits_.TakeProbeRequest()) replication_.Probe();
   if (replication_.has_senders()) {
     if (commits_.for_replica()) replication_.AskForNew();
     replication_.Send();

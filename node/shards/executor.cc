@@ -154,7 +154,7 @@ inline ShardDone Executor::Admit(const ShardWork& work, ShardHost& host, ReplyWr
   const WriteGate& own = home_->gate();
   // What the checks would find of nearly every command.
   const bool usual = work.slot != storage::kNoSlot && state.gate.changes == own.changes && own.Open(work.slot) &&
-                     state.gate.Open(work.slot) && !state.holds.any() &&
+                     state.gate.Open(work.slot) && !state.holds.any() && !state.frozen &&
                      (!work.may_write() || (loop_->config().maxmemory == 0 && !locks_->shards().any_held_long() &&
                                             HasLease() && MayWrite(host).ok()));
   return usual ? ShardDone{WorkResult::kRan} : AdmitWithChecks(work, host, reply);
@@ -162,6 +162,10 @@ inline ShardDone Executor::Admit(const ShardWork& work, ShardHost& host, ReplyWr
 
 ShardDone Executor::AdmitWithChecks(const ShardWork& work, ShardHost& host, ReplyWriter* reply) {
   if (Lags(host) || host.state().holds.Holds(work)) return {WorkResult::kNoRoom};
+  // A read could not be confirmed once the successor is elected.
+  if (host.state().frozen && host.state().gate.routing->governs() && work.slot != storage::kNoSlot) {
+    return {WorkResult::kNoRoom};
+  }
   if (home_->gate().Redirects(work.all_flags(), work.caller, loop_->config(), reply)) return {WorkResult::kRefused};
   const uint32_t flags = work.judged_as->flags;
   absl::Status room;
@@ -193,6 +197,7 @@ LogPoint Executor::PointOf(ShardHost& host, uint16_t slot, storage::Lsn end, boo
   ShardHost::State& state = host.state();
   storage::Lsn& last = slot == storage::kNoSlot ? state.whole : state.slots[slot / locks_->shards().count()];
   if (end != 0) last = end;
+  point.quorum = state.gate.routing->governs();
   if (gating_) point.need = slot == storage::kNoSlot ? host.log()->end() : std::max(last, state.whole);
   return point;
 }

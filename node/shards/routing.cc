@@ -17,6 +17,7 @@ void Routing::Apply(bus::TopologyPtr topology) {
   const bus::Topology& t = *topology_;
   ok_ = t.ok;
   primary_ = t.me().primary;
+  governs_ = primary_ && t.quorum.governed;
   const bus::NodeIndex upstream = primary_ ? bus::kNobody : t.me().primary_index;
   for (uint32_t slot = 0; slot < bus::kSlots; ++slot) {
     const bus::NodeIndex owner = t.owner[slot];

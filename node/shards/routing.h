@@ -58,6 +58,10 @@ class Routing {
   // The slots of which an atomic migration keeps keys here that are not this group's. Null: none.
   const std::shared_ptr<const storage::SlotSet>& hidden() const { return hidden_; }
   bool is_primary() const { return primary_; }
+  // The node's group is governed by write-commit quorum.
+  bool governed() const { return topology_ != nullptr && topology_->quorum.governed; }
+  // And the node is a primary, whether or not it is still elected.
+  bool governs() const { return governs_; }
 
   // `missing` and `existing` count the command's keys that are (not) here; asked of `presence` only where the answer
   // depends on it.
@@ -110,6 +114,7 @@ class Routing {
   std::shared_ptr<const storage::SlotSet> hidden_;
   bool ok_ = true;
   bool primary_ = true;
+  bool governs_ = false;
   std::array<SlotState, bus::kSlots> states_ = MakeAll(SlotState::kOwned);
 
   static constexpr std::array<SlotState, bus::kSlots> MakeAll(SlotState s) {

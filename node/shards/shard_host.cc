@@ -63,7 +63,7 @@ void ShardHost::Configure(const Config& config, uint64_t version) {
     s.slot_stats = std::make_unique<SlotStats>(shard_count_);
   }
   if (log() == nullptr) return;
-  log()->set_fsync(EffectiveFsync(config));
+  log()->set_fsync(s.gate.routing->governed() ? storage::AppendFsync::kAlways : EffectiveFsync(config));
   if (storage::Backlog* const backlog = log()->backlog()) backlog->set_limit(config.repl_backlog_size);
 }
 

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "node/shards/ack_board.h"
+#include "node/shards/copy_board.h"
 #include "node/shards/shard_host.h"
 #include "node/shards/shard_lock.h"
 #include "storage/data_set.h"
@@ -35,6 +36,7 @@ class ShardSet {
   // What replicas have acknowledged.
   AckBoard& acks() const { return *acks_; }
   void set_acks(AckBoard* acks) { acks_ = acks; }
+  CopyBoard& copies() { return copies_; }
 
   // ---- Locks
   // Only the holder of this lock may wait for a shard while it holds another one. See ShardLocks::LockInPlace.
@@ -69,6 +71,7 @@ class ShardSet {
   std::vector<ShardHost*> hosts_;
   std::atomic<uint32_t> count_{0};
   AckBoard* acks_ = nullptr;
+  CopyBoard copies_;
   std::vector<Wanted> wanted_;  // by loop
   std::atomic<uint32_t> long_holds_{0};
   std::atomic<ShardHost*> awaited_{nullptr};

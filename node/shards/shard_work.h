@@ -76,6 +76,7 @@ struct KeptWork {
 struct LogPoint {
   uint32_t shard = 0;
   bool write = false;      // the reply confirms a write; a read that deletes an expired key does not
+  bool quorum = false;     // the command ran under write-commit quorum
   storage::Lsn need = 0;   // what the reply must wait for; 0: nothing
   storage::Lsn wrote = 0;  // the end of the record that was appended; 0: none
 };

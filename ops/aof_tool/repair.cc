@@ -7,6 +7,7 @@
 #include "ops/aof_tool/text.h"
 #include "storage/base/kill_point.h"
 #include "storage/base/runbook.h"
+#include "storage/folder/copy_id.h"
 
 namespace skein::ops {
 namespace {
@@ -122,6 +123,7 @@ class Repairer {
         !status.ok() || !yes) {
       return status;
     }
+    if (absl::Status status = storage::RemoveCopyId(tool_.fs, folder_.path); !status.ok()) return status;
     const std::string path = folder_.manifest_path();
     const absl::StatusOr<std::string> old = tool_.fs->ReadFile(path, storage::kMaxManifestSize);
     if (old.ok()) {
@@ -161,6 +163,7 @@ class Repairer {
         !status.ok() || !yes) {
       return status;
     }
+    if (absl::Status status = storage::RemoveCopyId(tool_.fs, folder_.path); !status.ok()) return status;
     for (const Cut& cut : cuts_) {
       const absl::StatusOr<std::unique_ptr<storage::File>> file =
           tool_.fs->Open(cut.recovery.path, storage::FileSystem::Mode::kWrite);

@@ -177,9 +177,11 @@ void ClusterReplicate(Call& call) {
 }
 
 void ClusterFailover(Call& call) {
-  if (call.argv.size() > 3) return WrongArity(*call.spec, call.reply);
   bus::FailoverCommand command{bus::FailoverKind::kAgreed};
-  if (call.argv.size() == 3) {
+  command.accept_data_loss =
+      call.argv.size() == 4 && IsWord(call.argv[2], "TAKEOVER") && IsWord(call.argv[3], "ACCEPT-DATA-LOSS");
+  if (call.argv.size() > 3 && !command.accept_data_loss) return WrongArity(*call.spec, call.reply);
+  if (call.argv.size() >= 3) {
     if (IsWord(call.argv[2], "FORCE")) {
       command.kind = bus::FailoverKind::kForce;
     } else if (IsWord(call.argv[2], "TAKEOVER")) {

@@ -15,6 +15,27 @@ using bus::SlotRange;
 using bus::Topology;
 using bus::TopologyNode;
 
+std::string QuorumInfoText(const Topology& topology) {
+  const bus::QuorumStatus& quorum = topology.quorum;
+  std::string text = fmt::format("cluster_quorum_state:{}\r\n", QuorumStateName(quorum.state));
+  if (quorum.state == bus::QuorumState::kOff && !quorum.governed) return text;
+  const auto found = std::ranges::find(quorum.groups, topology.me().shard_id(), &bus::ShardConfiguration::shard_id);
+  const bus::ShardConfiguration own = found != quorum.groups.end() ? *found : bus::ShardConfiguration();
+  const auto ids = [&](const std::vector<NodeIndex>& nodes) {
+    std::string list;
+    for (const NodeIndex node : nodes) {
+      list += (list.empty() ? "" : ",") + (node == bus::kNobody ? "unknown" : topology.nodes[node].id());
+    }
+    return list;
+  };
+  return text + fmt::format(
+                    "cluster_quorum_waiting_for:{}\r\ncluster_quorum_configuration:{}\r\ncluster_quorum_in_sync:{}\r\n"
+                    "cluster_quorum_in_sync_nodes:{}\r\ncluster_quorum_voters:{}\r\ncluster_quorum_voter_nodes:{}\r\n"
+                    "cluster_quorum_takeovers:{}\r\ncluster_quorum_stopped:{}\r\n",
+                    quorum.waiting_for, own.number, own.members.size(), ids(own.members), own.voters.size(),
+                    ids(own.voters), own.takeovers, quorum.stopped);
+}
+
 std::string FlagsText(const TopologyNode& node) {
   std::string flags;
   const auto add = [&flags](bool set, std::string_view name) {
@@ -226,6 +247,7 @@ std::string InfoText(const Topology& topology, const bus::BusStats& stats, bool 
       topology.slots_fail, topology.nodes.size(), topology.size, topology.current_epoch,
       ConfigEpoch(topology, topology.me()));
   text += fmt::format("cluster_fail_reason:{}\r\n", FailReason(topology, serves));
+  text += QuorumInfoText(topology);
   uint64_t sent = 0, received = 0;
   for (const bus::MessageCount& count : stats.messages) {
     if (count.sent != 0) text += fmt::format("cluster_stats_messages_{}_sent:{}\r\n", count.type, count.sent);

@@ -49,7 +49,7 @@ std::string AboutDisk(const Config&) {
 }
 
 std::string AboutCommit(const Config& config) {
-  if (config.write_commit == WriteCommit::kReplica) {
+  if (WaitsForReplicas(config)) {
     return "Replies to writes wait for the replicas (write-commit replica): look at the network between the nodes, and "
            "in INFO replication at the lag of each.";
   }

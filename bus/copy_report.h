@@ -1,0 +1,29 @@
+// What the data plane tells the bus about the copies of its data, for write-commit quorum (bus/quorum/README.md).
+#ifndef SKEIN_BUS_COPY_REPORT_H_
+#define SKEIN_BUS_COPY_REPORT_H_
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+namespace skein::bus {
+
+// A replica that has connected to this node in some term.
+struct ReplicaReport {
+  std::string node_id;  // 40 hex digits
+  uint64_t copy = 0, term = 0;
+  bool connected = false;         // in every storage shard
+  bool left = false;              // it has said that it is shutting down
+  int64_t silent_ms = 0;          // for how long it has owed an answer without making progress
+  std::vector<uint64_t> durable;  // the LSN that it has synced, by storage shard
+};
+
+struct CopyReport {
+  uint64_t folder = 0;  // the random ID of this node's AOF directory; 0 if it has none
+  bool whole = false;   // no storage shard is being replaced or truncated
+  std::vector<ReplicaReport> replicas;
+};
+
+}  // namespace skein::bus
+
+#endif  // SKEIN_BUS_COPY_REPORT_H_

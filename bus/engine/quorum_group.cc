@@ -1,0 +1,183 @@
+#include "bus/engine/quorum_group.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+
+namespace skein::bus {
+namespace {
+
+// The stages that both protocols have share their numbers.
+Transfers ToRecordTransfers(const std::vector<quorum::Transfer>& transfers) {
+  Transfers out;
+  for (const quorum::Transfer& t : transfers) {
+    if (t.stage == quorum::Transfer::Stage::kAborted) continue;
+    out.push_back({t.id, static_cast<TransferStage>(t.stage), t.peer_group, t.slots, t.epoch});
+  }
+  return out;
+}
+
+std::string Summary(const quorum::Configuration& configuration) {
+  if (configuration.ended) return "write-commit quorum has ended for this shard";
+  const auto abbreviated = [](std::string* out, const NodeId& id) { out->append(id.Hex(), 0, 8); };
+  const auto member = [&](std::string* out, const quorum::Member& m) { abbreviated(out, m.node); };
+  return absl::StrCat("primary ", configuration.primary.Hex().substr(0, 8), ", in sync ",
+                      absl::StrJoin(configuration.members, " ", member), ", voters ",
+                      absl::StrJoin(configuration.voters, " ", abbreviated), ", ", CountSlots(configuration.slots),
+                      " slots, ", configuration.transfers.size(), " transfers");
+}
+
+}  // namespace
+
+NodeId QuorumGroup::id() const { return NodeId::FromBytes(parts_.own->record.shard_id()).value_or(NodeId()); }
+
+bool QuorumGroup::governed() const {
+  const quorum::ConfigurationPtr configuration = newest();
+  return configuration != nullptr && !configuration->ended;
+}
+
+quorum::Member QuorumGroup::self() const {
+  return {parts_.table->self()->id(), folder_ == 0 ? 0 : Mix(folder_ + incarnation_) | 1};
+}
+
+void QuorumGroup::OnReport(const CopyReport& report, const std::vector<uint64_t>& ends) {
+  if (std::exchange(folder_, report.folder) != report.folder) parts_.dirty->publish = parts_.dirty->urgent = true;
+  whole_ = report.whole;
+  reported_ = true;
+  if (leader_.has_value() && !leader_->saved().ended) leader_->in_sync().OnReport(report.replicas, ends);
+}
+
+void QuorumGroup::NoteGroup() {
+  const NodeId before = std::exchange(group_, id());
+  if (before.empty() || before == group_) return;
+  // The data is about to be replaced, so it must not count as the same copy if the node ever returns.
+  ++incarnation_;
+  candidate_.Resign();
+  parts_.consensus->Withdraw();
+  leader_.reset();
+  recorded_ = nullptr;
+  parts_.own->record.clear_configuration();
+}
+
+void QuorumGroup::Obey() {
+  NoteGroup();
+  const quorum::ConfigurationPtr configuration = newest();
+  if (configuration == nullptr) return;
+  if (configuration != recorded_) WriteRecord(*configuration);
+  recorded_ = configuration;
+
+  const bool primary = parts_.own->record.primary_id().empty();
+  const bool promoted = promoted_term_ == configuration->term;
+  if (candidate_.Won(*configuration) &&
+      ((promoted && !primary) || (!configuration->ended && !configuration->HasMember(self())))) {
+    candidate_.Resign();
+  }
+  if (!candidate_.Won(*configuration)) {
+    leader_.reset();
+    if (!configuration->ended) FollowPrimary(*configuration);
+    return;
+  }
+  if (!promoted) {
+    leader_.reset();
+    Promote(*configuration);
+  }
+  if (!configuration->ended) TakeSlots(*configuration);
+  // The record of a new primary becomes visible only when the data plane has been promoted.
+  const quorum::ConfigurationPtr& saved = parts_.table->self()->record().configuration;
+  if (!parts_.own->started() || saved == nullptr || saved->term != configuration->term) return;
+  if (!leader_.has_value()) leader_.emplace(parts_.view, parts_.consensus, self(), saved);
+  leader_->OnSaved(saved);
+}
+
+void QuorumGroup::WriteRecord(const quorum::Configuration& configuration) {
+  proto::GroupConfiguration encoded;
+  Encode(configuration, &encoded);
+  if (encoded.SerializeAsString() == parts_.own->record.configuration().SerializeAsString()) return;
+  *parts_.own->record.mutable_configuration() = std::move(encoded);
+  parts_.own->Changed();
+  parts_.epochs->Observe(configuration.epoch);
+  parts_.out->Note(EventKind::kQuorum,
+                   absl::StrCat("configuration ", configuration.version.number, ": ", Summary(configuration)));
+}
+
+void QuorumGroup::Promote(const quorum::Configuration& configuration) {
+  promoted_term_ = configuration.term;
+  slots_ = ToSet(configuration.slots);
+  OwnState& own = *parts_.own;
+  for (Closing& closing : own.closings) closing.slots &= ~slots_;
+  own.closing &= ~slots_;
+  own.stand_down = false;
+  // A primary may hold slots that its group has given away since.
+  const SlotSet stale = own.claims & ~own.closing & ~slots_;
+  const Node* const predecessor = own.PrimaryIn(*parts_.table);
+  parts_.promotion->Cancel();
+  parts_.promotion->Win({.epoch = configuration.epoch, .claims = slots_, .confirming = {}},
+                        predecessor != nullptr ? *predecessor : *parts_.table->self(),
+                        absl::StrCat("primary of configuration ", configuration.version.number));
+  if (stale.any()) parts_.membership->GiveUp(stale, {});
+}
+
+void QuorumGroup::TakeSlots(const quorum::Configuration& configuration) {
+  OwnState& own = *parts_.own;
+  if (Transfers transfers = ToRecordTransfers(configuration.transfers); transfers != own.transfers) {
+    own.transfers = std::move(transfers);
+    own.dirty = parts_.dirty->owners = parts_.dirty->push_to_all = true;
+  }
+  if (configuration.epoch > own.record.config_epoch()) parts_.epochs->Set(configuration.epoch, "chosen by the voters");
+  const SlotSet before = std::exchange(slots_, ToSet(configuration.slots));
+  if (slots_ == before) return;
+  own.claims |= slots_ & ~before;
+  own.dirty = parts_.dirty->owners = parts_.dirty->push_to_all = true;
+  if (const SlotSet gone = own.claims & ~own.closing & ~slots_; gone.any()) parts_.membership->GiveUp(gone, {});
+}
+
+// The role changes once the new primary serves, so that clients can be redirected to it. Until then the term alone
+// keeps this node from serving or confirming anything.
+void QuorumGroup::FollowPrimary(const quorum::Configuration& configuration) {
+  OwnState& own = *parts_.own;
+  Node* const primary = parts_.table->Find(configuration.primary);
+  if (primary == nullptr || primary->self || own.record.primary_id() == primary->id().bytes() ||
+      !parts_.view->Announced(configuration)) {
+    return;
+  }
+  if (const SlotSet open = own.claims & ~own.closing; open.any()) parts_.membership->GiveUp(open, {});
+  if (own.claims.any()) return;
+  if (own.record.primary_id().empty()) parts_.right->Replaced(parts_.table->self()->id());
+  parts_.membership->Follow(primary, absl::StrCat("it is the primary of configuration ", configuration.version.number));
+}
+
+// Owners keep distinct epochs by the same rule as EngineCore::ResolveCollision.
+uint64_t QuorumGroup::MinEpoch() const {
+  const uint64_t epoch = parts_.own->record.config_epoch();
+  const auto above = std::ranges::count_if(parts_.table->all(), [&](const auto& node) {
+    return node->owner() && node->record().config_epoch == epoch && self().node < node->id();
+  });
+  return above == 0 || slots_.none() ? epoch : parts_.epochs->Max() + static_cast<uint64_t>(above);
+}
+
+void QuorumGroup::Propose(bool end) {
+  const quorum::ConfigurationPtr configuration = newest();
+  if (configuration == nullptr || configuration->ended || !parts_.own->started()) return;
+  if (!candidate_.Won(*configuration)) {
+    if (reported_) candidate_.Tend(configuration, {self(), whole_, !parts_.options->no_failover});
+  } else if (leader_.has_value()) {
+    leader_->Tend({parts_.options->min_replicas, MinEpoch(), slots_ & ~parts_.own->claims, end});
+  }
+}
+
+void QuorumGroup::Found(quorum::Configuration first, bool takeover) {
+  candidate_.Found(std::move(first), self());
+  if (takeover) return;
+  promoted_term_ = newest()->term;
+  slots_ = ToSet(newest()->slots);
+  leader_.reset();
+}
+
+Transfers QuorumGroup::ShownTransfers() const {
+  if (leader_.has_value()) return ToRecordTransfers(leader_->slots().Effective(leader_->saved()));
+  return parts_.table->self()->record().transfers;
+}
+
+}  // namespace skein::bus

@@ -1,0 +1,74 @@
+#include "bus/quorum/candidate.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "bus/quorum/voters.h"
+
+namespace skein::bus::quorum {
+namespace {
+
+// Members stand one after the other, so that they rarely compete.
+constexpr int64_t kRankStepMs = 150;
+
+}  // namespace
+
+int64_t Candidate::DelayMs(const Configuration& newest, const Member& self) const {
+  const auto before = [&](const Member& member) {
+    return member.node != newest.primary && member.node < self.node && !cluster_->Suspected(member.node);
+  };
+  return kRankStepMs * std::ranges::count_if(newest.members, before);
+}
+
+void Candidate::Tend(const ConfigurationPtr& newest, const Standing& standing) {
+  const int64_t now = cluster_->now_ms();
+  if (std::exchange(seen_term_, newest->term) != newest->term) {
+    seen_ms_ = now;
+    gone_ms_ = -1;
+  }
+  const bool named = newest->primary == standing.self.node;
+  const bool gone = named || cluster_->Suspected(newest->primary) ||
+                    !cluster_->InGroup(newest->primary, newest->group) ||
+                    (!cluster_->Announced(*newest) && now - seen_ms_ > cluster_->timeout_ms());
+  const bool entitled = named || forced(newest->term);
+  if (!gone && !entitled) {
+    gone_ms_ = -1;
+    return consensus_->Withdraw();
+  }
+  if (gone_ms_ < 0) gone_ms_ = now;
+  const bool stands = newest->HasMember(standing.self) && standing.whole && (entitled || standing.automatic);
+  // A node that cannot stand may have become a member by a proposal that the primary did not complete.
+  const int64_t delay = !stands ? cluster_->timeout_ms() / 8 : entitled ? 0 : DelayMs(*newest, standing.self);
+  if (now - gone_ms_ < delay) return consensus_->Withdraw();
+
+  const bool suspects = !(stands && entitled);
+  const Proposer* const running = consensus_->proposer();
+  if (running != nullptr && running->base().group == newest->group && (running->wanted() != nullptr) == stands &&
+      suspects_ == suspects) {
+    return;
+  }
+  suspects_ = suspects;
+  if (!stands) return consensus_->Propose(newest, nullptr, suspects);
+  if (term_ == 0 || against_ != newest->version) term_ = random_->Next() | 1;
+  against_ = newest->version;
+  Configuration next = newest->Successor();
+  next.primary = standing.self.node;
+  next.term = term_;
+  next.epoch = std::max(next.epoch, cluster_->MaxEpoch()) + 1;
+  consensus_->Propose(newest, std::make_shared<const Configuration>(std::move(next)), suspects);
+}
+
+void Candidate::Found(Configuration first, const Member& self) {
+  first.primary = self.node;
+  first.term = term_ = random_->Next() | 1;
+  against_ = {};
+  first.members = {self};
+  first.voters.clear();
+  first.voters = ChooseVoters(first, cluster_->EligibleVoters());
+  first.ended = false;
+  consensus_->Withdraw();
+  consensus_->Learn(std::make_shared<const Configuration>(std::move(first)));
+}
+
+}  // namespace skein::bus::quorum

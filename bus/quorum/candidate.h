@@ -1,0 +1,61 @@
+// When a node that is not the leader of its group proposes itself as primary (rules 3 and 8), and which configuration
+// it has been elected in.
+#ifndef SKEIN_BUS_QUORUM_CANDIDATE_H_
+#define SKEIN_BUS_QUORUM_CANDIDATE_H_
+
+#include <cstdint>
+#include <vector>
+
+#include "bus/quorum/cluster_view.h"
+#include "bus/quorum/consensus.h"
+
+namespace skein::bus::quorum {
+
+class Candidate {
+ public:
+  // The pointers must outlive this.
+  Candidate(const ClusterView* cluster, Consensus* consensus, Random* random)
+      : cluster_(cluster), consensus_(consensus), random_(random) {}
+
+  struct Standing {
+    Member self;
+    bool whole = false;      // its data can be served
+    bool automatic = false;  // it may replace a failed primary unasked
+  };
+  // Starts, keeps or withdraws the candidacy. `newest` has not ended, and this node has not Won it.
+  void Tend(const ConfigurationPtr& newest, const Standing& standing);
+  // Until `until_ms`, stands against the primary of `term` even if it is well.
+  void Force(uint64_t term, int64_t until_ms) { forced_ = {term, until_ms}; }
+  bool forced(uint64_t term) const { return forced_.term == term && cluster_->now_ms() < forced_.until_ms; }
+
+  // Makes `self` the only member of a configuration that nobody votes on: the first, or that of a takeover. `first`
+  // gives the group, version, epoch, slots, transfers and takeovers.
+  void Found(Configuration first, const Member& self);
+
+  // Whether this process has been elected as the primary of `configuration`, and has not resigned. A restarted process
+  // has won nothing.
+  bool Won(const Configuration& configuration) const { return configuration.term == term_; }
+  // It has to be elected again before it leads.
+  void Resign() { term_ = 0; }
+
+ private:
+  int64_t DelayMs(const Configuration& newest, const Member& self) const;
+
+  const ClusterView* cluster_;
+  Consensus* consensus_;
+  Random* random_;
+  uint64_t term_ = 0;  // that it has proposed, for the successor of `against_`
+  Version against_;
+  struct {
+    uint64_t term = 0;
+    int64_t until_ms = 0;
+  } forced_;
+  uint64_t seen_term_ = 0;
+  int64_t seen_ms_ = 0;    // when `seen_term_` became known
+  int64_t gone_ms_ = -1;   // since when the primary is considered gone
+  bool suspects_ = false;  // as the running proposal says
+};
+
+}  // namespace skein::bus::quorum
+
+#endif  // SKEIN_BUS_QUORUM_CANDIDATE_H_

@@ -1,0 +1,36 @@
+// What gossip tells this library. It decides when to act, but no safety property depends on it being current.
+#ifndef SKEIN_BUS_QUORUM_CLUSTER_VIEW_H_
+#define SKEIN_BUS_QUORUM_CLUSTER_VIEW_H_
+
+#include <cstdint>
+#include <vector>
+
+#include "bus/engine/ids.h"
+#include "bus/quorum/configuration.h"
+#include "bus/quorum/voters.h"
+
+namespace skein::bus::quorum {
+
+class ClusterView {
+ public:
+  virtual int64_t now_ms() const = 0;  // monotonic
+  virtual int64_t timeout_ms() const = 0;
+  // Unknown nodes are suspected.
+  virtual bool Suspected(const NodeId& node) const = 0;
+  // Whether `node` is known and says that it belongs to `group`.
+  virtual bool InGroup(const NodeId& node, const NodeId& group) const = 0;
+  virtual bool HasNodes(const NodeId& group) const = 0;
+  // Whether the primary of `configuration` has announced that it is the primary in this term.
+  virtual bool Announced(const Configuration& configuration) const = 0;
+  virtual std::vector<EligibleNode> EligibleVoters() const = 0;
+  virtual uint64_t MaxEpoch() const = 0;
+  // The config epoch of the slot's owner; 0 if it has none.
+  virtual uint64_t OwnerEpoch(uint16_t slot) const = 0;
+
+ protected:
+  ~ClusterView() = default;
+};
+
+}  // namespace skein::bus::quorum
+
+#endif  // SKEIN_BUS_QUORUM_CLUSTER_VIEW_H_

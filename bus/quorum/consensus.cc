@@ -1,0 +1,98 @@
+#include "bus/quorum/consensus.h"
+
+#include <algorithm>
+
+namespace skein::bus::quorum {
+namespace {
+
+// While the disk fails, the oldest are dropped. Proposers repeat their requests.
+constexpr size_t kMaxUnsaved = 4096;
+
+}  // namespace
+
+void Consensus::SetSelf(const NodeId& self) {
+  const NodeId before = std::exchange(self_, self);
+  if (before.empty() || before == self) return;
+  acceptor_ = Acceptor();
+  proposer_.reset();
+  outbox_.clear();
+  unsaved_.clear();
+  saving_.clear();
+  saved_ = 0;
+}
+
+void Consensus::Propose(ConfigurationPtr base, ConfigurationPtr wanted, bool suspects_primary) {
+  proposer_.emplace(std::move(base), std::move(wanted), suspects_primary, random_, cluster_->now_ms());
+}
+
+const Proposer* Consensus::proposer() const {
+  if (!proposer_.has_value()) return nullptr;
+  const ConfigurationPtr newest = acceptor_.Newest(proposer_->base().group);
+  return newest != nullptr && newest->version == proposer_->base().version ? &*proposer_ : nullptr;
+}
+
+void Consensus::OnMessage(const NodeId& from, const Message& message) {
+  acceptor_.Learn(message.configuration);
+  if (message.step == proto::Paxos::PREPARE || message.step == proto::Paxos::ACCEPT) return OnRequest(from, message);
+  if (!proposer_.has_value() || proposer() == nullptr) return;
+  if (const ConfigurationPtr chosen = proposer_->OnAnswer(from, message, cluster_->now_ms())) {
+    acceptor_.Learn(chosen);
+    Announce(*message.configuration, chosen);
+  }
+}
+
+void Consensus::OnRequest(const NodeId& from, const Message& request) {
+  // A replica that only has a bad link must not depose a primary that the voters can reach.
+  const Configuration& base = *request.configuration;
+  const ConfigurationPtr newest = acceptor_.Newest(base.group);
+  if (request.step == proto::Paxos::PREPARE && request.suspects_primary && newest != nullptr &&
+      newest->version == base.version && !cluster_->Suspected(base.primary) && cluster_->Announced(base)) {
+    return;
+  }
+  std::optional<Acceptor::Answer> answer = acceptor_.Vote(request, self_);
+  if (!answer.has_value()) return;
+  if (!answer->after_save || acceptor_.changes() <= saved_) return outbox_.push_back({from, answer->message});
+  if (unsaved_.size() >= kMaxUnsaved) unsaved_.pop_front();
+  unsaved_.push_back({acceptor_.changes(), {from, answer->message}});
+}
+
+void Consensus::Announce(const Configuration& before, const ConfigurationPtr& chosen) {
+  std::vector<NodeId> nodes = before.voters;
+  for (const Member& member : before.members) nodes.push_back(member.node);
+  for (const Member& member : chosen->members) nodes.push_back(member.node);
+  std::ranges::sort(nodes);
+  nodes.erase(std::unique(nodes.begin(), nodes.end()), nodes.end());
+  for (const NodeId& node : nodes) outbox_.push_back({node, {proto::Paxos::DECIDED, chosen}});
+}
+
+std::vector<Consensus::Outgoing> Consensus::Poll() {
+  std::vector<Outgoing> for_others;
+  // A message to this node leads to at most one answer and one further phase, which then waits for the disk.
+  while (true) {
+    if (proposer() == nullptr) proposer_.reset();
+    if (proposer_.has_value()) {
+      const Proposer::Request request = proposer_->Poll(cluster_->now_ms());
+      for (const NodeId& to : request.to) outbox_.push_back({to, request.message});
+    }
+    if (outbox_.empty()) return for_others;
+    for (Outgoing& outgoing : std::exchange(outbox_, {})) {
+      outgoing.to == self_ ? OnMessage(self_, outgoing.message) : for_others.push_back(std::move(outgoing));
+    }
+  }
+}
+
+void Consensus::Save(uint64_t write, proto::NodeState* state) {
+  acceptor_.Save(state);
+  if (!needs_save()) return;
+  if (saving_.size() >= kMaxUnsaved) saving_.pop_front();
+  saving_.push_back({write, acceptor_.changes()});
+}
+
+void Consensus::OnSaved(uint64_t write) {
+  for (; !saving_.empty() && saving_.front().id <= write; saving_.pop_front()) saved_ = saving_.front().changes;
+  for (; !unsaved_.empty() && unsaved_.front().changes <= saved_; unsaved_.pop_front()) {
+    outbox_.push_back(std::move(unsaved_.front().answer));
+  }
+}
+
+}  // namespace skein::bus::quorum

@@ -1,0 +1,77 @@
+// One node's part in Paxos: acceptor for any group, and proposer for its own. It has no I/O; the caller delivers the
+// messages and saves the state.
+#ifndef SKEIN_BUS_QUORUM_CONSENSUS_H_
+#define SKEIN_BUS_QUORUM_CONSENSUS_H_
+
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "bus/quorum/acceptor.h"
+#include "bus/quorum/cluster_view.h"
+#include "bus/quorum/proposer.h"
+
+namespace skein::bus::quorum {
+
+class Consensus {
+ public:
+  // Both must outlive this.
+  Consensus(const ClusterView* cluster, Random* random) : cluster_(cluster), random_(random) {}
+
+  // Must be called before any other method. A node with a new ID has made no promises.
+  void SetSelf(const NodeId& self);
+  // For configurations that gossip has brought, and for the first of a generation.
+  void Learn(const ConfigurationPtr& configuration) { acceptor_.Learn(configuration); }
+  const Acceptor& groups() const { return acceptor_; }
+
+  // Replaces the present proposal. It ends when a later configuration than `base` is known. See Proposer.
+  void Propose(ConfigurationPtr base, ConfigurationPtr wanted, bool suspects_primary);
+  // Stops proposing. Another proposer may still complete the proposal.
+  void Withdraw() { proposer_.reset(); }
+  // Null if there is no proposal.
+  const Proposer* proposer() const;
+
+  void OnMessage(const NodeId& from, const Message& message);
+  struct Outgoing {
+    NodeId to;
+    Message message;
+  };
+  // Returns the messages for other nodes that are due.
+  std::vector<Outgoing> Poll();
+
+  // An answer waits for the disk, and no write that covers it has begun.
+  bool needs_save() const { return acceptor_.changes() > (saving_.empty() ? saved_ : saving_.back().changes); }
+  // `write` names the write of `state` and increases.
+  void Save(uint64_t write, proto::NodeState* state);
+  // `write`, or a later state, is on disk.
+  void OnSaved(uint64_t write);
+  bool Load(const proto::NodeState& state) { return acceptor_.Load(state); }
+
+ private:
+  struct Write {
+    uint64_t id, changes;
+  };
+  struct Unsaved {
+    uint64_t changes;
+    Outgoing answer;
+  };
+
+  void OnRequest(const NodeId& from, const Message& request);
+  void Announce(const Configuration& before, const ConfigurationPtr& chosen);
+
+  const ClusterView* cluster_;
+  Random* random_;
+  NodeId self_;
+  Acceptor acceptor_;
+  std::optional<Proposer> proposer_;
+  std::vector<Outgoing> outbox_;
+  std::deque<Unsaved> unsaved_;
+  std::deque<Write> saving_;
+  uint64_t saved_ = 0;  // Acceptor::changes on disk
+};
+
+}  // namespace skein::bus::quorum
+
+#endif  // SKEIN_BUS_QUORUM_CONSENSUS_H_

@@ -1,0 +1,168 @@
+#include "bus/quorum/in_sync_set.h"
+
+#include <algorithm>
+
+namespace skein::bus::quorum {
+namespace {
+
+// Reports come every 100 ms.
+constexpr int64_t kReportGapMs = 500;
+// A suspected node that is silent for this long is not merely cut off from the bus.
+constexpr int64_t kSuspectSilenceMs = 100;
+// A copy is admitted once it lags by no more than this, because writes then wait for it.
+constexpr int64_t kAdmitLagMs = 500;
+
+bool Reaches(const std::vector<uint64_t>& durable, const std::vector<uint64_t>& goal) {
+  return !goal.empty() && std::ranges::equal(durable, goal, std::greater_equal<>());
+}
+
+}  // namespace
+
+InSyncSet::Copy* InSyncSet::Find(const Member& member) {
+  const auto found = std::ranges::find(copies_, member, &Copy::member);
+  return found == copies_.end() ? nullptr : &*found;
+}
+
+void InSyncSet::OnSaved(const Configuration& configuration) {
+  const int64_t now = cluster_->now_ms();
+  group_ = configuration.group;
+  std::erase_if(copies_, [&](const Copy& copy) {
+    return copy.stage >= Stage::kProposed && !configuration.HasMember(copy.member);
+  });
+  for (const Member& member : configuration.members) {
+    if (member == self_) continue;
+    if (Find(member) == nullptr) copies_.push_back({.member = member, .since_ms = now, .connected_ms = now});
+    Find(member)->stage = Stage::kMember;
+  }
+  ++version_;
+  NoteFailures();
+}
+
+void InSyncSet::OnReport(const std::vector<ReplicaReport>& replicas, const std::vector<uint64_t>& ends) {
+  const int64_t now = cluster_->now_ms();
+  if (reported_ms_ == 0 || now - reported_ms_ > kReportGapMs) awake_ms_ = now;
+  reported_ms_ = now;
+  for (Copy& copy : copies_) copy.report.connected = false;
+  for (const ReplicaReport& report : replicas) {
+    const Member member{NodeId::FromHex(report.node_id).value_or(NodeId()), report.copy};
+    if (report.term != term_ || member.copy == 0 || member.copy == self_.copy) continue;
+    Copy* copy = Find(member);
+    if (copy == nullptr) {
+      if (!report.connected || !cluster_->InGroup(member.node, group_) || copies_.size() + 1 >= kMaxMembers) continue;
+      copy = &copies_.emplace_back(Copy{.member = member, .since_ms = now, .goal = ends});
+    }
+    // A node has one copy, so any other that it had is gone.
+    if (report.connected) OnLeft(member.node);
+    copy->report = report;
+    copy->left = !report.connected && (copy->left || report.left);
+    if (report.connected) copy->connected_ms = now;
+  }
+  for (Copy& copy : copies_) Advance(&copy, ends);
+  NoteFailures();
+  std::erase_if(copies_, [&](const Copy& copy) {
+    if (copy.stage >= Stage::kProposed || (copy.report.connected && copy.failed_ms < 0)) return false;
+    version_ += copy.stage != Stage::kBehind;
+    return true;
+  });
+}
+
+void InSyncSet::Advance(Copy* copy, const std::vector<uint64_t>& ends) {
+  const int64_t now = cluster_->now_ms();
+  if (copy->stage == Stage::kBehind && Reaches(copy->report.durable, copy->goal)) {
+    if (now - copy->since_ms <= kAdmitLagMs) {
+      copy->stage = Stage::kAdmitted;
+      copy->admitted_in = ++version_;
+    }
+    copy->goal = ends;
+    copy->since_ms = now;
+  }
+  if (copy->stage == Stage::kApplied) {
+    copy->stage = Stage::kSyncing;
+    copy->goal = ends;
+  }
+  if (copy->stage == Stage::kSyncing && Reaches(copy->report.durable, copy->goal)) copy->stage = Stage::kReady;
+}
+
+void InSyncSet::OnLeft(const NodeId& node) {
+  for (Copy& copy : copies_) copy.left |= copy.member.node == node;
+}
+
+bool InSyncSet::HasFailed(const Copy& copy) const {
+  if (copy.left || !cluster_->InGroup(copy.member.node, group_)) return true;
+  if (copy.stage == Stage::kBehind) return false;
+  const bool suspected = cluster_->Suspected(copy.member.node);
+  const int64_t observed_ms = reported_ms_ - std::max(awake_ms_, copy.since_ms);
+  if (!copy.report.connected) {
+    return suspected || std::min(observed_ms, reported_ms_ - copy.connected_ms) >= cluster_->timeout_ms() / 2;
+  }
+  return std::min(observed_ms, copy.report.silent_ms) >= (suspected ? kSuspectSilenceMs : cluster_->timeout_ms());
+}
+
+void InSyncSet::NoteFailures() {
+  for (Copy& copy : copies_) {
+    if (!HasFailed(copy)) {
+      copy.failed_ms = -1;
+    } else if (copy.failed_ms < 0) {
+      copy.failed_ms = cluster_->now_ms();
+    }
+  }
+}
+
+std::vector<uint64_t> InSyncSet::awaited() const {
+  std::vector<uint64_t> awaited;
+  for (const Copy& copy : copies_) {
+    if (copy.stage != Stage::kBehind) awaited.push_back(copy.member.copy);
+  }
+  return awaited;
+}
+
+void InSyncSet::OnApplied(uint64_t version) {
+  for (Copy& copy : copies_) {
+    if (copy.stage == Stage::kAdmitted && copy.admitted_in <= version) copy.stage = Stage::kApplied;
+  }
+}
+
+void InSyncSet::Propose(uint32_t min_replicas, Configuration* next) {
+  NoteFailures();
+  const size_t before = next->members.size();
+  for (const Copy& copy : copies_) {
+    if (copy.failed_ms >= 0 && next->members.size() > size_t{min_replicas} + 1) std::erase(next->members, copy.member);
+  }
+  if (next->members.size() != before) return;
+  for (Copy& copy : copies_) {
+    if (copy.stage != Stage::kReady || copy.failed_ms >= 0) continue;
+    copy.stage = Stage::kProposed;
+    next->members.push_back(copy.member);
+    return;
+  }
+}
+
+std::vector<NodeId> InSyncSet::good_replicas() const {
+  std::vector<NodeId> nodes;
+  for (const Copy& copy : copies_) {
+    if (copy.stage == Stage::kMember && copy.failed_ms < 0) nodes.push_back(copy.member.node);
+  }
+  return nodes;
+}
+
+uint32_t InSyncSet::responsive() const {
+  const auto responds = [](const Copy& copy) { return copy.stage != Stage::kBehind && copy.failed_ms < 0; };
+  return static_cast<uint32_t>(std::ranges::count_if(copies_, responds));
+}
+
+int64_t InSyncSet::FailedForMs() const {
+  int64_t longest = -1;
+  for (const Copy& copy : copies_) {
+    if (copy.stage >= Stage::kProposed && copy.failed_ms >= 0) {
+      longest = std::max(longest, cluster_->now_ms() - copy.failed_ms);
+    }
+  }
+  return longest;
+}
+
+bool InSyncSet::AllHave(const std::vector<uint64_t>& ends) const {
+  return std::ranges::all_of(
+      copies_, [&](const Copy& copy) { return copy.stage == Stage::kBehind || Reaches(copy.report.durable, ends); });
+}
+
+}  // namespace skein::bus::quorum

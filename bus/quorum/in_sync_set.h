@@ -1,0 +1,85 @@
+// The copies that a primary waits for, and the changes of members that it proposes (rules 5 and 6). It lasts for one
+// term.
+#ifndef SKEIN_BUS_QUORUM_IN_SYNC_SET_H_
+#define SKEIN_BUS_QUORUM_IN_SYNC_SET_H_
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "bus/copy_report.h"
+#include "bus/quorum/cluster_view.h"
+#include "bus/quorum/configuration.h"
+
+namespace skein::bus::quorum {
+
+class InSyncSet {
+ public:
+  // `self` is the primary's copy. `cluster` must outlive this.
+  InSyncSet(const ClusterView* cluster, Member self, uint64_t term) : cluster_(cluster), self_(self), term_(term) {}
+
+  // A configuration of this term is on disk, so no earlier proposal can still be chosen.
+  void OnSaved(const Configuration& configuration);
+  // `ends`: where the primary's logs end.
+  void OnReport(const std::vector<ReplicaReport>& replicas, const std::vector<uint64_t>& ends);
+  // The copies on `node` are not coming back soon.
+  void OnLeft(const NodeId& node);
+
+  // The data plane must wait for these. The list has a version, and OnApplied says which one all loops use.
+  std::vector<uint64_t> awaited() const;
+  uint64_t version() const { return version_; }
+  void OnApplied(uint64_t version);
+
+  // Removes failed members from `next`, or else adds one that has caught up. `next` must then be proposed until a
+  // successor is saved.
+  void Propose(uint32_t min_replicas, Configuration* next);
+
+  // The other members that respond.
+  std::vector<NodeId> good_replicas() const;
+  // The number of awaited copies that do.
+  uint32_t responsive() const;
+  // For how long a member has been considered failed, at most; -1 if none is.
+  int64_t FailedForMs() const;
+  // Whether every awaited copy has synced the logs up to `ends`.
+  bool AllHave(const std::vector<uint64_t>& ends) const;
+
+ private:
+  enum class Stage : uint8_t {
+    kBehind,    // not awaited; it is admitted if it reaches `goal` quickly enough
+    kAdmitted,  // awaited, but perhaps not yet by every loop
+    kApplied,   // every loop waits for it; the next report sets `goal`
+    kSyncing,   // it lacks records before `goal`
+    kReady,     // it has every record that was committed without it
+    kProposed,
+    kMember,
+  };
+  struct Copy {
+    Member member;
+    Stage stage = Stage::kBehind;
+    int64_t since_ms = 0;  // kBehind: when `goal` was set. Else: since when it is awaited
+    uint64_t admitted_in = 0;
+    std::vector<uint64_t> goal = {};
+    ReplicaReport report = {};
+    int64_t connected_ms = 0;  // when it last was
+    int64_t failed_ms = -1;    // since when it is considered failed
+    bool left = false;
+  };
+
+  Copy* Find(const Member& member);
+  void Advance(Copy* copy, const std::vector<uint64_t>& ends);
+  bool HasFailed(const Copy& copy) const;
+  void NoteFailures();
+
+  const ClusterView* cluster_;
+  Member self_;
+  uint64_t term_;
+  NodeId group_;
+  std::vector<Copy> copies_;  // without the primary's
+  uint64_t version_ = 0;
+  int64_t reported_ms_ = 0;
+  int64_t awake_ms_ = 0;  // since when reports have come without a gap; silence during a gap may have been this node's
+};
+
+}  // namespace skein::bus::quorum
+
+#endif  // SKEIN_BUS_QUORUM_IN_SYNC_SET_H_

@@ -1,0 +1,37 @@
+// The messages of single-decree Paxos (Lamport, "Paxos Made Simple", 2001). Each configuration starts one instance,
+// whose acceptors are its voters and whose value is its successor.
+#ifndef SKEIN_BUS_QUORUM_PAXOS_H_
+#define SKEIN_BUS_QUORUM_PAXOS_H_
+
+#include <compare>
+#include <cstdint>
+#include <optional>
+
+#include "bus/quorum/configuration.h"
+#include "proto/bus.pb.h"
+
+namespace skein::bus::quorum {
+
+struct Ballot {
+  uint64_t round = 0;     // 0: none
+  uint64_t proposer = 0;  // random for each Proposer, so that no ballot is used twice, even after a restart
+  auto operator<=>(const Ballot&) const = default;
+};
+
+// See proto::Paxos.
+struct Message {
+  proto::Paxos::Step step = proto::Paxos::UNKNOWN;
+  ConfigurationPtr configuration;  // never null
+  Ballot ballot = {};
+  Ballot accepted = {};
+  ConfigurationPtr value = nullptr;
+  bool suspects_primary = false;
+};
+
+void Encode(const Message& message, proto::Paxos* out);
+// Nothing if it is malformed, or if its value is not a successor of its configuration.
+std::optional<Message> Decode(const proto::Paxos& in);
+
+}  // namespace skein::bus::quorum
+
+#endif  // SKEIN_BUS_QUORUM_PAXOS_H_

@@ -1,0 +1,80 @@
+#include "bus/quorum/proposer.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace skein::bus::quorum {
+namespace {
+
+constexpr int64_t kRepeatMs = 90;  // a little less than a tick
+// After a rejection, a random pause of up to this, doubled for each further one, lets one of two proposers finish.
+constexpr uint64_t kBackoffMs = 50;
+constexpr uint32_t kMaxDoublings = 6;
+constexpr int64_t kAskAgainMs = 1000;  // whether there is a proposal to complete
+
+}  // namespace
+
+Proposer::Proposer(ConfigurationPtr base, ConfigurationPtr wanted, bool suspects_primary, Random* random,
+                   int64_t now_ms)
+    : base_(std::move(base)),
+      wanted_(std::move(wanted)),
+      suspects_primary_(suspects_primary),
+      random_(random),
+      ballot_{1, random->Next()},
+      send_at_ms_(now_ms) {}
+
+void Proposer::BeginPhase(proto::Paxos::Step phase, int64_t at_ms) {
+  phase_ = phase;
+  answered_.clear();
+  send_at_ms_ = at_ms;
+  if (phase == proto::Paxos::ACCEPT) return;
+  highest_accepted_ = {};
+  value_ = nullptr;
+}
+
+Proposer::Request Proposer::Poll(int64_t now_ms) {
+  Request request;
+  if (now_ms < send_at_ms_) return request;
+  send_at_ms_ = now_ms + kRepeatMs;
+  request.message = {phase_, base_, ballot_};
+  if (phase_ == proto::Paxos::ACCEPT) request.message.value = value_;
+  request.message.suspects_primary = suspects_primary_;
+  for (const NodeId& voter : base_->voters) {
+    if (std::ranges::count(answered_, voter) == 0) request.to.push_back(voter);
+  }
+  return request;
+}
+
+ConfigurationPtr Proposer::OnAnswer(const NodeId& from, const Message& answer, int64_t now_ms) {
+  if (answer.configuration->group != base_->group || answer.configuration->version != base_->version ||
+      !base_->HasVoter(from)) {
+    return nullptr;
+  }
+  if (answer.step == proto::Paxos::REJECT) {
+    if (answer.ballot <= ballot_) return nullptr;
+    ballot_.round = answer.ballot.round + 1;
+    // The first rejection usually comes from an abandoned ballot.
+    const uint64_t pause = rejections_ == 0 ? 0 : random_->Below(kBackoffMs << std::min(rejections_, kMaxDoublings));
+    ++rejections_;
+    BeginPhase(proto::Paxos::PREPARE, now_ms + static_cast<int64_t>(pause));
+    return nullptr;
+  }
+  const bool preparing = phase_ == proto::Paxos::PREPARE;
+  if (answer.step != (preparing ? proto::Paxos::PROMISE : proto::Paxos::ACCEPTED) || answer.ballot != ballot_ ||
+      std::ranges::count(answered_, from) != 0) {
+    return nullptr;
+  }
+  answered_.push_back(from);
+  if (preparing && answer.accepted > highest_accepted_) {
+    highest_accepted_ = answer.accepted;
+    value_ = answer.value;
+  }
+  if (answered_.size() < base_->majority()) return nullptr;
+  if (!preparing) return value_;
+  if (value_ == nullptr) value_ = wanted_;
+  value_ != nullptr ? BeginPhase(proto::Paxos::ACCEPT, now_ms)
+                    : BeginPhase(proto::Paxos::PREPARE, now_ms + kAskAgainMs);
+  return nullptr;
+}
+
+}  // namespace skein::bus::quorum

@@ -1,0 +1,49 @@
+// The Paxos proposer of one instance. It keeps trying until it is destroyed.
+#ifndef SKEIN_BUS_QUORUM_PROPOSER_H_
+#define SKEIN_BUS_QUORUM_PROPOSER_H_
+
+#include <cstdint>
+#include <vector>
+
+#include "bus/engine/ids.h"
+#include "bus/quorum/configuration.h"
+#include "bus/quorum/paxos.h"
+
+namespace skein::bus::quorum {
+
+class Proposer {
+ public:
+  // Proposes `wanted` as the successor of `base`. With null, it only completes a proposal that a voter has accepted.
+  // `suspects_primary`: see proto::Paxos. `random` must outlive this.
+  Proposer(ConfigurationPtr base, ConfigurationPtr wanted, bool suspects_primary, Random* random, int64_t now_ms);
+
+  struct Request {
+    Message message;
+    std::vector<NodeId> to;
+  };
+  // What is to be sent now; `to` is empty if nothing is. Requests are repeated until they are answered.
+  Request Poll(int64_t now_ms);
+  // Takes PROMISE, ACCEPTED or REJECT. Returns the successor once it is chosen; it may be another proposer's.
+  ConfigurationPtr OnAnswer(const NodeId& from, const Message& answer, int64_t now_ms);
+
+  const Configuration& base() const { return *base_; }
+  const ConfigurationPtr& wanted() const { return wanted_; }
+
+ private:
+  void BeginPhase(proto::Paxos::Step phase, int64_t at_ms);
+
+  ConfigurationPtr base_, wanted_;
+  bool suspects_primary_;
+  Random* random_;
+  Ballot ballot_;
+  proto::Paxos::Step phase_ = proto::Paxos::PREPARE;  // or ACCEPT
+  std::vector<NodeId> answered_;                      // in this phase
+  Ballot highest_accepted_;
+  ConfigurationPtr value_;
+  int64_t send_at_ms_;
+  uint32_t rejections_ = 0;
+};
+
+}  // namespace skein::bus::quorum
+
+#endif  // SKEIN_BUS_QUORUM_PROPOSER_H_

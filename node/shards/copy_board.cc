@@ -1,0 +1,44 @@
+#include "node/shards/copy_board.h"
+
+#include <algorithm>
+
+namespace skein::node {
+
+std::shared_ptr<CopyProgress> CopyBoard::Find(uint64_t term, uint64_t copy, uint32_t shards,
+                                              const std::string& node_id) {
+  const storage::MutexLock lock(&mutex_);
+  std::erase_if(entries_, [](const Entry& entry) { return entry.progress.expired(); });
+  for (Entry& entry : entries_) {
+    std::shared_ptr<CopyProgress> progress = entry.progress.lock();
+    if (progress == nullptr || progress->term != term || progress->copy != copy) continue;
+    if (!node_id.empty()) entry.node_id = node_id;
+    return progress;
+  }
+  auto progress = std::make_shared<CopyProgress>(term, copy, shards);
+  entries_.push_back({progress, node_id});
+  return progress;
+}
+
+std::vector<bus::ReplicaReport> CopyBoard::Report(int64_t now_ms) const {
+  std::vector<bus::ReplicaReport> reports;
+  const storage::MutexLock lock(&mutex_);
+  for (const Entry& entry : entries_) {
+    const std::shared_ptr<const CopyProgress> progress = entry.progress.lock();
+    if (progress == nullptr || entry.node_id.empty()) continue;
+    bus::ReplicaReport& report = reports.emplace_back();
+    report.node_id = entry.node_id;
+    report.copy = progress->copy;
+    report.term = progress->term;
+    report.left = progress->left.load();
+    report.connected = !report.left;
+    for (const CopyProgress::Shard& shard : progress->shards) {
+      report.durable.push_back(shard.durable.load());
+      report.connected = report.connected && shard.connected.load();
+      const int64_t since = shard.owes_since_ms.load();
+      if (since >= 0) report.silent_ms = std::max(report.silent_ms, now_ms - since);
+    }
+  }
+  return reports;
+}
+
+}  // namespace skein::node

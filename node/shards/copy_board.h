@@ -1,0 +1,57 @@
+// What the replicas have confirmed under write-commit quorum. Flows write it, and loops read it without a lock.
+#ifndef SKEIN_NODE_SHARDS_COPY_BOARD_H_
+#define SKEIN_NODE_SHARDS_COPY_BOARD_H_
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "bus/copy_report.h"
+#include "storage/base/mutex.h"
+#include "storage/base/types.h"
+
+namespace skein::node {
+
+// The confirmations of one copy of the data, in one term of this primary. They outlast a connection.
+struct CopyProgress {
+  struct alignas(64) Shard {
+    std::atomic<storage::Lsn> durable{0};
+    std::atomic<bool> connected{false};
+    std::atomic<int64_t> owes_since_ms{-1};  // an answer, without making progress; -1: it owes none
+  };
+
+  CopyProgress(uint64_t term, uint64_t copy, uint32_t shards) : term(term), copy(copy), shards(shards) {}
+
+  const uint64_t term, copy;
+  std::vector<Shard> shards;
+  std::atomic<uint64_t> probe{0};  // the highest that it has answered, on any flow
+  std::atomic<bool> left{false};   // it has said that it is shutting down
+};
+
+// Any thread.
+class CopyBoard {
+ public:
+  // The entry lasts for as long as somebody holds it. A flow passes the replica's `node_id`, and a loop "".
+  std::shared_ptr<CopyProgress> Find(uint64_t term, uint64_t copy, uint32_t shards, const std::string& node_id);
+  std::vector<bus::ReplicaReport> Report(int64_t now_ms) const;
+
+  // Probes are numbered before they are sent, so one with a number above last_probe() has not been sent yet.
+  uint64_t last_probe() const { return last_probe_.load(); }
+  uint64_t NextProbe() { return last_probe_.fetch_add(1) + 1; }
+
+ private:
+  struct Entry {
+    std::weak_ptr<CopyProgress> progress;
+    std::string node_id;
+  };
+
+  mutable storage::Mutex mutex_;
+  std::vector<Entry> entries_ ABSL_GUARDED_BY(mutex_);
+  alignas(64) std::atomic<uint64_t> last_probe_{0};
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_SHARDS_COPY_BOARD_H_

@@ -1,0 +1,26 @@
+// `copy-id` in the AOF directory, which tells this copy of the data from every other (storage/FORMAT.md).
+#ifndef SKEIN_STORAGE_FOLDER_COPY_ID_H_
+#define SKEIN_STORAGE_FOLDER_COPY_ID_H_
+
+#include <cstdint>
+#include <string>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "storage/base/file.h"
+
+namespace skein::storage {
+
+// The ID of the data in `append_dir`, never 0. NotFound if the file is missing or damaged.
+//
+// The ID depends on the file's creation time where the file system records it, so a directory that was restored from a
+// backup has another.
+absl::StatusOr<uint64_t> ReadCopyId(FileSystem* fs, const std::string& append_dir);
+// Durably gives the data a new ID.
+absl::Status CreateCopyId(FileSystem* fs, const std::string& append_dir);
+// Durably removes the ID, if there is one. Call it before any change that may remove synced records.
+absl::Status RemoveCopyId(FileSystem* fs, const std::string& append_dir);
+
+}  // namespace skein::storage
+
+#endif  // SKEIN_STORAGE_FOLDER_COPY_ID_H_
