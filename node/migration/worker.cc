@@ -85,7 +85,7 @@ absl::Status MigrationWorker::OnShard(uint32_t shard, const ShardStep& step) {
 }
 
 absl::Status MigrationWorker::Write(uint32_t shard, const ShardStep& step) {
-  const ShardStep bracket = [&step](const MigrationParts& parts, ShardHost& host) {
+  const ShardStep bracket = [this, &step](const MigrationParts& parts, ShardHost& host) {
     SKEIN_STEP(CheckTerm(parts.home->topology()));
     const WriteGate& gate = parts.home->gate();
     if (gate.starting || !gate.is_primary() || gate.guard.catching_up || parts.loop->paused()) {
