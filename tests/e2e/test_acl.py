@@ -252,6 +252,27 @@ def test_a_certificate_names_its_user(make_node: MakeNode, tmp_path: pathlib.Pat
         assert identity().startswith("NOAUTH")
 
 
+def test_a_uri_in_a_certificate_names_its_user(make_node: MakeNode, tmp_path: pathlib.Path) -> None:
+    site, port = Site(tmp_path / "site"), harness.free_port()
+    first, second = "urn:example:billing", "urn:example:shop"
+    site.issue("app", alternative_names="DNS:host,URI:%s,URI:%s" % (first, second))
+    node = make_node(**ALONE, **site.directives(port, tls_auth_clients_user="URI")).start()
+
+    def identity(certificate: str) -> Any:
+        with resp.Client(port, context=site.context(certificate)) as client:
+            return run(client, "ACL WHOAMI").decode()
+
+    for user in ("client", "app", "host"):
+        run(node, "ACL SETUSER %s on +acl|whoami" % user)
+    assert identity("client") == identity("app") == "default"
+    assert acl_log(node) == [("tls-cert", "toplevel", "", first, 1)]
+    run(node, "ACL SETUSER %s off +acl|whoami" % first)
+    run(node, "ACL SETUSER %s on +acl|whoami" % second)
+    assert identity("app") == second
+    run(node, "ACL SETUSER %s on" % first)
+    assert identity("app") == first
+
+
 def test_a_replica_needs_the_rules_of_a_redis_replica(make_node: MakeNode) -> None:
     primary = make_node(**ALONE).start()
     replica = make_node(**ALONE, masteruser="repl", masterauth="pw").start()

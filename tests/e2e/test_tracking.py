@@ -220,6 +220,19 @@ def test_caches_agree_with_the_data_after_concurrent_writes(node: harness.Node) 
                 assert cache.values == {key: clients[2].call("GET", key) for key in cache.values}, seed
 
 
+def test_a_lost_invalidation_is_replaced_by_a_null_one(make_node: MakeNode) -> None:
+    """The only loop takes nothing out of its inbox while a transaction publishes 110 MiB and writes a key."""
+    node = make_node(cluster_enabled="no", client_loops=1).start()
+    flood = [["PUBLISH", "flood", b"x" * 2**20]] * 110
+    with tracking(node) as reader, tracking(node, "BCAST") as listener:
+        for mebibytes, invalid in ((80, EVERYTHING), (50, b"k")):
+            with node.client() as subscriber, node.client() as writer:
+                subscriber.call("SUBSCRIBE", "flood")
+                reader.call("GET k")
+                writer.pipeline([["MULTI"], *flood[:mebibytes], ["INCR", "k"], *flood[mebibytes:], ["EXEC"]])
+                assert reader.take() == listener.take() == [invalid], mebibytes
+
+
 def test_the_cache_of_node_redis_through_a_migration_and_a_failover(make_node: MakeNode) -> None:
     nodes = [make_node().start() for _ in range(2)]
     harness.form(nodes)
