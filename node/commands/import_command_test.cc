@@ -75,7 +75,8 @@ TEST_F(Import, PendingEntriesKeepTheirTimesEvenIfTheKeyHasExpired) {
   }
   const storage::Key key("s");
   const storage::Stream stream(*shards_[key.slot % shards_.size()]->Find(0, key));
-  const storage::Delivery& delivery = stream.groups().front().pending().front().delivery;
+  const storage::Delivery& delivery =
+      stream.groups().front().pending().Find(stream.groups().front().PendingBounds().first)->delivery;
   EXPECT_EQ(delivery.time, 1'600'000'000'000);
   EXPECT_EQ(delivery.count, 4u);
 }

@@ -102,8 +102,14 @@ absl::Status Exporter::Collect(uint32_t shard, size_t keys, bool* scanned) {
   worker_.board().SetUnsent(*worker_.task(), changes);
   urgent_ = keys == 0 || changes >= kUrgentBytes;
   for (const storage::SlotExport::Piece& piece : *pieces) {
-    const size_t before = body_.size();
-    storage::EncodePiece(piece, &body_);
+    size_t before = body_.size();
+    absl::Status sent;
+    storage::EncodePiece(piece, &body_, [&] {
+      key_bytes_ += body_.size() - std::exchange(before, 0);
+      if (sent.ok()) sent = worker_.task()->cancelled().load() ? absl::CancelledError("cancelled") : Flush();
+      body_.clear();
+    });
+    SKEIN_STEP(sent);
     key_bytes_ += body_.size() - before - piece.effects.size();
     if (body_.size() >= kUsualFrame) SKEIN_STEP(Flush());
   }

@@ -34,9 +34,10 @@ bool ShardUpkeep::ExpireStep(size_t i) {
     return false;
   }
   storage::Shard& shard = *host.shard();
-  if (!shard.decides_expiry() || !shard.MayWrite().ok()) return false;
+  const bool swept = shard.SweepPendingEntries();
+  if (!shard.decides_expiry() || !shard.MayWrite().ok()) return swept;
   shard.Begin(loop_->now_unix_ms());
-  expiry_due_[i] = shard.ExpireSome(kExpireKeys).more_due;
+  expiry_due_[i] = shard.ExpireSome(kExpireKeys).more_due || swept;
   shard.End();
   return true;
 }

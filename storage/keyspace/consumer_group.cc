@@ -1,105 +1,148 @@
 #include "storage/keyspace/consumer_group.h"
 
-#include "absl/container/inlined_vector.h"
+#include <algorithm>
+#include <optional>
+#include <queue>
+#include <utility>
+#include <vector>
+
 #include "storage/keyspace/digest_chain.h"
 
 namespace skein::storage {
 
 // ---- One group -----------------------------------------------------------------------------------------------------
 
-bool ConsumerGroup::PutConsumer(std::string_view name, const ConsumerTimes& times,
-                                std::span<const Delivery> deliveries) {
+void ConsumerGroup::ForEachOwner(absl::FunctionRef<void(const PendingIds&)> fn) const {
+  consumers_.ForEach([fn](const Consumer& consumer) { fn(consumer.pending); });
+  fn(released_);
+}
+
+bool ConsumerGroup::MergesOwners() const {
+  // Searching an owner's list costs about as much as passing this many entries.
+  constexpr uint64_t kOwnerCost = 8;
+  return pending_.abandoned() > kOwnerCost * consumers_.size();
+}
+
+void ConsumerGroup::ForEachPending(StreamId from, UnixMillis latest, Visit fn) const {
+  if (!MergesOwners()) return pending_.ForEachFrom(from, latest, fn);
+  using Head = std::pair<StreamId, const SharedMap<PendingId>*>;  // the next ID of a part of a list
+  const auto later = [](const Head& a, const Head& b) { return a.first > b.first; };
+  std::priority_queue<Head, std::vector<Head>, decltype(later)> heads;
+  const auto add_head = [&](const SharedMap<PendingId>& part, StreamId id) {
+    if (const PendingId* const first = PendingIds::FirstFrom(part, id, latest)) heads.emplace(first->id, &part);
+  };
+  ForEachOwner([&](const PendingIds& ids) {
+    add_head(ids.in_stream, from);
+    add_head(ids.deleted, from);
+  });
+  while (!heads.empty()) {
+    const auto [id, part] = heads.top();
+    heads.pop();
+    if (!fn(*pending_.Find(id))) return;
+    if (const std::optional<StreamId> next = id.Next()) add_head(*part, *next);
+  }
+}
+
+void ConsumerGroup::ForEachIdle(StreamId from, UnixMillis latest, Visit fn) const {
+  if (!MergesOwners()) return pending_.ForEachInStreamByTime(from, latest, fn);
+  std::vector<const SharedMap<PendingId>*> parts;
+  ForEachOwner([&parts](const PendingIds& ids) { parts.push_back(&ids.in_stream); });
+  SharedMap<PendingId>::ForEachByRank(parts, from, latest,
+                                      [&](const PendingId& one) { return fn(*pending_.Find(one.id)); });
+}
+
+StreamIdRange ConsumerGroup::PendingBounds() const {
+  // The owners' lists have no abandoned entries to pass.
+  StreamIdRange bounds{StreamId::Max(), StreamId()};
+  ForEachOwner([&bounds](const PendingIds& ids) {
+    if (!ids.empty()) bounds = bounds.Including(ids.Bounds());
+  });
+  return bounds;
+}
+
+PendingIds& ConsumerGroup::IdsOfOwner(const PendingEntry& entry) {
+  return entry.released() ? released_ : consumers_.Change(entry.consumer()).pending;
+}
+
+template <typename F>
+void ConsumerGroup::ChangeIds(PendingIds& ids, const F& change) {
+  owner_bytes_ -= ids.bytes();
+  change(ids);
+  owner_bytes_ += ids.bytes();
+}
+
+void ConsumerGroup::Put(const PendingEntry& entry, PendingIds& ids, InStream in_stream) {
+  const StreamId id = entry.key();
+  const PendingEntry* const before = id > highest_id_ ? nullptr : pending_.Find(id);
+  const bool part = before == nullptr ? in_stream(id) : pending_.IsInStream(id);
+  if (before == nullptr || before->owner != entry.owner) {
+    // IdsOfOwner copies only nodes that are shared, and those on the path to `ids` no longer are.
+    if (before != nullptr) ChangeIds(IdsOfOwner(*before), [id](PendingIds& old) { old.Erase(id); });
+    ChangeIds(ids, [&](PendingIds& own) { own.Part(part).Insert({id, entry.delivery.time}); });
+  } else {
+    ids.Part(part).Update(id, [&entry](PendingId& own) { own.time = entry.delivery.time; });
+  }
+  before == nullptr ? pending_.Insert(entry, part) : pending_.Replace(entry);
+  highest_id_ = std::max(highest_id_, id);
+}
+
+bool ConsumerGroup::PutConsumer(std::string_view name, const ConsumerTimes& times, std::span<const Delivery> deliveries,
+                                InStream in_stream) {
   const bool created = consumers_.Find(name) == nullptr;
   if (created) {
     Consumer fresh{SharedName(name), times, {}};
-    consumer_bytes_ += fresh.name.bytes();
+    owner_bytes_ += fresh.name.bytes();
     consumers_.Insert(std::move(fresh));
   }
-  // Disown copies only nodes that are shared, and those on the path to this consumer no longer are.
   Consumer& consumer = consumers_.Change(name);
   consumer.times = times;
-  consumer_bytes_ -= consumer.pending.bytes();
-  for (const Delivery& delivery : deliveries) {
-    const PendingEntry entry{delivery, consumer.name.get()};
-    const PendingEntry* const before = pending_.Find(delivery.id);
-    if (before == nullptr || before->owner != entry.owner) {
-      if (before != nullptr) Disown(*before);
-      consumer.pending.Insert({delivery.id});
-    }
-    before == nullptr ? pending_.Insert(entry) : pending_.Update(delivery.id, [&](PendingEntry& old) { old = entry; });
-  }
-  consumer_bytes_ += consumer.pending.bytes();
+  for (const Delivery& delivery : deliveries) Put({delivery, consumer.name.get()}, consumer.pending, in_stream);
   return created;
 }
 
-SharedMap<PendingEntry> ConsumerGroup::PendingWithout(const Consumer& consumer) const {
-  SharedMap<PendingEntry> rest;
-  consumers_.ForEach([&](const Consumer& other) {
-    if (&other == &consumer) return;
-    other.pending.ForEach([&](const Consumer::PendingId& pending) { rest.Insert(*pending_.Find(pending.id)); });
-  });
-  ForEachReleased([&rest](const PendingEntry& entry) { rest.Insert(entry); });
-  return rest;
+bool ConsumerGroup::PutConsumer(std::string_view name, const ConsumerTimes& times) {
+  return PutConsumer(name, times, {}, [](StreamId) { return false; });
 }
 
-void ConsumerGroup::ForEachReleased(absl::FunctionRef<void(const PendingEntry&)> fn) const {
-  if (released_ == 0) return;
-  pending_.ForEachFrom(StreamId(), /*highest_rank=*/0, [fn](const PendingEntry& entry) {
-    if (entry.released()) fn(entry);
-    return true;
-  });
-}
-
-ConsumerGroup ConsumerGroup::DeleteConsumer(std::string_view name) {
-  constexpr size_t kBatch = 512;
-  // Copying an entry costs about as much as erasing this many.
-  constexpr uint64_t kCopyCost = 8;
+void ConsumerGroup::DeleteConsumer(std::string_view name) {
   const Consumer& consumer = *consumers_.Find(name);
-  ConsumerGroup remains(name, {});
-  if ((pending_.size() - consumer.pending.size() + consumers_.size()) * kCopyCost < consumer.pending.size()) {
-    remains.pending_ = std::exchange(pending_, PendingWithout(consumer));
-  } else {
-    absl::InlinedVector<StreamId, kBatch> batch;
-    uint64_t left = consumer.pending.size();
-    consumer.pending.ForEach([&](const Consumer::PendingId& pending) {
-      batch.push_back(pending.id);
-      if (--left > 0 && batch.size() < kBatch) return;
-      pending_.EraseAll({batch.data(), batch.size()});
-      batch.clear();
-    });
-  }
-  remains.consumer_bytes_ = consumer.name.bytes() + consumer.pending.bytes();
-  remains.consumers_.Insert(consumer);
-  consumer_bytes_ -= remains.consumer_bytes_;
+  pending_.Abandon(consumer.name, consumer.pending);
+  owner_bytes_ -= consumer.name.bytes() + consumer.pending.bytes();
   consumers_.Erase(name);
-  return remains;
 }
 
-void ConsumerGroup::Release(StreamId id, uint64_t count) {
-  const PendingEntry entry{{id, 0, count}, nullptr};
-  if (const PendingEntry* const before = pending_.Find(id)) {
-    Disown(*before);
-    pending_.Update(id, [&](PendingEntry& old) { old = entry; });
-  } else {
-    pending_.Insert(entry);
-  }
-  ++released_;
+void ConsumerGroup::Release(StreamId id, uint64_t count, InStream in_stream) {
+  Put({{id, 0, count}, nullptr}, released_, in_stream);
 }
 
 void ConsumerGroup::Acknowledge(StreamId id) {
-  Disown(*pending_.Find(id));
+  ChangeIds(IdsOfOwner(*pending_.Find(id)), [id](PendingIds& ids) { ids.Erase(id); });
   pending_.Erase(id);
 }
 
-void ConsumerGroup::Disown(const PendingEntry& entry) {
-  if (entry.released()) {
-    --released_;
-    return;
-  }
-  Consumer& owner = consumers_.Change(entry.consumer());
-  consumer_bytes_ -= owner.pending.bytes();
-  owner.pending.Erase(entry.key());
-  consumer_bytes_ += owner.pending.bytes();
+ConsumerGroup ConsumerGroup::AcknowledgeInStream(const StreamIdRange& range) {
+  ConsumerGroup remains({}, {});
+  const auto cut = [&](PendingIds& from) {
+    PendingIds gone;
+    ChangeIds(from, [&](PendingIds& ids) { gone.in_stream = ids.in_stream.Cut(range.first, range.last); });
+    remains.owner_bytes_ += gone.bytes();
+    return gone;
+  };
+  std::vector<SharedName> owners;
+  consumers_.ForEach([&](const Consumer& consumer) {
+    if (consumer.pending.in_stream.CountBetween(range.first, range.last) > 0) owners.push_back(consumer.name);
+  });
+  for (const SharedName& name : owners)
+    remains.consumers_.Insert({name, {}, cut(consumers_.Change(name.view()).pending)});
+  remains.released_ = cut(released_);
+  remains.pending_ = pending_.CutInStream(range);
+  return remains;
+}
+
+void ConsumerGroup::SetInStream(StreamId id, bool in_stream) {
+  if (pending_.IsInStream(id) == in_stream) return;
+  ChangeIds(IdsOfOwner(*pending_.Find(id)), [&](PendingIds& ids) { ids.MoveTo(in_stream, id); });
+  pending_.MoveTo(in_stream, id);
 }
 
 // ---- All groups of a stream ----------------------------------------------------------------------------------------
@@ -120,23 +163,53 @@ ValueDigest StreamGroups::Digest(ValueDigest before) const {
   return chain.digest;
 }
 
-void StreamGroups::Add(ConsumerGroup group) {
+void StreamGroups::Count(const ConsumerGroup& group) {
   group_bytes_ += group.bytes();
+  abandoned_ += group.pending().abandoned();
+  highest_id_ = std::max(highest_id_, group.highest_id());
+}
+
+void StreamGroups::Uncount(const ConsumerGroup& group) {
+  group_bytes_ -= group.bytes();
+  abandoned_ -= group.pending().abandoned();
+}
+
+void StreamGroups::Add(ConsumerGroup group) {
+  Count(group);
   groups_.Insert(std::move(group));
 }
 
 void StreamGroups::Change(std::string_view name, absl::FunctionRef<void(ConsumerGroup&)> change) {
   ConsumerGroup& group = groups_.Change(name);
-  group_bytes_ -= group.bytes();
+  Uncount(group);
   change(group);
-  group_bytes_ += group.bytes();
+  Count(group);
+}
+
+void StreamGroups::ChangeEach(absl::FunctionRef<bool(const ConsumerGroup&)> wanted,
+                              absl::FunctionRef<void(ConsumerGroup&)> change) {
+  // A name stays where it is when its group is copied.
+  std::vector<std::string_view> names;
+  groups_.ForEach([&](const ConsumerGroup& group) {
+    if (wanted(group)) names.push_back(group.name());
+  });
+  for (const std::string_view name : names) Change(name, change);
 }
 
 ConsumerGroup StreamGroups::Take(std::string_view name) {
   ConsumerGroup group = *groups_.Find(name);
-  group_bytes_ -= group.bytes();
+  Uncount(group);
   groups_.Erase(name);
   return group;
+}
+
+void StreamGroups::Sweep() {
+  std::string_view name;
+  groups_.ForEachFrom({}, [&name](const ConsumerGroup& group) {
+    name = group.name();
+    return group.pending().abandoned() == 0;
+  });
+  Change(name, [](ConsumerGroup& group) { group.Sweep(); });
 }
 
 }  // namespace skein::storage

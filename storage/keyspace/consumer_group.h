@@ -10,13 +10,12 @@
 #include <cstdint>
 #include <span>
 #include <string_view>
-#include <utility>
 
 #include "absl/functional/function_ref.h"
 #include "storage/base/types.h"
+#include "storage/keyspace/pending_entries.h"
 #include "storage/keyspace/stream_id.h"
 #include "storage/keyspace/value_type.h"
-#include "storage/values/shared_bytes.h"
 #include "storage/values/shared_map.h"
 
 namespace skein::storage {
@@ -39,108 +38,88 @@ struct ConsumerTimes {
   UnixMillis active = kNever;  // the last attempt that gave the consumer a pending entry
 };
 
-// When a pending entry was last delivered, and how often.
-struct Delivery {
-  // XNACK FATAL sets this count, and further deliveries keep it.
-  static constexpr uint64_t kMostCount = INT64_MAX;
-  uint64_t NextCount() const { return count < kMostCount ? count + 1 : count; }
-
-  StreamId id;
-  UnixMillis time = 0;
-  uint64_t count = 0;
-};
-
-// A name whose bytes all copies share.
-class SharedName {
- public:
-  // Whether a group or consumer may have this name.
-  static bool Fits(std::string_view name) { return name.size() <= UINT32_MAX; }
-
-  explicit SharedName(std::string_view name) : bytes_(SharedBytes::New(name)) {}
-  SharedName(const SharedName& other) : bytes_(other.bytes_) { bytes_->Share(); }
-  SharedName(SharedName&& other) noexcept : bytes_(std::exchange(other.bytes_, nullptr)) {}
-  SharedName& operator=(const SharedName&) = delete;
-  ~SharedName() {
-    if (bytes_ != nullptr) SharedBytes::Drop(bytes_);
-  }
-  const SharedBytes* get() const { return bytes_; }
-  std::string_view view() const { return bytes_->view(); }
-  size_t bytes() const { return SharedBytes::Allocated(view().size()); }
-
- private:
-  SharedBytes* bytes_;
-};
-
-struct PendingEntry {
-  using Key = StreamId;
-  Key key() const { return delivery.id; }
-  int64_t rank() const { return delivery.time; }
-  bool released() const { return owner == nullptr; }
-  std::string_view consumer() const { return released() ? std::string_view() : owner->view(); }
-
-  Delivery delivery;
-  const SharedBytes* owner;  // the name of a consumer of the same group, which keeps it alive; null: released
-};
-
 struct Consumer {
-  struct PendingId {
-    using Key = StreamId;
-    Key key() const { return id; }
-    StreamId id;
-  };
-
   using Key = std::string_view;
   Key key() const { return name.view(); }
   bool DropSome(size_t* budget) { return pending.DropSome(budget); }
 
   SharedName name;
   ConsumerTimes times;
-  SharedMap<PendingId> pending;
+  PendingIds pending;
 };
 
 // Each pending entry belongs to exactly one consumer, unless it has been released.
 class ConsumerGroup {
  public:
+  // Whether the stream has the entry with this ID. It is asked about entries that become pending.
+  using InStream = absl::FunctionRef<bool(StreamId)>;
+
   ConsumerGroup(std::string_view name, const GroupPosition& position) : name_(name), position_(position) {}
 
   std::string_view name() const { return name_.view(); }
   const GroupPosition& position() const { return position_; }
-  const SharedMap<PendingEntry>& pending() const { return pending_; }
+  const PendingEntries& pending() const { return pending_; }
   const SharedMap<Consumer>& consumers() const { return consumers_; }
-  // How many pending entries have no consumer.
-  uint64_t released() const { return released_; }
-  void ForEachReleased(absl::FunctionRef<void(const PendingEntry&)> fn) const;
+  // The pending entries that have no consumer.
+  const PendingIds& released() const { return released_; }
+  // Visits the pending entries from `from` on that were delivered up to `latest`, in order, until `fn` returns false.
+  using Visit = absl::FunctionRef<bool(const PendingEntry&)>;
+  void ForEachPending(StreamId from, UnixMillis latest, Visit fn) const;
+  // The same for those that are in the stream, the longest idle first. `from` is not below the stream's lowest ID.
+  void ForEachIdle(StreamId from, UnixMillis latest, Visit fn) const;
+  // Whether these two merge the lists of all owners, because that is faster than passing the abandoned entries.
+  bool MergesOwners() const;
+  // The lowest and the highest pending ID. There is one at least.
+  StreamIdRange PendingBounds() const;
+  // No higher ID was ever pending.
+  StreamId highest_id() const { return highest_id_; }
   // What it takes outside of this object.
-  size_t bytes() const { return name_.bytes() + pending_.bytes() + consumers_.bytes() + consumer_bytes_; }
+  size_t bytes() const { return name_.bytes() + pending_.bytes() + consumers_.bytes() + owner_bytes_; }
 
   void set_position(const GroupPosition& position) { position_ = position; }
   // Creates the consumer if needed, sets its times, and makes it the owner of these pending entries, whether or not
   // they were pending before. Returns whether the consumer is new.
-  bool PutConsumer(std::string_view name, const ConsumerTimes& times, std::span<const Delivery> deliveries = {});
-  // Deletes a consumer that exists, with its pending entries. Returns a group that holds what is left to be freed, and
-  // is good for nothing else.
-  ConsumerGroup DeleteConsumer(std::string_view name);
+  bool PutConsumer(std::string_view name, const ConsumerTimes& times, std::span<const Delivery> deliveries,
+                   InStream in_stream);
+  bool PutConsumer(std::string_view name, const ConsumerTimes& times);
+  // Deletes a consumer that exists, and abandons its pending entries.
+  void DeleteConsumer(std::string_view name);
   // Makes an entry pending without a consumer and with a delivery time of 0, so that anyone can claim it at once.
-  void Release(StreamId id, uint64_t count);
+  void Release(StreamId id, uint64_t count, InStream in_stream);
   // Removes an entry that is pending.
   void Acknowledge(StreamId id);
+  // Removes what PendingEntries::CountInStream counts, without visiting it. Returns a group that holds what is left to
+  // be freed, and is good for nothing else.
+  ConsumerGroup AcknowledgeInStream(const StreamIdRange& range);
+  // Notes whether the stream has an entry that is pending.
+  void SetInStream(StreamId id, bool in_stream);
+  void Sweep() { pending_.Sweep(PendingEntries::kSweepStep); }
 
   // For SharedMap.
   using Key = std::string_view;
   Key key() const { return name(); }
-  bool DropSome(size_t* budget) { return pending_.DropSome(budget) || consumers_.DropSome(budget); }
+  bool DropSome(size_t* budget) {
+    return pending_.DropSome(budget) || consumers_.DropSome(budget) || released_.DropSome(budget);
+  }
 
  private:
-  // Removes the ID from its owner's list, or from the count of released entries.
-  void Disown(const PendingEntry& entry);
-  SharedMap<PendingEntry> PendingWithout(const Consumer& consumer) const;
+  // `fn` is given the list of each consumer, and that of the released entries.
+  void ForEachOwner(absl::FunctionRef<void(const PendingIds&)> fn) const;
+  // The list of a pending entry's owner, or that of the released entries.
+  PendingIds& IdsOfOwner(const PendingEntry& entry);
+  // Every change of such a list goes through this, which counts its bytes.
+  template <typename F>
+  void ChangeIds(PendingIds& ids, const F& change);
+  // `ids`: the list of the entry's new owner.
+  void Put(const PendingEntry& entry, PendingIds& ids, InStream in_stream);
 
   SharedName name_;
   GroupPosition position_;
-  SharedMap<PendingEntry> pending_;
+  PendingEntries pending_;
   SharedMap<Consumer> consumers_;
-  uint64_t released_ = 0;
-  size_t consumer_bytes_ = 0;  // of their names and lists
+  PendingIds released_;
+  StreamId highest_id_;
+  size_t owner_bytes_ = 0;  // of the consumers' names and lists, and of released_
 };
 
 // The groups of one stream.
@@ -148,6 +127,10 @@ class StreamGroups {
  public:
   const SharedMap<ConsumerGroup>& all() const { return groups_; }
   size_t bytes() const { return groups_.bytes() + group_bytes_; }
+  // No higher ID was ever pending in a group.
+  StreamId highest_id() const { return highest_id_; }
+  // How many abandoned entries the groups hold.
+  uint64_t abandoned() const { return abandoned_; }
   // Leaves out the consumers' times, which a replica need not share (Shard::GroupTouchConsumer).
   ValueDigest Digest(ValueDigest before) const;
 
@@ -155,12 +138,22 @@ class StreamGroups {
   void Add(ConsumerGroup group);
   // The group exists.
   void Change(std::string_view name, absl::FunctionRef<void(ConsumerGroup&)> change);
+  // Changes every group for which `wanted` is true.
+  void ChangeEach(absl::FunctionRef<bool(const ConsumerGroup&)> wanted, absl::FunctionRef<void(ConsumerGroup&)> change);
   ConsumerGroup Take(std::string_view name);
+  // Removes some abandoned entries. There is one at least.
+  void Sweep();
   bool DropSome(size_t* budget) { return groups_.DropSome(budget); }
 
  private:
+  // Adds a group to the sums below, or subtracts it.
+  void Count(const ConsumerGroup& group);
+  void Uncount(const ConsumerGroup& group);
+
   SharedMap<ConsumerGroup> groups_;
   size_t group_bytes_ = 0;
+  uint64_t abandoned_ = 0;
+  StreamId highest_id_;
 };
 
 }  // namespace skein::storage

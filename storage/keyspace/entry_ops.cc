@@ -117,6 +117,15 @@ Entry* EntryOps::NewString(std::string_view key, const StringValue& value, UnixM
   return entry;
 }
 
+Entry* EntryOps::NewUnwrittenString(std::string_view key, size_t size, uint32_t access, char** data) {
+  DCHECK(size > kEmbedLimit && size <= kBlobLimit);
+  Entry* const entry = New(key, kNoExpiry, access, ValueType::kString, Entry::kFormExternal, kPointerSize);
+  Blob* const blob = NewBlob(size, 0);
+  SetPointer(entry, blob);
+  *data = blob->bytes;
+  return entry;
+}
+
 bool EntryOps::RewriteString(Entry* entry, const StringValue& value, UnixMillis expire_at) {
   if (entry->type() != ValueType::kString || entry->form() >= Entry::kFormExternal) return false;
   if (!value.is_integer && value.text.size() > kEmbedLimit) return false;

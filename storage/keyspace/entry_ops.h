@@ -43,6 +43,9 @@ class EntryOps {
  public:
   // A new entry; the caller owns it until it is in a table.
   static Entry* NewString(std::string_view key, const StringValue& value, UnixMillis expire_at, uint32_t access);
+  // The same without an expiry, for a string of `size` bytes that the caller writes to *data. kEmbedLimit < size <=
+  // kBlobLimit.
+  static Entry* NewUnwrittenString(std::string_view key, size_t size, uint32_t access, char** data);
   // Gives the entry this value and expiry within the memory it has; false, and nothing changed, if the result would
   // belong in another size class or if `value` points into the entry.
   static bool RewriteString(Entry* entry, const StringValue& value, UnixMillis expire_at);

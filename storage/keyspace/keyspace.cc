@@ -57,6 +57,7 @@ void Database::UpdateIndex(Table* index, uint64_t hash, Entry* before, Entry* af
 void Database::Indexed::ReadStream() {
   const Stream stream(*entry);
   newest_level = stream.level() == kGroupLevel;
+  unswept = stream.abandoned() > 0;
   if (stream.producers() != nullptr) part_due = stream.producers()->NextDue();
 }
 
@@ -71,6 +72,12 @@ void Database::UpdateIndexes(const Key& key, const Indexed& before, const Indexe
     part_expires_.Replace({before.part_due, before.entry}, {after.part_due, after.entry});
     partly_expiring_streams_ += after.newest_level && after.part_due != kNoExpiry ? 1 : 0;
     partly_expiring_streams_ -= before.newest_level && before.part_due != kNoExpiry ? 1 : 0;
+  }
+  if (before.unswept || after.unswept) {
+    const auto due = [](const Indexed& one) {
+      return DueIndex::Due{one.unswept ? kNoExpiry + 1 : kNoExpiry, one.entry};
+    };
+    unswept_.Replace(due(before), due(after));
   }
   if (before.newest_level != after.newest_level) level_census_.Count(key.slot, after.newest_level ? 1 : -1);
 }
@@ -292,6 +299,7 @@ bool Database::FreeSome(size_t entries, Reclaimer* large) {
     ++freed;
   }
   freed += part_expires_.Forget(entries - std::min(freed, entries));
+  freed += unswept_.Forget(entries - std::min(freed, entries));
   while (freed < entries && free_page_ < pages_.size()) {
     PageRef& ref = pages_[free_page_];
     if (ref.occupied == 0) {

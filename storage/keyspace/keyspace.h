@@ -113,6 +113,8 @@ class Database {
   uint64_t partly_expiring_hashes() const { return part_expires_.size() - partly_expiring_streams_; }
   const LevelCensus& level_census() const { return level_census_; }
   DueIndex::Due part_due_after(const DueIndex::Due& due) const { return part_expires_.After(due); }
+  // A stream with abandoned pending entries (storage/keyspace/pending_entries.h); null if there is none.
+  const Entry* unswept_stream() const { return unswept_.After({}).entry; }
   // An entry chosen about evenly by the random number `r`, null if there are none.
   const Entry* Random(uint64_t r) const;
   // Shows up to `count` entries that `r` chooses, one at least if there are any; `expiring`: of those with a time to
@@ -122,7 +124,9 @@ class Database {
   // ---- Memory
   // --------------------------------------------------------------------------------------------------------- Bytes of
   // entries, values and tables.
-  uint64_t bytes() const { return entry_bytes_ + context_.bytes + index_context_.bytes + part_expires_.bytes(); }
+  uint64_t bytes() const {
+    return entry_bytes_ + context_.bytes + index_context_.bytes + part_expires_.bytes() + unswept_.bytes();
+  }
   // It is no longer part of what *sum is about.
   void LeaveSum() {
     *sum_ -= entry_bytes_;
@@ -199,6 +203,7 @@ class Database {
     UnixMillis expire_at = kNoExpiry;
     UnixMillis part_due = kNoExpiry;
     bool newest_level = false;  // it is a stream that LevelCensus counts
+    bool unswept = false;       // it is a stream with abandoned pending entries
   };
   // Below 0 it wraps around, and back again. The slot has a page.
   void CountEntryBytes(uint16_t slot, uint64_t more) {
@@ -228,6 +233,7 @@ class Database {
   TableContext index_context_;
   Table expires_;
   DueIndex part_expires_;
+  DueIndex unswept_;  // all are due at once
   uint64_t partly_expiring_streams_ = 0;
   LevelCensus level_census_;
   __int128 expiry_sum_ = 0;

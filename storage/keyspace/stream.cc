@@ -7,8 +7,10 @@
 #include <cstring>
 #include <type_traits>
 #include <utility>
+#include <vector>
 
 #include "absl/container/fixed_array.h"
+#include "absl/container/inlined_vector.h"
 #include "glog/logging.h"
 #include "storage/keyspace/entry_ops.h"
 
@@ -217,9 +219,10 @@ void StreamOps::Add(Entry* entry, StreamId id, std::span<const std::string_view>
   Head head = OwnHead(*entry);
   DCHECK(id > head.counters.last_id && words.size() % 2 == 0);
   head.entries->Insert(head.entries->size(), ListElement(std::string_view(encoded.data(), at)));
-  head.counters.last_id = id;
+  const StreamId before = std::exchange(head.counters.last_id, id);
   ++head.counters.entries_added;
   SetHead(entry, head);
+  NoteLastIdRaised(entry, before);
 }
 
 void StreamOps::Delete(Entry* entry, uint64_t index) {
@@ -228,6 +231,7 @@ void StreamOps::Delete(Entry* entry, uint64_t index) {
   head.entries->Erase(index);
   head.counters.max_deleted_id = std::max(head.counters.max_deleted_id, id);
   SetHead(entry, head);
+  NoteAbsent(entry, {id, id});
 }
 
 Entry* StreamOps::RemoveOldest(Entry* entry, uint64_t count) {
@@ -237,11 +241,50 @@ Entry* StreamOps::RemoveOldest(Entry* entry, uint64_t count) {
   return gone == nullptr ? nullptr : NewWith({}, 0, gone);
 }
 
+Entry* StreamOps::RemoveRange(Entry* entry, uint64_t first, uint64_t last) {
+  // Up to this many entries are erased faster than they are cut out.
+  constexpr uint64_t kShortRange = 8;
+  const StreamIdRange range = Stream(*entry).RangeOf(first, last);
+  const Head head = OwnHead(*entry);
+  ListTree* gone = nullptr;
+  if (last - first > kShortRange) {
+    gone = head.entries->Cut(first, last);
+  } else {
+    while (last > first) head.entries->Erase(--last);
+  }
+  SetHead(entry, head);
+  NoteAbsent(entry, range);
+  return gone == nullptr ? nullptr : NewWith({}, 0, gone);
+}
+
+void StreamOps::NoteAbsent(Entry* entry, const StreamIdRange& range) {
+  const GroupsBox* const groups = HeadOf(*entry).groups;
+  if (groups == nullptr || groups->value().highest_id() < range.first) return;
+  OwnGroups(entry).ChangeEach([&range](const ConsumerGroup& group) { return group.pending().CountInStream(range) > 0; },
+                              [&range](ConsumerGroup& group) {
+                                std::vector<StreamId> ids;
+                                group.pending().ForEachInStream(
+                                    range, [&ids](const PendingEntry& pending) { ids.push_back(pending.key()); });
+                                for (const StreamId id : ids) group.SetInStream(id, false);
+                              });
+}
+
+void StreamOps::NoteLastIdRaised(Entry* entry, StreamId before) {
+  const Head head = HeadOf(*entry);
+  if (head.groups == nullptr || head.groups->value().highest_id() <= before) return;
+  const StreamId last = head.counters.last_id;
+  NoteAbsent(entry, {*before.Next(), last});
+  if (!Stream(*entry).Has(last)) return;
+  OwnGroups(entry).ChangeEach([last](const ConsumerGroup& group) { return group.pending().Find(last) != nullptr; },
+                              [last](ConsumerGroup& group) { group.SetInStream(last, true); });
+}
+
 void StreamOps::SetCounters(Entry* entry, const StreamCounters& counters) {
   DCHECK(Stream(*entry).highest_id() <= counters.last_id);
   Head head = HeadOf(*entry);
-  head.counters = counters;
+  const StreamId before = std::exchange(head.counters, counters).last_id;
   SetHead(entry, head);
+  if (counters.last_id > before) NoteLastIdRaised(entry, before);
 }
 
 StreamGroups& StreamOps::OwnGroups(Entry* entry) {
@@ -272,9 +315,19 @@ Entry* StreamOps::RemoveGroup(Entry* entry, std::string_view name) {
   return removed;
 }
 
-Entry* StreamOps::RemoveConsumer(Entry* entry, std::string_view group, std::string_view consumer) {
+Entry* StreamOps::AcknowledgeRange(Entry* entry, std::string_view group, const StreamIdRange& range) {
+  // Up to this many entries are erased faster than every consumer's list is searched and cut.
+  constexpr uint64_t kShortRange = 256;
   Entry* removed = nullptr;
-  ChangeGroup(entry, group, [&](ConsumerGroup& changed) { removed = NewWith(changed.DeleteConsumer(consumer)); });
+  ChangeGroup(entry, group, [&](ConsumerGroup& changed) {
+    if (changed.pending().abandoned() > 0 || changed.pending().CountInStream(range) > kShortRange) {
+      removed = NewWith(changed.AcknowledgeInStream(range));
+      return;
+    }
+    absl::InlinedVector<StreamId, 16> ids;
+    changed.pending().ForEachInStream(range, [&ids](const PendingEntry& pending) { ids.push_back(pending.key()); });
+    for (const StreamId id : ids) changed.Acknowledge(id);
+  });
   return removed;
 }
 

@@ -86,6 +86,9 @@ class Stream {
   uint64_t CountBelow(StreamId id) const;
   uint64_t CountUpTo(StreamId id) const;
   std::optional<uint64_t> IndexOf(StreamId id) const;
+  bool Has(StreamId id) const { return IndexOf(id).has_value(); }
+  // The IDs at both ends of the entries [first, last), which are one at least.
+  StreamIdRange RangeOf(uint64_t first, uint64_t last) const { return {At(first).id(), At(last - 1).id()}; }
   // The entries [first, last).
   void ForEach(uint64_t first, uint64_t last, Visit fn) const;
   void ForEachBackwards(uint64_t first, uint64_t last, Visit fn) const;
@@ -96,6 +99,8 @@ class Stream {
   const StreamProducers* producers() const { return head_.producers == nullptr ? nullptr : &head_.producers->value(); }
 
   const SharedMap<ConsumerGroup>& groups() const;
+  // How many abandoned entries its groups hold (storage/keyspace/pending_entries.h).
+  uint64_t abandoned() const { return head_.groups == nullptr ? 0 : head_.groups->value().abandoned(); }
   // The index of the first entry that a group at this position has not read.
   uint64_t FirstUnread(const GroupPosition& position) const;
   // The position after reading the entries [first, last), which are the next unread ones. `fn` is given their IDs.
@@ -134,6 +139,8 @@ class StreamOps {
   static void Delete(Entry* entry, uint64_t index);
   // Removes the `count` oldest entries. Returns what the caller is to free for them, or null.
   [[nodiscard]] static Entry* RemoveOldest(Entry* entry, uint64_t count);
+  // The same for the entries [first, last), which are one at least.
+  [[nodiscard]] static Entry* RemoveRange(Entry* entry, uint64_t first, uint64_t last);
   // No entry has an id above counters.last_id.
   static void SetCounters(Entry* entry, const StreamCounters& counters);
 
@@ -143,8 +150,11 @@ class StreamOps {
   static void ChangeGroup(Entry* entry, std::string_view name, absl::FunctionRef<void(ConsumerGroup&)> change);
   // The group exists. Returns what the caller is to free for it.
   [[nodiscard]] static Entry* RemoveGroup(Entry* entry, std::string_view name);
-  // The group and the consumer exist. Returns what the caller is to free for it.
-  [[nodiscard]] static Entry* RemoveConsumer(Entry* entry, std::string_view group, std::string_view consumer);
+  // Removes from a group that exists the pending entries of the stream's entries in `range`, which begins at the lowest
+  // ID or above. Returns what the caller is to free for them, or null.
+  [[nodiscard]] static Entry* AcknowledgeRange(Entry* entry, std::string_view group, const StreamIdRange& range);
+  // Removes some abandoned entries. There is one at least.
+  static void Sweep(Entry* entry) { OwnGroups(entry).Sweep(); }
 
   // The stream's producers, which are created if needed and may now be changed.
   static StreamProducers& OwnProducers(Entry* entry);
@@ -165,6 +175,10 @@ class StreamOps {
   static void SetHead(Entry* entry, const Head& head);
   // The stream's groups, which may now be changed.
   static StreamGroups& OwnGroups(Entry* entry);
+  // Tells the groups that the stream has no entry in `range` (storage/keyspace/pending_map.h).
+  static void NoteAbsent(Entry* entry, const StreamIdRange& range);
+  // The same for the IDs above `before` that the last ID has just passed. They can be pending only after XSETID.
+  static void NoteLastIdRaised(Entry* entry, StreamId before);
   static bool DropSome(Entry* entry);
 };
 

@@ -2,6 +2,7 @@
 #ifndef SKEIN_STORAGE_KEYSPACE_STREAM_ID_H_
 #define SKEIN_STORAGE_KEYSPACE_STREAM_ID_H_
 
+#include <algorithm>
 #include <compare>
 #include <cstdint>
 #include <optional>
@@ -22,6 +23,15 @@ struct StreamId {
   std::strong_ordering operator<=>(const StreamId&) const = default;
 
   uint64_t ms = 0, sequence = 0;
+};
+
+// Both ends are included.
+struct StreamIdRange {
+  StreamIdRange Including(const StreamIdRange& other) const {
+    return {std::min(first, other.first), std::max(last, other.last)};
+  }
+
+  StreamId first, last;
 };
 
 }  // namespace skein::storage

@@ -55,7 +55,7 @@ inline std::string TextOf(const ConsumerGroup& group) {
        << group.position().entries_read;
   group.consumers().ForEach([&](const Consumer& consumer) {
     text << ", " << consumer.name.view() << " active " << consumer.times.active << ":";
-    consumer.pending.ForEach([&](const Consumer::PendingId& pending) {
+    consumer.pending.ForEach([&](const PendingId& pending) {
       const Delivery& delivery = group.pending().Find(pending.id)->delivery;
       text << " " << StreamIdText(delivery.id).text() << "@" << delivery.time << "*" << delivery.count;
     });

@@ -155,12 +155,12 @@ bool ReadCounters(uint8_t form, RdbReader* reader, Entry* entry) {
 // Reads one consumer group. The file lists its pending entries first, and then the IDs that each consumer owns.
 class GroupReader {
  public:
-  GroupReader(uint8_t form, RdbReader* reader) : form_(form), reader_(reader) {}
+  GroupReader(uint8_t form, RdbReader* reader, Entry* entry) : form_(form), reader_(reader), entry_(entry) {}
 
-  bool ReadInto(Entry* entry) {
+  bool Read() {
     std::string_view name;
     if (!ReadName(&name)) return false;
-    const Stream stream(*entry);
+    const Stream stream(*entry_);
     if (stream.groups().Find(name) != nullptr) return reader_->Damaged("a stream has two groups of the same name");
     ConsumerGroup group(name, {});
     GroupPosition position;
@@ -168,11 +168,14 @@ class GroupReader {
       return false;
     if (group.pending().size() != deliveries_.size()) return reader_->Damaged("a pending entry has no consumer");
     group.set_position(position);
-    StreamOps::AddGroup(entry, std::move(group));
+    StreamOps::AddGroup(entry_, std::move(group));
     return true;
   }
 
  private:
+  auto InStream() const {
+    return [this](StreamId id) { return Stream(*entry_).Has(id); };
+  }
   bool ReadName(std::string_view* name) {
     if (!reader_->String(&name_, name)) return false;
     if (!SharedName::Fits(*name)) return reader_->CannotHold("a stream with a group or consumer name of 4 GiB");
@@ -227,7 +230,7 @@ class GroupReader {
     for (; count > 0; --count) {
       const Delivery* const delivery = ReadUnassigned(*group);
       if (delivery == nullptr) return false;
-      group->PutConsumer(name, times, {delivery, 1});
+      group->PutConsumer(name, times, {delivery, 1}, InStream());
     }
     return true;
   }
@@ -237,7 +240,7 @@ class GroupReader {
     for (; count > 0; --count) {
       const Delivery* const delivery = ReadUnassigned(*group);
       if (delivery == nullptr) return false;
-      group->Release(delivery->id, delivery->count);
+      group->Release(delivery->id, delivery->count, InStream());
     }
     return true;
   }
@@ -253,6 +256,7 @@ class GroupReader {
 
   const uint8_t form_;
   RdbReader* const reader_;
+  Entry* const entry_;
   std::string name_;
   std::deque<Delivery> deliveries_;  // by ID
 };
@@ -261,7 +265,7 @@ bool ReadGroups(uint8_t form, RdbReader* reader, Entry* entry) {
   uint64_t groups;
   if (!reader->Length(&groups)) return false;
   for (; groups > 0; --groups) {
-    if (!GroupReader(form, reader).ReadInto(entry)) return false;
+    if (!GroupReader(form, reader, entry).Read()) return false;
   }
   return true;
 }

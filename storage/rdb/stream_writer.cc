@@ -146,16 +146,16 @@ void WriteGroup(const ConsumerGroup& group, uint8_t type, RdbWriter* writer, abs
     writer->Little(consumer.times.seen);
     if (type >= rdb::kTypeStream3) writer->Little(consumer.times.active);
     writer->Length(consumer.pending.size());
-    consumer.pending.ForEach([&](const Consumer::PendingId& pending) {
+    consumer.pending.ForEach([&](const PendingId& pending) {
       WriteRawId(pending.id, writer);
       pause();
     });
     pause();
   });
   if (type >= rdb::kTypeStream5) {
-    writer->Length(group.released());
-    group.ForEachReleased([&](const PendingEntry& entry) {
-      WriteRawId(entry.key(), writer);
+    writer->Length(group.released().size());
+    group.released().ForEach([&](const PendingId& pending) {
+      WriteRawId(pending.id, writer);
       pause();
     });
   }
@@ -185,7 +185,7 @@ void WriteProducers(const StreamProducers& producers, RdbWriter* writer, absl::F
 uint8_t StreamTypeOf(const Stream& stream, bool valkey, bool active_times) {
   bool released = false, differs = false;
   stream.groups().ForEach([&](const ConsumerGroup& group) {
-    released |= group.released() > 0;
+    released |= !group.released().empty();
     // Readers of the oldest type take the seen time for the active time.
     group.consumers().ForEach([&differs](const Consumer& one) { differs |= one.times.active != one.times.seen; });
   });

@@ -220,6 +220,24 @@ void ApplyGroupRead(Shard& shard, const AppliedEffect& e) {
 
 const char* CheckAcknowledge(Words words, uint32_t databases) { return CheckIds(words.subspan(1), databases); }
 
+const char* CheckAcknowledgeOldest(Words words, uint32_t databases) { return CheckCount(words.subspan(1), databases); }
+
+const char* CheckRuns(Words words, uint32_t databases) {
+  for (uint64_t end = 0; !words.empty(); words = words.subspan(2)) {
+    if (words.size() < 2 || CheckCounts(words, databases) != nullptr || Count(words[0]) < end || Count(words[1]) == 0) {
+      return "malformed run of entries";
+    }
+    end = Count(words[0]) + Count(words[1]);
+  }
+  return nullptr;
+}
+
+void ApplyRuns(Shard& shard, const AppliedEffect& e) {
+  absl::InlinedVector<Shard::StreamRun, 8> runs;
+  for (size_t i = 0; i < e.words.size(); i += 2) runs.push_back({Count(e.words[i]), Count(e.words[i + 1])});
+  shard.StreamTrimRuns(e.db, e.key, runs);
+}
+
 const char* CheckRelease(Words words, uint32_t databases) {
   for (words = words.subspan(1); !words.empty(); words = words.subspan(2)) {
     if (words.size() < 2 || CheckIds(words.first(1), databases) != nullptr || !IsInteger(words[1])) {
@@ -352,8 +370,9 @@ constexpr EffectRow kRows[] = {
     {"XACK", "", kGroupLevel, 1, 2, EffectRow::kAny, CheckAcknowledge,
      [](Shard& s, const AppliedEffect& e) { s.GroupAcknowledge(GroupOf(e), Ids(e.words.subspan(1))); }},
     {"XGRELEASE", "", kGroupLevel, 1, 3, EffectRow::kAny, CheckRelease, ApplyRelease},
-    {"XTRIMIDS", "xtrim", kGroupLevel, 1, 1, EffectRow::kAny, CheckIds,
-     [](Shard& s, const AppliedEffect& e) { s.StreamTrimEntries(e.db, e.key, Ids(e.words)); }},
+    {"XGACKOLDEST", "", kGroupLevel, 1, 2, 2, CheckAcknowledgeOldest,
+     [](Shard& s, const AppliedEffect& e) { s.GroupAcknowledgeOldest(GroupOf(e), Count(e.words[1])); }},
+    {"XTRIMRUNS", "xtrim", kGroupLevel, 1, 2, EffectRow::kAny, CheckRuns, ApplyRuns},
     // RESTORE again, of a stream with consumer groups or idempotent producers.
     {"RESTORE", "restore", kGroupLevel, 1, 2, 2, CheckTime, ApplyRestore},
     {"XIDMPSET", "", kGroupLevel, 1, 4, 4, CheckProducerSettings, ApplyProducerSettings},

@@ -1,6 +1,7 @@
 // The effects of Shard: the one place where data changes.
 #include <algorithm>
 #include <cstring>
+#include <memory>
 #include <string>
 #include <utility>
 
@@ -82,6 +83,30 @@ void Shard::SetString(uint32_t db, const Key& key, std::string_view value, UnixM
   PutText(db, key, value, expire_at, /*keep_expiry=*/false);
   Announce(db, key.slot, key.bytes, event, true);
   if (expire_at != kNoExpiry && event == "set") Announce(db, key.slot, key.bytes, "expire", true);
+}
+
+void Shard::SetComputedString(uint32_t db, const Key& key, size_t size, absl::FunctionRef<void(char*)> compute,
+                              std::string_view event) {
+  // A short string may be a number, and a long one is stored in pieces while the log needs it in one.
+  if (size <= kEmbedLimit || size > kBlobLimit) {
+    const auto text = std::make_unique_for_overwrite<char[]>(size);
+    compute(text.get());
+    return SetString(db, key, {text.get(), size}, kNoExpiry, event);
+  }
+  Database& database = keyspace_->db(db);
+  const Table::Position at = database.Locate(key);
+  Entry* const old = at ? at.entry() : nullptr;
+  char* data;
+  EntryPtr fresh(EntryOps::NewUnwrittenString(key.bytes, size, AccessNow(access_rule_.counts ? old : nullptr), &data));
+  compute(data);
+  if (!Append(db, key.slot, Verb::kSet, event, {key.bytes, {data, size}})) return;
+  if (old == nullptr) {
+    database.Insert(key, fresh.release());
+  } else {
+    database.Edit(key, at, [&fresh](Entry*) { return fresh.release(); });
+    keyspace_->FreeLater(old);
+  }
+  Announce(db, key.slot, key.bytes, event, true);
 }
 
 void Shard::SetInteger(uint32_t db, const Key& key, int64_t value, std::string_view event) {

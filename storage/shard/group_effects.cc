@@ -24,6 +24,11 @@ class LocatedGroup {
   explicit operator bool() const { return group_ != nullptr; }
   // Valid until Change.
   const ConsumerGroup* operator->() const { return group_; }
+  Stream stream() const { return Stream(*at_.entry()); }
+  // A ConsumerGroup::InStream.
+  auto InStream() const {
+    return [this](StreamId id) { return stream().Has(id); };
+  }
   void Change(absl::FunctionRef<void(ConsumerGroup&)> change) {
     database_.Edit(ref_.key, at_, [&](Entry* entry) {
       StreamOps::ChangeGroup(entry, ref_.name, change);
@@ -126,7 +131,7 @@ void Shard::GroupPutConsumer(const GroupRef& ref, std::string_view consumer, con
   bool earlier = std::ranges::any_of(deliveries, [&times](const Delivery& one) { return one.time < times.seen; });
   group.Change([&](ConsumerGroup& changed) {
     const uint64_t before = changed.pending().size();
-    created = changed.PutConsumer(consumer, times, deliveries);
+    created = changed.PutConsumer(consumer, times, deliveries, group.InStream());
     earlier |= changed.pending().size() > before;
   });
   if (earlier) AnnounceClaimable(ref);
@@ -140,10 +145,7 @@ void Shard::GroupDeleteConsumer(const GroupRef& ref, std::string_view consumer) 
               {ref.key.bytes, ref.name, consumer})) {
     return;
   }
-  keyspace_->db(ref.db).Edit(ref.key, [&](Entry* entry) {
-    keyspace_->FreeLater(StreamOps::RemoveConsumer(entry, ref.name, consumer));
-    return entry;
-  });
+  group.Change([&](ConsumerGroup& changed) { changed.DeleteConsumer(consumer); });
   Announce(ref.db, ref.key.slot, ref.key.bytes, "xgroup-delconsumer", true);
 }
 
@@ -168,7 +170,7 @@ void Shard::GroupRead(const GroupRef& ref, std::string_view consumer, UnixMillis
   bool created = false;
   group.Change([&](ConsumerGroup& changed) {
     changed.set_position(position);
-    created = changed.PutConsumer(consumer, times, deliveries);
+    created = changed.PutConsumer(consumer, times, deliveries, /*in_stream=*/[](StreamId) { return true; });
   });
   if (created) Announce(ref.db, ref.key.slot, ref.key.bytes, "xgroup-createconsumer", true);
 }
@@ -184,7 +186,7 @@ void Shard::GroupRelease(const GroupRef& ref, std::span<const Delivery> deliveri
   }
   if (!Append(ref.db, ref.key.slot, Verb::kGroupRelease, "", {ref.key.bytes, ref.name}, words)) return;
   group.Change([&](ConsumerGroup& changed) {
-    for (const Delivery& one : deliveries) changed.Release(one.id, one.count);
+    for (const Delivery& one : deliveries) changed.Release(one.id, one.count, group.InStream());
   });
   AnnounceClaimable(ref);
 }
@@ -207,6 +209,34 @@ uint64_t Shard::GroupAcknowledge(const GroupRef& ref, std::span<const StreamId> 
     for (const StreamId id : found) changed.Acknowledge(id);
   });
   return found.size();
+}
+
+void Shard::GroupAcknowledgeOldest(const GroupRef& ref, uint64_t count) {
+  const LocatedGroup group(*keyspace_, ref);
+  if (!group || count == 0 || count > group.stream().size()) return;
+  const StreamIdRange range = group.stream().RangeOf(0, count);
+  if (group->pending().CountInStream(range) == 0) return;
+  if (!Append(ref.db, ref.key.slot, Verb::kGroupAcknowledgeOldest, "",
+              {ref.key.bytes, ref.name, Decimal(static_cast<int64_t>(count)).text()})) {
+    return;
+  }
+  keyspace_->db(ref.db).Edit(ref.key, [&](Entry* entry) {
+    if (Entry* const removed = StreamOps::AcknowledgeRange(entry, ref.name, range)) keyspace_->FreeLater(removed);
+    return entry;
+  });
+}
+
+bool Shard::SweepPendingEntries() {
+  for (uint32_t db = 0; !loading_ && db < databases(); ++db) {
+    const Entry* const stream = keyspace_->db(db).unswept_stream();
+    if (stream == nullptr) continue;
+    keyspace_->db(db).Edit(Key(stream->key()), [](Entry* entry) {
+      StreamOps::Sweep(entry);
+      return entry;
+    });
+    return true;
+  }
+  return false;
 }
 
 void Shard::GroupTouchConsumer(const GroupRef& ref, std::string_view consumer, UnixMillis time) {

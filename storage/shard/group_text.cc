@@ -23,7 +23,7 @@ void ForEachGroupEffect(std::string_view key, const ConsumerGroup& group,
   group.consumers().ForEach([&](const Consumer& consumer) {
     const Decimal seen(consumer.times.seen), active(consumer.times.active);
     const std::vector<std::string_view> head = {key, group.name(), consumer.name.view(), seen.text(), active.text()};
-    consumer.pending.ForEach([&](const Consumer::PendingId& pending) {
+    consumer.pending.ForEach([&](const PendingId& pending) {
       if (texts.size() >= kWordsPerEffect) flush(Verb::kGroupPutConsumer, head);
       const Delivery& delivery = group.pending().Find(pending.id)->delivery;
       texts.emplace_back(StreamIdText(delivery.id).text());
@@ -32,10 +32,10 @@ void ForEachGroupEffect(std::string_view key, const ConsumerGroup& group,
     });
     flush(Verb::kGroupPutConsumer, head);
   });
-  group.ForEachReleased([&](const PendingEntry& entry) {
+  group.released().ForEach([&](const PendingId& pending) {
     if (texts.size() >= kWordsPerEffect) flush(Verb::kGroupRelease, {key, group.name()});
-    texts.emplace_back(StreamIdText(entry.key()).text());
-    texts.push_back(std::to_string(static_cast<int64_t>(entry.delivery.count)));
+    texts.emplace_back(StreamIdText(pending.id).text());
+    texts.push_back(std::to_string(static_cast<int64_t>(group.pending().Find(pending.id)->delivery.count)));
   });
   if (!texts.empty()) flush(Verb::kGroupRelease, {key, group.name()});
 }

@@ -21,6 +21,7 @@
 #include <string_view>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "storage/base/types.h"
@@ -160,6 +161,10 @@ class Shard {
   // "SET key value [PXAT ms]": the key holds this string, of whatever type it was before. Integers that Redis would
   // store as such get the int encoding. With the event "set" and an expiry observers also see "expire", as in Redis.
   void SetString(uint32_t db, const Key& key, std::string_view value, UnixMillis expire_at, std::string_view event);
+  // As SetString without an expiry, for `size` bytes that `compute` writes, if possible straight into the key's new
+  // memory. It may read the key's old value.
+  void SetComputedString(uint32_t db, const Key& key, size_t size, absl::FunctionRef<void(char*)> compute,
+                         std::string_view event);
   // As SetString with a number; keeps the expiry. "SET key value KEEPTTL".
   void SetInteger(uint32_t db, const Key& key, int64_t value, std::string_view event);
   // Replaces the string and keeps the expiry. "SET key value KEEPTTL".
@@ -239,8 +244,12 @@ class Shard {
   void StreamAdd(uint32_t db, const Key& key, StreamId id, std::span<const std::string_view> words);
   // "XDEL key id ...": of those that are there. How many went.
   uint64_t StreamDelete(uint32_t db, const Key& key, std::span<const StreamId> ids);
-  // "XTRIMIDS key id ...": the same as a trim, which leaves the highest deleted id as it is.
-  uint64_t StreamTrimEntries(uint32_t db, const Key& key, std::span<const StreamId> ids);
+  // "XTRIMRUNS key index count ...": removes runs of entries, which ascend and do not overlap. Unlike XDEL, it leaves
+  // the highest deleted id as it is. Nothing if a run ends behind the last entry.
+  struct StreamRun {
+    uint64_t index, count;
+  };
+  void StreamTrimRuns(uint32_t db, const Key& key, std::span<const StreamRun> runs);
   // "XTRIM key MAXLEN count": leaves so many of the newest entries. Nothing if there are no more.
   void StreamTrim(uint32_t db, const Key& key, uint64_t count);
   // "XSETID key id ENTRIESADDED count MAXDELETEDID id". Nothing if an entry has an id above the new last id.
@@ -269,6 +278,11 @@ class Shard {
   void GroupRelease(const GroupRef& ref, std::span<const Delivery> deliveries);
   // "XACK key group id ...": of those that are pending. Returns how many were.
   uint64_t GroupAcknowledge(const GroupRef& ref, std::span<const StreamId> ids);
+  // "XGACKOLDEST key group count": the same for the stream's `count` oldest entries, without visiting them.
+  void GroupAcknowledgeOldest(const GroupRef& ref, uint64_t count);
+  // Frees a bounded number of the pending entries that deleted consumers have left behind. This is not an effect, since
+  // no command sees them. Not inside a bracket. False: there were none.
+  bool SweepPendingEntries();
   // Sets when a consumer was last seen. Like the access time of a key, this is not an effect and is not logged, so that
   // polling an idle stream causes no disk writes.
   void GroupTouchConsumer(const GroupRef& ref, std::string_view consumer, UnixMillis time);
@@ -489,8 +503,6 @@ class Shard {
   template <typename Value, typename Ops>
   uint64_t RemoveElements(uint32_t db, const Key& key, ValueType type, Verb verb,
                           std::span<const std::string_view> elements, std::string_view event);
-  // `verb`: kStreamDelete or kStreamTrimEntries.
-  uint64_t RemoveStreamEntries(uint32_t db, const Key& key, Verb verb, std::span<const StreamId> ids);
   // A part of the value has gone; `last`: so does the key.
   void AnnounceShrunk(uint32_t db, const Key& key, std::string_view event, bool last);
   // The key holds this entry, which is its own; what it held goes.

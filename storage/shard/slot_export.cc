@@ -37,24 +37,56 @@ void WriteItem(const RdbItem& item, std::string* out) {
   WriteEffect(Verb::kSet, {words, item.expire_at == kNoExpiry ? 2u : 4u}, {}, out);
 }
 
-// The target and its replicas apply an effect in one step, so groups with many pending entries follow their stream as
-// small effects.
-void WriteStreamItem(const RdbItem& item, std::string* out) {
-  constexpr uint64_t kMostInPayload = 1000;
-  const Stream stream(*item.entry);
-  uint64_t pending = 0;
-  stream.groups().ForEach([&pending](const ConsumerGroup& group) { pending += group.pending().size(); });
-  if (pending <= kMostInPayload) return WriteItem(item, out);
-  const EntryPtr bare(EntryOps::CopyAs(item.entry, {}));
+bool IsLarge(const Stream& stream) {
+  constexpr uint64_t kMostBytes = 256u << 10, kMostGroupItems = 1000;
+  uint64_t items = 0;
   stream.groups().ForEach(
-      [&bare](const ConsumerGroup& group) { EntryOps::Free(StreamOps::RemoveGroup(bare.get(), group.name())); });
-  RdbItem without_groups = item;
-  without_groups.entry = bare.get();
-  WriteItem(without_groups, out);
-  stream.groups().ForEach([&](const ConsumerGroup& group) {
-    ForEachGroupEffect(item.key, group,
-                       [out](Verb verb, LoggedEffect::Words words) { WriteEffect(verb, words, {}, out); });
+      [&items](const ConsumerGroup& group) { items += 1 + group.consumers().size() + group.pending().size(); });
+  return stream.packed_bytes() > kMostBytes || items > kMostGroupItems;
+}
+
+// The key with its expiry and its producers, and a stream that never had an entry or a group.
+void WriteEmptyStream(RdbItem item, std::string* out) {
+  const Stream stream(*item.entry);
+  const EntryPtr empty(EntryOps::CopyAs(item.entry, {}));
+  stream.groups().ForEach(
+      [&empty](const ConsumerGroup& group) { EntryOps::Free(StreamOps::RemoveGroup(empty.get(), group.name())); });
+  if (stream.size() > 0) EntryPtr(StreamOps::RemoveOldest(empty.get(), stream.size())).reset();
+  StreamOps::SetCounters(empty.get(), {});
+  item.entry = empty.get();
+  WriteItem(item, out);
+}
+
+// The target and its replicas apply an effect in one step, so a large stream is sent as many small effects.
+void WriteStreamItem(const RdbItem& item, std::string* out, absl::FunctionRef<void()> send) {
+  constexpr size_t kPartBytes = 64u << 10;
+  const Stream stream(*item.entry);
+  if (!IsLarge(stream)) return WriteItem(item, out);
+  WriteEmptyStream(item, out);
+  size_t part_begin = 0;
+  const auto write = [&](Verb verb, LoggedEffect::Words words, LoggedEffect::Words rest = {}) {
+    if (out->size() >= part_begin + kPartBytes) {
+      if (item.db != 0) WriteSelect(0, out);
+      send();
+      part_begin = out->size();
+      if (item.db != 0) WriteSelect(item.db, out);
+    }
+    WriteEffect(verb, words, rest, out);
+  };
+  std::vector<std::string_view> pairs;
+  stream.ForEach(0, stream.size(), [&](const StreamEntry& entry) {
+    pairs.clear();
+    entry.ForEachPair([&pairs](std::string_view field, std::string_view value) {
+      pairs.insert(pairs.end(), {field, value});
+    });
+    write(Verb::kStreamAdd, std::array{item.key, StreamIdText(entry.id()).text()}, pairs);
   });
+  const StreamCounters& counters = stream.counters();
+  write(Verb::kStreamSetCounters,
+        std::array<std::string_view, 6>{item.key, StreamIdText(counters.last_id).text(), "ENTRIESADDED",
+                                        std::to_string(counters.entries_added), "MAXDELETEDID",
+                                        StreamIdText(counters.max_deleted_id).text()});
+  stream.groups().ForEach([&](const ConsumerGroup& group) { ForEachGroupEffect(item.key, group, write); });
 }
 
 absl::Status TargetIsOlder() {
@@ -180,12 +212,12 @@ void SlotExport::AddEffect(uint32_t db, Verb verb, LoggedEffect::Words words, Lo
   bytes_ += out.size() - before;
 }
 
-void EncodePiece(const SlotExport::Piece& piece, std::string* body) {
+void EncodePiece(const SlotExport::Piece& piece, std::string* body, absl::FunctionRef<void()> send) {
   uint32_t db = 0;
   if (piece.values != nullptr) {
     piece.values->ForEach([&](const RdbItem& item) {
       if (std::exchange(db, item.db) != item.db) WriteSelect(db, body);
-      item.type == ValueType::kStream ? WriteStreamItem(item, body) : WriteItem(item, body);
+      item.type == ValueType::kStream ? WriteStreamItem(item, body, send) : WriteItem(item, body);
     });
   }
   if (db != 0) WriteSelect(0, body);

@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
 #include "storage/shard/shard.h"
 #include "storage/shard/snapshot_chunk.h"
@@ -67,7 +68,8 @@ class SlotExport {
 };
 
 // Appends it in the form of a record's body. Every piece starts and ends in database 0, so pieces can be concatenated.
-void EncodePiece(const SlotExport::Piece& piece, std::string* body);
+// Within a large stream it calls `send` now and then, in database 0 too, which may take the content of *body away.
+void EncodePiece(const SlotExport::Piece& piece, std::string* body, absl::FunctionRef<void()> send);
 
 }  // namespace skein::storage
 

@@ -8,6 +8,7 @@
 
 #include "gtest/gtest.h"
 #include "storage/keyspace/list.h"
+#include "storage/keyspace/stream.h"
 #include "storage/shard/digest.h"
 #include "storage/shard/shard_testing.h"
 #include "storage/shard/slot_import.h"
@@ -68,7 +69,7 @@ struct Move {
     absl::Status status;
     for (const SlotExport::Piece& piece : *pieces) {
       std::string body;
-      EncodePiece(piece, &body);
+      EncodePiece(piece, &body, [] {});
       SlotImport effects;
       status.Update(effects.Read(body, slots, databases));
       target.Begin(now + 3'600'000);
@@ -119,6 +120,47 @@ TEST(SlotExport, ASourceWithoutALogExportsScoresAndStoredValues) {
   move.source.End();
   ASSERT_EQ(move.Carry(1), absl::OkStatus());
   EXPECT_EQ(DigestOf(move.target), DigestOf(move.source));
+}
+
+TEST(SlotExport, ALongStreamIsSentAsSmallEffects) {
+  Move move(1);
+  move.databases = 2;
+  const uint32_t db = 1;
+  const Key key("a");
+  const std::string value(100, 'v');
+  move.source.Begin(move.now);
+  for (uint64_t ms = 1; ms <= 5000; ++ms)
+    move.source.StreamAdd(db, key, {ms, 0}, std::array<std::string_view, 2>{"f", value});
+  move.source.GroupCreate({db, key, "g"}, {});
+  move.source.GroupRead({db, key, "g"}, "c", move.now, {{9, 0}, 9},
+                        std::array{StreamId{1, 0}, StreamId{9, 0}, StreamId{10, 0}});
+  move.source.StreamDelete(db, key, std::array{StreamId{9, 0}, StreamId{5000, 0}});
+  move.source.StreamTrim(db, key, 4995);
+  move.source.ProducersSet(db, key, {{100, 100}, 0, 0});
+  move.source.ProducersRecord(db, key, {"producer", "message"}, {4000, 0});
+  move.source.SetExpiry(db, key, move.now + 5000);
+  move.source.End();
+  move.Begin();
+  const auto pieces = move.source.running_export()->Take(move.source, 10);
+  ASSERT_TRUE(pieces.ok() && pieces->size() == 1);
+  std::string body;
+  const auto send = [&] {
+    ASSERT_LT(body.size(), 70'000u);
+    SlotImport effects;
+    ASSERT_EQ(effects.Read(body, move.slots, move.databases), absl::OkStatus());
+    for (size_t next = 0; next < effects.size();) {
+      move.target.Begin(move.now);
+      ASSERT_EQ(move.target.Import(effects, &next, 1), absl::OkStatus());
+      move.target.End();
+      ASSERT_LT(move.log.records.back().body.size(), 300u);
+    }
+    body.clear();
+  };
+  EncodePiece(pieces->front(), &body, send);
+  send();
+  EXPECT_EQ(DigestOf(move.target), DigestOf(move.source));
+  EXPECT_EQ(
+      Stream(*move.target.keyspace().db(db).Find(key)).groups().front().pending().CountInStream({{4, 0}, {20, 0}}), 1u);
 }
 
 TEST(SlotExport, EndsWhenTooMuchWaits) {

@@ -32,14 +32,6 @@ void Shard::StreamAdd(uint32_t db, const Key& key, StreamId id, std::span<const 
 }
 
 uint64_t Shard::StreamDelete(uint32_t db, const Key& key, std::span<const StreamId> ids) {
-  return RemoveStreamEntries(db, key, Verb::kStreamDelete, ids);
-}
-
-uint64_t Shard::StreamTrimEntries(uint32_t db, const Key& key, std::span<const StreamId> ids) {
-  return RemoveStreamEntries(db, key, Verb::kStreamTrimEntries, ids);
-}
-
-uint64_t Shard::RemoveStreamEntries(uint32_t db, const Key& key, Verb verb, std::span<const StreamId> ids) {
   Database& database = keyspace_->db(db);
   const Table::Position at = database.Locate(key);
   if (!at || !Holds(*at.entry(), ValueType::kStream)) return 0;
@@ -53,15 +45,35 @@ uint64_t Shard::RemoveStreamEntries(uint32_t db, const Key& key, Verb verb, std:
   std::vector<std::string_view> words;
   words.reserve(found.size());
   for (const auto& [index, id] : found) words.push_back(id.text());
-  const std::string_view event = RowOf(verb).event;
-  if (!Append(db, key.slot, verb, event, {key.bytes}, words)) return 0;
+  if (!Append(db, key.slot, Verb::kStreamDelete, "xdel", {key.bytes}, words)) return 0;
   database.Edit(key, at, [&](Entry* entry) {
     for (const auto& [index, id] : found) StreamOps::Delete(entry, index);
-    if (verb == Verb::kStreamTrimEntries) StreamOps::SetCounters(entry, stream.counters());
     return entry;
   });
-  Announce(db, key.slot, key.bytes, event, true);
+  Announce(db, key.slot, key.bytes, "xdel", true);
   return found.size();
+}
+
+void Shard::StreamTrimRuns(uint32_t db, const Key& key, std::span<const StreamRun> runs) {
+  Database& database = keyspace_->db(db);
+  const Table::Position at = database.Locate(key);
+  if (!at || !Holds(*at.entry(), ValueType::kStream) || runs.empty()) return;
+  if (runs.back().index + runs.back().count > Stream(*at.entry()).size()) return;
+  std::vector<std::string> texts;
+  if (RecordsEffects()) {
+    for (const StreamRun& run : runs) texts.insert(texts.end(), {std::to_string(run.index), std::to_string(run.count)});
+  }
+  const std::vector<std::string_view> words(texts.begin(), texts.end());
+  if (!Append(db, key.slot, Verb::kStreamTrimRuns, "xtrim", {key.bytes}, words)) return;
+  database.Edit(key, at, [&](Entry* entry) {
+    // From the newest on: removing a run does not move those that are still to go.
+    for (auto run = runs.rbegin(); run != runs.rend(); ++run) {
+      Entry* const removed = StreamOps::RemoveRange(entry, run->index, run->index + run->count);
+      if (removed != nullptr) keyspace_->FreeLater(removed);
+    }
+    return entry;
+  });
+  Announce(db, key.slot, key.bytes, "xtrim", true);
 }
 
 void Shard::StreamTrim(uint32_t db, const Key& key, uint64_t count) {

@@ -7,7 +7,8 @@
 // alive. Items are moved with memmove, so they must not point into themselves.
 //
 // An Item may also have a method `int64_t rank()`. Each inner node then knows the lowest rank below each child, so the
-// items can be visited by rank without a second index.
+// items can be visited by rank without a second index. It also knows how many items are below each child, so a range is
+// counted and cut out without visiting its items.
 //
 // Thread: one thread changes a map; a copy may be read and destroyed on any other.
 #ifndef SKEIN_STORAGE_VALUES_SHARED_MAP_H_
@@ -51,6 +52,10 @@ class SharedMap {
     const size_t at = LowerBound(node, key);
     return at < node->count && Items(node)[at].key() == key ? &Items(node)[at] : nullptr;
   }
+  // How many items have a key from `first` to `last`, which is not below `first`.
+  uint64_t CountBetween(const Key& first, const Key& last) const {
+    return empty() ? 0 : CountBelow(last, /*or_equal=*/true) - CountBelow(first, /*or_equal=*/false);
+  }
   // The map is not empty.
   const Item& front() const {
     const Node* node = root_.get();
@@ -73,12 +78,15 @@ class SharedMap {
   void ForEachFrom(const Key& from, int64_t highest_rank, F&& fn) const {
     if (!empty()) Visit(root_.get(), from, highest_rank, fn);
   }
-  // Visits the same items ordered by rank, and by key among equal ranks.
+  // Visits the same items of several maps, ordered by rank, and by key among equal ranks.
   template <typename F>
-  void ForEachByRank(const Key& from, int64_t highest_rank, F&& fn) const {
-    if (empty()) return;
+  static void ForEachByRank(std::span<const SharedMap* const> maps, const Key& from, int64_t highest_rank, F&& fn) {
     Frontier frontier;
-    Expand(root_.get(), from, highest_rank, &frontier);
+    for (const SharedMap* map : maps) {
+      if (map->empty() || map->lowest_rank() > highest_rank) continue;
+      frontier.push_back({map->lowest_rank(), FirstKey(map->root_.get()), map->root_.get(), nullptr});
+    }
+    std::make_heap(frontier.begin(), frontier.end());
     while (!frontier.empty()) {
       std::pop_heap(frontier.begin(), frontier.end());
       const Candidate next = frontier.back();
@@ -126,15 +134,19 @@ class SharedMap {
   // The same for one or more keys in ascending order. Those in one leaf are erased together.
   void EraseAll(std::span<const Key> keys) {
     EraseBelow(&root_, keys);
-    size_ -= keys.size();
-    if (size_ == 0) {
-      *this = SharedMap();
-      return;
-    }
-    while (root_.get()->level > 0 && root_.get()->count == 1) {
-      bytes_ -= BytesOf(root_.get());
-      root_ = Ref(Children(root_.get())[0].node);
-    }
+    Shrunk(keys.size());
+  }
+  // Erases the items with a key from `first` to `last`. Returns a map that holds what is left to be freed, and is good
+  // for nothing but bytes() and dropping.
+  SharedMap Cut(const Key& first, const Key& last) {
+    const uint64_t count = CountBetween(first, last);
+    if (count == 0) return {};
+    // While a copy holds the subtrees, removing them frees nothing.
+    SharedMap remains = *this;
+    if (count < size_) CutBelow(&root_, first, last);
+    Shrunk(count);
+    remains.bytes_ -= bytes_;
+    return remains;
   }
   // Gives up about `*budget` nodes, which it subtracts; true if more is left. The map can then only be dropped further
   // or destroyed. Items that have a DropSome method are dropped in steps too.
@@ -176,6 +188,7 @@ class SharedMap {
   struct Child {
     Key first;  // always that of the first item below it, so a view never outlives its item
     Ref node;
+    uint64_t size;  // of the items below it
     [[no_unique_address]] std::conditional_t<kRanked, int64_t, std::tuple<>> lowest_rank = {};
   };
 
@@ -196,14 +209,18 @@ class SharedMap {
 
   template <typename T>
   static std::span<T> Elements(const Node* node) {
-    static_assert(alignof(T) <= alignof(Node) && kCapacity<T> >= 6 && kCapacity<T> <= UINT8_MAX);
+    static_assert(alignof(T) <= alignof(Node) && kCapacity<T> >= 4 && kCapacity<T> <= UINT8_MAX);
     return {reinterpret_cast<T*>(const_cast<Node*>(node) + 1), node->count};
   }
   static std::span<Item> Items(const Node* node) { return Elements<Item>(node); }
   static std::span<Child> Children(const Node* node) { return Elements<Child>(node); }
   static Key FirstKey(const Node* node) { return node->level == 0 ? Items(node)[0].key() : Children(node)[0].first; }
   static Child ChildOf(Ref node) {
-    Child child{{}, std::move(node)};
+    uint64_t size = node.get()->level == 0 ? node.get()->count : 0;
+    if (node.get()->level > 0) {
+      for (const Child& below : Children(node.get())) size += below.size;
+    }
+    Child child{{}, std::move(node), size};
     Refresh(&child, INT64_MIN);
     return child;
   }
@@ -236,6 +253,15 @@ class SharedMap {
     return AllocationSize(sizeof(Node) + node->capacity * (node->level == 0 ? sizeof(Item) : sizeof(Child)));
   }
 
+  // Of a subtree that is not the whole tree. Its leaves all have the full capacity, so they are not read.
+  static size_t BytesBelow(const Node* node) {
+    size_t bytes = BytesOf(node);
+    if (node->level == 1) return bytes + node->count * AllocationSize(sizeof(Node) + kCapacity<Item> * sizeof(Item));
+    if (node->level == 0) return bytes;
+    for (const Child& child : Children(node)) bytes += BytesBelow(child.node.get());
+    return bytes;
+  }
+
   static size_t LowerBound(const Node* leaf, const Key& key) {
     const std::span<Item> items = Items(leaf);
     return std::partition_point(items.begin(), items.end(), [&key](const Item& item) { return item.key() < key; }) -
@@ -245,6 +271,20 @@ class SharedMap {
     const std::span<Child> rest = Children(inner).subspan(1);
     return std::partition_point(rest.begin(), rest.end(), [&key](const Child& child) { return child.first <= key; }) -
            rest.begin();
+  }
+  static size_t UpperBound(const Node* leaf, const Key& key) {
+    const size_t at = LowerBound(leaf, key);
+    return at < leaf->count && Items(leaf)[at].key() == key ? at + 1 : at;
+  }
+  uint64_t CountBelow(const Key& key, bool or_equal) const {
+    uint64_t count = 0;
+    const Node* node = root_.get();
+    while (node->level > 0) {
+      const size_t at = ChildFor(node, key);
+      for (const Child& child : Children(node).first(at)) count += child.size;
+      node = Children(node)[at].node.get();
+    }
+    return count + (or_equal ? UpperBound(node, key) : LowerBound(node, key));
   }
   template <typename F>
   static bool Visit(const Node* node, const Key& from, int64_t highest_rank, F& fn) {
@@ -264,8 +304,9 @@ class SharedMap {
       std::push_heap(frontier->begin(), frontier->end());
     };
     if (node->level == 0) {
-      for (const Item& item : Items(node).subspan(LowerBound(node, from)))
+      for (const Item& item : Items(node).subspan(LowerBound(node, from))) {
         add({item.rank(), item.key(), nullptr, &item});
+      }
       return;
     }
     for (const Child& child : Children(node).subspan(ChildFor(node, from))) {
@@ -359,7 +400,11 @@ class SharedMap {
     const int64_t rank = RankOf(item);
     Ref right = InsertBelow(&child.node, std::move(item), rightmost && at + 1 == node->count);
     Refresh(&child, rank);
-    return right.get() == nullptr ? Ref() : Put(ref, at + 1, ChildOf(std::move(right)), rightmost);
+    ++child.size;
+    if (right.get() == nullptr) return Ref();
+    Child sibling = ChildOf(std::move(right));
+    child.size -= sibling.size;
+    return Put(ref, at + 1, std::move(sibling), rightmost);
   }
 
   // Returns the item's new rank.
@@ -399,13 +444,57 @@ class SharedMap {
       const size_t before = std::lower_bound(keys.begin(), keys.end() - 1, child.first) - keys.begin();
       if (before > 0) Prefetch(Children(node)[at - 1].node.get());
       EraseBelow(&child.node, keys.subspan(before));
+      if (Recount(node, at, keys.size() - before)) Join(node, at);
       keys = keys.first(before);
-      if (child.node.get()->count == 0) {
-        RemoveChild(node, at);
-        continue;
-      }
-      Refresh(&child, INT64_MAX);
-      node->level == 1 ? JoinIfSmall<Item>(node, at) : JoinIfSmall<Child>(node, at);
+    }
+  }
+  // Returns how many items it has erased.
+  uint64_t CutBelow(Ref* ref, const Key& first, const Key& last) {
+    Node* const node = Own(ref);
+    if (node->level == 0) {
+      const size_t begin = LowerBound(node, first), end = UpperBound(node, last);
+      for (size_t at = end; at > begin; --at) Remove<Item>(node, at - 1);
+      return end - begin;
+    }
+    const size_t left = ChildFor(node, first);
+    uint64_t whole = 0;
+    for (size_t right = ChildFor(node, last); right > left + 1; --right) {
+      const Child& between = Children(node)[right - 1];
+      whole += between.size;
+      bytes_ -= BytesBelow(between.node.get());
+      Remove<Child>(node, right - 1);
+    }
+    // Both ends are cut before either is joined with a neighbor.
+    const bool two = ChildFor(node, last) > left;
+    const uint64_t from_right = two ? CutBelow(&Children(node)[left + 1].node, first, last) : 0;
+    const uint64_t from_left = CutBelow(&Children(node)[left].node, first, last);
+    const bool right_stays = two && Recount(node, left + 1, from_right);
+    const bool left_stays = Recount(node, left, from_left);
+    if (right_stays) Join(node, left_stays ? left + 1 : left);
+    if (left_stays && left < node->count) Join(node, left);
+    return whole + from_left + from_right;
+  }
+  // After `erased` items have gone from below a child. Returns false if that has removed the child.
+  bool Recount(Node* parent, size_t at, uint64_t erased) {
+    Child& child = Children(parent)[at];
+    child.size -= erased;
+    const bool stays = child.size > 0;
+    stays ? Refresh(&child, INT64_MAX) : RemoveChild(parent, at);
+    return stays;
+  }
+  void Join(Node* parent, size_t at) {
+    parent->level == 1 ? JoinIfSmall<Item>(parent, at) : JoinIfSmall<Child>(parent, at);
+  }
+  // After `erased` items have gone from the tree.
+  void Shrunk(uint64_t erased) {
+    size_ -= erased;
+    if (size_ == 0) {
+      *this = SharedMap();
+      return;
+    }
+    while (root_.get()->level > 0 && root_.get()->count == 1) {
+      bytes_ -= BytesOf(root_.get());
+      root_ = Ref(Children(root_.get())[0].node);
     }
   }
   void RemoveChild(Node* parent, size_t at) {
@@ -420,6 +509,7 @@ class SharedMap {
     for (size_t left = at == 0 ? 0 : at - 1; left <= at && left + 1 < children.size(); ++left) {
       if (size_t{children[left].node.get()->count} + children[left + 1].node.get()->count >= kCapacity<T>) continue;
       MoveTail<T>(Own(&children[left + 1].node), 0, Own(&children[left].node));
+      children[left].size += children[left + 1].size;
       Refresh(&children[left], RankOf(children[left + 1]));
       return RemoveChild(parent, left + 1);
     }

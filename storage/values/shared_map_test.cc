@@ -105,7 +105,7 @@ void ExpectRanksOf(const SharedMap<RankedItem>& map, const std::map<uint64_t, in
     return [pairs](const RankedItem& item) { return pairs->emplace_back(item.value, item.number), true; };
   };
   map.ForEachFrom({from}, highest, into(&by_key));
-  map.ForEachByRank({from}, highest, into(&by_rank));
+  SharedMap<RankedItem>::ForEachByRank(std::array{&map}, {from}, highest, into(&by_rank));
   EXPECT_EQ(by_key, expected);
   std::ranges::sort(expected);
   EXPECT_EQ(by_rank, expected);
@@ -138,6 +138,52 @@ TEST(SharedMap, FindsItemsByRankAndErasesManyAtOnce) {
     copy = map;
     plain_copy = plain;
   }
+}
+
+TEST(SharedMap, CountsAndCutsRanges) {
+  std::mt19937 random(1);
+  SharedMap<RankedItem> map, copy;
+  std::map<uint64_t, int64_t> plain, plain_copy;
+  for (int step = 0; step < 300; ++step) {
+    for (int i = 0; i < 200; ++i) {
+      const RankedItem item{random() % 20000, static_cast<int64_t>(random() % 1000)};
+      if (plain.emplace(item.number, item.value).second) map.Insert(item);
+    }
+    const uint64_t first = random() % 5 == 0 ? 0 : random() % 20000, last = first + random() % (1 << random() % 17);
+    const auto begin = plain.lower_bound(first), end = plain.upper_bound(last);
+    ASSERT_EQ(map.CountBetween({first}, {last}), static_cast<uint64_t>(std::distance(begin, end)));
+    const size_t before = map.bytes(), cut = map.Cut({first}, {last}).bytes();
+    plain.erase(begin, end);
+    ASSERT_EQ(map.size(), plain.size());
+    ASSERT_EQ(map.bytes() + cut, before);
+    ExpectRanksOf(map, plain, 0, 500);
+    if (step % 10 != 0) continue;
+    ExpectRanksOf(copy, plain_copy, 0, INT64_MAX);
+    copy = map;
+    plain_copy = plain;
+  }
+  map.Insert({20000, 0});
+  for (const auto& [number, rank] : plain) map.Erase({number});
+  EXPECT_LE(map.bytes(), 1024u) << "one leaf is left";
+}
+
+// Counts how often any item is looked at.
+struct WatchedItem {
+  using Key = uint64_t;
+  Key key() const { return ++looks, number; }
+  static inline int looks = 0;
+  uint64_t number;
+};
+
+TEST(SharedMap, ARangeIsCountedAndCutWithoutVisitingIt) {
+  SharedMap<WatchedItem> map;
+  for (uint64_t number = 0; number < 100000; ++number) map.Insert({number});
+  WatchedItem::looks = 0;
+  EXPECT_EQ(map.CountBetween(500, 99000), 98501u);
+  SharedMap<WatchedItem> remains = map.Cut(500, 99000);
+  EXPECT_LT(WatchedItem::looks, 200);
+  size_t budget = 100;
+  EXPECT_TRUE(remains.DropSome(&budget)) << "the cut has freed nothing";
 }
 
 }  // namespace

@@ -83,6 +83,26 @@ def test_a_rewrite_a_replica_and_a_kill(make_node: MakeNode) -> None:
     assert (picture(primary.start()), primary.call("DEBUG", "DIGEST")) == (expected, digest)
 
 
+def test_a_large_group_shrinks_alike_on_a_replica_and_after_a_restart(make_node: MakeNode) -> None:
+    primary, replica = (make_node(**ALONE).start() for _ in range(2))
+    follow(replica, primary)
+    fill(primary, "s", 20000)
+    caught_up(primary, replica)
+    before = primary.call("MEMORY", "USAGE", "s")
+    assert primary.call("XGROUP", "DELCONSUMER", "s", "work", "b") == 5000
+    for node in (primary, replica):
+        await_that(lambda: node.call("MEMORY", "USAGE", "s") < before - 5000 * 50)
+    primary.call("XGROUP", "SETID", "s", "12", "$")
+    assert primary.call("XTRIM", "s", "MINID", 8001, "ACKED") > 3000
+    assert primary.call("XTRIM", "s", "MINID", 4001, "DELREF") > 3000
+    primary.call("XGROUP", "DELCONSUMER", "s", "work", "a")
+    expected = picture(primary), primary.call("DEBUG", "DIGEST")
+    caught_up(primary, replica)
+    primary.kill()
+    for node in (replica, primary.start()):
+        assert (picture(node), node.call("DEBUG", "DIGEST")) == expected
+
+
 @PEERS
 def test_payloads_and_files_go_both_ways(make_node: MakeNode, tmp_path: pathlib.Path, binary: Binary) -> None:
     node = make_node("node", cluster_enabled="no").start()

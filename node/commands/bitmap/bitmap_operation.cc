@@ -1,7 +1,6 @@
 // BITOP. The result is computed in blocks that stay in the processor's cache while every source is applied to them.
 #include <algorithm>
 #include <cstring>
-#include <memory>
 #include <span>
 #include <string>
 
@@ -142,13 +141,14 @@ void RunBitop(Call& call) {
     call.shard->Delete(call.caller.db, destination, "del", /*lazy=*/true);
     return call.reply->Integer(0);
   }
-  // The result exists three times: here, in the log and in the keyspace.
+  // A long result exists three times: in a buffer, in the log and in the keyspace.
   if (!CheckWorkingMemory(call, 3 * size)) return;
-  const auto result = std::make_unique_for_overwrite<char[]>(size);
-  for (size_t offset = 0; offset < size; offset += BitopBlock::kMaxSize) {
-    row->compute({result.get() + offset, offset, std::min(size - offset, BitopBlock::kMaxSize)}, sources);
-  }
-  call.shard->SetString(call.caller.db, destination, {result.get(), size}, storage::kNoExpiry, "set");
+  const auto compute = [&](char* result) {
+    for (size_t offset = 0; offset < size; offset += BitopBlock::kMaxSize) {
+      row->compute({result + offset, offset, std::min(size - offset, BitopBlock::kMaxSize)}, sources);
+    }
+  };
+  call.shard->SetComputedString(call.caller.db, destination, size, compute, "set");
   call.reply->Integer(static_cast<int64_t>(size));
 }
 

@@ -100,6 +100,29 @@ TEST(Bitmaps, BitopSpansBlocksAndPieces) {
   }
 }
 
+TEST(Bitmaps, BitopReplacesAnyDestinationAndLogsTheResult) {
+  for (const size_t size : {512, 513, 16 << 10, 64 << 10, (64 << 10) + 1}) {
+    Harness h;
+    const std::string result(size, 'c');
+    h.Run({"SET", "a", std::string(size, 'a'), "EX", "100"});
+    h.Run({"SET", "b", std::string(size, 'b')});
+    h.Run("RPUSH list x");
+    h.Run("COPY a copy");
+    for (const std::string to : {"new", "list", "a"}) {
+      h.TakeLog();
+      h.TakeEvents();
+      h.Run({"BITOP", "OR", to, "a", "b"});
+      EXPECT_TRUE(h.TakeLog().ends_with(Escape(result + "\r\n"))) << size << to;
+      EXPECT_EQ(h.TakeEvents(), "set " + to);
+      EXPECT_TRUE(h.Run("GET " + to) == "$" + std::to_string(size) + "\r\n" + result + "\r\n") << size << to;
+      EXPECT_EQ(h.Run("TTL " + to), ":-1\r\n");
+    }
+    EXPECT_EQ(h.Run("GETRANGE copy -1 -1"), "$1\r\na\r\n");
+    h.Run("DEL a b list copy new");
+    EXPECT_EQ(h.shard(0).entry_bytes(), 0u);
+  }
+}
+
 TEST(Bitmaps, BitcountAcceptsAStartAloneAsValkeyDoes) {
   Harness h;
   h.Run({"SET", "k", "\xff\x03\x01"});

@@ -197,7 +197,7 @@ bool ParseGroupStart(Call& call, std::string_view word, StreamId* after) {
 template <typename F>
 void ForEachClaimable(const Stream& stream, const ConsumerGroup& group, storage::UnixMillis latest, const F& fn) {
   if (stream.size() == 0) return;
-  group.pending().ForEachByRank(stream.lowest_id(), latest, [&](const storage::PendingEntry& entry) {
+  group.ForEachIdle(stream.lowest_id(), latest, [&](const storage::PendingEntry& entry) {
     const std::optional<uint64_t> index = stream.IndexOf(entry.key());
     return !index || fn(entry, *index);
   });
@@ -270,7 +270,7 @@ void ServeHistory(Call& call, const ReadOptions& read, const GroupRef& ref, cons
   std::vector<StreamId> ids;
   std::vector<storage::Delivery> deliveries;
   if (consumer != nullptr) {
-    consumer->pending.ForEachFrom(from, [&](const Consumer::PendingId& pending) {
+    consumer->pending.ForEachFrom(from, [&](const storage::PendingId& pending) {
       ids.push_back(pending.id);
       if (stream.IndexOf(pending.id)) {
         deliveries.push_back({pending.id, now, group.pending().Find(pending.id)->delivery.NextCount()});

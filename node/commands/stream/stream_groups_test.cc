@@ -1,8 +1,6 @@
-// Consumer groups: their effects, their times, and seeded commands against plain maps.
+// Consumer groups: their effects and their times.
 #include <cstdint>
-#include <map>
 #include <memory>
-#include <random>
 #include <set>
 #include <string>
 #include <vector>
@@ -10,54 +8,12 @@
 #include "fmt/format.h"
 #include "gtest/gtest.h"
 #include "node/commands/harness.h"
+#include "node/commands/stream/stream_groups_testing.h"
 #include "storage/shard/digest.h"
-#include "storage/shard/shard_testing.h"
 #include "storage/shard/snapshot_testing.h"
 
 namespace skein::node {
 namespace {
-
-// The strings and numbers of RESP text, separated by spaces.
-std::string Flat(std::string_view resp) {
-  std::string flat;
-  for (size_t end; (end = resp.find("\r\n")) != std::string_view::npos; resp.remove_prefix(end + 2)) {
-    std::string_view line = resp.substr(0, end);
-    if (line == "$-1" || line == "*-1") line = "nil";
-    if (line.starts_with('*') || line.starts_with('$')) continue;
-    flat.append(flat.empty() ? "" : " ").append(line.substr(line.starts_with(':') ? 1 : 0));
-  }
-  return flat;
-}
-
-class ConsumerGroups : public testing::Test {
- protected:
-  std::string Ask(std::string_view line) { return Flat(h_.Run(line)); }
-  // The effects that a command logs.
-  std::string Effects(std::string_view line) {
-    const size_t before = h_.log(0).records.size();
-    h_.Run(line);
-    return h_.log(0).records.size() == before ? "" : Flat(h_.log(0).records.back().body);
-  }
-  std::string Payload(const std::string& key) {
-    const std::string reply = h_.Run("DUMP " + key);
-    const size_t begin = reply.find('\n') + 1;
-    return reply.substr(begin, reply.size() - begin - 2);
-  }
-  void AddEntries(int count) {
-    for (int i = 1; i <= count; ++i) h_.Run(fmt::format("XADD s {} f v", i));
-  }
-  void ExpectReplayEqual() {
-    storage::Shard replayed(storage::ShardOptions{}, nullptr);
-    for (const auto& record : h_.log(0).records) {
-      ASSERT_TRUE(replayed.ApplyRecord(record.db, record.time, record.body).ok());
-    }
-    EXPECT_EQ(storage::PictureOf(replayed), storage::PictureOf(h_.shard(0)));
-    EXPECT_EQ(storage::DigestOf(replayed).Hex(), storage::DigestOf(h_.shard(0)).Hex());
-    EXPECT_EQ(replayed.entry_bytes(), h_.shard(0).entry_bytes());
-  }
-
-  Harness h_;
-};
 
 TEST_F(ConsumerGroups, LogWhatWasDecided) {
   h_.now_ms = 50;
@@ -118,9 +74,9 @@ TEST_F(ConsumerGroups, DeletionsAndReleasesLogWhatWasDecided) {
   EXPECT_EQ(Effects("XDELEX s DELREF IDS 1 2"), "XACK s g 2-0 XDEL s 2-0");
   h_.Run("XACK s g 3 4 6");
   EXPECT_EQ(Effects("XTRIM s MAXLEN 6 ACKED"), "XTRIM s MAXLEN 6");
-  EXPECT_EQ(Effects("XTRIM s MAXLEN 0 ACKED"), "XTRIMIDS s 6-0 4-0");
+  EXPECT_EQ(Effects("XTRIM s MAXLEN 0 ACKED"), "XTRIMRUNS s 0 1 2 1");
   EXPECT_NE(Ask("XINFO STREAM s").find("max-deleted-entry-id 2-0"), std::string::npos);
-  EXPECT_EQ(Effects("XADD s DELREF MAXLEN 4 10 f v"), "XADD s 10-0 f v XACK s g 5-0 XTRIM s MAXLEN 4");
+  EXPECT_EQ(Effects("XADD s DELREF MAXLEN 4 10 f v"), "XADD s 10-0 f v XGACKOLDEST s g 1 XTRIM s MAXLEN 4");
   EXPECT_EQ(Effects("XNACK s g SILENT IDS 2 7 9"), "XGRELEASE s g 7-0 0");
   EXPECT_EQ(h_.TakeEvents(), "xdel s, xdel s, xtrim s, xtrim s, xadd s, xtrim s");
   ASSERT_EQ(h_.Run({"RESTORE", "t", "0", Payload("s")}), "+OK\r\n");
@@ -147,8 +103,8 @@ TEST_F(ConsumerGroups, TrimmingPassesLongRunsOfPendingEntries) {
         "XACK s g 256 257 258 599 650 701 800 900"}) {
     h_.Run(command);
   }
-  EXPECT_EQ(Effects("XTRIM s MAXLEN 994 ACKED"), "XTRIMIDS s 701-0 599-0 258-0 257-0 256-0");
-  EXPECT_EQ(Effects("XTRIM s MAXLEN 0 ACKED"), "XTRIMIDS s 900-0 800-0");
+  EXPECT_EQ(Effects("XTRIM s MAXLEN 994 ACKED"), "XTRIMRUNS s 255 3 597 1 699 1");
+  EXPECT_EQ(Effects("XTRIM s MAXLEN 0 ACKED"), "XTRIMRUNS s 793 1 893 1");
 }
 
 TEST_F(ConsumerGroups, AReadClaimsTheLongestIdleEntriesFirst) {
@@ -239,10 +195,11 @@ TEST_F(ConsumerGroups, NeedLevelThree) {
 
 TEST_F(ConsumerGroups, MalformedEffectsAreRefused) {
   for (const char* effect :
-       {"XGCREATE s g 1 0", "XGCREATE s g 1-0 -2", "XGSETID s g 1-0 x", "XGCONSUMER s g c x 0",
+       {"XGCREATE s g 1 0",           "XGCREATE s g 1-0 -2",          "XGSETID s g 1-0 x",    "XGCONSUMER s g c x 0",
         "XGCONSUMER s g c 0 0 1-0 5", "XGCONSUMER s g c 0 0 1-0 5 x", "XGREAD s g c x 1-0 0", "XGREAD s g c 0 1-0 0 x",
-        "XGRELEASE s g 1-0 1 2-0", "XGRELEASE s g 1-0 x", "XTRIMIDS s 1", "XACK s g x", "XACK s g",
-        "XIDMPSET s 0 1 0 0", "XIDMPSET s 1 10001 0 0", "XIDMPADD s p i 1", "XIDMPEXPIRE s 1 -1"}) {
+        "XGRELEASE s g 1-0 1 2-0",    "XGRELEASE s g 1-0 x",          "XTRIMRUNS s 1 1 3",    "XTRIMRUNS s 1 0",
+        "XTRIMRUNS s 1 2 2 1",        "XGACKOLDEST s g -1",           "XACK s g x",           "XACK s g",
+        "XIDMPSET s 0 1 0 0",         "XIDMPSET s 1 10001 0 0",       "XIDMPADD s p i 1",     "XIDMPEXPIRE s 1 -1"}) {
     std::string body = fmt::format("*{}\r\n", SplitWords(effect).size());
     for (const std::string& word : SplitWords(effect)) body += fmt::format("${}\r\n{}\r\n", word.size(), word);
     EXPECT_TRUE(absl::IsDataLoss(h_.shard(0).ApplyRecord(0, 0, body))) << effect;
@@ -259,7 +216,7 @@ TEST_F(ConsumerGroups, AreCountedInMemoryAndInTheDigest) {
     h_.Run(change);
     EXPECT_TRUE(digests.insert(storage::DigestOf(h_.shard(0)).Hex()).second) << change;
   }
-  EXPECT_NEAR(static_cast<double>(h_.shard(0).entry_bytes() - plain) / 10000, 60, 4) << "bytes a pending entry";
+  EXPECT_NEAR(static_cast<double>(h_.shard(0).entry_bytes() - plain) / 10000, 69, 4) << "bytes a pending entry";
   h_.Run("XGROUP DESTROY s g");
   EXPECT_EQ(h_.shard(0).entry_bytes(), plain);
   EXPECT_GT(h_.shard(0).reclaiming_bytes(), 500'000u) << "it is freed later";
@@ -284,136 +241,6 @@ TEST_F(ConsumerGroups, ASnapshotHoldsTheStateOfItsBeginning) {
   EXPECT_TRUE(sink->Join().contents() == before);
   EXPECT_FALSE(storage::ContentsOf(h_.shard(0)) == before);
 }
-
-// One group of a stream whose IDs are whole numbers. Each method returns the expected reply, as Flat gives it.
-class GroupModel {
- public:
-  std::string Add() { return IdText(*entries_.insert(++last_added_).first); }
-  std::string Delete(uint64_t id) { return std::to_string(entries_.erase(id)); }
-  std::string Acknowledge(uint64_t id) { return std::to_string(pending_.erase(id) + pending_.erase(id + 1)); }
-  std::string SetId(uint64_t id) {
-    last_delivered_ = id;
-    return "+OK";
-  }
-  std::string ReadNew(const std::string& consumer, size_t count, int64_t now) {
-    const std::string reply = Deliver(consumer, count, now, "");
-    return reply.empty() ? "nil" : "s" + reply;
-  }
-  std::string ReadHistory(const std::string& consumer, uint64_t after, size_t count, int64_t now) {
-    std::string reply = "s";
-    for (auto at = pending_.upper_bound(after); at != pending_.end() && count > 0; ++at) {
-      if (at->second.consumer != consumer) continue;
-      --count;
-      if (entries_.contains(at->first)) at->second = {consumer, now, at->second.count + 1};
-      reply += " " + IdText(at->first) + (entries_.contains(at->first) ? " f v" : " nil");
-    }
-    return reply;
-  }
-  std::string Claim(const std::string& consumer, uint64_t id, int64_t min_idle, int64_t now) {
-    if (!entries_.contains(id)) pending_.erase(id);
-    const auto at = pending_.find(id);
-    if (at == pending_.end() || now - at->second.time < min_idle) return "";
-    at->second = {consumer, now, at->second.count + 1};
-    return IdText(id) + " f v";
-  }
-  // XREADGROUP CLAIM.
-  std::string ReadIdle(const std::string& consumer, size_t count, int64_t min_idle, int64_t now) {
-    std::set<std::pair<int64_t, uint64_t>> idle;
-    for (const auto& [id, one] : pending_) {
-      if (entries_.contains(id) && now - one.time >= min_idle) idle.emplace(one.time, id);
-    }
-    std::string reply;
-    for (auto at = idle.begin(); at != idle.end() && count > 0; ++at, --count) {
-      Delivered& one = pending_[at->second];
-      reply += fmt::format(" {} f v {} {}", IdText(at->second), now - one.time, one.count);
-      one = {consumer, now, one.count + 1};
-    }
-    reply += Deliver(consumer, count, now, " 0 0");
-    return reply.empty() ? "nil" : "s" + reply;
-  }
-  std::string DeleteConsumer(const std::string& consumer) {
-    return std::to_string(std::erase_if(pending_, [&](const auto& one) { return one.second.consumer == consumer; }));
-  }
-  // Of all consumers if `consumer` is empty.
-  std::string Pending(const std::string& consumer, int64_t now, int64_t min_idle = 0) const {
-    std::string reply;
-    for (const auto& [id, one] : pending_) {
-      if ((!consumer.empty() && one.consumer != consumer) || now - one.time < min_idle) continue;
-      reply +=
-          fmt::format("{}{} {} {} {}", reply.empty() ? "" : " ", IdText(id), one.consumer, now - one.time, one.count);
-    }
-    return reply;
-  }
-  uint64_t last_added() const { return last_added_; }
-
- private:
-  struct Delivered {
-    std::string consumer;
-    int64_t time, count;
-  };
-  static std::string IdText(uint64_t id) { return std::to_string(id) + "-0"; }
-  std::string Deliver(const std::string& consumer, size_t count, int64_t now, const char* suffix) {
-    std::string reply;
-    for (auto at = entries_.upper_bound(last_delivered_); at != entries_.end() && count-- > 0; ++at) {
-      pending_[last_delivered_ = *at] = {consumer, now, 1};
-      reply += " " + IdText(*at) + " f v" + suffix;
-    }
-    return reply;
-  }
-
-  std::set<uint64_t> entries_;
-  std::map<uint64_t, Delivered> pending_;
-  uint64_t last_added_ = 0, last_delivered_ = 0;
-};
-
-// A command, and the reply that the model expects.
-std::pair<std::string, std::string> RandomGroupCommand(std::mt19937& random, GroupModel& model, int64_t now) {
-  const std::string who = "c" + std::to_string(random() % (random() % 2 == 0 ? 3 : 80));
-  const uint64_t id = random() % (model.last_added() + 2), choice = random() % 1000;
-  const size_t count = 1 + random() % 30;
-  if (choice < 450) {
-    const std::string added = model.Add();
-    return {"XADD s " + added + " f v", added};
-  }
-  if (choice < 480) return {fmt::format("XDEL s {}", id), model.Delete(id)};
-  if (choice < 620) return {fmt::format("XACK s g {} {}", id, id + 1), model.Acknowledge(id)};
-  const std::string read = fmt::format("XREADGROUP GROUP g {} COUNT {} STREAMS s ", who, count);
-  if (choice < 720) return {read + ">", model.ReadNew(who, count, now)};
-  if (choice < 780) return {read + std::to_string(id), model.ReadHistory(who, id, count, now)};
-  if (choice < 800) {
-    return {fmt::format("XREADGROUP GROUP g {} COUNT {} CLAIM {} STREAMS s >", who, count, id),
-            model.ReadIdle(who, count, static_cast<int64_t>(id), now)};
-  }
-  if (choice < 980) return {fmt::format("XCLAIM s g {} 500 {}", who, id), model.Claim(who, id, 500, now)};
-  if (choice < 982) return {fmt::format("XGROUP SETID s g {}", id), model.SetId(id)};
-  if (choice < 988) return {"XGROUP DELCONSUMER s g " + who, model.DeleteConsumer(who)};
-  if (choice < 994) return {"XPENDING s g IDLE 300 - + 99999 " + who, model.Pending(who, now, 300)};
-  return {"XPENDING s g - + 99999 " + who, model.Pending(who, now)};
-}
-
-class ConsumerGroupsModel : public ConsumerGroups, public testing::WithParamInterface<uint32_t> {};
-
-TEST_P(ConsumerGroupsModel, FollowsAModelAndLeavesCopiesAlone) {
-  std::mt19937 random(GetParam());
-  GroupModel model;
-  h_.Run("XGROUP CREATE s g 0 MKSTREAM");
-  std::string copied = Ask("XINFO STREAM copy FULL COUNT 0");
-  for (int step = 1; step <= 8000; ++step) {
-    const auto [command, expected] = RandomGroupCommand(random, model, ++h_.now_ms);
-    ASSERT_EQ(Ask(command), expected) << command;
-    if (step % 1000 != 0) continue;
-    ASSERT_EQ(Ask("XPENDING s g - + 99999"), model.Pending("", h_.now_ms));
-    ASSERT_EQ(Ask("XINFO STREAM copy FULL COUNT 0"), copied);
-    h_.Run("COPY s new");
-    h_.Run("RENAME new copy");
-    copied = Ask("XINFO STREAM s FULL COUNT 0");
-    h_.Run({"RESTORE", "restored", "0", Payload("s"), "REPLACE"});
-    ASSERT_EQ(Ask("XINFO STREAM restored FULL COUNT 0"), copied);
-  }
-  ExpectReplayEqual();
-}
-
-INSTANTIATE_TEST_SUITE_P(Seeds, ConsumerGroupsModel, testing::Values(1, 2));
 
 }  // namespace
 }  // namespace skein::node

@@ -49,15 +49,10 @@ void PositionFields(Call& call, const Stream& stream, const storage::GroupPositi
   NumberField(call, "lag", stream.Lag(position));
 }
 
-// One pair: the first `most` of a list of pending entries, each written by `reply`.
-template <typename Item, typename F>
-void PendingField(Call& call, const storage::SharedMap<Item>& pending, uint64_t most, const F& reply) {
+// Begins the pair with the first `most` of `size` pending entries.
+void BeginPending(Call& call, uint64_t size, uint64_t most) {
   call.reply->Bulk("pending");
-  call.reply->Array(std::min(pending.size(), most));
-  pending.ForEachFrom(StreamId(), [&](const Item& item) {
-    reply(item);
-    return --most > 0;
-  });
+  call.reply->Array(std::min(size, most));
 }
 
 void ReplyDelivery(Call& call, const storage::PendingEntry& entry, bool with_consumer) {
@@ -72,9 +67,13 @@ void ReplyFullGroup(Call& call, const Stream& stream, const ConsumerGroup& group
   BeginNamed(call, group.name(), 7);
   PositionFields(call, stream, group.position());
   NumberField(call, "pel-count", group.pending().size());
-  NumberField(call, "nacked-count", group.released());
-  PendingField(call, group.pending(), most,
-               [&](const storage::PendingEntry& entry) { ReplyDelivery(call, entry, /*with_consumer=*/true); });
+  NumberField(call, "nacked-count", group.released().size());
+  BeginPending(call, group.pending().size(), most);
+  uint64_t left = most;
+  group.ForEachPending(StreamId(), INT64_MAX, [&](const storage::PendingEntry& entry) {
+    ReplyDelivery(call, entry, /*with_consumer=*/true);
+    return --left > 0;
+  });
   call.reply->Bulk("consumers");
   call.reply->Array(group.consumers().size());
   group.consumers().ForEach([&](const Consumer& consumer) {
@@ -82,8 +81,11 @@ void ReplyFullGroup(Call& call, const Stream& stream, const ConsumerGroup& group
     NumberField(call, "seen-time", consumer.times.seen);
     NumberField(call, "active-time", consumer.times.active);
     NumberField(call, "pel-count", consumer.pending.size());
-    PendingField(call, consumer.pending, most, [&](const Consumer::PendingId& pending) {
+    BeginPending(call, consumer.pending.size(), most);
+    left = most;
+    consumer.pending.ForEachFrom(StreamId(), [&](const storage::PendingId& pending) {
       ReplyDelivery(call, *group.pending().Find(pending.id), /*with_consumer=*/false);
+      return --left > 0;
     });
   });
 }

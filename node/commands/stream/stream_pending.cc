@@ -64,8 +64,9 @@ void ReplyPendingSummary(Call& call, const ConsumerGroup& group) {
     call.reply->Null();
     return call.reply->NullArray();
   }
-  ReplyId(call, group.pending().front().key());
-  ReplyId(call, group.pending().back().key());
+  const storage::StreamIdRange bounds = group.PendingBounds();
+  ReplyId(call, bounds.first);
+  ReplyId(call, bounds.last);
   size_t owners = 0;
   group.consumers().ForEach([&owners](const Consumer& consumer) { owners += !consumer.pending.empty(); });
   call.reply->Array(owners);
@@ -88,18 +89,11 @@ void ReplyPendingRange(Call& call, const ConsumerGroup& group, const PendingRang
   // Released entries have the time 0, and always match.
   const UnixMillis latest = std::max<UnixMillis>(streams::IdleSince(range.min_idle, now), 0);
   const Consumer* const consumer = range.consumer ? group.consumers().Find(*range.consumer) : nullptr;
-  // Looking an entry up costs about as much as passing this many.
-  constexpr uint64_t kLookupCost = 16;
   if (!range.consumer) {
-    group.pending().ForEachFrom(range.lowest, latest, take);
-  } else if (consumer != nullptr && range.min_idle > 0 &&
-             consumer->pending.size() > group.pending().size() / kLookupCost) {
-    group.pending().ForEachFrom(range.lowest, latest, [&](const PendingEntry& entry) {
-      return entry.owner != consumer->name.get() || take(entry);
-    });
+    group.ForEachPending(range.lowest, latest, take);
   } else if (consumer != nullptr) {
-    consumer->pending.ForEachFrom(range.lowest,
-                                  [&](const Consumer::PendingId& one) { return take(*group.pending().Find(one.id)); });
+    consumer->pending.ForEachFrom(range.lowest, latest,
+                                  [&](const storage::PendingId& one) { return take(*group.pending().Find(one.id)); });
   }
   call.reply->Array(found.size());
   for (const PendingEntry* const entry : found) {
@@ -344,7 +338,7 @@ void RunXautoclaim(Call& call) {
   Claim claim(call, *stream, *group, o);
   StreamId cursor;  // 0-0: the end was reached
   int64_t attempts = count * kAttemptsPerClaim;
-  group->pending().ForEachFrom(start, [&](const PendingEntry& entry) {
+  group->ForEachPending(start, INT64_MAX, [&](const PendingEntry& entry) {
     if (attempts-- == 0 || claim.size() == static_cast<size_t>(count)) {
       cursor = entry.key();
       return false;

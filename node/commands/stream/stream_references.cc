@@ -3,11 +3,11 @@
 #include <optional>
 #include <set>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "node/commands/lookup.h"
 #include "node/commands/parse.h"
+#include "node/commands/stream/acknowledged_runs.h"
 #include "node/commands/stream/stream.h"
 
 namespace skein::node {
@@ -54,32 +54,11 @@ bool IsStillNeeded(const Stream& stream, StreamId id, const ConsumerGroup* ackno
   return needed;
 }
 
-// Removes pending entries from every group. `choose` gives a group's.
-void DropReferences(Call& call, const Key& key, const Stream& stream,
-                    absl::FunctionRef<std::vector<StreamId>(const ConsumerGroup&)> choose) {
-  std::vector<std::pair<std::string, std::vector<StreamId>>> chosen;
-  stream.groups().ForEach([&](const ConsumerGroup& group) { chosen.emplace_back(group.name(), choose(group)); });
-  for (const auto& [name, ids] : chosen) call.shard->GroupAcknowledge({call.caller.db, key, name}, ids);
-}
-
-// The IDs of the entries [first, last).
-std::vector<StreamId> IdsBetween(const Stream& stream, uint64_t first, uint64_t last) {
-  std::vector<StreamId> ids;
-  ids.reserve(last - first);
-  stream.ForEach(first, last, [&ids](const storage::StreamEntry& entry) { ids.push_back(entry.id()); });
-  return ids;
-}
-
-// Removes from ascending `ids` those that are pending in the group.
-void RemovePending(const ConsumerGroup& group, std::vector<StreamId>* ids) {
-  if (ids->empty()) return;
-  auto kept = ids->begin(), at = kept;
-  group.pending().ForEachFrom(ids->front(), [&](const storage::PendingEntry& entry) {
-    while (at != ids->end() && *at < entry.key()) *kept++ = *at++;
-    if (at != ids->end() && *at == entry.key()) ++at;
-    return at != ids->end();
-  });
-  ids->erase(kept, at);
+// Effects on a group invalidate views of all groups.
+std::vector<std::string> GroupNames(const Stream& stream) {
+  std::vector<std::string> names;
+  stream.groups().ForEach([&names](const ConsumerGroup& group) { names.emplace_back(group.name()); });
+  return names;
 }
 
 // `group_name`: that of XACKDEL, which deletes only what it acknowledges.
@@ -114,7 +93,8 @@ void DeleteEntries(Call& call, Args words, std::optional<std::string_view> group
     }
   }
   if (o.references == References::kDelete) {
-    DropReferences(call, key, *stream, [&doomed](const ConsumerGroup&) { return doomed; });
+    for (const std::string& name : GroupNames(*stream))
+      call.shard->GroupAcknowledge({call.caller.db, key, name}, doomed);
   } else if (group != nullptr) {
     call.shard->GroupAcknowledge({call.caller.db, key, *group_name}, ids);
   }
@@ -138,46 +118,20 @@ bool TakeReferences(Args* words, std::optional<References>* references) {
 }
 
 void DropReferencesToOldest(Call& call, const Key& key, const Stream& stream, uint64_t count) {
-  const StreamId lowest = stream.lowest_id(), highest = stream.At(count - 1).id();
-  DropReferences(call, key, stream, [&](const ConsumerGroup& group) {
-    std::vector<StreamId> ids;
-    group.pending().ForEachFrom(lowest, [&](const storage::PendingEntry& entry) {
-      if (entry.key() > highest) return false;
-      if (stream.IndexOf(entry.key())) ids.push_back(entry.key());
-      return true;
-    });
-    return ids;
-  });
+  for (const std::string& name : GroupNames(stream))
+    call.shard->GroupAcknowledgeOldest({call.caller.db, key, name}, count);
 }
 
 uint64_t TrimAcknowledged(Call& call, const Key& key, const Stream& stream, uint64_t end, uint64_t most) {
   stream.groups().ForEach(
       [&](const ConsumerGroup& group) { end = std::min(end, stream.FirstUnread(group.position())); });
-  // The oldest entries are cut off in one piece, up to the first one that is pending.
-  uint64_t oldest = std::min(end, most);
-  const StreamId lowest = stream.lowest_id();
-  stream.groups().ForEach([&](const ConsumerGroup& group) {
-    group.pending().ForEachFrom(lowest, [&](const storage::PendingEntry& entry) {
-      const std::optional<uint64_t> index = stream.IndexOf(entry.key());
-      if (index) oldest = std::min(oldest, *index);
-      return !index;
-    });
-  });
-  std::vector<StreamId> later;
-  constexpr uint64_t kBatch = 256;
-  for (uint64_t index = oldest; index < end && oldest + later.size() < most; index += kBatch) {
-    std::vector<StreamId> ids = IdsBetween(stream, index, std::min(index + kBatch, end));
-    stream.groups().ForEach([&ids](const ConsumerGroup& group) { RemovePending(group, &ids); });
-    ids.resize(std::min<uint64_t>(ids.size(), most - oldest - later.size()));
-    later.insert(later.end(), ids.begin(), ids.end());
+  const AcknowledgedRuns found(stream, end, most);
+  if (found.runs().size() == 1 && found.runs().front().index == 0) {
+    call.shard->StreamTrim(call.caller.db, key, stream.size() - found.count());
+  } else {
+    call.shard->StreamTrimRuns(call.caller.db, key, found.runs());
   }
-  if (later.empty()) {
-    call.shard->StreamTrim(call.caller.db, key, stream.size() - oldest);
-    return oldest;
-  }
-  // One effect, so that there is one event.
-  stream.ForEach(0, oldest, [&later](const storage::StreamEntry& entry) { later.push_back(entry.id()); });
-  return call.shard->StreamTrimEntries(call.caller.db, key, later);
+  return found.count();
 }
 
 }  // namespace streams

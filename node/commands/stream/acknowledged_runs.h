@@ -1,0 +1,44 @@
+// What trimming with ACKED removes: the oldest entries of a stream that are pending in no group.
+#ifndef SKEIN_NODE_COMMANDS_STREAM_ACKNOWLEDGED_RUNS_H_
+#define SKEIN_NODE_COMMANDS_STREAM_ACKNOWLEDGED_RUNS_H_
+
+#include <cstdint>
+#include <span>
+
+#include "absl/container/inlined_vector.h"
+#include "storage/keyspace/stream.h"
+#include "storage/shard/shard.h"
+
+namespace skein::node::streams {
+
+// A long run of entries that are all pending in one group, or pending in none, is passed by counting it.
+class AcknowledgedRuns {
+ public:
+  // Finds up to `most` entries before the index `end`.
+  AcknowledgedRuns(const storage::Stream& stream, uint64_t end, uint64_t most);
+
+  std::span<const storage::Shard::StreamRun> runs() const { return runs_; }
+  uint64_t count() const { return count_; }
+  // The work that it took: entries looked at, plus ranges counted.
+  uint64_t steps() const { return steps_; }
+
+ private:
+  bool done() const { return next_ >= end_ || count_ == most_; }
+  // How many of the entries [next_, last) are pending in the group.
+  uint64_t PendingBefore(const storage::ConsumerGroup& group, uint64_t last);
+  void Take(uint64_t index, uint64_t count);
+  // Each of these decides some entries, and moves next_ behind them.
+  void TakeAcknowledgedRun();
+  void SkipPendingRuns();
+  void TakeFromMixedEntries();
+
+  const storage::Stream stream_;
+  const uint64_t end_, most_;
+  uint64_t next_ = 0;
+  uint64_t count_ = 0, steps_ = 0;
+  absl::InlinedVector<storage::Shard::StreamRun, 4> runs_;
+};
+
+}  // namespace skein::node::streams
+
+#endif  // SKEIN_NODE_COMMANDS_STREAM_ACKNOWLEDGED_RUNS_H_
