@@ -15,7 +15,8 @@
   ops/bench fullsync   time of a full synchronization, and its effect on the primary's clients and memory
   ops/bench replica    CPU time that a replica adds to a write on its primary
   ops/bench migration  moving 1000 slots with a million keys under load: time, errors, latency, CPU time per key
-  ops/bench stalls     Skein alone: the slowest command while tables and large values grow, shrink and are saved
+  ops/bench stalls     the slowest command while tables and large values grow, shrink and are saved (Skein alone), and
+                       the longest pause that a group with a million pending entries causes; --only tables,groups
   ops/bench storm      Skein alone: the effect of heavy cluster bus traffic, with bus-io-threads auto and 0
 
 Each round runs every server once. A ratio compares Skein with the better peer: it is the median over the rounds,
@@ -133,11 +134,11 @@ def main() -> int:
     parser.add_argument("--pipelines", type=lambda text: [int(part) for part in text.split(",")],
                         metavar="P,...", help="of 1, 16 and 64 (all; with commands 1,16)")
     parser.add_argument("--only", type=lambda text: text.upper().split(","), metavar="NAME,...",
-                        help="with commands, scripts and threads: these; commands also takes the families "
+                        help="with commands, scripts, threads and stalls: these; commands also takes the families "
                              "bitmap, hyperloglog, geo and groups")
     parser.add_argument("--against", metavar="PATH", type=lambda path: os.path.abspath(path),
                         help="compare with another build of skein-node instead of the peers: with throughput, "
-                             "commands, scripts, memory. With threads: the build for the baseline rows")
+                             "commands, scripts, memory, stalls. With threads: the build for the baseline rows")
     parser.add_argument("--keys", type=int,
                         help="keys that commands choose among (1,000,000); with memory, fullsync, migration: "
                              "keys written")
@@ -165,10 +166,11 @@ def main() -> int:
     options.keys = options.keys or 1000000
     options.command_pipelines = options.pipelines or [1, 16]
     options.pipelines = options.pipelines or list(PIPELINES)
-    comparable = ("throughput", "commands", "scripts", "memory", "threads")
+    comparable = ("throughput", "commands", "scripts", "memory", "threads", "stalls")
     if options.against is not None and (options.what not in comparable or not os.access(options.against, os.X_OK)):
         parser.error("--against names a program, and is for %s" % ", ".join(comparable))
-    names = {"scripts": bench_scripts.names, "threads": bench_threads.names}.get(options.what, bench_commands.names)()
+    names = {"scripts": bench_scripts.names, "threads": bench_threads.names,
+             "stalls": bench_stalls.names}.get(options.what, bench_commands.names)()
     if options.what == "threads" and "BASELINE" in (options.only or ()) and options.against is None:
         parser.error("--only baseline needs --against")
     if options.only is not None and not set(options.only) <= names:

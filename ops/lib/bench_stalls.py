@@ -7,6 +7,7 @@ import subprocess
 from typing import Any
 
 import bazel
+import bench_group_stalls
 import terminal
 
 SERVER_CORE = 0
@@ -64,7 +65,7 @@ def show(rows: list[dict[str, Any]]) -> None:
                 "", row["more_mb"], row["of_mb"], terminal.count(row["writes"]), row["seconds"]))
 
 
-def stalls(options: argparse.Namespace) -> dict[str, Any]:
+def tables_and_values(options: argparse.Namespace) -> dict[str, Any]:
     keyspace, large = built("keyspace_bench", "large_value_bench")
     keys = "1000000" if options.quick else "10000000"
     tables = []
@@ -83,3 +84,19 @@ def stalls(options: argparse.Namespace) -> dict[str, Any]:
         terminal.say("  nothing; hash, set, list and sorted set have as many elements. Each part runs three times, and")
         terminal.say("  of each write its shortest time counts: a pause of the machine meets another one each time")
     return {"stalls": tables, "large_values": values}
+
+
+PARTS = {"TABLES": tables_and_values, "GROUPS": bench_group_stalls.group_stalls}
+
+
+def names() -> set[str]:
+    return set(PARTS)
+
+
+def stalls(options: argparse.Namespace) -> dict[str, Any]:
+    result: dict[str, Any] = {}
+    for name, part in PARTS.items():
+        # With `ops/bench all`, --only names commands.
+        if options.what != "stalls" or name in (options.only or PARTS):
+            result.update(part(options))
+    return result
