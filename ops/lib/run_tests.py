@@ -13,6 +13,7 @@ from collections.abc import Callable
 import bazel
 import fuzzers
 import lint
+import spin_model
 import system_tests
 import terminal
 
@@ -60,6 +61,7 @@ STAGES = DEFAULT_STAGES | {
     "core-tsan": Stage("core system tests on the TSan node", lambda _: system_tests.sanitized_core("tsan")),
     "fuzz": Stage("live fuzzing", lambda options: fuzzers.fuzz(options.fuzz_seconds)),
     "unit": Stage("all unit tests, optimised", lambda _: bazel.test("unit", "-c", "opt", "--config=slow", "//...")),
+    "model": Stage("Spin model of write-commit quorum", lambda _: spin_model.run(), "all"),
     "e2e": folder_stage("end-to-end tests", "tests/e2e"),
     "apps": folder_stage("applications built on Redis", "tests/apps"),
     "crash": folder_stage("crash matrix", "tests/crash"),
