@@ -1,5 +1,6 @@
 """A small RESP client: one connection, RESP2 and RESP3, nothing but the standard library."""
 
+import select
 import socket
 
 
@@ -91,6 +92,14 @@ class Client:
         """Sends all commands at once; returns their replies, errors among them as objects."""
         self.send_raw(b"".join(encode(*command) for command in commands))
         return [self._read() for _ in commands]
+
+    def readable(self, seconds: float) -> bool:
+        """Waits at most so long for a reply to begin, or for the peer to close."""
+        if self._at < len(self._buffer) or hasattr(self.socket, "pending") and self.socket.pending():
+            return True
+        poll = select.poll()
+        poll.register(self.socket, select.POLLIN)
+        return bool(poll.poll(max(0, seconds) * 1000))
 
     def at_end(self):
         """Waits for the peer to close: True if it did without saying anything more."""

@@ -5,14 +5,16 @@ import contextlib
 import random
 import threading
 import time
-from typing import Any, Sequence
+from typing import Any
 
 import steps
 from errors import await_none
+from fleet import Fleet
 from judge.history import Group, Journal, Outcome, Read, Register, ScriptGroup
 from meter import Meter
-from node import Node
+from needs import Need
 from router import Answer, Router
+from shared import SharedLoad
 from slots import slot_of
 
 KINDS = (Register, Journal, Group, Journal, ScriptGroup)  # of a writer's keys, in turn
@@ -54,15 +56,17 @@ def number_of(value: Any) -> Any:
 class Load:
     """Writers with keys of all KINDS, and readers. Every key begins with `prefix`; its slot depends on `seed` alone.
 
-    `functions`: the servers have steps.LIBRARY.
+    `functions`: the servers have steps.LIBRARY. Where linearizability is checked, `shared` has clients too.
     """
 
-    def __init__(self, nodes: Sequence[Node], prefix: str, seed: int, meter: Meter, functions: bool) -> None:
+    def __init__(self, fleet: Fleet, prefix: str, seed: int, meter: Meter, functions: bool) -> None:
         self.prefix = prefix
         self.keys = [KINDS[number % len(KINDS)]("%s{%d:w%d:%d}" % (prefix, seed, writer, number))
                      for writer in range(WRITERS) for number in range(KEYS)]
         self.reads: list[Read] = []
-        self._nodes, self._seed, self._meter = nodes, seed, meter
+        neighbours = [register.key for register in self.keys] if fleet.can(Need.LINEAR) else []
+        self.shared = SharedLoad(fleet, prefix, neighbours, seed, meter)
+        self._nodes, self._quorum, self._seed, self._meter = fleet.nodes, fleet.quorum, seed, meter
         self._scripted = steps.SCRIPTED if functions else (steps.by_script,)
         self._stop = threading.Event()
         self._threads = concurrent.futures.ThreadPoolExecutor(WRITERS + READERS)
@@ -76,17 +80,20 @@ class Load:
             self._running.append(self._threads.submit(self._writer, index, gap, replicas and index % 5 == 0))
         for index in range(READERS):
             self._running.append(self._threads.submit(self._reader, index, max(gap, 0.001)))
+        self.shared.start()
 
     def stop(self) -> None:
         """Raises what a client has died of."""
         self._stop.set()
+        self.shared.stop()
         self._threads.shutdown()
         for client in self._running:
             client.result()
 
     def names(self) -> list[str]:
         """Of all keys that it may have written."""
-        return [words[1] for register in self.keys for words in reads_of(register)]
+        return [words[1] for register in self.keys for words in reads_of(register)] + [
+            shared.key for shared in self.shared.keys]
 
     def unwritten(self, since: float) -> list[Register]:
         """Keys without an acknowledged write that began after `since`."""
@@ -95,8 +102,9 @@ class Load:
 
     def pause(self, slots: set[int], since: float, until: float) -> float | None:
         """The longest time in this span without an acknowledged write to these slots (none: any), in seconds."""
-        times = sorted(write.ended for register in self.keys if not slots or slot_of(register.key) in slots
-                       for write in register.writes if write.outcome is Outcome.ACKNOWLEDGED)
+        histories = [(one.key, one.writes) for one in self.keys] + [(one.key, one.writes) for one in self.shared.keys]
+        times = sorted(write.ended for key, writes in histories if not slots or slot_of(key) in slots
+                       for write in writes if write.outcome is Outcome.ACKNOWLEDGED)
         if not times:
             return None
         times = ([at for at in times if at < since][-1:] or [since]) + [at for at in times if at >= since] + [until]
@@ -128,7 +136,7 @@ class Load:
     def _writer(self, index: int, gap: float, careful: bool) -> None:
         chance = random.Random(self._seed * 1000 + index)
         turn: list[Register] = []
-        with contextlib.closing(Router(self._nodes)) as router:
+        with contextlib.closing(Router(self._nodes, self._quorum)) as router:
             while not self._stop.is_set():
                 turn = turn or chance.sample(self.keys[index * KEYS:(index + 1) * KEYS], KEYS)
                 register = turn.pop()

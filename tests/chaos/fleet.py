@@ -5,7 +5,7 @@ from typing import Iterable, Sequence
 
 from errors import NO_ANSWER, Unexpected, await_none, await_true
 from needs import Need
-from node import Node
+from node import Node, Row
 from targets.net import Network
 
 Roles = dict[Node, list[Node]]  # the replicas of each primary that has slots
@@ -13,6 +13,23 @@ Roles = dict[Node, list[Node]]  # the replicas of each primary that has slots
 
 def names(nodes: Iterable[Node]) -> str:
     return ", ".join(map(str, nodes))
+
+
+def why_not_in_sync(info: dict[str, str], me: Row, view: dict[str, Row], quorum: bool) -> str:
+    """What a node's CLUSTER INFO says against the mode being as `quorum` says, with all copies of its group in sync."""
+    state = info.get("cluster_quorum_state", "off")
+    if state != ("on" if quorum else "off"):
+        return "cluster_quorum_state is " + state
+    primary = view.get(me.primary, me)
+    if not quorum or not primary.ranges:
+        return ""
+    if info["cluster_quorum_stopped"]:
+        return "its group has stopped: " + info["cluster_quorum_stopped"]
+    group = {row.id for row in view.values() if primary.id in (row.id, row.primary)}
+    if set(info["cluster_quorum_in_sync_nodes"].split(",")) != group:
+        return "the in-sync copies (%s) are not the %d nodes of its group" % (
+            info["cluster_quorum_in_sync_nodes"], len(group))
+    return ""
 
 
 class Fleet:
@@ -26,18 +43,26 @@ class Fleet:
         self.lacks = {need: need.value for need in Need if need not in offers}
         self.timeout = int(nodes[0].setting("cluster-node-timeout") or timeout_ms) / 1000  # seconds
         self.patience = max(90.0, 10 * self.timeout)  # seconds that recovery may take
+        self.quorum = self.all_set("write-commit", "quorum")
         self.links_churn = False  # among so many links that are made anew, one is always on its way
 
     def can(self, need: Need) -> bool:
         return need not in self.lacks
 
+    def offer_clients(self, linearizable: bool) -> None:
+        del self.lacks[Need.LOAD]
+        if linearizable:
+            del self.lacks[Need.LINEAR]
+
     def survey(self) -> None:
         """Learns what the servers and the shape of the cluster allow."""
         roles = self.roles()
         atomic = all(node.accepts("CLUSTER", "GETSLOTMIGRATIONS") for node in roles)
-        by_key = all(node.accepts("COMMAND", "GETKEYS", "MIGRATE", "host", 1, "key", 0, 1) for node in roles)
+        by_key = not self.quorum and all(node.accepts("COMMAND", "GETKEYS", "MIGRATE", "host", 1, "key", 0, 1)
+                                         for node in roles)
         found = {Need.REPLICAS: all(roles.values()), Need.MAJORITY: len(roles) >= 3, Need.ATOMIC: atomic,
-                 Need.MOVE: len(roles) >= 2 and (atomic or by_key),
+                 Need.MOVE: len(roles) >= 2 and (atomic or by_key), Need.BY_KEY: by_key, Need.LINEAR: self.quorum,
+                 Need.QUORUM: all("cluster_quorum_state" in node.cluster_info() for node in self.nodes),
                  Need.LOG: all(node.info("persistence").get("aof_enabled") == "1" for node in self.nodes)}
         self.lacks = {need: why for need, why in self.lacks.items() if not found.get(need)}
 
@@ -64,11 +89,11 @@ class Fleet:
             if node.crash():
                 raise Unexpected(node.crash())
             try:
-                state, view, flow = node.cluster_info()["cluster_state"], node.view(), node.info("replication")
+                info, view, flow = node.cluster_info(), node.view(), node.info("replication")
             except NO_ANSWER as error:
                 return "%s: %s" % (node, error)
-            if state != "ok":
-                return "%s: cluster_state is %s" % (node, state)
+            if info["cluster_state"] != "ok":
+                return "%s: cluster_state is %s" % (node, info["cluster_state"])
             if view.keys() != known.keys():
                 return "%s knows %d nodes, of which %d are among these %d" % (
                     node, len(view), len(view.keys() & known.keys()), len(known))
@@ -90,6 +115,8 @@ class Fleet:
             if (view[node.id].ranges and "min_slaves_good_slaves" in flow
                     and int(flow["min_slaves_good_slaves"]) < int(node.setting("min-replicas-to-write") or 0)):
                 return "%s has too few replicas to accept writes" % node
+            if why := why_not_in_sync(info, view[node.id], view, self.quorum):
+                return "%s: %s" % (node, why)
         return ""
 
     def await_well(self) -> float:

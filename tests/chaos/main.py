@@ -38,7 +38,7 @@ def _open(options: argparse.Namespace, faults: list[Fault], folder: pathlib.Path
     else:
         fleet = local.open_fleet(options, folder, {need for one in faults for need in one.needs}, undo)
     if not options.idle:
-        del fleet.lacks[Need.LOAD]
+        fleet.offer_clients(options.linearizable)
     fleet.survey()
     return fleet
 

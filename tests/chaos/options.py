@@ -31,12 +31,12 @@ ONLY_FOR = {
     ("containers",): ("engine",), ("pods",): ("kubectl", "context", "selector", "direct")}
 
 
-def _number(least: float, most: float = 10 ** 9, kind: type = int) -> Callable[[str], Any]:
-    def number(text: str) -> Any:
+def number(least: float, most: float = 10 ** 9, kind: type = int) -> Callable[[str], Any]:
+    def check(text: str) -> Any:
         if not least <= kind(text) <= most:
             raise argparse.ArgumentTypeError("%s is not between %d and %d" % (text, least, most))
         return kind(text)
-    return number
+    return check
 
 
 def _matching(pattern: str, what: str, convert: Callable[[str], Any] = str) -> Callable[[str], Any]:
@@ -51,7 +51,7 @@ def _address(text: str) -> Address:
     """The port is 0 if there is none."""
     if ":" not in text:
         return text, 0
-    _number(1, 65535)(text.rpartition(":")[2])
+    number(1, 65535)(text.rpartition(":")[2])
     return parse_address(text)
 
 
@@ -78,12 +78,14 @@ def _add_run(add: Callable[..., object], add_one_of: Callable[..., object]) -> N
     add("--list", action="store_true", help="print all faults by kind, and exit")
     add("--suite", choices=SUITE_DEFAULTS, help="the faults and defaults of tests/cluster/run (40 idle primaries, "
         "--namespaces, --timeout 5000) or tests/failover/run (--loopback, --rate 0)")
-    add("--rounds", type=_number(1), default=1, metavar="N", help="how often each fault runs (1)")
+    add("--rounds", type=number(1), default=1, metavar="N", help="how often each fault runs (1)")
     add("--seed", type=int, default=random.randrange(1, 10 ** 6), metavar="N", help="of the first round (random)")
     add("--strict", action="store_true", help="fail at any lost write, whatever the servers' configuration allows")
-    add("--rate", type=_number(0), metavar="N", help="calls a second, at most (2000; 0: no limit)")
-    add("--calm", type=_number(0, 86400, float), metavar="SECONDS", help="of load before and after each fault (1)")
-    add("--timeout", "--node-timeout", type=_number(100), metavar="MS",
+    add("--linearizable", action="store_true", help="--strict, and clients that share keys must see a linearizable "
+        "history; implied by write-commit quorum")
+    add("--rate", type=number(0), metavar="N", help="calls a second, at most (2000; 0: no limit)")
+    add("--calm", type=number(0, 86400, float), metavar="SECONDS", help="of load before and after each fault (1)")
+    add("--timeout", "--node-timeout", type=number(100), metavar="MS",
         help="cluster-node-timeout of a local fleet (2000), or of servers that refuse CONFIG GET (15000)")
     add("--tls", action="store_true", help="on the bus of a local fleet, or to the client ports of a running cluster")
     add("--page", type=pathlib.Path, metavar="FILE", help="where the HTML report goes (chaos.html; none in a suite)")
@@ -92,11 +94,11 @@ def _add_run(add: Callable[..., object], add_one_of: Callable[..., object]) -> N
 def _add_local(add: Callable[..., object]) -> None:
     add("--node", metavar="PROGRAM", help="skein-node, redis-server or valkey-server (SKEIN_NODE, else built now)")
     add("--upgrade-from", metavar="PROGRAM", help="start with this one, and upgrade to --node under load")
-    add("--primaries", "--nodes", type=_number(1, 1000), metavar="N", help="(3)")
-    add("--replicas", type=_number(0, 100), metavar="N", help="of each primary (1)")
-    add("--shards", type=_number(1, 1000), metavar="N", help="storage shards and client loops of a node (2)")
+    add("--primaries", "--nodes", type=number(1, 1000), metavar="N", help="(3)")
+    add("--replicas", type=number(0, 100), metavar="N", help="of each primary (1)")
+    add("--shards", type=number(1, 1000), metavar="N", help="storage shards and client loops of a node (2)")
     add("--fsync", choices=("always", "everysec", "no"), help="appendfsync (everysec)")
-    add("--write-commit", choices=("memory", "disk", "replica"), help="when a write is answered (memory)")
+    add("--write-commit", choices=("memory", "disk", "replica", "quorum"), help="when a write is answered (memory)")
     add("--set", action="append", type=_matching(r"\w[\w-]*=.*", "NAME=VALUE", lambda text: text.split("=", 1)),
         metavar="NAME=VALUE", help="another directive of every node")
     for name, words in (("wires", "a proxy in front of each node: cuts and delay without root (default)"),
@@ -117,7 +119,7 @@ def _add_running(add: Callable[..., object], add_one_of: Callable[..., object]) 
     add("--yes", action="store_true", help="do not ask before the first fault")
     add("--prefix", type=_matching(r"[^{}]+", "a prefix without braces"), default="skein-chaos:",
         help="of all keys (skein-chaos:)")
-    add("--port", type=_number(1, 65535), help="for clients, inside a container or pod (6379)")
+    add("--port", type=number(1, 65535), help="for clients, inside a container or pod (6379)")
     add("--engine", type=command, metavar="COMMAND", help="for containers (podman if it is there, else docker)")
     add("--kubectl", type=command, metavar="COMMAND", help="(kubectl)")
     add("--context", help="of kubectl (the current one)")
@@ -149,6 +151,9 @@ def parse(arguments: list[str]) -> argparse.Namespace:
         parser.error("--cacert and --cert need --tls, and --key needs --cert")
     if options.rate and options.rate < 50:
         parser.error("--rate must be 0, or at least 50")
+    options.linearizable |= options.write_commit == "quorum"
+    if options.linearizable and (options.zoo or options.idle):
+        parser.error("--zoo and --idle do not work with --linearizable or --write-commit quorum")
     values.update({name: value for name, value in _defaults(options).items() if values[name] is None})
     page = options.page
     if page and (page.is_dir() or not os.access(page if page.exists() else page.parent, os.W_OK)):

@@ -16,6 +16,10 @@ def _expand(words: list[str]) -> list[str]:
     return [name for word in words for name in catalogue.KINDS.get(word, [word])]
 
 
+def skipped(options: argparse.Namespace) -> list[str]:
+    return _expand(options.skip or [])
+
+
 def wanted(options: argparse.Namespace) -> list[Fault]:
     if options.only:
         chosen = _expand(options.only)
@@ -30,7 +34,7 @@ def wanted(options: argparse.Namespace) -> list[Fault]:
         chosen = catalogue.SHORT if options.short else list(catalogue.LONG)
     if options.upgrade_from:
         chosen = ["upgrade", *(name for name in chosen if name != "upgrade")]
-    return [catalogue.FAULTS[name] for name in chosen if name not in _expand(options.skip or [])]
+    return [catalogue.FAULTS[name] for name in chosen if name not in skipped(options)]
 
 
 def impossible(faults: list[Fault], fleet: Fleet, options: argparse.Namespace) -> dict[str, str]:

@@ -22,8 +22,15 @@ REFUSALS = {"MOVED", "ASK", "CLUSTERDOWN", "TRYAGAIN", "READONLY", "LOADING", "M
 Answer = tuple[Any, Outcome]
 
 
+def outcome_of(error: resp.Error, quorum: bool) -> Outcome:
+    """With write-commit quorum, every error but INDOUBT promises that the write did not happen."""
+    refused = error.code not in ("INDOUBT", steps.BEGUN) if quorum else error.code in REFUSALS
+    return Outcome.REFUSED if refused else Outcome.UNKNOWN
+
+
 class Router:
-    def __init__(self, nodes: Sequence[Node]) -> None:
+    def __init__(self, nodes: Sequence[Node], quorum: bool = False) -> None:
+        self._quorum = quorum
         self._nodes = {node.id.encode(): node for node in nodes}
         self._ranges: list[tuple[int, int, Node]] = []
         self._moved: dict[int, Node] = {}  # since the ranges were read
@@ -80,7 +87,7 @@ class Router:
         try:
             return ask(self._connections[node]), Outcome.ACKNOWLEDGED
         except resp.Error as error:
-            return str(error), Outcome.REFUSED if error.code in REFUSALS else Outcome.UNKNOWN
+            return str(error), outcome_of(error, self._quorum)
         except (OSError, ValueError) as error:
             self._drop(node)
             return "%s (%s)" % ("timeout" if isinstance(error, TimeoutError) else "disconnected", node), Outcome.UNKNOWN

@@ -11,13 +11,17 @@ from ballast import Ballast
 from clients import Load
 from errors import Unexpected
 from fleet import Fleet, names
+from judge.history import Finding
 from judge.promise import Gone
 from needs import Need
 from node import Node
 from record import Trial
+from targets.local_node import local
 from undo import Undo, uninterrupted
 
 _HEAL = "heal the network"
+# How long the sync takes that a power loss interrupts: enough for a server that does not wait for it to reply.
+_LAST_SYNC_SECONDS = 0.15
 
 
 class Scene:
@@ -44,6 +48,14 @@ class Scene:
         words = "healthy after %.1f s" % self.fleet.await_well()
         self.note("healthy")
         return words
+
+    def forbid_errors(self, since: float, kind: str) -> None:
+        """Makes a finding of each kind of error that clients have got since then."""
+        meter = self.trial.meter
+        errors = meter.between(since).errors
+        del errors["timeout"]  # That may be the machine; the pause of the writers shows it.
+        self.trial.findings += [Finding(kind, "", "%d times %s" % (count, meter.examples[code]))
+                                for code, count in errors.items()]
 
     # ---- Whom it hits ----
 
@@ -88,6 +100,17 @@ class Scene:
         if any(set(self.group(primary)) <= set(nodes) for primary in self.roles):
             self.gone |= Gone.UNSYNCED
         self._end(nodes, clean=False)
+
+    def cut_power(self, *nodes: Node) -> int:
+        """Kills local nodes, whose files lose what was not synced. Returns how many bytes that was."""
+        self.note("syncs of %s no longer complete" % names(nodes))
+        for node in nodes:
+            local(node).stall_syncs()
+        time.sleep(_LAST_SYNC_SECONDS)
+        self.kill(*nodes)
+        dropped = sum(local(node).drop_unsynced(random.Random(self.trial.seed)) for node in nodes)
+        self.note("%d unsynced bytes are lost" % dropped)
+        return dropped
 
     def terminate(self, *nodes: Node) -> None:
         self._end(nodes, clean=True)

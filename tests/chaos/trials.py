@@ -25,16 +25,21 @@ BROKEN = (Unexpected, *NO_ANSWER)
 
 
 class Trials:
-    def __init__(self, fleet: Fleet, options: argparse.Namespace, prefix: str, run: Run) -> None:
+    """Unless `thorough`, clients call no functions, and the logs on disk are not compared with memory."""
+
+    def __init__(self, fleet: Fleet, options: argparse.Namespace, prefix: str, run: Run, thorough: bool = True) -> None:
         self._fleet, self._options, self._prefix, self._run = fleet, options, prefix, run
+        self._thorough = thorough
+        self._strict = options.strict or fleet.can(Need.LINEAR)
         on_replica = fleet.all_set("write-commit", "replica")
         self._promise = Promise(
-            on_disk=options.strict or fleet.can(Need.LOG) and (fleet.all_set("appendfsync", "always")
-                                                               or fleet.all_set("write-commit", "disk")),
-            on_replica=options.strict or on_replica,
-            replica_required=options.strict or on_replica and all(
+            on_disk=self._strict or fleet.can(Need.LOG) and (fleet.all_set("appendfsync", "always")
+                                                             or fleet.all_set("write-commit", "disk")),
+            on_replica=self._strict or on_replica,
+            replica_required=self._strict or on_replica and all(
                 int(node.setting("min-replicas-to-write") or 0) > 0 for node in fleet.nodes))
-        self._functions = fleet.can(Need.LOAD) and all(node.accepts("FUNCTION", "LIST") for node in fleet.roles())
+        self._functions = thorough and fleet.can(Need.LOAD) and all(
+            node.accepts("FUNCTION", "LIST") for node in fleet.roles())
 
     def prepare(self, undo: Undo) -> None:
         """Once, as the first change to the cluster. `undo` is that of the whole run."""
@@ -53,7 +58,7 @@ class Trials:
             for node in fleet.roles():
                 node.call("FLUSHALL")
         trial = Trial(fault.name, seed, fault.planted)
-        load = Load(fleet.nodes, "%s%d:" % (self._prefix, len(self._run.trials)), seed, trial.meter, self._functions)
+        load = Load(fleet, "%s%d:" % (self._prefix, len(self._run.trials)), seed, trial.meter, self._functions)
         scene = Scene(fleet, load, trial, fault.gone, Undo(self._run.left))
         self._run.trials.append(trial)
         if not ours:
@@ -114,7 +119,8 @@ class Trials:
         found += _lasting(lambda: placement.strays(fleet, used=used), min(seconds, 5 * fleet.timeout + 5))
         found += _lasting(lambda: replicas.compare(fleet, scene.load), seconds or 0.2)
         # It takes longest, and the zoo has no more to learn once something is found.
-        if fleet.can(Need.SKEIN) and fleet.can(Need.LOG) and not any(one.kind == scene.trial.planted for one in found):
+        if (self._thorough and fleet.can(Need.SKEIN) and fleet.can(Need.LOG)
+                and not any(one.kind == scene.trial.planted for one in found)):
             found += _lasting(lambda: disk.compare(fleet), 0)
 
     def _history(self, scene: Scene, patience: float) -> list[Finding]:
@@ -122,8 +128,9 @@ class Trials:
         trial.pause = load.pause(scene.hit, trial.struck or trial.began, trial.ended)
         trial.excuse = self._promise.excuse(scene.gone)
         trial.verdict = history.judge(load.keys, load.reads, load.final(patience))
+        load.shared.judge(trial.verdict, patience)
         found = trial.verdict.unexplained(bool(trial.excuse), self._promise.may_lose_replicated(scene.gone))
-        if Gone.EMPTIED in scene.gone and not self._options.strict:
+        if Gone.EMPTIED in scene.gone and not self._strict:
             return [one for one in found if one.kind != "stale read"]
         return found
 

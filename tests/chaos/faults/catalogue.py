@@ -2,8 +2,8 @@
 
 from types import ModuleType
 
-from faults import (bus, clocks, commands, cuts, delay, disks, large, moves, pairs, processes, snapshots, upgrades,
-                    wipes, zoo)
+from faults import (bus, clocks, commands, cuts, delay, disks, large, mixes, modes, moves, pairs, processes, snapshots,
+                    upgrades, wipes, zoo)
 from faults.fault import Fault
 
 
@@ -12,7 +12,8 @@ def _faults(*modules: ModuleType) -> dict[str, Fault]:
             if isinstance(one, Fault) and one.act.__module__ == module.__name__}
 
 
-LONG = _faults(commands, processes, snapshots, disks, wipes, clocks, cuts, delay, bus, upgrades, moves, large, pairs)
+LONG = {**_faults(commands, processes, snapshots, disks, wipes, clocks, cuts, delay, bus, upgrades, moves, large, pairs,
+                  modes), **{one.name: one for one in mixes.GENERATED}, **_faults(mixes)}
 FAULTS = {**LONG, **_faults(zoo)}
 KINDS = {one.kind: [name for name in FAULTS if FAULTS[name].kind == one.kind] for one in FAULTS.values()}
 ALIASES = {"freeze-one": "stop-primary", "cut-one-way": "mute-primary"}
@@ -35,3 +36,11 @@ SHORT_FAILOVER = {
                "slow-disk", "full-disk-of-primary"],
     "wires": ["cut-primary-off", "mute-primary", "cut-replication"],
 }
+# The rounds of tests/chaos/campaign, in turn. Moves have many variants, and so several turns.
+CAMPAIGN = ["move-slots", "cut-link-and-kill-primary", "move-and-another", "switch-quorum", "move-and-another",
+            *(one.name for one in mixes.GENERATED), "move-and-another"]
+
+
+def campaign(quorum: bool) -> list[str]:
+    """Other configurations get the same fault for each seed, but for the switch."""
+    return [name if quorum or name != "switch-quorum" else "move-slots" for name in CAMPAIGN]

@@ -17,7 +17,7 @@ HOUR = 3600
 
 
 @contextlib.contextmanager
-def _skewed(scene: Scene, skews: dict[Node, int]) -> Iterator[None]:
+def skewed(scene: Scene, skews: dict[Node, int]) -> Iterator[None]:
     scene.note("clocks: " + ", ".join("%s %+d s" % pair for pair in skews.items()))
     try:
         for node, seconds in skews.items():
@@ -36,7 +36,7 @@ def clock_jumps(scene: Scene) -> str:
     """Sets the clock of a primary an hour ahead, then an hour behind."""
     node = scene.primary()
     for seconds in (HOUR, -HOUR):
-        with _skewed(scene, {node: seconds}):
+        with skewed(scene, {node: seconds}):
             scene.last(0.6)
     return "the clock of %s jumped by an hour each way, %s" % (node, scene.well())
 
@@ -45,5 +45,5 @@ def clock_jumps(scene: Scene) -> str:
 def clocks_apart_and_kill(scene: Scene) -> str:
     """Sets every clock wrong by up to an hour, and kills a primary."""
     node = scene.primary()
-    with _skewed(scene, {one: scene.random.randint(-HOUR, HOUR) for one in scene.fleet.nodes}):
+    with skewed(scene, {one: scene.random.randint(-HOUR, HOUR) for one in scene.fleet.nodes}):
         return "with all clocks apart: " + replace(scene, node)

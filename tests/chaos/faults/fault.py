@@ -18,8 +18,8 @@ class Fault:
     about: str
     act: Act
     needs: tuple[Need, ...]
-    gone: Gone
-    planted: str  # in the zoo: the kind of finding that it must cause
+    gone: Gone = Gone.NOTHING
+    planted: str = ""  # in the zoo: the kind of finding that it must cause
 
 
 def fault(*needs: Need, gone: Gone = Gone.NOTHING, planted: str = "") -> Callable[[Act], Fault]:

@@ -13,7 +13,6 @@ from faults.disks import DISK, fill_up
 from faults.fault import FAILOVER, fault
 from faults.processes import replace, restart, stop_cleanly
 from judge import placement
-from judge.history import Finding
 from judge.promise import Gone
 from migration import OVER, STEP_SECONDS, Atomic, KeyByKey, Migration
 from needs import Need
@@ -35,6 +34,8 @@ def prepare(scene: Scene, source: Node, target: Node, atomic: bool) -> Migration
         raise CannotRun("no key of the clients is in a slot that %s can give away: try another seed" % source)
     # Some stay, so that the source still takes writes.
     tags = scene.random.sample(tags, min(12 if atomic else 5, (len(tags) + 1) // 2))
+    shared = [tag_of(one.key) for one in scene.load.shared.keys if slot_of(one.key) in own]
+    tags = [tag for tag in tags if tag not in shared] + shared[::2]
     width = 50 if atomic and scene.fleet.can(Need.LOCAL) else 1
     scene.hit = own & {slot_of(tag) + step for tag in tags for step in range(width)}
     scene.ballast.fill(source, tags, BALLAST * len(tags))
@@ -80,16 +81,13 @@ def _there_and_back(scene: Scene, atomic: bool) -> str:
     there = complete(scene, out)
     scene.ballast.thin(out.target)  # The old owner may still have its copies.
     home = complete(scene, back)
-    errors = scene.trial.meter.between(began).errors
-    del errors["timeout"]  # That may be the machine; the pause of the writers shows it.
-    if atomic and errors:
-        scene.trial.findings += [Finding("error during a move", "", "%d times %s" % (
-            count, scene.trial.meter.examples[kind])) for kind, count in errors.items()]
+    if atomic:
+        scene.forbid_errors(began, "error during a move")
     return "%d slots moved %s from %s to %s in %.2f s, and back in %.2f s" % (
         len(out.slots), out.WAY, out.source, out.target, there, home)
 
 
-def _during_move(scene: Scene, strike: Callable[[Node, Node], str]) -> str:
+def during_move(scene: Scene, strike: Callable[[Node, Node], str]) -> str:
     """`strike` gets the source and the target, and returns when all nodes are back."""
     atomic = scene.fleet.can(Need.ATOMIC)
     out, back = round_trip(scene, atomic)
@@ -127,7 +125,7 @@ def move_slots(scene: Scene) -> str:
     return _there_and_back(scene, scene.fleet.can(Need.ATOMIC))
 
 
-@fault(*MOVE)
+@fault(*MOVE, Need.BY_KEY)
 def move_key_by_key(scene: Scene) -> str:
     """Moves slots to another primary and back with MIGRATE, also where the servers can do it atomically."""
     return _there_and_back(scene, atomic=False)
@@ -139,43 +137,43 @@ def move_and_cancel(scene: Scene) -> str:
     def cancel(source: Node, target: Node) -> str:
         scene.note("cancel the move")
         return "asked to cancel" if source.accepts("CLUSTER", "CANCELSLOTMIGRATIONS") else "too late to cancel"
-    return _during_move(scene, cancel)
+    return during_move(scene, cancel)
 
 
 @fault(*KILL, gone=Gone.MEMORY)
 def move_and_kill_source(scene: Scene) -> str:
     """Kills the source of a move, and starts it at once."""
-    return _during_move(scene, lambda source, target: restart(scene, source))
+    return during_move(scene, lambda source, target: restart(scene, source))
 
 
 @fault(*KILL, gone=Gone.MEMORY)
 def move_and_kill_target(scene: Scene) -> str:
     """Kills the target of a move, and starts it at once."""
-    return _during_move(scene, lambda source, target: restart(scene, target))
+    return during_move(scene, lambda source, target: restart(scene, target))
 
 
 @fault(*KILL, gone=Gone.MEMORY)
 def move_and_kill_both(scene: Scene) -> str:
     """Kills the source and the target of a move, and starts them at once."""
-    return _during_move(scene, lambda source, target: restart(scene, source, target))
+    return during_move(scene, lambda source, target: restart(scene, source, target))
 
 
 @fault(*KILL, gone=Gone.UNSYNCED)
 def move_and_kill_everything(scene: Scene) -> str:
     """Kills all nodes during a move, and starts them."""
-    return _during_move(scene, lambda source, target: restart(scene, *scene.fleet.nodes))
+    return during_move(scene, lambda source, target: restart(scene, *scene.fleet.nodes))
 
 
 @fault(*KILL, Need.STAY_DOWN, *FAILOVER, gone=Gone.UNREPLICATED)
 def move_and_replace_source(scene: Scene) -> str:
     """Kills the source of a move, and starts it after a replica has taken over."""
-    return _during_move(scene, lambda source, target: replace(scene, source))
+    return during_move(scene, lambda source, target: replace(scene, source))
 
 
 @fault(*KILL, Need.STAY_DOWN, *FAILOVER, gone=Gone.UNREPLICATED)
 def move_and_replace_target(scene: Scene) -> str:
     """Kills the target of a move, and starts it after a replica has taken over."""
-    return _during_move(scene, lambda source, target: replace(scene, target))
+    return during_move(scene, lambda source, target: replace(scene, target))
 
 
 def _fail_over(scene: Scene, primary: Node) -> str:
@@ -188,13 +186,13 @@ def _fail_over(scene: Scene, primary: Node) -> str:
 @fault(*MOVE, *FAILOVER)
 def move_and_failover_source(scene: Scene) -> str:
     """Sends CLUSTER FAILOVER to a replica of the source of a move."""
-    return _during_move(scene, lambda source, target: _fail_over(scene, source))
+    return during_move(scene, lambda source, target: _fail_over(scene, source))
 
 
 @fault(*MOVE, *FAILOVER)
 def move_and_failover_target(scene: Scene) -> str:
     """Sends CLUSTER FAILOVER to a replica of the target of a move."""
-    return _during_move(scene, lambda source, target: _fail_over(scene, target))
+    return during_move(scene, lambda source, target: _fail_over(scene, target))
 
 
 @fault(*KILL)
@@ -205,7 +203,7 @@ def move_and_terminate(scene: Scene) -> str:
         ended = stop_cleanly(scene, node)
         scene.start(node)
         return "%s, %s" % (ended, scene.well())
-    return _during_move(scene, terminate)
+    return during_move(scene, terminate)
 
 
 @fault(*MOVE, Need.FREEZE, *FAILOVER, gone=Gone.UNREPLICATED)
@@ -216,7 +214,7 @@ def move_and_freeze(scene: Scene) -> str:
         with scene.frozen(node):
             heir = scene.takeover(node, time.monotonic())
         return "%s frozen, %s, %s" % (node, heir, scene.well())
-    return _during_move(scene, freeze)
+    return during_move(scene, freeze)
 
 
 @fault(*MOVE, Need.CUT)
@@ -228,22 +226,22 @@ def move_and_cut(scene: Scene) -> str:
         scene.last(2)
         scene.heal()
         return "cut apart, " + scene.well()
-    return _during_move(scene, cut)
+    return during_move(scene, cut)
 
 
 @fault(*MOVE, Need.CUT, Need.MAJORITY, gone=Gone.UNREPLICATED)
 def move_and_cut_off(scene: Scene) -> str:
     """Cuts one side of a move off from all nodes, until a replica has taken over."""
-    return _during_move(scene, lambda *sides: isolate(scene, scene.random.choice(sides)))
+    return during_move(scene, lambda *sides: isolate(scene, scene.random.choice(sides)))
 
 
 @fault(*MOVE, *DISK)
 def move_and_full_source(scene: Scene) -> str:
     """Fills the disk of the source of a move."""
-    return _during_move(scene, lambda source, target: fill_up(scene, source))
+    return during_move(scene, lambda source, target: fill_up(scene, source))
 
 
 @fault(*MOVE, *DISK)
 def move_and_full_target(scene: Scene) -> str:
     """Fills the disk of the target of a move."""
-    return _during_move(scene, lambda source, target: fill_up(scene, target))
+    return during_move(scene, lambda source, target: fill_up(scene, target))

@@ -4,7 +4,7 @@ import time
 
 from faults import moves
 from faults.fault import FAILOVER, fault
-from faults.wipes import BALLAST, WIPE
+from faults.wipes import BALLAST, WIPE, await_other_copies
 from judge.promise import Gone
 from migration import Atomic
 from needs import Need
@@ -53,6 +53,7 @@ def freeze_replicas_and_empty_primary(scene: Scene) -> str:
     """Restarts a primary without its data while its replicas are frozen; their copy must survive."""
     node = scene.primary()
     scene.ballast.fill_anywhere(node, BALLAST)
+    await_other_copies(scene, node)
     with scene.frozen(*scene.roles[node]):
         scene.kill(node)
         scene.note("delete the data of %s" % node)

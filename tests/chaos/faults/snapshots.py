@@ -3,11 +3,11 @@
 from errors import Unexpected, await_true
 from faults.fault import FAILOVER, fault
 from faults.processes import replace, restart
+from faults.wipes import empty
 from judge.promise import Gone
 from needs import Need
 from node import Node
 from scene import Scene
-from targets.local_node import local
 
 FULL_SYNC = (Need.LOCAL, Need.LOG, Need.REPLICAS)
 
@@ -28,9 +28,7 @@ def _during(node: Node, section: str, field: str, seconds: float) -> str:
 def _begin_full_sync(scene: Scene) -> tuple[Node, Node, str]:
     primary, replica = scene.pair()
     _fill(scene, primary)
-    scene.kill(replica)
-    local(replica).delete_data()
-    scene.start(replica)
+    empty(scene, replica)
     return primary, replica, "%s the full synchronization of %s: " % (
         _during(replica, "replication", "master_sync_in_progress", 2), replica)
 

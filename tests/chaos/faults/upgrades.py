@@ -56,7 +56,7 @@ def _mix(scene: Scene, binary: str) -> list[str]:
             moves.complete(scene, move.back())
         done.append("a slot migration in each direction" if both_ways else "a slot migration")
     # Otherwise the kill would excuse lost writes, and an upgrade must lose none.
-    if both_ways and all(map(fleet.can, FAILOVER)) and fleet.all_set("write-commit", "replica"):
+    if both_ways and all(map(fleet.can, FAILOVER)) and (fleet.quorum or fleet.all_set("write-commit", "replica")):
         replace(scene, changed)
         scene.roles = fleet.roles()
         done.append("an automatic failover")

@@ -1,8 +1,9 @@
 """A node loses its disk, and a new, empty node starts at its address."""
 
+import contextlib
 import time
 
-from errors import await_true
+from errors import Unexpected, await_true
 from faults.fault import FAILOVER, fault
 from judge.promise import Gone
 from needs import Need
@@ -15,8 +16,30 @@ WIPE = (Need.LOCAL, Need.LOG, Need.LOAD)
 BALLAST = 1000  # keys
 
 
-def _wipe(scene: Scene, node: Node) -> str:
+def await_other_copies(scene: Scene, node: Node) -> None:
+    """With write-commit quorum, returns right after all copies in the node's group have confirmed a write. None is then
+    about to be removed, so the node is not the last in-sync copy, whose loss no cluster can survive."""
+    if not scene.fleet.quorum:
+        return
+    group = next(scene.group(primary) for primary in scene.roles if node in scene.group(primary))
+    slots, since = set().union(*(one.slots() for one in group)), time.monotonic()
+    await_true(lambda: scene.load.shared.written(slots, since) and all(
+        int(one.cluster_info()["cluster_quorum_in_sync"]) == len(group) for one in group),
+        scene.fleet.patience, "not all copies in the group of %s are in sync" % node)
+
+
+def empty(scene: Scene, node: Node) -> None:
+    """Restarts the node without its keys. It keeps its ID."""
+    await_other_copies(scene, node)
+    scene.kill(node)
+    scene.note("delete the data of %s" % node)
+    local(node).delete_data()
+    scene.start(node)
+
+
+def wipe(scene: Scene, node: Node) -> str:
     """Returns the ID that the node had."""
+    await_other_copies(scene, node)
     lost_id = node.id
     scene.kill(node)
     scene.note("wipe the disk of %s" % node)
@@ -25,7 +48,18 @@ def _wipe(scene: Scene, node: Node) -> str:
     return lost_id
 
 
-def _rejoin(scene: Scene, node: Node, lost_id: str, primary: Node) -> str:
+def heir(scene: Scene, survivors: list[Node]) -> Node:
+    """The group's primary after a wipe. If no replica stands for election, they are forced to, as the runbook says."""
+    for attempt in range(2 * len(survivors) + 2):
+        with contextlib.suppress(Unexpected):
+            return scene.fleet.await_promotion(survivors, 4 * scene.fleet.timeout)
+        node = survivors[attempt % len(survivors)]
+        scene.note("CLUSTER FAILOVER FORCE at %s" % node)
+        node.accepts("CLUSTER", "FAILOVER", "FORCE")
+    return scene.fleet.await_promotion(survivors, 4 * scene.fleet.timeout)
+
+
+def rejoin(scene: Scene, node: Node, lost_id: str, primary: Node) -> str:
     """Follows ops/runbooks/lost-node.md: the new node replaces the lost one as a replica."""
     fleet = scene.fleet
     scene.note("forget the lost node, and add %s as a replica of %s" % (node, primary))
@@ -47,10 +81,9 @@ def wipe_primary(scene: Scene) -> str:
     node = scene.primary()
     scene.ballast.fill_anywhere(node, BALLAST)
     began = time.monotonic()
-    lost_id = _wipe(scene, node)
+    lost_id = wipe(scene, node)
     takeover = scene.takeover(node, began)
-    heir = scene.fleet.await_promotion(scene.roles[node])
-    return "%s wiped, %s, %s" % (node, takeover, _rejoin(scene, node, lost_id, heir))
+    return "%s wiped, %s, %s" % (node, takeover, rejoin(scene, node, lost_id, heir(scene, scene.roles[node])))
 
 
 @fault(*WIPE, Need.REPLICAS)
@@ -58,4 +91,4 @@ def wipe_replica(scene: Scene) -> str:
     """Replaces a replica with an empty node at the same address."""
     primary, node = scene.pair()
     scene.ballast.fill_anywhere(primary, BALLAST)
-    return "replica %s wiped, %s" % (node, _rejoin(scene, node, _wipe(scene, node), primary))
+    return "replica %s wiped, %s" % (node, rejoin(scene, node, wipe(scene, node), primary))

@@ -165,6 +165,12 @@ class Verdict:
     lost_replicated: int = 0
     findings: list[Finding] = dataclasses.field(default_factory=list)
 
+    def count_writes(self, writes: Sequence[Write]) -> None:
+        for write in writes:
+            self.acknowledged += write.outcome is Outcome.ACKNOWLEDGED
+            self.refused += write.outcome is Outcome.REFUSED
+            self.unknown += write.outcome is Outcome.UNKNOWN
+
     def count(self, kind: str) -> int:
         return sum(finding.kind == kind for finding in self.findings)
 
@@ -187,10 +193,7 @@ def judge(keys: Sequence[Register], reads: Sequence[Read], final: dict[str, Any]
     verdict = Verdict(reads=len(reads))
     registers = {register.key: register for register in keys}
     for register in keys:
-        for write in register.writes:
-            verdict.acknowledged += write.outcome is Outcome.ACKNOWLEDGED
-            verdict.refused += write.outcome is Outcome.REFUSED
-            verdict.unknown += write.outcome is Outcome.UNKNOWN
+        verdict.count_writes(register.writes)
     for read in reads:
         finding = registers[read.key].judge_read(read)
         if finding is not None:

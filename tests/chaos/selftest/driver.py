@@ -14,13 +14,17 @@ from undo import Undo
 RUN = pathlib.Path(__file__).resolve().parents[1] / "run"
 
 
+def environment(folder: pathlib.Path) -> dict[str, str]:
+    return dict(os.environ, TMPDIR=str(folder))
+
+
 @contextlib.contextmanager
 def started(folder: pathlib.Path, *words: object, stdin: int = subprocess.DEVNULL,
             before: Sequence[str] = ()) -> Iterator["subprocess.Popen[str]"]:
     """Its page and logs go to `folder`. It leads a process group, as in a shell."""
     with subprocess.Popen([*before, RUN, "--page", folder / "chaos.html", *map(str, words)], stdin=stdin, text=True,
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT, start_new_session=True,
-                          env=dict(os.environ, TMPDIR=str(folder))) as run:
+                          env=environment(folder)) as run:
         try:
             yield run
         finally:

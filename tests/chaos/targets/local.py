@@ -15,7 +15,7 @@ from fleet import Fleet
 from needs import Need
 from node import Node
 from slots import SLOTS
-from targets import namespaces, net, tool, wires
+from targets import namespaces, net, power, tool, wires
 from targets.certificates import Authority
 from targets.local_node import LocalNode, Setup, local
 from undo import Undo, uninterrupted
@@ -82,6 +82,8 @@ def _is_skein(binary: str) -> bool:
 
 def _libraries(options: argparse.Namespace, folder: pathlib.Path, wanted: set[Need]) -> dict[Need, str]:
     sources = {Need.DISK: faulty_disk.SOURCE, Need.CLOCK: HERE / "skewed_clock.c"}
+    if options.linearizable and power.supported(folder):
+        sources[Need.POWER] = power.SOURCE
     given = options.faulty_disk or os.environ.get("SKEIN_FAULTY_DISK")
     libraries: dict[Need, str] = {}
     for need in wanted & sources.keys():

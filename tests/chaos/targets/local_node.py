@@ -3,6 +3,7 @@
 import dataclasses
 import os
 import pathlib
+import random
 import shutil
 import signal
 import struct
@@ -13,6 +14,7 @@ import faulty_disk
 import launcher
 from errors import Unexpected
 from node import Node
+from targets import power
 from targets.certificates import Authority
 from targets.net import PORT, Loopback
 
@@ -40,7 +42,8 @@ class LocalNode(Node):
         self._server = launcher.Server(binary, self.folder, PORT)
         preload = " ".join([os.environ.get("LD_PRELOAD", ""), *setup.preload]).strip()
         self._disk = faulty_disk.Disk(preload, "%s/" % self.folder, self.folder / "disk")
-        self._server.environment = {**self._disk.environment(), "SKEIN_CLOCK_CONTROL": str(self.folder / "clock")}
+        self._server.environment = {**self._disk.environment(), "SKEIN_CLOCK_CONTROL": str(self.folder / "clock"),
+                                    "SKEIN_POWER_CONTROL": str(self.folder / "power")}
         self._trust = setup.authority.issue(self.name) if setup.authority else {}
         self._certificate_lock = threading.Lock()
         self._starting = False  # it may be reading its certificate, which nobody changes meanwhile
@@ -112,6 +115,17 @@ class LocalNode(Node):
         for path in self.folder.glob("nodes.conf*"):
             path.unlink()
         self.id = ""
+
+    def stall_syncs(self) -> None:
+        """Until drop_unsynced()."""
+        (self.folder / "power").touch()
+
+    def drop_unsynced(self, chance: random.Random) -> int:
+        """Leaves the files of a killed node as a power loss would. Returns the number of bytes lost."""
+        (self.folder / "power").unlink()
+        ours = (self._server.log, self._disk.control, self.folder / "clock")
+        return power.drop_unsynced(
+            [path for path in sorted(self.folder.rglob("*")) if path.is_file() and path not in ours], chance)
 
     def set_disk(self, *lines: str) -> None:
         """Lines for tests/crash/faulty_disk.c; none: the disk is sound."""

@@ -1,0 +1,156 @@
+"""Runs seeded rounds of short faults against one configuration, and counts lost writes and stale reads.
+
+A round is one fault or a pair, the recovery, and the checks. Its seed selects the fault, and one or two replicas.
+Other options are those of tests/chaos/run for a local fleet, such as --node, --timeout, --shards, --set and --only.
+
+Exit code: 0 no round failed, 1 some did, 2 could not run, 130 interrupted.
+"""
+
+import argparse
+import collections
+import contextlib
+import multiprocessing
+import multiprocessing.connection
+import os
+import signal
+import statistics
+import sys
+import time
+
+import console
+import options as command_line
+import peers
+import plan
+import servers
+from faults import catalogue
+from rounds import Result, Round, serve
+
+# Each configuration gets its strongest setting for the disk. That of write-commit quorum must not need one.
+CONFIGURATIONS = {
+    "quorum": (servers.built_node, ["--write-commit=quorum"]),
+    "replica": (servers.built_node, ["--write-commit=replica", "--fsync=always"]),
+    "redis": (peers.redis, ["--fsync=always"]),
+    "valkey": (peers.valkey, ["--fsync=always"])}
+# Replicas stay in their groups.
+COMMON = ["--linearizable", "--timeout=1000", "--rate=200", "--calm=0", "--set=cluster-migration-barrier=100",
+          "--page=" + os.devnull]
+
+
+def schedule(faults: list[str], seeds: range, replicas: int | None) -> list[Round]:
+    """Each fault runs with one and with two replicas in turn. Sorted so that a fleet serves many rounds."""
+    rounds = []
+    for seed in seeds:
+        turn, index = divmod(seed, len(faults))  # Single faults and pairs alternate, and both get either count.
+        rounds.append(Round(seed, faults[index], replicas or 1 + (turn + index // 2) % 2))
+    return sorted(rounds, key=lambda one: one.replicas)
+
+
+def _pauses(results: list[Result]) -> str:
+    pauses = [result.pause for result in results if result.pause is not None]
+    return "median %.2f, maximum %.2f" % (statistics.median(pauses), max(pauses)) if pauses else "unknown"
+
+
+def summary(name: str, results: list[Result]) -> str:
+    return ("%s: %d rounds, %d with lost writes, %d of %d acknowledged writes lost, %d of %d reads stale, "
+            "%d rounds with other failures; write pause in node timeouts: %s" % (
+                name, len(results), sum(result.lost > 0 for result in results), sum(result.lost for result in results),
+                sum(result.acknowledged for result in results), sum(result.stale for result in results),
+                sum(result.reads for result in results), sum(result.other for result in results), _pauses(results)))
+
+
+def _tell_round(result: Result) -> None:
+    console.say("seed %d, %s, %d replica%s, %.1f s: %s" % (
+        result.round.seed, result.round.fault, result.round.replicas, "s" * (result.round.replicas != 1),
+        result.seconds, result.words))
+    for words in result.findings:
+        console.say("    WRONG: " + words, "red")
+    if result.logs:
+        console.say("    logs: " + result.logs)
+
+
+def _tell_faults(results: list[Result]) -> None:
+    by_fault = collections.defaultdict(list)
+    for result in results:
+        by_fault[result.round.fault].append(result)
+    line = "  %-28s %6s %6s %6s %6s  %s"
+    console.say(line % ("", "rounds", "failed", "lost", "stale", "write pause in node timeouts"), "bold")
+    for name, some in sorted(by_fault.items()):
+        console.say(line % (name, len(some), sum(bool(one.findings) for one in some), sum(one.lost for one in some),
+                            sum(one.stale for one in some), _pauses(some)))
+
+
+def _run(rounds: list[Round], options: argparse.Namespace, jobs: int, results: list[Result]) -> None:
+    """Each job is a process, since a process has its own range of addresses. Raises RuntimeError if one cannot run."""
+    todo, busy = collections.deque(rounds), []
+    with contextlib.ExitStack() as stack:
+        for _ in range(min(jobs, len(rounds))):
+            ours, theirs = multiprocessing.Pipe()
+            job = multiprocessing.get_context("spawn").Process(target=serve, args=(theirs, options))
+            job.start()
+            stack.callback(job.join)
+            stack.callback(job.terminate)  # It then stops its fleet.
+            theirs.close()
+            ours.send(todo.popleft())
+            busy.append(ours)
+        while busy:
+            ready = multiprocessing.connection.wait(busy)
+            for pipe in [pipe for pipe in busy if pipe in ready]:
+                try:
+                    result = pipe.recv()
+                except EOFError:
+                    raise RuntimeError("a job has ended unexpectedly") from None
+                if isinstance(result, str):
+                    raise RuntimeError(result)
+                results.append(result)
+                _tell_round(result)
+                pipe.send(todo[0] if todo else None)
+                if todo:
+                    todo.popleft()
+                else:
+                    busy.remove(pipe)
+
+
+def main(arguments: list[str]) -> int:
+    parser = argparse.ArgumentParser(prog="tests/chaos/campaign", description=__doc__, allow_abbrev=False,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("configuration", choices=CONFIGURATIONS,
+                        help="Skein with this write-commit, or Redis 8.8 or Valkey 9.1")
+    parser.add_argument("--rounds", type=command_line.number(1, 10 ** 6), default=len(catalogue.CAMPAIGN), metavar="N",
+                        help="(%(default)s: each fault once)")
+    parser.add_argument("--seed", type=int, default=1, metavar="N", help="of the first round (1)")
+    parser.add_argument("--jobs", type=command_line.number(1, 64), default=1, metavar="N",
+                        help="fleets that run side by side (1)")
+    parser.add_argument("--replicas", type=command_line.number(1, 100), metavar="N",
+                        help="of each primary (1 and 2 in turn)")
+    own, rest = parser.parse_known_args(arguments)
+    program, settings = CONFIGURATIONS[own.configuration]
+    options = command_line.parse([*COMMON, *settings, *rest])
+    if options.zoo or options.suite or options.idle or options.upgrade_from:
+        parser.error("--zoo, --suite, --idle and --upgrade-from are only for tests/chaos/run")
+    faults = [one.name for one in plan.wanted(options)] if options.only else [
+        name for name in catalogue.campaign(options.write_commit == "quorum") if name not in plan.skipped(options)]
+    if not faults:
+        parser.error("--skip leaves no fault")
+    for number in (signal.SIGTERM, signal.SIGHUP):
+        if signal.getsignal(number) != signal.SIG_IGN:  # nohup
+            signal.signal(number, signal.default_int_handler)
+    results: list[Result] = []
+    began = time.monotonic()
+    try:
+        options.node = options.node or program()
+        _run(schedule(faults, range(own.seed, own.seed + own.rounds), own.replicas), options, own.jobs, results)
+        code = int(any(result.findings for result in results))
+    except KeyboardInterrupt:
+        code = 130
+    except RuntimeError as error:
+        print("tests/chaos/campaign: %s" % error, file=sys.stderr)
+        code = 2
+    if results:
+        _tell_faults(results)
+        console.say("took %.0f s" % (time.monotonic() - began))
+        console.say(summary(own.configuration, results), "bold")
+    return code
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))

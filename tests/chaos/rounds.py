@@ -1,0 +1,126 @@
+"""One job of tests/chaos/campaign: a process that runs the rounds it is sent, on a fleet of its own."""
+
+import argparse
+import dataclasses
+import multiprocessing.connection
+import pathlib
+import shutil
+import signal
+import tempfile
+import time
+
+import page
+import plan
+from errors import CannotRun
+from faults import catalogue
+from judge.history import LOSSES, Finding, Verdict
+from judge.linear import VANISHED
+from needs import Need
+from record import Run, Trial
+from targets import local
+from trials import BROKEN, Trials
+from undo import SIGNALS, Undo
+
+# Consequences of lost writes and stale reads. They leave a fleet fit for the next round.
+COUNTED = (*LOSSES, VANISHED, "lost though replicated", "idle key lost")
+PATIENCE = 30  # node timeouts that recovery may take
+
+
+@dataclasses.dataclass(frozen=True)
+class Round:
+    seed: int
+    fault: str
+    replicas: int
+
+
+@dataclasses.dataclass
+class Result:
+    round: Round
+    words: str
+    seconds: float
+    acknowledged: int
+    lost: int
+    reads: int
+    stale: int
+    pause: float | None  # in node timeouts
+    findings: list[str]  # examples; none if it passed
+    other: bool  # it has findings that are not COUNTED
+    logs: str = ""  # the folder that was kept
+
+
+class Job:
+    """Keeps its fleet from round to round, unless a failure needs its logs or may have damaged it."""
+
+    def __init__(self, options: argparse.Namespace) -> None:
+        self._options = options
+        self._undo = Undo([])
+        self._trials: Trials | None = None
+        self._keep = False
+
+    def run(self, one: Round) -> Result:
+        began, fault = time.monotonic(), catalogue.FAULTS[one.fault]
+        try:
+            if self._trials is None or self._options.replicas != one.replicas:
+                self._open(one.replicas)
+            assert self._trials
+            plan.impossible([fault], self._fleet, self._options)
+            trial = self._trials.run(fault, one.seed)
+        except BROKEN as error:
+            trial = Trial(one.fault, one.seed, findings=[Finding("not healthy", "", "before the fault: %s" % error)])
+        verdict = trial.verdict or Verdict()
+        result = Result(one, trial.words or "FAILED", time.monotonic() - began, verdict.acknowledged, verdict.lost,
+                        verdict.reads, verdict.count("stale read"),
+                        None if trial.pause is None else trial.pause / self._fleet.timeout,
+                        [str(finding) for finding in trial.examples(1)],
+                        any(finding.kind not in COUNTED for finding in trial.findings))
+        if result.other or trial.findings and self._options.write_commit == "quorum":
+            self._keep, result.logs = True, str(self._folder)
+            if trial.judged:
+                (self._folder / "chaos.html").write_text(page.render(Run(trials=[trial])), "utf-8", "replace")
+            self.close()
+        return result
+
+    def close(self) -> None:
+        self._undo.run()
+        self._trials = None
+
+    def _open(self, replicas: int) -> None:
+        self.close()
+        self._options.replicas, self._keep = replicas, bool(self._options.keep)
+        self._folder = pathlib.Path(tempfile.mkdtemp(prefix="skein-chaos-")).resolve()
+        self._undo.add("delete the folder", lambda: self._keep or shutil.rmtree(self._folder))
+        wanted = {Need.CLOCK, Need.POWER}
+        if self._options.only:
+            wanted = {need for fault in plan.wanted(self._options) for need in fault.needs}
+        self._fleet = local.open_fleet(self._options, self._folder, wanted, self._undo)
+        self._fleet.offer_clients(linearizable=True)
+        self._fleet.survey()
+        self._fleet.patience = PATIENCE * self._fleet.timeout
+        self._trials = Trials(self._fleet, self._options, self._options.prefix, Run(), thorough=False)
+
+
+def _interrupt(*unused: object) -> None:
+    for number in SIGNALS:
+        signal.signal(number, lambda *unused: None)
+    raise KeyboardInterrupt
+
+
+def serve(pipe: multiprocessing.connection.Connection, options: argparse.Namespace) -> None:
+    """Answers each Round with its Result, or with the reason why it cannot run. Ends at None, or at a signal."""
+    job = Job(options)
+    try:
+        for number in SIGNALS:
+            if signal.getsignal(number) != signal.SIG_IGN:
+                signal.signal(number, _interrupt)
+        try:
+            while one := pipe.recv():
+                pipe.send(job.run(one))
+        except CannotRun as error:
+            pipe.send(str(error))
+        finally:
+            for number in SIGNALS:
+                signal.signal(number, lambda *unused: None)
+    except (KeyboardInterrupt, EOFError, BrokenPipeError):
+        pass
+    finally:
+        job.close()

@@ -1,0 +1,88 @@
+"""write-commit quorum passes the campaign, and the campaign finds what other configurations lose."""
+
+import pathlib
+import re
+import subprocess
+
+import pytest
+
+import campaign
+import resp
+from driver import RUN, chaos, environment
+from faults import catalogue
+from fleet import why_not_in_sync
+from judge.history import Outcome
+from node import Row
+from router import outcome_of
+
+
+def rounds(folder: pathlib.Path, line: str, code: int) -> str:
+    done = subprocess.run([RUN.with_name("campaign"), *line.split()], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT, text=True, env=environment(folder), timeout=600, check=False)
+    assert done.returncode == code and "Traceback" not in done.stdout, done.stdout
+    return done.stdout
+
+
+def test_quorum_loses_nothing_in_a_short_campaign(tmp_path: pathlib.Path) -> None:
+    said = rounds(tmp_path, "quorum --rounds=8 --jobs=2 --only cut-link-and-kill-primary pause-primary-alone "
+                  "unplug-group-alone wipe-primary-and-another mute-primary-and-another kill-replica-alone "
+                  "move-and-another switch-quorum", 0)
+    assert re.search(r"^quorum: 8 rounds, 0 with lost writes, 0 of [1-9]\d* .* 0 of [1-9]\d* reads stale", said, re.M)
+    assert not list(tmp_path.glob("skein-chaos-*"))
+
+
+def test_quorum_is_switched_on_and_off_under_load(tmp_path: pathlib.Path) -> None:
+    assert "switched to quorum" in chaos(tmp_path, "--linearizable", "--short", "--rate=300", "--only=switch-quorum")
+
+
+def test_write_commit_replica_loses_what_a_primary_acknowledges_alone(tmp_path: pathlib.Path) -> None:
+    said = rounds(tmp_path, "replica --rounds=1 --replicas=1 --only cut-link-and-kill-primary", 1)
+    assert "replica: 1 rounds, 1 with lost writes" in said and "0 rounds with other failures" in said, said
+
+
+@pytest.mark.parametrize("server", ["replica", "redis"])
+@pytest.mark.parametrize("fsync, losing", [("always", 0), ("no", 1)])
+def test_a_power_loss_takes_exactly_what_is_not_synced(server: str, fsync: str, losing: int,
+                                                       tmp_path: pathlib.Path) -> None:
+    line = "%s --fsync=%s --rounds=1 --replicas=1 --timeout=3000 --only unplug-group-alone" % (server, fsync)
+    assert "1 rounds, %d with lost writes" % losing in rounds(tmp_path, line, losing)
+
+
+def test_a_pinned_reader_finds_the_stale_reads_of_a_primary_that_wakes_up(tmp_path: pathlib.Path) -> None:
+    said = rounds(tmp_path, "redis --rounds=3 --replicas=1 --only pause-primary-alone", 1)
+    assert not re.search(r" 0 of \d+ reads stale", said), said
+
+
+def test_a_campaign_that_cannot_run_is_no_verdict(tmp_path: pathlib.Path) -> None:
+    assert "not a program" in rounds(tmp_path, "quorum --node=/no/such --jobs=2", 2)
+    assert "only for tests/chaos/run" in rounds(tmp_path, "quorum --suite=failover", 2)
+    assert not list(tmp_path.iterdir())
+
+
+def test_every_fault_runs_with_one_and_two_replicas_and_a_seed_repeats_its_round() -> None:
+    faults = catalogue.campaign(quorum=True)
+    planned = campaign.schedule(faults, range(5, 5 + 2 * len(faults)), None)
+    assert {(one.fault, one.replicas) for one in planned} == {(name, count) for name in faults for count in (1, 2)}
+    assert all(campaign.schedule(faults, range(one.seed, one.seed + 1), None) == [one] for one in planned)
+
+
+@pytest.mark.parametrize("text, plain, quorum", [
+    ("INDOUBT x", Outcome.UNKNOWN, Outcome.UNKNOWN), ("UNBLOCKED x", Outcome.UNKNOWN, Outcome.REFUSED),
+    ("MISCONF x", Outcome.UNKNOWN, Outcome.REFUSED), ("MOVED 1 a:1", Outcome.REFUSED, Outcome.REFUSED)])
+def test_only_indoubt_leaves_a_write_open_in_quorum_mode(text: str, plain: Outcome, quorum: Outcome) -> None:
+    assert (outcome_of(resp.Error(text), False), outcome_of(resp.Error(text), True)) == (plain, quorum)
+
+
+@pytest.mark.parametrize("me", "pr")
+@pytest.mark.parametrize("state, copies, stopped, quorum, words", [
+    ("on", "r,p", "", True, ""), ("off", "", "", False, ""), ("starting", "p,r", "", True, "is starting"),
+    ("stopping", "p,r", "", False, "is stopping"), ("on", "p", "", True, "not the 2 nodes"),
+    ("on", "p,gone", "", True, "not the 2 nodes"), ("on", "p,r", "why", True, "stopped: why")])
+def test_health_needs_the_mode_and_all_copies(me: str, state: str, copies: str, stopped: str, quorum: bool,
+                                              words: str) -> None:
+    view = {row.id: row for row in map(Row.parse, ["p a:1@2 master - 0 0 1 connected 0-9",
+                                                   "r b:1@2 slave p 0 0 1 connected",
+                                                   "o c:1@2 master - 0 0 2 connected 10-16383"])}
+    why = why_not_in_sync({"cluster_quorum_state": state, "cluster_quorum_in_sync_nodes": copies,
+                           "cluster_quorum_stopped": stopped}, view[me], view, quorum)
+    assert words in why and bool(why) == bool(words)
