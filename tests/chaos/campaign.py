@@ -24,6 +24,7 @@ import plan
 import servers
 from faults import catalogue
 from rounds import Result, Round, serve
+from targets import namespaces
 
 # Each configuration gets its strongest setting for the disk. That of write-commit quorum must not need one.
 CONFIGURATIONS = {
@@ -32,7 +33,7 @@ CONFIGURATIONS = {
     "redis": (peers.redis, ["--fsync=always"]),
     "valkey": (peers.valkey, ["--fsync=always"])}
 # Replicas stay in their groups.
-COMMON = ["--linearizable", "--timeout=1000", "--rate=200", "--calm=0", "--set=cluster-migration-barrier=100",
+COMMON = ["--linearizable", "--timeout=1000", "--rate=100", "--calm=0.2", "--set=cluster-migration-barrier=100",
           "--page=" + os.devnull]
 
 
@@ -124,7 +125,8 @@ def main(arguments: list[str]) -> int:
                         help="of each primary (1 and 2 in turn)")
     own, rest = parser.parse_known_args(arguments)
     program, settings = CONFIGURATIONS[own.configuration]
-    options = command_line.parse([*COMMON, *settings, *rest])
+    network = "--namespaces" if namespaces.possible() else "--wires"  # The proxy takes more CPU time than the nodes.
+    options = command_line.parse([*COMMON, network, *settings, *rest])
     if options.zoo or options.suite or options.idle or options.upgrade_from:
         parser.error("--zoo, --suite, --idle and --upgrade-from are only for tests/chaos/run")
     faults = [one.name for one in plan.wanted(options)] if options.only else [

@@ -7,6 +7,7 @@ rate without waiting for replies, so a node that wakes up finds calls that began
 import collections
 import concurrent.futures
 import contextlib
+import itertools
 import random
 import threading
 import time
@@ -34,7 +35,7 @@ def _values(reply: bytes | None) -> list[int]:
 
 
 class SharedLoad:
-    """Its keys take their hash tags from `neighbours`, so that they move with those. With none it does nothing."""
+    """Its keys prefer the hash tags of `neighbours`, and so move with those. Without neighbours it does nothing."""
 
     def __init__(self, fleet: Fleet, prefix: str, neighbours: Sequence[str], seed: int, meter: Meter) -> None:
         self.keys: list[SharedKey] = []
@@ -42,9 +43,11 @@ class SharedLoad:
         self._homes: dict[Node, list[SharedKey]] = {}  # the keys of each node's group
         for primary, replicas in fleet.roles().items() if neighbours else ():
             slots = primary.slots()
-            own = [SharedKey("%s{%s}shared" % (prefix, tag_of(key))) for key in neighbours if slot_of(key) in slots]
-            self.keys += own[:KEYS]
-            self._homes.update(dict.fromkeys((primary, *replicas), own[:KEYS]))
+            tags = (tag for tag in itertools.chain(map(tag_of, neighbours), map(str, itertools.count()))
+                    if slot_of(tag) in slots)
+            own = [SharedKey("%s{%s}shared" % (prefix, tag)) for tag in itertools.islice(tags, KEYS)]
+            self.keys += own
+            self._homes.update(dict.fromkeys((primary, *replicas), own))
         self._stop = threading.Event()
         self._threads = concurrent.futures.ThreadPoolExecutor(ROUTED + 2 * len(self._homes))
         self._running: list[concurrent.futures.Future[None]] = []
@@ -62,10 +65,14 @@ class SharedLoad:
         for client in self._running:
             client.result()
 
+    def unwritten(self, since: float) -> list[SharedKey]:
+        """Keys without an acknowledged write that began after `since`."""
+        return [key for key in self.keys if not any(
+            write.began >= since and write.outcome is Outcome.ACKNOWLEDGED for write in key.writes[-50:])]
+
     def written(self, slots: set[int], since: float) -> bool:
-        """Whether a write to these slots that began after `since` has been acknowledged."""
-        return any(write.began >= since and write.outcome is Outcome.ACKNOWLEDGED
-                   for key in self.keys if slot_of(key.key) in slots for write in key.writes[-50:])
+        """Whether some key in these slots has one."""
+        return any(slot_of(key.key) in slots for key in set(self.keys).difference(self.unwritten(since)))
 
     def judge(self, verdict: Verdict, patience: float) -> None:
         """Reads the final values, and adds to the verdict."""
@@ -110,7 +117,7 @@ class SharedLoad:
                 while not self._stop.is_set():
                     if len(waiting) < IN_FLIGHT:
                         # Keys of other groups may move here.
-                        key = chance.choice(chance.random() < 0.85 and self._homes[node] or self.keys)
+                        key = chance.choice(self._homes[node] if chance.random() < 0.85 else self.keys)
                         words, record = self._begin(key, writes)
                         waiting.append(record)
                         connection.send(*words)

@@ -25,7 +25,8 @@ BROKEN = (Unexpected, *NO_ANSWER)
 
 
 class Trials:
-    """Unless `thorough`, clients call no functions, and the logs on disk are not compared with memory."""
+    """Unless `thorough`, clients call no functions, only the shared keys must be written before and after a fault, and
+    the logs on disk are not compared with memory."""
 
     def __init__(self, fleet: Fleet, options: argparse.Namespace, prefix: str, run: Run, thorough: bool = True) -> None:
         self._fleet, self._options, self._prefix, self._run = fleet, options, prefix, run
@@ -97,7 +98,8 @@ class Trials:
         """Load without a fault, in which every key must be written."""
         began = time.monotonic()
         time.sleep(self._options.calm)
-        if not process.wait_until(lambda: not scene.load.unwritten(began), 30):
+        if not process.wait_until(lambda: not scene.load.shared.unwritten(began)
+                                  and not (self._thorough and scene.load.unwritten(began)), 30):
             raise Unexpected("some keys take no writes: " + "; ".join(
                 scene.trial.meter.examples[kind] for kind in scene.trial.meter.between(began).errors))
 

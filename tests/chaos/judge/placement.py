@@ -25,8 +25,8 @@ def strays(fleet: Fleet, among: Iterable[int] = range(SLOTS), used: Iterable[int
     """`used`: slots that may hold all keys there are. If they do, and nobody writes, the others need no look."""
     found = []
     for node in fleet.nodes:
-        view = node.view()
-        own = view.get(view[node.id].primary, view[node.id]).slots()
+        me = node.myself()
+        own = node.view().get(me.primary, me).slots()
         size, *counts = node.pipeline([("DBSIZE",), *_counting(own.intersection(used))])
         if size == sum(counts):
             continue

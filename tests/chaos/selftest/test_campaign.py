@@ -7,13 +7,17 @@ import subprocess
 import pytest
 
 import campaign
+import options
+import peers
 import resp
-from driver import RUN, chaos, environment
+from driver import RUN, chaos, environment, local_fleet
 from faults import catalogue
 from fleet import why_not_in_sync
 from judge.history import Outcome
 from node import Row
+from record import Run
 from router import outcome_of
+from trials import Trials
 
 
 def rounds(folder: pathlib.Path, line: str, code: int) -> str:
@@ -24,9 +28,9 @@ def rounds(folder: pathlib.Path, line: str, code: int) -> str:
 
 
 def test_quorum_loses_nothing_in_a_short_campaign(tmp_path: pathlib.Path) -> None:
-    said = rounds(tmp_path, "quorum --rounds=8 --jobs=2 --only cut-link-and-kill-primary pause-primary-alone "
-                  "unplug-group-alone wipe-primary-and-another mute-primary-and-another kill-replica-alone "
-                  "move-and-another switch-quorum", 0)
+    said = rounds(tmp_path, "quorum --rounds=8 --jobs=2 --timeout=2000 --only cut-link-and-kill-primary "
+                  "pause-primary-alone unplug-group-alone wipe-primary-and-another mute-primary-and-another "
+                  "kill-replica-alone move-and-another switch-quorum", 0)
     assert re.search(r"^quorum: 8 rounds, 0 with lost writes, 0 of [1-9]\d* .* 0 of [1-9]\d* reads stale", said, re.M)
     assert not list(tmp_path.glob("skein-chaos-*"))
 
@@ -45,12 +49,19 @@ def test_write_commit_replica_loses_what_a_primary_acknowledges_alone(tmp_path: 
 def test_a_power_loss_takes_exactly_what_is_not_synced(server: str, fsync: str, losing: int,
                                                        tmp_path: pathlib.Path) -> None:
     line = "%s --fsync=%s --rounds=1 --replicas=1 --timeout=3000 --only unplug-group-alone" % (server, fsync)
-    assert "1 rounds, %d with lost writes" % losing in rounds(tmp_path, line, losing)
+    said = rounds(tmp_path, line, losing)
+    assert "1 rounds, %d with lost writes" % losing in said and re.search(r"lost power and [1-9]\d* bytes", said), said
 
 
 def test_a_pinned_reader_finds_the_stale_reads_of_a_primary_that_wakes_up(tmp_path: pathlib.Path) -> None:
-    said = rounds(tmp_path, "redis --rounds=3 --replicas=1 --only pause-primary-alone", 1)
-    assert not re.search(r" 0 of \d+ reads stale", said), said
+    """Redis answers its clients or hears of its successor first, so it may take several rounds."""
+    words = [*campaign.COMMON, "--node=" + peers.redis(), "--loopback"]
+    with local_fleet(tmp_path, *words) as fleet:
+        fleet.offer_clients(linearizable=True)
+        fleet.survey()
+        trials = Trials(fleet, options.parse(words), "pinned:", Run(), thorough=False)
+        assert any(finding.kind == "stale read" and finding.key.endswith("shared") for seed in range(10)
+                   for finding in trials.run(catalogue.FAULTS["pause-primary-alone"], seed).findings)
 
 
 def test_a_campaign_that_cannot_run_is_no_verdict(tmp_path: pathlib.Path) -> None:

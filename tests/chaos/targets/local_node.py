@@ -123,9 +123,11 @@ class LocalNode(Node):
     def drop_unsynced(self, chance: random.Random) -> int:
         """Leaves the files of a killed node as a power loss would. Returns the number of bytes lost."""
         (self.folder / "power").unlink()
-        ours = (self._server.log, self._disk.control, self.folder / "clock")
+        spared = [self._server.log, self._disk.control, self.folder / "clock"]
+        if not self.setup.skein:  # Redis does not always sync it before the rename, and would not start again.
+            spared.append(self.folder / "nodes.conf")
         return power.drop_unsynced(
-            [path for path in sorted(self.folder.rglob("*")) if path.is_file() and path not in ours], chance)
+            [path for path in sorted(self.folder.rglob("*")) if path.is_file() and path not in spared], chance)
 
     def set_disk(self, *lines: str) -> None:
         """Lines for tests/crash/faulty_disk.c; none: the disk is sound."""

@@ -8,6 +8,7 @@ import ctypes
 import os
 import pathlib
 import shutil
+import subprocess
 
 from errors import CannotRun
 from needs import Need
@@ -16,6 +17,12 @@ from targets import net, tool
 
 _HUB = "10.77.0.1"
 _CLONE_NEWNET = 0x40000000
+
+
+def possible() -> bool:
+    """Root in a container may lack the right."""
+    return bool(os.geteuid() == 0 and shutil.which("ip") and shutil.which("unshare")) and subprocess.run(
+        ["unshare", "--net", "--mount", "true"], capture_output=True, check=False).returncode == 0
 
 
 class Namespaces(net.Blackholes, net.Loopback):

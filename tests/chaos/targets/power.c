@@ -8,6 +8,7 @@
 #include <pthread.h>
 #include <stdint.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <sys/xattr.h>
 #include <unistd.h>
@@ -20,7 +21,8 @@ static void Lock(void) { pthread_mutex_lock(&mutex); }
 static void Unlock(void) { pthread_mutex_unlock(&mutex); }
 
 __attribute__((constructor)) static void Start(void) {
-  control = getenv("SKEIN_POWER_CONTROL");
+  const char* const name = getenv("SKEIN_POWER_CONTROL");
+  control = name == NULL ? NULL : strdup(name); /* Redis overwrites its environment with its process title. */
   if (control == NULL || pthread_atfork(Lock, Unlock, Unlock) != 0) abort();
 }
 
