@@ -14,6 +14,8 @@
   ops/bench recovery   restart time from the AOF, a rewritten AOF and an RDB file
   ops/bench fullsync   time of a full synchronization, and its effect on the primary's clients and memory
   ops/bench replica    CPU time that a replica adds to a write on its primary
+  ops/bench quorum     throughput of write-commit quorum against write-commit replica, Valkey with WAITAOF, and the
+                       default mode
   ops/bench migration  moving 1000 slots with a million keys under load: time, errors, latency, CPU time per key
   ops/bench stalls     Skein alone: the slowest command while tables and large values grow, shrink and are saved
   ops/bench storm      Skein alone: the effect of heavy cluster bus traffic, with bus-io-threads auto and 0
@@ -39,6 +41,7 @@ import bench_log
 import bench_memory
 import bench_migration
 import bench_peers
+import bench_quorum
 import bench_replication
 import bench_scripts
 import bench_snapshot
@@ -124,14 +127,14 @@ def main() -> int:
     parser.add_argument("what", nargs="?", default="throughput",
                         choices=("throughput", "commands", "memory", "stalls", "always", "everysec", "snapshot",
                                  "storm", "fullsync", "replica", "recovery", "scripts", "migration", "threads",
-                                 "acl", "all"))
+                                 "acl", "quorum", "all"))
     parser.add_argument("--quick", action="store_true", help="an eighth of the work: a first look")
     parser.add_argument("--json", action="store_true", help="results as JSON on standard output, instead of tables")
     parser.add_argument("--pairs", type=int, help="rounds (5; 2 with --quick)")
     parser.add_argument("--layouts", default="1x1,1x4,2x2", metavar="LxS,...",
                         help="client loops x storage shards to measure (1x1,1x4,2x2)")
     parser.add_argument("--pipelines", type=lambda text: [int(part) for part in text.split(",")],
-                        metavar="P,...", help="of 1, 16 and 64 (all; with commands 1,16)")
+                        metavar="P,...", help="of 1, 16 and 64 (all; with commands and quorum 1,16)")
     parser.add_argument("--only", type=lambda text: text.upper().split(","), metavar="NAME,...",
                         help="with commands, scripts and threads: these; commands also takes the families "
                              "bitmap, hyperloglog, geo and groups")
@@ -146,6 +149,8 @@ def main() -> int:
                         help="the valkey-server to use, like SKEIN_VALKEY_SERVER")
     parser.add_argument("--clients", type=int, default=50, help="connections (50)")
     parser.add_argument("--appendfsync", choices=("always", "everysec", "no"), help="measure with the append-only file")
+    parser.add_argument("--write-commit", choices=("memory", "disk", "replica", "quorum"), default="quorum",
+                        help="with quorum: the mode to measure (quorum)")
     parser.add_argument("--load-pipeline", type=int, default=1, metavar="P", help="with snapshot: of the writes (1)")
     parser.add_argument("--no-install", action="store_true", help="do not look for missing packages")
     options = parser.parse_args()
@@ -190,7 +195,7 @@ def main() -> int:
              "everysec": bench_log.everysec, "snapshot": bench_snapshot.snapshot, "storm": bench_storm.storm,
              "fullsync": bench_replication.fullsync, "replica": bench_replication.replica,
              "recovery": bench_log.recovery, "scripts": bench_scripts.scripts, "migration": bench_migration.migration,
-             "threads": bench_threads.threads, "acl": bench_acl.acl}
+             "threads": bench_threads.threads, "acl": bench_acl.acl, "quorum": bench_quorum.quorum}
     parts = every.values() if options.what == "all" else [every[options.what]]
     result: Row = {"load_before": busy}
     try:
