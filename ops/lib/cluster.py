@@ -34,6 +34,7 @@ class Plan:
     port: int
     binary: str
     replicas: int = 0  # of each primary
+    write_commit: str = "memory"
 
     @property
     def primaries(self):
@@ -57,11 +58,13 @@ class Plan:
         return self.port + (port - self.port) % self.nodes
 
     def same(self, other):
-        return (self.nodes, self.port, self.replicas) == (other.nodes, other.port, other.replicas)
+        return dataclasses.replace(self, binary=other.binary) == other
 
     def words(self):
         text = "%d nodes from port %d" % (self.total, self.port)
-        return text if not self.replicas else text + ", %d of them replicas" % (self.nodes * self.replicas)
+        if self.replicas:
+            text += ", %d of them replicas" % (self.nodes * self.replicas)
+        return text if self.write_commit == "memory" else text + ", with --write-commit " + self.write_commit
 
     def save(self):
         aside = FOLDER / "cluster.json.new"
@@ -122,7 +125,8 @@ def wipe(plan):
     (FOLDER / "cluster.json").unlink(missing_ok=True)
 
 
-def _configuration(port, http_port):
+def _configuration(plan, port):
+    http_port = plan.http_port(port)
     return "\n".join([
         "# Written by ops/up.",
         "bind 127.0.0.1",
@@ -132,6 +136,7 @@ def _configuration(port, http_port):
         "cluster-node-timeout 5000",
         "appendonly yes",
         "appendfsync everysec",
+        *(["write-commit " + plan.write_commit] if plan.write_commit != "memory" else []),
         *(["http-port %d" % http_port] if http_port else []),
         "",
     ])
@@ -141,7 +146,7 @@ def start_node(plan, port):
     """Starts one node's process and waits until it answers."""
     folder = node_folder(port)
     folder.mkdir(parents=True, exist_ok=True)
-    (folder / "skein.conf").write_text(_configuration(port, plan.http_port(port)), encoding="utf-8")
+    (folder / "skein.conf").write_text(_configuration(plan, port), encoding="utf-8")
     with open(folder / "node.log", "ab") as log:
         child = subprocess.Popen([plan.binary, "skein.conf"], cwd=folder, stdin=subprocess.DEVNULL, stdout=log,
                                  stderr=subprocess.STDOUT, start_new_session=True)
@@ -231,6 +236,21 @@ def await_replicas(plan):
     if not process.wait_until(following, FORM_TIMEOUT, 0.05):
         raise Problem("not every replica has what its primary has after %d s; `redis-cli -p PORT info replication` "
                       "says how far it is" % FORM_TIMEOUT)
+
+
+def await_quorum(plan):
+    """With write-commit quorum, waits until it is in force and every node is an in-sync copy."""
+    def in_force(port):
+        with contextlib.suppress(OSError, resp.Error), resp.Client(port, timeout=5) as client:
+            state = resp.fields(client.call("CLUSTER", "INFO"))
+            return (state["cluster_quorum_state"] == "on"
+                    and client.call("CLUSTER", "MYID").decode() in state["cluster_quorum_in_sync_nodes"].split(","))
+        return False
+
+    for port in plan.ports if plan.write_commit == "quorum" else ():
+        if not process.wait_until(lambda port=port: in_force(port), FORM_TIMEOUT, 0.05):
+            raise Problem("write-commit quorum is not in force on node %d after %d s; `redis-cli -p %d cluster doctor` "
+                          "says why" % (port, FORM_TIMEOUT, port))
 
 
 def is_ok(plan, port):

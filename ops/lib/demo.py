@@ -164,4 +164,5 @@ def run(plan):
         cluster.start_node(plan, victim.port)
         cluster.await_ok(plan)
         cluster.await_replicas(plan)
+        cluster.await_quorum(plan)
     return True

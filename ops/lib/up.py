@@ -40,7 +40,7 @@ def keep_binary(built):
 def bring_up(options):
     before = cluster.Plan.load()
     alive = cluster.running(before) if before else []
-    wanted = cluster.Plan(options.nodes, options.port, "", options.replicas)
+    wanted = cluster.Plan(options.nodes, options.port, "", options.replicas, options.write_commit)
     if alive and not before.same(wanted):
         raise cluster.Problem("a cluster of %s is running; stop it first with ops/down" % before.words())
     # Cheap refusals come before the build.
@@ -52,7 +52,7 @@ def bring_up(options):
         binary, changed = built, False
     else:
         binary, changed = keep_binary(built)
-    plan = cluster.Plan(options.nodes, options.port, binary, options.replicas)
+    plan = cluster.Plan(options.nodes, options.port, binary, options.replicas, options.write_commit)
 
     if len(alive) == plan.total:
         terminal.say("  the cluster is running already; it is left as it is")
@@ -81,6 +81,7 @@ def bring_up(options):
             cluster.await_replicas(plan)
         else:
             cluster.form(plan)
+        cluster.await_quorum(plan)
     return plan
 
 
@@ -99,6 +100,8 @@ def main():
                         help="replicas of each primary, 0 to 5 (1)")
     parser.add_argument("--port", type=lambda text: whole(text, 1, 55535), default=7000, metavar="P",
                         help="client port of the first node; the bus listens 10000 above (7000)")
+    parser.add_argument("--write-commit", choices=("memory", "disk", "replica", "quorum"), default="memory",
+                        help="when a write is acknowledged; with quorum no failover loses one (memory)")
     parser.add_argument("--demo", action="store_true", help="kill a primary under load, and show what the clients see")
     parser.add_argument("--keep-data", action="store_true",
                         help="start a stopped cluster again with its data, instead of beginning anew")

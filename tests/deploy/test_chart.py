@@ -27,6 +27,7 @@ SETS: dict[str, tuple[str, ...]] = {
     "default": (),
     "zones": ("zones={a,b,c}", "replicasPerPrimary=2", "updateZone=b"),
     "tls": ("tls.enabled=true", "tls.issuer.name=ca", "tls.issuer.kind=Issuer", "tls.authClients=optional"),
+    "quorum": ("writeCommit=quorum",),
     "monitoring": MONITORING,
     "own secrets, no disks": ("auth.existingSecret=ours", "persistence.enabled=false", "reload.enabled=true"),
     "placement": ("antiAffinity=required", "nodeSelector.disk=nvme", "priorityClassName=high",
@@ -87,7 +88,9 @@ def test_pods_are_confined(render: Render, name: str) -> None:
     (["primaries=0"], "'/primaries': minimum: got 0, want 1"),
     (["primaires=5"], "additional properties 'primaires' not allowed"),
     (["replicasPerPrimary=0"], "writeCommit: replica needs a replica"),
-    (["writeCommit=quorum"], "must be one of 'memory', 'disk', 'replica'"),
+    (["writeCommit=majority"], "must be one of 'memory', 'disk', 'replica', 'quorum'"),
+    (["writeCommit=quorum", "persistence.enabled=false"], "quorum needs persistence.enabled=true: without volumes"),
+    (["writeCommit=quorum", "config.appendonly=false"], "quorum needs the append-only file"),
     (["zones={a,b}", "replicasPerPrimary=2"], "zones: 2 are too few"),
     (["zones={a,b}", "updateZone=c"], "updateZone: c is none of the zones (a, b)"),
     (["config.port=7000"], "config: port is set by the chart"),
@@ -166,6 +169,12 @@ def test_pods_restart_for_their_configuration_and_not_for_a_secret(render: Rende
     assert template("auth.password=one") == template("auth.password=two")
     assert template("primaries=3") == template("primaries=6", "replicasPerPrimary=2")
     assert template("config.maxclients=5") != template("config.maxclients=6")
+
+
+def test_quorum_is_one_value(render: Render) -> None:
+    assert configuration(render("writeCommit=quorum", "config.appendonly=yes")) == configuration(
+        render("config.appendonly=yes")).replace("write-commit replica\n", "write-commit quorum\n")
+    assert "write-commit quorum\nappendonly yes\n" in configuration(render("writeCommit=quorum"))
 
 
 def test_memory_limit_leaves_room_beside_the_data(render: Render) -> None:

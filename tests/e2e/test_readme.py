@@ -182,6 +182,24 @@ def test_up_status_down(ops: Ops) -> None:
     assert harness.run(["redis-cli", "-c", "-p", port, "GET", "mine"]).stdout.strip() == ""
 
 
+@skein_only
+@pytest.mark.parametrize("mode", ["replica", "quorum"])
+def test_up_takes_a_commit_mode(ops: Ops, mode: str) -> None:
+    port = free_ports(6)
+    up = ("up", "--no-install", "--port", port)
+    for more in ((), ("--keep-data",)):
+        code, said = ops(*up, "--write-commit", mode, *more)
+        assert code == 0, said
+        for step in range(6):
+            with resp.Client(port + step) as client:
+                assert client.call("CONFIG", "GET", "write-commit")[1] == mode.encode()
+                if mode == "quorum":
+                    assert resp.fields(client.call("CLUSTER", "INFO"))["cluster_quorum_state"] == "on"
+        ops("down")
+    code, said = ops(*up, "--keep-data")  # A forgotten option must not switch the mode off.
+    assert code == 1 and "with --write-commit " + mode in said, said
+
+
 def test_up_names_a_busy_port(ops: Ops, make_node: Callable[..., Any]) -> None:
     node = make_node().start()
     code, said = ops("up", "--no-install", "--port", node.port)

@@ -22,7 +22,8 @@ updateZone: ""
 # ---- The data
 # What a reply to a write waits for: memory (applied on the primary), disk (durable there too), replica (every replica
 # that is in step has it). With replica, a primary continues alone while its replica restarts or after it has been away
-# for the node timeout, and a failover can lose those writes. README.md explains how to prevent that.
+# for the node timeout, and a failover can lose those writes. With quorum (every in-sync copy has it on disk), no
+# failover can; it needs persistence. README.md compares them.
 writeCommit: replica
 persistence:
   enabled: true        # false: files live as long as the pod, and what comes in its place gets the data from the others
