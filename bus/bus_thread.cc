@@ -202,6 +202,8 @@ class BusThread : public Bus, private LinkHandler {
     uv_timer_start(
         &tick_, [](uv_timer_t* tick) { static_cast<BusThread*>(tick->data)->OnTick(); }, kTickMs, kTickMs);
 
+    // A replica's first connection names its copy.
+    if (options_.quorum) FeedDataPlane();
     Feed(TickEvent{});
     if (!published_) Publish(engine_->topology());
     // Nobody is told of an identity that could still be lost.
@@ -251,13 +253,17 @@ class BusThread : public Bus, private LinkHandler {
   void OnTick() {
     links_->Tick();
     publisher_->Tick(MonotonicMs());
+    FeedDataPlane();
+    Feed(TickEvent{});
+  }
+
+  void FeedDataPlane() {
     if (callbacks_.data_plane) {
       DataPlane now;
       callbacks_.data_plane(&now);
       Feed(DataPlaneEvent{std::move(now.positions), now.healthy, now.data_age_ms, false, now.loading,
                           std::move(now.copies)});
     }
-    Feed(TickEvent{});
   }
 
   void OnMessage(LinkId link, MessagePtr message, const std::string& remote_ip) override {

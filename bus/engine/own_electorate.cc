@@ -33,7 +33,7 @@ void OwnElectorate::Tend() {
   if (own_->record.own_electorate() && std::ranges::any_of(commit_->Transferring(), joins)) return;
   Electorate::Choice choice = electorate_->Choose();
   if (choice.own) {
-    if (choice.lonely && !lonely_) {
+    if (choice.lonely && !lonely_ && !own_->record.wants_quorum()) {
       out_->Note(EventKind::kElection,
                  "one replica alone cannot tell a dead primary from a cut: no failover without a third node");
     }

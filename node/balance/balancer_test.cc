@@ -157,5 +157,20 @@ TEST_F(BalancerTest, AReplicaIsDrainedWhenAnotherHasItsPlace) {
   EXPECT_TRUE(Says("state:drained"));
 }
 
+TEST_F(BalancerTest, UnderQuorumANodeIsDrainedWhenOthersAreInSyncAndVote) {
+  settings_.scale.primaries = 1;
+  cluster_ = ClusterOf({{0}, {16384}, {0}});
+  Follow(0, 1);
+  Follow(2, 1);
+  cluster_.nodes[0].leaving = true;
+  bus::ShardConfiguration& group = cluster_.quorum.groups.emplace_back();
+  group = {cluster_.nodes[2].shard_id(), 1, 0, 1, /*members=*/{0, 1}, /*voters=*/{0, 1, 2}};
+  EXPECT_TRUE(Says("waiting_for:another replica to take its place"));
+  group.members.push_back(2);
+  EXPECT_TRUE(Says("waiting_for:another node to vote in its place"));
+  group.voters = {1};
+  EXPECT_TRUE(Says("state:drained"));
+}
+
 }  // namespace
 }  // namespace skein::node

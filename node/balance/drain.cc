@@ -5,10 +5,31 @@
 namespace skein::node {
 namespace {
 
+// Under write-commit quorum, only a node that is in sync can be elected.
+bool MayBeElected(const bus::Topology& cluster, const bus::TopologyNode& node) {
+  const auto group = std::ranges::find(cluster.quorum.groups, node.shard_id(), &bus::ShardConfiguration::shard_id);
+  return group == cluster.quorum.groups.end() || std::ranges::count(group->members, &node - cluster.nodes.data()) != 0;
+}
+
+bool VotesForAnyShard(const bus::Topology& cluster) {
+  return std::ranges::any_of(cluster.quorum.groups,
+                             [](const auto& group) { return std::ranges::count(group.voters, 0); });
+}
+
 // Whether `node` is a working replica of this replica's primary, and stays.
 bool StaysInGroup(const bus::Topology& cluster, const bus::TopologyNode& node) {
   return node.primary_index == cluster.me().primary_index && !node.leaving && !node.fail && !node.pfail &&
-         !node.loading;
+         !node.loading && MayBeElected(cluster, node);
+}
+
+std::string_view GroupWaitsFor(const bus::Topology& cluster, uint32_t replicas) {
+  const bus::TopologyNode& primary = OwnPrimary(cluster);
+  if (primary.slot_count == 0) return "";
+  if (primary.stage == bus::GroupStage::kDraining) return "slots to move";
+  if (primary.leaving || primary.fail || primary.pfail) return "a replica that stays to take over";
+  const auto staying = std::count_if(cluster.nodes.begin(), cluster.nodes.end(),
+                                     [&](const bus::TopologyNode& node) { return StaysInGroup(cluster, node); });
+  return staying < replicas ? "another replica to take its place" : "";
 }
 
 }  // namespace
@@ -19,13 +40,9 @@ const bus::TopologyNode& OwnPrimary(const bus::Topology& cluster) {
 }
 
 std::string_view DrainWaitsFor(const bus::Topology& cluster, uint32_t replicas) {
-  const bus::TopologyNode& primary = OwnPrimary(cluster);
-  if (primary.slot_count == 0) return "";
-  if (primary.stage == bus::GroupStage::kDraining) return "slots to move";
-  if (primary.leaving || primary.fail || primary.pfail) return "a replica that stays to take over";
-  const auto staying = std::count_if(cluster.nodes.begin(), cluster.nodes.end(),
-                                     [&](const bus::TopologyNode& node) { return StaysInGroup(cluster, node); });
-  return staying < replicas ? "another replica to take its place" : "";
+  const std::string_view group = GroupWaitsFor(cluster, replicas);
+  return group.empty() && cluster.me().leaving && VotesForAnyShard(cluster) ? "another node to vote in its place"
+                                                                            : group;
 }
 
 bool ShallSucceed(const bus::Topology& cluster) {

@@ -21,15 +21,12 @@ class FolderId {
   // Whether LoadInBackground is due.
   bool needs_load();
   void LoadInBackground(storage::DataSetOptions options);
-  // The directory is being replaced by one with the same data or newer. The ID stays until the next load, so that the
-  // synchronization that fills the directory is not interrupted.
-  void MarkStale() { stale_ = true; }
-  // The directory no longer holds the data.
+  // The directory no longer holds the data, or is being replaced.
   void Clear();
 
  private:
   std::atomic<uint64_t> id_{0};
-  bool stale_ = false;
+  bool stale_ = false;  // a load that is running has read the former directory
   int64_t next_try_ms_ = 0;
   std::future<uint64_t> loading_;  // its destructor waits for the thread
 };

@@ -47,7 +47,7 @@ void ReplicaControl::OnShapeTaken() {
   node_->shards().set_acks(board_.get());
   statuses_ = node_->shard_count();
   origins_.Reset(statuses_);
-  if (!node_->starting()) folder_id_.MarkStale();
+  if (!node_->starting()) folder_id_.Clear();
   status_ = std::make_unique<FlowStatus[]>(statuses_);
   for (uint32_t i = 0; i < statuses_; ++i) {
     status_[i].whole.store(!node_->data().shard(i).loading());

@@ -4,7 +4,7 @@ import concurrent.futures
 import contextlib
 import logging
 import threading
-from typing import Iterator
+from typing import Callable, Iterator
 
 from redis.cluster import RedisCluster
 
@@ -46,9 +46,12 @@ def await_even(owners: list[harness.Node]) -> None:
 
 
 @contextlib.contextmanager
-def counting(node: harness.Node) -> Iterator[None]:
-    """python3-redis increments counters meanwhile. An error, or an increment lost or doubled, fails the test."""
-    stop = threading.Event()
+def counting(node: harness.Node) -> Iterator[Callable[[], None]]:
+    """python3-redis increments counters meanwhile. An error, or an increment lost or doubled, fails the test.
+
+    Gives a function that waits until a further round of increments begins.
+    """
+    stop, begun = threading.Event(), threading.Event()
     logging.getLogger("redis.cluster").setLevel(logging.CRITICAL)
 
     def count() -> int:
@@ -56,14 +59,20 @@ def counting(node: harness.Node) -> Iterator[None]:
         with RedisCluster(host="127.0.0.1", port=node.port, socket_timeout=30) as client:
             while not stop.wait(0.01):
                 rounds += 1
+                begun.set()
                 for number in range(100):
                     assert client.incr("counter:%d" % number) == rounds
         return rounds
 
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
         counted = pool.submit(count)
+
+        def await_round() -> None:
+            begun.clear()
+            assert process.wait_until(lambda: begun.is_set() or counted.done(), 60)
+
         try:
-            yield
+            yield await_round
         finally:
             stop.set()
         assert counted.result() > 1

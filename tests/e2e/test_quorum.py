@@ -1,0 +1,190 @@
+"""write-commit quorum: what replies wait for, who is elected, and when a shard stops."""
+
+import shutil
+import signal
+
+import pytest
+
+import harness
+import process
+import resp
+import scaled
+from conftest import skein_only
+from quorum import MakeNode, await_in_sync, await_value, await_writable, cut_replication, field, form
+from replicas import await_that, replication
+
+pytestmark = skein_only
+
+
+def is_primary(node: harness.Node) -> bool:
+    return replication(node)["role"] == "master"
+
+
+@pytest.mark.core
+def test_a_replica_that_was_not_waited_for_is_not_elected(make_node: MakeNode) -> None:
+    primary, replica, _ = form(make_node, 1, 1, 1)
+    cut_replication(replica)
+    assert primary.call("SET", "b", "alone") == b"OK"
+    assert field(primary, "in_sync") == "1"
+    primary.kill()
+    replica.call("CONFIG", "SET", "masterauth", "")
+    assert process.holds_for(lambda: not is_primary(replica), 2)
+    for mode in ("FORCE", "TAKEOVER"):
+        with pytest.raises(resp.Error, match="not in sync|ACCEPT-DATA-LOSS"):
+            replica.call("CLUSTER", "FAILOVER", mode)
+    await_value(primary.start(), "b", b"alone")
+    await_in_sync(primary, replica)
+    primary.kill()
+    await_value(replica, "b", b"alone")
+
+
+@pytest.mark.parametrize("command", ["SET b new", "GET b", "GET {b}missing", "EVAL return(1) 1 b", "DBSIZE"])
+def test_a_reply_waits_until_a_silent_replica_answers(make_node: MakeNode, command: str) -> None:
+    primary, replica, _ = form(make_node, 1, 1, 1, cluster_node_timeout=60000, client_loops=3)
+    primary.call("SET", "b", "old")
+    with primary.client() as first, primary.client() as second, primary.client() as third:
+        clients = (first, second, third)  # one for each loop; the third has no storage shard
+        replica.freeze()
+        for client in clients:
+            client.send(*command.split())
+        assert not any(client.readable(0.2) for client in clients)
+        replica.process.send_signal(signal.SIGCONT)
+        assert not any(client.raw_reply().startswith(b"-") for client in clients)
+
+
+def test_a_replaced_primary_admits_doubt_and_returns_no_old_value(make_node: MakeNode) -> None:
+    primary, replica, _ = form(make_node, 1, 1, 1, cluster_node_timeout=60000)
+    primary.call("SET", "b", "old")
+    with primary.client() as writer, primary.client() as reader:
+        writer.call("MULTI")
+        writer.call("INCR", "{b}count")
+        cut_replication(replica)
+        writer.send("EXEC")
+        reader.send("GET", "b")
+        await_that(lambda: {"cmdstat_exec", "cmdstat_get"} <= primary.info("commandstats").keys())
+        replica.call("CLUSTER", "FAILOVER", "FORCE")
+        assert writer.raw_reply().startswith(b"-INDOUBT ")
+        assert reader.raw_reply().startswith(b"-CLUSTERDOWN ")
+    await_value(replica, "b", b"old")
+    assert replica.call("GET", "{b}count") is None
+
+
+def test_a_write_does_not_hang_without_a_majority(make_node: MakeNode) -> None:
+    primary, replica, voter = form(make_node, 1, 1, 1)
+    voter.kill()
+    assert primary.call("SET", "b", 1) == b"OK"
+    replica.kill()
+    with pytest.raises(resp.Error, match="^INDOUBT "):
+        primary.call("INCR", "b")
+    assert "no majority" in field(primary, "stopped")
+    with pytest.raises(resp.Error, match="^CLUSTERDOWN "):
+        primary.call("INCR", "b")
+    voter.start()
+    await_value(primary, "b", b"2")
+
+
+def test_a_shard_serves_without_its_voters_while_its_copies_live(make_node: MakeNode) -> None:
+    primary, replica, *voters = form(make_node, 1, 1, 3)
+    for node in voters:
+        node.kill()
+    assert process.holds_for(lambda: primary.call("SET", "b", 1) == b"OK", 2.5)
+    await_in_sync(primary, replica)
+
+
+def test_min_replicas_keeps_a_failed_replica_in_the_set(make_node: MakeNode) -> None:
+    primary, replica, spare = form(make_node, 1, 1, 1, min_replicas_to_write=1)
+    primary.call("SET", "b", 1)
+    replica.kill()
+    await_that(lambda: "min-replicas-to-write" in field(primary, "stopped"))
+    assert field(primary, "in_sync") == "2"
+    spare.call("CLUSTER", "REPLICATE", primary.node_id())
+    await_in_sync(primary, spare)
+    await_writable(primary)
+
+
+@pytest.mark.parametrize("fate", ["deleted", "restored"])
+def test_a_primary_whose_files_were_changed_is_not_elected_again(make_node: MakeNode, fate: str) -> None:
+    primary, replica, _ = form(make_node, 1, 1, 1, cluster_node_timeout=60000)
+    data, backup = primary.folder / "appendonlydir", primary.folder / "backup"
+    primary.call("SET", "b", "old")
+    shutil.copytree(data, backup)
+    primary.call("SET", "b", "new")
+    primary.kill()
+    shutil.rmtree(data)
+    if fate == "restored":
+        backup.rename(data)
+    primary.start()
+    await_value(replica, "b", b"new")
+    await_in_sync(primary, replica)
+
+
+def test_all_nodes_restart_and_keep_their_promises(make_node: MakeNode) -> None:
+    primary, first, second = nodes = form(make_node, 1, 2)
+    primary.call("SET", "b", "kept")
+    for node in nodes:
+        node.freeze()
+    for node in nodes:
+        node.kill()
+    first.start()
+    second.start()
+    await_in_sync(first, second)
+    await_value(first if is_primary(first) else second, "b", b"kept")
+
+
+def test_takeover_accepts_the_loss_and_outranks_the_old_primary(make_node: MakeNode) -> None:
+    primary, replica, _ = form(make_node, 1, 1, 1)
+    primary.call("SET", "b", "old")
+    cut_replication(replica)
+    primary.call("SET", "b", "lost")
+    primary.kill()
+    replica.call("CONFIG", "SET", "masterauth", "")
+    assert replica.call("CLUSTER", "FAILOVER", "TAKEOVER", "ACCEPT-DATA-LOSS") == b"OK"
+    await_value(replica, "b", b"old")
+    primary.start()
+    await_in_sync(primary, replica)
+    assert is_primary(replica) and field(primary, "takeovers") == "1"
+
+
+def test_takeover_revives_a_primary_that_has_lost_its_voters(make_node: MakeNode) -> None:
+    primary, *others = form(make_node, 1, 1, 1)
+    primary.call("SET", "b", "kept")
+    with pytest.raises(resp.Error, match="to a replica"):
+        primary.call("CLUSTER", "FAILOVER", "TAKEOVER", "ACCEPT-DATA-LOSS")
+    for node in others:
+        node.freeze()
+    for node in others:
+        node.kill()
+    await_that(lambda: field(primary, "stopped"))
+    primary.call("CLUSTER", "FAILOVER", "TAKEOVER", "ACCEPT-DATA-LOSS")
+    await_value(primary, "b", b"kept")
+
+
+def test_a_replica_with_another_storage_shard_count_gets_in_sync(make_node: MakeNode) -> None:
+    primary, *_ = nodes = form(make_node, 1, 0, 1)
+    primary.call("SET", "b", "kept")
+    replica = make_node(appendonly="yes", write_commit="quorum", storage_shards=3, cluster_node_timeout=1000).start()
+    harness.meet(replica, primary)
+    harness.await_whole([*nodes, replica])
+    replica.call("CLUSTER", "REPLICATE", primary.node_id())
+    await_in_sync(primary, replica)
+    await_that(lambda: field(replica, "voters") == "3")
+    primary.kill()
+    await_value(replica, "b", b"kept")
+
+
+@pytest.mark.parametrize("spares", [0, 1])
+def test_planned_failovers_and_a_rolling_restart_give_no_error(make_node: MakeNode, spares: int) -> None:
+    first, second, *_ = nodes = form(make_node, 1, 1, spares, cluster_node_timeout=60000)
+    with scaled.counting(first) as await_round:
+        for node in (second, first) * 3:
+            await_round()
+            node.call("CLUSTER", "FAILOVER")
+            await_that(lambda: is_primary(node))  # noqa: B023
+            await_writable(node)
+            await_in_sync(first, second)
+    assert scaled.errors(nodes) <= {"MOVED"}
+    # With this node timeout, a write would time out if it waited for a node that has stopped.
+    for node, other in ((second, first), (first, second)):
+        assert node.terminate() == 0
+        assert other.call("INCR", "b")
+        await_in_sync(node.start(), other)
