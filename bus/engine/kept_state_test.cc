@@ -62,7 +62,7 @@ TEST(KeptState, APartThatCannotBeReadIsNamed) {
     const char* part;
     std::function<void(proto::NodeState*)> spoil;
   } kCases[] = {
-      {"of format 2", [](auto* s) { s->set_format(2); }},
+      {"of format 3", [](auto* s) { s->set_format(3); }},
       {"own record", [](auto* s) { s->clear_own_record(); }},
       {"own record", [](auto* s) { s->set_own_record("\xff\xff garbage"); }},
       {"own record", [](auto* s) { s->mutable_own_record()->resize(s->own_record().size() - 1); }},

@@ -199,7 +199,9 @@ bool QuorumMode::decides_service() const {
 
 std::string QuorumMode::WhyStopped() const {
   const Record& said = parts_.table->self()->record();
-  if (!shown_.governed || !said.primary() || failover_.freezing()) return "";
+  // One that is saving its new role as a replica already redirects clients.
+  const bool primary = said.primary() && parts_.own->record.primary_id().empty();
+  if (!shown_.governed || !primary || failover_.freezing()) return "";
   const quorum::Leader* const leader = group_.leader();
   if (leader != nullptr) {
     switch (leader->stop(parts_.options->min_replicas)) {

@@ -139,9 +139,11 @@ bool SlotChanges::AdvanceOutgoing(Transfer* transfer, const SlotSet& released, C
     transfer->stage = Stage::kLeftOver;
     return true;
   }
-  // After a takeover, the target may have lost all knowledge of the transfer.
-  const bool unaware = target != nullptr && target->version.generation > transfer->peer_version.generation &&
-                       theirs == nullptr && !target->ended && !Overlap(target->slots, transfer->slots) &&
+  // After a takeover, the target may have lost all knowledge of the transfer. A target that has ended and was founded
+  // again has a new generation too, but it took the slots and passed them on.
+  const bool unaware = target != nullptr && target->takeovers != 0 &&
+                       target->version.generation > transfer->peer_version.generation && theirs == nullptr &&
+                       !target->ended && !Overlap(target->slots, transfer->slots) &&
                        cluster_->OwnerEpoch(transfer->slots[0].first) <= next->epoch;
   return !unaware && !Has(revoked_, transfer->id);
 }

@@ -1,0 +1,91 @@
+#include "bus/quorum/in_sync_set.h"
+
+#include <gtest/gtest.h>
+
+#include "bus/quorum/quorum_testing.h"
+
+namespace skein::bus::quorum {
+namespace {
+
+class InSyncSetTest : public testing::Test {
+ protected:
+  InSyncSetTest() { set_.OnSaved(saved_); }
+  void Report(std::vector<uint64_t> durable, const std::vector<uint64_t>& ends) {
+    cluster_.now += 100;
+    replica_.durable = std::move(durable);
+    set_.OnReport({replica_}, ends);
+  }
+  Configuration Proposal(uint32_t min_replicas = 0) {
+    Configuration next = saved_.Successor();
+    set_.Propose(min_replicas, &next);
+    return next;
+  }
+  void MakeMember() {
+    saved_.members.push_back(CopyOn(2));
+    set_.OnSaved(saved_);
+  }
+  void StaySilent(int64_t ms) {
+    for (replica_.silent_ms = 0; replica_.silent_ms <= ms; replica_.silent_ms += 100) Report({1, 1}, {2, 2});
+  }
+
+  FakeCluster cluster_;
+  Configuration saved_ = FirstConfiguration();
+  InSyncSet set_{&cluster_, CopyOn(1), kTerm};
+  ReplicaReport replica_{Id(2).Hex(), CopyOn(2).copy, kTerm, /*connected=*/true, /*left=*/false, 0, {}};
+  const std::vector<uint64_t> replica_only_ = {CopyOn(2).copy};
+};
+
+TEST_F(InSyncSetTest, AReplicaIsProposedWhenItHasAllThatWasCommittedWithoutIt) {
+  Report({4, 5}, {5, 5});
+  EXPECT_TRUE(set_.awaited().empty());
+  Report({5, 5}, {5, 5});
+  EXPECT_EQ(set_.awaited(), replica_only_);
+  Report({5, 5}, {5, 5});
+  EXPECT_EQ(Proposal().members.size(), 1u) << "a loop may still commit without it";
+  set_.OnApplied(set_.version());
+  Report({8, 7}, {8, 8});
+  EXPECT_EQ(Proposal().members.size(), 1u) << "one storage shard is behind";
+  Report({8, 8}, {9, 9});
+  EXPECT_TRUE(Proposal().HasMember(CopyOn(2)));
+
+  replica_.connected = false;
+  StaySilent(2000);
+  EXPECT_EQ(set_.awaited(), replica_only_) << "the proposal may still be chosen";
+}
+
+TEST_F(InSyncSetTest, AFlowOfAnotherTermDoesNotCount) {
+  replica_.term = kTerm + 1;
+  Report({5, 5}, {5, 5});
+  EXPECT_TRUE(set_.awaited().empty());
+}
+
+TEST_F(InSyncSetTest, ASilentMemberIsAwaitedUntilItsRemovalIsSaved) {
+  MakeMember();
+  StaySilent(900);
+  EXPECT_TRUE(Proposal().HasMember(CopyOn(2)));
+  StaySilent(1100);
+  EXPECT_TRUE(Proposal(/*min_replicas=*/1).HasMember(CopyOn(2)));
+  const Configuration next = Proposal();
+  EXPECT_FALSE(next.HasMember(CopyOn(2)));
+  EXPECT_EQ(set_.awaited(), replica_only_);
+  set_.OnSaved(next);
+  EXPECT_TRUE(set_.awaited().empty());
+}
+
+TEST_F(InSyncSetTest, APauseOfThePrimaryIsNotHeldAgainstAMember) {
+  MakeMember();
+  Report({1, 1}, {2, 2});
+  cluster_.now += replica_.silent_ms = 5000;
+  Report({1, 1}, {2, 2});
+  EXPECT_TRUE(Proposal().HasMember(CopyOn(2)));
+}
+
+TEST_F(InSyncSetTest, ANewCopyOnAMemberNodeIsNotThatMember) {
+  MakeMember();
+  ++replica_.copy;
+  Report({0, 0}, {5, 5});
+  EXPECT_EQ(Proposal().members, std::vector{CopyOn(1)});
+}
+
+}  // namespace
+}  // namespace skein::bus::quorum
