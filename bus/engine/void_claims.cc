@@ -5,19 +5,22 @@
 namespace skein::bus {
 namespace {
 
-bool Leads(const Record& record) {
-  return record.configuration != nullptr && !record.configuration->ended && record.configuration->primary == record.id;
+// The newer of the configurations that the two records carry, or null.
+const quorum::Configuration* NewerConfiguration(const Record& a, const Record& b) {
+  if (a.configuration == nullptr || b.configuration == nullptr) return (a.configuration ? a : b).configuration.get();
+  return (a.configuration->version > b.configuration->version ? a : b).configuration.get();
 }
 
 }  // namespace
 
 bool Succeeds(const Record& later, const Record& earlier) {
-  // A takeover outranks whatever the former generation has decided.
-  if (later.shard_id == earlier.shard_id && Leads(later) && Leads(earlier)) {
-    return later.configuration->version > earlier.configuration->version;
+  if (later.shard_id != earlier.shard_id) return false;
+  // A takeover outranks whatever the former generation has decided, also in a later epoch.
+  const quorum::Configuration* const newer = NewerConfiguration(later, earlier);
+  if (newer != nullptr && !newer->ended && (newer->primary == later.id || newer->primary == earlier.id)) {
+    return newer->primary != earlier.id;
   }
-  return later.shard_id == earlier.shard_id && later.elected_epoch > earlier.elected_epoch && later.lease_ms != 0 &&
-         earlier.lease_ms != 0;
+  return later.elected_epoch > earlier.elected_epoch && later.lease_ms != 0 && earlier.lease_ms != 0;
 }
 
 VoidClaims::VoidClaims(const NodeTable& table, const Record& own) {

@@ -68,7 +68,8 @@ std::string SlotChanges::Expect(const Configuration& saved, Transfer transfer) {
 }
 
 void SlotChanges::Abandon(const NodeId& id) {
-  std::erase_if(expected_, [&](const Job& job) { return job.transfer.id == id; });
+  for (Job& job : expected_) job.ended |= job.transfer.id == id;
+  std::erase_if(expected_, [](const Job& job) { return job.ended && job.saved; });
 }
 
 std::string SlotChanges::MayGive(const Configuration& saved, const Transfer& transfer) const {
@@ -167,10 +168,11 @@ void SlotChanges::Propose(const SlotSet& released, Configuration* next) {
   std::vector<Transfer> transfers = std::exchange(next->transfers, {});
   for (Transfer transfer : given_) {
     transfer.epoch = next->epoch;
-    transfers.push_back(std::move(transfer));
+    // Aborts that were undecided when it was accepted may have taken its place.
+    if (transfers.size() < kMaxTransfers) transfers.push_back(std::move(transfer));
   }
   for (const Job& job : expected_) {
-    if (!job.saved) transfers.push_back(job.transfer);
+    if (!job.saved && transfers.size() < kMaxTransfers) transfers.push_back(job.transfer);
   }
   for (Transfer& transfer : transfers) {
     const bool stays = transfer.stage == Stage::kLeftOver ? !Has(swept_, transfer.id)
@@ -191,6 +193,7 @@ void SlotChanges::Propose(const SlotSet& released, Configuration* next) {
 void SlotChanges::OnSaved(const Configuration& saved) {
   const auto over = [&](const NodeId& id) { return saved.FindTransfer(id) == nullptr; };
   for (Job& job : expected_) job.saved |= !over(job.transfer.id);
+  std::erase_if(expected_, [](const Job& job) { return job.ended && job.saved; });
   std::erase_if(given_, [&](const Transfer& transfer) { return !over(transfer.id); });
   std::erase_if(swept_, over);
   std::erase_if(revoked_, [&](const NodeId& id) { return over(id) && !std::ranges::count(given_, id, &Transfer::id); });

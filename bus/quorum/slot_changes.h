@@ -55,8 +55,10 @@ class SlotChanges {
   struct Job {
     Transfer transfer;
     bool saved = false;
+    // It is kept until it is saved, so that no other import gets its slots: its leftover keys will be deleted.
+    bool ended = false;
   };
-  std::vector<Job> expected_;    // imports whose jobs are running
+  std::vector<Job> expected_;    // imports
   std::vector<Transfer> given_;  // not saved yet
   std::vector<NodeId> swept_, revoked_;
   SlotSet added_;

@@ -93,6 +93,21 @@ TEST_F(SlotChangesTest, ATargetInDoubtTakesWhatWasGiven) {
   EXPECT_FALSE(target_.saved.slots.empty());
 }
 
+TEST_F(SlotChangesTest, AnImportThatEndsWhileItIsProposedStillBlocksItsSlots) {
+  const auto expect = [&](int id) {
+    return target_.changes.Expect(target_.saved, {Id(id), Stage::kExpected, source_.saved.group, {{20, 29}}, 0, {}});
+  };
+  expect(51);
+  Configuration proposed = target_.saved.Successor();
+  target_.changes.Propose({}, &proposed);
+  target_.changes.Abandon(Id(51));
+  expect(52);
+  target_.changes.OnSaved(target_.saved = proposed);
+  Decide(&target_);
+  EXPECT_EQ(target_.saved.FindTransfer(Id(51))->stage, Stage::kInDoubt);
+  EXPECT_EQ(target_.saved.FindTransfer(Id(52)), nullptr);
+}
+
 TEST_F(SlotChangesTest, TheSourceResumesIfATakeoverHasLostTheTransfer) {
   ASSERT_EQ(Give(), "");
   Decide(&source_);

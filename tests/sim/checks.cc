@@ -176,6 +176,7 @@ std::string World::Stray(int n, const bus::Topology& t) const {
   int p = Find(t.nodes[me.primary_index].id());
   if (p < 0 || !nodes_[p]->up || !nodes_[p]->applied_primary) return " follows a node that is no primary";
   const SimNode& node = *nodes_[n];
+  if (plane != nullptr) return "";
   if (node.contact_at < 0 || now_ - node.contact_at > 2000 || node.synced_at >= 0) return " has no data";
   return "";
 }

@@ -6,6 +6,7 @@
 #include <functional>
 #include <vector>
 
+#include "tests/sim/quorum_runs.h"
 #include "tests/sim/scenario.h"
 
 namespace skein::sim {
@@ -152,6 +153,22 @@ bool Bytes(int nodes, uint64_t seed) {
   return all > 0 && half > 0 && all <= most && half <= most;
 }
 
+bool QuorumResume(bool primary, uint64_t seed) {
+  std::vector<double> took;
+  for (uint64_t round = 0; round < 100; ++round) took.push_back(QuorumOutage(seed + round, primary));
+  std::sort(took.begin(), took.end());
+  Row(std::string("quorum: writes resume without a ") + (primary ? "primary" : "replica"),
+      Number("median %.2f, worst %.2f timeouts", took[took.size() / 2], took.back()), "<= 1.3");
+  return took.back() <= 1.3;
+}
+
+bool QuorumBytes(int nodes, uint64_t seed) {
+  const double off = QuorumIdleBytes(seed, nodes, false), on = QuorumIdleBytes(seed, nodes, true);
+  Row("quorum: idle bytes/s, " + std::to_string(nodes) + " nodes",
+      Number("%.0f off, %.0f on, %+.1f %%", off, on, (on / off - 1) * 100), "<= +10 %");
+  return off > 0 && on > 0 && on <= 1.1 * off;
+}
+
 bool Formation(int nodes, uint64_t seed) {
   World world(seed, Options(5000));
   world.quiet = true;
@@ -208,6 +225,8 @@ int Figures(const std::string& only, int nodes, double minutes, uint64_t seed) {
   });
   measure("bytes", {3, 20, 80}, [&](int n) { return Bytes(n, seed); });
   measure("many", {100}, [&](int n) { return ManyFailures(n, seed); });
+  measure("quorum-resume", {6}, [&](int) { return QuorumResume(true, seed) && QuorumResume(false, seed); });
+  measure("quorum-bytes", {80}, [&](int n) { return QuorumBytes(n, seed); });
   return well ? 0 : 1;
 }
 

@@ -153,6 +153,7 @@ void World::Deliver(int n, const bus::SendEffect& send) {
     h.link = index;
     h.generation = link.generation;
     h.data = plant == Plant::kNone ? send.message : Tampered(send.message);
+    if (on_send) h.data = on_send(n, to, send.message);
     if (node.release != Release::kPresent) {
       h.data = SaidBy(node.release, send.message, node.engine->topology()->slots_assigned != 0);
     }

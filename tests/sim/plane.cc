@@ -17,6 +17,7 @@ void World::Later(int n, int64_t ms, std::function<void()> run) {
 
 void World::PlaneStops(int n) {
   SimNode& node = *nodes_[n];
+  if (plane != nullptr) plane->Crash(n);
   node.healthy = true;
   node.stalled.clear();
   node.writable_until = node.frozen_until = node.applied_at = 0;
@@ -51,10 +52,13 @@ void World::FeedPlane(int n) {
   node.fed_position = node.position;
   node.fed_at = now_;
   node.fed_age = age;
-  Feed(n, node.life, bus::DataPlaneEvent{{node.position}, node.healthy, age, node.frozen_until > clock(n)});
+  bus::DataPlaneEvent event{{node.position}, node.healthy, age, node.frozen_until > clock(n)};
+  if (plane != nullptr) plane->Report(n, &event);
+  Feed(n, node.life, std::move(event));
 }
 
 void World::PlaneTick(int n) {
+  if (plane != nullptr) return FeedPlane(n);
   SimNode& node = *nodes_[n];
   if (write_rate > 0 && Accepts(n)) {
     uint64_t wrote = 1 + random_.Below(static_cast<uint64_t>(write_rate) * 2 * kTickMs / 1000 + 1);
@@ -135,7 +139,8 @@ void World::Apply(int n, const bus::TopologyPtr& topology) {
     node.follows = std::move(follows);
     node.synced_at = node.contact_at = -1;
   }
-  if (!same) CheckAccepts(n);
+  if (plane != nullptr) plane->Apply(n, topology);
+  if (!same || plane != nullptr) CheckAccepts(n);
   Feed(n, node.life, bus::FencedEvent{t.version});
 }
 
@@ -161,6 +166,7 @@ void World::Opened(int n, uint64_t epoch) {
   node.synced_at = -1;
   node.applied_primary = true;
   node.follows.clear();
+  if (plane != nullptr) plane->Promote(n);
   if (plant == Plant::kNoPromotion) return;
   Feed(n, node.life, bus::PromotedEvent{epoch});
 }
@@ -215,13 +221,16 @@ void World::CheckNotReplaced(int n) {
   }
 }
 
+// Such a primary may run a command when it has been replaced. QuorumOracle checks that it cannot complete one.
+bool World::Governed(int n) const { return applied(n) != nullptr && applied(n)->quorum.governed; }
+
 // Two nodes never accept writes for a slot at the same instant of true time. To be called when `n` may have begun to.
 void World::CheckAccepts(int n) {
-  if (!Accepts(n)) return;
+  if (Governed(n) || !Accepts(n)) return;
   CheckNotReplaced(n);
   const SimNode& node = *nodes_[n];
   for (int other = 0; other < size(); ++other) {
-    if (other == n || !Accepts(other)) continue;
+    if (other == n || Governed(other) || !Accepts(other)) continue;
     bus::SlotSet both = node.applied & nodes_[other]->applied & ~excused_;
     if (both.any() && closed_slots) both &= ~(closed_slots(n) | closed_slots(other));
     if (both.none()) continue;

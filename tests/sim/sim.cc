@@ -16,6 +16,7 @@
 #include "tests/sim/figures.h"
 #include "tests/sim/migrations.h"
 #include "tests/sim/orders.h"
+#include "tests/sim/quorum_runs.h"
 #include "tests/sim/scenario.h"
 #include "tests/sim/starts.h"
 
@@ -30,12 +31,15 @@ DEFINE_double(hours, 0, "with --calm and accusations");
 DEFINE_int32(replicas, 2, "of each primary, with --calm");
 DEFINE_int64(timeout, 15000, "node timeout with --calm, ms");
 DEFINE_bool(figures, false, "measure and print the table of figures");
-DEFINE_string(only, "", "one figure: formation, promotion, accusations, bytes or many; at --nodes, if given");
+DEFINE_string(
+    only, "",
+    "one figure: formation, promotion, accusations, bytes, many, quorum-resume or quorum-bytes; at --nodes, if given");
 DEFINE_string(plant, "", "an error to plant, or all");
 DEFINE_bool(storms, false, "with --rounds, --minutes and --plant: storms; seeds from 1000000000 on are");
 DEFINE_bool(operators, false, "like --storms, with unequal timeouts and operator commands; seeds from 1500000000 on");
 DEFINE_bool(starts, false, "with --rounds and --minutes: many new nodes at once; seeds from 2000000000 on are");
 DEFINE_bool(migrations, false, "with --rounds and --minutes: slots that move; seeds from 3000000000 on are");
+DEFINE_bool(quorum, false, "with --rounds, --minutes and --plant: write-commit quorum; seeds from 4000000000 on");
 DEFINE_bool(orders, false,
             "every order in which the first messages of --nodes new nodes can come, of which --late are late");
 DEFINE_int32(late, 2, "with --orders");
@@ -50,7 +54,9 @@ namespace {
 
 int Replay(uint64_t seed) {
   if (seed >= kStarts) {
-    const Outcome out = seed >= kMigrations ? RunMigrations(seed) : RunStart(seed);
+    const Outcome out = seed >= kQuorumRuns   ? RunQuorum(seed)
+                        : seed >= kMigrations ? RunMigrations(seed)
+                                              : RunStart(seed);
     std::printf("%s%s\n", out.trace.c_str(), out.failure.empty() ? "holds" : out.failure.c_str());
     return out.failure.empty() ? 0 : 1;
   }
@@ -81,7 +87,9 @@ int Campaign() {
     for (;;) {
       uint64_t seed = next.fetch_add(FLAGS_stride);
       if (FLAGS_rounds > 0 ? seed >= FLAGS_seed + FLAGS_rounds * FLAGS_stride : minutes() >= FLAGS_minutes) return;
-      Outcome out = seed >= kMigrations ? RunMigrations(seed) : RunScenario(seed, FLAGS_nodes);
+      Outcome out = seed >= kQuorumRuns   ? RunQuorum(seed)
+                    : seed >= kMigrations ? RunMigrations(seed)
+                                          : RunScenario(seed, FLAGS_nodes);
       std::lock_guard lock(mutex);
       ++seeds;
       migrations += out.migrations;
@@ -153,6 +161,25 @@ int Plants() {
   return all_seen ? 0 : 1;
 }
 
+int QuorumPlants() {
+  bool all_seen = true;
+  for (int p = 1; p <= static_cast<int>(QuorumPlant::kLast); ++p) {
+    const auto plant = static_cast<QuorumPlant>(p);
+    if (FLAGS_plant != "all" && FLAGS_plant != Name(plant)) continue;
+    const uint64_t most = FLAGS_rounds > 0 ? FLAGS_rounds : 500;
+    std::string seen;
+    for (uint64_t seed = FLAGS_seed; seed < FLAGS_seed + most && seen.empty(); ++seed) {
+      if (seed % 8 == 0) continue;  // an error without faults does not show that a rule is needed for safety
+      seen = RunQuorum(seed, plant).failure;
+      if (!seen.empty() && !RunQuorum(seed).failure.empty()) seen.clear();
+    }
+    std::printf("%-24s %s\n", Name(plant), seen.empty() ? "NOT SEEN" : seen.c_str());
+    std::fflush(stdout);
+    all_seen &= !seen.empty();
+  }
+  return all_seen ? 0 : 1;
+}
+
 }  // namespace
 }  // namespace skein::sim
 
@@ -162,13 +189,14 @@ int main(int argc, char** argv) {
   if (FLAGS_operators && FLAGS_seed < skein::sim::kOperatorStorms) FLAGS_seed += skein::sim::kOperatorStorms;
   if (FLAGS_starts && FLAGS_seed < skein::sim::kStarts) FLAGS_seed += skein::sim::kStarts;
   if (FLAGS_migrations && FLAGS_seed < skein::sim::kMigrations) FLAGS_seed += skein::sim::kMigrations;
+  if (FLAGS_quorum && FLAGS_seed < skein::sim::kQuorumRuns) FLAGS_seed += skein::sim::kQuorumRuns;
   if (FLAGS_orders) return skein::sim::AllOrders();
   if (FLAGS_calm) {
     double seconds = FLAGS_hours * 3600 + FLAGS_minutes * 60;
     return skein::sim::Calm(FLAGS_nodes, FLAGS_replicas, FLAGS_timeout, seconds, FLAGS_seed);
   }
   if (FLAGS_figures) return skein::sim::Figures(FLAGS_only, FLAGS_nodes, FLAGS_hours * 60 + FLAGS_minutes, FLAGS_seed);
-  if (!FLAGS_plant.empty()) return skein::sim::Plants();
+  if (!FLAGS_plant.empty()) return FLAGS_quorum ? skein::sim::QuorumPlants() : skein::sim::Plants();
   if (FLAGS_rounds > 0 || FLAGS_minutes > 0) return skein::sim::Campaign();
   return skein::sim::Replay(FLAGS_seed);
 }

@@ -44,7 +44,8 @@ void World::CheckElected(int n, uint64_t epoch) {
   if (own.config_epoch() < epoch || !own.primary_id().empty()) {
     return Broken("node " + std::to_string(n) + " is promoted before that is on its disk");
   }
-  if (node.by_force) return;
+  // Configurations order the elections of a governed group, and it may still claim slots that it has given away.
+  if (node.by_force || (own.has_configuration() && !own.configuration().ended())) return;
   auto [begin, end] = elected_.equal_range(epoch);
   for (auto it = begin; it != end; ++it) {
     if (it->second.node == n || (it->second.slots & node.disk_claims & ~excused_).none()) continue;

@@ -457,10 +457,18 @@ void World::Persist(int n, const bus::PersistEffect& persist) {
       node.disk_before = node.disk;
       const uint64_t version = node.disk_version;
       SetDisk(&node, state);
+      if (on_written) on_written(*state);
       if (closed_slots && node.disk_version != version) Log(std::to_string(n) + " has written " + RecordOnDisk(n));
     }
     Feed(n, life, bus::PersistedEvent{id});
   });
+}
+
+void World::RewriteDisk(int n, const std::function<void(proto::NodeState*)>& change) {
+  if (nodes_[n]->disk == nullptr) return;
+  auto state = std::make_shared<proto::NodeState>(*nodes_[n]->disk);
+  change(state.get());
+  SetDisk(nodes_[n].get(), std::move(state));
 }
 
 std::string World::RecordOnDisk(int n) const {

@@ -19,6 +19,7 @@
 #include "bus/engine/engine.h"
 #include "bus/engine/ids.h"
 #include "bus/engine/slots.h"
+#include "tests/sim/data_plane.h"
 #include "tests/sim/released.h"
 #include "tests/sim/wheel.h"
 
@@ -100,6 +101,8 @@ class World {
   void SetDiskFull(int n, bool full);
   void SetNodeTimeout(int n, int64_t ms);  // at once if it is up, and for every later start
   std::string RecordOnDisk(int n) const;   // for people
+  std::function<void(const proto::NodeState&)> on_written;
+  void RewriteDisk(int n, const std::function<void(proto::NodeState*)>& change);  // of a node that is not up
   // Its clock: `rate_ppm` faster than true time. Of a node that is not up: a clock that runs does not jump.
   void SetClock(int n, int64_t offset_ms, int64_t rate_ppm);
   void JumpUnix(int n, int64_t ms);
@@ -117,9 +120,10 @@ class World {
   bus::EngineSizes sizes(int n) const;
 
   // ---- The data plane
-  int write_rate = 0;         // of each primary that may write: positions a second
-  bool Accepts(int n) const;  // a client's write to some slot, at this moment
-  bool Holds(int n) const;    // a client's write waits for an answer, at this moment
+  DataPlane* plane = nullptr;  // before the first node
+  int write_rate = 0;          // of each primary that may write: positions a second
+  bool Accepts(int n) const;   // a client's write to some slot, at this moment
+  bool Holds(int n) const;     // a client's write waits for an answer, at this moment
   const DataStats& data() const { return data_; }
   uint64_t position(int n) const;
   bool Owns(int n) const;  // any slot, by its data plane
@@ -135,6 +139,11 @@ class World {
   Faults faults;
   Plant plant = Plant::kNone;  // before the first node
   void Cut(int from, int to);  // one way
+  bool IsCut(int from, int to) const {
+    return !cuts_.empty() && cuts_.contains(static_cast<uint64_t>(from) << 32 | static_cast<uint32_t>(to));
+  }
+  // Sees every message that is sent on a link, and returns what arrives.
+  std::function<bus::MessagePtr(int from, int to, bus::MessagePtr)> on_send;
   // Dials, messages and writes to disk are numbered from 0 on as they begin; these take `late_ms`.
   std::vector<uint64_t> late;
   int64_t late_ms = 0;
@@ -207,9 +216,6 @@ class World {
   bool Chance(int per_mille) { return per_mille > 0 && random_.Below(1000) < static_cast<uint64_t>(per_mille); }
 
   // network.cc
-  bool IsCut(int from, int to) const {
-    return !cuts_.empty() && cuts_.contains(static_cast<uint64_t>(from) << 32 | static_cast<uint32_t>(to));
-  }
   uint32_t* Place(int n, bus::LinkId link);  // of the number of a link in its node's table
   void Dial(int n, const bus::DialEffect& dial);
   void Dialled(uint32_t link, uint32_t generation, const std::string& ip, uint16_t port);
@@ -230,6 +236,7 @@ class World {
   void FreezeWrites(int n, int64_t until);
   void FeedPlane(int n);
   void Later(int n, int64_t ms, std::function<void()> run);  // in its data plane; waits while that is stalled
+  bool Governed(int n) const;
   void CheckAccepts(int n);
   void CheckNotReplaced(int n);
 

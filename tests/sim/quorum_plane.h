@@ -1,0 +1,139 @@
+// The data plane under write-commit quorum, as node/shards and node/replication implement it: logs, flows,
+// confirmations and probes. A group that is not governed replicates asynchronously over the same flows.
+#ifndef SKEIN_TESTS_SIM_QUORUM_PLANE_H_
+#define SKEIN_TESTS_SIM_QUORUM_PLANE_H_
+
+#include <array>
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "tests/sim/data_plane.h"
+#include "tests/sim/quorum_oracle.h"
+#include "tests/sim/quorum_plants.h"
+
+namespace skein::sim {
+
+inline constexpr int kStorageShards = 2;
+inline int ShardOf(int part) { return part % kStorageShards; }
+using Lsns = std::array<size_t, kStorageShards>;
+
+class QuorumPlane final : public DataPlane {
+ public:
+  // `world` must outlive this.
+  QuorumPlane(World* world, int nodes, QuorumPlant plant);
+
+  void Apply(int n, const bus::TopologyPtr& topology) override;
+  void Promote(int n) override;
+  void Crash(int n) override;
+  void Report(int n, bus::DataPlaneEvent* event) const override;
+
+  // Syncs logs, and moves records, probes and confirmations.
+  void Step();
+  // The node must be down.
+  void LoseFolder(int n);
+
+  Value Read(int n, int part) const { return ValueAt(n, part, nodes_[n].logs[ShardOf(part)].end()); }
+  Value OnDisk(int n, int part) const { return ValueAt(n, part, nodes_[n].logs[ShardOf(part)].durable); }
+  void Write(int n, int part, Value value);
+  // What must be committed before a reply about `part` is sent.
+  size_t Needed(int n, int part) const;
+  size_t Committed(int n, int shard) const;
+  Lsns Ends(int n) const;
+  bool AllCommitted(int n, const Lsns& ends) const;
+  // Returns the probe that a read must wait for.
+  uint64_t RequestProbe(int n) { return ++nodes_[n].probe; }
+  bool Probed(int n, uint64_t probe) const;
+
+  bool governs(int n) const { return nodes_[n].governs; }
+  bool deposed(int n) const { return nodes_[n].deposed; }
+  // Grows whenever waiting replies can no longer be confirmed.
+  uint32_t depositions(int n) const { return nodes_[n].depositions; }
+  bool following(int n) const { return nodes_[n].upstream.node >= 0; }
+  bool connected(int n) const;
+  // The ID that the node's present data has had in its present group; 0: none.
+  uint64_t copy(int n) const { return nodes_[n].copy; }
+  uint64_t full_syncs() const { return full_syncs_; }
+
+ private:
+  struct Record {
+    uint32_t id;                                        // logs with the same record are equal up to it
+    std::array<Value, kParts / kStorageShards> values;  // of the storage shard, after it
+  };
+  struct Log {
+    std::vector<Record> records;
+    size_t durable = 0, syncing = 0;
+    int64_t synced_ms = 0;  // when `syncing` is durable
+    size_t inherited = 0;   // the end at the start or promotion
+    size_t end() const { return records.size(); }
+  };
+  // See node::CopyProgress.
+  struct Progress {
+    uint64_t term = 0, copy = 0, probe = 0;
+    std::string node_id;
+    Lsns durable{};
+    std::array<bool, kStorageShards> connected{};
+    std::array<int64_t, kStorageShards> owes_since_ms{-1, -1};
+  };
+  struct Frame {
+    int64_t at_ms;
+    size_t lsn;
+    uint64_t probe;
+  };
+  struct Flow {
+    int primary = -1;  // -1: not connected
+    uint32_t primary_life = 0;
+    int64_t dial_ms = 0;
+    std::shared_ptr<Progress> progress;  // null: it names no term
+    std::vector<Record> snapshot;        // of a full synchronization
+    int64_t loaded_ms = 0;               // when that ends; 0: there is none
+    size_t sent = 0, received = 0, confirmed = 0;
+    uint64_t sent_probe = 0, received_probe = 0, answered_probe = 0;
+    std::deque<Frame> down, up;
+  };
+  struct Upstream {
+    int node = -1;
+    std::string id;
+    uint64_t term = 0, copy = 0;
+    bool operator==(const Upstream&) const = default;
+  };
+  struct Node {
+    uint64_t folder = 0, copy = 0;
+    std::string group;
+    std::array<Log, kStorageShards> logs;
+    // As a replica.
+    Upstream upstream;
+    std::array<Flow, kStorageShards> flows;
+    int64_t heard_ms = -1;
+    // As a primary.
+    std::array<size_t, kParts> last_write{};
+    std::vector<std::weak_ptr<Progress>> board;
+    std::vector<std::shared_ptr<Progress>> awaited;
+    uint64_t term = 0, probe = 0;
+    uint32_t depositions = 0;
+    bool governed = false, governs = false, deposed = false;
+  };
+
+  Value ValueAt(int n, int part, size_t lsn) const;
+  Record& Append(Log* log);
+  std::shared_ptr<Progress> FindProgress(int n, uint64_t term, uint64_t copy);
+  bool Awaits(int n, const Progress& progress) const;
+  void Follow(int n, Upstream upstream);
+  void Disconnect(int n, int shard);
+  void Connect(int n, int shard);
+  void Send(int n, int shard);
+  void Receive(int n, int shard);
+  void Sync(Log* log);
+
+  World& world_;
+  const QuorumPlant plant_;
+  std::vector<Node> nodes_;
+  uint32_t next_record_ = 1;
+  uint64_t full_syncs_ = 0;
+};
+
+}  // namespace skein::sim
+
+#endif  // SKEIN_TESTS_SIM_QUORUM_PLANE_H_
