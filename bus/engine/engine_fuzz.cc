@@ -53,6 +53,10 @@ class Fuzz {
     rig_.PersistAll();
     rig_.Do(AddSlotsCommand{{{0, 99}}});
     a_.record.set_knows_transfers(true);
+    for (Peer* peer : {&a_, &b_}) {
+      peer->record.set_knows_quorum(true);
+      peer->record.set_wants_quorum(Options(size).quorum);
+    }
     rig_.Join(&a_);
     rig_.Join(&b_);
     a_.Claim(200, 299, 5);
@@ -78,6 +82,7 @@ class Fuzz {
   static EngineOptions Options(size_t size) {
     EngineOptions options;
     options.hostname = "me.example";
+    options.quorum = size % 4 >= 2;
     if (size % 2 != 0) options.small_cluster = 1;
     return options;
   }
@@ -108,6 +113,8 @@ class Fuzz {
       record.set_cluster_epoch(in_.Number());
     }
     if (in_.Byte() % 4 == 0) record.set_slot_bitmap(std::string(in_.Pick<size_t>({2048, 2047, 1}), '\x11'));
+    if (in_.Byte() % 4 == 0) FillConfiguration(record.shard_id(), record.mutable_configuration());
+    record.set_founding(in_.Byte() % 4 == 1);
     return record.SerializeAsString();
   }
 
@@ -151,6 +158,71 @@ class Fuzz {
           t->set_epoch(in_.Number());
         }
         m.mutable_records()->add_record(a_.record.SerializeAsString());
+    }
+    rig_.Receive(m, a_.in, a_.ip);
+  }
+
+  // Mostly well-formed, so that it gets past decoding.
+  void FillConfiguration(const std::string& group, proto::GroupConfiguration* c) {
+    const std::set<std::string> nodes = {NodeId::FromHex(me_.id())->Bytes(), a_.id(), b_.id()};
+    c->set_group(group);
+    c->set_primary(Id());
+    c->set_term(in_.Byte() % 4);
+    c->set_epoch(in_.Number());
+    c->mutable_version()->set_generation(in_.Byte() % 2 == 0 ? 0 : c->epoch());
+    c->mutable_version()->set_number(in_.Number());
+    c->set_ended(in_.Byte() % 8 == 1);
+    for (const std::string& node : nodes) {
+      if (in_.Byte() % 4 != 1) c->add_voters(node);
+      if (in_.Byte() % 4 == 1) continue;
+      proto::GroupConfiguration::Member* const member = c->add_members();
+      member->set_node(node);
+      member->set_copy(in_.Pick<uint64_t>({1, rig_.topology().quorum.copy}));
+    }
+    const auto add_slots = [&](proto::NodeRecord* to) {
+      const SlotRange slots = TransferSlots();
+      to->add_slot_ranges(slots.first);
+      to->add_slot_ranges(slots.last);
+    };
+    add_slots(c->mutable_slots());
+    for (int n = in_.Byte() % 3; n > 0; --n) {
+      proto::GroupConfiguration::Transfer* const t = c->add_transfers();
+      t->set_id(TransferId());
+      t->set_stage(in_.Byte() % 7);
+      t->set_peer_group(Group());
+      add_slots(t->mutable_slots());
+    }
+  }
+
+  std::string Group() {
+    return in_.Pick<std::string>({NodeId::FromHex(rig_.topology().me().shard_id())->Bytes(), a_.record.shard_id()});
+  }
+
+  // A message of write-commit quorum, or the data plane's report.
+  void Decide() {
+    BusMessage m;
+    const uint8_t what = in_.Byte() % 4;
+    if (what == 0) {
+      DataPlaneEvent event{{in_.Number()}, /*healthy=*/true};
+      event.copies = {1, /*whole=*/true, {{a_.hex(), 1, rig_.topology().quorum.term, true, false, 0, {in_.Number()}}}};
+      rig_.Step(event);
+      return;
+    }
+    if (what == 1) {
+      m.mutable_resignation()->set_term(in_.Pick<uint64_t>({rig_.topology().quorum.term, 1}));
+      m.mutable_resignation()->set_granted(in_.Byte() % 2 == 0);
+      m.mutable_resignation()->set_leaving(in_.Byte() % 2 == 0);
+    } else {
+      proto::Paxos* const paxos = m.mutable_paxos();
+      paxos->set_step(static_cast<proto::Paxos::Step>(in_.Byte() % 8));
+      paxos->mutable_ballot()->set_round(in_.Number());
+      paxos->set_suspects_primary(in_.Byte() % 2 == 0);
+      FillConfiguration(Group(), paxos->mutable_configuration());
+      if (what == 3) {
+        FillConfiguration(paxos->configuration().group(), paxos->mutable_value());
+        paxos->mutable_value()->mutable_version()->set_number(paxos->configuration().version().number() + 1);
+        paxos->mutable_accepted()->set_round(in_.Number());
+      }
     }
     rig_.Receive(m, a_.in, a_.ip);
   }
@@ -252,6 +324,8 @@ class Fuzz {
       dialled_.clear();
     } else if (what % 16 == 3 && links_.size() < 32) {
       links_.push_back(rig_.Receive(Message(), 0, "10.1.0.4"));
+    } else if (what % 16 == 11 || what % 16 == 12) {
+      Decide();
     } else if (what % 16 >= 13) {
       Migrate();
     } else {

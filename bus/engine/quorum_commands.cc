@@ -62,8 +62,8 @@ std::string QuorumCommands::WhyRefused(const OperatorCommand& command) const {
       c != nullptr && configuration->HasMember(group_->self())) {
     const Node* const to = c->id.has_value() ? table_->FindHex(*c->id) : nullptr;
     const Node* const primary = table_->Find(configuration->primary);
-    if (!configuration->slots.empty() && (primary == nullptr || primary->pfail) &&
-        (to == nullptr || to->record().shard_id != configuration->group)) {
+    if ((!configuration->slots.empty() || !configuration->transfers.empty()) &&
+        (primary == nullptr || primary->pfail) && (to == nullptr || to->record().shard_id != configuration->group)) {
       return "ERR This replica may hold the last in-sync copy of its shard. Wait until the shard has a primary";
     }
   }
@@ -152,13 +152,16 @@ void QuorumCommands::Tend() {
 }
 
 // This group may have got its first configuration while a migration from it ran under the other protocol. It had given
-// no slots then, and will give none by that protocol.
+// no slots then, and will give none by that protocol. There, the owner of the slots decides, even if the import names
+// a former owner.
 void QuorumCommands::AbortUngovernedImports() {
   next_verdicts_ms_ = clock_.now() + kVerdictsEveryMs;
+  if (group_->leader()->in_sync().FailedForMs() >= 0) return;  // it may have been replaced
   for (const auto& node : table_->all()) {
     for (const Transfer& theirs : node->record().transfers) {
-      if (theirs.stage != TransferStage::kInDoubt || theirs.peer_group != group_->id() ||
-          Governed(*groups_, node->record().shard_id)) {
+      if (theirs.stage != TransferStage::kInDoubt ||
+          slots_->owner[theirs.slots.front().first] != table_->self()->index ||
+          AnyGiven(own_->transfers, theirs.slots) || Governed(*groups_, node->record().shard_id)) {
         continue;
       }
       auto message = std::make_shared<proto::BusMessage>();

@@ -53,7 +53,8 @@ void QuorumGroup::NoteGroup() {
   const NodeId before = std::exchange(group_, id());
   if (before.empty() || before == group_) return;
   // The data is about to be replaced, so it must not count as the same copy if the node ever returns.
-  ++incarnation_;
+  // It is random because a crash may undo the change.
+  incarnation_ = parts_.random->Next();
   candidate_.Resign();
   parts_.consensus->Withdraw();
   leader_.reset();
@@ -138,6 +139,13 @@ void QuorumGroup::TakeSlots(const quorum::Configuration& configuration) {
 void QuorumGroup::FollowPrimary(const quorum::Configuration& configuration) {
   OwnState& own = *parts_.own;
   Node* const primary = parts_.table->Find(configuration.primary);
+  // The primary of an empty group has joined another, and nobody else may be able to end this one.
+  if (primary != nullptr && configuration.slots.empty() && configuration.transfers.empty() &&
+      own.record.primary_id() == primary->id().bytes() && primary->record().shard_id != configuration.group) {
+    Node* const next = primary->record().primary() ? primary : parts_.table->PrimaryOf(*primary);
+    if (next == nullptr || next->self || !next->record().primary()) return;
+    return parts_.membership->Follow(next, absl::StrCat("its primary ", Name(*primary), " has left the empty shard"));
+  }
   if (primary == nullptr || primary->self || own.record.primary_id() == primary->id().bytes() ||
       !parts_.view->Announced(configuration)) {
     return;

@@ -231,7 +231,8 @@ void QuorumMode::UpdateStatus() {
   shown_.governed = in_force || (group_.governed() && !founding);
   shown_.leading = leader != nullptr;
   shown_.term = in_force ? saved->term : 0;
-  shown_.copy = in_force ? group_.self().copy : 0;
+  // While a move to another group is being saved, the new copy ID must not be offered to the former group.
+  shown_.copy = in_force && saved->group == group_.id() ? group_.self().copy : 0;
   if (leader != nullptr && in_force) {
     shown_.awaited = leader->in_sync().awaited();
     shown_.good_replicas = leader->in_sync().responsive();
@@ -267,7 +268,8 @@ uint64_t QuorumMode::StalledMs() const {
 bool QuorumMode::MayLeaveGroup() const {
   if (!governed()) return true;
   const quorum::ConfigurationPtr configuration = group_.newest();
-  if (!configuration->HasMember(group_.self()) || configuration->slots.empty()) return true;
+  if (!configuration->HasMember(group_.self()) || (configuration->slots.empty() && configuration->transfers.empty()))
+    return true;
   const auto other = [&](const quorum::Member& m) { return m != group_.self() && !view_.Suspected(m.node); };
   return std::ranges::count_if(configuration->members, other) >= 2;
 }

@@ -196,7 +196,7 @@ std::string World::Disagreement(bool need_ok) const {
     if (t->nodes.size() != alive) return who + " knows " + std::to_string(t->nodes.size()) + " nodes";
     for (const bus::TopologyNode& peer : t->nodes) {
       if (peer.handshake || peer.pfail || peer.fail || peer.no_address || !peer.link_up) {
-        return who + " is not content with " + peer.id();
+        return who + " is not content with " + peer.id() + (peer.fail ? ": failed" : peer.pfail ? ": suspected" : "");
       }
     }
     if (std::string why = Stray(n, *t); !why.empty()) return who + why;

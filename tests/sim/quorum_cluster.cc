@@ -70,7 +70,8 @@ void QuorumCluster::Pass(int64_t ms) {
 }
 
 void QuorumCluster::Await(const std::string& what, const std::function<std::string()>& wrong) {
-  for (int i = 0; i < 300; ++i) {
+  // The end of a link that was closed behind a cut is noticed after 30 s.
+  for (int i = 0; i < 450; ++i) {
     if (!world_.failure().empty() || wrong().empty()) return;
     Pass(100);
   }

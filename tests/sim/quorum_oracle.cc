@@ -11,12 +11,12 @@ void QuorumOracle::OnConfiguration(const proto::GroupConfiguration& encoded) {
   const auto [known, fresh] = decided_.try_emplace({encoded.group(), version}, bytes);
   if (!fresh) {
     if (compares_ && known->second != bytes) {
-      world_.Broken(absl::StrCat("A: a group has two configurations with number ", version.number));
+      Unsafe(absl::StrCat("A: a group has two configurations with number ", version.number));
     }
     return;
   }
   bus::quorum::ConfigurationPtr configuration = bus::quorum::Decode(encoded);
-  if (configuration == nullptr) return world_.Broken("a malformed configuration was decided");
+  if (configuration == nullptr) return Unsafe("a malformed configuration was decided");
   Term& term = terms_.try_emplace(configuration->term, Term{configuration->group, version}).first->second;
   term.first = std::min(term.first, version);
   TakeNewest(std::move(configuration));
@@ -32,7 +32,7 @@ void QuorumOracle::TakeNewest(bus::quorum::ConfigurationPtr configuration) {
     Lapse(group.serves);
   } else if (before != nullptr && configuration->IsSuccessorOf(*before) &&
              configuration->members.size() < std::min<size_t>(before->members.size(), min_replicas_ + 1)) {
-    world_.Broken("a replica was removed below min-replicas-to-write");
+    Unsafe("a replica was removed below min-replicas-to-write");
   }
   group.given.reset();
   for (const bus::quorum::Transfer& transfer : configuration->transfers) {
@@ -41,7 +41,7 @@ void QuorumOracle::TakeNewest(bus::quorum::ConfigurationPtr configuration) {
   group.serves = PartsOf(configuration->slots) & ~group.given;
   for (const auto& [id, other] : groups_) {
     if (excused_ || &other == &group || (other.serves & group.serves).none()) continue;
-    world_.Broken("D: two groups have parts " + (other.serves & group.serves).to_string());
+    Unsafe("D: two groups have parts " + (other.serves & group.serves).to_string());
   }
 }
 
@@ -76,7 +76,8 @@ QuorumOracle::Start QuorumOracle::Begin(int part, uint64_t term) const {
 
 void QuorumOracle::Complete(int n, const Start& start, Value value) {
   if (excused_ || start.era != eras_[start.part]) return;
-  const auto broken = [&](const char* what) { world_.Broken(absl::StrCat(what, ": node ", n, ", part ", start.part)); };
+  if (start.term == 0 && start.seen == 0) return;  // it began before the promise
+  const auto broken = [&](const char* what) { Unsafe(absl::StrCat(what, ": node ", n, ", part ", start.part)); };
   if (start.replaced) return broken("C: a replaced primary has completed a command");
   Value& seen = seen_[start.part];
   if (!Includes(value, start.seen)) return broken("a reply lacks a write that a client had seen before");
@@ -112,7 +113,7 @@ const bus::quorum::Configuration* QuorumOracle::Keeper(int part) const {
 
 void QuorumOracle::CheckMember(int n, int part, Value value) {
   if (Includes(value, seen_[part])) return;
-  world_.Broken(absl::StrCat("B: member ", n, " lacks a write to part ", part, " that a client has seen"));
+  Unsafe(absl::StrCat("B: member ", n, " lacks a write to part ", part, " that a client has seen"));
 }
 
 }  // namespace skein::sim

@@ -19,6 +19,9 @@ namespace skein::sim {
 // Every write appends to the value that it finds, so values form a tree. 0 is its root: the key does not exist.
 using Value = uint32_t;
 
+// Begins every failure that QuorumOracle reports.
+inline constexpr char kUnsafe[] = "unsafe: ";
+
 class QuorumOracle {
  public:
   // `world` must outlive this. `compares`: false if a plant forges configurations, which would break A trivially.
@@ -68,6 +71,7 @@ class QuorumOracle {
     bus::quorum::Version first;
   };
 
+  void Unsafe(const std::string& what) { world_.Broken(kUnsafe + what); }
   bool Includes(Value value, Value earlier) const;
   void TakeNewest(bus::quorum::ConfigurationPtr configuration);
   void Lapse(Parts parts);

@@ -7,6 +7,7 @@
 #define SKEIN_TESTS_SIM_QUORUM_RUNS_H_
 
 #include <cstdint>
+#include <string>
 
 #include "tests/sim/quorum_plants.h"
 #include "tests/sim/scenario.h"
@@ -17,6 +18,8 @@ namespace skein::sim {
 inline constexpr uint64_t kQuorumRuns = 4000000000;
 
 Outcome RunQuorum(uint64_t seed, QuorumPlant plant = QuorumPlant::kNone);
+// The first violation of safety that `plant` causes in `count` seeds from `first` on, or "".
+std::string FindPlant(QuorumPlant plant, uint64_t first, uint64_t count);
 
 // The node timeouts from the silent loss of a primary or a replica until writes are acknowledged again.
 double QuorumOutage(uint64_t seed, bool primary);

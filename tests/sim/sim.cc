@@ -166,13 +166,7 @@ int QuorumPlants() {
   for (int p = 1; p <= static_cast<int>(QuorumPlant::kLast); ++p) {
     const auto plant = static_cast<QuorumPlant>(p);
     if (FLAGS_plant != "all" && FLAGS_plant != Name(plant)) continue;
-    const uint64_t most = FLAGS_rounds > 0 ? FLAGS_rounds : 500;
-    std::string seen;
-    for (uint64_t seed = FLAGS_seed; seed < FLAGS_seed + most && seen.empty(); ++seed) {
-      if (seed % 8 == 0) continue;  // an error without faults does not show that a rule is needed for safety
-      seen = RunQuorum(seed, plant).failure;
-      if (!seen.empty() && !RunQuorum(seed).failure.empty()) seen.clear();
-    }
+    const std::string seen = FindPlant(plant, FLAGS_seed, FLAGS_rounds > 0 ? FLAGS_rounds : 2000);
     std::printf("%-24s %s\n", Name(plant), seen.empty() ? "NOT SEEN" : seen.c_str());
     std::fflush(stdout);
     all_seen &= !seen.empty();
