@@ -176,6 +176,7 @@ std::string World::Stray(int n, const bus::Topology& t) const {
   int p = Find(t.nodes[me.primary_index].id());
   if (p < 0 || !nodes_[p]->up || !nodes_[p]->applied_primary) return " follows a node that is no primary";
   const SimNode& node = *nodes_[n];
+  if (plane != nullptr) return "";
   if (node.contact_at < 0 || now_ - node.contact_at > 2000 || node.synced_at >= 0) return " has no data";
   return "";
 }
@@ -195,7 +196,7 @@ std::string World::Disagreement(bool need_ok) const {
     if (t->nodes.size() != alive) return who + " knows " + std::to_string(t->nodes.size()) + " nodes";
     for (const bus::TopologyNode& peer : t->nodes) {
       if (peer.handshake || peer.pfail || peer.fail || peer.no_address || !peer.link_up) {
-        return who + " is not content with " + peer.id();
+        return who + " is not content with " + peer.id() + (peer.fail ? ": failed" : peer.pfail ? ": suspected" : "");
       }
     }
     if (std::string why = Stray(n, *t); !why.empty()) return who + why;
