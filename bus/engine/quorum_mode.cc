@@ -262,7 +262,8 @@ void QuorumMode::UpdateStatus() {
 uint64_t QuorumMode::StalledMs() const {
   if (stalled_since_ms_ < 0) return 0;
   const int64_t ms = parts_.clock.now() - stalled_since_ms_;
-  return static_cast<uint64_t>(group_.lost_copy() ? ms + parts_.clock.timeout() : ms);
+  // One that waits to be elected gets a node timeout for that. Any other has already failed.
+  return static_cast<uint64_t>(group_.lost_copy() || group_.leader() != nullptr ? ms + parts_.clock.timeout() : ms);
 }
 
 bool QuorumMode::MayLeaveGroup() const {

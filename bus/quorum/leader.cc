@@ -12,8 +12,8 @@ namespace {
 constexpr int64_t kVotersEveryMs = 250;
 // A group without slots ends after this, so that its nodes are free to join others.
 constexpr int64_t kUnusedMs = 1000;
-// A decision takes a few writes to disk. It is overdue after half a node timeout, but at least this.
-constexpr int64_t kLeastOverdueMs = 500;
+// A decision takes a few writes to disk. It is overdue after a quarter of the node timeout, but at least this.
+constexpr int64_t kLeastOverdueMs = 300;
 
 }  // namespace
 
@@ -60,7 +60,7 @@ void Leader::Tend(const Wishes& wishes) {
 }
 
 Leader::Stop Leader::stop(uint32_t min_replicas) const {
-  if (in_sync_.FailedForMs() < std::max(cluster_->timeout_ms() / 2, kLeastOverdueMs)) return Stop::kNone;
+  if (in_sync_.FailedForMs() < std::max(cluster_->timeout_ms() / 4, kLeastOverdueMs)) return Stop::kNone;
   return in_sync_.good_replicas().size() < min_replicas && saved_->members.size() <= size_t{min_replicas} + 1
              ? Stop::kTooFewReplicas
              : Stop::kNoMajority;
