@@ -1,6 +1,8 @@
 #include "bus/diagnosis.h"
 
 #include <algorithm>
+#include <map>
+#include <string_view>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
@@ -10,18 +12,26 @@ namespace skein::bus {
 namespace diagnosis {
 
 Cluster::Cluster(const Topology& topology, std::span<const proto::NodeStatus* const> accounts)
-    : topology_(topology), accounts_(accounts), replicas_(topology.nodes.size()) {
+    : topology_(topology),
+      accounts_(accounts),
+      replicas_(topology.nodes.size()),
+      configurations_(topology.nodes.size()) {
+  std::map<std::string_view, const ShardConfiguration*> by_shard;
+  for (const ShardConfiguration& configuration : topology.quorum.groups)
+    by_shard[configuration.shard_id] = &configuration;
   for (size_t i = 0; i < topology.nodes.size(); ++i) {
     const TopologyNode& node = topology.nodes[i];
     if (node.handshake) continue;
     const auto index = static_cast<NodeIndex>(i);
     members_.push_back(index);
+    if (const auto found = by_shard.find(node.shard_id()); found != by_shard.end()) configurations_[i] = found->second;
     if (node.slot_count != 0) owners_.push_back(index);
     if (!node.primary && node.primary_index != kNobody) replicas_[node.primary_index].push_back(index);
   }
 }
 
 const Nodes& Cluster::Voters(NodeIndex owner) const {
+  if (Configuration(owner) != nullptr) return Configuration(owner)->voters;
   const auto named = std::ranges::find(topology_.electorates, owner, &NamedElectorate::primary);
   return named == topology_.electorates.end() ? owners_ : named->voters;
 }
@@ -35,7 +45,22 @@ Nodes Cluster::Down(const Nodes& nodes) const {
 }
 
 bool Cluster::IsSynced(NodeIndex replica) const {
+  // A governed replica needs no proof of its data's age, which it may lack after a restart.
+  if (Configuration(replica) != nullptr) return !(*this)[replica].loading;
   return !(*this)[replica].loading && (account(replica) == nullptr || account(replica)->data_age_ms() >= 0);
+}
+
+bool Cluster::IsElectable(NodeIndex replica) const {
+  const ShardConfiguration* const configuration = Configuration(replica);
+  return IsSynced(replica) && (configuration == nullptr || std::ranges::count(configuration->members, replica) != 0);
+}
+
+std::string Cluster::Setting(NodeIndex node, const std::string& name) const {
+  if (account(node) == nullptr) return "";
+  for (const proto::NodeStatus::Setting& setting : account(node)->setting()) {
+    if (setting.name() == name) return setting.value();
+  }
+  return "";
 }
 
 std::string Cluster::Host(NodeIndex node) const {
@@ -62,6 +87,11 @@ std::string Cluster::Command(NodeIndex node, const std::string& words) const {
                       (*this)[node].client_port(/*tls=*/false), " ", words);
 }
 
+std::string Cluster::Takeover(NodeIndex node) const {
+  const bool quorum = Configuration(node) != nullptr || Setting(node, "write-commit") == "quorum";
+  return Command(node, quorum ? "CLUSTER FAILOVER TAKEOVER ACCEPT-DATA-LOSS" : "CLUSTER FAILOVER TAKEOVER");
+}
+
 bool IsPlainWord(const std::string& word) {
   const auto plain = [](unsigned char c) {
     return absl::ascii_isalnum(c) || c == '.' || c == ':' || c == '-' || c == '_';
@@ -83,6 +113,7 @@ std::vector<Finding> Diagnose(const Topology& topology, std::span<const proto::N
   // A standalone node, or one that is still starting, has no view of a cluster to give advice on.
   if (topology.version != 0) {
     CheckOutages(cluster, &findings);
+    CheckQuorum(cluster, &findings);
     CheckRedundancy(cluster, &findings);
   }
   CheckNodes(cluster, unix_ms, &findings);

@@ -37,7 +37,6 @@ const char* SeverityName(Finding::Severity severity);
 struct SharedSetting {
   const char* name;
   const char* may_lose = "Nothing.";  // by changing it
-  bool needs_restart = false;
 };
 inline constexpr SharedSetting kSharedSettings[] = {
     {"cluster-node-timeout"},
@@ -45,7 +44,8 @@ inline constexpr SharedSetting kSharedSettings[] = {
     {"cluster-allow-reads-when-down"},
     {"cluster-replica-validity-factor", "With 0 or a higher value, a replica with older data can be elected."},
     {"min-replicas-to-write", "With a lower value, a failover can lose more writes."},
-    {"write-commit", "With a weaker level, a failure can lose more writes.", true},
+    {"min-replicas-max-lag", "With 0 or a higher value, a failover can lose more writes."},
+    {"write-commit", "With a weaker level, a failure can lose more writes."},
     {"appendonly", "With no, a crash loses the writes since the last snapshot."},
     {"appendfsync", "With fewer fsyncs, a power failure loses more writes."},
     {"maxmemory", "A lower limit evicts keys or refuses writes."},
@@ -58,6 +58,9 @@ inline constexpr size_t kMaxFindings = 256;
 // node has not answered.
 std::vector<Finding> Diagnose(const Topology& topology, std::span<const proto::NodeStatus* const> accounts,
                               int64_t unix_ms);
+
+// Why write-commit quorum keeps a primary from serving; empty if it does not. `account` may be null.
+std::string StopReason(const Topology& topology, NodeIndex node, const proto::NodeStatus* account);
 
 }  // namespace skein::bus
 

@@ -36,6 +36,8 @@ class Cluster {
   const Nodes& members() const { return members_; }
   const Nodes& owners() const { return owners_; }  // of slots
   const Nodes& replicas(NodeIndex primary) const { return replicas_[primary]; }
+  // Null unless write-commit quorum governs the node's shard.
+  const ShardConfiguration* Configuration(NodeIndex node) const { return configurations_[node]; }
   // Who decides whether this owner may write or is replaced. May contain kNobody.
   const Nodes& Voters(NodeIndex owner) const;
   bool HasMajority(NodeIndex owner) const { return 2 * Up(Voters(owner)).size() > Voters(owner).size(); }
@@ -45,12 +47,18 @@ class Cluster {
   Nodes Down(const Nodes& nodes) const;
   // Whether a replica has a complete copy.
   bool IsSynced(NodeIndex replica) const;
+  // Also in sync, if its shard is governed.
+  bool IsElectable(NodeIndex replica) const;
+  // One of kSharedSettings; empty if the node has not reported it.
+  std::string Setting(NodeIndex node, const std::string& name) const;
 
   std::string Name(NodeIndex node) const;
   // The first few, and how many more.
   std::string Names(const Nodes& nodes) const;
   // The shell line that sends `words` to the node.
   std::string Command(NodeIndex node, const std::string& words) const;
+  // The line for CLUSTER FAILOVER TAKEOVER, in the form that the node accepts.
+  std::string Takeover(NodeIndex node) const;
 
  private:
   std::string Host(NodeIndex node) const;
@@ -59,11 +67,22 @@ class Cluster {
   std::span<const proto::NodeStatus* const> accounts_;
   Nodes members_, owners_;
   std::vector<Nodes> replicas_;
+  std::vector<const ShardConfiguration*> configurations_;
 };
 
 void CheckOutages(const Cluster& cluster, Findings* out);                 // diagnosis_outages.cc
 void CheckRedundancy(const Cluster& cluster, Findings* out);              // diagnosis_redundancy.cc
 void CheckNodes(const Cluster& cluster, int64_t unix_ms, Findings* out);  // diagnosis_nodes.cc
+void CheckQuorum(const Cluster& cluster, Findings* out);                  // diagnosis_quorum.cc
+
+// For the owner of a governed shard. Adds to `needed` the nodes whose return may end the outage.
+void CheckGovernedOutage(const Cluster& cluster, NodeIndex owner, Nodes* needed, Findings* out);
+// Whether a governed primary reports that its data is not an in-sync copy.
+bool HasLostCopy(const Cluster& cluster, NodeIndex primary);
+// For a shard without a reachable node.
+Finding LostShard(const Cluster& cluster, NodeIndex primary);
+// Makes a spare node, or else a new one, a replica of `primary`.
+std::vector<std::string> NewReplicaCommands(const Cluster& cluster, NodeIndex primary);
 
 }  // namespace skein::bus::diagnosis
 

@@ -3,6 +3,7 @@
 #include <map>
 #include <set>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -21,28 +22,28 @@ bool NearLimit(uint64_t used, uint64_t limit) { return limit != 0 && used >= lim
 void CheckSetting(const Cluster& cluster, const SharedSetting& shared, Findings* out) {
   std::map<std::string, Nodes> by_value;
   for (const NodeIndex node : cluster.members()) {
-    if (cluster.account(node) == nullptr) continue;
-    for (const proto::NodeStatus::Setting& setting : cluster.account(node)->setting()) {
-      if (setting.name() == shared.name && IsPlainWord(setting.value())) by_value[setting.value()].push_back(node);
-    }
+    if (const std::string value = cluster.Setting(node, shared.name); IsPlainWord(value))
+      by_value[value].push_back(node);
   }
   if (by_value.size() < 2) return;
+  const std::string_view name = shared.name;
+  if (name == "write-commit" && by_value.contains("quorum")) return;  // reported as quorum-partial
   // In a tie, the value that the primaries serve with is the smaller change.
   const auto weight = [&](const auto& entry) {
     return std::pair(entry.second.size(),
                      std::ranges::count_if(entry.second, [&](NodeIndex node) { return cluster[node].primary; }));
   };
-  const std::string common = std::ranges::max_element(by_value, {}, weight)->first;
+  const bool needs_aof = name == "appendonly" && cluster.topology().quorum.state != QuorumState::kOff;
+  const std::string common = needs_aof ? "yes" : std::ranges::max_element(by_value, {}, weight)->first;
   std::vector<std::string> groups, commands;
   for (const auto& [value, nodes] : by_value) {
     groups.push_back(absl::StrCat(value, " on ", cluster.Names(nodes)));
-    if (value == common || shared.needs_restart) continue;
+    if (value == common) continue;
     for (const NodeIndex node : nodes)
       commands.push_back(cluster.Command(node, absl::StrCat("CONFIG SET ", shared.name, " ", common)));
   }
   out->push_back({kRisk, "unequal-setting", absl::StrCat(shared.name, " differs: ", absl::StrJoin(groups, "; ")),
-                  absl::StrCat("Put one value, such as ", common, ", in every configuration file, and ",
-                               shared.needs_restart ? "restart the changed nodes one at a time." : "apply it."),
+                  absl::StrCat("Put one value, such as ", common, ", in every configuration file, and apply it."),
                   std::move(commands), shared.may_lose});
 }
 
@@ -64,6 +65,9 @@ Finding LastCopy(const Cluster& cluster, NodeIndex replica) {
   const NodeIndex primary = cluster[replica].primary_index;
   const Nodes& voters = cluster.Voters(primary);
   const auto votes = std::ranges::count_if(cluster.Up(voters), [&](NodeIndex voter) { return voter != primary; });
+  const bool elected = cluster.Configuration(replica) == nullptr
+                           ? 2 * votes > std::ssize(voters)
+                           : cluster.HasMajority(primary) && cluster.IsElectable(replica);
   return {kProblem,
           "primary-lost-data",
           absl::StrCat("Primary ", cluster.Name(primary), " has restarted without its history, and ",
@@ -71,8 +75,7 @@ Finding LastCopy(const Cluster& cluster, NodeIndex replica) {
           absl::StrCat("Unless the replica takes over within seconds, promote it. To discard its copy instead, send it "
                        "CLUSTER REPLICATE ",
                        cluster[primary].id(), "."),
-          {cluster.Command(replica,
-                           2 * votes > std::ssize(voters) ? "CLUSTER FAILOVER FORCE" : "CLUSTER FAILOVER TAKEOVER")},
+          {elected ? cluster.Command(replica, "CLUSTER FAILOVER FORCE") : cluster.Takeover(replica)},
           "Whatever only the primary has. If it has loaded a snapshot, that may be newer than the replica's copy: "
           "check last_copy_status in the replica's INFO replication first."};
 }
@@ -85,7 +88,8 @@ void CheckStatus(const Cluster& cluster, NodeIndex node, Findings* out) {
   };
   // Findings that would only repeat an outage are left out.
   const bool slots_missing = cluster.topology().version != 0 && cluster.topology().slots_assigned < kSlots;
-  const bool primary_down = !cluster[node].primary && !cluster.IsUp(cluster[node].primary_index);
+  const bool primary_down = !cluster[node].primary && (!cluster.IsUp(cluster[node].primary_index) ||
+                                                       HasLostCopy(cluster, cluster[node].primary_index));
   if (account.holds_last_copy() && !cluster[node].primary && !primary_down) {
     out->push_back(LastCopy(cluster, node));
   } else if (!account.not_ready().empty() && !slots_missing) {

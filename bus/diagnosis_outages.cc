@@ -26,6 +26,9 @@ NodeIndex SlotRecipient(const Cluster& cluster) {
   Nodes primaries = cluster.Up(cluster.owners());
   if (primaries.empty())
     primaries = Where(cluster.Up(cluster.members()), [&](NodeIndex node) { return cluster[node].primary; });
+  // A governed shard takes slots only by a decision of its voters.
+  std::erase_if(primaries,
+                [&](NodeIndex node) { return cluster.Configuration(node) != nullptr && !cluster.HasMajority(node); });
   if (primaries.empty()) return kNobody;
   return std::ranges::min(primaries, {},
                           [&](NodeIndex node) { return std::tie(cluster[node].slot_count, cluster[node].id()); });
@@ -57,25 +60,6 @@ void CheckState(const Cluster& cluster, Findings* out) {
   }
 }
 
-Finding LostShard(const Cluster& cluster, NodeIndex primary) {
-  Nodes lost = cluster.replicas(primary);
-  lost.push_back(primary);
-  Finding finding{
-      kProblem,
-      "shard-down",
-      absl::StrCat("Every node of a shard with ", cluster[primary].slot_count,
-                   " slots is unreachable: ", cluster.Names(lost)),
-      "Restart one of them with its data directory. Only if all copies are gone, assign the slots to another primary.",
-      {},
-      absl::StrCat("ALL KEYS in these slots.", kSplitBrain),
-      kLostShard};
-  if (const NodeIndex recipient = SlotRecipient(cluster); recipient != kNobody) {
-    for (const NodeIndex node : lost) finding.commands.push_back(Forget(cluster, recipient, node));
-    finding.commands.push_back(AddSlots(cluster, recipient, cluster[primary].slots));
-  }
-  return finding;
-}
-
 // `replicas` are reachable, and there is at least one.
 Finding LostPrimary(const Cluster& cluster, NodeIndex primary, const Nodes& replicas) {
   const NodeIndex best = std::ranges::max(replicas, {}, [&](NodeIndex node) {
@@ -88,12 +72,8 @@ Finding LostPrimary(const Cluster& cluster, NodeIndex primary, const Nodes& repl
   if (!cluster.IsSynced(best))
     loss += " It has not completed a synchronization, so ANY OR ALL KEYS of the shard may be missing.";
   if (!cluster.HasMajority(primary)) {
-    return {kProblem,
-            "failover-without-majority",
-            down + ", and too few voters are left to elect a replica",
-            fix,
-            {cluster.Command(best, "CLUSTER FAILOVER TAKEOVER")},
-            loss + kSplitBrain,
+    return {kProblem,     "failover-without-majority", down + ", and too few voters are left to elect a replica",
+            fix,          {cluster.Takeover(best)},    loss + kSplitBrain,
             kLostMajority};
   }
   const auto declines = [&](NodeIndex node) {
@@ -162,10 +142,40 @@ void CheckCoverage(const Cluster& cluster, Findings* out) {
 
 }  // namespace
 
+Finding LostShard(const Cluster& cluster, NodeIndex primary) {
+  Nodes lost = cluster.replicas(primary);
+  lost.push_back(primary);
+  Finding finding{
+      kProblem,
+      "shard-down",
+      absl::StrCat("Every node of a shard with ", cluster[primary].slot_count,
+                   " slots is unreachable: ", cluster.Names(lost)),
+      "Restart one of them with its data directory. Only if all copies are gone, assign the slots to another primary.",
+      {},
+      absl::StrCat("ALL KEYS in these slots.", kSplitBrain),
+      kLostShard};
+  if (const ShardConfiguration* const configuration = cluster.Configuration(primary); configuration != nullptr) {
+    finding.fix += " Only an in-sync copy can be elected: " + cluster.Names(cluster.Down(configuration->members)) + ".";
+  }
+  if (const NodeIndex recipient = SlotRecipient(cluster); recipient != kNobody) {
+    for (const NodeIndex node : lost) finding.commands.push_back(Forget(cluster, recipient, node));
+    finding.commands.push_back(AddSlots(cluster, recipient, cluster[primary].slots));
+  }
+  return finding;
+}
+
 void CheckOutages(const Cluster& cluster, Findings* out) {
   CheckState(cluster, out);
   Nodes reported;
-  for (const NodeIndex primary : cluster.Down(cluster.owners())) {
+  Nodes ungoverned;
+  for (const NodeIndex owner : cluster.owners()) {
+    if (cluster.Configuration(owner) == nullptr) {
+      ungoverned.push_back(owner);
+    } else {
+      CheckGovernedOutage(cluster, owner, &reported, out);
+    }
+  }
+  for (const NodeIndex primary : cluster.Down(ungoverned)) {
     const Nodes& replicas = cluster.replicas(primary);
     const Nodes reachable = cluster.Up(replicas);
     out->push_back(reachable.empty() ? LostShard(cluster, primary) : LostPrimary(cluster, primary, reachable));
@@ -173,7 +183,7 @@ void CheckOutages(const Cluster& cluster, Findings* out) {
     reported.insert(reported.end(), replicas.begin(), replicas.end());
     reported.push_back(primary);
   }
-  for (const NodeIndex primary : cluster.Up(cluster.owners())) CheckWitnesses(cluster, primary, &reported, out);
+  for (const NodeIndex primary : cluster.Up(ungoverned)) CheckWitnesses(cluster, primary, &reported, out);
   CheckCoverage(cluster, out);
   for (const NodeIndex node : cluster.Down(cluster.members())) {
     if (std::ranges::count(reported, node) != 0) continue;

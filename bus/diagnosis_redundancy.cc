@@ -24,30 +24,32 @@ bool IsSpare(const Cluster& cluster, NodeIndex index) {
 }
 
 void CheckReplicas(const Cluster& cluster, Findings* out) {
-  const Nodes alone = Where(cluster.Up(cluster.owners()),
-                            [&](NodeIndex primary) { return cluster.Up(cluster.replicas(primary)).empty(); });
+  const Nodes alone = Where(cluster.Up(cluster.owners()), [&](NodeIndex primary) {
+    // A governed shard is reported as one-in-sync-copy.
+    return cluster.Configuration(primary) == nullptr && cluster.Up(cluster.replicas(primary)).empty();
+  });
   if (alone.empty()) return;
-  const Nodes spares = Where(cluster.members(), [&](NodeIndex node) { return IsSpare(cluster, node); });
   out->push_back({kRisk, "no-replica", "No working replica for " + cluster.Names(alone),
                   "Restart the replica, or add an empty node as one. Repeat for each primary.",
-                  spares.empty()
-                      ? AddReplica(cluster, alone[0])
-                      : std::vector{cluster.Command(spares[0], "CLUSTER REPLICATE " + cluster[alone[0]].id())}});
+                  NewReplicaCommands(cluster, alone[0])});
 }
 
 void CheckFailover(const Cluster& cluster, NodeIndex primary, Findings* out) {
-  const Nodes replicas = cluster.Up(cluster.replicas(primary));
+  const bool governed = cluster.Configuration(primary) != nullptr;
+  const Nodes replicas = Where(cluster.Up(cluster.replicas(primary)),
+                               [&](NodeIndex node) { return !governed || cluster.IsElectable(node); });
   if (replicas.empty()) return;
   const std::string text = absl::StrCat("Primary ", cluster.Name(primary), " cannot fail over automatically: ");
-  if (cluster.Voters(primary).size() < 3) {
+  if (!governed && cluster.Voters(primary).size() < 3) {
     out->push_back({kRisk, "too-few-voters", text + "an election needs three voters", "Add another replica.",
                     AddReplica(cluster, primary)});
   } else if (std::ranges::all_of(replicas, [&](NodeIndex node) { return cluster[node].no_failover; })) {
-    out->push_back({kRisk,
-                    "failover-disabled",
-                    text + "every replica has cluster-replica-no-failover set",
-                    "Allow a replica to stand for election.",
-                    {cluster.Command(replicas[0], "CONFIG SET cluster-replica-no-failover no")}});
+    out->push_back(
+        {kRisk,
+         "failover-disabled",
+         absl::StrCat(text, governed ? "every in-sync" : "every", " replica has cluster-replica-no-failover set"),
+         "Allow a replica to stand for election.",
+         {cluster.Command(replicas[0], "CONFIG SET cluster-replica-no-failover no")}});
   }
 }
 
@@ -72,7 +74,7 @@ std::vector<std::string> SpreadVotes(const Cluster& cluster, const std::string& 
     if (cluster[primary].zone() != zone || 2 * votes[zone] < total) continue;
     for (const NodeIndex replica : cluster.Up(cluster.replicas(primary))) {
       const std::string& target = cluster[replica].zone();
-      if (target.empty() || !cluster.IsSynced(replica) || 2 * (votes[target] + 1) >= total) continue;
+      if (target.empty() || !cluster.IsElectable(replica) || 2 * (votes[target] + 1) >= total) continue;
       commands.push_back(cluster.Command(replica, "CLUSTER FAILOVER"));
       ++votes[target];
       --votes[zone];
@@ -82,7 +84,9 @@ std::vector<std::string> SpreadVotes(const Cluster& cluster, const std::string& 
   return commands;
 }
 
-void CheckVoterZones(const Cluster& cluster, const Nodes& voters, Finding::Severity severity, Findings* out) {
+void CheckVoterZones(const Cluster& cluster, NodeIndex owner, Finding::Severity severity, Findings* out) {
+  const Nodes& voters = cluster.Voters(owner);
+  const bool governed = cluster.Configuration(owner) != nullptr;
   if (voters.size() < 3) return;
   std::map<std::string, size_t> votes;
   for (const NodeIndex voter : voters) {
@@ -90,9 +94,19 @@ void CheckVoterZones(const Cluster& cluster, const Nodes& voters, Finding::Sever
   }
   for (const auto& [zone, count] : votes) {
     if (zone.empty() || 2 * count < voters.size()) continue;
-    const std::string text = absl::StrCat("Zone ", zone, " holds ", count, " of ", voters.size(),
-                                          " voters; without it the cluster has no majority");
+    const std::string text =
+        absl::StrCat("Zone ", zone, " holds ", count, " of ", voters.size(), " voters; without it ",
+                     governed ? "a shard" : "the cluster", " has no majority");
     if (std::ranges::count(*out, text, &Finding::text) != 0) continue;
+    if (governed) {
+      out->push_back({severity,
+                      "majority-in-one-zone",
+                      text,
+                      "Add nodes with write-commit quorum in other zones, up to three zones. Shards spread their "
+                      "voters by themselves.",
+                      {cluster.Command(0, "CLUSTER MEET NEW_HOST NEW_PORT")}});
+      continue;
+    }
     out->push_back({severity, "majority-in-one-zone", text,
                     "Spread the voters over at least three zones: promote replicas in other zones, adding them first "
                     "if necessary.",
@@ -101,6 +115,12 @@ void CheckVoterZones(const Cluster& cluster, const Nodes& voters, Finding::Sever
 }
 
 }  // namespace
+
+std::vector<std::string> NewReplicaCommands(const Cluster& cluster, NodeIndex primary) {
+  const Nodes spares = Where(cluster.members(), [&](NodeIndex node) { return IsSpare(cluster, node); });
+  if (spares.empty()) return AddReplica(cluster, primary);
+  return {cluster.Command(spares[0], "CLUSTER REPLICATE " + cluster[primary].id())};
+}
 
 void CheckRedundancy(const Cluster& cluster, Findings* out) {
   CheckReplicas(cluster, out);
@@ -111,9 +131,7 @@ void CheckRedundancy(const Cluster& cluster, Findings* out) {
   // A cluster in a single zone is presumably meant to be there.
   const Finding::Severity severity = zones.size() > 1 ? kRisk : kNote;
   if (zones.size() > 1) CheckShardZones(cluster, out);
-  CheckVoterZones(cluster, cluster.owners(), severity, out);
-  for (const NamedElectorate& named : cluster.topology().electorates)
-    CheckVoterZones(cluster, named.voters, severity, out);
+  for (const NodeIndex owner : cluster.owners()) CheckVoterZones(cluster, owner, severity, out);
 }
 
 }  // namespace skein::bus::diagnosis

@@ -25,7 +25,7 @@ class Diagnosis : public testing::Test {
     accounts_.assign(total, {});
     for (uint32_t i = 0; i < total; ++i) {
       TopologyNode& node = topology_.nodes.emplace_back();
-      node.SetIdentity({Id(i), "", "h", "", zones.empty() ? "" : zones.substr(i, 1)});
+      node.SetIdentity({Id(i), Id(i % primaries), "h", "", zones.empty() ? "" : zones.substr(i, 1)});
       node.port = static_cast<uint16_t>(7000 + i);
       node.primary = i < primaries;
       if (node.primary) {
@@ -36,6 +36,19 @@ class Diagnosis : public testing::Test {
       }
     }
   }
+  // The same under write-commit quorum. Every copy is in sync, and the first nodes vote for every shard.
+  void MakeGoverned(NodeIndex primaries, NodeIndex total, NodeIndex voters, const std::string& zones = "") {
+    Make(primaries, total, zones);
+    topology_.quorum.state = QuorumState::kOn;
+    for (NodeIndex i = 0; i < total; ++i) {
+      if (i < primaries) topology_.quorum.groups.push_back({Id(i), 1, 0, i, {}, {}});
+      Shard(i % primaries).members.push_back(i);
+    }
+    for (ShardConfiguration& shard : topology_.quorum.groups) {
+      for (NodeIndex i = 0; i < voters; ++i) shard.voters.push_back(i);
+    }
+  }
+  ShardConfiguration& Shard(int index) { return topology_.quorum.groups[static_cast<size_t>(index)]; }
   static std::string Id(uint32_t node) { return std::string("n").append(std::to_string(node)); }
   static std::string On(int node, const std::string& words) {
     return "redis-cli -h h -p " + std::to_string(7000 + node) + " " + words;
@@ -185,6 +198,112 @@ TEST_F(Diagnosis, ReportsNodeStatusBySeverity) {
   accounts_.pop_back();
   EXPECT_EQ(Codes(), (Lines{"cluster-down", "memory-limit", "client-limit", "not-ready", "replication-stalled",
                             "links-missing", "no-status", "mixed-versions"}));
+}
+
+// ---- write-commit quorum
+
+constexpr char kTakeover[] = "CLUSTER FAILOVER TAKEOVER ACCEPT-DATA-LOSS";
+
+TEST_F(Diagnosis, FindsNothingInAHealthyGovernedCluster) {
+  MakeGoverned(3, 6, 5, "abcbca");
+  EXPECT_EQ(Codes(), Lines{});
+  MakeGoverned(3, 6, 5, "aabbcc");
+  EXPECT_EQ(Codes(), Lines{}) << "the zones of the primaries do not matter";
+  MakeGoverned(3, 6, 5, "aaabbb");
+  EXPECT_EQ(Codes(), Lines{"majority-in-one-zone"});
+  EXPECT_EQ(First().commands, Lines{On(0, "CLUSTER MEET NEW_HOST NEW_PORT")});
+}
+
+TEST_F(Diagnosis, CountsTheVotersOfAGovernedShard) {
+  MakeGoverned(3, 6, 5);
+  Lose({1, 2});
+  EXPECT_EQ(Codes(), (Lines{"failover-pending", "failover-pending", "voter-majority-at-risk"}));
+  topology_.nodes[4].no_failover = true;
+  EXPECT_EQ(First().code, "failover-blocked");
+  EXPECT_EQ(First().may_lose, "Nothing.");
+  Shard(1).voters[0] = kNobody;
+  EXPECT_EQ(First().commands, Lines{On(4, kTakeover)});
+}
+
+TEST_F(Diagnosis, PromotesOnlyAnInSyncReplicaWithoutLoss) {
+  MakeGoverned(1, 5, 5);
+  Shard(0).members = {0, 1};
+  topology_.nodes[2].offset = 9;
+  EXPECT_EQ(Codes(), Lines(3, "replica-not-in-sync"));
+  Lose({0});
+  accounts_[1].set_data_age_ms(-1);  // restarted
+  EXPECT_EQ(First().commands, Lines{On(1, "CLUSTER FAILOVER FORCE")});
+  Lose({1});
+  EXPECT_EQ(Codes(), Lines{"no-in-sync-copy"});
+  EXPECT_EQ(First().commands, Lines{On(2, kTakeover)});
+  for (const size_t node : {2u, 3u, 4u}) topology_.nodes[node].loading = true;
+  EXPECT_EQ(First().commands, Lines{}) << "an incomplete copy refuses a takeover";
+}
+
+TEST_F(Diagnosis, ReplacesAGovernedPrimaryThatHasLostItsData) {
+  MakeGoverned(3, 6, 5);
+  accounts_[1].set_fail_reason("the data of this node is not an in-sync copy");
+  accounts_[4].set_holds_last_copy(true);
+  EXPECT_EQ(Codes(), (Lines{"cluster-down", "failover-pending"}));
+  Lose({4});
+  EXPECT_EQ(All().at(1).commands, Lines{On(1, kTakeover)});
+}
+
+TEST_F(Diagnosis, NeverForgetsVotersToRegainAMajority) {
+  MakeGoverned(1, 5, 5);
+  Shard(0).members = {0, 1};
+  Lose({2, 3, 4});
+  EXPECT_EQ(Codes(), Lines{"no-voter-majority"});
+  EXPECT_EQ(First().severity, Finding::Severity::kRisk);
+  EXPECT_EQ(First().commands, Lines{On(1, kTakeover)}) << "a primary that serves refuses it";
+  Lose({1});
+  topology_.quorum.stopped = "no majority";
+  EXPECT_EQ(First().severity, Finding::Severity::kProblem);
+  EXPECT_EQ(First().commands, Lines{On(0, kTakeover)});
+}
+
+TEST_F(Diagnosis, GivesLostSlotsToAShardThatCanDecide) {
+  MakeGoverned(3, 6, 5);
+  Shard(0).voters = {0, 1, 4};
+  Lose({1, 4});
+  EXPECT_EQ(First().commands.back(), On(2, "CLUSTER ADDSLOTSRANGE 10 19"));
+}
+
+TEST_F(Diagnosis, ExplainsAStoppedShard) {
+  MakeGoverned(1, 3, 3);
+  topology_.quorum.stopped = "waiting";
+  EXPECT_EQ(Codes(), Lines{"shard-stopped"});
+  Set(0, "min-replicas-to-write", "2");
+  Lose({2});
+  EXPECT_EQ(Codes(), Lines{"too-few-in-sync"});
+  EXPECT_EQ(First().commands, Lines{On(0, "CONFIG SET min-replicas-to-write 1")});
+  Set(0, "min-replicas-max-lag", "0");
+  EXPECT_EQ(Codes(), Lines{"shard-stopped"});
+}
+
+TEST_F(Diagnosis, WarnsOfOneCopyOneVoterAndAPastTakeover) {
+  MakeGoverned(1, 2, 1);
+  Shard(0).members = {0};
+  Shard(0).takeovers = 1;
+  EXPECT_EQ(Codes(), (Lines{"one-in-sync-copy", "replica-not-in-sync", "too-few-voters", "past-takeover"}));
+}
+
+TEST_F(Diagnosis, CompletesTheSwitchOfMode) {
+  Make(1, 3);
+  topology_.electorates = {{0, {0, 1, 2}}};
+  topology_.quorum.state = QuorumState::kStarting;
+  for (const size_t node : {0u, 1u, 2u}) {
+    Set(node, "write-commit", node == 0 ? "quorum" : "memory");
+    Set(node, "appendonly", node == 0 ? "yes" : "no");
+  }
+  EXPECT_EQ(Codes(), (Lines{"quorum-partial", "unequal-setting"}));
+  EXPECT_EQ(First().commands, (Lines{On(1, "CONFIG SET appendonly yes"), On(1, "CONFIG SET write-commit quorum"),
+                                     On(2, "CONFIG SET appendonly yes"), On(2, "CONFIG SET write-commit quorum")}));
+  EXPECT_EQ(All().at(1).commands.at(0), On(1, "CONFIG SET appendonly yes"));
+  topology_.quorum.waiting_for = "node n1 must be upgraded or forgotten";
+  EXPECT_EQ(First().commands, Lines{});
+  topology_.quorum.state = QuorumState::kStopping;
+  EXPECT_EQ(First().code, "quorum-stopping");
 }
 
 }  // namespace

@@ -119,6 +119,35 @@ void AddCluster(const ClusterView& view, Json* json) {
   json->Number("slots_assigned", cluster.slots_assigned);
 }
 
+void AddIds(const bus::Topology& cluster, std::string_view key, const std::vector<bus::NodeIndex>& nodes, Json* json) {
+  json->Array(key);
+  for (const bus::NodeIndex node : nodes) json->Text("", node == bus::kNobody ? "" : cluster.nodes[node].id());
+  json->End();
+}
+
+void AddQuorum(const ClusterView& view, Json* json) {
+  const bus::Topology& cluster = *view.cluster;
+  json->Object("quorum");
+  json->Text("state", bus::QuorumStateName(cluster.quorum.state));
+  json->Array("shards");
+  for (const bus::ShardConfiguration& shard : cluster.quorum.groups) {
+    json->Line();
+    json->Object();
+    json->Text("id", shard.shard_id);
+    AddIds(cluster, "in_sync", shard.members, json);
+    AddIds(cluster, "voters", shard.voters, json);
+    std::string stopped;
+    if (shard.primary != bus::kNobody) {
+      const Told* const told = view.told(cluster.nodes[shard.primary].id());
+      stopped = bus::StopReason(cluster, shard.primary, told == nullptr ? nullptr : &told->account);
+    }
+    json->Text("stopped", stopped);
+    json->End();
+  }
+  json->End();
+  json->End();
+}
+
 void AddFindings(const ClusterView& view, Json* json) {
   std::vector<const proto::NodeStatus*> accounts;
   for (const bus::TopologyNode& node : view.cluster->nodes) {
@@ -166,6 +195,7 @@ std::string ClusterJson(const ClusterView& view) {
   for (const auto& [command, id] : slow) AddSlow(*command, *id, &json);
   json.End();
   AddEvents(view.own, kMostEvents, &json);
+  AddQuorum(view, &json);
   AddFindings(view, &json);
   json.End();
   return json.Take();

@@ -374,7 +374,36 @@ constexpr ClusterRow kClusterRows[] = {
      "Published messages of other nodes that were not taken."},
 };
 
+constexpr Row kQuorumRows[] = {
+    {"cluster_quorum_configuration", "skein_quorum_configuration", Kind::kGauge,
+     "Number of the configuration of this node's shard."},
+    {"cluster_quorum_in_sync", "skein_quorum_in_sync_copies", Kind::kGauge,
+     "In-sync copies of the shard, including the primary."},
+    {"cluster_quorum_voters", "skein_quorum_voters", Kind::kGauge, "Voters of the shard."},
+    {"cluster_quorum_voters_reachable", "skein_quorum_voters_reachable", Kind::kGauge,
+     "Voters of the shard that this node reaches."},
+    {"cluster_quorum_takeovers", "skein_quorum_takeovers", Kind::kGauge,
+     "Takeovers in the shard, each of which may have lost acknowledged writes."},
+};
+
+void Quorum(const InfoFields& cluster, MetricFamilies* out) {
+  const std::string_view current = cluster["cluster_quorum_state"];
+  if (current.empty()) return;
+  for (const std::string_view state : {"off", "starting", "on", "stopping"}) {
+    out->Add("skein_quorum_state", Kind::kGauge, "1 for the current state of write-commit quorum.",
+             state == current ? 1 : 0, {{"state", state}});
+  }
+  // Without voters, the shard is not governed.
+  if (InfoPairs::ToNumber(cluster["cluster_quorum_voters"]).value_or(0) == 0) return;
+  for (const Row& row : kQuorumRows) {
+    out->Add(row.name, row.kind, row.help, InfoPairs::ToNumber(cluster[row.field]).value_or(0));
+  }
+  out->Add("skein_quorum_stopped", Kind::kGauge, "Whether write-commit quorum keeps this primary from serving.",
+           cluster["cluster_quorum_stopped"].empty() ? 0 : 1);
+}
+
 void Cluster(const InfoFields& cluster, MetricFamilies* out) {
+  Quorum(cluster, out);
   for (const ClusterRow& row : kClusterRows) {
     const std::optional<double> value = InfoPairs::ToNumber(cluster[row.field]);
     if (!value.has_value()) continue;

@@ -86,6 +86,17 @@ TEST(Metrics, WhatIsNoNumberIsLeftOut) {
   EXPECT_EQ(text.find("skein_bus_closes_total"), std::string::npos);
 }
 
+TEST(Metrics, QuorumFiguresExistOnlyForAGovernedShard) {
+  const std::string starting = MetricsOf("", "cluster_quorum_state:starting\r\ncluster_quorum_voters:0\r\n");
+  EXPECT_TRUE(Has(starting, "skein_quorum_state{state=\"starting\"} 1"));
+  EXPECT_TRUE(Has(starting, "skein_quorum_state{state=\"on\"} 0"));
+  EXPECT_EQ(starting.find("skein_quorum_in_sync_copies"), std::string::npos);
+  const std::string on = "cluster_quorum_state:on\r\ncluster_quorum_voters:3\r\ncluster_quorum_in_sync:2\r\n";
+  EXPECT_TRUE(Has(MetricsOf("", on), "skein_quorum_in_sync_copies 2"));
+  EXPECT_TRUE(Has(MetricsOf("", on + "cluster_quorum_stopped:\r\n"), "skein_quorum_stopped 0"));
+  EXPECT_TRUE(Has(MetricsOf("", on + "cluster_quorum_stopped:waiting\r\n"), "skein_quorum_stopped 1"));
+}
+
 TEST(Metrics, TheBusSaysWhoDidItsWork) {
   const std::string text = MetricsOf("",
                                      "cluster_bus_reads_inline:7\r\ncluster_bus_reads_offloaded:2\r\n"

@@ -30,6 +30,9 @@ class NodeView:
     links_in: int = 0
     epoch: int = 0
     cluster_state: str = ""
+    quorum_state: str = "off"  # of write-commit quorum
+    in_sync: list = dataclasses.field(default_factory=list)  # IDs in its shard; empty unless that mode governs it
+    stopped: str = ""  # why that mode keeps it from serving
 
 
 def look(port):
@@ -75,6 +78,9 @@ def look(port):
     view.offset = int(info.get("slave_repl_offset", info.get("master_repl_offset", 0)))
     view.following = info.get("master_link_status") == "up"
     view.cluster_state = state["cluster_state"]
+    view.quorum_state = state.get("cluster_quorum_state", "off")
+    view.in_sync = [name for name in state.get("cluster_quorum_in_sync_nodes", "").split(",") if name]
+    view.stopped = state.get("cluster_quorum_stopped", "")
     return view
 
 
@@ -93,6 +99,10 @@ def _ranges(slots):
     return " ".join("%d" % first if first == last else "%d-%d" % (first, last) for first, last in slots) or "none"
 
 
+def _out_of_sync(view):
+    return bool(view.in_sync) and view.node_id not in view.in_sync
+
+
 def _mark(view, nodes):
     good, bad = ("●", "○") if terminal.can_draw() else ("+", "-")
     if view.state == "down":
@@ -101,12 +111,16 @@ def _mark(view, nodes):
         return terminal.paint(bad + " does not answer", "red")
     if view.state == "loading":
         return terminal.paint(good + " loading" + (view.loaded and " %s %%" % view.loaded), "yellow")
+    if view.stopped:
+        return terminal.paint(bad + " stopped: " + view.stopped, "red")
     if view.cluster_state != "ok":
         return terminal.paint(bad + " cluster " + view.cluster_state, "red")
     if view.links_out < nodes - 1:
         return terminal.paint(good + " linking", "yellow")
     if view.role == "replica" and not view.following:
         return terminal.paint(good + " not following", "yellow")
+    if _out_of_sync(view):
+        return terminal.paint(good + " not in sync", "yellow")
     return terminal.paint(good + " ok", "green")
 
 
@@ -131,6 +145,8 @@ def _roles(views):
     ids = {view.node_id: view for view in views if view.role == "primary"}
     best = {}
     for view in views:
+        if _out_of_sync(view):
+            continue
         if view.following and (view.primary_id not in best or view.offset > best[view.primary_id].offset):
             best[view.primary_id] = view
     roles = {}
@@ -183,6 +199,8 @@ def lines(plan):
     head = "%d of %d nodes up, %s of %s slots served, %s keys, epoch %d" % (
         len(up), len(views), terminal.count(covered), terminal.count(cluster.SLOTS),
         terminal.count(sum(view.keys for view in up if view.role == "primary")), epoch)
+    if states := sorted({view.quorum_state for view in up} - {"off"}):
+        head += ", write-commit quorum " + "/".join(states)
     return ["  " + terminal.paint("the cluster is well" if well else "the cluster is not well",
                                   "bold", "green" if well else "red") + ": " + head, "", *drawn], well
 

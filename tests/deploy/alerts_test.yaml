@@ -28,6 +28,13 @@ tests:
       - {series: 'redis_memory_max_bytes{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '100x40'}
       - {series: 'kubelet_volume_stats_available_bytes{namespace="shop",persistentvolumeclaim="data-kv-skein-0"}', values: '50x40'}
       - {series: 'kubelet_volume_stats_capacity_bytes{namespace="shop",persistentvolumeclaim="data-kv-skein-0"}', values: '100x40'}
+      - {series: 'skein_quorum_state{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0",state="on"}', values: '1x40'}
+      - {series: 'skein_quorum_state{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0",state="starting"}', values: '0x40'}
+      - {series: 'skein_quorum_stopped{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '0x40'}
+      - {series: 'skein_quorum_in_sync_copies{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '2x40'}
+      - {series: 'skein_quorum_voters{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '5x40'}
+      - {series: 'skein_quorum_voters_reachable{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '4x40'}
+      - {series: 'skein_quorum_takeovers{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '1x40'}
     alert_rule_test:
       - {eval_time: 15m, alertname: SkeinClusterDown}
       - {eval_time: 15m, alertname: SkeinPodsMissing}
@@ -38,6 +45,11 @@ tests:
       - {eval_time: 15m, alertname: SkeinMemoryNearlyFull}
       - {eval_time: 15m, alertname: SkeinWritesLost}
       - {eval_time: 15m, alertname: SkeinClientsRefused}
+      - {eval_time: 15m, alertname: SkeinQuorumNotInForce}
+      - {eval_time: 15m, alertname: SkeinShardStopped}
+      - {eval_time: 15m, alertname: SkeinReplicaNotInSync}
+      - {eval_time: 15m, alertname: SkeinVoterMajorityAtRisk}
+      - {eval_time: 15m, alertname: SkeinTakeover}
   - name: a cluster that is not
     interval: 30s
     input_series:
@@ -55,6 +67,13 @@ tests:
       - {series: 'redis_memory_max_bytes{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '100x40'}
       - {series: 'kubelet_volume_stats_available_bytes{namespace="shop",persistentvolumeclaim="data-kv-skein-0"}', values: '10x40'}
       - {series: 'kubelet_volume_stats_capacity_bytes{namespace="shop",persistentvolumeclaim="data-kv-skein-0"}', values: '100x40'}
+      - {series: 'skein_quorum_state{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0",state="on"}', values: '0x40'}
+      - {series: 'skein_quorum_state{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0",state="starting"}', values: '1x40'}
+      - {series: 'skein_quorum_stopped{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '1x40'}
+      - {series: 'skein_quorum_in_sync_copies{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '1x40'}
+      - {series: 'skein_quorum_voters{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '5x40'}
+      - {series: 'skein_quorum_voters_reachable{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '3x40'}
+      - {series: 'skein_quorum_takeovers{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '0x10 1x30'}
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 15m
@@ -68,3 +87,8 @@ tests:
           - {labels: '{alertname="SkeinMemoryNearlyFull"}', value: 1}
           - {labels: '{alertname="SkeinWritesLost"}', value: 1}
           - {labels: '{alertname="SkeinClientsRefused"}', value: 1}
+          - {labels: '{alertname="SkeinQuorumNotInForce"}', value: 1}
+          - {labels: '{alertname="SkeinShardStopped"}', value: 1}
+          - {labels: '{alertname="SkeinReplicaNotInSync"}', value: 1}
+          - {labels: '{alertname="SkeinVoterMajorityAtRisk"}', value: 1}
+          - {labels: '{alertname="SkeinTakeover"}', value: 1}

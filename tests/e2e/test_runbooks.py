@@ -69,7 +69,7 @@ def sources():
 def test_L46_pages_quote_the_messages_that_name_them():
     """Every statement in the source that names a page: the page is there, and its message blocks hold the words."""
     known = re.findall(r'(?m)^    "([a-z-]+)",', (harness.ROOT / "storage" / "base" / "runbook.h").read_text(encoding="utf-8"))
-    assert sorted(known) == runbooks.names()
+    assert sorted(known + ["stopped-shard"]) == runbooks.names()  # only CLUSTER DOCTOR names that page
     named = set()
     for path, text in sources():
         for words in literals(text):

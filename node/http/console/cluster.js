@@ -21,6 +21,15 @@ export const isReplica = (node) => !node.is_primary || !!node.says?.follows;
 /** @param {Member} node */
 export const role = (node) => (isReplica(node) ? "replica" : node.slot_count > 0 ? "primary" : "no slots");
 
+/** Undefined unless write-commit quorum governs the shard. @param {Cluster} cluster @param {string} shard */
+export const configuration = (cluster, shard) => cluster.quorum?.shards.find(({ id }) => id === shard);
+
+/** Whether a node is an in-sync copy; empty unless its shard is governed. @param {Cluster} cluster @param {Member} node */
+export function syncState(cluster, node) {
+  const copies = configuration(cluster, node.shard)?.in_sync;
+  return !copies ? "" : copies.includes(node.id) ? "in sync" : "not in sync";
+}
+
 /** Link of a node's page. @param {string} id */
 export const linkTo = (id) => `#/nodes/${id}`;
 

@@ -1,7 +1,7 @@
 // @ts-check
 // One node, with all that it says of itself.
 
-import { address, isReplica, role, shards, title } from "./cluster.js";
+import { address, isReplica, role, shards, syncState, title } from "./cluster.js";
 import { slotMap } from "./charts.js";
 import { h } from "./dom.js";
 import { brief, bytes, count, duration, GAP, plural } from "./format.js";
@@ -38,8 +38,8 @@ function heading(cluster, node) {
   else if (node.says?.follows) relation = [` of ${node.says.follows}`];
   else if (others.length > 0) relation = [" with ", ...others.flatMap((one, i) => [i > 0 ? ", " : "", nodeLink(one)])];
   const says = node.says;
-  const facts = [says?.zone ? `zone ${says.zone}` : "", says?.version ? `version ${says.version}` : "",
-    `epoch ${node.epoch}`].filter((text) => text !== "").join(" · ");
+  const facts = [syncState(cluster, node), says?.zone ? `zone ${says.zone}` : "",
+    says?.version ? `version ${says.version}` : "", `epoch ${node.epoch}`].filter((text) => text !== "").join(" · ");
   return h("div", { class: "heading", "data-key": "heading" },
     h("h1", {}, h("i", { class: `dot ${node.state}`, role: "img", "aria-label": node.state }), title(node)),
     h("p", {}, says?.name ? `${address(node)} · ` : "", node.state === "ok" ? "" : `${node.state} · `,

@@ -1,7 +1,7 @@
 // @ts-check
 // The cluster at a glance: problems first.
 
-import { address, isReplica, linkTo, role, shards, SLOTS, title } from "./cluster.js";
+import { address, configuration, isReplica, linkTo, role, shards, SLOTS, syncState, title } from "./cluster.js";
 import { line, slotMap } from "./charts.js";
 import { h } from "./dom.js";
 import { brief, bytes, count, duration, GAP, plural } from "./format.js";
@@ -14,6 +14,11 @@ import { behind, events, figure, nodeLink, section, slowCommands } from "./parts
 
 const MOST_PROBLEMS = 8;
 const LOOKS = { problem: "bad", risk: "warn", note: "note" };
+const QUORUM_STATES = {
+  starting: "write-commit quorum is not yet in force for every shard: a failover can lose acknowledged writes.",
+  on: "write-commit quorum is in force: no failover or slot migration loses an acknowledged write.",
+  stopping: "write-commit quorum is being switched off: a failover can lose acknowledged writes.",
+};
 
 /** @typedef {"shard" | "zone"} Grouping */
 
@@ -23,6 +28,7 @@ export function overview(cluster, by) {
   return [
     troubles(cluster),
     totals(cluster),
+    quorum(cluster),
     section("Slots", map(cluster, all)),
     nodes(cluster, all, by),
     h("div", { class: "columns", "data-key": "lately" },
@@ -69,6 +75,12 @@ function totals(cluster) {
       `${count(cluster.slots_assigned)} of ${count(SLOTS)} slots, epoch ${cluster.epoch}`));
 }
 
+/** @param {Cluster} cluster */
+function quorum(cluster) {
+  const state = cluster.quorum?.state ?? "off";
+  return state === "off" ? null : h("p", { class: `quorum ${state}`, "data-key": "quorum" }, QUORUM_STATES[state]);
+}
+
 /** @param {Cluster} cluster @param {Shard[]} all */
 function map(cluster, all) {
   const owners = cluster.nodes.filter((node) => node.slot_count > 0).map((node) => ({
@@ -100,18 +112,28 @@ function nodes(cluster, all, by) {
     h("div", { role: "table", class: "nodes", "aria-label": "Nodes" },
       h("div", { role: "row", class: "head" }, COLUMNS.map((name) =>
         h("span", { role: "columnheader", class: classOf(name) }, name))),
-      (by === "shard" ? byShard(all) : byZone(cluster, all)).map(({ key, name, more, members }) =>
+      (by === "shard" ? byShard(cluster, all) : byZone(cluster, all)).map(({ key, name, more, members }) =>
         h("div", { role: "rowgroup", class: "group", "data-key": key },
           h("div", { role: "row", class: "name" }, h("span", { role: "rowheader" }, name, " ", h("small", {}, more))),
           members.map((node) => row(cluster, node, all, by))))));
 }
 
-/** @param {Shard[]} all */
-const byShard = (all) => all.map(({ id, nodes: members }, index) => {
+/** The copies and voters of a governed shard, and why it has stopped. @param {Cluster} cluster @param {string} id */
+function quorumFacts(cluster, id) {
+  const shard = configuration(cluster, id);
+  if (!shard) return [];
+  const up = cluster.nodes.filter((node) => shard.voters.includes(node.id) && ["ok", "loading"].includes(node.state));
+  return [plural(shard.in_sync.length, "in-sync copy", "in-sync copies"),
+    `${up.length} of ${plural(shard.voters.length, "voter")} up`, shard.stopped && `stopped: ${shard.stopped}`];
+}
+
+/** @param {Cluster} cluster @param {Shard[]} all */
+const byShard = (cluster, all) => all.map(({ id, nodes: members }, index) => {
   const zones = new Set(members.flatMap((node) => node.says?.zone || []));
   const slots = members.reduce((sum, node) => sum + node.slot_count, 0);
   return { key: id, name: slots > 0 ? `Shard ${index + 1}` : "Without slots", members,
-    more: zones.size > 0 ? `in ${[...zones].sort().join(", ")}` : "" };
+    more: [zones.size > 0 ? `in ${[...zones].sort().join(", ")}` : "", ...quorumFacts(cluster, id)]
+      .filter((text) => text !== "").join(" · ") };
 });
 
 /** @param {Cluster} cluster @param {Shard[]} all */
@@ -137,8 +159,8 @@ function row(cluster, node, all, by) {
   return h("div", { role: "row", class: `node ${node.state} ${says ? "" : "silent"}`, "data-key": node.id },
     cell("Node", h("i", { class: `dot ${node.state}`, role: "img", "aria-label": node.state }),
       h("a", { href: linkTo(node.id) }, title(node)),
-      h("small", {}, [says?.name ? address(node) : "", aside ?? "", node.id === cluster.self ? "this page" : ""]
-        .filter((text) => text !== "").join(" · "))),
+      h("small", {}, [says?.name ? address(node) : "", aside ?? "", syncState(cluster, node),
+        node.id === cluster.self ? "this page" : ""].filter((text) => text !== "").join(" · "))),
     cell("Role", node.state === "ok" ? role(node) : node.state),
     cell("Slots", node.slot_count > 0 ? slotMap([{ slots: node.slots, color, title: "" }], "") : null,
       node.slot_count > 0 ? count(node.slot_count) : ""),

@@ -66,6 +66,15 @@
  */
 
 /**
+ * A shard that write-commit quorum governs.
+ * @typedef {object} Configuration
+ * @property {string} id of the shard
+ * @property {string[]} in_sync node IDs, including the primary; empty for an unknown node
+ * @property {string[]} voters likewise
+ * @property {string} stopped why its primary does not serve
+ */
+
+/**
  * @typedef {object} Cluster
  * @property {number} unix_ms
  * @property {string} self id of the node that serves the page
@@ -75,6 +84,7 @@
  * @property {number} slots_assigned
  * @property {Member[]} nodes
  * @property {Finding[]} [findings] most severe first; in cluster.json only
+ * @property {{state: "off" | "starting" | "on" | "stopping", shards: Configuration[]}} [quorum] in cluster.json only
  * @property {Slow[]} slow newest first
  * @property {Happened[]} events newest first
  */

@@ -75,3 +75,42 @@
   annotations:
     summary: "{{ $labels.pod }} refuses connections"
     description: maxclients are connected. Look for clients that open connections without closing them.
+# The rest apply to write-commit quorum.
+- alert: SkeinQuorumNotInForce
+  expr: count(skein_quorum_state{SERIES,state=~"starting|stopping"} == 1) > 0
+  for: 10m
+  labels: {severity: warning}
+  annotations:
+    summary: write-commit quorum is only partly in force in NAME
+    description: A failover can lose acknowledged writes. CLUSTER DOCTOR says what the switch waits for.
+- alert: SkeinShardStopped
+  expr: skein_quorum_stopped{SERIES} == 1
+  for: 30s
+  labels: {severity: critical}
+  annotations:
+    summary: "Primary {{ $labels.pod }} has stopped serving to protect acknowledged writes"
+    description: CLUSTER DOCTOR gives the reason and the commands. See ops/runbooks/stopped-shard.md.
+- alert: SkeinReplicaNotInSync
+  expr: >-
+    (skein_quorum_in_sync_copies{SERIES} - 1 < REPLICAS)
+    and on (pod) (redis_instance_info{SERIES,role="master"} == 1)
+  for: 5m
+  labels: {severity: warning}
+  annotations:
+    summary: "{{ $labels.pod }} has {{ $value }} of REPLICAS replicas in sync"
+    description: Only an in-sync replica can be elected. CLUSTER DOCTOR names the others.
+- alert: SkeinVoterMajorityAtRisk
+  expr: >-
+    (2 * (skein_quorum_voters_reachable{SERIES} - 1) <= skein_quorum_voters{SERIES})
+    and on (pod) (redis_instance_info{SERIES,role="master"} == 1)
+  for: 5m
+  labels: {severity: warning}
+  annotations:
+    summary: "The shard of {{ $labels.pod }} cannot afford to lose a voter"
+    description: Without a majority of its voters, a shard cannot fail over. Restart the missing nodes, or add one.
+- alert: SkeinTakeover
+  expr: delta(skein_quorum_takeovers{SERIES}[15m]) > 0
+  labels: {severity: critical}
+  annotations:
+    summary: "CLUSTER FAILOVER TAKEOVER was used in the shard of {{ $labels.pod }}"
+    description: Acknowledged writes may be lost. CLUSTER EVENTS on the new primary shows when it happened.

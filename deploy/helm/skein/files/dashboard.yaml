@@ -67,3 +67,13 @@
 - title: Errors by their first word, a second
   unit: ops
   queries: [["sum by (err) (rate(redis_errors_total{SERIES}[$__rate_interval]))", "{{err}}"]]
+- title: Nodes by state of write-commit quorum
+  unit: none
+  queries: [["sum by (state) (skein_quorum_state{SERIES})", "{{state}}"]]
+- title: In-sync copies and stopped primaries (write-commit quorum)
+  unit: none
+  queries:
+    - - >-
+        (skein_quorum_in_sync_copies{SERIES} and on (pod) redis_instance_info{SERIES,role="master"}) or on () vector(0)
+      - "copies {{pod}}"
+    - ["sum(skein_quorum_stopped{SERIES}) or vector(0)", stopped primaries]

@@ -1,0 +1,225 @@
+"""What CLUSTER DOCTOR, /metrics, ops/status and the console show under write-commit quorum. The advice is run."""
+
+import shutil
+import types
+from typing import Any, Callable
+
+import pytest
+
+import harness
+import picture
+import process
+from conftest import skein_only
+from test_console import Page, chromium, get, make_node  # noqa: F401
+from test_groups import make_groups  # noqa: F401
+from test_runbooks_cluster import PATIENCE, apply, await_findings, await_writable, findings
+
+pytestmark = skein_only
+
+Factory = Callable[..., Any]
+QUORUM = {"write_commit": "quorum", "appendonly": "yes"}
+
+
+def metric(node: harness.Node, series: str) -> float | None:
+    lines = get(node, "/metrics")[2].splitlines()
+    return next((float(line.split()[-1]) for line in lines if line.startswith(series + " ")), None)
+
+
+def await_info(nodes: list[harness.Node], field: str, value: object) -> None:
+    for node in nodes:
+        assert process.wait_until(lambda: node.cluster_info().get("cluster_quorum_" + field) == str(value),
+                                  PATIENCE), node.cluster_info()
+
+
+def add_voter(voter: harness.Node, nodes: list[harness.Node]) -> harness.Node:
+    nodes[0].call("CLUSTER", "MEET", "127.0.0.1", voter.start().port)
+    await_info(nodes, "voters", 3)
+    return voter
+
+
+def write(primary: harness.Node, value: str) -> None:
+    await_writable(primary, "b")
+    primary.call("SET", "b", value)
+
+
+def read(primary: harness.Node) -> bytes:
+    await_writable(primary, "b")
+    return primary.call("GET", "b")
+
+
+@pytest.fixture
+def make_trio(make_groups: Factory, make_node: Factory) -> Factory:  # noqa: F811
+    """A primary with the key b, its in-sync replica, and a third voter without data."""
+    def make(**directives: object) -> tuple[harness.Node, harness.Node, harness.Node]:
+        ((primary, (replica,)),) = make_groups((1,), **QUORUM, **directives)
+        voter = add_voter(make_node(**QUORUM, **directives), [primary, replica])
+        await_info([primary, replica], "in_sync", 2)
+        await_findings(voter, "", 0)
+        write(primary, "kept")
+        return primary, replica, voter
+
+    return make
+
+
+def test_a_healthy_cluster_and_a_lost_shard(make_groups: Factory) -> None:  # noqa: F811
+    groups = make_groups((1, 1, 1), **QUORUM)
+    nodes = [node for primary, replicas in groups for node in (primary, *replicas)]
+    await_info(nodes, "in_sync", 2)
+    await_info(nodes, "voters", 5)
+    for node in nodes:
+        await_findings(node, "", 0)
+        assert metric(node, 'skein_quorum_state{state="on"}') == 1
+        assert [metric(node, "skein_quorum_" + name) for name in ("in_sync_copies", "voters_reachable", "stopped")
+                ] == [2, 5, 0]
+    for node in nodes[:2]:
+        node.kill()
+    (finding,) = await_findings(nodes[2], "shard-down")
+    apply(finding)
+    (owner,) = [node for node in nodes if b"-p %d " % node.port in finding[b"commands"][-1]]
+    assert read(owner) is None
+
+
+def test_advice_completes_the_switch(make_groups: Factory) -> None:  # noqa: F811
+    ((primary, replicas),) = make_groups((2,), appendonly="no")
+    assert metric(primary, 'skein_quorum_state{state="off"}') == 1 and metric(primary, "skein_quorum_voters") is None
+    primary.call("CONFIG", "SET", "appendonly", "yes")
+    primary.call("CONFIG", "SET", "write-commit", "quorum")
+    (finding,) = await_findings(primary, "quorum-partial")
+    assert metric(primary, 'skein_quorum_state{state="starting"}') == 1
+    apply(finding)
+    await_info([primary, *replicas], "in_sync", 3)
+    await_findings(primary, "", 0)
+
+
+def test_advice_adds_a_replica_and_a_voter(make_groups: Factory, make_node: Factory) -> None:  # noqa: F811
+    ((primary, _),) = make_groups((0,), **QUORUM)
+    for _ in range(2):
+        (command,) = await_findings(primary, "too-few-voters")[0][b"commands"]
+        new = make_node(**QUORUM).start()
+        apply({b"commands": [command.replace(b"NEW_HOST NEW_PORT", b"127.0.0.1 %d" % new.port)]})
+        assert process.wait_until(lambda: primary.node_id().encode() in new.call("CLUSTER", "NODES"), PATIENCE)
+    await_findings(primary, "too-few-voters", 0)
+    await_findings(primary, "no-status", 0)
+    apply(await_findings(primary, "one-in-sync-copy")[0])
+    await_findings(primary, "", 0)
+
+
+def test_advice_replaces_a_voter(make_trio: Factory, make_node: Factory) -> None:  # noqa: F811
+    primary, _, voter = make_trio()
+    voter.kill()
+    (command,) = await_findings(primary, "voter-majority-at-risk")[0][b"commands"]
+    assert metric(primary, "skein_quorum_voters_reachable") == 2
+    new = make_node(**QUORUM).start()
+    apply({b"commands": [command.replace(b"NEW_HOST NEW_PORT", b"127.0.0.1 %d" % new.port)]})
+    await_findings(primary, "voter-majority-at-risk", 0)
+    apply(await_findings(primary, "node-down")[0])
+    await_findings(primary, "", 0)
+
+
+def test_advice_lowers_min_replicas(make_trio: Factory) -> None:
+    primary, replica, voter = make_trio(min_replicas_to_write=1)
+    replica.kill()
+    assert process.wait_until(lambda: metric(primary, "skein_quorum_stopped") == 1, PATIENCE)
+    (finding,) = await_findings(voter, "too-few-in-sync")
+    assert b"has stopped" in finding[b"text"]
+    apply(finding)
+    assert read(primary) == b"kept"
+    await_findings(voter, "one-in-sync-copy")
+
+
+@pytest.mark.parametrize("survivor, code", [(0, "no-voter-majority"), (1, "failover-without-majority")])
+def test_advice_recovers_from_a_lost_majority(make_trio: Factory, survivor: int, code: str) -> None:
+    others = list(make_trio())
+    node = others.pop(survivor)
+    for other in reversed(others):
+        other.kill()
+    assert process.wait_until(lambda: any(one[b"severity"] == b"problem" for one in findings(node, code)), PATIENCE)
+    apply(await_findings(node, code)[0])
+    assert read(node) == b"kept"
+    await_findings(node, "past-takeover")
+    assert metric(node, "skein_quorum_takeovers") == 1
+
+
+def test_advice_restores_a_serving_shards_voters(make_groups: Factory, make_node: Factory) -> None:  # noqa: F811
+    ((primary, (replica,)),) = make_groups((1,), **QUORUM)
+    voters = [make_node(**QUORUM).start() for _ in range(3)]
+    for voter in voters:
+        primary.call("CLUSTER", "MEET", "127.0.0.1", voter.port)
+    await_info([primary, replica], "voters", 5)
+    await_info([primary, replica], "in_sync", 2)
+    write(primary, "kept")
+    for voter in voters:
+        voter.kill()
+    (finding,) = await_findings(primary, "no-voter-majority")
+    assert finding[b"severity"] == b"risk" and read(primary) == b"kept"
+    apply(finding)
+    assert read(replica) == b"kept"
+    await_findings(replica, "no-voter-majority", 0)
+
+
+def test_advice_elects_a_replica_that_does_not_stand(make_trio: Factory) -> None:
+    primary, replica, voter = make_trio()
+    replica.call("CONFIG", "SET", "cluster-replica-no-failover", "yes")
+    await_findings(voter, "failover-disabled")
+    primary.kill()
+    await_info([replica], "voters_reachable", 2)
+    apply(await_findings(voter, "failover-blocked")[0])
+    assert read(replica) == b"kept"
+    assert not findings(replica, "past-takeover")
+
+
+def test_advice_promotes_a_stale_replica_only_with_a_warning(make_trio: Factory) -> None:
+    primary, replica, voter = make_trio()
+    replica.kill()
+    await_info([primary], "in_sync", 1)
+    write(primary, "lost")
+    await_findings(voter, "one-in-sync-copy")
+    primary.kill()
+    replica.start()
+    await_info([replica], "in_sync", 1)
+    assert process.wait_until(lambda: any(one[b"commands"] for one in findings(voter, "no-in-sync-copy")),
+                              PATIENCE), findings(voter)
+    (finding,) = await_findings(voter, "no-in-sync-copy")
+    assert finding[b"may-lose"].startswith(b"ACKNOWLEDGED WRITES") and b":%d" % primary.port in finding[b"fix"]
+    apply(finding)
+    assert read(replica) == b"kept"
+
+
+def test_advice_restarts_a_shard_whose_only_copy_is_gone(make_trio: Factory) -> None:
+    primary, replica, voter = make_trio()
+    replica.kill()
+    await_info([primary], "in_sync", 1)
+    primary.kill()
+    shutil.rmtree(primary.folder / "appendonlydir")
+    primary.start()
+    assert process.wait_until(lambda: any(b"has lost its data" in one[b"text"] for one in findings(voter)),
+                              PATIENCE), findings(voter)
+    apply(await_findings(voter, "no-in-sync-copy")[0])
+    assert read(primary) is None
+
+
+def test_ops_status_shows_the_mode_and_why_a_shard_has_stopped(make_trio: Factory,
+                                                               monkeypatch: pytest.MonkeyPatch) -> None:
+    primary, replica, voter = make_trio(min_replicas_to_write=1)
+    monkeypatch.setattr(process, "read_pid_file", lambda path: 1)  # ops/up has not started these nodes
+    plan = types.SimpleNamespace(ports=[primary.port, replica.port, voter.port])
+    assert picture.lines(plan)[0][0].endswith("write-commit quorum on")
+    replica.kill()
+    assert process.wait_until(lambda: "stopped: an in-sync replica" in "".join(picture.lines(plan)[0]), PATIENCE)
+
+
+@pytest.mark.skipif(not shutil.which("chromedriver"), reason="Chromium is not installed: run ops/install full")
+def test_the_console_shows_copies_and_why_a_shard_has_stopped(make_trio: Factory, chromium: Any) -> None:  # noqa: F811
+    primary, replica, voter = make_trio(min_replicas_to_write=1)
+    page = Page(chromium, voter)
+    page.await_that(lambda: "2 in-sync copies · 3 of 3 voters up" in page.text())
+    assert "is in force" in page.texts(".quorum")[0] and "in sync" not in page.row(voter)
+    replica.kill()
+    page.await_that(lambda: "2 of 3 voters up · stopped: an in-sync replica has failed" in page.text())
+    page.resize(390)
+    assert not page.is_too_wide()
+    page.resize(1280)
+    primary.call("CONFIG", "SET", "min-replicas-to-write", 0)
+    page.await_that(lambda: "not in sync" in page.row(replica))
+    assert "in sync" in page.row(primary) and "not in sync" not in page.row(primary)
+    assert not page.complaints()
