@@ -36,6 +36,12 @@ const Nodes& Cluster::Voters(NodeIndex owner) const {
   return named == topology_.electorates.end() ? owners_ : named->voters;
 }
 
+bool Cluster::IsUp(NodeIndex node) const {
+  if (node == kNobody) return false;
+  if (!(*this)[node].fail && !(*this)[node].pfail) return true;
+  return MayBeStopped(topology_, (*this)[node]) && !StopReason(topology_, node, accounts_[node]).empty();
+}
+
 Nodes Cluster::Up(const Nodes& nodes) const {
   return Where(nodes, [this](NodeIndex node) { return IsUp(node); });
 }

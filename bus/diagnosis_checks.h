@@ -42,7 +42,8 @@ class Cluster {
   const Nodes& Voters(NodeIndex owner) const;
   bool HasMajority(NodeIndex owner) const { return 2 * Up(Voters(owner)).size() > Voters(owner).size(); }
 
-  bool IsUp(NodeIndex node) const { return node != kNobody && !(*this)[node].fail && !(*this)[node].pfail; }
+  // Not flagged as failing, or flagged only because it has stopped.
+  bool IsUp(NodeIndex node) const;
   Nodes Up(const Nodes& nodes) const;
   Nodes Down(const Nodes& nodes) const;
   // Whether a replica has a complete copy.

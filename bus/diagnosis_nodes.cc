@@ -90,9 +90,10 @@ void CheckStatus(const Cluster& cluster, NodeIndex node, Findings* out) {
   const bool slots_missing = cluster.topology().version != 0 && cluster.topology().slots_assigned < kSlots;
   const bool primary_down = !cluster[node].primary && (!cluster.IsUp(cluster[node].primary_index) ||
                                                        HasLostCopy(cluster, cluster[node].primary_index));
+  const bool stopped = !StopReason(cluster.topology(), node, &account).empty();
   if (account.holds_last_copy() && !cluster[node].primary && !primary_down) {
     out->push_back(LastCopy(cluster, node));
-  } else if (!account.not_ready().empty() && !slots_missing) {
+  } else if (!account.not_ready().empty() && !slots_missing && !stopped) {
     add(kRisk, "not-ready", "is not ready: " + account.not_ready(), "Wait, and check its progress.",
         "INFO persistence replication");
   } else if (account.data_age_ms() > kSilentPrimaryMs && !primary_down) {

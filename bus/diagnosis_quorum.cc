@@ -19,6 +19,10 @@ constexpr const char* kStopReasons[] = {kLostCopy, kTooFewReplicas, "the shard's
 
 }  // namespace
 
+bool MayBeStopped(const Topology& topology, const TopologyNode& node) {
+  return topology.quorum.state != QuorumState::kOff && node.slot_count != 0 && node.link_up;
+}
+
 std::string StopReason(const Topology& topology, NodeIndex node, const proto::NodeStatus* account) {
   if (node == 0) return topology.quorum.stopped;
   if (account == nullptr) return "";

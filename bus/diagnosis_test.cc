@@ -247,6 +247,10 @@ TEST_F(Diagnosis, ReplacesAGovernedPrimaryThatHasLostItsData) {
   EXPECT_EQ(Codes(), (Lines{"cluster-down", "failover-pending"}));
   Lose({4});
   EXPECT_EQ(All().at(1).commands, Lines{On(1, kTakeover)});
+  Lose({1});
+  EXPECT_EQ(First().code, "shard-down");
+  topology_.nodes[1].link_up = true;
+  EXPECT_EQ(All().at(1).commands, Lines{On(1, kTakeover)}) << "it is suspected only because it has stopped";
 }
 
 TEST_F(Diagnosis, NeverForgetsVotersToRegainAMajority) {

@@ -192,10 +192,12 @@ def test_advice_restarts_a_shard_whose_only_copy_is_gone(make_trio: Factory) -> 
     primary.kill()
     shutil.rmtree(primary.folder / "appendonlydir")
     primary.start()
+    # A stopped primary is flagged as failing, although it answers.
     assert process.wait_until(lambda: any(b"has lost its data" in one[b"text"] for one in findings(voter)),
                               PATIENCE), findings(voter)
     apply(await_findings(voter, "no-in-sync-copy")[0])
     assert read(primary) is None
+    await_findings(primary, "not-ready", 0)
 
 
 def test_ops_status_shows_the_mode_and_why_a_shard_has_stopped(make_trio: Factory,
