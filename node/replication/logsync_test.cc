@@ -140,5 +140,24 @@ TEST(Logsync, AnswersComeBack) {
   EXPECT_FALSE(DecodeAnswer("CONTINUE 1 " + a.primary_id + " 5").ok());
 }
 
+TEST(Logsync, ATermAndACopyTravelWithinTheWordsThatAClientMaySendBeforeAuth) {
+  LogsyncRequest request;
+  request.replica_id = std::string(40, 'a');
+  request.kind = LogsyncRequest::Kind::kPart;
+  request.term = UINT64_MAX;
+  request.copy = 7;
+  std::vector<std::string> words = EncodeLogsync(request);
+  EXPECT_EQ(words.size(), 10u);
+  const auto decode = [&] { return DecodeLogsync(std::vector<std::string_view>(words.begin(), words.end())); };
+  const absl::StatusOr<LogsyncRequest> decoded = decode();
+  ASSERT_TRUE(decoded.ok());
+  EXPECT_EQ(std::tuple(decoded->kind, decoded->term, decoded->copy),
+            std::tuple(request.kind, request.term, request.copy));
+  for (const char* bad : {"part:", "part:1", "part:0:7", "part:1:7:3", "part:-1:7", "half:1:7"}) {
+    words[7] = bad;
+    EXPECT_FALSE(decode().ok()) << bad;
+  }
+}
+
 }  // namespace
 }  // namespace skein::node

@@ -118,6 +118,23 @@ def test_a_primary_whose_files_were_changed_is_not_elected_again(make_node: Make
     await_in_sync(primary, replica)
 
 
+def test_a_shard_is_restored_from_a_backup_only_by_a_takeover(make_node: MakeNode) -> None:
+    primary, replica, _ = form(make_node, 1, 1, 1)
+    primary.call("SET", "b", "old")
+    shutil.copytree(primary.folder / "appendonlydir", primary.folder / "backup")
+    primary.call("SET", "b", "new")
+    for node in (replica, primary):
+        node.terminate()
+        shutil.rmtree(node.folder / "appendonlydir")
+    (primary.folder / "backup").rename(primary.folder / "appendonlydir")
+    primary.start()
+    replica.start()
+    await_that(lambda: "not an in-sync copy" in field(primary, "stopped"))
+    primary.call("CLUSTER", "FAILOVER", "TAKEOVER", "ACCEPT-DATA-LOSS")
+    await_value(primary, "b", b"old")
+    await_in_sync(primary, replica)
+
+
 def test_all_nodes_restart_and_keep_their_promises(make_node: MakeNode) -> None:
     primary, first, second = nodes = form(make_node, 1, 2)
     primary.call("SET", "b", "kept")
