@@ -49,7 +49,10 @@ def look(port):
                 view.loaded = info["loading_loaded_perc"] if info["loading_total_bytes"] != "0" else ""
             state = resp.fields(client.call("CLUSTER", "INFO"))
             nodes = client.call("CLUSTER", "NODES").decode()
-            view.keys = client.call("DBSIZE")
+            if state.get("cluster_quorum_stopped"):  # DBSIZE would wait for a commit
+                view.keys = int(info.get("db0", "keys=0").split(",")[0].removeprefix("keys="))
+            else:
+                view.keys = client.call("DBSIZE")
             links = client.call("CLUSTER", "LINKS")
     except (OSError, resp.Error):
         return view

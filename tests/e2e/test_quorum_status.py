@@ -189,6 +189,7 @@ def test_advice_restarts_a_shard_whose_only_copy_is_gone(make_trio: Factory) -> 
     primary, replica, voter = make_trio()
     replica.kill()
     await_info([primary], "in_sync", 1)
+    await_findings(voter, "node-down")
     primary.kill()
     shutil.rmtree(primary.folder / "appendonlydir")
     primary.start()
