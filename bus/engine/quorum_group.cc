@@ -53,8 +53,8 @@ void QuorumGroup::NoteGroup() {
   const NodeId before = std::exchange(group_, id());
   if (before.empty() || before == group_) return;
   // The data is about to be replaced, so it must not count as the same copy if the node ever returns.
-  // It is random because a crash may undo the change.
-  incarnation_ = parts_.random->Next();
+  // The seed differs in each process, so a value that a crash has undone is not used again.
+  incarnation_ = Mix(incarnation_ + parts_.options->seed);
   candidate_.Resign();
   parts_.consensus->Withdraw();
   leader_.reset();

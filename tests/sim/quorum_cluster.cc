@@ -114,9 +114,15 @@ std::string QuorumCluster::Unsettled() const {
   return "";
 }
 
-std::string QuorumCluster::LeftoverKeys() const {
+std::string QuorumCluster::LeftoverKeys() {
   for (int n = 0; n < world_.size(); ++n) {
     const bus::Topology& t = *world_.applied(n);
+    // Its group may have been emptied and left while it was away (bus/quorum/README.md).
+    if (t.me().primary && t.me().slot_count == 0 && !t.quorum.leading) unswept_groups_.insert(t.me().shard_id());
+  }
+  for (int n = 0; n < world_.size(); ++n) {
+    const bus::Topology& t = *world_.applied(n);
+    if (unswept_groups_.contains(t.me().shard_id())) continue;
     for (int p = 0; p < kParts; ++p) {
       const bus::NodeIndex owner = t.owner[FirstSlot(p)];
       if (plane_.Read(n, p) == 0 || (owner != bus::kNobody && t.nodes[owner].shard_id() == t.me().shard_id())) continue;

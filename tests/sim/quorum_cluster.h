@@ -4,6 +4,7 @@
 
 #include <functional>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -34,7 +35,7 @@ class QuorumCluster {
   // What keeps the cluster from being whole, idle and in the mode that node 0 is configured with; or "".
   std::string Unsettled() const;
   // A node that has a key of another group, or "".
-  std::string LeftoverKeys() const;
+  std::string LeftoverKeys();
   // The state of every node, for people.
   std::string Describe() const;
 
@@ -52,6 +53,7 @@ class QuorumCluster {
   QuorumClients clients_;
   std::vector<bool> configured_;
   std::multimap<int64_t, std::function<void()>> agenda_;
+  std::set<std::string> unswept_groups_;
   int next_checked_ = 0;
 };
 
