@@ -49,7 +49,8 @@ TEST(ClusterEvents, LongTextsAreCut) {
 }
 
 TEST(ClusterEvents, EveryKindHasAName) {
-  for (uint8_t kind = 0; kind < static_cast<uint8_t>(EventKind::kLast); ++kind) {
+  for (uint8_t kind = 0; kind <= static_cast<uint8_t>(EventKind::kLast); ++kind) {
+    if (kind == static_cast<uint8_t>(EventKind::kConfig)) continue;
     EXPECT_STRNE(EventKindName(static_cast<EventKind>(kind)), "config") << int{kind};
   }
 }
