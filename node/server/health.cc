@@ -73,6 +73,9 @@ absl::Status NodeImpl::Ready() const {
   if (control_->catching_up()) {
     return absl::UnavailableError("the node asks its replicas for what its log may lack");
   }
+  if (const bus::TopologyPtr cluster = topology(); cluster != nullptr && !cluster->quorum.stopped.empty()) {
+    return absl::UnavailableError(cluster->quorum.stopped);
+  }
   if (control_->following() && control_->data_age_ms() < 0) {
     return absl::UnavailableError("the node does not have the data of its primary yet");
   }
