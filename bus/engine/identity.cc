@@ -143,11 +143,8 @@ bool EngineCore::HasLeft(const Node& node, std::string_view record) {
 bool EngineCore::MayAdopt(const Handshake& handshake, const Record& record, const proto::Welcome& welcome) {
   const bool elsewhere = Elsewhere(record);
   const std::string who = absl::StrCat(record.id.Hex(), " at ", handshake.ip, ":", handshake.bus_port);
-  if (!record.knows_quorum && quorum_.any_governed()) {
-    if (!strangers_.Has(record.id, now())) {
-      Note(EventKind::kAddress,
-           absl::StrCat("the node ", who, " runs a release without write-commit quorum: upgrade it, then it can join"));
-    }
+  if (const std::string why = elsewhere ? "" : quorum_.WhyNotAdopt(record); !why.empty()) {
+    if (!strangers_.Has(record.id, now())) Note(EventKind::kAddress, absl::StrCat("the node ", who, " ", why));
     strangers_.Add(record.id, now() + kStrangerMs);
     return false;
   }

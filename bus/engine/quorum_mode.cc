@@ -110,7 +110,7 @@ bool QuorumMode::OnFailover(uint64_t request, const FailoverCommand& c) {
                      "ACCEPT-DATA-LOSS");
     return true;
   }
-  if (!governed() && !(takeover && parts_.options->quorum && any_governed())) return false;
+  if (!governed() && !(takeover && parts_.options->quorum && census_.any_governed())) return false;
   failover_.On(request, c, !stopped().empty());
   return true;
 }
@@ -264,6 +264,20 @@ uint64_t QuorumMode::StalledMs() const {
   const int64_t ms = parts_.clock.now() - stalled_since_ms_;
   // One that waits to be elected gets a node timeout for that. Any other has already failed.
   return static_cast<uint64_t>(group_.lost_copy() || group_.leader() != nullptr ? ms + parts_.clock.timeout() : ms);
+}
+
+std::string QuorumMode::WhyNotAdopt(const Record& record) const {
+  if (!census_.any_governed()) return "";
+  if (!record.knows_quorum) return "runs a release without write-commit quorum: upgrade it, then it can join";
+  // With a higher epoch it would take the slots, without their keys. A real owner becomes known through gossip.
+  for (const auto& node : parts_.table->all()) {
+    const Record& owner = node->record();
+    if (node->owner() && owner.shard_id != record.shard_id && Governed(groups(), owner.shard_id) &&
+        Overlap(owner.claims, record.claims)) {
+      return absl::StrCat("claims slots of ", Name(*node), ": it can join after CLUSTER RESET");
+    }
+  }
+  return "";
 }
 
 bool QuorumMode::MayLeaveGroup() const {

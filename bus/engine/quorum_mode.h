@@ -70,7 +70,8 @@ class QuorumMode {
   const quorum::Acceptor& groups() const { return consensus_.groups(); }
   // The mode is configured here, or some group has used it.
   bool in_use() const { return parts_.options->quorum || !groups().empty(); }
-  bool any_governed() const { return census_.any_governed(); }
+  // Why an unknown node that has made contact may not join, or "".
+  std::string WhyNotAdopt(const Record& record) const;
   bool governed() const { return in_use() && group_.governed(); }
   // Whether the configuration alone decides if this primary serves, so that it needs no lease.
   bool replaces_lease() const;

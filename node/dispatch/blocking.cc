@@ -57,7 +57,11 @@ void Blocking::Cancel(const ClientSession& s, std::string_view why) {
   const auto cancel = [this, client = s.st.id, ticket = s.deferred_ticket, why = std::string(why)](ShardHost& host) {
     const BlockedClient* const waiting = host.state().blocked.Get(client);
     if (waiting == nullptr || waiting->ticket != ticket) return;  // its reply is on its way, or has arrived
-    GiveUp(host, client, [&](ReplyWriter& reply) { why.empty() ? reply.NullArray() : reply.Error(why); });
+    // Under write-commit quorum, a timeout is a read like any other: it says that the keys are empty.
+    const bool read = why.empty() && host.state().gate.routing->governs();
+    GiveUp(
+        host, client, [&](ReplyWriter& reply) { why.empty() ? reply.NullArray() : reply.Error(why); },
+        read ? executor_->PointOf(host, waiting->work().slot, 0, /*write=*/false) : LogPoint());
     SendAnswers();
   };
   locks_->WithShard(locks_->shards().OfSlot(s.block->slot), cancel);
@@ -102,12 +106,13 @@ void Blocking::DeliverAnswers() {
   }
 }
 
-void Blocking::GiveUp(ShardHost& host, uint64_t client, absl::FunctionRef<void(ReplyWriter&)> write) {
+void Blocking::GiveUp(ShardHost& host, uint64_t client, absl::FunctionRef<void(ReplyWriter&)> write,
+                      const LogPoint& point) {
   const std::unique_ptr<BlockedClient> taken = host.state().blocked.Take(client);
   Buffer out;
   ReplyWriter reply(&out, taken->work().caller.resp);
   write(reply);
-  Answer(*taken, out.view(), {}, connections_->limits().Budget(taken->work().caller));
+  Answer(*taken, out.view(), point, connections_->limits().Budget(taken->work().caller));
 }
 
 bool Blocking::Authorize(ShardHost& host, BlockedClient* client) {

@@ -76,7 +76,8 @@ class Blocking {
   bool ServeNext(ShardHost& host, const BlockedClients::Key& key, uint64_t* arrival);
   // Ends the wait of a client whose user may no longer run its command, and returns false.
   bool Authorize(ShardHost& host, BlockedClient* client);
-  void GiveUp(ShardHost& host, uint64_t client, absl::FunctionRef<void(ReplyWriter&)> write);
+  void GiveUp(ShardHost& host, uint64_t client, absl::FunctionRef<void(ReplyWriter&)> write,
+              const LogPoint& point = {});
   void Answer(const BlockedClient& client, std::string_view reply, const LogPoint& point, ReplyBudget budget);
   // On the client's loop.
   void TakeReply(const PendingAnswer& answer);

@@ -16,6 +16,7 @@ void QuorumCommit::Apply(const bus::Topology& topology, uint32_t shards) {
   governs_ = status.governed && topology.me().primary;
   term_ = status.term;
   std::vector<std::shared_ptr<CopyProgress>> awaited;
+  awaited.reserve(status.awaited.size());
   for (const uint64_t copy : status.awaited) awaited.push_back(board_->Find(term_, copy, shards, ""));
   awaited_ = std::move(awaited);
 }

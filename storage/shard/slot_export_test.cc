@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "gtest/gtest.h"
+#include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/list.h"
 #include "storage/keyspace/stream.h"
 #include "storage/shard/digest.h"

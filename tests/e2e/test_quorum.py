@@ -38,7 +38,8 @@ def test_a_replica_that_was_not_waited_for_is_not_elected(make_node: MakeNode) -
     await_value(replica, "b", b"alone")
 
 
-@pytest.mark.parametrize("command", ["SET b new", "GET b", "GET {b}missing", "EVAL return(1) 1 b", "DBSIZE"])
+@pytest.mark.parametrize("command", ["SET b new", "GET b", "GET {b}missing", "EVAL return(1) 1 b", "DBSIZE",
+                                     "BLPOP {b}list 0.01"])
 def test_a_reply_waits_until_a_silent_replica_answers(make_node: MakeNode, command: str) -> None:
     primary, replica, _ = form(make_node, 1, 1, 1, cluster_node_timeout=60000, client_loops=3)
     primary.call("SET", "b", "old")

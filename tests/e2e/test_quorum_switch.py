@@ -101,6 +101,19 @@ def test_only_configurations_move_slots(make_node: MakeNode) -> None:
     assert 0 in scaled.slots(second) and 0 not in scaled.slots(first)
 
 
+def test_a_node_that_claims_slots_of_the_cluster_cannot_join(make_node: MakeNode) -> None:
+    primary, replica, _ = form(make_node, 1, 1, 1)
+    primary.call("SET", "b", "kept")
+    stranger = make_node().start()
+    stranger.call("CLUSTER", "ADDSLOTS", harness.key_slot("b"))
+    stranger.call("CLUSTER", "SET-CONFIG-EPOCH", 100)
+    stranger.call("CLUSTER", "MEET", "127.0.0.1", replica.port)
+    await_that(lambda: "it can join after CLUSTER RESET" in replica.log_text())
+    assert process.holds_for(lambda: primary.call("GET", "b") == b"kept", 1)
+    stranger.call("CLUSTER", "RESET")
+    harness.meet(stranger, replica)
+
+
 @pytest.mark.upgrade
 @needs_previous
 def test_an_earlier_release_delays_the_mode_and_is_then_refused(make_node: MakeNode) -> None:

@@ -19,10 +19,10 @@ void QuorumOracle::OnConfiguration(const proto::GroupConfiguration& encoded) {
   if (configuration == nullptr) return Unsafe("a malformed configuration was decided");
   Term& term = terms_.try_emplace(configuration->term, Term{configuration->group, version}).first->second;
   term.first = std::min(term.first, version);
-  TakeNewest(std::move(configuration));
+  TakeNewest(configuration);
 }
 
-void QuorumOracle::TakeNewest(bus::quorum::ConfigurationPtr configuration) {
+void QuorumOracle::TakeNewest(const bus::quorum::ConfigurationPtr& configuration) {
   Group& group = groups_[configuration->group];
   const bus::quorum::ConfigurationPtr before = group.newest;
   if (before != nullptr && configuration->version < before->version) return;

@@ -73,7 +73,7 @@ class QuorumOracle {
 
   void Unsafe(const std::string& what) { world_.Broken(kUnsafe + what); }
   bool Includes(Value value, Value earlier) const;
-  void TakeNewest(bus::quorum::ConfigurationPtr configuration);
+  void TakeNewest(const bus::quorum::ConfigurationPtr& configuration);
   void Lapse(Parts parts);
 
   World& world_;

@@ -71,6 +71,7 @@ void QuorumPlane::Apply(int n, const bus::TopologyPtr& topology) {
   node.governs = status.governed && me.primary;
   node.term = status.term;
   std::vector<std::shared_ptr<Progress>> awaited;
+  awaited.reserve(status.awaited.size());
   for (const uint64_t copy : status.awaited) awaited.push_back(FindProgress(n, node.term, copy));
   node.awaited = std::move(awaited);
   if (node.group != me.shard_id()) node.copy = 0;

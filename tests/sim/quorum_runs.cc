@@ -425,7 +425,7 @@ Outcome RunQuorum(uint64_t seed, QuorumPlant plant) { return QuorumRun(seed, pla
 
 std::string FindPlant(QuorumPlant plant, uint64_t first, uint64_t count) {
   for (uint64_t seed = first; seed < first + count; ++seed) {
-    const std::string failure = RunQuorum(seed, plant).failure;
+    std::string failure = RunQuorum(seed, plant).failure;
     if (failure.find(kUnsafe) != std::string::npos && RunQuorum(seed).failure.empty()) return failure;
   }
   return "";
