@@ -158,6 +158,7 @@ TEST_F(StartTest, NamesThatTheFirstReleaseTookAreDroppedWithAWarning) {
 TEST_F(StartTest, L45_EveryGateChecksCombinationsAndFiles) {
   Config bad = config_;
   bad.write_commit = WriteCommit::kQuorum;
+  bad.appendonly = false;
   const absl::Status checked = CheckAll(bad), loaded = FinishLoading(&bad);
   ASSERT_FALSE(checked.ok());
   EXPECT_EQ(checked.message(), loaded.message());

@@ -49,7 +49,11 @@ std::string AboutDisk(const Config&) {
 }
 
 std::string AboutCommit(const Config& config) {
-  if (WaitsForReplicas(config)) {
+  if (config.write_commit == WriteCommit::kQuorum) {
+    return "Replies wait for the in-sync replicas and their disks (write-commit quorum). Check the network between the "
+           "nodes, the disks of the replicas, and their lag in INFO replication.";
+  }
+  if (config.write_commit == WriteCommit::kReplica) {
     return "Replies to writes wait for the replicas (write-commit replica): look at the network between the nodes, and "
            "in INFO replication at the lag of each.";
   }

@@ -70,6 +70,9 @@ TEST(LatencyDoctor, SpeaksOfWhatWritesWaitForHere) {
   Of(all, LatencyEvent::kReplicaWait).Add({100, 50});
   Config config;
   EXPECT_FALSE(Has(ReportLatencies(all, config, 110), "write-commit"));
+  config.appendonly = true;
+  config.write_commit = WriteCommit::kQuorum;
+  EXPECT_TRUE(Has(ReportLatencies(all, config, 110), "write-commit quorum"));
   config.write_commit = WriteCommit::kReplica;
   EXPECT_TRUE(Has(ReportLatencies(all, config, 110), "write-commit replica"));
   config.write_commit = WriteCommit::kDisk;
