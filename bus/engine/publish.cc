@@ -22,7 +22,8 @@ std::string EngineCore::Majority() const {
     reachable += !node->pfail && !node->fail;
   }
   if (reachable < electorate_.Quorum(primary)) {
-    return absl::StrCat("only ", reachable, " of ", electorate_.Voters(primary), " voters are reachable");
+    return absl::StrCat("only ", reachable, " of ", electorate_.Voters(primary),
+                        options_.quorum ? " primaries and witnesses" : " voters", " are reachable");
   }
   if (self_->owner() && lease_.Held()) return "waiting until the write lease of the replaced primary has expired";
   if (self_->owner() && lease_.over() && !failover_.frozen() && !promotion_.holds_writes())
@@ -168,10 +169,10 @@ void EngineCore::Publish() {
     t->transfers.push_back({one.id.Hex(), one.stage, one.slots});
   }
   t->transfers_committed = transfers_.committed();
-  quorum_.Publish(place, t.get());
   t->ok = status_.ok;
   t->why_not_ok = why_not_ok_;
   t->why_not_candidate = candidacy_.why_not_stand();
+  quorum_.Publish(place, t.get());
   t->current_epoch = epochs_.current();
   t->size = electorate_.owners();
   t->slots_assigned = kSlots - slots_.unassigned;

@@ -28,7 +28,8 @@ std::string QuorumCommands::WhyRefused(const SetSlotCommand& c) const {
   if (c.kind == SetSlotKind::kNode) {
     const Node* const node = table_->FindHex(c.id);
     refused = node != nullptr && slots_->owner[c.slot] != node->index &&
-              (GovernsOwnerOf(c.slot) || Governed(*groups_, node->record().shard_id));
+              (GovernsOwnerOf(c.slot) || !WhyNotAssign({{c.slot, c.slot}}).empty() ||
+               Governed(*groups_, node->record().shard_id));
   }
   return refused ? "ERR Key-by-key migration can lose writes, so write-commit quorum does not allow it. Use CLUSTER "
                    "MIGRATESLOTS, or CLUSTER ADDSLOTS for a slot without an owner"
@@ -37,6 +38,10 @@ std::string QuorumCommands::WhyRefused(const SetSlotCommand& c) const {
 
 std::string QuorumCommands::WhyRefused(const OperatorCommand& command) const {
   if (const auto* c = std::get_if<SetSlotCommand>(&command)) return WhyRefused(*c);
+  if (const auto* c = std::get_if<ForgetCommand>(&command)) return WhyNotForget(*c);
+  if (const auto* c = std::get_if<AddSlotsCommand>(&command)) {
+    if (std::string why = WhyNotAssign(c->ranges); !why.empty()) return why;
+  }
   if (std::holds_alternative<BumpEpochCommand>(command) && (census_->any_governed() || group_->governed())) {
     return "ERR BUMPEPOCH is not allowed with write-commit quorum: only a shard's voters can move its slots";
   }
@@ -58,16 +63,50 @@ std::string QuorumCommands::WhyRefused(const OperatorCommand& command) const {
       (group_->leader() == nullptr || group_->leader()->ending())) {
     return "TRYAGAIN This node is not the elected primary of its shard at the moment";
   }
-  if (const auto* c = std::get_if<ReplicateCommand>(&command);
-      c != nullptr && configuration->HasMember(group_->self())) {
-    const Node* const to = c->id.has_value() ? table_->FindHex(*c->id) : nullptr;
-    const Node* const primary = table_->Find(configuration->primary);
-    if ((!configuration->slots.empty() || !configuration->transfers.empty()) &&
-        (primary == nullptr || primary->pfail) && (to == nullptr || to->record().shard_id != configuration->group)) {
-      return "ERR This replica may hold the last in-sync copy of its shard. Wait until the shard has a primary";
+  return WhyNotLeave(command);
+}
+
+// Slots look unassigned when their primary is unknown, but its group may still hold their keys.
+std::string QuorumCommands::WhyNotAssign(const std::vector<SlotRange>& slots) const {
+  for (const auto& node : table_->all()) {
+    const quorum::ConfigurationPtr holder = groups_->Newest(node->record().shard_id);
+    if (holder == nullptr || holder->ended || holder->group == group_->id()) continue;
+    for (const SlotRange range : slots) {
+      if (range.first >= kSlots || slots_->owner[range.first] != kNobody || !Overlap(holder->slots, {range})) continue;
+      return absl::StrCat("ERR The slots belong to the shard of ", Name(*node),
+                          ". If that shard is lost, first use CLUSTER FORGET on all its nodes");
     }
   }
   return "";
+}
+
+std::string QuorumCommands::WhyNotForget(const ForgetCommand& c) const {
+  const Node* const node = table_->FindHex(c.id);
+  if (node == nullptr || node->self || !node->owner() || node->pfail || node->link() == 0 ||
+      !Governed(*groups_, node->record().shard_id)) {
+    return "";
+  }
+  return "ERR This node is a running primary with slots. Move its slots or stop it first";
+}
+
+std::string QuorumCommands::WhyNotLeave(const OperatorCommand& command) const {
+  const quorum::ConfigurationPtr configuration = group_->newest();
+  if (!configuration->HasMember(group_->self()) || (configuration->slots.empty() && configuration->transfers.empty())) {
+    return "";
+  }
+  const Node* const primary = table_->Find(configuration->primary);
+  const bool suspected = primary == nullptr || primary->pfail;
+  bool refused = false;
+  if (const auto* replicate = std::get_if<ReplicateCommand>(&command)) {
+    const Node* const to = replicate->id.has_value() ? table_->FindHex(*replicate->id) : nullptr;
+    refused = (suspected || (!primary->self && primary->link() == 0)) &&
+              (to == nullptr || to->record().shard_id != configuration->group);
+  } else if (const auto* reset = std::get_if<ResetCommand>(&command)) {
+    // redis-cli resets a replica just after its primary has forgotten it and closed its links.
+    refused = suspected && reset->has_keys;
+  }
+  return refused ? "ERR This replica may hold the last in-sync copy of its shard. Wait until the shard has a primary"
+                 : "";
 }
 
 bool QuorumCommands::On(uint64_t request, const TransferCommand& c) {

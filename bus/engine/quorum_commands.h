@@ -56,6 +56,9 @@ class QuorumCommands {
 
   bool GovernsOwnerOf(uint16_t slot) const;
   std::string WhyRefused(const SetSlotCommand& c) const;
+  std::string WhyNotAssign(const std::vector<SlotRange>& slots) const;
+  std::string WhyNotForget(const ForgetCommand& c) const;
+  std::string WhyNotLeave(const OperatorCommand& command) const;
   std::string Step(const TransferCommand& c, const Node* peer);
   void AbortUngovernedImports();
 

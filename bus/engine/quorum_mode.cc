@@ -306,9 +306,14 @@ void QuorumMode::Publish(const std::vector<NodeIndex>& place, Topology* topology
     const quorum::ConfigurationPtr c = groups().Newest(id);
     ShardConfiguration& shown = topology->quorum.groups.emplace_back();
     shown = {id.Hex(), c->version.number, c->takeovers, index(c->primary), {}, {}};
-    for (const quorum::Member& member : c->members) shown.members.push_back(index(member.node));
+    for (const quorum::Member& member : c->members) {
+      // The node may no longer hold that copy.
+      const bool holds = member.node == group_.self().node ? member == group_.self() : view_.InGroup(member.node, id);
+      shown.members.push_back(holds ? index(member.node) : kNobody);
+    }
     for (const NodeId& voter : c->voters) shown.voters.push_back(index(voter));
   }
+  if (group_.lost_copy()) topology->why_not_candidate = "its data is not an in-sync copy";
   if (!shown_.governed || !topology->me().primary) return;
   topology->transfers.clear();
   for (const Transfer& t : group_.ShownTransfers()) topology->transfers.push_back({t.id.Hex(), t.stage, t.slots});

@@ -20,6 +20,9 @@ struct ReplicaGoal {
 const bus::TopologyNode* FindLaggingReplica(const bus::Topology& topology, std::vector<AckBoard::View> flows,
                                             const ReplicaGoal& goal);
 
+// Under write-commit quorum: a replica of this node that is not an in-sync copy, or null.
+const bus::TopologyNode* FindReplicaNotInSync(const bus::Topology& topology);
+
 }  // namespace skein::node
 
 #endif  // SKEIN_NODE_MIGRATION_REPLICA_CHECK_H_

@@ -8,6 +8,7 @@
 
 #include "bus/engine/slots.h"
 #include "fmt/format.h"
+#include "node/config/check.h"
 #include "node/migration/loop_migration.h"
 #include "node/migration/replica_check.h"
 #include "node/migration/step.h"
@@ -126,8 +127,15 @@ absl::Status MigrationWorker::AwaitLogs(Safety safety, Replicas replicas, std::o
     return absl::OkStatus();
   };
   const ShardStep replicated = [&](const MigrationParts& parts, ShardHost&) {
-    // Under write-commit quorum only in-sync copies can be elected, and the commit point includes them all.
-    const bool electable = replicas == Replicas::kElectable && !parts.home->routing().governed();
+    const bool electable = replicas == Replicas::kElectable;
+    // The commit point includes only in-sync copies, and the source is about to delete all of its own.
+    if (electable && parts.home->routing().governed()) {
+      if (const bus::TopologyNode* missing = FindReplicaNotInSync(*parts.home->topology()))
+        return ReplicaIsBehind(*missing);
+      if (parts.home->topology()->quorum.good_replicas < MinReplicas(parts.loop->config())) {
+        return absl::UnavailableError("the target has fewer in-sync replicas than min-replicas-to-write");
+      }
+    }
     const ReplicaGoal goal{ends, safety == Safety::kDurable, electable};
     const bus::TopologyNode* const behind =
         FindLaggingReplica(*parts.home->topology(), node_->control().board().Look(), goal);

@@ -177,7 +177,7 @@ void CommitQueue::PassBarriers(ClientSession& s, bool waited) {
                                       static_cast<int64_t>(nanos / 1'000'000));
       }
       s.barriers.Pop();
-    } else if (!failures_[b.shard].empty()) {
+    } else if (committed < b.lsn && !failures_[b.shard].empty()) {
       FailBarriers(s, b.shard);
     } else {
       committed >= b.lsn ? waits_.AddReply(probe_queue(), b.probe, s.st.id) : waits_.AddReply(b.shard, b.lsn, s.st.id);
@@ -286,6 +286,8 @@ void CommitQueue::FailUnconfirmed(std::string_view why) {
     ClientSession* const s = connections_->Find(probes.top().session_id);
     if (s == nullptr) continue;
     s->gate = Gate::kNone;
+    const auto unanswered = [this](const Barrier& b) { return b.probe > quorum_.AnsweredProbe(); };
+    if (!s->barriers.empty() && !s->executing) FailBarriers(*s, why, unanswered);
     PassBarriers(*s);
     connections_->io().Touch(*s);
   }

@@ -195,9 +195,14 @@ void NodeImpl::DataPlane(bus::DataPlane* data_plane) {
     const int64_t alive = loop->events().alive_ms();
     if (alive != 0 && now - alive > limit) data_plane->healthy = false;
   }
+  // An in-sync replica can take over from a primary that cannot write its log, without loss.
+  const bus::TopologyPtr cluster = topology();
+  const bool replaceable = cluster != nullptr && cluster->quorum.good_replicas != 0;
   for (const ShardHost* host : shards().hosts()) {
     const storage::Log* const log = host->last_log();
-    if (log != nullptr && log->DiskBusyMs() > limit) data_plane->healthy = false;
+    if (log == nullptr) continue;
+    if (log->DiskBusyMs() > limit || (replaceable && absl::IsFailedPrecondition(log->MayWrite())))
+      data_plane->healthy = false;
   }
 }
 

@@ -1,5 +1,6 @@
 """write-commit quorum: what replies wait for, who is elected, and when a shard stops."""
 
+import resource
 import shutil
 import signal
 
@@ -90,6 +91,18 @@ def test_a_shard_serves_without_its_voters_while_its_copies_live(make_node: Make
         node.kill()
     assert process.holds_for(lambda: primary.call("SET", "b", 1) == b"OK", 2.5)
     await_in_sync(primary, replica)
+
+
+@pytest.mark.parametrize("replaced", [False, True])
+def test_a_primary_that_cannot_write_its_log_serves_reads_until_replaced(make_node: MakeNode, replaced: bool) -> None:
+    primary, replica, _ = form(make_node, 1, 1, 1, storage_shards=1, cluster_node_timeout=1000 if replaced else 60000)
+    primary.call("SET", "b", "kept")
+    primary.call("SET", "filler", "x" * 100000)
+    resource.prlimit(primary.process.pid, resource.RLIMIT_FSIZE, (100000, resource.RLIM_INFINITY))
+    with primary.client(timeout=60) as writer:
+        writer.send("SET", "other", 1)
+        assert writer.raw_reply().startswith(b"-INDOUBT ")
+    await_value(replica if replaced else primary, "b", b"kept")
 
 
 def test_min_replicas_keeps_a_failed_replica_in_the_set(make_node: MakeNode) -> None:

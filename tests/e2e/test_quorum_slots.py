@@ -6,7 +6,7 @@ import harness
 import scaled
 import typed_keys
 from conftest import skein_only
-from migrations import Appender, begin, fill, move, stored
+from migrations import Appender, begin, ended, fill, move, stored
 from quorum import SETTINGS, MakeNode, await_in_sync, await_state, await_writable, field, form, logs
 from replicas import await_that, linked
 from test_balance import await_status
@@ -23,7 +23,6 @@ def test_slots_move_to_a_new_shard_and_survive_its_failover(make_node: MakeNode)
     content = fill(source, [SLOT, SLOT + 1], 100)
     move(source, target, SLOT, SLOT + 1)
     assert stored(source, [SLOT, SLOT + 1]) == 0
-    await_in_sync(target, replica)
     target.kill()
     await_writable(replica)
     replica.call("DEL", "{b}writable")
@@ -32,6 +31,22 @@ def test_slots_move_to_a_new_shard_and_survive_its_failover(make_node: MakeNode)
     assert typed_keys.content(source) == content
     # A shard without slots leaves the mode, so that its nodes are free.
     await_that(lambda: field(replica, "in_sync") == "0")
+
+
+@pytest.mark.parametrize("lacks", ["its replica", "min-replicas-to-write"])
+def test_slots_do_not_move_to_a_single_copy_by_accident(make_node: MakeNode, lacks: str) -> None:
+    source, target, other = form(make_node, 1, 0, 2, repl_timeout=3)
+    if lacks == "its replica":
+        other.call("CLUSTER", "REPLICATE", target.node_id())
+        await_that(lambda: linked(other) and target.call("CLUSTER", "REPLICAS", target.node_id()))
+        other.kill()
+    else:
+        target.call("CONFIG", "SET", "min-replicas-to-write", 1)
+    source.call("SET", "b", "kept")
+    begin(source, target, SLOT, SLOT)
+    job = ended(source)
+    assert job["state"] == "failed" and ("has not caught up" if lacks == "its replica" else lacks) in job["message"]
+    assert source.call("GET", "b") == b"kept"
 
 
 @pytest.mark.parametrize("victim", ["source", "target"])

@@ -101,6 +101,43 @@ def test_only_configurations_move_slots(make_node: MakeNode) -> None:
     assert 0 in scaled.slots(second) and 0 not in scaled.slots(first)
 
 
+def test_slots_of_a_forgotten_primary_stay_with_its_shard(make_node: MakeNode) -> None:
+    primary, other, replica, _ = form(make_node, 2, 1, 1)
+    primary.call("SET", "b", "kept")
+    forget = ("CLUSTER", "FORGET", primary.node_id())
+    with pytest.raises(resp.Error, match="running primary"):
+        other.call(*forget)
+    for node in (replica, primary):
+        node.freeze()
+    await_that(lambda: other.call(*forget))
+    for command in ("CLUSTER ADDSLOTS 0", "CLUSTER SETSLOT 0 NODE " + other.node_id()):
+        with pytest.raises(resp.Error, match="belong to the shard of|does not allow"):
+            other.call(*command.split())
+    primary.kill()
+    replica.kill()
+    await_value(replica.start(), "b", b"kept")
+
+
+def test_the_last_copy_is_not_reset_or_moved(make_node: MakeNode) -> None:
+    primary, replica, spare = form(make_node, 1, 1, 1, cluster_replica_no_failover="yes")
+    primary.call("SET", "b", "kept")
+    primary.kill()
+    await_that(lambda: "fail" in replica.call("CLUSTER", "NODES").decode().replace("nofailover", ""))
+    for command in ("CLUSTER RESET", "CLUSTER REPLICATE NO ONE", "CLUSTER REPLICATE " + spare.node_id()):
+        with pytest.raises(resp.Error, match="last in-sync copy"):
+            replica.call(*command.split())
+    replica.call("CLUSTER", "FAILOVER", "FORCE")
+    await_value(replica, "b", b"kept")
+
+
+def test_redis_cli_removes_a_replica(make_node: MakeNode) -> None:
+    primary, replica, _ = form(make_node, 1, 1, 1)
+    primary.call("SET", "b", "kept")
+    harness.run(["redis-cli", "--cluster", "del-node", "127.0.0.1:%d" % primary.port, replica.node_id()])
+    await_in_sync(primary)
+    await_value(primary, "b", b"kept")
+
+
 def test_a_node_that_claims_slots_of_the_cluster_cannot_join(make_node: MakeNode) -> None:
     primary, replica, _ = form(make_node, 1, 1, 1)
     primary.call("SET", "b", "kept")

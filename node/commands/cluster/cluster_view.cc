@@ -21,6 +21,8 @@ std::string QuorumInfoText(const Topology& topology) {
   if (quorum.state == bus::QuorumState::kOff && !quorum.governed) return text;
   const auto found = std::ranges::find(quorum.groups, topology.me().shard_id(), &bus::ShardConfiguration::shard_id);
   const bus::ShardConfiguration own = found != quorum.groups.end() ? *found : bus::ShardConfiguration();
+  std::vector<NodeIndex> in_sync = own.members;
+  std::erase(in_sync, bus::kNobody);
   const auto ids = [&](const std::vector<NodeIndex>& nodes) {
     std::string list;
     for (const NodeIndex node : nodes) {
@@ -36,8 +38,8 @@ std::string QuorumInfoText(const Topology& topology) {
                     "cluster_quorum_waiting_for:{}\r\ncluster_quorum_configuration:{}\r\ncluster_quorum_in_sync:{}\r\n"
                     "cluster_quorum_in_sync_nodes:{}\r\ncluster_quorum_voters:{}\r\ncluster_quorum_voter_nodes:{}\r\n"
                     "cluster_quorum_takeovers:{}\r\ncluster_quorum_stopped:{}\r\n",
-                    quorum.waiting_for, own.number, own.members.size(), ids(own.members), own.voters.size(),
-                    ids(own.voters), own.takeovers, quorum.stopped);
+                    quorum.waiting_for, own.number, in_sync.size(), ids(in_sync), own.voters.size(), ids(own.voters),
+                    own.takeovers, quorum.stopped);
 }
 
 std::string FlagsText(const TopologyNode& node) {
