@@ -10,6 +10,12 @@
 
 namespace skein::bus {
 namespace diagnosis {
+namespace {
+
+// What QuorumMode::Publish reports. Other nodes cannot see that a node has restarted with a different directory.
+constexpr char kNotACopy[] = "its data is not an in-sync copy";
+
+}  // namespace
 
 Cluster::Cluster(const Topology& topology, std::span<const proto::NodeStatus* const> accounts)
     : topology_(topology),
@@ -28,6 +34,19 @@ Cluster::Cluster(const Topology& topology, std::span<const proto::NodeStatus* co
     if (node.slot_count != 0) owners_.push_back(index);
     if (!node.primary && node.primary_index != kNobody) replicas_[node.primary_index].push_back(index);
   }
+}
+
+Nodes Cluster::ShardNodes(NodeIndex node) const {
+  return Where(members_, [&](NodeIndex other) { return Configuration(other) == Configuration(node); });
+}
+
+Nodes Cluster::Orphans() const {
+  if (topology_.slots_assigned == kSlots) return {};
+  return Where(members_, [this](NodeIndex node) {
+    if (Configuration(node) == nullptr || Configuration(node)->primary != kNobody) return false;
+    const Nodes shard = ShardNodes(node);
+    return node == shard[0] && std::ranges::all_of(shard, [this](NodeIndex n) { return (*this)[n].slot_count == 0; });
+  });
 }
 
 const Nodes& Cluster::Voters(NodeIndex owner) const {
@@ -58,7 +77,9 @@ bool Cluster::IsSynced(NodeIndex replica) const {
 
 bool Cluster::IsElectable(NodeIndex replica) const {
   const ShardConfiguration* const configuration = Configuration(replica);
-  return IsSynced(replica) && (configuration == nullptr || std::ranges::count(configuration->members, replica) != 0);
+  if (configuration == nullptr) return IsSynced(replica);
+  if (account(replica) != nullptr && account(replica)->why_not_candidate() == kNotACopy) return false;
+  return IsSynced(replica) && std::ranges::count(configuration->members, replica) != 0;
 }
 
 std::string Cluster::Setting(NodeIndex node, const std::string& name) const {

@@ -38,6 +38,10 @@ class Cluster {
   const Nodes& replicas(NodeIndex primary) const { return replicas_[primary]; }
   // Null unless write-commit quorum governs the node's shard.
   const ShardConfiguration* Configuration(NodeIndex node) const { return configurations_[node]; }
+  // All known nodes of a governed node's shard, including former primaries.
+  Nodes ShardNodes(NodeIndex node) const;
+  // One node of each governed shard whose primary was forgotten. Its slots look unassigned, but still belong to it.
+  Nodes Orphans() const;
   // Who decides whether this owner may write or is replaced. May contain kNobody.
   const Nodes& Voters(NodeIndex owner) const;
   bool HasMajority(NodeIndex owner) const { return 2 * Up(Voters(owner)).size() > Voters(owner).size(); }
@@ -76,12 +80,12 @@ void CheckRedundancy(const Cluster& cluster, Findings* out);              // dia
 void CheckNodes(const Cluster& cluster, int64_t unix_ms, Findings* out);  // diagnosis_nodes.cc
 void CheckQuorum(const Cluster& cluster, Findings* out);                  // diagnosis_quorum.cc
 
-// For the owner of a governed shard. Adds to `needed` the nodes whose return may end the outage.
-void CheckGovernedOutage(const Cluster& cluster, NodeIndex owner, Nodes* needed, Findings* out);
+// For the owner of a governed shard, or an orphan. Adds to `needed` the nodes whose return may end the outage.
+void CheckGovernedOutage(const Cluster& cluster, NodeIndex node, Nodes* needed, Findings* out);
 // Whether a governed primary reports that its data is not an in-sync copy.
 bool HasLostCopy(const Cluster& cluster, NodeIndex primary);
-// For a shard without a reachable node.
-Finding LostShard(const Cluster& cluster, NodeIndex primary);
+// For a shard without a reachable node. `node` is its owner, or an orphan.
+Finding LostShard(const Cluster& cluster, NodeIndex node);
 // Makes a spare node, or else a new one, a replica of `primary`.
 std::vector<std::string> NewReplicaCommands(const Cluster& cluster, NodeIndex primary);
 

@@ -99,7 +99,9 @@ void CheckStatus(const Cluster& cluster, NodeIndex node, Findings* out) {
   } else if (account.data_age_ms() > kSilentPrimaryMs && !primary_down) {
     add(kRisk, "replication-stalled",
         absl::StrCat("has not heard from its primary for ", account.data_age_ms() / 1000, " s"),
-        "Check the network, masterauth and the TLS settings. The replica shows its last error.", "INFO replication");
+        "Check the network, masterauth, the TLS settings, and that the replica's disk accepts writes. The replica "
+        "shows its last error.",
+        "INFO replication persistence");
   }
   if (NearLimit(account.data(), account.max_memory())) {
     add(kRisk, "memory-limit", "uses at least 90% of maxmemory",

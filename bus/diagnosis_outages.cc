@@ -117,9 +117,7 @@ void CheckWitnesses(const Cluster& cluster, NodeIndex primary, Nodes* reported, 
   out->push_back(std::move(finding));
 }
 
-void CheckCoverage(const Cluster& cluster, Findings* out) {
-  const Topology& topology = cluster.topology();
-  if (topology.slots_assigned == kSlots) return;
+std::vector<SlotRange> UnassignedSlots(const Topology& topology) {
   std::vector<SlotRange> gaps;
   for (uint32_t i = 0; i < kSlots; ++i) {
     if (topology.owner[i] != kNobody) continue;
@@ -127,6 +125,12 @@ void CheckCoverage(const Cluster& cluster, Findings* out) {
     if (gaps.empty() || gaps.back().last + 1 != slot) gaps.push_back({slot, slot});
     gaps.back().last = slot;
   }
+  return gaps;
+}
+
+void CheckCoverage(const Cluster& cluster, Findings* out) {
+  const Topology& topology = cluster.topology();
+  if (topology.slots_assigned == kSlots) return;
   Finding finding{
       kProblem,
       "slots-unassigned",
@@ -136,30 +140,43 @@ void CheckCoverage(const Cluster& cluster, Findings* out) {
       "Any keys that another node still holds in these slots.",
       kLostShard};
   if (const NodeIndex recipient = SlotRecipient(cluster); recipient != kNobody)
-    finding.commands.push_back(AddSlots(cluster, recipient, gaps));
+    finding.commands.push_back(AddSlots(cluster, recipient, UnassignedSlots(topology)));
   out->push_back(std::move(finding));
 }
 
 }  // namespace
 
-Finding LostShard(const Cluster& cluster, NodeIndex primary) {
-  Nodes lost = cluster.replicas(primary);
-  lost.push_back(primary);
+Finding LostShard(const Cluster& cluster, NodeIndex node) {
+  const ShardConfiguration* const configuration = cluster.Configuration(node);
+  const bool orphan = cluster[node].slot_count == 0;
+  // A governed shard keeps its slots until all its nodes are forgotten.
+  Nodes lost = configuration != nullptr ? cluster.Down(cluster.ShardNodes(node)) : cluster.replicas(node);
+  std::erase(lost, node);
+  lost.push_back(node);
   Finding finding{
       kProblem,
       "shard-down",
-      absl::StrCat("Every node of a shard with ", cluster[primary].slot_count,
+      absl::StrCat("Every node of a shard with ",
+                   orphan ? "a forgotten primary and unassigned" : absl::StrCat(cluster[node].slot_count),
                    " slots is unreachable: ", cluster.Names(lost)),
       "Restart one of them with its data directory. Only if all copies are gone, assign the slots to another primary.",
       {},
       absl::StrCat("ALL KEYS in these slots.", kSplitBrain),
       kLostShard};
-  if (const ShardConfiguration* const configuration = cluster.Configuration(primary); configuration != nullptr) {
-    finding.fix += " Only an in-sync copy can be elected: " + cluster.Names(cluster.Down(configuration->members)) + ".";
+  if (configuration != nullptr) {
+    const Nodes copies = cluster.Down(configuration->members);
+    finding.fix += copies.empty() ? " None of them is in sync, so ask again after the restart."
+                                  : " Only an in-sync copy can be elected: " + cluster.Names(copies) + ".";
   }
-  if (const NodeIndex recipient = SlotRecipient(cluster); recipient != kNobody) {
-    for (const NodeIndex node : lost) finding.commands.push_back(Forget(cluster, recipient, node));
-    finding.commands.push_back(AddSlots(cluster, recipient, cluster[primary].slots));
+  const NodeIndex recipient = SlotRecipient(cluster);
+  if (recipient == kNobody) return finding;
+  for (const NodeIndex gone : lost) finding.commands.push_back(Forget(cluster, recipient, gone));
+  if (!orphan) {
+    finding.commands.push_back(AddSlots(cluster, recipient, cluster[node].slots));
+  } else if (cluster.Orphans().size() == 1) {
+    finding.commands.push_back(AddSlots(cluster, recipient, UnassignedSlots(cluster.topology())));
+  } else {
+    finding.fix += " The slots can be assigned once no other shard has a forgotten primary.";
   }
   return finding;
 }
@@ -184,7 +201,9 @@ void CheckOutages(const Cluster& cluster, Findings* out) {
     reported.push_back(primary);
   }
   for (const NodeIndex primary : cluster.Up(ungoverned)) CheckWitnesses(cluster, primary, &reported, out);
-  CheckCoverage(cluster, out);
+  const Nodes orphans = cluster.Orphans();
+  for (const NodeIndex orphan : orphans) CheckGovernedOutage(cluster, orphan, &reported, out);
+  if (orphans.empty()) CheckCoverage(cluster, out);
   for (const NodeIndex node : cluster.Down(cluster.members())) {
     if (std::ranges::count(reported, node) != 0) continue;
     out->push_back({kRisk,

@@ -39,16 +39,16 @@ constexpr char kOtherSide[] =
     "lost. Stop those nodes first.";
 constexpr char kMeet[] = "CLUSTER MEET NEW_HOST NEW_PORT";
 
-// A governed shard that owns slots.
+// A governed shard with slots. `node` is their owner, or an orphan.
 struct Shard {
-  Shard(const Cluster& cluster, NodeIndex owner)
-      : configuration(*cluster.Configuration(owner)),
-        primary(owner),
-        name("The shard of " + cluster.Name(owner)),
-        stopped(StopReason(cluster.topology(), owner, cluster.account(owner))),
-        replicas(cluster.Up(cluster.replicas(owner))),
-        successors(Where(cluster.Up(configuration.members),
-                         [&](NodeIndex node) { return node != owner && cluster.IsElectable(node); })),
+  Shard(const Cluster& cluster, NodeIndex node)
+      : configuration(*cluster.Configuration(node)),
+        primary(cluster[node].slot_count != 0 ? node : kNobody),
+        name("The shard of " + cluster.Name(node)),
+        stopped(StopReason(cluster.topology(), node, cluster.account(node))),
+        replicas(Where(cluster.Up(cluster.ShardNodes(node)), [&](NodeIndex n) { return !cluster[n].primary; })),
+        successors(Where(cluster.Up(cluster.ShardNodes(node)),
+                         [&](NodeIndex n) { return n != primary && cluster.IsElectable(n); })),
         votes(
             absl::StrCat(cluster.Up(configuration.voters).size(), " of its ", configuration.voters.size(), " voters")) {
     if (const Nodes down = cluster.Down(configuration.voters); !down.empty()) {
@@ -57,7 +57,7 @@ struct Shard {
   }
 
   const ShardConfiguration& configuration;
-  NodeIndex primary;
+  NodeIndex primary;  // kNobody if it was forgotten
   std::string name;
   std::string stopped;  // the primary's reason
   Nodes replicas;       // reachable
@@ -66,8 +66,9 @@ struct Shard {
 };
 
 NodeIndex MostRecent(const Cluster& cluster, const Nodes& nodes) {
-  return std::ranges::max(nodes, {},
-                          [&](NodeIndex node) { return std::tie(cluster[node].offset, cluster[node].id()); });
+  return std::ranges::max(nodes, {}, [&](NodeIndex node) {
+    return std::tie(cluster[node].offset, cluster[node].primary, cluster[node].id());
+  });
 }
 
 // ---- Outages
@@ -78,7 +79,7 @@ Finding NoInSyncCopy(const Cluster& cluster, const Shard& shard, const std::stri
                   "no-in-sync-copy",
                   cause + ", and no in-sync copy of its shard is running",
                   missing.empty()
-                      ? "Restore the primary's data directory if it still exists."
+                      ? "If an in-sync copy's original data directory still exists, restart its node with it."
                       : absl::StrCat("Restart an in-sync copy with its data directory: ", cluster.Names(missing), "."),
                   {},
                   "Nothing.",
@@ -97,11 +98,11 @@ Finding NoInSyncCopy(const Cluster& cluster, const Shard& shard, const std::stri
   return finding;
 }
 
-// The primary is unreachable or has lost its data, as `cause` says.
+// The primary is unreachable, was forgotten or has lost its data, as `cause` says.
 Finding NeedsPrimary(const Cluster& cluster, const Shard& shard, const std::string& cause) {
   if (shard.successors.empty()) return NoInSyncCopy(cluster, shard, cause);
   const NodeIndex best = MostRecent(cluster, shard.successors);
-  if (!cluster.HasMajority(shard.primary)) {
+  if (!cluster.HasMajority(best)) {
     return {kProblem,
             "failover-without-majority",
             absl::StrCat(cause, ", and its shard cannot elect a replica with ", shard.votes),
@@ -173,7 +174,7 @@ bool CheckMinReplicas(const Cluster& cluster, const Shard& shard, Findings* out)
 // ---- Redundancy
 
 void CheckCopies(const Cluster& cluster, const Shard& shard, Findings* out) {
-  if (shard.configuration.members.size() == 1) {
+  if (std::ranges::count_if(shard.configuration.members, [](NodeIndex node) { return node != kNobody; }) == 1) {
     out->push_back({kRisk, "one-in-sync-copy", shard.name + " has only one in-sync copy, and stops if that fails",
                     shard.replicas.empty() ? "Restart the replica, or add an empty node as one."
                                            : "Wait until a replica has caught up, and check its progress.",
@@ -250,15 +251,17 @@ bool HasLostCopy(const Cluster& cluster, NodeIndex primary) {
   return absl::StrContains(StopReason(cluster.topology(), primary, cluster.account(primary)), kLostCopy);
 }
 
-void CheckGovernedOutage(const Cluster& cluster, NodeIndex owner, Nodes* needed, Findings* out) {
-  const Shard shard(cluster, owner);
+void CheckGovernedOutage(const Cluster& cluster, NodeIndex node, Nodes* needed, Findings* out) {
+  const Shard shard(cluster, node);
+  const NodeIndex owner = shard.primary;
   const size_t before = out->size();
-  const std::string primary = "Primary " + cluster.Name(owner);
   if (!cluster.IsUp(owner)) {
     const bool deserted = shard.replicas.empty() && shard.successors.empty();
-    out->push_back(deserted ? LostShard(cluster, owner) : NeedsPrimary(cluster, shard, primary + " is unreachable"));
+    const std::string cause = owner == kNobody ? absl::StrCat("The primary of ", cluster.Name(node), " was forgotten")
+                                               : absl::StrCat("Primary ", cluster.Name(owner), " is unreachable");
+    out->push_back(deserted ? LostShard(cluster, node) : NeedsPrimary(cluster, shard, cause));
   } else if (HasLostCopy(cluster, owner)) {
-    out->push_back(NeedsPrimary(cluster, shard, primary + " has lost its data"));
+    out->push_back(NeedsPrimary(cluster, shard, absl::StrCat("Primary ", cluster.Name(owner), " has lost its data")));
   } else {
     const bool too_few = CheckMinReplicas(cluster, shard, out);
     if (!cluster.HasMajority(owner)) {
@@ -277,9 +280,9 @@ void CheckGovernedOutage(const Cluster& cluster, NodeIndex owner, Nodes* needed,
   if (out->size() == before) return;
   const auto add = [&](const Nodes& nodes) { needed->insert(needed->end(), nodes.begin(), nodes.end()); };
   add(shard.configuration.members);
-  if (!cluster.IsUp(owner)) add(cluster.replicas(owner));
-  if (!cluster.HasMajority(owner)) add(shard.configuration.voters);
-  needed->push_back(owner);
+  if (!cluster.IsUp(owner)) add(cluster.ShardNodes(node));
+  if (!cluster.HasMajority(node)) add(shard.configuration.voters);
+  needed->push_back(node);
 }
 
 void CheckQuorum(const Cluster& cluster, Findings* out) {

@@ -56,6 +56,18 @@ class Diagnosis : public testing::Test {
   void Lose(const std::vector<size_t>& nodes) {
     for (const size_t node : nodes) topology_.nodes[node].pfail = true;
   }
+  // After CLUSTER FORGET of a governed primary. Its entry stays as a handshake, which keeps the indexes.
+  void Forget(NodeIndex primary) {
+    TopologyNode& gone = topology_.nodes[primary];
+    gone.handshake = true;
+    std::fill_n(topology_.owner.begin() + gone.slots[0].first, gone.slot_count, kNobody);
+    topology_.slots_assigned -= gone.slot_count;
+    for (TopologyNode& node : topology_.nodes) {
+      if (node.primary_index == primary) node.primary_index = kNobody;
+    }
+    Shard(primary).primary = Shard(primary).members[0] = kNobody;
+    for (ShardConfiguration& shard : topology_.quorum.groups) std::ranges::replace(shard.voters, primary, kNobody);
+  }
   void Set(size_t node, const char* name, const char* value) {
     proto::NodeStatus::Setting* const setting = accounts_[node].add_setting();
     setting->set_name(name);
@@ -200,6 +212,13 @@ TEST_F(Diagnosis, ReportsNodeStatusBySeverity) {
                             "links-missing", "no-status", "mixed-versions"}));
 }
 
+TEST_F(Diagnosis, SuspectsTheDiskOfAStalledReplica) {
+  Make(3, 6);
+  accounts_[4].set_data_age_ms(9000);
+  EXPECT_NE(First().fix.find("disk"), std::string::npos);
+  EXPECT_EQ(First().commands, Lines{On(4, "INFO replication persistence")});
+}
+
 // ---- write-commit quorum
 
 constexpr char kTakeover[] = "CLUSTER FAILOVER TAKEOVER ACCEPT-DATA-LOSS";
@@ -251,6 +270,55 @@ TEST_F(Diagnosis, ReplacesAGovernedPrimaryThatHasLostItsData) {
   EXPECT_EQ(First().code, "shard-down");
   topology_.nodes[1].link_up = true;
   EXPECT_EQ(All().at(1).commands, Lines{On(1, kTakeover)}) << "it is suspected only because it has stopped";
+}
+
+TEST_F(Diagnosis, OffersATakeoverWhenEveryDirectoryWasReplaced) {
+  MakeGoverned(1, 2, 1);
+  topology_.quorum.stopped = "the data of this node is not an in-sync copy";
+  accounts_[1].set_why_not_candidate("its data is not an in-sync copy");
+  EXPECT_EQ(Codes(), Lines{"no-in-sync-copy"});
+  EXPECT_EQ(First().commands, Lines{On(0, kTakeover)});
+  topology_.nodes[1].offset = 9;
+  EXPECT_EQ(First().commands, Lines{On(1, kTakeover)});
+}
+
+TEST_F(Diagnosis, DoesNotCountACopyThatHasMovedToAnotherShard) {
+  MakeGoverned(3, 6, 5);
+  topology_.nodes[4].SetIdentity({Id(4), Id(2), "h"});
+  topology_.nodes[4].primary_index = 2;
+  Shard(1).members = {1, kNobody};
+  Shard(2).members.push_back(4);
+  EXPECT_EQ(Codes(), Lines{"one-in-sync-copy"});
+  Lose({1});
+  EXPECT_EQ(Codes(), Lines{"shard-down"});
+  EXPECT_EQ(First().commands, (Lines{On(0, "CLUSTER FORGET n1"), On(0, "CLUSTER ADDSLOTSRANGE 10 19")}));
+}
+
+TEST_F(Diagnosis, ForgetsAFormerPrimaryWithItsLostShard) {
+  MakeGoverned(3, 6, 3);
+  topology_.nodes[4].primary = true;
+  topology_.nodes[4].primary_index = kNobody;
+  Shard(1).members = {1};
+  Lose({1, 4});
+  EXPECT_EQ(First().commands,
+            (Lines{On(0, "CLUSTER FORGET n4"), On(0, "CLUSTER FORGET n1"), On(0, "CLUSTER ADDSLOTSRANGE 10 19")}));
+}
+
+TEST_F(Diagnosis, KeepsTheSlotsOfAForgottenPrimaryForItsReplica) {
+  MakeGoverned(3, 6, 5);
+  for (ShardConfiguration& shard : topology_.quorum.groups) shard.voters = {0, 2, 3};
+  Forget(1);
+  EXPECT_EQ(Codes(), Lines{"failover-pending"});
+  EXPECT_EQ(First().commands, Lines{On(4, "CLUSTER FAILOVER FORCE")});
+  accounts_[4].set_why_not_candidate("its data is not an in-sync copy");
+  EXPECT_EQ(First().commands, Lines{On(4, kTakeover)});
+  Lose({4});
+  EXPECT_EQ(Codes(), Lines{"shard-down"});
+  EXPECT_TRUE(First().fix.starts_with("Restart") && First().fix.ends_with("can be elected: h:7004."));
+  EXPECT_EQ(First().commands, (Lines{On(0, "CLUSTER FORGET n4"), On(0, "CLUSTER ADDSLOTSRANGE 10 19")}));
+  EXPECT_TRUE(First().may_lose.starts_with("ALL KEYS"));
+  Forget(2);
+  EXPECT_EQ(First().commands, Lines{On(0, "CLUSTER FORGET n4")}) << "some of the slots belong to the other shard";
 }
 
 TEST_F(Diagnosis, NeverForgetsVotersToRegainAMajority) {

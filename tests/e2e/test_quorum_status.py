@@ -201,6 +201,65 @@ def test_advice_restarts_a_shard_whose_only_copy_is_gone(make_trio: Factory) -> 
     await_findings(primary, "not-ready", 0)
 
 
+@pytest.mark.parametrize("copied", [True, False])
+def test_advice_restarts_a_shard_whose_directories_were_all_replaced(make_trio: Factory, copied: bool) -> None:
+    primary, replica, _ = nodes = make_trio()
+    for node in (primary, replica):
+        node.freeze()
+    for node in (primary, replica):
+        node.kill()
+        original = (node.folder / "appendonlydir").rename(node.folder / "original")
+        if copied:
+            shutil.copytree(original, node.folder / "appendonlydir")
+    for node in (primary, replica):
+        node.start()
+    for node in nodes:
+        assert process.wait_until(
+            lambda: any(b"has lost its data" in one[b"text"] for one in findings(node, "no-in-sync-copy")),
+            PATIENCE), findings(node)
+    (finding,) = await_findings(primary, "no-in-sync-copy")
+    apply(finding)
+    (owner,) = [node for node in nodes if b"-p %d " % node.port in finding[b"commands"][0]]
+    assert read(owner) == (b"kept" if copied else None)
+    await_info([primary, replica], "in_sync", 2)
+
+
+def test_advice_ignores_a_replica_that_has_moved_to_another_shard(make_groups: Factory) -> None:  # noqa: F811
+    (primary, (moved,)), (other, _), _ = make_groups((1, 1, 0), **QUORUM)
+    await_info([primary, moved], "in_sync", 2)
+    await_info([primary, moved, other], "voters", 5)
+    primary.freeze()
+    moved.call("CLUSTER", "REPLICATE", other.node_id())
+    primary.kill()
+    (finding,) = await_findings(other, "shard-down")
+    assert not findings(other, "failover-pending") and moved.node_id().encode() not in b"".join(finding[b"commands"])
+
+
+@pytest.mark.parametrize("restarted", [True, False])
+def test_advice_after_a_primary_was_forgotten(make_groups: Factory, restarted: bool) -> None:  # noqa: F811
+    (primary, (replica,)), *others = groups = make_groups((1, 1, 1), **QUORUM)
+    await_info([node for first, rest in groups for node in (first, *rest)], "voters", 5)
+    await_info([primary, replica], "in_sync", 2)
+    write(primary, "kept")
+    forgotten, observer = primary.node_id(), others[0][0]
+    primary.freeze()
+    replica.kill()
+    primary.kill()
+    await_findings(observer, "shard-down")
+    observer.call("CLUSTER", "FORGET", forgotten)
+    for node, _ in others:
+        assert process.wait_until(lambda: forgotten.encode() not in node.call("CLUSTER", "NODES"), PATIENCE)
+    (finding,) = await_findings(observer, "shard-down")
+    assert finding[b"fix"].endswith(b":%d." % replica.port) and finding[b"may-lose"].startswith(b"ALL KEYS")
+    assert not findings(observer, "slots-unassigned") and not findings(observer, "node-down")
+    if restarted:
+        assert read(replica.start()) == b"kept"
+    else:
+        apply(finding)
+        (owner,) = [node for node, _ in others if b"-p %d " % node.port in finding[b"commands"][-1]]
+        assert read(owner) is None
+
+
 def test_ops_status_shows_the_mode_and_why_a_shard_has_stopped(make_trio: Factory,
                                                                monkeypatch: pytest.MonkeyPatch) -> None:
     primary, replica, voter = make_trio(min_replicas_to_write=1)
