@@ -101,9 +101,9 @@ std::string QuorumCommands::WhyNotLeave(const OperatorCommand& command) const {
     const Node* const to = replicate->id.has_value() ? table_->FindHex(*replicate->id) : nullptr;
     refused = (suspected || (!primary->self && primary->link() == 0)) &&
               (to == nullptr || to->record().shard_id != configuration->group);
-  } else if (const auto* reset = std::get_if<ResetCommand>(&command)) {
+  } else if (std::holds_alternative<ResetCommand>(command)) {
     // redis-cli resets a replica just after its primary has forgotten it and closed its links.
-    refused = suspected && reset->has_keys;
+    refused = suspected;
   }
   return refused ? "ERR This replica may hold the last in-sync copy of its shard. Wait until the shard has a primary"
                  : "";
