@@ -163,7 +163,7 @@ def _disturb(scene: Scene, primary: Node, first: str, second: str = "", must_res
     victims = Victims(scene, primary)
     with contextlib.ExitStack() as stack:
         words = [stack.enter_context(DISTURBANCES[first][1](victims))]
-        if second:
+        if second and victims.running(scene.fleet.nodes):
             if scene.random.random() < 0.5:  # The second comes after the cluster has reacted, or while it does.
                 victims.hold()
             else:
