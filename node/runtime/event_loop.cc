@@ -9,13 +9,15 @@
 
 #include "glog/logging.h"
 #include "node/runtime/loops.h"
+#include "node/util/clock.h"
 #include "storage/base/memory.h"
 
 namespace skein::node {
 namespace {
 
-// Messages taken from the mailbox before sockets are served again.
-constexpr int kMessagesPerDrain = 1024;
+// How long messages run before sockets are served again. A thread that posts the next step of its work when the last
+// one has ended can keep the mailbox from ever becoming empty.
+constexpr int64_t kDrainNanos = 500'000;
 
 thread_local EventLoop* current_loop = nullptr;
 
@@ -160,7 +162,8 @@ void EventLoop::OnMailbox() {
   RefreshConfig();
   if (TakeProgress()) handler_->OnProgress();
   bool held = !RunHeldMessages();
-  for (int i = 0; i < kMessagesPerDrain; ++i) {
+  const int64_t deadline = ReadClockNanos(CLOCK_MONOTONIC) + kDrainNanos;
+  do {
     std::unique_ptr<Message> message = mailbox_.Take();
     if (message == nullptr) return;
     RefreshConfig();
@@ -170,7 +173,7 @@ void EventLoop::OnMailbox() {
       held = true;
       held_.push_back(std::move(message));
     }
-  }
+  } while (ReadClockNanos(CLOCK_MONOTONIC) < deadline);
   mailbox_.Wake();
 }
 
