@@ -65,7 +65,8 @@ def rejoin(scene: Scene, node: Node, lost_id: str, primary: Node) -> str:
     scene.note("forget the lost node, and add %s as a replica of %s" % (node, primary))
 
     def forgotten() -> bool:
-        knowing = [other for other in fleet.others(node) if lost_id in other.view()]
+        # The new node may already have been met, and have heard of the lost one.
+        knowing = [other for other in fleet.nodes if lost_id in other.view()]
         for other in knowing:
             other.call("CLUSTER", "FORGET", lost_id)
         return not knowing
