@@ -148,7 +148,9 @@ def test_a_node_that_claims_slots_of_the_cluster_cannot_join(make_node: MakeNode
     await_that(lambda: "it can join after CLUSTER RESET" in replica.log_text())
     assert process.holds_for(lambda: primary.call("GET", "b") == b"kept", 1)
     stranger.call("CLUSTER", "RESET")
-    harness.meet(stranger, replica)
+    stranger.call("CLUSTER", "MEET", "127.0.0.1", replica.port)
+    await_that(lambda: stranger.node_id() in primary.call("CLUSTER", "NODES").decode())
+    await_that(lambda: stranger.cluster_info()["cluster_state"] == "ok")
 
 
 @pytest.mark.upgrade
