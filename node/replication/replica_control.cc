@@ -94,6 +94,7 @@ void ReplicaControl::Link(uint64_t turn) {
 
 void ReplicaControl::DialAll(uint64_t turn) {
   backlogs_ = true;
+  no_replica_since_ms_ = ReadMonoMs();  // it may be promoted before its first tick
   OnLoops(
       [upstream = *upstream_](LoopReplication& loop) {
         loop.home().FollowLogs(true);
