@@ -7,15 +7,10 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "bus/diagnosis_checks.h"
+#include "bus/quorum_reasons.h"
 
 namespace skein::bus {
 namespace diagnosis {
-namespace {
-
-// What QuorumMode::Publish reports. Other nodes cannot see that a node has restarted with a different directory.
-constexpr char kNotACopy[] = "its data is not an in-sync copy";
-
-}  // namespace
 
 Cluster::Cluster(const Topology& topology, std::span<const proto::NodeStatus* const> accounts)
     : topology_(topology),
@@ -78,7 +73,7 @@ bool Cluster::IsSynced(NodeIndex replica) const {
 bool Cluster::IsElectable(NodeIndex replica) const {
   const ShardConfiguration* const configuration = Configuration(replica);
   if (configuration == nullptr) return IsSynced(replica);
-  if (account(replica) != nullptr && account(replica)->why_not_candidate() == kNotACopy) return false;
+  if (account(replica) != nullptr && account(replica)->why_not_candidate() == reasons::kNotACopy) return false;
   return IsSynced(replica) && std::ranges::count(configuration->members, replica) != 0;
 }
 

@@ -8,16 +8,9 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "bus/diagnosis_checks.h"
+#include "bus/quorum_reasons.h"
 
 namespace skein::bus {
-namespace {
-
-// Parts of the reasons that QuorumMode::WhyStopped gives. Nodes report them only as text.
-constexpr char kLostCopy[] = "is not an in-sync copy";
-constexpr char kTooFewReplicas[] = "min-replicas-to-write";
-constexpr const char* kStopReasons[] = {kLostCopy, kTooFewReplicas, "the shard's voters", "has been elected"};
-
-}  // namespace
 
 bool MayBeStopped(const Topology& topology, const TopologyNode& node) {
   return topology.quorum.state != QuorumState::kOff && node.slot_count != 0 && node.link_up;
@@ -27,7 +20,7 @@ std::string StopReason(const Topology& topology, NodeIndex node, const proto::No
   if (node == 0) return topology.quorum.stopped;
   if (account == nullptr) return "";
   const auto mentions = [&](const char* part) { return absl::StrContains(account->fail_reason(), part); };
-  return std::ranges::any_of(kStopReasons, mentions) ? account->fail_reason() : "";
+  return std::ranges::any_of(reasons::kStopped, mentions) ? account->fail_reason() : "";
 }
 
 namespace diagnosis {
@@ -158,7 +151,7 @@ bool CheckMinReplicas(const Cluster& cluster, const Shard& shard, Findings* out)
       cluster.Setting(shard.primary, "min-replicas-max-lag") == "0") {
     return false;
   }
-  if (shard.successors.size() >= wanted && !absl::StrContains(shard.stopped, kTooFewReplicas)) return false;
+  if (shard.successors.size() >= wanted && !absl::StrContains(shard.stopped, reasons::kTooFewReplicas)) return false;
   const size_t working = std::min(shard.successors.size(), wanted - 1);
   out->push_back({kProblem,
                   "too-few-in-sync",
@@ -234,7 +227,7 @@ void CheckMode(const Cluster& cluster, Findings* out) {
                   "Set it on every node and in every configuration file, and let migrations end. To switch it off "
                   "instead, set another level on every node."};
   // An older release refuses the setting.
-  if (!absl::StrContains(quorum.waiting_for, "upgraded")) {
+  if (!absl::StrContains(quorum.waiting_for, reasons::kOldRelease)) {
     for (const NodeIndex node : without) {
       if (cluster.Setting(node, "appendonly") == "no") {
         finding.commands.push_back(cluster.Command(node, "CONFIG SET appendonly yes"));
@@ -248,7 +241,7 @@ void CheckMode(const Cluster& cluster, Findings* out) {
 }  // namespace
 
 bool HasLostCopy(const Cluster& cluster, NodeIndex primary) {
-  return absl::StrContains(StopReason(cluster.topology(), primary, cluster.account(primary)), kLostCopy);
+  return absl::StrContains(StopReason(cluster.topology(), primary, cluster.account(primary)), reasons::kLostCopy);
 }
 
 void CheckGovernedOutage(const Cluster& cluster, NodeIndex node, Nodes* needed, Findings* out) {

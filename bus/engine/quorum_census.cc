@@ -1,6 +1,7 @@
 #include "bus/engine/quorum_census.h"
 
 #include "absl/strings/str_cat.h"
+#include "bus/quorum_reasons.h"
 
 namespace skein::bus {
 
@@ -34,7 +35,7 @@ std::string QuorumCensus::WaitingFor() const {
     return absl::StrCat("the shard of ", governed_owner_, " must end its migrations and reach a majority");
   }
   if (state() != QuorumState::kStarting) return "";
-  if (!old_release_.empty()) return absl::StrCat("node ", old_release_, " must be upgraded or forgotten");
+  if (!old_release_.empty()) return absl::StrCat("node ", old_release_, reasons::kOldRelease);
   if (!without_.empty()) return absl::StrCat("node ", without_, " does not have write-commit quorum");
   if (other_owner_.empty()) return "no slots are assigned";
   return absl::StrCat("primary ", other_owner_, " must end its migrations and reach a majority");

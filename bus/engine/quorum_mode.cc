@@ -7,6 +7,7 @@
 #include <variant>
 
 #include "absl/strings/str_cat.h"
+#include "bus/quorum_reasons.h"
 #include "glog/logging.h"
 
 namespace skein::bus {
@@ -208,14 +209,14 @@ std::string QuorumMode::WhyStopped() const {
       case quorum::Leader::Stop::kNone:
         return "";
       case quorum::Leader::Stop::kTooFewReplicas:
-        return "an in-sync replica has failed, and min-replicas-to-write does not allow its removal";
+        return reasons::kTooFewReplicas;
       case quorum::Leader::Stop::kNoMajority:
-        return "an in-sync replica has failed, and no majority of the shard's voters has accepted its removal";
+        return reasons::kNoMajority;
     }
   }
-  if (group_.lost_copy()) return "the data of this node is not an in-sync copy";
-  if (group_.newest()->primary != said.id) return "another node has been elected";
-  return "waiting to be elected by a majority of the shard's voters";
+  if (group_.lost_copy()) return reasons::kLostCopy;
+  if (group_.newest()->primary != said.id) return reasons::kReplaced;
+  return reasons::kNotElected;
 }
 
 void QuorumMode::UpdateStatus() {
@@ -313,7 +314,7 @@ void QuorumMode::Publish(const std::vector<NodeIndex>& place, Topology* topology
     }
     for (const NodeId& voter : c->voters) shown.voters.push_back(index(voter));
   }
-  if (group_.lost_copy()) topology->why_not_candidate = "its data is not an in-sync copy";
+  if (group_.lost_copy()) topology->why_not_candidate = reasons::kNotACopy;
   if (!shown_.governed || !topology->me().primary) return;
   topology->transfers.clear();
   for (const Transfer& t : group_.ShownTransfers()) topology->transfers.push_back({t.id.Hex(), t.stage, t.slots});
