@@ -30,6 +30,8 @@ class Case:
     name: str
     commands: tuple[str, ...]  # KEY stands for the key
     deleted: bool = False  # XDEL has removed the older half of the entries, except for the first
+    groups: str = ""  # these have read the stream, and have acknowledged its entries in turns
+    before: tuple[str, ...] = ()  # not measured
 
 
 CASES = (
@@ -38,6 +40,12 @@ CASES = (
         "XCLAIM KEY g c 0 99999", "XGROUP DELCONSUMER KEY g a", "XGROUP DELCONSUMER KEY g b",
         "XREADGROUP GROUP g c COUNT 10 CLAIM 0 STREAMS KEY >")),
     Case("XADD ACKED", ("XADD KEY ACKED MAXLEN 1000 * f v",)),
+    Case("two groups: XADD ACKED ~", ("XADD KEY ACKED MAXLEN ~ 1000 * f v",), groups="gh"),
+    Case("two groups: first XADD ACKED", ("XADD KEY ACKED MAXLEN 1000 * f v",), groups="gh"),
+    Case("two groups: later XADD ACKED", ("XACK KEY g 5 50001", "XADD KEY ACKED MAXLEN 1000 * f v"), groups="gh",
+         before=("XTRIM KEY MAXLEN 1000 ACKED",)),
+    Case("every other entry: XTRIM ACKED ~", ("XTRIM KEY MAXLEN ~ 0 ACKED",), groups="g"),
+    Case("every other entry: XTRIM ACKED", ("XTRIM KEY MAXLEN 0 ACKED",), groups="g"),
     Case("XTRIM DELREF", ("XTRIM KEY MAXLEN 1000 DELREF",)),
     Case("XREADGROUP CLAIM after XDEL", ("XREADGROUP GROUP g b COUNT 10 CLAIM 0 STREAMS KEY >",), deleted=True),
     Case("XAUTOCLAIM", ("XAUTOCLAIM KEY g b 0 0",)),
@@ -63,6 +71,18 @@ def make_group(server: servers.Server, entries: int, deleted: bool = False) -> N
             client.call("XDEL", KEY, *range(first, first + 1000))
 
 
+def acknowledge_in_turns(server: servers.Server, entries: int, groups: str) -> None:
+    """The first group acknowledges the even entries, and the second, if there is one, the odd ones."""
+    with resp.Client(server.port, timeout=600) as client:
+        for group in groups[1:]:
+            client.call("XGROUP", "CREATE", KEY, group, 0)
+            client.call("EVAL", "for i = 1, ARGV[2] do redis.call('XREADGROUP', 'GROUP', ARGV[1], 'a', 'COUNT', 1000, "
+                        "'STREAMS', KEYS[1], '>') end", 1, KEY, group, entries // 1000)
+        for odd, group in enumerate(groups):
+            for first in range(odd, entries, 10000):
+                client.call("XACK", KEY, group, *range(first, first + 10000, 2))
+
+
 def longest_pause(server: servers.Server, work: Callable[[], object]) -> float:
     """In milliseconds, of a client that sends one PING after the other until the work has settled."""
     def work_and_settle() -> None:
@@ -85,10 +105,15 @@ def longest_pause(server: servers.Server, work: Callable[[], object]) -> float:
 def run_case(server: servers.Server, case: Case, entries: int) -> float | None:
     process.wait_until(lambda: server.info("persistence")["aof_rewrite_in_progress"] == "0", 600)
     make_group(server, entries, case.deleted)
+    acknowledge_in_turns(server, entries, case.groups)
     with resp.Client(server.port, timeout=600) as client:
+        def run(commands: tuple[str, ...]) -> None:
+            for line in commands:
+                client.call(*line.replace("KEY", KEY).split())
+
         try:
-            return longest_pause(server, lambda: [client.call(*line.replace("KEY", KEY).split())
-                                                  for line in case.commands])
+            run(case.before)
+            return longest_pause(server, lambda: run(case.commands))
         except resp.Error:
             if server.name == "valkey":  # it lacks the options of Redis 8
                 return None

@@ -181,8 +181,20 @@ void StreamGroups::Add(ConsumerGroup group) {
 
 void StreamGroups::Change(std::string_view name, absl::FunctionRef<void(ConsumerGroup&)> change) {
   ConsumerGroup& group = groups_.Change(name);
+  const uint64_t pending = group.pending().size();
   Uncount(group);
   change(group);
+  Count(group);
+  if (group.pending().size() < pending) ForgetPendingRanges();
+}
+
+void StreamGroups::Acknowledge(std::string_view name, std::span<const StreamId> ids) {
+  ConsumerGroup& group = groups_.Change(name);
+  Uncount(group);
+  for (const StreamId id : ids) {
+    group.Acknowledge(id);
+    pending_ranges_.Forget(id);
+  }
   Count(group);
 }
 
@@ -200,6 +212,7 @@ ConsumerGroup StreamGroups::Take(std::string_view name) {
   ConsumerGroup group = *groups_.Find(name);
   Uncount(group);
   groups_.Erase(name);
+  ForgetPendingRanges();
   return group;
 }
 

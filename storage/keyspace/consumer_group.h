@@ -14,6 +14,7 @@
 #include "absl/functional/function_ref.h"
 #include "storage/base/types.h"
 #include "storage/keyspace/pending_entries.h"
+#include "storage/keyspace/pending_ranges.h"
 #include "storage/keyspace/stream_id.h"
 #include "storage/keyspace/value_type.h"
 #include "storage/values/shared_map.h"
@@ -126,7 +127,8 @@ class ConsumerGroup {
 class StreamGroups {
  public:
   const SharedMap<ConsumerGroup>& all() const { return groups_; }
-  size_t bytes() const { return groups_.bytes() + group_bytes_; }
+  size_t bytes() const { return groups_.bytes() + group_bytes_ + pending_ranges_.bytes(); }
+  const PendingRanges& pending_ranges() const { return pending_ranges_; }
   // No higher ID was ever pending in a group.
   StreamId highest_id() const { return highest_id_; }
   // How many abandoned entries the groups hold.
@@ -138,11 +140,15 @@ class StreamGroups {
   void Add(ConsumerGroup group);
   // The group exists.
   void Change(std::string_view name, absl::FunctionRef<void(ConsumerGroup&)> change);
+  // The group exists, and these distinct entries are pending in it.
+  void Acknowledge(std::string_view name, std::span<const StreamId> ids);
   // Changes every group for which `wanted` is true.
   void ChangeEach(absl::FunctionRef<bool(const ConsumerGroup&)> wanted, absl::FunctionRef<void(ConsumerGroup&)> change);
   ConsumerGroup Take(std::string_view name);
   // Removes some abandoned entries. There is one at least.
   void Sweep();
+  void AddPendingRange(const StreamIdRange& range) { pending_ranges_.Add(range); }
+  void ForgetPendingRanges() { pending_ranges_ = PendingRanges(); }
   bool DropSome(size_t* budget) { return groups_.DropSome(budget); }
 
  private:
@@ -151,6 +157,7 @@ class StreamGroups {
   void Uncount(const ConsumerGroup& group);
 
   SharedMap<ConsumerGroup> groups_;
+  PendingRanges pending_ranges_;
   size_t group_bytes_ = 0;
   uint64_t abandoned_ = 0;
   StreamId highest_id_;

@@ -285,6 +285,8 @@ void StreamOps::SetCounters(Entry* entry, const StreamCounters& counters) {
   const StreamId before = std::exchange(head.counters, counters).last_id;
   SetHead(entry, head);
   if (counters.last_id > before) NoteLastIdRaised(entry, before);
+  // New entries may now get IDs in those ranges.
+  if (counters.last_id < before && head.groups != nullptr) OwnGroups(entry).ForgetPendingRanges();
 }
 
 StreamGroups& StreamOps::OwnGroups(Entry* entry) {
@@ -318,17 +320,16 @@ Entry* StreamOps::RemoveGroup(Entry* entry, std::string_view name) {
 Entry* StreamOps::AcknowledgeRange(Entry* entry, std::string_view group, const StreamIdRange& range) {
   // Up to this many entries are erased faster than every consumer's list is searched and cut.
   constexpr uint64_t kShortRange = 256;
-  Entry* removed = nullptr;
-  ChangeGroup(entry, group, [&](ConsumerGroup& changed) {
-    if (changed.pending().abandoned() > 0 || changed.pending().CountInStream(range) > kShortRange) {
-      removed = NewWith(changed.AcknowledgeInStream(range));
-      return;
-    }
-    absl::InlinedVector<StreamId, 16> ids;
-    changed.pending().ForEachInStream(range, [&ids](const PendingEntry& pending) { ids.push_back(pending.key()); });
-    for (const StreamId id : ids) changed.Acknowledge(id);
-  });
-  return removed;
+  const PendingEntries& pending = Stream(*entry).groups().Find(group)->pending();
+  if (pending.abandoned() > 0 || pending.CountInStream(range) > kShortRange) {
+    Entry* removed = nullptr;
+    ChangeGroup(entry, group, [&](ConsumerGroup& changed) { removed = NewWith(changed.AcknowledgeInStream(range)); });
+    return removed;
+  }
+  absl::InlinedVector<StreamId, 16> ids;
+  pending.ForEachInStream(range, [&ids](const PendingEntry& one) { ids.push_back(one.key()); });
+  Acknowledge(entry, group, ids);
+  return nullptr;
 }
 
 StreamProducers& StreamOps::OwnProducers(Entry* entry) {

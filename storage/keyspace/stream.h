@@ -99,6 +99,8 @@ class Stream {
   const StreamProducers* producers() const { return head_.producers == nullptr ? nullptr : &head_.producers->value(); }
 
   const SharedMap<ConsumerGroup>& groups() const;
+  // It has a group.
+  const PendingRanges& pending_ranges() const { return head_.groups->value().pending_ranges(); }
   // How many abandoned entries its groups hold (storage/keyspace/pending_entries.h).
   uint64_t abandoned() const { return head_.groups == nullptr ? 0 : head_.groups->value().abandoned(); }
   // The index of the first entry that a group at this position has not read.
@@ -150,6 +152,11 @@ class StreamOps {
   static void ChangeGroup(Entry* entry, std::string_view name, absl::FunctionRef<void(ConsumerGroup&)> change);
   // The group exists. Returns what the caller is to free for it.
   [[nodiscard]] static Entry* RemoveGroup(Entry* entry, std::string_view name);
+  // See StreamGroups.
+  static void Acknowledge(Entry* entry, std::string_view group, std::span<const StreamId> ids) {
+    OwnGroups(entry).Acknowledge(group, ids);
+  }
+  static void AddPendingRange(Entry* entry, const StreamIdRange& range) { OwnGroups(entry).AddPendingRange(range); }
   // Removes from a group that exists the pending entries of the stream's entries in `range`, which begins at the lowest
   // ID or above. Returns what the caller is to free for them, or null.
   [[nodiscard]] static Entry* AcknowledgeRange(Entry* entry, std::string_view group, const StreamIdRange& range);

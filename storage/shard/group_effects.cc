@@ -30,13 +30,21 @@ class LocatedGroup {
     return [this](StreamId id) { return stream().Has(id); };
   }
   void Change(absl::FunctionRef<void(ConsumerGroup&)> change) {
+    Edit([&](Entry* entry) { StreamOps::ChangeGroup(entry, ref_.name, change); });
+  }
+  void Acknowledge(std::span<const StreamId> ids) {
+    Edit([&](Entry* entry) { StreamOps::Acknowledge(entry, ref_.name, ids); });
+  }
+
+ private:
+  template <typename F>
+  void Edit(const F& edit) {
     database_.Edit(ref_.key, at_, [&](Entry* entry) {
-      StreamOps::ChangeGroup(entry, ref_.name, change);
+      edit(entry);
       return entry;
     });
   }
 
- private:
   Database& database_;
   const GroupRef& ref_;
   const Table::Position at_;
@@ -205,9 +213,7 @@ uint64_t Shard::GroupAcknowledge(const GroupRef& ref, std::span<const StreamId> 
               IdWords({found.data(), RecordsEffects() ? found.size() : 0}).words())) {
     return 0;
   }
-  group.Change([&](ConsumerGroup& changed) {
-    for (const StreamId id : found) changed.Acknowledge(id);
-  });
+  group.Acknowledge(found);
   return found.size();
 }
 
@@ -237,6 +243,14 @@ bool Shard::SweepPendingEntries() {
     return true;
   }
   return false;
+}
+
+void Shard::GroupsNotePending(uint32_t db, const Key& key, std::span<const StreamIdRange> ranges) {
+  if (ranges.empty() || !slot_guard_.Allows(key.slot)) return;
+  keyspace_->db(db).Edit(key, [&](Entry* entry) {
+    for (const StreamIdRange& range : ranges) StreamOps::AddPendingRange(entry, range);
+    return entry;
+  });
 }
 
 void Shard::GroupTouchConsumer(const GroupRef& ref, std::string_view consumer, UnixMillis time) {

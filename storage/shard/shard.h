@@ -283,6 +283,8 @@ class Shard {
   // Frees a bounded number of the pending entries that deleted consumers have left behind. This is not an effect, since
   // no command sees them. Not inside a bracket. False: there were none.
   bool SweepPendingEntries();
+  // Adds to Stream::pending_ranges of a key that holds a stream with groups. This is not an effect either.
+  void GroupsNotePending(uint32_t db, const Key& key, std::span<const StreamIdRange> ranges);
   // Sets when a consumer was last seen. Like the access time of a key, this is not an effect and is not logged, so that
   // polling an idle stream causes no disk writes.
   void GroupTouchConsumer(const GroupRef& ref, std::string_view consumer, UnixMillis time);

@@ -3,11 +3,15 @@
 #include <algorithm>
 #include <array>
 #include <bitset>
+#include <optional>
 
 #include "absl/functional/function_ref.h"
 
 namespace skein::node::streams {
 namespace {
+
+// How many entries are looked at together.
+constexpr uint64_t kMixedBatch = 256;
 
 // The highest index from `first` to `end` for which `holds` is true. It is true for `first` without being asked, and
 // false for all above the result. The number of calls is logarithmic in the distance to the result.
@@ -23,13 +27,35 @@ uint64_t LastThatHolds(uint64_t first, uint64_t end, absl::FunctionRef<bool(uint
 
 }  // namespace
 
-AcknowledgedRuns::AcknowledgedRuns(const storage::Stream& stream, uint64_t end, uint64_t most)
+AcknowledgedRuns::AcknowledgedRuns(const storage::Stream& stream, uint64_t end, uint64_t most, uint64_t most_steps)
     : stream_(stream), end_(end), most_(most) {
-  while (!done()) {
-    TakeAcknowledgedRun();
-    if (!done()) SkipPendingRuns();
-    if (!done()) TakeFromMixedEntries();
+  while (next_ < end_ && count_ < most_ && steps_ < most_steps) {
+    const std::optional<storage::StreamIdRange> known = stream_.pending_ranges().From(next_id_);
+    gap_end_ = known ? std::min(end_, stream_.CountBelow(known->first)) : end_;
+    known&& next_ >= gap_end_ ? SkipKnown(*known) : SearchGap();
   }
+}
+
+void AcknowledgedRuns::SkipKnown(const storage::StreamIdRange& known) {
+  ++steps_;
+  if (next_id_ < known.first) pending_ranges_.push_back({next_id_, known.last});
+  const storage::StreamId last = stream_.pending_ranges().EndOfChain(known);
+  next_ = stream_.CountUpTo(last);
+  next_id_ = last.Next().value_or(last);
+}
+
+void AcknowledgedRuns::SearchGap() {
+  const uint64_t first = next_, taken = count_;
+  TakeAcknowledgedRun();
+  if (!done()) SkipPendingRuns();
+  if (!done()) TakeFromMixedEntries();
+  // A range is forgotten when one of its entries is acknowledged, so it needs one that is pending. A short one at the
+  // end is cheaper to search again.
+  const bool at_end = next_ == end_ || count_ == most_;
+  if (next_ - first == count_ - taken || (at_end && next_ - first < kMixedBatch)) return;
+  const storage::StreamId last = stream_.At(next_ - 1).id();
+  pending_ranges_.push_back({next_id_, last});
+  next_id_ = last.Next().value_or(last);
 }
 
 uint64_t AcknowledgedRuns::PendingBefore(const storage::ConsumerGroup& group, uint64_t last) {
@@ -44,7 +70,7 @@ void AcknowledgedRuns::Take(uint64_t index, uint64_t count) {
 }
 
 void AcknowledgedRuns::TakeAcknowledgedRun() {
-  uint64_t last = next_ + std::min(end_ - next_, most_ - count_);
+  uint64_t last = next_ + std::min(gap_end_ - next_, most_ - count_);
   stream_.groups().ForEach([&](const storage::ConsumerGroup& group) {
     last = LastThatHolds(next_, last, [&](uint64_t index) { return PendingBefore(group, index) == 0; });
   });
@@ -54,18 +80,18 @@ void AcknowledgedRuns::TakeAcknowledgedRun() {
 
 void AcknowledgedRuns::SkipPendingRuns() {
   stream_.groups().ForEach([&](const storage::ConsumerGroup& group) {
-    next_ = LastThatHolds(next_, end_, [&](uint64_t index) { return PendingBefore(group, index) == index - next_; });
+    next_ =
+        LastThatHolds(next_, gap_end_, [&](uint64_t index) { return PendingBefore(group, index) == index - next_; });
   });
 }
 
 // Where runs are short, looking at each entry is faster than counting.
 void AcknowledgedRuns::TakeFromMixedEntries() {
-  constexpr uint64_t kBatch = 256;
-  const uint64_t size = std::min(kBatch, end_ - next_);
-  std::array<storage::StreamId, kBatch> ids;
+  const uint64_t size = std::min(kMixedBatch, gap_end_ - next_);
+  std::array<storage::StreamId, kMixedBatch> ids;
   size_t at = 0;
   stream_.ForEach(next_, next_ + size, [&](const storage::StreamEntry& entry) { ids[at++] = entry.id(); });
-  std::bitset<kBatch> pending;
+  std::bitset<kMixedBatch> pending;
   stream_.groups().ForEach([&](const storage::ConsumerGroup& group) {
     at = 0;
     group.pending().ForEachInStream({ids[0], ids[size - 1]}, [&](const storage::PendingEntry& entry) {
@@ -73,10 +99,9 @@ void AcknowledgedRuns::TakeFromMixedEntries() {
       pending[at] = true;
     });
   });
-  for (size_t i = 0; i < size && count_ < most_; ++i) {
-    if (!pending[i]) Take(next_ + i, 1);
+  for (size_t i = 0; i < size && count_ < most_; ++i, ++next_) {
+    if (!pending[i]) Take(next_, 1);
   }
-  next_ += size;
   steps_ += size;
 }
 

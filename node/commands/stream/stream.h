@@ -134,8 +134,9 @@ bool TakeReferences(Args* words, std::optional<References>* references);
 // Removes the `count` (above 0) oldest entries from the pending entries of all groups.
 void DropReferencesToOldest(Call& call, const storage::Key& key, const storage::Stream& stream, uint64_t count);
 // Trims up to `most` of the entries before the index `end` that all groups have acknowledged. Returns how many.
+// `approximate`: it may stop early, and leave the rest to the next call.
 uint64_t TrimAcknowledged(Call& call, const storage::Key& key, const storage::Stream& stream, uint64_t end,
-                          uint64_t most);
+                          uint64_t most, bool approximate);
 
 }  // namespace streams
 }  // namespace skein::node

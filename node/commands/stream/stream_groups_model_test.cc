@@ -254,6 +254,57 @@ TEST_P(ConsumerGroupsModel, FollowsAModelWhileAbandonedEntriesAreSwept) {
   ExpectReplayEqual();
 }
 
+// Two groups have the entries pending in a random pattern, so the trims depend on storage::PendingRanges.
+TEST_P(ConsumerGroupsModel, AckedTrimsWhatNoGroupHasPending) {
+  std::mt19937 random(GetParam());
+  std::set<uint64_t> entries, pending[2];
+  uint64_t last = 0, removed = 0;
+  const auto add = [&](uint64_t count) {
+    const uint64_t first = last + 1;
+    while (count-- > 0) h_.Run(fmt::format("XADD s {} f v", *entries.insert(++last).first));
+    for (const int group : {0, 1}) h_.Run(fmt::format("XREADGROUP GROUP {} c STREAMS s >", group));
+    for (uint64_t id = first; id <= last; ++id) {
+      const size_t group = random() % 2;
+      pending[group].insert(id);
+      pending[1 - group].erase(id);
+      h_.Run(fmt::format("XACK s {} {}", 1 - group, id));
+    }
+  };
+  for (const int group : {0, 1}) h_.Run(fmt::format("XGROUP CREATE s {} 0 MKSTREAM", group));
+  for (int step = 0; step < 300; ++step) {
+    if (entries.size() < 1500) add(1500);
+    const uint64_t choice = random() % 100, id = *std::next(entries.begin(), random() % entries.size());
+    const size_t group = random() % 2;
+    if (choice < 85) {
+      for (uint64_t one = id, end = id + (choice < 75 ? 1 : 400); one < end; ++one) {
+        for (size_t g = choice < 80 ? 0 : group; g < 2; ++g) {
+          ASSERT_EQ(Ask(fmt::format("XACK s {} {}", g, one)), std::to_string(pending[g].erase(one)));
+        }
+      }
+    } else if (choice < 93) {
+      ASSERT_EQ(Ask(fmt::format("XDEL s {}", id)), std::to_string(entries.erase(id)));
+    } else if (choice < 96) {
+      // The IDs are used again, by entries that are pending in no group.
+      h_.Run("XTRIM s MAXLEN 0");
+      h_.Run(fmt::format("XSETID s {} MAXDELETEDID 0-1", last));
+      ASSERT_EQ(Ask(fmt::format("XSETID s {}", id)), "+OK");
+      entries.clear();
+      for (uint64_t one = id + 1; one <= last; ++one) h_.Run(fmt::format("XADD s {} f v", *entries.insert(one).first));
+    } else {
+      h_.Run(fmt::format("XGROUP {} s {} {}", choice < 98 ? "DELCONSUMER" : "DESTROY", group, choice < 98 ? "c" : ""));
+      h_.Run(fmt::format("XGROUP CREATE s {} $", group));
+      pending[group].clear();
+    }
+    const size_t before = entries.size(), length = random() % 3 == 0 ? 0 : before - std::min<size_t>(before, 2);
+    std::erase_if(entries, [&, size = before](uint64_t one) mutable {
+      return size > length && !pending[0].contains(one) && !pending[1].contains(one) && size-- > 0;
+    });
+    ASSERT_EQ(Ask(fmt::format("XTRIM s MAXLEN {} ACKED", length)), std::to_string(before - entries.size())) << step;
+    removed += before - entries.size();
+  }
+  EXPECT_GT(removed, 1000u);
+}
+
 INSTANTIATE_TEST_SUITE_P(Seeds, ConsumerGroupsModel, testing::Values(1, 2));
 
 }  // namespace

@@ -54,13 +54,14 @@ class ConsumerGroups : public testing::Test {
     }
     EXPECT_EQ(storage::PictureOf(replayed), storage::PictureOf(h_.shard(0)));
     EXPECT_EQ(storage::DigestOf(replayed).Hex(), storage::DigestOf(h_.shard(0)).Hex());
-    if (!swept_) {
+    if (!swept_ && !trimmed_acked_) {
       EXPECT_EQ(replayed.entry_bytes(), h_.shard(0).entry_bytes());
     }
   }
 
   Harness h_;
   bool swept_ = false;
+  bool trimmed_acked_ = false;  // what such a trim remembers is not logged either
 };
 
 }  // namespace skein::node

@@ -30,7 +30,7 @@ class LargeConsumerGroups : public ConsumerGroups {
     for (int id = 2; id <= kEntries; id += 2) h_.Run(fmt::format("XDEL s {}", id));
   }
   uint64_t StepsToFindAcknowledged(uint64_t expected) {
-    const streams::AcknowledgedRuns found(StreamAt(), StreamAt().size(), UINT64_MAX);
+    const streams::AcknowledgedRuns found(StreamAt(), StreamAt().size(), UINT64_MAX, UINT64_MAX);
     EXPECT_EQ(found.count(), expected);
     return found.steps();
   }
@@ -98,12 +98,37 @@ TEST_F(LargeConsumerGroups, AckedPassesPendingEntriesByCounting) {
   EXPECT_EQ(Effects("XADD s ACKED MAXLEN 5 20001 f v"), "XADD s 20001-0 f v XTRIMRUNS s 7500 1");
 }
 
+TEST_F(LargeConsumerGroups, AckedLooksOnceAtEntriesThatArePendingInDifferentGroups) {
+  h_.Run("XGROUP CREATE s other 0");
+  h_.Run("XREADGROUP GROUP other a STREAMS s >");
+  for (int id = 1; id <= kEntries; ++id) h_.Run(fmt::format("XACK s {} {}", id % 2 == 0 ? "g" : "other", id));
+  EXPECT_GT(StepsToFindAcknowledged(0), kEntries * 9u / 10);
+  EXPECT_EQ(Ask("XTRIM s MAXLEN 0 ACKED"), "0");
+  EXPECT_LT(StepsToFindAcknowledged(0), 300u);
+  h_.Run("XACK s g 5001 15001");
+  EXPECT_LT(StepsToFindAcknowledged(2), 900u);
+  EXPECT_EQ(Effects("XTRIM s MAXLEN 0 ACKED"), "XTRIMRUNS s 5000 1 15000 1");
+  EXPECT_LT(StepsToFindAcknowledged(0), 300u);
+}
+
+TEST_F(LargeConsumerGroups, AnApproximateAckedTrimStopsEarlyAndResumes) {
+  constexpr int kMany = 60'000;
+  for (int id = kEntries + 1; id <= kMany; ++id) h_.Run(fmt::format("XADD s {} f v", id));
+  h_.Run("XGROUP CREATE s other 0");
+  for (const char* group : {"g", "other"}) h_.Run(fmt::format("XREADGROUP GROUP {} a STREAMS s >", group));
+  for (int id = 1; id <= kMany; ++id) h_.Run(fmt::format("XACK s {} {}", id % 2 == 0 ? "g" : "other", id));
+  h_.Run(fmt::format("XACK s other {}", kMany));
+  EXPECT_EQ(Ask("XTRIM s MAXLEN ~ 0 ACKED"), "0");
+  EXPECT_EQ(Ask("XTRIM s MAXLEN ~ 0 ACKED"), "1");
+}
+
 TEST_F(LargeConsumerGroups, AckedCutsOutAcknowledgedEntriesBehindAPendingOne) {
   for (const char* command : {"XCLAIM s g c 0 1", "XGROUP DELCONSUMER s g a", "XGROUP DELCONSUMER s g b"})
     h_.Run(command);
   EXPECT_LT(StepsToFindAcknowledged(kEntries - 1), 400u);
   EXPECT_EQ(Effects("XTRIM s MAXLEN 0 ACKED"), "XTRIMRUNS s 1 19999");
   EXPECT_EQ(Ask("XRANGE s - +"), "1-0 f v");
+  trimmed_acked_ = true;
   ExpectReplayEqual();
 }
 

@@ -122,15 +122,18 @@ void DropReferencesToOldest(Call& call, const Key& key, const Stream& stream, ui
     call.shard->GroupAcknowledgeOldest({call.caller.db, key, name}, count);
 }
 
-uint64_t TrimAcknowledged(Call& call, const Key& key, const Stream& stream, uint64_t end, uint64_t most) {
+uint64_t TrimAcknowledged(Call& call, const Key& key, const Stream& stream, uint64_t end, uint64_t most,
+                          bool approximate) {
+  constexpr uint64_t kApproximateSteps = 50'000;  // about a millisecond
   stream.groups().ForEach(
       [&](const ConsumerGroup& group) { end = std::min(end, stream.FirstUnread(group.position())); });
-  const AcknowledgedRuns found(stream, end, most);
+  const AcknowledgedRuns found(stream, end, most, approximate ? kApproximateSteps : UINT64_MAX);
   if (found.runs().size() == 1 && found.runs().front().index == 0) {
     call.shard->StreamTrim(call.caller.db, key, stream.size() - found.count());
   } else {
     call.shard->StreamTrimRuns(call.caller.db, key, found.runs());
   }
+  call.shard->GroupsNotePending(call.caller.db, key, found.pending_ranges());
   return found.count();
 }
 

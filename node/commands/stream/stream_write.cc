@@ -111,7 +111,8 @@ uint64_t Trim(Call& call, const Key& key, const Stream& stream, const Options& o
   if (count == 0) return 0;
   if (MindsGroups(stream, o) && o.references == References::kAcknowledged) {
     return streams::TrimAcknowledged(call, key, stream,
-                                     o.trim == Options::Trim::kMinId ? stream.CountBelow(o.min_id) : size, count);
+                                     o.trim == Options::Trim::kMinId ? stream.CountBelow(o.min_id) : size, count,
+                                     o.approximate && o.limit != 0);
   }
   if (MindsGroups(stream, o)) streams::DropReferencesToOldest(call, key, stream, count);
   call.shard->StreamTrim(call.caller.db, key, size - count);
