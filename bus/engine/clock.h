@@ -15,6 +15,7 @@ class Clock {
   Clock(const Now* now, const EngineOptions* options) : now_(now), options_(options) {}
 
   int64_t now() const { return now_->mono_ms; }  // in milliseconds, like all times of the engine
+  int64_t unix_ms() const { return now_->unix_ms; }
   int64_t timeout() const { return options_->node_timeout_ms; }
   // How long a lease of `node` lasts, and so every promise to it.
   int64_t LeaseOf(const Node& node) const { return node.record().lease_ms != 0 ? node.record().lease_ms : timeout(); }

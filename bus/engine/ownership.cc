@@ -32,6 +32,7 @@ void EngineCore::RebuildOwners() {
   own.lease_ms = own_.record.lease_ms();
   own.claims = ToRanges(own_.claims & ~own_.closing);
   const VoidClaims voided(table_, own);
+  slots_.intrusion = voided.intrusion();
   for (const Node* node : claimants) {
     const auto assign = [&](const std::vector<SlotRange>& slots) {
       for (SlotRange r : slots) std::fill(&slots_.owner[r.first], &slots_.owner[r.last] + 1, node->index);

@@ -54,7 +54,7 @@ void QuorumFailover::TakeOver(uint64_t request) {
   }
   quorum::Configuration first = group_->governed() ? *group_->newest() : quorum::Configuration();
   // The configuration may be outdated, and must not take slots back from another group.
-  SlotSet slots = ToSet(first.slots);
+  SlotSet slots = ToSet(first.slots) & ~slots_->intrusion.slots;
   for (const auto& node : table_->all()) {
     if (!node->owner()) continue;
     if (node->record().shard_id != group_->id()) {
@@ -71,6 +71,7 @@ void QuorumFailover::TakeOver(uint64_t request) {
   first.version = {first.epoch, random_->Next(), first.version.number + 1};
   first.slots = ToRanges(slots);
   ++first.takeovers;
+  first.assigned_unix_ms = clock_.unix_ms();
   group_->Found(std::move(first), /*takeover=*/true);
   out_->Note(EventKind::kQuorum, "CLUSTER FAILOVER TAKEOVER: acknowledged writes of this shard may be lost");
   out_->Reply(request);

@@ -98,6 +98,7 @@ void QuorumGroup::WriteRecord(const quorum::Configuration& configuration) {
   if (encoded.SerializeAsString() == parts_.own->record.configuration().SerializeAsString()) return;
   *parts_.own->record.mutable_configuration() = std::move(encoded);
   parts_.own->Changed();
+  parts_.dirty->owners = true;  // see VoidClaims
   parts_.epochs->Observe(configuration.epoch);
   parts_.out->Note(EventKind::kQuorum,
                    absl::StrCat("configuration ", configuration.version.number, ": ", Summary(configuration)));
@@ -156,13 +157,15 @@ void QuorumGroup::FollowPrimary(const quorum::Configuration& configuration) {
   parts_.membership->Follow(primary, absl::StrCat("it is the primary of configuration ", configuration.version.number));
 }
 
-// Owners keep distinct epochs by the same rule as EngineCore::ResolveCollision.
+// Owners keep distinct epochs by the same rule as EngineCore::ResolveCollision. Other nodes route by epochs, so this
+// one must also outrank a group that wrongly claims its slots.
 uint64_t QuorumGroup::MinEpoch() const {
   const uint64_t epoch = parts_.own->record.config_epoch();
   const auto above = std::ranges::count_if(parts_.table->all(), [&](const auto& node) {
     return node->owner() && node->record().config_epoch == epoch && self().node < node->id();
   });
-  return above == 0 || slots_.none() ? epoch : parts_.epochs->Max() + static_cast<uint64_t>(above);
+  if (above != 0 && slots_.any()) return parts_.epochs->Max() + static_cast<uint64_t>(above);
+  return std::max(epoch, parts_.slots->intrusion.winning_epoch);
 }
 
 void QuorumGroup::Propose(bool end) {

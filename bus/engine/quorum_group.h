@@ -29,6 +29,7 @@ class QuorumGroup {
   struct Parts {
     const NodeTable* table;
     OwnState* own;
+    const SlotMap* slots;
     Dirty* dirty;
     Epochs* epochs;
     Promotion* promotion;

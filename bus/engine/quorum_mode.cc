@@ -23,8 +23,8 @@ QuorumMode::QuorumMode(const Parts& parts)
     : parts_(parts),
       view_(parts.table, parts.slots, parts.epochs, parts.clock),
       consensus_(&view_, parts.random),
-      group_({parts.table, parts.own, parts.dirty, parts.epochs, parts.promotion, parts.right, parts.membership,
-              parts.options, &view_, &consensus_, parts.random, parts.out}),
+      group_({parts.table, parts.own, parts.slots, parts.dirty, parts.epochs, parts.promotion, parts.right,
+              parts.membership, parts.options, &view_, &consensus_, parts.random, parts.out}),
       failover_(parts.table, parts.own, parts.slots, parts.epochs, &group_, parts.random, parts.clock, parts.out),
       commands_(parts.table, parts.own, parts.slots, &consensus_.groups(), &census_, &group_, parts.dirty, parts.clock,
                 parts.out) {}
@@ -179,6 +179,7 @@ void QuorumMode::TendFounding() {
       if (last->version.generation >= first.version.generation) first.version = last->version;
       first.version.number = last->version.number + 1;
     }
+    quorum::MarkAssigned(view_, &first);
     group_.Found(std::move(first), /*takeover=*/false);
     founding = false;
   }

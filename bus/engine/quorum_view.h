@@ -20,6 +20,7 @@ class QuorumView final : public quorum::ClusterView {
       : table_(table), slots_(slots), epochs_(epochs), clock_(clock) {}
 
   int64_t now_ms() const override { return clock_.now(); }
+  int64_t unix_ms() const override { return clock_.unix_ms(); }
   int64_t timeout_ms() const override { return clock_.timeout(); }
   bool Suspected(const NodeId& node) const override;
   bool InGroup(const NodeId& node, const NodeId& group) const override;

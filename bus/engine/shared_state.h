@@ -10,6 +10,7 @@
 #include "bus/engine/ids.h"
 #include "bus/engine/node.h"
 #include "bus/engine/slots.h"
+#include "bus/engine/void_claims.h"
 
 namespace skein::bus {
 
@@ -47,6 +48,7 @@ struct SlotMap {
   std::vector<uint16_t> owner = std::vector<uint16_t>(kSlots, kNobody);  // Node::index, or kNobody
   uint32_t unassigned = kSlots;
   std::map<uint16_t, Override> overrides;
+  Intrusion intrusion;
 };
 
 // What the data plane last reported (DataPlaneEvent).

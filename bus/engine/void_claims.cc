@@ -1,5 +1,8 @@
 #include "bus/engine/void_claims.h"
 
+#include <algorithm>
+#include <tuple>
+
 #include "absl/container/inlined_vector.h"
 
 namespace skein::bus {
@@ -9,6 +12,18 @@ namespace {
 const quorum::Configuration* NewerConfiguration(const Record& a, const Record& b) {
   if (a.configuration == nullptr || b.configuration == nullptr) return (a.configuration ? a : b).configuration.get();
   return (a.configuration->version > b.configuration->version ? a : b).configuration.get();
+}
+
+SlotSet GivenSlots(const quorum::Configuration& configuration) {
+  SlotSet given;
+  for (const quorum::Transfer& transfer : configuration.transfers) {
+    if (transfer.stage == quorum::Transfer::Stage::kGiven) given |= ToSet(transfer.slots);
+  }
+  return given;
+}
+
+bool AssignedEarlier(const quorum::Configuration& a, const quorum::Configuration& b) {
+  return std::tie(a.assigned_unix_ms, a.group) < std::tie(b.assigned_unix_ms, b.group);
 }
 
 }  // namespace
@@ -40,6 +55,29 @@ VoidClaims::VoidClaims(const NodeTable& table, const Record& own) {
         slots_[node->index] |= ToSet(later.claims);
       }
     }
+  }
+  if (own.configuration != nullptr && !own.configuration->ended && own.configuration->primary == own.id) {
+    VoidIntruders(table, own);
+  }
+}
+
+void VoidClaims::VoidIntruders(const NodeTable& table, const Record& own) {
+  const SlotSet held = ToSet(own.configuration->slots) & ToSet(own.claims) & ~GivenSlots(*own.configuration);
+  for (const auto& node : table.all()) {
+    const Record& other = node->record();
+    if (node->self || other.shard_id == own.shard_id || other.config_epoch < own.config_epoch ||
+        !Overlap(other.claims, own.claims)) {
+      continue;
+    }
+    SlotSet contested = held & ToSet(other.claims);
+    if (other.configuration != nullptr) {
+      contested &= ~GivenSlots(*other.configuration);
+      if (AssignedEarlier(*other.configuration, *own.configuration)) contested &= ~ToSet(other.configuration->slots);
+    }
+    if (contested.none()) continue;
+    slots_[node->index] |= contested;
+    intrusion_.slots |= contested;
+    intrusion_.winning_epoch = std::max(intrusion_.winning_epoch, other.config_epoch + 1);
   }
 }
 

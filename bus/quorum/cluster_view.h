@@ -14,6 +14,7 @@ namespace skein::bus::quorum {
 class ClusterView {
  public:
   virtual int64_t now_ms() const = 0;  // monotonic
+  virtual int64_t unix_ms() const = 0;
   virtual int64_t timeout_ms() const = 0;
   // Unknown nodes are suspected.
   virtual bool Suspected(const NodeId& node) const = 0;

@@ -102,6 +102,7 @@ void Encode(const Configuration& configuration, proto::GroupConfiguration* out) 
   }
   out->set_ended(configuration.ended);
   out->set_takeovers(configuration.takeovers);
+  out->set_assigned_unix_ms(configuration.assigned_unix_ms);
 }
 
 ConfigurationPtr Decode(const proto::GroupConfiguration& in) {
@@ -111,6 +112,7 @@ ConfigurationPtr Decode(const proto::GroupConfiguration& in) {
   out->epoch = in.epoch();
   out->ended = in.ended();
   out->takeovers = in.takeovers();
+  out->assigned_unix_ms = in.assigned_unix_ms();
   if (!DecodeId(in.group(), &out->group) || !DecodeId(in.primary(), &out->primary) || out->term == 0 ||
       out->version.number > kMaxNumber || out->version.generation > out->epoch || !DecodeLists(in, out.get()) ||
       !ReadSlots(in.slots(), &out->slots)) {

@@ -46,6 +46,7 @@ inline ConfigurationPtr Elected(const Configuration& base, uint64_t term) {
 
 struct FakeCluster final : ClusterView {
   int64_t now_ms() const override { return now; }
+  int64_t unix_ms() const override { return now_ms(); }
   int64_t timeout_ms() const override { return 1000; }
   bool Suspected(const NodeId& node) const override { return suspected.contains(node); }
   bool InGroup(const NodeId&, const NodeId&) const override { return true; }

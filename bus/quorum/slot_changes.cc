@@ -29,6 +29,12 @@ bool Fit(const std::vector<Transfer>& transfers, size_t most) {
 
 }  // namespace
 
+void MarkAssigned(const ClusterView& cluster, Configuration* configuration) {
+  configuration->assigned_unix_ms = cluster.unix_ms();
+  // The record of a lost and forgotten owner can come back with a node that has missed the FORGET.
+  configuration->epoch = std::max(configuration->epoch, cluster.MaxEpoch()) + 1;
+}
+
 std::string SlotChanges::WhyBusy(const Configuration& saved, const Transfer& transfer) const {
   std::vector<Transfer> all = saved.transfers;
   all.insert(all.end(), given_.begin(), given_.end());
@@ -163,7 +169,10 @@ void SlotChanges::AbortDoubts(Configuration* next) const {
 }
 
 void SlotChanges::Propose(const SlotSet& released, Configuration* next) {
-  if (added_.any()) next->slots = ToRanges(ToSet(next->slots) | added_);
+  if (added_.any()) {
+    next->slots = ToRanges(ToSet(next->slots) | added_);
+    MarkAssigned(*cluster_, next);
+  }
   std::erase_if(given_, [&](const Transfer& transfer) { return !Contains(*next, transfer.slots); });
   std::vector<Transfer> transfers = std::exchange(next->transfers, {});
   for (Transfer transfer : given_) {

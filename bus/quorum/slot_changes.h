@@ -12,6 +12,9 @@
 
 namespace skein::bus::quorum {
 
+// For a configuration that gets slots other than by a migration.
+void MarkAssigned(const ClusterView& cluster, Configuration* configuration);
+
 class SlotChanges {
  public:
   // Both must outlive this. `groups` has the configurations of the other groups.

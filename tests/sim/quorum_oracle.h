@@ -32,6 +32,7 @@ class QuorumOracle {
   void OnConfiguration(const proto::GroupConfiguration& encoded);
 
   Value Append(Value to);
+  bool Includes(Value value, Value earlier) const;
   // A client has been told that the write of `value` was not executed.
   void Deny(Value value) { values_[value].denied = true; }
   // What was known when a command began.
@@ -72,7 +73,6 @@ class QuorumOracle {
   };
 
   void Unsafe(const std::string& what) { world_.Broken(kUnsafe + what); }
-  bool Includes(Value value, Value earlier) const;
   void TakeNewest(const bus::quorum::ConfigurationPtr& configuration);
   void Lapse(Parts parts);
 
