@@ -63,7 +63,7 @@ bool FlowSender::OnFrame(const Frame& frame) {
   if (uint64_t probe = 0; frame.type == FrameType::kProbeAnswer && quorum_.has_value() &&
                           DecodeProbe(frame.payload, &probe) && quorum_->OnProbeAnswer(probe)) {
     quorum_->Watch(host_->end(), heard_ms_);
-    loop_->node().OnAcks();
+    loop_->node().OnAcks(loop_->index());
     return true;
   }
   AckPayload ack;
@@ -86,7 +86,7 @@ bool FlowSender::OnFrame(const Frame& frame) {
     if (in_step_ && (received > received_ || received >= host_->end())) seat_.KeepStep(heard_ms_);
   }
   received_ = std::max(received_, received);
-  loop_->node().OnAcks();
+  loop_->node().OnAcks(loop_->index());
   loop_->node().control().failover().OnAck();
   return true;
 }

@@ -64,8 +64,8 @@ class ReplicationHost : public Node {
   virtual void ReviewCommitPoint() = 0;
   // Every loop answers the clients that replicas' acknowledgements have satisfied; then `done` runs on loop 0.
   virtual void CheckAcks(std::function<void()> done) = 0;
-  // A replica has acknowledged.
-  virtual void OnAcks() = 0;
+  // A replica has acknowledged. Called on the thread of `on_loop`.
+  virtual void OnAcks(uint32_t on_loop) = 0;
 
   // ---- Exchanging the data set (shape_change.h)
   // Held while the data set is being exchanged, or must not be.

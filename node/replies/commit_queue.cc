@@ -207,15 +207,15 @@ bool CommitQueue::Announce() {
 
 // ---- Replicas
 
-void CommitQueue::NotifyAcks() {
+void CommitQueue::NotifyAcks(bool wake) {
   if (!awaits_acks_.load()) return;
   acks_.store(true);
-  loop_->Wake();
+  if (wake) loop_->Wake();
 }
 
 void CommitQueue::ExpectAcks(bool now) {
   awaits_acks_.store(true);
-  if (now) NotifyAcks();
+  if (now) NotifyAcks(/*wake=*/true);
 }
 
 void CommitQueue::TakeAcks(absl::FunctionRef<bool()> others_wait) {

@@ -80,8 +80,9 @@ class CommitQueue {
   void FailAllShards(const std::string& why);
 
   // ---- Acknowledgements of replicas
-  // Any thread. Wakes the loop if anything on it waits for one.
-  void NotifyAcks();
+  // Any thread. Tells the loop if anything on it waits for one. The loop's own thread need not wake it, since it checks
+  // has_acks() before it waits.
+  void NotifyAcks(bool wake);
   // `now`: some may have come already.
   void ExpectAcks(bool now);
   bool has_acks() const { return acks_.load(std::memory_order_relaxed); }

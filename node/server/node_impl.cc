@@ -143,8 +143,8 @@ SlotMigrations* NodeImpl::migrations() const { return migrations_.get(); }
 
 SyncService& NodeImpl::sync_clients() { return *sync_clients_; }
 
-void NodeImpl::OnAcks() {
-  for (auto& loop : loops_) loop->commits().NotifyAcks();
+void NodeImpl::OnAcks(uint32_t on_loop) {
+  for (auto& loop : loops_) loop->commits().NotifyAcks(/*wake=*/loop->index() != on_loop);
 }
 
 void NodeImpl::CheckAcks(std::function<void()> done) {

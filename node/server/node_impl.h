@@ -128,7 +128,7 @@ class NodeImpl final : public ReplicationHost {
   void NoteReplicaOf(std::vector<std::string> words) override;
   void ReviewCommitPoint() override;
   void CheckAcks(std::function<void()> done) override;
-  void OnAcks() override;
+  void OnAcks(uint32_t on_loop) override;
   std::mutex& layout_mutex() override { return layout_mutex_; }
   storage::DataSetOptions DataOptions(const Config& config) override;
   bool ExchangeData(std::unique_ptr<storage::DataSet>* data) override;  // rehost.cc

@@ -64,7 +64,8 @@ void LoopImpl::BeforeWait() {
     if (!commits_.Announce()) loop_.Wake();
   }
   loop_.FlushWakes();
-  if (locks_.has_unwritten() || commits_.has_held() || connections_.has_work() || publisher_.pending_bytes() != 0) {
+  if (locks_.has_unwritten() || commits_.has_held() || commits_.has_acks() || connections_.has_work() ||
+      publisher_.pending_bytes() != 0) {
     return loop_.Wake();
   }
   loop_.BeginIdle();
