@@ -197,6 +197,27 @@ def test_a_rolling_upgrade_of_the_configuration(cluster: Cluster) -> None:
         assert cluster.ask(pod + ".kv-skein-nodes", "CONFIG", "GET", "maxclients").split() == ["maxclients", "5000"]
 
 
+def test_write_commit_quorum(cluster: Cluster) -> None:
+    def await_in_sync() -> None:
+        def in_sync() -> bool:
+            return all({"cluster_quorum_state:on", "cluster_quorum_in_sync:2"}
+                       <= set(cluster.ask(pod + ".kv-skein-nodes", "CLUSTER", "INFO").split())
+                       for pod in cluster.machine.pods())
+        assert process.wait_until(in_sync, 60, 0.2), cluster.cli("CLUSTER", "DOCTOR")
+
+    cluster.install("writeCommit=quorum")
+    await_in_sync()
+    with cluster.load("quorum: a primary's pod lost"):
+        cluster.machine.remove([cluster.primary()], 0)
+        cluster.await_replicas()
+        cluster.settle()
+        await_in_sync()
+    with cluster.load("quorum: rolling upgrade"):
+        cluster.apply("config.maxclients=5000")
+        cluster.settle(180)
+        await_in_sync()
+
+
 def test_more_replicas(cluster: Cluster) -> None:
     cluster.install("preStopSeconds=1")
     with cluster.load("a second replica for each primary"):
