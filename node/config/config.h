@@ -100,6 +100,7 @@ struct Config {
   std::string appenddirname = "appendonlydir";
   std::string appendfilename = "appendonly.aof";  // of a folder that is imported
   bool aof_load_truncated = true;
+  bool skip_unsupported_keys = false;
   storage::AppendFsync appendfsync = storage::AppendFsync::kEverySec;
   WriteCommit write_commit = WriteCommit::kMemory;
   bool lazyfree_lazy_user_del = false, lazyfree_lazy_user_flush = false, lazyfree_lazy_expire = false;

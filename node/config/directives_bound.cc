@@ -292,6 +292,8 @@ void AddData(std::vector<Directive>* rows) {
                  "What Redis or Valkey called its append-only files: looked for on first start, and converted."),
           Bool("aof-load-truncated", &Config::aof_load_truncated, 0,
                "Cut the torn tail of a log at start, and report it; no: refuse to start."),
+          Bool("skip-unsupported-keys", &Config::skip_unsupported_keys, 0,
+               "In data from Redis or Valkey, skip and log keys of types that Skein lacks; no: refuse the data."),
           Custom("appendfsync", 0, ParseNamed<&Config::appendfsync, kFsyncNames>,
                  FormatNamed<&Config::appendfsync, kFsyncNames>,
                  "When the log is synced: always (before the reply), everysec, or no."),

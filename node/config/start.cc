@@ -48,6 +48,7 @@ storage::DataSetOptions DataSetOptionsOf(const Config& config, ImportCommand imp
   options.append_only = config.appendonly;
   options.fsync = EffectiveFsync(config);
   options.load_truncated = config.aof_load_truncated;
+  options.skip_unsupported = config.skip_unsupported_keys;
   options.databases = std::max(config.databases, UsableDatabases(config));
   options.limits = config.value_limits();
   options.save = SaveOptionsOf(config);

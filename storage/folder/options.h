@@ -54,6 +54,7 @@ struct DataSetOptions {
   bool append_only = false;                    // --appendonly
   AppendFsync fsync = AppendFsync::kEverySec;  // --appendfsync
   bool load_truncated = true;                  // --aof-load-truncated: cut torn tails; else they are refused
+  bool skip_unsupported = false;               // --skip-unsupported-keys, in the files of Redis and Valkey
   uint32_t databases = 16;
   // Shards to make in an empty folder, and whether the user configured it, which is recorded with it. Where a data set
   // has another number, a configured one is refused with `manifest=N, config=M`; a default gives way to the data set's,

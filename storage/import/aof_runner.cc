@@ -119,8 +119,22 @@ absl::Status AofRunner::RunOne(const std::string& path, uint64_t offset, UnixMil
   ++report_->commands;
   const absl::Status status = options_.run_command(shards_, db_, annotated, argv);
   if (status.ok()) return status;
+  if (std::string key; IsUnsupportedKey(status, &key)) {
+    const std::string why(status.message());
+    return Unsupported(path, offset, {RdbUnsupported::Kind::kKey, db_, key, why});
+  }
   return Refused(At(path, offset), std::string("command '") + std::string(argv[0].substr(0, 64)) +
                                        "' cannot be run: " + std::string(status.message()));
+}
+
+absl::Status AofRunner::Unsupported(const std::string& path, uint64_t offset, const RdbUnsupported& key) {
+  if (!options_.skip_unsupported) {
+    return absl::FailedPreconditionError(At(path, offset) + ": cannot load " + key.Describe() +
+                                         "; remove it at its source and run BGREWRITEAOF there, or " +
+                                         std::string(kSkipAdvice) + SeeRunbook("from-redis"));
+  }
+  report_->skipped.Add(path, key);
+  return absl::OkStatus();
 }
 
 }  // namespace skein::storage

@@ -30,6 +30,8 @@ class AofRunner {
                     const std::vector<std::string_view>& argv);
   absl::Status RunOne(const std::string& path, uint64_t offset, UnixMillis annotated,
                       const std::vector<std::string_view>& argv);
+  // Lists a key as skipped, or refuses it.
+  absl::Status Unsupported(const std::string& path, uint64_t offset, const RdbUnsupported& key);
 
   const DataSetOptions& options_;
   const std::vector<Shard*> shards_;

@@ -45,6 +45,10 @@ absl::Status OfImportedRdb(const std::string& path, const absl::Status& status) 
   std::string message(status.message());
   if (!message.starts_with(path)) message = path + ": " + message;
   if (absl::IsDataLoss(status)) return Damaged(message);
+  if (IsSkippable(status)) {
+    return absl::FailedPreconditionError(message + "; remove it at its source and save again, or " +
+                                         std::string(kSkipAdvice) + SeeRunbook("from-redis"));
+  }
   if (absl::IsUnimplemented(status) || absl::IsFailedPrecondition(status)) {
     return absl::FailedPreconditionError(message +
                                          "; remove it at its source and save again, or move the file away to "
@@ -72,9 +76,15 @@ void BeginReading(const DataSetOptions& options, const std::vector<std::string>&
 class Loader : public RdbVisitor {
  public:
   // `now`: keys past their time then are left out; 0: none are. `wanted`: by shard; empty: all are.
-  Loader(const DataSetOptions& options, UnixMillis now, const std::vector<std::unique_ptr<Shard>>& shards,
-         const std::vector<bool>& wanted, ImportReport* report)
-      : options_(options), now_(now), wanted_(wanted), report_(report), shards_(shards), loaders_(shards) {}
+  Loader(const DataSetOptions& options, const std::string& path, UnixMillis now,
+         const std::vector<std::unique_ptr<Shard>>& shards, const std::vector<bool>& wanted, ImportReport* report)
+      : options_(options),
+        path_(path),
+        now_(now),
+        wanted_(wanted),
+        report_(report),
+        shards_(shards),
+        loaders_(shards) {}
   absl::Status OnAux(std::string_view name, std::string_view value) override {
     int64_t bytes;
     if (name == "used-mem" && options_.progress != nullptr && ParseCanonicalInteger(value, &bytes) && bytes > 0) {
@@ -84,6 +94,10 @@ class Loader : public RdbVisitor {
   }
   absl::Status OnLibrary(std::string_view source) override {
     if (wanted_.empty() || wanted_[kLibraryShard]) shards_[kLibraryShard]->LoadLibrary(source);
+    return absl::OkStatus();
+  }
+  absl::Status OnSkipped(const RdbUnsupported& skipped) override {
+    report_->skipped.Add(path_, skipped);
     return absl::OkStatus();
   }
   absl::Status OnItem(const RdbItem& item) override {
@@ -101,6 +115,7 @@ class Loader : public RdbVisitor {
 
  private:
   const DataSetOptions& options_;
+  const std::string& path_;
   const UnixMillis now_;
   const std::vector<bool>& wanted_;
   ImportReport* const report_;
@@ -112,10 +127,11 @@ class Loader : public RdbVisitor {
 absl::StatusOr<uint64_t> LoadRdb(const DataSetOptions& options, File* file, const std::string& path, UnixMillis now,
                                  const std::vector<std::unique_ptr<Shard>>& shards, ImportReport* report,
                                  const std::vector<bool>& wanted = {}) {
-  Loader loader(options, now, shards, wanted, report);
+  Loader loader(options, path, now, shards, wanted, report);
   RdbDecoderOptions decoder;
   decoder.now = WallClock();
   decoder.verify_checksum = options.save.checksum;
+  decoder.skip_unsupported = options.skip_unsupported;
   uint64_t told = 0;
   if (options.progress != nullptr) {
     decoder.progress = [&](uint64_t offset) {
@@ -171,6 +187,7 @@ absl::Status LoadFolder(const DataSetOptions& options, const std::string& path,
 std::string Summary(const ImportReport& report) {
   std::string text = std::to_string(report.keys) + " keys and " + std::to_string(report.commands) + " commands";
   if (report.expired > 0) text += "; " + std::to_string(report.expired) + " keys were past their time";
+  if (report.skipped.lines() > 0) text += "; skipped " + std::to_string(report.skipped.lines()) + ", listed above";
   return text;
 }
 

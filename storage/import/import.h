@@ -14,6 +14,7 @@
 #include "absl/status/statusor.h"
 #include "storage/folder/dump_head.h"
 #include "storage/folder/options.h"
+#include "storage/import/skip_log.h"
 #include "storage/shard/shard.h"
 
 namespace skein::storage {
@@ -45,6 +46,7 @@ struct ImportReport {
   uint64_t expired = 0;   // keys of an RDB file that were past their time
   uint64_t cut_bytes = 0;
   std::string cut;  // what was cut, in words; empty if nothing was
+  SkipLog skipped;
 };
 
 // FailedPrecondition, in words, if keys may not be in this database.

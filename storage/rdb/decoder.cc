@@ -5,6 +5,7 @@
 #include <limits>
 #include <utility>
 
+#include "absl/strings/cord.h"
 #include "absl/strings/escaping.h"
 #include "fmt/format.h"
 #include "storage/keyspace/value_type.h"
@@ -13,10 +14,14 @@
 #include "storage/rdb/input.h"
 #include "storage/rdb/libraries.h"
 #include "storage/rdb/reader.h"
+#include "storage/rdb/skip.h"
 #include "storage/rdb/value_reader.h"
 
 namespace skein::storage {
 namespace {
+
+// The name of the status payload that IsSkippable looks for.
+constexpr char kSkippable[] = "skein/rdb/skippable";
 
 struct Head {
   bool valkey;
@@ -80,10 +85,15 @@ class Reading {
   absl::Status Frequency();
   absl::Status SlotInfo();
   absl::Status Item(uint8_t type);
-  absl::Status Refuse(uint8_t type, std::string_view key);
+  absl::Status Value(uint8_t type);
+  absl::Status UnsupportedValue(uint8_t type);
+  absl::Status ValueError() const;
+  // Reports what has been skipped, or refuses it.
+  absl::Status Skip(const RdbUnsupported& unsupported, const std::string& refusal);
   absl::Status Library();
   absl::Status RefusePreviewLibrary();
-  absl::Status RefuseModuleData();
+  absl::Status ModuleData();
+  absl::Status KeyMetadata();
   absl::Status RefuseSlotImport();
   absl::Status End();
 
@@ -96,6 +106,7 @@ class Reading {
   RdbItem item_;  // what has been said of the next key
   std::string key_;
   std::string value_;
+  std::string metadata_;  // the classes of the next key's metadata
 };
 
 absl::Status Reading::ReadHead() {
@@ -171,13 +182,35 @@ absl::Status Reading::SlotInfo() {
   return absl::OkStatus();
 }
 
-absl::Status Reading::Refuse(uint8_t type, std::string_view key) {
-  const std::string_view name = rdb::TypeName(type, info_.valkey);
-  std::string module;
-  uint64_t id;
-  if (type == rdb::kTypeModule && reader_.Length(&id)) module = fmt::format(" of module {}", rdb::ModuleName(id));
-  return absl::UnimplementedError(
-      fmt::format("key {} is a {}{}, which this version cannot hold", Quoted(key), name, module));
+absl::Status Reading::Skip(const RdbUnsupported& unsupported, const std::string& refusal) {
+  if (options_.skip_unsupported) {
+    ++info_.skipped;
+    return visitor_->OnSkipped(unsupported);
+  }
+  absl::Status status = absl::UnimplementedError(refusal + ", which this version cannot hold");
+  status.SetPayload(kSkippable, absl::Cord());
+  return status;
+}
+
+absl::Status Reading::UnsupportedValue(uint8_t type) {
+  std::string what(rdb::TypeName(type, info_.valkey));
+  if (type == rdb::kTypeModule) {
+    uint64_t id = 0;
+    if (!reader_.Length(&id)) return reader_.status();
+    what += " of module " + rdb::ModuleName(id);
+  }
+  const std::string refusal = fmt::format("key {} is a {}", Quoted(key_), what);
+  // Only its module knows where such a value ends.
+  if (type == rdb::kTypeModulePreGa) return absl::UnimplementedError(refusal + ", which this version cannot hold");
+  if (options_.skip_unsupported && !(type == rdb::kTypeModule ? SkipModuleData(&reader_) : SkipArray(&reader_))) {
+    return ValueError();
+  }
+  return Skip({RdbUnsupported::Kind::kKey, item_.db, key_, what}, refusal);
+}
+
+absl::Status Reading::ValueError() const {
+  return absl::Status(reader_.status().code(),
+                      fmt::format("the value of key {}: {}", Quoted(key_), std::string(reader_.status().message())));
 }
 
 // Whether it is a collection of nothing, which no key holds. An empty stream is a value: it has its counters.
@@ -193,26 +226,30 @@ absl::Status Reading::Item(uint8_t type) {
   if (!reader_.String(&key_, &text)) return reader_.status();
   // The value may push the key out of the window.
   if (text.data() != key_.data()) key_ = text;
+  absl::Status status =
+      type == rdb::kTypeString || CanReadValue(type, info_.valkey) ? Value(type) : UnsupportedValue(type);
+  item_ = {.db = item_.db, .key = {}, .string = {}};
+  metadata_.clear();
+  return status;
+}
+
+absl::Status Reading::Value(uint8_t type) {
   const bool is_string = type == rdb::kTypeString;
-  if (!is_string && !CanReadValue(type, info_.valkey)) return Refuse(type, key_);
   EntryPtr entry;
   if (!is_string) entry = ReadValue(type, info_.valkey, &reader_);
-  if (is_string ? !ReadString(&reader_, &value_, &item_.string, &entry) : entry == nullptr) {
-    return absl::Status(reader_.status().code(),
-                        fmt::format("the value of key {}: {}", Quoted(key_), std::string(reader_.status().message())));
+  if (is_string ? !ReadString(&reader_, &value_, &item_.string, &entry) : entry == nullptr) return ValueError();
+  // Redis passes over collections of nothing as well.
+  if (!is_string && IsNothing(*entry)) return absl::OkStatus();
+  if (!metadata_.empty()) {
+    absl::Status status = Skip({RdbUnsupported::Kind::kKeyMetadata, item_.db, key_, metadata_},
+                               fmt::format("key {} has metadata of a module ({})", Quoted(key_), metadata_));
+    if (!status.ok()) return status;
   }
   item_.type = is_string ? ValueType::kString : entry->type();
   item_.entry = entry.get();
-  // Redis passes over collections of nothing as well.
-  const bool empty = !is_string && IsNothing(*entry);
   item_.key = key_;
-  info_.keys += empty ? 0 : 1;
-  absl::Status status = empty ? absl::OkStatus() : visitor_->OnItem(item_);
-  item_.expire_at = kNoExpiry;
-  item_.access = 0;
-  item_.string = {};
-  item_.entry = nullptr;
-  return status;
+  ++info_.keys;
+  return visitor_->OnItem(item_);
 }
 
 absl::Status Reading::Library() {
@@ -229,16 +266,20 @@ absl::Status Reading::RefusePreviewLibrary() {
       fmt::format("the function library {} was saved by a release candidate of Redis 7.0", Quoted(name)));
 }
 
-absl::Status Reading::RefuseModuleData() {
-  uint64_t id;
+absl::Status Reading::ModuleData() {
+  uint64_t id = 0;
   if (!reader_.Length(&id)) return reader_.status();
-  return absl::UnimplementedError(
-      fmt::format("data of the module {} cannot be held by this version", rdb::ModuleName(id)));
+  if (options_.skip_unsupported && !SkipModuleData(&reader_)) return reader_.status();
+  const std::string module = rdb::ModuleName(id);
+  return Skip({RdbUnsupported::Kind::kModuleData, 0, {}, module}, "the file has data of the module " + module);
+}
+
+absl::Status Reading::KeyMetadata() {
+  metadata_.clear();
+  return SkipKeyMetadata(&reader_, &metadata_) ? absl::OkStatus() : reader_.status();
 }
 
 absl::Status Reading::RefuseSlotImport() {
-  // Redis has another use for this opcode.
-  if (!info_.valkey) return absl::UnimplementedError("a key has metadata of a module, which this version cannot hold");
   std::string_view id;
   if (!reader_.String(&value_, &id)) return reader_.status();
   return absl::UnimplementedError(
@@ -249,8 +290,8 @@ absl::Status Reading::RefuseSlotImport() {
 
 absl::Status Reading::End() {
   const uint64_t computed = in_->Checksum();
-  uint64_t expected;
-  if (!reader_.Little(&expected)) return reader_.status();
+  uint64_t expected = 0;
+  if (info_.version >= rdb::kFirstVersionWithChecksum && !reader_.Little(&expected)) return reader_.status();
   info_.size = in_->offset();
   if (!options_.verify_checksum || expected == 0 || expected == computed) return absl::OkStatus();
   return absl::DataLossError(
@@ -265,6 +306,10 @@ absl::Status Reading::Run() {
     element_ = in_->offset();
     uint8_t code;
     if (!reader_.Little(&code)) return reader_.status();
+    // A damaged version number must not switch the checksum off: later files begin with an auxiliary field.
+    if (info_.version < rdb::kFirstVersionWithChecksum && code > rdb::kTypeHashZiplist && code < rdb::kExpireTimeMs) {
+      return absl::DataLossError(fmt::format("version {} has no type or opcode {}", info_.version, code));
+    }
     switch (code) {
       case rdb::kEof:
         status = End();
@@ -292,7 +337,7 @@ absl::Status Reading::Run() {
         status = Idle();
         break;
       case rdb::kModuleAux:
-        status = RefuseModuleData();
+        status = ModuleData();
         break;
       case rdb::kFunctionPreGa:
         status = RefusePreviewLibrary();
@@ -303,8 +348,8 @@ absl::Status Reading::Run() {
       case rdb::kSlotInfo:
         status = SlotInfo();
         break;
-      case rdb::kSlotImport:
-        status = RefuseSlotImport();
+      case rdb::kSlotImport:  // and rdb::kKeyMetadata
+        status = info_.valkey ? RefuseSlotImport() : KeyMetadata();
         break;
       default:
         status = Item(code);
@@ -325,11 +370,21 @@ absl::StatusOr<RdbInfo> ReadRdb(File* file, const std::string& path, uint64_t of
   // What the file layer says is the cause, whatever it looked like from above.
   const absl::Status& status = in.status().ok() ? read : in.status();
   if (!status.ok()) {
-    return absl::Status(status.code(),
-                        fmt::format("{}: at byte {}: {}", path, reading.element(), std::string(status.message())));
+    absl::Status located(status.code(),
+                         fmt::format("{}: at byte {}: {}", path, reading.element(), std::string(status.message())));
+    if (IsSkippable(status)) located.SetPayload(kSkippable, absl::Cord());
+    return located;
   }
   if (options.progress) options.progress(in.offset());
   return reading.info();
+}
+
+bool IsSkippable(const absl::Status& status) { return status.GetPayload(kSkippable).has_value(); }
+
+std::string RdbUnsupported::Describe() const {
+  if (kind == Kind::kModuleData) return fmt::format("the auxiliary data of module {}", what);
+  return fmt::format("{}key {} in database {} ({})", kind == Kind::kKeyMetadata ? "the module metadata of " : "",
+                     Quoted(key), db, what);
 }
 
 bool LooksLikeRdb(std::string_view head) {
@@ -345,6 +400,9 @@ absl::StatusOr<RdbItem> DecodeDumpPayload(std::string_view payload, PayloadStora
   RdbReader reader(&in, max_string);
   uint8_t type;
   if (!reader.Little(&type)) return bad;
+  if (type == rdb::kKeyMetadata && !valkey) {
+    return absl::UnimplementedError("the value has metadata of a module, which this version cannot hold");
+  }
   const std::string_view name = rdb::TypeName(type, valkey);
   if (name.empty()) return bad;
   RdbItem item;

@@ -1,4 +1,4 @@
-// Reads the RDB format: files of versions 6 to 12 and Valkey's 80, and the payloads of RESTORE.
+// Reads the RDB format: files of versions 1 to 14 and Valkey's 80, and the payloads of RESTORE.
 //
 // Hostile input is expected: every length is checked against what is there before memory is taken for it, and nothing
 // is delivered that was not read whole. One thread at a time.
@@ -22,6 +22,22 @@
 
 namespace skein::storage {
 
+// Something in a file that Skein does not support, and that a reader can skip. Views.
+struct RdbUnsupported {
+  enum class Kind : uint8_t {
+    kKey,          // a key with a module value or an array; the whole key is skipped
+    kKeyMetadata,  // what modules have attached to a key; the key itself is delivered
+    kModuleData,   // auxiliary data of a module, such as index definitions; `db` and `key` mean nothing
+  };
+  Kind kind = Kind::kKey;
+  uint32_t db = 0;
+  std::string_view key;
+  std::string_view what;  // the type ("module value of module ReJSON-RL"), the metadata classes, or the module
+
+  // One printable line: "key 'cart:7' in database 0 (sparse array)".
+  std::string Describe() const;
+};
+
 // What takes what a file holds, in the order of the file. A status other than OK ends the reading with it.
 class RdbVisitor {
  public:
@@ -34,6 +50,8 @@ class RdbVisitor {
   virtual absl::Status OnLibrary(std::string_view /*source*/) { return absl::OkStatus(); }
   // The views live until it returns. `item.access` is 0 unless the file says otherwise (LFU or idle time: see below).
   virtual absl::Status OnItem(const RdbItem& item) = 0;
+  // Only with RdbDecoderOptions::skip_unsupported. Whoever sets that must tell the user what was skipped.
+  virtual absl::Status OnSkipped(const RdbUnsupported& /*skipped*/) { return absl::OkStatus(); }
 };
 
 struct RdbDecoderOptions {
@@ -42,22 +60,28 @@ struct RdbDecoderOptions {
   uint64_t max_string = kMaxString;  // longer strings are refused
   // Told now and then: bytes read so far. For progress bars. May be null.
   std::function<void(uint64_t offset)> progress = {};
+  // What RdbUnsupported describes goes to RdbVisitor::OnSkipped instead of ending the reading.
+  bool skip_unsupported = false;
 };
 
 struct RdbInfo {
   int version = 0;      // as the head says
   bool valkey = false;  // "VALKEY" instead of "REDIS"
   uint64_t size = 0;    // bytes from the start offset to the end of the RDB: what follows is not looked at
-  uint64_t keys = 0;
+  uint64_t keys = 0;     // that were delivered
+  uint64_t skipped = 0;  // calls of OnSkipped
 };
 
 // Reads one RDB from `offset` of `file` on. Errors name `path`, the offset and what is wrong:
 //   DataLoss         damaged, truncated, a wrong checksum
 //   Unimplemented    a version that is not known, or a type of value or a module that this version cannot hold: the
-//                    message names the key and the type ("key 'cart:7' is a hash (listpack)")
+//                    message names the key and the type ("key 'cart:7' is a sparse array")
 // What had been delivered before stays delivered.
 absl::StatusOr<RdbInfo> ReadRdb(File* file, const std::string& path, uint64_t offset, const RdbDecoderOptions& options,
                                 RdbVisitor* visitor);
+
+// Whether this error of ReadRdb is one that `skip_unsupported` avoids.
+bool IsSkippable(const absl::Status& status);
 
 // Whether the bytes are the start of an RDB ("REDIS" or "VALKEY" and a number).
 bool LooksLikeRdb(std::string_view head);

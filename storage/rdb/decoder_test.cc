@@ -57,10 +57,10 @@ TEST_P(Version, IsRead) {
   }
   EXPECT_EQ(seen.items, expected);
   EXPECT_EQ(seen.hints.size(), GetParam() == 7 ? 1u : 0u);
-  EXPECT_EQ(seen.aux.size(), GetParam() == 6 ? 0u : 1u);
+  EXPECT_EQ(seen.aux.size(), GetParam() <= 6 ? 0u : 1u);
 }
 
-INSTANTIATE_TEST_SUITE_P(All, Version, testing::Values(6, 7, 8, 9, 10, 11, 12, 80));
+INSTANTIATE_TEST_SUITE_P(All, Version, testing::Values(1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 80));
 
 TEST(RdbDecoder, ReadsTheStringsOfRedisServer) {
   std::string binary(256, '\0');
@@ -151,12 +151,13 @@ TEST(RdbDecoder, NamesWhatItCannotHold) {
   const Refusal refusals[] = {
       {"6-module-preview", "key 'cart:7' is a module value (preview of 4.0), which"},
       {"7-module", "key 'cart:7' is a module value of module ReJSON-RL, which"},
-      {"key-metadata", "a key has metadata of a module"},
+      {"key-metadata", "key 'cart:7' has metadata of a module (KMT1)"},
+      {"array", "key 'cart:7' is a sparse array"},
       {"stream-growth", "a node that is too large when it is unpacked"},
       {"function-preview", "the function library 'mylib'"},
       {"module-aux", "data of the module ReJSON-RL"},
       {"slot-import", "slots were being moved to this node (import '0123456789abcdef')"},
-      {"version-5", "RDB version 5 is not known"},
+      {"version-0", "RDB version 0 is not known"},
       {"version-15", "RDB version 15 is not known"},
       {"version-81", "RDB version 81 of Valkey is not known"},
       {"version-valkey-11", "RDB version 11 of Valkey is not known"},
@@ -170,6 +171,32 @@ TEST(RdbDecoder, NamesWhatItCannotHold) {
     const std::string message = MessageOf(info.status());
     EXPECT_NE(message.find(refusal.message), std::string::npos) << refusal.fixture << ": " << message;
     EXPECT_EQ(message.substr(0, 18), "dump.rdb: at byte ") << message;
+    EXPECT_EQ(IsSkippable(info.status()), ReadBytes(file, &seen, {.skip_unsupported = true}).ok()) << message;
+  }
+}
+
+TEST(RdbDecoder, SkipsAndReportsWhatItCannotHoldIfAskedTo) {
+  Remembered seen;
+  const auto info = ReadBytes(Fixture("skipped.rdb"), &seen, {.skip_unsupported = true});
+  ASSERT_TRUE(info.ok()) << MessageOf(info.status());
+  EXPECT_EQ(seen.skipped, (std::vector<std::string>{"the auxiliary data of module scdtype00",
+                                                    "key 'json\\n' in database 3 (module value of module ReJSON-RL)",
+                                                    "key 'array' in database 3 (sparse array)",
+                                                    "the module metadata of key 'third' in database 3 (KMT1)"}));
+  EXPECT_EQ(info->skipped, 4u);
+  EXPECT_EQ(seen.items, (std::vector<Item>{{3, "first", "1", kNoExpiry, 0},
+                                           {3, "second", "2", kNoExpiry, 0},
+                                           {3, "third", "3", 2'000'000'000'123, 0}}));
+}
+
+TEST(RdbDecoder, SkippingDoesNotHideDamage) {
+  const std::string file = Fixture("skipped.rdb");
+  for (size_t at = 0; at < file.size(); ++at) {
+    Remembered seen;
+    EXPECT_TRUE(absl::IsDataLoss(ReadBytes(file.substr(0, at), &seen, {.skip_unsupported = true}).status())) << at;
+    std::string damaged = file;
+    damaged[at] ^= 1;
+    EXPECT_FALSE(ReadBytes(damaged, &seen, {.skip_unsupported = true}).ok()) << at;
   }
 }
 

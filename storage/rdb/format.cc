@@ -1,6 +1,16 @@
 #include "storage/rdb/format.h"
 
 namespace skein::storage::rdb {
+namespace {
+
+std::string SixBitName(uint64_t bits, size_t size) {
+  static constexpr char kCharacters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+  std::string name(size, ' ');
+  for (; size > 0; --size, bits >>= 6) name[size - 1] = kCharacters[bits & 63];
+  return name;
+}
+
+}  // namespace
 
 std::string_view TypeName(uint8_t type, bool valkey) {
   switch (type) {
@@ -58,18 +68,15 @@ std::string_view TypeName(uint8_t type, bool valkey) {
       return valkey ? "" : "stream (version 4)";
     case 27:
       return "stream (version 5)";
+    case kTypeArray:
+      return valkey ? "" : "sparse array";
     default:
       return "";
   }
 }
 
-std::string ModuleName(uint64_t id) {
-  static constexpr char kCharacters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-  constexpr int kNameSize = 9;
-  std::string name(kNameSize, ' ');
-  id >>= 10;
-  for (int i = kNameSize - 1; i >= 0; --i, id >>= 6) name[static_cast<size_t>(i)] = kCharacters[id & 63];
-  return name;
-}
+std::string ModuleName(uint64_t id) { return SixBitName(id >> 10, 9); }
+
+std::string MetadataClassName(uint32_t id) { return SixBitName(id >> 8, 4); }
 
 }  // namespace skein::storage::rdb

@@ -13,13 +13,15 @@ inline constexpr std::string_view kValkeyMagic = "VALKEY";  // and three
 inline constexpr size_t kHeadSize = 9;
 
 // Versions that are read. Valkey left 12 to 79 to others, and began its own magic with 80.
-inline constexpr int kMinVersion = 6;
+inline constexpr int kMinVersion = 1;
+inline constexpr int kFirstVersionWithChecksum = 5;
 inline constexpr int kMaxRedisVersion = 14;
 inline constexpr int kValkeyVersion = 80;
 
 // What stands before a key, or instead of one.
 enum Opcode : uint8_t {
   kSlotImport = 243,     // Valkey 80: a slot was being moved here; id, number of ranges, first and last of each
+  kKeyMetadata = 243,    // Redis 8.6: what modules have attached to the next key
   kSlotInfo = 244,       // hints for the reader's tables: slot, keys, expiring keys
   kFunction2 = 245,      // the source of a function library
   kFunctionPreGa = 246,  // the same, of a preview of 7.0: name, engine, description, source
@@ -62,6 +64,7 @@ inline constexpr uint8_t kTypeStream2 = 19;  // with more counters
 inline constexpr uint8_t kTypeStream3 = 21;  // with the consumers' active times
 inline constexpr uint8_t kTypeStream4 = 26;  // Redis 8.6: with the state of idempotent producers
 inline constexpr uint8_t kTypeStream5 = 27;  // Redis 8.8: with the entries released by XNACK
+inline constexpr uint8_t kTypeArray = 28;    // Redis 8.8
 inline constexpr uint8_t kTypeModulePreGa = 6;
 inline constexpr uint8_t kTypeModule = 7;  // begins with the module's id
 
@@ -70,6 +73,8 @@ std::string_view TypeName(uint8_t type, bool valkey);
 
 // The name of a module from its id: nine characters of six bits each, above ten bits of version.
 std::string ModuleName(uint64_t id);
+// The name of a class of key metadata from its id: four such characters, above eight bits of version and flags.
+std::string MetadataClassName(uint32_t id);
 
 // The two upper bits of the first byte of a length.
 enum LengthKind : uint8_t { k6Bits = 0, k14Bits = 1, kLong = 2, kEncoded = 3 };

@@ -165,6 +165,10 @@ struct Remembered : RdbVisitor {
     items.push_back({item.db, std::string(item.key), TextOf(item), item.expire_at, item.access});
     return absl::OkStatus();
   }
+  absl::Status OnSkipped(const RdbUnsupported& unsupported) override {
+    skipped.push_back(unsupported.Describe());
+    return absl::OkStatus();
+  }
   // The value of a key of database 0, CHECKed by the caller to be what it wants.
   const Item* Find(std::string_view key, uint32_t db = 0) const {
     const auto at = std::find_if(items.begin(), items.end(), [&](const Item& i) { return i.db == db && i.key == key; });
@@ -173,7 +177,7 @@ struct Remembered : RdbVisitor {
 
   std::multimap<std::string, std::string> aux;
   std::vector<std::tuple<uint32_t, uint64_t, uint64_t>> hints;
-  std::vector<std::string> libraries;
+  std::vector<std::string> libraries, skipped;
   std::vector<Item> items;
 };
 

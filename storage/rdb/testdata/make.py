@@ -2,7 +2,7 @@
 """Makes the fixtures of this folder again: those of redis-server 7.0 (on the path) and those made by hand.
 
     make.py            all of them
-    make.py by-hand    without redis-server: what its versions 6 to 12, Valkey 9 and modules would write
+    make.py by-hand    without redis-server: what its versions 1 to 14, Valkey 9 and modules would write
 
 A test names every file, so none is made for nothing. Times and memory sizes in the auxiliary fields differ from run to
 run.
@@ -90,6 +90,8 @@ def stream_node(field: bytes, entries: int) -> bytes:
 
 
 def by_hand():
+    for version in range(1, 6):
+        write("version-%d.rdb" % version, redis(version), COMMON)
     write("version-6.rdb", redis(6), COMMON)
     write("version-7.rdb", redis(7), aux(b"redis-ver", b"3.2.13") + COMMON + b"\xfb\x03\x01")
     write("version-8.rdb", redis(8), aux(b"redis-ver", b"4.0.14") + COMMON)
@@ -143,13 +145,24 @@ def by_hand():
                          ("pending-twice", [group([pending, pending], owner)]),
                          ("consumer-twice", [group([pending], owner, consumer(b"c"))]), ("twice", [sound, sound])):
         write("damaged-group-%s.rdb" % name, redis(11), SELECT + b"\x15" + one + counters + counted(*groups))
-    refuse("key-metadata", redis(13), b"\xf3\x01")
+    # One field of each kind that a module can save, and the end mark.
+    fields = b"\x01\x05\x02" + length(70000) + b"\x03fltf\x04a double\x05" + string(b"text") + b"\x00"
+    metadata = b"\xf3\x01" + struct.pack("<I", (10 << 18 | 12 << 12 | 19 << 6 | 53) << 8 | 9) + fields
+    array = (b"\x04\x01\x09" + b"\x00\x00" + string(b"a long string") + b"\x01\x01" + struct.pack("<q", -7)
+             + b"\x02\x02" + struct.pack("<d", 1.5) + length(10 ** 12) + b"\x03" + string(b"short"))
+    refuse("key-metadata", redis(13), metadata + b"\x00" + string(b"cart:7") + string(b"v"))
+    refuse("array", redis(14), b"\x1c" + string(b"cart:7") + array)
+    expiry = b"\xfc" + struct.pack("<q", 2000000000123)
+    write("skipped.rdb", redis(14), aux(b"redis-ver", b"8.8.0") + b"\xf7" + module_id("scdtype00", 2) + fields
+          + b"\xfe\x03" + expiry + b"\x07" + string(b"json\n") + module_id("ReJSON-RL", 3) + fields
+          + b"\x00" + string(b"first") + string(b"1") + metadata + b"\x1c" + string(b"array") + array
+          + b"\x00" + string(b"second") + string(b"2") + expiry + metadata + b"\x00" + string(b"third") + string(b"3"))
     many = string(b"cart:7") + stream_node(b"f" * 4000, 1000) + length(1000) + b"\x05\x00"
     refuse("stream-growth", redis(9), b"\x0f" + many + b"\x00")
     refuse("slot-import", VALKEY, b"\xf3" + string(b"0123456789abcdef") + b"\x01" + length(5) + length(9))
     refuse("module-aux", redis(9), b"\xf7" + module_id("ReJSON-RL", 3) + b"\x02\x02\x00")
     refuse("function-preview", redis(10), b"\xf6" + string(b"mylib") + string(b"LUA") + b"\x00" + string(b"return 1"))
-    write("refused-version-5.rdb", redis(5), fine)
+    write("refused-version-0.rdb", redis(0), fine)
     write("refused-version-15.rdb", redis(15), fine)
     write("refused-version-81.rdb", b"VALKEY081", fine)
     write("refused-version-valkey-11.rdb", b"VALKEY011", fine)

@@ -1,0 +1,84 @@
+#include "storage/rdb/skip.h"
+
+#include <cstdint>
+#include <string_view>
+
+#include "storage/rdb/format.h"
+
+namespace skein::storage {
+namespace {
+
+// The tags in front of the fields that a module saves.
+enum class ModuleField : uint8_t { kEnd, kSigned, kUnsigned, kFloat, kDouble, kString };
+// The tags in front of the elements of an array.
+enum class ArrayElement : uint8_t { kString, kInteger, kDouble, kShortString };
+
+constexpr uint64_t kMaxMetadataClasses = 64;
+
+bool SkipString(RdbReader* reader) {
+  std::string storage;
+  std::string_view text;
+  return reader->String(&storage, &text, /*most=*/0, [](std::string_view) {});
+}
+
+template <typename T>
+bool SkipNumber(RdbReader* reader) {
+  T ignored{};
+  return reader->Little(&ignored);
+}
+
+bool SkipLength(RdbReader* reader) {
+  uint64_t ignored = 0;
+  return reader->Length(&ignored);
+}
+
+template <typename Tag>
+bool ReadTag(RdbReader* reader, Tag last, Tag* tag) {
+  uint64_t number = 0;
+  if (!reader->Length(&number)) return false;
+  if (number > static_cast<uint64_t>(last)) return reader->Damaged("unknown field type " + std::to_string(number));
+  *tag = static_cast<Tag>(number);
+  return true;
+}
+
+}  // namespace
+
+bool SkipModuleData(RdbReader* reader) {
+  for (ModuleField field{}; ReadTag(reader, ModuleField::kString, &field);) {
+    if (field == ModuleField::kEnd) return true;
+    const bool skipped = field == ModuleField::kString   ? SkipString(reader)
+                         : field == ModuleField::kDouble ? SkipNumber<double>(reader)
+                         : field == ModuleField::kFloat  ? SkipNumber<float>(reader)
+                                                         : SkipLength(reader);
+    if (!skipped) break;
+  }
+  return false;
+}
+
+bool SkipArray(RdbReader* reader) {
+  uint64_t count = 0;
+  uint64_t has_cursor = 0;
+  if (!reader->Length(&count) || !reader->Length(&has_cursor)) return false;
+  if (has_cursor != 0 && !SkipLength(reader)) return false;
+  for (; count > 0; --count) {
+    ArrayElement element{};
+    if (!SkipLength(reader) || !ReadTag(reader, ArrayElement::kShortString, &element)) return false;
+    const bool number = element == ArrayElement::kInteger || element == ArrayElement::kDouble;
+    if (!(number ? SkipNumber<uint64_t>(reader) : SkipString(reader))) return false;
+  }
+  return true;
+}
+
+bool SkipKeyMetadata(RdbReader* reader, std::string* classes) {
+  uint64_t count = 0;
+  if (!reader->Length(&count)) return false;
+  if (count > kMaxMetadataClasses) return reader->Damaged("a key has too many classes of metadata");
+  for (; count > 0; --count) {
+    uint32_t id = 0;
+    if (!reader->Little(&id) || !SkipModuleData(reader)) return false;
+    classes->append(classes->empty() ? "" : ", ").append(rdb::MetadataClassName(id));
+  }
+  return true;
+}
+
+}  // namespace skein::storage

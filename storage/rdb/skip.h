@@ -1,0 +1,24 @@
+// Reads past the parts of an RDB that Skein does not support. storage/rdb/README.md describes their layouts.
+//
+// Each function returns false if the data is malformed; reader->status() then says why.
+#ifndef SKEIN_STORAGE_RDB_SKIP_H_
+#define SKEIN_STORAGE_RDB_SKIP_H_
+
+#include <string>
+
+#include "storage/rdb/reader.h"
+
+namespace skein::storage {
+
+// What a module has saved, after the module's ID: a value, or auxiliary data.
+bool SkipModuleData(RdbReader* reader);
+
+// A value of the array type of Redis 8.8.
+bool SkipArray(RdbReader* reader);
+
+// The metadata that modules have attached to the next key. `*classes` gets their names, separated by commas.
+bool SkipKeyMetadata(RdbReader* reader, std::string* classes);
+
+}  // namespace skein::storage
+
+#endif  // SKEIN_STORAGE_RDB_SKIP_H_
