@@ -6,14 +6,18 @@
 #include <string>
 
 #include "node/api/command.h"
+#include "node/commands/import_forms.h"
 #include "node/commands/key_specs.h"
 #include "node/commands/rows.h"
 #include "node/commands/stream/stream.h"
 #include "node/commands/table.h"
 #include "node/resp/reply.h"
 #include "node/util/buffer.h"
+#include "node/util/numbers.h"
 #include "node/util/words.h"
 #include "storage/base/wall_clock.h"
+#include "storage/import/skip_log.h"
+#include "storage/keyspace/keyspace.h"
 
 namespace skein::node {
 namespace {
@@ -22,6 +26,8 @@ namespace {
 constexpr CommandSpec kLoggedCommands[] = {
     OnKeys("xadd", -5, kFlagWrite, kAclStream, RunLoggedXadd, kKeyRwUpdate),
     OnKeys("xidmprecord", 5, kFlagWrite, kAclStream, RunLoggedXidmprecord, kKeyRwUpdate),
+    OnAllShards("trimslots", -5, kFlagWrite, kAclKeyspace, RunLoggedTrimslots, nullptr),
+    OnAllShards("cluster", -3, kFlagWrite, kAclKeyspace, RunLoggedCluster, nullptr),
 };
 
 const CommandSpec* FindLoggedCommand(Args argv) {
@@ -38,7 +44,7 @@ bool HasRelativeTime(const CommandSpec& spec, Args argv) {
   static constexpr std::string_view kSometimes[] = {"set", "getex", "hsetex", "hgetex"};
   if (std::ranges::find(kAlways, name) != std::end(kAlways)) return true;
   if (std::ranges::find(kSometimes, name) == std::end(kSometimes)) return false;
-  for (size_t i = 2; i < argv.size(); ++i) {
+  for (size_t i = name == "set" ? 3 : 2; i < argv.size() && !IsWord(argv[i], "fields"); ++i) {
     if (IsWord(argv[i], "ex") || IsWord(argv[i], "px")) return true;
   }
   return false;
@@ -96,9 +102,40 @@ class Runner {
   Buffer buffer_;
 };
 
+// MSETEX count key value ... options. It is logged only if its condition held.
+absl::Status RunSplitMsetex(Runner& runner, const std::vector<storage::Shard*>& shards, Args argv) {
+  int64_t count = 0;
+  ParseInt64(argv[1], &count);  // FindKeys has checked it
+  const size_t end = 2 + 2 * static_cast<size_t>(count);
+  if (end > argv.size()) return absl::InvalidArgumentError("its arguments are wrong");
+  for (size_t i = 2; i < end; i += 2) {
+    std::vector<std::string_view> words = {"SET", argv[i], argv[i + 1]};
+    std::ranges::copy_if(argv.subspan(end), std::back_inserter(words),
+                         [](std::string_view word) { return !IsWord(word, "nx") && !IsWord(word, "xx"); });
+    const storage::Key key(argv[i]);
+    absl::Status status = runner.Run(*FindCommand(words), shards[key.slot % shards.size()], words, &key);
+    if (!status.ok()) return status;
+  }
+  return absl::OkStatus();
+}
+
+// If unsupported keys are skipped, the value that the key had before must go as well.
+absl::Status Overwritten(const Config& config, const std::vector<storage::Shard*>& shards,
+                         const UnsupportedTarget& target) {
+  const storage::Key key(target.key);
+  storage::Shard* const shard = shards[key.slot % shards.size()];
+  if (config.skip_unsupported_keys && target.db < shard->databases()) {
+    const std::vector<std::string_view> words = {"DEL", target.key};
+    absl::Status status = Runner(config, target.db).Run(*FindCommand(words), shard, words, &key);
+    if (!status.ok()) return status;
+  }
+  return storage::UnsupportedKeyError(target.key, target.why);
+}
+
 // A command on keys of several shards, one key at a time.
 absl::Status RunSplit(Runner& runner, const CommandSpec& spec, const std::vector<storage::Shard*>& shards, Args argv) {
   const std::string_view name = spec.name;
+  if (name == "msetex") return RunSplitMsetex(runner, shards, argv);
   const bool pairs = name == "mset" || name == "msetnx";
   if (!pairs && name != "del" && name != "unlink") {
     return absl::UnimplementedError("its keys belong to several shards: load the file with storage-shards 1");
@@ -122,7 +159,7 @@ absl::Status RunSplit(Runner& runner, const CommandSpec& spec, const std::vector
 absl::Status RunImportedCommand(const Config& config, const std::vector<storage::Shard*>& shards, uint32_t db,
                                 const std::vector<std::string_view>& argv) {
   const CommandSpec* spec = FindLoggedCommand(argv);
-  if (spec == nullptr || spec->run == nullptr) return absl::UnimplementedError("this version does not know it");
+  if (spec == nullptr || spec->run == nullptr) return UnknownLoggedCommand(argv);
   // Before 7.0 Redis logged what it did to its cache of scripts, which is no data.
   if ((spec->flags & kFlagScriptCache) != 0) return absl::OkStatus();
   if (RunsScript(*spec)) {
@@ -149,6 +186,9 @@ absl::Status RunImportedCommand(const Config& config, const std::vector<storage:
   }
   const storage::Key first(argv[positions[0]]);
   const size_t shard = first.slot % shards.size();
+  if (config.skip_unsupported_keys && shards[shard]->keyspace().db(db).Find(first) == nullptr) {
+    if (const auto target = TargetOfSkippedSource(db, argv)) return Overwritten(config, shards, *target);
+  }
   for (const uint32_t position : positions) {
     if (shards.size() > 1 && storage::KeySlot(argv[position]) % shards.size() != shard) {
       return RunSplit(runner, *spec, shards, argv);
@@ -157,7 +197,9 @@ absl::Status RunImportedCommand(const Config& config, const std::vector<storage:
   if (IsWord(argv[0], "xadd") || IsWord(argv[0], "xtrim")) {
     return runner.Run(*spec, shards[shard], WithoutTrimLimit(argv), &first);
   }
-  return runner.Run(*spec, shards[shard], argv, &first);
+  absl::Status status = runner.Run(*spec, shards[shard], argv, &first);
+  const std::optional<UnsupportedTarget> target = status.ok() ? std::nullopt : TargetOfRestore(db, argv);
+  return target ? Overwritten(config, shards, *target) : status;
 }
 
 }  // namespace skein::node

@@ -16,9 +16,10 @@ namespace skein::node {
 // effects, so nothing expires while they run: the keys were there when the command was written. Times that are relative
 // count from now, as redis-server does.
 //
-// Keys of several shards: DEL, UNLINK, MSET and MSETNX (which is only written where it has succeeded) are run key by
-// key, others are refused; commands on whole databases run on all of them. Errors say why the command cannot be run,
+// Keys of several shards: DEL, UNLINK, MSET, MSETNX and MSETEX (only written where they have succeeded) are run key
+// by key, others are refused; commands on whole databases run on all of them. Errors say why the command cannot be run,
 // without its name: it is not known here, it does not write, its arguments are wrong, or it answered an error.
+// storage::IsUnsupportedKey holds for the error of a command whose key has a type that Skein lacks.
 absl::Status RunImportedCommand(const Config& config, const std::vector<storage::Shard*>& shards, uint32_t db,
                                 const std::vector<std::string_view>& argv);
 

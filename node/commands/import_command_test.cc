@@ -81,6 +81,25 @@ TEST_F(Import, PendingEntriesKeepTheirTimesEvenIfTheKeyHasExpired) {
   EXPECT_EQ(delivery.count, 4u);
 }
 
+TEST_F(Import, MsetexOfSeveralShardsIsSplit) {
+  EXPECT_EQ(Run("MSETEX 4 a 1 b 2 c 3 d 4 XX PXAT 1000"), "");
+  ASSERT_EQ(All().size(), 4u);
+  for (const auto& [key, held] : All()) EXPECT_EQ(held.expire_at, 1000);
+}
+
+TEST_F(Import, SlotsThatHaveMigratedAreDeleted) {
+  // The slots of a, b and c are 15495, 3300 and 7365.
+  for (const uint32_t db : {0, 1}) EXPECT_EQ(Run("MSET a 1 b 2 c 3", db), "");
+  EXPECT_EQ(Run("TRIMSLOTS RANGES 2 0 3300 9 X"), "it answers \"ERR syntax error\"");
+  EXPECT_EQ(Run("CLUSTER SYNCSLOTS FINISH STATE SUCCESS NAME x"), "");
+  EXPECT_EQ(All().size(), 6u);
+  EXPECT_EQ(Run("TRIMSLOTS RANGES 2 0 3300 15496 16383"), "");
+  EXPECT_EQ(All().size(), 4u);
+  EXPECT_EQ(Run("CLUSTER FLUSHSLOT 7365 ASYNC"), "");
+  EXPECT_EQ(All().size(), 2u);
+  EXPECT_EQ(Value("a"), "1");
+}
+
 TEST_F(Import, WhatCannotBeRunIsNamed) {
   EXPECT_EQ(Run("NOSUCH x"), "this version does not know it");
   EXPECT_EQ(Run("GET x"), "it is not a command that changes data");

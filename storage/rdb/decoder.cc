@@ -23,6 +23,8 @@ namespace {
 // The name of the status payload that IsSkippable looks for.
 constexpr char kSkippable[] = "skein/rdb/skippable";
 
+constexpr uint16_t kFirstVersionWithUnsummedPayloads = 12;
+
 struct Head {
   bool valkey;
   int version;
@@ -59,7 +61,9 @@ absl::Status TakeFooter(std::string_view* payload, bool* valkey) {
   std::memcpy(&checksum, payload->data() + size + sizeof(version), sizeof(checksum));
   *valkey = version == rdb::kValkeyVersion;
   if (version > rdb::kMaxRedisVersion && !*valkey) return wrong();
-  if (checksum != RdbCrc64(0, payload->substr(0, size + sizeof(version)))) return wrong();
+  // Redis 8.4 and later leave the checksum out in slot migrations, and log such payloads.
+  const bool unsummed = checksum == 0 && version >= kFirstVersionWithUnsummedPayloads && !*valkey;
+  if (!unsummed && checksum != RdbCrc64(0, payload->substr(0, size + sizeof(version)))) return wrong();
   payload->remove_suffix(rdb::kFooterSize);
   return absl::OkStatus();
 }
@@ -419,6 +423,14 @@ absl::StatusOr<RdbItem> DecodeDumpPayload(std::string_view payload, PayloadStora
   if (reader.cannot_hold()) return absl::UnimplementedError("the value is " + std::string(reader.status().message()));
   // Of the types that are known, this is about the length alone.
   return absl::IsUnimplemented(reader.status()) ? absl::OutOfRangeError(reader.status().message()) : bad;
+}
+
+bool EveryReleaseReads(std::string_view payload) {
+  constexpr uint16_t kMaxVersionOfFirstRelease = 12;
+  uint16_t version = 0;
+  std::memcpy(&version, payload.data() + payload.size() - rdb::kFooterSize, sizeof(version));
+  const bool summed = payload.find_first_not_of('\0', payload.size() - sizeof(uint64_t)) != std::string_view::npos;
+  return summed && (version <= kMaxVersionOfFirstRelease || version == rdb::kValkeyVersion);
 }
 
 absl::StatusOr<std::vector<std::string>> DecodeLibrariesPayload(std::string_view payload) {

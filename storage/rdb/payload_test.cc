@@ -57,6 +57,17 @@ TEST(DumpPayload, IsTakenUpToVersion14AndOf80) {
   }
 }
 
+TEST(DumpPayload, MayLackItsChecksumSinceVersion12OfRedis) {
+  for (const uint16_t version : {10, 11, 12, 13, 14, 80}) {
+    std::string payload = Payload(std::string_view("\0\1v", 3), version);
+    EXPECT_EQ(EveryReleaseReads(payload), version != 13 && version != 14);
+    payload.replace(payload.size() - 8, 8, 8, '\0');
+    PayloadStorage storage;
+    EXPECT_EQ(DecodeDumpPayload(payload, &storage).ok(), version >= 12 && version != 80) << version;
+    EXPECT_FALSE(EveryReleaseReads(payload));
+  }
+}
+
 TEST(DumpPayload, NamesTypesThatCannotBeHeld) {
   const auto message = [](std::string_view value, uint16_t version) {
     PayloadStorage storage;

@@ -166,7 +166,7 @@ def test_what_cannot_be_held_is_named(tmp_path):
     try:
         node.launch()
         assert node.wait() == 2
-        assert "command 'JSON.SET' cannot be run: this version does not know it" in node.log_text()
+        assert "cannot load key 'cart' in database 0 (Skein does not support JSON)" in node.log_text()
         assert not any(".imported-" in path.name for path in folder.iterdir())
     finally:
         node.clean_up()

@@ -4,6 +4,7 @@
 #include <limits>
 #include <string>
 
+#include "absl/strings/escaping.h"
 #include "node/commands/families.h"
 #include "node/commands/generic/generic.h"
 #include "node/commands/key_specs.h"
@@ -121,6 +122,11 @@ void RunRestore(Call& call) {
   if (absl::IsOutOfRange(item.status())) {
     return call.reply->Error("ERR string exceeds maximum allowed size (proto-max-bulk-len)");
   }
+  if (absl::IsUnimplemented(item.status())) {
+    constexpr size_t kShown = 100;
+    return call.reply->Error("ERR cannot restore key '" + absl::CHexEscape(std::string(key.bytes.substr(0, kShown))) +
+                             "': " + std::string(item.status().message()) + "; leave this key out");
+  }
   if (!item.ok()) return call.reply->Error("ERR " + std::string(item.status().message()));
   if (item->entry != nullptr && !MayLogNew(call, storage::RowOf(storage::RestoreVerbOf(*item->entry)).level)) return;
   const UnixMillis now = call.shard->now();
@@ -132,7 +138,9 @@ void RunRestore(Call& call) {
   if (item->entry == nullptr) {
     call.shard->SetString(db, key, item->string, expire_at, "restore");
   } else {
-    call.shard->Restore(db, key, decoded.entry.release(), expire_at, "restore", call.argv[3]);
+    // A replica may run an earlier release. Without a payload, the shard writes one in the oldest form.
+    const std::string_view payload = storage::EveryReleaseReads(call.argv[3]) ? call.argv[3] : std::string_view();
+    call.shard->Restore(db, key, decoded.entry.release(), expire_at, "restore", payload);
   }
   const bool lfu = UsesLfu(*call.config);
   if (lfu ? o.frequency >= 0 : o.idle_seconds >= 0) {
