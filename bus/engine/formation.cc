@@ -35,6 +35,8 @@ constexpr int64_t kLookMs = 250;
 constexpr int64_t kDecideMs = 3000, kAgreeMs = 4000;
 // How long it is looked at least whether those away come back.
 constexpr int64_t kAwayMs = 1000;
+// How long no slot has an owner before a node logs what keeps a cluster from forming.
+constexpr int64_t kExplainMs = 5000;
 
 proto::Formation ToProto(const FormationPlan& plan, proto::FormationStep step) {
   proto::Formation formation;
@@ -121,7 +123,31 @@ std::vector<NodeId> Formation::Formable() const {
   return ids;
 }
 
+// The options do not tell a node that started with keys from one without cluster-primaries, so this names both.
+void Formation::ExplainWaiting() {
+  if (state_.explained || !own_->started() || slots_->unassigned != kSlots) return;
+  if (state_.explain_at_ms == 0) state_.explain_at_ms = clock_.now() + kExplainMs;
+  if (clock_.now() < state_.explain_at_ms) return;
+  std::string who = "this node";
+  if (options_->form_primaries != 0) {
+    const auto& nodes = table_->all();
+    const auto absent = std::find_if(nodes.begin(), nodes.end(), [](const auto& node) { return !MayTakePart(*node); });
+    const size_t wanted = size_t{options_->form_primaries} * (1 + options_->form_replicas);
+    if (absent == nodes.end() || Formable().size() >= wanted) return;
+    who = Name(**absent);
+  } else if (options_->seeds.empty()) {
+    return;
+  }
+  state_.explained = true;
+  out_->Note(EventKind::kConfig,
+             absl::StrCat("no cluster has formed: ", who,
+                          " takes no part, because it started with keys or without cluster-primaries. To load a "
+                          "cluster's RDB files, start the nodes with empty data directories and run 'skein-admin "
+                          "restore'; or give each node the slots of its keys with CLUSTER ADDSLOTSRANGE"));
+}
+
 void Formation::Tend() {
+  ExplainWaiting();
   if (!MayForm() || clock_.now() < state_.next_look_ms) return;
   state_.next_look_ms = clock_.now() + kLookMs;
   if (WasDecided(state_.agreed_to)) Decide(state_.agreed_to);

@@ -74,11 +74,14 @@ class Formation {
 
     int64_t next_look_ms = 0;
     int64_t missing_since_ms = 0;  // that a primary of `decided` is away; 0: none is
+    int64_t explain_at_ms = 0;     // when to log why no cluster forms; 0: not set
+    bool explained = false;
   };
 
   bool MayForm() const;
   std::vector<NodeId> Formable() const;
   std::vector<NodeId> ChooseAmong(const std::vector<NodeId>& here, size_t wanted) const;
+  void ExplainWaiting();
   void Propose();
   bool MayAgree(const Node& from, const FormationPlan& plan);
   bool WasDecided(const FormationPlan& plan) const;

@@ -106,6 +106,9 @@ def test_a_node_with_keys_does_not_give_them_up(make_node: Callable[..., harness
         node.start()
     assert process.wait_until(lambda: alone.cluster_info()["cluster_known_nodes"] == "2", 10)
     assert not process.wait_until(lambda: shape(nodes[1])[0] > 0, 5)
+    for node in nodes[:2]:
+        node.await_condition(lambda: "skein-admin restore" in node.log_text(), "does not say why no cluster forms")
+    assert "this node takes no part, because it started with keys" in alone.log_text()
     nodes[2].start()
     assert process.wait_until(lambda: shape(nodes[1]) == (harness.SLOTS, [1], "ok"), 20), shape(nodes[1])
     assert alone.info("replication")["role"] == "master"
