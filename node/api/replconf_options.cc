@@ -19,7 +19,14 @@ void ReplconfOptions::Take(Args argv, ReplyWriter* reply) {
     if (IsWord(option, "ack") || IsWord(option, "getack")) return;  // these are never answered
     if (IsWord(option, "listening-port")) {
       if (!ParseInt64(value, &number)) return reply->NotAnInteger();
-      server = true;
+      port = static_cast<uint16_t>(number);
+    } else if (IsWord(option, "capa")) {
+      rdb_channel = rdb_channel || IsWord(value, "rdb-channel-repl");
+    } else if (IsWord(option, "version")) {
+      if (!ParseInt64(value.substr(0, value.find('.')), &number) || number < 1 || number > UINT8_MAX) {
+        return reply->Error("ERR Unrecognized version format");
+      }
+      valkey_major = static_cast<int>(number);
     } else if (IsWord(option, "rdb-only")) {
       if (!ParseInt64(value, &number)) return reply->NotAnInteger();
       if (number != 0 && number != 1) return reply->Error("ERR value is out of range, value must between 0 and 1");
@@ -29,7 +36,8 @@ void ReplconfOptions::Take(Args argv, ReplyWriter* reply) {
         return reply->Error("ERR Unsupported rdb-filter-only option: " + std::string(value.substr(0, kShown)));
       }
       without_keys = true;
-    } else if (!IsWord(option, "capa") && !IsWord(option, "ip-address")) {
+    } else if (!IsWord(option, "ip-address") && !IsWord(option, "rdb-no-compress") &&
+               !IsWord(option, "rdb-no-checksum")) {
       return reply->Error("ERR Unrecognized REPLCONF option: " + std::string(option.substr(0, kShown)));
     }
   }

@@ -2,6 +2,9 @@
 #ifndef SKEIN_NODE_API_REPLCONF_OPTIONS_H_
 #define SKEIN_NODE_API_REPLCONF_OPTIONS_H_
 
+#include <cstdint>
+#include <optional>
+
 #include "node/api/call.h"
 
 namespace skein::node {
@@ -10,9 +13,11 @@ struct ReplconfOptions {
   // Takes the options of one REPLCONF, and writes its reply if it has one.
   void Take(Args argv, ReplyWriter* reply);
 
-  bool rdb_only = false;      // no changes follow the RDB
-  bool without_keys = false;  // rdb-filter-only
-  bool server = false;        // it has a listening port, so it means to be a replica
+  bool rdb_only = false;         // no changes follow the RDB
+  bool without_keys = false;     // rdb-filter-only
+  std::optional<uint16_t> port;  // on which it listens, so it means to be a replica
+  bool rdb_channel = false;      // a capability that only Redis 8 announces
+  int valkey_major = 0;          // only Valkey 8 and later tell their version
 };
 
 }  // namespace skein::node

@@ -29,6 +29,8 @@ class SyncService {
  public:
   // On the session's loop: takes its connection, or writes the error and returns false.
   virtual bool Begin(Call& call) = 0;
+  // For INFO: sets `sync_replicas` and `sync_refusal`.
+  virtual void Describe(ReplicationInfo* info) const = 0;
   // For CLIENT LIST and CLIENT KILL.
   virtual void List(std::vector<FlowClient>* clients) const = 0;
   virtual void Kill(uint64_t client_id) = 0;

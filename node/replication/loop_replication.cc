@@ -77,12 +77,6 @@ FlowReceiver* LoopReplication::FindReceiver(uint64_t id) {
 
 void LoopReplication::Send() {
   for (size_t i = 0; i < senders_.size(); ++i) senders_[i]->Send();
-  std::erase_if(readers_, [this](const auto& reader) { return !reader->Pump(loop_->config().output_replica); });
-}
-
-void LoopReplication::AddReader(uint32_t shard, std::unique_ptr<BacklogReader> reader) {
-  node_->shards().at(shard).set_followed(true);
-  readers_.push_back(std::move(reader));
 }
 
 void LoopReplication::OnShardReplaced(ShardHost& host) {
@@ -317,7 +311,6 @@ void LoopReplication::Stop() {
   StopFeeds();
   for (const auto& s : senders_) s->Close("this node stops");
   senders_.clear();
-  readers_.clear();
   names_.Stop();
 }
 

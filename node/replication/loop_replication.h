@@ -22,14 +22,6 @@
 
 namespace skein::node {
 
-// Reads a shard's log on its home loop, for somebody other than a replica.
-class BacklogReader {
- public:
-  virtual ~BacklogReader() = default;
-  // Passes on what is new. False: it has ended.
-  virtual bool Pump(const OutputLimit& limit) = 0;
-};
-
 class LoopReplication final : public LogFollowers {
  public:
   // `commits` may be constructed later.
@@ -54,8 +46,7 @@ class LoopReplication final : public LogFollowers {
   void OnShardReplaced(ShardHost& host);
 
   // ---- Primary's ends
-  bool has_senders() const { return !senders_.empty() || !readers_.empty(); }
-  void AddReader(uint32_t shard, std::unique_ptr<BacklogReader> reader);
+  bool has_senders() const { return !senders_.empty(); }
   // A replica has asked for a shard of this loop, which has a log. `error`: empty, or why nobody is served now.
   void Add(NewFlow flow, AckBoard::Seat seat, FlowSender::Counts* counts);
   FlowSender* FindSender(uint64_t id);
@@ -121,7 +112,6 @@ class LoopReplication final : public LogFollowers {
   CommitQueue* const commits_;
   NameLookup names_;
   std::vector<std::unique_ptr<FlowSender>> senders_;
-  std::vector<std::unique_ptr<BacklogReader>> readers_;
   std::vector<std::unique_ptr<FlowReceiver>> receivers_;
   std::vector<std::unique_ptr<FlowInquiry>> inquiries_;
   std::vector<std::unique_ptr<storage::ShardReload>> done_reloads_;

@@ -453,9 +453,7 @@ void ReplicaControl::BeginFlow(Call& call) {
 void ReplicaControl::BeginSync(Call& call) {
   if (stopping_.load() || node_->data().flows() == nullptr) return call.reply->Error("LOADING the node is stopping");
   if (reshaping_.load()) return call.reply->Error(kReshaping);
-  if (!node_->sync_clients().Begin(call)) return;
-  ++counts_.full;
-  node_->Post(0, [this](LoopReplication&) { backlogs_ = true; });
+  if (node_->sync_clients().Begin(call)) ++counts_.full;
 }
 
 void ReplicaControl::Replconf(Call& call) {

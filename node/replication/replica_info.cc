@@ -58,6 +58,7 @@ ReplicationInfo ReplicaControl::Info() const {
     info.lost_records += status_[i].lost_records.load();
     info.lost_bytes += status_[i].lost_bytes.load();
   }
+  node_->sync_clients().Describe(&info);
   info.failover = failover_.state();
   info.sync_full = counts_.full.load();
   // It wraps if CONFIG RESETSTAT comes just before a partial synchronization is taken back.

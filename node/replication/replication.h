@@ -72,6 +72,17 @@ struct ReplicationInfo {
     std::vector<std::string> states;                  // by shard
   };
   std::vector<Replica> replicas;
+  // A Redis or Valkey server that follows this node through PSYNC.
+  struct SyncReplica {
+    std::string ip;
+    uint16_t port = 0;
+    std::string state;           // as above
+    uint64_t offset = 0;         // that it has acknowledged, in its own stream
+    uint64_t pending_bytes = 0;  // of that stream, beyond the offset
+    int64_t lag_ms = 0;          // since it was last heard
+  };
+  std::vector<SyncReplica> sync_replicas;
+  std::string sync_refusal;  // why one was last refused
   uint64_t sync_full = 0, sync_partial_ok = 0, sync_partial_err = 0;
   uint64_t flows_unproven = 0;                // LOGSYNCs of those who did not prove that they know cluster-secret
   bool catching_up = false;                   // a primary that first asks its replicas for what its log may lack

@@ -1,9 +1,10 @@
 #include "node/sync/change_feed.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "node/util/clock.h"
-#include "storage/log/log.h"
+#include "storage/log/record.h"
 
 namespace skein::node {
 namespace {
@@ -13,31 +14,63 @@ constexpr size_t kPieceBytes = size_t{64} << 10;
 // The limit where client-output-buffer-limit sets no hard one.
 constexpr uint64_t kMaxBytes = uint64_t{1} << 30;
 
-}  // namespace
-
-void ChangeFeed::Push(std::string records, const OutputLimit& limit) {
-  std::unique_lock lock(mutex_);
-  bytes_ += records.size();
-  if (!pieces_.empty() && pieces_.back().size() + records.size() <= kPieceBytes) {
-    pieces_.back() += records;
-  } else {
-    pieces_.push_back(std::move(records));
-  }
-  const bool too_much = Passes(limit);
-  lock.unlock();
-  if (too_much) return End("it does not keep up with the changes (client-output-buffer-limit replica)");
-  changed_.notify_one();
+absl::Status TooSlow() {
+  return absl::ResourceExhaustedError("it does not keep up with the changes (client-output-buffer-limit replica)");
 }
 
-bool ChangeFeed::Passes(const OutputLimit& limit) {
-  if (bytes_ > (limit.hard != 0 ? limit.hard : kMaxBytes)) return true;
-  if (limit.soft == 0 || bytes_ <= limit.soft) {
+}  // namespace
+
+void ChangeFeed::set_limit(const OutputLimit& limit) {
+  const std::lock_guard lock(mutex_);
+  limit_ = limit;
+  max_bytes_ = limit.hard != 0 ? limit.hard : kMaxBytes;
+}
+
+void ChangeFeed::CheckRoom(uint64_t bytes) {
+  if (bytes_ + bytes > max_bytes_) End(TooSlow());
+}
+
+void ChangeFeed::Push(const ChangeText& record) {
+  CheckRoom(record.size());
+  std::unique_lock lock(mutex_);
+  if (ended_) return;
+  const bool was_empty = pieces_.empty();
+  std::string& piece = PieceFor(record.size());
+  const size_t before = piece.size();
+  record.AppendTo(&piece, &selected_db_);
+  Count(piece.size() - before);
+  highest_db_ = std::max(highest_db_.load(), record.highest_db());
+  const bool too_much = PassesSoftLimit();
+  lock.unlock();
+  if (too_much) return End(TooSlow());
+  if (was_empty) changed_.notify_one();
+}
+
+void ChangeFeed::PushPing() {
+  std::string ping;
+  storage::AppendResp({"PING"}, &ping);
+  const std::lock_guard lock(mutex_);
+  PieceFor(ping.size()) += ping;
+  Count(ping.size());
+}
+
+std::string& ChangeFeed::PieceFor(size_t size) {
+  return pieces_.empty() || pieces_.back().size() + size > kPieceBytes ? pieces_.emplace_back() : pieces_.back();
+}
+
+void ChangeFeed::Count(size_t added) {
+  bytes_ += added;
+  pushed_ += added;
+}
+
+bool ChangeFeed::PassesSoftLimit() {
+  if (limit_.soft == 0 || bytes_ <= limit_.soft) {
     over_soft_since_ms_ = 0;
     return false;
   }
   const int64_t now = ReadMonoMs();
   if (over_soft_since_ms_ == 0) over_soft_since_ms_ = now;
-  return (now - over_soft_since_ms_) / 1000 > limit.soft_seconds;
+  return (now - over_soft_since_ms_) / 1000 > limit_.soft_seconds;
 }
 
 absl::StatusOr<std::string> ChangeFeed::Take(std::chrono::milliseconds wait) {
@@ -46,8 +79,9 @@ absl::StatusOr<std::string> ChangeFeed::Take(std::chrono::milliseconds wait) {
   if (ended_) {
     // The memory is freed here, where no loop waits for it.
     const std::deque<std::string> dropped = std::exchange(pieces_, {});
+    absl::Status why = why_;
     lock.unlock();
-    return absl::AbortedError(why_);
+    return why;
   }
   if (pieces_.empty()) return std::string();
   std::string piece = std::move(pieces_.front());
@@ -56,37 +90,10 @@ absl::StatusOr<std::string> ChangeFeed::Take(std::chrono::milliseconds wait) {
   return piece;
 }
 
-void ChangeFeed::End(std::string_view why) {
+void ChangeFeed::End(absl::Status why) {
   const std::lock_guard lock(mutex_);
-  if (!ended_.exchange(true)) why_ = why;
+  if (!ended_.exchange(true)) why_ = std::move(why);
   changed_.notify_one();
-}
-
-ChangeTap::ChangeTap(storage::Shard* shard, std::shared_ptr<ChangeFeed> feed, uint64_t backlog_bytes)
-    : shard_(shard), log_(shard->log()), feed_(std::move(feed)) {
-  if (log_ == nullptr) return;
-  log_->Kick();
-  log_->KeepBacklog(backlog_bytes);
-  if (log_->backlog() != nullptr) cursor_ = log_->backlog()->Pin(log_->end());
-}
-
-bool ChangeTap::Pump(const OutputLimit& limit) {
-  // The shard may be gone once the feed has ended.
-  if (feed_->ended()) return false;
-  if (cursor_ == nullptr || cursor_->detached() || shard_->log() != log_) {
-    feed_->End("the log has been switched or replaced");
-    return false;
-  }
-  const uint64_t size = cursor_->lag();  // whole records; other loops may add more meanwhile
-  if (size == 0) return true;
-  std::string records;
-  records.reserve(size);
-  for (iovec piece{}; records.size() < size; cursor_->Skip(piece.iov_len)) {
-    cursor_->Peek(&piece, 1, size - records.size());
-    records.append(static_cast<const char*>(piece.iov_base), piece.iov_len);
-  }
-  feed_->Push(std::move(records), limit);
-  return true;
 }
 
 }  // namespace skein::node

@@ -1,4 +1,4 @@
-// The records that all shards have appended since their snapshots, on their way to one client of SYNC.
+// The commands for the changes of all storage shards since their snapshots, on their way to one client of SYNC.
 #ifndef SKEIN_NODE_SYNC_CHANGE_FEED_H_
 #define SKEIN_NODE_SYNC_CHANGE_FEED_H_
 
@@ -7,56 +7,55 @@
 #include <condition_variable>
 #include <cstdint>
 #include <deque>
-#include <memory>
 #include <mutex>
 #include <string>
-#include <string_view>
 
+#include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "node/config/config.h"
-#include "node/replication/loop_replication.h"
-#include "storage/log/backlog.h"
-#include "storage/shard/shard.h"
+#include "node/sync/change_text.h"
 
 namespace skein::node {
 
 // Loops push, and the client's thread takes.
 class ChangeFeed {
  public:
-  // Adds whole records. Past the limit the feed ends instead.
-  void Push(std::string records, const OutputLimit& limit);
-  // Whole records, or nothing after `wait`. Aborted, with the reason, once the feed has ended.
+  explicit ChangeFeed(const OutputLimit& limit) { set_limit(limit); }
+  void set_limit(const OutputLimit& limit);
+
+  // Adds a record. Past the limit the feed ends instead.
+  void Push(const ChangeText& record);
+  // Ends the feed if a record of this size would pass the hard limit.
+  void CheckRoom(uint64_t bytes);
+  void PushPing();
+  // Whole records, or nothing after `wait`. The reason, once the feed has ended.
   absl::StatusOr<std::string> Take(std::chrono::milliseconds wait);
-  // The first reason counts.
-  void End(std::string_view why);
+  // The first reason counts. It is not OK.
+  void End(absl::Status why);
 
   const std::atomic<bool>& ended() const { return ended_; }
+  // Bytes that wait to be taken, and that were ever pushed.
   uint64_t bytes() const { return bytes_.load(); }
+  uint64_t pushed() const { return pushed_.load(); }
+  // Of all records so far.
+  uint32_t highest_db() const { return highest_db_.load(); }
 
  private:
-  bool Passes(const OutputLimit& limit);
+  // The piece to which `size` more bytes are to be appended.
+  std::string& PieceFor(size_t size);
+  void Count(size_t added);
+  bool PassesSoftLimit();
 
-  std::mutex mutex_;
+  std::mutex mutex_;  // guards all that is not atomic
   std::condition_variable changed_;
   std::deque<std::string> pieces_;
-  std::atomic<uint64_t> bytes_{0};
+  int64_t selected_db_ = -1;
+  OutputLimit limit_;
   int64_t over_soft_since_ms_ = 0;
+  absl::Status why_;
+  std::atomic<uint64_t> bytes_{0}, pushed_{0}, max_bytes_{0};
+  std::atomic<uint32_t> highest_db_{0};
   std::atomic<bool> ended_{false};
-  std::string why_;
-};
-
-// Reads one shard's log from now on, for a feed. The shard's loop.
-class ChangeTap final : public BacklogReader {
- public:
-  // With the shard's lock.
-  ChangeTap(storage::Shard* shard, std::shared_ptr<ChangeFeed> feed, uint64_t backlog_bytes);
-  bool Pump(const OutputLimit& limit) override;
-
- private:
-  const storage::Shard* const shard_;
-  storage::Log* const log_;
-  const std::shared_ptr<ChangeFeed> feed_;
-  std::unique_ptr<storage::Backlog::Cursor> cursor_;
 };
 
 }  // namespace skein::node

@@ -1,49 +1,47 @@
 #include "node/sync/change_text.h"
 
-#include <vector>
+#include <algorithm>
 
-#include "storage/log/effect.h"
 #include "storage/log/record.h"
-#include "storage/log/records.h"
 
 namespace skein::node {
 
-absl::Status ChangeText::Append(std::string_view records, std::string* out) {
-  if (storage::WholeRecords(records) != records.size()) return absl::DataLossError("a record is not whole");
-  while (!records.empty()) {
-    const absl::StatusOr<storage::RecordHeader> header = storage::DecodeRecordHeaderUnsummed(records);
-    if (!header.ok()) return header.status();
-    const std::string_view body = records.substr(storage::kRecordHeaderSize, header->body_size);
-    records.remove_prefix(storage::kRecordHeaderSize + body.size());
-    if (header->kind != storage::RecordKind::kData) continue;
-    if (absl::Status status = AppendBody(std::to_string(header->db), body, out); !status.ok()) return status;
+void ChangeText::Add(uint32_t db, std::initializer_list<std::string_view> head, Words middle,
+                     std::initializer_list<std::string_view> tail) {
+  if (commands_++ == 0) {
+    first_db_ = db;
+  } else if (db != last_db_) {
+    storage::AppendResp({"SELECT", std::to_string(db)}, &text_);
   }
-  return absl::OkStatus();
+  last_db_ = db;
+  NoteDatabase(db);
+  words_.assign(head);
+  words_.insert(words_.end(), middle.begin(), middle.end());
+  words_.insert(words_.end(), tail);
+  storage::AppendResp(words_, &text_);
 }
 
-absl::Status ChangeText::AppendBody(std::string db, std::string_view body, std::string* out) {
-  bool several = false;
-  std::vector<std::string_view> words;
-  while (!body.empty()) {
-    words.clear();
-    if (!storage::TakeResp(&body, &words) || words.empty()) return absl::DataLossError("a record is malformed");
-    if (words[0] == "SELECT") {
-      db = words.back();
-      continue;
-    }
-    if (!several && !body.empty()) {
-      several = true;
-      storage::AppendResp({"MULTI"}, out);
-    }
-    if (db != selected_) {
-      selected_ = db;
-      storage::AppendResp({"SELECT", db}, out);
-    }
-    words[0] = words[0].substr(0, words[0].find(storage::kEventMark));
-    storage::AppendResp(words, out);
+void ChangeText::NoteDatabase(uint32_t db) { highest_db_ = std::max(highest_db_, db); }
+
+void ChangeText::Clear() {
+  constexpr size_t kKeptBytes = size_t{64} << 10;
+  if (text_.capacity() > kKeptBytes) {
+    text_ = std::string();
+    text_.shrink_to_fit();
+    words_ = std::vector<std::string_view>();
   }
-  if (several) storage::AppendResp({"EXEC"}, out);
-  return absl::OkStatus();
+  text_.clear();
+  commands_ = 0;
+  highest_db_ = 0;
+}
+
+void ChangeText::AppendTo(std::string* stream, int64_t* selected) const {
+  if (commands_ == 0) return;
+  if (*selected != first_db_) storage::AppendResp({"SELECT", std::to_string(first_db_)}, stream);
+  *selected = last_db_;
+  if (commands_ > 1) storage::AppendResp({"MULTI"}, stream);
+  stream->append(text_);
+  if (commands_ > 1) storage::AppendResp({"EXEC"}, stream);
 }
 
 }  // namespace skein::node

@@ -1,24 +1,39 @@
-// Records as the stream that follows the RDB of SYNC: their effects (storage/FORMAT.md) without the names of events,
-// SELECT where the database changes, and MULTI and EXEC around a record of several effects. Pure.
+// The commands of one record, as they are sent after the RDB. Pure.
 #ifndef SKEIN_NODE_SYNC_CHANGE_TEXT_H_
 #define SKEIN_NODE_SYNC_CHANGE_TEXT_H_
 
+#include <cstddef>
+#include <cstdint>
+#include <initializer_list>
+#include <span>
 #include <string>
 #include <string_view>
-
-#include "absl/status/status.h"
+#include <vector>
 
 namespace skein::node {
 
 class ChangeText {
  public:
-  // Appends the text of whole records, which may be of different shards.
-  absl::Status Append(std::string_view records, std::string* out);
+  using Words = std::span<const std::string_view>;
+
+  // One command, made of these three parts. SELECT precedes it if the previous one was in another database.
+  void Add(uint32_t db, std::initializer_list<std::string_view> head, Words middle = {},
+           std::initializer_list<std::string_view> tail = {});
+  // A command names this database in its arguments.
+  void NoteDatabase(uint32_t db);
+  void Clear();
+
+  // Appends the commands to a stream in which database `*selected` is selected (-1: none), as a transaction if there
+  // are several.
+  void AppendTo(std::string* stream, int64_t* selected) const;
+  size_t size() const { return text_.size(); }
+  uint32_t highest_db() const { return highest_db_; }
 
  private:
-  absl::Status AppendBody(std::string db, std::string_view body, std::string* out);
-
-  std::string selected_;  // the database that the reader was last told
+  std::string text_;
+  size_t commands_ = 0;
+  uint32_t first_db_ = 0, last_db_ = 0, highest_db_ = 0;
+  std::vector<std::string_view> words_;  // scratch
 };
 
 }  // namespace skein::node

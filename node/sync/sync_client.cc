@@ -3,27 +3,41 @@
 #include <pthread.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
-#include <string>
+#include <future>
+#include <random>
 #include <utility>
+#include <vector>
 
+#include "fmt/format.h"
 #include "glog/logging.h"
-#include "node/api/refusals.h"
-#include "node/config/start.h"
 #include "node/replication/loop_replication.h"
-#include "node/sync/change_text.h"
+#include "node/util/numbers.h"
+#include "node/util/words.h"
+#include "storage/log/record.h"
 
 namespace skein::node {
 namespace {
 
 // How often a waiting thread looks whether its client is still there.
 constexpr std::chrono::milliseconds kLook(50);
-constexpr size_t kFilePieceBytes = size_t{256} << 10;
+// A refused replica waits this long, or ten times as long as its attempt took.
+constexpr int64_t kMinRefusalMs = 2000;
+// Redis has so many unless it is configured otherwise.
+constexpr uint32_t kUsualDatabases = 16;
+constexpr size_t kMaxAcknowledgementBytes = 1024;
+
+// Each replica gets its own order of the storage shards' records, so two must never resume from each other.
+std::string NewReplicationId() {
+  std::random_device random;
+  return fmt::format("{:08x}{:08x}{:08x}{:08x}{:08x}", random(), random(), random(), random(), random());
+}
 
 }  // namespace
 
-SyncClient::SyncClient(ReplicationHost* node, NewFlow connection, ReplconfOptions wishes, bool psync,
-                       std::mutex* saving)
+SyncClient::SyncClient(ReplicationHost* node, NewFlow connection, SyncRequest request, std::mutex* saving,
+                       ReplicaNotes* notes)
     : node_(node),
       connection_(std::move(connection)),
       described_{.id = connection_.client_id,
@@ -32,15 +46,18 @@ SyncClient::SyncClient(ReplicationHost* node, NewFlow connection, ReplconfOption
                  .fd = connection_.channel->fd(),
                  .created_ms = connection_.created_ms,
                  .account = connection_.account},
-      wishes_(wishes),
-      psync_(psync),
+      request_(std::move(request)),
       saving_(saving),
+      notes_(notes),
+      feed_(std::make_shared<ChangeFeed>(node->config()->output_replica)),
+      rdb_(node, request_.dialect, request_.options.without_keys, request_.options.rdb_only ? nullptr : feed_),
       sent_ms_(ReadMonoMs()),
+      heard_ms_(ReadMonoMs()),
       thread_([this] { Run(); }) {}
 
 void SyncClient::End(std::string_view why) {
-  feed_->End(why);
-  queue_->Interrupt();
+  feed_->End(absl::AbortedError(std::string(why)));
+  rdb_.Interrupt();
 }
 
 FlowClient SyncClient::Describe() const {
@@ -50,12 +67,36 @@ FlowClient SyncClient::Describe() const {
   return client;
 }
 
+std::optional<ReplicationInfo::SyncReplica> SyncClient::DescribeReplica() const {
+  if (!request_.dialect.replica) return std::nullopt;
+  constexpr std::array kStates = {"wait_bgsave", "send_bulk", "send_bulk", "online"};
+  const uint64_t acknowledged = acknowledged_.load();
+  return ReplicationInfo::SyncReplica{.ip = request_.ip,
+                                      .port = request_.options.port.value_or(0),
+                                      .state = kStates.at(static_cast<size_t>(stage_.load())),
+                                      .offset = rdb_.offset() + acknowledged,
+                                      .pending_bytes = feed_->pushed() - acknowledged,
+                                      .lag_ms = ReadMonoMs() - heard_ms_.load()};
+}
+
 void SyncClient::Run() {
   pthread_setname_np(pthread_self(), "sync");
+  const int64_t began_ms = ReadMonoMs();
   const absl::Status status = Serve();
-  feed_->End(status.ok() ? "it has its RDB" : TextOf(status));
+  feed_->End(status.ok() ? absl::AbortedError("it has its RDB") : status);
   const absl::Status why = feed_->Take({}).status();
-  LOG(INFO) << "SYNC of " << described_.addr << " has ended: " << why.message();
+  if (request_.dialect.replica && absl::IsFailedPrecondition(why)) {
+    const int64_t now = ReadMonoMs();
+    const int64_t cost_ms = stage_ == Stage::kWritingRdb ? now - began_ms : 0;
+    notes_->Refuse(request_.name(), why, now + std::max(kMinRefusalMs, 10 * cost_ms));
+    LOG(ERROR) << "replication to " << request_.name() << " has stopped: " << why.message();
+  } else {
+    const bool not_loaded = stage_ == Stage::kSendingRdb || stage_ == Stage::kLoadingRdb;
+    if (request_.dialect.replica && not_loaded && !absl::IsAborted(why)) {
+      notes_->NoteNotLoaded(request_.name(), request_.dialect);
+    }
+    LOG(INFO) << "SYNC of " << described_.addr << " has ended: " << why.message();
+  }
   // The place is free when the client sees the end of its connection.
   connection_.admission = Admission();
   finished_.store(true);
@@ -63,101 +104,61 @@ void SyncClient::Run() {
 }
 
 absl::Status SyncClient::Serve() {
-  absl::StatusOr<std::unique_ptr<storage::File>> file = Save();
-  if (!file.ok()) {
+  if (absl::Status status = WriteRdb(); !status.ok()) {
+    const std::string what = rdb_.refusal().ok() ? "ERR the RDB for SYNC could not be written: " : "ERR ";
     Buffer error;
-    ReplyWriter(&error, 2).Error("ERR the RDB for SYNC could not be written: " + std::string(file.status().message()));
+    ReplyWriter(&error, 2).Error(what + std::string(status.message()));
     Send(error.view()).IgnoreError();  // the connection ends either way
-    return file.status();
+    return status;
   }
-  if (absl::Status status = SendFile(**file); !status.ok() || wishes_.rdb_only) return status;
-  file->reset();
+  if (absl::Status status = SendRdb(); !status.ok() || request_.options.rdb_only) return status;
   return SendChanges();
 }
 
-// The RDB goes through a file because a snapshot that waited for a slow client would hold up writers.
-absl::StatusOr<std::unique_ptr<storage::File>> SyncClient::Save() {
-  const std::lock_guard one_at_a_time(*saving_);
-  // So would one that has begun on some shards, and waits behind another save on the rest.
-  while (node_->data().saver()->status().running != storage::SaveStatus::Kind::kNone) {
-    if (!queue_->WaitUntil(storage::SavePace::Clock::now() + kLook)) return absl::CancelledError("cancelled");
-    if (absl::Status status = SkipInput(); !status.ok()) return status;
+// A replica gives up after its repl-timeout unless it gets a newline now and then.
+absl::Status SyncClient::WriteRdb() {
+  if (!request_.dialect.replica) return rdb_.Write(saving_);
+  std::future<absl::Status> written = std::async(std::launch::async, [this] { return rdb_.Write(saving_); });
+  while (written.wait_for(std::chrono::milliseconds(500)) == std::future_status::timeout) {
+    absl::Status status = ReadInput();
+    if (status.ok()) status = Send("\n");
+    if (status.ok()) continue;
+    feed_->End(status);
+    rdb_.Interrupt();
   }
-  const ConfigPtr config = node_->config();
-  const storage::SaveOptions options = SaveOptionsOf(*config);
-  const std::string path = storage::JoinPath(config->dir, "sync-" + node_->run_id() + ".tmp");
-  storage::FileSystem& fs = *storage::RealFileSystem();
-  auto to_write = fs.Open(path, storage::FileSystem::Mode::kReplace);
-  if (!to_write.ok()) return to_write;
-  auto to_read = fs.Open(path, storage::FileSystem::Mode::kRead);
-  absl::Status status = fs.RemoveFile(path);
-  if (status.ok() && to_read.ok()) status = SaveInto(*std::move(to_write), options);
-  if (!status.ok()) return status;
-  return to_read;
+  const absl::Status status = written.get();
+  return rdb_.refusal().ok() ? status : rdb_.refusal();
 }
 
-absl::Status SyncClient::SaveInto(std::unique_ptr<storage::File> file, const storage::SaveOptions& options) {
-  storage::SaverEnv env;
-  env.shards = node_->shard_count();
-  env.run_on_shard = [node = node_](uint32_t shard, std::function<void(storage::Shard&)> fn) {
-    node->Post(node->LoopOf(shard),
-               [shard, fn = std::move(fn)](LoopReplication& loop) { fn(*loop.node().shards().at(shard).shard()); });
-  };
-  // This is asked at the instant of a shard's snapshot, so the changes begin where the RDB ends. The file is told no
-  // place: it will not lie beside these logs.
-  env.place_of = [this](const storage::Shard& shard) {
-    if (shard.log() != nullptr) offset_ += shard.log()->end();
-    if (!wishes_.rdb_only) {
-      LoopReplication& home = node_->flows_of(node_->LoopOf(shard.index()));
-      storage::Shard* const locked = node_->shards().at(shard.index()).shard();
-      home.AddReader(shard.index(), std::make_unique<ChangeTap>(locked, feed_, home.config().repl_backlog_size));
-    }
-    return std::optional<storage::LogPlace>();
-  };
-  storage::SaveRun::Plan plan;
-  plan.kind = storage::SaveStatus::Kind::kRdb;
-  plan.options = options;
-  plan.into = std::move(file);
-  plan.without_keys = wishes_.without_keys;
-  plan.rate = [node = node_] { return node->config()->snapshot_max_rate; };
-  plan.queue = queue_;
-  plan.progress = std::make_shared<storage::SaveProgress>();
-  for (uint32_t shard = 0; shard < env.shards; ++shard) {
-    plan.shards.push_back(shard);
-    plan.progress->budgets.push_back(std::make_shared<storage::SnapshotBudget>(
-        options.buffer_limit, [loops = &node_->loops()] { loops->NotifyProgress(); }));
+absl::Status SyncClient::SendRdb() {
+  stage_ = Stage::kSendingRdb;
+  const std::string id = request_.dialect.replica ? NewReplicationId() : node_->replication_id();
+  std::string head = request_.psync ? fmt::format("+FULLRESYNC {} {}\r\n", id, rdb_.offset()) : "";
+  absl::StatusOr<std::string> piece = head + fmt::format("${}\r\n", rdb_.size());
+  for (; piece.ok() && !piece->empty(); piece = rdb_.Read()) {
+    if (absl::Status status = Send(*piece); !status.ok()) return status;
   }
-  return storage::SaveRun(env, std::move(plan)).Execute();
-}
-
-absl::Status SyncClient::SendFile(storage::File& file) {
-  const absl::StatusOr<uint64_t> size = file.Size();
-  if (!size.ok()) return size.status();
-  std::string piece = psync_ ? "+FULLRESYNC " + node_->replication_id() + " " + std::to_string(offset_) + "\r\n" : "";
-  absl::Status status = Send(piece + "$" + std::to_string(*size) + "\r\n");
-  for (uint64_t at = 0; status.ok() && at < *size; at += piece.size()) {
-    piece.resize(std::min<uint64_t>(kFilePieceBytes, *size - at));
-    const absl::StatusOr<size_t> read = file.ReadAt(at, piece.data(), piece.size());
-    if (!read.ok()) return read.status();
-    if (*read != piece.size()) return absl::DataLossError("the RDB is shorter than it was written");
-    status = Send(piece);
-  }
-  return status;
+  heard_ms_ = ReadMonoMs();
+  // Only PSYNC is acknowledged.
+  stage_ = request_.psync ? Stage::kLoadingRdb : Stage::kOnline;
+  return piece.status();
 }
 
 absl::Status SyncClient::SendChanges() {
-  ChangeText text;
+  // A replica that lacks a database would go on writing to the previous one. It refuses an RDB that has it.
+  const uint32_t databases = request_.dialect.replica ? std::max(kUsualDatabases, rdb_.highest_db() + 1) : UINT32_MAX;
   absl::Status status;
   while (status.ok()) {
-    const absl::StatusOr<std::string> records = feed_->Take(kLook);
-    if (!records.ok()) return records.status();
-    std::string out;
-    status = text.Append(*records, &out);
-    if (out.empty() && (ReadMonoMs() - sent_ms_) / 1000 >= node_->config()->repl_ping_replica_period) {
-      storage::AppendResp({"PING"}, &out);
+    const ConfigPtr config = node_->config();
+    feed_->set_limit(config->output_replica);
+    if ((ReadMonoMs() - sent_ms_) / 1000 >= config->repl_ping_replica_period) feed_->PushPing();
+    const absl::StatusOr<std::string> commands = feed_->Take(kLook);
+    if (!commands.ok()) return commands.status();
+    if (feed_->highest_db() >= databases) {
+      return absl::AbortedError(fmt::format("database {} needs a full synchronization", feed_->highest_db()));
     }
-    if (status.ok() && !out.empty()) status = Send(out);
-    if (status.ok()) status = SkipInput();
+    if (!commands->empty()) status = Send(*commands);
+    if (status.ok()) status = ReadInput();
   }
   return status;
 }
@@ -167,10 +168,36 @@ absl::Status SyncClient::Send(std::string_view bytes) {
   return connection_.channel->WriteAll(bytes, int64_t{node_->config()->repl_timeout} * 1000, feed_->ended());
 }
 
-absl::Status SyncClient::SkipInput() const {
-  char buffer[16384];
-  const ssize_t n = connection_.channel->Read(buffer, sizeof buffer);
-  return n > 0 || n == -EAGAIN ? absl::OkStatus() : absl::UnavailableError("it has closed the connection");
+absl::Status SyncClient::ReadInput() {
+  std::array<char, 16384> buffer{};
+  const ssize_t n = connection_.channel->Read(buffer.data(), buffer.size());
+  if (n <= 0 && n != -EAGAIN) return absl::UnavailableError("it has closed the connection");
+  if (!request_.dialect.replica || !request_.psync || stage_ < Stage::kLoadingRdb) return absl::OkStatus();
+  if (n < 0) {
+    const bool silent = (ReadMonoMs() - heard_ms_) / 1000 > node_->config()->repl_timeout;
+    return silent ? absl::DeadlineExceededError("it has not acknowledged within repl-timeout") : absl::OkStatus();
+  }
+  heard_ms_ = ReadMonoMs();
+  input_.append(buffer.data(), static_cast<size_t>(n));
+  TakeAcknowledgements();
+  if (input_.size() <= kMaxAcknowledgementBytes) return absl::OkStatus();
+  return absl::InvalidArgumentError("it has sent something other than REPLCONF ACK");
+}
+
+// "REPLCONF ACK offset", and newlines while the replica loads.
+void SyncClient::TakeAcknowledgements() {
+  std::string_view rest = input_;
+  for (std::vector<std::string_view> words;;) {
+    rest.remove_prefix(std::min(rest.find_first_not_of("\r\n"), rest.size()));
+    if (!storage::TakeResp(&rest, &words)) break;
+    int64_t offset = 0;
+    if (words.size() < 3 || !IsWord(words[1], "ack") || !ParseInt64(words[2], &offset)) continue;
+    const uint64_t bytes = static_cast<uint64_t>(offset) - rdb_.offset();
+    if (bytes > feed_->pushed()) continue;
+    acknowledged_ = bytes;
+    stage_ = Stage::kOnline;
+  }
+  input_.erase(0, input_.size() - rest.size());
 }
 
 }  // namespace skein::node

@@ -6,24 +6,38 @@
 #include <cstdint>
 #include <memory>
 #include <mutex>
+#include <optional>
+#include <string>
 #include <string_view>
 #include <thread>
 
-#include "absl/status/statusor.h"
+#include "absl/status/status.h"
 #include "node/api/replconf_options.h"
 #include "node/replication/flow_sender.h"
 #include "node/replication/replication.h"
 #include "node/sync/change_feed.h"
-#include "storage/save/save_run.h"
+#include "node/sync/dialect.h"
+#include "node/sync/replica_notes.h"
+#include "node/sync/sync_rdb.h"
 
 namespace skein::node {
 
 class ReplicationHost;
 
+struct SyncRequest {
+  ReplconfOptions options;
+  Dialect dialect;
+  bool psync = false;
+  std::string ip;
+
+  // Of a replica.
+  std::string name() const { return ip + ":" + std::to_string(options.port.value_or(0)); }
+};
+
 class SyncClient {
  public:
-  // `saving` is held while the RDB is written, and outlives this.
-  SyncClient(ReplicationHost* node, NewFlow connection, ReplconfOptions wishes, bool psync, std::mutex* saving);
+  // `saving` is held while the RDB is written. It and `notes` outlive this.
+  SyncClient(ReplicationHost* node, NewFlow connection, SyncRequest request, std::mutex* saving, ReplicaNotes* notes);
   // Waits for the thread, which may need the loops until it has finished().
   ~SyncClient() { thread_.join(); }
   SyncClient(const SyncClient&) = delete;
@@ -33,29 +47,34 @@ class SyncClient {
   void End(std::string_view why);
   bool finished() const { return finished_.load(); }
   FlowClient Describe() const;
+  // Nothing if it is a tool.
+  std::optional<ReplicationInfo::SyncReplica> DescribeReplica() const;
 
  private:
+  enum class Stage : uint8_t { kWritingRdb, kSendingRdb, kLoadingRdb, kOnline };
+
   void Run();
   absl::Status Serve();
-  // The RDB, in a file that has no name.
-  absl::StatusOr<std::unique_ptr<storage::File>> Save();
-  absl::Status SaveInto(std::unique_ptr<storage::File> file, const storage::SaveOptions& options);
-  absl::Status SendFile(storage::File& file);
+  absl::Status WriteRdb();
+  absl::Status SendRdb();
   absl::Status SendChanges();
   absl::Status Send(std::string_view bytes);
-  // Drops what the client has sent, such as REPLCONF ACK. An error: it has gone.
-  absl::Status SkipInput() const;
+  // Takes what the client has sent. An error: it has gone, or a replica has been silent for too long.
+  absl::Status ReadInput();
+  void TakeAcknowledgements();
 
   ReplicationHost* const node_;
   NewFlow connection_;
   const FlowClient described_;
-  const ReplconfOptions wishes_;
-  const bool psync_;
+  const SyncRequest request_;
   std::mutex* const saving_;
-  const std::shared_ptr<ChangeFeed> feed_ = std::make_shared<ChangeFeed>();
-  const std::shared_ptr<storage::SaveQueue> queue_ = std::make_shared<storage::SaveQueue>();
-  std::atomic<uint64_t> offset_{0};  // the sum of the LSNs of the snapshots
-  std::atomic<int64_t> sent_ms_;
+  ReplicaNotes* const notes_;
+  const std::shared_ptr<ChangeFeed> feed_;
+  SyncRdb rdb_;
+  std::string input_;  // an incomplete acknowledgement
+  std::atomic<Stage> stage_{Stage::kWritingRdb};
+  std::atomic<uint64_t> acknowledged_{0};  // bytes of the feed
+  std::atomic<int64_t> sent_ms_, heard_ms_;
   std::atomic<bool> finished_{false};
   std::thread thread_;
 };

@@ -7,7 +7,6 @@
 #include "node/replication/loop_replication.h"
 #include "node/sync/sync_client.h"
 #include "node/util/numbers.h"
-#include "storage/follow/flows.h"
 
 namespace skein::node {
 namespace {
@@ -24,10 +23,7 @@ const char* SyncClients::Refusal(const Call& call) const {
   const auto& session = static_cast<const ClientSession&>(*call.session);
   int64_t offset = 0;
   if (call.argv.size() > 1 && !ParseInt64(call.argv[2], &offset)) return "ERR value is not an integer or out of range";
-  // It would misread some effects, and differ from this node without knowing.
-  if (call.argv.size() > 3 || (session.replconf.server && !session.replconf.rdb_only)) {
-    return "ERR only a Skein node can be a replica of this one; redis-cli --rdb copies the data";
-  }
+  if (call.argv.size() > 3) return "ERR PSYNC FAILOVER is not supported; use REPLICAOF NO ONE";
   if (session.output_bytes() != 0) return "ERR SYNC and PSYNC are invalid with pending output";
   const ReplicationInfo info = node_->replication()->Info();
   if (info.catching_up) return kLoading;
@@ -50,14 +46,28 @@ bool SyncClients::Begin(Call& call) {
     return false;
   }
   auto& session = static_cast<ClientSession&>(*call.session);
-  const ReplconfOptions wishes = session.replconf;
-  if (!wishes.rdb_only && !node_->data().logged()) {
-    // The loops do this before the snapshots, which come through the same mailboxes. A tap reports a missing log.
-    node_->data().flows()->StartMemoryLogs(node_->replication()->following(), [](const absl::Status&) {});
+  const std::string& address = session.st.addr;
+  SyncRequest request{.options = session.replconf,
+                      .dialect = Dialect::Of(session.replconf),
+                      .psync = call.argv.size() > 1,
+                      .ip = address.substr(0, address.rfind(':'))};
+  if (request.dialect.replica) {
+    if (const absl::Status status = notes_.Admit(request.name(), ReadMonoMs(), &request.dialect); !status.ok()) {
+      call.reply->Error("ERR " + std::string(status.message()));
+      return false;
+    }
   }
-  const bool psync = call.argv.size() > 1;
-  clients_.push_back(std::make_unique<SyncClient>(node_, DetachFlow(session), wishes, psync, &saving_));
+  clients_.push_back(std::make_unique<SyncClient>(node_, DetachFlow(session), std::move(request), &saving_, &notes_));
   return true;
+}
+
+void SyncClients::Describe(ReplicationInfo* info) const {
+  info->sync_refusal = notes_.last_refusal();
+  const std::lock_guard lock(mutex_);
+  for (const auto& client : clients_) {
+    if (client->finished()) continue;
+    if (auto replica = client->DescribeReplica()) info->sync_replicas.push_back(*std::move(replica));
+  }
 }
 
 void SyncClients::List(std::vector<FlowClient>* clients) const {

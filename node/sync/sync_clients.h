@@ -11,6 +11,7 @@
 #include "node/api/call.h"
 #include "node/replication/host.h"
 #include "node/replication/replication.h"
+#include "node/sync/replica_notes.h"
 
 namespace skein::node {
 
@@ -25,6 +26,7 @@ class SyncClients final : public SyncService {
 
   bool Begin(Call& call) override;
   void List(std::vector<FlowClient>* clients) const override;
+  void Describe(ReplicationInfo* info) const override;
   void Kill(uint64_t client_id) override;
   void EndAll(std::string_view why) override;
 
@@ -34,6 +36,7 @@ class SyncClients final : public SyncService {
 
   ReplicationHost* const node_;
   std::mutex saving_;
+  ReplicaNotes notes_;
   mutable std::mutex mutex_;
   std::vector<std::unique_ptr<SyncClient>> clients_;
 };

@@ -51,12 +51,12 @@ void RdbEncoder::Drain() {
 
 void RdbEncoder::Begin(bool timed_fields) {
   static_assert(kRdbVersion == 10 && kRdbVersionOfTimedFields == 12 && rdb::kValkeyVersion == 80);
+  BeginAs(!timed_fields ? "REDIS0010" : options_.valkey ? "VALKEY080" : "REDIS0012");
+}
+
+void RdbEncoder::BeginAs(std::string_view head) {
   BeginCall();
-  if (timed_fields && options_.valkey) {
-    out_->append(rdb::kValkeyMagic).append("080");
-  } else {
-    out_->append(rdb::kRedisMagic).append(timed_fields ? "0012" : "0010");
-  }
+  out_->append(head);
   EndCall();
 }
 
@@ -117,6 +117,10 @@ void RdbEncoder::End() {
   char bytes[sizeof(crc_)];
   PutLittle(bytes, crc_);
   out_->append(bytes, sizeof(bytes));
+}
+
+int RequiredRdbVersion(const RdbItem& item) {
+  return VersionOf(ValueTypeOf(item, /*valkey=*/false, /*active_times=*/false));
 }
 
 std::string EncodeDumpPayload(const RdbItem& item, const RdbEncoderOptions& options) {

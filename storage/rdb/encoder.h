@@ -45,6 +45,8 @@ class RdbEncoder {
 
   // `timed_fields`: hashes with fields that go by themselves may follow, which older servers cannot read.
   void Begin(bool timed_fields = false);
+  // Instead of Begin: the magic and version as given, such as "REDIS0014".
+  void BeginAs(std::string_view head);
   // An auxiliary field; before the first key.
   void Aux(std::string_view name, std::string_view value);
   // Behind the auxiliary fields, before the first key.
@@ -77,6 +79,9 @@ class RdbEncoder {
   RdbWriter writer_;
   std::function<bool()> drain_;
 };
+
+// The lowest RDB version of Redis that holds the value, apart from the active times of stream consumers.
+int RequiredRdbVersion(const RdbItem& item);
 
 // The payload of DUMP, compressed where that saves something: the value without key and expiry, the RDB version, the
 // checksum.

@@ -284,8 +284,12 @@ SaveRun::Output& SaveRun::output_of(Part& part) { return rdb() ? *rdb_output_ : 
 
 absl::Status SaveRun::Head(Output& output, const Part* part) {
   RdbEncoder& encoder = output.encoder;
-  encoder.Begin(part != nullptr ? part->start->timed_fields
-                                : std::ranges::any_of(parts_, [](const Part& p) { return p.start->timed_fields; }));
+  if (!plan_.head.empty()) {
+    encoder.BeginAs(plan_.head);
+  } else {
+    encoder.Begin(part != nullptr ? part->start->timed_fields
+                                  : std::ranges::any_of(parts_, [](const Part& p) { return p.start->timed_fields; }));
+  }
   encoder.Aux("redis-ver", plan_.options.redis_version);
   encoder.Aux("redis-bits", std::to_string(sizeof(void*) * 8));
   encoder.Aux("ctime", std::to_string(WallClock() / 1000));
@@ -330,6 +334,7 @@ void SaveRun::Encode(Part& part, SnapshotChunk& chunk) {
     return status.ok();
   });
   chunk.ForEachOnce([&](const RdbItem& item) {
+    if (status.ok() && plan_.check) status = plan_.check(item);
     if (!status.ok()) return;
     output.encoder.Add(item);
     if (!status.ok()) return;

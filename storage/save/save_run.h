@@ -159,6 +159,9 @@ class SaveRun {
     // Of an RDB: an empty file that takes it, and nothing in the folder changes. Null: it becomes the node's RDB file.
     std::unique_ptr<File> into;
     bool without_keys = false;  // the RDB has its head only
+    std::string head;           // its magic and version; empty: the lowest that the data needs
+    // Asked before each key is written; an error ends the save. May be null.
+    std::function<absl::Status(const RdbItem&)> check;
   };
   // Prepares a run whose thread has the shards to itself, and runs at full speed. `shards` outlives it.
   static void StepShardsInline(const std::vector<Shard*>& shards, SaverEnv* env, Plan* plan);

@@ -151,6 +151,7 @@ absl::Status Shard::ApplyRecords(std::span<const RecordRef> records, size_t* app
       const ParsedEffect& e = effects[at];
       e.row->apply(*this, {e.db, e.key, parsed.WordsOf(e), e.event});
     }
+    if (!listeners_.empty()) EndListenersRecord();
   }
   applying_ = false;
   return status;

@@ -9,6 +9,7 @@
 #include "storage/keyspace/keyspace.h"
 #include "storage/log/log.h"
 #include "storage/shard/decimal.h"
+#include "storage/shard/effect_listener.h"
 #include "storage/shard/effect_rows.h"
 #include "storage/shard/shard.h"
 #include "storage/shard/slot_export.h"
@@ -29,6 +30,7 @@ bool Shard::Append(uint32_t db, uint16_t slot, Verb verb, std::string_view event
     keys_before_effect_ = KeyCount(db);
   if (export_ != nullptr) [[unlikely]]
     export_->OnEffect(*this, db, slot, verb, {words.begin(), words.size()}, rest);
+  for (const auto& listener : listeners_) listener->OnEffect(*this, db, verb, {words.begin(), words.size()}, rest);
   if (applying_) highest_level_ = std::max(highest_level_, RowOf(verb).level);
   if (log_ == nullptr || applying_) return true;
   const EffectRow& row = RowOf(verb);

@@ -7,6 +7,7 @@
 #include "storage/rdb/decoder.h"
 #include "storage/rdb/encoder.h"
 #include "storage/shard/decimal.h"
+#include "storage/shard/effect_listener.h"
 #include "storage/shard/effect_rows.h"
 #include "storage/shard/shard.h"
 
@@ -21,6 +22,7 @@ Entry* Shard::Adopt(Entry* entry, UnixMillis expire_at, uint32_t access) const {
 
 void Shard::Load(const RdbItem& item, const Key& key) {
   CHECK_LT(item.db, databases());
+  listeners_.clear();
   const uint32_t access = item.access != 0 ? item.access : AccessNow(nullptr);
   if (item.entry != nullptr) {
     return PutEntry(item.db, key, Adopt(EntryOps::CopyAs(item.entry, key.bytes), item.expire_at, access));

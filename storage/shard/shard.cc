@@ -8,6 +8,7 @@
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/sorted_set.h"
 #include "storage/log/log.h"
+#include "storage/shard/effect_listener.h"
 #include "storage/shard/effect_rows.h"
 #include "storage/shard/snapshot_engine.h"
 
@@ -26,13 +27,23 @@ Shard::~Shard() {
 
 void Shard::AddObserver(MutationObserver* observer) { observers_.push_back(observer); }
 
+void Shard::AddListener(std::unique_ptr<EffectListener> listener) { listeners_.push_back(std::move(listener)); }
+
+[[gnu::noinline]] void Shard::EndListenersRecord() {
+  std::erase_if(listeners_, [this](const auto& listener) { return !listener->OnRecordEnd(*this); });
+}
+
 void Shard::Begin(UnixMillis now, bool admitted) {
   now_ = now;
   // What deletes saves a bucket first.
   deletes_expired_ = decides_expiry_ && (admitted || snapshot_ == nullptr || !snapshot_->overfull());
 }
 
-Lsn Shard::End() { return log_ == nullptr ? 0 : log_->EndRecord(now_); }
+Lsn Shard::End() {
+  if (!listeners_.empty()) [[unlikely]]
+    EndListenersRecord();
+  return log_ == nullptr ? 0 : log_->EndRecord(now_);
+}
 
 // ---- Lookup --------------------------------------------------------------------------------------------------------
 

@@ -39,6 +39,7 @@
 namespace skein::storage {
 
 class BackgroundFree;
+class EffectListener;          // storage/shard/effect_listener.h
 enum class ListEnd : uint8_t;  // storage/keyspace/list.h
 enum class Verb : uint8_t;     // storage/shard/effect_rows.h
 class Keyspace;
@@ -114,6 +115,8 @@ class Shard {
   // From now on changes go to this one, whose LSNs go on from the other's; null: nowhere. Not inside a bracket.
   void SetLog(Log* log) { log_ = log; }
   void AddObserver(MutationObserver* observer);
+  // Not inside a bracket.
+  void AddListener(std::unique_ptr<EffectListener> listener);
   // Whether observers get the event "new". Default false.
   void set_reports_new_keys(bool yes) { reports_new_keys_ = yes; }
   // Passes the event to MutationObserver::OnKeyEvent.
@@ -479,8 +482,9 @@ class Shard {
   // that the arguments may be views of what it frees. False: the slot guard refuses it, and nothing may change.
   [[nodiscard]] bool Append(uint32_t db, uint16_t slot, Verb verb, std::string_view event,
                             std::initializer_list<std::string_view> words, std::span<const std::string_view> rest = {});
-  // Whether the log or a slot migration reads the arguments of Append.
-  bool RecordsEffects() const { return export_ != nullptr || (log_ != nullptr && !applying_); }
+  // Whether the log, a slot migration or a listener reads the arguments of Append.
+  bool RecordsEffects() const { return export_ != nullptr || (log_ != nullptr && !applying_) || !listeners_.empty(); }
+  void EndListenersRecord();
   // The mutation hook: tells the observers. After the change itself.
   void Announce(uint32_t db, uint16_t slot, std::string_view key, std::string_view event, bool exists);
   void ReportIfNew(const Change& change);
@@ -524,6 +528,7 @@ class Shard {
   Log* log_;
   std::unique_ptr<Keyspace> keyspace_;
   std::vector<MutationObserver*> observers_;
+  std::vector<std::unique_ptr<EffectListener>> listeners_;
   std::shared_ptr<const SlotSet> hidden_;
   std::shared_ptr<SlotExport> export_;
   UnixMillis now_ = 0;

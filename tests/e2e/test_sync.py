@@ -108,7 +108,7 @@ def test_limits_and_refusals(make_node: Make) -> None:
                              ("REPLCONF rdb-only 2", "range"), ("REPLCONF rdb-filter-only x", "Unsupported")]:
             with pytest.raises(resp.Error, match=error):
                 client.call(*words.split())
-        assert "only a Skein node" in str(client.pipeline([["REPLCONF", "listening-port", 1], ["PSYNC", "?", -1]]))
+        assert "not supported" in str(client.pipeline([["PSYNC", "?", -1, "FAILOVER"]]))
     streams = [ask(node, "SYNC") for _ in range(8)]
     assert all(read_bulk(stream).startswith(b"REDIS") for stream in streams)
     assert b"8 clients" in ask(node, "SYNC").readline()

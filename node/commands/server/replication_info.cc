@@ -84,6 +84,12 @@ std::string ReplicationFields(const Node& node, const Config& config, const Repl
     out.Add("slave{}:ip={},port={},state={},offset={},lag={}", i, r.ip, r.port, r.state, r.received,
             std::max<int64_t>(r.lag_ms, 0) / 1000);
   }
+  for (size_t i = 0; i < info.sync_replicas.size(); ++i) {
+    const ReplicationInfo::SyncReplica& r = info.sync_replicas[i];
+    out.Add("sync_replica{}:ip={},port={},state={},offset={},lag={},pending_bytes={}", i, r.ip, r.port, r.state,
+            r.offset, r.lag_ms / 1000, r.pending_bytes);
+  }
+  if (!info.sync_refusal.empty()) out.Add("sync_last_refusal:{}", InfoValue(info.sync_refusal));
   constexpr const char* kFailoverStates[] = {"no-failover", "waiting-for-sync", "failover-in-progress"};
   out.Add("master_failover_state:{}", kFailoverStates[static_cast<size_t>(info.failover)]);
   out.Add("master_replid:{}", info.primary_id.empty() ? node.run_id() : info.primary_id);

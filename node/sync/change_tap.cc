@@ -1,0 +1,123 @@
+#include "node/sync/change_tap.h"
+
+#include <algorithm>
+
+#include "node/sync/effect_commands.h"
+#include "storage/keyspace/keyspace.h"
+#include "storage/rdb/encoder.h"
+#include "storage/shard/shard.h"
+
+namespace skein::node {
+namespace {
+
+constexpr char kDataReplaced[] = "this node has replaced its data";
+
+}  // namespace
+
+ChangeTap::~ChangeTap() { feed_->End(absl::AbortedError(kDataReplaced)); }
+
+void ChangeTap::OnEffect(storage::Shard& shard, uint32_t db, storage::Verb verb, storage::LoggedEffect::Words words,
+                         storage::LoggedEffect::Words rest) {
+  if (feed_->ended()) return;
+  // The flush that begins a full synchronization of this node must not empty the client.
+  if (shard.loading()) return feed_->End(absl::AbortedError(kDataReplaced));
+  words_.assign(words.begin(), words.end());
+  words_.insert(words_.end(), rest.begin(), rest.end());
+  const absl::Status status =
+      storage::RowOf(verb).keys == 0 ? AddNodeEffect(shard, db, verb) : AddKeyEffect(shard, db, verb);
+  if (!status.ok()) return feed_->End(status);
+  feed_->CheckRoom(record_.size());
+}
+
+bool ChangeTap::OnRecordEnd(storage::Shard& shard) {
+  if (const absl::Status status = AddOutdatedKey(shard); !status.ok()) feed_->End(status);
+  if (record_.size() != 0) feed_->Push(record_);
+  record_.Clear();
+  return !feed_->ended();
+}
+
+absl::Status ChangeTap::AddKeyEffect(storage::Shard& shard, uint32_t db, storage::Verb verb) {
+  const std::string_view key = words_[0];
+  if (absl::Status status = dialect_.Require(VersionNeededBy(verb), key); !status.ok()) return status;
+  // One copy of a stream covers a run of effects on it.
+  if (outdated_ && IsStreamEffect(verb) && outdated_->first == key && outdated_->second == db) return absl::OkStatus();
+  if (absl::Status status = AddOutdatedKey(shard); !status.ok()) return status;
+  const storage::Entry* const before = shard.keyspace().db(db).Find(storage::Key(key));
+  if (!AddCommands({db, verb, key, ChangeText::Words(words_).subspan(1), before, shard.now()}, dialect_, &record_)) {
+    outdated_.emplace(key, db);
+  }
+  return absl::OkStatus();
+}
+
+absl::Status ChangeTap::AddOutdatedKey(storage::Shard& shard) {
+  if (!outdated_.has_value()) return absl::OkStatus();
+  const auto [key, db] = *std::exchange(outdated_, std::nullopt);
+  const storage::Entry* const entry = shard.keyspace().db(db).Find(storage::Key(key));
+  if (entry == nullptr) {
+    record_.Add(db, {"DEL", key});
+    return absl::OkStatus();
+  }
+  storage::IntText scratch;
+  storage::RdbItem item;
+  item.key = key;
+  storage::SetValue(*entry, &scratch, &item);
+  if (absl::Status status = dialect_.Require(item); !status.ok()) return status;
+  const std::string payload =
+      storage::EncodeDumpPayload(item, {.valkey = dialect_.valkey,
+                                        .compress = false,
+                                        .active_times = dialect_.version >= storage::kRdbVersionOfActiveTimes});
+  const std::string expiry = std::to_string(entry->has_expiry() ? entry->expire_at() : 0);
+  record_.Add(db, {"RESTORE", key, expiry, payload, "REPLACE", "ABSTTL"});
+  return absl::OkStatus();
+}
+
+absl::Status ChangeTap::AddNodeEffect(storage::Shard& shard, uint32_t db, storage::Verb verb) {
+  using storage::Verb;
+  if (absl::Status status = AddOutdatedKey(shard); !status.ok()) return status;
+  if (verb == Verb::kLibraryDelete) {
+    record_.Add(0, {"FUNCTION", "DELETE", words_[0]});
+  } else if (verb == Verb::kLibrarySet || verb == Verb::kLibraryReset) {
+    AddLibraries(/*replace_all=*/verb == Verb::kLibraryReset);
+  } else if (only_shard_ || !dialect_.replica) {
+    for (const std::string_view word : words_) record_.NoteDatabase(static_cast<uint32_t>(NumberInEffect(word)));
+    record_.Add(db, {storage::RowOf(verb).name}, words_);
+  } else if (verb == Verb::kSwapDb) {
+    return absl::AbortedError("one storage shard has swapped databases");
+  } else {
+    return verb == Verb::kFlushDb ? AddFlush(shard, db, db + 1) : AddFlush(shard, 0, shard.databases());
+  }
+  return absl::OkStatus();
+}
+
+// Other storage shards flush at other points of the stream, so FLUSHALL could delete their newer keys.
+absl::Status ChangeTap::AddFlush(storage::Shard& shard, uint32_t first_db, uint32_t end_db) {
+  constexpr size_t kKeysPerCommand = 1024;
+  uint64_t count = 0;
+  for (uint32_t db = first_db; db < end_db; ++db) count += shard.KeyCount(db);
+  if (count > kMaxFlushedKeys) return absl::AbortedError("a flush of many keys needs a full synchronization");
+  for (uint32_t db = first_db; db < end_db; ++db) {
+    if (shard.KeyCount(db) == 0) continue;
+    uint64_t cursor = 0;
+    do {
+      std::vector<std::string_view> keys;
+      cursor = shard.Scan(db, cursor, kKeysPerCommand, storage::kNoSlot,
+                          [&keys](const storage::Entry& entry) { keys.push_back(entry.key()); });
+      if (!keys.empty()) record_.Add(db, {"UNLINK"}, keys);
+    } while (cursor != 0);
+  }
+  return absl::OkStatus();
+}
+
+// Several libraries go in one command, because a function may have moved from one to another.
+void ChangeTap::AddLibraries(bool replace_all) {
+  if (words_.empty()) return record_.Add(0, {"FUNCTION", "FLUSH"});
+  if (words_.size() == 1 && !replace_all) return record_.Add(0, {"FUNCTION", "LOAD", "REPLACE", words_[0]});
+  storage::Libraries libraries;
+  for (const std::string_view source : words_) {
+    libraries[storage::LibraryName(source)] = std::make_shared<const std::string>(source);
+  }
+  record_.Add(0,
+              {"FUNCTION", "RESTORE", storage::EncodeLibrariesPayload(libraries), replace_all ? "FLUSH" : "REPLACE"});
+}
+
+}  // namespace skein::node

@@ -1,0 +1,59 @@
+// Turns the effects of one storage shard into commands for one client of SYNC. Thread: the holder of the shard's lock.
+//
+// It sees an effect before the change, because some commands can only be derived from the data.
+#ifndef SKEIN_NODE_SYNC_CHANGE_TAP_H_
+#define SKEIN_NODE_SYNC_CHANGE_TAP_H_
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "node/sync/change_feed.h"
+#include "node/sync/change_text.h"
+#include "node/sync/dialect.h"
+#include "storage/shard/effect_listener.h"
+
+namespace skein::node {
+
+class ChangeTap final : public storage::EffectListener {
+ public:
+  // Above this, a flush of one storage shard among several ends the feed: a new RDB is cheaper than a list of keys.
+  static constexpr uint64_t kMaxFlushedKeys = 65536;
+
+  // `only_shard`: the node has no other storage shard.
+  ChangeTap(std::shared_ptr<ChangeFeed> feed, const Dialect& dialect, bool only_shard)
+      : feed_(std::move(feed)), dialect_(dialect), only_shard_(only_shard) {}
+  // Ends the feed.
+  ~ChangeTap() override;
+  ChangeTap(const ChangeTap&) = delete;
+  ChangeTap& operator=(const ChangeTap&) = delete;
+
+  void OnEffect(storage::Shard& shard, uint32_t db, storage::Verb verb, storage::LoggedEffect::Words words,
+                storage::LoggedEffect::Words rest) override;
+  bool OnRecordEnd(storage::Shard& shard) override;
+
+ private:
+  absl::Status AddKeyEffect(storage::Shard& shard, uint32_t db, storage::Verb verb);
+  absl::Status AddNodeEffect(storage::Shard& shard, uint32_t db, storage::Verb verb);
+  absl::Status AddFlush(storage::Shard& shard, uint32_t first_db, uint32_t end_db);
+  void AddLibraries(bool replace_all);
+  // Adds RESTORE for `outdated_`, if there is such a key.
+  absl::Status AddOutdatedKey(storage::Shard& shard);
+
+  const std::shared_ptr<ChangeFeed> feed_;
+  const Dialect dialect_;
+  const bool only_shard_;
+  ChangeText record_;
+  std::vector<std::string_view> words_;  // of the current effect
+  // A key and its database, which the previous effect has changed in a way that no command expresses.
+  std::optional<std::pair<std::string, uint32_t>> outdated_;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_SYNC_CHANGE_TAP_H_

@@ -1,0 +1,50 @@
+#include "node/sync/dialect.h"
+
+#include <cstddef>
+
+#include "absl/strings/escaping.h"
+#include "fmt/format.h"
+
+namespace skein::node {
+namespace {
+
+constexpr int kFirstValkeyWithFieldTtl = 9;
+
+std::string_view FeatureOfVersion(int version) {
+  if (version == storage::kRdbVersionOfTimedFields) return "hash field TTLs need Redis 8.0 or Valkey 9";
+  if (version == storage::kRdbVersionOfProducers) return "idempotent producers (XADD IDMP, XCFGSET) need Redis 8.6";
+  return "entries released by XNACK need Redis 8.8";
+}
+
+}  // namespace
+
+Dialect Dialect::Of(const ReplconfOptions& options) {
+  Dialect dialect{.replica = options.port.has_value() && !options.rdb_only};
+  if (!dialect.replica) return dialect;
+  dialect.valkey = options.valkey_major != 0;
+  if (dialect.valkey) {
+    dialect.version = options.valkey_major >= kFirstValkeyWithFieldTtl ? storage::kRdbVersionOfTimedFields
+                                                                       : storage::kRdbVersionOfActiveTimes;
+  } else if (!options.rdb_channel) {
+    dialect.version = storage::kRdbVersion;
+  }
+  return dialect;
+}
+
+absl::Status Dialect::Require(int needed, std::string_view key) const {
+  if (needed <= version) return absl::OkStatus();
+  constexpr size_t kShown = 100;
+  return absl::FailedPreconditionError(
+      fmt::format("the replica cannot hold key '{}': {}; delete the key or use such a replica",
+                  absl::CHexEscape(std::string(key.substr(0, kShown))), FeatureOfVersion(needed)));
+}
+
+absl::Status Dialect::Require(const storage::RdbItem& item) const {
+  return Require(storage::RequiredRdbVersion(item), item.key);
+}
+
+std::string Dialect::RdbHead() const {
+  return valkey && version >= storage::kRdbVersionOfTimedFields ? "VALKEY080" : fmt::format("REDIS{:04}", version);
+}
+
+}  // namespace skein::node

@@ -1,0 +1,33 @@
+// What a client of SYNC can read, in the RDB and in the commands that follow. Pure.
+#ifndef SKEIN_NODE_SYNC_DIALECT_H_
+#define SKEIN_NODE_SYNC_DIALECT_H_
+
+#include <string>
+#include <string_view>
+
+#include "absl/status/status.h"
+#include "node/api/replconf_options.h"
+#include "storage/rdb/encoder.h"
+
+namespace skein::node {
+
+struct Dialect {
+  // What the handshake shows. All releases of Redis 8 look alike, so they get the newest version first.
+  static Dialect Of(const ReplconfOptions& options);
+
+  // FailedPrecondition, naming the key and the feature, if `needed` is above `version`.
+  absl::Status Require(int needed, std::string_view key) const;
+  // The same for the features that a value uses.
+  absl::Status Require(const storage::RdbItem& item) const;
+  // The first bytes of the RDB. A server that loads a file with them knows every feature up to `version`.
+  std::string RdbHead() const;
+
+  bool replica = false;  // else a tool such as redis-cli, which gets the node's usual RDB
+  bool valkey = false;
+  // The features that it has, as the RDB version of Redis that introduced the newest of them (storage/rdb/encoder.h).
+  int version = storage::kRdbVersionOfReleasedEntries;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_SYNC_DIALECT_H_

@@ -1,0 +1,115 @@
+#include "node/sync/effect_commands.h"
+
+#include <string>
+
+#include "storage/keyspace/hash.h"
+#include "storage/keyspace/list.h"
+
+namespace skein::node {
+namespace {
+
+using storage::Verb;
+
+bool IsFirstOfItsValue(const storage::List& list, uint64_t index) {
+  const storage::ListElement wanted = list.At(index);
+  bool first = true;
+  list.ForEach(0, index, [&](const storage::ListElement& element) { return first = !(element == wanted); });
+  return first;
+}
+
+// The command takes a pivot instead of an index, and finds the pivot's first occurrence.
+bool AddListInsert(const KeyEffect& e, ChangeText* out) {
+  const storage::List list(*e.before);
+  const auto index = static_cast<uint64_t>(NumberInEffect(e.words[0]));
+  if (index == 0 || index == list.size()) {
+    out->Add(e.db, {index == 0 ? "LPUSH" : "RPUSH", e.key, e.words[1]});
+    return true;
+  }
+  for (const uint64_t pivot : {index, index - 1}) {
+    if (!IsFirstOfItsValue(list, pivot)) continue;
+    storage::ListElement::Scratch scratch{};
+    out->Add(e.db, {"LINSERT", e.key, pivot == index ? "BEFORE" : "AFTER", list.At(pivot).text(&scratch), e.words[1]});
+    return true;
+  }
+  return false;
+}
+
+// HSET clears the fields' TTLs, so they are set again.
+void AddHashSetKeep(const KeyEffect& e, ChangeText* out) {
+  out->Add(e.db, {"HSET", e.key}, e.words);
+  for (size_t i = 0; i < e.words.size(); i += 2) {
+    storage::FieldValue field;
+    if (!storage::Hash(*e.before).Find(e.words[i], &field) || field.expire_at < e.now) continue;
+    out->Add(e.db, {"HPEXPIREAT", e.key, std::to_string(field.expire_at), "FIELDS", "1", e.words[i]});
+  }
+}
+
+}  // namespace
+
+int VersionNeededBy(Verb verb) {
+  switch (verb) {
+    case Verb::kHashSetKeep:
+    case Verb::kHashPexpireAt:
+      return storage::kRdbVersionOfTimedFields;
+    case Verb::kProducersSet:
+    case Verb::kProducersRecord:
+      return storage::kRdbVersionOfProducers;
+    case Verb::kGroupRelease:
+      return storage::kRdbVersionOfReleasedEntries;
+    default:
+      return storage::kRdbVersion;
+  }
+}
+
+bool IsStreamEffect(Verb verb) { return verb >= Verb::kStreamAdd && verb <= Verb::kProducersExpire; }
+
+bool AddCommands(const KeyEffect& e, const Dialect& dialect, ChangeText* out) {
+  switch (e.verb) {
+    case Verb::kRestore:  // its payload may have an encoding that the client lacks
+      return false;
+    case Verb::kListInsert:
+      return AddListInsert(e, out);
+    case Verb::kHashSetKeep:
+      AddHashSetKeep(e, out);
+      return true;
+    case Verb::kHashPexpireAt:
+      out->Add(e.db, {"HPEXPIREAT", e.key, e.words[0], "FIELDS", std::to_string(e.words.size() - 1)},
+               e.words.subspan(1));
+      return true;
+    case Verb::kHashPersist:
+      if (dialect.version < storage::kRdbVersionOfTimedFields) return true;  // no field has a TTL
+      out->Add(e.db, {"HPERSIST", e.key, "FIELDS", std::to_string(e.words.size())}, e.words);
+      return true;
+    case Verb::kMove:
+    case Verb::kCopy:
+      out->NoteDatabase(static_cast<uint32_t>(NumberInEffect(e.words[e.verb == Verb::kMove ? 0 : 2])));
+      [[fallthrough]];
+    case Verb::kSet:
+    case Verb::kAppend:
+    case Verb::kSetRange:
+    case Verb::kDel:
+    case Verb::kPexpireAt:
+    case Verb::kPersist:
+    case Verb::kRename:
+    case Verb::kHashSet:
+    case Verb::kHashDel:
+    case Verb::kSetAdd:
+    case Verb::kSetRemove:
+    case Verb::kListPushLeft:
+    case Verb::kListPushRight:
+    case Verb::kListPopLeft:
+    case Verb::kListPopRight:
+    case Verb::kListSet:
+    case Verb::kListRemove:
+    case Verb::kListTrim:
+    case Verb::kSortedSetAdd:
+    case Verb::kSortedSetRemove:
+    case Verb::kSortedSetRemoveRange:
+      out->Add(e.db, {storage::RowOf(e.verb).name, e.key}, e.words);
+      return true;
+    default:
+      return IsStreamEffect(e.verb) && AddStreamCommands(e, dialect, out);
+  }
+}
+
+}  // namespace skein::node

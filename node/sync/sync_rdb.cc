@@ -1,0 +1,92 @@
+#include "node/sync/sync_rdb.h"
+
+#include <algorithm>
+#include <chrono>
+#include <functional>
+#include <optional>
+
+#include "node/config/start.h"
+#include "node/replication/loop_replication.h"
+#include "node/sync/change_tap.h"
+
+namespace skein::node {
+
+absl::Status SyncRdb::Write(std::mutex* saving) {
+  constexpr std::chrono::milliseconds kPollInterval(50);
+  const std::lock_guard one_at_a_time(*saving);
+  // A snapshot that has begun on some shards, and waits behind another save on the rest, would hold up writers.
+  while (node_->data().saver()->status().running != storage::SaveStatus::Kind::kNone) {
+    if (!queue_->WaitUntil(storage::SavePace::Clock::now() + kPollInterval)) return absl::CancelledError("cancelled");
+  }
+  const ConfigPtr config = node_->config();
+  const std::string path = storage::JoinPath(config->dir, "sync-" + node_->run_id() + ".tmp");
+  storage::FileSystem& fs = *storage::RealFileSystem();
+  auto to_write = fs.Open(path, storage::FileSystem::Mode::kReplace);
+  if (!to_write.ok()) return to_write.status();
+  auto to_read = fs.Open(path, storage::FileSystem::Mode::kRead);
+  absl::Status status = fs.RemoveFile(path);
+  status.Update(to_read.status());
+  if (status.ok()) status = SaveInto(*std::move(to_write), SaveOptionsOf(*config));
+  if (!status.ok()) return status;
+  file_ = *std::move(to_read);
+  const absl::StatusOr<uint64_t> size = file_->Size();
+  size_ = size.value_or(0);
+  return size.status();
+}
+
+absl::Status SyncRdb::SaveInto(std::unique_ptr<storage::File> file, storage::SaveOptions options) {
+  storage::SaverEnv env;
+  env.shards = node_->shard_count();
+  env.run_on_shard = [node = node_](uint32_t shard, std::function<void(storage::Shard&)> fn) {
+    node->Post(node->LoopOf(shard),
+               [shard, fn = std::move(fn)](LoopReplication& loop) { fn(*loop.node().shards().at(shard).shard()); });
+  };
+  // This is asked at the instant of a shard's snapshot, so the changes begin where the RDB ends. The file is told no
+  // place: it will not lie beside these logs.
+  env.place_of = [this, only_shard = env.shards == 1](const storage::Shard& shard) {
+    if (shard.log() != nullptr) offset_ += shard.log()->end();
+    if (feed_ != nullptr) {
+      node_->shards().at(shard.index()).shard()->AddListener(std::make_unique<ChangeTap>(feed_, dialect_, only_shard));
+    }
+    return std::optional<storage::LogPlace>();
+  };
+  storage::SaveRun::Plan plan;
+  if (dialect_.replica) {
+    options.valkey = dialect_.valkey;
+    plan.head = dialect_.RdbHead();
+    plan.check = [this](const storage::RdbItem& item) {
+      highest_db_ = std::max(highest_db_, item.db);
+      if (item.entry != nullptr) refusal_.Update(dialect_.Require(item));
+      return refusal_;
+    };
+  }
+  plan.kind = storage::SaveStatus::Kind::kRdb;
+  plan.options = options;
+  plan.into = std::move(file);
+  plan.without_keys = without_keys_;
+  plan.rate = [node = node_] { return node->config()->snapshot_max_rate; };
+  plan.queue = queue_;
+  plan.progress = std::make_shared<storage::SaveProgress>();
+  for (uint32_t shard = 0; shard < env.shards; ++shard) {
+    plan.shards.push_back(shard);
+    plan.progress->budgets.push_back(std::make_shared<storage::SnapshotBudget>(
+        options.buffer_limit, [loops = &node_->loops()] { loops->NotifyProgress(); }));
+  }
+  return storage::SaveRun(env, std::move(plan)).Execute();
+}
+
+absl::StatusOr<std::string> SyncRdb::Read() {
+  constexpr uint64_t kPieceSize = uint64_t{256} << 10;
+  std::string piece(std::min(kPieceSize, size_ - read_), '\0');
+  if (piece.empty()) {
+    file_.reset();
+    return piece;
+  }
+  const absl::StatusOr<size_t> read = file_->ReadAt(read_, piece.data(), piece.size());
+  if (!read.ok()) return read.status();
+  if (*read != piece.size()) return absl::DataLossError("the RDB is shorter than it was written");
+  read_ += piece.size();
+  return piece;
+}
+
+}  // namespace skein::node
