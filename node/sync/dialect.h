@@ -19,6 +19,8 @@ struct Dialect {
   absl::Status Require(int needed, std::string_view key) const;
   // The same for the features that a value uses.
   absl::Status Require(const storage::RdbItem& item) const;
+  // The code of an error that puts the client off. After ERR, a replica retries with SYNC, and then without a pause.
+  std::string RetryCode() const { return replica ? "NOMASTERLINK " : "ERR "; }
   // The first bytes of the RDB. A server that loads a file with them knows every feature up to `version`.
   std::string RdbHead() const;
 

@@ -105,9 +105,9 @@ void SyncClient::Run() {
 
 absl::Status SyncClient::Serve() {
   if (absl::Status status = WriteRdb(); !status.ok()) {
-    const std::string what = rdb_.refusal().ok() ? "ERR the RDB for SYNC could not be written: " : "ERR ";
+    const std::string what = rdb_.refusal().ok() ? "the RDB for SYNC could not be written: " : "";
     Buffer error;
-    ReplyWriter(&error, 2).Error(what + std::string(status.message()));
+    ReplyWriter(&error, 2).Error(request_.dialect.RetryCode() + what + std::string(status.message()));
     Send(error.view()).IgnoreError();  // the connection ends either way
     return status;
   }

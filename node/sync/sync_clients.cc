@@ -41,19 +41,20 @@ bool SyncClients::Begin(Call& call) {
   }
   const std::lock_guard lock(mutex_);
   std::erase_if(clients_, [](const auto& client) { return client->finished(); });
-  if (clients_.size() == kMaxClients) {
-    call.reply->Error("ERR this node serves " + std::to_string(kMaxClients) + " clients of SYNC already");
-    return false;
-  }
   auto& session = static_cast<ClientSession&>(*call.session);
   const std::string& address = session.st.addr;
   SyncRequest request{.options = session.replconf,
                       .dialect = Dialect::Of(session.replconf),
                       .psync = call.argv.size() > 1,
                       .ip = address.substr(0, address.rfind(':'))};
+  if (clients_.size() == kMaxClients) {
+    call.reply->Error(request.dialect.RetryCode() + "this node serves " + std::to_string(kMaxClients) +
+                      " clients of SYNC already");
+    return false;
+  }
   if (request.dialect.replica) {
     if (const absl::Status status = notes_.Admit(request.name(), ReadMonoMs(), &request.dialect); !status.ok()) {
-      call.reply->Error("ERR " + std::string(status.message()));
+      call.reply->Error(request.dialect.RetryCode() + std::string(status.message()));
       return false;
     }
   }

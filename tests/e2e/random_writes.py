@@ -97,8 +97,8 @@ def _stream(info: dict[bytes, Any]) -> dict[Any, Any]:
     if info.get(b"iids-added"):
         found.update({name: info[name] for name in (b"idmp-duration", b"idmp-maxsize", b"iids-added", b"iids-tracked")})
     for group in map(_pairs, info[b"groups"]):
-        found["group", group[b"name"]] = (group[b"last-delivered-id"], group[b"entries-read"], group[b"pending"],
-                                          [_pairs(consumer)[b"name"] for consumer in group[b"consumers"]])
+        found["group", group[b"name"]] = {name: group[name] for name in (b"last-delivered-id", b"entries-read", b"pending")}
+        found["group", group[b"name"]]["consumers"] = [_pairs(consumer)[b"name"] for consumer in group[b"consumers"]]
     return found
 
 
@@ -133,18 +133,18 @@ def picture(server: launcher.Server) -> dict[Any, Any]:
     return found
 
 
-def _difference(first: Any, second: Any) -> Any:
+def _difference(first: Any, second: Any, ignore: str | None) -> Any:
     if isinstance(first, tuple) and isinstance(second, tuple):
-        return _difference(dict(enumerate(first)), dict(enumerate(second)))
+        first, second = dict(enumerate(first)), dict(enumerate(second))
     if not (isinstance(first, dict) and isinstance(second, dict)):
-        return first, second
-    return {key: _difference(first.get(key), second.get(key)) for key in first | second
-            if first.get(key) != second.get(key)}
+        return None if first == second else (first, second)
+    return {key: found for key in first | second
+            if key != ignore and (found := _difference(first.get(key), second.get(key), ignore))}
 
 
-def assert_same(one: launcher.Server, other: launcher.Server) -> None:
-    """Allows for keys and fields that are about to expire."""
+def assert_same(one: launcher.Server, other: launcher.Server, ignore: str | None = None) -> None:
+    """Allows for keys and fields that are about to expire. `ignore` names a part of the pictures."""
     def differences() -> Any:
-        return _difference(picture(one), picture(other))
+        return _difference(picture(one), picture(other), ignore)
 
     replicas.await_that(lambda: not differences(), lambda: "SKEIN_SEED=%d: %r" % (SEED, differences()), timeout=10)

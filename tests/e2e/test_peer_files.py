@@ -53,7 +53,8 @@ def test_files_load_as_they_do_in_their_server(make_node: Make, tmp_path: pathli
                 rewrite(source)
             writer.write(random_writes.WRITES)
         node = stop_and_copy(source, make_node(cluster_enabled="no", appendonly="yes"), kind == "rdb").start()
-        random_writes.assert_same(source.start(), node)
+        # In Redis 7.0 alone, an XCLAIM that claims nothing does not create its consumer.
+        random_writes.assert_same(source.start(), node, ignore="consumers" if peer == "redis-7.0" else None)
         assert len(random_writes.picture(node)) > 100
 
 

@@ -124,6 +124,7 @@ def test_what_the_replica_cannot_hold_stops_replication(make_node: Make, follow:
     assert message in node.info("replication")["sync_last_refusal"]
     assert replica.info("replication")["master_link_status"] == "down"
     assert random_writes.picture(replica) == before
+    assert "Retrying with SYNC" not in replica.log_text()
 
     node.call("DEL", "k")
     await_caught_up(node, replica)
