@@ -82,8 +82,9 @@ TEST_F(Import, PendingEntriesKeepTheirTimesEvenIfTheKeyHasExpired) {
 }
 
 TEST_F(Import, MsetexOfSeveralShardsIsSplit) {
-  EXPECT_EQ(Run("MSETEX 4 a 1 b 2 c 3 d 4 XX PXAT 1000"), "");
-  ASSERT_EQ(All().size(), 4u);
+  ASSERT_NE(storage::KeySlot("a") % 3, storage::KeySlot("k0") % 3);
+  EXPECT_EQ(Run("MSETEX 2 a 1 k0 2 XX PXAT 1000"), "");
+  ASSERT_EQ(All().size(), 2u);
   for (const auto& [key, held] : All()) EXPECT_EQ(held.expire_at, 1000);
 }
 

@@ -29,7 +29,8 @@ PEERS = tuple(LACKS)
 _NOT_ON_DATA = "^(CLIENT|HELLO|AUTH|CLUSTER|CONFIG|SHUTDOWN|DEBUG|COMMAND|PFDEBUG)"
 _DATA = random_commands.TEMPLATES + """;
 6 RPUSH l member member member; 6 LINSERT l BEFORE member member; 6 LINSERT l AFTER member member; LREM l -1 member;
-2 SPOP s; 3 HSET h field 1; 3 HINCRBY h field 2; 2 HINCRBYFLOAT h field 1.5; 3 HSETEX h KEEPTTL FIELDS 2 field 1 field 2;
+2 SPOP s; 3 HSET h field 1; 3 HINCRBY h field 2; 2 HINCRBYFLOAT h field 1.5;
+3 HSETEX h KEEPTTL FIELDS 2 field 1 field 2;
 3 HSETEX h EX span FIELDS 2 field 1 field 2; HGETEX h PX spanms FIELDS 1 field; 2 HPEXPIRE h 2 FIELDS 1 field;
 2 PEXPIRE key 2; SET k v PX 1; MSETEX 2 k v k v EX span; MSETEX 1 k v KEEPTTL; INCREX k EX span; DELEX k IFNE v;
 DELIFEQ k v; SET k v IFEQ v; 3 MOVE key db; 2 COPY key key DB db REPLACE; SORT l ALPHA STORE l; 3 SELECT db
@@ -97,8 +98,9 @@ def _stream(info: dict[bytes, Any]) -> dict[Any, Any]:
     if info.get(b"iids-added"):
         found.update({name: info[name] for name in (b"idmp-duration", b"idmp-maxsize", b"iids-added", b"iids-tracked")})
     for group in map(_pairs, info[b"groups"]):
-        found["group", group[b"name"]] = {name: group[name] for name in (b"last-delivered-id", b"entries-read", b"pending")}
-        found["group", group[b"name"]]["consumers"] = [_pairs(consumer)[b"name"] for consumer in group[b"consumers"]]
+        found["group", group[b"name"]] = {"position": (group[b"last-delivered-id"], group[b"entries-read"]),
+                                          "pending": group[b"pending"],
+                                          "consumers": [_pairs(one)[b"name"] for one in group[b"consumers"]]}
     return found
 
 
@@ -113,7 +115,8 @@ def _value(client: resp.Client, key: bytes) -> Any:
         times = [-1] * len(fields) if isinstance(times, resp.Error) else times
         return {field: (value, time) for (field, value), time in zip(fields.items(), times)}
     if kind == b"zset":
-        return [(member, float(score)) for member, score in _pairs(client.call("ZRANGE", key, 0, -1, "WITHSCORES")).items()]
+        scores = _pairs(client.call("ZRANGE", key, 0, -1, "WITHSCORES"))
+        return [(member, float(score)) for member, score in scores.items()]
     if kind == b"stream":
         return _stream(_pairs(client.call("XINFO", "STREAM", key, "FULL", "COUNT", 0)))
     if kind == b"set":

@@ -92,7 +92,7 @@ def test_restored_values_and_libraries(make_node: Make, follow: Follow, peer: st
         keys = typed_keys.names(12)
         typed_keys.fill(source, keys)
         for name in "ab":
-            source.call("FUNCTION", "LOAD", "#!lua name=%s\nredis.register_function('%s', function() end)" % (name, name))
+            source.call("FUNCTION", "LOAD", f"#!lua name={name}\nredis.register_function('{name}', function() end)")
         for key in keys:
             node.call("RESTORE", key, 1000000, source.call("DUMP", key))
         for policy in ("APPEND", "REPLACE", "FLUSH"):
@@ -109,7 +109,7 @@ FEATURES = {"hash field TTLs": ["HSET k f v", "HEXPIRE k 1000 FIELDS 1 f"],
 
 @pytest.mark.parametrize("peer, feature", [("redis-7.0", feature) for feature in FEATURES] + [
     ("valkey-9.1", feature) for feature in FEATURES if "TTL" not in feature])
-def test_what_the_replica_cannot_hold_stops_replication(make_node: Make, follow: Follow, peer: str, feature: str) -> None:
+def test_an_unknown_feature_stops_replication(make_node: Make, follow: Follow, peer: str, feature: str) -> None:
     node = start(make_node)
     replica = follow(peer, node)
     *harmless, fatal = (command.split() for command in FEATURES[feature])
