@@ -1,7 +1,12 @@
 #include "ops/aof_tool/console.h"
 
+#include <strings.h>
+#include <unistd.h>
+
 #include <algorithm>
+#include <cerrno>
 #include <cstdio>
+#include <cstring>
 #include <utility>
 
 #include "ops/aof_tool/text.h"
@@ -15,6 +20,32 @@ constexpr size_t kWidth = 30;
 constexpr std::string_view kClearLine = "\r\x1b[K";
 
 }  // namespace
+
+StandardConsole::StandardConsole() : shows_progress_(isatty(STDERR_FILENO) != 0) {}
+
+void StandardConsole::Out(std::string_view text) {
+  if (std::fwrite(text.data(), 1, text.size(), stdout) != text.size() && error_ == 0) error_ = errno;
+}
+
+void StandardConsole::Err(std::string_view text) { std::fwrite(text.data(), 1, text.size(), stderr); }
+
+bool StandardConsole::CanAsk() const { return isatty(STDIN_FILENO) != 0 && isatty(STDERR_FILENO) != 0; }
+
+bool StandardConsole::Ask(std::string_view question) {
+  std::fflush(stdout);
+  Err(question);
+  char line[64] = {};
+  if (std::fgets(line, sizeof(line), stdin) == nullptr) return false;
+  std::string_view answer(line);
+  answer.remove_prefix(std::strspn(line, " \t"));
+  const std::string word(answer.substr(0, answer.find_last_not_of(" \t\r\n") + 1));
+  return strcasecmp(word.c_str(), "y") == 0 || strcasecmp(word.c_str(), "yes") == 0;
+}
+
+int StandardConsole::Close() {
+  if (std::fflush(stdout) != 0 && error_ == 0) error_ = errno;
+  return error_;
+}
 
 Progress::Progress(Console* console, std::string label, uint64_t total, Unit unit)
     : console_(console),

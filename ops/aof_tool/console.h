@@ -26,6 +26,24 @@ class Console {
   virtual bool ShowsProgress() const = 0;
 };
 
+// The standard streams of the process.
+class StandardConsole : public Console {
+ public:
+  StandardConsole();
+  void Out(std::string_view text) override;
+  void Err(std::string_view text) override;
+  bool CanAsk() const override;
+  bool Ask(std::string_view question) override;
+  bool ShowsProgress() const override { return shows_progress_; }
+
+  // Flushes standard output. Returns the errno of the first write that failed, or 0.
+  int Close();
+
+ private:
+  const bool shows_progress_;
+  int error_ = 0;
+};
+
 // A bar on standard error, on a terminal, while work goes on that takes longer than a moment. Advance: any thread; the
 // rest: one.
 class Progress {

@@ -1,10 +1,7 @@
 // skein-aof: see tool.h. Run by ops/aof.
 #include <glog/logging.h>
 #include <signal.h>
-#include <unistd.h>
 
-#include <cerrno>
-#include <cstdio>
 #include <cstring>
 #include <filesystem>
 #include <string>
@@ -15,38 +12,6 @@
 
 namespace skein::ops {
 namespace {
-
-class StandardConsole : public Console {
- public:
-  void Out(std::string_view text) override {
-    if (std::fwrite(text.data(), 1, text.size(), stdout) != text.size()) Note();
-  }
-  void Err(std::string_view text) override { std::fwrite(text.data(), 1, text.size(), stderr); }
-  bool CanAsk() const override { return isatty(STDIN_FILENO) != 0 && isatty(STDERR_FILENO) != 0; }
-  bool Ask(std::string_view question) override {
-    std::fflush(stdout);
-    Err(question);
-    char line[64] = {};
-    if (std::fgets(line, sizeof(line), stdin) == nullptr) return false;
-    const std::string_view answer(line, std::strcspn(line, "\r\n"));
-    return answer == "y" || answer == "yes" || answer == "Y";
-  }
-  bool ShowsProgress() const override { return shows_progress_; }
-
-  // What could not be written to standard output, as an errno value; 0 if nothing.
-  int Close() {
-    if (std::fflush(stdout) != 0) Note();
-    return error_;
-  }
-
- private:
-  void Note() {
-    if (error_ == 0) error_ = errno;
-  }
-
-  const bool shows_progress_ = isatty(STDERR_FILENO) != 0;
-  int error_ = 0;
-};
 
 int Main(int argc, char** argv) {
   // A pager that is left early ends the tool without a word.

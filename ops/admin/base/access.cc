@@ -1,0 +1,131 @@
+#include "ops/admin/base/access.h"
+
+#include <openssl/err.h>
+#include <openssl/ssl.h>
+#include <unistd.h>
+
+#include <cstdlib>
+#include <cstring>
+
+#include "fmt/format.h"
+#include "ops/admin/base/status_macros.h"
+#include "ops/aof_tool/text.h"
+
+namespace skein::admin {
+namespace {
+
+std::string OptionPrefix(Side side) { return side == Side::kTarget ? "--" : "--source-"; }
+const char* PasswordVariable(Side side) { return side == Side::kTarget ? "REDISCLI_AUTH" : "SKEIN_SOURCE_AUTH"; }
+
+absl::Status CannotLoad(const std::string& files) {
+  const auto error = ERR_peek_error();
+  const char* reason = ERR_SYSTEM_ERROR(error) ? std::strerror(ERR_GET_REASON(error)) : ERR_reason_error_string(error);
+  ERR_clear_error();
+  return absl::NotFoundError(
+      fmt::format("cannot load the TLS files ({}): {}", files, reason != nullptr ? reason : "not in PEM format"));
+}
+
+// Like redis-cli, verifies the server's certificate but not the names in it: nodes are reached by IP address.
+absl::StatusOr<std::shared_ptr<SSL_CTX>> MakeTlsContext(const Arguments& arguments, const std::string& prefix) {
+  const std::shared_ptr<SSL_CTX> context(SSL_CTX_new(TLS_client_method()), SSL_CTX_free);
+  SSL_CTX* const tls = context.get();
+  if (tls == nullptr) return absl::InternalError("OpenSSL cannot create a context");
+  SSL_CTX_set_min_proto_version(tls, TLS1_2_VERSION);
+  SSL_CTX_set_mode(tls, SSL_MODE_ENABLE_PARTIAL_WRITE);
+  SSL_CTX_set_options(tls, SSL_OP_IGNORE_UNEXPECTED_EOF);  // RESP shows whether a reply is complete
+  SSL_CTX_set_verify(tls, arguments.Has(prefix + "insecure") ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, nullptr);
+
+  const std::string file = arguments.Value(prefix + "cacert"), folder = arguments.Value(prefix + "cacertdir");
+  if (!file.empty() && SSL_CTX_load_verify_file(tls, file.c_str()) != 1) return CannotLoad(file);
+  if (!folder.empty() && SSL_CTX_load_verify_dir(tls, folder.c_str()) != 1) return CannotLoad(folder);
+  if (file.empty() && folder.empty()) SSL_CTX_set_default_verify_paths(tls);
+
+  if (const std::string cert = arguments.Value(prefix + "cert"); !cert.empty()) {
+    const std::string key = arguments.Value(prefix + "key", cert);
+    if (SSL_CTX_use_certificate_chain_file(tls, cert.c_str()) != 1) return CannotLoad(cert);
+    if (SSL_CTX_use_PrivateKey_file(tls, key.c_str(), SSL_FILETYPE_PEM) != 1) return CannotLoad(key);
+    if (SSL_CTX_check_private_key(tls) != 1) return CannotLoad(cert + ", " + key);
+  }
+  for (const auto& [name, set] : {std::pair{prefix + "tls-ciphers", &SSL_CTX_set_cipher_list},
+                                  std::pair{prefix + "tls-ciphersuites", &SSL_CTX_set_ciphersuites}}) {
+    if (arguments.Has(name) && set(tls, arguments.Value(name).c_str()) != 1) {
+      return absl::InvalidArgumentError(name + " names no known cipher");
+    }
+  }
+  return context;
+}
+
+absl::Status CheckTlsOptions(const Arguments& arguments, const std::string& prefix) {
+  for (const char* name : {"cacert", "cacertdir", "cert", "sni", "insecure", "tls-ciphers", "tls-ciphersuites"}) {
+    if (arguments.Has(prefix + name) && !arguments.Has(prefix + "tls")) {
+      return absl::InvalidArgumentError(fmt::format("{0}{1} needs {0}tls", prefix, name));
+    }
+  }
+  if (arguments.Has(prefix + "key") && !arguments.Has(prefix + "cert")) {
+    return absl::InvalidArgumentError(fmt::format("{0}key needs {0}cert", prefix));
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+absl::StatusOr<Address> Address::Parse(std::string_view text) {
+  const size_t colon = text.rfind(':');
+  std::string_view host = text.substr(0, colon == std::string_view::npos ? 0 : colon);
+  if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
+  const uint64_t port = ops::ParseNumber(text.substr(colon + 1), UINT16_MAX).value_or(0);
+  if (host.find('@') != std::string_view::npos) {  // A URL may contain a password, so it is not repeated.
+    return absl::InvalidArgumentError("expected HOST:PORT, not a URL; credentials have their own options, see --help");
+  }
+  if (host.empty() || port == 0 || host.find('/') != std::string_view::npos) {
+    return absl::InvalidArgumentError(fmt::format("'{}' is not HOST:PORT", text));
+  }
+  return Address{std::string(host), static_cast<uint16_t>(port)};
+}
+
+std::string Address::Text() const { return host + ":" + std::to_string(port); }
+
+std::vector<Option> AccessOptions(Side side) {
+  std::vector<Option> options = {
+      {"user", "NAME", "the ACL user"},
+      {"pass", "PASSWORD",
+       fmt::format("the password{}; {} keeps it out of the process list", side == Side::kTarget ? " (also -a)" : "",
+                   PasswordVariable(side))},
+      {"askpass", "", "prompt for the password"},
+      {"tls", "", "use TLS; like redis-cli, verifies certificates but not their names"},
+      {"cacert", "FILE", "the CA certificates (default: those of the system)"},
+      {"cacertdir", "DIR", "a directory of CA certificates"},
+      {"cert", "FILE", "a client certificate"},
+      {"key", "FILE", "its private key"},
+      {"sni", "NAME", "the server name to send"},
+      {"insecure", "", "do not verify certificates"},
+      {"tls-ciphers", "LIST", "the ciphers for TLS 1.2"},
+      {"tls-ciphersuites", "LIST", "the cipher suites for TLS 1.3"},
+  };
+  for (Option& option : options) option.name.insert(0, OptionPrefix(side));
+  return options;
+}
+
+absl::StatusOr<Access> ReadAccess(const Arguments& arguments, Side side) {
+  const std::string prefix = OptionPrefix(side);
+  const char* const variable = PasswordVariable(side);
+  RETURN_IF_ERROR(CheckTlsOptions(arguments, prefix));
+  Access access;
+  access.user = arguments.Value(prefix + "user");
+  access.sni = arguments.Value(prefix + "sni");
+  access.password_hint = fmt::format("Give the password in {} or with {}askpass.", variable, prefix);
+  const char* const inherited = std::getenv(variable);
+  access.password = arguments.Value(prefix + "pass", inherited != nullptr ? inherited : "");
+  if (arguments.Has(prefix + "askpass")) {
+    const char* const typed = getpass(side == Side::kTarget ? "Password: " : "Password of the source: ");
+    access.password = typed != nullptr ? typed : "";
+  } else if (!access.user.empty() && access.password.empty() && !arguments.Has(prefix + "pass")) {
+    return absl::InvalidArgumentError(fmt::format("{0}user needs a password: {1} or {0}askpass", prefix, variable));
+  }
+  if (arguments.Has(prefix + "tls")) {
+    ASSIGN_OR_RETURN(access.tls, MakeTlsContext(arguments, prefix));
+  }
+  return access;
+}
+
+}  // namespace skein::admin

@@ -1,0 +1,54 @@
+// How to reach a server: its address, credentials and TLS settings, from options like those of redis-cli.
+#ifndef SKEIN_OPS_ADMIN_BASE_ACCESS_H_
+#define SKEIN_OPS_ADMIN_BASE_ACCESS_H_
+
+#include <chrono>
+#include <compare>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "ops/admin/base/command.h"
+
+struct ssl_ctx_st;
+
+namespace skein::admin {
+
+struct Address {
+  std::string host;  // a name or an IP address, without brackets
+  uint16_t port = 0;
+
+  // "HOST:PORT" or "[IPV6]:PORT". InvalidArgument otherwise.
+  static absl::StatusOr<Address> Parse(std::string_view text);
+  // "HOST:PORT", as in CLUSTER NODES and MOVED.
+  std::string Text() const;
+  auto operator<=>(const Address&) const = default;
+};
+
+// Copies may be used on any thread.
+struct Access {
+  std::string user;                 // empty: the default user
+  std::string password;             // empty: no AUTH
+  std::shared_ptr<ssl_ctx_st> tls;  // null: plain TCP
+  std::string sni;
+  std::string password_hint;  // appended to NOAUTH errors: how to give a password for this side
+  std::chrono::milliseconds connect_timeout{5000};
+  std::chrono::milliseconds timeout{30000};  // of a read or write that makes no progress
+};
+
+enum class Side : uint8_t {
+  kTarget,  // --user, -a or --pass, --askpass, --tls, --cacert, ...; REDISCLI_AUTH
+  kSource,  // --source-user, --source-pass, --source-askpass, --source-tls, ...; SKEIN_SOURCE_AUTH
+};
+
+// Every command has those of kTarget. A command with a source adds those of kSource to its options.
+std::vector<Option> AccessOptions(Side side);
+// Loads the TLS files and may prompt for a password, so call it once. The sides share no setting.
+absl::StatusOr<Access> ReadAccess(const Arguments& arguments, Side side = Side::kTarget);
+
+}  // namespace skein::admin
+
+#endif  // SKEIN_OPS_ADMIN_BASE_ACCESS_H_

@@ -1,0 +1,55 @@
+// A cluster or single server: its map, and a connection to each node that is opened on demand.
+#ifndef SKEIN_OPS_ADMIN_BASE_CLUSTER_H_
+#define SKEIN_OPS_ADMIN_BASE_CLUSTER_H_
+
+#include <map>
+#include <memory>
+#include <string_view>
+#include <utility>
+
+#include "ops/admin/base/cluster_map.h"
+#include "ops/admin/base/connection.h"
+
+namespace skein::admin {
+
+// Used by one thread at a time. Give each thread its own: Cluster(other.access(), other.entry(), other.map()).
+class Cluster {
+ public:
+  // Reads the map from `entry`.
+  static absl::StatusOr<Cluster> Open(const Address& entry, const Access& access);
+  // The same from an operand HOST:PORT and the options of that side.
+  static absl::StatusOr<Cluster> Open(std::string_view entry, const Arguments& arguments, Side side = Side::kTarget);
+  Cluster(Access access, Address entry, ClusterMap map)
+      : access_(std::move(access)), entry_(std::move(entry)), map_(std::move(map)) {}
+
+  // Reads the map again, from the node that answered last or else from any other. Invalidates pointers to nodes.
+  absl::Status Refresh();
+
+  // Replaces a broken connection. The pointer is valid until the next call for the same address.
+  absl::StatusOr<Connection*> Connect(const Address& address);
+  // As in Connection. Neither repeats a command nor follows redirections.
+  absl::StatusOr<Reply> Call(const Address& address, const Words& words);
+  absl::StatusOr<Reply> Try(const Address& address, const Words& words);
+
+  const ClusterMap& map() const { return map_; }
+  const Access& access() const { return access_; }
+  // The node that the map is from.
+  const Address& entry() const { return entry_; }
+
+ private:
+  absl::Status ReadMap(const Address& address);
+
+  Access access_;
+  Address entry_;
+  ClusterMap map_;
+  std::map<Address, std::unique_ptr<Connection>> connections_;
+};
+
+// The refusal of a command that needs cluster mode.
+inline absl::Status NotClustered(const Address& address) {
+  return absl::FailedPreconditionError(address.Text() + " is a single server: it has cluster support disabled");
+}
+
+}  // namespace skein::admin
+
+#endif  // SKEIN_OPS_ADMIN_BASE_CLUSTER_H_

@@ -1,0 +1,232 @@
+#include "ops/admin/base/connection.h"
+
+#include <netdb.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <openssl/err.h>
+#include <openssl/ssl.h>
+#include <poll.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <utility>
+
+#include "fmt/format.h"
+#include "ops/admin/base/interrupt.h"
+#include "ops/admin/base/status_macros.h"
+
+namespace skein::admin {
+namespace {
+
+using std::chrono::milliseconds;
+
+constexpr size_t kMaxWriteBytes = size_t{1} << 20;
+// A signal wakes only one thread, so the others look for it at this interval.
+constexpr milliseconds kAbortCheckInterval{100};
+
+std::string TlsFailure(const SSL* tls) {
+  const char* const reason = ERR_reason_error_string(ERR_peek_last_error());
+  std::string text = std::string("TLS: ") + (reason != nullptr ? reason : "protocol error");
+  if (const long verdict = SSL_get_verify_result(tls);
+      verdict != X509_V_OK && SSL_get_verify_mode(tls) != SSL_VERIFY_NONE) {
+    text.append(": ").append(X509_verify_cert_error_string(verdict));
+  }
+  return text;
+}
+
+absl::Status Authenticate(Connection& connection, const Access& access) {
+  if (access.user.empty() && access.password.empty()) return absl::OkStatus();
+  ASSIGN_OR_RETURN(const Reply reply,
+                   connection.Try(access.user.empty() ? Words{"AUTH", access.password}
+                                                      : Words{"AUTH", access.user, access.password}));
+  // As in redis-cli, a password that the server does not need is no obstacle.
+  if (!reply.is_error() || reply.text.find("without any password configured") != std::string::npos) {
+    return absl::OkStatus();
+  }
+  return absl::UnauthenticatedError(connection.Check(reply).message());
+}
+
+}  // namespace
+
+bool IsConnectionRefused(const absl::Status& status) {
+  return absl::IsUnavailable(status) && Message(status).ends_with(std::strerror(ECONNREFUSED));
+}
+
+Connection::Connection(Address address, const Access& access)
+    : address_(std::move(address)), password_hint_(access.password_hint), timeout_(access.connect_timeout) {}
+
+Connection::~Connection() {
+  if (tls_ != nullptr && !broken()) SSL_shutdown(tls_);
+  SSL_free(tls_);
+  if (fd_ >= 0) close(fd_);
+}
+
+absl::StatusOr<std::unique_ptr<Connection>> Connection::Open(const Address& address, const Access& access) {
+  std::unique_ptr<Connection> connection(new Connection(address, access));
+  RETURN_IF_ERROR(connection->Connect());
+  if (access.tls != nullptr) RETURN_IF_ERROR(connection->Handshake(access));
+  connection->set_timeout(access.timeout);
+  RETURN_IF_ERROR(Authenticate(*connection, access));
+  return connection;
+}
+
+absl::Status Connection::Connect() {
+  addrinfo hints{}, *found = nullptr;
+  hints.ai_socktype = SOCK_STREAM;
+  if (const int error = getaddrinfo(address_.host.c_str(), std::to_string(address_.port).c_str(), &hints, &found)) {
+    return Fail(gai_strerror(error));
+  }
+  const std::unique_ptr<addrinfo, void (*)(addrinfo*)> owner(found, freeaddrinfo);
+  int error = 0;
+  for (const addrinfo* candidate = found; candidate != nullptr; candidate = candidate->ai_next) {
+    if (fd_ >= 0) close(fd_);
+    fd_ = socket(candidate->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    error = fd_ >= 0 && connect(fd_, candidate->ai_addr, candidate->ai_addrlen) == 0 ? 0 : errno;
+    if (error == EINPROGRESS) {
+      ASSIGN_OR_RETURN(const bool ready, Poll(POLLOUT, timeout_));
+      socklen_t size = sizeof(error);
+      if (!ready || getsockopt(fd_, SOL_SOCKET, SO_ERROR, &error, &size) != 0) error = ETIMEDOUT;
+    }
+    if (error != 0) continue;
+    const int on = 1;
+    setsockopt(fd_, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
+    setsockopt(fd_, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof(on));
+    return absl::OkStatus();
+  }
+  return Fail(std::strerror(error));
+}
+
+absl::Status Connection::Handshake(const Access& access) {
+  tls_ = SSL_new(access.tls.get());
+  if (tls_ == nullptr || SSL_set_fd(tls_, fd_) != 1) return Fail("OpenSSL cannot create a session");
+  if (!access.sni.empty() && SSL_set_tlsext_host_name(tls_, access.sni.c_str()) != 1) return Fail("invalid SNI name");
+  while (true) {
+    ERR_clear_error();
+    const int result = SSL_connect(tls_);
+    if (result == 1) return absl::OkStatus();
+    if (const absl::Status status = AwaitRetry(result, POLLIN); !status.ok()) {
+      return failure_ = absl::Status(status.code(), Message(status) + " (during the TLS handshake)");
+    }
+  }
+}
+
+absl::Status Connection::Fail(std::string_view why) {
+  return failure_ = absl::UnavailableError(fmt::format("{} does not answer: {}", address_.Text(), why));
+}
+
+absl::Status Connection::Malformed(std::string_view why) {
+  return failure_ = absl::InternalError(fmt::format("{} does not speak RESP: {}", address_.Text(), why));
+}
+
+absl::StatusOr<bool> Connection::Poll(int events, milliseconds wait) {
+  const auto deadline = std::chrono::steady_clock::now() + wait;
+  do {
+    if (Aborted()) return failure_ = absl::CancelledError(address_.Text() + ": interrupted");
+    pollfd watched{fd_, static_cast<short>(events), 0};
+    const int ready =
+        poll(&watched, 1, static_cast<int>(std::clamp(wait, milliseconds(0), kAbortCheckInterval).count()));
+    if (ready > 0) return true;
+    if (ready < 0 && errno != EINTR) return Fail(std::strerror(errno));
+    wait = std::chrono::ceil<milliseconds>(deadline - std::chrono::steady_clock::now());
+  } while (wait.count() > 0);
+  return false;
+}
+
+absl::Status Connection::Await(int events) {
+  ASSIGN_OR_RETURN(const bool ready, Poll(events, timeout_));
+  return ready ? absl::OkStatus() : Fail(fmt::format("timed out after {:g} s", timeout_.count() / 1000.0));
+}
+
+absl::Status Connection::AwaitRetry(long result, int events) {
+  int error = result == 0 ? 0 : errno;
+  if (tls_ != nullptr) {
+    switch (SSL_get_error(tls_, static_cast<int>(result))) {
+      case SSL_ERROR_WANT_READ:
+        return Await(POLLIN);
+      case SSL_ERROR_WANT_WRITE:
+        return Await(POLLOUT);
+      case SSL_ERROR_SSL:
+        return Fail(TlsFailure(tls_));
+      case SSL_ERROR_ZERO_RETURN:
+        error = 0;
+        break;
+      default:
+        break;
+    }
+  } else if (error == EAGAIN || error == EINTR) {
+    return Await(events);
+  }
+  if (error != 0 && error != ECONNRESET && error != EPIPE) return Fail(std::strerror(error));
+  if (consumed() > 0) return Fail("it has closed the connection");
+  return Fail("it has closed the connection before its first reply; check the TLS options");
+}
+
+absl::StatusOr<size_t> Connection::Fill(char* to, size_t room) {
+  RETURN_IF_ERROR(failure_);
+  while (true) {
+    if (tls_ != nullptr) ERR_clear_error();
+    const long result = tls_ != nullptr ? SSL_read(tls_, to, static_cast<int>(room)) : recv(fd_, to, room, 0);
+    if (result > 0) return static_cast<size_t>(result);
+    RETURN_IF_ERROR(AwaitRetry(result, POLLIN));
+  }
+}
+
+absl::Status Connection::Flush() {
+  RETURN_IF_ERROR(failure_);
+  if (Aborted()) return failure_ = absl::CancelledError(address_.Text() + ": interrupted");
+  for (size_t sent = 0; sent < output_.size();) {
+    const char* const from = output_.data() + sent;
+    const size_t size = std::min(output_.size() - sent, kMaxWriteBytes);
+    if (tls_ != nullptr) ERR_clear_error();
+    const long result =
+        tls_ != nullptr ? SSL_write(tls_, from, static_cast<int>(size)) : send(fd_, from, size, MSG_NOSIGNAL);
+    if (result > 0) {
+      sent += static_cast<size_t>(result);
+    } else {
+      RETURN_IF_ERROR(AwaitRetry(result, POLLOUT));
+    }
+  }
+  output_.clear();
+  return absl::OkStatus();
+}
+
+absl::StatusOr<bool> Connection::Readable(milliseconds wait) {
+  RETURN_IF_ERROR(failure_);
+  if (buffered() > 0) return true;
+  if (tls_ == nullptr) return Poll(POLLIN, wait);
+  // A readable socket may hold only a session ticket, or part of a record.
+  const auto deadline = std::chrono::steady_clock::now() + wait;
+  while (true) {
+    char byte = 0;
+    ERR_clear_error();
+    const int result = SSL_peek(tls_, &byte, 1);
+    if (result > 0 || SSL_get_error(tls_, result) != SSL_ERROR_WANT_READ) return true;
+    ASSIGN_OR_RETURN(const bool ready,
+                     Poll(POLLIN, std::chrono::ceil<milliseconds>(deadline - std::chrono::steady_clock::now())));
+    if (!ready) return false;
+  }
+}
+
+absl::StatusOr<Reply> Connection::Try(const Words& words) {
+  Queue(words);
+  RETURN_IF_ERROR(Flush());
+  return Receive();
+}
+
+absl::StatusOr<Reply> Connection::Call(const Words& words) {
+  ASSIGN_OR_RETURN(Reply reply, Try(words));
+  RETURN_IF_ERROR(Check(reply));
+  return reply;
+}
+
+absl::Status Connection::Check(const Reply& reply) const {
+  if (!reply.is_error()) return absl::OkStatus();
+  // The error for an unknown command repeats its arguments, which may be secret.
+  const std::string text = address_.Text() + ": " + reply.text.substr(0, reply.text.find(", with args beginning with"));
+  return reply.IsError("NOAUTH") ? absl::UnauthenticatedError(text + " " + password_hint_) : absl::AbortedError(text);
+}
+
+}  // namespace skein::admin

@@ -1,0 +1,166 @@
+#include "ops/admin/base/reply.h"
+
+#include <algorithm>
+#include <charconv>
+#include <optional>
+
+#include "ops/admin/base/status_macros.h"
+
+namespace skein::admin {
+namespace {
+
+constexpr size_t kBufferBytes = size_t{128} << 10;
+constexpr size_t kMaxLineBytes = size_t{64} << 10;
+constexpr int kMaxDepth = 32;
+// Of a string or an array. Memory is allocated only as the contents arrive.
+constexpr int64_t kMaxLength = int64_t{1} << 36;
+
+const Reply& NullReply() {
+  static const Reply null;
+  return null;
+}
+
+std::optional<int64_t> WholeInteger(std::string_view text) {
+  int64_t value = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
+  if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
+  return value;
+}
+
+void AppendHeader(char type, size_t length, std::string* out) {
+  out->append(1, type).append(std::to_string(length)).append("\r\n");
+}
+
+}  // namespace
+
+bool Reply::IsError(std::string_view code) const {
+  return is_error() && std::string_view(text).substr(0, text.find(' ')) == code;
+}
+
+const Reply& Reply::At(size_t index) const { return index < elements.size() ? elements[index] : NullReply(); }
+
+const Reply& Reply::Field(std::string_view name) const {
+  for (size_t i = 0; i + 1 < elements.size(); i += 2) {
+    if (elements[i].text == name) return elements[i + 1];
+  }
+  return NullReply();
+}
+
+std::vector<std::string_view> Split(std::string_view text, std::string_view separators) {
+  std::vector<std::string_view> parts;
+  while (!text.empty()) {
+    const std::string_view part = text.substr(0, text.find_first_of(separators));
+    if (!part.empty()) parts.push_back(part);
+    text.remove_prefix(std::min(text.size(), part.size() + 1));
+  }
+  return parts;
+}
+
+std::string InfoField(std::string_view info, std::string_view name) {
+  for (const std::string_view line : Split(info, "\r\n")) {
+    if (line.starts_with(name) && line.substr(name.size()).starts_with(':')) {
+      return std::string(line.substr(name.size() + 1));
+    }
+  }
+  return "";
+}
+
+int64_t InfoNumber(std::string_view info, std::string_view name) {
+  return WholeInteger(InfoField(info, name)).value_or(0);
+}
+
+void AppendCommand(std::span<const std::string_view> words, std::string* out) {
+  AppendHeader('*', words.size(), out);
+  for (const std::string_view word : words) {
+    AppendHeader('$', word.size(), out);
+    out->append(word).append("\r\n");
+  }
+}
+
+absl::StatusOr<std::string_view> ReplyReader::Peek() {
+  if (begin_ == end_) {
+    buffer_.resize(kBufferBytes);
+    begin_ = end_ = 0;
+    ASSIGN_OR_RETURN(end_, Fill(buffer_.data(), buffer_.size()));
+  }
+  return std::string_view(buffer_.data() + begin_, buffered());
+}
+
+void ReplyReader::Consume(size_t size) {
+  size = std::min(size, buffered());
+  begin_ += size;
+  consumed_ += size;
+}
+
+absl::Status ReplyReader::Read(size_t size, std::string* out) {
+  while (size > 0) {
+    ASSIGN_OR_RETURN(const std::string_view bytes, Peek());
+    const size_t taken = std::min(size, bytes.size());
+    out->append(bytes.substr(0, taken));
+    Consume(taken);
+    size -= taken;
+  }
+  return absl::OkStatus();
+}
+
+absl::StatusOr<std::string> ReplyReader::ReadLine() {
+  std::string line;
+  for (size_t end = std::string_view::npos; end == std::string_view::npos;) {
+    ASSIGN_OR_RETURN(const std::string_view bytes, Peek());
+    end = bytes.find('\n');
+    line.append(bytes.substr(0, end));
+    if (line.size() > kMaxLineBytes) return Malformed("a line is longer than 64 KiB");
+    Consume(end == std::string_view::npos ? bytes.size() : end + 1);
+  }
+  if (line.ends_with('\r')) line.pop_back();
+  return line;
+}
+
+absl::StatusOr<Reply> ReplyReader::Receive() {
+  std::string line;
+  while (line.empty()) {
+    ASSIGN_OR_RETURN(line, ReadLine());
+  }
+  Reply reply;
+  RETURN_IF_ERROR(ReadValue(line, 0, &reply));
+  return reply;
+}
+
+absl::Status ReplyReader::ReadValue(std::string_view line, int depth, Reply* reply) {
+  if (line.empty() || std::string_view("+-:$*").find(line[0]) == std::string_view::npos) {
+    return Malformed("unknown reply type");
+  }
+  const char type = line[0];
+  line.remove_prefix(1);
+  if (type == '+' || type == '-') {
+    reply->type = type == '+' ? Reply::Type::kStatus : Reply::Type::kError;
+    reply->text = line;
+    return absl::OkStatus();
+  }
+  const std::optional<int64_t> number = WholeInteger(line);
+  if (!number.has_value()) return Malformed("invalid integer");
+  if (type == ':') {
+    reply->type = Reply::Type::kInteger;
+    reply->integer = *number;
+    return absl::OkStatus();
+  }
+  if (*number == -1) return absl::OkStatus();
+  if (*number < 0 || *number > kMaxLength) return Malformed("invalid length");
+  if (type == '$') {
+    reply->type = Reply::Type::kString;
+    RETURN_IF_ERROR(Read(static_cast<size_t>(*number), &reply->text));
+    std::string end;
+    RETURN_IF_ERROR(Read(2, &end));
+    return end == "\r\n" ? absl::OkStatus() : Malformed("a string is longer than its length says");
+  }
+  if (depth == kMaxDepth) return Malformed("arrays are nested too deeply");
+  reply->type = Reply::Type::kArray;
+  reply->elements.reserve(static_cast<size_t>(std::min<int64_t>(*number, 64)));
+  for (int64_t i = 0; i < *number; ++i) {
+    ASSIGN_OR_RETURN(const std::string next, ReadLine());
+    RETURN_IF_ERROR(ReadValue(next, depth + 1, &reply->elements.emplace_back()));
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace skein::admin
