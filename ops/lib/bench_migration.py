@@ -20,8 +20,9 @@ import resp
 import servers
 import terminal
 from bench_migration_load import Keys
-from rebalance_cluster import ENDED, as_map
+from resp import as_map
 
+ENDED = (b"success", b"failed", b"cancelled")
 SOURCE_CORE, TARGET_CORE = 0, 1
 PATIENCE = 1800  # seconds, for one migration
 COLUMNS = {"seconds": "seconds", "calm_p99_ms": "calm p99 ms", "p99_ms": "p99 ms", "p99_ratio": "of calm",

@@ -95,6 +95,12 @@ def running(plan):
     return [port for port in plan.ports if process.read_pid_file(pid_file(port))]
 
 
+def status_command(plan: Plan) -> list[str]:
+    """`skein-admin status` for the plan's nodes."""
+    return [str(bazel.ROOT / "ops" / "lib" / "skein-admin"), "status", "--no-discovery",
+            *("127.0.0.1:%d" % port for port in plan.ports)]
+
+
 @contextlib.contextmanager
 def locked():
     """Keeps a second ops/up or ops/down away while one is at work."""

@@ -2,18 +2,20 @@
 
 import collections
 import dataclasses
+import json
 import logging
 import random
 import signal
+import subprocess
 import sys
 import threading
 import time
+from typing import Any
 
 import redis
 from redis.cluster import ClusterNode, RedisCluster
 
 import cluster
-import picture
 import process
 import terminal
 
@@ -107,25 +109,30 @@ def _print_seconds(load, printed, until, note):
     return printed
 
 
+def _nodes_up(plan: cluster.Plan) -> dict[int, dict[str, Any]]:
+    """What `skein-admin status` says of the nodes that are up, by port."""
+    done = subprocess.run([*cluster.status_command(plan), "--json"], stdout=subprocess.PIPE, check=False)
+    if not done.stdout:
+        raise cluster.Problem("skein-admin status failed with exit code %d" % done.returncode)
+    return {int(node["address"].rpartition(":")[2]): node for node in json.loads(done.stdout)["nodes"]
+            if node["state"] == "up"}
+
+
 def _taken_over(plan, victim, slots):
     """The port of the node that now serves what the victim served."""
-    for port in plan.ports:
-        if port != victim:
-            view = picture.look(port)
-            if view.state == "up" and view.role == "primary" and slots and set(slots) & set(view.slots):
-                return port
-    return None
+    return next((port for port, node in _nodes_up(plan).items()
+                 if port != victim and any(bounds in slots for bounds in node["slots"])), None)
 
 
 def run(plan):
     """Kills the primary of the first group, waits for its replica, restarts it. True if all went well."""
-    views = [picture.look(port) for port in plan.ports]
-    victim = next((view for view in views if view.role == "primary" and
-                   any(other.primary_id == view.node_id and other.following for other in views)), None)
+    nodes = _nodes_up(plan)
+    followed = {node["primary_id"] for node in nodes.values() if node.get("following")}
+    victim = next((port for port, node in nodes.items() if node["role"] == "primary" and node["id"] in followed), None)
     if victim is None:
         raise cluster.Problem("no primary has a replica that follows it; start with ops/up --replicas 1")
     terminal.say("  %d clients write, each one key at a time (python3-redis RedisCluster); then the primary at port %d "
-                 "is killed (SIGKILL)" % (WRITERS, victim.port))
+                 "is killed (SIGKILL)" % (WRITERS, victim))
     # python3-redis tells of each node that it cannot reach, and trips over those when it drops them.
     logging.getLogger("redis").setLevel(logging.CRITICAL)
     logging.getLogger("redis.cluster").setLevel(logging.CRITICAL)
@@ -138,12 +145,12 @@ def run(plan):
         time.sleep(0.1)
         now = time.monotonic()
         if killed is None and now >= load.begun + CALM:
-            with process.Handle(process.read_pid_file(cluster.pid_file(victim.port))) as handle:
+            with process.Handle(process.read_pid_file(cluster.pid_file(victim))) as handle:
                 handle.signal(signal.SIGKILL)
             killed = now
             note[int(now - load.begun)] = "killed. "
         if killed is not None and heir is None:
-            heir = _taken_over(plan, victim.port, victim.slots)
+            heir = _taken_over(plan, victim, nodes[victim]["slots"])
             if heir is not None:
                 taken = time.monotonic()
                 note[int(taken - load.begun)] = "%d has taken over. " % heir
@@ -161,7 +168,7 @@ def run(plan):
         terminal.count(total), terminal.count(missing),
         ": no replica had them yet" if missing else ""))
     with terminal.Step("starting the killed node again, as a replica"):
-        cluster.start_node(plan, victim.port)
+        cluster.start_node(plan, victim)
         cluster.await_ok(plan)
         cluster.await_replicas(plan)
         cluster.await_quorum(plan)

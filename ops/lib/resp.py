@@ -176,6 +176,11 @@ class Client:
         return tuple(value) if isinstance(value, list) else value
 
 
+def as_map(reply: list) -> dict:
+    """An array of alternating names and values."""
+    return {name.decode(): value for name, value in zip(reply[::2], reply[1::2])}
+
+
 def fields(text):
     """`name:value` lines (INFO, CLUSTER INFO) as a dict of strings."""
     found = {}

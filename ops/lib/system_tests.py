@@ -9,6 +9,7 @@ import releases
 
 FOLDERS = ["tests/e2e", "tests/apps", "tests/crash", "tests/chaos/selftest"]
 PROGRAMS = {"SKEIN_NODE": "//node:skein-node", "SKEIN_AOF": "//ops:skein-aof",
+            "SKEIN_ADMIN": "//ops/admin:skein-admin",
             "SKEIN_POWER_LOSS": "//tests/crash:power_loss", "SKEIN_FAULTY_DISK": "//tests/crash:libfaulty_disk.so"}
 SANITIZERS = {"asan": "address", "tsan": "thread"}
 # The tests spend most of their time waiting.

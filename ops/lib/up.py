@@ -4,13 +4,13 @@ import argparse
 import os
 import pathlib
 import shlex
+import subprocess
 import sys
 
 import bazel
 import cluster
 import demo
 import load
-import picture
 import terminal
 
 
@@ -19,7 +19,7 @@ def build():
     given = os.environ.get("SKEIN_NODE")
     if given:
         return given
-    if bazel.build("-c", "opt", "//node:skein-node") != 0:
+    if bazel.build("-c", "opt", "//node:skein-node", "//ops/admin:skein-admin") != 0:
         raise cluster.Problem("the build failed; Bazel's messages are above")
     return str(pathlib.Path(bazel.query("info", "-c", "opt", "bazel-bin")[0]) / "node" / "skein-node")
 
@@ -122,7 +122,7 @@ def main():
         print("ops/up: %s" % problem, file=sys.stderr)
         return 1
     terminal.say()
-    well = picture.show(plan)
+    well = subprocess.run(cluster.status_command(plan), check=False).returncode == 0
     terminal.say()
     terminal.say("  connect   redis-cli -c -p %d" % plan.port)
     if plan.http_port(plan.port):

@@ -32,6 +32,10 @@ NODE_TIMEOUT_MS = 2000
 free_port = ports.reserve
 
 
+def admin_binary() -> str:
+    return os.environ.get("SKEIN_ADMIN") or str(ROOT / "bazel-bin" / "ops" / "admin" / "skein-admin")
+
+
 def allow_many_files(wanted=25000):
     """Raises this process's limit on open files as far as it may; returns the limit."""
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)

@@ -10,7 +10,6 @@ from redis.cluster import RedisCluster
 
 import harness
 import process
-import rebalance_cluster
 
 KEYS = 12000
 
@@ -23,7 +22,8 @@ def fill(nodes: list[harness.Node]) -> None:
 
 
 def slots(node: harness.Node) -> list[int]:
-    return rebalance_cluster.parse_nodes(node.call("CLUSTER", "NODES").decode(), ("", 0))[node.node_id()].slots
+    ranges = [word.split("-") for word in harness.slots_by_node(node)[node.node_id()].split()]
+    return [slot for bounds in ranges for slot in range(int(bounds[0]), int(bounds[-1]) + 1)]
 
 
 def errors(nodes: list[harness.Node]) -> set[str]:

@@ -1,13 +1,11 @@
 """What CLUSTER DOCTOR, /metrics, ops/status and the console show under write-commit quorum. The advice is run."""
 
 import shutil
-import types
 from typing import Any, Callable
 
 import pytest
 
 import harness
-import picture
 import process
 from conftest import skein_only
 from test_console import Page, chromium, get, make_node  # noqa: F401
@@ -260,14 +258,15 @@ def test_advice_after_a_primary_was_forgotten(make_groups: Factory, restarted: b
         assert read(owner) is None
 
 
-def test_ops_status_shows_the_mode_and_why_a_shard_has_stopped(make_trio: Factory,
-                                                               monkeypatch: pytest.MonkeyPatch) -> None:
-    primary, replica, voter = make_trio(min_replicas_to_write=1)
-    monkeypatch.setattr(process, "read_pid_file", lambda path: 1)  # ops/up has not started these nodes
-    plan = types.SimpleNamespace(ports=[primary.port, replica.port, voter.port])
-    assert picture.lines(plan)[0][0].endswith("write-commit quorum on")
+def test_status_shows_the_mode_and_why_a_shard_has_stopped(make_trio: Factory) -> None:
+    _, replica, voter = make_trio(min_replicas_to_write=1)
+
+    def status() -> str:
+        return harness.run([harness.admin_binary(), "status", "127.0.0.1:%d" % voter.port], check=False).stdout
+
+    assert status().splitlines()[0].endswith("write-commit quorum on")
     replica.kill()
-    assert process.wait_until(lambda: "stopped: an in-sync replica" in "".join(picture.lines(plan)[0]), PATIENCE)
+    assert process.wait_until(lambda: "stopped: an in-sync replica" in status(), PATIENCE)
 
 
 @pytest.mark.skipif(not shutil.which("chromedriver"), reason="Chromium is not installed: run ops/install full")

@@ -70,6 +70,7 @@ def test_L46_the_commands_of_the_pages_work(tmp_path: pathlib.Path, page: pathli
     binary_folder = tmp_path / "bin"
     binary_folder.mkdir()
     (binary_folder / "skein-node").symlink_to(harness.BINARY)
+    (binary_folder / "skein-admin").symlink_to(harness.admin_binary())
     environment = dict(environment_for(tmp_path), TMPDIR=str(tmp_path),
                        PATH="%s:%s" % (binary_folder, os.environ["PATH"]))
     ran = []

@@ -1,9 +1,8 @@
-"""ops/rebalance: its plans, the statistics that they rest on, and the program."""
+"""ops/rebalance: the program, and the statistics that its plans rest on."""
 
 import json
 import os
 import pathlib
-import random
 import signal
 import subprocess
 from typing import Any, Callable
@@ -12,8 +11,7 @@ import pytest
 
 import harness
 import process
-import rebalance_cluster
-import rebalance_plan
+import resp
 import scaled
 import test_formation
 import test_tls
@@ -21,7 +19,6 @@ from conftest import skein_only
 
 pytestmark = skein_only
 PROGRAM = str(harness.ROOT / "ops" / "rebalance")
-THIRDS = {slot: "abc"[slot * 3 // harness.SLOTS] for slot in range(harness.SLOTS)}
 MakeCluster = Callable[..., list[harness.Node]]
 
 
@@ -34,26 +31,6 @@ def rebalance(*words: Any, code: int = 0, answer: str = "", password: str = "") 
                        env={**os.environ, "REDISCLI_AUTH": password})
     assert done.returncode == code and "Traceback" not in done.stdout, done.stdout
     return done.stdout
-
-
-@pytest.mark.parametrize("keepers", ["abcdef", "ab", "cde"])
-def test_a_plan_levels_skewed_weights_and_leaves_nothing_to_do(keepers: str) -> None:
-    chance = random.Random(1)
-    weights = {slot: chance.paretovariate(1.3) for slot in THIRDS}
-    after = THIRDS | rebalance_plan.plan(THIRDS, weights, list(keepers), 0.02)
-    loads = rebalance_plan.loads(after, weights)
-    assert set(loads) == set(keepers) and max(loads.values()) < 1.03 * min(loads.values())
-    assert rebalance_plan.plan(after, weights, list(keepers), 0.02) == {}
-
-
-def test_a_plan_for_an_empty_cluster_moves_few_ranges() -> None:
-    moves = rebalance_plan.plan(THIRDS, {}, list("abcd"), 0.02)
-    assert set(moves.values()) == {"d"} and len(moves) == 4096 and len(rebalance_plan.ranges(moves)) == 6
-
-
-def test_a_plan_parts_two_hot_slots() -> None:
-    after = THIRDS | rebalance_plan.plan(THIRDS, {0: 1000, 1: 1000}, list("abc"), 0.02)
-    assert after[0] != after[1]
 
 
 def test_from_three_primaries_to_six_and_back(make_cluster: MakeCluster, make_node: Any) -> None:
@@ -133,7 +110,7 @@ def test_the_bytes_of_a_slot_follow_its_keys(make_cluster: MakeCluster) -> None:
         node.call(*command)
         ((_, figures),) = node.call("CLUSTER", "SLOT-STATS", "ORDERBY", "MEMORY-BYTES", "LIMIT", 1)
         used = sum(node.call("MEMORY", "USAGE", key) for key in node.call("KEYS", "*"))
-        assert rebalance_cluster.as_map(figures)["memory-bytes"] == used, command[0]
+        assert resp.as_map(figures)["memory-bytes"] == used, command[0]
 
 
 def test_what_is_refused(single: harness.Node) -> None:

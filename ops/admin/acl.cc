@@ -1,0 +1,123 @@
+// skein-admin acl: compares and changes the users of all nodes.
+#include <algorithm>
+
+#include "ops/admin/base/status_macros.h"
+#include "ops/admin/commands.h"
+#include "ops/admin/node_set.h"
+#include "ops/admin/redaction.h"
+
+namespace skein::admin {
+namespace {
+
+absl::Status ShowUsers(const Arguments& arguments, bool only_differences, Output& output) {
+  ASSIGN_OR_RETURN(NodeSet nodes, NodeSet::Open(arguments));
+  std::map<std::string, SecretLabels> labels;  // by user
+  const auto read = [&labels](Connection& connection) -> absl::StatusOr<Settings> {
+    ASSIGN_OR_RETURN(const Reply lines, connection.Call({"ACL", "LIST"}));
+    Settings users;
+    for (const Reply& line : lines.elements) {
+      const std::vector<std::string_view> words = Split(line.text, " ");  // user NAME RULE...
+      if (words.size() < 3) return absl::InternalError(connection.address().Text() + ": invalid line in ACL LIST");
+      const std::string name(words[1]);
+      users[name] = RedactAclRules(line.text.substr(words[2].data() - line.text.data()), &labels[name]);
+    }
+    return users;
+  };
+  return nodes.Show(read, only_differences, output);
+}
+
+absl::Status WithoutPasswords(const absl::Status& status) { return {status.code(), RedactAclError(Message(status))}; }
+
+// ACL SETUSER checks its rules in order and applies all or none. So with an invalid rule at the end, the node validates
+// the others against its own commands and users, and changes nothing.
+absl::Status ValidateRules(Connection& connection, Words command) {
+  command.emplace_back("skein-admin-validation");
+  ASSIGN_OR_RETURN(const Reply reply, connection.Try(command));
+  if (!reply.is_error()) return absl::InternalError(connection.address().Text() + " has accepted an invalid rule");
+  const bool only_the_probe_failed = reply.text.find("modifier 'skein-admin-validation'") != std::string::npos;
+  return only_the_probe_failed ? absl::OkStatus() : WithoutPasswords(connection.Check(reply));
+}
+
+// `users` are to be deleted. The command is checked by deleting the default user, which is always refused.
+absl::Status ValidateDeletion(Connection& connection, const std::vector<std::string>& users) {
+  ASSIGN_OR_RETURN(const Reply reply, connection.Try({"ACL", "DELUSER", "default"}));
+  if (!reply.IsError("ERR") || reply.text.find("'default'") == std::string::npos) return connection.Check(reply);
+  ASSIGN_OR_RETURN(const Reply own, connection.Call({"ACL", "WHOAMI"}));
+  for (const std::string& user : users) {
+    if (user != "default" && user != own.text) continue;
+    return absl::AbortedError(
+        connection.address().Text() + ": cannot delete " + Quote(user) +
+        (user == "default" ? ": disable it with setuser default off" : ": log in as another user"));
+  }
+  return absl::OkStatus();
+}
+
+// Users are saved in the ACL file if there is one, and otherwise in the configuration file.
+absl::StatusOr<bool> HasAclFile(Connection& connection) {
+  ASSIGN_OR_RETURN(const Reply reply, connection.Call({"CONFIG", "GET", "aclfile"}));
+  return !reply.Field("aclfile").text.empty();
+}
+
+absl::Status ChangeUsers(const Arguments& arguments, bool deleting, const std::vector<std::string>& operands,
+                         Output& output) {
+  ASSIGN_OR_RETURN(NodeSet nodes, NodeSet::Open(arguments));
+  Words command = {"ACL", deleting ? "DELUSER" : "SETUSER"};
+  command.insert(command.end(), operands.begin(), operands.end());
+  const bool save = arguments.Has("--save");
+  std::map<Address, bool> has_acl_file;
+  Change change;
+  change.validate = [&](Connection& connection) -> absl::Status {
+    RETURN_IF_ERROR(deleting ? ValidateDeletion(connection, operands) : ValidateRules(connection, command));
+    if (!save) return absl::OkStatus();
+    ASSIGN_OR_RETURN(has_acl_file[connection.address()], HasAclFile(connection));
+    return has_acl_file[connection.address()] ? absl::OkStatus() : CheckHasConfigFile(connection);
+  };
+  change.apply = [&command](Connection& connection) { return WithoutPasswords(connection.Call(command).status()); };
+  if (save) {
+    change.save = [&has_acl_file](Connection& connection) {
+      return connection.Call(has_acl_file[connection.address()] ? Words{"ACL", "SAVE"} : Words{"CONFIG", "REWRITE"})
+          .status();
+    };
+  }
+  return nodes.Apply(change, arguments.dry_run(), output);
+}
+
+absl::Status RunAcl(const Arguments& arguments, Output& output) {
+  const std::string action = ActionOf(arguments);
+  ASSIGN_OR_RETURN(const std::vector<std::string> operands, ActionOperands(arguments));
+  if ((action == "setuser" || action == "deluser") && !operands.empty()) {
+    // Such a name is a password rule after a forgotten name, and would be shown by every listing.
+    if (operands[0].starts_with('>') || operands[0].starts_with('<')) {
+      return absl::InvalidArgumentError("the user's name must come before the rules");
+    }
+    return ChangeUsers(arguments, action == "deluser", operands, output);
+  }
+  if ((action == "diff" || action == "list") && operands.empty()) {
+    if (arguments.Has("--save")) return absl::InvalidArgumentError("--save goes with setuser or deluser");
+    return ShowUsers(arguments, action == "diff", output);
+  }
+  return absl::InvalidArgumentError("expected diff, list, setuser NAME RULE... or deluser NAME... after HOST:PORT");
+}
+
+}  // namespace
+
+Command AclCommand() {
+  return {.name = "acl",
+          .operands = "HOST:PORT [ACTION]",
+          .min_operands = 1,
+          .max_operands = Command::kAnyNumber,
+          .summary = "compare or change the users of all nodes",
+          .about =
+              "Actions:\n"
+              "  diff                   show the users that differ, and exit with 1 if any do (the default)\n"
+              "  list                   show all users\n"
+              "  setuser NAME RULE...   validate the rules on every node, then apply them\n"
+              "  deluser NAME...        delete users\n\n"
+              "If a node fails during a change, the command stops and lists the nodes that have changed. Passwords\n"
+              "and their hashes are never shown.\n",
+          .options = NodeSet::Options(),
+          .examples = {"skein-admin acl 127.0.0.1:7000 setuser app on '~app:*' +@read -x --save <password-rule"},
+          .run = RunAcl};
+}
+
+}  // namespace skein::admin

@@ -1,0 +1,25 @@
+// The subcommands of skein-admin.
+#ifndef SKEIN_OPS_ADMIN_COMMANDS_H_
+#define SKEIN_OPS_ADMIN_COMMANDS_H_
+
+#include <string>
+#include <vector>
+
+#include "ops/admin/base/command.h"
+#include "ops/aof_tool/console.h"
+
+namespace skein::admin {
+
+Command StatusCommand();
+Command DoctorCommand();
+Command RebalanceCommand();
+Command DrainCommand();
+Command ConfigCommand();
+Command AclCommand();
+
+// Runs a command line that begins with the program's name, and returns the exit code.
+int RunAdmin(const std::vector<std::string>& argv, ops::Console* console);
+
+}  // namespace skein::admin
+
+#endif  // SKEIN_OPS_ADMIN_COMMANDS_H_

@@ -1,0 +1,132 @@
+// skein-admin config: compares and changes the directives of all nodes.
+#include <algorithm>
+
+#include "fmt/format.h"
+#include "ops/admin/base/status_macros.h"
+#include "ops/admin/commands.h"
+#include "ops/admin/node_set.h"
+#include "ops/admin/redaction.h"
+
+namespace skein::admin {
+namespace {
+
+// Directives that say how one particular node is reached.
+bool IdentifiesNode(std::string_view name) {
+  return name == "cluster-announce-ip" || name == "cluster-announce-hostname" ||
+         name == "cluster-announce-human-nodename" || name.starts_with("cluster-announce-client-ipv");
+}
+
+// Directives that are expected to differ, and older names of others.
+bool IsLeftOutOfDiff(std::string_view name) {
+  constexpr std::string_view kPerNode[] = {"port",
+                                           "bind",
+                                           "bind-source-addr",
+                                           "dir",
+                                           "pidfile",
+                                           "logfile",
+                                           "unixsocket",
+                                           "replicaof",
+                                           "replica-announce-ip",
+                                           "cluster-config-file",
+                                           "availability-zone"};
+  return std::ranges::count(kPerNode, name) != 0 || name.ends_with("-port") || IdentifiesNode(name) ||
+         name.find("slave") != std::string_view::npos;
+}
+
+absl::Status ShowDirectives(const Arguments& arguments, const std::vector<std::string>& patterns, bool only_differences,
+                            Output& output) {
+  ASSIGN_OR_RETURN(NodeSet nodes, NodeSet::Open(arguments));
+  Words command = {"CONFIG", "GET"};
+  command.insert(command.end(), patterns.begin(), patterns.end());
+  if (patterns.empty()) command.emplace_back("*");
+  SecretLabels labels;
+  const auto read = [&](Connection& connection) -> absl::StatusOr<Settings> {
+    ASSIGN_OR_RETURN(const Reply reply, connection.Call(command));
+    Settings settings;
+    for (size_t i = 0; i < reply.elements.size(); i += 2) {
+      const std::string name = Lowercase(reply.At(i).text);
+      const std::string& value = reply.At(i + 1).text;
+      if (patterns.empty() && IsLeftOutOfDiff(name)) continue;
+      settings[name] = IsSecretDirective(name) && !value.empty() ? labels.Label(value) : value;
+    }
+    return settings;
+  };
+  return nodes.Show(read, only_differences, output);
+}
+
+// CONFIG SET checks its pairs in order and applies all or none. So with an invalid pair at the end, the node validates
+// the others by the rules of its own release and changes nothing. It checks combinations and files only when applying.
+absl::Status ValidateDirectives(Connection& connection, Words command) {
+  constexpr std::string_view kIntegerDirectives[] = {"maxmemory-samples", "tcp-keepalive",  "slowlog-max-len",
+                                                     "acllog-max-len",    "lfu-log-factor", "lfu-decay-time"};
+  const auto* const probe = std::ranges::find_if(
+      kIntegerDirectives, [&command](std::string_view name) { return std::ranges::count(command, name) == 0; });
+  if (probe == std::end(kIntegerDirectives)) return absl::AbortedError("set fewer directives at a time");
+  command.insert(command.end(), {*probe, "skein-admin-validation"});
+  ASSIGN_OR_RETURN(const Reply reply, connection.Try(command));
+  if (!reply.is_error()) return absl::InternalError(connection.address().Text() + " has accepted an invalid directive");
+  const bool only_the_probe_failed = reply.text.find(fmt::format("argument '{}') - ", *probe)) != std::string::npos;
+  if (only_the_probe_failed) return absl::OkStatus();
+  // The unknown name may be part of a password that has spaces and was not quoted.
+  if (reply.text.starts_with("ERR Unknown option") && std::ranges::any_of(command, IsSecretDirective)) {
+    return absl::AbortedError(connection.address().Text() + ": unknown directive; quote a value that contains spaces");
+  }
+  return connection.Check(reply);
+}
+
+absl::Status SetDirectives(const Arguments& arguments, std::vector<std::string> pairs, Output& output) {
+  if (pairs.empty() || pairs.size() % 2 != 0) {
+    return absl::InvalidArgumentError("set takes pairs of NAME and VALUE; quote a value that contains spaces");
+  }
+  ASSIGN_OR_RETURN(NodeSet nodes, NodeSet::Open(arguments));
+  for (size_t i = 0; i < pairs.size(); i += 2) {
+    pairs[i] = Lowercase(pairs[i]);
+    if (nodes.size() > 1 && IdentifiesNode(pairs[i]) && !pairs[i + 1].empty()) {
+      return absl::InvalidArgumentError(pairs[i] + " must differ between nodes: choose one with --only");
+    }
+  }
+  Words command = {"CONFIG", "SET"};
+  command.insert(command.end(), pairs.begin(), pairs.end());
+  const bool save = arguments.Has("--save");
+  Change change;
+  change.validate = [&](Connection& connection) {
+    RETURN_IF_ERROR(ValidateDirectives(connection, command));
+    return save ? CheckHasConfigFile(connection) : absl::OkStatus();
+  };
+  change.apply = [&command](Connection& connection) { return connection.Call(command).status(); };
+  if (save) change.save = [](Connection& connection) { return connection.Call({"CONFIG", "REWRITE"}).status(); };
+  return nodes.Apply(change, arguments.dry_run(), output);
+}
+
+absl::Status RunConfig(const Arguments& arguments, Output& output) {
+  const std::string action = ActionOf(arguments);
+  ASSIGN_OR_RETURN(const std::vector<std::string> operands, ActionOperands(arguments));
+  if (action == "set") return SetDirectives(arguments, operands, output);
+  if (arguments.Has("--save")) return absl::InvalidArgumentError("--save goes with set");
+  if (action == "diff" || (action == "get" && !operands.empty())) {
+    return ShowDirectives(arguments, operands, action == "diff", output);
+  }
+  return absl::InvalidArgumentError("expected diff [PATTERN...], get PATTERN... or set NAME VALUE... after HOST:PORT");
+}
+
+}  // namespace
+
+Command ConfigCommand() {
+  return {.name = "config",
+          .operands = "HOST:PORT [ACTION]",
+          .min_operands = 1,
+          .max_operands = Command::kAnyNumber,
+          .summary = "compare or change the directives of all nodes",
+          .about =
+              "Actions:\n"
+              "  diff [PATTERN...]   show the directives that differ, and exit with 1 if any do (the default)\n"
+              "  get PATTERN...      show the matching directives\n"
+              "  set NAME VALUE...   validate the change on every node, then apply it\n\n"
+              "Without a pattern, diff leaves out ports, addresses and paths that belong to one node. If a node fails\n"
+              "during set, the command stops and lists the nodes that have changed. Secrets are never shown.\n",
+          .options = NodeSet::Options(),
+          .examples = {"skein-admin config 127.0.0.1:7000 set maxmemory 4gb --save"},
+          .run = RunConfig};
+}
+
+}  // namespace skein::admin

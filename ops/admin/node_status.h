@@ -1,0 +1,48 @@
+// What each node reports about itself, for `skein-admin status`.
+#ifndef SKEIN_OPS_ADMIN_NODE_STATUS_H_
+#define SKEIN_OPS_ADMIN_NODE_STATUS_H_
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "ops/admin/base/cluster_map.h"
+
+namespace skein::admin {
+
+struct NodeStatus {
+  enum class State : uint8_t { kDown, kSilent, kLoading, kUp };
+
+  Address address;
+  State state = State::kSilent;
+  absl::Status error;
+  std::string loaded_percent;  // while loading, if known
+
+  // The rest is set only for a node that is up.
+  std::string id;
+  bool primary = false;
+  std::string primary_id;
+  bool following = false;  // a replica whose link is up
+  int64_t offset = 0;
+  Slots slots;
+  int64_t keys = 0;
+  int64_t memory = 0;
+  int64_t clients = 0;
+  int64_t ops_per_second = 0;
+  int links_out = 0;
+  int links_in = 0;
+  int64_t epoch = 0;
+  std::string cluster_state;
+  std::string quorum_state;  // of write-commit quorum; empty if it is off
+  bool out_of_sync = false;  // that mode governs its shard, and it is not an in-sync copy
+  std::string stopped;       // why that mode keeps it from serving
+
+  bool up() const { return state == State::kUp; }
+};
+
+// Asks several nodes at a time. The results are in the order of `addresses`.
+std::vector<NodeStatus> ReadNodeStatuses(const std::vector<Address>& addresses, const Access& access);
+
+}  // namespace skein::admin
+
+#endif  // SKEIN_OPS_ADMIN_NODE_STATUS_H_

@@ -1,0 +1,279 @@
+// skein-admin status: a table of nodes, roles, slots, keys, memory and links.
+#include <algorithm>
+#include <array>
+#include <cstdio>
+#include <ctime>
+#include <optional>
+#include <set>
+
+#include "fmt/format.h"
+#include "ops/admin/base/cluster.h"
+#include "ops/admin/base/interrupt.h"
+#include "ops/admin/base/output.h"
+#include "ops/admin/base/status_macros.h"
+#include "ops/admin/commands.h"
+#include "ops/admin/node_status.h"
+
+namespace skein::admin {
+namespace {
+
+using NodeStatuses = std::vector<NodeStatus>;
+
+constexpr std::chrono::seconds kStatusTimeout{3};
+constexpr int kSlotBarCells = 32;
+
+struct Totals {
+  size_t up = 0;
+  Slots served;
+  int64_t keys = 0;
+  int64_t epoch = 0;
+  std::set<std::string> quorum_states;
+  bool well = true;
+};
+
+Totals TotalsOf(const NodeStatuses& nodes) {
+  Totals totals;
+  for (const NodeStatus& node : nodes) {
+    totals.well = totals.well && node.up() && node.cluster_state == "ok" && (node.primary || node.following);
+    totals.up += node.up() ? 1 : 0;
+    totals.served |= node.slots;
+    if (node.primary || node.id.empty()) totals.keys += node.keys;
+    totals.epoch = std::max(totals.epoch, node.epoch);
+    if (!node.quorum_state.empty()) totals.quorum_states.insert(node.quorum_state);
+  }
+  return totals;
+}
+
+const NodeStatus* PrimaryOf(const NodeStatus& replica, const NodeStatuses& nodes) {
+  if (replica.primary_id.empty()) return nullptr;
+  const auto found = std::ranges::find(nodes, replica.primary_id, &NodeStatus::id);
+  return found != nodes.end() && found->primary ? &*found : nullptr;
+}
+
+// Replicas follow their primaries.
+NodeStatuses GroupedByShard(const NodeStatuses& nodes) {
+  NodeStatuses ordered;
+  for (const NodeStatus& node : nodes) {
+    if (PrimaryOf(node, nodes) != nullptr) continue;
+    ordered.push_back(node);
+    for (const NodeStatus& other : nodes) {
+      if (other.primary_id == node.id && PrimaryOf(other, nodes) == &node) ordered.push_back(other);
+    }
+  }
+  return ordered;
+}
+
+// The replica that would take over.
+const NodeStatus* SuccessorOf(const NodeStatus& primary, const NodeStatuses& nodes) {
+  const NodeStatus* best = nullptr;
+  for (const NodeStatus& node : nodes) {
+    if (node.primary_id != primary.id || !node.following || node.out_of_sync) continue;
+    if (best == nullptr || node.offset > best->offset) best = &node;
+  }
+  return best;
+}
+
+int64_t BytesBehind(const NodeStatus& replica, const NodeStatus& primary) {
+  return std::max<int64_t>(0, primary.offset - replica.offset);
+}
+
+std::string RoleText(const NodeStatus& node, const NodeStatuses& nodes) {
+  const NodeStatus* const primary = PrimaryOf(node, nodes);
+  if (primary == nullptr) return node.primary ? "primary" : "replica";
+  const Address& address = primary->address;
+  return fmt::format("replica of {}, {} behind{}",
+                     address.host == node.address.host ? std::to_string(address.port) : address.Text(),
+                     ShortSizeText(BytesBehind(node, *primary)), SuccessorOf(*primary, nodes) == &node ? ", next" : "");
+}
+
+struct Health {
+  std::string text;
+  Style style;
+};
+
+Health HealthOf(const NodeStatus& node, size_t nodes) {
+  using State = NodeStatus::State;
+  if (node.state == State::kDown) return {"down", Style::kRed};
+  if (node.state == State::kSilent) {
+    return {absl::IsUnavailable(node.error) ? "does not answer" : Message(node.error), Style::kRed};
+  }
+  if (node.state == State::kLoading) {
+    return {node.loaded_percent.empty() ? "loading" : "loading " + node.loaded_percent + " %", Style::kYellow};
+  }
+  if (!node.stopped.empty()) return {"stopped: " + node.stopped, Style::kRed};
+  if (node.cluster_state != "ok") return {"cluster " + node.cluster_state, Style::kRed};
+  if (!node.id.empty() && static_cast<size_t>(node.links_out) + 1 < nodes) return {"linking", Style::kYellow};
+  if (!node.primary && !node.following) return {"not following", Style::kYellow};
+  if (node.out_of_sync) return {"not in sync", Style::kYellow};
+  return {"ok", Style::kGreen};
+}
+
+std::string HealthMark(const Health& health) {
+  const bool bad = health.style == Style::kRed;
+  const char* const mark = CanDrawUnicode() ? (bad ? "○ " : "● ") : (bad ? "- " : "+ ");
+  return Paint(mark + SafeText(health.text), health.style);
+}
+
+std::string SlotBar(const Slots& slots) {
+  constexpr int kPerCell = kSlots / kSlotBarCells;
+  const bool unicode = CanDrawUnicode();
+  std::string bar;
+  for (int first = 0; first < kSlots; first += kPerCell) {
+    const bool full = (slots >> first << (kSlots - kPerCell)).count() > kPerCell / 2;
+    bar += unicode ? (full ? "█" : "·") : (full ? "#" : ".");
+  }
+  return bar;
+}
+
+enum Column : uint8_t { kName, kRole, kBar, kRanges, kKeys, kMemory, kClients, kRate, kLinks, kColumns };
+using Row = std::array<std::string, kColumns>;
+
+Row RowOf(const NodeStatus& node, const NodeStatuses& nodes) {
+  if (!node.up()) return {SafeText(node.address.Text()), "", SlotBar({})};
+  return {SafeText(node.address.Text()),
+          SafeText(RoleText(node, nodes)),
+          SlotBar(node.slots),
+          node.primary ? RangesText(node.slots) : "",
+          NumberText(node.keys),
+          ShortSizeText(node.memory),
+          NumberText(node.clients),
+          NumberText(node.ops_per_second),
+          fmt::format("{} out, {} in", node.links_out, node.links_in)};
+}
+
+std::string Table(const NodeStatuses& nodes) {
+  constexpr Style kBarStyles[] = {Style::kCyan, Style::kMagenta, Style::kYellow, Style::kBlue, Style::kGreen};
+  std::vector<Row> rows = {{"node", "role", "slots", "", "keys", "memory", "clients", "ops/s", "links"}};
+  for (const NodeStatus& node : nodes) rows.push_back(RowOf(node, nodes));
+  std::array<size_t, kColumns> widths{};
+  for (const Row& row : rows) {
+    for (size_t column = 0; column < kColumns; ++column) widths[column] = std::max(widths[column], row[column].size());
+  }
+  widths[kBar] = kSlotBarCells;  // characters, not bytes
+  std::string table;
+  for (size_t i = 0; i < rows.size(); ++i) {
+    for (size_t column = 0; column < kColumns; ++column) {
+      const std::string& text = rows[i][column];
+      const std::string padding(widths[column] - std::min(widths[column], text.size()), ' ');
+      std::string cell = column >= kKeys && column <= kRate ? padding + text : text + padding;
+      if (i == 0) {
+        cell = Paint(column == kLinks ? text : cell, Style::kDim);
+      } else if (column == kName || column == kBar) {
+        cell = Paint(cell, column == kName ? Style::kBold : kBarStyles[(i - 1) % std::size(kBarStyles)]);
+      }
+      table += "  " + cell;
+    }
+    table += i == 0 ? "\n" : "  " + HealthMark(HealthOf(nodes[i - 1], nodes.size())) + "\n";
+  }
+  return table;
+}
+
+std::string Headline(const Totals& totals, size_t nodes) {
+  const std::string verdict =
+      totals.well ? Paint("the cluster is well", Style::kGreen) : Paint("the cluster is not well", Style::kRed);
+  std::string text =
+      fmt::format("{} of {} nodes up, {} of {} slots served, {} keys, epoch {}", totals.up, nodes,
+                  NumberText(totals.served.count()), NumberText(kSlots), NumberText(totals.keys), totals.epoch);
+  if (!totals.quorum_states.empty()) {
+    text += fmt::format(", write-commit quorum {}", fmt::join(totals.quorum_states, "/"));
+  }
+  return "  " + Paint(verdict, Style::kBold) + ": " + SafeText(text) + "\n\n";
+}
+
+Json NodeJson(const NodeStatus& node, const NodeStatuses& nodes) {
+  constexpr const char* kStates[] = {"down", "unreachable", "loading", "up"};
+  Json json = Json::Object();
+  json.Set("address", node.address.Text()).Set("state", kStates[static_cast<size_t>(node.state)]);
+  json.Set("health", HealthOf(node, nodes.size()).text);
+  if (!node.error.ok()) json.Set("error", Message(node.error));
+  if (!node.up()) return json;
+  Json slots = Json::Array();
+  for (const auto& [first, last] : RangesOf(node.slots)) slots.Add(Json::Array().Add(first).Add(last));
+  json.Set("id", node.id).Set("role", node.primary ? "primary" : "replica").Set("slots", slots);
+  if (!node.primary) json.Set("primary_id", node.primary_id).Set("following", node.following);
+  if (const NodeStatus* primary = PrimaryOf(node, nodes)) json.Set("bytes_behind", BytesBehind(node, *primary));
+  json.Set("keys", node.keys).Set("memory", node.memory).Set("clients", node.clients);
+  return json.Set("ops_per_second", node.ops_per_second);
+}
+
+Json StatusJson(const NodeStatuses& nodes, const Totals& totals) {
+  Json list = Json::Array();
+  for (const NodeStatus& node : nodes) list.Add(NodeJson(node, nodes));
+  Json json = Json::Object();
+  json.Set("ok", totals.well).Set("nodes_up", totals.up).Set("slots_served", totals.served.count());
+  return json.Set("keys", totals.keys).Set("epoch", totals.epoch).Set("nodes", list);
+}
+
+// The page of --watch.
+std::string WithTime(const std::string& text) {
+  const std::time_t now = std::time(nullptr);
+  std::tm local{};
+  char time[16] = {};
+  std::strftime(time, sizeof(time), "%H:%M:%S", localtime_r(&now, &local));
+  if (!OutputIsTerminal()) return fmt::format("{}\n{}\n", time, text);
+  return fmt::format("\x1b[H\x1b[2J{}\n  {}, every second; Ctrl-C ends\n", text, time);
+}
+
+// A node that is alone may not know the address at which it is reached.
+std::vector<Address> AddressesOf(const Cluster& cluster) {
+  std::vector<Address> addresses;
+  for (const Node& node : cluster.map().nodes) {
+    addresses.push_back(cluster.map().nodes.size() == 1 ? cluster.entry() : node.address);
+  }
+  return addresses;
+}
+
+// From the first seed that answers.
+absl::StatusOr<Cluster> Discover(const std::vector<Address>& seeds, const Access& access) {
+  absl::Status first_error;
+  for (const Address& seed : seeds) {
+    absl::StatusOr<Cluster> cluster = Cluster::Open(seed, access);
+    if (cluster.ok()) return cluster;
+    first_error.Update(cluster.status());
+  }
+  return first_error;
+}
+
+absl::Status RunStatus(const Arguments& arguments, Output& output) {
+  std::vector<Address> addresses;
+  for (const std::string& operand : arguments.operands()) {
+    ASSIGN_OR_RETURN(addresses.emplace_back(), Address::Parse(operand));
+  }
+  ASSIGN_OR_RETURN(Access access, ReadAccess(arguments));
+  access.connect_timeout = access.timeout = kStatusTimeout;
+  const bool watch = arguments.Has("--watch");
+  if (watch) DeferInterrupts();
+  std::optional<Cluster> cluster;
+  if (!arguments.Has("--no-discovery")) {
+    ASSIGN_OR_RETURN(cluster, Discover(addresses, access));
+  }
+  while (true) {
+    const NodeStatuses nodes = GroupedByShard(ReadNodeStatuses(cluster ? AddressesOf(*cluster) : addresses, access));
+    const Totals totals = TotalsOf(nodes);
+    const std::string text = Headline(totals, nodes.size()) + Table(nodes);
+    output.Write(watch ? WithTime(text) : text);
+    output.Result(StatusJson(nodes, totals));
+    if (!watch) return totals.well ? absl::OkStatus() : AlreadyReported();
+    if (std::ferror(stdout) != 0 || !Sleep(std::chrono::seconds(1)).ok()) return absl::OkStatus();
+    if (cluster) cluster->Refresh().IgnoreError();  // the last known nodes are then shown as down
+  }
+}
+
+}  // namespace
+
+Command StatusCommand() {
+  return {.name = "status",
+          .operands = "HOST:PORT...",
+          .min_operands = 1,
+          .max_operands = Command::kAnyNumber,
+          .summary = "show the nodes with their roles, slots, keys and memory",
+          .about =
+              "Shows every node that the first reachable HOST:PORT knows. Exits with 1 unless all nodes are up and\n"
+              "report cluster_state:ok, and all replicas are connected to their primaries.\n",
+          .options = {{"--watch", "", "refresh every second, until Ctrl-C"},
+                      {"--no-discovery", "", "show exactly the given nodes"}},
+          .examples = {"skein-admin status 127.0.0.1:7000 --watch"},
+          .run = RunStatus};
+}
+
+}  // namespace skein::admin

@@ -1,0 +1,130 @@
+"""skein-admin config and acl."""
+
+import hashlib
+import pathlib
+import shutil
+from typing import Any
+
+import pytest
+
+import harness
+import peers
+from conftest import skein_only
+from test_admin import Factory, admin, admin_json, at
+
+pytestmark = skein_only
+
+
+def values(nodes: list[harness.Node], name: str) -> list[str]:
+    return [node.call("CONFIG", "GET", name)[1].decode() for node in nodes]
+
+
+def by_port(nodes: list[harness.Node]) -> list[harness.Node]:
+    """In the order in which they are changed."""
+    return sorted(nodes, key=lambda node: node.port)
+
+
+def with_file(make_node: Factory, file: pathlib.Path, **directives: Any) -> harness.Node:
+    """A node with a configuration file."""
+    file.write_text("")
+    node = make_node(**directives)
+    binary, *arguments = node.command()
+    node.command = lambda: [binary, str(file), *arguments]
+    return node.start()
+
+
+@pytest.mark.core
+def test_config_shows_differences_and_sets_all(make_cluster: Factory) -> None:
+    nodes = by_port(make_cluster(3))
+    config = ("config", at(nodes[0]))
+    assert admin(*config) == "0 differences among 3 nodes.\n"
+    nodes[1].call("CONFIG", "SET", "maxmemory", "1gb", "masterauth", "hidden")
+    said = admin(*config, code=1)
+    assert '"1073741824" on %s\n' % at(nodes[1]) in said and "masterauth differs" in said and "hidden" not in said
+    assert admin_json(*config, "diff", "masterauth", code=1)["settings"] == {"masterauth": [
+        {"value": "", "nodes": [at(nodes[0]), at(nodes[2])]}, {"value": "(secret 1)", "nodes": [at(nodes[1])]}]}
+
+    change = (*config, "set", "maxmemory", "2gb", "slowlog-log-slower-than", "-1", "masterauth", "-x")
+    assert "would change" in admin(*change, "--dry-run", answer="other\n")
+    assert values(nodes, "maxmemory") == ["0", "1073741824", "0"]
+    assert admin_json(*change, answer="other\n")["changed"] == list(map(at, nodes))
+    assert values(nodes, "masterauth") == ["other"] * 3
+    assert admin(*config, "get", "maxmemory") == 'maxmemory "2147483648"\n'
+    admin(*config, "diff")
+
+
+def test_config_changes_nothing_unless_every_node_agrees(make_cluster: Factory) -> None:
+    nodes = by_port(make_cluster(3))
+    change = ("config", at(nodes[0]), "set", "maxmemory", "1gb")
+    for more, says in ((["hz", "many"], "integer"), (["no-such", "1"], "Unknown option"), (["hz"], "pairs"),
+                       (["maxmemory-samples", "x"], "integer"), (["databases", "2"], "immutable"),
+                       (["--save"], "needs a configuration file"), (["requirepass", "-x"], "is empty"),
+                       (["cluster-announce-ip", "127.0.0.1"], "must differ"), (["--skip=nobody"], "does not name")):
+        assert says in admin(*change, *more, code=2)
+    assert "hidden" not in admin(*change, "requirepass", "my", "hidden", "words", code=2)
+    nodes[2].call("ACL", "SETUSER", "default", "-config|set")
+    assert "NOPERM" in admin(*change, code=2)
+    nodes.pop().kill()
+    said = admin(*change, code=1)
+    assert "Connection refused" in said and "nothing was changed" in said
+    assert values(nodes, "maxmemory") == ["0", "0"]
+    (dead,) = admin_json("config", at(nodes[0]), code=1)["unread"]
+    admin(*change, "--skip", dead)
+    assert values(nodes, "maxmemory") == ["1073741824"] * 2
+
+
+def test_a_change_that_fails_midway_names_the_nodes(make_cluster: Factory) -> None:
+    nodes = by_port(make_cluster(3))
+    for node in nodes[0], nodes[2]:
+        (node.folder / "secret").write_text("0123456789abcdef" * 2)
+    result = admin_json("config", at(nodes[0]), "set", "maxmemory", "1gb", "cluster-secret-file", "secret", code=1)
+    assert (result["changed"], result["unchanged"]) == ([at(nodes[0])], [at(nodes[1]), at(nodes[2])]), result
+    assert at(nodes[1]) in result["error"] and values(nodes, "maxmemory") == ["1073741824", "0", "0"]
+
+
+def test_changes_are_saved(make_node: Factory, tmp_path: pathlib.Path) -> None:
+    users, files = tmp_path / "users.acl", [tmp_path / "first.conf", tmp_path / "folder" / "second.conf"]
+    users.write_text("")
+    files[1].parent.mkdir()
+    nodes = [with_file(make_node, files[0], aclfile=users), with_file(make_node, files[1])]
+    harness.form(nodes)
+    admin("acl", at(nodes[0]), "setuser", "app", "on", ">hers", "--save")
+    assert "user app on" in users.read_text() and "user app on" in files[1].read_text()
+    admin("config", at(nodes[0]), "set", "requirepass", "new", "--save")
+    assert all("requirepass new" in file.read_text().replace('"', "") for file in files)
+    files[1].parent.rename(tmp_path / "moved")
+    result = admin_json("config", at(nodes[0]), "set", "hz", "20", "--save", password="new", code=1)
+    assert result["not_saved"] == [at(nodes[1])] and at(nodes[1]) in result["changed"]
+
+
+@pytest.mark.parametrize("server", ["skein", "debian", "redis", "valkey"])
+def test_users_and_directives_of_each_server(make_node: Factory, server: str) -> None:
+    binary = {"skein": lambda: None, "debian": lambda: shutil.which("redis-server"), "redis": peers.redis,
+              "valkey": peers.valkey}[server]()
+    nodes = by_port([make_node(binary=binary).start() for _ in range(2)])
+    harness.form(nodes)
+    assert "2 of 2 nodes up" in admin("status", at(nodes[0]))
+    admin("config", at(nodes[0]), "set", "maxmemory", "1gb", "--dry-run")
+    admin("config", at(nodes[0]), "set", "maxmemory", "1gb", "hz", "many", code=2)
+    assert values(nodes, "maxmemory") == ["0", "0"]
+    admin("config", at(nodes[0]), "diff")
+
+    acl = ("acl", at(nodes[0]))
+    create = (*acl, "setuser", "app", "on", "~app:*", "+@all", "-flushall", "-x")
+    admin(*create, "--dry-run", answer=">hidden")
+    assert "+gte" in admin(*acl, "setuser", "app", ">hidden", "+gte", code=2)
+    assert [node.call("ACL", "USERS") for node in nodes] == [[b"default"]] * 2
+    admin(*create, answer=">hidden")
+    admin(*acl, "diff", "--user", "app", password="hidden")
+
+    nodes[0].call("ACL", "SETUSER", "app", ">hidden too")
+    nodes[1].call("ACL", "SETUSER", "other")
+    said = admin(*acl, code=1) + admin(*acl, "list", "--json") + admin(*acl, "setuser", "app", "<hidden too", code=2)
+    assert "#(secret 2)" in said and "(absent) on " + at(nodes[0]) in said and "(redacted)" in said
+    assert "hidden" not in said and hashlib.sha256(b"hidden").hexdigest() not in said
+    assert len(nodes[0].call("ACL", "GETUSER", "app")[3]) == 2
+
+    assert "log in as another" in admin(*acl, "deluser", "app", "--user", "app", password="hidden", code=2)
+    admin(*acl, "deluser", "app", "default", code=2)
+    admin(*acl, "deluser", "app", "other")
+    assert [node.call("ACL", "USERS") for node in nodes] == [[b"default"]] * 2
