@@ -27,7 +27,8 @@ def parse(words: list[str]) -> argparse.Namespace:
     parser.add_argument("--tag", metavar="NAME", help="name of the image (skein:VERSION)")
     parser.add_argument("--tool", metavar="TOOL",
                         help="podman, buildah or docker, or the path of one (the first there is)")
-    parser.add_argument("--binaries", type=pathlib.Path, metavar="DIR", help="folder with skein-node and skein-aof")
+    parser.add_argument("--binaries", type=pathlib.Path, metavar="DIR",
+                        help="folder with skein-node, skein-aof and skein-admin")
     parser.add_argument("more", nargs="*", metavar="-- OPTION", help="options for the tool's build command")
     return parser.parse_args(words)
 

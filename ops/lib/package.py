@@ -28,7 +28,7 @@ def parse(words: list[str]) -> argparse.Namespace:
     parser.add_argument("--out", type=pathlib.Path, default=bazel.ROOT / "dist", metavar="DIR",
                         help="where to put it (dist/ in the checkout)")
     parser.add_argument("--binaries", type=pathlib.Path, metavar="DIR",
-                        help="folder with skein-node and skein-aof; by default Bazel builds them")
+                        help="folder with skein-node, skein-aof and skein-admin; by default Bazel builds them")
     parser.add_argument("--package-version", metavar="VERSION",
                         help="what the packages are called, if not as node/util/version.h says; such as 0.2.0~rc1")
     options = parser.parse_args(words)

@@ -13,8 +13,7 @@ from typing import Callable
 
 import bazel
 
-PROGRAMS = ("skein-node", "skein-aof")
-TARGETS = {"skein-node": "//node:skein-node", "skein-aof": "//ops:skein-aof"}
+TARGETS = {"skein-node": "//node:skein-node", "skein-aof": "//ops:skein-aof", "skein-admin": "//ops/admin:skein-admin"}
 
 
 class Refused(Exception):
@@ -99,7 +98,7 @@ def find_programs(binaries: pathlib.Path | None) -> dict[str, pathlib.Path]:
     if binaries is None:
         built = compile_programs()
         return {name: built / target[2:].replace(":", "/") for name, target in TARGETS.items()}
-    programs = {name: binaries / name for name in PROGRAMS}
+    programs = {name: binaries / name for name in TARGETS}
     for path in programs.values():
         if not os.access(path, os.X_OK) or not path.is_file():
             raise Refused("--binaries %s: there is no program %s in it" % (binaries, path.name))

@@ -22,10 +22,13 @@ What to do when a node refuses to start or to write: the pages that its messages
 .SH EXIT STATUS
 0 after a clean stop; 1 if it could not go on; 2 if it refused to start.
 .SH SEE ALSO
+.BR skein\\-admin (1),
 .BR skein\\-aof (1),
 .BR redis\\-cli (1)
 """
-AOF_END = """.SH SEE ALSO
+TOOLS = {"skein-aof": "looks into, checks, repairs and converts the append-only files of a Skein node",
+         "skein-admin": "inspects, changes, backs up and restores a Skein cluster"}
+TOOL_END = """.SH SEE ALSO
 .BR skein\\-node (1)
 """
 
@@ -77,28 +80,25 @@ def node_page(text: str, build: package_files.Build) -> str:
     return re.sub(r"(\.PP\n)+(?=\.SH|\Z)", "", page) + NODE_FILES
 
 
-def aof_page(text: str, commands: dict[str, str], build: package_files.Build) -> str:
-    """skein-aof --help, and what each command says of itself."""
-    page = head("skein-aof", "looks into, checks, repairs and converts the append-only files of a Skein node", build)
-    usage, _, rest = text.partition("\n\n")
+def tool_page(tool: str, build: package_files.Build) -> str:
+    """The tool's --help, and that of each of its commands."""
+    def ask(*words: str) -> str:
+        # In a checkout skein-aof is run by the script ops/aof, and calls itself so.
+        return package_files.output(str(build.programs[tool]), *words, "--help").replace("ops/aof", "skein-aof")
+
+    usage, _, rest = ask().partition("\n\n")
+    page = head(tool, TOOLS[tool], build)
     page += ".SH SYNOPSIS\n%s\n" % escape(usage.removeprefix("Usage:").strip())
     page += ".SH DESCRIPTION\n" + filled(rest)
-    for name, said in commands.items():
-        page += ".SH %s\n%s" % (escape(name.upper()), filled(said))
-    return page + AOF_END
+    for name in re.findall(r"^  ([a-z]+) {2,}", rest, re.MULTILINE):
+        page += ".SH %s\n%s" % (escape(name.upper()), filled(ask(name)))
+    return page + TOOL_END
 
 
 def write(build: package_files.Build, folder: pathlib.Path) -> None:
-    """skein-node.1 and skein-aof.1."""
+    """A page for each program."""
     folder.mkdir(parents=True)
     node = package_files.output(str(build.programs["skein-node"]), "--help")
     (folder / "skein-node.1").write_text(node_page(node, build), encoding="utf-8")
-
-    def ask(*words: str) -> str:
-        # In a checkout the program is run by the script ops/aof, and calls itself so.
-        return package_files.output(str(build.programs["skein-aof"]), *words, "--help").replace("ops/aof", "skein-aof")
-
-    overview = ask()
-    names = re.findall(r"^  ([a-z]+) {2,}", overview, re.MULTILINE)
-    page = aof_page(overview, {name: ask(name) for name in names}, build)
-    (folder / "skein-aof.1").write_text(page, encoding="utf-8")
+    for tool in TOOLS:
+        (folder / (tool + ".1")).write_text(tool_page(tool, build), encoding="utf-8")

@@ -74,7 +74,7 @@ def image(podman: Podman, base: str, tmp_path_factory: pytest.TempPathFactory) -
     binaries = tmp_path_factory.mktemp("binaries")
     for name, program in PROGRAMS.items():
         if not os.path.exists(program):
-            pytest.skip("%s is not built: bazel build -c opt //node:skein-node //ops:skein-aof" % program)
+            pytest.skip("%s is not built: ops/test --only build" % program)
         shutil.copy(program, binaries / name)
     done = subprocess.run([ROOT / "ops" / "image", "--tool", podman.program, "--tag", TAG, "--binaries", binaries, "--",
                            "--isolation", "chroot", "--pull=never",
@@ -124,6 +124,8 @@ def test_it_runs_without_rights_on_a_root_that_cannot_be_written(podman: Podman,
         assert client.call("SET", "kept", "in the volume") == b"OK"
         assert client.call("CONFIG", "GET", "dir") == [b"dir", b"/data"]
     assert "1 data record" in podman("exec", name, "skein-aof", "inspect", "/data")
+    status = json.loads(podman("exec", name, "skein-admin", "status", "localhost:%d" % port, "--json"))
+    assert status["ok"] and status["keys"] == 1
     podman("stop", "--time", 30, name)
     assert podman("inspect", "--format", "{{.State.ExitCode}}", name) == "0\n", "SIGTERM is a clean stop"
     podman("start", name)

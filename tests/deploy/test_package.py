@@ -47,7 +47,7 @@ def binaries(tmp_path_factory: pytest.TempPathFactory) -> pathlib.Path:
     folder = tmp_path_factory.mktemp("binaries")
     for name, program in PROGRAMS.items():
         if not os.path.exists(program):
-            pytest.skip("%s is not built: bazel build -c opt //node:skein-node //ops:skein-aof" % program)
+            pytest.skip("%s is not built: ops/test --only build" % program)
         shutil.copy(program, folder / name)
     return folder
 
@@ -168,6 +168,8 @@ def test_what_is_installed(system: pathlib.Path) -> None:
     assert "/etc/skein/skein.conf" in within(system, "dpkg-query", "--show", "--showformat=${Conffiles}", "skein")
     manual = gzip.decompress((system / "usr/share/man/man1/skein-aof.1.gz").read_bytes()).decode()
     assert "skein\\-aof COMMAND DIR" in manual and "ops/aof" not in manual
+    manual = gzip.decompress((system / "usr/share/man/man1/skein-admin.1.gz").read_bytes()).decode()
+    assert ".SH REBALANCE" in manual and "\\-\\-cacert" in manual
     pages = list((system / "usr/share/doc/skein/ops/runbooks").glob("*.md"))
     assert {page.name for page in pages} == {page.name for page in (ROOT / "ops" / "runbooks").glob("*.md")}
     for page in pages:
@@ -196,6 +198,7 @@ def test_an_upgrade_keeps_data_and_configuration(system: pathlib.Path) -> None:
     assert directives(system)["port"] == str(port) and directives(system)["maxmemory"] == "1gb"
     with service(system, port) as client:
         assert client.call("GET", "kept") == b"over the upgrade"
+        assert "1073741824" in within(system, "skein-admin", "config", "127.0.0.1:%d" % port, "get", "maxmemory")
     assert "/var/lib/skein/appendonlydir: ok\n" in within(system, "skein-aof", "verify", "/var/lib/skein")
 
 
@@ -320,6 +323,8 @@ def test_the_archive_needs_no_library_of_the_system(clean: pathlib.Path, package
             loaded = {line.split()[-1] for line in maps.splitlines() if ".so" in line}
             assert len(loaded) > 10 and all(name.startswith("%s/lib/" % home) for name in loaded), sorted(loaded)
             assert pathlib.Path("/proc/%d/comm" % node.pid).read_text(encoding="ascii") == "skein-node\n"
+            assert "1 of 1 nodes up" in within(root, "/opt/%s/bin/skein-admin" % home.name, "status",
+                                               "127.0.0.1:%d" % port)
         finally:
             node.terminate()
             assert node.wait(30) == 0
