@@ -5,6 +5,7 @@
 #include "fmt/format.h"
 #include "node/util/version.h"
 #include "ops/admin/base/output.h"
+#include "ops/admin/data/commands.h"
 
 namespace skein::admin {
 namespace {
@@ -12,6 +13,7 @@ namespace {
 std::vector<Command> Commands() {
   std::vector<Command> commands = {StatusCommand(), DoctorCommand(), RebalanceCommand(),
                                    DrainCommand(),  ConfigCommand(), AclCommand()};
+  for (Command& command : DataCommands()) commands.push_back(std::move(command));
   return commands;
 }
 

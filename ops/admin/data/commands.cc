@@ -1,0 +1,92 @@
+#include "ops/admin/data/commands.h"
+
+#include "ops/admin/base/access.h"
+#include "ops/admin/base/status_macros.h"
+
+namespace skein::admin {
+namespace {
+
+Option RetryOption() { return {"--retry-for", "SECONDS", "how long to wait out a failover or outage (default 120)"}; }
+Option SkipOption() { return {"--skip-unsupported", "", "leave out keys of types that Skein lacks, and list them"}; }
+Option MemoryOption() { return {"--ignore-memory", "", "proceed although the data seems too large for the target"}; }
+
+Command BackupCommand() {
+  return {.name = "backup",
+          .operands = "NODE FOLDER",
+          .min_operands = 2,
+          .max_operands = 2,
+          .summary = "save a cluster's keys and functions as RDB files",
+          .about =
+              "FOLDER must be new or empty. Every slot is saved exactly once, even if slots move meanwhile.\n"
+              "The manifest with the checksums is written last; without it, the backup is incomplete.\n",
+          .options = {RetryOption()},
+          .examples = {"skein-admin backup 127.0.0.1:7000 /srv/backup/monday"},
+          .run = RunBackup};
+}
+
+Command VerifyCommand() {
+  return {.name = "verify",
+          .operands = "FOLDER | FILE...",
+          .min_operands = 1,
+          .max_operands = Command::kAnyNumber,
+          .summary = "check a backup or RDB files without a cluster",
+          .about = "Checks the manifest and the checksums, and decodes every key.\n",
+          .options = {SkipOption()},
+          .examples = {"skein-admin verify /srv/backup/monday"},
+          .run = RunVerify};
+}
+
+Command RestoreCommand() {
+  return {
+      .name = "restore",
+      .operands = "(FOLDER | FILE...) TARGET",
+      .min_operands = 2,
+      .max_operands = Command::kAnyNumber,
+      .summary = "load a backup or RDB files into a cluster of any size",
+      .about = "Verifies all files before it writes. The target must be empty unless --replace or --merge is given.\n",
+      .options = {{"--replace", "", "delete the target's keys and functions first"},
+                  {"--merge", "", "keep the target's data, but overwrite keys and libraries of the same name"},
+                  SkipOption(),
+                  MemoryOption(),
+                  RetryOption()},
+      .examples = {"skein-admin restore /srv/backup/monday 127.0.0.1:7000",
+                   "skein-admin restore dump.rdb 127.0.0.1:7000 --merge"},
+      .run = RunRestore};
+}
+
+Command ImportCommand() {
+  Command command{
+      .name = "import",
+      .operands = "SOURCE TARGET",
+      .min_operands = 2,
+      .max_operands = 2,
+      .summary = "copy a live Redis or Valkey server or cluster into a cluster",
+      .about =
+          "Checks the source, copies and verifies its keys, and follows its writes until the cutover, which\n"
+          "--cutover or SIGUSR1 requests. The cutover pauses the source's writes and leaves them paused, so\n"
+          "that you can switch the clients. The source's data is never changed. --dry-run only checks.\n",
+      .options = {{"--cutover", "", "cut over as soon as the copy is verified"},
+                  {"--cutover-timeout", "MS", "resume writes if a cutover takes longer (default 1000)"},
+                  {"--hold", "SECONDS", "how long the source stays paused after the cutover (default 3600)"},
+                  {"--replace", "", "overwrite and delete the target's data, as after an interrupted import"},
+                  SkipOption(),
+                  {"--ignore-commands", "", "proceed although the source has served commands that Skein lacks"},
+                  MemoryOption(),
+                  RetryOption()},
+      .examples = {"skein-admin import redis.example:6379 127.0.0.1:7000 --dry-run",
+                   "skein-admin import redis.example:6379 127.0.0.1:7000 --cutover"},
+      .run = RunImport};
+  for (Option& option : AccessOptions(Side::kSource)) command.options.push_back(std::move(option));
+  return command;
+}
+
+}  // namespace
+
+std::vector<Command> DataCommands() { return {ImportCommand(), BackupCommand(), VerifyCommand(), RestoreCommand()}; }
+
+absl::StatusOr<std::chrono::seconds> RetryLimit(const Arguments& arguments) {
+  ASSIGN_OR_RETURN(const int64_t seconds, arguments.Integer("--retry-for", 120, 0, 86400));
+  return std::chrono::seconds(seconds);
+}
+
+}  // namespace skein::admin

@@ -1,0 +1,24 @@
+// The subcommands that move data: backup, verify, restore and import.
+#ifndef SKEIN_OPS_ADMIN_DATA_COMMANDS_H_
+#define SKEIN_OPS_ADMIN_DATA_COMMANDS_H_
+
+#include <chrono>
+#include <vector>
+
+#include "ops/admin/base/command.h"
+
+namespace skein::admin {
+
+std::vector<Command> DataCommands();
+
+absl::Status RunBackup(const Arguments& arguments, Output& output);
+absl::Status RunVerify(const Arguments& arguments, Output& output);
+absl::Status RunRestore(const Arguments& arguments, Output& output);
+absl::Status RunImport(const Arguments& arguments, Output& output);
+
+// The value of --retry-for.
+absl::StatusOr<std::chrono::seconds> RetryLimit(const Arguments& arguments);
+
+}  // namespace skein::admin
+
+#endif  // SKEIN_OPS_ADMIN_DATA_COMMANDS_H_

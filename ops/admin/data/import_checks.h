@@ -1,0 +1,26 @@
+// What `import` checks before it writes.
+#ifndef SKEIN_OPS_ADMIN_DATA_IMPORT_CHECKS_H_
+#define SKEIN_OPS_ADMIN_DATA_IMPORT_CHECKS_H_
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "ops/admin/data/command_table.h"
+#include "ops/admin/data/target.h"
+
+namespace skein::admin {
+
+struct ImportFindings {
+  Demand demand;
+  std::vector<std::string> problems;  // they stop the import, and say which option overrides them
+  std::vector<std::string> warnings;
+};
+
+// Looks at every key's type and size, the databases, the commands that the source has served, and the target's data.
+absl::StatusOr<ImportFindings> CheckImport(Primaries& source, Target& target, const CommandTable& commands,
+                                           const Arguments& arguments, Patience& patience, Output& output);
+
+}  // namespace skein::admin
+
+#endif  // SKEIN_OPS_ADMIN_DATA_IMPORT_CHECKS_H_

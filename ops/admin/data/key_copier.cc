@@ -1,0 +1,139 @@
+#include "ops/admin/data/key_copier.h"
+
+#include <algorithm>
+
+#include "fmt/format.h"
+#include "ops/admin/base/status_macros.h"
+
+namespace skein::admin {
+namespace {
+
+constexpr size_t kMaxChangedKeys = 20000;
+constexpr size_t kMaxQueuedBytes = size_t{4} << 20;
+constexpr size_t kCopyBatchKeys = 1000;
+constexpr uint64_t kLargeKeyBytes = uint64_t{64} << 10;
+constexpr size_t kMaxDeferredKeys = 1000;
+// After copying changed large keys, the copier leaves them alone for this many times as long as it took.
+constexpr int kRestFactor = 4;
+constexpr size_t kMaxRememberedSkips = 100000;
+
+}  // namespace
+
+void KeyCopier::MarkChanged(Key key) {
+  large_.Forget(key);
+  if (deferred_.contains(key)) return;
+  const size_t bytes = key.name.size();
+  if (changed_.insert(std::move(key)).second) changed_bytes_ += bytes;
+}
+
+void KeyCopier::MarkChanged(Key key, const std::string& name, const Words& words, const WriteFeed& feed) {
+  if (!large_.Follow(key, name, words, feed)) MarkChanged(std::move(key));
+}
+
+bool KeyCopier::full() const {
+  return changed_.size() >= kMaxChangedKeys || changed_bytes_ + large_.queued_bytes() >= kMaxQueuedBytes;
+}
+
+std::optional<Clock::time_point> KeyCopier::deferred_since() const {
+  return deferred_.empty() ? std::nullopt : std::optional(deferred_since_);
+}
+
+absl::Status KeyCopier::Flush(bool everything) {
+  RETURN_IF_ERROR(large_.Flush(*target_, &changed_));
+  const Clock::time_point start = Clock::now();
+  if (start >= next_large_copy_) everything = true;
+  if (everything) {
+    changed_.merge(deferred_);
+    deferred_.clear();
+    next_large_copy_ = start;
+  }
+  while (!changed_.empty()) {
+    std::vector<Key> batch;
+    while (!changed_.empty() && batch.size() < kCopyBatchKeys) {
+      batch.push_back(std::move(changed_.extract(changed_.begin()).value()));
+    }
+    const absl::Status status = CopyChanged(batch, everything);
+    if (status.ok()) continue;
+    for (Key& key : batch) MarkChanged(std::move(key));
+    return status;
+  }
+  changed_bytes_ = 0;
+  return absl::OkStatus();
+}
+
+absl::Status KeyCopier::CopyChanged(std::span<const Key> keys, bool everything) {
+  ASSIGN_OR_RETURN(const std::vector<uint64_t> sizes, AskEach(*source_, {"MEMORY", "USAGE"}, keys));
+  std::vector<Key> small;
+  std::vector<uint64_t> small_sizes;
+  for (size_t i = 0; i < keys.size(); ++i) {
+    if (sizes[i] < kLargeKeyBytes) {
+      small.push_back(keys[i]);
+      small_sizes.push_back(sizes[i]);
+    } else if (!everything && deferred_.size() < kMaxDeferredKeys) {
+      if (deferred_.empty()) deferred_since_ = Clock::now();
+      deferred_.insert(keys[i]);
+    } else {
+      const Clock::time_point start = Clock::now();
+      RETURN_IF_ERROR(CopyAndTrack(keys[i]));
+      next_large_copy_ += (Clock::now() - start) * (kRestFactor + 1);
+    }
+  }
+  return ForEachRun(small, small_sizes, [this](std::span<const Key> run) { return CopyRun(run); });
+}
+
+absl::Status KeyCopier::Copy(std::span<const Key> keys) {
+  std::vector<Key> wanted;
+  std::ranges::copy_if(keys, std::back_inserter(wanted),
+                       [this](const Key& key) { return !large_.Tracks(key) && !IsPending(key); });
+  ASSIGN_OR_RETURN(const std::vector<uint64_t> sizes, AskEach(*source_, {"MEMORY", "USAGE"}, wanted));
+  return ForEachRun(wanted, sizes, [this](std::span<const Key> run) { return CopyRun(run); });
+}
+
+absl::Status KeyCopier::CopyRun(std::span<const Key> keys) {
+  ASSIGN_OR_RETURN(std::vector<KeyValue> values, ReadValues(*source_, keys));
+  return Write(keys, values);
+}
+
+absl::Status KeyCopier::CopyAndTrack(const Key& key) {
+  Request request(key, {"MULTI"});
+  request.Add({"DUMP", key.name});
+  request.Add({"PEXPIRETIME", key.name});
+  request.Add({"INFO", "replication"});
+  request.Add({"EXEC"});
+  RETURN_IF_ERROR(source_->Execute({&request, 1}));
+  RETURN_IF_ERROR(StatusOf(request.address, request.reply));
+  std::vector<Reply>& replies = request.reply.elements;
+  if (replies.size() != 3) return absl::InternalError(request.address.Text() + ": unexpected reply to EXEC");
+  for (const Reply& reply : replies) RETURN_IF_ERROR(StatusOf(request.address, reply));
+  KeyValue value = KeyValue::Of(replies[0], replies[1]);
+  RETURN_IF_ERROR(Write({&key, 1}, {&value, 1}));
+  const std::string& info = replies[2].text;
+  large_.Track(key, value, InfoField(info, "master_replid"), InfoNumber(info, "master_repl_offset"));
+  return absl::OkStatus();
+}
+
+absl::Status KeyCopier::Write(std::span<const Key> keys, std::span<KeyValue> values) {
+  std::vector<Request> requests;
+  requests.reserve(keys.size());
+  for (size_t i = 0; i < keys.size(); ++i) {
+    const Key& key = keys[i];
+    KeyValue& value = values[i];
+    if (value.unsupported()) {
+      if (!skip_unsupported_) {
+        return absl::FailedPreconditionError(
+            key.Text() + " has a type that Skein lacks; delete it on the source, or pass --skip-unsupported");
+      }
+      if (!skipped_.contains(key)) output_->Warn("skipping " + key.Text() + ", whose type Skein lacks");
+      if (skipped_.size() < kMaxRememberedSkips) skipped_.insert(key);
+      value = {};
+    }
+    RETURN_IF_ERROR(target_->CheckPayload(key, value.payload.size()));
+    requests.push_back(value.payload.empty() ? Request(key, {"UNLINK", key.name})
+                                             : Target::Restore(key, value.expire_at, value.payload));
+  }
+  RETURN_IF_ERROR(target_->Write(keys, requests));
+  keys_copied_ += keys.size();
+  return absl::OkStatus();
+}
+
+}  // namespace skein::admin

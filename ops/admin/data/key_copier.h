@@ -1,0 +1,65 @@
+// Makes keys of the target equal to those of the source.
+#ifndef SKEIN_OPS_ADMIN_DATA_KEY_COPIER_H_
+#define SKEIN_OPS_ADMIN_DATA_KEY_COPIER_H_
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+
+#include "ops/admin/data/large_keys.h"
+
+namespace skein::admin {
+
+// A write on the source only marks its keys as changed. They are then copied whole, or deleted if they are gone. That
+// can be repeated after any failure, and does not depend on the order of writes or on the slots that they span.
+class KeyCopier {
+ public:
+  // The pointers outlive this object.
+  KeyCopier(Primaries* source, Target* target, bool skip_unsupported, Output* output)
+      : source_(source), target_(target), skip_unsupported_(skip_unsupported), output_(output) {}
+
+  void MarkChanged(Key key);
+  // The same for a command that the feed has just read, and that changes only this key.
+  void MarkChanged(Key key, const std::string& name, const Words& words, const WriteFeed& feed);
+  // Whether Flush is due, to keep memory bounded.
+  bool full() const;
+  // Brings the changed keys up to date. Large ones may be deferred to spare the source, unless `everything`.
+  absl::Status Flush(bool everything);
+  // Copies keys that a scan has found.
+  absl::Status Copy(std::span<const Key> keys);
+  // The target's copy of these slots cannot be relied on.
+  void Distrust(const Slots& slots) { large_.Forget(slots); }
+  void OnOutage() { large_.Abandon(&changed_); }
+
+  // Whether the key is known to be out of date.
+  bool IsPending(const Key& key) const { return changed_.contains(key) || deferred_.contains(key); }
+  std::optional<Clock::time_point> deferred_since() const;
+  uint64_t keys_copied() const { return keys_copied_; }
+  uint64_t commands_sent() const { return large_.commands_sent(); }
+  uint64_t skipped() const { return skipped_.size(); }
+
+ private:
+  absl::Status CopyChanged(std::span<const Key> keys, bool everything);
+  absl::Status CopyRun(std::span<const Key> keys);
+  absl::Status CopyAndTrack(const Key& key);
+  // Clears the values that are skipped.
+  absl::Status Write(std::span<const Key> keys, std::span<KeyValue> values);
+
+  Primaries* const source_;
+  Target* const target_;
+  const bool skip_unsupported_;
+  Output* const output_;
+  LargeKeys large_;
+  KeySet changed_;
+  size_t changed_bytes_ = 0;
+  KeySet deferred_;
+  Clock::time_point deferred_since_;
+  Clock::time_point next_large_copy_;
+  KeySet skipped_;
+  uint64_t keys_copied_ = 0;
+};
+
+}  // namespace skein::admin
+
+#endif  // SKEIN_OPS_ADMIN_DATA_KEY_COPIER_H_

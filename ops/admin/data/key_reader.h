@@ -1,0 +1,44 @@
+// Reads the current values of keys, in batches of bounded size.
+#ifndef SKEIN_OPS_ADMIN_DATA_KEY_READER_H_
+#define SKEIN_OPS_ADMIN_DATA_KEY_READER_H_
+
+#include <cstdint>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/functional/function_ref.h"
+#include "ops/admin/data/primaries.h"
+#include "storage/base/types.h"
+
+namespace skein::admin {
+
+struct KeyValue {
+  std::string payload;  // of DUMP; empty if the key does not exist
+  storage::UnixMillis expire_at = storage::kNoExpiry;
+
+  // From the replies to DUMP and PEXPIRETIME.
+  static KeyValue Of(Reply& dump, const Reply& time);
+  // Whether the key exists with a type that Skein lacks.
+  bool unsupported() const;
+};
+
+// The integer reply to `command` KEY for each key, or 0 for a null reply.
+absl::StatusOr<std::vector<uint64_t>> AskEach(Primaries& servers, const Words& command, std::span<const Key> keys);
+
+// Calls `fn` with runs of keys that together have a few megabytes at most, or with one key.
+absl::Status ForEachRun(std::span<const Key> keys, std::span<const uint64_t> sizes,
+                        absl::FunctionRef<absl::Status(std::span<const Key>)> fn);
+
+// A value and its time are not read atomically, so a write in between must cause another read.
+absl::StatusOr<std::vector<KeyValue>> ReadValues(Primaries& servers, std::span<const Key> keys);
+
+// Whether both have the same type, contents and expiry times. Keys and hash fields that expire by `horizon` count as
+// absent. Encodings are ignored, and so is what Redis changes without telling its replicas: the times of consumers and
+// deliveries, delivery counts, the read counters of groups, and the state of idempotent producers.
+bool SameValue(const KeyValue& a, const KeyValue& b, storage::UnixMillis horizon);
+
+}  // namespace skein::admin
+
+#endif  // SKEIN_OPS_ADMIN_DATA_KEY_READER_H_

@@ -1,0 +1,43 @@
+#include "ops/admin/data/key_scan.h"
+
+#include "ops/admin/base/status_macros.h"
+
+namespace skein::admin {
+
+absl::StatusOr<KeyScan> KeyScan::Begin(Primaries* servers, const Slots& slots) {
+  KeyScan scan(servers);
+  ASSIGN_OR_RETURN(const std::vector<Reply> infos, servers->CallAll({"INFO", "keyspace"}));
+  for (size_t i = 0; i < infos.size(); ++i) {
+    const Primary& primary = servers->all()[i];
+    const Slots here = slots & primary.claim.owned;
+    if (here.none()) continue;
+    for (const auto& [db, keys] : KeysByDatabase(infos[i].text)) {
+      scan.cursors_.push_back({.node = primary.address, .db = db, .slots = here});
+      scan.total_ += keys;
+    }
+  }
+  return scan;
+}
+
+absl::StatusOr<std::vector<Key>> KeyScan::Next() {
+  std::vector<Key> keys;
+  if (done()) return keys;
+  Cursor& cursor = cursors_.front();
+  ASSIGN_OR_RETURN(const Reply reply,
+                   servers_->links().Call(cursor.node, {"SCAN", cursor.position, "COUNT", "1000"}, cursor.db));
+  for (const Reply& name : reply.At(1).elements) {
+    if (cursor.slots[storage::KeySlot(name.text)]) keys.push_back({cursor.db, name.text});
+  }
+  seen_ += reply.At(1).elements.size();
+  cursor.position = reply.At(0).text;
+  if (cursor.position != "0") cursors_.push_back(cursor);
+  cursors_.pop_front();
+  return keys;
+}
+
+void KeyScan::Drop(const Slots& slots) {
+  for (Cursor& cursor : cursors_) cursor.slots &= ~slots;
+  std::erase_if(cursors_, [](const Cursor& cursor) { return cursor.slots.none(); });
+}
+
+}  // namespace skein::admin

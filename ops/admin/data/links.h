@@ -1,0 +1,77 @@
+// Pipelined connections, one for each server and database.
+#ifndef SKEIN_OPS_ADMIN_DATA_LINKS_H_
+#define SKEIN_OPS_ADMIN_DATA_LINKS_H_
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <set>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "ops/admin/base/connection.h"
+#include "ops/admin/data/key.h"
+#include "ops/admin/data/patience.h"
+
+namespace skein::admin {
+
+// A command or a transaction, and its outcome.
+struct Request {
+  Request(const Key& key, const Words& words) : db(key.db), slot(key.slot()) { Add(words); }
+  Request(Address server, uint32_t database, const Words& words) : db(database), address(std::move(server)) {
+    Add(words);
+  }
+  void Add(const Words& words) {
+    AppendCommand(words, &bytes);
+    ++commands;
+  }
+
+  uint32_t db = 0;
+  uint16_t slot = 0;
+  Address address;
+  std::string bytes;
+  int commands = 0;
+  bool asking = false;      // ASKING is sent first
+  bool redirected = false;  // it may have run out of order
+  Reply reply;              // the first error, or else the last command's reply
+};
+
+// Unavailable for an error that a failover, a restart or a migration causes, and Aborted for any other.
+absl::Status StatusOf(const Address& address, const Reply& reply);
+
+// A connection never changes its database, so a failed SELECT cannot misdirect the commands behind it.
+class Links {
+ public:
+  explicit Links(Access access) : access_(std::move(access)) {}
+
+  // Sends each request to its address, in order, and collects the replies. Fails only if a connection does; any of the
+  // requests may then have run.
+  absl::Status Exchange(std::span<Request* const> requests);
+  // One command. An error reply becomes a status.
+  absl::StatusOr<Reply> Call(const Address& address, const Words& words, uint32_t db = 0);
+
+  // The databases in which a connection to this server is open.
+  std::vector<uint32_t> Databases(const Address& address) const;
+  // The servers to which a connection has failed with requests in flight, since the last call.
+  std::set<Address> TakeBroken() { return std::exchange(broken_, {}); }
+  const Access& access() const { return access_; }
+
+ private:
+  using Place = std::pair<Address, uint32_t>;
+  struct Link {
+    std::unique_ptr<Connection> connection;
+    Clock::time_point used;
+  };
+
+  absl::StatusOr<Connection*> Connect(const Place& place);
+
+  Access access_;
+  std::map<Place, Link> links_;
+  std::set<Address> broken_;
+};
+
+}  // namespace skein::admin
+
+#endif  // SKEIN_OPS_ADMIN_DATA_LINKS_H_

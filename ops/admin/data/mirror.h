@@ -1,0 +1,62 @@
+// Keeps the target equal to a live source. README.md explains the design.
+#ifndef SKEIN_OPS_ADMIN_DATA_MIRROR_H_
+#define SKEIN_OPS_ADMIN_DATA_MIRROR_H_
+
+#include <map>
+#include <string>
+#include <utility>
+
+#include "ops/admin/data/command_table.h"
+#include "ops/admin/data/slot_passes.h"
+
+namespace skein::admin {
+
+// After an Unavailable failure, every method can be called again.
+class Mirror {
+ public:
+  // The pointers outlive this object.
+  Mirror(Primaries* source, Target* target, const CommandTable* commands, bool skip_unsupported, Output* output);
+
+  // Catches up, and copies or verifies one batch of keys.
+  absl::Status Step();
+  // Applies every write that the source has acknowledged so far. See KeyCopier::Flush for `everything`.
+  absl::Status CatchUp(bool everything);
+  // Looks for failovers and slot migrations on both sides.
+  absl::Status Survey();
+  // Closes the replication streams, so that the source does not buffer them during an outage.
+  void Disconnect();
+
+  // Whether all slots are copied and verified.
+  bool complete() const { return passes_.phase() == SlotPasses::Phase::kDone && !libraries_changed_; }
+  // The target has all writes that are older than this.
+  Clock::duration lag() const;
+  const SlotPasses& passes() const { return passes_; }
+  const KeyCopier& copier() const { return copier_; }
+  const KeyVerifier& verifier() const { return verifier_; }
+
+ private:
+  absl::Status NoteChanges();
+  void Invalidate(const Slots& slots);
+  absl::Status ConnectFeeds();
+  absl::Status ReadFeeds();
+  // False if the command's keys are unknown.
+  bool NoteCommand(const Words& words, const WriteFeed& feed);
+  absl::Status CopyLibraries();
+
+  Primaries* const source_;
+  Target* const target_;
+  const CommandTable* const commands_;
+  KeyCopier copier_;
+  KeyVerifier verifier_;
+  SlotPasses passes_;
+  std::map<Address, WriteFeed> feeds_;
+  bool libraries_changed_ = true;
+  Clock::time_point caught_up_ = Clock::now();
+};
+
+// The libraries of all primaries. If they differ in a library's code, the first wins and *conflict is its name.
+absl::StatusOr<storage::Libraries> ReadLibraries(Primaries& source, std::string* conflict);
+
+}  // namespace skein::admin
+
+#endif  // SKEIN_OPS_ADMIN_DATA_MIRROR_H_

@@ -1,0 +1,216 @@
+#include "ops/admin/data/primaries.h"
+
+#include <algorithm>
+
+#include "fmt/format.h"
+#include "ops/admin/base/status_macros.h"
+
+namespace skein::admin {
+namespace {
+
+constexpr std::chrono::milliseconds kRefreshInterval(250);
+constexpr int kMaxRedirections = 5;
+
+// The value of `name` in "a=1,b=2".
+std::string_view Attribute(std::string_view list, std::string_view name) {
+  for (const std::string_view pair : Fields(list, ",")) {
+    if (pair.starts_with(name) && pair.substr(name.size()).starts_with('=')) return pair.substr(name.size() + 1);
+  }
+  return {};
+}
+
+uint16_t PortOf(std::string_view text) { return static_cast<uint16_t>(ops::ParseNumber(text, UINT16_MAX).value_or(0)); }
+
+// Readdresses a request that got "MOVED SLOT HOST:PORT" or ASK. False for any other reply.
+bool Redirect(Request* request) {
+  const bool ask = request->reply.IsError("ASK");
+  if (!ask && !request->reply.IsError("MOVED")) return false;
+  const std::string_view target = Fields(request->reply.text, " ").back();
+  const size_t colon = target.rfind(':');
+  if (colon == std::string_view::npos) return false;
+  if (colon > 0) request->address.host = target.substr(0, colon);
+  request->address.port = PortOf(target.substr(colon + 1));
+  request->asking = ask;
+  request->redirected = true;
+  return true;
+}
+
+const Primary* WithHistoryOf(const Primary& wanted, const std::vector<Primary>& primaries) {
+  const std::string history = wanted.History();
+  const auto found = std::ranges::find(primaries, history, &Primary::History);
+  return found == primaries.end() ? nullptr : &*found;
+}
+
+}  // namespace
+
+std::vector<Address> Primary::Replicas() const {
+  std::vector<Address> replicas;
+  for (int index = 0;; ++index) {
+    const std::string line = InfoField(info, fmt::format("slave{}", index));
+    if (line.empty()) return replicas;
+    const Address replica{std::string(Attribute(line, "ip")), PortOf(Attribute(line, "port"))};
+    // Tools such as this one announce no port.
+    if (replica.port != 0 && Attribute(line, "state") == "online") replicas.push_back(replica);
+  }
+}
+
+std::vector<std::pair<uint32_t, uint64_t>> KeysByDatabase(std::string_view info) {
+  std::vector<std::pair<uint32_t, uint64_t>> databases;
+  for (const std::string_view line : Fields(info, "\r\n")) {
+    const size_t colon = line.find(':');
+    if (!line.starts_with("db") || colon == std::string_view::npos) continue;
+    const auto db = ops::ParseNumber(line.substr(2, colon - 2), UINT32_MAX);
+    const uint64_t keys = ops::ParseNumber(Attribute(line.substr(colon + 1), "keys")).value_or(0);
+    if (db && keys > 0) databases.emplace_back(static_cast<uint32_t>(*db), keys);
+  }
+  return databases;
+}
+
+absl::StatusOr<Primary> Primaries::Ask(const Address& address) {
+  Primary primary;
+  primary.address = address;
+  if (clustered()) {
+    ASSIGN_OR_RETURN(const Reply nodes, links_.Call(address, {"CLUSTER", "NODES"}));
+    ASSIGN_OR_RETURN(primary.claim, Claim::Parse(nodes.text, address));
+  } else {
+    primary.claim.owned.set();
+  }
+  ASSIGN_OR_RETURN(Reply info, links_.Call(address, {"INFO", "server", "stats", "replication"}));
+  primary.info = std::move(info.text);
+  return primary;
+}
+
+absl::StatusOr<std::vector<Primary>> Primaries::AskCluster() {
+  // A node that is loading its data refuses CLUSTER NODES.
+  if (const absl::Status status = cluster_.Refresh(); !status.ok()) {
+    return absl::IsAborted(status) ? absl::UnavailableError(status.message()) : status;
+  }
+  std::vector<Primary> primaries;
+  for (const Node& node : cluster_.map().nodes) {
+    if (!node.is_primary() || (node.failed && node.slots.none())) continue;
+    if (node.failed) return absl::UnavailableError(fmt::format("the primary {} has failed", node.address.Text()));
+    absl::StatusOr<Primary> primary = Ask(node.address);
+    if (!primary.ok() && node.slots.any()) return primary.status();
+    if (primary.ok() && primary->claim.owned.any()) primaries.push_back(*std::move(primary));
+  }
+  if (primaries.empty()) return absl::UnavailableError("no node of the cluster owns a slot");
+  return primaries;
+}
+
+absl::StatusOr<Primary> Primaries::AskPrimaryOf(const Address& address) {
+  ASSIGN_OR_RETURN(Primary server, Ask(address));
+  if (InfoField(server.info, "role") == "master") return server;
+  ASSIGN_OR_RETURN(server, Ask({InfoField(server.info, "master_host"), PortOf(InfoField(server.info, "master_port"))}));
+  if (InfoField(server.info, "role") == "master") return server;
+  return absl::UnavailableError(fmt::format("{} is a replica of a replica", address.Text()));
+}
+
+absl::StatusOr<std::vector<Primary>> Primaries::AskSingle() {
+  if (primaries_.empty()) {
+    ASSIGN_OR_RETURN(Primary first, AskPrimaryOf(cluster_.entry()));
+    return std::vector<Primary>{std::move(first)};
+  }
+  const Primary& last = primaries_[0];
+  std::vector<Address> candidates = last.Replicas();
+  candidates.insert(candidates.begin(), last.address);
+  absl::Status failure;
+  for (const Address& candidate : candidates) {
+    absl::StatusOr<Primary> found = AskPrimaryOf(candidate);
+    failure.Update(found.status());
+    if (!found.ok()) continue;
+    // Another server takes over only if it was promoted from this one.
+    if (found->address == last.address ||
+        InfoField(found->info, "master_replid2") == InfoField(last.info, "master_replid")) {
+      return std::vector<Primary>{*std::move(found)};
+    }
+  }
+  if (!failure.ok()) return failure;
+  return absl::UnavailableError(fmt::format("{} now replicates an unrelated server", last.address.Text()));
+}
+
+void Primaries::NoteBrokenLinks() {
+  const std::set<Address> broken = links_.TakeBroken();
+  for (const Primary& primary : primaries_) {
+    if (broken.contains(primary.address)) changes_.lost |= primary.claim.owned;
+  }
+}
+
+void Primaries::Adopt(std::vector<Primary> primaries) {
+  NoteBrokenLinks();
+  for (const Primary& before : primaries_) {
+    if (WithHistoryOf(before, primaries) == nullptr) changes_.lost |= before.claim.owned;
+  }
+  Slots claimed;
+  changes_.moved |= std::exchange(unsettled_, {});
+  owners_.assign(kSlots, 0);
+  for (size_t index = 0; index < primaries.size(); ++index) {
+    const Primary& now = primaries[index];
+    if (const Primary* before = WithHistoryOf(now, primaries_)) {
+      changes_.moved |= before->claim.owned ^ now.claim.owned;
+      evicted_ += std::max<int64_t>(0, InfoNumber(now.info, "evicted_keys") - InfoNumber(before->info, "evicted_keys"));
+    } else {
+      changes_.lost |= now.claim.owned;
+    }
+    unsettled_ |= now.claim.open | (claimed & now.claim.owned);
+    claimed |= now.claim.owned;
+    for (const SlotRange range : RangesOf(now.claim.owned)) {
+      std::fill(owners_.begin() + range.first, owners_.begin() + range.last + 1, static_cast<uint16_t>(index));
+    }
+  }
+  unsettled_ |= ~claimed;
+  changes_.moved |= unsettled_;
+  primaries_ = std::move(primaries);
+}
+
+absl::Status Primaries::Refresh() {
+  next_refresh_ = {};
+  ASSIGN_OR_RETURN(std::vector<Primary> primaries, clustered() ? AskCluster() : AskSingle());
+  Adopt(std::move(primaries));
+  next_refresh_ = Clock::now() + kRefreshInterval;
+  return absl::OkStatus();
+}
+
+absl::Status Primaries::RefreshIfDue() { return Clock::now() < next_refresh_ ? absl::OkStatus() : Refresh(); }
+
+SlotChanges Primaries::TakeChanges() {
+  NoteBrokenLinks();
+  return std::exchange(changes_, {});
+}
+
+absl::Status Primaries::Execute(std::span<Request> requests) {
+  std::vector<Request*> pending;
+  for (Request& request : requests) {
+    request.address = primaries_[owners_[request.slot]].address;
+    request.asking = false;
+    pending.push_back(&request);
+  }
+  absl::Status status;
+  for (int hops = 0; status.ok() && !pending.empty() && hops <= kMaxRedirections; ++hops) {
+    status = links_.Exchange(pending);
+    std::erase_if(pending, [](Request* request) { return !Redirect(request); });
+  }
+  for (const Request& request : requests) {
+    if (!status.ok() || !request.reply.is_error()) continue;
+    if (absl::Status error = StatusOf(request.address, request.reply); absl::IsUnavailable(error)) status = error;
+  }
+  if (!status.ok()) next_refresh_ = {};
+  return status;
+}
+
+absl::StatusOr<std::vector<Reply>> Primaries::CallAll(const Words& words) {
+  std::vector<Request> requests;
+  std::vector<Request*> pending;
+  requests.reserve(primaries_.size());
+  for (const Primary& primary : primaries_) pending.push_back(&requests.emplace_back(primary.address, 0, words));
+  absl::Status status = links_.Exchange(pending);
+  std::vector<Reply> replies;
+  for (Request& request : requests) {
+    status.Update(StatusOf(request.address, request.reply));
+    replies.push_back(std::move(request.reply));
+  }
+  if (status.ok()) return replies;
+  next_refresh_ = {};
+  return status;
+}
+
+}  // namespace skein::admin

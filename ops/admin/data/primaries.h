@@ -1,0 +1,85 @@
+// The primaries of a cluster or of a single server, followed through failovers and slot migrations.
+#ifndef SKEIN_OPS_ADMIN_DATA_PRIMARIES_H_
+#define SKEIN_OPS_ADMIN_DATA_PRIMARIES_H_
+
+#include <cstdint>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "ops/admin/base/cluster.h"
+#include "ops/admin/data/claim.h"
+#include "ops/admin/data/links.h"
+
+namespace skein::admin {
+
+struct Primary {
+  Address address;
+  Claim claim;
+  std::string info;  // the sections server, stats and replication of INFO
+
+  // Changes whenever the node may have lost writes: at a restart, and at a promotion.
+  std::string History() const { return InfoField(info, "run_id") + InfoField(info, "master_replid"); }
+  // The replicas that are online.
+  std::vector<Address> Replicas() const;
+};
+
+// What has happened to slots since the last call of Primaries::TakeChanges.
+struct SlotChanges {
+  Slots moved;  // they have another owner, or have been unsettled
+  Slots lost;   // they may have lost writes, or may still receive some from a broken connection
+};
+
+// Temporary failures are Unavailable. Used by one thread.
+class Primaries {
+ public:
+  explicit Primaries(Cluster cluster) : cluster_(std::move(cluster)), links_(cluster_.access()) {}
+
+  // Asks each primary for its slots. Must succeed once before the other methods are used. A failure changes nothing.
+  absl::Status Refresh();
+  // The same, unless the last one is recent and nothing has failed since.
+  absl::Status RefreshIfDue();
+  SlotChanges TakeChanges();
+
+  // Sends each request to the owner of its slot and follows redirections. Temporary errors fail the call; other error
+  // replies are left in the requests.
+  absl::Status Execute(std::span<Request> requests);
+  // Sends a command to every primary at once. The replies are in the order of all(); an error reply fails the call.
+  absl::StatusOr<std::vector<Reply>> CallAll(const Words& words);
+
+  // Those that own slots.
+  const std::vector<Primary>& all() const { return primaries_; }
+  // Slots that are being migrated key by key, or that not exactly one primary claims.
+  const Slots& unsettled() const { return unsettled_; }
+  bool clustered() const { return cluster_.map().clustered; }
+  bool is_skein() const { return !InfoField(primaries_[0].info, "skein_version").empty(); }
+  // Keys that the primaries have evicted since the first Refresh.
+  int64_t evicted() const { return evicted_; }
+  Links& links() { return links_; }
+
+ private:
+  absl::StatusOr<Primary> Ask(const Address& address);
+  absl::StatusOr<std::vector<Primary>> AskCluster();
+  absl::StatusOr<std::vector<Primary>> AskSingle();
+  // The primary that the server at this address is, or replicates.
+  absl::StatusOr<Primary> AskPrimaryOf(const Address& address);
+  void Adopt(std::vector<Primary> primaries);
+  void NoteBrokenLinks();
+
+  Cluster cluster_;
+  Links links_;
+  std::vector<Primary> primaries_;
+  std::vector<uint16_t> owners_;  // by slot, an index into primaries_
+  Slots unsettled_;
+  SlotChanges changes_;
+  int64_t evicted_ = 0;
+  Clock::time_point next_refresh_;
+};
+
+// The databases that have keys, from the text of INFO keyspace, each with the number of its keys.
+std::vector<std::pair<uint32_t, uint64_t>> KeysByDatabase(std::string_view info);
+
+}  // namespace skein::admin
+
+#endif  // SKEIN_OPS_ADMIN_DATA_PRIMARIES_H_

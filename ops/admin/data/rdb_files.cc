@@ -1,0 +1,187 @@
+#include "ops/admin/data/rdb_files.h"
+
+#include <algorithm>
+#include <filesystem>
+
+#include "fmt/format.h"
+#include "ops/admin/base/interrupt.h"
+#include "ops/admin/base/status_macros.h"
+#include "storage/base/file.h"
+#include "storage/rdb/encoder.h"
+
+namespace skein::admin {
+namespace {
+
+constexpr uint64_t kMaxManifestBytes = uint64_t{16} << 20;
+// Smaller values are below every proto-max-bulk-len, and are not worth compressing.
+constexpr uint64_t kLargeValueBytes = uint64_t{256} << 10;
+
+uint64_t ValueBytes(const storage::RdbItem& item) {
+  return item.entry != nullptr ? item.entry->memory_usage() : item.string.size();
+}
+
+absl::StatusOr<std::unique_ptr<storage::File>> OpenToRead(const std::string& path) {
+  auto file = storage::RealFileSystem()->Open(path, storage::FileSystem::Mode::kRead);
+  if (file.ok()) return file;
+  return absl::FailedPreconditionError(file.status().message());
+}
+
+// Adds one file to the contents.
+class Census final : public storage::RdbVisitor {
+ public:
+  Census(const std::string& path, RdbContents* contents, Output* output)
+      : path_(path), contents_(contents), output_(output) {}
+
+  absl::Status OnLibrary(std::string_view source) override {
+    if (!AddLibrary(source, &contents_->libraries)) {
+      output_->Warn(fmt::format("{}: the library {} differs from that of an earlier file, which is used", path_,
+                                Quote(storage::LibraryName(source))));
+    }
+    return absl::OkStatus();
+  }
+  absl::Status OnItem(const storage::RdbItem& item) override {
+    constexpr uint64_t kBytesPerKey = 24;
+    const Key key{item.db, std::string(item.key)};
+    contents_->demand.Add(key, kBytesPerKey + key.name.size() + ValueBytes(item));
+    slots_.set(key.slot());
+    ++keys_;
+    const uint64_t payload = ValueBytes(item) >= kLargeValueBytes ? PayloadOf(item).size() : 0;
+    if (payload > contents_->largest_payload) {
+      contents_->largest_payload = payload;
+      contents_->largest_key = key;
+    }
+    return absl::OkStatus();
+  }
+  absl::Status OnSkipped(const storage::RdbUnsupported& skipped) override {
+    output_->Warn(fmt::format("{}: skipping {}", path_, skipped.Describe()));
+    ++contents_->skipped;
+    return absl::OkStatus();
+  }
+
+  const Slots& slots() const { return slots_; }
+  uint64_t keys() const { return keys_; }
+
+ private:
+  const std::string path_;
+  RdbContents* const contents_;
+  Output* const output_;
+  Slots slots_;
+  uint64_t keys_ = 0;
+};
+
+}  // namespace
+
+std::string PayloadOf(const storage::RdbItem& item) {
+  return storage::EncodeDumpPayload(item, {.compress = ValueBytes(item) >= kLargeValueBytes});
+}
+
+absl::StatusOr<RdbFiles> RdbFiles::Open(std::span<const std::string> operands, bool skip_unsupported, Output* output) {
+  RdbFiles files(skip_unsupported, output);
+  for (const std::string& path : operands) {
+    std::error_code ignored;  // opening the file reports it
+    const bool folder = std::filesystem::is_directory(path, ignored);
+    if (folder && operands.size() > 1) {
+      return absl::InvalidArgumentError(path + " is a folder; give either one backup folder or RDB files");
+    }
+    RETURN_IF_ERROR(folder ? files.AddFolder(path) : files.AddFile(path, std::nullopt));
+  }
+  return files;
+}
+
+absl::Status RdbFiles::AddFolder(const std::string& folder) {
+  storage::FileSystem& fs = *storage::RealFileSystem();
+  const std::string path = storage::JoinPath(folder, kManifestName);
+  const absl::StatusOr<std::string> text = fs.ReadFile(path, kMaxManifestBytes);
+  if (absl::IsNotFound(text.status())) {
+    return absl::DataLossError(
+        fmt::format("{} has no {}, so it is not a complete backup; to load RDB files from elsewhere, name the files",
+                    folder, kManifestName));
+  }
+  if (!text.ok()) return absl::FailedPreconditionError(text.status().message());
+  const absl::StatusOr<BackupManifest> manifest = BackupManifest::Parse(*text);
+  if (!manifest.ok()) return absl::DataLossError(fmt::format("{}: {}", path, Message(manifest.status())));
+  ASSIGN_OR_RETURN(const std::vector<std::string> names, fs.List(folder));
+  for (const std::string& name : names) {
+    if (name.ends_with(".rdb") && std::ranges::count(manifest->files, name, &BackupFile::name) == 0) {
+      return absl::DataLossError(storage::JoinPath(folder, name) + " is not in the manifest; move it away");
+    }
+  }
+  for (const BackupFile& file : manifest->files) RETURN_IF_ERROR(AddFile(storage::JoinPath(folder, file.name), file));
+  return absl::OkStatus();
+}
+
+absl::Status RdbFiles::AddFile(const std::string& path, std::optional<BackupFile> listed) {
+  ASSIGN_OR_RETURN(const std::unique_ptr<storage::File> file, OpenToRead(path));
+  ASSIGN_OR_RETURN(const uint64_t bytes, file->Size());
+  if (listed && bytes != listed->bytes) {
+    return absl::DataLossError(fmt::format(
+        "{} has {} bytes, but the manifest says {}; use an intact copy of the backup", path, bytes, listed->bytes));
+  }
+  inputs_.push_back({path, bytes, total_bytes_, std::move(listed)});
+  total_bytes_ += bytes;
+  return absl::OkStatus();
+}
+
+absl::Status RdbFiles::CheckSha256(const Input& input) const {
+  ASSIGN_OR_RETURN(const std::unique_ptr<storage::File> file, OpenToRead(input.path));
+  Sha256 sha256;
+  std::string buffer(size_t{4} << 20, '\0');
+  for (uint64_t offset = 0; offset < input.bytes; offset += buffer.size()) {
+    ASSIGN_OR_RETURN(const size_t size, file->ReadAt(offset, buffer.data(), buffer.size()));
+    sha256.Add({buffer.data(), size});
+    output_->Progress("checksums", input.bytes_before + offset, total_bytes_);
+  }
+  if (input.listed && sha256.Finish() == input.listed->sha256) return absl::OkStatus();
+  return absl::DataLossError(input.path +
+                             " does not match its checksum in the manifest; use an intact copy of the backup");
+}
+
+absl::Status RdbFiles::ReadOne(const Input& input, std::string_view label, storage::RdbVisitor* visitor) const {
+  ASSIGN_OR_RETURN(const std::unique_ptr<storage::File> file, OpenToRead(input.path));
+  Clock::time_point next_progress;
+  storage::RdbDecoderOptions options;
+  options.skip_unsupported = skip_unsupported_;
+  options.progress = [&](uint64_t offset) {
+    if (Clock::now() < next_progress) return;
+    next_progress = Clock::now() + std::chrono::milliseconds(100);
+    output_->Progress(label, input.bytes_before + offset, total_bytes_);
+  };
+  const absl::StatusOr<storage::RdbInfo> info = storage::ReadRdb(file.get(), input.path, 0, options, visitor);
+  if (absl::IsUnimplemented(info.status())) {
+    const bool skippable = storage::IsSkippable(info.status());
+    return absl::FailedPreconditionError(Message(info.status()) +
+                                         (skippable ? "; pass --skip-unsupported to leave it out" : ""));
+  }
+  if (!info.ok() || info->size == input.bytes) return info.status();
+  return absl::DataLossError(fmt::format(
+      "{} continues after the end of the RDB data; if it is an append-only file, start a node on it instead",
+      input.path));
+}
+
+absl::Status RdbFiles::Read(std::string_view label, storage::RdbVisitor* visitor) const {
+  for (const Input& input : inputs_) RETURN_IF_ERROR(ReadOne(input, label, visitor));
+  return absl::OkStatus();
+}
+
+absl::StatusOr<RdbContents> RdbFiles::Verify() const {
+  for (const Input& input : inputs_) {
+    if (input.listed) RETURN_IF_ERROR(CheckSha256(input));
+  }
+  RdbContents contents;
+  Slots seen;
+  for (const Input& input : inputs_) {
+    Census census(input.path, &contents, output_);
+    RETURN_IF_ERROR(ReadOne(input, "verifying", &census));
+    if (input.listed && (census.keys() != input.listed->keys || (census.slots() & ~input.listed->slots).any())) {
+      return absl::DataLossError(input.path + " does not have the keys and slots that the manifest lists");
+    }
+    if (const size_t shared = (seen & census.slots()).count(); shared > 0) {
+      output_->Warn(fmt::format("{} shares {} with earlier files; of keys with the same name, the last one is used",
+                                input.path, Count(shared, "slot")));
+    }
+    seen |= census.slots();
+  }
+  return contents;
+}
+
+}  // namespace skein::admin

@@ -1,0 +1,64 @@
+// The input of `restore` and `verify`: a backup folder or RDB files.
+#ifndef SKEIN_OPS_ADMIN_DATA_RDB_FILES_H_
+#define SKEIN_OPS_ADMIN_DATA_RDB_FILES_H_
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "ops/admin/data/manifest.h"
+#include "ops/admin/data/target.h"
+#include "storage/rdb/decoder.h"
+
+namespace skein::admin {
+
+struct RdbContents {
+  Demand demand;
+  storage::Libraries libraries;
+  uint64_t skipped = 0;
+  // The key with the largest DUMP payload, if that has a megabyte or more.
+  Key largest_key;
+  uint64_t largest_payload = 0;
+};
+
+// Whatever is wrong with the files is reported as DataLoss or FailedPrecondition.
+class RdbFiles {
+ public:
+  // `operands` are one folder, or files. `output` outlives the result.
+  static absl::StatusOr<RdbFiles> Open(std::span<const std::string> operands, bool skip_unsupported, Output* output);
+
+  // Checks every byte. Lists skipped keys and other doubts as warnings.
+  absl::StatusOr<RdbContents> Verify() const;
+  // Shows all files to the visitor, in order, under a progress bar. A failure of the visitor keeps its code.
+  absl::Status Read(std::string_view label, storage::RdbVisitor* visitor) const;
+
+  size_t size() const { return inputs_.size(); }
+
+ private:
+  struct Input {
+    std::string path;
+    uint64_t bytes = 0;
+    uint64_t bytes_before = 0;         // of the earlier files
+    std::optional<BackupFile> listed;  // what the manifest says
+  };
+
+  RdbFiles(bool skip_unsupported, Output* output) : skip_unsupported_(skip_unsupported), output_(output) {}
+  absl::Status AddFolder(const std::string& folder);
+  absl::Status AddFile(const std::string& path, std::optional<BackupFile> listed);
+  absl::Status CheckSha256(const Input& input) const;
+  absl::Status ReadOne(const Input& input, std::string_view label, storage::RdbVisitor* visitor) const;
+
+  bool skip_unsupported_;
+  Output* output_;
+  std::vector<Input> inputs_;
+  uint64_t total_bytes_ = 0;
+};
+
+// The DUMP payload with which `restore` sends a value.
+std::string PayloadOf(const storage::RdbItem& item);
+
+}  // namespace skein::admin
+
+#endif  // SKEIN_OPS_ADMIN_DATA_RDB_FILES_H_

@@ -1,0 +1,172 @@
+// skein-admin restore and verify.
+#include "fmt/format.h"
+#include "ops/admin/base/interrupt.h"
+#include "ops/admin/base/status_macros.h"
+#include "ops/admin/data/commands.h"
+#include "ops/admin/data/rdb_files.h"
+#include "storage/base/wall_clock.h"
+
+namespace skein::admin {
+namespace {
+
+constexpr size_t kRestoreBatchKeys = 2000;
+constexpr size_t kRestoreBatchBytes = size_t{4} << 20;
+constexpr std::chrono::seconds kReplicaTimeout(2);
+constexpr int kMaxRestoreRounds = 10;
+
+// Sends the keys of some slots to the target, in batches.
+class Loader final : public storage::RdbVisitor {
+ public:
+  Loader(Target* target, const Slots& slots, Patience* patience)
+      : target_(target), slots_(slots), patience_(patience) {}
+
+  absl::Status OnItem(const storage::RdbItem& item) override {
+    Key key{item.db, std::string(item.key)};
+    if (!slots_[key.slot()]) return absl::OkStatus();
+    if (item.expire_at != storage::kNoExpiry && item.expire_at <= storage::WallClock()) {
+      ++expired_;
+      return absl::OkStatus();
+    }
+    requests_.push_back(Target::Restore(key, item.expire_at, PayloadOf(item)));
+    keys_.push_back(std::move(key));
+    bytes_ += requests_.back().bytes.size();
+    return keys_.size() < kRestoreBatchKeys && bytes_ < kRestoreBatchBytes ? absl::OkStatus() : Flush();
+  }
+
+  absl::Status Flush() {
+    RETURN_IF_ERROR(patience_->Retry([this] {
+      RETURN_IF_ERROR(target_->primaries().RefreshIfDue());
+      return target_->Write(keys_, requests_);
+    }));
+    keys_.clear();
+    requests_.clear();
+    bytes_ = 0;
+    return absl::OkStatus();
+  }
+
+  uint64_t expired() const { return expired_; }
+
+ private:
+  Target* const target_;
+  const Slots slots_;
+  Patience* const patience_;
+  std::vector<Key> keys_;
+  std::vector<Request> requests_;
+  size_t bytes_ = 0;
+  uint64_t expired_ = 0;
+};
+
+// Waits until a failover can no longer lose what has been written. Returns the slots that may have lost writes.
+absl::StatusOr<Slots> Confirm(Target& target, Patience& patience) {
+  RETURN_IF_ERROR(patience.Retry([&] {
+    RETURN_IF_ERROR(target.primaries().Refresh());
+    RETURN_IF_ERROR(target.AwaitReplicas(kReplicaTimeout));
+    return target.primaries().Refresh();
+  }));
+  ASSIGN_OR_RETURN(const SlotChanges changes, target.TakeChanges());
+  return changes.lost;
+}
+
+// Runs `write` for all slots, and again for those that may have lost it in a failover or restart.
+absl::Status WriteConfirmed(Target& target, Patience& patience, Output& output,
+                            absl::FunctionRef<absl::Status(const Slots&)> write) {
+  RETURN_IF_ERROR(target.TakeChanges().status());
+  Slots slots = ~Slots();
+  for (int round = 0; round < kMaxRestoreRounds; ++round) {
+    RETURN_IF_ERROR(write(slots));
+    ASSIGN_OR_RETURN(slots, Confirm(target, patience));
+    if (slots.none()) return absl::OkStatus();
+    output.Warn(fmt::format("slots {} may have lost writes in a failover; writing them again", RangesText(slots)));
+  }
+  return absl::UnavailableError("the target keeps failing over");
+}
+
+// Returns the number of keys that had expired.
+absl::StatusOr<uint64_t> Load(const RdbFiles& files, const RdbContents& contents, bool replace, Target& target,
+                              Patience& patience, Output& output) {
+  const auto load_libraries = [&] {
+    RETURN_IF_ERROR(target.primaries().RefreshIfDue());
+    return target.LoadLibraries(contents.libraries, replace ? "FLUSH" : "REPLACE");
+  };
+  if (replace) {
+    RETURN_IF_ERROR(WriteConfirmed(target, patience, output, [&](const Slots& /*slots*/) {
+      return patience.Retry([&] {
+        // A library that does not compile fails before any key is deleted.
+        RETURN_IF_ERROR(load_libraries());
+        return target.primaries().CallAll({"FLUSHALL"}).status();
+      });
+    }));
+  }
+  uint64_t expired = 0;
+  RETURN_IF_ERROR(WriteConfirmed(target, patience, output, [&](const Slots& slots) {
+    RETURN_IF_ERROR(patience.Retry(load_libraries));
+    Loader loader(&target, slots, &patience);
+    RETURN_IF_ERROR(files.Read("restoring", &loader));
+    if (slots.all()) expired = loader.expired();
+    return loader.Flush();
+  }));
+  return expired;
+}
+
+Json ContentsJson(const RdbFiles& files, const RdbContents& contents) {
+  return Json::Object()
+      .Set("files", files.size())
+      .Set("keys", contents.demand.keys)
+      .Set("libraries", contents.libraries.size())
+      .Set("skipped", contents.skipped);
+}
+
+std::string ContentsText(uint64_t keys, const RdbContents& contents) {
+  const size_t libraries = contents.libraries.size();
+  return fmt::format("{} and {} function {}", Count(keys, "key"), libraries, libraries == 1 ? "library" : "libraries");
+}
+
+}  // namespace
+
+absl::Status RunVerify(const Arguments& arguments, Output& output) {
+  ASSIGN_OR_RETURN(const RdbFiles files,
+                   RdbFiles::Open(arguments.operands(), arguments.Has("--skip-unsupported"), &output));
+  ASSIGN_OR_RETURN(const RdbContents contents, files.Verify());
+  output.Say(
+      fmt::format("Verified {}: {}.", Count(files.size(), "file"), ContentsText(contents.demand.keys, contents)));
+  output.Result(ContentsJson(files, contents));
+  return absl::OkStatus();
+}
+
+absl::Status RunRestore(const Arguments& arguments, Output& output) {
+  const bool replace = arguments.Has("--replace");
+  const bool merge = arguments.Has("--merge");
+  if (replace && merge) return absl::InvalidArgumentError("--replace and --merge exclude each other");
+  ASSIGN_OR_RETURN(const std::chrono::seconds retry_limit, RetryLimit(arguments));
+  const std::span<const std::string> operands = arguments.operands();
+  ASSIGN_OR_RETURN(Target target, Target::Open(operands.back(), arguments));
+  ASSIGN_OR_RETURN(const RdbFiles files,
+                   RdbFiles::Open(operands.first(operands.size() - 1), arguments.Has("--skip-unsupported"), &output));
+  ASSIGN_OR_RETURN(const RdbContents contents, files.Verify());
+  RETURN_IF_ERROR(target.primaries().Refresh());
+  if (!replace && !merge)
+    RETURN_IF_ERROR(target.CheckEmpty("pass --replace to delete its data, or --merge to keep it"));
+  RETURN_IF_ERROR(target.CheckDatabases(contents.demand));
+  RETURN_IF_ERROR(target.CheckPayload(contents.largest_key, contents.largest_payload));
+  if (!arguments.Has("--ignore-memory")) RETURN_IF_ERROR(target.CheckMemory(contents.demand));
+  if (arguments.dry_run()) {
+    output.Say(fmt::format("Would {}restore {} to {}.", replace ? "delete the target's data and " : "",
+                           ContentsText(contents.demand.keys, contents), operands.back()));
+    output.Result(ContentsJson(files, contents).Set("dry_run", true));
+    return absl::OkStatus();
+  }
+  DeferInterrupts();
+  Patience patience(retry_limit, &output);
+  const absl::StatusOr<uint64_t> expired = Load(files, contents, replace, target, patience, output);
+  if (!expired.ok()) {
+    output.Warn(fmt::format("the target may hold part of the data; run the command again with {}",
+                            merge ? "--merge" : "--replace"));
+    return expired.status();
+  }
+  output.Say(fmt::format("Restored {} to {}{}.", ContentsText(contents.demand.keys - *expired, contents),
+                         operands.back(), *expired > 0 ? fmt::format("; {} had expired", Count(*expired, "key")) : ""));
+  output.Result(ContentsJson(files, contents).Set("expired", *expired));
+  return absl::OkStatus();
+}
+
+}  // namespace skein::admin

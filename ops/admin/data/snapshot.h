@@ -1,0 +1,37 @@
+// Saves a node's snapshot as an RDB file that holds only slots of which the node had every key.
+#ifndef SKEIN_OPS_ADMIN_DATA_SNAPSHOT_H_
+#define SKEIN_OPS_ADMIN_DATA_SNAPSHOT_H_
+
+#include <cstdint>
+#include <functional>
+#include <string>
+
+#include "ops/admin/data/claim.h"
+#include "ops/admin/data/manifest.h"
+#include "ops/admin/data/patience.h"
+
+namespace skein::admin {
+
+// Narrows a set of slots to those that a node holds throughout a series of observations.
+class SlotWatch {
+ public:
+  SlotWatch(const Slots& wanted, const Claim& first, Clock::time_point now)
+      : held_(wanted & first.whole()), last_(first), last_time_(now) {}
+
+  void Observe(const Claim& claim, Clock::time_point now);
+  const Slots& held() const { return held_; }
+
+ private:
+  Slots held_;
+  Claim last_;
+  Clock::time_point last_time_;
+};
+
+// Writes and syncs `path`, unless the result has no slots. Its slots are those of `wanted` that did not move while the
+// node took the snapshot; its name is left empty. `progress` is told of each further number of bytes received.
+absl::StatusOr<BackupFile> SaveSnapshot(const Address& node, const Access& access, bool clustered, const Slots& wanted,
+                                        const std::string& path, const std::function<void(uint64_t)>& progress);
+
+}  // namespace skein::admin
+
+#endif  // SKEIN_OPS_ADMIN_DATA_SNAPSHOT_H_

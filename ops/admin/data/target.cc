@@ -1,0 +1,165 @@
+#include "ops/admin/data/target.h"
+
+#include <algorithm>
+
+#include "fmt/format.h"
+#include "ops/admin/base/status_macros.h"
+#include "storage/rdb/encoder.h"
+
+namespace skein::admin {
+
+void Demand::Add(const Key& key, uint64_t bytes) {
+  bytes_by_slot[key.slot()] += bytes;
+  highest_db = std::max(highest_db, key.db);
+  ++keys;
+}
+
+uint64_t Demand::BytesIn(const Slots& slots) const {
+  uint64_t bytes = 0;
+  for (size_t slot = 0; slot < slots.size(); ++slot) bytes += slots[slot] ? bytes_by_slot[slot] : 0;
+  return bytes;
+}
+
+bool AddLibrary(std::string_view source, storage::Libraries* libraries) {
+  const auto added = libraries->emplace(storage::LibraryName(source), std::make_shared<const std::string>(source));
+  return *added.first->second == source;
+}
+
+absl::StatusOr<Primaries> OpenPrimaries(std::string_view operand, const Arguments& arguments, Side side) {
+  ASSIGN_OR_RETURN(Cluster cluster, Cluster::Open(operand, arguments, side));
+  if (const Slots unassigned = ~cluster.map().Assigned(); unassigned.any()) {
+    return absl::FailedPreconditionError(fmt::format(
+        "the cluster of {} has no owner for slots {}; create or repair it first", operand, RangesText(unassigned)));
+  }
+  constexpr uint64_t kOldestRedis = 7;
+  ASSIGN_OR_RETURN(const Reply info, cluster.Call(cluster.entry(), {"INFO", "server"}));
+  const std::string version = InfoField(info.text, "redis_version");
+  if (ops::ParseNumber(version.substr(0, version.find('.'))).value_or(0) < kOldestRedis) {
+    return absl::FailedPreconditionError(
+        fmt::format("{} runs Redis {}, but 7.0 or later is required; restore its RDB files instead", operand, version));
+  }
+  Primaries primaries(std::move(cluster));
+  RETURN_IF_ERROR(primaries.Refresh());
+  return primaries;
+}
+
+absl::StatusOr<Target> Target::Open(std::string_view operand, const Arguments& arguments) {
+  ASSIGN_OR_RETURN(Primaries primaries, OpenPrimaries(operand, arguments, Side::kTarget));
+  if (!primaries.is_skein()) {
+    return absl::FailedPreconditionError(
+        fmt::format("the target {} is not a Skein node; check the order of the operands", operand));
+  }
+  // If CONFIG is disabled or denied, the default is assumed.
+  constexpr uint64_t kDefaultLimit = uint64_t{512} << 20;
+  uint64_t max_payload = UINT64_MAX;
+  const auto replies = primaries.CallAll({"CONFIG", "GET", "proto-max-bulk-len", "client-query-buffer-limit"});
+  for (const Reply& reply : replies.value_or(std::vector<Reply>(1))) {
+    for (const std::string_view name : {"proto-max-bulk-len", "client-query-buffer-limit"}) {
+      max_payload = std::min(max_payload, ops::ParseNumber(reply.Field(name).text).value_or(kDefaultLimit));
+    }
+  }
+  return Target(std::move(primaries), max_payload);
+}
+
+absl::Status Target::CheckEmpty(std::string_view advice) {
+  ASSIGN_OR_RETURN(const std::vector<Reply> infos, primaries_.CallAll({"INFO", "keyspace"}));
+  ASSIGN_OR_RETURN(const std::vector<Reply> lists, primaries_.CallAll({"FUNCTION", "LIST"}));
+  uint64_t keys = 0;
+  for (const Reply& info : infos) {
+    for (const auto& [db, count] : KeysByDatabase(info.text)) keys += count;
+  }
+  if (keys > 0) return absl::FailedPreconditionError(fmt::format("the target has {}; {}", Count(keys, "key"), advice));
+  if (std::ranges::any_of(lists, [](const Reply& list) { return !list.elements.empty(); })) {
+    return absl::FailedPreconditionError(fmt::format("the target has function libraries; {}", advice));
+  }
+  return absl::OkStatus();
+}
+
+absl::Status Target::CheckDatabases(const Demand& demand) {
+  for (const Primary& primary : primaries_.all()) {
+    RETURN_IF_ERROR(primaries_.links().Call(primary.address, {"PING"}, demand.highest_db).status());
+  }
+  return absl::OkStatus();
+}
+
+absl::Status Target::CheckMemory(const Demand& demand) {
+  ASSIGN_OR_RETURN(const std::vector<Reply> infos, primaries_.CallAll({"INFO", "memory"}));
+  for (size_t i = 0; i < infos.size(); ++i) {
+    const Primary& primary = primaries_.all()[i];
+    const std::string_view setting = InfoNumber(infos[i].text, "maxmemory") > 0 ? "maxmemory" : "total_system_memory";
+    const auto limit = static_cast<uint64_t>(InfoNumber(infos[i].text, setting));
+    const uint64_t needed = demand.BytesIn(primary.claim.owned);
+    if (limit > 0 && needed > limit) {
+      return absl::FailedPreconditionError(
+          fmt::format("{} would receive about {}, but its {} is {}; add memory or primaries, or pass --ignore-memory",
+                      primary.address.Text(), SizeText(needed), setting, SizeText(limit)));
+    }
+  }
+  return absl::OkStatus();
+}
+
+absl::Status Target::CheckPayload(const Key& key, uint64_t bytes) const {
+  if (bytes <= max_payload_) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      fmt::format("{} is serialized to {} bytes, but the target accepts {}; raise its proto-max-bulk-len and "
+                  "client-query-buffer-limit",
+                  key.Text(), bytes, max_payload_));
+}
+
+Request Target::Restore(const Key& key, storage::UnixMillis expire_at, std::string_view payload) {
+  const std::string time = std::to_string(expire_at == storage::kNoExpiry ? 0 : expire_at);
+  return Request(key, {"RESTORE", key.name, time, payload, "REPLACE", "ABSTTL"});
+}
+
+absl::Status Target::Write(std::span<const Key> keys, std::span<Request> requests) {
+  RETURN_IF_ERROR(primaries_.Execute(requests));
+  for (size_t i = 0; i < requests.size(); ++i) {
+    if (!requests[i].reply.is_error()) continue;
+    return absl::AbortedError(
+        fmt::format("{} refused {}: {}", requests[i].address.Text(), keys[i].Text(), requests[i].reply.text));
+  }
+  return absl::OkStatus();
+}
+
+absl::Status Target::LoadLibraries(const storage::Libraries& libraries, std::string_view policy) {
+  const std::string payload = storage::EncodeLibrariesPayload(libraries);
+  ASSIGN_OR_RETURN(const std::vector<Reply> dumps, primaries_.CallAll({"FUNCTION", "DUMP"}));
+  if (std::ranges::count(dumps, payload, &Reply::text) == std::ssize(dumps)) return absl::OkStatus();
+  return primaries_.CallAll({"FUNCTION", "RESTORE", payload, policy}).status();
+}
+
+absl::Status Target::AwaitReplicas(std::chrono::milliseconds timeout) {
+  const std::string milliseconds = std::to_string(std::max<int64_t>(1, timeout.count()));
+  std::vector<Request> requests;
+  std::vector<int64_t> wanted;
+  for (const Primary& primary : primaries_.all()) {
+    const auto replicas = static_cast<int64_t>(primary.Replicas().size());
+    if (replicas == 0) continue;
+    // WAIT covers the writes of its own connection.
+    for (const uint32_t db : primaries_.links().Databases(primary.address)) {
+      requests.emplace_back(primary.address, db, Words{"WAIT", std::to_string(replicas), milliseconds});
+      wanted.push_back(replicas);
+    }
+  }
+  std::vector<Request*> pending;
+  pending.reserve(requests.size());
+  for (Request& request : requests) pending.push_back(&request);
+  RETURN_IF_ERROR(primaries_.links().Exchange(pending));
+  for (size_t i = 0; i < requests.size(); ++i) {
+    const Reply& reply = requests[i].reply;
+    if (reply.IsError("NOPERM")) return StatusOf(requests[i].address, reply);
+    if (reply.is_error() || reply.integer < wanted[i]) {
+      return absl::UnavailableError(
+          fmt::format("a replica of {} has not confirmed the latest writes", requests[i].address.Text()));
+    }
+  }
+  return absl::OkStatus();
+}
+
+absl::StatusOr<SlotChanges> Target::TakeChanges() {
+  if (primaries_.evicted() == 0) return primaries_.TakeChanges();
+  return absl::ResourceExhaustedError(
+      "the target has reached maxmemory and evicted keys; add memory or primaries, and run again with --replace");
+}
+
+}  // namespace skein::admin

@@ -1,0 +1,66 @@
+// The Skein cluster that `restore` or `import` writes to.
+#ifndef SKEIN_OPS_ADMIN_DATA_TARGET_H_
+#define SKEIN_OPS_ADMIN_DATA_TARGET_H_
+
+#include <chrono>
+#include <cstdint>
+#include <span>
+#include <string_view>
+#include <vector>
+
+#include "ops/admin/data/primaries.h"
+#include "storage/base/types.h"
+#include "storage/rdb/libraries.h"
+
+namespace skein::admin {
+
+// What a data set needs from the target.
+struct Demand {
+  std::vector<uint64_t> bytes_by_slot = std::vector<uint64_t>(kSlots);  // an estimate
+  uint64_t keys = 0;
+  uint32_t highest_db = 0;
+
+  void Add(const Key& key, uint64_t bytes);
+  uint64_t BytesIn(const Slots& slots) const;
+};
+
+// Opens the cluster of an operand HOST:PORT. FailedPrecondition unless all slots are assigned.
+absl::StatusOr<Primaries> OpenPrimaries(std::string_view operand, const Arguments& arguments, Side side);
+
+class Target {
+ public:
+  // FailedPrecondition unless it is Skein.
+  static absl::StatusOr<Target> Open(std::string_view operand, const Arguments& arguments);
+
+  // These fail with FailedPrecondition. `advice` ends the message.
+  absl::Status CheckEmpty(std::string_view advice);
+  absl::Status CheckDatabases(const Demand& demand);
+  absl::Status CheckMemory(const Demand& demand);
+  absl::Status CheckPayload(const Key& key, uint64_t bytes) const;
+
+  // Replaces a key by the value in a DUMP payload. Repeating it is harmless.
+  static Request Restore(const Key& key, storage::UnixMillis expire_at, std::string_view payload);
+  // Executes one request for each key. An error names the key.
+  absl::Status Write(std::span<const Key> keys, std::span<Request> requests);
+  // `policy` as in FUNCTION RESTORE.
+  absl::Status LoadLibraries(const storage::Libraries& libraries, std::string_view policy);
+  // Waits until the online replicas have everything written so far. Unavailable after `timeout`.
+  absl::Status AwaitReplicas(std::chrono::milliseconds timeout);
+  // Primaries::TakeChanges. Fails if the target has evicted keys.
+  absl::StatusOr<SlotChanges> TakeChanges();
+
+  Primaries& primaries() { return primaries_; }
+
+ private:
+  Target(Primaries primaries, uint64_t max_payload) : primaries_(std::move(primaries)), max_payload_(max_payload) {}
+
+  Primaries primaries_;
+  uint64_t max_payload_;
+};
+
+// Adds a library unless its name is taken. False if it is taken by different code.
+bool AddLibrary(std::string_view source, storage::Libraries* libraries);
+
+}  // namespace skein::admin
+
+#endif  // SKEIN_OPS_ADMIN_DATA_TARGET_H_

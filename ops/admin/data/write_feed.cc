@@ -1,0 +1,136 @@
+#include "ops/admin/data/write_feed.h"
+
+#include <algorithm>
+
+#include "fmt/format.h"
+#include "ops/admin/base/interrupt.h"
+#include "ops/admin/base/status_macros.h"
+#include "ops/admin/data/claim.h"
+#include "ops/admin/data/command_table.h"
+#include "ops/admin/data/links.h"
+
+namespace skein::admin {
+namespace {
+
+// After a diskless snapshot the stream starts only once an acknowledgement arrives, and the first may come too early.
+constexpr std::chrono::milliseconds kAckInterval(100);
+
+}  // namespace
+
+absl::Status WriteFeed::Checked(absl::Status status) {
+  if (!status.ok()) Disconnect();
+  return status;
+}
+
+absl::Status WriteFeed::Request() {
+  ASSIGN_OR_RETURN(std::unique_ptr<Connection> connection, Connection::Open(primary_, access_));
+  // If these are refused, the primary sends a whole snapshot, which is skipped as well.
+  RETURN_IF_ERROR(connection->Try({"REPLCONF", "capa", "eof", "capa", "psync2"}).status());
+  RETURN_IF_ERROR(connection->Try({"REPLCONF", "rdb-filter-only", ""}).status());
+  const bool first = replication_id_.empty();
+  connection->Queue({"PSYNC", first ? "?" : replication_id_, std::to_string(first ? -1 : offset_ + 1)});
+  RETURN_IF_ERROR(connection->Flush());
+  connection_ = std::move(connection);
+  return absl::OkStatus();
+}
+
+absl::StatusOr<bool> WriteFeed::Await() {
+  absl::StatusOr<bool> continued = ReadAnswer();
+  if (!continued.ok()) Disconnect();
+  return continued;
+}
+
+absl::StatusOr<std::string> WriteFeed::ReadNonEmptyLine() {
+  while (true) {
+    // The primary sends an empty line every second while it prepares the snapshot.
+    RETURN_IF_ERROR(CheckInterrupt());
+    ASSIGN_OR_RETURN(std::string line, connection_->ReadLine());
+    if (!line.empty()) return line;
+  }
+}
+
+absl::StatusOr<bool> WriteFeed::ReadAnswer() {
+  ASSIGN_OR_RETURN(const std::string line, ReadNonEmptyLine());
+  const std::vector<std::string_view> words = Fields(line, " ");
+  if (line.starts_with("+CONTINUE") && !replication_id_.empty()) {
+    // Under a new ID, the stream is that of a promoted replica or a restarted primary. Keys that were read ahead of
+    // the stream may then hold writes that no longer exist.
+    if (words.size() < 2 || words[1] == replication_id_) return true;
+    replication_id_ = words[1];
+    return false;
+  }
+  const auto offset = words.size() == 3 ? ops::ParseNumber(words[2], INT64_MAX) : std::nullopt;
+  if (!offset || words[0] != "+FULLRESYNC") {
+    const absl::Status refusal = StatusOf(primary_, {Reply::Type::kError, line.substr(1), 0, {}});
+    if (absl::IsUnavailable(refusal)) return refusal;
+    return absl::FailedPreconditionError(
+        Message(refusal) + "; import needs PSYNC and REPLCONF on the source; without them, restore its RDB files");
+  }
+  RETURN_IF_ERROR(SkipSnapshot());
+  replication_id_ = words[1];
+  offset_ = static_cast<int64_t>(*offset);
+  db_ = 0;
+  return false;
+}
+
+absl::Status WriteFeed::SkipSnapshot() {
+  constexpr std::string_view kMarked = "$EOF:";
+  ASSIGN_OR_RETURN(const std::string line, ReadNonEmptyLine());
+  if (line.starts_with(kMarked) && line.size() > kMarked.size()) {
+    // Nothing follows the mark before the first acknowledgement.
+    const std::string mark = line.substr(kMarked.size());
+    for (std::string tail; !tail.ends_with(mark);) {
+      ASSIGN_OR_RETURN(const std::string_view bytes, connection_->Peek());
+      tail.erase(0, tail.size() - std::min(tail.size(), mark.size())).append(bytes);
+      connection_->Consume(bytes.size());
+    }
+    return absl::OkStatus();
+  }
+  const auto size = ops::ParseNumber(std::string_view(line).substr(1));
+  if (line[0] != '$' || !size) {
+    return absl::UnavailableError(fmt::format("{} sent no snapshot, but {}", primary_.Text(), Quote(line)));
+  }
+  for (uint64_t left = *size; left > 0;) {
+    ASSIGN_OR_RETURN(const std::string_view bytes, connection_->Peek());
+    const size_t skipped = std::min<uint64_t>(left, bytes.size());
+    connection_->Consume(skipped);
+    left -= skipped;
+  }
+  return absl::OkStatus();
+}
+
+absl::Status WriteFeed::KeepAlive() {
+  const Clock::time_point now = Clock::now();
+  if (now < next_ack_) return absl::OkStatus();
+  next_ack_ = now + kAckInterval;
+  connection_->Queue({"REPLCONF", "ACK", "0"});
+  return Checked(connection_->Flush());
+}
+
+absl::Status WriteFeed::Next(Words* words) { return Checked(ReadCommand(words)); }
+
+absl::Status WriteFeed::ReadCommand(Words* words) {
+  for (const Clock::time_point start = Clock::now(); connection_->buffered() == 0;) {
+    RETURN_IF_ERROR(KeepAlive());
+    ASSIGN_OR_RETURN(const bool readable, connection_->Readable(kAckInterval));
+    if (readable) break;
+    if (Clock::now() - start > access_.timeout) {
+      return absl::UnavailableError(primary_.Text() + ": the replication stream has stalled");
+    }
+  }
+  const uint64_t before = connection_->consumed();
+  ASSIGN_OR_RETURN(command_, connection_->Receive());
+  words->clear();
+  for (const Reply& word : command_.elements) words->push_back(word.text);
+  if (words->empty()) {
+    return absl::InternalError(
+        fmt::format("{}: the replication stream has {} in place of a command", primary_.Text(), Quote(command_.text)));
+  }
+  offset_ += static_cast<int64_t>(connection_->consumed() - before);
+  if (words->size() == 2 && Lowercase(words->front()) == "select") {
+    db_ = static_cast<uint32_t>(ops::ParseNumber(words->back(), UINT32_MAX).value_or(0));
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace skein::admin
