@@ -17,6 +17,8 @@
   ops/bench quorum     throughput of write-commit quorum against write-commit replica, Valkey with WAITAOF, and the
                        default mode
   ops/bench migration  moving 1000 slots with a million keys under load: time, errors, latency, CPU time per key
+  ops/bench import     skein-admin import of two million keys under writes, from three Redis primaries to four of
+                       Skein: lost writes, cutover time, and the tool's memory, also at ten times the size
   ops/bench stalls     the slowest command while tables and large values grow, shrink and are saved (Skein alone), and
                        the longest pause that a group with a million pending entries causes; --only tables,groups
   ops/bench storm      Skein alone: the effect of heavy cluster bus traffic, with bus-io-threads auto and 0
@@ -38,6 +40,7 @@ from typing import Sequence
 
 import bench_acl
 import bench_commands
+import bench_import
 import bench_log
 import bench_memory
 import bench_migration
@@ -128,7 +131,7 @@ def main() -> int:
     parser.add_argument("what", nargs="?", default="throughput",
                         choices=("throughput", "commands", "memory", "stalls", "always", "everysec", "snapshot",
                                  "storm", "fullsync", "replica", "recovery", "scripts", "migration", "threads",
-                                 "acl", "quorum", "all"))
+                                 "acl", "quorum", "import", "all"))
     parser.add_argument("--quick", action="store_true", help="an eighth of the work: a first look")
     parser.add_argument("--json", action="store_true", help="results as JSON on standard output, instead of tables")
     parser.add_argument("--pairs", type=int, help="rounds (5; 2 with --quick)")
@@ -143,8 +146,8 @@ def main() -> int:
                         help="compare with another build of skein-node instead of the peers: with throughput, "
                              "commands, scripts, memory, stalls. With threads: the build for the baseline rows")
     parser.add_argument("--keys", type=int,
-                        help="keys that commands choose among (1,000,000); with memory, fullsync, migration: "
-                             "keys written")
+                        help="keys that commands choose among (1,000,000); with memory, fullsync, migration, "
+                             "import: keys written")
     parser.add_argument("--slots", type=int, help="with migration: slots that move (1000)")
     parser.add_argument("--valkey", metavar="PATH", type=lambda path: os.path.abspath(path),
                         help="the valkey-server to use, like SKEIN_VALKEY_SERVER")
@@ -197,7 +200,8 @@ def main() -> int:
              "everysec": bench_log.everysec, "snapshot": bench_snapshot.snapshot, "storm": bench_storm.storm,
              "fullsync": bench_replication.fullsync, "replica": bench_replication.replica,
              "recovery": bench_log.recovery, "scripts": bench_scripts.scripts, "migration": bench_migration.migration,
-             "threads": bench_threads.threads, "acl": bench_acl.acl, "quorum": bench_quorum.quorum}
+             "threads": bench_threads.threads, "acl": bench_acl.acl, "quorum": bench_quorum.quorum,
+             "import": bench_import.live_import}
     parts = every.values() if options.what == "all" else [every[options.what]]
     result: Row = {"load_before": busy}
     try:
