@@ -44,7 +44,8 @@ Json ShowSetting(const std::string& name, const ValueGroups& groups, Output& out
   Json values = Json::Array();
   for (const auto& [value, nodes] : groups) {
     const std::string text = value.has_value() ? Quote(*value) : "(absent)";
-    output.Say(groups.size() > 1 ? fmt::format("  {} on {}", text, fmt::join(nodes, ", ")) : name + " " + text);
+    output.Say(groups.size() > 1 ? fmt::format("  {} on {}", text, fmt::join(nodes, ", "))
+                                 : fmt::format("{} {}", name, text));
     values.Add(Json::Object().Set("value", value ? Json(*value) : Json::Null()).Set("nodes", JsonList(nodes)));
   }
   return values;

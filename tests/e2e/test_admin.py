@@ -79,6 +79,8 @@ def test_users_passwords_and_tls(make_node: Factory, tmp_path: pathlib.Path) -> 
     assert "REDISCLI_AUTH" in admin("status", at(node), code=1)
     assert "WRONGPASS" in admin("status", at(node), "-a", "hers", code=1, password="general")
     admin("status", at(node), "--user", "operator", "--pass", "hers")
+    harness.run([harness.admin_binary(), "status", at(node), "--askpass"], stdin=None, input="general\n",
+                start_new_session=True)  # without a terminal, it reads standard input
     admin("status", secure, *site.words(), "--sni", "localhost", password="general")
     own = site.words()[3:]
     assert "certificate verify failed" in admin("status", secure, "--tls", *own, password="general", code=1)

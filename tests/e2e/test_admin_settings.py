@@ -1,8 +1,10 @@
 """skein-admin config and acl."""
 
+import concurrent.futures
 import hashlib
 import pathlib
 import shutil
+import socket
 from typing import Any
 
 import pytest
@@ -80,6 +82,26 @@ def test_a_change_that_fails_midway_names_the_nodes(make_cluster: Factory) -> No
     result = admin_json("config", at(nodes[0]), "set", "maxmemory", "1gb", "cluster-secret-file", "secret", code=1)
     assert (result["changed"], result["unchanged"]) == ([at(nodes[0])], [at(nodes[1]), at(nodes[2])]), result
     assert at(nodes[1]) in result["error"] and values(nodes, "maxmemory") == ["1073741824", "0", "0"]
+
+
+def test_a_node_whose_reply_is_lost_may_have_changed(make_node: Factory) -> None:
+    node = make_node(cluster_enabled="no").start()
+
+    def relay(listener: socket.socket) -> None:
+        with listener.accept()[0] as client, node.client() as server:
+            while request := client.recv(65536):
+                server.send_raw(request)
+                reply = server.raw_reply()
+                if reply == b"+OK\r\n":
+                    return
+                client.sendall(reply)
+
+    with socket.create_server(("127.0.0.1", 0)) as listener, concurrent.futures.ThreadPoolExecutor(1) as pool:
+        listener.settimeout(60)
+        pool.submit(relay, listener)
+        address = "127.0.0.1:%d" % listener.getsockname()[1]
+        assert "May have changed: " + address in admin("config", address, "set", "hz", "20", code=1)
+    assert values([node], "hz") == ["20"]
 
 
 def test_changes_are_saved(make_node: Factory, tmp_path: pathlib.Path) -> None:

@@ -7,8 +7,6 @@ import signal
 import subprocess
 from typing import Any, Callable
 
-import pytest
-
 import harness
 import process
 import resp
