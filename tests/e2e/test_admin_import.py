@@ -238,12 +238,12 @@ def test_an_unsupported_key_that_appears_later_stops_the_import(make_node: Facto
 def test_the_verification_finds_differences(make_node: Factory, start_import: Factory) -> None:
     source, target = single(make_node), make_node(cluster_enabled="no").start()
     mixed_data.fill(source.port, 100000)
+    # The verification scans the source in this order, so it reaches these keys last.
+    late = [key for key, _ in mixed_data.entries(source)][-60:]
     tool = start_import(source, target)
     tool.await_line("Verifying")
     tool.process.send_signal(signal.SIGSTOP)
     assert "In sync" not in tool.said()
-    # The verification scans the source in this order, so it has not reached these keys yet.
-    late = [key for key, _ in mixed_data.entries(source)][-60:]
     with mixed_data.Router(target.port) as router:
         router.run([["DEL", key] for key in late[:10]] + [["PEXPIRE", key, 10 ** 9] for key in late[10:20]])
         for key in late[20:]:

@@ -83,7 +83,7 @@ struct ImportRun {
       const bool wanted = cut_over_at_once || cutover_signalled;
       display.Update(wanted);
       if (wanted && mirror.complete() && Clock::now() >= next_attempt) {
-        const absl::StatusOr<Clock::duration> took = CutOver(mirror, source, target, limits);
+        absl::StatusOr<Clock::duration> took = CutOver(mirror, source, target, limits);
         if (!absl::IsUnavailable(took.status())) return took;
         RETURN_IF_ERROR(NoteFailedCutover(took.status()));
       }

@@ -52,7 +52,7 @@ absl::Status KeyCopier::Flush(bool everything) {
     while (!changed_.empty() && batch.size() < kCopyBatchKeys) {
       batch.push_back(std::move(changed_.extract(changed_.begin()).value()));
     }
-    const absl::Status status = CopyChanged(batch, everything);
+    absl::Status status = CopyChanged(batch, everything);
     if (status.ok()) continue;
     for (Key& key : batch) MarkChanged(std::move(key));
     return status;

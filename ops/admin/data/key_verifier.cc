@@ -45,7 +45,7 @@ absl::Status KeyVerifier::Resolve() {
     copier_->MarkChanged(key);
     recopied_.push_back(key);
   }
-  const absl::Status status = CompareInto(to_compare, &repeated_suspects_);
+  absl::Status status = CompareInto(to_compare, &repeated_suspects_);
   if (!status.ok()) recopied_.insert(recopied_.end(), to_compare.begin(), to_compare.end());
   return status;
 }

@@ -65,7 +65,7 @@ bool LargeKeys::Follow(const Key& key, const std::string& name, const Words& wor
 }
 
 absl::Status LargeKeys::Flush(Target& target, KeySet* changed) {
-  const absl::Status status = target.primaries().Execute(requests_);
+  absl::Status status = target.primaries().Execute(requests_);
   if (status.ok()) {
     commands_sent_ += requests_.size();
     std::vector<Key> doubtful;

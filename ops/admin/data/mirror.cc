@@ -176,7 +176,7 @@ absl::Status Mirror::CatchUp(bool everything) {
     caught_up_ = start;
     return absl::OkStatus();
   };
-  const absl::Status status = attempt();
+  absl::Status status = attempt();
   if (!status.ok()) copier_.OnOutage();
   return status;
 }

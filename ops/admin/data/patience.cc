@@ -28,7 +28,7 @@ absl::Status Patience::Endure(const absl::Status& attempt) {
 
 absl::Status Patience::Retry(absl::FunctionRef<absl::Status()> attempt) {
   while (true) {
-    const absl::Status status = attempt();
+    absl::Status status = attempt();
     RETURN_IF_ERROR(Endure(status));
     if (status.ok()) return status;
   }

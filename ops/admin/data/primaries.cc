@@ -201,6 +201,7 @@ absl::StatusOr<std::vector<Reply>> Primaries::CallAll(const Words& words) {
   std::vector<Request> requests;
   std::vector<Request*> pending;
   requests.reserve(primaries_.size());
+  pending.reserve(primaries_.size());
   for (const Primary& primary : primaries_) pending.push_back(&requests.emplace_back(primary.address, 0, words));
   absl::Status status = links_.Exchange(pending);
   std::vector<Reply> replies;
