@@ -291,6 +291,7 @@ Command RebalanceCommand() {
                       {"--batch", "SLOTS", "the size of one migration (256)"},
                       {"--retries", "COUNT", "retries of a failed migration, after pauses of 1 to 15 s (8)"},
                       {"--timeout", "SECONDS", "the longest wait for one migration (3600)"}},
+          .abbreviates = true,
           .examples = {"skein-admin rebalance 127.0.0.1:7000 --by bytes --dry-run"},
           .run = RunRebalance};
 }

@@ -87,24 +87,24 @@ def source_time() -> int:
         return int(datetime.datetime.now().timestamp())
 
 
-def compile_programs() -> pathlib.Path:
-    if bazel.build("-c", "opt", *TARGETS.values()) != 0:
+def compile_programs(*names: str) -> dict[str, pathlib.Path]:
+    if bazel.build("-c", "opt", *(TARGETS[name] for name in names)) != 0:
         raise Refused("the build failed; what it needs is installed by: ops/install")
-    return pathlib.Path(bazel.query("info", "-c", "opt", "bazel-bin")[0])
+    built = pathlib.Path(bazel.query("info", "-c", "opt", "bazel-bin")[0])
+    return {name: built / TARGETS[name][2:].replace(":", "/") for name in names}
 
 
 def find_programs(binaries: pathlib.Path | None) -> dict[str, pathlib.Path]:
-    """In the folder given, or built."""
+    """In the folder given, or built. skein-admin is also built if the folder lacks it."""
     if binaries is None:
-        built = compile_programs()
-        return {name: built / target[2:].replace(":", "/") for name, target in TARGETS.items()}
-    programs = {name: binaries / name for name in TARGETS}
+        return compile_programs(*TARGETS)
+    programs = {name: binaries / name for name in TARGETS if name != "skein-admin" or (binaries / name).exists()}
     for path in programs.values():
         if not os.access(path, os.X_OK) or not path.is_file():
             raise Refused("--binaries %s: there is no program %s in it" % (binaries, path.name))
         if path.read_bytes()[:4] != b"\x7fELF":
             raise Refused("%s is no Linux program" % path)
-    return programs
+    return programs if "skein-admin" in programs else programs | compile_programs("skein-admin")
 
 
 def find_build(binaries: pathlib.Path | None, version: str | None) -> Build:

@@ -75,7 +75,8 @@ def image(podman: Podman, base: str, tmp_path_factory: pytest.TempPathFactory) -
     for name, program in PROGRAMS.items():
         if not os.path.exists(program):
             pytest.skip("%s is not built: ops/test --only build" % program)
-        shutil.copy(program, binaries / name)
+        if name != "skein-admin":  # which is then built, so a folder with only the other two is enough
+            shutil.copy(program, binaries / name)
     done = subprocess.run([ROOT / "ops" / "image", "--tool", podman.program, "--tag", TAG, "--binaries", binaries, "--",
                            "--isolation", "chroot", "--pull=never",
                            "--build-context", "%s=container-image://%s" % (DEBIAN, base)],

@@ -75,6 +75,17 @@ TEST(Arguments, SeparatesOptionsFromOperands) {
   }
 }
 
+TEST(Arguments, AcceptsUniquePrefixesWhereACommandAllowsThem) {
+  Command command;
+  command.options = {{"--batch", "N", ""}, {"--by", "WHAT", ""}};
+  EXPECT_FALSE(Arguments::Parse(command, {"--dry"}).ok());
+  command.abbreviates = true;
+  const Arguments parsed = Arguments::Parse(command, {"--dry", "--ba=7", "--by", "keys"}).value();
+  EXPECT_TRUE(parsed.Has("--dry-run"));
+  EXPECT_EQ(parsed.Value("--batch"), "7");
+  EXPECT_FALSE(Arguments::Parse(command, {"--b=7"}).ok());
+}
+
 TEST(Output, EscapesWhatATerminalWouldObey) {
   EXPECT_EQ(SafeText("é\n\x1b[2J\r\xc2\x9b\xff"), "é\n\\x1b[2J\\x0d\\xc2\\x9b\\xff");
 }

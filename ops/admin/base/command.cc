@@ -20,6 +20,15 @@ std::vector<Option> OptionsOf(const Command& command) {
 
 std::string LongName(const std::string& word) { return word == "-h" ? "--help" : word == "-a" ? "--pass" : word; }
 
+// The option that `name` abbreviates, or `name` itself.
+std::string Unabbreviated(const Command& command, const std::string& name) {
+  if (!command.abbreviates || name.size() <= 2 || !name.starts_with("--")) return name;
+  std::vector<std::string> matches = {"--dry-run", "--help"};
+  for (const Option& option : command.options) matches.push_back(option.name);
+  std::erase_if(matches, [&](const std::string& whole) { return !whole.starts_with(name); });
+  return matches.size() == 1 ? matches.front() : name;
+}
+
 template <typename Number>
 absl::StatusOr<Number> NumberOption(const Arguments& arguments, std::string_view name, Number fallback, Number min,
                                     Number max) {
@@ -61,7 +70,7 @@ absl::StatusOr<Arguments> Arguments::Parse(const Command& command, const std::ve
       break;
     }
     const size_t equals = word->starts_with("--") ? word->find('=') : std::string::npos;
-    const std::string name = LongName(word->substr(0, equals));
+    const std::string name = Unabbreviated(command, LongName(word->substr(0, equals)));
     const auto option = std::ranges::find(known, name, &Option::name);
     if (option == known.end()) {
       if (name.starts_with("--")) return absl::InvalidArgumentError("unknown option '" + name + "'; see --help");

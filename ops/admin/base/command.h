@@ -34,6 +34,7 @@ struct Command {
   std::string about;    // paragraphs, with line ends
   // In addition to --json, --dry-run, --help and the options of AccessOptions(Side::kTarget).
   std::vector<Option> options;
+  bool abbreviates = false;  // its own options and --dry-run may be shortened to a prefix that is unique among them
   std::vector<std::string> examples;
   // The caller prints a failure and exits with ExitCode().
   absl::Status (*run)(const Arguments& arguments, Output& output) = nullptr;
