@@ -17,6 +17,7 @@ ROOMS = [
     "dispatch",
     "scripting",
     "replication",
+    "psync",
     "sync",
     "migration",
     "balance",

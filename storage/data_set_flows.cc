@@ -118,24 +118,50 @@ std::unique_ptr<SnapshotStream> DataSetFlows::StreamSnapshot(uint32_t shard, Sna
   return std::make_unique<SnapshotStream>(std::move(env));
 }
 
-absl::StatusOr<std::unique_ptr<ShardReload>> DataSetFlows::BeginReload(Shard* shard, ShardReload::Callbacks callbacks) {
-  if (switching()) return BeingSwitched();
+ShardReload::Env DataSetFlows::ReloadEnv(uint32_t shard) {
   ShardReload::Env env;
-  env.shard = shard->index();
+  env.shard = shard;
   env.shards = shards_;
   env.databases = options_.databases;
   env.run_on_shard = run_on_shard_;
   env.fs = FileSystemOf(options_);
   env.logs = switch_->logs();
-  if (env.logs == nullptr) env.memory = memory_[shard->index()].get();
-  auto work = std::make_shared<ShardReload::Work>(env, std::move(callbacks));
-  Supersede(shard->index(), [weak = std::weak_ptr<ShardReload::Work>(work)] {
+  if (env.logs == nullptr) env.memory = memory_[shard].get();
+  return env;
+}
+
+void DataSetFlows::Supersede(uint32_t shard, const std::shared_ptr<ShardReload::Work>& work) {
+  Supersede(shard, [weak = std::weak_ptr<ShardReload::Work>(work)] {
     if (const std::shared_ptr<ShardReload::Work> before = weak.lock(); before != nullptr) before->Cancel();
   });
-  work->Begin(*shard);
+}
+
+std::unique_ptr<ShardReload> DataSetFlows::Start(std::shared_ptr<ShardReload::Work> work) {
   const absl::Status begun = Run([work] { work->Run(); });
   if (!begun.ok()) work->Fail(begun);
   return std::make_unique<ShardReload>(std::move(work));
+}
+
+absl::StatusOr<std::unique_ptr<ShardReload>> DataSetFlows::BeginReload(Shard* shard, ShardReload::Callbacks callbacks) {
+  if (switching()) return BeingSwitched();
+  auto work = std::make_shared<ShardReload::Work>(ReloadEnv(shard->index()), std::move(callbacks));
+  Supersede(shard->index(), work);
+  work->Begin(*shard);
+  return Start(std::move(work));
+}
+
+absl::StatusOr<std::unique_ptr<ShardReload>> DataSetFlows::BeginStagedReload(std::shared_ptr<StagedLoad> staged,
+                                                                             ShardReload::Callbacks callbacks) {
+  CHECK_EQ(shards_, 1u);
+  if (switching()) return BeingSwitched();
+  ShardReload::Env env = ReloadEnv(0);
+  env.staged = std::move(staged);
+  env.check_logs = [this, logs = env.logs] {
+    return switching() || switch_->logs() != logs ? BeingSwitched() : absl::OkStatus();
+  };
+  auto work = std::make_shared<ShardReload::Work>(std::move(env), std::move(callbacks));
+  Supersede(0, work);
+  return Start(std::move(work));
 }
 
 // ---- A loser's end -------------------------------------------------------------------------------------------------

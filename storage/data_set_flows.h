@@ -39,6 +39,8 @@ class DataSetFlows final : public Flows {
   Lsn AwaitedOfReplica(uint32_t shard) const override;
   bool switching() const override { return switch_->switching(); }
   absl::StatusOr<std::unique_ptr<ShardReload>> BeginReload(Shard* shard, ShardReload::Callbacks callbacks) override;
+  absl::StatusOr<std::unique_ptr<ShardReload>> BeginStagedReload(std::shared_ptr<StagedLoad> staged,
+                                                                 ShardReload::Callbacks callbacks) override;
 
  private:
   struct Worker {
@@ -47,8 +49,11 @@ class DataSetFlows final : public Flows {
   };
   // Runs it on a thread of its own. Unavailable if too many run, or after End.
   absl::Status Run(std::function<void()> fn);
+  ShardReload::Env ReloadEnv(uint32_t shard);
+  std::unique_ptr<ShardReload> Start(std::shared_ptr<ShardReload::Work> work);
   // Cancels what replaces the shard now; `cancel` is for what does from now on.
   void Supersede(uint32_t shard, std::function<void()> cancel);
+  void Supersede(uint32_t shard, const std::shared_ptr<ShardReload::Work>& work);
 
   const DataSetOptions options_;
   LogSwitch* const switch_;

@@ -85,7 +85,6 @@ class Runner {
     // At the beginning of time nothing has expired yet.
     shard->Begin(HasRelativeTime(spec, argv) ? storage::WallClock() : 0);
     spec.run(call);
-    shard->End();
     const std::string error = ErrorOf(buffer_.view());
     return error.empty() ? absl::OkStatus() : absl::InvalidArgumentError("it answers \"" + error + "\"");
   }
@@ -118,6 +117,12 @@ absl::Status RunSplit(Runner& runner, const CommandSpec& spec, const std::vector
 }
 
 }  // namespace
+
+absl::Status CheckImportedCommand(const std::vector<std::string_view>& argv) {
+  const CommandSpec* const spec = FindLoggedCommand(argv);
+  return spec == nullptr || spec->run == nullptr ? absl::UnimplementedError("this version does not know it")
+                                                 : absl::OkStatus();
+}
 
 absl::Status RunImportedCommand(const Config& config, const std::vector<storage::Shard*>& shards, uint32_t db,
                                 const std::vector<std::string_view>& argv) {

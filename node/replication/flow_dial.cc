@@ -192,7 +192,20 @@ void FlowDial::OnRefused(std::string_view line) {
        line.starts_with("LOADING ") ? Reason::kNotReady : Reason::kRefused);
 }
 
+void FlowDial::OnRedis() {
+  // Otherwise any server could avoid the proof.
+  if (loop_->node().secrets() != nullptr) {
+    return Fail("it is Redis or Valkey, which cannot prove cluster-secret: unset cluster-secret to replicate from it",
+                Reason::kRefused);
+  }
+  step_ = Step::kEnded;
+  watch_.Close();
+  const auto redis = std::move(callbacks_.redis);
+  redis(std::move(channel_));
+}
+
 void FlowDial::OnLine(std::string_view line) {
+  if (callbacks_.redis && line.starts_with("-ERR unknown command")) return OnRedis();
   if (!line.starts_with('+')) return OnRefused(line);
   line.remove_prefix(1);
   if (absl::Status proven = prover_->Check(&line, FlowProver::AcceptorId(line)); !proven.ok()) {

@@ -37,13 +37,16 @@ class FlowDial {
     kRefused,   // it has answered the request with an error
     kNotReady,  // it is there, and could answer soon
   };
-  // One of `failed` and `answered` is called, once, as the last thing that the dial does: it may be destroyed in them.
+  // One of `failed`, `answered` and `redis` is called, once, as the last thing that the dial does: it may be destroyed
+  // in them.
   struct Callbacks {
     // What is to be asked, once the connection stands.
     std::function<LogsyncRequest()> request;
     std::function<void(FlowState)> state;
     std::function<void(Reason, const std::string& why)> failed;
     std::function<void(Answered)> answered;
+    // The server does not know LOGSYNC, so it is Redis or Valkey. Null: that is a refusal.
+    std::function<void(std::unique_ptr<FlowChannel>)> redis = nullptr;
   };
 
   FlowDial(LoopReplication* loop, Upstream upstream, Callbacks callbacks);
@@ -73,6 +76,7 @@ class FlowDial {
   void Read();
   void OnLine(std::string_view line);
   void OnRefused(std::string_view line);
+  void OnRedis();
   void Watch();
   // Goes on with the next address, or ends the dial.
   void Fail(const std::string& why, Reason reason = Reason::kOther);

@@ -8,6 +8,7 @@
 #include "glog/logging.h"
 #include "node/api/refusals.h"
 #include "node/replication/loop_replication.h"
+#include "node/replication/redis_link.h"
 #include "node/replication/replica_control.h"
 #include "storage/base/kill_point.h"
 #include "storage/follow/flows.h"
@@ -32,6 +33,7 @@ FlowReceiver::FlowReceiver(LoopReplication* loop, ShardHost* host, FlowStatus* s
 
 FlowReceiver::~FlowReceiver() {
   loop_->node().control().origins().SetRefusing(host_->index, false);
+  status_->stopped.store(false);
   Disconnect();
   SetState(FlowState::kConnect);
 }
@@ -51,6 +53,7 @@ void FlowReceiver::SetState(FlowState state) {
 }
 
 std::optional<FlowClient> FlowReceiver::Client() const {
+  if (step_ == Step::kRedis) return redis().Client();
   if (channel_ == nullptr) return std::nullopt;
   return FlowClient{.id = client_id_,
                     .addr = channel_->Address(/*peer=*/true),
@@ -63,7 +66,7 @@ std::optional<FlowClient> FlowReceiver::Client() const {
 }
 
 void FlowReceiver::Kill() {
-  if (channel_ != nullptr) Fail("CLIENT KILL");
+  if (channel_ != nullptr || step_ == Step::kRedis) Fail("CLIENT KILL");
 }
 
 void FlowReceiver::SayGoodbye() {
@@ -83,6 +86,7 @@ void FlowReceiver::Begin(Upstream upstream) {
 
 void FlowReceiver::Disconnect() {
   ++attempt_;
+  if (step_ == Step::kRedis) redis().Detach();
   dial_.reset();
   watch_.Close();
   channel_.reset();
@@ -140,13 +144,45 @@ void FlowReceiver::Dial() {
   }
   heard_ms_ = loop_->now_mono_ms();
   step_ = Step::kDial;
-  dial_ = std::make_unique<FlowDial>(
-      loop_, upstream_,
-      FlowDial::Callbacks{.request = [this] { return Request(); },
-                          .state = [this](FlowState state) { SetState(state); },
-                          .failed = [this](FlowDial::Reason reason, const std::string& why) { Fail(why, reason); },
-                          .answered = [this](FlowDial::Answered answered) { LockForAnswer(std::move(answered)); }});
+  FlowDial::Callbacks callbacks{
+      .request = [this] { return Request(); },
+      .state = [this](FlowState state) { SetState(state); },
+      .failed = [this](FlowDial::Reason reason, const std::string& why) { Fail(why, reason); },
+      .answered = [this](FlowDial::Answered answered) { LockForAnswer(std::move(answered)); }};
+  if (!loop_->config().cluster_enabled) {
+    callbacks.redis = [this](std::unique_ptr<FlowChannel> channel) { OnRedis(std::move(channel)); };
+  }
+  dial_ = std::make_unique<FlowDial>(loop_, upstream_, std::move(callbacks));
   dial_->Start();
+}
+
+RedisLink& FlowReceiver::redis() const { return loop_->node().redis_link(); }
+
+void FlowReceiver::OnRedis(std::unique_ptr<FlowChannel> channel) {
+  Disconnect();
+  step_ = Step::kRedis;
+  const auto on_state = [this](FlowState state) {
+    if (state == FlowState::kConnected) pause_ms_ = 0;
+    SetState(state);
+  };
+  redis().Attach(std::move(channel),
+                 {.state = on_state,
+                  .failed = [this](FlowDial::Reason reason, const std::string& why) { Fail(why, reason); },
+                  .stopped = [this](const std::string& why) { Stop(why); }});
+}
+
+void FlowReceiver::Stop(const std::string& why) {
+  const std::string error = "replication has stopped: " + why + "; remove the cause, then run REPLICAOF again";
+  LOG(ERROR) << "following " << upstream_.host << ":" << upstream_.port << ": " << error;
+  {
+    const std::lock_guard lock(status_->mutex);
+    status_->error = error;
+  }
+  Disconnect();
+  step_ = Step::kStopped;
+  status_->stopped.store(true);
+  status_->heard_ms.store(-1);  // the node is not ready
+  SetState(FlowState::kConnect);
 }
 
 LogsyncRequest FlowReceiver::Request() {
@@ -183,6 +219,7 @@ void FlowReceiver::OnAnswered(FlowDial::Answered answered) {
   const LogsyncAnswer& answer = answered.answer;
   dial_.reset();
   heard_ms_ = loop_->now_mono_ms();
+  if (!loop_->config().cluster_enabled) redis().Forget();
   if (inquiry_shards_ != 0) return OnInquiryAnswered(answer);
   if (answer.kind == LogsyncAnswer::Kind::kKnows) return Fail("it answers what it was not asked");
   const bool related = answer.kind == LogsyncAnswer::Kind::kContinue || answer.kind == LogsyncAnswer::Kind::kParted;
@@ -272,6 +309,7 @@ void FlowReceiver::Watch() {
 // ---- Time and room --------------------------------------------------------------------------------------------------
 
 void FlowReceiver::OnProgress() {
+  if (step_ == Step::kRedis) return redis().OnProgress();
   if (!waits_ || reload_ != nullptr) return;
   if (const ShardGuard guard(loop_->locks(), host_); !guard || !host_->shard()->MayWrite().ok()) return;
   waits_ = false;
@@ -325,8 +363,9 @@ void FlowReceiver::Tick() {
     if (now >= next_ms_) Dial();
     return;
   }
+  if (step_ == Step::kRedis) return redis().Tick();
   if (step_ == Step::kDial) dial_->Tick();
-  if (step_ == Step::kCut) return;
+  if (step_ == Step::kCut || step_ == Step::kStopped) return;
   // What waits here has not been given up by the primary. And where this node itself has stood still, what the primary
   // said meanwhile has not been read yet.
   const auto silent = [&] { return !waits_ && now - heard_ms_ > int64_t{loop_->config().repl_timeout} * 1000; };

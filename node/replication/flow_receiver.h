@@ -26,6 +26,7 @@
 namespace skein::node {
 
 class LoopReplication;
+class RedisLink;
 class ShardHost;
 
 // What a shard's loop says of its part in replication: written there, read anywhere. All but the backlog is its
@@ -35,6 +36,7 @@ struct FlowStatus {
   std::atomic<storage::Lsn> upstream_end{0};
   std::atomic<int64_t> heard_ms{-1}, down_since_ms{-1};  // CLOCK_MONOTONIC
   std::atomic<bool> whole{true};
+  std::atomic<bool> stopped{false};       // no further attempt is made until the next REPLICAOF
   std::atomic<int64_t> sync_since_ms{0};  // Unix: when the last full synchronization began; 0: there was none
   std::atomic<uint64_t> synced_bytes{0};  // that it has brought
   std::atomic<bool> keeps_backlog{false};
@@ -79,7 +81,7 @@ class FlowReceiver {
   void OnSetAside(uint64_t attempt, storage::Lsn lsn, const absl::StatusOr<storage::LostRecords>& lost);
 
  private:
-  enum class Step : uint8_t { kPause, kDial, kStream, kCut };
+  enum class Step : uint8_t { kPause, kDial, kStream, kCut, kRedis, kStopped };
   static constexpr std::string_view kOwnLogSwitched =
       "the log has been switched on or off; a full synchronization is next";
 
@@ -90,6 +92,11 @@ class FlowReceiver {
   // The primary's data set has other numbers than this node's.
   void OnShape(const LogsyncAnswer& answer);
   void OnReady(int events);
+  // The primary is Redis or Valkey: the node's RedisLink takes the connection.
+  void OnRedis(std::unique_ptr<FlowChannel> channel);
+  RedisLink& redis() const;
+  // Gives the connection up for good.
+  void Stop(const std::string& why);
 
   // flow_vetting.cc
   // Records that the data is the primary's, if the flow is connected.

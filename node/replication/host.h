@@ -22,6 +22,7 @@
 namespace skein::node {
 
 class LoopReplication;
+class RedisLink;
 class ReplicaControl;
 
 // The clients of SYNC and PSYNC.
@@ -46,6 +47,7 @@ class ReplicationHost : public Node {
   virtual LoopReplication& flows_of(uint32_t loop) = 0;
   virtual ReplicaControl& control() = 0;
   virtual SyncService& sync_clients() = 0;
+  virtual RedisLink& redis_link() = 0;
 
   virtual uint16_t port() const = 0;
   virtual uint16_t tls_port() const = 0;  // 0: none

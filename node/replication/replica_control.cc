@@ -9,6 +9,7 @@
 #include "node/config/text.h"
 #include "node/replication/database_check.h"
 #include "node/replication/loop_replication.h"
+#include "node/replication/redis_link.h"
 #include "storage/base/kill_point.h"
 #include "storage/follow/flows.h"
 
@@ -50,7 +51,7 @@ void ReplicaControl::Follow(std::optional<Upstream> upstream) {
 }
 
 void ReplicaControl::DoFollow(const Upstream& upstream) {
-  if (following() && upstream_ == upstream) return;
+  if (following() && upstream_ == upstream && !status_[0].stopped.load()) return;
   const bool same_node = following() && upstream_.has_value() && !upstream.id.empty() && upstream_->id == upstream.id;
   LOG(INFO) << "replica of " << upstream.host << ":" << upstream.port
             << (upstream.id.empty() ? "" : " (" + upstream.id + ")");
@@ -201,6 +202,9 @@ void ReplicaControl::DoPromote(uint64_t epoch, Done done) {
     return;
   }
   if (catching_up()) catch_up_->Begin();
+  // At once, so that no full synchronization empties the node after that check.
+  node_->redis_link().Leave();
+  LOG_IF(WARNING, status_[0].stopped.load()) << "replication had stopped: the primary's later writes are missing";
   LOG(INFO) << "becoming a primary" << (epoch != 0 ? ", with epoch " + std::to_string(epoch) : "");
   promotion_ = std::make_unique<Waiting>();
   promotion_->epoch = epoch;
@@ -485,7 +489,7 @@ void ReplicaControl::ReplicaOf(Call& call) {
   const Upstream upstream{std::string(call.argv[1]), static_cast<uint16_t>(*port), call.config->tls_replication, ""};
   {
     const std::lock_guard lock(mutex_);
-    if (following() && upstream_ == upstream) {
+    if (following() && upstream_ == upstream && !status_[0].stopped.load()) {
       return call.reply->Status("OK Already connected to specified master");
     }
   }

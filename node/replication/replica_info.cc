@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "node/replication/loop_replication.h"
+#include "node/replication/redis_link.h"
 #include "node/replication/replica_control.h"
 
 namespace skein::node {
@@ -17,6 +18,8 @@ ReplicationInfo ReplicaControl::Info() const {
   }
   if (info.upstream) {
     info.last_copy = lost_data_failover_.status();
+    info.redis = node_->redis_link().Info();
+    info.stopped = status_[0].stopped.load();
     for (uint32_t i = 0; i < node_->shard_count(); ++i) {
       FlowStatus& s = status_[i];
       ReplicationInfo::Flow& flow = info.flows.emplace_back();

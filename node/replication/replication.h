@@ -47,6 +47,20 @@ struct FailoverRequest {
 
 enum class FailoverState : uint8_t { kNone, kWaitingForSync, kInProgress };
 
+// A position in the replication stream of a Redis or Valkey primary.
+struct RedisPosition {
+  std::string replid;  // empty: there has been no synchronization
+  int64_t offset = 0;  // of the last byte that has been applied
+};
+
+// What a replica of Redis or Valkey reports in place of its own IDs and LSNs.
+struct RedisLinkInfo {
+  RedisPosition position;
+  RedisPosition previous;   // where the replication ID last changed, in a failover
+  int64_t read_offset = 0;  // includes commands that have arrived and are not yet applied
+  uint64_t sync_bytes = 0;  // the size of the RDB file being received; 0: unknown
+};
+
 struct ReplicationInfo {
   // ---- As a replica
   std::optional<Upstream> upstream;  // none: it is a primary
@@ -59,8 +73,10 @@ struct ReplicationInfo {
     bool whole = false;          // the shard holds what some primary's log said, not a part of a snapshot
     std::string error;           // why it is not connected, for people
   };
-  std::vector<Flow> flows;  // by shard
-  std::string last_copy;    // if the primary has lost the data: what happens next, for the operator
+  std::vector<Flow> flows;             // by shard
+  std::string last_copy;               // if the primary has lost the data: what happens next, for the operator
+  std::optional<RedisLinkInfo> redis;  // if the primary is Redis or Valkey
+  bool stopped = false;                // the primary has sent what cannot be applied; the flow's error says what
   // ---- As a primary (also of replicas of this replica)
   struct Replica {
     std::string id, ip;

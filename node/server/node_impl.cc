@@ -21,6 +21,7 @@
 #include "node/http/http_server.h"
 #include "node/log/logging.h"
 #include "node/migration/migration_control.h"
+#include "node/psync/psync_link.h"
 #include "node/replication/replica_control.h"
 #include "node/sync/sync_clients.h"
 #include "node/util/random_id.h"
@@ -63,6 +64,7 @@ NodeImpl::NodeImpl(NodeOptions options)
   start_time_ms_ = ReadClockNanos(CLOCK_REALTIME) / 1'000'000;
   run_id_ = RandomId();
   sync_clients_ = std::make_unique<SyncClients>(this);
+  redis_link_ = std::make_unique<PsyncLink>(this, CheckImportedCommand);
   migrations_ = std::make_unique<MigrationControl>(this);
 }
 
@@ -142,6 +144,8 @@ Replication* NodeImpl::replication() const { return control_.get(); }
 SlotMigrations* NodeImpl::migrations() const { return migrations_.get(); }
 
 SyncService& NodeImpl::sync_clients() { return *sync_clients_; }
+
+RedisLink& NodeImpl::redis_link() { return *redis_link_; }
 
 void NodeImpl::OnAcks() {
   for (auto& loop : loops_) loop->commits().NotifyAcks();

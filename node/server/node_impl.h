@@ -34,6 +34,7 @@ namespace skein::node {
 
 class HttpServer;
 class MigrationControl;
+class PsyncLink;
 class SyncClients;
 
 struct NodeOptions {
@@ -118,6 +119,7 @@ class NodeImpl final : public ReplicationHost {
   LoopReplication& flows_of(uint32_t loop) override { return loops_[loop]->replication(); }
   ReplicaControl& control() override { return *control_; }
   SyncService& sync_clients() override;
+  RedisLink& redis_link() override;
   uint16_t port() const override { return endpoints_.port(); }
   uint16_t tls_port() const override { return endpoints_.tls_port(); }
   bus::TlsContextPtr tls_context() const override;
@@ -211,6 +213,7 @@ class NodeImpl final : public ReplicationHost {
   std::mutex together_;    // one reason to stand still at a time
   std::unique_ptr<ReplicaControl> control_;
   std::unique_ptr<SyncClients> sync_clients_;
+  std::unique_ptr<PsyncLink> redis_link_;
   std::unique_ptr<MigrationControl> migrations_;
   // The bus thread's: the reign that it has asked for.
   struct {

@@ -13,6 +13,7 @@
   ops/bench snapshot   memory and latency during BGSAVE and BGREWRITEAOF under write load
   ops/bench recovery   restart time from the AOF, a rewritten AOF and an RDB file
   ops/bench fullsync   time of a full synchronization, and its effect on the primary's clients and memory
+  ops/bench follow     time of a full synchronization from a Redis primary, and of applying its writes
   ops/bench replica    CPU time that a replica adds to a write on its primary
   ops/bench quorum     throughput of write-commit quorum against write-commit replica, Valkey with WAITAOF, and the
                        default mode
@@ -127,8 +128,8 @@ def main() -> int:
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("what", nargs="?", default="throughput",
                         choices=("throughput", "commands", "memory", "stalls", "always", "everysec", "snapshot",
-                                 "storm", "fullsync", "replica", "recovery", "scripts", "migration", "threads",
-                                 "acl", "quorum", "all"))
+                                 "storm", "fullsync", "follow", "replica", "recovery", "scripts", "migration",
+                                 "threads", "acl", "quorum", "all"))
     parser.add_argument("--quick", action="store_true", help="an eighth of the work: a first look")
     parser.add_argument("--json", action="store_true", help="results as JSON on standard output, instead of tables")
     parser.add_argument("--pairs", type=int, help="rounds (5; 2 with --quick)")
@@ -143,8 +144,8 @@ def main() -> int:
                         help="compare with another build of skein-node instead of the peers: with throughput, "
                              "commands, scripts, memory, stalls. With threads: the build for the baseline rows")
     parser.add_argument("--keys", type=int,
-                        help="keys that commands choose among (1,000,000); with memory, fullsync, migration: "
-                             "keys written")
+                        help="keys that commands choose among (1,000,000); with memory, fullsync, follow, "
+                             "migration: keys written")
     parser.add_argument("--slots", type=int, help="with migration: slots that move (1000)")
     parser.add_argument("--valkey", metavar="PATH", type=lambda path: os.path.abspath(path),
                         help="the valkey-server to use, like SKEIN_VALKEY_SERVER")
@@ -195,7 +196,8 @@ def main() -> int:
     every = {"throughput": throughput, "commands": bench_commands.commands, "memory": bench_memory.memory,
              "stalls": bench_stalls.stalls, "always": bench_log.always,
              "everysec": bench_log.everysec, "snapshot": bench_snapshot.snapshot, "storm": bench_storm.storm,
-             "fullsync": bench_replication.fullsync, "replica": bench_replication.replica,
+             "fullsync": bench_replication.fullsync, "follow": bench_replication.follow,
+             "replica": bench_replication.replica,
              "recovery": bench_log.recovery, "scripts": bench_scripts.scripts, "migration": bench_migration.migration,
              "threads": bench_threads.threads, "acl": bench_acl.acl, "quorum": bench_quorum.quorum}
     parts = every.values() if options.what == "all" else [every[options.what]]

@@ -1,4 +1,4 @@
-"""ops/bench fullsync and replica: what a replica costs its primary, and how soon it holds everything."""
+"""ops/bench fullsync, follow and replica: what a replica costs its primary, and how soon it holds everything."""
 
 import argparse
 import contextlib
@@ -10,6 +10,7 @@ from typing import Callable
 import bench_log
 import bench_peers
 import bench_snapshot
+import peers
 import probe
 import resp
 import servers
@@ -166,6 +167,60 @@ def show_fullsync(row: Row, first: bool) -> None:
             cell["primary_cpu_seconds"], cell["replica_cpu_seconds"], cell["calm_p99_ms"], cell["p99_ms"],
             cell["longest_ms"], cell["control_longest_ms"]))
     terminal.say("  %-13s ratio of seconds: %s" % ("", bench_peers.ratio_text(row["seconds"])))
+
+
+# ---- Replicating from Redis -----------------------------------------------------------------------------------------
+
+def fill_mixed(server: servers.Server, keys: int) -> None:
+    """Half of the keys are strings, half of those with a TTL. The others are small collections of the other types."""
+    elements = ["element:%d" % number for number in range(8)]
+    pairs = [word for pair in enumerate(elements) for word in pair]
+    server.fill(0, keys // 4, VALUE)
+    server.write(0, keys // 4, "SET", "expiring:__rand_int__", "__rand_int__", "EX", 100000)
+    for command, words in (("HSET", pairs), ("RPUSH", elements), ("SADD", elements), ("ZADD", pairs)):
+        server.write(0, keys * 3 // 25, command, command.lower() + ":__rand_int__", *words)
+    server.write(0, keys // 50, "XGROUP", "CREATE", "stream:__rand_int__", "group", 0, "MKSTREAM")
+
+
+def one_follow(primary: servers.Server, replica: servers.Server, writes: int) -> Row:
+    before = spent(replica)
+    seconds = attach(primary, replica)
+    synchronized = spent(replica)
+    if replica.call("DBSIZE") != primary.call("DBSIZE"):
+        raise RuntimeError("%s: the replica follows without all of the keys" % replica.name)
+    primary.fill(0, writes, VALUE)
+    wait_for(lambda: level(primary, replica), 60, "%s: the replica is behind" % replica.name)
+    return {"seconds": seconds, "cpu_seconds": synchronized - before,
+            "us_per_write": (spent(replica) - synchronized) * 1e6 / writes}
+
+
+def follow(options: argparse.Namespace) -> Row:
+    keys = options.sync_keys
+    files = {} if options.appendfsync is None else {"appendonly": "yes", "appendfsync": options.appendfsync,
+                                                    "auto-aof-rewrite-percentage": 0}
+    ours = {"cluster-enabled": "no", **files}
+    theirs = {**REDIS, **files, "repl-diskless-load": "on-empty-db"}
+    runs: dict[str, list[Row]] = {}
+    with bench_log.folder() as place, servers.Server("primary", os.path.join(place, "primary"), BOTH_CORES, REDIS,
+                                                     redis=True, binary=peers.redis()) as primary:
+        fill_mixed(primary, keys)
+        for _ in range(options.pairs):
+            # Valkey cannot load the RDB files of Redis 8.
+            for replica in bench_peers.contestants(place, BOTH_CORES, options, skein=ours, peer=theirs)[:2]:
+                with replica:
+                    runs.setdefault(replica.name, []).append(one_follow(primary, replica, keys // 4))
+                wait_for(lambda: primary.info("replication")["connected_slaves"] == "0", 60, "a replica remains")
+    labels = {"seconds": "full synchronization, seconds", "cpu_seconds": "the replica's CPU time for it, seconds",
+              "us_per_write": "the replica's CPU time for a SET, µs"}
+    compared = {figure: bench_peers.compare_figure(runs, figure) for figure in labels}
+    if not options.json:
+        bench_peers.show_head("replica of Redis", compared["seconds"])
+        for figure, label in labels.items():
+            bench_peers.show(label, compared[figure])
+        bench_peers.show_notes(
+            "%s keys of all types; all servers on both cores; medians of %d" % (terminal.count(keys), options.pairs),
+            "the primary and the Redis replica use no disk for the transfer")
+    return {"follow": {"keys": keys, **compared}}
 
 
 # ---- What one replica costs -----------------------------------------------------------------------------------------

@@ -74,6 +74,10 @@ class Flows {
   // Empties the shard and fills it from a base that is fed to it. See ShardReload. At most one a shard: one before that
   // has not ended is cancelled.
   virtual absl::StatusOr<std::unique_ptr<ShardReload>> BeginReload(Shard* shard, ShardReload::Callbacks callbacks) = 0;
+  // The same for a plain RDB file, on a node with one shard. The file is loaded into `staged`, and the shard is left as
+  // it is until all of it has been read.
+  virtual absl::StatusOr<std::unique_ptr<ShardReload>> BeginStagedReload(std::shared_ptr<StagedLoad> staged,
+                                                                         ShardReload::Callbacks callbacks) = 0;
 };
 
 }  // namespace skein::storage

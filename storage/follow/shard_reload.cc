@@ -10,6 +10,7 @@
 
 #include "glog/logging.h"
 #include "storage/base/kill_point.h"
+#include "storage/follow/staged_load.h"
 #include "storage/log/base_head.h"
 #include "storage/rdb/decoder.h"
 #include "storage/save/save_file.h"
@@ -172,22 +173,37 @@ absl::StatusOr<bool> ShardReload::Work::TakeFed(bool wait) {
 
 void ShardReload::Work::Run() {
   pthread_setname_np(pthread_self(), ("reload-" + std::to_string(env_.shard)).c_str());
-  if (callbacks_.before) callbacks_.before();
+  if (callbacks_.before && env_.staged == nullptr) callbacks_.before();
   BaseHead head;
   const absl::Status status = Replace(&head);
   if (!status.ok() && !cancelled()) {
     LOG(ERROR) << "shard " << env_.shard << ": could not be replaced by its primary's: " << status.message();
   }
   env_.run_on_shard(env_.shard, [self = shared_from_this(), status, head = std::move(head)](Shard& shard) {
-    // Whoever cancels begins another one, or leaves the shard as it is.
-    if (self->cancelled()) return;
-    if (!status.ok()) return self->callbacks_.done(status);
-    const Env& env = self->env_;
-    if (env.memory != nullptr) env.memory->Restart(head.lsn, head.history);
-    GiveLog(shard, env.memory != nullptr ? static_cast<Log*>(env.memory) : &env.logs->log(env.shard));
-    self->callbacks_.done(head.lsn);
+    self->End(shard, status, head);
   });
   if (status.ok() && env_.logs != nullptr) env_.logs->RemoveSupersededFiles();
+}
+
+void ShardReload::Work::End(Shard& shard, absl::Status status, const BaseHead& head) {
+  if (env_.staged != nullptr) {
+    // Without files the data is exchanged in this one step.
+    if (status.ok() && !cancelled() && env_.logs == nullptr) status = EmptyForStaged(shard);
+    status.ok() && !cancelled() ? env_.staged->MoveInto(shard) : env_.staged->Discard(shard);
+  }
+  // Whoever cancels begins another one, or leaves the shard as it is.
+  if (cancelled()) return;
+  if (!status.ok()) return callbacks_.done(status);
+  if (env_.memory != nullptr) env_.memory->Restart(head.lsn, head.history);
+  GiveLog(shard, env_.memory != nullptr ? static_cast<Log*>(env_.memory) : &env_.logs->log(env_.shard));
+  callbacks_.done(head.lsn);
+}
+
+absl::Status ShardReload::Work::EmptyForStaged(Shard& shard) {
+  if (absl::Status status = env_.check_logs(); !status.ok()) return status;
+  DetachAndEmpty(shard, env_.logs.get());
+  if (callbacks_.on_emptied) callbacks_.on_emptied();
+  return absl::OkStatus();
 }
 
 void ShardReload::Work::Fail(const absl::Status& status) {
@@ -205,30 +221,54 @@ absl::Status ShardReload::Work::Replace(BaseHead* out) {
     copy = std::make_unique<SaveFile>(env_.fs, base.path, /*incremental_sync=*/true, &pace);
     if (absl::Status status = copy->Open(); !status.ok()) return status;
   }
-  const auto give_up = [&](const absl::Status& status) {
+  const absl::StatusOr<BaseHead> head = env_.staged != nullptr ? LoadStaged(copy.get()) : LoadBase(copy.get());
+  if (!head.ok()) {
     if (copy != nullptr) copy->Remove();
-    return status;
-  };
-  FedFile file(this, copy.get());
-  Visitor visitor(env_, feeder_);
-  const absl::StatusOr<RdbInfo> info = ReadRdb(&file, "the primary's base", 0, RdbDecoderOptions(), &visitor);
-  if (!info.ok()) return give_up(info.status());
-  // Until it says that this was all: what follows does not belong to it.
-  char more;
-  const absl::StatusOr<size_t> rest = file.read() == info->size ? Read(&more, 1) : absl::StatusOr<size_t>(size_t{1});
-  if (!rest.ok()) return give_up(rest.status());
-  if (*rest != 0) return give_up(absl::DataLossError("the primary's base: bytes follow its end"));
-  const absl::StatusOr<BaseHead> head = visitor.head();
-  if (!head.ok()) return give_up(head.status());
-  absl::Status status = visitor.End();
-  if (status.ok()) status = feeder_->Await();
-  if (status.ok() && copy != nullptr) status = copy->Finish();
-  if (!status.ok()) return give_up(status);
+    return head.status();
+  }
   *out = *head;
   if (copy == nullptr) return absl::OkStatus();
   KillPoint("reload.base-synced");
   copy.reset();  // From here on the manifest may list it.
   return env_.logs->Replace(env_.shard, base, head->lsn, head->history, head->time, [this] { return !cancelled(); });
+}
+
+absl::Status ShardReload::Work::ExpectEnd(bool unread) {
+  // Until it says that this was all: what follows does not belong to it.
+  char more;
+  const absl::StatusOr<size_t> rest = unread ? absl::StatusOr<size_t>(size_t{1}) : Read(&more, 1);
+  if (!rest.ok()) return rest.status();
+  return *rest == 0 ? absl::OkStatus() : absl::DataLossError("the primary's base: bytes follow its end");
+}
+
+absl::StatusOr<BaseHead> ShardReload::Work::LoadBase(SaveFile* base) {
+  FedFile file(this, base);
+  Visitor visitor(env_, feeder_);
+  const absl::StatusOr<RdbInfo> info = ReadRdb(&file, "the primary's base", 0, RdbDecoderOptions(), &visitor);
+  if (!info.ok()) return info.status();
+  if (absl::Status status = ExpectEnd(file.read() != info->size); !status.ok()) return status;
+  absl::StatusOr<BaseHead> head = visitor.head();
+  if (!head.ok()) return head;
+  absl::Status status = visitor.End();
+  if (status.ok()) status = feeder_->Await();
+  if (status.ok() && base != nullptr) status = base->Finish();
+  if (!status.ok()) return status;
+  return head;
+}
+
+absl::StatusOr<BaseHead> ShardReload::Work::LoadStaged(SaveFile* base) {
+  FedFile file(this, nullptr);
+  const absl::StatusOr<uint64_t> size = env_.staged->Read(&file, base);
+  if (!size.ok()) return size.status();
+  absl::Status status = ExpectEnd(file.read() != *size);
+  if (status.ok() && base != nullptr) status = base->Finish();
+  if (!status.ok()) return status;
+  if (callbacks_.before) callbacks_.before();
+  if (base == nullptr) return env_.staged->head();
+  status = feeder_->Post([self = shared_from_this()](Shard& shard) { return self->EmptyForStaged(shard); });
+  if (status.ok()) status = feeder_->Await();
+  if (!status.ok()) return status;
+  return env_.staged->head();
 }
 
 }  // namespace skein::storage

@@ -5,6 +5,9 @@
 // together, nothing older with them, and the shard gets its log back, at the base's LSN, with the base's history.
 // A crash before that leaves the old files, one after it the new ones. If it fails, the shard stays as it is then,
 // without a log and not whole (Shard::loading), until another reload, or a start, which reads the old files.
+//
+// A staged reload takes a plain RDB file instead (staged_load.h). The shard keeps its data and its log until the whole
+// file has been loaded and written as a base, so a failure before that changes nothing.
 #ifndef SKEIN_STORAGE_FOLLOW_SHARD_RELOAD_H_
 #define SKEIN_STORAGE_FOLLOW_SHARD_RELOAD_H_
 
@@ -29,13 +32,17 @@
 
 namespace skein::storage {
 
+class SaveFile;
+class StagedLoad;
+
 class ShardReload {
  public:
   struct Callbacks {
     // On the reload's own thread, before any file is changed. May be null.
     std::function<void()> before = nullptr;
     // These come on the shard's thread, and not once this object is gone.
-    std::function<void()> on_room;  // Feed may go on
+    std::function<void()> on_room;               // Feed may go on
+    std::function<void()> on_emptied = nullptr;  // staged only: the shard has lost its data and its log
     // The shard is whole, with its log at `lsn`; or why not. Once.
     std::function<void(absl::StatusOr<Lsn> lsn)> done;
   };
@@ -47,6 +54,9 @@ class ShardReload {
     FileSystem* fs = nullptr;
     std::shared_ptr<LogSet> logs;  // null: no files
     MemoryLog* memory = nullptr;   // then
+    // For a staged reload. `check_logs`, on the shard's thread, fails if the AOF has been switched on or off since.
+    std::shared_ptr<StagedLoad> staged;
+    std::function<absl::Status()> check_logs;
   };
   // What is fed and not yet parsed is about this much at most.
   static constexpr size_t kQueueLimit = size_t{4} << 20;
@@ -97,6 +107,14 @@ class ShardReload::Work : public std::enable_shared_from_this<ShardReload::Work>
  private:
   // `head`: what the base says of itself.
   absl::Status Replace(BaseHead* head);
+  // These read all that is fed. `base`, which may be null, gets the new base file.
+  absl::StatusOr<BaseHead> LoadBase(SaveFile* base);
+  absl::StatusOr<BaseHead> LoadStaged(SaveFile* base);
+  // `unread`: the file ended before the bytes that have been taken.
+  absl::Status ExpectEnd(bool unread);
+  // The shard's thread.
+  absl::Status EmptyForStaged(Shard& shard);
+  void End(Shard& shard, absl::Status status, const BaseHead& head);
   // The next piece that was fed, as current_. False: there is none; with `wait`, nor will be.
   absl::StatusOr<bool> TakeFed(bool wait);
 

@@ -405,6 +405,12 @@ std::unique_ptr<Database> Keyspace::Detach(uint32_t db) {
                        std::make_unique<Database>(shard_index_, shard_count_, &entry_bytes_, &newest_level_keys_));
 }
 
+void Keyspace::Attach(uint32_t db, std::unique_ptr<Database> detached) {
+  CHECK_EQ(databases_[db]->size(), 0u);
+  detached->JoinSum(&entry_bytes_, &newest_level_keys_);
+  databases_[db] = std::move(detached);
+}
+
 void Keyspace::FreeLater(std::unique_ptr<Database> detached) { reclaimer_->Add(std::move(detached)); }
 
 void Keyspace::FreeLater(Entry* entry) { reclaimer_->Add(entry); }

@@ -133,6 +133,12 @@ class Database {
     sum_ = &sum_of_its_own_;
     level_census_.Leave();
   }
+  // After LeaveSum: it is counted in these, as in the constructor.
+  void JoinSum(uint64_t* sum, std::atomic<uint64_t>* newest_level_keys) {
+    sum_ = sum;
+    *sum_ += entry_bytes_;
+    level_census_.Join(newest_level_keys);
+  }
   // Of the tables, and of the index of expiring keys.
   const TableContext& context() const { return context_; }
   const TableContext& index_context() const { return index_context_; }
@@ -263,6 +269,8 @@ class Keyspace {
   void Swap(uint32_t a, uint32_t b) { databases_[a].swap(databases_[b]); }
   // Empties a database at once and returns what it held, to be given to FreeLater in the end.
   std::unique_ptr<Database> Detach(uint32_t db);
+  // Replaces an empty database, which no snapshot uses, with one detached from a keyspace of the same slots.
+  void Attach(uint32_t db, std::unique_ptr<Database> detached);
   // Frees a small one here and now, another one through the reclaimer.
   void FreeLater(std::unique_ptr<Database> detached);
   // Frees an entry that is in no table, a large one through the reclaimer.

@@ -33,6 +33,11 @@ class LevelCensus {
     for (const auto& [slot, keys] : by_slot_) total_->fetch_sub(keys, std::memory_order_relaxed);
     total_ = nullptr;
   }
+  // After Leave: the keys are counted in *total from now on.
+  void Join(std::atomic<uint64_t>* total) {
+    total_ = total;
+    for (const auto& [slot, keys] : by_slot_) total_->fetch_add(keys, std::memory_order_relaxed);
+  }
 
  private:
   std::atomic<uint64_t>* total_;

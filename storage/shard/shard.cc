@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "glog/logging.h"
+#include "storage/base/wall_clock.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/sorted_set.h"
 #include "storage/log/log.h"
@@ -12,6 +13,12 @@
 #include "storage/shard/snapshot_engine.h"
 
 namespace skein::storage {
+namespace {
+
+// Commands of a Redis AOF or primary run at time 0, so that nothing expires. Records and access times need the clock.
+UnixMillis RealTime(UnixMillis now) { return now != 0 ? now : WallClock(); }
+
+}  // namespace
 
 Shard::Shard(const ShardOptions& options, Log* log)
     : options_(options),
@@ -32,7 +39,7 @@ void Shard::Begin(UnixMillis now, bool admitted) {
   deletes_expired_ = decides_expiry_ && (admitted || snapshot_ == nullptr || !snapshot_->overfull());
 }
 
-Lsn Shard::End() { return log_ == nullptr ? 0 : log_->EndRecord(now_); }
+Lsn Shard::End() { return log_ == nullptr ? 0 : log_->EndRecord(RealTime(now_)); }
 
 // ---- Lookup --------------------------------------------------------------------------------------------------------
 
@@ -75,11 +82,12 @@ Entry* Shard::Find(uint32_t db, const Key& key, Touch touch) {
 bool Shard::IsExpired(const Entry& entry) const { return entry.has_expiry() && now_ > entry.expire_at(); }
 
 uint32_t Shard::AccessNow(const Entry* entry) {
+  const UnixMillis now = RealTime(now_);
   if (!access_rule_.counts) [[likely]]
-    return LruClock(now_);
-  if (entry == nullptr) return FirstAccess(now_, access_rule_);
+    return LruClock(now);
+  if (entry == nullptr) return FirstAccess(now, access_rule_);
   random_state_ = random_state_ * 6364136223846793005u + 1442695040888963407u;
-  return NextAccess(entry->access(), now_, access_rule_, static_cast<uint32_t>(random_state_ >> 32));
+  return NextAccess(entry->access(), now, access_rule_, static_cast<uint32_t>(random_state_ >> 32));
 }
 
 // ---- Room ----------------------------------------------------------------------------------------------------------

@@ -331,6 +331,14 @@ def test_bench_measures_threads(ops: Ops) -> None:
 
 
 @skein_only
+def test_bench_measures_replication_from_redis(ops: Ops) -> None:
+    code, said = ops("bench", "follow", "--no-install", "--json", "--pairs", 1, "--keys", 200000)
+    assert code == 0, said
+    seconds = json.loads(said[said.index("{"):])["follow"]["seconds"]
+    assert list(seconds["medians"]) == ["skein", "redis"] and seconds["ratio"] > 0
+
+
+@skein_only
 def test_bench_measures_replication(ops: Ops) -> None:
     code, said = ops("bench", "fullsync", "--no-install", "--quick", "--json", "--pairs", 1, "--keys", 200000)
     assert code == 0, said

@@ -47,7 +47,7 @@ void Role(Call& call) {
   const Replication* const replication = call.node->replication();
   GatherFigures(call, [replication](ReplyWriter& reply, const Figures& figures) {
     const ReplicationInfo info = replication == nullptr ? ReplicationInfo() : replication->Info();
-    const auto offset = static_cast<int64_t>(figures.offset());
+    const auto offset = static_cast<int64_t>(ReportedOffset(info, figures.offset()));
     if (info.upstream) {
       reply.Array(5);
       reply.Bulk("slave");

@@ -47,15 +47,16 @@ void AsReplica(const Node& node, const Config& config, const ReplicationInfo& in
   out->Add("master_last_io_seconds_ago:{}", up && last_io >= 0 ? last_io / 1000 : -1);
   out->Add("master_sync_in_progress:{}", syncing ? 1 : 0);
   if (syncing) {
-    // How much will come is not known: a snapshot is sent while it is made. Redis says 0 of it then, and counts down.
+    // The size of a snapshot that is sent while it is made is not known. Redis says 0 of it then, and counts down.
+    const auto total = static_cast<int64_t>(info.redis ? info.redis->sync_bytes : 0);
     const auto read = static_cast<int64_t>(node.loading().loaded_bytes);
-    out->Add("master_sync_total_bytes:0");
+    out->Add("master_sync_total_bytes:{}", total);
     out->Add("master_sync_read_bytes:{}", read);
-    out->Add("master_sync_left_bytes:{}", -read);
-    out->Add("master_sync_perc:0.00");
+    out->Add("master_sync_left_bytes:{}", total - read);
+    out->Add("master_sync_perc:{:.2f}", total == 0 ? 0 : 100 * static_cast<double>(read) / static_cast<double>(total));
     out->Add("master_sync_last_io_seconds_ago:{}", last_io < 0 ? -1 : last_io / 1000);
   }
-  out->Add("slave_read_repl_offset:{}", offset);
+  out->Add("slave_read_repl_offset:{}", info.redis ? static_cast<uint64_t>(info.redis->read_offset) : offset);
   out->Add("slave_repl_offset:{}", offset);
   if (!up) out->Add("master_link_down_since_seconds:{}", down / 1000);
   out->Add("slave_priority:{}", config.replica_priority);
@@ -71,7 +72,12 @@ const char* LinkState(const ReplicationInfo& info) {
   return Name(least);
 }
 
-std::string ReplicationFields(const Node& node, const Config& config, const ReplicationInfo& info, uint64_t offset) {
+uint64_t ReportedOffset(const ReplicationInfo& info, uint64_t own) {
+  return info.redis ? static_cast<uint64_t>(info.redis->position.offset) : own;
+}
+
+std::string ReplicationFields(const Node& node, const Config& config, const ReplicationInfo& info, uint64_t own) {
+  const uint64_t offset = ReportedOffset(info, own);
   Lines out;
   out.Add("role:{}", info.upstream ? "slave" : "master");
   if (info.upstream) AsReplica(node, config, info, offset, &out);
@@ -86,10 +92,12 @@ std::string ReplicationFields(const Node& node, const Config& config, const Repl
   }
   constexpr const char* kFailoverStates[] = {"no-failover", "waiting-for-sync", "failover-in-progress"};
   out.Add("master_failover_state:{}", kFailoverStates[static_cast<size_t>(info.failover)]);
-  out.Add("master_replid:{}", info.primary_id.empty() ? node.run_id() : info.primary_id);
-  out.Add("master_replid2:{}", std::string(40, '0'));
+  const std::string& replid = info.redis ? info.redis->position.replid : info.primary_id;
+  const RedisPosition previous = info.redis ? info.redis->previous : RedisPosition();
+  out.Add("master_replid:{}", replid.empty() ? node.run_id() : replid);
+  out.Add("master_replid2:{}", previous.replid.empty() ? std::string(40, '0') : previous.replid);
   out.Add("master_repl_offset:{}", offset);
-  out.Add("second_repl_offset:-1");
+  out.Add("second_repl_offset:{}", previous.replid.empty() ? -1 : previous.offset + 1);
   out.Add("repl_backlog_active:{}", info.backlog_active ? 1 : 0);
   out.Add("repl_backlog_size:{}", config.repl_backlog_size);
   out.Add("repl_backlog_first_byte_offset:{}",
@@ -103,6 +111,10 @@ std::string FlowFields(const ReplicationInfo& info) {
   out.Add("master_catching_up:{}", info.catching_up ? 1 : 0);
   out.Add("holds_last_copy:{}", info.last_copy.empty() ? 0 : 1);
   if (!info.last_copy.empty()) out.Add("last_copy_status:{}", InfoValue(info.last_copy));
+  if (info.redis) {
+    out.Add("master_protocol:psync");
+    out.Add("replication_stopped:{}", info.stopped ? 1 : 0);
+  }
   out.Add("flows_unproven:{}", info.flows_unproven);
   out.Add("lost_records:{}", info.lost_records);
   out.Add("lost_bytes:{}", info.lost_bytes);

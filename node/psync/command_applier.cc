@@ -1,0 +1,113 @@
+#include "node/psync/command_applier.h"
+
+#include <string>
+#include <string_view>
+
+#include "fmt/format.h"
+#include "node/api/refusals.h"
+#include "node/psync/handshake.h"
+#include "node/util/words.h"
+#include "storage/base/wall_clock.h"
+#include "storage/import/import.h"
+#include "storage/log/record.h"
+
+namespace skein::node {
+namespace {
+
+using Argv = CommandReader::Argv;
+
+enum class StreamCommand : uint8_t { kData, kSelect, kPublish, kShardPublish, kGetAck, kPing };
+
+StreamCommand Classify(const Argv& argv) {
+  const std::string_view name = argv[0], first = argv.size() > 1 ? argv[1] : "";
+  if (IsWord(name, "select")) return StreamCommand::kSelect;
+  if (IsWord(name, "publish") && argv.size() == 3) return StreamCommand::kPublish;
+  if (IsWord(name, "spublish") && argv.size() == 3) return StreamCommand::kShardPublish;
+  if (IsWord(name, "replconf") && IsWord(first, "getack")) return StreamCommand::kGetAck;
+  return IsWord(name, "ping") ? StreamCommand::kPing : StreamCommand::kData;
+}
+
+absl::StatusOr<uint32_t> SelectedDatabase(const storage::DataSetOptions& options, const Argv& argv) {
+  int64_t db = 0;
+  if (argv.size() != 2 || !ParseInteger(argv[1], &db) || db < 0) return absl::DataLossError("invalid database");
+  if (absl::Status status = storage::CheckImportDatabase(options, static_cast<uint64_t>(db)); !status.ok()) {
+    return status;
+  }
+  return static_cast<uint32_t>(db);
+}
+
+// Adds the command's name and first argument, which is usually its key.
+absl::Status NamingCommand(const Argv& argv, const absl::Status& status) {
+  if (status.ok()) return status;
+  const std::string first = argv.size() > 1 ? " " + PrintableText(argv[1]) : "";
+  return {status.code(), fmt::format("the command '{}{}' cannot be applied: {}", PrintableText(argv[0]), first,
+                                     PrintableText(TextOf(status)))};
+}
+
+}  // namespace
+
+CommandApplier::CommandApplier(ShardHost* host, storage::DataSetOptions options, CommandCheck check, uint32_t db)
+    : host_(host), shards_{host->shard()}, options_(std::move(options)), check_(check), db_(db) {}
+
+absl::Status CommandApplier::Check(const Argv& argv) const {
+  const StreamCommand kind = Classify(argv);
+  if (kind == StreamCommand::kSelect) return SelectedDatabase(options_, argv).status();
+  const absl::Status status = kind == StreamCommand::kData ? check_(argv) : absl::OkStatus();
+  std::string key;
+  return options_.skip_unsupported && storage::IsUnsupportedKey(status, &key) ? absl::OkStatus() : status;
+}
+
+absl::Status CommandApplier::RunOnData(const Argv& argv) {
+  // The RDB file may have selected it.
+  if (db_ >= options_.databases) return storage::CheckImportDatabase(options_, db_);
+  absl::Status status = options_.run_command(shards_, db_, 0, argv);
+  std::string key;
+  if (status.ok() || !options_.skip_unsupported || !storage::IsUnsupportedKey(status, &key)) return status;
+  skipped_.Add("the primary's commands", {storage::RdbUnsupported::Kind::kKey, db_, key, TextOf(status)});
+  return absl::OkStatus();
+}
+
+absl::Status CommandApplier::Run(const Argv& argv) {
+  switch (Classify(argv)) {
+    case StreamCommand::kData:
+      return RunOnData(argv);
+    case StreamCommand::kSelect: {
+      const absl::StatusOr<uint32_t> db = SelectedDatabase(options_, argv);
+      db_ = db.value_or(db_);
+      return db.status();
+    }
+    case StreamCommand::kPublish:
+      host_->state().outbox->Publish(ListedMessage::Kind::kChannel, argv[1], argv[2], /*for_peers=*/false);
+      break;
+    case StreamCommand::kShardPublish:
+      host_->state().outbox->Publish(ListedMessage::Kind::kShardChannel, argv[1], argv[2], /*for_peers=*/false);
+      break;
+    case StreamCommand::kGetAck:
+      ack_requested_ = true;
+      break;
+    case StreamCommand::kPing:
+      break;
+  }
+  return absl::OkStatus();
+}
+
+absl::Status CommandApplier::Apply(CommandReader& unit) {
+  if (unit.is_transaction()) {
+    absl::Status known = unit.ForEach([this](const Argv& argv) { return NamingCommand(argv, Check(argv)); });
+    if (!known.ok()) return known;
+  }
+  // The log is this node's own, unlike that of a replica of Skein.
+  storage::Log* const log = host_->log();
+  if (log != nullptr) {
+    log->set_follows(false);
+    if (log->history().empty()) log->BeginReign(/*epoch=*/0, storage::WallClock());
+  }
+  absl::Status status = unit.ForEach([this](const Argv& argv) { return NamingCommand(argv, Run(argv)); });
+  const storage::Lsn end = host_->shard()->End();
+  if (end != 0) host_->state().whole = end;
+  if (log != nullptr) log->set_follows(true);
+  if (status.ok() || !unit.is_transaction()) return status;
+  return {status.code(), std::string(TextOf(status)) + "; the commands before it in its transaction were applied"};
+}
+
+}  // namespace skein::node

@@ -1,0 +1,89 @@
+#include "node/psync/handshake.h"
+
+#include <algorithm>
+#include <cctype>
+
+#include "fmt/format.h"
+#include "node/resp/resp.h"
+
+namespace skein::node {
+namespace {
+
+constexpr size_t kReplidSize = 40;
+// Far above any real offset, and low enough that counting on from it cannot overflow.
+constexpr int64_t kMaxOffset = int64_t{1} << 62;
+
+bool IsReplid(std::string_view text) {
+  return text.size() == kReplidSize && std::ranges::all_of(text, [](unsigned char c) { return std::isxdigit(c) != 0; });
+}
+
+bool TakePrefix(std::string_view prefix, std::string_view* text) {
+  if (!text->starts_with(prefix)) return false;
+  text->remove_prefix(prefix.size());
+  return true;
+}
+
+}  // namespace
+
+absl::StatusOr<std::optional<std::string_view>> TakePsyncLine(std::string_view* in) {
+  in->remove_prefix(std::min(in->size(), in->find_first_not_of('\n')));
+  const size_t end = in->substr(0, kMaxPsyncLine).find('\n');
+  if (end == std::string_view::npos) {
+    if (in->size() >= kMaxPsyncLine) return absl::InvalidArgumentError("the primary's reply is too long");
+    return std::nullopt;
+  }
+  std::string_view line = in->substr(0, end);
+  in->remove_prefix(end + 1);
+  if (line.ends_with('\r')) line.remove_suffix(1);
+  return line;
+}
+
+std::string PrintableText(std::string_view text) {
+  constexpr size_t kShown = 300;
+  std::string out;
+  for (const char c : text.substr(0, kShown)) {
+    out += c >= ' ' && c <= '~' ? std::string(1, c) : fmt::format("\\x{:02x}", static_cast<unsigned char>(c));
+  }
+  return text.size() > kShown ? out + "..." : out;
+}
+
+std::vector<std::vector<std::string>> ReplconfCommands(const std::string& ip, uint16_t port) {
+  std::vector<std::vector<std::string>> commands = {
+      {"REPLCONF", "listening-port", std::to_string(port)},
+      {"REPLCONF", "capa", "eof", "capa", "psync2"},
+      // Valkey chooses the RDB version by this, and needs its newest for hash fields with TTLs. Redis rejects it.
+      {"REPLCONF", "version", "9.0.0"}};
+  if (!ip.empty()) commands.push_back({"REPLCONF", "ip-address", ip});
+  return commands;
+}
+
+std::vector<std::string> PsyncCommand(const RedisPosition& position) {
+  if (position.replid.empty()) return {"PSYNC", "?", "-1"};
+  return {"PSYNC", position.replid, std::to_string(position.offset + 1)};
+}
+
+absl::StatusOr<PsyncReply> ParsePsyncReply(std::string_view line, const RedisPosition& asked) {
+  std::string_view rest = line;
+  if (TakePrefix("-", &rest)) {
+    const std::string why = "it refuses PSYNC: " + PrintableText(rest);
+    const bool soon = rest.starts_with("LOADING") || rest.starts_with("NOMASTERLINK");
+    return soon ? absl::UnavailableError(why) : absl::FailedPreconditionError(why);
+  }
+  if (TakePrefix("+FULLRESYNC ", &rest)) {
+    const std::string_view replid = rest.substr(0, kReplidSize);
+    rest.remove_prefix(replid.size());
+    int64_t offset = 0;
+    if (IsReplid(replid) && TakePrefix(" ", &rest) && ParseInteger(rest, &offset) && offset >= 0 &&
+        offset < kMaxOffset) {
+      return PsyncReply{.full = true, .position = {std::string(replid), offset}};
+    }
+  } else if (!asked.replid.empty() && TakePrefix("+CONTINUE", &rest)) {
+    if (rest.empty()) return PsyncReply{.full = false, .position = asked};
+    if (TakePrefix(" ", &rest) && IsReplid(rest)) {
+      return PsyncReply{.full = false, .position = {std::string(rest), asked.offset}};
+    }
+  }
+  return absl::InvalidArgumentError("unexpected reply to PSYNC: " + PrintableText(line));
+}
+
+}  // namespace skein::node

@@ -1,0 +1,42 @@
+// The replica's side of REPLCONF and PSYNC, without I/O.
+#ifndef SKEIN_NODE_PSYNC_HANDSHAKE_H_
+#define SKEIN_NODE_PSYNC_HANDSHAKE_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "node/replication/replication.h"
+
+namespace skein::node {
+
+// The longest line that a primary may send before the RDB file.
+inline constexpr size_t kMaxPsyncLine = 4096;
+
+// Removes the next line from `in`, after the newlines that a busy primary sends as keepalives. Nothing if it is
+// incomplete; an error if it is too long.
+absl::StatusOr<std::optional<std::string_view>> TakePsyncLine(std::string_view* in);
+
+// Text from the primary, shortened and escaped for the log and INFO.
+std::string PrintableText(std::string_view text);
+
+// The REPLCONF commands to send first. Each gets a reply of one line, and errors can be ignored. `ip` may be empty.
+std::vector<std::vector<std::string>> ReplconfCommands(const std::string& ip, uint16_t port);
+
+// Asks for the stream after `position`, or for a full synchronization if that has no ID.
+std::vector<std::string> PsyncCommand(const RedisPosition& position);
+
+struct PsyncReply {
+  bool full = false;
+  RedisPosition position;  // from which the stream continues
+};
+// `asked` is what PsyncCommand was given. Unavailable if the primary may accept the request soon.
+absl::StatusOr<PsyncReply> ParsePsyncReply(std::string_view line, const RedisPosition& asked);
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_PSYNC_HANDSHAKE_H_

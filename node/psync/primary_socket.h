@@ -1,0 +1,62 @@
+// A connection to a primary with its input and output buffers, on a loop's thread.
+#ifndef SKEIN_NODE_PSYNC_PRIMARY_SOCKET_H_
+#define SKEIN_NODE_PSYNC_PRIMARY_SOCKET_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "absl/status/statusor.h"
+#include "node/replication/flow_channel.h"
+#include "node/replication/loop_replication.h"
+#include "node/util/buffer.h"
+
+namespace skein::node {
+
+class PrimarySocket {
+ public:
+  PrimarySocket(LoopReplication* loop, std::unique_ptr<FlowChannel> channel);
+
+  // `on_input` is called when Read may find something, and may destroy this object. False: it cannot be watched.
+  bool Watch(std::function<void()> on_input);
+  // Whether `on_input` is wanted. Initially it is.
+  void set_reading(bool yes);
+
+  // Adds a bounded number of bytes to the input, and returns it. An error: the connection has ended.
+  absl::StatusOr<size_t> Read();
+  // Whether there is input that `on_input` will not announce.
+  bool has_pending() const { return channel_->has_pending(); }
+  // Valid until the next Read.
+  std::string_view input() const { return in_.view().substr(consumed_); }
+  void Consume(size_t size) { consumed_ += size; }
+
+  // Errors are left for Read to report, after the input that preceded them.
+  void Send(std::string_view bytes);
+  bool sending() const { return !out_.empty(); }
+
+  // CLOCK_MONOTONIC.
+  int64_t received_ms() const { return received_ms_; }
+  int64_t sent_ms() const { return sent_ms_; }
+  FlowClient Client() const;
+
+ private:
+  void Flush();
+
+  LoopReplication* const loop_;
+  const std::unique_ptr<FlowChannel> channel_;
+  FlowWatch watch_;
+  const uint64_t client_id_;
+  const int64_t created_ms_;
+  int64_t received_ms_, sent_ms_;
+  bool reading_ = true;
+  Buffer in_;
+  size_t consumed_ = 0;
+  std::string out_;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_PSYNC_PRIMARY_SOCKET_H_
