@@ -157,8 +157,7 @@ absl::Status RunSplit(Runner& runner, const CommandSpec& spec, const std::vector
 
 absl::Status CheckImportedCommand(const std::vector<std::string_view>& argv) {
   const CommandSpec* const spec = FindLoggedCommand(argv);
-  return spec == nullptr || spec->run == nullptr ? absl::UnimplementedError("this version does not know it")
-                                                 : absl::OkStatus();
+  return spec == nullptr || spec->run == nullptr ? UnknownLoggedCommand(argv) : absl::OkStatus();
 }
 
 absl::Status RunImportedCommand(const Config& config, const std::vector<storage::Shard*>& shards, uint32_t db,
