@@ -18,7 +18,7 @@ import random_commands  # noqa: E402
 MakeNode = Callable[..., harness.Node]
 BINARIES: dict[str, Callable[[], str | None]] = {
     "redis-7.0": lambda: shutil.which("redis-server"), "redis-8.8": peers.redis, "valkey-9.1": peers.valkey}
-LIBRARY = "#!lua name=%s\nredis.register_function('%s_push', function(keys) return redis.call('RPUSH', keys[1], %d) end)"
+LIBRARY = "#!lua name=%s\nredis.register_function('%s_push', function(keys) redis.call('RPUSH', keys[1], %d) end)"
 SCRIPT = "redis.call('SET', KEYS[1], redis.call('TIME')[2]) return redis.call('SPOP', KEYS[2])"
 
 # Commands whose outcome depends on chance or time, which a primary propagates in another form, and short TTLs.
@@ -151,7 +151,7 @@ def everything(node: harness.Node) -> dict[Any, Any]:
 
 def differences(one: harness.Node, other: harness.Node) -> dict[Any, tuple[Any, Any]]:
     left, right = everything(one), everything(other)
-    return {key: (left.get(key), right.get(key)) for key in left.keys() | right.keys() if left.get(key) != right.get(key)}
+    return {key: (left.get(key), right.get(key)) for key in left | right if left.get(key) != right.get(key)}
 
 
 def await_same(one: harness.Node, other: harness.Node) -> None:

@@ -1,5 +1,6 @@
 """REPLICAOF a live Redis 7.0, Redis 8.8 or Valkey 9.1.
 
+A primary does not propagate every change, so after random writes its own replica is the reference.
 FOLLOW_SEED selects other random writes, and FOLLOW_ROUNDS makes the differential test longer.
 """
 
@@ -14,11 +15,11 @@ import pytest
 
 import harness
 import resp
-import test_tls
 from conftest import skein_only
 from redis_primary import (BINARIES, LIBRARY, MakeNode, Writes, attach, await_offset, await_same, everything,
                            start_primary, start_replica)
 from replicas import Wire, await_that, caught_up, follow, linked, replication
+from test_tls import Site
 
 pytestmark = skein_only
 SEED = int(os.environ.get("FOLLOW_SEED", 1))
@@ -52,7 +53,6 @@ def attach_under_writes(writes: Writes, ports: dict[harness.Node, int]) -> None:
 @pytest.mark.parametrize("diskless, appendonly", [("yes", "yes"), ("no", "no")], ids=["diskless-aof", "disk-memory"])
 def test_random_writes_give_what_they_give_on_a_replica_of_the_same_server(
         make_node: MakeNode, kind: str, diskless: str, appendonly: str) -> None:
-    # A primary does not propagate every change to a consumer group, so its own replica is the reference.
     primary = start_primary(make_node, kind, repl_diskless_sync=diskless, repl_backlog_size="64mb",
                             rdb_key_save_delay=300, stream_node_max_entries=3, hz=100)
     reference = start_primary(make_node, kind, stream_node_max_entries=3)
@@ -97,7 +97,8 @@ def test_info_role_and_wait_are_as_with_a_redis_replica(make_node: MakeNode, kin
     expected |= dict.fromkeys(("master_repl_offset", "slave_repl_offset", "slave_read_repl_offset"),
                               theirs["master_repl_offset"])
     assert {name: ours[name] for name in expected} == expected
-    assert replica.call("ROLE") == [b"slave", b"127.0.0.1", primary.port, b"connected", int(theirs["master_repl_offset"])]
+    assert replica.call("ROLE") == [b"slave", b"127.0.0.1", primary.port, b"connected",
+                                    int(theirs["master_repl_offset"])]
     assert replica.call("REPLICAOF", "127.0.0.1", primary.port) == b"OK Already connected to specified master"
     assert replica.call("CLIENT", "KILL", "TYPE", "master") == 1
     await_that(lambda: syncs(primary) == (1, 1) and linked(replica))
@@ -204,6 +205,8 @@ def test_data_that_has_changed_meanwhile_gets_a_full_synchronization(make_node: 
 
 def test_the_aof_can_be_switched_and_rewritten_while_the_link_stays_up(make_node: MakeNode) -> None:
     primary, replica, chained = start_primary(make_node), start_replica(make_node), start_replica(make_node)
+    reference = start_primary(make_node)
+    attach(reference, primary.port)
     attach(replica, primary.port)
     follow(chained, replica)
 
@@ -217,11 +220,12 @@ def test_the_aof_can_be_switched_and_rewritten_while_the_link_stays_up(make_node
             replica.call(*words.split())
             writes.run(500, groups=False)
             await_that(idle)
-            await_same(primary, chained)
-    assert syncs(primary) == (1, 0)
+            await_offset(primary, reference)
+            await_same(reference, chained)
+    assert syncs(primary) == (2, 0)
     replica.kill()
     replica.directives["appendonly"] = "yes"
-    await_same(primary, replica.start())
+    await_same(reference, replica.start())
 
 
 def test_a_restarted_replica_serves_its_log_until_the_primary_is_back(make_node: MakeNode) -> None:
@@ -263,7 +267,7 @@ def test_password_and_user(make_node: MakeNode, kind: str) -> None:
 @each_primary
 @pytest.mark.parametrize("diskless", ["yes", "no"])
 def test_tls(make_node: MakeNode, tmp_path: pathlib.Path, kind: str, diskless: str) -> None:
-    site, port = test_tls.Site(tmp_path / "site"), harness.free_port()
+    site, port = Site(tmp_path / "site"), harness.free_port()
     primary = start_primary(make_node, kind, repl_diskless_sync=diskless, **site.directives(port))
     replica = start_replica(make_node, tls_replication="yes", **site.directives(0))
     primary.call("SET", "in-rdb", os.urandom(12 << 20))

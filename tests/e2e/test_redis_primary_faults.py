@@ -147,15 +147,9 @@ def test_a_corrupt_rdb_file_leaves_the_data(make_node: MakeNode, listener: socke
 
 
 def test_cluster_secret_rules_out_a_redis_primary(make_node: MakeNode) -> None:
-    primary, replica = start_primary(make_node), start_replica(make_node, cluster_secret="s" * 32)
+    primary, replica = start_primary(make_node), start_replica(make_node, cluster_secret=os.urandom(16).hex())
     replica.call("REPLICAOF", "127.0.0.1", primary.port)
     await_error(replica, "cannot prove cluster-secret")
-
-
-def with_own_data(make_node: MakeNode, **directives: Any) -> harness.Node:
-    replica = start_replica(make_node, **directives)
-    replica.call("SET", "own", 1)
-    return replica
 
 
 def with_keys(make_node: MakeNode, **directives: Any) -> harness.Node:
@@ -169,7 +163,9 @@ def with_keys(make_node: MakeNode, **directives: Any) -> harness.Node:
 @pytest.mark.parametrize("then", ["mend", "promote"])
 def test_an_interrupted_full_synchronization_leaves_the_data(make_node: MakeNode, appendonly: str, diskless: str,
                                                              then: str) -> None:
-    primary, replica = with_keys(make_node, repl_diskless_sync=diskless), with_own_data(make_node, appendonly=appendonly)
+    primary = with_keys(make_node, repl_diskless_sync=diskless)
+    replica = start_replica(make_node, appendonly=appendonly)
+    replica.call("SET", "own", 1)
     wire = Wire(primary.port)
     wire.limit = 1000000
     replica.call("REPLICAOF", "127.0.0.1", wire.port)
