@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "glog/logging.h"
+#include "storage/base/wall_clock.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/sorted_set.h"
 #include "storage/log/log.h"
@@ -13,6 +14,12 @@
 #include "storage/shard/snapshot_engine.h"
 
 namespace skein::storage {
+namespace {
+
+// Commands of a Redis AOF or primary run at time 0, so that nothing expires. Records and access times need the clock.
+UnixMillis RealTime(UnixMillis now) { return now != 0 ? now : WallClock(); }
+
+}  // namespace
 
 Shard::Shard(const ShardOptions& options, Log* log)
     : options_(options),
@@ -42,7 +49,7 @@ void Shard::Begin(UnixMillis now, bool admitted) {
 Lsn Shard::End() {
   if (!listeners_.empty()) [[unlikely]]
     EndListenersRecord();
-  return log_ == nullptr ? 0 : log_->EndRecord(now_);
+  return log_ == nullptr ? 0 : log_->EndRecord(RealTime(now_));
 }
 
 // ---- Lookup --------------------------------------------------------------------------------------------------------
@@ -86,11 +93,12 @@ Entry* Shard::Find(uint32_t db, const Key& key, Touch touch) {
 bool Shard::IsExpired(const Entry& entry) const { return entry.has_expiry() && now_ > entry.expire_at(); }
 
 uint32_t Shard::AccessNow(const Entry* entry) {
+  const UnixMillis now = RealTime(now_);
   if (!access_rule_.counts) [[likely]]
-    return LruClock(now_);
-  if (entry == nullptr) return FirstAccess(now_, access_rule_);
+    return LruClock(now);
+  if (entry == nullptr) return FirstAccess(now, access_rule_);
   random_state_ = random_state_ * 6364136223846793005u + 1442695040888963407u;
-  return NextAccess(entry->access(), now_, access_rule_, static_cast<uint32_t>(random_state_ >> 32));
+  return NextAccess(entry->access(), now, access_rule_, static_cast<uint32_t>(random_state_ >> 32));
 }
 
 // ---- Room ----------------------------------------------------------------------------------------------------------
