@@ -163,7 +163,8 @@ class Writer(threading.Thread):
         counter = "counter:%d" % self.random.randrange(COUNTERS)
         router.call("INCR", counter)
         self.counted[counter] += 1
-        router.call("RPUSH", LOG, "%0200d" % self.logged)
+        # The log soon counts as a large key, but then grows slowly: the largest value determines the tool's memory.
+        router.call("RPUSH", LOG, str(self.logged).zfill(200 if self.logged < 500 else 0))
         self.logged += 1
         commands: list[Command] = []
         for index in self.random.sample(range(self.keys), 8):
