@@ -31,7 +31,8 @@ inline std::vector<std::string> ReadUnits(std::string_view bytes, size_t piece,
   std::vector<std::string> units;
   std::string held;
   for (size_t at = 0; at < bytes.size(); at += piece) {
-    held = held + std::string(bytes.substr(at, piece));  // the bytes move
+    held += bytes.substr(at, piece);
+    held.shrink_to_fit();  // the bytes move
     absl::StatusOr<size_t> size = reader.Next(held);
     for (; size.ok() && *size != 0; size = reader.Next(held)) {
       units.push_back(UnitText(reader, *size));

@@ -174,7 +174,7 @@ def show_fullsync(row: Row, first: bool) -> None:
 def fill_mixed(server: servers.Server, keys: int) -> None:
     """Half of the keys are strings, half of those with a TTL. The others are small collections of the other types."""
     elements = ["element:%d" % number for number in range(8)]
-    pairs = [word for pair in enumerate(elements) for word in pair]
+    pairs = [word for number, element in enumerate(elements) for word in (str(number), element)]
     server.fill(0, keys // 4, VALUE)
     server.write(0, keys // 4, "SET", "expiring:__rand_int__", "__rand_int__", "EX", 100000)
     for command, words in (("HSET", pairs), ("RPUSH", elements), ("SADD", elements), ("ZADD", pairs)):

@@ -3,7 +3,7 @@
 import random
 import shutil
 import sys
-from typing import Any, Callable
+from typing import Any, Callable, Sequence
 
 import harness
 import peers
@@ -60,6 +60,15 @@ def await_offset(primary: harness.Node, replica: harness.Node) -> None:
     await_that(reached, lambda: "not at %d: %s\n%s" % (offset, replication(replica), replica.log_text()[-2000:]))
 
 
+def _known_difference(words: list[Any]) -> bool:
+    if words[0] == "XGROUP":  # The count of entries read would overflow, and every replica rejects the result.
+        return str(2**63 - 1) in words
+    if words[0] == "LREM":  # Redis 7.0 accepts this count. Later versions and Skein do not, so replication stops.
+        return str(-2**63) in words
+    # Bit commands also use these keys, and would expose the cached cardinality.
+    return words[0] == "PFCOUNT" and str(words[1]).startswith("{t}g")
+
+
 class Writes:
     """Seeded random writes of all types in several databases: valid and invalid, alone and in transactions."""
 
@@ -92,7 +101,7 @@ class Writes:
                 words = self.chance.choice(self.bits).command()
             else:
                 words = (self.groups if groups and pick < 0.35 else self.chance.choice(self.plain)).command()
-            if str(words[0]).upper() in self.writing:
+            if str(words[0]).upper() in self.writing and not _known_difference(words):
                 return words
 
     def run(self, count: int, groups: bool = True) -> None:
@@ -149,13 +158,20 @@ def everything(node: harness.Node) -> dict[Any, Any]:
     return found
 
 
-def differences(one: harness.Node, other: harness.Node) -> dict[Any, tuple[Any, Any]]:
-    left, right = everything(one), everything(other)
-    return {key: (left.get(key), right.get(key)) for key in left | right if left.get(key) != right.get(key)}
+def differences(references: Sequence[harness.Node], node: harness.Node) -> dict[Any, list[Any]]:
+    """What the node holds that none of the references agrees with: their values, then its own."""
+    held = [everything(each) for each in (*references, node)]
+    values = {key: [each.get(key) for each in held] for key in set().union(*held)}
+    return {key: found for key, found in values.items() if found[-1] not in found[:-1]}
 
 
-def await_same(one: harness.Node, other: harness.Node) -> None:
-    """Keys may still be expiring, so this allows for more than one look."""
-    await_that(lambda: not differences(one, other),
-               lambda: "\n".join("%r:\n  %.1500r\n  %.1500r" % (key, *both)
-                                 for key, both in list(differences(one, other).items())[:3]))
+def await_same(primary: harness.Node, node: harness.Node, its_replica: harness.Node | None = None) -> None:
+    """Keys may still be expiring, so this allows for more than one look.
+
+    With `its_replica`, a key may be as on either. A primary does not propagate every change, and a replica of Redis 8.8
+    can lose hash fields that its primary has.
+    """
+    references = [primary] if its_replica is None else [primary, its_replica]
+    await_that(lambda: not differences(references, node),
+               lambda: "\n".join("%.1500r" % each for key, found in list(differences(references, node).items())[:3]
+                                 for each in ([key], *([value] for value in found))))

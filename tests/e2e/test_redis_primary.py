@@ -1,6 +1,5 @@
 """REPLICAOF a live Redis 7.0, Redis 8.8 or Valkey 9.1.
 
-A primary does not propagate every change, so after random writes its own replica is the reference.
 FOLLOW_SEED selects other random writes, and FOLLOW_ROUNDS makes the differential test longer.
 """
 
@@ -51,7 +50,7 @@ def attach_under_writes(writes: Writes, ports: dict[harness.Node, int]) -> None:
 
 @each_primary
 @pytest.mark.parametrize("diskless, appendonly", [("yes", "yes"), ("no", "no")], ids=["diskless-aof", "disk-memory"])
-def test_random_writes_give_what_they_give_on_a_replica_of_the_same_server(
+def test_random_writes_give_what_they_give_on_the_primary_or_its_own_replica(
         make_node: MakeNode, kind: str, diskless: str, appendonly: str) -> None:
     primary = start_primary(make_node, kind, repl_diskless_sync=diskless, repl_backlog_size="64mb",
                             rdb_key_save_delay=300, stream_node_max_entries=3, hz=100)
@@ -71,12 +70,12 @@ def test_random_writes_give_what_they_give_on_a_replica_of_the_same_server(
             wire.mend()
             await_offset(primary, reference)
             await_offset(primary, replica)
-            await_same(reference, replica)
+            await_same(primary, replica, reference)
     assert syncs(primary) == (2, (ROUNDS + 1) // 3)
-    await_same(reference, chained)
+    await_same(primary, chained, reference)
     if appendonly == "yes":
         replica.kill()
-        await_same(reference, replica.start())
+        await_same(primary, replica.start(), reference)
 
 
 @each_primary
@@ -132,6 +131,17 @@ def test_a_replica_of_redis_as_the_primary_gives_the_selected_database(make_node
         attach(replica, middle.port)
         client.call("INCR", "n")  # without another SELECT in the stream
     await_same(primary, replica)
+
+
+def test_a_redis_replica_of_the_node_follows_a_change_of_primary(make_node: MakeNode) -> None:
+    first, second, last = (start_primary(make_node) for _ in range(3))
+    replica = start_replica(make_node)
+    attach(last, replica.port)
+    for primary in (first, second):
+        primary.call("SET", "in-rdb", primary.port)
+        attach(replica, primary.port)
+        primary.call("SET", "in-stream", primary.port, "EX", 1000)
+        await_same(primary, last)
 
 
 def test_only_the_primary_expires_keys(make_node: MakeNode) -> None:
@@ -221,11 +231,11 @@ def test_the_aof_can_be_switched_and_rewritten_while_the_link_stays_up(make_node
             writes.run(500, groups=False)
             await_that(idle)
             await_offset(primary, reference)
-            await_same(reference, chained)
+            await_same(primary, chained, reference)
     assert syncs(primary) == (2, 0)
     replica.kill()
     replica.directives["appendonly"] = "yes"
-    await_same(reference, replica.start())
+    await_same(primary, replica.start(), reference)
 
 
 def test_a_restarted_replica_serves_its_log_until_the_primary_is_back(make_node: MakeNode) -> None:
