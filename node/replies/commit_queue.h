@@ -61,6 +61,7 @@ class CommitQueue {
     }
   }
   // Whether a reply waits for a probe that has not been requested yet (LoopReplication::Probe).
+  bool probe_wanted() const { return quorum_.probe_wanted(); }
   bool TakeProbeRequest() { return quorum_.TakeProbeRequest(); }
   bool has_held() const { return !held_.empty(); }
   // After the logs have been written: sends what waited for no more than that, and queues the rest.

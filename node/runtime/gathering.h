@@ -19,6 +19,7 @@ class Gathering {
   // A client has sent something. `seen` is the client's, 0 at first, for this class alone.
   void Count(uint32_t* seen) {
     ++turn_;
+    ++unprobed_;
     ++reads_;
     if (*seen == window_) return;
     *seen = window_;
@@ -26,6 +27,16 @@ class Gathering {
   }
   // What a client has sent held so many commands.
   void CountCommands(size_t commands) { commands_ += commands; }
+
+  // Under write-commit quorum, when replies need a probe at the end of a turn: whether the loop first pauses for
+  // kPauseNanos and reads again. A probe costs as much as several reads, so a busy loop lets half of its clients share
+  // one.
+  bool DelaysProbe() {
+    if (unprobed_ < probe_share_ && probe_delays_++ < kMostProbeDelays) return true;
+    unprobed_ = probe_delays_ = 0;
+    return false;
+  }
+  bool delays_probe() const { return probe_delays_ != 0; }
 
   // At the end of a turn: how long to wait, or 0.
   int64_t PauseNanos(int64_t now_ms) {
@@ -38,12 +49,14 @@ class Gathering {
  private:
   static constexpr int64_t kWindowMs = 4;
   static constexpr uint32_t kReadsPerMs = 30, kClients = 16;
-  static constexpr uint32_t kEnough = 8;      // of a turn: more would save nothing
+  static constexpr uint32_t kEnough = 8;  // of a turn: more would save nothing
+  static constexpr uint32_t kMostProbeDelays = 4;
   static constexpr uint32_t kManyAtOnce = 4;  // commands a read
 
   void Judge(int64_t now_ms) {
     const bool pays = clients_ >= kClients && reads_ >= kReadsPerMs * (now_ms - since_ms_);
     pause_ = !pays ? 0 : commands_ >= kManyAtOnce * uint64_t{reads_} ? kLongPauseNanos : kPauseNanos;
+    probe_share_ = pays ? clients_ / 2 : 0;
     since_ms_ = now_ms;
     reads_ = clients_ = 0;
     commands_ = 0;
@@ -52,6 +65,7 @@ class Gathering {
 
   int64_t since_ms_ = 0;
   uint32_t window_ = 1, turn_ = 0, reads_ = 0, clients_ = 0;
+  uint32_t unprobed_ = 0, probe_share_ = 0, probe_delays_ = 0;
   uint64_t commands_ = 0;
   int64_t pause_ = 0;
 };

@@ -39,6 +39,27 @@ TEST_F(GatheringTest, PaysForManyClientsWithManyRequests) {
   EXPECT_EQ(Pauses(0, 50), 0) << "from the first turn on in which nobody is there";
 }
 
+TEST_F(GatheringTest, LetsHalfOfManyClientsShareAProbe) {
+  uint32_t seen = 0;
+  const auto delays = [&](int requests) {
+    int turns = 0;
+    do {
+      for (int i = 0; i < requests; ++i) gathering_.Count(&seen);
+    } while (gathering_.DelaysProbe() && ++turns < 100);
+    EXPECT_FALSE(gathering_.delays_probe());
+    return turns;
+  };
+  Pauses(5, 8);
+  delays(1);
+  EXPECT_EQ(delays(1), 0) << "few clients";
+  Pauses(5, 50);
+  Pauses(5, 50);
+  delays(1);
+  EXPECT_EQ(delays(25), 0);
+  EXPECT_EQ(delays(10), 2);
+  EXPECT_EQ(delays(0), 4) << "the clients have stopped sending";
+}
+
 TEST_F(GatheringTest, MakesNobodyWaitAlone) {
   Pauses(5, 1);
   EXPECT_EQ(Pauses(5, 1), 0) << "one client, as fast as it can";

@@ -45,7 +45,9 @@ bool LoopImpl::EndOfTurn() {
   if (!locks_.WriteLogs()) return false;
   if (loop_.stopped()) return true;
   // After the write, so that replicas get what a restart would find.
-  if (commits_.TakeProbeRequest()) replication_.Probe();
+  if (commits_.probe_wanted() && !connections_.io().gathering().DelaysProbe() && commits_.TakeProbeRequest()) {
+    replication_.Probe();
+  }
   if (replication_.has_senders()) {
     if (commits_.for_replica()) replication_.AskForNew();
     replication_.Send();
@@ -70,7 +72,11 @@ void LoopImpl::BeforeWait() {
   }
   loop_.BeginIdle();
   const timespec pause{0, connections_.io().gathering().PauseNanos(now_mono_ms())};
-  if (pause.tv_nsec != 0 && !commits_.waits().worth_a_look() && !upkeep_.busy()) {
+  if (commits_.probe_wanted() && connections_.io().gathering().delays_probe()) {
+    constexpr timespec kProbeDelay{0, Gathering::kPauseNanos};
+    clock_nanosleep(CLOCK_MONOTONIC, 0, &kProbeDelay, nullptr);
+    loop_.Wake();
+  } else if (pause.tv_nsec != 0 && !commits_.waits().worth_a_look() && !upkeep_.busy()) {
     clock_nanosleep(CLOCK_MONOTONIC, 0, &pause, nullptr);
   }
 }
