@@ -31,8 +31,9 @@ bool Fit(const std::vector<Transfer>& transfers, size_t most) {
 
 void MarkAssigned(const ClusterView& cluster, Configuration* configuration) {
   configuration->assigned_unix_ms = cluster.unix_ms();
-  // The record of a lost and forgotten owner can come back with a node that has missed the FORGET.
-  configuration->epoch = std::max(configuration->epoch, cluster.MaxEpoch()) + 1;
+  // The record of a lost and forgotten owner can come back with a node that has missed the FORGET. A new node keeps
+  // epoch 0, because tools send SET-CONFIG-EPOCH after ADDSLOTS.
+  if (cluster.MaxEpoch() > configuration->epoch) configuration->epoch = cluster.MaxEpoch() + 1;
 }
 
 std::string SlotChanges::WhyBusy(const Configuration& saved, const Transfer& transfer) const {

@@ -126,5 +126,15 @@ TEST_F(SlotChangesTest, TheSourceDoesNotResumeIfTheTargetWasFoundedAgain) {
   EXPECT_EQ(StageOf(source_), Stage::kGiven);
 }
 
+TEST_F(SlotChangesTest, AnAssignmentRaisesOnlyAnEpochThatIsNotTheHighest) {
+  for (const auto& [before, after] : {std::pair<uint64_t, uint64_t>{0, 2}, {1, 1}}) {
+    Configuration configuration;
+    configuration.epoch = before;
+    MarkAssigned(cluster_, &configuration);
+    EXPECT_EQ(configuration.epoch, after);
+    EXPECT_EQ(configuration.assigned_unix_ms, cluster_.now);
+  }
+}
+
 }  // namespace
 }  // namespace skein::bus::quorum
