@@ -364,6 +364,14 @@ class QuorumRun {
   // What an operator does for a node that has lost its disk. Returns what is still missing.
   std::string Rejoin() {
     const bus::TopologyPtr& own = world_.applied(wiped_);
+    // Its group may have given all slots away meanwhile, and its nodes have joined others.
+    bool dissolved = true;
+    for (int n = 0; n < world_.size(); ++n) {
+      const bus::TopologyPtr& t = world_.applied(n);
+      dissolved &= n == wiped_ || (t != nullptr && t->me().shard_id() != wiped_group_);
+    }
+    if (const int owner = dissolved ? PickOwner() : -1; owner >= 0)
+      wiped_group_ = world_.applied(owner)->me().shard_id();
     const int primary = Pick([&](const bus::Topology& t) {
       return t.me().primary && t.me().shard_id() == wiped_group_ && (t.quorum.leading || !t.quorum.governed);
     });
