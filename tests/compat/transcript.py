@@ -62,6 +62,14 @@ def _expiration(value: int, per_second: int, relative: bool) -> bytes:
     return b"at about %.6g" % at if relative else b"at %d" % value
 
 
+def _as_double(match: re.Match[bytes]) -> bytes:
+    try:
+        text = repr(float(match[1])).encode()
+    except ValueError:
+        return match[0]
+    return b"$%d\r\n%s" % (len(text), text)
+
+
 def _shortest_doubles(raw: bytes) -> bytes:
     """For about one double in a thousand, Redis prints more digits than are needed to identify it."""
     def shortest(match: re.Match[bytes]) -> bytes:
@@ -103,6 +111,8 @@ def canonical(words: Words, raw: bytes) -> bytes:
     if name in _UNORDERED and raw[:1] in b"*~%":
         if name.endswith(b"SCAN"):
             cursor, page = _elements(raw)[1]
+            if name == b"ZSCAN":  # The peers print the scores of a large set with 17 digits.
+                page = re.sub(rb"\$\d+\r\n(-?\d[-+.\de]{15,})(?=\r\n)", _as_double, page)
             return cursor + _sorted(page, _UNORDERED[name])
         return _sorted(raw, _UNORDERED[name])
     if name == b"XINFO" and raw[:1] in b"*%":

@@ -102,7 +102,13 @@ def test_slot_stats_count_traffic(make_cluster):
         assert stats[b"cpu-usec"] > 0 and stats[b"key-count"] == 1
         top = node.call("CLUSTER", "SLOT-STATS", "ORDERBY", "network-bytes-in", "LIMIT", 1)
         assert top[0][0] == slot
-        assert client.call("CONFIG", "RESETSTAT") == b"OK"
+        for other in (tag for tag in map(str, range(300)) if harness.owner(nodes, tag) is node):
+            client.call("GET", other)  # in either storage shard, so some are reset by the other loop
+            client.send("CONFIG", "RESETSTAT")
+            client.send("CLUSTER", "SLOT-STATS", "ORDERBY", "network-bytes-in", "LIMIT", 1)
+            assert client.reply() == b"OK"
+            fields = client.reply()[0][1]
+            assert fields[fields.index(b"network-bytes-in") + 1] == 0
         assert slot_stats(node, "SLOTSRANGE", slot, slot)[slot][b"network-bytes-in"] == 0
         client.call("CONFIG", "SET", "cluster-slot-stats-enabled", "no")
         assert slot_stats(node, "SLOTSRANGE", slot, slot)[slot] == {b"key-count": 1}

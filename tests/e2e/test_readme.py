@@ -79,6 +79,7 @@ def test_L46_the_commands_of_the_pages_work(tmp_path: pathlib.Path, page: pathli
             words = command.split()
             if words[0] in ELSEWHERE:
                 continue
+            assert not re.search(r"\b6379\b", command), "this could reach a server of the user: " + command
             command = re.sub(r"\b70(0[0-9])\b", lambda match: str(port + int(match.group(1))), command)
             command = command.replace("bazel-bin/node/skein-node", shlex.quote(harness.BINARY))
             if words[0] == "ops/up":

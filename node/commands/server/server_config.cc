@@ -57,7 +57,9 @@ void ConfigRewriteCommand(Call& call) {
 
 void ConfigResetstat(Call& call) {
   call.node->ResetStats();
-  call.reply->Ok();
+  // The other loops reset their counters before they answer.
+  call.node->GatherLoops(
+      call, [](Loop&) { return std::string(); }, [](ReplyWriter& reply, const auto&) { reply.Ok(); });
 }
 
 void ConfigHelp(Call& call) {
