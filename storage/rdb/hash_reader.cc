@@ -1,5 +1,6 @@
 // Hashes as the RDB format has them.
 
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -16,6 +17,8 @@ class HashBuilder {
  public:
   explicit HashBuilder(RdbReader* reader) : reader_(reader), entry_(HashOps::New({}, kNoExpiry, 0)) {}
 
+  // Makes room for the first fields and values.
+  void Reserve(std::span<const std::string_view> words) { entry_.reset(HashOps::New({}, kNoExpiry, 0, words)); }
   bool Add(std::string_view field, std::string_view value, UnixMillis expire_at = kNoExpiry) {
     bool added;
     entry_.reset(HashOps::Set(entry_.release(), {field, value, expire_at}, HashLimits::None(), &added));
@@ -85,19 +88,18 @@ bool ReadPackedHash(PackedList::Kind kind, bool timed, RdbReader* reader, HashBu
   std::string_view bytes;
   if (!reader->String(&storage, &bytes)) return false;
   PackedList list(kind, bytes);
-  IntText texts[3];
-  std::string_view field;
-  while (list.Next(&field, &texts[0])) {
-    std::string_view value;
-    std::string_view time;
-    UnixMillis at = 0;
-    if (!list.Next(&value, &texts[1]) || (timed && !list.Next(&time, &texts[2]))) {
-      return reader->Damaged("a packed hash ends within a field");
+  const size_t each = timed ? 3 : 2;
+  std::span<const std::string_view> words = list.NextBatch();
+  if (!timed) hash->Reserve(words);
+  for (; !words.empty(); words = list.NextBatch()) {
+    if (words.size() % each != 0) return reader->Damaged("a packed hash ends within a field");
+    for (size_t i = 0; i < words.size(); i += each) {
+      UnixMillis at = 0;
+      if (timed && (!ParseCanonicalInteger(words[i + 2], &at) || at < 0)) {
+        return reader->Damaged("a field expires at no time that there is");
+      }
+      if (!hash->Add(words[i], words[i + 1], at == 0 ? kNoExpiry : at)) return false;
     }
-    if (timed && (!ParseCanonicalInteger(time, &at) || at < 0)) {
-      return reader->Damaged("a field expires at no time that there is");
-    }
-    if (!hash->Add(field, value, at == 0 ? kNoExpiry : at)) return false;
   }
   return list.whole() || reader->Damaged("a packed hash is damaged");
 }

@@ -1,4 +1,5 @@
 // Lists as the RDB format has them.
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -23,7 +24,7 @@ class ListBuilder {
   bool ReadElement() {
     std::string_view element;
     if (!reader_->String(&storage_, &element)) return false;
-    Add(element);
+    Add({&element, 1});
     return true;
   }
   // A string with the next ones.
@@ -31,16 +32,16 @@ class ListBuilder {
     std::string_view bytes;
     if (!reader_->String(&storage_, &bytes)) return false;
     PackedList list(kind, bytes);
-    IntText text;
-    for (std::string_view element; list.Next(&element, &text);) Add(element);
+    for (auto elements = list.NextBatch(); !elements.empty(); elements = list.NextBatch()) Add(elements);
     return list.whole() || reader_->Damaged("a packed list is damaged");
   }
   EntryPtr Take() { return std::move(entry_); }
 
  private:
   // What it is called is for the shard to say that takes it.
-  void Add(std::string_view element) {
-    entry_.reset(ListOps::Push(entry_.release(), ListEnd::kRight, {&element, 1}, {}));
+  void Add(std::span<const std::string_view> elements) {
+    if (List(*entry_).size() == 0) entry_.reset(ListOps::New({}, kNoExpiry, 0, elements));
+    entry_.reset(ListOps::Push(entry_.release(), ListEnd::kRight, elements, {}));
   }
 
   RdbReader* const reader_;

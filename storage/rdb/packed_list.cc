@@ -1,6 +1,7 @@
 // Source: the descriptions of the formats at the head of listpack.c, ziplist.c and zipmap.c of Redis 7.2.
 #include "storage/rdb/packed_list.h"
 
+#include <array>
 #include <charconv>
 #include <cstring>
 
@@ -56,6 +57,15 @@ bool PackedList::Next(std::string_view* element, IntText* scratch) {
   }
   if (!found) left_ = {};
   return found;
+}
+
+std::span<const std::string_view> PackedList::NextBatch() {
+  constexpr size_t kBatch = 258;  // a multiple of 2 and 3
+  thread_local std::array<std::string_view, kBatch> elements;
+  thread_local std::array<IntText, kBatch> texts;
+  size_t count = 0;
+  while (count < kBatch && Next(&elements[count], &texts[count])) ++count;
+  return {elements.data(), count};
 }
 
 bool PackedList::Take(size_t size, std::string_view* taken) {

@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <span>
 #include <string_view>
 
 #include "storage/keyspace/entry.h"
@@ -20,6 +21,9 @@ class PackedList {
   // The next element: a view of the bytes, or of *scratch if it is a number. False at the end, and if what follows is
   // malformed: see whole().
   bool Next(std::string_view* element, IntText* scratch);
+  // The next elements, valid until the thread's next call; none where Next would return false. Only the last batch can
+  // end within a pair or a triple. A small collection is one batch, so its entry can be allocated at its final size.
+  std::span<const std::string_view> NextBatch();
   // The end has been reached, and it is where it should be.
   bool whole() const { return whole_; }
 

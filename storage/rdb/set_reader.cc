@@ -1,6 +1,7 @@
 // Sets as the RDB format has them.
 #include <charconv>
 #include <cstring>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -18,6 +19,10 @@ class SetBuilder {
   explicit SetBuilder(RdbReader* reader)
       : reader_(reader), entry_(SetOps::New({}, kNoExpiry, 0, {}, SetLimits::None())) {}
 
+  // Makes room for the first members.
+  void Reserve(std::span<const std::string_view> members) {
+    entry_.reset(SetOps::New({}, kNoExpiry, 0, members, SetLimits::None()));
+  }
   bool Add(std::string_view member) {
     bool added;
     entry_.reset(SetOps::Add(entry_.release(), member, SetLimits::None(), &added));
@@ -45,9 +50,11 @@ bool ReadPackedSet(RdbReader* reader, SetBuilder* set) {
   std::string_view bytes;
   if (!reader->String(&storage, &bytes)) return false;
   PackedList list(PackedList::Kind::kListpack, bytes);
-  IntText text;
-  for (std::string_view member; list.Next(&member, &text);) {
-    if (!set->Add(member)) return false;
+  std::span<const std::string_view> members = list.NextBatch();
+  for (set->Reserve(members); !members.empty(); members = list.NextBatch()) {
+    for (const std::string_view member : members) {
+      if (!set->Add(member)) return false;
+    }
   }
   return list.whole() || reader->Damaged("a packed set is damaged");
 }

@@ -3,6 +3,7 @@
 #include <charconv>
 #include <cmath>
 #include <limits>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -19,6 +20,12 @@ class SortedSetBuilder {
  public:
   explicit SortedSetBuilder(RdbReader* reader) : reader_(reader), entry_(SortedSetOps::New({}, kNoExpiry, 0)) {}
 
+  // Makes room for the first members, each of which is followed by its score.
+  void Reserve(std::span<const std::string_view> words) {
+    size_t bytes = 0;
+    for (size_t i = 0; i < words.size(); i += 2) bytes += SortedBlock::SizeOf(words[i]);
+    entry_.reset(SortedSetOps::New({}, kNoExpiry, 0, SortedBlock::RoomFor(words.size() / 2, bytes)));
+  }
   bool Add(std::string_view member, double score) {
     if (std::isnan(score)) return reader_->Damaged("a score is not a number");
     bool added;
@@ -83,14 +90,15 @@ bool ReadPacked(PackedList::Kind kind, RdbReader* reader, SortedSetBuilder* set)
   std::string_view bytes;
   if (!reader->String(&storage, &bytes)) return false;
   PackedList list(kind, bytes);
-  IntText texts[2];
-  for (std::string_view member; list.Next(&member, &texts[0]);) {
-    std::string_view text;
-    double score;
-    if (!list.Next(&text, &texts[1]) || !ParseScore(text, &score)) {
-      return reader->Damaged("a packed sorted set has a member without a score");
+  std::span<const std::string_view> words = list.NextBatch();
+  for (set->Reserve(words); !words.empty(); words = list.NextBatch()) {
+    for (size_t i = 0; i < words.size(); i += 2) {
+      double score = 0;
+      if (i + 1 == words.size() || !ParseScore(words[i + 1], &score)) {
+        return reader->Damaged("a packed sorted set has a member without a score");
+      }
+      if (!set->Add(words[i], score)) return false;
     }
-    if (!set->Add(member, score)) return false;
   }
   return list.whole() || reader->Damaged("a packed sorted set is damaged");
 }
