@@ -8,6 +8,7 @@
 #include "absl/container/inlined_vector.h"
 #include "glog/logging.h"
 #include "storage/base/limits.h"
+#include "storage/base/prefetch.h"
 
 namespace skein::node {
 namespace {
@@ -201,7 +202,7 @@ void Dispatcher::Prefetch(const ClientSession& s) {
     if (!locks_.Holds(host)) continue;
     shards[i] = host.shard();
     shards[i]->Prefetch(s.st.db, *p.key, 0);
-    if (host.log() != nullptr) __builtin_prefetch(&host.state().slots[p.slot / shards_.count()], /*rw=*/1);
+    if (host.log() != nullptr) storage::PrefetchToWrite(&host.state().slots[p.slot / shards_.count()]);
     fields = fields || p.info->field != 0;
   }
   for (int stage = 1; stage < 3; ++stage) {

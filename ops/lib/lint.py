@@ -47,6 +47,18 @@ def check(names: list[str], tool: str, *options: str) -> bazel.Counts:
     return counts
 
 
+def prefetches() -> bazel.Counts:
+    """GCC can remove a bare prefetch without a warning, so only one header may use it."""
+    header = "storage/base/prefetch.h"
+    counts = bazel.Counts()
+    for name in bazel.tracked_files():
+        source = name.endswith((".cc", ".h")) and not is_test(name) and name != header
+        if source and b"__builtin_prefetch" in (bazel.ROOT / name).read_bytes():
+            counts.fail("lint %s: use %s instead of __builtin_prefetch" % (name, header))
+    counts.passed = int(not counts.failed)
+    return counts
+
+
 def run(full: bool) -> bazel.Counts:
     """Unless `full`, clang-tidy reads only the files that have changed since the last release."""
     new = sorted(files_since(releases.FIRST, "A"))
@@ -57,6 +69,7 @@ def run(full: bool) -> bazel.Counts:
     counts.add(check(python, "flake8"))
     counts.add(check([name for name in python if not is_test(name)], "mypy"))
     counts.add(clang_tidy.run([name for name in sources if full or name in changed], use_cache=not full))
+    counts.add(prefetches())
     for page in links.pages():
         broken = links.broken(page)
         for line in broken:

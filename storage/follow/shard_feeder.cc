@@ -12,8 +12,6 @@ namespace skein::storage {
 namespace {
 
 constexpr size_t kMostOnTheirWay = 4;
-// Items whose memory is fetched together.
-constexpr size_t kFetched = 64;
 
 }  // namespace
 
@@ -66,9 +64,7 @@ std::shared_ptr<ItemBatch> ShardFeeder::TakeBatch() {
 
 absl::Status ShardFeeder::PostItems(std::shared_ptr<ItemBatch> batch) {
   const auto load = [this, batch](Shard& shard) {
-    std::span<const RdbItem> items = batch->items();
-    for (; items.size() > kFetched; items = items.subspan(kFetched)) shard.LoadItems(items.first(kFetched));
-    shard.LoadItems(items);
+    shard.LoadItems(batch->items());
     batch->Clear();
     const std::lock_guard<std::mutex> lock(mutex_);
     if (spare_.size() < kMostOnTheirWay) spare_.push_back(batch);

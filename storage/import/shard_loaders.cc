@@ -6,7 +6,6 @@
 #include <condition_variable>
 #include <deque>
 #include <mutex>
-#include <span>
 #include <string>
 #include <thread>
 #include <utility>
@@ -23,8 +22,6 @@ constexpr size_t kBatchKeys = 512;
 constexpr size_t kBatchBytes = 256u << 10;
 // Batches that may wait for a thread.
 constexpr size_t kMostWaiting = 8;
-// Items whose memory is fetched together.
-constexpr size_t kFetched = 64;
 
 }  // namespace
 
@@ -66,10 +63,7 @@ class ShardLoaders::Worker {
       waiting_.pop_front();
       lock.unlock();
       changed_.notify_all();
-      const std::span<const RdbItem> items = batch.items.items();
-      for (size_t at = 0; at < items.size(); at += kFetched) {
-        batch.shard->LoadItems(items.subspan(at, std::min(kFetched, items.size() - at)));
-      }
+      batch.shard->LoadItems(batch.items.items());
       lock.lock();
     }
   }

@@ -7,6 +7,7 @@
 
 #include "glog/logging.h"
 #include "storage/base/memory.h"
+#include "storage/base/prefetch.h"
 #include "storage/keyspace/reclaimer.h"
 #include "storage/keyspace/stream.h"
 
@@ -86,6 +87,12 @@ uint64_t Database::bytes_in_slot(uint16_t slot) const {
   const uint32_t local = LocalOf(slot);
   const Page* const page = pages_[local / kPageSlots].page;
   return page == nullptr ? 0 : page->entry_bytes[local % kPageSlots];
+}
+
+void Database::PrefetchForInsert(const Key& key, bool expires) const {
+  const uint32_t local = LocalOf(key.slot);
+  if (const Page* const page = pages_[local / kPageSlots].page) PrefetchToRead(&page->entry_bytes[local % kPageSlots]);
+  if (expires) expires_.PrefetchBucket(key.hash);
 }
 
 void Database::InsertIntoTable(const Key& key, Entry* entry) {
@@ -381,7 +388,7 @@ size_t Database::NextBuckets(Walk* walk, Bucket** out, size_t max) const {
     const uint32_t buckets = table.buckets();
     while (n < max && walk->bucket < buckets) {
       out[n] = table.BucketAt(walk->bucket++);
-      __builtin_prefetch(out[n++], /*rw=*/1);
+      PrefetchToWrite(out[n++]);
     }
     if (walk->bucket >= buckets) *walk = {local + 1, 0};
   }

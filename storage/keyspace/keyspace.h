@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "absl/functional/function_ref.h"
+#include "storage/base/prefetch.h"
 #include "storage/base/types.h"
 #include "storage/keyspace/due_index.h"
 #include "storage/keyspace/entry.h"
@@ -80,13 +81,15 @@ class Database {
   void Prefetch(const Key& key, int stage) const {
     const Table& table = SlotTable(key.slot);
     if (stage == 0) {
-      __builtin_prefetch(&table);
+      PrefetchToRead(&table);
     } else if (stage == 1) {
       table.PrefetchBucket(key.hash);
     } else {
       table.PrefetchEntry(key.hash);
     }
   }
+  // Prefetches what inserting the key touches besides its table.
+  void PrefetchForInsert(const Key& key, bool expires) const;
 
   // ---- All keys ----------------------------------------------------------------------------------------------------
   uint64_t size() const { return keys_; }

@@ -6,6 +6,7 @@
 
 #include "glog/logging.h"
 #include "storage/base/memory.h"
+#include "storage/base/prefetch.h"
 
 namespace skein::storage {
 namespace {
@@ -120,11 +121,11 @@ void Table::PrefetchEntry(uint64_t hash) const {
   for (const uint64_t word : b->words) {
     if ((word & ~Bucket::kPointerMask) != tag || word == 0) continue;
     const auto* p = reinterpret_cast<const char*>(Bucket::EntryOf(word));
-    __builtin_prefetch(p);
-    __builtin_prefetch(p + 40);  // a 48-byte entry often lies on two lines
+    PrefetchToRead(p);
+    PrefetchToRead(p + 40);  // a 48-byte entry often lies on two lines
     return;
   }
-  if (b->next() != nullptr) __builtin_prefetch(b->next());
+  if (b->next() != nullptr) PrefetchToRead(b->next());
 }
 
 void Table::Append(Bucket* head, uint64_t word, TableContext* context) {
@@ -197,7 +198,7 @@ void Table::Split(TableContext* context) {
   const bool by_tag = bit < (1u << kTagIndexBits);
   if (!by_tag) {
     for (const Bucket* b = from; b != nullptr; b = b->next()) {
-      for (const uint64_t word : b->words) __builtin_prefetch(Bucket::EntryOf(word));
+      for (const uint64_t word : b->words) PrefetchToRead(Bucket::EntryOf(word));
     }
   }
   Bucket* keep = from;

@@ -18,6 +18,7 @@
 #include <cstdint>
 #include <string_view>
 
+#include "storage/base/prefetch.h"
 #include "storage/keyspace/entry.h"
 
 namespace skein::storage {
@@ -118,7 +119,7 @@ class alignas(32) Table {
 
   // Hints the bucket that Find(hash) will read.
   void PrefetchBucket(uint64_t hash) const {
-    if (buckets_ != 0) __builtin_prefetch(At(IndexOf(hash)));
+    if (buckets_ != 0) PrefetchToRead(At(IndexOf(hash)));
   }
   // Hints the entry that Find(hash) will read, reading the bucket.
   void PrefetchEntry(uint64_t hash) const;

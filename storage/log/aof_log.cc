@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "glog/logging.h"
+#include "storage/base/prefetch.h"
 #include "storage/log/effect_text.h"
 #include "storage/log/records.h"
 
@@ -61,7 +62,7 @@ absl::Status AofLog::WhyNot() const {
 
 void AofLog::OpenRecord(uint32_t db, uint16_t slot) {
   header_ = tail_.Reserve(kRecordHeaderSize);
-  for (size_t line = 0; line < 2; ++line) __builtin_prefetch(header_ + kFetchAhead + line * kCacheLine, /*rw=*/1);
+  for (size_t line = 0; line < 2; ++line) PrefetchToWrite(header_ + kFetchAhead + line * kCacheLine);
   tail_.Advance(header_ + kRecordHeaderSize);
   record_db_ = current_db_ = db;
   record_slot_ = slot;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "glog/logging.h"
+#include "storage/base/prefetch.h"
 #include "storage/log/effect_text.h"
 
 namespace skein::storage {
@@ -27,7 +28,7 @@ void MemoryLog::AppendEffect(uint32_t db, uint16_t slot, const LoggedEffect& eff
   DCHECK(!follows_);
   if (record_ == nullptr) {
     MakeRoom(kRecordHeaderSize + EffectBound(effect));
-    for (size_t line = 0; line < 2; ++line) __builtin_prefetch(record_ + kPrefetchBytes + line * kLineBytes, /*rw=*/1);
+    for (size_t line = 0; line < 2; ++line) PrefetchToWrite(record_ + kPrefetchBytes + line * kLineBytes);
     record_size_ = kRecordHeaderSize;
     record_db_ = current_db_ = db;
     record_slot_ = slot;

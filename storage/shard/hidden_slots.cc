@@ -1,6 +1,7 @@
 // Keys of slots that are not, or no longer, this node's.
 #include <vector>
 
+#include "storage/base/prefetch.h"
 #include "storage/base/slot.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/shard/effect_rows.h"
@@ -21,7 +22,7 @@ uint64_t Shard::VisibleKeyCount(uint32_t db) const {
 uint64_t Shard::DeleteInSlot(uint32_t db, uint16_t slot, uint64_t cursor, size_t count) {
   std::vector<const Entry*> found;
   cursor = Scan(db, cursor, count, slot, [&found](const Entry& entry) {
-    __builtin_prefetch(&entry);
+    PrefetchToRead(&entry);
     found.push_back(&entry);
   });
   for (const Entry* entry : found) {

@@ -2,6 +2,7 @@
 #include <vector>
 
 #include "glog/logging.h"
+#include "storage/base/prefetch.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/value_type.h"
 #include "storage/rdb/decoder.h"
@@ -38,10 +39,21 @@ void Shard::LoadItems(std::span<const RdbItem> items) {
   thread_local std::vector<Key> keys;
   keys.clear();
   for (const RdbItem& item : items) keys.emplace_back(item.key);
-  for (int stage = 0; stage < 3; ++stage) {
-    for (size_t i = 0; i < items.size(); ++i) Prefetch(items[i].db, keys[i], stage);
+  // Each stage runs this many items ahead of the next, so that cache misses overlap with the work on other items.
+  constexpr size_t kLead = 4;
+  for (size_t step = 0; step < items.size() + 3 * kLead; ++step) {
+    // These wrap around during the first steps.
+    const size_t bucket = step - kLead, entry = step - 2 * kLead, load = step - 3 * kLead;
+    if (step < items.size()) Prefetch(items[step].db, keys[step], 0);
+    if (bucket < items.size()) {
+      const Database& database = keyspace_->db(items[bucket].db);
+      database.Prefetch(keys[bucket], 1);
+      database.PrefetchForInsert(keys[bucket], items[bucket].expire_at != kNoExpiry);
+      PrefetchToRead(items[bucket].entry);
+    }
+    if (entry < items.size()) Prefetch(items[entry].db, keys[entry], 2);
+    if (load < items.size()) Load(items[load], keys[load]);
   }
-  for (size_t i = 0; i < items.size(); ++i) Load(items[i], keys[i]);
 }
 
 // ---- RESTORE -------------------------------------------------------------------------------------------------------

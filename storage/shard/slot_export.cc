@@ -4,6 +4,7 @@
 #include <array>
 #include <utility>
 
+#include "storage/base/prefetch.h"
 #include "storage/keyspace/hash.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/stream.h"
@@ -116,7 +117,7 @@ absl::StatusOr<std::vector<SlotExport::Piece>> SlotExport::Take(Shard& shard, si
       found.clear();
       cursor_ =
           shard.Scan(db_, cursor_, std::min(keys, kAtOnce), static_cast<uint16_t>(slot_), [&](const Entry& entry) {
-            __builtin_prefetch(&entry);
+            PrefetchToRead(&entry);
             found.push_back(&entry);
           });
       for (const Entry* entry : found) {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "glog/logging.h"
+#include "storage/base/prefetch.h"
 #include "storage/keyspace/reclaimer.h"
 
 namespace skein::storage {
@@ -80,10 +81,10 @@ void Snapshot::PrefetchEntries(const Bucket& head) {
   for (const uint64_t word : head.words) {
     if (word == 0) return;
     const auto* p = reinterpret_cast<const char*>(Bucket::EntryOf(word));
-    __builtin_prefetch(p);
-    __builtin_prefetch(p + 64);
+    PrefetchToRead(p);
+    PrefetchToRead(p + 64);
   }
-  if (head.next() != nullptr) __builtin_prefetch(head.next());
+  if (head.next() != nullptr) PrefetchToRead(head.next());
 }
 
 void Snapshot::SaveChain(uint32_t db, const Bucket& head) {

@@ -7,6 +7,7 @@
 
 #include "glog/logging.h"
 #include "storage/base/memory.h"
+#include "storage/base/prefetch.h"
 
 namespace skein::storage {
 namespace {
@@ -173,7 +174,7 @@ bool ListTree::Show(const Node* node, uint64_t elements, uint64_t first, uint64_
   const Child* child = inner->children + FindChild(inner, elements, &first);
   for (; left > 0; ++child) {
     const uint64_t number = std::min(left, child->sum.elements - first);
-    if (number < left) __builtin_prefetch(child[1].node);
+    if (number < left) PrefetchToRead(child[1].node);
     if (!Show(child->node, child->sum.elements, first, first + number, fn)) return false;
     first = 0;
     left -= number;

@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "absl/functional/function_ref.h"
+#include "storage/base/prefetch.h"
 #include "storage/values/shared_array.h"
 #include "storage/values/tags.h"
 
@@ -38,7 +39,7 @@ class MemberIndex {
            PageAt(AddressOf(hash))->Find(hash, [&](uint32_t, uint32_t number) { return is_there(number); }) >= 0;
   }
   void Prefetch(uint64_t hash) const {
-    if (size_ != 0) __builtin_prefetch(PageAt(AddressOf(hash)));
+    if (size_ != 0) PrefetchToRead(PageAt(AddressOf(hash)));
   }
 
   void Insert(uint64_t hash, uint32_t number);

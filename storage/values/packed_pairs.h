@@ -22,6 +22,7 @@
 #include <cstring>
 #include <string_view>
 
+#include "storage/base/prefetch.h"
 #include "storage/base/types.h"
 
 namespace skein::storage {
@@ -59,12 +60,12 @@ class PackedPairs {
   }
   // Hints the memory that Find reads: the tags of the first pairs, and behind them the pair.
   void PrefetchTags() const {
-    __builtin_prefetch(at_);
-    __builtin_prefetch(at_ + 64);
+    PrefetchToRead(at_);
+    PrefetchToRead(at_ + 64);
   }
   void PrefetchPair(uint8_t tag) const {
     const int place = FindTagged(tag, [](uint32_t) { return true; });
-    if (place >= 0) __builtin_prefetch(PairAt(static_cast<uint32_t>(place)));
+    if (place >= 0) PrefetchToRead(PairAt(static_cast<uint32_t>(place)));
   }
   FieldValue At(uint32_t place) const { return Read(PairAt(place)); }
   template <typename F>

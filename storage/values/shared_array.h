@@ -16,11 +16,9 @@
 #include <vector>
 
 #include "storage/base/memory.h"
+#include "storage/base/prefetch.h"
 
 namespace skein::storage {
-
-// Asks for memory that will be written soon, while other such are still on their way.
-inline void PrefetchToWrite(const void* at) { __builtin_prefetch(at, 1); }
 
 // `Owners` says what a segment that is copied or freed does to its words: Prefetch(word), Share(word), Drop(word).
 template <typename Owners>

@@ -7,6 +7,7 @@
 
 #include "glog/logging.h"
 #include "storage/base/memory.h"
+#include "storage/base/prefetch.h"
 #include "storage/base/types.h"
 #include "storage/values/sorted_tree_nodes.h"
 
@@ -90,8 +91,8 @@ bool SortedTree::Find(std::string_view member, uint64_t hash, double* score) con
 void SortedTree::PrefetchLeaf(uint64_t hash) const {
   index_.Find(hash, [this](uint32_t number) {
     const char* const leaf = reinterpret_cast<const char*>(LeafOf(number));
-    __builtin_prefetch(leaf);
-    __builtin_prefetch(leaf + 64);
+    PrefetchToRead(leaf);
+    PrefetchToRead(leaf + 64);
     return true;
   });
 }
@@ -103,7 +104,7 @@ uint64_t SortedTree::CountBefore(const SortedBound& bound) const {
     const auto* const inner = static_cast<const Inner*>(node);
     const uint32_t at = inner->IndexOf(bound);
     node = inner->children[at].node;
-    __builtin_prefetch(node);
+    PrefetchToRead(node);
     for (uint32_t i = 0; i < at; ++i) before += inner->children[i].members;
   }
   return before + static_cast<const Leaf*>(node)->block().CountBefore(bound);
