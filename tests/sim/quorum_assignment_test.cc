@@ -66,6 +66,9 @@ TEST_P(QuorumAssignment, TheEarlierOwnerKeepsItsSlotsAndKeys) {
   };
   ForgetOwner(intruder);
   Run(intruder, first_part_);
+  // By epochs alone, the intruder would now win.
+  const ReplyPtr bumped = world_.Command(intruder, bus::BumpEpochCommand{});
+  ASSERT_TRUE(world_.RunUntil(kTimeoutMs, [&] { return bumped->done; }));
   world_.on_send = deliver;
   world_.Heal();
   cluster_.Pass(kForgottenMs + 5 * kTimeoutMs);
