@@ -75,6 +75,11 @@ class Router:
         return reply
 
 
+def kind_of(index: int) -> int:
+    """The six types take turns. Redis allocates 4 KB for a stream, so large data sets have strings in place of most."""
+    return 0 if index > 100000 and index % 6 == 5 and index % 120 != 5 else index % 6
+
+
 def creation(index: int) -> list[Command]:
     """The commands that create key number `index`. One key in seven expires."""
     key = "key:%d" % index
@@ -82,7 +87,7 @@ def creation(index: int) -> list[Command]:
     pairs = [word for pair in enumerate(elements) for word in pair]
     kinds: list[Command] = [["SET", key, "".join(elements)], ["HSET", key, *pairs], ["RPUSH", key, *elements],
                             ["SADD", key, *elements], ["ZADD", key, *pairs], ["XADD", key, "1-%d" % index, *pairs]]
-    return [kinds[index % 6], *([["PEXPIREAT", key, FAR_FUTURE_MS + index]] if index % 7 == 0 else [])]
+    return [kinds[kind_of(index)], *([["PEXPIREAT", key, FAR_FUTURE_MS + index]] if index % 7 == 0 else [])]
 
 
 def fill(port: int, keys: int) -> None:
@@ -171,7 +176,7 @@ class Writer(threading.Thread):
             key = "key:%d" % index
             changes: list[Command] = [["APPEND", key, "+"], ["HINCRBY", key, "n", 1], ["LPUSH", key, self.logged],
                                       ["SPOP", key], ["ZINCRBY", key, 1, "m"], ["XADD", key, "*", "n", self.logged]]
-            commands.append(self.random.choice([changes[index % 6]] * 5 + [
+            commands.append(self.random.choice([changes[kind_of(index)]] * 5 + [
                 ["DEL", key], ["PERSIST", key], ["PEXPIREAT", key, FAR_FUTURE_MS + self.logged]]))
         router.run(commands)
         self.writes += 2 + len(commands)

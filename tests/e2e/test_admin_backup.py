@@ -153,6 +153,29 @@ def test_what_has_expired_since_the_backup_is_left_out(make_node: Factory, tmp_p
     assert node.call("HGETALL", "some") == [b"a", b"1"]
 
 
+def test_the_last_file_wins_even_if_its_key_has_expired(make_node: Factory, tmp_path: pathlib.Path) -> None:
+    source, target = (make_node(cluster_enabled="no").start() for _ in range(2))
+    for answer, expiry in (("1", []), ("2", ["PX", 1000])):
+        source.call("FUNCTION", "LOAD", "REPLACE", LIBRARY.replace("42", answer))
+        with source.client() as client:
+            client.pipeline([["SET", "k", answer, *expiry], ["SAVE"]])
+        shutil.copy(source.folder / "dump.rdb", tmp_path / (answer + ".rdb"))
+    await_that(lambda: not source.call("EXISTS", "k"))
+    admin("restore", tmp_path / "1.rdb", tmp_path / "2.rdb", at(target))
+    assert target.call("GET", "k") is None and target.call("FCALL", "answer", 0) == 2
+
+
+def test_the_keys_can_be_restored_when_libraries_conflict(make_cluster: Factory, make_node: Factory,
+                                                          tmp_path: pathlib.Path) -> None:
+    nodes, target = filled(make_cluster, 2, 100), make_node(cluster_enabled="no").start()
+    for node in nodes:
+        node.call("FUNCTION", "LOAD", LIBRARY.replace("name=lib", "name=lib%d" % node.port))
+    admin("backup", at(nodes[0]), tmp_path / "backup")
+    assert "--skip-functions" in admin("restore", tmp_path / "backup", at(target), code=1)
+    admin("restore", tmp_path / "backup", at(target), "--skip-functions")
+    assert mixed_data.content([target]) == mixed_data.content(nodes) and target.call("FUNCTION", "LIST") == []
+
+
 def test_a_target_that_is_too_small_is_refused(make_node: Factory, tmp_path: pathlib.Path) -> None:
     node = make_node(cluster_enabled="no").start()
     with mixed_data.Router(node.port) as router:

@@ -1,9 +1,12 @@
 """skein-admin import, from live servers and clusters of Redis 7.0, Redis 8.8 and Valkey 9.1."""
 
+import contextlib
 import itertools
 import json
 import pathlib
+import pty
 import re
+import select
 import signal
 import subprocess
 from typing import Any, Callable, Iterator
@@ -65,6 +68,12 @@ class Import:
         report = self.process.communicate(timeout=120)[0]
         assert self.process.returncode == code, self.said()
         return dict(json.loads(report))
+
+    @contextlib.contextmanager
+    def suspended(self) -> Iterator[None]:
+        self.process.send_signal(signal.SIGSTOP)
+        yield
+        self.process.send_signal(signal.SIGCONT)
 
     def cut_over(self) -> dict[str, Any]:
         self.process.send_signal(signal.SIGUSR1)
@@ -437,6 +446,33 @@ def test_the_cutover_waits_for_the_replicas_of_the_target(make_node: Factory, st
         assert tool.finish()["failed_cutovers"] > 0
         target.kill()
     assert writer.discrepancies(replica.port) == 0
+
+
+def test_the_tool_counts_for_min_replicas_but_not_for_wait(make_node: Factory, start_import: Factory) -> None:
+    source = single(make_node, min_replicas_to_write=1)
+    with source.client() as client:
+        with pytest.raises(resp.Error, match="NOREPLICAS"):
+            client.call("SET", "k", 1)
+        start_import(source, make_node(cluster_enabled="no").start()).await_line("In sync")
+        await_that(lambda: source.info("replication")["min_slaves_good_slaves"] == "1")
+        client.call("SET", "k", 1)
+        assert client.call("WAIT", 1, 500) == 0
+
+
+def test_progress_is_drawn_on_a_terminal(make_node: Factory) -> None:
+    source, target = single(make_node), make_node(cluster_enabled="no").start()
+    mixed_data.fill(source.port, KEYS)
+    ours, theirs = pty.openpty()
+    with open(ours, "rb", buffering=0) as terminal, open(theirs, "wb") as errors, subprocess.Popen(
+            [harness.admin_binary(), "import", at(source), at(target)], stdout=errors, stderr=errors) as tool:
+        try:
+            shown = b""
+            while b"In sync" not in shown:
+                assert select.select([terminal], [], [], 60)[0], shown
+                shown += terminal.read(4096)
+        finally:
+            tool.kill()
+    assert re.search(rb"\rchecking \[[#.]+\] +\d+ %", shown) and b"\rCopying, lag " in shown, shown
 
 
 def test_each_side_has_its_own_login(make_node: Factory, tmp_path: pathlib.Path) -> None:

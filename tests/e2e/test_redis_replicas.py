@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import contextlib
+import os
 import pathlib
 import socket
 from collections.abc import Callable, Iterator
@@ -16,6 +17,7 @@ import replicas
 import resp
 import typed_keys
 from conftest import skein_only
+from test_tls import Site
 
 pytestmark = skein_only
 Make = Callable[..., harness.Node]
@@ -192,6 +194,23 @@ def test_the_replica_keeps_its_data_while_the_node_replaces_its_own(make_node: M
     replicas.follow(node, primary)
     random_writes.assert_same(primary, replica)
     assert "cmdstat_flushall" not in replica.info("commandstats")
+
+
+@pytest.mark.parametrize("peer", random_writes.PEERS)
+def test_a_replica_logs_in_over_tls(make_node: Make, tmp_path: pathlib.Path, peer: str) -> None:
+    site, port = Site(tmp_path / "site"), harness.free_port()
+    node = start(make_node, **site.directives(port))
+    node.call("ACL", "SETUSER", "copier", "on", ">secret", "+psync", "+replconf", "+ping")
+    node.call("SET", "in-rdb", os.urandom(3 << 20))
+    with launcher.Server(random_writes.binary(peer), tmp_path / peer, replicaof=("127.0.0.1", port),
+                         tls_replication="yes", masteruser="copier", masterauth="wrong",
+                         **site.directives(0)) as replica:
+        replica.await_condition(lambda: "WRONGPASS" in replica.log_text(), "is not refused")
+        assert replica.call("DBSIZE") == 0
+        replica.call("CONFIG", "SET", "masterauth", "secret")
+        await_caught_up(node, replica)
+        node.call("SET", "in-stream", os.urandom(3 << 20))
+        random_writes.assert_same(node, replica)
 
 
 def handshake(node: harness.Node, *options: str) -> BinaryIO:

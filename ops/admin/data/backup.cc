@@ -170,7 +170,8 @@ absl::Status RunBackup(const Arguments& arguments, Output& output) {
   RETURN_IF_ERROR(CheckBackupFolder(folder));
   ASSIGN_OR_RETURN(Primaries cluster, OpenPrimaries(node, arguments, Side::kTarget));
   if (!cluster.is_skein()) {
-    return absl::FailedPreconditionError(node + " is not a Skein node; use redis-cli --rdb to save its data");
+    return absl::FailedPreconditionError(fmt::format(
+        "the primary {} is not a Skein node; use redis-cli --rdb to save its data", cluster.all()[0].address.Text()));
   }
   if (arguments.dry_run()) {
     ReportBackupPlan(cluster, folder, output);

@@ -46,6 +46,7 @@ Command RestoreCommand() {
       .about = "Verifies all files before it writes. The target must be empty unless --replace or --merge is given.\n",
       .options = {{"--replace", "", "delete the target's keys and functions first"},
                   {"--merge", "", "keep the target's data, but overwrite keys and libraries of the same name"},
+                  {"--skip-functions", "", "leave out the function libraries"},
                   SkipOption(),
                   MemoryOption(),
                   RetryOption()},

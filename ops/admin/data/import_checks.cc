@@ -128,6 +128,18 @@ absl::Status CheckClocks(Primaries& source, Primaries& target, ImportFindings* f
   return absl::OkStatus();
 }
 
+// The timeout is invalid, so nothing is paused. Permissions are checked before it is parsed.
+absl::Status CheckPause(Primaries& source, ImportFindings* findings) {
+  for (const Primary& primary : source.all()) {
+    const absl::Status status = source.links().Call(primary.address, {"CLIENT", "PAUSE", "never"}).status();
+    if (absl::IsUnavailable(status)) return status;
+    if (Message(status).find("timeout") != std::string::npos) continue;
+    findings->problems.push_back(Message(status) + "; the cutover needs CLIENT PAUSE on the source");
+    break;
+  }
+  return absl::OkStatus();
+}
+
 void ReportKeys(const KeyCensus& census, bool skip_unsupported, ImportFindings* findings) {
   for (const auto& [type, found] : census.unsupported) {
     const std::string text = fmt::format("Skein lacks the type {}, which the source uses for {}, such as {}", type,
@@ -163,6 +175,7 @@ absl::Status CheckBothSides(Primaries& source, Target& target, const CommandTabl
   RETURN_IF_ERROR(NoteRefusal(target.CheckDatabases(findings->demand), findings));
   if (!arguments.Has("--ignore-memory")) RETURN_IF_ERROR(NoteRefusal(target.CheckMemory(findings->demand), findings));
   RETURN_IF_ERROR(CheckCommands(source, target, commands, arguments.Has("--ignore-commands"), findings));
+  RETURN_IF_ERROR(CheckPause(source, findings));
   std::string conflict;
   RETURN_IF_ERROR(ReadLibraries(source, &conflict).status());
   if (!conflict.empty()) {

@@ -21,15 +21,45 @@ bool ExpiresSoon(storage::UnixMillis at) {
 
 // Whether the effect of a command, as a primary propagates it, depends only on the key's value.
 bool IsRepeatable(const std::string& name, const Words& words) {
-  static const std::set<std::string_view> kNames = {
-      "append", "bitfield",        "setbit", "setrange", "hdel",    "hincrby", "hmset",          "hset",
-      "hsetnx", "linsert",         "lpop",   "lpush",    "lpushx",  "lrem",    "lset",           "ltrim",
-      "rpop",   "rpush",           "rpushx", "sadd",     "srem",    "xack",    "xclaim",         "xdel",
-      "xgroup", "xtrim",           "zadd",   "zincrby",  "zpopmax", "zpopmin", "zremrangebylex", "zremrangebyrank",
-      "zrem",   "zremrangebyscore"};
-  if (name != "xadd") return kNames.contains(name);
-  // An idempotent XADD depends on the time.
-  return std::ranges::none_of(words, [](std::string_view word) { return Lowercase(word.substr(0, 4)) == "idmp"; });
+  static const std::set<std::string_view> kNames = {"append",
+                                                    "bitfield",
+                                                    "setbit",
+                                                    "setrange",
+                                                    "hdel",
+                                                    "hincrby",
+                                                    "hmset",
+                                                    "hset",
+                                                    "hsetnx",
+                                                    "linsert",
+                                                    "lpop",
+                                                    "lpush",
+                                                    "lpushx",
+                                                    "lrem",
+                                                    "lset",
+                                                    "ltrim",
+                                                    "rpop",
+                                                    "rpush",
+                                                    "rpushx",
+                                                    "sadd",
+                                                    "srem",
+                                                    "xack",
+                                                    "xclaim",
+                                                    "xdel",
+                                                    "xgroup",
+                                                    "zadd",
+                                                    "zincrby",
+                                                    "zpopmax",
+                                                    "zpopmin",
+                                                    "zremrangebylex",
+                                                    "zremrangebyrank",
+                                                    "zrem",
+                                                    "zremrangebyscore"};
+  if (name != "xadd" && name != "xtrim") return kNames.contains(name);
+  // An idempotent XADD depends on the time, and trimming with ACKED on how Redis has divided the stream into blocks.
+  return std::ranges::none_of(words, [](std::string_view word) {
+    const std::string start = Lowercase(word.substr(0, 5));
+    return start.starts_with("idmp") || start == "acked";
+  });
 }
 
 }  // namespace

@@ -10,6 +10,9 @@
 namespace skein::admin {
 namespace {
 
+// How often a copy may start over, beyond once for each primary.
+constexpr size_t kSetbacks = 20;
+
 // Whether a command of the stream leaves the keys of the primary's slots as they are. TRIMSLOTS and CLUSTER SYNCSLOTS
 // belong to atomic slot migrations, which are noticed by the change of owner.
 bool ChangesNothing(const std::string& name, const Words& words) {
@@ -66,8 +69,18 @@ void Mirror::Invalidate(const Slots& slots) {
 
 absl::Status Mirror::NoteChanges() {
   ASSIGN_OR_RETURN(const SlotChanges of_target, target_->TakeChanges());
+  if (!source_->wiped().ok()) {
+    return absl::AbortedError(Message(source_->wiped()) + "; the target keeps them, and may now be their only copy");
+  }
   const SlotChanges of_source = source_->TakeChanges();
-  Invalidate(of_source.moved | of_source.lost | of_target.moved | of_target.lost);
+  const Slots lost = of_source.lost | of_target.lost;
+  if (complete()) setbacks_ = 0;
+  if (lost.any() && ++setbacks_ > kSetbacks + source_->all().size() + target_->primaries().all().size()) {
+    return absl::AbortedError(
+        "connections keep breaking before the copy completes; check the network, and that client-output-buffer-limit "
+        "normal and maxmemory-clients exceed the largest value on both sides");
+  }
+  Invalidate(lost | of_source.moved | of_target.moved | of_target.flushed);
   return absl::OkStatus();
 }
 

@@ -51,10 +51,11 @@ class Mirror {
   SlotPasses passes_;
   std::map<Address, WriteFeed> feeds_;
   bool libraries_changed_ = true;
+  size_t setbacks_ = 0;  // failovers and broken connections since the copy was last complete
   Clock::time_point caught_up_ = Clock::now();
 };
 
-// The libraries of all primaries. If they differ in a library's code, the first wins and *conflict is its name.
+// The libraries of all primaries. If they differ in a library's code, the last wins and *conflict is its name.
 absl::StatusOr<storage::Libraries> ReadLibraries(Primaries& source, std::string* conflict);
 
 }  // namespace skein::admin

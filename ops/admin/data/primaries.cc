@@ -41,6 +41,10 @@ const Primary* WithHistoryOf(const Primary& wanted, const std::vector<Primary>& 
   return found == primaries.end() ? nullptr : &*found;
 }
 
+bool HasRestarted(const Primary& before, const Primary& now) {
+  return InfoField(before.info, "run_id") != InfoField(now.info, "run_id");
+}
+
 }  // namespace
 
 std::vector<Address> Primary::Replicas() const {
@@ -52,6 +56,20 @@ std::vector<Address> Primary::Replicas() const {
     // Tools such as this one announce no port.
     if (replica.port != 0 && Attribute(line, "state") == "online") replicas.push_back(replica);
   }
+}
+
+uint64_t Primary::Keys() const {
+  uint64_t total = 0;
+  for (const auto& [db, keys] : KeysByDatabase(info)) total += keys;
+  return total;
+}
+
+std::string Primary::Flushes() const {
+  std::string calls;
+  for (const std::string_view field : {"cmdstat_flushall", "cmdstat_flushdb", "cmdstat_swapdb"}) {
+    calls.append(Attribute(InfoField(info, field), "calls")).append(",");
+  }
+  return calls;
 }
 
 std::vector<std::pair<uint32_t, uint64_t>> KeysByDatabase(std::string_view info) {
@@ -75,7 +93,9 @@ absl::StatusOr<Primary> Primaries::Ask(const Address& address) {
   } else {
     primary.claim.owned.set();
   }
-  ASSIGN_OR_RETURN(Reply info, links_.Call(address, {"INFO", "server", "stats", "replication"}));
+  ASSIGN_OR_RETURN(Reply info, links_.Call(address, {"INFO", "server", "persistence", "stats", "replication",
+                                                     "commandstats", "keyspace"}));
+  if (InfoNumber(info.text, "loading") != 0) return absl::UnavailableError(address.Text() + " is loading its data");
   primary.info = std::move(info.text);
   return primary;
 }
@@ -114,16 +134,20 @@ absl::StatusOr<std::vector<Primary>> Primaries::AskSingle() {
   std::vector<Address> candidates = last.Replicas();
   candidates.insert(candidates.begin(), last.address);
   absl::Status failure;
+  std::vector<Primary> restarted;
   for (const Address& candidate : candidates) {
     absl::StatusOr<Primary> found = AskPrimaryOf(candidate);
     failure.Update(found.status());
     if (!found.ok()) continue;
-    // Another server takes over only if it was promoted from this one.
-    if (found->address == last.address ||
-        InfoField(found->info, "master_replid2") == InfoField(last.info, "master_replid")) {
+    // Another server takes over only if it was promoted from this one. It then has more than this one after a restart.
+    const bool same = found->address == last.address;
+    if (same && HasRestarted(last, *found)) {
+      restarted = {*std::move(found)};
+    } else if (same || InfoField(found->info, "master_replid2") == InfoField(last.info, "master_replid")) {
       return std::vector<Primary>{*std::move(found)};
     }
   }
+  if (!restarted.empty()) return restarted;
   if (!failure.ok()) return failure;
   return absl::UnavailableError(fmt::format("{} now replicates an unrelated server", last.address.Text()));
 }
@@ -133,6 +157,13 @@ void Primaries::NoteBrokenLinks() {
   for (const Primary& primary : primaries_) {
     if (broken.contains(primary.address)) changes_.lost |= primary.claim.owned;
   }
+}
+
+void Primaries::NoteRestart(const Primary& now) {
+  const auto before = std::ranges::find(primaries_, now.address, &Primary::address);
+  if (before == primaries_.end() || !HasRestarted(*before, now) || 2 * now.Keys() >= before->Keys()) return;
+  wiped_.Update(absl::AbortedError(
+      fmt::format("{} has restarted with {} of its {}", now.address.Text(), now.Keys(), Count(before->Keys(), "key"))));
 }
 
 void Primaries::Adopt(std::vector<Primary> primaries) {
@@ -147,9 +178,11 @@ void Primaries::Adopt(std::vector<Primary> primaries) {
     const Primary& now = primaries[index];
     if (const Primary* before = WithHistoryOf(now, primaries_)) {
       changes_.moved |= before->claim.owned ^ now.claim.owned;
+      if (before->Flushes() != now.Flushes()) changes_.flushed |= now.claim.owned;
       evicted_ += std::max<int64_t>(0, InfoNumber(now.info, "evicted_keys") - InfoNumber(before->info, "evicted_keys"));
     } else {
       changes_.lost |= now.claim.owned;
+      NoteRestart(now);
     }
     unsettled_ |= now.claim.open | (claimed & now.claim.owned);
     claimed |= now.claim.owned;

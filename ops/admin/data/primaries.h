@@ -17,18 +17,22 @@ namespace skein::admin {
 struct Primary {
   Address address;
   Claim claim;
-  std::string info;  // the sections server, stats and replication of INFO
+  std::string info;  // the sections of INFO that the methods below and Primaries read
 
   // Changes whenever the node may have lost writes: at a restart, and at a promotion.
   std::string History() const { return InfoField(info, "run_id") + InfoField(info, "master_replid"); }
   // The replicas that are online.
   std::vector<Address> Replicas() const;
+  uint64_t Keys() const;
+  // Changes whenever the node empties or swaps a database.
+  std::string Flushes() const;
 };
 
 // What has happened to slots since the last call of Primaries::TakeChanges.
 struct SlotChanges {
-  Slots moved;  // they have another owner, or have been unsettled
-  Slots lost;   // they may have lost writes, or may still receive some from a broken connection
+  Slots moved;    // they have another owner, or have been unsettled
+  Slots lost;     // they may have lost writes, or may still receive some from a broken connection
+  Slots flushed;  // their primary has run FLUSHALL, FLUSHDB or SWAPDB
 };
 
 // Temporary failures are Unavailable. Used by one thread.
@@ -56,6 +60,8 @@ class Primaries {
   bool is_skein() const { return !InfoField(primaries_[0].info, "skein_version").empty(); }
   // Keys that the primaries have evicted since the first Refresh.
   int64_t evicted() const { return evicted_; }
+  // Not OK once a primary has restarted with less than half of its keys.
+  const absl::Status& wiped() const { return wiped_; }
   Links& links() { return links_; }
 
  private:
@@ -66,6 +72,7 @@ class Primaries {
   absl::StatusOr<Primary> AskPrimaryOf(const Address& address);
   void Adopt(std::vector<Primary> primaries);
   void NoteBrokenLinks();
+  void NoteRestart(const Primary& now);
 
   Cluster cluster_;
   Links links_;
@@ -74,6 +81,7 @@ class Primaries {
   Slots unsettled_;
   SlotChanges changes_;
   int64_t evicted_ = 0;
+  absl::Status wiped_;
   Clock::time_point next_refresh_;
 };
 

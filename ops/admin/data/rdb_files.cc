@@ -34,7 +34,7 @@ class Census final : public storage::RdbVisitor {
 
   absl::Status OnLibrary(std::string_view source) override {
     if (!AddLibrary(source, &contents_->libraries)) {
-      output_->Warn(fmt::format("{}: the library {} differs from that of an earlier file, which is used", path_,
+      output_->Warn(fmt::format("{}: the library {} replaces a different one of an earlier file", path_,
                                 Quote(storage::LibraryName(source))));
     }
     return absl::OkStatus();

@@ -17,17 +17,18 @@ constexpr int kMaxRestoreRounds = 10;
 // Sends the keys of some slots to the target, in batches.
 class Loader final : public storage::RdbVisitor {
  public:
-  Loader(Target* target, const Slots& slots, Patience* patience)
-      : target_(target), slots_(slots), patience_(patience) {}
+  Loader(Target* target, const Slots& slots, bool merge, Patience* patience)
+      : target_(target), slots_(slots), merge_(merge), patience_(patience) {}
 
   absl::Status OnItem(const storage::RdbItem& item) override {
     Key key{item.db, std::string(item.key)};
     if (!slots_[key.slot()]) return absl::OkStatus();
-    if (item.expire_at != storage::kNoExpiry && item.expire_at <= storage::WallClock()) {
-      ++expired_;
-      return absl::OkStatus();
-    }
-    requests_.push_back(Target::Restore(key, item.expire_at, PayloadOf(item)));
+    const bool expired = item.expire_at != storage::kNoExpiry && item.expire_at <= storage::WallClock();
+    expired_ += expired ? 1 : 0;
+    if (expired && merge_) return absl::OkStatus();
+    // An earlier file may have had an older value.
+    requests_.push_back(expired ? Request(key, {"UNLINK", key.name})
+                                : Target::Restore(key, item.expire_at, PayloadOf(item)));
     keys_.push_back(std::move(key));
     bytes_ += requests_.back().bytes.size();
     return keys_.size() < kRestoreBatchKeys && bytes_ < kRestoreBatchBytes ? absl::OkStatus() : Flush();
@@ -49,6 +50,7 @@ class Loader final : public storage::RdbVisitor {
  private:
   Target* const target_;
   const Slots slots_;
+  const bool merge_;
   Patience* const patience_;
   std::vector<Key> keys_;
   std::vector<Request> requests_;
@@ -82,11 +84,14 @@ absl::Status WriteConfirmed(Target& target, Patience& patience, Output& output,
 }
 
 // Returns the number of keys that had expired.
-absl::StatusOr<uint64_t> Load(const RdbFiles& files, const RdbContents& contents, bool replace, Target& target,
-                              Patience& patience, Output& output) {
+absl::StatusOr<uint64_t> Load(const RdbFiles& files, const RdbContents& contents, const Arguments& arguments,
+                              Target& target, Patience& patience, Output& output) {
+  const bool replace = arguments.Has("--replace");
   const auto load_libraries = [&] {
     RETURN_IF_ERROR(target.primaries().RefreshIfDue());
-    return target.LoadLibraries(contents.libraries, replace ? "FLUSH" : "REPLACE");
+    absl::Status status = target.LoadLibraries(contents.libraries, replace ? "FLUSH" : "REPLACE");
+    if (!absl::IsAborted(status)) return status;
+    return absl::AbortedError(Message(status) + "; to restore only the keys, pass --skip-functions");
   };
   if (replace) {
     RETURN_IF_ERROR(WriteConfirmed(target, patience, output, [&](const Slots& /*slots*/) {
@@ -100,7 +105,7 @@ absl::StatusOr<uint64_t> Load(const RdbFiles& files, const RdbContents& contents
   uint64_t expired = 0;
   RETURN_IF_ERROR(WriteConfirmed(target, patience, output, [&](const Slots& slots) {
     RETURN_IF_ERROR(patience.Retry(load_libraries));
-    Loader loader(&target, slots, &patience);
+    Loader loader(&target, slots, arguments.Has("--merge"), &patience);
     RETURN_IF_ERROR(files.Read("restoring", &loader));
     if (slots.all()) expired = loader.expired();
     return loader.Flush();
@@ -142,7 +147,8 @@ absl::Status RunRestore(const Arguments& arguments, Output& output) {
   ASSIGN_OR_RETURN(Target target, Target::Open(operands.back(), arguments));
   ASSIGN_OR_RETURN(const RdbFiles files,
                    RdbFiles::Open(operands.first(operands.size() - 1), arguments.Has("--skip-unsupported"), &output));
-  ASSIGN_OR_RETURN(const RdbContents contents, files.Verify());
+  ASSIGN_OR_RETURN(RdbContents contents, files.Verify());
+  if (arguments.Has("--skip-functions")) contents.libraries.clear();
   RETURN_IF_ERROR(target.primaries().Refresh());
   if (!replace && !merge)
     RETURN_IF_ERROR(target.CheckEmpty("pass --replace to delete its data, or --merge to keep it"));
@@ -157,7 +163,7 @@ absl::Status RunRestore(const Arguments& arguments, Output& output) {
   }
   DeferInterrupts();
   Patience patience(retry_limit, &output);
-  const absl::StatusOr<uint64_t> expired = Load(files, contents, replace, target, patience, output);
+  const absl::StatusOr<uint64_t> expired = Load(files, contents, arguments, target, patience, output);
   if (!expired.ok()) {
     output.Warn(fmt::format("the target may hold part of the data; run the command again with {}",
                             merge ? "--merge" : "--replace"));

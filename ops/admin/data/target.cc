@@ -21,8 +21,9 @@ uint64_t Demand::BytesIn(const Slots& slots) const {
 }
 
 bool AddLibrary(std::string_view source, storage::Libraries* libraries) {
-  const auto added = libraries->emplace(storage::LibraryName(source), std::make_shared<const std::string>(source));
-  return *added.first->second == source;
+  std::shared_ptr<const std::string>& code = (*libraries)[std::string(storage::LibraryName(source))];
+  const auto before = std::exchange(code, std::make_shared<const std::string>(source));
+  return before == nullptr || *before == source;
 }
 
 absl::StatusOr<Primaries> OpenPrimaries(std::string_view operand, const Arguments& arguments, Side side) {
@@ -47,7 +48,8 @@ absl::StatusOr<Target> Target::Open(std::string_view operand, const Arguments& a
   ASSIGN_OR_RETURN(Primaries primaries, OpenPrimaries(operand, arguments, Side::kTarget));
   if (!primaries.is_skein()) {
     return absl::FailedPreconditionError(
-        fmt::format("the target {} is not a Skein node; check the order of the operands", operand));
+        fmt::format("the target's primary {} is not a Skein node; check the order of the operands",
+                    primaries.all()[0].address.Text()));
   }
   // If CONFIG is disabled or denied, the default is assumed.
   constexpr uint64_t kDefaultLimit = uint64_t{512} << 20;

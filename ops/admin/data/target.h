@@ -58,7 +58,7 @@ class Target {
   uint64_t max_payload_;
 };
 
-// Adds a library unless its name is taken. False if it is taken by different code.
+// Adds or replaces a library. False if it replaces different code.
 bool AddLibrary(std::string_view source, storage::Libraries* libraries);
 
 }  // namespace skein::admin
