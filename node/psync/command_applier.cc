@@ -1,9 +1,11 @@
 #include "node/psync/command_applier.h"
 
+#include <algorithm>
 #include <string>
 #include <string_view>
 
 #include "fmt/format.h"
+#include "glog/logging.h"
 #include "node/api/refusals.h"
 #include "node/psync/handshake.h"
 #include "node/util/words.h"
@@ -36,6 +38,22 @@ absl::StatusOr<uint32_t> SelectedDatabase(const storage::DataSetOptions& options
   return static_cast<uint32_t>(db);
 }
 
+// Whether the result depends on details of the primary's implementation (docs/redis-primary.md).
+bool MayDiffer(const Argv& argv) {
+  const bool sorts = IsWord(argv[0], "sort");
+  if (!sorts && !IsWord(argv[0], "xadd") && !IsWord(argv[0], "xtrim")) return false;
+  // The options of XADD end at the entry's ID.
+  const auto is_id = [](std::string_view word) {
+    return word.find('-') != std::string_view::npos && word.find_first_not_of("0123456789-") == std::string_view::npos;
+  };
+  const auto first = argv.begin() + std::min<ptrdiff_t>(2, std::ssize(argv));
+  const auto last = sorts ? argv.end() : std::find_if(first, argv.end(), is_id);
+  const auto has = [&](std::string_view option) {
+    return std::any_of(first, last, [&](std::string_view word) { return IsWord(word, option); });
+  };
+  return sorts ? has("by") && has("alpha") : has("acked") && has("maxlen");
+}
+
 // Adds the command's name and first argument, which is usually its key.
 absl::Status NamingCommand(const Argv& argv, const absl::Status& status) {
   if (status.ok()) return status;
@@ -60,6 +78,11 @@ absl::Status CommandApplier::Check(const Argv& argv) const {
 absl::Status CommandApplier::RunOnData(const Argv& argv) {
   // The RDB file may have selected it.
   if (db_ >= options_.databases) return storage::CheckImportDatabase(options_, db_);
+  if (MayDiffer(argv) && warned_.insert(IsWord(argv[0], "sort") ? "sort" : "trim").second) {
+    LOG(WARNING) << "the result of '" << PrintableText(argv[0]) << " " << PrintableText(argv[1])
+                 << "' can differ from the primary's, as can that of later commands of this kind; "
+                    "skein-admin import makes an exact copy";
+  }
   absl::Status status = options_.run_command(shards_, db_, 0, argv);
   std::string key;
   if (status.ok() || !options_.skip_unsupported || !storage::IsUnsupportedKey(status, &key)) return status;

@@ -4,6 +4,8 @@
 #define SKEIN_NODE_PSYNC_COMMAND_APPLIER_H_
 
 #include <cstdint>
+#include <set>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -40,6 +42,7 @@ class CommandApplier {
   const storage::DataSetOptions options_;
   const CommandCheck check_;
   storage::SkipLog skipped_;
+  std::set<std::string_view> warned_;  // kinds of commands whose result can differ
   uint32_t db_;
   bool ack_requested_ = false;
 };

@@ -65,6 +65,8 @@ def _known_difference(words: list[Any]) -> bool:
         return str(2**63 - 1) in words
     if words[0] == "LREM":  # Redis 7.0 accepts this count. Later versions and Skein do not, so replication stops.
         return str(-2**63) in words
+    if {"ACKED", "MAXLEN"} <= {str(word).upper() for word in words}:  # It depends on the blocks of Redis's stream.
+        return True
     # Bit commands also use these keys, and would expose the cached cardinality.
     return words[0] == "PFCOUNT" and str(words[1]).startswith("{t}g")
 
@@ -162,14 +164,19 @@ def differences(references: Sequence[harness.Node], node: harness.Node) -> dict[
     """What the node holds that none of the references agrees with: their values, then its own."""
     held = [everything(each) for each in (*references, node)]
     values = {key: [each.get(key) for each in held] for key in set().union(*held)}
-    return {key: found for key, found in values.items() if found[-1] not in found[:-1]}
+
+    def accepted(found: list[Any]) -> list[Any]:
+        is_hash = isinstance(found[0], tuple) and isinstance(found[0][0], dict)
+        return found[:1] if is_hash else found[:-1]
+
+    return {key: found for key, found in values.items() if found[-1] not in accepted(found)}
 
 
 def await_same(primary: harness.Node, node: harness.Node, its_replica: harness.Node | None = None) -> None:
     """Keys may still be expiring, so this allows for more than one look.
 
-    With `its_replica`, a key may be as on either. A primary does not propagate every change, and a replica of Redis 8.8
-    can lose hash fields that its primary has.
+    With `its_replica`, a key may be as on either, because a primary does not propagate every change of a stream.
+    Hashes must be as on the primary: a replica of Redis 8.8 that lags loses fields whose TTL was removed in time.
     """
     references = [primary] if its_replica is None else [primary, its_replica]
     await_that(lambda: not differences(references, node),

@@ -80,6 +80,17 @@ def test_a_command_on_an_unsupported_type_stops_replication_until_replicaof(make
     assert replication(replica)["replication_stopped"] == "0"
 
 
+@pytest.mark.parametrize("command", ["XADD k ACKED MAXLEN 5 * f v", "SORT l BY w* ALPHA LIMIT 0 1 STORE k"])
+def test_a_command_whose_result_can_differ_is_logged_once(make_node: MakeNode, command: str) -> None:
+    primary, replica = start_primary(make_node), start_replica(make_node)
+    attach(replica, primary.port)
+    for commands, warnings in ((["RPUSH l 1 2", "SORT l STORE d", "XADD s MAXLEN 5 * acked v"], 0), ([command] * 2, 1)):
+        for each in commands:
+            primary.call(*each.split())
+        await_offset(primary, replica)
+        assert replica.log_text().count("can differ from the primary's") == warnings
+
+
 def test_skip_unsupported_keys_lists_them_and_replicates_the_rest(make_node: MakeNode) -> None:
     primary, replica = start_primary(make_node), start_replica(make_node, skip_unsupported_keys="yes")
     primary.call("ARSET", "early", 0, "x")
