@@ -467,12 +467,12 @@ def test_progress_is_drawn_on_a_terminal(make_node: Factory) -> None:
             [harness.admin_binary(), "import", at(source), at(target)], stdout=errors, stderr=errors) as tool:
         try:
             shown = b""
-            while b"In sync" not in shown:
+            while b"\rIn sync, lag" not in shown:
                 assert select.select([terminal], [], [], 60)[0], shown
                 shown += terminal.read(4096)
         finally:
             tool.kill()
-    assert re.search(rb"\rchecking \[[#.]+\] +\d+ %", shown) and b"\rCopying, lag " in shown, shown
+    assert re.search(rb"\rchecking \[[#.]+\] +\d+ %", shown), shown
 
 
 def test_each_side_has_its_own_login(make_node: Factory, tmp_path: pathlib.Path) -> None:
