@@ -1,6 +1,7 @@
 #include "node/service/background.h"
 
 #include <fcntl.h>
+#include <jemalloc/jemalloc.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -8,6 +9,9 @@
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+
+// Null in sanitizer builds, which do not link jemalloc.
+extern "C" decltype(mallctl) mallctl __attribute__((weak));
 
 namespace skein::node {
 namespace {
@@ -46,6 +50,14 @@ std::string ReadToEnd(int fd) {
   _exit(code != 0 ? code : EXIT_FAILURE);
 }
 
+// In the child of a fork, jemalloc has switched off the threads that return unused memory to the system.
+void RestartAllocatorThreads() {
+  bool wanted = false;
+  size_t size = sizeof(wanted);
+  if (mallctl == nullptr || mallctl("opt.background_thread", &wanted, &size, nullptr, 0) != 0) return;
+  mallctl("background_thread", nullptr, nullptr, &wanted, size);
+}
+
 }  // namespace
 
 absl::StatusOr<Background> Background::Enter(const std::string& folder) {
@@ -66,6 +78,7 @@ absl::StatusOr<Background> Background::Enter(const std::string& folder) {
   close(ends[0]);
   Background background(ends[1]);
   setsid();
+  RestartAllocatorThreads();
   if (chdir(folder.c_str()) != 0) return Failed(folder.c_str());
   const int null = open("/dev/null", O_RDWR | O_CLOEXEC);
   if (null < 0) return Failed("/dev/null");

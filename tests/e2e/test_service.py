@@ -5,6 +5,7 @@ import os
 import pathlib
 import signal
 import socket
+import subprocess
 
 import pytest
 
@@ -117,6 +118,25 @@ def test_daemonize(make_service):
     os.kill(pid, signal.SIGTERM)
     assert process.wait_until(lambda: gone(pid), 20)
     assert not node.pid_file.exists()
+
+
+def test_a_daemon_returns_freed_memory_to_the_system(make_service):
+    node = make_service(daemonize="yes", cluster_enabled="no")
+    subprocess.run(node.command(), cwd=node.folder, env=os.environ | {"MALLOC_CONF": "dirty_decay_ms:1000"}, check=True,
+                   timeout=60)
+    if not node.info("memory")["mem_allocator"].startswith("jemalloc"):
+        pytest.skip("sanitizers have their own allocator")
+    statm = pathlib.Path("/proc", node.pid_file.read_text(encoding="ascii").strip(), "statm")
+
+    def resident():
+        return int(statm.read_text(encoding="ascii").split()[1])
+
+    with node.client() as client:
+        for batch in range(200):
+            client.pipeline([["SET", "%d:%d" % (batch, key), "v" * 4000] for key in range(250)])
+        full = resident()
+        client.call("FLUSHALL")
+    assert process.wait_until(lambda: resident() < full / 2, 60)
 
 
 def test_daemonize_says_why_it_does_not_start(make_service):
