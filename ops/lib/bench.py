@@ -1,6 +1,8 @@
 """ops/bench: compares Skein with Redis 8.8 and Valkey 9.1 on this machine.
 
   ops/bench            SET and GET at pipeline 1, 16 and 64: requests per second, server CPU time, p99 latency
+  ops/bench loads      22 everyday loads: few and many clients, large values, TLS, an AOF, a replica, eviction, and
+                       default settings against the peers with io-threads; --only set-1m,tls-get
   ops/bench commands   server CPU time of each data command at pipeline 1 and 16; --only HSET,HGET
   ops/bench scripts    server CPU time of a rate limiter, BLPOP wake-ups, a job queue, and blocked clients;
                        --only limiter,handover,queue,waiters
@@ -42,6 +44,7 @@ from typing import Sequence
 import bench_acl
 import bench_commands
 import bench_import
+import bench_loads
 import bench_log
 import bench_memory
 import bench_migration
@@ -132,7 +135,7 @@ def main() -> int:
     parser.add_argument("what", nargs="?", default="throughput",
                         choices=("throughput", "commands", "memory", "stalls", "always", "everysec", "snapshot",
                                  "storm", "fullsync", "follow", "replica", "recovery", "scripts", "migration",
-                                 "threads", "acl", "quorum", "import", "all"))
+                                 "threads", "acl", "quorum", "import", "loads", "all"))
     parser.add_argument("--quick", action="store_true", help="an eighth of the work: a first look")
     parser.add_argument("--json", action="store_true", help="results as JSON on standard output, instead of tables")
     parser.add_argument("--pairs", type=int, help="rounds (5; 2 with --quick)")
@@ -141,11 +144,11 @@ def main() -> int:
     parser.add_argument("--pipelines", type=lambda text: [int(part) for part in text.split(",")],
                         metavar="P,...", help="of 1, 16 and 64 (all; with commands and quorum 1,16)")
     parser.add_argument("--only", type=lambda text: text.upper().split(","), metavar="NAME,...",
-                        help="with commands, scripts, threads and stalls: these; commands also takes the families "
-                             "bitmap, hyperloglog, geo and groups")
+                        help="with loads, commands, scripts, threads and stalls: these; commands also takes the "
+                             "families bitmap, hyperloglog, geo and groups")
     parser.add_argument("--against", metavar="PATH", type=lambda path: os.path.abspath(path),
                         help="compare with another build of skein-node instead of the peers: with throughput, "
-                             "commands, scripts, memory, stalls. With threads: the build for the baseline rows")
+                             "loads, commands, scripts, memory, stalls. With threads: the build for the baseline rows")
     parser.add_argument("--keys", type=int,
                         help="keys that commands choose among (1,000,000); with memory, fullsync, follow, "
                              "migration, import: keys written")
@@ -175,10 +178,10 @@ def main() -> int:
     options.keys = options.keys or 1000000
     options.command_pipelines = options.pipelines or [1, 16]
     options.pipelines = options.pipelines or list(PIPELINES)
-    comparable = ("throughput", "commands", "scripts", "memory", "threads", "stalls")
+    comparable = ("throughput", "loads", "commands", "scripts", "memory", "threads", "stalls")
     if options.against is not None and (options.what not in comparable or not os.access(options.against, os.X_OK)):
         parser.error("--against names a program, and is for %s" % ", ".join(comparable))
-    names = {"scripts": bench_scripts.names, "threads": bench_threads.names,
+    names = {"scripts": bench_scripts.names, "threads": bench_threads.names, "loads": bench_loads.names,
              "stalls": bench_stalls.names}.get(options.what, bench_commands.names)()
     if options.what == "threads" and "BASELINE" in (options.only or ()) and options.against is None:
         parser.error("--only baseline needs --against")
@@ -203,7 +206,7 @@ def main() -> int:
              "replica": bench_replication.replica,
              "recovery": bench_log.recovery, "scripts": bench_scripts.scripts, "migration": bench_migration.migration,
              "threads": bench_threads.threads, "acl": bench_acl.acl, "quorum": bench_quorum.quorum,
-             "import": bench_import.live_import}
+             "import": bench_import.live_import, "loads": bench_loads.loads}
     parts = every.values() if options.what == "all" else [every[options.what]]
     result: Row = {"load_before": busy}
     try:

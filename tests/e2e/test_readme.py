@@ -318,6 +318,18 @@ def test_bench_measures_both_servers(ops: Ops) -> None:
 
 
 @skein_only
+def test_bench_measures_everyday_loads(ops: Ops) -> None:
+    code, said = ops("bench", "loads", "--no-install", "--quick", "--json", "--pairs", 1,
+                     "--only", "tls-get,replica-set,threads-get")
+    assert code == 0, said
+    rows = json.loads(said)["loads"]
+    plain = ["skein", "redis", "valkey"]
+    assert [(row["load"], list(row["p99_ms"]["medians"])) for row in rows] == [
+        ("tls-get", plain), ("replica-set", plain), ("threads-get", [*plain, "redis+io", "valkey+io"])]
+    assert json.loads(said)["loads_cpu"]["worst"] == min(row["cpu_us_per_op"]["ratio"] for row in rows) > 0
+
+
+@skein_only
 def test_bench_measures_threads(ops: Ops) -> None:
     code, said = ops("bench", "threads", "--no-install", "--quick", "--json", "--pairs", 1, "--keys", 10000,
                      "--only", "lone,publish,scaling,scripts,baseline", "--against", harness.BINARY)
