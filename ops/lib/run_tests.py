@@ -67,7 +67,7 @@ STAGES = DEFAULT_STAGES | {
     "crash": folder_stage("crash matrix", "tests/crash"),
     "chaos": folder_stage("chaos harness", "tests/chaos/selftest"),
     "upgrade": Stage("upgrade from the last release, and rollback", lambda _: system_tests.upgrade()),
-    "deploy": Stage("packages, images and pods", lambda _: system_tests.deploy(), "deploy"),
+    "deploy": Stage("packages, images and Kubernetes", lambda _: system_tests.deploy(), "deploy"),
 }
 
 

@@ -1,25 +1,22 @@
 """Real containers under podman, in namespaces that end with the test. Needs root and `ops/install deploy`."""
 
+import contextlib
 import os
 import pathlib
 import shlex
 import shutil
 import signal
 import subprocess
-import sys
 import tempfile
 from typing import Iterator
 
 import pytest
 
+import rootfs
 import servers
 from driver import output, started
 from errors import await_true
 from targets import tool
-
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "deploy" / "kube"))
-import images  # noqa: E402
-import world  # noqa: E402
 
 pytestmark = pytest.mark.deploy
 
@@ -30,6 +27,13 @@ SETUP = ("mount -t tmpfs tmpfs /run && mount -t tmpfs tmpfs /dev/shm && mkdir /r
 
 def child_of(pid: int) -> int:
     return int(tool.run("pgrep", "-P", pid))
+
+
+def remove_cgroups(name: str) -> None:
+    for top in pathlib.Path("/sys/fs/cgroup").glob("**/" + name):
+        for folder, _, _ in os.walk(top, topdown=False):
+            with contextlib.suppress(OSError):
+                os.rmdir(folder)
 
 
 class Machine:
@@ -47,7 +51,7 @@ class Machine:
 
 
 def start_cluster(machine: Machine, folder: pathlib.Path) -> None:
-    image = images.make(folder / "image", [pathlib.Path(shutil.copy(servers.built_node(), folder / "skein-node"))])
+    image = rootfs.make(folder / "image", [pathlib.Path(shutil.copy(servers.built_node(), folder / "skein-node"))])
     tool.run(*machine.podman, "network", "create", "--internal", "--disable-dns", "--subnet=10.89.78.0/24", "kv")
     for index, (name, host) in enumerate(HOSTS.items()):
         (folder / name).mkdir()
@@ -78,7 +82,7 @@ def machine() -> Iterator[Machine]:
                 start_cluster(made, folder)
                 yield made
         finally:
-            world.remove_cgroups(folder.name)
+            remove_cgroups(folder.name)
 
 
 def test_containers_are_killed_frozen_and_cut_off(machine: Machine, tmp_path: pathlib.Path) -> None:

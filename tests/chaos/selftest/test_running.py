@@ -1,11 +1,8 @@
 """A cluster that the harness did not start: it asks first, and leaves the cluster as it found it."""
 
-import json
 import os
 import pathlib
-import shlex
 import signal
-import sys
 from typing import Any, Iterator
 
 import pytest
@@ -14,7 +11,7 @@ from ballast import at_owners
 from driver import chaos, local_fleet, output, started
 from errors import await_true
 from fleet import Fleet
-from node import Access, Node
+from node import Access
 from targets.local_node import local
 
 PASSWORD = "not-for-the-page"
@@ -93,37 +90,3 @@ def test_ctrl_c_brings_slots_back(fleet: Fleet, tmp_path: pathlib.Path) -> None:
         output(run, 130)
     assert written == {b"mine:"}
     assert "Chaos run: interrupted" in (tmp_path / "chaos.html").read_text()
-
-
-def put_pod(folder: pathlib.Path, node: Node, owner: str = "StatefulSet") -> None:
-    (folder / "new").write_text(json.dumps({
-        "metadata": {"name": node.name, "uid": str(local(node).pid), "ownerReferences": [{"kind": owner}]},
-        "spec": {"volumes": [{"persistentVolumeClaim": {}}]},
-        "status": {"phase": "Running", "podIP": node.address[0]}}))
-    (folder / "new").replace(folder / (node.name + ".json"))
-
-
-def pods(folder: pathlib.Path) -> list[str]:
-    kubectl = shlex.join([sys.executable, str(pathlib.Path(__file__).with_name("kubectl.py")), str(folder)])
-    return ["--pods=shop", "--kubectl", kubectl, "--port=7000", "--yes", "--only=kill-replica", *QUICK]
-
-
-def test_pods_must_be_the_whole_cluster_and_come_back(fleet: Fleet, tmp_path: pathlib.Path) -> None:
-    assert "no running pod" in chaos(tmp_path, *pods(tmp_path), code=2)
-    for node in fleet.nodes[1:]:
-        put_pod(tmp_path, node)
-    assert "not the 5 that were named" in chaos(tmp_path, *pods(tmp_path), "--direct", code=2)
-    put_pod(tmp_path, fleet.nodes[0], owner="ReplicaSet")
-    assert "needs pods of a StatefulSet" in chaos(tmp_path, *pods(tmp_path), "--direct", code=2)
-
-
-def test_a_deleted_pod_is_found_again(fleet: Fleet, tmp_path: pathlib.Path) -> None:
-    for node in fleet.nodes:
-        put_pod(tmp_path, node)
-    with started(tmp_path, *pods(tmp_path)) as run:
-        await_true(lambda: any(node.crash() for node in fleet.nodes), 60, "no node ends")
-        node, = (local(node) for node in fleet.nodes if (tmp_path / (node.name + ".deleted")).exists())
-        local(node).setup.net.place(node)
-        node.start()
-        put_pod(tmp_path, node)
-        assert "in context test" in output(run, 0)

@@ -1,0 +1,1 @@
+"""The Kubernetes test bed: see ../README.md."""

@@ -1,0 +1,75 @@
+"""Runs in the client pod: answers one JSON request per line of standard input."""
+
+import contextlib
+import json
+import sys
+import urllib.request
+from typing import Any
+
+import resp
+from routing import Access, Router, connect
+from writers import Load
+
+TIMEOUT = 30
+BATCH = 1000
+
+
+class Agent:
+    def __init__(self) -> None:
+        self._loads: dict[str, Load] = {}
+
+    def ask(self, host: str, access: Access, words: list[Any]) -> Any:
+        with connect(host, access, TIMEOUT) as client:
+            return client.call(*words)
+
+    def call(self, host: str, access: Access, words: list[Any]) -> Any:
+        """Follows redirections."""
+        with contextlib.closing(Router(host, access, TIMEOUT, connect_timeout=5)) as router:
+            return router.call(*words)
+
+    def count(self, host: str, access: Access, commands: list[list[Any]], reply: str) -> int:
+        """How many of the commands get that reply."""
+        with connect(host, access, TIMEOUT) as client:
+            return sum(client.pipeline(commands[first:first + BATCH]).count(reply.encode())
+                       for first in range(0, len(commands), BATCH))
+
+    def fetch(self, url: str) -> bytes:
+        with urllib.request.urlopen(url, timeout=TIMEOUT) as page:
+            return bytes(page.read())
+
+    def serial_number(self, host: str, access: Access) -> int:
+        """Of the node's certificate."""
+        with connect(host, access, TIMEOUT) as client:
+            return int(client.socket.getpeercert()["serialNumber"], 16)
+
+    def start_load(self, name: str, host: str, access: Access, reconnect: bool) -> None:
+        self._loads[name] = Load(host, access, reconnect)
+        self._loads[name].start()
+
+    def finish_load(self, name: str, access: Access) -> dict[str, Any]:
+        return self._loads.pop(name).finish(access)
+
+    def abandon_load(self, name: str) -> None:
+        self._loads.pop(name).abandon()
+
+
+def as_text(value: bytes | resp.Error) -> str:
+    return value.decode(errors="replace") if isinstance(value, bytes) else str(value)
+
+
+def main() -> None:
+    sys.unraisablehook = lambda _: None  # Destructors of redis-py 4 fail after a connection error.
+    agent = Agent()
+    for line in sys.stdin:
+        method, arguments = json.loads(line)
+        try:
+            answer = ["result", getattr(agent, method)(**arguments)]
+        except resp.Error as error:
+            answer = ["error reply", str(error)]
+        except OSError as error:
+            answer = ["no reply", "%s %s: %s" % (method, arguments.get("host", ""), error)]
+        print(json.dumps(answer, default=as_text), flush=True)
+
+
+if __name__ == "__main__":
+    main()
