@@ -14,6 +14,7 @@ std::vector<Command> Commands() {
   std::vector<Command> commands = {StatusCommand(), DoctorCommand(), RebalanceCommand(),
                                    DrainCommand(),  ConfigCommand(), AclCommand()};
   for (Command& command : DataCommands()) commands.push_back(std::move(command));
+  commands.push_back(KubernetesCommand());
   return commands;
 }
 

@@ -16,6 +16,7 @@ Command RebalanceCommand();
 Command DrainCommand();
 Command ConfigCommand();
 Command AclCommand();
+Command KubernetesCommand();
 
 // Runs a command line that begins with the program's name, and returns the exit code.
 int RunAdmin(const std::vector<std::string>& argv, ops::Console* console);

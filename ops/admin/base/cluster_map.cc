@@ -39,6 +39,10 @@ bool AddNode(std::string_view line, const Address& asked, std::vector<Node>* nod
   node.id = words[kIdColumn];
   // A node that has met no other does not know its own IP address.
   node.address = {colon == 0 ? asked.host : std::string(endpoint.substr(0, colon)), static_cast<uint16_t>(*port)};
+  if (const size_t comma = words[kAddressColumn].find(','); comma != std::string_view::npos) {
+    const std::string_view names = words[kAddressColumn].substr(comma + 1);
+    node.hostname = names.substr(0, names.find(','));
+  }
   if (words[kPrimaryColumn] != "-") node.primary_id = words[kPrimaryColumn];
   node.myself = flagged("myself");
   node.failed = flagged("fail") || flagged("noaddr");

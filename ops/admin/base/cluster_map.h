@@ -25,6 +25,7 @@ std::string RangesText(const Slots& slots);
 struct Node {
   std::string id;
   Address address;
+  std::string hostname;    // empty unless announced
   std::string primary_id;  // empty for a primary
   Slots slots;
   bool myself = false;      // the node that was asked

@@ -1,0 +1,224 @@
+#include "ops/admin/kubernetes/api.h"
+
+#include <google/protobuf/struct.pb.h>
+#include <google/protobuf/util/json_util.h>
+#include <openssl/ssl.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <map>
+
+#include "fmt/format.h"
+#include "ops/admin/base/connection.h"
+#include "ops/admin/base/status_macros.h"
+#include "ops/admin/kubernetes/release.h"
+#include "storage/base/file.h"
+
+namespace skein::admin {
+namespace {
+
+using JsonValue = google::protobuf::Value;
+
+constexpr std::string_view kAccountFolder = "/var/run/secrets/kubernetes.io/serviceaccount";
+constexpr std::string_view kFieldManager = "skein-admin";
+constexpr size_t kMaxResponseBytes = size_t{64} << 20;
+constexpr int kPodsPerPage = 100;
+constexpr int kMaxListedPods = 100000;
+
+absl::StatusOr<std::string> ReadAccountFile(std::string_view name) {
+  return storage::RealFileSystem()->ReadFile(storage::JoinPath(kAccountFolder, name), uint64_t{1} << 20);
+}
+
+absl::StatusOr<JsonValue> ParseJson(const absl::StatusOr<std::string>& text) {
+  RETURN_IF_ERROR(text.status());
+  JsonValue value;
+  if (google::protobuf::util::JsonStringToMessage(*text, &value).ok()) return value;
+  return absl::UnavailableError("the response of the Kubernetes API is not complete JSON");
+}
+
+// Follows a path such as "spec.replicas". What is absent reads as zero, false or empty.
+const JsonValue& At(const JsonValue& root, std::string_view path) {
+  const JsonValue* value = &root;
+  for (const std::string_view name : Split(path, ".")) {
+    const auto& fields = value->struct_value().fields();
+    const auto found = fields.find(std::string(name));
+    if (found == fields.end()) return JsonValue::default_instance();
+    value = &found->second;
+  }
+  return *value;
+}
+
+const std::string& TextAt(const JsonValue& root, std::string_view path) { return At(root, path).string_value(); }
+int NumberAt(const JsonValue& root, std::string_view path) { return static_cast<int>(At(root, path).number_value()); }
+
+// The element of a list whose `key` is `text`.
+const JsonValue& ElementWith(const JsonValue& list, std::string_view key, std::string_view text) {
+  for (const JsonValue& element : list.list_value().values()) {
+    if (TextAt(element, key) == text) return element;
+  }
+  return JsonValue::default_instance();
+}
+
+std::string PercentEncoded(std::string_view text) {
+  std::string encoded;
+  for (const char c : text) encoded += fmt::format("%{:02X}", static_cast<unsigned char>(c));
+  return encoded;
+}
+
+Json PatchOperation(std::string_view operation, const std::string& path) {
+  return Json::Object().Set("op", operation).Set("path", path);
+}
+
+// A server whose certificate is itself the trusted one is identified by that, whatever names it has.
+int AcceptPinnedCertificate(int verified, X509_STORE_CTX* context) {
+  const int error = X509_STORE_CTX_get_error(context);
+  if (verified == 1 || (error != X509_V_ERR_IP_ADDRESS_MISMATCH && error != X509_V_ERR_HOSTNAME_MISMATCH)) {
+    return verified;
+  }
+  return sk_X509_num(X509_STORE_CTX_get0_chain(context)) == 1 && X509_STORE_CTX_get_num_untrusted(context) == 0 ? 1 : 0;
+}
+
+PodState PodStateOf(const JsonValue& pod, const std::string& revision) {
+  PodState state;
+  state.name = TextAt(pod, "metadata.name");
+  state.uid = TextAt(pod, "metadata.uid");
+  state.ip = TextAt(pod, "status.podIP");
+  if (!TextAt(pod, "metadata.deletionTimestamp").empty()) return state;
+  state.outdated = TextAt(pod, "metadata.labels.controller-revision-hash") != revision;
+  state.ready = TextAt(ElementWith(At(pod, "status.conditions"), "type", "Ready"), "status") == "True";
+  const bool running =
+      At(ElementWith(At(pod, "status.containerStatuses"), "name", "skein"), "state.running").has_struct_value();
+  const bool has_volume =
+      At(ElementWith(At(pod, "spec.volumes"), "name", "data"), "persistentVolumeClaim").has_struct_value();
+  state.disposable = !running && (has_volume || TextAt(pod, "status.phase") == "Pending");
+  return state;
+}
+
+StatefulSetState SetStateOf(const JsonValue& set) {
+  StatefulSetState state;
+  state.name = TextAt(set, "metadata.name");
+  state.generation = NumberAt(set, "metadata.generation");
+  state.partition = NumberAt(set, "spec.updateStrategy.rollingUpdate.partition");
+  state.observed = NumberAt(set, "status.observedGeneration") == state.generation;
+  state.complete = TextAt(set, "status.currentRevision") == TextAt(set, "status.updateRevision");
+  state.pods.resize(std::clamp(NumberAt(set, "spec.replicas"), 0, kMaxListedPods));
+  for (size_t i = 0; i < state.pods.size(); ++i) state.pods[i].name = PodName(state.name, static_cast<int>(i));
+  return state;
+}
+
+}  // namespace
+
+absl::StatusOr<KubernetesApi> KubernetesApi::InCluster() {
+  const char* const host = std::getenv("KUBERNETES_SERVICE_HOST");
+  const char* const port = std::getenv("KUBERNETES_SERVICE_PORT");
+  const absl::StatusOr<std::string> name = ReadAccountFile("namespace");
+  if (host == nullptr || port == nullptr || !name.ok()) {
+    return absl::FailedPreconditionError("this action runs only in a pod that has a service account token");
+  }
+  KubernetesApi api;
+  api.namespace_ = *name;
+  ASSIGN_OR_RETURN(api.address_, Address::Parse(fmt::format("{}:{}", host, port)));
+  ASSIGN_OR_RETURN(
+      const Arguments arguments,
+      Arguments::Parse(Command(), {"--pass=", "--tls", fmt::format("--cacert={}/ca.crt", kAccountFolder)}));
+  ASSIGN_OR_RETURN(api.access_, ReadAccess(arguments));
+  // The same authority signs the certificates of kubelets, which must not receive the token.
+  X509_VERIFY_PARAM* const checks = SSL_CTX_get0_param(api.access_.tls.get());
+  if (X509_VERIFY_PARAM_set1_ip_asc(checks, host) != 1) {
+    api.access_.sni = host;
+    if (X509_VERIFY_PARAM_set1_host(checks, host, 0) != 1) return absl::InternalError("invalid API server name");
+  }
+  SSL_CTX_set_verify(api.access_.tls.get(), SSL_VERIFY_PEER, AcceptPinnedCertificate);
+  return api;
+}
+
+// With HTTP/1.0, the response is not chunked and ends with the connection.
+absl::StatusOr<std::string> KubernetesApi::Request(std::string_view method, const std::string& path,
+                                                   const std::string& body) const {
+  ASSIGN_OR_RETURN(const std::string token, ReadAccountFile("token"));  // the kubelet renews it
+  ASSIGN_OR_RETURN(const std::unique_ptr<Connection> connection, Connection::Open(address_, access_));
+  connection->QueueRaw(
+      fmt::format("{} {} HTTP/1.0\r\nHost: {}\r\nAuthorization: Bearer {}\r\nAccept: application/json\r\n"
+                  "Content-Type: application/{}\r\nContent-Length: {}\r\n\r\n{}",
+                  method, path, access_.sni.empty() ? "kubernetes.default.svc" : access_.sni, token,
+                  method == "PATCH" ? "json-patch+json" : "json", body.size(), body));
+  RETURN_IF_ERROR(connection->Flush());
+  ASSIGN_OR_RETURN(const std::string status_line, connection->ReadLine());
+  std::string response;
+  for (auto more = connection->Peek(); more.ok(); more = connection->Peek()) {
+    response += *more;
+    connection->Consume(more->size());
+    if (response.size() > kMaxResponseBytes) return absl::ResourceExhaustedError("the API's response exceeds 64 MiB");
+  }
+  const size_t end_of_headers = response.find("\r\n\r\n");
+  response.erase(0, end_of_headers == std::string::npos ? end_of_headers : end_of_headers + 4);
+  const std::vector<std::string_view> words = Split(status_line, " ");
+  const std::string_view code = words.size() > 1 ? words[1] : "";
+  if (code.starts_with('2')) return response;
+  const std::string text = fmt::format("the Kubernetes API replied {} to {}: {}", code, method,
+                                       TextAt(ParseJson(response).value_or(JsonValue()), "message"));
+  if (code == "401" || code == "403") return absl::PermissionDeniedError(text);
+  return code == "404" ? absl::NotFoundError(text) : absl::UnavailableError(text);
+}
+
+std::string KubernetesApi::SetPath(const std::string& name) const {
+  return fmt::format("/apis/apps/v1/namespaces/{}/statefulsets/{}?fieldManager={}", namespace_, PercentEncoded(name),
+                     kFieldManager);
+}
+
+absl::StatusOr<std::vector<StatefulSetState>> KubernetesApi::Read(const std::vector<std::string>& names,
+                                                                  const std::string& selector) const {
+  std::vector<StatefulSetState> sets;
+  sets.reserve(names.size());
+  std::map<std::string, std::pair<PodState*, std::string>> wanted;  // by pod, with the template's revision
+  for (const std::string& name : names) {
+    ASSIGN_OR_RETURN(const JsonValue set, ParseJson(Request("GET", SetPath(name))));
+    for (PodState& pod : sets.emplace_back(SetStateOf(set)).pods) {
+      wanted[pod.name] = {&pod, TextAt(set, "status.updateRevision")};
+    }
+  }
+  std::string next_page;
+  for (int listed = 0; listed < kMaxListedPods; listed += kPodsPerPage) {
+    const std::string path = fmt::format("/api/v1/namespaces/{}/pods?labelSelector={}&limit={}&continue={}", namespace_,
+                                         PercentEncoded(selector), kPodsPerPage, PercentEncoded(next_page));
+    ASSIGN_OR_RETURN(const JsonValue page, ParseJson(Request("GET", path)));
+    for (const JsonValue& pod : At(page, "items").list_value().values()) {
+      const auto found = wanted.find(TextAt(pod, "metadata.name"));
+      if (found != wanted.end()) *found->second.first = PodStateOf(pod, found->second.second);
+    }
+    next_page = TextAt(page, "metadata.continue");
+    if (next_page.empty()) break;
+  }
+  return sets;
+}
+
+absl::Status KubernetesApi::SetPartition(const StatefulSetState& set, int partition) const {
+  Json patch = Json::Array();
+  patch.Add(PatchOperation("test", "/metadata/generation").Set("value", set.generation));
+  patch.Add(PatchOperation("add", "/spec/updateStrategy/rollingUpdate")
+                .Set("value", Json::Object().Set("partition", partition)));
+  return Request("PATCH", SetPath(set.name), patch.Text()).status();
+}
+
+absl::Status KubernetesApi::Disown(const std::string& set) const {
+  ASSIGN_OR_RETURN(const JsonValue object, ParseJson(Request("GET", SetPath(set))));
+  const auto& managers = At(object, "metadata.managedFields").list_value();
+  for (int i = 0; i < managers.values_size(); ++i) {
+    if (TextAt(managers.values(i), "manager") != kFieldManager) continue;
+    const std::string entry = fmt::format("/metadata/managedFields/{}", i);
+    Json patch = Json::Array();
+    patch.Add(PatchOperation("test", entry + "/manager").Set("value", kFieldManager));
+    patch.Add(PatchOperation("remove", entry));
+    return Request("PATCH", SetPath(set), patch.Text()).status();
+  }
+  return absl::OkStatus();
+}
+
+absl::Status KubernetesApi::DeletePod(const PodState& pod) const {
+  const Json options = Json::Object().Set("preconditions", Json::Object().Set("uid", pod.uid));
+  const std::string path = fmt::format("/api/v1/namespaces/{}/pods/{}", namespace_, PercentEncoded(pod.name));
+  const absl::Status status = Request("DELETE", path, options.Text()).status();
+  return absl::IsNotFound(status) ? absl::OkStatus() : status;
+}
+
+}  // namespace skein::admin

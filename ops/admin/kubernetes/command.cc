@@ -1,0 +1,107 @@
+// skein-admin kubernetes: the table of actions, and the one that `helm test` runs.
+#include <algorithm>
+
+#include "fmt/format.h"
+#include "ops/admin/base/status_macros.h"
+#include "ops/admin/commands.h"
+#include "ops/admin/kubernetes/actions.h"
+#include "storage/base/wall_clock.h"
+
+namespace skein::admin {
+namespace {
+
+// Uses the current password, so it also shows that a rotation has reached every node.
+absl::Status RunReleaseTest(const Release& release, const Arguments& arguments, Output& output) {
+  constexpr std::string_view kKey = "skein:helm-test";
+  ASSIGN_OR_RETURN(const int64_t timeout, arguments.Integer("--timeout", 180, 0, 86400));
+  ASSIGN_OR_RETURN(Access access, release.MakeAccess());
+  ASSIGN_OR_RETURN(const Passwords passwords, release.ReadPasswords());
+  access.password = passwords.current;
+  RETURN_IF_ERROR(release.AwaitHealthy(access, std::chrono::seconds(timeout), output));
+
+  Address address{arguments.Value("--service", release.domain), kPodClientPort};
+  const std::string value = ops::TimeText(storage::WallClock());
+  const Words write = {"SET", kKey, value, "EX", "60"};
+  ASSIGN_OR_RETURN(std::unique_ptr<Connection> connection, Connection::Open(address, access));
+  ASSIGN_OR_RETURN(Reply reply, connection->Try(write));
+  if (reply.IsError("MOVED")) {
+    ASSIGN_OR_RETURN(address, Address::Parse(Split(reply.text, " ").back()));
+    ASSIGN_OR_RETURN(connection, Connection::Open(address, access));
+    ASSIGN_OR_RETURN(reply, connection->Try(write));
+  }
+  RETURN_IF_ERROR(connection->Check(reply));
+  ASSIGN_OR_RETURN(reply, connection->Call({"GET", kKey}));
+  if (reply.text != value) return absl::InternalError(address.Text() + " did not return the value that was written");
+  ASSIGN_OR_RETURN(reply, connection->Call({"CLUSTER", "INFO"}));
+  for (const char* field : {"cluster_state", "cluster_slots_assigned", "cluster_known_nodes", "cluster_size"}) {
+    output.Say(fmt::format("{}:{}", field, InfoField(reply.text, field)));
+  }
+  return absl::OkStatus();
+}
+
+struct KubernetesAction {
+  std::string_view name;
+  bool needs_pods;
+  absl::Status (*run)(const Release&, const Arguments&, Output&);
+};
+
+constexpr KubernetesAction kKubernetesActions[] = {
+    {"resize", true, RunResize},        {"roll", true, RunRollout},           {"secrets", false, WritePodSecrets},
+    {"reload", false, WatchPodSecrets}, {"backup", true, RunScheduledBackup}, {"restore", true, RunInitialRestore},
+    {"test", true, RunReleaseTest}};
+
+absl::Status RunKubernetes(const Arguments& arguments, Output& output) {
+  const std::string& name = arguments.operands()[0];
+  const auto* const action = std::ranges::find(kKubernetesActions, name, &KubernetesAction::name);
+  if (action == std::end(kKubernetesActions)) {
+    return absl::InvalidArgumentError("unknown action " + Quote(name) + "; see --help");
+  }
+  std::vector<Option> unsupported = AccessOptions(Side::kTarget);
+  unsupported.insert(unsupported.end(), {{"--dry-run", "", ""}, {"--json", "", ""}});
+  for (const Option& option : unsupported) {
+    if (arguments.Has(option.name)) return absl::InvalidArgumentError(option.name + " does not apply to this command");
+  }
+  ASSIGN_OR_RETURN(const Release release, Release::FromArguments(arguments));
+  if (action->needs_pods && (release.domain.empty() || release.Pods().empty())) {
+    return absl::InvalidArgumentError(name + " needs --domain and --set");
+  }
+  return action->run(release, arguments, output);
+}
+
+}  // namespace
+
+Command KubernetesCommand() {
+  return {.name = "kubernetes",
+          .operands = "ACTION",
+          .min_operands = 1,
+          .max_operands = 1,
+          .summary = "the tasks that the Helm chart runs in its pods",
+          .about =
+              "Actions:\n"
+              "  resize    drain and remove the pods beyond the sizes of --set\n"
+              "  roll      restart outdated pods one at a time, each while all others are healthy\n"
+              "  secrets   write the node's ACL file from the mounted Secrets\n"
+              "  reload    keep applying changed Secrets to the node of this pod\n"
+              "  backup    add a backup to --folder, and delete the oldest ones\n"
+              "  restore   load a backup from --folder into the empty cluster\n"
+              "  test      check every node, then write and read a key\n\n"
+              "Passwords and certificates come from --files. The options from --dry-run on do not apply.\n",
+          .options = {{"--files", "DIR", "where the Secrets are mounted (/etc/skein)"},
+                      {"--domain", "NAME", "the DNS name of the headless Service"},
+                      {"--set", "NAME=PODS", "a StatefulSet and its size; repeatable"},
+                      {"--replicas", "N", "the replicas of each primary (0)"},
+                      {"--primaries", "N", "resize: the new number of primaries"},
+                      {"--grace", "SECONDS", "resize: how long drained pods keep redirecting clients (10)"},
+                      {"--selector", "LABELS", "roll: the labels of the pods"},
+                      {"--only", "NAME", "roll: restart only the pods of this StatefulSet"},
+                      {"--folder", "DIR", "secrets, reload: for the generated files; backup, restore: of the backups"},
+                      {"--interval", "SECONDS", "reload: the time between checks (10)"},
+                      {"--keep", "N", "backup: how many backups to keep (7)"},
+                      {"--name", "NAME", "restore: the backup to load (the newest)"},
+                      {"--service", "HOST", "test: the Service of the clients"},
+                      {"--timeout", "SECONDS", "test, restore: the longest wait for a healthy cluster (180, 3600)"}},
+          .examples = {"skein-admin kubernetes test --domain kv-skein-nodes --set kv-skein=6 --replicas 1"},
+          .run = RunKubernetes};
+}
+
+}  // namespace skein::admin

@@ -1,0 +1,116 @@
+#include "gmock/gmock.h"
+#include "gtest/gtest.h"
+#include "ops/admin/kubernetes/resize_plan.h"
+#include "ops/admin/kubernetes/rollout_plan.h"
+
+namespace skein::admin {
+namespace {
+
+using ::testing::ElementsAre;
+using ::testing::IsEmpty;
+using ::testing::UnorderedElementsAre;
+using Drain = ResizePlan::Drain;
+using Kind = RolloutStep::Kind;
+
+// The node of pod kv-N has the ID idN.
+std::string NodeLine(int pod, const std::string& primary, const std::string& slots = "") {
+  const std::string n = std::to_string(pod);
+  return "id" + n + " 10.0.0." + n + ":6379@16379,kv-" + n + ".nodes,nodename=x " +
+         (primary == "-" ? "master " : "slave ") + primary + " 0 0 1 connected " + slots + "\n";
+}
+
+// The shards are {0, 2} and {3, 1}.
+ResizePlan PlanFor(int pods, int primaries, const std::string& status, const std::string& more_nodes = "") {
+  const std::string text =
+      NodeLine(0, "-", "0-99") + NodeLine(1, "id3") + NodeLine(2, "id0") + NodeLine(3, "-", "100-16383") + more_nodes;
+  return PlanResize(*ClusterMap::Parse(text, {"kv-0", 1}), status, {{"kv", pods}}, primaries);
+}
+
+TEST(ResizePlan, TheSameSizeOnlyForgetsFormerNodes) {
+  const ResizePlan plan = PlanFor(4, 2, "", "old 10.0.0.9:6379@16379,kv-1.nodes slave,fail id3 0 0 1 disconnected\n");
+  EXPECT_THAT(plan.drains, IsEmpty());
+  EXPECT_THAT(plan.waits, IsEmpty());
+  EXPECT_THAT(plan.forget, ElementsAre("old"));
+}
+
+TEST(ResizePlan, DissolvesTheShardWhosePrimaryLeaves) {
+  const ResizePlan plan = PlanFor(2, 1, "");
+  EXPECT_THAT(plan.drains, ElementsAre(Drain{"kv-3", "SLOTS"}, Drain{"kv-2", "NODE"}, Drain{"kv-3", "NODE"}));
+  EXPECT_THAT(plan.staying, ElementsAre("kv-0", "kv-1"));
+  EXPECT_THAT(plan.forget, ElementsAre("id2", "id3"));
+  EXPECT_THAT(plan.waits, UnorderedElementsAre("kv-3 still has slots", "kv-1 still follows kv-3"));
+}
+
+TEST(ResizePlan, ContinuesOrCancelsAnEarlierRun) {
+  const std::string status = "draining_primaries:id3\r\nleaving_nodes:id2,id3\r\n";
+  EXPECT_THAT(PlanFor(2, 1, status).drains, IsEmpty());
+  EXPECT_THAT(PlanFor(4, 2, status).drains, ElementsAre(Drain{"kv-2", "CANCEL"}, Drain{"kv-3", "CANCEL"}));
+}
+
+// One letter for each pod: o outdated, n new, both ready; O and N are not ready; D is outdated and disposable.
+StatefulSetState SetOf(const std::string& name, std::string_view pods, int partition, bool complete = false) {
+  StatefulSetState set{name, 1, partition, true, complete, true, {}};
+  for (const char letter : pods) {
+    PodState& pod = set.pods.emplace_back();
+    pod.name = PodName(name, static_cast<int>(set.pods.size()) - 1);
+    pod.outdated = letter != 'n' && letter != 'N';
+    pod.ready = letter == 'o' || letter == 'n';
+    pod.disposable = letter == 'D';
+  }
+  return set;
+}
+
+auto Step(Kind kind, size_t set, int ordinal) { return ::testing::FieldsAre(kind, set, ordinal, ""); }
+
+TEST(RolloutPlan, RestartsOnlyWhileAllOtherPodsAreReady) {
+  EXPECT_THAT(PlanRollout({SetOf("a", "oon", 2)}), Step(Kind::kRestart, 0, 1));
+  EXPECT_THAT(PlanRollout({SetOf("a", "oOn", 2)}), Step(Kind::kRestart, 0, 1));
+  EXPECT_EQ(PlanRollout({SetOf("a", "Don", 2)}).reason, "a-0 is not ready");
+  EXPECT_EQ(PlanRollout({SetOf("a", "ooN", 2)}).reason, "a-2 is not ready");
+}
+
+TEST(RolloutPlan, NeverRestartsTwoZonesAtOnce) {
+  EXPECT_EQ(PlanRollout({SetOf("a", "oo", 2), SetOf("b", "oo", 1)}).reason, "b-1 is about to be restarted");
+  EXPECT_EQ(PlanRollout({SetOf("a", "Nn", 0), SetOf("b", "oo", 2)}).reason, "a-0 is not ready");
+  std::vector<StatefulSetState> sets = {SetOf("a", "oo", 2), SetOf("b", "oo", 2)};
+  sets[0].selected = false;
+  EXPECT_THAT(PlanRollout(sets), Step(Kind::kRestart, 1, 1));
+  sets[0].observed = false;
+  EXPECT_EQ(PlanRollout(sets).kind, Kind::kWait);
+}
+
+TEST(RolloutPlan, ReplacesPodsThatAreDown) {
+  EXPECT_THAT(PlanRollout({SetOf("a", "DDN", 2)}), Step(Kind::kSetPartition, 0, 1));
+  EXPECT_THAT(PlanRollout({SetOf("a", "DDN", 1)}), Step(Kind::kDeletePod, 0, 1));
+}
+
+TEST(RolloutPlan, FinallyReleasesOneSetAndHoldsSeveral) {
+  EXPECT_THAT(PlanRollout({SetOf("a", "nN", 2, true)}), Step(Kind::kSetPartition, 0, 0));
+  EXPECT_EQ(PlanRollout({SetOf("a", "nN", 0, true)}).kind, Kind::kDone);
+  EXPECT_EQ(PlanRollout({SetOf("a", "nn", 0), SetOf("b", "n", 1, true)}).kind, Kind::kWait);
+  EXPECT_THAT(PlanRollout({SetOf("a", "nn", 0, true), SetOf("b", "n", 1, true)}), Step(Kind::kSetPartition, 0, 2));
+}
+
+TEST(FindUnhealthy, NeedsAllSlotsAndSynchronizedReplicas) {
+  std::vector<NodeStatus> nodes(2);
+  for (NodeStatus& node : nodes) {
+    node.state = NodeStatus::State::kUp;
+    node.cluster_state = "ok";
+    node.primary = true;
+  }
+  const auto problem = [&nodes] { return FindUnhealthy({"a", "b"}, nodes, true); };
+  EXPECT_EQ(problem(), "no running pod serves slots 0-16383");
+  nodes[0].id = "id0";
+  nodes[0].slots.set();
+  EXPECT_EQ(problem(), "a has no replica");
+  nodes[1].primary = false;
+  nodes[1].primary_id = "id0";
+  EXPECT_EQ(problem(), "b is not synchronized with its primary");
+  nodes[1].following = true;
+  EXPECT_EQ(problem(), "");
+  nodes[1].out_of_sync = true;
+  EXPECT_EQ(problem(), "b is not synchronized with its primary");
+}
+
+}  // namespace
+}  // namespace skein::admin

@@ -1,0 +1,135 @@
+#include "ops/admin/kubernetes/release.h"
+
+#include <algorithm>
+
+#include "fmt/format.h"
+#include "ops/admin/base/interrupt.h"
+#include "ops/admin/base/status_macros.h"
+#include "storage/base/file.h"
+#include "storage/base/wall_clock.h"
+
+namespace skein::admin {
+namespace {
+
+constexpr uint64_t kMaxSecretBytes = uint64_t{1} << 20;  // the limit of Kubernetes
+constexpr uint64_t kMaxPodsInSet = 10000;
+constexpr std::chrono::seconds kPodReplyTimeout{10};
+
+std::string WithoutFinalNewline(std::string text) {
+  if (text.ends_with('\n')) text.pop_back();
+  return text;
+}
+
+std::string WhyUnhealthy(const NodeStatus& node) {
+  if (node.state == NodeStatus::State::kLoading) return "is loading its data";
+  if (!node.up()) return "cannot be checked: " + Message(node.error);
+  if (!node.stopped.empty()) return "has stopped serving: " + node.stopped;
+  if (node.cluster_state != "ok") return "reports cluster_state:" + node.cluster_state;
+  if (node.out_of_sync || (!node.primary && !node.following)) return "is not synchronized with its primary";
+  return "";
+}
+
+}  // namespace
+
+absl::StatusOr<Release> Release::FromArguments(const Arguments& arguments) {
+  Release release;
+  release.files = arguments.Value("--files", "/etc/skein");
+  release.domain = arguments.Value("--domain");
+  ASSIGN_OR_RETURN(const int64_t replicas, arguments.Integer("--replicas", 0, 0, 100));
+  release.replicas = static_cast<int>(replicas);
+  for (const std::string& text : arguments.Values("--set")) {
+    const std::vector<std::string_view> parts = Split(text, "=");
+    const std::optional<uint64_t> pods = parts.size() == 2 ? ops::ParseNumber(parts[1], kMaxPodsInSet) : std::nullopt;
+    if (!pods.has_value()) return absl::InvalidArgumentError("--set takes NAME=PODS, not " + Quote(text));
+    release.sets.push_back({std::string(parts[0]), static_cast<int>(*pods)});
+  }
+  return release;
+}
+
+std::vector<std::string> Release::Pods() const {
+  std::vector<std::string> pods;
+  for (const StatefulSetSize& set : sets) {
+    for (int ordinal = 0; ordinal < set.pods; ++ordinal) pods.push_back(PodName(set.name, ordinal));
+  }
+  return pods;
+}
+
+absl::StatusOr<std::string> Release::ReadFile(std::string_view name) const {
+  absl::StatusOr<std::string> text =
+      storage::RealFileSystem()->ReadFile(storage::JoinPath(files, name), kMaxSecretBytes);
+  if (absl::IsNotFound(text.status())) return std::string();
+  return text;
+}
+
+absl::StatusOr<Passwords> Release::ReadPasswords() const {
+  ASSIGN_OR_RETURN(const std::string current, ReadFile("secret/password"));
+  ASSIGN_OR_RETURN(const std::string previous, ReadFile("secret/previous-password"));
+  return Passwords{WithoutFinalNewline(current), WithoutFinalNewline(previous)};
+}
+
+absl::StatusOr<std::vector<std::string>> Release::AccessWords(bool verify) const {
+  ASSIGN_OR_RETURN(const Passwords passwords, ReadPasswords());
+  ASSIGN_OR_RETURN(const std::string certificate, ReadFile("tls/tls.crt"));
+  std::vector<std::string> words = {"--pass=" + passwords.common()};
+  if (certificate.empty()) return words;
+  words.insert(words.end(), {"--tls", "--cacert=" + files + "/tls/ca.crt", "--cert=" + files + "/tls/tls.crt",
+                             "--key=" + files + "/tls/tls.key"});
+  if (!verify) words.emplace_back("--insecure");
+  return words;
+}
+
+absl::StatusOr<Access> Release::MakeAccess(bool verify) const {
+  ASSIGN_OR_RETURN(const std::vector<std::string> words, AccessWords(verify));
+  ASSIGN_OR_RETURN(const Arguments arguments, Arguments::Parse(Command(), words));
+  ASSIGN_OR_RETURN(Access access, ReadAccess(arguments));
+  access.password_hint = "The release's Secret has no key 'password'.";
+  access.timeout = kPodReplyTimeout;
+  return access;
+}
+
+absl::StatusOr<Reply> Release::Ask(const std::string& pod, const Words& words) const {
+  ASSIGN_OR_RETURN(const Access access, MakeAccess());
+  ASSIGN_OR_RETURN(const std::unique_ptr<Connection> connection, Connection::Open(AddressOf(pod), access));
+  return connection->Call(words);
+}
+
+absl::Status Release::AwaitHealthy(const Access& access, std::chrono::seconds timeout, Output& output) const {
+  const auto deadline = std::chrono::steady_clock::now() + timeout;
+  const std::vector<std::string> pods = Pods();
+  std::vector<Address> addresses;
+  addresses.reserve(pods.size());
+  for (const std::string& pod : pods) addresses.push_back(AddressOf(pod));
+  JobLog log(&output);
+  while (true) {
+    const std::string problem = FindUnhealthy(pods, ReadNodeStatuses(addresses, access), replicas > 0);
+    if (problem.empty()) return absl::OkStatus();
+    if (std::chrono::steady_clock::now() > deadline) {
+      return absl::DeadlineExceededError(fmt::format("not healthy after {} s: {}", timeout.count(), problem));
+    }
+    log.Say("Waiting: " + problem);
+    RETURN_IF_ERROR(Sleep(std::chrono::seconds(1)));
+  }
+}
+
+std::string FindUnhealthy(const std::vector<std::string>& pods, const std::vector<NodeStatus>& nodes,
+                          bool needs_replicas) {
+  Slots served;
+  for (size_t i = 0; i < nodes.size(); ++i) {
+    if (const std::string why = WhyUnhealthy(nodes[i]); !why.empty()) return pods[i] + " " + why;
+    served |= nodes[i].slots;
+  }
+  if (!served.all()) return "no running pod serves slots " + RangesText(~served);
+  for (size_t i = 0; needs_replicas && i < nodes.size(); ++i) {
+    if (nodes[i].slots.any() && std::ranges::count(nodes, nodes[i].id, &NodeStatus::primary_id) == 0) {
+      return pods[i] + " has no replica";
+    }
+  }
+  return "";
+}
+
+void JobLog::Say(const std::string& text) {
+  if (text != last_) output_->Say(ops::TimeText(storage::WallClock()) + " " + text);
+  last_ = text;
+}
+
+}  // namespace skein::admin

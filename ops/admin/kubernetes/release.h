@@ -1,0 +1,76 @@
+// A Helm release as seen from one of its pods: its StatefulSets, its mounted Secrets and the health of its nodes.
+#ifndef SKEIN_OPS_ADMIN_KUBERNETES_RELEASE_H_
+#define SKEIN_OPS_ADMIN_KUBERNETES_RELEASE_H_
+
+#include <chrono>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "ops/admin/base/connection.h"
+#include "ops/admin/base/output.h"
+#include "ops/admin/node_status.h"
+
+namespace skein::admin {
+
+inline constexpr uint16_t kPodClientPort = 6379;
+
+struct StatefulSetSize {
+  std::string name;
+  int pods = 0;
+};
+
+inline std::string PodName(const std::string& set, int ordinal) { return set + "-" + std::to_string(ordinal); }
+
+struct Passwords {
+  std::string current;
+  std::string previous;  // empty except during a rotation
+
+  // The one that every node accepts, whether or not the changed Secret has reached it.
+  const std::string& common() const { return previous.empty() ? current : previous; }
+};
+
+// Files are read on every call, because the kubelet replaces them.
+struct Release {
+  std::string files;   // has the folders secret and, optionally, tls and users
+  std::string domain;  // of the headless Service
+  std::vector<StatefulSetSize> sets;
+  int replicas = 0;  // of each primary
+
+  static absl::StatusOr<Release> FromArguments(const Arguments& arguments);
+
+  Address AddressOf(const std::string& pod) const { return {pod + "." + domain, kPodClientPort}; }
+  std::vector<std::string> Pods() const;
+
+  // The content of a mounted file, such as "secret/password". Empty if it does not exist.
+  absl::StatusOr<std::string> ReadFile(std::string_view name) const;
+  absl::StatusOr<Passwords> ReadPasswords() const;
+  // The options of skein-admin for the common password and TLS. Unless `verify`, any server certificate is accepted.
+  absl::StatusOr<std::vector<std::string>> AccessWords(bool verify = true) const;
+  absl::StatusOr<Access> MakeAccess(bool verify = true) const;
+
+  // One command on a new connection. Errors are those of Connection::Call.
+  absl::StatusOr<Reply> Ask(const std::string& pod, const Words& words) const;
+  // Waits until FindUnhealthy finds nothing among all pods.
+  absl::Status AwaitHealthy(const Access& access, std::chrono::seconds timeout, Output& output) const;
+};
+
+// Why these nodes are not a cluster that serves all slots with all copies synchronized; empty if they are one. With
+// `needs_replicas`, every primary that has slots must have a replica among them. `pods` names the nodes.
+std::string FindUnhealthy(const std::vector<std::string>& pods, const std::vector<NodeStatus>& nodes,
+                          bool needs_replicas);
+
+// The log of a Job that polls: prints a text with the time, unless it repeats the last one.
+class JobLog {
+ public:
+  explicit JobLog(Output* output) : output_(output) {}
+  void Say(const std::string& text);
+
+ private:
+  Output* const output_;
+  std::string last_;
+};
+
+}  // namespace skein::admin
+
+#endif  // SKEIN_OPS_ADMIN_KUBERNETES_RELEASE_H_

@@ -1,0 +1,82 @@
+#include "ops/admin/kubernetes/rollout_plan.h"
+
+#include <optional>
+#include <utility>
+
+namespace skein::admin {
+namespace {
+
+using StepKind = RolloutStep::Kind;
+
+RolloutStep WaitFor(std::string reason) { return {StepKind::kWait, 0, 0, std::move(reason)}; }
+
+// The highest ordinal of an outdated pod, or -1.
+int NextOrdinal(const StatefulSetState& set) {
+  int ordinal = static_cast<int>(set.pods.size()) - 1;
+  while (ordinal >= 0 && !set.pods[ordinal].outdated) --ordinal;
+  return ordinal;
+}
+
+// Pods that are down go without waiting for the others, because the update may be what repairs them.
+std::optional<RolloutStep> PlanRepair(const std::vector<StatefulSetState>& sets) {
+  for (size_t i = 0; i < sets.size(); ++i) {
+    const int next = NextOrdinal(sets[i]);
+    if (!sets[i].selected || next < 0 || !sets[i].pods[next].disposable) continue;
+    // Kubernetes itself would wait for the updated pods to be ready, which may need this one.
+    return RolloutStep{next < sets[i].partition ? StepKind::kSetPartition : StepKind::kDeletePod, i, next, ""};
+  }
+  return std::nullopt;
+}
+
+std::optional<RolloutStep> PlanRestart(const std::vector<StatefulSetState>& sets) {
+  std::optional<RolloutStep> wait;
+  for (size_t i = 0; i < sets.size(); ++i) {
+    const int next = NextOrdinal(sets[i]);
+    if (!sets[i].selected || next < 0) continue;
+    const std::string unready = FindUnreadyPod(sets, sets[i].pods[next].name);
+    if (unready.empty()) return RolloutStep{StepKind::kRestart, i, next, ""};
+    if (!wait.has_value()) wait = WaitFor(unready + " is not ready");
+  }
+  return wait;
+}
+
+RolloutStep PlanFinish(const std::vector<StatefulSetState>& sets) {
+  for (size_t i = 0; i < sets.size(); ++i) {
+    const int partition = sets.size() > 1 ? static_cast<int>(sets[i].pods.size()) : 0;
+    if (!sets[i].selected) continue;
+    // Until then, a missing pod may come back outdated, and one that is held would do so later.
+    if (!sets[i].complete) {
+      const std::string unready = FindUnreadyPod(sets);
+      return WaitFor(unready.empty() ? sets[i].name + " is completing its update" : unready + " is not ready");
+    }
+    if (sets[i].partition != partition) return {StepKind::kSetPartition, i, partition, ""};
+  }
+  return {};
+}
+
+}  // namespace
+
+std::string FindUnreadyPod(const std::vector<StatefulSetState>& sets, const std::string& except) {
+  for (const StatefulSetState& set : sets) {
+    for (const PodState& pod : set.pods) {
+      if (!pod.ready && pod.name != except) return pod.name;
+    }
+  }
+  return "";
+}
+
+RolloutStep PlanRollout(const std::vector<StatefulSetState>& sets) {
+  for (const StatefulSetState& set : sets) {
+    if (!set.observed) return WaitFor("Kubernetes has not processed the change of " + set.name + " yet");
+  }
+  if (std::optional<RolloutStep> step = PlanRepair(sets)) return *std::move(step);
+  for (const StatefulSetState& set : sets) {
+    if (const int next = NextOrdinal(set); next >= set.partition) {
+      return WaitFor(set.pods[next].name + " is about to be restarted");
+    }
+  }
+  if (std::optional<RolloutStep> step = PlanRestart(sets)) return *std::move(step);
+  return PlanFinish(sets);
+}
+
+}  // namespace skein::admin

@@ -1,0 +1,55 @@
+// Decides the next step of a rolling update from the state of the StatefulSets and their pods. No I/O.
+#ifndef SKEIN_OPS_ADMIN_KUBERNETES_ROLLOUT_PLAN_H_
+#define SKEIN_OPS_ADMIN_KUBERNETES_ROLLOUT_PLAN_H_
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+namespace skein::admin {
+
+struct PodState {
+  std::string name;
+  std::string uid;
+  std::string ip;
+  // All three are false for a pod that is missing or terminating.
+  bool outdated = false;    // has another revision than the StatefulSet's template
+  bool ready = false;       // passes its readiness probe
+  bool disposable = false;  // its node is not running, and deleting the pod deletes no data
+};
+
+struct StatefulSetState {
+  std::string name;
+  int64_t generation = 0;
+  int partition = 0;           // Kubernetes updates the pods from this ordinal on
+  bool observed = false;       // the status reflects this generation
+  bool complete = false;       // a pod that is recreated gets the template's revision, whatever the partition is
+  bool selected = true;        // this rollout updates it
+  std::vector<PodState> pods;  // by ordinal
+};
+
+struct RolloutStep {
+  enum class Kind : uint8_t {
+    kWait,
+    kRestart,       // set the partition to `ordinal`, provided that the nodes are healthy
+    kSetPartition,  // to `ordinal`; this stops no node
+    kDeletePod,
+    kDone,
+  };
+
+  Kind kind = Kind::kDone;
+  size_t set = 0;
+  int ordinal = 0;
+  std::string reason;  // of kWait
+};
+
+// Afterwards, a single StatefulSet is left to Kubernetes (partition 0). Several are held, since Kubernetes would
+// restart a pod of each at once.
+RolloutStep PlanRollout(const std::vector<StatefulSetState>& sets);
+
+// The name of a pod other than `except` that is not ready; empty if there is none.
+std::string FindUnreadyPod(const std::vector<StatefulSetState>& sets, const std::string& except = "");
+
+}  // namespace skein::admin
+
+#endif  // SKEIN_OPS_ADMIN_KUBERNETES_ROLLOUT_PLAN_H_
