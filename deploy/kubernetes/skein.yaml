@@ -23,6 +23,7 @@ spec:
               app.kubernetes.io/name: skein
     - ports: [{port: redis}]
     - ports: [{port: http}]
+
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -51,6 +52,8 @@ metadata:
     skein/primaries: "3"
     skein/zones: ""
     skein/tls: "false"
+    # Stays after `helm uninstall`, as the record of the cluster that is on the volumes.
+    helm.sh/resource-policy: keep
 data:
   skein.conf: |
     dir /data
@@ -69,6 +72,7 @@ data:
     write-commit replica
     appendonly yes
     maxmemory 805306368
+
 ---
 # Every pod, ready or not: how nodes find each other, and the names of the pods.
 apiVersion: v1
@@ -105,6 +109,7 @@ spec:
     app.kubernetes.io/instance: skein
   ports:
     - {name: redis, port: 6379, targetPort: redis}
+
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -150,6 +155,26 @@ spec:
               podAffinityTerm:
                 topologyKey: kubernetes.io/hostname
                 labelSelector: {matchLabels: {"app.kubernetes.io/instance":"skein","app.kubernetes.io/name":"skein"}}
+      initContainers:
+        - name: secrets
+          args: [secrets]
+          image: "skein:0.2.0"
+          imagePullPolicy: IfNotPresent
+          command: [skein-admin, kubernetes]
+          resources:
+            limits:
+              cpu: 200m
+              memory: 32Mi
+            requests:
+              cpu: 5m
+              memory: 16Mi
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: generated, mountPath: /run/skein}
+            - {name: secret, mountPath: /etc/skein/secret, readOnly: true}
       containers:
         - name: skein
           image: "skein:0.2.0"
@@ -160,6 +185,8 @@ spec:
             - --cluster-announce-ip=$(POD_IP)
             - --cluster-announce-hostname=$(POD_NAME).skein-nodes.$(POD_NAMESPACE).svc.cluster.local
             - --cluster-announce-human-nodename=$(POD_NAME)
+            - --aclfile=/run/skein/users.acl
+            - --include=/run/skein/auth.conf
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
@@ -191,7 +218,7 @@ spec:
             limits:
               memory: 1Gi
             requests:
-              cpu: 500m
+              cpu: 100m
               memory: 1Gi
           securityContext:
             allowPrivilegeEscalation: false
@@ -201,11 +228,33 @@ spec:
             - {name: data, mountPath: /data}
             - {name: config, mountPath: /etc/skein/config, readOnly: true}
             - {name: secret, mountPath: /etc/skein/secret, readOnly: true}
+            - {name: generated, mountPath: /run/skein, readOnly: true}
+        - name: reload
+          args: [reload, --interval=10]
+          image: "skein:0.2.0"
+          imagePullPolicy: IfNotPresent
+          command: [skein-admin, kubernetes]
+          resources:
+            limits:
+              cpu: 200m
+              memory: 32Mi
+            requests:
+              cpu: 5m
+              memory: 16Mi
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: generated, mountPath: /run/skein}
+            - {name: secret, mountPath: /etc/skein/secret, readOnly: true}
       volumes:
         - name: config
           configMap: {name: skein}
         - name: secret
-          secret: {secretName: skein, defaultMode: 0440}
+          secret: {secretName: "skein", defaultMode: 0440}
+        - name: generated
+          emptyDir: {medium: Memory, sizeLimit: 4Mi}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:

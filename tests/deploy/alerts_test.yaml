@@ -35,6 +35,9 @@ tests:
       - {series: 'skein_quorum_voters{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '5x40'}
       - {series: 'skein_quorum_voters_reachable{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '4x40'}
       - {series: 'skein_quorum_takeovers{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '1x40'}
+      - {series: 'redis_memory_used_rss_bytes{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '900000000x40'}
+      - {series: 'skein_cluster_lost_shards{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '0x40'}
+      - {series: 'skein_cluster_lost_shards_replaced_total{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '1x40'}
     alert_rule_test:
       - {eval_time: 15m, alertname: SkeinClusterDown}
       - {eval_time: 15m, alertname: SkeinPodsMissing}
@@ -50,6 +53,9 @@ tests:
       - {eval_time: 15m, alertname: SkeinReplicaNotInSync}
       - {eval_time: 15m, alertname: SkeinVoterMajorityAtRisk}
       - {eval_time: 15m, alertname: SkeinTakeover}
+      - {eval_time: 15m, alertname: SkeinResidentMemoryHigh}
+      - {eval_time: 15m, alertname: SkeinShardLost}
+      - {eval_time: 15m, alertname: SkeinShardReplaced}
   - name: a cluster that is not
     interval: 30s
     input_series:
@@ -74,6 +80,9 @@ tests:
       - {series: 'skein_quorum_voters{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '5x40'}
       - {series: 'skein_quorum_voters_reachable{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '3x40'}
       - {series: 'skein_quorum_takeovers{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '0x10 1x30'}
+      - {series: 'redis_memory_used_rss_bytes{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '1000000000x40'}
+      - {series: 'skein_cluster_lost_shards{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '1x40'}
+      - {series: 'skein_cluster_lost_shards_replaced_total{namespace="shop",app_kubernetes_io_instance="kv",pod="kv-skein-0"}', values: '0x10 1x30'}
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 15m
@@ -92,3 +101,6 @@ tests:
           - {labels: '{alertname="SkeinReplicaNotInSync"}', value: 1}
           - {labels: '{alertname="SkeinVoterMajorityAtRisk"}', value: 1}
           - {labels: '{alertname="SkeinTakeover"}', value: 1}
+          - {labels: '{alertname="SkeinResidentMemoryHigh"}', value: 1}
+          - {labels: '{alertname="SkeinShardLost"}', value: 1}
+          - {labels: '{alertname="SkeinShardReplaced"}', value: 1}

@@ -1,5 +1,6 @@
 """The chart as it is rendered: valid objects, a configuration that the node takes, alerts, refusals in words."""
 
+import base64
 import json
 import pathlib
 import re
@@ -9,14 +10,13 @@ from typing import Any, Callable
 
 import pytest
 
-import api
 import certificates
-import container as containers
-import tools
-import volumes
 from conftest import CHART, ROOT, Objects
+from kubernetes import tools
+from programs import PROGRAMS
 
 HERE = pathlib.Path(__file__).resolve().parent
+JS = HERE / "js"
 yaml = pytest.importorskip("yaml", reason="python3-yaml is not here: run ops/install deploy")
 
 Helm = Callable[..., "subprocess.CompletedProcess[str]"]
@@ -27,9 +27,13 @@ SETS: dict[str, tuple[str, ...]] = {
     "default": (),
     "zones": ("zones={a,b,c}", "replicasPerPrimary=2", "updateZone=b"),
     "tls": ("tls.enabled=true", "tls.issuer.name=ca", "tls.issuer.kind=Issuer", "tls.authClients=optional"),
+    "backups": ("backup.schedule=@daily", "backup.claimName=backups", "restore.claimName=backups"),
+    "node ports": ("external.enabled=true", "zones={1,2}"),
+    "load balancers": ("external.enabled=true", "external.type=LoadBalancer", "primaries=1", "zones={a,b}",
+                       "external.addresses={192.0.2.1,192.0.2.2}"),
     "quorum": ("writeCommit=quorum",),
     "monitoring": MONITORING,
-    "own secrets, no disks": ("auth.existingSecret=ours", "persistence.enabled=false", "reload.enabled=true"),
+    "own secrets, no disks": ("auth.existingSecret=ours", "auth.usersSecret=users", "persistence.enabled=false"),
     "placement": ("antiAffinity=required", "nodeSelector.disk=nvme", "priorityClassName=high",
                   "imagePullSecrets={one,two}", "tolerations[0].key=store", "tolerations[0].operator=Exists",
                   "podLabels.team=shop", "podAnnotations.note=x", "service.annotations.note=x",
@@ -62,24 +66,26 @@ def test_lint(helm: Helm) -> None:
 
 @pytest.mark.parametrize("name", SETS)
 def test_objects_are_valid_for_their_api_version(render: Render, name: str) -> None:
-    if shutil.which("node") is None or not (tools.JS / "node_modules" / "kubernetes-models").is_dir():
+    if shutil.which("node") is None or not (JS / "node_modules" / "kubernetes-models").is_dir():
         pytest.skip(tools.MISSING % "kubernetes-models, or node, ")
-    done = subprocess.run(["node", str(tools.JS / "validate.mjs")], input=json.dumps(render(*SETS[name])), text=True,
+    done = subprocess.run(["node", str(JS / "validate.mjs")], input=json.dumps(render(*SETS[name])), text=True,
                           stdout=subprocess.PIPE, check=True)
     assert json.loads(done.stdout) == []
 
 
 @pytest.mark.parametrize("name", SETS)
 def test_pods_are_confined(render: Render, name: str) -> None:
-    """As the Pod Security Standard `restricted` asks, with a root file system that is read-only."""
+    """As the Pod Security Standard `restricted` and quotas ask, with a root file system that is read-only."""
     objects = render(*SETS[name])
-    specs = [one["spec"]["template"]["spec"] for one in of(objects, "StatefulSet") + of(objects, "Job")]
-    specs += [one["spec"] for one in of(objects, "Pod")]
-    for spec in specs:
+    owners = of(objects, "StatefulSet") + of(objects, "Job")
+    owners += [one["spec"]["jobTemplate"] for one in of(objects, "CronJob")]
+    for spec in [one["spec"]["template"]["spec"] for one in owners] + [one["spec"] for one in of(objects, "Pod")]:
         assert spec["securityContext"]["runAsNonRoot"] is True
         assert spec["securityContext"]["seccompProfile"] == {"type": "RuntimeDefault"}
-        assert spec["automountServiceAccountToken"] is False
-        for container in spec["containers"]:
+        assert spec["automountServiceAccountToken"] is (spec["containers"][0]["name"] == "rollout")
+        assert ("imagePullSecrets" in spec) is (name == "placement")
+        for container in spec["containers"] + spec.get("initContainers", []):
+            assert container["image"].startswith("skein:") and "memory" in container["resources"]["limits"]
             assert container["securityContext"] == {"allowPrivilegeEscalation": False, "readOnlyRootFilesystem": True,
                                                     "capabilities": {"drop": ["ALL"]}}
 
@@ -99,6 +105,14 @@ def test_pods_are_confined(render: Render, name: str) -> None:
     (["auth.existingSecret=ours", "auth.password=x"], "come from that Secret; leave them empty"),
     (["tls.enabled=true"], "tls: enabled needs certificates"),
     (["resources.limits.memory=500m"], "resources.limits.memory: 500m is not an amount of memory"),
+    (["resources.limits.memory=512Mi"], "requests.memory (1Gi) exceeds limits.memory"),
+    (["image.tag=0.1.0"], "skein-admin, which the image 0.1.0 lacks"),
+    (["auth.usersSecret=users", "reload.enabled=false"], "needs the container reload"),
+    (["reload.enabled=true", "config.user=app on"], "Move the users to auth.usersSecret"),
+    (["backup.schedule=@daily"], "schedule needs claimName"),
+    (["restore.backup=monday"], "restore: needs claimName"),
+    (["external.enabled=true", "external.type=LoadBalancer"], "give one for each of the 6 pods"),
+    (["external.enabled=true", "endpointType=hostname"], "cannot resolve the names of pods"),
     (["zones={%s,b}" % ("a" * 50)], "Kubernetes takes 52"),
 ])
 def test_bad_values_are_refused_in_words(helm: Helm, values: list[str], said: str) -> None:
@@ -106,44 +120,41 @@ def test_bad_values_are_refused_in_words(helm: Helm, values: list[str], said: st
     assert done.returncode != 0 and said in done.stderr, done.stderr
 
 
-def test_what_an_upgrade_must_not_change(helm: Helm, render: Render) -> None:
-    """helm sees the objects that are installed, and refuses in words."""
-    secret = "0123456789abcdef"
+@pytest.mark.parametrize("text, expected", [
+    ('zones: ["0", "1", "2"]', 'topology.kubernetes.io/zone: "0"'),
+    ("{zones: [0, 1, 2], updateZone: 0}", "--only=kv-skein-0"),
+    ("resources: {limits: {memory: 2147483648}}", "maxmemory 1610612736"),
+    ("resources: {requests: {cpu: 0.5}}", "cpu: 0.5"),
+    ("persistence: {size: 8589934592}", "storage: 8589934592"),
+    # As `helm upgrade --reuse-values` sees a release of chart 0.1.0.
+    ("{rollout: null, jobs: null, backup: null, restore: null, external: null}", "name: kv-skein-rollout"),
+])
+def test_ordinary_values_are_accepted(helm: Helm, tmp_path: pathlib.Path, text: str, expected: str) -> None:
+    (tmp_path / "values.yaml").write_text(text)
+    done = helm("template", "kv", str(CHART), "--values", str(tmp_path / "values.yaml"))
+    assert expected in done.stdout, done.stderr
 
-    def upgrade(installed: Objects, *values: str) -> str:
-        with api.serve(installed, "shop") as address:
-            done = helm("template", "kv", str(CHART), "--namespace", "shop", "--dry-run=server", "--is-upgrade",
-                        "--disable-openapi-validation", "--kube-apiserver", address,
-                        *("--set=" + value for value in values))
-        assert done.returncode == 0 or done.stderr.startswith("Error: execution error"), done.stderr
-        return done.stdout if done.returncode == 0 else done.stderr
 
-    plain = render()
-    kept = next(one for one in of(plain, "Secret"))
-    # As the API server keeps them.
-    kept["data"] = {"password": "b2xk", "cluster-secret": "MDEyMzQ1Njc4OWFiY2RlZg=="}
-    kept.pop("stringData")
-    refused: list[tuple[list[str], str]] = [
-            (["primaries=5", "autoBalance=false"], "installed with '3', not '5'"),
-            (["primaries=5", "replicasPerPrimary=0", "writeCommit=disk"], "only new pods become new primaries"),
-            (["zones={a,b}"], "zones: this release was installed with '', not 'a b'"),
-            (["tls.enabled=true", "tls.secretName=x"], "tls: this release was installed with 'false', not 'true'"),
-            (["replicasPerPrimary=0", "writeCommit=disk", "formCluster=false"], "statefulset kv-skein --replicas 5"),
-            (["auth.password=new"], "nodes with the old and the new password would refuse each other")]
-    for words, said in refused:
-        assert said in upgrade(plain, *words), words
-    taken: list[list[str]] = [[], ["replicasPerPrimary=2"], ["auth.password=new", "reload.enabled=true"],
-                              ["auth.password=old"]]
-    for more in taken:
-        assert "kind: StatefulSet" in upgrade(plain, *more), more
-    # Only another size needs the Job that drains.
-    assert "hook: pre-rollback" in upgrade(plain, "config.maxclients=5")
-    for size in ("primaries=2", "primaries=5", "primaries=2,replicasPerPrimary=2"):
-        assert "hook: pre-upgrade,pre-rollback" in upgrade(plain, size), size
-    # Secrets that were made up stay.
-    again = [one for one in yaml.safe_load_all(upgrade(plain)) if one]
-    assert of(again, "Secret")[0]["stringData"] == {
-        "password": "old", "cluster-secret": secret, "auth.conf": 'requirepass "old"\nmasterauth "old"\n'}
+def test_the_production_example(helm: Helm, tmp_path: pathlib.Path) -> None:
+    (example,) = re.findall(r"```yaml\n(.*?)```", (CHART / "README.md").read_text(), re.DOTALL)
+    (tmp_path / "values.yaml").write_text(example)
+    done = helm("template", "kv", str(CHART), "--values", str(tmp_path / "values.yaml"))
+    assert "write-commit quorum" in done.stdout and "kind: CronJob" in done.stdout, done.stderr
+
+
+def test_the_defaults_leave_half_of_two_cpus_free(render: Render) -> None:
+    (nodes,) = of(render("reload.enabled=true"), "StatefulSet")
+    requests = [one["resources"]["requests"]["cpu"] for one in nodes["spec"]["template"]["spec"]["containers"]]
+    assert nodes["spec"]["replicas"] * sum(int(cpu.removesuffix("m")) for cpu in requests) <= 1000
+
+
+def test_each_pod_announces_the_address_of_its_load_balancer(render: Render) -> None:
+    objects = render(*SETS["load balancers"])
+    files = of(objects, "ConfigMap")[0]["data"]
+    assert {one["spec"]["selector"]["statefulset.kubernetes.io/pod-name"]: one["spec"]["loadBalancerIP"]
+            for one in of(objects, "Service") if one["spec"].get("type") == "LoadBalancer"} == {
+                "kv-skein-a-0": "192.0.2.1", "kv-skein-b-0": "192.0.2.2"}
+    assert files["kv-skein-b-0.conf"].strip() == "cluster-announce-client-ipv4 192.0.2.2"
 
 
 def test_zones_share_the_pods_and_take_turns(render: Render) -> None:
@@ -186,22 +197,28 @@ def test_memory_limit_leaves_room_beside_the_data(render: Render) -> None:
 @pytest.mark.parametrize("name", SETS)
 def test_the_node_takes_the_configuration(render: Render, node: pathlib.Path, early: list[str], tmp_path: pathlib.Path,
                                           name: str) -> None:
-    objects = render(*SETS[name], *early, "auth.password=a \"b\" \\\\ c",
-                     *(["auth.existingSecret="] if "secrets" in name else []), "config.appendfsync=always",
-                     "config.client-output-buffer-limit={normal 0 0 0,pubsub 32mb 8mb 60}", "config.io-uring=no")
-    secret = of(objects, "Secret")[0]["stringData"]
-    text = configuration(objects).replace("/etc/skein/secret", str(tmp_path)).replace("dir /data", "dir %s" % tmp_path)
+    objects = render(*SETS[name], *early, "auth.password=a \"b\" \\\\ c", "auth.existingSecret=",
+                     "config.client-output-buffer-limit={normal 0 0 0,pubsub 32mb 8mb 60}", "config.io-uring=no",
+                     "config.appendfsync=always")
+
+    def in_pod(text: str) -> str:
+        variables = {"POD_IP": "10.0.0.1", "HOST_IP": "10.1.0.1", "POD_NAME": "kv-skein-0", "POD_NAMESPACE": "shop"}
+        text = re.sub(r"\$\((\w+)\)", lambda match: variables[match[1]], text)
+        return re.sub(r"/etc/skein|/run/skein|(?<=dir )/data", str(tmp_path), text)
+
+    for folder, files in (("secret", of(objects, "Secret")[0]["stringData"]), ("tls", {}),
+                          ("config", of(objects, "ConfigMap")[0]["data"])):
+        (tmp_path / folder).mkdir()
+        for file, content in files.items():
+            (tmp_path / folder / file).write_text(in_pod(content))
     if "tls" in name:
-        certificates.authority(tmp_path)
-        certificates.secret(tmp_path, "tls", 1, ["kv-skein"])
-        text = text.replace("/etc/skein/tls", str(tmp_path))
-    for file, content in secret.items():
-        (tmp_path / file).write_text(content)
-    (tmp_path / "skein.conf").write_text(text)
-    arguments = of(objects, "StatefulSet")[0]["spec"]["template"]["spec"]["containers"][0]["args"][1:]
-    pod = {"POD_IP": "10.0.0.1", "POD_NAME": "kv-skein-0", "POD_NAMESPACE": "shop"}
-    filled = [containers.expand(word, pod) for word in arguments]
-    passes(str(node), str(tmp_path / "skein.conf"), *filled, "--check-config")
+        certificates.authority(tmp_path / "tls")
+        certificates.secret(tmp_path / "tls", "tls", 1, ["kv-skein"])
+    pod = of(objects, "StatefulSet")[0]["spec"]["template"]["spec"]
+    for container in pod.get("initContainers", ()):
+        passes(PROGRAMS["skein-admin"], *container["command"][1:], *container["args"], "--files", str(tmp_path),
+               "--folder", str(tmp_path))
+    passes(str(node), *map(in_pod, pod["containers"][0]["args"]), "--check-config")
 
 
 def test_alerts_fire_when_they_should(render: Render, tmp_path: pathlib.Path) -> None:
@@ -217,16 +234,16 @@ def test_alerts_fire_when_they_should(render: Render, tmp_path: pathlib.Path) ->
 
 def test_a_secret_made_by_hand_is_as_the_chart_makes_it(render: Render) -> None:
     """By the commands of the README."""
-    kubectl = tools.packaged("kubectl")
+    kubectl = tools.find("kubectl")
     if kubectl is None:
         pytest.skip(tools.MISSING % "kubectl")
     readme = (CHART / "README.md").read_text()
-    (commands,) = [block for block in re.findall(r"```sh\n(.*?)```", readme, re.DOTALL) if "create secret" in block]
+    (commands,) = [block for block in re.findall(r"```sh\n(.*?)```", readme, re.DOTALL) if "cluster-secret" in block]
     said = passes("bash", "-euc", 'kubectl() { "%s" "$@" --dry-run=client -o json; }\n%s' % (kubectl, commands))
-    made = volumes.content(json.loads(said))
+    made = {key: base64.b64decode(value) for key, value in json.loads(said)["data"].items()}
     password = made["password"].decode()
     (ours,) = of(render("auth.password=" + password), "Secret")
-    assert set(made) == set(ours["stringData"]) and len(made["cluster-secret"]) >= 16
+    assert set(made) == set(ours["stringData"]) - {"previous-password"} and len(made["cluster-secret"]) >= 16
     assert made["auth.conf"].decode().strip() == ours["stringData"]["auth.conf"].strip().replace('"', "")
 
 

@@ -1,4 +1,4 @@
-# Alerts of one release. SERIES, NAMESPACE, NAME, PODS and REPLICAS are put in by templates/monitoring.yaml.
+# Alerts of one release. SERIES, NAMESPACE, NAME, PODS, REPLICAS and MEMORY_LIMIT are put in by templates/monitoring.yaml.
 - alert: SkeinClusterDown
   expr: max(redis_cluster_state{SERIES}) == 0
   for: 30s
@@ -57,6 +57,30 @@
   annotations:
     summary: "{{ $labels.pod }} has {{ $value | humanizePercentage }} of the data that it may have"
     description: At 100% writes are refused (OOM). Give pods more memory, or let keys go (maxmemory-policy).
+- alert: SkeinResidentMemoryHigh
+  expr: redis_memory_used_rss_bytes{SERIES} / MEMORY_LIMIT > 0.9
+  for: 2m
+  labels: {severity: warning}
+  annotations:
+    summary: "{{ $labels.pod }} uses {{ $value | humanizePercentage }} of its memory limit"
+    description: >-
+      At 100% the node is killed. INFO memory shows what client buffers and fragmentation take. Raise the limit, or lower
+      maxmemoryPercent.
+- alert: SkeinShardLost
+  expr: max(skein_cluster_lost_shards{SERIES}) > 0
+  for: 30s
+  labels: {severity: critical}
+  annotations:
+    summary: "NAME has lost every copy of {{ $value }} of its shards"
+    description: >-
+      Their pods have come back with empty volumes. Bring back a volume, or give up the keys with CLUSTER REPLACE-LOST-SHARDS.
+      See ops/runbooks/lost-shard.md.
+- alert: SkeinShardReplaced
+  expr: max(increase(skein_cluster_lost_shards_replaced_total{SERIES}[15m])) > 0
+  labels: {severity: critical}
+  annotations:
+    summary: NAME has replaced a lost shard with an empty one
+    description: The slots are served again, but their keys are lost. CLUSTER DOCTOR has the details.
 - alert: SkeinWritesLost
   # A pod that comes back with another address begins a new series, with what it has lost as the first value.
   expr: >-

@@ -35,8 +35,8 @@
 {{- if and $values.updateZone (not (has $values.updateZone $values.zones)) }}
 {{- fail (printf "\n\nupdateZone: %s is none of the zones (%s)" $values.updateZone (join ", " $values.zones)) }}
 {{- end }}
-{{- if and $values.auth.existingSecret (or $values.auth.password $values.auth.clusterSecret) }}
-{{- fail "\n\nauth: with existingSecret, password and clusterSecret come from that Secret; leave them empty" }}
+{{- if and $values.auth.existingSecret (or $values.auth.password $values.auth.previousPassword $values.auth.clusterSecret) }}
+{{- fail "\n\nauth: with existingSecret, password, previousPassword and clusterSecret come from that Secret; leave them empty" }}
 {{- end }}
 {{- range (splitList "\n" (trimSuffix "\n" $values.auth.clusterSecret)) }}
 {{- if and $values.auth.clusterSecret (or (lt (len .) 16) (gt (len .) 1024) (regexMatch "\\s" .)) }}
@@ -52,60 +52,50 @@
 {{- fail (printf "\n\nthe StatefulSet's name %s has %d characters, and Kubernetes takes 52: choose a shorter release name" $set (len $set)) }}
 {{- end }}
 {{- end }}
-{{- include "skein.checkUpgrade" . }}
+{{- if regexMatch "^v?0[.]1[.][0-9]+$" (toString $values.image.tag) }}
+{{- fail (printf "\n\nimage.tag: this chart runs skein-admin, which the image %s lacks. Upgrade both together: set image.tag to \"\", or to %s or later" $values.image.tag .Chart.AppVersion) }}
+{{- end }}
+{{- if and ($values.resources.requests).memory ($values.resources.limits).memory }}
+{{- $request := include "skein.bytes" (list "resources.requests.memory" $values.resources.requests.memory) | int64 }}
+{{- if gt $request (include "skein.bytes" (list "resources.limits.memory" $values.resources.limits.memory) | int64) }}
+{{- fail (printf "\n\nresources: requests.memory (%s) exceeds limits.memory; set both" (include "skein.word" $values.resources.requests.memory)) }}
+{{- end }}
+{{- end }}
+{{- include "skein.checkAuth" . }}
+{{- if and $values.backup.schedule (not $values.backup.claimName) }}
+{{- fail "\n\nbackup: schedule needs claimName, a PersistentVolumeClaim of yours for the backups" }}
+{{- end }}
+{{- if and $values.backup.schedule (gt (len (include "skein.name" .)) 45) }}
+{{- fail "\n\nbackup: the CronJob's name would exceed the 52 characters that Kubernetes allows: choose a shorter release name" }}
+{{- end }}
+{{- if and (or $values.restore.backup $values.restore.folder) (not $values.restore.claimName) }}
+{{- fail "\n\nrestore: needs claimName, the PersistentVolumeClaim that has the backups" }}
+{{- end }}
+{{- include "skein.checkInstalled" . }}
 {{- end }}
 
-{{/* What an upgrade must not change. It sees the objects of the cluster, and nothing where helm has no access to one. */}}
-{{- define "skein.checkUpgrade" -}}
-{{- $name := include "skein.name" . }}
-{{- $live := lookup "v1" "ConfigMap" .Release.Namespace $name }}
-{{- $was := dict }}
-{{- if $live }}{{ $was = ($live.metadata.annotations | default dict) }}{{ end }}
-{{- $now := include "skein.fixed" . | fromYaml }}
-{{- $scales := include "skein.scales" . }}
-{{- if and $scales $live }}
-{{- $replicas := regexFind "cluster-replicas [0-9]+" (dig "data" "skein.conf" "" $live) | trimPrefix "cluster-replicas " }}
-{{- if and (gt (int .Values.primaries) (get $was "skein/primaries" | int)) (lt (int .Values.replicasPerPrimary) (int $replicas)) }}
-{{- fail "\n\nprimaries: only new pods become new primaries. Lower replicasPerPrimary in one upgrade, and raise primaries in another" }}
+{{- define "skein.checkAuth" -}}
+{{- if include "skein.reloads" . }}
+{{- if or (hasKey .Values.config "user") (hasKey .Values.config "aclfile") }}
+{{- fail "\n\nconfig: with the container reload, the chart writes the ACL file. Move the users to auth.usersSecret" }}
 {{- end }}
-{{- $was = omit $was "skein/primaries" }}
-{{- end }}
-{{- range $key, $why := dict
-      "skein/primaries" "an upgrade moves slots only with formCluster=true and autoBalance=true"
-      "skein/zones" "pods and their volumes belong to these zones. Install another release in the new ones, and copy the data"
-      "skein/tls" "nodes with and without TLS do not understand each other, so that a rolling upgrade would part the cluster. Install another release, and copy the data" }}
-{{- if and (hasKey $was $key) (ne (get $was $key) (get $now $key)) }}
-{{- fail (printf "\n\n%s: this release was installed with '%s', not '%s': %s" (trimPrefix "skein/" $key) (get $was $key) (get $now $key) $why) }}
-{{- end }}
-{{- end }}
-{{- range $index, $zone := (.Values.zones | default (list "")) }}
-{{- $set := include "skein.set" (list $ $zone) }}
-{{- $running := lookup "apps/v1" "StatefulSet" $.Release.Namespace $set }}
-{{- $wanted := include "skein.podsOfZone" (list $ $index) | int }}
-{{- if and $running (not $scales) }}
-{{- if gt (int $running.spec.replicas) $wanted }}
-{{- fail (printf "\n\nreplicasPerPrimary: StatefulSet %s has %d pods, and would lose %d at once, perhaps all that have a slot. Take them away one by one first, and wait each time until all pods are ready:\n  kubectl --namespace %s scale statefulset %s --replicas %d" $set (int $running.spec.replicas) (sub (int $running.spec.replicas) $wanted) $.Release.Namespace $set (sub (int $running.spec.replicas) 1)) }}
-{{- end }}
-{{- end }}
-{{- end }}
-{{- $secret := lookup "v1" "Secret" .Release.Namespace $name }}
-{{- if and $secret .Values.auth.password (not (include "skein.reloads" .)) }}
-{{- if ne .Values.auth.password (get ($secret.data | default dict) "password" | b64dec) }}
-{{- fail "\n\nauth.password: nodes with the old and the new password would refuse each other while they restart one by one. With reload.enabled=true, in an upgrade of its own before this one, they take the new one without a restart" }}
-{{- end }}
+{{- else if .Values.auth.usersSecret }}
+{{- fail "\n\nauth.usersSecret: needs the container reload; remove reload.enabled=false" }}
+{{- else if include "skein.previousPassword" . }}
+{{- fail "\n\nauth.password: nodes with the old and the new password would refuse each other. Set reload.enabled=true, so that they accept both" }}
 {{- end }}
 {{- end }}
 
-{{/* What an upgrade is compared with, kept as annotations of the ConfigMap. */}}
-{{- define "skein.fixed" -}}
-skein/primaries: {{ .Values.primaries | toString | quote }}
-skein/zones: {{ join " " .Values.zones | quote }}
-skein/tls: {{ .Values.tls.enabled | toString | quote }}
+{{- define "skein.checkExternal" -}}
+{{- $pods := include "skein.pods" . | int }}
+{{- with .Values.external }}
+{{- if .enabled }}
+{{- if eq $.Values.endpointType "hostname" }}
+{{- fail "\n\nexternal: clients outside cannot resolve the names of pods; remove endpointType=hostname" }}
 {{- end }}
-
-{{/* Of (list $ index): pods are dealt to the zones in turn. */}}
-{{- define "skein.podsOfZone" -}}
-{{- $root := index . 0 }}
-{{- $zones := len $root.Values.zones | max 1 }}
-{{- div (sub (add (include "skein.pods" $root | int) $zones) (add 1 (index . 1))) $zones }}
+{{- if and (or .addresses (eq (toString .type) "LoadBalancer")) (lt (len (.addresses | default list)) $pods) }}
+{{- fail (printf "\n\nexternal.addresses: give one for each of the %d pods (%s)" $pods (include "skein.podNames" $)) }}
+{{- end }}
+{{- end }}
+{{- end }}
 {{- end }}

@@ -32,11 +32,11 @@ cluster-replicas {{ int .Values.replicasPerPrimary }}
 cluster-auto-balance yes
 cluster-auto-balance-delay 5000
 {{- end }}
-cluster-preferred-endpoint-type {{ .Values.endpointType | default (.Values.tls.enabled | ternary "hostname" "ip") }}
+cluster-preferred-endpoint-type {{ .Values.endpointType | default (and .Values.tls.enabled (not .Values.external.enabled) | ternary "hostname" "ip") }}
 write-commit {{ .Values.writeCommit }}
 appendonly yes
 {{- with (.Values.resources.limits).memory }}
-maxmemory {{ mulf (include "skein.bytes" . | float64) (divf $.Values.maxmemoryPercent 100) | floor | int64 }}
+maxmemory {{ mulf (include "skein.bytes" (list "resources.limits.memory" .) | float64) (divf $.Values.maxmemoryPercent 100) | floor | int64 }}
 {{- end }}
 {{- range $name, $value := .Values.config }}
 {{- range (kindIs "slice" $value | ternary $value (list $value)) }}

@@ -1,3 +1,16 @@
+{{/*
+Every template begins with this. It turns numeric zone names into strings, and adds the values that
+`helm upgrade --reuse-values` lacks when the release was installed with an earlier chart.
+*/}}
+{{- define "skein.normalize" -}}
+{{- $_ := set .Values "zones" (toStrings (.Values.zones | default list)) }}
+{{- $_ = set .Values "updateZone" (toString .Values.updateZone) }}
+{{- range $name, $default := dict "rollout" (dict "guarded" true) "jobs" (dict "resources" .Values.reload.resources)
+      "backup" dict "restore" dict "external" dict }}
+{{- if not (hasKey $.Values $name) }}{{ $_ = set $.Values $name $default }}{{ end }}
+{{- end }}
+{{- end }}
+
 {{/* What the objects are called. */}}
 {{- define "skein.name" -}}
 {{- if contains "skein" .Release.Name }}{{ .Release.Name }}{{ else }}{{ .Release.Name }}-skein{{ end }}
@@ -25,9 +38,67 @@
 {{ include "skein.name" (index . 0) }}{{ with index . 1 }}-{{ . }}{{ end }}
 {{- end }}
 
-{{/* "true" or nothing. */}}
+{{- define "skein.image" -}}
+{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
+{{- end }}
+
+{{/* Of (list $ index): pods are dealt to the zones in turn. */}}
+{{- define "skein.podsOfZone" -}}
+{{- $root := index . 0 }}
+{{- $zones := len $root.Values.zones | max 1 }}
+{{- div (sub (add (include "skein.pods" $root | int) $zones) (add 1 (index . 1))) $zones }}
+{{- end }}
+
+{{/* The names of all pods, separated by spaces, in an order that a resize only extends or shortens. */}}
+{{- define "skein.podNames" -}}
+{{- $zones := .Values.zones | default (list "") }}
+{{- $names := list }}
+{{- range until (include "skein.pods" . | int) }}
+{{- $names = append $names (printf "%s-%d" (include "skein.set" (list $ (index $zones (mod . (len $zones))))) (div . (len $zones))) }}
+{{- end }}
+{{- join " " $names }}
+{{- end }}
+
+{{/* "true" or nothing: whether some pods are still to be restarted for an earlier upgrade. */}}
+{{- define "skein.updating" -}}
+{{- $updating := false }}
+{{- range (.Values.zones | default (list "")) }}
+{{- $status := (lookup "apps/v1" "StatefulSet" $.Release.Namespace (include "skein.set" (list $ .))).status | default dict }}
+{{- $updating = or $updating (ne (get $status "currentRevision") (get $status "updateRevision")) }}
+{{- end }}
+{{- if $updating }}true{{ end }}
+{{- end }}
+
+{{/*
+The second password of the chart's own Secret, or nothing. An upgrade that changes the password keeps the old one, and
+the next upgrade drops it, unless pods that know only the old one may still be running.
+*/}}
+{{- define "skein.previousPassword" -}}
+{{- if .Values.auth.previousPassword }}
+{{- .Values.auth.previousPassword }}
+{{- else if and .Release.IsUpgrade (not .Values.auth.existingSecret) }}
+{{- $live := (lookup "v1" "Secret" .Release.Namespace (include "skein.name" .)).data | default dict }}
+{{- $password := get $live "password" | b64dec }}
+{{- if and .Values.auth.password (ne .Values.auth.password $password) }}
+{{- $password }}
+{{- else if include "skein.updating" . }}
+{{- get $live "previous-password" | b64dec }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* "true" or nothing: whether the password has ever been rotated. */}}
+{{- define "skein.rotated" -}}
+{{- $live := lookup "v1" "ConfigMap" .Release.Namespace (include "skein.name" .) }}
+{{- if or (include "skein.previousPassword" .) (and .Release.IsUpgrade (dig "metadata" "annotations" "skein/rotated" "" $live)) }}true{{ end }}
+{{- end }}
+
+{{/* "true" or nothing: whether the pods have the containers `secrets` and `reload`. */}}
 {{- define "skein.reloads" -}}
-{{- if kindIs "bool" .Values.reload.enabled }}{{ if .Values.reload.enabled }}true{{ end }}{{ else if .Values.tls.enabled }}true{{ end }}
+{{- if kindIs "bool" .Values.reload.enabled }}
+{{- if .Values.reload.enabled }}true{{ end }}
+{{- else if or .Values.tls.enabled .Values.auth.existingSecret .Values.auth.usersSecret (include "skein.rotated" .) }}true
+{{- end }}
 {{- end }}
 
 {{/* "true" or nothing: whether the cluster follows a change of its size by itself. */}}
@@ -47,15 +118,37 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- end }}
 
-{{/* A quantity of memory, such as 1.5Gi, in bytes. */}}
+{{/* Of (list name quantity): a quantity such as 1.5Gi, in bytes. */}}
 {{- define "skein.bytes" -}}
-{{- $units := dict "" 1 "k" 1000 "M" 1000000 "G" 1000000000 "T" 1000000000000 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 }}
-{{- $unit := regexFind "[A-Za-z]*$" (toString .) }}
-{{- $number := trimSuffix $unit (toString .) }}
+{{- $units := dict "" 1 "k" 1000 "M" 1000000 "G" 1000000000 "T" 1000000000000 "P" 1000000000000000
+      "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 "Pi" 1125899906842624 }}
+{{- $text := include "skein.word" (index . 1) }}
+{{- $unit := regexFind "[A-Za-z]*$" $text }}
+{{- $number := trimSuffix $unit $text }}
 {{- if or (not (hasKey $units $unit)) (not (regexMatch "^[0-9]+([.][0-9]+)?$" $number)) }}
-{{- fail (printf "\n\nresources.limits.memory: %v is not an amount of memory; write 2Gi, say" .) }}
+{{- fail (printf "\n\n%s: %s is not an amount of memory; write 2Gi, say" (index . 0) $text) }}
 {{- end }}
 {{- mulf (float64 $number) (get $units $unit) | floor | int64 }}
+{{- end }}
+
+{{/* The mounts and volumes of the release's Secrets. Of (list $ optional) for the volumes. */}}
+{{- define "skein.secretMounts" -}}
+- {name: secret, mountPath: /etc/skein/secret, readOnly: true}
+{{- if .Values.tls.enabled }}
+- {name: tls, mountPath: /etc/skein/tls, readOnly: true}
+{{- end }}
+{{- end }}
+
+{{- define "skein.secretVolumes" -}}
+{{- $optional := index . 1 | ternary ", optional: true" "" }}
+{{- with index . 0 -}}
+- name: secret
+  secret: {secretName: {{ include "skein.secret" . | quote }}, defaultMode: 0440{{ $optional }}}
+{{- if .Values.tls.enabled }}
+- name: tls
+  secret: {secretName: {{ include "skein.tlsSecret" . | quote }}, defaultMode: 0440{{ $optional }}}
+{{- end }}
+{{- end }}
 {{- end }}
 
 {{/* What a container may do, of the nodes' and others. */}}

@@ -18,6 +18,8 @@ spec:
 {{- end }}
 {{- if .Values.metrics.alerts.enabled }}
 {{- $series := printf "namespace=%q,app_kubernetes_io_instance=%q" .Release.Namespace .Release.Name }}
+{{- $limit := "+Inf" }}
+{{- with (.Values.resources.limits).memory }}{{ $limit = include "skein.bytes" (list "resources.limits.memory" .) }}{{ end }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
@@ -30,7 +32,7 @@ spec:
   groups:
     - name: {{ include "skein.name" . }}
       rules:
-        {{- .Files.Get "files/alerts.yaml" | replace "SERIES" $series | replace "NAMESPACE" .Release.Namespace
+        {{- .Files.Get "files/alerts.yaml" | replace "MEMORY_LIMIT" $limit | replace "SERIES" $series | replace "NAMESPACE" .Release.Namespace
               | replace "NAME" (include "skein.name" .) | replace "PODS" (include "skein.pods" .)
               | replace "REPLICAS" (.Values.replicasPerPrimary | toString) | nindent 8 }}
 {{- end }}

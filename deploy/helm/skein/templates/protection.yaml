@@ -11,8 +11,8 @@ spec:
 {{- end }}
 {{- if .Values.networkPolicy.enabled }}
 {{- $own := dict "podSelector" (dict "matchLabels" (include "skein.selector" . | fromYaml)) }}
-{{- $test := dict "podSelector" (dict "matchLabels" (include "skein.selector" . | replace "name: skein" "name: skein-test" | fromYaml)) }}
-{{- $scale := dict "podSelector" (dict "matchLabels" (include "skein.selector" . | replace "name: skein" "name: skein-scale" | fromYaml)) }}
+{{- $jobs := dict "podSelector" (dict "matchLabels" (dict "app.kubernetes.io/instance" .Release.Name) "matchExpressions" (list
+      (dict "key" "app.kubernetes.io/name" "operator" "In" "values" (list "skein-test" "skein-scale" "skein-rollout" "skein-backup" "skein-restore")))) }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -28,7 +28,7 @@ spec:
       from: {{- toYaml (list $own) | nindent 8 }}
     - ports: [{port: redis}]
       {{- with .Values.networkPolicy.clients }}
-      from: {{- toYaml (concat (list $own $test $scale) .) | nindent 8 }}
+      from: {{- toYaml (concat (list $own $jobs) .) | nindent 8 }}
       {{- end }}
     - ports: [{port: http}]
       {{- with .Values.networkPolicy.monitoring }}

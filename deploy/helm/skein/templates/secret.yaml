@@ -1,15 +1,23 @@
+{{- include "skein.normalize" . }}
 {{- if not .Values.auth.existingSecret }}
 {{- $live := (lookup "v1" "Secret" .Release.Namespace (include "skein.name" .)).data | default dict }}
 {{- $password := .Values.auth.password | default (get $live "password" | b64dec) | default (randAlphaNum 32) }}
 {{- $clusterSecret := .Values.auth.clusterSecret | default (get $live "cluster-secret" | b64dec) | default (randAlphaNum 64) }}
-{{- $quoted := $password | replace "\\" "\\\\" | replace "\"" "\\\"" | printf "\"%s\"" }}
+{{- $previous := include "skein.previousPassword" . }}
+{{- /* For pods without the container reload, which accept one password. */}}
+{{- $quoted := $previous | default $password | replace "\\" "\\\\" | replace "\"" "\\\"" | printf "\"%s\"" }}
 apiVersion: v1
 kind: Secret
 metadata:
   name: {{ include "skein.name" . }}
   labels: {{- include "skein.labels" . | nindent 4 }}
+  {{- if .Values.persistence.enabled }}
+  # Stays after `helm uninstall`, as the volumes do.
+  annotations: {helm.sh/resource-policy: keep}
+  {{- end }}
 stringData:
   password: {{ $password | quote }}
+  previous-password: {{ $previous | quote }}
   cluster-secret: {{ $clusterSecret | quote }}
   auth.conf: |
     requirepass {{ $quoted }}

@@ -26,3 +26,35 @@ spec:
   selector: {{- include "skein.selector" . | nindent 4 }}
   ports:
     - {name: redis, port: 6379, targetPort: redis}
+{{- include "skein.normalize" . }}
+{{- include "skein.checkExternal" . }}
+{{- if .Values.external.enabled }}
+{{- $external := .Values.external }}
+{{- range $index, $pod := splitList " " (include "skein.podNames" .) }}
+---
+# How clients outside Kubernetes reach this pod. Other nodes redirect to it even while it is not ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $pod }}
+  labels: {{- include "skein.labels" $ | nindent 4 }}
+  {{- with $external.annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  publishNotReadyAddresses: true
+  selector:
+    {{- include "skein.selector" $ | nindent 4 }}
+    statefulset.kubernetes.io/pod-name: {{ $pod }}
+  {{- if eq (toString $external.type) "LoadBalancer" }}
+  type: LoadBalancer
+  loadBalancerIP: {{ index $external.addresses $index | quote }}
+  ports:
+    - {name: redis, port: 6379, targetPort: redis}
+  {{- else }}
+  type: NodePort
+  ports:
+    - {name: redis, port: 6379, targetPort: redis, nodePort: {{ add ($external.firstNodePort | default 30000) $index }}}
+  {{- end }}
+{{- end }}
+{{- end }}

@@ -1,8 +1,11 @@
+{{- include "skein.normalize" . }}
 {{- $name := include "skein.name" . }}
 {{- $reloads := include "skein.reloads" . }}
 {{- $conf := include "skein.conf" . }}
 {{- /* Running nodes are told a new size by scale.yaml. */}}
 {{- if include "skein.scales" . }}{{ $conf = regexReplaceAll "cluster-(primaries|replicas) [0-9]+\n" $conf "" }}{{ end }}
+{{- if .Values.external.enabled }}{{ $conf = cat $conf (pick .Values.external "type" "firstNodePort" "addresses" | toJson) }}{{ end }}
+{{- $guarded := and .Release.IsUpgrade .Values.rollout.guarded }}
 {{- range $index, $zone := (.Values.zones | default (list "")) }}
 {{- $pods := include "skein.podsOfZone" (list $ $index) }}
 {{- with $ }}
@@ -16,29 +19,24 @@ spec:
   replicas: {{ $pods }}
   serviceName: {{ include "skein.nodes" . }}
   podManagementPolicy: Parallel
-  {{- if not .Values.persistence.enabled }}
-  # What comes in the place of a pod is a new node. It is ready before it has taken the place of the old one, which it does when that
-  # has failed.
-  minReadySeconds: {{ add 5 (div (mul 2 .Values.nodeTimeout) 1000) }}
-  {{- end }}
   updateStrategy:
     type: RollingUpdate
-    {{- if and $zone (ne $zone .Values.updateZone) }}
-    # Waits for its turn: see updateZone.
+    {{- if or $guarded (and $zone (ne $zone .Values.updateZone)) }}
+    # No pod restarts until the Job of rollout.yaml lowers this, or updateZone names the zone.
     rollingUpdate: {partition: {{ $pods }}}
     {{- end }}
   selector:
     matchLabels:
       {{- include "skein.selector" . | nindent 6 }}
       {{- with $zone }}
-      skein/zone: {{ . }}
+      skein/zone: {{ quote . }}
       {{- end }}
   template:
     metadata:
       labels:
         {{- include "skein.selector" . | nindent 8 }}
         {{- with $zone }}
-        skein/zone: {{ . }}
+        skein/zone: {{ quote . }}
         {{- end }}
         {{- with .Values.podLabels }}{{ toYaml . | nindent 8 }}{{ end }}
       annotations:
@@ -54,12 +52,12 @@ spec:
       imagePullSecrets: {{- range . }}{{ dict "name" . | list | toYaml | nindent 8 }}{{ end }}
       {{- end }}
       {{- with .Values.priorityClassName }}
-      priorityClassName: {{ . }}
+      priorityClassName: {{ quote . }}
       {{- end }}
       {{- if or $zone .Values.nodeSelector }}
       nodeSelector:
         {{- with $zone }}
-        topology.kubernetes.io/zone: {{ . }}
+        topology.kubernetes.io/zone: {{ quote . }}
         {{- end }}
         {{- with .Values.nodeSelector }}{{ toYaml . | nindent 8 }}{{ end }}
       {{- end }}
@@ -81,9 +79,15 @@ spec:
                 labelSelector: {matchLabels: {{ include "skein.selector" . | fromYaml | toJson }}}
           {{- end }}
       {{- end }}
+      {{- if $reloads }}
+      initContainers:
+        - name: secrets
+          args: [secrets]
+          {{- include "skein.reloadContainer" . | nindent 10 }}
+      {{- end }}
       containers:
         - name: skein
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          image: {{ include "skein.image" . | quote }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           command: [skein-node]
           args:
@@ -94,10 +98,28 @@ spec:
             {{- with $zone }}
             - --availability-zone={{ . }}
             {{- end }}
+            {{- /* The rest is not in skein.conf, which pods of the previous release read when they restart. */}}
+            {{- if $reloads }}
+            - --aclfile=/run/skein/users.acl
+            - --include=/run/skein/auth.conf
+            {{- if and .Values.tls.enabled (not (hasKey .Values.config "tls-auto-reload-interval")) }}
+            - --tls-auto-reload-interval={{ int .Values.reload.seconds }}
+            {{- end }}
+            {{- end }}
+            {{- if .Values.external.enabled }}
+            {{- if not .Values.external.addresses }}
+            - --cluster-announce-client-ipv4=$(HOST_IP)
+            {{- end }}
+            # A pattern, so that the node still starts after an upgrade has removed the file.
+            - --include=/etc/skein/config/$(POD_NAME).con[f]
+            {{- end }}
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
+            {{- if .Values.external.enabled }}
+            - {name: HOST_IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
+            {{- end }}
           ports:
             - {name: redis, containerPort: 6379}
             - {name: bus, containerPort: 16379}
@@ -126,38 +148,24 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: config, mountPath: /etc/skein/config, readOnly: true}
-            - {name: secret, mountPath: /etc/skein/secret, readOnly: true}
-            {{- if .Values.tls.enabled }}
-            - {name: tls, mountPath: /etc/skein/tls, readOnly: true}
-            {{- end }}
+            {{- include "skein.secretMounts" . | nindent 12 }}
         {{- if $reloads }}
+            - {name: generated, mountPath: /run/skein, readOnly: true}
         - name: reload
-          image: {{ .Values.reload.image }}
-          command: [sh, /etc/skein/config/reload.sh]
-          env:
-            - {name: RELOAD_SECONDS, value: {{ .Values.reload.seconds | quote }}}
-          resources: {{- toYaml .Values.reload.resources | nindent 12 }}
-          securityContext: {{- include "skein.confined" . | nindent 12 }}
-          volumeMounts:
-            - {name: known, mountPath: /run/known}
-            - {name: config, mountPath: /etc/skein/config, readOnly: true}
-            - {name: secret, mountPath: /etc/skein/secret, readOnly: true}
-            {{- if .Values.tls.enabled }}
-            - {name: tls, mountPath: /etc/skein/tls, readOnly: true}
-            {{- end }}
+          args: [reload, --interval={{ int .Values.reload.seconds }}]
+          {{- include "skein.reloadContainer" . | nindent 10 }}
         {{- end }}
       volumes:
         - name: config
           configMap: {name: {{ $name }}}
-        - name: secret
-          secret: {secretName: {{ include "skein.secret" . }}, defaultMode: 0440}
-        {{- if .Values.tls.enabled }}
-        - name: tls
-          secret: {secretName: {{ include "skein.tlsSecret" . }}, defaultMode: 0440}
+        {{- include "skein.secretVolumes" (list . false) | nindent 8 }}
+        {{- with .Values.auth.usersSecret }}
+        - name: users
+          secret: {secretName: {{ quote . }}, defaultMode: 0440, items: [{key: users.acl, path: users.acl}]}
         {{- end }}
         {{- if $reloads }}
-        - name: known
-          emptyDir: {medium: Memory, sizeLimit: 1Mi}
+        - name: generated
+          emptyDir: {medium: Memory, sizeLimit: 4Mi}
         {{- end }}
         {{- if not .Values.persistence.enabled }}
         - name: data
@@ -169,9 +177,9 @@ spec:
       spec:
         accessModes: {{ toJson .Values.persistence.accessModes }}
         {{- with .Values.persistence.storageClass }}
-        storageClassName: {{ . }}
+        storageClassName: {{ quote . }}
         {{- end }}
-        resources: {requests: {storage: {{ .Values.persistence.size }}}}
+        resources: {requests: {storage: {{ include "skein.word" .Values.persistence.size }}}}
   {{- end }}
 {{- end }}
 {{- end }}

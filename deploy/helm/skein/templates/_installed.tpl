@@ -1,0 +1,119 @@
+{{/*
+Refuses values that do not fit what is installed, or what an uninstalled release has left on its volumes. Without access
+to the cluster, `lookup` finds nothing, and so nothing is refused.
+*/}}
+{{- define "skein.checkInstalled" -}}
+{{- $live := lookup "v1" "ConfigMap" .Release.Namespace (include "skein.name" .) }}
+{{- if .Release.IsUpgrade }}
+{{- include "skein.checkFixed" (list . $live) }}
+{{- include "skein.checkStatefulSets" . }}
+{{- else if .Values.persistence.enabled }}
+{{- include "skein.checkReinstall" (list . $live) }}
+{{- end }}
+{{- end }}
+
+{{/* What an upgrade is compared with, kept as annotations of the ConfigMap. */}}
+{{- define "skein.fixed" -}}
+skein/primaries: {{ .Values.primaries | toString | quote }}
+skein/zones: {{ join " " .Values.zones | quote }}
+skein/tls: {{ .Values.tls.enabled | toString | quote }}
+{{- end }}
+
+{{/* Of the live ConfigMap; nothing with formCluster=false. */}}
+{{- define "skein.installedReplicas" -}}
+{{ regexFind "cluster-replicas [0-9]+" (dig "data" "skein.conf" "" .) | trimPrefix "cluster-replicas " }}
+{{- end }}
+
+{{/* Of (list $ ConfigMap). */}}
+{{- define "skein.checkFixed" -}}
+{{- $root := index . 0 }}
+{{- $live := index . 1 }}
+{{- $was := dig "metadata" "annotations" dict $live }}
+{{- $now := include "skein.fixed" $root | fromYaml }}
+{{- if and (include "skein.scales" $root) $live }}
+{{- if and (gt (int $root.Values.primaries) (get $was "skein/primaries" | int)) (lt (int $root.Values.replicasPerPrimary) (include "skein.installedReplicas" $live | int)) }}
+{{- fail "\n\nprimaries: only new pods become new primaries. Lower replicasPerPrimary in one upgrade, and raise primaries in another" }}
+{{- end }}
+{{- $was = omit $was "skein/primaries" }}
+{{- end }}
+{{- range $key, $why := dict
+      "skein/primaries" "an upgrade moves slots only with formCluster=true and autoBalance=true"
+      "skein/zones" "pods and their volumes belong to these zones. Install another release in the new ones, and copy the data"
+      "skein/tls" "nodes with and without TLS do not understand each other, so that a rolling upgrade would part the cluster. Install another release, and copy the data" }}
+{{- if and (hasKey $was $key) (ne (get $was $key) (get $now $key)) }}
+{{- fail (printf "\n\n%s: this release was installed with '%s', not '%s': %s" (trimPrefix "skein/" $key) (get $was $key) (get $now $key) $why) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "skein.checkStatefulSets" -}}
+{{- range $index, $zone := (.Values.zones | default (list "")) }}
+{{- $set := include "skein.set" (list $ $zone) }}
+{{- $wanted := include "skein.podsOfZone" (list $ $index) | int }}
+{{- with lookup "apps/v1" "StatefulSet" $.Release.Namespace $set }}
+{{- if and (not (include "skein.scales" $)) (gt (int .spec.replicas) $wanted) }}
+{{- fail (printf "\n\nreplicasPerPrimary: StatefulSet %s has %d pods, and would lose %d at once, perhaps all that have a slot. Take them away one by one first, and wait each time until all pods are ready:\n  kubectl --namespace %s scale statefulset %s --replicas %d" $set (int .spec.replicas) (sub (int .spec.replicas) $wanted) $.Release.Namespace $set (sub (int .spec.replicas) 1)) }}
+{{- end }}
+{{- include "skein.checkVolumes" (list $ .) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* Of (list $ StatefulSet). Kubernetes would refuse these changes too, but only after pods have been drained. */}}
+{{- define "skein.checkVolumes" -}}
+{{- $root := index . 0 }}
+{{- $now := $root.Values.persistence }}
+{{- $claims := (index . 1).spec.volumeClaimTemplates | default list }}
+{{- $kubectl := printf "kubectl --namespace %s" $root.Release.Namespace }}
+{{- $selector := printf "-l app.kubernetes.io/name=skein,app.kubernetes.io/instance=%s" $root.Release.Name }}
+{{- $orphan := printf "  %s delete statefulset %s --cascade=orphan" $kubectl $selector }}
+{{- if ne (empty $claims) (not $now.enabled) }}
+{{- fail (printf "\n\npersistence.enabled: this release was installed with %t, and a StatefulSet cannot change that. Install another release, and restore a backup into it" (not $now.enabled)) }}
+{{- end }}
+{{- range $claims }}
+{{- $size := .spec.resources.requests.storage }}
+{{- $had := include "skein.bytes" (list "persistence.size" $size) | int64 }}
+{{- $wanted := include "skein.bytes" (list "persistence.size" $now.size) | int64 }}
+{{- if lt $wanted $had }}
+{{- fail (printf "\n\npersistence.size: the volumes have %v, and cannot shrink. Keep that size, or install another release and restore a backup into it" $size) }}
+{{- else if gt $wanted $had }}
+{{- $patch := dict "spec" (dict "resources" (dict "requests" (dict "storage" (include "skein.word" $now.size)))) | toJson }}
+{{- fail (printf "\n\npersistence.size: a StatefulSet cannot change its volumes from %v. Enlarge them and delete the StatefulSets, which leaves the pods running. Then repeat this upgrade:\n  %s get pvc %s -o name | xargs %s patch -p '%s'\n%s" $size $kubectl $selector $kubectl $patch $orphan) }}
+{{- else if or (ne (.spec.storageClassName | default "") $now.storageClass) (ne (toJson .spec.accessModes) (toJson $now.accessModes)) }}
+{{- fail (printf "\n\npersistence: this release was installed with storageClass '%s' and accessModes %v, and a StatefulSet cannot change them. To use other ones for new volumes, delete the StatefulSets, which leaves the pods running. Then repeat this upgrade:\n%s" (.spec.storageClassName | default "") .spec.accessModes $orphan) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/*
+Of (list $ ConfigMap). `helm uninstall` keeps the ConfigMap as the record of the cluster on the volumes. Without one,
+every volume counts as a member, although a resize may have emptied it.
+*/}}
+{{- define "skein.checkReinstall" -}}
+{{- $root := index . 0 }}
+{{- $live := index . 1 }}
+{{- $pods := splitList " " (include "skein.podNames" $root) }}
+{{- $claims := list }}
+{{- $unused := list }}
+{{- range (lookup "v1" "PersistentVolumeClaim" $root.Release.Namespace "").items }}
+{{- $labels := .metadata.labels | default dict }}
+{{- if and (eq (get $labels "app.kubernetes.io/name") "skein") (eq (get $labels "app.kubernetes.io/instance") $root.Release.Name)
+      (hasPrefix "data-" .metadata.name) (not .metadata.deletionTimestamp) }}
+{{- $claims = append $claims .metadata.name }}
+{{- if not (has (trimPrefix "data-" .metadata.name) $pods) }}{{ $unused = append $unused .metadata.name }}{{ end }}
+{{- end }}
+{{- end }}
+{{- $discard := printf "To delete their data instead:\n  kubectl --namespace %s delete pvc %s" $root.Release.Namespace (join " " $claims) }}
+{{- if and $claims $root.Values.restore.claimName }}
+{{- fail (printf "\n\nrestore: an earlier release has left volumes, and a restore needs an empty cluster. Install without restore to use them. %s" $discard) }}
+{{- else if and $claims $live }}
+{{- $primaries := dig "metadata" "annotations" "skein/primaries" "0" $live | int }}
+{{- $replicas := include "skein.installedReplicas" $live | default $root.Values.replicasPerPrimary | int }}
+{{- $zones := dig "metadata" "annotations" "skein/zones" "" $live }}
+{{- if or (lt (int $root.Values.primaries) $primaries) (lt (int $root.Values.replicasPerPrimary) $replicas) (ne $zones (join " " $root.Values.zones)) }}
+{{- fail (printf "\n\nthe volumes of an earlier release hold a cluster with primaries=%d, replicasPerPrimary=%d and zones=[%s]. Install with these values, and then resize with an upgrade. %s" $primaries $replicas (replace " " "," $zones) $discard) }}
+{{- end }}
+{{- else if $unused }}
+{{- fail (printf "\n\nan earlier release has left volumes that no pod would use: %s. Install with its size and zones, and then resize with an upgrade. If a resize has already emptied these volumes, delete them" (join ", " $unused)) }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,95 @@
+"""On Kubernetes: backups, access from outside, and namespaces with quotas and Pod Security."""
+
+import json
+import re
+from typing import Callable
+
+import pytest
+
+from kubernetes.cluster import Failed, Object, wait_for
+from kubernetes.local import LocalCluster
+from kubernetes.namespace import Namespace
+from kubernetes.release import Release
+from test_chart_upgrades import run_commands
+
+KEYS = 2000
+
+
+def claim_backups(namespace: Namespace, volume: str = "") -> None:
+    spec: Object = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+    namespace.apply({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "backups"},
+                     "spec": spec | ({"volumeName": volume} if volume else {})})
+
+
+def back_up(release: Release, job: str) -> str:
+    """Returns the log."""
+    release.namespace.kubectl("create", "job", "--from=cronjob/kv-skein-backup", job)
+    release.namespace.kubectl("wait", "--for=condition=Complete", "--timeout=180s", "job/" + job)
+    return release.namespace.kubectl("logs", "job/" + job)
+
+
+def test_a_deleted_namespace_is_restored_from_its_backup(local_cluster: LocalCluster,
+                                                         make_namespace: Callable[[], Namespace]) -> None:
+    def backups() -> list[str]:
+        return re.findall(r"^\d\S+Z$", local_cluster.run("ls", folder), re.MULTILINE)
+
+    first = Release(make_namespace())
+    claim_backups(first.namespace)
+    first.install("primaries=2", "writeCommit=quorum", "backup.schedule=@yearly", "backup.claimName=backups",
+                  "backup.keep=2")
+    assert "no backup was taken" in back_up(first, "empty")
+    volume = first.namespace.get("pvc", "backups")["spec"]["volumeName"]
+    folder = first.namespace.get("pv", volume)["spec"]["local"]["path"] + "/kv-skein"
+    first.fill(10)
+    back_up(first, "first")
+    (oldest,) = backups()
+    local_cluster.run("mkdir", folder + "/2020-01-01T00-00-00Z", folder + "/mine")  # interrupted, and not a backup
+    back_up(first, "second")
+    first.fill(KEYS)
+    first.namespace.kubectl("patch", "cronjob/kv-skein-backup", "--patch", '{"spec": {"schedule": "* * * * *"}}')
+    wait_for("a scheduled backup to replace the oldest", lambda: oldest not in backups(), 180)
+    assert len(backups()) == 2 and "mine" in local_cluster.run("ls", folder)
+    first.namespace.delete(wait=True)
+
+    local_cluster.kubectl("patch", "pv", volume, "--patch", '{"spec": {"claimRef": null}}')
+    second = Release(make_namespace())
+    claim_backups(second.namespace, volume)
+    second.install("primaries=1", "restore.claimName=backups")
+    assert second.readable(KEYS) == KEYS
+    second.uninstall()
+    with pytest.raises(Failed, match="a restore needs an empty cluster"):
+        second.install("primaries=1", "restore.claimName=backups")
+
+
+def test_clients_outside_are_redirected_to_node_ports(local_cluster: LocalCluster, release: Release) -> None:
+    """The client runs on the machine, and has no DNS for pods."""
+    release.install("primaries=2", "external.enabled=true", "external.firstNodePort=31500")
+    machine = release.pods()["kv-skein-0"]["status"]["hostIP"]
+
+    def outside(port: int, *words: str) -> str:
+        return local_cluster.run("env", "REDISCLI_AUTH=" + release.access.password, "redis-cli", "-c", "-h", machine,
+                                 "-p", port, *words).strip()
+
+    announced = re.findall(r"(\S+)@16379,(kv-skein-\d)", wait_for("the ports", lambda: outside(31500, "CLUSTER", "NODES")))
+    assert sorted(announced) == [("%s:%d" % (machine, 31500 + n), "kv-skein-%d" % n) for n in range(4)]
+    for n in range(4):
+        assert outside(31500 + n, "CLUSTER", "MYID") == release.ask("kv-skein-%d" % n, "CLUSTER", "MYID")
+        assert outside(31500 + n, "SET", "a", str(n)) == outside(31500 + n, "SET", "b", str(n)) == "OK"
+    release.upgrade("primaries=1")
+    assert outside(31501, "GET", "a") == outside(31501, "GET", "b") == "3"
+    assert "cluster_size:1" in release.namespace.helm("test", release.name, "--logs")
+
+
+def test_quotas_and_restricted_pod_security(release: Release) -> None:
+    namespace = release.namespace
+    namespace.kubectl("label", "namespace", namespace.name, "pod-security.kubernetes.io/enforce=restricted")
+    namespace.kubectl("create", "quota", "all", "--hard=limits.memory=20Gi,limits.cpu=20,requests.cpu=2")
+    wait_for("the quota", lambda: namespace.get("quota", "all").get("status", {}).get("used"))
+    release.install("primaries=1", "reload.enabled=true", "resources.limits.cpu=1")
+    release.upgrade("replicasPerPrimary=2")
+    notes = namespace.helm("get", "notes", release.name)
+    run_commands(release, notes.replace(" run -it --rm ", " run --dry-run=server "))
+    assert "cluster_state:ok" in namespace.helm("test", release.name, "--logs")
+    (overrides,) = re.findall(r"--overrides='(.*)'", notes)
+    assert json.loads(overrides)["spec"]["containers"][0]["env"][0]["name"] == "REDISCLI_AUTH"
+    assert release.access.password not in notes

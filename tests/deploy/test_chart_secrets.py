@@ -1,0 +1,124 @@
+"""On Kubernetes: password rotation, and users from a Secret."""
+
+import contextlib
+import dataclasses
+import uuid
+from typing import Any
+
+import pytest
+
+import resp
+from kubernetes.cluster import wait_for
+from kubernetes.release import Release
+
+QUOTED = "new \"word\" \\ é"
+
+
+def store(release: Release, name: str, data: dict[str, str]) -> None:
+    release.namespace.apply({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name}, "stringData": data})
+    deliver(release)
+
+
+def deliver(release: Release) -> None:
+    """A change of a pod makes the kubelet update its volumes sooner."""
+    if pods := release.pods():
+        release.namespace.kubectl("annotate", "pods", *pods, "--overwrite", "deliver=" + uuid.uuid4().hex)
+
+
+def store_passwords(release: Release, password: str, previous: str = "") -> None:
+    store(release, "own", {"password": password, "previous-password": previous, "cluster-secret": "0123456789abcdef",
+                           "auth.conf": "requirepass first\nmasterauth first\n"})
+
+
+def ask_as(release: Release, user: str, password: str, pod: str, *words: str) -> Any:
+    access = dataclasses.replace(release.access, user=user, password=password)
+    return release.namespace.client.request("ask", host=release.host(pod), access=access, words=words)
+
+
+def await_login(release: Release, password: str, accepted: bool = True, user: str = "default") -> None:
+    def accepts(pod: str) -> bool:
+        try:
+            return bool(ask_as(release, user, password, pod, "PING") == "PONG")
+        except resp.Error as error:
+            assert "WRONGPASS" in str(error)
+            return False
+
+    pods = release.pods()
+    wait_for("all nodes to %s the password" % ("accept" if accepted else "refuse"),
+             lambda: all(accepts(pod) == accepted for pod in pods), 180)
+
+
+def failed_logins(release: Release) -> int:
+    return sum(int(release.info(pod, "INFO", "stats")["acl_access_denied_auth"]) for pod in release.pods())
+
+
+def test_rotation_of_the_generated_password(release: Release) -> None:
+    release.install("primaries=1", "replicasPerPrimary=2", "writeCommit=quorum", "reload.seconds=1")
+    old = release.access.password
+    with release.writing("first step of a rotation", reconnect=True) as report:
+        release.upgrade("auth.password=second")
+    assert not [error for error in report.errors if "WRONGPASS" in error or "NOAUTH" in error]
+    assert failed_logins(release) == 0
+    assert "cluster_state:ok" in release.namespace.helm("test", release.name, "--logs")
+
+    release.access.password = "second"
+    before = release.incarnations()
+    with release.writing("second step", reconnect=True) as report:
+        release.upgrade()
+        deliver(release)
+        await_login(release, old, accepted=False)
+    assert report.errors == {} and report.library_errors == {}
+    assert release.incarnations() == before
+    assert all(release.ask(pod, "CONFIG", "GET", "masterauth")[1] == "second" for pod in before)
+
+
+class TestOwnSecrets:
+    @pytest.fixture(scope="class")
+    def release(self, shared_release: Release) -> Release:
+        store_passwords(shared_release, "first")
+        store(shared_release, "users", {"users.acl": "user app on >one ~app:* +@all"})
+        shared_release.install("primaries=1", "auth.existingSecret=own", "auth.usersSecret=users", "reload.seconds=1")
+        return shared_release
+
+    def test_rotation_with_a_restart_in_the_middle(self, release: Release) -> None:
+        (replica,), = release.shards().values()
+        with release.writing("rotation in an own Secret", reconnect=True):
+            store_passwords(release, QUOTED, "first")
+            release.delete_pods(replica)
+            release.settle()
+        assert failed_logins(release) == 0
+        await_login(release, QUOTED)
+        release.access.password = QUOTED
+        with release.writing("second step", reconnect=True) as report:
+            store_passwords(release, QUOTED)
+            await_login(release, "first", accepted=False)
+        assert report.errors == {}
+
+    def test_a_node_that_restarts_does_not_lock_out_the_reload(self, release: Release) -> None:
+        (replica,), = release.shards().values()
+        before = release.incarnations()
+        store_passwords(release, "third")
+        with contextlib.suppress(ConnectionError, resp.Error):
+            release.ask(replica, "SHUTDOWN", "NOW")
+        with contextlib.suppress(ConnectionError, resp.Error):
+            ask_as(release, "default", "third", replica, "SHUTDOWN", "NOW")
+        store_passwords(release, "fourth")
+        release.await_successors({replica: before[replica]})
+        await_login(release, "fourth")
+        release.access.password = "fourth"
+        release.settle()
+
+    def test_users_follow_their_secret(self, release: Release) -> None:
+        (primary,) = release.shards()
+        assert ask_as(release, "app", "one", primary, "SET", "app:key", "1") == "OK"
+        with pytest.raises(resp.Error, match="NOPERM"):
+            ask_as(release, "app", "one", primary, "SET", "other", "1")
+
+        store(release, "users", {"users.acl": "# A typo.\nuser app on >two +@nosuch"})
+        wait_for("the reason", lambda: "users.acl:2: Error in rule '+@nosuch'" in
+                 release.namespace.kubectl("logs", primary, "--container=reload"), 180)
+        await_login(release, "one", user="app")
+
+        store(release, "users", {"users.acl": "user report on >two +ping\n"})
+        await_login(release, "two", user="report")
+        await_login(release, "one", accepted=False, user="app")

@@ -1,0 +1,168 @@
+"""On Kubernetes: upgrades that are refused, that wait, and that repair a release."""
+
+import concurrent.futures
+import re
+from typing import Any
+
+import pytest
+
+from kubernetes.cluster import Failed, wait_for
+from kubernetes.release import Release, is_ready
+
+KEYS = 300
+
+
+def state(release: Release) -> Any:
+    """What a refused upgrade must leave alone."""
+    sets = release.namespace.list("statefulsets", release.selector)
+    return (release.incarnations(), release.namespace.get("configmap", release.service)["data"], release.shards(),
+            {name: one["metadata"]["generation"] for name, one in sets.items()})
+
+
+def refusal(release: Release, *values: str) -> str:
+    with pytest.raises(Failed) as caught:
+        release.upgrade(*values, wait=False)
+    return str(caught.value)
+
+
+def run_commands(release: Release, text: str) -> None:
+    """Runs the kubectl commands of a message as a user would."""
+    cluster = release.namespace.cluster
+    commands = re.findall(r"^  (kubectl .*)", text, re.MULTILINE)
+    assert commands, text
+    for command in commands:
+        cluster.run("bash", "-euo", "pipefail", "-c", command.replace("kubectl ", " ".join(cluster.command("kubectl")) + " "))
+
+
+def rollout_log(release: Release) -> str:
+    try:
+        return release.namespace.kubectl("logs", "job/kv-skein-rollout")
+    except Failed:
+        return ""
+
+
+def set_image(release: Release, pod: str, image: str) -> None:
+    release.namespace.kubectl("set", "image", "pod/" + pod, "skein=" + image)
+
+
+class TestOneRelease:
+    @pytest.fixture(scope="class")
+    def release(self, shared_release: Release) -> Release:
+        shared_release.install("primaries=2", "writeCommit=quorum")
+        shared_release.fill(KEYS)
+        return shared_release
+
+    @pytest.mark.parametrize("values, reason", [
+        ("config.maxmemory-polcy=allkeys-lru,primaries=1", "did you mean 'maxmemory-policy'?"),
+        ("auth.usersSecret=absent", "users.acl"),
+        ("persistence.size=16Gi,primaries=1", "--cascade=orphan"),
+        ("persistence.size=1Gi", "cannot shrink"),
+        ("persistence.storageClass=other", "a StatefulSet cannot change them"),
+        ("persistence.enabled=false,writeCommit=disk", "this release was installed with true"),
+        ("primaries=5,autoBalance=false", "installed with '2', not '5'"),
+        ("primaries=5,replicasPerPrimary=0", "only new pods become new primaries"),
+        ("zones={a,b}", "installed with '', not 'a b'"),
+        ("tls.enabled=true,tls.secretName=x", "installed with 'false', not 'true'"),
+        ("replicasPerPrimary=0,formCluster=false", "statefulset kv-skein --replicas 3"),
+        ("auth.password=new,reload.enabled=false", "Set reload.enabled=true"),
+    ])
+    def test_a_bad_change_touches_nothing(self, release: Release, values: str, reason: str) -> None:
+        before = state(release)
+        assert reason in refusal(release, values)
+        assert state(release) == before
+
+    def test_only_another_size_runs_the_resize_hook(self, release: Release) -> None:
+        def hooks(value: str) -> str:
+            return release.namespace.helm("upgrade", release.name, release.chart, "--reset-then-reuse-values",
+                                          "--dry-run=server", "--set=" + value)
+
+        assert "hook: pre-rollback" in hooks("config.maxclients=5")
+        for size in ("primaries=1", "primaries=5", "primaries=4,replicasPerPrimary=1", "replicasPerPrimary=2"):
+            assert "hook: pre-upgrade,pre-rollback" in hooks(size), size
+
+    def test_an_upgrade_waits_for_a_pod_that_goes_down_meanwhile(self, release: Release) -> None:
+        (shard,) = [{primary, *replicas} for primary, replicas in release.shards().items()
+                    if "kv-skein-0" in (primary, *replicas)]
+        (other,) = shard - {"kv-skein-0"}
+        image = release.namespace.cluster.image
+        before = release.incarnations()
+        set_image(release, "kv-skein-0", image + "-absent")
+        wait_for("the pod to go down", lambda: not is_ready(release.pods()["kv-skein-0"]))
+        with release.writing("an upgrade that waits"), concurrent.futures.ThreadPoolExecutor(1) as pool:
+            upgrade = pool.submit(release.upgrade, "config.maxclients=5000", wait=False)
+            wait_for("the rollout to wait", lambda: "kv-skein-0 is not ready" in rollout_log(release))
+            assert all(release.incarnations()[pod] == before[pod] for pod in before if pod != "kv-skein-0")
+
+            # Once more after the rollout has begun, when no check beforehand could have noticed.
+            set_image(release, "kv-skein-0", image)
+            wait_for("the first restart", lambda: "Restarting kv-skein-3" in rollout_log(release), 240, 0.2)
+            wait_for("its end", lambda: release.incarnations().get("kv-skein-3") != before["kv-skein-3"], interval=0.2)
+            set_image(release, "kv-skein-0", image + "-absent")
+            wait_for("the rollout to wait again",
+                     lambda: "kv-skein-0 is not ready" in rollout_log(release).partition("Restarting")[2])
+            wait_for("the other pod of its shard", lambda: is_ready(release.pods().get(other, {"metadata": {}, "status": {}})))
+            assert release.incarnations()["kv-skein-1"] == before["kv-skein-1"]
+
+            set_image(release, "kv-skein-0", image)
+            upgrade.result()
+        release.settle()
+        assert all(release.ask(pod, "CONFIG", "GET", "maxclients")[1] == "5000" for pod in before)
+        assert release.namespace.get("statefulset", "kv-skein")["spec"]["updateStrategy"]["rollingUpdate"]["partition"] == 0
+
+    def test_a_rollback_repairs_a_pod_that_cannot_start(self, release: Release) -> None:
+        release.upgrade()
+        before = release.incarnations()
+        del before["kv-skein-3"]
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            upgrade = pool.submit(refusal, release, "resources.requests.cpu=1000", "--timeout=40s")
+            wait_for("the rollout to stall", lambda: "kv-skein-3 is not ready" in rollout_log(release))
+            assert "post-upgrade hooks failed" in upgrade.result()
+        release.namespace.helm("rollback", release.name, "--wait")
+        release.settle()
+        assert before.items() <= release.incarnations().items()
+
+    def test_larger_volumes_by_the_commands_of_the_refusal(self, release: Release) -> None:
+        before = release.incarnations()
+        commands = refusal(release, "persistence.size=16Gi")
+        try:
+            run_commands(release, commands)
+        except Failed as error:  # Not every storage class can enlarge a volume.
+            assert "storageclass that provisions the pvc must support resize" in str(error)
+            run_commands(release, commands.strip().splitlines()[-1])
+        release.upgrade("persistence.size=16Gi")
+        (claim,) = release.namespace.get("statefulset", "kv-skein")["spec"]["volumeClaimTemplates"]
+        assert claim["spec"]["resources"]["requests"]["storage"] == "16Gi"
+        assert release.incarnations() == before
+
+    def test_a_reinstall_keeps_the_password_and_must_not_be_smaller(self, release: Release) -> None:
+        password = release.access.password
+        release.uninstall()
+        with pytest.raises(Failed, match="hold a cluster with primaries=2, replicasPerPrimary=1"):
+            release.install("primaries=1")
+        release.install("primaries=2", "writeCommit=quorum")
+        assert release.access.password == password
+        assert release.readable(KEYS) == KEYS
+
+        # Chart 0.1.0 left no record of the size.
+        release.uninstall()
+        release.namespace.kubectl("delete", "configmap", release.service)
+        with pytest.raises(Failed, match="no pod would use: data-kv-skein-2, data-kv-skein-3"):
+            release.install("primaries=1")
+
+
+def test_one_upgrade_restarts_all_zones_one_pod_at_a_time(release: Release) -> None:
+    zones = release.namespace.cluster.zones()
+    release.install("zones={%s}" % ",".join(zones), "primaries=2", "writeCommit=quorum")
+    before = release.incarnations()
+    most_down = 0
+    with release.writing("all zones in one upgrade"), concurrent.futures.ThreadPoolExecutor(1) as pool:
+        upgrade = pool.submit(release.upgrade, "config.maxclients=5000", wait=False)
+        while concurrent.futures.wait([upgrade], 0.5).not_done:
+            most_down = max(most_down, len(before) - sum(map(is_ready, release.pods().values())))
+        upgrade.result()
+    assert most_down == 1
+    assert all(release.ask(pod, "CONFIG", "GET", "maxclients")[1] == "5000" for pod in before)
+
+    before = release.incarnations()
+    release.upgrade("config.maxclients=6000", "updateZone=" + zones[2])
+    assert {pod for pod, now in release.incarnations().items() if now != before[pod]} == {"kv-skein-%s-0" % zones[2]}
