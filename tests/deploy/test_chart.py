@@ -148,6 +148,13 @@ def test_the_defaults_leave_half_of_two_cpus_free(render: Render) -> None:
     assert nodes["spec"]["replicas"] * sum(int(cpu.removesuffix("m")) for cpu in requests) <= 1000
 
 
+def test_lost_shards_are_replaced_only_without_volumes(render: Render) -> None:
+    (nodes,) = of(render("persistence.enabled=false"), "StatefulSet")
+    assert "--cluster-replace-lost-shards=yes" in nodes["spec"]["template"]["spec"]["containers"][0]["args"]
+    assert "minReadySeconds" not in nodes["spec"]
+    assert "cluster-replace-lost-shards" not in json.dumps(render())
+
+
 def test_each_pod_announces_the_address_of_its_load_balancer(render: Render) -> None:
     objects = render(*SETS["load balancers"])
     files = of(objects, "ConfigMap")[0]["data"]

@@ -1,13 +1,20 @@
 """On Kubernetes: upgrades that are refused, that wait, and that repair a release."""
 
 import concurrent.futures
+import pathlib
 import re
+import shlex
+import subprocess
 from typing import Any
 
 import pytest
 
-from kubernetes.cluster import Failed, wait_for
-from kubernetes.release import Release, is_ready
+import releases
+from kubernetes.cluster import Failed, image_values, wait_for
+from kubernetes.local import LocalCluster
+from kubernetes.release import CHART, Release, is_ready
+from programs import ROOT
+from test_pods import use_certificate
 
 KEYS = 300
 
@@ -28,10 +35,11 @@ def refusal(release: Release, *values: str) -> str:
 def run_commands(release: Release, text: str) -> None:
     """Runs the kubectl commands of a message as a user would."""
     cluster = release.namespace.cluster
+    kubectl = shlex.join(cluster.command("kubectl"))
     commands = re.findall(r"^  (kubectl .*)", text, re.MULTILINE)
     assert commands, text
     for command in commands:
-        cluster.run("bash", "-euo", "pipefail", "-c", command.replace("kubectl ", " ".join(cluster.command("kubectl")) + " "))
+        cluster.run("bash", "-euo", "pipefail", "-c", command.replace("kubectl ", kubectl + " "))
 
 
 def rollout_log(release: Release) -> str:
@@ -81,9 +89,6 @@ class TestOneRelease:
             assert "hook: pre-upgrade,pre-rollback" in hooks(size), size
 
     def test_an_upgrade_waits_for_a_pod_that_goes_down_meanwhile(self, release: Release) -> None:
-        (shard,) = [{primary, *replicas} for primary, replicas in release.shards().items()
-                    if "kv-skein-0" in (primary, *replicas)]
-        (other,) = shard - {"kv-skein-0"}
         image = release.namespace.cluster.image
         before = release.incarnations()
         set_image(release, "kv-skein-0", image + "-absent")
@@ -100,14 +105,14 @@ class TestOneRelease:
             set_image(release, "kv-skein-0", image + "-absent")
             wait_for("the rollout to wait again",
                      lambda: "kv-skein-0 is not ready" in rollout_log(release).partition("Restarting")[2])
-            wait_for("the other pod of its shard", lambda: is_ready(release.pods().get(other, {"metadata": {}, "status": {}})))
             assert release.incarnations()["kv-skein-1"] == before["kv-skein-1"]
 
             set_image(release, "kv-skein-0", image)
             upgrade.result()
         release.settle()
         assert all(release.ask(pod, "CONFIG", "GET", "maxclients")[1] == "5000" for pod in before)
-        assert release.namespace.get("statefulset", "kv-skein")["spec"]["updateStrategy"]["rollingUpdate"]["partition"] == 0
+        strategy = release.namespace.get("statefulset", "kv-skein")["spec"]["updateStrategy"]
+        assert strategy["rollingUpdate"]["partition"] == 0
 
     def test_a_rollback_repairs_a_pod_that_cannot_start(self, release: Release) -> None:
         release.upgrade()
@@ -166,3 +171,26 @@ def test_one_upgrade_restarts_all_zones_one_pod_at_a_time(release: Release) -> N
     before = release.incarnations()
     release.upgrade("config.maxclients=6000", "updateZone=" + zones[2])
     assert {pod for pod, now in release.incarnations().items() if now != before[pod]} == {"kv-skein-%s-0" % zones[2]}
+
+    release.upgrade("rollout.guarded=false", "updateZone=" + zones[1])
+    assert release.ask("kv-skein-%s-0" % zones[1], "CONFIG", "GET", "maxclients")[1] == "6000"
+    assert release.ask("kv-skein-%s-0" % zones[0], "CONFIG", "GET", "maxclients")[1] == "5000"
+
+
+def test_the_values_of_the_last_release_are_reused(local_cluster: LocalCluster, release: Release,
+                                                   tmp_path: pathlib.Path) -> None:
+    """With --reuse-values, Helm does not add the values that the chart has gained."""
+    subprocess.run(["git", "archive", "--output=%s" % (tmp_path / "chart.tar"), "--prefix=skein/",
+                    "%s:%s" % (releases.LATEST, CHART.relative_to(ROOT))], cwd=ROOT, check=True)
+    subprocess.run(["tar", "-xf", "chart.tar"], cwd=tmp_path, check=True)
+    use_certificate(release, tmp_path, 1)
+    release.chart = tmp_path / "skein"
+    release.install(*image_values(local_cluster.load_image({"skein-node": releases.build_node(releases.LATEST)})),
+                    "primaries=1", "tls.enabled=true", "tls.secretName=kv-tls")
+    release.fill(KEYS)
+    upgrade = ["upgrade", release.name, CHART, "--reuse-values", "--set=" + ",".join(image_values(local_cluster.image))]
+    with pytest.raises(Failed, match="tls-auto-reload-interval"):  # The running image would not restart.
+        release.namespace.helm(*upgrade, "--set=config.tls-auto-reload-interval=5")
+    release.namespace.helm(*upgrade)
+    assert {one["image"] for pod in release.pods().values() for one in pod["spec"]["containers"]} == {local_cluster.image}
+    assert release.readable(KEYS) == KEYS

@@ -64,7 +64,7 @@ class Rollout {
       restarted_ = true;
       log_.Say("Restarting " + set.pods[step.ordinal].name + ".");
     }
-    RETURN_IF_ERROR(DisownPartitions());
+    DisownPartitions().IgnoreError();  // often races with the controller's update; the next step repeats it
     return false;
   }
 

@@ -24,6 +24,9 @@ spec:
     {{- if or $guarded (and $zone (ne $zone .Values.updateZone)) }}
     # No pod restarts until the Job of rollout.yaml lowers this, or updateZone names the zone.
     rollingUpdate: {partition: {{ $pods }}}
+    {{- else if .Release.IsUpgrade }}
+    # Replaces a partition that the Job of an earlier upgrade has left.
+    rollingUpdate: {partition: 0}
     {{- end }}
   selector:
     matchLabels:
@@ -99,6 +102,9 @@ spec:
             - --availability-zone={{ . }}
             {{- end }}
             {{- /* The rest is not in skein.conf, which pods of the previous release read when they restart. */}}
+            {{- if and (not .Values.persistence.enabled) .Values.formCluster (not (hasKey .Values.config "cluster-replace-lost-shards")) }}
+            - --cluster-replace-lost-shards=yes
+            {{- end }}
             {{- if $reloads }}
             - --aclfile=/run/skein/users.acl
             - --include=/run/skein/auth.conf
