@@ -78,6 +78,13 @@ class Faults:
 class TestQuorum(Faults):
     commit = "quorum"
 
+    def test_nodes_export_the_metrics_of_the_dashboard_and_alerts(self, release: Release,
+                                                                  render: Callable[..., Any]) -> None:
+        with pytest.raises(resp.Error):
+            release.ask("kv-skein-0", "NOSUCHCOMMAND")
+        exported = re.findall(r"^\w+", "".join(map(release.metrics, release.pods())), re.MULTILINE)
+        assert metric_names(render(*MONITORING)) - set(exported) == set()
+
 
 class TestReplica(Faults):
     commit = "replica"
@@ -90,13 +97,6 @@ class TestReplica(Faults):
 
     def test_helm_test(self, release: Release) -> None:
         assert re.search(r"Phase: +Succeeded", release.namespace.helm("test", release.name))
-
-    def test_nodes_export_the_metrics_of_the_dashboard_and_alerts(self, release: Release,
-                                                                  render: Callable[..., Any]) -> None:
-        with pytest.raises(resp.Error):
-            release.ask("kv-skein-0", "NOSUCHCOMMAND")
-        exported = re.findall(r"^\w+", "".join(map(release.metrics, release.pods())), re.MULTILINE)
-        assert metric_names(render(*MONITORING)) - set(exported) == set()
 
 
 def test_a_pod_lost_with_its_disk(local_cluster: LocalCluster, release: Release) -> None:
@@ -112,13 +112,13 @@ def test_a_full_volume(local_cluster: LocalCluster, release: Release) -> None:
         local_cluster.run("mount", "-t", "tmpfs", "-o", "size=48m", "tmpfs", folder)
     release.install("primaries=2", "persistence.storageClass=" + storage_class)
     before, value = release.incarnations(), "x" * 4000000
-    assert release.call("SET", "{full}before", value) == "OK"
+    assert release.call("SET", "{before}", value) == "OK"  # another slot of the same primary
     with pytest.raises(resp.Error, match="MISCONF"):
         for written in range(20):
             release.call("SET", "{full}%d" % written, value)
     assert written > 4
     # Earlier data can be read, the other primary accepts writes, and nothing is restarted.
-    assert release.call("STRLEN", "{full}before") == len(value)
+    assert release.call("STRLEN", "{before}") == len(value)
     assert release.call("SET", "{calm}", value) == "OK"
     for folder in folders:
         local_cluster.run("mount", "-o", "remount,size=200m", folder)

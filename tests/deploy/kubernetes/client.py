@@ -1,8 +1,10 @@
 """A client in a pod, controlled through `kubectl exec`. The tests therefore need no route to the pods."""
 
+import contextlib
 import dataclasses
 import json
 import pathlib
+import select
 import subprocess
 from typing import Any
 
@@ -44,22 +46,24 @@ class Client:
                                                             "--ignore-not-found"))
         cluster.run(*kubectl, "create", "--filename=-", stdin="\n".join(map(json.dumps, objects(cluster.client_image))))
         cluster.run(*kubectl, "wait", "--for=condition=Ready", "--timeout=300s", "pod/" + NAME)
-        self._agent = cluster.start([*kubectl, "exec", "--stdin", NAME, "--", "python3", "-B", "/code/agent.py"],
+        # On a busy machine, kubectl's WebSocket connection has stopped sending for good after a write timeout.
+        self._agent = cluster.start(["env", "KUBECTL_REMOTE_COMMAND_WEBSOCKETS=false", *kubectl, "exec", "--stdin",
+                                     NAME, "--", "python3", "-B", "/code/agent.py"],
                                     stdin=subprocess.PIPE, stdout=subprocess.PIPE)
 
     def close(self) -> None:
-        try:
-            self._agent.communicate(timeout=30)
-        finally:
-            self._agent.kill()
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            self._agent.communicate(timeout=5)
+        self._agent.kill()
+        self._agent.wait()
 
     def request(self, method: str, **arguments: Any) -> Any:
         """Calls a method of Agent in pod/agent.py. Raises resp.Error and ConnectionError as that does."""
         assert self._agent.stdin and self._agent.stdout
         print(json.dumps([method, arguments], default=dataclasses.asdict), file=self._agent.stdin, flush=True)
-        line = self._agent.stdout.readline()
+        line = select.select([self._agent.stdout], [], [], 300)[0] and self._agent.stdout.readline()
         if not line:
-            raise Failed("the client in pod %s has ended: see the captured standard error" % NAME)
+            raise Failed("the client in pod %s does not answer: see standard error" % NAME)
         kind, value = json.loads(line)
         if kind != "result":
             raise (resp.Error if kind == "error reply" else ConnectionError)(value)

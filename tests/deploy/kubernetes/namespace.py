@@ -58,7 +58,7 @@ class Namespace:
     def describe(self) -> str:
         """Pods, warnings and logs, for the report of a failed test."""
         parts = [self.kubectl("get", "pods", "--output=wide"),
-                 self.kubectl("get", "events", "--field-selector=type=Warning")]
+                 self.kubectl("get", "events", "--field-selector=type=Warning,reason!=Unhealthy")]
         for pod in self.list("pods"):
             with contextlib.suppress(Failed):
                 parts.append("---- %s\n%s" % (pod, self.kubectl("logs", pod, "--all-containers", "--tail=40")))
