@@ -13,7 +13,7 @@ import pytest
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
-sys.path[:0] = [str(HERE / "kube"), str(ROOT / "ops" / "lib")]
+sys.path.insert(0, str(ROOT / "ops" / "lib"))
 
 from kubernetes import local, tools  # noqa: E402
 from kubernetes.cluster import Cluster, Failed  # noqa: E402
