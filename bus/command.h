@@ -85,14 +85,16 @@ struct SettingsCommand {
   bool quorum = false;        // write-commit quorum
   uint32_t min_replicas = 0;  // min-replicas-to-write
 };
-// cluster-primaries, cluster-replicas and cluster-auto-balance: said after the start, and when they change.
+// cluster-primaries, cluster-replicas, cluster-auto-balance and cluster-replace-lost-shards: said after the start, and
+// when they change.
 struct ScaleCommand {
   uint32_t primaries = 0, replicas = 0;
-  bool auto_balance = false;
+  bool auto_balance = false, replace_lost_shards = false;
   friend bool operator==(const ScaleCommand&, const ScaleCommand&) = default;
 };
 // CLUSTER DRAIN [SLOTS | NODE | CANCEL]; kFilled is the balancer's word that this group has its share.
 enum class MarkCommand : uint8_t { kDrainSlots, kDrainNode, kCancelDrain, kFilled };
+struct ReplaceLostShardsCommand {};
 // cluster-seeds: replaces those there were.
 struct SeedsCommand {
   std::vector<Seed> seeds;
@@ -143,7 +145,7 @@ using OperatorCommand =
     std::variant<MeetCommand, ForgetCommand, ResetCommand, AddSlotsCommand, DelSlotsCommand, FlushSlotsCommand,
                  BumpEpochCommand, SetConfigEpochCommand, SaveConfigCommand, CountFailureReportsCommand, SetSlotCommand,
                  AnnounceCommand, SettingsCommand, SeedsCommand, ReplicateCommand, FailoverCommand, HandOverCommand,
-                 InquireCommand, ScaleCommand, MarkCommand, TransferCommand>;
+                 InquireCommand, ScaleCommand, MarkCommand, TransferCommand, ReplaceLostShardsCommand>;
 
 // The reply, RESP-neutral: an error text (with its code: "ERR Slot 5 is already busy"), a status ("OK", "BUMPED 3"), or
 // a number.

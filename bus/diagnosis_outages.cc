@@ -144,9 +144,43 @@ void CheckCoverage(const Cluster& cluster, Findings* out) {
   out->push_back(std::move(finding));
 }
 
+Finding ReplacedShard(const Cluster& cluster, const LostShardStatus& lost) {
+  Finding finding{kProblem,
+                  "shard-lost",
+                  absl::StrCat("New nodes have replaced every node of a shard with ", cluster[lost.primary].slot_count,
+                               " slots, whose primary was ", cluster.Name(lost.primary)),
+                  "If one of the old data directories still exists, restart its node with it. Otherwise ",
+                  {},
+                  absl::StrCat("ALL KEYS in these slots.", kSplitBrain),
+                  kLostShard};
+  if (lost.obstacle.empty()) {
+    finding.fix += "let a spare node take over the slots.";
+    finding.commands.push_back(cluster.Command(0, "CLUSTER REPLACE-LOST-SHARDS"));
+  } else {
+    absl::StrAppend(&finding.fix, "follow the runbook. No spare node can take over now: ", lost.obstacle, ".");
+  }
+  return finding;
+}
+
+void CheckPastLosses(const Cluster& cluster, Findings* out) {
+  for (const NodeIndex node : cluster.members()) {
+    if (!cluster[node].replaced_lost_shard) continue;
+    out->push_back({kNote,
+                    "shard-replaced",
+                    cluster.Name(node) + " has taken over the slots of a lost shard, without its keys",
+                    "Restore the keys from a backup if you need them. This finding ends a day after the loss.",
+                    {cluster.Command(0, "CLUSTER EVENTS")},
+                    "Nothing more.",
+                    kLostShard});
+  }
+}
+
 }  // namespace
 
 Finding LostShard(const Cluster& cluster, NodeIndex node) {
+  for (const LostShardStatus& status : cluster.topology().lost_shards) {
+    if (status.primary == node) return ReplacedShard(cluster, status);
+  }
   const ShardConfiguration* const configuration = cluster.Configuration(node);
   const bool orphan = cluster[node].slot_count == 0;
   // A governed shard keeps its slots until all its nodes are forgotten.
@@ -183,6 +217,7 @@ Finding LostShard(const Cluster& cluster, NodeIndex node) {
 
 void CheckOutages(const Cluster& cluster, Findings* out) {
   CheckState(cluster, out);
+  CheckPastLosses(cluster, out);
   Nodes reported;
   Nodes ungoverned;
   for (const NodeIndex owner : cluster.owners()) {

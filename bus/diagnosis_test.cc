@@ -122,6 +122,17 @@ TEST_F(Diagnosis, PrefersACompleteCopyAndWarnsOfAnIncompleteOne) {
   EXPECT_EQ(Codes(), Lines(2, "failover-without-majority")) << "the better copy must not be offered for removal";
 }
 
+TEST_F(Diagnosis, OffersToReplaceAShardWhoseNodesHaveSuccessors) {
+  Make(3, 6);
+  Lose({1, 4});
+  topology_.lost_shards = {{1, ""}};
+  EXPECT_EQ(Codes(), Lines{"shard-lost"});
+  EXPECT_EQ(First().commands, Lines{On(0, "CLUSTER REPLACE-LOST-SHARDS")});
+  topology_.lost_shards = {{1, "no spare node is running"}};
+  EXPECT_EQ(First().commands, Lines{});
+  EXPECT_NE(First().fix.find("no spare node is running"), std::string::npos);
+}
+
 TEST_F(Diagnosis, ReassignsALostShard) {
   Make(3, 6);
   Lose({1, 4});

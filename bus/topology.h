@@ -84,6 +84,8 @@ struct TopologyNode {
   uint32_t databases = 1;  // cluster-databases
   bool primary = true;
   NodeIndex primary_index = kNobody;  // of a replica
+  NodeIndex successor = kNobody;      // the new node that has its name (engine/successors.h)
+  bool replaced_lost_shard = false;   // within the last day
   bool myself = false;
   bool pfail = false;      // suspected by this node ("fail?")
   bool fail = false;       // agreed by a quorum
@@ -120,6 +122,12 @@ struct SlotTransfer {
 struct NamedElectorate {
   NodeIndex primary;
   std::vector<NodeIndex> voters;  // including the primary; kNobody for an unknown node
+};
+
+// A shard whose nodes all have successors (engine/lost_shards.h).
+struct LostShardStatus {
+  NodeIndex primary;
+  std::string obstacle;  // why it cannot be replaced, or ""
 };
 
 // Whether the promise of write-commit quorum holds for all slots (kOn), or for none (kOff).
@@ -170,6 +178,8 @@ struct Topology {
   std::vector<NamedElectorate> electorates;  // for any other primary, all slot owners vote
   std::string why_not_candidate;             // why this replica does not replace its failed primary
   QuorumStatus quorum;
+  std::vector<LostShardStatus> lost_shards;
+  uint64_t lost_shards_replaced = 0;  // that this process has learned of
 
   const TopologyNode& me() const { return nodes[0]; }
   bool Owns(uint16_t slot) const { return owner[slot] == 0; }

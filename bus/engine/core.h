@@ -22,12 +22,14 @@
 #include "bus/engine/inquiries.h"
 #include "bus/engine/lease.h"
 #include "bus/engine/limits.h"
+#include "bus/engine/lost_shards.h"
 #include "bus/engine/node.h"
 #include "bus/engine/outbox.h"
 #include "bus/engine/own_electorate.h"
 #include "bus/engine/own_state.h"
 #include "bus/engine/pace.h"
 #include "bus/engine/places.h"
+#include "bus/engine/predecessor_cleanup.h"
 #include "bus/engine/promises.h"
 #include "bus/engine/promotion.h"
 #include "bus/engine/quorum_mode.h"
@@ -37,6 +39,7 @@
 #include "bus/engine/shared_state.h"
 #include "bus/engine/slot_transfers.h"
 #include "bus/engine/slots.h"
+#include "bus/engine/successors.h"
 #include "bus/engine/table.h"
 #include "bus/engine/void_claims.h"
 #include "bus/engine/voter.h"
@@ -267,6 +270,7 @@ class EngineCore final : public Engine, private Gossip, private Membership, priv
   // operator.cc
   bool ReadRanges(uint64_t request, const std::vector<SlotRange>& ranges, bool del, SlotSet* slots);
   bool SlotBusy(uint16_t slot) const;
+  void Forget(Node* node, const std::string& why) override;
   void ForgetNode(Node* node, int64_t ms, const char* reason);
 
   // publish.cc
@@ -330,6 +334,12 @@ class EngineCore final : public Engine, private Gossip, private Membership, priv
 
   QuorumMode quorum_{{&table_, &own_, &slots_, &status_, &dirty_, &epochs_, &lease_, &promotion_, &right_, &commit_,
                       &formation_, this, &options_, &stats_, &random_, clock_, &out_}};
+
+  // Nodes that have lost their data directory.
+  Successors successors_{&table_, &own_, &promotion_, &failures_, clock_, &out_};
+  PredecessorCleanup cleanup_{&table_, &slots_, &status_, &successors_, &quorum_.groups(), this, clock_};
+  LostShards lost_shards_{
+      {&table_, &own_, &slots_, &dirty_, &epochs_, &promotion_, &successors_, &quorum_.groups(), clock_, &out_}};
 
   // Links.
   std::vector<std::unique_ptr<Handshake>> handshakes_;

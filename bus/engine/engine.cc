@@ -39,7 +39,8 @@ EngineSizes EngineCore::sizes() const {
   s.overrides = slots_.overrides.size();
   for (const auto& p : persists_) s.waiting += 1 + p.waiting.size();
   for (const auto& c : own_.closings) s.waiting += 1 + c.waiting.size();
-  s.waiting += own_.waiting.size() + held_.size() + failover_.handing_over() + quorum_.waiting();
+  s.waiting +=
+      own_.waiting.size() + held_.size() + failover_.handing_over() + quorum_.waiting() + lost_shards_.waiting();
   s.votes = promises_.votes() + voter_.waiting();
   s.news = news_.size();
   s.lookups = seeds_.lookups();
@@ -239,6 +240,8 @@ void EngineCore::OnMessage(const MessageEvent& event) {
       return;
     case Body::kFormation:
       return formation_.OnMessage(from, m.formation());
+    case Body::kReplaceShard:
+      return lost_shards_.OnMessage(m.replace_shard());
     case Body::kInquiry:
       heartbeat_only_ = pace_.Many();
       return inquiries_.OnInquiry(event.link, m.inquiry());

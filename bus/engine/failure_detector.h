@@ -32,6 +32,8 @@ class FailureDetector {
   // found out late.
   void Watch(Node* node);
   void CheckWatched();
+  // Of a member that is not suspected yet.
+  void Suspect(Node* node, const std::string& why);
   // A message from a member that is suspected or has failed.
   void Returned(Node* node);
   // By every tick: `gap_ms` since the one before, `stalled_ms` for how long our own data plane has stood still.
@@ -60,7 +62,6 @@ class FailureDetector {
 
  private:
   bool Silent(const Node& node) const;
-  void Suspect(Node* node, const std::string& why);
   void Clear(Node* node);
   void TryFail(Node* node);
   void Fail(Node* node, const std::string& why);

@@ -39,6 +39,9 @@ void EngineCore::OnTick() {
     }
   }
   failures_.CheckOwnHealth(gap, StalledMs());
+  successors_.Tend();
+  lost_shards_.Tend();
+  cleanup_.Tend();
   TendHandshakes();
   inquiries_.Tend();
   TendSeeds();

@@ -42,6 +42,8 @@ class Membership {
   virtual void JoinCluster(const ClusterId& cluster) = 0;
   // Forgets all other members and resets the formation.
   virtual void LeaveCluster(const char* reason) = 0;
+  // Tells all members to forget `node`, and forgets it.
+  virtual void Forget(Node* node, const std::string& why) = 0;
   virtual void Follow(Node* primary, const std::string& why) = 0;
   // Closes `slots`. `waiting` is answered when they have left the durable record.
   virtual void GiveUp(const SlotSet& slots, std::vector<Waiting> waiting) = 0;

@@ -28,6 +28,7 @@ inline constexpr uint64_t kMaxVersionJump = uint64_t{1} << 32;  // of a record b
 inline constexpr size_t kMaxRangesInRecord = 400;
 inline constexpr uint32_t kFewOwners = 2;         // so many primaries with slots need witnesses to outlive one of them
 inline constexpr size_t kMaxWitnesses = 8;        // in a record
+inline constexpr size_t kMaxPredecessors = 16;    // in a record
 inline constexpr size_t kMaxPastElectorates = 4;  // of this node, that others may still believe in
 inline constexpr size_t kMaxVotes = 1024;         // votes given that are remembered; older epochs get none
 inline constexpr size_t kMaxAskedVotes = 4096;    // requests that wait for their primary to be seen as failed

@@ -54,7 +54,7 @@ void EngineCore::TendMigration() {
   }
   Node* primary = Primary();
   if (orphan == nullptr || primary == nullptr || !options_.allow_replica_migration || !status_.ok) return;
-  if (!MayChangeGroup()) return;
+  if (!orphan->reachable() || !MayChangeGroup()) return;
   uint32_t ours = working[primary->index];
   if (ours <= std::max<uint32_t>(options_.migration_barrier, 1) || ours != most) return;
   const Node* moves = nullptr;

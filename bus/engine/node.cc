@@ -30,6 +30,17 @@ bool ReadQuorumFields(const proto::NodeRecord& in, Record* out) {
   return std::exchange(out->configuration, nullptr)->ended;
 }
 
+bool ReadReplacements(const proto::NodeRecord& in, Record* out) {
+  if (in.predecessors_size() > static_cast<int>(kMaxPredecessors)) return false;
+  for (const std::string& bytes : in.predecessors()) {
+    const auto id = NodeId::FromBytes(bytes);
+    if (!id || bytes == in.id()) return false;
+    out->predecessors.push_back(*id);
+  }
+  out->replaced_shard = NodeId::FromBytes(in.replaced_shard()).value_or(NodeId());
+  return in.replaced_shard().empty() || !out->replaced_shard.empty();
+}
+
 absl::StatusOr<Record> ReadRecord(std::string_view bytes) {
   if (bytes.size() > kMaxRecordBytes) return Bad("too long");
   proto::NodeRecord in;
@@ -59,6 +70,7 @@ absl::StatusOr<Record> ReadRecord(std::string_view bytes) {
   if (!ReadTransfers(in, &out.transfers)) return Bad("bad transfers");
   if (!out.primary() && !out.transfers.empty()) return Bad("a replica has transfers");
   if (!ReadQuorumFields(in, &out)) return Bad("bad configuration");
+  if (!ReadReplacements(in, &out)) return Bad("bad predecessors");
   if (in.elected_epoch() > in.config_epoch()) return Bad("elected with a later epoch than its own");
   if (in.witnesses_size() > static_cast<int>(kMaxWitnesses)) return Bad("too many witnesses");
   if (!out.primary() && (in.own_electorate() || in.witnesses_size() != 0)) return Bad("a replica has an electorate");

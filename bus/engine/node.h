@@ -58,6 +58,8 @@ struct Record {
   uint32_t lease_ms = 0;  // see NodeRecord
   bool knows_quorum = false, wants_quorum = false, founding = false;
   quorum::ConfigurationPtr configuration;  // null: none
+  std::vector<NodeId> predecessors;        // see successors.h
+  NodeId replaced_shard;                   // see lost_shards.h; empty: none
   // The claims and the slots on their way to it, if there are such; made by Share.
   std::vector<SlotRange> with_incoming;
 
@@ -79,6 +81,8 @@ absl::StatusOr<Record> ReadRecord(std::string_view bytes);
 void ReadClientFields(const proto::NodeRecord& in, Record* out);
 // Copies the fields of write-commit quorum. False: the configuration is malformed, or another group's.
 bool ReadQuorumFields(const proto::NodeRecord& in, Record* out);
+// Copies what the node has replaced. False: an ID is malformed, or there are too many.
+bool ReadReplacements(const proto::NodeRecord& in, Record* out);
 
 // Records by their bytes, while anybody holds them. Not safe for threads.
 class RecordPool {
@@ -179,6 +183,7 @@ struct Node {
   }
   // An open link to it, preferring ours; 0: none.
   LinkId link() const { return out.state == OutLink::kBound ? out.id : in; }
+  bool reachable() const { return self || (link() != 0 && !pfail); }
 
   const Trouble& trouble() const { return trouble_ != nullptr ? *trouble_ : kNoTrouble; }
   Trouble& change_trouble() {

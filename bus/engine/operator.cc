@@ -31,7 +31,11 @@ void EngineCore::OnOperator(const OperatorEvent& event) {
                  [&](const FailoverCommand& c) { failover_.On(request, c); },
                  [&](const HandOverCommand& c) { failover_.On(request, c); },
                  [&](const TransferCommand& c) { transfers_.On(request, c); },
-                 [&](const ScaleCommand& c) { scaling_.On(request, c); },
+                 [&](const ScaleCommand& c) {
+                   lost_shards_.set_automatic(c.replace_lost_shards);
+                   scaling_.On(request, c);
+                 },
+                 [&](const ReplaceLostShardsCommand& c) { lost_shards_.On(request, c); },
                  [&](MarkCommand c) { scaling_.On(request, c); },
                  [&](const InquireCommand& c) { inquiries_.Ask(request, c.id, c.details); },
                  [&](const auto& c) { On(request, c); },
@@ -69,14 +73,18 @@ void EngineCore::On(uint64_t request, const ForgetCommand& c) {
   }
   if (node->self) return out_.Fail(request, "ERR I tried hard but I can't forget myself...");
   if (self_->record().primary_id == node->id()) return out_.Fail(request, "ERR Can't forget my master!");
+  Forget(node, "CLUSTER FORGET");
+  own_.WaitDurable(request);
+}
+
+void EngineCore::Forget(Node* node, const std::string& why) {
   auto m = std::make_shared<proto::BusMessage>();
   m->mutable_forgotten()->set_id(node->id().Bytes());
   m->mutable_forgotten()->set_ttl_ms(static_cast<uint32_t>(kForgetMs));
   for (const auto& other : table_.all()) {
     if (!other->self && other.get() != node) SendTo(*other, m);
   }
-  ForgetNode(node, kForgetMs, "CLUSTER FORGET");
-  own_.WaitDurable(request);
+  ForgetNode(node, kForgetMs, why.c_str());
 }
 
 void EngineCore::On(uint64_t request, const ResetCommand& c) {
@@ -111,6 +119,8 @@ void EngineCore::On(uint64_t request, const ResetCommand& c) {
   own_.record.clear_witnesses();
   own_.record.clear_group_stage();
   own_.record.clear_leaving();
+  own_.record.clear_predecessors();
+  own_.record.clear_replaced_shard();
   candidacy_.Cancel();
   promotion_.Cancel();
   own_.stand_down = false;

@@ -140,6 +140,7 @@ void EngineCore::RefreshSelf() {
   r.reserved_epoch = from.reserved_epoch();
   r.lease_ms = from.lease_ms();
   CHECK(ReadQuorumFields(from, &r)) << "own record has a bad configuration";
+  CHECK(ReadReplacements(from, &r)) << "own record has bad predecessors";
   CHECK(ReadTransfers(from, &r.transfers)) << "own record has bad transfers";
   if (self_ == nullptr) {
     self_ = table_.AddSelf(Share(std::move(r)));

@@ -114,7 +114,8 @@ void Places::Tend() {
   const bool free =
       settled && !IsJoining(ToGroupStage(own_->record.group_stage())) && scaling_->NextFounder() == nullptr;
   Node* const owner = free ? PlaceToFill(&has) : nullptr;
-  if (owner == nullptr) {
+  // The empty replica of a dead primary would keep its shard from counting as lost.
+  if (owner == nullptr || !owner->reachable()) {
     idle_since_ms_ = 0;
   } else if (idle_since_ms_ == 0) {
     idle_since_ms_ = clock_.now();

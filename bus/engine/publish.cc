@@ -96,6 +96,7 @@ TopologyNode EngineCore::Describe(const Node& node) const {
   t.no_failover = r.no_failover;
   t.stage = r.stage;
   t.leaving = r.leaving;
+  t.replaced_lost_shard = !r.replaced_shard.empty();
   t.link_up = node.self || node.out.state == OutLink::kBound;
   t.config_epoch = r.config_epoch;
   t.ping_sent_ms = node.unanswered_ms != 0 ? node.unanswered_unix_ms : 0;
@@ -173,6 +174,10 @@ void EngineCore::Publish() {
   t->why_not_ok = why_not_ok_;
   t->why_not_candidate = candidacy_.why_not_stand();
   quorum_.Publish(place, t.get());
+  lost_shards_.Publish(place, t.get());
+  for (const Node* node : successors_.Replaced()) {
+    t->nodes[place[node->index]].successor = place[successors_.Of(*node)->index];
+  }
   t->current_epoch = epochs_.current();
   t->size = electorate_.owners();
   t->slots_assigned = kSlots - slots_.unassigned;

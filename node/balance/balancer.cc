@@ -60,6 +60,10 @@ std::vector<bus::OperatorCommand> Balancer::Tick(const View& view, SlotMigration
       next_command_ms_ = view.now_ms + kFilledAgainMs;
     }
   }
+  if (ShallSpreadZones(view)) {
+    LOG(INFO) << "balancing: taking over from the primary, to spread the primaries over the zones";
+    commands.emplace_back(bus::FailoverCommand{bus::FailoverKind::kAgreed});
+  }
 
   WatchJoins(view);
   const bool drains = cluster.me().stage == GroupStage::kDraining;
@@ -78,6 +82,17 @@ std::vector<bus::OperatorCommand> Balancer::Tick(const View& view, SlotMigration
     StartJob(view, migrations);
   }
   return commands;
+}
+
+// The wait outlasts the pause between two restarts of a rolling upgrade.
+bool Balancer::ShallSpreadZones(const View& view) {
+  const bus::ScaleCommand& scale = view.settings.scale;
+  if (!scale.auto_balance || !view.has_data || !view.linked || view.cluster.me().zone().empty()) {
+    zones_.Disturb(view.now_ms);
+    return false;
+  }
+  const int64_t settle_ms = std::max(view.settings.delay_ms, 2 * view.settings.node_timeout_ms);
+  return zones_.Due(view.cluster, scale.primaries == 0 ? 0 : scale.replicas, settle_ms, view.now_ms);
 }
 
 void Balancer::WatchJoins(const View& view) {

@@ -10,6 +10,7 @@
 
 #include "bus/command.h"
 #include "bus/topology.h"
+#include "node/balance/zone_spread.h"
 #include "node/migration/slot_migrations.h"
 
 namespace skein::node {
@@ -18,6 +19,7 @@ struct BalanceSettings {
   bus::ScaleCommand scale;
   int64_t delay_ms = 0;           // cluster-auto-balance-delay
   uint64_t bytes_per_second = 0;  // cluster-balance-rate
+  int64_t node_timeout_ms = 0;
 };
 
 class Balancer {
@@ -28,8 +30,9 @@ class Balancer {
   struct View {
     const bus::Topology& cluster;
     BalanceSettings settings;
-    int64_t now_ms;  // monotonic
-    bool has_data;   // of a replica: it has been synchronized with its primary
+    int64_t now_ms;       // monotonic
+    bool has_data;        // of a replica: it has been synchronized with its primary
+    bool linked = false;  // and is connected to it
   };
 
   // Starts and cancels migrations, and returns what the bus shall be told.
@@ -46,6 +49,7 @@ class Balancer {
     bool withdrawn = false;  // cancelled by the balancer
   };
 
+  bool ShallSpreadZones(const View& view);
   void WatchJoins(const View& view);
   // Whether an operator moves slots of this node, which starts the delay again.
   bool OperatorMoves(const View& view, const std::vector<MigrationJob>& jobs);
@@ -57,6 +61,7 @@ class Balancer {
 
   std::optional<bus::ScaleCommand> told_;
   int64_t next_command_ms_ = 0;
+  ZoneSpread zones_;
 
   std::vector<std::string> joining_;  // ids of groups, sorted
   int64_t disturbed_ms_ = 0;          // when the delay last started

@@ -2,14 +2,10 @@
 
 #include <algorithm>
 
+#include "node/balance/copies.h"
+
 namespace skein::node {
 namespace {
-
-// Under write-commit quorum, only a node that is in sync can be elected.
-bool MayBeElected(const bus::Topology& cluster, const bus::TopologyNode& node) {
-  const auto group = std::ranges::find(cluster.quorum.groups, node.shard_id(), &bus::ShardConfiguration::shard_id);
-  return group == cluster.quorum.groups.end() || std::ranges::count(group->members, &node - cluster.nodes.data()) != 0;
-}
 
 bool VotesForAnyShard(const bus::Topology& cluster) {
   return std::ranges::any_of(cluster.quorum.groups,

@@ -158,6 +158,11 @@ absl::Status CheckCombinations(const Config& c) {
         "'write-commit quorum' with 'cluster-enabled no': the voters are cluster nodes; set 'cluster-enabled yes', or "
         "use 'write-commit replica'");
   }
+  if (c.write_commit == WriteCommit::kQuorum && c.cluster_replace_lost_shards) {
+    return BadConfig(
+        "'write-commit quorum' with 'cluster-replace-lost-shards yes': only an operator may give up acknowledged "
+        "writes; set 'cluster-replace-lost-shards no', and use CLUSTER REPLACE-LOST-SHARDS when a shard is lost");
+  }
   if (c.write_commit == WriteCommit::kDisk && !c.appendonly) {
     return BadConfig("'write-commit disk' with 'appendonly no': nothing would ever be durable; set 'appendonly yes'");
   }

@@ -134,6 +134,7 @@ struct Config {
   bool cluster_enabled = true;
   bool cluster_bootstrap = false;
   uint32_t cluster_primaries = 0, cluster_replicas = 1;  // 0 primaries: an operator makes the cluster
+  bool cluster_replace_lost_shards = false;
   bool cluster_auto_balance = false;
   int64_t cluster_auto_balance_delay = 30000;  // milliseconds
   uint64_t cluster_balance_rate = 16u << 20;   // bytes a second; 0: no limit

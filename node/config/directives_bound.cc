@@ -339,7 +339,11 @@ void AddCluster(std::vector<Directive>* rows) {
                   "Replicas of each primary, with cluster-primaries."),
           Bool("cluster-auto-balance", &Config::cluster_auto_balance, 0,
                "Move an equal share of the slots to primaries that join. With cluster-primaries, new nodes start "
-               "replica groups until there are so many. The same on all nodes."),
+               "replica groups until there are so many. With availability-zone, spread the primaries over the zones by "
+               "planned failovers. The same on all nodes."),
+          Bool("cluster-replace-lost-shards", &Config::cluster_replace_lost_shards, 0,
+               "With cluster-primaries: when empty nodes have replaced every node of a shard, one of them takes over "
+               "its slots without the keys. The same on all nodes."),
           Integer("cluster-auto-balance-delay", &Config::cluster_auto_balance_delay, 0, kMaxInt, 0,
                   "Milliseconds that cluster-auto-balance waits after a primary has joined or an operator has moved "
                   "slots."),

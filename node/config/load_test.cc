@@ -198,6 +198,9 @@ TEST(Load, Combinations) {
             std::string::npos);
   EXPECT_NE(Refusal({"--write-commit", "quorum", "--appendonly", "yes", "--cluster-enabled", "no"}).find("voters"),
             std::string::npos);
+  EXPECT_NE(Refusal({"--write-commit", "quorum", "--appendonly", "yes", "--cluster-replace-lost-shards", "yes"})
+                .find("use CLUSTER REPLACE-LOST-SHARDS"),
+            std::string::npos);
   EXPECT_NE(Refusal({"--cluster-enabled", "no", "--storage-shards", "2"}).find("'storage-shards 2'"),
             std::string::npos);
   EXPECT_NE(Refusal({"--port", "60000"}).find("no room for the cluster bus"), std::string::npos);

@@ -48,6 +48,10 @@ class ReplicaControl final : public Replication {
   bool loading() const;
   // The same for what INFO says of full synchronizations that are under way or have ended halfway.
   LoadingFigures Loading() const;
+  // Whether every storage shard is connected to the primary and past any full synchronization.
+  bool linked() const;
+  // Whether this process has heard from its present primary for every storage shard.
+  bool was_linked() const;
   bool following() const override { return following_.load(std::memory_order_acquire); }
   bool catching_up() const override { return catch_up_ != nullptr && catch_up_->active(); }
   ReplicationInfo Info() const override;

@@ -83,6 +83,18 @@ bool ReplicaControl::loading() const {
   return false;
 }
 
+bool ReplicaControl::linked() const {
+  const std::lock_guard<std::mutex> lock(status_mutex_);
+  return following() && std::all_of(status_.get(), status_.get() + statuses_,
+                                    [](const FlowStatus& flow) { return flow.state.load() == FlowState::kConnected; });
+}
+
+bool ReplicaControl::was_linked() const {
+  const std::lock_guard<std::mutex> lock(status_mutex_);
+  return following() && std::all_of(status_.get(), status_.get() + statuses_,
+                                    [](const FlowStatus& flow) { return flow.heard_ms.load() >= 0; });
+}
+
 LoadingFigures ReplicaControl::Loading() const {
   LoadingFigures figures;
   figures.loading = reshaping_.load();

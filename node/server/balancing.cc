@@ -9,9 +9,11 @@ namespace skein::node {
 namespace {
 
 BalanceSettings BalanceSettingsOf(const Config& config) {
-  return {.scale = {config.cluster_primaries, config.cluster_replicas, config.cluster_auto_balance},
+  return {.scale = {config.cluster_primaries, config.cluster_replicas, config.cluster_auto_balance,
+                    config.cluster_replace_lost_shards},
           .delay_ms = config.cluster_auto_balance_delay,
-          .bytes_per_second = config.cluster_balance_rate};
+          .bytes_per_second = config.cluster_balance_rate,
+          .node_timeout_ms = config.cluster_node_timeout};
 }
 
 }  // namespace
@@ -19,7 +21,8 @@ BalanceSettings BalanceSettingsOf(const Config& config) {
 void NodeImpl::TendBalance() {
   const bus::TopologyPtr cluster = topology();
   if (bus() == nullptr || cluster == nullptr || stopping()) return;
-  const Balancer::View view{*cluster, BalanceSettingsOf(*config()), ReadMonoMs(), control_->data_age_ms() >= 0};
+  const Balancer::View view{*cluster, BalanceSettingsOf(*config()), ReadMonoMs(), control_->data_age_ms() >= 0,
+                            control_->linked()};
   for (bus::OperatorCommand& command : balancer_.Tick(view, *migrations())) {
     // The balancer sees in the topology what has come of it, and says it again if need be.
     bus()->Submit(std::move(command), [](const bus::OperatorReply&) {});

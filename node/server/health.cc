@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "node/balance/drain.h"
+#include "node/balance/readiness.h"
 #include "node/commands/table.h"
 #include "node/config/check.h"
 #include "node/http/http_server.h"
@@ -36,20 +37,6 @@ namespace {
 
 // No command takes so long that is worth waiting for, and what a loop waits for itself ends sooner.
 constexpr int64_t kStoodStillMs = 30'000;
-
-// Whether this node serves nothing, while a primary has fewer replicas than it shall have: it will soon follow it.
-bool WillFollow(const bus::Topology& cluster, uint32_t wanted) {
-  if (!cluster.me().primary || cluster.me().slot_count != 0 || bus::IsJoining(cluster.me().stage)) return false;
-  std::vector<uint32_t> replicas(cluster.nodes.size(), 0);
-  for (const bus::TopologyNode& node : cluster.nodes) {
-    if (node.primary_index != bus::kNobody && !node.fail) ++replicas[node.primary_index];
-  }
-  for (size_t i = 0; i < replicas.size(); ++i) {
-    if (cluster.nodes[i].stage == bus::GroupStage::kDraining) continue;
-    if (cluster.nodes[i].slot_count != 0 && !cluster.nodes[i].fail && replicas[i] < wanted) return true;
-  }
-  return false;
-}
 
 }  // namespace
 
@@ -90,10 +77,11 @@ absl::Status NodeImpl::Ready() const {
       DrainWaitsFor(*cluster, config()->cluster_primaries == 0 ? 0 : config()->cluster_replicas).empty()) {
     return absl::UnavailableError("the node is drained, and can be removed");
   }
-  if (config()->cluster_primaries != 0 && !has_keys_ && WillFollow(*cluster, config()->cluster_replicas)) {
-    return absl::UnavailableError("the node is about to become a replica");
-  }
-  return absl::OkStatus();
+  ReplicationState state{control_->following() && !control_->loading(), control_->linked(), control_->was_linked(),
+                         std::nullopt};
+  if (config()->cluster_primaries != 0 && !has_keys_) state.fills_up_to = config()->cluster_replicas;
+  const std::string_view why = WhyNotSynchronized(*cluster, state);
+  return why.empty() ? absl::OkStatus() : absl::UnavailableError(std::string(why));
 }
 
 void NodeImpl::ServeOwn(int fd) {

@@ -16,6 +16,7 @@ from conftest import skein_only
 from replicas import linked
 from test_groups import make_groups as make_groups_fixture
 from test_groups import view
+from test_replacement import Pods
 from test_tls import Site
 
 pytestmark = skein_only
@@ -114,13 +115,29 @@ def test_lost_shard(make_groups: Factory, make_node: Factory, make_sandbox: Fact
     survivor.await_state("fail")
     page.run(sandbox)
     await_writable(survivor, "c")
-    page.run(sandbox, 2)
+    after = page.skip(0)
+    page.run(sandbox)
+    page.skip_to(after)
+    page.run(sandbox)
     harness.await_whole([survivor, third])
     await_writable(survivor, "b")
     assert survivor.call("GET", "b") is None
     page.run(sandbox)
     page.finish()
     assert survivor.call("GET", "b") == survivor.call("GET", "c") == b"kept"
+
+
+def test_lost_shard_whose_nodes_have_been_replaced(make_node: Factory, make_sandbox: Factory) -> None:
+    pods, sandbox = Pods(make_node), make_sandbox()
+    survivor = next(node for node in pods.nodes if node not in pods.shard())
+    page = fill_in(runbooks.Page("lost-shard"), SURVIVOR_PORT=survivor.port)
+    pods.lose_shard()
+    pods.wait(lambda: all(findings(node, "shard-lost") for node in pods.nodes))
+    assert page.quotes(findings(survivor, "shard-lost")[0][b"text"].decode())
+    page.run(sandbox)
+    assert page.run(sandbox).strip() == "1"
+    pods.await_whole()
+    await_writable(pods.shard()[0], "b")
 
 
 @pytest.mark.core

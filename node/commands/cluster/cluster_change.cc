@@ -216,6 +216,8 @@ void ClusterReset(Call& call) {
 }
 
 void ClusterBumpEpoch(Call& call) { Ask(call, bus::BumpEpochCommand{}); }
+void ClusterReplaceLostShards(Call& call) { Ask(call, bus::ReplaceLostShardsCommand{}); }
+
 void ClusterSaveConfig(Call& call) { Ask(call, bus::SaveConfigCommand{}); }
 
 void ClusterSetConfigEpoch(Call& call) {

@@ -28,6 +28,7 @@ void ClusterFailover(Call& call);
 void ClusterFlushSlots(Call& call);
 void ClusterForget(Call& call);
 void ClusterMeet(Call& call);
+void ClusterReplaceLostShards(Call& call);
 void ClusterReplicate(Call& call);
 void ClusterReset(Call& call);
 void ClusterSaveConfig(Call& call);

@@ -1,0 +1,62 @@
+#include "node/balance/readiness.h"
+
+#include <algorithm>
+#include <vector>
+
+#include "node/balance/copies.h"
+
+namespace skein::node {
+namespace {
+
+// Stopping another voter could then cost a shard its majority for good.
+bool PredecessorVotes(const bus::Topology& cluster) {
+  const auto waits = [&](const auto& shard) {
+    return shard.primary != bus::kNobody && IsRunning(cluster.nodes[shard.primary]) &&
+           std::ranges::any_of(shard.voters, [&](bus::NodeIndex voter) {
+             return voter != bus::kNobody && cluster.nodes[voter].successor == 0;
+           });
+  };
+  return std::ranges::any_of(cluster.quorum.groups, waits) || std::ranges::any_of(cluster.electorates, waits);
+}
+
+std::string_view WhyReplicaWaits(const bus::Topology& cluster, const ReplicationState& state) {
+  const bus::TopologyNode& me = cluster.me();
+  if (!state.has_data || me.loading) return "the node does not have the data of its primary yet";
+  if (!state.linked && me.primary_index != bus::kNobody) {
+    // Without its primary, it is as current as it can be. After a restart, a missing link does not yet prove that.
+    const bus::TopologyNode& primary = cluster.nodes[me.primary_index];
+    if (state.was_linked ? IsRunning(primary) : !IsSuspected(primary))
+      return "the node is not connected to its primary";
+  }
+  return MayBeElected(cluster, me) ? "" : "the node is not an in-sync copy yet";
+}
+
+// It cannot tell which node it was started for, so it answers for every shard.
+std::string_view WhySpareWaits(const bus::Topology& cluster, uint32_t replicas) {
+  const std::vector<uint32_t> working = CountWorkingReplicas(cluster);
+  for (size_t i = 0; i < cluster.nodes.size(); ++i) {
+    const bus::TopologyNode& node = cluster.nodes[i];
+    if (node.slot_count == 0) continue;
+    if (!IsRunning(node)) return "the node is empty, and a primary is unreachable";
+    if (node.stage != bus::GroupStage::kDraining && working[i] < replicas) {
+      return "the node is empty, and a primary lacks a synchronized replica";
+    }
+  }
+  return "";
+}
+
+}  // namespace
+
+std::string_view WhyNotSynchronized(const bus::Topology& cluster, const ReplicationState& state) {
+  const bus::TopologyNode& me = cluster.me();
+  if (me.slot_count != 0) return "";
+  std::string_view why;
+  if (!me.primary) {
+    why = WhyReplicaWaits(cluster, state);
+  } else if (state.fills_up_to.has_value() && !me.leaving && !bus::IsJoining(me.stage)) {
+    why = WhySpareWaits(cluster, *state.fills_up_to);
+  }
+  return why.empty() && PredecessorVotes(cluster) ? "the node that this one replaces is still a voter" : why;
+}
+
+}  // namespace skein::node

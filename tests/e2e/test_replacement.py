@@ -1,0 +1,220 @@
+"""Nodes are restarted and replaced as a StatefulSet does it: the same name, and the next one as soon as /readyz allows."""
+
+import collections
+import contextlib
+import os
+from typing import Any, Callable
+
+import pytest
+from redis.cluster import RedisCluster
+
+import harness
+import process
+import quorum
+import resp
+import scaled
+import test_formation
+from conftest import skein_only
+from test_http import get, metrics
+
+pytestmark = skein_only
+MakeNode = Callable[..., harness.Node]
+PATIENCE = 60
+KEYS = 300
+PREVIOUS = os.environ.get("SKEIN_PREVIOUS_NODE")
+
+
+def is_ready(node: harness.Node) -> bool:
+    with contextlib.suppress(OSError):
+        return get(node.directives["http_port"], "/readyz")[0] == 200
+    return False
+
+
+def is_primary(node: harness.Node) -> bool:
+    return bool(node.info("replication")["role"] == "master")
+
+
+class Pods:
+    """A formed cluster with one replica of each primary, and KEYS keys."""
+
+    def __init__(self, make_node: MakeNode, primaries: int = 3, zones: str = "", **directives: Any) -> None:
+        self.make_node = make_node
+        self.nodes = test_formation.make(make_node, 2 * primaries, cluster_primaries=primaries, cluster_replicas=1,
+                                         appendonly="yes", **directives)
+        for index, node in enumerate(self.nodes):
+            node.directives.update(http_port=harness.free_port(), cluster_announce_human_nodename="pod-%d" % index)
+            if zones:
+                node.directives["availability_zone"] = zones[index]
+            node.launch()
+        self.await_whole()
+        with RedisCluster(host="127.0.0.1", port=self.nodes[0].port) as client:
+            for number in range(KEYS):
+                client.set("key:%d" % number, number)
+
+    def wait(self, condition: Callable[[], object]) -> None:
+        assert process.wait_until(condition, PATIENCE), quorum.logs(self.nodes)
+
+    def await_whole(self) -> None:
+        """Until all are ready, and know of no other node."""
+        def whole(node: harness.Node) -> bool:
+            info = node.cluster_info()
+            governed = node.directives.get("write_commit") != "quorum" or info["cluster_quorum_state"] == "on"
+            return governed and info["cluster_state"] == "ok" and info["cluster_known_nodes"] == str(len(self.nodes))
+
+        self.wait(lambda: all(is_ready(node) and whole(node) for node in self.nodes))
+
+    def replace(self, old: harness.Node, **changes: Any) -> harness.Node:
+        """Starts a node with the directives of one that has stopped, and an empty directory."""
+        kept = {name: value for name, value in old.directives.items() if name not in ("dir", "port")}
+        new = self.make_node(**{**kept, "http_port": harness.free_port(), **changes})
+        self.nodes[self.nodes.index(old)] = new
+        new.directives["cluster_seeds"] = ["127.0.0.1:%d" % (node.port + 10000) for node in self.nodes]
+        return new.start()
+
+    def shard(self) -> tuple[harness.Node, harness.Node]:
+        """The primary of slot 0, and its replica."""
+        self.wait(lambda: len(self.nodes[0].call("CLUSTER", "SLOTS")[0]) == 4)
+        ports = [member[1] for member in self.nodes[0].call("CLUSTER", "SLOTS")[0][2:]]
+        primary, replica = (next(node for node in self.nodes if node.port == port) for port in ports)
+        return primary, replica
+
+    def lose_shard(self) -> int:
+        """Returns how many keys it had."""
+        shard = self.shard()
+        keys = int(shard[0].call("DBSIZE"))
+        for node in shard:
+            node.kill()
+        for node in shard:
+            self.replace(node)
+        return keys
+
+    def keys(self) -> int:
+        return sum(node.call("DBSIZE") for node in self.nodes if is_primary(node))
+
+
+def doctor(node: harness.Node) -> dict[str, list[bytes]]:
+    """The commands of each finding, by its code."""
+    findings = [test_formation.pairs(entry) for entry in node.call("CLUSTER", "DOCTOR")]
+    return {finding["code"].decode(): finding["commands"] for finding in findings}
+
+
+@pytest.mark.parametrize("primaries", [1, 3])
+@pytest.mark.parametrize("mode", ["memory", "replica", "quorum"])
+def test_a_rolling_update_without_volumes_keeps_the_keys(make_node: MakeNode, mode: str, primaries: int) -> None:
+    pods = Pods(make_node, primaries, write_commit=mode)
+    for old in list(pods.nodes):
+        assert old.terminate() == 0
+        new = pods.replace(old)
+        pods.wait(lambda new=new: is_ready(new))
+        assert not is_primary(new) and new.call("DBSIZE") > 0
+    pods.await_whole()
+    assert pods.keys() == KEYS
+
+
+@pytest.mark.core
+def test_a_replacement_without_a_name_is_not_ready_before_it_has_the_data(make_node: MakeNode) -> None:
+    pods = Pods(make_node, 1)
+    replica = pods.shard()[1]
+    replica.terminate()
+    new = pods.replace(replica, cluster_announce_human_nodename="")
+    pods.wait(lambda: is_ready(new))
+    assert new.call("DBSIZE") == KEYS
+
+
+def test_a_host_name_identifies_a_predecessor_only_with_its_ports(make_node: MakeNode) -> None:
+    pods = Pods(make_node, 1, cluster_announce_hostname="machine")
+    primary, replica = pods.shard()
+    old_id = replica.node_id()
+    replica.kill()
+    new = pods.replace(replica, cluster_announce_human_nodename="")
+    pods.wait(lambda: is_ready(new))
+    assert "this node replaces" not in new.log_text()
+    second_id = new.node_id()
+    new.kill()
+    pods.replace(new, port=new.port)
+    pods.wait(lambda: second_id not in primary.call("CLUSTER", "NODES").decode())
+    assert old_id in primary.call("CLUSTER", "NODES").decode()
+
+
+def test_spare_nodes_take_over_a_lost_shard(make_node: MakeNode) -> None:
+    pods = Pods(make_node, cluster_replace_lost_shards="yes")
+    lost = pods.lose_shard()
+    pods.await_whole()
+    assert pods.keys() == KEYS - lost
+    quorum.await_writable(pods.shard()[0])
+    for node in pods.nodes:
+        found = metrics(node.directives["http_port"])
+        assert (found["skein_cluster_lost_shards"], found["skein_cluster_lost_shards_replaced_total"]) == ({(): 0}, {(): 1})
+        assert "shard-replaced" in doctor(node) and "has taken over its slots" in node.log_text()
+    with pytest.raises(resp.Error, match="only an operator may give up acknowledged writes"):
+        pods.nodes[0].call("CONFIG", "SET", "write-commit", "quorum")
+
+
+@pytest.mark.parametrize("mode", ["replica", "quorum"])
+def test_the_command_replaces_a_lost_shard_and_no_other(make_node: MakeNode, mode: str) -> None:
+    pods = Pods(make_node, write_commit=mode)
+    shard = pods.shard()
+    other = next(node for node in pods.nodes if node not in shard)
+    assert other.call("CLUSTER", "REPLACE-LOST-SHARDS") == 0
+    for node in shard:
+        node.kill()
+    other.await_state("fail")
+    with pytest.raises(resp.Error, match="its data may come back"):
+        other.call("CLUSTER", "REPLACE-LOST-SHARDS")
+    for node in shard:
+        node.launch()
+    pods.await_whole()
+    assert pods.keys() == KEYS
+
+    lost = pods.lose_shard()
+    pods.wait(lambda: all(node.cluster_info()["cluster_lost_shards"] == "1" for node in pods.nodes))
+    assert sum(map(is_ready, pods.nodes)) == 4
+    assert doctor(other)["shard-lost"][0].endswith(b" CLUSTER REPLACE-LOST-SHARDS")
+    assert other.call("CLUSTER", "REPLACE-LOST-SHARDS") == 1
+    pods.await_whole()
+    assert pods.keys() == KEYS - lost
+    primary, replica = pods.shard()
+    quorum.await_writable(primary)
+    if mode == "quorum":
+        quorum.await_in_sync(primary, replica)
+
+
+@pytest.mark.parametrize("mode", ["replica", "quorum"])
+def test_primaries_spread_over_the_zones_again(make_node: MakeNode, mode: str) -> None:
+    pods = Pods(make_node, zones="aabbcc", write_commit=mode, cluster_auto_balance_delay=0)
+
+    def primaries_by_zone() -> collections.Counter[str]:
+        return collections.Counter(node.directives["availability_zone"] for node in pods.nodes if is_primary(node))
+
+    for node in pods.nodes[:2]:
+        node.terminate()
+        node.start()
+        pods.await_whole()
+    assert primaries_by_zone()["a"] == 0
+    for node in pods.nodes:
+        node.call("CONFIG", "RESETSTAT")
+    with scaled.counting(pods.nodes[0]):
+        for node in pods.nodes:
+            node.call("CONFIG", "SET", "cluster-auto-balance", "yes")
+        pods.wait(lambda: primaries_by_zone() == {"a": 1, "b": 1, "c": 1})
+    assert scaled.errors(pods.nodes) <= {"MOVED"}
+    assert sum(node.log_text().count("to spread the primaries") for node in pods.nodes) <= 2
+
+
+@pytest.mark.upgrade
+@pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE; run ops/test --only upgrade")
+def test_nodes_of_the_latest_release_are_replaced(make_node: MakeNode) -> None:
+    pods = Pods(make_node, binary=PREVIOUS)
+    lost = int(pods.shard()[0].call("DBSIZE"))
+    shard = pods.shard()
+    for node in shard:
+        node.kill()
+    for node in shard:
+        pods.replace(node, cluster_replace_lost_shards="yes")
+    pods.await_whole()
+    for old in [node for node in pods.nodes if node.binary != harness.BINARY]:
+        old.terminate()
+        new = pods.replace(old)
+        pods.wait(lambda new=new: is_ready(new))
+    pods.await_whole()
+    assert pods.keys() == KEYS - lost
