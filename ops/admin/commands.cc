@@ -24,7 +24,7 @@ std::string Overview(const std::vector<Command>& commands) {
       "Inspects and changes a Skein cluster. HOST:PORT is any of its nodes; the others must be reachable at the\n"
       "addresses that CLUSTER NODES shows. Password, user and TLS options are those of redis-cli.\n\n"
       "Commands:\n";
-  for (const Command& command : commands) text += fmt::format("  {:<11}{}\n", command.name, command.summary);
+  for (const Command& command : commands) text += fmt::format("  {:<12}{}\n", command.name, command.summary);
   return text +
          "\nskein-admin COMMAND --help lists the options. Exit codes: 0 success; 1 failure, or a problem was found;\n"
          "2 arguments, configuration or data refused; 130 interrupted.\n";

@@ -70,7 +70,7 @@ def test_clients_outside_are_redirected_to_node_ports(local_cluster: LocalCluste
         return local_cluster.run("env", "REDISCLI_AUTH=" + release.access.password, "redis-cli", "-c", "-h", machine,
                                  "-p", port, *words).strip()
 
-    announced = re.findall(r"(\S+)@16379,(kv-skein-\d)", wait_for("the ports", lambda: outside(31500, "CLUSTER", "NODES")))
+    announced = re.findall(r"(\S+)@16379,(kv-skein-\d)", outside(31500, "CLUSTER", "NODES"))
     assert sorted(announced) == [("%s:%d" % (machine, 31500 + n), "kv-skein-%d" % n) for n in range(4)]
     for n in range(4):
         assert outside(31500 + n, "CLUSTER", "MYID") == release.ask("kv-skein-%d" % n, "CLUSTER", "MYID")

@@ -177,6 +177,17 @@ def test_one_upgrade_restarts_all_zones_one_pod_at_a_time(release: Release) -> N
     assert release.ask("kv-skein-%s-0" % zones[0], "CONFIG", "GET", "maxclients")[1] == "5000"
 
 
+def test_a_failed_install_is_repaired_and_then_grows_with_another_configuration(release: Release) -> None:
+    release.install("primaries=1", "config.maxclients=many", wait=False)
+    wait_for("the nodes to fail", lambda: [count > 0 for _, count in release.incarnations().values()] == 2 * [True])
+    release.upgrade("config.maxclients=5000", wait=False)
+    release.settle()
+    release.fill(KEYS)
+    release.upgrade("primaries=2", "config.maxclients=6000")
+    assert all(release.ask(pod, "CONFIG", "GET", "maxclients")[1] == "6000" for pod in release.pods())
+    assert release.readable(KEYS) == KEYS
+
+
 def test_the_values_of_the_last_release_are_reused(local_cluster: LocalCluster, release: Release,
                                                    tmp_path: pathlib.Path) -> None:
     """With --reuse-values, Helm does not add the values that the chart has gained."""
@@ -192,5 +203,6 @@ def test_the_values_of_the_last_release_are_reused(local_cluster: LocalCluster, 
     with pytest.raises(Failed, match="tls-auto-reload-interval"):  # The running image would not restart.
         release.namespace.helm(*upgrade, "--set=config.tls-auto-reload-interval=5")
     release.namespace.helm(*upgrade)
-    assert {one["image"] for pod in release.pods().values() for one in pod["spec"]["containers"]} == {local_cluster.image}
+    images = {one["image"] for pod in release.pods().values() for one in pod["spec"]["containers"]}
+    assert images == {local_cluster.image}
     assert release.readable(KEYS) == KEYS
