@@ -1,0 +1,145 @@
+// LOGSYNC, SYNC, REPLCONF and REPLICAOF, and the flows as CLIENT LIST and CLIENT KILL see them.
+#include <utility>
+
+#include "fmt/format.h"
+#include "glog/logging.h"
+#include "node/api/refusals.h"
+#include "node/config/text.h"
+#include "node/replication/database_check.h"
+#include "node/replication/loop_replication.h"
+#include "node/replication/redis_link.h"
+#include "node/replication/replica_control.h"
+#include "storage/follow/flows.h"
+
+namespace skein::node {
+
+void ReplicaControl::BeginFlow(Call& call) {
+  auto& session = static_cast<ClientSession&>(*call.session);
+  const bus::SecretsPtr secrets = node_->secrets();
+  const std::shared_ptr<FlowChallenge> challenge = std::move(session.challenge);
+  std::string proof;
+  absl::StatusOr<LogsyncRequest> request = absl::InvalidArgumentError("");
+  if (SameName(call.argv[1], "prove")) {
+    const std::optional<std::string> shown = challenge == nullptr || secrets == nullptr
+                                                 ? std::nullopt
+                                                 : challenge->Prove(call.argv, *secrets, node_->replication_id());
+    if (!shown) {
+      LOG(WARNING) << "a flow from " << session.st.addr
+                   << " is refused: it does not prove that it knows cluster-secret";
+      return call.reply->Error("NOPERM LOGSYNC: this is no proof of this node's cluster-secret");
+    }
+    proof = *shown;
+    request = challenge->request();
+  } else {
+    request = DecodeLogsync(call.argv);
+    if (!request.ok()) return call.reply->Error(TextOf(request.status()));
+    if (secrets != nullptr) {
+      session.challenge = std::make_shared<FlowChallenge>(call.argv, *request, &counts_.unproven);
+      return call.reply->Status(session.challenge->Line());
+    }
+  }
+  if (stopping_.load() || node_->data().flows() == nullptr) return call.reply->Error("LOADING the node is stopping");
+  if (request->replica_id == node_->replication_id())
+    return call.reply->Error("ERR LOGSYNC: this node is the replica itself");
+  if (request->kind == LogsyncRequest::Kind::kFailover) return failover_.AnswerPrimary(call, *request, proof);
+  const bool asks_only = request->kind == LogsyncRequest::Kind::kAsk;
+  if (catching_up() && !asks_only) {
+    return call.reply->Error("LOADING this primary first asks its replicas whether they know more than its log");
+  }
+  if (reshaping_.load()) return call.reply->Error(kReshaping);
+  if (const absl::Status fits = CheckReplicaDatabases(call.loop->topology(), *request); !fits.ok())
+    return call.reply->Error(TextOf(fits));
+  if (request->shards != node_->shard_count() || (!asks_only && request->databases < call.config->databases)) {
+    return RefuseShape(call, *request, proof);
+  }
+  // On every flow, so that such a replica restricts no storage shard.
+  for (uint32_t i = 0; i < request->shards && !asks_only && LevelOf(request->version) < storage::kEffectLevel; ++i) {
+    if (node_->shards().at(i).needs_newest_level()) return call.reply->Error(kReplicaTooOld);
+  }
+  if (request->ip.empty()) {
+    const std::string& from = session.st.addr;
+    request->ip = from.substr(0, from.rfind(':'));
+    std::erase_if(request->ip, [](char c) { return c == '[' || c == ']'; });
+  }
+  AckBoard::Seat seat;
+  if (!asks_only)
+    seat = board_->Take(request->replica_id, request->ip, request->port, request->shard, request->anonymous());
+  if (!seat && !asks_only)
+    return call.reply->Error(fmt::format("ERR LOGSYNC: this node has {} replicas already", AckBoard::kMaxReplicas));
+
+  struct Moving {
+    NewFlow flow;
+    AckBoard::Seat seat;
+  };
+  auto moving = std::make_shared<Moving>();
+  moving->flow = DetachFlow(session);
+  moving->flow.request = *std::move(request);
+  moving->flow.proof = std::move(proof);
+  moving->seat = std::move(seat);
+  const uint32_t shard = moving->flow.request.shard;
+  const auto add = [this, moving, shard] {
+    node_->Post(node_->LoopOf(shard), [this, moving](LoopReplication& home) {
+      if (!stopping_.load() && !reshaping_.load()) home.Add(std::move(moving->flow), std::move(moving->seat), &counts_);
+    });
+  };
+  if (asks_only || node_->data().logged()) return add();
+  node_->data().flows()->StartMemoryLogs(following(), [add](const absl::Status& status) {
+    if (status.ok()) return add();
+    LOG(ERROR) << "no log in memory for replicas: " << status.message();
+  });
+}
+
+void ReplicaControl::BeginSync(Call& call) {
+  if (stopping_.load() || node_->data().flows() == nullptr) return call.reply->Error("LOADING the node is stopping");
+  if (reshaping_.load()) return call.reply->Error(kReshaping);
+  if (node_->sync_clients().Begin(call)) ++counts_.full;
+}
+
+void ReplicaControl::Replconf(Call& call) {
+  static_cast<ClientSession&>(*call.session).replconf.Take(call.argv, call.reply);
+}
+
+void ReplicaControl::ReplicaOf(Call& call) {
+  if (call.config->cluster_enabled) return call.reply->Error("ERR REPLICAOF not allowed in cluster mode.");
+  if (failover_.state() != FailoverState::kNone)
+    return call.reply->Error("ERR REPLICAOF not allowed while failing over.");
+  if (SameName(call.argv[1], "no") && SameName(call.argv[2], "one")) {
+    node_->NoteReplicaOf({});
+    if (!following()) return call.reply->Ok();
+    auto owed = std::make_shared<DeferredReply>(node_->Defer(call));
+    node_->Post(0, [this, owed](LoopReplication&) {
+      DoPromote(0, [owed](const absl::Status& status) {
+        owed->Complete([status](ReplyWriter& reply) {
+          status.ok() ? reply.Ok() : reply.Error("ERR " + std::string(status.message()));
+        });
+      });
+    });
+    return;
+  }
+  const std::optional<int64_t> port = ParseInteger(std::string(call.argv[2]));
+  if (!port) return call.reply->Error("ERR value is not an integer or out of range");
+  if (*port < 1 || *port > 65535) return call.reply->Error("ERR Invalid master port");
+  const Upstream upstream{std::string(call.argv[1]), static_cast<uint16_t>(*port), call.config->tls_replication, ""};
+  {
+    const std::lock_guard lock(mutex_);
+    if (following() && upstream_ == upstream && !status_[0].stopped.load()) {
+      return call.reply->Status("OK Already connected to specified master");
+    }
+  }
+  node_->NoteReplicaOf({upstream.host, std::to_string(upstream.port)});
+  Follow(upstream);
+  call.reply->Ok();
+}
+
+std::vector<FlowClient> ReplicaControl::Flows(Loop& loop) const {
+  std::vector<FlowClient> clients = node_->flows_of(loop.index()).Clients();
+  if (loop.index() == 0) node_->sync_clients().List(&clients);
+  return clients;
+}
+
+void ReplicaControl::CloseFlow(Loop& loop, uint64_t id) {
+  node_->flows_of(loop.index()).CloseFlow(id);
+  node_->sync_clients().Kill(id);
+}
+
+}  // namespace skein::node
