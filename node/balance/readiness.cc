@@ -8,13 +8,14 @@
 namespace skein::node {
 namespace {
 
-// Stopping another voter could then cost a shard its majority for good.
+// Stopping another voter could then cost a shard its majority for good. A shard that has no primary or no majority
+// cannot replace a voter, and is not waited for.
 bool PredecessorVotes(const bus::Topology& cluster) {
+  const auto runs = [&](bus::NodeIndex node) { return node != bus::kNobody && IsRunning(cluster.nodes[node]); };
+  const auto preceded = [&](bus::NodeIndex node) { return node != bus::kNobody && cluster.nodes[node].successor == 0; };
   const auto waits = [&](const auto& shard) {
-    return shard.primary != bus::kNobody && IsRunning(cluster.nodes[shard.primary]) &&
-           std::ranges::any_of(shard.voters, [&](bus::NodeIndex voter) {
-             return voter != bus::kNobody && cluster.nodes[voter].successor == 0;
-           });
+    return runs(shard.primary) && std::ranges::any_of(shard.voters, preceded) &&
+           2 * std::ranges::count_if(shard.voters, runs) > std::ssize(shard.voters);
   };
   return std::ranges::any_of(cluster.quorum.groups, waits) || std::ranges::any_of(cluster.electorates, waits);
 }

@@ -67,7 +67,10 @@ TEST_F(ReadinessTest, AQuorumReplicaIsInSyncAndItsPredecessorDoesNotVote) {
   cluster_.quorum.groups[0].members.push_back(0);
   EXPECT_TRUE(Ready());
   cluster_.quorum.groups[1].voters = {2, 3, 4};
+  cluster_.nodes[2].fail = true;
   EXPECT_FALSE(Ready());
+  cluster_.nodes[4].fail = true;
+  EXPECT_TRUE(Ready()) << "that shard cannot replace its voters";
 }
 
 }  // namespace

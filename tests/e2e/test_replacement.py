@@ -1,4 +1,4 @@
-"""Nodes are restarted and replaced as a StatefulSet does it: the same name, and the next one as soon as /readyz allows."""
+"""Nodes are replaced as in a StatefulSet: with the same name, and the next one as soon as /readyz allows."""
 
 import collections
 import contextlib
@@ -144,7 +144,8 @@ def test_spare_nodes_take_over_a_lost_shard(make_node: MakeNode) -> None:
     quorum.await_writable(pods.shard()[0])
     for node in pods.nodes:
         found = metrics(node.directives["http_port"])
-        assert (found["skein_cluster_lost_shards"], found["skein_cluster_lost_shards_replaced_total"]) == ({(): 0}, {(): 1})
+        assert found["skein_cluster_lost_shards"] == {(): 0}
+        assert found["skein_cluster_lost_shards_replaced_total"] == {(): 1}
         assert "shard-replaced" in doctor(node) and "has taken over its slots" in node.log_text()
     with pytest.raises(resp.Error, match="only an operator may give up acknowledged writes"):
         pods.nodes[0].call("CONFIG", "SET", "write-commit", "quorum")
@@ -168,7 +169,7 @@ def test_the_command_replaces_a_lost_shard_and_no_other(make_node: MakeNode, mod
 
     lost = pods.lose_shard()
     pods.wait(lambda: all(node.cluster_info()["cluster_lost_shards"] == "1" for node in pods.nodes))
-    assert sum(map(is_ready, pods.nodes)) == 4
+    assert sum(map(is_ready, pods.nodes)) == len(pods.nodes) - 2
     assert doctor(other)["shard-lost"][0].endswith(b" CLUSTER REPLACE-LOST-SHARDS")
     assert other.call("CLUSTER", "REPLACE-LOST-SHARDS") == 1
     pods.await_whole()
@@ -177,6 +178,20 @@ def test_the_command_replaces_a_lost_shard_and_no_other(make_node: MakeNode, mod
     quorum.await_writable(primary)
     if mode == "quorum":
         quorum.await_in_sync(primary, replica)
+
+
+def test_the_command_needs_no_majority_of_primaries_under_quorum(make_node: MakeNode) -> None:
+    """The other shard may have lost most of its voters too, and then the old nodes stay known."""
+    pods = Pods(make_node, 2, write_commit="quorum")
+    other = next(node for node in pods.nodes if node not in pods.shard())
+    lost = pods.lose_shard()
+    pods.wait(lambda: all(node.cluster_info()["cluster_lost_shards"] == "1" for node in pods.nodes))
+    assert other.call("CLUSTER", "REPLACE-LOST-SHARDS") == 1
+    quorum.await_state(pods.nodes, "on")
+    pods.wait(lambda: all(map(is_ready, pods.nodes)))
+    quorum.await_in_sync(*pods.shard())
+    assert pods.keys() == KEYS - lost
+    quorum.await_writable(pods.shard()[0])
 
 
 @pytest.mark.parametrize("mode", ["replica", "quorum"])

@@ -208,6 +208,21 @@ TEST(LostShards, WaitForTheCommandWithoutTheDirective) {
   EXPECT_TRUE(pods.world.topology(other)->lost_shards.empty());
 }
 
+TEST(LostShards, IncludeASuccessorThatWasStillSynchronizing) {
+  Pods pods(1, 3, 1);
+  ASSERT_TRUE(pods.Form(true));
+  const std::vector<int> shard = pods.Shards()[0];
+  pods.world.faults.sync_ms = Pods::kTimeoutMs;
+  pods.Replace(shard[1]);
+  ASSERT_TRUE(pods.world.RunUntil(Pods::kTimeoutMs, [&] { return pods.world.Follows(shard[1], shard[0]); }));
+  pods.Replace(shard[0]);
+  pods.world.Run(10 * Pods::kTimeoutMs);
+  EXPECT_FALSE(pods.world.Owns(shard[0]));
+  pods.Replace(shard[1]);
+  ASSERT_TRUE(pods.Heals()) << pods.Wrong();
+  EXPECT_EQ(pods.world.topology(shard[0])->lost_shards_replaced, 1u);
+}
+
 TEST(LostShards, APartitionLosesNone) {
   Pods pods(1, 3, 1);
   ASSERT_TRUE(pods.Form(true));
