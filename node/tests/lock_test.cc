@@ -1,5 +1,5 @@
-// Commands take no mutex, only their shard's lock: every mutex that a loop's thread takes is counted, by standing in for pthread_mutex_lock.
-// (Under ThreadSanitizer, which does the same, nothing is counted.)
+// Commands take no mutex, only their shard's lock: every mutex that a loop's thread takes is counted, by standing in
+// for pthread_mutex_lock. (Under ThreadSanitizer, which does the same, nothing is counted.)
 #include <dlfcn.h>
 #include <gtest/gtest.h>
 #include <pthread.h>
@@ -7,6 +7,7 @@
 
 #include <array>
 #include <atomic>
+#include <chrono>
 #include <fstream>
 #include <string>
 
@@ -68,6 +69,7 @@ TEST(Locks, L38_CommandsAndTheReadingOfTheTopologyTakeNone) {
     for (TestClient* client : {&one, &two}) ASSERT_EQ(client->Read(replies).size(), replies);
   };
   run();
+  const auto start = std::chrono::steady_clock::now();
   const uint64_t before = LocksOfLoops();
 #if !defined(__SANITIZE_THREAD__)
   ASSERT_GT(before, 0u) << "nothing is counted";  // they begin with some
@@ -78,8 +80,9 @@ TEST(Locks, L38_CommandsAndTheReadingOfTheTopologyTakeNone) {
     node.bus().Change([](bus::Topology* topology) { topology->current_epoch += 1; });
   }
   const uint64_t locks = LocksOfLoops() - before;
-  // Ticks of the timers and a topology's arrival may take some.
-  EXPECT_LT(locks, kBatches * kCommands / 50) << "in " << 2 * kBatches * kCommands << " commands";
+  // Ticks of the timers and a topology's arrival may take some. A busy machine has time for more ticks.
+  const uint64_t of_ticks = (std::chrono::steady_clock::now() - start) / std::chrono::milliseconds(5);
+  EXPECT_LT(locks, kBatches * kCommands / 50 + of_ticks) << "in " << 2 * kBatches * kCommands << " commands";
   RecordProperty("locks", static_cast<int>(locks));
 }
 

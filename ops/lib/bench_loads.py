@@ -89,8 +89,8 @@ def one_run(load: Load, server: servers.Server, arguments: str, requests: int) -
     """Returns the FIGURES. CPU time is that of the primary."""
     cores = ",".join(map(str, BOTH_CORES if load.threads else CLIENT_CORE))
     address = [server.directives["tls-port"], "--tls", "--insecure"] if load.tls else [server.port]
-    command = ["taskset", "-c", cores, "redis-benchmark", "-p", *address, "--csv", "-n", requests, "-r", 50000, "-d", 64,
-               *arguments.split()]
+    command = ["taskset", "-c", cores, "redis-benchmark", "-p", *address, "--csv", "-n", requests, "-r", 50000,
+               "-d", 64, *arguments.split()]
     before = server.cpu()
     done = subprocess.run(list(map(str, command)), stdin=subprocess.DEVNULL, capture_output=True, text=True,
                           timeout=600, check=False)

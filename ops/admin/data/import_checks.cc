@@ -131,7 +131,7 @@ absl::Status CheckClocks(Primaries& source, Primaries& target, ImportFindings* f
 // The timeout is invalid, so nothing is paused. Permissions are checked before it is parsed.
 absl::Status CheckPause(Primaries& source, ImportFindings* findings) {
   for (const Primary& primary : source.all()) {
-    const absl::Status status = source.links().Call(primary.address, {"CLIENT", "PAUSE", "never"}).status();
+    absl::Status status = source.links().Call(primary.address, {"CLIENT", "PAUSE", "never"}).status();
     if (absl::IsUnavailable(status)) return status;
     if (Message(status).find("timeout") != std::string::npos) continue;
     findings->problems.push_back(Message(status) + "; the cutover needs CLIENT PAUSE on the source");

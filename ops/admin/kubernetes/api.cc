@@ -69,15 +69,6 @@ Json PatchOperation(std::string_view operation, const std::string& path) {
   return Json::Object().Set("op", operation).Set("path", path);
 }
 
-// A server whose certificate is itself the trusted one is identified by that, whatever names it has.
-int AcceptPinnedCertificate(int verified, X509_STORE_CTX* context) {
-  const int error = X509_STORE_CTX_get_error(context);
-  if (verified == 1 || (error != X509_V_ERR_IP_ADDRESS_MISMATCH && error != X509_V_ERR_HOSTNAME_MISMATCH)) {
-    return verified;
-  }
-  return sk_X509_num(X509_STORE_CTX_get0_chain(context)) == 1 && X509_STORE_CTX_get_num_untrusted(context) == 0 ? 1 : 0;
-}
-
 PodState PodStateOf(const JsonValue& pod, const std::string& revision) {
   PodState state;
   state.name = TextAt(pod, "metadata.name");
@@ -128,7 +119,6 @@ absl::StatusOr<KubernetesApi> KubernetesApi::InCluster() {
     api.access_.sni = host;
     if (X509_VERIFY_PARAM_set1_host(checks, host, 0) != 1) return absl::InternalError("invalid API server name");
   }
-  SSL_CTX_set_verify(api.access_.tls.get(), SSL_VERIFY_PEER, AcceptPinnedCertificate);
   return api;
 }
 
