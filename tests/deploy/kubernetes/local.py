@@ -82,7 +82,7 @@ class LocalCluster(Cluster):
             (self._state / "lib" / "volumes" / name).mkdir(parents=True)
         if volumes:
             self.kubectl("create", "--validate=false", "--filename=-", stdin="\n".join(map(json.dumps, volumes)))
-        return [volume["spec"]["local"]["path"] for volume in volumes]
+        return ["/var/lib/volumes/" + name for name in names]
 
     def pids(self, pods: Iterable[Object]) -> list[str]:
         """The skein-node process of each pod, for commands of run()."""
