@@ -27,6 +27,7 @@ std::map<std::string, std::string> Fields(const std::string& text) {
 TEST(ClusterInfo, L37_EachCountOfTheBusStandsUnderItsName) {
   bus::Topology topology;
   topology.nodes.emplace_back();
+  topology.lost_shards_replaced = 25;
   bus::BusStats stats;
   stats.reads_inline = 1;
   stats.reads_offloaded = 2;
@@ -70,6 +71,8 @@ TEST(ClusterInfo, L37_EachCountOfTheBusStandsUnderItsName) {
       {"cluster_elections_started", "22"},
       {"cluster_elections_won", "23"},
       {"cluster_votes_given", "24"},
+      {"cluster_lost_shards", "0"},
+      {"cluster_lost_shards_replaced", "25"},
       {"cluster_bus_closes", "end-of-stream=12,bad-checksum=13"},
       {"cluster_stats_messages_ping_sent", "14"},
       {"cluster_stats_messages_pong_sent", "15"},
