@@ -40,6 +40,12 @@ def stop_and_copy(source: launcher.Server, node: harness.Node, rdb: bool = False
     return node
 
 
+def produced_entries(holder: launcher.Server) -> dict[tuple[int, bytes], object]:
+    """The entries of the streams that have idempotent producers, by database and key."""
+    return {name: found[0][b"entries"] for name, found in random_writes.picture(holder).items()
+            if isinstance(name, tuple) and name[1].startswith(b"{p}produced")}
+
+
 @each_peer
 @pytest.mark.parametrize("kind", ["rdb", "aof", "aof-without-preamble"])
 def test_files_load_as_they_do_in_their_server(make_node: Make, tmp_path: pathlib.Path, peer: str, kind: str) -> None:
@@ -52,9 +58,17 @@ def test_files_load_as_they_do_in_their_server(make_node: Make, tmp_path: pathli
             if kind != "rdb":
                 rewrite(source)
             writer.write(random_writes.WRITES)
+        produced = produced_entries(source)
         node = stop_and_copy(source, make_node(cluster_enabled="no", appendonly="yes"), kind == "rdb").start()
+        assert produced_entries(node) == produced
+        source.start()
+        # Redis 8.8 logs a repeated idempotent XADD, and can add it when it loads its own AOF.
+        for db, key in produced_entries(source) | produced if kind != "rdb" else ():
+            for each in (source, node):
+                with each.client() as client:
+                    client.pipeline([["SELECT", db], ["DEL", key]])
         # In Redis 7.0 alone, an XCLAIM that claims nothing does not create its consumer.
-        random_writes.assert_same(source.start(), node, ignore="consumers" if peer == "redis-7.0" else None)
+        random_writes.assert_same(source, node, ignore="consumers" if peer == "redis-7.0" else None)
         assert len(random_writes.picture(node)) > 100
 
 

@@ -244,13 +244,12 @@ def test_log_is_rewritten_by_growth(make_node):
             client.call("SET", "same", "x" * 500)
 
     def rewritten():
-        return int(node.info("persistence")["aof_rewrites"]) >= 1
+        fields = node.info("persistence")  # writes during the first rewrite can make a second one necessary
+        return int(fields["aof_rewrites"]) >= 1 and int(fields["aof_current_size"]) < 200_000
 
     assert process.wait_until(rewritten, 15)
     await_idle(node)
-    fields = node.info("persistence")
-    assert fields["aof_last_bgrewrite_status"] == "ok"
-    assert int(fields["aof_current_size"]) < 200_000
+    assert node.info("persistence")["aof_last_bgrewrite_status"] == "ok"
     assert node.call("GET", "same") == b"x" * 500
 
 

@@ -185,7 +185,8 @@ def test_a_restarted_primary_waits_for_its_replica(make_node: Callable[..., harn
     with primary.client(timeout=0.5) as impatient, pytest.raises(TimeoutError):
         impatient.call("SET", "key", "unconfirmed")
     assert replica.call("CONFIG", "SET", "masterauth", "") == b"OK"
-    assert primary.call("SET", "key", "new") == b"OK" and linked(replica)
+    assert primary.call("SET", "key", "new") == b"OK"
+    await_that(lambda: linked(replica))  # the other storage shards may connect later
 
 
 def test_too_few_replicas_never_give_ok(pair: list[harness.Node]) -> None:
