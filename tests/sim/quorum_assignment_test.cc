@@ -66,9 +66,10 @@ TEST_P(QuorumAssignment, TheEarlierOwnerKeepsItsSlotsAndKeys) {
   };
   ForgetOwner(intruder);
   Run(intruder, first_part_);
-  // By epochs alone, the intruder would now win.
-  const ReplyPtr bumped = world_.Command(intruder, bus::BumpEpochCommand{});
-  ASSERT_TRUE(world_.RunUntil(kTimeoutMs, [&] { return bumped->done; }));
+  // An intruder with slots would win by its epoch. One without has epoch 0, and must give the slots up again.
+  const auto epoch = [&](int n) { return world_.applied(n)->me().config_epoch; };
+  ASSERT_EQ(epoch(intruder) > epoch(kOwner), intruder == 1);
+  ASSERT_EQ(OwnerAt(intruder), intruder);
   world_.on_send = deliver;
   world_.Heal();
   cluster_.Pass(kForgottenMs + 5 * kTimeoutMs);
