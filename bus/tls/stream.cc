@@ -53,6 +53,9 @@ class StreamImpl final : public TlsStream {
   int Handshake() override;
   ssize_t Read(void* to, size_t length) override;
   ssize_t Write(const void* from, size_t length) override;
+  ssize_t Decrypt(std::string_view received, void* to, size_t length) override;
+  std::string_view Encrypt(std::string_view text, std::span<char> room) override;
+  void NoteSent(size_t bytes) override { sent_ahead_ = bytes; }
   bool wants_write() const override { return wants_write_; }
   size_t pending() const override;
   void Shutdown() override;
@@ -75,6 +78,8 @@ class StreamImpl final : public TlsStream {
   static int BioWrite(BIO* bio, const char* from, int length);
   static long BioControl(BIO* bio, int command, long number, void* pointer);
 
+  // Under a Borrow.
+  ssize_t ReadRecords(void* to, size_t length);
   // What OpenSSL's result `rc` (of a call that did not succeed) means; 0 for a clean end of the stream.
   int Failure(int rc);
   int Fail(int code, std::string why);
@@ -90,7 +95,9 @@ class StreamImpl final : public TlsStream {
   int io_error_ = 0;    // errno of the descriptor's last failure
   const char* ahead_ = nullptr;
   size_t ahead_size_ = 0;
-  size_t budget_ = 0;  // bytes that the current call may still take from the descriptor
+  size_t budget_ = 0;                   // bytes that the current call may still take from the descriptor
+  std::span<char>* capture_ = nullptr;  // during Encrypt: the room, and then the part of it that is used
+  size_t sent_ahead_ = 0;               // bytes of OpenSSL's next write that the caller has sent
   std::string saved_;
   std::string error_;
 };
@@ -196,6 +203,15 @@ int StreamImpl::BioRead(BIO* bio, char* to, int length) {
 int StreamImpl::BioWrite(BIO* bio, const char* from, int length) {
   StreamImpl& s = *static_cast<StreamImpl*>(BIO_get_data(bio));
   BIO_clear_retry_flags(bio);
+  if (s.capture_ != nullptr) {
+    // OpenSSL keeps the bytes, and offers them again.
+    *s.capture_ = s.capture_->first(std::min(s.capture_->size(), static_cast<size_t>(length)));
+    std::memcpy(s.capture_->data(), from, s.capture_->size());
+    s.capture_ = nullptr;
+    BIO_set_retry_write(bio);
+    return -1;
+  }
+  if (s.sent_ahead_ != 0) return std::min(length, static_cast<int>(std::exchange(s.sent_ahead_, 0)));
   ssize_t n;
   do {
     n = send(s.fd_, from, static_cast<size_t>(length), MSG_NOSIGNAL);
@@ -272,6 +288,32 @@ ssize_t StreamImpl::Read(void* to, size_t length) {
   if (failed_ != 0) return failed_;
   if (length == 0) return 0;
   Borrow borrow(this, length);
+  return ReadRecords(to, length);
+}
+
+ssize_t StreamImpl::Decrypt(std::string_view received, void* to, size_t length) {
+  if (failed_ != 0) return failed_;
+  Borrow borrow(this, 0);
+  budget_ = 0;
+  if (ahead_size_ == 0) {
+    saved_.clear();
+  } else {
+    received = saved_.append(received);
+  }
+  ahead_ = received.data();
+  ahead_size_ = received.size();
+  return ReadRecords(to, length);
+}
+
+std::string_view StreamImpl::Encrypt(std::string_view text, std::span<char> room) {
+  if (failed_ != 0 || deaf_ != 0) return {};
+  capture_ = &room;
+  Write(text.data(), text.size());
+  if (std::exchange(capture_, nullptr) != nullptr) return {};
+  return {room.data(), room.size()};
+}
+
+ssize_t StreamImpl::ReadRecords(void* to, size_t length) {
   size_t total = 0;
   do {
     size_t n = 0;

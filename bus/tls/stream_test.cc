@@ -57,6 +57,36 @@ TEST_P(VersionTest, ShakesHandsAndTalksBothWays) {
   EXPECT_FALSE(pair.near->wants_write());
 }
 
+TEST_P(VersionTest, TheCallerMayMoveAnyPartOfTheBytesItself) {
+  TlsPair pair(site_.Context(), site_.Context());
+  pair.Shake();
+  const int fd = pair.sockets.fd[0];
+  char room[200], plain[200];
+  for (size_t part = 0; part < 150; ++part) {
+    const std::string text = std::string(100, 'x') + std::to_string(part);
+    const std::string_view record = pair.near->Encrypt(text, {room, part % 2 == 0 ? sizeof(room) : 50});
+    ASSERT_FALSE(record.empty());
+    const ssize_t sent = send(fd, record.data(), std::min(part, record.size()), 0);
+    pair.near->NoteSent(static_cast<size_t>(sent));
+    ASSERT_EQ(Put(pair.near.get(), text), static_cast<ssize_t>(text.size()));
+    ASSERT_EQ(Get(pair.far.get()), text);
+
+    Put(pair.far.get(), text);
+    ssize_t n = -EAGAIN;
+    for (int i = 0; n == -EAGAIN; ++i) {
+      if (i == 2) {
+        n = pair.near->Read(plain, sizeof(plain));
+        break;
+      }
+      const ssize_t received = recv(fd, room, part + 1, 0);
+      ASSERT_GT(received, 0);
+      n = pair.near->Decrypt({room, static_cast<size_t>(received)}, plain, sizeof(plain));
+    }
+    ASSERT_EQ(n, static_cast<ssize_t>(text.size()));
+    ASSERT_EQ(std::string_view(plain, text.size()), text);
+  }
+}
+
 TEST_P(VersionTest, SaysTheEndOnlyWhenThePeerSaidIt) {
   TlsPair pair(site_.Context(), site_.Context());
   pair.Shake();

@@ -11,7 +11,9 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <span>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "absl/status/statusor.h"
@@ -69,10 +71,17 @@ class TlsStream {
   virtual int Handshake() = 0;
   // Bytes moved; 0 at the end of the stream (Read only; a connection cut without close_notify is -EIO); else a negative
   // errno, -EAGAIN: nothing can be done now. Writes may be repeated with more bytes after the same beginning, at
-  // another address. Also answers renegotiation and key updates inside. Once the descriptor takes nothing any more, Write
-  // fails, and Read still gives what had arrived.
+  // another address. Also answers renegotiation and key updates inside. Once the descriptor takes nothing any more,
+  // Write fails, and Read still gives what had arrived.
   virtual ssize_t Read(void* to, size_t length) = 0;
   virtual ssize_t Write(const void* from, size_t length) = 0;
+  // For a caller that makes the system calls of several connections together.
+  // As Read, from bytes that the caller has received from the descriptor. It takes all of them.
+  virtual ssize_t Decrypt(std::string_view received, void* to, size_t length) = 0;
+  // Begins a Write, and returns the first bytes that it would send, as many as fit in `room`. The
+  // caller may send some of them and call NoteSent. In any case it then calls Write with the same `text`.
+  virtual std::string_view Encrypt(std::string_view text, std::span<char> room) = 0;
+  virtual void NoteSent(size_t bytes) = 0;
   // After -EAGAIN, or a Write that took less than all: whether the descriptor must become writable (else readable)
   // before it is worth trying again.
   virtual bool wants_write() const = 0;

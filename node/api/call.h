@@ -25,6 +25,7 @@ namespace skein::node {
 class Loop;
 class Node;
 class Session;
+class ValueReferences;
 struct CommandSpec;
 struct Config;
 
@@ -87,6 +88,8 @@ struct Call {
 
   // Null: it may not wait, as in a transaction, and replies at once (node/commands/await.h).
   Waiting* waiting = nullptr;
+  // Null: strings must be copied into the reply.
+  ValueReferences* references = nullptr;
 
   // The argument as a key: the precomputed one where it is the first key.
   storage::Key key(size_t i) const {

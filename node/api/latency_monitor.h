@@ -24,11 +24,12 @@ enum class LatencyEvent : uint8_t {
   kReplicaWait,  // of a reply, for replicas (write-commit replica)
   kSnapshotStep,
   kLoopTurn,  // from waking up to the next sleep: other clients of the loop wait so long
+  kActiveDefragCycle,
 };
 // As clients name them; those that Redis has too have its names.
-inline constexpr std::array<std::string_view, 10> kLatencyEventNames = {
-    "command",   "fast-command",     "expire-cycle", "eviction-cycle", "eviction-del",
-    "aof-write", "aof-fsync-always", "replica-wait", "snapshot-step",  "loop-turn"};
+inline constexpr std::array<std::string_view, 11> kLatencyEventNames = {
+    "command",          "fast-command", "expire-cycle",  "eviction-cycle", "eviction-del",       "aof-write",
+    "aof-fsync-always", "replica-wait", "snapshot-step", "loop-turn",      "active-defrag-cycle"};
 
 struct LatencySample {
   int64_t unix_seconds = 0;

@@ -126,6 +126,10 @@ struct Config {
   storage::AccessRule access_rule() const {
     return {maxmemory_policy.find("lfu") != std::string::npos, lfu_log_factor, lfu_decay_time};
   }
+  bool activedefrag = true;
+  uint64_t active_defrag_ignore_bytes = 32u << 20;
+  uint32_t active_defrag_threshold_lower = 10, active_defrag_threshold_upper = 100;
+  uint32_t active_defrag_cycle_min = 1, active_defrag_cycle_max = 25, active_defrag_cycle_us = 500;
   uint32_t hz = 10;
   bool latency_tracking = true;
   std::vector<double> latency_percentiles = {50, 99, 99.9};

@@ -138,6 +138,7 @@ std::span<const Directive> Directives() {
   static const std::vector<Directive>* const table = [] {
     auto* rows = new std::vector<Directive>(internal::BoundDirectives());
     for (Directive& row : internal::ValueDirectives()) rows->push_back(std::move(row));
+    for (Directive& row : internal::DefragDirectives()) rows->push_back(std::move(row));
     for (Directive& row : internal::AccessDirectives()) rows->push_back(std::move(row));
     for (Directive& row : internal::ProcessDirectives()) rows->push_back(std::move(row));
     for (Directive& row : internal::TlsDirectives()) rows->push_back(std::move(row));

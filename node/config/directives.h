@@ -84,6 +84,7 @@ namespace internal {
 // The parts of the table, each in a file of its name.
 std::vector<Directive> BoundDirectives();
 std::vector<Directive> ValueDirectives();
+std::vector<Directive> DefragDirectives();
 std::vector<Directive> AccessDirectives();
 std::vector<Directive> ProcessDirectives();
 std::vector<Directive> TlsDirectives();

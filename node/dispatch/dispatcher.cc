@@ -16,6 +16,8 @@ namespace {
 // A backlog of input is executed in slices of this size, with other clients in between.
 constexpr size_t kInputSlice = size_t{128} << 10;
 constexpr size_t kBatchCommands = 32;
+// More lines than this would be displaced from the cache before they are used.
+constexpr size_t kMostFurtherKeys = 256;
 // Cheap commands are timed in runs of so many.
 constexpr size_t kTimedRun = 8;
 // Messages are delivered, and passed to the bus, at the end of the turn or when they are so many bytes.
@@ -39,6 +41,12 @@ struct Dispatcher::Batch {
   std::vector<std::string_view> args;
   std::array<Prepared, kBatchCommands> commands{};
   size_t size = 0;
+  // The keys of its commands other than their first ones.
+  struct FurtherKey {
+    size_t command;
+    storage::Key key;
+  };
+  std::vector<FurtherKey> further_keys;
 };
 
 Dispatcher::Dispatcher(const Parts& parts)
@@ -107,19 +115,14 @@ size_t Dispatcher::ExecuteInput(ClientSession& s, char* data, size_t size) {
       responder_.Park(s, Park::kTurn);
       break;
     }
-    const Config& config = parts_.loop->config();
     const RespLimits limits = RequestLimits(s);
     if (limits.authenticated) s.was_authenticated = true;
     const ParseResult stopped = Parse(s, limits, {data, size}, &position);
     Batch& batch = *batch_;
     const size_t parsed = batch.size;
     parts_.connections->io().gathering().CountCommands(parsed);
-    for (size_t i = 0; i < parsed; ++i) {
-      CommandInfos& infos = parts_.meter->commands();
-      CommandInfo* const info = s.internal ? infos.FindOriginal(batch.argv(i)) : infos.Find(batch.argv(i));
-      Prepare(batch.argv(i), info, limits.authenticated, config, shards_.count(), &positions_, &batch.commands[i]);
-    }
-    if (parsed > 1) Prefetch(s);
+    PrepareBatch(s, limits.authenticated);
+    if (parsed > 1 || !batch.further_keys.empty()) Prefetch(s);
     if (const std::optional<size_t> done = ExecuteBatch(s, limits, size)) return *done;
     locks_.UnlockAll();
     if (parts_.publisher->pending_bytes() > kMessageBytes) parts_.publisher->Deliver();
@@ -172,6 +175,24 @@ ParseResult Dispatcher::Parse(ClientSession& s, const RespLimits& limits, std::s
   return result;
 }
 
+void Dispatcher::PrepareBatch(const ClientSession& s, bool authenticated) {
+  Batch& batch = *batch_;
+  const Config& config = parts_.loop->config();
+  CommandInfos& infos = parts_.meter->commands();
+  batch.further_keys.clear();
+  for (size_t i = 0; i < batch.size; ++i) {
+    const Args argv = batch.argv(i);
+    Prepared& p = batch.commands[i];
+    Prepare(argv, s.internal ? infos.FindOriginal(argv) : infos.Find(argv), authenticated, config, shards_.count(),
+            &positions_, &p);
+    if (!p.multiple_keys || p.kind != Prepared::Kind::kShard) continue;
+    for (size_t k = 1; k < positions_.size() && batch.further_keys.size() < kMostFurtherKeys; ++k) {
+      const std::string_view key = argv[positions_[k]];
+      batch.further_keys.push_back({i, storage::Key(key, config.cluster_enabled ? p.slot : storage::KeySlot(key))});
+    }
+  }
+}
+
 // Takes the shards of the whole batch at once. If two loops each held a part of them, they would exchange locks, and
 // the shards' cache lines, for every command.
 void Dispatcher::LockBatch() {
@@ -209,6 +230,13 @@ void Dispatcher::Prefetch(const ClientSession& s) {
     for (size_t i = 0; i < batch.size; ++i) {
       if (shards[i] != nullptr) shards[i]->Prefetch(s.st.db, *batch.commands[i].key, stage);
     }
+    for (const auto& [i, key] : batch.further_keys) {
+      if (shards[i] != nullptr) shards[i]->Prefetch(s.st.db, key, stage);
+    }
+  }
+  for (size_t i = 0; i < batch.size; ++i) {
+    const Prepared& p = batch.commands[i];
+    if (shards[i] != nullptr && (p.spec().acl & kAclString) != 0) shards[i]->Prefetch(s.st.db, *p.key, 3);
   }
   if (!fields) return;
   std::array<storage::Shard::FieldHint, kBatchCommands> hints;

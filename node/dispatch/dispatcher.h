@@ -75,6 +75,7 @@ class Dispatcher final : public ConnectionHandler {
   size_t ExecuteInput(ClientSession& s, char* data, size_t size);
   // Reads commands from `*position` on into the batch. Returns why it stopped.
   ParseResult Parse(ClientSession& s, const RespLimits& limits, std::string_view input, size_t* position);
+  void PrepareBatch(const ClientSession& s, bool authenticated);
   void LockBatch();
   void Prefetch(const ClientSession& s);
   // Returns how much of the input is done with, if the session cannot go on with the next batch.

@@ -107,7 +107,10 @@ Outcome Dispatcher::ExecuteOnShard(ClientSession& s, Prepared& p, Args argv) {
   if (waiting != nullptr) waiting->awaited.reset();
   {
     Responder::Reply reply(&responder_, s, work.caller);
-    const ShardDone done = parts_.executor->Run(work, host, reply.writer(), waiting);
+    // Other replies may still be removed, moved or encrypted.
+    const bool may_refer = s.tls == nullptr && !work.caller.muted && !work.caller.listens;
+    const ShardDone done =
+        parts_.executor->Run(work, host, reply.writer(), waiting, may_refer ? &s.references : nullptr);
     if (done.how == WorkResult::kNoRoom) [[unlikely]]
       return responder_.Park(s, Park::kProgress);
     s.st.asking = false;

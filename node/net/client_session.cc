@@ -61,6 +61,7 @@ void ClientSession::Drop() {
 void ClientSession::ReleaseBuffers() {
   ConsumeQuery(query_buffer_used());
   out.Release();
+  references.Clear();
   barriers.Clear();
   sent = 0;
 }

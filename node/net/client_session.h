@@ -16,6 +16,7 @@
 #include "node/api/loop.h"
 #include "node/api/replconf_options.h"
 #include "node/api/session.h"
+#include "node/api/value_references.h"
 #include "node/net/admission.h"
 #include "node/net/client_memory.h"
 #include "node/net/transaction_state.h"
@@ -142,7 +143,7 @@ class ClientSession final : public Session {
   // ---- Output
   // Where the next reply goes.
   Buffer* replies() { return exec != nullptr ? &exec->reply : &out; }
-  // What may leave now.
+  // What may leave now. It may have gaps, unless `references` is empty.
   std::string_view Outgoing();
   // Nothing is owed and nothing is left to send.
   bool Quiet() const { return out.size() == sent && park != Park::kDeferred && exec == nullptr; }
@@ -171,11 +172,12 @@ class ClientSession final : public Session {
 
   // output
   Buffer out;
-  size_t sent = 0;            // of `out`
-  uint64_t out_base = 0;      // position of out's first byte in the session's output stream
-  size_t counted_output = 0;  // what the loop's sum holds of this session
-  size_t counted_memory = 0;  // likewise, of its other memory
-  Buffer pushes;              // what goes out behind the reply of the command that runs
+  ValueReferences references;  // for the gaps in `out`
+  size_t sent = 0;             // of `out`
+  uint64_t out_base = 0;       // position of out's first byte in the session's output stream
+  size_t counted_output = 0;   // what the loop's sum holds of this session
+  size_t counted_memory = 0;   // likewise, of its other memory
+  Buffer pushes;               // what goes out behind the reply of the command that runs
   Fifo<Barrier> barriers;
   Gate gate = Gate::kNone;
   // By shard, the end of the last record that it wrote; empty until it has written one.

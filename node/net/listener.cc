@@ -45,10 +45,12 @@ bool IsLoopback(const sockaddr_storage& a) {
   return IN6_IS_ADDR_LOOPBACK(&in);
 }
 
-void SetKeepAlive(int fd, int seconds) {
+// `seconds`: of tcp-keepalive. Connections inherit these options from a listening socket.
+void SetTcpOptions(int fd, int seconds) {
+  const int on = 1, keep = seconds > 0 ? 1 : 0, idle = seconds, interval = std::max(1, seconds / 3), count = 3;
+  setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
+  setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &keep, sizeof(keep));
   if (seconds <= 0) return;
-  const int on = 1, idle = seconds, interval = std::max(1, seconds / 3), count = 3;
-  setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof(on));
   setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle, sizeof(idle));
   setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval, sizeof(interval));
   setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &count, sizeof(count));
@@ -94,12 +96,24 @@ void Listener::Arm() {
 }
 
 void Listener::OnReadable(Watch& watch) {
+  const auto keepalive = static_cast<int>(loop_->config().tcp_keepalive);
+  // Connections that were waiting before the change have the old options.
+  const bool inherited = watch.keepalive == keepalive;
+  if (!inherited) {
+    watch.keepalive = -1;
+    SetTcpOptions(watch.socket->fd(), keepalive);
+  }
   for (int i = 0; i < kAcceptsPerEvent; ++i) {
-    const int fd = accept4(watch.socket->fd(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
+    sockaddr_storage peer{};
+    socklen_t peer_size = sizeof(peer);
+    const int fd =
+        accept4(watch.socket->fd(), reinterpret_cast<sockaddr*>(&peer), &peer_size, SOCK_NONBLOCK | SOCK_CLOEXEC);
     if (fd >= 0) {
-      Admit(fd, watch.socket->tls());
+      if (!inherited) SetTcpOptions(fd, keepalive);
+      Admit(fd, peer, watch.socket->tls());
       continue;
     }
+    if (errno == EAGAIN) watch.keepalive = keepalive;
     if (errno == EINTR || errno == ECONNABORTED) continue;
     if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
       PLOG_EVERY_N(WARNING, 100) << "accepting a client connection";
@@ -110,7 +124,7 @@ void Listener::OnReadable(Watch& watch) {
   }
 }
 
-void Listener::Admit(int fd, bool tls) {
+void Listener::Admit(int fd, const sockaddr_storage& peer, bool tls) {
   LoopStats& stats = loop_->stats();
   const Config& config = loop_->config();
   Admission admission = limiter_->Admit();
@@ -120,10 +134,9 @@ void Listener::Admit(int fd, bool tls) {
     Refuse(fd, tls ? std::string_view() : kFull);
     return;
   }
-  sockaddr_storage peer{}, own{};
-  socklen_t peer_size = sizeof(peer), own_size = sizeof(own);
-  if (getpeername(fd, reinterpret_cast<sockaddr*>(&peer), &peer_size) != 0 ||
-      getsockname(fd, reinterpret_cast<sockaddr*>(&own), &own_size) != 0) {
+  sockaddr_storage own{};
+  socklen_t own_size = sizeof(own);
+  if (getsockname(fd, reinterpret_cast<sockaddr*>(&own), &own_size) != 0) {
     close(fd);  // gone before it was let in
     return;
   }
@@ -136,11 +149,6 @@ void Listener::Admit(int fd, bool tls) {
   bus::TlsContextPtr certificates = tls ? tls_context_() : nullptr;
   if (tls && certificates == nullptr) return Refuse(fd, {});  // CONFIG SET has just closed the TLS port
   const bool unix_socket = own.ss_family == AF_UNIX;
-  if (!unix_socket) {
-    const int on = 1;
-    setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
-    SetKeepAlive(fd, static_cast<int>(config.tcp_keepalive));
-  }
   ++stats.connections;
 
   auto session = std::make_unique<ClientSession>(fd, std::move(admission));

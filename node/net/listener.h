@@ -2,6 +2,7 @@
 #ifndef SKEIN_NODE_NET_LISTENER_H_
 #define SKEIN_NODE_NET_LISTENER_H_
 
+#include <sys/socket.h>
 #include <uv.h>
 
 #include <functional>
@@ -35,9 +36,10 @@ class Listener {
     std::shared_ptr<const ListenSocket> socket;
     Listener* listener = nullptr;
     uv_poll_t poll;
+    int keepalive = -1;  // the tcp-keepalive that waiting connections have inherited; -1: unknown
   };
   void OnReadable(Watch& watch);
-  void Admit(int fd, bool tls);
+  void Admit(int fd, const sockaddr_storage& peer, bool tls);
   void Arm();
 
   EventLoop* const loop_;

@@ -23,12 +23,22 @@ constexpr size_t kSmallRemainder = size_t{16} << 10;
 // A step in which the buffer of a large argument grows, unless as much has arrived already: what a client announces is
 // not believed before it sends.
 constexpr size_t kGrowStep = size_t{1} << 20;
+// The room for a TLS record that is sent in a batch.
+constexpr size_t kSmallRecord = size_t{8} << 10;
 // Bytes encrypted for one session before others have their turn.
 constexpr size_t kSecureSendSlice = size_t{256} << 10;
 
 std::unique_ptr<char[]> NewReadBuffer() { return std::make_unique_for_overwrite<char[]>(kSmallRemainder + kReadSize); }
 
 ssize_t OrErrno(ssize_t result) { return result < 0 ? -errno : result; }
+
+ssize_t SendGathered(const ClientSession& s, size_t size) {
+  iovec parts[512];
+  msghdr message{};
+  message.msg_iov = parts;
+  message.msg_iovlen = s.references.Gather(s.out, s.sent, s.sent + size, parts);
+  return OrErrno(sendmsg(s.fd, &message, MSG_NOSIGNAL));
+}
 
 }  // namespace
 
@@ -121,7 +131,8 @@ void SessionIo::PollNow(absl::FunctionRef<bool()> go_on) {
 // ---- Input
 
 bool SessionIo::ReadsAlone(const ClientSession& s) const {
-  return !sockets_.open() || s.tls != nullptr || s.bulky || !s.query.empty() || s.park != Park::kNo || s.end_of_input;
+  if (s.tls != nullptr && s.tls->ready) return true;
+  return !sockets_.open() || s.bulky || !s.query.empty() || s.park != Park::kNo || s.end_of_input;
 }
 
 void SessionIo::NoteReadable(ClientSession& s) {
@@ -159,7 +170,7 @@ void SessionIo::TakeReads() {
   while (reads_taken_ < read_count_) {
     const size_t i = reads_taken_++;
     ClientSession& s = *read_from_[i];
-    if (!s.closing) TakeInput(s, reads_[i].data, 0, reads_[i].result, /*own=*/false);
+    if (!s.closing) TakeTransfer(s, reads_[i]);
     if (const uint64_t now = loop_->latest_cycles(); now > since + patience) {
       FlushAnswered();
       since = now;
@@ -167,6 +178,14 @@ void SessionIo::TakeReads() {
   }
   together_ = false;
   FlushAnswered();
+}
+
+void SessionIo::TakeTransfer(ClientSession& s, const SocketBatch::Transfer& read) {
+  if (s.tls == nullptr) return TakeInput(s, read.data, 0, read.result, /*own=*/false);
+  if (read.result <= 0) return Read(s);  // the stream has to see the end for itself
+  const ssize_t n =
+      s.tls->stream->Decrypt({read.data, static_cast<size_t>(read.result)}, read_buffer_.get(), kReadSize);
+  TakeInput(s, read_buffer_.get(), 0, n, /*own=*/false);
 }
 
 void SessionIo::Read(ClientSession& s) {
@@ -297,7 +316,7 @@ void SessionIo::FlushAnswered() {
   for (ClientSession* const s : answered_) {
     s->answered = false;
     if (s->closing || s->executing || !KeepsOutputLimit(*s)) continue;
-    const std::string_view bytes = s->tls == nullptr ? s->Outgoing() : std::string_view();
+    const std::string_view bytes = BytesToBatch(*s, n);
     if (bytes.empty()) {
       Send(*s);
       AfterSend(*s);
@@ -311,14 +330,29 @@ void SessionIo::FlushAnswered() {
   if (n > 1 && sockets_.open()) ++loop_->stats().io_uring_calls;
   sockets_.Send({sends, n});
   for (size_t i = 0; i < n; ++i) {
-    Sent(*to[i], sends[i].length, sends[i].result);
+    if (to[i]->tls == nullptr) {
+      Sent(*to[i], sends[i].length, sends[i].result);
+    } else if (!to[i]->closing) {
+      to[i]->tls->stream->NoteSent(static_cast<size_t>(std::max<ssize_t>(sends[i].result, 0)));
+      Send(*to[i]);
+    }
     AfterSend(*to[i]);
   }
+}
+
+std::string_view SessionIo::BytesToBatch(ClientSession& s, size_t position) {
+  if (!s.references.empty()) return {};
+  const std::string_view bytes = s.Outgoing();
+  if (s.tls == nullptr || bytes.empty()) return bytes;
+  if (!sockets_.open() || answered_.size() == 1 || bytes.size() > kSmallRecord / 2) return {};
+  if (records_ == nullptr) records_ = std::make_unique_for_overwrite<char[]>(SocketBatch::kMost * kSmallRecord);
+  return s.tls->stream->Encrypt(bytes, {records_.get() + position * kSmallRecord, kSmallRecord});
 }
 
 void SessionIo::Send(ClientSession& s) {
   const std::string_view bytes = s.Outgoing();
   if (bytes.empty()) return;
+  if (!s.references.empty()) return Sent(s, bytes.size(), SendGathered(s, bytes.size()));
   Sent(s, bytes.size(),
        s.tls == nullptr ? OrErrno(send(s.fd, bytes.data(), bytes.size(), MSG_NOSIGNAL))
                         : s.tls->stream->Write(bytes.data(), std::min(bytes.size(), kSecureSendSlice)));
@@ -346,6 +380,7 @@ void SessionIo::Sent(ClientSession& s, size_t offered, ssize_t result) {
 
 void SessionIo::AfterSend(ClientSession& s) {
   const size_t held = s.output_bytes();
+  if (!s.references.empty()) s.references.Release(s.sent);
   if (held == 0) {
     s.out_base += std::exchange(s.sent, 0);
     s.out.Clear();
@@ -353,6 +388,7 @@ void SessionIo::AfterSend(ClientSession& s) {
     s.over_soft_limit_since = 0;
   } else if (s.sent >= kReadSize && s.sent >= held) {
     s.out.Consume(s.sent);
+    s.references.Consume(s.sent);
     s.out.Shrink();
     s.out_base += std::exchange(s.sent, 0);
   }

@@ -2,7 +2,7 @@
 //
 // Clients that are readable at the same time are read from with one system call, and answered with one. Batching must
 // not delay a client: replies leave before a command that may take long, and when making them has taken kBatchNanos.
-// Sessions with TLS, with a part of a command, or with large requests are read from alone.
+// Sessions with a part of a command, or with large requests are read from alone.
 #ifndef SKEIN_NODE_NET_SESSION_IO_H_
 #define SKEIN_NODE_NET_SESSION_IO_H_
 
@@ -85,6 +85,7 @@ class SessionIo {
   void ReadTogether();
   // Executes what ReadTogether has read, as far as it has not been.
   void TakeReads();
+  void TakeTransfer(ClientSession& s, const SocketBatch::Transfer& read);
   // What a read of `n` bytes (or a negative errno) has put behind the `have` bytes of `data`. `own`: that is the
   // session's query buffer.
   void TakeInput(ClientSession& s, char* data, size_t have, ssize_t n, bool own);
@@ -94,6 +95,8 @@ class SessionIo {
   void FlushUnlessHeld(ClientSession& s);
   // False: the session has been closed, as too much waits.
   bool KeepsOutputLimit(ClientSession& s);
+  // What the session sends at this position of a batch. Empty: nothing, or it must send alone.
+  std::string_view BytesToBatch(ClientSession& s, size_t position);
   void Send(ClientSession& s);
   // Of `offered` bytes so many have been sent, or none, for a negative errno.
   void Sent(ClientSession& s, size_t offered, ssize_t result);
@@ -116,7 +119,8 @@ class SessionIo {
   size_t read_count_ = 0, reads_taken_ = 0;
 
   std::vector<ClientSession*> answered_;
-  bool together_ = false;  // FlushAnswered will come
+  std::unique_ptr<char[]> records_;  // one piece for each TLS record of a batch
+  bool together_ = false;            // FlushAnswered will come
   Fifo<uint64_t> touched_;
 };
 

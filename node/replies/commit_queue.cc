@@ -325,6 +325,7 @@ void CommitQueue::FailBarriers(ClientSession& s, uint32_t shard) {
 }
 
 void CommitQueue::FailBarriers(ClientSession& s, std::string_view why, absl::FunctionRef<bool(const Barrier&)> fails) {
+  s.references.CopyInto(&s.out);
   Buffer error, in_doubt;
   ReplyWriter(&error, s.st.resp).Error(why);
   ReplyWriter(&in_doubt, s.st.resp)

@@ -204,7 +204,8 @@ LogPoint Executor::PointOf(ShardHost& host, uint16_t slot, storage::Lsn end, boo
 
 // ---- Single commands
 
-ShardDone Executor::Run(const ShardWork& work, ShardHost& host, ReplyWriter* reply, Waiting* waiting) {
+ShardDone Executor::Run(const ShardWork& work, ShardHost& host, ReplyWriter* reply, Waiting* waiting,
+                        ValueReferences* references) {
   if (const ShardDone admitted = Admit(work, host, reply); admitted.how != WorkResult::kRan) [[unlikely]]
     return admitted;
   if (waiting == nullptr || waiting->written.empty()) meter_->Show(*work.spec, work.caller, work.argv);
@@ -212,6 +213,7 @@ ShardDone Executor::Run(const ShardWork& work, ShardHost& host, ReplyWriter* rep
   call.shard = host.shard();
   call.first_key = work.first_key;
   call.waiting = waiting;
+  call.references = references;
   SlotStats* const slot_stats = work.slot != storage::kNoSlot ? host.state().slot_stats.get() : nullptr;
   const uint64_t began = slot_stats != nullptr ? ReadCycles() : 0;
   const size_t start = reply->buffer()->size();

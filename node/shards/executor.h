@@ -46,7 +46,8 @@ class Executor {
   }
 
   // `waiting` null: it may not wait.
-  ShardDone Run(const ShardWork& work, ShardHost& host, ReplyWriter* reply, Waiting* waiting = nullptr);
+  ShardDone Run(const ShardWork& work, ShardHost& host, ReplyWriter* reply, Waiting* waiting = nullptr,
+                ValueReferences* references = nullptr);
 
   // ---- Units
   struct Unit {

@@ -115,8 +115,16 @@ bool MemoryLimit::MakeRoom(ShardHost& host) {
 }
 
 void MemoryLimit::BeginRound() {
+  // One loop at a time, and with figures that are later than the last round: otherwise a loop that is preempted here
+  // would hand out an excess that has been evicted meanwhile.
+  if (std::ranges::any_of(shards_.hosts(), InRound) || shards_.dividing_excess().exchange(true)) return;
+  if (std::ranges::none_of(shards_.hosts(), InRound)) DivideExcess();
+  shards_.dividing_excess() = false;
+}
+
+void MemoryLimit::DivideExcess() {
   const uint64_t limit = loop_->config().maxmemory, used = UsedByAll(), evictable = EvictableByAll();
-  if (used <= limit || evictable == 0 || std::ranges::any_of(shards_.hosts(), InRound)) return;
+  if (used <= limit || evictable == 0) return;
   const uint64_t bytes = used - limit + std::min(kSpare, limit / 1024);
   const double fraction = std::min(1.0, static_cast<double>(bytes) / static_cast<double>(evictable));
   for (ShardHost* host : shards_.hosts()) {
@@ -125,9 +133,8 @@ void MemoryLimit::BeginRound() {
     if (own == 0) continue;
     // A shard that had no candidate only looks again.
     const uint64_t held = use.may_evict.load(std::memory_order_relaxed) ? own : 0;
-    uint64_t none = 0;
-    const auto quota = static_cast<uint64_t>(fraction * static_cast<double>(held)) + 1;
-    if (use.quota.compare_exchange_strong(none, quota) && !locks_->Holds(*host)) loop_->WakeLater(LoopBit(host->home));
+    use.quota.store(static_cast<uint64_t>(fraction * static_cast<double>(held)) + 1, std::memory_order_release);
+    if (!locks_->Holds(*host)) loop_->WakeLater(LoopBit(host->home));
   }
 }
 
@@ -143,7 +150,7 @@ uint64_t MemoryLimit::Evict(ShardHost& host, uint64_t bytes) {
   const storage::EvictionRule rule = loop_->config().eviction_rule();
   LatencyMonitor& latencies = loop_->latency_monitor();
   storage::Shard& shard = *host.shard();
-  bool more = shard.decides_expiry() && shard.entry_bytes() != 0 && shard.MayWrite().ok();
+  bool more = shard.decides_expiry() && shard.entry_bytes() != 0 && shard.MayEvict().ok();
   const int64_t begin = ReadClockNanos(CLOCK_MONOTONIC);
   int64_t now = begin;
   uint64_t freed = 0;

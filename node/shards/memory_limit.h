@@ -49,6 +49,7 @@ class MemoryLimit {
   uint64_t EvictableByAll() const;
   // Divides the excess among the shards, unless one of them has not finished the previous round.
   void BeginRound();
+  void DivideExcess();
   void LeaveRound(ShardHost& host);
   // Evicts about `bytes`, for one time slice at most. Returns how many went.
   uint64_t Evict(ShardHost& host, uint64_t bytes);

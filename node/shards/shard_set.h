@@ -59,6 +59,8 @@ class ShardSet {
   void set_short_of_memory(bool yes) {
     if (short_of_memory() != yes) short_of_memory_.store(yes, std::memory_order_relaxed);
   }
+  // Set while a loop divides the excess among the shards.
+  std::atomic<bool>& dividing_excess() { return dividing_excess_; }
 
  private:
   struct alignas(64) Wanted {
@@ -75,7 +77,7 @@ class ShardSet {
   std::vector<Wanted> wanted_;  // by loop
   std::atomic<uint32_t> long_holds_{0};
   std::atomic<ShardHost*> awaited_{nullptr};
-  std::atomic<bool> short_of_memory_{false};
+  std::atomic<bool> short_of_memory_{false}, dividing_excess_{false};
   ShardLock cross_shard_lock_;
 };
 

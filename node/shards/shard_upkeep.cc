@@ -23,6 +23,7 @@ void ShardUpkeep::Tick() {
   }
   expiry_due_.assign(home_->hosts().size(), true);
   ExpireSlice();
+  defrag_.Tick();
 }
 
 bool ShardUpkeep::ExpireStep(size_t i) {

@@ -1,5 +1,5 @@
-// The background work on a loop's home shards: active expiry, freeing memory, time records and snapshots. A shard whose
-// lock is not to be had is skipped. The loop's thread.
+// The background work on a loop's home shards: active expiry, freeing and defragmenting memory, time records and
+// snapshots. A shard whose lock is not to be had is skipped. The loop's thread.
 #ifndef SKEIN_NODE_SHARDS_SHARD_UPKEEP_H_
 #define SKEIN_NODE_SHARDS_SHARD_UPKEEP_H_
 
@@ -8,6 +8,7 @@
 
 #include "node/runtime/event_loop.h"
 #include "node/runtime/timer.h"
+#include "node/shards/active_defrag.h"
 #include "node/shards/home_shards.h"
 #include "node/shards/shard_locks.h"
 #include "node/shards/snapshot_slicer.h"
@@ -16,12 +17,20 @@ namespace skein::node {
 
 class ShardUpkeep {
  public:
-  ShardUpkeep(EventLoop* loop, ShardLocks* locks, HomeShards* home)
-      : loop_(loop), locks_(locks), home_(home), slicer_(loop, locks), timer_(loop, [this] { ExpireSlice(); }) {}
+  ShardUpkeep(EventLoop* loop, ShardLocks* locks, HomeShards* home, MemoryMonitor* monitor)
+      : loop_(loop),
+        locks_(locks),
+        home_(home),
+        slicer_(loop, locks),
+        defrag_(loop, locks, home, monitor),
+        timer_(loop, [this] { ExpireSlice(); }) {}
 
   void Tick();
   // `executed`: the loop has run commands in this turn.
-  void EndOfTurn(bool executed) { slicer_.Work(home_->hosts(), executed); }
+  void EndOfTurn(bool executed) {
+    slicer_.Work(home_->hosts(), executed);
+    defrag_.EndOfTurn();
+  }
   // The loop will come back without waiting for events.
   bool busy() const { return slicer_.busy(); }
   void Stop() { slicer_.Close(); }
@@ -35,6 +44,7 @@ class ShardUpkeep {
   ShardLocks* const locks_;
   HomeShards* const home_;
   SnapshotSlicer slicer_;
+  ActiveDefrag defrag_;
   Timer timer_;
   std::vector<bool> expiry_due_;  // for each home shard: active expiry has not finished since the last tick
   uint32_t expire_next_ = 0;

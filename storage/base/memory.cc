@@ -2,8 +2,13 @@
 
 #include <jemalloc/jemalloc.h>
 
+#ifdef __SSE2__
+#include <emmintrin.h>
+#endif
+
 #include <atomic>
 #include <cstdlib>
+#include <cstring>
 #include <mutex>
 #include <string>
 
@@ -19,9 +24,10 @@ decltype(mallctl) mallctl __attribute__((weak));
 // Read by jemalloc at its start. Unused pages are given back to the system by a thread of the allocator: otherwise
 // whoever happens to free pays for it, which costs a loop pauses of some hundred microseconds while a large keyspace
 // shrinks. That holds for large runs of them too, which would be given back at once (oversize_threshold), and a large
-// keyspace leaves such runs. The environment variable MALLOC_CONF goes before this.
+// keyspace leaves such runs. With cache_oblivious, each allocation of 16 KiB or more would take another page, which
+// maxmemory does not count. The environment variable MALLOC_CONF goes before this.
 extern "C" const char* malloc_conf;
-const char* malloc_conf = "background_thread:true,oversize_threshold:0";
+const char* malloc_conf = "background_thread:true,oversize_threshold:0,cache_oblivious:false";
 
 namespace skein::storage {
 namespace memory_internal {
@@ -62,6 +68,26 @@ void* AllocateLines(size_t size) {
   void* p = std::aligned_alloc(64, size);
   if (__builtin_expect(p == nullptr, 0)) LOG(FATAL) << "out of memory: " << size << " bytes";
   return p;
+}
+
+void CopyToColdMemory(char* to, const char* from, size_t size) {
+  size_t done = 0;
+#ifdef __SSE2__
+  // An ordinary store first reads the line that it overwrites.
+  constexpr size_t kMinStreamed = size_t{8} << 10, kLine = 64;
+  if (size >= kMinStreamed) {
+    done = -reinterpret_cast<uintptr_t>(to) % kLine;
+    std::memcpy(to, from, done);
+    for (; size - done >= kLine; done += kLine) {
+      for (size_t at = done; at < done + kLine; at += sizeof(__m128i)) {
+        _mm_stream_si128(reinterpret_cast<__m128i*>(to + at),
+                         _mm_loadu_si128(reinterpret_cast<const __m128i*>(from + at)));
+      }
+    }
+    _mm_sfence();
+  }
+#endif
+  std::memcpy(to + done, from + done, size - done);
 }
 
 // ---- Memory from the reserve

@@ -80,6 +80,8 @@ class Entry {
   // to; so is a long string, all of it: who needs a part, or one after the other, takes ForEachPart.
   std::string_view string(IntText* scratch) const;
   size_t string_size() const;
+  // Whether it is a string that stands outside of the entry, as those of more than kEmbedLimit bytes do.
+  bool is_large_string() const { return type() == ValueType::kString && form() >= kFormExternal; }
   // Whether it is a string that stands in pieces, as those of more than kBlobLimit bytes do.
   bool in_pieces() const { return type() == ValueType::kString && form() == kFormPieces; }
   // Shows `size` bytes of a string from `offset` on, in order; there are so many.

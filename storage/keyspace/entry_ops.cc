@@ -8,6 +8,7 @@
 
 #include "glog/logging.h"
 #include "storage/base/memory.h"
+#include "storage/base/prefetch.h"
 #include "storage/keyspace/entry_blob.h"
 #include "storage/keyspace/value_type.h"
 
@@ -112,7 +113,7 @@ Entry* EntryOps::NewString(std::string_view key, const StringValue& value, UnixM
   }
   Entry* entry = New(key, expire_at, access, ValueType::kString, Entry::kFormExternal, kPointerSize);
   Blob* blob = NewBlob(value.text.size(), 0);
-  std::memcpy(blob->bytes, value.text.data(), value.text.size());
+  CopyToColdMemory(blob->bytes, value.text.data(), value.text.size());
   SetPointer(entry, blob);
   return entry;
 }
@@ -157,6 +158,33 @@ bool EntryOps::RewriteString(Entry* entry, const StringValue& value, UnixMillis 
     std::memcpy(Value(entry), value.text.data(), value_size);
   }
   return true;
+}
+
+bool EntryOps::RewriteLargeString(Entry* entry, std::string_view text, UnixMillis expire_at) {
+  if (entry->type() != ValueType::kString || entry->has_expiry() != (expire_at != kNoExpiry)) return false;
+  if (text.size() > kBlobLimit) {
+    if (!entry->in_pieces() || !GetLong(entry)->Assign(text)) return false;
+  } else {
+    if (entry->form() != Entry::kFormExternal) return false;
+    Blob* const blob = GetBlob(entry);
+    const auto offset = reinterpret_cast<uintptr_t>(text.data()) - reinterpret_cast<uintptr_t>(blob);
+    if (blob->shared() || AllocationSize(sizeof(Blob) + text.size()) != blob->allocated() ||
+        offset < blob->allocated()) {
+      return false;
+    }
+    CopyToColdMemory(blob->bytes, text.data(), text.size());
+    blob->size = text.size();
+  }
+  return WithExpiry(entry, expire_at) == entry;
+}
+
+void EntryOps::PrefetchString(const Entry* entry) {
+  // From there on the processor's own prefetcher keeps ahead.
+  constexpr size_t kMostBytes = 1280, kLine = 64;
+  if (entry->type() != ValueType::kString) return;
+  if (entry->form() == Entry::kFormExternal) return PrefetchToRead(GetBlob(entry));
+  const size_t bytes = std::min(SizeOf(entry), kMostBytes);
+  for (size_t at = kLine; at < bytes + kLine; at += kLine) PrefetchToRead(entry->bytes() + std::min(at, bytes - 1));
 }
 
 Entry* EntryOps::WithExpiry(Entry* entry, UnixMillis expire_at) {
@@ -290,6 +318,15 @@ Entry* EntryOps::CopyAs(const Entry* entry, std::string_view key) {
   return copy;
 }
 
+Entry* EntryOps::ShareString(const Entry* entry) {
+  DCHECK(entry->type() == ValueType::kString);
+  if (entry->form() != Entry::kFormExternal) return CopyAs(entry, {});
+  Entry* const share = New({}, kNoExpiry, 0, ValueType::kString, Entry::kFormExternal, kPointerSize);
+  GetBlob(entry)->owners.fetch_add(1, std::memory_order_relaxed);
+  SetPointer(share, GetBlob(entry));
+  return share;
+}
+
 Entry* EntryOps::RenameAs(Entry* entry, std::string_view key) {
   Entry* fresh = New(key, entry->expire_at(), entry->access(), entry->type(), entry->form(), entry->value_size_);
   std::memcpy(Value(fresh), entry->value(), entry->value_size_);
@@ -313,19 +350,25 @@ bool EntryOps::FreeSome(Entry* entry) {
   return false;
 }
 
-// ---- Packed entries ------------------------------------------------------------------------------------------------
-
-size_t EntryOps::PackedSize(const Entry* entry) {
-  size_t value_size = entry->value_size_;
-  if (entry->type() == ValueType::kString && entry->form() == Entry::kFormExternal) {
-    if (GetBlob(entry)->size <= kPackLimit) value_size = GetBlob(entry)->size;
+uint64_t EntryOps::RelocateValue(Entry* entry, uint64_t cursor, Relocator* relocator) {
+  if (entry->type() != ValueType::kString) return RowOf(entry->type()).relocate(entry, cursor, relocator);
+  if (entry->in_pieces()) {
+    SetPointer(entry, LongString::Relocate(GetLong(entry), &cursor, relocator));
+    return cursor;
   }
-  return RoundUp(SizeOf(entry->key().size(), entry->has_expiry(), value_size), alignof(Entry));
+  if (entry->form() == Entry::kFormExternal) {
+    SetPointer(entry, relocator->RelocateOwned(GetBlob(entry), GetBlob(entry)->owners));
+  }
+  return 0;
 }
 
+// ---- Packed entries ------------------------------------------------------------------------------------------------
+
+size_t EntryOps::PackedSize(const Entry* entry) { return RoundUp(SizeOf(entry), alignof(Entry)); }
+
 size_t EntryOps::Pack(const Entry* entry, char* to) {
+  std::memcpy(to, static_cast<const void*>(entry), SizeOf(entry));
   if (entry->type() != ValueType::kString) {
-    std::memcpy(to, static_cast<const void*>(entry), SizeOf(entry));
     const ValueTypeRow& row = RowOf(entry->type());
     if (row.share_to_read != nullptr) {
       row.share_to_read(reinterpret_cast<Entry*>(to));
@@ -334,26 +377,11 @@ size_t EntryOps::Pack(const Entry* entry, char* to) {
     }
     return row.outside_bytes(*entry);
   }
-  if (entry->in_pieces()) {
-    std::memcpy(to, static_cast<const void*>(entry), SizeOf(entry));
-    return GetLong(entry)->Share()->bytes();
-  }
-  Blob* const blob = entry->form() == Entry::kFormExternal ? GetBlob(entry) : nullptr;
-  if (blob == nullptr || blob->size > kPackLimit) {
-    std::memcpy(to, static_cast<const void*>(entry), SizeOf(entry));
-    if (blob == nullptr) return 0;
-    blob->owners.fetch_add(1, std::memory_order_relaxed);
-    return blob->allocated();
-  }
-  std::memcpy(to, static_cast<const void*>(entry), static_cast<size_t>(entry->value() - entry->bytes()));
-  auto* const packed = reinterpret_cast<Entry*>(to);
-  SetForm(packed, Entry::kFormRaw);
-  packed->value_size_ = static_cast<uint16_t>(blob->size);
-  std::memcpy(Value(packed), blob->bytes, blob->size);
-  return 0;
+  if (entry->in_pieces()) return GetLong(entry)->Share()->bytes();
+  if (entry->form() != Entry::kFormExternal) return 0;
+  GetBlob(entry)->owners.fetch_add(1, std::memory_order_relaxed);
+  return GetBlob(entry)->allocated();
 }
-
-size_t EntryOps::Stride(const Entry* packed) { return RoundUp(SizeOf(packed), alignof(Entry)); }
 
 void EntryOps::ReadOnce(Entry* packed) {
   if (packed->type() != ValueType::kString) RowOf(packed->type()).read_once(packed);

@@ -13,7 +13,7 @@
 namespace skein::storage {
 
 // Strings up to this size stand in the entry itself; longer ones in an allocation of their own, with room to grow.
-inline constexpr size_t kEmbedLimit = 512;
+inline constexpr size_t kEmbedLimit = 4096;
 // Still longer ones stand in pieces, which snapshots and copies share (storage/values/long_string.h).
 inline constexpr size_t kBlobLimit = size_t{64} << 10;
 // Strings up to this size are called "embstr", longer ones "raw" (as Redis names them).
@@ -49,6 +49,10 @@ class EntryOps {
   // Gives the entry this value and expiry within the memory it has; false, and nothing changed, if the result would
   // belong in another size class or if `value` points into the entry.
   static bool RewriteString(Entry* entry, const StringValue& value, UnixMillis expire_at);
+  // The same for a string that is longer than kEmbedLimit, before and after. Its memory_usage() may change.
+  static bool RewriteLargeString(Entry* entry, std::string_view text, UnixMillis expire_at);
+  // Prefetches the start of a string, once its entry is in the cache. Does nothing for other types.
+  static void PrefetchString(const Entry* entry);
   // Sets or (kNoExpiry) clears the expiry. Returns the entry, or the one that replaces it (the old one is freed).
   static Entry* WithExpiry(Entry* entry, UnixMillis expire_at);
   // Overwrites a string from `offset` on; it is "raw" then, and has grown where it had to, with zeros up to `offset`.
@@ -57,23 +61,25 @@ class EntryOps {
   static Entry* WriteString(Entry* entry, size_t offset, std::string_view bytes);
   // The same value and expiry under another key; what can be shared is.
   static Entry* CopyAs(const Entry* entry, std::string_view key);
+  // An entry without a key that keeps the string readable on any thread, whatever happens to `entry`. It shares the
+  // bytes of a string that is longer than kEmbedLimit.
+  static Entry* ShareString(const Entry* entry);
   // The same value and expiry under another key; frees `entry`.
   static Entry* RenameAs(Entry* entry, std::string_view key);
   static void Free(Entry* entry);
   // The same in bounded steps; true if more is left, and the entry holds nothing that can be read any more.
   static bool FreeSome(Entry* entry);
+  // Relocates what the value has outside of its entry, from `cursor` on, until the budget is spent. Returns where to go
+  // on. The cursor is 0 at the start and at the end; any other is safe, even if it came from another value.
+  static uint64_t RelocateValue(Entry* entry, uint64_t cursor, Relocator* relocator);
 
   // ---- Entries on their way in a snapshot (storage/shard/snapshot_chunk.h) ----
   // A packed entry is a copy of one, to be read through Entry's accessors, in memory that its maker owns, aligned as an
-  // Entry. Strings up to kPackLimit stand in it; of longer ones, and of whatever else stands outside of its entry, it
-  // is one of the owners, until Unpack.
-  static constexpr size_t kPackLimit = 4096;
-  // What Pack will write, a multiple of alignof(Entry).
+  // Entry. Of whatever stands outside of the entry, it is one of the owners, until Unpack.
+  // What Pack will write, a multiple of alignof(Entry). Of a packed entry: how far on the next one stands.
   static size_t PackedSize(const Entry* entry);
   // The shard's thread. Returns the bytes of the value it now shares, as the allocator counts them; 0: none.
   static size_t Pack(const Entry* entry, char* to);
-  // The same of a packed entry: how far on the next one stands.
-  static size_t Stride(const Entry* packed);
   // The value will be read by one ForEach more: what has been read of a large one is given up at once, so that whoever
   // changes it meanwhile copies less. Any thread.
   static void ReadOnce(Entry* packed);

@@ -246,6 +246,14 @@ const ValueTypeRow HashOps::kRow = {
           std::memcpy(Value(entry), static_cast<const void*>(&own), sizeof(void*));
           own->ReadOnce();
         },
+    .relocate = [](Entry* entry, uint64_t cursor, Relocator* relocator) -> uint64_t {
+      if (HashTree* const tree = TreeOf(*entry)) {
+        EntryOps::SetPointer(entry, HashTree::Relocate(tree, &cursor, relocator));
+        return cursor;
+      }
+      PackedPairs(Value(entry)).RelocateOutside(relocator);
+      return 0;
+    },
     .apply_limits = [](Entry* entry, const ValueLimits& limits) { return ApplyLimits(entry, limits.hash); },
     .digest =
         [](const Entry& entry, uint64_t seed) {

@@ -112,7 +112,9 @@ void Database::InsertIntoTable(const Key& key, Entry* entry) {
 
 void Database::Insert(const Key& key, Entry* entry) {
   InsertIntoTable(key, entry);
-  CountEntryBytes(key.slot, entry->memory_usage());
+  const size_t usage = entry->memory_usage();
+  CountEntryBytes(key.slot, usage);
+  allocated_bytes_ += usage;
   UpdateIndexes(key, Indexed(), Indexed(entry));
 }
 
@@ -156,14 +158,20 @@ Entry* Database::Put(const Key& key, const StringValue& value, UnixMillis expire
   const Indexed before(old);
   if (keep_expiry) expire_at = before.expire_at;
   Table::BeforeBucketChange(at.head, &context_);
-  // In place, the size class and so the count of bytes stay the same.
-  if (EntryOps::RewriteString(old, value, expire_at)) {
+  // In place, the size class of a small string and so the count of bytes stay the same.
+  const bool large = value.text.size() > kEmbedLimit;
+  const size_t usage = large ? old->memory_usage() : 0;
+  if (large ? EntryOps::RewriteLargeString(old, value.text, expire_at)
+            : EntryOps::RewriteString(old, value, expire_at)) {
+    if (large) CountEntryBytes(key.slot, old->memory_usage() - usage);
     old->set_access(access);
     if (before.expire_at != expire_at) UpdateIndexes(key, before, Indexed(old));
     return nullptr;
   }
   Entry* const fresh = EntryOps::NewString(key.bytes, value, expire_at, access);
-  CountEntryBytes(key.slot, fresh->memory_usage() - old->memory_usage());
+  const size_t fresh_usage = fresh->memory_usage();
+  CountEntryBytes(key.slot, fresh_usage - old->memory_usage());
+  allocated_bytes_ += fresh_usage;
   MutableTable(key.slot).Replace(at, fresh, &context_);
   UpdateIndexes(key, before, Indexed(fresh));
   return old;
@@ -244,58 +252,6 @@ void Database::ForEachInSlot(uint16_t slot, size_t limit, const std::function<vo
       fn(*entry);
     });
   }
-}
-
-const Table& Database::RandomTable(uint64_t r) const {
-  uint64_t rank = r % keys_;
-  const PageRef* ref = pages_.data();
-  while (rank >= ref->keys) rank -= ref++->keys;
-  const Table* table = ref->page->tables;
-  while (rank >= table->size()) rank -= table++->size();
-  return *table;
-}
-
-void Database::Sample(uint64_t r, size_t count, bool expiring, absl::FunctionRef<void(const Entry&)> fn) const {
-  if ((expiring ? expires_.size() : keys_) == 0) return;
-  // Entries of one bucket have nothing in common but bits of their hashes.
-  size_t shown = 0;
-  for (size_t buckets = 0; shown < count && (buckets < count || shown == 0); ++buckets) {
-    r = r * 6364136223846793005u + 1442695040888963407u;
-    const Table& table = expiring ? expires_ : RandomTable(r >> 16);
-    table.ForEachIn(static_cast<uint32_t>((r >> 32) % table.buckets()), [&](Entry* entry) {
-      if (shown == count) return;
-      ++shown;
-      fn(*entry);
-    });
-  }
-}
-
-const Entry* Database::Random(uint64_t r) const {
-  if (keys_ == 0) return nullptr;
-  const Table* const table = &RandomTable(r);
-  // A bucket, and in it a place that may be empty: as likely for entries of short chains as of long ones. The few
-  // chains with more entries than that have no empty one, so theirs are a little less likely.
-  constexpr uint32_t kPlaces = 2 * Bucket::kEntries;
-  constexpr int kTries = 128;
-  const Entry* any = nullptr;
-  for (int i = 0; i < kTries; ++i) {
-    r = r * 6364136223846793005u + 1442695040888963407u;
-    const auto bucket = static_cast<uint32_t>((r >> 32) % table->buckets());
-    uint32_t entries = 0;
-    table->ForEachIn(bucket, [&](Entry* entry) {
-      ++entries;
-      any = entry;
-    });
-    const uint32_t place = static_cast<uint32_t>(r >> 16) % std::max(kPlaces, entries);
-    if (place >= entries) continue;
-    uint32_t index = 0;
-    table->ForEachIn(bucket, [&](Entry* entry) {
-      if (index++ == place) any = entry;
-    });
-    return any;
-  }
-  for (uint32_t i = 0; any == nullptr; ++i) table->ForEachIn(i, [&](Entry* entry) { any = entry; });
-  return any;
 }
 
 bool Database::FreeSome(size_t entries, Reclaimer* large) {
@@ -393,6 +349,36 @@ size_t Database::NextBuckets(Walk* walk, Bucket** out, size_t max) const {
     if (walk->bucket >= buckets) *walk = {local + 1, 0};
   }
   return n;
+}
+
+// ---- Defragmentation -----------------------------------------------------------------------------------------------
+
+bool Database::RelocateBucket(Walk* walk, Relocator* relocator, absl::FunctionRef<void(Entry*)> fn) {
+  const uint32_t local = NextOccupied(walk->local);
+  if (local != walk->local) *walk = {local, 0};
+  if (local == locals_) return false;
+  Table& table = MutableTable(SlotOf(local));
+  if (walk->bucket + 1 < table.buckets()) Table::PrefetchEntries(*table.BucketAt(walk->bucket + 1));
+  if (walk->bucket < table.buckets()) {
+    table.RelocateBucket(walk->bucket, relocator, [&](Entry* entry) {
+      const uint64_t hits = relocator->hits();
+      const Indexed before(entry);
+      Indexed after = before;
+      after.entry = relocator->Relocate(entry);
+      const bool indexed = before.expire_at != kNoExpiry || before.part_due != kNoExpiry || before.unswept;
+      if (indexed && relocator->hits() != hits) UpdateIndexes(Key(after.entry->key(), SlotOf(local)), before, after);
+      fn(after.entry);
+      return after.entry;
+    });
+  }
+  if (++walk->bucket >= table.buckets()) *walk = {local + 1, 0};
+  return true;
+}
+
+bool Database::RelocateIndexBucket(uint32_t index, Relocator* relocator) {
+  if (index >= expires_.buckets()) return false;
+  expires_.RelocateBucket(index, relocator, [](Entry* entry) { return entry; });
+  return true;
 }
 
 // ---- Keyspace ------------------------------------------------------------------------------------------------------

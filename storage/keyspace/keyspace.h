@@ -5,10 +5,12 @@
 #ifndef SKEIN_STORAGE_KEYSPACE_KEYSPACE_H_
 #define SKEIN_STORAGE_KEYSPACE_KEYSPACE_H_
 
+#include <algorithm>
 #include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <span>
 #include <string_view>
 #include <vector>
 
@@ -41,6 +43,10 @@ class Database {
     const Table::Position at = Locate(key);
     return at ? at.entry() : nullptr;
   }
+  // Whether this very entry, which is not read, is still the one of a key with this slot and hash.
+  bool Holds(uint16_t slot, uint64_t hash, const Entry* entry) const {
+    return static_cast<bool>(SlotTable(slot).FindEntry(hash, entry));
+  }
   // Where its entry stands, for Edit; false: there is none.
   Table::Position Locate(const Key& key) const { return SlotTable(key.slot).Find(key.hash, key.bytes); }
   // The key holds this string. `keep_expiry`: that of the present entry instead of `expire_at`. Returns the entry that
@@ -62,7 +68,9 @@ class Database {
     const Indexed before(old);
     const size_t usage = old->memory_usage();
     Entry* const fresh = change(old);
-    CountEntryBytes(key.slot, fresh->memory_usage() - usage);
+    const size_t fresh_usage = fresh->memory_usage();
+    CountEntryBytes(key.slot, fresh_usage - usage);
+    allocated_bytes_ += fresh != old ? fresh_usage : fresh_usage - std::min(usage, fresh_usage);
     if (fresh != old) MutableTable(key.slot).Replace(at, fresh, &context_);
     UpdateIndexes(key, before, Indexed(fresh));
   }
@@ -84,8 +92,10 @@ class Database {
       PrefetchToRead(&table);
     } else if (stage == 1) {
       table.PrefetchBucket(key.hash);
-    } else {
+    } else if (stage == 2) {
       table.PrefetchEntry(key.hash);
+    } else if (entry_bytes_ > keys_ * kPrefetchedBytes) {
+      if (const Entry* const entry = table.LikelyEntry(key.hash)) EntryOps::PrefetchString(entry);
     }
   }
   // Prefetches what inserting the key touches besides its table.
@@ -121,7 +131,7 @@ class Database {
   // An entry chosen about evenly by the random number `r`, null if there are none.
   const Entry* Random(uint64_t r) const;
   // Shows up to `count` entries that `r` chooses, one at least if there are any; `expiring`: of those with a time to
-  // live.
+  // live. Their memory is fetched together, so one large sample costs less than several small ones.
   void Sample(uint64_t r, size_t count, bool expiring, absl::FunctionRef<void(const Entry&)> fn) const;
 
   // ---- Memory
@@ -130,6 +140,8 @@ class Database {
   uint64_t bytes() const {
     return entry_bytes_ + context_.bytes + index_context_.bytes + part_expires_.bytes() + unswept_.bytes();
   }
+  // Roughly the bytes that writes have allocated for entries and values so far. Only grows.
+  uint64_t allocated_bytes() const { return allocated_bytes_; }
   // It is no longer part of what *sum is about.
   void LeaveSum() {
     *sum_ -= entry_bytes_;
@@ -166,8 +178,16 @@ class Database {
   // Up to `max` buckets from `walk` on, which moves behind them, and hints their memory; 0: that was all.
   size_t NextBuckets(Walk* walk, Bucket** out, size_t max) const;
 
+  // ---- Defragmentation (storage/keyspace/defragmenter.h)
+  // Relocates the bucket at `walk` with its entries, shows each entry afterwards, and moves on. False: none was left.
+  bool RelocateBucket(Walk* walk, Relocator* relocator, absl::FunctionRef<void(Entry*)> fn);
+  // The same for a bucket of the index of expiring keys.
+  bool RelocateIndexBucket(uint32_t index, Relocator* relocator);
+
  private:
   static constexpr uint32_t kPageSlots = 64;
+  // What stage 2 of Prefetch covers. Stage 3 pays only where the average entry is larger.
+  static constexpr uint64_t kPrefetchedBytes = 128;
   struct Page {
     Table tables[kPageSlots];
     uint64_t entry_bytes[kPageSlots] = {};
@@ -192,8 +212,8 @@ class Database {
     const uint32_t local = LocalOf(slot);
     return pages_[local / kPageSlots].page->tables[local % kPageSlots];
   }
-  // That of a slot which `r` chooses in proportion to its keys; there are some.
-  const Table& RandomTable(uint64_t r) const;
+  // Fills `tables`, each chosen by `r` in proportion to its keys; there are some.
+  void RandomTables(uint64_t r, std::span<const Table*> tables) const;
   // The first local slot from `local` on that holds keys; locals_ if there is none.
   uint32_t NextOccupied(uint32_t local) const;
   void InsertIntoTable(const Key& key, Entry* entry);
@@ -235,6 +255,7 @@ class Database {
   std::vector<PageRef> pages_;
   uint64_t keys_ = 0;
   uint64_t entry_bytes_ = 0;
+  uint64_t allocated_bytes_ = 0;
   uint64_t sum_of_its_own_ = 0;
   uint64_t* sum_;
   TableContext context_;

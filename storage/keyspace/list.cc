@@ -293,6 +293,14 @@ const ValueTypeRow ListOps::kRow = {
         [](Entry* entry) {
           if (TreeOf(*entry) != nullptr) OwnTree(entry)->ReadOnce();
         },
+    .relocate = [](Entry* entry, uint64_t cursor, Relocator* relocator) -> uint64_t {
+      if (ListTree* const tree = TreeOf(*entry)) {
+        EntryOps::SetPointer(entry, ListTree::Relocate(tree, &cursor, relocator));
+        return cursor;
+      }
+      PackedElements(Value(entry)).RelocateOutside(relocator);
+      return 0;
+    },
     .apply_limits = [](Entry* entry, const ValueLimits& limits) { return ApplyLimits(entry, limits.list); },
     .digest =
         [](const Entry& entry, uint64_t seed) {

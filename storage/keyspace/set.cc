@@ -193,6 +193,9 @@ const ValueTypeRow SetOps::kRow = {
         [](Entry* entry) {
           if (entry->form() != Entry::kFormIntegers) HashOps::kRow.read_once(entry);
         },
+    .relocate = [](Entry* entry, uint64_t cursor, Relocator* relocator) -> uint64_t {
+      return entry->form() == Entry::kFormIntegers ? 0 : HashOps::kRow.relocate(entry, cursor, relocator);
+    },
     .apply_limits = [](Entry* entry, const ValueLimits& limits) { return ApplyLimits(entry, limits.set); },
     .digest =
         [](const Entry& entry, uint64_t seed) {

@@ -274,6 +274,11 @@ const ValueTypeRow SortedSetOps::kRow = {
         [](Entry* entry) {
           if (SortedTree* const tree = TreeOf(*entry)) tree->ReadOnce();
         },
+    .relocate = [](Entry* entry, uint64_t cursor, Relocator* relocator) -> uint64_t {
+      if (SortedTree* const tree = TreeOf(*entry)) return tree->Relocate(cursor, relocator);
+      SortedBlock(Value(entry)).RelocateOutside(relocator);
+      return 0;
+    },
     .apply_limits = [](Entry* entry, const ValueLimits& limits) { return ApplyLimits(entry, limits.sorted_set); },
     .digest =
         [](const Entry& entry, uint64_t seed) {

@@ -391,6 +391,12 @@ const ValueTypeRow StreamOps::kRow = {
     .drop_some = [](const Entry& entry) { return DropSome(const_cast<Entry*>(&entry)); },
     // Nothing is given up early, because the RDB writer walks a stream twice. Adding and trimming copy only its ends.
     .read_once = [](Entry*) {},
+    .relocate = [](Entry* entry, uint64_t cursor, Relocator* relocator) -> uint64_t {
+      Head head = HeadOf(*entry);
+      head.entries = ListTree::Relocate(head.entries, &cursor, relocator);
+      SetHead(entry, head);
+      return cursor;
+    },
     .apply_limits = [](Entry* entry, const ValueLimits&) { return entry; },
     .digest =
         [](const Entry& entry, uint64_t seed) {

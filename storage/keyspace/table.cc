@@ -128,6 +128,38 @@ void Table::PrefetchEntry(uint64_t hash) const {
   if (b->next() != nullptr) PrefetchToRead(b->next());
 }
 
+const Entry* Table::LikelyEntry(uint64_t hash) const {
+  if (buckets_ == 0) return nullptr;
+  for (const uint64_t word : At(IndexOf(hash))->words) {
+    if ((word & ~Bucket::kPointerMask) == TagOf(hash)) return Bucket::EntryOf(word);
+  }
+  return nullptr;
+}
+
+void Table::PrefetchEntries(const Bucket& bucket) {
+  for (const uint64_t word : bucket.words) {
+    if (word == 0) return;
+    PrefetchToRead(Bucket::EntryOf(word));
+  }
+  if (bucket.next() != nullptr) PrefetchToRead(bucket.next());
+}
+
+void Table::RelocateBucket(uint32_t index, Relocator* relocator, absl::FunctionRef<Entry*(Entry*)> relocate) {
+  if (index % kSegmentBuckets == 0) {
+    const uint32_t segments = (buckets_ - 1) / kSegmentBuckets + 1;
+    if (index == 0 && segments > 1) root_ = relocator->Relocate(root_);
+    Bucket** const segment = SegmentPlace(index / kSegmentBuckets, segments);
+    *segment = relocator->Relocate(*segment);
+  }
+  for (Bucket* b = At(index); b != nullptr; b = b->next()) {
+    if (b->next() != nullptr) b->set_next(relocator->Relocate(b->next()));
+    for (uint64_t& word : b->words) {
+      if (word == 0) return;
+      word = (word & ~Bucket::kPointerMask) | reinterpret_cast<uint64_t>(relocate(Bucket::EntryOf(word)));
+    }
+  }
+}
+
 void Table::Append(Bucket* head, uint64_t word, TableContext* context) {
   Bucket* b = head;
   while (b->words[Bucket::kEntries - 1] != 0 && b->next() != nullptr) b = b->next();

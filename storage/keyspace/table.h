@@ -18,7 +18,9 @@
 #include <cstdint>
 #include <string_view>
 
+#include "absl/functional/function_ref.h"
 #include "storage/base/prefetch.h"
+#include "storage/base/relocator.h"
 #include "storage/keyspace/entry.h"
 
 namespace skein::storage {
@@ -123,6 +125,14 @@ class alignas(32) Table {
   }
   // Hints the entry that Find(hash) will read, reading the bucket.
   void PrefetchEntry(uint64_t hash) const;
+  // The entry that Find(hash) will most likely return, or null. Reads only the first bucket.
+  const Entry* LikelyEntry(uint64_t hash) const;
+  // Hints the start of each entry in one bucket.
+  static void PrefetchEntries(const Bucket& bucket);
+
+  // Relocates the memory of bucket `index` < buckets(), and replaces each of its entries with what `relocate` returns.
+  // A snapshot does not count this as a change.
+  void RelocateBucket(uint32_t index, Relocator* relocator, absl::FunctionRef<Entry*(Entry*)> relocate);
 
   // SCAN. A cursor is a point in the order of bit-reversed hashes, stored reversed, so that 0 is the start; it has at
   // most 33 bits. In that order every bucket is one interval, which splits and merges in place; so a scan that always

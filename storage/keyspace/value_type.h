@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <string_view>
 
+#include "storage/base/relocator.h"
 #include "storage/keyspace/entry.h"
 #include "storage/keyspace/limits.h"
 
@@ -36,6 +37,8 @@ struct ValueTypeRow {
   // The value of an entry that is in no table will be read once more, and then dropped: what has been read may be given
   // up at once.
   void (*read_once)(Entry* entry) = nullptr;
+  // See EntryOps::RelocateValue.
+  uint64_t (*relocate)(Entry* entry, uint64_t cursor, Relocator* relocator) = nullptr;
   // One that was made under other limits, as it is called under these. Returns the entry, or the one that replaces it.
   Entry* (*apply_limits)(Entry* entry, const ValueLimits& limits) = nullptr;
   // Of the content, whatever its encoding and order where order means nothing. `seed`: of key and type.

@@ -2,11 +2,26 @@
 
 #include <algorithm>
 #include <limits>
-#include <utility>
 
 #include "storage/keyspace/keyspace.h"
 
 namespace skein::storage {
+namespace {
+
+uint64_t EvictionScore(const Entry& entry, const EvictionRule& rule, const AccessRule& access, UnixMillis now) {
+  switch (rule.first) {
+    case EvictionRule::First::kLeastRecent:
+      return IdleSecondsOf(entry.access(), now);
+    case EvictionRule::First::kLeastUsed:
+      return 255 - FrequencyOf(entry.access(), now, access);
+    case EvictionRule::First::kSoonestGone:
+      return std::numeric_limits<uint64_t>::max() - static_cast<uint64_t>(entry.expire_at());
+    default:
+      return 0;
+  }
+}
+
+}  // namespace
 
 uint64_t Evictor::Random() {
   random_state_ = random_state_ * 6364136223846793005u + 1442695040888963407u;
@@ -14,39 +29,27 @@ uint64_t Evictor::Random() {
 }
 
 void Evictor::Consider(uint64_t score, uint32_t db, const Entry& entry) {
-  if (kept_.size() == kKept && score <= kept_.front().score) return;
-  const std::string_view key = entry.key();
   // One that is kept already may have another score now.
-  const auto same = std::find_if(kept_.begin(), kept_.end(),
-                                 [&](const Scored& s) { return s.candidate.db == db && s.candidate.key == key; });
+  const auto same = std::ranges::find(kept_, &entry, &Scored::entry);
   if (same != kept_.end()) {
     kept_.erase(same);
   } else if (kept_.size() == kKept) {
     kept_.erase(kept_.begin());
   }
-  const auto at = std::upper_bound(kept_.begin(), kept_.end(), score,
-                                   [](uint64_t value, const Scored& s) { return value < s.score; });
-  kept_.insert(at, {score, {db, std::string(key)}});
+  const Key key(entry.key());
+  kept_.insert(std::ranges::upper_bound(kept_, score, {}, &Scored::score), {score, &entry, key.hash, db, key.slot});
 }
 
 void Evictor::Gather(const Keyspace& keyspace, const EvictionRule& rule, const AccessRule& access, UnixMillis now,
                      Exempt exempt) {
-  const auto score = [&](const Entry& entry) -> uint64_t {
-    switch (rule.first) {
-      case EvictionRule::First::kLeastRecent:
-        return IdleSecondsOf(entry.access(), now);
-      case EvictionRule::First::kLeastUsed:
-        return 255 - FrequencyOf(entry.access(), now, access);
-      default:
-        return std::numeric_limits<uint64_t>::max() - static_cast<uint64_t>(entry.expire_at());
-    }
-  };
   for (uint32_t db = 0; db < keyspace.databases(); ++db) {
     if (keyspace.db(db).size() == 0) continue;
-    keyspace.db(db).Sample(Random(), rule.samples, rule.only_expiring, [&](const Entry& entry) {
-      if (!exempt(entry.key())) Consider(score(entry), db, entry);
+    keyspace.db(db).Sample(Random(), size_t{rule.samples} * kBatch, rule.only_expiring, [&](const Entry& entry) {
+      const uint64_t score = EvictionScore(entry, rule, access, now);
+      if ((kept_.size() < kKept || score > kept_.front().score) && !exempt(entry.key())) Consider(score, db, entry);
     });
   }
+  sampled_for_ = kBatch;
 }
 
 std::optional<Evictor::Candidate> Evictor::Next(const Keyspace& keyspace, const EvictionRule& rule,
@@ -61,23 +64,27 @@ std::optional<Evictor::Candidate> Evictor::Next(const Keyspace& keyspace, const 
   };
   uint64_t keys = 0;
   for (uint32_t db = 0; db < keyspace.databases(); ++db) keys += size(db);
-  // After so many samples of only exempt keys, hardly another key is left.
-  constexpr int kMostSamples = 256;
-  for (int i = 0; keys != 0 && i < kMostSamples; ++i) {
+  // After so many tries that find only exempt keys, hardly another key is left.
+  constexpr int kMostTries = 256;
+  for (int i = 0; keys != 0 && i < kMostTries; ++i) {
     if (rule.first == EvictionRule::First::kAny) {
       // Each database in proportion to its keys.
       uint32_t db = 0;
       for (uint64_t rank = Random() % keys; rank >= size(db); ++db) rank -= size(db);
       keyspace.db(db).Sample(Random(), 1, rule.only_expiring, [&](const Entry& entry) { Consider(0, db, entry); });
-    } else {
+    } else if (sampled_for_ == 0 || kept_.empty()) {
       Gather(keyspace, rule, access, now, exempt);
     }
-    while (!kept_.empty()) {
-      Candidate best = std::move(kept_.back().candidate);
+    if (!kept_.empty()) {
+      const Scored best = kept_.back();
       kept_.pop_back();
-      const Entry* const entry = keyspace.db(best.db).Find(Key(best.key));
-      // It may have gone since, or have lost its time to live.
-      if (entry != nullptr && (!rule.only_expiring || entry->has_expiry()) && !exempt(best.key)) return best;
+      sampled_for_ -= sampled_for_ != 0 ? 1 : 0;
+      // Since it was sampled it may have gone, been used, or lost its time to live.
+      if (!keyspace.db(best.db).Holds(best.slot, best.hash, best.entry)) continue;
+      if (EvictionScore(*best.entry, rule, access, now) < best.score) continue;
+      if ((rule.only_expiring && !best.entry->has_expiry()) || exempt(best.entry->key())) continue;
+      key_ = best.entry->key();
+      return Candidate{best.db, Key(key_, best.slot)};
     }
   }
   return std::nullopt;

@@ -24,7 +24,7 @@ class Evictor {
  public:
   struct Candidate {
     uint32_t db;
-    std::string key;
+    Key key;  // valid until the next call of Next
   };
 
   // Whether a key must stay.
@@ -36,10 +36,15 @@ class Evictor {
 
  private:
   struct Scored {
-    uint64_t score;  // the highest goes first
-    Candidate candidate;
+    uint64_t score;      // the highest goes first
+    const Entry* entry;  // may have been freed: Database::Holds tells
+    uint64_t hash;
+    uint32_t db;
+    uint16_t slot;
   };
-  static constexpr size_t kKept = 16;
+  static constexpr size_t kKept = 32;
+  // The samples for so many evictions are taken together.
+  static constexpr uint32_t kBatch = 8;
 
   void Gather(const Keyspace& keyspace, const EvictionRule& rule, const AccessRule& access, UnixMillis now,
               Exempt exempt);
@@ -47,6 +52,8 @@ class Evictor {
   uint64_t Random();
 
   std::vector<Scored> kept_;  // by score, ascending
+  uint32_t sampled_for_ = 0;  // evictions left until the next Gather
+  std::string key_;           // of the last candidate
   EvictionRule kept_for_;
   uint64_t random_state_ = 0x9e3779b97f4a7c15u;
 };

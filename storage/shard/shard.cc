@@ -113,7 +113,7 @@ Shard::Evicted Shard::EvictSome(const EvictionRule& rule, uint64_t bytes, uint64
     gone.more = next.has_value();
     if (!gone.more) break;
     ++gone.keys;
-    Delete(next->db, Key(next->key), "evicted", /*lazy=*/true);
+    Delete(next->db, next->key, "evicted", /*lazy=*/true);
     gone.bytes = before - entry_bytes();
   }
   expired_.evicted += gone.keys;

@@ -136,7 +136,7 @@ class Shard {
   // ---- Lookup
   // --------------------------------------------------------------------------------------------------------- Hints the
   // memory that Find(db, key) is going to touch. Call the stages in order over a whole pipelined batch: stage 0 table
-  // header, 1 bucket, 2 entry. Never changes anything.
+  // header, 1 bucket, 2 entry, 3 (optional) the bytes of a string. Never changes anything.
   void Prefetch(uint32_t db, const Key& key, int stage) const;
   // The same of a field of a hash or a member of a set, after those stages: what leads to it, then itself.
   struct FieldHint {
@@ -368,7 +368,11 @@ class Shard {
 
   // Whether a write command may start: the log's word (Log::MayWrite: what has failed is said at once), then the
   // snapshot's (Unavailable "room" while twice its budget is on its way).
-  absl::Status MayWrite() const {
+  absl::Status MayWrite() const { return writes_held_ ? absl::UnavailableError("room") : MayEvict(); }
+  // While set, MayWrite says Unavailable: defragmentation has to catch up.
+  void set_writes_held(bool yes) { writes_held_ = yes; }
+  // As MayWrite, but regardless of that.
+  absl::Status MayEvict() const {
     if (log_ == nullptr && snapshot_ == nullptr) return absl::OkStatus();
     return SlowMayWrite();
   }
@@ -558,6 +562,7 @@ class Shard {
   };
   std::deque<QueuedSnapshot> queued_;
   bool loading_ = false;
+  bool writes_held_ = false;
   uint64_t flushes_ = 0;
   ExpirySchedule expiry_{options_.databases};
   uint64_t random_state_;

@@ -31,7 +31,7 @@ PackedChunk::PackedChunk(size_t bytes)
 
 PackedChunk::~PackedChunk() {
   if (shared_ != 0) {
-    for (size_t at = 0; at < used_; at += EntryOps::Stride(EntryAt(buffer_ + at))) {
+    for (size_t at = 0; at < used_; at += EntryOps::PackedSize(EntryAt(buffer_ + at))) {
       EntryOps::Unpack(EntryAt(buffer_ + at));
     }
   }
@@ -58,7 +58,7 @@ void PackedChunk::Seal(const std::shared_ptr<SnapshotBudget>& budget) {
 
 void PackedChunk::ForEachOnce(const std::function<void(const RdbItem&)>& fn) {
   if (shared_ != 0) {
-    for (size_t at = 0; at < used_; at += EntryOps::Stride(EntryAt(buffer_ + at))) {
+    for (size_t at = 0; at < used_; at += EntryOps::PackedSize(EntryAt(buffer_ + at))) {
       EntryOps::ReadOnce(EntryAt(buffer_ + at));
     }
   }
@@ -80,7 +80,7 @@ void PackedChunk::ForEach(const std::function<void(const RdbItem&)>& fn) const {
       SetValue(*entry, text, &item);
       if (entry->encoding() == Encoding::kInt) ++text;
       fn(item);
-      at += EntryOps::Stride(entry);
+      at += EntryOps::PackedSize(entry);
     }
   }
 }

@@ -108,6 +108,13 @@ bool HashTree::DropSome(HashTree* tree, size_t leaves) {
   return false;
 }
 
+HashTree* HashTree::Relocate(HashTree* tree, uint64_t* cursor, Relocator* relocator) {
+  tree = relocator->RelocateOwned(tree, tree->owners_);
+  if (tree->owners_.load(std::memory_order_acquire) != 1 || Nodes::Relocate(&tree->root_, cursor, relocator))
+    *cursor = 0;
+  return tree;
+}
+
 HashTree* HashTree::Own(HashTree* tree) {
   if (tree->owners_.load(std::memory_order_acquire) == 1) return tree;
   auto* const own = new (Allocate(sizeof(HashTree))) HashTree;

@@ -40,6 +40,9 @@ class HashTree {
   // The share in `tree` becomes the only one in a tree of the same content: the same one, or another head over the same
   // nodes. Only then may it be changed.
   static HashTree* Own(HashTree* tree);
+  // Relocates the unshared parts from `*cursor` on, until the budget is spent. The cursor is 0 at the start and at the
+  // end. Returns the tree, which may have moved.
+  [[nodiscard]] static HashTree* Relocate(HashTree* tree, uint64_t* cursor, Relocator* relocator);
   // For a share that Own has given and that will be read by one ForEach more: that gives up each piece as soon as it
   // has been shown, so that whoever changes the hash meanwhile copies only what has not been read. Empty after it.
   void ReadOnce() { read_once_ = true; }

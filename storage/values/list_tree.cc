@@ -61,6 +61,13 @@ bool ListTree::DropSome(ListTree* tree, size_t leaves) {
   return false;
 }
 
+ListTree* ListTree::Relocate(ListTree* tree, uint64_t* cursor, Relocator* relocator) {
+  tree = relocator->RelocateOwned(tree, tree->owners_);
+  if (tree->owners_.load(std::memory_order_acquire) != 1 || Nodes::Relocate(&tree->root_, cursor, relocator))
+    *cursor = 0;
+  return tree;
+}
+
 ListTree* ListTree::Own(ListTree* tree) {
   if (tree->owners_.load(std::memory_order_acquire) == 1) return tree;
   auto* const own = new (Allocate(sizeof(ListTree))) ListTree;

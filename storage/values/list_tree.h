@@ -41,6 +41,9 @@ class ListTree {
   // The share in `tree` becomes the only one in a tree of the same content: the same one, or another head over the same
   // nodes. Only then may it be changed.
   static ListTree* Own(ListTree* tree);
+  // Relocates the unshared parts from `*cursor` on, until the budget is spent. The cursor is 0 at the start and at the
+  // end. Returns the tree, which may have moved.
+  [[nodiscard]] static ListTree* Relocate(ListTree* tree, uint64_t* cursor, Relocator* relocator);
   // For a share that Own has given and whose whole content one ForEach more will read: that gives up each piece as soon
   // as it has been shown, so that whoever changes the list meanwhile copies only what has not been read. Empty after
   // it.

@@ -11,8 +11,7 @@
 namespace skein::storage {
 namespace {
 
-// With its head a piece is the largest of the allocator's small size classes: each larger allocation takes a page more
-// than it asks for.
+// With its head a piece is the largest of the allocator's small size classes, which are the fastest to allocate.
 constexpr size_t kPieceBytes = size_t{14} << 10;
 // Children of an inner part: four levels of them are more than the longest string.
 constexpr int kFanoutBits = 6;
@@ -44,9 +43,7 @@ LongString::Part* LongString::NewPart(uint8_t level) {
   void* const memory = Allocate(BytesOf(level));
   Part* part;
   if (level == 0) {
-    auto* const piece = new (memory) Piece;
-    std::memset(piece->bytes, 0, sizeof(piece->bytes));
-    part = piece;
+    part = new (memory) Piece;
   } else {
     auto* const inner = new (memory) Inner;
     std::fill(inner->children, inner->children + kFanout, nullptr);
@@ -142,6 +139,21 @@ LongString* LongString::Own(LongString* string) {
   return own;
 }
 
+bool LongString::RelocatePart(Part** place, uint64_t* cursor, Relocator* relocator) {
+  if (*place == nullptr || (*place)->owners.load(std::memory_order_acquire) != 1) return true;
+  Part* const part = *place = relocator->Relocate(*place);
+  return part->level == 0 || relocator->VisitChildren(part->level, kFanout, cursor, [&](uint32_t i) {
+    return RelocatePart(&static_cast<Inner*>(part)->children[i], cursor, relocator);
+  });
+}
+
+LongString* LongString::Relocate(LongString* string, uint64_t* cursor, Relocator* relocator) {
+  string = relocator->RelocateOwned(string, string->owners_);
+  if (string->owners_.load(std::memory_order_acquire) != 1 || RelocatePart(&string->root_, cursor, relocator))
+    *cursor = 0;
+  return string;
+}
+
 // ---- Reading and writing -------------------------------------------------------------------------------------------
 
 const LongString::Piece* LongString::FindPiece(uint64_t index) const {
@@ -152,13 +164,16 @@ const LongString::Piece* LongString::FindPiece(uint64_t index) const {
   return static_cast<const Piece*>(part);
 }
 
-LongString::Piece* LongString::OwnPiece(uint64_t index) {
+LongString::Piece* LongString::OwnPiece(uint64_t index, bool overwritten) {
   Part** place = &root_;
   for (uint8_t level = levels_; level > 0; --level) {
     auto* const inner = static_cast<Inner*>(OwnPart(place, level));
     place = &inner->children[index >> (kFanoutBits * (level - 1)) & (kFanout - 1)];
   }
-  return static_cast<Piece*>(OwnPart(place, 0));
+  const bool is_new = *place == nullptr;
+  auto* const piece = static_cast<Piece*>(OwnPart(place, 0));
+  if (is_new && !overwritten) std::memset(piece->bytes, 0, sizeof(piece->bytes));
+  return piece;
 }
 
 void LongString::ForEach(uint64_t offset, uint64_t size, Visit fn) const {
@@ -188,10 +203,22 @@ void LongString::Write(uint64_t offset, std::string_view bytes) {
   while (!bytes.empty()) {
     const uint64_t at = offset % Piece::kRoom;
     const size_t count = std::min<uint64_t>(bytes.size(), Piece::kRoom - at);
-    std::memcpy(OwnPiece(offset / Piece::kRoom)->bytes + at, bytes.data(), count);
+    CopyToColdMemory(OwnPiece(offset / Piece::kRoom, count == Piece::kRoom)->bytes + at, bytes.data(), count);
     offset += count;
     bytes.remove_prefix(count);
   }
+}
+
+bool LongString::Assign(std::string_view text) {
+  if (owners_.load(std::memory_order_acquire) != 1 || text.empty()) return false;
+  if ((text.size() - 1) / Piece::kRoom < (size_ - 1) / Piece::kRoom) return false;
+  Write(0, text);
+  if (text.size() < size_) {
+    Piece* const last = OwnPiece(text.size() / Piece::kRoom, /*overwritten=*/false);
+    std::memset(last->bytes + text.size() % Piece::kRoom, 0, size_ - text.size());
+    size_ = text.size();
+  }
+  return true;
 }
 
 }  // namespace skein::storage

@@ -15,6 +15,7 @@
 #include <string_view>
 
 #include "absl/functional/function_ref.h"
+#include "storage/base/relocator.h"
 
 namespace skein::storage {
 
@@ -34,6 +35,9 @@ class LongString {
   // The share in `string` becomes the only one in a string of the same content: the same one, or another head over the
   // same pieces. Only then may it be changed.
   static LongString* Own(LongString* string);
+  // Relocates the unshared parts from `*cursor` on, until the budget is spent. The cursor is 0 at the start and at the
+  // end. Returns the string, which may have moved.
+  [[nodiscard]] static LongString* Relocate(LongString* string, uint64_t* cursor, Relocator* relocator);
 
   uint64_t size() const { return size_; }
   // What it takes in memory, as the allocator counts; what it shares with others included.
@@ -43,6 +47,9 @@ class LongString {
   // Overwrites from `offset` on. The string grows where it has to, with zeros up to `offset`. `bytes` are no part of
   // it.
   void Write(uint64_t offset, std::string_view bytes);
+  // Replaces the content, reusing the pieces. False, and nothing has changed, if the string is shared or `text` needs
+  // fewer pieces.
+  bool Assign(std::string_view text);
 
  private:
   struct Part;
@@ -51,14 +58,17 @@ class LongString {
 
   LongString() = default;
 
+  // A piece is left uninitialized.
   static Part* NewPart(uint8_t level);
   static size_t BytesOf(uint8_t level);
   static void DropPart(Part* part);
   static bool DropParts(Part* part, size_t* pieces);
+  static bool RelocatePart(Part** place, uint64_t* cursor, Relocator* relocator);
   // The part in this place, made if there is none, and replaced by a copy if others have a share in it.
   Part* OwnPart(Part** place, uint8_t level);
   const Piece* FindPiece(uint64_t index) const;
-  Piece* OwnPiece(uint64_t index);
+  // `overwritten`: the caller is about to write all of it.
+  Piece* OwnPiece(uint64_t index, bool overwritten);
 
   std::atomic<uint32_t> owners_{1};
   uint8_t levels_ = 0;  // above the pieces

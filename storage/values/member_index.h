@@ -15,6 +15,7 @@
 
 #include "absl/functional/function_ref.h"
 #include "storage/base/prefetch.h"
+#include "storage/base/relocator.h"
 #include "storage/values/shared_array.h"
 #include "storage/values/tags.h"
 
@@ -50,6 +51,9 @@ class MemberIndex {
   // Shows what is known of some members from `cursor` on, and their numbers. Returns where to go on, 0 after the last.
   // Who is there from the first call (0) to the last is shown, whatever changes meanwhile. Cursors have 24 bits.
   uint64_t Scan(uint64_t cursor, absl::FunctionRef<void(uint32_t known, uint32_t number)> fn) const;
+
+  // Relocates the unshared pages from this one on, until the budget is spent. Returns the next one, 0 after the last.
+  size_t Relocate(size_t first, Relocator* relocator);
 
   // Gives up a part of it; false: nothing is left.
   bool DropSome();

@@ -320,6 +320,17 @@ void PackedElements::ShareOutside() const {
   }
 }
 
+void PackedElements::RelocateOutside(Relocator* relocator) {
+  if (!has_outside()) return;
+  const char* const end = at_ + Get(kEndAt);
+  for (const char* at = at_ + Get(kBeginAt); at != end; at = Next(at)) {
+    if (static_cast<uint8_t>(*at) != kApart) continue;
+    auto* outside = OutsideElement::At(at);
+    outside = relocator->RelocateOwned(outside, outside->owners);
+    std::memcpy(const_cast<char*>(at) + 1, static_cast<const void*>(&outside), sizeof(void*));
+  }
+}
+
 void PackedElements::DropOutside() const {
   if (!has_outside()) return;
   const char* const end = at_ + Get(kEndAt);

@@ -21,6 +21,7 @@
 #include <cstring>
 #include <string_view>
 
+#include "storage/base/relocator.h"
 #include "storage/values/list_element.h"
 
 namespace skein::storage {
@@ -92,6 +93,7 @@ class PackedElements {
   size_t ListpackBytes() const;
   void ShareOutside() const;
   void DropOutside() const;
+  void RelocateOutside(Relocator* relocator);
 
  private:
   static constexpr size_t kCountAt = 0, kRoomAt = 2, kBeginAt = 4, kEndAt = 6, kHead = 8;

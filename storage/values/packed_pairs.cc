@@ -230,16 +230,28 @@ size_t PackedPairs::OutsideBytes() const {
   return bytes;
 }
 
-void PackedPairs::ShareOutside() const {
+template <typename F>
+void PackedPairs::ForEachOutside(F&& fn) const {
   if (!has_outside()) return;
   const uint32_t count = size();
   for (uint32_t place = 0; place < count; ++place) {
-    const char* const pair = PairAt(place);
+    char* const pair = const_cast<char*>(PairAt(place));
     const auto head = static_cast<uint8_t>(*pair);
     if ((head & (kLong | kApart)) != (kLong | kApart)) continue;
-    const char* const pointer = pair + kLongHead + ((head & kTimed) != 0 ? sizeof(UnixMillis) : 0);
-    const_cast<Outside*>(Outside::At(pointer))->owners.fetch_add(1, std::memory_order_relaxed);
+    char* const pointer = pair + kLongHead + ((head & kTimed) != 0 ? sizeof(UnixMillis) : 0);
+    fn(const_cast<Outside*>(Outside::At(pointer)), pointer);
   }
+}
+
+void PackedPairs::ShareOutside() const {
+  ForEachOutside([](Outside* outside, char*) { outside->owners.fetch_add(1, std::memory_order_relaxed); });
+}
+
+void PackedPairs::RelocateOutside(Relocator* relocator) {
+  ForEachOutside([relocator](Outside* outside, char* pointer) {
+    outside = relocator->RelocateOwned(outside, outside->owners);
+    std::memcpy(pointer, static_cast<const void*>(&outside), sizeof(void*));
+  });
 }
 
 void PackedPairs::DropOutside() const {

@@ -23,6 +23,7 @@
 #include <string_view>
 
 #include "storage/base/prefetch.h"
+#include "storage/base/relocator.h"
 #include "storage/base/types.h"
 
 namespace skein::storage {
@@ -106,6 +107,7 @@ class PackedPairs {
   static size_t BytesOutside(const FieldValue& pair);
   void ShareOutside() const;
   void DropOutside() const;
+  void RelocateOutside(Relocator* relocator);
 
  private:
   static constexpr size_t kCountAt = 0, kRoomAt = 2, kUsedAt = 4, kFlagsAt = 6, kHead = 8;
@@ -196,6 +198,9 @@ class PackedPairs {
   // Writes the pair in front of the others and returns how far before the end it begins. There is room.
   size_t Write(const FieldValue& pair, size_t size);
   static void DropPair(const char* pair);
+  // Calls fn(allocation, where the pointer to it is stored) for the pairs that stand outside.
+  template <typename F>
+  void ForEachOutside(F&& fn) const;
 
   char* at_;
 };

@@ -12,6 +12,7 @@
 #include <string_view>
 
 #include "storage/base/memory.h"
+#include "storage/base/relocator.h"
 
 namespace skein::storage {
 
@@ -29,6 +30,7 @@ class SharedBytes {
   static void Drop(SharedBytes* bytes) {
     if (bytes->owners_.fetch_sub(1, std::memory_order_acq_rel) == 1) std::free(bytes);
   }
+  [[nodiscard]] SharedBytes* Relocate(Relocator* relocator) { return relocator->RelocateOwned(this, owners_); }
   std::string_view view() const { return {bytes_, size_}; }
   // What the allocator gives for so many.
   static size_t Allocated(size_t size) { return AllocationSize(sizeof(SharedBytes) + size); }

@@ -3,7 +3,8 @@
 // Leaves are pieces of packed things; inner nodes have for each child a sum of what is below it. How the tree is
 // ordered, and when nodes are split and joined, is for the tree to say (storage/values/list_tree.h).
 //
-// A Piece has, as PackedElements: Make(at, room), room(), kMostRoom, ShareOutside() and DropOutside(). Thread: one
+// A Piece has, as PackedElements: Make(at, room), room(), kMostRoom, ShareOutside(), DropOutside() and
+// RelocateOutside(). Thread: one
 // changes a tree; whoever has a share in a node may read it and give it up.
 #ifndef SKEIN_STORAGE_VALUES_SHARED_NODES_H_
 #define SKEIN_STORAGE_VALUES_SHARED_NODES_H_
@@ -17,6 +18,7 @@
 #include <new>
 
 #include "storage/base/memory.h"
+#include "storage/base/relocator.h"
 
 namespace skein::storage {
 
@@ -129,6 +131,19 @@ struct SharedNodes {
   static Node* Own(Node** place) {
     // Pairs with the release of who dropped its share: what it read is read before this is changed.
     return (*place)->owners.load(std::memory_order_acquire) == 1 ? *place : Replace(place);
+  }
+
+  // Relocates the unshared nodes from this one down. See Relocator::VisitChildren.
+  static bool Relocate(Node** place, uint64_t* cursor, Relocator* relocator) {
+    if ((*place)->owners.load(std::memory_order_acquire) != 1) return true;
+    Node* const node = *place = relocator->Relocate(*place);
+    if (node->level == 0) {
+      static_cast<Leaf*>(node)->piece().RelocateOutside(relocator);
+      return true;
+    }
+    return relocator->VisitChildren(node->level, node->count, cursor, [&](uint32_t i) {
+      return Relocate(&static_cast<Inner*>(node)->children[i].node, cursor, relocator);
+    });
   }
 
   // Shows the pieces below a node in order, and drops the share in it bit by bit.

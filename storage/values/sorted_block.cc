@@ -142,6 +142,16 @@ void SortedBlock::ShareOutside(uint32_t begin, uint32_t end) const {
   }
 }
 
+void SortedBlock::RelocateOutside(Relocator* relocator) {
+  const uint32_t count = has_outside() ? size() : 0;
+  for (uint32_t i = 0; i < count; ++i) {
+    char* const payload = const_cast<char*>(PayloadAt(i));
+    if (static_cast<uint8_t>(*payload) != kOutsideLength) continue;
+    SharedBytes* const outside = OutsideAt(payload)->Relocate(relocator);
+    std::memcpy(payload + 1, static_cast<const void*>(&outside), sizeof(void*));
+  }
+}
+
 void SortedBlock::DropOutside(uint32_t begin, uint32_t end) const {
   if (!has_outside()) return;
   for (uint32_t i = begin; i < end; ++i) {

@@ -137,6 +137,7 @@ class SortedBlock {
   void ShareOutside(uint32_t begin, uint32_t end) const;
   void DropOutside() const { DropOutside(0, size()); }
   void DropOutside(uint32_t begin, uint32_t end) const;
+  void RelocateOutside(Relocator* relocator);
 
  private:
   static constexpr size_t kCountAt = 0, kRoomAt = 2, kUsedAt = 4, kFlagsAt = 6, kHead = 8;

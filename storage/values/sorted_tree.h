@@ -43,6 +43,9 @@ class SortedTree {
   // The share in `tree` becomes the only one in a tree of the same content: the same one, or another head over the same
   // nodes. Only then may it be changed.
   static SortedTree* Own(SortedTree* tree);
+  // Relocates the unshared nodes and index pages from `cursor` on, until the budget is spent. Returns where to go on.
+  // The cursor is 0 at the start and at the end.
+  uint64_t Relocate(uint64_t cursor, Relocator* relocator);
   // For a tree to read that will be read by one ForEach more: that gives up each piece as soon as it has been shown, so
   // that whoever changes the set meanwhile copies only what has not been read. Empty after it.
   void ReadOnce() { read_once_ = true; }
@@ -106,6 +109,7 @@ class SortedTree {
   // The node in this place, replaced by a copy if others have a share in it.
   Node* OwnNode(Node** place);
   Node* ReplaceNode(Node** place);
+  bool RelocateNode(Node** place, uint64_t* cursor, Relocator* relocator);
 
   // ---- Leaves by their numbers
   const Leaf* LeafOf(uint32_t number) const;

@@ -110,6 +110,30 @@ SortedTree::Node* SortedTree::ReplaceNode(Node** place) {
   return *place;
 }
 
+bool SortedTree::RelocateNode(Node** place, uint64_t* cursor, Relocator* relocator) {
+  if ((*place)->owners.load(std::memory_order_acquire) != 1) return true;
+  const uint64_t hits = relocator->hits();
+  Node* const node = *place = relocator->Relocate(*place);
+  if (node->level == 0) {
+    if (relocator->hits() != hits) SetLeaf(static_cast<Leaf*>(node));
+    static_cast<Leaf*>(node)->block().RelocateOutside(relocator);
+    return true;
+  }
+  auto* const inner = static_cast<Inner*>(node);
+  return relocator->VisitChildren(inner->level, inner->count, cursor, [&](uint32_t i) {
+    return RelocateNode(&inner->children[i].node, cursor, relocator);
+  });
+}
+
+uint64_t SortedTree::Relocate(uint64_t cursor, Relocator* relocator) {
+  // Set in the cursor of the index, which follows the nodes. No node has enough children to set it.
+  constexpr uint64_t kInIndex = uint64_t{1} << 63;
+  if (owners_.load(std::memory_order_acquire) != 1) return 0;
+  if (cursor < kInIndex && !RelocateNode(&root_, &cursor, relocator)) return cursor;
+  const size_t page = index_.Relocate(cursor < kInIndex ? 0 : cursor - kInIndex, relocator);
+  return page == 0 ? 0 : kInIndex + page;
+}
+
 // ---- Showing -------------------------------------------------------------------------------------------------------
 
 void SortedTree::Show(const Node* node, uint64_t begin, uint64_t end, bool backwards, Visit fn) {

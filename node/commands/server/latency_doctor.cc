@@ -90,7 +90,8 @@ const std::vector<Advice>& AllAdvice() {
       {{kLogWrite, kSyncWait}, AboutDisk},
       {{kSyncWait, kReplicaWait}, AboutCommit},
       {{kLoopTurn}, AboutTurns},
-      {{kFastCommand, kExpireCycle, kEvictionCycle, kEvictionDelete, kSnapshotStep}, AboutProcessor},
+      {{kFastCommand, kExpireCycle, kEvictionCycle, kEvictionDelete, kSnapshotStep, kActiveDefragCycle},
+       AboutProcessor},
   };
   return *all;
 }

@@ -84,7 +84,7 @@ void WriteMemoryInfo(const InfoView& v) {
   v.Line("mem_aof_buffer", v.figures->pending_bytes());
   v.Line("mem_allocator", AllocatorName());
   v.Line("mem_overhead_db_hashtable_rehashing", 0);  // tables grow one bucket at a time, without a second copy
-  v.Line("active_defrag_running", 0);
+  v.Line("active_defrag_running", v.total.defrag_cpu_percent);
   v.Line("lazyfree_pending_objects", v.figures->Sum(&ShardFigures::lazyfree_pending));
   v.Line("lazyfreed_objects", v.figures->Sum(&ShardFigures::lazyfreed));
 }

@@ -4,7 +4,7 @@
 #include <atomic>
 #include <optional>
 
-#include "node/commands/server/allocator.h"
+#include "node/util/allocator.h"
 #include "storage/keyspace/reclaimer.h"
 
 namespace skein::node {

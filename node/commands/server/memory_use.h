@@ -6,9 +6,9 @@
 #include <cstdint>
 #include <optional>
 
-#include "node/commands/server/allocator.h"
 #include "node/commands/server/memory_peak.h"
 #include "node/commands/server/server_figures.h"
+#include "node/util/allocator.h"
 
 namespace skein::node {
 

@@ -81,6 +81,14 @@ LoopStats Figures::Total() const {
     sum.expire_slices_cut += s.expire_slices_cut;
     sum.over_maxmemory_ms += s.over_maxmemory_ms;
     sum.over_maxmemory_now_ms += s.over_maxmemory_now_ms;
+    sum.defrag_hits += s.defrag_hits;
+    sum.defrag_misses += s.defrag_misses;
+    sum.defrag_key_hits += s.defrag_key_hits;
+    sum.defrag_key_misses += s.defrag_key_misses;
+    sum.defrag_write_holds += s.defrag_write_holds;
+    sum.defrag_ms = std::max(sum.defrag_ms, s.defrag_ms);
+    sum.defrag_now_ms = std::max(sum.defrag_now_ms, s.defrag_now_ms);
+    sum.defrag_cpu_percent = std::max(sum.defrag_cpu_percent, s.defrag_cpu_percent);
     sum.payloads_checked += s.payloads_checked;
     sum.commit_waits.Join(s.commit_waits);
     sum.commit_failures += s.commit_failures;

@@ -11,11 +11,11 @@
 #include "node/commands/key_specs.h"
 #include "node/commands/parse.h"
 #include "node/commands/rows.h"
-#include "node/commands/server/allocator.h"
 #include "node/commands/server/memory_use.h"
 #include "node/commands/server/server.h"
 #include "node/commands/server/server_figures.h"
 #include "node/config/config.h"
+#include "node/util/allocator.h"
 
 namespace skein::node {
 namespace {

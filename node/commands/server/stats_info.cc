@@ -98,19 +98,23 @@ void EventLoopStats(const InfoView& v, const RecentFigures& recent) {
          static_cast<uint64_t>(recent.turns == 0 ? 0 : recent.busy_nanos / recent.turns / 1000));
 }
 
-// These count what never happens here: there are no forks, writable replicas, replicated commands that could fail,
-// active defragmentation or I/O threads.
+void DefragStats(const InfoView& v) {
+  const LoopStats& t = v.total;
+  v.Line("active_defrag_hits", t.defrag_hits);
+  v.Line("active_defrag_misses", t.defrag_misses);
+  v.Line("active_defrag_key_hits", t.defrag_key_hits);
+  v.Line("active_defrag_key_misses", t.defrag_key_misses);
+  v.Line("total_active_defrag_time", t.defrag_ms);
+  v.Line("current_active_defrag_time", t.defrag_now_ms);
+}
+
+// These count what never happens here: there are no forks, writable replicas, replicated commands that could fail or
+// I/O threads.
 constexpr std::string_view kAlwaysZero[] = {
     "latest_fork_usec",
     "total_forks",
     "slave_expires_tracked_keys",
     "unexpected_error_replies",
-    "active_defrag_hits",
-    "active_defrag_misses",
-    "active_defrag_key_hits",
-    "active_defrag_key_misses",
-    "total_active_defrag_time",
-    "current_active_defrag_time",
     "io_threaded_reads_processed",
     "io_threaded_writes_processed",
     "io_threaded_total_prefetch_batches",
@@ -136,6 +140,7 @@ void SkeinStats(const InfoView& v) {
   v.Line("commit_failures", t.commit_failures);
   v.Line("writes_refused", t.writes_refused);
   v.Line("wait_timeouts", t.wait_timeouts);
+  v.Line("active_defrag_write_holds", t.defrag_write_holds);
 }
 
 }  // namespace
@@ -148,6 +153,7 @@ void WriteStatsInfo(const InfoView& v) {
   TrackingStats(v);
   AclStats(v);
   EventLoopStats(v, recent);
+  DefragStats(v);
   for (const std::string_view field : kAlwaysZero) v.Line(field, 0);
   SkeinStats(v);
 }

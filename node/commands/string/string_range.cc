@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <cstdint>
 
+#include "node/api/value_references.h"
 #include "node/commands/lookup.h"
 #include "node/commands/parse.h"
 #include "node/commands/string/string.h"
@@ -30,7 +31,13 @@ void RunGet(Call& call) {
   const Entry* entry = FindToRead(call, call.key(1));
   if (entry == nullptr) return call.reply->Null();
   if (!CheckString(call, *entry)) return;
-  ReplyWhole(call, *entry);
+  if (call.references == nullptr || !entry->is_large_string() || entry->string_size() < ValueReferences::kMinSize) {
+    return ReplyWhole(call, *entry);
+  }
+  call.reply->BulkHead(entry->string_size());
+  if (call.reply->overflowed()) return;
+  call.references->Append(*entry, call.reply->buffer());
+  call.reply->Raw("\r\n");
 }
 
 void RunMget(Call& call) {

@@ -1,4 +1,4 @@
-#include "node/commands/server/allocator.h"
+#include "node/util/allocator.h"
 
 #include <malloc.h>
 #include <unistd.h>
@@ -35,9 +35,19 @@ std::optional<AllocatorFigures> ReadAllocator() {
   if (!Read("stats.allocated", &allocated) || !Read("stats.active", &active) || !Read("stats.resident", &resident)) {
     return std::nullopt;
   }
-  size_t muzzy_pages = 0;
+  size_t muzzy_pages = 0, dirty_pages = 0;
+  Read("stats.arenas.4096.pdirty", &dirty_pages);
   Read("stats.arenas.4096.pmuzzy", &muzzy_pages);  // 4096: all arenas
-  return AllocatorFigures{allocated, active, resident, muzzy_pages * static_cast<uint64_t>(sysconf(_SC_PAGESIZE))};
+  const auto page = static_cast<uint64_t>(sysconf(_SC_PAGESIZE));
+  return AllocatorFigures{allocated, active, resident, muzzy_pages * page, dirty_pages * page};
+}
+
+uint64_t AllocatedByThread() {
+  thread_local const uint64_t* const counter = [] {
+    uint64_t* address = nullptr;
+    return HasJemalloc() && Read("thread.allocatedp", &address) ? address : nullptr;
+  }();
+  return counter == nullptr ? 0 : *counter;
 }
 
 ThreadGrowth TakeThreadGrowth() {

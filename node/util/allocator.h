@@ -1,6 +1,6 @@
 // What the process' memory allocator and the operating system say of its memory. Any thread.
-#ifndef SKEIN_NODE_COMMANDS_SERVER_ALLOCATOR_H_
-#define SKEIN_NODE_COMMANDS_SERVER_ALLOCATOR_H_
+#ifndef SKEIN_NODE_UTIL_ALLOCATOR_H_
+#define SKEIN_NODE_UTIL_ALLOCATOR_H_
 
 #include <cstdint>
 #include <optional>
@@ -13,6 +13,7 @@ struct AllocatorFigures {
   uint64_t active = 0;     // bytes of the pages they lie in
   uint64_t resident = 0;   // bytes of pages that the allocator keeps mapped
   uint64_t muzzy = 0;      // bytes of free pages that the system may take back
+  uint64_t dirty = 0;      // bytes of free pages that are still resident
 };
 
 // With jemalloc linked; sanitizer builds have an allocator that keeps no such figures.
@@ -22,6 +23,8 @@ struct ThreadGrowth {
   int64_t peak = 0, now = 0;
 };
 ThreadGrowth TakeThreadGrowth();
+// Bytes that the calling thread has allocated so far, freed or not; 0 if unknown. Costs next to nothing.
+uint64_t AllocatedByThread();
 // "jemalloc-5.3.0", "libc".
 std::string AllocatorName();
 // The allocator's own report; empty if it has none.
@@ -36,4 +39,4 @@ uint64_t SystemMemory();
 
 }  // namespace skein::node
 
-#endif  // SKEIN_NODE_COMMANDS_SERVER_ALLOCATOR_H_
+#endif  // SKEIN_NODE_UTIL_ALLOCATOR_H_

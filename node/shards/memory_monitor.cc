@@ -1,0 +1,72 @@
+#include "node/shards/memory_monitor.h"
+
+#include <pthread.h>
+
+#include <algorithm>
+#include <chrono>
+#include <optional>
+
+#include "node/util/allocator.h"
+#include "node/util/clock.h"
+
+namespace skein::node {
+
+MemoryMonitor::MemoryMonitor() {
+  if (ReadAllocator().has_value()) thread_ = std::thread([this] { Run(); });
+}
+
+MemoryMonitor::~MemoryMonitor() {
+  stop_ = true;
+  parker_.Wake(storage::Parker::kPause);
+  if (thread_.joinable()) thread_.join();
+}
+
+void MemoryMonitor::Check(uint64_t maxmemory) {
+  maxmemory_ = maxmemory;
+  check_ = true;
+  parker_.Wake(storage::Parker::kSleep);
+}
+
+uint64_t MemoryMonitor::Measure() {
+  const uint64_t count = measurements() + 2;  // the next one may have begun already
+  for (uint64_t wanted = wanted_; wanted < count && !wanted_.compare_exchange_weak(wanted, count);) {
+  }
+  parker_.Wake(storage::Parker::kSleep);
+  return count;
+}
+
+void MemoryMonitor::Run() {
+  constexpr std::chrono::milliseconds kPeriod{1000}, kRest{4};
+  pthread_setname_np(pthread_self(), "memory-monitor");
+  uint64_t measured_resident = 0;
+  int64_t measured_ms = ReadMonoMs();
+  while (!stop_) {
+    check_ = false;
+    const uint64_t resident = ResidentBytes();
+    measured_resident = std::min(measured_resident, resident);
+    if (measurements() < wanted_ || resident >= measured_resident + Step(maxmemory_) ||
+        ReadMonoMs() >= measured_ms + kPeriod.count()) {
+      TakeMeasurement(resident);
+      measured_resident = ResidentBytes();
+      measured_ms = ReadMonoMs();
+    }
+    parker_.Prepare(storage::Parker::kPause);
+    stop_ || measurements() < wanted_ ? parker_.Cancel() : parker_.Park(kRest);
+    parker_.Prepare(storage::Parker::kSleep);
+    stop_ || check_ || measurements() < wanted_ ? parker_.Cancel() : parker_.Park(kPeriod);
+  }
+}
+
+void MemoryMonitor::TakeMeasurement(uint64_t resident) {
+  constexpr uint64_t kMiB = uint64_t{1} << 20;
+  const AllocatorFigures figures = ReadAllocator().value_or(AllocatorFigures());
+  allocated_.store(figures.allocated, std::memory_order_relaxed);
+  fragmented_.store(figures.active - std::min(figures.active, figures.allocated), std::memory_order_relaxed);
+  measurements_.fetch_add(1, std::memory_order_release);
+  // Otherwise the allocator keeps free pages for up to ten seconds.
+  const uint64_t limit = maxmemory_;
+  if (limit != 0 && resident > limit + limit / 32 + 32 * kMiB && figures.dirty > limit / 128 + 8 * kMiB)
+    PurgeAllocator();
+}
+
+}  // namespace skein::node

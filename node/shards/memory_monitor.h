@@ -1,0 +1,45 @@
+// A thread that measures the allocator's fragmentation, and returns free pages to the system at once when resident
+// memory exceeds maxmemory. Both take too long for a loop. Without jemalloc it does nothing.
+#ifndef SKEIN_NODE_SHARDS_MEMORY_MONITOR_H_
+#define SKEIN_NODE_SHARDS_MEMORY_MONITOR_H_
+
+#include <atomic>
+#include <cstdint>
+#include <thread>
+
+#include "storage/base/parker.h"
+
+namespace skein::node {
+
+// Any thread.
+class MemoryMonitor {
+ public:
+  MemoryMonitor();
+  ~MemoryMonitor();
+
+  // Measures soon if resident memory has changed. It measures once per second in any case.
+  void Check(uint64_t maxmemory);
+  // Measures soon. Returns the count that measurements() reaches with a result that is later than this call.
+  uint64_t Measure();
+
+  uint64_t measurements() const { return measurements_.load(std::memory_order_acquire); }
+  uint64_t allocated() const { return allocated_.load(std::memory_order_relaxed); }
+  // Unused bytes in pages that also hold allocations.
+  uint64_t fragmented() const { return fragmented_.load(std::memory_order_relaxed); }
+
+  // The growth of memory after which Check is due.
+  static uint64_t Step(uint64_t maxmemory) { return (uint64_t{2} << 20) + maxmemory / 512; }
+
+ private:
+  void Run();
+  void TakeMeasurement(uint64_t resident);
+
+  std::atomic<uint64_t> maxmemory_{0}, wanted_{0}, measurements_{0}, allocated_{0}, fragmented_{0};
+  std::atomic<bool> check_{false}, stop_{false};
+  storage::Parker parker_;
+  std::thread thread_;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_SHARDS_MEMORY_MONITOR_H_
