@@ -44,6 +44,8 @@ absl::Status ReadClusterStatus(Connection& connection, NodeStatus* node) {
   node->primary = myself->is_primary();
   node->primary_id = myself->primary_id;
   node->slots = myself->slots;
+  node->migrating = myself->migrating;
+  node->importing = myself->importing;
   node->epoch = InfoNumber(info.text, "cluster_current_epoch");
   node->cluster_state = InfoField(info.text, "cluster_state");
   node->quorum_state = InfoField(info.text, "cluster_quorum_state");

@@ -1,7 +1,8 @@
-// What each node reports about itself, for `skein-admin status`.
+// What each node reports about itself, for `skein-admin status` and `doctor`.
 #ifndef SKEIN_OPS_ADMIN_NODE_STATUS_H_
 #define SKEIN_OPS_ADMIN_NODE_STATUS_H_
 
+#include <chrono>
 #include <cstdint>
 #include <string>
 #include <vector>
@@ -9,6 +10,9 @@
 #include "ops/admin/base/cluster_map.h"
 
 namespace skein::admin {
+
+// For Access: a node that takes longer to answer is not worth waiting for.
+inline constexpr std::chrono::seconds kStatusTimeout{3};
 
 struct NodeStatus {
   enum class State : uint8_t { kDown, kSilent, kLoading, kUp };
@@ -25,6 +29,8 @@ struct NodeStatus {
   bool following = false;  // a replica whose link is up
   int64_t offset = 0;
   Slots slots;
+  Slots migrating;  // key by key
+  Slots importing;
   int64_t keys = 0;
   int64_t memory = 0;
   int64_t clients = 0;

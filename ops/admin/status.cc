@@ -19,7 +19,6 @@ namespace {
 
 using NodeStatuses = std::vector<NodeStatus>;
 
-constexpr std::chrono::seconds kStatusTimeout{3};
 constexpr int kSlotBarCells = 32;
 
 struct Totals {

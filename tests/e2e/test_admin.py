@@ -11,6 +11,7 @@ from typing import Any, Callable
 import pytest
 
 import harness
+import mixed_data
 import process
 import scaled
 import test_formation
@@ -108,6 +109,36 @@ def test_status_and_doctor_follow_the_cluster(make_cluster: Factory) -> None:
     nodes[1].freeze()
     assert {node["address"]: node["health"] for node in admin_json("status", at(nodes[0]), code=1)["nodes"]} == {
         at(nodes[0]): "cluster fail", at(nodes[1]): "does not answer", at(nodes[2]): "down"}
+
+
+@pytest.mark.parametrize("marks", [("IMPORTING", "MIGRATING"), ("IMPORTING",), ("MIGRATING",)], ids="-".join)
+def test_doctor_finds_a_half_migrated_slot(make_cluster: Factory, marks: tuple[str, ...]) -> None:
+    source, target, _ = nodes = make_cluster(3)
+    slot = harness.key_slot("b")
+    source.call("MSET", "{b}1", 1, "{b}2", 2)
+    sides = {"IMPORTING": (target, source), "MIGRATING": (source, target)}
+    for mark in marks:
+        sides[mark][0].call("CLUSTER", "SETSLOT", slot, mark, sides[mark][1].node_id())
+    if "IMPORTING" in marks:
+        source.call("MIGRATE", "127.0.0.1", target.port, "{b}1", 0, 5000)
+    for node in nodes:
+        finding = admin_json("doctor", at(node), code=1)["findings"][0]
+        assert (finding["severity"], finding["code"]) == ("problem", "open-slots")
+        for mark, (marked, _) in sides.items():
+            assert ("%s on %s: %d" % (mark, at(marked), slot) in finding["text"]) == (mark in marks)
+    assert "1 problem," in admin("doctor", at(nodes[2]), code=1)
+    subprocess.run(finding["commands"][0].split(), stdin=subprocess.DEVNULL, timeout=60, check=True)
+    harness.await_whole(nodes)
+    assert "0 problems" in admin("doctor", at(nodes[2]))
+    with mixed_data.Router(source.port) as router:
+        assert router.call("MGET", "{b}1", "{b}2") == [b"1", b"2"]
+
+
+def test_doctor_names_a_primary_that_it_cannot_ask(make_cluster: Factory) -> None:
+    nodes = make_cluster(2)
+    nodes[1].call("CONFIG", "SET", "requirepass", "other")
+    finding = admin_json("doctor", at(nodes[0]))["findings"][-1]
+    assert finding["code"] == "open-slots-unknown" and at(nodes[1]) in finding["text"] and "NOAUTH" in finding["text"]
 
 
 @pytest.mark.parametrize("end", ["signal", "closed pipe"])

@@ -37,7 +37,7 @@ TEST(ReplyReader, RefusesWhatIsNotResp) {
 
 TEST(ClusterMap, ReadsClusterNodes) {
   const ClusterMap map = ClusterMap::Parse(
-                             "aaaaaa1 :7000@17000 myself,master - 0 0 1 connected 0-5 9 [9->-bbbbbb]\n"
+                             "aaaaaa1 :7000@17000 myself,master - 0 0 1 connected 0-5 9 [9->-bbbbbb] [12-<-b]\n"
                              "bbbbbb ::1:7001@17001,name,shard-id=x master,fail? - 0 0 2 connected 16383\n"
                              "aaaaaa2 10.0.0.1:7002@17002 slave bbbbbb 0 0 2 connected\n"
                              "cccccc 10.0.0.1:7002@17002 master,fail - 0 0 0 disconnected\n"
@@ -47,7 +47,8 @@ TEST(ClusterMap, ReadsClusterNodes) {
   EXPECT_EQ(map.nodes.size(), 4U);
   EXPECT_EQ(RangesText(map.Assigned()), "0-5 9 16383");
   EXPECT_EQ(map.Myself()->address.Text(), "host:7000");
-  EXPECT_TRUE(map.Owner(9)->open_slots);
+  EXPECT_EQ(RangesText(map.Owner(9)->migrating), "9");
+  EXPECT_EQ(RangesText(map.Owner(9)->importing), "12");
   EXPECT_EQ(map.Owner(6), nullptr);
   EXPECT_EQ(map.Primaries().size(), 2U);
   EXPECT_EQ(map.Named("[::1]:7001"), std::vector{map.Owner(16383)});

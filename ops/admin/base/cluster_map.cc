@@ -48,7 +48,9 @@ bool AddNode(std::string_view line, const Address& asked, std::vector<Node>* nod
   node.failed = flagged("fail") || flagged("noaddr");
   for (size_t i = kFirstSlotColumn; i < words.size(); ++i) {
     if (words[i].starts_with('[')) {
-      node.open_slots = true;
+      // [SLOT->-ID] or [SLOT-<-ID]
+      Slots& open = words[i].find("-<-") == std::string_view::npos ? node.migrating : node.importing;
+      if (const auto slot = ops::ParseNumber(words[i].substr(1, words[i].find('-') - 1), kSlots - 1)) open.set(*slot);
     } else if (!AddSlots(words[i], &node.slots)) {
       return false;
     }

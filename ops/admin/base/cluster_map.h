@@ -28,10 +28,12 @@ struct Node {
   std::string hostname;    // empty unless announced
   std::string primary_id;  // empty for a primary
   Slots slots;
-  bool myself = false;      // the node that was asked
-  bool failed = false;      // flagged fail or noaddr
-  bool open_slots = false;  // importing or migrating key by key; known only of `myself`
+  Slots migrating;      // key by key; known only of `myself`
+  Slots importing;      // likewise
+  bool myself = false;  // the node that was asked
+  bool failed = false;  // flagged fail or noaddr
 
+  bool open_slots() const { return migrating.any() || importing.any(); }
   bool is_primary() const { return primary_id.empty(); }
   // The ID of its primary, or its own.
   const std::string& shard() const { return is_primary() ? id : primary_id; }

@@ -26,12 +26,7 @@ absl::StatusOr<Claim> Claim::Parse(std::string_view nodes, const Address& asked)
     Claim claim;
     if (!map.nodes.empty() && map.nodes[0].is_primary()) claim.owned = map.nodes[0].slots;
     claim.epoch = ops::ParseNumber(words[kEpoch]).value_or(0);
-    for (size_t i = kFirstSlot; i < words.size(); ++i) {
-      // [SLOT->-ID] or [SLOT-<-ID]
-      if (!words[i].starts_with('[')) continue;
-      const auto slot = ops::ParseNumber(words[i].substr(1, words[i].find('-') - 1), kSlots - 1);
-      if (slot) claim.open.set(*slot);
-    }
+    if (!map.nodes.empty()) claim.open = map.nodes[0].migrating | map.nodes[0].importing;
     return claim;
   }
   return absl::InternalError(asked.Text() + ": CLUSTER NODES does not list the node itself");
