@@ -189,6 +189,7 @@ absl::Status RunImport(const Arguments& arguments, Output& output) {
     return absl::FailedPreconditionError(
         fmt::format("the source {} is a Skein node; use backup and restore to copy its data", arguments.operands()[0]));
   }
+  RETURN_IF_ERROR(target.Lock("import", arguments.dry_run(), &output));
   ASSIGN_OR_RETURN(const Reply command_list, source.links().Call(source.all()[0].address, {"COMMAND"}));
   const CommandTable commands(command_list);
   Patience patience(retry_limit, &output);

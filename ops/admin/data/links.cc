@@ -43,6 +43,7 @@ absl::StatusOr<Connection*> Links::Connect(const Place& place) {
   }
   const auto& [address, db] = place;
   ASSIGN_OR_RETURN(std::unique_ptr<Connection> connection, Connection::Open(address, access_));
+  if (check_) RETURN_IF_ERROR(check_(*connection));
   // Reading every key must not disturb eviction. Redis 7.0 refuses this.
   RETURN_IF_ERROR(connection->Try({"CLIENT", "NO-TOUCH", "ON"}).status());
   if (db != 0) {

@@ -3,6 +3,7 @@
 #define SKEIN_OPS_ADMIN_DATA_LINKS_H_
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <set>
@@ -52,6 +53,12 @@ class Links {
   // One command. An error reply becomes a status.
   absl::StatusOr<Reply> Call(const Address& address, const Words& words, uint32_t db = 0);
 
+  // Closes all connections. A new one is used only if `check` accepts it; otherwise its error fails the call.
+  void CheckNewConnections(std::function<absl::Status(Connection&)> check) {
+    check_ = std::move(check);
+    links_.clear();
+  }
+
   // The databases in which a connection to this server is open.
   std::vector<uint32_t> Databases(const Address& address) const;
   // The servers to which a connection has failed with requests in flight, since the last call.
@@ -68,6 +75,7 @@ class Links {
   absl::StatusOr<Connection*> Connect(const Place& place);
 
   Access access_;
+  std::function<absl::Status(Connection&)> check_;  // may be null
   std::map<Place, Link> links_;
   std::set<Address> broken_;
 };

@@ -149,7 +149,7 @@ absl::Status RunRestore(const Arguments& arguments, Output& output) {
                    RdbFiles::Open(operands.first(operands.size() - 1), arguments.Has("--skip-unsupported"), &output));
   ASSIGN_OR_RETURN(RdbContents contents, files.Verify());
   if (arguments.Has("--skip-functions")) contents.libraries.clear();
-  RETURN_IF_ERROR(target.primaries().Refresh());
+  RETURN_IF_ERROR(target.Lock("restore", arguments.dry_run(), &output));
   if (!replace && !merge)
     RETURN_IF_ERROR(target.CheckEmpty("pass --replace to delete its data, or --merge to keep it"));
   RETURN_IF_ERROR(target.CheckDatabases(contents.demand));

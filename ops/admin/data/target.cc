@@ -63,6 +63,15 @@ absl::StatusOr<Target> Target::Open(std::string_view operand, const Arguments& a
   return Target(std::move(primaries), max_payload);
 }
 
+absl::Status Target::Lock(std::string_view command, bool dry_run, Output* output) {
+  lock_ = std::make_unique<TargetLock>(command, dry_run, output);
+  primaries_.links().CheckNewConnections([lock = lock_.get()](Connection& link) { return lock->Acquire(link); });
+  // All tools ask the primaries in the same order, so the first primary decides between two that start together.
+  RETURN_IF_ERROR(primaries_.Refresh());
+  lock_->set_established();
+  return absl::OkStatus();
+}
+
 absl::Status Target::CheckEmpty(std::string_view advice) {
   ASSIGN_OR_RETURN(const std::vector<Reply> infos, primaries_.CallAll({"INFO", "keyspace"}));
   ASSIGN_OR_RETURN(const std::vector<Reply> lists, primaries_.CallAll({"FUNCTION", "LIST"}));

@@ -4,11 +4,13 @@
 
 #include <chrono>
 #include <cstdint>
+#include <memory>
 #include <span>
 #include <string_view>
 #include <vector>
 
 #include "ops/admin/data/primaries.h"
+#include "ops/admin/data/target_lock.h"
 #include "storage/base/types.h"
 #include "storage/rdb/libraries.h"
 
@@ -32,6 +34,10 @@ class Target {
   // FailedPrecondition unless it is Skein.
   static absl::StatusOr<Target> Open(std::string_view operand, const Arguments& arguments);
 
+  // Refreshes the primaries and takes a TargetLock on each, now and at every reconnect. Call it once, before the
+  // checks.
+  absl::Status Lock(std::string_view command, bool dry_run, Output* output);
+
   // These fail with FailedPrecondition. `advice` ends the message.
   absl::Status CheckEmpty(std::string_view advice);
   absl::Status CheckDatabases(const Demand& demand);
@@ -54,6 +60,7 @@ class Target {
  private:
   Target(Primaries primaries, uint64_t max_payload) : primaries_(std::move(primaries)), max_payload_(max_payload) {}
 
+  std::unique_ptr<TargetLock> lock_;
   Primaries primaries_;
   uint64_t max_payload_;
 };
