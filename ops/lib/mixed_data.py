@@ -16,6 +16,9 @@ Command = Sequence[Any]
 FAR_FUTURE_MS = 4_000_000_000_000
 COUNTERS = 200
 LOG = "log"  # a list to which Writer appends consecutive numbers
+# The list then continues in another key. The largest value determines the memory of skein-admin import, so it must not
+# grow with the duration of a benchmark.
+LOG_KEY_ENTRIES = 20000
 READERS: dict[bytes, list[Any]] = {
     b"string": ["GET"], b"hash": ["HGETALL"], b"list": ["LRANGE", 0, -1], b"set": ["SMEMBERS"],
     b"zset": ["ZRANGE", 0, -1, "WITHSCORES"], b"stream": ["XRANGE", "-", "+"]}
@@ -117,6 +120,10 @@ def content(primaries: Iterable[launcher.Server], db: int = 0) -> dict[bytes, An
     return dict(entry for server in primaries for entry in entries(server, db))
 
 
+def log_key(entry: int) -> str:
+    return LOG if entry < LOG_KEY_ENTRIES else "%s:%d" % (LOG, entry // LOG_KEY_ENTRIES)
+
+
 class Writer(threading.Thread):
     """Increments counters, appends to LOG, and rewrites, expires and deletes the keys of fill(), until a write blocks.
 
@@ -168,8 +175,9 @@ class Writer(threading.Thread):
         counter = "counter:%d" % self.random.randrange(COUNTERS)
         router.call("INCR", counter)
         self.counted[counter] += 1
-        # The log soon counts as a large key, but then grows slowly: the largest value determines the tool's memory.
-        router.call("RPUSH", LOG, str(self.logged).zfill(200 if self.logged < 500 else 0))
+        # The padding soon makes it a large key, on which the tool repeats commands.
+        padding = 200 if self.logged % LOG_KEY_ENTRIES < 500 else 0
+        router.call("RPUSH", log_key(self.logged), str(self.logged).zfill(padding))
         self.logged += 1
         commands: list[Command] = []
         for index in self.random.sample(range(self.keys), 8):
@@ -185,6 +193,7 @@ class Writer(threading.Thread):
         """How many acknowledged increments and appends the server lacks, has twice, or has out of order."""
         with Router(port) as router:
             counts = router.run([["GET", counter] for counter in self.counted])
-            log = [int(number) for number in router.call("LRANGE", LOG, 0, -1)]
+            log = [int(number) for first in range(0, self.logged + 1, LOG_KEY_ENTRIES)
+                   for number in router.call("LRANGE", log_key(first), 0, -1)]
         return (sum(abs(int(count or 0) - wanted) for count, wanted in zip(counts, self.counted.values()))
                 + abs(len(log) - self.logged) + sum(number != index for index, number in enumerate(log)))
