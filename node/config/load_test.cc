@@ -143,7 +143,7 @@ TEST(Load, KnownToRedisIsKnownHere) {
   Config config;
   const absl::Status status = LoadText(
       "tcp-backlog 511\nreplica-read-only yes\nrepl-diskless-sync-delay 5\nslave-priority 100\n"
-      "hash-max-ziplist-entries 512\nlua-time-limit 5000\nactivedefrag no\nsupervised no\ntls-port 0\n"
+      "hash-max-ziplist-entries 512\nlua-time-limit 5000\nactiverehashing yes\nsupervised no\ntls-port 0\n"
       "io-threads 4\nreplicaof no one\nproc-title-template \"{title} {listen-addr} {server-mode}\"\n"
       "PORT 7000\nlatency-tracking yes\nserver_cpulist \"\"\n",
       "f.conf", &config);

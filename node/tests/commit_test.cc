@@ -134,6 +134,24 @@ TEST_P(Commit, RepliesThatWaitForABrokenLogGetTheReason) {
   EXPECT_TRUE(Await([&] { return client.Ask({"SET", key, "4"}) == "+OK\r\n"; }));
 }
 
+TEST_P(Commit, ALargeValueBehindAFailedReplyArrivesWhole) {
+  const uint32_t shard = shards_ - 1;
+  const std::string key = KeyOfShard(shard, shards_), large = "large";
+  const std::string value(100'000, 'v');
+  const uint32_t large_shard = storage::KeySlot(large) % shards_;
+  TestClient client(node_);
+  client.Send(TestClient::Encode({"SET", large, value}));
+  Settle(large_shard, 0);
+  node_.log(large_shard).Advance();
+  ASSERT_EQ(client.ReadReply(), "+OK\r\n");
+  const storage::Lsn before = node_.log(shard).kicked();
+  client.Send("SET " + key + " 1\r\nGET " + large + "\r\n");
+  Settle(shard, before);
+  node_.log(shard).SetMayWrite(absl::FailedPreconditionError("MISCONF broken"));
+  EXPECT_EQ(client.ReadReply(), "-MISCONF broken\r\n");
+  EXPECT_TRUE(client.ReadReply() == "$100000\r\n" + value + "\r\n");
+}
+
 TEST_P(Commit, ShutdownIsRefusedWhileDataCannotBeSaved) {
   const uint32_t shard = shards_ - 1;
   TestClient writer(node_), client(node_);

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <chrono>
+#include <future>
 #include <string>
 #include <thread>
 #include <utility>
@@ -77,6 +78,29 @@ TEST_F(SessionTls, LongPipelinesKeepTheirOrderOnAnyShape) {
     });
   }
   for (std::thread& t : threads) t.join();
+}
+
+TEST_F(SessionTls, ClientsThatAreReadableTogetherGetTheirOwnReplies) {
+  TestNode node(Options());
+  std::vector<SecureClient> clients;
+  for (int i = 0; i < 40; ++i) ASSERT_EQ(clients.emplace_back(node.node().tls_port(), &site_).Ask({"PING"}), "+PONG");
+  // From one small record to several, and to more than one read of a batch takes.
+  const auto text = [](size_t i) { return std::string(i * i * i / 2, static_cast<char>('a' + i)); };
+  std::promise<void> stands, goes_on;
+  node.node().OnLoop(0, [&stands, wait = goes_on.get_future().share()](LoopImpl&) {
+    stands.set_value();
+    wait.wait();
+  });
+  stands.get_future().wait();
+  for (size_t i = 0; i < clients.size(); ++i) {
+    clients[i].Send(TestClient::Encode({"ECHO", text(i)}));
+    if (i % 3 == 0) clients[i].EndSending();
+  }
+  goes_on.set_value();
+  for (size_t i = 0; i < clients.size(); ++i) {
+    EXPECT_TRUE(clients[i].Read(Bulk(text(i)).size()) == Bulk(text(i))) << i;
+    EXPECT_EQ(i % 3 == 0 ? clients[i].ReadLine() : clients[i].Ask({"PING"}), i % 3 == 0 ? "<end>" : "+PONG");
+  }
 }
 
 TEST_F(SessionTls, LargeValuesGoBothWays) {

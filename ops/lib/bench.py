@@ -1,8 +1,9 @@
 """ops/bench: compares Skein with Redis 8.8 and Valkey 9.1 on this machine.
 
-  ops/bench            SET and GET at pipeline 1, 16 and 64: requests per second, server CPU time, p99 latency
-  ops/bench loads      22 everyday loads: few and many clients, large values, TLS, an AOF, a replica, eviction, and
-                       default settings against the peers with io-threads; --only set-1m,tls-get
+  ops/bench            loads, then throughput; only the latter if one of its options is given
+  ops/bench loads      22 everyday loads: few and many clients, large values, TLS, an AOF, a replica, eviction. With one
+                       loop, and with default settings against the peers with io-threads too; --only set-1m,tls-get
+  ops/bench throughput SET and GET at pipeline 1, 16 and 64: requests per second, server CPU time, p99 latency
   ops/bench commands   server CPU time of each data command at pipeline 1 and 16; --only HSET,HGET
   ops/bench scripts    server CPU time of a rate limiter, BLPOP wake-ups, a job queue, and blocked clients;
                        --only limiter,handover,queue,waiters
@@ -132,12 +133,13 @@ def throughput(options: argparse.Namespace) -> Row:
 def main() -> int:
     parser = argparse.ArgumentParser(prog="ops/bench", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("what", nargs="?", default="throughput",
+    parser.add_argument("what", nargs="?",
                         choices=("throughput", "commands", "memory", "stalls", "always", "everysec", "snapshot",
                                  "storm", "fullsync", "follow", "replica", "recovery", "scripts", "migration",
                                  "threads", "acl", "quorum", "import", "loads", "all"))
     parser.add_argument("--quick", action="store_true", help="an eighth of the work: a first look")
     parser.add_argument("--json", action="store_true", help="results as JSON on standard output, instead of tables")
+    parser.add_argument("--chart", metavar="FILE", help="with loads: also write a chart, as SVG")
     parser.add_argument("--pairs", type=int, help="rounds (5; 2 with --quick)")
     parser.add_argument("--layouts", default="1x1,1x4,2x2", metavar="LxS,...",
                         help="client loops x storage shards to measure (1x1,1x4,2x2)")
@@ -162,6 +164,9 @@ def main() -> int:
     parser.add_argument("--load-pipeline", type=int, default=1, metavar="P", help="with snapshot: of the writes (1)")
     parser.add_argument("--no-install", action="store_true", help="do not look for missing packages")
     options = parser.parse_args()
+    for_throughput = ("layouts", "pipelines", "keys", "clients", "appendfsync")
+    with_loads = options.what is None and all(getattr(options, x) == parser.get_default(x) for x in for_throughput)
+    options.what = options.what or "throughput"
     options.pairs = options.pairs or (2 if options.quick else 5)
     options.memory_keys = [options.keys] if options.keys else ([1000000] if options.quick else [1000000, 10000000])
     options.memory_fields = options.keys or 500000
@@ -207,7 +212,7 @@ def main() -> int:
              "recovery": bench_log.recovery, "scripts": bench_scripts.scripts, "migration": bench_migration.migration,
              "threads": bench_threads.threads, "acl": bench_acl.acl, "quorum": bench_quorum.quorum,
              "import": bench_import.live_import, "loads": bench_loads.loads}
-    parts = every.values() if options.what == "all" else [every[options.what]]
+    parts = every.values() if options.what == "all" else [every["loads"]] * with_loads + [every[options.what]]
     result: Row = {"load_before": busy}
     try:
         for part in parts:

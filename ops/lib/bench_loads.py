@@ -6,9 +6,10 @@ import csv
 import dataclasses
 import io
 import os
+import re
 import statistics
 import subprocess
-from typing import Sequence
+from typing import Self, Sequence
 
 import bench_log
 import bench_peers
@@ -21,6 +22,9 @@ from bench_peers import Directives, Row
 
 SERVER_CORE, CLIENT_CORE, BOTH_CORES = {0}, {1}, {0, 1}
 FIGURES = {"cpu_us_per_op": "CPU", "ops_per_second": "requests/s", "p99_ms": "p99"}
+# one_loop: the server has one core and the client the other. defaults: they share both, Skein has its default loops,
+# and the peers run with and without io-threads.
+LAYOUTS = ("one_loop", "defaults")
 AOF = {"appendonly": "yes", "auto-aof-rewrite-percentage": 0}
 
 
@@ -32,8 +36,7 @@ class Load:
     directives: Directives = dataclasses.field(default_factory=dict)
     tls: bool = False
     replica: bool = False
-    # On both cores, shared with the client: Skein with its default loops, the peers with and without io-threads.
-    threads: bool = False
+    threads: bool = False  # it is measured only with default settings
 
 
 LOADS = (
@@ -67,9 +70,26 @@ def names() -> set[str]:
     return {load.name.upper() for load in LOADS}
 
 
-def contestants(load: Load, folder: str, options: argparse.Namespace) -> list[servers.Server]:
-    if not load.threads:
-        some = bench_peers.contestants(folder, SERVER_CORE, options, load.directives)
+class BareServer(servers.Server):
+    """Moves the bytes of a load and does nothing else (node/net/bare_server_bench.cc)."""
+
+    def __init__(self, folder: str, load: Load) -> None:
+        super().__init__("bare", folder, SERVER_CORE, {},
+                         binary=os.environ.get("SKEIN_BARE_SERVER") or servers.built("//node/net:bare_server_bench"))
+        self.value_size = re.findall(r"-d (\d+)", "-d 64 " + load.arguments)[-1]
+
+    def command(self) -> list[str]:
+        return [self.binary, str(self.port), self.value_size]
+
+    def start(self) -> Self:
+        self.launch().await_condition(lambda: self.call("PING") == b"OK", "does not answer")
+        return self
+
+
+def contestants(load: Load, layout: str, folder: str, cores: set[int],
+                options: argparse.Namespace) -> list[servers.Server]:
+    if layout == "one_loop":
+        some = bench_peers.contestants(folder, cores, options, load.directives)
     else:
         some = bench_peers.contestants(folder, BOTH_CORES, options, load.directives, skein={})
         threaded = bench_peers.contestants(os.path.join(folder, "threaded"), BOTH_CORES, options, load.directives,
@@ -87,7 +107,7 @@ def contestants(load: Load, folder: str, options: argparse.Namespace) -> list[se
 
 def one_run(load: Load, server: servers.Server, arguments: str, requests: int) -> Row:
     """Returns the FIGURES. CPU time is that of the primary."""
-    cores = ",".join(map(str, BOTH_CORES if load.threads else CLIENT_CORE))
+    cores = ",".join(map(str, BOTH_CORES if server.cores == BOTH_CORES else CLIENT_CORE))
     address = [server.directives["tls-port"], "--tls", "--insecure"] if load.tls else [server.port]
     command = ["taskset", "-c", cores, "redis-benchmark", "-p", *address, "--csv", "-n", requests, "-r", 50000,
                "-d", 64, *arguments.split()]
@@ -102,14 +122,16 @@ def one_run(load: Load, server: servers.Server, arguments: str, requests: int) -
             "p99_ms": float(rows[0]["p99_latency_ms"])}
 
 
-def measure(load: Load, options: argparse.Namespace) -> Row:
+def measure(load: Load, layout: str, options: argparse.Namespace) -> Row:
     requests = load.requests // (8 if options.quick else 1)
     with bench_log.folder() as folder, contextlib.ExitStack() as stack:
-        some = stack.enter_context(bench_peers.running(contestants(load, folder, options)))
+        some = list(stack.enter_context(bench_peers.running(contestants(load, layout, folder, SERVER_CORE, options))))
         if load.replica:
-            replicas = bench_peers.contestants(os.path.join(folder, "replicas"), CLIENT_CORE, options, load.directives)
+            replicas = contestants(load, layout, os.path.join(folder, "replicas"), CLIENT_CORE, options)
             for primary, replica in zip(some, stack.enter_context(bench_peers.running(replicas))):
                 bench_replication.attach(primary, replica)
+        if layout == "one_loop" and not load.tls:
+            some.append(stack.enter_context(BareServer(os.path.join(folder, "bare"), load)))
         for server in some:  # writes the keys, and fills a cache
             one_run(load, server, load.arguments.replace("-t get", "-t set"),
                     load.requests if "maxmemory" in load.directives else requests)
@@ -117,36 +139,45 @@ def measure(load: Load, options: argparse.Namespace) -> Row:
         for _ in range(options.pairs):
             for server in some:
                 runs[server.name].append(one_run(load, server, load.arguments, requests))
-    return {"load": load.name,
+    bare = [run["cpu_us_per_op"] for run in runs.pop("bare", [])]
+    return {"bare_cpu_us_per_op": statistics.median(bare) if bare else None,
             **{figure: bench_peers.compare_figure(runs, figure, figure == "ops_per_second") for figure in FIGURES}}
 
 
 def show(row: Row, first: bool) -> None:
     if first:
         terminal.say()
-        terminal.say(terminal.paint("  %-18s%10s%13s   ratios: %s" % (
-            "", "CPU µs", "better peer", "".join("%-22s" % label for label in FIGURES.values())), "bold"))
-    cpu = row["cpu_us_per_op"]
-    ratios = ("%5.2f (%.2f to %.2f)  " % tuple(row[figure][name] for name in ("ratio", "low", "high"))
-              for figure in FIGURES)
-    terminal.say("  %-18s%10.2f%13.2f %9s%s" % (row["load"], cpu["medians"][bench_peers.SKEIN],
-                                                cpu["medians"][cpu["better_peer"]], "", "".join(ratios)))
+        terminal.say(terminal.paint("  %-18s%-10s%8s%13s%8s   ratios: %s" % (
+            "", "", "CPU µs", "better peer", "bare", "".join("%-22s" % label for label in FIGURES.values())), "bold"))
+    for layout in (layout for layout in LAYOUTS if layout in row):
+        cpu, bare = row[layout]["cpu_us_per_op"], row[layout]["bare_cpu_us_per_op"]
+        ratios = ("%5.2f (%.2f to %.2f)  " % tuple(row[layout][figure][name] for name in ("ratio", "low", "high"))
+                  for figure in FIGURES)
+        terminal.say("  %-18s%-10s%8.2f%13.2f%8s%10s%s" % (
+            row["load"], layout.replace("_", " "), cpu["medians"][bench_peers.SKEIN],
+            cpu["medians"][cpu["better_peer"]], "%.2f" % bare if bare else "", "", "".join(ratios)))
 
 
 def summary(rows: Sequence[Row]) -> Row:
-    ratios = {row["load"]: row["cpu_us_per_op"]["ratio"] for row in rows}
+    """Each load counts once: with one loop, if it has been measured so."""
+    ratios = {row["load"]: row.get("one_loop", row["defaults"])["cpu_us_per_op"]["ratio"] for row in rows}
     worst = min(ratios, key=ratios.__getitem__)
     return {"median": statistics.median(ratios.values()), "worst": ratios[worst], "worst_load": worst}
 
 
 def loads(options: argparse.Namespace) -> Row:
+    if options.chart:
+        import bench_chart  # matplotlib is needed only here, but before the run
     rows: list[Row] = []
     for load in LOADS:
         if options.what == "loads" and options.only and load.name.upper() not in options.only:
             continue
-        rows.append(measure(load, options))
+        layouts = ("defaults",) if load.threads else LAYOUTS
+        rows.append({"load": load.name, **{layout: measure(load, layout, options) for layout in layouts}})
         if not options.json:
             show(rows[-1], first=len(rows) == 1)
+    if options.chart:
+        bench_chart.save(rows, options.chart)
     overall = summary(rows)
     if not options.json:
         bench_peers.show_notes(

@@ -1,5 +1,6 @@
 """Servers to measure: Skein and redis-server, pinned, each as a cluster node that owns all slots."""
 
+import functools
 import os
 import pathlib
 import shutil
@@ -13,13 +14,17 @@ import resp
 SLOTS = launcher.SLOTS
 
 
+@functools.cache
+def built(target: str) -> str:
+    """Builds a program, and returns its path."""
+    if bazel.build("-c", "opt", target) != 0:
+        raise RuntimeError("the build failed")
+    return str(pathlib.Path(bazel.query("info", "-c", "opt", "bazel-bin")[0], *target.lstrip("/").split(":")))
+
+
 def built_node():
     """The node's binary: SKEIN_NODE as it is, or built now."""
-    if os.environ.get("SKEIN_NODE"):
-        return os.environ["SKEIN_NODE"]
-    if bazel.build("-c", "opt", "//node:skein-node") != 0:
-        raise RuntimeError("the build failed")
-    return str(pathlib.Path(bazel.query("info", "-c", "opt", "bazel-bin")[0]) / "node" / "skein-node")
+    return os.environ.get("SKEIN_NODE") or built("//node:skein-node")
 
 
 class Server(launcher.Server):

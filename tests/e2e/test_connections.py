@@ -204,17 +204,22 @@ def test_silent_clients_are_closed_by_timeout(make_node):
 def test_keepalive_is_set_on_every_connection(make_node):
     """Half-open connections are found by the kernel: by keep-alive probes, at the interval that was configured."""
     node = make_node(cluster_bootstrap="yes", tcp_keepalive=77).start()
-    with node.client() as client:
-        client.call("PING")
-        peer = "%04X" % client.socket.getsockname()[1]
-        with open("/proc/net/tcp", encoding="ascii") as file:
-            rows = [line.split() for line in file.read().splitlines()[1:]]
-        row = next(row for row in rows
-                   if row[1].endswith(":%04X" % node.port) and row[2].endswith(":" + peer))
-        timer, jiffies = row[5].split(":")
-        # Timer 02 is keep-alive; it runs out within the interval.
-        assert timer == "02"
-        assert 0 < int(jiffies, 16) <= 77 * 100 + 100
+    # Later connections inherit the setting from the listening socket.
+    for seconds in (77, 77, 500, 500, 0, 0):
+        node.call("CONFIG", "SET", "tcp-keepalive", seconds)
+        with node.client() as client:
+            client.call("PING")
+            peer = "%04X" % client.socket.getsockname()[1]
+
+            def timer():
+                with open("/proc/net/tcp", encoding="ascii") as file:
+                    rows = [line.split() for line in file.read().splitlines()[1:]]
+                return next(row[5].split(":") for row in rows
+                            if row[1].endswith(":%04X" % node.port) and row[2].endswith(":" + peer))
+
+            # Timer 02 is keep-alive; it runs out within the interval.
+            assert process.wait_until(lambda: timer()[0] == ("02" if seconds else "00"), 10)
+            assert (seconds - 60) * 100 < int(timer()[1], 16) <= seconds * 100 + 100
 
 
 def test_memory_does_not_grow_with_clients_that_come_and_go(make_node):

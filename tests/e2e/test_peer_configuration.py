@@ -111,7 +111,7 @@ def startup_error(server, name, value):
 
 def test_directives_without_effect_accept_what_a_peer_accepts(make_node, tmp_path):
     # The peers' CONFIG SET would act on these, or checks more than the value.
-    by_startup = {"io-threads", "activedefrag", "key-memory-histograms", "lua-enable-insecure-api", "array-sparse-kmin",
+    by_startup = {"io-threads", "key-memory-histograms", "lua-enable-insecure-api", "array-sparse-kmin",
                   "array-sparse-kmax"}
     with launcher.Server(peers.redis(), tmp_path / "redis") as redis, \
             launcher.Server(peers.valkey(), tmp_path / "valkey") as valkey:
@@ -142,7 +142,7 @@ def test_directives_without_effect_accept_what_a_peer_accepts(make_node, tmp_pat
 
 
 def test_a_directive_without_effect_says_so(make_node):
-    node = make_node(cluster_enabled="no", activedefrag="yes").start()
-    node.await_condition(lambda: "no effect: activedefrag (active defrag" in node.log_text(), "does not log it")
+    node = make_node(cluster_enabled="no", activerehashing="no").start()
+    node.await_condition(lambda: "no effect: activerehashing (tables grow" in node.log_text(), "does not log it")
     node.call("CONFIG", "SET", "hz", 20, "SLAVE-LAZY-FLUSH", "yes")
     assert re.findall(r"CONFIG SET: no effect: (.*) \(", node.log_text()) == ["replica-lazy-flush"]

@@ -318,15 +318,19 @@ def test_bench_measures_both_servers(ops: Ops) -> None:
 
 
 @skein_only
-def test_bench_measures_everyday_loads(ops: Ops) -> None:
+def test_bench_measures_everyday_loads(ops: Ops, tmp_path: pathlib.Path) -> None:
     code, said = ops("bench", "loads", "--no-install", "--quick", "--json", "--pairs", 1,
-                     "--only", "tls-get,replica-set,threads-get")
+                     "--only", "tls-get,replica-set,threads-get", "--chart", tmp_path / "loads.svg")
     assert code == 0, said
     rows = json.loads(said)["loads"]
     plain = ["skein", "redis", "valkey"]
-    assert [(row["load"], list(row["p99_ms"]["medians"])) for row in rows] == [
-        ("tls-get", plain), ("replica-set", plain), ("threads-get", [*plain, "redis+io", "valkey+io"])]
-    assert json.loads(said)["loads_cpu"]["worst"] == min(row["cpu_us_per_op"]["ratio"] for row in rows) > 0
+    assert [row["load"] for row in rows] == ["tls-get", "replica-set", "threads-get"]
+    assert all(list(row["defaults"]["p99_ms"]["medians"]) == [*plain, "redis+io", "valkey+io"] for row in rows)
+    assert all(list(row["one_loop"]["p99_ms"]["medians"]) == plain for row in rows[:2])
+    assert rows[1]["one_loop"]["bare_cpu_us_per_op"] > 0
+    counted = [rows[0]["one_loop"], rows[1]["one_loop"], rows[2]["defaults"]]
+    assert json.loads(said)["loads_cpu"]["worst"] == min(one["cpu_us_per_op"]["ratio"] for one in counted) > 0
+    assert "replica-set" in (tmp_path / "loads.svg").read_text(encoding="utf-8")
 
 
 @skein_only

@@ -118,9 +118,8 @@ std::string Diagnose(const Figures& figures, const Config& config) {
   std::string found;
   if (allocator && static_cast<double>(rss) > 1.4 * static_cast<double>(used) && rss - used > 64u << 20) {
     found += fmt::format(
-        "* Fragmentation: the process holds {} bytes of physical memory for {} that are in use. MEMORY PURGE gives "
-        "free "
-        "pages back.\n",
+        "* Fragmentation: the process holds {} bytes of physical memory for {} that are in use. MEMORY PURGE returns "
+        "free pages, and activedefrag yes empties sparsely used ones.\n",
         rss, used);
   }
   if (clients > used / 4) {

@@ -1,0 +1,148 @@
+"""Resident memory stays near maxmemory when value sizes change, and returns to the system after deletions."""
+
+import contextlib
+import os
+import pathlib
+import re
+import subprocess
+from collections.abc import Callable, Iterator
+
+import pytest
+
+import harness
+import process
+from conftest import skein_only
+
+pytestmark = [skein_only, pytest.mark.unsanitized]
+MakeNode = Callable[..., harness.Node]
+MIB = 1 << 20
+CONSTANT = 96 * MIB  # of the bounds in docs/operating.md
+PATIENCE = 300
+
+
+def peak(node: harness.Node) -> int:
+    status = pathlib.Path("/proc/%d/status" % node.process.pid).read_text(encoding="ascii")
+    return int(re.findall(r"VmHWM:\s*(\d+)", status)[0]) * 1024
+
+
+def writer(node: harness.Node, size: int, total: int) -> "subprocess.Popen[bytes]":
+    """Writes about `total` bytes to random keys, as fast as it can. It fails at the first error reply."""
+    words = "redis-benchmark -h 127.0.0.1 -p %d -t set -r 100000000 -d %d -n %d -P 32 -c 8 -q" % (
+        node.port, size, total // (size + 40))
+    return subprocess.Popen(words.split(), stdout=subprocess.DEVNULL)
+
+
+def write(node: harness.Node, size: int, total: int) -> None:
+    with writer(node, size, total) as running:
+        assert running.wait(PATIENCE) == 0
+
+
+def cache(make_node: MakeNode, maxmemory: int, **directives: object) -> harness.Node:
+    # Random eviction leaves gaps in every page, which LRU does only among the keys of the same second.
+    return make_node(**{"cluster_bootstrap": "yes", "maxmemory": maxmemory, "maxmemory_policy": "allkeys-random",
+                        **directives})
+
+
+def await_copy(primary: harness.Node, replica: harness.Node) -> None:
+    def complete() -> bool:
+        state = replica.info("replication")
+        return state["master_link_status"] == "up" and replica.call("DBSIZE") == primary.call("DBSIZE")
+
+    replica.await_condition(complete, "does not catch up", PATIENCE)
+
+
+def follow(primary: harness.Node, replica: harness.Node) -> None:
+    harness.meet(replica, primary)
+    replica.await_condition(lambda: replica.call("CLUSTER", "REPLICATE", primary.node_id()), "does not replicate")
+
+
+@contextlib.contextmanager
+def memory_cgroup(limit: int) -> Iterator[pathlib.Path]:
+    """A new memory cgroup without swap, below that of this process. Skips the test if there can be none."""
+    groups = pathlib.Path("/proc/self/cgroup").read_text(encoding="ascii")
+    if version1 := re.findall(r":memory:(.*)", groups):
+        parent, limits = "memory" + version1[0], {"memory.limit_in_bytes": limit, "memory.swappiness": 0}
+    else:
+        parent, limits = re.findall(r"0::/(.*)", groups)[0], {"memory.max": limit, "memory.swap.max": 0}
+    group = pathlib.Path("/sys/fs/cgroup", parent, "skein-test-%d" % os.getpid())
+    with contextlib.ExitStack() as stack:
+        try:
+            group.mkdir()
+            stack.callback(group.rmdir)
+            for name, value in limits.items():
+                (group / name).write_text(str(value), encoding="ascii")
+        except OSError as error:
+            pytest.skip("no memory cgroup can be created: %s" % error)
+        yield group
+
+
+@pytest.mark.core
+def test_a_change_of_value_size_stays_near_maxmemory(make_node: MakeNode) -> None:
+    limit = 200 * MIB
+    node = cache(make_node, limit).start()
+    node.await_state("ok")
+    write(node, 900, limit)
+    write(node, 5000, limit)
+    assert peak(node) <= 1.15 * limit + CONSTANT
+    assert int(node.info("stats")["active_defrag_hits"]) > 0
+    # Nothing is evicted in order to make up for fragmentation.
+    assert int(node.info("memory")["used_memory_dataset"]) > 0.95 * limit
+
+
+@pytest.mark.parametrize("sizes, loops", (((150, 20000), 1), ((100_000, 2000, 16400, 300), 3)), ids=("two", "four"))
+def test_a_replica_stays_within_the_bound_too(make_node: MakeNode, sizes: tuple[int, ...], loops: int) -> None:
+    limit = 400 * MIB
+    primary = cache(make_node, limit, client_loops=loops, clients_per_loop=2, appendonly="yes",
+                    enable_debug_command="yes").start()
+    replica = make_node(maxmemory=limit, client_loops=loops, enable_debug_command="yes").start()
+    primary.await_state("ok")
+    follow(primary, replica)
+    for size in sizes:
+        write(primary, size, limit)
+    await_copy(primary, replica)
+    assert replica.call("DEBUG", "DIGEST") == primary.call("DEBUG", "DIGEST")
+    assert max(peak(primary), peak(replica)) <= 1.15 * limit + CONSTANT
+
+
+@pytest.mark.parametrize("appendonly", ("yes", "no"))
+def test_the_charts_defaults_survive_in_a_cgroup(make_node: MakeNode, appendonly: str) -> None:
+    limit = 768 * MIB
+    node = cache(make_node, limit, maxmemory_policy="allkeys-lru", appendonly=appendonly)
+    replica = make_node().start()
+    with memory_cgroup(1024 * MIB) as group:
+        node.wrapper = ["sh", "-c", 'echo $$ >"$0" && exec "$@"', str(group / "cgroup.procs")]
+        with node:
+            node.await_state("ok")
+            write(node, 1000, limit * 6 // 5)
+            with writer(node, 5000, limit) as running:
+                node.call("BGSAVE", "SCHEDULE")
+                follow(node, replica)
+                assert running.wait(PATIENCE) == 0
+            await_copy(node, replica)
+            node.await_condition(lambda: node.info("persistence")["rdb_saves"] == "1", "does not save", PATIENCE)
+            assert peak(node) <= 1.15 * limit + CONSTANT
+
+
+@pytest.mark.parametrize("command", (("SET", "%s", "VALUE"), ("HSET", "hash", "%s", "VALUE"),
+                                     ("ZADD", "zset", 1, "%sVALUE")), ids=lambda command: command[0])
+def test_memory_returns_after_scattered_deletions(make_node: MakeNode, command: tuple[object, ...]) -> None:
+    removal = {"SET": ("DEL", "%s"), "HSET": ("HDEL", "hash", "%s"), "ZADD": ("ZREM", "zset", "%sVALUE")}
+    node = make_node(cluster_enabled="no", activedefrag="no", enable_debug_command="yes").start()
+
+    def run(words: tuple[object, ...], numbers: list[int]) -> None:
+        forms = [str(word).replace("VALUE", "v" * 1500) for word in words]
+        with node.client(timeout=PATIENCE) as client:
+            for first in range(0, len(numbers), 500):
+                client.pipeline([[form.replace("%s", str(i)) for form in forms] for i in numbers[first:first + 500]])
+
+    def is_compact() -> bool:
+        return node.memory() <= 1.3 * int(node.info("memory")["used_memory"]) + CONSTANT
+
+    run(command, list(range(200_000)))
+    run(removal[str(command[0])], [i for i in range(200_000) if i % 4 != 0])
+    digest = node.call("DEBUG", "DIGEST")
+    assert not is_compact() and node.info("stats")["active_defrag_hits"] == "0"
+    node.call("CONFIG", "SET", "activedefrag", "yes")
+    assert process.wait_until(is_compact, PATIENCE, 0.2)
+    assert process.wait_until(lambda: node.info("memory")["active_defrag_running"] == "0", PATIENCE)
+    assert node.call("DEBUG", "DIGEST") == digest
