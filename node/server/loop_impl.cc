@@ -20,7 +20,7 @@ LoopImpl::LoopImpl(NodeImpl* node, SharedParts* shared, uint32_t index)
       home_(&loop_, &locks_, this,
             {.catching_up = node->control().catching_up(), .replica = node->control().following()}),
       memory_(&loop_, &locks_, &home_),
-      upkeep_(&loop_, &locks_, &home_, &shared->memory_monitor),
+      upkeep_(&loop_, &locks_, &home_),
       meter_(&loop_, &outbox_, &shared->command_logs, &shared->hot_keys, FindCommand,
              [this](uint64_t id) -> const ClientState* {
                const ClientSession* const s = connections_.Find(id);

@@ -10,7 +10,6 @@
 #include "node/pubsub/broker.h"
 #include "node/runtime/loops.h"
 #include "node/scripting/sources.h"
-#include "node/shards/memory_monitor.h"
 #include "node/shards/shard_set.h"
 #include "node/stats/command_logs.h"
 #include "node/stats/hot_keys.h"
@@ -33,7 +32,6 @@ struct SharedParts {
   ScriptSources scripts;
   LibrarySources libraries;
   ShardSet shards;
-  MemoryMonitor memory_monitor;
 };
 
 }  // namespace skein::node

@@ -35,6 +35,7 @@ DefragDemand DefragDemandOf(const Config& config, uint64_t allocated, uint64_t f
 }
 
 void ActiveDefrag::Tick() {
+  monitor_->set_maxmemory(loop_->config().maxmemory);
   if (loop_->stats().defrag_cpu_percent == 0) loop_->stats().defrag_now_ms = 0;
   Work();
 }
@@ -45,7 +46,7 @@ void ActiveDefrag::EndOfTurn() {
   // Wraps around if the loop has moved to another thread.
   if (const uint64_t allocated = AllocatedByThread(); allocated - checked_at_ >= MemoryMonitor::Step(maxmemory)) {
     checked_at_ = allocated;
-    monitor_->Check(maxmemory);
+    monitor_->Check();
   }
   if (pass_.has_value() || monitor_->measurements() >= next_measurement_) Work();
 }
@@ -97,10 +98,11 @@ void ActiveDefrag::EndPass() {
   // If little could be moved, the gaps are between other allocations. Only new ones justify another pass.
   const uint64_t fragmented = monitor_->fragmented();
   const bool futile = pass_->moved_bytes * locks_->shards().count() * 64 <= fragmented * home_->hosts().size();
-  immovable_ = futile && loop_->config().activedefrag ? fragmented : 0;
+  const bool complete = !pass_->skipped_shard && loop_->config().activedefrag;
+  immovable_ = complete && futile ? fragmented : 0;
   pass_.reset();
   loop_->stats().defrag_cpu_percent = 0;
-  next_measurement_ = monitor_->Measure();
+  next_measurement_ = complete ? monitor_->Measure() : monitor_->measurements() + 1;
 }
 
 int64_t ActiveDefrag::RunSlice(int64_t deadline_nanos) {
@@ -109,7 +111,7 @@ int64_t ActiveDefrag::RunSlice(int64_t deadline_nanos) {
     ShardPass& pass = pass_->shards[i];
     ShardHost& host = *home_->hosts()[i];
     // Writes to other shards must not wait for a script or a load.
-    pass.done = pass.done || host.loading() || host.lock().held_long();
+    if (!pass.done && (host.loading() || host.lock().held_long())) pass.done = pass_->skipped_shard = true;
     if (pass.done) continue;
     if (const ShardGuard guard(locks_, &host); guard) Step(pass, *host.shard(), deadline_nanos);
     now = ReadClockNanos(CLOCK_MONOTONIC);

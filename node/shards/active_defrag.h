@@ -29,8 +29,10 @@ DefragDemand DefragDemandOf(const Config& config, uint64_t allocated, uint64_t f
 
 class ActiveDefrag {
  public:
-  ActiveDefrag(EventLoop* loop, ShardLocks* locks, HomeShards* home, MemoryMonitor* monitor)
-      : loop_(loop), locks_(locks), home_(home), monitor_(monitor), timer_(loop, [this] { Work(); }) {}
+  ActiveDefrag(EventLoop* loop, ShardLocks* locks, HomeShards* home)
+      : loop_(loop), locks_(locks), home_(home), monitor_(&locks->shards().memory_monitor()), timer_(loop, [this] {
+          Work();
+        }) {}
 
   void Tick();
   void EndOfTurn();
@@ -45,6 +47,7 @@ class ActiveDefrag {
     std::vector<ShardPass> shards;  // for each home shard
     uint32_t cpu_percent = 0;       // the highest so far
     uint64_t data_bytes = 0, moved_bytes = 0;
+    bool skipped_shard = false;
     double credit = 0;  // the bytes that writes may still allocate
     int64_t timed_ms = 0, next_slice_nanos = 0;
   };

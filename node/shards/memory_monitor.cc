@@ -21,8 +21,7 @@ MemoryMonitor::~MemoryMonitor() {
   if (thread_.joinable()) thread_.join();
 }
 
-void MemoryMonitor::Check(uint64_t maxmemory) {
-  maxmemory_ = maxmemory;
+void MemoryMonitor::Check() {
   check_ = true;
   parker_.Wake(storage::Parker::kSleep);
 }
@@ -33,6 +32,12 @@ uint64_t MemoryMonitor::Measure() {
   }
   parker_.Wake(storage::Parker::kSleep);
   return count;
+}
+
+void MemoryMonitor::Publish(uint64_t allocated, uint64_t fragmented) {
+  allocated_.store(allocated, std::memory_order_relaxed);
+  fragmented_.store(fragmented, std::memory_order_relaxed);
+  measurements_.fetch_add(1, std::memory_order_release);
 }
 
 void MemoryMonitor::Run() {
@@ -60,9 +65,7 @@ void MemoryMonitor::Run() {
 void MemoryMonitor::TakeMeasurement(uint64_t resident) {
   constexpr uint64_t kMiB = uint64_t{1} << 20;
   const AllocatorFigures figures = ReadAllocator().value_or(AllocatorFigures());
-  allocated_.store(figures.allocated, std::memory_order_relaxed);
-  fragmented_.store(figures.active - std::min(figures.active, figures.allocated), std::memory_order_relaxed);
-  measurements_.fetch_add(1, std::memory_order_release);
+  Publish(figures.allocated, figures.active - std::min(figures.active, figures.allocated));
   // Otherwise the allocator keeps free pages for up to ten seconds.
   const uint64_t limit = maxmemory_;
   if (limit != 0 && resident > limit + limit / 32 + 32 * kMiB && figures.dirty > limit / 128 + 8 * kMiB)

@@ -17,11 +17,14 @@ class MemoryMonitor {
   MemoryMonitor();
   ~MemoryMonitor();
 
+  void set_maxmemory(uint64_t bytes) { maxmemory_ = bytes; }
   // Measures soon if resident memory has changed. It measures once per second in any case.
-  void Check(uint64_t maxmemory);
+  void Check();
   // Measures soon. Returns the count that measurements() reaches with a result that is later than this call.
   uint64_t Measure();
 
+  // Records a measurement. Tests call this to simulate fragmentation.
+  void Publish(uint64_t allocated, uint64_t fragmented);
   uint64_t measurements() const { return measurements_.load(std::memory_order_acquire); }
   uint64_t allocated() const { return allocated_.load(std::memory_order_relaxed); }
   // Unused bytes in pages that also hold allocations.

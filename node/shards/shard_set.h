@@ -12,6 +12,7 @@
 
 #include "node/shards/ack_board.h"
 #include "node/shards/copy_board.h"
+#include "node/shards/memory_monitor.h"
 #include "node/shards/shard_host.h"
 #include "node/shards/shard_lock.h"
 #include "storage/data_set.h"
@@ -53,6 +54,7 @@ class ShardSet {
   const char* AllBusy() const;
 
   // ---- maxmemory
+  MemoryMonitor& memory_monitor() { return memory_monitor_; }
   uint64_t other_bytes() const { return other_bytes_(); }
   // Whether the last look found that nearly all of it is used.
   bool short_of_memory() const { return short_of_memory_.load(std::memory_order_relaxed); }
@@ -79,6 +81,7 @@ class ShardSet {
   std::atomic<ShardHost*> awaited_{nullptr};
   std::atomic<bool> short_of_memory_{false}, dividing_excess_{false};
   ShardLock cross_shard_lock_;
+  MemoryMonitor memory_monitor_;
 };
 
 }  // namespace skein::node

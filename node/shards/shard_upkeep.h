@@ -17,13 +17,10 @@ namespace skein::node {
 
 class ShardUpkeep {
  public:
-  ShardUpkeep(EventLoop* loop, ShardLocks* locks, HomeShards* home, MemoryMonitor* monitor)
-      : loop_(loop),
-        locks_(locks),
-        home_(home),
-        slicer_(loop, locks),
-        defrag_(loop, locks, home, monitor),
-        timer_(loop, [this] { ExpireSlice(); }) {}
+  ShardUpkeep(EventLoop* loop, ShardLocks* locks, HomeShards* home)
+      : loop_(loop), locks_(locks), home_(home), slicer_(loop, locks), defrag_(loop, locks, home), timer_(loop, [this] {
+          ExpireSlice();
+        }) {}
 
   void Tick();
   // `executed`: the loop has run commands in this turn.
