@@ -1,17 +1,20 @@
 """ops/bench memory: what a key costs, and an element of each type."""
 
 import argparse
+import random
 import tempfile
 from collections.abc import Callable
 from typing import Any
 
 import bench_peers
+import resp
 import servers
 import terminal
 
 SERVER_CORE = 0
 Fill = Callable[[servers.Server, int], None]
-FEW = 16  # elements of each of many values
+Shape = tuple[str, str, Fill, int]  # the unit, a description, how to fill a server, and with how many units
+NUMBER = "__rand_int__"
 
 
 def fill_keys(server: servers.Server, keys: int) -> None:
@@ -23,31 +26,48 @@ def fill_one(*words: str) -> Fill:
     return lambda server, elements: server.write(0, elements, *words)
 
 
-def fill_many(command: str, element: Callable[[int], tuple[str, ...]]) -> Fill:
-    """Values of FEW elements each."""
-    words = [word for i in range(FEW) for word in element(i)]
-    return lambda server, elements: server.write(0, elements // FEW, command, "key:__rand_int__", *words)
+def fill_many(size: int, command: str, *element: str) -> Fill:
+    """Values of `size` elements each. In the words of an element, ## stands for its position."""
+    words = [word.replace("##", "%02d" % i) for i in range(size) for word in element]
+    return lambda server, elements: server.write(0, elements // size, command, "key:" + NUMBER, *words)
+
+
+def fill_random_scores(server: servers.Server, members: int) -> None:
+    """One sorted set, with fractional scores in random order."""
+    batch, scores = 500, random.Random(1)
+    with resp.Client(server.port, timeout=60) as client:
+        for start in range(0, members, batch):
+            client.call("ZADD", "zset", *(word for number in range(start, min(start + batch, members))
+                                          for word in (repr(scores.random()), "mbr:%012d" % number)))
+
+
+def shapes(options: argparse.Namespace) -> list[Shape]:
+    """Scripts rely on the positions of the results, so add new shapes at the end."""
+    large = options.memory_fields
+    types = (
+        ("field", "hash", ("HSET", "hash", "fld:" + NUMBER, "val:" + NUMBER),
+         ("HSET", "f##:" + NUMBER, "v##:" + NUMBER)),
+        ("member", "set", ("SADD", "set", "mem:" + NUMBER), ("SADD", "m##:" + NUMBER)),
+        ("element", "list", ("RPUSH", "list", "elm:" + NUMBER), ("RPUSH", "e##:" + NUMBER)),
+        ("member", "zset", ("ZADD", "zset", NUMBER, "mbr:" + NUMBER), ("ZADD", NUMBER, "m##:" + NUMBER)))
+
+    def small(size: int, unit: str, name: str, words: tuple[str, ...], elements: int) -> Shape:
+        return unit, "%ss, %d a %s" % (unit, size, name), fill_many(size, *words), elements
+
+    found: list[Shape] = [("key", "keys", fill_keys, count) for count in options.memory_keys]
+    for unit, name, one, many in types:
+        found.append((unit, "%ss of one %s" % (unit, name), fill_one(*one), large))
+        found.append(small(16, unit, name, many, 16 * large))
+    found.append(("member", "members of one zset, random floats", fill_random_scores, large))
+    found.append(small(16, "member", "zset, floats", ("ZADD", NUMBER + ".##1", "m##:" + NUMBER), 4 * large))
+    return found + [small(size, unit, name, many, 4 * large) for size in (4, 100) for unit, name, _, many in types]
 
 
 def memory(options: argparse.Namespace) -> dict[str, Any]:
     """Resident bytes, and those that the server counts, before and after it is filled."""
-    random = "__rand_int__"
-    types = (
-        ("field", "hash", fill_one("HSET", "hash", "fld:" + random, "val:" + random),
-         fill_many("HSET", lambda i: ("f%02d:%s" % (i, random), "v%02d:%s" % (i, random)))),
-        ("member", "set", fill_one("SADD", "set", "mem:" + random),
-         fill_many("SADD", lambda i: ("m%02d:%s" % (i, random),))),
-        ("element", "list", fill_one("RPUSH", "list", "elm:" + random),
-         fill_many("RPUSH", lambda i: ("e%02d:%s" % (i, random),))),
-        ("member", "zset", fill_one("ZADD", "zset", random, "mbr:" + random),
-         fill_many("ZADD", lambda i: (random, "m%02d:%s" % (i, random)))))
-    shapes: list[tuple[str, str, Fill, int]] = [("key", "keys", fill_keys, count) for count in options.memory_keys]
-    for unit, name, one, many in types:
-        shapes.append((unit, "%ss of one %s" % (unit, name), one, options.memory_fields))
-        shapes.append((unit, "%ss, %d a %s" % (unit, FEW, name), many, FEW * options.memory_fields))
     rows: list[dict[str, Any]] = []
     table = []
-    for unit, what, fill, count in shapes:
+    for unit, what, fill, count in shapes(options):
         with tempfile.TemporaryDirectory(prefix="skein-bench-") as folder, \
                 bench_peers.running(bench_peers.contestants(folder, SERVER_CORE, options)) as contestants:
             runs = {server.name: [growth(server, fill, count)] for server in contestants}

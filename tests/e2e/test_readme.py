@@ -288,7 +288,7 @@ def test_bench_measures_both_servers(ops: Ops) -> None:
     code, said = ops("bench", "memory", "--no-install", "--json", "--keys", 50000)
     assert code == 0, said
     memory = json.loads(said)["memory"]
-    assert [row["server"] for row in memory] == 9 * ["skein", "redis-server"]
+    assert [row["server"] for row in memory] == 19 * ["skein", "redis-server"]
     # What is counted does not hang on the machine; the goal is 70 bytes a key, a little more where the table is small,
     # and 50 for an element of any type.
     assert memory[0]["used_memory_bytes_per_key"] < 100
