@@ -1,7 +1,7 @@
 // A hash as an entry holds it: packed within the entry, in the order in which its fields came, or in a tree of its own.
 //
 // It is packed while it may be called "listpack" (the directives hash-max-listpack-*), and while it is small. A set
-// that has more than integers is held in the same way, with members for fields that have no value
+// that is neither an "intset" nor small is held in the same way, with members for fields that have no value
 // (storage/keyspace/set.h).
 //
 // Thread: the shard's; an entry that is in no table may be read and made on any.
@@ -29,8 +29,7 @@ class Hash {
 
   // Whether the entry holds a hash, or a set that is held as one.
   static bool IsIn(const Entry& entry) {
-    return entry.type() == ValueType::kHash ||
-           (entry.type() == ValueType::kSet && entry.form() != Entry::kFormIntegers);
+    return entry.type() == ValueType::kHash || (entry.type() == ValueType::kSet && entry.form() <= Entry::kFormTree);
   }
   // IsIn(entry).
   explicit Hash(const Entry& entry);

@@ -15,6 +15,21 @@ namespace {
 // So many integers fit into an entry, however wide they are.
 constexpr uint64_t kMostIntegers = 8000;
 
+// Up to this room a "listpack" is a block. That is more than the default limits allow.
+constexpr size_t kMostSetBlock = 10'000;
+// A new block reserves no more than this, since the members that it is about to take may be duplicates.
+constexpr size_t kMostSetReserved = 1016;
+
+// Under these limits a set is a "hashtable".
+constexpr HashLimits kNoListpack{0, 0};
+
+size_t BlockRoomFor(std::span<const std::string_view> members) {
+  size_t bytes = 0;
+  for (size_t i = 0; i < members.size() && bytes <= kMostSetReserved; ++i) bytes += members[i].size();
+  const size_t room = SortedBlock::RoomFor(members.size(), bytes);
+  return room <= kMostSetReserved ? room : SortedBlock::RoomFor(0, 0);
+}
+
 std::string_view TextOf(int64_t value, IntText* scratch) {
   char* const end = std::to_chars(scratch->bytes, scratch->bytes + sizeof(scratch->bytes), value).ptr;
   return {scratch->bytes, static_cast<size_t>(end - scratch->bytes)};
@@ -27,7 +42,8 @@ HashLimits AsHashLimits(const SetLimits& limits) { return {limits.members, limit
 // ---- Reading -------------------------------------------------------------------------------------------------------
 
 Set::Set(const Entry& entry) : integers_(SetOps::Value(&entry)) {
-  if (entry.form() != Entry::kFormIntegers) members_.emplace(entry);
+  if (entry.form() == SetOps::kFormBlock) block_.emplace(SetOps::Value(&entry));
+  if (Hash::IsIn(entry)) members_.emplace(entry);
 }
 
 bool Set::Contains(std::string_view member) const {
@@ -35,6 +51,7 @@ bool Set::Contains(std::string_view member) const {
     FieldValue found;
     return members_->Find(member, &found);
   }
+  if (block_) return block_->Find(member, SortedBlock::TagOf(HashKey(member))) >= 0;
   int64_t value;
   uint32_t place;
   return ParseCanonicalInteger(member, &value) && integers_.Find(value, &place);
@@ -42,6 +59,9 @@ bool Set::Contains(std::string_view member) const {
 
 void Set::ForEach(Visit fn) const {
   if (members_) return members_->ForEach([&](const FieldValue& member) { fn(member.field); });
+  if (block_) {
+    return block_->ForEach(0, block_->size(), /*backwards=*/false, [&](const ScoredMember& at) { fn(at.member); });
+  }
   IntText scratch;
   for (uint32_t place = 0; place < integers_.size(); ++place) fn(TextOf(integers_.At(place), &scratch));
 }
@@ -53,6 +73,7 @@ uint64_t Set::Scan(uint64_t cursor, size_t count, Visit fn) const {
 }
 
 std::string_view Set::At(uint64_t place, IntText* scratch) const {
+  if (block_) return block_->MemberAt(static_cast<uint32_t>(place));
   return members_ ? members_->At(place).field : TextOf(integers_.At(static_cast<uint32_t>(place)), scratch);
 }
 
@@ -67,7 +88,7 @@ Entry* SetOps::New(std::string_view key, UnixMillis expire_at, uint32_t access,
     width = std::max(width, PackedIntegers::WidthOf(value));
   }
   if ((count == 0 && !members.empty()) || members.size() > std::min(limits.integers, kMostIntegers)) {
-    return HashOps::New(key, expire_at, access, members, ValueType::kSet);
+    return NewBlock(key, expire_at, access, BlockRoomFor(members));
   }
   const size_t around = EntryOps::SizeOf(key.size(), expire_at != kNoExpiry, 0);
   const size_t room = AllocationSize(around + PackedIntegers::RoomFor(count, width)) - around;
@@ -82,7 +103,7 @@ Entry* SetOps::Of(std::string_view key, std::span<const std::string_view> member
     return ParseCanonicalInteger(member, &value);
   });
   Entry* entry =
-      integers ? New(key, kNoExpiry, 0, members, limits) : HashOps::New(key, kNoExpiry, 0, members, ValueType::kSet);
+      integers ? New(key, kNoExpiry, 0, members, limits) : NewBlock(key, kNoExpiry, 0, BlockRoomFor(members));
   for (const std::string_view member : members) {
     bool added;
     entry = Add(entry, member, limits, &added);
@@ -108,11 +129,11 @@ Entry* SetOps::ToMembers(Entry* entry, size_t bytes, const SetLimits& limits) {
     bytes = std::max(bytes, TextOf(integers.At(place), &scratch).size());
   }
   HashLimits as = AsHashLimits(limits);
-  if (integers.size() >= limits.members || bytes > limits.bytes) as = {0, 0};
-  Entry* members = HashOps::New(entry->key(), entry->expire_at(), entry->access(), {}, ValueType::kSet);
+  if (integers.size() >= limits.members || bytes > limits.bytes) as = kNoListpack;
+  Entry* members = NewBlock(entry->key(), entry->expire_at(), entry->access(), SortedBlock::RoomFor(0, 0));
   for (uint32_t place = 0; place < integers.size(); ++place) {
     bool added;
-    members = HashOps::Set(members, {TextOf(integers.At(place), &scratch), {}, kNoExpiry}, as, &added);
+    members = AddMember(members, TextOf(integers.At(place), &scratch), as, &added);
   }
   std::free(entry);
   return members;
@@ -128,7 +149,7 @@ Entry* SetOps::AddInteger(Entry* entry, int64_t value, const SetLimits& limits, 
     // Too many for an "intset", and Redis does not look whether they would do for a "listpack".
     IntText scratch;
     entry = ToMembers(entry, 0, {0, 0, 0});
-    return HashOps::Set(entry, {TextOf(value, &scratch), {}, kNoExpiry}, {0, 0}, added);
+    return AddMember(entry, TextOf(value, &scratch), kNoListpack, added);
   }
   const size_t width = std::max(integers.width(), PackedIntegers::WidthOf(value));
   if (width != integers.width() || PackedIntegers::RoomFor(count, width) > entry->value_size_) {
@@ -138,17 +159,70 @@ Entry* SetOps::AddInteger(Entry* entry, int64_t value, const SetLimits& limits, 
   return entry;
 }
 
+Entry* SetOps::NewBlock(std::string_view key, UnixMillis expire_at, uint32_t access, size_t room) {
+  const size_t around = EntryOps::SizeOf(key.size(), expire_at != kNoExpiry, 0);
+  room = std::min(AllocationSize(around + room) - around, SortedBlock::kMostRoom);
+  Entry* const entry = EntryOps::New(key, expire_at, access, ValueType::kSet, kFormBlock, room);
+  SortedBlock::Make(Value(entry), room);
+  return entry;
+}
+
+Entry* SetOps::ResizeBlock(Entry* entry, size_t room) {
+  Entry* const fresh = NewBlock(entry->key(), entry->expire_at(), entry->access(), room);
+  const SortedBlock block(Value(entry));
+  SortedBlock(Value(fresh)).Take(block, 0, block.size());
+  std::free(entry);
+  return fresh;
+}
+
+Entry* SetOps::ToHash(Entry* entry, const HashLimits& limits) {
+  Entry* hash = HashOps::New(entry->key(), entry->expire_at(), entry->access(), {}, ValueType::kSet);
+  Set(*entry).ForEach([&](std::string_view member) {
+    bool added;
+    hash = HashOps::Set(hash, {member, {}, kNoExpiry}, limits, &added);
+  });
+  std::free(entry);
+  return hash;
+}
+
+Entry* SetOps::AddMember(Entry* entry, std::string_view member, const HashLimits& limits, bool* added) {
+  while (entry->form() == kFormBlock) {
+    SortedBlock block(Value(entry));
+    const uint8_t tag = SortedBlock::TagOf(HashKey(member));
+    *added = block.Find(member, tag) < 0;
+    if (block.size() + (*added ? 1 : 0) > limits.fields || member.size() > limits.bytes) {
+      entry = ToHash(entry, kNoListpack);
+    } else if (member.size() > SortedBlock::kMostInside) {
+      entry = ToHash(entry, HashLimits::None());  // A block of a set owns nothing outside of its entry.
+    } else if (!*added || block.Insert(block.size(), {member, 0}, tag)) {
+      return entry;
+    } else {
+      const size_t room = block.RoomWith({member, 0});
+      entry = room <= kMostSetBlock ? ResizeBlock(entry, room) : ToHash(entry, HashLimits::None());
+    }
+  }
+  return HashOps::Set(entry, {member, {}, kNoExpiry}, limits, added);
+}
+
 Entry* SetOps::Add(Entry* entry, std::string_view member, const SetLimits& limits, bool* added) {
   if (entry->form() == Entry::kFormIntegers) {
     int64_t value;
     if (ParseCanonicalInteger(member, &value)) return AddInteger(entry, value, limits, added);
     entry = ToMembers(entry, member.size(), limits);
   }
-  return HashOps::Set(entry, {member, {}, kNoExpiry}, AsHashLimits(limits), added);
+  return AddMember(entry, member, AsHashLimits(limits), added);
 }
 
 Entry* SetOps::Erase(Entry* entry, std::string_view member, bool* erased) {
-  if (entry->form() != Entry::kFormIntegers) return HashOps::Erase(entry, member, erased);
+  if (Hash::IsIn(*entry)) return HashOps::Erase(entry, member, erased);
+  if (entry->form() == kFormBlock) {
+    SortedBlock block(Value(entry));
+    const int place = block.Find(member, SortedBlock::TagOf(HashKey(member)));
+    *erased = place >= 0;
+    if (!*erased) return entry;
+    block.Erase(static_cast<uint32_t>(place));
+    return block.RoomNeeded() * 2 < block.room() ? ResizeBlock(entry, block.RoomNeeded()) : entry;
+  }
   PackedIntegers integers(Value(entry));
   int64_t value;
   uint32_t place;
@@ -160,7 +234,13 @@ Entry* SetOps::Erase(Entry* entry, std::string_view member, bool* erased) {
 }
 
 Entry* SetOps::ApplyLimits(Entry* entry, const SetLimits& limits) {
-  if (entry->form() != Entry::kFormIntegers) return HashOps::ApplyLimits(entry, AsHashLimits(limits));
+  if (Hash::IsIn(*entry)) return HashOps::ApplyLimits(entry, AsHashLimits(limits));
+  if (entry->form() == kFormBlock) {
+    const Set set(*entry);
+    bool within = set.size() <= limits.members;
+    set.ForEach([&](std::string_view member) { within = within && member.size() <= limits.bytes; });
+    return within ? entry : ToHash(entry, kNoListpack);
+  }
   return PackedIntegers(Value(entry)).size() <= limits.integers ? entry : ToMembers(entry, 0, {0, 0, 0});
 }
 
@@ -171,30 +251,27 @@ const ValueTypeRow SetOps::kRow = {
     .encoding =
         [](const Entry& entry) {
           if (entry.form() == Entry::kFormIntegers) return Encoding::kIntSet;
+          if (entry.form() == kFormBlock) return Encoding::kListPack;
           return entry.form() == Entry::kFormPacked ? Encoding::kListPack : Encoding::kHashTable;
         },
     .size = [](const Entry& entry) { return Set(entry).size(); },
-    // Integers have nothing outside of their entry.
-    .outside_bytes =
-        [](const Entry& entry) {
-          return entry.form() == Entry::kFormIntegers ? 0 : HashOps::kRow.outside_bytes(entry);
-        },
+    // Integers and blocks have nothing outside of their entry.
+    .outside_bytes = [](const Entry& entry) { return Hash::IsIn(entry) ? HashOps::kRow.outside_bytes(entry) : 0; },
     .share =
         [](const Entry& entry) {
-          if (entry.form() != Entry::kFormIntegers) HashOps::kRow.share(entry);
+          if (Hash::IsIn(entry)) HashOps::kRow.share(entry);
         },
     .drop =
         [](const Entry& entry) {
-          if (entry.form() != Entry::kFormIntegers) HashOps::kRow.drop(entry);
+          if (Hash::IsIn(entry)) HashOps::kRow.drop(entry);
         },
-    .drop_some =
-        [](const Entry& entry) { return entry.form() != Entry::kFormIntegers && HashOps::kRow.drop_some(entry); },
+    .drop_some = [](const Entry& entry) { return Hash::IsIn(entry) && HashOps::kRow.drop_some(entry); },
     .read_once =
         [](Entry* entry) {
-          if (entry->form() != Entry::kFormIntegers) HashOps::kRow.read_once(entry);
+          if (Hash::IsIn(*entry)) HashOps::kRow.read_once(entry);
         },
     .relocate = [](Entry* entry, uint64_t cursor, Relocator* relocator) -> uint64_t {
-      return entry->form() == Entry::kFormIntegers ? 0 : HashOps::kRow.relocate(entry, cursor, relocator);
+      return Hash::IsIn(*entry) ? HashOps::kRow.relocate(entry, cursor, relocator) : 0;
     },
     .apply_limits = [](Entry* entry, const ValueLimits& limits) { return ApplyLimits(entry, limits.set); },
     .digest =

@@ -1,5 +1,7 @@
-// A set as an entry holds it: integers in ascending order within the entry, while there is nothing else in it and they
-// are few (set-max-intset-entries); else as a hash is held, with the members as fields that have no value.
+// A set as an entry holds it, in one of three forms:
+//   - integers in ascending order within the entry, while it has only integers and few (set-max-intset-entries);
+//   - a block of members in the order of insertion within the entry, while it is a small "listpack";
+//   - otherwise as a hash, with the members as fields that have no value.
 //
 // Thread: the shard's; an entry that is in no table may be read and made on any.
 #ifndef SKEIN_STORAGE_KEYSPACE_SET_H_
@@ -17,6 +19,7 @@
 #include "storage/keyspace/limits.h"
 #include "storage/keyspace/value_type.h"
 #include "storage/values/packed_integers.h"
+#include "storage/values/sorted_block.h"
 
 namespace skein::storage {
 
@@ -28,7 +31,7 @@ class Set {
   // entry.type() == kSet.
   explicit Set(const Entry& entry);
 
-  uint64_t size() const { return members_ ? members_->size() : integers_.size(); }
+  uint64_t size() const { return members_ ? members_->size() : block_ ? block_->size() : integers_.size(); }
   bool Contains(std::string_view member) const;
   void ForEach(Visit fn) const;
   // As HashTree::Scan; a small one is shown whole.
@@ -36,11 +39,13 @@ class Set {
   // The member at this place, < size(), in the order in which ForEach shows them. A view of the entry, or of *scratch.
   std::string_view At(uint64_t place, IntText* scratch) const;
   // Whether it is held as integers.
-  bool of_integers() const { return !members_; }
+  bool of_integers() const { return !members_ && !block_; }
 
  private:
   PackedIntegers integers_;
-  std::optional<Hash> members_;  // none: integers
+  // If neither is set, the set is in integers_.
+  std::optional<SortedBlock> block_;
+  std::optional<Hash> members_;
 };
 
 // Makes and changes sets. What it returns in place of an entry that was given replaces it; the old one is gone.
@@ -62,12 +67,22 @@ class SetOps {
  private:
   friend class Set;
 
+  static constexpr Entry::Form kFormBlock{4};
+
   static char* Value(const Entry* entry) { return const_cast<char*>(entry->value()); }
   // The same integers with room for `count` of `width` bytes each.
   static Entry* Resize(Entry* entry, size_t count, size_t width);
   static Entry* AddInteger(Entry* entry, int64_t value, const SetLimits& limits, bool* added);
   // The same set, no longer held as integers; a "listpack" if it may have that name with a member of `bytes` more.
   static Entry* ToMembers(Entry* entry, size_t bytes, const SetLimits& limits);
+
+  // An entry with an empty block of at least `room` bytes.
+  static Entry* NewBlock(std::string_view key, UnixMillis expire_at, uint32_t access, size_t room);
+  static Entry* ResizeBlock(Entry* entry, size_t room);
+  // The same set, held as a hash instead of a block.
+  static Entry* ToHash(Entry* entry, const HashLimits& limits);
+  // Add, for a set that is not held as integers.
+  static Entry* AddMember(Entry* entry, std::string_view member, const HashLimits& limits, bool* added);
 };
 
 }  // namespace skein::storage

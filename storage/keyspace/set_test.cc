@@ -80,6 +80,37 @@ TEST(Set, IsCalledWhatTheDirectivesSay) {
   EXPECT_EQ(loaded.members().size(), 5u);
 }
 
+TEST(Set, TakesTwoBytesAMemberMoreThanItsTextWhenItIsSmall) {
+  TestSet set;
+  for (int i = 0; i < 16; ++i) set.Add("member:0000000" + std::to_string(10 + i));
+  EXPECT_LE(set.entry().memory_usage(), 320u);
+  for (int i = 1; i < 16; ++i) set.Erase("member:0000000" + std::to_string(10 + i));
+  EXPECT_LE(set.entry().memory_usage(), 96u);
+}
+
+TEST(Set, StaysAListpackInOrderUnderRaisedLimits) {
+  for (const size_t bytes : {30, 254, 255, 600}) {
+    TestSet set({}, {.members = 1000, .bytes = 1000});
+    Members expected{"z"};
+    for (int i = 0; i < (bytes == 30 ? 500 : 50); ++i)
+      expected.push_back(std::to_string(999 - i).append(bytes - 3, 'x'));
+    for (const std::string& member : expected) EXPECT_TRUE(set.Add(member));
+    EXPECT_EQ(set.encoding(), "listpack");
+    EXPECT_EQ(set.members(), expected);
+  }
+}
+
+TEST(Set, IsAHashtableIfLoadedBeyondTheLimits) {
+  for (const SetLimits& limits : {SetLimits{.members = 1}, SetLimits{.bytes = 2}}) {
+    TestSet set({"abc", "d"}, SetLimits::None());
+    set.ApplyLimits({.members = 2, .bytes = 3});
+    EXPECT_EQ(set.encoding(), "listpack");
+    set.ApplyLimits(limits);
+    EXPECT_EQ(set.encoding(), "hashtable");
+    EXPECT_EQ(set.members(), (Members{"abc", "d"}));
+  }
+}
+
 TEST(Set, ThousandsOfIntegersDoNotFillAnEntry) {
   TestSet set({}, SetLimits::None());
   for (int64_t i = 0; i < 9000; ++i) ASSERT_TRUE(set.Add(std::to_string(i << 40))) << i;

@@ -96,9 +96,7 @@ void SortedSet::ForEach(Visit fn) const {
 
 void SortedSet::ForEach(const RankRange& range, bool backwards, Visit fn) const {
   if (tree_ != nullptr) return tree_->ForEach(range.begin, range.end, backwards, fn);
-  for (uint64_t i = 0; i < range.size(); ++i) {
-    fn(block_.At(static_cast<uint32_t>(backwards ? range.end - 1 - i : range.begin + i)));
-  }
+  block_.ForEach(static_cast<uint32_t>(range.begin), static_cast<uint32_t>(range.end), backwards, fn);
 }
 
 uint64_t SortedSet::Scan(uint64_t cursor, size_t count, Visit fn) const {
@@ -155,6 +153,11 @@ Entry* SortedSetOps::ToTree(Entry* entry) {
   return fresh;
 }
 
+Entry* SortedSetOps::MakeRoom(Entry* entry, size_t room) {
+  const size_t most = entry->form() == Entry::kFormPacked ? kMostPacked : kMostPackedTable;
+  return room <= most ? Resize(entry, room) : ToTree(entry);
+}
+
 SortedTree* SortedSetOps::OwnTree(Entry* entry) {
   SortedTree* const tree = TreeOf(*entry);
   SortedTree* const own = SortedTree::Own(tree);
@@ -171,17 +174,16 @@ Entry* SortedSetOps::Set(Entry* entry, const ScoredMember& member, const SortedS
     *added = place < 0;
     if (place >= 0) {
       const auto at = static_cast<uint32_t>(place);
-      if (block.ScoreAt(at) != member.score) block.SetScore(at, member.score);
-      return entry;
+      if (block.ScoreAt(at) == member.score || block.SetScore(at, member.score)) return entry;
+      entry = MakeRoom(entry, SortedBlock::RoomFor(block.size(), block.used(), block.WidthWith(member.score)));
+      continue;
     }
     if (entry->form() == Entry::kFormPacked &&
         (block.size() >= limits.members || member.member.size() > limits.bytes)) {
       EntryOps::SetForm(entry, Entry::kFormPackedTable);
     }
     if (block.Insert(block.CountBefore(SortedBound::Before(member)), member, tag)) return entry;
-    const size_t wanted = SortedBlock::RoomFor(block.size() + 1, block.used() + SortedBlock::SizeOf(member.member));
-    const size_t most = entry->form() == Entry::kFormPacked ? kMostPacked : kMostPackedTable;
-    entry = wanted <= most ? Resize(entry, wanted) : ToTree(entry);
+    entry = MakeRoom(entry, block.RoomWith(member));
   }
   *added = OwnTree(entry)->Set(member, hash);
   return entry;
@@ -198,7 +200,7 @@ Entry* SortedSetOps::Erase(Entry* entry, std::string_view member, bool* erased) 
   *erased = place >= 0;
   if (place < 0) return entry;
   block.Erase(static_cast<uint32_t>(place));
-  const size_t wanted = SortedBlock::RoomFor(block.size(), block.used());
+  const size_t wanted = block.RoomNeeded();
   return wanted * 2 < block.room() ? Resize(entry, wanted) : entry;
 }
 
@@ -212,7 +214,7 @@ Entry* SortedSetOps::EraseRange(Entry* entry, const RankRange& range) {
   size_t used = block.used();
   for (uint64_t i = range.begin; i < range.end; ++i) used -= block.SizeAt(static_cast<uint32_t>(i));
   block.DropOutside(static_cast<uint32_t>(range.begin), static_cast<uint32_t>(range.end));
-  return Resize(entry, SortedBlock::RoomFor(block.size() - range.size(), used), range);
+  return Resize(entry, SortedBlock::RoomFor(block.size() - range.size(), used, block.width()), range);
 }
 
 Entry* SortedSetOps::ApplyLimits(Entry* entry, const SortedSetLimits& limits) {

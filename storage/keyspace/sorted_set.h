@@ -99,6 +99,8 @@ class SortedSetOps {
   // The same in an entry with at least `room` bytes for it, without the members of `gone`, which are no longer its own.
   static Entry* Resize(Entry* entry, size_t room, const RankRange& gone = {});
   static Entry* ToTree(Entry* entry);
+  // Resize, or ToTree if `room` is too much for an entry.
+  static Entry* MakeRoom(Entry* entry, size_t room);
   // The entry's tree, to be changed.
   static SortedTree* OwnTree(Entry* entry);
 };

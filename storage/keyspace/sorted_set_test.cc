@@ -94,10 +94,30 @@ TEST_F(SortedSetTest, PackedEntriesStayAsTheyWere) {
 
 TEST_F(SortedSetTest, TakesFewBytesAMemberWhenItIsSmall) {
   entry_.reset(SortedSetOps::New("zset:00000000001", kNoExpiry, 0));
-  for (int i = 0; i < 16; ++i) Set("member:00000000" + std::to_string(10 + i).substr(1), i);
-  for (int i = 0; i < 6; ++i) Set("member:10000000" + std::to_string(i), i + 0.5);
-  ASSERT_EQ(SortedSet(*entry_).size(), 16u);
-  EXPECT_LE(entry_->memory_usage() / 16, 32u);
+  for (int i = 0; i < 16; ++i) Set("member:0000000" + std::to_string(10 + i), 1'700'000'000 + i);
+  EXPECT_LE(entry_->memory_usage(), 16u * 24);
+  Set("member:000000010", 0.5);
+  EXPECT_LE(entry_->memory_usage(), 16u * 28);
+}
+
+// A fraction among integers needs more room for all scores of its block, in an entry or in a leaf.
+TEST_F(SortedSetTest, KeepsItsScoresWhenTheyWiden) {
+  for (const int members : {5, 100, 3000}) {
+    entry_.reset(SortedSetOps::New("key", kNoExpiry, 0));
+    Members expected;
+    for (int i = 0; i < members; ++i) expected.emplace_back(std::to_string(i), i);
+    for (const auto& [member, score] : expected) Set(member, score);
+    for (int i = members - 2; i >= 0; i -= 150) EXPECT_FALSE(Set(expected[i].first, expected[i].second += 0.5));
+    EXPECT_EQ(MembersOf(*entry_), expected);
+    EXPECT_EQ(entry_->encoding(), members <= 128 ? Encoding::kListPack : Encoding::kSkipList);
+    // Leaves of different widths are joined.
+    Members kept;
+    for (int i = 0; i < members; ++i) {
+      if (i % 10 == 8) kept.push_back(expected[i]);
+      if (i % 10 != 8) Erase(expected[i].first);
+    }
+    EXPECT_EQ(MembersOf(*entry_), kept);
+  }
 }
 
 TEST_F(SortedSetTest, ShrinksWithItsMembers) {

@@ -1,6 +1,7 @@
 #include "storage/values/sorted_block.h"
 
 #include <algorithm>
+#include <cstdlib>
 
 #include "glog/logging.h"
 
@@ -8,8 +9,6 @@ namespace skein::storage {
 
 SortedBlock SortedBlock::Make(char* at, size_t room) {
   DCHECK_LE(room, kMostRoom);
-  // Tags are compared eight at a time.
-  static_assert(kEach >= 1 + kTagsOverread);
   SortedBlock made(at);
   std::memset(at, 0, kHead);
   made.Put(kRoomAt, room);
@@ -32,73 +31,90 @@ uint32_t SortedBlock::CountBefore(const SortedBound& bound) const {
 
 // ---- Changing ------------------------------------------------------------------------------------------------------
 
+void SortedBlock::WriteScore(char* at, size_t width, double score) {
+  if (width == sizeof(double)) return Write(at, score);
+  if (width == sizeof(int32_t)) return Write(at, static_cast<int32_t>(score));
+  if (width != 0) Write(at, static_cast<int16_t>(score));
+}
+
+void SortedBlock::Widen(size_t to) {
+  const size_t from = width();
+  if (to <= from) return;
+  char* const scores = ScorePlace(size(), 0);
+  // From the back, so that no score is overwritten before it has been read.
+  for (size_t i = size(); i-- > 0;) WriteScore(scores + i * to, to, ReadScore(scores + i * from, from));
+  at_[kWidthAt] = static_cast<char>(to);
+}
+
 bool SortedBlock::Insert(uint32_t place, const ScoredMember& member, uint8_t tag) {
   const uint32_t count = size();
   const size_t bytes = SizeOf(member.member);
-  if (RoomFor(count + 1, used() + bytes) > room()) return false;
-  // From the back, so that nothing is overwritten before it has moved.
+  const size_t each = WidthWith(member.score);
+  if (RoomFor(count + 1, used() + bytes, each) > room()) return false;
+  Widen(each);
+  char* const lowest = at_ + room() - used();
+  char* const end = place == count ? lowest : EndOf(place);
+  std::memmove(lowest - bytes, lowest, static_cast<size_t>(end - lowest));
+  // From the back, so that nothing is overwritten before it has moved. What follows the place in one array moves
+  // together with what precedes it in the next.
   const size_t behind = count - place;
-  std::memmove(ScorePlace(count + 1, place + 1), ScorePlace(count, place), behind * sizeof(double));
-  std::memmove(ScorePlace(count + 1, 0), ScorePlace(count, 0), place * sizeof(double));
-  std::memmove(DistancePlace(count + 1, place + 1), DistancePlace(count, place), behind * sizeof(uint16_t));
-  std::memmove(DistancePlace(count + 1, 0), DistancePlace(count, 0), place * sizeof(uint16_t));
-  std::memmove(TagPlace(place + 1), TagPlace(place), behind);
+  std::memmove(ScorePlace(count + 1, place + 1), ScorePlace(count, place), behind * each);
+  std::memmove(LengthPlace(count + 1, place + 1), LengthPlace(count, place), behind + place * each);
+  std::memmove(TagPlace(place + 1), TagPlace(place), count);
 
-  const size_t distance = used() + bytes;
-  char* const at = at_ + room() - distance;
-  if (member.member.size() <= kMostInside) {
-    *at = static_cast<char>(member.member.size());
-    if (!member.member.empty()) std::memcpy(at + 1, member.member.data(), member.member.size());
-  } else {
+  const bool inside = member.member.size() <= kMostInside;
+  if (!inside) {
     SharedBytes* const outside = SharedBytes::New(member.member);
-    *at = static_cast<char>(kOutsideLength);
-    std::memcpy(at + 1, static_cast<const void*>(&outside), sizeof(void*));
-    Put(kFlagsAt, Get<uint16_t>(kFlagsAt) | kOutside);
+    std::memcpy(end - bytes, static_cast<const void*>(&outside), bytes);
+    at_[kOutsideAt] = 1;
+  } else if (bytes != 0) {
+    std::memcpy(end - bytes, member.member.data(), bytes);
   }
   *TagPlace(place) = static_cast<char>(tag);
-  Write(DistancePlace(count + 1, place), static_cast<uint16_t>(distance));
-  Write(ScorePlace(count + 1, place), member.score);
-  Put(kUsedAt, distance);
+  *LengthPlace(count + 1, place) = static_cast<char>(inside ? bytes : kOutsideLength);
+  WriteScore(ScorePlace(count + 1, place), each, member.score);
+  Put(kUsedAt, used() + bytes);
   Put(kCountAt, count + 1);
   return true;
 }
 
-void SortedBlock::SetScore(uint32_t place, double score) {
+bool SortedBlock::SetScore(uint32_t place, double score) {
   const uint32_t count = size();
-  uint32_t to = CountBefore(SortedBound::Before({MemberAt(place), score}));
+  const size_t each = WidthWith(score);
+  if (RoomFor(count, used(), each) > room()) return false;
+  Widen(each);
+  char* const payload = PayloadAt(place);
+  uint32_t to = CountBefore(SortedBound::Before({MemberAt(place, payload), score}));
   if (to > place) --to;  // it has counted itself
-  const char tag = *TagPlace(place);
-  const auto distance = Read<uint16_t>(DistancePlace(count, place));
-  // Those between the two places move by one.
-  const uint32_t from = to < place ? to : place + 1;
-  const uint32_t onto = to < place ? to + 1 : place;
-  const size_t moved = to < place ? place - to : to - place;
-  std::memmove(TagPlace(onto), TagPlace(from), moved);
-  std::memmove(DistancePlace(count, onto), DistancePlace(count, from), moved * sizeof(uint16_t));
-  std::memmove(ScorePlace(count, onto), ScorePlace(count, from), moved * sizeof(double));
-  *TagPlace(to) = tag;
-  Write(DistancePlace(count, to), distance);
-  Write(ScorePlace(count, to), score);
+  if (to != place) {
+    // Moves `bytes` bytes to `target`, and those in between into their place.
+    const auto move = [](char* source, char* target, size_t bytes) {
+      char saved[kMostInside];
+      std::memmove(saved, source, bytes);
+      const auto between = static_cast<size_t>(std::abs(target - source));
+      target < source ? std::memmove(target + bytes, target, between) : std::memmove(source, source + bytes, between);
+      std::memmove(target, saved, bytes);
+    };
+    const size_t bytes = SizeAt(place);
+    move(payload, to < place ? EndOf(to) - bytes : PayloadAt(to), bytes);
+    move(TagPlace(place), TagPlace(to), 1);
+    move(LengthPlace(count, place), LengthPlace(count, to), 1);
+    move(ScorePlace(count, place), ScorePlace(count, to), each);
+  }
+  WriteScore(ScorePlace(count, to), each, score);
+  return true;
 }
 
 void SortedBlock::Erase(uint32_t place) {
   const uint32_t count = size();
   const size_t bytes = SizeAt(place);
-  const size_t distance = Read<uint16_t>(DistancePlace(count, place));
   DropOutside(place, place + 1);
-  // Those that came after it move up, so that there are no holes.
-  char* const begin = at_ + room() - used();
-  std::memmove(begin + bytes, begin, used() - distance);
-  for (uint32_t i = 0; i < count; ++i) {
-    const auto other = Read<uint16_t>(DistancePlace(count, i));
-    Write(DistancePlace(count, i), static_cast<uint16_t>(other > distance ? other - bytes : other));
-  }
+  char* const lowest = at_ + room() - used();
+  std::memmove(lowest + bytes, lowest, static_cast<size_t>(PayloadAt(place) - lowest));
   const size_t behind = count - 1 - place;
-  std::memmove(TagPlace(place), TagPlace(place + 1), behind);
-  std::memmove(DistancePlace(count - 1, 0), DistancePlace(count, 0), place * sizeof(uint16_t));
-  std::memmove(DistancePlace(count - 1, place), DistancePlace(count, place + 1), behind * sizeof(uint16_t));
-  std::memmove(ScorePlace(count - 1, 0), ScorePlace(count, 0), place * sizeof(double));
-  std::memmove(ScorePlace(count - 1, place), ScorePlace(count, place + 1), behind * sizeof(double));
+  std::memmove(TagPlace(place), TagPlace(place + 1), count - 1);
+  std::memmove(LengthPlace(count - 1, place), LengthPlace(count, place + 1), behind + place * width());
+  std::memmove(ScorePlace(count - 1, place), ScorePlace(count, place + 1), behind * width());
   Put(kUsedAt, used() - bytes);
   Put(kCountAt, count - 1);
 }
@@ -108,56 +124,56 @@ void SortedBlock::Take(const SortedBlock& from, uint32_t begin, uint32_t end) {
   const uint32_t count = size();
   const uint32_t taken = end - begin;
   const uint32_t all = count + taken;
-  std::memmove(ScorePlace(all, 0), ScorePlace(count, 0), count * sizeof(double));
-  std::memmove(DistancePlace(all, 0), DistancePlace(count, 0), count * sizeof(uint16_t));
-  std::memcpy(ScorePlace(all, count), from.ScorePlace(from.size(), begin), taken * sizeof(double));
+  const char* const members = from.EndOf(end);
+  const auto bytes = static_cast<size_t>(from.EndOf(begin) - members);
+  DCHECK_LE(RoomFor(all, used() + bytes, std::max(width(), from.width())), room());
+  Widen(from.width());
+  std::memmove(ScorePlace(all, 0), ScorePlace(count, 0), count * width());
+  std::memmove(LengthPlace(all, 0), LengthPlace(count, 0), count);
   std::memcpy(TagPlace(count), from.TagPlace(begin), taken);
-  size_t distance = used();
-  for (uint32_t i = 0; i < taken; ++i) {
-    const size_t bytes = from.SizeAt(begin + i);
-    distance += bytes;
-    std::memcpy(at_ + room() - distance, from.PayloadAt(begin + i), bytes);
-    Write(DistancePlace(all, count + i), static_cast<uint16_t>(distance));
+  std::memcpy(LengthPlace(all, count), from.LengthPlace(from.size(), begin), taken);
+  if (width() == from.width()) {
+    std::memcpy(ScorePlace(all, count), from.ScorePlace(from.size(), begin), taken * width());
+  } else {
+    for (uint32_t i = 0; i < taken; ++i) WriteScore(ScorePlace(all, count + i), width(), from.ScoreAt(begin + i));
   }
-  DCHECK_LE(RoomFor(all, distance), room());
-  Put(kUsedAt, distance);
+  Put(kUsedAt, used() + bytes);
+  std::memcpy(at_ + room() - used(), members, bytes);
   Put(kCountAt, all);
-  Put(kFlagsAt, Get<uint16_t>(kFlagsAt) | from.Get<uint16_t>(kFlagsAt));
+  if (from.has_outside()) at_[kOutsideAt] = 1;
 }
 
 // ---- What stands outside -------------------------------------------------------------------------------------------
 
+template <typename F>
+void SortedBlock::ForEachOutside(uint32_t begin, uint32_t end, F&& fn) const {
+  if (!has_outside()) return;
+  char* payload = EndOf(begin);
+  for (uint32_t i = begin; i < end; ++i) {
+    payload -= SizeAt(i);
+    if (IsOutside(i)) fn(OutsideAt(payload), payload);
+  }
+}
+
 size_t SortedBlock::OutsideBytes() const {
   size_t bytes = 0;
-  const uint32_t count = has_outside() ? size() : 0;
-  for (uint32_t i = 0; i < count; ++i) bytes += BytesOutside(MemberAt(i));
+  ForEachOutside(0, size(), [&bytes](SharedBytes* outside, char*) { bytes += BytesOutside(outside->view()); });
   return bytes;
 }
 
 void SortedBlock::ShareOutside(uint32_t begin, uint32_t end) const {
-  if (!has_outside()) return;
-  for (uint32_t i = begin; i < end; ++i) {
-    const char* const payload = PayloadAt(i);
-    if (static_cast<uint8_t>(*payload) == kOutsideLength) OutsideAt(payload)->Share();
-  }
+  ForEachOutside(begin, end, [](SharedBytes* outside, char*) { outside->Share(); });
 }
 
 void SortedBlock::RelocateOutside(Relocator* relocator) {
-  const uint32_t count = has_outside() ? size() : 0;
-  for (uint32_t i = 0; i < count; ++i) {
-    char* const payload = const_cast<char*>(PayloadAt(i));
-    if (static_cast<uint8_t>(*payload) != kOutsideLength) continue;
-    SharedBytes* const outside = OutsideAt(payload)->Relocate(relocator);
-    std::memcpy(payload + 1, static_cast<const void*>(&outside), sizeof(void*));
-  }
+  ForEachOutside(0, size(), [relocator](SharedBytes* outside, char* payload) {
+    outside = outside->Relocate(relocator);
+    std::memcpy(payload, static_cast<const void*>(&outside), sizeof(void*));
+  });
 }
 
 void SortedBlock::DropOutside(uint32_t begin, uint32_t end) const {
-  if (!has_outside()) return;
-  for (uint32_t i = begin; i < end; ++i) {
-    const char* const payload = PayloadAt(i);
-    if (static_cast<uint8_t>(*payload) == kOutsideLength) SharedBytes::Drop(OutsideAt(payload));
-  }
+  ForEachOutside(begin, end, [](SharedBytes* outside, char*) { SharedBytes::Drop(outside); });
 }
 
 }  // namespace skein::storage

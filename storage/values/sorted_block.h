@@ -1,26 +1,30 @@
 // Members with their scores, in the order of score and then member, side by side in one piece of memory that can stand
-// anywhere: within an entry, or as a leaf of a tree.
+// anywhere: within an entry, or as a leaf of a tree. Only CountBefore and SetScore depend on the order, so a small set
+// uses it too, with scores of zero and members in the order of insertion.
 //
 //   uint16  number of members
 //   uint16  bytes of the whole piece (its room)
 //   uint16  bytes at the end that hold members
-//   uint16  flags
-//   a tag of each member (8 bits of its hash), how far before the end each begins (uint16), the scores (double)
+//   uint8   bytes of each score: 0 while all are zero, 2 or 4 while all are integers that fit, otherwise 8 (a double)
+//   uint8   whether a member may be outside
+//   a tag of each member (8 bits of its hash), the length of each (uint8), the scores
 //   free room
-//   members, the latest first
+//   members, the first one at the end
 //
-// A member is a byte with its length and its bytes; one that is longer stands in an allocation of its own, which any
-// number of pieces can share.
+// A member of more than 254 bytes is a pointer to an allocation of its own, which any number of pieces can share.
 //
 // Nothing here is aligned. One thread at a time, unless all only read.
 #ifndef SKEIN_STORAGE_VALUES_SORTED_BLOCK_H_
 #define SKEIN_STORAGE_VALUES_SORTED_BLOCK_H_
 
+#include <algorithm>
+#include <bit>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
 #include <string_view>
 
+#include "storage/values/lengths.h"
 #include "storage/values/shared_bytes.h"
 #include "storage/values/tags.h"
 
@@ -67,6 +71,7 @@ class SortedBound {
 class SortedBlock {
  public:
   static constexpr size_t kMostRoom = 65528;
+  static constexpr size_t kMostInside = 254;  // bytes of a member
 
   // What has been made at `at`.
   explicit SortedBlock(char* at) : at_(at) {}
@@ -91,44 +96,52 @@ class SortedBlock {
   int FindTagged(uint8_t tag, F&& matches) const {
     return storage::FindTagged(at_ + kHead, size(), tag, matches);
   }
-  double ScoreAt(uint32_t place) const { return Read<double>(ScorePlace(size(), place)); }
-  std::string_view MemberAt(uint32_t place) const {
-    const char* const at = PayloadAt(place);
-    const auto length = static_cast<uint8_t>(*at);
-    if (length != kOutsideLength) [[likely]] {
-      return {at + 1, length};
-    }
-    return OutsideAt(at)->view();
-  }
+  double ScoreAt(uint32_t place) const { return ReadScore(ScorePlace(size(), place), width()); }
+  std::string_view MemberAt(uint32_t place) const { return MemberAt(place, PayloadAt(place)); }
   ScoredMember At(uint32_t place) const { return {MemberAt(place), ScoreAt(place)}; }
+  // Shows those of the places [begin, end), in order or in reverse. Faster than At for each.
+  template <typename F>
+  void ForEach(uint32_t begin, uint32_t end, bool backwards, F&& fn) const {
+    const char* at = EndOf(backwards ? end : begin);
+    if (backwards) {
+      for (uint32_t i = end; i-- > begin; at += SizeAt(i)) fn(ScoredMember{MemberAt(i, at), ScoreAt(i)});
+    } else {
+      for (uint32_t i = begin; i < end; ++i) fn(ScoredMember{MemberAt(i, at -= SizeAt(i)), ScoreAt(i)});
+    }
+  }
   // How many stand before this place.
   uint32_t CountBefore(const SortedBound& bound) const;
 
   // ---- Changing. What is given is no view of this piece.
   // The member is not here and belongs at `place`. False, and nothing has changed, if there is no room.
   bool Insert(uint32_t place, const ScoredMember& member, uint8_t tag);
-  // Gives the member at `place` another score, and the place where it then belongs.
-  void SetScore(uint32_t place, double score);
+  // Gives the member at `place` another score, and the place where it then belongs. False likewise.
+  bool SetScore(uint32_t place, double score);
   void Erase(uint32_t place);
   // Appends those of the places [begin, end) of another piece: what is outside of it is now this one's as well, which
-  // nobody has counted (see ShareOutside). There is room.
+  // nobody has counted (see ShareOutside). There is room, also for the wider of their scores.
   void Take(const SortedBlock& from, uint32_t begin, uint32_t end);
 
   // ---- Sizes
   // Bytes that a member takes here, beside those for each.
-  static size_t SizeOf(std::string_view member) {
-    return member.size() <= kMostInside ? 1 + member.size() : 1 + sizeof(void*);
+  static size_t SizeOf(std::string_view member) { return member.size() <= kMostInside ? member.size() : sizeof(void*); }
+  // Bytes that each score takes. One that needs more widens all of them.
+  size_t width() const { return Get<uint8_t>(kWidthAt); }
+  size_t WidthWith(double score) const { return std::max(width(), WidthOf(score)); }
+  // The room for so many members whose sizes add up to `bytes`, with scores of this width.
+  static size_t RoomFor(size_t count, size_t bytes, size_t width = 0) {
+    return kHead + std::max<size_t>(count * (kEach + width) + bytes, 1 + kTagsOverread);
   }
-  // The room for so many members whose sizes add up to `bytes`.
-  static size_t RoomFor(size_t count, size_t bytes) { return kHead + count * kEach + bytes; }
+  // The room that this piece needs: as it is, and with one more member.
+  size_t RoomNeeded() const { return RoomFor(size(), used(), width()); }
+  size_t RoomWith(const ScoredMember& member) const {
+    return RoomFor(size() + 1, used() + SizeOf(member.member), WidthWith(member.score));
+  }
   size_t used() const { return Get<uint16_t>(kUsedAt); }  // the sizes of all
-  size_t SizeAt(uint32_t place) const {
-    const auto length = static_cast<uint8_t>(*PayloadAt(place));
-    return 1 + (length != kOutsideLength ? length : sizeof(void*));
-  }
+  size_t SizeAt(uint32_t place) const { return IsOutside(place) ? sizeof(void*) : LengthAt(place); }
 
   // ---- What stands outside, in allocations that pieces share. Any thread may give up a share.
-  bool has_outside() const { return (Get<uint16_t>(kFlagsAt) & kOutside) != 0; }
+  bool has_outside() const { return Get<uint8_t>(kOutsideAt) != 0; }
   static size_t BytesOutside(std::string_view member) {
     return member.size() <= kMostInside ? 0 : SharedBytes::Allocated(member.size());
   }
@@ -140,11 +153,9 @@ class SortedBlock {
   void RelocateOutside(Relocator* relocator);
 
  private:
-  static constexpr size_t kCountAt = 0, kRoomAt = 2, kUsedAt = 4, kFlagsAt = 6, kHead = 8;
-  static constexpr size_t kEach = 1 + sizeof(uint16_t) + sizeof(double);
-  enum Flag : uint16_t { kOutside = 1 };
+  static constexpr size_t kCountAt = 0, kRoomAt = 2, kUsedAt = 4, kWidthAt = 6, kOutsideAt = 7, kHead = 8;
+  static constexpr size_t kEach = 2;  // tag and length
   static constexpr uint8_t kOutsideLength = 255;
-  static constexpr size_t kMostInside = 254;
 
   template <typename T>
   static T Read(const char* at) {
@@ -162,18 +173,49 @@ class SortedBlock {
   }
   void Put(size_t at, size_t value) { Write(at_ + at, static_cast<uint16_t>(value)); }
 
-  // Where tag, distance and score of a place stand while there are `count`.
-  char* TagPlace(uint32_t place) const { return at_ + kHead + place; }
-  char* DistancePlace(size_t count, size_t place) const { return at_ + kHead + count + place * sizeof(uint16_t); }
-  char* ScorePlace(size_t count, size_t place) const {
-    return at_ + kHead + count * (1 + sizeof(uint16_t)) + place * sizeof(double);
+  static size_t WidthOf(double score) {
+    if (!(score >= INT32_MIN && score <= INT32_MAX)) return sizeof(double);
+    const auto integer = static_cast<int32_t>(score);
+    // Compares bits, so that minus zero keeps its sign.
+    if (std::bit_cast<uint64_t>(static_cast<double>(integer)) != std::bit_cast<uint64_t>(score)) return sizeof(double);
+    if (integer == 0) return 0;
+    return integer == static_cast<int16_t>(integer) ? sizeof(int16_t) : sizeof(int32_t);
   }
-  const char* PayloadAt(uint32_t place) const { return at_ + room() - Read<uint16_t>(DistancePlace(size(), place)); }
+  static double ReadScore(const char* at, size_t width) {
+    if (width == sizeof(double)) return Read<double>(at);
+    if (width == 0) return 0;
+    return width == sizeof(int32_t) ? Read<int32_t>(at) : Read<int16_t>(at);
+  }
+  static void WriteScore(char* at, size_t width, double score);
+  // Makes the scores at least this wide. There is room.
+  void Widen(size_t to);
+
+  // Where tag, length and score of a place are while there are `count` members.
+  char* TagPlace(uint32_t place) const { return at_ + kHead + place; }
+  char* LengthPlace(size_t count, size_t place) const { return at_ + kHead + count + place; }
+  char* ScorePlace(size_t count, size_t place) const { return at_ + kHead + count * kEach + place * width(); }
+  uint8_t LengthAt(uint32_t place) const { return Read<uint8_t>(LengthPlace(size(), place)); }
+  bool IsOutside(uint32_t place) const { return LengthAt(place) == kOutsideLength; }
+  // Where the bytes of this place, <= size(), end; those of the place before it begin there.
+  char* EndOf(uint32_t place) const {
+    const char* const lengths = LengthPlace(size(), 0);
+    return at_ + room() - (has_outside() ? SumOfLengths<sizeof(void*)>(lengths, place) : SumOfLengths(lengths, place));
+  }
+  char* PayloadAt(uint32_t place) const { return EndOf(place + 1); }
+  std::string_view MemberAt(uint32_t place, const char* payload) const {
+    if (!IsOutside(place)) [[likely]] {
+      return {payload, LengthAt(place)};
+    }
+    return OutsideAt(payload)->view();
+  }
   static SharedBytes* OutsideAt(const char* payload) {
     SharedBytes* bytes;
-    std::memcpy(static_cast<void*>(&bytes), payload + 1, sizeof(void*));
+    std::memcpy(static_cast<void*>(&bytes), payload, sizeof(void*));
     return bytes;
   }
+  // Calls fn(allocation, where the pointer to it is stored) for the members of [begin, end) that are outside.
+  template <typename F>
+  void ForEachOutside(uint32_t begin, uint32_t end, F&& fn) const;
 
   char* at_;
 };

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include <bit>
+#include <cmath>
 #include <limits>
 #include <memory>
 #include <random>
@@ -26,6 +28,16 @@ Model All(const SortedBlock& block) {
     EXPECT_TRUE(all.insert({member.score, std::string(member.member)}).second);
     EXPECT_EQ(*all.rbegin(), std::pair(member.score, std::string(member.member))) << "not in order";
   }
+  for (const bool backwards : {false, true}) {
+    const uint32_t begin = block.size() / 4, end = block.size() - block.size() / 3;
+    uint32_t shown = 0;
+    block.ForEach(begin, end, backwards, [&](const ScoredMember& member) {
+      const ScoredMember expected = block.At(backwards ? end - 1 - shown : begin + shown);
+      EXPECT_EQ(std::pair(member.score, member.member), std::pair(expected.score, expected.member));
+      ++shown;
+    });
+    EXPECT_EQ(shown, end - begin);
+  }
   return all;
 }
 
@@ -41,22 +53,26 @@ TEST(SortedBlock, HoldsWhatASetHolds) {
     SortedBlock block = SortedBlock::Make(memory.get(), room);
     for (int step = 0; step < 600; ++step) {
       const std::string member = std::to_string(below(60)) + std::string(below(20) == 0 ? 400 : 0, 'x');
-      const double score = below(20) == 0 ? -kInfinity : static_cast<double>(below(8)) / 2;
+      // The scores widen as the block fills.
+      constexpr double kScales[] = {0, 1, -20'000, 0.5};
+      const double score = step > 200 && below(20) == 0
+                               ? -kInfinity
+                               : 0.0 + static_cast<double>(below(8)) * kScales[below(std::min(step / 40, 3) + 1)];
+      const auto grow = [&](size_t wanted, uint32_t cut) {
+        EXPECT_GT(wanted, block.room());
+        room = wanted + below(50);
+        auto larger = std::make_unique<char[]>(room);
+        SortedBlock fresh = SortedBlock::Make(larger.get(), room);
+        fresh.Take(block, 0, cut);
+        fresh.Take(block, cut, block.size());
+        block = fresh;
+        memory = std::move(larger);
+      };
       const int place = block.Find(member, TagOf(member));
       if (place < 0) {
         for (const auto& [of, name] : model) ASSERT_NE(name, member);
         const uint32_t to = block.CountBefore(SortedBound::Before({member, score}));
-        while (!block.Insert(to, {member, score}, TagOf(member))) {
-          const size_t wanted = SortedBlock::RoomFor(block.size() + 1, block.used() + SortedBlock::SizeOf(member));
-          ASSERT_GT(wanted, block.room());
-          room = wanted + below(50);
-          auto larger = std::make_unique<char[]>(room);
-          SortedBlock fresh = SortedBlock::Make(larger.get(), room);
-          fresh.Take(block, 0, to);
-          fresh.Take(block, to, block.size());
-          block = fresh;
-          memory = std::move(larger);
-        }
+        while (!block.Insert(to, {member, score}, TagOf(member))) grow(block.RoomWith({member, score}), to);
         model.emplace(score, member);
       } else {
         const auto at = static_cast<uint32_t>(place);
@@ -64,7 +80,8 @@ TEST(SortedBlock, HoldsWhatASetHolds) {
         if (below(3) == 0) {
           block.Erase(at);
         } else {
-          block.SetScore(at, score);
+          while (!block.SetScore(at, score))
+            grow(SortedBlock::RoomFor(block.size(), block.used(), block.WidthWith(score)), at);
           model.emplace(score, member);
         }
       }
@@ -78,6 +95,36 @@ TEST(SortedBlock, HoldsWhatASetHolds) {
       ASSERT_EQ(block.CountBefore(SortedBound::Behind(score)), less + same);
     }
     block.DropOutside();
+  }
+}
+
+TEST(SortedBlock, StoresScoresExactlyInTheNarrowestWidth) {
+  const std::pair<double, size_t> cases[] = {{0, 0},
+                                             {-0.0, 8},
+                                             {1, 2},
+                                             {32767, 2},
+                                             {-32768, 2},
+                                             {32768, 4},
+                                             {-32769, 4},
+                                             {2147483647, 4},
+                                             {-2147483648.0, 4},
+                                             {2147483648.0, 8},
+                                             {-2147483649.0, 8},
+                                             {0.5, 8},
+                                             {5e-324, 8},
+                                             {HUGE_VAL, 8}};
+  for (const auto& [score, width] : cases) {
+    char one[100];
+    char two[100];
+    SortedBlock block = SortedBlock::Make(one, sizeof(one));
+    ASSERT_TRUE(block.Insert(0, {"a", score}, TagOf("a")));
+    EXPECT_EQ(block.width(), width) << score;
+    // Joined with a block of another width.
+    SortedBlock joined = SortedBlock::Make(two, sizeof(two));
+    ASSERT_TRUE(joined.Insert(0, {"", -70000}, TagOf("")));
+    joined.Take(block, 0, 1);
+    EXPECT_EQ(joined.ScoreAt(0), -70000);
+    EXPECT_EQ(std::bit_cast<uint64_t>(joined.ScoreAt(1)), std::bit_cast<uint64_t>(score)) << score;
   }
 }
 

@@ -42,10 +42,10 @@ void SortedTree::FreeNumber(uint32_t number) {
 
 void SortedTree::Renumber(const SortedBlock& block, uint32_t begin, uint32_t end, uint32_t from, uint32_t to) {
   absl::InlinedVector<uint64_t, 64> hashes;
-  for (uint32_t i = begin; i < end; ++i) {
-    hashes.push_back(HashKey(block.MemberAt(i)));
+  block.ForEach(begin, end, /*backwards=*/false, [&](const ScoredMember& moved) {
+    hashes.push_back(HashKey(moved.member));
     index_.Prefetch(hashes.back());
-  }
+  });
   for (const uint64_t hash : hashes) index_.Move(hash, from, to);
 }
 
@@ -105,8 +105,7 @@ bool SortedTree::Set(const ScoredMember& member, uint64_t hash) {
   const uint32_t before = block.CountBefore(SortedBound::Before(member));
   const uint32_t behind = block.size() - before;
   if ((path.is_first || before > (place < before ? 1u : 0u)) &&
-      (path.is_last || behind > (place >= before ? 1u : 0u))) {
-    block.SetScore(place, member.score);
+      (path.is_last || behind > (place >= before ? 1u : 0u)) && block.SetScore(place, member.score)) {
     return false;
   }
   EraseAt(&path, place, hash);
@@ -123,7 +122,7 @@ void SortedTree::Insert(const ScoredMember& member, uint64_t hash) {
   SortedBlock block = path.leaf->block();
   const uint32_t place = block.CountBefore(bound);
   if (block.Insert(place, member, SortedBlock::TagOf(hash))) return index_.Insert(hash, path.leaf->number);
-  const size_t wanted = SortedBlock::RoomFor(block.size() + 1, block.used() + SortedBlock::SizeOf(member.member));
+  const size_t wanted = block.RoomWith(member);
   if (wanted > kLeafRoom && block.size() > 0 && CanNumber()) return Split(path, place, member, hash);
   CHECK_LE(wanted, SortedBlock::kMostRoom) << "too many members in one sorted set";
   Leaf* const larger = NewLeaf(wanted, path.leaf->number);
@@ -154,9 +153,10 @@ void SortedTree::Split(Path path, uint32_t place, const ScoredMember& member, ui
   } else {
     while (cut == 0 || (cut + 1 < count && left_bytes * 2 < all_bytes)) left_bytes += size_at(cut++);
   }
+  const size_t width = block.WidthWith(member.score);
   const auto make = [&](uint32_t begin, uint32_t end, size_t bytes, uint32_t number) {
     const bool is_alone = end - begin == 1;  // more will come to it
-    Leaf* const leaf = NewLeaf(is_alone ? kLeafRoom : SortedBlock::RoomFor(end - begin, bytes), number);
+    Leaf* const leaf = NewLeaf(is_alone ? kLeafRoom : SortedBlock::RoomFor(end - begin, bytes, width), number);
     SortedBlock into = leaf->block();
     if (place < begin || place >= end) {
       const uint32_t shift = place < begin ? 1 : 0;
@@ -259,16 +259,15 @@ void SortedTree::EraseRange(uint64_t begin, uint64_t end) {
     const auto last = static_cast<uint32_t>(std::min<uint64_t>(rank + end - begin, block.size()));
     absl::InlinedVector<uint64_t, 64> hashes;
     size_t used = block.used();
-    for (uint32_t i = first; i < last; ++i) {
-      const std::string_view member = block.MemberAt(i);
-      bytes_ -= SortedBlock::BytesOutside(member);
-      used -= SortedBlock::SizeOf(member);
-      hashes.push_back(HashKey(member));
+    block.ForEach(first, last, /*backwards=*/false, [&](const ScoredMember& gone) {
+      bytes_ -= SortedBlock::BytesOutside(gone.member);
+      used -= SortedBlock::SizeOf(gone.member);
+      hashes.push_back(HashKey(gone.member));
       index_.Prefetch(hashes.back());
-    }
+    });
     for (const uint64_t hash : hashes) index_.Erase(hash, path.leaf->number);
     const uint32_t rest = block.size() - (last - first);
-    Leaf* const leaf = NewLeaf(SortedBlock::RoomFor(rest, used), path.leaf->number);
+    Leaf* const leaf = NewLeaf(SortedBlock::RoomFor(rest, used, block.width()), path.leaf->number);
     leaf->block().Take(block, 0, first);
     leaf->block().Take(block, last, block.size());
     block.DropOutside(first, last);
@@ -288,7 +287,7 @@ void SortedTree::Settle(Path* path) {
     std::free(leaf);
     return RemoveChild(*path, path->depth);
   }
-  const size_t wanted = SortedBlock::RoomFor(block.size(), block.used());
+  const size_t wanted = block.RoomNeeded();
   if (wanted < kJoinBelow && path->depth > 0 && JoinLeaf(*path)) return;
   if (block.room() - wanted <= block.room() / 4 || block.room() <= kJoinBelow) return;
   Leaf* const smaller = NewLeaf(wanted, leaf->number);
@@ -305,7 +304,8 @@ bool SortedTree::JoinLeaf(const Path& path) {
   auto* const second = static_cast<Leaf*>(parent->children[left + 1].node);
   const SortedBlock a = first->block();
   const SortedBlock b = second->block();
-  const size_t together = SortedBlock::RoomFor(a.size() + b.size(), a.used() + b.used());
+  const size_t together =
+      SortedBlock::RoomFor(a.size() + b.size(), a.used() + b.used(), std::max(a.width(), b.width()));
   if (together > kJoinUpTo) return false;
   const bool first_keeps = a.size() >= b.size();
   const uint32_t gone = (first_keeps ? second : first)->number;

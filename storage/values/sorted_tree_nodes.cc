@@ -139,10 +139,7 @@ uint64_t SortedTree::Relocate(uint64_t cursor, Relocator* relocator) {
 void SortedTree::Show(const Node* node, uint64_t begin, uint64_t end, bool backwards, Visit fn) {
   if (node->level == 0) {
     const SortedBlock block = static_cast<const Leaf*>(node)->block();
-    const auto first = static_cast<uint32_t>(begin);
-    const auto last = static_cast<uint32_t>(end - 1);
-    for (uint32_t i = 0; i <= last - first; ++i) fn(block.At(backwards ? last - i : first + i));
-    return;
+    return block.ForEach(static_cast<uint32_t>(begin), static_cast<uint32_t>(end), backwards, fn);
   }
   const auto* const inner = static_cast<const Inner*>(node);
   uint64_t rank = backwards ? end - 1 : begin;
@@ -166,7 +163,7 @@ void SortedTree::Show(const Node* node, uint64_t begin, uint64_t end, bool backw
 void SortedTree::TakeApart(Node* node, Visit fn) {
   if (node->level == 0) {
     const SortedBlock block = static_cast<Leaf*>(node)->block();
-    for (uint32_t i = 0; i < block.size(); ++i) fn(block.At(i));
+    block.ForEach(0, block.size(), /*backwards=*/false, fn);
     return DropNode(node);
   }
   // The share in the node becomes one in each of its children: who changes what has been shown then finds it his alone.

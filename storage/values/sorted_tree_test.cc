@@ -222,13 +222,14 @@ TEST(SortedTree, OthersReadOnceWhileItChanges) {
 TEST(SortedTree, WhatIsReadOnceIsGivenUpWhileItIsRead) {
   SortedTree* const tree = SortedTree::New();
   constexpr int kMembers = 20'000;
-  for (int i = 0; i < kMembers; ++i) Set(tree, std::to_string(100'000 + i), i);
+  // Fractions from the start, since widening the scores of a leaf would move it as well.
+  for (int i = 0; i < kMembers; ++i) Set(tree, std::to_string(100'000 + i), i + 0.25);
   const auto place = [tree](int rank) { return tree->At(static_cast<uint64_t>(rank)).member.data(); };
   SortedTree* const share = tree->ShareToRead();
   share->ReadOnce();
   int shown = 0;
   share->ForEach([&](const ScoredMember& m) {
-    ASSERT_EQ(m.score, shown);
+    ASSERT_EQ(m.score, shown + 0.25);
     if (++shown != kMembers / 2) return;
     for (const int i : {10, kMembers / 4, kMembers * 3 / 4, kMembers - 10}) {
       const char* const before = place(i);
@@ -246,16 +247,16 @@ TEST(SortedTree, TakesFewBytesAMember) {
   for (size_t i = 0; i < order.size(); ++i) order[i] = static_cast<int>(i);
   const auto bytes = [&order] {
     SortedTree* const tree = SortedTree::New();
-    for (const int i : order) Set(tree, "member:" + std::to_string(100'000'000 + i), i);
+    for (const int i : order) Set(tree, "member:" + std::to_string(100'000'000 + i), i + 0.5);
     const double each = static_cast<double>(tree->bytes()) / static_cast<double>(order.size());
     SortedTree::Drop(tree);
     return each;
   };
-  EXPECT_LT(bytes(), 40);
+  EXPECT_LT(bytes(), 37.5);
   std::reverse(order.begin(), order.end());
-  EXPECT_LT(bytes(), 40);
+  EXPECT_LT(bytes(), 37.5);
   std::shuffle(order.begin(), order.end(), std::minstd_rand(3));
-  EXPECT_LT(bytes(), 46);
+  EXPECT_LT(bytes(), 40);
 }
 
 // A set that was large and is no more takes little more than one that was always small.
@@ -265,10 +266,10 @@ TEST(SortedTree, ShrinksWithItsMembers) {
   const size_t small = tree->bytes();
   for (int i = 10; i < 100'000; ++i) Set(tree, std::to_string(i), i);
   for (int i = 99'999; i >= 10; --i) tree->Erase(std::to_string(i), HashKey(std::to_string(i)));
-  EXPECT_LT(tree->bytes(), small * 3);
+  EXPECT_LT(tree->bytes(), small + 1024);
   for (int i = 10; i < 100'000; ++i) Set(tree, std::to_string(i), i);
   tree->EraseRange(5, 99'995);
-  EXPECT_LT(tree->bytes(), small * 3);
+  EXPECT_LT(tree->bytes(), small + 1024);
   tree->EraseRange(0, tree->size());
   EXPECT_EQ(tree->size(), 0u);
   EXPECT_TRUE(Set(tree, "a", 1));
