@@ -24,10 +24,9 @@ decltype(mallctl) mallctl __attribute__((weak));
 // Read by jemalloc at its start. Unused pages are given back to the system by a thread of the allocator: otherwise
 // whoever happens to free pays for it, which costs a loop pauses of some hundred microseconds while a large keyspace
 // shrinks. That holds for large runs of them too, which would be given back at once (oversize_threshold), and a large
-// keyspace leaves such runs. With cache_oblivious, each allocation of 16 KiB or more would take another page, which
-// maxmemory does not count. The environment variable MALLOC_CONF goes before this.
+// keyspace leaves such runs. The environment variable MALLOC_CONF goes before this.
 extern "C" const char* malloc_conf;
-const char* malloc_conf = "background_thread:true,oversize_threshold:0,cache_oblivious:false";
+const char* malloc_conf = "background_thread:true,oversize_threshold:0";
 
 namespace skein::storage {
 namespace memory_internal {

@@ -119,7 +119,7 @@ size_t Entry::memory_usage() const {
   const size_t bytes = AllocationSize(EntryOps::SizeOf(this));
   if (type() != ValueType::kString) return bytes + RowOf(type()).outside_bytes(*this);
   if (form() == kFormPieces) return bytes + EntryOps::GetLong(this)->bytes();
-  return form() == kFormExternal ? bytes + EntryOps::GetBlob(this)->allocated() : bytes;
+  return form() == kFormExternal ? bytes + EntryOps::GetBlob(this)->footprint() : bytes;
 }
 
 }  // namespace skein::storage

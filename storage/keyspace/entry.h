@@ -120,6 +120,7 @@ class Entry {
     kFormTree = 2,
     // sets
     kFormIntegers = 3,
+    kFormBlock = 4,
     // lists, whose first three forms are those of hashes
     kFormTreeListpack = 3,  // a tree, but small enough for the name "listpack"
   };

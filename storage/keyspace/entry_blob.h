@@ -10,6 +10,7 @@
 #include <cstdint>
 
 #include "glog/logging.h"
+#include "storage/base/memory.h"
 #include "storage/keyspace/entry_ops.h"
 
 namespace skein::storage {
@@ -29,6 +30,7 @@ struct EntryOps::Blob {
     return static_cast<uint32_t>(allocation / kUnit);
   }
   size_t allocated() const { return units * kUnit; }
+  size_t footprint() const { return FootprintOf(allocated()); }
   size_t capacity() const { return allocated() - sizeof(Blob); }
   // Pairs with the release of whoever dropped its share: what it read is read before this is changed.
   bool shared() const { return owners.load(std::memory_order_acquire) != 1; }

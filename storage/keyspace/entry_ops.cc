@@ -380,7 +380,7 @@ size_t EntryOps::Pack(const Entry* entry, char* to) {
   if (entry->in_pieces()) return GetLong(entry)->Share()->bytes();
   if (entry->form() != Entry::kFormExternal) return 0;
   GetBlob(entry)->owners.fetch_add(1, std::memory_order_relaxed);
-  return GetBlob(entry)->allocated();
+  return GetBlob(entry)->footprint();
 }
 
 void EntryOps::ReadOnce(Entry* packed) {

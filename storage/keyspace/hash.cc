@@ -88,12 +88,11 @@ void Hash::ForEachDue(UnixMillis now, size_t most, Visit fn) const {
 
 Entry* HashOps::New(std::string_view key, UnixMillis expire_at, uint32_t access,
                     std::span<const std::string_view> words, ValueType type) {
-  const size_t each = type == ValueType::kHash ? 2 : 1;
   size_t bytes = 0;
-  for (size_t i = 0; i + each <= words.size() && bytes <= kMostPackedHashTable; i += each) {
-    bytes += PackedPairs::SizeOf({words[i], each == 2 ? words[i + 1] : std::string_view(), kNoExpiry});
+  for (size_t i = 0; i + 2 <= words.size() && bytes <= kMostPackedHashTable; i += 2) {
+    bytes += PackedPairs::SizeOf({words[i], words[i + 1], kNoExpiry});
   }
-  size_t room = PackedPairs::RoomFor(words.size() / each, bytes);
+  size_t room = PackedPairs::RoomFor(words.size() / 2, bytes);
   if (words.empty() || room > kMostPackedHashTable) room = PackedPairs::RoomFor(1, 0);
   room = WholeHashRoom(room, EntryOps::SizeOf(key.size(), expire_at != kNoExpiry, 0));
   Entry* const entry = EntryOps::New(key, expire_at, access, type, Entry::kFormPacked, room);

@@ -23,7 +23,7 @@ struct OutsideElement {
   uint32_t size;
   char bytes[];
 
-  static size_t Allocated(size_t size) { return AllocationSize(sizeof(OutsideElement) + size); }
+  static size_t Allocated(size_t size) { return FootprintOf(sizeof(OutsideElement) + size); }
   static OutsideElement* At(const char* element) {
     OutsideElement* outside;
     std::memcpy(static_cast<void*>(&outside), element + 1, sizeof(void*));

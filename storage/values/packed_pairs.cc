@@ -19,7 +19,7 @@ struct Outside {
   std::atomic<uint32_t> owners;
   char bytes[];
 
-  static size_t Allocated(size_t field, size_t value) { return AllocationSize(sizeof(Outside) + field + value); }
+  static size_t Allocated(size_t field, size_t value) { return FootprintOf(sizeof(Outside) + field + value); }
   static const Outside* At(const char* pointer) {
     const Outside* outside;
     std::memcpy(static_cast<void*>(&outside), pointer, sizeof(void*));

@@ -33,7 +33,7 @@ class SharedBytes {
   [[nodiscard]] SharedBytes* Relocate(Relocator* relocator) { return relocator->RelocateOwned(this, owners_); }
   std::string_view view() const { return {bytes_, size_}; }
   // What the allocator gives for so many.
-  static size_t Allocated(size_t size) { return AllocationSize(sizeof(SharedBytes) + size); }
+  static size_t Allocated(size_t size) { return FootprintOf(sizeof(SharedBytes) + size); }
 
  private:
   explicit SharedBytes(uint32_t size) : size_(size) {}

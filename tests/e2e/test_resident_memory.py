@@ -84,6 +84,7 @@ def test_a_change_of_value_size_stays_near_maxmemory(make_node: MakeNode) -> Non
     write(node, 900, limit)
     write(node, 5000, limit)
     assert peak(node) <= 1.15 * limit + CONSTANT
+    assert "<jemalloc>" not in node.log_text()  # which reports options that it ignores
     assert int(node.info("stats")["active_defrag_hits"]) > 0
     # Nothing is evicted in order to make up for fragmentation.
     assert int(node.info("memory")["used_memory_dataset"]) > 0.95 * limit
