@@ -173,6 +173,26 @@ def test_a_replica_that_shuts_down_is_not_waited_for(make_node: Callable[..., ha
     assert primary.call("SET", "key", "alone") == b"OK"
 
 
+@pytest.mark.upgrade
+@pytest.mark.skipif("SKEIN_PREVIOUS_NODE" not in os.environ, reason="run ops/test --only upgrade")
+@pytest.mark.parametrize("stops_as", ["replica", "primary", "primary with a client"])
+def test_a_node_of_the_last_release_that_shuts_down_is_not_waited_for(make_node: Callable[..., harness.Node],
+                                                                      stops_as: str) -> None:
+    directives = {"appendonly": "yes", "write_commit": "replica", "cluster_node_timeout": 600000}
+    first = make_node(cluster_bootstrap="yes", binary=os.environ["SKEIN_PREVIOUS_NODE"], **directives).start()
+    upgraded = join([first], make_node(**directives), first)
+    if stops_as == "replica":
+        assert upgraded.call("CLUSTER", "FAILOVER") == b"OK"
+        await_that(lambda: role(upgraded) == "master" and role(first) == "slave" and linked(first))
+        with upgraded.client() as client:
+            assert client.call("SET", "key", "old") == b"OK" and client.call("WAIT", 1, 10000) == 1
+        with frozen(first), upgraded.client(timeout=0.5) as impatient, pytest.raises(TimeoutError):
+            impatient.call("SET", "key", "unconfirmed")
+    with first.client() if stops_as == "primary with a client" else contextlib.nullcontext():
+        assert first.terminate() == 0
+    assert upgraded.call("SET", "key", "alone") == b"OK"
+
+
 def test_a_restarted_primary_waits_for_its_replica(make_node: Callable[..., harness.Node]) -> None:
     directives = {"appendonly": "yes", "write_commit": "replica", "cluster_node_timeout": 60000}
     nodes = [make_node(cluster_bootstrap="yes", **directives).start()]
