@@ -223,6 +223,47 @@ TEST(LostShards, IncludeASuccessorThatWasStillSynchronizing) {
   EXPECT_EQ(pods.world.topology(shard[0])->lost_shards_replaced, 1u);
 }
 
+// The importer may have the only copy of the keys, which an empty owner with a higher epoch would make it delete.
+TEST(LostShards, AreNotReplacedWhileTheirSlotsAreImported) {
+  for (const bool job_ended : {false, true}) {
+    SCOPED_TRACE(job_ended);
+    Pods pods(1, 3, 1);
+    World& world = pods.world;
+    ASSERT_TRUE(pods.Form(true));
+    const std::vector<int> shard = pods.Shards()[0];
+    const int importer = pods.Shards()[1][0], other = pods.Shards()[2][0];
+    const std::string job = bus::NodeId::Make(&world.random()).Hex(), source = world.id(shard[0]);
+    const uint16_t slot = world.topology(shard[0])->me().slots.at(0).first;
+    const ReplyPtr expected =
+        world.Command(importer, bus::TransferCommand{bus::TransferStep::kExpect, job, source, {{slot, slot}}});
+    world.Run(Pods::kTimeoutMs);
+    ASSERT_EQ(expected->reply.text, "OK");
+    for (const int n : shard) world.Crash(n);
+    if (job_ended) world.Command(importer, bus::TransferCommand{bus::TransferStep::kDoubt, job});
+    for (const int n : shard) pods.Replace(n);
+    world.Run(10 * Pods::kTimeoutMs);
+    for (const int n : {shard[0], shard[1], importer, other}) {
+      EXPECT_PRED_FORMAT2(IsSubstring, "was importing some of its slots", pods.ReplaceLostShards(n).text);
+      EXPECT_EQ(world.topology(n)->lost_shards.size(), 1u);
+      EXPECT_EQ(world.topology(n)->lost_shards_replaced, 0u);
+      EXPECT_TRUE(pods.Knows(n, source));
+    }
+    EXPECT_FALSE(world.Owns(shard[0]) || world.Owns(shard[1]));
+
+    // The way out that ops/runbooks/lost-shard.md gives.
+    const bus::TopologyPtr seen = world.topology(importer);
+    const bus::TopologyNode& lost = *std::ranges::find(seen->nodes, source, &bus::TopologyNode::id);
+    for (const bus::TopologyNode& node : seen->nodes) {
+      if (node.shard_id() == lost.shard_id()) world.Command(importer, bus::ForgetCommand{node.id()});
+    }
+    world.Run(Pods::kTimeoutMs);
+    world.Command(importer, bus::AddSlotsCommand{lost.slots});
+    EXPECT_TRUE(world.RunUntil(10 * Pods::kTimeoutMs, [&] { return world.topology(other)->ok; }));
+    EXPECT_EQ(world.topology(other)->slots_assigned, bus::kSlots);
+    EXPECT_EQ(world.failure(), "");
+  }
+}
+
 TEST(LostShards, APartitionLosesNone) {
   Pods pods(1, 3, 1);
   ASSERT_TRUE(pods.Form(true));
