@@ -15,6 +15,9 @@ from routing import CONNECT_SECONDS, Access, Router
 
 try:
     import redis.cluster
+
+    # After losing a node, version 4.3.4 tries to copy the client and fails with "cannot pickle". Later ones do not.
+    redis.cluster.RedisCluster.__deepcopy__ = lambda client, _: client
 except ImportError:
     redis = None
 
