@@ -96,14 +96,6 @@ def node(tmp_path_factory: pytest.TempPathFactory) -> pathlib.Path:
 
 
 @pytest.fixture(scope="session")
-def early(node: pathlib.Path) -> list[str]:
-    """Values for what this node does not know yet."""
-    known = subprocess.run([str(node), "--help"], stdout=subprocess.PIPE, text=True, check=True).stdout
-    commit = known[known.index("--write-commit"):].split("\n  --", 1)[0]
-    return [] if "replica" in commit else ["writeCommit=memory"]
-
-
-@pytest.fixture(scope="session")
 def kubernetes(pytestconfig: pytest.Config) -> Iterator[Cluster]:
     """The cluster of --kubeconfig, or else a local one."""
     option = pytestconfig.getoption

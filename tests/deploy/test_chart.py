@@ -86,6 +86,7 @@ def test_pods_are_confined(render: Render, name: str) -> None:
         assert ("imagePullSecrets" in spec) is (name == "placement")
         for container in spec["containers"] + spec.get("initContainers", []):
             assert container["image"].startswith("skein:") and "memory" in container["resources"]["limits"]
+            assert container["command"][0] in ("skein-node", "skein-admin")
             assert container["securityContext"] == {"allowPrivilegeEscalation": False, "readOnlyRootFilesystem": True,
                                                     "capabilities": {"drop": ["ALL"]}}
 
@@ -202,9 +203,9 @@ def test_memory_limit_leaves_room_beside_the_data(render: Render) -> None:
 
 
 @pytest.mark.parametrize("name", SETS)
-def test_the_node_takes_the_configuration(render: Render, node: pathlib.Path, early: list[str], tmp_path: pathlib.Path,
+def test_the_node_takes_the_configuration(render: Render, node: pathlib.Path, tmp_path: pathlib.Path,
                                           name: str) -> None:
-    objects = render(*SETS[name], *early, "auth.password=a \"b\" \\\\ c", "auth.existingSecret=",
+    objects = render(*SETS[name], "auth.password=a \"b\" \\\\ c", "auth.existingSecret=",
                      "config.client-output-buffer-limit={normal 0 0 0,pubsub 32mb 8mb 60}", "config.io-uring=no",
                      "config.appendfsync=always")
 

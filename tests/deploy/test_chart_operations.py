@@ -1,6 +1,5 @@
 """On Kubernetes: backups, access from outside, and namespaces with quotas and Pod Security."""
 
-import json
 import re
 from typing import Callable
 
@@ -9,7 +8,7 @@ import pytest
 from kubernetes.cluster import Failed, Object, wait_for
 from kubernetes.local import LocalCluster
 from kubernetes.namespace import Namespace
-from kubernetes.release import Release
+from kubernetes.release import Release, is_ready
 from test_chart_upgrades import run_commands
 
 KEYS = 2000
@@ -85,11 +84,24 @@ def test_quotas_and_restricted_pod_security(release: Release) -> None:
     namespace.kubectl("label", "namespace", namespace.name, "pod-security.kubernetes.io/enforce=restricted")
     namespace.kubectl("create", "quota", "all", "--hard=limits.memory=20Gi,limits.cpu=20,requests.cpu=2")
     wait_for("the quota", lambda: namespace.get("quota", "all").get("status", {}).get("used"))
-    release.install("primaries=1", "reload.enabled=true", "resources.limits.cpu=1")
+    release.install("primaries=1", "reload.enabled=true", "--set-json=resources.limits.cpu=0.5")
     release.upgrade("replicasPerPrimary=2")
     notes = namespace.helm("get", "notes", release.name)
-    run_commands(release, notes.replace(" run -it --rm ", " run --dry-run=server "))
+    # The tests have no terminal, and their client image has redis-cli instead.
+    run_commands(release, notes.replace(" run -it --rm ", " run ").replace("valkey-cli", "redis-cli"))
+    namespace.kubectl("wait", "--for=condition=Ready", "--timeout=120s", "pod/kv-skein-client")
+    (client,) = namespace.get("pod", "kv-skein-client")["spec"]["containers"]
+    assert namespace.kubectl("exec", "kv-skein-client", "--", *client["command"], "SET", "key", "value") == "OK\n"
     assert "cluster_state:ok" in namespace.helm("test", release.name, "--logs")
-    (overrides,) = re.findall(r"--overrides='(.*)'", notes)
-    assert json.loads(overrides)["spec"]["containers"][0]["env"][0]["name"] == "REDISCLI_AUTH"
     assert release.access.password not in notes
+
+
+def test_the_notes_wait_for_the_pods_of_all_zones(release: Release) -> None:
+    zones = release.namespace.cluster.zones()
+    release.install("zones={%s}" % ",".join(zones), "primaries=2", wait=False)
+    waits = re.findall(r"^  kubectl .* wait .*\n", release.namespace.helm("get", "notes", release.name), re.MULTILINE)
+    sets = release.namespace.list("statefulsets", release.selector)
+    assert (dict(re.findall(r"statefulset/(\S+) .*readyReplicas}'=(\d+)", "".join(waits)))
+            == {name: str(one["spec"]["replicas"]) for name, one in sets.items()})
+    run_commands(release, "".join(waits))
+    assert list(map(is_ready, release.pods().values())) == 4 * [True]

@@ -2,6 +2,7 @@
 
 import contextlib
 import dataclasses
+import re
 import uuid
 from typing import Any
 
@@ -9,7 +10,7 @@ import pytest
 
 import resp
 from kubernetes.cluster import wait_for
-from kubernetes.release import Release
+from kubernetes.release import Release, Report
 
 QUOTED = "new \"word\" \\ é"
 
@@ -48,8 +49,10 @@ def await_login(release: Release, password: str, accepted: bool = True, user: st
              lambda: all(accepts(pod) == accepted for pod in pods), 180)
 
 
-def failed_logins(release: Release) -> int:
-    return sum(int(release.info(pod, "INFO", "stats")["acl_access_denied_auth"]) for pod in release.pods())
+def assert_no_failed_login(release: Release, report: Report) -> None:
+    """The counters include replicas, but start again with a pod."""
+    assert not re.search("WRONGPASS|NOAUTH|Authentication", " ".join([*report.errors, *report.library_errors]))
+    assert {release.info(pod, "INFO", "stats")["acl_access_denied_auth"] for pod in release.pods()} == {"0"}
 
 
 def test_rotation_of_the_generated_password(release: Release) -> None:
@@ -57,8 +60,7 @@ def test_rotation_of_the_generated_password(release: Release) -> None:
     old = release.access.password
     with release.writing("first step of a rotation", reconnect=True) as report:
         release.upgrade("auth.password=second")
-    assert not [error for error in report.errors if "WRONGPASS" in error or "NOAUTH" in error]
-    assert failed_logins(release) == 0
+    assert_no_failed_login(release, report)
     assert "cluster_state:ok" in release.namespace.helm("test", release.name, "--logs")
 
     release.access.password = "second"
@@ -82,17 +84,18 @@ class TestOwnSecrets:
 
     def test_rotation_with_a_restart_in_the_middle(self, release: Release) -> None:
         (replica,), = release.shards().values()
-        with release.writing("rotation in an own Secret", reconnect=True):
+        with release.writing("rotation in an own Secret", reconnect=True) as report:
             store_passwords(release, QUOTED, "first")
             release.delete_pods(replica)
             release.settle()
-        assert failed_logins(release) == 0
+        assert_no_failed_login(release, report)
         await_login(release, QUOTED)
+        await_login(release, "first")
         release.access.password = QUOTED
         with release.writing("second step", reconnect=True) as report:
             store_passwords(release, QUOTED)
             await_login(release, "first", accepted=False)
-        assert report.errors == {}
+        assert report.errors == {} and report.library_errors == {}
 
     def test_a_node_that_restarts_does_not_lock_out_the_reload(self, release: Release) -> None:
         (replica,), = release.shards().values()

@@ -76,7 +76,8 @@ class TestOneRelease:
     ])
     def test_a_bad_change_touches_nothing(self, release: Release, values: str, reason: str) -> None:
         before = state(release)
-        assert reason in refusal(release, values)
+        with release.writing("a refused upgrade"):
+            assert reason in refusal(release, values)
         assert state(release) == before
 
     def test_only_another_size_runs_the_resize_hook(self, release: Release) -> None:
@@ -118,12 +119,12 @@ class TestOneRelease:
         release.upgrade()
         before = release.incarnations()
         del before["kv-skein-3"]
-        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        with release.writing("an upgrade rolled back"), concurrent.futures.ThreadPoolExecutor(1) as pool:
             upgrade = pool.submit(refusal, release, "resources.requests.cpu=1000", "--timeout=40s")
             wait_for("the rollout to stall", lambda: "kv-skein-3 is not ready" in rollout_log(release))
             assert "post-upgrade hooks failed" in upgrade.result()
-        release.namespace.helm("rollback", release.name, "--wait")
-        release.settle()
+            release.namespace.helm("rollback", release.name, "--wait")
+            release.settle()
         assert before.items() <= release.incarnations().items()
 
     def test_larger_volumes_by_the_commands_of_the_refusal(self, release: Release) -> None:
