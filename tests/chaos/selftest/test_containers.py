@@ -15,7 +15,7 @@ import pytest
 import rootfs
 import servers
 from driver import output, started
-from errors import await_true
+from errors import CannotRun, await_true
 from targets import tool
 
 pytestmark = pytest.mark.deploy
@@ -46,8 +46,14 @@ class Machine:
 
     def disturbed(self) -> bool:
         rows = tool.run(*self.podman, "inspect", "--format={{.State.Status}} {{.State.Pid}}", *HOSTS).splitlines()
-        return any(state != "running" or "blackhole" in tool.run(*self.enter, "nsenter", "-t", pid, "-n", "ip", "route")
-                   for state, pid in map(str.split, rows))
+        try:
+            return any(state != "running"
+                       or "blackhole" in tool.run(*self.enter, "nsenter", "-t", pid, "-n", "ip", "route")
+                       for state, pid in map(str.split, rows))
+        except CannotRun as error:
+            if "/ns/net" not in str(error):
+                raise
+            return True  # The container has been killed since it was inspected.
 
 
 def start_cluster(machine: Machine, folder: pathlib.Path) -> None:
