@@ -23,11 +23,17 @@ bool InRound(ShardHost* host) { return host->memory().quota.load(std::memory_ord
 void MemoryLimit::Publish(ShardHost& host) {
   // What waits to be freed is as good as free.
   uint64_t used = host.shard()->used_bytes() - host.shard()->reclaiming_bytes();
+  uint64_t pinned = 0;
   if (storage::Log* const log = host.log()) {
     used += log->pending_bytes();
     // What replicas that lag keep beyond its limit has a limit of its own, and is not made room for by refusing writes.
-    if (const storage::Backlog* const backlog = log->backlog()) used += backlog->memory() - backlog->extra_memory();
+    if (const storage::Backlog* const backlog = log->backlog()) {
+      const uint64_t all = backlog->memory();
+      pinned = std::min(all, backlog->extra_memory());
+      used += all - pinned;
+    }
   }
+  host.memory().pinned.store(pinned, std::memory_order_relaxed);
   host.memory().used.store(used, std::memory_order_relaxed);
 }
 

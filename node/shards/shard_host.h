@@ -53,6 +53,7 @@ class ShardHost final : public storage::MutationObserver {
   // The shard's part of maxmemory. Any thread.
   struct alignas(64) MemoryUse {
     std::atomic<uint64_t> used{0};
+    std::atomic<uint64_t> pinned{0};    // by replicas that lag; not part of `used`
     std::atomic<bool> may_evict{true};  // false: at the last try there was nothing
     std::atomic<uint64_t> quota{0};     // bytes to evict in this round
   };
