@@ -8,7 +8,7 @@ import pytest
 from kubernetes.cluster import Failed, Object, wait_for
 from kubernetes.local import LocalCluster
 from kubernetes.namespace import Namespace
-from kubernetes.release import Release, is_ready
+from kubernetes.release import CHART, Release, flags, image_values, is_ready
 from test_chart_upgrades import run_commands
 
 KEYS = 2000
@@ -50,14 +50,27 @@ def test_a_deleted_namespace_is_restored_from_its_backup(local_cluster: LocalClu
     assert len(backups()) == 2 and "mine" in local_cluster.run("ls", folder)
     first.namespace.delete(wait=True)
 
-    local_cluster.kubectl("patch", "pv", volume, "--patch", '{"spec": {"claimRef": null}}')
     second = Release(make_namespace())
+    (patch,) = re.findall(r"kubectl patch pv VOLUME --patch '(.*)'", (CHART / "README.md").read_text(encoding="utf-8"))
+    local_cluster.kubectl("patch", "pv", volume, "--patch", patch.replace("NAMESPACE", second.namespace.name))
     claim_backups(second.namespace, volume)
     second.install("primaries=1", "restore.claimName=backups")
     assert second.readable(KEYS) == KEYS
     second.uninstall()
     with pytest.raises(Failed, match="a restore needs an empty cluster"):
         second.install("primaries=1", "restore.claimName=backups")
+
+
+def test_uninstalling_ends_a_job_that_is_still_running(release: Release) -> None:
+    """Otherwise it would restore into, or resize, the next release of that name."""
+    namespace = release.namespace
+    with pytest.raises(Failed):  # The claim does not exist, so the Job cannot finish.
+        namespace.helm("install", release.name, release.chart, "--timeout=5s",
+                       *("--values=%s" % file for file in namespace.cluster.values_files),
+                       *flags((*image_values(namespace.cluster.image), "primaries=1", "restore.claimName=backups")))
+    assert list(namespace.list("job")) == ["kv-skein-restore"]
+    release.uninstall()
+    wait_for("the Jobs and their pods to end", lambda: not namespace.list("job") and not namespace.list("pod"))
 
 
 def test_clients_outside_are_redirected_to_node_ports(local_cluster: LocalCluster, release: Release) -> None:
