@@ -39,11 +39,24 @@ void Delivery::Restore(const storage::RdbItem& item) {
   // The time is relative, as the target's clock may differ. 0 means that the key stays for ever.
   const std::string ttl = std::to_string(
       item.expire_at == storage::kNoExpiry ? 0 : std::max<int64_t>(1, item.expire_at - storage::WallClock()));
-  std::vector<std::string_view> words{parcel_.asking ? "RESTORE-ASKING" : "RESTORE", item.key, ttl, payload};
-  if (parcel_.replace) words.emplace_back("REPLACE");
-  storage::AppendResp(words, &out_);
+  const std::string_view command = parcel_.asking ? "RESTORE-ASKING" : "RESTORE";
+  out_ += parcel_.replace ? "*5\r\n" : "*4\r\n";
+  for (const std::string_view word : {command, item.key, std::string_view(ttl), std::string_view(payload)})
+    AddWord(word);
+  if (parcel_.replace) AddWord("REPLACE");
   if (out_.size() >= kFlushBytes) Flush();
   if (++outstanding_ == kMaxOutstanding) ReadOutstanding();
+}
+
+void Delivery::AddWord(std::string_view word) {
+  out_.append("$").append(std::to_string(word.size())).append("\r\n");
+  if (word.size() < kFlushBytes) {
+    out_ += word;
+  } else {
+    Flush();
+    if (writing_.ok()) writing_ = link_->Write(word, patience_);
+  }
+  out_ += "\r\n";
 }
 
 void Delivery::Flush() {

@@ -52,6 +52,8 @@ class Delivery {
   // Sends one command and tells whether the target has agreed.
   bool Ask(const std::vector<std::string_view>& words);
   void Restore(const storage::RdbItem& item);
+  // A long word is sent from where it is, without a copy.
+  void AddWord(std::string_view word);
   void Flush();
   bool ReadOk();
   void ReadOutstanding();

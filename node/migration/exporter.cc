@@ -19,6 +19,8 @@ namespace {
 constexpr size_t kUsualFrame = size_t{16} << 10;
 // With so many unsent changes the target is falling behind.
 constexpr size_t kUrgentBytes = size_t{1} << 20;
+// Of a large value: what may wait in the target's memory for its disk and its replicas.
+constexpr size_t kMostUnconfirmedBytes = size_t{16} << 20;
 // How long commands wait for any one step of the hand-over.
 constexpr int64_t kFrozenStepMs = 2000;
 // The record level of a target that does not state one.
@@ -103,11 +105,16 @@ absl::Status Exporter::Collect(uint32_t shard, size_t keys, bool* scanned) {
   worker_.board().SetUnsent(*worker_.task(), changes);
   urgent_ = keys == 0 || changes >= kUrgentBytes;
   for (const storage::SlotExport::Piece& piece : *pieces) {
-    size_t before = body_.size();
+    size_t before = body_.size(), unconfirmed = 0;
     absl::Status sent;
     storage::EncodePiece(piece, &body_, [&] {
       key_bytes_ += body_.size() - std::exchange(before, 0);
-      if (sent.ok()) sent = worker_.task()->cancelled().load() ? absl::CancelledError("cancelled") : Flush();
+      unconfirmed += body_.size();
+      if (sent.ok()) sent = Flush();
+      if (sent.ok() && unconfirmed >= kMostUnconfirmedBytes) {
+        sent = flow_.Ask(SlotFlow::Frame::kSync);
+        unconfirmed = 0;
+      }
       body_.clear();
     });
     SKEIN_STEP(sent);

@@ -23,7 +23,7 @@ struct SlotFrameHead {
 };
 static_assert(sizeof(SlotFrameHead) == 16 && std::endian::native == std::endian::little);
 
-// A value travels in one frame.
+// An older source sends a value in one frame.
 constexpr uint64_t kMaxSlotFrame = uint64_t{16} << 30;
 // Of a proof, or of a reason.
 constexpr uint64_t kMaxSlotFlowText = 1024;

@@ -133,7 +133,10 @@ absl::StatusOr<std::string> TargetLink::ReadReply(Patience patience) {
 
 absl::Status TargetLink::Read(size_t size, Patience patience, std::string* bytes) {
   constexpr size_t kAhead = size_t{1} << 20;
+  // Reserved pages are not resident until they are written, and growing would leave copies behind.
+  constexpr size_t kMostReserved = size_t{1} << 30;
   bytes->assign(in_, 0, size);
+  bytes->reserve(std::min(size, kMostReserved));
   in_.erase(0, size);
   for (size_t have = bytes->size(); have < size;) {
     bytes->resize(std::min(size, have + kAhead));

@@ -7,88 +7,12 @@
 #include "storage/base/prefetch.h"
 #include "storage/keyspace/hash.h"
 #include "storage/keyspace/keyspace.h"
-#include "storage/keyspace/stream.h"
-#include "storage/log/effect_text.h"
-#include "storage/log/record.h"
-#include "storage/rdb/encoder.h"
 #include "storage/shard/decimal.h"
 #include "storage/shard/effect_rows.h"
-#include "storage/shard/group_text.h"
+#include "storage/shard/slot_effects.h"
 
 namespace skein::storage {
 namespace {
-
-void WriteEffect(Verb verb, LoggedEffect::Words words, LoggedEffect::Words rest, std::string* out) {
-  const LoggedEffect effect(RowOf(verb).name, {}, words, rest, 0);
-  const size_t before = out->size();
-  out->resize(before + EffectBound(effect));
-  out->resize(static_cast<size_t>(PutEffect(out->data() + before, effect) - out->data()));
-}
-
-void WriteSelect(uint32_t db, std::string* out) { AppendResp({"SELECT", Decimal(db).text()}, out); }
-
-void WriteItem(const RdbItem& item, std::string* out) {
-  const Decimal time(item.expire_at == kNoExpiry ? 0 : item.expire_at);
-  if (item.type != ValueType::kString) {
-    const std::string payload = EncodeDumpPayload(item, {.compress = false});
-    return WriteEffect(Verb::kRestore, std::array<std::string_view, 3>{item.key, time.text(), payload}, {}, out);
-  }
-  IntText scratch;
-  const std::string_view words[] = {item.key, StringOf(item, &scratch), "PXAT", time.text()};
-  WriteEffect(Verb::kSet, {words, item.expire_at == kNoExpiry ? 2u : 4u}, {}, out);
-}
-
-bool IsLarge(const Stream& stream) {
-  constexpr uint64_t kMostBytes = 256u << 10, kMostGroupItems = 1000;
-  uint64_t items = 0;
-  stream.groups().ForEach(
-      [&items](const ConsumerGroup& group) { items += 1 + group.consumers().size() + group.pending().size(); });
-  return stream.packed_bytes() > kMostBytes || items > kMostGroupItems;
-}
-
-// The key with its expiry and its producers, and a stream that never had an entry or a group.
-void WriteEmptyStream(RdbItem item, std::string* out) {
-  const Stream stream(*item.entry);
-  const EntryPtr empty(EntryOps::CopyAs(item.entry, {}));
-  stream.groups().ForEach(
-      [&empty](const ConsumerGroup& group) { EntryOps::Free(StreamOps::RemoveGroup(empty.get(), group.name())); });
-  if (stream.size() > 0) EntryPtr(StreamOps::RemoveOldest(empty.get(), stream.size())).reset();
-  StreamOps::SetCounters(empty.get(), {});
-  item.entry = empty.get();
-  WriteItem(item, out);
-}
-
-// The target and its replicas apply an effect in one step, so a large stream is sent as many small effects.
-void WriteStreamItem(const RdbItem& item, std::string* out, absl::FunctionRef<void()> send) {
-  constexpr size_t kPartBytes = 64u << 10;
-  const Stream stream(*item.entry);
-  if (!IsLarge(stream)) return WriteItem(item, out);
-  WriteEmptyStream(item, out);
-  size_t part_begin = 0;
-  const auto write = [&](Verb verb, LoggedEffect::Words words, LoggedEffect::Words rest = {}) {
-    if (out->size() >= part_begin + kPartBytes) {
-      if (item.db != 0) WriteSelect(0, out);
-      send();
-      part_begin = out->size();
-      if (item.db != 0) WriteSelect(item.db, out);
-    }
-    WriteEffect(verb, words, rest, out);
-  };
-  std::vector<std::string_view> pairs;
-  stream.ForEach(0, stream.size(), [&](const StreamEntry& entry) {
-    pairs.clear();
-    entry.ForEachPair([&pairs](std::string_view field, std::string_view value) {
-      pairs.insert(pairs.end(), {field, value});
-    });
-    write(Verb::kStreamAdd, std::array{item.key, StreamIdText(entry.id()).text()}, pairs);
-  });
-  const StreamCounters& counters = stream.counters();
-  write(Verb::kStreamSetCounters,
-        std::array<std::string_view, 6>{item.key, StreamIdText(counters.last_id).text(), "ENTRIESADDED",
-                                        std::to_string(counters.entries_added), "MAXDELETEDID",
-                                        StreamIdText(counters.max_deleted_id).text()});
-  stream.groups().ForEach([&](const ConsumerGroup& group) { ForEachGroupEffect(item.key, group, write); });
-}
 
 absl::Status TargetIsOlder() {
   return absl::FailedPreconditionError(
@@ -218,7 +142,7 @@ void EncodePiece(const SlotExport::Piece& piece, std::string* body, absl::Functi
   if (piece.values != nullptr) {
     piece.values->ForEach([&](const RdbItem& item) {
       if (std::exchange(db, item.db) != item.db) WriteSelect(db, body);
-      item.type == ValueType::kStream ? WriteStreamItem(item, body, send) : WriteItem(item, body);
+      WriteKey(item, body, send);
     });
   }
   if (db != 0) WriteSelect(0, body);

@@ -1,8 +1,10 @@
 #include "storage/shard/slot_export.h"
 
 #include <array>
+#include <limits>
 #include <memory>
 #include <random>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -162,6 +164,52 @@ TEST(SlotExport, ALongStreamIsSentAsSmallEffects) {
   EXPECT_EQ(DigestOf(move.target), DigestOf(move.source));
   EXPECT_EQ(
       Stream(*move.target.keyspace().db(db).Find(key)).groups().front().pending().CountInStream({{4, 0}, {20, 0}}), 1u);
+}
+
+TEST(SlotExport, LargeValuesAreSentAsSmallEffectsWithTheirExpiryTimes) {
+  Move move(1);
+  move.databases = 2;
+  const uint32_t db = 1;
+  const std::array keys{Key("{a}string"), Key("{a}list"), Key("{a}set"), Key("{a}hash"), Key("{a}zset")};
+  const double scores[] = {0.1, -3e300, std::numeric_limits<double>::infinity()};
+  move.source.Begin(move.now);
+  for (int i = 0; i < 3000; ++i) {
+    // Numbers, short texts, and a few that are longer than a batch.
+    const std::string text = std::to_string(i) + std::string(i % 500 == 1 ? 20'000 : i % 2 * 200, 'x');
+    const std::array<std::string_view, 2> pair{text, i % 3 == 0 ? "" : "7"};
+    const std::span one(pair.data(), 1);
+    move.source.AppendString(db, keys[0], text);
+    move.source.ListPush(db, keys[1], ListEnd::kRight, one);
+    move.source.SetAdd(db, keys[2], one, "sadd");
+    move.source.HashSet(db, keys[3], pair, "hset");
+    if (i % 7 == 0) move.source.HashExpire(db, keys[3], move.now + 100 + i, one, "hexpire");
+    move.source.SortedSetAdd(db, keys[4], std::array{ScoredMember{text, scores[i % 3]}}, "zadd");
+  }
+  for (const Key& key : keys) move.source.SetExpiry(db, key, move.now + 5000);
+  move.source.End();
+  move.Begin();
+  std::string body;
+  const auto send = [&] {
+    if (body.empty()) return;
+    ASSERT_LT(body.size(), 200'000u);
+    SlotImport effects;
+    ASSERT_EQ(effects.Read(body, move.slots, move.databases), absl::OkStatus());
+    for (size_t next = 0; next < effects.size();) {
+      move.target.Begin(move.now + 3'600'000);
+      ASSERT_EQ(move.target.Import(effects, &next, 100), absl::OkStatus());
+      move.target.ExpireSome(8);
+      move.target.End();
+    }
+    body.clear();
+  };
+  while (!move.source.running_export()->scanned()) {
+    const auto pieces = move.source.running_export()->Take(move.source, 10);
+    ASSERT_TRUE(pieces.ok());
+    for (const SlotExport::Piece& piece : *pieces) EncodePiece(piece, &body, send);
+    send();
+  }
+  EXPECT_EQ(move.target.KeyCount(db), keys.size());
+  EXPECT_EQ(DigestOf(move.target), DigestOf(move.source));
 }
 
 TEST(SlotExport, EndsWhenTooMuchWaits) {

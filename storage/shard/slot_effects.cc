@@ -1,0 +1,200 @@
+#include "storage/shard/slot_effects.h"
+
+#include <algorithm>
+#include <array>
+#include <initializer_list>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "storage/keyspace/hash.h"
+#include "storage/keyspace/list.h"
+#include "storage/keyspace/set.h"
+#include "storage/keyspace/sorted_set.h"
+#include "storage/keyspace/stream.h"
+#include "storage/log/effect_text.h"
+#include "storage/log/record.h"
+#include "storage/rdb/encoder.h"
+#include "storage/shard/decimal.h"
+#include "storage/shard/group_text.h"
+
+namespace skein::storage {
+namespace {
+
+constexpr size_t kLargeValueBytes = size_t{256} << 10;
+
+void WriteItem(const RdbItem& item, std::string* out) {
+  const Decimal time(item.expire_at == kNoExpiry ? 0 : item.expire_at);
+  if (item.type != ValueType::kString) {
+    const std::string payload = EncodeDumpPayload(item, {.compress = false});
+    return WriteEffect(Verb::kRestore, std::array<std::string_view, 3>{item.key, time.text(), payload}, {}, out);
+  }
+  IntText scratch;
+  const std::string_view words[] = {item.key, StringOf(item, &scratch), "PXAT", time.text()};
+  WriteEffect(Verb::kSet, {words, item.expire_at == kNoExpiry ? 2u : 4u}, {}, out);
+}
+
+bool IsLarge(const RdbItem& item) {
+  constexpr uint64_t kMostGroupItems = 1000;
+  if (item.type == ValueType::kString)
+    return (item.entry != nullptr ? item.entry->string_size() : item.string.size()) > kLargeValueBytes;
+  if (item.type != ValueType::kStream) return item.entry->memory_usage() > kLargeValueBytes;
+  const Stream stream(*item.entry);
+  uint64_t items = 0;
+  stream.groups().ForEach(
+      [&items](const ConsumerGroup& group) { items += 1 + group.consumers().size() + group.pending().size(); });
+  return stream.packed_bytes() > kLargeValueBytes || items > kMostGroupItems;
+}
+
+// The key with its expiry and its producers, and a stream that never had an entry or a group.
+void WriteEmptyStream(RdbItem item, std::string* out) {
+  const Stream stream(*item.entry);
+  const EntryPtr empty(EntryOps::CopyAs(item.entry, {}));
+  stream.groups().ForEach(
+      [&empty](const ConsumerGroup& group) { EntryOps::Free(StreamOps::RemoveGroup(empty.get(), group.name())); });
+  if (stream.size() > 0) EntryPtr(StreamOps::RemoveOldest(empty.get(), stream.size())).reset();
+  StreamOps::SetCounters(empty.get(), {});
+  item.entry = empty.get();
+  WriteItem(item, out);
+}
+
+// Writes a large value as many small effects. The target and its replicas buffer, log and apply each effect as a whole,
+// so one large effect would pause them and cost several copies of the value.
+class LargeValueWriter {
+ public:
+  LargeValueWriter(const RdbItem& item, std::string* out, absl::FunctionRef<void()> send)
+      : item_(item), out_(out), send_(send) {}
+
+  void Run() {
+    if (item_.type == ValueType::kStream) return AsStream();
+    Write(Verb::kDel, {&item_.key, 1});
+    if (item_.type == ValueType::kString) AsString();
+    if (item_.type == ValueType::kHash) AsHash();
+    if (item_.type == ValueType::kList) AsList();
+    if (item_.type == ValueType::kSet) AsSet();
+    if (item_.type == ValueType::kSortedSet) AsSortedSet();
+    if (item_.expire_at != kNoExpiry) Write(Verb::kPexpireAt, std::array{item_.key, Decimal(item_.expire_at).text()});
+  }
+
+ private:
+  static constexpr size_t kPartBytes = size_t{64} << 10;
+  static constexpr size_t kBatchBytes = size_t{16} << 10, kBatchWords = 1024;
+
+  void Write(Verb verb, LoggedEffect::Words words, LoggedEffect::Words rest = {}) {
+    if (out_->size() >= part_begin_ + kPartBytes) {
+      if (item_.db != 0) WriteSelect(0, out_);
+      send_();
+      part_begin_ = out_->size();
+      if (item_.db != 0) WriteSelect(item_.db, out_);
+    }
+    WriteEffect(verb, words, rest, out_);
+  }
+
+  // Adds an element to the batch, whose elements become one effect. Flush ends the last batch.
+  void Add(Verb verb, std::initializer_list<std::string_view> element) {
+    size_t bytes = 0;
+    for (const std::string_view word : element) bytes += word.size();
+    if (bytes > kBatchBytes - batch_bytes_ || batch_.size() >= kBatchWords) Flush(verb);
+    if (bytes > kBatchBytes) return Write(verb, {&item_.key, 1}, {element.begin(), element.size()});
+    for (const std::string_view word : element) {
+      char* const at = batch_text_.data() + batch_bytes_;
+      std::ranges::copy(word, at);
+      batch_.emplace_back(at, word.size());
+      batch_bytes_ += word.size();
+    }
+  }
+
+  void Flush(Verb verb) {
+    if (!batch_.empty()) Write(verb, {&item_.key, 1}, batch_);
+    batch_.clear();
+    batch_bytes_ = 0;
+  }
+
+  void AsString() {
+    const auto append = [this](std::string_view part) {
+      for (size_t at = 0; at < part.size(); at += kPartBytes)
+        Write(Verb::kAppend, std::array{item_.key, part.substr(at, kPartBytes)});
+    };
+    item_.entry != nullptr ? item_.entry->ForEachPart(0, item_.entry->string_size(), append) : append(item_.string);
+  }
+
+  void AsHash() {
+    const Hash hash(*item_.entry);
+    hash.ForEach([this](const FieldValue& pair) { Add(Verb::kHashSet, {pair.field, pair.value}); });
+    Flush(Verb::kHashSet);
+    if (hash.NextExpiry() == kNoExpiry) return;
+    hash.ForEach([this](const FieldValue& pair) {
+      if (pair.expire_at != kNoExpiry)
+        Write(Verb::kHashPexpireAt, std::array{item_.key, Decimal(pair.expire_at).text(), pair.field});
+    });
+  }
+
+  void AsList() {
+    const List list(*item_.entry);
+    list.ForEach(0, list.size(), [this](const ListElement& element) {
+      ListElement::Scratch scratch;
+      Add(Verb::kListPushRight, {element.text(&scratch)});
+      return true;
+    });
+    Flush(Verb::kListPushRight);
+  }
+
+  void AsSet() {
+    Set(*item_.entry).ForEach([this](std::string_view member) { Add(Verb::kSetAdd, {member}); });
+    Flush(Verb::kSetAdd);
+  }
+
+  void AsSortedSet() {
+    SortedSet(*item_.entry).ForEach([this](const ScoredMember& member) {
+      Add(Verb::kSortedSetAdd, {Decimal::OfScore(member.score).text(), member.member});
+    });
+    Flush(Verb::kSortedSetAdd);
+  }
+
+  void AsStream() {
+    const Stream stream(*item_.entry);
+    WriteEmptyStream(item_, out_);
+    std::vector<std::string_view> pairs;
+    stream.ForEach(0, stream.size(), [&](const StreamEntry& entry) {
+      pairs.clear();
+      entry.ForEachPair([&pairs](std::string_view field, std::string_view value) {
+        pairs.insert(pairs.end(), {field, value});
+      });
+      Write(Verb::kStreamAdd, std::array{item_.key, StreamIdText(entry.id()).text()}, pairs);
+    });
+    const StreamCounters& counters = stream.counters();
+    Write(Verb::kStreamSetCounters,
+          std::array<std::string_view, 6>{item_.key, StreamIdText(counters.last_id).text(), "ENTRIESADDED",
+                                          std::to_string(counters.entries_added), "MAXDELETEDID",
+                                          StreamIdText(counters.max_deleted_id).text()});
+    const auto write = [this](Verb verb, LoggedEffect::Words words, LoggedEffect::Words rest = {}) {
+      Write(verb, words, rest);
+    };
+    stream.groups().ForEach([&](const ConsumerGroup& group) { ForEachGroupEffect(item_.key, group, write); });
+  }
+
+  const RdbItem& item_;
+  std::string* const out_;
+  const absl::FunctionRef<void()> send_;
+  size_t part_begin_ = 0;  // in *out_, of what has been written since the last send_
+  std::string batch_text_ = std::string(kBatchBytes, '\0');
+  size_t batch_bytes_ = 0;
+  std::vector<std::string_view> batch_;  // views of batch_text_
+};
+
+}  // namespace
+
+void WriteEffect(Verb verb, LoggedEffect::Words words, LoggedEffect::Words rest, std::string* out) {
+  const LoggedEffect effect(RowOf(verb).name, {}, words, rest, 0);
+  const size_t before = out->size();
+  out->resize(before + EffectBound(effect));
+  out->resize(static_cast<size_t>(PutEffect(out->data() + before, effect) - out->data()));
+}
+
+void WriteSelect(uint32_t db, std::string* out) { AppendResp({"SELECT", Decimal(db).text()}, out); }
+
+void WriteKey(const RdbItem& item, std::string* out, absl::FunctionRef<void()> send) {
+  IsLarge(item) ? LargeValueWriter(item, out, send).Run() : WriteItem(item, out);
+}
+
+}  // namespace skein::storage

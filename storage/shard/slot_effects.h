@@ -1,0 +1,23 @@
+// How SlotExport writes effects and whole keys. Any thread.
+#ifndef SKEIN_STORAGE_SHARD_SLOT_EFFECTS_H_
+#define SKEIN_STORAGE_SHARD_SLOT_EFFECTS_H_
+
+#include <cstdint>
+#include <string>
+
+#include "absl/functional/function_ref.h"
+#include "storage/log/effect.h"
+#include "storage/rdb/item.h"
+#include "storage/shard/effect_rows.h"
+
+namespace skein::storage {
+
+// All three append to *out in the form of a record's body.
+void WriteEffect(Verb verb, LoggedEffect::Words words, LoggedEffect::Words rest, std::string* out);
+void WriteSelect(uint32_t db, std::string* out);
+// The effects that create the key in the selected database, which is item.db. For `send`, see EncodePiece.
+void WriteKey(const RdbItem& item, std::string* out, absl::FunctionRef<void()> send);
+
+}  // namespace skein::storage
+
+#endif  // SKEIN_STORAGE_SHARD_SLOT_EFFECTS_H_
