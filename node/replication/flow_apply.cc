@@ -24,6 +24,8 @@ constexpr size_t kReadBytes = 256u << 10;
 // connection.
 constexpr int kReads = 4;
 constexpr int kTurns = 64;
+// For a record, on the word of its header.
+constexpr uint64_t kMostReservedBytes = uint64_t{1} << 30;
 
 }  // namespace
 
@@ -161,17 +163,19 @@ bool FlowReceiver::OnRecords(storage::Lsn lsn, std::string_view bytes) {
   if (whole != 0 && !Apply(bytes.substr(0, whole))) return false;
   if (joined) {
     rest_.erase(0, whole);
+    if (whole > kMaxFramePayload || (rest_.empty() && rest_.capacity() > kReadBytes)) rest_.shrink_to_fit();
   } else {
     rest_ = bytes.substr(whole);
   }
-  if (rest_.empty() && rest_.capacity() > kReadBytes) rest_ = std::string();
+  // Reserved pages are not resident until they are written, and growing would leave copies behind.
+  if (rest_needs_ > kMaxFramePayload) rest_.reserve(std::min(rest_needs_, kMostReservedBytes) + kMaxFramePayload);
   // What is appended is always taken; more of it waits for room.
   if (!host_->shard()->MayWrite().ok()) waits_ = true;
   return true;
 }
 
 bool FlowReceiver::Apply(std::string_view records) {
-  if (const absl::Status status = storage::FollowRecords(host_->shard(), records); !status.ok()) {
+  if (const absl::Status status = storage::FollowRecords(host_->shard(), records, /*disposable=*/true); !status.ok()) {
     LOG(ERROR) << "shard " << host_->index << ": a record of " << upstream_.host << ":" << upstream_.port
                << " cannot be applied: " << status.message();
     if (status.code() == absl::StatusCode::kDataLoss)

@@ -60,7 +60,8 @@ ssize_t FlowChannel::WriteSome(const iovec* pieces, size_t count) {
   return total;
 }
 
-absl::Status FlowChannel::WriteAll(std::string_view bytes, int64_t timeout_ms, const std::atomic<bool>& cancel) {
+absl::Status FlowChannel::WriteAll(std::string_view bytes, int64_t timeout_ms, const std::atomic<bool>& cancel,
+                                   const std::function<void()>& waiting) {
   constexpr int kSliceMs = 100;
   int64_t waited = 0;
   while (!bytes.empty()) {
@@ -78,6 +79,7 @@ absl::Status FlowChannel::WriteAll(std::string_view bytes, int64_t timeout_ms, c
       return absl::UnavailableError("it has taken nothing for " + std::to_string(timeout_ms / 1000) +
                                     " seconds (repl-timeout)");
     }
+    if (waiting) waiting();
     const bool writing = tls_ == nullptr || tls_->wants_write();
     pollfd p{fd_, static_cast<short>(writing ? POLLOUT : POLLIN), 0};
     if (poll(&p, 1, kSliceMs) == 0) waited += kSliceMs;

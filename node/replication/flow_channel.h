@@ -39,8 +39,9 @@ class FlowChannel {
   // Input that the descriptor does not tell of.
   bool has_pending() const { return tls_ != nullptr && tls_->pending() != 0; }
   // All of it, waiting; Unavailable after `timeout_ms` without any progress, Cancelled once `cancel` is set. A thread
-  // that may wait.
-  absl::Status WriteAll(std::string_view bytes, int64_t timeout_ms, const std::atomic<bool>& cancel);
+  // that may wait. `waiting`, if set, is called at least ten times a second while the socket is full.
+  absl::Status WriteAll(std::string_view bytes, int64_t timeout_ms, const std::atomic<bool>& cancel,
+                        const std::function<void()>& waiting = nullptr);
   // Ends both directions; whoever waits for the descriptor wakes. Any thread.
   void Cut();
 

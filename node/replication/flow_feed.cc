@@ -3,6 +3,7 @@
 #include <pthread.h>
 
 #include <utility>
+#include <vector>
 
 #include "node/replication/flow_frame.h"
 #include "storage/base/kill_point.h"
@@ -12,17 +13,15 @@ namespace {
 
 constexpr size_t kPiece = 256u << 10;
 
-void AppendRecordsFrame(storage::Lsn lsn, std::string_view bytes, std::string* out) {
-  const iovec piece{const_cast<char*>(bytes.data()), bytes.size()};
-  char head[kRecordsHeadSize];
-  EncodeRecordsHead(lsn, &piece, 1, head);
-  out->append(head, sizeof head).append(bytes);
+// NotFound would tell the sender that nothing has been sent.
+absl::Status AfterSending(const absl::Status& status) {
+  return absl::IsNotFound(status) ? absl::UnavailableError(status.message()) : status;
 }
 
 }  // namespace
 
 FlowFeed::FlowFeed(FlowChannel* channel, storage::Flows* flows, Job job)
-    : channel_(channel), flows_(flows), job_(std::move(job)) {
+    : channel_(channel), flows_(flows), job_(std::move(job)), to_(job_.to) {
   thread_ = std::thread([this] {
     pthread_setname_np(pthread_self(), "flow-feed");
     Run();
@@ -39,43 +38,67 @@ void FlowFeed::Cancel() {
   cancelled_.store(true, std::memory_order_release);
   if (stream_ != nullptr) stream_->Cancel();
   if (records_ != nullptr) records_->Cancel();
+  if (job_.spill != nullptr) job_.spill->Cancel();
 }
 
-void FlowFeed::Run() { job_.done(job_.records ? SendRecords() : SendSnapshot()); }
+void FlowFeed::Run() {
+  absl::StatusOr<storage::Lsn> reached =
+      !job_.records ? SendSnapshot() : (job_.spill != nullptr ? SendFromSpill() : SendRecords());
+  std::unique_ptr<storage::LogFeed> records;
+  {
+    const std::lock_guard lock(mutex_);
+    records.swap(records_);
+  }
+  records.reset();  // may delete files
+  job_.done(std::move(reached));
+}
 
 absl::Status FlowFeed::WriteHead() { return job_.head.empty() ? absl::OkStatus() : Write(job_.head); }
 
-absl::StatusOr<storage::Lsn> FlowFeed::SendRecords() {
-  absl::StatusOr<std::unique_ptr<storage::LogFeed>> feed = flows_->OpenFeed(job_.shard, job_.from);
-  if (!feed.ok()) return feed.status();
-  {
-    const std::lock_guard lock(mutex_);
-    if (cancelled_.load(std::memory_order_relaxed)) return absl::CancelledError("cancelled");
-    records_ = feed->get();
+absl::Status FlowFeed::WriteRecords(storage::Lsn lsn, std::string_view bytes) {
+  std::string frame;
+  // A large record is more than a frame may hold; the replica puts it together.
+  for (size_t at = 0; at < bytes.size(); at += kPiece) {
+    const std::string_view part = bytes.substr(at, kPiece);
+    const iovec piece{const_cast<char*>(part.data()), part.size()};
+    frame.resize(kRecordsHeadSize);
+    EncodeRecordsHead(lsn + at, &piece, 1, frame.data());
+    if (absl::Status status = Write(frame.append(part)); !status.ok()) return status;
   }
-  absl::StatusOr<storage::Lsn> reached = SendFrom(**feed);
-  const std::lock_guard lock(mutex_);
-  records_ = nullptr;
-  return reached;
+  return absl::OkStatus();
 }
 
-absl::StatusOr<storage::Lsn> FlowFeed::SendFrom(storage::LogFeed& feed) {
+absl::Status FlowFeed::OpenFiles(storage::Lsn from) {
+  if (records_ != nullptr) return absl::OkStatus();
+  absl::StatusOr<std::unique_ptr<storage::LogFeed>> feed = flows_->OpenFeed(job_.shard, from);
+  if (!feed.ok()) return feed.status();
+  const std::lock_guard lock(mutex_);
+  records_ = *std::move(feed);
+  return cancelled_.load(std::memory_order_relaxed) ? absl::CancelledError("cancelled") : absl::OkStatus();
+}
+
+absl::StatusOr<storage::Lsn> FlowFeed::SendRecords() {
+  if (absl::Status status = OpenFiles(job_.from); !status.ok()) return status;
   if (absl::Status status = WriteHead(); !status.ok()) return status;
-  std::string out;
+  return SendFromFiles();
+}
+
+absl::StatusOr<storage::Lsn> FlowFeed::SendFromFiles() {
   while (true) {
-    const storage::Lsn at = feed.lsn();
-    absl::StatusOr<std::string_view> bytes = feed.Next(job_.to, kPiece);
-    if (!bytes.ok()) {
-      // Something has been sent: nothing else may follow.
-      return absl::IsNotFound(bytes.status()) ? absl::UnavailableError(bytes.status().message()) : bytes.status();
-    }
-    if (bytes->empty()) return job_.to;
-    // A large record is more than a frame may hold; the replica puts it together.
-    for (size_t i = 0; i < bytes->size(); i += kPiece) {
-      out.clear();
-      AppendRecordsFrame(at + i, bytes->substr(i, kPiece), &out);
-      if (absl::Status status = Write(out); !status.ok()) return status;
-    }
+    const storage::Lsn at = records_->lsn();
+    const absl::StatusOr<std::string_view> bytes = records_->Next(to_.load(), kPiece);
+    if (!bytes.ok()) return AfterSending(bytes.status());
+    if (bytes->empty()) return at;
+    if (absl::Status status = WriteRecords(at, *bytes); !status.ok()) return status;
+  }
+}
+
+absl::StatusOr<storage::Lsn> FlowFeed::SendFromSpill() {
+  std::vector<char> bytes;
+  for (storage::Lsn at = job_.from;; at += bytes.size()) {
+    if (absl::Status status = job_.spill->Read(&bytes); !status.ok()) return AfterSending(status);
+    if (bytes.empty()) return at;
+    if (absl::Status status = WriteRecords(at, {bytes.data(), bytes.size()}); !status.ok()) return status;
   }
 }
 
@@ -93,9 +116,16 @@ absl::StatusOr<storage::Lsn> FlowFeed::SendSnapshot() {
     if (cancelled_.load(std::memory_order_relaxed)) return absl::CancelledError("cancelled");
     stream_ = stream.get();
   }
-  absl::Status status = stream->Read([this](std::string_view bytes) {
+  // If there is an AOF, rewrites must not remove the records that follow the snapshot.
+  const std::function<void()> hold_files = [this, &begun, first = true]() mutable {
+    if (std::exchange(first, false)) OpenFiles(begun->load()).IgnoreError();
+    if (records_ != nullptr) records_->HoldNewFiles();
+  };
+  absl::Status status = stream->Read([this, &hold_files](std::string_view bytes) {
+    hold_files();
     for (size_t i = 0; i < bytes.size(); i += kPiece) {
-      if (absl::Status s = Write(EncodeFrame(FrameType::kSnapshot, bytes.substr(i, kPiece))); !s.ok()) return s;
+      const std::string frame = EncodeFrame(FrameType::kSnapshot, bytes.substr(i, kPiece));
+      if (absl::Status s = channel_->WriteAll(frame, job_.timeout_ms, cancelled_, hold_files); !s.ok()) return s;
       storage::KillPoint("flow.base-piece");
     }
     return absl::OkStatus();
@@ -106,8 +136,11 @@ absl::StatusOr<storage::Lsn> FlowFeed::SendSnapshot() {
     const std::lock_guard lock(mutex_);
     stream_ = nullptr;
   }
-  if (!status.ok()) return absl::IsNotFound(status) ? absl::UnavailableError(status.message()) : status;
-  return begun->load();
+  stream.reset();
+  if (status.ok() && !extended()) return begun->load();
+  if (status.ok()) status = OpenFiles(begun->load());
+  if (!status.ok()) return AfterSending(status);
+  return SendFromFiles();
 }
 
 }  // namespace skein::node

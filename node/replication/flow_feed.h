@@ -15,6 +15,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "node/replication/flow_channel.h"
+#include "node/replication/flow_spill.h"
 #include "storage/base/types.h"
 #include "storage/follow/flows.h"
 
@@ -27,7 +28,8 @@ class FlowFeed {
     // Records from `from` up to `to`, where one ends and which the log has reached; else a snapshot.
     bool records = false;
     storage::Lsn from = 0, to = 0;
-    std::string head;  // is sent first
+    FlowSpill* spill = nullptr;  // if set, the records are all that it has or gets; it outlives the feed
+    std::string head;            // is sent first
     int64_t timeout_ms = 60'000;
     // Where the snapshot has begun (the shard's thread). Not called once the feed is gone.
     std::function<void(storage::Lsn)> on_begin;
@@ -43,22 +45,31 @@ class FlowFeed {
   FlowFeed& operator=(const FlowFeed&) = delete;
   // The thread ends soon, and says so by `done`. Any thread.
   void Cancel();
+  // Goes on with records from the files up to `to`, unless it has just ended. Not with a spill. Any thread.
+  void Extend(storage::Lsn to) { to_.store(to); }
+  bool extended() const { return to_.load() != job_.to; }
 
  private:
   void Run();
+  // Opens records_ at `from`, unless it is open.
+  absl::Status OpenFiles(storage::Lsn from);
   absl::StatusOr<storage::Lsn> SendRecords();
-  absl::StatusOr<storage::Lsn> SendFrom(storage::LogFeed& feed);
+  absl::StatusOr<storage::Lsn> SendFromFiles();
+  absl::StatusOr<storage::Lsn> SendFromSpill();
   absl::StatusOr<storage::Lsn> SendSnapshot();
   absl::Status Write(std::string_view bytes) { return channel_->WriteAll(bytes, job_.timeout_ms, cancelled_); }
   absl::Status WriteHead();
+  absl::Status WriteRecords(storage::Lsn lsn, std::string_view bytes);
 
   FlowChannel* const channel_;
   storage::Flows* const flows_;
   const Job job_;
+  std::atomic<storage::Lsn> to_;
   std::atomic<bool> cancelled_{false};
   std::mutex mutex_;
-  storage::SnapshotStream* stream_ = nullptr;  // while it is read; so is records_
-  storage::LogFeed* records_ = nullptr;
+  // Changed by the thread, with the mutex.
+  storage::SnapshotStream* stream_ = nullptr;  // while it is read
+  std::unique_ptr<storage::LogFeed> records_;
   std::thread thread_;
 };
 

@@ -187,6 +187,7 @@ void FlowSender::FullSync() {
                     : "it has none")
             << ")";
   cursor_.reset();
+  spill_.reset();
   seat_.SetStage(AckBoard::Stage::kWaits);
   Feed(
       /*records=*/false, 0, 0, Head(LogsyncAnswer::Kind::kFull));
@@ -202,6 +203,7 @@ void FlowSender::Feed(bool records, storage::Lsn from, storage::Lsn to, std::str
   job.records = records;
   job.from = from;
   job.to = to;
+  job.spill = spill_.get();
   job.head = std::move(head);
   job.timeout_ms = int64_t{loop_->config().repl_timeout} * 1000;
   job.on_begin = [id = id_, loop = loop_](storage::Lsn lsn) {
@@ -246,7 +248,12 @@ void FlowSender::OnFed(absl::StatusOr<storage::Lsn> reached) {
               << from_ << ", out of the files up to " << *reached;
   }
   if (backlog() == nullptr) return Close("the log keeps no backlog any more");
-  if (cursor_ == nullptr || cursor_->detached()) cursor_ = backlog()->Pin(*reached);
+  if (spill_ != nullptr && !spill_->exhausted()) {
+    rerun_ = true;
+    return Feed(/*records=*/true, rerun_from_, 0, {});
+  }
+  spill_.reset();
+  if (cursor_ == nullptr || cursor_->detached() || cursor_->lsn() != *reached) cursor_ = backlog()->Pin(*reached);
   if (cursor_ == nullptr) {
     // Its pin was given up meanwhile.
     rerun_ = true;
@@ -285,6 +292,7 @@ bool FlowSender::drained() const {
 }
 
 void FlowSender::Send() {
+  if (lent_) return KeepLimit();
   if (!online_ || closed_) return;
   if (host_->log() != log_) return Close(kSwitched);
   if (cursor_->detached()) return Close("the log keeps no backlog any more");
@@ -337,9 +345,9 @@ void FlowSender::Send() {
     }
   }
   if (rerun_ && pending_.empty() && frame_left_ == 0) {
-    // From the files, up to what is pinned anew.
+    // From disk, up to what is pinned.
     online_ = false;
-    cursor_ = backlog()->Pin(backlog()->end());
+    if (spill_ == nullptr) cursor_ = backlog()->Pin(backlog()->end());
     return Feed(/*records=*/true, rerun_from_, cursor_->lsn(), {});
   }
   Watch();
@@ -351,55 +359,6 @@ void FlowSender::Watch() {
   // TLS may have to read before it can write.
   if (more && blocked_ && flow_.channel->tls() != nullptr && !flow_.channel->tls()->wants_write()) writing = false;
   watch_.Arm(UV_READABLE | (writing ? UV_WRITABLE : 0));
-}
-
-void FlowSender::KeepLimit() {
-  if (cursor_ == nullptr || cursor_->detached()) return;
-  const OutputLimit& limit = loop_->config().output_replica;
-  const uint64_t lag = cursor_->lag();
-  const int64_t now = loop_->now_mono_ms();
-  bool over = limit.hard != 0 && lag > limit.hard;
-  if (!over && limit.soft != 0 && lag > limit.soft) {
-    if (over_soft_since_ == 0) over_soft_since_ = now;
-    over = now - over_soft_since_ > int64_t{limit.soft_seconds} * 1000;
-  } else if (!over) {
-    over_soft_since_ = 0;
-  }
-  if (!over) return;
-  over_soft_since_ = 0;
-  if (online_ && rerun_) {
-    cursor_ = backlog()->Pin(backlog()->end());  // only so that there is one: the files have it all
-    return;
-  }
-  if (!loop_->config().appendonly || !loop_->node().data().logged()) {
-    LOG(WARNING) << "replica " << flow_.addr << ", shard " << host_->index << ": closing, " << lag
-                 << " bytes wait for it (client-output-buffer-limit replica)";
-    ++loop_->stats().output_limit_closes;
-    return Close("client-output-buffer-limit replica");
-  }
-  LOG(INFO) << "replica " << flow_.addr << ", shard " << host_->index << ": " << lag
-            << " bytes wait for it (client-output-buffer-limit replica); it goes on from the files";
-  if (!online_) {
-    cursor_.reset();  // the feed's end pins anew
-    return;
-  }
-  // What the open frame still lacks is copied; what comes behind it stays in the files.
-  std::string rest;
-  const uint64_t open = frame_left_;
-  while (frame_left_ != 0) {
-    iovec pieces[kPieces];
-    const size_t n = cursor_->Peek(pieces, kPieces, frame_left_);
-    for (size_t i = 0; i < n; ++i) {
-      rest.append(static_cast<const char*>(pieces[i].iov_base), pieces[i].iov_len);
-      frame_left_ -= pieces[i].iov_len;
-      cursor_->Skip(pieces[i].iov_len);
-    }
-  }
-  if (open != 0) pending_ += rest;
-  rerun_ = true;
-  rerun_from_ = cursor_->lsn();
-  cursor_ = backlog()->Pin(backlog()->end());
-  seat_.SetStage(AckBoard::Stage::kSending);
 }
 
 // ---- Its end --------------------------------------------------------------------------------------------------------
@@ -464,6 +423,7 @@ void FlowSender::Close(std::string_view why) {
   online_ = false;
   watch_.Close();
   if (feed_ != nullptr) feed_->Cancel();
+  if (spill_ != nullptr) spill_->Cancel();
   // Ends what waits for it; the descriptor closes with this object.
   if (lent_) {
     flow_.channel->Cut();

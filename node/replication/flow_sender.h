@@ -17,6 +17,7 @@
 #include "node/replication/flow_channel.h"
 #include "node/replication/flow_feed.h"
 #include "node/replication/flow_frame.h"
+#include "node/replication/flow_spill.h"
 #include "node/replication/logsync.h"
 #include "node/replication/quorum_flow.h"
 #include "node/replication/replication.h"
@@ -93,7 +94,7 @@ class FlowSender {
   // How far the replica has made it durable.
   storage::Lsn durable() const { return durable_; }
   // Closed, and nobody else needs it: it may be destroyed without waiting.
-  bool idle() const { return closed_ && !lent_ && !last_seat_; }
+  bool idle() const { return closed_ && !lent_ && !last_seat_ && (spill_ == nullptr || spill_->ended()); }
   // Nothing is left to be sent, as far as this node knows.
   bool drained() const;
 
@@ -118,8 +119,16 @@ class FlowSender {
   bool OnFrame(const Frame& frame);
   void OnEnd(std::string_view why);
   void GiveUpSeat();
-  // Gives up what it pins, if that is too much; reads from the files instead, or closes.
+  // ---- flow_lag.cc
+  // If it pins too much of the backlog, it goes on from the AOF or a spill, or closes.
   void KeepLimit();
+  bool OverOutputLimit();
+  bool OverSyncLimit(bool has_aof) const;
+  void LeaveToAof();
+  void BeginSpill();
+  // Ends sending from the backlog with the open frame.
+  void BeginRerun();
+
   storage::Backlog* backlog() const;
 
   LoopReplication* const loop_;
@@ -128,13 +137,14 @@ class FlowSender {
   AckBoard::Seat seat_, last_seat_;
   const uint64_t id_;
   Counts* const counts_;
-  std::string answer_;     // the line to LOGSYNC, until it has been handed over
-  storage::Lsn from_ = 0;  // of the records that are being fed
+  std::string answer_;                // the line to LOGSYNC, until it has been handed over
+  storage::Lsn from_ = 0;             // of the records that are being fed
+  std::unique_ptr<FlowSpill> spill_;  // the records from rerun_from_ up to the cursor
   std::unique_ptr<FlowFeed> feed_;
   bool lent_ = false;    // the connection, to feed_
   bool online_ = false;  // sends from memory
   bool closed_ = false;
-  // Its pin was given up: it goes on from the files, at rerun_from_, once what is under way has been sent.
+  // Its pin was given up: it goes on from disk, at rerun_from_, once what is under way has been sent.
   bool rerun_ = false;
   storage::Lsn rerun_from_ = 0;
 

@@ -3,12 +3,13 @@
 #include <string>
 #include <vector>
 
+#include "storage/log/aof_log.h"
 #include "storage/log/log.h"
 #include "storage/log/records.h"
 
 namespace skein::storage {
 
-absl::Status FollowRecords(Shard* shard, std::string_view bytes) {
+absl::Status FollowRecords(Shard* shard, std::string_view bytes, bool disposable) {
   Log* const log = shard->log();
   if (log == nullptr) return absl::FailedPreconditionError("the shard has no log");
   thread_local std::vector<RecordView> records;
@@ -27,7 +28,11 @@ absl::Status FollowRecords(Shard* shard, std::string_view bytes) {
     if (record.header.kind == RecordKind::kData && seen++ == applied) break;
     whole += record.bytes.size();
   }
-  if (absl::Status appended = log->AppendRecords(bytes.substr(0, whole)); !appended.ok()) return appended;
+  bytes = bytes.substr(0, whole);
+  // Only a log with a file has to hold a whole record in memory.
+  AofLog* const aof = disposable ? dynamic_cast<AofLog*>(log) : nullptr;
+  absl::Status appended = aof != nullptr ? aof->AppendRecords(bytes, disposable) : log->AppendRecords(bytes);
+  if (!appended.ok()) return appended;
   if (status.ok()) return taken;
   return absl::DataLossError("the record at LSN " + std::to_string(log->end()) + ": " + std::string(status.message()));
 }

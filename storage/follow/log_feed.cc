@@ -98,7 +98,7 @@ absl::StatusOr<std::string_view> LogFeed::Next(Lsn to, size_t max_bytes) {
   AofWriter& writer = logs_->log(shard_).writer();
   if (absl::Status status = writer.WaitWritten(to, life_, &cancelled_); !status.ok()) return status;
   // Whatever rewrites begin while this one is being read, the file behind it is kept.
-  HoldFrom(logs_->Listed(shard_));
+  HoldNewFiles();
   while (reader_->lsn() < to && bytes_.size() < max_bytes) {
     if (cancelled_.load(std::memory_order_acquire)) return absl::CancelledError("cancelled");
     if (absl::Status status = ReadOne(); !status.ok()) return status;

@@ -6,6 +6,7 @@
 
 #include "glog/logging.h"
 #include "storage/base/prefetch.h"
+#include "storage/log/copy_once.h"
 #include "storage/log/effect_text.h"
 #include "storage/log/records.h"
 
@@ -161,12 +162,12 @@ void AofLog::Write(BlockingSection blocking) {
 
 // ---- Replication ---------------------------------------------------------------------------------------------------
 
-absl::Status AofLog::AppendRecords(std::string_view records) {
+absl::Status AofLog::AppendRecords(std::string_view records, bool disposable) {
   DCHECK(header_ == nullptr) << "inside a record";
   taken_.clear();
   begun_.clear();
   if (absl::Status status = TakeRecords(records, end(), &taken_, &begun_); !status.ok()) return status;
-  for (const RecordView& record : taken_) PutRecord(record.header.time, record.bytes);
+  for (const RecordView& record : taken_) PutRecord(record.header.time, record.bytes, disposable);
   for (const Reign& reign : begun_) history_.Add(reign);
   return absl::OkStatus();
 }
@@ -181,11 +182,12 @@ Lsn AofLog::BeginReign(uint64_t epoch, UnixMillis now) {
 }
 
 // The writer finds a header in one piece, and fills in its checksums.
-void AofLog::PutRecord(UnixMillis time, std::string_view bytes) {
+void AofLog::PutRecord(UnixMillis time, std::string_view bytes, bool disposable) {
   char* const header = tail_.Reserve(kRecordHeaderSize);
   std::memcpy(header, bytes.data(), kRecordHeaderSize);
   tail_.Advance(header + kRecordHeaderSize);
-  tail_.Write(bytes.substr(kRecordHeaderSize));
+  const auto write = [this](std::string_view piece) { tail_.Write(piece); };
+  disposable ? CopyOnce(bytes.substr(kRecordHeaderSize), write) : write(bytes.substr(kRecordHeaderSize));
   latest_ = std::max(latest_, time);
   end_.store(tail_.position(), std::memory_order_relaxed);
 }

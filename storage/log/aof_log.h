@@ -62,7 +62,9 @@ class AofLog final : public Log {
   void set_fsync(AppendFsync policy) override { writer_->set_fsync(policy); }
 
   const std::vector<Reign>& history() const override { return history_.all(); }
-  absl::Status AppendRecords(std::string_view records) override;
+  absl::Status AppendRecords(std::string_view records) override { return AppendRecords(records, /*disposable=*/false); }
+  // `disposable`: the bodies of the records are read with CopyOnce.
+  absl::Status AppendRecords(std::string_view records, bool disposable);
   Lsn BeginReign(uint64_t epoch, UnixMillis now) override;
   void set_follows(bool yes) override { follows_ = yes; }
   void KeepBacklog(uint64_t bytes) override;
@@ -77,7 +79,7 @@ class AofLog final : public Log {
   void OpenRecord(uint32_t db, uint16_t slot);
   void Encode(const LoggedEffect& effect);
   absl::Status WhyNot() const;
-  void PutRecord(UnixMillis time, std::string_view bytes);
+  void PutRecord(UnixMillis time, std::string_view bytes, bool disposable = false);
   void CopyToBacklog();
 
   const AofOptions options_;

@@ -13,6 +13,10 @@ Backlog::~Backlog() {
 
 void Backlog::AddBlock() {
   const MutexLock lock(&mutex_);
+  if (cursors_.empty() && staged_ - end() > limit() + kBlockSize) {
+    end_.store(staged_, std::memory_order_release);
+    Trim();
+  }
   blocks_.push_back(spare_ != nullptr ? std::move(spare_) : std::make_unique_for_overwrite<Block>());
   block_count_.store(blocks_.size(), std::memory_order_relaxed);
   free_ = blocks_.back()->data;

@@ -25,7 +25,9 @@ namespace skein::storage {
 
 class Backlog {
  public:
-  static constexpr size_t kBlockSize = size_t{128} << 10;
+  // With the page that jemalloc adds to each, three blocks fill a piece of the PageReserve. The rest of a piece would
+  // be resident and unused.
+  static constexpr size_t kBlockSize = size_t{80} << 10;
 
   // Begins at `begin`, empty; keeps at least `limit` bytes (less than a block more) once there are so many.
   Backlog(Lsn begin, uint64_t limit) : staged_(begin), limit_(limit), begin_(begin), end_(begin) {}
@@ -35,7 +37,8 @@ class Backlog {
   Backlog& operator=(const Backlog&) = delete;
 
   // ---- With the shard's lock
-  // Adds any part of a record. Cursors see it after Expose, which must come at the end of a record.
+  // Adds any part of a record. Cursors see it after Expose, which must come at the end of a record. While there is no
+  // cursor, only the end of a record that exceeds the limit is kept.
   void Stage(std::string_view bytes);
   void Expose();
   void Append(std::string_view records) {
@@ -90,7 +93,7 @@ class Backlog {
     Backlog* backlog_;
     Lsn lsn_;  // changed under the backlog's mutex
   };
-  // A cursor at `lsn`, which is held, or the end; null if it is not.
+  // A cursor at `lsn`, which is held, or the end; null if it is not. The first cursor needs the shard's lock.
   std::unique_ptr<Cursor> Pin(Lsn lsn);
 
  private:

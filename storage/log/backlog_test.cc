@@ -39,6 +39,22 @@ TEST(Backlog, GivesWhatItHoldsAndNothingElse) {
   EXPECT_EQ(late->lag(), 0u);
 }
 
+TEST(Backlog, HoldsAllOfALargeRecordOnlyForACursor) {
+  constexpr uint64_t kLimit = 300'000;
+  const std::string record(5'000'000, 'x');
+  Backlog backlog(0, kLimit);
+  backlog.Stage(record);
+  EXPECT_LT(backlog.memory(), 2 * kLimit + 4 * Backlog::kBlockSize);
+  backlog.Expose();
+  EXPECT_EQ(backlog.end(), record.size());
+  EXPECT_GE(backlog.bytes(), kLimit);
+  const auto cursor = backlog.Pin(backlog.end());
+  backlog.Stage(record);
+  EXPECT_EQ(cursor->lag(), 0u);
+  backlog.Expose();
+  EXPECT_EQ(cursor->lag(), record.size());
+}
+
 TEST(Backlog, KeepsTheLimitAndWhatIsPinned) {
   constexpr uint64_t kLimit = 300'000;
   Backlog backlog(0, kLimit);
@@ -65,7 +81,7 @@ TEST(Backlog, KeepsTheLimitAndWhatIsPinned) {
 TEST(Backlog, IsFilledInPlaceAsFarAsABlockReaches) {
   Backlog backlog(100, 1);
   const auto cursor = backlog.Pin(100);
-  constexpr size_t kPiece = 50'000;
+  constexpr size_t kPiece = Backlog::kBlockSize * 3 / 8;
   for (int i = 0; i < 2; ++i) {
     char* const at = backlog.Reserve(kPiece);
     ASSERT_NE(at, nullptr);

@@ -7,6 +7,7 @@
 
 #include "glog/logging.h"
 #include "storage/base/prefetch.h"
+#include "storage/log/copy_once.h"
 #include "storage/log/effect_text.h"
 
 namespace skein::storage {
@@ -85,7 +86,8 @@ Lsn MemoryLog::EndRecord(UnixMillis time) {
   if (in_backlog_) {
     backlog_->Advance(record_size_);
   } else if (backlog_ != nullptr) {
-    backlog_->Append({record_, record_size_});
+    CopyOnce({record_, record_size_}, [this](std::string_view piece) { backlog_->Stage(piece); });
+    backlog_->Expose();
   }
   if (scratch_size_ > kKeep) {
     scratch_.reset();

@@ -1,0 +1,89 @@
+// The primary's end of a flow: limits what waits in memory for the replica.
+#include <algorithm>
+#include <memory>
+#include <string>
+
+#include "fmt/format.h"
+#include "glog/logging.h"
+#include "node/replication/flow_sender.h"
+#include "node/replication/loop_replication.h"
+
+namespace skein::node {
+namespace {
+
+// The backlogs of a node keep this, plus a fiftieth of maxmemory, for replicas that are synchronizing.
+constexpr uint64_t kSyncBytes = uint64_t{16} << 20, kSyncPartsOfMaxmemory = 50;
+
+}  // namespace
+
+void FlowSender::KeepLimit() {
+  if (cursor_ == nullptr || cursor_->detached() || host_->log() != log_) return;
+  if (spill_ != nullptr) spill_->Take(cursor_.get());
+  const bool has_aof = spill_ == nullptr && loop_->config().appendonly && loop_->node().data().logged();
+  const bool over = OverOutputLimit();
+  if (!over && (spill_ != nullptr || !OverSyncLimit(has_aof))) return;
+  over_soft_since_ = 0;
+  if (has_aof) return LeaveToAof();
+  if (spill_ == nullptr && (lent_ || !over)) return BeginSpill();
+  LOG(WARNING) << "replica " << flow_.addr << ", shard " << host_->index << ": closing, " << cursor_->lag()
+               << " bytes wait for it (client-output-buffer-limit replica)";
+  ++loop_->stats().output_limit_closes;
+  Close("client-output-buffer-limit replica");
+}
+
+bool FlowSender::OverOutputLimit() {
+  const OutputLimit& limit = loop_->config().output_replica;
+  const uint64_t lag = cursor_->lag();
+  if (limit.hard != 0 && lag > limit.hard) return true;
+  if (limit.soft == 0 || lag <= limit.soft) {
+    over_soft_since_ = 0;
+    return false;
+  }
+  const int64_t now = loop_->now_mono_ms();
+  if (over_soft_since_ == 0) over_soft_since_ = now;
+  return now - over_soft_since_ > int64_t{limit.soft_seconds} * 1000;
+}
+
+bool FlowSender::OverSyncLimit(bool has_aof) const {
+  const uint64_t maxmemory = loop_->config().maxmemory;
+  // A replica that has caught up must not stop counting for WAIT and min-replicas-to-write because of one burst.
+  if (online_ && !rerun_ && (in_step_ || maxmemory == 0)) return false;
+  // A spill begins early in any case, because the loop copies what is pinned by then.
+  if (has_aof && maxmemory == 0) return false;
+  return cursor_->lag() > (kSyncBytes + maxmemory / kSyncPartsOfMaxmemory) / loop_->node().shard_count();
+}
+
+void FlowSender::LeaveToAof() {
+  if (!rerun_ && (!lent_ || !feed_->extended())) {
+    LOG(INFO) << "replica " << flow_.addr << ", shard " << host_->index << ": " << cursor_->lag()
+              << " bytes wait for it; it goes on from the files";
+  }
+  if (online_ && !rerun_) BeginRerun();
+  cursor_ = backlog()->Pin(backlog()->end());
+  if (lent_) feed_->Extend(cursor_->lsn());
+}
+
+void FlowSender::BeginSpill() {
+  const std::string name = fmt::format("replica {}, shard {}", flow_.addr, host_->index);
+  LOG(INFO) << name << ": " << cursor_->lag() << " bytes wait for it; keeping them in a temporary file in "
+            << loop_->config().dir << " until it has caught up";
+  if (online_) BeginRerun();
+  rerun_from_ = cursor_->lsn();
+  spill_ = std::make_unique<FlowSpill>(loop_->config().dir, name);
+  spill_->Take(cursor_.get());
+}
+
+void FlowSender::BeginRerun() {
+  while (frame_left_ != 0) {
+    iovec piece;
+    cursor_->Peek(&piece, 1, frame_left_);
+    pending_.append(static_cast<const char*>(piece.iov_base), piece.iov_len);
+    frame_left_ -= piece.iov_len;
+    cursor_->Skip(piece.iov_len);
+  }
+  rerun_ = true;
+  rerun_from_ = cursor_->lsn();
+  seat_.SetStage(AckBoard::Stage::kSending);
+}
+
+}  // namespace skein::node

@@ -1,0 +1,26 @@
+#include "storage/log/copy_once.h"
+
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdint>
+
+namespace skein::storage {
+
+void CopyOnce(std::string_view bytes, absl::FunctionRef<void(std::string_view)> copy) {
+  // Smaller buffers are cheaper to reuse than to fault in again.
+  constexpr size_t kLeastReleased = size_t{8} << 20, kStep = size_t{1} << 20;
+  if (bytes.size() < kLeastReleased) return copy(bytes);
+  const auto page = static_cast<size_t>(sysconf(_SC_PAGESIZE));
+  const size_t unaligned = -reinterpret_cast<uintptr_t>(bytes.data()) % page;
+  copy(bytes.substr(0, unaligned));
+  for (size_t at = unaligned; at < bytes.size(); at += kStep) {
+    const std::string_view piece = bytes.substr(at, kStep);
+    copy(piece);
+    // A failure only leaves the pages resident.
+    madvise(const_cast<char*>(piece.data()), piece.size() / page * page, MADV_DONTNEED);
+  }
+}
+
+}  // namespace skein::storage

@@ -1,0 +1,17 @@
+// Moves a large record from one buffer to another without holding it twice.
+#ifndef SKEIN_STORAGE_LOG_COPY_ONCE_H_
+#define SKEIN_STORAGE_LOG_COPY_ONCE_H_
+
+#include <string_view>
+
+#include "absl/functional/function_ref.h"
+
+namespace skein::storage {
+
+// Passes `bytes` to `copy` in order, in pieces. If there are many, the pages of each piece then go back to the system.
+// `bytes` must be heap memory of the caller, and their content is undefined afterwards.
+void CopyOnce(std::string_view bytes, absl::FunctionRef<void(std::string_view)> copy);
+
+}  // namespace skein::storage
+
+#endif  // SKEIN_STORAGE_LOG_COPY_ONCE_H_
