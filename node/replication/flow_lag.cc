@@ -11,8 +11,18 @@
 namespace skein::node {
 namespace {
 
-// The backlogs of a node keep this, plus a fiftieth of maxmemory, for replicas that are synchronizing.
-constexpr uint64_t kSyncBytes = uint64_t{16} << 20, kSyncPartsOfMaxmemory = 50;
+// What the backlogs of a node keep for replicas that are synchronizing.
+uint64_t SyncLimit(uint64_t maxmemory) { return (uint64_t{16} << 20) + maxmemory / 50; }
+
+// Whether lagging replicas take the node's memory beyond maxmemory by more than that.
+bool LagExceedsMaxmemory(const ShardSet& shards, uint64_t maxmemory) {
+  uint64_t used = 0, pinned = 0;
+  for (ShardHost* host : shards.hosts()) {
+    used += host->memory().used.load(std::memory_order_relaxed);
+    pinned += host->memory().pinned.load(std::memory_order_relaxed);
+  }
+  return std::min(used, maxmemory) + pinned > maxmemory + SyncLimit(maxmemory);
+}
 
 }  // namespace
 
@@ -46,11 +56,12 @@ bool FlowSender::OverOutputLimit() {
 
 bool FlowSender::OverSyncLimit(bool has_aof) const {
   const uint64_t maxmemory = loop_->config().maxmemory;
-  // A replica that has caught up must not stop counting for WAIT and min-replicas-to-write because of one burst.
-  if (online_ && !rerun_ && (in_step_ || maxmemory == 0)) return false;
+  const bool from_memory = online_ && !rerun_;
   // A spill begins early in any case, because the loop copies what is pinned by then.
-  if (has_aof && maxmemory == 0) return false;
-  return cursor_->lag() > (kSyncBytes + maxmemory / kSyncPartsOfMaxmemory) / loop_->node().shard_count();
+  if (maxmemory == 0 && (from_memory || has_aof)) return false;
+  if (cursor_->lag() <= SyncLimit(maxmemory) / loop_->node().shard_count()) return false;
+  // A replica that has caught up goes on counting for WAIT and min-replicas-to-write for as long as there is memory.
+  return !from_memory || !in_step_ || LagExceedsMaxmemory(loop_->locks()->shards(), maxmemory);
 }
 
 void FlowSender::LeaveToAof() {

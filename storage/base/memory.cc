@@ -50,8 +50,24 @@ namespace {
 }  // namespace
 }  // namespace memory_internal
 
+namespace {
+
+// Set while the thread allocates something that is too large for a slab. Several of those seldom fill a piece of the
+// reserve, so they get a piece without pages, whose unused rest costs nothing. Volatile, because the compiler assumes
+// that malloc reads no variable.
+thread_local volatile bool allocating_large = false;
+
+void* AllocateLarge(size_t size) {
+  allocating_large = true;
+  void* const p = std::malloc(AllocationSize(size));
+  allocating_large = false;
+  return p;
+}
+
+}  // namespace
+
 void* Allocate(size_t size) {
-  void* p = std::malloc(AllocationSize(size));
+  void* p = size <= kLargestInSlab ? std::malloc(AllocationSize(size)) : AllocateLarge(size);
   if (__builtin_expect(p == nullptr, 0)) LOG(FATAL) << "out of memory: " << size << " bytes";
   return p;
 }
@@ -111,7 +127,7 @@ PageReserve& Reserve() {
 void* AllocateExtent(extent_hooks_t*, void* wanted, size_t size, size_t alignment, bool* zero, bool* commit, unsigned) {
   if (wanted != nullptr) return nullptr;  // an extension at this very address: it can do without
   void* p = nullptr;
-  if (size == PageReserve::kPiece && alignment <= 4096) p = Reserve().Take();
+  if (size == PageReserve::kPiece && alignment <= 4096 && !allocating_large) p = Reserve().Take();
   if (p == nullptr) p = Reserve().Map(size, alignment);
   if (p == nullptr) return nullptr;
   *zero = true;

@@ -25,10 +25,8 @@ inline size_t AllocationSize(size_t size) {
 }
 
 // The resident bytes that it costs. jemalloc adds a page to each allocation that is too large for a slab.
-inline size_t FootprintOf(size_t size) {
-  constexpr size_t kLargestInSlab = size_t{14} << 10, kPage = 4096;
-  return AllocationSize(size) + (size > kLargestInSlab ? kPage : 0);
-}
+inline constexpr size_t kLargestInSlab = size_t{14} << 10;
+inline size_t FootprintOf(size_t size) { return AllocationSize(size) + (size > kLargestInSlab ? 4096 : 0); }
 
 // At least `size` (> 0) bytes, all AllocationSize(size) of which may be used. Ends the process if there is no memory.
 // Free with std::free.

@@ -133,6 +133,9 @@ std::string EncodeDumpPayload(const RdbItem& item, const RdbEncoderOptions& opti
     payload.reserve(1 + kMaxHead + item.string.size() + rdb::kFooterSize);
     writer.String(item.string, &luck);
   } else {
+    // Growing would leave copies behind, and reserved pages are not resident until they are written.
+    constexpr size_t kLargeValue = size_t{1} << 20;
+    if (const size_t bytes = item.entry->memory_usage(); bytes > kLargeValue) payload.reserve(bytes + bytes / 8);
     WriteValue(item, type, &luck, &writer, [] {});
   }
   writer.Little(VersionOf(type));

@@ -3,6 +3,7 @@
 import contextlib
 import pathlib
 import random
+import signal
 from collections.abc import Callable, Iterator
 
 import pytest
@@ -88,8 +89,7 @@ def test_migrate_sends_its_payload_without_another_copy(make_node: Make) -> None
     source, target = (make_node(cluster_enabled="no", enable_debug_command="yes").start() for _ in range(2))
     size = store(source, "string")
     value = source.call("GETRANGE", KEY, -100, -1)
-    # The payload grows by doubling.
-    with growing_at_most(3 * size + CONSTANT, source=source), source.client(timeout=60) as client:
+    with growing_at_most(2 * size + CONSTANT, source=source), source.client(timeout=60) as client:
         assert client.call("MIGRATE", "127.0.0.1", target.port, KEY, 0, 60000, "REPLACE") == b"OK"
     assert target.call("GETRANGE", KEY, -100, -1) == value
 
@@ -175,6 +175,21 @@ def test_writes_during_a_full_synchronization_wait_on_disk(make: Make) -> None:
     with growing_at_most(16 * MIB + 200 * MIB // 50 + CONSTANT, primary=primary):
         overwrite(primary, 160)
     finish_under_writes(primary, replica, wire)
+    assert primary.info("stats")["sync_full"] == "1"
+
+
+def test_a_stalled_replica_does_not_take_a_full_primary_beyond_maxmemory(make: Make) -> None:
+    primary, replica = make(auto_aof_rewrite_percentage=0).start(), make().start()
+    follow(replica, primary)
+    store(primary, "list")
+    caught_up(primary, replica)
+    primary.call("CONFIG", "SET", "appendfsync", "always", "maxmemory", "88mb")
+    replica.freeze()
+    with growing_at_most(24 * MIB + 18 * MIB + CONSTANT, primary=primary):
+        overwrite(primary, 160)
+    replica.process.send_signal(signal.SIGCONT)
+    caught_up(primary, replica)
+    assert digest(replica) == digest(primary)
     assert primary.info("stats")["sync_full"] == "1"
 
 

@@ -90,7 +90,18 @@ def test_a_change_of_value_size_stays_near_maxmemory(make_node: MakeNode) -> Non
     assert int(node.info("memory")["used_memory_dataset"]) > 0.95 * limit
 
 
-@pytest.mark.parametrize("sizes, loops", (((150, 20000), 1), ((100_000, 2000, 16400, 300), 3)), ids=("two", "four"))
+@pytest.mark.parametrize("size", (16400, 45000, 60000))
+def test_the_allocators_overhead_for_large_strings_counts(make_node: MakeNode, size: int) -> None:
+    """Each of these sizes would cost a fifth or more beyond its size class. That breaks the bound at a larger limit."""
+    limit = 600 * MIB
+    node = cache(make_node, limit).start()
+    node.await_state("ok")
+    before = node.memory()
+    write(node, size, limit)
+    assert node.memory() - before <= 1.1 * limit
+
+
+@pytest.mark.parametrize("sizes, loops", (((150, 20000), 1), ((100_000, 2000, 60000, 16400, 300), 3)), ids=("two", "five"))
 def test_a_replica_stays_within_the_bound_too(make_node: MakeNode, sizes: tuple[int, ...], loops: int) -> None:
     limit = 400 * MIB
     primary = cache(make_node, limit, client_loops=loops, clients_per_loop=2, appendonly="yes",
