@@ -136,20 +136,20 @@ TEST_P(Commit, RepliesThatWaitForABrokenLogGetTheReason) {
 
 TEST_P(Commit, ALargeValueBehindAFailedReplyArrivesWhole) {
   const uint32_t shard = shards_ - 1;
-  const std::string key = KeyOfShard(shard, shards_), large = "large";
+  const std::string key = KeyOfShard(shard, shards_), large = KeyOfShard(0, shards_, 1);
   const std::string value(100'000, 'v');
-  const uint32_t large_shard = storage::KeySlot(large) % shards_;
   TestClient client(node_);
   client.Send(TestClient::Encode({"SET", large, value}));
-  Settle(large_shard, 0);
-  node_.log(large_shard).Advance();
+  Settle(0, 0);
+  node_.log(0).Advance();
   ASSERT_EQ(client.ReadReply(), "+OK\r\n");
   const storage::Lsn before = node_.log(shard).kicked();
   client.Send("SET " + key + " 1\r\nGET " + large + "\r\n");
   Settle(shard, before);
   node_.log(shard).SetMayWrite(absl::FailedPreconditionError("MISCONF broken"));
   EXPECT_EQ(client.ReadReply(), "-MISCONF broken\r\n");
-  EXPECT_TRUE(client.ReadReply() == "$100000\r\n" + value + "\r\n");
+  // A read of the same storage shard fails with the write.
+  EXPECT_TRUE(client.ReadReply() == (shards_ == 1 ? "-MISCONF broken\r\n" : "$100000\r\n" + value + "\r\n"));
 }
 
 TEST_P(Commit, ShutdownIsRefusedWhileDataCannotBeSaved) {
