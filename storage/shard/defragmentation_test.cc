@@ -1,5 +1,3 @@
-#include <jemalloc/jemalloc.h>
-
 #include <random>
 #include <string>
 #include <vector>
@@ -11,7 +9,9 @@
 #include "storage/shard/digest.h"
 #include "storage/shard/snapshot_fixture.h"
 
-extern "C" decltype(mallctl) mallctl __attribute__((weak));
+// Present when jemalloc is linked.
+extern "C" int mallctl(const char* name, void* old, size_t* old_size, void* fresh, size_t fresh_size)
+    __attribute__((weak));
 
 namespace skein::storage {
 namespace {
