@@ -101,7 +101,8 @@ def test_the_allocators_overhead_for_large_strings_counts(make_node: MakeNode, s
     assert node.memory() - before <= 1.1 * limit
 
 
-@pytest.mark.parametrize("sizes, loops", (((150, 20000), 1), ((100_000, 2000, 60000, 16400, 300), 3)), ids=("two", "five"))
+@pytest.mark.parametrize("sizes, loops", (((150, 20000), 1), ((100_000, 2000, 60000, 16400, 300), 3)),
+                         ids=("two", "five"))
 def test_a_replica_stays_within_the_bound_too(make_node: MakeNode, sizes: tuple[int, ...], loops: int) -> None:
     limit = 400 * MIB
     primary = cache(make_node, limit, client_loops=loops, clients_per_loop=2, appendonly="yes",
