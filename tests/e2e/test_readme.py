@@ -19,6 +19,7 @@ import bench_replay
 import harness
 import links
 import resp
+import servers
 from conftest import skein_only
 
 PAGES = [harness.ROOT / "README.md", *sorted((harness.ROOT / "docs").glob("*.md"))]
@@ -132,7 +133,7 @@ def ops(tmp_path: pathlib.Path) -> Iterator[Ops]:
     def call(name: str, *words: object) -> tuple[int, str]:
         done = subprocess.run([str(harness.ROOT / "ops" / name), *map(str, words)], env=environment,
                               stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                              timeout=120, check=False)
+                              timeout=300, check=False)
         return done.returncode, done.stdout
 
     yield call
@@ -319,9 +320,11 @@ def test_bench_measures_both_servers(ops: Ops) -> None:
 
 @skein_only
 def test_bench_measures_everyday_loads(ops: Ops, tmp_path: pathlib.Path) -> None:
+    servers.built("//node/net:bare_server_bench")  # outside of the time limit
     code, said = ops("bench", "loads", "--no-install", "--quick", "--json", "--pairs", 1,
                      "--only", "tls-get,replica-set,threads-get", "--chart", tmp_path / "loads.svg")
     assert code == 0, said
+    said = said[said.index("{\n"):]  # after Bazel's messages
     rows = json.loads(said)["loads"]
     plain = ["skein", "redis", "valkey"]
     assert [row["load"] for row in rows] == ["tls-get", "replica-set", "threads-get"]
