@@ -140,7 +140,7 @@ void ActiveDefrag::Step(ShardPass& pass, storage::Shard& shard, int64_t deadline
 
 bool ActiveDefrag::PaceWrites(bool paces) {
   if (!paces) pass_->credit = Allowance() / 8;
-  bool held = false;
+  bool held = false, released = false;
   for (size_t i = 0; i < pass_->shards.size(); ++i) {
     ShardPass& pass = pass_->shards[i];
     ShardHost& host = *home_->hosts()[i];
@@ -155,10 +155,11 @@ bool ActiveDefrag::PaceWrites(bool paces) {
       const bool was_held = std::exchange(pass.held, pass_->credit < 0);
       host.shard()->set_writes_held(pass.held);
       if (pass.held && !was_held) ++loop_->stats().defrag_write_holds;
-      if (was_held && !pass.held) loop_->loops().NotifyProgress();
+      released = released || (was_held && !pass.held);
     }
     held = held || pass.held;
   }
+  if (released) loop_->loops().NotifyProgress();
   return held;
 }
 
