@@ -116,16 +116,12 @@ Table::Position Table::FindEntry(uint64_t hash, const Entry* entry) const {
 
 void Table::PrefetchEntry(uint64_t hash) const {
   if (buckets_ == 0) return;
-  const uint64_t tag = TagOf(hash);
-  const Bucket* b = At(IndexOf(hash));
-  for (const uint64_t word : b->words) {
-    if ((word & ~Bucket::kPointerMask) != tag || word == 0) continue;
-    const auto* p = reinterpret_cast<const char*>(Bucket::EntryOf(word));
+  if (const auto* const p = reinterpret_cast<const char*>(LikelyEntry(hash))) {
     PrefetchToRead(p);
     PrefetchToRead(p + 40);  // a 48-byte entry often lies on two lines
-    return;
+  } else if (const Bucket* const next = At(IndexOf(hash))->next()) {
+    PrefetchToRead(next);
   }
-  if (b->next() != nullptr) PrefetchToRead(b->next());
 }
 
 const Entry* Table::LikelyEntry(uint64_t hash) const {
