@@ -110,7 +110,7 @@ class EngineCore final : public Engine, private Gossip, private Membership, priv
   // links.cc
   void Close(LinkId link, const char* reason);
   void Dial(OutLink* out, Outbound whom, Text ip, uint16_t bus_port);
-  void Greet(OutLink* out, const NodeId& expected, Introduction as);
+  void Greet(OutLink* out, const NodeId& expected, Greeting as);
   void OnLinkUp(LinkId link);
   void OnLinkDown(LinkId link);
   void ReachedSelf(LinkId link);
@@ -120,7 +120,7 @@ class EngineCore final : public Engine, private Gossip, private Membership, priv
   void WelcomeFromHandshake(Handshake* handshake, const NodeId& id, const proto::Welcome& welcome);
   void WelcomeFromNode(Node* node, const NodeId& id, const proto::Welcome& welcome);
   void Bound(Node* node);
-  bool StartHandshake(const std::string& ip, uint16_t port, uint16_t bus_port, const NodeId& id, Introduction as);
+  bool StartHandshake(const std::string& ip, uint16_t port, uint16_t bus_port, const NodeId& id, Greeting as);
   void DropHandshake(Handshake* handshake, const char* reason);
   void TendHandshakes();
   void TendLink(Node* node);
@@ -254,7 +254,7 @@ class EngineCore final : public Engine, private Gossip, private Membership, priv
   void FindCluster();
   void TendCluster();
   void TendNewcomer();
-  Introduction IntroductionTo(const Node& node) const;
+  Greeting GreetingTo(const Node& node) const;
   bool Elsewhere(const Record& record) const {
     return !own_.cluster.empty() && !record.cluster.empty() && record.cluster != own_.cluster;
   }

@@ -98,9 +98,9 @@ void EngineCore::TendNewcomer() {
   dirty_.state = true;
 }
 
-Introduction EngineCore::IntroductionTo(const Node& node) const {
-  if (node.introduce != Introduction::kNone) return node.introduce;
-  return own_.newcomer && !node.record().claims.empty() ? Introduction::kSeed : Introduction::kNone;
+Greeting EngineCore::GreetingTo(const Node& node) const {
+  if (node.introduce != Greeting::kNone) return node.introduce;
+  return own_.newcomer && !node.record().claims.empty() ? Greeting::kSeed : Greeting::kNone;
 }
 
 bool EngineCore::IsMembers(const Record& record, const Node* node, const Node* from) {

@@ -50,15 +50,15 @@ void EngineCore::Dial(OutLink* out, Outbound whom, Text ip, uint16_t bus_port) {
   out->ip = std::move(ip);
 }
 
-void EngineCore::Greet(OutLink* out, const NodeId& expected, Introduction as) {
+void EngineCore::Greet(OutLink* out, const NodeId& expected, Greeting as) {
   out->state = OutLink::kGreeting;
   out->next_try_ms = now() + kHelloRetryMs;
   auto m = std::make_shared<proto::BusMessage>();
   proto::Hello* hello = m->mutable_hello();
   hello->set_id(self_->id().Bytes());
   if (!expected.empty()) hello->set_expected_id(expected.Bytes());
-  hello->set_meet(as == Introduction::kMeet);
-  if (as == Introduction::kSeed) {
+  hello->set_meet(as == Greeting::kMeet);
+  if (as == Greeting::kSeed) {
     hello->set_introduce(true);
     hello->set_fresh(Fresh() || (own_.newcomer && !expected.empty()));
   }
@@ -78,14 +78,11 @@ void EngineCore::OnLinkUp(LinkId link) {
   out->since_ms = now();
   if (!own_.started()) return Close(link, "starting");
   if (it->second.node != nullptr) {
-    Greet(out, it->second.node->id(), IntroductionTo(*it->second.node));
+    Greet(out, it->second.node->id(), GreetingTo(*it->second.node));
   } else {
     // One that is being answered (it has an id) has introduced itself already.
     const Handshake& h = *it->second.handshake;
-    Greet(out, NodeId(),
-          h.meet                   ? Introduction::kMeet
-          : h.seed && h.id.empty() ? Introduction::kSeed
-                                   : Introduction::kNone);
+    Greet(out, NodeId(), h.meet ? Greeting::kMeet : h.seed && h.id.empty() ? Greeting::kSeed : Greeting::kNone);
   }
 }
 
@@ -184,7 +181,7 @@ void EngineCore::OnHello(const MessageEvent& event, const proto::Hello& hello) {
     // Two clusters: the other side says so, as it has found us.
     // What a node that has moved says of its own address is older than what its link shows.
     const std::string& ip = record->ip_fixed ? record->ip : event.remote_ip;
-    Introduction as = introduced ? Introduction::kSeed : Introduction::kNone;
+    Greeting as = introduced ? Greeting::kSeed : Greeting::kNone;
     if (!Elsewhere(*record) && !StartHandshake(ip, record->port, record->bus_port, *id, as)) ++stats_.messages_refused;
   } else if (*id != self_->id()) {
     ++stats_.messages_from_strangers;
@@ -245,9 +242,9 @@ void EngineCore::WelcomeFromHandshake(Handshake* handshake, const NodeId& id, co
     node->last_sync_ms = now() - 1000;
     // Also to one that has introduced itself here: our answer may be lost, and then it does not know us.
     if (handshake->seed) {
-      node->introduce = Introduction::kSeed;
+      node->introduce = Greeting::kSeed;
     } else if (handshake->id.empty()) {
-      node->introduce = Introduction::kMeet;
+      node->introduce = Greeting::kMeet;
     }
     news_.push_back(id);
     quorum_.OnRecord(node->record());
@@ -307,7 +304,7 @@ void EngineCore::WelcomeFromNode(Node* node, const NodeId& id, const proto::Welc
 
 void EngineCore::Bound(Node* node) {
   node->out.state = OutLink::kBound;
-  node->introduce = Introduction::kNone;
+  node->introduce = Greeting::kNone;
   node->out.since_ms = now();
   node->out.failures = 0;
   node->out.asked_ms = 0;
@@ -319,11 +316,11 @@ void EngineCore::Bound(Node* node) {
 
 // A stranger's address must be acceptable, and there must be room.
 bool EngineCore::StartHandshake(const std::string& ip, uint16_t port, uint16_t bus_port, const NodeId& id,
-                                Introduction as) {
+                                Greeting as) {
   if (!PlausibleIp(ip, false) || bus_port == 0) return false;
   for (const auto& h : handshakes_) {
     if (h->ip != ip || h->bus_port != bus_port) continue;
-    if (as != Introduction::kMeet || h->meet) return true;
+    if (as != Greeting::kMeet || h->meet) return true;
     // That one may have greeted otherwise, or be about to give up.
     DropHandshake(h.get(), "met by an operator");
     break;
@@ -335,8 +332,8 @@ bool EngineCore::StartHandshake(const std::string& ip, uint16_t port, uint16_t b
   h->ip = ip;
   h->port = port;
   h->bus_port = bus_port;
-  h->meet = as == Introduction::kMeet;
-  h->seed = as == Introduction::kSeed;
+  h->meet = as == Greeting::kMeet;
+  h->seed = as == Greeting::kSeed;
   h->until_ms = now() + (h->seed ? std::clamp<int64_t>(timeout() / 2, 1000, 5000) : std::max<int64_t>(timeout(), 1000));
   h->out.next_try_ms = now();
   handshakes_.push_back(std::move(h));
@@ -388,7 +385,7 @@ void EngineCore::TendLink(Node* node) {
     if (now() - out.since_ms > patience && node->direct_ms < now() - patience) {
       Close(out.id, "no welcome");
     } else {
-      Greet(&out, node->id(), IntroductionTo(*node));
+      Greet(&out, node->id(), GreetingTo(*node));
     }
   } else if (out.state == OutLink::kBound && out.asked_ms != 0 && now() - out.asked_ms > patience) {
     Close(out.id, "no pong");  // perhaps only the connection is dead

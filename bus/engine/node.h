@@ -111,7 +111,7 @@ class Text {
 
 // How a node is greeted that may not know us: not at all, as an operator asked (CLUSTER MEET), or as a seed gave its
 // address.
-enum class Introduction : uint8_t { kNone, kMeet, kSeed };
+enum class Greeting : uint8_t { kNone, kMeet, kSeed };
 
 // An outbound link as the engine drives it.
 struct OutLink {
@@ -140,20 +140,20 @@ struct Node {
   uint16_t index = 0;  // stable while it is a member; see NodeTable
   bool self = false;
   bool pfail = false, fail = false;
-  bool voter = false;                            // an owner of slots, or a witness of one
-  bool watched = false;                          // see FailureDetector::watched_
-  bool loading = false;                          // its data is not whole, as it says
-  bool lasting = false;                          // has said so (Heartbeat.lasting) since we are a primary
-  uint32_t owned = 0;                            // slots it owns in our view
-  bool no_address = false;                       // another node answers at its address
-  bool had_replicas = false;                     // so that its loss of them all is noticed
-  bool knows_rival = false;                      // it has voted for a successor of ours that may have won
-  Introduction introduce = Introduction::kNone;  // until it knows us
-  int64_t direct_ms = 0;                         // last message from it itself
-  uint64_t stalled_ms = 0;                       // for how long its data plane has, as it says
-  uint64_t ping_seq = 0;                         // of our newest ping
-  int64_t ping_sent_ms = 0;                      // of that ping, while it is not answered; 0: answered
-  int64_t unanswered_ms = 0;                     // since when it owes us an answer; 0: it does not
+  bool voter = false;                    // an owner of slots, or a witness of one
+  bool watched = false;                  // see FailureDetector::watched_
+  bool loading = false;                  // its data is not whole, as it says
+  bool lasting = false;                  // has said so (Heartbeat.lasting) since we are a primary
+  uint32_t owned = 0;                    // slots it owns in our view
+  bool no_address = false;               // another node answers at its address
+  bool had_replicas = false;             // so that its loss of them all is noticed
+  bool knows_rival = false;              // it has voted for a successor of ours that may have won
+  Greeting introduce = Greeting::kNone;  // until it knows us
+  int64_t direct_ms = 0;                 // last message from it itself
+  uint64_t stalled_ms = 0;               // for how long its data plane has, as it says
+  uint64_t ping_seq = 0;                 // of our newest ping
+  int64_t ping_sent_ms = 0;              // of that ping, while it is not answered; 0: answered
+  int64_t unanswered_ms = 0;             // since when it owes us an answer; 0: it does not
   OutLink out;
   LinkId in = 0;               // its newest accepted link to us
   uint64_t knows_version = 0;  // of our record: with that it has agreed to us as a primary, and its disk has it

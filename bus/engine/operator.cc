@@ -50,7 +50,7 @@ void EngineCore::On(uint64_t request, const MeetCommand& c) {
   if (!valid || c.port == 0 || bus_port > 65535) {
     return out_.Fail(request, absl::StrCat("ERR Invalid node address specified: ", c.ip, ":", c.port));
   }
-  if (!StartHandshake(c.ip, c.port, static_cast<uint16_t>(bus_port), NodeId(), Introduction::kMeet)) {
+  if (!StartHandshake(c.ip, c.port, static_cast<uint16_t>(bus_port), NodeId(), Greeting::kMeet)) {
     return out_.Fail(request, "ERR too many nodes are being met at the moment");
   }
   out_.Reply(request);

@@ -37,7 +37,7 @@ void EngineCore::OnResolved(uint64_t id, const std::vector<std::string>& ips) {
 }
 
 void EngineCore::GreetSeed(const std::string& ip, uint16_t bus_port) {
-  StartHandshake(ip, 0, bus_port, NodeId(), Introduction::kSeed);
+  StartHandshake(ip, 0, bus_port, NodeId(), Greeting::kSeed);
 }
 
 }  // namespace skein::bus
