@@ -190,6 +190,7 @@ struct Config {
   ShutdownOptions shutdown_on_sigterm, shutdown_on_sigint;
   std::string oom_score_adj = "no";                         // no | yes | relative | absolute
   std::array<int, 3> oom_score_adj_values = {0, 200, 800};  // primary, replica, and one that is unused
+  bool disable_thp = true;
   bool daemonize = false;
   std::string supervised = "no";        // no | upstart | systemd | auto
   int64_t busy_reply_threshold = 5000;  // milliseconds; 0: never

@@ -31,6 +31,7 @@
 #include "node/server/node_impl.h"
 #include "node/service/background.h"
 #include "node/service/certificate_watch.h"
+#include "node/service/huge_pages.h"
 #include "node/service/oom_score.h"
 #include "node/service/original_stderr.h"
 #include "node/service/pid_file.h"
@@ -195,6 +196,8 @@ int Main(int argc, char** argv) {
   }
   supervisor.Loading();
   FitDescriptors(&config);
+  HugePages huge_pages;
+  huge_pages.Update(config);
   CertificateWatch certificates(config);
   NodeOptions options;
   options.config = std::make_shared<const Config>(config);
@@ -234,6 +237,7 @@ int Main(int argc, char** argv) {
 
   ServeUntilShutdown(**node, signals, early_stop, [&] {
     update_oom_score();
+    huge_pages.Update(*(*node)->config());
     certificates.Check(*(*node)->config(), [&] { return (*node)->ReloadCertificates(); });
   });
   supervisor.Stopping();

@@ -77,6 +77,20 @@ def memory_cgroup(limit: int) -> Iterator[pathlib.Path]:
 
 
 @pytest.mark.core
+def test_transparent_huge_pages_follow_disable_thp(make_node: MakeNode) -> None:
+    def enabled(pid: int) -> bool:
+        return "THP_enabled:\t1" in pathlib.Path("/proc/%d/status" % pid).read_text(encoding="ascii")
+
+    if not enabled(os.getpid()):
+        pytest.skip("this process has no transparent huge pages")
+    node = make_node().start()
+    assert not enabled(node.process.pid)
+    node.call("CONFIG", "SET", "disable-thp", "no")
+    assert process.wait_until(lambda: enabled(node.process.pid), 20)
+    assert enabled(make_node(disable_thp="no").start().process.pid)
+
+
+@pytest.mark.core
 def test_a_change_of_value_size_stays_near_maxmemory(make_node: MakeNode) -> None:
     limit = 200 * MIB
     node = cache(make_node, limit).start()
