@@ -6,6 +6,12 @@ load(":precompiled.bzl", "sanitizer_copts", "sanitizer_deps")
 _SOURCES_PER_OUTPUT = 16
 _SPARE_OUTPUTS = 4
 
+# Where GCC knows that a copy has at most a few KiB, it uses string instructions, which are slower than memcpy.
+_LIBRARY_COPIES = select({
+    "//ops/bazel:gcc_x86_64": ["-mstringop-strategy=libcall"],
+    "//conditions:default": [],
+})
+
 def _joined_sources_impl(ctx):
     sources = ctx.files.srcs
     count = min(len(sources), len(sources) // _SOURCES_PER_OUTPUT + _SPARE_OUTPUTS)
@@ -100,7 +106,7 @@ def cc_folder(
         name = name,
         srcs = _joined(name, native.glob(["**/*.cc"], exclude = others)) + generated,
         hdrs = headers,
-        copts = sanitizer_copts(hot),
+        copts = sanitizer_copts(hot) + _LIBRARY_COPIES,
         deps = deps + sanitizer_deps(hot),
     )
     native.cc_library(
