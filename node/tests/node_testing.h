@@ -38,7 +38,7 @@ class StepLog final : public storage::Log {
   void AskSync(storage::Lsn lsn) override { asked_ = lsn; }
   // Nobody follows it, and it follows none.
   const std::vector<storage::Reign>& history() const override { return history_; }
-  absl::Status AppendRecords(std::string_view) override { return absl::UnimplementedError("not in this test"); }
+  absl::Status AppendRecords(std::string_view, bool) override { return absl::UnimplementedError("not in this test"); }
   storage::Lsn BeginReign(uint64_t, storage::UnixMillis) override { return end_; }
   void set_follows(bool) override {}
   void KeepBacklog(uint64_t) override {}

@@ -3,7 +3,6 @@
 #include <string>
 #include <vector>
 
-#include "storage/log/aof_log.h"
 #include "storage/log/log.h"
 #include "storage/log/records.h"
 
@@ -28,11 +27,7 @@ absl::Status FollowRecords(Shard* shard, std::string_view bytes, bool disposable
     if (record.header.kind == RecordKind::kData && seen++ == applied) break;
     whole += record.bytes.size();
   }
-  bytes = bytes.substr(0, whole);
-  // Only a log with a file has to hold a whole record in memory.
-  AofLog* const aof = disposable ? dynamic_cast<AofLog*>(log) : nullptr;
-  absl::Status appended = aof != nullptr ? aof->AppendRecords(bytes, disposable) : log->AppendRecords(bytes);
-  if (!appended.ok()) return appended;
+  if (absl::Status appended = log->AppendRecords(bytes.substr(0, whole), disposable); !appended.ok()) return appended;
   if (status.ok()) return taken;
   return absl::DataLossError("the record at LSN " + std::to_string(log->end()) + ": " + std::string(status.message()));
 }

@@ -100,7 +100,8 @@ void AofLog::Encode(const LoggedEffect& effect) {
   tail_.Write("\r\n");
   effect.ForEachArgument([&](std::string_view word) {
     tail_.Write({frame, static_cast<size_t>(PutNumber(frame, '$', word.size()) - frame)});
-    tail_.Write(word);
+    const auto write = [this](std::string_view piece) { tail_.Write(piece); };
+    effect.disposable ? CopyOnce(word, write) : write(word);
     tail_.Write("\r\n");
   });
 }

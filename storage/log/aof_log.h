@@ -62,9 +62,7 @@ class AofLog final : public Log {
   void set_fsync(AppendFsync policy) override { writer_->set_fsync(policy); }
 
   const std::vector<Reign>& history() const override { return history_.all(); }
-  absl::Status AppendRecords(std::string_view records) override { return AppendRecords(records, /*disposable=*/false); }
-  // `disposable`: the bodies of the records are read with CopyOnce.
-  absl::Status AppendRecords(std::string_view records, bool disposable);
+  absl::Status AppendRecords(std::string_view records, bool disposable) override;
   Lsn BeginReign(uint64_t epoch, UnixMillis now) override;
   void set_follows(bool yes) override { follows_ = yes; }
   void KeepBacklog(uint64_t bytes) override;

@@ -23,4 +23,9 @@ void CopyOnce(std::string_view bytes, absl::FunctionRef<void(std::string_view)> 
   }
 }
 
+char* CopyOnce(std::string_view bytes, char* to) {
+  CopyOnce(bytes, [&to](std::string_view piece) { to = std::ranges::copy(piece, to).out; });
+  return to;
+}
+
 }  // namespace skein::storage

@@ -11,6 +11,8 @@ namespace skein::storage {
 // Passes `bytes` to `copy` in order, in pieces. If there are many, the pages of each piece then go back to the system.
 // `bytes` must be heap memory of the caller, and their content is undefined afterwards.
 void CopyOnce(std::string_view bytes, absl::FunctionRef<void(std::string_view)> copy);
+// The same, to memory. Returns the end of the copy.
+char* CopyOnce(std::string_view bytes, char* to);
 
 }  // namespace skein::storage
 

@@ -40,6 +40,7 @@ struct LoggedEffect {
   std::string_view event;  // empty: the usual one
   Words arguments, rest;   // one after the other
   uint8_t level = 0;
+  bool disposable = false;  // the log may read the arguments with CopyOnce
 };
 
 // Between the name of an effect and that of its event.

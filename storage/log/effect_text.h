@@ -6,6 +6,7 @@
 #include <cstring>
 #include <string_view>
 
+#include "storage/log/copy_once.h"
 #include "storage/log/effect.h"
 
 namespace skein::storage {
@@ -77,7 +78,7 @@ inline char* PutEffect(char* at, const LoggedEffect& effect) {
   *at++ = '\n';
   effect.ForEachArgument([&](std::string_view word) {
     at = PutNumber(at, '$', word.size());
-    at = PutBytes(at, word);
+    at = effect.disposable ? CopyOnce(word, at) : PutBytes(at, word);
     *at++ = '\r';
     *at++ = '\n';
   });

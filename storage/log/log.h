@@ -65,8 +65,9 @@ class Log {
   virtual const std::vector<Reign>& history() const = 0;
   // Appends records of the log that this one follows, byte for byte: whole ones, the first of which starts at end().
   // Their checksums may be unset. Reigns among them enter the history. InvalidArgument, and nothing has been appended,
-  // if they are not that. Whether there is room is MayWrite's to say, before.
-  virtual absl::Status AppendRecords(std::string_view records) = 0;
+  // if they are not that. Whether there is room is MayWrite's to say, before. `disposable`: a log that would hold a
+  // second copy of large records reads them with CopyOnce.
+  virtual absl::Status AppendRecords(std::string_view records, bool disposable) = 0;
   // Appends the record that begins a reign with a random id: from there on this log goes its own way. Returns where the
   // record ends.
   virtual Lsn BeginReign(uint64_t epoch, UnixMillis now) = 0;

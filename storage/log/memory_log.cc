@@ -62,7 +62,7 @@ void MemoryLog::MakeRoom(size_t more) {
   if (size > scratch_size_) {
     const size_t larger = std::max(size, 2 * scratch_size_);
     auto scratch = std::make_unique_for_overwrite<char[]>(larger);
-    if (record_size_ != 0) std::memcpy(scratch.get(), record_, record_size_);
+    CopyOnce({record_, record_size_}, scratch.get());
     scratch_ = std::move(scratch);
     scratch_size_ = larger;
   } else if (in_backlog_) {
@@ -114,7 +114,7 @@ void MemoryLog::AppendTime(UnixMillis now) {
   timed_ = end();
 }
 
-absl::Status MemoryLog::AppendRecords(std::string_view records) {
+absl::Status MemoryLog::AppendRecords(std::string_view records, bool /*disposable*/) {
   DCHECK(record_ == nullptr) << "inside a record";
   taken_.clear();
   begun_.clear();

@@ -37,7 +37,7 @@ class MemoryLog final : public Log {
   void set_fsync(AppendFsync /*policy*/) override {}
 
   const std::vector<Reign>& history() const override { return history_.all(); }
-  absl::Status AppendRecords(std::string_view records) override;
+  absl::Status AppendRecords(std::string_view records, bool disposable) override;
   Lsn BeginReign(uint64_t epoch, UnixMillis now) override;
   void set_follows(bool yes) override { follows_ = yes; }
   void KeepBacklog(uint64_t bytes) override;

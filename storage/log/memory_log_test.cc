@@ -102,7 +102,7 @@ TEST(MemoryLog, RewindsOverTimesAndReignsButNotOverData) {
   primary.AppendTime(3);
   const Lsn timed = primary.end();
   const Lsn end = primary.BeginReign(2, 4);
-  ASSERT_TRUE(replica.AppendRecords(All(*primary.backlog(), cursor.get())).ok());
+  ASSERT_TRUE(replica.AppendRecords(All(*primary.backlog(), cursor.get()), /*disposable=*/false).ok());
   for (MemoryLog* const log : {&primary, &replica}) {
     EXPECT_FALSE(log->Rewind(begun));
     EXPECT_FALSE(log->Rewind(end + 1));

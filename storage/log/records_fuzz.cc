@@ -15,7 +15,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (whole > size) abort();
   MemoryLog log(0);
   log.KeepBacklog(1 << 20);
-  const absl::Status status = log.AppendRecords(bytes);
+  const absl::Status status = log.AppendRecords(bytes, /*disposable=*/false);
   log.Kick();
   if (log.end() != (status.ok() ? size : 0)) abort();
   if (status.ok() && whole != size) abort();

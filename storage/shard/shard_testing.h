@@ -54,7 +54,9 @@ class FakeLog : public Log {
   uint64_t pending_bytes() const override { return 0; }
   void set_fsync(AppendFsync) override {}
   const std::vector<Reign>& history() const override { return history_; }
-  absl::Status AppendRecords(std::string_view) override { return absl::UnimplementedError("it has no such bytes"); }
+  absl::Status AppendRecords(std::string_view, bool) override {
+    return absl::UnimplementedError("it has no such bytes");
+  }
   Lsn BeginReign(uint64_t, UnixMillis) override { return end_; }
   void set_follows(bool) override {}
   void KeepBacklog(uint64_t) override {}

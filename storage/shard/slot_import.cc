@@ -45,8 +45,6 @@ absl::Status Shard::Import(SlotImport& effects, size_t* next, size_t most) {
       return absl::FailedPreconditionError("a replica runs an older release: upgrade it first");
     if (!IsHidden(e.key.slot)) return absl::FailedPreconditionError("the slots are no longer expected here");
     highest_level_ = std::max(highest_level_, e.row->level);
-    if (log_ != nullptr)
-      log_->AppendEffect(e.db, e.key.slot, LoggedEffect(e.row->name, {}, {&e.key.bytes, 1}, words, e.row->level));
     applying_ = true;
     if (EntryPtr& value = effects.values_[*next]; value != nullptr) {
       int64_t at = 0;
@@ -56,6 +54,10 @@ absl::Status Shard::Import(SlotImport& effects, size_t* next, size_t most) {
       e.row->apply(*this, {e.db, e.key, words, e.event});
     }
     applying_ = false;
+    // Last, so that a large element is not in the message, the log and the value at the same time.
+    LoggedEffect logged(e.row->name, {}, {&e.key.bytes, 1}, words, e.row->level);
+    logged.disposable = true;
+    if (log_ != nullptr) log_->AppendEffect(e.db, e.key.slot, logged);
   }
   return absl::OkStatus();
 }

@@ -17,7 +17,7 @@ namespace skein::storage {
 class SlotImport {
  public:
   // Replaces what it held by views of `body`. DataLoss: that is malformed, or touches anything but keys of `slots`
-  // in the first `databases` databases.
+  // in the first `databases` databases. Shard::Import reads `body` with CopyOnce.
   absl::Status Read(std::string_view body, const SlotSet& slots, uint32_t databases = 1);
 
   size_t size() const { return parsed_.effects.size(); }

@@ -1,9 +1,12 @@
 """What migration and replication cost in resident memory, and a full synchronization under heavy writes."""
 
 import contextlib
+import os
 import pathlib
 import random
+import shutil
 import signal
+import subprocess
 from collections.abc import Callable, Iterator
 
 import pytest
@@ -83,6 +86,26 @@ def test_atomic_migration_takes_at_most_twice_the_value(make_node: Make, kind: s
         move(source, target, SLOT, SLOT)
         caught_up(target, target_replica)
     assert (digest(target), digest(target_replica)) == (wanted, wanted)
+
+
+@pytest.mark.parametrize("command, appendonly", [(("HSET", KEY, "field"), "no"), (("RPUSH", KEY), "no"),
+                                                 (("SADD", KEY), "no"), (("HSET", KEY, "field"), "yes")])
+def test_atomic_migration_of_one_large_element(make_node: Make, command: tuple[str, ...], appendonly: str) -> None:
+    source, target, source_replica, target_replica = two_shards(make_node, appendonly)
+    with source.client(timeout=60) as client:
+        client.call(*command, random.Random(1).randbytes(SIZE))
+    caught_up(source, source_replica)
+    wanted = digest(source)
+    copies = 3 if appendonly == "yes" else 2  # the value, the replica's records and the AOF's buffer
+    with (growing_at_most(copies * SIZE + CONSTANT, target=target),
+          growing_at_most(2 * SIZE + CONSTANT, source=source, target_replica=target_replica)):
+        move(source, target, SLOT, SLOT)
+        caught_up(target, target_replica)
+    assert (digest(target), digest(target_replica)) == (wanted, wanted)
+    if appendonly == "yes":
+        target_replica.kill()
+        target.kill()
+        assert digest(target.start()) == wanted
 
 
 def test_migrate_sends_its_payload_without_another_copy(make_node: Make) -> None:
@@ -230,6 +253,25 @@ def test_the_temporary_file_goes_with_the_replica(make_node: Make) -> None:
     wire.cut()
     wire.limit = None
     await_that(lambda: not temporary_files(primary))
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="mounting a tmpfs needs root")
+def test_the_temporary_file_leaves_half_of_the_disk(make_node: Make, tmp_path: pathlib.Path) -> None:
+    primary, replica = (make_node(cluster_enabled="no", appendonly="no", save="", enable_debug_command="yes",
+                                  enable_protected_configs="yes").start() for _ in range(2))
+    disk = tmp_path / "disk"
+    disk.mkdir()
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=48m", "skein-test", disk], check=True)
+    try:
+        primary.call("CONFIG", "SET", "dir", str(disk))
+        wire = stall_in_snapshot(primary, replica)
+        overwrite(primary, 80)
+        await_that(lambda: "more than half of the free space" in primary.log_text(), primary.log_text)
+        assert 8 * MIB < shutil.disk_usage(disk).used <= 24 * MIB
+        finish_under_writes(primary, replica, wire)
+        assert primary.info("stats")["sync_full"] == "1"
+    finally:
+        subprocess.run(["umount", "--lazy", disk], check=True)
 
 
 @pytest.mark.parametrize("mebibytes, synchronizations", [(24, "1"), (80, "2")])
