@@ -54,8 +54,8 @@ class StreamImpl final : public TlsStream {
   ssize_t Read(void* to, size_t length) override;
   ssize_t Write(const void* from, size_t length) override;
   ssize_t Decrypt(std::string_view received, void* to, size_t length) override;
-  std::string_view Encrypt(std::string_view text, std::span<char> room) override;
-  void NoteSent(size_t bytes) override { sent_ahead_ = bytes; }
+  std::string_view Encrypt(std::string_view text) override;
+  void NoteSent(size_t bytes) override;
   bool wants_write() const override { return wants_write_; }
   size_t pending() const override;
   void Shutdown() override;
@@ -78,6 +78,11 @@ class StreamImpl final : public TlsStream {
   static int BioWrite(BIO* bio, const char* from, int length);
   static long BioControl(BIO* bio, int command, long number, void* pointer);
 
+  // As send(2) on the descriptor.
+  ssize_t Send(std::string_view bytes);
+  // Returns false, with errno set, if the descriptor does not take all of `unsent_`.
+  bool SendUnsent();
+
   // Under a Borrow.
   ssize_t ReadRecords(void* to, size_t length);
   // What OpenSSL's result `rc` (of a call that did not succeed) means; 0 for a clean end of the stream.
@@ -95,15 +100,16 @@ class StreamImpl final : public TlsStream {
   int io_error_ = 0;    // errno of the descriptor's last failure
   const char* ahead_ = nullptr;
   size_t ahead_size_ = 0;
-  size_t budget_ = 0;                   // bytes that the current call may still take from the descriptor
-  std::span<char>* capture_ = nullptr;  // during Encrypt: the room, and then the part of it that is used
-  size_t sent_ahead_ = 0;               // bytes of OpenSSL's next write that the caller has sent
+  size_t budget_ = 0;       // bytes that the current call may still take from the descriptor
+  bool capturing_ = false;  // during Encrypt
+  std::string unsent_;      // records from Encrypt, which must leave before any other
+  size_t encrypted_ = 0;    // bytes of text that Encrypt has taken and Write has not reported
   std::string saved_;
   std::string error_;
 };
 
 StreamImpl::Borrow::Borrow(StreamImpl* stream, size_t length) : s_(stream) {
-  ERR_clear_error();
+  if (ERR_peek_error() != 0) ERR_clear_error();  // clearing is slow even if there is none
   s_->io_error_ = 0;
   s_->budget_ = length + kOverhead;
 }
@@ -203,19 +209,12 @@ int StreamImpl::BioRead(BIO* bio, char* to, int length) {
 int StreamImpl::BioWrite(BIO* bio, const char* from, int length) {
   StreamImpl& s = *static_cast<StreamImpl*>(BIO_get_data(bio));
   BIO_clear_retry_flags(bio);
-  if (s.capture_ != nullptr) {
-    // OpenSSL keeps the bytes, and offers them again.
-    *s.capture_ = s.capture_->first(std::min(s.capture_->size(), static_cast<size_t>(length)));
-    std::memcpy(s.capture_->data(), from, s.capture_->size());
-    s.capture_ = nullptr;
-    BIO_set_retry_write(bio);
-    return -1;
+  const std::string_view bytes(from, static_cast<size_t>(length));
+  if (s.capturing_) {
+    s.unsent_.append(bytes);
+    return length;
   }
-  if (s.sent_ahead_ != 0) return std::min(length, static_cast<int>(std::exchange(s.sent_ahead_, 0)));
-  ssize_t n;
-  do {
-    n = send(s.fd_, from, static_cast<size_t>(length), MSG_NOSIGNAL);
-  } while (n < 0 && errno == EINTR);
+  const ssize_t n = s.SendUnsent() ? s.Send(bytes) : -1;
   if (n >= 0) return static_cast<int>(n);
   if (errno == EAGAIN || errno == EWOULDBLOCK) {
     BIO_set_retry_write(bio);
@@ -223,6 +222,28 @@ int StreamImpl::BioWrite(BIO* bio, const char* from, int length) {
     s.io_error_ = errno;
   }
   return -1;
+}
+
+ssize_t StreamImpl::Send(std::string_view bytes) {
+  ssize_t n;
+  do {
+    n = send(fd_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
+  } while (n < 0 && errno == EINTR);
+  return n;
+}
+
+bool StreamImpl::SendUnsent() {
+  while (!unsent_.empty()) {
+    const ssize_t n = Send(unsent_);
+    if (n < 0) return false;
+    NoteSent(static_cast<size_t>(n));
+  }
+  return true;
+}
+
+void StreamImpl::NoteSent(size_t bytes) {
+  unsent_.erase(0, bytes);
+  if (unsent_.empty()) std::string().swap(unsent_);
 }
 
 long StreamImpl::BioControl(BIO* bio, int command, long /*number*/, void* /*pointer*/) {
@@ -305,12 +326,12 @@ ssize_t StreamImpl::Decrypt(std::string_view received, void* to, size_t length) 
   return ReadRecords(to, length);
 }
 
-std::string_view StreamImpl::Encrypt(std::string_view text, std::span<char> room) {
-  if (failed_ != 0 || deaf_ != 0) return {};
-  capture_ = &room;
-  Write(text.data(), text.size());
-  if (std::exchange(capture_, nullptr) != nullptr) return {};
-  return {room.data(), room.size()};
+std::string_view StreamImpl::Encrypt(std::string_view text) {
+  if (encrypted_ != 0 || !unsent_.empty()) return {};
+  capturing_ = true;
+  encrypted_ = static_cast<size_t>(std::max<ssize_t>(Write(text.data(), text.size()), 0));
+  capturing_ = false;
+  return unsent_;
 }
 
 ssize_t StreamImpl::ReadRecords(void* to, size_t length) {
@@ -332,8 +353,17 @@ ssize_t StreamImpl::ReadRecords(void* to, size_t length) {
 ssize_t StreamImpl::Write(const void* from, size_t length) {
   if (failed_ != 0) return failed_;
   if (deaf_ != 0) return deaf_;
+  if (!SendUnsent()) {
+    wants_write_ = errno == EAGAIN || errno == EWOULDBLOCK;
+    if (wants_write_) return -EAGAIN;
+    deaf_ = -errno;
+    error_ = std::strerror(-deaf_);
+    return deaf_;
+  }
+  size_t total = std::exchange(encrypted_, 0);
+  DCHECK_LE(total, length);
+  if (total == length) return static_cast<ssize_t>(total);
   Borrow borrow(this, 0);
-  size_t total = 0;
   while (total < length) {
     size_t n = 0;
     const size_t chunk = std::min(length - total, kRecord);

@@ -64,7 +64,7 @@ TEST_P(VersionTest, TheCallerMayMoveAnyPartOfTheBytesItself) {
   char room[200], plain[200];
   for (size_t part = 0; part < 150; ++part) {
     const std::string text = std::string(100, 'x') + std::to_string(part);
-    const std::string_view record = pair.near->Encrypt(text, {room, part % 2 == 0 ? sizeof(room) : 50});
+    const std::string_view record = pair.near->Encrypt(text);
     ASSERT_FALSE(record.empty());
     const ssize_t sent = send(fd, record.data(), std::min(part, record.size()), 0);
     pair.near->NoteSent(static_cast<size_t>(sent));
@@ -85,6 +85,30 @@ TEST_P(VersionTest, TheCallerMayMoveAnyPartOfTheBytesItself) {
     ASSERT_EQ(n, static_cast<ssize_t>(text.size()));
     ASSERT_EQ(std::string_view(plain, text.size()), text);
   }
+}
+
+TEST_P(VersionTest, WhatWasEncryptedForAFullSocketArrivesOnceAndInOrder) {
+  TlsPair pair(site_.Context(), site_.Context());
+  pair.Shake();
+  std::string accepted, text;
+  for (ssize_t n = 0; n != -EAGAIN; accepted += text.substr(0, std::max<ssize_t>(n, 0))) {
+    text = std::string(3000, 'x') + std::to_string(accepted.size());
+    ASSERT_FALSE(pair.near->Encrypt(text).empty());
+    n = pair.near->Write(text.data(), text.size());
+    ASSERT_TRUE(n == -EAGAIN || n == static_cast<ssize_t>(text.size())) << n;
+  }
+  EXPECT_TRUE(pair.near->wants_write());
+  text += "and more";
+  EXPECT_TRUE(pair.near->Encrypt(text).empty());
+  std::string received;
+  const auto receive = [&] {
+    char buffer[4096];
+    for (ssize_t n; (n = pair.far->Read(buffer, sizeof(buffer))) > 0;) received.append(buffer, n);
+  };
+  receive();
+  ASSERT_EQ(pair.near->Write(text.data(), text.size()), static_cast<ssize_t>(text.size()));
+  receive();
+  EXPECT_EQ(received, accepted + text);
 }
 
 TEST_P(VersionTest, SaysTheEndOnlyWhenThePeerSaidIt) {

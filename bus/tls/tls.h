@@ -11,7 +11,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
-#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -78,9 +77,9 @@ class TlsStream {
   // For a caller that makes the system calls of several connections together.
   // As Read, from bytes that the caller has received from the descriptor. It takes all of them.
   virtual ssize_t Decrypt(std::string_view received, void* to, size_t length) = 0;
-  // Begins a Write, and returns the first bytes that it would send, as many as fit in `room`. The
-  // caller may send some of them and call NoteSent. In any case it then calls Write with the same `text`.
-  virtual std::string_view Encrypt(std::string_view text, std::span<char> room) = 0;
+  // Begins a Write, and returns the bytes that it would send, which last until the next call. The caller may send some
+  // of them and call NoteSent. In any case it then calls Write with the same `text`.
+  virtual std::string_view Encrypt(std::string_view text) = 0;
   virtual void NoteSent(size_t bytes) = 0;
   // After -EAGAIN, or a Write that took less than all: whether the descriptor must become writable (else readable)
   // before it is worth trying again.

@@ -14,6 +14,7 @@
 #include <optional>
 #include <span>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "node/resp/reply.h"
@@ -91,13 +92,17 @@ struct Call {
   // Null: strings must be copied into the reply.
   ValueReferences* references = nullptr;
 
-  // The argument as a key: the precomputed one where it is the first key.
+  // Some of the keys behind the first, already hashed, in the order of the arguments. key() takes them off.
+  mutable std::span<const storage::Key> further_keys = {};
+
+  // The argument as a key, which is hashed unless that has been done.
   storage::Key key(size_t i) const {
-    if (first_key != nullptr && argv[i].data() == first_key->bytes.data() &&
-        argv[i].size() == first_key->bytes.size()) {
-      return *first_key;
-    }
-    return storage::Key(argv[i]);
+    const auto is_argument = [word = argv[i]](const storage::Key& key) {
+      return word.data() == key.bytes.data() && word.size() == key.bytes.size();
+    };
+    if (first_key != nullptr && is_argument(*first_key)) return *first_key;
+    if (further_keys.empty() || !is_argument(further_keys.front())) return storage::Key(argv[i]);
+    return std::exchange(further_keys, further_keys.subspan(1)).front();
   }
   storage::Shard::Touch touch() const {
     return caller.no_touch ? storage::Shard::Touch::kNo : storage::Shard::Touch::kYes;

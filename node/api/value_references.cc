@@ -16,8 +16,8 @@ void ValueReferences::Append(const storage::Entry& entry, Buffer* out) {
 }
 
 size_t ValueReferences::Gather(const Buffer& out, size_t begin, size_t end, std::span<iovec> parts) const {
-  // More than a socket takes at once.
-  constexpr size_t kMostBytes = size_t{4} << 20;
+  // Other clients have their turn before more is sent.
+  constexpr size_t kMostBytes = size_t{256} << 10;
   end = std::min(end, begin + kMostBytes);
   size_t used = 0;
   const auto add = [&](std::string_view bytes) {

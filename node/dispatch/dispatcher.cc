@@ -34,6 +34,7 @@ bool IsCheap(const Prepared& p) { return p.info != nullptr && p.info->cheap; }
 }  // namespace
 
 struct Dispatcher::Batch {
+  Batch() { further_keys.reserve(kMostFurtherKeys); }
   Args argv(size_t i) const { return {args.data() + commands[i].argv_begin, commands[i].argc}; }
 
   RequestParser parser;
@@ -41,12 +42,8 @@ struct Dispatcher::Batch {
   std::vector<std::string_view> args;
   std::array<Prepared, kBatchCommands> commands{};
   size_t size = 0;
-  // The keys of its commands other than their first ones.
-  struct FurtherKey {
-    size_t command;
-    storage::Key key;
-  };
-  std::vector<FurtherKey> further_keys;
+  // The keys of its commands other than their first ones. The commands point into it, so it must not grow.
+  std::vector<storage::Key> further_keys;
 };
 
 Dispatcher::Dispatcher(const Parts& parts)
@@ -186,10 +183,12 @@ void Dispatcher::PrepareBatch(const ClientSession& s, bool authenticated) {
     Prepare(argv, s.internal ? infos.FindOriginal(argv) : infos.Find(argv), authenticated, config, shards_.count(),
             &positions_, &p);
     if (!p.multiple_keys || p.kind != Prepared::Kind::kShard) continue;
+    const size_t first = batch.further_keys.size();
     for (size_t k = 1; k < positions_.size() && batch.further_keys.size() < kMostFurtherKeys; ++k) {
       const std::string_view key = argv[positions_[k]];
-      batch.further_keys.push_back({i, storage::Key(key, config.cluster_enabled ? p.slot : storage::KeySlot(key))});
+      batch.further_keys.emplace_back(key, config.cluster_enabled ? p.slot : storage::KeySlot(key));
     }
+    p.further_keys = std::span(batch.further_keys).subspan(first);
   }
 }
 
@@ -207,8 +206,7 @@ void Dispatcher::LockBatch() {
   }
 }
 
-// One stage over all commands before the next. A table may be read only under its lock, so shards that are in use are
-// left out.
+// A table may be read only under its lock, so shards that are in use are left out.
 void Dispatcher::Prefetch(const ClientSession& s) {
   if (s.queuing()) return;
   LockBatch();
@@ -222,22 +220,13 @@ void Dispatcher::Prefetch(const ClientSession& s) {
     ShardHost& host = shards_.at(p.shard);
     if (!locks_.Holds(host)) continue;
     shards[i] = host.shard();
-    shards[i]->Prefetch(s.st.db, *p.key, 0);
+    const bool string = (p.spec().acl & kAclString) != 0;
+    shards[i]->Prefetch(s.st.db, *p.key, &prefetcher_, string);
+    for (const storage::Key& key : p.further_keys) shards[i]->Prefetch(s.st.db, key, &prefetcher_, string);
     if (host.log() != nullptr) storage::PrefetchToWrite(&host.state().slots[p.slot / shards_.count()]);
     fields = fields || p.info->field != 0;
   }
-  for (int stage = 1; stage < 3; ++stage) {
-    for (size_t i = 0; i < batch.size; ++i) {
-      if (shards[i] != nullptr) shards[i]->Prefetch(s.st.db, *batch.commands[i].key, stage);
-    }
-    for (const auto& [i, key] : batch.further_keys) {
-      if (shards[i] != nullptr) shards[i]->Prefetch(s.st.db, key, stage);
-    }
-  }
-  for (size_t i = 0; i < batch.size; ++i) {
-    const Prepared& p = batch.commands[i];
-    if (shards[i] != nullptr && (p.spec().acl & kAclString) != 0) shards[i]->Prefetch(s.st.db, *p.key, 3);
-  }
+  prefetcher_.Run();
   if (!fields) return;
   std::array<storage::Shard::FieldHint, kBatchCommands> hints;
   for (size_t i = 0; i < batch.size; ++i) {
@@ -246,6 +235,32 @@ void Dispatcher::Prefetch(const ClientSession& s) {
       hints[i] = shards[i]->PrefetchPiece(s.st.db, *p.key, batch.argv(i)[p.info->field]);
   }
   for (size_t i = 0; i < batch.size; ++i) storage::Shard::PrefetchField(hints[i]);
+}
+
+// Nearly every command has its key in the first argument, and a wrong guess only wastes a prefetch. One shard is locked
+// at a time, and none is waited for.
+void Dispatcher::Anticipate(std::span<const Input> inputs) {
+  struct Guess {
+    uint32_t shard, db;
+    storage::Key key;
+  };
+  absl::InlinedVector<Guess, SocketBatch::kMost> guesses;
+  for (const auto& [session, bytes] : inputs) {
+    if (const std::string_view word = PeekFirstArgument(bytes); !word.empty()) {
+      const storage::Key key(word);
+      guesses.push_back({key.slot % shards_.count(), session->st.db, key});
+    }
+  }
+  if (shards_.count() > 1) std::ranges::sort(guesses, {}, &Guess::shard);
+  for (size_t begin = 0, end = 0; begin < guesses.size(); begin = end) {
+    ShardHost& host = shards_.at(guesses[begin].shard);
+    while (end < guesses.size() && guesses[end].shard == host.index) ++end;
+    if (end - begin == 1 || !locks_.LockIfFree(host)) continue;
+    for (size_t i = begin; i < end; ++i)
+      host.shard()->Prefetch(guesses[i].db, guesses[i].key, &prefetcher_, /*string=*/true);
+    prefetcher_.Run();
+    locks_.Unlock(host);
+  }
 }
 
 std::optional<size_t> Dispatcher::ExecuteBatch(ClientSession& s, const RespLimits& limits, size_t size) {

@@ -22,6 +22,7 @@
 #include "node/net/connection_handler.h"
 #include "node/replies/ack_waits.h"
 #include "node/resp/resp.h"
+#include "storage/keyspace/prefetcher.h"
 
 namespace skein::node {
 
@@ -45,6 +46,7 @@ class Dispatcher final : public ConnectionHandler {
   explicit Dispatcher(const Parts& parts);
   ~Dispatcher();
 
+  void Anticipate(std::span<const Input> inputs) override;
   size_t OnInput(ClientSession& s, char* data, size_t size) override;
   void OnClose(ClientSession& s) override;
   void OnLeave(ClientSession& s) override { transactions_.OnLeave(s); }
@@ -104,6 +106,7 @@ class Dispatcher final : public ConnectionHandler {
   Transactions transactions_;
   std::unique_ptr<Batch> batch_;
   std::vector<uint32_t> positions_;
+  storage::Prefetcher prefetcher_;
   Waiting first_wait_;  // kept, so that it need not be cleared for every command
 };
 

@@ -16,6 +16,7 @@ void Prepare(Args argv, CommandInfo* info, bool authenticated, const Config& con
   p->multiple_keys = false;
   p->slot = storage::kNoSlot;
   p->key_index = -1;
+  p->further_keys = {};
   if (p->info == nullptr)
     return decide(SameName(argv[0], "post") || SameName(argv[0], "host:") ? Kind::kHostile : Kind::kUnknown);
   const CommandSpec& spec = p->spec();

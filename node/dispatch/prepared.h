@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <vector>
 
 #include "node/api/call.h"
@@ -39,7 +40,8 @@ struct Prepared {
             .argv = argv,
             .first_key = key_index >= 0 ? &*key : nullptr,
             .slot = key_index >= 0 ? slot : storage::kNoSlot,
-            .multiple_keys = multiple_keys};
+            .multiple_keys = multiple_keys,
+            .further_keys = further_keys};
   }
 
   CommandInfo* info;  // null: it is unknown, or its time is not that of a call
@@ -51,6 +53,7 @@ struct Prepared {
   uint32_t shard;
   int32_t key_index;  // of its first key; -1: none
   std::optional<storage::Key> key;
+  std::span<const storage::Key> further_keys;  // see Call
 };
 
 // Fills in all but the positions in the input. `info` null: the command is unknown. `positions` is scratch space.

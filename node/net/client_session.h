@@ -168,6 +168,7 @@ class ClientSession final : public Session {
   Buffer query;  // what could not be executed yet; a command starts at `query_done`
   size_t query_done = 0;
   std::unique_ptr<PartialCommand> partial;
+  int low_water = 1;  // see SessionIo::SetLowWater
   bool end_of_input = false;
 
   // output

@@ -2,6 +2,8 @@
 #define SKEIN_NODE_NET_CONNECTION_HANDLER_H_
 
 #include <cstddef>
+#include <span>
+#include <string_view>
 
 #include "node/net/client_session.h"
 
@@ -10,6 +12,13 @@ namespace skein::node {
 // What a loop does with the requests of its sessions.
 class ConnectionHandler {
  public:
+  struct Input {
+    const ClientSession* session;
+    std::string_view bytes;
+  };
+
+  // These inputs, each of which begins with a command, are about to be passed to OnInput. Has no visible effect.
+  virtual void Anticipate(std::span<const Input> inputs) = 0;
   // Executes the complete commands among these bytes, until the session is parked. Returns how many are done with.
   virtual size_t OnInput(ClientSession& s, char* data, size_t size) = 0;
   // The session is ending: whatever it waits for or has subscribed to is forgotten.

@@ -239,6 +239,9 @@ void Connections::ScanSessions() {
     if (secure_.HandshakeOverdue(s)) {
       ++loop_->stats().tls_handshake_timeouts;
       Close(s);
+    } else if (s.low_water != 1) {
+      // What a slow client has sent is read now, so that it does not count as idle.
+      io_.SetLowWater(s, 1);
     } else if (idle_limit != 0 && waits_for_client && !s.st.listens() &&
                loop_->now_mono_ms() - s.st.last_active_ms > idle_limit) {
       ++loop_->stats().timeouts;

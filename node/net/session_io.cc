@@ -23,8 +23,10 @@ constexpr size_t kSmallRemainder = size_t{16} << 10;
 // A step in which the buffer of a large argument grows, unless as much has arrived already: what a client announces is
 // not believed before it sends.
 constexpr size_t kGrowStep = size_t{1} << 20;
-// The room for a TLS record that is sent in a batch.
-constexpr size_t kSmallRecord = size_t{8} << 10;
+// The most that is encrypted to be sent in a batch.
+constexpr size_t kSmallRecord = size_t{4} << 10;
+// The most of a large argument that the kernel collects before it wakes the loop.
+constexpr size_t kMostAwaited = size_t{1} << 20;
 // Bytes encrypted for one session before others have their turn.
 constexpr size_t kSecureSendSlice = size_t{256} << 10;
 
@@ -158,6 +160,13 @@ void SessionIo::ReadTogether() {
   if (n == 1) return Read(*read_from_[0]);
   ++loop_->stats().io_uring_calls;
   sockets_.Receive({reads_, n});
+  ConnectionHandler::Input inputs[SocketBatch::kMost];
+  for (size_t i = 0; i < n; ++i) {
+    SocketBatch::Transfer& read = reads_[i];
+    if (read_from_[i]->tls != nullptr) Decrypt(*read_from_[i]->tls->stream, &read);
+    inputs[i] = {read_from_[i], {read.data, static_cast<size_t>(std::max<ssize_t>(read.result, 0))}};
+  }
+  handler_->Anticipate({inputs, n});
   read_count_ = n;
   reads_taken_ = 0;
   TakeReads();
@@ -170,7 +179,7 @@ void SessionIo::TakeReads() {
   while (reads_taken_ < read_count_) {
     const size_t i = reads_taken_++;
     ClientSession& s = *read_from_[i];
-    if (!s.closing) TakeTransfer(s, reads_[i]);
+    if (!s.closing) TakeInput(s, reads_[i].data, 0, reads_[i].result, /*own=*/false);
     if (const uint64_t now = loop_->latest_cycles(); now > since + patience) {
       FlushAnswered();
       since = now;
@@ -180,12 +189,13 @@ void SessionIo::TakeReads() {
   FlushAnswered();
 }
 
-void SessionIo::TakeTransfer(ClientSession& s, const SocketBatch::Transfer& read) {
-  if (s.tls == nullptr) return TakeInput(s, read.data, 0, read.result, /*own=*/false);
-  if (read.result <= 0) return Read(s);  // the stream has to see the end for itself
-  const ssize_t n =
-      s.tls->stream->Decrypt({read.data, static_cast<size_t>(read.result)}, read_buffer_.get(), kReadSize);
-  TakeInput(s, read_buffer_.get(), 0, n, /*own=*/false);
+void SessionIo::Decrypt(bus::TlsStream& stream, SocketBatch::Transfer* read) {
+  if (read->result <= 0) {  // the stream has to see the end for itself
+    read->result = stream.Read(read->data, read->length);
+    return;
+  }
+  read->result = stream.Decrypt({read->data, static_cast<size_t>(read->result)}, read_buffer_.get(), read->length);
+  if (read->result > 0) std::memcpy(read->data, read_buffer_.get(), read->result);
 }
 
 void SessionIo::Read(ClientSession& s) {
@@ -233,7 +243,21 @@ void SessionIo::TakeInput(ClientSession& s, char* data, size_t have, ssize_t n, 
     s.query.Advance(n);
     if (!connections_->limits().CheckMemory(s)) return;  // before it runs: the last read of a request may be half of it
   }
+  // Before the command runs, because it may hand the socket to another owner.
+  if (s.low_water != 1) AwaitArgument(s, have + n);
   Process(s, data, have + n, own);
+  if (s.partial != nullptr) AwaitArgument(s, s.query_buffer_used());
+}
+
+void SessionIo::AwaitArgument(ClientSession& s, size_t have) {
+  if (s.closing || s.tls != nullptr) return;
+  const size_t needed = s.partial != nullptr && s.park == Park::kNo ? s.partial->needed() : 0;
+  SetLowWater(s, needed >= have + kReadSize ? std::min(needed - have, kMostAwaited) : 1);
+}
+
+void SessionIo::SetLowWater(ClientSession& s, size_t bytes) {
+  const auto mark = static_cast<int>(bytes);
+  if (mark != s.low_water && setsockopt(s.fd, SOL_SOCKET, SO_RCVLOWAT, &mark, sizeof(mark)) == 0) s.low_water = mark;
 }
 
 void SessionIo::Process(ClientSession& s, char* data, size_t size, bool own) {
@@ -316,7 +340,7 @@ void SessionIo::FlushAnswered() {
   for (ClientSession* const s : answered_) {
     s->answered = false;
     if (s->closing || s->executing || !KeepsOutputLimit(*s)) continue;
-    const std::string_view bytes = BytesToBatch(*s, n);
+    const std::string_view bytes = BytesToBatch(*s);
     if (bytes.empty()) {
       Send(*s);
       AfterSend(*s);
@@ -340,13 +364,12 @@ void SessionIo::FlushAnswered() {
   }
 }
 
-std::string_view SessionIo::BytesToBatch(ClientSession& s, size_t position) {
+std::string_view SessionIo::BytesToBatch(ClientSession& s) {
   if (!s.references.empty()) return {};
   const std::string_view bytes = s.Outgoing();
   if (s.tls == nullptr || bytes.empty()) return bytes;
-  if (!sockets_.open() || answered_.size() == 1 || bytes.size() > kSmallRecord / 2) return {};
-  if (records_ == nullptr) records_ = std::make_unique_for_overwrite<char[]>(SocketBatch::kMost * kSmallRecord);
-  return s.tls->stream->Encrypt(bytes, {records_.get() + position * kSmallRecord, kSmallRecord});
+  if (!sockets_.open() || answered_.size() == 1 || bytes.size() > kSmallRecord) return {};
+  return s.tls->stream->Encrypt(bytes);
 }
 
 void SessionIo::Send(ClientSession& s) {

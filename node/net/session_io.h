@@ -47,6 +47,8 @@ class SessionIo {
   }
   // Executes what the session has left, and sends.
   void Resume(ClientSession& s);
+  // The session counts as readable only when so many bytes have arrived, or its input has ended.
+  void SetLowWater(ClientSession& s, size_t bytes);
 
   // ---- Output
   // Sends, closes if that is due, keeps the output limits, arms the descriptor.
@@ -85,18 +87,22 @@ class SessionIo {
   void ReadTogether();
   // Executes what ReadTogether has read, as far as it has not been.
   void TakeReads();
-  void TakeTransfer(ClientSession& s, const SocketBatch::Transfer& read);
+  // Replaces what has been received with its plaintext.
+  void Decrypt(bus::TlsStream& stream, SocketBatch::Transfer* read);
   // What a read of `n` bytes (or a negative errno) has put behind the `have` bytes of `data`. `own`: that is the
   // session's query buffer.
   void TakeInput(ClientSession& s, char* data, size_t have, ssize_t n, bool own);
   void Process(ClientSession& s, char* data, size_t size, bool own);
+  // Lets the kernel collect a large argument, which then takes a few reads instead of one for each packet. `have`: the
+  // bytes of its command that have been read.
+  void AwaitArgument(ClientSession& s, size_t have);
 
   // Flush, unless the end of the turn does it, or FlushAnswered: then more leaves with one call.
   void FlushUnlessHeld(ClientSession& s);
   // False: the session has been closed, as too much waits.
   bool KeepsOutputLimit(ClientSession& s);
-  // What the session sends at this position of a batch. Empty: nothing, or it must send alone.
-  std::string_view BytesToBatch(ClientSession& s, size_t position);
+  // What the session sends in a batch. Empty: nothing, or it must send alone.
+  std::string_view BytesToBatch(ClientSession& s);
   void Send(ClientSession& s);
   // Of `offered` bytes so many have been sent, or none, for a negative errno.
   void Sent(ClientSession& s, size_t offered, ssize_t result);
@@ -119,8 +125,7 @@ class SessionIo {
   size_t read_count_ = 0, reads_taken_ = 0;
 
   std::vector<ClientSession*> answered_;
-  std::unique_ptr<char[]> records_;  // one piece for each TLS record of a batch
-  bool together_ = false;            // FlushAnswered will come
+  bool together_ = false;  // FlushAnswered will come
   Fifo<uint64_t> touched_;
 };
 

@@ -55,6 +55,23 @@ inline const char* ShortNumber(const char* p, const char* end, int64_t* value) {
 
 }  // namespace
 
+std::string_view PeekFirstArgument(std::string_view in) {
+  if (!in.starts_with('*')) return {};
+  const char* const end = in.data() + in.size();
+  int64_t number;
+  const char* p = ShortNumber(in.data() + 1, end, &number);
+  if (p == nullptr || number < 2) return {};
+  std::string_view word;
+  for (int i = 0; i < 2; ++i) {
+    if (p == end || *p != '$') return {};
+    p = ShortNumber(p + 1, end, &number);
+    if (p == nullptr || end - p < number + 2) return {};
+    word = {p, static_cast<size_t>(number)};
+    p += number + 2;
+  }
+  return word;
+}
+
 bool ParseInteger(std::string_view text, int64_t* value) {
   if (text.empty() || text.size() > 20) return false;
   if (text == "0") {

@@ -68,6 +68,10 @@ class RequestParser {
   std::deque<std::string> unquoted_;
 };
 
+// The word behind the command name of the multibulk request that starts `in`. Empty if it has none, or is not there
+// yet.
+std::string_view PeekFirstArgument(std::string_view in);
+
 // Reads a decimal as Redis' string2ll does: no spaces, no plus sign, no leading zeros.
 bool ParseInteger(std::string_view text, int64_t* value);
 

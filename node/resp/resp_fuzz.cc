@@ -54,5 +54,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const size_t cut = input.empty() ? 0 : data[1] % (input.size() + 1);
   const Outcome whole = Feed(input, 0, limits), split = Feed(input, cut, limits);
   if (whole.commands != split.commands || whole.error != split.error) abort();
+  const std::string_view peeked = skein::node::PeekFirstArgument(input);
+  if (!peeked.empty() && !whole.commands.empty() && whole.commands[0].at(1) != peeked) abort();
   return 0;
 }

@@ -93,6 +93,16 @@ TEST(Resp, EverySplitGivesTheSame) {
   }
 }
 
+TEST(Resp, TheFirstArgumentIsSeenOnceItIsWhole) {
+  const std::string request = "*3\r\n$3\r\nSET\r\n$10\r\nkey\r\n$3456\r\n$1\r\nv\r\n";
+  for (size_t size = 0; size <= request.size(); ++size) {
+    const std::vector<char> exact(request.begin(), request.begin() + static_cast<ptrdiff_t>(size));
+    EXPECT_EQ(PeekFirstArgument({exact.data(), size}), size < 30 ? "" : "key\r\n$3456") << size;
+  }
+  for (const char* other : {"*1\r\n$4\r\nPING\r\n$1\r\nk\r\n", "GET k\r\n", "*2\r\n$-1\r\n$1\r\nk\r\n"})
+    EXPECT_EQ(PeekFirstArgument(other), "") << other;
+}
+
 TEST(Resp, Commands) {
   EXPECT_EQ(Feed(kInputs[0], {}).commands, (std::vector<Words>{{"PING"}}));
   EXPECT_EQ(Feed(kInputs[1], {}).commands, (std::vector<Words>{{"SET", "k", std::string("a\r\nb\0", 5)}}));

@@ -155,7 +155,7 @@ inline ShardDone Executor::Admit(const ShardWork& work, ShardHost& host, ReplyWr
   // What the checks would find of nearly every command.
   const bool usual = work.slot != storage::kNoSlot && state.gate.changes == own.changes && own.Open(work.slot) &&
                      state.gate.Open(work.slot) && !state.holds.any() && !state.frozen &&
-                     (!work.may_write() || (loop_->config().maxmemory == 0 && !locks_->shards().any_held_long() &&
+                     (!work.may_write() || (memory_->HasSpareRoom(host) && !locks_->shards().any_held_long() &&
                                             HasLease() && MayWrite(host).ok()));
   return usual ? ShardDone{WorkResult::kRan} : AdmitWithChecks(work, host, reply);
 }
@@ -212,6 +212,7 @@ ShardDone Executor::Run(const ShardWork& work, ShardHost& host, ReplyWriter* rep
   Call call = CallOf(*work.spec, work.argv, reply, work.caller);
   call.shard = host.shard();
   call.first_key = work.first_key;
+  call.further_keys = work.further_keys;
   call.waiting = waiting;
   call.references = references;
   SlotStats* const slot_stats = work.slot != storage::kNoSlot ? host.state().slot_stats.get() : nullptr;

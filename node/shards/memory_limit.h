@@ -26,9 +26,11 @@ class MemoryLimit {
   // ---- With the shard's lock
   static void Publish(ShardHost& host);
   // Whether a command may run that needs memory. Outside of a bracket.
-  bool HasRoom(ShardHost& host) {
+  bool HasRoom(ShardHost& host) { return HasSpareRoom(host) || MakeRoom(host); }
+  // Whether that is so without a look at the other shards.
+  bool HasSpareRoom(ShardHost& host) const {
     if (loop_->config().maxmemory == 0) return true;
-    return (host.shard()->entry_bytes() <= host.state().room_until && !shards_.short_of_memory()) || MakeRoom(host);
+    return host.shard()->entry_bytes() <= host.state().room_until && !shards_.short_of_memory();
   }
 
   // ---- Without it

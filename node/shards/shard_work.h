@@ -34,8 +34,9 @@ struct ShardWork {
   const storage::Key* first_key;  // hashed; null: it has none, or none that is known
   uint16_t slot;                  // of its keys; kNoSlot: it has none
   bool multiple_keys;
-  bool whole = false;                       // beside its keys it looks at, or changes, the whole shard
-  std::span<const QueuedCall> queued = {};  // of a transaction
+  bool whole = false;                               // beside its keys it looks at, or changes, the whole shard
+  std::span<const QueuedCall> queued = {};          // of a transaction
+  std::span<const storage::Key> further_keys = {};  // see Call
 
   bool may_write() const { return (judged_as->flags & (kFlagWrite | kFlagMayReplicate)) != 0; }
   // Includes the flags that `judged_as` omits, such as kFlagReadonly.
@@ -67,6 +68,7 @@ struct KeptWork {
   explicit KeptWork(const ShardWork& from) : words(from.argv), work(from) {
     work.argv = words.args();
     work.first_key = nullptr;
+    work.further_keys = {};
   }
   const KeptWords words;
   ShardWork work;

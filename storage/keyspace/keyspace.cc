@@ -92,7 +92,7 @@ uint64_t Database::bytes_in_slot(uint16_t slot) const {
 void Database::PrefetchForInsert(const Key& key, bool expires) const {
   const uint32_t local = LocalOf(key.slot);
   if (const Page* const page = pages_[local / kPageSlots].page) PrefetchToRead(&page->entry_bytes[local % kPageSlots]);
-  if (expires) expires_.PrefetchBucket(key.hash);
+  if (expires) PrefetchToRead(expires_.HeadOf(key.hash));
 }
 
 void Database::InsertIntoTable(const Key& key, Entry* entry) {

@@ -15,7 +15,6 @@
 #include <vector>
 
 #include "absl/functional/function_ref.h"
-#include "storage/base/prefetch.h"
 #include "storage/base/types.h"
 #include "storage/keyspace/due_index.h"
 #include "storage/keyspace/entry.h"
@@ -85,19 +84,6 @@ class Database {
   // Extract and free. False if there is none.
   bool Erase(const Key& key);
 
-  // Hints for Find, see Shard::Prefetch.
-  void Prefetch(const Key& key, int stage) const {
-    const Table& table = SlotTable(key.slot);
-    if (stage == 0) {
-      PrefetchToRead(&table);
-    } else if (stage == 1) {
-      table.PrefetchBucket(key.hash);
-    } else if (stage == 2) {
-      table.PrefetchEntry(key.hash);
-    } else if (entry_bytes_ > keys_ * kPrefetchedBytes) {
-      if (const Entry* const entry = table.LikelyEntry(key.hash)) EntryOps::PrefetchString(entry);
-    }
-  }
   // Prefetches what inserting the key touches besides its table.
   void PrefetchForInsert(const Key& key, bool expires) const;
 
@@ -185,9 +171,9 @@ class Database {
   bool RelocateIndexBucket(uint32_t index, Relocator* relocator);
 
  private:
+  friend class Prefetcher;
+
   static constexpr uint32_t kPageSlots = 64;
-  // What stage 2 of Prefetch covers. Stage 3 pays only where the average entry is larger.
-  static constexpr uint64_t kPrefetchedBytes = 128;
   struct Page {
     Table tables[kPageSlots];
     uint64_t entry_bytes[kPageSlots] = {};

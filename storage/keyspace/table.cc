@@ -92,8 +92,8 @@ Table::Position Table::Find(uint64_t hash, std::string_view key) const {
   const uint64_t tag = TagOf(hash);
   Bucket* b = head;
   do {
-    for (uint64_t& word : b->words) {
-      if ((word & ~Bucket::kPointerMask) != tag) continue;
+    for (uint32_t matches = b->Matches(tag); matches != 0; matches &= matches - 1) {
+      uint64_t& word = b->words[std::countr_zero(matches)];
       if (word == 0) return {};
       if (Bucket::EntryOf(word)->key() == key) return {head, &word};
     }
@@ -112,24 +112,6 @@ Table::Position Table::FindEntry(uint64_t hash, const Entry* entry) const {
     }
   }
   return {};
-}
-
-void Table::PrefetchEntry(uint64_t hash) const {
-  if (buckets_ == 0) return;
-  if (const auto* const p = reinterpret_cast<const char*>(LikelyEntry(hash))) {
-    PrefetchToRead(p);
-    PrefetchToRead(p + 40);  // a 48-byte entry often lies on two lines
-  } else if (const Bucket* const next = At(IndexOf(hash))->next()) {
-    PrefetchToRead(next);
-  }
-}
-
-const Entry* Table::LikelyEntry(uint64_t hash) const {
-  if (buckets_ == 0) return nullptr;
-  for (const uint64_t word : At(IndexOf(hash))->words) {
-    if ((word & ~Bucket::kPointerMask) == TagOf(hash)) return Bucket::EntryOf(word);
-  }
-  return nullptr;
 }
 
 void Table::PrefetchEntries(const Bucket& bucket) {

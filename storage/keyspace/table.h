@@ -14,12 +14,12 @@
 #ifndef SKEIN_STORAGE_KEYSPACE_TABLE_H_
 #define SKEIN_STORAGE_KEYSPACE_TABLE_H_
 
+#include <bit>
 #include <cstddef>
 #include <cstdint>
 #include <string_view>
 
 #include "absl/functional/function_ref.h"
-#include "storage/base/prefetch.h"
 #include "storage/base/relocator.h"
 #include "storage/keyspace/entry.h"
 
@@ -64,6 +64,14 @@ struct alignas(64) Bucket {
   static Entry* EntryOf(uint64_t word) { return reinterpret_cast<Entry*>(word & kPointerMask); }
   Bucket* next() const { return reinterpret_cast<Bucket*>(link & kPointerMask); }
   // NOLINTEND(performance-no-int-to-ptr)
+  // Bit i is set if word i has this tag, or is empty and the tag is 0. A search with branches would be mispredicted
+  // for most keys.
+  uint32_t Matches(uint64_t tag) const {
+    uint32_t matches = 0;
+#pragma GCC unroll 7
+    for (uint32_t i = 0; i < kEntries; ++i) matches |= uint32_t{words[i] >> 48 == tag >> 48} << i;
+    return matches;
+  }
   void set_next(Bucket* b) { link = (link & ~kPointerMask) | reinterpret_cast<uint64_t>(b); }
   // Of the chain that starts here.
   uint16_t version() const { return static_cast<uint16_t>(link >> 48); }
@@ -119,14 +127,13 @@ class alignas(32) Table {
   // a table that does not change.
   Bucket* BucketAt(uint32_t index) const { return At(index); }
 
-  // Hints the bucket that Find(hash) will read.
-  void PrefetchBucket(uint64_t hash) const {
-    if (buckets_ != 0) PrefetchToRead(At(IndexOf(hash)));
+  // The first bucket that Find(hash) reads; null if the table has none.
+  const Bucket* HeadOf(uint64_t hash) const { return buckets_ == 0 ? nullptr : At(IndexOf(hash)); }
+  // The entry of one bucket that Find(hash) will most likely return, or null. Reads no entry.
+  static const Entry* LikelyEntry(const Bucket& bucket, uint64_t hash) {
+    const uint32_t matches = bucket.Matches(TagOf(hash));
+    return matches == 0 ? nullptr : Bucket::EntryOf(bucket.words[std::countr_zero(matches)]);
   }
-  // Hints the entry that Find(hash) will read, reading the bucket.
-  void PrefetchEntry(uint64_t hash) const;
-  // The entry that Find(hash) will most likely return, or null. Reads only the first bucket.
-  const Entry* LikelyEntry(uint64_t hash) const;
   // Hints the start of each entry in one bucket.
   static void PrefetchEntries(const Bucket& bucket);
 
@@ -204,7 +211,7 @@ class alignas(32) Table {
   }
   static uint64_t NextCursor(uint64_t cursor, uint32_t depth);
 
-  Bucket* At(uint32_t index) const {
+  [[gnu::always_inline]] Bucket* At(uint32_t index) const {
     if (buckets_ <= kSegmentBuckets) return static_cast<Bucket*>(root_) + index;
     const uint32_t segment = index >> kSegmentBits;
     const uint32_t offset = index & (kSegmentBuckets - 1);

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "storage/base/limits.h"
+#include "storage/keyspace/prefetcher.h"
 #include "storage/log/effect.h"
 #include "storage/shard/effect_rows.h"
 #include "storage/shard/misplaced_key.h"
@@ -137,11 +138,12 @@ absl::Status Shard::ApplyRecords(std::span<const RecordRef> records, size_t* app
   // Of a record that is malformed nothing is applied.
   effects.erase(effects.begin() + static_cast<ptrdiff_t>(ends.empty() ? 0 : ends.back()), effects.end());
   if (records.size() > 1) {
-    for (int stage = 0; stage < 3; ++stage) {
-      for (const ParsedEffect& effect : effects) {
-        if (effect.key.slot != kNoSlot) Prefetch(effect.db, effect.key, stage);
-      }
+    constexpr size_t kMostPrefetched = 4096;  // more would displace each other from the cache
+    thread_local Prefetcher prefetcher;
+    for (const ParsedEffect& effect : std::span(effects).first(std::min(effects.size(), kMostPrefetched))) {
+      if (effect.key.slot != kNoSlot) Prefetch(effect.db, effect.key, &prefetcher);
     }
+    prefetcher.Run();
   }
   applying_ = true;
   size_t at = 0;

@@ -19,6 +19,7 @@
 
 #include "storage/base/memory.h"
 #include "storage/keyspace/keyspace.h"
+#include "storage/keyspace/prefetcher.h"
 #include "storage/shard/bench_measure.h"
 #include "storage/shard/repeated_runs.h"
 #include "storage/shard/shard.h"
@@ -108,6 +109,7 @@ double PerOperation(Shard& shard, uint64_t keys, uint64_t total, bool one_slot, 
   const Order order(keys);
   uint64_t spent = 0;
   std::vector<Key> batch;
+  Prefetcher prefetcher;
   std::vector<Name> names;
   for (uint64_t done = 0; done < total; done += kNames) {
     names.clear();
@@ -117,9 +119,8 @@ double PerOperation(Shard& shard, uint64_t keys, uint64_t total, bool one_slot, 
       batch.clear();
       for (uint64_t j = 0; j < kBatch; ++j) batch.emplace_back(names[i + j].text());
       if (prefetch) {
-        for (int stage = 0; stage < 3; ++stage) {
-          for (const Key& key : batch) shard.Prefetch(0, key, stage);
-        }
+        for (const Key& key : batch) shard.Prefetch(0, key, &prefetcher);
+        prefetcher.Run();
       }
       for (const Key& key : batch) {
         shard.Begin(kNow);

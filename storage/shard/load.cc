@@ -4,6 +4,7 @@
 #include "glog/logging.h"
 #include "storage/base/prefetch.h"
 #include "storage/keyspace/keyspace.h"
+#include "storage/keyspace/prefetcher.h"
 #include "storage/keyspace/value_type.h"
 #include "storage/rdb/decoder.h"
 #include "storage/rdb/encoder.h"
@@ -36,27 +37,22 @@ void Shard::Load(const RdbItem& item, const Key& key) {
 void Shard::LoadItem(const RdbItem& item) { Load(item, Key(item.key)); }
 
 void Shard::LoadItems(std::span<const RdbItem> items) {
+  constexpr size_t kTogether = 32;
   thread_local std::vector<Key> keys;
-  keys.clear();
-  for (const RdbItem& item : items) keys.emplace_back(item.key);
-  // Each stage runs this many items ahead of the next, so that cache misses overlap with the work on other items.
-  constexpr size_t kLead = 4;
-  for (size_t step = 0; step < items.size() + 3 * kLead; ++step) {
-    // These wrap around during the first steps.
-    const size_t bucket = step - kLead, entry = step - 2 * kLead, load = step - 3 * kLead;
-    if (step < items.size()) Prefetch(items[step].db, keys[step], 0);
-    if (bucket < items.size()) {
-      const Database& database = keyspace_->db(items[bucket].db);
-      database.Prefetch(keys[bucket], 1);
-      database.PrefetchForInsert(keys[bucket], items[bucket].expire_at != kNoExpiry);
-      PrefetchToRead(items[bucket].entry);
+  thread_local Prefetcher prefetcher;
+  for (size_t first = 0; first < items.size(); first += kTogether) {
+    const std::span<const RdbItem> some = items.subspan(first, std::min(kTogether, items.size() - first));
+    keys.clear();
+    for (const RdbItem& item : some) {
+      const Key& key = keys.emplace_back(item.key);
+      Prefetch(item.db, key, &prefetcher);
+      keyspace_->db(item.db).PrefetchForInsert(key, item.expire_at != kNoExpiry);
+      PrefetchToRead(item.entry);
     }
-    if (entry < items.size()) Prefetch(items[entry].db, keys[entry], 2);
-    if (load < items.size()) Load(items[load], keys[load]);
+    prefetcher.Run();
+    for (size_t i = 0; i < some.size(); ++i) Load(some[i], keys[i]);
   }
 }
-
-// ---- RESTORE -------------------------------------------------------------------------------------------------------
 
 void Shard::Restore(uint32_t db, const Key& key, Entry* value, UnixMillis expire_at, std::string_view event,
                     std::string_view payload) {

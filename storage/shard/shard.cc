@@ -7,6 +7,7 @@
 #include "glog/logging.h"
 #include "storage/base/wall_clock.h"
 #include "storage/keyspace/keyspace.h"
+#include "storage/keyspace/prefetcher.h"
 #include "storage/keyspace/sorted_set.h"
 #include "storage/log/log.h"
 #include "storage/shard/effect_listener.h"
@@ -54,7 +55,9 @@ Lsn Shard::End() {
 
 // ---- Lookup --------------------------------------------------------------------------------------------------------
 
-void Shard::Prefetch(uint32_t db, const Key& key, int stage) const { keyspace_->db(db).Prefetch(key, stage); }
+void Shard::Prefetch(uint32_t db, const Key& key, Prefetcher* prefetcher, bool string) const {
+  prefetcher->Add(keyspace_->db(db), key, string);
+}
 
 Shard::FieldHint Shard::PrefetchPiece(uint32_t db, const Key& key, std::string_view field) const {
   const Entry* const entry = Raw(db, key);

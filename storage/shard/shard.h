@@ -44,6 +44,7 @@ enum class ListEnd : uint8_t;  // storage/keyspace/list.h
 enum class Verb : uint8_t;     // storage/shard/effect_rows.h
 class Keyspace;
 class Log;
+class Prefetcher;
 struct ScoredMember;  // storage/values/sorted_block.h
 class SortedTree;     // storage/values/sorted_tree.h
 class Snapshot;       // the shard's side of a running one
@@ -134,11 +135,9 @@ class Shard {
   SlotGuard& slot_guard() { return slot_guard_; }
 
   // ---- Lookup
-  // --------------------------------------------------------------------------------------------------------- Hints the
-  // memory that Find(db, key) is going to touch. Call the stages in order over a whole pipelined batch: stage 0 table
-  // header, 1 bucket, 2 entry, 3 (optional) the bytes of a string. Never changes anything.
-  void Prefetch(uint32_t db, const Key& key, int stage) const;
-  // The same of a field of a hash or a member of a set, after those stages: what leads to it, then itself.
+  // Adds the memory that Find(db, key) will read. See Prefetcher::Add.
+  void Prefetch(uint32_t db, const Key& key, Prefetcher* prefetcher, bool string = false) const;
+  // Prefetches a field of a hash or a member of a set, after its key: what leads to it, then itself.
   struct FieldHint {
     const char* piece = nullptr;          // of the hash, that would hold it; null: the key holds none
     const SortedTree* members = nullptr;  // a large sorted set; null: the key holds none

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 #include <map>
-#include <set>
 #include <random>
+#include <set>
 #include <string>
 #include <thread>
 #include <vector>
@@ -11,6 +11,7 @@
 #include "gtest/gtest.h"
 #include "storage/base/background_free.h"
 #include "storage/keyspace/keyspace.h"
+#include "storage/keyspace/prefetcher.h"
 #include "storage/shard/shard_testing.h"
 
 // Present when jemalloc is linked.
@@ -274,10 +275,13 @@ TEST_F(ShardTest, EveryKeyIsARandomKeyAtTimes) {
 }
 
 TEST_F(ShardTest, PrefetchChangesNothing) {
-  for (int i = 0; i < 5000; ++i) Set("{p}" + std::to_string(i), "v", kNow + 1);
+  for (int i = 0; i < 5000; ++i) Set("{p}" + std::to_string(i), std::string(i, 'v'), kNow + 1);
   const Picture before = PictureOf(shard);
+  Prefetcher prefetcher;
   for (int i = 0; i < 6000; ++i) {
-    for (int stage = 0; stage < 3; ++stage) shard.Prefetch(0, "{p}" + std::to_string(i), stage);
+    shard.Prefetch(0, "{p}" + std::to_string(i), &prefetcher, /*string=*/true);
+    shard.Prefetch(i % 2, std::to_string(i), &prefetcher);  // mostly in tables without buckets
+    if (i % 100 == 99) prefetcher.Run();
   }
   EXPECT_EQ(PictureOf(shard), before);
 }
@@ -307,7 +311,6 @@ TEST_F(ShardTest, NothingIsAllocatedBeyondTheEntry) {
   EXPECT_EQ(by([&] { bare.SetExpiry(0, key, kNow + 6); }), 0u);
   EXPECT_EQ(by([&] { bare.AppendString(0, key, "x"); }), 0u);
   EXPECT_EQ(by([&] { EXPECT_NE(bare.Find(0, key), nullptr); }), 0u);
-  EXPECT_EQ(by([&] { bare.Prefetch(0, key, 2); }), 0u);
   EXPECT_EQ(by([&] { EXPECT_TRUE(bare.Delete(0, key, "del", true)); }), 0u);
 }
 

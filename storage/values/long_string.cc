@@ -7,6 +7,7 @@
 
 #include "glog/logging.h"
 #include "storage/base/memory.h"
+#include "storage/base/prefetch.h"
 
 namespace skein::storage {
 namespace {
@@ -204,6 +205,7 @@ void LongString::Write(uint64_t offset, std::string_view bytes) {
   while (!bytes.empty()) {
     const uint64_t at = offset % Piece::kRoom;
     const size_t count = std::min<uint64_t>(bytes.size(), Piece::kRoom - at);
+    if (count < bytes.size()) PrefetchToRead(FindPiece(offset / Piece::kRoom + 1));
     CopyToColdMemory(OwnPiece(offset / Piece::kRoom, count == Piece::kRoom)->bytes + at, bytes.data(), count);
     offset += count;
     bytes.remove_prefix(count);
