@@ -10,6 +10,7 @@
   ops/bench threads    two loops against the peers and against one loop; with --against, one loop against that build;
                        --only lone,clients,pipeline,publish,scaling,scripts,baseline
   ops/bench acl        Skein alone: CPU time of a restricted user against an unrestricted one
+  ops/bench defrag     Skein alone: CPU time with activedefrag against without
   ops/bench memory     bytes per key, and per element of each type
   ops/bench always     appendfsync always: writes per second, and p99 latency of concurrent reads
   ops/bench everysec   CPU time that the AOF adds to a write
@@ -44,6 +45,7 @@ from typing import Sequence
 
 import bench_acl
 import bench_commands
+import bench_defrag
 import bench_import
 import bench_loads
 import bench_log
@@ -136,7 +138,7 @@ def main() -> int:
     parser.add_argument("what", nargs="?",
                         choices=("throughput", "commands", "memory", "stalls", "always", "everysec", "snapshot",
                                  "storm", "fullsync", "follow", "replica", "recovery", "scripts", "migration",
-                                 "threads", "acl", "quorum", "import", "loads", "all"))
+                                 "threads", "acl", "quorum", "import", "loads", "defrag", "all"))
     parser.add_argument("--quick", action="store_true", help="an eighth of the work: a first look")
     parser.add_argument("--json", action="store_true", help="results as JSON on standard output, instead of tables")
     parser.add_argument("--chart", metavar="FILE", help="with loads: also write a chart, as SVG")
@@ -211,7 +213,7 @@ def main() -> int:
              "replica": bench_replication.replica,
              "recovery": bench_log.recovery, "scripts": bench_scripts.scripts, "migration": bench_migration.migration,
              "threads": bench_threads.threads, "acl": bench_acl.acl, "quorum": bench_quorum.quorum,
-             "import": bench_import.live_import, "loads": bench_loads.loads}
+             "import": bench_import.live_import, "loads": bench_loads.loads, "defrag": bench_defrag.defrag}
     parts = every.values() if options.what == "all" else [every["loads"]] * with_loads + [every[options.what]]
     result: Row = {"load_before": busy}
     try:

@@ -73,6 +73,7 @@ GROUPS = (
     Group("", "SET {N}a value:0123456789", ("MULTI", "RENAME", "RENAMENX", "RESTORE")),
     Group("", "SET key:N 100", ("INCR key:N", "DECR key:N", "INCRBY key:N 7", "DECRBY key:N 7", "APPEND key:N 1",
                                 "INCRBYFLOAT key:N 0.5"), divisor=10),
+    Group("5 keys", "SET {tag}:N value:0123456789", ("MGET" + 5 * " {tag}:N",), share=0.5),
     Group("one slot", "SET {tag}:N value:0123456789", (
         "MGET" + 10 * " {tag}:N", "MSET" + 10 * " {tag}:N VALUE:0123456789",
         "MSETNX" + 10 * " {tag}:N VALUE:0123456789", "LCS {tag}:N {tag}:N", "COPY {tag}:N {tag}copy:N REPLACE"),

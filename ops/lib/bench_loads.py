@@ -25,6 +25,7 @@ FIGURES = {"cpu_us_per_op": "CPU", "ops_per_second": "requests/s", "p99_ms": "p9
 # one_loop: the server has one core and the client the other. defaults: they share both, Skein has its default loops,
 # and the peers run with and without io-threads.
 LAYOUTS = ("one_loop", "defaults")
+CLIENTS = 50  # the default of redis-benchmark
 AOF = {"appendonly": "yes", "auto-aof-rewrite-percentage": 0}
 
 
@@ -51,7 +52,7 @@ LOADS = (
     Load("get-32k", 25000, "-t get -d 32768 -r 3000"),
     Load("set-1m", 1200, "-t set -d 1000000 -r 100 -c 8"),
     Load("get-1m", 1200, "-t get -d 1000000 -r 100 -c 8"),
-    Load("tls-get", 40000, "-t get", tls=True),
+    Load("tls-get", 80000, "-t get", tls=True),
     Load("aof-set", 60000, "-t set -d 256", AOF),
     Load("aof-set-16", 400000, "-t set -d 256 -P 16", AOF),
     Load("always-set", 30000, "-t set -d 256", {**AOF, "appendfsync": "always"}),
@@ -122,6 +123,14 @@ def one_run(load: Load, server: servers.Server, arguments: str, requests: int) -
             "p99_ms": float(rows[0]["p99_latency_ms"])}
 
 
+def without_handshakes(load: Load, server: servers.Server, requests: int) -> Row:
+    """As one_run. The cost of a TLS handshake depends on the curve, which each build of OpenSSL chooses differently."""
+    run = one_run(load, server, load.arguments, requests)
+    if load.tls:
+        run["cpu_us_per_op"] -= one_run(load, server, load.arguments, CLIENTS)["cpu_us_per_op"] * CLIENTS / requests
+    return run
+
+
 def measure(load: Load, layout: str, options: argparse.Namespace) -> Row:
     requests = load.requests // (8 if options.quick else 1)
     with bench_log.folder() as folder, contextlib.ExitStack() as stack:
@@ -138,7 +147,7 @@ def measure(load: Load, layout: str, options: argparse.Namespace) -> Row:
         runs: dict[str, list[Row]] = {server.name: [] for server in some}
         for _ in range(options.pairs):
             for server in some:
-                runs[server.name].append(one_run(load, server, load.arguments, requests))
+                runs[server.name].append(without_handshakes(load, server, requests))
     bare = [run["cpu_us_per_op"] for run in runs.pop("bare", [])]
     return {"bare_cpu_us_per_op": statistics.median(bare) if bare else None,
             **{figure: bench_peers.compare_figure(runs, figure, figure == "ops_per_second") for figure in FIGURES}}

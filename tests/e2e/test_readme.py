@@ -337,6 +337,16 @@ def test_bench_measures_everyday_loads(ops: Ops, tmp_path: pathlib.Path) -> None
 
 
 @skein_only
+def test_bench_measures_the_cost_of_activedefrag(ops: Ops) -> None:
+    code, said = ops("bench", "defrag", "--no-install", "--quick", "--json", "--pairs", 1)
+    assert code == 0, said
+    rows = json.loads(said)["defrag"]
+    assert [(row["load"], list(row["medians"])) for row in rows] == [
+        (load, ["skein", "without"]) for load in ("set-1k", "evict-set")]
+    assert all(row["ratio"] > 0 for row in rows)
+
+
+@skein_only
 def test_bench_measures_threads(ops: Ops) -> None:
     code, said = ops("bench", "threads", "--no-install", "--quick", "--json", "--pairs", 1, "--keys", 10000,
                      "--only", "lone,publish,scaling,scripts,baseline", "--against", harness.BINARY)
