@@ -16,8 +16,8 @@ void ValueReferences::Append(const storage::Entry& entry, Buffer* out) {
 }
 
 size_t ValueReferences::Gather(const Buffer& out, size_t begin, size_t end, std::span<iovec> parts) const {
-  // Other clients have their turn before more is sent.
-  constexpr size_t kMostBytes = size_t{256} << 10;
+  // More than a socket takes at once.
+  constexpr size_t kMostBytes = size_t{4} << 20;
   end = std::min(end, begin + kMostBytes);
   size_t used = 0;
   const auto add = [&](std::string_view bytes) {
@@ -39,13 +39,22 @@ void ValueReferences::Release(size_t sent) {
   references_.erase(references_.begin(), std::ranges::upper_bound(references_, sent, {}, &Reference::end));
 }
 
-void ValueReferences::Consume(size_t n) {
+void ValueReferences::Consume(size_t n, Buffer* out) {
+  size_t next = n;
+  const auto move_until = [&](size_t end) {
+    if (end > next) std::memmove(out->data() + next - n, out->data() + next, end - next);
+  };
   for (Reference& reference : references_) {
+    move_until(reference.begin);
+    next = reference.end;
     const size_t gone = n - std::min(n, reference.begin);
     reference.skipped += gone;
     reference.begin -= n - gone;
     reference.end -= n;
   }
+  move_until(out->size());
+  out->Truncate(out->size() - n);
+  if (empty()) out->Shrink();
 }
 
 void ValueReferences::CopyInto(Buffer* out) {

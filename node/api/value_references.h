@@ -28,8 +28,8 @@ class ValueReferences {
   size_t Gather(const Buffer& out, size_t begin, size_t end, std::span<iovec> parts) const;
   // The first `sent` bytes of the buffer are no longer needed.
   void Release(size_t sent);
-  // The first `n` bytes, which were released, have been removed from the buffer.
-  void Consume(size_t n);
+  // Removes the first `n` bytes, which were released, from the buffer. The gaps are not touched, so they take no pages.
+  void Consume(size_t n, Buffer* out);
   // Fills the gaps, and forgets the references.
   void CopyInto(Buffer* out);
   void Clear() { references_.clear(); }

@@ -29,8 +29,7 @@ TEST(ValueReferencesTest, AnyMixOfPartialSendsDeliversTheBytesOfACopy) {
       out.Append(std::to_string(i));
       expected += std::to_string(i);
     } else if (what < 8) {
-      out.Consume(sent);
-      references.Consume(std::exchange(sent, 0));
+      references.Consume(std::exchange(sent, 0), &out);
     } else if (what == 8 && i % 5 == 0) {
       references.CopyInto(&out);
       EXPECT_TRUE(references.empty());

@@ -410,9 +410,7 @@ void SessionIo::AfterSend(ClientSession& s) {
     warm_buffers_.TakeBack(&s.out);
     s.over_soft_limit_since = 0;
   } else if (s.sent >= kReadSize && s.sent >= held) {
-    s.out.Consume(s.sent);
-    s.references.Consume(s.sent);
-    s.out.Shrink();
+    s.references.Consume(s.sent, &s.out);
     s.out_base += std::exchange(s.sent, 0);
   }
   loop_->stats().output_bytes += held - std::exchange(s.counted_output, held);

@@ -108,6 +108,15 @@ def test_atomic_migration_of_one_large_element(make_node: Make, command: tuple[s
         assert digest(target.start()) == wanted
 
 
+def test_get_makes_no_copy_of_a_large_string(make_node: Make) -> None:
+    node = make_node(cluster_enabled="no").start()
+    store(node, "string")
+    with node.client(timeout=60) as client:
+        value = b"".join(client.call("GETRANGE", KEY, at, at + MIB - 1) for at in range(0, SIZE, MIB))
+        with growing_at_most(CONSTANT // 2, node=node):
+            assert client.pipeline([("GET", KEY), ("ECHO", "between"), ("GET", KEY)]) == [value, b"between", value]
+
+
 def test_migrate_sends_its_payload_without_another_copy(make_node: Make) -> None:
     source, target = (make_node(cluster_enabled="no", enable_debug_command="yes").start() for _ in range(2))
     size = store(source, "string")
