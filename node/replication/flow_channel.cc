@@ -60,29 +60,32 @@ ssize_t FlowChannel::WriteSome(const iovec* pieces, size_t count) {
   return total;
 }
 
-absl::Status FlowChannel::WriteAll(std::string_view bytes, int64_t timeout_ms, const std::atomic<bool>& cancel,
-                                   const std::function<void()>& waiting) {
-  constexpr int kSliceMs = 100;
-  int64_t waited = 0;
-  while (!bytes.empty()) {
+absl::Status FlowChannel::WriteAll(std::string_view bytes, int64_t timeout_ms, const std::atomic<bool>& cancel) {
+  return WriteWhile(&bytes, timeout_ms, cancel, [] { return true; });
+}
+
+absl::Status FlowChannel::WriteWhile(std::string_view* bytes, int64_t timeout_ms, const std::atomic<bool>& cancel,
+                                     absl::FunctionRef<bool()> keep_waiting) {
+  constexpr int kSliceMs = 10;
+  while (!bytes->empty()) {
     if (cancel.load(std::memory_order_acquire)) return absl::CancelledError("cancelled");
-    const iovec piece{const_cast<char*>(bytes.data()), bytes.size()};
+    const iovec piece{const_cast<char*>(bytes->data()), bytes->size()};
     const ssize_t n = Write(&piece, 1);
     if (n > 0) {
-      bytes.remove_prefix(static_cast<size_t>(n));
-      waited = 0;
+      bytes->remove_prefix(static_cast<size_t>(n));
+      stalled_ms_ = 0;
       continue;
     }
     if (n != -EAGAIN)
       return absl::UnavailableError(n == 0 ? "the connection has ended" : std::strerror(static_cast<int>(-n)));
-    if (waited >= timeout_ms) {
+    if (stalled_ms_ >= timeout_ms) {
       return absl::UnavailableError("it has taken nothing for " + std::to_string(timeout_ms / 1000) +
                                     " seconds (repl-timeout)");
     }
-    if (waiting) waiting();
+    if (!keep_waiting()) break;
     const bool writing = tls_ == nullptr || tls_->wants_write();
     pollfd p{fd_, static_cast<short>(writing ? POLLOUT : POLLIN), 0};
-    if (poll(&p, 1, kSliceMs) == 0) waited += kSliceMs;
+    if (poll(&p, 1, kSliceMs) == 0) stalled_ms_ += kSliceMs;
   }
   return absl::OkStatus();
 }

@@ -14,6 +14,7 @@
 #include <string>
 #include <string_view>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "bus/tls/tls.h"
 
@@ -39,9 +40,13 @@ class FlowChannel {
   // Input that the descriptor does not tell of.
   bool has_pending() const { return tls_ != nullptr && tls_->pending() != 0; }
   // All of it, waiting; Unavailable after `timeout_ms` without any progress, Cancelled once `cancel` is set. A thread
-  // that may wait. `waiting`, if set, is called at least ten times a second while the socket is full.
-  absl::Status WriteAll(std::string_view bytes, int64_t timeout_ms, const std::atomic<bool>& cancel,
-                        const std::function<void()>& waiting = nullptr);
+  // that may wait.
+  absl::Status WriteAll(std::string_view bytes, int64_t timeout_ms, const std::atomic<bool>& cancel);
+  // The same, but asks `keep_waiting` every few milliseconds while the socket is full. Leaves the rest in `bytes`.
+  absl::Status WriteWhile(std::string_view* bytes, int64_t timeout_ms, const std::atomic<bool>& cancel,
+                          absl::FunctionRef<bool()> keep_waiting);
+  // For how long those two have waited since the socket last took something.
+  int64_t stalled_ms() const { return stalled_ms_; }
   // Ends both directions; whoever waits for the descriptor wakes. Any thread.
   void Cut();
 
@@ -50,6 +55,7 @@ class FlowChannel {
 
   const int fd_;
   std::unique_ptr<bus::TlsStream> tls_;
+  int64_t stalled_ms_ = 0;
 };
 
 // Watches a descriptor on a loop. The loop's thread. Gone: no further call, before the descriptor is closed. An error

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "node/replication/flow_frame.h"
+#include "node/replication/snapshot_writer.h"
 #include "storage/base/kill_point.h"
 
 namespace skein::node {
@@ -102,6 +103,28 @@ absl::StatusOr<storage::Lsn> FlowFeed::SendFromSpill() {
   }
 }
 
+absl::Status FlowFeed::WriteSnapshot(storage::SnapshotStream& stream, const std::atomic<storage::Lsn>& begun) {
+  // If there is an AOF, rewrites must not remove the records that follow the snapshot.
+  bool first = true;
+  const auto hold_files = [&] {
+    if (std::exchange(first, false)) OpenFiles(begun.load()).IgnoreError();
+    if (records_ != nullptr) records_->HoldNewFiles();
+  };
+  // Only writes take the snapshot beyond its limit, and they wait at twice that.
+  const auto pressed = [&] { return stream.unread_bytes() >= job_.buffer_limit + job_.buffer_limit / 2; };
+  SnapshotWriter writer({channel_, job_.timeout_ms, &cancelled_, job_.dir, job_.name, hold_files, pressed});
+  absl::Status status = stream.Read([&](std::string_view bytes) {
+    hold_files();
+    for (size_t i = 0; i < bytes.size(); i += kPiece) {
+      if (absl::Status s = writer.Write(EncodeFrame(FrameType::kSnapshot, bytes.substr(i, kPiece))); !s.ok()) return s;
+      storage::KillPoint("flow.base-piece");
+    }
+    return absl::OkStatus();
+  });
+  if (status.ok()) status = writer.Write(EncodeSnapshotEnd(begun.load()));
+  return status.ok() ? writer.Flush() : status;
+}
+
 absl::StatusOr<storage::Lsn> FlowFeed::SendSnapshot() {
   if (absl::Status status = WriteHead(); !status.ok()) return status;
   auto begun = std::make_shared<std::atomic<storage::Lsn>>(0);
@@ -116,21 +139,7 @@ absl::StatusOr<storage::Lsn> FlowFeed::SendSnapshot() {
     if (cancelled_.load(std::memory_order_relaxed)) return absl::CancelledError("cancelled");
     stream_ = stream.get();
   }
-  // If there is an AOF, rewrites must not remove the records that follow the snapshot.
-  const std::function<void()> hold_files = [this, &begun, first = true]() mutable {
-    if (std::exchange(first, false)) OpenFiles(begun->load()).IgnoreError();
-    if (records_ != nullptr) records_->HoldNewFiles();
-  };
-  absl::Status status = stream->Read([this, &hold_files](std::string_view bytes) {
-    hold_files();
-    for (size_t i = 0; i < bytes.size(); i += kPiece) {
-      const std::string frame = EncodeFrame(FrameType::kSnapshot, bytes.substr(i, kPiece));
-      if (absl::Status s = channel_->WriteAll(frame, job_.timeout_ms, cancelled_, hold_files); !s.ok()) return s;
-      storage::KillPoint("flow.base-piece");
-    }
-    return absl::OkStatus();
-  });
-  if (status.ok()) status = Write(EncodeSnapshotEnd(begun->load()));
+  absl::Status status = WriteSnapshot(*stream, *begun);
   if (status.ok()) storage::KillPoint("flow.base-sent");
   {
     const std::lock_guard lock(mutex_);

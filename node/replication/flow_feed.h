@@ -31,6 +31,9 @@ class FlowFeed {
     FlowSpill* spill = nullptr;  // if set, the records are all that it has or gets; it outlives the feed
     std::string head;            // is sent first
     int64_t timeout_ms = 60'000;
+    // Of a snapshot: where it waits for a slow replica, what the log calls that replica, and snapshot-buffer-limit.
+    std::string dir, name;
+    uint64_t buffer_limit = 0;
     // Where the snapshot has begun (the shard's thread). Not called once the feed is gone.
     std::function<void(storage::Lsn)> on_begin;
     // From the thread, as the last thing it does but for ending: up to where the replica has been told everything. An
@@ -59,6 +62,7 @@ class FlowFeed {
   absl::StatusOr<storage::Lsn> SendSnapshot();
   absl::Status Write(std::string_view bytes) { return channel_->WriteAll(bytes, job_.timeout_ms, cancelled_); }
   absl::Status WriteHead();
+  absl::Status WriteSnapshot(storage::SnapshotStream& stream, const std::atomic<storage::Lsn>& begun);
   absl::Status WriteRecords(storage::Lsn lsn, std::string_view bytes);
 
   FlowChannel* const channel_;

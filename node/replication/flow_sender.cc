@@ -206,6 +206,9 @@ void FlowSender::Feed(bool records, storage::Lsn from, storage::Lsn to, std::str
   job.spill = spill_.get();
   job.head = std::move(head);
   job.timeout_ms = int64_t{loop_->config().repl_timeout} * 1000;
+  job.dir = loop_->config().dir;
+  job.name = "replica " + flow_.addr + ", shard " + std::to_string(host_->index);
+  job.buffer_limit = loop_->config().snapshot_buffer_limit;
   job.on_begin = [id = id_, loop = loop_](storage::Lsn lsn) {
     if (FlowSender* const sender = loop->FindSender(id)) sender->OnSnapshotBegun(lsn);
   };

@@ -1,7 +1,7 @@
-// The records that wait for a synchronizing replica of a primary without an AOF: a queue in an unlinked file.
+// The records that wait for a synchronizing replica of a primary without an AOF: a queue in a SpillFile.
 //
-// The loop adds to it, its own thread writes the file, and a FlowFeed reads it. The file never takes more space than it
-// leaves free. If the disk refuses or falls behind, the records stay in the backlog, within its limits.
+// The loop adds to it, its own thread writes the file, and a FlowFeed reads it. If the disk refuses or falls behind,
+// the records stay in the backlog, within its limits.
 #ifndef SKEIN_NODE_REPLICATION_FLOW_SPILL_H_
 #define SKEIN_NODE_REPLICATION_FLOW_SPILL_H_
 
@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "node/replication/spill_file.h"
 #include "storage/log/backlog.h"
 
 namespace skein::node {
@@ -42,12 +43,9 @@ class FlowSpill {
 
  private:
   void Run();
-  absl::Status Write(const std::vector<char>& bytes, uint64_t offset);
-  absl::Status ReadFile(uint64_t offset, std::vector<char>* bytes);
 
-  const std::string dir_, name_;
-  int fd_ = -1;                     // set by the thread before written_ grows
-  std::atomic<uint64_t> freed_{0};  // the file has no blocks before this offset
+  const std::string name_;
+  SpillFile file_;
   std::atomic<bool> exhausted_{false}, ended_{false};
 
   std::mutex mutex_;  // guards the following, and changes of exhausted_

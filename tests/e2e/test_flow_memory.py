@@ -187,6 +187,48 @@ def temporary_files(node: harness.Node) -> list[pathlib.Path]:
     return [fd for fd in pathlib.Path(f"/proc/{node.process.pid}/fd").iterdir() if "temp-replica" in str(fd.readlink())]
 
 
+def stall_among_small_keys(primary: harness.Node, replica: harness.Node, keys: int) -> Wire:
+    with primary.client(timeout=60) as client:
+        for first in range(0, keys, 1000):
+            client.pipeline([("SET", number, random.randbytes(ELEMENT)) for number in range(first, first + 1000)])
+    wire = Wire(primary.port)
+    wire.limit = 1 << 16
+    replica.call("REPLICAOF", "127.0.0.1", wire.port)
+    await_that(lambda: "state=send_bulk" in replication(primary).get("slave0", ""), lambda: replication(primary))
+    return wire
+
+
+def test_a_replica_that_stalls_in_the_snapshot_holds_up_no_write(make: Make) -> None:
+    keys = 80_000
+    primary, replica = make(auto_aof_rewrite_percentage=0, repl_timeout=600).start(), make().start()
+    wire = stall_among_small_keys(primary, replica, keys)
+    with primary.client(timeout=60) as client:
+        for first in range(0, keys, 1000):
+            client.pipeline([("APPEND", number, "!") for number in range(first, first + 1000)])
+    assert not linked(replica)
+    finish_under_writes(primary, replica, wire)
+    assert primary.info("stats")["sync_full"] == "1"
+    await_that(lambda: not temporary_files(primary))
+
+
+def test_a_replica_that_stalls_in_the_snapshot_holds_up_no_save(make: Make) -> None:
+    primary, replica = make(auto_aof_rewrite_percentage=0, repl_timeout=600).start(), make().start()
+    wire = stall_among_small_keys(primary, replica, 60_000)
+    primary.call("BGSAVE")
+    await_that(lambda: primary.info("persistence")["rdb_changes_since_last_save"] == "0", timeout=60)
+    finish_under_writes(primary, replica, wire)
+    assert primary.info("stats")["sync_full"] == "1"
+
+
+def test_a_replica_that_stalls_in_the_snapshot_is_dropped_at_repl_timeout(make: Make) -> None:
+    primary, replica = make(auto_aof_rewrite_percentage=0, repl_timeout=4).start(), make(repl_timeout=600).start()
+    wire = stall_among_small_keys(primary, replica, 60_000)
+    await_that(lambda: "(repl-timeout)" in primary.log_text(), primary.log_text, timeout=60)
+    await_that(lambda: not temporary_files(primary))
+    wire.cut()
+    wire.limit = None
+
+
 def test_the_first_synchronization_outlasts_the_output_limit(make: Make) -> None:
     primary, replica = make(auto_aof_rewrite_percentage=0).start(), make().start()
     primary.call("CONFIG", "SET", "client-output-buffer-limit", "replica 8mb 0 0")
@@ -265,7 +307,7 @@ def test_the_temporary_file_goes_with_the_replica(make_node: Make) -> None:
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="mounting a tmpfs needs root")
-def test_the_temporary_file_leaves_half_of_the_disk(make_node: Make, tmp_path: pathlib.Path) -> None:
+def test_temporary_files_do_not_fill_the_disk(make_node: Make, tmp_path: pathlib.Path) -> None:
     primary, replica = (make_node(cluster_enabled="no", appendonly="no", save="", enable_debug_command="yes",
                                   enable_protected_configs="yes").start() for _ in range(2))
     disk = tmp_path / "disk"
@@ -276,7 +318,8 @@ def test_the_temporary_file_leaves_half_of_the_disk(make_node: Make, tmp_path: p
         wire = stall_in_snapshot(primary, replica)
         overwrite(primary, 80)
         await_that(lambda: "more than half of the free space" in primary.log_text(), primary.log_text)
-        assert 8 * MIB < shutil.disk_usage(disk).used <= 24 * MIB
+        # The snapshot has a file too, and each takes no more than it leaves.
+        assert 8 * MIB < shutil.disk_usage(disk).used <= 36 * MIB
         finish_under_writes(primary, replica, wire)
         assert primary.info("stats")["sync_full"] == "1"
     finally:
