@@ -52,22 +52,17 @@ namespace {
 
 namespace {
 
-// Set while the thread allocates something that is too large for a slab. Several of those seldom fill a piece of the
-// reserve, so they get a piece without pages, whose unused rest costs nothing. Volatile, because the compiler assumes
-// that malloc reads no variable.
-thread_local volatile bool allocating_large = false;
-
-void* AllocateLarge(size_t size) {
-  allocating_large = true;
-  void* const p = std::malloc(AllocationSize(size));
-  allocating_large = false;
-  return p;
-}
+// Set while the thread allocates data that goes into a slab. Only that gets a piece of the reserve: a buffer would
+// leave a rest of the piece resident, which jemalloc takes for untouched and never gives back. Volatile, because the
+// compiler assumes that malloc reads no variable.
+thread_local volatile bool allocating_small = false;
 
 }  // namespace
 
 void* Allocate(size_t size) {
-  void* p = size <= kLargestInSlab ? std::malloc(AllocationSize(size)) : AllocateLarge(size);
+  allocating_small = size <= kLargestInSlab;
+  void* p = std::malloc(AllocationSize(size));
+  allocating_small = false;
   if (__builtin_expect(p == nullptr, 0)) LOG(FATAL) << "out of memory: " << size << " bytes";
   return p;
 }
@@ -80,7 +75,9 @@ void* Reallocate(void* old, size_t size) {
 
 void* AllocateLines(size_t size) {
   DCHECK_EQ(size % 64, 0u);
+  allocating_small = size <= kLargestInSlab;
   void* p = std::aligned_alloc(64, size);
+  allocating_small = false;
   if (__builtin_expect(p == nullptr, 0)) LOG(FATAL) << "out of memory: " << size << " bytes";
   return p;
 }
@@ -127,7 +124,7 @@ PageReserve& Reserve() {
 void* AllocateExtent(extent_hooks_t*, void* wanted, size_t size, size_t alignment, bool* zero, bool* commit, unsigned) {
   if (wanted != nullptr) return nullptr;  // an extension at this very address: it can do without
   void* p = nullptr;
-  if (size == PageReserve::kPiece && alignment <= 4096 && !allocating_large) p = Reserve().Take();
+  if (size == PageReserve::kPiece && alignment <= 4096 && allocating_small) p = Reserve().Take();
   if (p == nullptr) p = Reserve().Map(size, alignment);
   if (p == nullptr) return nullptr;
   *zero = true;

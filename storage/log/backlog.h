@@ -25,8 +25,7 @@ namespace skein::storage {
 
 class Backlog {
  public:
-  // With the page that jemalloc adds to each, three blocks fill a piece of the PageReserve. The rest of a piece would
-  // be resident and unused.
+  // With the page that jemalloc adds to each, three blocks fill one of the pieces in which a loop gets its memory.
   static constexpr size_t kBlockSize = size_t{80} << 10;
 
   // Begins at `begin`, empty; keeps at least `limit` bytes (less than a block more) once there are so many.
