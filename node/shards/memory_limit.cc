@@ -102,6 +102,11 @@ bool MemoryLimit::MakeRoom(ShardHost& host) {
     LeaveRound(host);
     return fits;
   }
+  // The snapshot or the log has no room for deletions. Writes wait for that too, and must not fail meanwhile.
+  if (absl::IsUnavailable(host.shard()->MayEvict())) {
+    LeaveRound(host);
+    return true;
+  }
   if (!use.may_evict.load(std::memory_order_relaxed)) {
     state.evicted += Evict(host, 1);  // there may be candidates again
   } else if (state.entry_bytes > before && used - limit > limit / kUnseen) {
@@ -156,7 +161,9 @@ uint64_t MemoryLimit::Evict(ShardHost& host, uint64_t bytes) {
   const storage::EvictionRule rule = loop_->config().eviction_rule();
   LatencyMonitor& latencies = loop_->latency_monitor();
   storage::Shard& shard = *host.shard();
-  bool more = shard.decides_expiry() && shard.entry_bytes() != 0 && shard.MayEvict().ok();
+  const absl::Status allowed = shard.MayEvict();
+  if (absl::IsUnavailable(allowed)) return 0;  // its keys remain candidates
+  bool more = shard.decides_expiry() && shard.entry_bytes() != 0 && allowed.ok();
   const int64_t begin = ReadClockNanos(CLOCK_MONOTONIC);
   int64_t now = begin;
   uint64_t freed = 0;

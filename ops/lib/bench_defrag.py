@@ -14,7 +14,7 @@ LOADS = ("set-1k", "evict-set")
 
 def measure(load: bench_loads.Load, options: argparse.Namespace) -> Row:
     requests = load.requests // (8 if options.quick else 1)
-    directives = {**bench_peers.ONE_LOOP, "maxmemory": "768mb", **load.directives}
+    directives: bench_peers.Directives = {**bench_peers.ONE_LOOP, "maxmemory": "768mb", **load.directives}
     with tempfile.TemporaryDirectory(prefix="skein-bench-") as folder:
         pair = [servers.Server(name, os.path.join(folder, name), bench_loads.SERVER_CORE,
                                {**directives, "activedefrag": value})

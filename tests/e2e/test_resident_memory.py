@@ -131,6 +131,30 @@ def test_a_replica_stays_within_the_bound_too(make_node: MakeNode, sizes: tuple[
     assert max(peak(primary), peak(replica)) <= 1.15 * limit + CONSTANT
 
 
+@pytest.mark.parametrize("size", (150, 1000))
+def test_a_full_synchronization_leaves_a_replica_within_both_bounds(make_node: MakeNode, size: int) -> None:
+    limit = 200 * MIB
+    primary, replica = cache(make_node, limit).start(), make_node(maxmemory=limit).start()
+    primary.await_state("ok")
+    write(primary, size, limit)
+    follow(primary, replica)
+    await_copy(primary, replica)
+    assert peak(replica) <= 1.15 * limit + CONSTANT
+    primary.call("FLUSHALL")
+    replica.await_condition(lambda: replica.memory() <= CONSTANT, "keeps its memory", 60)
+
+
+def test_a_cache_refuses_no_write_while_a_save_is_behind(make_node: MakeNode) -> None:
+    limit = 20 * MIB
+    node = cache(make_node, limit, client_loops=1, snapshot_buffer_limit="64kb", snapshot_max_rate="20mb").start()
+    node.await_state("ok")
+    for _ in range(5):
+        write(node, 2000, 2 * limit)
+        node.call("BGSAVE")
+        write(node, 400_000, 2 * limit)  # each of these evicts more than the save has room for
+        node.await_condition(lambda: node.info("persistence")["rdb_bgsave_in_progress"] == "0", "does not save", 60)
+
+
 @pytest.mark.parametrize("appendonly", ("yes", "no"))
 def test_the_charts_defaults_survive_in_a_cgroup(make_node: MakeNode, appendonly: str) -> None:
     limit = 768 * MIB
