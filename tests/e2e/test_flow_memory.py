@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterator
 import pytest
 
 import harness
+import resp
 from conftest import skein_only
 from migrations import join, move
 from replicas import Wire, await_that, caught_up, follow, linked, replication
@@ -89,16 +90,19 @@ def test_atomic_migration_takes_at_most_twice_the_value(make_node: Make, kind: s
 
 
 @pytest.mark.parametrize("command, appendonly", [(("HSET", KEY, "field"), "no"), (("RPUSH", KEY), "no"),
-                                                 (("SADD", KEY), "no"), (("HSET", KEY, "field"), "yes")])
+                                                 (("SADD", KEY), "no"), (("HSET", KEY, "field"), "yes"),
+                                                 (("XADD", KEY, "*", "field"), "no"),
+                                                 (("XADD", KEY, "*", "field"), "yes")])
 def test_atomic_migration_of_one_large_element(make_node: Make, command: tuple[str, ...], appendonly: str) -> None:
     source, target, source_replica, target_replica = two_shards(make_node, appendonly)
     with source.client(timeout=60) as client:
         client.call(*command, random.Random(1).randbytes(SIZE))
     caught_up(source, source_replica)
     wanted = digest(source)
-    copies = 3 if appendonly == "yes" else 2  # the value, the replica's records and the AOF's buffer
-    with (growing_at_most(copies * SIZE + CONSTANT, target=target),
-          growing_at_most(2 * SIZE + CONSTANT, source=source, target_replica=target_replica)):
+    copies = 3 if command[0] == "XADD" else 2  # a stream entry is encoded before it is stored
+    aof_buffer = SIZE if appendonly == "yes" else 0
+    with (growing_at_most(copies * SIZE + aof_buffer + CONSTANT, target=target),
+          growing_at_most(copies * SIZE + CONSTANT, source=source, target_replica=target_replica)):
         move(source, target, SLOT, SLOT)
         caught_up(target, target_replica)
     assert (digest(target), digest(target_replica)) == (wanted, wanted)
@@ -198,13 +202,19 @@ def stall_among_small_keys(primary: harness.Node, replica: harness.Node, keys: i
     return wire
 
 
-def test_a_replica_that_stalls_in_the_snapshot_holds_up_no_write(make: Make) -> None:
-    keys = 80_000
+def test_a_slow_replica_holds_up_no_write(make: Make) -> None:
+    keys, carried = 80_000, MIB
     primary, replica = make(auto_aof_rewrite_percentage=0, repl_timeout=600).start(), make().start()
     wire = stall_among_small_keys(primary, replica, keys)
     with primary.client(timeout=60) as client:
         for first in range(0, keys, 1000):
-            client.pipeline([("APPEND", number, "!") for number in range(first, first + 1000)])
+            client.send_raw(b"".join(resp.encode("APPEND", number, "!") for number in range(first, first + 1000)))
+            for _ in range(1000):
+                # The link moves while a write waits, so that the replica counts as slow rather than stalled.
+                while not client.readable(0.1):
+                    wire.limit = carried = carried + MIB // 4
+                    assert carried < keys * ELEMENT // 2, "writes advance only as the replica reads"
+                assert client.reply() == ELEMENT + 1
     assert not linked(replica)
     finish_under_writes(primary, replica, wire)
     assert primary.info("stats")["sync_full"] == "1"
