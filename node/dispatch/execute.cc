@@ -102,8 +102,9 @@ Outcome Dispatcher::ExecuteOnShard(ClientSession& s, Prepared& p, Args argv) {
   ShardHost& host = shards_.at(p.shard);
   if (!locks_.SwitchTo(host)) [[unlikely]]
     return responder_.ParkUnlessBusy(s, p, Park::kProgress, host.lock().busy());
-  const ShardWork work = p.Work(s.caller(), argv);
+  ShardWork work = p.Work(s.caller(), argv);
   Waiting* const waiting = p.info->waits ? &first_wait_ : nullptr;
+  work.disposable_argv = waiting == nullptr;
   if (waiting != nullptr) waiting->awaited.reset();
   {
     Responder::Reply reply(&responder_, s, work.caller);

@@ -215,6 +215,7 @@ ShardDone Executor::Run(const ShardWork& work, ShardHost& host, ReplyWriter* rep
   call.further_keys = work.further_keys;
   call.waiting = waiting;
   call.references = references;
+  call.disposable_argv = work.disposable_argv;
   SlotStats* const slot_stats = work.slot != storage::kNoSlot ? host.state().slot_stats.get() : nullptr;
   const uint64_t began = slot_stats != nullptr ? ReadCycles() : 0;
   const size_t start = reply->buffer()->size();

@@ -3,13 +3,13 @@
 #include <xxhash.h>
 
 #include <algorithm>
+#include <bit>
 #include <charconv>
 #include <cstring>
 #include <type_traits>
 #include <utility>
 #include <vector>
 
-#include "absl/container/fixed_array.h"
 #include "absl/container/inlined_vector.h"
 #include "glog/logging.h"
 #include "storage/keyspace/entry_ops.h"
@@ -20,7 +20,6 @@ namespace {
 using GroupsBox = SharedBox<StreamGroups>;
 using ProducersBox = SharedBox<StreamProducers>;
 
-constexpr size_t kMostVarint = 10;
 // Entries up to this size are put together on the stack.
 constexpr size_t kMostOnStack = 1024;
 // Leaves that are freed in a tenth of a millisecond.
@@ -49,11 +48,12 @@ std::string_view TakeWord(std::string_view* bytes) {
   return word;
 }
 
-// No entry with these words takes more.
-size_t RoomFor(std::span<const std::string_view> words) {
-  size_t room = 3 * kMostVarint;
-  for (const std::string_view word : words) room += kMostVarint + word.size();
-  return room;
+size_t VarintSize(uint64_t number) { return (std::bit_width(number | 1) + 6) / 7; }
+
+size_t EncodedSize(StreamId id, std::span<const std::string_view> words) {
+  size_t size = VarintSize(id.ms) + VarintSize(id.sequence) + VarintSize(words.size());
+  for (const std::string_view word : words) size += VarintSize(word.size()) + word.size();
+  return size;
 }
 
 auto AsEntries(Stream::Visit fn) {
@@ -84,7 +84,9 @@ StreamIdText::StreamIdText(StreamId id) {
   size_ = static_cast<size_t>(std::to_chars(at, at + kMostDigits, id.sequence).ptr - bytes_);
 }
 
-bool StreamEntry::Fits(std::span<const std::string_view> words) { return RoomFor(words) <= size_t{1} << 30; }
+bool StreamEntry::Fits(std::span<const std::string_view> words) {
+  return EncodedSize({UINT64_MAX, UINT64_MAX}, words) <= size_t{1} << 30;
+}
 
 StreamEntry::StreamEntry(std::string_view encoded)
     : id_{TakeVarint(&encoded), TakeVarint(&encoded)}, words_(TakeVarint(&encoded)), body_(encoded) {}
@@ -212,13 +214,17 @@ Entry* StreamOps::NewWith(std::string_view key, uint32_t access, ListTree* entri
 Entry* StreamOps::New(std::string_view key, uint32_t access) { return NewWith(key, access, ListTree::New()); }
 
 void StreamOps::Add(Entry* entry, StreamId id, std::span<const std::string_view> words) {
-  absl::FixedArray<char, kMostOnStack> encoded(RoomFor(words));
-  char* at = encoded.data();
+  const size_t size = EncodedSize(id, words);
+  CHECK_LE(size, UINT32_MAX) << "see StreamEntry::Fits";
+  char small[kMostOnStack];
+  char* at = small;
+  SharedBytes* const large = size > sizeof(small) ? SharedBytes::NewUnwritten(size, &at) : nullptr;
   for (const uint64_t number : {id.ms, id.sequence, uint64_t{words.size()}}) at = PutVarint(at, number);
   for (const std::string_view word : words) at = std::copy(word.begin(), word.end(), PutVarint(at, word.size()));
   Head head = OwnHead(*entry);
   DCHECK(id > head.counters.last_id && words.size() % 2 == 0);
-  head.entries->Insert(head.entries->size(), ListElement(std::string_view(encoded.data(), at)));
+  head.entries->Insert(head.entries->size(), large != nullptr ? ListElement(large) : ListElement({small, size}));
+  if (large != nullptr) SharedBytes::Drop(large);
   const StreamId before = std::exchange(head.counters.last_id, id);
   ++head.counters.entries_added;
   SetHead(entry, head);

@@ -13,9 +13,9 @@ void CopyOnce(std::string_view bytes, absl::FunctionRef<void(std::string_view)> 
   constexpr size_t kLeastReleased = size_t{8} << 20, kStep = size_t{1} << 20;
   if (bytes.size() < kLeastReleased) return copy(bytes);
   const auto page = static_cast<size_t>(sysconf(_SC_PAGESIZE));
-  const size_t unaligned = -reinterpret_cast<uintptr_t>(bytes.data()) % page;
-  copy(bytes.substr(0, unaligned));
-  for (size_t at = unaligned; at < bytes.size(); at += kStep) {
+  const size_t kept = kKeptByCopyOnce + -reinterpret_cast<uintptr_t>(bytes.data()) % page;
+  copy(bytes.substr(0, kept));
+  for (size_t at = kept; at < bytes.size(); at += kStep) {
     const std::string_view piece = bytes.substr(at, kStep);
     copy(piece);
     // A failure only leaves the pages resident.
@@ -26,6 +26,10 @@ void CopyOnce(std::string_view bytes, absl::FunctionRef<void(std::string_view)> 
 char* CopyOnce(std::string_view bytes, char* to) {
   CopyOnce(bytes, [&to](std::string_view piece) { to = std::ranges::copy(piece, to).out; });
   return to;
+}
+
+void Discard(std::string_view bytes) {
+  CopyOnce(bytes, [](std::string_view) {});
 }
 
 }  // namespace skein::storage

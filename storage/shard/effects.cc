@@ -7,6 +7,7 @@
 
 #include "glog/logging.h"
 #include "storage/keyspace/keyspace.h"
+#include "storage/log/copy_once.h"
 #include "storage/log/log.h"
 #include "storage/shard/decimal.h"
 #include "storage/shard/effect_listener.h"
@@ -22,24 +23,35 @@ uint16_t CommonSlot(const Key& a, const Key& b) { return a.slot == b.slot ? a.sl
 
 }  // namespace
 
-bool Shard::Append(uint32_t db, uint16_t slot, Verb verb, std::string_view event,
-                   std::initializer_list<std::string_view> words, std::span<const std::string_view> rest) {
+bool Shard::BeginEffect(uint32_t db, uint16_t slot, Verb verb, LoggedEffect::Words words, LoggedEffect::Words rest) {
   if (!slot_guard_.Allows(slot)) return false;
   ++changes_;
   if (reports_new_keys_) [[unlikely]]
     keys_before_effect_ = KeyCount(db);
   if (export_ != nullptr) [[unlikely]]
-    export_->OnEffect(*this, db, slot, verb, {words.begin(), words.size()}, rest);
-  for (const auto& listener : listeners_) listener->OnEffect(*this, db, verb, {words.begin(), words.size()}, rest);
+    export_->OnEffect(*this, db, slot, verb, words, rest);
+  for (const auto& listener : listeners_) listener->OnEffect(*this, db, verb, words, rest);
   if (applying_) highest_level_ = std::max(highest_level_, RowOf(verb).level);
-  if (log_ == nullptr || applying_) return true;
+  return true;
+}
+
+void Shard::LogEffect(uint32_t db, uint16_t slot, Verb verb, std::string_view event, LoggedEffect::Words words,
+                      LoggedEffect::Words rest, bool disposable) {
+  if (log_ == nullptr || applying_) return;
   const EffectRow& row = RowOf(verb);
   DCHECK_LE(row.level, level_) << row.name << " is not known to all of the group";
   const bool usual = event == row.event || level_ == 0;
   const uint8_t level = usual ? row.level : std::max<uint8_t>(row.level, 1);
   highest_level_ = std::max(highest_level_, level);
-  log_->AppendEffect(
-      db, slot, LoggedEffect(row.name, usual ? std::string_view() : event, {words.begin(), words.size()}, rest, level));
+  LoggedEffect effect(row.name, usual ? std::string_view() : event, words, rest, level);
+  effect.disposable = disposable && words.front().size() <= kKeptByCopyOnce;  // the key is still needed
+  log_->AppendEffect(db, slot, effect);
+}
+
+[[gnu::flatten]] bool Shard::Append(uint32_t db, uint16_t slot, Verb verb, std::string_view event,
+                                    std::initializer_list<std::string_view> words, LoggedEffect::Words rest) {
+  if (!BeginEffect(db, slot, verb, words, rest)) return false;
+  LogEffect(db, slot, verb, event, words, rest, /*disposable=*/false);
   return true;
 }
 
@@ -85,6 +97,16 @@ void Shard::SetString(uint32_t db, const Key& key, std::string_view value, UnixM
   PutText(db, key, value, expire_at, /*keep_expiry=*/false);
   Announce(db, key.slot, key.bytes, event, true);
   if (expire_at != kNoExpiry && event == "set") Announce(db, key.slot, key.bytes, "expire", true);
+}
+
+void Shard::RestoreString(uint32_t db, const Key& key, std::string_view value, UnixMillis expire_at, bool disposable) {
+  const Decimal expiry(expire_at);
+  const std::string_view all[] = {key.bytes, value, "PXAT", expiry.text()};
+  const LoggedEffect::Words words(all, expire_at == kNoExpiry ? 2 : 4);
+  if (!BeginEffect(db, key.slot, Verb::kSet, words)) return;
+  PutText(db, key, value, expire_at, /*keep_expiry=*/false);
+  LogEffect(db, key.slot, Verb::kSet, "restore", words, {}, disposable);
+  Announce(db, key.slot, key.bytes, "restore", true);
 }
 
 void Shard::SetComputedString(uint32_t db, const Key& key, size_t size, absl::FunctionRef<void(char*)> compute,

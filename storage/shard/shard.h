@@ -192,8 +192,11 @@ class Shard {
   void Copy(uint32_t db, const Key& from, uint32_t to_db, const Key& to);
   // "RESTORE key ms payload": the key holds the value of `value`, an entry of another type than a string, which this
   // takes, whatever it held before. `payload` is that value as DUMP writes it; empty: this writes it. 0 ms: no expiry.
+  // `disposable`: the log may read the payload with CopyOnce.
   void Restore(uint32_t db, const Key& key, Entry* value, UnixMillis expire_at, std::string_view event,
-               std::string_view payload = {});
+               std::string_view payload = {}, bool disposable = false);
+  // The same for a string, which is logged as by SetString.
+  void RestoreString(uint32_t db, const Key& key, std::string_view value, UnixMillis expire_at, bool disposable);
 
   // ---- Hashes. The key holds one, or is not there; it goes with its last field. `words` are no views of it.
   // "HSET key field value ...": sets them, without a time to go at. How many are new.
@@ -487,6 +490,11 @@ class Shard {
   // that the arguments may be views of what it frees. False: the slot guard refuses it, and nothing may change.
   [[nodiscard]] bool Append(uint32_t db, uint16_t slot, Verb verb, std::string_view event,
                             std::initializer_list<std::string_view> words, std::span<const std::string_view> rest = {});
+  // The two halves of Append: the second writes to the log, and may follow the change.
+  [[nodiscard]] bool BeginEffect(uint32_t db, uint16_t slot, Verb verb, LoggedEffect::Words words,
+                                 LoggedEffect::Words rest = {});
+  void LogEffect(uint32_t db, uint16_t slot, Verb verb, std::string_view event, LoggedEffect::Words words,
+                 LoggedEffect::Words rest, bool disposable);
   // Whether the log, a slot migration or a listener reads the arguments of Append.
   bool RecordsEffects() const { return export_ != nullptr || (log_ != nullptr && !applying_) || !listeners_.empty(); }
   void EndListenersRecord();

@@ -7,6 +7,8 @@
 #include <cstdint>
 #include <string_view>
 
+#include "storage/values/shared_bytes.h"
+
 namespace skein::storage {
 
 // What it shows stands elsewhere: in a list, or with the caller.
@@ -31,6 +33,8 @@ class ListElement {
   }
   // A text that is known to be no number.
   explicit ListElement(std::string_view text) : text_(text) {}
+  // The same, but a list may take a share instead of a copy.
+  explicit ListElement(SharedBytes* text) : text_(text->view()), is_shared_(true) {}
 
   bool is_number() const { return is_number_; }
   int64_t number() const { return number_; }
@@ -44,6 +48,8 @@ class ListElement {
   }
   // Of one that is no number.
   std::string_view text() const { return text_; }
+  // Null unless it was made from shared bytes.
+  SharedBytes* shared() const { return is_shared_ ? SharedBytes::OfView(text_) : nullptr; }
   bool operator==(const ListElement& other) const {
     return is_number_ == other.is_number_ && number_ == other.number_ && text_ == other.text_;
   }
@@ -54,7 +60,7 @@ class ListElement {
 
   std::string_view text_;
   int64_t number_ = 0;
-  bool is_number_ = false;
+  bool is_number_ = false, is_shared_ = false;
 };
 
 }  // namespace skein::storage

@@ -2,12 +2,9 @@
 #include "storage/values/packed_elements.h"
 
 #include <algorithm>
-#include <atomic>
-#include <cstdlib>
-#include <new>
 
 #include "glog/logging.h"
-#include "storage/base/memory.h"
+#include "storage/values/shared_bytes.h"
 
 namespace skein::storage {
 namespace {
@@ -17,19 +14,12 @@ constexpr size_t kMostInsideElement = 256;
 constexpr size_t kMostShort = 63;  // texts whose length stands in the first byte
 constexpr size_t kMostBack = 127;  // lengths that take one byte behind an element
 
-// A text in an allocation of its own. Never changed; who drops the last share frees it.
-struct OutsideElement {
-  std::atomic<uint32_t> owners;
-  uint32_t size;
-  char bytes[];
-
-  static size_t Allocated(size_t size) { return FootprintOf(sizeof(OutsideElement) + size); }
-  static OutsideElement* At(const char* element) {
-    OutsideElement* outside;
-    std::memcpy(static_cast<void*>(&outside), element + 1, sizeof(void*));
-    return outside;
-  }
-};
+// The text of an element that is stored outside.
+SharedBytes* OutsideText(const char* element) {
+  SharedBytes* text;
+  std::memcpy(static_cast<void*>(&text), element + 1, sizeof(void*));
+  return text;
+}
 
 template <typename T>
 T Load(const char* at) {
@@ -116,11 +106,9 @@ ListElement PackedElements::ReadOther(const char* at) {
       return ListElement::Of(int64_t{Load<int32_t>(at + 1)});
     case 0xf4:
       return ListElement::Of(Load<int64_t>(at + 1));
-    default: {
+    default:
       DCHECK_EQ(head, kApart);
-      const OutsideElement* const outside = OutsideElement::At(at);
-      return ListElement(std::string_view(outside->bytes, outside->size));
-    }
+      return ListElement(OutsideText(at)->view());
   }
 }
 
@@ -149,10 +137,12 @@ void PackedElements::Write(const ListElement& element, char* at) {
   }
   if (text.size() > kMostInsideElement) {
     CHECK_LE(text.size(), UINT32_MAX) << "an element of a list is too long";
-    auto* const outside = new (Allocate(sizeof(OutsideElement) + text.size())) OutsideElement;
-    outside->owners.store(1, std::memory_order_relaxed);
-    outside->size = static_cast<uint32_t>(text.size());
-    std::memcpy(outside->bytes, text.data(), text.size());
+    SharedBytes* outside = element.shared();
+    if (outside != nullptr) {
+      outside->Share();
+    } else {
+      outside = SharedBytes::New(text);
+    }
     *at = static_cast<char>(kApart);
     std::memcpy(at + 1, static_cast<const void*>(&outside), sizeof(void*));
     at[1 + sizeof(void*)] = static_cast<char>(1 + sizeof(void*));
@@ -168,9 +158,7 @@ void PackedElements::Write(const ListElement& element, char* at) {
 }
 
 void PackedElements::Drop(const char* at) {
-  if (static_cast<uint8_t>(*at) != kApart) return;
-  OutsideElement* const outside = OutsideElement::At(at);
-  if (outside->owners.fetch_sub(1, std::memory_order_acq_rel) == 1) std::free(outside);
+  if (static_cast<uint8_t>(*at) == kApart) SharedBytes::Drop(OutsideText(at));
 }
 
 // ---- Changing ------------------------------------------------------------------------------------------------------
@@ -289,7 +277,7 @@ uint32_t PackedElements::Middle() const {
 
 size_t PackedElements::BytesOutside(const ListElement& element) {
   const size_t size = element.text().size();
-  return size <= kMostInsideElement ? 0 : OutsideElement::Allocated(size);
+  return size <= kMostInsideElement ? 0 : SharedBytes::Allocated(size);
 }
 
 size_t PackedElements::OutsideBytes() const {
@@ -316,7 +304,7 @@ void PackedElements::ShareOutside() const {
   if (!has_outside()) return;
   const char* const end = at_ + Get(kEndAt);
   for (const char* at = at_ + Get(kBeginAt); at != end; at = Next(at)) {
-    if (static_cast<uint8_t>(*at) == kApart) OutsideElement::At(at)->owners.fetch_add(1, std::memory_order_relaxed);
+    if (static_cast<uint8_t>(*at) == kApart) OutsideText(at)->Share();
   }
 }
 
@@ -325,8 +313,7 @@ void PackedElements::RelocateOutside(Relocator* relocator) {
   const char* const end = at_ + Get(kEndAt);
   for (const char* at = at_ + Get(kBeginAt); at != end; at = Next(at)) {
     if (static_cast<uint8_t>(*at) != kApart) continue;
-    auto* outside = OutsideElement::At(at);
-    outside = relocator->RelocateOwned(outside, outside->owners);
+    const SharedBytes* const outside = OutsideText(at)->Relocate(relocator);
     std::memcpy(const_cast<char*>(at) + 1, static_cast<const void*>(&outside), sizeof(void*));
   }
 }

@@ -20,11 +20,21 @@ class SharedBytes {
  public:
   // One share in a copy of the two, one behind the other.
   static SharedBytes* New(std::string_view bytes, std::string_view more = {}) {
-    const size_t size = bytes.size() + more.size();
-    auto* const made = new (Allocate(sizeof(SharedBytes) + size)) SharedBytes(static_cast<uint32_t>(size));
-    if (!bytes.empty()) std::memcpy(made->bytes_, bytes.data(), bytes.size());
-    if (!more.empty()) std::memcpy(made->bytes_ + bytes.size(), more.data(), more.size());
+    char* data;
+    SharedBytes* const made = NewUnwritten(bytes.size() + more.size(), &data);
+    if (!bytes.empty()) std::memcpy(data, bytes.data(), bytes.size());
+    if (!more.empty()) std::memcpy(data + bytes.size(), more.data(), more.size());
     return made;
+  }
+  // One share in `size` bytes, which the caller writes to `*data` before anything reads them.
+  static SharedBytes* NewUnwritten(size_t size, char** data) {
+    auto* const made = new (Allocate(sizeof(SharedBytes) + size)) SharedBytes(static_cast<uint32_t>(size));
+    *data = made->bytes_;
+    return made;
+  }
+  // The object whose view() this is.
+  static SharedBytes* OfView(std::string_view view) {
+    return reinterpret_cast<SharedBytes*>(const_cast<char*>(view.data()) - offsetof(SharedBytes, bytes_));
   }
   void Share() { owners_.fetch_add(1, std::memory_order_relaxed); }
   static void Drop(SharedBytes* bytes) {

@@ -99,10 +99,9 @@ def test_atomic_migration_of_one_large_element(make_node: Make, command: tuple[s
         client.call(*command, random.Random(1).randbytes(SIZE))
     caught_up(source, source_replica)
     wanted = digest(source)
-    copies = 3 if command[0] == "XADD" else 2  # a stream entry is encoded before it is stored
     aof_buffer = SIZE if appendonly == "yes" else 0
-    with (growing_at_most(copies * SIZE + aof_buffer + CONSTANT, target=target),
-          growing_at_most(copies * SIZE + CONSTANT, source=source, target_replica=target_replica)):
+    with (growing_at_most(2 * SIZE + aof_buffer + CONSTANT, target=target),
+          growing_at_most(2 * SIZE + CONSTANT, source=source, target_replica=target_replica)):
         move(source, target, SLOT, SLOT)
         caught_up(target, target_replica)
     assert (digest(target), digest(target_replica)) == (wanted, wanted)
@@ -128,6 +127,20 @@ def test_migrate_sends_its_payload_without_another_copy(make_node: Make) -> None
     with growing_at_most(2 * size + CONSTANT, source=source), source.client(timeout=60) as client:
         assert client.call("MIGRATE", "127.0.0.1", target.port, KEY, 0, 60000, "REPLACE") == b"OK"
     assert target.call("GETRANGE", KEY, -100, -1) == value
+
+
+@pytest.mark.parametrize("kind", ["string", "list"])
+def test_migrate_takes_at_most_twice_the_value_on_the_target(make: Make, kind: str) -> None:
+    source, target = (make(auto_aof_rewrite_percentage=0).start() for _ in range(2))
+    size = store(source, kind)
+    source.call("PERSIST", KEY)  # MIGRATE sends a relative time, which would change the digest
+    wanted = digest(source)
+    with growing_at_most(2 * size + CONSTANT, target=target), source.client(timeout=60) as client:
+        assert client.call("MIGRATE", "127.0.0.1", target.port, KEY, 0, 60000) == b"OK"
+    assert digest(target) == wanted
+    if target.directives["appendonly"] == "yes":
+        target.kill()
+        assert digest(target.start()) == wanted
 
 
 @pytest.mark.parametrize("kind", ["string", "hash"])

@@ -13,6 +13,7 @@
 #include "node/commands/rows.h"
 #include "node/config/config.h"
 #include "storage/base/limits.h"
+#include "storage/log/copy_once.h"
 #include "storage/rdb/decoder.h"
 #include "storage/rdb/encoder.h"
 #include "storage/shard/effect_rows.h"
@@ -105,6 +106,20 @@ void RunDump(Call& call) {
       item, {.valkey = call.config->rdb_dialect == "valkey", .compress = call.config->rdbcompression}));
 }
 
+// Gives up the memory of a large payload on the way, so that the value is never held more than twice.
+void Store(Call& call, const Key& key, const RdbItem& item, storage::PayloadStorage* decoded, UnixMillis expire_at) {
+  const std::string_view payload = call.argv[3];
+  // The command logs read the start of each argument afterwards.
+  const bool disposable = call.disposable_argv && call.config->slowlog_entry_max_string_len <= storage::kKeptByCopyOnce;
+  // A replica may run an earlier release. Without a payload, the shard writes one in the oldest form.
+  const bool needed =
+      item.entry == nullptr ? item.string.data() != decoded->bytes.data() : storage::EveryReleaseReads(payload);
+  if (disposable && !needed) storage::Discard(payload);
+  if (item.entry == nullptr) return call.shard->RestoreString(call.caller.db, key, item.string, expire_at, disposable);
+  call.shard->Restore(call.caller.db, key, decoded->entry.release(), expire_at, "restore",
+                      needed ? payload : std::string_view(), disposable);
+}
+
 void RunRestore(Call& call) {
   Options o;
   if (!ParseOptions(call, &o)) return;
@@ -135,13 +150,7 @@ void RunRestore(Call& call) {
     call.shard->Delete(db, key, "del", /*lazy=*/true);
     return call.reply->Ok();
   }
-  if (item->entry == nullptr) {
-    call.shard->SetString(db, key, item->string, expire_at, "restore");
-  } else {
-    // A replica may run an earlier release. Without a payload, the shard writes one in the oldest form.
-    const std::string_view payload = storage::EveryReleaseReads(call.argv[3]) ? call.argv[3] : std::string_view();
-    call.shard->Restore(db, key, decoded.entry.release(), expire_at, "restore", payload);
-  }
+  Store(call, key, *item, &decoded, expire_at);
   const bool lfu = UsesLfu(*call.config);
   if (lfu ? o.frequency >= 0 : o.idle_seconds >= 0) {
     Entry* const entry = call.shard->Find(db, key, Touch::kNo);
