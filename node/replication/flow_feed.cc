@@ -110,8 +110,7 @@ absl::Status FlowFeed::WriteSnapshot(storage::SnapshotStream& stream, const std:
     if (std::exchange(first, false)) OpenFiles(begun.load()).IgnoreError();
     if (records_ != nullptr) records_->HoldNewFiles();
   };
-  // Only writes take the snapshot beyond its limit, and they wait at twice that.
-  const auto pressed = [&] { return stream.unread_bytes() >= job_.buffer_limit + job_.buffer_limit / 2; };
+  const auto pressed = [&] { return stream.writes_will_wait(); };
   SnapshotWriter writer({channel_, job_.timeout_ms, &cancelled_, job_.dir, job_.name, hold_files, pressed});
   absl::Status status = stream.Read([&](std::string_view bytes) {
     hold_files();

@@ -31,9 +31,8 @@ class FlowFeed {
     FlowSpill* spill = nullptr;  // if set, the records are all that it has or gets; it outlives the feed
     std::string head;            // is sent first
     int64_t timeout_ms = 60'000;
-    // Of a snapshot: where it waits for a slow replica, what the log calls that replica, and snapshot-buffer-limit.
+    // Of a snapshot: where it waits for a slow replica, and what the log calls that replica.
     std::string dir, name;
-    uint64_t buffer_limit = 0;
     // Where the snapshot has begun (the shard's thread). Not called once the feed is gone.
     std::function<void(storage::Lsn)> on_begin;
     // From the thread, as the last thing it does but for ending: up to where the replica has been told everything. An

@@ -3,7 +3,6 @@
 #include <memory>
 #include <string>
 
-#include "fmt/format.h"
 #include "glog/logging.h"
 #include "node/replication/flow_sender.h"
 #include "node/replication/loop_replication.h"
@@ -35,7 +34,7 @@ void FlowSender::KeepLimit() {
   over_soft_since_ = 0;
   if (has_aof) return LeaveToAof();
   if (spill_ == nullptr && (lent_ || !over)) return BeginSpill();
-  LOG(WARNING) << "replica " << flow_.addr << ", shard " << host_->index << ": closing, " << cursor_->lag()
+  LOG(WARNING) << Name() << ": closing, " << cursor_->lag()
                << " bytes wait for it (client-output-buffer-limit replica)";
   ++loop_->stats().output_limit_closes;
   Close("client-output-buffer-limit replica");
@@ -66,8 +65,7 @@ bool FlowSender::OverSyncLimit(bool has_aof) const {
 
 void FlowSender::LeaveToAof() {
   if (!rerun_ && (!lent_ || !feed_->extended())) {
-    LOG(INFO) << "replica " << flow_.addr << ", shard " << host_->index << ": " << cursor_->lag()
-              << " bytes wait for it; it goes on from the files";
+    LOG(INFO) << Name() << ": " << cursor_->lag() << " bytes wait for it; it goes on from the files";
   }
   if (online_ && !rerun_) BeginRerun();
   cursor_ = backlog()->Pin(backlog()->end());
@@ -75,12 +73,11 @@ void FlowSender::LeaveToAof() {
 }
 
 void FlowSender::BeginSpill() {
-  const std::string name = fmt::format("replica {}, shard {}", flow_.addr, host_->index);
-  LOG(INFO) << name << ": " << cursor_->lag() << " bytes wait for it; keeping them in a temporary file in "
+  LOG(INFO) << Name() << ": " << cursor_->lag() << " bytes wait for it; keeping them in a temporary file in "
             << loop_->config().dir << " until it has caught up";
   if (online_) BeginRerun();
   rerun_from_ = cursor_->lsn();
-  spill_ = std::make_unique<FlowSpill>(loop_->config().dir, name);
+  spill_ = std::make_unique<FlowSpill>(loop_->config().dir, Name());
   spill_->Take(cursor_.get());
 }
 

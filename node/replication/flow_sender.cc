@@ -69,7 +69,7 @@ FlowClient FlowSender::Client() const {
 // ---- From where -----------------------------------------------------------------------------------------------------
 
 void FlowSender::Refuse(std::string_view error) {
-  LOG(WARNING) << "replica " << flow_.addr << ", shard " << host_->index << ": refused: " << error;
+  LOG(WARNING) << Name() << ": refused: " << error;
   pending_ = "-" + std::string(error) + "\r\n";
   pending_sent_ = 0;
   const iovec piece{pending_.data(), pending_.size()};
@@ -127,8 +127,8 @@ void FlowSender::Start() {
   if (common == r.end && readable) return Continue(r.end);
   if (whole && r.end != 0) counts_->partial_refused.fetch_add(1, std::memory_order_relaxed);
   if (common == kNowhere || !readable) return FullSync();
-  LOG(INFO) << "replica " << flow_.addr << ", shard " << host_->index << ": its log parts from this one at LSN "
-            << common << "; it comes back without the " << r.end - common << " bytes that it has beyond";
+  LOG(INFO) << Name() << ": its log parts from this one at LSN " << common << "; it comes back without the "
+            << r.end - common << " bytes that it has beyond";
   LogsyncAnswer answer;
   answer.kind = LogsyncAnswer::Kind::kParted;
   answer.common = common;
@@ -169,8 +169,8 @@ void FlowSender::Continue(storage::Lsn from) {
   counts_->partial.fetch_add(1, std::memory_order_relaxed);
   cursor_ = backlog()->Pin(from);
   if (cursor_ != nullptr) {
-    LOG(INFO) << "replica " << flow_.addr << ", shard " << host_->index << ": partial resynchronization from LSN "
-              << from << ", " << cursor_->lag() << " bytes out of memory";
+    LOG(INFO) << Name() << ": partial resynchronization from LSN " << from << ", " << cursor_->lag()
+              << " bytes out of memory";
     pending_ = std::move(answer_);
     return GoOnline();
   }
@@ -181,7 +181,7 @@ void FlowSender::Continue(storage::Lsn from) {
 
 void FlowSender::FullSync() {
   counts_->full.fetch_add(1, std::memory_order_relaxed);
-  LOG(INFO) << "replica " << flow_.addr << ", shard " << host_->index << ": full synchronization ("
+  LOG(INFO) << Name() << ": full synchronization ("
             << (flow_.request.kind == LogsyncRequest::Kind::kWhole
                     ? "its log ends at LSN " + std::to_string(flow_.request.end)
                     : "it has none")
@@ -207,8 +207,7 @@ void FlowSender::Feed(bool records, storage::Lsn from, storage::Lsn to, std::str
   job.head = std::move(head);
   job.timeout_ms = int64_t{loop_->config().repl_timeout} * 1000;
   job.dir = loop_->config().dir;
-  job.name = "replica " + flow_.addr + ", shard " + std::to_string(host_->index);
-  job.buffer_limit = loop_->config().snapshot_buffer_limit;
+  job.name = Name();
   job.on_begin = [id = id_, loop = loop_](storage::Lsn lsn) {
     if (FlowSender* const sender = loop->FindSender(id)) sender->OnSnapshotBegun(lsn);
   };
@@ -219,6 +218,8 @@ void FlowSender::Feed(bool records, storage::Lsn from, storage::Lsn to, std::str
   };
   feed_ = std::make_unique<FlowFeed>(flow_.channel.get(), loop_->node().data().flows(), std::move(job));
 }
+
+std::string FlowSender::Name() const { return "replica " + flow_.addr + ", shard " + std::to_string(host_->index); }
 
 void FlowSender::OnSnapshotBegun(storage::Lsn lsn) {
   if (closed_) return;
@@ -238,8 +239,7 @@ void FlowSender::OnFed(absl::StatusOr<storage::Lsn> reached) {
   if (absl::IsNotFound(reached.status())) {
     // The handshake has been answered, and only another one can begin a snapshot.
     if (rerun_) return Close("the files no longer hold what it needs next");
-    LOG(INFO) << "replica " << flow_.addr << ", shard " << host_->index << ": the log does not reach back to LSN "
-              << from_ << ": " << reached.status().message();
+    LOG(INFO) << Name() << ": the log does not reach back to LSN " << from_ << ": " << reached.status().message();
     counts_->partial.fetch_sub(1, std::memory_order_relaxed);
     counts_->partial_refused.fetch_add(1, std::memory_order_relaxed);
     return FullSync();
@@ -247,8 +247,7 @@ void FlowSender::OnFed(absl::StatusOr<storage::Lsn> reached) {
   if (!reached.ok()) return Close(TextOf(reached.status()));
   if (host_->log() != log_) return Close(kSwitched);
   if (from_ != 0 && !rerun_) {
-    LOG(INFO) << "replica " << flow_.addr << ", shard " << host_->index << ": partial resynchronization from LSN "
-              << from_ << ", out of the files up to " << *reached;
+    LOG(INFO) << Name() << ": partial resynchronization from LSN " << from_ << ", out of the files up to " << *reached;
   }
   if (backlog() == nullptr) return Close("the log keeps no backlog any more");
   if (spill_ != nullptr && !spill_->exhausted()) {
@@ -418,7 +417,7 @@ void FlowSender::Close(std::string_view why) {
   if (quorum_.has_value()) quorum_->SetConnected(false);
   quorum_.reset();
   if (!why.empty()) {
-    LOG(WARNING) << "replica " << flow_.addr << ", shard " << host_->index << ": connection closed: " << why;
+    LOG(WARNING) << Name() << ": connection closed: " << why;
   }
   seat_ = AckBoard::Seat();
   flow_.admission = Admission();

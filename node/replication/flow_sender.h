@@ -119,6 +119,8 @@ class FlowSender {
   bool OnFrame(const Frame& frame);
   void OnEnd(std::string_view why);
   void GiveUpSeat();
+  // What the log calls the replica.
+  std::string Name() const;
   // ---- flow_lag.cc
   // If it pins too much of the backlog, it goes on from the AOF or a spill, or closes.
   void KeepLimit();

@@ -55,7 +55,9 @@ class SnapshotStream {
 
   // For INFO. Any thread.
   uint64_t keys() const { return keys_.load(std::memory_order_relaxed); }
-  uint64_t unread_bytes() const { return budget_->bytes(); }
+  // Whether writes will soon have to wait for the reader. Only they take the snapshot beyond its limit, and they wait
+  // at twice that. Any thread.
+  bool writes_will_wait() const { return budget_->bytes() >= budget_->limit() + budget_->limit() / 2; }
 
  private:
   // What the snapshot's beginning knows besides; written before the queue tells of it.
