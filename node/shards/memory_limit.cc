@@ -12,7 +12,7 @@ namespace {
 constexpr int64_t kMostNanos = 500'000;
 constexpr uint64_t kStepKeys = 16;
 // What is made beyond the need, so that not every write has to make some.
-constexpr uint64_t kSpare = 4096;
+constexpr uint64_t kSpare = 4096, kSmallQuota = 4 * kSpare;
 // The part of the limit that is "near" it, and the most by which all shards together grow before somebody looks again.
 constexpr uint64_t kNear = 8, kUnseen = 64;
 
@@ -116,7 +116,10 @@ bool MemoryLimit::MakeRoom(ShardHost& host) {
   }
   BeginRound();
   const uint64_t quota = use.quota.load(std::memory_order_acquire);
-  if (state.evicted < quota && spent_nanos_ < kMostNanos) state.evicted += Evict(host, quota - state.evicted);
+  // A small quota is what the last few writes have added. Putting it off would only make the next pause longer.
+  if (state.evicted < quota && (spent_nanos_ < kMostNanos || quota <= kSmallQuota)) {
+    state.evicted += Evict(host, quota - state.evicted);
+  }
   if (quota != 0 && (state.evicted >= quota || !use.may_evict.load(std::memory_order_relaxed))) {
     LeaveRound(host);
     BeginRound();

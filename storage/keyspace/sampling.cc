@@ -17,8 +17,11 @@ void Database::RandomTables(uint64_t r, std::span<const Table*> tables) const {
       rank -= ref->keys;
       before += ref->keys;
     }
-    const Table* table = ref->page->tables;
-    while (rank >= table->size()) rank -= table++->size();
+    // From the nearer end of the page.
+    const bool forward = rank < ref->keys / 2;
+    const Table* table = ref->page->tables + (forward ? 0 : kPageSlots - 1);
+    if (!forward) rank = ref->keys - 1 - rank;
+    for (; rank >= table->size(); table += forward ? 1 : -1) rank -= table->size();
     tables[i] = table;
   }
 }
