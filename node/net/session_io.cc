@@ -29,6 +29,8 @@ constexpr size_t kSmallRecord = size_t{4} << 10;
 constexpr size_t kMostAwaited = size_t{1} << 20;
 // Bytes encrypted for one session before others have their turn.
 constexpr size_t kSecureSendSlice = size_t{256} << 10;
+// The same for large values that are sent without encryption.
+constexpr size_t kSendSlice = size_t{512} << 10;
 
 std::unique_ptr<char[]> NewReadBuffer() { return std::make_unique_for_overwrite<char[]>(kSmallRemainder + kReadSize); }
 
@@ -375,7 +377,7 @@ std::string_view SessionIo::BytesToBatch(ClientSession& s) {
 void SessionIo::Send(ClientSession& s) {
   const std::string_view bytes = s.Outgoing();
   if (bytes.empty()) return;
-  if (!s.references.empty()) return Sent(s, bytes.size(), SendGathered(s, bytes.size()));
+  if (!s.references.empty()) return Sent(s, bytes.size(), SendGathered(s, std::min(bytes.size(), kSendSlice)));
   Sent(s, bytes.size(),
        s.tls == nullptr ? OrErrno(send(s.fd, bytes.data(), bytes.size(), MSG_NOSIGNAL))
                         : s.tls->stream->Write(bytes.data(), std::min(bytes.size(), kSecureSendSlice)));
