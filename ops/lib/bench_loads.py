@@ -6,6 +6,7 @@ import csv
 import dataclasses
 import io
 import os
+import random
 import re
 import statistics
 import subprocess
@@ -145,8 +146,10 @@ def measure(load: Load, layout: str, options: argparse.Namespace) -> Row:
             one_run(load, server, load.arguments.replace("-t get", "-t set"),
                     load.requests if "maxmemory" in load.directives else requests)
         runs: dict[str, list[Row]] = {server.name: [] for server in some}
+        order = random.Random(1)
         for _ in range(options.pairs):
-            for server in some:
+            # A server goes on syncing and freeing memory after its run, which must not always affect the same one.
+            for server in order.sample(some, len(some)):
                 runs[server.name].append(without_handshakes(load, server, requests))
     bare = [run["cpu_us_per_op"] for run in runs.pop("bare", [])]
     return {"bare_cpu_us_per_op": statistics.median(bare) if bare else None,
