@@ -170,7 +170,7 @@ Entry* ListOps::InsertElement(Entry* entry, uint64_t index, const ListElement& e
     if (PackedElements(Value(entry)).Insert(static_cast<uint32_t>(index), element)) return entry;
     entry = MakeRoom(entry, PackedElements::SizeOf(element));
   }
-  OwnTree(entry)->Insert(index, element);
+  OwnTree(entry)->Insert(index, element, ListTree::Leaves::kLarge);
   return entry;
 }
 

@@ -17,6 +17,9 @@ namespace {
 constexpr size_t kListLeafRoom = 1016;
 constexpr size_t kListJoinUpTo = kListLeafRoom * 3 / 4;
 constexpr size_t kSmallestRoom = 120;
+// A large leaf takes 7 KiB. The allocator keeps four of those in a slab, so its own overhead is small too.
+constexpr size_t kLargeLeafRoom = 7160;
+constexpr uint64_t kLargeLeavesFrom = 1 << 20;
 
 }  // namespace
 
@@ -238,7 +241,7 @@ void ListTree::Add(const Path& path, const Sum& change) {
   sum_ += change;
 }
 
-void ListTree::Insert(uint64_t index, const ListElement& element) {
+void ListTree::Insert(uint64_t index, const ListElement& element, Leaves leaves) {
   DCHECK_LE(index, size());
   while (true) {
     // Behind the one before it, so that what comes at an end stands in the leaf that is there.
@@ -249,7 +252,9 @@ void ListTree::Insert(uint64_t index, const ListElement& element) {
     const size_t bytes = PackedElements::SizeOf(element);
     if ((index == 0 || index == size()) && PackedElements::RoomFor(piece.bytes() + bytes) > kListLeafRoom) {
       // A list that grows at an end has full leaves behind it. The last one of a small list is small.
-      const uint64_t room = std::clamp<uint64_t>(sum_.memory / 8, kSmallestRoom, kListLeafRoom);
+      const bool large = leaves == Leaves::kLarge && sum_.listpack >= kLargeLeavesFrom;
+      const uint64_t room =
+          large ? kLargeLeafRoom : std::clamp<uint64_t>(sum_.memory / 8, kSmallestRoom, kListLeafRoom);
       Leaf* const leaf = Nodes::NewLeaf(std::max<size_t>(room, PackedElements::RoomFor(bytes)));
       leaf->piece().Insert(0, element);
       return InsertBeside(path, path.depth, behind, leaf);

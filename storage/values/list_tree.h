@@ -1,7 +1,7 @@
 // A large list: a tree of packed elements in their order.
 //
-// A leaf is a piece of about a kilobyte; inner nodes know for each child how many elements are below it. So the n-th
-// element is found in logarithmic time, and so are the places where a range is cut out.
+// A leaf is a piece of a few kilobytes at most; inner nodes know for each child how many elements are below it. So the
+// n-th element is found in logarithmic time, and so are the places where a range is cut out.
 //
 // Trees are shared, not copied: a snapshot, a copy or a migration takes a share, which costs nothing. Whoever changes a
 // tree that others read as well replaces the nodes on its way, once each (storage/values/shared_nodes.h).
@@ -66,8 +66,10 @@ class ListTree {
   void ForEachBackwards(uint64_t first, uint64_t last, Visit fn) const;
 
   // ---- Changing. `element` is no part of this tree.
+  // kLarge: a tree of more than a megabyte grows by larger leaves, which take less memory and longer to search.
+  enum class Leaves : uint8_t { kSmall, kLarge };
   // It will stand at this index, <= size().
-  void Insert(uint64_t index, const ListElement& element);
+  void Insert(uint64_t index, const ListElement& element, Leaves leaves = Leaves::kSmall);
   void Set(uint64_t index, const ListElement& element);
   void Erase(uint64_t index);
   // Takes out the elements [first, last). Returns what is to be freed for it, with one owner, which holds nothing that

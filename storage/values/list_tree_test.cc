@@ -45,6 +45,12 @@ TEST(ListTree, HoldsWhatADequeHoldsAndItsSharesStayAsTheyWere) {
     const auto below = [&](size_t n) { return static_cast<size_t>(random() % n); };
     ListTree* tree = ListTree::New();
     Model model;
+    // The last seed starts with enough for large leaves.
+    const auto leaves = seed == 3 ? ListTree::Leaves::kLarge : ListTree::Leaves::kSmall;
+    while (seed == 3 && tree->listpack_bytes() < 3'000'000) {
+      model.emplace_back(200 + below(50), static_cast<char>('a' + below(26)));
+      tree->Insert(tree->size(), ListElement::Of(model.back()), leaves);
+    }
     std::vector<std::pair<ListTree*, Model>> held;
     for (int step = 0; step < 60000; ++step) {
       const bool grows = step / 15000 % 2 == 0;
@@ -56,7 +62,7 @@ TEST(ListTree, HoldsWhatADequeHoldsAndItsSharesStayAsTheyWere) {
       const auto at = model.begin() + static_cast<ptrdiff_t>(index);
       tree = ListTree::Own(tree);
       if (below(10) < (grows ? 7 : 2)) {
-        tree->Insert(index, ListElement::Of(text));
+        tree->Insert(index, ListElement::Of(text), leaves);
         model.insert(at, text);
       } else if (below(500) == 0) {
         const size_t last = std::min(model.size(), index + below(grows ? 500 : 3000));
@@ -243,6 +249,26 @@ TEST(ListTree, TakesTwentyBytesAnElementAtWhicheverEndItGrows) {
     EXPECT_LT(static_cast<double>(tree->bytes()) / static_cast<double>(kElements), 19.5);
     ListTree::Drop(tree);
   }
+}
+
+TEST(ListTree, LargeLeavesAddLittleToTheElements) {
+  ListTree* tree = ListTree::New();
+  constexpr uint64_t kElements = 400'000;
+  const ListElement element = ListElement::Of("sixteen bytes ..");
+  for (uint64_t i = 0; i < kElements; ++i) tree->Insert(i % 2 * i, element, ListTree::Leaves::kLarge);
+  EXPECT_LT(static_cast<double>(tree->bytes()) / static_cast<double>(kElements), 18.5);
+  ListTree::Drop(tree);
+}
+
+TEST(ListTree, SharesALongTextInsteadOfCopyingIt) {
+  ListTree* tree = ListTree::New();
+  const std::string text(2000, 'x');
+  SharedBytes* const shared = SharedBytes::New(text);
+  tree->Insert(0, ListElement(shared));
+  EXPECT_EQ(tree->At(0).text().data(), shared->view().data());
+  SharedBytes::Drop(shared);
+  EXPECT_EQ(tree->At(0).text(), text);
+  ListTree::Drop(tree);
 }
 
 }  // namespace
