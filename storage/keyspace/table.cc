@@ -7,6 +7,7 @@
 #include "glog/logging.h"
 #include "storage/base/memory.h"
 #include "storage/base/prefetch.h"
+#include "storage/base/same_bytes.h"
 
 namespace skein::storage {
 namespace {
@@ -95,7 +96,7 @@ Table::Position Table::Find(uint64_t hash, std::string_view key) const {
     for (uint32_t matches = b->Matches(tag); matches != 0; matches &= matches - 1) {
       uint64_t& word = b->words[std::countr_zero(matches)];
       if (word == 0) return {};
-      if (Bucket::EntryOf(word)->key() == key) return {head, &word};
+      if (SameBytes(Bucket::EntryOf(word)->key(), key)) return {head, &word};
     }
     b = b->next();
   } while (b != nullptr);

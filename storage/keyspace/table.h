@@ -14,6 +14,10 @@
 #ifndef SKEIN_STORAGE_KEYSPACE_TABLE_H_
 #define SKEIN_STORAGE_KEYSPACE_TABLE_H_
 
+#ifdef __SSE2__
+#include <emmintrin.h>
+#endif
+
 #include <bit>
 #include <cstddef>
 #include <cstdint>
@@ -67,10 +71,21 @@ struct alignas(64) Bucket {
   // Bit i is set if word i has this tag, or is empty and the tag is 0. A search with branches would be mispredicted
   // for most keys.
   uint32_t Matches(uint64_t tag) const {
+#ifdef __SSE2__
+    const auto four = [&](size_t first) {
+      const auto* const at = reinterpret_cast<const float*>(this) + 2 * first;
+      const __m128 upper_halves = _mm_shuffle_ps(_mm_load_ps(at), _mm_load_ps(at + 4), _MM_SHUFFLE(3, 1, 3, 1));
+      const __m128i tags = _mm_srli_epi32(_mm_castps_si128(upper_halves), 16);
+      const __m128i equal = _mm_cmpeq_epi32(tags, _mm_set1_epi32(static_cast<int>(tag >> 48)));
+      return static_cast<uint32_t>(_mm_movemask_ps(_mm_castsi128_ps(equal)));
+    };
+    return (four(0) | four(4) << 4) & ((1u << kEntries) - 1);  // the eighth word is the link
+#else
     uint32_t matches = 0;
 #pragma GCC unroll 7
     for (uint32_t i = 0; i < kEntries; ++i) matches |= uint32_t{words[i] >> 48 == tag >> 48} << i;
     return matches;
+#endif
   }
   void set_next(Bucket* b) { link = (link & ~kPointerMask) | reinterpret_cast<uint64_t>(b); }
   // Of the chain that starts here.

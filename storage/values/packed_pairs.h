@@ -24,6 +24,7 @@
 
 #include "storage/base/prefetch.h"
 #include "storage/base/relocator.h"
+#include "storage/base/same_bytes.h"
 #include "storage/base/types.h"
 
 namespace skein::storage {
@@ -180,9 +181,8 @@ class PackedPairs {
   static bool HasField(const char* pair, std::string_view field) {
     const auto head = static_cast<uint8_t>(*pair);
     if ((head & kLong) == 0) [[likely]] {
-      return (head & kShortField) == field.size() &&
-             std::memcmp(pair + kShortHead + ((head & kTimed) != 0 ? sizeof(UnixMillis) : 0), field.data(),
-                         field.size()) == 0;
+      const char* const text = pair + kShortHead + ((head & kTimed) != 0 ? sizeof(UnixMillis) : 0);
+      return SameBytes({text, static_cast<size_t>(head & kShortField)}, field);
     }
     return Read(pair).field == field;
   }

@@ -24,6 +24,7 @@
 #include <cstring>
 #include <string_view>
 
+#include "storage/base/same_bytes.h"
 #include "storage/values/lengths.h"
 #include "storage/values/shared_bytes.h"
 #include "storage/values/tags.h"
@@ -89,7 +90,7 @@ class SortedBlock {
   // ---- Reading
   // The place of the member; -1: it is not here.
   int Find(std::string_view member, uint8_t tag) const {
-    return FindTagged(tag, [&](uint32_t place) { return MemberAt(place) == member; });
+    return FindTagged(tag, [&](uint32_t place) { return SameBytes(MemberAt(place), member); });
   }
   // The first place with this tag that `matches`; -1: none does.
   template <typename F>
