@@ -18,6 +18,9 @@ using Node = std::span<const StreamEntry>;
 
 class ListpackBuilder {
  public:
+  // Reserves room for about `bytes`, because growing would copy a large entry.
+  explicit ListpackBuilder(size_t bytes) { bytes_.reserve(bytes + bytes / 8 + kNodeBytes); }
+
   // Differences of ids wrap around: the upper half of the range is read as negative.
   void Number(uint64_t bits) {
     const size_t begin = bytes_.size();
@@ -113,7 +116,7 @@ void WriteNode(Node node, CompressionLuck* luck, RdbWriter* writer) {
   writer->String({key, sizeof(key)}, nullptr);
   std::vector<std::string_view> fields;
   node.front().ForEachPair([&](std::string_view field, std::string_view) { fields.push_back(field); });
-  ListpackBuilder list;
+  ListpackBuilder list(node.front().bytes());
   list.Number(node.size());
   list.Number(0);  // deleted entries
   list.Number(fields.size());

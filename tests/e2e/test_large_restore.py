@@ -31,7 +31,8 @@ def test_every_form_reaches_the_replica_and_the_aof(make_alone: Make, command: s
     long_key = RANDOM[:9 * MIB]
     twice = "for _, key in ipairs(KEYS) do redis.call('RESTORE', key, 0, ARGV[1]) end return ARGV[1]"
     with primary.client(timeout=60) as client:
-        assert client.pipeline([("RESTORE", "plain", 0, payload), ("RESTORE", "expiring", 10**8, payload, "IDLETIME", 9),
+        assert client.pipeline([("RESTORE", "plain", 0, payload),
+                                ("RESTORE", "expiring", 10**8, payload, "IDLETIME", 9),
                                 ("RESTORE", long_key, 0, payload), ("ECHO", "next")]) == [b"OK"] * 3 + [b"next"]
         assert client.pipeline([("MULTI",), ("RESTORE", "queued", 0, payload), ("EXEC",)])[-1] == [b"OK"]
         assert client.call("EVAL", twice, 2, "first", "second", payload) == payload
