@@ -174,6 +174,9 @@ ShardDone Executor::AdmitWithChecks(const ShardWork& work, ShardHost& host, Repl
   if (absl::IsUnavailable(room) && work.spec->scope == Scope::kAllShards && !host.state().frozen)
     room = absl::OkStatus();
   if (absl::IsUnavailable(room)) return {WorkResult::kNoRoom};
+  if (room.ok() && (flags & (kFlagDenyOom | kFlagMayReplicate)) != 0 && memory_->HoldsWrites(host)) {
+    return {WorkResult::kNoRoom};
+  }
   // A script that may turn out to write is refused when it does.
   if ((flags & kFlagWrite) == 0) room = absl::OkStatus();
   if (room.ok() && (flags & kFlagDenyOom) != 0 && !memory_->HasRoom(host)) {

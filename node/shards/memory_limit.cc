@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "node/util/random.h"
 #include "storage/log/backlog.h"
 
 namespace skein::node {
@@ -15,8 +16,19 @@ constexpr uint64_t kStepKeys = 16;
 constexpr uint64_t kSpare = 4096, kSmallQuota = 4 * kSpare;
 // The part of the limit that is "near" it, and the most by which all shards together grow before somebody looks again.
 constexpr uint64_t kNear = 8, kUnseen = 64;
+// The quota of a round in which shards only sample their keys.
+constexpr uint64_t kOnlySurvey = 1;
+constexpr uint64_t kRetryMs = 1;
 
 bool InRound(ShardHost* host) { return host->memory().quota.load(std::memory_order_acquire) != 0; }
+bool MayEvict(ShardHost* host) { return host->memory().may_evict.load(std::memory_order_relaxed); }
+
+// Identifies the scale of the scores. 0: nothing is evicted.
+uint32_t PolicyOf(const Config& config) {
+  const storage::EvictionRule rule = config.eviction_rule();
+  if (config.maxmemory == 0 || rule.first == storage::EvictionRule::First::kNone) return 0;
+  return static_cast<uint32_t>(rule.first) * 2 + (rule.only_expiring ? 1 : 0);
+}
 
 }  // namespace
 
@@ -43,19 +55,10 @@ uint64_t MemoryLimit::UsedByAll() const {
   return used;
 }
 
-uint64_t MemoryLimit::EvictableByAll() const {
-  uint64_t bytes = 0;
-  for (ShardHost* host : shards_.hosts()) {
-    const ShardHost::MemoryUse& use = host->memory();
-    if (use.may_evict.load(std::memory_order_relaxed)) bytes += use.used.load(std::memory_order_relaxed);
-  }
-  return bytes;
-}
-
 bool MemoryLimit::Exhausted() const {
   const Config& config = loop_->config();
   if (config.maxmemory == 0 || UsedByAll() <= config.maxmemory) return false;
-  return config.eviction_rule().first == storage::EvictionRule::First::kNone || EvictableByAll() == 0;
+  return PolicyOf(config) == 0 || std::ranges::none_of(shards_.hosts(), MayEvict);
 }
 
 void MemoryLimit::Tend(ShardHost& host) {
@@ -67,7 +70,10 @@ void MemoryLimit::Tend(ShardHost& host) {
 }
 
 void MemoryLimit::Tick() {
-  for (ShardHost* host : home_->hosts()) Tend(*host);
+  for (ShardHost* host : home_->hosts()) {
+    if (const ShardGuard guard(locks_, host); guard && !loop_->paused()) RenewSurvey(*host);
+    Tend(*host);
+  }
   if (loop_->index() == 0) TimeExcess();
 }
 
@@ -82,9 +88,20 @@ void MemoryLimit::TimeExcess() {
   stats.over_maxmemory_now_ms = over ? stats.over_maxmemory_now_ms + elapsed : 0;
 }
 
+void MemoryLimit::WakeFor(ShardHost& host) {
+  // Waking a loop costs more than evicting a few keys in its place.
+  if (host.memory().quota.load(std::memory_order_relaxed) <= kSmallQuota) {
+    has_small_quotas_ = true;
+  } else {
+    loop_->WakeLater(LoopBit(host.home));
+  }
+}
+
 void MemoryLimit::OnTurn() {
-  for (ShardHost* host : home_->hosts()) {
-    if (InRound(host)) Tend(*host);
+  for (ShardHost* host : std::exchange(has_small_quotas_, false) ? shards_.hosts() : home_->hosts()) {
+    if (!InRound(host)) continue;
+    Tend(*host);
+    if (InRound(host) && host->home != loop_->index()) loop_->WakeLater(LoopBit(host->home));
   }
   spent_nanos_ = 0;
 }
@@ -98,34 +115,53 @@ bool MemoryLimit::MakeRoom(ShardHost& host) {
   const uint64_t before = std::exchange(state.entry_bytes, host.shard()->entry_bytes());
   state.room_until = state.entry_bytes + limit / kUnseen / shards_.count();
   const bool fits = used <= limit || limit == 0;
-  if (fits || loop_->config().eviction_rule().first == storage::EvictionRule::First::kNone) {
+  const uint32_t policy = PolicyOf(loop_->config());
+  if (fits || policy == 0) {
+    state.unpaid = 0;
     LeaveRound(host);
     return fits;
   }
+  if (!MayEvict(&host) || use.surveyed_for.load(std::memory_order_relaxed) != policy) Survey(host);
   // The snapshot or the log has no room for deletions. Writes wait for that too, and must not fail meanwhile.
   if (absl::IsUnavailable(host.shard()->MayEvict())) {
     LeaveRound(host);
     return true;
   }
-  if (!use.may_evict.load(std::memory_order_relaxed)) {
-    state.evicted += Evict(host, 1);  // there may be candidates again
-  } else if (state.entry_bytes > before && used - limit > limit / kUnseen) {
-    // The rounds are behind: writes make room for themselves, so that they cannot outrun eviction.
-    const uint64_t grown = std::min(state.entry_bytes - before, used - limit);
-    state.evicted += std::max(Evict(host, grown), grown) - grown;
-  }
+  const uint64_t grown = state.entry_bytes - std::min(before, state.entry_bytes);
   BeginRound();
+  PayForGrowth(host, grown, used - limit);
   const uint64_t quota = use.quota.load(std::memory_order_acquire);
+  bool finished = quota == kOnlySurvey || !MayEvict(&host);
   // A small quota is what the last few writes have added. Putting it off would only make the next pause longer.
-  if (state.evicted < quota && (spent_nanos_ < kMostNanos || quota <= kSmallQuota)) {
-    state.evicted += Evict(host, quota - state.evicted);
+  if (!finished && state.evicted < quota && (spent_nanos_ < kMostNanos || quota <= kSmallQuota)) {
+    const storage::Shard::Evicted gone = Evict(host, quota - state.evicted);
+    state.evicted += gone.bytes;
+    finished = gone.spared || !gone.more;
   }
-  if (quota != 0 && (state.evicted >= quota || !use.may_evict.load(std::memory_order_relaxed))) {
+  if (quota != 0 && (finished || state.evicted >= quota)) {
     LeaveRound(host);
     BeginRound();
   }
-  if (InRound(&host)) loop_->WakeLater(LoopBit(host.home));
-  return !Exhausted();
+  if (InRound(&host)) WakeFor(host);
+  if (!Exhausted()) return true;
+  state.unpaid = 0;
+  return false;
+}
+
+void MemoryLimit::PayForGrowth(ShardHost& host, uint64_t grown, uint64_t excess) {
+  ShardHost::State& state = host.state();
+  state.unpaid = excess > loop_->config().maxmemory / kUnseen ? std::min(state.unpaid + grown, excess) : 0;
+  if (state.unpaid == 0 || !MayEvict(&host) || (grown == 0 && spent_nanos_ >= kMostNanos)) return;
+  const uint64_t freed = Evict(host, state.unpaid).bytes, paid = std::min(freed, state.unpaid);
+  state.unpaid -= paid;
+  state.evicted += freed - paid;
+}
+
+bool MemoryLimit::HoldsWrites(ShardHost& host) {
+  const auto overdrawn = [&] { return host.state().unpaid > loop_->config().maxmemory / kUnseen / shards_.count(); };
+  if (!overdrawn() || !MakeRoom(host) || !overdrawn()) return false;
+  if (!retry_.active()) retry_.Start(kRetryMs);
+  return true;
 }
 
 void MemoryLimit::BeginRound() {
@@ -137,18 +173,36 @@ void MemoryLimit::BeginRound() {
 }
 
 void MemoryLimit::DivideExcess() {
-  const uint64_t limit = loop_->config().maxmemory, used = UsedByAll(), evictable = EvictableByAll();
-  if (used <= limit || evictable == 0) return;
-  const uint64_t bytes = used - limit + std::min(kSpare, limit / 1024);
-  const double fraction = std::min(1.0, static_cast<double>(bytes) / static_cast<double>(evictable));
+  const uint64_t limit = loop_->config().maxmemory, used = UsedByAll();
+  if (used <= limit) return;
+  const auto assign = [this](ShardHost& host, uint64_t quota) {
+    host.memory().quota.store(quota, std::memory_order_release);
+    WakeFor(host);
+  };
+  bool surveyed = true;
+  uint64_t keys = 0, bytes = 0;
+  surveys_.assign(shards_.count(), {});
   for (ShardHost* host : shards_.hosts()) {
-    ShardHost::MemoryUse& use = host->memory();
-    const uint64_t own = use.used.load(std::memory_order_relaxed);
-    if (own == 0) continue;
-    // A shard that had no candidate only looks again.
-    const uint64_t held = use.may_evict.load(std::memory_order_relaxed) ? own : 0;
-    use.quota.store(static_cast<uint64_t>(fraction * static_cast<double>(held)) + 1, std::memory_order_release);
-    if (!locks_->Holds(*host)) loop_->WakeLater(LoopBit(host->home));
+    const ShardHost::MemoryUse& use = host->memory();
+    if (use.surveyed_for.load(std::memory_order_acquire) != PolicyOf(loop_->config())) {
+      surveyed = false;
+      assign(*host, kOnlySurvey);
+    } else if (MayEvict(host)) {
+      storage::EvictionSurvey& survey = surveys_[host->index];
+      keys += survey.keys = use.keys.load(std::memory_order_relaxed);
+      bytes += use.used.load(std::memory_order_relaxed);
+      for (size_t i = 0; i < survey.scores.size(); ++i)
+        survey.scores[i] = use.scores[i].load(std::memory_order_relaxed);
+    }
+  }
+  if (!surveyed) return shards_.eviction_floor().store(storage::kAboveEveryScore, std::memory_order_relaxed);
+  if (keys == 0) return;
+  constexpr uint64_t kChances = uint64_t{1} << 32;
+  const double chance = static_cast<double>(RandomBelow(kChances)) / kChances;
+  plan_.Make(surveys_, used - limit + std::min(kSpare * shards_.count(), limit / 1024), bytes / keys, chance);
+  shards_.eviction_floor().store(plan_.floor(), std::memory_order_relaxed);
+  for (ShardHost* host : shards_.hosts()) {
+    if (const uint64_t share = plan_.share(host->index); share != 0) assign(*host, kOnlySurvey + share);
   }
 }
 
@@ -160,31 +214,59 @@ void MemoryLimit::LeaveRound(ShardHost& host) {
   evicted = std::min(std::max(evicted, quota) - quota, loop_->config().maxmemory / kUnseen);
 }
 
-uint64_t MemoryLimit::Evict(ShardHost& host, uint64_t bytes) {
+void MemoryLimit::RenewSurvey(ShardHost& host) {
+  if (shards_.short_of_memory() && PolicyOf(loop_->config()) != 0) return Survey(host);
+  // The keys may be others by the time that memory is short.
+  host.memory().surveyed_for.store(0, std::memory_order_relaxed);
+  host.memory().may_evict.store(true, std::memory_order_relaxed);
+}
+
+void MemoryLimit::Survey(ShardHost& host) {
+  storage::Shard& shard = *host.shard();
+  const absl::Status allowed = shard.MayEvict();
+  if (!shard.decides_expiry() || (!allowed.ok() && !absl::IsUnavailable(allowed))) return PublishSurvey(host, false);
+  shard.Begin(loop_->now_unix_ms(), /*admitted=*/false);
+  const bool more = shard.EvictSome(loop_->config().eviction_rule(), 1, 1, storage::kAboveEveryScore).more;
+  shard.End();
+  PublishSurvey(host, more);
+}
+
+void MemoryLimit::PublishSurvey(ShardHost& host, bool may_evict) {
+  ShardHost::MemoryUse& use = host.memory();
+  // A single shard is compared with no other, and equal scores put the floor at 0.
+  const storage::EvictionSurvey survey =
+      shards_.count() == 1 ? storage::EvictionSurvey{.keys = 1} : host.shard()->eviction_survey();
+  use.keys.store(survey.keys, std::memory_order_relaxed);
+  for (size_t i = 0; i < survey.scores.size(); ++i) use.scores[i].store(survey.scores[i], std::memory_order_relaxed);
+  use.may_evict.store(may_evict, std::memory_order_relaxed);
+  use.surveyed_for.store(PolicyOf(loop_->config()), std::memory_order_release);
+}
+
+storage::Shard::Evicted MemoryLimit::Evict(ShardHost& host, uint64_t bytes) {
   const storage::EvictionRule rule = loop_->config().eviction_rule();
+  const uint64_t floor = shards_.eviction_floor().load(std::memory_order_relaxed);
   LatencyMonitor& latencies = loop_->latency_monitor();
   storage::Shard& shard = *host.shard();
   const absl::Status allowed = shard.MayEvict();
-  if (absl::IsUnavailable(allowed)) return 0;  // its keys remain candidates
-  bool more = shard.decides_expiry() && shard.entry_bytes() != 0 && allowed.ok();
+  storage::Shard::Evicted all;
+  if (absl::IsUnavailable(allowed)) return all;  // its keys remain candidates
+  all.more = shard.decides_expiry() && shard.entry_bytes() != 0 && allowed.ok();
   const int64_t begin = ReadClockNanos(CLOCK_MONOTONIC);
   int64_t now = begin;
-  uint64_t freed = 0;
-  while (more && freed < bytes && now < begin + kMostNanos) {
+  while (all.more && !all.spared && all.bytes < bytes && now < begin + kMostNanos) {
     shard.Begin(loop_->now_unix_ms());
-    const storage::Shard::Evicted gone = shard.EvictSome(rule, bytes - freed, kStepKeys);
+    const storage::Shard::Evicted gone = shard.EvictSome(rule, bytes - all.bytes, kStepKeys, floor);
     shard.End();
-    freed += gone.bytes;
-    more = gone.more && shard.entry_bytes() != 0;
+    all = {all.keys + gone.keys, all.bytes + gone.bytes, gone.more && shard.entry_bytes() != 0, gone.spared};
     const int64_t before = std::exchange(now, ReadClockNanos(CLOCK_MONOTONIC));
     latencies.Note(LatencyEvent::kEvictionDelete, (now - before) / 1'000'000);
   }
   latencies.Note(LatencyEvent::kEvictionCycle, (now - begin) / 1'000'000);
   spent_nanos_ += now - begin;
-  host.memory().may_evict.store(more, std::memory_order_relaxed);
+  PublishSurvey(host, all.more);
   host.state().entry_bytes = shard.entry_bytes();
   Publish(host);
-  return freed;
+  return all;
 }
 
 }  // namespace skein::node

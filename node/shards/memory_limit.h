@@ -4,15 +4,19 @@
 // grow by a part of what is free: until then nobody looks again. Near the limit every write looks before it runs, and
 // publishes afterwards.
 //
-// Past the limit, eviction runs in rounds. A round divides the excess among the shards in proportion to what they hold.
+// Past the limit, eviction runs in rounds. A round divides the excess among the shards (node/shards/eviction_plan.h).
 // A shard's home loop and its writers evict its quota, one time slice in each turn. The next round begins only when all
-// have finished, so a busy shard does not lose its keys in place of an idle one.
+// have finished, so a busy shard does not lose its keys in place of an idle one. While the rounds are behind, a shard
+// also evicts as much as it grows. If it cannot, its writes wait.
 #ifndef SKEIN_NODE_SHARDS_MEMORY_LIMIT_H_
 #define SKEIN_NODE_SHARDS_MEMORY_LIMIT_H_
 
 #include <cstdint>
+#include <vector>
 
 #include "node/runtime/event_loop.h"
+#include "node/runtime/timer.h"
+#include "node/shards/eviction_plan.h"
 #include "node/shards/home_shards.h"
 #include "node/shards/shard_locks.h"
 
@@ -21,7 +25,9 @@ namespace skein::node {
 class MemoryLimit {
  public:
   MemoryLimit(EventLoop* loop, ShardLocks* locks, HomeShards* home)
-      : loop_(loop), locks_(locks), shards_(locks->shards()), home_(home) {}
+      : loop_(loop), locks_(locks), shards_(locks->shards()), home_(home), retry_(loop, [loop] {
+          loop->NotifyProgress();
+        }) {}
 
   // ---- With the shard's lock
   static void Publish(ShardHost& host);
@@ -32,6 +38,9 @@ class MemoryLimit {
     if (loop_->config().maxmemory == 0) return true;
     return host.shard()->entry_bytes() <= host.state().room_until && !shards_.short_of_memory();
   }
+
+  // Whether a command that may need memory has to wait for eviction. EventLoop::NotifyProgress follows.
+  bool HoldsWrites(ShardHost& host);
 
   // ---- Without it
   // Whether the node is above its limit with nothing to evict, as far as it has been published.
@@ -47,21 +56,32 @@ class MemoryLimit {
   // Counts the time that the node spends above its limit, from one tick to the next.
   void TimeExcess();
   uint64_t UsedByAll() const;
-  // Bytes of the shards that have keys to evict.
-  uint64_t EvictableByAll() const;
+  // Samples the shard's keys, and evicts none.
+  void Survey(ShardHost& host);
+  // A shard that has no quota must still tell the others when its keys have become worse.
+  void RenewSurvey(ShardHost& host);
+  void PublishSurvey(ShardHost& host, bool may_evict);
+  // Evicts for what the shard has grown while the rounds are behind by `excess`.
+  void PayForGrowth(ShardHost& host, uint64_t grown, uint64_t excess);
   // Divides the excess among the shards, unless one of them has not finished the previous round.
   void BeginRound();
   void DivideExcess();
+  // Sees to it that a loop evicts the quota.
+  void WakeFor(ShardHost& host);
   void LeaveRound(ShardHost& host);
-  // Evicts about `bytes`, for one time slice at most. Returns how many went.
-  uint64_t Evict(ShardHost& host, uint64_t bytes);
+  // Evicts about `bytes`, for one time slice at most.
+  storage::Shard::Evicted Evict(ShardHost& host, uint64_t bytes);
 
   EventLoop* const loop_;
   ShardLocks* const locks_;
   ShardSet& shards_;
   HomeShards* const home_;
-  int64_t spent_nanos_ = 0;   // on eviction in this turn
-  int64_t seen_over_ms_ = 0;  // the last tick, if the node was above its limit then
+  Timer retry_;  // for writes that wait
+  EvictionPlan plan_;
+  std::vector<storage::EvictionSurvey> surveys_;
+  bool has_small_quotas_ = false;  // it evicts them in its next turn, whoever the home loop is
+  int64_t spent_nanos_ = 0;        // on eviction in this turn
+  int64_t seen_over_ms_ = 0;       // the last tick, if the node was above its limit then
 };
 
 }  // namespace skein::node

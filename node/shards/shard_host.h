@@ -6,6 +6,7 @@
 #ifndef SKEIN_NODE_SHARDS_SHARD_HOST_H_
 #define SKEIN_NODE_SHARDS_SHARD_HOST_H_
 
+#include <array>
 #include <atomic>
 #include <cstdint>
 #include <functional>
@@ -47,7 +48,7 @@ class ShardHost final : public storage::MutationObserver {
     BlockedClients blocked;
     TrackedKeys tracked;
     // See MemoryLimit.
-    uint64_t room_until = 0, evicted = 0, entry_bytes = 0;
+    uint64_t room_until = 0, evicted = 0, entry_bytes = 0, unpaid = 0;
   };
 
   // The shard's part of maxmemory. Any thread.
@@ -56,6 +57,10 @@ class ShardHost final : public storage::MutationObserver {
     std::atomic<uint64_t> pinned{0};    // by replicas that lag; not part of `used`
     std::atomic<bool> may_evict{true};  // false: at the last try there was nothing
     std::atomic<uint64_t> quota{0};     // bytes to evict in this round
+    // A storage::EvictionSurvey, and the policy that it is for.
+    std::atomic<uint64_t> keys{0};
+    std::atomic<uint32_t> surveyed_for{0};
+    std::array<std::atomic<uint64_t>, storage::EvictionSurvey::kParts> scores{};
   };
 
   ShardHost(storage::Shard* shard, uint32_t shard_count, uint32_t home, LibraryListener on_libraries);

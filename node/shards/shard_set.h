@@ -63,6 +63,8 @@ class ShardSet {
   }
   // Set while a loop divides the excess among the shards.
   std::atomic<bool>& dividing_excess() { return dividing_excess_; }
+  // The lowest score that a key must have to be evicted, as the last round has set it.
+  std::atomic<uint64_t>& eviction_floor() { return eviction_floor_; }
 
  private:
   struct alignas(64) Wanted {
@@ -80,6 +82,7 @@ class ShardSet {
   std::atomic<uint32_t> long_holds_{0};
   std::atomic<ShardHost*> awaited_{nullptr};
   std::atomic<bool> short_of_memory_{false}, dividing_excess_{false};
+  std::atomic<uint64_t> eviction_floor_{0};
   ShardLock cross_shard_lock_;
   MemoryMonitor memory_monitor_;
 };

@@ -9,6 +9,7 @@
 #define SKEIN_STORAGE_KEYSPACE_ACCESS_H_
 
 #include <algorithm>
+#include <array>
 #include <cstdint>
 
 #include "storage/base/types.h"
@@ -67,6 +68,17 @@ struct EvictionRule {
   uint32_t samples = 5;        // maxmemory-samples
   bool operator==(const EvictionRule&) const = default;
 };
+
+// A summary of the keys that a shard may evict. A key with a higher score goes first. Scores of different shards are
+// comparable under the same rule.
+struct EvictionSurvey {
+  static constexpr size_t kParts = 8;
+  uint64_t keys = 0;
+  std::array<uint64_t, kParts> scores = {};  // the highest of each equal part of a sample, in descending order
+};
+
+// No key has this score.
+inline constexpr uint64_t kAboveEveryScore = UINT64_MAX;
 
 }  // namespace skein::storage
 

@@ -63,6 +63,22 @@ TEST_F(EvictionTest, TheLeastRecentlyUsedGoFirst) {
   EXPECT_EQ(shard_.evicted_keys(), 400u);
 }
 
+TEST_F(EvictionTest, KeysBelowTheFloorStay) {
+  const EvictionRule rule{.first = First::kSoonestGone, .only_expiring = true};
+  shard_.Begin(now_);
+  for (int i = 0; i < kKeys; ++i) Set(i, now_ + (i < kKeys / 2 ? 9000 : 1000));
+  const Shard::Evicted none = shard_.EvictSome(rule, UINT64_MAX, kKeys, kAboveEveryScore);
+  EXPECT_TRUE(none.keys == 0 && none.more && none.spared);
+  const EvictionSurvey survey = shard_.eviction_survey();
+  EXPECT_EQ(survey.keys, uint64_t{kKeys});
+  EXPECT_EQ(survey.scores.front() - survey.scores.back(), 8000u);
+  EXPECT_TRUE(shard_.EvictSome(rule, UINT64_MAX, kKeys, survey.scores.front()).spared);
+  shard_.End();
+  const auto [better, worse] = Left();
+  EXPECT_EQ(better, kKeys / 2);
+  EXPECT_LT(worse, kKeys / 4);
+}
+
 TEST_F(EvictionTest, TheLeastOftenUsedGoFirst) {
   shard_.set_access_rule({.counts = true});
   shard_.Begin(now_);

@@ -1,21 +1,24 @@
 #include "storage/shard/evictor.h"
 
 #include <algorithm>
-#include <limits>
+#include <functional>
 
 #include "storage/keyspace/keyspace.h"
 
 namespace skein::storage {
 namespace {
 
+constexpr uint64_t kFarFuture = uint64_t{1} << 62;  // seconds
+
 uint64_t EvictionScore(const Entry& entry, const EvictionRule& rule, const AccessRule& access, UnixMillis now) {
   switch (rule.first) {
     case EvictionRule::First::kLeastRecent:
-      return IdleSecondsOf(entry.access(), now);
+      // By the time of its last use, so that the score does not change with time.
+      return kFarFuture - static_cast<uint64_t>(now / 1000) + IdleSecondsOf(entry.access(), now);
     case EvictionRule::First::kLeastUsed:
       return 255 - FrequencyOf(entry.access(), now, access);
     case EvictionRule::First::kSoonestGone:
-      return std::numeric_limits<uint64_t>::max() - static_cast<uint64_t>(entry.expire_at());
+      return kAboveEveryScore - 1 - static_cast<uint64_t>(entry.expire_at());
     default:
       return 0;
   }
@@ -42,52 +45,72 @@ void Evictor::Consider(uint64_t score, uint32_t db, const Entry& entry) {
 
 void Evictor::Gather(const Keyspace& keyspace, const EvictionRule& rule, const AccessRule& access, UnixMillis now,
                      Exempt exempt) {
+  sample_.clear();
   for (uint32_t db = 0; db < keyspace.databases(); ++db) {
     if (keyspace.db(db).size() == 0) continue;
     keyspace.db(db).Sample(Random(), size_t{rule.samples} * kBatch, rule.only_expiring, [&](const Entry& entry) {
-      const uint64_t score = EvictionScore(entry, rule, access, now);
-      if ((kept_.size() < kKept || score > kept_.front().score) && !exempt(entry.key())) Consider(score, db, entry);
+      if (exempt(entry.key())) return;
+      const uint64_t score = sample_.emplace_back(EvictionScore(entry, rule, access, now));
+      if (kept_.size() < kKept || score > kept_.front().score) Consider(score, db, entry);
     });
   }
   sampled_for_ = kBatch;
 }
 
-std::optional<Evictor::Candidate> Evictor::Next(const Keyspace& keyspace, const EvictionRule& rule,
-                                                const AccessRule& access, UnixMillis now, Exempt exempt) {
+const EvictionSurvey& Evictor::survey() {
+  if (sample_.empty()) return survey_;
+  std::ranges::sort(sample_, std::greater());
+  for (size_t i = 0; i < EvictionSurvey::kParts; ++i) {
+    survey_.scores[i] = sample_[i * sample_.size() / EvictionSurvey::kParts];
+  }
+  sample_.clear();
+  return survey_;
+}
+
+Evictor::Choice Evictor::Next(const Keyspace& keyspace, const EvictionRule& rule, const AccessRule& access,
+                              UnixMillis now, uint64_t floor, Exempt exempt) {
   if (!(rule == kept_for_)) {
     kept_.clear();
+    sample_.clear();
+    survey_ = {};
     kept_for_ = rule;
   }
-  if (rule.first == EvictionRule::First::kNone) return std::nullopt;
+  if (rule.first == EvictionRule::First::kNone) return {};
   const auto size = [&](uint32_t db) {
     return rule.only_expiring ? keyspace.db(db).expiring() : keyspace.db(db).size();
   };
   uint64_t keys = 0;
   for (uint32_t db = 0; db < keyspace.databases(); ++db) keys += size(db);
+  survey_.keys = keys;
   // After so many tries that find only exempt keys, hardly another key is left.
   constexpr int kMostTries = 256;
+  bool fresh = false;  // the pool has a sample of this call
   for (int i = 0; keys != 0 && i < kMostTries; ++i) {
     if (rule.first == EvictionRule::First::kAny) {
       // Each database in proportion to its keys.
       uint32_t db = 0;
       for (uint64_t rank = Random() % keys; rank >= size(db); ++db) rank -= size(db);
       keyspace.db(db).Sample(Random(), 1, rule.only_expiring, [&](const Entry& entry) { Consider(0, db, entry); });
-    } else if (sampled_for_ == 0 || kept_.empty()) {
+    } else if (sampled_for_ == 0 || kept_.empty() || (!fresh && kept_.back().score < floor)) {
       Gather(keyspace, rule, access, now, exempt);
+      fresh = true;
     }
-    if (!kept_.empty()) {
-      const Scored best = kept_.back();
-      kept_.pop_back();
-      sampled_for_ -= sampled_for_ != 0 ? 1 : 0;
-      // Since it was sampled it may have gone, been used, or lost its time to live.
-      if (!keyspace.db(best.db).Holds(best.slot, best.hash, best.entry)) continue;
-      if (EvictionScore(*best.entry, rule, access, now) < best.score) continue;
-      if ((rule.only_expiring && !best.entry->has_expiry()) || exempt(best.entry->key())) continue;
-      key_ = best.entry->key();
-      return Candidate{best.db, Key(key_, best.slot)};
-    }
+    if (kept_.empty()) continue;
+    const Scored best = kept_.back();
+    // Since it was sampled it may have gone, been used, or lost its time to live.
+    const bool valid = keyspace.db(best.db).Holds(best.slot, best.hash, best.entry) &&
+                       (!rule.only_expiring || best.entry->has_expiry()) &&
+                       EvictionScore(*best.entry, rule, access, now) >= best.score && !exempt(best.entry->key());
+    const bool spared = valid && best.score < floor;
+    // A random key must not stay in the pool, or it would be the next one to go.
+    if (!spared || rule.first == EvictionRule::First::kAny) kept_.pop_back();
+    if (spared) return {.candidate = std::nullopt, .spared = true};
+    sampled_for_ -= sampled_for_ != 0 ? 1 : 0;
+    if (!valid) continue;
+    key_ = best.entry->key();
+    return {.candidate = Candidate{best.db, Key(key_, best.slot)}};
   }
-  return std::nullopt;
+  return {};
 }
 
 }  // namespace skein::storage

@@ -30,9 +30,15 @@ class Evictor {
   // Whether a key must stay.
   using Exempt = absl::FunctionRef<bool(std::string_view key)>;
 
-  // The key to go next; none: there is no key that may go. It is there when this returns.
-  std::optional<Candidate> Next(const Keyspace& keyspace, const EvictionRule& rule, const AccessRule& access,
-                                UnixMillis now, Exempt exempt);
+  struct Choice {
+    std::optional<Candidate> candidate;  // it exists when Next returns
+    bool spared = false;                 // there are keys, but those that were found score below the floor
+  };
+  // The key to go next, which has a score of at least `floor`.
+  Choice Next(const Keyspace& keyspace, const EvictionRule& rule, const AccessRule& access, UnixMillis now,
+              uint64_t floor, Exempt exempt);
+  // What Next has seen last.
+  const EvictionSurvey& survey();
 
  private:
   struct Scored {
@@ -51,7 +57,9 @@ class Evictor {
   void Consider(uint64_t score, uint32_t db, const Entry& entry);
   uint64_t Random();
 
-  std::vector<Scored> kept_;  // by score, ascending
+  std::vector<Scored> kept_;      // by score, ascending
+  std::vector<uint64_t> sample_;  // the scores of the last Gather, until survey() has read them
+  EvictionSurvey survey_;
   uint32_t sampled_for_ = 0;  // evictions left until the next Gather
   std::string key_;           // of the last candidate
   EvictionRule kept_for_;

@@ -106,15 +106,16 @@ uint32_t Shard::AccessNow(const Entry* entry) {
 
 // ---- Room ----------------------------------------------------------------------------------------------------------
 
-Shard::Evicted Shard::EvictSome(const EvictionRule& rule, uint64_t bytes, uint64_t most) {
+Shard::Evicted Shard::EvictSome(const EvictionRule& rule, uint64_t bytes, uint64_t most, uint64_t floor) {
   DCHECK(decides_expiry_);
   Evicted gone;
   const uint64_t before = entry_bytes();
   const auto hidden = [this](std::string_view key) { return IsHidden(key); };
   while (gone.keys < most && gone.bytes < bytes) {
-    const std::optional<Evictor::Candidate> next = evictor_.Next(*keyspace_, rule, access_rule_, now_, hidden);
-    gone.more = next.has_value();
-    if (!gone.more) break;
+    const auto [next, spared] = evictor_.Next(*keyspace_, rule, access_rule_, now_, floor, hidden);
+    gone.more = next.has_value() || spared;
+    gone.spared = spared;
+    if (!next.has_value()) break;
     ++gone.keys;
     Delete(next->db, next->key, "evicted", /*lazy=*/true);
     gone.bytes = before - entry_bytes();

@@ -425,12 +425,16 @@ class Shard {
 
   // ---- Room
   // Deletes keys in the order of the rule, until their entries had `bytes` or `most` have gone. Inside a Begin/End
-  // bracket, of a shard that decides expiry. What is large is freed later, but counts as gone.
+  // bracket, of a shard that decides expiry. What is large is freed later, but counts as gone. Keys that score below
+  // `floor` stay (see EvictionSurvey).
   struct Evicted {
     uint64_t keys = 0, bytes = 0;
-    bool more = true;  // false: no key is left that may go
+    bool more = true;     // false: no key is left that may go
+    bool spared = false;  // it has stopped at the floor
   };
-  Evicted EvictSome(const EvictionRule& rule, uint64_t bytes, uint64_t most);
+  Evicted EvictSome(const EvictionRule& rule, uint64_t bytes, uint64_t most, uint64_t floor = 0);
+  // What EvictSome has seen last.
+  const EvictionSurvey& eviction_survey() { return evictor_.survey(); }
   uint64_t evicted_keys() const { return expired_.evicted; }  // counted with those that expired
   // How the use of keys is remembered.
   void set_access_rule(const AccessRule& rule) { access_rule_ = rule; }
