@@ -36,8 +36,8 @@ def test_clients_are_served_while_a_lower_limit_is_reached(make_node: MakeNode) 
 
 
 @pytest.mark.parametrize("loops", (1, 2))
-def test_each_storage_shard_loses_the_same_share(make_node: MakeNode, loops: int) -> None:
-    node = make_node(cluster_bootstrap="yes", client_loops=loops, storage_shards=2, maxmemory_policy="allkeys-lru")
+def test_random_eviction_takes_the_same_share_of_each_storage_shard(make_node: MakeNode, loops: int) -> None:
+    node = make_node(cluster_bootstrap="yes", client_loops=loops, storage_shards=2, maxmemory_policy="allkeys-random")
     node.start().await_state("ok")
     counts = {"a": 40000, "b": 4000}
     for tag, count in counts.items():

@@ -126,6 +126,8 @@ def test_a_replica_stays_within_the_bound_too(make_node: MakeNode, sizes: tuple[
     follow(primary, replica)
     for size in sizes:
         write(primary, size, limit)
+    # A rewrite or the backlog could cause evictions between the two digests.
+    primary.call("CONFIG", "SET", "maxmemory", 0)
     await_copy(primary, replica)
     assert replica.call("DEBUG", "DIGEST") == primary.call("DEBUG", "DIGEST")
     assert max(peak(primary), peak(replica)) <= 1.15 * limit + CONSTANT
