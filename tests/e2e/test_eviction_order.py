@@ -10,7 +10,7 @@ import process
 import resp
 from conftest import skein_only
 
-pytestmark = skein_only
+pytestmark = [skein_only, pytest.mark.core]
 Make = Callable[..., harness.Node]
 MIB = 1 << 20
 LIMIT = 16 * MIB
