@@ -6,6 +6,7 @@
 #ifndef SKEIN_NODE_CONFIG_CONFIG_H_
 #define SKEIN_NODE_CONFIG_CONFIG_H_
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <map>
@@ -170,7 +171,7 @@ struct Config {
   std::vector<std::string> replicaof;                             // host and port; empty: a primary
   std::string masteruser, masterauth;                             // of the primary
   uint32_t min_replicas_to_write = 0, min_replicas_max_lag = 10;  // seconds
-  uint64_t repl_backlog_size = 1u << 20;                          // bytes, of each shard
+  uint64_t repl_backlog_size = 1u << 20;                          // bytes; see BacklogOfShard
   uint32_t repl_backlog_ttl = 3600;                               // seconds
   uint32_t repl_ping_replica_period = 10, repl_timeout = 60;      // seconds
   std::string replica_announce_ip;
@@ -218,6 +219,14 @@ struct Config {
 // What CONFIG REWRITE writes: shards 0 where nothing was said.
 inline DataShape ConfiguredShape(const Config& config) {
   return config.said_shape.value_or(DataShape{config.storage_shards, config.databases});
+}
+
+// The bytes that the backlog of one storage shard keeps. Any shard may get all the writes, so each keeps
+// repl-backlog-size, unless the backlogs would then displace much of the data.
+inline uint64_t BacklogOfShard(const Config& config) {
+  const uint64_t size = config.repl_backlog_size, shards = std::max(config.storage_shards, 1u);
+  if (config.maxmemory == 0) return size;
+  return std::min(size, (std::max(size, config.maxmemory / 16) + shards - 1) / shards);
 }
 
 // How many databases clients can select. In a cluster, the data set may have more.

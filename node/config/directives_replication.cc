@@ -56,8 +56,9 @@ std::vector<Directive> ReplicationDirectives() {
           "min-replicas-max-lag", "min-slaves-max-lag", Type::kInteger, &Config::min_replicas_max_lag,
           "Seconds since its last acknowledgement after which a replica does not count; 0: nothing is checked."),
       ReplicationRow("repl-backlog-size", "", Type::kMemory, &Config::repl_backlog_size,
-                     "Bytes of each shard's newest records that are kept in memory for replicas.", 1,
-                     std::numeric_limits<int64_t>::max()),
+                     "Bytes of each storage shard's newest records that are kept in memory for replicas. With "
+                     "maxmemory, all shards together keep at most this or maxmemory / 16, whichever is more.",
+                     1, std::numeric_limits<int64_t>::max()),
       ReplicationRow("repl-backlog-ttl", "", Type::kInteger, &Config::repl_backlog_ttl,
                      "Seconds after which that memory is given back when no replica is connected; 0: never."),
       ReplicationRow(

@@ -114,7 +114,7 @@ void FlowSender::Start() {
   }
   log_ = log;
   const Config& config = loop_->config();
-  log->KeepBacklog(config.repl_backlog_size);
+  log->KeepBacklog(BacklogOfShard(config));
   // What has been appended is in the backlog from here on.
   log->Kick();
   const LogsyncRequest& r = flow_.request;

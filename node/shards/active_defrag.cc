@@ -12,12 +12,6 @@ namespace {
 // The fragmentation at which writes are paced, and what they may then allocate per pass.
 uint64_t PacingBytes(uint64_t maxmemory) { return maxmemory / 28 + (uint64_t{8} << 20); }
 
-uint64_t AllocatedByWrites(storage::Keyspace& keyspace) {
-  uint64_t bytes = 0;
-  for (uint32_t db = 0; db < keyspace.databases(); ++db) bytes += keyspace.db(db).allocated_bytes();
-  return bytes;
-}
-
 }  // namespace
 
 DefragDemand DefragDemandOf(const Config& config, uint64_t allocated, uint64_t fragmented) {
@@ -148,7 +142,7 @@ bool ActiveDefrag::PaceWrites(bool paces) {
     if (!paces && !pass.held) continue;
     if (const ShardGuard guard(locks_, &host); guard) {
       if (paces && !host.loading()) {
-        const uint64_t allocated = AllocatedByWrites(host.shard()->keyspace());
+        const uint64_t allocated = host.shard()->keyspace().allocated_bytes();
         const uint64_t before = std::exchange(pass.allocated_bytes, allocated).value_or(allocated);
         pass_->credit -= static_cast<double>(allocated - std::min(before, allocated));  // a flush resets the count
       }

@@ -3,7 +3,8 @@
 // A pass visits all keys in slices, with a share of the CPU time that grows with the fragmentation. A slab is free only
 // when the last of its allocations has moved, so most memory returns late in a pass. When fragmentation takes resident
 // memory beyond maxmemory, writes are therefore paced: they may allocate a fixed part of maxmemory per pass, in
-// proportion to its progress, and wait while they are ahead. Reads never wait for more than one slice.
+// proportion to its progress, and wait while they are ahead. Reads never wait for more than one slice, and small
+// writes have a budget of their own (node/shards/small_write_budget.h).
 #ifndef SKEIN_NODE_SHARDS_ACTIVE_DEFRAG_H_
 #define SKEIN_NODE_SHARDS_ACTIVE_DEFRAG_H_
 

@@ -80,6 +80,13 @@ bool Executor::Outdated(ShardHost& host, uint16_t slot) const {
 }
 
 absl::Status Executor::MayWrite(ShardHost& host) const {
+  absl::Status room = MayLog(host);
+  if (host.shard()->writes_held() && room.ok()) [[unlikely]]
+    return host.state().gate.guard.reshaping ? room : host.shard()->MayWrite();
+  return room;
+}
+
+absl::Status Executor::MayLog(ShardHost& host) const {
   const ShardHost::State& state = host.state();
   // Nothing waits for room that will not come: the guard refuses it.
   if (state.gate.guard.reshaping) [[unlikely]]
@@ -88,7 +95,7 @@ absl::Status Executor::MayWrite(ShardHost& host) const {
     return absl::UnavailableError("frozen");
   if (saver_ != nullptr && saver_->refuses_writes()) [[unlikely]]
     return absl::FailedPreconditionError(saver_->refusal());
-  return host.shard()->MayWrite();
+  return host.shard()->MayEvict();
 }
 
 Routing::Presence Executor::FindKeysOf(const ShardWork& work, ShardHost& host) {
@@ -169,14 +176,12 @@ ShardDone Executor::AdmitWithChecks(const ShardWork& work, ShardHost& host, Repl
   if (home_->gate().Redirects(work.all_flags(), work.caller, loop_->config(), reply)) return {WorkResult::kRefused};
   const uint32_t flags = work.judged_as->flags;
   absl::Status room;
-  if (work.may_write()) room = MayWrite(host);
+  if (work.may_write()) room = MayLog(host);
   // FLUSHALL and its like append little, so only a freeze holds them up.
   if (absl::IsUnavailable(room) && work.spec->scope == Scope::kAllShards && !host.state().frozen)
     room = absl::OkStatus();
   if (absl::IsUnavailable(room)) return {WorkResult::kNoRoom};
-  if (room.ok() && (flags & (kFlagDenyOom | kFlagMayReplicate)) != 0 && memory_->HoldsWrites(host)) {
-    return {WorkResult::kNoRoom};
-  }
+  if (room.ok() && work.may_write() && memory_->HoldsWrite(work, host)) return {WorkResult::kNoRoom};
   // A script that may turn out to write is refused when it does.
   if ((flags & kFlagWrite) == 0) room = absl::OkStatus();
   if (room.ok() && (flags & kFlagDenyOom) != 0 && !memory_->HasRoom(host)) {
@@ -237,9 +242,7 @@ ShardDone Executor::Run(const ShardWork& work, ShardHost& host, ReplyWriter* rep
     slot_stats->Count(work.slot,
                       {ReadCycles() - began, SlotStats::WireSize(work.argv), reply->buffer()->size() - start});
   }
-  // What a client deletes makes room for what it writes next, on whatever shard that is.
-  if (may_write && locks_->shards().short_of_memory()) [[unlikely]]
-    MemoryLimit::Publish(host);
+  if (may_write) memory_->AfterWrite(host);
   // Outside of a cluster the keys of one command may be in any slots.
   const bool whole = work.whole || (work.multiple_keys && !cluster_);
   const bool waits = waiting != nullptr && waiting->awaited.has_value();
@@ -289,7 +292,7 @@ LogPoints Executor::EndUnit(const ShardWork& work) {
     const bool keyed = work.slot != storage::kNoSlot && &locks_->shards().OfSlot(work.slot) == host;
     const bool write = (work.judged_as->flags & kFlagWrite) != 0 || (unit_.may_write && end != 0);
     points.push_back(PointOf(*host, keyed && !whole ? work.slot : storage::kNoSlot, end, write));
-    if (unit_.may_write && locks_->shards().short_of_memory()) MemoryLimit::Publish(*host);
+    if (unit_.may_write) memory_->AfterWrite(*host);
     if (!keyed || !unit_.timed.has_value() || host->state().slot_stats == nullptr) continue;
     const Unit::Timed& timed = *unit_.timed;
     SlotUse use{ReadCycles() - timed.began, SlotStats::WireSize(work.argv),

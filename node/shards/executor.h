@@ -97,6 +97,8 @@ class Executor {
 
  private:
   ShardDone Admit(const ShardWork& work, ShardHost& host, ReplyWriter* reply);
+  // As MayWrite, but regardless of defragmentation.
+  absl::Status MayLog(ShardHost& host) const;
   ShardDone AdmitWithChecks(const ShardWork& work, ShardHost& host, ReplyWriter* reply);
   Routing::Presence FindKeysOf(const ShardWork& work, ShardHost& host);
 

@@ -132,7 +132,7 @@ void HomeShards::FollowLogs(bool yes) {
 
 void HomeShards::KeepBacklogs(bool yes) {
   for (ShardHost* host : hosts_) {
-    if (host->log() != nullptr) host->log()->KeepBacklog(yes ? loop_->config().repl_backlog_size : 0);
+    if (host->log() != nullptr) host->log()->KeepBacklog(yes ? BacklogOfShard(loop_->config()) : 0);
   }
 }
 
@@ -165,7 +165,7 @@ void HomeShards::OnShardReplaced(ShardHost& host) {
   host.state().whole = log == nullptr ? 0 : log->end();
   if (log == nullptr) return host.ClearEnd();
   log->set_follows(true);
-  log->KeepBacklog(loop_->config().repl_backlog_size);
+  log->KeepBacklog(BacklogOfShard(loop_->config()));
   host.Publish();
 }
 

@@ -1,6 +1,7 @@
 #include "node/shards/memory_limit.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "node/util/random.h"
@@ -21,7 +22,14 @@ constexpr uint64_t kOnlySurvey = 1;
 constexpr uint64_t kRetryMs = 1;
 
 bool InRound(ShardHost* host) { return host->memory().quota.load(std::memory_order_acquire) != 0; }
-bool MayEvict(ShardHost* host) { return host->memory().may_evict.load(std::memory_order_relaxed); }
+bool MayEvict(ShardHost* host) { return host->memory().may_evict.load(std::memory_order_acquire); }
+bool IsNear(uint64_t used, uint64_t limit) { return limit != 0 && used > limit - limit / kNear; }
+
+uint64_t RequestBytes(const ShardWork& work) {
+  uint64_t bytes = SlotStats::WireSize(work.argv);
+  for (const QueuedCall& call : work.queued) bytes += SlotStats::WireSize(call.argv);
+  return bytes;
+}
 
 // Identifies the scale of the scores. 0: nothing is evicted.
 uint32_t PolicyOf(const Config& config) {
@@ -35,9 +43,9 @@ uint32_t PolicyOf(const Config& config) {
 void MemoryLimit::Publish(ShardHost& host) {
   // What waits to be freed is as good as free.
   uint64_t used = host.shard()->used_bytes() - host.shard()->reclaiming_bytes();
-  uint64_t pinned = 0;
+  uint64_t pinned = 0, unwritten = 0;
   if (storage::Log* const log = host.log()) {
-    used += log->pending_bytes();
+    unwritten = log->pending_bytes();
     // What replicas that lag keep beyond its limit has a limit of its own, and is not made room for by refusing writes.
     if (const storage::Backlog* const backlog = log->backlog()) {
       const uint64_t all = backlog->memory();
@@ -45,20 +53,45 @@ void MemoryLimit::Publish(ShardHost& host) {
       used += all - pinned;
     }
   }
-  host.memory().pinned.store(pinned, std::memory_order_relaxed);
-  host.memory().used.store(used, std::memory_order_relaxed);
+  const ShardHost::State& state = host.state();
+  const uint64_t entry_bytes = host.shard()->entry_bytes();
+  ShardHost::MemoryUse& use = host.memory();
+  use.unpaid.store(state.unpaid + entry_bytes - std::min(state.entry_bytes, entry_bytes), std::memory_order_relaxed);
+  use.pinned.store(pinned, std::memory_order_relaxed);
+  use.stored.store(used, std::memory_order_relaxed);
+  use.used.store(used + unwritten, std::memory_order_release);
 }
 
 uint64_t MemoryLimit::UsedByAll() const {
   uint64_t used = shards_.other_bytes();
-  for (ShardHost* host : shards_.hosts()) used += host->memory().used.load(std::memory_order_relaxed);
+  for (ShardHost* host : shards_.hosts()) used += host->memory().used.load(std::memory_order_acquire);
   return used;
 }
 
 bool MemoryLimit::Exhausted() const {
   const Config& config = loop_->config();
   if (config.maxmemory == 0 || UsedByAll() <= config.maxmemory) return false;
-  return PolicyOf(config) == 0 || std::ranges::none_of(shards_.hosts(), MayEvict);
+  if (PolicyOf(config) != 0 && std::ranges::any_of(shards_.hosts(), MayEvict)) return false;
+  // A refusal needs current figures: a shard may just have evicted its last key, or written its log.
+  uint64_t used = shards_.other_bytes();
+  for (ShardHost* host : shards_.hosts()) {
+    used += host->memory().stored.load(std::memory_order_relaxed);
+    if (const storage::Log* const log = host->current_log()) used += log->pending_bytes();
+  }
+  return used > config.maxmemory;
+}
+
+void MemoryLimit::AccountForWrite(ShardHost& host) {
+  if (const std::optional<uint64_t> before = std::exchange(host.state().allocated_before_write, std::nullopt)) {
+    const uint64_t allocated = host.shard()->keyspace().allocated_bytes();
+    small_writes_.Charge(allocated - std::min(*before, allocated));  // a flush resets the count
+  }
+  // The write may have added the shard's only evictable key. Other loops must see that before they see its size.
+  if (!MayEvict(&host) && PolicyOf(loop_->config()) != 0) Survey(host);
+  if (HasSpareRoom(host)) return;
+  // The next write, to whatever shard, sees what this one has added or deleted.
+  Publish(host);
+  if (!shards_.short_of_memory() && IsNear(UsedByAll(), loop_->config().maxmemory)) shards_.set_short_of_memory(true);
 }
 
 void MemoryLimit::Tend(ShardHost& host) {
@@ -111,7 +144,7 @@ bool MemoryLimit::MakeRoom(ShardHost& host) {
   ShardHost::State& state = host.state();
   ShardHost::MemoryUse& use = host.memory();
   const uint64_t limit = loop_->config().maxmemory, used = UsedByAll();
-  shards_.set_short_of_memory(limit != 0 && used > limit - limit / kNear);
+  shards_.set_short_of_memory(IsNear(used, limit));
   const uint64_t before = std::exchange(state.entry_bytes, host.shard()->entry_bytes());
   state.room_until = state.entry_bytes + limit / kUnseen / shards_.count();
   const bool fits = used <= limit || limit == 0;
@@ -119,7 +152,7 @@ bool MemoryLimit::MakeRoom(ShardHost& host) {
   if (fits || policy == 0) {
     state.unpaid = 0;
     LeaveRound(host);
-    return fits;
+    return fits || !Exhausted();
   }
   if (!MayEvict(&host) || use.surveyed_for.load(std::memory_order_relaxed) != policy) Survey(host);
   // The snapshot or the log has no room for deletions. Writes wait for that too, and must not fail meanwhile.
@@ -151,16 +184,40 @@ bool MemoryLimit::MakeRoom(ShardHost& host) {
 void MemoryLimit::PayForGrowth(ShardHost& host, uint64_t grown, uint64_t excess) {
   ShardHost::State& state = host.state();
   state.unpaid = excess > loop_->config().maxmemory / kUnseen ? std::min(state.unpaid + grown, excess) : 0;
-  if (state.unpaid == 0 || !MayEvict(&host) || (grown == 0 && spent_nanos_ >= kMostNanos)) return;
-  const uint64_t freed = Evict(host, state.unpaid).bytes, paid = std::min(freed, state.unpaid);
+  // After the turn's time slice, a write pays only for itself.
+  const uint64_t due = spent_nanos_ < kMostNanos ? state.unpaid : std::min(state.unpaid, grown);
+  if (due == 0 || !MayEvict(&host)) return;
+  const uint64_t freed = Evict(host, due).bytes, paid = std::min(freed, state.unpaid);
   state.unpaid -= paid;
   state.evicted += freed - paid;
 }
 
-bool MemoryLimit::HoldsWrites(ShardHost& host) {
-  const auto overdrawn = [&] { return host.state().unpaid > loop_->config().maxmemory / kUnseen / shards_.count(); };
-  if (!overdrawn() || !MakeRoom(host) || !overdrawn()) return false;
-  if (!retry_.active()) retry_.Start(kRetryMs);
+bool MemoryLimit::EvictionLags(ShardHost& host, uint64_t request_bytes) {
+  const uint64_t limit = loop_->config().maxmemory, slack = limit / kUnseen, own_slack = slack / shards_.count();
+  const auto lags = [&] {
+    if (host.state().unpaid > own_slack) return true;
+    if (request_bytes <= own_slack) return false;
+    // Otherwise every shard could exceed the limit by one large value.
+    uint64_t unpaid = 0;
+    for (ShardHost* other : shards_.hosts()) unpaid += other->memory().unpaid.load(std::memory_order_relaxed);
+    return unpaid > slack && UsedByAll() > limit + slack;
+  };
+  return limit != 0 && lags() && MakeRoom(host) && lags();
+}
+
+bool MemoryLimit::HoldsWrite(const ShardWork& work, ShardHost& host) {
+  const uint64_t bytes = RequestBytes(work);
+  // FLUSHALL and its like only free memory.
+  const bool paced = host.shard()->writes_held() && work.spec->scope != Scope::kAllShards;
+  const bool may_grow = (work.judged_as->flags & (kFlagDenyOom | kFlagMayReplicate)) != 0;
+  if (!paced && !(may_grow && EvictionLags(host, bytes))) return false;
+  const bool small = bytes <= SmallWriteBudget::kLargestRequest;
+  if (small && small_writes_.Available(loop_->now_mono_ms())) {
+    host.state().allocated_before_write = host.shard()->keyspace().allocated_bytes();
+    return false;
+  }
+  // Defragmentation says when it has caught up.
+  if ((small || !paced) && !retry_.active()) retry_.Start(kRetryMs);
   return true;
 }
 
@@ -238,7 +295,7 @@ void MemoryLimit::PublishSurvey(ShardHost& host, bool may_evict) {
       shards_.count() == 1 ? storage::EvictionSurvey{.keys = 1} : host.shard()->eviction_survey();
   use.keys.store(survey.keys, std::memory_order_relaxed);
   for (size_t i = 0; i < survey.scores.size(); ++i) use.scores[i].store(survey.scores[i], std::memory_order_relaxed);
-  use.may_evict.store(may_evict, std::memory_order_relaxed);
+  use.may_evict.store(may_evict, std::memory_order_release);
   use.surveyed_for.store(PolicyOf(loop_->config()), std::memory_order_release);
 }
 
@@ -263,9 +320,10 @@ storage::Shard::Evicted MemoryLimit::Evict(ShardHost& host, uint64_t bytes) {
   }
   latencies.Note(LatencyEvent::kEvictionCycle, (now - begin) / 1'000'000);
   spent_nanos_ += now - begin;
-  PublishSurvey(host, all.more);
   host.state().entry_bytes = shard.entry_bytes();
+  // In this order: a loop that finds nothing left to evict must also see what has been freed.
   Publish(host);
+  PublishSurvey(host, all.more);
   return all;
 }
 

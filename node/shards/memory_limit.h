@@ -7,7 +7,7 @@
 // Past the limit, eviction runs in rounds. A round divides the excess among the shards (node/shards/eviction_plan.h).
 // A shard's home loop and its writers evict its quota, one time slice in each turn. The next round begins only when all
 // have finished, so a busy shard does not lose its keys in place of an idle one. While the rounds are behind, a shard
-// also evicts as much as it grows. If it cannot, its writes wait.
+// also evicts as much as it grows. If it cannot, its writes wait, and so do large writes to any shard.
 #ifndef SKEIN_NODE_SHARDS_MEMORY_LIMIT_H_
 #define SKEIN_NODE_SHARDS_MEMORY_LIMIT_H_
 
@@ -19,6 +19,8 @@
 #include "node/shards/eviction_plan.h"
 #include "node/shards/home_shards.h"
 #include "node/shards/shard_locks.h"
+#include "node/shards/shard_work.h"
+#include "node/shards/small_write_budget.h"
 
 namespace skein::node {
 
@@ -39,8 +41,12 @@ class MemoryLimit {
     return host.shard()->entry_bytes() <= host.state().room_until && !shards_.short_of_memory();
   }
 
-  // Whether a command that may need memory has to wait for eviction. EventLoop::NotifyProgress follows.
-  bool HoldsWrites(ShardHost& host);
+  // Whether a write has to wait for eviction or defragmentation. EventLoop::NotifyProgress follows.
+  bool HoldsWrite(const ShardWork& work, ShardHost& host);
+  // After each write, outside of its bracket.
+  void AfterWrite(ShardHost& host) {
+    if (loop_->config().maxmemory != 0) AccountForWrite(host);
+  }
 
   // ---- Without it
   // Whether the node is above its limit with nothing to evict, as far as it has been published.
@@ -53,6 +59,9 @@ class MemoryLimit {
   // Keeps the node below the limit as far as this shard can. False: there is no room.
   bool MakeRoom(ShardHost& host);
   void Tend(ShardHost& host);
+  void AccountForWrite(ShardHost& host);
+  // Whether eviction is too far behind for a request of this size.
+  bool EvictionLags(ShardHost& host, uint64_t request_bytes);
   // Counts the time that the node spends above its limit, from one tick to the next.
   void TimeExcess();
   uint64_t UsedByAll() const;
@@ -77,6 +86,7 @@ class MemoryLimit {
   ShardSet& shards_;
   HomeShards* const home_;
   Timer retry_;  // for writes that wait
+  SmallWriteBudget small_writes_;
   EvictionPlan plan_;
   std::vector<storage::EvictionSurvey> surveys_;
   bool has_small_quotas_ = false;  // it evicts them in its next turn, whoever the home loop is

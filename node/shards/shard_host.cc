@@ -64,7 +64,7 @@ void ShardHost::Configure(const Config& config, uint64_t version) {
   }
   if (log() == nullptr) return;
   log()->set_fsync(s.gate.routing->governed() ? storage::AppendFsync::kAlways : EffectiveFsync(config));
-  if (storage::Backlog* const backlog = log()->backlog()) backlog->set_limit(config.repl_backlog_size);
+  if (storage::Backlog* const backlog = log()->backlog()) backlog->set_limit(BacklogOfShard(config));
 }
 
 bool ShardHost::Publish() {

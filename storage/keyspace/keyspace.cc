@@ -414,6 +414,12 @@ uint64_t Keyspace::bytes() const {
   return sum;
 }
 
+uint64_t Keyspace::allocated_bytes() const {
+  uint64_t sum = 0;
+  for (const auto& db : databases_) sum += db->allocated_bytes();
+  return sum;
+}
+
 uint64_t Keyspace::reclaiming_bytes() const { return reclaimer_->bytes(); }
 
 bool Keyspace::Reclaim() { return reclaimer_->Step(); }

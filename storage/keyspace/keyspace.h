@@ -290,6 +290,8 @@ class Keyspace {
   uint64_t bytes() const;
   // The entries of all databases, without their tables. Costs nothing to ask.
   uint64_t entry_bytes() const { return entry_bytes_; }
+  // The sum of Database::allocated_bytes.
+  uint64_t allocated_bytes() const;
   // What the LevelCensus of all databases counts. Any thread.
   uint64_t newest_level_keys() const { return newest_level_keys_.load(std::memory_order_relaxed); }
   // Bytes that wait to be freed.

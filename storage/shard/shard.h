@@ -373,6 +373,7 @@ class Shard {
   absl::Status MayWrite() const { return writes_held_ ? absl::UnavailableError("room") : MayEvict(); }
   // While set, MayWrite says Unavailable: defragmentation has to catch up.
   void set_writes_held(bool yes) { writes_held_ = yes; }
+  bool writes_held() const { return writes_held_; }
   // As MayWrite, but regardless of that.
   absl::Status MayEvict() const {
     if (log_ == nullptr && snapshot_ == nullptr) return absl::OkStatus();
