@@ -124,14 +124,14 @@ void MemoryLimit::TimeExcess() {
 void MemoryLimit::WakeFor(ShardHost& host) {
   // Waking a loop costs more than evicting a few keys in its place.
   if (host.memory().quota.load(std::memory_order_relaxed) <= kSmallQuota) {
-    has_small_quotas_ = true;
+    helps_all_shards_ = true;
   } else {
     loop_->WakeLater(LoopBit(host.home));
   }
 }
 
 void MemoryLimit::OnTurn() {
-  for (ShardHost* host : std::exchange(has_small_quotas_, false) ? shards_.hosts() : home_->hosts()) {
+  for (ShardHost* host : std::exchange(helps_all_shards_, false) ? shards_.hosts() : home_->hosts()) {
     if (!InRound(host)) continue;
     Tend(*host);
     if (InRound(host) && host->home != loop_->index()) loop_->WakeLater(LoopBit(host->home));
@@ -184,6 +184,8 @@ bool MemoryLimit::MakeRoom(ShardHost& host) {
 void MemoryLimit::PayForGrowth(ShardHost& host, uint64_t grown, uint64_t excess) {
   ShardHost::State& state = host.state();
   state.unpaid = excess > loop_->config().maxmemory / kUnseen ? std::min(state.unpaid + grown, excess) : 0;
+  // The home loop of a shard with worse keys may be busy, or not running.
+  if (state.unpaid != 0) helps_all_shards_ = true;
   // After the turn's time slice, a write pays only for itself.
   const uint64_t due = spent_nanos_ < kMostNanos ? state.unpaid : std::min(state.unpaid, grown);
   if (due == 0 || !MayEvict(&host)) return;

@@ -89,7 +89,7 @@ class MemoryLimit {
   SmallWriteBudget small_writes_;
   EvictionPlan plan_;
   std::vector<storage::EvictionSurvey> surveys_;
-  bool has_small_quotas_ = false;  // it evicts them in its next turn, whoever the home loop is
+  bool helps_all_shards_ = false;  // in its next turn it evicts for them, whoever their home loop is
   int64_t spent_nanos_ = 0;        // on eviction in this turn
   int64_t seen_over_ms_ = 0;       // the last tick, if the node was above its limit then
 };

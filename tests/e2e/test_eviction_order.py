@@ -90,4 +90,4 @@ def test_a_shard_with_all_the_keys_evicts_them(make_node: Make) -> None:
             assert set(client.pipeline([("SET", TAGS[0] + str(number), VALUE)
                                         for number in range(first, first + 500)])) == {b"OK"}
     await_limit(node)
-    assert node.call("CLUSTER", "COUNTKEYSINSLOT", harness.key_slot(TAGS[1])) < 500
+    assert node.call("CLUSTER", "COUNTKEYSINSLOT", harness.key_slot(TAGS[1])) < 100

@@ -89,9 +89,14 @@ def test_small_writes_do_not_wait_behind_large_ones(make_node: Make) -> None:
     keys = 500_000
     node = start(make_node, client_loops=1, storage_shards=1, maxmemory_policy="allkeys-random")
 
+    def has_defragmented() -> bool:
+        return int(node.info("stats")["active_defrag_hits"]) > 0
+
     def write_large() -> None:
         with node.client(timeout=60) as own:
             for number in range(6):
+                if number == 3:
+                    node.await_condition(has_defragmented, "does not defragment")
                 assert own.call("SET", "large:%d" % number, b"v" * (8 * MIB)) == b"OK"
 
     def work_done(info: bytes) -> int:
