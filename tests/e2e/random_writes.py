@@ -98,7 +98,9 @@ def _stream(info: dict[bytes, Any]) -> dict[Any, Any]:
     if info.get(b"iids-added"):
         found.update({name: info[name] for name in (b"idmp-duration", b"idmp-maxsize", b"iids-added", b"iids-tracked")})
     for group in map(_pairs, info[b"groups"]):
-        found["group", group[b"name"]] = {"position": (group[b"last-delivered-id"], group[b"entries-read"]),
+        # A peer's count wraps around after ENTRIESREAD with the largest integer. Skein then calls it unknown.
+        read = group[b"entries-read"] if (group[b"entries-read"] or 0) >= 0 else None
+        found["group", group[b"name"]] = {"position": (group[b"last-delivered-id"], read),
                                           "pending": group[b"pending"],
                                           "consumers": [_pairs(one)[b"name"] for one in group[b"consumers"]]}
     return found

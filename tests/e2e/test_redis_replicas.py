@@ -148,12 +148,11 @@ def test_a_flush_of_many_keys_in_several_storage_shards(make_node: Make, follow:
 def test_slots_that_come_and_go(make_node: Make, follow: Follow) -> None:
     nodes = [make_node(client_loops=2, storage_shards=2 + n, cluster_databases=16).start() for n in range(2)]
     harness.form(nodes)
-    with contextlib.closing(random_writes.Writer(nodes[0])) as writer:
+    with contextlib.closing(random_writes.Writer(nodes[0], "FLUSH")) as writer:
         writer.write(8000)
     replica = follow("redis-8.8", nodes[1])
     await_caught_up(nodes[1], replica)
-    expected = random_writes.picture(nodes[0])
-    assert len(expected) > 10
+    assert len(random_writes.picture(nodes[0])) > 10
     for source, target in (nodes, nodes[::-1]):
         source.call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 8191, "NODE", target.node_id())
         replicas.await_that(lambda: not source.info("keyspace"))
