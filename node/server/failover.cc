@@ -1,4 +1,5 @@
 // What the bus decides about this node's role, carried out: following a primary, taking over, freezing, handing over.
+#include <algorithm>
 #include <chrono>
 #include <future>
 #include <string>
@@ -18,6 +19,16 @@ constexpr std::chrono::seconds kHandOverPatience(10);
 // For so long a node that has handed over tells its clients where to go: who loses a connection instead, as client
 // libraries do, waits for seconds before it asks the others.
 constexpr int64_t kRedirectMs = 2000;
+
+// The only replica of a primary inherits an electorate of the two of them. It can leave that only with the old
+// primary's confirmation, and until then it has no majority alone.
+bool SuccessorNeedsVote(const bus::Topology& cluster) {
+  const auto needs = [](const bus::NamedElectorate& electorate) {
+    return electorate.voters.size() == 2 && electorate.voters[1] == 0;
+  };
+  // The topology may not show the hand-over yet.
+  return cluster.me().slot_count != 0 || std::ranges::any_of(cluster.electorates, needs);
+}
 
 }  // namespace
 
@@ -98,14 +109,14 @@ void NodeImpl::HandOver(uint64_t clients_to_stay) {
     LOG(INFO) << "stopping without a hand-over: " << reply.text;
   } else {
     LOG(INFO) << "handed over to a replica before stopping (SHUTDOWN NOW does not)";
-    RedirectClients(clients_to_stay);
+    StayAfterHandOver(clients_to_stay);
   }
 }
 
-void NodeImpl::RedirectClients(uint64_t to_stay) const {
+void NodeImpl::StayAfterHandOver(uint64_t to_stay) const {
   constexpr timespec kLook{.tv_sec = 0, .tv_nsec = 10'000'000};
   const int64_t until = ReadMonoMs() + kRedirectMs;
-  while (connected_clients() > to_stay && ReadMonoMs() < until) {
+  while ((connected_clients() > to_stay || SuccessorNeedsVote(*topology())) && ReadMonoMs() < until) {
     clock_nanosleep(CLOCK_MONOTONIC, 0, &kLook, nullptr);
   }
 }

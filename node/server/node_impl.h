@@ -187,9 +187,9 @@ class NodeImpl final : public ReplicationHost {
   void OnFreeze(int64_t until_mono_ms);
   void TendPromotion();
   // Before a stop: a replica takes over what this node serves, if there is one. Waits for it, with a limit, and then
-  // for clients to learn of it, beyond those that stay until the end.
+  // for clients to learn of it, beyond those that stay until the end, and for the successor to need no vote from here.
   void HandOver(uint64_t clients_to_stay);
-  void RedirectClients(uint64_t to_stay) const;
+  void StayAfterHandOver(uint64_t to_stay) const;
   void Spread(ConfigPtr config);
   absl::Status ChangeConfig(const std::vector<std::pair<std::string, std::string>>& pairs, bool switched);
   // Moves the client sockets, or changes nothing. `tls`: the certificates that go with `next`.

@@ -111,6 +111,19 @@ def test_a_rolling_update_without_volumes_keeps_the_keys(make_node: MakeNode, mo
     assert pods.keys() == KEYS
 
 
+@pytest.mark.parametrize("mode", ["memory", "quorum"])
+def test_the_only_replica_does_not_depend_on_a_primary_that_has_handed_over(make_node: MakeNode, mode: str) -> None:
+    """Without clients to redirect, the primary stops as soon as it can, and its vote never comes back."""
+    pods = Pods(make_node, 1, write_commit=mode)
+    for _ in range(8):
+        primary = pods.shard()[0]
+        assert primary.terminate() == 0
+        assert "handed over" in primary.log_text()
+        pods.replace(primary)
+        pods.await_whole()
+    assert pods.keys() == KEYS
+
+
 @pytest.mark.core
 def test_a_replacement_without_a_name_is_not_ready_before_it_has_the_data(make_node: MakeNode) -> None:
     pods = Pods(make_node, 1)
