@@ -1,11 +1,11 @@
 """The eviction policy holds for the node as a whole, however its keys are spread over the storage shards."""
 
-import itertools
 from collections.abc import Callable
 
 import pytest
 
 import harness
+import placement
 import process
 import resp
 from conftest import skein_only
@@ -16,9 +16,7 @@ MIB = 1 << 20
 LIMIT = 16 * MIB
 SHARDS = 4
 VALUE = b"v" * 1000
-# One hash tag for each storage shard.
-TAGS = [next("{%d}" % n for n in itertools.count() if harness.key_slot(str(n)) % SHARDS == shard)
-        for shard in range(SHARDS)]
+TAGS = [placement.tag(shard, SHARDS) for shard in range(SHARDS)]
 HOT = ["%shot:%d" % (TAGS[0], number) for number in range(1000)]
 POLICIES = ["allkeys-lru", "allkeys-lfu", "volatile-ttl"]
 

@@ -1,12 +1,12 @@
 """Which writes a node at its memory limit accepts, delays and refuses, with several storage shards."""
 
 import concurrent.futures
-import itertools
 from collections.abc import Callable
 
 import pytest
 
 import harness
+import placement
 import resp
 from conftest import skein_only
 
@@ -14,9 +14,7 @@ pytestmark = skein_only
 Make = Callable[..., harness.Node]
 MIB = 1 << 20
 SHARDS = 8
-# One hash tag for each storage shard.
-TAGS = [next("{%d}" % n for n in itertools.count() if harness.key_slot(str(n)) % SHARDS == shard)
-        for shard in range(SHARDS)]
+TAGS = [placement.tag(shard, SHARDS) for shard in range(SHARDS)]
 CREATE = "return redis.call('SET', KEYS[1], string.rep('v', ARGV[1]))"
 
 
@@ -85,9 +83,11 @@ def test_large_values_wait_for_eviction(make_node: Make, tags: list[str], short:
 
 @pytest.mark.unsanitized
 @pytest.mark.core
-def test_small_writes_do_not_wait_behind_large_ones(make_node: Make) -> None:
+@pytest.mark.parametrize("shards", (1, SHARDS))
+def test_small_writes_do_not_wait_behind_large_ones(make_node: Make, shards: int) -> None:
+    """With one loop, because other loops would go on working while this one is preempted."""
     keys = 500_000
-    node = start(make_node, client_loops=1, storage_shards=1, maxmemory_policy="allkeys-random")
+    node = start(make_node, client_loops=1, storage_shards=shards, maxmemory_policy="allkeys-random")
 
     def has_defragmented() -> bool:
         return int(node.info("stats")["active_defrag_hits"]) > 0
