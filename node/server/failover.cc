@@ -24,7 +24,7 @@ constexpr int64_t kRedirectMs = 2000;
 // primary's confirmation, and until then it has no majority alone.
 bool SuccessorNeedsVote(const bus::Topology& cluster) {
   const auto needs = [](const bus::NamedElectorate& electorate) {
-    return electorate.voters.size() == 2 && electorate.voters[1] == 0;
+    return electorate.voters.size() == 2 && electorate.voters[1] == 0;  // index 0 is this node
   };
   // The topology may not show the hand-over yet.
   return cluster.me().slot_count != 0 || std::ranges::any_of(cluster.electorates, needs);

@@ -295,9 +295,8 @@ LogPoints Executor::EndUnit(const ShardWork& work) {
     if (unit_.may_write) memory_->AfterWrite(*host);
     if (!keyed || !unit_.timed.has_value() || host->state().slot_stats == nullptr) continue;
     const Unit::Timed& timed = *unit_.timed;
-    SlotUse use{ReadCycles() - timed.began, SlotStats::WireSize(work.argv),
-                timed.reply->size() - std::min(timed.reply->size(), timed.start)};
-    for (const QueuedCall& call : work.queued) use.bytes_in += SlotStats::WireSize(call.argv);
+    const SlotUse use{ReadCycles() - timed.began, work.request_bytes(),
+                      timed.reply->size() - std::min(timed.reply->size(), timed.start)};
     host->state().slot_stats->Count(work.slot, use);
   }
   unit_.hosts.clear();

@@ -25,12 +25,6 @@ bool InRound(ShardHost* host) { return host->memory().quota.load(std::memory_ord
 bool MayEvict(ShardHost* host) { return host->memory().may_evict.load(std::memory_order_acquire); }
 bool IsNear(uint64_t used, uint64_t limit) { return limit != 0 && used > limit - limit / kNear; }
 
-uint64_t RequestBytes(const ShardWork& work) {
-  uint64_t bytes = SlotStats::WireSize(work.argv);
-  for (const QueuedCall& call : work.queued) bytes += SlotStats::WireSize(call.argv);
-  return bytes;
-}
-
 // Identifies the scale of the scores. 0: nothing is evicted.
 uint32_t PolicyOf(const Config& config) {
   const storage::EvictionRule rule = config.eviction_rule();
@@ -208,8 +202,9 @@ bool MemoryLimit::EvictionLags(ShardHost& host, uint64_t request_bytes) {
 }
 
 bool MemoryLimit::HoldsWrite(const ShardWork& work, ShardHost& host) {
-  const uint64_t bytes = RequestBytes(work);
-  // FLUSHALL and its like only free memory.
+  host.state().allocated_before_write.reset();  // an admitted write may have been redirected or refused
+  const uint64_t bytes = work.request_bytes();
+  // Commands such as FLUSHALL do not wait for defragmentation.
   const bool paced = host.shard()->writes_held() && work.spec->scope != Scope::kAllShards;
   const bool may_grow = (work.judged_as->flags & (kFlagDenyOom | kFlagMayReplicate)) != 0;
   if (!paced && !(may_grow && EvictionLags(host, bytes))) return false;
@@ -218,7 +213,7 @@ bool MemoryLimit::HoldsWrite(const ShardWork& work, ShardHost& host) {
     host.state().allocated_before_write = host.shard()->keyspace().allocated_bytes();
     return false;
   }
-  // Defragmentation says when it has caught up.
+  // Defragmentation wakes the large writes that it holds. The others need the timer.
   if ((small || !paced) && !retry_.active()) retry_.Start(kRetryMs);
   return true;
 }

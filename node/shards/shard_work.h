@@ -11,6 +11,7 @@
 #include "absl/container/inlined_vector.h"
 #include "node/api/call.h"
 #include "node/api/command.h"
+#include "node/api/slot_stats.h"
 #include "storage/base/slot.h"
 #include "storage/base/types.h"
 
@@ -45,6 +46,12 @@ struct ShardWork {
     uint32_t flags = spec->flags | judged_as->flags;
     for (const QueuedCall& call : queued) flags |= call.spec->flags;
     return flags;
+  }
+  // The size of the request in RESP, with the commands of a transaction.
+  uint64_t request_bytes() const {
+    uint64_t bytes = SlotStats::WireSize(argv);
+    for (const QueuedCall& call : queued) bytes += SlotStats::WireSize(call.argv);
+    return bytes;
   }
 };
 
