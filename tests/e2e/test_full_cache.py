@@ -24,9 +24,10 @@ def start(make_node: Make, **directives: object) -> harness.Node:
     return node
 
 
-def fill(client: resp.Client, count: int, value: bytes) -> None:
+def fill(client: resp.Client, count: int, value: bytes, *options: object) -> None:
     for first in range(0, count, 1000):
-        assert set(client.pipeline([("SET", number, value) for number in range(first, first + 1000)])) == {b"OK"}
+        commands = [("SET", number, value, *options) for number in range(first, first + 1000)]
+        assert set(client.pipeline(commands)) == {b"OK"}
 
 
 def field(info: bytes, name: str) -> int:
@@ -68,9 +69,10 @@ def test_records_that_the_aof_has_written_do_not_count(make_node: Make) -> None:
 def test_large_values_wait_for_eviction(make_node: Make, tags: list[str], short: bool) -> None:
     """A short request passes as a small write, until its cost is known."""
     value = b"v" * (4 * MIB)
-    node = start(make_node, maxmemory_policy="allkeys-lru", activedefrag="no")
+    node = start(make_node, maxmemory_policy="volatile-lru", activedefrag="no")
     with node.client(timeout=60) as client:
-        fill(client, 150_000, b"v" * 16)
+        # Only these can be evicted, which takes much longer than evicting a large value.
+        fill(client, 400_000, b"v" * 16, "EX", 1000)
         limit = int(node.info("memory")["used_memory_dataset"])
         client.call("CONFIG", "SET", "maxmemory", limit)
         keys = [tag + str(number) for number, tag in enumerate(tags)]
