@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "node/util/random.h"
+#include "storage/keyspace/keyspace.h"
 #include "storage/log/backlog.h"
 
 namespace skein::node {
