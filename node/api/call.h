@@ -91,8 +91,6 @@ struct Call {
   Waiting* waiting = nullptr;
   // Null: strings must be copied into the reply.
   ValueReferences* references = nullptr;
-  // The arguments are in the client's query buffer, and the command may read them with storage::CopyOnce.
-  bool disposable_argv = false;
 
   // Some of the keys behind the first, already hashed, in the order of the arguments. key() takes them off.
   mutable std::span<const storage::Key> further_keys = {};

@@ -5,6 +5,7 @@
 #include "glog/logging.h"
 #include "node/api/refusals.h"
 #include "node/dispatch/dispatcher.h"
+#include "storage/base/copy_once.h"
 
 namespace skein::node {
 namespace {
@@ -104,7 +105,9 @@ Outcome Dispatcher::ExecuteOnShard(ClientSession& s, Prepared& p, Args argv) {
     return responder_.ParkUnlessBusy(s, p, Park::kProgress, host.lock().busy());
   ShardWork work = p.Work(s.caller(), argv);
   Waiting* const waiting = p.info->waits ? &first_wait_ : nullptr;
-  work.disposable_argv = waiting == nullptr;
+  // The command logs read the start of each argument afterwards.
+  work.disposable_argv = p.end - p.begin >= storage::kLeastReleased && waiting == nullptr &&
+                         parts_.loop->config().slowlog_entry_max_string_len <= storage::kKeptByCopyOnce;
   if (waiting != nullptr) waiting->awaited.reset();
   {
     Responder::Reply reply(&responder_, s, work.caller);

@@ -83,6 +83,7 @@ absl::Status CommandApplier::RunOnData(const Argv& argv) {
                  << "' can differ from the primary's, as can that of later commands of this kind; "
                     "skein-admin import makes an exact copy";
   }
+  host_->shard()->AddDisposable(argv);
   absl::Status status = options_.run_command(shards_, db_, 0, argv);
   std::string key;
   if (status.ok() || !options_.skip_unsupported || !storage::IsUnsupportedKey(status, &key)) return status;

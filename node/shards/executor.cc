@@ -223,7 +223,6 @@ ShardDone Executor::Run(const ShardWork& work, ShardHost& host, ReplyWriter* rep
   call.further_keys = work.further_keys;
   call.waiting = waiting;
   call.references = references;
-  call.disposable_argv = work.disposable_argv;
   SlotStats* const slot_stats = work.slot != storage::kNoSlot ? host.state().slot_stats.get() : nullptr;
   const uint64_t began = slot_stats != nullptr ? ReadCycles() : 0;
   const size_t start = reply->buffer()->size();
@@ -232,6 +231,8 @@ ShardDone Executor::Run(const ShardWork& work, ShardHost& host, ReplyWriter* rep
   if (hides) [[unlikely]]
     call.shard->set_decides_expiry(false);
   call.shard->Begin(loop_->now_unix_ms(), may_write);
+  if (work.disposable_argv) [[unlikely]]
+    call.shard->AddDisposable(work.argv);
   cluster_ ? RunConfined(call, work.slot) : work.spec->run(call);
   if (call.caller.tracks) [[unlikely]]
     TrackReads(call, host);

@@ -30,14 +30,14 @@ void ChangeFeed::CheckRoom(uint64_t bytes) {
   if (bytes_ + bytes > max_bytes_) End(TooSlow());
 }
 
-void ChangeFeed::Push(const ChangeText& record) {
+void ChangeFeed::Push(ChangeText& record) {
   CheckRoom(record.size());
   std::unique_lock lock(mutex_);
   if (ended_) return;
   const bool was_empty = pieces_.empty();
   std::string& piece = PieceFor(record.size());
   const size_t before = piece.size();
-  record.AppendTo(&piece, &selected_db_);
+  record.MoveTo(&piece, &selected_db_);
   Count(piece.size() - before);
   highest_db_ = std::max(highest_db_.load(), record.highest_db());
   const bool too_much = PassesSoftLimit();

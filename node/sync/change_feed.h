@@ -23,8 +23,8 @@ class ChangeFeed {
   explicit ChangeFeed(const OutputLimit& limit) { set_limit(limit); }
   void set_limit(const OutputLimit& limit);
 
-  // Adds a record. Past the limit the feed ends instead.
-  void Push(const ChangeText& record);
+  // Adds a record with ChangeText::MoveTo. Past the limit the feed ends instead.
+  void Push(ChangeText& record);
   // Ends the feed if a record of this size would pass the hard limit.
   void CheckRoom(uint64_t bytes);
   void PushPing();

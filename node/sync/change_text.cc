@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "storage/base/copy_once.h"
 #include "storage/log/record.h"
 
 namespace skein::node {
@@ -35,12 +36,15 @@ void ChangeText::Clear() {
   highest_db_ = 0;
 }
 
-void ChangeText::AppendTo(std::string* stream, int64_t* selected) const {
+void ChangeText::MoveTo(std::string* stream, int64_t* selected) {
   if (commands_ == 0) return;
   if (*selected != first_db_) storage::AppendResp({"SELECT", std::to_string(first_db_)}, stream);
   *selected = last_db_;
   if (commands_ > 1) storage::AppendResp({"MULTI"}, stream);
-  stream->append(text_);
+  // Growing again, for the command that may follow, would copy a large record.
+  constexpr size_t kRoomForExec = 16;
+  if (text_.size() >= storage::kLeastReleased) stream->reserve(stream->size() + text_.size() + kRoomForExec);
+  storage::CopyOnce(text_, [stream](std::string_view piece) { stream->append(piece); });
   if (commands_ > 1) storage::AppendResp({"EXEC"}, stream);
 }
 

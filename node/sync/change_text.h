@@ -24,8 +24,8 @@ class ChangeText {
   void Clear();
 
   // Appends the commands to a stream in which database `*selected` is selected (-1: none), as a transaction if there
-  // are several.
-  void AppendTo(std::string* stream, int64_t* selected) const;
+  // are several. Their text is undefined afterwards, so Clear must follow.
+  void MoveTo(std::string* stream, int64_t* selected);
   size_t size() const { return text_.size(); }
   uint32_t highest_db() const { return highest_db_; }
 

@@ -145,7 +145,9 @@ TEST(Flows, L09_MemoryAndFilesGiveTheSameRecords) {
       shard.End();
       if (i % 50 == 0) {
         shard.Begin(1000 + i);
-        shard.SetString(0, Key("large"), std::string(700'000, 'l'), kNoExpiry, "set");
+        // The backlog shares the larger ones with the tail, whose chunks later records must not overwrite.
+        shard.SetString(0, Key("large"), std::string(i % 100 == 0 ? 700'000 : 4'500'000, static_cast<char>(i / 10)),
+                        kNoExpiry, "set");
         shard.End();
       }
       if (i % 7 == 0) shard.log()->AppendTime(2000 + i);

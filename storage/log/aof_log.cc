@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "glog/logging.h"
+#include "storage/base/copy_once.h"
 #include "storage/base/prefetch.h"
-#include "storage/log/copy_once.h"
 #include "storage/log/effect_text.h"
 #include "storage/log/records.h"
 
@@ -121,6 +121,7 @@ Lsn AofLog::EndRecord(UnixMillis time) {
   EncodeRecordHeaderUnsummed(header, header_);
   header_ = nullptr;
   end_.store(position, std::memory_order_relaxed);
+  ShareLargeRecord(start);
   return position;
 }
 
@@ -191,6 +192,7 @@ void AofLog::PutRecord(UnixMillis time, std::string_view bytes, bool disposable)
   disposable ? CopyOnce(bytes.substr(kRecordHeaderSize), write) : write(bytes.substr(kRecordHeaderSize));
   latest_ = std::max(latest_, time);
   end_.store(tail_.position(), std::memory_order_relaxed);
+  ShareLargeRecord(end() - bytes.size());
 }
 
 void AofLog::KeepBacklog(uint64_t bytes) {
@@ -208,6 +210,15 @@ void AofLog::KeepBacklog(uint64_t bytes) {
 // Before they are published: from then on they are the writer's, which changes them.
 void AofLog::CopyToBacklog() {
   tail_.ReadFrom(&copied_, end(), [this](std::string_view piece) { backlog_->Stage(piece); });
+  backlog_->Expose();
+}
+
+void AofLog::ShareWithBacklog(Lsn body) {
+  tail_.ReadFrom(&copied_, body, [this](std::string_view piece) { backlog_->Stage(piece); });
+  tail_.ReadFrom(&copied_, end(), [this](std::string_view piece) {
+    std::shared_ptr<const char> shared = LogTail::Share(copied_, piece);
+    shared != nullptr ? backlog_->StageShared(std::move(shared), piece.size()) : backlog_->Stage(piece);
+  });
   backlog_->Expose();
 }
 

@@ -79,6 +79,15 @@ class AofLog final : public Log {
   absl::Status WhyNot() const;
   void PutRecord(UnixMillis time, std::string_view bytes, bool disposable = false);
   void CopyToBacklog();
+  // Call at the end of a record. The backlog shares a large body with the tail instead of copying it.
+  void ShareLargeRecord(Lsn start) {
+    if (end() - start >= kLeastShared && backlog_ != nullptr) [[unlikely]]
+      ShareWithBacklog(start + kRecordHeaderSize);
+  }
+  void ShareWithBacklog(Lsn body);
+
+  // Shared chunks are not reused, which would cost more than the copy of a smaller record.
+  static constexpr uint64_t kLeastShared = uint64_t{4} << 20;
 
   const AofOptions options_;
   // Guarded by the shard's lock, but for the end, which others may read.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <utility>
 
 #include "glog/logging.h"
 
@@ -11,21 +12,34 @@ Backlog::~Backlog() {
   for (Cursor* const cursor : cursors_) cursor->backlog_ = nullptr;
 }
 
-void Backlog::AddBlock() {
-  const MutexLock lock(&mutex_);
+void Backlog::Add(Block block) {
   if (cursors_.empty() && staged_ - end() > limit() + kBlockSize) {
     end_.store(staged_, std::memory_order_release);
     Trim();
   }
-  blocks_.push_back(spare_ != nullptr ? std::move(spare_) : std::make_unique_for_overwrite<Block>());
-  block_count_.store(blocks_.size(), std::memory_order_relaxed);
-  free_ = blocks_.back()->data;
+  memory_.fetch_add(block.capacity, std::memory_order_relaxed);
+  blocks_.push_back(std::move(block));
+}
+
+void Backlog::AddOwnBlock() {
+  const MutexLock lock(&mutex_);
+  std::unique_ptr<char[]> own =
+      spare_ != nullptr ? std::move(spare_) : std::make_unique_for_overwrite<char[]>(kBlockSize);
+  free_ = own.get();
   room_ = kBlockSize;
+  Add({staged_, kBlockSize, std::move(own), nullptr});
+}
+
+void Backlog::StageShared(std::shared_ptr<const char> bytes, size_t size) {
+  const MutexLock lock(&mutex_);
+  Add({staged_, size, nullptr, std::move(bytes)});
+  room_ = 0;
+  staged_ += size;
 }
 
 void Backlog::Stage(std::string_view bytes) {
   while (!bytes.empty()) {
-    if (room_ == 0) AddBlock();
+    if (room_ == 0) AddOwnBlock();
     const size_t n = std::min(bytes.size(), room_);
     std::memcpy(free_, bytes.data(), n);
     free_ += n;
@@ -44,7 +58,7 @@ void Backlog::Expose() {
 
 char* Backlog::Reserve(size_t size) {
   if (size > kBlockSize) return nullptr;
-  if (room_ == 0) AddBlock();
+  if (room_ == 0) AddOwnBlock();
   return size <= room_ ? free_ : nullptr;
 }
 
@@ -68,14 +82,15 @@ void Backlog::Trim() {
   Lsn keep = last - std::min(limit(), last - first);
   for (const Cursor* const cursor : cursors_) keep = std::min(keep, cursor->lsn_);
   // The last block stays: it is being filled.
-  for (; blocks_.size() > 1 && first + kBlockSize <= keep; first += kBlockSize) {
-    spare_ = std::move(blocks_.front());
+  while (blocks_.size() > 1 && blocks_[1].begin <= keep) {
+    memory_.fetch_sub(blocks_.front().capacity, std::memory_order_relaxed);
+    if (blocks_.front().own != nullptr) spare_ = std::move(blocks_.front().own);
     blocks_.pop_front();
+    first = blocks_.front().begin;
   }
   begin_.store(first, std::memory_order_release);
-  block_count_.store(blocks_.size(), std::memory_order_relaxed);
   // A cursor that holds blocks back trims when it moves.
-  const Lsn due = first + kBlockSize + limit();
+  const Lsn due = (blocks_.size() > 1 ? blocks_[1].begin : first + kBlockSize) + limit();
   trim_at_.store(due > last ? due : last + kBlockSize, std::memory_order_relaxed);
 }
 
@@ -98,12 +113,13 @@ size_t Backlog::Cursor::Peek(iovec* pieces, size_t count, uint64_t max_bytes) co
   uint64_t left = std::min(lag(), max_bytes);
   if (left == 0) return 0;
   const MutexLock lock(&backlog_->mutex_);
-  uint64_t at = lsn_ - backlog_->begin();
+  const std::deque<Block>& blocks = backlog_->blocks_;
+  auto next = std::ranges::upper_bound(blocks, lsn_, {}, &Block::begin);
   size_t used = 0;
-  while (used < count && left > 0) {
-    const size_t offset = at % kBlockSize;
-    const size_t n = std::min<uint64_t>(left, kBlockSize - offset);
-    pieces[used++] = {backlog_->blocks_[at / kBlockSize]->data + offset, n};
+  for (Lsn at = lsn_; used < count && left > 0;) {
+    const Block& block = next[-1];
+    const size_t n = next == blocks.end() ? left : std::min(left, next++->begin - at);
+    pieces[used++] = {const_cast<char*>(block.data()) + (at - block.begin), n};
     at += n;
     left -= n;
   }

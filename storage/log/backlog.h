@@ -39,6 +39,8 @@ class Backlog {
   // Adds any part of a record. Cursors see it after Expose, which must come at the end of a record. While there is no
   // cursor, only the end of a record that exceeds the limit is kept.
   void Stage(std::string_view bytes);
+  // The same without a copy. The bytes must not change while they are referenced.
+  void StageShared(std::shared_ptr<const char> bytes, size_t size);
   void Expose();
   void Append(std::string_view records) {
     Stage(records);
@@ -59,10 +61,10 @@ class Backlog {
     return end() - first;
   }
   // Memory that it takes.
-  uint64_t memory() const { return block_count_.load(std::memory_order_relaxed) * sizeof(Block); }
+  uint64_t memory() const { return memory_.load(std::memory_order_relaxed); }
   // The part of it that is there only because a cursor lags.
   uint64_t extra_memory() const {
-    const uint64_t own = (limit() / kBlockSize + 2) * sizeof(Block), all = memory();
+    const uint64_t own = (limit() / kBlockSize + 2) * kBlockSize, all = memory();
     return all > own ? all - own : 0;
   }
   uint64_t limit() const { return limit_.load(std::memory_order_relaxed); }
@@ -96,11 +98,18 @@ class Backlog {
   std::unique_ptr<Cursor> Pin(Lsn lsn);
 
  private:
+  // Its bytes end where those of the next block begin.
   struct Block {
-    char data[kBlockSize];
+    Lsn begin;
+    size_t capacity;
+    std::unique_ptr<char[]> own;
+    std::shared_ptr<const char> shared;  // instead of `own`
+
+    const char* data() const { return own != nullptr ? own.get() : shared.get(); }
   };
 
-  void AddBlock();
+  void AddOwnBlock();
+  void Add(Block block) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Trim() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   // Guarded by the shard's lock.
@@ -111,11 +120,11 @@ class Backlog {
   std::atomic<uint64_t> limit_;
   std::atomic<Lsn> begin_, end_;  // blocks_.front() starts at begin_
   std::atomic<Lsn> trim_at_{0};   // an end at which a block may be dropped
-  std::atomic<size_t> block_count_{0};
+  std::atomic<uint64_t> memory_{0};
 
   Mutex mutex_;
-  std::deque<std::unique_ptr<Block>> blocks_ ABSL_GUARDED_BY(mutex_);
-  std::unique_ptr<Block> spare_ ABSL_GUARDED_BY(mutex_);
+  std::deque<Block> blocks_ ABSL_GUARDED_BY(mutex_);
+  std::unique_ptr<char[]> spare_ ABSL_GUARDED_BY(mutex_);
   std::vector<Cursor*> cursors_ ABSL_GUARDED_BY(mutex_);  // as many as there are replicas: few
 };
 

@@ -97,6 +97,23 @@ TEST(Backlog, IsFilledInPlaceAsFarAsABlockReaches) {
   EXPECT_EQ(Read(cursor.get(), 9), std::string(kPiece, 'a') + std::string(kPiece, 'b') + std::string(kPiece, 'c'));
 }
 
+TEST(Backlog, HoldsSharedBytesUntilTheyAreTrimmed) {
+  Backlog backlog(0, 1);
+  const auto cursor = backlog.Pin(0);
+  const auto shared = std::make_shared<const std::string>(300'000, 's');
+  backlog.Stage("head");
+  backlog.StageShared({shared, shared->data()}, shared->size());
+  backlog.Append("tail");
+  EXPECT_EQ(Read(cursor.get()), "head" + *shared + "tail");
+  EXPECT_EQ(backlog.memory(), shared->size() + 2 * Backlog::kBlockSize);
+  cursor->Skip(shared->size() + 3);
+  EXPECT_EQ(shared.use_count(), 2);
+  cursor->Skip(1);
+  EXPECT_EQ(shared.use_count(), 1);
+  EXPECT_EQ(backlog.memory(), Backlog::kBlockSize);
+  EXPECT_EQ(Read(cursor.get()), "tail");
+}
+
 TEST(Backlog, ACursorOutlivesIt) {
   auto backlog = std::make_unique<Backlog>(5, 100);
   backlog->Append("abc");
@@ -137,8 +154,14 @@ TEST(Backlog, DoesWhatAStringWould) {
           const size_t size = random() % 8 == 0 ? random() % 200'000 : random() % 2000;
           std::string bytes(size, '\0');
           for (size_t i = 0; i < size; i += 97) bytes[i] = static_cast<char>(random());
-          backlog.Append(bytes);
           all += bytes;
+          if (size > 0 && random() % 8 == 0) {
+            const auto shared = std::make_shared<const std::string>(bytes);
+            backlog.StageShared({shared, shared->data()}, size);
+            backlog.Expose();
+          } else {
+            backlog.Append(bytes);
+          }
           break;
         }
         case 2: {
@@ -164,7 +187,7 @@ TEST(Backlog, DoesWhatAStringWould) {
       Lsn least = backlog.end() - std::min<uint64_t>(all.size(), limit);
       for (const Reader& reader : readers) least = std::min(least, reader.at);
       ASSERT_LE(backlog.begin(), least) << "seed " << seed;
-      ASSERT_GT(backlog.begin() + 2 * Backlog::kBlockSize, least) << "more than it has to";
+      ASSERT_GT(backlog.begin() + 200'000, least) << "more than it has to";
     }
   }
 }

@@ -6,7 +6,7 @@
 #include <cstring>
 #include <string_view>
 
-#include "storage/log/copy_once.h"
+#include "storage/base/copy_once.h"
 #include "storage/log/effect.h"
 
 namespace skein::storage {

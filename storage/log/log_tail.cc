@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <utility>
 
 #include "glog/logging.h"
 
@@ -11,7 +12,7 @@ LogTail::~LogTail() {
   for (Chunk* list : {head_, hoard_, spare_.load()}) {
     while (list != nullptr) {
       Chunk* const next = list->next.load();
-      delete list;
+      Free(list);
       list = next;
     }
   }
@@ -56,6 +57,18 @@ LogTail::Chunk* LogTail::TakeSpare() {
   return chunk;
 }
 
+void LogTail::Free(Chunk* chunk) {
+  const std::shared_ptr<Chunk> shared = std::move(chunk->shared);
+  if (shared == nullptr) delete chunk;
+}
+
+std::shared_ptr<const char> LogTail::Share(const Mark& mark, std::string_view piece) {
+  // The last chunk is excluded, because Reuse and Restart overwrite it.
+  if (piece.size() != Chunk::kSize || mark.chunk->next.load(std::memory_order_relaxed) == nullptr) return nullptr;
+  mark.chunk->shared.reset(mark.chunk);
+  return {mark.chunk->shared, piece.data()};
+}
+
 LogTail::Piece LogTail::Peek(Lsn limit) {
   while (true) {
     const Lsn lsn = cursor();
@@ -78,8 +91,8 @@ void LogTail::Release() {
   while (head_ != cursor_) {
     Chunk* const chunk = head_;
     head_ = chunk->next.load(std::memory_order_relaxed);
-    if (spare_count_.load(std::memory_order_relaxed) >= kMaxSpare) {
-      delete chunk;
+    if (chunk->shared != nullptr || spare_count_.load(std::memory_order_relaxed) >= kMaxSpare) {
+      Free(chunk);
       continue;
     }
     spare_count_.fetch_add(1, std::memory_order_relaxed);

@@ -9,6 +9,7 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <string_view>
 
 #include "storage/base/types.h"
@@ -46,6 +47,10 @@ class LogTail {
   // have been published: the consumer changes what has, and gives it back.
   template <typename F>
   void ReadFrom(Mark* mark, Lsn end, F&& fn) const;
+  // For a piece that ReadFrom is showing at `mark`: if it fills a chunk, returns a pointer that keeps it in memory
+  // after the consumer has released it. Otherwise null. The piece must not contain a record header, which the consumer
+  // changes.
+  static std::shared_ptr<const char> Share(const Mark& mark, std::string_view piece);
   // Lets the consumer see everything before `end`. Sequentially consistent, so that a sleep flag read afterwards is not
   // older.
   void Publish(Lsn end) { published_.store(end, std::memory_order_seq_cst); }
@@ -81,13 +86,14 @@ class LogTail {
   struct Chunk {
     std::atomic<Chunk*> next{nullptr};
     Lsn base = 0;
-    static constexpr size_t kSize = (256u << 10) - 16;
+    std::shared_ptr<Chunk> shared;  // the tail's own reference, once the chunk is shared; it is then never reused
+    static constexpr size_t kSize = (256u << 10) - 32;
     char data[kSize];
   };
 
  public:
   struct Mark {
-    const Chunk* chunk = nullptr;
+    Chunk* chunk = nullptr;
     const char* at = nullptr;
   };
 
@@ -96,6 +102,7 @@ class LogTail {
 
   void NextChunk();
   Chunk* TakeSpare();
+  static void Free(Chunk* chunk);
 
   // Producer.
   char* at_ = nullptr;
@@ -119,7 +126,7 @@ inline LogTail::Mark LogTail::mark() const { return {tail_, at_}; }
 template <typename F>
 void LogTail::ReadFrom(Mark* mark, Lsn end, F&& fn) const {
   while (true) {
-    const Chunk* const next = mark->chunk->next.load(std::memory_order_relaxed);
+    Chunk* const next = mark->chunk->next.load(std::memory_order_relaxed);
     const bool last = next == nullptr || next->base >= end;
     const char* const to = mark->chunk->data + ((last ? end : next->base) - mark->chunk->base);
     if (to != mark->at) fn(std::string_view(mark->at, static_cast<size_t>(to - mark->at)));

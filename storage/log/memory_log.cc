@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "glog/logging.h"
+#include "storage/base/copy_once.h"
 #include "storage/base/prefetch.h"
-#include "storage/log/copy_once.h"
 #include "storage/log/effect_text.h"
 
 namespace skein::storage {
@@ -86,8 +86,7 @@ Lsn MemoryLog::EndRecord(UnixMillis time) {
   if (in_backlog_) {
     backlog_->Advance(record_size_);
   } else if (backlog_ != nullptr) {
-    CopyOnce({record_, record_size_}, [this](std::string_view piece) { backlog_->Stage(piece); });
-    backlog_->Expose();
+    MoveToBacklog({record_, record_size_});
   }
   if (scratch_size_ > kKeep) {
     scratch_.reset();
@@ -114,13 +113,13 @@ void MemoryLog::AppendTime(UnixMillis now) {
   timed_ = end();
 }
 
-absl::Status MemoryLog::AppendRecords(std::string_view records, bool /*disposable*/) {
+absl::Status MemoryLog::AppendRecords(std::string_view records, bool disposable) {
   DCHECK(record_ == nullptr) << "inside a record";
   taken_.clear();
   begun_.clear();
   if (absl::Status status = TakeRecords(records, end(), &taken_, &begun_); !status.ok()) return status;
   for (const RecordView& record : taken_) {
-    PutRecord(record.header.time, record.bytes);
+    PutRecord(record.header.time, record.bytes, disposable);
     if (record.header.kind == RecordKind::kData) data_end_ = end();
   }
   for (const Reign& reign : begun_) history_.Add(reign);
@@ -136,10 +135,15 @@ Lsn MemoryLog::BeginReign(uint64_t epoch, UnixMillis now) {
   return end();
 }
 
-void MemoryLog::PutRecord(UnixMillis time, std::string_view bytes) {
-  if (backlog_ != nullptr) backlog_->Append(bytes);
+void MemoryLog::PutRecord(UnixMillis time, std::string_view bytes, bool disposable) {
+  if (backlog_ != nullptr) disposable ? MoveToBacklog(bytes) : backlog_->Append(bytes);
   latest_ = std::max(latest_, time);
   end_.store(end() + bytes.size(), std::memory_order_relaxed);
+}
+
+void MemoryLog::MoveToBacklog(std::string_view record) {
+  CopyOnce(record, [this](std::string_view piece) { backlog_->Stage(piece); });
+  backlog_->Expose();
 }
 
 void MemoryLog::KeepBacklog(uint64_t bytes) {

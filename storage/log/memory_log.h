@@ -50,7 +50,8 @@ class MemoryLog final : public Log {
   bool Rewind(Lsn lsn);
 
  private:
-  void PutRecord(UnixMillis time, std::string_view bytes);
+  void PutRecord(UnixMillis time, std::string_view bytes, bool disposable = false);
+  void MoveToBacklog(std::string_view record);
   void Encode(const LoggedEffect& effect);
   // Makes the open record's room so many bytes more than it holds; opens it, if there is none.
   void MakeRoom(size_t more);

@@ -8,6 +8,7 @@
 #include "absl/strings/cord.h"
 #include "absl/strings/escaping.h"
 #include "fmt/format.h"
+#include "storage/base/copy_once.h"
 #include "storage/keyspace/value_type.h"
 #include "storage/rdb/crc64.h"
 #include "storage/rdb/format.h"
@@ -67,6 +68,21 @@ absl::Status TakeFooter(std::string_view* payload, bool* valkey) {
   payload->remove_suffix(rdb::kFooterSize);
   return absl::OkStatus();
 }
+
+class PayloadInput : public RdbInput {
+ public:
+  PayloadInput(std::string_view bytes, bool disposable, bool* has_large_lzf)
+      : RdbInput(bytes), disposable_(disposable), has_large_lzf_(has_large_lzf) {}
+
+  void Release(std::string_view taken) override {
+    *has_large_lzf_ = true;
+    if (disposable_) Discard(taken);
+  }
+
+ private:
+  const bool disposable_;
+  bool* const has_large_lzf_;
+};
 
 // One reading of one file.
 class Reading {
@@ -396,11 +412,12 @@ bool LooksLikeRdb(std::string_view head) {
   return ParseHead(head, &parsed);
 }
 
-absl::StatusOr<RdbItem> DecodeDumpPayload(std::string_view payload, PayloadStorage* storage, uint64_t max_string) {
+absl::StatusOr<RdbItem> DecodeDumpPayload(std::string_view payload, PayloadStorage* storage, uint64_t max_string,
+                                          bool disposable) {
   const absl::Status bad = absl::InvalidArgumentError("Bad data format");
   bool valkey = false;
   if (absl::Status status = TakeFooter(&payload, &valkey); !status.ok()) return status;
-  RdbInput in(payload);
+  PayloadInput in(payload, disposable, &storage->has_large_lzf);
   RdbReader reader(&in, max_string);
   uint8_t type;
   if (!reader.Little(&type)) return bad;

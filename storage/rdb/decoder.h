@@ -65,9 +65,9 @@ struct RdbDecoderOptions {
 };
 
 struct RdbInfo {
-  int version = 0;      // as the head says
-  bool valkey = false;  // "VALKEY" instead of "REDIS"
-  uint64_t size = 0;    // bytes from the start offset to the end of the RDB: what follows is not looked at
+  int version = 0;       // as the head says
+  bool valkey = false;   // "VALKEY" instead of "REDIS"
+  uint64_t size = 0;     // bytes from the start offset to the end of the RDB: what follows is not looked at
   uint64_t keys = 0;     // that were delivered
   uint64_t skipped = 0;  // calls of OnSkipped
 };
@@ -90,12 +90,15 @@ bool LooksLikeRdb(std::string_view head);
 struct PayloadStorage {
   std::string bytes;
   EntryPtr entry;
+  bool has_large_lzf = false;  // the payload has a compressed string that CopyOnce would release
 };
 
-// Checks and decodes the payload of RESTORE. The item's views point into `*storage` or into the payload. InvalidArgument with Redis's words ("DUMP payload version or checksum are wrong", "Bad data
-// format"); Unimplemented for types as above; OutOfRange for a string of more than `max_string` bytes.
+// Checks and decodes the payload of RESTORE. The item's views point into `*storage` or into the payload.
+// InvalidArgument with Redis's words ("DUMP payload version or checksum are wrong", "Bad data format"); Unimplemented
+// for types as above; OutOfRange for a string of more than `max_string` bytes. `disposable`: large compressed strings
+// are discarded from the payload (storage/base/copy_once.h).
 absl::StatusOr<RdbItem> DecodeDumpPayload(std::string_view payload, PayloadStorage* storage,
-                                          uint64_t max_string = kMaxString);
+                                          uint64_t max_string = kMaxString, bool disposable = false);
 
 // Whether earlier releases of Skein accept the footer of a payload that has been decoded.
 bool EveryReleaseReads(std::string_view payload);

@@ -44,8 +44,8 @@ bool AsTime(uint64_t written, UnixMillis later, RdbReader* reader, UnixMillis* t
 bool ReadPairs(bool timed, UnixMillis first, RdbReader* reader, HashBuilder* hash) {
   uint64_t count;
   if (!reader->Length(&count)) return false;
-  std::string field_storage;
-  std::string value_storage;
+  RdbScratch field_storage;
+  RdbScratch value_storage;
   for (; count > 0; --count) {
     UnixMillis at = kNoExpiry;
     uint64_t written = 0;
@@ -53,10 +53,8 @@ bool ReadPairs(bool timed, UnixMillis first, RdbReader* reader, HashBuilder* has
     if (written != 0 && !AsTime(written, first == kNoExpiry ? 0 : first - 1, reader, &at)) return false;
     std::string_view field;
     std::string_view value;
-    if (!reader->String(&field_storage, &field)) return false;
-    // The value may push it out of the window.
-    if (field.data() != field_storage.data()) field_storage = field;
-    if (!reader->String(&value_storage, &value) || !hash->Add(field_storage, value, at)) return false;
+    if (!reader->LastingString(&field_storage.text, &field)) return false;
+    if (!reader->String(&value_storage.text, &value) || !hash->Add(field, value, at)) return false;
   }
   return true;
 }
@@ -65,28 +63,26 @@ bool ReadPairs(bool timed, UnixMillis first, RdbReader* reader, HashBuilder* has
 bool ReadValkeyPairs(RdbReader* reader, HashBuilder* hash) {
   uint64_t count;
   if (!reader->Length(&count)) return false;
-  std::string field_storage;
-  std::string value_storage;
+  RdbScratch field_storage;
+  RdbScratch value_storage;
   for (; count > 0; --count) {
     std::string_view field;
     std::string_view value;
-    if (!reader->String(&field_storage, &field)) return false;
-    if (field.data() != field_storage.data()) field_storage = field;
-    if (!reader->String(&value_storage, &value)) return false;
-    if (value.data() != value_storage.data()) value_storage = value;
+    if (!reader->LastingString(&field_storage.text, &field) || !reader->LastingString(&value_storage.text, &value))
+      return false;
     int64_t at;
     if (!reader->Little(&at)) return false;
     if (at < kNoExpiry) return reader->Damaged("a field expires at no time that there is");
-    if (!hash->Add(field_storage, value_storage, at)) return false;
+    if (!hash->Add(field, value, at)) return false;
   }
   return true;
 }
 
 // A packed list of fields and values; where `timed`, with the time behind them, 0 for none.
 bool ReadPackedHash(PackedList::Kind kind, bool timed, RdbReader* reader, HashBuilder* hash) {
-  std::string storage;
+  RdbScratch storage;
   std::string_view bytes;
-  if (!reader->String(&storage, &bytes)) return false;
+  if (!reader->String(&storage.text, &bytes)) return false;
   PackedList list(kind, bytes);
   const size_t each = timed ? 3 : 2;
   std::span<const std::string_view> words = list.NextBatch();

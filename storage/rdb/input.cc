@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "storage/base/copy_once.h"
 #include "storage/rdb/crc64.h"
 
 namespace skein::storage {
@@ -26,20 +27,19 @@ uint64_t RdbFileInput::Checksum() {
   return crc_;
 }
 
+void RdbFileInput::Release(std::string_view taken) {
+  Checksum();
+  Discard(taken);
+}
+
 bool RdbFileInput::Resize(size_t capacity, size_t kept) {
-  char* room;
-  if (kept != 0 && at_ == window_.get() && capacity > capacity_) {
-    // Large pieces of memory grow without being copied.
-    room = static_cast<char*>(std::realloc(window_.get(), capacity));
-    if (room != nullptr) (void)window_.release();
-  } else {
-    room = static_cast<char*>(std::malloc(capacity));
-    if (room != nullptr && kept != 0) std::memcpy(room, at_, kept);
-  }
+  char* const room = static_cast<char*>(std::malloc(capacity));
   if (room == nullptr) {
     status_ = absl::ResourceExhaustedError(std::to_string(capacity) + " bytes of memory for a string cannot be had");
     return false;
   }
+  CopyOnce({at_, kept}, room);
+  Discard({window_.get(), capacity_});
   window_.reset(room);
   capacity_ = capacity;
   return true;
@@ -66,7 +66,8 @@ bool RdbFileInput::Refill(uint64_t size) {
       at_ = summed_to_ = window_.get();
       end_ = at_ + held;
     }
-    const size_t want = std::min<uint64_t>(capacity_ - held, beyond());
+    // A file may keep its own copy of what one call reads.
+    const size_t want = std::min<uint64_t>({capacity_ - held, beyond(), kWindow});
     const absl::StatusOr<size_t> read = file_->ReadAt(read_to_, window_.get() + held, want);
     if (!read.ok()) {
       status_ = read.status();

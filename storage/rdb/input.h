@@ -29,6 +29,10 @@ class RdbInput {
     at_ += size;
     return taken;
   }
+  // Whether what has been taken stays valid after the next call.
+  virtual bool is_stable() const { return true; }
+  // The large piece that was taken last has been copied or decompressed, so its memory may be released.
+  virtual void Release(std::string_view /*taken*/) {}
   // How many bytes are left.
   uint64_t left() const { return static_cast<uint64_t>(end_ - at_) + beyond(); }
 
@@ -51,6 +55,9 @@ class RdbFileInput : public RdbInput {
 
   // From `offset` to `size`, which is the size of the file. `progress` may be null.
   RdbFileInput(File* file, uint64_t offset, uint64_t size, bool sum, std::function<void(uint64_t offset)> progress);
+
+  bool is_stable() const override { return false; }
+  void Release(std::string_view taken) override;
 
   // Where in the file the next byte is.
   uint64_t offset() const { return read_to_ - static_cast<uint64_t>(end_ - at_); }

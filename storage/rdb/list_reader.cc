@@ -23,14 +23,14 @@ class ListBuilder {
   // A string, which is the next element.
   bool ReadElement() {
     std::string_view element;
-    if (!reader_->String(&storage_, &element)) return false;
+    if (!reader_->String(&storage_.text, &element)) return false;
     Add({&element, 1});
     return true;
   }
   // A string with the next ones.
   bool ReadPacked(PackedList::Kind kind) {
     std::string_view bytes;
-    if (!reader_->String(&storage_, &bytes)) return false;
+    if (!reader_->String(&storage_.text, &bytes)) return false;
     PackedList list(kind, bytes);
     for (auto elements = list.NextBatch(); !elements.empty(); elements = list.NextBatch()) Add(elements);
     return list.whole() || reader_->Damaged("a packed list is damaged");
@@ -46,7 +46,7 @@ class ListBuilder {
 
   RdbReader* const reader_;
   EntryPtr entry_;
-  std::string storage_;
+  RdbScratch storage_;
 };
 
 bool ReadNode(RdbReader* reader, ListBuilder* list) {

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "fmt/format.h"
+#include "storage/base/copy_once.h"
 #include "storage/rdb/format.h"
 #include "storage/rdb/lzf.h"
 
@@ -98,6 +99,16 @@ bool RdbReader::Compressed(std::string* storage, std::string_view* text) {
   if (!LzfDecompress({bytes, compressed}, storage->data(), size)) {
     return Fail(absl::DataLossError("a compressed string is damaged"));
   }
+  if (compressed >= kLeastReleased) in_->Release({bytes, compressed});
+  *text = *storage;
+  return true;
+}
+
+bool RdbReader::LastingString(std::string* storage, std::string_view* text) {
+  if (!String(storage, text)) return false;
+  if (in_->is_stable() || text->data() == storage->data()) return true;
+  storage->assign(*text);
+  if (text->size() >= kLeastReleased) in_->Release(*text);
   *text = *storage;
   return true;
 }

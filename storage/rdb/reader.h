@@ -10,9 +10,20 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
+#include "storage/base/copy_once.h"
 #include "storage/rdb/input.h"
 
 namespace skein::storage {
+
+// Storage for RdbReader::String. A large string goes back to the system with it, not to the allocator's free pages.
+struct RdbScratch {
+  RdbScratch() = default;
+  RdbScratch(const RdbScratch&) = delete;
+  RdbScratch& operator=(const RdbScratch&) = delete;
+  ~RdbScratch() { Discard(text); }
+
+  std::string text;
+};
 
 // Every call returns false if what it reads is not there or is malformed; status() then says why, and the reader is
 // done.
@@ -42,6 +53,9 @@ class RdbReader {
   // read, and *text is empty.
   bool String(std::string* storage, std::string_view* text, uint64_t most,
               absl::FunctionRef<void(std::string_view)> part);
+
+  // As String, but `*text` lives until *storage changes.
+  bool LastingString(std::string* storage, std::string_view* text);
 
   const absl::Status& status() const { return status_; }
   // For who finds that what has been read makes no sense. Returns false.

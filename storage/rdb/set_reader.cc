@@ -38,17 +38,17 @@ class SetBuilder {
 bool ReadSetMembers(RdbReader* reader, SetBuilder* set) {
   uint64_t count;
   if (!reader->Length(&count)) return false;
-  std::string storage;
+  RdbScratch storage;
   for (std::string_view member; count > 0; --count) {
-    if (!reader->String(&storage, &member) || !set->Add(member)) return false;
+    if (!reader->String(&storage.text, &member) || !set->Add(member)) return false;
   }
   return true;
 }
 
 bool ReadPackedSet(RdbReader* reader, SetBuilder* set) {
-  std::string storage;
+  RdbScratch storage;
   std::string_view bytes;
-  if (!reader->String(&storage, &bytes)) return false;
+  if (!reader->String(&storage.text, &bytes)) return false;
   PackedList list(PackedList::Kind::kListpack, bytes);
   std::span<const std::string_view> members = list.NextBatch();
   for (set->Reserve(members); !members.empty(); members = list.NextBatch()) {
@@ -61,9 +61,9 @@ bool ReadPackedSet(RdbReader* reader, SetBuilder* set) {
 
 // Four bytes with the width of each, four with their number, the integers in ascending order.
 bool ReadIntegers(RdbReader* reader, SetBuilder* set) {
-  std::string storage;
+  RdbScratch storage;
   std::string_view bytes;
-  if (!reader->String(&storage, &bytes)) return false;
+  if (!reader->String(&storage.text, &bytes)) return false;
   uint32_t head[2];
   const bool has_head = bytes.size() >= sizeof(head);
   if (has_head) std::memcpy(head, bytes.data(), sizeof(head));

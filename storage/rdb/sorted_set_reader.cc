@@ -65,12 +65,10 @@ bool ReadScoreText(RdbReader* reader, double* score) {
 bool ReadMembers(bool as_text, RdbReader* reader, SortedSetBuilder* set) {
   uint64_t count;
   if (!reader->Length(&count)) return false;
-  std::string storage;
+  RdbScratch storage;
   for (; count > 0; --count) {
     std::string_view member;
-    if (!reader->String(&storage, &member)) return false;
-    // The score may push it out of the window.
-    if (member.data() != storage.data()) storage = member;
+    if (!reader->LastingString(&storage.text, &member)) return false;
     double score;
     uint64_t bits;
     if (as_text) {
@@ -79,16 +77,16 @@ bool ReadMembers(bool as_text, RdbReader* reader, SortedSetBuilder* set) {
       if (!reader->Little(&bits)) return false;
       score = std::bit_cast<double>(bits);
     }
-    if (!set->Add(storage, score)) return false;
+    if (!set->Add(member, score)) return false;
   }
   return true;
 }
 
 // Members with the texts of their scores.
 bool ReadPacked(PackedList::Kind kind, RdbReader* reader, SortedSetBuilder* set) {
-  std::string storage;
+  RdbScratch storage;
   std::string_view bytes;
-  if (!reader->String(&storage, &bytes)) return false;
+  if (!reader->String(&storage.text, &bytes)) return false;
   PackedList list(kind, bytes);
   std::span<const std::string_view> words = list.NextBatch();
   for (set->Reserve(words); !words.empty(); words = list.NextBatch()) {

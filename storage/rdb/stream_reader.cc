@@ -117,14 +117,14 @@ class NodeReader {
 bool ReadNodes(RdbReader* reader, Entry* stream) {
   uint64_t nodes;
   if (!reader->Length(&nodes)) return false;
-  std::string storage;
+  RdbScratch storage;
   for (; nodes > 0; --nodes) {
     std::string_view bytes;
     uint64_t base[2];
-    if (!reader->String(&storage, &bytes)) return false;
+    if (!reader->String(&storage.text, &bytes)) return false;
     if (bytes.size() != sizeof(base)) return reader->Damaged("a node of a stream has no id");
     std::memcpy(base, bytes.data(), sizeof(base));
-    if (!reader->String(&storage, &bytes)) return false;
+    if (!reader->String(&storage.text, &bytes)) return false;
     NodeReader node({__builtin_bswap64(base[0]), __builtin_bswap64(base[1])}, bytes, stream);
     if (node.Read()) continue;
     return node.too_large() ? reader->CannotHold("a stream with a node that is too large when it is unpacked")
@@ -177,9 +177,8 @@ class GroupReader {
     return [this](StreamId id) { return Stream(*entry_).Has(id); };
   }
   bool ReadName(std::string_view* name) {
-    if (!reader_->String(&name_, name)) return false;
+    if (!reader_->LastingString(&name_, name)) return false;
     if (!SharedName::Fits(*name)) return reader_->CannotHold("a stream with a group or consumer name of 4 GiB");
-    if (name->data() != name_.data()) *name = name_.assign(*name);
     return true;
   }
   bool ReadRawId(StreamId* id) {

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "storage/base/copy_once.h"
 #include "storage/rdb/format.h"
 
 namespace skein::storage {
@@ -18,12 +19,11 @@ using Node = std::span<const StreamEntry>;
 
 class ListpackBuilder {
  public:
-  // Reserves room for about `bytes`, because growing would copy a large entry.
-  explicit ListpackBuilder(size_t bytes) { bytes_.reserve(bytes + bytes / 8 + kNodeBytes); }
+  ListpackBuilder() { bytes_.reserve(2 * kNodeBytes); }
 
   // Differences of ids wrap around: the upper half of the range is read as negative.
   void Number(uint64_t bits) {
-    const size_t begin = bytes_.size();
+    const size_t begin = size();
     const auto number = static_cast<int64_t>(bits);
     if (bits < 0x80) {
       Little(bits, 1);
@@ -36,8 +36,9 @@ class ListpackBuilder {
     }
     EndElement(begin);
   }
+  // A long text is not copied, and must stay valid until Write.
   void Text(std::string_view text) {
-    const size_t begin = bytes_.size();
+    const size_t begin = size();
     if (text.size() < 64) {
       Little(0x80 | text.size(), 1);
     } else if (text.size() < 4096) {
@@ -45,18 +46,38 @@ class ListpackBuilder {
     } else {
       Tagged(0xf0, text.size(), 4);
     }
-    bytes_.append(text);
+    if (text.size() < kLeastReleased) {
+      bytes_.append(text);
+    } else {
+      references_.push_back({bytes_.size(), text});
+      referenced_bytes_ += text.size();
+    }
     EndElement(begin);
   }
-  std::string_view Finish() {
+  void Write(CompressionLuck* luck, RdbWriter* writer) {
     Little(0xff, 1);
     // The highest count tells readers to count for themselves.
-    PutLittle(PutLittle(bytes_.data(), static_cast<uint32_t>(bytes_.size())),
+    PutLittle(PutLittle(bytes_.data(), static_cast<uint32_t>(size())),
               static_cast<uint16_t>(std::min<size_t>(elements_, UINT16_MAX)));
-    return bytes_;
+    if (references_.empty()) return writer->String(bytes_, luck);
+    writer->Length(size());
+    const std::string_view copied = bytes_;
+    size_t at = 0;
+    for (const auto& [offset, text] : references_) {
+      writer->Part(copied.substr(at, offset - at));
+      writer->Part(text);
+      at = offset;
+    }
+    writer->Part(copied.substr(at));
   }
 
  private:
+  struct Reference {
+    size_t offset;  // in bytes_, where the text belongs
+    std::string_view text;
+  };
+
+  size_t size() const { return bytes_.size() + referenced_bytes_; }
   void Little(uint64_t number, size_t size) {
     for (; size > 0; --size, number >>= 8) bytes_.push_back(static_cast<char>(number));
   }
@@ -66,7 +87,7 @@ class ListpackBuilder {
   }
   // Its size follows, seven bits a byte, the highest first; all bytes but the first have the top bit set.
   void EndElement(size_t begin) {
-    const size_t size = bytes_.size() - begin;
+    const size_t size = this->size() - begin;
     size_t left = rdb::ListpackBackLength(size) - 1;
     Little(size >> (7 * left), 1);
     while (left-- > 0) Little(size >> (7 * left) | 0x80, 1);
@@ -74,7 +95,8 @@ class ListpackBuilder {
   }
 
   std::string bytes_ = std::string(sizeof(uint32_t) + sizeof(uint16_t), '\0');
-  size_t elements_ = 0;
+  std::vector<Reference> references_;
+  size_t referenced_bytes_ = 0, elements_ = 0;
 };
 
 void ForEachNode(const Stream& stream, absl::FunctionRef<void(Node)> fn) {
@@ -116,14 +138,14 @@ void WriteNode(Node node, CompressionLuck* luck, RdbWriter* writer) {
   writer->String({key, sizeof(key)}, nullptr);
   std::vector<std::string_view> fields;
   node.front().ForEachPair([&](std::string_view field, std::string_view) { fields.push_back(field); });
-  ListpackBuilder list(node.front().bytes());
+  ListpackBuilder list;
   list.Number(node.size());
   list.Number(0);  // deleted entries
   list.Number(fields.size());
   for (const std::string_view field : fields) list.Text(field);
   list.Number(0);
   for (const StreamEntry& entry : node) PackEntry(entry, base, fields, &list);
-  writer->String(list.Finish(), luck);
+  list.Write(luck, writer);
 }
 
 void WriteRawId(StreamId id, RdbWriter* writer) {

@@ -1,7 +1,9 @@
 #include "storage/rdb/value_reader.h"
 
 #include <optional>
+#include <utility>
 
+#include "storage/base/copy_once.h"
 #include "storage/rdb/format.h"
 #include "storage/rdb/type_readers.h"
 
@@ -72,11 +74,15 @@ EntryPtr ReadValue(uint8_t type, bool valkey, RdbReader* reader) {
 
 bool ReadString(RdbReader* reader, std::string* storage, std::string_view* text, EntryPtr* entry) {
   size_t size = 0;
-  return reader->String(storage, text, kBlobLimit, [&](std::string_view part) {
+  const auto append = [&](std::string_view part) {
     if (*entry == nullptr) entry->reset(EntryOps::NewString({}, StringValue(), kNoExpiry, 0));
     entry->reset(EntryOps::WriteString(entry->release(), size, part));
     size += part.size();
-  });
+  };
+  if (!reader->String(storage, text, kBlobLimit, append)) return false;
+  // A compressed string comes in one piece.
+  if (text->size() >= kLeastReleased) CopyOnce(std::exchange(*text, {}), append);
+  return true;
 }
 
 }  // namespace skein::storage

@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "glog/logging.h"
+#include "storage/base/copy_once.h"
 #include "storage/keyspace/keyspace.h"
-#include "storage/log/copy_once.h"
 #include "storage/log/log.h"
 #include "storage/shard/decimal.h"
 #include "storage/shard/effect_listener.h"
@@ -44,7 +44,11 @@ void Shard::LogEffect(uint32_t db, uint16_t slot, Verb verb, std::string_view ev
   const uint8_t level = usual ? row.level : std::max<uint8_t>(row.level, 1);
   highest_level_ = std::max(highest_level_, level);
   LoggedEffect effect(row.name, usual ? std::string_view() : event, words, rest, level);
-  effect.disposable = disposable && words.front().size() <= kKeptByCopyOnce;  // the key is still needed
+  // Keys are still needed afterwards.
+  const auto releases = [&] { return row.keys == 1 && words.front().size() <= kKeptByCopyOnce; };
+  effect.disposable = disposable && releases();
+  if (deferred_ != nullptr) [[unlikely]]
+    return deferred_->Append(*log_, db, slot, effect, releases());
   log_->AppendEffect(db, slot, effect);
 }
 

@@ -55,20 +55,19 @@ void Shard::LoadItems(std::span<const RdbItem> items) {
 }
 
 void Shard::Restore(uint32_t db, const Key& key, Entry* value, UnixMillis expire_at, std::string_view event,
-                    std::string_view payload, bool disposable) {
+                    std::string_view payload) {
   std::string written;
   if (payload.empty() && RecordsEffects()) {
     IntText scratch;
     RdbItem item;
     SetValue(*value, &scratch, &item);
     payload = written = EncodeDumpPayload(item, {.compress = false});
-    disposable = true;
   }
   const Verb verb = RestoreVerbOf(*value);
   const Decimal expiry(expire_at == kNoExpiry ? 0 : expire_at);
   const std::string_view words[] = {key.bytes, expiry.text(), payload};
   if (!BeginEffect(db, key.slot, verb, words)) return EntryOps::Free(value);
-  LogEffect(db, key.slot, verb, event, words, {}, disposable);
+  LogEffect(db, key.slot, verb, event, words, {}, /*disposable=*/!written.empty());
   PutEntry(db, key, Adopt(EntryOps::RenameAs(value, key.bytes), expire_at, AccessNow(nullptr)));
   Announce(db, key.slot, key.bytes, event, true);
 }

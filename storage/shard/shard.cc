@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "glog/logging.h"
+#include "storage/base/copy_once.h"
 #include "storage/base/wall_clock.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/prefetcher.h"
@@ -47,9 +48,21 @@ void Shard::Begin(UnixMillis now, bool admitted) {
   deletes_expired_ = decides_expiry_ && (admitted || snapshot_ == nullptr || !snapshot_->overfull());
 }
 
+void Shard::AddDisposable(std::span<const std::string_view> arguments) {
+  for (const std::string_view argument : arguments) {
+    if (argument.size() < kLeastReleased) continue;
+    if (deferred_ == nullptr) deferred_ = std::make_unique<DeferredEffects>();
+    deferred_->AddDisposable(argument);
+  }
+}
+
 Lsn Shard::End() {
   if (!listeners_.empty()) [[unlikely]]
     EndListenersRecord();
+  if (deferred_ != nullptr) [[unlikely]] {
+    if (log_ != nullptr) deferred_->End(*log_);
+    deferred_.reset();
+  }
   return log_ == nullptr ? 0 : log_->EndRecord(RealTime(now_));
 }
 

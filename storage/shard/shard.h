@@ -29,6 +29,7 @@
 #include "storage/keyspace/entry.h"
 #include "storage/keyspace/limits.h"
 #include "storage/keyspace/stream_id.h"
+#include "storage/log/deferred_effects.h"
 #include "storage/log/effect.h"
 #include "storage/rdb/item.h"
 #include "storage/shard/evictor.h"
@@ -129,6 +130,10 @@ class Shard {
   // `admitted`: MayWrite has been asked. If not (a read), keys whose time has passed are not deleted while the snapshot
   // has no room, only reported absent.
   void Begin(UnixMillis now, bool admitted = true);
+  // Lets the shard read the large ones among these arguments with CopyOnce, unless they are keys. They must be on the
+  // heap and stay there until End.
+  void AddDisposable(std::span<const std::string_view> arguments);
+  bool IsDisposable(std::string_view bytes) const { return deferred_ != nullptr && deferred_->IsDisposable(bytes); }
   // Closes the record. The end LSN of the record, or 0 if the command changed nothing.
   Lsn End();
   UnixMillis now() const { return now_; }
@@ -192,10 +197,9 @@ class Shard {
   void Copy(uint32_t db, const Key& from, uint32_t to_db, const Key& to);
   // "RESTORE key ms payload": the key holds the value of `value`, an entry of another type than a string, which this
   // takes, whatever it held before. `payload` is that value as DUMP writes it; empty: this writes it. 0 ms: no expiry.
-  // `disposable`: the log may read the payload with CopyOnce.
   void Restore(uint32_t db, const Key& key, Entry* value, UnixMillis expire_at, std::string_view event,
-               std::string_view payload = {}, bool disposable = false);
-  // The same for a string, which is logged as by SetString.
+               std::string_view payload = {});
+  // The same for a string, which is logged as by SetString. `disposable`: the log may read it with CopyOnce.
   void RestoreString(uint32_t db, const Key& key, std::string_view value, UnixMillis expire_at, bool disposable);
 
   // ---- Hashes. The key holds one, or is not there; it goes with its last field. `words` are no views of it.
@@ -549,6 +553,7 @@ class Shard {
   std::vector<std::unique_ptr<EffectListener>> listeners_;
   std::shared_ptr<const SlotSet> hidden_;
   std::shared_ptr<SlotExport> export_;
+  std::unique_ptr<DeferredEffects> deferred_;  // from AddDisposable until End
   UnixMillis now_ = 0;
   SlotGuard slot_guard_;
   bool decides_expiry_ = true;

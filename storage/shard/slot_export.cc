@@ -4,6 +4,7 @@
 #include <array>
 #include <utility>
 
+#include "storage/base/copy_once.h"
 #include "storage/base/prefetch.h"
 #include "storage/keyspace/hash.h"
 #include "storage/keyspace/keyspace.h"
@@ -146,7 +147,8 @@ void EncodePiece(const SlotExport::Piece& piece, std::string* body, absl::Functi
     });
   }
   if (db != 0) WriteSelect(0, body);
-  *body += piece.effects;
+  if (piece.effects.size() >= kLeastReleased) body->reserve(body->size() + piece.effects.size());
+  CopyOnce(piece.effects, [body](std::string_view part) { body->append(part); });
 }
 
 }  // namespace skein::storage

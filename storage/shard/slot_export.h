@@ -69,6 +69,7 @@ class SlotExport {
 
 // Appends it in the form of a record's body. Every piece starts and ends in database 0, so pieces can be concatenated.
 // Within a large value it calls `send` now and then, in database 0 too, which may take the content of *body away.
+// The effects of the piece are read with CopyOnce.
 void EncodePiece(const SlotExport::Piece& piece, std::string* body, absl::FunctionRef<void()> send);
 
 }  // namespace skein::storage

@@ -1,174 +1,28 @@
-"""What migration and replication cost in resident memory, and a full synchronization under heavy writes."""
+"""A full synchronization under heavy writes, and what it costs in memory and disk space."""
 
-import contextlib
 import os
 import pathlib
 import random
 import shutil
 import signal
 import subprocess
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 
 import pytest
 
 import harness
 import resp
 from conftest import skein_only
-from migrations import join, move
+from large_values import CONSTANT, ELEMENT, MIB, SIZE, digest, growing_at_most, store
 from replicas import Wire, await_that, caught_up, follow, linked, replication
-from test_client_limits import memory
 
 pytestmark = [skein_only, pytest.mark.unsanitized]
 Make = Callable[..., harness.Node]
-MIB = 1 << 20
-SIZE = 64 * MIB
-CONSTANT = 24 * MIB  # buffers, threads and code that is touched for the first time
-KEY = "b"  # in the first half of the slots
-SLOT = harness.key_slot(KEY)
-ELEMENT = 1000
-
-
-def store(node: harness.Node, kind: str) -> int:
-    """Builds KEY with small writes, which leave no freed memory to be reused. Returns its size in memory."""
-    rng = random.Random(1)
-    with node.client(timeout=60) as client:
-        for _ in range(SIZE // ELEMENT // 100):
-            elements = [rng.randbytes(ELEMENT) for _ in range(100)]
-            client.call(*{"string": ["APPEND", KEY, b"".join(elements)],
-                          "list": ["RPUSH", KEY, *elements],
-                          "set": ["SADD", KEY, *elements],
-                          "hash": ["HSET", KEY, *(word for one in elements for word in (one[:16], one))],
-                          "zset": ["ZADD", KEY, *(word for one in elements for word in (rng.random(), one))]}[kind])
-        client.call("EXPIRE", KEY, 100000)
-        return client.call("MEMORY", "USAGE", KEY, "SAMPLES", 0)
-
-
-@contextlib.contextmanager
-def growing_at_most(limit: int, **nodes: harness.Node) -> Iterator[None]:
-    for node in nodes.values():
-        pathlib.Path(f"/proc/{node.process.pid}/clear_refs").write_text("5", encoding="ascii")  # resets the peak
-    before = {name: memory(node, "VmHWM") for name, node in nodes.items()}
-    yield
-    grown = {name: (memory(node, "VmHWM") - before[name]) // MIB for name, node in nodes.items()}
-    print("growth in MiB:", grown)
-    assert max(grown.values()) <= limit // MIB, grown
-
-
-def digest(node: harness.Node) -> bytes:
-    with node.client(timeout=60) as client:
-        return client.call("DEBUG", "DIGEST")
-
-
-def two_shards(make_node: Make, appendonly: str) -> list[harness.Node]:
-    """A source, a target, and a replica of each."""
-    directives = {"client_loops": 1, "appendonly": appendonly, "cluster_node_timeout": 30000,
-                  "auto_aof_rewrite_percentage": 0, "enable_debug_command": "yes"}
-    nodes = [make_node(**directives).start() for _ in range(2)]
-    harness.form(nodes)
-    for primary in nodes[:2]:
-        join(nodes, make_node(**directives), primary)
-    return nodes
 
 
 @pytest.fixture
 def make(make_alone: Make) -> Make:
     return lambda **directives: make_alone(client_loops=1, enable_debug_command="yes", **directives)
-
-
-@pytest.mark.parametrize("kind, appendonly", [("string", "yes"), ("string", "no"), ("list", "no"), ("set", "yes"),
-                                              ("hash", "yes"), ("zset", "no")])
-def test_atomic_migration_takes_at_most_twice_the_value(make_node: Make, kind: str, appendonly: str) -> None:
-    source, target, source_replica, target_replica = two_shards(make_node, appendonly)
-    size = store(source, kind)
-    caught_up(source, source_replica)
-    wanted = digest(source)
-    with growing_at_most(2 * size, source=source, target=target, source_replica=source_replica,
-                         target_replica=target_replica):
-        move(source, target, SLOT, SLOT)
-        caught_up(target, target_replica)
-    assert (digest(target), digest(target_replica)) == (wanted, wanted)
-
-
-@pytest.mark.parametrize("command, appendonly", [(("HSET", KEY, "field"), "no"), (("RPUSH", KEY), "no"),
-                                                 (("SADD", KEY), "no"), (("HSET", KEY, "field"), "yes"),
-                                                 (("XADD", KEY, "*", "field"), "no"),
-                                                 (("XADD", KEY, "*", "field"), "yes")])
-def test_atomic_migration_of_one_large_element(make_node: Make, command: tuple[str, ...], appendonly: str) -> None:
-    source, target, source_replica, target_replica = two_shards(make_node, appendonly)
-    with source.client(timeout=60) as client:
-        client.call(*command, random.Random(1).randbytes(SIZE))
-    caught_up(source, source_replica)
-    wanted = digest(source)
-    aof_buffer = SIZE if appendonly == "yes" else 0
-    with (growing_at_most(2 * SIZE + aof_buffer + CONSTANT, target=target),
-          growing_at_most(2 * SIZE + CONSTANT, source=source, target_replica=target_replica)):
-        move(source, target, SLOT, SLOT)
-        caught_up(target, target_replica)
-    assert (digest(target), digest(target_replica)) == (wanted, wanted)
-    if appendonly == "yes":
-        target_replica.kill()
-        target.kill()
-        assert digest(target.start()) == wanted
-
-
-def test_get_makes_no_copy_of_a_large_string(make_node: Make) -> None:
-    node = make_node(cluster_enabled="no").start()
-    store(node, "string")
-    with node.client(timeout=60) as client:
-        value = b"".join(client.call("GETRANGE", KEY, at, at + MIB - 1) for at in range(0, SIZE, MIB))
-        with growing_at_most(CONSTANT // 2, node=node):
-            assert client.pipeline([("GET", KEY), ("ECHO", "between"), ("GET", KEY)]) == [value, b"between", value]
-
-
-def test_migrate_sends_its_payload_without_another_copy(make_node: Make) -> None:
-    source, target = (make_node(cluster_enabled="no", enable_debug_command="yes").start() for _ in range(2))
-    size = store(source, "string")
-    value = source.call("GETRANGE", KEY, -100, -1)
-    with growing_at_most(2 * size + CONSTANT, source=source), source.client(timeout=60) as client:
-        assert client.call("MIGRATE", "127.0.0.1", target.port, KEY, 0, 60000, "REPLACE") == b"OK"
-    assert target.call("GETRANGE", KEY, -100, -1) == value
-
-
-@pytest.mark.parametrize("kind", ["string", "list"])
-def test_migrate_takes_at_most_twice_the_value_on_the_target(make: Make, kind: str) -> None:
-    source, target = (make(auto_aof_rewrite_percentage=0).start() for _ in range(2))
-    size = store(source, kind)
-    source.call("PERSIST", KEY)  # MIGRATE sends a relative time, which would change the digest
-    wanted = digest(source)
-    with growing_at_most(2 * size + CONSTANT, target=target), source.client(timeout=60) as client:
-        assert client.call("MIGRATE", "127.0.0.1", target.port, KEY, 0, 60000) == b"OK"
-    assert digest(target) == wanted
-    if target.directives["appendonly"] == "yes":
-        target.kill()
-        assert digest(target.start()) == wanted
-
-
-@pytest.mark.parametrize("kind", ["string", "hash"])
-def test_a_full_synchronization_takes_at_most_twice_the_value(make: Make, kind: str) -> None:
-    primary, replica = (make(auto_aof_rewrite_percentage=0).start() for _ in range(2))
-    size = store(primary, kind)
-    with growing_at_most(2 * size, primary=primary, replica=replica):
-        follow(replica, primary)
-    assert digest(replica) == digest(primary)
-
-
-def test_one_large_write_takes_at_most_twice_the_value_on_a_replica(make: Make) -> None:
-    primary, replica, alone = (make(auto_aof_rewrite_percentage=0).start() for _ in range(3))
-    follow(replica, primary)
-    value = random.Random(1).randbytes(SIZE)
-    before = memory(alone, "VmHWM")
-    with alone.client(timeout=60) as client:
-        client.call("SET", KEY, value)
-    unreplicated = memory(alone, "VmHWM") - before
-    with (growing_at_most(2 * SIZE + CONSTANT, replica=replica),
-          growing_at_most(unreplicated + SIZE + CONSTANT, primary=primary), primary.client(timeout=60) as client):
-        client.pipeline([("SET", KEY, value), ("SET", "next", 1)])
-        caught_up(primary, replica)
-    assert digest(replica) == digest(primary)
-    if replica.directives["appendonly"] == "yes":
-        replica.call("REPLICAOF", "NO", "ONE")
-        assert replica.terminate() == 0
-        assert digest(replica.start()) == digest(primary)
 
 
 def overwrite(node: harness.Node, mebibytes: int) -> None:

@@ -12,8 +12,8 @@
 #include "node/commands/parse.h"
 #include "node/commands/rows.h"
 #include "node/config/config.h"
+#include "storage/base/copy_once.h"
 #include "storage/base/limits.h"
-#include "storage/log/copy_once.h"
 #include "storage/rdb/decoder.h"
 #include "storage/rdb/encoder.h"
 #include "storage/shard/effect_rows.h"
@@ -109,15 +109,16 @@ void RunDump(Call& call) {
 // Gives up the memory of a large payload on the way, so that the value is never held more than twice.
 void Store(Call& call, const Key& key, const RdbItem& item, storage::PayloadStorage* decoded, UnixMillis expire_at) {
   const std::string_view payload = call.argv[3];
-  // The command logs read the start of each argument afterwards.
-  const bool disposable = call.disposable_argv && call.config->slowlog_entry_max_string_len <= storage::kKeptByCopyOnce;
-  // A replica may run an earlier release. Without a payload, the shard writes one in the oldest form.
+  const bool in_payload = item.entry == nullptr && item.string.data() != decoded->bytes.data();
+  // Without a payload, the shard writes one that is uncompressed, and that replicas of earlier releases can read.
   const bool needed =
-      item.entry == nullptr ? item.string.data() != decoded->bytes.data() : storage::EveryReleaseReads(payload);
-  if (disposable && !needed) storage::Discard(payload);
-  if (item.entry == nullptr) return call.shard->RestoreString(call.caller.db, key, item.string, expire_at, disposable);
+      item.entry == nullptr ? in_payload : !decoded->has_large_lzf && storage::EveryReleaseReads(payload);
+  if (!needed && call.shard->IsDisposable(payload)) storage::Discard(payload);
+  if (item.entry == nullptr) {
+    return call.shard->RestoreString(call.caller.db, key, item.string, expire_at, /*disposable=*/!in_payload);
+  }
   call.shard->Restore(call.caller.db, key, decoded->entry.release(), expire_at, "restore",
-                      needed ? payload : std::string_view(), disposable);
+                      needed ? payload : std::string_view());
 }
 
 void RunRestore(Call& call) {
@@ -133,7 +134,8 @@ void RunRestore(Call& call) {
   storage::PayloadStorage decoded;
   const uint64_t most = std::clamp(call.config->proto_max_bulk_len, kLeastRestored, storage::kMaxString);
   if (call.loop != nullptr) ++call.loop->stats().payloads_checked;
-  const absl::StatusOr<RdbItem> item = storage::DecodeDumpPayload(call.argv[3], &decoded, most);
+  const absl::StatusOr<RdbItem> item =
+      storage::DecodeDumpPayload(call.argv[3], &decoded, most, call.shard->IsDisposable(call.argv[3]));
   if (absl::IsOutOfRange(item.status())) {
     return call.reply->Error("ERR string exceeds maximum allowed size (proto-max-bulk-len)");
   }

@@ -1,6 +1,6 @@
-// Moves a large record from one buffer to another without holding it twice.
-#ifndef SKEIN_STORAGE_LOG_COPY_ONCE_H_
-#define SKEIN_STORAGE_LOG_COPY_ONCE_H_
+// Moves a large value from one buffer to another without holding it twice.
+#ifndef SKEIN_STORAGE_BASE_COPY_ONCE_H_
+#define SKEIN_STORAGE_BASE_COPY_ONCE_H_
 
 #include <cstddef>
 #include <string_view>
@@ -9,6 +9,8 @@
 
 namespace skein::storage {
 
+// Smaller buffers are left unchanged, because they are cheaper to reuse than to fault in again.
+inline constexpr size_t kLeastReleased = size_t{8} << 20;
 // CopyOnce leaves this many bytes at the start unchanged.
 inline constexpr size_t kKeptByCopyOnce = size_t{1} << 20;
 
@@ -22,4 +24,4 @@ void Discard(std::string_view bytes);
 
 }  // namespace skein::storage
 
-#endif  // SKEIN_STORAGE_LOG_COPY_ONCE_H_
+#endif  // SKEIN_STORAGE_BASE_COPY_ONCE_H_

@@ -1,4 +1,4 @@
-#include "storage/log/copy_once.h"
+#include "storage/base/copy_once.h"
 
 #include <sys/mman.h>
 #include <unistd.h>
@@ -9,8 +9,7 @@
 namespace skein::storage {
 
 void CopyOnce(std::string_view bytes, absl::FunctionRef<void(std::string_view)> copy) {
-  // Smaller buffers are cheaper to reuse than to fault in again.
-  constexpr size_t kLeastReleased = size_t{8} << 20, kStep = size_t{1} << 20;
+  constexpr size_t kStep = size_t{1} << 20;
   if (bytes.size() < kLeastReleased) return copy(bytes);
   const auto page = static_cast<size_t>(sysconf(_SC_PAGESIZE));
   const size_t kept = kKeptByCopyOnce + -reinterpret_cast<uintptr_t>(bytes.data()) % page;
