@@ -53,8 +53,7 @@ LOADS = (
     Load("get-32k", 25000, "-t get -d 32768 -r 3000"),
     Load("set-1m", 1200, "-t set -d 1000000 -r 100 -c 8"),
     Load("get-1m", 1200, "-t get -d 1000000 -r 100 -c 8"),
-    # Each handshake delays the other clients, which in a shorter run would be more than 1 % of the requests.
-    Load("tls-get", 320000, "-t get", tls=True),
+    Load("tls-get", 80000, "-t get", tls=True),
     Load("aof-set", 60000, "-t set -d 256", AOF),
     Load("aof-set-16", 400000, "-t set -d 256 -P 16", AOF),
     Load("always-set", 30000, "-t set -d 256", {**AOF, "appendfsync": "always"}),
