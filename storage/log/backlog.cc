@@ -113,12 +113,12 @@ size_t Backlog::Cursor::Peek(iovec* pieces, size_t count, uint64_t max_bytes) co
   uint64_t left = std::min(lag(), max_bytes);
   if (left == 0) return 0;
   const MutexLock lock(&backlog_->mutex_);
-  const std::deque<Block>& blocks = backlog_->blocks_;
-  auto next = std::ranges::upper_bound(blocks, lsn_, {}, &Block::begin);
+  const auto last = backlog_->blocks_.end();
+  auto next = std::ranges::upper_bound(backlog_->blocks_.begin(), last, lsn_, {}, &Block::begin);
   size_t used = 0;
   for (Lsn at = lsn_; used < count && left > 0;) {
     const Block& block = next[-1];
-    const size_t n = next == blocks.end() ? left : std::min(left, next++->begin - at);
+    const size_t n = next == last ? left : std::min(left, next++->begin - at);
     pieces[used++] = {const_cast<char*>(block.data()) + (at - block.begin), n};
     at += n;
     left -= n;
