@@ -1,4 +1,4 @@
-"""Writing, moving or replicating a value takes at most twice its size in resident memory, including the value itself."""
+"""Writing, moving or replicating a value takes at most twice its size in resident memory, the value included."""
 
 import functools
 import random
