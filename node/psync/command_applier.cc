@@ -83,7 +83,10 @@ absl::Status CommandApplier::RunOnData(const Argv& argv) {
                  << "' can differ from the primary's, as can that of later commands of this kind; "
                     "skein-admin import makes an exact copy";
   }
-  host_->shard()->AddDisposable(argv);
+  // The payload of a failed RESTORE is read again, to find out whether its key can be skipped.
+  const bool read_again =
+      options_.skip_unsupported && (IsWord(argv[0], "restore") || IsWord(argv[0], "restore-asking"));
+  if (!read_again) host_->shard()->AddDisposable(argv);
   absl::Status status = options_.run_command(shards_, db_, 0, argv);
   std::string key;
   if (status.ok() || !options_.skip_unsupported || !storage::IsUnsupportedKey(status, &key)) return status;

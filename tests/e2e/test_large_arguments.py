@@ -12,6 +12,7 @@ from conftest import skein_only
 from large_values import MIB, digest
 from redis_primary import attach, await_offset, start_primary
 from replicas import await_that, caught_up, follow
+from test_hotkeys import report
 
 pytestmark = skein_only
 Make = Callable[..., harness.Node]
@@ -93,3 +94,24 @@ def test_the_command_log_shows_the_argument(make_node: Make, shown: int) -> None
     node = make_node(cluster_enabled="no", appendonly="yes", slowlog_entry_max_string_len=shown).start()
     run(node, "SET s A")
     assert hashed(node.call("COMMANDLOG", "GET", 1, "LARGE-REQUEST")[0][3][2][:shown]) == hashed(LARGE["A"][:shown])
+
+
+def test_a_large_key_is_counted_as_one_hot_key(make_node: Make) -> None:
+    node = make_node(cluster_enabled="no", appendonly="yes").start()
+    run(node, "HOTKEYS START METRICS 1 NET; SET A B; STRLEN A")
+    assert len(report(node)["by-net-bytes"]) == 2  # one name and its weight
+
+
+def test_an_unsupported_value_with_a_large_element_is_skipped(make_node: Make) -> None:
+    redis = start_primary(make_node, stream_node_max_entries=1, stream_node_max_bytes=0)
+    with redis.client(timeout=60) as client:
+        client.call("XADD", "x", "*", "f", LARGE["A"] + bytes(MIB))  # its payload is compressed, and still large
+        # One node whose entries share a long field name, which Skein would have to repeat in each.
+        entry = ("XADD", "x", "*", LARGE["B"][:10_000], 1)
+        client.pipeline([entry, ("CONFIG", "SET", "stream-node-max-entries", 0), *[entry] * 500])
+        payload = client.pipeline([("DUMP", "x"), ("DEL", "x")])[0]
+        replica = make_node(cluster_enabled="no", skip_unsupported_keys="yes").start()
+        attach(replica, redis.port)
+        client.pipeline([("RESTORE", "x", 0, payload), ("SET", "next", 1)])
+    await_offset(redis, replica)
+    assert replica.call("KEYS", "*") == [b"next"]
