@@ -8,26 +8,27 @@ import tempfile
 import bazel
 
 FIRST = "4b1a1fa2d9623da738a465d02f40573bd307b275"
-LATEST = "a7601cc6b5f5cf7c6dac779ed9454beefc98aa2c"
+SECOND = "a7601cc6b5f5cf7c6dac779ed9454beefc98aa2c"
+LATEST = "ca12e69a80de25d91e13a0d9b0a151c8b8b8e23b"
 
 CACHE = pathlib.Path.home() / ".cache" / "skein-releases"
 
 
-def build_node(commit: str) -> pathlib.Path:
-    """The skein-node of a commit, built from the git history on first use."""
-    node = CACHE / commit / "skein-node"
-    if node.exists():
-        return node
+def build(commit: str, target: str = "//node:skein-node") -> pathlib.Path:
+    """A program of a commit, built from the git history on first use."""
+    program = CACHE / commit / target.partition(":")[2]
+    if program.exists():
+        return program
     with tempfile.TemporaryDirectory(prefix="skein-release-") as work:
         source = pathlib.Path(work, "source")
         subprocess.run(["git", "clone", "--quiet", "--shared", "--no-checkout", bazel.ROOT, source], check=True)
         subprocess.run(["git", "checkout", "--quiet", "--detach", commit], cwd=source, check=True)
         subprocess.run(["bazel", "--batch", "--output_base=%s/output" % work, "build", *bazel.progress_options(),
-                        "-c", "opt", "//node:skein-node"],
+                        "-c", "opt", target],
                        cwd=source, env=bazel.environment(), stdin=subprocess.DEVNULL, check=True)
-        node.parent.mkdir(parents=True, exist_ok=True)
-        partial = node.with_suffix(".partial")
+        program.parent.mkdir(parents=True, exist_ok=True)
+        partial = program.with_suffix(".partial")
         partial.unlink(missing_ok=True)
-        shutil.copy(source / "bazel-bin" / "node" / "skein-node", partial)
-        partial.rename(node)
-    return node
+        shutil.copy(source / "bazel-bin" / target[2:].replace(":", "/"), partial)
+        partial.rename(program)
+    return program

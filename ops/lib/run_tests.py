@@ -13,6 +13,7 @@ from collections.abc import Callable
 import bazel
 import fuzzers
 import lint
+import releases
 import spin_model
 import system_tests
 import terminal
@@ -40,7 +41,7 @@ def sanitized_units(config: str, *arguments: str) -> Callable[[argparse.Namespac
 
 def folder_stage(title: str, folder: str) -> Stage:
     def run(options: argparse.Namespace) -> bazel.Counts:
-        markers = "not deploy and not upgrade" + (" and not core" if "core" in options.only else "")
+        markers = "not deploy and not upgrade and not legacy" + (" and not core" if "core" in options.only else "")
         return system_tests.run(folder.split("/")[1], [folder], markers)
 
     return Stage(title, run, "full")
@@ -66,7 +67,9 @@ STAGES = DEFAULT_STAGES | {
     "apps": folder_stage("applications built on Redis", "tests/apps"),
     "crash": folder_stage("crash matrix", "tests/crash"),
     "chaos": folder_stage("chaos harness", "tests/chaos/selftest"),
-    "upgrade": Stage("upgrade from the last release, and rollback", lambda _: system_tests.upgrade()),
+    "upgrade": Stage("upgrade from the last release, and rollback",
+                     lambda _: system_tests.beside_release("upgrade", releases.LATEST)),
+    "legacy": Stage("clusters with nodes of a7601cc", lambda _: system_tests.beside_release("legacy", releases.SECOND)),
     "deploy": Stage("packages, images and Kubernetes", lambda _: system_tests.deploy(), "deploy"),
 }
 

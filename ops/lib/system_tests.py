@@ -38,24 +38,25 @@ def run(stage: str, folders: list[str], markers: str, variables: dict[str, str] 
     return counts
 
 
-def core_files() -> list[str]:
-    """The files that have core tests. Every worker would need seconds to import the others."""
+def marked_files(marker: str) -> list[str]:
+    """The files that have tests with the marker. Every worker would need seconds to import the others."""
     return [str(path.relative_to(bazel.ROOT)) for folder in FOLDERS
-            for path in sorted((bazel.ROOT / folder).glob("test_*.py")) if b"mark.core" in path.read_bytes()]
+            for path in sorted((bazel.ROOT / folder).glob("test_*.py")) if "mark." + marker in path.read_text("utf-8")]
 
 
 def core() -> bazel.Counts:
-    return run("core", core_files(), "core")
+    return run("core", marked_files("core"), "core")
 
 
 def sanitized_core(config: str) -> bazel.Counts:
     node, = bazel.programs(bazel.sanitizer_options(config), PROGRAMS["SKEIN_NODE"])
-    return run("core-" + config, core_files(), "core and not unsanitized",
+    return run("core-" + config, marked_files("core"), "core and not unsanitized",
                {"SKEIN_NODE": str(node), "SKEIN_SANITIZER": SANITIZERS[config], "SKEIN_LOOPS": "4"})
 
 
-def upgrade() -> bazel.Counts:
-    return run("upgrade", FOLDERS, "upgrade", {"SKEIN_PREVIOUS_NODE": str(releases.build_node(releases.LATEST))})
+def beside_release(marker: str, commit: str) -> bazel.Counts:
+    """Runs the marked tests, which also start nodes of that release."""
+    return run(marker, marked_files(marker), marker, {"SKEIN_PREVIOUS_NODE": str(releases.build(commit))})
 
 
 def deploy() -> bazel.Counts:

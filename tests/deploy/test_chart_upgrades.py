@@ -189,15 +189,15 @@ def test_a_failed_install_is_repaired_and_then_grows_with_another_configuration(
     assert release.readable(KEYS) == KEYS
 
 
-def test_the_values_of_the_last_release_are_reused(local_cluster: LocalCluster, release: Release,
+def test_the_values_of_an_older_release_are_reused(local_cluster: LocalCluster, release: Release,
                                                    tmp_path: pathlib.Path) -> None:
     """With --reuse-values, Helm does not add the values that the chart has gained."""
     subprocess.run(["git", "archive", "--output=%s" % (tmp_path / "chart.tar"), "--prefix=skein/",
-                    "%s:%s" % (releases.LATEST, CHART.relative_to(ROOT))], cwd=ROOT, check=True)
+                    "%s:%s" % (releases.SECOND, CHART.relative_to(ROOT))], cwd=ROOT, check=True)
     subprocess.run(["tar", "-xf", "chart.tar"], cwd=tmp_path, check=True)
     use_certificate(release, tmp_path, 1)
     release.chart = tmp_path / "skein"
-    release.install(*image_values(local_cluster.load_image({"skein-node": releases.build_node(releases.LATEST)})),
+    release.install(*image_values(local_cluster.load_image({"skein-node": releases.build(releases.SECOND)})),
                     "primaries=1", "tls.enabled=true", "tls.secretName=kv-tls")
     release.fill(KEYS)
     upgrade = ["upgrade", release.name, CHART, "--reuse-values", "--set=" + ",".join(image_values(local_cluster.image))]

@@ -56,7 +56,9 @@ def test_from_the_chart_and_image_of_the_last_release(local_cluster: LocalCluste
                     "%s:%s" % (releases.LATEST, CHART.relative_to(ROOT))], cwd=ROOT, check=True)
     subprocess.run(["tar", "-xf", "chart.tar"], cwd=tmp_path, check=True)
     release.chart = tmp_path / "skein"
-    release.install(*image_values(local_cluster.load_image({"skein-node": releases.build_node(releases.LATEST)})))
+    programs = {"skein-node": releases.build(releases.LATEST),
+                "skein-admin": releases.build(releases.LATEST, "//ops/admin:skein-admin")}
+    release.install(*image_values(local_cluster.load_image(programs)))
     release.fill(KEYS)
     nodes = {node.pod: node.id for node in release.nodes()}
     release.chart = CHART

@@ -168,8 +168,8 @@ def test_a_target_with_fewer_databases(make_node):
     check_smaller_target(make_node(cluster_databases=4).start(), make_node().start())
 
 
-@pytest.mark.upgrade
-@pytest.mark.skipif("SKEIN_PREVIOUS_NODE" not in os.environ, reason="run ops/test --only upgrade")
+@pytest.mark.legacy
+@pytest.mark.skipif("SKEIN_PREVIOUS_NODE" not in os.environ, reason="run ops/test --only legacy")
 def test_beside_the_previous_release(make_node):
     source = make_node(cluster_databases=4, cluster_announce_client_ipv4="192.0.2.1").start()
     nodes = [source, make_node(binary=os.environ["SKEIN_PREVIOUS_NODE"]).start()]

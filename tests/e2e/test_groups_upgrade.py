@@ -13,8 +13,8 @@ from replicas import await_that, linked
 from test_consumer_groups import MakeNode
 
 PREVIOUS = os.environ.get("SKEIN_PREVIOUS_NODE")
-pytestmark = [skein_only, pytest.mark.upgrade,
-              pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE; run ops/test --only upgrade")]
+pytestmark = [skein_only, pytest.mark.legacy,
+              pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE; run ops/test --only legacy")]
 FEATURES = pytest.mark.parametrize("command", ["XGROUP CREATE ccg g 0 MKSTREAM", "XADD ccg IDMPAUTO p * f v"])
 
 

@@ -15,7 +15,7 @@ from replicas import await_that, linked
 
 pytestmark = skein_only
 PREVIOUS = os.environ.get("SKEIN_PREVIOUS_NODE")
-needs_previous = pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE; run ops/test --only upgrade")
+needs_previous = pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE; run ops/test --only legacy")
 
 
 def switch(nodes: list[harness.Node], mode: str) -> None:
@@ -153,7 +153,7 @@ def test_a_node_that_claims_slots_of_the_cluster_cannot_join(make_node: MakeNode
     await_that(lambda: stranger.cluster_info()["cluster_state"] == "ok")
 
 
-@pytest.mark.upgrade
+@pytest.mark.legacy
 @needs_previous
 def test_an_earlier_release_delays_the_mode_and_is_then_refused(make_node: MakeNode) -> None:
     old = make_node(binary=PREVIOUS, appendonly="yes").start()

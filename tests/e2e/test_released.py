@@ -11,6 +11,7 @@ import process
 import resp
 import typed_keys
 from conftest import skein_only
+from test_admin import Factory, admin, at
 
 pytestmark = [skein_only, pytest.mark.core]
 RELEASED = harness.ROOT / "tests" / "released"
@@ -43,6 +44,17 @@ def expected(table: pathlib.Path) -> Contents:
     return rows
 
 
+def groups_of(client: resp.Client, key: bytes) -> list[object]:
+    """The name, position and pending entries of each consumer group."""
+    groups: list[object] = []
+    for reply in client.call("XINFO", "GROUPS", key):
+        group = dict(zip(reply[::2], reply[1::2]))
+        pending = client.call("XPENDING", key, group[b"name"], "-", "+", 1000)
+        groups.append((group[b"name"], group[b"last-delivered-id"],
+                       [(entry_id, consumer, deliveries) for entry_id, consumer, _, deliveries in pending]))
+    return groups
+
+
 def value_of(client: resp.Client, kind: bytes, key: bytes) -> object:
     """A value in the form whose digest the tables hold."""
     command, *arguments = typed_keys.READERS[kind]
@@ -52,7 +64,9 @@ def value_of(client: resp.Client, kind: bytes, key: bytes) -> object:
     if kind == b"zset":
         return list(zip(reply[::2], map(float, reply[1::2])))
     if kind == b"stream":
-        return [(entry_id, dict(zip(fields[::2], fields[1::2]))) for entry_id, fields in reply]
+        entries = [(entry_id, dict(zip(fields[::2], fields[1::2]))) for entry_id, fields in reply]
+        groups = groups_of(client, key)
+        return (entries, groups) if groups else entries
     return sorted(reply) if kind == b"set" else reply
 
 
@@ -118,6 +132,14 @@ def test_a_replica_group_opens_whole_and_goes_on(make_node, released):
         client.call("SET", "new", "1")
         assert client.call("WAIT", 1, 10000) == 1
     assert (0, "string", b"new") in held(replica)
+
+
+@pytest.mark.parametrize("release", [name for name in RELEASES if (RELEASED / name / "backup").is_dir()])
+def test_a_backup_is_restored_whole(make_cluster: Factory, release: str) -> None:
+    nodes = make_cluster(2)
+    admin("verify", RELEASED / release / "backup")
+    admin("restore", RELEASED / release / "backup", at(nodes[0]))
+    assert held(nodes[0]) | held(nodes[1]) == expected(RELEASED / release / "cluster.tsv")
 
 
 @pytest.mark.unsanitized  # The allocator fields of INFO need jemalloc.

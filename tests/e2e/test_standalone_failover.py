@@ -207,8 +207,8 @@ def test_refusals(make_node, single):
     assert error(primary, "FAILOVER") == "ERR FAILOVER requires connected replicas."
 
 
-@pytest.mark.upgrade
-@pytest.mark.skipif("SKEIN_PREVIOUS_NODE" not in os.environ, reason="run ops/test --only upgrade")
+@pytest.mark.legacy
+@pytest.mark.skipif("SKEIN_PREVIOUS_NODE" not in os.environ, reason="run ops/test --only legacy")
 def test_a_replica_of_the_previous_release_is_refused(make_node):
     primary = make_node(cluster_enabled="no").start()
     follow(make_node(binary=os.environ["SKEIN_PREVIOUS_NODE"], cluster_enabled="no").start(), primary)

@@ -24,8 +24,9 @@ def logging_starts(folder: pathlib.Path, name: str, binary: str) -> pathlib.Path
 
 @pytest.mark.parametrize("write_commit, mixed", [
     ("memory", "a manual failover, a slot migration in each direction"),
-    ("replica", "a manual failover, a slot migration in each direction, an automatic failover")],
-    ids=["memory", "replica"])
+    ("replica", "a manual failover, a slot migration in each direction, an automatic failover"),
+    ("quorum", "a manual failover, a slot migration in each direction, an automatic failover")],
+    ids=["memory", "replica", "quorum"])
 def test_an_upgrade_and_a_rollback_lose_no_write(write_commit: str, mixed: str, tmp_path: pathlib.Path) -> None:
     previous, current = os.environ.get("SKEIN_PREVIOUS_NODE"), servers.built_node()
     if not previous:
