@@ -19,6 +19,7 @@ import join_sources  # noqa: E402
 CACHE = pathlib.Path.home() / ".cache" / "skein-clang-tidy"
 SETTINGS = bazel.ROOT / ".clang-tidy"
 FILES_PER_UNIT = 64
+FILES_PER_RUN = 200  # keeps the time of the default tier from growing with the distance to the last release
 ENTRY_POINT = re.compile(rb"^int main\(|LLVMFuzzerTestOneInput|BENCHMARK_MAIN", re.MULTILINE)
 
 
@@ -65,15 +66,24 @@ def analyze(names: list[str], flags: list[str]) -> dict[str, str]:
     return analyze(suspects, flags) | analyze([name for name in names if name not in suspects], flags)
 
 
-def run(names: list[str], use_cache: bool) -> bazel.Counts:
-    pending = [name for name in names if not (use_cache and stamp(name).exists())]
-    counts = bazel.Counts(passed=len(names) - len(pending))
-    if not pending:
+def run_incrementally(names: list[str]) -> bazel.Counts:
+    """Analyzes the first FILES_PER_RUN files that have not passed on this machine yet."""
+    pending = [name for name in names if not stamp(name).exists()]
+    counts = run(sorted(pending[:FILES_PER_RUN]))
+    counts.passed += len(names) - len(pending)
+    if len(pending) > FILES_PER_RUN:
+        counts.skips.append("lint clang-tidy: %d files are left for the next run" % (len(pending) - FILES_PER_RUN))
+    return counts
+
+
+def run(names: list[str]) -> bazel.Counts:
+    counts = bazel.Counts()
+    if not names:
         return counts
     flags = compile_commands.flags()
     CACHE.mkdir(parents=True, exist_ok=True)
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
-        for result in pool.map(lambda batch: analyze(batch, flags), batches(pending)):
+        for result in pool.map(lambda batch: analyze(batch, flags), batches(names)):
             for name, findings in result.items():
                 if findings:
                     terminal.say(findings)

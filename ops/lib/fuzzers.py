@@ -13,11 +13,12 @@ import terminal
 LIMITS = ["-timeout=30", "-rss_limit_mb=2048", "-verbosity=0", "-print_final_stats=1"]
 
 
-def build(config: str) -> dict[str, pathlib.Path]:
+def build(config: str, needs_corpus: bool = False) -> dict[str, pathlib.Path]:
     """The program of each target, by its path in the repository."""
-    targets = bazel.query("query", 'attr(tags, "\\bfuzz\\b", //...)')
-    programs = bazel.programs(bazel.sanitizer_options(config), *targets)
-    return {target[2:].replace(":", "/"): program for target, program in zip(targets, programs)}
+    labels = bazel.query("query", 'attr(tags, "\\bfuzz\\b", //...)')
+    targets = {label[2:].replace(":", "/"): label for label in labels}
+    names = [name for name in targets if corpus(name).is_dir() or not needs_corpus]
+    return dict(zip(names, bazel.programs(bazel.sanitizer_options(config), *(targets[name] for name in names))))
 
 
 def corpus(name: str) -> pathlib.Path:
@@ -41,11 +42,10 @@ def execute(name: str, program: pathlib.Path, arguments: list[str], timeout: int
 
 
 def replay() -> bazel.Counts:
-    """Builds every target, and runs those that have a corpus on it."""
+    """Runs each target that has a corpus on it."""
     counts = bazel.Counts()
-    for name, program in build("asan").items():
-        if corpus(name).is_dir():
-            counts.add(execute(name, program, sorted(map(str, corpus(name).iterdir())), timeout=600))
+    for name, program in build("asan", needs_corpus=True).items():
+        counts.add(execute(name, program, sorted(map(str, corpus(name).iterdir())), timeout=600))
     return counts
 
 

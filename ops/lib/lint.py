@@ -8,6 +8,7 @@ import re
 import subprocess
 
 import bazel
+import checkout
 import clang_tidy
 import links
 import releases
@@ -60,15 +61,15 @@ def prefetches() -> bazel.Counts:
 
 
 def run(full: bool) -> bazel.Counts:
-    """Unless `full`, clang-tidy reads only the files that have changed since the last release."""
+    """Unless `full`, clang-tidy reads only the files that have changed since the last release, newest first."""
     new = sorted(files_since(releases.FIRST, "A"))
-    changed = files_since(releases.LATEST, "AMR")
     sources = [name for name in new if name.endswith((".cc", ".h"))]
     python = [name for name in new if name.endswith(".py")]
     counts = check(sources, "clang-format", "--dry-run", "-Werror")
     counts.add(check(python, "flake8"))
     counts.add(check([name for name in python if not is_test(name)], "mypy"))
-    counts.add(clang_tidy.run([name for name in sources if full or name in changed], use_cache=not full))
+    changed = [name for name in checkout.newest_first(bazel.ROOT, releases.LATEST) if name in sources]
+    counts.add(clang_tidy.run(sources) if full else clang_tidy.run_incrementally(changed))
     counts.add(prefetches())
     for page in links.pages():
         broken = links.broken(page)

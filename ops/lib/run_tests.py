@@ -10,9 +10,12 @@ import sys
 import time
 from collections.abc import Callable
 
+import affected_stages
 import bazel
+import checkout
 import fuzzers
 import lint
+import passed_stages
 import releases
 import spin_model
 import system_tests
@@ -27,6 +30,7 @@ class Stage:
     title: str
     run: Callable[[argparse.Namespace], bazel.Counts]
     packages: str = "default"  # the argument of ops/install
+    static: bool = False  # checks files without running them, and does not count as tests
 
 
 def build(_: argparse.Namespace) -> bazel.Counts:
@@ -48,8 +52,8 @@ def folder_stage(title: str, folder: str) -> Stage:
 
 
 DEFAULT_STAGES = {
-    "lint": Stage("linters", lambda options: lint.run(options.full)),
-    "scripts": Stage("shellcheck and Python syntax", lambda _: lint.scripts()),
+    "lint": Stage("linters", lambda options: lint.run(options.full), static=True),
+    "scripts": Stage("shellcheck and Python syntax", lambda _: lint.scripts(), static=True),
     "build": Stage("optimised build", build),
     "core": Stage("core system tests", lambda _: system_tests.core()),
     "sim": Stage("cluster simulator, optimised", lambda _: bazel.test("sim", "-c", "opt", "//tests/sim:tests")),
@@ -96,7 +100,7 @@ def trim_disk_cache():
             pass
 
 
-def parse_options() -> argparse.Namespace:
+def parse_options(arguments: list[str]) -> argparse.Namespace:
     listing = "".join("\n  %-10s %s%s" % (name, stage.title, "" if name in DEFAULT_STAGES else " (--full)")
                       for name, stage in STAGES.items())
     parser = argparse.ArgumentParser(prog="ops/test", description=__doc__, epilog="stages:" + listing,
@@ -104,13 +108,26 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--full", action="store_true", help="all stages, with slow unit tests and all linted files")
     parser.add_argument("--only", action="append", choices=STAGES, metavar="STAGE",
                         help="run only this stage (may be repeated)")
+    parser.add_argument("--changed", nargs="?", const="HEAD", metavar="COMMIT",
+                        help="the stages of --full that the changes since COMMIT need (default: uncommitted changes)")
+    parser.add_argument("--resume", action="store_true", help="skip the stages that have passed on the same files")
     parser.add_argument("--no-install", action="store_true", help="skip the dependency check")
     parser.add_argument("--optimised", action="store_true", help="add the stage `unit`")
     parser.add_argument("--fuzz-seconds", type=int, metavar="N",
                         help="add the stage `fuzz`, with this time for each target (5)")
-    options = parser.parse_args()
+    options = parser.parse_args(arguments)
     added = {"unit": options.optimised, "fuzz": options.fuzz_seconds}
-    options.only = options.only or [name for name in STAGES if options.full or name in DEFAULT_STAGES or added.get(name)]
+    if options.changed:
+        try:
+            needed = affected_stages.choose(checkout.changed_files(bazel.ROOT, options.changed), list(STAGES))
+        except RuntimeError as error:
+            parser.error("--changed needs a commit or branch: %s" % error)
+        terminal.say("\n".join("%-10s needed for %s" % pair for pair in needed.items())
+                     or "No file has changed since %s." % options.changed)
+        options.full = True
+        options.only = [*needed, *(options.only or []), *filter(added.get, added)]
+    elif not options.only:
+        options.only = [name for name in STAGES if options.full or name in DEFAULT_STAGES or added.get(name)]
     options.fuzz_seconds = options.fuzz_seconds or 5
     return options
 
@@ -126,34 +143,53 @@ def run_stage(name: str, options: argparse.Namespace) -> bazel.Counts:
         return bazel.Counts(failures=["%s: %s" % (name, error)])
 
 
-def main() -> int:
-    options = parse_options()
-    # Ended from outside, Bazel's server is shut down all the same.
-    signal.signal(signal.SIGTERM, lambda *unused: sys.exit(143))
-    total = bazel.Counts()
+def run(options: argparse.Namespace) -> int:
+    """Runs the chosen stages, prints the summary, and returns the exit code."""
+    tests, checks = bazel.Counts(), bazel.Counts()
+    results = passed_stages.PassedStages(bazel.ROOT, repr((options.full, options.fuzz_seconds, "core" in options.only)))
     summary = []
-    try:
-        for name in [name for name in STAGES if name in options.only]:
-            start = time.monotonic()
-            terminal.title(STAGES[name].title)
+    for name in [name for name in STAGES if name in options.only]:
+        start = time.monotonic()
+        terminal.title(STAGES[name].title)
+        counts, took = results.find(name) if options.resume else None, "in an earlier run"
+        if counts is None:
             counts = run_stage(name, options)
-            total.add(counts)
-            summary.append("%-10s %6d passed %4d failed %4d skipped  %s" % (
-                name, counts.passed, counts.failed, len(counts.skips), terminal.seconds(time.monotonic() - start)))
-            terminal.say(summary[-1])
-    finally:
-        bazel.shut_down()
-    trim_disk_cache()
-    if not total.passed and not total.failed and options.only != ["build"]:
-        total.fail("nothing ran")
-    failures = [terminal.paint(name, "red") for name in total.failures]
-    for title, lines in (("%d skipped" % len(total.skips), total.skips), ("failed", failures), ("summary", summary)):
+            took = terminal.seconds(time.monotonic() - start)
+            if not counts.passed and not counts.failed and name != "build":
+                counts.fail("%s: nothing ran" % name)
+            results.record(name, counts)
+        (checks if STAGES[name].static else tests).add(counts)
+        summary.append("%-10s %6d passed %4d failed %4d skipped  %s" % (
+            name, counts.passed, counts.failed, len(counts.skips), took))
+        terminal.say(summary[-1])
+    failures = [terminal.paint(name, "red") for name in checks.failures + tests.failures]
+    skips = checks.skips + tests.skips
+    for title, lines in (("%d skipped" % len(skips), skips), ("failed", failures), ("summary", summary)):
         if lines:
             terminal.title(title)
             terminal.say("\n".join("  " + line for line in lines))
     terminal.say()
-    terminal.say("%d passed, %d failed" % (total.passed, total.failed))
-    return 1 if total.failed else 0
+    if checks.passed or checks.failed:
+        terminal.say("static checks: %d clean, %d with findings" % (checks.passed, checks.failed))
+    terminal.say("%d passed, %d failed" % (tests.passed, tests.failed))
+    return 1 if failures else 0
+
+
+def main() -> int:
+    options = parse_options(sys.argv[1:])
+    # Ended from outside, Bazel's server is shut down all the same.
+    signal.signal(signal.SIGTERM, lambda *unused: sys.exit(143))
+    try:
+        return run(options)
+    except KeyboardInterrupt:
+        terminal.say("Interrupted. To continue, repeat the command with --resume.")
+        return 130
+    except RuntimeError as error:
+        terminal.say("ops/test needs a git checkout: %s" % error)
+        return 1
+    finally:
+        bazel.shut_down()
+        trim_disk_cache()
 
 
 if __name__ == "__main__":

@@ -1,0 +1,36 @@
+"""What git knows about the files of a checkout."""
+
+import hashlib
+import pathlib
+import subprocess
+
+
+def git(root: pathlib.Path, *arguments: str) -> str:
+    done = subprocess.run(["git", *arguments], cwd=root, stdin=subprocess.DEVNULL, capture_output=True,
+                          errors="surrogateescape", check=False)
+    if done.returncode != 0:
+        raise RuntimeError("git %s failed: %s" % (" ".join(arguments), done.stderr.strip()))
+    return done.stdout
+
+
+def changed_files(root: pathlib.Path, base: str) -> set[str]:
+    """The files added, changed or deleted since the checkout branched from `base`, including untracked ones."""
+    fork = git(root, "merge-base", base, "HEAD").strip()
+    listed = (git(root, "diff", "--no-renames", "--name-only", "-z", fork, "--")
+              + git(root, "ls-files", "--others", "--exclude-standard", "-z"))
+    return set(listed.split("\0")) - {""}
+
+
+def newest_first(root: pathlib.Path, base: str) -> list[str]:
+    """The files touched since `base`: uncommitted ones, then those of each commit from the newest."""
+    logged = git(root, "log", "--format=", "--name-only", "--no-renames", "-z", base + "..HEAD").split("\0")
+    return list(dict.fromkeys(sorted(changed_files(root, "HEAD")) + [name for name in logged if name]))
+
+
+def fingerprint(root: pathlib.Path) -> str:
+    """A digest of all files that git does not ignore. Committing does not change it."""
+    digest = hashlib.sha256()
+    for name in sorted(set(git(root, "ls-files", "--cached", "--others", "--exclude-standard", "-z").split("\0"))):
+        if (root / name).is_file():
+            digest.update(ascii(name).encode() + hashlib.sha256((root / name).read_bytes()).digest())
+    return digest.hexdigest()

@@ -1,0 +1,106 @@
+"""ops/test: what it counts, which stages it chooses, and how it continues. The stages are replaced by quick ones."""
+
+import dataclasses
+import fnmatch
+import functools
+import pathlib
+
+import pytest
+
+import affected_stages
+import bazel
+import checkout
+import run_tests
+
+pytestmark = [pytest.mark.core, pytest.mark.unsanitized]
+
+
+@dataclasses.dataclass
+class Runner:
+    root: pathlib.Path
+    ran: list[str] = dataclasses.field(default_factory=list)
+    failing: str = ""
+    interrupted: str = ""
+
+    def stage(self, name: str, _: object) -> bazel.Counts:
+        if name == self.interrupted:
+            raise KeyboardInterrupt
+        self.ran.append(name)
+        return bazel.Counts(10, [name] if name == self.failing else [])
+
+    def run(self, *arguments: str) -> int:
+        self.ran = []
+        return run_tests.run(run_tests.parse_options(["--no-install", *arguments]))
+
+    def write(self, name: str, text: str = "") -> None:
+        (self.root / name).parent.mkdir(parents=True, exist_ok=True)
+        (self.root / name).write_text(text)
+
+    def commit(self) -> None:
+        checkout.git(self.root, "add", "--all")
+        checkout.git(self.root, "-c", "user.name=test", "-c", "user.email=test@localhost", "commit", "--no-gpg-sign",
+                     "--message=test")
+
+
+@pytest.fixture
+def runner(tmp_path: pathlib.Path, monkeypatch: pytest.MonkeyPatch) -> Runner:
+    made = Runner(tmp_path)
+    checkout.git(tmp_path, "init")
+    made.write(".gitignore", (bazel.ROOT / ".gitignore").read_text())
+    made.commit()
+    monkeypatch.setattr(bazel, "ROOT", tmp_path)
+    for name, stage in run_tests.STAGES.items():
+        monkeypatch.setattr(stage, "run", functools.partial(made.stage, name))
+    return made
+
+
+def test_static_checks_are_counted_apart_and_fail_the_run(runner: Runner, capfd: pytest.CaptureFixture[str]) -> None:
+    runner.failing = "lint"
+    assert runner.run("--only=lint", "--only=scripts", "--only=core") == 1
+    assert capfd.readouterr().out.splitlines()[-2:] == ["static checks: 20 clean, 1 with findings",
+                                                        "10 passed, 0 failed"]
+
+
+def test_resuming_repeats_only_what_has_not_passed(runner: Runner, capfd: pytest.CaptureFixture[str]) -> None:
+    stages = list(run_tests.STAGES)
+    runner.failing, runner.interrupted = "sim", "e2e"
+    with pytest.raises(KeyboardInterrupt):
+        runner.run("--full")
+    runner.failing = runner.interrupted = ""
+    assert runner.run("--full", "--resume") == 0
+    assert runner.ran == ["sim"] + stages[stages.index("e2e"):]
+    assert capfd.readouterr().out.endswith("\n%d passed, 0 failed\n" % (10 * (len(stages) - 2)))
+
+
+def test_a_result_holds_only_for_the_same_files_and_tier(runner: Runner) -> None:
+    def repeats(*arguments: str) -> bool:
+        assert runner.run("--only=asan", *arguments) == 0
+        return runner.ran == ["asan"]
+
+    assert repeats() and repeats() and not repeats("--resume")
+    runner.write("node/new.cc")
+    assert repeats("--resume")
+    runner.commit()
+    assert not repeats("--resume")
+    assert repeats("--resume", "--full")
+
+
+def test_changed_files_select_the_stages(runner: Runner) -> None:
+    assert runner.run("--changed") == 0 and runner.ran == []
+    runner.write("tests/model/quorum.pml")
+    assert runner.run("--changed") == 0 and runner.ran == ["lint", "scripts", "model"]
+    runner.commit()
+    runner.write("deploy/Containerfile")
+    assert runner.run("--changed", "HEAD~") == 0 and runner.ran == ["lint", "scripts", "model", "deploy"]
+    assert checkout.newest_first(runner.root, "HEAD~") == ["deploy/Containerfile", "tests/model/quorum.pml"]
+    runner.write("unknown/file")
+    assert runner.run("--changed") == 0 and runner.ran == list(run_tests.STAGES)
+    with pytest.raises(SystemExit, match="2"):
+        runner.run("--changed", "no-such-branch")
+
+
+def test_the_rules_name_existing_files_and_stages() -> None:
+    files = bazel.tracked_files()
+    for patterns, stages in affected_stages.RULES:
+        assert [pattern for pattern in patterns.split() if not fnmatch.filter(files, pattern)] == []
+        assert set(stages.split()) <= set(run_tests.STAGES)
