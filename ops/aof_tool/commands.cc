@@ -9,55 +9,48 @@ namespace skein::ops {
 std::span<const Command> Commands() {
   static const std::vector<Command> commands = {
       {"inspect",
-       "what is there: shards, files, LSNs, reigns, records, times",
-       "Shows what stands in the folder: for each shard its files with their LSNs, sizes and times, how many records\n"
-       "of each kind they hold, the reigns of its history, what is known to be on disk, and a torn tail if there is\n"
-       "one. Changes nothing and takes no lock. Exit code 2 if starting would refuse the folder. Instead of the folder "
-       "it\n"
-       "takes one file by itself, such as the records that a node kept aside when another became primary.\n",
+       "show the storage shards, files, LSNs, history and record counts",
+       "Lists the files of each storage shard with their LSNs, sizes, times and record counts, its replication\n"
+       "history (reigns), the last LSN known to be synced, and any torn tail. It is read-only and takes no lock.\n"
+       "The exit code is 2 if a node would refuse to start on the data. Instead of a directory, you can name a\n"
+       "single file, such as lost-records-*.aof.\n",
        {},
        {"ops/aof inspect /var/lib/skein", "ops/aof inspect /var/lib/skein --json"},
        Inspect},
       {"verify",
-       "checks every byte that a start checks",
-       "Reads all files and checks what starting checks, every record's effects included. Exit code 0 if a node would\n"
-       "start on the folder (a torn tail is reported: the start cuts it), 2 with the reason if it would refuse. What\n"
-       "hangs on the node's settings (storage-shards, databases) skein-node --check-config checks. Changes nothing "
-       "and\n"
+       "run the integrity checks that a node runs at startup",
+       "Reads all files and checks every record, as a node does at startup. The exit code is 0 if a node would\n"
+       "start, and 2 if it would refuse. A torn tail is reported but is not an error, because a node truncates it.\n"
+       "To check the data against storage-shards and databases, use skein-node --check-config. It is read-only and\n"
        "takes no lock.\n",
        {},
        {"ops/aof verify /var/lib/skein", "ops/aof verify /var/lib/skein --json"},
        Verify},
       {"repair",
-       "cuts a torn tail, after saying what goes; makes a lost manifest anew",
-       "Cuts torn tails, and only those: says for each what would go and what stays, and asks. Damage before the end "
-       "of\n"
-       "a log is refused with the way out. If the manifest itself is damaged or gone and the files leave no choice "
-       "about\n"
-       "what it said, offers to make it anew; that is asked by itself, and the old one is kept as manifest.damaged.\n"
-       "A node cuts a torn tail by itself when it starts: repair is for looking first.\n",
-       {{"--yes", "", "cut without asking"},
-        {"--rebuild-manifest", "", "make the manifest anew without asking"},
-        {"--dry-run", "", "say what would be done, and do nothing"}},
+       "truncate a torn tail, or rebuild a missing or corrupt manifest",
+       "Shows what truncating each torn tail would remove, and asks for confirmation. A node does the same\n"
+       "truncation at startup, without asking. Corruption before the end of a log is not repaired; the error names\n"
+       "a runbook. If the manifest is corrupt or missing and the files determine its contents, a separate prompt\n"
+       "offers to rebuild it. The old manifest is kept as manifest.damaged.\n",
+       {{"--yes", "", "truncate without asking"},
+        {"--rebuild-manifest", "", "rebuild the manifest without asking"},
+        {"--dry-run", "", "show the changes without making them"}},
        {"ops/aof repair /var/lib/skein --dry-run", "ops/aof repair /var/lib/skein --yes"},
        Repair},
       {"dump",
-       "prints the log's effects, one a line",
-       "Prints the effects in the log, one a line; effects with the same LSN are one record, applied all or not at "
-       "all.\n"
-       "A base shows as the commands that make its keys, at its LSN and time; records before its LSN are in it, and "
-       "are\n"
-       "shown when a filter leaves the base out.\n"
-       "Filters combine. An effect on whole databases (FLUSHALL, FLUSHDB, SWAPDB) passes every slot and key filter.\n"
-       "Times are RFC 3339, or seconds or milliseconds since 1970. Changes nothing and takes no lock. Instead of the\n"
-       "folder it takes one file by itself, such as the records that a node kept aside when another became primary.\n",
-       {{"--shard", "I", "this shard alone"},
-        {"--slot", "N", "effects on keys of this slot"},
-        {"--key", "PATTERN", "effects on keys that match, as KEYS matches: * ? [a-z] \\x"},
-        {"--from-time", "TIME", "records of this time and later"},
-        {"--to-time", "TIME", "records of this time and earlier"},
-        {"--from-lsn", "LSN", "records that start here or later"},
-        {"--to-lsn", "LSN", "records that end here or earlier"},
+       "print the logged changes, one per line",
+       "Prints the logged changes, one per line. Changes with the same LSN form one atomic record. A base file\n"
+       "appears as the commands that recreate its keys, at its LSN and time; earlier records appear only if a\n"
+       "filter excludes the base. A change must match all filters. FLUSHALL, FLUSHDB and SWAPDB match every slot\n"
+       "and key filter. Times are RFC 3339, or Unix time in seconds or milliseconds. It is read-only and takes no\n"
+       "lock. Instead of a directory, you can name a single file, such as lost-records-*.aof.\n",
+       {{"--shard", "I", "only this storage shard"},
+        {"--slot", "N", "only keys in this slot"},
+        {"--key", "PATTERN", "only keys that match this pattern, as in KEYS: * ? [a-z] \\x"},
+        {"--from-time", "TIME", "only records at or after this time"},
+        {"--to-time", "TIME", "only records at or before this time"},
+        {"--from-lsn", "LSN", "only records that start at or after this LSN"},
+        {"--to-lsn", "LSN", "only records that end at or before this LSN"},
         {"--format", "FORM", "readable (the default), or resp: RESP text of one shard, for redis-cli --pipe"}},
        {"ops/aof dump /var/lib/skein --key 'user:*'",
         "ops/aof dump /var/lib/skein --from-time 2026-11-22T01:00:00Z --to-time 2026-11-22T01:05:00Z",
@@ -65,38 +58,35 @@ std::span<const Command> Commands() {
         "ops/aof dump /var/lib/skein --slot 5061 --format resp"},
        Dump},
       {"reshard",
-       "changes the number of shards",
-       "Makes a data set of another number of shards out of this one, in place, and keeps the old folder beside it; "
-       "or\n"
-       "into another dir, and leaves this one as it is. All of the data has to fit into memory. Killed at any point, "
-       "the\n"
-       "old data set is there or the new one. The new logs begin anew. Set storage-shards to the same number "
-       "afterwards.\n",
-       {{"--to", "N", "how many shards, 1 to 1024"}, {"--into", "DIR", "the dir of the new data set; made if need be"}},
+       "change the number of storage shards",
+       "Converts the data to another number of storage shards. By default it replaces the AOF directory and keeps\n"
+       "the old one next to it; with --into, the source is not changed. All data must fit in memory. An\n"
+       "interruption leaves either the old or the new data. The new logs have no replication history. Afterwards,\n"
+       "set storage-shards to the new number.\n",
+       {{"--to", "N", "number of storage shards, 1 to 1024"},
+        {"--into", "DIR", "directory for the new data; created if necessary"}},
        {"ops/aof reshard /var/lib/skein --to 4", "ops/aof reshard /var/lib/skein --to 1 --into /var/lib/skein-one"},
        Reshard},
       {"restore",
-       "an earlier state, into a new folder",
-       "Copies the data set as it was at a time, or at places in its logs, into another dir. The moment is included. "
-       "As far\n"
-       "back as the newest base of each shard; this data set is not changed.\n",
-       {{"--to-time", "TIME", "everything logged at or before it, in every shard"},
-        {"--to-lsn", "SHARD:LSN", "everything of the shard before it; shards that are not named are kept whole"},
-        {"--into", "DIR", "the dir of the new data set; made if need be"}},
+       "restore an earlier state into a new directory",
+       "Copies the data as of a time, or as of given LSNs, into another directory. The earliest possible point is\n"
+       "the newest base file of each storage shard. The source is not changed.\n",
+       {{"--to-time", "TIME", "include the records logged at or before this time"},
+        {"--to-lsn", "SHARD:LSN",
+         "include this storage shard's records before the LSN; other shards are copied in full"},
+        {"--into", "DIR", "directory for the new data; created if necessary"}},
        {"ops/aof restore /var/lib/skein --to-time 2026-11-22T01:02:03Z --into /var/lib/skein-restored",
         "ops/aof restore /var/lib/skein --to-lsn 0:4096 --to-lsn 1:4096 --into /var/lib/skein-by-lsn"},
        Restore},
       {"export",
-       "all data as one RDB file",
-       "Writes all keys into one plain RDB file, for redis-server, Valkey, or a new node. All of the data "
-       "has\n"
-       "to fit into memory. With --salvage a damaged data set is read as far as it goes: of each shard everything "
-       "before its\n"
-       "first damage, and it is said what is left out.\n",
+       "write all data to one RDB file",
+       "Writes all keys to a standard RDB file, which Redis, Valkey and Skein can load. All data must fit in\n"
+       "memory. With --salvage, each storage shard is read up to its first corrupt record, and the skipped data is\n"
+       "reported.\n",
        {{"--rdb", "FILE", "the file to write; must not exist"},
-        {"--no-compression", "", "strings as they are"},
-        {"--valkey", "", "fields of hashes that expire as Valkey 9 reads them, not as Redis 7.4"},
-        {"--salvage", "", "what stands before the damage"}},
+        {"--no-compression", "", "do not compress strings"},
+        {"--valkey", "", "write hash field TTLs in the format of Valkey 9 instead of Redis 7.4"},
+        {"--salvage", "", "export the data that precedes any corruption"}},
        {"ops/aof export /var/lib/skein --rdb /var/lib/dump.rdb",
         "ops/aof export /var/lib/skein --rdb /var/lib/salvaged.rdb --salvage"},
        Export},
