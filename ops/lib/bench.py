@@ -139,7 +139,7 @@ def main() -> int:
                         choices=("throughput", "commands", "memory", "stalls", "always", "everysec", "snapshot",
                                  "storm", "fullsync", "follow", "replica", "recovery", "scripts", "migration",
                                  "threads", "acl", "quorum", "import", "loads", "defrag", "all"))
-    parser.add_argument("--quick", action="store_true", help="an eighth of the work: a first look")
+    parser.add_argument("--quick", action="store_true", help="do an eighth of the work")
     parser.add_argument("--json", action="store_true", help="results as JSON on standard output, instead of tables")
     parser.add_argument("--chart", metavar="FILE", help="with loads: also write a chart, as SVG")
     parser.add_argument("--pairs", type=int, help="rounds (5; 2 with --quick)")
@@ -163,8 +163,8 @@ def main() -> int:
     parser.add_argument("--appendfsync", choices=("always", "everysec", "no"), help="measure with the append-only file")
     parser.add_argument("--write-commit", choices=("memory", "disk", "replica", "quorum"), default="quorum",
                         help="with quorum: the mode to measure (quorum)")
-    parser.add_argument("--load-pipeline", type=int, default=1, metavar="P", help="with snapshot: of the writes (1)")
-    parser.add_argument("--no-install", action="store_true", help="do not look for missing packages")
+    parser.add_argument("--load-pipeline", type=int, default=1, metavar="P", help="with snapshot: pipeline depth of the writes (1)")
+    parser.add_argument("--no-install", action="store_true", help="skip the dependency check")
     options = parser.parse_args()
     for_throughput = ("layouts", "pipelines", "keys", "clients", "appendfsync")
     with_loads = options.what is None and all(getattr(options, x) == parser.get_default(x) for x in for_throughput)
@@ -180,14 +180,14 @@ def main() -> int:
         parser.error("--slots takes 1 to %d" % (servers.SLOTS - 1))
     if options.valkey is not None:
         if not os.access(options.valkey, os.X_OK):
-            parser.error("--valkey names a program")
+            parser.error("--valkey must name a program")
         os.environ["SKEIN_VALKEY_SERVER"] = options.valkey
     options.keys = options.keys or 1000000
     options.command_pipelines = options.pipelines or [1, 16]
     options.pipelines = options.pipelines or list(PIPELINES)
     comparable = ("throughput", "loads", "commands", "scripts", "memory", "threads", "stalls")
     if options.against is not None and (options.what not in comparable or not os.access(options.against, os.X_OK)):
-        parser.error("--against names a program, and is for %s" % ", ".join(comparable))
+        parser.error("--against must name a program, and applies to %s" % ", ".join(comparable))
     names = {"scripts": bench_scripts.names, "threads": bench_threads.names, "loads": bench_loads.names,
              "stalls": bench_stalls.names}.get(options.what, bench_commands.names)()
     if options.what == "threads" and "BASELINE" in (options.only or ()) and options.against is None:
@@ -204,7 +204,7 @@ def main() -> int:
         parser.error("a pipeline is at least 1 deep")
     busy = os.getloadavg()[0]
     if busy > 0.7 and not options.json:
-        terminal.say(terminal.paint("  the machine is busy (load %.1f): the figures are not to be trusted" % busy,
+        terminal.say(terminal.paint("  the machine is busy (load %.1f): the figures are unreliable" % busy,
                                     "yellow"))
     every = {"throughput": throughput, "commands": bench_commands.commands, "memory": bench_memory.memory,
              "stalls": bench_stalls.stalls, "always": bench_log.always,

@@ -79,7 +79,7 @@ class Plan:
         except FileNotFoundError:
             return None
         except (ValueError, TypeError) as error:
-            raise Problem("%s/cluster.json is damaged (%s); delete the folder to begin anew" % (FOLDER, error)) from error
+            raise Problem("%s/cluster.json is damaged (%s); delete the folder to start again" % (FOLDER, error)) from error
 
 
 def node_folder(port):
@@ -109,7 +109,7 @@ def locked():
         try:
             fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
-            raise Problem("another ops/up or ops/down is at work in %s" % FOLDER) from None
+            raise Problem("another ops/up or ops/down is running in %s" % FOLDER) from None
         yield
 
 
@@ -175,7 +175,7 @@ def start_node(plan, port):
         time.sleep(0.05)
         outcome = process.wait_until(answers, START_TIMEOUT)
     if outcome == "exited":
-        raise Problem("node %d ended with exit code %d at its start; the end of %s says:\n%s"
+        raise Problem("node %d exited with code %d at startup; the end of %s says:\n%s"
                       % (port, child.returncode, folder / "node.log", log_tail(port)))
     if outcome is None:
         raise Problem("node %d does not answer after %d s; see %s" % (port, START_TIMEOUT, folder / "node.log"))
@@ -240,8 +240,8 @@ def await_replicas(plan):
                    state["master_link_status"] == "up") == plan.nodes * plan.replicas
 
     if not process.wait_until(following, FORM_TIMEOUT, 0.05):
-        raise Problem("not every replica has what its primary has after %d s; `redis-cli -p PORT info replication` "
-                      "says how far it is" % FORM_TIMEOUT)
+        raise Problem("not every replica has caught up after %d s; `redis-cli -p PORT info replication` "
+                      "shows its progress" % FORM_TIMEOUT)
 
 
 def await_quorum(plan):

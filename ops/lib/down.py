@@ -1,4 +1,4 @@
-"""ops/down: ends the cluster that ops/up started, and nothing else. The data stays for `ops/up --keep-data`."""
+"""ops/down: stops the cluster that ops/up started, and nothing else. The data stays for `ops/up --keep-data`."""
 
 import argparse
 import concurrent.futures
@@ -27,7 +27,7 @@ def main():
         return 1
     for port, outcome in zip(plan.ports, outcomes):
         if outcome == "killed":
-            outcome = terminal.paint("did not end within %d s of SIGTERM, killed with SIGKILL" % PATIENCE, "red")
+            outcome = terminal.paint("did not exit within %d s of SIGTERM, killed with SIGKILL" % PATIENCE, "red")
         terminal.say("  127.0.0.1:%d  %s" % (port, outcome))
     terminal.say("  the data stays in %s; `ops/up --keep-data` starts the same cluster again" % cluster.FOLDER)
     return 1 if "killed" in outcomes else 0

@@ -26,7 +26,7 @@ def parse(words: list[str]) -> argparse.Namespace:
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--tag", metavar="NAME", help="name of the image (skein:VERSION)")
     parser.add_argument("--tool", metavar="TOOL",
-                        help="podman, buildah or docker, or the path of one (the first there is)")
+                        help="podman, buildah or docker, or the path of one (the first one found)")
     parser.add_argument("--binaries", type=pathlib.Path, metavar="DIR",
                         help="folder with skein-node, skein-aof and skein-admin")
     parser.add_argument("more", nargs="*", metavar="-- OPTION", help="options for the tool's build command")
@@ -42,7 +42,7 @@ def choose(tool: str | None) -> str:
                                         "Debian: apt-get install podman")
         return found
     if pathlib.Path(tool).name not in TOOLS:
-        raise package_files.Refused("'--tool %s': known are %s" % (tool, ", ".join(TOOLS)))
+        raise package_files.Refused("'--tool %s': choose from %s" % (tool, ", ".join(TOOLS)))
     if shutil.which(tool) is None:
         raise package_files.Refused("'--tool %s': there is no such program" % tool)
     return tool

@@ -1,4 +1,4 @@
-"""Makes what is installed on other machines, without network:
+"""Builds installable packages, without network access:
 
   deb          skein_VERSION_ARCH.deb: programs, service, configuration, manual, for Debian and its relatives
   archive      skein-VERSION-linux-ARCH.tar.gz: programs with their libraries, for any other Linux
@@ -24,17 +24,17 @@ BY_DEFAULT = ["deb", "archive"]
 def parse(words: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="ops/package", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("kinds", nargs="*", metavar="KIND", help="what to make (deb archive)")
+    parser.add_argument("kinds", nargs="*", metavar="KIND", help="packages to build (deb archive)")
     parser.add_argument("--out", type=pathlib.Path, default=bazel.ROOT / "dist", metavar="DIR",
-                        help="where to put it (dist/ in the checkout)")
+                        help="output directory (dist/ in the checkout)")
     parser.add_argument("--binaries", type=pathlib.Path, metavar="DIR",
                         help="folder with skein-node, skein-aof and skein-admin; by default Bazel builds them")
     parser.add_argument("--package-version", metavar="VERSION",
-                        help="what the packages are called, if not as node/util/version.h says; such as 0.2.0~rc1")
+                        help="package version, instead of that in node/util/version.h, such as 0.2.0~rc1")
     options = parser.parse_args(words)
     for kind in options.kinds:
         if kind not in KINDS:
-            parser.error("'%s' is nothing that is made here; choose from: %s" % (kind, ", ".join(KINDS)))
+            parser.error("'%s' is not a package type; choose from: %s" % (kind, ", ".join(KINDS)))
     return options
 
 

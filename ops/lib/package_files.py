@@ -89,7 +89,7 @@ def source_time() -> int:
 
 def compile_programs(*names: str) -> dict[str, pathlib.Path]:
     if bazel.build("-c", "opt", *(TARGETS[name] for name in names)) != 0:
-        raise Refused("the build failed; what it needs is installed by: ops/install")
+        raise Refused("the build failed; run ops/install to install its dependencies")
     built = pathlib.Path(bazel.query("info", "-c", "opt", "bazel-bin")[0])
     return {name: built / TARGETS[name][2:].replace(":", "/") for name in names}
 
@@ -103,7 +103,7 @@ def find_programs(binaries: pathlib.Path | None) -> dict[str, pathlib.Path]:
         if not os.access(path, os.X_OK) or not path.is_file():
             raise Refused("--binaries %s: there is no program %s in it" % (binaries, path.name))
         if path.read_bytes()[:4] != b"\x7fELF":
-            raise Refused("%s is no Linux program" % path)
+            raise Refused("%s is not a Linux program" % path)
     return programs if "skein-admin" in programs else programs | compile_programs("skein-admin")
 
 
@@ -115,8 +115,8 @@ def find_build(binaries: pathlib.Path | None, version: str | None) -> Build:
     programs = find_programs(binaries)
     said = output(str(programs["skein-node"]), "--version").split()
     if version is None and said[1:2] != [source_version()]:
-        raise Refused("%s says that it is '%s', and node/util/version.h that it is %s: build it anew, or say with "
-                      "--package-version what the packages are called"
+        raise Refused("%s reports '%s', but node/util/version.h has %s: rebuild it, or set the version with "
+                      "--package-version"
                       % (programs["skein-node"], " ".join(said[:2]), source_version()))
     return Build(programs, version or source_version(), said[-1], source_time())
 
@@ -147,7 +147,7 @@ def owners(paths: list[pathlib.Path]) -> dict[pathlib.Path, str]:
             found[names[name]] = packages.split(":")[0]
     for path in paths:
         if path not in found:
-            raise Refused("%s is from no Debian package, so neither its licence nor its version is known" % path)
+            raise Refused("%s is not from a Debian package, so neither its licence nor its version is known" % path)
     return found
 
 

@@ -1,4 +1,4 @@
-"""ops/status: shows the cluster that ops/up started. Exit code 0 if it is well, 1 if not, 3 if there is none."""
+"""ops/status: shows the cluster that ops/up started. Exit code 0 if it is healthy, 1 if not, 3 if there is none."""
 
 import argparse
 import os
@@ -10,7 +10,7 @@ import terminal
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="ops/status", description=__doc__)
-    parser.add_argument("--watch", action="store_true", help="again each second, until Ctrl-C")
+    parser.add_argument("--watch", action="store_true", help="refresh every second, until Ctrl-C")
     parser.add_argument("--json", action="store_true", help="print the result as JSON")
     options = parser.parse_args()
     try:

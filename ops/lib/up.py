@@ -1,4 +1,4 @@
-"""ops/up: builds Skein, starts a local cluster and shows it at work. Run again, it leaves a running cluster as it is."""
+"""ops/up: builds Skein, starts a local cluster and runs a short load. A running cluster is not changed."""
 
 import argparse
 import os
@@ -55,9 +55,9 @@ def bring_up(options):
     plan = cluster.Plan(options.nodes, options.port, binary, options.replicas, options.write_commit)
 
     if len(alive) == plan.total:
-        terminal.say("  the cluster is running already; it is left as it is")
+        terminal.say("  the cluster is running already; nothing was changed")
         if changed:
-            terminal.say("  its nodes run the build before this one; `ops/down`, then `ops/up --keep-data` for the new one")
+            terminal.say("  its nodes run an older build; `ops/down`, then `ops/up --keep-data` for the new one")
         return plan
 
     # A node that died while the others live comes back on its own data; a cluster that was stopped begins anew,
@@ -66,7 +66,7 @@ def bring_up(options):
     if before and not keep:
         cluster.wipe(before)
     elif before and not before.same(plan):
-        raise cluster.Problem("the data that is kept is of %s; ask for the same, or leave out --keep-data"
+        raise cluster.Problem("the existing data is for %s; use the same options, or omit --keep-data"
                               % before.words())
     plan.save()
     missing = [port for port in plan.ports if port not in alive]
@@ -104,8 +104,8 @@ def main():
                         help="when a write is acknowledged; with quorum no failover loses one (memory)")
     parser.add_argument("--demo", action="store_true", help="kill a primary under load, and show what the clients see")
     parser.add_argument("--keep-data", action="store_true",
-                        help="start a stopped cluster again with its data, instead of beginning anew")
-    parser.add_argument("--no-install", action="store_true", help="do not look for missing packages")
+                        help="start a stopped cluster again with its data, instead of creating a new one")
+    parser.add_argument("--no-install", action="store_true", help="skip the dependency check")
     options = parser.parse_args()
     if options.port + options.nodes * (1 + options.replicas) - 1 > 55535:
         parser.error("the last node's bus port would be past 65535; choose a lower --port")

@@ -158,7 +158,7 @@ def refusal(*words: Any, **environment: str) -> str:
 
 def test_what_cannot_be_built_is_refused_in_words(tmp_path: pathlib.Path) -> None:
     assert "none is installed; on Debian: apt-get install podman" in refusal(PATH="/nonexistent")
-    assert "'--tool make': known are podman, buildah, docker" in refusal("--tool", "make")
+    assert "'--tool make': choose from podman, buildah, docker" in refusal("--tool", "make")
     assert "'--tool /nonexistent/podman': there is no such program" in refusal("--tool", "/nonexistent/podman")
     tool = tmp_path / "podman"
     tool.write_text("#!/bin/sh\nexit 99\n", encoding="utf-8")

@@ -334,7 +334,7 @@ def test_the_archive_needs_no_library_of_the_system(clean: pathlib.Path, package
 
 
 @pytest.mark.parametrize("words, says", [
-    (["rpm"], "'rpm' is nothing that is made here; choose from: deb, archive, image-files"),
+    (["rpm"], "'rpm' is not a package type; choose from: deb, archive, image-files"),
     (["--binaries", "/nonexistent"], "--binaries /nonexistent: there is no program skein-node in it"),
     (["--package-version", "v1"], "'--package-version v1': a version begins with a digit"),
     (["--out", "/dev/null/dist"], "/dev/null")])
@@ -354,4 +354,4 @@ def test_programs_of_another_version_are_refused(binaries: pathlib.Path, tmp_pat
     assert program.count(version + b"\0") == 1
     (other / "skein-node").write_bytes(program.replace(version + b"\0", b"9" + version[1:] + b"\0"))
     said = run(ROOT / "ops" / "package", "--binaries", other, "--out", tmp_path / "dist", code=2)
-    assert "build it anew, or say with --package-version" in said and not list((tmp_path / "dist").iterdir())
+    assert "rebuild it, or set the version with --package-version" in said and not list((tmp_path / "dist").iterdir())

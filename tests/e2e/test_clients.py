@@ -88,6 +88,8 @@ def test_ioredis(cluster):
     assert sum(keys_held(cluster, "ioredis:")) == COUNT + 1
 
 
+@pytest.mark.core
+@pytest.mark.unsanitized
 def test_glide(cluster):
     result = with_node("glide.js", cluster)
     for protocol in ("resp2", "resp3"):
@@ -96,6 +98,8 @@ def test_glide(cluster):
     assert sum(keys_held(cluster, "glide:")) == 2 * COUNT
 
 
+@pytest.mark.core
+@pytest.mark.unsanitized
 def test_node_redis(cluster):
     result = with_node("node_redis.js", cluster)
     assert result == {"good": COUNT, "nodes": 3}

@@ -108,7 +108,8 @@ def test_a_restarted_primary_fetches_nothing_from_a_new_node_at_the_address_of_i
     assert primary.call("CONFIG", "GET", "storage-shards")[1] == b"2"
 
 
-@pytest.mark.parametrize("primaries, appendonly, away", [(1, "no", frozen), (3, "yes", frozen), (1, "yes", stopped)])
+@pytest.mark.parametrize("primaries, appendonly, away", [pytest.param(1, "no", frozen, marks=pytest.mark.core),
+                                                         (3, "yes", frozen), (1, "yes", stopped)])
 def test_the_replica_replaces_a_primary_that_has_lost_its_data(make_node: Make, primaries: int, appendonly: str,
                                                                away: Callable[..., Any]) -> None:
     primary, replica, *_ = shard(make_node, primaries, appendonly=appendonly, cluster_replica_validity_factor=0)

@@ -48,6 +48,7 @@ def test_the_job_fails_and_names_the_replica_that_is_down(make_node: Make) -> No
     move(source, target, 0, 9)
 
 
+@pytest.mark.core
 def test_the_job_waits_for_a_paused_replica(make_node: Make) -> None:
     source, target, third, replica = cluster(make_node, repl_timeout=60)
     replica_id, keys = replica.node_id(), stored(source, SLOTS)

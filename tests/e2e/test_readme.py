@@ -153,6 +153,8 @@ def test_up_status_down(ops: Ops) -> None:
     console = re.findall(r"http://127\.0\.0\.1:\d+", said)[0]
     with urllib.request.urlopen(console + "/cluster.json", timeout=10) as answer:
         assert len(json.load(answer)["nodes"]) == 6
+    with urllib.request.urlopen(console, timeout=10) as answer:
+        assert answer.headers.get_content_type() == "text/html" and b"<script" in answer.read()
     identity = harness.run(["redis-cli", "-p", port, "CLUSTER", "MYID"]).stdout
     assert harness.run(["redis-cli", "-c", "-p", port, "SET", "mine", "1"]).stdout.strip() == "OK"
 
@@ -183,6 +185,15 @@ def test_up_status_down(ops: Ops) -> None:
     code, said = ops("up", "--no-install", "--port", port, "--nodes", 1, "--replicas", 0)
     assert code == 0 and "1 of 1 nodes up" in said, said
     assert harness.run(["redis-cli", "-c", "-p", port, "GET", "mine"]).stdout.strip() == ""
+
+
+@skein_only
+@pytest.mark.core
+@pytest.mark.unsanitized
+def test_the_demo_kills_a_primary_and_quorum_loses_no_write(ops: Ops) -> None:
+    code, said = ops("up", "--no-install", "--port", free_ports(8), "--write-commit", "quorum", "--demo")
+    assert code == 0 and "took over" in said, said
+    assert re.search(r" [1-9][\d,]* writes were acknowledged; 0 of them cannot be read", said), said
 
 
 @skein_only

@@ -22,6 +22,7 @@ pytestmark = skein_only
 make_groups = make_groups_fixture
 
 
+@pytest.mark.core
 def test_an_election_waits_for_the_longer_lease_of_the_primary(make_groups: Factory) -> None:
     groups = make_groups((1, 0, 0), cluster_node_timeout=1000)
     primary, (replica,) = groups[0]
@@ -35,6 +36,7 @@ def test_an_election_waits_for_the_longer_lease_of_the_primary(make_groups: Fact
     assert time.monotonic() - frozen > 5
 
 
+@pytest.mark.core
 def test_setslot_raises_an_epoch_only_with_a_majority(make_groups: Factory) -> None:
     groups = make_groups((1, 1, 1), cluster_replica_no_failover="yes")
     fill(groups)
@@ -56,6 +58,7 @@ def test_setslot_raises_an_epoch_only_with_a_majority(make_groups: Factory) -> N
     assert process.wait_until(lambda: not view(other)[source.node_id()][2][0].startswith("%d-" % slot), PATIENCE)
 
 
+@pytest.mark.core
 def test_force_on_a_lone_pair_is_refused_with_the_way_out(make_groups: Factory) -> None:
     ((primary, (replica,)),) = make_groups((1,))
     primary.kill()
