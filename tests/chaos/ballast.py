@@ -23,7 +23,7 @@ def at_owners(fleet: Fleet, commands: Iterable[Command]) -> dict[Command, Any]:
     for command in commands:
         shares[owners.get(slot_of(command[1]), fleet.nodes[0])].append(command)
     replies = {command: reply for node, some in shares.items() for command, reply in zip(some, node.pipeline(some))}
-    _raise_errors(replies.values())
+    raise_errors(replies.values())
     return replies
 
 
@@ -33,7 +33,7 @@ def tags_of(primary: Node) -> list[str]:
     return list(itertools.islice((tag for tag in map(str, itertools.count()) if slot_of(tag) in slots), 8))
 
 
-def _raise_errors(replies: Iterable[Any]) -> None:
+def raise_errors(replies: Iterable[Any]) -> None:
     for reply in replies:
         if isinstance(reply, resp.Error):
             raise reply
@@ -80,7 +80,7 @@ class Ballast:
     def _write(self, primary: Node, commands: list[Command]) -> None:
         replicas = len(self._fleet.roles()[primary])
         replies = primary.pipeline([*commands, ("WAIT", replicas, 30000)])
-        _raise_errors(replies)
+        raise_errors(replies)
         if replies[-1] < replicas:
             raise Unexpected("writes to %s do not reach its replicas" % primary)
 

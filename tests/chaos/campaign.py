@@ -26,15 +26,24 @@ from faults import catalogue
 from rounds import Result, Round, serve
 from targets import namespaces
 
-# Each configuration gets its strongest setting for the disk. That of write-commit quorum must not need one.
+# The first four get their strongest setting for the disk. That of write-commit quorum must not need one.
 CONFIGURATIONS = {
     "quorum": (servers.built_node, ["--write-commit=quorum"]),
     "replica": (servers.built_node, ["--write-commit=replica", "--fsync=always"]),
     "redis": (peers.redis, ["--fsync=always"]),
-    "valkey": (peers.valkey, ["--fsync=always"])}
+    "valkey": (peers.valkey, ["--fsync=always"]),
+    "disk": (servers.built_node, ["--write-commit=disk"]),
+    "memory": (servers.built_node, ["--write-commit=memory"]),
+    "no-aof": (servers.built_node, ["--write-commit=memory", "--set=appendonly=no", "--set=save=3600 1"])}
 # Replicas stay in their groups.
 COMMON = ["--linearizable", "--timeout=1000", "--rate=100", "--calm=0.2", "--set=cluster-migration-barrier=100",
           "--page=" + os.devnull]
+
+
+def faults_of(configuration: str) -> list[str]:
+    """The short faults count every loss as a failure, and the recovery faults need Skein."""
+    short = [] if configuration in ("disk", "memory", "no-aof") else catalogue.campaign(configuration == "quorum")
+    return short if configuration in ("redis", "valkey") else [*short, *catalogue.RECOVERY]
 
 
 def schedule(faults: list[str], seeds: range, replicas: int | None) -> list[Round]:
@@ -43,7 +52,7 @@ def schedule(faults: list[str], seeds: range, replicas: int | None) -> list[Roun
     for seed in seeds:
         turn, index = divmod(seed, len(faults))  # Single faults and pairs alternate, and both get either count.
         rounds.append(Round(seed, faults[index], replicas or 1 + (turn + index // 2) % 2))
-    return sorted(rounds, key=lambda one: one.replicas)
+    return sorted(rounds, key=lambda one: (one.fault in catalogue.RECOVERY, one.replicas))
 
 
 def _pauses(results: list[Result]) -> str:
@@ -67,13 +76,15 @@ def _tell_round(result: Result) -> None:
         console.say("    WRONG: " + words, "red")
     if result.logs:
         console.say("    logs: " + result.logs)
+        console.say("    again: --only %s --seed %d --replicas %d --rounds 1" % (
+            result.round.fault, result.round.seed, result.round.replicas))
 
 
 def _tell_faults(results: list[Result]) -> None:
     by_fault = collections.defaultdict(list)
     for result in results:
         by_fault[result.round.fault].append(result)
-    line = "  %-28s %6s %6s %6s %6s  %s"
+    line = "  %-29s %6s %6s %6s %6s  %s"
     console.say(line % ("", "rounds", "failed", "lost", "stale", "write pause in node timeouts"), "bold")
     for name, some in sorted(by_fault.items()):
         console.say(line % (name, len(some), sum(bool(one.findings) for one in some), sum(one.lost for one in some),
@@ -115,24 +126,30 @@ def main(arguments: list[str]) -> int:
     parser = argparse.ArgumentParser(prog="tests/chaos/campaign", description=__doc__, allow_abbrev=False,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("configuration", choices=CONFIGURATIONS,
-                        help="Skein with this write-commit, or Redis 8.8 or Valkey 9.1")
-    parser.add_argument("--rounds", type=command_line.number(1, 10 ** 6), default=len(catalogue.CAMPAIGN), metavar="N",
-                        help="(%(default)s: each fault once)")
+                        help="Skein with this write-commit (no-aof: memory with snapshots only), "
+                        "or Redis 8.8 or Valkey 9.1")
+    parser.add_argument("--rounds", type=command_line.number(1, 10 ** 6), metavar="N", help="(each fault once)")
     parser.add_argument("--seed", type=int, default=1, metavar="N", help="of the first round (1)")
     parser.add_argument("--jobs", type=command_line.number(1, 64), default=1, metavar="N",
                         help="fleets that run side by side (1)")
     parser.add_argument("--replicas", type=command_line.number(1, 100), metavar="N",
                         help="of each primary (1 and 2 in turn)")
+    parser.add_argument("--primaries", "--nodes", type=command_line.number(1, 1000), metavar="N",
+                        help="(3; 1 in recovery rounds with two replicas)")
     own, rest = parser.parse_known_args(arguments)
     program, settings = CONFIGURATIONS[own.configuration]
     network = "--namespaces" if namespaces.possible() else "--wires"  # The proxy takes more CPU time than the nodes.
     options = command_line.parse([*COMMON, network, *settings, *rest])
+    options.primaries = own.primaries
     if options.zoo or options.suite or options.idle or options.upgrade_from:
         parser.error("--zoo, --suite, --idle and --upgrade-from are only for tests/chaos/run")
     faults = [one.name for one in plan.wanted(options)] if options.only else [
-        name for name in catalogue.campaign(options.write_commit == "quorum") if name not in plan.skipped(options)]
+        name for name in faults_of(own.configuration) if name not in plan.skipped(options)]
     if not faults:
         parser.error("--skip leaves no fault")
+    if own.configuration in ("redis", "valkey") and catalogue.RECOVERY.keys() & faults:
+        parser.error("the recovery faults need Skein")
+    seeds = range(own.seed, own.seed + (own.rounds or len(faults)))
     for number in (signal.SIGTERM, signal.SIGHUP):
         if signal.getsignal(number) != signal.SIG_IGN:  # nohup
             signal.signal(number, signal.default_int_handler)
@@ -140,7 +157,7 @@ def main(arguments: list[str]) -> int:
     began = time.monotonic()
     try:
         options.node = options.node or program()
-        _run(schedule(faults, range(own.seed, own.seed + own.rounds), own.replicas), options, own.jobs, results)
+        _run(schedule(faults, seeds, own.replicas), options, own.jobs, results)
         code = int(any(result.findings for result in results))
     except KeyboardInterrupt:
         code = 130
@@ -149,7 +166,8 @@ def main(arguments: list[str]) -> int:
         code = 2
     if results:
         _tell_faults(results)
-        console.say("took %.0f s" % (time.monotonic() - began))
+        console.say("%d of %d rounds failed; took %.0f s" % (
+            sum(bool(result.findings) for result in results), len(results), time.monotonic() - began))
         console.say(summary(own.configuration, results), "bold")
     return code
 

@@ -27,4 +27,5 @@ class Need(enum.Enum):
     ATOMIC = "servers that know CLUSTER MIGRATESLOTS"
     BY_KEY = "servers that take MIGRATE, which write-commit quorum refuses"
     QUORUM = "servers that know write-commit quorum"
+    RECOVERY = "tests/chaos/campaign"
     LINEAR = "--linearizable, or write-commit quorum"

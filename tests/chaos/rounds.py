@@ -1,7 +1,9 @@
 """One job of tests/chaos/campaign: a process that runs the rounds it is sent, on a fleet of its own."""
 
 import argparse
+import copy
 import dataclasses
+import datetime
 import multiprocessing.connection
 import pathlib
 import shutil
@@ -15,6 +17,7 @@ from errors import CannotRun
 from faults import catalogue
 from judge.history import LOSSES, Finding, Verdict
 from judge.linear import VANISHED
+from judge.survival import COMMON_KEY_LOST
 from needs import Need
 from record import Run, Trial
 from targets import local
@@ -22,7 +25,7 @@ from trials import BROKEN, Trials
 from undo import SIGNALS, Undo
 
 # Consequences of lost writes and stale reads. They leave a fleet fit for the next round.
-COUNTED = (*LOSSES, VANISHED, "lost though replicated", "idle key lost")
+COUNTED = (*LOSSES, VANISHED, "lost though replicated", "idle key lost", COMMON_KEY_LOST)
 PATIENCE = 30  # node timeouts that recovery may take
 
 
@@ -49,7 +52,8 @@ class Result:
 
 
 class Job:
-    """Keeps its fleet from round to round, unless a failure needs its logs or may have damaged it."""
+    """Keeps its fleet from round to round, unless a failure needs its logs or may have damaged it. A recovery
+    round has a fleet of its own, so that it depends on no files of earlier rounds."""
 
     def __init__(self, options: argparse.Namespace) -> None:
         self._options = options
@@ -59,9 +63,10 @@ class Job:
 
     def run(self, one: Round) -> Result:
         began, fault = time.monotonic(), catalogue.FAULTS[one.fault]
+        recovery = one.fault in catalogue.RECOVERY
         try:
-            if self._trials is None or self._options.replicas != one.replicas:
-                self._open(one.replicas)
+            if recovery or self._trials is None or self._options.replicas != one.replicas:
+                self._open(one.replicas, recovery)
             assert self._trials
             plan.impossible([fault], self._fleet, self._options)
             trial = self._trials.run(fault, one.seed)
@@ -73,10 +78,13 @@ class Job:
                         None if trial.pause is None else trial.pause / self._fleet.timeout,
                         [str(finding) for finding in trial.examples(1)],
                         any(finding.kind not in COUNTED for finding in trial.findings))
-        if result.other or trial.findings and self._options.write_commit == "quorum":
+        if result.other or trial.findings and self._options.write_commit == "quorum" or recovery and (
+                trial.findings or self._keep):
             self._keep, result.logs = True, str(self._folder)
             if trial.judged:
                 (self._folder / "chaos.html").write_text(page.render(Run(trials=[trial])), "utf-8", "replace")
+            (self._folder / "events.log").write_text(_events(trial), "utf-8", "replace")
+        if recovery or result.logs:
             self.close()
         return result
 
@@ -84,19 +92,31 @@ class Job:
         self._undo.run()
         self._trials = None
 
-    def _open(self, replicas: int) -> None:
+    def _open(self, replicas: int, recovery: bool) -> None:
         self.close()
         self._options.replicas, self._keep = replicas, bool(self._options.keep)
         self._folder = pathlib.Path(tempfile.mkdtemp(prefix="skein-chaos-")).resolve()
-        self._undo.add("delete the folder", lambda: self._keep or shutil.rmtree(self._folder))
+        self._undo.add("delete the folder", lambda: None if self._keep else shutil.rmtree(self._folder))
         wanted = {Need.CLOCK, Need.POWER}
         if self._options.only:
             wanted = {need for fault in plan.wanted(self._options) for need in fault.needs}
-        self._fleet = local.open_fleet(self._options, self._folder, wanted, self._undo)
+        options = copy.copy(self._options)
+        if recovery:
+            options.network, wanted = "relay", set()
+        options.primaries = options.primaries or (1 if recovery and replicas == 2 else 3)
+        self._fleet = local.open_fleet(options, self._folder, wanted, self._undo)
         self._fleet.offer_clients(linearizable=True)
         self._fleet.survey()
         self._fleet.patience = PATIENCE * self._fleet.timeout
         self._trials = Trials(self._fleet, self._options, self._options.prefix, Run(), thorough=False)
+
+
+def _events(trial: Trial) -> str:
+    """With the time of day, as in the nodes' logs."""
+    offset = time.time() - time.monotonic()
+    lines = ["%s %s" % (datetime.datetime.fromtimestamp(at + offset).time().isoformat("milliseconds"), words)
+             for at, words in trial.events]
+    return "".join("%s\n" % line for line in (*lines, *trial.examples(5)))
 
 
 def _interrupt(*unused: object) -> None:

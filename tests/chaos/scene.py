@@ -13,6 +13,7 @@ from errors import Unexpected
 from fleet import Fleet, names
 from judge.history import Finding
 from judge.promise import Gone
+from ledger import Ledger
 from needs import Need
 from node import Node
 from record import Trial
@@ -33,6 +34,7 @@ class Scene:
         self.undo = undo
         self.random = random.Random("%d %s" % (trial.seed, trial.name))
         self.ballast = Ballast(fleet, load.prefix)
+        self.ledger = Ledger(fleet, load.prefix)
         self.roles = fleet.roles()  # before the fault
         self.hit: set[int] = set()  # the slots whose pause is measured; none: all
 

@@ -12,7 +12,7 @@ from clients import Load
 from errors import NO_ANSWER, CannotRun, Unexpected, await_none
 from faults.fault import Fault
 from fleet import Fleet, Roles
-from judge import disk, history, placement, replicas
+from judge import disk, history, placement, replicas, survival
 from judge.history import Finding
 from judge.promise import Gone, Promise
 from needs import Need
@@ -131,6 +131,11 @@ class Trials:
         trial.excuse = self._promise.excuse(scene.gone)
         trial.verdict = history.judge(load.keys, load.reads, load.final(patience))
         load.shared.judge(trial.verdict, patience)
+        if Gone.UNCOMMON in scene.gone:
+            lossless = self._fleet.quorum or self._options.strict
+            trial.excuse = "" if lossless else "writes that some copy lacked"
+            scene.ledger.judge(trial.verdict)
+            return survival.unexplained(trial.verdict, lossless)
         found = trial.verdict.unexplained(bool(trial.excuse), self._promise.may_lose_replicated(scene.gone))
         if Gone.EMPTIED in scene.gone and not self._strict:
             return [one for one in found if one.kind != "stale read"]

@@ -3,6 +3,7 @@
 import itertools
 from typing import Iterable
 
+from ballast import raise_errors
 from fleet import Fleet
 from judge.history import Finding
 from slots import SLOTS, in_words
@@ -28,6 +29,7 @@ def strays(fleet: Fleet, among: Iterable[int] = range(SLOTS), used: Iterable[int
         me = node.myself()
         own = node.view().get(me.primary, me).slots()
         size, *counts = node.pipeline([("DBSIZE",), *_counting(own.intersection(used))])
+        raise_errors([size, *counts])
         if size == sum(counts):
             continue
         foreign = sorted(set(among) - own)

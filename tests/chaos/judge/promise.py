@@ -13,6 +13,7 @@ class Gone(enum.Flag):
     MEMORY = enum.auto()  # A primary dies and keeps its role: writes that neither its disk nor a replica had.
     UNCONFIRMED = enum.auto()  # A replica replaces a primary that had stopped waiting for it: writes since then.
     EMPTIED = enum.auto()  # A primary restarts without its data, and answers reads until a replica takes over.
+    UNCOMMON = enum.auto()  # Any copy may be the one that continues: writes that some copy lacked.
 
 
 @dataclasses.dataclass(frozen=True)

@@ -42,6 +42,13 @@ def chaos(folder: pathlib.Path, *words: object, code: int = 0) -> str:
         return output(run, code)
 
 
+def rounds(folder: pathlib.Path, line: str, code: int) -> str:
+    done = subprocess.run([RUN.with_name("campaign"), *line.split()], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT, text=True, env=environment(folder), timeout=600, check=False)
+    assert done.returncode == code and "Traceback" not in done.stdout, done.stdout
+    return done.stdout
+
+
 @contextlib.contextmanager
 def local_fleet(folder: pathlib.Path, *words: str) -> Iterator[Fleet]:
     undo = Undo([])

@@ -2,7 +2,6 @@
 
 import pathlib
 import re
-import subprocess
 
 import pytest
 
@@ -10,7 +9,7 @@ import campaign
 import options
 import peers
 import resp
-from driver import RUN, chaos, environment, local_fleet
+from driver import chaos, local_fleet, rounds
 from faults import catalogue
 from fleet import why_not_in_sync
 from judge.history import Outcome
@@ -18,13 +17,6 @@ from node import Row
 from record import Run
 from router import outcome_of
 from trials import Trials
-
-
-def rounds(folder: pathlib.Path, line: str, code: int) -> str:
-    done = subprocess.run([RUN.with_name("campaign"), *line.split()], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                          stderr=subprocess.STDOUT, text=True, env=environment(folder), timeout=600, check=False)
-    assert done.returncode == code and "Traceback" not in done.stdout, done.stdout
-    return done.stdout
 
 
 def test_quorum_loses_nothing_in_a_short_campaign(tmp_path: pathlib.Path) -> None:
@@ -71,7 +63,7 @@ def test_a_campaign_that_cannot_run_is_no_verdict(tmp_path: pathlib.Path) -> Non
 
 
 def test_every_fault_runs_with_one_and_two_replicas_and_a_seed_repeats_its_round() -> None:
-    faults = catalogue.campaign(quorum=True)
+    faults = campaign.faults_of("quorum")
     planned = campaign.schedule(faults, range(5, 5 + 2 * len(faults)), None)
     assert {(one.fault, one.replicas) for one in planned} == {(name, count) for name in faults for count in (1, 2)}
     assert all(campaign.schedule(faults, range(one.seed, one.seed + 1), None) == [one] for one in planned)

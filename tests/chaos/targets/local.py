@@ -15,13 +15,13 @@ from fleet import Fleet
 from needs import Need
 from node import Node
 from slots import SLOTS
-from targets import namespaces, net, power, tool, wires
+from targets import namespaces, net, power, relay, tool, wires
 from targets.certificates import Authority
 from targets.local_node import LocalNode, Setup, local
 from undo import Undo, uninterrupted
 
 HERE = pathlib.Path(__file__).resolve().parent
-NETWORKS = {"loopback": net.Loopback, "wires": wires.Wires, "namespaces": namespaces.Namespaces}
+NETWORKS = {"loopback": net.Loopback, "wires": wires.Wires, "namespaces": namespaces.Namespaces, "relay": relay.Relay}
 SEED_NAME = "skein-seeds"
 
 

@@ -16,7 +16,7 @@ from errors import Unexpected
 from node import Node
 from targets import power
 from targets.certificates import Authority
-from targets.net import PORT, Loopback
+from targets.net import BUS_PORT, PORT, Loopback
 
 
 @dataclasses.dataclass
@@ -55,6 +55,10 @@ class LocalNode(Node):
         """0 unless it runs."""
         return self._server.process.pid if self._server.is_running() else 0
 
+    @property
+    def exit_code(self) -> int | None:
+        return self._server.process.poll()
+
     def start(self) -> None:
         if self.pid:
             return
@@ -64,6 +68,9 @@ class LocalNode(Node):
             directives.update({"cluster-announce-ip": self.announced, "replica-announce-ip": self.announced})
         if not self.setup.skein:
             directives["bind-source-addr"] = host
+        if self.setup.net.ANNOUNCED_PORT != port:
+            directives.update({"cluster-announce-port": self.setup.net.ANNOUNCED_PORT,
+                               "cluster-announce-bus-port": BUS_PORT})
         self._server.binary, self._server.directives = self.binary, directives
         self._server.wrapper = self.setup.net.wrap(self, self.setup.folder / "hosts")
         with self._certificate_lock:
@@ -100,6 +107,10 @@ class LocalNode(Node):
 
     def freeze(self, frozen: bool) -> None:
         self._signal(signal.SIGSTOP if frozen else signal.SIGCONT)
+
+    def await_frozen(self) -> None:
+        """Sends SIGSTOP, and waits until all its threads have stopped."""
+        self._server.freeze()
 
     def close(self) -> None:
         self._server.clean_up()

@@ -63,6 +63,8 @@ class Blackholes(Network):
 class Loopback(Network):
     """Local nodes, each at an address of the loopback device. Needs no rights."""
 
+    ANNOUNCED_PORT = PORT
+
     def __init__(self) -> None:
         super().__init__()
         self._given = 0
