@@ -11,6 +11,7 @@
 #include "node/commands/rows.h"
 #include "node/commands/stream/stream.h"
 #include "node/commands/table.h"
+#include "node/resp/error_for_log.h"
 #include "node/resp/reply.h"
 #include "node/util/buffer.h"
 #include "node/util/numbers.h"
@@ -92,7 +93,8 @@ class Runner {
     shard->Begin(HasRelativeTime(spec, argv) ? storage::WallClock() : 0);
     spec.run(call);
     const std::string error = ErrorOf(buffer_.view());
-    return error.empty() ? absl::OkStatus() : absl::InvalidArgumentError("it answers \"" + error + "\"");
+    return error.empty() ? absl::OkStatus()
+                         : absl::InvalidArgumentError("it answers \"" + CommandErrorForLog(error) + "\"");
   }
 
  private:

@@ -19,7 +19,8 @@ inline constexpr KeySpec kKeyOwInsert[] = {{.flags = KeySpec::kOw | KeySpec::kIn
 inline constexpr KeySpec kKeyOwUpdate[] = {{.flags = KeySpec::kOw | KeySpec::kUpdate}};
 // Reads the value, and may set when it expires.
 inline constexpr KeySpec kKeyRwAccessTtl[] = {
-    {.flags = KeySpec::kRw | KeySpec::kAccess | KeySpec::kUpdate, .notes = "RW and UPDATE because it changes the TTL"}};
+    {.flags = KeySpec::kRw | KeySpec::kAccess | KeySpec::kUpdate,
+     .notes = "Counts as a write, since the options can alter the expiration"}};
 
 // Every argument is a key.
 inline constexpr KeySpec kKeysRo[] = {{.flags = KeySpec::kRo, .last_key = -1}};

@@ -185,6 +185,7 @@ struct Config {
   std::string logfile;              // empty: standard error
   std::string pidfile;
   std::string log_format = "legacy", log_timestamp_format = "legacy";
+  bool hide_user_data_from_log = false, crash_log_enabled = true;
   bool syslog_enabled = false;  // the system's log as well
   std::string syslog_ident = "redis", syslog_facility = "local0";
   // the process

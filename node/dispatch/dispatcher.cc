@@ -7,6 +7,7 @@
 
 #include "absl/container/inlined_vector.h"
 #include "glog/logging.h"
+#include "node/resp/error_for_log.h"
 #include "storage/base/limits.h"
 #include "storage/base/prefetch.h"
 
@@ -129,7 +130,7 @@ size_t Dispatcher::ExecuteInput(ClientSession& s, char* data, size_t size) {
       position = batch.commands[batch.size - 1].end;  // the rest is parsed and checked again
     } else if (stopped == ParseResult::kError) {
       const std::string& text = batch.parser.error();
-      LOG(INFO) << "protocol error from client " << s.st.addr << ": " << text;
+      LOG(INFO) << "protocol error from client " << s.st.addr << ": " << ProtocolErrorForLog(text);
       s.st.reply_mode = ClientReplyMode::kOn;
       responder_.Emit(s, [&](ReplyWriter& reply) { reply.Error("ERR " + text); });
       s.st.close_after_reply = true;

@@ -30,6 +30,8 @@ constexpr size_t kCrashStackBytes = 128U << 10;
 // SIGALRM ends the process if the report hangs, for example on a full pipe.
 constexpr unsigned kCrashReportSeconds = 10;
 
+std::atomic<bool> crash_report_enabled{true};
+
 struct CrashSettings {
   std::string version;
   std::string logfile;
@@ -87,7 +89,7 @@ void OnCrashSignal(int number, siginfo_t* info, void* /*context*/) {
   const CrashSettings& settings = TheCrashSettings();
   const bool fault = info->si_code > 0;
   pid_t first = 0;
-  if (reporter.compare_exchange_strong(first, gettid())) {
+  if (crash_report_enabled.load() && reporter.compare_exchange_strong(first, gettid())) {
     alarm(kCrashReportSeconds);
     std::array<char, 16> thread{};
     prctl(PR_GET_NAME, thread.data());
@@ -99,7 +101,7 @@ void OnCrashSignal(int number, siginfo_t* info, void* /*context*/) {
     WriteStackTrace(out);
     out.Line("=== END OF CRASH REPORT: include it and the preceding log lines in a bug report ===");
     alarm(0);
-  } else if (first != gettid()) {
+  } else if (first != 0 && first != gettid()) {
     sleep(kCrashReportSeconds);  // the reporting thread ends the process
   }
   sigaction(number, &settings.previous[number], nullptr);
@@ -127,6 +129,8 @@ void InstallCrashReport(const char* program, const std::string& version, const s
   action.sa_flags = SA_SIGINFO | SA_ONSTACK | SA_NODEFER;
   for (const int number : kCrashSignals) sigaction(number, &action, &settings.previous[number]);
 }
+
+void EnableCrashReport(bool enabled) { crash_report_enabled.store(enabled); }
 
 CrashStack::CrashStack() {
   stack_t stack{};

@@ -10,6 +10,9 @@ namespace skein::node {
 // Reports go to standard error and to `logfile`, unless that is empty. Call it once, before any other thread exists.
 void InstallCrashReport(const char* program, const std::string& version, const std::string& logfile);
 
+// Applies crash-log-enabled. Any thread.
+void EnableCrashReport(bool enabled);
+
 // While it lives, an overflow of the calling thread's stack is reported too.
 class CrashStack {
  public:

@@ -10,8 +10,10 @@
 
 #include "node/config/check.h"
 #include "node/config/text.h"
+#include "node/log/crash_report.h"
 #include "node/log/log_output.h"
 #include "node/util/version.h"
+#include "storage/base/user_data.h"
 
 namespace skein::node {
 namespace {
@@ -39,7 +41,7 @@ absl::Status StartLogging(const char* program, const Config& config) {
   Output().SetDestinations(
       file.ok() ? *std::move(file) : nullptr,
       config.syslog_enabled ? std::make_unique<SystemLog>(config.syslog_ident, config.syslog_facility) : nullptr);
-  SetLogFormat(config);
+  ConfigureLog(config);
   SetLogRole(config.replicaof.empty());
   google::AddLogSink(&Output());
   // glog itself writes nothing.
@@ -63,7 +65,11 @@ void SetLogLevel(std::string_view loglevel) {
   Output().SetFolding(verbosity == 0);
 }
 
-void SetLogFormat(const Config& config) { Output().SetFormat({config.log_format, config.log_timestamp_format}); }
+void ConfigureLog(const Config& config) {
+  Output().SetFormat({config.log_format, config.log_timestamp_format});
+  storage::SetUserDataHidden(config.hide_user_data_from_log);
+  EnableCrashReport(config.crash_log_enabled);
+}
 
 void SetLogRole(bool primary) { Output().SetRole(primary); }
 

@@ -1,7 +1,7 @@
 // The process' log: glog, to standard error or to --logfile, and with --syslog-enabled to the system's log as well, at
 // a level that can be set at run time.
 //
-// Nothing that a client sends and no directive marked as secret is ever written to it.
+// No directive marked as secret is ever written to it. User data must pass through storage/base/user_data.h.
 #ifndef SKEIN_NODE_LOG_LOGGING_H_
 #define SKEIN_NODE_LOG_LOGGING_H_
 
@@ -20,8 +20,8 @@ absl::Status StartLogging(const char* program, const Config& config);
 // only what ends the process.
 void SetLogLevel(std::string_view loglevel);
 
-// Applies log-format and log-timestamp-format. Any thread.
-void SetLogFormat(const Config& config);
+// Applies log-format, log-timestamp-format, hide-user-data-from-log and crash-log-enabled. Any thread.
+void ConfigureLog(const Config& config);
 // The role that logfmt and JSON lines show. Any thread.
 void SetLogRole(bool primary);
 

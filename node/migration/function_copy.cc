@@ -6,6 +6,7 @@
 #include "node/migration/step.h"
 #include "node/scripting/function_cache.h"
 #include "node/scripting/scripts.h"
+#include "storage/base/user_data.h"
 #include "storage/rdb/decoder.h"
 #include "storage/rdb/encoder.h"
 #include "storage/shard/effect_rows.h"
@@ -22,8 +23,8 @@ absl::Status FindMissing(const std::vector<std::string>& theirs, const storage::
       missing->push_back(source);
     } else if (*found->second != source) {
       return absl::AlreadyExistsError(
-          "the function library '" + found->first +
-          "' has other code on the target than on the source: load the same on both (FUNCTION LOAD REPLACE)");
+          "the function library " + storage::QuoteUserData(found->first) +
+          " has other code on the target than on the source: load the same on both (FUNCTION LOAD REPLACE)");
     }
   }
   return absl::OkStatus();

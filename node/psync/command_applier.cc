@@ -9,6 +9,7 @@
 #include "node/api/refusals.h"
 #include "node/psync/handshake.h"
 #include "node/util/words.h"
+#include "storage/base/user_data.h"
 #include "storage/base/wall_clock.h"
 #include "storage/import/import.h"
 #include "storage/log/record.h"
@@ -57,7 +58,7 @@ bool MayDiffer(const Argv& argv) {
 // Adds the command's name and first argument, which is usually its key.
 absl::Status NamingCommand(const Argv& argv, const absl::Status& status) {
   if (status.ok()) return status;
-  const std::string first = argv.size() > 1 ? " " + PrintableText(argv[1]) : "";
+  const std::string first = argv.size() > 1 ? " " + storage::UserDataOrRedacted(PrintableText(argv[1])) : "";
   return {status.code(), fmt::format("the command '{}{}' cannot be applied: {}", PrintableText(argv[0]), first,
                                      PrintableText(TextOf(status)))};
 }
@@ -79,7 +80,8 @@ absl::Status CommandApplier::RunOnData(const Argv& argv) {
   // The RDB file may have selected it.
   if (db_ >= options_.databases) return storage::CheckImportDatabase(options_, db_);
   if (MayDiffer(argv) && warned_.insert(IsWord(argv[0], "sort") ? "sort" : "trim").second) {
-    LOG(WARNING) << "the result of '" << PrintableText(argv[0]) << " " << PrintableText(argv[1])
+    LOG(WARNING) << "the result of '" << PrintableText(argv[0]) << " "
+                 << storage::UserDataOrRedacted(PrintableText(argv[1]))
                  << "' can differ from the primary's, as can that of later commands of this kind; "
                     "skein-admin import makes an exact copy";
   }

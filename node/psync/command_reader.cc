@@ -4,7 +4,9 @@
 #include <utility>
 
 #include "node/psync/handshake.h"
+#include "node/resp/error_for_log.h"
 #include "node/util/words.h"
+#include "storage/base/user_data.h"
 
 namespace skein::node {
 
@@ -12,11 +14,11 @@ absl::StatusOr<size_t> CommandReader::Parse(std::string_view in) {
   argv_.clear();
   if (in.empty()) return 0;
   if (in.front() == '\n') return 1;
-  if (in.front() != '*') return absl::DataLossError("not a command: '" + PrintableText(in.substr(0, 32)) + "'");
+  if (in.front() != '*') return absl::DataLossError("not a command: " + storage::QuoteUserData(in.substr(0, 32)));
   size_t size = 0;
   const ParseResult result = resumes_ ? parser_.Parse(in, limits_, &partial_, &argv_, &size)
                                       : parser_.ParseFresh(in, limits_, &partial_, &argv_, &size);
-  if (result == ParseResult::kError) return absl::DataLossError(PrintableText(parser_.error()));
+  if (result == ParseResult::kError) return absl::DataLossError(PrintableText(ProtocolErrorForLog(parser_.error())));
   resumes_ = result == ParseResult::kIncomplete;
   return resumes_ ? 0 : size;
 }

@@ -5,6 +5,7 @@
 
 #include "fmt/format.h"
 #include "node/resp/resp.h"
+#include "storage/base/user_data.h"
 
 namespace skein::node {
 namespace {
@@ -83,7 +84,7 @@ absl::StatusOr<PsyncReply> ParsePsyncReply(std::string_view line, const RedisPos
       return PsyncReply{.full = false, .position = {std::string(rest), asked.offset}};
     }
   }
-  return absl::InvalidArgumentError("unexpected reply to PSYNC: " + PrintableText(line));
+  return absl::InvalidArgumentError("unexpected reply to PSYNC: " + storage::UserDataOrRedacted(PrintableText(line)));
 }
 
 }  // namespace skein::node

@@ -5,6 +5,7 @@
 
 #include "node/psync/handshake.h"
 #include "node/resp/resp.h"
+#include "storage/base/user_data.h"
 
 namespace skein::node {
 
@@ -18,7 +19,8 @@ absl::StatusOr<RdbTransfer> RdbTransfer::Begin(std::string_view line) {
   } else if (line.starts_with('$') && ParseInteger(line.substr(1), &size) && size > 0) {
     transfer.size_ = static_cast<uint64_t>(size);
   } else {
-    return absl::InvalidArgumentError("instead of its RDB file, it sends: " + PrintableText(line));
+    return absl::InvalidArgumentError("instead of its RDB file, it sends: " +
+                                      storage::UserDataOrRedacted(PrintableText(line)));
   }
   return transfer;
 }

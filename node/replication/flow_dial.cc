@@ -169,7 +169,9 @@ void FlowDial::Read() {
         continue;
       }
       if (!line.starts_with('+')) {
-        return Fail("it does not take masterauth: " + line.substr(line.starts_with('-') ? 1 : 0, kMaxEndText));
+        // A server without AUTH repeats the password in its error.
+        const std::string error = line.substr(0, line.find(", with args"));
+        return Fail("it does not take masterauth: " + error.substr(line.starts_with('-') ? 1 : 0, kMaxEndText));
       }
       Identify();
       continue;

@@ -12,6 +12,7 @@
 #include "node/util/numbers.h"
 #include "node/util/version.h"
 #include "node/util/words.h"
+#include "storage/base/user_data.h"
 
 namespace skein::node::lua {
 namespace {
@@ -146,11 +147,12 @@ int Log(lua_State* lua) {
   const int64_t level = Truncate(lua_tonumber(lua, 1));
   if (level < kDebug || level > kWarning) return Raise(lua, "ERR Invalid log level.");
   if (level < kNotice && !VLOG_IS_ON(kNotice - level)) return 0;
-  std::string line = "script:";
+  std::string line;
   for (int i = 2; i <= lua_gettop(lua) && line.size() < kMaxLogLine; ++i) {
-    if (lua_isstring(lua, i) != 0) line.append(" ").append(ToText(lua, i).substr(0, kMaxLogLine));
+    if (lua_isstring(lua, i) != 0) line.append(i > 2 ? " " : "").append(ToText(lua, i).substr(0, kMaxLogLine));
   }
-  LOG_AT_LEVEL(level == kWarning ? google::GLOG_WARNING : google::GLOG_INFO) << absl::Utf8SafeCEscape(line);
+  LOG_AT_LEVEL(level == kWarning ? google::GLOG_WARNING : google::GLOG_INFO)
+      << "script: " << storage::UserDataOrRedacted(absl::Utf8SafeCEscape(line));
   return 0;
 }
 

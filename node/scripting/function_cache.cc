@@ -8,6 +8,7 @@
 #include "node/scripting/source.h"
 #include "node/util/clock.h"
 #include "node/util/words.h"
+#include "storage/base/user_data.h"
 
 namespace skein::node {
 namespace {
@@ -81,9 +82,9 @@ void FunctionCache::Rebuild() {
         const uint8_t found = FindAllKeysCommand(*library.source);
         for (Routine& function : library.functions) function.flags |= found;
       } else {
-        LOG(ERROR) << "the function library '" << absl::CEscape(name)
-                   << "' is kept, but does not load; FUNCTION LOAD REPLACE mends it: "
-                   << absl::CEscape(functions.status().message());
+        LOG(ERROR) << "the function library " << storage::QuoteUserData(name)
+                   << " is kept, but does not load; FUNCTION LOAD REPLACE mends it: "
+                   << storage::UserDataOrRedacted(absl::CEscape(functions.status().message()));
       }
     }
     for (const Routine& function : library.functions) functions_.emplace(function.name, &function);

@@ -8,6 +8,7 @@
 #include "node/scripting/sandbox.h"
 #include "node/scripting/state.h"
 #include "node/scripting/string_table.h"
+#include "storage/base/user_data.h"
 
 namespace skein::node {
 
@@ -150,7 +151,9 @@ Vm::Vm(Kind kind) : kind_(kind), state_(std::make_unique<lua::State>()) {
     return static_cast<lua::State*>(state)->heap.Resize(block, old_size, new_size);
   };
   lua_State* const lua = state_->main = CHECK_NOTNULL(lua_newstate(resize, state_.get()));
-  lua_atpanic(lua, [](lua_State* state) -> int { LOG(FATAL) << "Lua: " << lua::ToText(state, -1); });
+  lua_atpanic(lua, [](lua_State* state) -> int {
+    LOG(FATAL) << "Lua: " << storage::UserDataOrRedacted(lua::ToText(state, -1));
+  });
   lua::CheckStringTable(lua);
   lua::PushSandbox(lua);
   lua::Guard(lua, "xpcall", lua::Xpcall);

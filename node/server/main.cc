@@ -153,6 +153,7 @@ int Main(int argc, char** argv) {
   }
   Config config = *std::move(loaded);
   if (mode == LoadMode::kCheckConfig) {
+    ConfigureLog(config);
     AccessControl acl(AllCommands(), FindCommand, /*describe_client=*/nullptr);
     if (absl::Status status = acl.Start(config); !status.ok()) return Refuse(status);
     if (absl::Status status = CheckAll(config, RunImportedCommand); !status.ok()) return Refuse(status);

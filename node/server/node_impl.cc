@@ -326,7 +326,7 @@ void NodeImpl::Spread(ConfigPtr next) {
   shared_.client_memory.Configure(ClientMemoryLimit(*next));
   if (storage::Saver* const saver = data_->saver(); saver != nullptr) saver->SetOptions(SaveOptionsOf(*next));
   if (next->loglevel != before->loglevel) SetLogLevel(next->loglevel);
-  SetLogFormat(*next);
+  ConfigureLog(*next);
   if (bus::Bus* b = bus()) {
     b->Submit(bus::SettingsCommand{next->cluster_node_timeout, next->cluster_require_full_coverage,
                                    next->cluster_replica_no_failover, next->cluster_replica_validity_factor,

@@ -1,9 +1,7 @@
 #include "node/sync/dialect.h"
 
-#include <cstddef>
-
-#include "absl/strings/escaping.h"
 #include "fmt/format.h"
+#include "storage/base/user_data.h"
 
 namespace skein::node {
 namespace {
@@ -33,10 +31,9 @@ Dialect Dialect::Of(const ReplconfOptions& options) {
 
 absl::Status Dialect::Require(int needed, std::string_view key) const {
   if (needed <= version) return absl::OkStatus();
-  constexpr size_t kShown = 100;
   return absl::FailedPreconditionError(
-      fmt::format("the replica cannot hold key '{}': {}; delete the key or use such a replica",
-                  absl::CHexEscape(std::string(key.substr(0, kShown))), FeatureOfVersion(needed)));
+      fmt::format("the replica cannot hold key {}: {}; delete the key or use such a replica",
+                  storage::QuoteUserData(key), FeatureOfVersion(needed)));
 }
 
 absl::Status Dialect::Require(const storage::RdbItem& item) const {

@@ -6,9 +6,9 @@
 #include <utility>
 
 #include "absl/strings/cord.h"
-#include "absl/strings/escaping.h"
 #include "fmt/format.h"
 #include "storage/base/copy_once.h"
+#include "storage/base/user_data.h"
 #include "storage/keyspace/value_type.h"
 #include "storage/rdb/crc64.h"
 #include "storage/rdb/format.h"
@@ -43,12 +43,6 @@ bool ParseHead(std::string_view bytes, Head* head) {
     head->version = head->version * 10 + (c - '0');
   }
   return true;
-}
-
-// As much of a name as a message should hold, printable.
-std::string Quoted(std::string_view name) {
-  constexpr size_t kMost = 100;
-  return fmt::format("'{}{}", absl::CHexEscape(std::string(name.substr(0, kMost))), name.size() > kMost ? "...'" : "'");
 }
 
 // Takes the version and the checksum off the end of a payload.
@@ -219,7 +213,7 @@ absl::Status Reading::UnsupportedValue(uint8_t type) {
     if (!reader_.Length(&id)) return reader_.status();
     what += " of module " + rdb::ModuleName(id);
   }
-  const std::string refusal = fmt::format("key {} is a {}", Quoted(key_), what);
+  const std::string refusal = fmt::format("key {} is a {}", QuoteUserData(key_), what);
   // Only its module knows where such a value ends.
   if (type == rdb::kTypeModulePreGa) return absl::UnimplementedError(refusal + ", which this version cannot hold");
   if (options_.skip_unsupported && !(type == rdb::kTypeModule ? SkipModuleData(&reader_) : SkipArray(&reader_))) {
@@ -229,8 +223,8 @@ absl::Status Reading::UnsupportedValue(uint8_t type) {
 }
 
 absl::Status Reading::ValueError() const {
-  return absl::Status(reader_.status().code(),
-                      fmt::format("the value of key {}: {}", Quoted(key_), std::string(reader_.status().message())));
+  return absl::Status(reader_.status().code(), fmt::format("the value of key {}: {}", QuoteUserData(key_),
+                                                           std::string(reader_.status().message())));
 }
 
 // Whether it is a collection of nothing, which no key holds. An empty stream is a value: it has its counters.
@@ -262,7 +256,7 @@ absl::Status Reading::Value(uint8_t type) {
   if (!is_string && IsNothing(*entry)) return absl::OkStatus();
   if (!metadata_.empty()) {
     absl::Status status = Skip({RdbUnsupported::Kind::kKeyMetadata, item_.db, key_, metadata_},
-                               fmt::format("key {} has metadata of a module ({})", Quoted(key_), metadata_));
+                               fmt::format("key {} has metadata of a module ({})", QuoteUserData(key_), metadata_));
     if (!status.ok()) return status;
   }
   item_.type = is_string ? ValueType::kString : entry->type();
@@ -283,7 +277,7 @@ absl::Status Reading::RefusePreviewLibrary() {
   std::string_view name;
   if (!reader_.String(&value_, &name)) return reader_.status();
   return absl::UnimplementedError(
-      fmt::format("the function library {} was saved by a release candidate of Redis 7.0", Quoted(name)));
+      fmt::format("the function library {} was saved by a release candidate of Redis 7.0", QuoteUserData(name)));
 }
 
 absl::Status Reading::ModuleData() {
@@ -305,7 +299,7 @@ absl::Status Reading::RefuseSlotImport() {
   return absl::UnimplementedError(
       fmt::format("slots were being moved to this node (import {}), so that some of its keys are incomplete: let that "
                   "end, and save again",
-                  Quoted(id)));
+                  QuoteUserData(id)));
 }
 
 absl::Status Reading::End() {
@@ -404,7 +398,7 @@ bool IsSkippable(const absl::Status& status) { return status.GetPayload(kSkippab
 std::string RdbUnsupported::Describe() const {
   if (kind == Kind::kModuleData) return fmt::format("the auxiliary data of module {}", what);
   return fmt::format("{}key {} in database {} ({})", kind == Kind::kKeyMetadata ? "the module metadata of " : "",
-                     Quoted(key), db, what);
+                     QuoteUserData(key), db, what);
 }
 
 bool LooksLikeRdb(std::string_view head) {

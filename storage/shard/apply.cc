@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "storage/base/limits.h"
+#include "storage/base/user_data.h"
 #include "storage/keyspace/prefetcher.h"
 #include "storage/log/effect.h"
 #include "storage/shard/effect_rows.h"
@@ -89,7 +90,7 @@ absl::Status ParseEffects(const ShardOptions& options, uint32_t db, std::string_
     const EffectRow* const row = FindEffect(name);
     const size_t own = 1 + (row != nullptr && row->keys > 0 ? 1 : 0);  // name and key
     if (row == nullptr || count < own || count - own < row->least || count - own > row->most) {
-      return bad("unknown effect '" + std::string(name.substr(0, 32)) + "' with " + std::to_string(count - 1) +
+      return bad("unknown effect " + QuoteUserData(name.substr(0, 32)) + " with " + std::to_string(count - 1) +
                  " arguments");
     }
     const LoggedEffect::Words rest = LoggedEffect::Words(words).subspan(first + own);

@@ -25,3 +25,15 @@ def test_crash_report(make_node: Callable[..., harness.Node], destination: str) 
     text = log.read_text(encoding="utf-8")
     assert text.count("CRASH REPORT: " + harness.run([harness.BINARY, "--version"]).stdout.splitlines()[0]) == 1
     assert "SIGABRT in thread" in text and "skein::node::" in text and "END OF CRASH REPORT" in text
+
+
+@pytest.mark.parametrize("enabled", ("yes", "no"))
+def test_a_report_is_optional_and_has_no_user_data(make_node: Callable[..., harness.Node], enabled: str) -> None:
+    node = make_node(cluster_enabled="no").start()
+    node.call("CONFIG", "SET", "crash-log-enabled", enabled)
+    node.call("SET", "private-key", "private-value")
+    resource.prlimit(node.process.pid, resource.RLIMIT_CORE, (0, 0))
+    node.expects_crash = True
+    node.process.send_signal(signal.SIGABRT)
+    assert node.wait() == -signal.SIGABRT
+    assert ("CRASH REPORT" in node.log_text()) == (enabled == "yes") and "private-" not in node.log_text()

@@ -16,7 +16,7 @@ namespace {
 
 constexpr KeySpec kBitfieldKey[] = {
     {.flags = KeySpec::kRw | KeySpec::kAccess | KeySpec::kUpdate | KeySpec::kVariableFlags,
-     .notes = "RO and ACCESS if all operations are GET"}};
+     .notes = "Read-only if all operations are GET"}};
 constexpr KeySpec kBitopKeys[] = {{.flags = KeySpec::kOw | KeySpec::kUpdate, .index = 2},
                                   {.flags = KeySpec::kRo | KeySpec::kAccess, .index = 3, .last_key = -1}};
 

@@ -15,19 +15,15 @@ constexpr KeySpec kRenamenxKeys[] = {{.flags = KeySpec::kRw | KeySpec::kAccess |
 constexpr KeySpec kCopyKeys[] = {{.flags = KeySpec::kRo | KeySpec::kAccess},
                                  {.flags = KeySpec::kOw | KeySpec::kUpdate, .index = 2}};
 
-constexpr KeySpec kSortKeys[] = {
-    {.flags = KeySpec::kRo | KeySpec::kAccess},
-    {.flags = KeySpec::kRo | KeySpec::kAccess,
-     .notes =
-         "For the optional BY/GET keyword. It is marked 'unknown' because the key names derive from the content of "
-         "the key we sort",
-     .unknown = true},
-    {.flags = KeySpec::kOw | KeySpec::kUpdate,
-     .keyword = "store",
-     .index = 2,
-     .notes = "For the optional STORE keyword. It is marked 'unknown' because the keyword can appear anywhere in the "
-              "argument array",
-     .unknown = true}};
+constexpr KeySpec kSortKeys[] = {{.flags = KeySpec::kRo | KeySpec::kAccess},
+                                 {.flags = KeySpec::kRo | KeySpec::kAccess,
+                                  .notes = "Keys that BY and GET patterns expand to, which are known only at run time",
+                                  .unknown = true},
+                                 {.flags = KeySpec::kOw | KeySpec::kUpdate,
+                                  .keyword = "store",
+                                  .index = 2,
+                                  .notes = "The destination of STORE, which has no fixed position",
+                                  .unknown = true}};
 constexpr uint32_t kAclSort = kAclDangerous | kAclList | kAclSet | kAclSortedSet;
 
 constexpr CommandSpec kObjectRows[] = {

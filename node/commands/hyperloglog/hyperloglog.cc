@@ -23,9 +23,8 @@ using storage::Entry;
 using storage::Key;
 using HllObservations = std::span<const hll::Observation>;
 
-constexpr KeySpec kPfcountKeys[] = {{.flags = KeySpec::kRw | KeySpec::kAccess,
-                                     .last_key = -1,
-                                     .notes = "RW because it may update the cached cardinality"}};
+constexpr KeySpec kPfcountKeys[] = {
+    {.flags = KeySpec::kRw | KeySpec::kAccess, .last_key = -1, .notes = "The estimate is cached in the value"}};
 constexpr KeySpec kPfmergeKeys[] = {{.flags = KeySpec::kRw | KeySpec::kAccess | KeySpec::kInsert},
                                     {.flags = KeySpec::kRo | KeySpec::kAccess, .index = 2, .last_key = -1}};
 constexpr KeySpec kPfdebugKey[] = {{.flags = KeySpec::kRw | KeySpec::kAccess, .index = 2}};

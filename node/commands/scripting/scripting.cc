@@ -79,10 +79,8 @@ constexpr KeySpec Declared(uint32_t flags, const char* notes = nullptr) {
 }
 constexpr uint32_t kChanged = KeySpec::kRw | KeySpec::kUpdate;
 constexpr KeySpec kKeys[] = {Declared(kChanged)}, kReadKeys[] = {Declared(KeySpec::kRo)};
-constexpr KeySpec kNotedKeys[] = {
-    Declared(kChanged, "We cannot tell how the keys will be used so we assume the worst, RW and UPDATE")};
-constexpr KeySpec kNotedReadKeys[] = {
-    Declared(KeySpec::kRo, "We cannot tell how the keys will be used so we assume the worst, RO and ACCESS")};
+constexpr KeySpec kNotedKeys[] = {Declared(kChanged, "A script may read and write every key that it declares")};
+constexpr KeySpec kNotedReadKeys[] = {Declared(KeySpec::kRo, "A read-only script may read every key that it declares")};
 
 constexpr uint32_t kRuns = kFlagNoscript | kFlagStale | kFlagSkipMonitor | kFlagNoMandatoryKeys | kFlagMovableKeys;
 constexpr uint32_t kOfCache = kFlagNoscript | kFlagScriptCache;

@@ -17,8 +17,8 @@ namespace {
 
 constexpr uint32_t kStoresFast = kFlagWrite | kFlagDenyOom | kFlagFast;
 
-constexpr KeySpec kXaddKey[] = {{.flags = KeySpec::kRw | KeySpec::kUpdate,
-                                 .notes = "UPDATE instead of INSERT because of the optional trimming feature"}};
+constexpr KeySpec kXaddKey[] = {
+    {.flags = KeySpec::kRw | KeySpec::kUpdate, .notes = "MAXLEN and MINID can delete existing entries"}};
 constexpr KeySpec kXackdelKey[] = {{.flags = KeySpec::kRw | KeySpec::kUpdate | KeySpec::kDelete}};
 constexpr KeySpec kXinfoKey[] = {{.flags = KeySpec::kRo | KeySpec::kAccess, .index = 2}};
 constexpr KeySpec kXreadKeys[] = {

@@ -10,7 +10,7 @@ namespace {
 
 constexpr KeySpec kDelifeqKeys[] = {{.flags = KeySpec::kRm | KeySpec::kDelete}};
 constexpr KeySpec kSetKey[] = {{.flags = KeySpec::kRw | KeySpec::kAccess | KeySpec::kUpdate | KeySpec::kVariableFlags,
-                                .notes = "RW and ACCESS due to the optional `GET` argument"}};
+                                .notes = "The old value is read only with GET"}};
 constexpr KeySpec kMsetKeys[] = {{.flags = KeySpec::kOw | KeySpec::kUpdate, .last_key = -1, .step = 2}};
 constexpr KeySpec kMsetnxKeys[] = {{.flags = KeySpec::kOw | KeySpec::kInsert, .last_key = -1, .step = 2}};
 constexpr KeySpec kMsetexKeys[] = {
