@@ -81,7 +81,7 @@ class HttpServer::Callbacks {
     }
     const std::string_view verb = method;
     if (verb != "GET" && verb != "HEAD") {
-      return Send(connection, {MHD_HTTP_METHOD_NOT_ALLOWED, kText, "this port answers GET and HEAD\n"});
+      return Send(connection, {MHD_HTTP_METHOD_NOT_ALLOWED, kText, "only GET and HEAD are supported\n"});
     }
     auto* const server = static_cast<HttpServer*>(self);
     const std::optional<Answer> answer =
@@ -143,7 +143,8 @@ std::optional<HttpServer::Answer> HttpServer::Respond(MHD_Connection* connection
 std::optional<HttpServer::Answer> HttpServer::Show(MHD_Connection* connection, std::string_view path,
                                                    std::unique_ptr<Asking>* asking) {
   if (!Console::Has(path)) {
-    return Answer{MHD_HTTP_NOT_FOUND, kText, "here are /livez, /readyz and /metrics, and the console at /\n"};
+    return Answer{MHD_HTTP_NOT_FOUND, kText,
+                  "not found; the available paths are /livez, /readyz, /metrics and / (the console)\n"};
   }
   const char* const authorization = MHD_lookup_connection_value(connection, MHD_HEADER_KIND, "Authorization");
   const char* const host = MHD_lookup_connection_value(connection, MHD_HEADER_KIND, "Host");
@@ -158,13 +159,13 @@ std::optional<HttpServer::Answer> HttpServer::Show(MHD_Connection* connection, s
                     "the console needs a user who may run INFO, SLOWLOG GET and CLUSTER NODES\n", true};
     case Console::Entry::kProtected:
       return Answer{MHD_HTTP_FORBIDDEN, kText,
-                    "this node is in protected mode: without a password the console answers only its own machine, "
-                    "addressed as localhost or by IP address. Set requirepass, or protected-mode no\n",
+                    "this node is in protected mode: without a password, the console accepts only local requests "
+                    "addressed to localhost or an IP address. Set requirepass, or protected-mode no\n",
                     true};
   }
   if (*asking == nullptr && !console_.Settled(path)) return Suspend(connection, path, kConsoleMs, asking);
   std::optional<Console::Page> page = console_.Get(path);
-  if (!page.has_value()) return Answer{MHD_HTTP_NOT_FOUND, kText, "there is no such node\n", true};
+  if (!page.has_value()) return Answer{MHD_HTTP_NOT_FOUND, kText, "unknown node\n", true};
   return Answer{MHD_HTTP_OK, page->type, std::move(page->body), true};
 }
 
@@ -196,7 +197,7 @@ absl::StatusOr<std::unique_ptr<HttpServer>> HttpServer::Start(std::vector<int> s
                                      server.get(), MHD_OPTION_CONNECTION_TIMEOUT, kIdleSeconds,
                                      MHD_OPTION_NOTIFY_COMPLETED, &Callbacks::Completed, server.get(), MHD_OPTION_END);
   if (server->wake_fd_ < 0 || server->daemon_ == nullptr) {
-    return absl::InternalError("the HTTP server could not start: no descriptors or no memory are left");
+    return absl::InternalError("the HTTP server could not start: out of file descriptors or memory");
   }
   const bus::QuietSignals quiet;
   server->thread_ = std::thread([raw = server.get()] { raw->Run(); });

@@ -28,8 +28,8 @@ constexpr Row kRows[] = {
     {"uptime_in_seconds", "redis_uptime_in_seconds", Kind::kGauge, "Seconds since the node started."},
     {"process_id", "redis_process_id", Kind::kGauge, "Process id."},
     {"connected_clients", "redis_connected_clients", Kind::kGauge, "Client connections."},
-    {"maxclients", "redis_config_maxclients", Kind::kGauge, "Most client connections (maxclients)."},
-    {"blocked_clients", "redis_blocked_clients", Kind::kGauge, "Clients that wait in a command."},
+    {"maxclients", "redis_config_maxclients", Kind::kGauge, "Maximum number of client connections (maxclients)."},
+    {"blocked_clients", "redis_blocked_clients", Kind::kGauge, "Clients waiting in a blocking command."},
     {"pubsub_clients", "redis_pubsub_clients", Kind::kGauge, "Clients with subscriptions."},
     {"client_recent_max_input_buffer", "redis_client_recent_max_input_buffer_bytes", Kind::kGauge,
      "Largest input buffer of a client in the last 8 seconds."},
@@ -38,47 +38,52 @@ constexpr Row kRows[] = {
     {"tracking_clients", "redis_tracking_clients", Kind::kGauge, "Clients with tracking."},
     {"used_memory", "redis_memory_used_bytes", Kind::kGauge, "Bytes allocated."},
     {"used_memory_rss", "redis_memory_used_rss_bytes", Kind::kGauge, "Resident memory."},
-    {"used_memory_peak", "redis_memory_used_peak_bytes", Kind::kGauge, "The most bytes allocated."},
+    {"used_memory_peak", "redis_memory_used_peak_bytes", Kind::kGauge, "Peak bytes allocated."},
     {"used_memory_startup", "redis_memory_used_startup_bytes", Kind::kGauge, "Bytes allocated before loading data."},
-    {"lazyfree_pending_objects", "redis_lazyfree_pending_objects", Kind::kGauge, "Values that wait to be freed."},
-    {"used_memory_overhead", "redis_memory_used_overhead_bytes", Kind::kGauge, "Bytes allocated for other than data."},
+    {"lazyfree_pending_objects", "redis_lazyfree_pending_objects", Kind::kGauge, "Values waiting to be freed."},
+    {"used_memory_overhead", "redis_memory_used_overhead_bytes", Kind::kGauge,
+     "Allocated bytes that do not hold data."},
     {"used_memory_dataset", "redis_memory_used_dataset_bytes", Kind::kGauge, "Bytes of keys and values."},
-    {"maxmemory", "redis_memory_max_bytes", Kind::kGauge, "Limit of the data (maxmemory); 0: none."},
+    {"maxmemory", "redis_memory_max_bytes", Kind::kGauge, "Value of maxmemory; 0 means no limit."},
     {"total_system_memory", "redis_total_system_memory_bytes", Kind::kGauge, "Memory of the machine or container."},
     {"allocator_active", "redis_allocator_active_bytes", Kind::kGauge, "Bytes in pages that the allocator uses."},
-    {"allocator_allocated", "redis_allocator_allocated_bytes", Kind::kGauge, "Bytes that the allocator has given."},
+    {"allocator_allocated", "redis_allocator_allocated_bytes", Kind::kGauge,
+     "Bytes allocated, as reported by the allocator."},
     {"allocator_resident", "redis_allocator_resident_bytes", Kind::kGauge, "Resident bytes of the allocator."},
-    {"allocator_frag_ratio", "redis_allocator_frag_ratio", Kind::kGauge, "Active by allocated bytes."},
-    {"allocator_frag_bytes", "redis_allocator_frag_bytes", Kind::kGauge, "Active less allocated bytes."},
-    {"allocator_rss_ratio", "redis_allocator_rss_ratio", Kind::kGauge, "Resident by active bytes."},
-    {"allocator_rss_bytes", "redis_allocator_rss_bytes", Kind::kGauge, "Resident less active bytes."},
-    {"mem_fragmentation_ratio", "redis_mem_fragmentation_ratio", Kind::kGauge, "Resident by allocated bytes."},
-    {"mem_fragmentation_bytes", "redis_mem_fragmentation_bytes", Kind::kGauge, "Resident less allocated bytes."},
-    {"mem_clients_slaves", "redis_mem_clients_slaves", Kind::kGauge, "Bytes kept for the lag of replicas."},
-    {"mem_clients_normal", "redis_mem_clients_normal", Kind::kGauge, "Bytes in buffers of clients."},
+    {"allocator_frag_ratio", "redis_allocator_frag_ratio", Kind::kGauge, "Ratio of active to allocated bytes."},
+    {"allocator_frag_bytes", "redis_allocator_frag_bytes", Kind::kGauge, "Active minus allocated bytes."},
+    {"allocator_rss_ratio", "redis_allocator_rss_ratio", Kind::kGauge, "Ratio of resident to active bytes."},
+    {"allocator_rss_bytes", "redis_allocator_rss_bytes", Kind::kGauge, "Resident minus active bytes."},
+    {"mem_fragmentation_ratio", "redis_mem_fragmentation_ratio", Kind::kGauge, "Ratio of resident to allocated bytes."},
+    {"mem_fragmentation_bytes", "redis_mem_fragmentation_bytes", Kind::kGauge, "Resident minus allocated bytes."},
+    {"mem_clients_slaves", "redis_mem_clients_slaves", Kind::kGauge, "Bytes buffered for lagging replicas."},
+    {"mem_clients_normal", "redis_mem_clients_normal", Kind::kGauge, "Bytes in client buffers."},
     {"mem_not_counted_for_evict", "redis_mem_not_counted_for_eviction_bytes", Kind::kGauge,
      "Bytes that maxmemory does not count."},
     {"loading", "redis_loading_dump_file", Kind::kGauge, "Whether data is being loaded."},
     {"rdb_changes_since_last_save", "redis_rdb_changes_since_last_save", Kind::kGauge, "Changes since the last save."},
-    {"rdb_bgsave_in_progress", "redis_rdb_bgsave_in_progress", Kind::kGauge, "Whether a save is under way."},
+    {"rdb_bgsave_in_progress", "redis_rdb_bgsave_in_progress", Kind::kGauge, "Whether a save is in progress."},
     {"rdb_last_save_time", "redis_rdb_last_save_timestamp_seconds", Kind::kGauge, "When data was last saved."},
     {"rdb_last_bgsave_status", "redis_rdb_last_bgsave_status", Kind::kGauge, "Whether the last save succeeded."},
     {"rdb_last_bgsave_time_sec", "redis_rdb_last_bgsave_duration_sec", Kind::kGauge, "How long the last save took."},
     {"rdb_current_bgsave_time_sec", "redis_rdb_current_bgsave_duration_sec", Kind::kGauge,
      "How long the running save has taken."},
-    {"rdb_last_cow_size", "redis_rdb_last_cow_size_bytes", Kind::kGauge, "Memory that the last save took."},
-    {"aof_enabled", "redis_aof_enabled", Kind::kGauge, "Whether there is an append-only log."},
-    {"aof_rewrite_in_progress", "redis_aof_rewrite_in_progress", Kind::kGauge, "Whether it is being rewritten."},
-    {"aof_rewrite_scheduled", "redis_aof_rewrite_scheduled", Kind::kGauge, "Whether a rewrite waits."},
-    {"aof_last_rewrite_time_sec", "redis_aof_last_rewrite_duration_sec", Kind::kGauge, "How long the last one took."},
+    {"rdb_last_cow_size", "redis_rdb_last_cow_size_bytes", Kind::kGauge, "Memory used by the last save."},
+    {"aof_enabled", "redis_aof_enabled", Kind::kGauge, "Whether the AOF is enabled."},
+    {"aof_rewrite_in_progress", "redis_aof_rewrite_in_progress", Kind::kGauge,
+     "Whether an AOF rewrite is in progress."},
+    {"aof_rewrite_scheduled", "redis_aof_rewrite_scheduled", Kind::kGauge, "Whether an AOF rewrite is scheduled."},
+    {"aof_last_rewrite_time_sec", "redis_aof_last_rewrite_duration_sec", Kind::kGauge,
+     "Duration of the last AOF rewrite."},
     {"aof_current_rewrite_time_sec", "redis_aof_current_rewrite_duration_sec", Kind::kGauge,
      "How long the running rewrite has taken."},
-    {"aof_last_bgrewrite_status", "redis_aof_last_bgrewrite_status", Kind::kGauge, "Whether the last one succeeded."},
-    {"aof_last_write_status", "redis_aof_last_write_status", Kind::kGauge, "Whether the log can be written."},
-    {"aof_current_size", "redis_aof_current_size_bytes", Kind::kGauge, "Bytes of the append-only log."},
-    {"aof_base_size", "redis_aof_base_size_bytes", Kind::kGauge, "Its bytes after the last rewrite."},
-    {"aof_buffer_length", "redis_aof_buffer_length", Kind::kGauge, "Bytes not yet written to it."},
-    {"aof_pending_bio_fsync", "redis_aof_pending_bio_fsync", Kind::kGauge, "Syncs that wait."},
+    {"aof_last_bgrewrite_status", "redis_aof_last_bgrewrite_status", Kind::kGauge,
+     "Whether the last AOF rewrite succeeded."},
+    {"aof_last_write_status", "redis_aof_last_write_status", Kind::kGauge, "Whether the AOF is writable."},
+    {"aof_current_size", "redis_aof_current_size_bytes", Kind::kGauge, "Size of the AOF."},
+    {"aof_base_size", "redis_aof_base_size_bytes", Kind::kGauge, "Size of the AOF after the last rewrite."},
+    {"aof_buffer_length", "redis_aof_buffer_length", Kind::kGauge, "Bytes not yet written to the AOF."},
+    {"aof_pending_bio_fsync", "redis_aof_pending_bio_fsync", Kind::kGauge, "Pending AOF syncs."},
     {"aof_delayed_fsync", "redis_aof_delayed_fsync", Kind::kGauge, "Writes that waited for a sync."},
     {"total_connections_received", "redis_connections_received_total", Kind::kCounter, "Connections accepted."},
     {"total_commands_processed", "redis_commands_processed_total", Kind::kCounter, "Commands executed."},
@@ -87,47 +92,51 @@ constexpr Row kRows[] = {
     {"total_net_output_bytes", "redis_net_output_bytes_total", Kind::kCounter, "Bytes sent to clients."},
     {"total_net_repl_input_bytes", "redis_net_repl_input_bytes_total", Kind::kCounter, "Replication bytes received."},
     {"total_net_repl_output_bytes", "redis_net_repl_output_bytes_total", Kind::kCounter, "Replication bytes sent."},
-    {"expired_keys", "redis_expired_keys_total", Kind::kCounter, "Keys deleted when their time had come."},
-    {"evicted_keys", "redis_evicted_keys_total", Kind::kCounter, "Keys deleted for want of memory."},
+    {"expired_keys", "redis_expired_keys_total", Kind::kCounter, "Keys deleted by expiration."},
+    {"evicted_keys", "redis_evicted_keys_total", Kind::kCounter, "Keys evicted because of maxmemory."},
     {"evicted_clients", "redis_evicted_clients_total", Kind::kCounter, "Clients closed by maxmemory-clients."},
     {"keyspace_hits", "redis_keyspace_hits_total", Kind::kCounter, "Lookups that found their key."},
-    {"keyspace_misses", "redis_keyspace_misses_total", Kind::kCounter, "Lookups that did not."},
+    {"keyspace_misses", "redis_keyspace_misses_total", Kind::kCounter, "Lookups of missing keys."},
     {"pubsub_channels", "redis_pubsub_channels", Kind::kGauge, "Channels with subscribers."},
     {"pubsub_patterns", "redis_pubsub_patterns", Kind::kGauge, "Patterns with subscribers."},
-    {"used_cpu_sys", "redis_cpu_sys_seconds_total", Kind::kCounter, "CPU time in the kernel."},
-    {"used_cpu_user", "redis_cpu_user_seconds_total", Kind::kCounter, "CPU time outside the kernel."},
+    {"used_cpu_sys", "redis_cpu_sys_seconds_total", Kind::kCounter, "System CPU time."},
+    {"used_cpu_user", "redis_cpu_user_seconds_total", Kind::kCounter, "User CPU time."},
     {"connected_slaves", "redis_connected_slaves", Kind::kGauge, "Replicas of this node."},
     {"repl_backlog_size", "redis_replication_backlog_bytes", Kind::kGauge, "Size of the backlog (repl-backlog-size)."},
     {"repl_backlog_active", "redis_repl_backlog_is_active", Kind::kGauge, "Whether there is a backlog."},
-    {"repl_backlog_first_byte_offset", "redis_repl_backlog_first_byte_offset", Kind::kGauge, "Where it begins."},
-    {"repl_backlog_histlen", "redis_repl_backlog_history_bytes", Kind::kGauge, "Bytes in it."},
-    {"master_repl_offset", "redis_master_repl_offset", Kind::kGauge, "End of this node's logs, summed."},
-    {"second_repl_offset", "redis_second_repl_offset", Kind::kGauge, "As Redis has it."},
+    {"repl_backlog_first_byte_offset", "redis_repl_backlog_first_byte_offset", Kind::kGauge,
+     "Offset of the first byte in the backlog."},
+    {"repl_backlog_histlen", "redis_repl_backlog_history_bytes", Kind::kGauge, "Bytes in the backlog."},
+    {"master_repl_offset", "redis_master_repl_offset", Kind::kGauge, "Replication offset, summed over storage shards."},
+    {"second_repl_offset", "redis_second_repl_offset", Kind::kGauge, "Value of second_repl_offset in INFO."},
     {"sync_full", "redis_replica_resyncs_full", Kind::kGauge, "Full synchronizations of replicas."},
     {"sync_partial_ok", "redis_replica_partial_resync_accepted", Kind::kGauge, "Partial synchronizations."},
-    {"sync_partial_err", "redis_replica_partial_resync_denied", Kind::kGauge, "Partial ones that were not possible."},
-    {"cluster_enabled", "redis_cluster_enabled", Kind::kGauge, "Whether it is a node of a cluster."},
+    {"sync_partial_err", "redis_replica_partial_resync_denied", Kind::kGauge, "Partial synchronizations refused."},
+    {"cluster_enabled", "redis_cluster_enabled", Kind::kGauge, "Whether cluster mode is enabled."},
     {"master_catching_up", "skein_replication_catching_up", Kind::kGauge,
-     "Whether a primary first asks its replicas for what its log may lack."},
-    {"lost_records", "skein_lost_records_total", Kind::kCounter, "Records set aside: no primary had them."},
-    {"lost_bytes", "skein_lost_bytes_total", Kind::kCounter, "Bytes of those."},
-    {"aof_writes", "skein_log_writes_total", Kind::kCounter, "Writes to the logs."},
-    {"aof_fsyncs", "skein_log_syncs_total", Kind::kCounter, "Syncs of the logs."},
-    {"aof_write_errors", "skein_log_write_errors_total", Kind::kCounter, "Writes to the logs that failed."},
-    {"aof_fsync_errors", "skein_log_sync_errors_total", Kind::kCounter, "Syncs of the logs that failed."},
+     "Whether this primary is recovering recent writes from its replicas."},
+    {"lost_records", "skein_lost_records_total", Kind::kCounter,
+     "Log records set aside because the primary did not have them."},
+    {"lost_bytes", "skein_lost_bytes_total", Kind::kCounter, "Bytes of log records set aside."},
+    {"aof_writes", "skein_log_writes_total", Kind::kCounter, "AOF writes."},
+    {"aof_fsyncs", "skein_log_syncs_total", Kind::kCounter, "AOF syncs."},
+    {"aof_write_errors", "skein_log_write_errors_total", Kind::kCounter, "Failed AOF writes."},
+    {"aof_fsync_errors", "skein_log_sync_errors_total", Kind::kCounter, "Failed AOF syncs."},
     {"commands_handed_over", "skein_commands_handed_over_total", Kind::kCounter,
      "Commands on a storage shard whose home is another loop."},
-    {"io_uring_calls", "skein_io_uring_calls_total", Kind::kCounter, "System calls for several clients."},
+    {"io_uring_calls", "skein_io_uring_calls_total", Kind::kCounter, "Batched io_uring system calls."},
     {"tls_handshakes", "skein_tls_handshakes_total", Kind::kCounter, "TLS handshakes of clients."},
-    {"tls_handshake_failures", "skein_tls_handshake_failures_total", Kind::kCounter, "Those that failed."},
-    {"tls_handshake_timeouts", "skein_tls_handshake_timeouts_total", Kind::kCounter, "Those that took too long."},
+    {"tls_handshake_failures", "skein_tls_handshake_failures_total", Kind::kCounter, "Failed client TLS handshakes."},
+    {"tls_handshake_timeouts", "skein_tls_handshake_timeouts_total", Kind::kCounter,
+     "Client TLS handshakes that timed out."},
     {"commit_failures", "skein_commit_failures_total", Kind::kCounter,
-     "Replies to writes that became an error, as nobody could say any more whether the write is safe."},
+     "Writes that returned an error because their commit could not be confirmed."},
     {"writes_refused", "skein_writes_refused_total", Kind::kCounter,
-     "Writes refused as the log cannot be written, or memory is short."},
-    {"wait_timeouts", "skein_wait_timeouts_total", Kind::kCounter, "Calls of WAIT and WAITAOF that ran out of time."},
-    {"flows_unproven", "skein_flows_unproven", Kind::kGauge, "Connections that ask for a log and have proven nothing."},
-    {"pubsub_messages_dropped", "skein_pubsub_messages_dropped_total", Kind::kCounter, "Messages nobody could take."},
+     "Writes refused because of an AOF error or lack of memory."},
+    {"wait_timeouts", "skein_wait_timeouts_total", Kind::kCounter, "WAIT and WAITAOF calls that timed out."},
+    {"flows_unproven", "skein_flows_unproven", Kind::kGauge,
+     "Replication connections that have not authenticated yet."},
+    {"pubsub_messages_dropped", "skein_pubsub_messages_dropped_total", Kind::kCounter, "Pub/Sub messages dropped."},
 };
 
 // Of each shard, loop and log.
@@ -138,24 +147,32 @@ struct PartRow {
   std::string_view help;
 };
 constexpr PartRow kPartRows[] = {
-    {"shard", "keys", "shard", "skein_shard_keys", Kind::kGauge, 1, "Keys of a shard."},
-    {"shard", "used_bytes", "shard", "skein_shard_used_bytes", Kind::kGauge, 1, "Bytes of its keys and values."},
-    {"shard", "lsn", "shard", "skein_shard_log_end", Kind::kGauge, 1, "End of its log, as a sequence number."},
-    {"shard", "durable_lsn", "shard", "skein_shard_log_durable", Kind::kGauge, 1, "Up to where that is on disk."},
-    {"shard", "pending_bytes", "shard", "skein_shard_log_pending_bytes", Kind::kGauge, 1, "What is not written yet."},
-    {"aof_shard", "written", "shard", "skein_shard_log_written", Kind::kGauge, 1, "Up to where the kernel has it."},
-    {"aof_shard", "ok", "shard", "skein_shard_log_ok", Kind::kGauge, 1, "Whether it can be written."},
-    {"flow", "whole", "shard", "skein_flow_whole", Kind::kGauge, 1, "Whether a replica has all of a shard."},
-    {"flow", "lsn", "shard", "skein_flow_log_received", Kind::kGauge, 1, "What a replica has of a shard's log."},
-    {"flow", "primary_lsn", "shard", "skein_flow_log_primary", Kind::kGauge, 1, "What its primary has of it."},
+    {"shard", "keys", "shard", "skein_shard_keys", Kind::kGauge, 1, "Keys in a storage shard."},
+    {"shard", "used_bytes", "shard", "skein_shard_used_bytes", Kind::kGauge, 1,
+     "Bytes of keys and values in a storage shard."},
+    {"shard", "lsn", "shard", "skein_shard_log_end", Kind::kGauge, 1, "LSN at the end of a storage shard's log."},
+    {"shard", "durable_lsn", "shard", "skein_shard_log_durable", Kind::kGauge, 1,
+     "LSN up to which a storage shard's log is synced."},
+    {"shard", "pending_bytes", "shard", "skein_shard_log_pending_bytes", Kind::kGauge, 1,
+     "Bytes of a storage shard's log not yet written."},
+    {"aof_shard", "written", "shard", "skein_shard_log_written", Kind::kGauge, 1,
+     "LSN up to which a storage shard's AOF is written."},
+    {"aof_shard", "ok", "shard", "skein_shard_log_ok", Kind::kGauge, 1, "Whether a storage shard's AOF is writable."},
+    {"flow", "whole", "shard", "skein_flow_whole", Kind::kGauge, 1,
+     "Whether this replica has a complete copy of a storage shard."},
+    {"flow", "lsn", "shard", "skein_flow_log_received", Kind::kGauge, 1,
+     "LSN that a replica has reached in a storage shard."},
+    {"flow", "primary_lsn", "shard", "skein_flow_log_primary", Kind::kGauge, 1,
+     "LSN that the primary has reached in a storage shard."},
     {"flow", "last_io_ms", "shard", "skein_flow_last_io_seconds", Kind::kGauge, 1e-3,
-     "Since the primary was heard; below 0: never."},
+     "Time since data arrived from the primary; negative if none has."},
     {"loop", "clients", "loop", "skein_loop_clients", Kind::kGauge, 1, "Clients of a loop."},
-    {"loop", "commands", "loop", "skein_loop_commands_total", Kind::kCounter, 1, "Commands of its clients."},
+    {"loop", "commands", "loop", "skein_loop_commands_total", Kind::kCounter, 1,
+     "Commands executed for the clients of a loop."},
     {"loop", "cpu_user_usec", "loop", "skein_loop_cpu_user_seconds_total", Kind::kCounter, 1e-6,
-     "CPU time of a loop outside the kernel."},
+     "User CPU time of a loop."},
     {"loop", "cpu_sys_usec", "loop", "skein_loop_cpu_sys_seconds_total", Kind::kCounter, 1e-6,
-     "CPU time of a loop in the kernel."},
+     "System CPU time of a loop."},
 };
 
 // "shard12" to "12"; empty if it is none.
@@ -168,8 +185,8 @@ std::string_view NumberBehind(std::string_view prefix, std::string_view field) {
 // ---- Parts of INFO with lines of their own kind --------------------------------------------------------------------
 
 void Instance(const InfoFields& info, MetricFamilies* out) {
-  out->Add("redis_up", Kind::kGauge, "Whether the node answers.", 1);
-  out->Add("redis_instance_info", Kind::kGauge, "What the node is.", 1,
+  out->Add("redis_up", Kind::kGauge, "Whether the node responds.", 1);
+  out->Add("redis_instance_info", Kind::kGauge, "Information about the node, in labels.", 1,
            {{"role", info["role"]},
             {"redis_version", info["redis_version"]},
             {"redis_build_id", ""},
@@ -184,7 +201,7 @@ void Instance(const InfoFields& info, MetricFamilies* out) {
   const double up = InfoPairs::ToNumber(info["uptime_in_seconds"]).value_or(0);
   out->Add("redis_start_time_seconds", Kind::kGauge, "When the node started.", now - up);
   out->Add("redis_config_maxmemory", Kind::kGauge, "maxmemory.", InfoPairs::ToNumber(info["maxmemory"]).value_or(0));
-  out->Add("redis_latest_fork_seconds", Kind::kGauge, "Always 0: nothing is forked.",
+  out->Add("redis_latest_fork_seconds", Kind::kGauge, "Always 0, because Skein does not fork.",
            InfoPairs::ToNumber(info["latest_fork_usec"]).value_or(0) / 1e6);
 }
 
@@ -198,10 +215,10 @@ void ReplicaShards(const InfoFields& info, MetricFamilies* out) {
     if (shard.empty()) continue;
     const InfoPairs replica(info[field.substr(0, end)]), figures(value);
     const Labels labels = {{"slave_ip", replica.Text("ip")}, {"slave_port", replica.Text("port")}, {"shard", shard}};
-    out->Add("skein_replica_log_received", Kind::kGauge, "What a replica has of a shard's log.",
+    out->Add("skein_replica_log_received", Kind::kGauge, "LSN that a replica has reached in a storage shard.",
              figures.Number("received_lsn"), labels);
-    out->Add("skein_replica_log_durable", Kind::kGauge, "What it has on disk of it.", figures.Number("durable_lsn"),
-             labels);
+    out->Add("skein_replica_log_durable", Kind::kGauge, "LSN that a replica has synced to disk in a storage shard.",
+             figures.Number("durable_lsn"), labels);
   }
 }
 
@@ -211,21 +228,24 @@ void Replicas(const InfoFields& info, MetricFamilies* out) {
     const InfoPairs replica(value);
     const Labels labels = {
         {"slave_ip", replica.Text("ip")}, {"slave_port", replica.Text("port")}, {"slave_state", replica.Text("state")}};
-    out->Add("redis_connected_slave_offset_bytes", Kind::kGauge, "What a replica has of the logs, summed.",
+    out->Add("redis_connected_slave_offset_bytes", Kind::kGauge, "Offset of a replica, summed over storage shards.",
              replica.Number("offset"), labels);
-    out->Add("redis_connected_slave_lag_seconds", Kind::kGauge, "Since a replica was last heard.",
+    out->Add("redis_connected_slave_lag_seconds", Kind::kGauge, "Time since a replica last responded.",
              replica.Number("lag"), labels);
   }
   ReplicaShards(info, out);
   if (info["role"] != "slave") return;
   const MetricFamilies::Label host{"master_host", info["master_host"]}, port{"master_port", info["master_port"]};
-  out->Add("redis_slave_info", Kind::kGauge, "Whom this replica follows.", 1,
+  out->Add("redis_slave_info", Kind::kGauge, "The primary of this replica, in labels.", 1,
            {host, port, {"read_only", info["slave_read_only"]}});
   constexpr std::array<Row, 4> kLink = {{
       {"master_link_status", "redis_master_link_up", Kind::kGauge, "Whether the link to the primary is up."},
-      {"master_last_io_seconds_ago", "redis_master_last_io_seconds_ago", Kind::kGauge, "Since it was last heard."},
-      {"master_sync_in_progress", "redis_master_sync_in_progress", Kind::kGauge, "Whether a full one is under way."},
-      {"slave_repl_offset", "redis_slave_repl_offset", Kind::kGauge, "What this replica has of the logs, summed."},
+      {"master_last_io_seconds_ago", "redis_master_last_io_seconds_ago", Kind::kGauge,
+       "Time since data arrived from the primary."},
+      {"master_sync_in_progress", "redis_master_sync_in_progress", Kind::kGauge,
+       "Whether a full synchronization is in progress."},
+      {"slave_repl_offset", "redis_slave_repl_offset", Kind::kGauge,
+       "Offset of this replica, summed over storage shards."},
   }};
   for (const Row& row : kLink) {
     if (const std::optional<double> value = InfoPairs::ToNumber(info[row.field])) {
@@ -239,13 +259,13 @@ void Databases(const InfoFields& info, MetricFamilies* out) {
     if (NumberBehind("db", field).empty()) continue;
     const InfoPairs db(value);
     out->Add("redis_db_keys", Kind::kGauge, "Keys of a database.", db.Number("keys"), {{"db", field}});
-    out->Add("redis_db_keys_expiring", Kind::kGauge, "Those with a time to live.", db.Number("expires"),
+    out->Add("redis_db_keys_expiring", Kind::kGauge, "Keys with a TTL in a database.", db.Number("expires"),
              {{"db", field}});
     out->Add("redis_db_avg_ttl_seconds", Kind::kGauge, "Its average.", db.Number("avg_ttl") / 1000, {{"db", field}});
   }
   if (!info["db0"].empty()) return;
   out->Add("redis_db_keys", Kind::kGauge, "Keys of a database.", 0, {{"db", "db0"}});
-  out->Add("redis_db_keys_expiring", Kind::kGauge, "Those with a time to live.", 0, {{"db", "db0"}});
+  out->Add("redis_db_keys_expiring", Kind::kGauge, "Keys with a TTL in a database.", 0, {{"db", "db0"}});
 }
 
 void Commands(const InfoFields& info, MetricFamilies* out) {
@@ -253,14 +273,14 @@ void Commands(const InfoFields& info, MetricFamilies* out) {
   for (const auto& [field, value] : info.all()) {
     const InfoPairs figures(value);
     if (field.starts_with(kError)) {
-      out->Add("redis_errors_total", Kind::kCounter, "Error replies by their first word.", figures.Number("count"),
+      out->Add("redis_errors_total", Kind::kCounter, "Error replies by error code.", figures.Number("count"),
                {{"err", field.substr(kError.size())}});
     }
     if (!field.starts_with(kCommand)) continue;
     const Labels command = {{"cmd", field.substr(kCommand.size())}};
     out->Add("redis_commands_total", Kind::kCounter, "Calls of a command.", figures.Number("calls"), command);
-    out->Add("redis_commands_duration_seconds_total", Kind::kCounter, "Time spent in it.", figures.Number("usec") / 1e6,
-             command);
+    out->Add("redis_commands_duration_seconds_total", Kind::kCounter, "Time spent executing a command.",
+             figures.Number("usec") / 1e6, command);
     out->Add("redis_commands_rejected_calls_total", Kind::kCounter, "Calls refused before they ran.",
              figures.Number("rejected_calls"), command);
     out->Add("redis_commands_failed_calls_total", Kind::kCounter, "Calls that ended in an error.",
@@ -298,9 +318,8 @@ void Histograms(const InfoFields& info, MetricFamilies* out) {
   }
   if (info["commit_waits"].empty()) return;
   const InfoPairs waits(info["commit_waits"]);
-  Histogram("skein_commit_wait_seconds",
-            "How long replies waited for the disk or a replica (write-commit); only those that had to.", waits,
-            waits.Number("usec") / 1e6, {}, out);
+  Histogram("skein_commit_wait_seconds", "Time that delayed replies waited for the disk or a replica (write-commit).",
+            waits, waits.Number("usec") / 1e6, {}, out);
 }
 
 void Latencies(const InfoFields& info, MetricFamilies* out) {
@@ -332,14 +351,16 @@ struct ClusterRow {
   std::string_view help;
   std::array<MetricFamilies::Label, 2> labels = {};  // as many as have names
 };
-constexpr std::string_view kJobs = "skein_bus_jobs_total", kJobsHelp = "I/O of the bus, by its thread or by workers.";
+constexpr std::string_view kJobs = "skein_bus_jobs_total",
+                           kJobsHelp = "Bus I/O operations, on the bus thread or on workers.";
 constexpr std::string_view kLinks = "skein_bus_links", kLinksHelp = "Open links of the bus.";
 constexpr ClusterRow kClusterRows[] = {
-    {"cluster_state", "redis_cluster_state", Kind::kGauge, "Whether the cluster serves."},
+    {"cluster_state", "redis_cluster_state", Kind::kGauge, "Whether the cluster state is ok."},
     {"cluster_slots_assigned", "redis_cluster_slots_assigned", Kind::kGauge, "Slots that have an owner."},
-    {"cluster_slots_ok", "redis_cluster_slots_ok", Kind::kGauge, "Those whose owner is well."},
-    {"cluster_slots_pfail", "redis_cluster_slots_pfail", Kind::kGauge, "Those whose owner this node does not reach."},
-    {"cluster_slots_fail", "redis_cluster_slots_fail", Kind::kGauge, "Those whose owner has failed."},
+    {"cluster_slots_ok", "redis_cluster_slots_ok", Kind::kGauge, "Slots whose owner is healthy."},
+    {"cluster_slots_pfail", "redis_cluster_slots_pfail", Kind::kGauge,
+     "Slots whose owner is unreachable from this node."},
+    {"cluster_slots_fail", "redis_cluster_slots_fail", Kind::kGauge, "Slots whose owner has failed."},
     {"cluster_known_nodes", "redis_cluster_known_nodes", Kind::kGauge, "Nodes of the cluster."},
     {"cluster_size", "redis_cluster_size", Kind::kGauge, "Primaries with slots."},
     {"cluster_lost_shards", "skein_cluster_lost_shards", Kind::kGauge,
@@ -352,20 +373,20 @@ constexpr ClusterRow kClusterRows[] = {
     {"cluster_stats_messages_received", "redis_cluster_messages_received_total", Kind::kCounter,
      "Messages received on the bus."},
     {"cluster_elections_started", "skein_elections_started_total", Kind::kCounter,
-     "Elections in which this node stood."},
-    {"cluster_elections_won", "skein_elections_won_total", Kind::kCounter, "Those that it won."},
-    {"cluster_votes_given", "skein_votes_given_total", Kind::kCounter, "Votes that this node gave to others."},
+     "Elections in which this node was a candidate."},
+    {"cluster_elections_won", "skein_elections_won_total", Kind::kCounter, "Elections that this node won."},
+    {"cluster_votes_given", "skein_votes_given_total", Kind::kCounter, "Votes that this node granted."},
     {"cluster_bus_links_inbound", kLinks, Kind::kGauge, kLinksHelp, {{{"direction", "inbound"}}}},
     {"cluster_bus_links_outbound", kLinks, Kind::kGauge, kLinksHelp, {{{"direction", "outbound"}}}},
     {"cluster_bus_links_closing", "skein_bus_links_closing", Kind::kGauge,
-     "Links that wait for a worker to be closed."},
+     "Bus links whose closing is waiting for a worker."},
     {"cluster_bus_links_refused_by_limit", "skein_bus_links_refused_by_limit_total", Kind::kCounter,
-     "Connections refused as there were too many."},
+     "Bus connections refused at the connection limit."},
     {"total_cluster_links_buffer_limit_exceeded", "skein_bus_links_over_buffer_limit_total", Kind::kCounter,
      "Links closed at cluster-link-sendbuf-limit."},
     {"cluster_bus_bytes_sent", "skein_bus_sent_bytes_total", Kind::kCounter, "Bytes sent on the bus."},
     {"cluster_bus_bytes_received", "skein_bus_received_bytes_total", Kind::kCounter, "Bytes received on the bus."},
-    {"cluster_bus_io_threads", "skein_bus_io_threads", Kind::kGauge, "Workers of the bus."},
+    {"cluster_bus_io_threads", "skein_bus_io_threads", Kind::kGauge, "Bus I/O threads."},
     {"cluster_bus_reads_inline", kJobs, Kind::kCounter, kJobsHelp, {{{"kind", "reads"}, {"by", "bus"}}}},
     {"cluster_bus_reads_offloaded", kJobs, Kind::kCounter, kJobsHelp, {{{"kind", "reads"}, {"by", "worker"}}}},
     {"cluster_bus_writes_inline", kJobs, Kind::kCounter, kJobsHelp, {{{"kind", "writes"}, {"by", "bus"}}}},
@@ -373,9 +394,9 @@ constexpr ClusterRow kClusterRows[] = {
     {"cluster_bus_accepts_inline", kJobs, Kind::kCounter, kJobsHelp, {{{"kind", "accepts"}, {"by", "bus"}}}},
     {"cluster_bus_accepts_offloaded", kJobs, Kind::kCounter, kJobsHelp, {{{"kind", "accepts"}, {"by", "worker"}}}},
     {"cluster_bus_publishes_dropped", "skein_bus_publishes_dropped_total", Kind::kCounter,
-     "Published messages that a node did not get."},
+     "Pub/Sub messages dropped before reaching another node."},
     {"cluster_bus_publishes_refused", "skein_bus_publishes_refused_total", Kind::kCounter,
-     "Published messages of other nodes that were not taken."},
+     "Pub/Sub messages from other nodes that were dropped."},
 };
 
 constexpr Row kQuorumRows[] = {

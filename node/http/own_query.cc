@@ -16,7 +16,7 @@ OwnQuery::OwnQuery(const Serve& serve, const std::vector<std::string_view>& comm
     : expected_(commands.size()), reader_(redisReaderCreate(), redisReaderFree) {
   int ends[2];
   if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, ends) != 0) {
-    End(absl::UnavailableError(absl::StrCat("no connection to this node itself: ", std::strerror(errno))));
+    End(absl::UnavailableError(absl::StrCat("cannot open an internal connection to the node: ", std::strerror(errno))));
     return;
   }
   fd_ = ends[0];
@@ -25,7 +25,7 @@ OwnQuery::OwnQuery(const Serve& serve, const std::vector<std::string_view>& comm
   for (const std::string_view command : commands) text.append(command).append("\r\n");
   // An empty socket takes so little at once.
   if (send(fd_, text.data(), text.size(), MSG_NOSIGNAL) != static_cast<ssize_t>(text.size())) {
-    End(absl::UnavailableError("this node takes no questions"));
+    End(absl::UnavailableError("cannot send an internal request to the node"));
   }
 }
 

@@ -115,7 +115,7 @@ def test_all_nodes_are_shown_and_a_failover_is_followed(make_groups: Callable[..
     nodes = [first, successor, second, third]
     page.await_that(lambda: all("3 of 3" in page.row(node) for node in nodes))
     assert "replica" in page.row(successor) and "primary" in page.row(first)
-    page.await_that(lambda: page.texts(".health") == ["The cluster serves, with 1 problem"])
+    page.await_that(lambda: page.texts(".health") == ["The cluster is available, with 1 problem"])
     assert page.texts(".problems li")[0].startswith("No working replica for ")
 
     key = next(key for key in map(str, range(100)) if harness.owner([first, second, third], key) is third)
@@ -126,7 +126,7 @@ def test_all_nodes_are_shown_and_a_failover_is_followed(make_groups: Callable[..
     page.await_that(lambda: "failed" in page.row(first) and "primary" in page.row(successor))
     page.await_that(lambda: page.texts(".problems .what")[0] == "127.0.0.1:%d has failed" % first.port)
     assert "CLUSTER FORGET" in page.texts(".problems code")[0] and "May lose: " in page.texts(".problems li")[0]
-    page.await_that(lambda: page.texts(".health") == ["The cluster serves, with 2 problems"])
+    page.await_that(lambda: page.texts(".health") == ["The cluster is available, with 2 problems"])
     assert any("fail" in text for text in page.texts(".log .kind"))
 
     page.click("127.0.0.1:%d" % successor.port)
@@ -165,7 +165,7 @@ def test_the_password_is_asked_for(make_node: Callable[..., harness.Node], chrom
     assert get(node, "/", ":se:cret")[0] == 200
     assert get(node, "/livez")[0] == get(node, "/metrics")[0] == 200
     page = Page(chromium, node, "default:se%3Acret@")
-    page.await_that(lambda: "this page" in page.row(node))
+    page.await_that(lambda: "this node" in page.row(node))
 
 
 def answers(node: harness.Node) -> bool:
@@ -199,7 +199,7 @@ def test_it_is_read_on_a_phone_and_on_a_desk(make_cluster: Callable[..., list[ha
             page.await_that(lambda: all("2 of 2" in page.row(node) for node in nodes))
             assert not page.is_too_wide()
             page.click("127.0.0.1:%d" % nodes[1].port)
-            page.await_that(lambda: "Processor" in page.text())
+            page.await_that(lambda: "Hit rate" in page.text())
             assert not page.is_too_wide()
     finally:
         page.driver.execute_cdp_cmd("Emulation.clearDeviceMetricsOverride", {})

@@ -31,8 +31,8 @@ async function ask(path) {
   // Beside the page, and without the name and password that its address may have.
   const url = new URL(path, location.origin + location.pathname);
   const response = await fetch(url, { cache: "no-store", signal: AbortSignal.timeout(5 * SECOND) });
-  if (response.status === 401) throw new Error("it wants the password");
-  if (!response.ok) throw new Error(`it answers ${response.status}`);
+  if (response.status === 401) throw new Error("authentication is required");
+  if (!response.ok) throw new Error(`HTTP status ${response.status}`);
   return response.json();
 }
 
@@ -64,13 +64,13 @@ function bar(cluster) {
   const self = cluster.nodes.find((node) => node.id === cluster.self);
   const silent = performance.now() - state.heard;
   const wrong = (cluster.findings ?? []).filter((finding) => finding.severity !== "note").length;
-  const [look, words] = !cluster.ok ? ["bad", "The cluster does not serve all keys"]
-    : wrong > 0 ? ["warn", `The cluster serves, with ${plural(wrong, "problem")}`] : ["ok", "The cluster is well"];
+  const [look, words] = !cluster.ok ? ["bad", "Some keys are unavailable"]
+    : wrong > 0 ? ["warn", `The cluster is available, with ${plural(wrong, "problem")}`] : ["ok", "The cluster is healthy"];
   return h("header", { id: "top", class: state.failed ? "lost" : "" },
     h("a", { class: "brand", href: "#/" }, h("img", { src: "icon.svg", alt: "", width: 22, height: 22 }), "Skein"),
     h("p", { class: `health ${look}`, role: "status" }, words),
     h("p", { class: "from" }, state.failed
-      ? `No answer for ${duration(silent)}: ${state.failed}`
+      ? `No response for ${duration(silent)}: ${state.failed}`
       : ["as seen by ", self ? address(self) : "this node"]));
 }
 
@@ -78,7 +78,7 @@ function show() {
   const { cluster } = state;
   const main = document.querySelector("main"), top = document.querySelector("#top");
   if (!main || !top) return;
-  if (!cluster) return main.replaceChildren(h("p", { class: "quiet" }, `This node does not say: ${state.failed}.`));
+  if (!cluster) return main.replaceChildren(h("p", { class: "quiet" }, `Cannot load the cluster status: ${state.failed}.`));
   morph(top, bar(cluster));
   const id = chosen();
   main.className = state.failed ? "lost" : "";
@@ -104,7 +104,7 @@ async function look() {
     Object.assign(state, { cluster, details, heard: performance.now(), failed: "" });
   } catch (error) {
     if (mine !== round) return;
-    state.failed = error instanceof TypeError || !(error instanceof Error) ? "it cannot be reached" : error.message;
+    state.failed = error instanceof TypeError || !(error instanceof Error) ? "the node is unreachable" : error.message;
   }
   show();
   // Large clusters are looked at less often.

@@ -14,7 +14,7 @@ import { behind, events, figure, nodeLink, section, slowCommands } from "./parts
 export function nodeView(cluster, id, details) {
   const node = cluster.nodes.find((one) => one.id === id);
   const back = h("p", { class: "back", "data-key": "back" }, h("a", { href: "#/" }, "← All nodes"));
-  if (!node) return [back, h("p", { class: "quiet" }, "This node is not a member of the cluster, or not any more.")];
+  if (!node) return [back, h("p", { class: "quiet" }, "This node is not a member of the cluster.")];
   return [
     back,
     heading(cluster, node),
@@ -22,7 +22,7 @@ export function nodeView(cluster, id, details) {
     node.slot_count > 0 ? section("Slots", slots(cluster, node)) : null,
     h("div", { class: "columns", "data-key": "lately" },
       section("Slow commands", details ? slowCommands(details, cluster, false) : h("p", { class: "quiet" }, "…")),
-      section("Lately, as this node saw it", details ? events(details, cluster) : h("p", { class: "quiet" }, "…"))),
+      section("Recent events on this node", details ? events(details, cluster) : h("p", { class: "quiet" }, "…"))),
     h("p", { class: "quiet id", "data-key": "id" }, "Node ", h("code", {}, node.id)),
   ];
 }
@@ -50,25 +50,25 @@ function heading(cluster, node) {
 /** @param {Member} node */
 function figures(node) {
   const says = node.says;
-  if (!says) return h("p", { class: "quiet", "data-key": "figures" }, "This node gives no figures.");
+  if (!says) return h("p", { class: "quiet", "data-key": "figures" }, "No statistics are available for this node.");
   const looked = says.hits + says.misses;
   const of = (/** @type {string} */ what) => `${what} ${node.id}`;
   const rate = (/** @type {number | undefined} */ n) => (n === undefined ? GAP : `${bytes(n)}/s`);
   return h("dl", { class: "figures", "data-key": "figures" },
-    figure("Operations a second", brief(says.commands), of("commands")),
+    figure("Operations per second", brief(says.commands), of("commands")),
     figure("Memory", bytes(says.memory), of("memory"), says.max_memory > 0
-      ? `data ${bytes(says.data)} of at most ${bytes(says.max_memory)}` : `data ${bytes(says.data)}, no limit`),
-    figure("Processor", says.cpu_percent === undefined ? GAP : `${says.cpu_percent.toFixed(0)} %`, of("cpu"),
-      `${plural(says.loops, "loop")}, ${plural(says.storage_shards, "shard")}`),
-    figure("From clients", rate(says.bytes_in), of("in")),
-    figure("To clients", rate(says.bytes_out), of("out")),
-    figure("Clients", count(says.clients), of("clients"), `at most ${count(says.max_clients)}`),
+      ? `data ${bytes(says.data)}, limit ${bytes(says.max_memory)}` : `data ${bytes(says.data)}, no limit`),
+    figure("CPU", says.cpu_percent === undefined ? GAP : `${says.cpu_percent.toFixed(0)} %`, of("cpu"),
+      `${plural(says.loops, "loop")}, ${plural(says.storage_shards, "storage shard")}`),
+    figure("Network in", rate(says.bytes_in), of("in")),
+    figure("Network out", rate(says.bytes_out), of("out")),
+    figure("Clients", count(says.clients), of("clients"), `limit ${count(says.max_clients)}`),
     figure("Keys", count(says.keys), of("keys"), `${brief(says.expired)} expired, ${brief(says.evicted)} evicted`),
-    figure("Keys found", looked > 0 ? `${((100 * says.hits) / looked).toFixed(1)} %` : GAP, undefined,
-      `of ${brief(looked)} looked for`),
-    isReplica(node) ? figure("Behind its primary", behind(says), of("behind")) : null,
+    figure("Hit rate", looked > 0 ? `${((100 * says.hits) / looked).toFixed(1)} %` : GAP, undefined,
+      `of ${brief(looked)} lookups`),
+    isReplica(node) ? figure("Replication lag", behind(says), of("behind")) : null,
     figure("Links", says.members > 0 ? `${says.linked} of ${says.members - 1}` : GAP, undefined, "to other nodes"),
-    figure("Up", duration(says.uptime_ms)));
+    figure("Uptime", duration(says.uptime_ms)));
 }
 
 /** @param {Cluster} cluster @param {Member} node */

@@ -32,7 +32,7 @@ export function overview(cluster, by) {
     section("Slots", map(cluster, all)),
     nodes(cluster, all, by),
     h("div", { class: "columns", "data-key": "lately" },
-      section("Lately", events(cluster, cluster)), section("Slow commands", slowCommands(cluster, cluster, true))),
+      section("Recent events", events(cluster, cluster)), section("Slow commands", slowCommands(cluster, cluster, true))),
   ];
 }
 
@@ -67,7 +67,7 @@ function totals(cluster) {
   };
   const up = cluster.nodes.filter((node) => node.state === "ok" || node.state === "loading").length;
   return h("dl", { class: "figures all", "data-key": "totals" },
-    figure("Operations a second", brief(sum((says) => says.commands)), "commands"),
+    figure("Operations per second", brief(sum((says) => says.commands)), "commands"),
     figure("Keys", brief(sum((says) => says.keys, (node) => !isReplica(node))), "keys"),
     figure("Memory", bytes(sum((says) => says.memory)), "memory"),
     figure("Clients", brief(sum((says) => says.clients)), "clients"),
@@ -93,12 +93,12 @@ function map(cluster, all) {
     owners.length > 24 ? null : h("ul", { class: "legend" },
       owners.map(({ node, color }) => h("li", { class: color, "data-key": node.id }, nodeLink(node),
         h("small", {}, ` ${count(node.slot_count)}`))),
-      missing > 0 ? h("li", { class: "none" }, "without an owner", h("small", {}, ` ${count(missing)}`)) : null));
+      missing > 0 ? h("li", { class: "none" }, "unassigned", h("small", {}, ` ${count(missing)}`)) : null));
 }
 
 // ---- The table of nodes --------------------------------------------------------------------------------------------
 
-const COLUMNS = ["Node", "Role", "Slots", "Keys", "Memory", "Operations/s", "Behind", "Clients", "Links", "Up"];
+const COLUMNS = ["Node", "Role", "Slots", "Keys", "Memory", "Operations/s", "Lag", "Clients", "Links", "Uptime"];
 
 const classOf = (/** @type {string} */ column) => `is-${column.toLowerCase().replace(/\W.*/, "")}`;
 
@@ -107,7 +107,7 @@ function nodes(cluster, all, by) {
   const choice = (/** @type {Grouping} */ what) =>
     h("button", { type: "button", "aria-pressed": String(by === what), "data-by": what }, `by ${what}`);
   return h("section", { "data-key": "nodes", "aria-label": "Nodes" },
-    h("h2", {}, "Nodes", h("span", { class: "choice", role: "group", "aria-label": "Group them" },
+    h("h2", {}, "Nodes", h("span", { class: "choice", role: "group", "aria-label": "Group nodes" },
       choice("shard"), choice("zone"))),
     h("div", { role: "table", class: "nodes", "aria-label": "Nodes" },
       h("div", { role: "row", class: "head" }, COLUMNS.map((name) =>
@@ -142,7 +142,7 @@ function byZone(cluster, all) {
   return zones.map((zone) => {
     const members = all.flatMap((shard) => shard.nodes).filter((node) => (node.says?.zone ?? "") === zone);
     const primaries = members.filter((node) => !isReplica(node)).length;
-    return { key: `zone ${zone}`, name: zone || "No zone known", members,
+    return { key: `zone ${zone}`, name: zone || "No zone", members,
       more: `${plural(members.length, "node")}, ${plural(primaries, "primary", "primaries")}` };
   });
 }
@@ -160,15 +160,15 @@ function row(cluster, node, all, by) {
     cell("Node", h("i", { class: `dot ${node.state}`, role: "img", "aria-label": node.state }),
       h("a", { href: linkTo(node.id) }, title(node)),
       h("small", {}, [says?.name ? address(node) : "", aside ?? "", syncState(cluster, node),
-        node.id === cluster.self ? "this page" : ""].filter((text) => text !== "").join(" · "))),
+        node.id === cluster.self ? "this node" : ""].filter((text) => text !== "").join(" · "))),
     cell("Role", node.state === "ok" ? role(node) : node.state),
     cell("Slots", node.slot_count > 0 ? slotMap([{ slots: node.slots, color, title: "" }], "") : null,
       node.slot_count > 0 ? count(node.slot_count) : ""),
     cell("Keys", brief(says?.keys)),
     cell("Memory", bytes(says?.memory)),
     cell("Operations/s", line(recent(`commands ${node.id}`), color), h("b", {}, brief(says?.commands))),
-    cell("Behind", says && isReplica(node) ? behind(says) : says ? "" : GAP),
+    cell("Lag", says && isReplica(node) ? behind(says) : says ? "" : GAP),
     cell("Clients", brief(says?.clients)),
     cell("Links", says && says.members > 0 ? `${says.linked} of ${says.members - 1}` : GAP),
-    cell("Up", duration(says?.uptime_ms)));
+    cell("Uptime", duration(says?.uptime_ms)));
 }

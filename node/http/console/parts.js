@@ -60,7 +60,7 @@ function withLinks(text, cluster) {
 /** @param {Cluster} told @param {Cluster} cluster whose members are known */
 export const events = (told, cluster) =>
   told.events.length === 0
-    ? h("p", { class: "quiet" }, "Nothing has happened.")
+    ? h("p", { class: "quiet" }, "No recent events.")
     : h("ol", { class: "log" }, told.events.map((event) =>
       h("li", { "data-key": `${event.unix_ms} ${event.text}` },
         h("time", {}, clock(event.unix_ms, told.unix_ms)),
@@ -71,7 +71,7 @@ export const events = (told, cluster) =>
 /** @param {Cluster} told @param {Cluster} cluster @param {boolean} everywhere of several nodes */
 export const slowCommands = (told, cluster, everywhere) =>
   told.slow.length === 0
-    ? h("p", { class: "quiet" }, "No command was slow.")
+    ? h("p", { class: "quiet" }, "No slow commands.")
     : h("ol", { class: "log slow" }, told.slow.map((slow, index) => {
       const node = everywhere && cluster.nodes.find((one) => one.id === slow.node);
       return h("li", { "data-key": `${slow.node} ${slow.unix_ms} ${slow.text} ${index}` },
