@@ -45,7 +45,7 @@ absl::Status CheckAddresses(const Config& c) {
     }
   }
   if (c.bind.empty() && (c.unixsocket.empty() || c.cluster_enabled || c.http_port != 0)) {
-    return BadConfig("'bind' names no address: clients could not connect");
+    return BadConfig("'bind' has no address: clients could not connect");
   }
   bus::AnnounceCommand announced{};
   announced.ip = c.cluster_announce_ip;
@@ -68,10 +68,10 @@ absl::Status CheckPorts(const Config& c) {
   }
   if (c.port != 0 && c.port == c.tls_port) {
     return BadConfig(
-        Cat("'tls-port ", c.tls_port, "' is the port of the clients without TLS; choose another, or set 'port 0'"));
+        Cat("'tls-port ", c.tls_port, "' is also the non-TLS client port; choose another, or set 'port 0'"));
   }
   if (c.http_port != 0 && (c.http_port == c.port || c.http_port == c.tls_port)) {
-    return BadConfig(Cat("'http-port ", c.http_port, "' is a port of the clients; choose another"));
+    return BadConfig(Cat("'http-port ", c.http_port, "' is already a client port; choose another"));
   }
   return absl::OkStatus();
 }
@@ -80,18 +80,19 @@ absl::Status CheckCluster(const Config& c) {
   if (!c.cluster_enabled) {
     if (c.storage_shards > 1) {
       return BadConfig(Cat("'storage-shards ", c.storage_shards,
-                           "' with 'cluster-enabled no': a node outside a cluster has exactly one shard, so that "
+                           "' with 'cluster-enabled no': a standalone node has exactly one storage shard, so that "
                            "every command is atomic; remove storage-shards or set it to 1"));
     }
     if (c.cluster_bootstrap) {
-      return BadConfig("'cluster-bootstrap yes' with 'cluster-enabled no': there are no slots to take; remove one");
+      return BadConfig(
+          "'cluster-bootstrap yes' with 'cluster-enabled no': a standalone node has no slots; remove one of them");
     }
     return absl::OkStatus();
   }
   if (!c.replicaof.empty()) {
     return BadConfig(
-        "'replicaof' with 'cluster-enabled yes': in a cluster a node becomes a replica by CLUSTER REPLICATE; "
-        "'cluster-enabled no' makes it a single server");
+        "'replicaof' with 'cluster-enabled yes': use CLUSTER REPLICATE in a cluster, or set 'cluster-enabled no' for a "
+        "standalone server");
   }
   if (c.cluster_port == 0 && ClientPort(c) > 55535) {
     return BadConfig(Cat(c.port != 0 ? "'port " : "'tls-port ", ClientPort(c),
@@ -99,24 +100,24 @@ absl::Status CheckCluster(const Config& c) {
                          "cluster-port"));
   }
   if (c.http_port != 0 && BusPort(c) == c.http_port) {
-    return BadConfig(Cat("'http-port ", c.http_port, "' is the port of the cluster bus; choose another"));
+    return BadConfig(Cat("'http-port ", c.http_port, "' is already the cluster bus port; choose another"));
   }
   if (BusPort(c) == c.port || BusPort(c) == c.tls_port) {
-    return BadConfig(Cat("'cluster-port ", c.cluster_port, "' is the port of the clients; choose another"));
+    return BadConfig(Cat("'cluster-port ", c.cluster_port, "' is already a client port; choose another"));
   }
   if (auto seeds = bus::ParseSeeds(c.cluster_seeds, BusPort(c)); !seeds.ok()) {
     return BadConfig(Cat("cluster-seeds: ", std::string(seeds.status().message())));
   }
   if (c.cluster_primaries > 0 && c.cluster_bootstrap) {
     return BadConfig(
-        "'cluster-primaries' with 'cluster-bootstrap yes': this node would take the slots of all; remove one");
+        "'cluster-primaries' with 'cluster-bootstrap yes': this node would take all slots; remove one of them");
   }
   if (c.cluster_primaries * (1 + c.cluster_replicas) > bus::kMaxFormed) {
     return BadConfig(Cat("'cluster-primaries ", c.cluster_primaries, "' with 'cluster-replicas ", c.cluster_replicas,
                          "': at most ", bus::kMaxFormed, " nodes form a cluster together; add others later"));
   }
   if (!IsFileName(c.cluster_config_file)) {
-    return BadConfig("cluster-config-file must be a file name without a path; it lives in dir");
+    return BadConfig("cluster-config-file must be a file name without a path; it is stored in dir");
   }
   return absl::OkStatus();
 }
@@ -138,7 +139,7 @@ absl::Status CheckFolder(Config* config) {
   char path[PATH_MAX];
   if (realpath(config->dir.c_str(), path) == nullptr) return BadConfig(strerror(errno));
   struct stat info;
-  if (stat(path, &info) != 0 || !S_ISDIR(info.st_mode)) return BadConfig("not a folder");
+  if (stat(path, &info) != 0 || !S_ISDIR(info.st_mode)) return BadConfig("not a directory");
   if (access(path, R_OK | W_OK | X_OK) != 0) return BadConfig(strerror(errno));
   config->dir = path;
   return absl::OkStatus();
@@ -167,7 +168,7 @@ absl::Status CheckCombinations(const Config& c) {
     return BadConfig("'write-commit disk' with 'appendonly no': nothing would ever be durable; set 'appendonly yes'");
   }
   if (c.write_commit == WriteCommit::kReplica && !c.appendonly) {
-    return BadConfig("'write-commit replica' with 'appendonly no': replies wait for the log; set 'appendonly yes'");
+    return BadConfig("'write-commit replica' with 'appendonly no': this mode requires the AOF; set 'appendonly yes'");
   }
   if (!IsFileName(c.dbfilename)) return BadConfig("dbfilename can't be a path, just a filename");
   if (absl::Status status = CheckPorts(c); !status.ok()) return status;
@@ -176,7 +177,7 @@ absl::Status CheckCombinations(const Config& c) {
   if (absl::Status status = CheckAddresses(c); !status.ok()) return status;
   if (c.tls_replication && c.tls_port == 0 && c.tls_cert_file.empty() && c.tls_ca_cert_file.empty() &&
       c.tls_ca_cert_dir.empty()) {
-    return BadConfig("'tls-replication yes' without tls-ca-cert-file: the primary's certificate could not be checked");
+    return BadConfig("'tls-replication yes' without tls-ca-cert-file: the primary's certificate cannot be verified");
   }
   return CheckCluster(c);
 }

@@ -156,9 +156,8 @@ CommandLine ReadCommandLine(int argc, const char* const* argv) {
       out.file = word;  // skein-node --check-config file.conf
       ++i;
     } else {
-      out.status = BadArgument(Cat("'", word,
-                                   "' is neither an option nor the value of one; a configuration file comes "
-                                   "first"));
+      out.status = BadArgument(
+          Cat("'", word, "' is not an option or an option's value; a configuration file must be the first argument"));
     }
   }
   if (!out.status.ok()) return out;

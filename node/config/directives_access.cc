@@ -74,11 +74,11 @@ std::vector<Directive> internal::AccessDirectives() {
        .type = Type::kEnum,
        .field = &Config::acl_pubsub_default,
        .choices = {"allchannels", "resetchannels"},
-       .help = "Whether a new user may use all channels or none."},
+       .help = "Channel permissions that a new user starts with."},
       {.name = "acllog-max-len",
        .type = Type::kInteger,
        .field = &Config::acllog_max_len,
-       .help = "Entries that ACL LOG keeps."},
+       .help = "Maximum number of entries in ACL LOG."},
       {.name = "tls-auth-clients-user",
        .type = Type::kCustom,
        .help = "Field of a client's certificate that names its user: CN, URI or off.",
@@ -87,7 +87,7 @@ std::vector<Directive> internal::AccessDirectives() {
       {.name = "tracking-table-max-keys",
        .type = Type::kInteger,
        .field = &Config::tracking_table_max_keys,
-       .help = "Keys remembered for CLIENT TRACKING; 0: no limit."},
+       .help = "Maximum number of keys remembered for CLIENT TRACKING; 0: no limit."},
   };
 }
 

@@ -203,33 +203,38 @@ void AddNetwork(std::vector<Directive>* rows) {
           {.name = "bind",
            .type = Type::kWords,
            .field = &Config::bind,
-           .help = "Addresses to listen on; one that begins with '-' may be missing on this machine."},
-          Integer("tcp-backlog", &Config::tcp_backlog, 0, kMaxInt, kImmutable, "Length of the queue of accepts."),
-          Integer("tcp-keepalive", &Config::tcp_keepalive, 0, kMaxInt, 0, "Seconds between TCP keep-alives; 0: none."),
+           .help = "Addresses to listen on. An address with the prefix '-' is skipped if it is unavailable."},
+          Integer("tcp-backlog", &Config::tcp_backlog, 0, kMaxInt, kImmutable,
+                  "Maximum number of connections waiting to be accepted."),
+          Integer("tcp-keepalive", &Config::tcp_keepalive, 0, kMaxInt, 0,
+                  "Seconds between TCP keepalive probes; 0: disabled."),
           Integer("timeout", &Config::timeout, 0, kMaxInt, 0,
                   "Seconds after which an idle client is closed; 0: never."),
           Bool("protected-mode", &Config::protected_mode, 0,
-               "Without a password and a bind address, serve this machine only."),
+               "Accept only local clients while the default user needs no password, and only local cluster peers "
+               "unless cluster-secret or tls-cluster is set."),
           Integer("maxclients", &Config::maxclients, 1, std::numeric_limits<uint32_t>::max(), 0,
-                  "Clients that may be connected at once."),
+                  "Maximum number of client connections."),
           String("requirepass", &Config::requirepass, Directive::kSensitive,
                  "Password of the default user; empty: none."),
-          Memory("proto-max-bulk-len", &Config::proto_max_bulk_len, 1 << 20, 0, "Longest single argument."),
+          Memory("proto-max-bulk-len", &Config::proto_max_bulk_len, 1 << 20, 0,
+                 "Maximum size of one command argument."),
           {.name = "busy-reply-threshold",
            .alias = "lua-time-limit",
            .type = Type::kInteger,
            .field = &Config::busy_reply_threshold,
-           .help = "Milliseconds of a script after which its loop answers others with BUSY; 0: they wait."},
+           .help = "Milliseconds that a script may run before the clients it blocks get BUSY errors; 0: they keep "
+                   "waiting."},
           Memory("script-memory-limit", &Config::script_memory_limit, 1 << 20, 0,
-                 "Memory of the scripts of one loop, and as much for its functions."),
+                 "Memory limit for the scripts of each loop. Functions have a separate limit of the same size."),
           Memory("client-query-buffer-limit", &Config::client_query_buffer_limit, 1 << 20, 0,
-                 "Bytes a client may have sent without completing a command."),
+                 "Maximum size of a client's unprocessed input."),
           Custom("maxmemory-clients", 0, ParseClientMemory, FormatClientMemory,
-                 "Memory of all clients, in bytes or as a percentage of maxmemory, above which the largest are closed; "
-                 "0: a third of the available memory."),
+                 "Memory limit for all client buffers, in bytes or as a percentage of maxmemory. Above it, the largest "
+                 "clients are disconnected; 0: a third of the available memory."),
           Custom("client-output-buffer-limit", Directive::kMultiLine, ParseOutputLimits, FormatOutputLimits,
-                 "<class> <hard> <soft> <seconds>: replies a client may leave unread; class is normal, replica or "
-                 "pubsub."),
+                 "<class> <hard> <soft> <seconds>: disconnect a client whose unread replies exceed the hard limit, or "
+                 "exceed the soft limit for that many seconds. The classes are normal, replica and pubsub."),
       });
 }
 
@@ -238,89 +243,91 @@ void AddData(std::vector<Directive>* rows) {
       rows->end(),
       {
           Integer("client-loops", &Config::client_loops, 0, 256, kImmutable,
-                  "Threads that serve clients; 0: one per available CPU (affinity mask and cgroup quota), at most 8."),
+                  "Number of threads that serve clients; 0: one per available CPU (the affinity mask, up to the cgroup "
+                  "quota rounded up), at most 8."),
           Integer("clients-per-loop", &Config::clients_per_loop, 1, 1'000'000, 0,
-                  "Clients that a lightly loaded loop takes before the next loop gets any; 1 spreads them evenly."),
+                  "Number of clients that a lightly loaded loop takes before the next loop gets any, which saves CPU "
+                  "time. A saturated loop passes clients to the others. 1 spreads clients evenly, so that a slow "
+                  "command delays fewer of them."),
           Bool("io-uring", &Config::io_uring, kImmutable,
-               "Read from several clients with one system call, and answer them with one, if the kernel offers "
-               "io_uring."),
-          Integer(
-              "storage-shards", &Config::storage_shards, 0, 256, kImmutable,
-              "Storage shards of an empty data folder; 0: as many as loops. Fixed for the life of the data, but that a "
-              "replica takes over the number that its primary has, whatever is configured."),
-          Integer("databases", &Config::databases, 1, 1024, kImmutable, "Databases that SELECT can choose."),
+               "Batch the socket reads and writes of several clients with io_uring, if the kernel supports it."),
+          Integer("storage-shards", &Config::storage_shards, 0, 256, kImmutable,
+                  "Number of partitions of a new data set, each with its own tables and log; 0: one per loop. Existing "
+                  "data keeps its number, and a replica adopts its primary's."),
+          Integer("databases", &Config::databases, 1, 1024, kImmutable, "Number of databases on a standalone node."),
           Integer("cluster-databases", &Config::cluster_databases, 1, 1024, kImmutable,
-                  "The same with cluster-enabled yes. A replica needs at least as many as its primary."),
+                  "Number of databases in cluster mode. A replica needs at least as many as its primary."),
           String("dir", &Config::dir, Directive::kProtected,
-                 "Folder of everything the node writes. Set at run time (enable-protected-configs), it is where RDB "
-                 "files go from then on; the log and nodes.conf stay."),
-          Bool("appendonly", &Config::appendonly, 0, "Keep the log on disk."),
-          Custom(
-              "save", Directive::kAppends, ParseSave, FormatSave,
-              "<seconds> <changes> ...: save dbfilename in the background once so much has changed in so long; \"\": "
-              "never. Default: 3600 1 300 100 60 10000, as in Redis, with appendonly no, where nothing else outlives "
-              "the process; none with appendonly yes, as the log keeps every change and a second copy of all data "
-              "would only be work for the disk."),
+                 "Data directory. A change at run time (see enable-protected-configs) affects only RDB files; the AOF "
+                 "and nodes.conf do not move."),
+          Bool("appendonly", &Config::appendonly, 0, "Record every write in append-only files (AOF)."),
+          Custom("save", Directive::kAppends, ParseSave, FormatSave,
+                 "<seconds> <changes> ...: write an RDB snapshot when, for any pair, that much time has passed and "
+                 "that many changes were made; \"\": never. With appendonly yes, the default is never."),
           {.name = "dbfilename",
            .type = Type::kString,
            .flags = Directive::kProtected,
            .field = &Config::dbfilename,
-           .help = "File of BGSAVE, SAVE and the save points, inside dir."},
-          Bool("rdbcompression", &Config::rdbcompression, 0, "Compress long strings in RDB files and bases (LZF)."),
+           .help = "Name of the RDB snapshot file in dir."},
+          Bool("rdbcompression", &Config::rdbcompression, 0,
+               "Compress long strings in RDB files and AOF base files with LZF."),
           Bool("rdbchecksum", &Config::rdbchecksum, kImmutable,
-               "Put a checksum at the end of RDB files (bases always have one)."),
+               "Protect RDB files with a checksum. AOF base files always have one."),
           Enum("rdb-dialect", &Config::rdb_dialect, {"redis", "valkey"}, 0,
-               "Whom RDB files and DUMP are for where the two differ: fields of hashes with a time to live are read by "
-               "Redis from 7.4 on, or by Valkey from 9 on."),
+               "Format of RDB files and DUMP payloads where Redis and Valkey differ. Hash field TTLs need Redis 7.4 or "
+               "Valkey 9 to load."),
           Bool("rdb-save-incremental-fsync", &Config::rdb_save_incremental_fsync, 0,
                "Sync an RDB file every 4 MB while it is written."),
           Bool("aof-rewrite-incremental-fsync", &Config::aof_rewrite_incremental_fsync, 0,
-               "Sync a base every 4 MB while it is written."),
+               "Sync an AOF base file every 4 MB while it is written."),
           Bool("stop-writes-on-bgsave-error", &Config::stop_writes_on_bgsave_error, 0,
                "With save points, refuse writes after a failed background save, until one succeeds."),
-          Integer("auto-aof-rewrite-percentage", &Config::auto_aof_rewrite_percentage, 0, kMaxInt, 0,
-                  "Rewrite the log of a shard when its files have grown by so much since the last time; 0: never."),
+          Integer(
+              "auto-aof-rewrite-percentage", &Config::auto_aof_rewrite_percentage, 0, kMaxInt, 0,
+              "Rewrite a storage shard's AOF when it has grown by this percentage since the last rewrite; 0: never."),
           Memory("auto-aof-rewrite-min-size", &Config::auto_aof_rewrite_min_size, 0, 0,
-                 "The log of a shard is not rewritten by growth before its files have this size."),
+                 "Size below which a storage shard's AOF is not rewritten automatically."),
           Memory("snapshot-buffer-limit", &Config::snapshot_buffer_limit, 64 << 10, 0,
-                 "Bytes a shard may have on their way to the file of a save or rewrite; at twice this, writes that "
-                 "would add to them wait."),
+                 "Buffer size per storage shard for a save or AOF rewrite. At twice this size, writes that would add "
+                 "to the buffer wait."),
           Memory("snapshot-max-rate", &Config::snapshot_max_rate, 0, 0,
-                 "Bytes a second that saves and rewrites may write; 0: no limit."),
-          String("appenddirname", &Config::appenddirname, kImmutable, "Folder of the log, inside dir."),
+                 "Maximum bytes per second written by saves and AOF rewrites; 0: no limit."),
+          String("appenddirname", &Config::appenddirname, kImmutable, "Name of the AOF directory in dir."),
           String("appendfilename", &Config::appendfilename, kImmutable,
-                 "What Redis or Valkey called its append-only files: looked for on first start, and converted."),
+                 "Name of the Redis or Valkey AOF to import on the first start."),
           Bool("aof-load-truncated", &Config::aof_load_truncated, 0,
-               "Cut the torn tail of a log at start, and report it; no: refuse to start."),
+               "At startup, truncate an incomplete record at the end of the AOF and log it; no: refuse to start."),
           Bool("skip-unsupported-keys", &Config::skip_unsupported_keys, 0,
                "In data from Redis or Valkey, skip and log keys of types that Skein lacks; no: refuse the data."),
-          Custom("appendfsync", 0, ParseNamed<&Config::appendfsync, kFsyncNames>,
-                 FormatNamed<&Config::appendfsync, kFsyncNames>,
-                 "When the log is synced: always (before the reply), everysec, or no."),
+          Custom(
+              "appendfsync", 0, ParseNamed<&Config::appendfsync, kFsyncNames>,
+              FormatNamed<&Config::appendfsync, kFsyncNames>,
+              "When the AOF is synced to disk: always (before each reply), everysec, or no (when the kernel decides)."),
           Custom("write-commit", 0, ParseNamed<&Config::write_commit, kCommitNames>,
                  FormatNamed<&Config::write_commit, kCommitNames>,
-                 "What a reply to a write waits for: memory (the log has it here), disk (durable here), replica (the "
-                 "replicas have it; where none is there, as memory), quorum (durable on every in-sync copy, so that no "
-                 "failover loses it; set it on all nodes)."),
-          Bool("lazyfree-lazy-user-del", &Config::lazyfree_lazy_user_del, 0, "DEL frees in the background, as UNLINK."),
+                 "When a write is acknowledged: memory (it is in the local log), disk (it is synced locally), replica "
+                 "(the replicas have it; like memory if there are none), or quorum (it is synced on every in-sync "
+                 "copy, so no failover loses it; set this on all nodes)."),
+          Bool("lazyfree-lazy-user-del", &Config::lazyfree_lazy_user_del, 0,
+               "Make DEL free values in the background, like UNLINK."),
           Bool("lazyfree-lazy-user-flush", &Config::lazyfree_lazy_user_flush, 0,
-               "FLUSHALL and FLUSHDB without a word free in the background."),
-          Bool("lazyfree-lazy-expire", &Config::lazyfree_lazy_expire, 0, "Expired values are freed in the background."),
+               "Make ASYNC the default for FLUSHALL and FLUSHDB."),
+          Bool("lazyfree-lazy-expire", &Config::lazyfree_lazy_expire, 0, "Free expired values in the background."),
           Memory("maxmemory", &Config::maxmemory, 0, 0,
-                 "Bytes of data past which maxmemory-policy makes room, or writes are refused; 0: no limit."),
+                 "Data size above which keys are evicted or writes fail, according to maxmemory-policy; 0: no limit."),
           Enum("maxmemory-policy", &Config::maxmemory_policy,
                {"noeviction", "allkeys-lru", "volatile-lru", "allkeys-lfu", "volatile-lfu", "allkeys-random",
                 "volatile-random", "volatile-ttl"},
                0,
-               "Which keys go first: the least recently (lru) or least often used (lfu), any, or those that expire "
-               "soonest; volatile: only keys that expire."),
+               "Which keys to evict first: the least recently used (lru), the least frequently used (lfu), random "
+               "ones, or those that expire soonest (ttl). The volatile policies evict only keys with a TTL."),
           Integer("maxmemory-samples", &Config::maxmemory_samples, 1, 64, 0,
-                  "Keys that are looked at to choose one that goes."),
+                  "Number of keys sampled for each eviction."),
           Integer("lfu-log-factor", &Config::lfu_log_factor, 0, kMaxInt, 0,
-                  "How slowly the count of a key's uses grows."),
+                  "Higher values make a key's LFU counter grow more slowly."),
           Integer("lfu-decay-time", &Config::lfu_decay_time, 0, kMaxInt, 0,
-                  "Minutes without a use in which its count falls by one; 0: it does not."),
-          Integer("hz", &Config::hz, 1, 500, 0, "Rounds of background work a second."),
+                  "Idle minutes after which a key's LFU counter drops by one; 0: never."),
+          Integer("hz", &Config::hz, 1, 500, 0, "How many times per second background tasks run."),
       });
 }
 
@@ -328,108 +335,111 @@ void AddCluster(std::vector<Directive>* rows) {
   rows->insert(
       rows->end(),
       {
-          Bool("cluster-enabled", &Config::cluster_enabled, kImmutable, "Be a node of a cluster."),
+          Bool("cluster-enabled", &Config::cluster_enabled, kImmutable,
+               "Run as a cluster node; no: run as a standalone server with one storage shard."),
           Bool("cluster-bootstrap", &Config::cluster_bootstrap, kImmutable,
-               "On an empty folder take all slots: a cluster of one node."),
+               "Assign all slots to this node if it starts with an empty directory."),
           Integer("cluster-primaries", &Config::cluster_primaries, 0, 500, 0,
-                  "Form a cluster with so many primaries, and cluster-replicas of each, as soon as that many new nodes "
-                  "have found each other by cluster-seeds; a node that comes later becomes a replica where one is "
-                  "missing. The same on all nodes; 0: only CLUSTER commands do that."),
+                  "Form a cluster with this many primaries as soon as enough new nodes have found each other through "
+                  "cluster-seeds. A node that joins later becomes a replica where one is missing. Use the same value "
+                  "on all nodes; 0: disabled."),
           Integer("cluster-replicas", &Config::cluster_replicas, 0, 10, 0,
-                  "Replicas of each primary, with cluster-primaries."),
+                  "Number of replicas per primary, with cluster-primaries."),
           Bool("cluster-auto-balance", &Config::cluster_auto_balance, 0,
                "Move an equal share of the slots to primaries that join. With cluster-primaries, new nodes start "
-               "replica groups until there are so many. With availability-zone, spread the primaries over the zones by "
-               "planned failovers. The same on all nodes."),
+               "shards until that number is reached. With availability-zone, planned failovers spread the primaries "
+               "over the zones. Use the same value on all nodes."),
           Bool("cluster-replace-lost-shards", &Config::cluster_replace_lost_shards, 0,
                "With cluster-primaries: when empty nodes have replaced every node of a shard, one of them takes over "
-               "its slots without the keys. The same on all nodes."),
+               "its slots without the keys. Use the same value on all nodes."),
           Integer("cluster-auto-balance-delay", &Config::cluster_auto_balance_delay, 0, kMaxInt, 0,
                   "Milliseconds that cluster-auto-balance waits after a primary has joined or an operator has moved "
                   "slots."),
-          Memory("cluster-balance-rate", &Config::cluster_balance_rate, 0, 0,
-                 "Bytes a second that this node sends for cluster-auto-balance and CLUSTER DRAIN; 0: no limit."),
+          Memory(
+              "cluster-balance-rate", &Config::cluster_balance_rate, 0, 0,
+              "Maximum bytes per second that this node sends for cluster-auto-balance and CLUSTER DRAIN; 0: no limit."),
           String("cluster-config-file", &Config::cluster_config_file, kImmutable,
-                 "File of the node's identity and view of the cluster, inside dir; written by the node."),
+                 "File in dir in which the node stores its identity and its view of the cluster."),
           Integer("cluster-node-timeout", &Config::cluster_node_timeout, 1, kMaxInt, 0,
-                  "Milliseconds of silence after which a node is suspected."),
-          Integer("cluster-port", &Config::cluster_port, 0, 65535, kImmutable, "Port of the bus; 0: port + 10000."),
+                  "Milliseconds without a response before a node is suspected of failure."),
+          Integer("cluster-port", &Config::cluster_port, 0, 65535, kImmutable,
+                  "TCP port of the cluster bus; 0: port + 10000."),
           String("cluster-announce-ip", &Config::cluster_announce_ip, 0,
-                 "Address that other nodes and clients are told."),
-          String("cluster-announce-hostname", &Config::cluster_announce_hostname, 0, "Host name that they are told."),
+                 "IP address announced to other nodes and to clients."),
+          String("cluster-announce-hostname", &Config::cluster_announce_hostname, 0,
+                 "Hostname announced to other nodes and to clients."),
           String("cluster-announce-human-nodename", &Config::cluster_announce_human_nodename, 0,
-                 "Name of the node for people, in the log and in CLUSTER EVENTS."),
-          String(
-              "availability-zone", &Config::availability_zone, 0,
-              "Where the node stands. Clients are told (HELLO, INFO, CLUSTER SHARDS and SLOTS), and nodes that share "
-              "slots and replicas among themselves spread them over the zones."),
+                 "Readable name of the node, shown in the log and in CLUSTER EVENTS."),
+          String("availability-zone", &Config::availability_zone, 0,
+                 "The node's zone, shown by HELLO, INFO, CLUSTER SHARDS and CLUSTER SLOTS. Automatic cluster formation "
+                 "puts a primary and its replicas in different zones where possible."),
           {.name = "cluster-seeds",
            .type = Type::kWords,
            .field = &Config::cluster_seeds,
-           .help = "Names or addresses, host[:bus-port], under which nodes of the cluster may be found: resolved again "
-                   "and again while no known address answers."},
+           .help = "Names or addresses of cluster nodes, as host[:bus-port]. They are resolved repeatedly while no "
+                   "known address responds."},
           Integer("cluster-announce-port", &Config::cluster_announce_port, 0, 65535, 0,
-                  "Client port that they are told; 0: port."),
+                  "Client port announced to other nodes and to clients; 0: port."),
           Integer("cluster-announce-bus-port", &Config::cluster_announce_bus_port, 0, 65535, 0,
-                  "Bus port that they are told; 0: the bus port."),
+                  "Bus port announced to other nodes; 0: the port that the bus listens on."),
           String("cluster-announce-client-ipv4", &Config::cluster_announce_client_ipv4, 0,
-                 "Address that IPv4 clients are told, if it differs from the one that nodes use."),
+                 "Address announced to IPv4 clients, if it differs from the one that nodes use."),
           String("cluster-announce-client-ipv6", &Config::cluster_announce_client_ipv6, 0,
-                 "The same for IPv6 clients."),
+                 "Address announced to IPv6 clients, if it differs from the one that nodes use."),
           Integer("cluster-announce-client-port", &Config::cluster_announce_client_port, 0, 65535, 0,
-                  "Port that clients are told; 0: the one that nodes use."),
+                  "Port announced to clients; 0: the one that nodes use."),
           Integer("cluster-announce-client-tls-port", &Config::cluster_announce_client_tls_port, 0, 65535, 0,
-                  "The same for TLS clients."),
+                  "Port announced to TLS clients; 0: the one that nodes use."),
           Enum("cluster-preferred-endpoint-type", &Config::cluster_preferred_endpoint_type,
-               {"ip", "hostname", "unknown-endpoint"}, 0, "What CLUSTER SLOTS and MOVED show of a node."),
+               {"ip", "hostname", "unknown-endpoint"}, 0, "How CLUSTER SLOTS and redirections identify a node."),
           Bool("cluster-require-full-coverage", &Config::cluster_require_full_coverage, 0,
-               "Serve nothing while any slot has no owner."),
+               "Refuse commands on keys while any slot is not served."),
           Bool("cluster-slot-stats-enabled", &Config::cluster_slot_stats_enabled, 0,
-               "Count what each slot costs, for CLUSTER SLOT-STATS."),
+               "Measure CPU time and traffic per slot for CLUSTER SLOT-STATS."),
           Bool("cluster-allow-reads-when-down", &Config::cluster_allow_reads_when_down, 0,
-               "Serve reads of own slots while the cluster is down."),
+               "Serve reads of this node's slots while the cluster is down."),
           Bool("latency-tracking", &Config::latency_tracking, 0,
-               "Count how long each command takes, for INFO latencystats and LATENCY HISTOGRAM."),
+               "Measure command durations for INFO latencystats and LATENCY HISTOGRAM."),
           Custom("latency-tracking-info-percentiles", 0, ParsePercentiles, FormatPercentiles,
                  "Which percentiles INFO latencystats shows."),
           Custom("notify-keyspace-events", 0, ParseEvents, FormatEvents,
-                 "Which changes of keys are published: K (by key) or E (by event), and classes of g$lshzxetd, or A for "
-                 "all; \"\": none."),
+                 "Keyspace notifications to publish: K (by key) or E (by event), with event classes from g$lshzxetdmn. "
+                 "A stands for g$lshzxetd; \"\": none."),
           Bool("cluster-allow-pubsubshard-when-down", &Config::cluster_allow_pubsubshard_when_down, 0,
                "Serve shard channels while the cluster is down."),
           {.name = "cluster-replica-no-failover",
            .alias = "cluster-slave-no-failover",
            .type = Type::kBool,
            .field = &Config::cluster_replica_no_failover,
-           .help = "Never become primary by itself."},
+           .help = "Never promote this replica automatically."},
           {.name = "cluster-replica-validity-factor",
            .alias = "cluster-slave-validity-factor",
            .type = Type::kInteger,
            .field = &Config::cluster_replica_validity_factor,
            .min = 0,
            .max = kMaxInt,
-           .help = "Node timeouts without news of its primary after which a replica does not take over; 0: it always "
-                   "does."},
+           .help = "A replica does not take over after this many node timeouts without contact with its primary; 0: no "
+                   "limit."},
           Integer("cluster-migration-barrier", &Config::cluster_migration_barrier, 0, kMaxInt, 0,
-                  "Replicas that a primary keeps before one of them moves to a primary that has none."),
+                  "Number of replicas that a primary must retain when one moves to a primary that has none."),
           Integer("cluster-slot-migration-log-max-len", &Config::cluster_slot_migration_log_max_len, 0, kMaxInt, 0,
-                  "Finished migrations that CLUSTER GETSLOTMIGRATIONS still lists."),
+                  "Maximum number of finished migrations in CLUSTER GETSLOTMIGRATIONS."),
           Integer("cluster-slot-migration-write-pause-timeout", &Config::cluster_slot_migration_write_pause_timeout, 0,
                   INT64_MAX, 0, "Milliseconds that the source of a migration may pause its slots before it gives up."),
           Bool("cluster-allow-replica-migration", &Config::cluster_allow_replica_migration, 0,
-               "Move to a primary that has lost its last replica."),
+               "Let this replica move to a primary that has lost its last replica."),
           Memory("cluster-link-sendbuf-limit", &Config::cluster_link_sendbuf_limit, 0, 0,
-                 "Bytes that may wait on one link of the bus; 0: 1gb."),
+                 "Maximum size of the send buffer of one bus link; 0: 1gb."),
           Custom("cluster-secret", Directive::kSensitive, ParseSecrets, FormatSecrets,
-                 "What a peer must know to speak on the bus, 16 to 1024 characters; of several, newest first, any is "
-                 "accepted and the first is used (to change it without a pause)."),
+                 "Shared secret that authenticates nodes, 16 to 1024 characters. To rotate it, list several, newest "
+                 "first: the node uses the first and accepts any."),
           Bool("tls-cluster", &Config::tls_cluster, 0,
-               "The bus speaks TLS; peers need a certificate of tls-ca-cert-file's authority."),
+               "Use TLS on the cluster bus. Peers need a certificate from a trusted CA."),
           String("cluster-secret-file", &Config::cluster_secret_file, 0,
-                 "File that holds cluster-secret, one a line, newest first; read again when it is set again."),
+                 "File with the values of cluster-secret, one per line, newest first. Setting the directive again "
+                 "reloads it."),
           Custom("bus-io-threads", 0, ParseIoThreads, FormatIoThreads,
-                 "Threads for the bus's socket work and TLS handshakes: 0 to 64; auto: they come when they pay and go "
-                 "when not."),
+                 "Number of threads for bus I/O and TLS handshakes, 0 to 64; auto: adjust to the load."),
       });
 }
 
@@ -438,29 +448,29 @@ void AddDiagnostics(std::vector<Directive>* rows) {
       rows->end(),
       {
           Bool("debug-active-expire", &Config::debug_active_expire, Directive::kHidden,
-               "Whether expired keys are looked for unasked (DEBUG SET-ACTIVE-EXPIRE)."),
+               "Search for expired keys in the background (DEBUG SET-ACTIVE-EXPIRE)."),
           Enum("loglevel", &Config::loglevel, {"debug", "verbose", "notice", "warning", "nothing"}, 0,
-               "How much is logged."),
+               "Least severe kind of message that is logged."),
           String("logfile", &Config::logfile, kImmutable,
-                 "File of the log, made again when it has been moved away; empty: standard error."),
-          Bool("syslog-enabled", &Config::syslog_enabled, kImmutable, "Log to the system's log as well."),
-          String("syslog-ident", &Config::syslog_ident, kImmutable, "Name under which the system's log has the node."),
+                 "Path of the log file, which is recreated after rotation; empty: standard error."),
+          Bool("syslog-enabled", &Config::syslog_enabled, kImmutable, "Also send log messages to syslog."),
+          String("syslog-ident", &Config::syslog_ident, kImmutable, "Program name in syslog messages."),
           Enum("syslog-facility", &Config::syslog_facility,
                {"user", "local0", "local1", "local2", "local3", "local4", "local5", "local6", "local7"}, kImmutable,
-               "Facility of the system's log."),
+               "Facility of syslog messages."),
           {.name = "slowlog-log-slower-than",
            .alias = "commandlog-execution-slower-than",
            .type = Type::kInteger,
            .field = &Config::slowlog_log_slower_than,
            .min = -1,
-           .help = "Microseconds past which a command is logged as slow; negative: none, 0: all."},
+           .help = "Duration in microseconds above which SLOWLOG records a command; negative: none, 0: all."},
           {.name = "slowlog-max-len",
            .alias = "commandlog-slow-execution-max-len",
            .type = Type::kInteger,
            .field = &Config::slowlog_max_len,
            .min = 0,
            .max = 1 << 20,
-           .help = "Entries the slow log holds."},
+           .help = "Maximum number of entries in SLOWLOG."},
           Integer("slowlog-entry-max-argc", &Config::slowlog_entry_max_argc, 2, kMaxInt, 0,
                   "Maximum number of arguments in an entry of SLOWLOG or COMMANDLOG."),
           Integer("slowlog-entry-max-string-len", &Config::slowlog_entry_max_string_len, 1, INT64_MAX, 0,
@@ -477,29 +487,28 @@ void AddDiagnostics(std::vector<Directive>* rows) {
            .type = Type::kInteger,
            .field = &Config::latency_monitor_threshold,
            .min = 0,
-           .help = "Milliseconds from which on the LATENCY monitor remembers what took so long; 0: it is off."},
+           .help = "Shortest delay, in milliseconds, that LATENCY records; 0: disabled."},
           Enum("enable-debug-command", &Config::enable_debug_command, {"no", "yes", "local"}, kImmutable,
-               "Who may call DEBUG: nobody, everybody, or clients on this machine."),
+               "Allow DEBUG; local: only for clients on this machine."),
           Enum("enable-protected-configs", &Config::enable_protected_configs, {"no", "yes", "local"}, kImmutable,
-               "Who may set dir and dbfilename at run time: nobody, everybody, or clients on this machine."),
+               "Allow CONFIG SET to change dir and dbfilename; local: only for clients on this machine."),
           Integer("shutdown-timeout", &Config::shutdown_timeout, 0, kMaxInt, 0, "Seconds that a clean stop may wait."),
       });
 }
 
 void AddProcess(std::vector<Directive>* rows) {
-  rows->insert(
-      rows->end(),
-      {
-          Bool(
-              "daemonize", &Config::daemonize, kImmutable,
-              "Run in the background: the command returns once the node serves, or says why it does not start. Without "
-              "effect where a service manager supervises the process."),
-          Enum("supervised", &Config::supervised, {"no", "upstart", "systemd", "auto"}, kImmutable,
-               "What service manager is told when the node serves (systemd: Type=notify); auto: by the environment."),
-          String("pidfile", &Config::pidfile, kImmutable,
-                 "File that holds the process id while it runs; empty: none, or /var/run/skein-node.pid with daemonize "
-                 "yes."),
-      });
+  rows->insert(rows->end(),
+               {
+                   Bool("daemonize", &Config::daemonize, kImmutable,
+                        "Run in the background. The command returns when the node is ready, or prints why it cannot "
+                        "start. Ignored under a service manager."),
+                   Enum("supervised", &Config::supervised, {"no", "upstart", "systemd", "auto"}, kImmutable,
+                        "Service manager to notify when the node is ready (systemd: Type=notify); auto: detect it from "
+                        "the environment."),
+                   String("pidfile", &Config::pidfile, kImmutable,
+                          "File that holds the process ID while the node runs; empty: none, or /var/run/skein-node.pid "
+                          "with daemonize yes."),
+               });
 }
 
 }  // namespace

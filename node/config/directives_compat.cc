@@ -1,6 +1,6 @@
 // The directives of Redis 6.2 to 8 and Valkey 7.2 to 9 that set nothing here: kept (accepted, without effect, and why)
 // or fixed (only the default can be had, and why). So an ordinary redis.conf starts a node, or is refused at the line
-// that asks for what is not there. Promises (security, durability, copies) are never kept, only fixed.
+// that asks for what is not there. A directive about security or durability is kept only if Skein is always strict.
 #include <locale.h>
 
 #include <bit>
@@ -63,7 +63,7 @@ struct Group {
 std::vector<Group> ValueGroups() {
   return {
       {Role::kKept,
-       "lists have one limit, list-max-listpack-size, and are not compressed",
+       "lists are limited only by list-max-listpack-size, and are not compressed",
        {{"list-max-ziplist-entries", "", "512", Type::kInteger},  // of Redis 3, and still in many files
         {"list-max-ziplist-value", "", "64", Type::kMemory},
         {"list-compress-depth", "", "0", Type::kInteger, 0, kMax32}}},
@@ -73,9 +73,9 @@ std::vector<Group> ValueGroups() {
         {"array-sparse-kmax", "", "10", Type::kInteger, 0, 256},
         {"array-sparse-kmin", "", "5", Type::kInteger, 0, 256},
         {"vset-force-single-threaded-execution", "", "no", Type::kBool}}},
-      {Role::kKept, "there are no histograms of key sizes", {{"key-memory-histograms", "", "no", Type::kBool}}},
+      {Role::kKept, "key size histograms are not supported", {{"key-memory-histograms", "", "no", Type::kBool}}},
       {Role::kKept,
-       "tables grow and shrink by themselves, and the allocator is left as it is",
+       "tables grow and shrink automatically, and the allocator's settings are fixed",
        {{"activerehashing", "", "yes", Type::kBool}, {"jemalloc-bg-thread", "", "yes", Type::kBool}}},
       {Role::kKept,
        "a value of any size is defragmented in steps",
@@ -91,34 +91,36 @@ std::vector<Group> ValueGroups() {
        {{"maxmemory-eviction-tenacity", "", "10", Type::kInteger, 0, 100},
         {"lazyfree-lazy-eviction", "", "no", Type::kBool}}},
       {Role::kKept,
-       "the clocks of background work do not follow the number of clients",
+       "the frequency of background tasks does not depend on the number of clients",
        {{"dynamic-hz", "", "yes", Type::kBool}}},
   };
 }
 
 std::vector<Group> FileGroups() {
   return {
+      {Role::kKept, "temporary replication files are always deleted", {{"rdb-del-sync-files", "", "no", Type::kBool}}},
       {Role::kKept,
-       "files are neither saved nor loaded by other ways than this",
-       {{"rdb-del-sync-files", "", "no", Type::kBool},
-        {"sanitize-dump-payload", "", "no", Type::kEnum, 0, 0, 0, {"no", "yes", "clients"}},
-        {"rdb-key-save-delay", "", "0", Type::kInteger, kMin32, kMax32},
+       "every RESTORE payload and RDB file is fully validated",
+       {{"sanitize-dump-payload", "", "no", Type::kEnum, 0, 0, 0, {"no", "yes", "clients"}}}},
+      {Role::kKept,
+       "saving and loading have no artificial delays",
+       {{"rdb-key-save-delay", "", "0", Type::kInteger, kMin32, kMax32},
         {"key-load-delay", "", "0", Type::kInteger, kMin32, kMax32}}},
       {Role::kKept,
-       "the log is synced by its policy also while a base is written, a base is always an RDB, and a file that the "
-       "manifest does not list any more is always removed",
+       "appendfsync also applies during a rewrite, base files are always in RDB format, and superseded AOF files are "
+       "always removed",
        {{"no-appendfsync-on-rewrite", "", "no", Type::kBool},
         {"aof-use-rdb-preamble", "", "yes", Type::kBool},
         {"aof-disable-auto-gc", "", "no", Type::kBool}}},
-      {Role::kKept, "every record of the log carries its time", {{"aof-timestamp-enabled", "", "no", Type::kBool}}},
+      {Role::kKept, "every AOF record has a timestamp", {{"aof-timestamp-enabled", "", "no", Type::kBool}}},
       {Role::kKept,
-       "a torn tail is truncated as aof-load-truncated says, and other damage needs 'ops/aof repair'",
+       "aof-load-truncated handles an incomplete last record, and other damage requires 'skein-aof repair'",
        {{"aof-load-corrupt-tail-max-size", "", "0", Type::kInteger}}},
       {Role::kKept,
-       "an RDB file of a version that is not known is not read",
+       "RDB files of unknown versions are always rejected",
        {{"rdb-version-check", "", "strict", Type::kEnum, 0, 0, 0, {"strict", "relaxed"}}}},
       {Role::kFixed,
-       "tables draw a new seed at each start",
+       "the hash seed is chosen randomly at each start",
        {{"hash-seed", "", "", Type::kString, 0, 0, Directive::kImmutable}}},
   };
 }
@@ -126,7 +128,7 @@ std::vector<Group> FileGroups() {
 std::vector<Group> ReplicationGroups() {
   return {
       {Role::kKept,
-       "a full synchronization streams the snapshot while it is made, from memory to memory, to each replica by itself",
+       "a full synchronization always streams a separate snapshot to each replica, without delay",
        {{"repl-diskless-load",
          "",
          "disabled",
@@ -142,19 +144,19 @@ std::vector<Group> ReplicationGroups() {
         {"repl-rdb-channel", "", "no", Type::kBool},
         {"replica-full-sync-buffer-limit", "", "0", Type::kMemory}}},
       {Role::kKept,
-       "records are sent at once, one batch of commands at a time",
+       "replication data is always sent after each batch of commands",
        {{"repl-disable-tcp-nodelay", "", "no", Type::kBool}}},
       {Role::kKept,
-       "a replica that cannot write its log stops taking records until it can, and serves reads meanwhile",
+       "a replica that cannot write its AOF pauses replication until it can, and keeps serving reads",
        {{"replica-ignore-disk-write-errors", "", "no", Type::kBool}}},
       {Role::kKept,
        "a replica never evicts",
        {{"replica-ignore-maxmemory", "slave-ignore-maxmemory", "yes", Type::kBool}}},
       {Role::kKept,
-       "what a full synchronization replaces is always freed in the background",
+       "data replaced by a full synchronization is always freed in the background",
        {{"replica-lazy-flush", "slave-lazy-flush", "no", Type::kBool}}},
       {Role::kKept,
-       "a replica takes no writes of its own",
+       "replicas are read-only, and never continue past a write that they fail to apply",
        {{"close-on-replica-write", "", "yes", Type::kBool},
         {"propagation-error-behavior", "", "ignore", Type::kEnum, 0, 0, 0, {"ignore", "panic", "panic-on-replicas"}}}},
   };
@@ -167,7 +169,7 @@ std::vector<Group> SecurityGroups() {
       {Role::kKept,
        "modules are not supported",
        {{"enable-module-command", "", "no", Type::kEnum, 0, 0, Directive::kImmutable, {"no", "yes", "local"}}}},
-      {Role::kFixed, "the Gopher protocol is not spoken", {{"gopher-enabled", "", "no", Type::kBool}}},
+      {Role::kFixed, "the Gopher protocol is not supported", {{"gopher-enabled", "", "no", Type::kBool}}},
       {Role::kFixed,
        "RDMA is not available",
        {{"rdma-port", "", "0", Type::kInteger, 0, 65535}, {"rdma-bind", "", "", Type::kWords}}},
@@ -199,7 +201,7 @@ std::vector<Group> ProcessGroups() {
          {},
          CheckTitleTemplate}}},
       {Role::kKept,
-       "client-loops says how many threads serve clients",
+       "client-loops sets the number of threads that serve clients",
        {{"io-threads", "", "1", Type::kInteger, 1, 256},
         {"io-threads-do-reads", "", "no", Type::kBool, 0, 0, kImmutable},
         {"io-threads-always-active", "", "no", Type::kBool},
@@ -208,27 +210,27 @@ std::vector<Group> ProcessGroups() {
         {"min-string-size-avoid-copy-reply", "", "16384", Type::kInteger, 0, kMax32},
         {"min-string-size-avoid-copy-reply-threaded", "", "65536", Type::kInteger, 0, kMax32}}},
       {Role::kKept,
-       "a turn of a loop is bounded by time, whatever it serves",
+       "each event loop iteration is limited by time",
        {{"prefetch-batch-max-size", "", "16", Type::kInteger, 0, 128},
         {"lookahead", "", "16", Type::kInteger, 1, kMax32},
         {"max-new-connections-per-cycle", "", "10", Type::kInteger, 1, 1000},
         {"max-new-tls-connections-per-cycle", "", "1", Type::kInteger, 1, 1000},
         {"loading-process-events-interval-bytes", "", "2097152", Type::kInteger, 1024, kMax32}}},
       {Role::kKept,
-       "threads are not bound to processors: use taskset or a cpuset",
+       "threads are not pinned to CPUs; use taskset or a cpuset",
        {{"server-cpulist", "server_cpulist", "", Type::kString, 0, 0, kImmutable},
         {"bio-cpulist", "bio_cpulist", "", Type::kString, 0, 0, kImmutable},
         {"aof-rewrite-cpulist", "aof_rewrite_cpulist", "", Type::kString, 0, 0, kImmutable},
         {"bgsave-cpulist", "bgsave_cpulist", "", Type::kString, 0, 0, kImmutable}}},
       {Role::kKept,
-       "a crash is left to the operating system's core dump",
+       "a crash always ends the process with its signal, without a memory test",
        {{"crash-memcheck-enabled", "", "yes", Type::kBool}, {"use-exit-on-panic", "", "no", Type::kBool}}},
-      {Role::kKept, "no warning refuses to start", {{"ignore-warnings", "", "", Type::kString}}},
+      {Role::kKept, "warnings never prevent startup", {{"ignore-warnings", "", "", Type::kString}}},
       {Role::kKept,
        "the routing table chooses the source address, except that the cluster bus uses the bind address if there is "
        "only one",
        {{"bind-source-addr", "", "", Type::kString}}},
-      {Role::kFixed, "sockets are not marked", {{"socket-mark-id", "", "0", Type::kInteger, 0, UINT32_MAX}}},
+      {Role::kFixed, "socket marks are not supported", {{"socket-mark-id", "", "0", Type::kInteger, 0, UINT32_MAX}}},
       {Role::kKept,
        "SORT and scripts compare strings byte by byte",
        {{"locale-collate", "", "", Type::kString, 0, 0, 0, {}, CheckLocale}}},
@@ -238,37 +240,35 @@ std::vector<Group> ProcessGroups() {
 std::vector<Group> FeatureGroups() {
   return {
       {Role::kKept,
-       "what is logged of a script is always its effects",
+       "scripts are always replicated by their effects",
        {{"lua-replicate-commands", "", "yes", Type::kBool}}},
       {Role::kKept,
-       "scripts never have getfenv, setfenv and newproxy",
+       "getfenv, setfenv and newproxy are never available to scripts",
        {{"lua-enable-insecure-api", "lua-enable-deprecated-api", "no", Type::kBool}}},
       {Role::kKept,
-       "clients are told of a Redis in any case",
+       "the node always identifies itself to clients as Redis",
        {{"extended-redis-compatibility", "", "no", Type::kBool}}},
-      {Role::kFixed,
-       "keys expire and are written as ever while data is imported",
-       {{"import-mode", "", "no", Type::kBool}}},
+      {Role::kFixed, "import mode is not supported; use skein-admin import", {{"import-mode", "", "no", Type::kBool}}},
   };
 }
 
 std::vector<Group> ClusterGroups() {
   return {
       {Role::kKept,
-       "a migration freezes its slots once a round of catching up takes a few milliseconds",
+       "a migration pauses its slots once the target is within a few milliseconds of the source",
        {{"slot-migration-max-failover-repl-bytes", "", "0", Type::kString, 0, 0, 0, {}, CheckSizeOrUnlimited},
         {"cluster-slot-migration-handoff-max-lag-bytes", "", "1048576", Type::kMemory}}},
       {Role::kKept,
-       "these clocks of the cluster are fixed, or follow cluster-node-timeout",
+       "these cluster settings are fixed or derived from cluster-node-timeout",
        {{"cluster-ping-interval", "", "0", Type::kInteger},
         {"cluster-message-gossip-perc", "", "10", Type::kInteger, 1, 100},
         {"cluster-manual-failover-timeout", "", "5000", Type::kInteger, 1, kMax32},
         {"cluster-blacklist-ttl", "", "60", Type::kInteger}}},
       {Role::kKept,
-       "what a node promises to others is always on disk first",
+       "cluster state is always synced to disk before other nodes rely on it",
        {{"cluster-config-save-behavior", "", "sync", Type::kEnum, 0, 0, 0, {"sync", "best-effort"}}}},
       {Role::kKept,
-       "commands are not counted by whether a cluster would take them",
+       "commands are not sampled for cluster compatibility",
        {{"cluster-compatibility-sample-ratio", "", "0", Type::kInteger, 0, 100}}},
   };
 }

@@ -21,37 +21,36 @@ namespace internal {
 
 std::vector<Directive> TlsDirectives() {
   constexpr uint32_t kSecret = Directive::kSensitive;
-  Directive auth =
-      Row("tls-auth-clients", Type::kEnum, &Config::tls_auth_clients,
-          "Whether clients must show a certificate of the authority: no, yes, or optional (checked if shown).");
+  Directive auth = Row("tls-auth-clients", Type::kEnum, &Config::tls_auth_clients,
+                       "Require a client certificate from a trusted CA; optional: verify one only if it is presented.");
   auth.choices = {"no", "yes", "optional"};
   return {
-      Number("tls-port", &Config::tls_port, 0, 65535, "TCP port for clients that speak TLS; 0: none."),
+      Number("tls-port", &Config::tls_port, 0, 65535, "TCP port for TLS clients; 0: none."),
       auth,
       Row("tls-cert-file", Type::kString, &Config::tls_cert_file,
-          "Certificate of this node, PEM; its chain may follow."),
-      Row("tls-key-file", Type::kString, &Config::tls_key_file, "Private key of tls-cert-file, PEM."),
+          "PEM file with this node's certificate, optionally followed by its chain."),
+      Row("tls-key-file", Type::kString, &Config::tls_key_file, "PEM file with the private key of tls-cert-file."),
       Row("tls-key-file-pass", Type::kString, &Config::tls_key_file_pass, "Passphrase of tls-key-file.", kSecret),
       Row("tls-client-cert-file", Type::kString, &Config::tls_client_cert_file,
-          "Certificate for connections that this node dials; empty: tls-cert-file."),
+          "Certificate for outgoing connections; empty: tls-cert-file."),
       Row("tls-client-key-file", Type::kString, &Config::tls_client_key_file, "Private key of tls-client-cert-file."),
       Row("tls-client-key-file-pass", Type::kString, &Config::tls_client_key_file_pass,
           "Passphrase of tls-client-key-file.", kSecret),
-      Row("tls-ca-cert-file", Type::kString, &Config::tls_ca_cert_file,
-          "Certificates of the authorities that others' certificates are checked against, PEM."),
+      Row("tls-ca-cert-file", Type::kString, &Config::tls_ca_cert_file, "PEM file with the trusted CA certificates."),
       Row("tls-ca-cert-dir", Type::kString, &Config::tls_ca_cert_dir,
-          "Folder of such certificates, named by hash (openssl rehash)."),
+          "Directory of trusted CA certificates, named by hash (openssl rehash)."),
       Row("tls-dh-params-file", Type::kString, &Config::tls_dh_params_file,
           "Diffie-Hellman parameters, PEM; empty: chosen to suit the key."),
       Row("tls-protocols", Type::kString, &Config::tls_protocols,
-          "Versions that are spoken, of TLSv1 TLSv1.1 TLSv1.2 TLSv1.3; empty: the last two."),
-      Row("tls-ciphers", Type::kString, &Config::tls_ciphers, "Ciphers up to TLS 1.2, as openssl-ciphers(1) has them."),
+          "Allowed versions, from TLSv1, TLSv1.1, TLSv1.2 and TLSv1.3; empty: the last two."),
+      Row("tls-ciphers", Type::kString, &Config::tls_ciphers,
+          "Cipher list for TLS 1.2 and earlier, in the syntax of openssl-ciphers(1)."),
       Row("tls-ciphersuites", Type::kString, &Config::tls_ciphersuites, "Cipher suites of TLS 1.3."),
       Row("tls-prefer-server-ciphers", Type::kBool, &Config::tls_prefer_server_ciphers,
           "Choose ciphers by the server's order, not the client's."),
-      Row("tls-session-caching", Type::kBool, &Config::tls_session_caching, "Let clients resume sessions."),
+      Row("tls-session-caching", Type::kBool, &Config::tls_session_caching, "Let clients resume TLS sessions."),
       Number("tls-session-cache-size", &Config::tls_session_cache_size, 0, kMaxTlsNumber,
-             "TLS 1.2 sessions remembered; 0: any number."),
+             "Maximum number of cached TLS 1.2 sessions; 0: no limit."),
       Number("tls-session-cache-timeout", &Config::tls_session_cache_timeout, 0, kMaxTlsNumber,
              "Seconds for which a session can be resumed."),
       Number("tls-auto-reload-interval", &Config::tls_auto_reload_interval, 0, kMaxTlsNumber,
@@ -59,7 +58,7 @@ std::vector<Directive> TlsDirectives() {
       Number("tls-handshake-timeout", &Config::tls_handshake_timeout, 1, 3600,
              "Seconds that a client may take for its TLS handshake."),
       Number("cluster-announce-tls-port", &Config::cluster_announce_tls_port, 0, 65535,
-             "TLS client port that others are told; 0: tls-port."),
+             "TLS port announced to other nodes and to clients; 0: tls-port."),
   };
 }
 

@@ -1,4 +1,10 @@
-// --help and --version, generated from the table.
+// --help and --version, generated from the table. ops/lib/directive_reference.py and package_manual.py parse the help.
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
 #include "node/config/directives.h"
 #include "node/config/load.h"
 #include "node/config/text.h"
@@ -7,18 +13,36 @@
 namespace skein::node {
 namespace {
 
-void AddNames(Directive::Role role, std::string* text) {
-  size_t column = 0;
+// Empty if the description says it, or if there is no limit worth showing.
+std::string AcceptedValues(const Directive& d) {
+  using Type = Directive::Type;
+  if (d.type == Type::kEnum) return Join({d.choices.begin(), d.choices.end()}, ", ");
+  if (d.type != Type::kInteger && d.type != Type::kMemory) return "";
+  const auto shown = [&d](int64_t bound) {
+    return d.type == Type::kMemory ? FormatMemory(static_cast<uint64_t>(bound)) : Cat(bound);
+  };
+  if (d.max < INT32_MAX) return Cat(shown(d.min), " to ", shown(d.max));
+  return d.min > 0 ? Cat("at least ", shown(d.min)) : "";
+}
+
+void AddDescription(const Directive& d, const Config& defaults, std::string* text) {
+  const std::vector<std::string> lines = DirectiveLines(d, defaults);
+  if (lines.empty()) Append(text, "  --", d.name, "\n");
+  for (const std::string& line : lines) Append(text, "  --", line, "\n");
+  Append(text, "        ", d.help);
+  if (const std::string values = AcceptedValues(d); !values.empty()) Append(text, " Values: ", values, ".");
+  if (!d.alias.empty()) Append(text, " Alias: ", d.alias, ".");
+  *text += d.Is(Directive::kImmutable) ? " Startup only.\n" : "\n";
+}
+
+void AddByReason(Directive::Role role, std::string* text) {
+  std::map<std::string_view, std::string> names;
   for (const Directive& d : Directives()) {
     if (d.role != role) continue;
-    if (column == 0 || column + d.name.size() > 100) {
-      *text += column == 0 ? "    " : "\n    ";
-      column = 4;
-    }
-    Append(text, d.name, " ");
-    column += d.name.size() + 1;
+    const std::string value = role == Directive::Role::kFixed && !d.standard.empty() ? Cat(" ", d.standard) : "";
+    Append(&names[d.why], "  --", d.name, value, "\n");
   }
-  *text += "\n";
+  for (const auto& [why, lines] : names) Append(text, lines, "        ", why, "\n");
 }
 
 }  // namespace
@@ -27,20 +51,18 @@ std::string HelpText() {
   std::string text =
       "Usage: skein-node [file.conf] [-] [--name value ...] [--name=value] [--check-config]\n"
       "       skein-node --help | --version\n\n"
-      "'-' reads directives from standard input. The command line wins over standard input, that over the file.\n"
-      "--check-config says what starting would refuse, and changes nothing.\n\n"
-      "Directives, with their defaults:\n";
+      "'-' reads directives from standard input. They override the file, and the command line overrides both.\n"
+      "--check-config reports the errors that would prevent startup, and changes nothing.\n\n"
+      "Directives and their defaults:\n";
   const Config defaults;
   for (const Directive& d : Directives()) {
     if (d.role != Directive::Role::kBound || (d.Is(Directive::kHidden) && !d.Is(Directive::kMultiLine))) continue;
-    if (d.Is(Directive::kHidden)) Append(&text, "  --", d.name, "\n");
-    for (const std::string& line : DirectiveLines(d, defaults)) Append(&text, "  --", line, "\n");
-    Append(&text, "        ", d.help, d.Is(Directive::kImmutable) ? " Set at start only.\n" : "\n");
+    AddDescription(d, defaults, &text);
   }
-  text += "\nAccepted for compatibility, without effect (a line in the log says why):\n";
-  AddNames(Directive::Role::kKept, &text);
-  text += "\nKnown, and refused with the reason unless it is Redis' default:\n";
-  AddNames(Directive::Role::kFixed, &text);
+  text += "\nAccepted without effect:\n";
+  AddByReason(Directive::Role::kKept, &text);
+  text += "\nRejected unless left at the default:\n";
+  AddByReason(Directive::Role::kFixed, &text);
   return text;
 }
 

@@ -129,8 +129,8 @@ TEST(Load, EveryBadLineNamesFileAndLine) {
       {"replicaof 10.0.0.1", "f.conf:3: 'replicaof 10.0.0.1': wrong number of arguments"},
       {"replicaof 10.0.0.1 70000", "f.conf:3: 'replicaof 10.0.0.1 70000': Invalid master port"},
       {"replica-read-only no",
-       "f.conf:3: 'replica-read-only no': a replica's log is its primary's, byte for byte: it takes no writes of its "
-       "own"},
+       "f.conf:3: 'replica-read-only no': writable replicas are not supported, because a replica's log is an exact "
+       "copy of its primary's"},
       {"rename-command FLUSHALL", "f.conf:3: 'rename-command': wrong number of arguments"},
       {"maxmemory-policy lru",
        "f.conf:3: 'maxmemory-policy lru': argument(s) must be one of the following: noeviction, allkeys-lru, "
@@ -153,7 +153,7 @@ TEST(Load, KnownToRedisIsKnownHere) {
   ASSERT_TRUE(FinishLoading(&config).ok());
   bool said = false;
   for (const std::string& note : config.notes) {
-    said = said || note == "no effect: io-threads (client-loops says how many threads serve clients)";
+    said = said || note == "no effect: io-threads (client-loops sets the number of threads that serve clients)";
   }
   EXPECT_TRUE(said) << "what has no effect is said in the log";
 }
@@ -188,7 +188,7 @@ TEST(Load, IncludesMayNotCircleOrBeAbsent) {
   EXPECT_EQ(TextRefusal("include /nonexistent/x.conf"),
             "f.conf:1: can't open configuration file '/nonexistent/x.conf': No such file or directory");
   EXPECT_EQ(TextRefusal("include /nonexistent/*.conf"), "");  // a pattern that matches nothing
-  EXPECT_NE(Refusal({Folder()}).find("is a folder"), std::string::npos);
+  EXPECT_NE(Refusal({Folder()}).find("is a directory"), std::string::npos);
 }
 
 TEST(Load, Combinations) {

@@ -12,8 +12,9 @@ namespace skein::node {
 
 void DropOldNames(Config* config, std::vector<std::string>* warnings) {
   if (std::string& ip = config->cluster_announce_ip; bus::MeansAnyAddress(ip)) {
-    warnings->push_back(Cat("'cluster-announce-ip ", ip,
-                            "' is dropped: nobody can connect to it. Other nodes find the address out by themselves"));
+    warnings->push_back(
+        Cat("'cluster-announce-ip ", ip,
+            "' is ignored because it is not a reachable address. Other nodes detect the address automatically"));
     ip.clear();
   }
   const auto is_seed = [](const std::string& word) { return bus::ParseSeeds({word}, 1).ok(); };
@@ -28,8 +29,8 @@ void DropOldNames(Config* config, std::vector<std::string>* warnings) {
   }
   const auto drop = [warnings](std::string_view directive, std::string* value, const std::string& fault) {
     if (fault.empty()) return;
-    warnings->push_back(Cat("'", directive, " ", absl::Utf8SafeCEscape(*value), "' is dropped, since it ", fault,
-                            ". An older version took it, but no other node could read it"));
+    warnings->push_back(Cat("'", directive, " ", absl::Utf8SafeCEscape(*value), "' is ignored because it ", fault,
+                            ". An older version accepted it, but other nodes could not read it"));
     value->clear();
   };
   drop("cluster-announce-hostname", &config->cluster_announce_hostname,
@@ -38,7 +39,7 @@ void DropOldNames(Config* config, std::vector<std::string>* warnings) {
        bus::NodeNameFault(config->cluster_announce_human_nodename));
   std::erase_if(seeds, [&](const std::string& word) {
     if (is_seed(word)) return false;
-    warnings->push_back(Cat("'cluster-seeds ", word, "' is dropped: no address could ever be found there"));
+    warnings->push_back(Cat("'cluster-seeds ", word, "' is ignored because it is not a valid address or hostname"));
     return true;
   });
 }

@@ -102,9 +102,10 @@ absl::Status ConfigRewrite(const Config& config) {
     return absl::FailedPreconditionError("ERR The server is running without a config file");
   }
   if (DirMoved(config) && (config.cluster_enabled || config.appendonly)) {
-    return absl::FailedPreconditionError(Cat("ERR Rewriting config file: 'dir' was set while the node runs, and its ",
-                                             config.appendonly ? "log is" : "nodes.conf is", " still in ", config.home,
-                                             ": a start with the new one would not find it. Set dir back first"));
+    return absl::FailedPreconditionError(
+        Cat("ERR Rewriting config file: 'dir' was changed at run time, but the node's ",
+            config.appendonly ? "AOF is" : "nodes.conf is", " still in ", config.home,
+            ", where the next start would not find it. Restore the previous dir first"));
   }
   std::ifstream in(config.config_file, std::ios::binary);
   if (!in) return Failed(config.config_file, errno);

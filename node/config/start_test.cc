@@ -98,7 +98,7 @@ TEST_F(StartTest, AnAddressThatNobodyCanConnectToIsDroppedWithAWarning) {
   ASSERT_TRUE(FinishLoading(&config_, &warnings).ok());
   EXPECT_EQ(config_.cluster_announce_ip, "");
   ASSERT_EQ(warnings.size(), 1u);
-  EXPECT_NE(warnings[0].find("'cluster-announce-ip 0.0.0.0' is dropped"), std::string::npos);
+  EXPECT_NE(warnings[0].find("'cluster-announce-ip 0.0.0.0' is ignored"), std::string::npos);
 }
 
 TEST_F(StartTest, NamesThatTheFirstReleaseTookAreDroppedWithAWarning) {
@@ -125,9 +125,9 @@ TEST_F(StartTest, NamesThatTheFirstReleaseTookAreDroppedWithAWarning) {
     ASSERT_EQ(warnings.size(), 3u);
     EXPECT_EQ(
         warnings[0],
-        "'cluster-announce-hostname n2.example:7000' is dropped, since it has ':': a host name consists of "
-        "letters, digits, '.', '-' and '_', and ports have directives of their own. An older version took it, but "
-        "no other node could read it");
+        "'cluster-announce-hostname n2.example:7000' is ignored because it has ':': a host name consists of "
+        "letters, digits, '.', '-' and '_', and ports have directives of their own. An older version accepted it, but "
+        "other nodes could not read it");
     EXPECT_EQ(config.cluster_announce_hostname + config.cluster_announce_human_nodename, "");
     EXPECT_EQ(config.cluster_seeds, std::vector<std::string>{"good.example"});
     ASSERT_TRUE(CheckAll(config).ok()) << CheckAll(config);
@@ -196,7 +196,8 @@ TEST_F(StartTest, L14_CheckRefusesCertificatesThatStartingRefuses) {
 
 TEST_F(StartTest, PortsMustDifferAndOneMustBeThere) {
   config_.tls_port = config_.port;
-  EXPECT_NE(CheckAll(config_).message().find("'tls-port 6379' is the port of the clients"), absl::string_view::npos);
+  EXPECT_NE(CheckAll(config_).message().find("'tls-port 6379' is also the non-TLS client port"),
+            absl::string_view::npos);
   config_.tls_port = 0;
   config_.port = 0;
   EXPECT_NE(CheckAll(config_).message().find("'port 0' without tls-port"), absl::string_view::npos);

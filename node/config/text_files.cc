@@ -61,7 +61,7 @@ absl::StatusOr<std::string> ReadText(std::istream& in, const std::string& name) 
 absl::StatusOr<std::string> ReadTextFile(const std::string& path, std::string_view what) {
   struct stat info {};
   if (stat(path.c_str(), &info) == 0 && S_ISDIR(info.st_mode))
-    return absl::NotFoundError(Cat(what, " '", path, "' is a folder"));
+    return absl::NotFoundError(Cat(what, " '", path, "' is a directory"));
   std::ifstream in(path, std::ios::binary);
   if (!in) return absl::NotFoundError(Cat("can't open ", what, " '", path, "': ", strerror(errno)));
   return ReadText(in, path);

@@ -60,7 +60,7 @@ def filled(text: str) -> str:
 
 
 def node_page(text: str, build: package_files.Build) -> str:
-    """skein-node --help: usage, directives as `  --NAME DEFAULT` with their meaning indented below, lists of names."""
+    """skein-node --help: usage, directives as `  --NAME DEFAULT` with their meaning indented below."""
     usage, _, rest = text.partition("\n\n")
     page = head("skein-node", "clustered in-memory data store that speaks Redis' protocol", build)
     page += ".SH SYNOPSIS\n" + verbatim([line.removeprefix("Usage:").strip() for line in usage.splitlines()])

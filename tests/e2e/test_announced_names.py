@@ -120,7 +120,7 @@ def test_a_node_with_a_name_of_the_first_release_stays_itself(make_node, name):
         assert node.node_id() == identity
         assert node.cluster_info()["cluster_slots_assigned"] == "16384"
         assert node.call("CONFIG", "GET", "cluster-announce-hostname")[1] == b""
-        assert "is dropped" in node.log_text()
+        assert "is ignored because" in node.log_text()
         node.terminate()
     # And others can read what it says.
     node.start()

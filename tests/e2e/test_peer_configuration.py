@@ -4,6 +4,7 @@ import re
 
 import pytest
 
+import directive_reference
 import harness
 import launcher
 import peers
@@ -96,8 +97,7 @@ def test_a_rewritten_file_starts_as_it_is(tmp_path, binary, cluster):
 
 
 def without_effect():
-    listed = harness.run([harness.BINARY, "--help"]).stdout.split("without effect (a line in the log says why):")[1]
-    return listed.split("\n\n")[0].split()
+    return [name for entry in directive_reference.read_help(harness.BINARY).without_effect for name in entry.lines]
 
 
 def startup_error(server, name, value):
