@@ -10,13 +10,13 @@
 
 namespace skein::node {
 
-// "<NAME> <subcommand> … Subcommands are:", the lines, and HELP itself; as status replies, as Redis gives them.
+// A usage line, `lines`, and HELP itself; as status replies, as Redis gives them.
 inline void ReplyHelp(Call& call, std::string_view name, std::span<const std::string_view> lines) {
   call.reply->Array(lines.size() + 3);
-  call.reply->Status(std::string(name) + " <subcommand> [<arg> [value] [opt] ...]. Subcommands are:");
+  call.reply->Status(std::string(name) + " <subcommand> [<argument> ...], where <subcommand> is one of:");
   for (std::string_view line : lines) call.reply->Status(line);
   call.reply->Status("HELP");
-  call.reply->Status("    Prints this help.");
+  call.reply->Status("    Show this list.");
 }
 
 }  // namespace skein::node

@@ -6,14 +6,31 @@
 #include <map>
 #include <set>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
+#include "absl/strings/str_split.h"
 #include "gtest/gtest.h"
 #include "node/commands/harness.h"
 
 namespace skein::node {
 namespace {
+
+// Replaces the descriptions in a reply of COMMAND with "(text)", as the recorder does: Skein has its own.
+std::string WithoutProse(std::string_view reply) {
+  const std::set<std::string_view> fields = {"summary", "complexity", "replaced_by", "notes"};
+  const std::vector<std::string> lines = absl::StrSplit(std::string(reply), "\r\n");
+  std::string out;
+  for (size_t i = 0; i + 1 < lines.size(); ++i) {
+    out.append(lines[i]).append("\r\n");
+    const bool history_version = i >= 2 && lines[i - 2] == "*2" && std::ranges::count(lines[i], '.') == 2;
+    if (!history_version && !fields.contains(lines[i])) continue;
+    out += "(text)\r\n";
+    i += 2;
+  }
+  return out;
+}
 
 class Script : public testing::TestWithParam<std::string> {};
 
@@ -31,7 +48,9 @@ TEST_P(Script, RepliesAsRedisDoes) {
     if (line.starts_with("> ")) {
       std::string expected;
       ASSERT_TRUE(std::getline(in, expected)) << "a command without a reply";
-      EXPECT_EQ(Escape(harness.Run(line.substr(2))), expected) << GetParam() << ".txt:" << number << ": " << line;
+      std::string reply = harness.Run(line.substr(2));
+      if (line.starts_with("> COMMAND ")) reply = WithoutProse(reply);
+      EXPECT_EQ(Escape(reply), expected) << GetParam() << ".txt:" << number << ": " << line;
       ++number;
       ++compared;
     }

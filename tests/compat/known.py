@@ -35,7 +35,7 @@ ALL = [
     Known("CONFIG GET returns names in lower case", "CONFIG GET MAXMEMORY$"),
     Known("COMMAND DOCS shows the empty string in quotes", 'migrate: option ("")?$'),
     Known("the channel of SPUBLISH is routed as a key", "COMMAND GETKEYS spublish", "-ERR", "-ERR"),
-    Known("other wording", "OBJECT HELP$|REPLICAOF localhost x$|Z?SCAN .*NOVALUES$"),
+    Known("other wording", "REPLICAOF localhost x$|Z?SCAN .*NOVALUES$"),
 ]
 
 

@@ -68,6 +68,12 @@ def escape(raw):
     return out
 
 
+def without_prose(escaped: str) -> str:
+    """Replaces the descriptions in a reply of COMMAND with "(text)": those of Redis are not ours to keep."""
+    before = r'\\n(?:summary|complexity|replaced_by|notes|\*2\\r\\n\$\d+\\r\\n\d+\.\d+\.\d+)\\r\\n'
+    return re.sub(r'(%s)\$\d+\\r\\n.*?(?=\\r\\n)' % before, r'\1(text)', escaped)
+
+
 def record(path):
     lines = open(path, encoding='ascii').read().split('\n')
     out, skip = [], False
@@ -85,7 +91,8 @@ def record(path):
             out.append(line)
             if line.startswith('> '):
                 connection.send(*split_words(line[2:]))
-                out.append(escape(connection.raw_reply()))
+                reply = escape(connection.raw_reply())
+                out.append(without_prose(reply) if line.startswith('> COMMAND ') else reply)
                 skip = True
             elif line.startswith('! resp'):
                 connection.call('HELLO', line.split()[2])

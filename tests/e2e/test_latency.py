@@ -125,7 +125,7 @@ def forms(client: resp.Client, commands: list[tuple[object, ...]]) -> list[bytes
 def test_replies_have_the_form_of_redis(node: harness.Node, tmp_path: pathlib.Path, protocol: int) -> None:
     directives = {"cluster-enabled": "no", "enable-debug-command": "yes", "latency-monitor-threshold": THRESHOLD}
     commands = [("LATENCY", *words) for words in (
-        (), ("LATEST",), ("HISTORY", "command"), ("HISTORY",), ("GRAPH", "none"), ("GRAPH",), ("HELP",), ("HELP", "x"),
+        (), ("LATEST",), ("HISTORY", "command"), ("HISTORY",), ("GRAPH", "none"), ("GRAPH",), ("HELP", "x"),
         ("RESET", "none"), ("LATEST", "x"), ("DOCTOR", "x"), ("NOTHING",))]
     seen = [("LATENCY", "RESET", "command"), SLEEP, ("LATENCY", "RESET", "loop-turn"), *commands[1:3],
             ("LATENCY", "GRAPH", "command"), ("CONFIG", "SET", "latency-monitor-threshold", -1),

@@ -27,7 +27,6 @@ CONVERSATION = (
     (("PUBLISH", "nobody", "x"), 1), (("PUBLISH", "x"), 1), (("PUBSUB",), 1), (("PUBSUB", "NOSUCH"), 1),
     (("PUBSUB", "CHANNELS", "a", "b"), 1), (("PUBSUB", "NUMSUB"), 1), (("PUBSUB", "NUMSUB", "a"), 1),
     (("PUBSUB", "CHANNELS"), 1), (("PUBSUB", "SHARDCHANNELS"), 1), (("PUBSUB", "SHARDNUMSUB", "a", "b"), 1),
-    (("PUBSUB", "HELP"), 1),
     (("SUBSCRIBE", "last"), 1), (("QUIT",), 1),
 )
 

@@ -103,16 +103,15 @@ void NumSub(Call& call) {
 void PubsubHelp(Call& call) {
   static constexpr std::string_view kLines[] = {
       "CHANNELS [<pattern>]",
-      "    Return the currently active channels matching a <pattern> (default: '*').",
+      "    List the channels that have a subscriber on this node.",
       "NUMPAT",
-      "    Return number of subscriptions to patterns.",
+      "    Count the distinct patterns in use by PSUBSCRIBE on this node.",
       "NUMSUB [<channel> ...]",
-      "    Return the number of subscribers for the specified channels, excluding",
-      "    pattern subscriptions(default: no channels).",
+      "    Count this node's SUBSCRIBE clients for each named channel.",
       "SHARDCHANNELS [<pattern>]",
-      "    Return the currently active shard level channels matching a <pattern> (default: '*').",
+      "    List the shard channels that have a subscriber on this node.",
       "SHARDNUMSUB [<shardchannel> ...]",
-      "    Return the number of subscribers for the specified shard level channel(s)",
+      "    Count this node's SSUBSCRIBE clients for each named channel.",
   };
   ReplyHelp(call, "PUBSUB", kLines);
 }

@@ -59,17 +59,17 @@ void Debug(Call& call) {
 void Help(Call& call) {
   static constexpr std::string_view kLines[] = {
       "DEBUG (YES|SYNC|NO)",
-      "    Debug the next EVAL: on copies of its keys, on the data, or not.",
+      "    Debug the next EVAL on copies of its keys (YES) or on the real data (SYNC).",
       "EXISTS <sha1> [<sha1> ...]",
-      "    Tell of each script whether the node has it.",
+      "    Test which SHA-1 digests EVALSHA would find.",
       "FLUSH [ASYNC|SYNC]",
-      "    Forget all scripts.",
+      "    Discard every cached script.",
       "KILL",
-      "    End the scripts that run for long and have not written.",
+      "    Interrupt long-running scripts that have not written yet.",
       "LOAD <script>",
-      "    Keep a script for EVALSHA, and return its digest.",
+      "    Compile and cache Lua source, and reply with its SHA-1.",
       "SHOW <sha1>",
-      "    Return the source of a script.",
+      "    Look up cached Lua source by its SHA-1.",
   };
   ReplyHelp(call, "SCRIPT", kLines);
 }

@@ -191,23 +191,19 @@ void RunCommandList(Call& call) {
 void RunCommandHelp(Call& call) {
   static constexpr std::string_view kLines[] = {
       "(no subcommand)",
-      "    Return details about all Redis commands.",
+      "    Describe the whole command table, as COMMAND INFO does.",
       "COUNT",
-      "    Return the total number of commands in this Redis server.",
+      "    Show the size of the command table, excluding subcommands.",
       "LIST",
-      "    Return a list of all commands in this Redis server.",
+      "    Name every command, or those that pass a filter.",
       "INFO [<command-name> ...]",
-      "    Return details about multiple Redis commands.",
-      "    If no command names are given, documentation details for all",
-      "    commands are returned.",
+      "    Show the arity, flags, ACL categories and key positions of commands.",
       "DOCS [<command-name> ...]",
-      "    Return documentation details about multiple Redis commands.",
-      "    If no command names are given, documentation details for all",
-      "    commands are returned.",
+      "    Show the summary, history and argument syntax of commands.",
       "GETKEYS <full-command>",
-      "    Return the keys from a full Redis command.",
+      "    Find which arguments of a command line are keys.",
       "GETKEYSANDFLAGS <full-command>",
-      "    Return the keys and the access flags from a full Redis command.",
+      "    Find which arguments of a command line are keys, and how each is used.",
   };
   ReplyHelp(call, "COMMAND", kLines);
 }

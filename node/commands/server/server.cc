@@ -92,7 +92,7 @@ void ModuleList(Call& call) { call.reply->Array(0); }
 void ModuleHelp(Call& call) {
   static constexpr std::string_view kLines[] = {
       "LIST",
-      "    Return the loaded modules. The list is empty, because Skein does not support modules.",
+      "    Reply with an empty array, because Skein has no modules.",
   };
   ReplyHelp(call, "MODULE", kLines);
 }

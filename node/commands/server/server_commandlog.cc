@@ -74,9 +74,9 @@ void CommandlogHelp(Call& call) {
       "    Return the newest <count> entries of a log, or all if <count> is -1. An entry has an ID, a timestamp,",
       "    the duration in microseconds or the size in bytes, the arguments, and the client's address and name.",
       "LEN (SLOW|LARGE-REQUEST|LARGE-REPLY)",
-      "    Return the number of entries in a log.",
+      "    Count what one of the three logs holds.",
       "RESET (SLOW|LARGE-REQUEST|LARGE-REPLY)",
-      "    Remove all entries from a log.",
+      "    Empty one of the three logs.",
   };
   ReplyHelp(call, "COMMANDLOG", kLines);
 }
@@ -94,14 +94,12 @@ void SlowlogReset(Call& call) { ClearLog(call, CommandLogType::kSlow); }
 void SlowlogHelp(Call& call) {
   static constexpr std::string_view kLines[] = {
       "GET [<count>]",
-      "    Return top <count> entries from the slowlog (default: 10, -1 mean all).",
-      "    Entries are made of:",
-      "    id, timestamp, time in microseconds, arguments array, client IP and port,",
-      "    client name",
+      "    List the newest <count> slow commands: 10 by default, or all with -1. Each has an ID, a Unix time, its",
+      "    duration in microseconds, its arguments, and the client's address and name.",
       "LEN",
-      "    Return the length of the slowlog.",
+      "    Count the recorded slow commands.",
       "RESET",
-      "    Reset the slowlog.",
+      "    Discard the recorded slow commands.",
   };
   ReplyHelp(call, "SLOWLOG", kLines);
 }

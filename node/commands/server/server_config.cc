@@ -65,13 +65,13 @@ void ConfigResetstat(Call& call) {
 void ConfigHelp(Call& call) {
   static constexpr std::string_view kLines[] = {
       "GET <pattern>",
-      "    Return parameters matching the glob-like <pattern> and their values.",
+      "    Show the directives whose names fit any of the glob patterns.",
       "SET <directive> <value>",
-      "    Set the configuration <directive> to <value>.",
+      "    Change directives on this node; either all changes apply or none.",
       "RESETSTAT",
-      "    Reset statistics reported by the INFO command.",
+      "    Zero the cumulative counters of INFO.",
       "REWRITE",
-      "    Rewrite the configuration file.",
+      "    Update the file that the node started from with the current settings.",
   };
   ReplyHelp(call, "CONFIG", kLines);
 }

@@ -175,11 +175,11 @@ void HotkeysHelp(Call& call) {
       "    * SAMPLE: count one command in <ratio> (default: 1).",
       "    * SLOTS: count only keys in these slots. Requires cluster mode.",
       "STOP",
-      "    End the tracking session and keep its results.",
+      "    End the session and keep its ranking.",
       "GET",
-      "    Return the results of the current or last session.",
+      "    Show the ranking from the current or last session.",
       "RESET",
-      "    Discard the results of a session that has ended.",
+      "    Discard the ranking of a finished session.",
   };
   ReplyHelp(call, "HOTKEYS", kLines);
 }

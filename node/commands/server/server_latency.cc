@@ -116,19 +116,17 @@ void LatencyDoctor(Call& call) {
 void LatencyHelp(Call& call) {
   constexpr std::string_view kLines[] = {
       "DOCTOR",
-      "    Return a human readable latency analysis report.",
+      "    Explain the recorded delays and suggest remedies.",
       "GRAPH <event>",
-      "    Return an ASCII latency graph for the <event> class.",
+      "    Draw one event's recorded delays as a text chart.",
       "HISTORY <event>",
-      "    Return time-latency samples for the <event> class.",
+      "    List when one event caused delays, and how long each was.",
       "LATEST",
-      "    Return the latest latency samples for all events.",
+      "    Show each event's most recent and longest delay.",
       "RESET [<event> ...]",
-      "    Reset latency data of one or more <event> classes.",
-      "    (default: reset all data for all event classes)",
+      "    Discard the recorded delays of the named events, or of all.",
       "HISTOGRAM [COMMAND ...]",
-      "    Return a cumulative distribution of latencies in the format of a histogram for the specified command names.",
-      "    If no commands are specified then all histograms are replied.",
+      "    Count the calls of each command by duration, in cumulative buckets.",
   };
   ReplyHelp(call, "LATENCY", kLines);
 }

@@ -155,16 +155,15 @@ void MemoryPurge(Call& call) {
 void MemoryHelp(Call& call) {
   static constexpr std::string_view kLines[] = {
       "DOCTOR",
-      "    Return memory problems reports.",
+      "    Check for fragmentation, large client buffers and a nearly reached maxmemory.",
       "MALLOC-STATS",
-      "    Return internal statistics report from the memory allocator.",
+      "    Print jemalloc's own report.",
       "PURGE",
-      "    Attempt to purge dirty pages for reclamation by the allocator.",
+      "    Give unused pages back to the operating system.",
       "STATS",
-      "    Return information about the memory usage of the server.",
+      "    Break allocated memory down into data and kinds of overhead.",
       "USAGE <key> [SAMPLES <count>]",
-      "    Return memory in bytes used by <key> and its value. Nested values are",
-      "    sampled up to <count> times (default: 5, 0 means sample all).",
+      "    Measure how many bytes a key occupies; SAMPLES has no effect.",
   };
   ReplyHelp(call, "MEMORY", kLines);
 }

@@ -139,13 +139,13 @@ void RunXgroupHelp(Call& call) {
       "CREATE <key> <group> <id|$> [MKSTREAM] [ENTRIESREAD <count>]",
       "    Create a group that reads the entries after <id>. MKSTREAM creates a missing stream.",
       "CREATECONSUMER <key> <group> <consumer>",
-      "    Add a consumer to the group.",
+      "    Register a consumer before its first read.",
       "DELCONSUMER <key> <group> <consumer>",
-      "    Delete a consumer and its pending entries.",
+      "    Remove a consumer together with its pending entries.",
       "DESTROY <key> <group>",
-      "    Delete a group with its consumers and pending entries.",
+      "    Remove a group together with its consumers and pending entries.",
       "SETID <key> <group> <id|$> [ENTRIESREAD <count>]",
-      "    Make the group read the entries after <id> next.",
+      "    Move the position from which a group reads new entries.",
   };
   ReplyHelp(call, "XGROUP", kLines);
 }

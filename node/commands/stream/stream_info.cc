@@ -176,9 +176,9 @@ void RunXinfoConsumers(Call& call) {
 void RunXinfoHelp(Call& call) {
   static constexpr std::string_view kLines[] = {
       "CONSUMERS <key> <group>",
-      "    List the consumers of a group.",
+      "    Show the pending count and idle time of each consumer of a group.",
       "GROUPS <key>",
-      "    List the consumer groups of a stream.",
+      "    Show each group's position, lag and pending count.",
       "STREAM <key> [FULL [COUNT <count>]]",
       "    Show the counters of a stream with its first and last entry, or with <count> entries and its groups.",
   };
