@@ -8,6 +8,7 @@
 #include <array>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -145,6 +146,7 @@ struct ShardConfiguration {
   NodeIndex primary = kNobody;
   std::vector<NodeIndex> members;  // the in-sync copies, including the primary
   std::vector<NodeIndex> voters;
+  std::vector<NodeIndex> abstaining = {};  // voters whose nodes.conf was restored, until they are admitted again
 };
 
 struct QuorumStatus {
@@ -160,6 +162,12 @@ struct QuorumStatus {
   std::vector<uint64_t> awaited;  // while leading: the other copies that every reply waits for
   uint32_t good_replicas = 0;     // while leading: how many of them respond
   std::string stopped;            // why it does not serve although it is a primary
+};
+
+// A node of another cluster that expects one of its members at this node's address (engine/bootstrap_guard.h).
+struct BootstrapConflict {
+  std::string caller_id;
+  std::string caller_address;  // ip:port
 };
 
 struct Topology {
@@ -180,6 +188,9 @@ struct Topology {
   QuorumStatus quorum;
   std::vector<LostShardStatus> lost_shards;
   uint64_t lost_shards_replaced = 0;  // that this process has learned of
+  std::string state_file_error;       // why the last write of nodes.conf has failed, or ""
+  // If set, this node serves no keys, even with cluster-allow-reads-when-down.
+  std::optional<BootstrapConflict> bootstrap_conflict;
 
   const TopologyNode& me() const { return nodes[0]; }
   bool Owns(uint16_t slot) const { return owner[slot] == 0; }

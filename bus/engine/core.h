@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
+#include "bus/engine/bootstrap_guard.h"
 #include "bus/engine/candidacy.h"
 #include "bus/engine/electorate.h"
 #include "bus/engine/engine.h"
@@ -336,6 +337,7 @@ class EngineCore final : public Engine, private Gossip, private Membership, priv
                       &formation_, this, &options_, &stats_, &random_, clock_, &out_}};
 
   // Nodes that have lost their data directory.
+  BootstrapGuard bootstrap_{&table_, &own_, &dirty_, clock_, &out_};
   Successors successors_{&table_, &own_, &promotion_, &failures_, clock_, &out_};
   PredecessorCleanup cleanup_{&table_, &slots_, &status_, &successors_, &quorum_.groups(), this, clock_};
   LostShards lost_shards_{

@@ -21,7 +21,10 @@ EngineCore::EngineCore(const EngineOptions& options, StatePtr state)
     LoadState(*state);
   } else {
     NewIdentity();
-    if (options_.bootstrap) own_.claims.set();
+    if (options_.bootstrap) {
+      own_.claims.set();
+      bootstrap_.Arm();
+    }
   }
   AdoptOptions();
   RefreshSelf();
@@ -128,6 +131,7 @@ void EngineCore::Finish() {
     if (!quorum_.governed()) ResolveCollision();
   }
   TendCluster();
+  bootstrap_.Tend();
   if (!quorum_.governed()) transfers_.Tend();
   heartbeat_only_ &= !dirty_.publish && !dirty_.check_state;
   if (!heartbeat_only_) {

@@ -52,7 +52,8 @@ void ManualFailover::On(uint64_t request, const FailoverCommand& c) {
         absl::StrCat(
             "ERR FORCE needs a majority of voters without the primary (reachable: ",
             electorate_->ReachableVoters(*primary), ", needed: ", electorate_->Quorum(primary),
-            "). If the primary is running, use CLUSTER FAILOVER; if it is stopped, use CLUSTER FAILOVER TAKEOVER"));
+            "). If the primary is running, use CLUSTER FAILOVER; if it is stopped, use CLUSTER FAILOVER TAKEOVER "
+            "on the replica that CLUSTER DOCTOR names"));
   }
   if (agreed && !SuccessorCanWrite(*primary, /*yields=*/true)) {
     return out_->Fail(

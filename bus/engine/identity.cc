@@ -45,6 +45,7 @@ void EngineCore::LeaveCluster(const char* reason) {
   }
   for (Node* node : others) DropNode(node, reason);
   formation_.Reset();
+  bootstrap_.Clear();
   own_.newcomer = true;
   // Its group's configuration may still name it.
   if (quorum_.governed()) own_.record.set_shard_id(NodeId::Make(&random_).Bytes());

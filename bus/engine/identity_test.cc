@@ -89,6 +89,28 @@ TEST(Identity, IsWrittenTogetherWithTheSlotsThatMakeACluster) {
   EXPECT_EQ(Own(again).cluster_id(), own.cluster_id());
 }
 
+TEST(Identity, OnlyANewLoneBootstrapNodeIsStoppedByACallForAnotherNode) {
+  enum Case { kNew, kRestarted, kOld, kOnceJoined, kOnlyMet };
+  for (const Case kind : {kNew, kRestarted, kOld, kOnceJoined, kOnlyMet}) {
+    EngineOptions options = WithTimeout(2000);
+    options.bootstrap = true;
+    Rig rig = Started(options);
+    if (kind == kRestarted) rig = Started(options, rig.Last<PersistEffect>()->state);
+    if (kind == kOld) rig.Tick(3'600'000);
+    if (kind == kOnceJoined) {
+      Peer member(1, "10.1.0.2");
+      rig.Join(&member);
+      ASSERT_EQ(rig.Do(ForgetCommand{member.hex()}), "OK");
+    }
+    const bool met = kind == kOnlyMet, stops = kind == kNew || kind == kRestarted;
+    rig.Receive(HelloFrom(Of(2, "10.1.0.3", kTheirs), met, false, met ? "" : std::string(20, 'x')));
+    EXPECT_EQ(rig.topology().bootstrap_conflict.has_value(), stops) << kind;
+    EXPECT_EQ(Noted(rig, "wiped-bootstrap-node.md"), !met) << kind;
+    ASSERT_EQ(rig.Do(SaveConfigCommand{}), "OK");
+    EXPECT_EQ(Started(WithTimeout(2000), rig.Last<PersistEffect>()->state).topology().ok, !stops) << kind;
+  }
+}
+
 TEST(Identity, IsMadeByTheOwnerOfSlotZeroWhenEverySlotHasAnOwner) {
   for (bool first : {true, false}) {
     Rig rig = Started();

@@ -149,6 +149,7 @@ void EngineCore::OnHello(const MessageEvent& event, const proto::Hello& hello) {
   }
   const bool knows_us = hello.expected_id() == self_->id().bytes();
   if (node != nullptr && !knows_us && HasLeft(*node, hello.record())) node = nullptr;
+  if (node == nullptr) bootstrap_.OnHello(hello, event.remote_ip);
   // A stranger may tell us our address if we have none; to move it takes a member.
   if (hello.meet() && *id != self_->id() && (node != nullptr || own_.record.ip().empty())) {
     LearnOwnIp(hello.your_ip(), "CLUSTER MEET");

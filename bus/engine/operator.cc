@@ -65,6 +65,7 @@ void EngineCore::ForgetNode(Node* node, int64_t ms, const char* reason) {
 }
 
 void EngineCore::On(uint64_t request, const ForgetCommand& c) {
+  if (bootstrap_.Dismiss(c.id)) return own_.WaitDurable(request);
   Node* node = table_.FindHex(c.id);
   if (node == nullptr) {
     auto id = NodeId::FromHex(c.id);

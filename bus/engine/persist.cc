@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <utility>
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
@@ -34,6 +35,7 @@ void EngineCore::LoadState(const proto::NodeState& state) {
   own_.dirty = own_.transfers != own->transfers;
   own_.newcomer = state.newcomer();
   formation_.Load(state);
+  bootstrap_.Load(state);
   epochs_.Observe(std::max(state.current_epoch(), own->config_epoch));
   names_checked_ = state.names_checked();
   durable_epoch_ = state.current_epoch();
@@ -179,6 +181,7 @@ void EngineCore::PersistNow() {
   lease_.Save(state.get());
   state->set_newcomer(own_.newcomer);
   formation_.Save(state.get());
+  bootstrap_.Save(state.get());
   electorate_.Save(state.get());
   promises_.Save(state.get());
   for (const auto& node : table_.all()) {
@@ -233,6 +236,7 @@ void EngineCore::OnPersisted(uint64_t id) {
     TakeDurable(std::move(newest));
   }
   for (const auto& [candidate, epoch] : votes) voter_.SendVote(candidate, epoch);
+  dirty_.publish |= !std::exchange(disk_.error, {}).empty();
   quorum_.OnSaved(id);
   commit_.SayRecordsKept();
   if (ask_epoch != 0) candidacy_.AskForVotes(ask_epoch);
@@ -275,6 +279,7 @@ void EngineCore::OnPersistFailed(uint64_t id, const std::string& why) {
   if (persists_.empty()) disk_.writing_ownership.reset();
   Note(EventKind::kConfig, absl::StrCat("cluster configuration could not be saved: ", why));
   disk_.retry_ms = now() + 1000;
+  dirty_.publish |= std::exchange(disk_.error, why) != why;
 }
 
 uint64_t EngineCore::DecidedEpoch() const {

@@ -9,7 +9,10 @@ std::string EngineCore::Coverage() const {
   if (!options_.require_full_coverage) return "";
   if (slots_.unassigned != 0) return absl::StrCat(slots_.unassigned, " slots are not assigned");
   for (const auto& node : table_.all()) {
-    if (node->fail && node->owned > 0) return absl::StrCat(node->owned, " slots belong to the failed ", Name(*node));
+    if (!node->fail || node->owned == 0) continue;
+    // A governed primary that cannot serve has itself flagged, so that it can be replaced. Only its own shard stops.
+    if (node->out.state == OutLink::kBound && Governed(quorum_.groups(), node->record().shard_id)) continue;
+    return absl::StrCat(node->owned, " slots belong to the failed ", Name(*node));
   }
   return "";
 }
@@ -65,6 +68,7 @@ void EngineCore::UpdateState() {
   }
   // What an operator wants to know first.
   if (std::string coverage = Coverage(); !coverage.empty()) why = std::move(coverage);
+  if (bootstrap_.conflict().has_value()) why = bootstrap_.Reason();
   bool ok = why.empty();
   if (ok != status_.ok) {
     dirty_.urgent = true;
@@ -172,6 +176,8 @@ void EngineCore::Publish() {
   t->transfers_committed = transfers_.committed();
   t->ok = status_.ok;
   t->why_not_ok = why_not_ok_;
+  t->state_file_error = disk_.error;
+  t->bootstrap_conflict = bootstrap_.conflict();
   t->why_not_candidate = candidacy_.why_not_stand();
   quorum_.Publish(place, t.get());
   lost_shards_.Publish(place, t.get());

@@ -108,7 +108,7 @@ bool QuorumMode::OnFailover(uint64_t request, const FailoverCommand& c) {
     parts_.out->Fail(request,
                      "ERR TAKEOVER can lose acknowledged writes, which write-commit quorum otherwise prevents. If no "
                      "in-sync copy or no majority of voters will return, use CLUSTER FAILOVER TAKEOVER "
-                     "ACCEPT-DATA-LOSS");
+                     "ACCEPT-DATA-LOSS on the node that CLUSTER DOCTOR names after comparing the copies");
     return true;
   }
   if (!governed() && !(takeover && parts_.options->quorum && census_.any_governed())) return false;

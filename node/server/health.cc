@@ -73,6 +73,7 @@ absl::Status NodeImpl::Ready() const {
     return absl::UnavailableError(
         absl::StrCat("the node knows of no owner for ", bus::kSlots - assigned, " of ", bus::kSlots, " slots"));
   }
+  if (cluster->bootstrap_conflict.has_value()) return absl::UnavailableError(cluster->why_not_ok);
   if (cluster->me().leaving &&
       DrainWaitsFor(*cluster, config()->cluster_primaries == 0 ? 0 : config()->cluster_replicas).empty()) {
     return absl::UnavailableError("the node is drained, and can be removed");

@@ -71,6 +71,9 @@ void Routing::WriteRedirect(Verdict verdict, uint16_t slot, const Config& config
     case Verdict::kHandingOver:
       return reply->Error("TRYAGAIN The slot is being handed over to another shard");
     case Verdict::kDown:
+      if (topology_ != nullptr && topology_->bootstrap_conflict.has_value()) {
+        return reply->Error("CLUSTERDOWN The cluster is down: " + topology_->why_not_ok);
+      }
       return reply->Error("CLUSTERDOWN The cluster is down");
     case Verdict::kDownReadOnly:
       return reply->Error("CLUSTERDOWN The cluster is down and only accepts read commands");

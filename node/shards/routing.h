@@ -75,7 +75,7 @@ class Routing {
     const SlotState s = states_[slot];
     if (s == SlotState::kNobody) return Verdict::kUnbound;
     if (!ok_) {
-      if (!allow_reads_when_down) return Verdict::kDown;
+      if (!allow_reads_when_down || topology_->bootstrap_conflict.has_value()) return Verdict::kDown;
       if (spec.flags & kFlagWrite) return Verdict::kDownReadOnly;
     }
     switch (s) {
