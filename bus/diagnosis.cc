@@ -32,7 +32,7 @@ Cluster::Cluster(const Topology& topology, std::span<const proto::NodeStatus* co
 }
 
 Nodes Cluster::ShardNodes(NodeIndex node) const {
-  return Where(members_, [&](NodeIndex other) { return Configuration(other) == Configuration(node); });
+  return Where(members_, [&](NodeIndex other) { return (*this)[other].shard_id() == (*this)[node].shard_id(); });
 }
 
 Nodes Cluster::Orphans() const {
@@ -50,10 +50,18 @@ const Nodes& Cluster::Voters(NodeIndex owner) const {
   return named == topology_.electorates.end() ? owners_ : named->voters;
 }
 
+Nodes Cluster::Voting(NodeIndex owner) const {
+  const ShardConfiguration* const configuration = Configuration(owner);
+  if (configuration == nullptr) return Up(Voters(owner));
+  return Where(configuration->voters, [&](NodeIndex node) {
+    return (IsUp(node) || answer(node) != nullptr) && std::ranges::count(configuration->abstaining, node) == 0;
+  });
+}
+
 bool Cluster::IsUp(NodeIndex node) const {
   if (node == kNobody) return false;
   if (!(*this)[node].fail && !(*this)[node].pfail) return true;
-  return MayBeStopped(topology_, (*this)[node]) && !StopReason(topology_, node, accounts_[node]).empty();
+  return (*this)[node].link_up && !StopReason(topology_, node, accounts_[node]).empty();
 }
 
 Nodes Cluster::Up(const Nodes& nodes) const {
@@ -62,6 +70,12 @@ Nodes Cluster::Up(const Nodes& nodes) const {
 
 Nodes Cluster::Down(const Nodes& nodes) const {
   return Where(nodes, [this](NodeIndex node) { return node != kNobody && !IsUp(node); });
+}
+
+bool Cluster::IsComplete(NodeIndex node) const {
+  if (answer(node) == nullptr || !answer(node)->has_copy()) return !(*this)[node].loading;
+  const auto& logs = answer(node)->copy().log();
+  return std::none_of(logs.begin(), logs.end(), [](const proto::DataCopy::Log& log) { return log.incomplete(); });
 }
 
 bool Cluster::IsSynced(NodeIndex replica) const {
@@ -104,6 +118,10 @@ std::string Cluster::Names(const Nodes& nodes) const {
   return text;
 }
 
+std::string Cluster::PrimaryFailure(NodeIndex primary) const {
+  return absl::StrCat("Primary ", Name(primary), answer(primary) == nullptr ? " is unreachable" : " has stalled");
+}
+
 std::string Cluster::Command(NodeIndex node, const std::string& words) const {
   return absl::StrCat("redis-cli", (*this)[node].port == 0 ? " --tls" : "", " -h ", Host(node), " -p ",
                       (*this)[node].client_port(/*tls=*/false), " ", words);
@@ -131,6 +149,8 @@ const char* SeverityName(Finding::Severity severity) {
 std::vector<Finding> Diagnose(const Topology& topology, std::span<const proto::NodeStatus* const> accounts,
                               int64_t unix_ms) {
   const diagnosis::Cluster cluster(topology, accounts);
+  // Any other advice would build on a cluster that should not exist.
+  if (topology.bootstrap_conflict.has_value()) return {WipedBootstrapNode(cluster)};
   std::vector<Finding> findings;
   // A standalone node, or one that is still starting, has no view of a cluster to give advice on.
   if (topology.version != 0) {

@@ -59,9 +59,9 @@ inline constexpr size_t kMaxFindings = 256;
 std::vector<Finding> Diagnose(const Topology& topology, std::span<const proto::NodeStatus* const> accounts,
                               int64_t unix_ms);
 
-// Whether to ask a node for its status even if it is flagged as failing. A primary that write-commit quorum has stopped
-// gets that flag so that it can be replaced, but it still answers and votes.
-bool MayBeStopped(const Topology& topology, const TopologyNode& node);
+// Whether to ask a node for its status. A primary that has stalled or stopped is flagged as failing so that it can be
+// replaced, but it still answers and votes.
+inline bool MayAnswer(const TopologyNode& node) { return node.link_up || (!node.fail && !node.pfail); }
 
 // Why write-commit quorum keeps a primary from serving; empty if it does not. `account` may be null.
 std::string StopReason(const Topology& topology, NodeIndex node, const proto::NodeStatus* account);

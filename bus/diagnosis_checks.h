@@ -33,23 +33,31 @@ class Cluster {
   const TopologyNode& operator[](NodeIndex node) const { return topology_.nodes[node]; }
   // Null if the node is down or has not answered.
   const proto::NodeStatus* account(NodeIndex node) const { return IsUp(node) ? accounts_[node] : nullptr; }
+  // The same, but also of a node that answers although it is flagged as failing.
+  const proto::NodeStatus* answer(NodeIndex node) const {
+    return node != kNobody && MayAnswer((*this)[node]) ? accounts_[node] : nullptr;
+  }
   const Nodes& members() const { return members_; }
   const Nodes& owners() const { return owners_; }  // of slots
   const Nodes& replicas(NodeIndex primary) const { return replicas_[primary]; }
   // Null unless write-commit quorum governs the node's shard.
   const ShardConfiguration* Configuration(NodeIndex node) const { return configurations_[node]; }
-  // All known nodes of a governed node's shard, including former primaries.
+  // All known nodes of a node's shard, including former primaries.
   Nodes ShardNodes(NodeIndex node) const;
   // One node of each governed shard whose primary was forgotten. Its slots look unassigned, but still belong to it.
   Nodes Orphans() const;
   // Who decides whether this owner may write or is replaced. May contain kNobody.
   const Nodes& Voters(NodeIndex owner) const;
-  bool HasMajority(NodeIndex owner) const { return 2 * Up(Voters(owner)).size() > Voters(owner).size(); }
+  // Those of them that can vote now.
+  Nodes Voting(NodeIndex owner) const;
+  bool HasMajority(NodeIndex owner) const { return 2 * Voting(owner).size() > Voters(owner).size(); }
 
   // Not flagged as failing, or flagged only because it has stopped.
   bool IsUp(NodeIndex node) const;
   Nodes Up(const Nodes& nodes) const;
   Nodes Down(const Nodes& nodes) const;
+  // Whether no storage shard is partly loaded.
+  bool IsComplete(NodeIndex node) const;
   // Whether a replica has a complete copy.
   bool IsSynced(NodeIndex replica) const;
   // Also in sync, if its shard is governed.
@@ -60,6 +68,8 @@ class Cluster {
   std::string Name(NodeIndex node) const;
   // The first few, and how many more.
   std::string Names(const Nodes& nodes) const;
+  // "Primary ... is unreachable", or "has stalled" if it still answers.
+  std::string PrimaryFailure(NodeIndex primary) const;
   // The shell line that sends `words` to the node.
   std::string Command(NodeIndex node, const std::string& words) const;
   // The line for CLUSTER FAILOVER TAKEOVER, in the form that the node accepts.
@@ -86,6 +96,8 @@ void CheckGovernedOutage(const Cluster& cluster, NodeIndex node, Nodes* needed, 
 bool HasLostCopy(const Cluster& cluster, NodeIndex primary);
 // For a shard without a reachable node. `node` is its owner, or an orphan.
 Finding LostShard(const Cluster& cluster, NodeIndex node);
+// For a node with Topology::bootstrap_conflict.
+Finding WipedBootstrapNode(const Cluster& cluster);
 // Makes a spare node, or else a new one, a replica of `primary`.
 std::vector<std::string> NewReplicaCommands(const Cluster& cluster, NodeIndex primary);
 

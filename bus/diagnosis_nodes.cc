@@ -5,10 +5,12 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "bus/diagnosis_checks.h"
+#include "bus/diagnosis_copies.h"
 
 namespace skein::bus::diagnosis {
 namespace {
@@ -61,23 +63,73 @@ void CheckCertificate(const Cluster& cluster, NodeIndex node, int64_t now_second
        {cluster.Command(node, absl::StrCat("CONFIG SET ", directive, " NEW_FILE"))}});
 }
 
-Finding LastCopy(const Cluster& cluster, NodeIndex replica) {
-  const NodeIndex primary = cluster[replica].primary_index;
+// One finding for all replicas of the primary, because only one of them must be promoted.
+void CheckLastCopy(const Cluster& cluster, NodeIndex primary, Findings* out) {
+  const Nodes holders = Where(cluster.replicas(primary), [&](NodeIndex node) {
+    return cluster.account(node) != nullptr && cluster.account(node)->holds_last_copy();
+  });
+  if (holders.empty() || HasLostCopy(cluster, primary)) return;
+  const Copies copies(cluster, holders);
+  const NodeIndex replica = copies.best();
   const Nodes& voters = cluster.Voters(primary);
   const auto votes = std::ranges::count_if(cluster.Up(voters), [&](NodeIndex voter) { return voter != primary; });
   const bool elected = cluster.Configuration(replica) == nullptr
                            ? 2 * votes > std::ssize(voters)
                            : cluster.HasMajority(primary) && cluster.IsElectable(replica);
-  return {kProblem,
-          "primary-lost-data",
-          absl::StrCat("Primary ", cluster.Name(primary), " has restarted without its history, and ",
-                       cluster.Name(replica), " may hold the last copy of the data"),
-          absl::StrCat("Unless the replica takes over within seconds, promote it. To discard its copy instead, send it "
-                       "CLUSTER REPLICATE ",
-                       cluster[primary].id(), "."),
-          {elected ? cluster.Command(replica, "CLUSTER FAILOVER FORCE") : cluster.Takeover(replica)},
-          "Whatever only the primary has. If it has loaded a snapshot, that may be newer than the replica's copy: "
-          "check last_copy_status in the replica's INFO replication first."};
+  out->push_back(copies.Vet(
+      {kProblem,
+       "primary-lost-data",
+       absl::StrCat("Primary ", cluster.Name(primary), " has restarted without its history, and ",
+                    cluster.Name(replica), " may hold the last copy of the data"),
+       absl::StrCat("Unless the replica takes over within seconds, promote it. To discard its copy instead, send it "
+                    "CLUSTER REPLICATE ",
+                    cluster[primary].id(), "."),
+       {elected ? cluster.Command(replica, "CLUSTER FAILOVER FORCE") : cluster.Takeover(replica)},
+       "Whatever only the primary has. If it has loaded a snapshot, that may be newer than the replica's copy: "
+       "check last_copy_status in the replica's INFO replication first."}));
+}
+
+void CheckDisk(const Cluster& cluster, NodeIndex node, Findings* out) {
+  const proto::NodeStatus& status = *cluster.answer(node);
+  std::vector<std::string> errors, commands;
+  if (status.has_aof_error()) errors.push_back("the AOF: " + status.aof_error());
+  if (status.has_state_file_error()) errors.push_back("nodes.conf: " + status.state_file_error());
+  const bool affects_clients = cluster[node].slot_count != 0 && (!errors.empty() || status.has_save_error());
+  // These two are reported until another attempt succeeds.
+  if (status.has_save_error()) {
+    errors.push_back("the last snapshot: " + status.save_error());
+    commands.push_back(cluster.Command(node, "BGSAVE SCHEDULE"));
+  }
+  if (status.has_rewrite_error()) {
+    errors.push_back("the last AOF rewrite: " + status.rewrite_error());
+    commands.push_back(cluster.Command(node, "BGREWRITEAOF"));
+  }
+  if (errors.empty()) return;
+  commands.push_back(cluster.Command(node, "INFO persistence"));
+  out->push_back(
+      {affects_clients ? kProblem : kRisk, "disk-error",
+       absl::StrCat(cluster.Name(node), " cannot write to its disk (", absl::StrJoin(errors, "; "), ")"),
+       "Free space or repair the disk before you act on other findings. Never delete a file in appendonlydir. The node "
+       "needs no restart.",
+       std::move(commands), "Nothing.", "ops/runbooks/disk-full.md"});
+}
+
+void CheckReplicaAuth(const Cluster& cluster, NodeIndex replica, Findings* out) {
+  const proto::NodeStatus& status = *cluster.account(replica);
+  const NodeIndex primary = cluster[replica].primary_index;
+  if (cluster[replica].primary || !cluster.IsUp(primary)) return;
+  const bool required = cluster.account(primary) != nullptr && cluster.account(primary)->requires_password();
+  if (!status.auth_refused() && !(required && status.lacks_masterauth())) return;
+  out->push_back(
+      {kRisk,
+       "replica-auth",
+       absl::StrCat("Replica ", cluster.Name(replica),
+                    status.auth_refused() ? " cannot authenticate to" : " will be unable to reconnect to",
+                    " its primary ", cluster.Name(primary),
+                    status.lacks_masterauth() ? ": masterauth is not set" : ": masterauth or masteruser is refused"),
+       "Set masterauth to the primary's password, or to an empty string if it has none. The user (masteruser) needs "
+       "+psync. Do the same on the primary, which needs it after a failover, and in the configuration files.",
+       {cluster.Command(replica, "CONFIG SET masterauth NEW_PASSWORD")}});
 }
 
 void CheckStatus(const Cluster& cluster, NodeIndex node, Findings* out) {
@@ -91,12 +143,12 @@ void CheckStatus(const Cluster& cluster, NodeIndex node, Findings* out) {
   const bool primary_down = !cluster[node].primary && (!cluster.IsUp(cluster[node].primary_index) ||
                                                        HasLostCopy(cluster, cluster[node].primary_index));
   const bool stopped = !StopReason(cluster.topology(), node, &account).empty();
-  if (account.holds_last_copy() && !cluster[node].primary && !primary_down) {
-    out->push_back(LastCopy(cluster, node));
-  } else if (!account.not_ready().empty() && !slots_missing && !stopped) {
+  const bool explained =
+      !cluster[node].primary && !primary_down && (account.holds_last_copy() || account.auth_refused());
+  if (!account.not_ready().empty() && !explained && !slots_missing && !stopped) {
     add(kRisk, "not-ready", "is not ready: " + account.not_ready(), "Wait, and check its progress.",
         "INFO persistence replication");
-  } else if (account.data_age_ms() > kSilentPrimaryMs && !primary_down) {
+  } else if (account.data_age_ms() > kSilentPrimaryMs && !explained && !primary_down) {
     add(kRisk, "replication-stalled",
         absl::StrCat("has not heard from its primary for ", account.data_age_ms() / 1000, " s"),
         "Check the network, masterauth, the TLS settings, and that the replica's disk accepts writes. The replica "
@@ -123,6 +175,10 @@ void CheckStatus(const Cluster& cluster, NodeIndex node, Findings* out) {
 
 void CheckNodes(const Cluster& cluster, int64_t unix_ms, Findings* out) {
   for (const SharedSetting& shared : kSharedSettings) CheckSetting(cluster, shared, out);
+  for (const NodeIndex node : cluster.members()) {
+    if (cluster.answer(node) != nullptr) CheckDisk(cluster, node, out);
+    if (cluster.IsUp(node)) CheckLastCopy(cluster, node, out);
+  }
   Nodes silent;
   std::set<std::string> versions;
   for (const NodeIndex node : cluster.Up(cluster.members())) {
@@ -132,6 +188,7 @@ void CheckNodes(const Cluster& cluster, int64_t unix_ms, Findings* out) {
     }
     versions.insert(cluster.account(node)->version());
     CheckCertificate(cluster, node, unix_ms / 1000, out);
+    CheckReplicaAuth(cluster, node, out);
     CheckStatus(cluster, node, out);
   }
   if (!silent.empty()) {

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "bus/diagnosis_checks.h"
+#include "bus/diagnosis_copies.h"
 
 namespace skein::bus::diagnosis {
 namespace {
@@ -62,40 +63,49 @@ void CheckState(const Cluster& cluster, Findings* out) {
 
 // `replicas` are reachable, and there is at least one.
 Finding LostPrimary(const Cluster& cluster, NodeIndex primary, const Nodes& replicas) {
-  const NodeIndex best = std::ranges::max(replicas, {}, [&](NodeIndex node) {
-    return std::tuple(cluster.IsSynced(node), cluster[node].offset, cluster[node].id());
-  });
-  const std::string down = absl::StrCat("Primary ", cluster.Name(primary), " is unreachable");
+  const Copies copies(cluster, replicas);
+  const NodeIndex best = copies.best();
+  const std::string down = cluster.PrimaryFailure(primary);
   const std::string fix =
       "Restart the primary with its data directory. If you cannot, promote its most up-to-date replica.";
   std::string loss = absl::StrCat("Writes that ", cluster.Name(best), " has not received.");
   if (!cluster.IsSynced(best))
     loss += " It has not completed a synchronization, so ANY OR ALL KEYS of the shard may be missing.";
-  if (!cluster.HasMajority(primary)) {
-    return {kProblem,     "failover-without-majority", down + ", and too few voters are left to elect a replica",
-            fix,          {cluster.Takeover(best)},    loss + kSplitBrain,
-            kLostMajority};
+  // A voter that has forgotten the primary sees its slots as unassigned, and never elects a successor.
+  const Nodes voting = Where(cluster.Voting(primary), [&](NodeIndex voter) {
+    const proto::NodeStatus* const status = cluster.account(voter);
+    return status == nullptr || !status->has_slots_assigned() ||
+           status->slots_assigned() + cluster[primary].slot_count > cluster.topology().slots_assigned;
+  });
+  if (2 * voting.size() <= cluster.Voters(primary).size()) {
+    return copies.Vet({kProblem,
+                       "failover-without-majority",
+                       down + ", and too few voters are left to elect a replica",
+                       fix,
+                       {cluster.Takeover(best)},
+                       loss + kSplitBrain,
+                       kLostMajority});
   }
   const auto declines = [&](NodeIndex node) {
     return cluster.account(node) != nullptr && !cluster.account(node)->why_not_candidate().empty();
   };
   if (std::ranges::all_of(replicas, declines)) {
-    return {kProblem,
-            "failover-blocked",
-            absl::StrCat(down, ", and ", cluster.Name(best),
-                         " does not stand for election: ", cluster.account(best)->why_not_candidate()),
-            fix,
-            {cluster.Command(best, "CLUSTER FAILOVER FORCE")},
-            loss,
-            kLostNode};
+    return copies.Vet({kProblem,
+                       "failover-blocked",
+                       absl::StrCat(down, ", and ", cluster.Name(best),
+                                    " does not stand for election: ", cluster.account(best)->why_not_candidate()),
+                       fix,
+                       {cluster.Command(best, "CLUSTER FAILOVER FORCE")},
+                       loss,
+                       kLostNode});
   }
-  return {kProblem,
-          "failover-pending",
-          down + "; an automatic failover is expected",
-          "Wait two node timeouts. If no replica is elected, read its events.",
-          {cluster.Command(best, "CLUSTER EVENTS")},
-          loss,
-          kLostNode};
+  return copies.Show({kProblem,
+                      "failover-pending",
+                      down + "; an automatic failover is expected",
+                      "Wait two node timeouts. If no replica is elected, read its events.",
+                      {cluster.Command(best, "CLUSTER EVENTS")},
+                      loss,
+                      kLostNode});
 }
 
 // A reachable primary cannot write because replicas that vote for it are gone. Adds them to `reported`.
@@ -139,8 +149,19 @@ void CheckCoverage(const Cluster& cluster, Findings* out) {
       {},
       "Any keys that another node still holds in these slots.",
       kLostShard};
-  if (const NodeIndex recipient = SlotRecipient(cluster); recipient != kNobody)
+  // A replica does not forget its own primary, so it can still take over the slots with their keys.
+  const Nodes stranded = Where(cluster.Up(cluster.members()), [&](NodeIndex node) {
+    return !cluster[node].primary && cluster[node].primary_index == kNobody &&
+           (cluster.account(node) == nullptr || cluster.account(node)->keys() != 0);
+  });
+  if (!stranded.empty()) {
+    finding.fix = absl::StrCat("Replicas of a forgotten primary may hold their keys: ", cluster.Names(stranded),
+                               ". Ask one for its diagnosis. To give up the keys instead, stop them and ask again.");
+    finding.commands = {cluster.Command(stranded[0], "CLUSTER DOCTOR")};
+    finding.may_lose = "Nothing.";
+  } else if (const NodeIndex recipient = SlotRecipient(cluster); recipient != kNobody) {
     finding.commands.push_back(AddSlots(cluster, recipient, UnassignedSlots(topology)));
+  }
   out->push_back(std::move(finding));
 }
 
@@ -181,6 +202,18 @@ Finding LostShard(const Cluster& cluster, NodeIndex node) {
   for (const LostShardStatus& status : cluster.topology().lost_shards) {
     if (status.primary == node) return ReplacedShard(cluster, status);
   }
+  const Nodes running =
+      Where(cluster.ShardNodes(node), [&](NodeIndex other) { return !cluster.IsUp(other) && cluster[other].link_up; });
+  if (!running.empty()) {
+    return Copies(cluster, running)
+        .Show(
+            {kProblem,
+             "shard-stopped",
+             absl::StrCat("The shard of ", cluster.Name(node), " has stopped: ", cluster.Names(running),
+                          " is running but has stalled, and no replica can take over"),
+             "Check its disk and any long-running command. If it does not recover, restart it with its data directory.",
+             {cluster.Command(running[0], "INFO persistence")}});
+  }
   const ShardConfiguration* const configuration = cluster.Configuration(node);
   const bool orphan = cluster[node].slot_count == 0;
   // A governed shard keeps its slots until all its nodes are forgotten.
@@ -215,6 +248,23 @@ Finding LostShard(const Cluster& cluster, NodeIndex node) {
   return finding;
 }
 
+Finding WipedBootstrapNode(const Cluster& cluster) {
+  const BootstrapConflict& conflict = *cluster.topology().bootstrap_conflict;
+  const proto::NodeStatus* const own = cluster.answer(0);
+  return {kProblem,
+          "bootstrap-conflict",
+          absl::StrCat(cluster.Name(0), " does not serve: cluster-bootstrap has given it all slots, but ",
+                       conflict.caller_address, " expects a member of its own cluster at this address"),
+          absl::StrCat("Stop this node and remove cluster-bootstrap. Restart it with its original data directory, or "
+                       "else with an empty one, and add it to that cluster. Only if it is meant to be a separate "
+                       "cluster, send it CLUSTER FORGET ",
+                       conflict.caller_id, "."),
+          {},
+          absl::StrCat("The ", own == nullptr ? "" : absl::StrCat(own->keys(), " "),
+                       "keys on this node, unless you keep its current directory."),
+          "ops/runbooks/wiped-bootstrap-node.md"};
+}
+
 void CheckOutages(const Cluster& cluster, Findings* out) {
   CheckState(cluster, out);
   CheckPastLosses(cluster, out);
@@ -240,13 +290,15 @@ void CheckOutages(const Cluster& cluster, Findings* out) {
   for (const NodeIndex orphan : orphans) CheckGovernedOutage(cluster, orphan, &reported, out);
   if (orphans.empty()) CheckCoverage(cluster, out);
   for (const NodeIndex node : cluster.Down(cluster.members())) {
-    if (std::ranges::count(reported, node) != 0) continue;
+    if (std::ranges::count(reported, node) != 0 || cluster.answer(node) != nullptr) continue;
     out->push_back({kRisk,
                     "node-down",
                     cluster.Name(node) + (cluster[node].fail ? " has failed" : " is unreachable"),
-                    "Restart it. If it is gone for good, remove it.",
+                    absl::StrCat(cluster[node].no_address ? "A node with a different ID answers at its address. " : "",
+                                 "Restart it with its data directory. If it is gone for good, remove it."),
                     {Forget(cluster, 0, node)},
-                    "Nothing, provided that the node is stopped. It owns no slots.",
+                    "Nothing, provided that the node is stopped. It owns no slots. If its shard has lost data, "
+                    "restart it instead: its copy cannot be compared while it is down.",
                     kLostNode});
   }
 }

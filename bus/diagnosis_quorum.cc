@@ -1,26 +1,26 @@
 // write-commit quorum: whether it is in force, and the in-sync copies and voters of each shard that it governs.
 #include <algorithm>
 #include <string>
-#include <tuple>
 #include <utility>
 
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "bus/diagnosis_checks.h"
+#include "bus/diagnosis_copies.h"
 #include "bus/quorum_reasons.h"
 
 namespace skein::bus {
 
-bool MayBeStopped(const Topology& topology, const TopologyNode& node) {
-  return topology.quorum.state != QuorumState::kOff && node.slot_count != 0 && node.link_up;
-}
-
 std::string StopReason(const Topology& topology, NodeIndex node, const proto::NodeStatus* account) {
   if (node == 0) return topology.quorum.stopped;
   if (account == nullptr) return "";
-  const auto mentions = [&](const char* part) { return absl::StrContains(account->fail_reason(), part); };
-  return std::ranges::any_of(reasons::kStopped, mentions) ? account->fail_reason() : "";
+  // fail_reason may name the outage of another shard instead.
+  for (const std::string* reason : {&account->not_ready(), &account->fail_reason()}) {
+    const auto mentions = [&](const char* part) { return absl::StrContains(*reason, part); };
+    if (std::ranges::any_of(reasons::kStopped, mentions)) return *reason;
+  }
+  return "";
 }
 
 namespace diagnosis {
@@ -42,9 +42,15 @@ struct Shard {
         replicas(Where(cluster.Up(cluster.ShardNodes(node)), [&](NodeIndex n) { return !cluster[n].primary; })),
         successors(Where(cluster.Up(cluster.ShardNodes(node)),
                          [&](NodeIndex n) { return n != primary && cluster.IsElectable(n); })),
-        votes(
-            absl::StrCat(cluster.Up(configuration.voters).size(), " of its ", configuration.voters.size(), " voters")) {
-    if (const Nodes down = cluster.Down(configuration.voters); !down.empty()) {
+        promotable(
+            Where(cluster.Up(cluster.ShardNodes(node)), [&](NodeIndex n) { return n != primary || !stopped.empty(); })),
+        votes(absl::StrCat(cluster.Voting(node).size(), " of its ", configuration.voters.size(), " voters")) {
+    if (const Nodes restored = cluster.Up(configuration.abstaining); !restored.empty()) {
+      absl::StrAppend(&votes, " (restored or copied, and not voting until a majority admits them again: ",
+                      cluster.Names(restored), ")");
+    }
+    const auto silent = [&](NodeIndex voter) { return cluster.answer(voter) == nullptr; };
+    if (const Nodes down = Where(cluster.Down(configuration.voters), silent); !down.empty()) {
       absl::StrAppend(&votes, " (unreachable: ", cluster.Names(down), ")");
     }
   }
@@ -55,14 +61,9 @@ struct Shard {
   std::string stopped;  // the primary's reason
   Nodes replicas;       // reachable
   Nodes successors;     // reachable and in sync, without the primary
+  Nodes promotable;     // reachable, without a primary that serves and would refuse a takeover
   std::string votes;    // "2 of its 3 voters (unreachable: ...)"
 };
-
-NodeIndex MostRecent(const Cluster& cluster, const Nodes& nodes) {
-  return std::ranges::max(nodes, {}, [&](NodeIndex node) {
-    return std::tie(cluster[node].offset, cluster[node].primary, cluster[node].id());
-  });
-}
 
 // ---- Outages
 
@@ -77,50 +78,48 @@ Finding NoInSyncCopy(const Cluster& cluster, const Shard& shard, const std::stri
                   {},
                   "Nothing.",
                   kRunbook};
-  Nodes copies = Where(shard.replicas, [&](NodeIndex node) { return cluster.IsSynced(node); });
-  if (cluster.IsUp(shard.primary)) copies.push_back(shard.primary);
-  if (copies.empty()) {
-    finding.fix += " No replica has a complete data set. To give up the shard, stop its replicas and ask again.";
-    return finding;
-  }
-  const NodeIndex best = MostRecent(cluster, copies);
-  finding.fix += " Only if none will return, continue with the most recent data that is left.";
-  finding.commands = {cluster.Takeover(best)};
-  finding.may_lose =
-      absl::StrCat("ACKNOWLEDGED WRITES: all that ", cluster.Name(best), " lacks, up to ALL KEYS.", kOtherSide);
-  return finding;
+  const Copies copies(cluster, shard.promotable);
+  finding.fix += " A directory that was emptied, copied, restored or damaged is not in sync.";
+  finding.fix += " Only if no in-sync copy will return, continue with the best data that is left.";
+  finding.commands = {cluster.Takeover(copies.best())};
+  finding.may_lose = absl::StrCat("ACKNOWLEDGED WRITES: all that ", cluster.Name(copies.best()), " lacks.", kOtherSide);
+  return copies.Vet(std::move(finding));
 }
 
 // The primary is unreachable, was forgotten or has lost its data, as `cause` says.
 Finding NeedsPrimary(const Cluster& cluster, const Shard& shard, const std::string& cause) {
   if (shard.successors.empty()) return NoInSyncCopy(cluster, shard, cause);
-  const NodeIndex best = MostRecent(cluster, shard.successors);
-  if (!cluster.HasMajority(best)) {
-    return {kProblem,
-            "failover-without-majority",
-            absl::StrCat(cause, ", and its shard cannot elect a replica with ", shard.votes),
-            "Restart the voters. Only if they will not return, promote an in-sync replica without a vote.",
-            {cluster.Takeover(best)},
-            absl::StrCat("Acknowledged writes, if the unreachable voters have removed ", cluster.Name(best),
-                         " from the in-sync copies.", kOtherSide),
-            kRunbook};
+  if (!cluster.HasMajority(shard.successors[0])) {
+    // Without a majority the known configuration may be outdated, so every copy is considered.
+    const Copies copies(cluster, shard.promotable);
+    return copies.Vet({kProblem,
+                       "failover-without-majority",
+                       absl::StrCat(cause, ", and its shard cannot elect a replica with ", shard.votes),
+                       "Restart the voters with their original data directories. Only if they will not return, promote "
+                       "the best copy without a vote.",
+                       {cluster.Takeover(copies.best())},
+                       absl::StrCat("Acknowledged writes, if the unreachable voters have removed ",
+                                    cluster.Name(copies.best()), " from the in-sync copies.", kOtherSide),
+                       kRunbook});
   }
+  const Copies copies(cluster, shard.successors);
+  const std::string elect = cluster.Command(copies.best(), "CLUSTER FAILOVER FORCE");
   if (std::ranges::all_of(shard.successors, [&](NodeIndex node) { return cluster[node].no_failover; })) {
-    return {kProblem,
-            "failover-blocked",
-            cause + ", and every in-sync replica has cluster-replica-no-failover set",
-            "Ask the voters to elect an in-sync replica.",
-            {cluster.Command(best, "CLUSTER FAILOVER FORCE")},
-            "Nothing.",
-            kRunbook};
+    return copies.Show({kProblem,
+                        "failover-blocked",
+                        cause + ", and every in-sync replica has cluster-replica-no-failover set",
+                        "Ask the voters to elect an in-sync replica.",
+                        {elect},
+                        "Nothing.",
+                        kRunbook});
   }
-  return {kProblem,
-          "failover-pending",
-          cause + "; an automatic failover is expected",
-          "Wait two node timeouts. If no replica is elected, start the election yourself.",
-          {cluster.Command(best, "CLUSTER FAILOVER FORCE")},
-          "Nothing.",
-          kRunbook};
+  return copies.Show({kProblem,
+                      "failover-pending",
+                      cause + "; an automatic failover is expected",
+                      "Wait two node timeouts. If no replica is elected, start the election yourself.",
+                      {elect},
+                      "Nothing.",
+                      kRunbook});
 }
 
 Finding NoMajority(const Cluster& cluster, const Shard& shard) {
@@ -130,18 +129,22 @@ Finding NoMajority(const Cluster& cluster, const Shard& shard) {
       "no-voter-majority",
       absl::StrCat(shard.name, stopped ? " has stopped" : " cannot fail over or change its in-sync copies",
                    ": it has only ", shard.votes),
-      "Restart the voters; CLUSTER FORGET does not lower the majority. Only if they will not return, "
+      "Restart the voters with their original data directories; CLUSTER FORGET does not lower the majority. Only if "
+      "they will not return, "
       "continue without a vote.",
       {},
       absl::StrCat("Acknowledged writes, if the unreachable voters have elected another primary.", kOtherSide),
       kRunbook};
   // A primary that still serves refuses a takeover.
-  if (stopped || !shard.successors.empty()) {
-    finding.commands = {cluster.Takeover(stopped ? shard.primary : MostRecent(cluster, shard.successors))};
-  } else {
+  if (!stopped && shard.successors.empty()) {
     finding.fix += " For that, restart the primary and ask again.";
+    return finding;
   }
-  return finding;
+  const Copies copies(cluster, stopped ? shard.promotable : shard.successors);
+  finding.commands = {cluster.Takeover(copies.best())};
+  // Such a primary is ahead of an in-sync replica only by writes that it has not acknowledged.
+  const bool serves = !stopped && cluster.answer(shard.primary) != nullptr;
+  return serves ? copies.Show(std::move(finding)) : copies.Vet(std::move(finding));
 }
 
 // Whether it has added a finding.
@@ -193,7 +196,7 @@ void CheckVoters(const Cluster& cluster, const Shard& shard, Findings* out) {
                     shard.name + " has a single voter, and cannot fail over without it",
                     "Add nodes with write-commit quorum until the cluster has three. A voter needs no data.",
                     {cluster.Command(shard.primary, kMeet)}});
-  } else if (cluster.Up(voters).size() == voters.size() / 2 + 1) {
+  } else if (cluster.Voting(shard.primary).size() == voters.size() / 2 + 1) {
     out->push_back({kRisk,
                     "voter-majority-at-risk",
                     absl::StrCat(shard.name, " loses its majority if one more voter fails: it has ", shard.votes),
@@ -249,9 +252,9 @@ void CheckGovernedOutage(const Cluster& cluster, NodeIndex node, Nodes* needed, 
   const NodeIndex owner = shard.primary;
   const size_t before = out->size();
   if (!cluster.IsUp(owner)) {
-    const bool deserted = shard.replicas.empty() && shard.successors.empty();
+    const bool deserted = shard.promotable.empty();
     const std::string cause = owner == kNobody ? absl::StrCat("The primary of ", cluster.Name(node), " was forgotten")
-                                               : absl::StrCat("Primary ", cluster.Name(owner), " is unreachable");
+                                               : cluster.PrimaryFailure(owner);
     out->push_back(deserted ? LostShard(cluster, node) : NeedsPrimary(cluster, shard, cause));
   } else if (HasLostCopy(cluster, owner)) {
     out->push_back(NeedsPrimary(cluster, shard, absl::StrCat("Primary ", cluster.Name(owner), " has lost its data")));
@@ -273,7 +276,7 @@ void CheckGovernedOutage(const Cluster& cluster, NodeIndex node, Nodes* needed, 
   if (out->size() == before) return;
   const auto add = [&](const Nodes& nodes) { needed->insert(needed->end(), nodes.begin(), nodes.end()); };
   add(shard.configuration.members);
-  if (!cluster.IsUp(owner)) add(cluster.ShardNodes(node));
+  if (!cluster.IsUp(owner) || !shard.stopped.empty()) add(cluster.ShardNodes(node));
   if (!cluster.HasMajority(node)) add(shard.configuration.voters);
   needed->push_back(node);
 }

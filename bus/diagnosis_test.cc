@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <array>
 #include <string>
 #include <vector>
 
@@ -72,6 +73,21 @@ class Diagnosis : public testing::Test {
     proto::NodeStatus::Setting* const setting = accounts_[node].add_setting();
     setting->set_name(name);
     setting->set_value(value);
+  }
+  // Adds a storage shard. Its reigns are {ID and epoch, bytes}, newest first.
+  void AddLog(size_t node, const std::vector<std::array<uint64_t, 2>>& reigns) {
+    proto::DataCopy::Log* const log = accounts_[node].mutable_copy()->add_log();
+    for (const auto& [epoch, bytes] : reigns) {
+      proto::DataCopy::Reign* const reign = log->add_reign();
+      reign->set_id(epoch);
+      reign->set_epoch(epoch);
+      reign->set_bytes(bytes);
+      topology_.nodes[node].offset += bytes;
+    }
+  }
+  void ExpectAdvice(const std::string& part) const {
+    const std::string advice = First().fix + First().may_lose;
+    EXPECT_NE(advice.find(part), std::string::npos) << advice;
   }
   std::vector<Finding> All() const {
     std::vector<const proto::NodeStatus*> accounts(topology_.nodes.size());
@@ -387,6 +403,84 @@ TEST_F(Diagnosis, CompletesTheSwitchOfMode) {
   EXPECT_EQ(First().commands, Lines{});
   topology_.quorum.state = QuorumState::kStopping;
   EXPECT_EQ(First().code, "quorum-stopping");
+}
+
+TEST_F(Diagnosis, DoesNotCountARestoredVoter) {
+  MakeGoverned(1, 3, 3);
+  Shard(0).abstaining = {2};
+  EXPECT_EQ(Codes(), Lines{"voter-majority-at-risk"});
+  Lose({0});
+  EXPECT_EQ(Codes(), Lines{"failover-without-majority"});
+  EXPECT_NE(First().text.find("admits them again: h:7002"), std::string::npos);
+}
+
+// ---- Comparing copies
+
+TEST_F(Diagnosis, PrefersTheWritesOfALaterPrimaryToALongerLog) {
+  Make(1, 3);
+  Lose({0});
+  AddLog(1, {{2, 10}, {7, 100}});  // restarts have raised the epoch of the earlier reign
+  AddLog(2, {{7, 900}});
+  EXPECT_EQ(First().commands, Lines{On(1, "CLUSTER FAILOVER TAKEOVER")});
+  ExpectAdvice("diverged, 800 bytes ahead, 10 bytes behind); h:7000 (unreachable)");
+  ExpectAdvice("h:7002 loses 800 bytes");
+}
+
+TEST_F(Diagnosis, ComparesEveryStorageShard) {
+  Make(1, 3);
+  Lose({0});
+  AddLog(1, {{1, 100}});
+  AddLog(1, {{2, 150}});
+  AddLog(2, {{1, 120}});
+  AddLog(2, {{2, 100}});
+  EXPECT_EQ(First().commands, Lines{On(1, "CLUSTER FAILOVER TAKEOVER")});
+  ExpectAdvice("h:7002 loses 20 bytes");
+}
+
+TEST_F(Diagnosis, ComparesUnrelatedLogsByKeysAndOlderVersionsByOffset) {
+  Make(1, 3);
+  Lose({0});
+  AddLog(1, {{1, 0}});
+  AddLog(2, {{9, 900}});
+  accounts_[1].set_keys(300);
+  accounts_[2].set_keys(7);
+  EXPECT_EQ(First().commands, Lines{On(1, "CLUSTER FAILOVER TAKEOVER")});
+  ExpectAdvice("The 7 keys of h:7002 are replaced");
+  accounts_[2].clear_copy();
+  EXPECT_EQ(First().commands, Lines{On(2, "CLUSTER FAILOVER TAKEOVER")});
+  ExpectAdvice("The 300 keys of h:7001 are replaced");
+  accounts_[2].set_keys(0);
+  EXPECT_EQ(First().commands, Lines{On(1, "CLUSTER FAILOVER TAKEOVER")});
+}
+
+TEST_F(Diagnosis, PromotesNoNodeUntilEveryRunningCopyHasAnswered) {
+  Make(1, 3);
+  Lose({0});
+  accounts_.pop_back();
+  EXPECT_EQ(First().commands, Lines{});
+  ExpectAdvice("h:7002 may be running but has not answered");
+}
+
+TEST_F(Diagnosis, DoesNotGiveUpTheDataOfAStalledPrimary) {
+  Make(2, 4);
+  Lose({1});
+  topology_.nodes[1].link_up = true;
+  AddLog(1, {{1, 200}});
+  AddLog(3, {{1, 100}});
+  EXPECT_EQ(First().commands, Lines{});
+  Lose({3});
+  EXPECT_EQ(First().commands, Lines{On(1, "INFO persistence")});
+}
+
+TEST_F(Diagnosis, RecognizesAStoppedPrimaryThatReportsAnotherOutage) {
+  MakeGoverned(3, 6, 5);
+  Shard(1).members = {1};
+  Lose({1});
+  topology_.nodes[1].link_up = true;
+  topology_.nodes[1].offset = 9;
+  accounts_[1].set_fail_reason("10 slots belong to the failed n2");
+  accounts_[1].set_not_ready("the data of this node is not an in-sync copy");
+  EXPECT_EQ(All().at(1).commands, Lines{On(1, kTakeover)});
 }
 
 }  // namespace

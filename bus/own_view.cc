@@ -15,12 +15,14 @@ std::string OwnView(const Topology& topology, const ClusterEvents& events, bool 
   account.set_cluster_ok(topology.ok);
   account.set_fail_reason(topology.why_not_ok);
   account.set_why_not_candidate(topology.why_not_candidate);
+  if (!topology.state_file_error.empty()) account.set_state_file_error(topology.state_file_error);
   uint32_t members = 0, linked = 0;
   for (const TopologyNode& node : topology.nodes) {
     if (node.handshake || node.fail) continue;
     ++members;
     linked += node.link_up && !node.myself;
   }
+  account.set_slots_assigned(topology.slots_assigned);
   account.set_members(members);
   account.set_linked(linked);
   if (details) {

@@ -80,7 +80,7 @@ bool Console::Settled(std::string_view path) {
   if (path == kCluster) {
     std::vector<std::string> ids;
     for (const bus::TopologyNode& node : cluster->nodes) {
-      if (!node.handshake && (!node.fail || bus::MayBeStopped(*cluster, node))) ids.push_back(node.id());
+      if (!node.handshake && (!node.fail || bus::MayAnswer(node))) ids.push_back(node.id());
     }
     const bool own = detailed_.Refresh({cluster->me().id()}, now);
     return brief_.Refresh(ids, now) && own;

@@ -71,8 +71,8 @@ void LostDataFailover::Report(const std::string& obstacle) {
     status += "is taking over";
   } else {
     status += "cannot take over (" + obstacle +
-              "). To serve this copy, run CLUSTER FAILOVER FORCE here, or TAKEOVER if the other primaries are no "
-              "majority. To discard it, run CLUSTER REPLICATE " +
+              "). Run CLUSTER DOCTOR, which compares the copies and names the one to promote. "
+              "To discard this copy, run CLUSTER REPLICATE " +
               topology->nodes[primary].id();
   }
   const std::lock_guard lock(mutex_);

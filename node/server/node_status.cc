@@ -10,11 +10,13 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "bus/diagnosis.h"
 #include "bus/tls/validity.h"
 #include "node/config/directives.h"
 #include "node/replication/replica_control.h"
+#include "node/server/copy_status.h"
 #include "node/server/node_impl.h"
 #include "node/util/allocator.h"
 #include "node/util/version.h"
@@ -32,6 +34,7 @@ constexpr size_t kClientBytes = 128;
 
 struct Part {
   LoopStats stats;
+  LogSummaries logs;
   uint64_t keys = 0, data = 0, expired = 0, evicted = 0;
 };
 
@@ -67,6 +70,19 @@ void Add(const Part& part, proto::NodeStatus* account) {
   account->set_bytes_out(account->bytes_out() + part.stats.net_out);
 }
 
+// Only if every storage shard has been described.
+void AddCopy(const std::vector<Part>& parts, proto::NodeStatus* account) {
+  LogSummaries logs;
+  for (const Part& part : parts) logs.insert(part.logs.begin(), part.logs.end());
+  if (logs.size() != account->storage_shards()) return;
+  for (auto& entry : logs) *account->mutable_copy()->add_log() = std::move(entry.second);
+}
+
+bool IsAuthRefusal(const ReplicationInfo::Flow& flow) {
+  const auto mentions = [&](const char* word) { return absl::StrContains(flow.error, word); };
+  return flow.state != FlowState::kConnected && (mentions("NOAUTH") || mentions("NOPERM") || mentions("masterauth"));
+}
+
 void AddSlow(const CommandLogs& logs, SlowLimits limits, proto::NodeStatus* account) {
   std::vector<CommandLogEntry> entries = logs.Newest(CommandLogType::kSlow, limits.entries);
   std::ranges::reverse(entries);
@@ -89,6 +105,7 @@ void AddReplication(const ReplicationInfo& info, int64_t data_age_ms, proto::Nod
   account->set_follows(absl::StrCat(info.upstream->host, ":", info.upstream->port));
   account->set_data_age_ms(data_age_ms);
   account->set_holds_last_copy(!info.last_copy.empty());
+  account->set_auth_refused(std::ranges::any_of(info.flows, IsAuthRefusal));
   uint64_t behind = 0;
   for (const ReplicationInfo::Flow& flow : info.flows)
     behind += flow.upstream_end - std::min(flow.upstream_end, flow.received);
@@ -118,10 +135,12 @@ void NodeImpl::Describe(bool details, std::function<void(std::string)> done) {
         i,
         [this, gather, limits, i] {
           gather->parts[i] = PartOf(loop(i));
+          if (!starting()) gather->parts[i].logs = SummarizeLogs(loop(i).home(), shard_count());
           // The last one has seen what all have written.
           if (gather->left.fetch_sub(1, std::memory_order_acq_rel) != 1) return;
           proto::NodeStatus account = OwnStatus();
           for (const Part& part : gather->parts) Add(part, &account);
+          AddCopy(gather->parts, &account);
           AddSlow(shared_.command_logs, limits, &account);
           gather->done(account.SerializeAsString());
         },
@@ -176,6 +195,9 @@ proto::NodeStatus NodeImpl::OwnStatus() const {
   account.set_storage_shards(shard_count());
   if (const absl::Status ready = Ready(); !ready.ok()) account.set_not_ready(std::string(ready.message()));
   AddReplication(control_->Info(), control_->data_age_ms(), &account);
+  if (!starting()) AddDiskErrors(data(), &account);
+  account.set_requires_password(!shared_.acl.open() && !(now->tls_replication && now->tls_auth_clients_user != "off"));
+  account.set_lacks_masterauth(now->masterauth.empty());
   for (const bus::SharedSetting& shared : bus::kSharedSettings) {
     proto::NodeStatus::Setting* const setting = account.add_setting();
     setting->set_name(shared.name);

@@ -192,6 +192,13 @@ std::vector<ShardFigures> HomeShards::Figures() {
   return figures;
 }
 
+void HomeShards::Inspect(const std::function<void(const ShardHost&)>& fn) {
+  for (ShardHost* host : hosts_) {
+    const ShardGuard guard(locks_, host, ShardGuard::Mode::kWait);
+    if (guard) fn(*host);
+  }
+}
+
 void HomeShards::ResetStats() {
   const auto reset = [](ShardHost& host) {
     host.shard()->ResetExpired();

@@ -45,6 +45,8 @@ class HomeShards {
 
   // Runs `fn` with the locks of all home shards. False: a script holds one of them.
   bool WithLocks(const std::function<void()>& fn);
+  // Calls `fn` for each home shard with its lock, also during a script. Skips those that another loop's script holds.
+  void Inspect(const std::function<void(const ShardHost&)>& fn);
 
   void ApplyTopology(bus::TopologyPtr topology);
   void ApplyGuard(const RoleGuard& guard);

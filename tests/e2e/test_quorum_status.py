@@ -5,12 +5,14 @@ from typing import Any, Callable
 
 import pytest
 
+import doctor
 import harness
 import process
 from conftest import skein_only
+from doctor import PATIENCE, apply, await_findings, findings
 from test_console import Page, chromium, get, make_node  # noqa: F401
 from test_groups import make_groups  # noqa: F401
-from test_runbooks_cluster import PATIENCE, apply, await_findings, await_writable, findings
+from test_runbooks_cluster import await_writable
 
 pytestmark = skein_only
 
@@ -36,7 +38,7 @@ def add_voter(voter: harness.Node, nodes: list[harness.Node]) -> harness.Node:
 
 
 def write(primary: harness.Node, value: str) -> None:
-    await_writable(primary, "b")
+    doctor.write_keys(primary, prefix=value)
     primary.call("SET", "b", value)
 
 
@@ -59,6 +61,7 @@ def make_trio(make_groups: Factory, make_node: Factory) -> Factory:  # noqa: F81
     return make
 
 
+@doctor.remedy("shard-down", "CLUSTER FORGET", "CLUSTER ADDSLOTSRANGE")
 def test_a_healthy_cluster_and_a_lost_shard(make_groups: Factory) -> None:  # noqa: F811
     groups = make_groups((1, 1, 1), **QUORUM)
     nodes = [node for primary, replicas in groups for node in (primary, *replicas)]
@@ -69,16 +72,20 @@ def test_a_healthy_cluster_and_a_lost_shard(make_groups: Factory) -> None:  # no
         assert metric(node, 'skein_quorum_state{state="on"}') == 1
         assert [metric(node, "skein_quorum_" + name) for name in ("in_sync_copies", "voters_reachable", "stopped")
                 ] == [2, 5, 0]
+    doctor.write_keys(nodes[2], tag="c")
     for node in nodes[:2]:
         node.kill()
     (finding,) = await_findings(nodes[2], "shard-down")
     apply(finding)
     (owner,) = [node for node in nodes if b"-p %d " % node.port in finding[b"commands"][-1]]
     assert read(owner) is None
+    doctor.expect_keys(nodes[2], tag="c")
 
 
+@doctor.remedy("quorum-partial", "CONFIG SET appendonly yes", "CONFIG SET write-commit quorum")
 def test_advice_completes_the_switch(make_groups: Factory) -> None:  # noqa: F811
     ((primary, replicas),) = make_groups((2,), appendonly="no")
+    doctor.write_keys(primary)
     assert metric(primary, 'skein_quorum_state{state="off"}') == 1 and metric(primary, "skein_quorum_voters") is None
     primary.call("CONFIG", "SET", "appendonly", "yes")
     primary.call("CONFIG", "SET", "write-commit", "quorum")
@@ -87,33 +94,41 @@ def test_advice_completes_the_switch(make_groups: Factory) -> None:  # noqa: F81
     apply(finding)
     await_info([primary, *replicas], "in_sync", 3)
     await_findings(primary, "", 0)
+    doctor.expect_keys(primary)
 
 
+@doctor.remedy("too-few-voters", "CLUSTER MEET")
+@doctor.remedy("one-in-sync-copy", "CLUSTER REPLICATE")
 def test_advice_adds_a_replica_and_a_voter(make_groups: Factory, make_node: Factory) -> None:  # noqa: F811
     ((primary, _),) = make_groups((0,), **QUORUM)
+    doctor.write_keys(primary)
     for _ in range(2):
-        (command,) = await_findings(primary, "too-few-voters")[0][b"commands"]
         new = make_node(**QUORUM).start()
-        apply({b"commands": [command.replace(b"NEW_HOST NEW_PORT", b"127.0.0.1 %d" % new.port)]})
+        doctor.follow(primary, "too-few-voters", NEW_PORT=new.port)
         assert process.wait_until(lambda: primary.node_id().encode() in new.call("CLUSTER", "NODES"), PATIENCE)
     await_findings(primary, "too-few-voters", 0)
     await_findings(primary, "no-status", 0)
     apply(await_findings(primary, "one-in-sync-copy")[0])
     await_findings(primary, "", 0)
+    doctor.expect_keys(primary)
 
 
+@doctor.remedy("voter-majority-at-risk", "CLUSTER MEET")
+@doctor.remedy("node-down", "CLUSTER FORGET")
 def test_advice_replaces_a_voter(make_trio: Factory, make_node: Factory) -> None:  # noqa: F811
     primary, _, voter = make_trio()
     voter.kill()
-    (command,) = await_findings(primary, "voter-majority-at-risk")[0][b"commands"]
+    (finding,) = await_findings(primary, "voter-majority-at-risk")
     assert metric(primary, "skein_quorum_voters_reachable") == 2
     new = make_node(**QUORUM).start()
-    apply({b"commands": [command.replace(b"NEW_HOST NEW_PORT", b"127.0.0.1 %d" % new.port)]})
+    apply(finding, NEW_PORT=new.port)
     await_findings(primary, "voter-majority-at-risk", 0)
     apply(await_findings(primary, "node-down")[0])
     await_findings(primary, "", 0)
+    doctor.expect_keys(primary)
 
 
+@doctor.remedy("too-few-in-sync", "CONFIG SET min-replicas-to-write")
 def test_advice_lowers_min_replicas(make_trio: Factory) -> None:
     primary, replica, voter = make_trio(min_replicas_to_write=1)
     replica.kill()
@@ -123,9 +138,11 @@ def test_advice_lowers_min_replicas(make_trio: Factory) -> None:
     apply(finding)
     assert read(primary) == b"kept"
     await_findings(voter, "one-in-sync-copy")
+    doctor.expect_keys(primary)
 
 
 @pytest.mark.parametrize("survivor, code", [(0, "no-voter-majority"), (1, "failover-without-majority")])
+@doctor.remedy("past-takeover", "CLUSTER EVENTS")
 def test_advice_recovers_from_a_lost_majority(make_trio: Factory, survivor: int, code: str) -> None:
     others = list(make_trio())
     node = others.pop(survivor)
@@ -134,10 +151,12 @@ def test_advice_recovers_from_a_lost_majority(make_trio: Factory, survivor: int,
     assert process.wait_until(lambda: any(one[b"severity"] == b"problem" for one in findings(node, code)), PATIENCE)
     apply(await_findings(node, code)[0])
     assert read(node) == b"kept"
-    await_findings(node, "past-takeover")
+    doctor.follow(node, "past-takeover")
     assert metric(node, "skein_quorum_takeovers") == 1
+    doctor.expect_keys(node)
 
 
+@doctor.remedy("no-voter-majority", "CLUSTER FAILOVER TAKEOVER ACCEPT-DATA-LOSS")
 def test_advice_restores_a_serving_shards_voters(make_groups: Factory, make_node: Factory) -> None:  # noqa: F811
     ((primary, (replica,)),) = make_groups((1,), **QUORUM)
     voters = [make_node(**QUORUM).start() for _ in range(3)]
@@ -153,8 +172,10 @@ def test_advice_restores_a_serving_shards_voters(make_groups: Factory, make_node
     apply(finding)
     assert read(replica) == b"kept"
     await_findings(replica, "no-voter-majority", 0)
+    doctor.expect_keys(replica)
 
 
+@doctor.remedy("failover-blocked", "CLUSTER FAILOVER FORCE")
 def test_advice_elects_a_replica_that_does_not_stand(make_trio: Factory) -> None:
     primary, replica, voter = make_trio()
     replica.call("CONFIG", "SET", "cluster-replica-no-failover", "yes")
@@ -164,6 +185,7 @@ def test_advice_elects_a_replica_that_does_not_stand(make_trio: Factory) -> None
     apply(await_findings(voter, "failover-blocked")[0])
     assert read(replica) == b"kept"
     assert not findings(replica, "past-takeover")
+    doctor.expect_keys(replica)
 
 
 def test_advice_promotes_a_stale_replica_only_with_a_warning(make_trio: Factory) -> None:
@@ -181,6 +203,7 @@ def test_advice_promotes_a_stale_replica_only_with_a_warning(make_trio: Factory)
     assert finding[b"may-lose"].startswith(b"ACKNOWLEDGED WRITES") and b":%d" % primary.port in finding[b"fix"]
     apply(finding)
     assert read(replica) == b"kept"
+    doctor.expect_keys(replica)
 
 
 def test_advice_restarts_a_shard_whose_only_copy_is_gone(make_trio: Factory) -> None:
@@ -220,6 +243,7 @@ def test_advice_restarts_a_shard_whose_directories_were_all_replaced(make_trio: 
     (owner,) = [node for node in nodes if b"-p %d " % node.port in finding[b"commands"][0]]
     assert read(owner) == (b"kept" if copied else None)
     await_info([primary, replica], "in_sync", 2)
+    doctor.expect_keys(owner, doctor.KEYS if copied else 0)
 
 
 def test_advice_ignores_a_replica_that_has_moved_to_another_shard(make_groups: Factory) -> None:  # noqa: F811

@@ -4,6 +4,8 @@ and what the node and the tools say is what the page quotes. Here: no page, and 
 import pathlib
 import re
 
+import pytest
+
 import harness
 import runbooks
 from conftest import skein_only
@@ -21,6 +23,33 @@ def test_L46_every_page_is_tested():
         assert runbooks.Page(name).messages() or name in ("back-to-redis", "restore-point-in-time"), name
     for name in re.findall(r"\]\(([\w-]+)\.md\)", index):
         assert (runbooks.FOLDER / (name + ".md")).is_file(), name
+
+
+def read_all(pattern: str) -> str:
+    return "\n".join(path.read_text(encoding="utf-8") for path in sorted(harness.ROOT.glob(pattern))
+                     if not path.name.endswith("_test.cc"))
+
+
+@pytest.mark.core
+def test_every_page_is_run_to_its_end_and_the_keys_are_counted() -> None:
+    tests = read_all("tests/e2e/test_runbooks_*.py").split("\ndef ")
+    complete = [test for test in tests if "page.finish()" in test and re.search(r'keys\(|"DBSIZE"|"KEYS"', test)]
+    assert [name for name in runbooks.names() if not any('Page("%s")' % name in test for test in complete)] == []
+
+
+@pytest.mark.core
+def test_every_remedy_of_the_doctor_is_tested() -> None:
+    """doctor.remedy checks that its test runs what it declares."""
+    declared = [re.findall(r'"(.*?)"', arguments)
+                for arguments in re.findall(r"(?m)^@doctor\.remedy\((.*)\)", read_all("tests/e2e/test_*.py"))]
+    source = read_all("bus/diagnosis*.cc")
+    codes = set(re.findall(r'\b(?:kProblem|kRisk|kNote|severity),\s*"([a-z-]+)"', source))
+    assert codes == {code for code, *_ in declared}
+    manual = read_all("docs/*.md")
+    assert [code for code in codes if "`%s`" % code not in manual] == []
+    commands = {re.sub(r" NEW_\w+", "", command).strip()
+                for command in re.findall(r'[({,?:=]\s*"((?:CLUSTER|CONFIG|INFO|BG|FLUSH|CLIENT|ACL)[^"]*)"', source)}
+    assert commands == {command for _, *its in declared for command in its}
 
 
 # ---- What the source says ----------------------------------------------------------------------------------------------
@@ -69,7 +98,7 @@ def sources():
 def test_L46_pages_quote_the_messages_that_name_them():
     """Every statement in the source that names a page: the page is there, and its message blocks hold the words."""
     known = re.findall(r'(?m)^    "([a-z-]+)",', (harness.ROOT / "storage" / "base" / "runbook.h").read_text(encoding="utf-8"))
-    assert sorted(known + ["stopped-shard"]) == runbooks.names()  # only CLUSTER DOCTOR names that page
+    assert sorted(known + ["stopped-shard", "wiped-bootstrap-node"]) == runbooks.names()  # only the bus names these
     named = set()
     for path, text in sources():
         for words in literals(text):

@@ -8,15 +8,18 @@ from typing import Any, Callable
 import pytest
 import redis
 
+import doctor
 import harness
 import process
 import resp
 import runbooks
 from conftest import skein_only
+from doctor import apply, await_findings, findings
 from replicas import linked
 from test_groups import make_groups as make_groups_fixture
 from test_groups import view
-from test_replacement import Pods
+from test_replacement import KEYS as POD_KEYS
+from test_replacement import Pods, is_primary
 from test_tls import Site
 
 pytestmark = skein_only
@@ -25,28 +28,6 @@ make_groups = make_groups_fixture
 PATIENCE = 60
 KEYS = ("b", "c", "a")  # one in each third of the slots
 Factory = Callable[..., Any]
-Finding = dict[bytes, Any]
-
-
-def findings(node: harness.Node, code: str = "") -> list[Finding]:
-    found = [dict(zip(entry[::2], entry[1::2])) for entry in node.call("CLUSTER", "DOCTOR")]
-    return [finding for finding in found if code in ("", finding[b"code"].decode())]
-
-
-def await_findings(node: harness.Node, code: str, count: int = 1) -> list[Finding]:
-    found: list[Finding] = []
-
-    def reported() -> bool:
-        found[:] = findings(node, code)
-        return len(found) == count
-
-    assert process.wait_until(reported, PATIENCE), findings(node)
-    return found
-
-
-def apply(finding: Finding) -> None:
-    for command in finding[b"commands"]:
-        assert harness.run(command.decode().split()).stdout.strip() == "OK", command
 
 
 def await_writable(node: harness.Node, key: str) -> None:
@@ -62,7 +43,7 @@ def fill(groups: list[tuple[harness.Node, list[harness.Node]]]) -> None:
     """Writes a key to every node, once the voters are settled."""
     harness.await_voters([node for primary, replicas in groups for node in (primary, *replicas)])
     for key, (primary, replicas) in zip(KEYS, groups):
-        await_writable(primary, key)
+        doctor.write_keys(primary, tag=key)
         with primary.client(PATIENCE) as client:
             client.call("SET", key, "kept")
             assert client.call("WAIT", len(replicas), 0) == len(replicas)
@@ -97,6 +78,7 @@ def test_lost_node(make_groups: Factory, make_node: Factory, make_sandbox: Facto
     assert process.wait_until(lambda: linked(new), PATIENCE)
     assert replica.call("GET", "b") == b"kept"
     await_findings(other, "node-down", 0)
+    doctor.expect_keys(replica)
 
 
 def test_lost_shard(make_groups: Factory, make_node: Factory, make_sandbox: Factory) -> None:
@@ -125,6 +107,8 @@ def test_lost_shard(make_groups: Factory, make_node: Factory, make_sandbox: Fact
     page.run(sandbox)
     page.finish()
     assert survivor.call("GET", "b") == survivor.call("GET", "c") == b"kept"
+    for tag in "bc":
+        doctor.expect_keys(survivor, tag=tag)
 
 
 def test_lost_shard_whose_nodes_have_been_replaced(make_node: Factory, make_sandbox: Factory) -> None:
@@ -138,6 +122,20 @@ def test_lost_shard_whose_nodes_have_been_replaced(make_node: Factory, make_sand
     assert page.run(sandbox).strip() == "1"
     pods.await_whole()
     await_writable(pods.shard()[0], "b")
+
+
+@doctor.remedy("shard-lost", "CLUSTER REPLACE-LOST-SHARDS")
+@doctor.remedy("shard-replaced", "CLUSTER EVENTS")
+def test_advice_replaces_a_lost_shard(make_node: Factory) -> None:
+    pods = Pods(make_node)
+    survivor = next(node for node in pods.nodes if node not in pods.shard())
+    lost = pods.lose_shard()
+    pods.wait(lambda: all(findings(node, "shard-lost") for node in pods.nodes))
+    apply(await_findings(survivor, "shard-lost", saying="REPLACE-LOST-SHARDS")[0])
+    pods.await_whole()
+    doctor.follow(survivor, "shard-replaced")
+    doctor.expect_keys(pods.shard()[0], 0)
+    assert sum(node.call("DBSIZE") for node in pods.nodes if is_primary(node)) == POD_KEYS - lost
 
 
 @pytest.mark.core
@@ -158,7 +156,7 @@ def test_lost_majority(make_groups: Factory, make_sandbox: Factory) -> None:
         assert "CLUSTER DOCTOR" in node.cluster_info()["cluster_fail_reason"]
         page.run(sandbox)
         await_writable(node, "b")
-        assert node.call("GET", "b") == b"kept"
+        doctor.expect_keys(node)
     page.finish()
 
 
@@ -176,25 +174,32 @@ def test_advice_recovers_from_two_lost_primaries(make_groups: Factory, replicas:
         owner = its[0] if its else survivor
         await_writable(owner, key)
         assert owner.call("GET", key) == (b"kept" if its or primary is survivor else None)
+        doctor.expect_keys(owner, doctor.KEYS if its or primary is survivor else 0, key)
 
 
 @pytest.mark.core
+@doctor.remedy("unequal-setting", "CONFIG SET")
 def test_advice_equalizes_settings(make_cluster: Factory) -> None:
     nodes = make_cluster(3)
+    doctor.write_keys(nodes[2], tag="a")
     nodes[2].call("CONFIG", "SET", "cluster-node-timeout", 9000, "cluster-require-full-coverage", "no",
                   "cluster-allow-reads-when-down", "yes", "cluster-replica-validity-factor", 0, "appendfsync", "no",
                   "min-replicas-to-write", 1, "maxmemory", "1gb", "maxmemory-policy", "allkeys-lru")
     for finding in await_findings(nodes[0], "unequal-setting", 8):
         apply(finding)
     await_findings(nodes[0], "unequal-setting", 0)
+    doctor.expect_keys(nodes[2], tag="a")
 
 
+@doctor.remedy("certificate-expiry", "CONFIG SET")
 def test_a_renewed_certificate_counts_once_it_is_loaded(make_node: Factory, tmp_path: pathlib.Path) -> None:
     site = Site(tmp_path / "site")
     site.issue("node", days=1)
     node = make_node(cluster_bootstrap="yes", **site.directives(harness.free_port())).start()
     site.issue("node", days=90)
     assert b"tls-cert-file" in await_findings(node, "certificate-expiry")[0][b"text"]
-    node.call("CONFIG", "SET", "tls-cert-file", site.path("node.crt"))
+    doctor.write_keys(node)
+    doctor.follow(node, "certificate-expiry", NEW_FILE=site.path("node.crt"))
     # The authority is valid for two days, so it expires next.
     assert process.wait_until(lambda: b"tls-ca" in await_findings(node, "certificate-expiry")[0][b"text"], PATIENCE)
+    doctor.expect_keys(node)

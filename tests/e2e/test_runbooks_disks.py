@@ -95,6 +95,7 @@ def test_L46_disk_full(make_sandbox, small_disk, faulty_calls):
     sandbox.node.kill()
     sandbox.start()
     assert sandbox.node.call("GET", "written") == b"again"
+    assert len(sandbox.node.call("KEYS", "key:*")) == 50
 
 
 def test_L46_failed_sync(make_sandbox, faulty_calls):
@@ -115,6 +116,7 @@ def test_L46_failed_sync(make_sandbox, faulty_calls):
     sandbox.node.kill()
     sandbox.start()
     assert sandbox.node.call("GET", "written") == b"again" and sandbox.node.call("GET", "key:7") == b"value 7"
+    assert len(sandbox.node.call("KEYS", "key:*")) == 50
 
 
 def test_L46_failed_sync_under_always(make_sandbox, faulty_calls):

@@ -91,6 +91,8 @@ def test_L46_folder_in_use(make_sandbox):
     page.expect(sandbox, second.refused())
     page.run(sandbox, 3)
     page.finish()
+    sandbox.start()
+    assert keys(sandbox) == 50
 
 
 def test_L46_corrupt_file(make_sandbox):
@@ -174,6 +176,8 @@ def test_L46_newer_version(make_sandbox):
     manifest.write_text(ours)
     page.run(sandbox)
     page.finish()
+    sandbox.start()
+    assert keys(sandbox) == 50
 
 
 def crc32c(data):

@@ -1,8 +1,11 @@
 """The runbook for shards that write-commit quorum has stopped."""
 
+import doctor
+import quorum
 import runbooks
 from conftest import skein_only
-from test_groups import make_groups  # noqa: F401
+from replicas import await_that
+from test_groups import make_groups, view  # noqa: F401
 from test_quorum_status import Factory, make_trio, read  # noqa: F401
 from test_runbooks_cluster import await_findings, fill_in
 
@@ -23,3 +26,26 @@ def test_stopped_shard(make_trio: Factory, make_sandbox: Factory) -> None:  # no
     page.run(sandbox)
     page.finish()
     assert read(replica) == b"kept"
+    doctor.expect_keys(replica)
+
+
+def test_lost_node_leaves_the_shard_protected(make_trio: Factory, make_node: Factory,  # noqa: F811
+                                              make_sandbox: Factory) -> None:
+    (lost, survivor, _), sandbox = make_trio(), make_sandbox()
+    survivor.call("CONFIG", "SET", "cluster-replica-no-failover", "yes")
+    new = make_node(write_commit="quorum", appendonly="yes").start()
+    page = fill_in(runbooks.Page("lost-node"), SURVIVOR_PORT=survivor.port, LOST_ID=lost.node_id(),
+                   NEW_HOST="127.0.0.1", NEW_PORT=new.port, PRIMARY_ID=survivor.node_id())
+    lost.kill()
+    await_findings(survivor, "failover-blocked")
+    page.run(sandbox, 2)
+    await_findings(survivor, "node-down")
+    page.run(sandbox, 2)
+    await_that(lambda: survivor.node_id() in view(new))
+    page.run(sandbox)
+    page.finish()
+    assert "cluster_quorum_in_sync_nodes" in page.text
+    await_that(lambda: new.node_id() in quorum.field(survivor, "in_sync_nodes"))
+    await_findings(survivor, "", 0)
+    survivor.kill()
+    doctor.expect_keys(new)

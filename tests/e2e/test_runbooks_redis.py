@@ -66,6 +66,7 @@ def test_L46_back_to_redis(make_sandbox):
     assert output.split() == ["50", "OK"], output
     assert sandbox.others[0].call("GET", "key:7") == b"value 7"
     page.finish()
+    assert sandbox.others[0].call("DBSIZE") == 50
 
 
 def test_L46_restore_point_in_time(make_sandbox):

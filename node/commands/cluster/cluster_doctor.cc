@@ -40,8 +40,7 @@ class StatusSurvey : public std::enable_shared_from_this<StatusSurvey> {
   explicit StatusSurvey(Call& call) : node_(call.node), reply_(node_->Defer(call)) {
     const bus::TopologyPtr topology = node_->topology();
     for (const bus::TopologyNode& member : topology->nodes) {
-      const bool answers = (!member.fail && !member.pfail) || bus::MayBeStopped(*topology, member);
-      if (!member.handshake && answers) answers_.try_emplace(member.id());
+      if (!member.handshake && bus::MayAnswer(member)) answers_.try_emplace(member.id());
     }
     next_ = answers_.begin();
   }

@@ -1,0 +1,55 @@
+#include "node/server/copy_status.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <vector>
+
+#include "storage/log/record.h"
+
+namespace skein::node {
+namespace {
+
+// They keep a status well below the size that the bus accepts.
+constexpr uint32_t kReignsPerNode = 2048, kReignsPerLog = 64;
+
+void AddReigns(const storage::Log& log, int limit, proto::DataCopy::Log* summary) {
+  const std::vector<storage::Reign>& history = log.history();
+  storage::Lsn end = log.end();
+  for (size_t i = history.size(); i-- > 0 && summary->reign_size() < limit;) {
+    const storage::Reign& reign = history[i];
+    const storage::Lsn first_write = reign.first_lsn + storage::EncodeReignRecord(reign, 0).size();
+    const uint64_t bytes = end - std::min(end, first_write);
+    end = reign.first_lsn;
+    if (bytes == 0 && i != 0) continue;
+    uint64_t id = 0;
+    for (const uint8_t byte : reign.id) id = id << 8 | byte;
+    proto::DataCopy::Reign* const added = summary->add_reign();
+    added->set_id(id);
+    added->set_epoch(reign.epoch);
+    added->set_bytes(bytes);
+  }
+}
+
+}  // namespace
+
+LogSummaries SummarizeLogs(HomeShards& home, uint32_t shard_count) {
+  LogSummaries summaries;
+  const auto limit = static_cast<int>(std::min(kReignsPerLog, kReignsPerNode / std::max(shard_count, 1u)));
+  home.Inspect([&](const ShardHost& host) {
+    proto::DataCopy::Log& summary = summaries[host.index];
+    summary.set_incomplete(host.loading());
+    if (!host.loading() && host.log() != nullptr) AddReigns(*host.log(), limit, &summary);
+  });
+  return summaries;
+}
+
+void AddDiskErrors(storage::DataSet& data, proto::NodeStatus* status) {
+  if (const storage::DataSet::Stats log = data.stats(); !log.last_write_ok) status->set_aof_error(log.last_error);
+  if (const storage::Saver* const saver = data.saver(); saver != nullptr) {
+    const storage::SaveStatus save = saver->status();
+    if (!save.last_save_ok) status->set_save_error(save.last_error);
+    if (!save.last_rewrite_ok) status->set_rewrite_error(save.last_error);
+  }
+}
+
+}  // namespace skein::node
