@@ -174,7 +174,8 @@ std::string_view NearestDirective(std::string_view name) {
 }
 
 absl::Status ApplyDirective(const Directive& d, const Words& words, Config* config) {
-  if (words.empty()) return BadValue("wrong number of arguments");
+  // A bare `save` clears the list.
+  if (words.empty() && !d.Is(Directive::kAppends)) return BadValue("wrong number of arguments");
   if (d.type == Type::kCustom) return d.parse(words, config);
   if (d.type == Type::kWords) return ApplyList(d, words, config);
   return ApplyScalar(d, words, config);

@@ -10,10 +10,10 @@ inline constexpr char kSkeinVersion[] = "0.3.0";
 const char* BuildCommit();
 bool BuildIsDirty();
 
-// The Redis whose commands, replies and file formats are spoken: clients choose features by it (HELLO, INFO
-// redis_version).
-inline constexpr char kRedisVersion[] = "7.2.4";
-inline constexpr int kRedisVersionNumber = 0x070204;
+// The newest Redis whose data types are all implemented: clients choose features by it (HELLO, INFO redis_version).
+// Version 8 would also promise JSON, search and vector sets. The version of an RDB file does not depend on it.
+inline constexpr char kRedisVersion[] = "7.4.0";
+inline constexpr int kRedisVersionNumber = 0x070400;
 
 }  // namespace skein::node
 

@@ -44,7 +44,7 @@ struct SaveOptions {
   uint64_t rewrite_min_size = 64u << 20;  // auto-aof-rewrite-min-size, of a shard's files
   uint64_t buffer_limit = 8u << 20;       // snapshot-buffer-limit, bytes a shard on their way to the file
   uint64_t max_rate = 0;                  // snapshot-max-rate, bytes a second written; 0: no limit
-  std::string redis_version = "7.2.4";    // what the files say of who wrote them
+  std::string redis_version = "7.4.0";    // what the files say of who wrote them
   bool operator==(const SaveOptions&) const = default;
 };
 

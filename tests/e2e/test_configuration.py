@@ -1,5 +1,6 @@
 """What a node refuses at its start, in which words, and that --check-config says the same."""
 
+import pathlib
 import re
 
 import pytest
@@ -88,6 +89,17 @@ def test_the_file_and_the_command_line_mean_the_same(make_node, tmp_path):
         assert value("slowlog-max-len") == "7"
         assert value("hz") == "30", "what stands later wins"
         assert "normal 1048576 524288 60" in value("client-output-buffer-limit")
+
+
+def test_a_bare_save_line_turns_snapshots_off(tmp_path: pathlib.Path) -> None:
+    file = tmp_path / "skein.conf"
+    file.write_text("save 60 1\nsave\n", encoding="utf-8")
+    node = harness.Node(tmp_path / "node")
+    node.directives.pop("save", None)
+    words = node.command()
+    node.command = lambda: [words[0], str(file), *words[1:]]
+    with node:
+        assert node.call("CONFIG", "GET", "save") == [b"save", b""]
 
 
 def test_help_and_version(tmp_path):

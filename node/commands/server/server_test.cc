@@ -58,7 +58,7 @@ TEST(Server, InfoReadsAsRedisToolsReadIt) {
   EXPECT_EQ(sections,
             (std::vector<std::string>{"Server", "Clients", "Memory", "Persistence", "Stats", "Replication", "Flows",
                                       "CPU", "Modules", "Errorstats", "Cluster", "Keyspace", "Loops", "Shards"}));
-  EXPECT_EQ(fields["redis_version"], "7.2.4");
+  EXPECT_EQ(fields["redis_version"], "7.4.0");
   EXPECT_EQ(fields["redis_mode"], "cluster");
   EXPECT_EQ(fields["connected_clients"], "1");
   EXPECT_EQ(fields["role"], "master");
@@ -182,7 +182,7 @@ TEST(Server, SmallCommands) {
   TestClient client(node);
   EXPECT_TRUE(client.Ask({"ROLE"}).starts_with("*3\r\n$6\r\nmaster\r\n:"));
   EXPECT_TRUE(client.Ask({"TIME"}).starts_with("*2\r\n$10\r\n"));
-  EXPECT_NE(client.Ask({"LOLWUT"}).find("Redis ver. 7.2.4\n"), std::string::npos);
+  EXPECT_NE(client.Ask({"LOLWUT"}).find("Redis ver. 7.4.0\n"), std::string::npos);
   EXPECT_EQ(client.Ask({"ACL", "WHOAMI"}), Bulk("default"));
   EXPECT_EQ(client.Ask({"ACL", "LIST"}), "*1\r\n" + Bulk("user default on nopass sanitize-payload ~* &* +@all"));
   EXPECT_EQ(client.Ask({"ACL", "CAT", "nosuch"}), "-ERR Unknown category 'nosuch'\r\n");
