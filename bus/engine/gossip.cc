@@ -107,6 +107,7 @@ EngineCore::Taken EngineCore::TakeRecord(std::string_view bytes, Node* from) {
     node->loading |= node->record().primary() && !record.primary();
     table_.SetRecord(node, *read);
   }
+  dirty_.urgent |= !record.migrating.empty() && node == Primary();
   node->taken_at = disk_.ownership;
   if (record.imports()) node->asked_version = 0;  // see AskForCommit
   if (record.primary()) promises_.ReleaseReplaced(*node);
@@ -179,6 +180,11 @@ void EngineCore::PushOwnRecord() {
   for (const auto& [slot, peer] : own_.migrating) say_first(peer);
   if (assignee != nullptr) say_first(assignee->id());
   for (Node* peer : PickPeers(n)) SendRecords(*peer, said);
+  if (own_.migrating.empty() || n + 1 >= table_.size()) return;
+  // Replicas must know of a migration before its first key is deleted.
+  for (const auto& node : table_.all()) {
+    if (node->record().primary_id == self_->id()) SendRecords(*node, said);
+  }
 }
 
 std::vector<const Node*> EngineCore::TakersAndSelf() const {

@@ -67,6 +67,7 @@ absl::StatusOr<Record> ReadRecord(std::string_view bytes) {
   if (const std::string fault = ZoneFault(in.availability_zone()); !fault.empty()) return Bad("its zone " + fault);
   if (!ReadSlots(in, &out.claims)) return Bad("bad slots");
   if (!out.primary() && !out.claims.empty()) return Bad("a replica claims slots");
+  if (!ReadMigrating(in, &out.migrating)) return Bad("bad migrating slots");
   if (!ReadTransfers(in, &out.transfers)) return Bad("bad transfers");
   if (!out.primary() && !out.transfers.empty()) return Bad("a replica has transfers");
   if (!ReadQuorumFields(in, &out)) return Bad("bad configuration");

@@ -14,6 +14,7 @@
 #include "bus/engine/announced.h"
 #include "bus/engine/engine.h"
 #include "bus/engine/ids.h"
+#include "bus/engine/migrating_slots.h"
 #include "bus/engine/slots.h"
 #include "bus/engine/transfer.h"
 #include "bus/quorum/configuration.h"
@@ -54,6 +55,7 @@ struct Record {
   bool leaving = false;
   bool knows_transfers = false;
   Transfers transfers;
+  std::vector<MigratingSlots> migrating;  // of other nodes only
   uint64_t reserved_epoch = 0;
   uint32_t lease_ms = 0;  // see NodeRecord
   bool knows_quorum = false, wants_quorum = false, founding = false;

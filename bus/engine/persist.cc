@@ -157,13 +157,20 @@ void EngineCore::PersistNow() {
   own_.dirty = dirty_.members = dirty_.state = dirty_.vote = false;
   WriteSlots(own_.claims, &own_.record);
   WriteTransfers(own_.transfers, &own_.record);
+  WriteMigrating(own_.migrating, &own_.record);
+  const auto stamp = [&record = own_.record] {
+    record.set_migrating_version(record.migrating().empty() ? 0 : record.version());
+  };
+  stamp();
   // A new version only if there is something new to say: relays and digests go by it.
   const PendingPersist* newest = persists_.empty() ? nullptr : &persists_.back();
   const proto::NodeRecord* said = newest != nullptr                     ? newest->own.get()
                                   : promotion_.held_record() != nullptr ? promotion_.held_record()
                                                                         : own_.durable.get();
-  if (said == nullptr || said->SerializeAsString() != own_.record.SerializeAsString())
+  if (said == nullptr || said->SerializeAsString() != own_.record.SerializeAsString()) {
     own_.record.set_version(own_.record.version() + 1);
+    stamp();
+  }
   auto own = std::make_shared<proto::NodeRecord>(own_.record);
   auto state = std::make_shared<proto::NodeState>();
   state->set_format(1);

@@ -170,6 +170,7 @@ void EngineCore::Publish() {
     if (own_.claims[slot] && !own_.closing[slot]) t->importing.push_back({slot, table_.At(giver)->id().Hex()});
   }
   const Node* const upstream = Primary();
+  if (upstream != nullptr) t->primary_migrating = ToSlotMoves(upstream->record().migrating);
   for (const Transfer& one : upstream != nullptr ? upstream->record().transfers : own_.transfers) {
     t->transfers.push_back({one.id.Hex(), one.stage, one.slots});
   }

@@ -30,6 +30,13 @@ void SayDiscarded(Buffer* reply, size_t start) {
   reply->Append(why);
 }
 
+// The arguments of SPUBLISH, SSUBSCRIBE and SUNSUBSCRIBE that are routed like keys.
+Args ShardChannelsOf(const CommandInfo& info, Args argv) {
+  const CommandSpec& spec = *info.stats.spec;
+  if ((spec.flags & kFlagPubsub) == 0 || spec.keys.empty()) return {};
+  return info.publishes ? argv.subspan(1, 1) : argv.subspan(1);
+}
+
 bool Watches(const ClientSession& s) { return s.transaction != nullptr && s.transaction->watch_id != 0; }
 
 }  // namespace
@@ -160,6 +167,7 @@ Outcome Transactions::Queue(ClientSession& s, Prepared& p, Args argv) {
   const CommandSpec& spec = p.spec();
   const Config& config = loop_->config();
   const WriteGate& gate = home_->gate();
+  const Args channels = ShardChannelsOf(*p.info, argv);
   // What would be refused now is, as if it were to run.
   Buffer error;
   ReplyWriter refusal(&error, s.st.resp);
@@ -169,6 +177,7 @@ Outcome Transactions::Queue(ClientSession& s, Prepared& p, Args argv) {
     refusal.Error("ERR Command not allowed inside a transaction");
   } else if (gate.Redirects(spec.flags, s.caller(), config, &refusal) ||
              (p.key_index >= 0 && !gate.PassesRouting(p.slot, spec, s.caller(), config, &refusal)) ||
+             (!channels.empty() && !gate.ServesChannels(storage::KeySlot(channels[0]), s.caller(), config, &refusal)) ||
              (gate.guard.any() && !gate.PassesGuard(spec, WriteGate::Target::kNoShard, &refusal))) {
     // They have written the error.
   } else if ((spec.flags & kFlagDenyOom) != 0 && memory_->Exhausted()) {
@@ -206,11 +215,18 @@ const char* Transactions::MakePlan(const Transaction& t, Plan* plan) {
     ShardHost* const host = &shards_.OfSlot(slot);
     if (std::ranges::find(plan->hosts, host) == plan->hosts.end()) plan->hosts.push_back(host);
   };
+  auto crosses = [this, last = storage::kNoSlot](uint16_t slot) mutable {
+    const uint16_t before = std::exchange(last, slot);
+    return loop_->config().cluster_enabled && before != storage::kNoSlot && before != slot;
+  };
   bool all_shards = false, migrates = false;
   for (const QueuedCommands::Command& c : t.queued.commands()) {
     const CommandSpec& spec = *c.spec;
     const Args argv = plan->calls.emplace_back(QueuedCall{&spec, Args(plan->words).subspan(c.begin, c.argc)}).argv;
     if (spec.scope == Scope::kSession) {
+      for (const std::string_view channel : ShardChannelsOf(*c.info, argv)) {
+        if (crosses(storage::KeySlot(channel))) return kCrossSlot;
+      }
       // Whatever it reports or changes may be about any shard.
       all_shards = all_shards || (spec.flags & (kFlagFast | kFlagScriptCache)) == 0 || (spec.flags & kFlagAdmin) != 0;
       migrates = migrates || (spec.flags & kFlagWrite) != 0;
@@ -219,7 +235,7 @@ const char* Transactions::MakePlan(const Transaction& t, Plan* plan) {
     // MIGRATE finishes after the unit, so this would overtake it.
     if (migrates) return kBehindMigrate;
     if (c.key_index >= 0) {
-      if (loop_->config().cluster_enabled && plan->slot != storage::kNoSlot && plan->slot != c.slot) return kCrossSlot;
+      if (crosses(c.slot)) return kCrossSlot;
       plan->slot = c.slot;
     } else {
       plan->whole = true;

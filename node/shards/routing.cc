@@ -1,5 +1,6 @@
 #include "node/shards/routing.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -52,6 +53,10 @@ void Routing::ApplyTransfers() {
   hidden_ = hidden.any() ? std::make_shared<const storage::SlotSet>(hidden) : nullptr;
 }
 
+bool Routing::PrimaryMigrates(uint16_t slot) const {
+  return std::ranges::binary_search(topology_->primary_migrating, slot, {}, &bus::SlotMove::slot);
+}
+
 std::string_view PreferredEndpoint(const bus::TopologyNode& node, const Config& config, bool ipv6) {
   if (config.cluster_preferred_endpoint_type == "hostname") {
     if (node.hostname().empty()) return "?";
@@ -89,7 +94,7 @@ void Routing::WriteRedirect(Verdict verdict, uint16_t slot, const Config& config
   }
   const bus::TopologyNode* to = nullptr;
   if (verdict == Verdict::kAsk) {
-    for (const bus::SlotMove& m : topology_->migrating) {
+    for (const bus::SlotMove& m : primary_ ? topology_->migrating : topology_->primary_migrating) {
       if (m.slot != slot) continue;
       for (const bus::TopologyNode& n : topology_->nodes) {
         if (n.id() == m.peer_id) to = &n;

@@ -81,6 +81,10 @@ class Routing {
     switch (s) {
       case SlotState::kOwned:
         return Verdict::kServe;
+      case SlotState::kReplica:
+        if (!caller.readonly || (spec.flags & kFlagWrite)) return Verdict::kMoved;
+        if (topology_->primary_migrating.empty() || !PrimaryMigrates(slot)) return Verdict::kServe;
+        [[fallthrough]];
       case SlotState::kMigrating: {
         const Presence p = presence();
         if (p.missing == 0) return Verdict::kServe;
@@ -94,8 +98,6 @@ class Routing {
         return Verdict::kMoved;
       case SlotState::kGiven:
         return Verdict::kHandingOver;
-      case SlotState::kReplica:
-        return caller.readonly && !(spec.flags & kFlagWrite) ? Verdict::kServe : Verdict::kMoved;
       case SlotState::kForeign:
       case SlotState::kNobody:
         break;
@@ -109,6 +111,7 @@ class Routing {
 
  private:
   void ApplyTransfers();
+  bool PrimaryMigrates(uint16_t slot) const;
 
   bus::TopologyPtr topology_;
   std::shared_ptr<const storage::SlotSet> hidden_;

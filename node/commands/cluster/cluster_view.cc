@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <utility>
 #include <vector>
 
 #include "fmt/format.h"
@@ -102,14 +103,46 @@ void ReplyNode(const TopologyNode& node, const EndpointView& view, ReplyWriter* 
   ReplyZone(node, reply);
 }
 
-// Replicas of each primary that are not failed.
+// So that all nodes give the same reply.
+void SortById(const Topology& topology, std::vector<NodeIndex>* nodes) {
+  std::ranges::sort(*nodes, {}, [&](NodeIndex i) -> const std::string& { return topology.nodes[i].id(); });
+}
+
+// The replicas of each primary.
 std::map<NodeIndex, std::vector<NodeIndex>> Replicas(const Topology& topology) {
   std::map<NodeIndex, std::vector<NodeIndex>> replicas;
   for (NodeIndex i = 0; i < topology.nodes.size(); ++i) {
     const TopologyNode& node = topology.nodes[i];
     if (!node.primary && node.primary_index != bus::kNobody) replicas[node.primary_index].push_back(i);
   }
+  for (auto& [primary, nodes] : replicas) SortById(topology, &nodes);
   return replicas;
+}
+
+// The other nodes of each shard, by its primary. A replaced primary counts as a primary until it returns, but it stays
+// in the shard of its successor, as do replicas that still follow it.
+std::map<NodeIndex, std::vector<NodeIndex>> ShardMembers(const Topology& topology) {
+  const std::vector<TopologyNode>& nodes = topology.nodes;
+  const auto rank = [&](NodeIndex i) { return std::pair(!nodes[i].slots.empty(), nodes[i].config_epoch); };
+  std::map<std::string_view, NodeIndex> current;  // by shard ID
+  for (NodeIndex i = 0; i < nodes.size(); ++i) {
+    if (!nodes[i].primary) continue;
+    NodeIndex& best = current.try_emplace(nodes[i].shard_id(), i).first->second;
+    if (rank(i) > rank(best)) best = i;
+  }
+  std::map<NodeIndex, std::vector<NodeIndex>> shards;
+  for (NodeIndex i = 0; i < nodes.size(); ++i) {
+    NodeIndex primary = nodes[i].primary || nodes[i].primary_index == bus::kNobody ? i : nodes[i].primary_index;
+    if (nodes[primary].slots.empty()) {
+      const auto found = current.find(nodes[primary].shard_id());
+      if (found == current.end() || nodes[i].handshake) continue;
+      primary = found->second;
+    }
+    std::vector<NodeIndex>& others = shards[primary];
+    if (i != primary) others.push_back(i);
+  }
+  for (auto& [primary, others] : shards) SortById(topology, &others);
+  return shards;
 }
 
 void ReplyShardNode(const TopologyNode& node, const EndpointView& view, ReplyWriter* reply) {
@@ -219,13 +252,9 @@ void ReplySlots(const Topology& topology, const EndpointView& view, ReplyWriter*
 }
 
 void ReplyShards(const Topology& topology, const EndpointView& view, ReplyWriter* reply) {
-  const auto replicas = Replicas(topology);
-  std::vector<NodeIndex> primaries;
-  for (NodeIndex i = 0; i < topology.nodes.size(); ++i) {
-    if (topology.nodes[i].primary && !topology.nodes[i].handshake) primaries.push_back(i);
-  }
-  reply->Array(primaries.size());
-  for (NodeIndex primary : primaries) {
+  const auto shards = ShardMembers(topology);
+  reply->Array(shards.size());
+  for (const auto& [primary, others] : shards) {
     const TopologyNode& node = topology.nodes[primary];
     reply->Map(2);
     reply->Bulk("slots");
@@ -235,12 +264,9 @@ void ReplyShards(const Topology& topology, const EndpointView& view, ReplyWriter
       reply->Integer(range.last);
     }
     reply->Bulk("nodes");
-    const auto it = replicas.find(primary);
-    reply->Array(1 + (it == replicas.end() ? 0 : it->second.size()));
+    reply->Array(1 + others.size());
     ReplyShardNode(node, view, reply);
-    if (it != replicas.end()) {
-      for (NodeIndex replica : it->second) ReplyShardNode(topology.nodes[replica], view, reply);
-    }
+    for (const NodeIndex other : others) ReplyShardNode(topology.nodes[other], view, reply);
   }
 }
 

@@ -1,4 +1,5 @@
 // CONFIG. The table of directives and its rules are node/config's; here are only the words of the command.
+#include <algorithm>
 #include <map>
 #include <memory>
 #include <string>
@@ -11,6 +12,7 @@
 #include "node/commands/rows.h"
 #include "node/commands/server/server.h"
 #include "node/config/change.h"
+#include "node/config/directives.h"
 
 namespace skein::node {
 namespace {
@@ -29,22 +31,42 @@ void ConfigGetCommand(Call& call) {
   }
 }
 
+// Whether a directive appears in CLUSTER NODES, SLOTS, SHARDS or INFO, or in redirections.
+bool ChangesTopology(const ConfigPairs& pairs) {
+  return std::ranges::any_of(pairs, [](const auto& pair) {
+    constexpr std::string_view kOthers[] = {"availability-zone", "cluster-replica-no-failover",
+                                            "cluster-require-full-coverage", "port", "tls-port"};
+    const Directive* const directive = FindDirective(pair.first);
+    if (directive == nullptr) return false;
+    const std::string_view name = directive->name;
+    return name.starts_with("cluster-announce-") || std::ranges::count(kOthers, name) != 0;
+  });
+}
+
+// Returns the function that replies to CONFIG SET. With `bus`, it first waits until the topology shows the change.
+auto DeferConfigReply(Call& call, bus::Bus* bus) {
+  return [bus, owed = std::make_shared<DeferredReply>(call.node->Defer(call))](const absl::Status& status) {
+    const auto complete = [owed, status](const bus::OperatorReply&) {
+      owed->Complete(
+          [status](ReplyWriter& reply) { status.ok() ? reply.Ok() : reply.Error(std::string(status.message())); });
+    };
+    bus != nullptr&& status.ok() ? bus->Submit(bus::SaveConfigCommand{}, complete) : complete({});
+  };
+}
+
 void ConfigSetCommand(Call& call) {
   if (call.argv.size() % 2 != 0) return WrongArity(*call.spec, call.reply);
   ConfigPairs pairs;
   for (size_t i = 2; i < call.argv.size(); i += 2) pairs.emplace_back(call.argv[i], call.argv[i + 1]);
   const ConfigPtr config = call.node->config();
   const absl::StatusOr<Config> changed = ConfigSet(*config, pairs, call.session->state().addr);
+  bus::Bus* const bus = ChangesTopology(pairs) ? call.node->bus() : nullptr;
   if (changed.ok() && changed->appendonly != config->appendonly) {
-    auto owed = std::make_shared<DeferredReply>(call.node->Defer(call));
-    return call.node->SwitchLog(pairs, [owed](const absl::Status& status) {
-      owed->Complete(
-          [status](ReplyWriter& reply) { status.ok() ? reply.Ok() : reply.Error(std::string(status.message())); });
-    });
+    return call.node->SwitchLog(pairs, DeferConfigReply(call, bus));
   }
   const absl::Status status = call.node->SetConfig(pairs);
   if (!status.ok()) return call.reply->Error(std::string(status.message()));
-  call.reply->Ok();
+  bus != nullptr ? DeferConfigReply(call, bus)(status) : call.reply->Ok();
 }
 
 void ConfigRewriteCommand(Call& call) {
