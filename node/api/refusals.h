@@ -2,6 +2,8 @@
 #ifndef SKEIN_NODE_API_REFUSALS_H_
 #define SKEIN_NODE_API_REFUSALS_H_
 
+#include <algorithm>
+#include <string>
 #include <string_view>
 
 #include "absl/status/status.h"
@@ -31,6 +33,12 @@ inline constexpr std::string_view kTooFewConfirmed =
 
 // For commands that have been executed, under write-commit quorum. A write gets kInDoubt in place of the first word.
 inline constexpr std::string_view kInDoubt = "INDOUBT The write may or may not have taken effect:";
+inline std::string InDoubt(std::string_view error, std::string_view prefix = kInDoubt) {
+  return std::string(prefix).append(error.substr(std::min(error.find(' '), error.size())));
+}
+// For a read or a refusal beside writes, because some clients repeat the whole pipeline after CLUSTERDOWN.
+inline constexpr std::string_view kPipelineInDoubt =
+    "INDOUBT The command had no effect, but writes in the same pipeline may have taken effect:";
 inline constexpr std::string_view kDeposed = "CLUSTERDOWN this node is no longer the elected primary of its shard";
 inline constexpr std::string_view kQuorumOverdue =
     "CLUSTERDOWN an in-sync copy has not answered, and could not be removed: see CLUSTER DOCTOR";

@@ -61,6 +61,8 @@ class Responder {
       responder_.meter_->NoteReply(executed, s_.replies()->size() - start_);
       Commit();
       responder_.commits_->Hold(s_, start_, points);
+      if (!executed) [[unlikely]]
+        responder_.commits_->HoldRefusal(s_, start_);
     }
     // The command has started, and answers later.
     void EndDeferred(CommandInfo* info) {

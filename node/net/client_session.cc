@@ -63,6 +63,7 @@ void ClientSession::ReleaseBuffers() {
   out.Release();
   references.Clear();
   barriers.Clear();
+  refusal_awaits.reset();
   sent = 0;
 }
 

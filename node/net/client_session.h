@@ -42,8 +42,10 @@ struct Barrier {
   uint32_t replies;
   uint64_t since;  // ReadCycles, about when the first of them was made
   bool write;      // they answer writes; set only where that matters: min-replicas-to-write and write-commit quorum
-  bool quorum = false;  // see LogPoint
-  uint64_t probe = 0;   // that the in-sync copies must also have answered; 0: none
+  bool quorum = false;         // see LogPoint
+  bool follows_write = false;  // the reply of a write was still held back when they were made
+  bool refusal = false;        // see CommitQueue::HoldRefusal
+  uint64_t probe = 0;          // that the in-sync copies must also have answered; 0: none
 };
 
 // A WAIT or WAITAOF that has not been answered.
@@ -180,6 +182,8 @@ class ClientSession final : public Session {
   size_t counted_memory = 0;   // likewise, of its other memory
   Buffer pushes;               // what goes out behind the reply of the command that runs
   Fifo<Barrier> barriers;
+  // While one of them is a refusal: how many of those behind it may still keep it waiting.
+  std::optional<uint32_t> refusal_awaits;
   Gate gate = Gate::kNone;
   // By shard, the end of the last record that it wrote; empty until it has written one.
   std::vector<storage::Lsn> wrote;

@@ -65,8 +65,9 @@ absl::Status NamingCommand(const Argv& argv, const absl::Status& status) {
 
 }  // namespace
 
-CommandApplier::CommandApplier(ShardHost* host, storage::DataSetOptions options, CommandCheck check, uint32_t db)
-    : host_(host), shards_{host->shard()}, options_(std::move(options)), check_(check), db_(db) {}
+CommandApplier::CommandApplier(ShardHost* host, ReplicatedWrites* writes, storage::DataSetOptions options,
+                               CommandCheck check, uint32_t db)
+    : host_(host), writes_(writes), shards_{host->shard()}, options_(std::move(options)), check_(check), db_(db) {}
 
 absl::Status CommandApplier::Check(const Argv& argv) const {
   const StreamCommand kind = Classify(argv);
@@ -89,7 +90,9 @@ absl::Status CommandApplier::RunOnData(const Argv& argv) {
   const bool read_again =
       options_.skip_unsupported && (IsWord(argv[0], "restore") || IsWord(argv[0], "restore-asking"));
   if (!read_again) host_->shard()->AddDisposable(argv);
+  writes_->BeginCommand(db_, argv);
   absl::Status status = options_.run_command(shards_, db_, 0, argv);
+  writes_->EndCommand();
   std::string key;
   if (status.ok() || !options_.skip_unsupported || !storage::IsUnsupportedKey(status, &key)) return status;
   skipped_.Add("the primary's commands", {storage::RdbUnsupported::Kind::kKey, db_, key, TextOf(status)});

@@ -12,6 +12,7 @@
 #include "absl/status/status.h"
 #include "node/psync/command_reader.h"
 #include "node/shards/shard_host.h"
+#include "node/stats/replicated_writes.h"
 #include "storage/folder/options.h"
 #include "storage/import/skip_log.h"
 
@@ -23,7 +24,8 @@ using CommandCheck = absl::Status (*)(const CommandReader::Argv& argv);
 class CommandApplier {
  public:
   // `options` has the node's databases and `run_command`. `db` is the database that the stream has selected.
-  CommandApplier(ShardHost* host, storage::DataSetOptions options, CommandCheck check, uint32_t db);
+  CommandApplier(ShardHost* host, ReplicatedWrites* writes, storage::DataSetOptions options, CommandCheck check,
+                 uint32_t db);
 
   // Applies the reader's last unit as one log record. An error names the command. A transaction with an unknown
   // command or database is not applied at all.
@@ -38,6 +40,7 @@ class CommandApplier {
   absl::Status RunOnData(const CommandReader::Argv& argv);
 
   ShardHost* const host_;
+  ReplicatedWrites* const writes_;
   const std::vector<storage::Shard*> shards_;
   const storage::DataSetOptions options_;
   const CommandCheck check_;

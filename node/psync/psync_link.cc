@@ -272,7 +272,8 @@ void PsyncLink::BeginCommands() {
 void PsyncLink::ApplyCommands() {
   if (socket_->input().empty()) return;
   const ShardGuard guard(loop().locks(), &host());
-  if (guard && !applier_) applier_.emplace(&host(), node_->DataOptions(loop().config()), check_, db_);
+  if (guard && !applier_)
+    applier_.emplace(&host(), &loop().replicated_writes(), node_->DataOptions(loop().config()), check_, db_);
   while (true) {
     // The primary's output buffer takes what this node has no room for.
     paused_ = !guard || !host().shard()->MayWrite().ok();

@@ -175,7 +175,9 @@ bool FlowReceiver::OnRecords(storage::Lsn lsn, std::string_view bytes) {
 }
 
 bool FlowReceiver::Apply(std::string_view records) {
-  if (const absl::Status status = storage::FollowRecords(host_->shard(), records, /*disposable=*/true); !status.ok()) {
+  const auto count = loop_->replicated_writes().ForRecords(host_->index);
+  if (const absl::Status status = storage::FollowRecords(host_->shard(), records, /*disposable=*/true, count);
+      !status.ok()) {
     LOG(ERROR) << "shard " << host_->index << ": a record of " << upstream_.host << ":" << upstream_.port
                << " cannot be applied: " << status.message();
     if (status.code() == absl::StatusCode::kDataLoss)

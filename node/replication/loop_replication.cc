@@ -17,8 +17,14 @@ constexpr int64_t kDrainMs = 1000;
 }  // namespace
 
 LoopReplication::LoopReplication(ReplicationHost* node, EventLoop* loop, ShardLocks* locks, HomeShards* home,
-                                 CommitQueue* commits)
-    : node_(node), loop_(loop), locks_(locks), home_(home), commits_(commits), names_(this) {}
+                                 CommitQueue* commits, CommandMeter* meter)
+    : node_(node),
+      loop_(loop),
+      locks_(locks),
+      home_(home),
+      commits_(commits),
+      replicated_writes_(meter),
+      names_(this) {}
 LoopReplication::~LoopReplication() = default;
 
 void LoopReplication::Add(NewFlow flow, AckBoard::Seat seat, FlowSender::Counts* counts) {
@@ -143,6 +149,7 @@ void LoopReplication::TakeRest() {
 }
 
 void LoopReplication::Follow(const std::optional<Upstream>& upstream) {
+  if (upstream.has_value()) replicated_writes_.SetPrimary(upstream->host, upstream->port);
   receivers_.clear();
   inquiries_.clear();
   // Nobody is dialled any more by a node that stops.

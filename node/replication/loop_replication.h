@@ -19,13 +19,15 @@
 #include "node/replies/commit_queue.h"
 #include "node/shards/home_shards.h"
 #include "node/shards/log_followers.h"
+#include "node/stats/replicated_writes.h"
 
 namespace skein::node {
 
 class LoopReplication final : public LogFollowers {
  public:
   // `commits` may be constructed later.
-  LoopReplication(ReplicationHost* node, EventLoop* loop, ShardLocks* locks, HomeShards* home, CommitQueue* commits);
+  LoopReplication(ReplicationHost* node, EventLoop* loop, ShardLocks* locks, HomeShards* home, CommitQueue* commits,
+                  CommandMeter* meter);
   ~LoopReplication();
   LoopReplication(const LoopReplication&) = delete;
   LoopReplication& operator=(const LoopReplication&) = delete;
@@ -35,6 +37,7 @@ class LoopReplication final : public LogFollowers {
   ShardLocks* locks() const { return locks_; }
   HomeShards& home() const { return *home_; }
   CommitQueue& commits() const { return *commits_; }
+  ReplicatedWrites& replicated_writes() { return replicated_writes_; }
   uint32_t index() const { return loop_->index(); }
   uv_loop_t* uv() const { return loop_->uv(); }
   const Config& config() const { return loop_->config(); }
@@ -110,6 +113,7 @@ class LoopReplication final : public LogFollowers {
   ShardLocks* const locks_;
   HomeShards* const home_;
   CommitQueue* const commits_;
+  ReplicatedWrites replicated_writes_;
   NameLookup names_;
   std::vector<std::unique_ptr<FlowSender>> senders_;
   std::vector<std::unique_ptr<FlowReceiver>> receivers_;

@@ -98,15 +98,24 @@ bool CommitQueue::EnoughReplicasHave(uint32_t shard, storage::Lsn lsn) {
 
 // ---- Holding and releasing
 
+void CommitQueue::HoldSeveral(ClientSession& s, size_t begin, std::span<const LogPoint> points) {
+  // The reply is that of a write even if the storage shard that fails it was only read.
+  const bool write = std::ranges::any_of(points, &LogPoint::write);
+  for (LogPoint point : points) {
+    if (point.quorum || wants_quorum()) point.write = write;
+    if (point.wrote != 0) NoteWrite(s, point);
+    if (point.need != 0) AddBarrier(s, begin, point, /*may_merge=*/false);
+  }
+}
+
 void CommitQueue::AddBarrier(ClientSession& s, size_t begin, const LogPoint& point, bool may_merge) {
   if (s.exec != nullptr) [[unlikely]]
     return s.exec->points.push_back({point.shard, point.write, point.quorum, point.need});
   if (begin >= s.out.size()) return;
   const uint32_t shard = point.shard;
-  const bool write =
-      point.write && (counts_replicas() || point.quorum || loop_->config().write_commit == WriteCommit::kQuorum);
+  const bool write = point.write && (counts_replicas() || point.quorum || wants_quorum());
   // A record that every copy has taken proves as much as a probe.
-  const uint64_t probe = point.quorum && point.wrote == 0 ? quorum_.RequestProbe() : 0;
+  const uint64_t probe = point.quorum && point.probes && point.wrote == 0 ? quorum_.RequestProbe() : 0;
   const uint64_t from = s.out_base + begin, to = s.out_base + s.out.size();
   if (may_merge && !s.barriers.empty()) {
     Barrier& last = s.barriers.back();
@@ -115,7 +124,7 @@ void CommitQueue::AddBarrier(ClientSession& s, size_t begin, const LogPoint& poi
     // A barrier that is being timed must not grow for ever.
     const bool timed = point.quorum && s.gate == Gate::kQueue && s.barriers.size() == 1;
     if (last.shard == shard && last.end == from && last.write == write && last.quorum == point.quorum && alone &&
-        !timed) {
+        !timed && !last.refusal) {
       // The same batch, the same write or sync.
       last.end = to;
       last.lsn = std::max(last.lsn, point.need);
@@ -130,12 +139,43 @@ void CommitQueue::AddBarrier(ClientSession& s, size_t begin, const LogPoint& poi
       (!write || EnoughReplicasHave(shard, point.need))) {
     return;
   }
-  s.barriers.Push(Barrier{from, to, point.need, shard, 1, loop_->latest_cycles(), write, point.quorum, probe});
+  Barrier barrier{from, to, point.need, shard, 1, loop_->latest_cycles(), write, point.quorum};
+  barrier.probe = probe;
+  PushBarrier(s, barrier);
   // The loop that has appended it may be busy.
   locks_->NoteUnwritten(shard);
+}
+
+void CommitQueue::PushBarrier(ClientSession& s, Barrier barrier) {
+  barrier.follows_write = !s.barriers.empty() && (s.barriers.back().write || s.barriers.back().follows_write);
+  s.barriers.Push(barrier);
   if (s.gate != Gate::kNone) return;
   s.gate = Gate::kTurn;
   held_.push_back(s.st.id);
+}
+
+void CommitQueue::HoldRefusal(ClientSession& s, size_t begin) {
+  if (!quorum_.governs() || quorum_.deposed() || log(0) == nullptr) return;
+  if (s.refusal_awaits.has_value() || s.exec != nullptr || begin >= s.out.size()) return;
+  const std::string_view reply = s.out.view().substr(begin);
+  if (!reply.starts_with("-MOVED ") && !reply.starts_with("-TRYAGAIN ") && !reply.starts_with("-CLUSTERDOWN ")) return;
+  Barrier barrier{s.out_base + begin, s.out_base + s.out.size(), 0, 0, 1, loop_->latest_cycles(), /*write=*/false};
+  barrier.refusal = true;
+  PushBarrier(s, barrier);
+  s.refusal_awaits = UINT32_MAX;
+}
+
+void CommitQueue::UpdateRefusal(ClientSession& s) {
+  const auto pending = [this](const Barrier& b) {
+    return b.write && b.quorum && (quorum_.deposed() || Committed(b.shard, *log(b.shard)) < b.lsn);
+  };
+  uint32_t& last = *s.refusal_awaits;
+  last = std::min(last, static_cast<uint32_t>(s.barriers.size() - 1));
+  while (last != 0 && !pending(s.barriers[last])) --last;
+  Barrier& refusal = s.barriers.front();
+  refusal.shard = s.barriers[last].shard;
+  refusal.lsn = last != 0 ? s.barriers[last].lsn : 0;
+  refusal.quorum = last != 0;
 }
 
 void CommitQueue::ReleaseHeld() {
@@ -160,6 +200,8 @@ void CommitQueue::PassBarriers(ClientSession& s, bool waited) {
   const uint64_t now = waited ? ReadCycles() : 0;
   while (!s.barriers.empty()) {
     const Barrier& b = s.barriers.front();
+    if (b.refusal) [[unlikely]]
+      UpdateRefusal(s);
     const storage::Lsn committed = Committed(b.shard, *log(b.shard));
     const bool probed = b.probe == 0 || quorum_.AnsweredProbe() >= b.probe;
     if (b.quorum && quorum_.deposed()) {
@@ -176,6 +218,7 @@ void CommitQueue::PassBarriers(ClientSession& s, bool waited) {
         loop_->latency_monitor().Note(for_replica_ ? LatencyEvent::kReplicaWait : LatencyEvent::kSyncWait,
                                       static_cast<int64_t>(nanos / 1'000'000));
       }
+      if (b.refusal) s.refusal_awaits.reset();
       s.barriers.Pop();
     } else if (committed < b.lsn && !failures_[b.shard].empty()) {
       FailBarriers(s, b.shard);
@@ -326,10 +369,18 @@ void CommitQueue::FailBarriers(ClientSession& s, uint32_t shard) {
 
 void CommitQueue::FailBarriers(ClientSession& s, std::string_view why, absl::FunctionRef<bool(const Barrier&)> fails) {
   s.references.CopyInto(&s.out);
+  // Input that has not been executed yet may also hold writes.
+  bool beside_writes = s.query_buffer_used() != 0 || s.deferred_ticket != 0;
+  size_t last_failed_write = 0;
+  for (size_t i = 0; i < s.barriers.size(); ++i) {
+    const Barrier& b = s.barriers[i];
+    beside_writes |= b.write || b.follows_write;
+    if (b.write && fails(b)) last_failed_write = i;
+  }
+  const bool retried = why == kDeposed || why == kQuorumOverdue;
   Buffer error, in_doubt;
-  ReplyWriter(&error, s.st.resp).Error(why);
-  ReplyWriter(&in_doubt, s.st.resp)
-      .Error(std::string(kInDoubt).append(why.substr(std::min(why.find(' '), why.size()))));
+  ReplyWriter(&error, s.st.resp).Error(retried && beside_writes ? InDoubt(why, kPipelineInDoubt) : std::string(why));
+  ReplyWriter(&in_doubt, s.st.resp).Error(InDoubt(why));
   Buffer out;
   out.Append({s.out.data() + s.sent, static_cast<size_t>(s.barriers.front().begin - s.out_base) - s.sent});
   const uint64_t base = s.out_base + s.sent;
@@ -344,11 +395,14 @@ void CommitQueue::FailBarriers(ClientSession& s, std::string_view why, absl::Fun
     if (b.end <= at) continue;  // the same replies, already answered with the error
     copy_to(b.begin);
     const uint64_t begin = base + out.size();
-    if (fails(b)) {
-      // A reply of several shards may have written to any of them.
-      bool write = b.write || (!kept.empty() && kept.back().begin == begin && kept.back().write);
-      for (size_t j = i + 1; j < s.barriers.size() && s.barriers[j].begin == b.begin; ++j) write |= s.barriers[j].write;
-      const bool doubtful = write && (b.quorum || quorum_.governs());
+    if (b.refusal && i < last_failed_write) {
+      ReplyWriter(&out, s.st.resp).Error(InDoubt(why, kPipelineInDoubt));
+      s.refusal_awaits.reset();
+      at = b.end;
+      continue;
+    }
+    if (!b.refusal && fails(b)) {
+      const bool doubtful = b.write && (b.quorum || quorum_.governs() || wants_quorum());
       for (uint32_t n = 0; n < b.replies; ++n) out.Append((doubtful ? in_doubt : error).view());
       loop_->stats().commit_failures += b.replies;
       at = b.end;

@@ -55,11 +55,11 @@ class CommitQueue {
     if (point.need != 0) AddBarrier(s, begin, point, /*may_merge=*/true);
   }
   void Hold(ClientSession& s, size_t begin, std::span<const LogPoint> points) {
-    for (const LogPoint& point : points) {
-      if (point.wrote != 0) NoteWrite(s, point);
-      if (point.need != 0) AddBarrier(s, begin, point, /*may_merge=*/points.size() == 1);
-    }
+    points.size() == 1 ? Hold(s, begin, points.front()) : HoldSeveral(s, begin, points);
   }
+  // The latest reply refuses its command. Clients decide by a pipeline's first error whether to repeat all of it, so
+  // under write-commit quorum that error waits for the writes that arrived with it, and shares their INDOUBT.
+  void HoldRefusal(ClientSession& s, size_t begin);
   // Whether a reply waits for a probe that has not been requested yet (LoopReplication::Probe).
   bool probe_wanted() const { return quorum_.probe_wanted(); }
   bool TakeProbeRequest() { return quorum_.TakeProbeRequest(); }
@@ -98,7 +98,12 @@ class CommitQueue {
     }
     s.wrote[point.shard] = point.wrote;
   }
+  void HoldSeveral(ClientSession& s, size_t begin, std::span<const LogPoint> points);
   void AddBarrier(ClientSession& s, size_t begin, const LogPoint& point, bool may_merge);
+  void PushBarrier(ClientSession& s, Barrier barrier);
+  // Gives the first barrier, a refusal, the commit point of the last write that it still waits for.
+  void UpdateRefusal(ClientSession& s);
+  bool wants_quorum() const { return loop_->config().write_commit == WriteCommit::kQuorum; }
   ReplicaCommit::Rules Rules() const;
   LogWaits::Reached ReachedOf(uint32_t shard);
   // Whether replies to writes need min-replicas-to-write replicas, and whether these have the log up to `lsn`.

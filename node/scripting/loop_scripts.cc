@@ -102,6 +102,7 @@ const Routine* LoopScripts::Admit(const CommandSpec& spec, Args argv, size_t* ke
 }
 
 void LoopScripts::Run(Call& call) {
+  if (CallsFunction(*call.spec)) env_.executor->unit().uses_libraries = true;
   size_t count = 0;
   const Routine* const routine = Admit(*call.spec, call.argv, &count, call.reply);
   if (routine == nullptr) return;

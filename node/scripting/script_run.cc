@@ -23,6 +23,13 @@ const char* ErrorOf(Verdict verdict) {
   return "ERR Script attempted to execute a write command while the cluster is down and readonly";
 }
 
+// Whether clients take this reply to mean that the command has not run, and may repeat it.
+bool SuggestsNoEffect(std::string_view reply) {
+  constexpr std::string_view kCodes[] = {"-CLUSTERDOWN ", "-LOADING ",  "-MISCONF ",  "-NOREPLICAS ",
+                                         "-READONLY ",    "-TRYAGAIN ", "-UNBLOCKED "};
+  return std::ranges::any_of(kCodes, [reply](std::string_view code) { return reply.starts_with(code); });
+}
+
 }  // namespace
 
 AclAnswer CheckScriptCommand(const CommandInfos& commands, const User* user, Args command, uint32_t db) {
@@ -228,6 +235,12 @@ ScriptRetry ScriptRun::End(size_t start) {
     call_.reply->buffer()->Truncate(start);
     call_.reply->Error(
         "UNBLOCKED this node has lost the right to write while the script ran: what it wrote may be lost");
+  }
+  Buffer& out = *call_.reply->buffer();
+  if (written_ && env_.home->routing().governed() && start < out.size() && SuggestsNoEffect(out.view().substr(start))) {
+    const std::string error = InDoubt(out.view().substr(start, out.view().find('\r', start) - start));
+    out.Truncate(start);
+    call_.reply->Error(error);
   }
   return ScriptRetry::kNo;
 }

@@ -29,7 +29,7 @@ LoopImpl::LoopImpl(NodeImpl* node, SharedParts* shared, uint32_t index)
       executor_(&loop_, this, node, &locks_, &home_, &memory_, &meter_),
       connections_(&loop_, &shared->placement, &shared->client_memory, &dispatcher_),
       publisher_(&loop_, node, &outbox_, &home_, &connections_),
-      replication_(node, &loop_, &locks_, &home_, &commits_),
+      replication_(node, &loop_, &locks_, &home_, &commits_, &meter_),
       commits_(&loop_, node, &locks_, &home_, &connections_, &replication_,
                [this](ClientSession& s, std::string_view error) { waits_.OnQueueEntry(s, error); }),
       deferred_(&loop_, &connections_, &commits_, &publisher_, &meter_),

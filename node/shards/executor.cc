@@ -19,6 +19,14 @@ void RestoreExpiry(ShardHost& host) {
   host.shard()->set_decides_expiry(host.state().gate.is_primary() && !host.state().frozen);
 }
 
+// Under write-commit quorum, a read must be able to log the deletion of what it finds expired.
+bool AwaitsRoomForExpiry(const ShardWork& work, ShardHost& host) {
+  if (!host.state().gate.routing->governs()) return false;
+  const storage::Shard& shard = *host.shard();
+  return !work.may_write() && shard.SnapshotDelaysExpiry() &&
+         shard.ExpiringKeyCount(work.caller.db) + shard.PartlyExpiringKeyCount(work.caller.db) != 0;
+}
+
 // After the command, so that a key that it found expired stays tracked. A script's commands are tracked one by one.
 void TrackReads(const Call& call, ShardHost& host) {
   if ((call.spec->flags & kFlagReadonly) == 0 || RunsScript(*call.spec)) return;
@@ -99,6 +107,7 @@ absl::Status Executor::MayLog(ShardHost& host) const {
 }
 
 Routing::Presence Executor::FindKeysOf(const ShardWork& work, ShardHost& host) {
+  if (host.loading()) return {};                            // the guard refuses the command
   std::vector<std::pair<uint32_t, std::string_view>> keys;  // with their databases
   uint32_t db = work.caller.db;
   const auto add = [&](const QueuedCall& call) {
@@ -160,15 +169,16 @@ inline ShardDone Executor::Admit(const ShardWork& work, ShardHost& host, ReplyWr
   if (state.last_command_ms != loop_->now_mono_ms()) state.last_command_ms = loop_->now_mono_ms();
   const WriteGate& own = home_->gate();
   // What the checks would find of nearly every command.
-  const bool usual = work.slot != storage::kNoSlot && state.gate.changes == own.changes && own.Open(work.slot) &&
-                     state.gate.Open(work.slot) && !state.holds.any() && !state.frozen &&
-                     (!work.may_write() || (memory_->HasSpareRoom(host) && !locks_->shards().any_held_long() &&
-                                            HasLease() && MayWrite(host).ok()));
+  const bool usual =
+      work.slot != storage::kNoSlot && state.gate.changes == own.changes && own.Open(work.slot) &&
+      state.gate.Open(work.slot) && !state.holds.any() && !state.frozen && !AwaitsRoomForExpiry(work, host) &&
+      (!work.may_write() ||
+       (memory_->HasSpareRoom(host) && !locks_->shards().any_held_long() && HasLease() && MayWrite(host).ok()));
   return usual ? ShardDone{WorkResult::kRan} : AdmitWithChecks(work, host, reply);
 }
 
 ShardDone Executor::AdmitWithChecks(const ShardWork& work, ShardHost& host, ReplyWriter* reply) {
-  if (Lags(host) || host.state().holds.Holds(work)) return {WorkResult::kNoRoom};
+  if (Lags(host) || host.state().holds.Holds(work) || AwaitsRoomForExpiry(work, host)) return {WorkResult::kNoRoom};
   // A read could not be confirmed once the successor is elected.
   if (host.state().frozen && host.state().gate.routing->governs() && work.slot != storage::kNoSlot) {
     return {WorkResult::kNoRoom};
@@ -267,7 +277,7 @@ ShardDone Executor::BeginUnit(const ShardWork& work, std::span<ShardHost* const>
   if (done.how != WorkResult::kRan) return done;
   unit_.now_ms = loop_->now_unix_ms();
   unit_.may_write = work.may_write();
-  unit_.beyond_slot = false;
+  unit_.beyond_slot = unit_.uses_libraries = false;
   unit_.over_memory =
       (work.judged_as->flags & kFlagMayReplicate) != 0 && !memory_->HasRoom(keyed != nullptr ? *keyed : *hosts.front());
   for (ShardHost* host : hosts) Join(*host);
@@ -293,12 +303,21 @@ LogPoints Executor::EndUnit(const ShardWork& work) {
     const bool keyed = work.slot != storage::kNoSlot && &locks_->shards().OfSlot(work.slot) == host;
     const bool write = (work.judged_as->flags & kFlagWrite) != 0 || (unit_.may_write && end != 0);
     points.push_back(PointOf(*host, keyed && !whole ? work.slot : storage::kNoSlot, end, write));
+    host->PublishLibraries();  // before any lock is released
     if (unit_.may_write) memory_->AfterWrite(*host);
     if (!keyed || !unit_.timed.has_value() || host->state().slot_stats == nullptr) continue;
     const Unit::Timed& timed = *unit_.timed;
     const SlotUse use{ReadCycles() - timed.began, work.request_bytes(),
                       timed.reply->size() - std::min(timed.reply->size(), timed.start)};
     host->state().slot_stats->Count(work.slot, use);
+  }
+  const ShardHost& libraries = locks_->shards().at(storage::kLibraryShard);
+  if (unit_.uses_libraries && gating_ && home_->gate().is_primary() &&
+      std::ranges::count(unit_.hosts, &libraries) == 0) {
+    points.push_back({.shard = libraries.index,
+                      .quorum = points.front().quorum,
+                      .need = libraries.libraries_end(),
+                      .probes = false});
   }
   unit_.hosts.clear();
   unit_.timed.reset();

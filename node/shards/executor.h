@@ -54,8 +54,9 @@ class Executor {
     std::vector<ShardHost*> hosts;
     int64_t now_ms = 0;
     bool may_write = false;
-    bool over_memory = false;  // when it began: room cannot be made inside a record
-    bool beyond_slot = false;  // it has looked at another slot than that of its keys
+    bool over_memory = false;     // when it began: room cannot be made inside a record
+    bool beyond_slot = false;     // it has looked at another slot than that of its keys
+    bool uses_libraries = false;  // it has looked for a function
     // For slot statistics.
     struct Timed {
       uint64_t began;

@@ -64,6 +64,7 @@ void HomeShards::Distribute() {
     state.frozen = frozen();
     // Who takes no writes decides no expiry.
     host->shard()->set_decides_expiry(gate_.is_primary() && !frozen());
+    host->shard()->set_deletes_omitted(routing().governs());
     host->shard()->set_hidden(routing().hidden());
   }
 }

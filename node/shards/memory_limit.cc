@@ -98,6 +98,8 @@ void MemoryLimit::Tend(ShardHost& host) {
 }
 
 void MemoryLimit::Tick() {
+  // The client may be gone. Otherwise its next attempt renews the wait.
+  shards_.multi_lock_waits().End(loop_->index());
   for (ShardHost* host : home_->hosts()) {
     if (const ShardGuard guard(locks_, host); guard && !loop_->paused()) RenewSurvey(*host);
     Tend(*host);
@@ -126,6 +128,11 @@ void MemoryLimit::WakeFor(ShardHost& host) {
 }
 
 void MemoryLimit::OnTurn() {
+  if (!shards_.multi_lock_waits().AllowsSlice(&waits_ended_)) [[unlikely]] {
+    if (!retry_.active() && std::ranges::any_of(shards_.hosts(), InRound)) retry_.Start(kRetryMs);
+    spent_nanos_ = 0;
+    return;
+  }
   for (ShardHost* host : std::exchange(helps_all_shards_, false) ? shards_.hosts() : home_->hosts()) {
     if (!InRound(host)) continue;
     Tend(*host);
@@ -309,9 +316,9 @@ storage::Shard::Evicted MemoryLimit::Evict(ShardHost& host, uint64_t bytes) {
   const int64_t begin = ReadClockNanos(CLOCK_MONOTONIC);
   int64_t now = begin;
   while (all.more && !all.spared && all.bytes < bytes && now < begin + kMostNanos) {
-    shard.Begin(loop_->now_unix_ms());
+    host.BeginBackground(loop_->now_unix_ms());
     const storage::Shard::Evicted gone = shard.EvictSome(rule, bytes - all.bytes, kStepKeys, floor);
-    shard.End();
+    host.EndBackground();
     all = {all.keys + gone.keys, all.bytes + gone.bytes, gone.more && shard.entry_bytes() != 0, gone.spared};
     const int64_t before = std::exchange(now, ReadClockNanos(CLOCK_MONOTONIC));
     latencies.Note(LatencyEvent::kEvictionDelete, (now - before) / 1'000'000);

@@ -85,11 +85,12 @@ class MemoryLimit {
   ShardLocks* const locks_;
   ShardSet& shards_;
   HomeShards* const home_;
-  Timer retry_;  // for writes that wait
+  Timer retry_;  // for writes and slices that wait
   SmallWriteBudget small_writes_;
   EvictionPlan plan_;
   std::vector<storage::EvictionSurvey> surveys_;
   bool helps_all_shards_ = false;  // in its next turn it evicts for them, whoever their home loop is
+  uint64_t waits_ended_ = 0;       // see MultiLockWaits::AllowsSlice
   int64_t spent_nanos_ = 0;        // on eviction in this turn
   int64_t seen_over_ms_ = 0;       // the last tick, if the node was above its limit then
 };

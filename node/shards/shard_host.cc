@@ -18,7 +18,7 @@ ShardHost::ShardHost(storage::Shard* shard, uint32_t shard_count, uint32_t home,
       on_libraries_(std::move(on_libraries)) {
   state_.slots.resize(storage::kSlots / shard_count + 1);
   if (log() != nullptr) {
-    state_.whole = end_ = log()->end();
+    state_.whole = libraries_end_ = end_ = log()->end();
     last_log_ = log();
     has_log_ = true;
   }
@@ -81,11 +81,39 @@ bool ShardHost::Publish() {
   if (now == nullptr) return false;
   now->Publish();
   end_.store(now->end(), std::memory_order_relaxed);
+  PublishLibraries();
   return true;
+}
+
+void ShardHost::PublishLibraries() {
+  if (index != storage::kLibraryShard || log() == nullptr) return;
+  State& s = state();
+  if (std::exchange(s.libraries_changed, false)) s.whole = log()->end();
+  if (s.whole != libraries_end()) libraries_end_.store(s.whole, std::memory_order_relaxed);
+}
+
+void ShardHost::OnLibraries(const storage::Libraries& libraries) {
+  if (!loading()) state().libraries_changed = true;
+  on_libraries_(libraries);
+}
+
+void ShardHost::BeginBackground(int64_t now_ms) {
+  state().collects_slots = state().gate.routing->governs();
+  shard()->Begin(now_ms);
+}
+
+void ShardHost::EndBackground() {
+  State& s = state();
+  const storage::Lsn end = shard()->End();
+  for (const uint16_t slot : s.collected_slots) s.slots[slot / shard_count_] = end;
+  s.collected_slots.clear();
+  s.collects_slots = false;
 }
 
 void ShardHost::OnChange(const storage::Change& change) {
   State& s = state();
+  if (s.collects_slots) [[unlikely]]
+    s.collected_slots.push_back(change.slot);
   if (!s.watched.empty()) s.watched.OnChange(change);
   if (!s.blocked.empty()) s.blocked.OnChange(change);
   if (s.outbox != nullptr && s.outbox->broker().trackers().count() != 0) [[unlikely]]

@@ -42,7 +42,10 @@ class ShardHost final : public storage::MutationObserver {
     bool frozen = false;              // for a failover: nothing is appended
     storage::Lsn whole = 0;           // end of the last record that belongs to no single slot
     std::vector<storage::Lsn> slots;  // end of the last record of each slot (index: slot / shard count)
-    int64_t last_command_ms = 0;      // CLOCK_MONOTONIC
+    bool libraries_changed = false;   // since the last PublishLibraries
+    bool collects_slots = false;      // see BeginBackground
+    std::vector<uint16_t> collected_slots;
+    int64_t last_command_ms = 0;  // CLOCK_MONOTONIC
     std::unique_ptr<SlotStats> slot_stats;
     WriteHolds holds;
     WatchedKeys watched;
@@ -86,6 +89,12 @@ class ShardHost final : public storage::MutationObserver {
   // Makes what the holder has done visible to threads without the lock. Returns whether the log has grown.
   bool Publish();
   void PublishFigures();
+  // Updates libraries_end. Outside of a bracket.
+  void PublishLibraries();
+  // The bracket of active expiration and eviction. Under write-commit quorum, later replies about the slots that it
+  // has changed wait for its record.
+  void BeginBackground(int64_t now_ms);
+  void EndBackground();
   // A tracking client has read the key.
   void TrackKey(std::string_view key, uint64_t client);
   // Keys have changed or moved away without being announced one by one.
@@ -108,6 +117,8 @@ class ShardHost final : public storage::MutationObserver {
   storage::Log* current_log() const { return has_log_.load(std::memory_order_acquire) ? last_log() : nullptr; }
   storage::Log* last_log() const { return last_log_.load(std::memory_order_acquire); }
   storage::Lsn end() const { return end_.load(std::memory_order_relaxed); }
+  // Of storage::kLibraryShard: the function libraries are committed when this LSN is.
+  storage::Lsn libraries_end() const { return libraries_end_.load(std::memory_order_relaxed); }
   bool has_ready_clients() const { return ready_.load(std::memory_order_relaxed); }
   // Whether MaintainTracking may have work.
   bool has_tracked_keys() const { return tracks_.load(std::memory_order_relaxed); }
@@ -122,13 +133,14 @@ class ShardHost final : public storage::MutationObserver {
   void OnKeyEvent(uint32_t db, std::string_view key, std::string_view event) override;
   void Invalidate(const storage::Change& change);
   void OnClaimable(const storage::Change& change) override { state().blocked.OnChange(change); }
-  void OnLibraries(const storage::Libraries& libraries) override { on_libraries_(libraries); }
+  void OnLibraries(const storage::Libraries& libraries) override;
 
   storage::Shard* const shard_;
   const uint32_t shard_count_;
   const LibraryListener on_libraries_;
   std::atomic<storage::Log*> last_log_{nullptr};
   std::atomic<bool> has_log_{false}, ready_{false}, followed_{false}, tracks_{false};
+  std::atomic<storage::Lsn> libraries_end_{0};
 
   ShardLock lock_;
   std::atomic<storage::Lsn> end_{0};

@@ -101,8 +101,11 @@ ShardHost* ShardLocks::TryLockAll(std::span<ShardHost* const> hosts) {
     const std::vector<ShardLock*> reserved = std::exchange(reserved_, {});
     UnlockAll();
     reserved_ = reserved;
+    // Pausing eviction does not help against a long script.
+    if (hosts.size() > 1 && !host->lock().held_long()) shards_->multi_lock_waits().Begin(loop_->index());
     return host;
   }
+  if (hosts.size() > 1) shards_->multi_lock_waits().End(loop_->index());
   return nullptr;
 }
 

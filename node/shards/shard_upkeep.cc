@@ -37,9 +37,9 @@ bool ShardUpkeep::ExpireStep(size_t i) {
   storage::Shard& shard = *host.shard();
   const bool swept = shard.SweepPendingEntries();
   if (!shard.decides_expiry() || !shard.MayWrite().ok()) return swept;
-  shard.Begin(loop_->now_unix_ms());
+  host.BeginBackground(loop_->now_unix_ms());
   expiry_due_[i] = shard.ExpireSome(kExpireKeys).more_due || swept;
-  shard.End();
+  host.EndBackground();
   return true;
 }
 

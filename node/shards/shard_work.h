@@ -89,6 +89,7 @@ struct LogPoint {
   bool quorum = false;     // the command ran under write-commit quorum
   storage::Lsn need = 0;   // what the reply must wait for; 0: nothing
   storage::Lsn wrote = 0;  // the end of the record that was appended; 0: none
+  bool probes = true;      // false: another point of the same reply proves that the node is still the primary
 };
 using LogPoints = absl::InlinedVector<LogPoint, 2>;
 

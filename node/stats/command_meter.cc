@@ -142,11 +142,15 @@ void CommandMeter::Log(CommandLogType type, const CommandSpec& spec, Args argv, 
 }
 
 void CommandMeter::AddMonitorLine(const CommandSpec& spec, const Caller& caller, Args argv) {
-  if ((spec.flags & kFlagAdmin) != 0) return;
   const ClientState* const client = find_client_(caller.client_id);
-  const int64_t micros = ReadClockNanos(CLOCK_REALTIME) / 1000;
   const std::string_view source = caller.scripted ? "lua" : client != nullptr ? std::string_view(client->addr) : "?:0";
-  std::string line = fmt::format("+{}.{:06} [{} {}]", micros / 1'000'000, micros % 1'000'000, caller.db, source);
+  AddMonitorLine(spec, caller.db, source, argv);
+}
+
+void CommandMeter::AddMonitorLine(const CommandSpec& spec, uint32_t db, std::string_view source, Args argv) {
+  if ((spec.flags & kFlagAdmin) != 0) return;
+  const int64_t micros = ReadClockNanos(CLOCK_REALTIME) / 1000;
+  std::string line = fmt::format("+{}.{:06} [{} {}]", micros / 1'000'000, micros % 1'000'000, db, source);
   std::vector<std::string_view> redacted;
   for (const std::string_view word : RedactSecrets(spec, argv, &redacted)) {
     if (line.size() > Broker::kMaxInboxBytes) break;

@@ -89,9 +89,12 @@ class CommandMeter {
 
   // Shows a command to the monitors, together with the messages that it publishes.
   void Show(const CommandSpec& spec, const Caller& caller, Args argv) {
-    if (broker_.monitors() != 0) [[unlikely]]
+    if (has_monitors()) [[unlikely]]
       AddMonitorLine(spec, caller, argv);
   }
+  bool has_monitors() const { return broker_.monitors() != 0; }
+  // `source` is shown in place of a client's address.
+  void AddMonitorLine(const CommandSpec& spec, uint32_t db, std::string_view source, Args argv);
 
  private:
   // Values of reply_bytes_ that are not sizes.

@@ -8,7 +8,7 @@
 
 namespace skein::storage {
 
-absl::Status FollowRecords(Shard* shard, std::string_view bytes, bool disposable) {
+absl::Status FollowRecords(Shard* shard, std::string_view bytes, bool disposable, const Shard::OnApplied& on_applied) {
   Log* const log = shard->log();
   if (log == nullptr) return absl::FailedPreconditionError("the shard has no log");
   thread_local std::vector<RecordView> records;
@@ -20,7 +20,7 @@ absl::Status FollowRecords(Shard* shard, std::string_view bytes, bool disposable
     if (record.header.kind == RecordKind::kData) data.push_back({record.header.db, record.header.time, record.body()});
   }
   size_t applied = 0;
-  const absl::Status status = shard->ApplyRecords(data, &applied);
+  const absl::Status status = shard->ApplyRecords(data, &applied, on_applied);
   // The bytes up to the first record that could not be applied, or was none.
   size_t whole = 0, seen = 0;
   for (const RecordView& record : records) {

@@ -14,7 +14,8 @@ namespace skein::storage {
 // stood before it has been applied and appended, it has not. FailedPrecondition: the shard has no log. Whether there is
 // room is Shard::MayWrite's to say, before. The shard's thread, outside of brackets; Kick is the caller's.
 // `disposable`: the records are on the heap, and their bodies may be overwritten to save memory.
-absl::Status FollowRecords(Shard* shard, std::string_view records, bool disposable = false);
+absl::Status FollowRecords(Shard* shard, std::string_view records, bool disposable = false,
+                           const Shard::OnApplied& on_applied = nullptr);
 
 }  // namespace skein::storage
 

@@ -120,7 +120,7 @@ absl::Status Shard::ApplyRecord(uint32_t db, UnixMillis time, std::string_view b
   return ApplyRecords({&record, 1}, &applied);
 }
 
-absl::Status Shard::ApplyRecords(std::span<const RecordRef> records, size_t* applied) {
+absl::Status Shard::ApplyRecords(std::span<const RecordRef> records, size_t* applied, const OnApplied& on_applied) {
   // Room that is kept for the next call.
   constexpr size_t kKeepWords = size_t{1} << 16;
   thread_local ParsedEffects parsed;
@@ -152,7 +152,9 @@ absl::Status Shard::ApplyRecords(std::span<const RecordRef> records, size_t* app
     now_ = records[i].time;
     for (; at < ends[i]; ++at) {
       const ParsedEffect& e = effects[at];
-      e.row->apply(*this, {e.db, e.key, parsed.WordsOf(e), e.event});
+      const AppliedEffect effect{e.db, e.key, parsed.WordsOf(e), e.event};
+      e.row->apply(*this, effect);
+      if (on_applied) on_applied(*e.row, effect);
     }
     if (!listeners_.empty()) EndListenersRecord();
   }

@@ -45,8 +45,10 @@ void Shard::AddListener(std::unique_ptr<EffectListener> listener) { listeners_.p
 void Shard::Begin(UnixMillis now, bool admitted) {
   now_ = now;
   // What deletes saves a bucket first.
-  deletes_expired_ = decides_expiry_ && (admitted || snapshot_ == nullptr || !snapshot_->overfull());
+  deletes_expired_ = decides_expiry_ && (admitted || !SnapshotDelaysExpiry());
 }
+
+bool Shard::SnapshotDelaysExpiry() const { return snapshot_ != nullptr && snapshot_->overfull(); }
 
 void Shard::AddDisposable(std::span<const std::string_view> arguments) {
   for (const std::string_view argument : arguments) {
@@ -57,6 +59,8 @@ void Shard::AddDisposable(std::span<const std::string_view> arguments) {
 }
 
 Lsn Shard::End() {
+  if (!omitted_.empty()) [[unlikely]]
+    DeleteOmitted();
   if (!listeners_.empty()) [[unlikely]]
     EndListenersRecord();
   if (deferred_ != nullptr) [[unlikely]] {
@@ -146,6 +150,28 @@ void Shard::DeleteExpired(uint32_t db, const Key& key) {
   EraseEntry(db, key);
   ++expired_.keys;
   Announce(db, key.slot, key.bytes, "expired", false);
+}
+
+void Shard::OmitExpired(uint32_t db, const Entry& entry, std::optional<std::string_view> field) {
+  if (!deletes_omitted_ || !deletes_expired_) return;
+  auto& fields = omitted_[{db, std::string(entry.key())}];
+  if (field.has_value()) fields.emplace(*field);
+}
+
+bool Shard::OmitIfExpired(uint32_t db, const Entry& entry) {
+  if (!IsExpired(entry)) return false;
+  OmitExpired(db, entry);
+  return true;
+}
+
+// Both calls check the time again, because a later command of the transaction may have written the key.
+[[gnu::noinline]] void Shard::DeleteOmitted() {
+  for (const auto& [place, fields] : std::exchange(omitted_, {})) {
+    const auto& [db, name] = place;
+    const Key key(name);
+    if (Find(db, key, Touch::kNo) == nullptr) continue;
+    ExpireFields(db, key, std::vector<std::string_view>(fields.begin(), fields.end()));
+  }
 }
 
 uint32_t Shard::ExpireDueKeys(uint32_t db, uint32_t budget) {

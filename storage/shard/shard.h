@@ -14,11 +14,14 @@
 #include <deque>
 #include <functional>
 #include <initializer_list>
+#include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "absl/functional/function_ref.h"
@@ -39,6 +42,8 @@
 
 namespace skein::storage {
 
+struct AppliedEffect;  // storage/shard/effect_rows.h, as the next
+struct EffectRow;
 class BackgroundFree;
 class EffectListener;          // storage/shard/effect_listener.h
 enum class ListEnd : uint8_t;  // storage/keyspace/list.h
@@ -160,6 +165,15 @@ class Shard {
   // Primaries and stand-alone nodes decide expiry; replicas wait for the primary's DEL. Default true.
   void set_decides_expiry(bool yes) { decides_expiry_ = deletes_expired_ = yes; }
   bool decides_expiry() const { return decides_expiry_; }
+  // Whether a running snapshot has no room for the deletions of a read: see Begin.
+  bool SnapshotDelaysExpiry() const;
+
+  // A command that iterates cannot delete the expired keys and hash fields that it omits, and reports them here. If
+  // set_deletes_omitted is on, End deletes them, so that a successor with a slower clock cannot show them again.
+  void OmitExpired(uint32_t db, const Entry& entry, std::optional<std::string_view> field = std::nullopt);
+  // IsExpired, followed by OmitExpired if it is.
+  bool OmitIfExpired(uint32_t db, const Entry& entry);
+  void set_deletes_omitted(bool yes) { deletes_omitted_ = yes; }
 
   // ---- Effects -----------------------------------------------------------------------------------------------------
   // `event` is the keyspace event's name, for observers here and on replicas. Body forms (what the log holds) in
@@ -334,7 +348,9 @@ class Shard {
     UnixMillis time;
     std::string_view body;
   };
-  absl::Status ApplyRecords(std::span<const RecordRef> records, size_t* applied);
+  // Called after each effect.
+  using OnApplied = std::function<void(const EffectRow&, const AppliedEffect&)>;
+  absl::Status ApplyRecords(std::span<const RecordRef> records, size_t* applied, const OnApplied& on_applied = nullptr);
   // For a record's RESTORE. A payload that cannot be read leaves the key as it is: whoever logged it has read it.
   void ApplyRestore(uint32_t db, const Key& key, UnixMillis expire_at, std::string_view payload,
                     std::string_view event);
@@ -514,6 +530,7 @@ class Shard {
   void ReportNewKey(uint32_t db, const Key& key);
   void AnnounceClaimable(const GroupRef& ref);
   void DeleteExpired(uint32_t db, const Key& key);
+  void DeleteOmitted();
   // One step of active expiry in a database. Both return how much of `budget` they used.
   uint32_t ExpireDueKeys(uint32_t db, uint32_t budget);
   uint32_t ExpireDueFields(uint32_t db, uint32_t budget);
@@ -554,10 +571,13 @@ class Shard {
   std::shared_ptr<const SlotSet> hidden_;
   std::shared_ptr<SlotExport> export_;
   std::unique_ptr<DeferredEffects> deferred_;  // from AddDisposable until End
+  // From OmitExpired until End: the fields, by database and key.
+  std::map<std::pair<uint32_t, std::string>, std::set<std::string>> omitted_;
   UnixMillis now_ = 0;
   SlotGuard slot_guard_;
   bool decides_expiry_ = true;
   bool deletes_expired_ = true;  // of this bracket
+  bool deletes_omitted_ = false;
   bool applying_ = false;
   bool reports_new_keys_ = false;
   uint64_t keys_before_effect_ = UINT64_MAX;  // of its database, until a new key has been reported

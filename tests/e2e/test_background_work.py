@@ -6,6 +6,7 @@ import pytest
 
 import harness
 import process
+import sanitizers
 from conftest import skein_only
 
 pytestmark = [skein_only, pytest.mark.core]
@@ -33,6 +34,22 @@ def test_clients_are_served_while_a_lower_limit_is_reached(make_node: MakeNode) 
         assert 30000 < sizes[-1] < 60000
         assert process.wait_until(lambda: client.call("DBSIZE") < 7000, 60)
         assert client.call("DBSIZE") > 4000
+
+
+def test_a_command_on_all_storage_shards_is_served_while_all_loops_evict(make_node: MakeNode) -> None:
+    node = make_node(cluster_bootstrap="yes", client_loops=8, storage_shards=8, maxmemory_policy="allkeys-lru",
+                     maxmemory_samples=64)
+    node.start().await_state("ok")
+    keys = 64000 if sanitizers.KIND else 320000
+    for tag in {harness.key_slot(str(i)) % 8: str(i) for i in range(100)}.values():
+        fill(node, tag, keys // 8)
+    with node.client(timeout=60) as client:
+        client.call("CONFIG", "SET", "maxmemory", used(node) // 10)
+        sizes, left = {keys}, harness.within(120)
+        while min(sizes) > keys // 4 and left():
+            sizes.add(client.call("DBSIZE"))
+    # Answers came at many stages of the eviction. A slower machine evicts less in a time slice, and gives more.
+    assert min(sizes) <= keys // 4 and len({size * 64 // keys for size in sizes}) > 15, sorted(sizes)
 
 
 @pytest.mark.parametrize("loops", (1, 2))

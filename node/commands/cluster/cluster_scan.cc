@@ -108,7 +108,7 @@ void ClusterScan(Call& call) {
   const uint32_t last = only == storage::kNoSlot ? storage::kSlots - 1 : only;
   if (query.initial || query.slot < first) return ReplyScanPage(call, first, last, 0, {});
 
-  std::vector<const storage::Shard*> shards;
+  std::vector<storage::Shard*> shards;
   call.loop->ForEachShard([&shards](storage::Shard& shard, const SlotStats*) { shards.push_back(&shard); });
   const auto count = static_cast<uint64_t>(query.filter.count);
   std::vector<std::string_view> keys;
@@ -116,7 +116,7 @@ void ClusterScan(Call& call) {
   uint64_t position = query.position, visited = 0;
   for (; slot <= last && visited < count; ++slot) {
     const auto one = static_cast<uint16_t>(slot);
-    const storage::Shard& shard = *shards[slot % shards.size()];
+    storage::Shard& shard = *shards[slot % shards.size()];
     Verdict verdict = RouteScan(call, one);
     if (verdict == Verdict::kServe && shard.IsHidden(one)) verdict = Verdict::kHandingOver;
     if (verdict != Verdict::kServe) {
@@ -125,11 +125,13 @@ void ClusterScan(Call& call) {
     }
     position = shard.Scan(call.caller.db, position, count - visited, one, [&](const storage::Entry& entry) {
       ++visited;
-      if (query.filter.Matches(entry) && !shard.IsExpired(entry)) keys.push_back(entry.key());
+      if (query.filter.Matches(entry) && !shard.OmitIfExpired(call.caller.db, entry)) keys.push_back(entry.key());
     });
     if (position != 0) break;
   }
   ReplyScanPage(call, slot, last, position, keys);
+  // The end of this pass deletes the omitted keys, and the reply waits for that.
+  if (call.loop->routing().governs()) call.loop->ForEachShard([](storage::Shard&, const SlotStats*) {});
 }
 
 }  // namespace skein::node

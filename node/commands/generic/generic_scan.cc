@@ -71,8 +71,8 @@ void RunKeys(Call& call) {
     uint64_t cursor = 0;
     do {
       cursor = call.shard->Scan(call.caller.db, cursor, kAtOnce, slot, [&](const Entry& entry) {
-        if (call.shard->IsExpired(entry) || call.shard->IsHidden(entry.key()) ||
-            (!all && !GlobMatch(pattern, entry.key())))
+        if (call.shard->IsHidden(entry.key()) || (!all && !GlobMatch(pattern, entry.key())) ||
+            call.shard->OmitIfExpired(call.caller.db, entry))
           return;
         call.reply->Bulk(entry.key());
         ++count;
@@ -102,7 +102,7 @@ std::optional<uint16_t> RouteKeys(Args argv) {
 void RunScan(Call& call) {
   ScanQuery query;
   if (ParseScan(call.argv, &query) != nullptr) return;
-  const storage::Shard& shard = *call.shard;
+  storage::Shard& shard = *call.shard;
   const uint64_t first = query.cursor & kShardMask;
   const auto count = static_cast<uint64_t>(query.filter.count);
   if (shard.index() < first || (shard.index() > first && shard.KeyCount(call.caller.db) > count)) return;
@@ -114,7 +114,8 @@ void RunScan(Call& call) {
   const uint64_t from = shard.index() == first ? (query.cursor >> kShardBits) & kScanMask : 0;
   page.next = shard.Scan(call.caller.db, from, count, kNoSlot, [&](const Entry& entry) {
     ++page.visited;
-    if (!query.filter.Matches(entry) || shard.IsExpired(entry) || shard.IsHidden(entry.key())) return;
+    if (!query.filter.Matches(entry) || shard.IsHidden(entry.key()) || shard.OmitIfExpired(call.caller.db, entry))
+      return;
     call.reply->Bulk(entry.key());
     ++page.keys;
   });

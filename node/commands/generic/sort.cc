@@ -70,7 +70,7 @@ class Pattern {
     }
     if (!field_.empty()) {
       storage::FieldValue found;
-      if (!LiveHash(*entry, call.shard->now()).Find(field_, &found)) return std::nullopt;
+      if (!LiveHash(call, *entry).Find(field_, &found)) return std::nullopt;
       return found.value;
     }
     if (const auto it = texts->values.find(entry); it != texts->values.end()) return it->second;

@@ -84,7 +84,7 @@ inline std::optional<LiveHash> FindToChange(Call& call, const storage::Key& key,
   call.shard->ExpireFields(call.caller.db, key, fields);
   const storage::Entry* const entry = call.shard->Find(call.caller.db, key, Touch::kNo);
   if (entry == nullptr) return std::nullopt;
-  return LiveHash(*entry, call.shard->now());
+  return LiveHash(call, *entry);
 }
 
 // The fields, which are there, go at this time; at once if it has passed.

@@ -14,7 +14,8 @@ namespace skein::node {
 // A hash as a command sees it. A field whose time has come is not there any more, though only the primary deletes it.
 class LiveHash {
  public:
-  LiveHash(const storage::Entry& entry, storage::UnixMillis now) : hash_(entry), now_(now) {}
+  LiveHash(const Call& call, const storage::Entry& entry)
+      : hash_(entry), entry_(&entry), shard_(call.shard), db_(call.caller.db) {}
 
   bool Find(std::string_view field, storage::FieldValue* found) const {
     return hash_.Find(field, found) && IsLive(*found);
@@ -33,7 +34,9 @@ class LiveHash {
     return count;
   }
   bool IsLive(const storage::FieldValue& pair) const {
-    return pair.expire_at == storage::kNoExpiry || pair.expire_at >= now_;
+    if (pair.expire_at == storage::kNoExpiry || pair.expire_at >= shard_->now()) return true;
+    shard_->OmitExpired(db_, *entry_, pair.field);
+    return false;
   }
   // Whether a field may go by itself.
   bool timed() const { return hash_.expires(); }
@@ -41,7 +44,9 @@ class LiveHash {
 
  private:
   const storage::Hash hash_;
-  const storage::UnixMillis now_;
+  const storage::Entry* const entry_;
+  storage::Shard* const shard_;
+  const uint32_t db_;
 };
 
 // The hash of an entry that a command has found. Nothing if there is none (`entry` null), or if it holds something
@@ -50,7 +55,7 @@ inline std::optional<LiveHash> AsHash(Call& call, const storage::Entry* entry, b
   *refused = entry != nullptr && entry->type() != storage::ValueType::kHash;
   if (*refused) call.reply->WrongType();
   if (entry == nullptr || *refused) return std::nullopt;
-  return LiveHash(*entry, call.shard->now());
+  return LiveHash(call, *entry);
 }
 
 }  // namespace skein::node
