@@ -1,5 +1,6 @@
 """Eviction and expiry let clients through, and are fair across databases and storage shards."""
 
+import itertools
 from collections.abc import Callable
 
 import pytest
@@ -48,8 +49,9 @@ def test_a_command_on_all_storage_shards_is_served_while_all_loops_evict(make_no
         sizes, left = {keys}, harness.within(120)
         while min(sizes) > keys // 4 and left():
             sizes.add(client.call("DBSIZE"))
-    # Answers came at many stages of the eviction. A slower machine evicts less in a time slice, and gives more.
-    assert min(sizes) <= keys // 4 and len({size * 64 // keys for size in sizes}) > 15, sorted(sizes)
+    # A slower machine evicts fewer keys between two answers, not more.
+    steps = [after - before for before, after in itertools.pairwise(sorted(sizes))]
+    assert min(sizes) <= keys // 4 and max(steps) < keys // 5, steps
 
 
 @pytest.mark.parametrize("loops", (1, 2))
