@@ -72,7 +72,8 @@ absl::Status ReplaceTextFile(const std::string& path, std::string_view text) {
     return absl::InternalError(Cat(path, " would be larger than ", kLargestFile >> 20, " MiB, and could not be read"));
   }
   struct stat old {};
-  const mode_t mode = stat(path.c_str(), &old) == 0 ? old.st_mode & 07777 : 0600;
+  // The new text may hold a password, so other users lose their access.
+  const mode_t mode = stat(path.c_str(), &old) == 0 ? old.st_mode & 07770 : 0600;
   const std::string aside = Cat(path, ".rewrite-", gettid());
   const int fd = open(aside.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
   if (fd < 0) return FileError(aside, errno);

@@ -48,7 +48,7 @@ class CrashOutput {
  public:
   // Standard error usually is the log file, but not after the file has been rotated.
   explicit CrashOutput(const std::string& logfile)
-      : file_(open(logfile.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NONBLOCK, 0644)) {
+      : file_(open(logfile.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NONBLOCK, 0640)) {
     struct stat file {};
     struct stat error {};
     if (fstat(file_, &file) != 0 || fstat(STDERR_FILENO, &error) != 0) return;

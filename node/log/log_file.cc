@@ -34,7 +34,7 @@ absl::StatusOr<std::unique_ptr<LogFile>> LogFile::Open(std::string path) {
 LogFile::~LogFile() { close(fd_); }
 
 bool LogFile::Reopen() {
-  const int fd = open(path_.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
+  const int fd = open(path_.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640);
   if (fd < 0) return false;
   struct stat info;
   if (fstat(fd, &info) != 0 || dup2(fd, STDERR_FILENO) < 0) {

@@ -8,6 +8,7 @@
 #include <system_error>
 
 #include "ops/aof_tool/tool.h"
+#include "storage/base/file_access.h"
 #include "storage/base/kill_point.h"
 
 namespace skein::ops {
@@ -35,4 +36,7 @@ int Main(int argc, char** argv) {
 }  // namespace
 }  // namespace skein::ops
 
-int main(int argc, char** argv) { return skein::ops::Main(argc, argv); }
+int main(int argc, char** argv) {
+  skein::storage::InheritFolderOwners();
+  return skein::ops::Main(argc, argv);
+}

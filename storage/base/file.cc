@@ -12,6 +12,7 @@
 #include <cstring>
 #include <system_error>
 
+#include "storage/base/file_access.h"
 #include "storage/base/kill_point.h"
 
 namespace skein::storage {
@@ -34,8 +35,9 @@ class Descriptor {
 int OpenRetrying(const char* path, int flags) {
   int fd;
   do {
-    fd = open(path, flags | O_CLOEXEC, 0644);
+    fd = open(path, flags | O_CLOEXEC, kDataFileMode);
   } while (fd < 0 && errno == EINTR);
+  if (fd >= 0 && (flags & O_CREAT) != 0) SetOwnerOfNewPath(path);
   return fd;
 }
 
@@ -165,7 +167,10 @@ class PosixFileSystem : public FileSystem {
   }
 
   absl::Status CreateDir(const std::string& path) override {
-    if (mkdir(path.c_str(), 0755) == 0) return absl::OkStatus();
+    if (mkdir(path.c_str(), kDataFolderMode) == 0) {
+      SetOwnerOfNewPath(path);
+      return absl::OkStatus();
+    }
     if (errno != EEXIST) return ErrnoStatus(errno, path);
     struct stat st;
     if (stat(path.c_str(), &st) < 0) return ErrnoStatus(errno, path);
