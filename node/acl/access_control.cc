@@ -86,6 +86,7 @@ void AccessControl::SetRequirepass(const std::string& password) {
   UserRules rules = users_.find(kDefaultUser)->second->rules();
   SetOnlyPassword(password, environment(), &rules);
   Put(kDefaultUser, std::move(rules));
+  requirepass_unsaved_ = true;
 }
 
 absl::Status AccessControl::Load(const Config& config) {
@@ -98,6 +99,7 @@ absl::Status AccessControl::Load(const Config& config) {
     return !defined->contains(entry.first);
   });
   for (auto& [name, rules] : *defined) Put(name, std::move(rules));
+  requirepass_unsaved_ = false;
   return absl::OkStatus();
 }
 
@@ -106,6 +108,19 @@ absl::Status AccessControl::Save(const std::string& path) const {
   std::string text;
   for (const UserPtr& user : All()) Append(&text, "user ", user->name(), " ", user->rules().Describe(), "\n");
   return ReplaceTextFile(path, text);
+}
+
+absl::Status AccessControl::SaveRequirepass(const Config& config) {
+  const MutexLock file_lock(&file_mutex_);
+  {
+    const MutexLock lock(&mutex_);
+    if (config.aclfile.empty() || !requirepass_unsaved_) return absl::OkStatus();
+  }
+  const UserPtr saved = Find(kDefaultUser);
+  absl::Status status = SaveDefaultPasswords(AclFilePath(config), saved->rules(), environment());
+  const MutexLock lock(&mutex_);
+  if (status.ok() && !saved->outdated()) requirepass_unsaved_ = false;
+  return status;
 }
 
 void AccessControl::Export(Config* config) const {

@@ -51,6 +51,8 @@ class AccessControl {
   // Replaces all users with those that the configuration or its aclfile defines.
   absl::Status Load(const Config& config);
   absl::Status Save(const std::string& path) const;
+  // For CONFIG REWRITE: an aclfile overrides requirepass at startup, so a changed password is written there too.
+  absl::Status SaveRequirepass(const Config& config);
   // Puts the present users into a configuration that is about to be rewritten.
   void Export(Config* config) const;
 
@@ -98,6 +100,7 @@ class AccessControl {
   mutable storage::Mutex file_mutex_;  // orders ACL SAVE and ACL LOAD
   mutable storage::Mutex mutex_;
   std::map<std::string, UserPtr, std::less<>> users_ ABSL_GUARDED_BY(mutex_);
+  bool requirepass_unsaved_ ABSL_GUARDED_BY(mutex_) = false;
   uint64_t next_id_ ABSL_GUARDED_BY(mutex_) = kSuperuserId + 1;
 };
 

@@ -87,4 +87,26 @@ absl::StatusOr<UserDefinitions> ReadUserDefinitions(const Config& config, const 
   return users;
 }
 
+absl::Status SaveDefaultPasswords(const std::string& path, const UserRules& current, const AclEnvironment& env) {
+  const absl::StatusOr<std::string> before = ReadTextFile(path, "ACL file");
+  if (!before.ok()) return before.status();
+  UserDefinitions users;
+  std::string text;
+  bool changed = false;
+  for (const std::string_view line : SplitLines(*before)) {
+    const std::vector<std::string> words = SplitBlanks(line);
+    if (words.size() < 2 || words[0] != "user" || words[1] != kDefaultUser) {
+      Append(&text, line, "\n");
+      continue;
+    }
+    if (absl::Status status = Define({words.begin() + 1, words.end()}, env, &users); !status.ok()) return status;
+    UserRules& saved = users.begin()->second;
+    changed = saved.nopass != current.nopass || saved.passwords != current.passwords;
+    saved.nopass = current.nopass;
+    saved.passwords = current.passwords;
+    Append(&text, "user default ", saved.Describe(), "\n");
+  }
+  return changed ? ReplaceTextFile(path, text) : absl::OkStatus();
+}
+
 }  // namespace skein::node

@@ -28,6 +28,8 @@ std::string AclFilePath(const Config& config);
 
 // Always includes the default user. An error names the line, and never contains a password.
 absl::StatusOr<UserDefinitions> ReadUserDefinitions(const Config& config, const AclEnvironment& env);
+// Gives the default user of an ACL file the passwords of `current`, if the file defines it. Keeps all other lines.
+absl::Status SaveDefaultPasswords(const std::string& path, const UserRules& current, const AclEnvironment& env);
 
 }  // namespace skein::node
 

@@ -15,6 +15,7 @@
 #include "node/commands/help.h"
 #include "node/commands/parse.h"
 #include "node/commands/rows.h"
+#include "node/commands/server/replica_lockout.h"
 #include "node/commands/server/server.h"
 #include "node/commands/table.h"
 #include "node/config/text.h"
@@ -40,7 +41,8 @@ bool MayKeepSubscriptions(const User& user, const Subscriber* subscriber) {
 }
 
 // Disconnects the clients and replicas of deleted users, and subscribers that have lost a channel. Then replies.
-void FinishChange(Call& call, std::function<void(ReplyWriter&)> write) {
+void FinishChange(Call& call, const ReplicaLockoutCheck& lockout, std::function<void(ReplyWriter&)> write) {
+  lockout.Finish();
   const auto review = [node = call.node, self = call.caller.client_id](Loop& loop) {
     loop.ForEachSession([&](Session& session) {
       ClientState& client = session.state();
@@ -51,8 +53,9 @@ void FinishChange(Call& call, std::function<void(ReplyWriter&)> write) {
         session.Close(/*after_replies=*/client.id == self);
     });
     for (FlowClient& flow : node->replication()->Flows(loop)) {
-      if (flow.account != nullptr && !node->acl()->Refresh(&flow.account))
-        node->replication()->CloseFlow(loop, flow.id);
+      if (flow.account == nullptr) continue;
+      WarnIfReplicaUserRevoked(*node, *flow.account);
+      if (!node->acl()->Refresh(&flow.account)) node->replication()->CloseFlow(loop, flow.id);
     }
     return std::string();
   };
@@ -60,17 +63,19 @@ void FinishChange(Call& call, std::function<void(ReplyWriter&)> write) {
 }
 
 void AclSetUser(Call& call) {
+  const ReplicaLockoutCheck lockout(call.node);
   const absl::Status status = call.node->acl()->SetUser(call.argv[2], call.argv.subspan(3));
   if (!status.ok()) return call.reply->Error(std::string(status.message()));
-  FinishChange(call, &ReplyWriter::Ok);
+  FinishChange(call, lockout, &ReplyWriter::Ok);
 }
 
 void AclDelUser(Call& call) {
   const Args names = call.argv.subspan(2);
   if (std::ranges::count(names, kDefaultUser) != 0)
     return call.reply->Error("ERR The 'default' user cannot be removed");
+  const ReplicaLockoutCheck lockout(call.node);
   const auto deleted = static_cast<int64_t>(call.node->acl()->DeleteUsers(names));
-  FinishChange(call, [deleted](ReplyWriter& reply) { reply.Integer(deleted); });
+  FinishChange(call, lockout, [deleted](ReplyWriter& reply) { reply.Integer(deleted); });
 }
 
 bool HasAclFile(Call& call) {
@@ -84,12 +89,13 @@ bool HasAclFile(Call& call) {
 
 void AclLoad(Call& call) {
   if (!HasAclFile(call)) return;
+  const ReplicaLockoutCheck lockout(call.node);
   if (const absl::Status status = call.node->acl()->Load(*call.config); !status.ok()) {
     return call.reply->Error(
         Cat("ERR ", std::string(status.message()),
             ". WARNING: ACL errors detected, no change to the previously active ACL rules was performed"));
   }
-  FinishChange(call, &ReplyWriter::Ok);
+  FinishChange(call, lockout, &ReplyWriter::Ok);
 }
 
 void AclSave(Call& call) {

@@ -10,6 +10,7 @@
 #include "node/api/session.h"
 #include "node/commands/help.h"
 #include "node/commands/rows.h"
+#include "node/commands/server/replica_lockout.h"
 #include "node/commands/server/server.h"
 #include "node/config/change.h"
 #include "node/config/directives.h"
@@ -44,11 +45,13 @@ bool ChangesTopology(const ConfigPairs& pairs) {
 }
 
 // Returns the function that replies to CONFIG SET. With `bus`, it first waits until the topology shows the change.
-auto DeferConfigReply(Call& call, bus::Bus* bus) {
-  return [bus, owed = std::make_shared<DeferredReply>(call.node->Defer(call))](const absl::Status& status) {
-    const auto complete = [owed, status](const bus::OperatorReply&) {
-      owed->Complete(
-          [status](ReplyWriter& reply) { status.ok() ? reply.Ok() : reply.Error(std::string(status.message())); });
+auto DeferConfigReply(Call& call, bus::Bus* bus, const ReplicaLockoutCheck& lockout) {
+  return [bus, lockout, owed = std::make_shared<DeferredReply>(call.node->Defer(call))](const absl::Status& status) {
+    const auto complete = [owed, status, lockout](const bus::OperatorReply&) {
+      owed->Complete([status, lockout](ReplyWriter& reply) {
+        if (status.ok()) lockout.Finish();
+        status.ok() ? reply.Ok() : reply.Error(std::string(status.message()));
+      });
     };
     bus != nullptr&& status.ok() ? bus->Submit(bus::SaveConfigCommand{}, complete) : complete({});
   };
@@ -60,13 +63,16 @@ void ConfigSetCommand(Call& call) {
   for (size_t i = 2; i < call.argv.size(); i += 2) pairs.emplace_back(call.argv[i], call.argv[i + 1]);
   const ConfigPtr config = call.node->config();
   const absl::StatusOr<Config> changed = ConfigSet(*config, pairs, call.session->state().addr);
+  const ReplicaLockoutCheck lockout(call.node);
   bus::Bus* const bus = ChangesTopology(pairs) ? call.node->bus() : nullptr;
   if (changed.ok() && changed->appendonly != config->appendonly) {
-    return call.node->SwitchLog(pairs, DeferConfigReply(call, bus));
+    return call.node->SwitchLog(pairs, DeferConfigReply(call, bus, lockout));
   }
   const absl::Status status = call.node->SetConfig(pairs);
   if (!status.ok()) return call.reply->Error(std::string(status.message()));
-  bus != nullptr ? DeferConfigReply(call, bus)(status) : call.reply->Ok();
+  if (bus != nullptr) return DeferConfigReply(call, bus, lockout)(status);
+  lockout.Finish();
+  call.reply->Ok();
 }
 
 void ConfigRewriteCommand(Call& call) {
@@ -74,6 +80,12 @@ void ConfigRewriteCommand(Call& call) {
   call.node->acl()->Export(&config);
   const absl::Status status = ConfigRewrite(config);
   if (!status.ok()) return call.reply->Error(std::string(status.message()));
+  if (const absl::Status saved = call.node->acl()->SaveRequirepass(config); !saved.ok()) {
+    return call.reply->Error(
+        "ERR The new requirepass will not survive a restart, because the ACL file overrides it and could not be "
+        "updated: " +
+        std::string(saved.message()));
+  }
   call.reply->Ok();
 }
 
