@@ -27,6 +27,9 @@ void ReplconfOptions::Take(Args argv, ReplyWriter* reply) {
         return reply->Error("ERR Unrecognized version format");
       }
       valkey_major = static_cast<int>(number);
+      const size_t dot = value.find('.');
+      const std::string_view rest = dot == std::string_view::npos ? "" : value.substr(dot + 1);
+      valkey_minor = ParseInt64(rest.substr(0, rest.find('.')), &number) ? static_cast<uint8_t>(number) : 0;
     } else if (IsWord(option, "rdb-only")) {
       if (!ParseInt64(value, &number)) return reply->NotAnInteger();
       if (number != 0 && number != 1) return reply->Error("ERR value is out of range, value must between 0 and 1");

@@ -18,6 +18,7 @@ struct ReplconfOptions {
   std::optional<uint16_t> port;  // on which it listens, so it means to be a replica
   bool rdb_channel = false;      // a capability that only Redis 8 announces
   int valkey_major = 0;          // only Valkey 8 and later tell their version
+  int valkey_minor = 0;
 };
 
 }  // namespace skein::node

@@ -59,7 +59,9 @@ const char* AddressParcel(Args argv, const MigrateWords& words, const Loop& loop
   parcel->credentials.assign(credentials.begin(), credentials.end());
   parcel->replace = words.replace;
   parcel->asking = loop.config().cluster_enabled;
-  parcel->encoding = {.valkey = loop.config().rdb_dialect == "valkey", .compress = loop.config().rdbcompression};
+  parcel->encoding = {.valkey = loop.config().rdb_dialect == "valkey",
+                      .compress = loop.config().rdbcompression,
+                      .short_backlen = loop.config().rdb_listpack_backlen == "short"};
   return nullptr;
 }
 

@@ -65,7 +65,8 @@ absl::Status ChangeTap::AddOutdatedKey(storage::Shard& shard) {
   const std::string payload =
       storage::EncodeDumpPayload(item, {.valkey = dialect_.valkey,
                                         .compress = false,
-                                        .active_times = dialect_.version >= storage::kRdbVersionOfActiveTimes});
+                                        .active_times = dialect_.version >= storage::kRdbVersionOfActiveTimes,
+                                        .short_backlen = dialect_.replica && dialect_.short_backlen()});
   const std::string expiry = std::to_string(entry->has_expiry() ? entry->expire_at() : 0);
   record_.Add(db, {"RESTORE", key, expiry, payload, "REPLACE", "ABSTTL"});
   return absl::OkStatus();

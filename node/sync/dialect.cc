@@ -1,5 +1,7 @@
 #include "node/sync/dialect.h"
 
+#include <utility>
+
 #include "fmt/format.h"
 #include "storage/base/user_data.h"
 
@@ -21,6 +23,7 @@ Dialect Dialect::Of(const ReplconfOptions& options) {
   if (!dialect.replica) return dialect;
   dialect.valkey = options.valkey_major != 0;
   if (dialect.valkey) {
+    dialect.valkey_9_1 = std::pair(options.valkey_major, options.valkey_minor) >= std::pair(9, 1);
     dialect.version = options.valkey_major >= kFirstValkeyWithFieldTtl ? storage::kRdbVersionOfTimedFields
                                                                        : storage::kRdbVersionOfActiveTimes;
   } else if (!options.rdb_channel) {

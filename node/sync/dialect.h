@@ -23,9 +23,12 @@ struct Dialect {
   std::string RetryCode() const { return replica ? "NOMASTERLINK " : "ERR "; }
   // The first bytes of the RDB. A server that loads a file with them knows every feature up to `version`.
   std::string RdbHead() const;
+  // See RdbEncoderOptions. A Redis before 8.8 rejects the RDB's version before it reads a listpack.
+  bool short_backlen() const { return valkey ? valkey_9_1 : version >= storage::kRdbVersionOfReleasedEntries; }
 
   bool replica = false;  // else a tool such as redis-cli, which gets the node's usual RDB
   bool valkey = false;
+  bool valkey_9_1 = false;  // or later
   // The features that it has, as the RDB version of Redis that introduced the newest of them (storage/rdb/encoder.h).
   int version = storage::kRdbVersionOfReleasedEntries;
 };

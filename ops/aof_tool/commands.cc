@@ -86,6 +86,7 @@ std::span<const Command> Commands() {
        {{"--rdb", "FILE", "the file to write; must not exist"},
         {"--no-compression", "", "do not compress strings"},
         {"--valkey", "", "write hash field TTLs in the format of Valkey 9 instead of Redis 7.4"},
+        {"--short-backlen", "", "write streams for Redis 8.8, Valkey 9.1 and later"},
         {"--salvage", "", "export the data that precedes any corruption"}},
        {"ops/aof export /var/lib/skein --rdb /var/lib/dump.rdb",
         "ops/aof export /var/lib/skein --rdb /var/lib/salvaged.rdb --salvage"},

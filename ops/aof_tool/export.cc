@@ -28,6 +28,7 @@ int ExportSalvaged(const Tool& tool, const Arguments& arguments, Folder folder, 
   options.databases = folder.manifest->databases;
   options.compress = !arguments.Has("--no-compression");
   options.valkey = arguments.Has("--valkey");
+  options.short_backlen = arguments.Has("--short-backlen");
   const absl::StatusOr<uint64_t> bytes = storage::WritePlainRdb(tool.fs, path, salvaged->shards, options);
   if (!bytes.ok()) return Fail(tool, bytes.status());
   if (arguments.json()) {
@@ -68,6 +69,7 @@ int Export(const Tool& tool, const Arguments& arguments) {
   options.place = PlaceOf(tool, *folder);
   options.compress = !arguments.Has("--no-compression");
   options.valkey = arguments.Has("--valkey");
+  options.short_backlen = arguments.Has("--short-backlen");
   options.progress = DrawPhases(tool.console);
   const absl::StatusOr<storage::ExportReport> report = storage::Export(options);
   options.progress = nullptr;

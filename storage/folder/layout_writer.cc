@@ -166,7 +166,10 @@ absl::StatusOr<uint64_t> WritePlainRdb(FileSystem* fs, const std::string& path,
   if (!file.ok()) return file.status();
   Meter meter(shards, options.progress);
   Appender out(file->get());
-  RdbEncoder encoder({.valkey = options.valkey, .compress = options.compress, .active_times = options.valkey},
+  RdbEncoder encoder({.valkey = options.valkey,
+                      .compress = options.compress,
+                      .active_times = options.valkey,
+                      .short_backlen = options.short_backlen},
                      out.buffer());
   encoder.Begin(std::ranges::any_of(shards, [](const auto& shard) { return HasTimedFields(*shard); }));
   encoder.Aux("ctime", std::to_string(WallClock() / 1000));

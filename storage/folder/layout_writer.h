@@ -30,9 +30,10 @@ struct LayoutWriterOptions {
   uint32_t databases = 16;
   Manifest::Chosen chosen = Manifest::Chosen::kConfigured;
   bool compress = true;
-  bool valkey = false;       // of a plain RDB file: see RdbEncoderOptions
-  uint64_t off = 0;          // Manifest::off
-  OfflineProgress progress;  // in keys
+  bool valkey = false;         // of a plain RDB file: see RdbEncoderOptions
+  bool short_backlen = false;  // likewise
+  uint64_t off = 0;            // Manifest::off
+  OfflineProgress progress;    // in keys
 };
 
 // Makes `dir` (whose parent exists), which must not exist or be empty, a data set of these shards, whose logs start at

@@ -36,6 +36,7 @@ struct SaveOptions {
   bool compress = true;                   // rdbcompression
   bool checksum = true;                   // rdbchecksum: of the RDB file; bases always have one
   bool valkey = false;                    // rdb-dialect: of the RDB file; bases are as Redis has them
+  bool short_backlen = false;             // rdb-listpack-backlen: of the RDB file only
   std::vector<SavePoint> save_points;     // save
   bool stop_writes_on_error = true;       // stop-writes-on-bgsave-error
   bool incremental_sync = true;           // rdb-save-incremental-fsync

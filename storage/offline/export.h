@@ -14,7 +14,8 @@ struct ExportOptions {
   OfflinePlace place;
   std::string path;  // of the RDB file; must not exist
   bool compress = true;
-  bool valkey = false;  // see RdbEncoderOptions
+  bool valkey = false;         // see RdbEncoderOptions
+  bool short_backlen = false;  // likewise
   OfflineProgress progress = nullptr;
 };
 

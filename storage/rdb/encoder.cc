@@ -105,7 +105,7 @@ void RdbEncoder::Add(const RdbItem& item) {
   if (item.entry == nullptr) {
     writer_.String(item.string, &values_);
   } else {
-    WriteValue(item, type, &values_, &writer_, [this] { Drain(); });
+    WriteValue(item, type, options_.short_backlen, &values_, &writer_, [this] { Drain(); });
   }
   EndCall();
 }
@@ -136,7 +136,7 @@ std::string EncodeDumpPayload(const RdbItem& item, const RdbEncoderOptions& opti
     // Growing would leave copies behind, and reserved pages are not resident until they are written.
     constexpr size_t kLargeValue = size_t{1} << 20;
     if (const size_t bytes = item.entry->memory_usage(); bytes > kLargeValue) payload.reserve(bytes + bytes / 8);
-    WriteValue(item, type, &luck, &writer, [] {});
+    WriteValue(item, type, options.short_backlen, &luck, &writer, [] {});
   }
   writer.Little(VersionOf(type));
   const uint64_t checksum = RdbCrc64(0, payload);

@@ -32,6 +32,8 @@ struct RdbEncoderOptions {
   bool checksum = true;  // rdbchecksum; without it the checksum is written as 0, as Redis does
   // Whether stream consumers keep an active time that differs from their seen time, which Redis 7.0 cannot read.
   bool active_times = true;
+  // Listpack back lengths for Redis 8.8 and Valkey 9.1. No form suits both them and older readers (see README.md).
+  bool short_backlen = false;
 };
 
 // One file, written from front to back: Begin, then Aux, SizeHint and Add in any number, then End. Every call appends

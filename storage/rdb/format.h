@@ -85,11 +85,11 @@ inline constexpr uint8_t k64Bits = 0x81;  // 8 bytes
 enum StringEncoding : uint8_t { kInt8 = 0, kInt16 = 1, kInt32 = 2, kLzf = 3 };
 
 // Bytes that the size of a listpack's element takes behind it, so that the listpack can be read backwards. Each has
-// seven bits, but from the third on Redis adds it one size early.
-constexpr size_t ListpackBackLength(size_t size) {
+// seven bits. The two forms differ for sizes 2^14-1, 2^21-1 and 2^28-1, where the long one has a leading zero byte.
+constexpr size_t ListpackBackLength(size_t size, bool short_form) {
   if (size < 128) return 1;
   size_t bytes = 2;
-  for (size_t rest = (size + 1) >> 14; rest > 0; rest >>= 7) ++bytes;
+  for (size_t rest = (short_form ? size : size + 1) >> 14; rest > 0; rest >>= 7) ++bytes;
   return bytes;
 }
 

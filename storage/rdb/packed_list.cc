@@ -112,7 +112,8 @@ bool PackedList::NextOfListpack(std::string_view* element, IntText* scratch) {
   } else {
     found = false;
   }
-  return found && Take(rdb::ListpackBackLength(before - left_.size()), &more);
+  if (!found || left_.empty()) return false;
+  return Take(rdb::ListpackBackLength(before - left_.size(), /*short_form=*/Byte(left_) != 0), &more);
 }
 
 bool PackedList::NextOfZiplist(std::string_view* element, IntText* scratch) {

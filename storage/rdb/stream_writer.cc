@@ -19,7 +19,7 @@ using Node = std::span<const StreamEntry>;
 
 class ListpackBuilder {
  public:
-  ListpackBuilder() { bytes_.reserve(2 * kNodeBytes); }
+  explicit ListpackBuilder(bool short_backlen) : short_backlen_(short_backlen) { bytes_.reserve(2 * kNodeBytes); }
 
   // Differences of ids wrap around: the upper half of the range is read as negative.
   void Number(uint64_t bits) {
@@ -88,12 +88,13 @@ class ListpackBuilder {
   // Its size follows, seven bits a byte, the highest first; all bytes but the first have the top bit set.
   void EndElement(size_t begin) {
     const size_t size = this->size() - begin;
-    size_t left = rdb::ListpackBackLength(size) - 1;
+    size_t left = rdb::ListpackBackLength(size, short_backlen_) - 1;
     Little(size >> (7 * left), 1);
     while (left-- > 0) Little(size >> (7 * left) | 0x80, 1);
     ++elements_;
   }
 
+  const bool short_backlen_;
   std::string bytes_ = std::string(sizeof(uint32_t) + sizeof(uint16_t), '\0');
   std::vector<Reference> references_;
   size_t referenced_bytes_ = 0, elements_ = 0;
@@ -131,14 +132,14 @@ void PackEntry(const StreamEntry& entry, StreamId base, std::span<const std::str
   list->Number(rdb::StreamEntryElements(pairs, common));
 }
 
-void WriteNode(Node node, CompressionLuck* luck, RdbWriter* writer) {
+void WriteNode(Node node, bool short_backlen, CompressionLuck* luck, RdbWriter* writer) {
   const StreamId base = node.front().id();
   char key[2 * sizeof(uint64_t)];
   PutLittle(PutLittle(key, __builtin_bswap64(base.ms)), __builtin_bswap64(base.sequence));
   writer->String({key, sizeof(key)}, nullptr);
   std::vector<std::string_view> fields;
   node.front().ForEachPair([&](std::string_view field, std::string_view) { fields.push_back(field); });
-  ListpackBuilder list;
+  ListpackBuilder list(short_backlen);
   list.Number(node.size());
   list.Number(0);  // deleted entries
   list.Number(fields.size());
@@ -219,13 +220,13 @@ uint8_t StreamTypeOf(const Stream& stream, bool valkey, bool active_times) {
   return active_times && differs ? rdb::kTypeStream3 : rdb::kTypeStream2;
 }
 
-void WriteStream(const Stream& stream, uint8_t type, CompressionLuck* luck, RdbWriter* writer,
+void WriteStream(const Stream& stream, uint8_t type, bool short_backlen, CompressionLuck* luck, RdbWriter* writer,
                  absl::FunctionRef<void()> pause) {
   uint64_t nodes = 0;
   ForEachNode(stream, [&nodes](Node) { ++nodes; });
   writer->Length(nodes);
   ForEachNode(stream, [&](Node node) {
-    WriteNode(node, luck, writer);
+    WriteNode(node, short_backlen, luck, writer);
     pause();
   });
   writer->Length(stream.size());

@@ -12,7 +12,7 @@ namespace skein::storage {
 uint8_t StreamTypeOf(const Stream& stream, bool valkey, bool active_times);
 
 // `type`: what StreamTypeOf gave. `pause` is called after each part, and may take away what has been written.
-void WriteStream(const Stream& stream, uint8_t type, CompressionLuck* luck, RdbWriter* writer,
+void WriteStream(const Stream& stream, uint8_t type, bool short_backlen, CompressionLuck* luck, RdbWriter* writer,
                  absl::FunctionRef<void()> pause);
 
 }  // namespace skein::storage

@@ -113,13 +113,14 @@ uint8_t ValueTypeOf(const RdbItem& item, bool valkey, bool active_times) {
   }
 }
 
-void WriteValue(const RdbItem& item, uint8_t type, CompressionLuck* luck, RdbWriter* writer,
+void WriteValue(const RdbItem& item, uint8_t type, bool short_backlen, CompressionLuck* luck, RdbWriter* writer,
                 absl::FunctionRef<void()> pause) {
   if (item.type == ValueType::kString) return WriteLongString(*item.entry, luck, writer, pause);
   if (item.type == ValueType::kList) return WriteList(List(*item.entry), luck, writer, pause);
   if (item.type == ValueType::kSet) return WriteSet(Set(*item.entry), luck, writer, pause);
   if (item.type == ValueType::kSortedSet) return WriteSortedSet(SortedSet(*item.entry), luck, writer, pause);
-  if (item.type == ValueType::kStream) return WriteStream(Stream(*item.entry), type, luck, writer, pause);
+  if (item.type == ValueType::kStream)
+    return WriteStream(Stream(*item.entry), type, short_backlen, luck, writer, pause);
   const Hash hash(*item.entry);
   if (type == rdb::kTypeHash) return WriteHash(hash, luck, writer, pause);
   if (type == rdb::kTypeValkeyHashTimed) return WriteValkeyHash(hash, luck, writer, pause);

@@ -15,7 +15,7 @@ uint8_t ValueTypeOf(const RdbItem& item, bool valkey, bool active_times);
 
 // The value of an item that has an entry, as the `type` that ValueTypeOf gave. `pause` is called after each part of it,
 // and may take away what there is.
-void WriteValue(const RdbItem& item, uint8_t type, CompressionLuck* luck, RdbWriter* writer,
+void WriteValue(const RdbItem& item, uint8_t type, bool short_backlen, CompressionLuck* luck, RdbWriter* writer,
                 absl::FunctionRef<void()> pause);
 
 }  // namespace skein::storage

@@ -111,7 +111,8 @@ absl::Status SaveRun::BeginRdb() {
                                RdbEncoderOptions{.valkey = plan_.options.valkey,
                                                  .compress = plan_.options.compress,
                                                  .checksum = plan_.options.checksum,
-                                                 .active_times = plan_.options.valkey});
+                                                 .active_times = plan_.options.valkey,
+                                                 .short_backlen = plan_.options.short_backlen});
   if (elsewhere_) {
     rdb_output_->file.Use(std::move(plan_.into));
   } else if (absl::Status status = rdb_output_->file.Open(); !status.ok()) {

@@ -102,8 +102,9 @@ void RunDump(Call& call) {
   IntText scratch;
   RdbItem item;
   storage::SetValue(*entry, &scratch, &item);
-  call.reply->Bulk(storage::EncodeDumpPayload(
-      item, {.valkey = call.config->rdb_dialect == "valkey", .compress = call.config->rdbcompression}));
+  call.reply->Bulk(storage::EncodeDumpPayload(item, {.valkey = call.config->rdb_dialect == "valkey",
+                                                     .compress = call.config->rdbcompression,
+                                                     .short_backlen = call.config->rdb_listpack_backlen == "short"}));
 }
 
 // Gives up the memory of a large payload on the way, so that the value is never held more than twice.
