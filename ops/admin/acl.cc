@@ -52,12 +52,6 @@ absl::Status ValidateDeletion(Connection& connection, const std::vector<std::str
   return absl::OkStatus();
 }
 
-// Users are saved in the ACL file if there is one, and otherwise in the configuration file.
-absl::StatusOr<bool> HasAclFile(Connection& connection) {
-  ASSIGN_OR_RETURN(const Reply reply, connection.Call({"CONFIG", "GET", "aclfile"}));
-  return !reply.Field("aclfile").text.empty();
-}
-
 absl::Status ChangeUsers(const Arguments& arguments, bool deleting, const std::vector<std::string>& operands,
                          Output& output) {
   ASSIGN_OR_RETURN(NodeSet nodes, NodeSet::Open(arguments));
@@ -79,7 +73,9 @@ absl::Status ChangeUsers(const Arguments& arguments, bool deleting, const std::v
           .status();
     };
   }
-  return nodes.Apply(change, arguments.dry_run(), output);
+  RETURN_IF_ERROR(nodes.Apply(change, arguments.dry_run(), output));
+  if (!arguments.dry_run()) nodes.WarnOfReplicaLockout({}, output);
+  return absl::OkStatus();
 }
 
 absl::Status RunAcl(const Arguments& arguments, Output& output) {
@@ -93,7 +89,7 @@ absl::Status RunAcl(const Arguments& arguments, Output& output) {
     return ChangeUsers(arguments, action == "deluser", operands, output);
   }
   if ((action == "diff" || action == "list") && operands.empty()) {
-    if (arguments.Has("--save")) return absl::InvalidArgumentError("--save goes with setuser or deluser");
+    if (arguments.Has("--save")) return absl::InvalidArgumentError("--save applies only to setuser or deluser");
     return ShowUsers(arguments, action == "diff", output);
   }
   return absl::InvalidArgumentError("expected diff, list, setuser NAME RULE... or deluser NAME... after HOST:PORT");

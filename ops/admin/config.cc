@@ -74,13 +74,28 @@ absl::Status ValidateDirectives(Connection& connection, Words command) {
   return connection.Check(reply);
 }
 
+bool AffectsReplicaLogin(std::string_view name) {
+  return name == "requirepass" || name == "masterauth" || name == "masteruser" || name == "primaryauth" ||
+         name == "primaryuser";
+}
+
+absl::Status SaveDirectives(Connection& connection, bool new_password) {
+  RETURN_IF_ERROR(connection.Call({"CONFIG", "REWRITE"}).status());
+  if (!new_password) return absl::OkStatus();
+  // An ACL file overrides requirepass at startup. CONFIG REWRITE does not update it in Redis, Valkey or older releases.
+  ASSIGN_OR_RETURN(const bool has_acl_file, HasAclFile(connection));
+  return has_acl_file ? connection.Call({"ACL", "SAVE"}).status() : absl::OkStatus();
+}
+
 absl::Status SetDirectives(const Arguments& arguments, std::vector<std::string> pairs, Output& output) {
   if (pairs.empty() || pairs.size() % 2 != 0) {
     return absl::InvalidArgumentError("set takes pairs of NAME and VALUE; quote a value that contains spaces");
   }
   ASSIGN_OR_RETURN(NodeSet nodes, NodeSet::Open(arguments));
+  Settings credentials;
   for (size_t i = 0; i < pairs.size(); i += 2) {
     pairs[i] = Lowercase(pairs[i]);
+    if (AffectsReplicaLogin(pairs[i])) credentials[pairs[i]] = pairs[i + 1];
     if (nodes.size() > 1 && IdentifiesNode(pairs[i]) && !pairs[i + 1].empty()) {
       return absl::InvalidArgumentError(pairs[i] + " must differ between nodes: choose one with --only");
     }
@@ -94,15 +109,20 @@ absl::Status SetDirectives(const Arguments& arguments, std::vector<std::string> 
     return save ? CheckHasConfigFile(connection) : absl::OkStatus();
   };
   change.apply = [&command](Connection& connection) { return connection.Call(command).status(); };
-  if (save) change.save = [](Connection& connection) { return connection.Call({"CONFIG", "REWRITE"}).status(); };
-  return nodes.Apply(change, arguments.dry_run(), output);
+  if (save)
+    change.save = [&](Connection& connection) {
+      return SaveDirectives(connection, credentials.contains("requirepass"));
+    };
+  RETURN_IF_ERROR(nodes.Apply(change, arguments.dry_run(), output));
+  if (!credentials.empty()) nodes.WarnOfReplicaLockout(credentials, output);
+  return absl::OkStatus();
 }
 
 absl::Status RunConfig(const Arguments& arguments, Output& output) {
   const std::string action = ActionOf(arguments);
   ASSIGN_OR_RETURN(const std::vector<std::string> operands, ActionOperands(arguments));
   if (action == "set") return SetDirectives(arguments, operands, output);
-  if (arguments.Has("--save")) return absl::InvalidArgumentError("--save goes with set");
+  if (arguments.Has("--save")) return absl::InvalidArgumentError("--save applies only to set");
   if (action == "diff" || (action == "get" && !operands.empty())) {
     return ShowDirectives(arguments, operands, action == "diff", output);
   }

@@ -37,7 +37,7 @@ Finding FindingOf(const Reply& reply) {
 std::vector<NodeStatus> AskPrimaries(const Cluster& cluster) {
   std::vector<Address> addresses;
   for (const Node* node : cluster.map().Primaries()) {
-    if (node->myself || !node->failed) addresses.push_back(node->myself ? cluster.entry() : node->address);
+    if (node->myself || !node->failed) addresses.push_back(node->address);
   }
   Access access = cluster.access();
   access.connect_timeout = access.timeout = kStatusTimeout;

@@ -153,13 +153,13 @@ Command DrainCommand() {
           .max_operands = 1,
           .summary = "prepare a node for removal",
           .about =
-              "Has the primary at HOST:PORT give all its slots to the other primaries, and waits until it can be\n"
+              "Moves all slots of the primary at HOST:PORT to the other primaries, and waits until it can be\n"
               "removed. The drain continues after Ctrl-C or a timeout, and the same command waits for it again.\n",
-          .options = {{"--node", "", "only this node leaves, and its shard keeps the slots"},
-                      {"--cancel", "", "end a drain"},
-                      {"--yes", "", "do not ask"},
+          .options = {{"--node", "", "remove only this node; its shard keeps the slots"},
+                      {"--cancel", "", "cancel a drain"},
+                      {"--yes", "", "do not ask for confirmation"},
                       {"--no-wait", "", "return once the drain has started"},
-                      {"--timeout", "SECONDS", "the longest wait (3600)"}},
+                      {"--timeout", "SECONDS", "how long to wait for the drain (3600)"}},
           .examples = {"skein-admin drain 127.0.0.1:7003 --yes"},
           .run = RunDrain};
 }

@@ -9,6 +9,7 @@
 #include "fmt/format.h"
 #include "ops/admin/base/interrupt.h"
 #include "ops/admin/base/status_macros.h"
+#include "ops/admin/replica_login.h"
 
 namespace skein::admin {
 namespace {
@@ -88,7 +89,7 @@ absl::StatusOr<NodeSet> NodeSet::Open(const Arguments& arguments) {
   std::vector<Address> nodes;
   for (const Node& node : cluster.map().nodes) {
     if (skipped.contains(&node) || (!only.empty() && !only.contains(&node))) continue;
-    const Address& address = cluster.map().nodes.size() == 1 ? cluster.entry() : node.address;
+    const Address& address = node.address;
     if (nodes.empty() || nodes.back() != address) nodes.push_back(address);  // a failed node's may have been reused
   }
   if (nodes.empty()) return absl::InvalidArgumentError("--only and --skip leave no node");
@@ -177,6 +178,24 @@ absl::Status NodeSet::Apply(const Change& change, bool dry_run, Output& output) 
   return status;
 }
 
+void NodeSet::WarnOfReplicaLockout(const Settings& assumed, Output& output) {
+  std::map<std::string, std::vector<std::string>> nodes_by_obstacle;
+  const auto check = [&](Connection& connection) -> absl::Status {
+    ASSIGN_OR_RETURN(const std::string obstacle, FindReplicaLockout(connection, assumed));
+    if (!obstacle.empty()) nodes_by_obstacle[obstacle].push_back(connection.address().Text());
+    return absl::OkStatus();
+  };
+  absl::Status status;
+  for (const Address& node : nodes_) status.Update(Run(check, node));
+  if (!status.ok()) output.Warn("warning: cannot check that replicas can log in with masterauth: " + Message(status));
+  for (const auto& [obstacle, nodes] : nodes_by_obstacle) {
+    output.Warn(
+        fmt::format("warning: replicas will be refused at their next connection: on {}, {}. Correct the user, or "
+                    "masteruser and masterauth, on every node",
+                    fmt::join(nodes, ", "), obstacle));
+  }
+}
+
 std::string Lowercase(std::string text) {
   for (char& c : text) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
   return text;
@@ -198,6 +217,11 @@ absl::StatusOr<std::vector<std::string>> ActionOperands(const Arguments& argumen
   if (input.empty()) return absl::InvalidArgumentError("-x: standard input is empty");
   operands.push_back(std::move(input));
   return operands;
+}
+
+absl::StatusOr<bool> HasAclFile(Connection& connection) {
+  ASSIGN_OR_RETURN(const Reply reply, connection.Call({"CONFIG", "GET", "aclfile"}));
+  return !reply.Field("aclfile").text.empty();
 }
 
 absl::Status CheckHasConfigFile(Connection& connection) {

@@ -37,6 +37,8 @@ class NodeSet {
                     Output& output);
   // Validates on every node, then applies node by node until one fails. Reports the outcome for every node.
   absl::Status Apply(const Change& change, bool dry_run, Output& output);
+  // Warns if replicas cannot log in, given the directives in `assumed`, or if that cannot be checked.
+  void WarnOfReplicaLockout(const Settings& assumed, Output& output);
 
   size_t size() const { return nodes_.size(); }
 
@@ -57,6 +59,8 @@ std::string Lowercase(std::string text);
 
 // For --save: Aborted if the node has no configuration file.
 absl::Status CheckHasConfigFile(Connection& connection);
+// Users are saved in the ACL file if there is one, and otherwise in the configuration file.
+absl::StatusOr<bool> HasAclFile(Connection& connection);
 
 }  // namespace skein::admin
 

@@ -4,8 +4,10 @@
 #include <atomic>
 #include <cstdlib>
 #include <thread>
+#include <utility>
 
 #include "ops/admin/base/connection.h"
+#include "ops/admin/base/identities.h"
 #include "ops/admin/base/status_macros.h"
 
 namespace skein::admin {
@@ -56,7 +58,9 @@ absl::Status ReadClusterStatus(Connection& connection, NodeStatus* node) {
   return CountLinks(connection, node);
 }
 
-absl::Status ReadNodeStatus(const Access& access, NodeStatus* node) {
+absl::Status ReadNodeStatus(Access access, NodeStatus* node) {
+  // Checked below, because a node that is loading cannot tell its ID.
+  const std::shared_ptr<Identities> identities = std::exchange(access.identities, nullptr);
   ASSIGN_OR_RETURN(const std::unique_ptr<Connection> connection, Connection::Open(node->address, access));
   ASSIGN_OR_RETURN(const Reply reply, connection->Call({"INFO"}));
   const std::string& info = reply.text;
@@ -72,6 +76,7 @@ absl::Status ReadNodeStatus(const Access& access, NodeStatus* node) {
     node->slots.set();
     node->cluster_state = "ok";
   }
+  if (identities != nullptr && identities->clustered()) RETURN_IF_ERROR(identities->Check(node->address, node->id));
   node->state = NodeStatus::State::kUp;
   node->keys = KeysInInfo(info);  // DBSIZE would wait while the shard cannot commit
   node->memory = InfoNumber(info, "used_memory");

@@ -65,7 +65,7 @@ absl::Status CheckSettled(Cluster& cluster) {
   for (const Node* primary : cluster.map().Primaries()) {
     const std::string name = primary->address.Text();
     if (IsListed(drains, "joining_primaries", *primary)) {
-      return absl::AbortedError(name + " is getting slots by cluster-auto-balance: wait, or switch that off");
+      return absl::AbortedError(name + " is receiving slots through cluster-auto-balance: wait, or disable it");
     }
     if (IsListed(drains, "draining_primaries", *primary) && primary->slots.any()) {
       return absl::AbortedError(name + " is being drained: wait, or send it CLUSTER DRAIN CANCEL");
@@ -86,7 +86,7 @@ absl::StatusOr<Weights> SlotStatistic(Cluster& cluster, std::string_view metric)
         cluster.Call(primary->address, {"CLUSTER", "SLOT-STATS", "ORDERBY", metric, "LIMIT", std::to_string(kSlots)});
     if (absl::IsAborted(rows.status())) {
       return absl::AbortedError(
-          fmt::format("no {} of slots from {}{}", metric, Message(rows.status()),
+          fmt::format("cannot read per-slot {} from {}{}", metric, Message(rows.status()),
                       metric == "cpu-usec" ? " Set cluster-slot-stats-enabled yes on every primary." : ""));
     }
     RETURN_IF_ERROR(rows.status());
@@ -206,7 +206,7 @@ absl::Status CarryOut(Cluster& cluster, const Plan& plan, const RebalanceOptions
   for (const Node& primary : plan.primaries) {
     const Node* const now = cluster.map().Find(primary.id);
     if (now == nullptr || now->slots != primary.slots) {
-      return absl::AbortedError("slots have changed their owner since the plan was made: run it again");
+      return absl::AbortedError("slots have changed their owner since the plan was made: run the command again");
     }
     shards.push_back({primary.id});
     for (const Node* replica : cluster.map().ReplicasOf(primary.id)) shards.back().insert(replica->id);
@@ -283,14 +283,14 @@ Command RebalanceCommand() {
               "slots by atomic migration. Ctrl-C stops after the running migration, and a second one at once. The\n"
               "same command resumes.\n\n"
               "Exit codes: 0 done, 1 failed or declined, 2 bad arguments, 130 stopped.\n",
-          .options = {{"--by", "keys|bytes|load", "what the primaries get equal shares of (keys)"},
+          .options = {{"--by", "keys|bytes|load", "the quantity to balance (keys)"},
                       {"--empty", "NODE", "a primary to leave without slots, by HOST:PORT or ID prefix; repeatable"},
-                      {"--yes", "", "do not ask"},
-                      {"--threshold", "PERCENT", "differences below this part of a share are left (2)"},
+                      {"--yes", "", "do not ask for confirmation"},
+                      {"--threshold", "PERCENT", "ignore imbalances below this percentage (2)"},
                       {"--sample", "SECONDS", "how long --by load measures (10)"},
-                      {"--batch", "SLOTS", "the size of one migration (256)"},
+                      {"--batch", "SLOTS", "the number of slots per migration (256)"},
                       {"--retries", "COUNT", "retries of a failed migration, after pauses of 1 to 15 s (8)"},
-                      {"--timeout", "SECONDS", "the longest wait for one migration (3600)"}},
+                      {"--timeout", "SECONDS", "the timeout for one migration (3600)"}},
           .abbreviates = true,
           .examples = {"skein-admin rebalance 127.0.0.1:7000 --by bytes --dry-run"},
           .run = RunRebalance};

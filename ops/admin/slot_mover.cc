@@ -101,7 +101,7 @@ absl::Status MoveSlots(Cluster& cluster, const Slots& slots, const std::set<std:
   if (target == nodes.end()) return absl::UnavailableError("the target has no working primary");
   if (source == nullptr) return absl::UnavailableError("the source has no working primary");
   const std::string missing =
-      fmt::format("{} has not got the slots of {}", target->address.Text(), source->address.Text());
+      fmt::format("{} has not received the slots of {}", target->address.Text(), source->address.Text());
   RETURN_IF_ERROR(Migrate(cluster, rest, source->address, *target, timeout_seconds));
 
   const auto all_arrived = [&]() -> absl::StatusOr<bool> {

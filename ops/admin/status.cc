@@ -8,6 +8,7 @@
 
 #include "fmt/format.h"
 #include "ops/admin/base/cluster.h"
+#include "ops/admin/base/identities.h"
 #include "ops/admin/base/interrupt.h"
 #include "ops/admin/base/output.h"
 #include "ops/admin/base/status_macros.h"
@@ -93,6 +94,7 @@ struct Health {
 Health HealthOf(const NodeStatus& node, size_t nodes) {
   using State = NodeStatus::State;
   if (node.state == State::kDown) return {"down", Style::kRed};
+  if (IsWrongNode(node.error)) return {"another node has this address", Style::kRed};
   if (node.state == State::kSilent) {
     return {absl::IsUnavailable(node.error) ? "does not answer" : Message(node.error), Style::kRed};
   }
@@ -169,7 +171,7 @@ std::string Table(const NodeStatuses& nodes) {
 
 std::string Headline(const Totals& totals, size_t nodes) {
   const std::string verdict =
-      totals.well ? Paint("the cluster is well", Style::kGreen) : Paint("the cluster is not well", Style::kRed);
+      totals.well ? Paint("the cluster is healthy", Style::kGreen) : Paint("the cluster is not healthy", Style::kRed);
   std::string text =
       fmt::format("{} of {} nodes up, {} of {} slots served, {} keys, epoch {}", totals.up, nodes,
                   NumberText(totals.served.count()), NumberText(kSlots), NumberText(totals.keys), totals.epoch);
@@ -210,15 +212,13 @@ std::string WithTime(const std::string& text) {
   char time[16] = {};
   std::strftime(time, sizeof(time), "%H:%M:%S", localtime_r(&now, &local));
   if (!OutputIsTerminal()) return fmt::format("{}\n{}\n", time, text);
-  return fmt::format("\x1b[H\x1b[2J{}\n  {}, every second; Ctrl-C ends\n", text, time);
+  return fmt::format("\x1b[H\x1b[2J{}\n  {}, every second; press Ctrl-C to exit\n", text, time);
 }
 
-// A node that is alone may not know the address at which it is reached.
 std::vector<Address> AddressesOf(const Cluster& cluster) {
   std::vector<Address> addresses;
-  for (const Node& node : cluster.map().nodes) {
-    addresses.push_back(cluster.map().nodes.size() == 1 ? cluster.entry() : node.address);
-  }
+  addresses.reserve(cluster.map().nodes.size());
+  for (const Node& node : cluster.map().nodes) addresses.push_back(node.address);
   return addresses;
 }
 
@@ -245,6 +245,7 @@ absl::Status RunStatus(const Arguments& arguments, Output& output) {
   std::optional<Cluster> cluster;
   if (!arguments.Has("--no-discovery")) {
     ASSIGN_OR_RETURN(cluster, Discover(addresses, access));
+    access = cluster->access();
   }
   while (true) {
     const NodeStatuses nodes = GroupedByShard(ReadNodeStatuses(cluster ? AddressesOf(*cluster) : addresses, access));

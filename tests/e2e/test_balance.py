@@ -36,7 +36,7 @@ def test_from_three_primaries_to_six_and_back(make_node: MakeNode) -> None:
         assert process.wait_until(lambda: all(status(node)["joining_primaries"].count(",") == 2 for node in old), 30)
         assert not any(map(scaled.slots, new))
         refused = harness.run([harness.ROOT / "ops" / "rebalance", "127.0.0.1:%d" % old[0].port], check=False)
-        assert "is getting slots by cluster-auto-balance" in refused.stdout
+        assert "is receiving slots through cluster-auto-balance" in refused.stdout
         for node in nodes:
             node.call("CONFIG", "SET", "cluster-auto-balance-delay", 0)
         await_status(old[0], joining_primaries="")

@@ -17,6 +17,8 @@ struct ssl_ctx_st;
 
 namespace skein::admin {
 
+class Identities;
+
 struct Address {
   std::string host;  // a name or an IP address, without brackets
   uint16_t port = 0;
@@ -37,6 +39,8 @@ struct Access {
   std::string password_hint;  // appended to NOAUTH errors: how to give a password for this side
   std::chrono::milliseconds connect_timeout{5000};
   std::chrono::milliseconds timeout{30000};  // of a read or write that makes no progress
+  // Set by Cluster::Open, and checked by every new connection. Null: any server is accepted.
+  std::shared_ptr<Identities> identities;
 };
 
 enum class Side : uint8_t {

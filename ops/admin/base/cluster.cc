@@ -2,6 +2,7 @@
 
 #include <vector>
 
+#include "ops/admin/base/identities.h"
 #include "ops/admin/base/status_macros.h"
 
 namespace skein::admin {
@@ -18,14 +19,35 @@ absl::StatusOr<Cluster> Cluster::Open(std::string_view entry, const Arguments& a
   return Open(address, access);
 }
 
+absl::Status Cluster::AdoptMap(std::string_view nodes, const Address& asked) {
+  ASSIGN_OR_RETURN(ClusterMap map, ClusterMap::Parse(nodes, asked));
+  const Node* const myself = map.Myself();
+  if (myself == nullptr) return absl::InternalError(asked.Text() + ": CLUSTER NODES does not list the node itself");
+  if (access_.identities == nullptr)
+    access_.identities = std::make_shared<Identities>(/*clustered=*/true, asked, myself->id);
+  // CLUSTER RESET HARD changes the ID behind an open connection.
+  RETURN_IF_ERROR(access_.identities->Check(asked, myself->id));
+  // A node that is alone may not know the address at which it is reached.
+  if (map.nodes.size() == 1) map.nodes[0].address = asked;
+  access_.identities->ExpectCluster(map);
+  // A forwarded port can have the address that another member announces.
+  if (!access_.identities->Check(asked, myself->id).ok()) connections_.erase(asked);
+  map_ = std::move(map);
+  return absl::OkStatus();
+}
+
 absl::Status Cluster::ReadMap(const Address& address) {
   const absl::StatusOr<Reply> nodes = Call(address, {"CLUSTER", "NODES"});
   if (nodes.ok()) {
-    ASSIGN_OR_RETURN(map_, ClusterMap::Parse(nodes->text, address));
+    RETURN_IF_ERROR(AdoptMap(nodes->text, address));
   } else {
     if (!absl::IsAborted(nodes.status())) return nodes.status();
     const absl::StatusOr<Reply> info = Call(address, {"INFO", "cluster"});
     if (!info.ok() || InfoField(info->text, "cluster_enabled") != "0") return nodes.status();
+    if (access_.identities == nullptr) {
+      ASSIGN_OR_RETURN(const Reply server, Call(address, {"INFO", "server"}));
+      access_.identities = std::make_shared<Identities>(/*clustered=*/false, address, InfoField(server.text, "run_id"));
+    }
     map_ = ClusterMap::Single(address);
   }
   entry_ = address;

@@ -15,7 +15,7 @@ namespace skein::admin {
 // Used by one thread at a time. Give each thread its own: Cluster(other.access(), other.entry(), other.map()).
 class Cluster {
  public:
-  // Reads the map from `entry`.
+  // Reads the map from `entry`. From then on, access() admits only the nodes of that cluster.
   static absl::StatusOr<Cluster> Open(const Address& entry, const Access& access);
   // The same from an operand HOST:PORT and the options of that side.
   static absl::StatusOr<Cluster> Open(std::string_view entry, const Arguments& arguments, Side side = Side::kTarget);
@@ -38,6 +38,7 @@ class Cluster {
 
  private:
   absl::Status ReadMap(const Address& address);
+  absl::Status AdoptMap(std::string_view nodes, const Address& asked);
 
   Access access_;
   Address entry_;

@@ -39,6 +39,7 @@ bool AddNode(std::string_view line, const Address& asked, std::vector<Node>* nod
   node.id = words[kIdColumn];
   // A node that has met no other does not know its own IP address.
   node.address = {colon == 0 ? asked.host : std::string(endpoint.substr(0, colon)), static_cast<uint16_t>(*port)};
+  node.announced = node.address;
   if (const size_t comma = words[kAddressColumn].find(','); comma != std::string_view::npos) {
     const std::string_view names = words[kAddressColumn].substr(comma + 1);
     node.hostname = names.substr(0, names.find(','));
@@ -137,7 +138,8 @@ std::vector<const Node*> ClusterMap::Named(std::string_view name) const {
   const absl::StatusOr<Address> address = Address::Parse(name);
   std::vector<const Node*> found;
   for (const Node& node : nodes) {
-    if (address.ok() ? node.address == *address : name.size() >= kMinIdPrefix && node.id.starts_with(name)) {
+    if (address.ok() ? node.address == *address || node.announced == *address
+                     : name.size() >= kMinIdPrefix && node.id.starts_with(name)) {
       found.push_back(&node);
     }
   }

@@ -25,6 +25,7 @@ std::string RangesText(const Slots& slots);
 struct Node {
   std::string id;
   Address address;
+  Address announced;       // differs from `address` only for the sole node of a Cluster
   std::string hostname;    // empty unless announced
   std::string primary_id;  // empty for a primary
   Slots slots;

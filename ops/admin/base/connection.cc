@@ -15,6 +15,7 @@
 #include <utility>
 
 #include "fmt/format.h"
+#include "ops/admin/base/identities.h"
 #include "ops/admin/base/interrupt.h"
 #include "ops/admin/base/status_macros.h"
 
@@ -70,6 +71,7 @@ absl::StatusOr<std::unique_ptr<Connection>> Connection::Open(const Address& addr
   if (access.tls != nullptr) RETURN_IF_ERROR(connection->Handshake(access));
   connection->set_timeout(access.timeout);
   RETURN_IF_ERROR(Authenticate(*connection, access));
+  if (access.identities != nullptr) RETURN_IF_ERROR(access.identities->Verify(*connection));
   return connection;
 }
 

@@ -29,7 +29,7 @@ bool IsConnectionRefused(const absl::Status& status);
 // After Unavailable, Internal or Cancelled the connection is broken() and must be replaced.
 class Connection final : public ReplyReader {
  public:
-  // Connects, completes the TLS handshake and authenticates.
+  // Connects, completes the TLS handshake, authenticates, and checks that it has reached the expected node.
   static absl::StatusOr<std::unique_ptr<Connection>> Open(const Address& address, const Access& access);
   ~Connection() override;
   Connection(const Connection&) = delete;

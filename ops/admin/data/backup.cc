@@ -1,4 +1,6 @@
 // skein-admin backup.
+#include <sys/stat.h>
+
 #include <algorithm>
 #include <atomic>
 #include <thread>
@@ -69,6 +71,7 @@ class Backup {
   // Succeeds if it has saved some slots.
   absl::Status Round() {
     RETURN_IF_ERROR(cluster_->Refresh());
+    RETURN_IF_ERROR(cluster_->wiped());
     std::vector<Job> jobs;
     for (const Primary& primary : cluster_->all()) {
       const Slots slots = missing_ & primary.claim.owned & ~cluster_->unsettled();
@@ -178,6 +181,7 @@ absl::Status RunBackup(const Arguments& arguments, Output& output) {
     return absl::OkStatus();
   }
   DeferInterrupts();
+  umask(arguments.Has("--group-readable") ? 0027 : 0077);
   RETURN_IF_ERROR(storage::RealFileSystem()->CreateDir(folder));
   Patience patience(retry_limit, &output);
   Backup backup(&cluster, folder, &output);

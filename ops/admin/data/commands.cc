@@ -6,22 +6,25 @@
 namespace skein::admin {
 namespace {
 
-Option RetryOption() { return {"--retry-for", "SECONDS", "how long to wait out a failover or outage (default 120)"}; }
+Option RetryOption() {
+  return {"--retry-for", "SECONDS", "how long to keep retrying during a failover or outage (default 120)"};
+}
 Option SkipOption() { return {"--skip-unsupported", "", "leave out keys of types that Skein lacks, and list them"}; }
 Option MemoryOption() { return {"--ignore-memory", "", "proceed although the data seems too large for the target"}; }
 
 Command BackupCommand() {
-  return {.name = "backup",
-          .operands = "NODE FOLDER",
-          .min_operands = 2,
-          .max_operands = 2,
-          .summary = "save a cluster's keys and functions as RDB files",
-          .about =
-              "FOLDER must be new or empty. Every slot is saved exactly once, even if slots move meanwhile.\n"
-              "The manifest with the checksums is written last; without it, the backup is incomplete.\n",
-          .options = {RetryOption()},
-          .examples = {"skein-admin backup 127.0.0.1:7000 /srv/backup/monday"},
-          .run = RunBackup};
+  return {
+      .name = "backup",
+      .operands = "NODE FOLDER",
+      .min_operands = 2,
+      .max_operands = 2,
+      .summary = "save a cluster's keys and functions as RDB files",
+      .about =
+          "FOLDER must be new or empty. Every slot is saved exactly once, even if slots move meanwhile.\n"
+          "The manifest with the checksums is written last; without it, the backup is incomplete.\n",
+      .options = {{"--group-readable", "", "let the group read the backup, in addition to its owner"}, RetryOption()},
+      .examples = {"skein-admin backup 127.0.0.1:7000 /srv/backup/monday"},
+      .run = RunBackup};
 }
 
 Command VerifyCommand() {
@@ -70,6 +73,7 @@ Command ImportCommand() {
                   {"--cutover-timeout", "MS", "resume writes if a cutover takes longer (default 1000)"},
                   {"--hold", "SECONDS", "how long the source stays paused after the cutover (default 3600)"},
                   {"--replace", "", "overwrite and delete the target's data, as after an interrupted import"},
+                  {"--allow-fewer-keys", "", "replace a target that has over twice as many keys as the source"},
                   SkipOption(),
                   {"--ignore-commands", "", "proceed although the source has served commands that Skein lacks"},
                   MemoryOption(),

@@ -203,6 +203,8 @@ absl::Status RunImport(const Arguments& arguments, Output& output) {
   const absl::StatusOr<Clock::duration> took = run.Follow();
   if (took.ok()) {
     ReportCutover(run, *took, output);
+  } else if (!source.wiped().ok()) {
+    output.Warn("the import has stopped without a cutover; back up the target before you repeat it");
   } else {
     output.Warn("the import has stopped without a cutover; to repeat it, add --replace");
   }

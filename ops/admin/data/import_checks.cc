@@ -156,6 +156,17 @@ void ReportKeys(const KeyCensus& census, bool skip_unsupported, ImportFindings* 
   }
 }
 
+// After the source has lost its data, the target of an earlier import may be the only copy.
+void CheckKeyCounts(const Primaries& target, ImportFindings* findings) {
+  uint64_t keys = 0;
+  for (const Primary& primary : target.all()) keys += primary.Keys();
+  if (2 * findings->demand.keys >= keys) return;
+  findings->problems.push_back(
+      fmt::format("the target has {}, but the source has only {}; if this is the right source and it has not lost "
+                  "data, pass --allow-fewer-keys",
+                  Count(keys, "key"), findings->demand.keys));
+}
+
 // Records a refusal as a problem, and passes other failures on.
 absl::Status NoteRefusal(const absl::Status& status, ImportFindings* findings) {
   if (!absl::IsFailedPrecondition(status)) return status;
@@ -171,6 +182,8 @@ absl::Status CheckBothSides(Primaries& source, Target& target, const CommandTabl
     RETURN_IF_ERROR(NoteRefusal(target.CheckEmpty("pass --replace to make it a copy of the source, for example to "
                                                   "repeat an interrupted import"),
                                 findings));
+  } else if (!arguments.Has("--allow-fewer-keys")) {
+    CheckKeyCounts(target.primaries(), findings);
   }
   RETURN_IF_ERROR(NoteRefusal(target.CheckDatabases(findings->demand), findings));
   if (!arguments.Has("--ignore-memory")) RETURN_IF_ERROR(NoteRefusal(target.CheckMemory(findings->demand), findings));

@@ -1,8 +1,10 @@
 #include "ops/admin/data/primaries.h"
 
 #include <algorithm>
+#include <optional>
 
 #include "fmt/format.h"
+#include "ops/admin/base/identities.h"
 #include "ops/admin/base/status_macros.h"
 
 namespace skein::admin {
@@ -45,6 +47,18 @@ bool HasRestarted(const Primary& before, const Primary& now) {
   return InfoField(before.info, "run_id") != InfoField(now.info, "run_id");
 }
 
+// A single server has no ID that outlasts a restart. A Skein node is written to, so it must have no keys to lose.
+absl::Status CheckRestarted(const Primary& before, const Primary& now) {
+  bool same = InfoField(now.info, "skein_version").empty() || now.Keys() == 0;
+  for (const std::string_view field : {"tcp_port", "config_file", "redis_mode", "server_mode", "skein_version"}) {
+    same = same && InfoField(before.info, field) == InfoField(now.info, field);
+  }
+  if (same) return absl::OkStatus();
+  return absl::AbortedError(
+      now.address.Text() +
+      " has restarted or now leads to another server; check the address before you repeat the command");
+}
+
 }  // namespace
 
 std::vector<Address> Primary::Replicas() const {
@@ -84,17 +98,17 @@ std::vector<std::pair<uint32_t, uint64_t>> KeysByDatabase(std::string_view info)
   return databases;
 }
 
-absl::StatusOr<Primary> Primaries::Ask(const Address& address) {
+absl::StatusOr<Primary> Primaries::Ask(Links& links, const Address& address) {
   Primary primary;
   primary.address = address;
   if (clustered()) {
-    ASSIGN_OR_RETURN(const Reply nodes, links_.Call(address, {"CLUSTER", "NODES"}));
+    ASSIGN_OR_RETURN(const Reply nodes, links.Call(address, {"CLUSTER", "NODES"}));
     ASSIGN_OR_RETURN(primary.claim, Claim::Parse(nodes.text, address));
   } else {
     primary.claim.owned.set();
   }
-  ASSIGN_OR_RETURN(Reply info, links_.Call(address, {"INFO", "server", "persistence", "stats", "replication",
-                                                     "commandstats", "keyspace"}));
+  ASSIGN_OR_RETURN(Reply info, links.Call(address, {"INFO", "server", "persistence", "stats", "replication",
+                                                    "commandstats", "keyspace"}));
   if (InfoNumber(info.text, "loading") != 0) return absl::UnavailableError(address.Text() + " is loading its data");
   primary.info = std::move(info.text);
   return primary;
@@ -109,7 +123,7 @@ absl::StatusOr<std::vector<Primary>> Primaries::AskCluster() {
   for (const Node& node : cluster_.map().nodes) {
     if (!node.is_primary() || (node.failed && node.slots.none())) continue;
     if (node.failed) return absl::UnavailableError(fmt::format("the primary {} has failed", node.address.Text()));
-    absl::StatusOr<Primary> primary = Ask(node.address);
+    absl::StatusOr<Primary> primary = Ask(links_, node.address);
     if (!primary.ok() && node.slots.any()) return primary.status();
     if (primary.ok() && primary->claim.owned.any()) primaries.push_back(*std::move(primary));
   }
@@ -117,37 +131,62 @@ absl::StatusOr<std::vector<Primary>> Primaries::AskCluster() {
   return primaries;
 }
 
-absl::StatusOr<Primary> Primaries::AskPrimaryOf(const Address& address) {
-  ASSIGN_OR_RETURN(Primary server, Ask(address));
+absl::StatusOr<Primary> Primaries::AskPrimaryOf(Links& probes, Primary server) {
   if (InfoField(server.info, "role") == "master") return server;
-  ASSIGN_OR_RETURN(server, Ask({InfoField(server.info, "master_host"), PortOf(InfoField(server.info, "master_port"))}));
-  if (InfoField(server.info, "role") == "master") return server;
-  return absl::UnavailableError(fmt::format("{} is a replica of a replica", address.Text()));
+  ASSIGN_OR_RETURN(Primary primary,
+                   Ask(probes, {InfoField(server.info, "master_host"), PortOf(InfoField(server.info, "master_port"))}));
+  if (InfoField(primary.info, "role") == "master") return primary;
+  return absl::UnavailableError(fmt::format("{} is a replica of a replica", server.address.Text()));
 }
 
 absl::StatusOr<std::vector<Primary>> Primaries::AskSingle() {
-  if (primaries_.empty()) {
-    ASSIGN_OR_RETURN(Primary first, AskPrimaryOf(cluster_.entry()));
-    return std::vector<Primary>{std::move(first)};
+  if (!primaries_.empty()) {
+    absl::StatusOr<Primary> same = Ask(links_, primaries_[0].address);
+    if (same.ok() && InfoField(same->info, "role") == "master") return std::vector<Primary>{*std::move(same)};
+    if (!same.ok() && !absl::IsUnavailable(same.status())) return same.status();
   }
+  Access unchecked = cluster_.access();
+  unchecked.identities = nullptr;
+  Links probes(std::move(unchecked));
+  ASSIGN_OR_RETURN(const Primary found, primaries_.empty() ? FindFirstPrimary(probes) : FindNextPrimary(probes));
+  cluster_.access().identities->ExpectServer(found.address, InfoField(found.info, "run_id"));
+  ASSIGN_OR_RETURN(Primary primary, Ask(links_, found.address));
+  return std::vector<Primary>{std::move(primary)};
+}
+
+absl::StatusOr<Primary> Primaries::FindFirstPrimary(Links& probes) {
+  ASSIGN_OR_RETURN(const Primary named, Ask(links_, cluster_.entry()));
+  ASSIGN_OR_RETURN(Primary primary, AskPrimaryOf(probes, named));
+  if (InfoField(primary.info, "master_replid") == InfoField(named.info, "master_replid")) return primary;
+  return absl::FailedPreconditionError(
+      fmt::format("{} is a replica of {}, but the server at that address has a different replication ID; give the "
+                  "primary's address instead",
+                  named.address.Text(), primary.address.Text()));
+}
+
+absl::StatusOr<Primary> Primaries::FindNextPrimary(Links& probes) {
   const Primary& last = primaries_[0];
   std::vector<Address> candidates = last.Replicas();
   candidates.insert(candidates.begin(), last.address);
   absl::Status failure;
-  std::vector<Primary> restarted;
+  std::optional<Primary> restarted;
   for (const Address& candidate : candidates) {
-    absl::StatusOr<Primary> found = AskPrimaryOf(candidate);
+    absl::StatusOr<Primary> found = Ask(probes, candidate);
+    if (found.ok()) found = AskPrimaryOf(probes, *found);
     failure.Update(found.status());
     if (!found.ok()) continue;
     // Another server takes over only if it was promoted from this one. It then has more than this one after a restart.
     const bool same = found->address == last.address;
     if (same && HasRestarted(last, *found)) {
-      restarted = {*std::move(found)};
+      restarted = *std::move(found);
     } else if (same || InfoField(found->info, "master_replid2") == InfoField(last.info, "master_replid")) {
-      return std::vector<Primary>{*std::move(found)};
+      return found;
     }
   }
-  if (!restarted.empty()) return restarted;
+  if (restarted) {
+    RETURN_IF_ERROR(CheckRestarted(last, *restarted));
+    return *std::move(restarted);
+  }
   if (!failure.ok()) return failure;
   return absl::UnavailableError(fmt::format("{} now replicates an unrelated server", last.address.Text()));
 }

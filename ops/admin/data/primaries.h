@@ -65,11 +65,14 @@ class Primaries {
   Links& links() { return links_; }
 
  private:
-  absl::StatusOr<Primary> Ask(const Address& address);
+  absl::StatusOr<Primary> Ask(Links& links, const Address& address);
   absl::StatusOr<std::vector<Primary>> AskCluster();
   absl::StatusOr<std::vector<Primary>> AskSingle();
-  // The primary that the server at this address is, or replicates.
-  absl::StatusOr<Primary> AskPrimaryOf(const Address& address);
+  // These only read, through `probes`, which accepts any server. They decide which single server is the right one.
+  absl::StatusOr<Primary> FindFirstPrimary(Links& probes);
+  absl::StatusOr<Primary> FindNextPrimary(Links& probes);
+  // The primary that this server is, or replicates.
+  absl::StatusOr<Primary> AskPrimaryOf(Links& probes, Primary server);
   void Adopt(std::vector<Primary> primaries);
   void NoteBrokenLinks();
   void NoteRestart(const Primary& now);

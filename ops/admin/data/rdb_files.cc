@@ -1,7 +1,11 @@
 #include "ops/admin/data/rdb_files.h"
 
+#include <sys/resource.h>
+
 #include <algorithm>
 #include <filesystem>
+#include <map>
+#include <set>
 
 #include "fmt/format.h"
 #include "ops/admin/base/interrupt.h"
@@ -42,6 +46,7 @@ class Census final : public storage::RdbVisitor {
   absl::Status OnItem(const storage::RdbItem& item) override {
     constexpr uint64_t kBytesPerKey = 24;
     const Key key{item.db, std::string(item.key)};
+    if (contents_->demand.keys == 0) contents_->first_key = key;
     contents_->demand.Add(key, kBytesPerKey + key.name.size() + ValueBytes(item));
     slots_.set(key.slot());
     ++keys_;
@@ -76,6 +81,11 @@ std::string PayloadOf(const storage::RdbItem& item) {
 }
 
 absl::StatusOr<RdbFiles> RdbFiles::Open(std::span<const std::string> operands, bool skip_unsupported, Output* output) {
+  // A large cluster's backup has more files than the usual soft limit. If this fails, opening them reports it.
+  if (rlimit limit{}; getrlimit(RLIMIT_NOFILE, &limit) == 0) {
+    limit.rlim_cur = limit.rlim_max;
+    setrlimit(RLIMIT_NOFILE, &limit);
+  }
   RdbFiles files(skip_unsupported, output);
   for (const std::string& path : operands) {
     std::error_code ignored;  // opening the file reports it
@@ -111,23 +121,42 @@ absl::Status RdbFiles::AddFolder(const std::string& folder) {
 }
 
 absl::Status RdbFiles::AddFile(const std::string& path, std::optional<BackupFile> listed) {
-  ASSIGN_OR_RETURN(const std::unique_ptr<storage::File> file, OpenToRead(path));
+  ASSIGN_OR_RETURN(std::unique_ptr<storage::File> file, OpenToRead(path));
   ASSIGN_OR_RETURN(const uint64_t bytes, file->Size());
   if (listed && bytes != listed->bytes) {
     return absl::DataLossError(fmt::format(
         "{} has {} bytes, but the manifest says {}; use an intact copy of the backup", path, bytes, listed->bytes));
   }
-  inputs_.push_back({path, bytes, total_bytes_, std::move(listed)});
+  inputs_.push_back({path, std::move(file), bytes, total_bytes_, std::move(listed)});
   total_bytes_ += bytes;
   return absl::OkStatus();
 }
 
+absl::Status RdbFiles::CheckNoPartMissing() const {
+  std::map<std::string, std::set<std::string>> names_by_folder;
+  for (const Input& input : inputs_) {
+    names_by_folder[storage::DirName(input.path)].insert(std::filesystem::path(input.path).filename().string());
+  }
+  for (const auto& [folder, names] : names_by_folder) {
+    const auto text = storage::RealFileSystem()->ReadFile(storage::JoinPath(folder, kManifestName), kMaxManifestBytes);
+    const absl::StatusOr<BackupManifest> manifest = BackupManifest::Parse(text.value_or(""));
+    if (!manifest.ok()) continue;
+    for (const BackupFile& file : manifest->files) {
+      if (names.contains(file.name)) continue;
+      return absl::FailedPreconditionError(
+          fmt::format("the backup in {} also includes {}, so --replace would delete keys without restoring them; "
+                      "restore the whole folder, or use --merge",
+                      folder, file.name));
+    }
+  }
+  return absl::OkStatus();
+}
+
 absl::Status RdbFiles::CheckSha256(const Input& input) const {
-  ASSIGN_OR_RETURN(const std::unique_ptr<storage::File> file, OpenToRead(input.path));
   Sha256 sha256;
   std::string buffer(size_t{4} << 20, '\0');
   for (uint64_t offset = 0; offset < input.bytes; offset += buffer.size()) {
-    ASSIGN_OR_RETURN(const size_t size, file->ReadAt(offset, buffer.data(), buffer.size()));
+    ASSIGN_OR_RETURN(const size_t size, input.file->ReadAt(offset, buffer.data(), buffer.size()));
     sha256.Add({buffer.data(), size});
     output_->Progress("checksums", input.bytes_before + offset, total_bytes_);
   }
@@ -137,7 +166,6 @@ absl::Status RdbFiles::CheckSha256(const Input& input) const {
 }
 
 absl::Status RdbFiles::ReadOne(const Input& input, std::string_view label, storage::RdbVisitor* visitor) const {
-  ASSIGN_OR_RETURN(const std::unique_ptr<storage::File> file, OpenToRead(input.path));
   Clock::time_point next_progress;
   storage::RdbDecoderOptions options;
   options.skip_unsupported = skip_unsupported_;
@@ -146,7 +174,7 @@ absl::Status RdbFiles::ReadOne(const Input& input, std::string_view label, stora
     next_progress = Clock::now() + std::chrono::milliseconds(100);
     output_->Progress(label, input.bytes_before + offset, total_bytes_);
   };
-  const absl::StatusOr<storage::RdbInfo> info = storage::ReadRdb(file.get(), input.path, 0, options, visitor);
+  const absl::StatusOr<storage::RdbInfo> info = storage::ReadRdb(input.file.get(), input.path, 0, options, visitor);
   if (absl::IsUnimplemented(info.status())) {
     const bool skippable = storage::IsSkippable(info.status());
     return absl::FailedPreconditionError(Message(info.status()) +

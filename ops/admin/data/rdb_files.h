@@ -3,6 +3,7 @@
 #define SKEIN_OPS_ADMIN_DATA_RDB_FILES_H_
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -10,6 +11,7 @@
 
 #include "ops/admin/data/manifest.h"
 #include "ops/admin/data/target.h"
+#include "storage/base/file.h"
 #include "storage/rdb/decoder.h"
 
 namespace skein::admin {
@@ -18,6 +20,7 @@ struct RdbContents {
   Demand demand;
   storage::Libraries libraries;
   uint64_t skipped = 0;
+  Key first_key;
   // The key with the largest DUMP payload, if that has a megabyte or more.
   Key largest_key;
   uint64_t largest_payload = 0;
@@ -31,6 +34,8 @@ class RdbFiles {
 
   // Checks every byte. Lists skipped keys and other doubts as warnings.
   absl::StatusOr<RdbContents> Verify() const;
+  // Refuses files that are only some of those that a manifest in their folder lists.
+  absl::Status CheckNoPartMissing() const;
   // Shows all files to the visitor, in order, under a progress bar. A failure of the visitor keeps its code.
   absl::Status Read(std::string_view label, storage::RdbVisitor* visitor) const;
 
@@ -39,6 +44,7 @@ class RdbFiles {
  private:
   struct Input {
     std::string path;
+    std::unique_ptr<storage::File> file;  // stays open, so that the file that was verified is the one loaded
     uint64_t bytes = 0;
     uint64_t bytes_before = 0;         // of the earlier files
     std::optional<BackupFile> listed;  // what the manifest says

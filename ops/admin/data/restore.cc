@@ -141,7 +141,7 @@ absl::Status RunVerify(const Arguments& arguments, Output& output) {
 absl::Status RunRestore(const Arguments& arguments, Output& output) {
   const bool replace = arguments.Has("--replace");
   const bool merge = arguments.Has("--merge");
-  if (replace && merge) return absl::InvalidArgumentError("--replace and --merge exclude each other");
+  if (replace && merge) return absl::InvalidArgumentError("--replace and --merge cannot be combined");
   ASSIGN_OR_RETURN(const std::chrono::seconds retry_limit, RetryLimit(arguments));
   const std::span<const std::string> operands = arguments.operands();
   ASSIGN_OR_RETURN(Target target, Target::Open(operands.back(), arguments));
@@ -155,6 +155,7 @@ absl::Status RunRestore(const Arguments& arguments, Output& output) {
   RETURN_IF_ERROR(target.CheckDatabases(contents.demand));
   RETURN_IF_ERROR(target.CheckPayload(contents.largest_key, contents.largest_payload));
   if (!arguments.Has("--ignore-memory")) RETURN_IF_ERROR(target.CheckMemory(contents.demand));
+  if (replace) RETURN_IF_ERROR(files.CheckNoPartMissing());
   if (arguments.dry_run()) {
     output.Say(fmt::format("Would {}restore {} to {}.", replace ? "delete the target's data and " : "",
                            ContentsText(contents.demand.keys, contents), operands.back()));
@@ -163,6 +164,9 @@ absl::Status RunRestore(const Arguments& arguments, Output& output) {
   }
   DeferInterrupts();
   Patience patience(retry_limit, &output);
+  if (replace && contents.demand.keys > 0) {
+    RETURN_IF_ERROR(patience.Retry([&] { return target.CheckMayRestore(contents.first_key); }));
+  }
   const absl::StatusOr<uint64_t> expired = Load(files, contents, arguments, target, patience, output);
   if (!expired.ok()) {
     output.Warn(fmt::format("the target may hold part of the data; run the command again with {}",

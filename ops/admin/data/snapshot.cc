@@ -62,7 +62,8 @@ class Transfer final : public storage::File {
 // Writes the functions of a transfer, and its keys in some slots, in the RDB version of the transfer.
 class SlotFilter final : public storage::RdbVisitor {
  public:
-  SlotFilter(const Transfer* transfer, const Slots& slots, storage::File* file) : transfer_(transfer), file_(file) {
+  SlotFilter(const Transfer* transfer, const Slots& slots, bool short_backlen, storage::File* file)
+      : transfer_(transfer), short_backlen_(short_backlen), file_(file) {
     result_.slots = slots;
   }
 
@@ -96,7 +97,9 @@ class SlotFilter final : public storage::RdbVisitor {
   storage::RdbEncoder& Encoder() {
     if (encoder_) return *encoder_;
     const std::string& head = transfer_->head();
-    encoder_.emplace(storage::RdbEncoderOptions{.valkey = head.starts_with(storage::rdb::kValkeyMagic)}, &buffer_);
+    encoder_.emplace(storage::RdbEncoderOptions{.valkey = head.starts_with(storage::rdb::kValkeyMagic),
+                                                .short_backlen = short_backlen_},
+                     &buffer_);
     encoder_->set_drain([this] { return Drain(); });
     encoder_->Begin(/*timed_fields=*/head >= fmt::format("REDIS{:04}", storage::kRdbVersionOfTimedFields));
     return *encoder_;
@@ -110,6 +113,7 @@ class SlotFilter final : public storage::RdbVisitor {
   }
 
   const Transfer* const transfer_;
+  const bool short_backlen_;
   storage::File* const file_;
   std::string buffer_;
   std::optional<storage::RdbEncoder> encoder_;
@@ -144,6 +148,8 @@ absl::StatusOr<BackupFile> SaveSnapshot(const Address& node, const Access& acces
                                         const std::string& path, const std::function<void(uint64_t)>& progress) {
   ASSIGN_OR_RETURN(const std::unique_ptr<Connection> connection, Connection::Open(node, access));
   RETURN_IF_ERROR(connection->Call({"REPLCONF", "rdb-only", "1"}).status());
+  // If CONFIG is disabled or denied, the default is assumed.
+  ASSIGN_OR_RETURN(const Reply config, connection->Try({"CONFIG", "GET", "rdb-listpack-backlen"}));
   Links links(access);
   ASSIGN_OR_RETURN(const Claim first, ReadClaim(links, node, clustered));
   SlotWatch watch(wanted, first, Clock::now());
@@ -167,7 +173,7 @@ absl::StatusOr<BackupFile> SaveSnapshot(const Address& node, const Access& acces
   ASSIGN_OR_RETURN(const std::unique_ptr<storage::File> file,
                    storage::RealFileSystem()->Open(path, storage::FileSystem::Mode::kCreateNew));
   Transfer transfer(connection.get(), *size, &progress);
-  SlotFilter filter(&transfer, watch.held(), file.get());
+  SlotFilter filter(&transfer, watch.held(), config.At(1).text == "short", file.get());
   RETURN_IF_ERROR(storage::ReadRdb(&transfer, "the snapshot of " + node.Text(), 0, {}, &filter).status());
   return filter.Finish();
 }

@@ -117,6 +117,21 @@ absl::Status Target::CheckPayload(const Key& key, uint64_t bytes) const {
                   key.Text(), bytes, max_payload_));
 }
 
+absl::Status Target::CheckMayRestore(const Key& key) {
+  RETURN_IF_ERROR(primaries_.RefreshIfDue());
+  for (const Primary& primary : primaries_.all()) {
+    // The TTL is invalid. Permissions are checked before it is parsed, and before any redirection.
+    Request probe(primary.address, key.db, {"RESTORE", key.name, "-1", "", "REPLACE"});
+    Request* const requests[] = {&probe};
+    RETURN_IF_ERROR(primaries_.links().Exchange(requests));
+    if (probe.reply.IsError("NOPERM") || probe.reply.text.starts_with("ERR unknown command")) {
+      return absl::FailedPreconditionError(Message(StatusOf(primary.address, probe.reply)) +
+                                           "; the target must allow RESTORE for all keys");
+    }
+  }
+  return absl::OkStatus();
+}
+
 Request Target::Restore(const Key& key, storage::UnixMillis expire_at, std::string_view payload) {
   const std::string time = std::to_string(expire_at == storage::kNoExpiry ? 0 : expire_at);
   return Request(key, {"RESTORE", key.name, time, payload, "REPLACE", "ABSTTL"});

@@ -43,6 +43,8 @@ class Target {
   absl::Status CheckDatabases(const Demand& demand);
   absl::Status CheckMemory(const Demand& demand);
   absl::Status CheckPayload(const Key& key, uint64_t bytes) const;
+  // Whether every primary allows RESTORE of this key. Writes nothing, but waits while writes are paused.
+  absl::Status CheckMayRestore(const Key& key);
 
   // Replaces a key by the value in a DUMP payload. Repeating it is harmless.
   static Request Restore(const Key& key, storage::UnixMillis expire_at, std::string_view payload);

@@ -68,6 +68,7 @@ absl::StatusOr<std::optional<Address>> FindBackupSource(const Release& release) 
   if (serving == nodes.end() || std::ranges::all_of(nodes, [](const NodeStatus& node) { return node.keys == 0; })) {
     return absl::UnavailableError("the cluster is not ready: " + FindUnhealthy(release.Pods(), nodes, false));
   }
+  RETURN_IF_ERROR(release.Ask(release.Pods()[serving - nodes.begin()], {"PING"}).status());  // checks its identity
   return std::optional(serving->address);
 }
 
@@ -97,7 +98,9 @@ absl::Status RunScheduledBackup(const Release& release, const Arguments& argumen
   for (const std::string& name : interrupted) RETURN_IF_ERROR(DeleteBackup(storage::JoinPath(folder, name), output));
 
   const std::string added = fmt::format("{:%Y-%m-%dT%H-%M-%SZ}", fmt::gmtime(std::time(nullptr)));
-  RETURN_IF_ERROR(RunDataCommand(release, "backup", {source->Text(), storage::JoinPath(folder, added)}, output));
+  // The pods that share the volume have a common fsGroup, but may run as different users.
+  RETURN_IF_ERROR(RunDataCommand(release, "backup",
+                                 {source->Text(), storage::JoinPath(folder, added), "--group-readable"}, output));
   ASSIGN_OR_RETURN(std::vector<std::string> older, ListBackups(folder, /*complete=*/true));
   std::erase(older, added);
   for (size_t i = 0; i + keep <= older.size(); ++i) {
@@ -124,6 +127,7 @@ absl::Status RunInitialRestore(const Release& release, const Arguments& argument
   ASSIGN_OR_RETURN(const Access access, release.MakeAccess());
   RETURN_IF_ERROR(release.AwaitHealthy(access, std::chrono::seconds(timeout), output));
   const std::string path = storage::JoinPath(folder, name);
+  RETURN_IF_ERROR(release.Ask(release.Pods().front(), {"PING"}).status());  // checks its identity
   output.Say("Restoring " + path + ".");
   return RunDataCommand(release, "restore", {path, release.AddressOf(release.Pods().front()).Text()}, output);
 }

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "fmt/format.h"
+#include "ops/admin/base/cluster.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/commands.h"
 #include "ops/admin/kubernetes/actions.h"
@@ -22,11 +23,12 @@ absl::Status RunReleaseTest(const Release& release, const Arguments& arguments, 
   Address address{arguments.Value("--service", release.domain), kPodClientPort};
   const std::string value = ops::TimeText(storage::WallClock());
   const Words write = {"SET", kKey, value, "EX", "60"};
-  ASSIGN_OR_RETURN(std::unique_ptr<Connection> connection, Connection::Open(address, access));
+  ASSIGN_OR_RETURN(Cluster cluster, Cluster::Open(address, access));
+  ASSIGN_OR_RETURN(Connection * connection, cluster.Connect(address));
   ASSIGN_OR_RETURN(Reply reply, connection->Try(write));
   if (reply.IsError("MOVED")) {
     ASSIGN_OR_RETURN(address, Address::Parse(Split(reply.text, " ").back()));
-    ASSIGN_OR_RETURN(connection, Connection::Open(address, access));
+    ASSIGN_OR_RETURN(connection, cluster.Connect(address));
     ASSIGN_OR_RETURN(reply, connection->Try(write));
   }
   RETURN_IF_ERROR(connection->Check(reply));
@@ -71,37 +73,38 @@ absl::Status RunKubernetes(const Arguments& arguments, Output& output) {
 }  // namespace
 
 Command KubernetesCommand() {
-  return {.name = "kubernetes",
-          .operands = "ACTION",
-          .min_operands = 1,
-          .max_operands = 1,
-          .summary = "the tasks that the Helm chart runs in its pods",
-          .about =
-              "Actions:\n"
-              "  resize    drain and remove the pods beyond the sizes of --set\n"
-              "  roll      restart outdated pods one at a time, each while all others are healthy\n"
-              "  secrets   write the node's ACL file from the mounted Secrets\n"
-              "  reload    keep applying changed Secrets to the node of this pod\n"
-              "  backup    add a backup to --folder, and delete the oldest ones\n"
-              "  restore   load a backup from --folder into the empty cluster\n"
-              "  test      check every node, then write and read a key\n\n"
-              "Passwords and certificates come from --files. The options from --dry-run on do not apply.\n",
-          .options = {{"--files", "DIR", "where the Secrets are mounted (/etc/skein)"},
-                      {"--domain", "NAME", "the DNS name of the headless Service"},
-                      {"--set", "NAME=PODS", "a StatefulSet and its size; repeatable"},
-                      {"--replicas", "N", "the replicas of each primary (0)"},
-                      {"--primaries", "N", "resize: the new number of primaries"},
-                      {"--grace", "SECONDS", "resize: how long drained pods keep redirecting clients (10)"},
-                      {"--selector", "LABELS", "roll: the labels of the pods"},
-                      {"--only", "NAME", "roll: restart only the pods of this StatefulSet"},
-                      {"--folder", "DIR", "secrets, reload: for the generated files; backup, restore: of the backups"},
-                      {"--interval", "SECONDS", "reload: the time between checks (10)"},
-                      {"--keep", "N", "backup: how many backups to keep (7)"},
-                      {"--name", "NAME", "restore: the backup to load (the newest)"},
-                      {"--service", "HOST", "test: the Service of the clients"},
-                      {"--timeout", "SECONDS", "test, restore: the longest wait for a healthy cluster (180, 3600)"}},
-          .examples = {"skein-admin kubernetes test --domain kv-skein-nodes --set kv-skein=6 --replicas 1"},
-          .run = RunKubernetes};
+  return {
+      .name = "kubernetes",
+      .operands = "ACTION",
+      .min_operands = 1,
+      .max_operands = 1,
+      .summary = "the tasks that the Helm chart runs in its pods",
+      .about =
+          "Actions:\n"
+          "  resize    drain and remove the pods beyond the sizes of --set\n"
+          "  roll      restart outdated pods one at a time, each while all others are healthy\n"
+          "  secrets   write the node's ACL file from the mounted Secrets\n"
+          "  reload    keep applying changed Secrets to the node of this pod\n"
+          "  backup    add a backup to --folder, and delete the oldest ones\n"
+          "  restore   load a backup from --folder into the empty cluster\n"
+          "  test      check every node, then write and read a key\n\n"
+          "Passwords and certificates come from --files. --dry-run and the options below it do not apply.\n",
+      .options = {{"--files", "DIR", "where the Secrets are mounted (/etc/skein)"},
+                  {"--domain", "NAME", "the DNS name of the headless Service"},
+                  {"--set", "NAME=PODS", "a StatefulSet and its size; repeatable"},
+                  {"--replicas", "N", "the replicas of each primary (0)"},
+                  {"--primaries", "N", "resize: the new number of primaries"},
+                  {"--grace", "SECONDS", "resize: how long drained pods keep redirecting clients (10)"},
+                  {"--selector", "LABELS", "roll: the labels of the pods"},
+                  {"--only", "NAME", "roll: restart only the pods of this StatefulSet"},
+                  {"--folder", "DIR", "the folder for generated files (secrets, reload) or backups (backup, restore)"},
+                  {"--interval", "SECONDS", "reload: the time between checks (10)"},
+                  {"--keep", "N", "backup: how many backups to keep (7)"},
+                  {"--name", "NAME", "restore: the backup to load (the newest)"},
+                  {"--service", "HOST", "test: the Service of the clients"},
+                  {"--timeout", "SECONDS", "test, restore: the longest wait for a healthy cluster (180, 3600)"}},
+      .examples = {"skein-admin kubernetes test --domain kv-skein-nodes --set kv-skein=6 --replicas 1"},
+      .run = RunKubernetes};
 }
 
 }  // namespace skein::admin

@@ -38,7 +38,7 @@ TEST(ResizePlan, DissolvesTheShardWhosePrimaryLeaves) {
   EXPECT_THAT(plan.drains, ElementsAre(Drain{"kv-3", "SLOTS"}, Drain{"kv-2", "NODE"}, Drain{"kv-3", "NODE"}));
   EXPECT_THAT(plan.staying, ElementsAre("kv-0", "kv-1"));
   EXPECT_THAT(plan.forget, ElementsAre("id2", "id3"));
-  EXPECT_THAT(plan.waits, UnorderedElementsAre("kv-3 still has slots", "kv-1 still follows kv-3"));
+  EXPECT_THAT(plan.waits, UnorderedElementsAre("kv-3 still has slots", "kv-1 is still a replica of kv-3"));
 }
 
 TEST(ResizePlan, ContinuesOrCancelsAnEarlierRun) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "fmt/format.h"
+#include "ops/admin/base/identities.h"
 #include "ops/admin/base/interrupt.h"
 #include "ops/admin/base/status_macros.h"
 #include "storage/base/file.h"
@@ -90,6 +91,13 @@ absl::StatusOr<Access> Release::MakeAccess(bool verify) const {
 absl::StatusOr<Reply> Release::Ask(const std::string& pod, const Words& words) const {
   ASSIGN_OR_RETURN(const Access access, MakeAccess());
   ASSIGN_OR_RETURN(const std::unique_ptr<Connection> connection, Connection::Open(AddressOf(pod), access));
+  // A cached DNS record can lead to a pod of another release that has taken over the IP address.
+  ASSIGN_OR_RETURN(const Node node, AskIdentity(*connection));
+  const std::string& host = connection->address().host;
+  if (node.hostname != host && !node.hostname.starts_with(host + ".")) {
+    return absl::UnavailableError(
+        fmt::format("{} leads to another node, whose host name is '{}'", host, node.hostname));
+  }
   return connection->Call(words);
 }
 

@@ -49,7 +49,7 @@ struct Release {
   absl::StatusOr<std::vector<std::string>> AccessWords(bool verify = true) const;
   absl::StatusOr<Access> MakeAccess(bool verify = true) const;
 
-  // One command on a new connection. Errors are those of Connection::Call.
+  // One command on a new connection, if the node announces the pod's name. Errors are those of Connection::Call.
   absl::StatusOr<Reply> Ask(const std::string& pod, const Words& words) const;
   // Waits until FindUnhealthy finds nothing among all pods.
   absl::Status AwaitHealthy(const Access& access, std::chrono::seconds timeout, Output& output) const;

@@ -97,7 +97,8 @@ class ResizePlanner {
   void PlanWaits(const PodNode& member) {
     const Node& node = *member.node;
     if (member.leaves && node.failed) {
-      plan_.waits.push_back(fmt::format("{} is down. If it is lost for good: CLUSTER FORGET {}", member.pod, node.id));
+      plan_.waits.push_back(
+          fmt::format("{} is down. If it is permanently lost, run CLUSTER FORGET {}", member.pod, node.id));
     }
     if (node.slots.any() && (member.leaves || !member.keeps_slots)) {
       plan_.waits.push_back(member.pod + " still has slots");
@@ -105,7 +106,7 @@ class ResizePlanner {
     }
     const auto primary = members_.find(node.shard());
     if (!member.leaves && !node.failed && primary != members_.end() && primary->second.leaves) {
-      plan_.waits.push_back(member.pod + " still follows " + primary->second.pod);
+      plan_.waits.push_back(member.pod + " is still a replica of " + primary->second.pod);
     }
   }
 
