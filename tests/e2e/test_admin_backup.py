@@ -50,6 +50,13 @@ def assert_restores_to(make_node: Factory, folder: pathlib.Path, expected: dict[
     assert mixed_data.content([target]) == expected
 
 
+@pytest.mark.core
+def test_a_backup_restores_every_key(make_cluster: Factory, make_node: Factory, tmp_path: pathlib.Path) -> None:
+    nodes = filled(make_cluster, 2, keys=300)
+    admin("backup", at(nodes[0]), tmp_path / "backup")
+    assert_restores_to(make_node, tmp_path / "backup", mixed_data.content(nodes))
+
+
 def test_a_destroyed_cluster_is_restored_at_another_size(make_cluster: Factory, tmp_path: pathlib.Path) -> None:
     old = filled(make_cluster, 3, cluster_databases=4, storage_shards=2)
     for node in old:

@@ -107,6 +107,18 @@ def call_all(node: harness.Node, *commands: str) -> None:
     assert not [reply for reply in replies if isinstance(reply, resp.Error)]
 
 
+@pytest.mark.core
+def test_keys_and_later_writes_are_imported(make_node: Factory, make_cluster: Factory, start_import: Factory) -> None:
+    source, target = single(make_node, "7.0"), make_cluster(2)
+    mixed_data.fill(source.port, 300)
+    source.call("SET", "deleted", 1)
+    tool = start_import(source, target[0])
+    tool.await_line("In sync")
+    call_all(source, "DEL deleted", "RPUSH added a b")
+    tool.cut_over()
+    assert content(target) == content([source]) and is_paused(source)
+
+
 @every_peer
 def test_a_cluster_moves_under_writes(make_cluster: Factory, start_import: Factory, peer: str) -> None:
     source, target = make_cluster(3, **peer_directives(peer)), make_cluster(4)

@@ -11,7 +11,9 @@ import pytest
 
 import harness
 import peers
+import resp
 from conftest import skein_only
+from replicas import await_that, follow, linked
 from test_admin import Factory, admin, admin_json, at
 
 pytestmark = skein_only
@@ -150,3 +152,59 @@ def test_users_and_directives_of_each_server(make_node: Factory, server: str) ->
     admin(*acl, "deluser", "app", "default", code=2)
     admin(*acl, "deluser", "app", "other")
     assert [node.call("ACL", "USERS") for node in nodes] == [[b"default"]] * 2
+
+
+@pytest.mark.parametrize("way", ["tool", "tool on redis", "commands"])
+def test_a_saved_password_survives_with_an_acl_file(make_node: Factory, tmp_path: pathlib.Path, way: str) -> None:
+    users = tmp_path / "users.acl"
+    users.write_text("user app on >hers +get\nuser default on nopass ~* &* +@all\n")
+    node = with_file(make_node, tmp_path / "node.conf", cluster_enabled="no", aclfile=users,
+                     binary="redis-server" if "redis" in way else None)
+    if way == "commands":
+        with node.client() as client:
+            for command in ("ACL SETUSER unsaved", "CONFIG SET requirepass new", "CONFIG REWRITE"):
+                client.call(*command.split())
+    else:
+        admin("config", at(node), "set", "requirepass", "new", "--save")
+    node.kill()
+    node.launch().await_condition(lambda: node.call("AUTH", "new"), "does not accept the password")
+    with node.client() as client:
+        with pytest.raises(resp.Error, match="NOAUTH"):
+            client.call("GET", "k")
+        client.call("AUTH", "new")
+        assert client.call("ACL", "USERS") == [b"app", b"default"]
+
+
+LOCKOUT = "will be refused at their next connection"
+
+
+def test_a_password_that_locks_replicas_out_is_reported(make_node: Factory) -> None:
+    primary, replica = (make_node(cluster_enabled="no").start() for _ in range(2))
+    change = ("config", at(primary), "set", "requirepass", "hidden")
+    assert "warning" not in admin(*change, "--dry-run")
+    follow(replica, primary)
+    assert "warning" not in admin(*change, "masterauth", "hidden", "--dry-run")
+    assert LOCKOUT in admin(*change, "--dry-run") and LOCKOUT not in primary.log_text()
+    assert "masterauth is not set" in admin(*change)
+    await_that(lambda: LOCKOUT in primary.log_text())
+    for node in primary, replica:
+        assert "warning" not in admin("config", at(node), "set", "masterauth", "hidden", password="hidden")
+    with primary.client() as client:
+        client.pipeline([["AUTH", "hidden"], ["CLIENT", "KILL", "TYPE", "replica"], ["SET", "k", 1]])
+    await_that(lambda: linked(replica) and replica.call("GET", "k"))
+    assert primary.log_text().count(LOCKOUT) == 1 and "hidden" not in primary.log_text()
+
+
+@pytest.mark.parametrize("change, says", [
+    ("setuser copier off", "is disabled"), ("setuser copier -psync", "+psync"), ("deluser copier", "does not exist"),
+    ("setuser copier resetpass >other", "masterauth")])
+@pytest.mark.parametrize("alike", [True, False], ids=["same-credentials", "only-on-the-replica"])
+def test_a_user_that_locks_replicas_out_is_reported(make_node: Factory, change: str, says: str, alike: bool) -> None:
+    login = {"masteruser": "copier", "masterauth": "pw"}
+    primary = make_node(cluster_enabled="no", user="copier on >pw +psync", **(login if alike else {})).start()
+    follow(make_node(cluster_enabled="no", **login).start(), primary)
+    assert "warning" not in admin("acl", at(primary), "setuser", "copier", ">second")
+    assert "will be refused" not in primary.log_text()
+    said = admin("acl", at(primary), *change.split())
+    assert not alike or (LOCKOUT in said and says in said), said
+    await_that(lambda: "will be refused" in primary.log_text() and says in primary.log_text())

@@ -13,6 +13,7 @@ import threading
 import pytest
 
 import harness
+import mixed_data
 import resp
 from conftest import skein_only
 from redis_primary import (BINARIES, LIBRARY, MakeNode, Writes, attach, await_offset, await_same, everything,
@@ -76,6 +77,18 @@ def test_random_writes_give_what_they_give_on_the_primary_or_its_own_replica(
     if appendonly == "yes":
         replica.kill()
         await_same(primary, replica.start(), reference)
+
+
+@pytest.mark.core
+def test_a_node_follows_redis_and_takes_over(make_node: MakeNode) -> None:
+    primary, replica = start_primary(make_node, "redis-7.0"), start_replica(make_node)
+    mixed_data.fill(primary.port, 300)
+    attach(replica, primary.port)
+    primary.call("INCR", "later")
+    await_offset(primary, replica)
+    replica.call("REPLICAOF", "NO", "ONE")
+    assert mixed_data.content([replica]) == mixed_data.content([primary])
+    assert replica.call("INCR", "later") == 2
 
 
 @each_primary
