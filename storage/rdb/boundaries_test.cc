@@ -93,7 +93,7 @@ TEST(RdbBoundaries, StreamsAreWrittenWithTheChosenBackLength) {
     writer.String(std::string(16, '\0'), nullptr);
     writer.String(ListpackAround(node + boundary.Element(true) + "\x04\x01"), nullptr);
     for (const int number : {1, 0, 1, 0}) writer.Length(number);
-    RdbScratch storage;
+    PayloadStorage storage;
     const auto item = DecodeDumpPayload(Payload(value, kRdbVersion), &storage);
     ASSERT_TRUE(item.ok()) << item.status();
     for (const bool short_form : {false, true}) {
@@ -130,7 +130,7 @@ TEST(RdbBoundaries, StringsSurviveEveryLengthAndIntegerEncoding) {
       RdbItem item;
       item.string = text;
       const std::string payload = EncodeDumpPayload(item, {.compress = compress});
-      RdbScratch storage;
+      PayloadStorage storage;
       const auto again = DecodeDumpPayload(payload, &storage);
       ASSERT_TRUE(again.ok()) << again.status();
       EXPECT_EQ(TextOf(*again), text);
