@@ -6,12 +6,11 @@
 #include "glog/logging.h"
 #include "storage/base/wall_clock.h"
 #include "storage/folder/layout.h"
+#include "storage/follow/snapshot_install.h"
 
 namespace skein::storage {
 namespace {
 
-// Those that were cancelled end soon; more than this for each shard means that the disk hangs.
-constexpr size_t kWorkersPerShard = 3;
 // A log with files takes the place of one in memory: made while that one goes on, it starts so far beyond it.
 constexpr Lsn kHeadStart = Lsn{1} << 30;
 
@@ -25,7 +24,9 @@ void DataSetFlows::Begin(SaverImpl* saver, uint32_t shards, DataSet::RunOnShard 
   saver_ = saver;
   shards_ = shards;
   run_on_shard_ = std::move(run_on_shard);
-  cancels_.resize(shards);
+  feeders_.resize(shards);
+  // An inherited data set is opened by a running node, for the snapshots that it has staged.
+  if (!options_.shards_inherited) RemoveStagedFiles(options_);
   for (uint32_t i = 0; i < shards; ++i) memory_.push_back(std::make_unique<MemoryLog>());
   if (switch_->logs() != nullptr) RemoveHalfLostRecords(FileSystemOf(options_), options_.dir);
   switch_->set_floor([this](uint32_t shard) {
@@ -35,45 +36,25 @@ void DataSetFlows::Begin(SaverImpl* saver, uint32_t shards, DataSet::RunOnShard 
 }
 
 void DataSetFlows::End() {
-  std::vector<Worker> workers;
   {
     const std::lock_guard<std::mutex> lock(mutex_);
     stopping_ = true;
-    workers = std::move(workers_);
-    for (const std::function<void()>& cancel : cancels_) {
-      if (cancel) cancel();
+    for (const std::weak_ptr<ShardFeeder>& weak : feeders_) {
+      if (const std::shared_ptr<ShardFeeder> feeder = weak.lock()) feeder->Cancel();
     }
   }
-  for (Worker& worker : workers) worker.thread.join();
+  workers_.Join();
   // A rewrite that waits for a replica waits no more.
   const std::shared_ptr<LogSet> logs = switch_->logs();
   for (uint32_t i = 0; i < shards_ && logs != nullptr; ++i) logs->SetReplicated(i, std::nullopt);
 }
 
-void DataSetFlows::Supersede(uint32_t shard, std::function<void()> cancel) {
+std::shared_ptr<ShardFeeder> DataSetFlows::Supersede(uint32_t shard) {
+  auto feeder = std::make_shared<ShardFeeder>(shard, run_on_shard_);
   const std::lock_guard<std::mutex> lock(mutex_);
-  if (cancels_[shard]) cancels_[shard]();
-  cancels_[shard] = std::move(cancel);
-}
-
-absl::Status DataSetFlows::Run(std::function<void()> fn) {
-  const std::lock_guard<std::mutex> lock(mutex_);
-  if (stopping_) return absl::UnavailableError("the node is stopping");
-  std::erase_if(workers_, [](Worker& worker) {
-    if (!worker.ended->load()) return false;
-    worker.thread.join();
-    return true;
-  });
-  if (workers_.size() >= kWorkersPerShard * shards_ + 1) {
-    return absl::UnavailableError("too many changes of shards wait for the disk");
-  }
-  auto ended = std::make_shared<std::atomic<bool>>(false);
-  workers_.push_back({std::thread([fn = std::move(fn), ended] {
-                        fn();
-                        ended->store(true);
-                      }),
-                      ended});
-  return absl::OkStatus();
+  if (const std::shared_ptr<ShardFeeder> before = std::exchange(feeders_[shard], feeder).lock()) before->Cancel();
+  if (stopping_) feeder->Cancel();
+  return feeder;
 }
 
 void DataSetFlows::StartMemoryLogs(bool follow, Done done) {
@@ -118,50 +99,27 @@ std::unique_ptr<SnapshotStream> DataSetFlows::StreamSnapshot(uint32_t shard, Sna
   return std::make_unique<SnapshotStream>(std::move(env));
 }
 
-ShardReload::Env DataSetFlows::ReloadEnv(uint32_t shard) {
-  ShardReload::Env env;
-  env.shard = shard;
-  env.shards = shards_;
-  env.databases = options_.databases;
-  env.run_on_shard = run_on_shard_;
-  env.fs = FileSystemOf(options_);
-  env.logs = switch_->logs();
-  if (env.logs == nullptr) env.memory = memory_[shard].get();
-  return env;
-}
-
-void DataSetFlows::Supersede(uint32_t shard, const std::shared_ptr<ShardReload::Work>& work) {
-  Supersede(shard, [weak = std::weak_ptr<ShardReload::Work>(work)] {
-    if (const std::shared_ptr<ShardReload::Work> before = weak.lock(); before != nullptr) before->Cancel();
-  });
-}
-
-std::unique_ptr<ShardReload> DataSetFlows::Start(std::shared_ptr<ShardReload::Work> work) {
-  const absl::Status begun = Run([work] { work->Run(); });
-  if (!begun.ok()) work->Fail(begun);
-  return std::make_unique<ShardReload>(std::move(work));
-}
-
-absl::StatusOr<std::unique_ptr<ShardReload>> DataSetFlows::BeginReload(Shard* shard, ShardReload::Callbacks callbacks) {
+absl::Status DataSetFlows::Discard(Shard* shard) {
   if (switching()) return BeingSwitched();
-  auto work = std::make_shared<ShardReload::Work>(ReloadEnv(shard->index()), std::move(callbacks));
-  Supersede(shard->index(), work);
-  work->Begin(*shard);
-  return Start(std::move(work));
+  Supersede(shard->index());
+  DetachAndEmpty(*shard, switch_->logs().get());
+  return absl::OkStatus();
 }
 
-absl::StatusOr<std::unique_ptr<ShardReload>> DataSetFlows::BeginStagedReload(std::shared_ptr<StagedLoad> staged,
-                                                                             ShardReload::Callbacks callbacks) {
-  CHECK_EQ(shards_, 1u);
-  if (switching()) return BeingSwitched();
-  ShardReload::Env env = ReloadEnv(0);
-  env.staged = std::move(staged);
-  env.check_logs = [this, logs = env.logs] {
+void DataSetFlows::Install(const std::vector<std::shared_ptr<StagedLoad>>& staged, InstallCallbacks callbacks) {
+  std::vector<SnapshotInstall::Part> parts;
+  parts.reserve(staged.size());
+  for (const std::shared_ptr<StagedLoad>& load : staged) {
+    CHECK_EQ(load->head().shard_count, shards_);
+    parts.push_back({load, Supersede(load->shard()), memory_[load->shard()].get()});
+  }
+  const std::shared_ptr<LogSet> logs = switch_->logs();
+  const auto check_logs = [this, logs] {
     return switching() || switch_->logs() != logs ? BeingSwitched() : absl::OkStatus();
   };
-  auto work = std::make_shared<ShardReload::Work>(std::move(env), std::move(callbacks));
-  Supersede(0, work);
-  return Start(std::move(work));
+  const Done done = callbacks.done;
+  auto install = std::make_shared<SnapshotInstall>(std::move(parts), logs, check_logs, std::move(callbacks));
+  if (const absl::Status begun = Run([install = std::move(install)] { install->Run(); }); !begun.ok()) done(begun);
 }
 
 // ---- A loser's end -------------------------------------------------------------------------------------------------
@@ -192,10 +150,7 @@ absl::Status DataSetFlows::CutTo(Shard* shard, Lsn lsn, Done done) {
     return absl::NotFoundError("shard " + std::to_string(index) + " has no files to be cut");
   }
   if (absl::Status status = logs->CanCut(index, lsn); !status.ok()) return status;
-  const auto feeder = std::make_shared<ShardFeeder>(index, run_on_shard_);
-  Supersede(index, [weak = std::weak_ptr<ShardFeeder>(feeder)] {
-    if (const std::shared_ptr<ShardFeeder> before = weak.lock(); before != nullptr) before->Cancel();
-  });
+  const std::shared_ptr<ShardFeeder> feeder = Supersede(index);
   DetachAndEmpty(*shard, logs.get());
   const auto shared = std::make_shared<Done>(std::move(done));
   const auto end = [run = run_on_shard_, index, logs, feeder, shared](const absl::Status& status) {

@@ -2,15 +2,16 @@
 #ifndef SKEIN_STORAGE_DATA_SET_FLOWS_H_
 #define SKEIN_STORAGE_DATA_SET_FLOWS_H_
 
-#include <atomic>
 #include <functional>
 #include <memory>
 #include <mutex>
-#include <thread>
+#include <utility>
 #include <vector>
 
 #include "storage/data_set.h"
 #include "storage/follow/flows.h"
+#include "storage/follow/shard_feeder.h"
+#include "storage/follow/worker_threads.h"
 #include "storage/log/memory_log.h"
 #include "storage/log_switch.h"
 #include "storage/save/saver_impl.h"
@@ -38,22 +39,13 @@ class DataSetFlows final : public Flows {
   void SetReplicated(uint32_t shard, std::optional<Lsn> durable) override;
   Lsn AwaitedOfReplica(uint32_t shard) const override;
   bool switching() const override { return switch_->switching(); }
-  absl::StatusOr<std::unique_ptr<ShardReload>> BeginReload(Shard* shard, ShardReload::Callbacks callbacks) override;
-  absl::StatusOr<std::unique_ptr<ShardReload>> BeginStagedReload(std::shared_ptr<StagedLoad> staged,
-                                                                 ShardReload::Callbacks callbacks) override;
+  absl::Status Discard(Shard* shard) override;
+  void Install(const std::vector<std::shared_ptr<StagedLoad>>& staged, InstallCallbacks callbacks) override;
 
  private:
-  struct Worker {
-    std::thread thread;
-    std::shared_ptr<std::atomic<bool>> ended;
-  };
-  // Runs it on a thread of its own. Unavailable if too many run, or after End.
-  absl::Status Run(std::function<void()> fn);
-  ShardReload::Env ReloadEnv(uint32_t shard);
-  std::unique_ptr<ShardReload> Start(std::shared_ptr<ShardReload::Work> work);
-  // Cancels what replaces the shard now; `cancel` is for what does from now on.
-  void Supersede(uint32_t shard, std::function<void()> cancel);
-  void Supersede(uint32_t shard, const std::shared_ptr<ShardReload::Work>& work);
+  absl::Status Run(std::function<void()> fn) { return workers_.Run(shards_, std::move(fn)); }
+  // Cancels what fills the shard now, and returns the feeder for what does next.
+  std::shared_ptr<ShardFeeder> Supersede(uint32_t shard);
 
   const DataSetOptions options_;
   LogSwitch* const switch_;
@@ -61,11 +53,11 @@ class DataSetFlows final : public Flows {
   uint32_t shards_ = 0;
   DataSet::RunOnShard run_on_shard_;
   std::vector<std::unique_ptr<MemoryLog>> memory_;  // by shard
+  WorkerThreads workers_;
 
   std::mutex mutex_;
   bool stopping_ = false;
-  std::vector<Worker> workers_;
-  std::vector<std::function<void()>> cancels_;  // by shard: the last replacement's
+  std::vector<std::weak_ptr<ShardFeeder>> feeders_;  // by shard: the last replacement's
 };
 
 }  // namespace skein::storage

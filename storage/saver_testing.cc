@@ -88,7 +88,7 @@ DataSetOptions ServedData::OptionsOn(FileSystem* fs, bool append_only, uint32_t 
   return options;
 }
 
-ServedData::ServedData(DataSetOptions options) : router_(std::make_shared<Router>()) {
+ServedData::ServedData(DataSetOptions options) : options_(options), router_(std::make_shared<Router>()) {
   absl::Status made = options.fs->CreateDir(options.dir);
   made.Update(options.fs->SyncDir("/"));
   CHECK(made.ok()) << made;

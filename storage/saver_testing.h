@@ -56,6 +56,7 @@ class ServedData {
   static DataSetOptions OptionsOn(FileSystem* fs, bool append_only, uint32_t shards);
   // CHECKs that it opens (DataSet::OpenInherited, if the options say so). The folder is made if need be.
   explicit ServedData(DataSetOptions options);
+  const DataSetOptions& options() const { return options_; }
   ~ServedData();
 
   DataSet& data() { return *data_; }
@@ -80,6 +81,7 @@ class ServedData {
 
  private:
   struct Router;
+  const DataSetOptions options_;
   std::shared_ptr<Router> router_;
   std::unique_ptr<DataSet> data_;
   bool closed_ = false;

@@ -113,7 +113,8 @@ struct ReloadRequest {
 // While data comes, from this node's files at its start, or from its primary by a full synchronization.
 struct LoadingFigures {
   bool loading = false;
-  int64_t since_ms = 0;  // Unix
+  bool async_loading = false;  // a snapshot is loaded while the old data is served
+  int64_t since_ms = 0;        // Unix
   uint64_t total_bytes = 0, loaded_bytes = 0;
   uint64_t used_memory = 0;  // of the server that wrote the file, as that says; 0: it does not
 };

@@ -179,6 +179,7 @@ struct Config {
   uint16_t replica_announce_port = 0;
   bool replica_announced = true;
   bool replica_serve_stale_data = true;
+  std::string repl_diskless_load = "disabled";
   uint32_t replica_priority = 100;
   bool tls_replication = false;
   // log and diagnostics

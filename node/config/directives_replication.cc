@@ -82,6 +82,12 @@ std::vector<Directive> ReplicationDirectives() {
        .role = Directive::Role::kFixed,
        .standard = "yes",
        .why = "writable replicas are not supported, because a replica's log is an exact copy of its primary's"},
+      {.name = "repl-diskless-load",
+       .type = Type::kEnum,
+       .field = &Config::repl_diskless_load,
+       .choices = {"disabled", "on-empty-db", "swapdb", "flushdb", "flush-before-load"},
+       .help = "Where a replica that has keys receives a snapshot: in a temporary file (disabled, on-empty-db), in "
+               "memory next to its keys (swapdb), or in memory after deleting them (flushdb, flush-before-load)."},
       ReplicationRow("replica-serve-stale-data", "slave-serve-stale-data", Type::kBool,
                      &Config::replica_serve_stale_data,
                      "Whether a replica without a connection to its primary serves reads."),

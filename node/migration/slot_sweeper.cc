@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "glog/logging.h"
+#include "node/replication/discard_policy.h"
 
 namespace skein::node {
 namespace {
@@ -37,15 +38,18 @@ void SlotSweeper::OnTopology(const bus::Topology* before) {
   std::erase_if(lost_, [&](const auto& lost) { return !stray(lost.first); });
   for (uint16_t slot = 0; slot < storage::kSlots; ++slot) {
     if (!before->Owns(slot) || !stray(slot)) continue;
-    // After a failover this node is about to follow the new owner, and needs its data for that.
-    if (now.nodes[now.owner[slot]].shard_id() == now.me().shard_id()) continue;
     const ShardHost& host = HostOf(slot);
     if (host.home == loop_->index() && host.shard()->KeyCountInSlot(slot) != 0) lost_[slot] = kNever;
   }
   const int64_t due_ms = loop_->now_mono_ms() + loop_->config().cluster_node_timeout;
-  for (auto& [slot, at_ms] : lost_) at_ms = std::min(at_ms, due_ms);
-  for (const bus::SlotMove& move : now.migrating) {
-    if (lost_.contains(move.slot)) lost_[move.slot] = kNever;
+  bus::SlotSet migrating;
+  for (const bus::SlotMove& move : now.migrating) migrating.set(move.slot);
+  for (auto& [slot, at_ms] : lost_) {
+    const bus::TopologyNode& owner = now.nodes[now.owner[slot]];
+    const SlotFacts facts{.owner_in_same_shard = owner.shard_id() == now.me().shard_id(),
+                          .owner_down = owner.pfail || owner.fail,
+                          .migrating = migrating[slot]};
+    at_ms = JudgeSlotRelease(facts).allowed() ? std::min(at_ms, due_ms) : kNever;
   }
   next_ms_ = 0;
 }

@@ -2,7 +2,7 @@
 // would come back to life with the slot. The loop's thread.
 //
 // It waits first, because redis-cli --cluster fix names a new owner and only then collects the old one's keys: for as
-// long as the slot is marked as migrating, and then for a node timeout.
+// long as the slot is marked as migrating or its new owner is down, and then for a node timeout.
 #ifndef SKEIN_NODE_MIGRATION_SLOT_SWEEPER_H_
 #define SKEIN_NODE_MIGRATION_SLOT_SWEEPER_H_
 

@@ -10,8 +10,6 @@
 #include "node/replication/logsync.h"
 #include "node/replication/loop_replication.h"
 #include "node/replication/replica_control.h"
-#include "storage/follow/flows.h"
-#include "storage/follow/staged_load.h"
 
 namespace skein::node {
 namespace {
@@ -45,6 +43,8 @@ void PsyncLink::Attach(std::unique_ptr<FlowChannel> channel, Callbacks callbacks
 }
 
 void PsyncLink::Detach() {
+  // The data has been dropped, or may be replaced without this link.
+  if (step_ == Step::kLoaded || (step_ == Step::kRdb && !status().whole.load())) position_ = previous_ = {};
   step_ = Step::kDetached;
   paused_ = false;
   socket_.reset();
@@ -124,7 +124,11 @@ void PsyncLink::Tick() {
 }
 
 void PsyncLink::OnProgress() {
-  if (!paused_ || step_ != Step::kCommands) return;
+  if (reload_ != nullptr) {
+    if (const std::optional<absl::Status> outcome = reload_->outcome()) return OnLoaded(*outcome);
+    if (step_ == Step::kLoaded || reload_->full()) return;
+  }
+  if (!paused_) return;
   paused_ = false;
   Pump();
 }
@@ -193,30 +197,17 @@ void PsyncLink::BeginFullSync(std::string_view head) {
   absl::StatusOr<RdbTransfer> transfer = RdbTransfer::Begin(head);
   if (!transfer.ok()) return Fail(transfer.status());
   transfer_ = *std::move(transfer);
-  const Config& config = loop().config();
-  const auto staged = std::make_shared<storage::StagedLoad>(node_->DataOptions(config), config.access_rule());
   ReplicaControl& control = node_->control();
-  const bool unrelated = announced_.replid != position_.replid && control.origins().has_keys();
-  storage::ShardReload::Callbacks callbacks;
-  callbacks.before = [&control, unrelated] {
-    if (unrelated) control.file_keeper().Request();
-    control.KeepFilesIfRequested();
-  };
-  callbacks.on_room = [this] {
-    if (step_ != Step::kRdb) return;
-    paused_ = false;
-    Pump();
-  };
-  callbacks.on_emptied = [this] { OnEmptied(); };
-  callbacks.done = [this, staged](const absl::StatusOr<storage::Lsn>& lsn) {
-    OnLoaded(lsn.status(), staged->stream_db());
-  };
-  absl::StatusOr<std::unique_ptr<storage::ShardReload>> reload =
-      node_->data().flows()->BeginStagedReload(staged, std::move(callbacks));
+  const Replacement relation = announced_.replid == position_.replid ? Replacement::kSameData : Replacement::kUnrelated;
+  const DiscardVerdict verdict = JudgeFullSync({.relation = relation, .has_keys = control.origins().has_keys()});
+  if (!verdict.allowed()) return Stop(std::string(verdict.refusal));
+  if (verdict.keep_files) control.file_keeper().Request();
+  FullSync& sync = control.full_sync();
+  absl::StatusOr<std::unique_ptr<FullSync::Transfer>> reload =
+      sync.Begin(loop(), {.staging = sync.StagingOf(0, /*fetches=*/false), .plain = true});
   if (!reload.ok()) return Fail(reload.status());
   reload_ = *std::move(reload);
   step_ = Step::kRdb;
-  status().sync_since_ms.store(loop().now_unix_ms());
   PublishInfo();
 }
 
@@ -224,34 +215,24 @@ void PsyncLink::FeedRdb() {
   std::string_view rest = socket_->input();
   const std::string_view bytes = transfer_->Take(&rest);
   socket_->Consume(socket_->input().size() - rest.size());
-  status().synced_bytes.fetch_add(bytes.size(), std::memory_order_relaxed);
-  paused_ = !reload_->Feed(std::string(bytes)) || transfer_->done();
+  reload_->Feed(bytes);
+  paused_ = reload_->full() || transfer_->done();
   if (!transfer_->done()) return;
   step_ = Step::kLoaded;
   reload_->Finish();
 }
 
-void PsyncLink::OnEmptied() {
-  position_ = previous_ = {};
-  status().whole.store(false);
-  node_->control().origins().Set(0, {});
-  node_->control().OnFlowChanged();
-  loop().OnShardReplaced(host());
-}
-
-void PsyncLink::OnLoaded(const absl::Status& result, uint32_t stream_db) {
+void PsyncLink::OnLoaded(const absl::Status& result) {
   loop().FreshenClock();
   if (!result.ok()) {
     const std::string why = "the full synchronization has failed: " + std::string(TextOf(result));
-    return IsCausedByRdb(result) && !host().loading() ? Stop(why) : Fail(absl::AbortedError(why));
+    return IsCausedByRdb(result) ? Stop(why) : Fail(absl::AbortedError(why));
   }
-  LOG(INFO) << "full synchronization done: " << status().synced_bytes.load() << " bytes";
+  db_ = reload_->stream_db();
   reload_.reset();
   transfer_.reset();
   position_ = announced_;
-  db_ = stream_db;
-  status().whole.store(true);
-  loop().OnShardReplaced(host());
+  previous_ = {};
   BeginCommands();
   Pump();
 }

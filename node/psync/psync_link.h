@@ -14,10 +14,10 @@
 #include "node/psync/command_reader.h"
 #include "node/psync/primary_socket.h"
 #include "node/psync/rdb_transfer.h"
+#include "node/replication/full_sync.h"
 #include "node/replication/host.h"
 #include "node/replication/redis_link.h"
 #include "storage/base/mutex.h"
-#include "storage/follow/shard_reload.h"
 
 namespace skein::node {
 
@@ -53,8 +53,7 @@ class PsyncLink final : public RedisLink {
 
   void BeginFullSync(std::string_view head);
   void FeedRdb();
-  void OnEmptied();
-  void OnLoaded(const absl::Status& result, uint32_t stream_db);
+  void OnLoaded(const absl::Status& result);
 
   void BeginCommands();
   void ApplyCommands();
@@ -78,7 +77,7 @@ class PsyncLink final : public RedisLink {
   size_t replies_left_ = 0;
   RedisPosition announced_;  // by FULLRESYNC
   std::optional<RdbTransfer> transfer_;
-  std::unique_ptr<storage::ShardReload> reload_;
+  std::unique_ptr<FullSync::Transfer> reload_;
   CommandReader reader_;
   std::optional<CommandApplier> applier_;
   int64_t commands_since_ms_ = 0, acked_offset_ = 0;

@@ -191,6 +191,7 @@ void CoordinatedFailover::TakeOver(const LogsyncRequest& request, const Done& do
   if (!has_primary || info.primary_id != request.replica_id || info.flows.front().last_io_ms < 0)
     return refuse("the failover target is not a replica of this primary");
   if (const absl::Status whole = control.CheckWhole(); !whole.ok()) return done(whole);
+  if (!control.was_linked()) return refuse("the failover target has not finished its full synchronization");
   if (info.flows.front().received < request.end) return refuse("the failover target has not caught up");
   LOG(INFO) << "FAILOVER: taking over from " << info.upstream->host << ":" << info.upstream->port;
   predecessor_ = request.replica_id;

@@ -21,8 +21,8 @@ Staging ChooseStaging(const StagingFacts& facts) {
   if (!facts.whole || facts.diskless_load == "flushdb" || facts.diskless_load == "flush-before-load") {
     return Staging::kFlushFirst;
   }
-  // An empty primary that has seen a replica's data must not serve if the transfer breaks off.
-  if (!facts.has_keys) return facts.catching_up ? Staging::kFlushFirst : Staging::kMemory;
+  // If the transfer breaks off, such a node must not pass for a copy of an empty shard.
+  if (!facts.has_keys) return facts.lacks_shard_data ? Staging::kFlushFirst : Staging::kMemory;
   return facts.diskless_load == "swapdb" ? Staging::kMemory : Staging::kFile;
 }
 

@@ -44,7 +44,7 @@ struct StagingFacts {
   std::string_view diskless_load;  // the value of repl-diskless-load
   bool has_keys = false;
   bool whole = true;
-  bool catching_up = false;
+  bool lacks_shard_data = false;  // a cluster member that has never had its shard's data, or is fetching it back
 };
 Staging ChooseStaging(const StagingFacts& facts);
 

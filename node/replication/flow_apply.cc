@@ -36,26 +36,45 @@ void FlowReceiver::TakeRest() {
   }
 }
 
+void FlowReceiver::NoteInput(size_t bytes) {
+  loop_->stats().CountReplicationInput(bytes);
+  heard_ms_ = loop_->now_mono_ms();
+  // A snapshot on its way does not make the old data any younger.
+  if (transfer_ == nullptr) status_->heard_ms.store(heard_ms_, std::memory_order_relaxed);
+}
+
+size_t FlowReceiver::ReadPiece() {
+  if (spool_ != nullptr && !spool_->empty()) {
+    const size_t before = in_.size();
+    const absl::Status taken = spool_->Take(&in_);
+    if (taken.ok()) return in_.size() - before;
+    Fail(TextOf(taken));
+    return 0;
+  }
+  const bool closed = spool_ != nullptr && spool_->closed();
+  spool_.reset();
+  const ssize_t n = closed ? 0 : channel_->Read(in_.Reserve(kReadBytes), kReadBytes);
+  if (n <= 0) {
+    if (n != -EAGAIN) Fail(n == 0 ? "it has closed the connection" : std::strerror(static_cast<int>(-n)));
+    return 0;
+  }
+  in_.Advance(static_cast<size_t>(n));
+  NoteInput(static_cast<size_t>(n));
+  return static_cast<size_t>(n);
+}
+
 bool FlowReceiver::Read() {
+  if (spool_ != nullptr) FillSpool();
+  size_t size = 0;
   for (int i = 0; i < kReads; ++i) {
     if (channel_ == nullptr || waits_) return false;
     if (in_done_ != 0) {
       in_.Consume(in_done_);
       in_done_ = 0;
     }
-    char* const to = in_.Reserve(kReadBytes);
-    const ssize_t n = channel_->Read(to, kReadBytes);
-    if (n == -EAGAIN) return false;
-    if (n <= 0) {
-      Fail(n == 0 ? "it has closed the connection" : std::strerror(static_cast<int>(-n)));
-      return false;
-    }
-    in_.Advance(static_cast<size_t>(n));
-    loop_->stats().CountReplicationInput(static_cast<uint64_t>(n));
-    heard_ms_ = loop_->now_mono_ms();
-    status_->heard_ms.store(heard_ms_, std::memory_order_relaxed);
-    if (!Process()) break;
-    if (static_cast<size_t>(n) < kReadBytes && !channel_->has_pending()) break;
+    size = ReadPiece();
+    if (size == 0 || !Process()) break;
+    if (size < kReadBytes && spool_ == nullptr && !channel_->has_pending()) break;
   }
   if (channel_ == nullptr) return false;
   if (in_done_ == in_.size()) {
@@ -65,9 +84,10 @@ bool FlowReceiver::Read() {
   AwaitDurable();
   Acknowledge(/*now=*/false);
   Watch();
-  // Its descriptor does not tell of what TLS has read ahead.
-  if (!waits_ && channel_->has_pending()) loop_->CallLater(id_);
-  return !waits_;
+  // Its descriptor does not tell of what TLS has read ahead, or of the spool.
+  if (waits_ || size == 0) return false;
+  if (spool_ != nullptr || channel_->has_pending()) loop_->CallLater(id_);
+  return true;
 }
 
 bool FlowReceiver::Process() {
@@ -82,7 +102,7 @@ bool FlowReceiver::Process() {
       return false;
     }
     std::optional<ShardGuard> guard;
-    if (frame.type == FrameType::kRecords && reload_ == nullptr && !guard.emplace(loop_->locks(), host_)) {
+    if (frame.type == FrameType::kRecords && transfer_ == nullptr && !guard.emplace(loop_->locks(), host_)) {
       waits_ = true;
       return false;
     }
@@ -97,20 +117,19 @@ bool FlowReceiver::OnFrame(const Frame& frame) {
   switch (frame.type) {
     case FrameType::kRecords: {
       std::string_view bytes;
-      if (reload_ != nullptr || !DecodeRecords(frame.payload, &lsn, &bytes)) break;
+      if (transfer_ != nullptr || !DecodeRecords(frame.payload, &lsn, &bytes)) break;
       return OnRecords(lsn, bytes);
     }
     case FrameType::kSnapshot:
-      if (reload_ == nullptr || fed_) break;
-      status_->synced_bytes.fetch_add(frame.payload.size(), std::memory_order_relaxed);
-      if (!reload_->Feed(std::string(frame.payload))) waits_ = true;
-      storage::KillPoint("follow.base-piece");
+      if (transfer_ == nullptr) break;
+      transfer_->Feed(frame.payload);
+      waits_ = transfer_->full();
       return true;
     case FrameType::kSnapshotEnd:
-      if (reload_ == nullptr || fed_ || !DecodeSnapshotEnd(frame.payload, &lsn)) break;
-      storage::KillPoint("follow.base-fed");
-      fed_ = waits_ = true;
-      reload_->Finish();
+      if (transfer_ == nullptr || !DecodeSnapshotEnd(frame.payload, &lsn)) break;
+      waits_ = true;
+      spool_ = std::make_unique<FlowSpool>(loop_->config().dir);
+      transfer_->Finish();
       return true;
     case FrameType::kPing: {
       PingPayload ping;
@@ -180,8 +199,10 @@ bool FlowReceiver::Apply(std::string_view records) {
       !status.ok()) {
     LOG(ERROR) << "shard " << host_->index << ": a record of " << upstream_.host << ":" << upstream_.port
                << " cannot be applied: " << status.message();
-    if (status.code() == absl::StatusCode::kDataLoss)
+    if (status.code() == absl::StatusCode::kDataLoss) {
       host_->shard()->set_loading(true);  // a full synchronization mends it
+      status_->whole.store(false);
+    }
     Fail(TextOf(status));
     return false;
   }
@@ -192,46 +213,6 @@ bool FlowReceiver::Apply(std::string_view records) {
   }
   storage::KillPoint("follow.records-taken");
   return true;
-}
-
-void FlowReceiver::BeginReload() {
-  LOG(INFO) << "shard " << host_->index << ": full synchronization with " << upstream_.host << ":" << upstream_.port;
-  storage::ShardReload::Callbacks callbacks;
-  callbacks.before = [control = &loop_->node().control()] { control->KeepFilesIfRequested(); };
-  callbacks.on_room = [this] {
-    if (fed_) return;
-    waits_ = false;
-    Resume();
-  };
-  callbacks.done = [this](const absl::StatusOr<storage::Lsn>& lsn) { OnReloaded(lsn); };
-  absl::StatusOr<std::unique_ptr<storage::ShardReload>> begun =
-      loop_->node().data().flows()->BeginReload(host_->shard(), std::move(callbacks));
-  if (!begun.ok()) return Fail(TextOf(begun.status()), FlowDial::Reason::kNotReady);
-  reload_ = *std::move(begun);
-  anew_ = false;
-  status_->sync_since_ms.store(loop_->now_unix_ms());
-  status_->synced_bytes.store(0);
-  status_->whole.store(false);
-  status_->heard_ms.store(heard_ms_, std::memory_order_relaxed);
-  storage::KillPoint("follow.base-begun");
-  SetState(FlowState::kSync);
-  loop_->OnShardReplaced(*host_);
-}
-
-void FlowReceiver::OnReloaded(const absl::StatusOr<storage::Lsn>& lsn) {
-  loop_->FreshenClock();
-  if (!lsn.ok()) return Fail("the full synchronization has failed: " + std::string(TextOf(lsn.status())));
-  LOG(INFO) << "shard " << host_->index << ": full synchronization done, at LSN " << *lsn;
-  storage::KillPoint("follow.base-done");
-  // Not from within its own callback.
-  loop_->DestroyLater(std::move(reload_));
-  fed_ = waits_ = false;
-  changed_ms_ = status_->sync_since_ms.load();
-  status_->whole.store(true);
-  NoteLog();
-  loop_->OnShardReplaced(*host_);
-  SetState(FlowState::kConnected);
-  Resume();
 }
 
 }  // namespace skein::node

@@ -2,19 +2,22 @@
 #include <string>
 
 #include "glog/logging.h"
+#include "node/api/refusals.h"
+#include "node/replication/discard_policy.h"
 #include "node/replication/flow_receiver.h"
 #include "node/replication/loop_replication.h"
 #include "node/replication/replica_control.h"
 #include "storage/base/kill_point.h"
 #include "storage/follow/flows.h"
-#include "node/api/refusals.h"
 
 namespace skein::node {
 
 void FlowReceiver::Part(storage::Lsn lsn) {
   Disconnect();
   storage::Log* const log = host_->log();
-  if (log == nullptr || lsn >= log->end()) return Fail("it says that the logs part where this one has nothing");
+  if (log == nullptr) return Fail("appendonly was switched off during the handshake");
+  const DiscardVerdict verdict = JudgeTruncation({.common = lsn, .end = log->end(), .catching_up = fetches_});
+  if (!verdict.allowed()) return Fail(verdict.refusal);
   if (loop_->node().data().flows()->Rewind(host_->shard(), lsn)) {
     LOG(INFO) << "shard " << host_->index << ": the log goes back to LSN " << lsn << "; no data was behind that";
     loop_->OnShardReplaced(*host_);
@@ -51,31 +54,32 @@ void FlowReceiver::OnSetAside(uint64_t attempt, storage::Lsn lsn, const absl::St
                  << (lost->path.empty() ? std::string("(no file holds them any more)") : "and kept in " + lost->path);
   }
   storage::KillPoint("follow.set-aside");
-  Cut(lsn);
+  Cut(lsn, /*unsaved_records=*/lost->bytes_gone != 0 && loop_->config().appendonly);
 }
 
-void FlowReceiver::Cut(storage::Lsn lsn) {
+void FlowReceiver::Cut(storage::Lsn lsn, bool unsaved_records) {
   const absl::Status begun = loop_->node().data().flows()->CutTo(
-      host_->shard(), lsn, [loop = loop_, id = id_, attempt = attempt_, lsn](const absl::Status& status) {
+      host_->shard(), lsn, [loop = loop_, host = host_, id = id_, attempt = attempt_, lsn](const absl::Status& status) {
+        loop->node().control().flow_status(host->index)->cutting.store(false);
+        loop->OnShardReplaced(*host);
         FlowReceiver* const r = loop->FindReceiver(id);
         if (r != nullptr) r->OnCut(attempt, lsn, status);
       });
   if (begun.ok()) {
-    status_->whole.store(false);
+    status_->cutting.store(true);
     return loop_->OnShardReplaced(*host_);
   }
   if (absl::IsUnavailable(begun)) return Fail(TextOf(begun), FlowDial::Reason::kNotReady);
   LOG(INFO) << "shard " << host_->index << ": the log cannot be cut at LSN " << lsn << ": " << begun.message();
+  if (JudgeTruncation({.common = lsn, .end = host_->end(), .unsaved_records = unsaved_records}).keep_files) {
+    loop_->node().control().file_keeper().Request();
+  }
   anew_ = true;
   Fail("its log has other records; a full synchronization is next");
 }
 
 void FlowReceiver::OnCut(uint64_t attempt, storage::Lsn lsn, const absl::Status& status) {
   loop_->FreshenClock();
-  loop_->OnShardReplaced(*host_);
-  const bool whole = host_->log() != nullptr && !host_->loading();
-  status_->whole.store(whole);
-  loop_->node().control().OnFlowChanged();
   if (attempt != attempt_ || step_ != Step::kCut) return;
   if (!status.ok()) return Fail("the log could not be cut: " + std::string(TextOf(status)));
   LOG(INFO) << "shard " << host_->index << ": the log has been cut at LSN " << lsn;

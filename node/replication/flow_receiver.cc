@@ -41,6 +41,8 @@ FlowReceiver::~FlowReceiver() {
 void FlowReceiver::SetState(FlowState state) {
   if (shown_ == FlowState::kConnected && state != shown_) status_->down_since_ms.store(loop_->now_mono_ms());
   if (state == FlowState::kConnected) {
+    pause_ms_ = 0;
+    full_sync().SetContinuing(host_->index, fetches_ ? std::string() : primary_run_id_);
     status_->down_since_ms.store(-1);
     const std::lock_guard lock(status_->mutex);
     status_->error.clear();
@@ -90,17 +92,17 @@ void FlowReceiver::Disconnect() {
   dial_.reset();
   watch_.Close();
   channel_.reset();
-  if (reload_ != nullptr) {
-    const ShardGuard guard(loop_->locks(), host_, ShardGuard::Mode::kWait);
-    reload_.reset();
-  }
+  transfer_.reset();
+  spool_.reset();
+  other_shape_.clear();
+  full_sync().SetContinuing(host_->index, std::nullopt);
   out_.clear();
   out_sent_ = 0;
   in_.Release();
   in_done_ = 0;
   rest_ = std::string();
   rest_needs_ = 0;
-  waits_ = fed_ = false;
+  waits_ = false;
   log_ = nullptr;
   acked_ = asked_ = AckPayload();
   probe_ = awaited_ = 0;
@@ -139,6 +141,10 @@ void FlowReceiver::Dial() {
     next_ms_ = loop_->now_mono_ms() + kReadyPauseMs;
     return;
   }
+  if (status_->cutting.load() || full_sync().excludes_flows()) {
+    step_ = Step::kPause;
+    return;
+  }
   if (const ShardGuard guard(loop_->locks(), host_, ShardGuard::Mode::kWait); guard) {
     loop_->node().control().origins().NoteKeys(*host_->shard());
   }
@@ -161,12 +167,8 @@ RedisLink& FlowReceiver::redis() const { return loop_->node().redis_link(); }
 void FlowReceiver::OnRedis(std::unique_ptr<FlowChannel> channel) {
   Disconnect();
   step_ = Step::kRedis;
-  const auto on_state = [this](FlowState state) {
-    if (state == FlowState::kConnected) pause_ms_ = 0;
-    SetState(state);
-  };
   redis().Attach(std::move(channel),
-                 {.state = on_state,
+                 {.state = [this](FlowState state) { SetState(state); },
                   .failed = [this](FlowDial::Reason reason, const std::string& why) { Fail(why, reason); },
                   .stopped = [this](const std::string& why) { Stop(why); }});
 }
@@ -223,21 +225,19 @@ void FlowReceiver::OnAnswered(FlowDial::Answered answered) {
   if (inquiry_shards_ != 0) return OnInquiryAnswered(answer);
   if (answer.kind == LogsyncAnswer::Kind::kKnows) return Fail("it answers what it was not asked");
   const bool related = answer.kind == LogsyncAnswer::Kind::kContinue || answer.kind == LogsyncAnswer::Kind::kParted;
-  if (related) {
-    Allow(Replacement::kSameData, answer.primary_id);
-    status_->heard_ms.store(heard_ms_, std::memory_order_relaxed);
-  } else if (!MayReplace(answer)) {
-    return;
+  if (!(related ? Vet(Replacement::kSameData, answer) : MayReplace(answer))) return;
+  // Unless the log continues, the data's age is that of its origin.
+  const bool continues = answer.kind == LogsyncAnswer::Kind::kContinue;
+  status_->heard_ms.store(continues ? heard_ms_ : -1, std::memory_order_relaxed);
+  if (!continues && !fetches_) {
+    loop_->node().control().origins().SetOutdated(host_->index, related ? answer.common : host_->end());
   }
   primary_run_id_ = answer.primary_id;
   {
     const std::lock_guard lock(status_->mutex);
     status_->primary_id = answer.primary_id;
   }
-  if (answer.kind == LogsyncAnswer::Kind::kParted) {
-    if (fetches_) return Fail("its log has other records now");
-    return Part(answer.common);
-  }
+  if (answer.kind == LogsyncAnswer::Kind::kParted) return Part(answer.common);
   if (answer.kind == LogsyncAnswer::Kind::kShape) return OnShape(answer);
   channel_ = std::move(answered.channel);
   client_id_ = loop_->node().loops().NextClientId();
@@ -248,10 +248,9 @@ void FlowReceiver::OnAnswered(FlowDial::Answered answered) {
   if (answer.kind == LogsyncAnswer::Kind::kContinue && !Follows()) return Fail(kOwnLogSwitched);
   in_.Append(answered.rest);
   step_ = Step::kStream;
-  pause_ms_ = 0;
   acked_ms_ = loop_->now_mono_ms();
   if (answer.kind == LogsyncAnswer::Kind::kFull) {
-    BeginReload();
+    BeginSnapshot();
   } else {
     LOG(INFO) << "shard " << host_->index << ": following " << upstream_.host << ":" << upstream_.port << " from LSN "
               << host_->log()->end();
@@ -260,19 +259,6 @@ void FlowReceiver::OnAnswered(FlowDial::Answered answered) {
   if (channel_ == nullptr) return;
   Watch();
   loop_->CallLater(id_);
-}
-
-void FlowReceiver::OnShape(const LogsyncAnswer& answer) {
-  if (!loop_->config().cluster_enabled && answer.shards != 1) {
-    return Fail("its data set has " + std::to_string(answer.shards) +
-                " shards; with cluster-enabled no there is exactly one");
-  }
-  const std::string what = "its data set has " + std::to_string(answer.shards) + " shards and " +
-                           std::to_string(answer.databases) + " databases";
-  if (fetches_) return Fail(what);
-  const Upstream upstream = upstream_;
-  Fail(what + ", which this node takes over");
-  loop_->node().control().OnOtherShape(upstream, {answer.shards, answer.databases});
 }
 
 void FlowReceiver::OnReady(int events) {
@@ -303,14 +289,17 @@ void FlowReceiver::Flush() {
 
 void FlowReceiver::Watch() {
   const bool writing = !out_.empty() && (channel_->tls() == nullptr || channel_->tls()->wants_write());
-  watch_.Arm((waits_ ? 0 : UV_READABLE) | (writing ? UV_WRITABLE : 0));
+  const bool reading = spool_ != nullptr ? spool_->wants_input() : !waits_;
+  watch_.Arm((reading ? UV_READABLE : 0) | (writing ? UV_WRITABLE : 0));
 }
 
 // ---- Time and room --------------------------------------------------------------------------------------------------
 
 void FlowReceiver::OnProgress() {
   if (step_ == Step::kRedis) return redis().OnProgress();
-  if (!waits_ || reload_ != nullptr) return;
+  for (const std::unique_ptr<SnapshotFetch>& fetch : other_shape_) fetch->Read();
+  if (transfer_ != nullptr) return CheckSnapshot();
+  if (!waits_) return;
   if (const ShardGuard guard(loop_->locks(), host_); !guard || !host_->shard()->MayWrite().ok()) return;
   waits_ = false;
   Resume();
@@ -364,19 +353,23 @@ void FlowReceiver::Tick() {
     return;
   }
   if (step_ == Step::kRedis) return redis().Tick();
+  if (step_ == Step::kOtherShape) return TickOtherShape();
   if (step_ == Step::kDial) dial_->Tick();
   if (step_ == Step::kCut || step_ == Step::kStopped) return;
   // What waits here has not been given up by the primary. And where this node itself has stood still, what the primary
   // said meanwhile has not been read yet.
-  const auto silent = [&] { return !waits_ && now - heard_ms_ > int64_t{loop_->config().repl_timeout} * 1000; };
+  const auto silent = [&] {
+    const bool listening = spool_ != nullptr ? spool_->wants_input() && !full_sync().arrived() : !waits_;
+    return listening && now - heard_ms_ > int64_t{loop_->config().repl_timeout} * 1000;
+  };
   if (silent() && channel_ != nullptr) Read();
   if (step_ == Step::kPause) return;
   if (silent()) return Fail("nothing was heard of it for repl-timeout");
   if (waits_) OnProgress();
   if (channel_ == nullptr || step_ != Step::kStream) return;
-  if (reload_ == nullptr && !Follows()) return Fail(kOwnLogSwitched);
+  if (transfer_ == nullptr && !Follows()) return Fail(kOwnLogSwitched);
   NoteOrigin();
-  const bool news = reload_ == nullptr && acked_ != Position();
+  const bool news = transfer_ == nullptr && acked_ != Position();
   Acknowledge(/*now=*/now - acked_ms_ >= (news ? kAckMs : kIdleAckMs));
 }
 

@@ -10,18 +10,21 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "node/replication/data_origin.h"
 #include "node/replication/flow_channel.h"
 #include "node/replication/flow_dial.h"
 #include "node/replication/flow_frame.h"
+#include "node/replication/flow_spool.h"
+#include "node/replication/full_sync.h"
 #include "node/replication/logsync.h"
 #include "node/replication/replication.h"
+#include "node/replication/snapshot_fetch.h"
 #include "node/util/buffer.h"
 #include "storage/base/types.h"
 #include "storage/follow/lost_records.h"
-#include "storage/follow/shard_reload.h"
 
 namespace skein::node {
 
@@ -36,9 +39,11 @@ struct FlowStatus {
   std::atomic<storage::Lsn> upstream_end{0};
   std::atomic<int64_t> heard_ms{-1}, down_since_ms{-1};  // CLOCK_MONOTONIC
   std::atomic<bool> whole{true};
+  std::atomic<bool> cutting{false};       // the log is being truncated, which outlasts the receiver
   std::atomic<bool> stopped{false};       // no further attempt is made until the next REPLICAOF
   std::atomic<int64_t> sync_since_ms{0};  // Unix: when the last full synchronization began; 0: there was none
   std::atomic<uint64_t> synced_bytes{0};  // that it has brought
+  std::atomic<int64_t> sync_io_ms{-1};    // CLOCK_MONOTONIC: when it last brought some
   std::atomic<bool> keeps_backlog{false};
   std::atomic<uint64_t> backlog_bytes{0};
   std::atomic<uint64_t> lost_records{0}, lost_bytes{0};  // kept aside: what the primary it came back to had not
@@ -81,7 +86,7 @@ class FlowReceiver {
   void OnSetAside(uint64_t attempt, storage::Lsn lsn, const absl::StatusOr<storage::LostRecords>& lost);
 
  private:
-  enum class Step : uint8_t { kPause, kDial, kStream, kCut, kRedis, kStopped };
+  enum class Step : uint8_t { kPause, kDial, kStream, kCut, kOtherShape, kRedis, kStopped };
   static constexpr std::string_view kOwnLogSwitched =
       "the log has been switched on or off; a full synchronization is next";
 
@@ -89,8 +94,6 @@ class FlowReceiver {
   LogsyncRequest Request();
   void LockForAnswer(FlowDial::Answered answered);
   void OnAnswered(FlowDial::Answered answered);
-  // The primary's data set has other numbers than this node's.
-  void OnShape(const LogsyncAnswer& answer);
   void OnReady(int events);
   // The primary is Redis or Valkey: the node's RedisLink takes the connection.
   void OnRedis(std::unique_ptr<FlowChannel> channel);
@@ -105,7 +108,19 @@ class FlowReceiver {
   // Whether a FULL or SHAPE answer may be acted on. If not, the flow has started to ask for the primary's history.
   bool MayReplace(const LogsyncAnswer& answer);
   void OnInquiryAnswered(const LogsyncAnswer& answer);
-  void Allow(Replacement replacement, const std::string& run_id);
+  // Asks the discard policy. False: it refuses, and the flow has failed.
+  bool Vet(Replacement relation, const LogsyncAnswer& answer);
+
+  // flow_snapshot.cc
+  FullSync& full_sync() const;
+  FullSync::Offer Offer() const;
+  void BeginSnapshot();
+  // Goes on if the transfer has room again, or an outcome.
+  void CheckSnapshot();
+  void FillSpool();
+  // The primary's data set has other numbers than this node's.
+  void OnShape(const LogsyncAnswer& answer);
+  void TickOtherShape();
 
   // Gives the connection up and tries again later.
   void Fail(std::string_view why, FlowDial::Reason reason = FlowDial::Reason::kOther);
@@ -119,16 +134,17 @@ class FlowReceiver {
   void Watch();
   // False: nothing more is there, or may be taken, at this moment.
   bool Read();
+  // Appends to `in_` from the spool or the connection, and returns how much. The flow may have failed if that is 0.
+  size_t ReadPiece();
+  void NoteInput(size_t bytes);
   // False: the connection is gone, or what is left has to wait.
   bool Process();
   bool OnFrame(const Frame& frame);
   bool OnRecords(storage::Lsn lsn, std::string_view bytes);
   bool Apply(std::string_view records);
-  void BeginReload();
-  void OnReloaded(const absl::StatusOr<storage::Lsn>& lsn);
   // The log parts from the primary's at `lsn`: what is beyond is kept aside, then cut.
   void Part(storage::Lsn lsn);
-  void Cut(storage::Lsn lsn);
+  void Cut(storage::Lsn lsn, bool unsaved_records);
   // Whether the log is the one, and ends where this flow has brought it: it may have been switched on or off since.
   bool Follows() const;
   // How far this replica is; durable is what a start would find. Nothing unless it follows.
@@ -161,11 +177,12 @@ class FlowReceiver {
   size_t in_done_ = 0;
   std::string rest_;         // the beginning of a record whose end has not come
   uint64_t rest_needs_ = 0;  // bytes of it before it is worth another look
-  bool waits_ = false;       // for room, the lock or the reload: nothing is read
-  std::unique_ptr<storage::ShardReload> reload_;
+  bool waits_ = false;       // for room, the lock or the snapshot: no frame is processed
+  std::unique_ptr<FullSync::Transfer> transfer_;
+  std::unique_ptr<FlowSpool> spool_;  // from the end of the snapshot until what followed it has been applied
+  std::vector<std::unique_ptr<SnapshotFetch>> other_shape_;
   const storage::Log* log_ = nullptr;  // what records are appended to, and how far they have been
   storage::Lsn end_ = 0;
-  bool fed_ = false;        // the whole base
   bool anew_ = false;       // only a full synchronization helps
   uint64_t client_id_ = 0;  // of the connection
   int64_t connected_ms_ = 0;

@@ -3,6 +3,7 @@
 #include <string>
 #include <utility>
 
+#include "node/replication/discard_policy.h"
 #include "node/replication/flow_receiver.h"
 #include "node/replication/loop_replication.h"
 #include "node/replication/replica_control.h"
@@ -27,8 +28,7 @@ DataOrigin FlowReceiver::Origin() const {
 bool FlowReceiver::MayReplace(const LogsyncAnswer& answer) {
   if (vetted_run_id_ == answer.primary_id) return true;
   if (const std::optional<Replacement> replacement = JudgeByIdentity(Origin(), upstream_, answer.primary_id)) {
-    Allow(*replacement, answer.primary_id);
-    return true;
+    return Vet(*replacement, answer);
   }
   inquiry_shards_ = answer.kind == LogsyncAnswer::Kind::kShape ? answer.shards : loop_->node().shard_count();
   Disconnect();
@@ -41,28 +41,30 @@ void FlowReceiver::OnInquiryAnswered(const LogsyncAnswer& answer) {
     inquiry_shards_ = 0;
     return Fail("it has changed its number of storage shards");
   }
-  OriginBoard& origins = loop_->node().control().origins();
   const DataOrigin origin = Origin();
   const Replacement replacement =
       JudgeByIdentity(origin, upstream_, answer.primary_id).value_or(JudgeByHistory(origin, upstream_, answer.history));
-  if (replacement == Replacement::kLastCopy && origins.worth_keeping()) {
-    origins.SetRefusing(host_->index, !fetches_, answer.snapshot_ms);
-    loop_->node().control().file_keeper().Request();  // in case this replica is moved to another shard meanwhile
-    // Further attempts only repeat the inquiry, so that the primary does not start a snapshot each time.
-    return Fail("its data is unrelated to this node's, which may be the last copy; not synchronizing");
-  }
-  Allow(replacement, answer.primary_id);
+  // After a refusal, further attempts only repeat the inquiry, so that the primary does not start a snapshot each time.
+  if (!Vet(replacement, answer)) return;
   inquiry_shards_ = 0;
   Disconnect();
   Dial();
 }
 
-void FlowReceiver::Allow(Replacement replacement, const std::string& run_id) {
+bool FlowReceiver::Vet(Replacement relation, const LogsyncAnswer& answer) {
   ReplicaControl& control = loop_->node().control();
-  vetted_run_id_ = run_id;
-  control.origins().SetRefusing(host_->index, false);
-  const bool unrelated = replacement == Replacement::kUnrelated || replacement == Replacement::kLastCopy;
-  if (unrelated && control.origins().has_keys()) control.file_keeper().Request();
+  OriginBoard& origins = control.origins();
+  const DiscardVerdict verdict = JudgeFullSync({relation, origins.has_keys(), origins.shard_has_slots()});
+  if (verdict.keep_files) control.file_keeper().Request();
+  if (!verdict.allowed()) {
+    origins.SetRefusing(host_->index, !fetches_, answer.snapshot_ms);
+    Fail(verdict.refusal);
+    return false;
+  }
+  origins.SetRefusing(host_->index, false);
+  if (relation != Replacement::kSameData && !fetches_) origins.SetOutdated(host_->index, /*shared=*/0);
+  vetted_run_id_ = answer.primary_id;
+  return true;
 }
 
 }  // namespace skein::node

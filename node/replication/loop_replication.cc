@@ -88,11 +88,8 @@ void LoopReplication::Send() {
 void LoopReplication::OnShardReplaced(ShardHost& host) {
   CloseSenders(host.index, "the log has been cut or replaced");
   home_->OnShardReplaced(host);
-}
-
-void LoopReplication::DestroyLater(std::unique_ptr<storage::ShardReload> reload) {
-  done_reloads_.push_back(std::move(reload));
-  loop_->Post([this] { done_reloads_.clear(); }, MessageKind::kControl);
+  node_->control().flow_status(host.index)->whole.store(!host.loading());
+  node_->control().OnFlowChanged();
 }
 
 void LoopReplication::KeepFeeding() {
@@ -184,7 +181,10 @@ void LoopReplication::Fetch(const std::vector<std::optional<Upstream>>& from) {
   receivers_.clear();
   if (drain_until_ms_ != 0) return;
   for (ShardHost* const host : home_->hosts()) {
-    if (!from[host->index]) continue;
+    if (!from[host->index]) {
+      node_->control().full_sync().SetContinuing(host->index, std::string());
+      continue;
+    }
     receivers_.push_back(std::make_unique<FlowReceiver>(this, host, node_->control().flow_status(host->index),
                                                         next_flow_id_++, /*fetches=*/true));
     receivers_.back()->Begin(*from[host->index]);
@@ -220,7 +220,7 @@ void LoopReplication::OnDurable(uint32_t shard) {
 
 void LoopReplication::CallLater(uint64_t receiver) {
   if (again_.empty()) loop_->Wake();
-  again_.push_back(receiver);
+  if (std::ranges::find(again_, receiver) == again_.end()) again_.push_back(receiver);
 }
 
 void LoopReplication::OnTurn() {
@@ -297,14 +297,12 @@ void LoopReplication::StopFeeds() {
   for (const auto& r : receivers_) r->SayGoodbye();
   receivers_.clear();
   inquiries_.clear();
-  done_reloads_.clear();
   for (const auto& s : senders_) s->EndFeed();
 }
 
 void LoopReplication::Leave(std::string_view why) {
   receivers_.clear();
   inquiries_.clear();
-  done_reloads_.clear();
   again_.clear();
   for (const auto& s : senders_) {
     s->Close(why);

@@ -82,7 +82,6 @@ class LoopReplication final : public LogFollowers {
   void OnDurable(uint32_t shard) override;
   // Goes on with this receiver in the loop's next turn.
   void CallLater(uint64_t receiver);
-  void DestroyLater(std::unique_ptr<storage::ShardReload> reload);
 
   // ---- Both
   NameLookup& names() { return names_; }
@@ -118,7 +117,6 @@ class LoopReplication final : public LogFollowers {
   std::vector<std::unique_ptr<FlowSender>> senders_;
   std::vector<std::unique_ptr<FlowReceiver>> receivers_;
   std::vector<std::unique_ptr<FlowInquiry>> inquiries_;
-  std::vector<std::unique_ptr<storage::ShardReload>> done_reloads_;
   uint64_t next_flow_id_ = 1;
   std::vector<uint64_t> again_;
   std::map<uint32_t, std::optional<storage::Lsn>> told_;  // by shard: what rewrites know of replicas

@@ -16,6 +16,17 @@ void OriginBoard::Reset(uint32_t shards) {
 void OriginBoard::Set(uint32_t shard, DataOrigin origin) {
   const std::lock_guard lock(mutex_);
   entries_[shard].origin = std::move(origin);
+  entries_[shard].shared.reset();
+}
+
+void OriginBoard::SetOutdated(uint32_t shard, storage::Lsn shared) {
+  const std::lock_guard lock(mutex_);
+  entries_[shard].shared = std::min(shared, entries_[shard].shared.value_or(shared));
+}
+
+storage::Lsn OriginBoard::RankOf(uint32_t shard, storage::Lsn end) const {
+  const std::lock_guard lock(mutex_);
+  return std::min(end, entries_[shard].shared.value_or(end));
 }
 
 void OriginBoard::NoteKeys(const storage::Shard& shard) {
@@ -98,9 +109,9 @@ bool OriginBoard::has_keys() const {
   return Any(&Entry::has_keys);
 }
 
-bool OriginBoard::worth_keeping() const {
+bool OriginBoard::shard_has_slots() const {
   const std::lock_guard lock(mutex_);
-  return shard_has_slots_ && Any(&Entry::has_keys);
+  return shard_has_slots_;
 }
 
 bool OriginBoard::refusing() const {
@@ -120,7 +131,9 @@ std::optional<int64_t> OriginBoard::ElectableAsOf(uint32_t shard) const {
   if (!origin.known() || origin.shard_id != shard_id_) return std::nullopt;
   // The log may end in records that the primary lacks, so its position can overstate what it has. It must not satisfy
   // a coordinated failover, and a former primary, whose log often ends that way, must not outrank the replicas.
-  const bool electable = Any(&Entry::refusing) || (primary_down_ && origin.primary_id != my_id_);
+  // RankOf prevents that once the primary has answered.
+  const bool ranked = origin.primary_id != my_id_ || entries_[shard].shared.has_value();
+  const bool electable = Any(&Entry::refusing) || (primary_down_ && ranked);
   return electable ? std::optional(origin.current_ms) : std::nullopt;
 }
 

@@ -23,6 +23,9 @@ class OriginBoard {
   void NoteKeys(const storage::Shard& shard);
   // `snapshot_ms`: when the RDB file was saved from which the primary restarted; 0: there was none.
   void SetRefusing(uint32_t shard, bool refusing, storage::UnixMillis snapshot_ms = 0);
+  // The primary has answered, and cannot continue this log. At most its first `shared` bytes are also the primary's.
+  // This holds until the next Set.
+  void SetOutdated(uint32_t shard, storage::Lsn shared);
   // This node has started without a history, from an RDB file saved at that time.
   void SetLoadedSnapshot(storage::UnixMillis saved_ms);
   void OnTopology(const bus::Topology& topology);
@@ -32,8 +35,7 @@ class OriginBoard {
   DataOrigin Of(uint32_t shard) const;
   std::vector<DataOrigin> All() const;
   bool has_keys() const;
-  // Whether losing the data would matter: there are keys, and the shard owns slots.
-  bool worth_keeping() const;
+  bool shard_has_slots() const;
   // Whether any flow refuses a full synchronization.
   bool refusing() const;
   // Whether the refused primary's RDB file may contain every write that this node has received, and later ones.
@@ -44,12 +46,15 @@ class OriginBoard {
   // For a replica that has not synchronized with its primary since it started or began to follow it: when the data was
   // last current. Nothing unless the replica may replace the primary with that data.
   std::optional<int64_t> ElectableAsOf(uint32_t shard) const;
+  // The position with which a log that ends at `end` competes in an election.
+  storage::Lsn RankOf(uint32_t shard, storage::Lsn end) const;
 
  private:
   struct Entry {
     DataOrigin origin;
     bool has_keys = false, refusing = false;
     storage::UnixMillis snapshot_ms = 0;  // see SetRefusing
+    std::optional<storage::Lsn> shared;   // see SetOutdated
   };
   bool Any(bool Entry::*flag) const;  // under the mutex
 

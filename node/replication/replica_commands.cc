@@ -47,6 +47,9 @@ void ReplicaControl::BeginFlow(Call& call) {
     return call.reply->Error("LOADING this primary first asks its replicas whether they know more than its log");
   }
   if (reshaping_.load()) return call.reply->Error(kReshaping);
+  if (!asks_only && full_sync_.phase() != FullSyncPhase::kNone) {
+    return call.reply->Error("LOADING this node is being synchronized itself");
+  }
   if (const absl::Status fits = CheckReplicaDatabases(call.loop->topology(), *request); !fits.ok())
     return call.reply->Error(TextOf(fits));
   if (request->shards != node_->shard_count() || (!asks_only && request->databases < call.config->databases)) {
@@ -104,6 +107,8 @@ void ReplicaControl::ReplicaOf(Call& call) {
   if (failover_.state() != FailoverState::kNone)
     return call.reply->Error("ERR REPLICAOF not allowed while failing over.");
   if (SameName(call.argv[1], "no") && SameName(call.argv[2], "one")) {
+    if (const absl::Status whole = CheckWhole(); following() && !whole.ok())
+      return call.reply->Error("ERR " + std::string(whole.message()));
     node_->NoteReplicaOf({});
     if (!following()) return call.reply->Ok();
     auto owed = std::make_shared<DeferredReply>(node_->Defer(call));

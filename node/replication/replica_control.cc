@@ -56,6 +56,7 @@ void ReplicaControl::DoFollow(const Upstream& upstream) {
   LOG(INFO) << "replica of " << upstream.host << ":" << upstream.port
             << (upstream.id.empty() ? "" : " (" + upstream.id + ")");
   if (catching_up()) catch_up_->End();
+  full_sync_.Cancel();
   {
     const std::lock_guard lock(mutex_);
     upstream_ = upstream;
@@ -166,20 +167,15 @@ void ReplicaControl::Promote(uint64_t epoch, Done done) {
 }
 
 absl::Status ReplicaControl::CheckWhole() const {
-  if (reshaping_.load()) {
-    return absl::FailedPreconditionError(
-        "this node is about to get other data from its primary: let it follow until it is whole, or restart it with "
-        "what it had before");
-  }
+  const FullSyncPhase phase = full_sync_.phase();
+  TakeoverFacts facts{.whole = !reshaping_.load(), .installing = phase == FullSyncPhase::kLoading};
   const std::lock_guard<std::mutex> lock(status_mutex_);
   for (uint32_t i = 0; i < statuses_; ++i) {
-    if (status_[i].whole.load()) continue;
-    return absl::FailedPreconditionError(fmt::format(
-        "shard {} has been synchronized in part only: let it follow a primary until it is whole, or restart it with "
-        "what it had before",
-        i));
+    facts.whole = facts.whole && status_[i].whole.load();
+    facts.awaits_its_data = facts.awaits_its_data || (phase != FullSyncPhase::kNone && origins_.foreign(i));
   }
-  return absl::OkStatus();
+  const DiscardVerdict verdict = JudgeTakeover(facts);
+  return verdict.allowed() ? absl::OkStatus() : absl::FailedPreconditionError(std::string(verdict.refusal));
 }
 
 void ReplicaControl::DoPromote(uint64_t epoch, Done done) {
@@ -203,6 +199,7 @@ void ReplicaControl::DoPromote(uint64_t epoch, Done done) {
   }
   if (catching_up()) catch_up_->Begin();
   // At once, so that no full synchronization empties the node after that check.
+  full_sync_.Cancel();
   node_->redis_link().Leave();
   LOG_IF(WARNING, status_[0].stopped.load()) << "replication had stopped: the primary's later writes are missing";
   LOG(INFO) << "becoming a primary" << (epoch != 0 ? ", with epoch " + std::to_string(epoch) : "");

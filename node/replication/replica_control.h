@@ -19,6 +19,7 @@
 #include "node/replication/flow_receiver.h"
 #include "node/replication/flow_sender.h"
 #include "node/replication/folder_id.h"
+#include "node/replication/full_sync.h"
 #include "node/replication/host.h"
 #include "node/replication/lost_data_failover.h"
 #include "node/replication/origin_board.h"
@@ -69,6 +70,7 @@ class ReplicaControl final : public Replication {
   FlowStatus* flow_status(uint32_t shard) { return &status_[shard]; }
   OriginBoard& origins() { return origins_; }
   CoordinatedFailover& failover() { return failover_; }
+  FullSync& full_sync() { return full_sync_; }
   FileKeeper& file_keeper() { return file_keeper_; }
   // Once, when the data has been loaded. Not on a loop's thread.
   void LoadOrigins(const storage::DataSetOptions& options, storage::UnixMillis snapshot_ms);
@@ -97,6 +99,7 @@ class ReplicaControl final : public Replication {
   void BeginStop() {
     stopping_.store(true);
     shape_change_.Stop();
+    full_sync_.Stop();
     origin_file_.Stop();
   }
   // This one, which this node follows, has a data set of other numbers than this node's.
@@ -109,6 +112,7 @@ class ReplicaControl final : public Replication {
 
   // ---- Loop 0
   void Tick();
+  bool accepts_snapshots() const { return following() && promotion_ == nullptr && !reshaping_.load(); }
   void OnTopology(const bus::TopologyPtr& topology);
 
  private:
@@ -149,6 +153,7 @@ class ReplicaControl final : public Replication {
   OriginFile origin_file_;
   FolderId folder_id_;
   FileKeeper file_keeper_;
+  FullSync full_sync_{node_};
   LostDataFailover lost_data_failover_{node_};
   CoordinatedFailover failover_{node_};
   // By shard; exchanged with the data set while all loops stand still, so that only other threads need the lock.

@@ -26,7 +26,8 @@ ReplicationInfo ReplicaControl::Info() const {
       flow.state = s.state.load();
       flow.received = node_->ShardEnd(i);
       flow.upstream_end = s.upstream_end.load();
-      const int64_t heard = s.heard_ms.load(), down = s.down_since_ms.load();
+      const int64_t heard = (flow.state == FlowState::kSync ? s.sync_io_ms : s.heard_ms).load();
+      const int64_t down = s.down_since_ms.load();
       flow.last_io_ms = heard < 0 ? -1 : std::max<int64_t>(0, now - heard);
       flow.down_since_ms = down < 0 ? -1 : std::max<int64_t>(0, now - down);
       flow.whole = s.whole.load();
@@ -62,6 +63,7 @@ ReplicationInfo ReplicaControl::Info() const {
     info.lost_bytes += status_[i].lost_bytes.load();
   }
   node_->sync_clients().Describe(&info);
+  info.full_sync = full_sync_.phase();
   info.failover = failover_.state();
   info.sync_full = counts_.full.load();
   // It wraps if CONFIG RESETSTAT comes just before a partial synchronization is taken back.
@@ -78,7 +80,9 @@ bool ReplicaControl::loading() const {
   const bool newcomer = newcomer_.load() && !catching_up();
   const std::lock_guard<std::mutex> lock(status_mutex_);
   for (uint32_t i = 0; i < statuses_; ++i) {
-    if (!status_[i].whole.load() || (newcomer && status_[i].heard_ms.load() < 0)) return true;
+    if (!status_[i].whole.load()) return true;
+    if (status_[i].heard_ms.load() >= 0) continue;
+    if (origins_.foreign(i) || (newcomer && !origins_.ElectableAsOf(i))) return true;
   }
   return false;
 }
@@ -98,6 +102,7 @@ bool ReplicaControl::was_linked() const {
 LoadingFigures ReplicaControl::Loading() const {
   LoadingFigures figures;
   figures.loading = reshaping_.load();
+  const bool aside = full_sync_.loads_aside();
   const std::lock_guard<std::mutex> lock(status_mutex_);
   for (uint32_t i = 0; i < statuses_; ++i) {
     const FlowStatus& s = status_[i];
@@ -106,6 +111,7 @@ LoadingFigures ReplicaControl::Loading() const {
     figures.loaded_bytes += s.synced_bytes.load();
     if (since != 0 && (figures.since_ms == 0 || since < figures.since_ms)) figures.since_ms = since;
   }
+  figures.async_loading = !figures.loading && aside;
   return figures;
 }
 

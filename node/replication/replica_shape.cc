@@ -12,7 +12,7 @@ namespace skein::node {
 
 void ReplicaControl::OnOtherShape(const Upstream& upstream, DataShape shape) {
   node_->Post(0, [this, upstream, shape](LoopReplication&) {
-    if (!following() || promotion_ != nullptr || upstream_ != upstream) return;
+    if (!following() || promotion_ != nullptr || upstream_ != upstream || full_sync_.arrived()) return;
     const DataShape mine{node_->shard_count(), node_->config()->databases};
     const DataShape next{shape.shards, std::max(shape.databases, mine.databases)};
     if (next == mine) return;
@@ -61,6 +61,7 @@ void ReplicaControl::OnReshaped(const absl::Status& status) {
     reshape_again_ms_ = ReadMonoMs() + kBeginAgainMs;
   }
   reshaping_.store(false);
+  full_sync_.OnReshaped(status);
   UpdateGuard();
   if (catching_up()) return catch_up_->AskAgain();
   if (upstream_) Link(turn_);

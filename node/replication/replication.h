@@ -34,6 +34,9 @@ struct Upstream {
 // What a replica knows of one of its flows. A state's name is what INFO shows.
 enum class FlowState : uint8_t { kConnect, kConnecting, kHandshake, kSync, kConnected };
 
+// Until kLoading, a replica keeps its old data. From kVerifying on, all snapshots have arrived.
+enum class FullSyncPhase : uint8_t { kNone, kReceiving, kVerifying, kLoading };
+
 // The arguments of FAILOVER.
 struct FailoverRequest {
   struct Target {
@@ -77,6 +80,7 @@ struct ReplicationInfo {
   std::string last_copy;               // if the primary has lost the data: what happens next, for the operator
   std::optional<RedisLinkInfo> redis;  // if the primary is Redis or Valkey
   bool stopped = false;                // the primary has sent what cannot be applied; the flow's error says what
+  FullSyncPhase full_sync = FullSyncPhase::kNone;
   // ---- As a primary (also of replicas of this replica)
   struct Replica {
     std::string id, ip;

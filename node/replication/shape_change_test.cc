@@ -4,7 +4,6 @@
 #include <gtest/gtest.h>
 #include <pthread.h>
 
-#include <algorithm>
 #include <atomic>
 #include <future>
 #include <string>
@@ -145,17 +144,13 @@ TEST(ShapeChange, NothingOnItIsDurableBeforeItsLastShardIsWhole) {
     Live four(With(4)), replica(With(2));
     Fill(four, 0, 50);
     replica.Follow(four);
-    EXPECT_TRUE(Await([&] {
-      const ReplicationInfo info = replica.Info();
-      return held && std::count_if(info.flows.begin(), info.flows.end(),
-                                   [](const auto& flow) { return flow.state == FlowState::kConnected; }) == 3;
-    }));
+    EXPECT_TRUE(Await([&] { return held.load(); }));
     std::string key = "a";
     while (storage::KeySlot(key) % 4 == 3) key += "a";
     TestClient client(four.node().port());
     EXPECT_EQ(client.Ask({"SET", key, "1"}), "+OK\r\n");
-    EXPECT_EQ(client.Ask({"WAIT", "1", "10000"}), ":1\r\n");
-    EXPECT_TRUE(client.Ask({"WAITAOF", "0", "1", "1500"}).ends_with(":0\r\n"));
+    EXPECT_EQ(client.Ask({"WAIT", "1", "100"}), ":0\r\n");
+    EXPECT_TRUE(client.Ask({"WAITAOF", "0", "1", "300"}).ends_with(":0\r\n"));
     go_on.set_value();
     EXPECT_TRUE(client.Ask({"WAITAOF", "0", "1", "10000"}).ends_with(":1\r\n"));
   }

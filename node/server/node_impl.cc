@@ -185,7 +185,7 @@ void NodeImpl::Publish(bus::TopologyPtr topology) {
 void NodeImpl::DataPlane(bus::DataPlane* data_plane) {
   const std::lock_guard lock(swap_mutex_);
   data_plane->positions.resize(shard_count());
-  for (uint32_t i = 0; i < shard_count(); ++i) data_plane->positions[i] = ShardEnd(i);
+  for (uint32_t i = 0; i < shard_count(); ++i) data_plane->positions[i] = control_->origins().RankOf(i, ShardEnd(i));
   data_plane->data_age_ms = control_->catching_up() ? 0 : control_->data_age_ms();
   data_plane->loading = control_->loading();
   data_plane->copies = control_->Copies();

@@ -80,11 +80,15 @@ inline constexpr std::string_view kKillPoints[] = {
     "inherit.old-removed",
     // A replica's shard is replaced by a base of its primary's.
     "reload.base-synced",
+    "reload.all-staged",
+    "reload.detached",
     "reload.file-made",
     "reload.folder-synced",
     "reload.listed",
     "reload.adopted",
     "reload.old-removed",
+    "reload.emptied",
+    "reload.loaded",
     // A loser's records are kept aside, and its log is cut.
     "lost.synced",
     "lost.renamed",

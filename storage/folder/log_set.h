@@ -25,6 +25,7 @@
 #include "storage/folder/options.h"
 #include "storage/folder/recovery.h"
 #include "storage/log/aof_log.h"
+#include "storage/log/base_head.h"
 
 namespace skein::storage {
 
@@ -114,12 +115,16 @@ class LogSet {
   // -------------------------------------------------------------------------------- The shard's content is about to be
   // replaced, its log is detached: no rewrite begins until Replace. Any thread.
   void BeginReplace(uint32_t shard);
-  // The base, synced, holds what the shard holds now, at `lsn` of the log with this history: makes a new incr file from
-  // there, lists both and nothing older, and restarts the log there. `wanted` is asked immediately before they are
-  // listed: if it says no, nothing has been changed, and the status is Cancelled. After any error the base is gone, as
-  // with InstallBase, and the log is where it was. Not on a loop's thread.
-  absl::Status Replace(uint32_t shard, const NewBase& base, Lsn lsn, std::vector<Reign> history, UnixMillis latest,
-                       const std::function<bool()>& wanted);
+  // The shard goes on with its log after all.
+  void CancelReplace(uint32_t shard);
+  struct Replacement {
+    BaseHead head;
+    std::function<absl::Status(const std::string& path)> save;  // puts the synced base there
+  };
+  // For each of these shards, in ascending order: lists the base with a new incr file and nothing older, and restarts
+  // the log there. One change of the manifest covers them all. `intact` says whether an error has left the files and
+  // logs as they were; otherwise a start finds all old files or all new ones. Not on a loop's thread.
+  absl::Status Replace(const std::vector<Replacement>& replacements, bool* intact);
   // Where a log can be cut at `lsn`: NotFound if no base is at or below it, or its files do not hold it.
   absl::Status CanCut(uint32_t shard, Lsn lsn) const;
   // Cuts the detached log of a shard at `lsn`, where a record starts, and reads what is left into `sink`: lists what
@@ -192,8 +197,10 @@ class LogSet {
   // Of inherited logs: takes the place if every shard has been replaced.
   absl::Status TakeInheritedPlace();
   absl::Status FlipInherited();
-  absl::Status ReplaceFiles(uint32_t shard, const NewBase& base, Lsn lsn, std::vector<Reign> history, UnixMillis latest,
-                            const std::function<bool()>& wanted);
+  struct NewFiles;
+  absl::Status ReplaceFiles(const std::vector<Replacement>& replacements, bool* intact);
+  absl::Status MakeFiles(const Replacement& replacement, NewFiles* files);
+  absl::Status AdoptFiles(const BaseHead& head, NewFiles* files);
   absl::Status CutFiles(uint32_t shard, Lsn lsn, RecordSink* sink);
   void MakeLogs(uint32_t count, const AofOptions& tuning);
   // Begins a reign in every log, which ends where `found` says, lists it and starts the writers.

@@ -12,66 +12,87 @@ namespace skein::storage {
 
 void LogSet::BeginReplace(uint32_t shard) { changes_[shard]->replacing.store(true); }
 
-absl::Status LogSet::Replace(uint32_t shard, const NewBase& base, Lsn lsn, std::vector<Reign> history,
-                             UnixMillis latest, const std::function<bool()>& wanted) {
-  const absl::Status status = ReplaceFiles(shard, base, lsn, std::move(history), latest, wanted);
+void LogSet::CancelReplace(uint32_t shard) { changes_[shard]->replacing.store(false); }
+
+// What takes the place of one shard's files.
+struct LogSet::NewFiles {
+  std::unique_lock<std::mutex> one_at_a_time;
+  std::vector<std::string> paths;
+  Manifest::Shard before, after;
+  AofFile incr;
+  uint64_t base_size = 0;
+};
+
+absl::Status LogSet::Replace(const std::vector<Replacement>& replacements, bool* intact) {
+  const absl::Status status = ReplaceFiles(replacements, intact);
   return status.ok() ? TakeInheritedPlace() : status;
 }
 
-absl::Status LogSet::ReplaceFiles(uint32_t shard, const NewBase& base, Lsn lsn, std::vector<Reign> history,
-                                  UnixMillis latest, const std::function<bool()>& wanted) {
-  const std::lock_guard<std::mutex> one_at_a_time(changes_[shard]->mutex);
-  absl::StatusOr<std::shared_ptr<NewIncr>> made =
-      wanted() ? MakeIncr(shard) : absl::StatusOr<std::shared_ptr<NewIncr>>(absl::CancelledError("cancelled"));
-  if (!made.ok()) {
-    RemoveLogged(base.path);
-    return made.status();
-  }
-  const std::shared_ptr<NewIncr> incr = *std::move(made);
-  KillPoint("reload.file-made");
-  uint64_t size = 0;
-  if (absl::Status status = MakeNameDurable(shard, base.path, &size); !status.ok()) {
-    RemoveLogged(incr->path);
-    RemoveLogged(base.path);
-    return status;
-  }
-  KillPoint("reload.folder-synced");
-  Manifest::Shard before, after;
-  bool listing = false;
-  FileChange change;
-  change.begin = [&, this](Lsn at) -> absl::StatusOr<AofFile> {
-    absl::StatusOr<AofFile> file = BeginIncr(incr.get(), at, history);
-    if (!file.ok()) return file.status();
-    if (!wanted()) return absl::CancelledError("cancelled");
-    listing = true;
-    const absl::Status listed = store_->Edit([&](Manifest* next) {
-      Manifest::Shard& entry = next->shards[shard];
-      before = entry;
-      entry.base = {base.sequence, lsn};
-      entry.incrs = {{incr->header.sequence, at}};
-      entry.durable = at;
-      entry.history = history;
-      after = entry;
+absl::Status LogSet::ReplaceFiles(const std::vector<Replacement>& replacements, bool* intact) {
+  const size_t count = replacements.size();
+  std::vector<NewFiles> files(count);
+  absl::Status status;
+  *intact = true;
+  for (size_t i = 0; i < count && status.ok(); ++i) status = MakeFiles(replacements[i], &files[i]);
+  if (status.ok()) {
+    KillPoint("reload.folder-synced");
+    status = store_->Edit([&](Manifest* next) {
+      for (size_t i = 0; i < count; ++i) {
+        files[i].before = std::exchange(next->shards[replacements[i].head.shard], files[i].after);
+      }
       return absl::OkStatus();
     });
-    if (!listed.ok()) return listed;
-    KillPoint("reload.listed");
-    return file;
-  };
-  if (absl::Status status = logs_[shard]->Restart(lsn, history, latest, std::move(change)); !status.ok()) {
-    // What may be listed stays: the next start finds the old state or the new one.
-    if (!listing || store_->Settle().ok()) {
-      RemoveLogged(incr->path);
-      RemoveLogged(base.path);
+    *intact = !status.ok() && store_->Settle().ok();
+  }
+  if (!status.ok()) {
+    // Files that may be listed stay.
+    for (size_t i = 0; i < count && *intact; ++i) {
+      for (const std::string& path : files[i].paths) RemoveLogged(path);
     }
     return status;
   }
+  KillPoint("reload.listed");
+  for (size_t i = 0; i < count; ++i) status.Update(AdoptFiles(replacements[i].head, &files[i]));
   KillPoint("reload.adopted");
-  changes_[shard]->replacing.store(false);
-  RemoveUnlisted(shard, before, after);
+  for (size_t i = 0; i < count; ++i) RemoveUnlisted(replacements[i].head.shard, files[i].before, files[i].after);
   KillPoint("reload.old-removed");
+  return status;
+}
+
+absl::Status LogSet::MakeFiles(const Replacement& replacement, NewFiles* files) {
+  const BaseHead& head = replacement.head;
+  files->one_at_a_time = std::unique_lock(changes_[head.shard]->mutex);
+  const NewBase base = NextBase(head.shard);
+  files->paths.push_back(base.path);
+  if (absl::Status status = replacement.save(base.path); !status.ok()) return status;
+  const absl::StatusOr<std::shared_ptr<NewIncr>> made = MakeIncr(head.shard);
+  if (!made.ok()) return made.status();
+  NewIncr& incr = **made;
+  files->paths.push_back(incr.path);
+  KillPoint("reload.file-made");
+  // Its header has the old history, which may be longer than the new one.
+  if (absl::Status status = incr.file->Truncate(0); !status.ok()) return status;
+  absl::StatusOr<AofFile> begun = BeginIncr(&incr, head.lsn, head.history);
+  if (!begun.ok()) return begun.status();
+  files->incr = *std::move(begun);
+  files->after.base = {base.sequence, head.lsn};
+  files->after.incrs = {{incr.header.sequence, head.lsn}};
+  files->after.durable = head.lsn;
+  files->after.history = head.history;
+  return MakeNameDurable(head.shard, base.path, &files->base_size);
+}
+
+absl::Status LogSet::AdoptFiles(const BaseHead& head, NewFiles* files) {
+  AofLog& log = *logs_[head.shard];
+  FileChange change;
+  change.begin = [files](Lsn) -> absl::StatusOr<AofFile> { return std::move(files->incr); };
+  if (absl::Status status = log.Restart(head.lsn, head.history, head.time, std::move(change)); !status.ok()) {
+    return status;
+  }
+  changes_[head.shard]->replacing.store(false);
+  const uint64_t size = files->base_size;
   const std::lock_guard<std::mutex> lock(sizes_mutex_);
-  sizes_[shard] = {.incrs = {}, .base = size, .after_rewrite = size + logs_[shard]->writer().counters().file_size};
+  sizes_[head.shard] = {.incrs = {}, .base = size, .after_rewrite = size + log.writer().counters().file_size};
   return absl::OkStatus();
 }
 

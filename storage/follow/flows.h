@@ -16,8 +16,8 @@
 #include "storage/base/types.h"
 #include "storage/follow/log_feed.h"
 #include "storage/follow/lost_records.h"
-#include "storage/follow/shard_reload.h"
 #include "storage/follow/snapshot_stream.h"
+#include "storage/follow/staged_load.h"
 #include "storage/log/record.h"
 
 namespace skein::storage {
@@ -46,7 +46,7 @@ class Flows {
   // are. False, with nothing changed, for any other log.
   virtual bool Rewind(Shard* shard, Lsn lsn) = 0;
   // Keeps the records from `from`, where the shard's log parts from the new primary's, to `to`, its end, aside before
-  // they are cut (CutTo, BeginReload). `done` comes on another thread; without files at once, with nothing kept. Kick
+  // they are cut (CutTo, Install). `done` comes on another thread; without files at once, with nothing kept. Kick
   // has been called.
   using LostDone = std::function<void(absl::StatusOr<LostRecords>)>;
   virtual void SetLostRecordsAside(uint32_t shard, Lsn from, Lsn to, LostDone done) = 0;
@@ -57,7 +57,7 @@ class Flows {
   virtual absl::Status CutTo(Shard* shard, Lsn lsn, Done done) = 0;
 
   // ---- While the log is switched
-  // Whether it is, now: no shard is cut or replaced meanwhile. CutTo and BeginReload answer Unavailable, at once and
+  // Whether it is, now: no shard is cut or replaced meanwhile. CutTo, Discard and Install answer Unavailable,
   // with nothing changed. Any thread.
   virtual bool switching() const = 0;
 
@@ -70,14 +70,19 @@ class Flows {
   // Any thread.
   virtual Lsn AwaitedOfReplica(uint32_t shard) const = 0;
 
-  // ---- The replica's end; the shard's thread
-  // Empties the shard and fills it from a base that is fed to it. See ShardReload. At most one a shard: one before that
-  // has not ended is cancelled.
-  virtual absl::StatusOr<std::unique_ptr<ShardReload>> BeginReload(Shard* shard, ShardReload::Callbacks callbacks) = 0;
-  // The same for a plain RDB file, on a node with one shard. The file is loaded into `staged`, and the shard is left as
-  // it is until all of it has been read.
-  virtual absl::StatusOr<std::unique_ptr<ShardReload>> BeginStagedReload(std::shared_ptr<StagedLoad> staged,
-                                                                         ShardReload::Callbacks callbacks) = 0;
+  // ---- The replica's end
+  // The shard's thread. Drops its keys and its log, but not its files. It is loading until an Install succeeds.
+  virtual absl::Status Discard(Shard* shard) = 0;
+  struct InstallCallbacks {
+    // On a thread that may wait, before anything is changed. May be null.
+    std::function<void()> before = nullptr;
+    // On the shard's thread: it has become loading, or whole with the new data or the old. May be null.
+    std::function<void(Shard& shard, bool replaced)> changed = nullptr;
+    Done done;  // once, on any thread
+  };
+  // Replaces shards by these snapshots, which are in the order of their shards; see SnapshotInstall. Any thread, one
+  // installation at a time.
+  virtual void Install(const std::vector<std::shared_ptr<StagedLoad>>& staged, InstallCallbacks callbacks) = 0;
 };
 
 }  // namespace skein::storage

@@ -8,24 +8,24 @@
 #include "gtest/gtest.h"
 #include "storage/follow/flows.h"
 #include "storage/follow/flows_testing.h"
+#include "storage/follow/snapshot_intake.h"
 
 namespace skein::storage {
 namespace {
 
-TEST(Reload, PushesBackAndTellsOfRoom) {
-  FaultFileSystem disk_a, disk_b;
-  ServedData a(Primary(&disk_a)), b(Replica(&disk_b));
-  for (int i = 0; i < 200; ++i) a.Set(0, Name(i), std::string(100'000, static_cast<char>('a' + i % 26)));
-  const absl::StatusOr<std::string> base = Snapshot(a);
-  ASSERT_TRUE(base.ok());
-  ASSERT_GT(base->size(), 2 * ShardReload::kQueueLimit);
-  Reload reload(b);
-  // In one piece, which is more than it takes at once.
-  EXPECT_FALSE(reload.Feed(*base));
-  reload.room.wait();
-  const absl::StatusOr<Lsn> lsn = reload.End();
-  ASSERT_TRUE(lsn.ok()) << lsn.status();
-  EXPECT_EQ(DigestOfAll(b), DigestOfAll(a));
+TEST(SnapshotIntake, PushesBackUntilItIsRead) {
+  int rooms = 0;
+  SnapshotIntake intake([&] { ++rooms; });
+  std::string bytes(SnapshotIntake::kQueueLimit, 'x');
+  intake.Feed(bytes);
+  EXPECT_TRUE(intake.full());
+  EXPECT_EQ(*intake.Read(bytes.data(), bytes.size()), bytes.size());
+  EXPECT_FALSE(intake.full());
+  EXPECT_EQ(rooms, 1);
+  intake.Finish();
+  EXPECT_EQ(*intake.Read(bytes.data(), 1), 0u);
+  intake.Close();
+  EXPECT_TRUE(absl::IsCancelled(intake.Read(bytes.data(), 1).status()));
 }
 
 TEST(Reload, ABaseThatIsNotWholeIsRefusedInWords) {
@@ -58,25 +58,6 @@ TEST(Reload, ABaseThatIsNotWholeIsRefusedInWords) {
   ASSERT_TRUE(FullSync(a, b).ok());
   EXPECT_EQ(DigestOfAll(b), DigestOfAll(a));
   EXPECT_TRUE(b.Rewrite().ok());
-}
-
-TEST(Reload, ALaterReloadTakesThePlaceOfOneThatWasGivenUp) {
-  FaultFileSystem disk_a, disk_b;
-  ServedData a(Primary(&disk_a)), b(Replica(&disk_b));
-  for (int i = 0; i < 3000; ++i) a.Set(0, Name(i), "1");
-  const std::string base = *Snapshot(a);
-  // As many as may still be ending when the next one begins.
-  for (size_t part : {size_t{100}, base.size() / 2, base.size()}) {
-    Reload given_up(b);
-    given_up.Feed(base.substr(0, part));
-  }
-  const absl::StatusOr<Lsn> synchronized = FullSync(a, b);
-  ASSERT_TRUE(synchronized.ok()) << synchronized.status();
-  EXPECT_EQ(DigestOfAll(b), DigestOfAll(a));
-  EXPECT_EQ(PlaceOf(b), PlaceOf(a));
-  ASSERT_TRUE(b.Close().ok());
-  ServedData again(Replica(&disk_b));
-  EXPECT_EQ(DigestOfAll(again), DigestOfAll(a));
 }
 
 TEST(Reload, ARewriteThatWasRunningDoesNotListAnOldBase) {

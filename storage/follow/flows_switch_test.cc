@@ -104,9 +104,7 @@ void NothingIsReplaced(ServedData& data, uint32_t index) {
   EXPECT_TRUE(data.data().flows()->switching());
   data.Run(index, [&](Shard& shard) {
     const Log* const log = shard.log();
-    const auto reload = data.data().flows()->BeginReload(
-        &shard, {.on_room = nullptr, .done = [](absl::StatusOr<Lsn>) { ADD_FAILURE() << "it has not begun"; }});
-    EXPECT_TRUE(absl::IsUnavailable(reload.status())) << reload.status();
+    EXPECT_TRUE(absl::IsUnavailable(data.data().flows()->Discard(&shard)));
     const absl::Status cut = data.data().flows()->CutTo(&shard, 0, [](const absl::Status&) { ADD_FAILURE(); });
     EXPECT_TRUE(absl::IsUnavailable(cut)) << cut;
     EXPECT_FALSE(shard.loading());

@@ -3,7 +3,6 @@
 #define SKEIN_STORAGE_FOLLOW_FLOWS_TESTING_H_
 
 #include <future>
-#include <latch>
 #include <memory>
 #include <optional>
 #include <string>
@@ -86,35 +85,43 @@ inline absl::Status Follow(ServedData& data, std::string_view bytes, uint32_t sh
   return status;
 }
 
-// A reload in the making.
+// Stages these bytes. `options` need not describe the data set.
+inline absl::StatusOr<std::shared_ptr<StagedLoad>> Stage(ServedData& data, std::string_view bytes,
+                                                         StagedLoad::Options options = {}) {
+  options.data = data.options();
+  options.data.shards = data.data().shard_count();
+  auto staged = std::make_shared<StagedLoad>(std::move(options));
+  absl::Status status = staged->Read([&](char* out, size_t size) {
+    const size_t copied = bytes.copy(out, size);
+    bytes.remove_prefix(copied);
+    return copied;
+  });
+  if (!status.ok()) return status;
+  return staged;
+}
+
+inline absl::Status Install(ServedData& data, const std::vector<std::shared_ptr<StagedLoad>>& staged) {
+  const auto done = std::make_shared<std::promise<absl::Status>>();
+  data.data().flows()->Install(staged, {.done = [done](const absl::Status& status) { done->set_value(status); }});
+  return done->get_future().get();
+}
+
+// A full synchronization of one shard that drops its keys first.
 struct Reload {
   explicit Reload(ServedData& data, uint32_t shard = 0) : data(data), shard(shard) {
-    data.Run(shard, [this](Shard& s) {
-      auto begun = this->data.data().flows()->BeginReload(
-          &s, {.on_room = [this] { room.count_down(); },
-               .done = [this](absl::StatusOr<Lsn> lsn) { done.set_value(std::move(lsn)); }});
-      refused = begun.status();
-      if (begun.ok()) reload = *std::move(begun);
-    });
+    data.Run(shard, [this](Shard& s) { refused = this->data.data().flows()->Discard(&s); });
   }
-  ~Reload() {
-    data.Run(shard, [this](Shard&) { reload.reset(); });
-  }
-  bool Feed(std::string bytes) {
-    bool more = false;
-    data.Run(shard, [&](Shard&) { more = reload->Feed(std::move(bytes)); });
-    return more;
-  }
+  void Feed(const std::string& bytes) { fed += bytes; }
   absl::StatusOr<Lsn> End() {
-    data.Run(shard, [this](Shard&) { reload->Finish(); });
-    return done.get_future().get();
+    const absl::StatusOr<std::shared_ptr<StagedLoad>> staged = Stage(data, fed, {.shard = shard});
+    if (!staged.ok()) return staged.status();
+    if (absl::Status status = Install(data, {*staged}); !status.ok()) return status;
+    return (*staged)->head().lsn;
   }
   ServedData& data;
   const uint32_t shard;
   absl::Status refused;
-  std::unique_ptr<ShardReload> reload;
-  std::latch room{1};
-  std::promise<absl::StatusOr<Lsn>> done;
+  std::string fed;
 };
 
 inline absl::StatusOr<std::string> Snapshot(ServedData& data, uint32_t shard = 0, Lsn* at = nullptr) {

@@ -124,16 +124,20 @@ absl::Status FeedingSink::ApplyBatch(std::span<const Shard::RecordRef> records, 
   });
 }
 
-void DetachAndEmpty(Shard& shard, LogSet* logs) {
+void DetachLog(Shard& shard, LogSet* logs) {
   if (shard.log() != nullptr) {
     shard.log()->Kick();
     shard.log()->KeepBacklog(0);
     shard.SetLog(nullptr);
   }
   if (logs != nullptr) logs->BeginReplace(shard.index());
-  const UnixMillis now = WallClock();
   shard.set_loading(true);
   shard.set_decides_expiry(false);
+}
+
+void DetachAndEmpty(Shard& shard, LogSet* logs) {
+  DetachLog(shard, logs);
+  const UnixMillis now = WallClock();
   shard.Begin(now);
   shard.FlushAll(/*lazy=*/true);
   shard.ResetLibraries({});

@@ -72,6 +72,8 @@ class FeedingSink final : public RecordSink {
   absl::Status ended_;
 };
 
+// On the shard's thread: it stops serving and gives up its log, but keeps its keys. `logs` may be null.
+void DetachLog(Shard& shard, LogSet* logs);
 // On the shard's thread: what it holds and its log are to be replaced. It has no log and nothing in it, and is not
 // whole, until GiveLog. `logs` may be null.
 void DetachAndEmpty(Shard& shard, LogSet* logs);

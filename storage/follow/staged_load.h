@@ -1,48 +1,80 @@
-// The RDB file of a Redis or Valkey primary, loaded into separate tables while the node's only shard keeps its data.
+// A primary's snapshot of one shard, verified and held apart from the data set until Flows::Install takes it. It waits
+// in a temporary file, in separate tables, or both.
 #ifndef SKEIN_STORAGE_FOLLOW_STAGED_LOAD_H_
 #define SKEIN_STORAGE_FOLLOW_STAGED_LOAD_H_
 
+#include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
+#include <string>
 #include <vector>
 
+#include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "storage/base/file.h"
 #include "storage/folder/options.h"
+#include "storage/folder/recovery.h"
 #include "storage/log/base_head.h"
 #include "storage/save/save_file.h"
 #include "storage/shard/shard.h"
 
 namespace skein::storage {
 
-// Used by the reload's thread until Read returns, and by the shard's thread afterwards.
+// One thread at a time. Everything but the constructor, the accessors and MoveInto may wait for the disk.
 class StagedLoad {
  public:
-  // Uses the databases, the value limits and `skip_unsupported` of `options`.
-  StagedLoad(DataSetOptions options, const AccessRule& access_rule);
+  struct Options {
+    DataSetOptions data = {};  // of the data set that will take it
+    uint32_t shard = 0;
+    AccessRule access_rule = {};
+    bool plain = false;      // an RDB file of Redis or Valkey instead of a base; it starts a new history
+    bool in_memory = false;  // the keys are loaded as they arrive, and there is a file only with data.append_only
+  };
+  // Gives at least one byte and at most `size`, or none at the end.
+  using Source = std::function<absl::StatusOr<size_t>(char* out, size_t size)>;
 
-  // Loads the file, including keys that have expired, and returns its size. Unless `base` is null, the same data is
-  // appended to it as a base file with head(). Fails as ReadRdb does, or with FailedPrecondition for a database that
-  // the node lacks.
-  absl::StatusOr<uint64_t> Read(File* rdb, SaveFile* base);
-  // The data starts a new history: it is related to no other node's log.
+  explicit StagedLoad(Options options);
+  ~StagedLoad();
+  StagedLoad(const StagedLoad&) = delete;
+  StagedLoad& operator=(const StagedLoad&) = delete;
+
+  // Decodes the whole snapshot, including keys that have expired. Fails as ReadRdb does, with FailedPrecondition for a
+  // database that the node lacks, or with the error of the temporary file.
+  absl::Status Read(const Source& source);
+
+  uint32_t shard() const { return options_.shard; }
+  bool in_memory() const { return options_.in_memory; }
+
+  // ---- After a successful Read
   const BaseHead& head() const { return head_; }
-  // The database that is selected in the replication stream that follows the file.
+  // The database that is selected in the replication stream that follows a plain file.
   uint32_t stream_db() const { return stream_db_; }
-
-  // Gives the keys and function libraries to a shard that has just been emptied. Copies no key.
+  // Makes it a synced base file at `path`.
+  absl::Status SaveAs(const std::string& path);
+  // If in_memory: gives the keys and function libraries to a shard that has just been emptied. Copies no key.
   void MoveInto(Shard& shard);
-  // Lets the shard free the keys in the background.
-  void Discard(Shard& shard);
+  // Otherwise: reads them from the file.
+  absl::Status LoadInto(RecordSink* sink);
 
  private:
   class Loader;
 
-  const DataSetOptions options_;
-  const std::vector<std::unique_ptr<Shard>> shards_;  // one
+  absl::Status Create(SaveFile* copy);
+  absl::Status Decode(const Source& source, SaveFile* copy);
+  absl::Status CopyTo(SaveFile* copy);
+
+  const Options options_;
+  FileSystem* const fs_;
+  std::vector<std::unique_ptr<Shard>> tables_;  // one
+  std::unique_ptr<File> file_;
+  std::string path_;  // of the file, while it has a temporary name
   BaseHead head_;
   uint32_t stream_db_ = 0;
 };
+
+// Removes the temporary files that a crash has left in options.dir.
+void RemoveStagedFiles(const DataSetOptions& options);
 
 }  // namespace skein::storage
 

@@ -36,20 +36,9 @@ void WriteOldKeys(FileSystem* disk) {
 // `meanwhile` runs after the bytes have been fed.
 absl::Status ReloadStaged(
     ServedData& data, const std::string& bytes, const std::function<void()>& meanwhile = [] {}) {
-  std::promise<absl::Status> done;
-  std::unique_ptr<ShardReload> reload;
-  data.Run(0, [&](Shard&) {
-    ShardReload::Callbacks callbacks;
-    callbacks.done = [&](const absl::StatusOr<Lsn>& lsn) { done.set_value(lsn.status()); };
-    const auto staged = std::make_shared<StagedLoad>(DataSetOptions(), AccessRule());
-    reload = data.data().flows()->BeginStagedReload(staged, std::move(callbacks)).value();
-    reload->Feed(bytes);
-  });
+  const absl::StatusOr<std::shared_ptr<StagedLoad>> staged = Stage(data, bytes, {.plain = true, .in_memory = true});
   meanwhile();
-  data.Run(0, [&](Shard&) { reload->Finish(); });
-  absl::Status status = done.get_future().get();
-  data.Run(0, [&](Shard&) { reload.reset(); });
-  return status;
+  return staged.ok() ? Install(data, {*staged}) : staged.status();
 }
 
 TEST(StagedLoad, ABadFileLeavesTheDataAndTheLog) {
@@ -82,7 +71,7 @@ TEST(StagedLoad, TheShardCountsTheMemoryOfItsNewKeys) {
   data.Run(0, [&](Shard& shard) { EXPECT_EQ(shard.entry_bytes(), expected); });
 }
 
-TEST(StagedLoad, FailsIfTheLogIsSwitchedOffMeanwhile) {
+TEST(StagedLoad, SucceedsIfTheLogIsSwitchedOffMeanwhile) {
   FaultFileSystem disk;
   WriteOldKeys(&disk);
   ServedData data(Replica(&disk));
@@ -91,8 +80,8 @@ TEST(StagedLoad, FailsIfTheLogIsSwitchedOffMeanwhile) {
     data.data().TurnOff([&](const absl::Status& result) { off.set_value(result); });
     EXPECT_TRUE(off.get_future().get().ok());
   });
-  EXPECT_TRUE(absl::IsUnavailable(status)) << status;
-  EXPECT_EQ(data.Read(), OldKeys());
+  EXPECT_TRUE(status.ok()) << status;
+  EXPECT_EQ(data.Read(), NewKeys());
 }
 
 TEST(StagedLoad, L12_PowerLossAtAnyStepLeavesTheOldDataOrTheNew) {

@@ -17,8 +17,8 @@ from tool_kills import RANDOM
 
 COMMAND = "shape"
 # How often a place is met on the way: first, last. A start lists once before.
-TIMES = {"inherit.": (1, 1), "create.": (1, 1), "flip.": (1, 1), "reload.": (1, replica_kills.SHARDS),
-         "manifest.": (2, 3 + replica_kills.SHARDS)}
+TIMES = {"inherit.": (1, 1), "create.": (1, 1), "flip.": (1, 1), "reload.base-synced": (1, replica_kills.SHARDS),
+         "reload.file-made": (1, replica_kills.SHARDS), "reload.": (1, 1), "manifest.": (2, 4)}
 NOT_MET = ("create.renamed", "create.synced")
 OWN_SHARDS = (1, 3, 5)
 OWN_KEYS = 300

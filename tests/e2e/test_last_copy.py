@@ -10,6 +10,7 @@ import pytest
 
 import harness
 import process
+import resp
 from conftest import skein_only
 from migrations import join, tags_of
 from replicas import await_that, caught_up, follow, linked, replication
@@ -184,6 +185,9 @@ def test_a_replica_that_must_not_take_over_waits_for_the_operator(make_node: Mak
         write(primary, 7, "meanwhile")
     status = await_status(replica, "cluster-replica-no-failover")
     assert "CLUSTER REPLICATE " + primary.node_id() in status and status in replica.log_text()
+    for words in (("RESET",), ("REPLICATE", "NO", "ONE")):
+        with pytest.raises(resp.Error, match="last copy"):
+            replica.call("CLUSTER", *words)
     assert replica.call("DBSIZE") == KEYS and replication(replica)["holds_last_copy"] == "1"
     if choice == "serve":
         apply(*await_findings(primary, "primary-lost-data"))
@@ -341,6 +345,22 @@ def test_a_primary_does_not_fetch_the_data_of_another_shard(make_node: Make) -> 
 
 
 @pytest.mark.core
+def test_the_keys_of_a_lost_slot_stay_while_its_new_owner_is_down(make_cluster: Callable[..., Any]) -> None:
+    loser, down, running = make_cluster(3, cluster_node_timeout=1000, client_loops=1)
+    write(loser, len(TAGS))
+    for slot, winner in enumerate((down, running)):
+        loser.call("CLUSTER", "SETSLOT", slot, "MIGRATING", winner.node_id())  # postpones the deletion
+        winner.call("CLUSTER", "SETSLOT", slot, "NODE", winner.node_id())
+        await_that(lambda: [slot, slot, winner.port] in [[*r[:2], r[2][1]] for r in loser.call("CLUSTER", "SLOTS")])
+    with stopped(down):
+        await_that(lambda: b"fail" in loser.call("CLUSTER", "NODES"))
+        for slot in range(2):
+            loser.call("CLUSTER", "SETSLOT", slot, "STABLE")
+        await_that(lambda: loser.call("CLUSTER", "COUNTKEYSINSLOT", 1) == 0)
+        assert loser.call("CLUSTER", "COUNTKEYSINSLOT", 0) == 1
+    await_that(lambda: loser.call("CLUSTER", "COUNTKEYSINSLOT", 0) == 0)
+
+
 def test_outside_a_cluster_the_replaced_files_are_kept(make_alone: Make, make_node: Make) -> None:
     primary, replica = make_alone(save="").start(), make_alone(save="").start()
     follow(replica, primary)

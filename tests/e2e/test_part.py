@@ -29,7 +29,7 @@ class Parted:
     """`replica` had data of its own, and follows `primary` over a wire that stands still in the middle of the base."""
 
     def __init__(self, make_node, **directives):
-        options = {"cluster_enabled": "no", "appendonly": "yes", **directives}
+        options = {"cluster_enabled": "no", "appendonly": "yes", "repl_diskless_load": "flushdb", **directives}
         self.primary, self.replica, self.other = (make_node(**options) for _ in range(3))
         self.primary.start()
         self.replica.start()
@@ -41,11 +41,7 @@ class Parted:
         self.wire = Wire(self.primary.port)
         self.wire.limit = CARRIED
         assert self.replica.call("REPLICAOF", "127.0.0.1", self.wire.port) == b"OK"
-        await_that(lambda: has_a_part(self.replica) and 0 < self.keys() < KEYS, lambda: self.replica.log_text()[-2000:])
-
-    def keys(self):
-        """How many keys have come."""
-        return int(self.replica.info("keyspace").get("db0", "keys=0").split("keys=")[1].split(",")[0])
+        await_that(lambda: has_a_part(self.replica), lambda: self.replica.log_text()[-2000:])
 
     def heal(self):
         self.wire.limit = None

@@ -188,7 +188,7 @@ def test_an_interrupted_full_synchronization_leaves_the_data(make_node: MakeNode
     if then == "promote":
         assert replica.call("REPLICAOF", "NO", "ONE") == b"OK"
         assert replica.call("INCR", "own") == 2 and replica.call("DBSIZE") == 1
-        await_that(lambda: not list(replica.folder.rglob("base.*")))
+        await_that(lambda: not list(replica.folder.glob("temp-*")))
     wire.cut()
     wire.limit = None
     if then == "mend":
@@ -215,7 +215,7 @@ def test_L12_a_crash_in_a_full_synchronization_leaves_the_old_data_or_the_new(ma
 
 def on_faulty_disk(make_node: MakeNode, library: pathlib.Path) -> tuple[harness.Node, faulty_disk.Disk]:
     replica = make_node(cluster_enabled="no", appendonly="yes", auto_aof_rewrite_percentage=0)
-    disk = faulty_disk.Disk(library, replica.folder / "appendonlydir", replica.folder / "control")
+    disk = faulty_disk.Disk(library, replica.folder, replica.folder / "control")
     replica.environment = disk.environment()
     return replica.start(), disk
 

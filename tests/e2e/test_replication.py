@@ -181,7 +181,7 @@ def test_a_log_is_cut_while_its_snapshot_is_on_the_way(make_alone, writes):
     wire = Wire(middle.port)
     wire.limit = 1 << 20
     last.call("REPLICAOF", "127.0.0.1", wire.port)
-    await_that(lambda: "whole=0" in replication(last)["flow0"])
+    await_that(lambda: int(replication(last).get("master_sync_read_bytes", 0)) > 0)
     # A record of the other history ends at the snapshot's LSN, so that what follows it would seem to fit.
     gap = int(replication(middle)["master_repl_offset"]) - int(replication(primary)["master_repl_offset"])
     size = min(range(300), key=lambda size: abs(RECORD_HEADER + len(resp.encode("SET", "theirs", "y" * size)) - gap))
@@ -233,6 +233,7 @@ def test_a_replica_of_a_replica(make_alone):
 
 def test_a_replica_that_has_a_part_is_not_promoted(make_node):
     primary, replica = (make_node(cluster_enabled="no", client_loops=1).start() for _ in range(2))
+    replica.call("CONFIG", "SET", "repl-diskless-load", "flush-before-load")
     with primary.client() as client:
         client.pipeline([("SET", "key:%d" % i, "x" * 10000) for i in range(5000)])
     wire = Wire(primary.port)

@@ -17,6 +17,7 @@
 #include "node/commands/families.h"
 #include "node/commands/parse.h"
 #include "node/migration/slot_migrations.h"
+#include "node/replication/discard_policy.h"
 #include "node/replication/replication.h"
 #include "storage/base/slot.h"
 
@@ -97,6 +98,9 @@ bool RefusesPart(Call& call) {
 // For a command that turns this replica into a primary without slots: deletes the data once the engine has agreed.
 void DetachReplica(Call& call, OperatorCommand command) {
   if (RefusesPart(call)) return;  // before the bus lets go of anything
+  const Replication* const replication = call.node->replication();
+  const DiscardVerdict verdict = JudgeReset(replication != nullptr && !replication->Info().last_copy.empty());
+  if (!verdict.allowed()) return call.reply->Error("ERR " + std::string(verdict.refusal));
   auto owed = std::make_shared<DeferredReply>(call.node->Defer(call));
   const auto complete = [owed](OperatorReply reply) {
     owed->Complete([reply = std::move(reply)](ReplyWriter& writer) { WriteOperatorReply(writer, reply); });

@@ -42,7 +42,7 @@ std::string PersistenceFields(const Node& node, uint64_t changes, uint64_t kept_
 
   const LoadingFigures loading = node.loading();
   line("loading", loading.loading ? 1 : 0);
-  line("async_loading", 0);
+  line("async_loading", loading.async_loading ? 1 : 0);
   line("current_cow_peak", running ? save.bytes_unwritten_peak : 0);
   line("current_cow_size", running ? save.bytes_unwritten + kept_bytes : 0);
   line("current_cow_size_age", 0);

@@ -35,7 +35,7 @@ void AsReplica(const Node& node, const Config& config, const ReplicationInfo& in
   const bool up =
       std::all_of(info.flows.begin(), info.flows.end(), [](const auto& f) { return f.state == FlowState::kConnected; });
   int64_t last_io = 0, down = 0;
-  bool syncing = false;
+  bool syncing = info.full_sync != FullSyncPhase::kNone;
   for (const ReplicationInfo::Flow& f : info.flows) {
     last_io = f.last_io_ms < 0 || last_io < 0 ? -1 : std::max(last_io, f.last_io_ms);
     down = std::max(down, f.down_since_ms);
@@ -121,6 +121,8 @@ std::string FlowFields(const ReplicationInfo& info) {
     out.Add("master_protocol:psync");
     out.Add("replication_stopped:{}", info.stopped ? 1 : 0);
   }
+  constexpr const char* kPhases[] = {"none", "receiving", "verifying", "loading"};
+  out.Add("full_sync_phase:{}", kPhases[static_cast<size_t>(info.full_sync)]);
   out.Add("flows_unproven:{}", info.flows_unproven);
   out.Add("lost_records:{}", info.lost_records);
   out.Add("lost_bytes:{}", info.lost_bytes);
