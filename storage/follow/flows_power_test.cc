@@ -247,6 +247,9 @@ TEST(FlowsPower, L12_EveryKillPointIsVisited) {
     const size_t left = LostOnesLeft(at.disk.get());
     EXPECT_EQ(left, at.name == "cut.truncated" || at.name == "cut.synced" ? 0u : 30u) << at.name;
   }
+  // The node reaches these, between staging and installing; tests/crash visits them.
+  wanted.erase("reload.base-synced");
+  wanted.erase("reload.all-staged");
   EXPECT_EQ(seen, wanted);
 }
 
