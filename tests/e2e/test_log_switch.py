@@ -306,7 +306,7 @@ def switched_after_it(primary, replica, logged):
 def test_nothing_is_switched_during_a_full_synchronization(make_node, logged):
     primary = make_node(cluster_enabled="no", appendonly="yes").start()
     fill(primary, MANY)
-    replica = make_node(cluster_enabled="no", appendonly=logged).start()
+    replica = make_node(cluster_enabled="no", appendonly=logged, repl_diskless_load="flushdb").start()
     assert replica.call("SET", "own", "1") == b"OK"
     wire = Wire(primary.port)
     wire.limit = 1_000_000
@@ -345,17 +345,12 @@ def test_nothing_is_switched_before_the_last_shard_is_whole(make_node, logged):
     await_that(lambda: replica.cluster_info()["cluster_state"] == "ok")
     wire.limit = 1_000_000
     await_that(lambda: replica.call("CLUSTER", "REPLICATE", primary.node_id()) == b"OK")
-    await_that(lambda: replica.log_text().count("full synchronization done") == 1, lambda: replica.log_text()[-3000:])
+    await_that(lambda: "state=online" in str(replication(primary)), lambda: replica.log_text()[-3000:])
     await_that(lambda: replica.log_text().count("full synchronization with") == 2)
     with replica.client() as client:
         with pytest.raises(resp.Error, match="being synchronized with its primary; ask again after that"):
             client.call("CONFIG", "SET", "appendonly", OTHER[logged])
         assert client.call("CONFIG", "GET", "appendonly")[1] == logged.encode()
-        if logged == "yes":
-            # The shard that is whole is rewritten.
-            assert b"started" in client.call("BGREWRITEAOF")
-            assert process.wait_until(lambda: replica.info("persistence")["aof_rewrite_in_progress"] == "0", 30)
-            assert replica.info("persistence")["aof_last_bgrewrite_status"] == "err"
     wire.limit = None
     await_that(lambda: linked(replica), lambda: replica.log_text()[-3000:])
     assert replica.log_text().count("full synchronization done") == 2

@@ -138,11 +138,12 @@ def test_what_redis_does_not_tell_has_a_section(group):
     told = {(section, name) for section, name, _ in lines(text_of(primary, "replication"))}
     assert {section for section, _ in told} == {"Replication", "Flows"}
     ours = {name for section, name in told if section == "Flows"}
-    assert ours == {"master_catching_up", "holds_last_copy", "flows_unproven", "lost_records", "lost_bytes"} | {
+    assert ours == {"master_catching_up", "holds_last_copy", "full_sync_phase", "flows_unproven", "lost_records",
+                    "lost_bytes"} | {
         "replica%d%s" % (index, rest) for index in range(2) for rest in ("", "_shard0", "_shard1", "_shard2")}
     ids = {pairs(replication(primary)["replica%d" % index])["id"] for index in range(2)}
     assert len(ids) == 2 and all(re.fullmatch("[0-9a-f]{40}", one) for one in ids)
-    assert [name for section, name, _ in lines(text_of(replica, "flows"))][5:] == ["flow0", "flow1", "flow2"]
+    assert [name for section, name, _ in lines(text_of(replica, "flows"))][6:] == ["flow0", "flow1", "flow2"]
 
 
 def test_every_section_alone_is_understood(group):
