@@ -103,6 +103,8 @@ class Job:
         options = copy.copy(self._options)
         if recovery:
             options.network, wanted = "relay", set()
+            # A replica's data must not become too old for an election while a slow machine prepares the fault.
+            options.set = [("cluster-replica-validity-factor", 3 * PATIENCE), *options.set]
         options.primaries = options.primaries or (1 if recovery and replicas == 2 else 3)
         self._fleet = local.open_fleet(options, self._folder, wanted, self._undo)
         self._fleet.offer_clients(linearizable=True)
