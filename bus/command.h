@@ -115,7 +115,9 @@ struct FailoverCommand {
 
 // Said to a primary that is about to stop (SIGTERM, SHUTDOWN): its best replica takes over as by FailoverCommand
 // kAgreed. Answered "OK" once this node is its replica and that is durable, else with an error within a bounded time.
-struct HandOverCommand {};
+struct HandOverCommand {
+  std::string successor = {};  // the only replica to consider, by node ID; empty: any
+};
 
 // What a member says of itself (the console). The reply's text is a proto::NodeStatus, serialized; an error if the
 // member cannot be asked or does not answer in time, as one of an older version never does.

@@ -112,14 +112,14 @@ void ManualFailover::SendHandOver(const Node& to, proto::HandOverStep step, uint
 }
 
 // A primary that is about to stop: its best replica begins, as if an operator had told it to.
-void ManualFailover::On(uint64_t request, const HandOverCommand&) {
+void ManualFailover::On(uint64_t request, const HandOverCommand& c) {
   if (!table_->self()->owner() || !table_->self()->record().primary())
     return out_->Fail(request, "ERR this node has no slots to hand over");
   if (hand_over_.request != 0) return out_->Fail(request, "ERR a hand-over is under way");
   Node* best = nullptr;
   for (const auto& node : table_->all()) {
     if (node->record().primary_id != table_->self()->id() || node->fail || node->pfail || node->link() == 0) continue;
-    if (node->record().no_failover) continue;
+    if (node->record().no_failover || (!c.successor.empty() && NodeId::FromHex(c.successor) != node->id())) continue;
     if (best == nullptr || node->offset > best->offset) best = node.get();
   }
   if (best == nullptr) return out_->Fail(request, "ERR no replica can take over");

@@ -98,7 +98,7 @@ struct LoopStats {
 struct ShutdownRequest {
   ShutdownOptions options;
   // One of both is called once, on any thread, if RequestShutdown returned OK: the data has been saved as asked and the
-  // clients are about to be closed; or it could not be, and the node goes on. May be null.
+  // clients are about to be closed; or it could not be, and the node goes on. Both or neither may be null.
   std::function<void()> accepted, refused;
 };
 
@@ -140,6 +140,8 @@ class Node {
   virtual bool HasWorkingMemory(size_t /*bytes*/) { return true; }
   // Begins the clean stop (SHUTDOWN, SIGTERM). Refused (FailedPrecondition) if the log cannot be written, or by `safe`.
   virtual absl::Status RequestShutdown(ShutdownRequest request) = 0;
+  // SHUTDOWN ABORT. False unless a shutdown is waiting for replicas.
+  virtual bool AbortShutdown() { return false; }
   // Sets directives all or none: the reply is an error text as Redis gives it, or OK. Asynchronous: `done` on the
   // calling session's loop.
   virtual absl::Status SetConfig(const std::vector<std::pair<std::string, std::string>>& pairs) = 0;

@@ -139,6 +139,7 @@ bool FlowReceiver::OnFrame(const Frame& frame) {
     }
     case FrameType::kAsk:
       if (!DecodeAck(frame.payload, &asked_)) break;
+      if (asked_.received == acked_.received) acked_.received = 0;  // a stopping primary asks who still responds
       if (asked_.durable != 0 && host_->log() != nullptr && host_->log()->durable() < asked_.durable) {
         host_->log()->AskSync(std::min(asked_.durable, host_->log()->end()));
         loop_->commits().waits().AddDisk(host_->index, asked_.durable, /*session_id=*/0, /*wait=*/false);

@@ -1,7 +1,4 @@
-// What the bus decides about this node's role, carried out: following a primary, taking over, freezing, handing over.
-#include <algorithm>
-#include <chrono>
-#include <future>
+// What the bus decides about this node's role, carried out: following a primary, taking over, freezing.
 #include <string>
 #include <utility>
 
@@ -14,21 +11,6 @@ namespace {
 
 // After a reign could not be opened (a full disk, say), the next try.
 constexpr int64_t kPromoteAgainMs = 1000;
-// The engine gives a hand-over up before; this is for a bus that does not answer.
-constexpr std::chrono::seconds kHandOverPatience(10);
-// For so long a node that has handed over tells its clients where to go: who loses a connection instead, as client
-// libraries do, waits for seconds before it asks the others.
-constexpr int64_t kRedirectMs = 2000;
-
-// The only replica of a primary inherits an electorate of the two of them. It can leave that only with the old
-// primary's confirmation, and until then it has no majority alone.
-bool SuccessorNeedsVote(const bus::Topology& cluster) {
-  const auto needs = [](const bus::NamedElectorate& electorate) {
-    return electorate.voters.size() == 2 && electorate.voters[1] == 0;  // index 0 is this node
-  };
-  // The topology may not show the hand-over yet.
-  return cluster.me().slot_count != 0 || std::ranges::any_of(cluster.electorates, needs);
-}
 
 }  // namespace
 
@@ -91,34 +73,6 @@ void NodeImpl::BecomeEmptyPrimary(const std::function<void(const absl::Status&)>
       done(absl::OkStatus());
     });
   });
-}
-
-// The engine says whether somebody follows this node: the loops' topology is behind it by up to a tick.
-void NodeImpl::HandOver(uint64_t clients_to_stay) {
-  if (bus() == nullptr) return;
-  auto answered = std::make_shared<std::promise<bus::OperatorReply>>();
-  std::future<bus::OperatorReply> answer = answered->get_future();
-  bus()->Submit(bus::HandOverCommand{},
-                [answered](bus::OperatorReply reply) { answered->set_value(std::move(reply)); });
-  if (answer.wait_for(kHandOverPatience) != std::future_status::ready) {
-    LOG(WARNING) << "the hand-over is not answered: stopping without it";
-    return;
-  }
-  const bus::OperatorReply reply = answer.get();
-  if (reply.kind == bus::OperatorReply::Kind::kError) {
-    LOG(INFO) << "stopping without a hand-over: " << reply.text;
-  } else {
-    LOG(INFO) << "handed over to a replica before stopping (SHUTDOWN NOW does not)";
-    StayAfterHandOver(clients_to_stay);
-  }
-}
-
-void NodeImpl::StayAfterHandOver(uint64_t to_stay) const {
-  constexpr timespec kLook{.tv_sec = 0, .tv_nsec = 10'000'000};
-  const int64_t until = ReadMonoMs() + kRedirectMs;
-  while ((connected_clients() > to_stay || SuccessorNeedsVote(*topology())) && ReadMonoMs() < until) {
-    clock_nanosleep(CLOCK_MONOTONIC, 0, &kLook, nullptr);
-  }
 }
 
 }  // namespace skein::node

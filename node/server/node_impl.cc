@@ -53,10 +53,9 @@ NodeImpl::NodeImpl(NodeOptions options)
       limiter_(options_.config->maxclients),
       shared_(LoopCount(*options_.config), options_.config) {
   shared_.client_memory.Configure(ClientMemoryLimit(*options_.config));
-  shutdown_fd_ = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
   drained_fd_ = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
   start_ended_fd_ = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
-  PCHECK(shutdown_fd_ >= 0 && drained_fd_ >= 0 && start_ended_fd_ >= 0);
+  PCHECK(drained_fd_ >= 0 && start_ended_fd_ >= 0);
   if (!options_.open_data) options_.open_data = [](storage::DataSetOptions o) { return storage::DataSet::Open(o); };
   if (!options_.start_bus) {
     options_.start_bus = [](bus::BusOptions o, bus::BusCallbacks c) { return bus::Bus::Start(o, std::move(c)); };
@@ -78,7 +77,6 @@ NodeImpl::~NodeImpl() {
   }
   loops_.clear();
   data_.reset();
-  close(shutdown_fd_);
   close(drained_fd_);
   close(start_ended_fd_);
 }

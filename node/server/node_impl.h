@@ -24,6 +24,7 @@
 #include "node/server/loop_impl.h"
 #include "node/server/reloader.h"
 #include "node/server/shared_parts.h"
+#include "node/server/shutdown_requests.h"
 #include "storage/folder/load_progress.h"
 
 namespace skein::proto {
@@ -67,9 +68,9 @@ class NodeImpl final : public ReplicationHost {
   ~NodeImpl() override;  // Stop, if it has not been called
 
   // Readable once a shutdown has been asked for.
-  int shutdown_fd() const { return shutdown_fd_; }
-  // Fails over and saves the RDB file, as the request says or, if none has come, `of_signal`; writes are held back
-  // meanwhile. After an error the node goes on. Not on a loop's thread.
+  int shutdown_fd() const { return shutdown_.fd(); }
+  // Waits for replicas, fails over and saves the RDB file, as the request says or, if none has come, `of_signal`;
+  // writes are held back meanwhile. After an error the node goes on. Not on a loop's thread.
   absl::Status PrepareStop(const ShutdownOptions& of_signal = {});
   // The clean stop: sessions stop, shards finish, logs drain and sync, writers end, the bus stops. In this order no
   // record is lost. Not on a loop's thread. The status is that of the last syncs.
@@ -94,6 +95,7 @@ class NodeImpl final : public ReplicationHost {
   const std::string& run_id() const override { return run_id_; }
   uint64_t connected_clients() const override { return limiter_.count(); }
   absl::Status RequestShutdown(ShutdownRequest request) override;
+  bool AbortShutdown() override { return !starting() && shutdown_.Abort(); }
   absl::Status SetConfig(const std::vector<std::pair<std::string, std::string>>& pairs) override;
   void SwitchLog(const std::vector<std::pair<std::string, std::string>>& pairs,
                  const std::function<void(const absl::Status&)>& done) override;
@@ -186,10 +188,6 @@ class NodeImpl final : public ReplicationHost {
   void OnPromote(uint64_t epoch);
   void OnFreeze(int64_t until_mono_ms);
   void TendPromotion();
-  // Before a stop: a replica takes over what this node serves, if there is one. Waits for it, with a limit, and then
-  // for clients to learn of it, beyond those that stay until the end, and for the successor to need no vote from here.
-  void HandOver(uint64_t clients_to_stay);
-  void StayAfterHandOver(uint64_t to_stay) const;
   void Spread(ConfigPtr config);
   absl::Status ChangeConfig(const std::vector<std::pair<std::string, std::string>>& pairs, bool switched);
   // Moves the client sockets, or changes nothing. `tls`: the certificates that go with `next`.
@@ -201,7 +199,7 @@ class NodeImpl final : public ReplicationHost {
   absl::Status AdmitShutdown(const ShutdownOptions& options);
   absl::Status SaveAndWait();
   // When the loops have ended.
-  bool ChangedSinceSave() const;
+  bool ChangedSinceSave();
 
   NodeOptions options_;
   ClientLimiter limiter_;
@@ -226,7 +224,7 @@ class NodeImpl final : public ReplicationHost {
   std::string run_id_;
   ClientEndpoints endpoints_;
   uint16_t http_port_ = 0;
-  int shutdown_fd_ = -1, drained_fd_ = -1, start_ended_fd_ = -1;
+  int drained_fd_ = -1, start_ended_fd_ = -1;
   std::atomic<bool> running_{false};   // loops have been started
   std::atomic<bool> has_data_{false};  // and have the shards that were read
   std::atomic<bool> starting_{true};
@@ -240,16 +238,16 @@ class NodeImpl final : public ReplicationHost {
   std::condition_variable started_;
   std::mutex early_mutex_;
   std::vector<std::function<void()>> early_;
+  ShutdownRequests shutdown_;
   bool stopped_ = false;
-  std::atomic<bool> stopping_{false};  // a stop has been asked for, and is not refused yet
-  bool save_on_stop_ = false;          // what has changed since the last save is to be saved when the loops have ended
+  std::atomic<bool> stopping_{false};     // a stop has been asked for, and is not refused yet
+  std::optional<uint64_t> saved_offset_;  // of the shutdown's save, which is repeated at the end if it is outdated
   std::atomic<bool> abandons_scripts_{false};
 
   mutable std::mutex mutex_;  // newest snapshots; never on the path of a command
   bus::TlsContextPtr tls_context_;
   bus::SecretsPtr secrets_;
   bus::TopologyPtr topology_;
-  std::optional<ShutdownRequest> shutdown_;
   std::optional<absl::Status> start_ended_;
   bool abandoned_ = false;    // the process ends before it has served
   std::mutex config_change_;  // one CONFIG SET at a time

@@ -1,5 +1,5 @@
-// The clean stop: the data is saved if that is asked for, sessions stop, shards finish, logs drain and sync, the bus
-// stops. Each ends before what it hands its work to, so no record is lost.
+// The clean stop: replicas catch up, the data is saved if that is asked for, sessions stop, shards finish, logs drain
+// and sync, the bus stops. Each ends before what it hands its work to, so no record is lost.
 #include <glog/logging.h>
 #include <poll.h>
 #include <unistd.h>
@@ -7,7 +7,6 @@
 #include <algorithm>
 #include <condition_variable>
 #include <future>
-#include <limits>
 #include <string>
 #include <utility>
 #include <vector>
@@ -18,6 +17,8 @@
 #include "node/replication/loop_replication.h"
 #include "node/replication/replica_control.h"
 #include "node/server/node_impl.h"
+#include "node/server/replica_drain.h"
+#include "node/server/write_pause.h"
 
 namespace skein::node {
 namespace {
@@ -25,6 +26,12 @@ namespace {
 void Signal(int fd) {
   const uint64_t one = 1;
   [[maybe_unused]] const ssize_t n = write(fd, &one, sizeof(one));
+}
+
+uint64_t SumOfLogEnds(const ShardSet& shards) {
+  uint64_t sum = 0;
+  for (const ShardHost* host : shards.hosts()) sum += host->end();
+  return sum;
 }
 
 }  // namespace
@@ -51,13 +58,8 @@ absl::Status NodeImpl::RequestShutdown(ShutdownRequest request) {
     }
   }
   if (absl::Status status = AdmitShutdown(request.options); !status.ok()) return status;
-  {
-    std::lock_guard<std::mutex> lock(mutex_);
-    if (shutdown_.has_value()) return absl::FailedPreconditionError("a shutdown is under way");
-    shutdown_ = std::move(request);
-  }
+  if (!shutdown_.Add(std::move(request))) return absl::FailedPreconditionError("a shutdown is under way");
   LOG(INFO) << "shutdown requested";
-  Signal(shutdown_fd_);
   return absl::OkStatus();
 }
 
@@ -75,21 +77,25 @@ absl::Status NodeImpl::SaveAndWait() {
 }
 
 absl::Status NodeImpl::PrepareStop(const ShutdownOptions& of_signal) {
-  uint64_t n;
-  [[maybe_unused]] const ssize_t r = read(shutdown_fd_, &n, sizeof(n));
-  std::optional<ShutdownRequest> by_command;
-  {
-    std::lock_guard<std::mutex> lock(mutex_);
-    by_command = shutdown_;
-  }
-  if (!by_command.has_value()) {
+  if (!shutdown_.pending()) {
     if (absl::Status status = AdmitShutdown(of_signal); !status.ok()) return status;
+    shutdown_.Add({of_signal, nullptr, nullptr});
   }
-  const ShutdownRequest request = by_command.value_or(ShutdownRequest{of_signal, nullptr, nullptr});
-  const ShutdownOptions& options = request.options;
   stopping_.store(true, std::memory_order_relaxed);
-  // Who has said SHUTDOWN waits for the end of it.
-  if (!options.now || options.failover) HandOver(/*clients_to_stay=*/request.accepted ? 1 : 0);
+  WritePause pause(&loops());
+  const auto resume = [&] {
+    stopping_.store(false, std::memory_order_relaxed);
+    abandons_scripts_.store(shutdown_.options().value_or(ShutdownOptions()).nosave, std::memory_order_relaxed);
+    pause.End();
+  };
+  // A request that directly follows SHUTDOWN ABORT starts a new wait.
+  while (!ReplicaDrain(this, &shutdown_, &pause).Run() || !shutdown_.Commit()) {
+    if (!shutdown_.EndIfAborted()) continue;
+    LOG(WARNING) << "shutdown aborted by SHUTDOWN ABORT";
+    resume();
+    return absl::AbortedError("the shutdown was aborted");
+  }
+  const ShutdownOptions options = *shutdown_.options();
   bool save = options.save || (!options.nosave && !EffectiveSave(*config()).empty());
   // A part of what is its primary's does not replace what an RDB file holds.
   const auto has_part = [this] { return control_ != nullptr && !control_->CheckWhole().ok(); };
@@ -101,35 +107,27 @@ absl::Status NodeImpl::PrepareStop(const ShutdownOptions& of_signal) {
   if (save) {
     const std::lock_guard same_data(layout_mutex_);
     LOG(INFO) << "saving the data before stopping; writes wait";
-    std::vector<PauseState> before(loop_count());
-    loops().RunOnAll([&](uint32_t i) {
-      before[i] = std::exchange(loop(i).pause(), PauseState{std::numeric_limits<int64_t>::max() / 2, true});
-    });
+    pause.Begin();
+    const uint64_t offset = SumOfLogEnds(shards());
     status = SaveAndWait();
-    if (!status.ok()) {
-      LOG(ERROR) << "the data could not be saved: " << status.message();
-      if (!options.force) loops().RunOnAll([&](uint32_t i) { loop(i).pause() = before[i]; });
-    }
-    save_on_stop_ = status.ok();
+    LOG_IF(ERROR, !status.ok()) << "the data could not be saved: " << status.message();
+    if (status.ok()) saved_offset_ = offset;
     if (has_part()) status = absl::OkStatus();  // a synchronization has begun meanwhile
-  }
-  {
-    std::lock_guard<std::mutex> lock(mutex_);
-    shutdown_.reset();
   }
   if (!status.ok() && !options.force) {
     LOG(ERROR) << "not stopping, so that the data is not lost (SHUTDOWN NOSAVE or FORCE gives it up)";
-    stopping_.store(false, std::memory_order_relaxed);
-    if (request.refused) request.refused();
+    resume();
+    shutdown_.Finish(/*stops=*/false);
     return status;
   }
-  if (request.accepted) request.accepted();
   return absl::OkStatus();
 }
 
 void NodeImpl::OnDrained() { Signal(drained_fd_); }
 
-bool NodeImpl::ChangedSinceSave() const {
+bool NodeImpl::ChangedSinceSave() {
+  // Without an AOF, the file also holds the position from which replication continues.
+  if (!data_->logged() && SumOfLogEnds(shards()) != saved_offset_) return true;
   uint64_t changes = 0;
   for (uint32_t i = 0; i < shard_count(); ++i) changes += data_->shard(i).changes();
   return data_->saver() == nullptr || data_->saver()->status().changes_at_save != changes;
@@ -138,6 +136,7 @@ bool NodeImpl::ChangedSinceSave() const {
 absl::Status NodeImpl::Stop() {
   if (stopped_) return absl::OkStatus();
   stopped_ = true;
+  shutdown_.Finish(/*stops=*/true);
   stopping_.store(true, std::memory_order_relaxed);
   if (starter_.joinable()) starter_.join();  // a data set is read to its end: who cannot wait ends the process
   const bool ran = running_.load();
@@ -183,7 +182,7 @@ absl::Status NodeImpl::Stop() {
       if (host->log() != nullptr) host->log()->Kick();
     }
   }
-  if (save_on_stop_ && ChangedSinceSave()) {
+  if (saved_offset_.has_value() && ChangedSinceSave()) {
     status = data_->SaveNow();
     if (!status.ok()) LOG(ERROR) << "saving the data: " << status.message();
   }

@@ -13,7 +13,8 @@ constexpr uint64_t kExpirePauseMs = 2;
 
 void ShardUpkeep::Tick() {
   // Once a second, so that a log tells how long it was silent.
-  const bool timed = !loop_->draining() && !home_->frozen() && loop_->now_mono_ms() - timed_ms_ >= 1000;
+  const bool timed =
+      !loop_->draining() && !home_->frozen() && !loop_->paused() && loop_->now_mono_ms() - timed_ms_ >= 1000;
   if (timed) timed_ms_ = loop_->now_mono_ms();
   for (ShardHost* host : home_->hosts()) {
     const ShardGuard guard(locks_, host);

@@ -67,19 +67,17 @@ void Shutdown(Call& call) {
     }
   }
   if ((abort && options != ShutdownOptions()) || (options.save && options.nosave)) return call.reply->SyntaxError();
-  // A stop that has begun has closed its clients: whoever can ask knows that there is none.
-  if (abort) return call.reply->Error("ERR No shutdown in progress.");
+  if (abort) return call.node->AbortShutdown() ? call.reply->Ok() : call.reply->Error("ERR No shutdown in progress.");
   if (options.failover && !call.config->cluster_enabled) {
     return call.reply->Error("ERR SHUTDOWN FAILOVER is only supported in cluster mode.");
   }
   if (call.loop->busy() != nullptr && !options.nosave) return call.reply->Error(call.loop->busy());
   static constexpr char kRefused[] = "ERR Errors trying to SHUTDOWN. Check logs.";
-  const bool saves = options.save || (!options.nosave && !EffectiveSave(*call.config).empty());
-  if (!saves) {
+  if (call.loop->busy() != nullptr) {
     if (!call.node->RequestShutdown(std::move(request)).ok()) call.reply->Error(kRefused);
     return;
   }
-  // Whether it stops is known once the data has been saved.
+  // Whether it stops is known once the replicas have caught up and the data has been saved.
   auto owed = std::make_shared<DeferredReply>(call.node->Defer(call));
   const auto refuse = [owed] { owed->Complete([](ReplyWriter& reply) { reply.Error(kRefused); }); };
   request.refused = refuse;

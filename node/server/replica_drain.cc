@@ -1,0 +1,183 @@
+#include "node/server/replica_drain.h"
+
+#include <algorithm>
+#include <chrono>
+#include <future>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <thread>
+#include <utility>
+
+#include "glog/logging.h"
+#include "node/replication/loop_replication.h"
+#include "node/replication/replica_control.h"
+#include "node/util/clock.h"
+
+namespace skein::node {
+namespace {
+
+constexpr std::chrono::milliseconds kDrainPoll(5);
+// How long a possible successor is waited for, whatever shutdown-timeout is.
+constexpr int64_t kSuccessorMs = 5000;
+// The engine gives up a failover sooner; this is for a bus that does not answer.
+constexpr std::chrono::seconds kBusReplyLimit(10);
+// Client libraries follow a MOVED at once, but wait for seconds after losing a connection.
+constexpr int64_t kRedirectMs = 2000;
+
+// The only replica of a primary inherits an electorate of the two of them. It can leave that only with the old
+// primary's confirmation, and until then it has no majority alone.
+bool SuccessorNeedsVote(const bus::Topology& cluster) {
+  const auto needs = [](const bus::NamedElectorate& electorate) {
+    return electorate.voters.size() == 2 && electorate.voters[1] == 0;  // index 0 is this node
+  };
+  // The topology may not show the failover yet.
+  return cluster.me().slot_count != 0 || std::ranges::any_of(cluster.electorates, needs);
+}
+
+bool IsOwnReplica(const bus::TopologyNode& node) { return !node.primary && node.primary_index == 0; }
+
+}  // namespace
+
+bool ReplicaDrain::Run() {
+  began_ms_ = ReadMonoMs();
+  Survey();
+  if (!replicas_.empty() || ExpectsSuccessor()) pause_->Begin();
+  for (bool announced = false;; std::this_thread::sleep_for(kDrainPoll)) {
+    const std::optional<ShutdownOptions> options = requests_->options();
+    if (!options.has_value()) return false;
+    Survey();
+    const bool fails_over = node_->bus() != nullptr && !failed_over_ && (!options->now || options->failover);
+    if (fails_over) TryFailover();
+    const int64_t waited_ms = ReadMonoMs() - began_ms_;
+    const int64_t timeout_ms = options->now ? 0 : int64_t{node_->config()->shutdown_timeout} * 1000;
+    if (CountLagging() != 0 && waited_ms < timeout_ms) {
+      LOG_IF(INFO, !announced) << "waiting for replicas before shutting down; writes are paused";
+      announced = true;
+    } else if (!fails_over || failed_over_ || waited_ms >= kSuccessorMs || !ExpectsSuccessor()) {
+      LOG_IF(INFO, fails_over && !failed_over_) << "stopping without a hand-over";
+      break;
+    }
+  }
+  Report();
+  if (failed_over_) RedirectClients();
+  return true;
+}
+
+void ReplicaDrain::Survey() {
+  for (auto& [id, replica] : replicas_) replica.connected = false;
+  // A node that is replacing its data set has no replicas.
+  if (node_->control().reshaping()) return;
+  const std::lock_guard same_data(node_->layout_mutex());
+  // The log of a replica keeps growing.
+  const bool fixed_goal = node_->control().following() && goal_.size() == node_->shard_count();
+  goal_.resize(node_->shard_count());
+  for (uint32_t i = 0; i < goal_.size() && !fixed_goal; ++i) goal_[i] = node_->ShardEnd(i);
+  SurveyRedisReplicas(fixed_goal);
+  const std::vector<AckBoard::View> views = node_->control().board().Look();
+  for (const AckBoard::View& view : views) {
+    Replica& replica = replicas_[view.id];
+    const auto closed = [](const AckBoard::View::Shard& flow) { return flow.stage == AckBoard::Stage::kNone; };
+    // Its flows close one by one when it stops.
+    if (replica.online && std::ranges::any_of(view.shards, closed)) {
+      replica.connected = replica.lags();
+      continue;
+    }
+    replica.address = view.ip + ":" + std::to_string(view.port);
+    replica.connected = replica.online = replica.responded = true;
+    replica.missing_bytes = 0;
+    for (size_t i = 0; i < goal_.size(); ++i) {
+      replica.online &= view.shards[i].stage == AckBoard::Stage::kOnline;
+      replica.responded &= view.shards[i].acked_ms > began_ms_;
+      replica.missing_bytes += goal_[i] - std::min(goal_[i], view.shards[i].received);
+    }
+  }
+  if (views.empty()) return;
+  node_->OnAllLoops([this](LoopReplication& loop) {
+    for (const ShardHost* host : loop.home().hosts()) loop.AskReplicas(host->index, goal_[host->index], 0);
+  });
+}
+
+void ReplicaDrain::SurveyRedisReplicas(bool fixed_goal) {
+  ReplicationInfo info;
+  node_->sync_clients().Describe(&info);
+  for (const ReplicationInfo::SyncReplica& found : info.sync_replicas) {
+    const std::string address = found.ip + ":" + std::to_string(found.port);
+    Replica& replica = replicas_[address];
+    if (!fixed_goal || !replica.online) replica.redis_goal = found.offset + found.pending_bytes;
+    replica.address = address;
+    replica.redis = replica.connected = true;
+    replica.online = found.state == "online";
+    replica.missing_bytes = replica.redis_goal - std::min(replica.redis_goal, found.offset);
+  }
+}
+
+size_t ReplicaDrain::CountLagging() const {
+  return std::ranges::count_if(replicas_, [this](const auto& entry) {
+    return entry.second.connected && entry.second.lags() && (entry.second.redis || !failed_over_);
+  });
+}
+
+bool ReplicaDrain::ExpectsSuccessor() const {
+  const bus::TopologyPtr cluster = node_->topology();
+  if (cluster == nullptr || cluster->me().slot_count == 0) return false;
+  return std::ranges::any_of(cluster->nodes, [this](const bus::TopologyNode& node) {
+    if (!node.link_up || node.pfail || node.fail || node.no_failover) return false;
+    const auto known = replicas_.find(node.id());
+    if (known == replicas_.end()) return IsOwnReplica(node);  // it may be about to connect
+    return known->second.connected && known->second.lagging_when_tried == SIZE_MAX;
+  });
+}
+
+void ReplicaDrain::TryFailover() {
+  const size_t lagging = CountLagging();
+  for (auto& [id, replica] : replicas_) {
+    if (!replica.connected || !replica.responded || replica.lags() || lagging >= replica.lagging_when_tried) continue;
+    replica.lagging_when_tried = lagging;
+    failed_over_ = FailOverTo(id);
+    if (failed_over_) return pause_->End();
+  }
+}
+
+bool ReplicaDrain::FailOverTo(const std::string& id) {
+  auto answered = std::make_shared<std::promise<bus::OperatorReply>>();
+  std::future<bus::OperatorReply> answer = answered->get_future();
+  node_->bus()->Submit(bus::HandOverCommand{id},
+                       [answered](bus::OperatorReply reply) { answered->set_value(std::move(reply)); });
+  const std::string& address = replicas_.at(id).address;
+  if (answer.wait_for(kBusReplyLimit) != std::future_status::ready) {
+    LOG(WARNING) << "cannot fail over to " << address << ": the cluster bus does not answer";
+    return false;
+  }
+  if (const bus::OperatorReply reply = answer.get(); reply.kind == bus::OperatorReply::Kind::kError) {
+    LOG(INFO) << "cannot fail over to " << address << ": " << reply.text;
+    return false;
+  }
+  LOG(INFO) << "handed over to a replica before stopping: " << address;
+  return true;
+}
+
+void ReplicaDrain::RedirectClients() const {
+  const int64_t until = ReadMonoMs() + kRedirectMs;
+  while ((node_->connected_clients() > requests_->clients() || SuccessorNeedsVote(*node_->topology())) &&
+         ReadMonoMs() < until) {
+    std::this_thread::sleep_for(kDrainPoll);
+  }
+}
+
+void ReplicaDrain::Report() const {
+  for (const auto& [id, replica] : replicas_) {
+    LOG_IF(WARNING, replica.lags()) << "shutting down although replica " << replica.address << " has not acknowledged "
+                                    << replica.missing_bytes << " bytes"
+                                    << (replica.online ? "" : " and is still synchronizing")
+                                    << (failed_over_ && !replica.redis ? "; the new primary has them" : "");
+  }
+  const bus::TopologyPtr cluster = node_->topology();
+  if (cluster == nullptr || failed_over_) return;
+  for (const bus::TopologyNode& node : cluster->nodes) {
+    LOG_IF(WARNING, IsOwnReplica(node) && !replicas_.contains(node.id()))
+        << "shutting down although replica " << node.id() << " is not connected and may lack writes";
+  }
+}
+
+}  // namespace skein::node

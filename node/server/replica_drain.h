@@ -1,0 +1,65 @@
+// The first step of a shutdown: waits for lagging replicas and, in a cluster, fails over to one that responds.
+// Runs on the thread that stops the node.
+#ifndef SKEIN_NODE_SERVER_REPLICA_DRAIN_H_
+#define SKEIN_NODE_SERVER_REPLICA_DRAIN_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "node/replication/host.h"
+#include "node/server/shutdown_requests.h"
+#include "node/server/write_pause.h"
+
+namespace skein::node {
+
+class ReplicaDrain {
+ public:
+  ReplicaDrain(ReplicationHost* node, const ShutdownRequests* requests, WritePause* pause)
+      : node_(node), requests_(requests), pause_(pause) {}
+
+  // False if the shutdown is aborted. Writes may still be paused afterwards.
+  bool Run();
+
+ private:
+  struct Replica {
+    std::string address;
+    bool redis = false;  // follows through PSYNC
+    bool connected = false;
+    bool online = false;     // is past any full synchronization
+    bool responded = false;  // since the shutdown began
+    uint64_t missing_bytes = 0;
+    uint64_t redis_goal = 0;  // an offset in its own stream
+    // A failover to it is repeated only when fewer replicas lag, because write-commit quorum needs them all.
+    size_t lagging_when_tried = SIZE_MAX;
+
+    bool lags() const { return !online || missing_bytes != 0; }
+  };
+
+  // Updates replicas_, and asks them to acknowledge.
+  void Survey();
+  void SurveyRedisReplicas(bool fixed_goal);
+  // The connected replicas that only this node can bring up to date.
+  size_t CountLagging() const;
+  // Whether a replica that has not been tried could still take over.
+  bool ExpectsSuccessor() const;
+  void TryFailover();
+  bool FailOverTo(const std::string& id);
+  // Stays until the clients have left and the successor needs no vote from this node, within a limit.
+  void RedirectClients() const;
+  void Report() const;
+
+  ReplicationHost* const node_;
+  const ShutdownRequests* const requests_;
+  WritePause* const pause_;
+  int64_t began_ms_ = 0;
+  std::vector<storage::Lsn> goal_;           // by storage shard
+  std::map<std::string, Replica> replicas_;  // by ID, or by address for Redis
+  bool failed_over_ = false;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_SERVER_REPLICA_DRAIN_H_
