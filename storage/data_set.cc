@@ -95,12 +95,16 @@ class DataSetImpl : public DataSet {
   // With appendonly no: what the logs held is the data, which goes on without them.
   absl::Status EndLogs() { return switch_.EndBeforeServing(AllShards()); }
 
-  // Without logs: what the RDB file holds, if there is one.
-  absl::Status LoadRdb(const DataSetOptions& options) {
+  // Without logs: what the RDB file holds, if there is one. Replication continues from `positions`, if there are any.
+  absl::Status LoadRdb(const DataSetOptions& options, const std::vector<SavedPosition>& positions) {
     const std::string path = JoinPath(options.dir, options.save.rdb_name);
     const auto started = std::chrono::steady_clock::now();
-    const absl::StatusOr<ImportReport> report = ReadRdbIfThere(options, path, shards_);
+    report_.restored = !positions.empty();
+    // A position stands for the whole file. Expired keys stay until the primary logs their deletion.
+    const absl::StatusOr<ImportReport> report =
+        report_.restored ? ReadRdbFile(options, path, /*now=*/0, shards_) : ReadRdbIfThere(options, path, shards_);
     if (!report.ok()) return report.status();
+    for (size_t i = 0; i < positions.size(); ++i) switch_.Resume(shards_[i].get(), positions[i].position);
     for (const std::unique_ptr<Shard>& shard : shards_) shard->set_decides_expiry(!options_.follow);
     report_.seconds = std::chrono::duration<double>(std::chrono::steady_clock::now() - started).count();
     report_.rdb_keys = report->keys;
@@ -281,10 +285,22 @@ absl::Status CheckFolder(const DataSetOptions& configured, const std::string& di
   return CheckWithoutLogs(options);
 }
 
-absl::StatusOr<std::unique_ptr<DataSet>> OpenWithoutLogs(const DataSetOptions& options,
+// The positions in the RDB file, if this node can continue from them. Loading the file reports any error.
+std::vector<SavedPosition> UsablePositions(const DataSetOptions& options) {
+  std::vector<SavedPosition> saved = FindDump(options).value_or(std::nullopt).value_or(DumpHead()).positions;
+  const bool adopts_count = options.follow && !options.shards_configured && !options.shards_fixed;
+  if (saved.size() != options.shards && (!adopts_count || saved.size() > kMaxShards)) return {};
+  // A primary that no longer has replicas is spared the cost of a log.
+  if (!options.follow && std::ranges::none_of(saved, &SavedPosition::backlog)) return {};
+  return saved;
+}
+
+absl::StatusOr<std::unique_ptr<DataSet>> OpenWithoutLogs(DataSetOptions options,
                                                          const std::vector<std::string>& older) {
+  const std::vector<SavedPosition> positions = UsablePositions(options);
+  if (!positions.empty()) options.shards = static_cast<uint32_t>(positions.size());
   auto set = std::make_unique<DataSetImpl>(options, nullptr);
-  if (absl::Status status = set->LoadRdb(options); !status.ok()) return status;
+  if (absl::Status status = set->LoadRdb(options, positions); !status.ok()) return status;
   if (older.empty()) return set;
   const absl::StatusOr<std::unique_ptr<FileLock>> lock = LockFolder(options);
   if (!lock.ok()) return lock.status();

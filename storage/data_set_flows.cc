@@ -11,9 +11,6 @@
 namespace skein::storage {
 namespace {
 
-// A log with files takes the place of one in memory: made while that one goes on, it starts so far beyond it.
-constexpr Lsn kHeadStart = Lsn{1} << 30;
-
 absl::Status BeingSwitched() { return absl::UnavailableError("the log is being switched on or off"); }
 
 }  // namespace
@@ -27,12 +24,7 @@ void DataSetFlows::Begin(SaverImpl* saver, uint32_t shards, DataSet::RunOnShard 
   feeders_.resize(shards);
   // An inherited data set is opened by a running node, for the snapshots that it has staged.
   if (!options_.shards_inherited) RemoveStagedFiles(options_);
-  for (uint32_t i = 0; i < shards; ++i) memory_.push_back(std::make_unique<MemoryLog>());
   if (switch_->logs() != nullptr) RemoveHalfLostRecords(FileSystemOf(options_), options_.dir);
-  switch_->set_floor([this](uint32_t shard) {
-    const Lsn end = memory_[shard]->end();
-    return end == 0 ? 0 : end + kHeadStart;
-  });
 }
 
 void DataSetFlows::End() {
@@ -76,7 +68,7 @@ void DataSetFlows::StartMemoryLogs(bool follow, Done done) {
 
 void DataSetFlows::ListReigns(std::vector<Lsn> ends, Done done) {
   const std::shared_ptr<LogSet> logs = switch_->logs();
-  if (logs == nullptr) return done(absl::OkStatus());
+  if (logs == nullptr || (switching() && logs->aside())) return done(absl::OkStatus());
   const auto shared = std::make_shared<Done>(std::move(done));
   const absl::Status begun = Run([logs, ends = std::move(ends), shared] { (*shared)(logs->ListReigns(ends)); });
   if (!begun.ok()) (*shared)(begun);
@@ -85,6 +77,7 @@ void DataSetFlows::ListReigns(std::vector<Lsn> ends, Done done) {
 absl::StatusOr<std::unique_ptr<LogFeed>> DataSetFlows::OpenFeed(uint32_t shard, Lsn from) {
   const std::shared_ptr<LogSet> logs = switch_->logs();
   if (logs == nullptr) return absl::NotFoundError("there are no files: appendonly is no");
+  if (switching() && logs->aside()) return absl::NotFoundError("the AOF is still being created");
   return LogFeed::Open(logs, shard, from);
 }
 

@@ -21,7 +21,8 @@ namespace skein::storage {
 class DataSetFlows final : public Flows {
  public:
   // `logs` outlives this.
-  DataSetFlows(const DataSetOptions& options, LogSwitch* logs) : options_(options), switch_(logs) {}
+  DataSetFlows(const DataSetOptions& options, LogSwitch* logs)
+      : options_(options), switch_(logs), memory_(logs->memory_logs()) {}
   ~DataSetFlows() override;  // End
 
   // `saver` outlives End.
@@ -52,7 +53,7 @@ class DataSetFlows final : public Flows {
   SaverImpl* saver_ = nullptr;
   uint32_t shards_ = 0;
   DataSet::RunOnShard run_on_shard_;
-  std::vector<std::unique_ptr<MemoryLog>> memory_;  // by shard
+  const std::vector<std::unique_ptr<MemoryLog>>& memory_;  // by shard
   WorkerThreads workers_;
 
   std::mutex mutex_;

@@ -2,6 +2,7 @@
 #ifndef SKEIN_STORAGE_DATA_SET_SAVER_H_
 #define SKEIN_STORAGE_DATA_SET_SAVER_H_
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -16,7 +17,9 @@ namespace skein::storage {
 // LogSet as the saver sees it.
 class LogSetForSaver final : public SaverLogs {
  public:
-  explicit LogSetForSaver(LogSet* logs) : logs_(logs) {}
+  using OnShard = std::function<void(Shard*)>;
+  LogSetForSaver(LogSet* logs, OnShard attach, OnShard detach)
+      : logs_(logs), attach_(std::move(attach)), detach_(std::move(detach)) {}
   absl::StatusOr<Lsn> Rotate(uint32_t shard) override { return logs_->Rotate(shard); }
   absl::Status WaitDurable(uint32_t shard, Lsn lsn, uint64_t life) override {
     return logs_->WaitDurable(shard, lsn, life);
@@ -38,18 +41,20 @@ class LogSetForSaver final : public SaverLogs {
   std::vector<Reign> HistoryUpTo(uint32_t shard, Lsn lsn) const override { return logs_->HistoryUpTo(shard, lsn); }
   bool Poisoned(uint32_t shard) const override { return logs_->NeedsRevival(shard); }
   DataSet::Stats stats() const override { return logs_->stats(); }
-  Log* LogOf(uint32_t shard) override { return &logs_->log(shard); }
-  Lsn FirstIncr(uint32_t shard) override { return logs_->FirstIncr(shard); }
+  void Attach(Shard* shard) override { attach_(shard); }
+  void Detach(Shard* shard) override { detach_(shard); }
+  absl::StatusOr<Lsn> ListStart(uint32_t shard) override { return logs_->ListStart(shard); }
   absl::Status TakePlace() override { return logs_->TakePlace(); }
 
  private:
   LogSet* const logs_;
+  const OnShard attach_, detach_;
 };
 
 // The saver of a data set, from BeginServing to the set's end.
 class DataSetSaver {
  public:
-  using PlaceOf = std::function<std::optional<LogPlace>(const Shard&)>;
+  using PlaceOf = std::function<ShardPlace(const Shard&)>;
   DataSetSaver(const DataSetOptions& options, PlaceOf place_of) : options_(options), place_of_(std::move(place_of)) {}
   // Looks at the shards, which nobody else does yet. `logs` may be null.
   void Begin(const std::vector<Shard*>& shards, DataSet::RunOnShard run_on_shard, SaverLogs* logs);

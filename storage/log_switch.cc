@@ -9,6 +9,7 @@
 
 #include "glog/logging.h"
 #include "storage/base/kill_point.h"
+#include "storage/base/wall_clock.h"
 #include "storage/shard/shard.h"
 
 namespace skein::storage {
@@ -17,6 +18,8 @@ namespace {
 constexpr size_t kMaxTasks = 1000;
 // Logs that were in use last: a thread may be about to ask them something.
 constexpr size_t kRetired = 2;
+// Until the node applies repl-backlog-size.
+constexpr uint64_t kInitialBacklogBytes = 1 << 20;
 
 }  // namespace
 
@@ -25,6 +28,7 @@ LogSwitch::LogSwitch(const DataSetOptions& options, std::unique_ptr<LogSet> logs
       shards_(logs != nullptr ? logs->shard_count() : options.shards),
       ended_(shards_),
       starts_(shards_) {
+  for (uint32_t i = 0; i < shards_; ++i) memory_.push_back(std::make_unique<MemoryLog>());
   if (logs == nullptr) return;
   Adopt(std::move(logs));
   logged_ = true;
@@ -61,13 +65,17 @@ Lsn LogSwitch::EndOfLast(uint32_t shard) const {
 void LogSwitch::Adopt(std::unique_ptr<LogSet> logs) {
   const std::lock_guard lock(mutex_);
   logs_ = std::move(logs);
-  for_saver_ = std::make_unique<LogSetForSaver>(logs_.get());
+  for_saver_ = std::make_unique<LogSetForSaver>(
+      logs_.get(), [this](Shard* shard) { Attach(shard); }, [this](Shard* shard) { Detach(shard); });
 }
 
 void LogSwitch::Retire() {
   decltype(retired_) dropped;
   const std::lock_guard lock(mutex_);
-  for (uint32_t i = 0; i < shards_; ++i) starts_[i] = logs_->Retire(i);
+  for (uint32_t i = 0; i < shards_; ++i) {
+    const LogStart next = logs_->Retire(i);
+    starts_[i] = {std::max(starts_[i].lsn, next.lsn), next.sequence};
+  }
   retired_.emplace_back(std::move(for_saver_), std::move(logs_));
   while (retired_.size() > kRetired) {
     dropped.push_back(std::move(retired_.front()));
@@ -174,9 +182,9 @@ void LogSwitch::RunOn(const Task& task) {
   options.shards = shards_;
   options.fsync = *task.on;
   options.on_progress = [this](uint32_t shard) { OnProgress(shard); };
-  std::vector<LogStart> starts = starts_;
-  for (uint32_t i = 0; i < shards_ && floor_; ++i) starts[i].lsn = std::max(starts[i].lsn, floor_(i));
-  absl::StatusOr<std::unique_ptr<LogSet>> made = LogSet::OpenAside(options, starts);
+  std::vector<uint64_t> sequences(shards_);
+  for (uint32_t i = 0; i < shards_; ++i) sequences[i] = starts_[i].sequence;
+  absl::StatusOr<std::unique_ptr<LogSet>> made = LogSet::OpenAside(options, sequences);
   if (!made.ok()) return fail(made.status());
   Adopt(*std::move(made));
   absl::Status status = WriteBases(callbacks, &told);
@@ -192,6 +200,20 @@ void LogSwitch::RunOn(const Task& task) {
   failed->Close().IgnoreError();  // it is removed
   Retire();
   fail(status);
+}
+
+void LogSwitch::Attach(Shard* shard) {
+  const uint32_t index = shard->index();
+  const std::shared_ptr<LogSet> logs = this->logs();
+  AofLog& aof = logs->log(index);
+  if (shard->log() != nullptr) {
+    logs->Continue(index, memory_[index]->Release());
+  } else {
+    logs->Continue(index, {.position = {.end = EndOfLast(index)}});
+    aof.BeginReign(0, WallClock());
+    aof.Kick();
+  }
+  shard->SetLog(&aof);
 }
 
 absl::Status LogSwitch::WriteBases(const DataSet::SwitchCallbacks& callbacks, bool* told) {
@@ -247,7 +269,7 @@ void LogSwitch::DetachShards() {
   const auto detached = std::make_shared<std::latch>(static_cast<ptrdiff_t>(shards_));
   for (uint32_t i = 0; i < shards_; ++i) {
     run_on_shard_(i, [this, detached](Shard& shard) {
-      Detach(&shard);
+      EndAof(&shard);
       detached->count_down();
     });
   }
@@ -255,9 +277,17 @@ void LogSwitch::DetachShards() {
 }
 
 void LogSwitch::Detach(Shard* shard) {
-  const std::optional<LogPlace> place = PlaceOf(*shard);
-  if (shard->log() != nullptr) shard->log()->Kick();
-  shard->SetLog(nullptr);
+  AofLog& aof = logs()->log(shard->index());
+  if (shard->log() != &aof) return;
+  MemoryLog* const next = aof.replicated() || options_.follow ? memory_[shard->index()].get() : nullptr;
+  LogContinuation rest = aof.Release();
+  if (next != nullptr) next->Continue(std::move(rest));
+  shard->SetLog(next);
+}
+
+void LogSwitch::EndAof(Shard* shard) {
+  const std::optional<LogPlace> place = PlaceOf(*shard).aof;
+  Detach(shard);
   const std::lock_guard lock(mutex_);
   ended_[shard->index()] = place;
   if (place.has_value()) ended_[shard->index()]->ended = true;
@@ -266,7 +296,13 @@ void LogSwitch::Detach(Shard* shard) {
 absl::Status LogSwitch::EndBeforeServing(const std::vector<Shard*>& shards) {
   const std::shared_ptr<LogSet> logs = this->logs();
   if (absl::Status status = logs->MarkOff(); !status.ok()) return status;
-  for (Shard* const shard : shards) Detach(shard);
+  for (Shard* const shard : shards) {
+    if (options_.follow) {
+      shard->log()->set_follows(true);
+      shard->log()->KeepBacklog(kInitialBacklogBytes);
+    }
+    EndAof(shard);
+  }
   KillPoint("switch.detached");
   logged_.store(false, std::memory_order_release);
   const absl::Status closed = logs->Close();
@@ -274,12 +310,27 @@ absl::Status LogSwitch::EndBeforeServing(const std::vector<Shard*>& shards) {
   return closed;
 }
 
-std::optional<LogPlace> LogSwitch::PlaceOf(const Shard& shard) const {
+void LogSwitch::Resume(Shard* shard, LogPosition position) {
+  MemoryLog* const log = memory_[shard->index()].get();
+  log->Continue({.position = std::move(position), .follows = options_.follow});
+  log->KeepBacklog(kInitialBacklogBytes);
+  if (!options_.follow) BeginRestoredReign(log, log->history().back().epoch + 1, WallClock());
+  shard->SetLog(log);
+}
+
+ShardPlace LogSwitch::PlaceOf(const Shard& shard) const {
   const std::lock_guard lock(mutex_);
-  const Log* const log = shard.log();
-  if (logs_ == nullptr || log != &logs_->log(shard.index())) return ended_[shard.index()];
-  if (log->history().empty()) return std::nullopt;
-  return LogPlace{.reign = log->history().back().id, .lsn = log->end()};
+  Log* const log = shard.log();
+  const bool has_aof = logs_ != nullptr && log == &logs_->log(shard.index());
+  ShardPlace place;
+  if (!has_aof) place.aof = ended_[shard.index()];
+  if (log == nullptr || log->history().empty()) return place;
+  if (has_aof) {
+    place.aof = LogPlace{.reign = log->history().back().id, .lsn = log->end()};
+  } else {
+    place.replication = SavedPosition{{log->end(), log->history()}, log->backlog() != nullptr};
+  }
+  return place;
 }
 
 }  // namespace skein::storage

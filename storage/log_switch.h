@@ -4,6 +4,8 @@
 // base is durable the new folder takes its place. Until then nothing on disk that a start reads has changed, and nobody
 // relies on the logs. Off: the manifest says so, the shards let go of their logs, what they have appended is written
 // and synced, the logs end. One at a time, on a thread of its own.
+//
+// A replicated shard has a log in memory while it has no AOF. Each continues the other, so flows are not interrupted.
 #ifndef SKEIN_STORAGE_LOG_SWITCH_H_
 #define SKEIN_STORAGE_LOG_SWITCH_H_
 
@@ -22,6 +24,7 @@
 #include "storage/data_set_saver.h"
 #include "storage/folder/dump_head.h"
 #include "storage/folder/log_set.h"
+#include "storage/log/memory_log.h"
 #include "storage/save/saver_impl.h"
 
 namespace skein::storage {
@@ -36,14 +39,16 @@ class LogSwitch {
   // threads.
   absl::Status EndBeforeServing(const std::vector<Shard*>& shards);
 
-  // Where the shard is in its log, or was when that ended; nothing if there was none, or it is being replaced. The
-  // shard's thread.
-  std::optional<LogPlace> PlaceOf(const Shard& shard) const;
+  // Before the shards have threads: the shard has been loaded from an RDB file with this position.
+  void Resume(Shard* shard, LogPosition position);
+
+  // For the head of an RDB file. The shard's thread.
+  ShardPlace PlaceOf(const Shard& shard) const;
+  // By shard, whether or not they are in use.
+  const std::vector<std::unique_ptr<MemoryLog>>& memory_logs() const { return memory_; }
 
   // `saver` outlives End.
   void Begin(SaverImpl* saver, DataSet::RunOnShard run_on_shard);
-  // Where a shard's next log starts at least. Before Begin.
-  void set_floor(std::function<Lsn(uint32_t shard)> floor) { floor_ = std::move(floor); }
   // Where the last logs have ended that are not in use any more.
   Lsn EndOfLast(uint32_t shard) const;
   // The saver has stopped: what was under way ends. Nothing starts from then on.
@@ -87,8 +92,11 @@ class LogSwitch {
   // Nobody appends to the logs any more; replies may still ask how far they are durable.
   void Retire();
   void DetachShards();
-  // The shard's thread: lets go of the log.
+  // The shard's thread: takes its AOF, or lets go of it.
+  void Attach(Shard* shard);
   void Detach(Shard* shard);
+  // The same, and remembers where the AOF has ended.
+  void EndAof(Shard* shard);
 
   const DataSetOptions options_;
   const uint32_t shards_;
@@ -96,8 +104,8 @@ class LogSwitch {
   DataSet::RunOnShard run_on_shard_;
   std::atomic<bool> logged_{false};
   std::atomic<bool> switching_{false};
-  std::function<Lsn(uint32_t shard)> floor_;
-  std::vector<std::optional<LogPlace>> ended_;  // by shard: where the last log that it had was left
+  std::vector<std::unique_ptr<MemoryLog>> memory_;  // by shard
+  std::vector<std::optional<LogPlace>> ended_;      // by shard: where the last log that it had was left
   std::vector<LogStart> starts_;  // where the next logs go on: in files of other names than any before them had
 
   mutable std::mutex mutex_;

@@ -41,6 +41,7 @@ void CatchUp::OnTopology(const bus::Topology& topology) {
 void CatchUp::Ask(std::vector<Upstream> peers) {
   step_.store(Step::kAsk, std::memory_order_release);
   peers_ = std::move(peers);
+  has_live_source_ = false;
   census_.reset();
   struct Round {
     std::vector<LogKnowledge> mine;
@@ -121,6 +122,7 @@ void CatchUp::Fetch() {
     if (!source) continue;
     from[shard] = peers_[source->peer];
     goals_[shard] = source->end;
+    has_live_source_ |= !source->from_snapshot;
     LOG(WARNING) << "shard " << shard << ": replica " << from[shard]->host << ":" << from[shard]->port
                  << " knows more than this primary, whose log ends at LSN " << node_->ShardEnd(shard)
                  << ": fetching its log up to LSN " << source->end;
@@ -132,6 +134,8 @@ void CatchUp::Fetch() {
   step_.store(Step::kFetch, std::memory_order_release);
   storage::KillPoint("ask.fetching");
 }
+
+bool CatchUp::restored() const { return node_->data().report().restored && !has_live_source_; }
 
 bool CatchUp::Fetched() const {
   for (uint32_t shard = 0; shard < goals_.size(); ++shard) {

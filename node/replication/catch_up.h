@@ -42,6 +42,8 @@ class CatchUp {
   void Begin();
   // They have been; or it is no primary.
   void End();
+  // Whether the data comes from a file that may be outdated, and no running replica has brought it up to date.
+  bool restored() const;
   // When the first inquiry began; CLOCK_MONOTONIC.
   int64_t began_ms() const { return began_ms_; }
 
@@ -71,6 +73,7 @@ class CatchUp {
   std::optional<LogCensus> census_;
   bool has_nothing_ = false;         // no log of this node says anything
   std::vector<storage::Lsn> goals_;  // by shard; 0: nothing is fetched
+  bool has_live_source_ = false;     // some of that is from a replica that has not restarted from an RDB file
   int64_t began_ms_ = 0;
   int64_t deadline_ms_ = 0;  // CLOCK_MONOTONIC; of asking
   int64_t linked_ms_ = 0;    // when all flows were last there

@@ -81,9 +81,11 @@ bool FlowSender::OnFrame(const Frame& frame) {
   // What it claims to have and was never sent does not count.
   const storage::Lsn sent = rerun_ ? rerun_from_ : cursor_ != nullptr ? cursor_->lsn() : 0;
   durable_ = std::max(durable_, std::min(ack.durable, sent));
+  if (ack.durable == 0 && !quorum_.has_value()) durable_ = 0;  // it may have disabled its AOF
+  const bool was_in_step = in_step_;
   const storage::Lsn received = std::min(ack.received, sent);
   seat_.Acknowledge(received, std::min(ack.durable, sent), heard_ms_);
-  if (host_->log() == log_) {
+  if (backlog() == source_) {
     if (quorum_.has_value()) {
       quorum_->OnDurable(durable_);
       quorum_->Watch(host_->end(), heard_ms_);
@@ -92,6 +94,7 @@ bool FlowSender::OnFrame(const Frame& frame) {
     // One that is there but takes nothing, as its disk is full, is not waited for.
     if (in_step_ && (received > received_ || received >= host_->end())) seat_.KeepStep(heard_ms_);
   }
+  if ((received_ == 0 && received != 0) || in_step_ != was_in_step) loop_->node().control().OnFlowChanged();
   received_ = std::max(received_, received);
   loop_->node().OnAcks(loop_->index());
   loop_->node().control().failover().OnAck();
@@ -108,7 +111,7 @@ void FlowSender::Ask(storage::Lsn received, storage::Lsn durable) {
 
 void FlowSender::AskForNew() {
   // A replica that has named a term acknowledges every sync unasked.
-  if (closed_ || quorum_.has_value() || host_->log() != log_ || host_->end() <= asked_.received) return;
+  if (closed_ || quorum_.has_value() || backlog() != source_ || host_->end() <= asked_.received) return;
   asked_.received = host_->end();
   ask_due_ = true;
 }

@@ -60,7 +60,11 @@ void FlowInquiry::OnAnswered(FlowDial::Answered answered) {
   if (a.kind != LogsyncAnswer::Kind::kKnows) return OnFailed("it answers what it was not asked");
   dial_.reset();
   const Done done = std::exchange(done_, nullptr);
-  done({a.end, std::move(a.history)}, std::move(a.follows));
+  // An RDB file without a position can be compared only by its time.
+  const bool older = a.snapshot_ms != 0 && loop_->node().ShardEnd(shard_) == 0 &&
+                     a.snapshot_ms <= loop_->node().control().origins().loaded_snapshot_ms();
+  if (older) return done({}, std::move(a.follows));
+  done({.end = a.end, .history = std::move(a.history), .from_snapshot = a.snapshot_ms != 0}, std::move(a.follows));
 }
 
 void FlowInquiry::Tick() {

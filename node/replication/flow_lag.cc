@@ -26,7 +26,7 @@ bool LagExceedsMaxmemory(const ShardSet& shards, uint64_t maxmemory) {
 }  // namespace
 
 void FlowSender::KeepLimit() {
-  if (cursor_ == nullptr || cursor_->detached() || host_->log() != log_) return;
+  if (cursor_ == nullptr || cursor_->detached() || backlog() != source_) return;
   if (spill_ != nullptr) spill_->Take(cursor_.get());
   const bool has_aof = spill_ == nullptr && loop_->config().appendonly && loop_->node().data().logged();
   const bool over = OverOutputLimit();

@@ -103,18 +103,18 @@ void FlowReceiver::Disconnect() {
   rest_ = std::string();
   rest_needs_ = 0;
   waits_ = false;
-  log_ = nullptr;
+  has_position_ = false;
   acked_ = asked_ = AckPayload();
   probe_ = awaited_ = 0;
   step_ = Step::kPause;
 }
 
 void FlowReceiver::NoteLog() {
-  log_ = host_->log();
-  end_ = log_->end();
+  has_position_ = true;
+  end_ = host_->log()->end();
 }
 
-bool FlowReceiver::Follows() const { return log_ != nullptr && host_->log() == log_ && log_->end() == end_; }
+bool FlowReceiver::Follows() const { return has_position_ && host_->log() != nullptr && host_->log()->end() == end_; }
 
 void FlowReceiver::Fail(std::string_view why, FlowDial::Reason reason) {
   {
@@ -134,7 +134,7 @@ void FlowReceiver::Fail(std::string_view why, FlowDial::Reason reason) {
 }
 
 void FlowReceiver::Dial() {
-  // A full synchronization is next, which does not begin before that has ended. Only a data set on disk has flows.
+  // A full synchronization could not begin while the AOF is being switched. Only a data set on disk has flows.
   const storage::Flows* const flows = loop_->node().data().flows();
   if (flows != nullptr && flows->switching()) {
     step_ = Step::kPause;
@@ -194,6 +194,10 @@ LogsyncRequest FlowReceiver::Request() {
     r.kind = LogsyncRequest::Kind::kAsk;
     r.shards = inquiry_shards_;
     r.shard %= inquiry_shards_;
+    if (log != nullptr) {
+      r.end = log->end();
+      r.history = log->history();
+    }
   } else if (log == nullptr || host_->loading() || anew_) {
     r.kind = LogsyncRequest::Kind::kPart;
   } else {
@@ -322,7 +326,7 @@ void FlowReceiver::OnDurable() {
 
 AckPayload FlowReceiver::Position() const {
   if (!Follows()) return {};
-  return {end_, loop_->config().appendonly && !loop_->commits().logged() ? 0 : log_->durable()};
+  return {end_, loop_->config().appendonly && !loop_->commits().logged() ? 0 : host_->log()->durable()};
 }
 
 void FlowReceiver::Acknowledge(bool now) {
@@ -342,7 +346,8 @@ void FlowReceiver::Acknowledge(bool now) {
 }
 
 void FlowReceiver::AwaitDurable() {
-  if (upstream_.term == 0 || !Follows() || log_->durable() >= end_ || std::exchange(awaited_, end_) == end_) return;
+  if (upstream_.term == 0 || !Follows() || host_->log()->durable() >= end_ || std::exchange(awaited_, end_) == end_)
+    return;
   loop_->commits().waits().AddDisk(host_->index, end_, /*session_id=*/0, /*wait=*/false);
 }
 

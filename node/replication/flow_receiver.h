@@ -87,8 +87,7 @@ class FlowReceiver {
 
  private:
   enum class Step : uint8_t { kPause, kDial, kStream, kCut, kOtherShape, kRedis, kStopped };
-  static constexpr std::string_view kOwnLogSwitched =
-      "the log has been switched on or off; a full synchronization is next";
+  static constexpr std::string_view kOwnLogSwitched = "the local log has changed; reconnecting";
 
   void Dial();
   LogsyncRequest Request();
@@ -181,7 +180,7 @@ class FlowReceiver {
   std::unique_ptr<FullSync::Transfer> transfer_;
   std::unique_ptr<FlowSpool> spool_;  // from the end of the snapshot until what followed it has been applied
   std::vector<std::unique_ptr<SnapshotFetch>> other_shape_;
-  const storage::Log* log_ = nullptr;  // what records are appended to, and how far they have been
+  bool has_position_ = false;  // end_ is valid
   storage::Lsn end_ = 0;
   bool anew_ = false;       // only a full synchronization helps
   uint64_t client_id_ = 0;  // of the connection

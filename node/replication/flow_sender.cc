@@ -15,6 +15,7 @@
 #include "node/replication/replica_control.h"
 #include "storage/base/kill_point.h"
 #include "storage/log/history.h"
+#include "storage/log/position.h"
 
 namespace skein::node {
 namespace {
@@ -22,7 +23,7 @@ namespace {
 // One frame of records, and what one call sends before others have their turn.
 constexpr uint64_t kFrameBytes = 256u << 10, kSendBytes = 1u << 20;
 constexpr size_t kPieces = 8;
-constexpr std::string_view kSwitched = "the log has been switched on or off";
+constexpr std::string_view kLogReplaced = "the log has been replaced";
 
 }  // namespace
 
@@ -78,6 +79,13 @@ void FlowSender::Refuse(std::string_view error) {
   Close({});
 }
 
+std::vector<storage::Reign> FlowSender::ClaimedHistory() const {
+  const storage::Log& log = *host_->log();
+  // Under write-commit quorum, the election proves that this node has every acknowledged write.
+  if (loop_->home().routing().governed()) return log.history();
+  return storage::ClaimableHistory({log.end(), log.history()}, {flow_.request.end, flow_.request.history});
+}
+
 void FlowSender::Start() {
   storage::KillPoint("flow.asked");
   storage::Log* const log = host_->log();
@@ -87,13 +95,17 @@ void FlowSender::Start() {
   if (asks_only && !host_->loading() && follows) {
     LogsyncAnswer answer;
     answer.kind = LogsyncAnswer::Kind::kKnows;
+    ReplicaControl& control = loop_->node().control();
+    if (!control.was_linked()) answer.snapshot_ms = control.origins().loaded_snapshot_ms();
+    // An older primary would fetch this replica's RDB file even if its own is newer.
+    const bool incomparable =
+        control.following() && answer.snapshot_ms != 0 && flow_.request.version < kSavedPositionFlowVersion;
     // A replica that was just moved here still has another shard's data, which its primary must not fetch.
-    if (log != nullptr && !loop_->node().control().origins().foreign(host_->index)) {
+    if (log != nullptr && !incomparable && !control.origins().foreign(host_->index)) {
       answer.end = log->end();
-      answer.history = log->history();
+      answer.history = control.following() ? log->history() : ClaimedHistory();
     }
     answer.follows = *follows;
-    answer.snapshot_ms = loop_->node().control().origins().loaded_snapshot_ms();
     answer.primary_id = loop_->node().replication_id();
     Answer(answer);
     storage::KillPoint("flow.told");
@@ -112,19 +124,22 @@ void FlowSender::Start() {
     quorum_.emplace(shards.copies().Find(flow_.request.term, flow_.request.copy, shards.count(), replica()),
                     host_->index);
   }
-  log_ = log;
   const Config& config = loop_->config();
   log->KeepBacklog(BacklogOfShard(config));
+  source_ = log->backlog();
   // What has been appended is in the backlog from here on.
   log->Kick();
   const LogsyncRequest& r = flow_.request;
   if (r.history.empty()) seat_.LeaveStep();  // it has no data to be elected with
   constexpr storage::Lsn kNowhere = ~storage::Lsn{0};
   const storage::Lsn common =
-      whole ? storage::CommonPoint(log->history(), log->end(), r.history, r.end).value_or(kNowhere) : kNowhere;
+      whole ? storage::CommonPoint(ClaimedHistory(), log->end(), r.history, r.end).value_or(kNowhere) : kNowhere;
   // What stands in the log behind its end may be of a level that it does not know: then it gets the state instead.
   const bool readable = r.end == log->end() || host_->shard()->highest_level() <= LevelOf(r.version);
   if (common == r.end && readable) return Continue(r.end);
+  if (common == log->end() && loop_->node().control().following()) {
+    return Refuse("LOADING this node is behind its own replica until it has caught up with its primary; try again");
+  }
   if (whole && r.end != 0) counts_->partial_refused.fetch_add(1, std::memory_order_relaxed);
   if (common == kNowhere || !readable) return FullSync();
   LOG(INFO) << Name() << ": its log parts from this one at LSN " << common << "; it comes back without the "
@@ -224,7 +239,7 @@ std::string FlowSender::Name() const { return "replica " + flow_.addr + ", shard
 void FlowSender::OnSnapshotBegun(storage::Lsn lsn) {
   if (closed_) return;
   // While the snapshot waited for another one.
-  if (host_->log() != log_) return Close(kSwitched);
+  if (backlog() != source_) return Close(kLogReplaced);
   storage::KillPoint("flow.base-begun");
   seat_.SetStage(AckBoard::Stage::kSending);
   host_->log()->Kick();
@@ -245,7 +260,7 @@ void FlowSender::OnFed(absl::StatusOr<storage::Lsn> reached) {
     return FullSync();
   }
   if (!reached.ok()) return Close(TextOf(reached.status()));
-  if (host_->log() != log_) return Close(kSwitched);
+  if (backlog() != source_) return Close(kLogReplaced);
   if (from_ != 0 && !rerun_) {
     LOG(INFO) << Name() << ": partial resynchronization from LSN " << from_ << ", out of the files up to " << *reached;
   }
@@ -277,6 +292,8 @@ void FlowSender::GoOnline() {
   over_soft_since_ = 0;
   heard_ms_ = loop_->now_mono_ms();
   seat_.SetStage(AckBoard::Stage::kOnline);
+  // It counts from its first acknowledgement.
+  if (loop_->config().min_replicas_to_write != 0) asked_.received = std::max(asked_.received, cursor_->lsn());
   ask_due_ = asked_ != AckPayload{};
   if (quorum_.has_value()) quorum_->SetConnected(true);
   Probe(loop_->node().shards().copies().last_probe());
@@ -296,7 +313,7 @@ bool FlowSender::drained() const {
 void FlowSender::Send() {
   if (lent_) return KeepLimit();
   if (!online_ || closed_) return;
-  if (host_->log() != log_) return Close(kSwitched);
+  if (backlog() != source_) return Close(kLogReplaced);
   if (cursor_->detached()) return Close("the log keeps no backlog any more");
   KeepLimit();
   if (blocked_ || closed_) return;
@@ -380,7 +397,7 @@ void FlowSender::Tick() {
   if (const absl::Status fits = CheckReplicaDatabases(loop_->home().topology(), flow_.request); !fits.ok())
     return Close(TextOf(fits));
   if (lent_) return KeepLimit();
-  if (host_->log() != log_ || cursor_->detached()) return Close("the shard is being replaced, or its log switched");
+  if (backlog() != source_ || cursor_->detached()) return Close(kLogReplaced);
   int64_t period = int64_t{config.repl_ping_replica_period} * 1000;
   if (config.cluster_enabled) period = std::clamp<int64_t>(config.cluster_node_timeout / 4, 50, period);
   if (now - sent_ms_ >= period && later_.empty()) {

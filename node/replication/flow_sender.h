@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -104,6 +105,8 @@ class FlowSender {
 
  private:
   void Refuse(std::string_view error);
+  // See storage::ClaimableHistory.
+  std::vector<storage::Reign> ClaimedHistory() const;
   void Answer(const LogsyncAnswer& answer);
   // The line before the frames.
   std::string Line(const LogsyncAnswer& answer) const;
@@ -150,7 +153,7 @@ class FlowSender {
   bool rerun_ = false;
   storage::Lsn rerun_from_ = 0;
 
-  const storage::Log* log_ = nullptr;  // whose records it sends
+  const storage::Backlog* source_ = nullptr;  // stays the same when the AOF is enabled or disabled
   std::unique_ptr<storage::Backlog::Cursor> cursor_;
   std::string pending_;  // goes out before the open frame's bytes
   size_t pending_sent_ = 0;

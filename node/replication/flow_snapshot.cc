@@ -28,7 +28,7 @@ FullSync::Offer FlowReceiver::Offer() const {
 
 void FlowReceiver::BeginSnapshot() {
   LOG(INFO) << "shard " << host_->index << ": full synchronization with " << upstream_.host << ":" << upstream_.port;
-  log_ = nullptr;  // the old log's position must not be acknowledged
+  has_position_ = false;  // the old log's position must not be acknowledged
   absl::StatusOr<std::unique_ptr<FullSync::Transfer>> begun = full_sync().Begin(*loop_, Offer());
   if (!begun.ok()) return Fail(TextOf(begun.status()), FlowDial::Reason::kNotReady);
   transfer_ = *std::move(begun);

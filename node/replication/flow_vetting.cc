@@ -14,7 +14,7 @@ void FlowReceiver::NoteOrigin() {
   if (fetches_ || shown_ != FlowState::kConnected || !Follows()) return;
   OriginBoard& origins = loop_->node().control().origins();
   origins.Set(host_->index,
-              {upstream_.shard_id, upstream_.id, primary_run_id_, log_->history(), heard_ms_, changed_ms_});
+              {upstream_.shard_id, upstream_.id, primary_run_id_, host_->log()->history(), heard_ms_, changed_ms_});
 }
 
 DataOrigin FlowReceiver::Origin() const {

@@ -34,7 +34,8 @@ void LogCensus::Hear(size_t peer, uint32_t shard, LogKnowledge theirs) {
       parted_ = true;
       break;
     case Knows::kMore:
-      if (!sources_[shard] || sources_[shard]->end < theirs.end) sources_[shard] = Source{peer, theirs.end};
+      if (!sources_[shard] || sources_[shard]->end < theirs.end)
+        sources_[shard] = Source{peer, theirs.end, theirs.from_snapshot};
   }
 }
 

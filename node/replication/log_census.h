@@ -15,7 +15,8 @@ namespace skein::node {
 struct LogKnowledge {
   storage::Lsn end = 0;
   std::vector<storage::Reign> history;
-  bool elsewhere = false;  // whoever has it follows another primary now, or none
+  bool elsewhere = false;      // whoever has it follows another primary now, or none
+  bool from_snapshot = false;  // it has not reached a primary since it loaded an RDB file
 };
 
 enum class Knows : uint8_t {
@@ -39,6 +40,7 @@ class LogCensus {
   struct Source {
     size_t peer;
     storage::Lsn end;
+    bool from_snapshot = false;
   };
   // By shard, who knows most of those that know more; nullopt: nobody does.
   const std::vector<std::optional<Source>>& sources() const { return sources_; }

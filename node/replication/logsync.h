@@ -18,10 +18,12 @@
 
 namespace skein::node {
 
-inline constexpr uint32_t kFlowVersion = 5;
+inline constexpr uint32_t kFlowVersion = 6;
 inline constexpr uint32_t kOldestFlowVersion = 1;
 // From this version on, a member of a cluster identifies itself by its node ID.
 inline constexpr uint32_t kNodeIdFlowVersion = 4;
+// From this version on, a restarted primary can compare its RDB file with that of a replica.
+inline constexpr uint32_t kSavedPositionFlowVersion = 6;
 // The highest record level (storage/log/effect.h) that a replica of this version can read.
 inline uint8_t LevelOf(uint32_t flow_version) {
   static_assert(storage::kEffectLevel == 3, "a new level needs a new flow version; versions 3 and 4 read level 2");

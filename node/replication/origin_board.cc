@@ -122,7 +122,7 @@ bool OriginBoard::refusing() const {
 bool OriginBoard::foreign(uint32_t shard) const {
   const std::lock_guard lock(mutex_);
   const DataOrigin& origin = entries_[shard].origin;
-  return origin.known() && origin.shard_id != shard_id_;
+  return origin.known() ? origin.shard_id != shard_id_ : loaded_snapshot_ms_ != 0;
 }
 
 std::optional<int64_t> OriginBoard::ElectableAsOf(uint32_t shard) const {

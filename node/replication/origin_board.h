@@ -26,7 +26,7 @@ class OriginBoard {
   // The primary has answered, and cannot continue this log. At most its first `shared` bytes are also the primary's.
   // This holds until the next Set.
   void SetOutdated(uint32_t shard, storage::Lsn shared);
-  // This node has started without a history, from an RDB file saved at that time.
+  // This node has started from an RDB file saved at that time.
   void SetLoadedSnapshot(storage::UnixMillis saved_ms);
   void OnTopology(const bus::Topology& topology);
   // The operator gives the data up, so its origin no longer protects it.
@@ -41,7 +41,7 @@ class OriginBoard {
   // Whether the refused primary's RDB file may contain every write that this node has received, and later ones.
   bool PrimaryMayBeNewer() const;
   storage::UnixMillis loaded_snapshot_ms() const;
-  // Whether the data is known to belong to a shard other than this node's.
+  // Whether the data belongs to a shard other than this node's, or comes from an RDB file of unknown origin.
   bool foreign(uint32_t shard) const;
   // For a replica that has not synchronized with its primary since it started or began to follow it: when the data was
   // last current. Nothing unless the replica may replace the primary with that data.

@@ -220,7 +220,7 @@ void ReplicaControl::DoPromote(uint64_t epoch, Done done) {
   auto ends = std::make_shared<Ends>();
   ends->lsns.resize(node_->shard_count());
   OnLoops(
-      [ends, epoch](LoopReplication& loop) {
+      [ends, epoch, restored = catching_up() && catch_up_->restored()](LoopReplication& loop) {
         loop.TakeRest();
         loop.Follow(std::nullopt);
         std::string error;
@@ -228,7 +228,8 @@ void ReplicaControl::DoPromote(uint64_t epoch, Done done) {
         const bus::Topology* const topology = loop.home().topology();
         const uint64_t first =
             loop.home().gate().guard.catching_up && topology != nullptr ? topology->current_epoch + 1 : 0;
-        const std::vector<std::pair<uint32_t, storage::Lsn>> begun = loop.home().BeginReigns(epoch, first, &error);
+        const std::vector<std::pair<uint32_t, storage::Lsn>> begun =
+            loop.home().BeginReigns(epoch, first, restored, &error);
         const std::lock_guard lock(ends->mutex);
         for (const auto& [shard, lsn] : begun) ends->lsns[shard] = lsn;
         if (!error.empty()) ends->error = error;
@@ -323,7 +324,9 @@ void ReplicaControl::UpdateGuard() {
   guard_ = guard;
   // What a client of this loop asks next is judged by it already.
   if (const EventLoop* const here = EventLoop::Current()) node_->flows_of(here->index()).home().ApplyPolicy(guard);
-  OnLoops([guard](LoopReplication& loop) { loop.home().ApplyGuard(guard); }, nullptr);
+  if (guard.few_replicas) lacks_replicas_.store(true);
+  OnLoops([guard](LoopReplication& loop) { loop.home().ApplyGuard(guard); },
+          [this, guard] { lacks_replicas_.store(guard.few_replicas || guard_.few_replicas); });
   if (whole_now) node_->ReviewCommitPoint();  // an inherited data set's log counts from now on
 }
 
@@ -344,8 +347,8 @@ void ReplicaControl::Tick() {
 // What is kept for replicas goes when none has been there for long.
 void ReplicaControl::TendBacklogs() {
   const int64_t now = ReadMonoMs();
-  if (board_->any()) backlogs_ = true;
-  if (!backlogs_ || following() || board_->any()) {
+  if (board_->any() || status_[0].keeps_backlog.load()) backlogs_ = true;
+  if (!backlogs_ || following() || board_->any() || no_replica_since_ms_ == 0) {
     no_replica_since_ms_ = now;
     return;
   }

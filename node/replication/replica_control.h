@@ -161,9 +161,10 @@ class ReplicaControl final : public Replication {
   uint32_t statuses_;
   std::unique_ptr<FlowStatus[]> status_;
   std::atomic<bool> following_, stopping_{false};
-  std::atomic<bool> newcomer_{false};   // it was no replica before it was told whom to follow
-  std::atomic<bool> reshaping_{false};  // from the moment that it is wanted: no flows, no promotion
-  std::unique_ptr<CatchUp> catch_up_;   // null: there was nothing to be asked when it started
+  std::atomic<bool> lacks_replicas_{false};  // some loop may answer NOREPLICAS
+  std::atomic<bool> newcomer_{false};        // it was no replica before it was told whom to follow
+  std::atomic<bool> reshaping_{false};       // from the moment that it is wanted: no flows, no promotion
+  std::unique_ptr<CatchUp> catch_up_;        // null: there was nothing to be asked when it started
 
   mutable std::mutex mutex_;
   std::optional<Upstream> upstream_;  // changed on loop 0

@@ -37,7 +37,13 @@ ReplicationInfo ReplicaControl::Info() const {
     }
   }
   constexpr const char* kStages[] = {"none", "wait_bgsave", "send_bulk", "online"};
-  for (AckBoard::View& view : board_->Look()) {
+  // A replica is not shown as online until min-replicas-to-write takes it into account.
+  const bool refusing = lacks_replicas_.load();
+  const std::vector<AckBoard::View> views = board_->Look();
+  const ConfigPtr config = node_->config();
+  info.good_replicas = GoodReplicas(*config);
+  const bool about_to_accept = info.good_replicas >= config->min_replicas_to_write;
+  for (const AckBoard::View& view : views) {
     ReplicationInfo::Replica& r = info.replicas.emplace_back();
     r.id = view.id;
     r.ip = view.ip;
@@ -46,6 +52,7 @@ ReplicationInfo ReplicaControl::Info() const {
     int64_t oldest = now;
     for (const AckBoard::View::Shard& s : view.shards) {
       least = std::min(least, s.stage);
+      if (refusing && (about_to_accept || s.received == 0)) least = std::min(least, AckBoard::Stage::kSending);
       oldest = std::min(oldest, s.acked_ms);
       r.received += s.received;
       r.durable += s.durable;
@@ -70,7 +77,6 @@ ReplicationInfo ReplicaControl::Info() const {
   info.sync_partial_ok = static_cast<uint64_t>(std::max<int64_t>(0, static_cast<int64_t>(counts_.partial.load())));
   info.sync_partial_err = counts_.partial_refused.load();
   info.flows_unproven = counts_.unproven.load();
-  info.good_replicas = GoodReplicas(*node_->config());
   return info;
 }
 

@@ -19,7 +19,8 @@ void ReplicaControl::LoadOrigins(const storage::DataSetOptions& options, storage
   });
   if (!node_->config()->cluster_enabled) return;
   if (node_->config()->write_commit == WriteCommit::kQuorum) folder_id_.Load(options);
-  if (std::ranges::all_of(histories, [](const auto& history) { return history.empty(); }))
+  if (node_->data().report().restored ||
+      std::ranges::all_of(histories, [](const auto& history) { return history.empty(); }))
     origins_.SetLoadedSnapshot(snapshot_ms);
   std::vector<DataOrigin> origins = origin_file_.Load(options, histories);
   for (uint32_t shard = 0; shard < origins.size(); ++shard) origins_.Set(shard, std::move(origins[shard]));
@@ -35,9 +36,15 @@ void ReplicaControl::TendOrigins() {
   const ConfigPtr config = node_->config();
   const bool alone = std::ranges::count(topology->nodes, topology->me().shard_id(), &bus::TopologyNode::shard_id) == 1;
   // While the storage shard count changes, a restart would load the previous data, which the file describes.
-  if (!config->appendonly || alone || node_->data().aside()) return;
+  if (alone || node_->data().aside()) return;
   constexpr int64_t kShortestPeriodMs = 1000;
-  origin_file_.Save(origins_.All(), std::max(kShortestPeriodMs, config->cluster_node_timeout / 2));
+  std::vector<DataOrigin> origins = origins_.All();
+  if (!node_->data().logged()) {
+    // A restart would load an RDB file, which must count as too old for an election.
+    constexpr int64_t kYearMs = int64_t{365} * 24 * 3600 * 1000;
+    for (DataOrigin& origin : origins) origin.current_ms = -kYearMs;
+  }
+  origin_file_.Save(std::move(origins), std::max(kShortestPeriodMs, config->cluster_node_timeout / 2));
 }
 
 void ReplicaControl::DiscardLastCopy(const std::string& primary_id) {

@@ -4,6 +4,7 @@
 
 #include "node/runtime/loops.h"
 #include "storage/keyspace/reclaimer.h"
+#include "storage/log/position.h"
 #include "storage/log/record.h"
 
 namespace skein::node {
@@ -138,7 +139,7 @@ void HomeShards::KeepBacklogs(bool yes) {
 }
 
 std::vector<std::pair<uint32_t, storage::Lsn>> HomeShards::BeginReigns(uint64_t epoch, uint64_t first_epoch,
-                                                                       std::string* error) {
+                                                                       bool restored, std::string* error) {
   loop_->RefreshClock();
   std::vector<std::pair<uint32_t, storage::Lsn>> begun;
   for (ShardHost* host : hosts_) {
@@ -152,7 +153,9 @@ std::vector<std::pair<uint32_t, storage::Lsn>> HomeShards::BeginReigns(uint64_t 
     log->set_follows(false);
     const std::vector<storage::Reign>& history = log->history();
     const uint64_t next = history.empty() ? first_epoch : epoch != 0 ? epoch : history.back().epoch + 1;
-    begun.emplace_back(host->index, log->BeginReign(next, loop_->now_unix_ms()));
+    const int64_t now = loop_->now_unix_ms();
+    begun.emplace_back(host->index, restored ? storage::BeginRestoredReign(log, std::max(next, first_epoch), now)
+                                             : log->BeginReign(next, now));
     host->state().whole = log->end();
     log->Kick();
   }

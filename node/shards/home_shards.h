@@ -63,8 +63,9 @@ class HomeShards {
   void FollowLogs(bool yes);
   void KeepBacklogs(bool yes);
   // Begins a reign in each log, and returns where each record ends. `epoch` 0: the one after the log's last, or
-  // `first_epoch` for a log without any. `error` is set if a shard cannot.
-  std::vector<std::pair<uint32_t, storage::Lsn>> BeginReigns(uint64_t epoch, uint64_t first_epoch, std::string* error);
+  // `first_epoch` for a log without any. `error` is set if a shard cannot. `restored`: see storage::IsRestored.
+  std::vector<std::pair<uint32_t, storage::Lsn>> BeginReigns(uint64_t epoch, uint64_t first_epoch, bool restored,
+                                                             std::string* error);
   // Its content is being replaced, or has been.
   void OnShardReplaced(ShardHost& host);
 

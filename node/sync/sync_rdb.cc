@@ -48,7 +48,7 @@ absl::Status SyncRdb::SaveInto(std::unique_ptr<storage::File> file, storage::Sav
     if (feed_ != nullptr) {
       node_->shards().at(shard.index()).shard()->AddListener(std::make_unique<ChangeTap>(feed_, dialect_, only_shard));
     }
-    return std::optional<storage::LogPlace>();
+    return storage::ShardPlace();
   };
   storage::SaveRun::Plan plan;
   if (dialect_.replica) {

@@ -4,6 +4,7 @@
 #include <charconv>
 #include <utility>
 
+#include "storage/log/history.h"
 #include "storage/rdb/decoder.h"
 #include "storage/rdb/encoder.h"
 
@@ -11,6 +12,7 @@ namespace skein::storage {
 namespace {
 
 constexpr std::string_view kLog = "skein-log";
+constexpr std::string_view kPositionField = "skein-position";
 constexpr std::string_view kSaved = "ctime";
 constexpr std::string_view kOpen = "open";
 constexpr std::string_view kEnded = "ended";
@@ -38,6 +40,7 @@ class HeadVisitor : public RdbVisitor {
       head_.saved = seconds * 1000;
     }
     if (name == kLog && !TakePlace(value)) malformed_ = true;
+    if (name == kPositionField && !TakePosition(value)) bad_position_ = true;
     return absl::OkStatus();
   }
   absl::Status OnSizeHint(uint32_t /*db*/, uint64_t /*keys*/, uint64_t /*expiring*/) override { return End(); }
@@ -47,6 +50,7 @@ class HeadVisitor : public RdbVisitor {
   bool ended() const { return ended_; }
   DumpHead Take() {
     if (malformed_ || head_.places.size() != shards_) head_.places.clear();
+    if (bad_position_ || head_.positions.size() != position_shards_) head_.positions.clear();
     return std::move(head_);
   }
 
@@ -71,10 +75,30 @@ class HeadVisitor : public RdbVisitor {
     head_.places.push_back(place);
     return true;
   }
+  bool TakePosition(std::string_view text) {
+    uint32_t shard = 0, shards = 0, backlog = 0;
+    LogPosition position;
+    if (!TakeNumber(&text, &shard) || !TakeNumber(&text, &shards) || !TakeNumber(&text, &backlog) ||
+        !TakeNumber(&text, &position.end) || position.end > Lsn{1} << 62) {
+      return false;
+    }
+    while (!text.empty() && position.history.size() <= kMaxReigns) {
+      Reign& reign = position.history.emplace_back();
+      const auto id = ParseReignId(TakeWord(&text));
+      if (!id.has_value() || !TakeNumber(&text, &reign.epoch) || !TakeNumber(&text, &reign.first_lsn)) return false;
+      reign.id = *id;
+    }
+    if (position.history.empty() || !PlausibleHistory(position.history, position.end)) return false;
+    if (shard == 0) position_shards_ = shards;
+    if (shards != position_shards_ || shards > kMostShards || shard >= shards || shard != head_.positions.size())
+      return false;
+    head_.positions.push_back({std::move(position), backlog != 0});
+    return true;
+  }
 
   DumpHead head_;
-  uint32_t shards_ = 0;
-  bool malformed_ = false, ended_ = false;
+  uint32_t shards_ = 0, position_shards_ = 0;
+  bool malformed_ = false, bad_position_ = false, ended_ = false;
 };
 
 }  // namespace
@@ -83,6 +107,15 @@ void WriteLogPlace(uint32_t shard, uint32_t shards, const LogPlace& place, RdbEn
   const Reign reign{.id = place.reign, .epoch = 0, .first_lsn = 0};
   encoder->Aux(kLog, std::to_string(shard) + " " + std::to_string(shards) + " " + reign.IdHex() + " " +
                          std::to_string(place.lsn) + " " + std::string(place.ended ? kEnded : kOpen));
+}
+
+void WriteSavedPosition(uint32_t shard, uint32_t shards, const SavedPosition& saved, RdbEncoder* encoder) {
+  std::string text = std::to_string(shard) + " " + std::to_string(shards) + (saved.backlog ? " 1 " : " 0 ") +
+                     std::to_string(saved.position.end);
+  for (const Reign& reign : saved.position.history) {
+    text += " " + reign.IdHex() + " " + std::to_string(reign.epoch) + " " + std::to_string(reign.first_lsn);
+  }
+  encoder->Aux(kPositionField, text);
 }
 
 absl::StatusOr<std::optional<DumpHead>> ReadDumpHead(FileSystem* fs, const std::string& path) {

@@ -13,6 +13,7 @@
 #include "absl/status/statusor.h"
 #include "storage/base/file.h"
 #include "storage/base/types.h"
+#include "storage/log/position.h"
 #include "storage/log/record.h"
 
 namespace skein::storage {
@@ -27,14 +28,29 @@ struct LogPlace {
   bool operator==(const LogPlace&) const = default;
 };
 
+// Where a shard without an AOF is in the replication stream.
+struct SavedPosition {
+  LogPosition position;
+  bool backlog = false;  // one was kept, so replicas may return
+  bool operator==(const SavedPosition&) const = default;
+};
+
+// What an RDB file records about one shard.
+struct ShardPlace {
+  std::optional<LogPlace> aof;
+  std::optional<SavedPosition> replication;
+};
+
 struct DumpHead {
-  UnixMillis saved = 0;               // when, in whole seconds; 0: it does not say
-  std::vector<LogPlace> places = {};  // by shard; empty if it does not say it of all
+  UnixMillis saved = 0;                       // when, in whole seconds; 0: it does not say
+  std::vector<LogPlace> places = {};          // by shard; empty if it does not say it of all
+  std::vector<SavedPosition> positions = {};  // likewise
   bool operator==(const DumpHead&) const = default;
 };
 
 // Writes the field of a shard; between the encoder's Begin and its first key.
 void WriteLogPlace(uint32_t shard, uint32_t shards, const LogPlace& place, RdbEncoder* encoder);
+void WriteSavedPosition(uint32_t shard, uint32_t shards, const SavedPosition& saved, RdbEncoder* encoder);
 
 // Reads what stands before the first key. Files of Redis, and of versions before this one, just say when they were
 // saved. Nothing if there is no such file. An error, as of ReadRdb, if it is no RDB file of a known version.

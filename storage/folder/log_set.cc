@@ -105,6 +105,7 @@ absl::Status LogSet::Recover(const std::function<RecordSink*(uint32_t shard)>& s
                               .cut_bytes = recovery.cut_bytes,
                               .end = recovery.end});
   }
+  report_.restored = manifest.off != 0;
   if (status = OpenLogs(std::move(found)); !status.ok()) return status;
   report_.seconds = std::chrono::duration<double>(std::chrono::steady_clock::now() - started).count();
   return absl::OkStatus();
@@ -120,7 +121,7 @@ absl::Status LogSet::OpenLogs(std::vector<ShardRecovery> found) {
     Manifest::Shard& entry = next.shards[shard];
     entry.history = std::move(found[shard].history);
     absl::Status begun;
-    if (inherits_ || (options_.follow && !aside())) {
+    if (options_.follow || aside()) {
       begun = OpenTail(shard, found[shard], &files[shard]);
     } else {
       if (entry.history.size() == kMaxReigns) entry.history.erase(entry.history.begin());
@@ -172,7 +173,7 @@ absl::Status LogSet::OpenTail(uint32_t shard, const ShardRecovery& recovery, Aof
 // Starts a reign with a record of its own and makes that durable.
 absl::Status LogSet::BeginReign(uint32_t shard, const ShardRecovery& recovery, AofFile* file, Reign* reign) {
   if (absl::Status status = OpenTail(shard, recovery, file); !status.ok()) return status;
-  *reign = NewReign(0, recovery.end);
+  *reign = report_.restored ? NewRestoredReign(0, recovery.end) : NewReign(0, recovery.end);
   file->latest = std::max(recovery.latest, WallClock());
   std::string bytes;
   if (recovery.marked != recovery.end) {

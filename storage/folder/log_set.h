@@ -39,12 +39,17 @@ class LogSet {
   // fields are not looked at.
   static absl::StatusOr<std::unique_ptr<LogSet>> Open(const DataSetOptions& options, const AofOptions& tuning = {});
 
-  // A log for shards that are in memory already: takes the folder's lock, makes empty logs that start there, one a
-  // shard, in `<append_dir>.new`, and opens them. Until TakePlace nobody may rely on them: no start looks there, and
-  // failures of its writers end nothing. Once every shard has a base (InstallBase), TakePlace.
+  // A log for shards that are in memory already: takes the folder's lock, makes an empty log for each shard in
+  // `<append_dir>.new`, in a file with that sequence number, and opens them. Until TakePlace nobody may rely on them:
+  // no start looks there, and failures of its writers end nothing. Each shard needs Continue, ListStart and
+  // InstallBase.
   static absl::StatusOr<std::unique_ptr<LogSet>> OpenAside(const DataSetOptions& options,
-                                                           const std::vector<LogStart>& starts,
+                                                           const std::vector<uint64_t>& sequences,
                                                            const AofOptions& tuning = {});
+  // Sets where such a log starts. With the shard's lock; no I/O.
+  void Continue(uint32_t shard, LogContinuation from);
+  // Writes that start to the file's header and the manifest, and returns its LSN. Waits for the disk.
+  absl::StatusOr<Lsn> ListStart(uint32_t shard);
   // The new folder takes its name, and what had it gets another: from now on it is what a start reads. After an error
   // it has not, as far as that can be had, and Close removes it.
   absl::Status TakePlace();
@@ -165,8 +170,6 @@ class LogSet {
   // Whether a sync of this shard has failed, so that writes are off until Revive. From then on what is appended (reads
   // may find that a key has expired) is kept in memory, so that Revive can go on at any LSN taken later. Any thread.
   bool NeedsRevival(uint32_t shard);
-  // Where the first incr file of this shard starts.
-  Lsn FirstIncr(uint32_t shard) const { return store_->Get(shard).incrs.front().lsn; }
   // What the base's auxiliary fields say of the history up to `lsn` (storage/FORMAT.md).
   std::vector<Reign> HistoryUpTo(uint32_t shard, Lsn lsn) const;
 
@@ -239,6 +242,7 @@ class LogSet {
   mutable std::mutex place_mutex_;
   std::string dir_;  // changes when the place is taken
   std::atomic<bool> aside_{false};
+  std::vector<FileHeader> first_headers_;  // by shard, from OpenAside until ListStart
   bool inherits_ = false;
   bool left_ = false;  // aside, and may be what the next start finds
   std::shared_ptr<FileLock> lock_;

@@ -27,7 +27,7 @@ absl::StatusOr<std::vector<Move>> MovesFor(const DataSetOptions& options) {
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<LogSet>> LogSet::OpenAside(const DataSetOptions& options,
-                                                          const std::vector<LogStart>& starts,
+                                                          const std::vector<uint64_t>& sequences,
                                                           const AofOptions& tuning) {
   if (absl::Status status = CheckPlace(options); !status.ok()) return status;
   std::unique_ptr<LogSet> set(new LogSet(options));
@@ -37,14 +37,15 @@ absl::StatusOr<std::unique_ptr<LogSet>> LogSet::OpenAside(const DataSetOptions& 
   if (absl::Status status = FinishInterrupted(options); !status.ok()) return status;
   set->dir_ = AppendDir(options) + ".new";
   set->aside_ = true;
-  std::vector<FileHeader> headers;
+  std::vector<LogStart> starts(sequences.size());
+  for (size_t i = 0; i < starts.size(); ++i) starts[i].sequence = sequences[i];
+  std::vector<FileHeader>& headers = set->first_headers_;
   absl::StatusOr<Manifest> manifest = WriteEmptyLogs(options, set->dir_, starts, &headers);
   if (manifest.ok()) {
     set->store_ = std::make_unique<ManifestStore>(set->fs_, set->dir_, *std::move(manifest));
     set->MakeLogs(static_cast<uint32_t>(starts.size()), tuning);
     std::vector<ShardRecovery> found(starts.size());
     for (uint32_t shard = 0; shard < found.size(); ++shard) {
-      found[shard].end = starts[shard].lsn;
       found[shard].path = JoinPath(set->dir_, IncrName(shard, headers[shard].sequence));
       found[shard].salt = headers[shard].salt;
       found[shard].size = EncodeFileHeader(headers[shard]).size();
@@ -59,6 +60,29 @@ absl::StatusOr<std::unique_ptr<LogSet>> LogSet::OpenAside(const DataSetOptions& 
   }
   RemoveAside(set->fs_, set->dir_).IgnoreError();  // the error that matters is the first one
   return manifest.status();
+}
+
+void LogSet::Continue(uint32_t shard, LogContinuation from) {
+  FileHeader& header = first_headers_[shard];
+  header.start_lsn = from.position.end;
+  header.history = from.position.history;
+  logs_[shard]->Continue(std::move(from), EncodeFileHeader(header).size());
+}
+
+absl::StatusOr<Lsn> LogSet::ListStart(uint32_t shard) {
+  const FileHeader& header = first_headers_[shard];
+  const auto file = fs_->Open(IncrPath(shard, header.sequence), FileSystem::Mode::kWrite);
+  if (!file.ok()) return file.status();
+  if (absl::Status status = (*file)->WriteAt(0, EncodeFileHeader(header)); !status.ok()) return status;
+  if (absl::Status status = (*file)->Sync(); !status.ok()) return status;
+  const absl::Status listed = store_->Edit([&](Manifest* next) {
+    Manifest::Shard& entry = next->shards[shard];
+    entry.incrs.front().lsn = entry.durable = header.start_lsn;
+    entry.history = header.history;
+    return absl::OkStatus();
+  });
+  if (!listed.ok()) return listed;
+  return header.start_lsn;
 }
 
 absl::Status LogSet::TakePlace() {

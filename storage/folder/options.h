@@ -106,6 +106,7 @@ struct RecoveryReport {
   std::vector<PerShard> shards;
   double seconds = 0;
   uint64_t rdb_keys = 0, rdb_expired = 0;  // loaded from the RDB file, and skipped in it
+  bool restored = false;  // the logs continue from an RDB file or a disabled AOF, which may be outdated
 };
 
 // Of all logs of a data set, for INFO persistence.

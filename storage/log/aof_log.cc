@@ -40,6 +40,24 @@ absl::Status AofLog::Restart(Lsn lsn, std::vector<Reign> history, UnixMillis lat
   return absl::OkStatus();
 }
 
+LogContinuation AofLog::Release() {
+  Kick();
+  return {{end(), history()}, std::move(backlog_), follows_, latest_};
+}
+
+void AofLog::Continue(LogContinuation from, uint64_t offset) {
+  CHECK_EQ(end(), 0u);
+  kicked_ = timed_ = from.position.end;
+  end_.store(kicked_, std::memory_order_relaxed);
+  writer_->StartAt(kicked_, offset);
+  replicated_ = from.follows || !from.position.history.empty();
+  history_.Set(std::move(from.position.history));
+  backlog_ = std::move(from.backlog);
+  copied_ = tail_.mark();
+  follows_ = from.follows;
+  latest_ = from.latest;
+}
+
 absl::Status AofLog::MayWrite() const {
   if (writer_->state() == AofWriter::State::kOk && pending_bytes() < options_.buffer_limit && !writer_->SyncIsSlow()) {
     return absl::OkStatus();
@@ -204,6 +222,7 @@ void AofLog::KeepBacklog(uint64_t bytes) {
     Kick();
     backlog_ = std::make_unique<Backlog>(end(), bytes);
     copied_ = tail_.mark();
+    replicated_ = true;
   }
 }
 

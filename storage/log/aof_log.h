@@ -15,6 +15,7 @@
 #include "storage/log/history.h"
 #include "storage/log/log.h"
 #include "storage/log/log_tail.h"
+#include "storage/log/position.h"
 #include "storage/log/records.h"
 
 namespace skein::storage {
@@ -32,6 +33,13 @@ class AofLog final : public Log {
   // Its shard, which is detached from it, has been replaced: goes on at `lsn` as the log with this history, in the file
   // that `change` makes. Waits for the disk. After an error it is where it was.
   absl::Status Restart(Lsn lsn, std::vector<Reign> history, UnixMillis latest, FileChange change);
+
+  // With the shard's lock, outside of any open record. Ends this log so that another can continue it.
+  LogContinuation Release();
+  // Likewise. Makes an empty log continue another, at `offset` of its file. No I/O.
+  void Continue(LogContinuation from, uint64_t offset);
+  // Whether it has ever kept a backlog.
+  bool replicated() const { return replicated_; }
 
   // Of a restarted log, before its shard has it: no record before its end is later.
   void set_latest(UnixMillis time) { latest_ = time; }
@@ -103,6 +111,7 @@ class AofLog final : public Log {
   uint8_t record_level_ = 0;
   LogTail tail_;
   bool follows_ = false;
+  bool replicated_ = false;
   ReignList history_;
   std::unique_ptr<Backlog> backlog_;
   LogTail::Mark copied_;               // how far the tail is in the backlog

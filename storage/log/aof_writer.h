@@ -93,6 +93,8 @@ class AofWriter {
   // ---- With the shard's lock
   // See LogTail::Reuse. False: somebody is writing.
   bool ReuseTail();
+  // Before anything has been appended: the first record will have this LSN, and this offset in the file. No I/O.
+  void StartAt(Lsn lsn, uint64_t offset);
 
   // ---- Any loop
   // Writes what has been published, if that is for the loop to do.

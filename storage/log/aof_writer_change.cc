@@ -10,6 +10,15 @@ namespace skein::storage {
 
 // ---- The threads that ask ------------------------------------------------------------------------------------------
 
+void AofWriter::StartAt(Lsn lsn, uint64_t offset) {
+  const std::lock_guard<std::mutex> pen(pen_);
+  tail_->Restart(lsn);
+  file_.size = offset;
+  file_size_.store(offset, std::memory_order_relaxed);
+  written_.store(lsn, std::memory_order_seq_cst);
+  durable_.store(lsn, std::memory_order_seq_cst);
+}
+
 void AofWriter::AskSync(Lsn lsn) {
   Lsn asked = sync_asked_.load(std::memory_order_seq_cst);
   while (asked < lsn && !sync_asked_.compare_exchange_weak(asked, lsn, std::memory_order_seq_cst)) {

@@ -165,6 +165,15 @@ void MemoryLog::Restart(Lsn end, std::vector<Reign> history) {
   history_.Set(std::move(history));
 }
 
+LogContinuation MemoryLog::Release() { return {{end(), history()}, std::move(backlog_), follows_, latest_}; }
+
+void MemoryLog::Continue(LogContinuation from) {
+  Restart(from.position.end, std::move(from.position.history));
+  backlog_ = std::move(from.backlog);
+  follows_ = from.follows;
+  latest_ = from.latest;
+}
+
 bool MemoryLog::Rewind(Lsn lsn) {
   const Lsn data_end = data_end_;
   if (lsn < data_end || lsn > end()) return false;

@@ -15,6 +15,7 @@
 #include "storage/log/backlog.h"
 #include "storage/log/history.h"
 #include "storage/log/log.h"
+#include "storage/log/position.h"
 #include "storage/log/record.h"
 #include "storage/log/records.h"
 
@@ -48,6 +49,9 @@ class MemoryLog final : public Log {
   // Goes back to `lsn`, where a record starts, if only times and reigns follow it. The backlog goes. False: data
   // follows it, or may, and nothing has changed.
   bool Rewind(Lsn lsn);
+  // Ends this log so that another can continue it, and the reverse. Outside of any open record.
+  LogContinuation Release();
+  void Continue(LogContinuation from);
 
  private:
   void PutRecord(UnixMillis time, std::string_view bytes, bool disposable = false);

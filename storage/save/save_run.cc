@@ -49,7 +49,7 @@ struct SaveRun::Part {
   std::shared_ptr<SnapshotBudget> budget;
   std::optional<SnapshotStart> start;
   UnixMillis time = 0;                                // when it had begun
-  std::optional<LogPlace> place;                      // then
+  ShardPlace place;                                   // then
   bool open = false;                                  // more will come of its snapshot
   bool cancelled = false;                             // its snapshot has been told to end
   bool done = false;                                  // a rewrite's base is in place
@@ -150,11 +150,7 @@ absl::Status SaveRun::PrepareRewrite(Part& part) {
                                          RdbEncoderOptions{.compress = plan_.options.compress});
   if (absl::Status status = part.output->file.Open(); !status.ok()) return status;
   KillPoint("rewrite.base-made");
-  if (plan_.first) {
-    part.first_incr = env_.logs->FirstIncr(part.shard);
-    return absl::OkStatus();
-  }
-  if (part.revive) return absl::OkStatus();
+  if (plan_.first || part.revive) return absl::OkStatus();
   absl::StatusOr<Lsn> first = env_.logs->Rotate(part.shard);
   if (!first.ok()) return first.status();
   part.first_incr = *first;
@@ -165,12 +161,12 @@ void SaveRun::StartSnapshot(Part& part) {
   ++open_;
   ++waiting_;
   part.open = true;
-  Log* const log = plan_.first ? env_.logs->LogOf(part.shard) : nullptr;
+  SaverLogs* const logs = plan_.first ? env_.logs : nullptr;
   env_.run_on_shard(part.shard,
-                    [queue = plan_.queue, budget = part.budget, log, place_of = env_.place_of](Shard& shard) {
-                      const auto before = [log](Shard& s) {
+                    [queue = plan_.queue, budget = part.budget, logs, place_of = env_.place_of](Shard& shard) {
+                      const auto before = [logs](Shard& s) {
                         // Nothing comes between: what the snapshot does not hold, the log does.
-                        if (log != nullptr) s.SetLog(log);
+                        if (logs != nullptr) logs->Attach(&s);
                       };
                       const auto tell = [queue, place_of, &shard](absl::StatusOr<SnapshotStart> start) {
                         SaveQueue::Begun begun;
@@ -314,7 +310,11 @@ absl::Status SaveRun::Head(Output& output, const Part* part) {
     count(*part);
   } else {
     for (const Part& p : parts_) {
-      if (p.place.has_value()) WriteLogPlace(p.shard, env_.shards, *p.place, &encoder);
+      if (p.place.aof.has_value()) WriteLogPlace(p.shard, env_.shards, *p.place.aof, &encoder);
+      // Valkey's format omits the producers of streams, so the file is not an exact copy.
+      if (p.place.replication.has_value() && !plan_.options.valkey) {
+        WriteSavedPosition(p.shard, env_.shards, *p.place.replication, &encoder);
+      }
       count(p);
     }
   }
@@ -369,6 +369,11 @@ absl::Status SaveRun::FinishRewrite(Part& part) {
   KillPoint("rewrite.base-synced");
   plan_.progress->bytes_written += part.output->NewBytes();
   const Lsn lsn = part.start->lsn;
+  if (plan_.first) {
+    const absl::StatusOr<Lsn> start = env_.logs->ListStart(part.shard);
+    if (!start.ok()) return start.status();
+    part.first_incr = *start;
+  }
   if (!part.revive) {
     if (absl::Status status = env_.logs->WaitDurable(part.shard, lsn, part.base.life); !status.ok()) return status;
     KillPoint("rewrite.log-durable");
@@ -411,9 +416,8 @@ void SaveRun::FailPart(Part& part, const absl::Status& status) {
 void SaveRun::DetachLogs() {
   const auto detached = std::make_shared<std::latch>(static_cast<ptrdiff_t>(env_.shards));
   for (uint32_t i = 0; i < env_.shards; ++i) {
-    env_.run_on_shard(i, [detached](Shard& shard) {
-      if (shard.log() != nullptr) shard.log()->Kick();
-      shard.SetLog(nullptr);
+    env_.run_on_shard(i, [detached, logs = env_.logs](Shard& shard) {
+      logs->Detach(&shard);
       detached->count_down();
     });
   }
@@ -435,8 +439,7 @@ void SaveRun::StepShardsInline(const std::vector<Shard*>& shards, SaverEnv* env,
 }
 
 absl::Status SaveRdbNow(FileSystem* fs, const std::string& dir, const SaveOptions& options,
-                        const std::vector<Shard*>& shards,
-                        const std::function<std::optional<LogPlace>(const Shard&)>& place_of) {
+                        const std::vector<Shard*>& shards, const std::function<ShardPlace(const Shard&)>& place_of) {
   SaverEnv env;
   env.place_of = place_of;
   env.fs = fs;

@@ -52,10 +52,10 @@ class SaverLogs {
   virtual bool Poisoned(uint32_t shard) const = 0;
   virtual LogStats stats() const = 0;
   // ---- Of logs that the shards do not have yet (LogSet::OpenAside)
-  // What the shard gets when its snapshot begins.
-  virtual Log* LogOf(uint32_t /*shard*/) { return nullptr; }
-  // Where its first incr file starts.
-  virtual Lsn FirstIncr(uint32_t /*shard*/) { return 0; }
+  // On the shard's thread: it gets its log when its snapshot begins, and gives it up if the rewrite fails.
+  virtual void Attach(Shard* /*shard*/) {}
+  virtual void Detach(Shard* /*shard*/) {}
+  virtual absl::StatusOr<Lsn> ListStart(uint32_t /*shard*/) { return Lsn{0}; }
   // Every shard has its base.
   virtual absl::Status TakePlace() { return absl::OkStatus(); }
 };
@@ -71,7 +71,7 @@ struct SaverEnv {
   std::optional<SaveStatus> before;             // of a saver that has ended: this one's begins there; else anew
   std::function<void(uint32_t shard)> on_room;  // its snapshot's budget has room again; may be null
   // Where a shard is in its log, for the RDB file's head. The shard's thread; may be null.
-  std::function<std::optional<LogPlace>(const Shard&)> place_of;
+  std::function<ShardPlace(const Shard&)> place_of;
   // Changed by tests only.
   std::chrono::milliseconds tick{100};
   std::chrono::milliseconds retry{5000};  // after a failed save, before the next that nobody asked for
@@ -84,11 +84,11 @@ class SaveQueue final : public SnapshotSink {
   // A snapshot has begun, or not.
   struct Begun {
     absl::Status status;
-    SnapshotStart start;            // if so
-    uint64_t used_bytes = 0;        // of the shard
-    uint64_t changes = 0;           // Shard::changes()
-    UnixMillis time = 0;            // once it had begun
-    std::optional<LogPlace> place;  // of an RDB file
+    SnapshotStart start;      // if so
+    uint64_t used_bytes = 0;  // of the shard
+    uint64_t changes = 0;     // Shard::changes()
+    UnixMillis time = 0;      // once it had begun
+    ShardPlace place;         // of an RDB file
   };
   struct Event {
     enum class Kind : uint8_t { kBegun, kChunk, kEnd, kInterrupt };
@@ -220,7 +220,7 @@ class SaveRun {
 // Saves the RDB in the calling thread, which is the only one that touches the shards. `place_of`: as in SaverEnv.
 absl::Status SaveRdbNow(FileSystem* fs, const std::string& dir, const SaveOptions& options,
                         const std::vector<Shard*>& shards,
-                        const std::function<std::optional<LogPlace>(const Shard&)>& place_of = nullptr);
+                        const std::function<ShardPlace(const Shard&)>& place_of = nullptr);
 
 // Removes what saves of processes that are no more have left in `dir`.
 void RemoveLeftovers(FileSystem* fs, const std::string& dir);

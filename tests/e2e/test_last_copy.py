@@ -211,6 +211,7 @@ def test_a_primary_that_restarts_from_a_snapshot_is_replaced_only_by_a_newer_cop
         if snapshot == "newer":
             primary.call("FLUSHALL")
             write(primary, 7, "later")
+            primary.call("CONFIG", "SET", "rdb-dialect", "valkey")  # saves no position, so only the time tells
             primary.call("SAVE")
         primary.kill()
         primary.start()

@@ -398,7 +398,6 @@ def test_a_replica_s_log_is_switched_off_between_its_question_and_the_answer(mak
         gate.opened.clear()
         gate.cut()
         gate.mend()
-        # "Go on from there", the primary says; when that comes, there is nothing to go on.
         assert gate.kept.wait(30)
         await_that(lambda: primary.info("stats")["sync_partial_ok"] == "1")
         assert replica.call("CONFIG", "SET", "appendonly", "no") == b"OK"
@@ -406,7 +405,7 @@ def test_a_replica_s_log_is_switched_off_between_its_question_and_the_answer(mak
         client.call("SET", "last", "1")
         assert client.call("WAIT", 1, 30000) == 1
     gate.cut()
-    assert replica.log_text().count("the log has been switched on or off; a full synchronization is next") == 1
+    assert primary.info("stats")["sync_full"] == "1"
     assert replica.call("MGET", "first", "last") == [b"1", b"1"]
 
 
@@ -424,7 +423,7 @@ def test_a_primary_s_log_is_switched_off_while_a_replica_waits_for_its_snapshot(
         client.call("SET", "last", "1")
         await_that(lambda: linked(replica), lambda: replica.log_text()[-3000:])
         assert client.call("WAIT", 1, 30000) == 1
-    assert primary.log_text().count("connection closed: ") == 1
+    assert "connection closed: " not in primary.log_text()
     assert replica.call("DBSIZE") == 20_001
 
 
