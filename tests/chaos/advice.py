@@ -15,6 +15,7 @@ from targets.local_node import local
 
 _MOVE_AWAY = re.compile(r"\b(re)?move [^;]*to start (without|empty)")
 _PLACEHOLDER = re.compile(r"\b[A-Z]+_[A-Z_]+\b")
+_UNREACHABLE = re.compile(r"\S+ (?:is unreachable|\(unreachable\))|unreachable: [\d.:, ]+")
 _QUERIES = ("INFO", "CLUSTER DOCTOR", "CLUSTER EVENTS", "CLUSTER INFO", "CLUSTER NODES")
 _MAX_REFUSALS = 3
 _WAIT = 2  # node timeouts for which the doctor must repeat a remedy, since some tell the operator to wait that long
@@ -29,7 +30,8 @@ class Remedy:
 
 def remedies(reply: list[Any], nodes: Sequence[Node], lost: Sequence[Node] = ()) -> list[Remedy]:
     """The findings of CLUSTER DOCTOR whose commands change something: problems, or else the removal of `lost` nodes.
-    Commands for an address outside `nodes`, or with placeholders, cannot be followed."""
+    Commands for an address outside `nodes`, or with placeholders, cannot be followed. Nor can those of a finding
+    that calls one of `nodes` unreachable: they are meant for nodes that will not return, and these are running."""
     by_host = {node.address[0]: node for node in nodes}
     problems, removals = [], []
     for finding in (dict(zip(fields[::2], fields[1::2])) for fields in reply):
@@ -40,6 +42,8 @@ def remedies(reply: list[Any], nodes: Sequence[Node], lost: Sequence[Node] = ())
         if not commands or len(usable) < len(parsed):
             continue
         text = b" | ".join(finding[name] for name in (b"text", b"fix", b"may-lose")).decode()
+        if by_host.keys() & re.findall(r"([\d.]+):\d+", " ".join(_UNREACHABLE.findall(text))):
+            continue
         remedy = Remedy(finding[b"code"].decode(), commands, text)
         if finding[b"severity"] == b"problem":
             problems.append(remedy)

@@ -50,6 +50,15 @@ def test_which_commands_of_the_doctor_are_run(severity: str, commands: list[str]
         (NODE, words) for words in followed]
 
 
+@pytest.mark.parametrize("text", ["Primary %s:7001 is unreachable", "2 voters (unreachable: 127.0.0.4:7001, %s:7001)",
+                                  "Copies: 127.0.0.2:7001 (replica); %s:7001 (unreachable)."])
+@pytest.mark.parametrize("node", [NODE, LOST])
+def test_a_running_node_is_not_given_up(text: str, node: Node) -> None:
+    finding = [b"severity", b"problem", b"code", b"c", b"text", (text % node.address[0]).encode(), b"fix", b"f",
+               b"may-lose", b"ALL KEYS", b"commands", [(AT_NODE + "CLUSTER FAILOVER TAKEOVER").encode()]]
+    assert bool(advice.remedies([finding], [NODE], [LOST])) == (node is LOST)
+
+
 @pytest.mark.parametrize("output, name", [
     ("/d/appendonlydir/shard-0/incr.1.aof: corrupt; remove it to start without its data", "appendonlydir"),
     ("/d/appendonlydir/manifest: corrupt; restore it, or move the folder away to start empty", "appendonlydir"),
