@@ -39,7 +39,7 @@ absl::StatusOr<uint32_t> SelectedDatabase(const storage::DataSetOptions& options
   return static_cast<uint32_t>(db);
 }
 
-// Whether the result depends on details of the primary's implementation (docs/redis-primary.md).
+// Whether the result depends on details of the primary's implementation (docs/migrating.md).
 bool MayDiffer(const Argv& argv) {
   const bool sorts = IsWord(argv[0], "sort");
   if (!sorts && !IsWord(argv[0], "xadd") && !IsWord(argv[0], "xtrim")) return false;
