@@ -44,6 +44,15 @@ Bus::Begins Bus::BeginsAs(const BusOptions& options) {
   return followed ? Begins::kPrimaryWithReplicas : Begins::kPrimary;
 }
 
+Bus::SavedQuorum Bus::ReadSavedQuorum(const BusOptions& options) {
+  const absl::StatusOr<StatePtr> state = LoadState(StatePath(options.dir, options.config_file));
+  proto::NodeRecord own;
+  if (!state.ok() || *state == nullptr || !own.ParseFromString((*state)->own_record())) return {};
+  const auto other = [&](const proto::GroupConfiguration::Member& member) { return member.node() != own.id(); };
+  return {.takes_part = (*state)->format() > 1,
+          .other_member = std::ranges::any_of(own.configuration().members(), other)};
+}
+
 TopologyPtr Bus::LastKnown(const BusOptions& options) {
   absl::StatusOr<StatePtr> state = LoadState(StatePath(options.dir, options.config_file));
   if (!state.ok() || *state == nullptr || !CheckState(**state).ok()) return nullptr;

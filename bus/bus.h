@@ -42,9 +42,10 @@ struct BusOptions {
   bool no_failover = false;
   uint32_t replica_validity_factor = 10, migration_barrier = 1;  // as in EngineOptions
   bool allow_replica_migration = true;
-  bool quorum = false;                                              // write-commit quorum
-  uint32_t min_replicas = 0;                                        // min-replicas-to-write
-  std::string announce_human_name;                                  // cluster-announce-human-nodename
+  bool quorum = false;              // write-commit quorum
+  uint32_t min_replicas = 0;        // min-replicas-to-write
+  bool restored = false;            // the data directory shows that the state file may be outdated
+  std::string announce_human_name;  // cluster-announce-human-nodename
   EndpointPreference preferred_endpoint = EndpointPreference::kIp;  // cluster-preferred-endpoint-type
   std::string availability_zone;                                    // availability-zone
   // cluster-seeds, and what resolves their names (for tests; null: the system). Any thread, may block.
@@ -163,6 +164,12 @@ class Bus {
   // own before the bus says so. kPrimary if nothing readable is there (Start says why). Changes nothing.
   enum class Begins : uint8_t { kPrimary, kPrimaryWithReplicas, kReplica };
   static Begins BeginsAs(const BusOptions& options);
+  // What the same file says about write-commit quorum. Changes nothing.
+  struct SavedQuorum {
+    bool takes_part = false;    // as a voter, or in a governed group
+    bool other_member = false;  // another node holds an in-sync copy of this node's data
+  };
+  static SavedQuorum ReadSavedQuorum(const BusOptions& options);
   // What the same file says of the cluster, for those who ask a node that has not joined it yet. Null: there is none
   // that can be read. Changes nothing.
   static TopologyPtr LastKnown(const BusOptions& options);

@@ -486,6 +486,7 @@ absl::StatusOr<std::unique_ptr<Bus>> StartBus(const BusOptions& options, BusCall
   if (!lock.ok()) return lock.status();
   absl::StatusOr<StatePtr> state = LoadState(path);  // again, now that nobody else can change it
   if (!state.ok()) return state.status();
+  if (options.restored && *state != nullptr) *state = AsRestored(**state);
   uint16_t bus_port = options.bus_port;
   absl::StatusOr<std::vector<Fd>> listeners = Listen(options.bind, &bus_port);
   if (!listeners.ok()) return listeners.status();

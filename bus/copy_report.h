@@ -18,10 +18,21 @@ struct ReplicaReport {
   std::vector<uint64_t> durable;  // the LSN that it has synced, by storage shard
 };
 
+// Where the log of a storage shard ends. Of two logs with the same last reign, one is a prefix of the other.
+struct LogTip {
+  uint64_t epoch = 0;  // the highest in its history
+  uint64_t reign = 0;  // part of the ID of its last reign
+  uint64_t end = 0;
+};
+
 struct CopyReport {
   uint64_t folder = 0;  // the random ID of this node's AOF directory; 0 if it has none
   bool whole = false;   // no storage shard is being replaced or truncated
   std::vector<ReplicaReport> replicas;
+  // By storage shard; empty unless the data is whole and has a folder ID.
+  std::vector<LogTip> logs = {};
+  std::vector<uint64_t> durable = {};
+  bool shortened = false;  // a log lacks records that it had synced before this process started
 };
 
 }  // namespace skein::bus

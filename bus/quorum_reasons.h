@@ -12,7 +12,8 @@ inline constexpr char kNoMajority[] =
 inline constexpr char kLostCopy[] = "the data of this node is not an in-sync copy";
 inline constexpr char kReplaced[] = "another node has been elected";
 inline constexpr char kNotElected[] = "waiting to be elected by a majority of the shard's voters";
-inline constexpr const char* kStopped[] = {kTooFewReplicas, kNoMajority, kLostCopy, kReplaced, kNotElected};
+inline constexpr char kComparing[] = "comparing its logs with the shard's other copies, and fetching what it lacks";
+inline constexpr const char* kStopped[] = {kTooFewReplicas, kNoMajority, kLostCopy, kReplaced, kNotElected, kComparing};
 
 // Why a replica cannot be elected. Other nodes cannot see that it has restarted with a different directory.
 inline constexpr char kNotACopy[] = "its data is not an in-sync copy";

@@ -52,6 +52,13 @@ bool LooksLikeRedis(std::string_view bytes) {
          (bytes.size() > 41 && IsNodeId(bytes.substr(0, 40)) && bytes[40] == ' ');
 }
 
+// In nanoseconds; 0 if the file system does not record it.
+uint64_t FileCreated(const std::string& path) {
+  struct statx info {};
+  if (statx(AT_FDCWD, path.c_str(), 0, STATX_BTIME, &info) != 0 || (info.stx_mask & STATX_BTIME) == 0) return 0;
+  return static_cast<uint64_t>(info.stx_btime.tv_sec) * 1'000'000'000 + info.stx_btime.tv_nsec;
+}
+
 absl::StatusOr<StatePtr> Decode(const std::string& path, std::string_view bytes) {
   if (bytes.size() < kMagic.size() || bytes.substr(0, kMagic.size()) != kMagic) {
     if (LooksLikeRedis(bytes)) {
@@ -94,6 +101,9 @@ absl::StatusOr<StatePtr> Decode(const std::string& path, std::string_view bytes)
   if (!state->ParseFromArray(payload.data(), static_cast<int>(payload.size()))) {
     return absl::DataLossError(absl::StrCat(path, " is damaged: its contents cannot be decoded", WayOut(path)));
   }
+  const uint64_t created = FileCreated(path);
+  state->set_restored(created != 0 && state->file_created() != 0 && created != state->file_created());
+  state->clear_file_created();
   return StatePtr(std::move(state));
 }
 
@@ -105,6 +115,29 @@ absl::Status WriteWhole(int fd, const std::string& path, std::string_view bytes)
     bytes.remove_prefix(static_cast<size_t>(n));
   }
   return absl::OkStatus();
+}
+
+// With `stamp`, the file holds its own creation time, which is returned. The directory is not synced.
+absl::StatusOr<uint64_t> ReplaceStateFile(const std::string& path, std::string payload, bool stamp) {
+  // One writer at a time, by the lock: the name aside needs no randomness, and a left-over is overwritten.
+  std::string aside = path + ".new";
+  Fd fd(open(aside.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644));
+  if (!fd) return absl::UnavailableError(Because("create", aside, errno));
+  proto::NodeState addition;
+  if (stamp) addition.set_file_created(FileCreated(aside));
+  payload += addition.SerializeAsString();  // concatenated messages are merged
+
+  std::string bytes(kMagic);
+  Put32(&bytes, kVersion);
+  Put32(&bytes, static_cast<uint32_t>(payload.size()));
+  std::string covered = bytes + payload;
+  Put32(&bytes, Crc32c(covered.data(), covered.size()));
+  bytes += payload;
+  if (absl::Status written = WriteWhole(fd.get(), aside, bytes); !written.ok()) return written;
+  if (fsync(fd.get()) != 0) return absl::UnavailableError(Because("sync", aside, errno));
+  fd.Reset();
+  if (rename(aside.c_str(), path.c_str()) != 0) return absl::UnavailableError(Because("rename", aside, errno));
+  return addition.file_created();
 }
 
 }  // namespace
@@ -154,26 +187,21 @@ absl::Status UnreadableState(const std::string& path, const std::string& what) {
                                           ". If another version of Skein wrote it, start that one", WayOut(path)));
 }
 
+StatePtr AsRestored(const proto::NodeState& state) {
+  auto restored = std::make_shared<proto::NodeState>(state);
+  restored->set_restored(true);
+  return restored;
+}
+
 absl::Status SaveState(const std::string& path, const proto::NodeState& state) {
   std::string payload;
   if (!state.SerializeToString(&payload) || payload.size() > kMaxBytes) {
     return absl::InternalError("the cluster state is too large to be written");
   }
-  std::string bytes(kMagic);
-  Put32(&bytes, kVersion);
-  Put32(&bytes, static_cast<uint32_t>(payload.size()));
-  std::string covered = bytes + payload;
-  Put32(&bytes, Crc32c(covered.data(), covered.size()));
-  bytes += payload;
-
-  // One writer at a time, by the lock: the name aside needs no randomness, and a left-over is overwritten.
-  std::string aside = path + ".new";
-  Fd fd(open(aside.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644));
-  if (!fd) return absl::UnavailableError(Because("create", aside, errno));
-  if (absl::Status written = WriteWhole(fd.get(), aside, bytes); !written.ok()) return written;
-  if (fsync(fd.get()) != 0) return absl::UnavailableError(Because("sync", aside, errno));
-  fd.Reset();
-  if (rename(aside.c_str(), path.c_str()) != 0) return absl::UnavailableError(Because("rename", aside, errno));
+  absl::StatusOr<uint64_t> created = ReplaceStateFile(path, payload, /*stamp=*/true);
+  // If writing or renaming changes the creation time on this file system, every start would look like a restore.
+  if (created.ok() && *created != FileCreated(path)) created = ReplaceStateFile(path, payload, /*stamp=*/false);
+  if (!created.ok()) return created.status();
   std::string folder = Folder(path);
   Fd folder_fd(open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (!folder_fd || fsync(folder_fd.get()) != 0) return absl::UnavailableError(Because("sync", folder, errno));

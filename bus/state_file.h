@@ -24,7 +24,10 @@ std::string StatePath(const std::string& dir, const std::string& file);
 
 // Reads the file; null if there is none. FailedPrecondition for a file that is not ours or of a newer version, DataLoss
 // for one that is damaged: the message names the file and the way out. Changes nothing.
+// NodeState::restored is set if this is not the file that SaveState created.
 absl::StatusOr<StatePtr> LoadState(const std::string& path);
+// A copy with NodeState::restored set.
+StatePtr AsRestored(const proto::NodeState& state);
 
 // Whether the node was made by a program that took names which no peer can read, so that one may still stand in its
 // configuration. Not if there is no file.

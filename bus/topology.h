@@ -162,6 +162,9 @@ struct QuorumStatus {
   std::vector<uint64_t> awaited;  // while leading: the other copies that every reply waits for
   uint32_t good_replicas = 0;     // while leading: how many of them respond
   std::string stopped;            // why it does not serve although it is a primary
+  bool verified = false;          // its data is known to be complete (quorum/copy_check.h)
+  // By storage shard, the ID of the node from which it must fetch records before an election, or "". Empty: from none.
+  std::vector<std::string> repair_from;
 };
 
 // A node of another cluster that expects one of its members at this node's address (engine/bootstrap_guard.h).

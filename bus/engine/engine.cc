@@ -239,6 +239,10 @@ void EngineCore::OnMessage(const MessageEvent& event) {
       return quorum_.OnMessage(*from, m.paxos());
     case Body::kResignation:
       return quorum_.OnMessage(*from, m.resignation());
+    case Body::kCopyQuery:
+      return quorum_.OnMessage(*from, m.copy_query());
+    case Body::kCopyState:
+      return quorum_.OnMessage(*from, m.copy_state());
     case Body::kRecordKept:
       from->asked_version = 0;  // see AskForCommit
       return;

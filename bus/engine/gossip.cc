@@ -126,6 +126,7 @@ void EngineCore::LearnRecord(std::string_view bytes, Node* from) {
 void EngineCore::SawOwnRecord(const Record& record) {
   if (record.version <= own_.record.version() || record.version - own_.record.version() > kMaxVersionJump) return;
   own_.record.set_version(record.version);
+  quorum_.OnRestored();
   own_.Changed();
   if (epochs_.Plausible(record.config_epoch)) epochs_.Observe(record.config_epoch);
 }

@@ -22,6 +22,8 @@ bool ReadQuorumFields(const proto::NodeRecord& in, Record* out) {
   out->knows_quorum = in.knows_quorum();
   out->wants_quorum = in.wants_quorum();
   out->founding = in.founding();
+  out->checks_copies = in.software().starts_with("skein ");
+  out->voter_token = out->checks_copies ? in.voter_token() : 0;
   if (!in.has_configuration()) return true;
   out->configuration = quorum::Decode(in.configuration());
   if (out->configuration == nullptr) return false;

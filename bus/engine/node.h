@@ -22,6 +22,10 @@
 
 namespace skein::bus {
 
+// NodeRecord::software. Releases up to 0.2.0 say "skein", and lack rules 13 and 14 of bus/quorum/README.md. A new field
+// could not tell them apart, because they keep unknown fields of their record after a rollback.
+inline constexpr char kSoftware[] = "skein 3";
+
 // Identity of a cluster. Of two that members of one cluster have, the lesser one stays.
 struct ClusterId {
   uint64_t epoch = 0;  // when it was made
@@ -59,6 +63,8 @@ struct Record {
   uint64_t reserved_epoch = 0;
   uint32_t lease_ms = 0;  // see NodeRecord
   bool knows_quorum = false, wants_quorum = false, founding = false;
+  bool checks_copies = false;  // see kSoftware
+  uint64_t voter_token = 0;
   quorum::ConfigurationPtr configuration;  // null: none
   std::vector<NodeId> predecessors;        // see successors.h
   NodeId replaced_shard;                   // see lost_shards.h; empty: none

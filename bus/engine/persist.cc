@@ -45,7 +45,9 @@ void EngineCore::LoadState(const proto::NodeState& state) {
   promises_.Load(state);
   electorate_.Load(state);
   // An election won, but the data plane may not have heard of it: as then, it comes first.
-  if (state.promoting_epoch() != 0 && own->primary() && state.promoting_epoch() == own->elected_epoch) {
+  // A governed node is elected again instead: a new reign on logs that nobody has checked would outrank intact ones.
+  const bool governed = own->configuration != nullptr && !own->configuration->ended;
+  if (!governed && state.promoting_epoch() != 0 && own->primary() && state.promoting_epoch() == own->elected_epoch) {
     promotion_.Resume(own->elected_epoch);
     own_.durable = nullptr;
     durable_claims_.reset();
@@ -91,7 +93,7 @@ void EngineCore::SayOptions() {
   own_.record.set_client_tls_port(options_.client.tls_port);
   own_.record.set_databases(options_.databases > 1 ? options_.databases : 0);
   own_.record.set_no_failover(options_.no_failover);
-  own_.record.set_software("skein");
+  own_.record.set_software(kSoftware);
   own_.record.set_knows_transfers(true);
   own_.record.set_knows_quorum(true);
   own_.record.set_wants_quorum(options_.quorum);

@@ -23,7 +23,7 @@ void QuorumFailover::On(uint64_t request, const FailoverCommand& c, bool stopped
   }
   if (takeover) return TakeOver(request);
   const quorum::ConfigurationPtr configuration = group_->newest();
-  if (!group_->governed() || !configuration->HasMember(group_->self()) || !group_->has_copy()) {
+  if (!group_->governed() || group_->lost_copy() || !group_->has_copy()) {
     return out_->Fail(request,
                       "ERR This replica is not in sync, so it may lack acknowledged writes. Wait until CLUSTER INFO "
                       "lists it in cluster_quorum_in_sync_nodes");

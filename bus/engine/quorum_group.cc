@@ -1,6 +1,7 @@
 #include "bus/engine/quorum_group.h"
 
 #include <algorithm>
+#include <memory>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -46,7 +47,56 @@ void QuorumGroup::OnReport(const CopyReport& report, const std::vector<uint64_t>
   if (std::exchange(folder_, report.folder) != report.folder) parts_.dirty->publish = parts_.dirty->urgent = true;
   whole_ = report.whole;
   reported_ = true;
-  if (leader_.has_value() && !leader_->saved().ended) leader_->in_sync().OnReport(report.replicas, ends);
+  check_.OnReport(report);
+  if (!governed()) return;
+  // Restarts before the mode was switched on may have raised the epochs of the logs. The next reign must outrank them.
+  for (const LogTip& log : report.logs) {
+    if (parts_.epochs->Plausible(log.epoch)) parts_.epochs->Observe(log.epoch);
+  }
+  if (!leader_.has_value() || leader_->saved().term != newest()->term) return;
+  leader_->in_sync().OnReport(report.replicas, ends);
+  parts_.consensus->ShareCommitted(newest(), leader_->in_sync().Committed(report.durable));
+}
+
+void QuorumGroup::OnQuery(const Node& from) {
+  if (from.record().shard_id != id() || querying_.size() >= quorum::kMaxMembers) return;
+  if (std::ranges::count(querying_, from.id()) == 0) querying_.push_back(from.id());
+}
+
+void QuorumGroup::AnswerQueries(const CopyReport& report) {
+  if (querying_.empty()) return;
+  auto message = std::make_shared<proto::BusMessage>();
+  const uint64_t term = leader_.has_value() ? leader_->saved().term : 0;
+  Encode(quorum::CopyState{self().copy, term, check_.shortened(), report.logs}, message->mutable_copy_state());
+  for (const NodeId& id : std::exchange(querying_, {})) {
+    if (const Node* to = parts_.table->Find(id); to != nullptr && to->link() != 0) parts_.out->SendTo(*to, message);
+  }
+}
+
+void QuorumGroup::CheckCopy(const quorum::Configuration& configuration) {
+  const bool lost = lost_copy();
+  for (const NodeId& id : check_.Tend(configuration, self().node)) {
+    auto message = std::make_shared<proto::BusMessage>();
+    message->mutable_copy_query();
+    if (const Node* to = parts_.table->Find(id); to != nullptr && to->link() != 0) parts_.out->SendTo(*to, message);
+  }
+  if (lost == lost_copy()) return;
+  parts_.dirty->publish = true;
+  if (lost) return;
+  parts_.out->Note(EventKind::kQuorum,
+                   "this copy has lost records, and cannot be elected until another node supplies them");
+}
+
+bool QuorumGroup::lost_copy() const {
+  return reported_ && governed() &&
+         (!newest()->HasMember(self()) || check_.verdict() == quorum::CopyCheck::Verdict::kShortened);
+}
+
+std::vector<std::string> QuorumGroup::RepairSources() const {
+  std::vector<std::string> ids;
+  if (!candidate_.election_due() || !governed() || !newest()->HasMember(self())) return ids;
+  for (const NodeId& id : check_.sources()) ids.push_back(id.empty() ? "" : id.Hex());
+  return ids;
 }
 
 void QuorumGroup::NoteGroup() {
@@ -75,6 +125,8 @@ void QuorumGroup::Obey() {
       ((promoted && !primary) || (!configuration->ended && !configuration->HasMember(self())))) {
     candidate_.Resign();
   }
+  // The votes themselves may have brought the committed offset that this copy does not reach.
+  if (candidate_.Won(*configuration) && !promoted && check_.shortened()) candidate_.Resign();
   if (!candidate_.Won(*configuration)) {
     leader_.reset();
     if (!configuration->ended) FollowPrimary(*configuration);
@@ -106,6 +158,7 @@ void QuorumGroup::WriteRecord(const quorum::Configuration& configuration) {
 
 void QuorumGroup::Promote(const quorum::Configuration& configuration) {
   promoted_term_ = configuration.term;
+  check_.Verify(configuration.term);
   slots_ = ToSet(configuration.slots);
   OwnState& own = *parts_.own;
   for (Closing& closing : own.closings) closing.slots &= ~slots_;
@@ -172,7 +225,9 @@ void QuorumGroup::Propose(bool end) {
   const quorum::ConfigurationPtr configuration = newest();
   if (configuration == nullptr || configuration->ended || !parts_.own->started()) return;
   if (!candidate_.Won(*configuration)) {
-    if (reported_) candidate_.Tend(configuration, {self(), whole_, !parts_.options->no_failover});
+    if (!reported_) return;
+    CheckCopy(*configuration);
+    candidate_.Tend(configuration, {self(), whole_ && check_.may_stand(), !parts_.options->no_failover});
   } else if (leader_.has_value()) {
     leader_->Tend({parts_.options->min_replicas, MinEpoch(), slots_ & ~parts_.own->claims, end});
   }
@@ -180,6 +235,7 @@ void QuorumGroup::Propose(bool end) {
 
 void QuorumGroup::Found(quorum::Configuration first, bool takeover) {
   candidate_.Found(std::move(first), self());
+  check_.Verify(newest()->term);
   if (takeover) return;
   promoted_term_ = newest()->term;
   slots_ = ToSet(newest()->slots);

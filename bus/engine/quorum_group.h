@@ -19,6 +19,7 @@
 #include "bus/engine/voting_right.h"
 #include "bus/quorum/candidate.h"
 #include "bus/quorum/consensus.h"
+#include "bus/quorum/copy_check.h"
 #include "bus/quorum/leader.h"
 
 namespace skein::bus {
@@ -41,11 +42,17 @@ class QuorumGroup {
     Random* random;
     Outbox* out;
   };
-  explicit QuorumGroup(const Parts& parts) : parts_(parts), candidate_(parts.view, parts.consensus, parts.random) {}
+  explicit QuorumGroup(const Parts& parts)
+      : parts_(parts),
+        candidate_(parts.view, parts.consensus, parts.random),
+        check_(parts.view, &parts.consensus->groups()) {}
 
   void Load(const proto::NodeState& state) { incarnation_ = state.incarnation(); }
   void Save(proto::NodeState* state) const { state->set_incarnation(incarnation_); }
   void OnReport(const CopyReport& report, const std::vector<uint64_t>& ends);
+  // A query is answered with the next report, so that the answer is not older than the sender's process.
+  void OnQuery(const Node& from);
+  void AnswerQueries(const CopyReport& report);
   // Forgets all about the former group if the node has joined another.
   void NoteGroup();
   // Brings the node's record, role and slots in line with the newest configuration.
@@ -62,8 +69,13 @@ class QuorumGroup {
   quorum::Member self() const;
   // The data on disk has an ID, and can be served.
   bool has_copy() const { return folder_ != 0 && whole_; }
-  // The data plane has reported data that is not a member of the newest configuration.
-  bool lost_copy() const { return reported_ && governed() && !newest()->HasMember(self()); }
+  // The data plane has reported data that is not a member of the newest configuration, or that has lost records which
+  // no running node can supply.
+  bool lost_copy() const;
+  quorum::CopyCheck& check() { return check_; }
+  const quorum::CopyCheck& check() const { return check_; }
+  // See QuorumStatus::repair_from.
+  std::vector<std::string> RepairSources() const;
   // Null unless this node is the elected and promoted primary. It remains after the last configuration.
   quorum::Leader* leader() { return leader_.has_value() ? &*leader_ : nullptr; }
   const quorum::Leader* leader() const { return leader_.has_value() ? &*leader_ : nullptr; }
@@ -76,10 +88,13 @@ class QuorumGroup {
   void Promote(const quorum::Configuration& configuration);
   void TakeSlots(const quorum::Configuration& configuration);
   void FollowPrimary(const quorum::Configuration& configuration);
+  void CheckCopy(const quorum::Configuration& configuration);
   uint64_t MinEpoch() const;
 
   const Parts parts_;
   quorum::Candidate candidate_;
+  quorum::CopyCheck check_;
+  std::vector<NodeId> querying_;  // distinct nodes of this group
   std::optional<quorum::Leader> leader_;
   NodeId group_;                       // that the rest refers to
   quorum::ConfigurationPtr recorded_;  // in the node's record

@@ -16,6 +16,7 @@ namespace {
 constexpr int64_t kCensusEveryMs = 250;
 // See proto::NodeState.
 constexpr uint32_t kQuorumStateFormat = 2;
+constexpr uint64_t kRestoredVersionSpread = 1 << 20;
 
 }  // namespace
 
@@ -36,12 +37,29 @@ void QuorumMode::Load(const proto::NodeState& state) {
   group_.Load(state);
   group_.NoteGroup();
   for (const auto& node : parts_.table->all()) OnRecord(node->record());
+  if (state.restored()) OnRestored();
+  if (!in_use() || !AnnounceToken()) return;
+  // Peers ignore a record whose version they know, and the next versions may have been used since the backup.
+  OwnState& own = *parts_.own;
+  own.record.set_version(own.record.version() + parts_.random->Below(kRestoredVersionSpread));
+  own.durable = nullptr;
+}
+
+void QuorumMode::OnRestored() {
+  if (!std::exchange(restored_, true)) consensus_.OnRestored();
+}
+
+bool QuorumMode::AnnounceToken() {
+  if (parts_.own->record.voter_token() == groups().token()) return false;
+  parts_.own->record.set_voter_token(groups().token());
+  parts_.own->Changed();
+  return true;
 }
 
 void QuorumMode::Save(uint64_t write, proto::NodeState* state) {
   group_.Save(state);
-  if (!in_use()) return;
   consensus_.Save(write, state);
+  if (!in_use()) return;
   bool needed = group_.governed() || parts_.own->record.founding();
   groups().ForEach([&](const quorum::Configuration& c) {
     needed = needed || (!c.ended && c.HasVoter(parts_.table->self()->id()) && view_.HasNodes(c.group));
@@ -56,19 +74,35 @@ void QuorumMode::OnRecord(const Record& record) {
 }
 
 void QuorumMode::OnMessage(const Node& from, const proto::Paxos& in) {
-  const std::optional<quorum::Message> message = quorum::Decode(in);
+  std::optional<quorum::Message> message = quorum::Decode(in);
   if (!message.has_value() || !parts_.epochs->Plausible(std::max(in.configuration().epoch(), in.value().epoch()))) {
     ++parts_.stats->messages_refused;
     return;
   }
   consensus_.SetSelf(parts_.table->self()->id());
+  // A node never suspects itself, but its vote may be needed to replace it.
+  if (message->configuration->primary == group_.self().node && group_.leader() == nullptr &&
+      std::cmp_greater_equal(StalledMs(), parts_.clock.timeout())) {
+    message->suspects_primary = false;
+  }
+  const quorum::ConfigurationPtr before = groups().Newest(message->configuration->group);
   consensus_.OnMessage(from.id(), *message);
-  parts_.dirty->publish |= message->step == proto::Paxos::DECIDED;
+  parts_.dirty->publish |= groups().Newest(message->configuration->group) != before;
+}
+
+void QuorumMode::OnMessage(const Node& from, const proto::CopyState& in) {
+  if (std::optional<quorum::CopyState> state = quorum::Decode(in)) {
+    group_.check().OnAnswer(from.id(), *std::move(state));
+  } else {
+    ++parts_.stats->messages_refused;
+  }
 }
 
 void QuorumMode::OnDataPlane(const DataPlaneEvent& event) {
   if (event.frozen) failover_.OnFrozen(event.positions);
   group_.OnReport(event.copies, event.positions);
+  // Nobody must wait for records that a stalled data plane cannot send.
+  if (event.healthy) group_.AnswerQueries(event.copies);
 }
 
 void QuorumMode::OnFenced(uint64_t topology) {
@@ -122,6 +156,7 @@ void QuorumMode::Tend() {
   consensus_.SetSelf(parts_.table->self()->id());
   if (!in_use() && shown_.state == QuorumState::kOff && !parts_.own->record.founding()) return;
   group_.NoteGroup();
+  AnnounceToken();
   const int64_t now = parts_.clock.now();
   if (parts_.dirty->publish || now >= next_census_ms_) {
     next_census_ms_ = now + kCensusEveryMs;
@@ -137,6 +172,7 @@ void QuorumMode::Tend() {
   SendPaxos();
   commands_.Tend();
   parts_.dirty->vote |= consensus_.needs_save();
+  parts_.dirty->state |= consensus_.wants_save();
   UpdateStatus();
 }
 
@@ -217,7 +253,7 @@ std::string QuorumMode::WhyStopped() const {
   }
   if (group_.lost_copy()) return reasons::kLostCopy;
   if (group_.newest()->primary != said.id) return reasons::kReplaced;
-  return reasons::kNotElected;
+  return group_.check().may_stand() ? reasons::kNotElected : reasons::kComparing;
 }
 
 void QuorumMode::UpdateStatus() {
@@ -240,6 +276,8 @@ void QuorumMode::UpdateStatus() {
     shown_.good_replicas = leader->in_sync().responsive();
   }
   shown_.stopped = WhyStopped();
+  shown_.verified = group_.check().verdict() == quorum::CopyCheck::Verdict::kVerified;
+  shown_.repair_from = group_.RepairSources();
 
   const bool replaceable =
       !shown_.stopped.empty() &&
@@ -251,7 +289,7 @@ void QuorumMode::UpdateStatus() {
   }
   const auto fields = [](const QuorumStatus& s) {
     return std::tie(s.state, s.waiting_for, s.governed, s.leading, s.term, s.copy, s.awaited, s.good_replicas,
-                    s.stopped);
+                    s.stopped, s.verified, s.repair_from);
   };
   Dirty& dirty = *parts_.dirty;
   if (fields(shown_) != fields(before)) dirty.publish = dirty.urgent = dirty.check_state = true;
@@ -310,10 +348,15 @@ void QuorumMode::Publish(const std::vector<NodeIndex>& place, Topology* topology
     shown = {id.Hex(), c->version.number, c->takeovers, index(c->primary), {}, {}};
     for (const quorum::Member& member : c->members) {
       // The node may no longer hold that copy.
-      const bool holds = member.node == group_.self().node ? member == group_.self() : view_.InGroup(member.node, id);
+      const bool holds = member.node == group_.self().node ? member == group_.self() && !group_.lost_copy()
+                                                           : view_.InGroup(member.node, id);
       shown.members.push_back(holds ? index(member.node) : kNobody);
     }
-    for (const NodeId& voter : c->voters) shown.voters.push_back(index(voter));
+    for (const NodeId& voter : c->voters) {
+      shown.voters.push_back(index(voter));
+      const Node* const node = parts_.table->Find(voter);
+      if (node != nullptr && !c->Admits(node->record().voter_token)) shown.abstaining.push_back(index(voter));
+    }
   }
   if (group_.lost_copy()) topology->why_not_candidate = reasons::kNotACopy;
   if (!shown_.governed || !topology->me().primary) return;

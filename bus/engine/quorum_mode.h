@@ -56,6 +56,10 @@ class QuorumMode {
   void OnRecord(const Record& record);
   void OnMessage(const Node& from, const proto::Paxos& message);
   void OnMessage(const Node& from, const proto::Resignation& message) { failover_.OnMessage(from, message); }
+  void OnMessage(const Node& from, const proto::CopyQuery&) { group_.OnQuery(from); }
+  void OnMessage(const Node& from, const proto::CopyState& message);
+  // The state that this process started with was not the last that the node had saved.
+  void OnRestored();
   void OnDataPlane(const DataPlaneEvent& event);
   void OnFenced(uint64_t topology);
   // Before `node` leaves the table.
@@ -94,6 +98,8 @@ class QuorumMode {
   bool ReadyToFound() const;
   void TendFounding();
   void SendPaxos();
+  // Returns whether the record has changed.
+  bool AnnounceToken();
   std::string WhyStopped() const;
   void UpdateStatus();
 
@@ -106,6 +112,7 @@ class QuorumMode {
   QuorumCommands commands_;
   QuorumStatus shown_;  // without its groups
   bool replaced_lease_ = false;
+  bool restored_ = false;  // OnRestored has been called
   int64_t stalled_since_ms_ = -1;
   int64_t next_census_ms_ = 0;
   // The first topology with the present awaited copies, and the InSyncSet::version that it showed.

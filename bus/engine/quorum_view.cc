@@ -18,6 +18,28 @@ bool QuorumView::HasNodes(const NodeId& group) const {
   return std::ranges::any_of(table_->all(), [&](const auto& node) { return node->record().shard_id == group; });
 }
 
+std::vector<NodeId> QuorumView::NodesOf(const NodeId& group) const {
+  std::vector<NodeId> nodes;
+  for (const auto& node : table_->all()) {
+    if (node->record().shard_id == group) nodes.push_back(node->id());
+  }
+  return nodes;
+}
+
+bool QuorumView::ChecksCopies(const NodeId& id) const {
+  const Node* const node = table_->Find(id);
+  return node != nullptr && node->record().checks_copies;
+}
+
+std::vector<uint64_t> QuorumView::TokensOf(const std::vector<NodeId>& voters) const {
+  std::vector<uint64_t> tokens;
+  for (const NodeId& id : voters) {
+    const Node* const node = table_->Find(id);
+    if (node != nullptr && node->record().voter_token != 0) tokens.push_back(node->record().voter_token);
+  }
+  return tokens;
+}
+
 bool QuorumView::Announced(const quorum::Configuration& configuration) const {
   const Node* const node = table_->Find(configuration.primary);
   if (node == nullptr || !node->record().primary()) return false;

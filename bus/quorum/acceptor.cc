@@ -20,23 +20,58 @@ ConfigurationPtr Parse(const std::string& bytes) {
 }  // namespace
 
 bool Acceptor::Learn(const ConfigurationPtr& configuration) {
+  const bool admits = token_ != 0 && configuration->Admits(token_);
   const auto found = groups_.find(configuration->group);
   if (found != groups_.end()) {
-    if (configuration->version <= found->second.newest->version) return false;
-    found->second = {.newest = configuration, .voted = found->second.voted};
+    Group& group = found->second;
+    const Configuration& known = *group.newest;
+    if (configuration->version.generation == known.version.generation &&
+        configuration->version.founder == known.version.founder) {
+      group.admitted |= admits;
+    } else if (configuration->version > known.version) {
+      group.admitted = admits;
+    }
+    if (configuration->version <= known.version) return false;
+    // Logs can shrink in a takeover and while the mode is off, and a gap in the numbers may hide the latter.
+    const bool continues =
+        !configuration->ended && (configuration->IsSuccessorOf(known) || configuration->term == known.term);
+    group = {.newest = configuration,
+             .voted = group.voted,
+             .committed = continues ? group.committed : 0,
+             .admitted = group.admitted};
     return true;
   }
   if (groups_.size() >= kMaxGroups) {
     std::erase_if(groups_, [](const auto& entry) { return !entry.second.voted && entry.second.newest->ended; });
     if (groups_.size() >= kMaxGroups) return false;
   }
-  groups_[configuration->group].newest = configuration;
+  groups_[configuration->group] = {.newest = configuration, .admitted = admits};
   return true;
 }
 
 ConfigurationPtr Acceptor::Newest(const NodeId& group) const {
   const auto found = groups_.find(group);
   return found == groups_.end() ? nullptr : found->second.newest;
+}
+
+bool Acceptor::LearnCommitted(const Configuration& configuration, uint64_t offset) {
+  const auto found = groups_.find(configuration.group);
+  if (found == groups_.end()) return false;
+  Group& group = found->second;
+  const bool applies = group.newest->term == configuration.term || group.newest->IsSuccessorOf(configuration);
+  if (!applies || group.newest->ended || offset <= group.committed) return false;
+  group.committed = offset;
+  return true;
+}
+
+uint64_t Acceptor::Committed(const NodeId& group) const {
+  const auto found = groups_.find(group);
+  return found == groups_.end() ? 0 : found->second.committed;
+}
+
+void Acceptor::OnRestored(uint64_t token) {
+  token_ = token;
+  for (auto& [id, group] : groups_) group.admitted = false;
 }
 
 std::optional<Acceptor::Answer> Acceptor::Vote(const Message& request, const NodeId& self) {
@@ -46,7 +81,7 @@ std::optional<Acceptor::Answer> Acceptor::Vote(const Message& request, const Nod
   if (group.newest->version != request.configuration->version) {
     return Answer{{proto::Paxos::DECIDED, group.newest}, /*after_save=*/false};
   }
-  if (!group.newest->HasVoter(self)) return std::nullopt;
+  if (!group.newest->HasVoter(self) || (token_ != 0 && !group.admitted)) return std::nullopt;
   if (request.ballot < group.promised) {
     return Answer{{proto::Paxos::REJECT, group.newest, group.promised}, /*after_save=*/false};
   }
@@ -64,25 +99,31 @@ std::optional<Acceptor::Answer> Acceptor::Vote(const Message& request, const Nod
 }
 
 void Acceptor::Save(proto::NodeState* state) const {
+  state->set_voter_token(token_);
   for (const auto& [id, group] : groups_) {
-    if (!group.voted) continue;
+    if (!group.voted && !group.admitted && group.committed == 0) continue;
     proto::AcceptorState* const out = state->add_acceptors();
     out->set_configuration(Serialize(*group.newest));
     out->set_promised_round(group.promised.round);
     out->set_promised_proposer(group.promised.proposer);
     out->set_accepted_round(group.accepted.round);
     out->set_accepted_proposer(group.accepted.proposer);
+    out->set_committed(group.committed);
+    out->set_admitted(group.admitted);
     if (group.value != nullptr) out->set_accepted_value(Serialize(*group.value));
   }
 }
 
 bool Acceptor::Load(const proto::NodeState& state) {
+  token_ = state.voter_token();
   for (const proto::AcceptorState& in : state.acceptors()) {
     const Group group{.newest = Parse(in.configuration()),
                       .voted = true,
                       .promised = {in.promised_round(), in.promised_proposer()},
                       .accepted = {in.accepted_round(), in.accepted_proposer()},
-                      .value = in.accepted_round() != 0 ? Parse(in.accepted_value()) : nullptr};
+                      .value = in.accepted_round() != 0 ? Parse(in.accepted_value()) : nullptr,
+                      .committed = in.committed(),
+                      .admitted = in.admitted()};
     if (group.newest == nullptr || groups_.size() >= kMaxGroups) return false;
     if (group.accepted.round != 0 && (group.value == nullptr || !group.value->IsSuccessorOf(*group.newest))) {
       return false;

@@ -26,6 +26,16 @@ class Acceptor {
   }
   bool empty() const { return groups_.empty(); }
 
+  // The sum of the group's commit points had reached `offset` under `configuration`. Returns whether that is news.
+  bool LearnCommitted(const Configuration& configuration, uint64_t offset);
+  // The logs of every intact member of the newest configuration are together at least this long.
+  uint64_t Committed(const NodeId& group) const;
+
+  // Votes may have been forgotten. It abstains in each group until a configuration lists the new, random `token`: that
+  // one is younger than the restore, so no forgotten vote concerns it or a later one (rule 14).
+  void OnRestored(uint64_t token);
+  uint64_t token() const { return token_; }
+
   struct Answer {
     Message message;
     bool after_save;  // it must not be sent before the present state is on disk
@@ -35,8 +45,8 @@ class Acceptor {
   // Grows whenever a promise or an accepted value changes.
   uint64_t changes() const { return changes_; }
 
-  // Only groups for which this node has voted are saved. They are never forgotten: a node that has lost a promise must
-  // not vote again.
+  // Only groups for which this node has a vote, an admission or a committed offset are saved. They are never forgotten:
+  // a node that has lost a promise must not vote again.
   void Save(proto::NodeState* state) const;
   // False if the state is malformed.
   bool Load(const proto::NodeState& state);
@@ -48,10 +58,13 @@ class Acceptor {
     // About the successor of `newest`.
     Ballot promised = {}, accepted = {};
     ConfigurationPtr value = nullptr;
+    uint64_t committed = 0;
+    bool admitted = false;  // kept here, because release 0.2.0 drops the tokens from a configuration
   };
 
   std::map<NodeId, Group> groups_;
   uint64_t changes_ = 0;
+  uint64_t token_ = 0;
 };
 
 }  // namespace skein::bus::quorum

@@ -67,5 +67,39 @@ TEST_F(AcceptorTest, RefusesMalformedState) {
   EXPECT_FALSE(Acceptor().Load(state));
 }
 
+TEST(RestoredAcceptor, AbstainsUntilAConfigurationListsItsNewestToken) {
+  Acceptor acceptor;
+  Configuration configuration = FirstConfiguration();
+  const auto votes_on_next = [&](std::vector<uint64_t> admitted) {
+    proto::NodeState state;
+    acceptor.Save(&state);
+    acceptor = Acceptor();
+    EXPECT_TRUE(acceptor.Load(state));
+    configuration = configuration.Successor();
+    configuration.admitted = std::move(admitted);
+    acceptor.Learn(Shared(configuration));
+    return acceptor.Vote({proto::Paxos::PREPARE, Shared(configuration), {1, 1}}, Id(2)).has_value();
+  };
+  acceptor.OnRestored(11);
+  EXPECT_FALSE(votes_on_next({}));
+  EXPECT_TRUE(votes_on_next({11}));
+  EXPECT_TRUE(votes_on_next({})) << "the previous release drops the list";
+  acceptor.OnRestored(13);
+  EXPECT_FALSE(votes_on_next({11}));
+}
+
+TEST(CommittedOffset, SurvivesAnElectionButNotATakeover) {
+  Acceptor acceptor;
+  Configuration configuration = FirstConfiguration();
+  acceptor.Learn(Shared(configuration));
+  acceptor.LearnCommitted(configuration, 500);
+  acceptor.Learn(Elected(configuration, 8));
+  EXPECT_EQ(acceptor.Committed(Id(kGroup)), 500u);
+  ++configuration.version.generation;
+  acceptor.Learn(Elected(configuration, 9));
+  acceptor.LearnCommitted(FirstConfiguration(), 600);
+  EXPECT_EQ(acceptor.Committed(Id(kGroup)), 0u);
+}
+
 }  // namespace
 }  // namespace skein::bus::quorum

@@ -66,6 +66,7 @@ void Candidate::Found(Configuration first, const Member& self) {
   first.members = {self};
   first.voters.clear();
   first.voters = ChooseVoters(first, cluster_->EligibleVoters());
+  first.admitted = cluster_->TokensOf(first.voters);
   first.ended = false;
   consensus_->Withdraw();
   consensus_->Learn(std::make_shared<const Configuration>(std::move(first)));

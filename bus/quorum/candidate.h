@@ -24,6 +24,8 @@ class Candidate {
   };
   // Starts, keeps or withdraws the candidacy. `newest` has not ended, and this node has not Won it.
   void Tend(const ConfigurationPtr& newest, const Standing& standing);
+  // Whether the last Tend found a reason for an election.
+  bool election_due() const { return gone_ms_ >= 0; }
   // Until `until_ms`, stands against the primary of `term` even if it is well.
   void Force(uint64_t term, int64_t until_ms) { forced_ = {term, until_ms}; }
   bool forced(uint64_t term) const { return forced_.term == term && cluster_->now_ms() < forced_.until_ms; }

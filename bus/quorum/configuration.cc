@@ -38,9 +38,10 @@ bool DecodeTransfer(const proto::GroupConfiguration::Transfer& in, Transfer* out
 
 bool DecodeLists(const proto::GroupConfiguration& in, Configuration* out) {
   if (std::cmp_greater(in.members_size(), kMaxMembers) || std::cmp_greater(in.voters_size(), kMaxVoters) ||
-      std::cmp_greater(in.transfers_size(), kMaxTransfers)) {
+      std::cmp_greater(in.transfers_size(), kMaxTransfers) || std::cmp_greater(in.admitted_size(), kMaxVoters)) {
     return false;
   }
+  out->admitted.assign(in.admitted().begin(), in.admitted().end());
   for (const auto& member : in.members()) {
     out->members.push_back({NodeId(), member.copy()});
     if (!DecodeId(member.node(), &out->members.back().node) || member.copy() == 0) return false;
@@ -60,6 +61,8 @@ bool DecodeLists(const proto::GroupConfiguration& in, Configuration* out) {
 bool Configuration::HasMember(const Member& member) const { return std::ranges::count(members, member) != 0; }
 
 bool Configuration::HasVoter(const NodeId& node) const { return std::ranges::count(voters, node) != 0; }
+
+bool Configuration::Admits(uint64_t token) const { return token == 0 || std::ranges::count(admitted, token) != 0; }
 
 const Transfer* Configuration::FindTransfer(const NodeId& id) const {
   const auto found = std::ranges::find(transfers, id, &Transfer::id);
@@ -90,6 +93,7 @@ void Encode(const Configuration& configuration, proto::GroupConfiguration* out) 
     added->set_copy(member.copy);
   }
   for (const NodeId& voter : configuration.voters) out->add_voters(voter.Bytes());
+  for (const uint64_t token : configuration.admitted) out->add_admitted(token);
   WriteSlots(ToSet(configuration.slots), out->mutable_slots());
   for (const Transfer& transfer : configuration.transfers) {
     proto::GroupConfiguration::Transfer* const added = out->add_transfers();

@@ -57,10 +57,11 @@ struct Configuration {
   NodeId group;
   Version version;
   NodeId primary;
-  uint64_t term = 0;            // random; identifies the election of `primary`
-  uint64_t epoch = 0;           // the config epoch with which gossip routes clients; it never decreases
-  std::vector<Member> members;  // the in-sync copies, including the primary's
-  std::vector<NodeId> voters;   // they choose the successor; sorted
+  uint64_t term = 0;               // random; identifies the election of `primary`
+  uint64_t epoch = 0;              // the config epoch with which gossip routes clients; it never decreases
+  std::vector<Member> members;     // the in-sync copies, including the primary's
+  std::vector<NodeId> voters;      // they choose the successor; sorted
+  std::vector<uint64_t> admitted;  // the tokens of voters that were once restored (rule 14)
   std::vector<SlotRange> slots;
   std::vector<Transfer> transfers;
   bool ended = false;      // the group has returned to asynchronous replication; nobody chooses a successor
@@ -70,6 +71,7 @@ struct Configuration {
 
   bool HasMember(const Member& member) const;
   bool HasVoter(const NodeId& node) const;
+  bool Admits(uint64_t token) const;
   size_t majority() const { return voters.size() / 2 + 1; }
   // Null if there is none.
   const Transfer* FindTransfer(const NodeId& id) const;

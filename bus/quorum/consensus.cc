@@ -7,6 +7,8 @@ namespace {
 
 // While the disk fails, the oldest are dropped. Proposers repeat their requests.
 constexpr size_t kMaxUnsaved = 4096;
+constexpr int64_t kShareCommittedMs = 250;
+constexpr int64_t kSaveCommittedMs = 10'000;
 
 }  // namespace
 
@@ -21,6 +23,21 @@ void Consensus::SetSelf(const NodeId& self) {
   saved_ = 0;
 }
 
+void Consensus::LearnCommitted(const Configuration& configuration, uint64_t offset) {
+  if (!acceptor_.LearnCommitted(configuration, offset)) return;
+  save_committed_ms_ = std::min(save_committed_ms_, cluster_->now_ms() + kSaveCommittedMs);
+}
+
+void Consensus::ShareCommitted(const ConfigurationPtr& configuration, uint64_t offset) {
+  LearnCommitted(*configuration, offset);
+  if (offset == shared_ || cluster_->now_ms() < shared_ms_ + kShareCommittedMs) return;
+  shared_ = offset;
+  shared_ms_ = cluster_->now_ms();
+  for (const NodeId& voter : configuration->voters) {
+    if (cluster_->ChecksCopies(voter)) outbox_.push_back({voter, {proto::Paxos::DECIDED, configuration}});
+  }
+}
+
 void Consensus::Propose(ConfigurationPtr base, ConfigurationPtr wanted, bool suspects_primary) {
   proposer_.emplace(std::move(base), std::move(wanted), suspects_primary, random_, cluster_->now_ms());
 }
@@ -33,6 +50,7 @@ const Proposer* Consensus::proposer() const {
 
 void Consensus::OnMessage(const NodeId& from, const Message& message) {
   acceptor_.Learn(message.configuration);
+  LearnCommitted(*message.configuration, message.committed);
   if (message.step == proto::Paxos::PREPARE || message.step == proto::Paxos::ACCEPT) return OnRequest(from, message);
   if (!proposer_.has_value() || proposer() == nullptr) return;
   if (const ConfigurationPtr chosen = proposer_->OnAnswer(from, message, cluster_->now_ms())) {
@@ -76,6 +94,11 @@ std::vector<Consensus::Outgoing> Consensus::Poll() {
     }
     if (outbox_.empty()) return for_others;
     for (Outgoing& outgoing : std::exchange(outbox_, {})) {
+      const Configuration& about = *outgoing.message.configuration;
+      const ConfigurationPtr newest = acceptor_.Newest(about.group);
+      if (newest != nullptr && newest->version == about.version) {
+        outgoing.message.committed = acceptor_.Committed(about.group);
+      }
       outgoing.to == self_ ? OnMessage(self_, outgoing.message) : for_others.push_back(std::move(outgoing));
     }
   }
@@ -83,6 +106,7 @@ std::vector<Consensus::Outgoing> Consensus::Poll() {
 
 void Consensus::Save(uint64_t write, proto::NodeState* state) {
   acceptor_.Save(state);
+  save_committed_ms_ = INT64_MAX;
   if (!needs_save()) return;
   if (saving_.size() >= kMaxUnsaved) saving_.pop_front();
   saving_.push_back({write, acceptor_.changes()});

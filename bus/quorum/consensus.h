@@ -25,6 +25,10 @@ class Consensus {
   // For configurations that gossip has brought, and for the first of a generation.
   void Learn(const ConfigurationPtr& configuration) { acceptor_.Learn(configuration); }
   const Acceptor& groups() const { return acceptor_; }
+  void OnRestored() { acceptor_.OnRestored(random_->Next() | 1); }
+  // For the primary of `configuration`; see Acceptor::LearnCommitted. Every message carries the offset, and the voters
+  // get one soon after it has grown.
+  void ShareCommitted(const ConfigurationPtr& configuration, uint64_t offset);
 
   // Replaces the present proposal. It ends when a later configuration than `base` is known. See Proposer.
   void Propose(ConfigurationPtr base, ConfigurationPtr wanted, bool suspects_primary);
@@ -43,6 +47,8 @@ class Consensus {
 
   // An answer waits for the disk, and no write that covers it has begun.
   bool needs_save() const { return acceptor_.changes() > (saving_.empty() ? saved_ : saving_.back().changes); }
+  // A committed offset has been unsaved for some time. Nothing waits for it.
+  bool wants_save() const { return cluster_->now_ms() >= save_committed_ms_; }
   // `write` names the write of `state` and increases.
   void Save(uint64_t write, proto::NodeState* state);
   // `write`, or a later state, is on disk.
@@ -58,6 +64,7 @@ class Consensus {
     Outgoing answer;
   };
 
+  void LearnCommitted(const Configuration& configuration, uint64_t offset);
   void OnRequest(const NodeId& from, const Message& request);
   void Announce(const Configuration& before, const ConfigurationPtr& chosen);
 
@@ -70,6 +77,9 @@ class Consensus {
   std::deque<Unsaved> unsaved_;
   std::deque<Write> saving_;
   uint64_t saved_ = 0;  // Acceptor::changes on disk
+  int64_t save_committed_ms_ = INT64_MAX;
+  uint64_t shared_ = 0;  // the offset that ShareCommitted last sent
+  int64_t shared_ms_ = 0;
 };
 
 }  // namespace skein::bus::quorum

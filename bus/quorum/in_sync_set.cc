@@ -1,6 +1,7 @@
 #include "bus/quorum/in_sync_set.h"
 
 #include <algorithm>
+#include <numeric>
 
 namespace skein::bus::quorum {
 namespace {
@@ -163,6 +164,15 @@ int64_t InSyncSet::FailedForMs() const {
 bool InSyncSet::AllHave(const std::vector<uint64_t>& ends) const {
   return std::ranges::all_of(
       copies_, [&](const Copy& copy) { return copy.stage == Stage::kBehind || Reaches(copy.report.durable, ends); });
+}
+
+uint64_t InSyncSet::Committed(std::vector<uint64_t> durable) const {
+  for (const Copy& copy : copies_) {
+    if (copy.stage == Stage::kBehind) continue;
+    if (copy.report.durable.size() != durable.size()) return 0;
+    for (size_t i = 0; i < durable.size(); ++i) durable[i] = std::min(durable[i], copy.report.durable[i]);
+  }
+  return std::accumulate(durable.begin(), durable.end(), uint64_t{0});
 }
 
 }  // namespace skein::bus::quorum

@@ -42,6 +42,8 @@ class InSyncSet {
   int64_t FailedForMs() const;
   // Whether every awaited copy has synced the logs up to `ends`.
   bool AllHave(const std::vector<uint64_t>& ends) const;
+  // The sum of the commit points, if the primary has synced its logs up to `durable`; 0 if a copy has not reported.
+  uint64_t Committed(std::vector<uint64_t> durable) const;
 
  private:
   enum class Stage : uint8_t {

@@ -45,6 +45,7 @@ void Leader::Tend(const Wishes& wishes) {
   if (now >= next_voters_ms_ || next.members != unchanged.members) {
     next_voters_ms_ = now + kVotersEveryMs;
     next.voters = ChooseVoters(next, cluster_->EligibleVoters());
+    next.admitted = cluster_->TokensOf(next.voters);
   }
   const bool settled = next.transfers.empty() && slots_.idle();
   if (!settled || !next.slots.empty()) used_ms_ = now;
@@ -53,6 +54,7 @@ void Leader::Tend(const Wishes& wishes) {
     next.ended = ending_ = true;
     next.members.clear();
     next.voters.clear();
+    next.admitted.clear();
     next.slots.clear();
   }
   proposed_ = true;

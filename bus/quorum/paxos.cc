@@ -19,6 +19,7 @@ void Encode(const Message& message, proto::Paxos* out) {
   EncodeBallot(message.accepted, out->mutable_accepted());
   if (message.value != nullptr) Encode(*message.value, out->mutable_value());
   out->set_suspects_primary(message.suspects_primary);
+  out->set_committed(message.committed);
 }
 
 std::optional<Message> Decode(const proto::Paxos& in) {
@@ -27,7 +28,8 @@ std::optional<Message> Decode(const proto::Paxos& in) {
                   .ballot = {in.ballot().round(), in.ballot().proposer()},
                   .accepted = {in.accepted().round(), in.accepted().proposer()},
                   .value = in.has_value() ? Decode(in.value()) : nullptr,
-                  .suspects_primary = in.suspects_primary()};
+                  .suspects_primary = in.suspects_primary(),
+                  .committed = in.committed()};
   if (message.configuration == nullptr || message.ballot.round > kMaxRound) return std::nullopt;
   if (message.ballot.round == 0 && message.step != proto::Paxos::DECIDED) return std::nullopt;
   const bool needs_value = message.step == proto::Paxos::ACCEPT || message.accepted.round != 0;

@@ -26,6 +26,7 @@ struct Message {
   Ballot accepted = {};
   ConfigurationPtr value = nullptr;
   bool suspects_primary = false;
+  uint64_t committed = 0;
 };
 
 void Encode(const Message& message, proto::Paxos* out);

@@ -51,6 +51,9 @@ struct FakeCluster final : ClusterView {
   bool Suspected(const NodeId& node) const override { return suspected.contains(node); }
   bool InGroup(const NodeId&, const NodeId&) const override { return true; }
   bool HasNodes(const NodeId&) const override { return true; }
+  std::vector<NodeId> NodesOf(const NodeId&) const override { return {Id(1), Id(2), Id(3)}; }
+  bool ChecksCopies(const NodeId&) const override { return true; }
+  std::vector<uint64_t> TokensOf(const std::vector<NodeId>&) const override { return {}; }
   bool Announced(const Configuration&) const override { return true; }
   std::vector<EligibleNode> EligibleVoters() const override { return {}; }
   uint64_t MaxEpoch() const override { return 1; }

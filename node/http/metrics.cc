@@ -407,6 +407,8 @@ constexpr Row kQuorumRows[] = {
     {"cluster_quorum_voters", "skein_quorum_voters", Kind::kGauge, "Voters of the shard."},
     {"cluster_quorum_voters_reachable", "skein_quorum_voters_reachable", Kind::kGauge,
      "Voters of the shard that this node reaches."},
+    {"cluster_quorum_voters_abstaining", "skein_quorum_voters_abstaining", Kind::kGauge,
+     "Voters of the shard that were restored and have not been admitted again."},
     {"cluster_quorum_takeovers", "skein_quorum_takeovers", Kind::kGauge,
      "Takeovers in the shard, each of which may have lost acknowledged writes."},
 };

@@ -109,6 +109,7 @@ void ReplicaControl::DialAll(uint64_t turn) {
 
 void ReplicaControl::OnTopology(const bus::TopologyPtr& topology) {
   origins_.OnTopology(*topology);
+  if (Repair(*topology)) return;
   const bus::TopologyNode& me = topology->me();
   if (me.primary) {
     left_.clear();
@@ -341,6 +342,7 @@ void ReplicaControl::Tick() {
   TendBacklogs();
   TendOrigins();
   TendFolderId();
+  TendSyncedOffsets();
   ReleaseReplicas();
 }
 

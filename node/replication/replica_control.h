@@ -26,6 +26,7 @@
 #include "node/replication/origin_file.h"
 #include "node/replication/replication.h"
 #include "node/replication/shape_change.h"
+#include "node/replication/synced_offsets.h"
 #include "node/shards/ack_board.h"
 #include "node/shards/role_guard.h"
 
@@ -69,11 +70,12 @@ class ReplicaControl final : public Replication {
   AckBoard& board() { return *board_; }
   FlowStatus* flow_status(uint32_t shard) { return &status_[shard]; }
   OriginBoard& origins() { return origins_; }
+  SyncedOffsets& synced_offsets() { return synced_offsets_; }
   CoordinatedFailover& failover() { return failover_; }
   FullSync& full_sync() { return full_sync_; }
   FileKeeper& file_keeper() { return file_keeper_; }
-  // Once, when the data has been loaded. Not on a loop's thread.
-  void LoadOrigins(const storage::DataSetOptions& options, storage::UnixMillis snapshot_ms);
+  // Once, when the data has been loaded. Not on a loop's thread. `quorum`: the node takes part in that mode.
+  void LoadOrigins(const storage::DataSetOptions& options, storage::UnixMillis snapshot_ms, bool quorum);
   // See FileKeeper. Not on a loop's thread.
   void KeepFilesIfRequested();
   // For the bus.
@@ -137,6 +139,9 @@ class ReplicaControl final : public Replication {
   void TendBacklogs();
   void TendOrigins();
   void TendFolderId();
+  void TendSyncedOffsets();
+  // Fetches records as QuorumStatus::repair_from says, instead of following a primary. Returns whether it does.
+  bool Repair(const bus::Topology& topology);
   // For write-commit replica: a new primary waits for its replicas to connect, and none waits for a node that has left.
   void ExpectReplicas();
   void ReleaseReplicas();
@@ -152,6 +157,7 @@ class ReplicaControl final : public Replication {
   OriginBoard origins_;
   OriginFile origin_file_;
   FolderId folder_id_;
+  SyncedOffsets synced_offsets_;
   FileKeeper file_keeper_;
   FullSync full_sync_{node_};
   LostDataFailover lost_data_failover_{node_};
@@ -176,6 +182,7 @@ class ReplicaControl final : public Replication {
   std::string left_;            // whom it followed before it was promoted, until the topology says that it is a primary
   int64_t begin_again_ms_ = 0;  // after a primary that starts could not begin its reigns
   RoleGuard guard_;
+  std::vector<std::optional<Upstream>> repair_from_;
   int64_t no_replica_since_ms_ = 0;
   bool backlogs_ = false;
   int64_t reshape_again_ms_ = 0;  // after one that could not be made

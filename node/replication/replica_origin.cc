@@ -9,7 +9,7 @@
 
 namespace skein::node {
 
-void ReplicaControl::LoadOrigins(const storage::DataSetOptions& options, storage::UnixMillis snapshot_ms) {
+void ReplicaControl::LoadOrigins(const storage::DataSetOptions& options, storage::UnixMillis snapshot_ms, bool quorum) {
   std::vector<std::vector<storage::Reign>> histories(node_->shard_count());
   node_->OnAllLoops([&](LoopReplication& loop) {
     for (const ShardHost* host : loop.home().hosts()) {
@@ -18,7 +18,11 @@ void ReplicaControl::LoadOrigins(const storage::DataSetOptions& options, storage
     }
   });
   if (!node_->config()->cluster_enabled) return;
-  if (node_->config()->write_commit == WriteCommit::kQuorum) folder_id_.Load(options);
+  if (node_->config()->write_commit == WriteCommit::kQuorum || (quorum && node_->data().logged()))
+    folder_id_.Load(options);
+  std::vector<storage::Lsn> ends(node_->shard_count());
+  for (uint32_t shard = 0; shard < ends.size(); ++shard) ends[shard] = node_->ShardEnd(shard);
+  synced_offsets_.Load(options, folder_id_.get(), ends);
   if (node_->data().report().restored ||
       std::ranges::all_of(histories, [](const auto& history) { return history.empty(); }))
     origins_.SetLoadedSnapshot(snapshot_ms);

@@ -34,12 +34,6 @@ void ReplicaControl::ReleaseReplicas() {
   board_->Release(ReadMonoMs() - ReplicaPatienceMs(node_->config()->cluster_node_timeout), electable);
 }
 
-bus::CopyReport ReplicaControl::Copies() const {
-  return {.folder = folder_id_.get(),
-          .whole = CheckWhole().ok() && !catching_up(),
-          .replicas = node_->shards().copies().Report(ReadMonoMs())};
-}
-
 void ReplicaControl::TendFolderId() {
   const ConfigPtr config = node_->config();
   const bus::TopologyPtr topology = node_->topology();

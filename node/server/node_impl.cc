@@ -92,6 +92,7 @@ storage::DataSetOptions NodeImpl::DataOptions(const Config& config) {
   };
   options.on_durable = [this](uint32_t shard, storage::Lsn durable) {
     if (!has_data_.load(std::memory_order_acquire)) return;
+    control_->synced_offsets().OnDurable(shard, durable);
     for (auto& loop : loops_) {
       if (loop->commits().waits().OnDurable(shard, durable)) loop->events().Wake();
     }

@@ -165,7 +165,7 @@ class NodeImpl final : public ReplicationHost {
   // start.cc
   absl::Status Open();
   absl::Status Load(const storage::DataSetOptions& options);
-  absl::Status JoinCluster();
+  absl::Status JoinCluster(bool restored);
   // What the bus wants done is done in its order, once bus() is there to be answered.
   void FromBus(std::function<void()> fn);
   // node_status.cc. A serialized proto::NodeStatus, on some thread; never where the loops end first.

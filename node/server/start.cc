@@ -17,6 +17,7 @@
 #include "bus/quiet_signals.h"
 #include "node/commands/server/memory_peak.h"
 #include "node/config/check.h"
+#include "node/replication/damaged_copy.h"
 #include "node/replication/replica_control.h"
 #include "node/server/node_impl.h"
 #include "storage/import/import.h"
@@ -130,13 +131,20 @@ absl::Status NodeImpl::Open() {
 absl::Status NodeImpl::Load(const storage::DataSetOptions& options) {
   // Read first, because an import renames the file. Opening the data reports any error.
   const std::optional<storage::DumpHead> dump = storage::FindDump(options).value_or(std::nullopt);
+  const bus::Bus::SavedQuorum quorum =
+      config()->cluster_enabled ? bus::Bus::ReadSavedQuorum(BusOptionsOf(*config())) : bus::Bus::SavedQuorum();
+  const bool restored =
+      quorum.takes_part && config()->write_commit == WriteCommit::kQuorum && CopyIdWasDeleted(options);
   absl::StatusOr<std::unique_ptr<storage::DataSet>> data = options_.open_data(options);
+  if (!data.ok() && quorum.other_member && SetDamagedCopyAside(options, data.status())) {
+    data = options_.open_data(options);
+  }
   if (!data.ok()) return data.status();
   has_keys_ = HasKeys(**data);
   while (!ExchangeData(&*data)) std::this_thread::sleep_for(kExchangeAgain);
   has_data_.store(true, std::memory_order_release);
   data->reset();
-  control_->LoadOrigins(options, dump.has_value() ? dump->saved : 0);
+  control_->LoadOrigins(options, dump.has_value() ? dump->saved : 0, quorum.takes_part);
   {
     const std::lock_guard<std::mutex> one_at_a_time(config_change_);
     // What clients have changed meanwhile counts for the data set as well.
@@ -145,7 +153,7 @@ absl::Status NodeImpl::Load(const storage::DataSetOptions& options) {
     Spread(differs ? WithShape(*now, *data_) : now);
   }
   if (config()->cluster_enabled) {
-    if (absl::Status status = JoinCluster(); !status.ok()) return status;
+    if (absl::Status status = JoinCluster(restored); !status.ok()) return status;
   }
 
   const bool serves = Together([](LoopImpl&) { return true; },
@@ -167,7 +175,7 @@ absl::Status NodeImpl::Load(const storage::DataSetOptions& options) {
   return absl::OkStatus();
 }
 
-absl::Status NodeImpl::JoinCluster() {
+absl::Status NodeImpl::JoinCluster(bool restored) {
   bus::BusCallbacks callbacks;
   callbacks.publish = [this](bus::TopologyPtr t) { FromBus([this, t = std::move(t)] { Publish(t); }); };
   callbacks.deliver = [this](const std::vector<bus::PublishedMessage>& m) { loops().Wake(shared_.broker.Receive(m)); };
@@ -178,6 +186,7 @@ absl::Status NodeImpl::JoinCluster() {
   };
   callbacks.data_plane = [this](bus::DataPlane* now) { DataPlane(now); };
   bus::BusOptions bus_options = BusOptionsOf(*config());
+  bus_options.restored = restored;
   // Who becomes a replica unasked loses what it has.
   if (has_keys_) bus_options.form_primaries = 0;
   absl::StatusOr<std::unique_ptr<bus::Bus>> bus = options_.start_bus(bus_options, std::move(callbacks));

@@ -166,7 +166,7 @@ void World::Opened(int n, uint64_t epoch) {
   node.synced_at = -1;
   node.applied_primary = true;
   node.follows.clear();
-  if (plane != nullptr) plane->Promote(n);
+  if (plane != nullptr) plane->Promote(n, epoch);
   if (plant == Plant::kNoPromotion) return;
   Feed(n, node.life, bus::PromotedEvent{epoch});
 }

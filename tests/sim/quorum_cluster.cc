@@ -53,7 +53,8 @@ void QuorumCluster::CheckMembers(int part) {
   if (keeper == nullptr) return;
   for (int n = 0; n < world_.size(); ++n) {
     if (std::ranges::count(keeper->members, plane_.copy(n), &bus::quorum::Member::copy) == 0) continue;
-    oracle_.CheckMember(n, part, plane_.OnDisk(n, part));
+    // A damaged member cannot be elected. If it is, the clients notice.
+    if (!plane_.damaged(n)) oracle_.CheckMember(n, part, plane_.OnDisk(n, part));
   }
 }
 
@@ -84,6 +85,7 @@ std::string QuorumCluster::UnsettledGroup(const bus::Topology& t) const {
   if (group == t.quorum.groups.end()) return "has no configuration";
   const size_t copies = std::ranges::count(t.nodes, group->shard_id, &bus::TopologyNode::shard_id);
   if (group->members.size() != copies || t.quorum.good_replicas != copies - 1) return "lacks an in-sync replica";
+  if (!group->abstaining.empty()) return "has a voter that abstains";
   const size_t voters = t.nodes.size() >= 5 ? 5 : t.nodes.size() >= 3 ? 3 : 1;
   return group->voters.size() != voters || std::ranges::count(group->voters, bus::kNobody) != 0 ? "lacks a voter" : "";
 }

@@ -21,8 +21,16 @@ QuorumPlane::Record& QuorumPlane::Append(Log* log) {
   return log->records.back();
 }
 
+void QuorumPlane::BeginReign(Log* log, uint64_t epoch) {
+  Record& record = Append(log);
+  record.epoch = std::max(record.epoch, epoch);
+  record.reign = record.id;
+  log->reigns = true;
+}
+
 void QuorumPlane::Write(int n, int part, Value value) {
   Log& log = nodes_[n].logs[ShardOf(part)];
+  if (!log.reigns) BeginReign(&log, 0);
   Append(&log).values[part / kStorageShards] = value;
   nodes_[n].last_write[part] = log.end();
 }
@@ -30,6 +38,7 @@ void QuorumPlane::Write(int n, int part, Value value) {
 void QuorumPlane::Sync(Log* log) {
   if (world_.now() < log->synced_ms) return;
   log->durable = std::max(log->durable, log->syncing);
+  if (log->durable >= log->missing) log->missing = 0;
   if (log->durable == log->end()) return;
   log->syncing = log->end();
   log->synced_ms = world_.now() + static_cast<int64_t>(world_.random().Below(world_.faults.persist_max));
@@ -42,9 +51,11 @@ void QuorumPlane::Crash(int n) {
     // Recovery syncs what it keeps of the unsynced tail.
     log.records.resize(log.durable + world_.random().Below(2) * world_.random().Below(log.end() - log.durable + 1));
     log.durable = log.syncing = log.inherited = log.end();
+    log.reigns = false;
   }
   Node restarted;
   restarted.folder = node.folder;
+  restarted.damaged = node.damaged;
   restarted.copy = node.copy;
   restarted.group = std::move(node.group);
   restarted.logs = std::move(node.logs);
@@ -56,6 +67,30 @@ void QuorumPlane::LoseFolder(int n) {
   if (plant_ == QuorumPlant::kKeepsCopyId) return;
   nodes_[n].folder = world_.random().Next() | 1;
   nodes_[n].copy = 0;
+}
+
+void QuorumPlane::Shorten(int n, bool rolled_back) {
+  nodes_[n].damaged = true;
+  for (Log& log : nodes_[n].logs) {
+    if (log.end() == 0 || world_.random().Below(3) == 0) continue;
+    if (!rolled_back && plant_ != QuorumPlant::kForgetsSynced) log.missing = log.end();
+    const size_t most = world_.random().Below(2) == 0 ? std::min<size_t>(log.end(), 4) : log.end();
+    log.records.resize(log.end() - world_.random().Below(most));
+    log.durable = log.syncing = log.inherited = log.end();
+  }
+}
+
+// Fetches some records, unless the logs diverge.
+void QuorumPlane::Repair(int n, int shard) {
+  const std::vector<std::string>& from = nodes_[n].repair_from;
+  const int peer = from.empty() || from[shard].empty() ? -1 : world_.Find(from[shard]);
+  if (peer < 0 || !world_.Runs(peer) || world_.IsCut(n, peer) || world_.IsCut(peer, n)) return;
+  Log& log = nodes_[n].logs[shard];
+  const std::vector<Record>& source = nodes_[peer].logs[shard].records;
+  if (source.size() <= log.end() || (log.end() != 0 && source[log.end() - 1].id != log.records.back().id)) return;
+  for (size_t count = world_.random().Below(source.size() - log.end() + 1); count > 0; --count) {
+    log.records.push_back(source[log.end()]);
+  }
 }
 
 // ---- Roles
@@ -77,9 +112,17 @@ void QuorumPlane::Apply(int n, const bus::TopologyPtr& topology) {
   if (node.group != me.shard_id()) node.copy = 0;
   node.group = me.shard_id();
   if (status.copy != 0) node.copy = status.copy;
+  if (status.verified || !status.governed) {
+    for (Log& log : node.logs) log.missing = 0;
+  }
+  // It is verified by what it has in memory.
+  node.damaged &=
+      !status.verified || std::ranges::any_of(node.logs, [](const Log& log) { return log.durable < log.end(); });
+  node.repair_from = status.repair_from;
+  if (!node.repair_from.empty()) return Follow(n, {n, "", 0, 0});
 
   if (me.primary) {
-    if (following(n) && (status.leading || !status.governed)) Promote(n);
+    if (following(n) && (status.leading || !status.governed)) Promote(n, topology->current_epoch);
   } else if (me.primary_index != bus::kNobody) {
     const std::string& id = topology->nodes[me.primary_index].id();
     // A node whose disk was wiped cannot be found; it refuses flows as this node would.
@@ -101,12 +144,13 @@ void QuorumPlane::Follow(int n, Upstream upstream) {
   }
 }
 
-void QuorumPlane::Promote(int n) {
+void QuorumPlane::Promote(int n, uint64_t epoch) {
   Node& node = nodes_[n];
   plant_ == QuorumPlant::kAnswersOldPrimary ? void(node.upstream = {}) : Follow(n, {});
   node.last_write = {};
+  node.repair_from.clear();
   for (Log& log : node.logs) {
-    Append(&log);
+    BeginReign(&log, epoch);
     log.durable = log.syncing = log.inherited = log.end();
   }
 }
@@ -174,6 +218,15 @@ void QuorumPlane::Report(int n, bus::DataPlaneEvent* event) const {
   event->positions.assign(ends.begin(), ends.end());
   event->copies.folder = node.folder;
   event->copies.whole = std::ranges::all_of(node.flows, [](const Flow& flow) { return flow.loaded_ms == 0; });
+  for (const Log& log : node.logs) {
+    event->copies.shortened |= log.missing != 0;
+    if (!event->copies.whole) continue;
+    const Record last = log.records.empty() ? Record{} : log.records.back();
+    // Logs of unrelated reigns cannot be compared.
+    const uint64_t reign = plant_ == QuorumPlant::kComparesNothing ? node.folder : last.reign;
+    event->copies.logs.push_back({last.epoch, reign, log.end()});
+    event->copies.durable.push_back(log.durable);
+  }
   event->data_age_ms = !following(n)                               ? 0
                        : node.heard_ms < 0 || !event->copies.whole ? -1
                                                                    : world_.now() - node.heard_ms;
@@ -313,6 +366,7 @@ void QuorumPlane::Step() {
     for (int shard = 0; shard < kStorageShards; ++shard) {
       Flow& flow = nodes_[n].flows[shard];
       if (flow.primary >= 0 && world_.life(flow.primary) != flow.primary_life) Disconnect(n, shard);
+      if (runs) Repair(n, shard);
       if (runs) Sync(&nodes_[n].logs[shard]);
       if (runs) flow.primary < 0 ? Connect(n, shard) : Receive(n, shard);
       if (flow.primary >= 0 && flow.loaded_ms == 0 && world_.Runs(flow.primary)) Send(n, shard);

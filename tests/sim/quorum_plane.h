@@ -26,7 +26,7 @@ class QuorumPlane final : public DataPlane {
   QuorumPlane(World* world, int nodes, QuorumPlant plant);
 
   void Apply(int n, const bus::TopologyPtr& topology) override;
-  void Promote(int n) override;
+  void Promote(int n, uint64_t epoch) override;
   void Crash(int n) override;
   void Report(int n, bus::DataPlaneEvent* event) const override;
 
@@ -34,6 +34,11 @@ class QuorumPlane final : public DataPlane {
   void Step();
   // The node must be down.
   void LoseFolder(int n);
+  // The node, which must be down, loses synced records but keeps its copy ID. `rolled_back`: it also forgets that it
+  // had synced them.
+  void Shorten(int n, bool rolled_back);
+  // It has been shortened, and the engine has not verified it since.
+  bool damaged(int n) const { return nodes_[n].damaged; }
 
   Value Read(int n, int part) const { return ValueAt(n, part, nodes_[n].logs[ShardOf(part)].end()); }
   Value OnDisk(int n, int part) const { return ValueAt(n, part, nodes_[n].logs[ShardOf(part)].durable); }
@@ -61,12 +66,15 @@ class QuorumPlane final : public DataPlane {
   struct Record {
     uint32_t id;                                        // logs with the same record are equal up to it
     std::array<Value, kParts / kStorageShards> values;  // of the storage shard, after it
+    uint64_t epoch, reign;                              // see bus::LogTip
   };
   struct Log {
     std::vector<Record> records;
     size_t durable = 0, syncing = 0;
     int64_t synced_ms = 0;  // when `syncing` is durable
     size_t inherited = 0;   // the end at the start or promotion
+    size_t missing = 0;     // see node::SyncedOffsets
+    bool reigns = false;    // this process has begun a reign
     size_t end() const { return records.size(); }
   };
   // See node::CopyProgress.
@@ -103,6 +111,8 @@ class QuorumPlane final : public DataPlane {
     uint64_t folder = 0, copy = 0;
     std::string group;
     std::array<Log, kStorageShards> logs;
+    bool damaged = false;
+    std::vector<std::string> repair_from;
     // As a replica.
     Upstream upstream;
     std::array<Flow, kStorageShards> flows;
@@ -118,6 +128,8 @@ class QuorumPlane final : public DataPlane {
 
   Value ValueAt(int n, int part, size_t lsn) const;
   Record& Append(Log* log);
+  void BeginReign(Log* log, uint64_t epoch);
+  void Repair(int n, int shard);
   std::shared_ptr<Progress> FindProgress(int n, uint64_t term, uint64_t copy);
   bool Awaits(int n, const Progress& progress) const;
   void Follow(int n, Upstream upstream);

@@ -44,7 +44,10 @@ const char* Name(QuorumPlant plant) {
                                            "10-serves-given",
                                            "10-sweeps-in-doubt",
                                            "11-side-door",
-                                           "12-denies-doubt"};
+                                           "12-denies-doubt",
+                                           "13-compares-nothing",
+                                           "13-forgets-synced",
+                                           "14-restored-votes"};
   static_assert(std::size(kNames) == static_cast<size_t>(QuorumPlant::kLast) + 1);
   return kNames[static_cast<size_t>(plant)];
 }

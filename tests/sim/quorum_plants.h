@@ -35,7 +35,10 @@ enum class QuorumPlant : uint8_t {
   kSweepsInDoubt,      // the target discards keys before the source has decided
   kSideDoor,           // a restarted primary ignores its configuration and raises its epoch
   kDeniesDoubt,        // a write that could not commit is reported as not executed
-  kLast = kDeniesDoubt,
+  kComparesNothing,    // a restarted member does not see that another's log is longer
+  kForgetsSynced,      // it does not know how far it had synced
+  kRestoredVotes,      // a restored voter does not abstain
+  kLast = kRestoredVotes,
 };
 const char* Name(QuorumPlant plant);
 

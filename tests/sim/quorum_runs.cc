@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "proto/node_state.pb.h"
 #include "tests/sim/quorum_cluster.h"
 
 namespace skein::sim {
@@ -16,6 +17,7 @@ struct QuorumShape {
   explicit QuorumShape(uint64_t seed) : calm(seed % 8 == 0), switches(calm || seed % 8 == 5 || seed % 8 == 6) {
     bus::Random random(~seed);
     destroys = seed % 8 == 3 || seed % 8 == 4 || seed % 8 == 6;
+    damages = seed % 8 == 2;
     takes_over = seed % 32 == 7;
     owners = 1 + static_cast<int>(random.Below(3));
     empty = static_cast<int>(random.Below(2));
@@ -25,7 +27,7 @@ struct QuorumShape {
     options.node_timeout_ms = calm ? 2000 : 500;
     options.require_full_coverage = random.Below(3) == 0;
     options.small_cluster = random.Below(5) == 0 ? 1 : 64;
-    options.allow_replica_migration = !destroys;
+    options.allow_replica_migration = !destroys && !damages;
     options.quorum = !switches || random.Below(2) == 0;
     options.min_replicas = replicas > 0 && random.Below(3) == 0;
     if (birth != kByItself) return;
@@ -35,7 +37,7 @@ struct QuorumShape {
   }
   int nodes() const { return (owners + empty) * (1 + replicas); }
 
-  bool calm, switches, destroys, takes_over;
+  bool calm, switches, destroys, damages, takes_over;
   int owners, empty, replicas;
   Birth birth;
   bus::EngineOptions options;
@@ -153,7 +155,7 @@ class QuorumRun {
   // To another group, and perhaps back.
   void MoveReplica() {
     const int n = PickReplica(), to = PickOwner();
-    if (n < 0 || to < 0 || shape_.destroys || shape_.options.min_replicas != 0) return;
+    if (n < 0 || to < 0 || shape_.destroys || shape_.damages || shape_.options.min_replicas != 0) return;
     const bus::Topology& t = *world_.applied(n);
     const bus::ReplicateCommand back{t.nodes[t.me().primary_index].id(), false};
     if (Below(2) == 0) cluster_.After(Below(timeout()), [=, this] { world_.Command(n, back); });
@@ -207,6 +209,11 @@ class QuorumRun {
     if (shape_.takes_over && PickReplica() >= 0 && Below(2) == 0) return TakeOver();
     if (shape_.destroys && on_ && shape_.replicas > 0 && world_.size() >= 3)
       Destroy(OneOf({PickOwner(), PickReplica()}));
+    if (shape_.damages && world_.size() >= 3 && Below(3) == 0) {
+      RestoreVoter();
+    } else if (shape_.damages && shape_.replicas > 0) {
+      Damage();
+    }
     for (int actions = 2 + Below(6); actions > 0; --actions) {
       Act();
       cluster_.Pass(Below(OneOf({1, 5, 15}) * timeout() / 5));
@@ -330,6 +337,50 @@ class QuorumRun {
     world_.Log(absl::StrCat("node ", n, " loses its data"));
     cluster_.plane().LoseFolder(n);
     cluster_.After(Below(OneOf({1, 20}) * timeout() / 5), [=, this] { Revive(n); });
+  }
+
+  // One member loses synced records, alone or while all nodes are down.
+  void Damage() {
+    cluster_.Pass(Below(100));
+    const int n = OneOf({PickOwner(), PickReplica()});
+    if (n < 0 || !cluster_.Unsettled().empty()) return;
+    const bool rolled_back = Below(2) == 0, all = Below(2) == 0;
+    for (int other = 0; other < world_.size(); ++other) {
+      if (other != n && !all) continue;
+      world_.Crash(other);
+      cluster_.After(Below(rolled_back || other == n ? timeout() / 5 : 5 * timeout()), [=, this] { Revive(other); });
+    }
+    world_.Log(absl::StrCat("node ", n, rolled_back ? " is rolled back" : " loses synced records"));
+    cluster_.plane().Shorten(n, rolled_back);
+    if (!rolled_back) return;
+    // A short rollback is detected only if an intact member answers in time.
+    const Faults faults = std::exchange(world_.faults, Faults());
+    const int interruptions = std::exchange(interruptions_, 0);
+    cluster_.Await("a rollback was not repaired", [&] { return cluster_.Unsettled(); });
+    cluster_.Pass(timeout());
+    world_.faults = faults;
+    interruptions_ = interruptions;
+  }
+
+  // A voter returns with what it knew before a replica was removed, and meets that replica first.
+  void RestoreVoter() {
+    const int replica = PickReplica(), n = Below(world_.size());
+    if (replica < 0 || n == replica) return;
+    proto::NodeState backup;
+    world_.RewriteDisk(n, [&](const proto::NodeState* state) { backup = *state; });
+    world_.Crash(replica);
+    cluster_.Pass(Below(4 * timeout()));
+    for (int other = 0; other < world_.size(); ++other) {
+      world_.Crash(other);
+      cluster_.After(other == n || other == replica ? 0 : Below(6 * timeout()), [=, this] { Revive(other); });
+    }
+    world_.Log(absl::StrCat("the votes of node ", n, " are restored from a backup"));
+    world_.RewriteDisk(n, [&](proto::NodeState* state) {
+      *state->mutable_acceptors() = backup.acceptors();
+      *state->mutable_nodes() = backup.nodes();
+      state->set_restored(plant_ != QuorumPlant::kRestoredVotes);
+    });
+    cluster_.Pass(Below(4 * timeout()));
   }
 
   void Wipe(int n) {

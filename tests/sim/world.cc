@@ -154,7 +154,7 @@ void World::AddCluster(int primaries, int replicas, int without_slots) {
     r.set_ip(node->ip);
     r.set_port(kClientPort);
     r.set_bus_port(kBusPort);
-    r.set_software("skein");
+    r.set_software(bus::kSoftware);
     r.set_version(1);
     r.set_cluster_id(ids[0].Bytes());
     r.set_cluster_epoch(static_cast<uint64_t>(primaries));

@@ -35,6 +35,7 @@ std::string QuorumInfoText(const Topology& topology) {
     return node != bus::kNobody && !topology.nodes[node].pfail && !topology.nodes[node].fail;
   });
   text += fmt::format("cluster_quorum_voters_reachable:{}\r\n", reachable);
+  text += fmt::format("cluster_quorum_voters_abstaining:{}\r\n", own.abstaining.size());
   return text + fmt::format(
                     "cluster_quorum_waiting_for:{}\r\ncluster_quorum_configuration:{}\r\ncluster_quorum_in_sync:{}\r\n"
                     "cluster_quorum_in_sync_nodes:{}\r\ncluster_quorum_voters:{}\r\ncluster_quorum_voter_nodes:{}\r\n"

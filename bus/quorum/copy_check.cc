@@ -1,0 +1,137 @@
+#include "bus/quorum/copy_check.h"
+
+#include <algorithm>
+#include <functional>
+#include <utility>
+
+namespace skein::bus::quorum {
+namespace {
+
+constexpr int kMaxLogs = 1024;
+constexpr int64_t kQueryEveryMs = 90;
+// A node that is not a member has often been down for long, and must not delay every restart by a node timeout.
+constexpr int64_t kAwaitOutsiderMs = 1000;
+
+uint64_t OffsetOf(const std::vector<LogTip>& logs) {
+  uint64_t offset = 0;
+  for (const LogTip& log : logs) offset += log.end;
+  return offset;
+}
+
+bool Includes(const LogTip& log, const LogTip& other) { return log.reign == other.reign && log.end >= other.end; }
+
+}  // namespace
+
+void Encode(const CopyState& state, proto::CopyState* out) {
+  out->set_copy(state.copy);
+  out->set_leads_term(state.leads_term);
+  out->set_shortened(state.shortened);
+  for (const LogTip& log : state.logs) {
+    proto::CopyState::Log* const added = out->add_logs();
+    added->set_epoch(log.epoch);
+    added->set_reign(log.reign);
+    added->set_end(log.end);
+  }
+}
+
+std::optional<CopyState> Decode(const proto::CopyState& in) {
+  if (in.logs_size() > kMaxLogs) return std::nullopt;
+  CopyState state{in.copy(), in.leads_term(), in.shortened()};
+  for (const proto::CopyState::Log& log : in.logs()) state.logs.push_back({log.epoch(), log.reign(), log.end()});
+  return state;
+}
+
+void CopyCheck::OnReport(const CopyReport& report) {
+  if (started_ms_ < 0) started_ms_ = cluster_->now_ms();
+  if (!report.logs.empty()) logs_ = report.logs;
+  lost_synced_ = report.shortened;
+}
+
+void CopyCheck::OnAnswer(const NodeId& from, CopyState state) {
+  if (std::ranges::count(peers_, from) == 0) return;
+  if (state.leads_term == term_ && goal_.empty()) goal_ = state.logs;
+  answers_[from] = {std::move(state), cluster_->now_ms()};
+}
+
+void CopyCheck::Verify(uint64_t term) {
+  term_ = term;
+  verdict_ = Verdict::kVerified;
+  peers_.clear();
+  answers_.clear();
+  sources_.clear();
+}
+
+bool CopyCheck::shortened() const {
+  return verdict_ != Verdict::kVerified &&
+         (lost_synced_ || (!logs_.empty() && OffsetOf(logs_) < groups_->Committed(group_)));
+}
+
+std::vector<NodeId> CopyCheck::Tend(const Configuration& newest, const NodeId& self) {
+  const int64_t now = cluster_->now_ms();
+  group_ = newest.group;
+  // A node that was rolled back may have caught up with a primary that had already been replaced.
+  if (std::exchange(term_, newest.term) != newest.term) {
+    verdict_ = Verdict::kComparing;
+    goal_.clear();
+    next_query_ms_ = now;
+  }
+  if (!goal_.empty() && std::ranges::equal(logs_, goal_, Includes)) Verify(term_);
+  if (verdict_ == Verdict::kVerified) return {};
+
+  const bool queries = now >= next_query_ms_;
+  if (queries) {
+    next_query_ms_ = now + kQueryEveryMs;
+    peers_ = cluster_->NodesOf(group_);
+    std::erase_if(peers_, [&](const NodeId& node) { return node == self || !cluster_->ChecksCopies(node); });
+  }
+  std::erase_if(answers_, [&](const auto& entry) {
+    return now - entry.second.at_ms > cluster_->timeout_ms() || !cluster_->InGroup(entry.first, group_);
+  });
+  sources_.clear();
+  const auto primary = answers_.find(newest.primary);
+  const bool led =
+      primary != answers_.end() && primary->second.state.leads_term == term_ && !cluster_->Suspected(newest.primary);
+  if (!led) ChooseSources(newest);
+  if (led || !sources_.empty() ||
+      std::ranges::any_of(peers_, [&](const NodeId& peer) { return Awaits(newest, peer); })) {
+    verdict_ = Verdict::kComparing;
+  } else {
+    verdict_ = shortened() ? Verdict::kShortened : Verdict::kBest;
+  }
+  return queries ? peers_ : std::vector<NodeId>();
+}
+
+bool CopyCheck::Awaits(const Configuration& newest, const NodeId& peer) const {
+  const int64_t running_ms = cluster_->now_ms() - started_ms_;
+  const bool early = running_ms < cluster_->timeout_ms();
+  if (const auto found = answers_.find(peer); found != answers_.end()) {
+    return early && found->second.state.logs.empty() && newest.HasMember({peer, found->second.state.copy});
+  }
+  if (std::ranges::count(newest.members, peer, &Member::node) == 0) return early && running_ms < kAwaitOutsiderMs;
+  return early || !cluster_->Suspected(peer);
+}
+
+void CopyCheck::ChooseSources(const Configuration& newest) {
+  std::vector<LogTip> best = logs_;
+  for (const auto& [node, answer] : answers_) {
+    const CopyState& theirs = answer.state;
+    // A failed primary is usually ahead by records that it could not send.
+    if (theirs.logs.size() != logs_.size() || (theirs.leads_term != 0 && cluster_->Suspected(node))) continue;
+    // Only a member's later reign is known to be this group's. A divergent log cannot fetch it, and then that member
+    // stands instead, so it must be intact and must not wait for this node in turn.
+    const bool successor =
+        newest.HasMember({node, theirs.copy}) && !theirs.shortened &&
+        OffsetOf(theirs.logs) >= groups_->Committed(group_) &&
+        std::ranges::equal(theirs.logs, logs_, std::greater_equal<>(), &LogTip::epoch, &LogTip::epoch);
+    for (size_t i = 0; i < best.size(); ++i) {
+      const LogTip& log = theirs.logs[i];
+      const bool better = log.reign == best[i].reign ? log.end > best[i].end : successor && log.epoch > best[i].epoch;
+      if (!better) continue;
+      best[i] = log;
+      sources_.resize(best.size());
+      sources_[i] = node;
+    }
+  }
+}
+
+}  // namespace skein::bus::quorum

@@ -1,0 +1,85 @@
+// Whether this node's copy may be elected, given that it may have lost records while the node was down (rule 13).
+//
+// A copy is verified for a term once it has caught up with that term's primary, and then stands without delay. Any
+// other copy first compares its logs with the other nodes of its group, and fetches what they have beyond them. It
+// cannot tell a torn tail from lost acknowledged records, and does not need to: keeping an unacknowledged record is
+// harmless.
+#ifndef SKEIN_BUS_QUORUM_COPY_CHECK_H_
+#define SKEIN_BUS_QUORUM_COPY_CHECK_H_
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "bus/copy_report.h"
+#include "bus/quorum/acceptor.h"
+#include "bus/quorum/cluster_view.h"
+#include "bus/quorum/configuration.h"
+#include "proto/bus.pb.h"
+
+namespace skein::bus::quorum {
+
+struct CopyState {
+  uint64_t copy = 0;
+  uint64_t leads_term = 0;        // 0 unless the node is an elected and promoted primary
+  bool shortened = false;         // it is known to have lost records
+  std::vector<LogTip> logs = {};  // empty while the data is not whole
+};
+void Encode(const CopyState& state, proto::CopyState* out);
+// Nothing if it exceeds a limit.
+std::optional<CopyState> Decode(const proto::CopyState& in);
+
+class CopyCheck {
+ public:
+  // Both must outlive this.
+  CopyCheck(const ClusterView* cluster, const Acceptor* groups) : cluster_(cluster), groups_(groups) {}
+
+  void OnReport(const CopyReport& report);
+  void OnAnswer(const NodeId& from, CopyState state);
+  // Updates the verdict. Returns the nodes to ask for their CopyState now.
+  std::vector<NodeId> Tend(const Configuration& newest, const NodeId& self);
+  // The copy is the primary's in `term`, or has caught up with it.
+  void Verify(uint64_t term);
+
+  enum class Verdict : uint8_t {
+    kVerified,
+    kComparing,  // it waits for answers or records
+    kBest,       // nothing suggests that it lacks a record
+    kShortened,  // it has lost records, and no running node can supply them
+  };
+  Verdict verdict() const { return verdict_; }
+  bool may_stand() const { return verdict_ == Verdict::kVerified || verdict_ == Verdict::kBest; }
+  // Whether it is known to have lost records, also by what the voters have said since the last Tend.
+  bool shortened() const;
+  // By storage shard, the node with the best log if that is better than this node's. Empty if there is none for any.
+  const std::vector<NodeId>& sources() const { return sources_; }
+
+ private:
+  struct Answer {
+    CopyState state;
+    int64_t at_ms = 0;
+  };
+
+  bool Awaits(const Configuration& newest, const NodeId& peer) const;
+  void ChooseSources(const Configuration& newest);
+
+  const ClusterView* cluster_;
+  const Acceptor* groups_;
+  std::vector<LogTip> logs_;  // when the data was last whole
+  bool lost_synced_ = false;  // CopyReport::shortened
+  int64_t started_ms_ = -1;
+  NodeId group_;
+
+  uint64_t term_ = 0;  // that the rest refers to
+  Verdict verdict_ = Verdict::kComparing;
+  std::vector<NodeId> peers_;
+  std::map<NodeId, Answer> answers_;  // of `peers_`, for a node timeout
+  std::vector<LogTip> goal_;          // the first answer of the primary
+  std::vector<NodeId> sources_;
+  int64_t next_query_ms_ = 0;
+};
+
+}  // namespace skein::bus::quorum
+
+#endif  // SKEIN_BUS_QUORUM_COPY_CHECK_H_
