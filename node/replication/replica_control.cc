@@ -141,9 +141,12 @@ std::optional<Upstream> ReplicaControl::UpstreamOf(const bus::TopologyNode& node
 
 std::optional<std::string> ReplicaControl::follows_id() const {
   if (!following() || catching_up()) return std::string();
+  const bus::TopologyPtr topology = node_->topology();
   const std::lock_guard lock(mutex_);
-  if (!upstream_) return std::nullopt;
-  return upstream_->id;
+  if (upstream_) return upstream_->id;
+  // It waits for an election, and another copy may need its history in order to be repaired from it.
+  if (topology != nullptr && topology->quorum.governed) return std::string();
+  return std::nullopt;
 }
 
 LogsyncRequest ReplicaControl::Request(uint32_t shard) const {

@@ -79,11 +79,11 @@ bool ReplicaControl::Repair(const bus::Topology& topology) {
     upstream_.reset();  // so that a replica connects to its primary again afterwards
   }
   ++turn_;
-  from.resize(node_->shard_count());
+  full_sync_.Cancel();
   OnLoops(
       [from](LoopReplication& loop) {
         loop.home().FollowLogs(true);
-        loop.Fetch(from);
+        from.empty() ? loop.Follow(std::nullopt) : loop.Fetch(from);
       },
       nullptr);
   return !repair_from_.empty();
