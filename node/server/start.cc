@@ -133,8 +133,8 @@ absl::Status NodeImpl::Load(const storage::DataSetOptions& options) {
   const std::optional<storage::DumpHead> dump = storage::FindDump(options).value_or(std::nullopt);
   const bus::Bus::SavedQuorum quorum =
       config()->cluster_enabled ? bus::Bus::ReadSavedQuorum(BusOptionsOf(*config())) : bus::Bus::SavedQuorum();
-  const bool restored =
-      quorum.takes_part && config()->write_commit == WriteCommit::kQuorum && CopyIdWasDeleted(options);
+  // Whatever the state file says: it may be from before the node became a voter.
+  const bool restored = config()->write_commit == WriteCommit::kQuorum && CopyIdWasDeleted(options);
   absl::StatusOr<std::unique_ptr<storage::DataSet>> data = options_.open_data(options);
   if (!data.ok() && quorum.other_member && SetDamagedCopyAside(options, data.status())) {
     data = options_.open_data(options);
