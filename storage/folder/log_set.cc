@@ -12,6 +12,7 @@
 #include "storage/base/runbook.h"
 #include "storage/folder/layout.h"
 #include "storage/folder/load_progress.h"
+#include "storage/folder/outdated_mark.h"
 
 namespace skein::storage {
 namespace {
@@ -105,7 +106,10 @@ absl::Status LogSet::Recover(const std::function<RecordSink*(uint32_t shard)>& s
                               .cut_bytes = recovery.cut_bytes,
                               .end = recovery.end});
   }
-  report_.restored = manifest.off != 0;
+  // Unless the logs follow, OpenLogs records it in their new reigns.
+  const absl::StatusOr<bool> marked = UpdateOutdatedMark(fs_, dir_, found, manifest.off != 0 && options_.follow);
+  if (!marked.ok()) return marked.status();
+  report_.restored = manifest.off != 0 || *marked;
   if (status = OpenLogs(std::move(found)); !status.ok()) return status;
   report_.seconds = std::chrono::duration<double>(std::chrono::steady_clock::now() - started).count();
   return absl::OkStatus();

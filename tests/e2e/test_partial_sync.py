@@ -196,6 +196,19 @@ def test_a_primary_with_outdated_files_does_not_truncate_its_replica(make_node: 
     await_following(primary, replica, KEYS + 6)
 
 
+def test_a_second_crash_does_not_hide_that_the_aof_was_disabled(make_node: Make) -> None:
+    primary, replica = shard(make_node, cluster_replica_validity_factor=0)
+    outdate_files(primary, replica)
+    with frozen(replica):
+        primary.kill()
+        primary.directives["cluster_node_timeout"] = 600000
+        assert replication(primary.start())["master_catching_up"] == "1"
+        primary.kill()
+        primary.directives["cluster_node_timeout"] = 2000
+        await_primary(primary.start())
+    await_following(primary, replica, KEYS + 6)
+
+
 @pytest.mark.parametrize("first", ["replica", "primary"])
 def test_the_newer_snapshot_of_a_replica_survives(make_node: Make, first: str) -> None:
     primary, replica = shard(make_node, **SNAPSHOTS)

@@ -1,0 +1,22 @@
+// Remembers that an AOF was resumed after it had been disabled, and so may lack writes that replicas have. The mark
+// applies until each storage shard has a later reign, however often the node restarts before that.
+#ifndef SKEIN_STORAGE_FOLDER_OUTDATED_MARK_H_
+#define SKEIN_STORAGE_FOLDER_OUTDATED_MARK_H_
+
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "storage/base/file.h"
+#include "storage/folder/recovery.h"
+
+namespace skein::storage {
+
+// Returns whether the logs found in the AOF directory `dir` may be outdated. Sets the mark if `was_disabled`, and
+// removes one that no longer applies.
+absl::StatusOr<bool> UpdateOutdatedMark(FileSystem* fs, const std::string& dir, const std::vector<ShardRecovery>& logs,
+                                        bool was_disabled);
+
+}  // namespace skein::storage
+
+#endif  // SKEIN_STORAGE_FOLDER_OUTDATED_MARK_H_
