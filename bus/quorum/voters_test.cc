@@ -20,6 +20,17 @@ TEST(ChooseVoters, TheirNumberDependsOnTheCluster) {
   EXPECT_EQ(ChooseVoters(FirstConfiguration(0), Running(2)), std::vector{Id(1)});
 }
 
+TEST(ChooseVoters, ASmallerSetKeepsTheConnectedVoters) {
+  for (int lost = 2; lost <= 4; ++lost) {
+    std::vector<EligibleNode> nodes = Running(5);
+    nodes[4].suspected = true;
+    nodes[lost - 1].connected = false;
+    std::vector expected{Id(1), Id(2), Id(3), Id(4)};
+    std::erase(expected, Id(lost));
+    EXPECT_EQ(ChooseVoters(FirstConfiguration(5), nodes), expected);
+  }
+}
+
 TEST(ChooseVoters, OnlyASuspectedVoterIsReplaced) {
   const Configuration configuration = FirstConfiguration(5);
   std::vector<EligibleNode> nodes = Running(6);
