@@ -308,9 +308,9 @@ TEST(Bus, L14_TrustThatIsNoneIsRefusedByCheckAndStartAlike) {
   options.secrets.clear();
   EXPECT_NE(refused(options).find("No such file"), std::string::npos);
   std::ofstream(options.secret_file) << "\n \n";
-  EXPECT_NE(refused(options).find("no secret in it"), std::string::npos);
+  EXPECT_NE(refused(options).find("contains no secret"), std::string::npos);
   std::ofstream(options.secret_file) << std::string(20'000, 'x');
-  EXPECT_NE(refused(options).find("longer than"), std::string::npos);
+  EXPECT_NE(refused(options).find("too large"), std::string::npos);
   std::ofstream(options.secret_file) << "a secret in a file\r\n\nanother secret in it\n";
   EXPECT_EQ((*LoadTrust(options)).secrets->size(), 2u);
   options.tls_cluster = true;

@@ -82,7 +82,7 @@ class BusThread : public Bus, private LinkHandler {
     if (!mailbox_.Post([this, command = std::move(command), shared]() mutable {
           Command(std::move(command), std::move(*shared));
         })) {
-      (*shared)(ErrorReply("ERR the cluster bus is stopping or has too much to do"));
+      (*shared)(ErrorReply("ERR the cluster bus is stopping or overloaded"));
     }
   }
 
@@ -299,7 +299,7 @@ class BusThread : public Bus, private LinkHandler {
 
   void Command(OperatorCommand command, std::function<void(OperatorReply)> done) {
     if (closing_) return done(ErrorReply("ERR the node is shutting down"));
-    if (requests_.size() >= kMaxRequests) return done(ErrorReply("ERR the cluster bus has too much to do"));
+    if (requests_.size() >= kMaxRequests) return done(ErrorReply("ERR the cluster bus is overloaded"));
     if (const auto* settings = std::get_if<SettingsCommand>(&command)) {
       options_.node_timeout_ms = settings->node_timeout_ms;
       LinksOptions links = MakeLinksOptions(options_);

@@ -25,8 +25,7 @@ absl::StatusOr<std::vector<std::string>> ReadSecrets(const std::string& path) {
   if (file.bad()) return absl::InvalidArgumentError(absl::StrCat("'cluster-secret-file ", path, "': cannot be read"));
   text.resize(static_cast<size_t>(file.gcount()));
   if (text.size() > kMaxFileBytes) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("'cluster-secret-file ", path, "': longer than any list of secrets"));
+    return absl::InvalidArgumentError(absl::StrCat("'cluster-secret-file ", path, "': the file is too large"));
   }
   if (absl::Status status = CleanText(&text); !status.ok()) {
     return absl::InvalidArgumentError(absl::StrCat("'cluster-secret-file ", path, "': ", status.message()));
@@ -38,7 +37,7 @@ absl::StatusOr<std::vector<std::string>> ReadSecrets(const std::string& path) {
     if (!line.empty()) secrets.push_back(std::move(line));
   }
   if (secrets.empty()) {
-    return absl::InvalidArgumentError(absl::StrCat("'cluster-secret-file ", path, "': there is no secret in it"));
+    return absl::InvalidArgumentError(absl::StrCat("'cluster-secret-file ", path, "': the file contains no secret"));
   }
   return secrets;
 }

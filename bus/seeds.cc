@@ -18,7 +18,7 @@ const char* FaultOf(const std::string& host) {
     if (inet_pton(AF_INET6, host.c_str(), &any) == 1) return nullptr;
     return host.find('%') == std::string::npos
                ? "is not host[:bus-port]"
-               : "has a '%': what follows it has a meaning on one machine only, and members are told addresses";
+               : "has a '%': an IPv6 zone is valid on one machine only, but addresses are shared with other nodes";
   }
   if (host.size() > kMaxHostName) return "is longer than a host name can be";
   return host.empty() || !HostnameFault(host).empty() ? "is not host[:bus-port]" : nullptr;

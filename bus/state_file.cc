@@ -37,7 +37,7 @@ std::string Because(const std::string& what, const std::string& path, int error)
 
 std::string WayOut(const std::string& path) {
   return absl::StrCat(". Restore it from a backup, or move it away (mv ", path, " ", path,
-                      ".bad): the node then starts with a new id and has to join the cluster anew");
+                      ".bad): the node then starts with a new id and has to join the cluster again");
 }
 
 std::string Folder(const std::string& path) {
@@ -62,11 +62,11 @@ uint64_t FileCreated(const std::string& path) {
 absl::StatusOr<StatePtr> Decode(const std::string& path, std::string_view bytes) {
   if (bytes.size() < kMagic.size() || bytes.substr(0, kMagic.size()) != kMagic) {
     if (LooksLikeRedis(bytes)) {
-      return absl::FailedPreconditionError(
-          absl::StrCat(path,
-                       " is a cluster configuration file of Redis or Valkey, whose bus Skein does not speak. Move it "
-                       "away (mv ",
-                       path, " ", path, ".redis), or name another with cluster-config-file"));
+      return absl::FailedPreconditionError(absl::StrCat(path,
+                                                        " is a cluster configuration file of Redis or Valkey, whose "
+                                                        "cluster protocol Skein does not support. Move it away (mv ",
+                                                        path, " ", path,
+                                                        ".redis), or name another with cluster-config-file"));
     }
     // A prefix of ours is a damaged file of ours, as is an empty one.
     if (bytes.size() < kMagic.size() && kMagic.starts_with(bytes)) {

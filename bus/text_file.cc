@@ -27,8 +27,8 @@ std::string_view WideEncoding(std::string_view text) {
 
 absl::Status CleanText(std::string* text) {
   if (const std::string_view wide = WideEncoding(*text); !wide.empty()) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("the text is saved in ", std::string(wide), ", which is not read: save it as UTF-8 (plain text)"));
+    return absl::InvalidArgumentError(absl::StrCat("the text is saved in ", std::string(wide),
+                                                   ", which is not supported: save it as UTF-8 (plain text)"));
   }
   if (const size_t zero = text->find('\0'); zero != std::string::npos) {
     const auto line = 1 + std::count(text->begin(), text->begin() + static_cast<std::ptrdiff_t>(zero), '\n');

@@ -34,7 +34,7 @@ TEST(TextFile, HarmlessFormsBecomeOne) {
 
 TEST(TextFile, OthersAreNamed) {
   using std::string_view_literals::operator""sv;
-  const std::string says = ", which is not read: save it as UTF-8 (plain text)";
+  const std::string says = ", which is not supported: save it as UTF-8 (plain text)";
   EXPECT_EQ(Cleaned("\xFF\xFE"
                     "a\0b\0"sv),
             "the text is saved in UTF-16" + says);

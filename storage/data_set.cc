@@ -110,7 +110,7 @@ class DataSetImpl : public DataSet {
     report_.rdb_keys = report->keys;
     report_.rdb_expired = report->expired;
     if (report->keys + report->expired > 0) {
-      LOG(INFO) << path << ": loaded " << report->keys << " keys; " << report->expired << " were past their time";
+      LOG(INFO) << path << ": loaded " << report->keys << " keys; " << report->expired << " had expired";
       LOG(INFO) << "data set loaded in " << report_.seconds << " seconds";
     }
     return absl::OkStatus();
@@ -189,9 +189,8 @@ class DataSetImpl : public DataSet {
 
  private:
   void SayWhenItEnded(uint64_t off) const {
-    LOG(WARNING) << AppendDir(options_) << ": the log was switched off at Unix time " << off / 1000
-                 << ", and no file here holds what was written after that: going on with what the log holds"
-                 << SeeRunbook("switched-off");
+    LOG(WARNING) << AppendDir(options_) << ": the AOF was disabled at Unix time " << off / 1000
+                 << ", and no file contains later writes: loading the AOF" << SeeRunbook("switched-off");
   }
   std::vector<Shard*> AllShards() {
     std::vector<Shard*> all;
@@ -339,7 +338,7 @@ absl::StatusOr<std::unique_ptr<DataSet>> DataSet::Open(const DataSetOptions& opt
     if (!lock.ok()) return lock.status();
     ready = TakeDump(options, *verdict);
   }
-  return absl::InternalError(options.dir + ": its files change while they are read");
+  return absl::InternalError(options.dir + ": its files changed while they were being read");
 }
 
 absl::StatusOr<std::unique_ptr<DataSet>> DataSet::OpenInherited(const DataSetOptions& options,

@@ -11,7 +11,7 @@
 namespace skein::storage {
 namespace {
 
-absl::Status BeingSwitched() { return absl::UnavailableError("the log is being switched on or off"); }
+absl::Status BeingSwitched() { return absl::UnavailableError("the AOF is being enabled or disabled"); }
 
 }  // namespace
 
@@ -140,7 +140,7 @@ absl::Status DataSetFlows::CutTo(Shard* shard, Lsn lsn, Done done) {
   const uint32_t index = shard->index();
   const std::shared_ptr<LogSet> logs = switch_->logs();
   if (logs == nullptr || shard->log() != &logs->log(index)) {
-    return absl::NotFoundError("shard " + std::to_string(index) + " has no files to be cut");
+    return absl::NotFoundError("shard " + std::to_string(index) + " has no files to truncate");
   }
   if (absl::Status status = logs->CanCut(index, lsn); !status.ok()) return status;
   const std::shared_ptr<ShardFeeder> feeder = Supersede(index);
@@ -157,7 +157,7 @@ absl::Status DataSetFlows::CutTo(Shard* shard, Lsn lsn, Done done) {
     FeedingSink sink(feeder);
     absl::Status status = logs->Cut(index, lsn, &sink);
     if (status.ok()) status = feeder->Await();
-    if (!status.ok()) LOG(ERROR) << "shard " << index << ": could not be cut at LSN " << lsn << ": " << status;
+    if (!status.ok()) LOG(ERROR) << "shard " << index << ": could not be truncated at LSN " << lsn << ": " << status;
     end(status);
   });
   if (!begun.ok()) end(begun);

@@ -99,7 +99,7 @@ void LogSwitch::Post(Task task) {
   {
     const std::lock_guard lock(mutex_);
     if (stopping_ || saver_ == nullptr) refused = absl::FailedPreconditionError("the node is starting or stopping");
-    if (tasks_.size() >= kMaxTasks) refused = absl::ResourceExhaustedError("too many switches wait");
+    if (tasks_.size() >= kMaxTasks) refused = absl::ResourceExhaustedError("too many appendonly changes are pending");
     if (refused.ok()) {
       cancelled_ = cancelled_ || !task.on.has_value();
       tasks_.push_back(std::move(task));
@@ -149,7 +149,7 @@ absl::Status LogSwitch::BeginSwitch() {
   EndSwitch();
   // Logs that have begun and ended meanwhile are not what the shard gets, and a start that finds the old log marked as
   // off would be left without either.
-  return absl::FailedPreconditionError("the node is being synchronized with its primary; ask again after that");
+  return absl::FailedPreconditionError("the node is being synchronized with its primary; try again later");
 }
 
 // ---- On ------------------------------------------------------------------------------------------------------------
@@ -253,14 +253,14 @@ void LogSwitch::RunOff(const Task& task) {
 
 absl::Status LogSwitch::TurnOffNow(LogSet* logs) {
   // Inherited, and not in its place though all shards are whole.
-  if (logs->aside()) return absl::FailedPreconditionError("the log has not taken its place yet; ask again");
+  if (logs->aside()) return absl::FailedPreconditionError("the new AOF is not active yet; try again");
   if (absl::Status status = logs->MarkOff(); !status.ok()) return status;
   saver_->ForgetLogs();
   DetachShards();
   KillPoint("switch.detached");
   logged_.store(false, std::memory_order_release);
   const absl::Status closed = logs->Close();
-  if (!closed.ok()) LOG(ERROR) << "the log is off; what was appended last is not in it: " << closed.message();
+  if (!closed.ok()) LOG(ERROR) << "the AOF is disabled, and lacks the last writes: " << closed.message();
   Retire();
   return absl::OkStatus();
 }

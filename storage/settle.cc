@@ -89,8 +89,8 @@ absl::Status KeepOlder(const DataSetOptions& options, const std::string& name, c
   const absl::StatusOr<std::string> kept = MoveAside(options, name);
   if (!kept.ok()) return kept.status();
   LOG(WARNING) << JoinPath(options.dir, name) << ": is older than " << JoinPath(options.dir, newer)
-               << ", which is the data: kept as " << JoinPath(options.dir, *kept)
-               << ", which may be removed if nobody needs it";
+               << ", which is loaded instead: kept as " << JoinPath(options.dir, *kept)
+               << ", which you can delete if it is not needed";
   return absl::OkStatus();
 }
 

@@ -65,7 +65,7 @@ std::string HostnameFault(std::string_view name) {
   for (size_t i = 0; i < name.size(); ++i) {
     if (!IsWord(name[i]) && name[i] != '.' && name[i] != '-' && name[i] != '_') {
       return absl::StrCat("has ", Unwanted(name, i), ": a host name consists of letters, digits, '.', '-' and '_'",
-                          name[i] == ':' ? ", and ports have directives of their own" : "");
+                          name[i] == ':' ? ", and ports are set by separate directives" : "");
     }
   }
   return "";
@@ -77,7 +77,7 @@ std::string NodeNameFault(std::string_view name) {
     const char c = name[i];
     if (c <= ' ' || c >= 0x7f || c == ',' || c == '"' || c == '\\') {
       return absl::StrCat("has ", Unwanted(name, i),
-                          ": it may have the printable characters of ASCII but for blanks, ',', '\"' and '\\'");
+                          ": use only printable ASCII characters other than spaces, ',', '\"' and '\\'");
     }
   }
   return "";
@@ -87,7 +87,7 @@ std::string ZoneFault(std::string_view zone) {
   if (zone.size() > kMaxHostName) return TooLong(zone);
   for (size_t i = 0; i < zone.size(); ++i) {
     if (zone[i] < ' ' || zone[i] >= 0x7f) {
-      return absl::StrCat("has ", Unwanted(zone, i), ": it may have the printable characters of ASCII");
+      return absl::StrCat("has ", Unwanted(zone, i), ": use only printable ASCII characters");
     }
   }
   return "";
@@ -95,16 +95,16 @@ std::string ZoneFault(std::string_view zone) {
 
 absl::Status CheckAnnounced(const AnnounceCommand& announced) {
   if (!announced.ip.empty() && !(PlausibleIp(announced.ip, false) && IsNumeric(announced.ip))) {
-    return Wrong("cluster-announce-ip", announced.ip,
-                 announced.ip.find('%') != std::string::npos
-                     ? "is not a numeric address that other nodes can use: what follows '%' has a meaning on this "
-                       "machine only"
-                     : "is not a numeric address (a name goes into cluster-announce-hostname)");
+    return Wrong(
+        "cluster-announce-ip", announced.ip,
+        announced.ip.find('%') != std::string::npos
+            ? "is not a numeric address that other nodes can use: the zone after '%' is valid only on this machine"
+            : "is not a numeric address (use cluster-announce-hostname for a name)");
   }
   if (MeansAnyAddress(announced.ip)) {
     return Wrong("cluster-announce-ip", announced.ip,
-                 "is what a node listens on to be reached at all its addresses, and nobody can connect to it: give one "
-                 "of those, or none, and the other nodes find it out");
+                 "is a wildcard address, which other nodes cannot connect to: specify a reachable address, or leave it "
+                 "unset to have it detected");
   }
   if (!IsEmptyOrOfFamily(announced.client.ipv4, AF_INET))
     return Wrong("cluster-announce-client-ipv4", announced.client.ipv4, "is not an IPv4 address");

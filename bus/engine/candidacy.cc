@@ -88,7 +88,7 @@ void Candidacy::Tend() {
                 (e.phase == Election::kNone || e.primary == primary->id());
   if (!wanted) {
     if (e.phase != Election::kNone) {
-      out_->Note(EventKind::kElection, "no longer standing for election: the primary is not failed, or another");
+      out_->Note(EventKind::kElection, "no longer standing for election: the primary has recovered or changed");
     }
     e = Election();
     why_not_stand_.clear();

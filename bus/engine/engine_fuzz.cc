@@ -374,7 +374,7 @@ class Fuzz {
     CHECK_LE(topology.transfers.size(), kMaxTransfers);
     std::set<std::string> ids;
     for (size_t i = 0; i < topology.nodes.size(); ++i) {
-      CHECK(ids.insert(topology.nodes[i].id()).second) << "a node stands there twice";
+      CHECK(ids.insert(topology.nodes[i].id()).second) << "a node is listed twice";
       CHECK_EQ(topology.nodes[i].myself, i == 0);
       CHECK_LE(topology.nodes[i].hostname().size(), kMaxHostName);
       CHECK_LE(topology.nodes[i].ip().size(), kMaxIpText);

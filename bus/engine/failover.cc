@@ -70,7 +70,7 @@ void ManualFailover::On(uint64_t request, const FailoverCommand& c) {
     return out_->Reply(request);
   }
   out_->Note(EventKind::kRole,
-             absl::StrCat("takes over from ", Name(*primary), " without its agreement: an operator's word"));
+             absl::StrCat("takes over from ", Name(*primary), " without its agreement, as requested by an operator"));
   if (c.kind == FailoverKind::kForce) {
     by_hand_.primary = primary->id();
     by_hand_.until_ms = clock_.now() + kHandOverMs;
@@ -115,7 +115,7 @@ void ManualFailover::SendHandOver(const Node& to, proto::HandOverStep step, uint
 void ManualFailover::On(uint64_t request, const HandOverCommand& c) {
   if (!table_->self()->owner() || !table_->self()->record().primary())
     return out_->Fail(request, "ERR this node has no slots to hand over");
-  if (hand_over_.request != 0) return out_->Fail(request, "ERR a hand-over is under way");
+  if (hand_over_.request != 0) return out_->Fail(request, "ERR a failover is already in progress");
   Node* best = nullptr;
   for (const auto& node : table_->all()) {
     if (node->record().primary_id != table_->self()->id() || node->fail || node->pfail || node->link() == 0) continue;
@@ -178,7 +178,7 @@ void ManualFailover::FreezeFor(Node* replica, uint64_t token) {
   freeze_.until_ms = clock_.now() + kHandOverMs;
   freeze_.frozen = false;
   out_->Add(FreezeWritesEffect{freeze_.until_ms});
-  out_->Note(EventKind::kRole, absl::StrCat("writes are frozen: ", Name(*replica), " takes over"));
+  out_->Note(EventKind::kRole, absl::StrCat("writes are paused: ", Name(*replica), " takes over"));
 }
 
 void ManualFailover::OnFrozen() {
@@ -205,11 +205,11 @@ void ManualFailover::Tend() {
     if (primary == nullptr || primary->id() != by_hand_.primary || promotion_->pending()) {
       by_hand_ = ByHand();
     } else if (clock_.now() >= by_hand_.until_ms) {
-      out_->Note(EventKind::kRole, "failover by hand not done in time: given up");
+      out_->Note(EventKind::kRole, "manual failover timed out");
       by_hand_ = ByHand();
       candidacy_->Cancel();
     } else if (by_hand_.frozen && !primary->owner()) {
-      out_->Note(EventKind::kRole, "failover by hand given up: the primary has no slots any more");
+      out_->Note(EventKind::kRole, "manual failover aborted: the primary no longer has slots");
       by_hand_ = ByHand();
       candidacy_->Cancel();
     } else if (HasAllWrites() && !candidacy_->active()) {
@@ -220,7 +220,7 @@ void ManualFailover::Tend() {
   if (freeze_.until_ms != 0 && (!primary || clock_.now() >= freeze_.until_ms)) {
     // Without slots there is nothing to be frozen; and it must not outlive a way back.
     out_->Add(FreezeWritesEffect{0});
-    if (primary) out_->Note(EventKind::kRole, "writes go on: nobody has taken over in time");
+    if (primary) out_->Note(EventKind::kRole, "writes resumed: no replica took over in time");
     freeze_ = Freeze();
   }
   if (hand_over_.request != 0) {
@@ -237,7 +237,7 @@ void ManualFailover::Tend() {
       // Not yet durable.
     } else if (to == nullptr || to->link() == 0) {
       // It is stopping as well, say: when all are, nobody waits for anybody.
-      out_->Fail(hand_over_.request, "ERR the replica that was to take over has gone");
+      out_->Fail(hand_over_.request, "ERR the replica chosen for the failover is no longer available");
       hand_over_ = {};
     } else if (over) {
       out_->Fail(hand_over_.request, "ERR no replica has taken over in time");

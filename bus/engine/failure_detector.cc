@@ -56,7 +56,7 @@ void FailureDetector::Check(Node* node) {
   const int64_t now = clock_.now();
   if (!node->pfail) {
     if (stalled) {
-      Suspect(node, absl::StrCat("its data plane has stood still for ", node->stalled_ms, " ms"));
+      Suspect(node, absl::StrCat("its data plane has been stalled for ", node->stalled_ms, " ms"));
     } else if (Silent(*node)) {
       Suspect(node, absl::StrCat("silent for ", now - std::max(node->direct_ms, table_->heard_ms(*node)), " ms"));
     }
@@ -256,7 +256,7 @@ void FailureDetector::CheckOwnHealth(int64_t gap_ms, uint64_t stalled_ms) {
     }
   }
   if (before == 0 && health_ > 0) {
-    out_->Note(EventKind::kState, "this node is late itself: it waits longer before it suspects others");
+    out_->Note(EventKind::kState, "this node is running slowly, so it waits longer before it suspects others");
   }
 }
 

@@ -240,10 +240,10 @@ bool Formation::MayAgree(const Node& from, const FormationPlan& plan) {
   const size_t wanted = size_t{options_->form_primaries} * (1 + options_->form_replicas);
   if (plan.members.size() != wanted || plan.primaries != options_->form_primaries) {
     if (clock_.now() >= state_.agreed_until_ms) {
-      out_->Note(
-          EventKind::kConfig,
-          absl::StrCat("no cluster is formed with ", Name(from), ": there it says cluster-primaries ", plan.primaries,
-                       " for ", plan.members.size(), " nodes, here ", options_->form_primaries, " for ", wanted));
+      out_->Note(EventKind::kConfig,
+                 absl::StrCat("no cluster is formed with ", Name(from), ": it is configured with cluster-primaries ",
+                              plan.primaries, " for ", plan.members.size(), " nodes, here ", options_->form_primaries,
+                              " for ", wanted));
       state_.agreed_until_ms = clock_.now() + kAgreeMs;
       state_.agreed_with = {};
     }
@@ -339,7 +339,8 @@ void Formation::Substitute(NodeId* missing) {
   const bool may_be_chosen = least != nullptr && least != table_->self() && IsIdle(*table_->self(), *own_, *promotion_);
   if (spare == nullptr && !may_be_chosen) return Abandon();
   if (spare == nullptr || least != table_->self()) return;
-  out_->Note(EventKind::kConfig, absl::StrCat(Name(*spare), " takes the slots of ", missing->Hex(), ", which is away"));
+  out_->Note(EventKind::kConfig,
+             absl::StrCat(Name(*spare), " takes the slots of ", missing->Hex(), ", which is unreachable"));
   std::replace(state_.decided.members.begin(), state_.decided.members.end(), spare->id(), *missing);
   *missing = spare->id();
   // If the one that is away has taken the slots unheard, what the other one holds by then counts.

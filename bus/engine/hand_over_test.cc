@@ -215,7 +215,7 @@ TEST(HandOver, AStoppingPrimaryDoesNotWaitForAReplicaThatHasGone) {
   k.rig.Step(LinkDownEvent{mine.in});
   k.rig.Tick();
   ASSERT_NE(k.rig.ReplyTo(request), nullptr);
-  EXPECT_EQ(k.rig.ReplyTo(request)->text, "ERR the replica that was to take over has gone");
+  EXPECT_EQ(k.rig.ReplyTo(request)->text, "ERR the replica chosen for the failover is no longer available");
 }
 }  // namespace
 }  // namespace skein::bus

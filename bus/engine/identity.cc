@@ -171,7 +171,7 @@ bool EngineCore::MayAdopt(const Handshake& handshake, const Record& record, cons
   }
   if (!strangers_.Has(record.id, now())) {
     Note(EventKind::kAddress,
-         absl::StrCat("the node ", who, " that a seed led to belongs to another cluster: left alone"));
+         absl::StrCat("the node ", who, " found through a seed belongs to another cluster: ignored"));
   }
   strangers_.Add(record.id, now() + kStrangerMs);
   return false;

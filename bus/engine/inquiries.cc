@@ -24,7 +24,7 @@ void Inquiries::Ask(uint64_t request, const std::string& id, bool details) {
   if (node->self) return Describe(details, {0, request});
   if (node->link() == 0) return Reply(request, OperatorReply::Kind::kError, "ERR there is no link to this node");
   if (asked_.size() >= kMaxInquiries) {
-    return Reply(request, OperatorReply::Kind::kError, "ERR too many nodes are being asked at the moment");
+    return Reply(request, OperatorReply::Kind::kError, "ERR too many requests to other nodes are in progress");
   }
   auto message = std::make_shared<proto::BusMessage>();
   message->mutable_inquiry()->set_number(++last_number_);
@@ -37,7 +37,7 @@ void Inquiries::OnAnswer(const Node& from, const proto::InquiryAnswer& answer) {
   const auto asked = asked_.find(answer.number());
   if (asked == asked_.end() || asked->second.whom != from.id()) return;
   if (answer.account().size() > kMaxAccountBytes) {
-    Reply(asked->second.request, OperatorReply::Kind::kError, "ERR the node says too much");
+    Reply(asked->second.request, OperatorReply::Kind::kError, "ERR the node's reply is too large");
   } else {
     Reply(asked->second.request, OperatorReply::Kind::kStatus, answer.account());
   }
@@ -55,7 +55,7 @@ void Inquiries::Describe(bool details, Inquirer inquirer) {
   if (clock_.now() < own.good_until_ms) return Answer(inquirer, own.account);
   if (own.waiting.size() >= kMaxInquirers) {
     // Another member asks again; this node's own console is owed a reply.
-    if (inquirer.link == 0) Reply(inquirer.number, OperatorReply::Kind::kError, "ERR this node has too much to do");
+    if (inquirer.link == 0) Reply(inquirer.number, OperatorReply::Kind::kError, "ERR this node is overloaded");
     return;
   }
   own.waiting.push_back(inquirer);
@@ -91,7 +91,8 @@ void Inquiries::Tend() {
     if (own.gathering_until_ms < 0 || clock_.now() < own.gathering_until_ms) continue;
     own.gathering_until_ms = -1;
     for (const Inquirer& inquirer : std::exchange(own.waiting, {})) {
-      if (inquirer.link == 0) Reply(inquirer.number, OperatorReply::Kind::kError, "ERR this node's loops stand still");
+      if (inquirer.link == 0)
+        Reply(inquirer.number, OperatorReply::Kind::kError, "ERR this node's event loops are stalled");
     }
   }
 }

@@ -40,7 +40,7 @@ absl::Status CheckMembers(const proto::NodeState& state, const NodeId& own) {
     const absl::StatusOr<Record> record = ReadRecord(known.record());
     if (!record.ok()) return Unreadable("the record of a member", std::string(record.status().message()));
     const std::string part = absl::StrCat("the member ", record->id.Hex());
-    if (!seen.insert(record->id).second) return Unreadable(part, "is there twice");
+    if (!seen.insert(record->id).second) return Unreadable(part, "is listed twice");
     if (!PlausibleIp(known.ip(), true)) return Unreadable(part, "malformed address");
   }
   return absl::OkStatus();

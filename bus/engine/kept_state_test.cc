@@ -74,8 +74,8 @@ TEST(KeptState, APartThatCannotBeReadIsNamed) {
          s->mutable_nodes(0)->set_record(other.SerializeAsString());
        }},
       {"malformed address", [](auto* s) { s->mutable_nodes(0)->set_ip("fe80::1%eth0"); }},
-      {"is there twice", [](auto* s) { *s->add_nodes() = s->nodes(0); }},
-      {"is there twice", [](auto* s) { s->mutable_nodes(0)->set_record(s->own_record()); }},
+      {"is listed twice", [](auto* s) { *s->add_nodes() = s->nodes(0); }},
+      {"is listed twice", [](auto* s) { s->mutable_nodes(0)->set_record(s->own_record()); }},
       {"migrate", [](auto* s) { s->mutable_migrating(0)->set_slot(kSlots); }},
       {"migrate", [](auto* s) { s->mutable_migrating(0)->set_peer("b"); }},
       {"imported", [](auto* s) { s->mutable_importing(0)->clear_peer(); }},
@@ -142,19 +142,18 @@ TEST(KeptState, WhatPeersWouldRefuseIsRefusedFromAnOperator) {
     EXPECT_EQ(rig.Do(c) == "OK", CheckAnnounced(c).ok());
     return std::string(CheckAnnounced(c).message());
   };
-  EXPECT_EQ(
-      announce("", "n2.example:7000", ""),
-      "'cluster-announce-hostname n2.example:7000' has ':': a host name consists of letters, digits, '.', '-' and "
-      "'_', and ports have directives of their own");
+  EXPECT_EQ(announce("", "n2.example:7000", ""),
+            "'cluster-announce-hostname n2.example:7000' has ':': a host name consists of letters, digits, '.', '-' "
+            "and '_', and ports are set by separate directives");
   EXPECT_NE(announce("", "a b", "").find("has a blank"), std::string::npos);
   EXPECT_NE(announce("", "z\xc3\xbcrich", "").find("has '\xc3\xbc'"), std::string::npos);
   EXPECT_NE(announce("", std::string(300, 'x'), "").find("has 300 bytes, and at most 253"), std::string::npos);
   EXPECT_NE(announce("", "", std::string(254, 'x')).find("has 254 bytes"), std::string::npos);
   EXPECT_NE(announce("", "", "a\nb").find("has '\\n'"), std::string::npos);
-  EXPECT_NE(announce("fe80::1%eth0", "", "").find("what follows '%'"), std::string::npos);
+  EXPECT_NE(announce("fe80::1%eth0", "", "").find("the zone after '%'"), std::string::npos);
   EXPECT_NE(announce("10.0.0.300", "", "").find("not a numeric address"), std::string::npos);
   for (const char* const any : {"0.0.0.0", "::", "0:0::0"}) {
-    EXPECT_NE(announce(any, "", "").find("nobody can connect to it"), std::string::npos) << any;
+    EXPECT_NE(announce(any, "", "").find("is a wildcard address"), std::string::npos) << any;
   }
   EXPECT_EQ(announce("fe80::1", std::string(253, 'x'), std::string(253, '~')), "");
 }

@@ -357,7 +357,8 @@ void EngineCore::TendHandshakes() {
     Handshake* h = handshakes_[i].get();
     if (now() >= h->until_ms) {
       if (!h->seed)
-        Note(EventKind::kAddress, absl::StrCat("no node proved itself at ", h->ip, ":", h->bus_port, ": given up"));
+        Note(EventKind::kAddress,
+             absl::StrCat("no node completed the handshake at ", h->ip, ":", h->bus_port, ": given up"));
       DropHandshake(h, "handshake timeout");
     } else if (h->out.state == OutLink::kNone && now() >= h->out.next_try_ms && own_.started()) {
       Dial(&h->out, {nullptr, h}, Text(h->ip, self_->shared_record()), h->bus_port);

@@ -51,7 +51,7 @@ void EngineCore::On(uint64_t request, const MeetCommand& c) {
     return out_.Fail(request, absl::StrCat("ERR Invalid node address specified: ", c.ip, ":", c.port));
   }
   if (!StartHandshake(c.ip, c.port, static_cast<uint16_t>(bus_port), NodeId(), Greeting::kMeet)) {
-    return out_.Fail(request, "ERR too many nodes are being met at the moment");
+    return out_.Fail(request, "ERR too many CLUSTER MEET handshakes in progress");
   }
   out_.Reply(request);
 }
@@ -265,7 +265,8 @@ void EngineCore::On(uint64_t request, const SetSlotCommand& c) {
   if (c.slot >= kSlots) return out_.Fail(request, "ERR Invalid or out of range slot");
   bool mine = own_.claims[c.slot] && !own_.closing[c.slot];
   if (c.kind != SetSlotKind::kStable && SlotsIn(own_.transfers)[c.slot]) {
-    return out_.Fail(request, absl::StrCat("ERR Slot ", c.slot, " is part of an atomic migration: wait for its end"));
+    return out_.Fail(request,
+                     absl::StrCat("ERR Slot ", c.slot, " is part of an atomic migration: wait for it to finish"));
   }
   if (c.kind == SetSlotKind::kNode) return SetSlotToNode(request, c);
   if (c.kind == SetSlotKind::kStable) {

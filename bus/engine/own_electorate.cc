@@ -35,7 +35,8 @@ void OwnElectorate::Tend() {
   if (choice.own) {
     if (choice.lonely && !lonely_ && !own_->record.wants_quorum()) {
       out_->Note(EventKind::kElection,
-                 "one replica alone cannot tell a dead primary from a cut: no failover without a third node");
+                 "a single replica cannot distinguish a failed primary from a network partition: no failover without a "
+                 "third node");
     }
     lonely_ = choice.lonely;
   }

@@ -168,7 +168,7 @@ void EngineCore::ApplyOverrides() {
     }  // else ours but not yet durable: until then whoever has it
     ++it;
   }
-  if (outdone && own_.closing.none()) epochs_.Raise(1, "the giver of a slot that moved here has raised its own");
+  if (outdone && own_.closing.none()) epochs_.Raise(1, "the previous owner of a migrated slot has raised its epoch");
 }
 
 void EngineCore::SetOverride(uint16_t slot, const NodeId& target, int64_t ms) {

@@ -24,7 +24,7 @@ void EngineCore::LoadState(const proto::NodeState& state) {
   durable->ParseFromString(state.own_record());
   for (const auto& [taken, kept] : {std::pair(&durable->hostname(), &own->hostname), {&durable->name(), &own->name}}) {
     LOG_IF(WARNING, *taken != *kept) << "cluster: the name '" << absl::Utf8SafeCEscape(*taken)
-                                     << "' is dropped: an older version took it, but no other node can read it";
+                                     << "' is ignored: an older version accepted it, but no other node can read it";
   }
   own_.record = *durable;
   own_.durable = std::move(durable);

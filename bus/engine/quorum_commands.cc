@@ -121,7 +121,7 @@ bool QuorumCommands::On(uint64_t request, const TransferCommand& c) {
 std::string QuorumCommands::Step(const TransferCommand& c, const Node* peer) {
   constexpr char kChanged[] = "ERR the primary of this shard or its write-commit mode has changed during the migration";
   const std::optional<NodeId> id = NodeId::FromHex(c.id);
-  if (!id.has_value()) return "ERR malformed name of a migration";
+  if (!id.has_value()) return "ERR invalid migration name";
   quorum::Leader* const leader = group_->governed() ? group_->leader() : nullptr;
   if (c.step == TransferStep::kDoubt) {
     if (leader != nullptr) leader->slots().Abandon(*id);

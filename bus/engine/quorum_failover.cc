@@ -80,7 +80,7 @@ void QuorumFailover::TakeOver(uint64_t request) {
 void QuorumFailover::On(uint64_t request, const HandOverCommand& c) {
   const quorum::Leader* const leader = group_->leader();
   if (leader == nullptr || own_->claims.none()) return out_->Fail(request, "ERR this node has no slots to hand over");
-  if (handing_over()) return out_->Fail(request, "ERR a hand-over is under way");
+  if (handing_over()) return out_->Fail(request, "ERR a failover is already in progress");
   for (const NodeId& id : leader->in_sync().good_replicas()) {
     const Node* const node = table_->Find(id);
     if (freezing() || node == nullptr || node->pfail || node->link() == 0 || node->record().no_failover) continue;

@@ -31,7 +31,7 @@ SlotTransfers::SlotTransfers(const NodeTable* table, const Lease* lease, OwnStat
 
 void SlotTransfers::On(uint64_t request, const TransferCommand& c) {
   const auto id = NodeId::FromHex(c.id);
-  if (!id) return out_->Fail(request, "ERR malformed name of a migration");
+  if (!id) return out_->Fail(request, "ERR invalid migration name");
   if (c.step == TransferStep::kDoubt || c.step == TransferStep::kSwept) {
     Transfer* const t = FindTransfer(own_->transfers, *id);
     const bool doubt = c.step == TransferStep::kDoubt;
@@ -84,7 +84,7 @@ std::string SlotTransfers::WhyNoTransfer(const Transfer& transfer, const Node& o
   if (FindTransfer(own_->transfers, transfer.id) != nullptr) return "ERR another migration has this name";
   Transfers all = own_->transfers;
   all.push_back(transfer);
-  return FitInRecord(all) ? "" : "TRYAGAIN too many migrations are under way";
+  return FitInRecord(all) ? "" : "TRYAGAIN too many migrations are in progress";
 }
 
 std::string SlotTransfers::Expect(Transfer transfer, const Node& source) {
@@ -106,7 +106,7 @@ std::string SlotTransfers::Expect(Transfer transfer, const Node& source) {
 }
 
 std::string SlotTransfers::Give(Transfer transfer, const Node& target, bool only_ask) {
-  if (refused_transfers_.Has(transfer.id, clock_.now())) return "ERR the target has given the migration up";
+  if (refused_transfers_.Has(transfer.id, clock_.now())) return "ERR the target has aborted the migration";
   if (std::string why = WhyNoTransfer(transfer, *table_->self()); !why.empty()) return why;
   const Transfer* const theirs = FindTransfer(target.record().transfers, transfer.id);
   if (theirs == nullptr || theirs->stage != TransferStage::kExpected || theirs->slots != transfer.slots ||
@@ -135,7 +135,8 @@ void SlotTransfers::OnVerdict(const proto::TransferVerdict& verdict) {
   if (t == nullptr || !t->awaits_verdict() || promotion_->pending() || !epochs_->Plausible(verdict.epoch())) return;
   if (verdict.given()) return Take(t, verdict.epoch());
   t->stage = TransferStage::kLeftOver;
-  out_->Note(EventKind::kSlots, absl::StrCat("migration ", t->id.Hex(), " is off: its slots stay with their owner"));
+  out_->Note(EventKind::kSlots,
+             absl::StrCat("migration ", t->id.Hex(), " was aborted: its slots stay with their owner"));
   TransfersChanged();
 }
 

@@ -82,7 +82,7 @@ bool Has(const std::string& text, const char* part) { return text.find(part) != 
 
 TEST(Transfers, Refusals) {
   Side t;
-  EXPECT_PRED2(Has, t.rig.Do(TransferCommand{kExpect, "x", t.a.hex(), {kOfA}}), "ERR malformed name");
+  EXPECT_PRED2(Has, t.rig.Do(TransferCommand{kExpect, "x", t.a.hex(), {kOfA}}), "ERR invalid migration name");
   EXPECT_PRED2(Has, t.Say(kExpect, t.a, {9, 0}), "ERR Invalid");
   EXPECT_PRED2(Has, t.Say(kExpect, t.a, {0, 16384}), "ERR Invalid");
   EXPECT_PRED2(Has, t.Say(kExpect, Peer(77), kOfA), "TRYAGAIN Unknown node");
@@ -147,7 +147,7 @@ TEST(Transfers, NoVerdictWhileASuccessorMayHaveWon) {
   EXPECT_EQ(t.VerdictSent('y'), "");
   t.Voters();
   EXPECT_EQ(t.VerdictSent('y'), "no");
-  EXPECT_PRED2(Has, t.Say(kGive, t.b, kOurs, 'y'), "given the migration up");
+  EXPECT_PRED2(Has, t.Say(kGive, t.b, kOurs, 'y'), "aborted the migration");
 }
 
 // a may have taken the slots, and given them to b, without this node having heard of it.

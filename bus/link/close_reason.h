@@ -164,7 +164,7 @@ constexpr AlarmKind AlarmOf(CloseReason reason) {
 constexpr const char* CloseReasonHint(CloseReason reason) {
   switch (reason) {
     case CloseReason::kSelf:
-      return "another node has the id of this one: give each a dir of its own, and never a copy of nodes.conf";
+      return "another node has the same ID: give each node its own dir, and do not copy nodes.conf";
     case CloseReason::kPeerHasNoSecret:
       return "this node has a cluster-secret and the peer offers none: set the same one there";
     case CloseReason::kPeerHasSecret:
@@ -172,17 +172,17 @@ constexpr const char* CloseReasonHint(CloseReason reason) {
     case CloseReason::kBadProof:
       return "the peer does not know this node's cluster-secret, or is an impostor";
     case CloseReason::kHandshakeEnded:
-      return "the peer closed without a word during the handshake: compare cluster-secret and tls-cluster on both, "
-             "and see the peer's log";
+      return "the peer closed the connection during the handshake: compare cluster-secret and tls-cluster on both, and "
+             "see the peer's log";
     case CloseReason::kPeerHasNoTls:
-      return "this node has tls-cluster yes and the peer speaks without TLS: set tls-cluster yes there";
+      return "this node has tls-cluster yes and the peer does not use TLS: set tls-cluster yes there";
     case CloseReason::kPeerHasTls:
       return "the peer speaks TLS and this node has tls-cluster no: set tls-cluster the same on both";
     case CloseReason::kTlsFailed:
       return "compare tls-cluster, tls-ca-cert-file and the certificates of both";
     case CloseReason::kCertificateMismatch:
-      return "the node id was first seen with a certificate of other names; if they were changed on purpose, restart "
-             "this node";
+      return "the node id was first seen with a certificate for different names; if they were changed on purpose, "
+             "restart this node";
     default:
       return nullptr;
   }

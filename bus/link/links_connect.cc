@@ -130,7 +130,7 @@ void Links::Dial(LinkId id, const std::string& ip, uint16_t port) {
     const int64_t now = MonotonicMs();
     if (alarms_.Due(place, refused, AlarmOf(refused), now) && MayLog()) {
       alarms_.Said(place, refused, now);
-      LOG(WARNING) << "cluster bus: does not dial " << place
+      LOG(WARNING) << "cluster bus: not connecting to " << place
                    << ": protected-mode is on and the bus has neither TLS nor a secret, so it stays on loopback; set "
                       "protected-mode no only on a network you trust";
     }

@@ -109,7 +109,7 @@ TEST_P(LinksTest, ANodeThatReachesItselfCloses) {
     ASSERT_TRUE(loop.Until([&] { return twin.down.size() == times; }));
   }
   ASSERT_EQ(a.remarks.size(), 1u);
-  EXPECT_NE(a.remarks[0].find("another node has the id of this one"), std::string::npos) << a.remarks[0];
+  EXPECT_NE(a.remarks[0].find("another node has the same ID"), std::string::npos) << a.remarks[0];
 }
 
 TEST_P(LinksTest, AMessageThatIsTooLongClosesTheLinkThatWouldSendIt) {

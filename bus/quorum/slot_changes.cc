@@ -50,7 +50,7 @@ std::string SlotChanges::WhyBusy(const Configuration& saved, const Transfer& tra
   }
   all.push_back(transfer);
   // One place stays free for an abort, which another group may need before it can end one of these.
-  return Fit(all, kMaxTransfers - 1) ? "" : "TRYAGAIN too many migrations are under way";
+  return Fit(all, kMaxTransfers - 1) ? "" : "TRYAGAIN too many migrations are in progress";
 }
 
 std::string SlotChanges::Expect(const Configuration& saved, Transfer transfer) {
@@ -84,7 +84,7 @@ std::string SlotChanges::MayGive(const Configuration& saved, const Transfer& tra
   if (std::string why = WhyBusy(saved, transfer); !why.empty()) return why;
   const ConfigurationPtr target = groups_->Newest(transfer.peer_group);
   const Transfer* const theirs = target == nullptr ? nullptr : target->FindTransfer(transfer.id);
-  if (theirs != nullptr && theirs->stage != Stage::kExpected) return "ERR the target has given the migration up";
+  if (theirs != nullptr && theirs->stage != Stage::kExpected) return "ERR the target has aborted the migration";
   if (theirs == nullptr || theirs->slots != transfer.slots || cluster_->Suspected(target->primary)) {
     return "TRYAGAIN the cluster bus does not show that the target expects the slots";
   }

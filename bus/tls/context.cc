@@ -127,7 +127,7 @@ absl::Status LoadIdentity(SSL_CTX* ctx, const Identity& id) {
   if (loaded == 1 && SSL_CTX_check_private_key(ctx) == 1) return absl::OkStatus();
   if (loaded == 1) {
     ERR_clear_error();
-    return Refused(key, id.key, absl::StrCat("it is of another kind than the key of ", cert, " ", id.cert));
+    return Refused(key, id.key, absl::StrCat("its type differs from that of the key of ", cert, " ", id.cert));
   }
   const SslError error = TakeSslError("not a private key in PEM");
   if (error.library == ERR_LIB_X509 && error.reason == X509_R_KEY_VALUES_MISMATCH) {
@@ -187,7 +187,7 @@ void SetSessionCache(SSL_CTX* ctx, const TlsOptions& o) {
 
 absl::StatusOr<SslCtxPtr> MakeCtx(const TlsOptions& o, const Identity& identity, bool server) {
   SslCtxPtr ctx(SSL_CTX_new(server ? TLS_server_method() : TLS_client_method()));
-  if (ctx == nullptr) return absl::InternalError(TakeSslError("OpenSSL cannot make a context").words);
+  if (ctx == nullptr) return absl::InternalError(TakeSslError("cannot create an OpenSSL context").words);
   SSL_CTX_set_options(ctx.get(), SSL_OP_NO_COMPRESSION | SSL_OP_NO_RENEGOTIATION);
   // A buffer of a record's size for each direction would be most of what an idle connection costs.
   SSL_CTX_set_mode(ctx.get(), SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER |
@@ -224,8 +224,7 @@ absl::StatusOr<std::shared_ptr<const TlsContext>> TlsContext::Create(const TlsOp
   }
   if (o.auth_clients != TlsAuthClients::kNo && o.ca_cert_file.empty() && o.ca_cert_dir.empty()) {
     return absl::InvalidArgumentError(
-        "clients are asked for a certificate (tls-auth-clients), so there must be an authority that theirs are checked "
-        "against: set tls-ca-cert-file or tls-ca-cert-dir");
+        "tls-auth-clients requires a CA to verify client certificates: set tls-ca-cert-file or tls-ca-cert-dir");
   }
   const Identity own{"tls-", o.cert_file, o.key_file, o.key_file_pass};
   const Identity dial{"tls-client-", o.client_cert_file, o.client_key_file, o.client_key_file_pass};

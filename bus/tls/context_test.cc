@@ -85,7 +85,7 @@ TEST_F(ContextTest, RefusesAKeyOfAnotherKindThanTheCertificate) {
     o.key_file = folder_.Write("other.key", std::string(text, static_cast<size_t>(size)));
     EXPECT_TRUE(Refusal(o).starts_with("'tls-key-file " + o.key_file + "': ")) << Refusal(o);
     EXPECT_NE(Refusal(o).find("tls-cert-file " + o.cert_file), std::string::npos) << Refusal(o);
-    refused += Refusal(o).find("of another kind") != std::string::npos;
+    refused += Refusal(o).find("its type differs") != std::string::npos;
     BIO_free(pem);
     EVP_PKEY_free(key);
   }

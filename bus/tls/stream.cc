@@ -278,13 +278,13 @@ int StreamImpl::Failure(int rc) {
     case SSL_ERROR_SYSCALL:
       ERR_clear_error();
       if (io_error_ != 0) return Fail(-io_error_, std::strerror(io_error_));
-      return Fail(-EIO, "the connection was cut");
+      return Fail(-EIO, "the connection was closed unexpectedly");
     default:
       break;
   }
   SslError error = TakeSslError("protocol error");
   if (error.library == ERR_LIB_SSL && error.reason == SSL_R_UNEXPECTED_EOF_WHILE_READING) {
-    return Fail(-EIO, "the connection was cut");
+    return Fail(-EIO, "the connection was closed unexpectedly");
   }
   if (error.library == ERR_LIB_SSL && error.reason == SSL_R_CERTIFICATE_VERIFY_FAILED) {
     absl::StrAppend(&error.words, ": ", X509_verify_cert_error_string(SSL_get_verify_result(ssl_.get())));

@@ -130,7 +130,7 @@ TEST_P(VersionTest, SaysTheEndOnlyWhenThePeerSaidIt) {
   cut.sockets.Close(1);
   EXPECT_EQ(Get(cut.near.get()), "half a");
   EXPECT_EQ(cut.near->Read(&byte, 1), -EIO);
-  EXPECT_EQ(cut.near->error(), "the connection was cut");
+  EXPECT_EQ(cut.near->error(), "the connection was closed unexpectedly");
 }
 
 TEST_P(VersionTest, BytesMayArriveOneByOne) {

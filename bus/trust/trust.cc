@@ -138,14 +138,14 @@ absl::StatusOr<SecretsPtr> Secrets::Create(const std::vector<std::string>& secre
     std::string which = secrets.size() > 1 ? absl::StrCat("secret ", i + 1, " of ", secrets.size()) : "the secret";
     if (secret.size() < kMinSecretBytes || secret.size() > kMaxSecretBytes) {
       return absl::InvalidArgumentError(absl::StrCat(which, " must have ", kMinSecretBytes, " to ", kMaxSecretBytes,
-                                                     " bytes; 'openssl rand -hex 32' makes a good one"));
+                                                     " bytes; 'openssl rand -hex 32' generates one"));
     }
     if (std::count(secret.begin(), secret.end(), secret[0]) == static_cast<std::ptrdiff_t>(secret.size())) {
-      return absl::InvalidArgumentError(absl::StrCat(which, " is one character again and again"));
+      return absl::InvalidArgumentError(absl::StrCat(which, " consists of one repeated character"));
     }
     keys.push_back(Extract(kLabel, secret));
     for (size_t other = 0; other < i; ++other) {
-      if (keys[other] == keys[i]) return absl::InvalidArgumentError(absl::StrCat(which, " stands there twice"));
+      if (keys[other] == keys[i]) return absl::InvalidArgumentError(absl::StrCat(which, " is listed twice"));
     }
   }
   return SecretsPtr(new Secrets(std::move(keys)));

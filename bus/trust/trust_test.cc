@@ -130,9 +130,9 @@ TEST(Trust, SecretsThatProtectNothingAreRefused) {
   EXPECT_NE(why({"short"}).find("16 to 1024 bytes"), std::string::npos);
   EXPECT_EQ(why({"short"}).find("short"), std::string::npos);  // never what it is
   EXPECT_NE(why({std::string(1025, 'x')}).find("1024"), std::string::npos);
-  EXPECT_NE(why({std::string(40, 'x')}).find("again and again"), std::string::npos);
+  EXPECT_NE(why({std::string(40, 'x')}).find("repeated character"), std::string::npos);
   EXPECT_NE(why({kFirst, "short"}).find("secret 2 of 2"), std::string::npos);
-  EXPECT_NE(why({kFirst, kSecond, kFirst}).find("secret 3 of 3 stands there twice"), std::string::npos);
+  EXPECT_NE(why({kFirst, kSecond, kFirst}).find("secret 3 of 3 is listed twice"), std::string::npos);
   std::vector<std::string> many;
   for (char c = 'a'; c < 'j'; ++c) many.push_back(kFirst + c);
   EXPECT_NE(why(many).find("more than 8"), std::string::npos);

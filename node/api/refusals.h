@@ -11,11 +11,11 @@
 namespace skein::node {
 
 inline constexpr char kLoading[] = "LOADING Redis is loading the dataset in memory";
-inline constexpr char kReshaping[] = "LOADING this replica takes over its primary's number of shards";
+inline constexpr char kReshaping[] = "LOADING this replica is adopting its primary's storage shard count";
 inline constexpr char kOutOfMemory[] = "OOM command not allowed when used memory > 'maxmemory'.";
 inline constexpr char kReadOnly[] = "READONLY You can't write against a read only replica.";
 inline constexpr char kCrossSlot[] = "CROSSSLOT Keys in request don't hash to the same slot";
-inline constexpr char kFrozen[] = "TRYAGAIN writes are held back for a moment, a failover is under way";
+inline constexpr char kFrozen[] = "TRYAGAIN writes are paused during a failover";
 
 // (Debian's absl has a string_view of its own.)
 inline std::string_view TextOf(const absl::Status& status) {

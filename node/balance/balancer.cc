@@ -178,7 +178,7 @@ void Balancer::StartJob(const View& view, SlotMigrations& migrations) {
 void Balancer::Failed(int64_t now_ms, std::string why) {
   std::replace_if(
       why.begin(), why.end(), [](char c) { return c == '\r' || c == '\n'; }, ' ');
-  LOG_IF(WARNING, why != last_error_) << "balancing: slots have not moved, and are tried again: " << why;
+  LOG_IF(WARNING, why != last_error_) << "balancing: slot migration failed and will be retried: " << why;
   last_error_ = std::move(why);
   retry_ms_ = now_ms + (kFirstRetryMs << std::min(failures_++, kMostDoublings));
   ++turn_;

@@ -291,8 +291,8 @@ TEST(Restore, DiffersFromRedisWhereThatLosesData) {
     EXPECT_EQ(h.Run("GET a"), "$1\r\n7\r\n");
   }
   EXPECT_EQ(h.Run({"RESTORE", "b", "0", Payload("\1", 10, /*type=*/7)}),
-            "-ERR cannot restore key 'b': the value is a module value, which this version cannot hold; "
-            "leave this key out\r\n");
+            "-ERR cannot restore key 'b': the value is a module value, which this version does not support; leave this "
+            "key out\r\n");
   EXPECT_EQ(h.Run("EXISTS b"), ":0\r\n");
 }
 

@@ -123,11 +123,10 @@ TEST_F(StartTest, NamesThatTheFirstReleaseTookAreDroppedWithAWarning) {
     std::vector<std::string> warnings;
     ASSERT_TRUE(FinishLoading(&config, &warnings).ok());
     ASSERT_EQ(warnings.size(), 3u);
-    EXPECT_EQ(
-        warnings[0],
-        "'cluster-announce-hostname n2.example:7000' is ignored because it has ':': a host name consists of "
-        "letters, digits, '.', '-' and '_', and ports have directives of their own. An older version accepted it, but "
-        "other nodes could not read it");
+    EXPECT_EQ(warnings[0],
+              "'cluster-announce-hostname n2.example:7000' is ignored because it has ':': a host name consists of "
+              "letters, digits, '.', '-' and '_', and ports are set by separate directives. An older version accepted "
+              "it, but other nodes could not read it");
     EXPECT_EQ(config.cluster_announce_hostname + config.cluster_announce_human_nodename, "");
     EXPECT_EQ(config.cluster_seeds, std::vector<std::string>{"good.example"});
     ASSERT_TRUE(CheckAll(config).ok()) << CheckAll(config);

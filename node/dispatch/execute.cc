@@ -57,7 +57,8 @@ bool Dispatcher::Refuse(ClientSession& s, Prepared& p, Args argv) {
   using Kind = Prepared::Kind;
   if (p.kind == Kind::kHostile) {
     LOG(WARNING) << "possible SECURITY ATTACK detected from " << s.st.addr
-                 << ": it sends HTTP (POST or Host:), as a web page would that is made to attack a server. Aborted.";
+                 << ": it sent an HTTP request (POST or Host:), which suggests cross-protocol scripting. Closing the "
+                    "connection.";
     s.st.close_now = true;
     return true;
   }

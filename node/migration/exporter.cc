@@ -79,7 +79,7 @@ absl::Status Exporter::BeginScans(uint8_t level) {
   if (target == nullptr) return absl::NotFoundError("the target has left the cluster");
   const MigrationWorker::ShardStep begin = [this, target, level](const MigrationParts& parts, ShardHost& host) {
     if (parts.home->gate().guard.catching_up || host.loading())
-      return absl::UnavailableError("this node's data is not whole yet");
+      return absl::UnavailableError("this node's data is not complete yet");
     const uint64_t limit = parts.loop->config().output_replica.hard;
     host.shard()->set_export(
         std::make_shared<storage::SlotExport>(*slots_, limit != 0 ? limit : kWithoutLimit, target->databases, level));
@@ -95,7 +95,7 @@ absl::Status Exporter::Collect(uint32_t shard, size_t keys, bool* scanned) {
   absl::StatusOr<std::vector<storage::SlotExport::Piece>> pieces;
   SKEIN_STEP(worker_.OnShard(shard, [&](const MigrationParts&, ShardHost& host) {
     storage::SlotExport* const running = host.shard()->running_export();
-    if (running == nullptr) return absl::AbortedError("this node has another data set now");
+    if (running == nullptr) return absl::AbortedError("this node's data set has been replaced");
     pieces = running->Take(*host.shard(), keys);
     if (scanned != nullptr) *scanned &= running->scanned();
     return pieces.status();
@@ -211,7 +211,7 @@ absl::Status Exporter::AwaitOutcome() {
   const bus::TopologyPtr topology = worker_.board().topology();
   const bus::NodeIndex owner = topology->owner[job_.slots.front().first];
   if (owner == bus::kNobody || topology->nodes[owner].shard_id() == topology->me().shard_id()) {
-    return absl::AbortedError("the hand-over was interrupted: CLUSTER SHARDS shows who has the slots");
+    return absl::AbortedError("the cutover was interrupted: CLUSTER SHARDS shows the owner of the slots");
   }
   // Whoever sees the success may count on the memory being free, unless deleting is held up.
   constexpr int64_t kSweepMs = 30000;

@@ -45,7 +45,7 @@ absl::Status Importer::Run() {
   };
   SKEIN_STEP(worker_.Until(decided, "", MigrationWorker::kForEver));
   if (!owned())
-    return status.ok() ? absl::AbortedError("the hand-over was interrupted: CLUSTER SHARDS shows who has the slots")
+    return status.ok() ? absl::AbortedError("the cutover was interrupted: CLUSTER SHARDS shows the owner of the slots")
                        : status;
   storage::KillPoint("migrate.taken");
   return absl::OkStatus();
@@ -104,7 +104,7 @@ absl::Status Importer::Follow() {
     if (type == Frame::kPrepare) {
       SKEIN_STEP(Prepare(payload));
     } else if (type != Frame::kSync && type != Frame::kLast) {
-      return absl::DataLossError("a frame is out of place");
+      return absl::DataLossError("unexpected frame");
     }
     SKEIN_STEP(Secure(type == Frame::kLast ? kCutoverReplicaMs : ReplicaTimeoutMs()));
     if (type == Frame::kLast) {

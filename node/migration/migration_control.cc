@@ -205,7 +205,7 @@ void MigrationControl::TendLeftOvers() {
   if (NextLeftOver(*board_.topology()) == nullptr || sweeping_.exchange(true)) return;
   const absl::Status started = Start(NewTask(), [this](MigrationWorker& worker) {
     const absl::Status swept = SweepLeftOvers(worker);
-    LOG_IF(WARNING, !swept.ok()) << "keys that a migration has left over cannot be deleted yet: " << swept.message();
+    LOG_IF(WARNING, !swept.ok()) << "keys left over from a migration cannot be deleted yet: " << swept.message();
     sweeping_.store(false);
     if (swept.ok()) TendLeftOvers();
   });
@@ -214,14 +214,14 @@ void MigrationControl::TendLeftOvers() {
 
 absl::Status MigrationControl::Start(JobBoard::TaskPtr task, std::function<void(MigrationWorker&)> work) {
   const std::lock_guard lock(mutex_);
-  if (stopped_) return absl::CancelledError("this node stops");
+  if (stopped_) return absl::CancelledError("this node is shutting down");
   threads_.remove_if([](Thread& one) {
     if (!one.done.load()) return false;
     one.thread.join();
     return true;
   });
   if (threads_.size() >= 2 * JobBoard::kMaxRunning)
-    return absl::ResourceExhaustedError("too many migrations are under way");
+    return absl::ResourceExhaustedError("too many migrations are in progress");
   Thread& one = threads_.emplace_back();
   one.task = std::move(task);
   const bus::QuietSignals quiet;

@@ -195,7 +195,7 @@ bool Migrator::Land(Job& job, ShardHost& host) {
   // A failover has frozen the logs. Its outcome decides whether this node may still delete.
   const bool frozen = parts_.home->frozen();
   if (job.abandoned || (frozen && loop_->draining())) {
-    Refuse(job, "UNBLOCKED this node takes no writes any more: it has deleted no key, and the target may have copies");
+    Refuse(job, "UNBLOCKED this node no longer accepts writes: it has deleted no key, and the target may have copies");
     return true;
   }
   if (frozen) return false;

@@ -91,7 +91,7 @@ absl::Status SlotFlow::Dial(const SlotFlowRequest& request) {
   }
   SKEIN_STEP(OfConnection(line.status()));
   if (line->starts_with("-NOAUTH"))
-    return absl::UnauthenticatedError("the other node wants its password: set masterauth");
+    return absl::UnauthenticatedError("the other node requires a password: set masterauth");
   if (line->starts_with("-ERR unknown subcommand")) {
     return absl::UnimplementedError("the other node runs a release without atomic migration: upgrade it first");
   }
@@ -121,7 +121,7 @@ absl::Status SlotFlow::Accept(std::unique_ptr<FlowChannel> channel, const SlotFl
     const std::optional<std::string> ours =
         storage::TakeResp(&rest, &proof) ? challenge.Prove(proof, *secrets, request.to_id) : std::nullopt;
     if (!ours.has_value()) {
-      link_.Write("-NOPERM this is no proof of this node's cluster-secret\r\n", worker_->patience()).IgnoreError();
+      link_.Write("-NOPERM invalid proof of this node's cluster-secret\r\n", worker_->patience()).IgnoreError();
       return absl::PermissionDeniedError("it does not prove that it knows cluster-secret");
     }
     answer += " " + *ours;
@@ -166,7 +166,7 @@ absl::Status SlotFlow::Expect(Frame type, std::string* payload) {
   Frame came{};
   std::string ignored;
   SKEIN_STEP(Receive(&came, payload != nullptr ? payload : &ignored));
-  return came == type ? absl::OkStatus() : absl::DataLossError("a frame is out of place");
+  return came == type ? absl::OkStatus() : absl::DataLossError("unexpected frame");
 }
 
 absl::Status SlotFlow::Ask(Frame type, std::string_view payload) {

@@ -44,7 +44,7 @@ absl::StatusOr<std::vector<std::string>> AddressesOf(const std::string& host, Pa
   if (Dialer::IsAddress(host)) return std::vector<std::string>{host};
   // The system's resolver cannot be interrupted. It gets a thread that may outlive the wait.
   static std::atomic<int> lookups{0};
-  if (lookups.load() >= kMaxLookups) return absl::ResourceExhaustedError("too many names are being looked up");
+  if (lookups.load() >= kMaxLookups) return absl::ResourceExhaustedError("too many DNS lookups are in progress");
   ++lookups;
   std::promise<bus::Resolved> promise;
   std::future<bus::Resolved> future = promise.get_future();

@@ -77,7 +77,7 @@ absl::Status MigrationWorker::OnShard(uint32_t shard, const ShardStep& step) {
   loops_->Post(node_->LoopOf(shard), [this, shard, &step, result, posted](LoopMigration& home) {
     const MigrationParts& parts = home.parts();
     if (node_->shard_count() != shards_)
-      return result->set_value(absl::AbortedError("this node has another data set now"));
+      return result->set_value(absl::AbortedError("this node's data set has been replaced"));
     ShardHost& host = node_->shards().at(shard);
     pace_.Note(ReadClockNanos(CLOCK_MONOTONIC) - posted, parts.loop->now_mono_ms() - host.state().last_command_ms);
     result->set_value(step(parts, host));
@@ -90,7 +90,7 @@ absl::Status MigrationWorker::Write(uint32_t shard, const ShardStep& step) {
     SKEIN_STEP(CheckTerm(parts.home->topology()));
     const WriteGate& gate = parts.home->gate();
     if (gate.starting || !gate.is_primary() || gate.guard.catching_up || parts.loop->paused()) {
-      return absl::UnavailableError("the node takes no writes");
+      return absl::UnavailableError("the node does not accept writes");
     }
     SKEIN_STEP(parts.executor->MayWrite(host));
     host.shard()->Begin(parts.loop->now_unix_ms());

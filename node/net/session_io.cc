@@ -54,8 +54,8 @@ void SessionIo::OpenRing() {
   small_reads_ = std::make_unique_for_overwrite<char[]>(SocketBatch::kMost * kSmallRead);
   const int error = sockets_.Open();
   if (error != 0 && loop_->index() == 0) {  // each loop hears the same
-    LOG(INFO) << "io_uring is not to be had (" << std::strerror(error)
-              << "): each client takes system calls of its own";
+    LOG(INFO) << "io_uring is unavailable (" << std::strerror(error)
+              << "): using separate system calls for each client";
   }
 }
 

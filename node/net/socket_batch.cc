@@ -54,7 +54,8 @@ void SocketBatch::Run(Way way, std::span<Transfer> transfers) {
   for (Transfer& t : transfers) t.result = kUndone;
   if (ring_ != nullptr && transfers.size() > 1) {
     if (const int error = RunByRing(way, transfers); error != 0) {
-      LOG(WARNING) << "io_uring fails (" << std::strerror(error) << "): from now on each client takes calls of its own";
+      LOG(WARNING) << "io_uring failed (" << std::strerror(error)
+                   << "): switching to separate system calls for each client";
       ring_.reset();
     }
   }

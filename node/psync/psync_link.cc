@@ -35,7 +35,7 @@ void PsyncLink::Attach(std::unique_ptr<FlowChannel> channel, Callbacks callbacks
   socket_ = std::make_unique<PrimarySocket>(&loop(), std::move(channel));
   step_ = Step::kReplconfReplies;
   PublishInfo();
-  if (!socket_->Watch([this] { Pump(); })) return Fail(absl::InternalError("its descriptor cannot be watched"));
+  if (!socket_->Watch([this] { Pump(); })) return Fail(absl::InternalError("cannot poll the connection"));
   const LogsyncRequest self = node_->control().Request(0);
   const std::vector<std::vector<std::string>> commands = ReplconfCommands(self.ip, self.port);
   replies_left_ = commands.size();

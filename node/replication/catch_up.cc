@@ -32,7 +32,7 @@ void CatchUp::OnTopology(const bus::Topology& topology) {
     if (flows != nullptr && !peers.empty()) flows->StartMemoryLogs(/*follow=*/true, [](const absl::Status&) {});
   }
   if (!peers.empty()) {
-    LOG(INFO) << "asking the " << peers.size() << " replicas of this primary whether they know more than its log; for "
+    LOG(INFO) << "asking the " << peers.size() << " replicas of this primary for writes that its log lacks; waiting "
               << (deadline_ms_ - ReadMonoMs()) << " ms at most";
   }
   Ask(std::move(peers));
@@ -102,7 +102,7 @@ void CatchUp::OnOtherShape(uint64_t turn, DataShape shape) {
   shape.databases = std::max(shape.databases, node_->config()->databases);
   if (!node_->control().Reshape(shape)) return;
   LOG(WARNING) << "this primary has lost its log, and its replicas have " << shape.shards << " shards and "
-               << shape.databases << " databases: it takes these numbers over to fetch what they have";
+               << shape.databases << " databases: adopting these counts to fetch their data";
   ++turn_;
   census_.reset();
 }
@@ -124,7 +124,7 @@ void CatchUp::Fetch() {
     goals_[shard] = source->end;
     has_live_source_ |= !source->from_snapshot;
     LOG(WARNING) << "shard " << shard << ": replica " << from[shard]->host << ":" << from[shard]->port
-                 << " knows more than this primary, whose log ends at LSN " << node_->ShardEnd(shard)
+                 << " is ahead of this primary, whose log ends at LSN " << node_->ShardEnd(shard)
                  << ": fetching its log up to LSN " << source->end;
   }
   linked_ms_ = ReadMonoMs();
@@ -151,7 +151,7 @@ void CatchUp::Tick() {
   const int64_t now = ReadMonoMs(), timeout = node_->config()->cluster_node_timeout;
   if (step == Step::kFetch) {
     if (Fetched()) {
-      LOG(INFO) << "this primary has what its replicas knew";
+      LOG(INFO) << "this primary has caught up with its replicas";
       storage::KillPoint("ask.fetched");
       return Settle();
     }
@@ -162,7 +162,7 @@ void CatchUp::Tick() {
     }
     if (linked) linked_ms_ = now;
     if (now - linked_ms_ < timeout) return;
-    LOG(WARNING) << "the replica that knew more does not answer any more: asking again";
+    LOG(WARNING) << "the replica that was ahead has stopped responding: querying the replicas again";
     deadline_ms_ = now + timeout;
     return Ask(peers_);
   }
@@ -170,13 +170,13 @@ void CatchUp::Tick() {
   if (census_->knows_more()) return Fetch();
   for (uint32_t shard = 0; shard < node_->shard_count(); ++shard) {
     if (node_->control().flow_status(shard)->whole.load()) continue;
-    LOG(ERROR) << "shard " << shard << " has been fetched from a replica in part only, and nobody has the rest: this "
-               << "node serves nothing until a replica is there, or it is restarted with what it had before";
+    LOG(ERROR) << "shard " << shard << " was only partly fetched, and no reachable replica has the rest: this "
+               << "node will not serve until a replica returns, or a restart loads its previous data";
     deadline_ms_ = now + timeout;
     return Ask(peers_);
   }
-  LOG(WARNING) << "not all replicas of this primary have answered within cluster-node-timeout; none that did knows "
-                  "more: going on with what its log has";
+  LOG(WARNING) << "not all replicas of this primary have answered within cluster-node-timeout; none that answered is "
+                  "ahead: continuing with the local log";
   Settle();
 }
 

@@ -29,7 +29,7 @@ absl::StatusOr<Dialer::Next> Dialer::Connect() {
   hints.ai_socktype = SOCK_STREAM;
   addrinfo* to = nullptr;
   if (const int error = getaddrinfo(ip_.c_str(), port_.c_str(), &hints, &to); error != 0) {
-    return absl::InvalidArgumentError(std::string("it is no address: ") + gai_strerror(error));
+    return absl::InvalidArgumentError(std::string("invalid address: ") + gai_strerror(error));
   }
   const std::unique_ptr<addrinfo, void (*)(addrinfo*)> owned(to, freeaddrinfo);
   const int fd = socket(to->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);

@@ -30,8 +30,8 @@ DiscardVerdict JudgeTakeover(const TakeoverFacts& facts) {
   if (facts.installing) return {"this node is loading its primary's data; try again when that has finished"};
   if (!facts.whole || facts.awaits_its_data) {
     return {
-        "this node has been synchronized in part only: let the synchronization finish, or restart the node to load "
-        "its previous files"};
+        "this node is only partly synchronized: let the synchronization finish, or restart the node to load its "
+        "previous files"};
   }
   return {};
 }

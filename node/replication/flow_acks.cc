@@ -50,7 +50,7 @@ void FlowSender::Read() {
       std::string why;
       const FrameResult result = DecodeFrame(std::string_view(in_).substr(at), &frame, &used, &why);
       if (result == FrameResult::kBad) return Close(why);
-      if (used > kMaxInput) return Close("a frame that no replica sends");
+      if (used > kMaxInput) return Close("unexpected frame from the replica");
       if (result == FrameResult::kIncomplete) break;
       if (!OnFrame(frame)) return;
       at += used;
@@ -75,7 +75,7 @@ bool FlowSender::OnFrame(const Frame& frame) {
   }
   AckPayload ack;
   if (frame.type != FrameType::kAck || !DecodeAck(frame.payload, &ack)) {
-    Close("a frame that no replica sends");
+    Close("unexpected frame from the replica");
     return false;
   }
   // What it claims to have and was never sent does not count.

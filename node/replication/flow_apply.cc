@@ -155,7 +155,7 @@ bool FlowReceiver::OnFrame(const Frame& frame) {
     case FrameType::kProbeAnswer:
       break;
   }
-  Fail("it sends a frame that does not belong there");
+  Fail("unexpected frame from the primary");
   return false;
 }
 

@@ -79,7 +79,7 @@ absl::Status FlowChannel::WriteWhile(std::string_view* bytes, int64_t timeout_ms
     if (n != -EAGAIN)
       return absl::UnavailableError(n == 0 ? "the connection has ended" : std::strerror(static_cast<int>(-n)));
     if (stalled_ms_ >= timeout_ms) {
-      return absl::UnavailableError("it has taken nothing for " + std::to_string(timeout_ms / 1000) +
+      return absl::UnavailableError("it has read nothing for " + std::to_string(timeout_ms / 1000) +
                                     " seconds (repl-timeout)");
     }
     if (!keep_waiting()) break;

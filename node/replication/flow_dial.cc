@@ -91,7 +91,7 @@ void FlowDial::AdvanceDialer() {
   const absl::StatusOr<Dialer::Next> next = dialer_->Advance();
   if (!next.ok()) return Fail(std::string(next.status().message()));
   if (!watch_.open() && !watch_.Open(loop_->uv(), dialer_->fd(), [this](int events) { OnReady(events); })) {
-    return Fail("its descriptor cannot be watched");
+    return Fail("cannot poll the connection");
   }
   if (*next != Dialer::Next::kDone) return watch_.Arm(*next == Dialer::Next::kWritable ? UV_WRITABLE : UV_READABLE);
   channel_ = dialer_->TakeChannel();
@@ -176,7 +176,7 @@ void FlowDial::Read() {
       Identify();
       continue;
     }
-    if (in_.size() > kMaxAnswer) return Fail("its answer is no line");
+    if (in_.size() > kMaxAnswer) return Fail("its reply is malformed");
     const ssize_t n = channel_->Read(buffer, sizeof buffer);
     if (n == -EAGAIN) return Watch();
     if (n <= 0) {

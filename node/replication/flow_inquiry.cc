@@ -57,7 +57,7 @@ void FlowInquiry::OnAnswered(FlowDial::Answered answered) {
              " databases");
     return other_shape_(shape);
   }
-  if (a.kind != LogsyncAnswer::Kind::kKnows) return OnFailed("it answers what it was not asked");
+  if (a.kind != LogsyncAnswer::Kind::kKnows) return OnFailed("unexpected reply to LOGSYNC");
   dial_.reset();
   const Done done = std::exchange(done_, nullptr);
   // An RDB file without a position can be compared only by its time.

@@ -35,7 +35,7 @@ void FlowSender::KeepLimit() {
   if (has_aof) return LeaveToAof();
   if (spill_ == nullptr && (lent_ || !over)) return BeginSpill();
   LOG(WARNING) << Name() << ": closing, " << cursor_->lag()
-               << " bytes wait for it (client-output-buffer-limit replica)";
+               << " bytes are pending (client-output-buffer-limit replica)";
   ++loop_->stats().output_limit_closes;
   Close("client-output-buffer-limit replica");
 }
@@ -65,7 +65,7 @@ bool FlowSender::OverSyncLimit(bool has_aof) const {
 
 void FlowSender::LeaveToAof() {
   if (!rerun_ && (!lent_ || !feed_->extended())) {
-    LOG(INFO) << Name() << ": " << cursor_->lag() << " bytes wait for it; it goes on from the files";
+    LOG(INFO) << Name() << ": " << cursor_->lag() << " bytes are pending; continuing from the AOF";
   }
   if (online_ && !rerun_) BeginRerun();
   cursor_ = backlog()->Pin(backlog()->end());
@@ -73,7 +73,7 @@ void FlowSender::LeaveToAof() {
 }
 
 void FlowSender::BeginSpill() {
-  LOG(INFO) << Name() << ": " << cursor_->lag() << " bytes wait for it; keeping them in a temporary file in "
+  LOG(INFO) << Name() << ": " << cursor_->lag() << " bytes are pending; keeping them in a temporary file in "
             << loop_->config().dir << " until it has caught up";
   if (online_) BeginRerun();
   rerun_from_ = cursor_->lsn();

@@ -19,13 +19,14 @@ void FlowReceiver::Part(storage::Lsn lsn) {
   const DiscardVerdict verdict = JudgeTruncation({.common = lsn, .end = log->end(), .catching_up = fetches_});
   if (!verdict.allowed()) return Fail(verdict.refusal);
   if (loop_->node().data().flows()->Rewind(host_->shard(), lsn)) {
-    LOG(INFO) << "shard " << host_->index << ": the log goes back to LSN " << lsn << "; no data was behind that";
+    LOG(INFO) << "shard " << host_->index << ": truncating the log to LSN " << lsn
+              << "; the removed records contain no data";
     loop_->OnShardReplaced(*host_);
     return Dial();
   }
   LOG(WARNING) << "shard " << host_->index << ": " << upstream_.host << ":" << upstream_.port
-               << " has other records from LSN " << lsn << " on; the " << log->end() - lsn
-               << " bytes that this log has there leave it";
+               << " has different records from LSN " << lsn << " on; the " << log->end() - lsn
+               << " divergent bytes of the local log are removed";
   storage::KillPoint("follow.parted");
   step_ = Step::kCut;
   SetState(FlowState::kSync);
@@ -43,7 +44,7 @@ void FlowReceiver::Part(storage::Lsn lsn) {
 void FlowReceiver::OnSetAside(uint64_t attempt, storage::Lsn lsn, const absl::StatusOr<storage::LostRecords>& lost) {
   loop_->FreshenClock();
   if (attempt != attempt_ || step_ != Step::kCut) return;
-  if (!lost.ok()) return Fail("what this log alone has cannot be kept aside: " + std::string(TextOf(lost.status())));
+  if (!lost.ok()) return Fail("cannot save the divergent records: " + std::string(TextOf(lost.status())));
   if (lost->records == 0 && lost->bytes_gone == 0) {
     LOG(INFO) << "shard " << host_->index << ": no data is among these " << lost->bytes << " bytes";
   } else {
@@ -70,19 +71,19 @@ void FlowReceiver::Cut(storage::Lsn lsn, bool unsaved_records) {
     return loop_->OnShardReplaced(*host_);
   }
   if (absl::IsUnavailable(begun)) return Fail(TextOf(begun), FlowDial::Reason::kNotReady);
-  LOG(INFO) << "shard " << host_->index << ": the log cannot be cut at LSN " << lsn << ": " << begun.message();
+  LOG(INFO) << "shard " << host_->index << ": the log cannot be truncated at LSN " << lsn << ": " << begun.message();
   if (JudgeTruncation({.common = lsn, .end = host_->end(), .unsaved_records = unsaved_records}).keep_files) {
     loop_->node().control().file_keeper().Request();
   }
   anew_ = true;
-  Fail("its log has other records; a full synchronization is next");
+  Fail("the logs have diverged; a full synchronization follows");
 }
 
 void FlowReceiver::OnCut(uint64_t attempt, storage::Lsn lsn, const absl::Status& status) {
   loop_->FreshenClock();
   if (attempt != attempt_ || step_ != Step::kCut) return;
-  if (!status.ok()) return Fail("the log could not be cut: " + std::string(TextOf(status)));
-  LOG(INFO) << "shard " << host_->index << ": the log has been cut at LSN " << lsn;
+  if (!status.ok()) return Fail("the log could not be truncated: " + std::string(TextOf(status)));
+  LOG(INFO) << "shard " << host_->index << ": the log has been truncated at LSN " << lsn;
   storage::KillPoint("follow.cut");
   step_ = Step::kPause;
   Dial();

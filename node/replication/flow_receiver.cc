@@ -227,7 +227,7 @@ void FlowReceiver::OnAnswered(FlowDial::Answered answered) {
   heard_ms_ = loop_->now_mono_ms();
   if (!loop_->config().cluster_enabled) redis().Forget();
   if (inquiry_shards_ != 0) return OnInquiryAnswered(answer);
-  if (answer.kind == LogsyncAnswer::Kind::kKnows) return Fail("it answers what it was not asked");
+  if (answer.kind == LogsyncAnswer::Kind::kKnows) return Fail("unexpected reply to LOGSYNC");
   const bool related = answer.kind == LogsyncAnswer::Kind::kContinue || answer.kind == LogsyncAnswer::Kind::kParted;
   if (!(related ? Vet(Replacement::kSameData, answer) : MayReplace(answer))) return;
   // Unless the log continues, the data's age is that of its origin.
@@ -247,7 +247,7 @@ void FlowReceiver::OnAnswered(FlowDial::Answered answered) {
   client_id_ = loop_->node().loops().NextClientId();
   connected_ms_ = heard_ms_;
   if (!watch_.Open(loop_->uv(), channel_->fd(), [this](int events) { OnReady(events); })) {
-    return Fail("its descriptor cannot be watched");
+    return Fail("cannot poll the connection");
   }
   if (answer.kind == LogsyncAnswer::Kind::kContinue && !Follows()) return Fail(kOwnLogSwitched);
   in_.Append(answered.rest);
@@ -369,7 +369,7 @@ void FlowReceiver::Tick() {
   };
   if (silent() && channel_ != nullptr) Read();
   if (step_ == Step::kPause) return;
-  if (silent()) return Fail("nothing was heard of it for repl-timeout");
+  if (silent()) return Fail("nothing was received for repl-timeout");
   if (waits_) OnProgress();
   if (channel_ == nullptr || step_ != Step::kStream) return;
   if (transfer_ == nullptr && !Follows()) return Fail(kOwnLogSwitched);

@@ -142,8 +142,8 @@ void FlowSender::Start() {
   }
   if (whole && r.end != 0) counts_->partial_refused.fetch_add(1, std::memory_order_relaxed);
   if (common == kNowhere || !readable) return FullSync();
-  LOG(INFO) << Name() << ": its log parts from this one at LSN " << common << "; it comes back without the "
-            << r.end - common << " bytes that it has beyond";
+  LOG(INFO) << Name() << ": its log diverges at LSN " << common << "; it will reconnect without the " << r.end - common
+            << " bytes after that";
   LogsyncAnswer answer;
   answer.kind = LogsyncAnswer::Kind::kParted;
   answer.common = common;
@@ -185,7 +185,7 @@ void FlowSender::Continue(storage::Lsn from) {
   cursor_ = backlog()->Pin(from);
   if (cursor_ != nullptr) {
     LOG(INFO) << Name() << ": partial resynchronization from LSN " << from << ", " << cursor_->lag()
-              << " bytes out of memory";
+              << " bytes from the backlog";
     pending_ = std::move(answer_);
     return GoOnline();
   }
@@ -253,7 +253,7 @@ void FlowSender::OnFed(absl::StatusOr<storage::Lsn> reached) {
   if (closed_) return;
   if (absl::IsNotFound(reached.status())) {
     // The handshake has been answered, and only another one can begin a snapshot.
-    if (rerun_) return Close("the files no longer hold what it needs next");
+    if (rerun_) return Close("the AOF no longer contains the records that it needs");
     LOG(INFO) << Name() << ": the log does not reach back to LSN " << from_ << ": " << reached.status().message();
     counts_->partial.fetch_sub(1, std::memory_order_relaxed);
     counts_->partial_refused.fetch_add(1, std::memory_order_relaxed);
@@ -262,9 +262,9 @@ void FlowSender::OnFed(absl::StatusOr<storage::Lsn> reached) {
   if (!reached.ok()) return Close(TextOf(reached.status()));
   if (backlog() != source_) return Close(kLogReplaced);
   if (from_ != 0 && !rerun_) {
-    LOG(INFO) << Name() << ": partial resynchronization from LSN " << from_ << ", out of the files up to " << *reached;
+    LOG(INFO) << Name() << ": partial resynchronization from LSN " << from_ << ", from the AOF up to " << *reached;
   }
-  if (backlog() == nullptr) return Close("the log keeps no backlog any more");
+  if (backlog() == nullptr) return Close("the backlog has been released");
   if (spill_ != nullptr && !spill_->exhausted()) {
     rerun_ = true;
     return Feed(/*records=*/true, rerun_from_, 0, {});
@@ -284,7 +284,7 @@ void FlowSender::OnFed(absl::StatusOr<storage::Lsn> reached) {
 
 void FlowSender::GoOnline() {
   if (!watch_.Open(loop_->uv(), flow_.channel->fd(), [this](int events) { OnReady(events); })) {
-    return Close("its descriptor cannot be watched");
+    return Close("cannot poll the connection");
   }
   online_ = true;
   rerun_ = false;
@@ -314,7 +314,7 @@ void FlowSender::Send() {
   if (lent_) return KeepLimit();
   if (!online_ || closed_) return;
   if (backlog() != source_) return Close(kLogReplaced);
-  if (cursor_->detached()) return Close("the log keeps no backlog any more");
+  if (cursor_->detached()) return Close("the backlog has been released");
   KeepLimit();
   if (blocked_ || closed_) return;
   for (uint64_t total = 0; total < kSendBytes;) {
@@ -384,7 +384,7 @@ void FlowSender::Watch() {
 
 void FlowSender::EndFeed() {
   if (!lent_) return;
-  Close("this node stops");
+  Close("this node is shutting down");
   feed_.reset();
   lent_ = false;
 }
@@ -409,7 +409,7 @@ void FlowSender::Tick() {
   const auto silent = [&] { return !closed_ && !lent_ && now - heard_ms_ > int64_t{config.repl_timeout} * 1000; };
   // Where this node itself has stood still, what the replica said meanwhile has not been read yet.
   if (silent()) Read();
-  if (silent()) Close("nothing was heard of it for repl-timeout");
+  if (silent()) Close("nothing was received for repl-timeout");
 }
 
 // Clients may wait for what it had acknowledged just before: its place is given up once every loop has looked.

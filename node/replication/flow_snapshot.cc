@@ -80,7 +80,7 @@ void FlowReceiver::OnShape(const LogsyncAnswer& answer) {
   const std::string what = "its data set has " + std::to_string(answer.shards) + " shards and " +
                            std::to_string(answer.databases) + " databases";
   if (fetches_) return Fail(what);
-  Fail(what + ", which this node takes over");
+  Fail(what + ", which this node adopts");
   if (host_->index != 0) return;  // one flow acts for the node
   FullSync::Offer offer = Offer();
   offer.shape = {answer.shards, std::max(answer.databases, loop_->config().databases)};

@@ -86,20 +86,20 @@ absl::StatusOr<LogsyncRequest> DecodeLogsync(Args argv) {
   }
   // A newer one may say more: what this version knows stands first.
   if (argv.size() < kWords || (r.version <= kFlowVersion && argv.size() != kWords))
-    return Refused("wrong number of words");
+    return Refused("wrong number of arguments");
   if (!IsId(argv[2])) return Refused("the replica's id is not 40 lower-case hexadecimal digits");
   r.replica_id = argv[2];
   if (argv[3].size() > kMaxAddress) return Refused("the announced address is too long");
   for (const char c : argv[3]) {
-    if (c <= ' ' || c > '~' || c == ',' || c == '=') return Refused("the announced address is none");
+    if (c <= ' ' || c > '~' || c == ',' || c == '=') return Refused("invalid announced address");
   }
   if (argv[3] != "-") r.ip = argv[3];
-  if (!Number(argv[4], &r.port, 65535)) return Refused("the port is none");
+  if (!Number(argv[4], &r.port, 65535)) return Refused("invalid port");
   std::string_view of = argv[5];
   if (!Number(TakeUntil(&of, '/'), &r.shard, UINT32_MAX) || !Number(of, &r.shards, UINT32_MAX) || r.shard >= r.shards) {
-    return Refused("the shard is none");
+    return Refused("invalid shard");
   }
-  if (!Number(argv[6], &r.databases, UINT32_MAX)) return Refused("the number of databases is none");
+  if (!Number(argv[6], &r.databases, UINT32_MAX)) return Refused("invalid number of databases");
   std::string_view quorum = argv[7];
   const std::string_view kind = TakeUntil(&quorum, ':');
   if (kind != argv[7] && (!Number(TakeUntil(&quorum, ':'), &r.term) || r.term == 0 || !Number(quorum, &r.copy))) {
@@ -114,8 +114,8 @@ absl::StatusOr<LogsyncRequest> DecodeLogsync(Args argv) {
   } else if (kind != "whole") {
     return Refused("'whole', 'part', 'ask' or 'failover' is expected");
   }
-  if (!Number(argv[8], &r.end)) return Refused("the end of the log is none");
-  if (!ParseHistory(argv[9], &r.history)) return Refused("the history is none");
+  if (!Number(argv[8], &r.end)) return Refused("invalid end LSN");
+  if (!ParseHistory(argv[9], &r.history)) return Refused("invalid history");
   return r;
 }
 

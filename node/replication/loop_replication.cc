@@ -56,8 +56,8 @@ void LoopReplication::SetLevels() {
     host->shard()->set_level(level);
     LOG(INFO) << "shard " << host->index
               << (level < storage::kEffectLevel
-                      ? ": a replica runs an older version: what is new in this one is refused until it is upgraded"
-                      : ": all replicas know what this version does");
+                      ? ": a replica runs an older version: newer features are refused until it is upgraded"
+                      : ": all replicas support the features of this version");
   }
 }
 
@@ -86,7 +86,7 @@ void LoopReplication::Send() {
 }
 
 void LoopReplication::OnShardReplaced(ShardHost& host) {
-  CloseSenders(host.index, "the log has been cut or replaced");
+  CloseSenders(host.index, "the log has been truncated or replaced");
   home_->OnShardReplaced(host);
   node_->control().flow_status(host.index)->whole.store(!host.loading());
   node_->control().OnFlowChanged();
@@ -133,7 +133,7 @@ bool LoopReplication::Drain() {
     s->Send();
     if (s->closed()) continue;
     if (s->drained() || late) {
-      s->Close("this node stops");
+      s->Close("this node is shutting down");
     } else {
       all = false;
     }
@@ -314,7 +314,7 @@ void LoopReplication::Leave(std::string_view why) {
 
 void LoopReplication::Stop() {
   StopFeeds();
-  for (const auto& s : senders_) s->Close("this node stops");
+  for (const auto& s : senders_) s->Close("this node is shutting down");
   senders_.clear();
   names_.Stop();
 }

@@ -26,7 +26,7 @@ void ReplicaControl::BeginFlow(Call& call) {
     if (!shown) {
       LOG(WARNING) << "a flow from " << session.st.addr
                    << " is refused: it does not prove that it knows cluster-secret";
-      return call.reply->Error("NOPERM LOGSYNC: this is no proof of this node's cluster-secret");
+      return call.reply->Error("NOPERM LOGSYNC: invalid proof of this node's cluster-secret");
     }
     proof = *shown;
     request = challenge->request();
@@ -44,7 +44,7 @@ void ReplicaControl::BeginFlow(Call& call) {
   if (request->kind == LogsyncRequest::Kind::kFailover) return failover_.AnswerPrimary(call, *request, proof);
   const bool asks_only = request->kind == LogsyncRequest::Kind::kAsk;
   if (catching_up() && !asks_only) {
-    return call.reply->Error("LOADING this primary first asks its replicas whether they know more than its log");
+    return call.reply->Error("LOADING this primary is recovering recent writes from its replicas");
   }
   if (reshaping_.load()) return call.reply->Error(kReshaping);
   if (!asks_only && full_sync_.phase() != FullSyncPhase::kNone) {

@@ -30,7 +30,7 @@ bool ReplicaControl::Reshape(DataShape shape) {
   UpdateGuard();
   OnLoops(
       [this](LoopReplication& loop) {
-        loop.Leave("this node takes over another number of shards");
+        loop.Leave("this node is changing its storage shard count");
         for (const ShardHost* host : loop.home().hosts()) status_[host->index].whole.store(false);
       },
       [this, shape] {
@@ -57,7 +57,7 @@ void ReplicaControl::OnShapeTaken() {
 
 void ReplicaControl::OnReshaped(const absl::Status& status) {
   if (!status.ok()) {
-    LOG(ERROR) << "this node cannot take over its primary's number of shards: " << status.message();
+    LOG(ERROR) << "this node cannot adopt its primary's storage shard count: " << status.message();
     reshape_again_ms_ = ReadMonoMs() + kBeginAgainMs;
   }
   reshaping_.store(false);

@@ -82,7 +82,7 @@ absl::Status ShapeChange::Change(DataShape shape) {
     next = Open(shape, lock, append_only);
     if (!next.ok()) return next.status();
   }
-  node_->sync_clients().EndAll("this node takes over another number of shards");
+  node_->sync_clients().EndAll("this node is changing its storage shard count");
   before->EndServing();
   node_->OnAllLoops([](LoopReplication& loop) {
     for (const ShardHost* host : loop.home().hosts()) {
@@ -90,7 +90,7 @@ absl::Status ShapeChange::Change(DataShape shape) {
     }
   });
   if (const absl::Status closed = before->Close(); !closed.ok()) {
-    LOG(ERROR) << "closing what the primary's data will replace: " << closed.message();
+    LOG(ERROR) << "closing the previous data set: " << closed.message();
   }
   storage::KillPoint("inherit.closed");
   // The log may have been switched meanwhile.
@@ -99,7 +99,7 @@ absl::Status ShapeChange::Change(DataShape shape) {
     append_only = node_->config()->appendonly;
     next = Open(shape, lock, append_only);
     if (next.ok()) break;
-    LOG(ERROR) << "no place for the primary's data, trying again: " << next.status().message();
+    LOG(ERROR) << "cannot create a data set for the primary's data, retrying: " << next.status().message();
     if (!Pause(kOpenAgainMs)) return next.status();
   }
   // What could not be written is told to all loops now.
@@ -112,7 +112,7 @@ absl::Status ShapeChange::Change(DataShape shape) {
   storage::KillPoint("inherit.swapped");
   node_->NoteShape();
   LOG(INFO) << "the data set has " << shape.shards << " shards and " << shape.databases
-            << " databases from now on, as the primary's; it is synchronized next";
+            << " databases now, like the primary's; a full synchronization follows";
   return absl::OkStatus();
 }
 

@@ -49,7 +49,7 @@ void CommitQueue::Configure() {
   ReleaseDurable();
   for (uint32_t shard = 0; shard < failures_.size(); ++shard) {
     if (waits_.empty(shard)) continue;
-    FailShard(shard, "MISCONF the log was switched off, and what was written last is not known to be on disk" +
+    FailShard(shard, "MISCONF the AOF was disabled, and the last writes may not be on disk" +
                          storage::SeeRunbook("switched-off"));
   }
 }

@@ -34,7 +34,7 @@ class ScratchData {
       count_ = count;
     }
     const char* refusal = count != count_ ? kReshaping : nullptr;
-    if (spec.keys.empty()) refusal = "ERR a command about all keys can only be debugged after SCRIPT DEBUG SYNC";
+    if (spec.keys.empty()) refusal = "ERR a command on the whole keyspace can only be debugged after SCRIPT DEBUG SYNC";
     if (shard_->used_bytes() + names_bytes_ > call.config->script_memory_limit)
       refusal = "OOM the debugger's copies of keys have reached script-memory-limit";
     if (refusal != nullptr) {
@@ -170,7 +170,7 @@ class DebugSession::Console final : public DebugConsole, public std::enable_shar
       env_.locks->UnlockCrossShard();
       env_.locks->UnlockAll(&host);
     }
-    if (out.empty()) reply.Error("TRYAGAIN the node takes no writes just now");
+    if (out.empty()) reply.Error("TRYAGAIN writes are temporarily blocked");
     Change([&] { executed_ = out.view(); });
   }
 

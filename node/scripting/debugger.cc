@@ -30,10 +30,10 @@ constexpr std::string_view kHelp[] = {
     "[w]hole                Show the whole script.",
     "[p]rint [name]         Show the local variables, or one of them, KEYS or ARGV.",
     "[b]reak [line ...]     Show or add breakpoints; -line removes one, 0 all.",
-    "[t]race                Show the calls that have led here.",
+    "[t]race                Show the call stack.",
     "[e]val code            Run Lua code; it does not see local variables.",
     "[r]edis command ...    Run a command.",
-    "[m]axlen [bytes]       Cut what is shown of a value; 0: do not.",
+    "[m]axlen [bytes]       Truncate displayed values; 0 for no limit.",
     "[a]bort                End the script. With SCRIPT DEBUG SYNC its writes stay.",
     "In the script, redis.debug(...) shows values, and redis.breakpoint() stops.",
 };

@@ -21,7 +21,9 @@ constexpr int64_t kNewLoadMs = 500, kAcceptedLoadMs = 5000;
 class LoadingHost final : public ScriptHost {
  public:
   explicit LoadingHost(int64_t limit_ms) : end_(ReadClockNanos(CLOCK_THREAD_CPUTIME_ID) + limit_ms * 1'000'000) {}
-  void Execute(Words, ReplyWriter* reply) override { reply->Error("ERR a library runs no commands while it loads"); }
+  void Execute(Words, ReplyWriter* reply) override {
+    reply->Error("ERR a library cannot run commands while it is loading");
+  }
   AclAnswer CheckAcl(Words) const override { return AclAnswer::kUnknownCommand; }
   void OnProgress() override {
     if (ReadClockNanos(CLOCK_THREAD_CPUTIME_ID) > end_) Abort("ERR FUNCTION LOAD timeout");
@@ -83,7 +85,7 @@ void FunctionCache::Rebuild() {
         for (Routine& function : library.functions) function.flags |= found;
       } else {
         LOG(ERROR) << "the function library " << storage::QuoteUserData(name)
-                   << " is kept, but does not load; FUNCTION LOAD REPLACE mends it: "
+                   << " is kept, but does not load; fix it with FUNCTION LOAD REPLACE: "
                    << storage::UserDataOrRedacted(absl::CEscape(functions.status().message()));
       }
     }
@@ -115,7 +117,8 @@ absl::Status FunctionCache::Check(std::span<const std::string_view> sources, Pol
     }
   }
   if (count <= kMaxLibraries) return absl::OkStatus();
-  return absl::ResourceExhaustedError("ERR a node holds at most 10000 function libraries: FUNCTION DELETE some");
+  return absl::ResourceExhaustedError(
+      "ERR a node holds at most 10000 function libraries: remove some with FUNCTION DELETE");
 }
 
 const Routine* FunctionCache::Find(std::string_view name) const {

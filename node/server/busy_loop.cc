@@ -57,7 +57,7 @@ bool BusyLoop::abandons_scripts() const { return parts_.node->abandons_scripts()
 // replica.
 void BusyLoop::EndProcess() {
   constexpr std::chrono::microseconds kLook(20);
-  LOG(WARNING) << "stopping in the middle of a script: nothing of what it has written is kept";
+  LOG(WARNING) << "stopping while a script is running: its writes are discarded";
   parts_.locks->WriteLogs();
   const int64_t deadline = ReadMonoMs() + int64_t{std::max(1u, parts_.loop->config().shutdown_timeout)} * 1000;
   bool synced = true;

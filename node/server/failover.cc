@@ -21,7 +21,7 @@ void NodeImpl::OnPromote(uint64_t epoch) {
   replication()->Promote(epoch, [this, epoch](const absl::Status& status) {
     if (!status.ok()) {
       if (promoting_.epoch.load(std::memory_order_acquire) != epoch) return;
-      LOG(ERROR) << "taking over in epoch " << epoch << " has failed and is tried again: " << status.message();
+      LOG(ERROR) << "taking over in epoch " << epoch << " failed and will be retried: " << status.message();
       promoting_.again_ms.store(ReadClockNanos(CLOCK_MONOTONIC) / 1'000'000 + kPromoteAgainMs,
                                 std::memory_order_release);
       return;

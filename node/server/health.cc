@@ -45,7 +45,7 @@ absl::Status NodeImpl::Alive() const {
   for (const auto& loop : loops_) {
     const int64_t still = now - loop->events().alive_ms();
     if (loop->events().alive_ms() != 0 && still > kStoodStillMs) {
-      return absl::UnavailableError(absl::StrCat("loop ", loop->index(), " has stood still for ", still / 1000, " s"));
+      return absl::UnavailableError(absl::StrCat("loop ", loop->index(), " has been stalled for ", still / 1000, " s"));
     }
   }
   return absl::OkStatus();
@@ -58,7 +58,7 @@ absl::Status NodeImpl::Ready() const {
         absl::StrCat("data is being loaded: ", now.loaded_bytes, " of ", now.total_bytes, " bytes"));
   }
   if (control_->catching_up()) {
-    return absl::UnavailableError("the node asks its replicas for what its log may lack");
+    return absl::UnavailableError("the node is recovering recent writes from its replicas");
   }
   if (const bus::TopologyPtr cluster = topology(); cluster != nullptr && !cluster->quorum.stopped.empty()) {
     return absl::UnavailableError(cluster->quorum.stopped);

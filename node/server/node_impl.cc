@@ -130,7 +130,7 @@ void NodeImpl::NoteShape() {
   const ConfigPtr now = config();
   const uint32_t said = ConfiguredShape(*now).shards;
   if (said != 0 && said != data_->shard_count()) {
-    LOG(WARNING) << "storage-shards " << said << " gives way to the primary's " << data_->shard_count()
+    LOG(WARNING) << "storage-shards " << said << " is overridden by the primary's " << data_->shard_count()
                  << ", which the data set has inherited";
   }
   Spread(WithShape(*now, *data_));
@@ -386,7 +386,7 @@ void NodeImpl::SwitchLog(const std::vector<std::pair<std::string, std::string>>&
     });
     return;
   }
-  LOG(INFO) << "switching the log on: bases are being written";
+  LOG(INFO) << "enabling the AOF: writing the base files";
   data_->TurnOn(
       EffectiveFsync(*changed),
       {.begun =
@@ -396,10 +396,10 @@ void NodeImpl::SwitchLog(const std::vector<std::pair<std::string, std::string>>&
        .ended =
            [this](const absl::Status& status) {
              if (!status.ok()) return LogIsOff(status);
-             LOG(INFO) << "appendonly is yes: the log is the data from now on";
+             LOG(INFO) << "appendonly is yes: the AOF is now active";
              ReviewCommitPoint();
-             LOG(WARNING) << "the configuration file does not know that yet: CONFIG REWRITE tells it. A start "
-                             "with appendonly no would switch the log off again";
+             LOG(WARNING)
+                 << "run CONFIG REWRITE to save this setting. A restart with appendonly no would disable the AOF again";
            }});
 }
 
@@ -411,7 +411,7 @@ void NodeImpl::ReviewCommitPoint() {
 
 void NodeImpl::LogIsOff(const absl::Status& why) {
   if (!absl::IsCancelled(why)) {
-    LOG(ERROR) << "the log could not be switched on, appendonly is no again: " << why.message();
+    LOG(ERROR) << "the AOF could not be enabled, so appendonly is reset to no: " << why.message();
   }
   std::lock_guard<std::mutex> one_at_a_time(config_change_);
   auto next = std::make_shared<Config>(*config());

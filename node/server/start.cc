@@ -105,8 +105,7 @@ absl::Status NodeImpl::Open() {
   watchdog_ = std::make_unique<StallWatchdog>([this] {
     for (auto& loop : loops_) {
       if (!loop->events().threads().Relieve()) continue;
-      LOG(WARNING) << "loop " << loop->index()
-                   << ": the disk does not let go of a write to the log; another thread serves the "
+      LOG(WARNING) << "loop " << loop->index() << ": an AOF write is blocked; another thread serves the "
                    << "clients meanwhile. Is the disk busy?";
     }
   });

@@ -53,12 +53,12 @@ absl::Status NodeImpl::RequestShutdown(ShutdownRequest request) {
     const storage::DataSet::Stats stats = data_->stats();
     if (stats.enabled && !stats.last_write_ok && stats.pending_bytes != 0) {
       LOG(ERROR) << "shutdown refused: the append-only file cannot be written, and " << stats.pending_bytes
-                 << " bytes are not saved (SHUTDOWN FORCE gives them up)";
+                 << " bytes are not saved (SHUTDOWN FORCE discards them)";
       return absl::FailedPreconditionError("the append-only file cannot be written");
     }
   }
   if (absl::Status status = AdmitShutdown(request.options); !status.ok()) return status;
-  if (!shutdown_.Add(std::move(request))) return absl::FailedPreconditionError("a shutdown is under way");
+  if (!shutdown_.Add(std::move(request))) return absl::FailedPreconditionError("a shutdown is in progress");
   LOG(INFO) << "shutdown requested";
   return absl::OkStatus();
 }
@@ -115,7 +115,7 @@ absl::Status NodeImpl::PrepareStop(const ShutdownOptions& of_signal) {
     if (has_part()) status = absl::OkStatus();  // a synchronization has begun meanwhile
   }
   if (!status.ok() && !options.force) {
-    LOG(ERROR) << "not stopping, so that the data is not lost (SHUTDOWN NOSAVE or FORCE gives it up)";
+    LOG(ERROR) << "not stopping, so that the data is not lost (SHUTDOWN NOSAVE or FORCE discards it)";
     resume();
     shutdown_.Finish(/*stops=*/false);
     return status;
@@ -147,7 +147,7 @@ absl::Status NodeImpl::Stop() {
   if (control_ != nullptr) control_->BeginStop();  // waits for an exchange of the data set
   // What replication has open in the data set ends before it does.
   if (ran) OnAllLoops([](LoopReplication& flows) { flows.StopFeeds(); });
-  if (ran) sync_clients().EndAll("this node stops");
+  if (ran) sync_clients().EndAll("this node is shutting down");
   if (data_ != nullptr) data_->EndServing();
   if (ran) {
     // Sessions stop: no further command starts, what was answered goes out.
@@ -162,7 +162,7 @@ absl::Status NodeImpl::Stop() {
     while (!all_drained()) {
       const int64_t left = deadline - ReadClockNanos(CLOCK_MONOTONIC) / 1'000'000;
       if (left <= 0) {
-        LOG(WARNING) << "some clients did not take their replies in time (shutdown-timeout); closing them";
+        LOG(WARNING) << "some clients did not read their replies in time (shutdown-timeout); closing them";
         break;
       }
       pollfd p{drained_fd_, POLLIN, 0};

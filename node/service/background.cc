@@ -43,7 +43,7 @@ std::string ReadToEnd(int fd) {
   if (!said.empty()) {
     dprintf(STDERR_FILENO, "skein-node: %s\n", said.c_str());
   } else if (WIFSIGNALED(status)) {
-    dprintf(STDERR_FILENO, "skein-node: the process in the background was ended by signal %d (%s)\n", WTERMSIG(status),
+    dprintf(STDERR_FILENO, "skein-node: the background process was terminated by signal %d (%s)\n", WTERMSIG(status),
             strsignal(WTERMSIG(status)));
   }
   const int code = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);

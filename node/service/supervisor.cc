@@ -42,7 +42,7 @@ Supervisor::Supervisor(std::string_view supervised) {
       unsetenv("UPSTART_JOB");
       raise(SIGSTOP);
     } else {
-      complaint_ = "'supervised upstart', but UPSTART_JOB is not set: nobody is told when the node serves";
+      complaint_ = "'supervised upstart', but UPSTART_JOB is not set: no readiness notification will be sent";
     }
   } else if (systemd) {
     const bool usable =
@@ -52,10 +52,10 @@ Supervisor::Supervisor(std::string_view supervised) {
       socket_ = socket;
     } else if (socket.empty()) {
       complaint_ =
-          "'supervised systemd', but NOTIFY_SOCKET is not set: nobody is told when the node serves; the unit needs "
+          "'supervised systemd', but NOTIFY_SOCKET is not set: no readiness notification will be sent; the unit needs "
           "Type=notify";
     } else {
-      complaint_ = "NOTIFY_SOCKET=" + socket + " names no Unix socket: nobody is told when the node serves";
+      complaint_ = "NOTIFY_SOCKET=" + socket + " names no Unix socket: no readiness notification will be sent";
     }
   }
   if (present_) supervised_by = upstart ? "upstart" : "systemd";

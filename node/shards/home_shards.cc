@@ -144,8 +144,9 @@ std::vector<std::pair<uint32_t, storage::Lsn>> HomeShards::BeginReigns(uint64_t 
   std::vector<std::pair<uint32_t, storage::Lsn>> begun;
   for (ShardHost* host : hosts_) {
     if (host->loading()) {
-      *error = "shard " + std::to_string(host->index) +
-               " has been synchronized in part only; let it follow a primary, or restart it with what it had before";
+      *error =
+          "shard " + std::to_string(host->index) +
+          " is only partly synchronized; let it finish synchronizing, or restart the node to load its previous data";
       continue;
     }
     storage::Log* const log = host->log();

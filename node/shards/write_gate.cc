@@ -14,7 +14,7 @@ bool WriteGate::PassesGuard(const CommandSpec& spec, Target target, ReplyWriter*
   const bool uses_data = target != Target::kNoShard || spec.scope == Scope::kAllShards;
   if (guard.catching_up && (write || uses_data) && (spec.flags & kFlagLoading) == 0) {
     // What Redis says at this moment, and what cluster clients retry on.
-    return refuse("CLUSTERDOWN The cluster is down: this node first asks its replicas for what its log may lack");
+    return refuse("CLUSTERDOWN The cluster is down: this node is recovering recent writes from its replicas");
   }
   if (write && guard.few_replicas) return refuse("NOREPLICAS Not enough good replicas to write.");
   if (write && guard.replica) return refuse(kReadOnly);

@@ -83,7 +83,7 @@ void SyncClient::Run() {
   pthread_setname_np(pthread_self(), "sync");
   const int64_t began_ms = ReadMonoMs();
   const absl::Status status = Serve();
-  feed_->End(status.ok() ? absl::AbortedError("it has its RDB") : status);
+  feed_->End(status.ok() ? absl::AbortedError("the RDB transfer is complete") : status);
   const absl::Status why = feed_->Take({}).status();
   if (request_.dialect.replica && absl::IsFailedPrecondition(why)) {
     const int64_t now = ReadMonoMs();

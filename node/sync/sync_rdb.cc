@@ -85,7 +85,7 @@ absl::StatusOr<std::string> SyncRdb::Read() {
   }
   const absl::StatusOr<size_t> read = file_->ReadAt(read_, piece.data(), piece.size());
   if (!read.ok()) return read.status();
-  if (*read != piece.size()) return absl::DataLossError("the RDB is shorter than it was written");
+  if (*read != piece.size()) return absl::DataLossError("the temporary RDB file is truncated");
   read_ += piece.size();
   return piece;
 }

@@ -7,8 +7,8 @@ namespace {
 
 constexpr Option kCommon[] = {
     {"--json", "", "print JSON with stable names"},
-    {"--appenddirname", "NAME", "the folder's name inside DIR, if it is not appendonlydir"},
-    {"--help", "", "this text"},
+    {"--appenddirname", "NAME", "name of the AOF directory in DIR (default: appendonlydir)"},
+    {"--help", "", "show this help"},
 };
 
 const Option* Find(const Command& command, std::string_view name) {
@@ -34,22 +34,22 @@ void AppendOptions(std::span<const Option> options, std::string* out) {
 
 std::string Help() {
   std::string text =
-      "Usage: ops/aof COMMAND DIR [options]\n\n"
-      "Looks into, checks, repairs and converts the append-only files of a node. DIR is the node's dir, or the\n"
-      "append-only folder inside it. Commands that change something need the node to be stopped.\n\n"
-      "Commands:\n";
+      "Usage: skein-aof COMMAND DIR [options]\n\n"
+      "Inspects, verifies, repairs and converts the append-only files of a node. DIR is the node's dir, or the\n"
+      "AOF directory inside it. Stop the node before you run a command that changes files.\n\nCommands:\n";
   for (const Command& command : Commands()) {
     std::string line = "  " + std::string(command.name);
     line.resize(12, ' ');
     text.append(line).append(command.summary).append("\n");
   }
   return text.append(
-      "\nops/aof COMMAND --help tells more. Exit codes: 0 done; 1 failed (a file that cannot be read, a full disk); 2\n"
-      "refused (damage that starting refuses, a folder in use, wrong arguments).\n");
+      "\n"
+      "skein-aof COMMAND --help describes a command. Exit codes: 0 success; 1 failure (unreadable file, full disk);\n"
+      "2 refused (corrupt data, directory in use, invalid arguments).\n");
 }
 
 std::string HelpOf(const Command& command) {
-  std::string text = "Usage: ops/aof " + std::string(command.name) + " DIR [options]\n\n";
+  std::string text = "Usage: skein-aof " + std::string(command.name) + " DIR [options]\n\n";
   text.append(command.about).append("\nOptions:\n");
   AppendOptions(command.options, &text);
   AppendOptions(kCommon, &text);
@@ -81,7 +81,7 @@ absl::StatusOr<Arguments> Arguments::Parse(const Command& command, const std::ve
     }
     const Option* option = Find(command, name);
     if (option == nullptr) {
-      return absl::InvalidArgumentError("there is no option '" + name + "'; see ops/aof " + std::string(command.name) +
+      return absl::InvalidArgumentError("unknown option '" + name + "'; see skein-aof " + std::string(command.name) +
                                         " --help");
     }
     if (option->value.empty()) {

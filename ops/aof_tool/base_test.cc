@@ -147,7 +147,7 @@ TEST_F(BaseTest, LeavesOutABaseThatIsNotWhole) {
   Put("/appendonlydir/shard-0/base.9.rdb", fs_.Bytes(base_path_).substr(0, 60));
   fs_.SetBytes(kManifest, "junk");
   const Ran ran = Run({"repair", "/", "--dry-run"});
-  EXPECT_NE(ran.out.find("base.9.rdb is not whole: left out"), std::string::npos) << ran.out;
+  EXPECT_NE(ran.out.find("base.9.rdb is incomplete: skipped"), std::string::npos) << ran.out;
   ExpectRebuilt();
 }
 
@@ -156,7 +156,7 @@ TEST_F(BaseTest, RefusesALogWhoseBaseIsGone) {
   fs_.SetBytes(kManifest, "junk");
   const Ran ran = Run({"repair", "/", "--rebuild-manifest"});
   EXPECT_EQ(ran.code, kRefused);
-  EXPECT_NE(ran.err.find("there is nothing whole that holds what was before"), std::string::npos) << ran.err;
+  EXPECT_NE(ran.err.find("no complete file contains the earlier data"), std::string::npos) << ran.err;
   EXPECT_EQ(fs_.Bytes(kManifest), "junk");
 }
 

@@ -15,7 +15,7 @@ std::span<const Command> Commands() {
        "The exit code is 2 if a node would refuse to start on the data. Instead of a directory, you can name a\n"
        "single file, such as lost-records-*.aof.\n",
        {},
-       {"ops/aof inspect /var/lib/skein", "ops/aof inspect /var/lib/skein --json"},
+       {"skein-aof inspect /var/lib/skein", "skein-aof inspect /var/lib/skein --json"},
        Inspect},
       {"verify",
        "run the integrity checks that a node runs at startup",
@@ -24,7 +24,7 @@ std::span<const Command> Commands() {
        "To check the data against storage-shards and databases, use skein-node --check-config. It is read-only and\n"
        "takes no lock.\n",
        {},
-       {"ops/aof verify /var/lib/skein", "ops/aof verify /var/lib/skein --json"},
+       {"skein-aof verify /var/lib/skein", "skein-aof verify /var/lib/skein --json"},
        Verify},
       {"repair",
        "truncate a torn tail, or rebuild a missing or corrupt manifest",
@@ -35,7 +35,7 @@ std::span<const Command> Commands() {
        {{"--yes", "", "truncate without asking"},
         {"--rebuild-manifest", "", "rebuild the manifest without asking"},
         {"--dry-run", "", "show the changes without making them"}},
-       {"ops/aof repair /var/lib/skein --dry-run", "ops/aof repair /var/lib/skein --yes"},
+       {"skein-aof repair /var/lib/skein --dry-run", "skein-aof repair /var/lib/skein --yes"},
        Repair},
       {"dump",
        "print the logged changes, one per line",
@@ -52,10 +52,10 @@ std::span<const Command> Commands() {
         {"--from-lsn", "LSN", "only records that start at or after this LSN"},
         {"--to-lsn", "LSN", "only records that end at or before this LSN"},
         {"--format", "FORM", "readable (the default), or resp: RESP text of one shard, for redis-cli --pipe"}},
-       {"ops/aof dump /var/lib/skein --key 'user:*'",
-        "ops/aof dump /var/lib/skein --from-time 2026-11-22T01:00:00Z --to-time 2026-11-22T01:05:00Z",
-        "ops/aof dump /var/lib/skein --shard 0 --from-lsn 0 --to-lsn 4096 --json",
-        "ops/aof dump /var/lib/skein --slot 5061 --format resp"},
+       {"skein-aof dump /var/lib/skein --key 'user:*'",
+        "skein-aof dump /var/lib/skein --from-time 2026-11-22T01:00:00Z --to-time 2026-11-22T01:05:00Z",
+        "skein-aof dump /var/lib/skein --shard 0 --from-lsn 0 --to-lsn 4096 --json",
+        "skein-aof dump /var/lib/skein --slot 5061 --format resp"},
        Dump},
       {"reshard",
        "change the number of storage shards",
@@ -65,7 +65,7 @@ std::span<const Command> Commands() {
        "set storage-shards to the new number.\n",
        {{"--to", "N", "number of storage shards, 1 to 1024"},
         {"--into", "DIR", "directory for the new data; created if necessary"}},
-       {"ops/aof reshard /var/lib/skein --to 4", "ops/aof reshard /var/lib/skein --to 1 --into /var/lib/skein-one"},
+       {"skein-aof reshard /var/lib/skein --to 4", "skein-aof reshard /var/lib/skein --to 1 --into /var/lib/skein-one"},
        Reshard},
       {"restore",
        "restore an earlier state into a new directory",
@@ -75,8 +75,8 @@ std::span<const Command> Commands() {
         {"--to-lsn", "SHARD:LSN",
          "include this storage shard's records before the LSN; other shards are copied in full"},
         {"--into", "DIR", "directory for the new data; created if necessary"}},
-       {"ops/aof restore /var/lib/skein --to-time 2026-11-22T01:02:03Z --into /var/lib/skein-restored",
-        "ops/aof restore /var/lib/skein --to-lsn 0:4096 --to-lsn 1:4096 --into /var/lib/skein-by-lsn"},
+       {"skein-aof restore /var/lib/skein --to-time 2026-11-22T01:02:03Z --into /var/lib/skein-restored",
+        "skein-aof restore /var/lib/skein --to-lsn 0:4096 --to-lsn 1:4096 --into /var/lib/skein-by-lsn"},
        Restore},
       {"export",
        "write all data to one RDB file",
@@ -88,8 +88,8 @@ std::span<const Command> Commands() {
         {"--valkey", "", "write hash field TTLs in the format of Valkey 9 instead of Redis 7.4"},
         {"--short-backlen", "", "write streams for Redis 8.8, Valkey 9.1 and later"},
         {"--salvage", "", "export the data that precedes any corruption"}},
-       {"ops/aof export /var/lib/skein --rdb /var/lib/dump.rdb",
-        "ops/aof export /var/lib/skein --rdb /var/lib/salvaged.rdb --salvage"},
+       {"skein-aof export /var/lib/skein --rdb /var/lib/dump.rdb",
+        "skein-aof export /var/lib/skein --rdb /var/lib/salvaged.rdb --salvage"},
        Export},
   };
   return commands;
@@ -98,7 +98,7 @@ std::span<const Command> Commands() {
 namespace {
 
 absl::Status Unknown(const std::string& name) {
-  return absl::InvalidArgumentError("there is no command '" + name + "'; see ops/aof --help");
+  return absl::InvalidArgumentError("unknown command '" + name + "'; see skein-aof --help");
 }
 
 }  // namespace

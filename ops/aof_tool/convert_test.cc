@@ -114,7 +114,7 @@ TEST_F(ConvertTest, Exports) {
 }
 
 TEST_F(ConvertTest, SayThatThereMayBeNewerDataBesideALogThatIsOff) {
-  EXPECT_EQ(Run({"export", "/data", "--rdb", "/on.rdb"}).err.find("switched off"), std::string::npos);
+  EXPECT_EQ(Run({"export", "/data", "--rdb", "/on.rdb"}).err.find("AOF was disabled"), std::string::npos);
   storage::DataSetOptions options = DataOptions(&fs_, 2);
   options.append_only = false;
   ASSERT_TRUE(storage::DataSet::Open(options).ok());
@@ -122,7 +122,7 @@ TEST_F(ConvertTest, SayThatThereMayBeNewerDataBesideALogThatIsOff) {
            {"export", "/data", "--rdb", "/off.rdb"}, {"inspect", "/data"}, {"reshard", "/data", "--to", "1"}}) {
     const Ran ran = Run(words);
     EXPECT_EQ(ran.code, kOk) << ran.err;
-    EXPECT_NE(ran.err.find("note: the log was switched off at 20"), std::string::npos) << words[0] << ": " << ran.err;
+    EXPECT_NE(ran.err.find("note: the AOF was disabled at 20"), std::string::npos) << words[0] << ": " << ran.err;
   }
 }
 
@@ -131,7 +131,8 @@ TEST_F(ConvertTest, SalvagesWhatStandsBeforeTheDamage) {
   EXPECT_EQ(Run({"export", "/data", "--rdb", "/out.rdb"}).code, kRefused);
   Ran ran = Run({"export", "/data", "--rdb", "/out.rdb", "--salvage"});
   EXPECT_EQ(ran.code, kOk) << ran.err;
-  EXPECT_EQ(ran.out.find("shard 1: left out from here on: /data/appendonlydir/shard-1/incr.1.aof: at offset "), 0u)
+  EXPECT_EQ(ran.out.find("shard 1: skipping the remaining data: /data/appendonlydir/shard-1/incr.1.aof: at offset "),
+            0u)
       << ran.out;
   EXPECT_NE(ran.out.find("/out.rdb: 19 keys, "), std::string::npos) << ran.out;
   EXPECT_EQ(Run({"export", "/data", "--rdb", "/out.rdb", "--salvage"}).code, kRefused) << "exists";

@@ -58,8 +58,9 @@ absl::Status TakeTime(const Arguments& arguments, std::string_view option, UnixM
   if (!arguments.Has(option)) return absl::OkStatus();
   const std::optional<UnixMillis> parsed = ParseTime(arguments.Value(option));
   if (!parsed.has_value()) {
-    return Bad(option, "'" + arguments.Value(option) +
-                           "' is no time: 2026-11-22T01:02:03Z, or seconds or milliseconds since 1970");
+    return Bad(option,
+               "'" + arguments.Value(option) +
+                   "' is not a valid time: use the form 2026-11-22T01:02:03Z, or seconds or milliseconds since 1970");
   }
   *time = *parsed;
   return absl::OkStatus();
@@ -68,7 +69,7 @@ absl::Status TakeTime(const Arguments& arguments, std::string_view option, UnixM
 absl::Status TakeLsn(const Arguments& arguments, std::string_view option, Lsn* lsn) {
   if (!arguments.Has(option)) return absl::OkStatus();
   const std::optional<uint64_t> parsed = ParseNumber(arguments.Value(option));
-  if (!parsed.has_value()) return Bad(option, "'" + arguments.Value(option) + "' is no LSN");
+  if (!parsed.has_value()) return Bad(option, "'" + arguments.Value(option) + "' is not a valid LSN");
   *lsn = *parsed;
   return absl::OkStatus();
 }
@@ -77,12 +78,12 @@ absl::StatusOr<Filter> ParseFilter(const Arguments& arguments) {
   Filter filter;
   if (arguments.Has("--shard")) {
     const std::optional<uint64_t> shard = ParseNumber(arguments.Value("--shard"), storage::kMaxShards - 1);
-    if (!shard.has_value()) return Bad("--shard", "'" + arguments.Value("--shard") + "' is no shard");
+    if (!shard.has_value()) return Bad("--shard", "'" + arguments.Value("--shard") + "' is not a valid storage shard");
     filter.shard = static_cast<uint32_t>(*shard);
   }
   if (arguments.Has("--slot")) {
     const std::optional<uint64_t> slot = ParseNumber(arguments.Value("--slot"), storage::kSlots - 1);
-    if (!slot.has_value()) return Bad("--slot", "'" + arguments.Value("--slot") + "' is no slot (0 to 16383)");
+    if (!slot.has_value()) return Bad("--slot", "'" + arguments.Value("--slot") + "' is not a valid slot (0 to 16383)");
     filter.slot = static_cast<uint16_t>(*slot);
   }
   if (arguments.Has("--key")) filter.key = arguments.Value("--key");
@@ -107,7 +108,7 @@ class Dumper {
     });
     if (!facts.ok()) return facts.status();
     if (facts->problem.empty()) return absl::OkStatus();
-    return absl::DataLossError(facts->problem + "; shown is what stands before it" +
+    return absl::DataLossError(facts->problem + "; only the preceding records are shown" +
                                storage::SeeRunbook("corrupt-file"));
   }
 
@@ -188,7 +189,7 @@ class Dumper {
     if (absl::IsDataLoss(read.status())) {
       const std::string message = Message(read.status());
       return absl::DataLossError((message.starts_with(path) ? message : path + ": " + message) +
-                                 "; shown is what stands before it" + storage::SeeRunbook("corrupt-file"));
+                                 "; only the preceding records are shown" + storage::SeeRunbook("corrupt-file"));
     }
     if (!read.ok()) return read.status();
     // What happened before it is in it.
@@ -212,10 +213,10 @@ class Dumper {
     }
     if (facts->problem.empty()) return absl::OkStatus();
     if (!last || !facts->torn || facts->end < folder_.manifest->shards[shard].durable) {
-      return absl::DataLossError(facts->problem + "; shown is what stands before it" +
+      return absl::DataLossError(facts->problem + "; only the preceding records are shown" +
                                  storage::SeeRunbook("corrupt-file"));
     }
-    tool_.console->Err("note: " + facts->problem + ": a torn tail, shown is what stands before it\n");
+    tool_.console->Err("note: " + facts->problem + ": a torn tail; only the preceding records are shown\n");
     return absl::OkStatus();
   }
 
@@ -282,7 +283,7 @@ int Dump(const Tool& tool, const Arguments& arguments) {
   if (arguments.Has("--format")) {
     const std::string format = arguments.Value("--format");
     if (format != "readable" && format != "resp") return Fail(tool, Bad("--format", "readable or resp"));
-    if (arguments.json()) return Fail(tool, Bad("--format", "--json is a format of its own"));
+    if (arguments.json()) return Fail(tool, Bad("--format", "cannot be combined with --json"));
     if (format == "resp") form = Form::kResp;
   }
   if (IsLoneFile(arguments)) {
@@ -295,12 +296,12 @@ int Dump(const Tool& tool, const Arguments& arguments) {
   if (!folder->manifest.ok()) return Fail(tool, folder->manifest.status());
   const size_t count = folder->manifest->shards.size();
   if (filter->shard.has_value() && *filter->shard >= count) {
-    return Fail(tool, Bad("--shard", "there are " + Count(count, "shard") + ", counted from 0"));
+    return Fail(tool, Bad("--shard", "there are " + Count(count, "shard") + ", numbered from 0"));
   }
   // A FLUSHALL is logged by each shard for its own part: one after the other they would empty what others have set.
   if (form == Form::kResp && count > 1 && !filter->shard.has_value() && !filter->slot.has_value()) {
     return Fail(tool, Bad("--format resp",
-                          "of one shard at a time: give --shard or --slot; for all data as one, see "
+                          "needs a single storage shard: specify --shard or --slot; to export all data, see "
                           "ops/runbooks/back-to-redis.md"));
   }
   const absl::Status status = Dumper(tool, *folder, form, *filter).Run();

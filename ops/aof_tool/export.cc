@@ -20,7 +20,7 @@ int ExportSalvaged(const Tool& tool, const Arguments& arguments, Folder folder, 
   const absl::StatusOr<bool> exists = tool.fs->Exists(path);
   if (!exists.ok()) return Fail(tool, exists.status());
   if (*exists)
-    return Fail(tool, absl::AlreadyExistsError(path + ": exists already; choose another name" +
+    return Fail(tool, absl::AlreadyExistsError(path + ": already exists; choose another name" +
                                                storage::SeeRunbook("back-to-redis")));
   const absl::StatusOr<Salvaged> salvaged = Salvage(tool, folder);
   if (!salvaged.ok()) return Fail(tool, salvaged.status());
@@ -50,7 +50,7 @@ int ExportSalvaged(const Tool& tool, const Arguments& arguments, Folder folder, 
   std::string text;
   for (size_t i = 0; i < salvaged->problems.size(); ++i) {
     if (salvaged->problems[i].empty()) continue;
-    text += "shard " + std::to_string(i) + ": left out from here on: " + salvaged->problems[i] + "\n";
+    text += "shard " + std::to_string(i) + ": skipping the remaining data: " + salvaged->problems[i] + "\n";
   }
   tool.console->Out(text + path + ": " + Count(salvaged->keys, "key") + ", " + SizeText(*bytes) + "\n");
   return kOk;
@@ -88,7 +88,7 @@ int Export(const Tool& tool, const Arguments& arguments) {
   std::string text = options.path + ": " + Count(report->keys, "key") + ", " + SizeText(report->bytes) + "\n";
   if (report->cut_bytes > 0) {
     text += "torn tails of " + Count(report->cut_bytes, "byte") +
-            " in all are not in it; see ops/aof repair DIR --dry-run\n";
+            " in total were not exported; see skein-aof repair DIR --dry-run\n";
   }
   tool.console->Out(text);
   return kOk;

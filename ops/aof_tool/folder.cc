@@ -64,7 +64,7 @@ absl::StatusOr<Folder> FindFolder(const Tool& tool, const Arguments& arguments) 
     folder.place = given;
   } else if (IsFolder(tool.fs, given)) {
     return absl::NotFoundError(given + ": there is no append-only folder (" + arguments.append_dir() +
-                               ") here, and this is none");
+                               ") here, and this directory is not one");
   } else {
     return absl::NotFoundError(given + ": there is no such folder, or it cannot be read");
   }
@@ -82,20 +82,20 @@ absl::StatusOr<Folder> FindFolder(const Tool& tool, const Arguments& arguments) 
 
 void SayIfOff(const Tool& tool, const Folder& folder) {
   if (!folder.manifest.ok() || folder.manifest->off == 0) return;
-  tool.console->Err("note: the log was switched off at " +
+  tool.console->Err("note: the AOF was disabled at " +
                     TimeText(static_cast<storage::UnixMillis>(folder.manifest->off)) +
-                    "; what the node held after that is in its RDB file, if it was saved\n");
+                    "; later writes are in the RDB file, if one was saved\n");
 }
 
 void SayState(const Tool& tool, const Folder& folder) {
   SayIfOff(tool, folder);
   if (folder.in_use) {
-    tool.console->Err("note: a running process has " + folder.place +
-                      "; what is shown may be behind it, and an incomplete end may be a write that is under way\n");
+    tool.console->Err("note: a running process has locked " + folder.place +
+                      "; the output may be out of date, and an incomplete last record may be a write in progress\n");
   }
   if (folder.path != folder.place) {
-    tool.console->Err("note: an interrupted change is finished by the next start; shown is what it makes, " +
-                      folder.path + "\n");
+    tool.console->Err("note: the next start will finish an interrupted change; showing its result, " + folder.path +
+                      "\n");
   }
 }
 
@@ -107,7 +107,7 @@ absl::Status LoadManifestOf(const Tool& tool, Folder* folder) {
     if (!redis.ok()) return redis.status();
     if (redis->has_value()) {
       return absl::FailedPreconditionError((*redis)->path +
-                                           ": is data of Redis or Valkey, which skein-node takes in when it starts" +
+                                           ": contains Redis or Valkey data, which skein-node imports at startup" +
                                            storage::SeeRunbook("from-redis"));
     }
   }

@@ -203,7 +203,7 @@ std::string ShardText(const Folder& folder, const Shown& shown, uint32_t shard) 
   const storage::ShardRecovery& recovery = judgement.recovery;
   if (recovery.cut_bytes == 0) return text;
   return text + "  torn tail: " + Count(recovery.cut_bytes, "byte") + " at offset " + std::to_string(recovery.size) +
-         " of " + recovery.path + ": " + recovery.cut_reason + "; the next start cuts it\n";
+         " of " + recovery.path + ": " + recovery.cut_reason + "; the next start truncates it\n";
 }
 
 int InspectFile(const Tool& tool, const Arguments& arguments) {
@@ -258,7 +258,7 @@ int Inspect(const Tool& tool, const Arguments& arguments) {
                       Count(folder->manifest->databases, "database") + ", manifest " +
                       std::to_string(folder->manifest->sequence) + "\n");
   } else {
-    tool.console->Out(Message(problem) + "\nThe files that are there:\n");
+    tool.console->Out(Message(problem) + "\nFiles found:\n");
   }
   for (uint32_t shard = 0; shard < count; ++shard) tool.console->Out(ShardText(*folder, *shown, shard));
   return ExitCode(problem);

@@ -22,12 +22,12 @@ int Main(int argc, char** argv) {
   FLAGS_minloglevel = google::GLOG_ERROR;
   StandardConsole console;
   if (!storage::ArmKillPointFromEnvironment()) {
-    console.Err("ops/aof: SKEIN_KILL_AT names no kill point; it is for tests, unset it\n");
+    console.Err("skein-aof: SKEIN_KILL_AT names no kill point; it is for tests, unset it\n");
     return kRefused;
   }
   const int code = RunTool({storage::RealFileSystem(), &console}, {argv + 1, argv + argc});
   if (const int error = console.Close(); error != 0) {
-    console.Err(std::string("ops/aof: standard output: ") + std::strerror(error) + "\n");
+    console.Err(std::string("skein-aof: standard output: ") + std::strerror(error) + "\n");
     return code == kOk ? kFailed : code;
   }
   return code;

@@ -20,7 +20,7 @@ using storage::Reign;
 namespace {
 
 absl::Status Refuse(const std::string& what) {
-  return absl::FailedPreconditionError(what + ": the manifest cannot be made anew from the files" +
+  return absl::FailedPreconditionError(what + ": the manifest cannot be rebuilt from the files" +
                                        storage::SeeRunbook("corrupt-manifest"));
 }
 
@@ -31,7 +31,7 @@ class Rebuilder {
   absl::StatusOr<Rebuilt> Run() {
     const absl::StatusOr<std::vector<FoundFile>> files = ListFiles(tool_.fs, folder_.path);
     if (!files.ok()) return files.status();
-    if (files->empty()) return Refuse(folder_.path + ": there are no files of shards");
+    if (files->empty()) return Refuse(folder_.path + ": no storage shard files found");
     shards_.resize(files->back().shard + 1);
     uint64_t total = 0;
     for (const FoundFile& file : *files) total += file.size;
@@ -98,8 +98,8 @@ class Rebuilder {
     }
     if (!facts.ok()) return facts.status();
     if (facts->header.shard != file.shard || facts->header.sequence != file.sequence) {
-      return Refuse(path + ": says that it is the file of shard " + std::to_string(facts->header.shard) +
-                    ", sequence " + std::to_string(facts->header.sequence));
+      return Refuse(path + ": its header is for shard " + std::to_string(facts->header.shard) + ", sequence " +
+                    std::to_string(facts->header.sequence));
     }
     if (absl::Status status = SameCount(path, facts->header.shard_count); !status.ok()) return status;
     shards_[file.shard].incrs.push_back({file, *std::move(facts)});
@@ -119,14 +119,14 @@ class Rebuilder {
     const absl::StatusOr<storage::RdbInfo> info = storage::ReadRdb(file->get(), path, 0, options, &visitor);
     if (absl::IsDataLoss(info.status()) || (info.ok() && info->size != found.size)) {
       // One that was being written, or a damaged one: whether it is needed, the chain shows.
-      notes_.push_back(path + " is not whole: left out");
+      notes_.push_back(path + " is incomplete: skipped");
       return absl::OkStatus();
     }
     if (absl::IsUnimplemented(info.status())) return Refuse(Message(info.status()));
     if (!info.ok()) return info.status();
     const absl::StatusOr<std::optional<storage::BaseHead>> head = visitor.head();
     if (!head.ok()) return Refuse(path + ": " + Message(head.status()));
-    if (!head->has_value() || (*head)->shard != found.shard) return Refuse(path + ": is no base of this shard");
+    if (!head->has_value() || (*head)->shard != found.shard) return Refuse(path + ": is not a base file of this shard");
     if (absl::Status status = SameCount(path, (*head)->shard_count); !status.ok()) return status;
     highest_database_ = std::max(highest_database_, visitor.highest_database);
     shards_[found.shard].bases.push_back({found, **head});
@@ -136,7 +136,7 @@ class Rebuilder {
   absl::Status SameCount(const std::string& path, uint32_t count) {
     if (count_ == 0) count_ = count;
     if (count == count_) return absl::OkStatus();
-    return Refuse(path + ": is of a data set with " + Count(count, "shard") + ", others of one with " +
+    return Refuse(path + ": belongs to a data set with " + Count(count, "shard") + ", but other files to one with " +
                   std::to_string(count_));
   }
 
@@ -155,7 +155,7 @@ class Rebuilder {
       if (incrs[i].facts.records.records() > 0 || !incrs[i].facts.problem.empty()) continue;
       if (incrs[i].facts.header.start_lsn == incrs[i - 1].facts.end) continue;
       if (HasBaseAt(shard, incrs[i].facts.header.start_lsn)) continue;
-      notes_.push_back(incrs[i].facts.path + " is empty and follows nothing: left out");
+      notes_.push_back(incrs[i].facts.path + " is empty and continues no other file: skipped");
       incrs.erase(incrs.begin() + static_cast<ptrdiff_t>(i));
     }
     if (incrs.empty()) return Refuse(folder_.path + ": shard " + std::to_string(shard) + " has no incr file");
@@ -185,7 +185,7 @@ class Rebuilder {
     }
     if (first == incrs.size()) {
       return Refuse(incrs[0].facts.path + ": starts at LSN " + std::to_string(incrs[0].facts.header.start_lsn) +
-                    ", and there is nothing whole that holds what was before");
+                    ", and no complete file contains the earlier data");
     }
     Manifest::Shard entry;
     if (base != nullptr) entry.base = Manifest::FileRef{base->file.sequence, from};
@@ -198,7 +198,7 @@ class Rebuilder {
                       ", but the file before it ends at LSN " + std::to_string(incrs[i - 1].facts.end));
       }
       if (i > first && facts.header.history != history) {
-        return Refuse(facts.path + ": tells another history than the file before it");
+        return Refuse(facts.path + ": its history differs from that of the previous file");
       }
       if (!facts.problem.empty() && i + 1 < incrs.size()) return Refuse(facts.problem);
       history.insert(history.end(), facts.reigns.begin(), facts.reigns.end());

@@ -21,20 +21,19 @@ struct Cut {
 std::string CutText(const Cut& cut) {
   const storage::ShardRecovery& recovery = cut.recovery;
   std::string text = "shard " + std::to_string(cut.shard) + ": " + recovery.path +
-                     " has a torn tail: " + recovery.cut_reason + "\n  goes: " + Count(recovery.cut_bytes, "byte") +
+                     " has a torn tail: " + recovery.cut_reason + "\n  remove: " + Count(recovery.cut_bytes, "byte") +
                      " from offset " + std::to_string(recovery.size) + " on, everything after LSN " +
                      std::to_string(recovery.end) + "\n";
   const TailFacts& tail = cut.tail;
   if (tail.headers == 0) {
-    text += "  no record can be recognised in it\n";
+    text += "  it contains no recognizable record\n";
   } else {
-    text += "  in it can be recognised: " + Count(tail.headers, "record") + ", " + std::to_string(tail.records) +
-            " of them whole, LSN " + std::to_string(tail.first_lsn) + " to " + std::to_string(tail.last_lsn) + ", " +
+    text += "  it contains: " + Count(tail.headers, "record") + ", " + std::to_string(tail.records) +
+            " of them complete, LSN " + std::to_string(tail.first_lsn) + " to " + std::to_string(tail.last_lsn) + ", " +
             TimeText(*tail.first_time) + " to " + TimeText(*tail.last_time) + "\n";
   }
-  if (tail.looked_at < recovery.cut_bytes) text += "  (looked at its first " + SizeText(tail.looked_at) + ")\n";
-  return text + "  stays: " + Count(recovery.records, "data record") + ", to LSN " + std::to_string(recovery.end) +
-         "\n";
+  if (tail.looked_at < recovery.cut_bytes) text += "  (examined its first " + SizeText(tail.looked_at) + ")\n";
+  return text + "  keep: " + Count(recovery.records, "data record") + ", to LSN " + std::to_string(recovery.end) + "\n";
 }
 
 Json CutJson(const Cut& cut) {
@@ -92,7 +91,7 @@ class Repairer {
     if (!given) {
       if (!tool_.console->CanAsk()) {
         return absl::FailedPreconditionError("nothing was changed: this needs " + std::string(option) +
-                                             " where nobody can be asked");
+                                             " when not run from a terminal");
       }
       if (!tool_.console->Ask(question)) return absl::FailedPreconditionError("nothing was changed");
     }
@@ -109,17 +108,17 @@ class Repairer {
     Folder with = folder_;
     with.manifest = manifest;
     if (absl::Status status = FirstRefusal(JudgeShards(tool_, &with, "checking")); !status.ok()) return status;
-    std::string text = "A new one can be made from the files: " + Count(manifest.shards.size(), "shard") + ", " +
+    std::string text = "It can be rebuilt from the files: " + Count(manifest.shards.size(), "shard") + ", " +
                        Count(manifest.databases, "database") + "\n";
     for (size_t shard = 0; shard < manifest.shards.size(); ++shard) {
       text += "  shard " + std::to_string(shard) + ": " + Count(manifest.shards[shard].incrs.size(), "incr file") +
               ", known to be on disk to LSN " + std::to_string(manifest.shards[shard].durable) + "\n";
     }
     for (const std::string& note : rebuilt->notes) text += "  " + note + "\n";
-    Say(text + "It cannot tell whether the newest file of a shard has gone as well.\n");
+    Say(text + "A rebuild cannot detect whether the newest file of a shard is also missing.\n");
     bool yes = false;
     if (absl::Status status =
-            Agreed(arguments_.Has("--rebuild-manifest"), "--rebuild-manifest", "Make the manifest anew? [y/N] ", &yes);
+            Agreed(arguments_.Has("--rebuild-manifest"), "--rebuild-manifest", "Rebuild the manifest? [y/N] ", &yes);
         !status.ok() || !yes) {
       return status;
     }

@@ -76,14 +76,11 @@ TEST_F(RepairTest, SaysExactlyWhatGoesAndCutsOnlyThat) {
   EXPECT_EQ(ran.asked, "Cut this? [y/N] ");
   EXPECT_EQ(Everything(), before);
   const size_t offset = whole_.size() - 67;
-  const std::string said = "shard 0: " + std::string(kIncr) +
-                           " has a torn tail: incomplete record\n"
-                           "  goes: 64 bytes from offset " +
-                           std::to_string(offset) +
-                           " on, everything after LSN 168\n"
-                           "  in it can be recognised: 1 record, 0 of them whole, LSN 168 to 168, "
-                           "2023-11-14T22:13:21.000Z to 2023-11-14T22:13:21.000Z\n"
-                           "  stays: 1 data record, to LSN 168\n";
+  const std::string said =
+      "shard 0: " + std::string(kIncr) + " has a torn tail: incomplete record\n  remove: 64 bytes from offset " +
+      std::to_string(offset) +
+      " on, everything after LSN 168\n  it contains: 1 record, 0 of them complete, LSN 168 to 168, "
+      "2023-11-14T22:13:21.000Z to 2023-11-14T22:13:21.000Z\n  keep: 1 data record, to LSN 168\n";
   EXPECT_EQ(ran.out, said);
   const bool yes = true;
   ran = Run({"repair", "/data"}, &yes);
@@ -99,7 +96,7 @@ TEST_F(RepairTest, AsksNobodyWithoutBeingTold) {
   const std::string before = Everything();
   Ran ran = Run({"repair", "/data"});
   EXPECT_EQ(ran.code, kRefused);
-  EXPECT_EQ(ran.err, "ops/aof: nothing was changed: this needs --yes where nobody can be asked\n");
+  EXPECT_EQ(ran.err, "skein-aof: nothing was changed: this needs --yes when not run from a terminal\n");
   ran = Run({"repair", "/data", "--dry-run", "--yes"});
   EXPECT_EQ(ran.code, kOk);
   EXPECT_EQ(Everything(), before);
@@ -154,7 +151,7 @@ TEST_F(RepairTest, MakesALostManifestAnew) {
     EXPECT_EQ(ran.code, kRefused);
     EXPECT_NE(ran.err.find("needs --rebuild-manifest"), std::string::npos) << ran.err;
     const bool no = false;
-    EXPECT_EQ(Run({"repair", "/data"}, &no).asked, "Make the manifest anew? [y/N] ");
+    EXPECT_EQ(Run({"repair", "/data"}, &no).asked, "Rebuild the manifest? [y/N] ");
     EXPECT_EQ(Everything(), before);
 
     ran = Run({"repair", "/data", "--rebuild-manifest"});
@@ -199,11 +196,11 @@ TEST_F(RepairTest, RefusesToGuessAManifest) {
   header.start_lsn = 1000;
   add(kSecond, header, reign);
   refuses("starts at LSN 1000, but the file before it ends at LSN 235");
-  // One that follows and tells another history.
+  // One that follows and its history differs.
   header.start_lsn = 235;
   header.history = {storage::NewReign(0, 0)};
   add(kSecond, header, storage::EncodeReignRecord(storage::NewReign(0, 235), kNoon));
-  refuses("tells another history");
+  refuses("its history differs");
   // One of a data set with more shards.
   header.shard_count = 2;
   add(kSecond, header, "");
@@ -222,7 +219,7 @@ TEST_F(RepairTest, RefusesToGuessAManifest) {
   header.shard = 1;
   header.shard_count = 2;
   fs_.SetBytes(kIncr, storage::EncodeFileHeader(header));
-  refuses("says that it is the file of shard 1");
+  refuses("its header is for shard 1");
   // A shard is missing.
   header.shard = 0;
   fs_.SetBytes(kIncr, storage::EncodeFileHeader(header));
@@ -240,7 +237,7 @@ TEST_F(RepairTest, LeavesOutAFileThatNeverCameIntoUse) {
   fs_.SetBytes(kSecond, storage::EncodeFileHeader(header));
   const Ran ran = Run({"repair", "/data", "--rebuild-manifest"});
   EXPECT_EQ(ran.code, kOk) << ran.err;
-  EXPECT_NE(ran.out.find("incr.2.aof is empty and follows nothing: left out"), std::string::npos) << ran.out;
+  EXPECT_NE(ran.out.find("incr.2.aof is empty and continues no other file: skipped"), std::string::npos) << ran.out;
   EXPECT_EQ(Keys(), "ab");
 }
 

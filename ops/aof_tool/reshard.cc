@@ -41,9 +41,10 @@ int Reshard(const Tool& tool, const Arguments& arguments) {
   std::string text = "from " + Count(report->from, "shard") + " to " + std::to_string(report->to) + ": " +
                      Count(report->keys, "key") + "\n";
   if (report->cut_bytes > 0) {
-    text += "torn tails of " + Count(report->cut_bytes, "byte") + " in all are not in the new logs\n";
+    text += "torn tails of " + Count(report->cut_bytes, "byte") + " in total were not copied to the new logs\n";
   }
-  if (!report->kept.empty()) text += "the old folder is kept as " + report->kept + "; remove it when all is well\n";
+  if (!report->kept.empty())
+    text += "the old folder is kept as " + report->kept + "; delete it after you have checked the result\n";
   tool.console->Out(text);
   return kOk;
 }

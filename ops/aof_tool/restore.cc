@@ -20,7 +20,7 @@ absl::Status TakeLsns(const Arguments& arguments, size_t shards, std::vector<sto
       return absl::InvalidArgumentError("--to-lsn: '" + word + "' is not SHARD:LSN");
     }
     if (*shard >= shards) {
-      return absl::InvalidArgumentError("--to-lsn: there are " + Count(shards, "shard") + ", counted from 0");
+      return absl::InvalidArgumentError("--to-lsn: there are " + Count(shards, "shard") + ", numbered from 0");
     }
     (*lsns)[*shard] = *lsn;
   }
@@ -67,9 +67,10 @@ int Restore(const Tool& tool, const Arguments& arguments) {
   if (arguments.Has("--to-time")) {
     options.to_time = ParseTime(arguments.Value("--to-time"));
     if (!options.to_time.has_value()) {
-      return Fail(tool, absl::InvalidArgumentError(
-                            "--to-time: '" + arguments.Value("--to-time") +
-                            "' is no time: 2026-11-22T01:02:03Z, or seconds or milliseconds since 1970"));
+      return Fail(
+          tool, absl::InvalidArgumentError(
+                    "--to-time: '" + arguments.Value("--to-time") +
+                    "' is not a valid time: use the form 2026-11-22T01:02:03Z, or seconds or milliseconds since 1970"));
     }
   }
   const absl::StatusOr<Folder> folder = FindFolder(tool, arguments);

@@ -20,7 +20,7 @@ int ExitCode(const absl::Status& status) {
 }
 
 int Fail(const Tool& tool, const absl::Status& status) {
-  tool.console->Err("ops/aof: " + std::string(status.message()) + "\n");
+  tool.console->Err("skein-aof: " + std::string(status.message()) + "\n");
   return ExitCode(status);
 }
 

@@ -151,7 +151,7 @@ TEST_F(ToolTest, DumpsAsRespAndJson) {
   // FLUSHDB of one shard's part would empty what the other has set.
   const Ran ran = Run({"dump", "/data", "--format", "resp"});
   EXPECT_EQ(ran.code, kRefused);
-  EXPECT_NE(ran.err.find("one shard at a time"), std::string::npos) << ran.err;
+  EXPECT_NE(ran.err.find("needs a single storage shard"), std::string::npos) << ran.err;
 }
 
 TEST_F(ToolTest, DumpFilters) {
@@ -186,7 +186,7 @@ TEST_F(ToolTest, ReadsAFolderInUseAndSaysSo) {
   for (const char* command : {"inspect", "verify", "dump"}) {
     const Ran ran = Run({command, "/data"});
     EXPECT_EQ(ran.code, kOk) << command;
-    EXPECT_NE(ran.err.find("a running process has /data/appendonlydir"), std::string::npos) << ran.err;
+    EXPECT_NE(ran.err.find("a running process has locked /data/appendonlydir"), std::string::npos) << ran.err;
   }
   EXPECT_NE(Run({"verify", "/data", "--json"}).out.find("\"in_use\": true"), std::string::npos);
   const std::string tree = fs_.Tree();

@@ -35,7 +35,7 @@ std::string JudgementText(uint32_t shard, const ShardJudgement& judgement) {
   if (recovery.cut_bytes == 0) return text;
   return text + "  torn tail: " + recovery.path + ": " + Count(recovery.cut_bytes, "byte") + " at offset " +
          std::to_string(recovery.size) + " (LSN " + std::to_string(recovery.end) + "): " + recovery.cut_reason +
-         "; the next start cuts it\n";
+         "; the next start truncates it\n";
 }
 
 }  // namespace
@@ -63,7 +63,7 @@ int Verify(const Tool& tool, const Arguments& arguments) {
     tool.console->Out(JudgementText(shard, judgements[shard]));
   }
   if (!folder->manifest.ok()) tool.console->Out(Message(problem) + "\n");
-  tool.console->Out(folder->path + (problem.ok() ? ": ok\n" : ": a start would refuse this\n"));
+  tool.console->Out(folder->path + (problem.ok() ? ": ok\n" : ": a node would refuse to start on this data\n"));
   return ExitCode(problem);
 }
 

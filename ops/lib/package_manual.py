@@ -26,7 +26,7 @@ What to do when a node refuses to start or to write: the pages that its messages
 .BR skein\\-aof (1),
 .BR redis\\-cli (1)
 """
-TOOLS = {"skein-aof": "looks into, checks, repairs and converts the append-only files of a Skein node",
+TOOLS = {"skein-aof": "inspects, verifies, repairs and converts the append-only files of a Skein node",
          "skein-admin": "inspects, changes, backs up and restores a Skein cluster"}
 TOOL_END = """.SH SEE ALSO
 .BR skein\\-node (1)
@@ -83,8 +83,7 @@ def node_page(text: str, build: package_files.Build) -> str:
 def tool_page(tool: str, build: package_files.Build) -> str:
     """The tool's --help, and that of each of its commands."""
     def ask(*words: str) -> str:
-        # In a checkout skein-aof is run by the script ops/aof, and calls itself so.
-        return package_files.output(str(build.programs[tool]), *words, "--help").replace("ops/aof", "skein-aof")
+        return package_files.output(str(build.programs[tool]), *words, "--help")
 
     usage, _, rest = ask().partition("\n\n")
     page = head(tool, TOOLS[tool], build)

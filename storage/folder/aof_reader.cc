@@ -47,7 +47,7 @@ absl::StatusOr<AofReader::Found> AofReader::Next() {
     if (!head.ok()) return head.status();
     if (const std::optional<Mark> mark = DecodeMark(*head, header_.salt); mark.has_value()) {
       if (mark->position != lsn_ || mark->durable > lsn_) {
-        return absl::DataLossError(Describe("a mark that belongs to LSN " + std::to_string(mark->position)));
+        return absl::DataLossError(Describe("unexpected sync marker for LSN " + std::to_string(mark->position)));
       }
       marked_ = std::max(marked_, mark->durable);
       offset_ += kMarkSize;
@@ -60,7 +60,7 @@ absl::StatusOr<AofReader::Found> AofReader::Next() {
                           Describe(std::string(header.status().message()) + "; it was written by a newer version"));
     }
     if (header->lsn != lsn_) {
-      return absl::DataLossError(Describe("a record that says it starts at LSN " + std::to_string(header->lsn)));
+      return absl::DataLossError(Describe("unexpected record with LSN " + std::to_string(header->lsn)));
     }
     const uint64_t body_at = offset_ + kRecordHeaderSize;
     if (header->body_size > size_ - body_at) return Damaged("incomplete record");

@@ -234,7 +234,7 @@ TEST_F(Base, L10_ARecordThatGoesOnPastIt) {
   head.lsn -= 5;
   fs_.SetBytes(path_, BaseBytes(head, in_base_));
   manifest_.shards[0].base->lsn = head.lsn;
-  ExpectRefused({Incr(0), "a record goes on past LSN " + std::to_string(head.lsn)});
+  ExpectRefused({Incr(0), "a record extends past LSN " + std::to_string(head.lsn)});
 }
 
 // Never wrong data, never silence: whatever byte of the newest incr is cut or flipped, what is recovered is what the

@@ -97,7 +97,7 @@ absl::StatusOr<std::string> FreeName(FileSystem* fs, const std::string& dir, con
     if (!*exists) return free;
   }
   return absl::ResourceExhaustedError(JoinPath(dir, first) + ": exists, and so do " + std::to_string(kTries) +
-                                      " more of such names");
+                                      " numbered variants of that name");
 }
 
 absl::Status WriteMoves(FileSystem* fs, const std::string& dir, const std::string& append_dir,
@@ -145,8 +145,8 @@ absl::StatusOr<std::optional<std::vector<Move>>> PendingFlip(FileSystem* fs, con
       });
   if (in_the_way) {
     return absl::FailedPreconditionError(
-        place + ": stands where an interrupted change would put " + fresh + ", for which " + JoinPath(dir, moved[0]) +
-        " was moved aside; move one of the two folders away: the one that stays is the data" +
+        place + ": is in the way of an interrupted rename of " + fresh + ", for which " + JoinPath(dir, moved[0]) +
+        " was moved aside; move one of the two directories away, and the node will load the other" +
         SeeRunbook("from-redis"));
   }
   return None(*moves);

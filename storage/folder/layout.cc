@@ -26,7 +26,7 @@ std::string LockPath(const DataSetOptions& options) { return AppendDir(options) 
 
 absl::Status InUse(const DataSetOptions& options) {
   return absl::FailedPreconditionError(AppendDir(options) + ": is in use by another process (it holds " +
-                                       LockPath(options) + "); stop that one, or choose another dir" +
+                                       LockPath(options) + "); stop that process, or choose another dir" +
                                        SeeRunbook("folder-in-use"));
 }
 
@@ -72,7 +72,7 @@ absl::StatusOr<std::optional<Manifest>> ReadManifest(const std::string& dir, con
     if (!names.ok()) return names.status();
     return absl::DataLossError(
         path + ": is missing, but the folder holds " + names->front() + (names->size() > 1 ? " and more" : "") +
-        "; put back the manifest, or move the folder away to start empty" + SeeRunbook("corrupt-manifest"));
+        "; restore the manifest, or move the directory away to start empty" + SeeRunbook("corrupt-manifest"));
   }
   if (!text.ok()) return text.status();
   absl::StatusOr<Manifest> manifest = ParseManifest(*text);
@@ -82,7 +82,7 @@ absl::StatusOr<std::optional<Manifest>> ReadManifest(const std::string& dir, con
   }
   if (!manifest.ok()) {
     return absl::DataLossError(path + ": is corrupt: " + std::string(manifest.status().message()) +
-                               "; put it back from a copy, or move the folder away to start empty" +
+                               "; restore it from a backup, or move the directory away to start empty" +
                                SeeRunbook("corrupt-manifest"));
   }
   return std::optional<Manifest>(*std::move(manifest));
@@ -98,7 +98,7 @@ absl::StatusOr<std::optional<Manifest>> LoadManifestFrom(const std::string& dir,
   if (count != options.shards && (options.shards_fixed || (options.shards_configured && !inherited))) {
     return absl::FailedPreconditionError(
         path + ": manifest=" + std::to_string(count) + ", config=" + std::to_string(options.shards) +
-        ": the number of shards of a data set is part of it; set storage-shards to " + std::to_string(count) +
+        ": the storage shard count is fixed when the data is created; set storage-shards to " + std::to_string(count) +
         ", or change it with skein-aof reshard" + SeeRunbook("shard-count"));
   }
   // A cluster node is limited by the databases that hold keys, which is checked after loading.
@@ -202,16 +202,16 @@ void RemoveSuperseded(const DataSetOptions& options) {
     LOG(INFO) << path << ": " << what << "; removing it";
     if (absl::Status status = RemoveAside(fs, path); !status.ok()) LOG(WARNING) << path << ": " << status.message();
   };
-  for (const std::string& dir : SupersededDirs(options)) remove(dir, "has been superseded by what the primary had");
+  for (const std::string& dir : SupersededDirs(options)) remove(dir, "has been replaced by the primary's data");
   const std::string aside = AppendDir(options) + ".new";
   const absl::StatusOr<std::optional<std::vector<Move>>> pending = PendingFlip(fs, options.dir, options.append_dir);
   if (!pending.ok() || pending->has_value() || !fs->List(aside).ok()) return;
   const absl::StatusOr<std::string> text = fs->ReadFile(JoinPath(aside, kManifestName), kMaxManifestSize);
-  if (absl::IsNotFound(text.status())) return remove(aside, "was being made, and has no manifest yet");
+  if (absl::IsNotFound(text.status())) return remove(aside, "is incomplete and has no manifest");
   if (!text.ok()) return;
   const absl::StatusOr<Manifest> manifest = ParseManifest(*text);
   if (!manifest.ok() || manifest->chosen != Manifest::Chosen::kInherited) return;
-  remove(aside, "a part of what a primary had");
+  remove(aside, "an incomplete copy of a primary's data");
 }
 
 absl::Status WriteFirstIncr(FileSystem* fs, const std::string& dir, uint32_t shard, uint32_t count,
@@ -275,7 +275,7 @@ absl::StatusOr<Manifest> CreateDataSet(const DataSetOptions& options) {
   KillPoint("create.renamed");
   if (absl::Status status = fs->SyncDir(options.dir); !status.ok()) return status;
   KillPoint("create.synced");
-  LOG(INFO) << AppendDir(options) << ": made a data set of " << options.shards << " shards";
+  LOG(INFO) << AppendDir(options) << ": created a data set of " << options.shards << " shards";
   return manifest;
 }
 

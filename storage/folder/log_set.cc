@@ -157,7 +157,7 @@ absl::Status LogSet::OpenTail(uint32_t shard, const ShardRecovery& recovery, Aof
   if (!opened.ok()) return opened.status();
   file->file = *std::move(opened);
   if (recovery.cut_bytes > 0) {
-    LOG(WARNING) << "shard " << shard << ": " << recovery.path << ": cutting a torn tail of " << recovery.cut_bytes
+    LOG(WARNING) << "shard " << shard << ": " << recovery.path << ": truncating a torn tail of " << recovery.cut_bytes
                  << " bytes at offset " << recovery.size << " (LSN " << recovery.end << "): " << recovery.cut_reason;
     if (absl::Status status = file->file->Truncate(recovery.size); !status.ok()) return status;
     KillPoint("open.tail-cut");
@@ -259,7 +259,7 @@ absl::Status LogSet::Close() {
   KillPoint("close.listed");
   if (aside() && !left_ && dir() != AppendDir(options_)) {
     const absl::Status removed = RemoveAside(fs_, dir());
-    if (!removed.ok()) LOG(WARNING) << "could not remove what is not needed any more: " << removed.message();
+    if (!removed.ok()) LOG(WARNING) << "could not remove obsolete files: " << removed.message();
   }
   lock_.reset();
   return result;

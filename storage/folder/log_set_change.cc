@@ -42,7 +42,8 @@ bool IsOurs(std::string_view name) {
 }
 
 absl::Status BeingReplaced(uint32_t shard) {
-  return absl::FailedPreconditionError("shard " + std::to_string(shard) + " is being replaced by its primary's");
+  return absl::FailedPreconditionError("shard " + std::to_string(shard) +
+                                       " is being replaced by a full synchronization");
 }
 
 }  // namespace
@@ -149,7 +150,7 @@ absl::StatusOr<Lsn> LogSet::Rotate(uint32_t shard) {
     if (!begun) RemoveLogged(incr->path);
     return rotated.status();
   }
-  LOG(INFO) << "shard " << shard << ": goes on in " << incr->path << " from LSN " << rotated->at;
+  LOG(INFO) << "shard " << shard << ": continues in " << incr->path << " from LSN " << rotated->at;
   const std::lock_guard<std::mutex> lock(sizes_mutex_);
   sizes_[shard].incrs[before.incrs.back().sequence] = rotated->ended_size;
   return rotated->at;
@@ -281,7 +282,7 @@ absl::Status LogSet::Revive(uint32_t shard, const NewBase& base, Lsn lsn) {
 void LogSet::RemoveLogged(const std::string& path) {
   const absl::Status status = fs_->RemoveFile(path);
   if (status.ok() || absl::IsNotFound(status)) return;
-  LOG(WARNING) << "could not remove a file that is not needed any more, the next start will: " << status.message();
+  LOG(WARNING) << "could not remove an obsolete file; retrying at the next start: " << status.message();
 }
 
 void LogSet::RemoveInSteps(const std::string& path) {
@@ -320,13 +321,13 @@ void LogSet::RemoveLeftovers() {
     const std::string shard_dir = JoinPath(dir(), ShardDirName(shard));
     const absl::StatusOr<std::vector<std::string>> names = fs_->List(shard_dir);
     if (!names.ok()) {
-      LOG(WARNING) << "could not look for leftovers: " << names.status().message();
+      LOG(WARNING) << "could not search for leftover files: " << names.status().message();
       continue;
     }
     for (const std::string& name : *names) {
       const std::string path = JoinPath(shard_dir, name);
       if (!IsOurs(name) || listed.contains(path)) continue;
-      LOG(INFO) << path << ": is listed nowhere, left by an interrupted change of files; removing it";
+      LOG(INFO) << path << ": is not in the manifest, and was left by an interrupted operation; removing it";
       RemoveLogged(path);
     }
   }

@@ -72,12 +72,12 @@ absl::Status LogSet::TakeInheritedPlace() {
   if (!whole || !aside()) return absl::OkStatus();
   const absl::Status status = FlipInherited();
   if (!status.ok()) {
-    LOG(ERROR) << AppendDir(options_) << ": what the primary has sent cannot take its place: " << status.message();
+    LOG(ERROR) << AppendDir(options_) << ": cannot be replaced with the primary's data: " << status.message();
     return status;
   }
   aside_.store(false, std::memory_order_release);
   for (const std::unique_ptr<AofLog>& log : logs_) log->set_provisional(false);
-  LOG(INFO) << AppendDir(options_) << ": holds the primary's data from now on, in " << shard_count() << " shards";
+  LOG(INFO) << AppendDir(options_) << ": now contains the primary's data, in " << shard_count() << " shards";
   return absl::OkStatus();
 }
 

@@ -102,10 +102,10 @@ absl::Status LogSet::TakePlace() {
   aside_ = false;
   for (const std::unique_ptr<AofLog>& log : logs_) log->set_provisional(false);
   for (const Move& move : *moves) {
-    LOG(WARNING) << place << ": held other data than this node: kept as " << JoinPath(options_.dir, move.to)
-                 << ", which may be removed if nobody needs it";
+    LOG(WARNING) << place << ": contained a different data set: kept as " << JoinPath(options_.dir, move.to)
+                 << ", which you can delete if it is not needed";
   }
-  LOG(INFO) << place << ": holds the data from now on";
+  LOG(INFO) << place << ": is now the active AOF directory";
   return absl::OkStatus();
 }
 

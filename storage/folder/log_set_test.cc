@@ -340,12 +340,12 @@ TEST_F(Refusal, L13_ACorruptManifest) {
   std::string text = fs_.Bytes(kManifest);
   text[20] ^= 1;
   fs_.SetBytes(kManifest, text);
-  ExpectRefused(Options(), absl::StatusCode::kDataLoss, {kManifest, "corrupt", "checksum", "put it back"});
+  ExpectRefused(Options(), absl::StatusCode::kDataLoss, {kManifest, "corrupt", "checksum", "restore it"});
 }
 
 TEST_F(Refusal, L13_AMissingManifest) {
   ASSERT_TRUE(fs_.RemoveFile(kManifest).ok());
-  ExpectRefused(Options(), absl::StatusCode::kDataLoss, {kManifest, "is missing", "move the folder away"});
+  ExpectRefused(Options(), absl::StatusCode::kDataLoss, {kManifest, "is missing", "move the directory away"});
 }
 
 TEST_F(Refusal, L13_ShardIdsThatAreNotZeroToNMinusOne) {
@@ -379,7 +379,7 @@ TEST_F(Refusal, L13_ACorruptMiddle) {
   std::string bytes = fs_.Bytes(kIncr1);
   bytes[bytes.size() - 3] ^= 1;
   fs_.SetBytes(kIncr1, bytes);
-  ExpectRefused(Options(), absl::StatusCode::kDataLoss, {kIncr1, "offset", "LSN", "corrupt in the middle", "put back"});
+  ExpectRefused(Options(), absl::StatusCode::kDataLoss, {kIncr1, "offset", "LSN", "corrupt in the middle", "restore"});
 }
 
 TEST_F(Refusal, L13_OneBadShardLeavesTheOthersUntouched) {

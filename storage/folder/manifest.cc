@@ -59,7 +59,7 @@ class Parser {
   bool Split() {
     ++line_;
     const size_t end = text_.find('\n');
-    if (end == std::string_view::npos) return Fail("the file ends here");
+    if (end == std::string_view::npos) return Fail("unexpected end of file");
     std::string_view line = text_.substr(0, end);
     text_.remove_prefix(end + 1);
     words_.clear();
@@ -123,7 +123,8 @@ bool ParseLines(Parser* p, Manifest* manifest) {
   if (!p->Line("sequence", 2) || !p->Number(1, &manifest->sequence)) return false;
   if (!p->Line("shards", 3) || !p->Number(1, &count)) return false;
   const auto* chosen = std::find(std::begin(kChosenNames), std::end(kChosenNames), p->Word(2));
-  if (chosen == std::end(kChosenNames)) return p->Fail("not a way to choose: \"" + std::string(p->Word(2)) + "\"");
+  if (chosen == std::end(kChosenNames))
+    return p->Fail("unknown source of the storage shard count: \"" + std::string(p->Word(2)) + "\"");
   manifest->chosen = static_cast<Manifest::Chosen>(chosen - std::begin(kChosenNames));
   if (count == 0 || count > kMaxShards) return p->Fail("number of shards out of range");
   if (!p->Line("databases", 2) || !p->Number(1, &manifest->databases)) return false;
@@ -137,7 +138,7 @@ bool ParseLines(Parser* p, Manifest* manifest) {
     if (!ParseShard(p, id, &manifest->shards.emplace_back())) return false;
   }
   if (p->Peek() == "shard") return p->Fail("shard ids are not 0..N-1: more shards than the count says");
-  return p->AtEnd() || p->Fail("more than expected");
+  return p->AtEnd() || p->Fail("unexpected trailing data");
 }
 
 }  // namespace

@@ -48,7 +48,7 @@ void ManifestStore::End() {
 }
 
 absl::Status ManifestStore::Write(Manifest* next) {
-  if (ended_) return absl::CancelledError("the log has been switched off");
+  if (ended_) return absl::CancelledError("the AOF has been disabled");
   next->sequence = written_sequence_ + 1;
   const std::string path = JoinPath(dir_, kManifestName);
   const std::string aside = path + ".tmp";

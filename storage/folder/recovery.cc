@@ -20,7 +20,7 @@ namespace {
 
 constexpr size_t kRecordBatch = 64;
 
-constexpr std::string_view kWayOut = "; put back the folder from a copy, or remove it to start without its data";
+constexpr std::string_view kWayOut = "; restore the directory from a backup, or move it away to start without its data";
 
 absl::Status Lost(const std::string& what, Runbook page = "corrupt-file") {
   return absl::DataLossError(what + std::string(kWayOut) + SeeRunbook(page));
@@ -58,7 +58,7 @@ class BaseVisitor : public RdbVisitor {
 
   absl::Status OnAux(std::string_view name, std::string_view value) override { return head_.OnAux(name, value); }
   absl::Status OnLibrary(std::string_view source) override {
-    if (shard_ != kLibraryShard) return absl::DataLossError("a function library in another shard than the first");
+    if (shard_ != kLibraryShard) return absl::DataLossError("a function library outside storage shard 0");
     return sink_ == nullptr ? absl::OkStatus() : sink_->LoadLibrary(source);
   }
   absl::Status OnItem(const RdbItem& item) override {
@@ -97,7 +97,7 @@ class ShardReader {
       const std::string path = JoinPath(dir_, IncrName(shard_, entry.incrs.front().sequence));
       return Lost(path + ": starts at LSN " + std::to_string(result_.end) + ", but the manifest lists " +
                       (entry.base.has_value() ? "a base at LSN " + std::to_string(base_lsn) : "no base") +
-                      ": what stood before is missing",
+                      ": the earlier records are missing",
                   "missing-file");
     }
     if (entry.base.has_value()) {
@@ -185,7 +185,7 @@ class ShardReader {
     bool same = trimmed || before.size() == listed.size();
     for (size_t i = 1; i <= comparable; ++i) same = same && before[before.size() - i] == listed[listed.size() - i];
     if (same) return absl::OkStatus();
-    return Lost(base_path_ + ": is the base of another log: its history is not that of " + result_.path);
+    return Lost(base_path_ + ": is the base of another log: its history differs from that of " + result_.path);
   }
 
   // ---- The records behind it ---------------------------------------------------------------------------------------
@@ -202,7 +202,7 @@ class ShardReader {
     const FileHeader& header = reader.header();
     if (!result_.path.empty() && header.start_lsn == ref.lsn && result_.end != ref.lsn) {
       return Lost(result_.path + ": ends at offset " + std::to_string(result_.size) + " (LSN " +
-                  std::to_string(result_.end) + "), but " + path + " goes on from LSN " + std::to_string(ref.lsn));
+                  std::to_string(result_.end) + "), but " + path + " continues from LSN " + std::to_string(ref.lsn));
     }
     if (header.shard != shard_ || header.shard_count != manifest_.shards.size() || header.sequence != ref.sequence ||
         header.start_lsn != ref.lsn || header.start_lsn != result_.end) {
@@ -247,7 +247,7 @@ class ShardReader {
       result_.latest = std::max(result_.latest, record.time);
       const auto at = [&](std::string_view what) { return reader.Describe(item.offset, record.lsn, what); };
       if (base_.has_value() && record.lsn < base_->lsn && record.end() > base_->lsn) {
-        return Lost(at("a record goes on past LSN " + std::to_string(base_->lsn) + ", where " + base_path_ + " ends"));
+        return Lost(at("a record extends past LSN " + std::to_string(base_->lsn) + ", where " + base_path_ + " ends"));
       }
       if (record.kind == RecordKind::kReign) {
         const absl::StatusOr<Reign> reign = DecodeReignRecord(record, item.body);
@@ -363,7 +363,7 @@ absl::Status TornTailMayGo(const ShardRecovery& recovery, bool load_truncated) {
   return absl::FailedPreconditionError(
       recovery.path + ": a torn tail of " + std::to_string(recovery.cut_bytes) + " bytes at offset " +
       std::to_string(recovery.size) + " (LSN " + std::to_string(recovery.end) + "): " + recovery.cut_reason +
-      ": not cut, because aof-load-truncated is no; set it to yes, or cut it with ops/aof repair" +
+      ": not truncated, because aof-load-truncated is no; set it to yes, or truncate it with skein-aof repair" +
       SeeRunbook("torn-tail"));
 }
 

@@ -12,7 +12,7 @@
 namespace skein::storage {
 namespace {
 
-constexpr char kWait[] = "the node is being synchronized with its primary; ask again after that";
+constexpr char kWait[] = "the node is being synchronized with its primary; try again later";
 
 struct Switch {
   std::promise<absl::Status> begun, ended;

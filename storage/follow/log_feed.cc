@@ -24,7 +24,7 @@ absl::StatusOr<std::unique_ptr<LogFeed>> LogFeed::Open(std::shared_ptr<LogSet> l
     }
     feed->HoldFrom(listed);
   }
-  if (feed->held_.empty()) return absl::NotFoundError("rewrites have removed the files of that time");
+  if (feed->held_.empty()) return absl::NotFoundError("an AOF rewrite has removed the required files");
   if (absl::Status status = feed->OpenFirst(); !status.ok()) return status;
   AofReader& reader = *feed->reader_;
   const PlaceIndex& places = feed->logs_->log(shard).writer().places();
@@ -65,7 +65,7 @@ absl::Status LogFeed::OpenFirst() {
       header.sequence == held_.front().hold->sequence() && header.start_lsn == held_.front().start) {
     return absl::OkStatus();
   }
-  return absl::DataLossError(path + ": is the file of another shard, or of another place in its log");
+  return absl::DataLossError(path + ": belongs to another storage shard or log position");
 }
 
 // What has been written before this call and stands before the end of what is asked for is there to be read.
@@ -83,7 +83,7 @@ absl::Status LogFeed::ReadOne() {
     if (held_.size() < 2) HoldFrom(logs_->Listed(shard_));
     if (held_.size() < 2 || held_[1].start != reader_->lsn()) {
       return absl::NotFoundError("rewrites have removed the file of shard " + std::to_string(shard_) +
-                                 " that goes on from LSN " + std::to_string(reader_->lsn()));
+                                 " that continues from LSN " + std::to_string(reader_->lsn()));
     }
     held_.pop_front();
     if (absl::Status status = OpenFirst(); !status.ok()) return status;

@@ -94,7 +94,7 @@ absl::StatusOr<LostRecords> SetLostRecordsAside(std::shared_ptr<LogSet> logs, co
   lost.path = *path;
   LOG(WARNING) << "shard " << shard << ": " << lost.records << " records (" << lost.bytes << " bytes, LSN " << from
                << " to " << to << ") are not in the log of the new primary; they are kept in " << lost.path
-               << " and leave this node's data; ops/aof dump shows them";
+               << " and removed from this node's data; skein-aof dump shows them";
   return lost;
 }
 

@@ -149,7 +149,7 @@ class StagedLoad::Loader final : public RdbVisitor {
     if (db < options_.data.databases) return absl::OkStatus();
     return absl::FailedPreconditionError("the primary has a key in database " + std::to_string(db) +
                                          "; this node has " + std::to_string(options_.data.databases) +
-                                         ": set databases to what the primary has");
+                                         ": set databases to the primary's value");
   }
   void AddLibraries() {
     if (encoder_) encoder_->AddLibraries(load_->tables_.front()->libraries());

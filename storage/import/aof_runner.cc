@@ -30,7 +30,7 @@ absl::Status Refused(const std::string& where, std::string_view why) {
 
 absl::Status DamagedAof(std::string_view what) {
   return absl::DataLossError(std::string(what) +
-                             "; repair the file with redis-check-aof --fix, or put back an intact copy" +
+                             "; repair the file with redis-check-aof --fix, or restore an intact copy" +
                              SeeRunbook("from-redis"));
 }
 
@@ -60,18 +60,18 @@ absl::Status AofRunner::Run(File* file, const std::string& path, uint64_t offset
   if (!found.ok()) return found.status();
   const bool truncated = *found == RespAof::Found::kTruncated;
   if (!truncated && !in_transaction_) return absl::OkStatus();
-  const std::string what = truncated ? "a command ends before its end" : "a transaction has no end";
+  const std::string what = truncated ? "truncated command" : "MULTI without EXEC";
   const uint64_t from = in_transaction_ ? transaction_offset_ : reader.offset();
   if (!last) return DamagedAof(At(path, from) + ": " + what + ", but other files follow this one");
   if (!options_.load_truncated) {
-    return absl::FailedPreconditionError(At(path, from) + ": " + what +
-                                         ": not left out, because aof-load-truncated is no; set it to yes, or run "
-                                         "redis-check-aof --fix" +
-                                         SeeRunbook("torn-tail"));
+    return absl::FailedPreconditionError(
+        At(path, from) + ": " + what +
+        ": not skipped, because aof-load-truncated is no; set it to yes, or run redis-check-aof --fix" +
+        SeeRunbook("torn-tail"));
   }
   report_->cut_bytes = *size - from;
   report_->cut = At(path, from) + ": " + what + ": its last " + std::to_string(report_->cut_bytes) +
-                 " bytes are left out" + SeeRunbook("torn-tail");
+                 " bytes are skipped" + SeeRunbook("torn-tail");
   return absl::OkStatus();
 }
 
@@ -95,7 +95,7 @@ absl::Status AofRunner::Take(const std::string& path, uint64_t offset, UnixMilli
     return absl::OkStatus();
   }
   if (!in_transaction_) return RunOne(path, offset, annotated, argv);
-  if (queued_.size() == kMaxQueued) return DamagedAof(At(path, offset) + ": a transaction of too many commands");
+  if (queued_.size() == kMaxQueued) return DamagedAof(At(path, offset) + ": too many commands in a transaction");
   queued_.push_back({offset, {argv.begin(), argv.end()}});
   return absl::OkStatus();
 }

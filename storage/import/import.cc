@@ -35,7 +35,7 @@ absl::StatusOr<bool> IsFile(FileSystem* fs, const std::string& path) {
 }
 
 absl::Status Damaged(const std::string& what) {
-  return absl::DataLossError(what + "; put back an intact copy, or move it away to start without its data" +
+  return absl::DataLossError(what + "; restore an intact copy, or move it away to start without its data" +
                              SeeRunbook("from-redis"));
 }
 
@@ -186,7 +186,7 @@ absl::Status LoadFolder(const DataSetOptions& options, const std::string& path,
 
 std::string Summary(const ImportReport& report) {
   std::string text = std::to_string(report.keys) + " keys and " + std::to_string(report.commands) + " commands";
-  if (report.expired > 0) text += "; " + std::to_string(report.expired) + " keys were past their time";
+  if (report.expired > 0) text += "; " + std::to_string(report.expired) + " keys had expired";
   if (report.skipped.lines() > 0) text += "; skipped " + std::to_string(report.skipped.lines()) + ", listed above";
   return text;
 }
@@ -340,10 +340,10 @@ absl::Status PutInPlace(const DataSetOptions& options, const std::vector<std::un
   const absl::StatusOr<Manifest> made = WriteLayout(fs, fresh, shards, layout);
   if (!made.ok()) return made.status();
   if (absl::Status status = Flip(fs, options.dir, options.append_dir); !status.ok()) return status;
-  LOG(WARNING) << AppendDir(options) << ": made a data set of " << shards.size() << " shards";
+  LOG(WARNING) << AppendDir(options) << ": created a data set of " << shards.size() << " shards";
   for (const Move& move : moves) {
     LOG(WARNING) << JoinPath(options.dir, move.from) << ": is kept as " << JoinPath(options.dir, move.to)
-                 << ", which may be removed if nobody needs it";
+                 << ", which you can delete if it is not needed";
   }
   return absl::OkStatus();
 }
@@ -351,7 +351,7 @@ absl::Status PutInPlace(const DataSetOptions& options, const std::vector<std::un
 }  // namespace
 
 absl::Status Convert(const DataSetOptions& options, const ImportSource& source) {
-  LOG(WARNING) << source.path << ": is the newest data here, and no data set: taking it in";
+  LOG(WARNING) << source.path << ": is the newest data in this directory: importing it";
   for (const std::string& name : source.older) {
     LOG(WARNING) << JoinPath(options.dir, name) << ": is older than " << source.path << ", and is not read";
   }

@@ -91,12 +91,12 @@ std::string ParseLine(const std::vector<std::string>& words, Line* line) {
     if (words[i] == "file") {
       line->name = value;
       if (value.empty() || value.find('/') != std::string::npos || value == "." || value == "..") {
-        return "not the name of a file: \"" + value + "\"";
+        return "invalid file name: \"" + value + "\"";
       }
     } else if (words[i] == "seq") {
       if (!ParseNumber(value, &line->sequence)) return "not a number: \"" + value + "\"";
     } else if (words[i] == "type") {
-      if (value != "b" && value != "i" && value != "h") return "not a type of file: \"" + value + "\"";
+      if (value != "b" && value != "i" && value != "h") return "invalid file type: \"" + value + "\"";
       line->type = value[0];
     }
   }
@@ -137,7 +137,7 @@ absl::StatusOr<RedisManifest> ParseRedisManifest(std::string_view text) {
       return absl::DataLossError("line " + std::to_string(number) + ": " + why);
     };
     const size_t end = text.find('\n');
-    if (end == std::string_view::npos) return bad("the file ends here");
+    if (end == std::string_view::npos) return bad("unexpected end of file");
     const std::string_view content = text.substr(0, end);
     text.remove_prefix(end + 1);
     if (content.starts_with('#')) continue;

@@ -108,7 +108,7 @@ absl::StatusOr<RespAof::Found> RespAof::Next() {
       const absl::StatusOr<Got> got = Line(0, &line);
       if (!got.ok()) return got.status();
       if (*got == Got::kShort) return Found::kTruncated;
-      if (*got == Got::kBad) return Bad("an annotation without an end");
+      if (*got == Got::kBad) return Bad("unterminated annotation");
       if (line.starts_with("#TS:")) {
         int64_t seconds = 0;
         const std::string_view text = line.substr(4);

@@ -256,7 +256,7 @@ void AofWriter::Sync() {
     delayed_fsync_.fetch_add(1, std::memory_order_relaxed);
     LOG(WARNING) << "shard " << options_.shard << ": a sync of " << file_.path << " took "
                  << std::chrono::duration_cast<std::chrono::milliseconds>(took).count()
-                 << " ms; writers were pushed back. Is the disk busy?";
+                 << " ms; writes were delayed. Is the disk busy?";
   }
   if (status.ok()) {
     fsyncs_.fetch_add(1, std::memory_order_relaxed);
@@ -274,9 +274,11 @@ void AofWriter::Sync() {
       "Errors syncing the AOF file of shard " + std::to_string(options_.shard) + ": " + std::string(status.message());
   const bool fatal = fsync() == AppendFsync::kAlways;
   LOG(ERROR) << why << "; records from LSN " << durable() << " to " << reached << " may not be on disk"
-             << (fatal ? "" : "; writes are off until the shard has been saved anew") << SeeRunbook("failed-sync");
-  SetState(State::kPoisoned,
-           "MISCONF " + why + "; writes are off until the shard has been saved anew" + SeeRunbook("failed-sync"));
+             << (fatal ? "" : "; writes are disabled until the storage shard's AOF has been rewritten")
+             << SeeRunbook("failed-sync");
+  SetState(State::kPoisoned, "MISCONF " + why +
+                                 "; writes are disabled until the storage shard's AOF has been rewritten" +
+                                 SeeRunbook("failed-sync"));
   if (fatal && options_.on_fatal) options_.on_fatal(why);
 }
 

@@ -162,7 +162,7 @@ absl::Status AofWriter::StartRevival(Request* request) {
   const Lsn lsn = request->lsn;
   if (state() != State::kPoisoned) return absl::FailedPreconditionError("no sync of this log has failed");
   if (tail_->cursor() > lsn) {
-    return absl::FailedPreconditionError("the log went on to LSN " + std::to_string(tail_->cursor()) +
+    return absl::FailedPreconditionError("the log advanced to LSN " + std::to_string(tail_->cursor()) +
                                          " after the snapshot at " + std::to_string(lsn));
   }
   absl::StatusOr<AofFile> file = request->change.begin(lsn);
@@ -173,7 +173,7 @@ absl::Status AofWriter::StartRevival(Request* request) {
   Adopt(*std::move(file), lsn);
   revivals_.fetch_add(1, std::memory_order_relaxed);
   KillPoint("revive.adopted");
-  LOG(WARNING) << "shard " << options_.shard << ": saved anew at LSN " << lsn << "; writes are on again";
+  LOG(WARNING) << "shard " << options_.shard << ": rewritten at LSN " << lsn << "; writes are enabled again";
   SetState(State::kOk, "");
   return absl::OkStatus();
 }

@@ -21,8 +21,8 @@ absl::Status TakeRecords(std::string_view bytes, Lsn at, std::vector<RecordView>
   while (!bytes.empty()) {
     const absl::StatusOr<RecordHeader> header = DecodeRecordHeaderUnsummed(bytes);
     if (!header.ok()) return bad(std::string(header.status().message()));
-    if (header->lsn != at) return bad("it says that it starts at LSN " + std::to_string(header->lsn));
-    if (header->body_size > bytes.size() - kRecordHeaderSize) return bad("it is not whole");
+    if (header->lsn != at) return bad("its header has LSN " + std::to_string(header->lsn));
+    if (header->body_size > bytes.size() - kRecordHeaderSize) return bad("it is incomplete");
     const std::string_view body = bytes.substr(kRecordHeaderSize, header->body_size);
     switch (header->kind) {
       case RecordKind::kData:
@@ -35,7 +35,7 @@ absl::Status TakeRecords(std::string_view bytes, Lsn at, std::vector<RecordView>
         break;
       }
       case RecordKind::kTime:
-        if (!body.empty()) return bad("a time with a body");
+        if (!body.empty()) return bad("a timestamp record has a body");
         break;
     }
     const size_t size = kRecordHeaderSize + header->body_size;

@@ -10,7 +10,7 @@ absl::StatusOr<ExportReport> Export(const ExportOptions& options) {
   const absl::StatusOr<bool> exists = fs->Exists(options.path);
   if (!exists.ok()) return exists.status();
   if (*exists) {
-    return absl::FailedPreconditionError(options.path + ": exists already; choose another name" +
+    return absl::FailedPreconditionError(options.path + ": already exists; choose another name" +
                                          SeeRunbook("back-to-redis"));
   }
   const absl::StatusOr<OfflineData> data = LoadOffline(options.place, options.progress);

@@ -24,7 +24,7 @@ absl::StatusOr<OfflineData> LoadOffline(const OfflinePlace& place, const Offline
   absl::StatusOr<std::optional<Manifest>> manifest = LoadManifest(options);
   if (!manifest.ok()) return manifest.status();
   if (!manifest->has_value()) {
-    return absl::NotFoundError(AppendDir(options) + ": there is no data set; name the folder that holds one" +
+    return absl::NotFoundError(AppendDir(options) + ": no data set found; specify a directory that contains one" +
                                SeeRunbook("missing-file"));
   }
   data.manifest = **std::move(manifest);

@@ -279,7 +279,7 @@ TEST(Convert, L13_WhatCannotBeReadIsRefused) {
     FaultFileSystem fs;
     PutRedisFolder(&fs);
     Put(&fs, "/appendonlydir/appendonly.aof.manifest", "file ../x seq 1 type b\n");
-    ExpectRefused(&fs, {"appendonly.aof.manifest: is corrupt: line 1: not the name of a file"});
+    ExpectRefused(&fs, {"appendonly.aof.manifest: is corrupt: line 1: invalid file name"});
   }
   {
     FaultFileSystem fs;
@@ -293,7 +293,7 @@ TEST(Convert, L13_WhatCannotBeReadIsRefused) {
     std::string rdb = Rdb({{"a", "first"}});
     rdb[rdb.size() / 2] ^= 1;
     Put(&fs, "/dump.rdb", rdb);
-    ExpectRefused(&fs, {"/dump.rdb", "put back an intact copy"});
+    ExpectRefused(&fs, {"/dump.rdb", "restore an intact copy"});
   }
   {
     FaultFileSystem fs;
@@ -309,7 +309,7 @@ TEST(Flip, WhatStandsInTheWayOfAnInterruptedOneIsNotTouched) {
   ASSERT_TRUE(fs.CreateDir("/appendonlydir.imported-1").ok());
   ASSERT_TRUE(fs.CreateDir("/appendonlydir").ok());
   Put(&fs, "/appendonlydir/manifest", "x");
-  ExpectRefused(&fs, {"/appendonlydir: stands where an interrupted change would put /appendonlydir.new"});
+  ExpectRefused(&fs, {"/appendonlydir: is in the way of an interrupted rename of /appendonlydir.new"});
 }
 
 TEST(Flip, TheListOfMoves) {

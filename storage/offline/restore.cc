@@ -215,7 +215,7 @@ absl::StatusOr<RestoreReport> Restore(const RestoreOptions& options) {
   const absl::StatusOr<std::optional<Manifest>> manifest = LoadManifest(from);
   if (!manifest.ok()) return manifest.status();
   if (!manifest->has_value()) {
-    return absl::NotFoundError(AppendDir(from) + ": there is no data set; name the folder that holds one" +
+    return absl::NotFoundError(AppendDir(from) + ": no data set found; specify a directory that contains one" +
                                SeeRunbook("restore-point-in-time"));
   }
   const auto count = static_cast<uint32_t>((*manifest)->shards.size());

@@ -171,7 +171,7 @@ absl::Status Reading::Expiry(bool millis) {
     item_.expire_at = int64_t{seconds} * 1000;
   }
   if (item_.expire_at >= 0) return absl::OkStatus();
-  return absl::DataLossError(fmt::format("an expiry at {}, before time began", item_.expire_at));
+  return absl::DataLossError(fmt::format("negative expiration time {}", item_.expire_at));
 }
 
 absl::Status Reading::Idle() {
@@ -201,7 +201,7 @@ absl::Status Reading::Skip(const RdbUnsupported& unsupported, const std::string&
     ++info_.skipped;
     return visitor_->OnSkipped(unsupported);
   }
-  absl::Status status = absl::UnimplementedError(refusal + ", which this version cannot hold");
+  absl::Status status = absl::UnimplementedError(refusal + ", which this version does not support");
   status.SetPayload(kSkippable, absl::Cord());
   return status;
 }
@@ -215,7 +215,7 @@ absl::Status Reading::UnsupportedValue(uint8_t type) {
   }
   const std::string refusal = fmt::format("key {} is a {}", QuoteUserData(key_), what);
   // Only its module knows where such a value ends.
-  if (type == rdb::kTypeModulePreGa) return absl::UnimplementedError(refusal + ", which this version cannot hold");
+  if (type == rdb::kTypeModulePreGa) return absl::UnimplementedError(refusal + ", which this version does not support");
   if (options_.skip_unsupported && !(type == rdb::kTypeModule ? SkipModuleData(&reader_) : SkipArray(&reader_))) {
     return ValueError();
   }
@@ -234,7 +234,7 @@ bool IsNothing(const Entry& entry) {
 
 absl::Status Reading::Item(uint8_t type) {
   if (rdb::TypeName(type, info_.valkey).empty()) {
-    return absl::DataLossError(fmt::format("neither a type nor an opcode is {}", type));
+    return absl::DataLossError(fmt::format("unknown type or opcode {}", type));
   }
   std::string_view text;
   if (!reader_.String(&key_, &text)) return reader_.status();
@@ -297,8 +297,8 @@ absl::Status Reading::RefuseSlotImport() {
   std::string_view id;
   if (!reader_.String(&value_, &id)) return reader_.status();
   return absl::UnimplementedError(
-      fmt::format("slots were being moved to this node (import {}), so that some of its keys are incomplete: let that "
-                  "end, and save again",
+      fmt::format("slots were being moved to this node (import {}), so some keys are incomplete: wait for the "
+                  "migration to finish, and save again",
                   QuoteUserData(id)));
 }
 
@@ -309,7 +309,7 @@ absl::Status Reading::End() {
   info_.size = in_->offset();
   if (!options_.verify_checksum || expected == 0 || expected == computed) return absl::OkStatus();
   return absl::DataLossError(
-      fmt::format("the checksum is {:016x}, but that of the bytes is {:016x}", expected, computed));
+      fmt::format("the checksum is {:016x}, but the computed one is {:016x}", expected, computed));
 }
 
 absl::Status Reading::Run() {
@@ -416,7 +416,7 @@ absl::StatusOr<RdbItem> DecodeDumpPayload(std::string_view payload, PayloadStora
   uint8_t type;
   if (!reader.Little(&type)) return bad;
   if (type == rdb::kKeyMetadata && !valkey) {
-    return absl::UnimplementedError("the value has metadata of a module, which this version cannot hold");
+    return absl::UnimplementedError("the value has metadata of a module, which this version does not support");
   }
   const std::string_view name = rdb::TypeName(type, valkey);
   if (name.empty()) return bad;
@@ -424,7 +424,7 @@ absl::StatusOr<RdbItem> DecodeDumpPayload(std::string_view payload, PayloadStora
   if (type == rdb::kTypeString) {
     if (reader.String(&storage->bytes, &item.string)) return item;
   } else if (!CanReadValue(type, valkey)) {
-    return absl::UnimplementedError(fmt::format("the value is a {}, which this version cannot hold", name));
+    return absl::UnimplementedError(fmt::format("the value is a {}, which this version does not support", name));
   } else if ((storage->entry = ReadValue(type, valkey, &reader)) != nullptr) {
     if (IsNothing(*storage->entry)) return bad;
     item.type = storage->entry->type();

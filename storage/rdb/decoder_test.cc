@@ -238,16 +238,16 @@ TEST(RdbDecoder, RefusesInconsistentConsumerGroups) {
 
 TEST(RdbDecoder, SaysWhatIsWrongAndWhere) {
   const Refusal damages[] = {
-      {"\x08\1k\1v", "at byte 9: neither a type nor an opcode is 8"},
-      {"\xf2", "at byte 9: neither a type nor an opcode is 242"},
+      {"\x08\1k\1v", "at byte 9: unknown type or opcode 8"},
+      {"\xf2", "at byte 9: unknown type or opcode 242"},
       {"\xfe\xc0\1", "at byte 9: an encoded string where a length should be"},
       {"\xfe\x81\1\1\1\1\1\1\1\1", "at byte 9: no database 72340172838076673"},
       {"\x01\x20"
        "abc",
-       "at byte 9: the end is missing"},
-      {"\xfc\xff\xff\xff\xff\xff\xff\xff\xff", "at byte 9: an expiry at -1, before time began"},
-      {"\xfa\1n\xc4zzzzzzzz", "at byte 9: strings have no encoding 4"},
-      {"\xfa\1n\x82zzzzzzzz", "at byte 9: no length begins with the byte 130"},
+       "at byte 9: unexpected end of data"},
+      {"\xfc\xff\xff\xff\xff\xff\xff\xff\xff", "at byte 9: negative expiration time -1"},
+      {"\xfa\1n\xc4zzzzzzzz", "at byte 9: unknown string encoding 4"},
+      {"\xfa\1n\x82zzzzzzzz", "at byte 9: unknown length encoding 130"},
   };
   for (const Refusal& damage : damages) {
     Remembered seen;
@@ -322,7 +322,7 @@ TEST(RdbDecoder, RefusesStringsThatAreTooLong) {
   };
   EXPECT_NE(message(std::string_view("\0\1k\x0bvalue678901", 15)).find("the value of key 'k': a string of 11 bytes"),
             std::string::npos);
-  EXPECT_NE(message(std::string_view("\0\1k\xc3\5\x14\0a\xe0\x0a\0", 11)).find("a string of 20 bytes, where 10"),
+  EXPECT_NE(message(std::string_view("\0\1k\xc3\5\x14\0a\xe0\x0a\0", 11)).find("a string of 20 bytes exceeds the limit of 10"),
             std::string::npos);
 }
 

@@ -22,7 +22,7 @@ class HashBuilder {
   bool Add(std::string_view field, std::string_view value, UnixMillis expire_at = kNoExpiry) {
     bool added;
     entry_.reset(HashOps::Set(entry_.release(), {field, value, expire_at}, HashLimits::None(), &added));
-    return added || reader_->Damaged("a hash has a field twice");
+    return added || reader_->Damaged("duplicate field in a hash");
   }
   EntryPtr Take() { return std::move(entry_); }
 
@@ -35,7 +35,7 @@ class HashBuilder {
 bool AsTime(uint64_t written, UnixMillis later, RdbReader* reader, UnixMillis* time) {
   if (written > static_cast<uint64_t>(INT64_MAX) ||
       __builtin_add_overflow(static_cast<int64_t>(written), later, time) || *time < 0) {
-    return reader->Damaged("a field expires at no time that there is");
+    return reader->Damaged("invalid field expiration time");
   }
   return true;
 }
@@ -72,7 +72,7 @@ bool ReadValkeyPairs(RdbReader* reader, HashBuilder* hash) {
       return false;
     int64_t at;
     if (!reader->Little(&at)) return false;
-    if (at < kNoExpiry) return reader->Damaged("a field expires at no time that there is");
+    if (at < kNoExpiry) return reader->Damaged("invalid field expiration time");
     if (!hash->Add(field, value, at)) return false;
   }
   return true;
@@ -92,7 +92,7 @@ bool ReadPackedHash(PackedList::Kind kind, bool timed, RdbReader* reader, HashBu
     for (size_t i = 0; i < words.size(); i += each) {
       UnixMillis at = 0;
       if (timed && (!ParseCanonicalInteger(words[i + 2], &at) || at < 0)) {
-        return reader->Damaged("a field expires at no time that there is");
+        return reader->Damaged("invalid field expiration time");
       }
       if (!hash->Add(words[i], words[i + 1], at == 0 ? kNoExpiry : at)) return false;
     }
@@ -123,7 +123,7 @@ EntryPtr ReadHash(uint8_t form, bool valkey, RdbReader* reader) {
       read = valkey ? ReadValkeyPairs(reader, &hash) : ReadPairs(/*timed=*/true, first, reader, &hash);
       break;
     case rdb::kTypeHashTimed:
-      read = reader->Little(&first) && (first >= 0 || reader->Damaged("a field expires before time began")) &&
+      read = reader->Little(&first) && (first >= 0 || reader->Damaged("negative field expiration time")) &&
              ReadPairs(/*timed=*/true, first, reader, &hash);
       break;
     case rdb::kTypeHashListpackTimed:

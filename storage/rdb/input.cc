@@ -35,7 +35,7 @@ void RdbFileInput::Release(std::string_view taken) {
 bool RdbFileInput::Resize(size_t capacity, size_t kept) {
   char* const room = static_cast<char*>(std::malloc(capacity));
   if (room == nullptr) {
-    status_ = absl::ResourceExhaustedError(std::to_string(capacity) + " bytes of memory for a string cannot be had");
+    status_ = absl::ResourceExhaustedError(std::to_string(capacity) + " bytes for a string cannot be allocated");
     return false;
   }
   CopyOnce({at_, kept}, room);

@@ -54,7 +54,7 @@ bool ReadNode(RdbReader* reader, ListBuilder* list) {
   if (!reader->Length(&kind)) return false;
   if (kind == kPlain) return list->ReadElement();
   if (kind == kPacked) return list->ReadPacked(PackedList::Kind::kListpack);
-  return reader->Damaged("a part of a list is neither an element nor packed");
+  return reader->Damaged("unknown quicklist container type");
 }
 
 }  // namespace

@@ -75,9 +75,9 @@ TEST(DumpPayload, NamesTypesThatCannotBeHeld) {
     EXPECT_TRUE(absl::IsUnimplemented(item.status()));
     return MessageOf(item.status());
   };
-  EXPECT_EQ(message("\x07\1", 10), "the value is a module value, which this version cannot hold");
-  EXPECT_EQ(message("\x1c\1", 14), "the value is a sparse array, which this version cannot hold");
-  EXPECT_EQ(message("\xf3\1", 13), "the value has metadata of a module, which this version cannot hold");
+  EXPECT_EQ(message("\x07\1", 10), "the value is a module value, which this version does not support");
+  EXPECT_EQ(message("\x1c\1", 14), "the value is a sparse array, which this version does not support");
+  EXPECT_EQ(message("\xf3\1", 13), "the value has metadata of a module, which this version does not support");
 }
 
 TEST(DumpPayload, OfBadDataIsRefused) {

@@ -19,11 +19,11 @@ bool RdbReader::Fail(absl::Status status) {
   return false;
 }
 
-bool RdbReader::Truncated() { return Fail(absl::DataLossError("the end is missing")); }
+bool RdbReader::Truncated() { return Fail(absl::DataLossError("unexpected end of data")); }
 
 bool RdbReader::SizeAllowed(uint64_t size) {
   if (size <= max_string_) return true;
-  return Fail(absl::UnimplementedError(fmt::format("a string of {} bytes, where {} are the most", size, max_string_)));
+  return Fail(absl::UnimplementedError(fmt::format("a string of {} bytes exceeds the limit of {}", size, max_string_)));
 }
 
 bool RdbReader::LengthOrEncoding(uint64_t* length, bool* encoded) {
@@ -59,7 +59,7 @@ bool RdbReader::LengthOrEncoding(uint64_t* length, bool* encoded) {
     *length = __builtin_bswap64(swapped);
     return true;
   }
-  return Fail(absl::DataLossError(fmt::format("no length begins with the byte {}", first)));
+  return Fail(absl::DataLossError(fmt::format("unknown length encoding {}", first)));
 }
 
 bool RdbReader::Length(uint64_t* length) {
@@ -152,7 +152,7 @@ bool RdbReader::String(std::string* storage, std::string_view* text, uint64_t mo
     case rdb::kLzf:
       return Compressed(storage, text);
     default:
-      return Fail(absl::DataLossError(fmt::format("strings have no encoding {}", length)));
+      return Fail(absl::DataLossError(fmt::format("unknown string encoding {}", length)));
   }
 }
 

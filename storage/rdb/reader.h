@@ -63,7 +63,7 @@ class RdbReader {
   // For who finds a value that is sound, but not supported. `what`: "a stream with …". Returns false.
   bool CannotHold(std::string_view what) {
     cannot_hold_ = true;
-    return Fail(absl::UnimplementedError(std::string(what) + ", which this version cannot hold"));
+    return Fail(absl::UnimplementedError(std::string(what) + ", which this version does not support"));
   }
   bool cannot_hold() const { return cannot_hold_; }
 

@@ -26,7 +26,7 @@ class SetBuilder {
   bool Add(std::string_view member) {
     bool added;
     entry_.reset(SetOps::Add(entry_.release(), member, SetLimits::None(), &added));
-    return added || reader_->Damaged("a set has a member twice");
+    return added || reader_->Damaged("duplicate member in a set");
   }
   EntryPtr Take() { return std::move(entry_); }
 

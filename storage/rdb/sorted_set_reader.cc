@@ -30,7 +30,7 @@ class SortedSetBuilder {
     if (std::isnan(score)) return reader_->Damaged("a score is not a number");
     bool added;
     entry_.reset(SortedSetOps::Set(entry_.release(), {member, score}, SortedSetLimits::None(), &added));
-    return added || reader_->Damaged("a sorted set has a member twice");
+    return added || reader_->Damaged("duplicate member in a sorted set");
   }
   EntryPtr Take() { return std::move(entry_); }
 

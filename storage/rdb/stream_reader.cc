@@ -147,7 +147,7 @@ bool ReadCounters(uint8_t form, RdbReader* reader, Entry* entry) {
   }
   const Stream stream(*entry);
   if (size != stream.size()) return reader->Damaged("the length of a stream is not the number of its entries");
-  if (counters.last_id < stream.highest_id()) return reader->Damaged("a stream has an entry behind its last id");
+  if (counters.last_id < stream.highest_id()) return reader->Damaged("a stream has an entry after its last ID");
   StreamOps::SetCounters(entry, counters);
   return true;
 }

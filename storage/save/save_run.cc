@@ -475,7 +475,7 @@ void RemoveLeftovers(FileSystem* fs, const std::string& dir) {
     if (pid != getpid() && !(kill(pid, 0) != 0 && errno == ESRCH)) continue;
     const absl::Status status = fs->RemoveFile(JoinPath(dir, name));
     if (status.ok()) {
-      LOG(INFO) << "removed " << JoinPath(dir, name) << ", which a save that did not end has left";
+      LOG(INFO) << "removed " << JoinPath(dir, name) << ", left by an interrupted save";
     } else {
       LOG(WARNING) << "could not remove " << status.message();
     }

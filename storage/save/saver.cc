@@ -298,7 +298,7 @@ absl::Status SaverImpl::RunOne(std::unique_lock<std::mutex>& lock, const std::ve
   lock.unlock();
   LOG(INFO) << (request.kind == Kind::kRdb ? "background saving" : "rewriting of the append-only files") << " has begun"
             << (plan.kind != request.kind ? "; with appendonly no it writes " + plan.options.rdb_name : "")
-            << (request.reviving ? ", to let writes in again after a failed sync" : "");
+            << (request.reviving ? ", to enable writes again after a failed sync" : "");
   absl::Status result;
   uint64_t changes = 0;
   {
@@ -322,7 +322,7 @@ void SaverImpl::Finished(const Request& request, const absl::Status& result, uin
   const bool cancelled = absl::IsCancelled(result);
   const char* const what = request.kind == Kind::kRdb ? "background saving" : "rewriting of the append-only files";
   if (result.ok()) {
-    LOG(INFO) << what << " has ended well, " << progress_->bytes_written << " bytes";
+    LOG(INFO) << what << " finished successfully, " << progress_->bytes_written << " bytes";
   } else if (cancelled) {
     LOG(INFO) << what << " was cancelled";
   } else {

@@ -274,7 +274,7 @@ absl::StatusOr<SnapshotStart> Shard::BeginSnapshot(const SnapshotOptions& option
     return absl::FailedPreconditionError("a snapshot of shard " + std::to_string(index()) + " is running");
   }
   if (loading_) {
-    return absl::FailedPreconditionError("shard " + std::to_string(index()) + " is being loaded, it is not whole");
+    return absl::FailedPreconditionError("shard " + std::to_string(index()) + " is still being loaded");
   }
   SnapshotStart start;
   start.lsn = log_ == nullptr ? 0 : log_->end();

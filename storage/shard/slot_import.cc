@@ -19,7 +19,7 @@ absl::Status SlotImport::Read(std::string_view body, const SlotSet& slots, uint3
   for (size_t i = 0; i < size(); ++i) {
     ParsedEffect& e = parsed_.effects[i];
     if (e.row->keys == 0 || !slots[e.key.slot] || (e.row->keys == 2 && KeySlot(parsed_.words[e.begin]) != e.key.slot)) {
-      return absl::DataLossError(std::string(e.row->name) + " is about something else than a key of the slots");
+      return absl::DataLossError(std::string(e.row->name) + " does not refer to a key in the migrating slots");
     }
     if (e.row != &RowOf(Verb::kRestore)) continue;
     PayloadStorage storage;

@@ -65,7 +65,7 @@ def test_a_hanging_disk_is_a_failed_primary(cluster):
         assert process.wait_until(lambda: "fail" in flags(node, bad), 6 * NODE_TIMEOUT), flags(node, bad)
     # Up to a second until the next sync begins, a quarter of the timeout to notice, the timeout itself.
     assert time.monotonic() - hung < 1 + 2 * NODE_TIMEOUT + 2
-    assert "its data plane has stood still" in nodes[1].log_text() + nodes[2].log_text()
+    assert "its data plane has been stalled" in nodes[1].log_text() + nodes[2].log_text()
     assert nodes[0].call("PING") == b"PONG"
 
     disk.set()

@@ -71,7 +71,7 @@ def test_L46_examples_of_the_help_work(folder, tmp_path):
             # The example's moment, as of this data.
             line = line.replace("2026-11-22T01:02:03Z", str(int(os.stat(folder / "appendonlydir/manifest").st_mtime) + 9))
             words = shlex.split(line)
-            assert words[:2] == ["ops/aof", command], example
+            assert words[:2] == ["skein-aof", command], example
             code, out, err = outputs(words[1:])
             assert code == 0, "%s\n%s%s" % (line, out, err)
             if "--json" in words:
@@ -108,7 +108,7 @@ def test_reading_beside_a_running_node(make_node):
     assert node.call("SET", "a", "1") == b"OK"
     for command in ("inspect", "verify", "dump"):
         code, _, err = outputs([command, node.folder])
-        assert code == 0 and "a running process has %s" % (node.folder / "appendonlydir") in err, err
+        assert code == 0 and "a running process has locked %s" % (node.folder / "appendonlydir") in err, err
     for words in (["repair", node.folder, "--yes"], ["repair", node.folder, "--rebuild-manifest"]):
         code, _, err = outputs(words)
         assert code == 2 and "is in use by another process" in err and "ops/runbooks/folder-in-use.md" in err, err

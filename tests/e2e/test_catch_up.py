@@ -79,7 +79,7 @@ def test_a_lost_tail_is_fetched_from_the_replica(pair):
             file.truncate(size)
     primary.start()
     served(primary)
-    assert "knows more than this primary" in primary.log_text()
+    assert "is ahead of this primary" in primary.log_text()
     settled(primary, replica)
     found = contents(primary)
     assert len(found) == 2500 and found == contents(replica)

@@ -111,7 +111,7 @@ def test_the_first_synchronization_outlasts_the_output_limit(make: Make) -> None
     primary.call("CONFIG", "SET", "client-output-buffer-limit", "replica 8mb 0 0")
     wire = stall_in_snapshot(primary, replica)
     overwrite(primary, 48)
-    await_that(lambda: "bytes wait for it" in primary.log_text())
+    await_that(lambda: "bytes are pending" in primary.log_text())
     finish_under_writes(primary, replica, wire)
     assert primary.info("stats")["sync_full"] == "1"
     await_that(lambda: not temporary_files(primary))
@@ -152,7 +152,7 @@ def test_writes_wait_on_disk_until_the_replica_has_loaded_the_snapshot(make: Mak
     replica.call("REPLICAOF", "127.0.0.1", wire.port)
     await_that(lambda: "state=online" in replication(primary).get("slave0", ""), lambda: replication(primary))
     overwrite(primary, 32)
-    await_that(lambda: "bytes wait for it" in primary.log_text())
+    await_that(lambda: "bytes are pending" in primary.log_text())
     overwrite(primary, 32)
     finish_under_writes(primary, replica, wire)
     assert primary.info("stats")["sync_full"] == "1"

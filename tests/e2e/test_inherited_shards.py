@@ -75,7 +75,7 @@ def test_a_replica_takes_over_the_number_of_shards(make_node, mine, theirs, loop
     assert [client.call("CLIENT", "ID") for client in clients] == ids
     assert all("state=connected" in replication(replica)["flow%d" % shard] for shard in range(theirs))
     assert "flow%d" % theirs not in replication(replica)
-    assert replica.log_text().count("gives way to the primary's") == 1
+    assert replica.log_text().count("is overridden by the primary's") == 1
     if appendonly == "yes":
         in_place(replica, theirs)
     # Killed, it starts with what it has inherited, whatever is configured, and goes on where it was.

@@ -205,7 +205,7 @@ def test_off_keeps_the_files_and_a_later_start_says_when_they_end(make):
         assert harness.run([*node.command(), "--check-config"], check=False).returncode == 0
         restarted(node, appendonly, None)
         assert held(node) == {"logged": "1"}
-        assert "was switched off at Unix time" in node.log_text()[said:]
+        assert "was disabled at Unix time" in node.log_text()[said:]
         assert node.call("CONFIG", "SET", "appendonly", "no") == b"OK"
     # And on again.
     with node.client() as client:
@@ -279,12 +279,12 @@ def fill(node, keys, name="static:%d"):
 def nothing_is_switched(replica, logged):
     with replica.client() as client:
         with pytest.raises(resp.Error, match="possibly related to argument 'appendonly'.*being synchronized with its "
-                                             "primary; ask again after that"):
+                                             "primary; try again later"):
             client.call("CONFIG", "SET", "appendonly", OTHER[logged], "hz", "20")
         assert client.call("CONFIG", "GET", "appendonly")[1] == logged.encode()
         assert client.call("CONFIG", "GET", "hz")[1] == b"10", "all or none"
         assert client.call("CONFIG", "SET", "appendonly", logged) == b"OK"
-        with pytest.raises(resp.Error, match="being replaced by its primary's" if logged == "yes" else "not whole"):
+        with pytest.raises(resp.Error, match="being replaced by a full" if logged == "yes" else "still being loaded"):
             client.call("BGREWRITEAOF")
     assert not list(replica.folder.glob("*.replaced-*")) and not list(replica.folder.glob("*/manifest.tmp"))
 
@@ -348,7 +348,7 @@ def test_nothing_is_switched_before_the_last_shard_is_whole(make_node, logged):
     await_that(lambda: "state=online" in str(replication(primary)), lambda: replica.log_text()[-3000:])
     await_that(lambda: replica.log_text().count("full synchronization with") == 2)
     with replica.client() as client:
-        with pytest.raises(resp.Error, match="being synchronized with its primary; ask again after that"):
+        with pytest.raises(resp.Error, match="being synchronized with its primary; try again later"):
             client.call("CONFIG", "SET", "appendonly", OTHER[logged])
         assert client.call("CONFIG", "GET", "appendonly")[1] == logged.encode()
     wire.limit = None

@@ -119,8 +119,8 @@ def end(node, how):
 def test_a_part_is_no_rdb_file(make_node, how):
     """What an RDB file holds stays, rather than a part of what is somebody else's."""
     parted = Parted(make_node, appendonly="no", save="3600 1000000")
-    refused(parted.replica, "SAVE", match="it is not whole")
-    refused(parted.replica, "BGSAVE", match="it is not whole")
+    refused(parted.replica, "SAVE", match="still being loaded")
+    refused(parted.replica, "BGSAVE", match="still being loaded")
     end(parted.replica, how)
     parted.replica.start()
     assert content(parted.replica) == parted.own
@@ -128,7 +128,7 @@ def test_a_part_is_no_rdb_file(make_node, how):
 
 def test_a_rewrite_is_refused(make_node):
     parted = Parted(make_node)
-    refused(parted.replica, "BGREWRITEAOF", match="being replaced by its primary")
+    refused(parted.replica, "BGREWRITEAOF", match="being replaced by a full")
     parted.replica.kill()
     parted.replica.start()
     assert content(parted.replica) == parted.own
@@ -171,7 +171,7 @@ def test_a_reset_is_refused_and_changes_nothing(make_node, how):
     name = replica.node_id()
     for words in (("CLUSTER", "RESET", how), ("CLUSTER", "FAILOVER", "TAKEOVER"), ("CLUSTER", "FAILOVER", "FORCE"),
                   ("CLUSTER", "FAILOVER")):
-        refused(replica, *words, match="in part only")
+        refused(replica, *words, match="only partly")
     for words in (("SET", "{a}", "x"), ("FLUSHALL",)):
         refused(replica, *words, match="READONLY|MOVED")
     assert replica.node_id() == name and replication(replica)["role"] == "slave"

@@ -100,7 +100,7 @@ def test_what_memory_no_longer_has_comes_from_the_files(make_logged):
     await_that(lambda: linked(replica))
     same(primary, replica)
     assert int(primary.info("stats")["sync_full"]) == full
-    assert "out of the files" in primary.log_text()
+    assert "from the AOF" in primary.log_text()
 
 
 def test_a_full_synchronization_while_writes_go_on(make_alone):
@@ -240,7 +240,7 @@ def test_a_replica_that_has_a_part_is_not_promoted(make_node):
     wire.limit = 1 << 20
     replica.call("REPLICAOF", "127.0.0.1", wire.port)
     await_that(lambda: "whole=0" in replication(replica)["flow0"])
-    with pytest.raises(resp.Error, match="synchronized in part only"):
+    with pytest.raises(resp.Error, match="only partly synchronized"):
         replica.call("REPLICAOF", "NO", "ONE")
     with pytest.raises(resp.Error, match="READONLY|LOADING"):
         replica.call("SET", "a", "1")

@@ -77,7 +77,7 @@ def test_repl_timeout_ends_a_silent_primary_s_flow(make):
     follow(replica, primary)
     with frozen(primary):
         await_that(lambda: not linked(replica))
-        assert "nothing was heard of it for repl-timeout" in replica.log_text()
+        assert "nothing was received for repl-timeout" in replica.log_text()
         assert int(replication(replica)["master_link_down_since_seconds"]) >= 0
     await_that(lambda: linked(replica), lambda: replica.log_text()[-2000:])
     primary.call("SET", "a", 1)
@@ -89,7 +89,7 @@ def test_repl_timeout_ends_a_silent_replica_s_flow(make):
     follow(replica, primary)
     with frozen(replica):
         await_that(lambda: replication(primary)["connected_slaves"] == "0")
-        assert "nothing was heard of it for repl-timeout" in primary.log_text()
+        assert "nothing was received for repl-timeout" in primary.log_text()
         primary.call("SET", "a", 1)
     await_that(lambda: linked(replica) and replication(primary)["connected_slaves"] == "1",
                lambda: replica.log_text()[-2000:])

@@ -67,7 +67,7 @@ def test_L46_corrupt_manifest_that_cannot_be_made_anew(make_sandbox):
     newest(sandbox, 1).unlink()
     done = harness.run([runbooks.AOF, "repair", sandbox.dir, "--rebuild-manifest"], check=False)
     assert done.returncode == 2
-    page.expect(sandbox, re.sub(r"(?m)^ops/aof: ", "", done.stdout))
+    page.expect(sandbox, re.sub(r"(?m)^skein-aof: ", "", done.stdout))
 
 
 def test_L46_missing_file(make_sandbox):

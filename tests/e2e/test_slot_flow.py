@@ -62,9 +62,9 @@ def test_each_mistake_is_named(pair: list[harness.Node]) -> None:
     for sent, words in [(frame(EFFECTS, b"a")[:-1] + b"b", "damaged"),
                         (struct.pack("<IIQ", EFFECTS, 0, 1 << 63), "too long"),
                         (struct.pack("<IIQ", EFFECTS, 0, 1 << 33), "connection"),
-                        (frame(99), "out of place"),
-                        (frame(END), "out of place"),
-                        (frame(LAST) + frame(END), "hand-over was interrupted"),
+                        (frame(99), "unexpected frame"),
+                        (frame(END), "unexpected frame"),
+                        (frame(LAST) + frame(END), "cutover was interrupted"),
                         (frame(EFFECTS, resp.encode("DEL", STAYING)), "slot"),
                         (frame(ERROR, b"two\nlines"), "says: two lines")]:
         assert words in refusal(pair, sent), sent

@@ -109,8 +109,10 @@ void DetachReplica(Call& call, OperatorCommand command) {
     if (answer.kind == OperatorReply::Kind::kError) return complete(std::move(answer));
     node->BecomeEmptyPrimary([complete, answer](const absl::Status& status) {
       if (status.ok()) return complete(answer);
-      complete({OperatorReply::Kind::kError,
-                fmt::format("ERR reset, but not emptied: {}", std::string(status.message())), 0});
+      complete(
+          {OperatorReply::Kind::kError,
+           fmt::format("ERR the node was reset, but its data could not be flushed: {}", std::string(status.message())),
+           0});
     });
   });
 }

@@ -55,7 +55,7 @@ void ClusterFlushSlot(Call& call) {
   const bool lazy = call.argv.size() == 4 ? IsWord(call.argv[3], "ASYNC") : call.config->lazyfree_lazy_user_flush;
   if (call.argv.size() == 4 && !lazy && !IsWord(call.argv[3], "SYNC")) return call.reply->SyntaxError();
   if (InAtomicMigration(call, *slot))
-    return call.reply->Error(fmt::format("ERR Slot {} is part of an atomic migration: wait for its end", *slot));
+    return call.reply->Error(fmt::format("ERR Slot {} is part of an atomic migration: wait for it to finish", *slot));
   std::vector<std::string> keys;
   for (uint32_t db = 0; db < call.shard->databases(); ++db) {
     uint64_t cursor = 0;

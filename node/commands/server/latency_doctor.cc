@@ -17,8 +17,9 @@ namespace {
 std::string AboutSlowLog(const Config& config) {
   const int64_t micros = std::max<int64_t>(config.latency_monitor_threshold, 1) * 1000;
   if (config.slowlog_log_slower_than < 0 || config.slowlog_log_slower_than > micros) {
-    return fmt::format("The slow log does not name these commands yet: CONFIG SET slowlog-log-slower-than {} makes it.",
-                       micros);
+    return fmt::format(
+        "The slow log does not record these commands. Lower its threshold with CONFIG SET slowlog-log-slower-than {}.",
+        micros);
   }
   return "SLOWLOG GET names the commands, with their arguments and clients.";
 }
@@ -30,22 +31,22 @@ std::string AboutLargeAnswers(const Config&) {
 
 std::string AboutProcessor(const Config& config) {
   return fmt::format(
-      "This is work of microseconds: where it takes long, the system gave the process no processor. Look for other "
-      "busy processes, for a limit of the container (cpu.stat: nr_throttled), for a virtual machine that has to wait "
-      "(st in top) and for swapping. The node has {} loops (client-loops); it should have a core for each.",
+      "This work normally takes microseconds, so the process was probably waiting for a CPU. Look for other busy "
+      "processes, for a limit of the container (cpu.stat: nr_throttled), for a virtual machine that has to wait (st in "
+      "top) and for swapping. The node has {} loops (client-loops); it should have a core for each.",
       LoopCount(config));
 }
 
 std::string AboutTurns(const Config& config) {
   return fmt::format(
-      "A loop answers what its clients have sent before it looks for more, and new requests wait that long. Shorter "
-      "pipelines help, and more loops where there are cores for them (client-loops; there are {}).",
+      "New requests wait until the event loop has processed those that it has already read. Use shorter pipelines, or "
+      "more loops if there are spare cores (client-loops; there are {}).",
       LoopCount(config));
 }
 
 std::string AboutDisk(const Config&) {
-  return "The disk takes long: use a local SSD, and look for others that write to it (iostat -x 1). INFO persistence "
-         "counts writes and syncs of the log (aof_writes, aof_fsyncs, aof_delayed_fsync).";
+  return "The disk is slow: use a local SSD, and look for other processes that write to it (iostat -x 1). INFO "
+         "persistence counts writes and syncs of the log (aof_writes, aof_fsyncs, aof_delayed_fsync).";
 }
 
 std::string AboutCommit(const Config& config) {
@@ -54,8 +55,8 @@ std::string AboutCommit(const Config& config) {
            "nodes, the disks of the replicas, and their lag in INFO replication.";
   }
   if (config.write_commit == WriteCommit::kReplica) {
-    return "Replies to writes wait for the replicas (write-commit replica): look at the network between the nodes, and "
-           "in INFO replication at the lag of each.";
+    return "Replies to writes wait for the replicas (write-commit replica): check the network between the nodes, and "
+           "each replica's lag in INFO replication.";
   }
   if (EffectiveCommit(config) == WriteCommit::kMemory) return {};
   return "Replies to writes wait for the disk, as appendfsync always or write-commit disk asks for. With appendfsync "
@@ -71,8 +72,8 @@ std::string AboutEviction(const Config& config) {
 
 std::string AboutFreeing(const Config& config) {
   if (config.lazyfree_lazy_user_del && config.lazyfree_lazy_expire) return {};
-  return "A large value that DEL or its end of life removes is freed at once: UNLINK does it in the background, and so "
-         "does DEL with lazyfree-lazy-user-del yes, and expiry with lazyfree-lazy-expire yes.";
+  return "DEL and expiration free a large value synchronously. UNLINK frees it in the background, and so does DEL with "
+         "lazyfree-lazy-user-del yes, and expiry with lazyfree-lazy-expire yes.";
 }
 
 struct Advice {
@@ -125,8 +126,7 @@ std::string ReportLatencies(const LatencyHistories& all, const Config& config, i
     seen += fmt::format("{}. {}\n", ++number, Summary(kLatencyEventNames[event], all[event], now));
   }
   if (number == 0 && config.latency_monitor_threshold == 0) {
-    return "The latency monitor is off. CONFIG SET latency-monitor-threshold <milliseconds> makes it remember what "
-           "takes so long.\n";
+    return "The latency monitor is off. CONFIG SET latency-monitor-threshold <milliseconds> enables it.\n";
   }
   if (number == 0) {
     return fmt::format("Nothing has taken {} ms (latency-monitor-threshold) since the last reset.\n",
@@ -138,8 +138,8 @@ std::string ReportLatencies(const LatencyHistories& all, const Config& config, i
     if (std::none_of(each.events.begin(), each.events.end(), happened)) continue;
     if (const std::string text = each.text(config); !text.empty()) advice += "- " + text + "\n";
   }
-  std::string report = "What took long on this node; of each second, the longest:\n\n" + seen;
-  if (!advice.empty()) report += "\nWhat may help:\n\n" + advice;
+  std::string report = "Latency spikes on this node (the longest of each second):\n\n" + seen;
+  if (!advice.empty()) report += "\nRecommendations:\n\n" + advice;
   return report;
 }
 

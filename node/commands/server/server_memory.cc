@@ -114,7 +114,7 @@ std::string Diagnose(const Figures& figures, const Config& config) {
   const uint64_t data = figures.used_bytes(), clients = figures.client_bytes(), rss = ResidentBytes();
   const std::optional<AllocatorFigures> allocator = ReadAllocator();
   const uint64_t used = allocator ? allocator->allocated : data;
-  if (used < kSmall) return "There is too little data for a judgement: the node uses less than 5 MiB.";
+  if (used < kSmall) return "There is too little data for an analysis: the node uses less than 5 MiB.";
   std::string found;
   if (allocator && static_cast<double>(rss) > 1.4 * static_cast<double>(used) && rss - used > 64u << 20) {
     found += fmt::format(
@@ -129,8 +129,9 @@ std::string Diagnose(const Figures& figures, const Config& config) {
         clients);
   }
   if (config.maxmemory != 0 && data > config.maxmemory / 10 * 9) {
-    found += fmt::format("* Limit: {} of the {} bytes of maxmemory are taken; past it {}.\n", data, config.maxmemory,
-                         config.maxmemory_policy == "noeviction" ? "writes are refused" : "keys are evicted");
+    found +=
+        fmt::format("* Limit: {} of the {} bytes of maxmemory are used; above the limit, {}.\n", data, config.maxmemory,
+                    config.maxmemory_policy == "noeviction" ? "writes are refused" : "keys are evicted");
   }
   return found.empty() ? "No memory problem was found." : "Found:\n\n" + found;
 }
