@@ -245,7 +245,7 @@ def test_another_storage_shard_count_is_adopted_after_the_transfer(make_node: Ma
     shard.replica.call("CLUSTER", "REPLICATE", successor.node_id())
     await_transfer(shard.replica)
     assert (shard.replica.call("DBSIZE"), shard.replica.info("server")["storage_shards"]) == (OLD, "2")
-    with pytest.raises(resp.Error, match="in part only"):
+    with pytest.raises(resp.Error, match="only partly"):
         shard.replica.call("CLUSTER", "FAILOVER", "TAKEOVER")
     wire.limit = None
     await_that(lambda: linked(shard.replica), shard.replica.log_text)
