@@ -49,7 +49,10 @@ void CopyCheck::OnReport(const CopyReport& report) {
 
 void CopyCheck::OnAnswer(const NodeId& from, CopyState state) {
   if (std::ranges::count(peers_, from) == 0) return;
-  if (state.leads_term == term_ && goal_.empty()) goal_ = state.logs;
+  // A goal in an earlier reign of the primary could never be reached.
+  if (state.leads_term == term_ && !std::ranges::equal(goal_, state.logs, {}, &LogTip::reign, &LogTip::reign)) {
+    goal_ = state.logs;
+  }
   answers_[from] = {std::move(state), cluster_->now_ms()};
 }
 
