@@ -185,6 +185,7 @@ def test_acl_load_is_all_or_nothing(make_node: MakeNode, tmp_path: pathlib.Path)
     node = make_node(**ALONE, aclfile=str(path), requirepass="main").launch()
     await_that(lambda: run(node, "PING").startswith("NOAUTH"))
     with logged_in(node, "a") as kept, logged_in(node, "b") as removed:
+        await_that(lambda: kept.call("PING") == b"PONG")
         path.write_text("user a on >pw +@all -ping\nuser c on my-password\n")
         error = run(kept, "ACL LOAD")
         assert "users.acl:2" in error and "my-password" not in error and kept.call("PING") == removed.call("PING")

@@ -68,7 +68,7 @@ def fields(message):
     while at < len(message):
         tag, at = varint(message, at)
         start = at
-        value, at = varint(message, at)
+        value, at = (0, at + 8) if tag & 7 == 1 else varint(message, at)
         if tag & 7 == 2:
             start, at = at, at + value
         found.append((tag >> 3, tag & 7, message[start:at]))
