@@ -143,6 +143,9 @@ int64_t AckBoard::Count(const std::vector<storage::Lsn>& ends, bool durable) con
       // Sequentially consistent, after the announcement that somebody waits for it.
       all =
           p.stage.load(std::memory_order_acquire) == Stage::kOnline && (durable ? p.durable : p.received).load() >= end;
+      // Writes from before the log existed have no LSN. A replica has them once it has loaded its snapshot, and
+      // acknowledges 0 until then.
+      all = all && p.received.load() != 0;
     }
     if (all) ++count;
   }

@@ -259,6 +259,20 @@ def source(make_node: Make, kind: str) -> harness.Node:
     return make_node(cluster_enabled="no", databases=20 if kind == "more-databases" else 16).start()
 
 
+@pytest.mark.core
+def test_wait_does_not_count_a_replica_before_it_has_loaded_the_snapshot(make_node: Make) -> None:
+    primary = make_node(cluster_enabled="no", appendonly="no").start()
+    replica = make_node(cluster_enabled="no", environment={"SKEIN_STOP_AT": "reload.all-staged"}).start()
+    with primary.client() as client:
+        client.call("SET", "key", "value")
+        replica.call("REPLICAOF", "127.0.0.1", primary.port)
+        await_halt(replica)
+        early = client.call("WAIT", 1, 300)
+        client.send("WAIT", 1, 0)
+        os.kill(replica.process.pid, signal.SIGCONT)
+        assert (early, client.reply()) == (0, 1)
+
+
 @each_log
 @pytest.mark.parametrize("kind", ["skein", "more-databases", "redis"])
 def test_the_load_finishes_without_the_primary(make_node: Make, kind: str, appendonly: str) -> None:
