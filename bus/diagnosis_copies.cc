@@ -15,7 +15,7 @@ namespace {
 struct Surplus {
   uint64_t bytes = 0;
   // The highest epoch of those that were written after the last common reign.
-  std::optional<uint64_t> later_epoch;
+  uint64_t later_epoch = 0;
 };
 
 // False if the logs have no common reign.
@@ -27,7 +27,7 @@ bool AddSurplus(const proto::DataCopy::Log& log, const proto::DataCopy::Log& oth
       return true;
     }
     surplus->bytes += reign.bytes();
-    surplus->later_epoch = std::max(surplus->later_epoch.value_or(0), reign.epoch());
+    surplus->later_epoch = std::max(surplus->later_epoch, reign.epoch());
   }
   return false;
 }

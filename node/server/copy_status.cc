@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <vector>
 
+#include "storage/log/position.h"
 #include "storage/log/record.h"
 
 namespace skein::node {
@@ -18,14 +19,16 @@ void AddReigns(const storage::Log& log, int limit, proto::DataCopy::Log* summary
   for (size_t i = history.size(); i-- > 0 && summary->reign_size() < limit;) {
     const storage::Reign& reign = history[i];
     const storage::Lsn first_write = reign.first_lsn + storage::EncodeReignRecord(reign, 0).size();
-    const uint64_t bytes = end - std::min(end, first_write);
+    // An idle primary also appends one time record, which has no body.
+    const uint64_t bytes = end > first_write + storage::kRecordHeaderSize ? end - first_write : 0;
     end = reign.first_lsn;
     if (bytes == 0 && i != 0) continue;
     uint64_t id = 0;
     for (const uint8_t byte : reign.id) id = id << 8 | byte;
     proto::DataCopy::Reign* const added = summary->add_reign();
     added->set_id(id);
-    added->set_epoch(reign.epoch);
+    // Starting from outdated files gives a primary's writes no precedence.
+    added->set_epoch(storage::IsRestored(reign) ? 0 : reign.epoch);
     added->set_bytes(bytes);
   }
 }

@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+import doctor
 import harness
 import launcher
 import random_writes
@@ -209,7 +210,7 @@ def test_a_second_crash_does_not_hide_that_the_aof_was_disabled(make_node: Make)
     await_following(primary, replica, KEYS + 6)
 
 
-@pytest.mark.parametrize("first", ["replica", "primary"])
+@pytest.mark.parametrize("first", ["replica", "primary", "primary with a write"])
 def test_the_newer_snapshot_of_a_replica_survives(make_node: Make, first: str) -> None:
     primary, replica = shard(make_node, **SNAPSHOTS)
     outdate_files(primary, replica)
@@ -221,8 +222,12 @@ def test_the_newer_snapshot_of_a_replica_survives(make_node: Make, first: str) -
         await_that(lambda: primary.call("DBSIZE") == KEYS + 6, primary.log_text)
     else:
         await_primary(primary.start())
-        await_status(replica.start(), "TAKEOVER")
-        assert replica.call("CLUSTER", "FAILOVER", "TAKEOVER") == b"OK"
+        write(primary, int(first != "primary"), "new")
+        await_time(primary, int(primary.call("TIME")[0]) + 1)  # By then, its logs have a time record.
+        await_status(replica.start(), "CLUSTER DOCTOR")
+        (finding,) = doctor.await_findings(primary, "primary-lost-data")
+        assert (b"diverged" in finding[b"fix"]) == (first != "primary")
+        doctor.apply(finding)
         await_following(primary, replica, KEYS + 6)
 
 
