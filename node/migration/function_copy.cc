@@ -24,7 +24,7 @@ absl::Status FindMissing(const std::vector<std::string>& theirs, const storage::
     } else if (*found->second != source) {
       return absl::AlreadyExistsError(
           "the function library " + storage::QuoteUserData(found->first) +
-          " has other code on the target than on the source: load the same on both (FUNCTION LOAD REPLACE)");
+          " differs between the target and the source: load the same code on both (FUNCTION LOAD REPLACE)");
     }
   }
   return absl::OkStatus();

@@ -72,7 +72,9 @@ def counting(node: harness.Node) -> Iterator[Callable[[], None]]:
             assert process.wait_until(lambda: begun.is_set() or counted.done(), 60)
 
         try:
+            await_round()
             yield await_round
+            await_round()
         finally:
             stop.set()
         assert counted.result() > 1

@@ -192,7 +192,7 @@ def test_functions_go_ahead_of_slots(make_cluster: MakeCluster, how: str) -> Non
     for name in ("one", "two"):
         source.call("FUNCTION", "LOAD", LIBRARY % (name, name, 1))
     target.call("FUNCTION", "LOAD", LIBRARY % ("two", "two", 2))
-    assert "library 'two' has other code" in attempt()
+    assert "library 'two' differs" in attempt()
     target.call("FUNCTION", "DELETE", "two")
     target.call("FUNCTION", "LOAD", LIBRARY % ("own", "two", 2))
     assert "Function two already exists" in attempt()

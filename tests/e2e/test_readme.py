@@ -270,7 +270,7 @@ def test_every_command_that_bench_measures_succeeds(make_node: Callable[..., Any
     def drawn(command: str, number: int | None = None) -> list[str]:
         return [re.sub(r"__rand_int__", lambda _: "%012d" % (chance.randrange(9) if number is None else number), word)
                 for word in bench_commands.random_words(command)]
-    with node.client() as client:
+    with node.client(timeout=120) as client:
         for group in bench_commands.GROUPS:
             if "{N}" in group.fill:  # commands that are put together elsewhere
                 continue

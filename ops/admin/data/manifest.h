@@ -1,4 +1,4 @@
-// The manifest of a backup folder. docs/backups.md describes the format.
+// The manifest of a backup folder. README.md describes the format.
 #ifndef SKEIN_OPS_ADMIN_DATA_MANIFEST_H_
 #define SKEIN_OPS_ADMIN_DATA_MANIFEST_H_
 
