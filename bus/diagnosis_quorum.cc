@@ -80,6 +80,9 @@ Finding NoInSyncCopy(const Cluster& cluster, const Shard& shard, const std::stri
                   kRunbook};
   const Copies copies(cluster, shard.promotable);
   finding.fix += " A directory that was emptied, copied, restored or damaged is not in sync.";
+  finding.fix +=
+      " A node keeps a corrupt AOF as appendonlydir.damaged-N, which is not compared here and may have more keys: "
+      "check it with skein-aof export --salvage.";
   finding.fix += " Only if no in-sync copy will return, continue with the best data that is left.";
   finding.commands = {cluster.Takeover(copies.best())};
   finding.may_lose = absl::StrCat("ACKNOWLEDGED WRITES: all that ", cluster.Name(copies.best()), " lacks.", kOtherSide);

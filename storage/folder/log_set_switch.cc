@@ -133,7 +133,7 @@ LogStart LogSet::Retire(uint32_t shard) {
 }
 
 absl::Status LogSet::MarkOff() {
-  const absl::Status status = store_->Edit([](Manifest* next) {
+  absl::Status status = store_->Edit([](Manifest* next) {
     next->off = static_cast<uint64_t>(WallClock());
     return absl::OkStatus();
   });
