@@ -31,6 +31,14 @@ DumpHead Ordered(const DataSetOptions& options, const FoundLog& log, DumpHead du
   return dump;
 }
 
+// A replica's records have the primary's times, so an RDB file can be later than all of them and still hold data that a
+// synchronization or truncation has since replaced. Both write the manifest.
+FoundLog Dated(const DataSetOptions& options, FoundLog log, const DumpHead& dump) {
+  if (dump.places.empty() || std::ranges::any_of(dump.places, &LogPlace::ended)) return log;
+  log.latest = std::max(log.latest, FileSystemOf(options)->ModifiedAt(JoinPath(AppendDir(options), kManifestName)));
+  return log;
+}
+
 // Sums up what a file holds, a part at a time.
 class Summing : public RdbVisitor {
  public:
@@ -137,7 +145,8 @@ absl::StatusOr<Verdict> Weigh(const DataSetOptions& options, const FoundLog& log
   }
   if (!dump.ok()) return dump.status();
   if (!dump->has_value()) return alone;
-  const Verdict verdict = Judge(log, Ordered(options, log, **dump));
+  const FoundLog dated = Dated(options, log, **dump);
+  const Verdict verdict = Judge(dated, Ordered(options, dated, **dump));
   // A node that saved and ended: the log goes on, so that those who follow it do.
   const bool asks = log.off == 0 && shards != nullptr && !verdict.dump_in_log;
   return asks && HoldsTheSame(options, *shards) ? alone : verdict;

@@ -5,9 +5,11 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <chrono>
 #include <condition_variable>
 #include <future>
 #include <string>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -97,6 +99,11 @@ absl::Status NodeImpl::PrepareStop(const ShutdownOptions& of_signal) {
   }
   const ShutdownOptions options = *shutdown_.options();
   bool save = options.save || (!options.nosave && !EffectiveSave(*config()).empty());
+  // The old data may be gone already, and the new data can be loaded without the primary.
+  while (save && !options.force && control_ != nullptr && control_->full_sync().arrived()) {
+    LOG_FIRST_N(INFO, 1) << "loading the primary's snapshots before the final save";
+    std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  }
   // A part of what is its primary's does not replace what an RDB file holds.
   const auto has_part = [this] { return control_ != nullptr && !control_->CheckWhole().ok(); };
   if (save && has_part()) {

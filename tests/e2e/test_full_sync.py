@@ -260,6 +260,34 @@ def source(make_node: Make, kind: str) -> harness.Node:
 
 
 @pytest.mark.core
+def test_a_save_of_the_old_data_does_not_outrank_the_new_aof(make_node: Make) -> None:
+    primary, replica = strangers(make_node, appendonly="yes")
+    wire = stalled(primary, replica)
+    begun = int(replica.call("TIME")[0])
+    await_that(lambda: int(replica.call("TIME")[0]) > begun + 2)  # later than the primary's last record
+    replica.call("SAVE")
+    wire.limit = None
+    await_that(lambda: linked(replica) and replica.call("DBSIZE") == NEW, replica.log_text)
+    replica.kill()
+    assert replica.start().call("DBSIZE") == NEW
+
+
+@pytest.mark.core
+@pytest.mark.unsanitized
+def test_a_shutdown_during_the_load_saves_the_new_data(make_node: Make) -> None:
+    primary, replica = strangers(make_node, appendonly="no", save="3600 1",
+                                 environment={"SKEIN_STOP_AT": "reload.emptied"})
+    primary.call("EVAL", "for i = 1, 300000 do redis.call('SET', i, i) end", 0)
+    replica.call("REPLICAOF", "127.0.0.1", primary.port)
+    await_halt(replica)
+    primary.kill()
+    os.kill(replica.process.pid, signal.SIGTERM)
+    os.kill(replica.process.pid, signal.SIGCONT)
+    assert replica.wait() == 0
+    assert replica.start().call("DBSIZE") == NEW + 300000
+
+
+@pytest.mark.core
 def test_wait_does_not_count_a_replica_before_it_has_loaded_the_snapshot(make_node: Make) -> None:
     primary = make_node(cluster_enabled="no", appendonly="no").start()
     replica = make_node(cluster_enabled="no", environment={"SKEIN_STOP_AT": "reload.all-staged"}).start()
