@@ -290,7 +290,9 @@ def test_a_shutdown_during_the_load_saves_the_new_data(make_node: Make) -> None:
 @pytest.mark.core
 def test_wait_does_not_count_a_replica_before_it_has_loaded_the_snapshot(make_node: Make) -> None:
     primary = make_node(cluster_enabled="no", appendonly="no").start()
-    replica = make_node(cluster_enabled="no", environment={"SKEIN_STOP_AT": "reload.all-staged"}).start()
+    replica = make_node(cluster_enabled="no")
+    replica.environment["SKEIN_STOP_AT"] = "reload.all-staged"
+    replica.start()
     with primary.client() as client:
         client.call("SET", "key", "value")
         replica.call("REPLICAOF", "127.0.0.1", primary.port)

@@ -8,9 +8,11 @@ from pathlib import Path
 
 import pytest
 
+import doctor
 import harness
 import process
 import resp
+import runbooks
 from conftest import skein_only
 from quorum import MakeNode, await_in_sync, await_writable, field, form, logs
 from replicas import await_that, replication
@@ -123,6 +125,21 @@ def test_a_damaged_primary_does_not_erase_its_replicas(make_node: MakeNode, how:
     primary.start()
     assert_nothing_lost(nodes)
     assert how != "middle" or (primary.folder / "appendonlydir.damaged-1").is_dir()
+
+
+def test_the_doctor_points_to_what_can_be_salvaged_when_all_copies_are_corrupt(make_node: MakeNode) -> None:
+    primary, replica, voter = form(make_node, 1, 1, 1)
+    write_around_backups(primary, primary, replica)
+    crash(primary, replica)
+    for node in (primary, replica):
+        damage(node, "middle")
+    start(primary, replica)
+    reader = make_node(cluster_enabled="no")
+    reader.folder.mkdir(exist_ok=True)
+    harness.run([runbooks.AOF, "export", "--salvage", primary.folder / "appendonlydir.damaged-1",
+                 "--rdb", reader.folder / "dump.rdb"])
+    assert reader.start().call("MGET", *KEYS) == [None, b"last-value"]
+    doctor.await_findings(voter, "no-in-sync-copy", saying="skein-aof export --salvage")
 
 
 @pytest.mark.parametrize("how", ["middle", "rollback"])
