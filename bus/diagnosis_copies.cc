@@ -67,9 +67,12 @@ bool HasBetterCopy(const Cluster& cluster, NodeIndex a, NodeIndex b) {
   }
   // Offsets say nothing about unrelated logs, but they are all that an older version reports.
   const bool unrelated = ReportsHistory(cluster, a) && ReportsHistory(cluster, b);
+  // Gossip shows 0 until it has brought the offset of a restarted node.
+  const auto unknown = [&](NodeIndex node) { return cluster[node].offset == 0 && KeysOf(cluster, node) != 0; };
   const auto rank = [&](NodeIndex node) {
     return std::tuple(IsInSync(cluster, node), KeysOf(cluster, node) != 0, cluster.IsSynced(node),
-                      unrelated ? 0 : cluster[node].offset, KeysOf(cluster, node), cluster[node].primary);
+                      unrelated || unknown(a) || unknown(b) ? 0 : cluster[node].offset, KeysOf(cluster, node),
+                      cluster[node].primary);
   };
   return rank(a) > rank(b);
 }
