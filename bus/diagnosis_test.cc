@@ -440,7 +440,7 @@ TEST_F(Diagnosis, ComparesEveryStorageShard) {
 TEST_F(Diagnosis, ComparesUnrelatedLogsByKeysAndOlderVersionsByOffset) {
   Make(1, 3);
   Lose({0});
-  AddLog(1, {{1, 0}});
+  AddLog(1, {{1, 50}});
   AddLog(2, {{9, 900}});
   accounts_[1].set_keys(300);
   accounts_[2].set_keys(7);
@@ -451,6 +451,9 @@ TEST_F(Diagnosis, ComparesUnrelatedLogsByKeysAndOlderVersionsByOffset) {
   ExpectAdvice("The 300 keys of h:7001 are replaced");
   accounts_[2].set_keys(0);
   EXPECT_EQ(First().commands, Lines{On(1, "CLUSTER FAILOVER TAKEOVER")});
+  accounts_[2].set_keys(600);
+  topology_.nodes[2].offset = 0;  // not known yet
+  EXPECT_EQ(First().commands, Lines{On(2, "CLUSTER FAILOVER TAKEOVER")});
 }
 
 TEST_F(Diagnosis, PromotesNoNodeUntilEveryRunningCopyHasAnswered) {
