@@ -19,7 +19,7 @@ import join_sources  # noqa: E402
 CACHE = pathlib.Path.home() / ".cache" / "skein-clang-tidy"
 SETTINGS = bazel.ROOT / ".clang-tidy"
 FILES_PER_UNIT = 64
-FILES_PER_RUN = 200  # keeps the time of the default tier from growing with the distance to the last release
+FILES_PER_RUN = 40  # keeps the time of the default tier from growing with the distance to the last release
 ENTRY_POINT = re.compile(rb"^int main\(|LLVMFuzzerTestOneInput|BENCHMARK_MAIN", re.MULTILINE)
 
 
