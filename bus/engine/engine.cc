@@ -1,4 +1,4 @@
-#include "bus/engine/engine.h"
+#include "bus/api/engine.h"
 
 #include <algorithm>
 

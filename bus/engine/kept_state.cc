@@ -5,11 +5,11 @@
 
 #include "absl/container/flat_hash_set.h"
 #include "absl/strings/str_cat.h"
-#include "bus/engine/announced.h"
-#include "bus/engine/ids.h"
-#include "bus/engine/limits.h"
-#include "bus/engine/node.h"
 #include "bus/quorum/acceptor.h"
+#include "bus/state/announced.h"
+#include "bus/state/ids.h"
+#include "bus/state/limits.h"
+#include "bus/state/node.h"
 #include "proto/bus.pb.h"
 #include "proto/node_state.pb.h"
 

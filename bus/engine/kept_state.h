@@ -12,7 +12,7 @@ class NodeState;
 
 namespace skein::bus {
 
-struct Record;  // bus/engine/node.h
+struct Record;  // bus/state/node.h
 
 // InvalidArgument says which part cannot be read, and why.
 absl::Status CheckState(const proto::NodeState& state);

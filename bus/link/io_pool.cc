@@ -9,7 +9,7 @@
 #include <system_error>
 #include <utility>
 
-#include "bus/quiet_signals.h"
+#include "bus/util/quiet_signals.h"
 #include "glog/logging.h"
 
 namespace skein::bus {

@@ -6,8 +6,8 @@
 #include <map>
 #include <optional>
 
-#include "bus/quorum/configuration.h"
 #include "bus/quorum/paxos.h"
+#include "bus/state/configuration.h"
 #include "proto/node_state.pb.h"
 
 namespace skein::bus::quorum {

@@ -5,9 +5,9 @@
 #include <cstdint>
 #include <vector>
 
-#include "bus/engine/ids.h"
-#include "bus/quorum/configuration.h"
 #include "bus/quorum/voters.h"
+#include "bus/state/configuration.h"
+#include "bus/state/ids.h"
 
 namespace skein::bus::quorum {
 

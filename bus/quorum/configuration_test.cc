@@ -1,4 +1,4 @@
-#include "bus/quorum/configuration.h"
+#include "bus/state/configuration.h"
 
 #include <gtest/gtest.h>
 

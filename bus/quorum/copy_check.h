@@ -12,10 +12,10 @@
 #include <optional>
 #include <vector>
 
-#include "bus/copy_report.h"
+#include "bus/api/copy_report.h"
 #include "bus/quorum/acceptor.h"
 #include "bus/quorum/cluster_view.h"
-#include "bus/quorum/configuration.h"
+#include "bus/state/configuration.h"
 #include "proto/bus.pb.h"
 
 namespace skein::bus::quorum {

@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
-#include "bus/copy_report.h"
+#include "bus/api/copy_report.h"
 #include "bus/quorum/cluster_view.h"
-#include "bus/quorum/configuration.h"
+#include "bus/state/configuration.h"
 
 namespace skein::bus::quorum {
 

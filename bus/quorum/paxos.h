@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <optional>
 
-#include "bus/quorum/configuration.h"
+#include "bus/state/configuration.h"
 #include "proto/bus.pb.h"
 
 namespace skein::bus::quorum {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "bus/engine/limits.h"
+#include "bus/state/limits.h"
 
 namespace skein::bus::quorum {
 namespace {

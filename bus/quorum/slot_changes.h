@@ -8,7 +8,7 @@
 
 #include "bus/quorum/acceptor.h"
 #include "bus/quorum/cluster_view.h"
-#include "bus/quorum/configuration.h"
+#include "bus/state/configuration.h"
 
 namespace skein::bus::quorum {
 

@@ -5,8 +5,8 @@
 #include <string_view>
 #include <vector>
 
-#include "bus/engine/ids.h"
-#include "bus/quorum/configuration.h"
+#include "bus/state/configuration.h"
+#include "bus/state/ids.h"
 
 namespace skein::bus::quorum {
 

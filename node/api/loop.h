@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "absl/functional/function_ref.h"
-#include "bus/topology.h"
+#include "bus/api/topology.h"
 #include "node/api/call.h"
 #include "node/api/diagnostics.h"
 #include "node/api/latency_monitor.h"

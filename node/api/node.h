@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "bus/bus.h"
-#include "bus/topology.h"
+#include "bus/api/topology.h"
+#include "bus/runtime/bus.h"
 #include "node/api/call.h"
 #include "node/config/config.h"
 #include "node/util/time_histogram.h"

@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "bus/command.h"
-#include "bus/topology.h"
+#include "bus/api/command.h"
+#include "bus/api/topology.h"
 #include "node/balance/zone_spread.h"
 #include "node/migration/slot_migrations.h"
 

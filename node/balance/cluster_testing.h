@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "bus/topology.h"
+#include "bus/api/topology.h"
 
 namespace skein::node {
 

@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <string_view>
 
-#include "bus/topology.h"
+#include "bus/api/topology.h"
 
 namespace skein::node {
 

@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "bus/topology.h"
+#include "bus/api/topology.h"
 
 namespace skein::node {
 

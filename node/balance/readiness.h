@@ -6,7 +6,7 @@
 #include <optional>
 #include <string_view>
 
-#include "bus/topology.h"
+#include "bus/api/topology.h"
 
 namespace skein::node {
 

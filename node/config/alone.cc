@@ -1,6 +1,6 @@
 #include "node/config/alone.h"
 
-#include "bus/state_file.h"
+#include "bus/runtime/state_file.h"
 #include "proto/bus.pb.h"
 #include "proto/node_state.pb.h"
 

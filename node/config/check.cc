@@ -10,9 +10,9 @@
 #include <cstdlib>
 #include <cstring>
 
-#include "bus/engine/announced.h"
-#include "bus/engine/limits.h"
-#include "bus/seeds.h"
+#include "bus/runtime/seeds.h"
+#include "bus/state/announced.h"
+#include "bus/state/limits.h"
 #include "node/config/text.h"
 #include "node/util/available_cpus.h"
 

@@ -3,9 +3,9 @@
 #include <algorithm>
 
 #include "absl/strings/escaping.h"
-#include "bus/engine/announced.h"
-#include "bus/seeds.h"
-#include "bus/state_file.h"
+#include "bus/runtime/seeds.h"
+#include "bus/runtime/state_file.h"
+#include "bus/state/announced.h"
 #include "node/config/text.h"
 
 namespace skein::node {

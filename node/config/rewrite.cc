@@ -9,7 +9,7 @@
 #include <map>
 #include <sstream>
 
-#include "bus/text_file.h"
+#include "bus/util/text_file.h"
 #include "node/config/change.h"
 #include "node/config/check.h"
 #include "node/config/directives.h"

@@ -8,7 +8,7 @@
 #include <cerrno>
 #include <cstring>
 
-#include "bus/seeds.h"
+#include "bus/runtime/seeds.h"
 #include "node/config/check.h"
 #include "node/config/text.h"
 #include "node/util/version.h"

@@ -8,7 +8,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "bus/bus.h"
+#include "bus/runtime/bus.h"
 #include "bus/tls/tls.h"
 #include "node/config/config.h"
 #include "storage/data_set.h"

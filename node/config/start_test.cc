@@ -12,7 +12,7 @@
 #include <string>
 
 #include "absl/strings/escaping.h"
-#include "bus/state_file.h"
+#include "bus/runtime/state_file.h"
 #include "bus/tls/test_certificates.h"
 #include "node/config/check.h"
 #include "node/config/load.h"

@@ -9,7 +9,7 @@
 #include <cstring>
 #include <fstream>
 
-#include "bus/text_file.h"
+#include "bus/util/text_file.h"
 #include "node/config/text.h"
 
 namespace skein::node {

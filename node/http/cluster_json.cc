@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "bus/diagnosis.h"
+#include "bus/diagnosis/diagnosis.h"
 #include "node/util/json.h"
 
 namespace skein::node {

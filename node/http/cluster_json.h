@@ -6,7 +6,7 @@
 #include <functional>
 #include <string>
 
-#include "bus/topology.h"
+#include "bus/api/topology.h"
 #include "node/http/accounts.h"
 
 namespace skein::node {

@@ -6,7 +6,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
-#include "bus/diagnosis.h"
+#include "bus/diagnosis/diagnosis.h"
 #include "bus/link/socket.h"
 #include "node/http/cluster_json.h"
 #include "node/http/console/files.h"

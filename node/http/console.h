@@ -12,7 +12,7 @@
 #include <string>
 #include <string_view>
 
-#include "bus/topology.h"
+#include "bus/api/topology.h"
 #include "node/http/accounts.h"
 
 namespace skein::node {

@@ -16,7 +16,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "bus/link/socket.h"
-#include "bus/quiet_signals.h"
+#include "bus/util/quiet_signals.h"
 #include "node/http/metrics.h"
 #include "node/util/clock.h"
 

@@ -1,7 +1,7 @@
 #include "node/log/repeat_filter.h"
 
 #include "absl/strings/str_cat.h"
-#include "bus/message_pattern.h"
+#include "bus/util/message_pattern.h"
 
 namespace skein::node {
 

@@ -13,7 +13,7 @@ namespace skein::node {
 
 class RepeatFilter {
  public:
-  static constexpr uint64_t kBurst = 20;  // messages of one pattern (bus/message_pattern.h) in a window
+  static constexpr uint64_t kBurst = 20;  // messages of one pattern (bus/util/message_pattern.h) in a window
   static constexpr int64_t kWindowMs = 60'000;
   static constexpr size_t kMaxPatterns = 1024;  // further patterns are not folded
   static constexpr size_t kMaxText = 1024;

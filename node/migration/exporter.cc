@@ -4,7 +4,7 @@
 #include <utility>
 #include <vector>
 
-#include "bus/engine/slots.h"
+#include "bus/state/slots.h"
 #include "node/migration/function_copy.h"
 #include "node/migration/loop_migration.h"
 #include "node/migration/step.h"

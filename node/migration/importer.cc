@@ -6,7 +6,7 @@
 #include <string>
 #include <thread>
 
-#include "bus/engine/slots.h"
+#include "bus/state/slots.h"
 #include "node/migration/function_copy.h"
 #include "node/migration/loop_migration.h"
 #include "node/migration/step.h"

@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "bus/engine/slots.h"
+#include "bus/state/slots.h"
 #include "glog/logging.h"
 #include "node/util/clock.h"
 

@@ -1,6 +1,6 @@
 #include "node/migration/job_checks.h"
 
-#include "bus/engine/slots.h"
+#include "bus/state/slots.h"
 #include "node/migration/job_board.h"
 #include "node/migration/step.h"
 

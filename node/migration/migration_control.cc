@@ -6,8 +6,8 @@
 #include <memory>
 #include <utility>
 
-#include "bus/engine/slots.h"
-#include "bus/quiet_signals.h"
+#include "bus/state/slots.h"
+#include "bus/util/quiet_signals.h"
 #include "glog/logging.h"
 #include "node/migration/exporter.h"
 #include "node/migration/function_copy.h"

@@ -4,7 +4,7 @@
 
 #include <vector>
 
-#include "bus/topology.h"
+#include "bus/api/topology.h"
 #include "node/shards/ack_board.h"
 #include "storage/base/types.h"
 

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "bus/topology.h"
+#include "bus/api/topology.h"
 
 namespace skein::node {
 

@@ -10,7 +10,7 @@
 #include <map>
 #include <optional>
 
-#include "bus/topology.h"
+#include "bus/api/topology.h"
 #include "node/migration/migration_parts.h"
 
 namespace skein::node {

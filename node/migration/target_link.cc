@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "bus/resolver.h"
+#include "bus/util/resolver.h"
 #include "node/replication/dialer.h"
 #include "node/util/clock.h"
 #include "node/util/numbers.h"

@@ -6,7 +6,7 @@
 #include <thread>
 #include <vector>
 
-#include "bus/engine/slots.h"
+#include "bus/state/slots.h"
 #include "fmt/format.h"
 #include "node/config/check.h"
 #include "node/migration/loop_migration.h"

@@ -11,7 +11,7 @@
 #include <utility>
 
 #include "absl/status/status.h"
-#include "bus/command.h"
+#include "bus/api/command.h"
 #include "node/migration/job_board.h"
 #include "node/migration/migration_parts.h"
 #include "node/migration/pace.h"

@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "absl/functional/function_ref.h"
-#include "bus/published.h"
+#include "bus/api/published.h"
 #include "node/pubsub/message_list.h"
 #include "node/pubsub/registry.h"
 #include "node/pubsub/trackers.h"

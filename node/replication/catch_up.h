@@ -18,7 +18,7 @@
 #include <string>
 #include <vector>
 
-#include "bus/topology.h"
+#include "bus/api/topology.h"
 #include "node/replication/flow_receiver.h"
 #include "node/replication/log_census.h"
 #include "node/replication/replication.h"

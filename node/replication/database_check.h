@@ -3,7 +3,7 @@
 #define SKEIN_NODE_REPLICATION_DATABASE_CHECK_H_
 
 #include "absl/status/status.h"
-#include "bus/topology.h"
+#include "bus/api/topology.h"
 #include "node/replication/logsync.h"
 
 namespace skein::node {

@@ -11,7 +11,7 @@
 #include <string_view>
 #include <vector>
 
-#include "bus/resolver.h"
+#include "bus/util/resolver.h"
 #include "node/replication/dialer.h"
 #include "node/replication/flow_channel.h"
 #include "node/replication/flow_proof.h"

@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "bus/quiet_signals.h"
+#include "bus/util/quiet_signals.h"
 #include "glog/logging.h"
 #include "node/util/clock.h"
 #include "storage/folder/copy_id.h"

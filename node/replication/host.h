@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "bus/bus.h"
+#include "bus/runtime/bus.h"
 #include "bus/tls/tls.h"
 #include "node/api/node.h"
 #include "node/replication/replication.h"

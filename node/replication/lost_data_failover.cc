@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "bus/command.h"
+#include "bus/api/command.h"
 #include "glog/logging.h"
 #include "node/replication/loop_replication.h"
 #include "node/replication/replica_control.h"

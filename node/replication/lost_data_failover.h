@@ -7,7 +7,7 @@
 #include <optional>
 #include <string>
 
-#include "bus/topology.h"
+#include "bus/api/topology.h"
 
 namespace skein::node {
 

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "bus/resolver.h"
+#include "bus/util/resolver.h"
 
 namespace skein::node {
 

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "bus/topology.h"
+#include "bus/api/topology.h"
 #include "node/replication/data_origin.h"
 #include "storage/shard/shard.h"
 

@@ -8,7 +8,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "bus/quiet_signals.h"
+#include "bus/util/quiet_signals.h"
 #include "glog/logging.h"
 #include "node/util/clock.h"
 #include "storage/folder/layout.h"

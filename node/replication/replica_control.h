@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "bus/topology.h"
+#include "bus/api/topology.h"
 #include "node/api/node.h"
 #include "node/replication/catch_up.h"
 #include "node/replication/coordinated_failover.h"

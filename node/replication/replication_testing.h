@@ -12,7 +12,7 @@
 #include <string>
 #include <utility>
 
-#include "bus/state_file.h"
+#include "bus/runtime/state_file.h"
 #include "glog/logging.h"
 #include "node/replication/replica_control.h"
 #include "node/replication/replication.h"

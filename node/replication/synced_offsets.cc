@@ -8,7 +8,7 @@
 #include <string_view>
 #include <utility>
 
-#include "bus/quiet_signals.h"
+#include "bus/util/quiet_signals.h"
 #include "fmt/format.h"
 #include "glog/logging.h"
 #include "storage/folder/layout.h"

@@ -1,4 +1,4 @@
-// The parts of a node's status from which CLUSTER DOCTOR judges its copy of the data (bus/diagnosis_copies.h).
+// The parts of a node's status from which CLUSTER DOCTOR judges its copy of the data (bus/diagnosis).
 #ifndef SKEIN_NODE_SERVER_COPY_STATUS_H_
 #define SKEIN_NODE_SERVER_COPY_STATUS_H_
 

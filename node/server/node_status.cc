@@ -12,7 +12,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "bus/diagnosis.h"
+#include "bus/diagnosis/diagnosis.h"
 #include "bus/tls/validity.h"
 #include "node/config/directives.h"
 #include "node/replication/replica_control.h"

@@ -14,7 +14,7 @@
 #include <string>
 #include <utility>
 
-#include "bus/quiet_signals.h"
+#include "bus/util/quiet_signals.h"
 #include "node/commands/server/memory_peak.h"
 #include "node/config/check.h"
 #include "node/replication/damaged_copy.h"

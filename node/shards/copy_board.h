@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "bus/copy_report.h"
+#include "bus/api/copy_report.h"
 #include "storage/base/mutex.h"
 #include "storage/base/types.h"
 

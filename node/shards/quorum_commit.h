@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "bus/topology.h"
+#include "bus/api/topology.h"
 #include "node/shards/copy_board.h"
 #include "storage/base/types.h"
 

@@ -8,7 +8,7 @@
 #include <memory>
 #include <string_view>
 
-#include "bus/topology.h"
+#include "bus/api/topology.h"
 #include "node/api/call.h"
 #include "node/api/command.h"
 #include "node/config/config.h"

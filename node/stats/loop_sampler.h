@@ -8,7 +8,7 @@
 #include <deque>
 #include <memory>
 
-#include "bus/bus.h"
+#include "bus/runtime/bus.h"
 #include "node/api/loop.h"
 #include "node/runtime/event_loop.h"
 

@@ -33,15 +33,15 @@ def certificates(folder: str) -> list[str]:
 
 
 class Peers:
-    """bus:storm_peers, joined to a server; every line said to it is answered by at most one."""
+    """bus/runtime:storm_peers, joined to a server; every line said to it is answered by at most one."""
 
     def __init__(self, server: servers.Server, folder: str, trust: list[str]) -> None:
         if os.environ.get("SKEIN_STORM_PEERS"):
             binary = os.environ["SKEIN_STORM_PEERS"]
         else:
-            if bazel.build("-c", "opt", "//bus:storm_peers") != 0:
+            if bazel.build("-c", "opt", "//bus/runtime:storm_peers") != 0:
                 raise RuntimeError("the build failed")
-            binary = str(pathlib.Path(bazel.query("info", "-c", "opt", "bazel-bin")[0]) / "bus" / "storm_peers")
+            binary = str(pathlib.Path(bazel.query("info", "-c", "opt", "bazel-bin")[0]) / "bus/runtime/storm_peers")
         os.makedirs(folder)
         self.process = subprocess.Popen(
             ["taskset", "-c", str(OTHER_CORE), binary, "127.0.0.1", str(server.port + 10000), str(PEERS), folder,

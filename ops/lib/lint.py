@@ -26,6 +26,22 @@ def files_since(commit: str, changes: str) -> set[str]:
     return {name for name in done.stdout.decode().split("\0") if name and (bazel.ROOT / name).is_file()}
 
 
+def moved_since(commit: str) -> set[str]:
+    """The later names of the commit's files. A single comparison would miss those that have also changed much."""
+    def git(*arguments: str) -> list[str]:
+        return subprocess.check_output(["git", "-c", "diff.renameLimit=0", *arguments], cwd=bazel.ROOT,
+                                       stdin=subprocess.DEVNULL, text=True).splitlines()
+
+    original = set(git("ls-tree", "-r", "--name-only", commit))
+    moved: set[str] = set()
+    for line in git("log", "--reverse", "--topo-order", "--find-renames", "--diff-filter=R", "--name-status",
+                    "--format=", commit + ".."):
+        _, before, after = line.split("\t")
+        if before in original or before in moved:
+            moved.add(after)
+    return moved
+
+
 def is_test(name: str) -> bool:
     path = pathlib.PurePath(name)
     return path.parts[0] == "tests" or path.name.startswith("test_") or path.stem.endswith("_test")
@@ -62,7 +78,7 @@ def prefetches() -> bazel.Counts:
 
 def run(full: bool) -> bazel.Counts:
     """Unless `full`, clang-tidy reads only the files that have changed since the last release, newest first."""
-    new = sorted(files_since(releases.FIRST, "A"))
+    new = sorted(files_since(releases.FIRST, "A") - moved_since(releases.FIRST))
     sources = [name for name in new if name.endswith((".cc", ".h"))]
     python = [name for name in new if name.endswith(".py")]
     counts = check(sources, "clang-format", "--dry-run", "-Werror")

@@ -42,7 +42,7 @@ def test_every_remedy_of_the_doctor_is_tested() -> None:
     """doctor.remedy checks that its test runs what it declares."""
     declared = [re.findall(r'"(.*?)"', arguments)
                 for arguments in re.findall(r"(?m)^@doctor\.remedy\((.*)\)", read_all("tests/e2e/test_*.py"))]
-    source = read_all("bus/diagnosis*.cc")
+    source = read_all("bus/diagnosis/*.cc")
     codes = set(re.findall(r'\b(?:kProblem|kRisk|kNote|severity),\s*"([a-z-]+)"', source))
     assert codes == {code for code, *_ in declared}
     manual = read_all("docs/*.md")

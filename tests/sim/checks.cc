@@ -2,7 +2,7 @@
 #include <string_view>
 #include <unordered_map>
 
-#include "bus/engine/limits.h"
+#include "bus/state/limits.h"
 #include "proto/bus.pb.h"
 #include "tests/sim/world_parts.h"
 

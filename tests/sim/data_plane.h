@@ -2,7 +2,7 @@
 #ifndef SKEIN_TESTS_SIM_DATA_PLANE_H_
 #define SKEIN_TESTS_SIM_DATA_PLANE_H_
 
-#include "bus/engine/engine.h"
+#include "bus/api/engine.h"
 
 namespace skein::sim {
 

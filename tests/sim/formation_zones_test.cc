@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "bus/engine/zones.h"
+#include "bus/placement/zones.h"
 #include "tests/sanitized.h"
 #include "tests/sim/formed.h"
 

@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "bus/quorum/configuration.h"
+#include "bus/state/configuration.h"
 #include "tests/sim/keys.h"
 #include "tests/sim/world.h"
 

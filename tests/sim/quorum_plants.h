@@ -4,8 +4,8 @@
 
 #include <cstdint>
 
-#include "bus/engine/engine.h"
-#include "bus/quorum/configuration.h"
+#include "bus/api/engine.h"
+#include "bus/state/configuration.h"
 
 namespace skein::sim {
 

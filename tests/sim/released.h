@@ -4,7 +4,7 @@
 #ifndef SKEIN_TESTS_SIM_RELEASED_H_
 #define SKEIN_TESTS_SIM_RELEASED_H_
 
-#include "bus/engine/engine.h"
+#include "bus/api/engine.h"
 
 namespace skein::sim {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <array>
 
-#include "bus/engine/ids.h"
+#include "bus/state/ids.h"
 
 namespace skein::sim {
 namespace {

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "bus/engine/engine.h"
+#include "bus/api/engine.h"
 
 namespace skein::sim {
 

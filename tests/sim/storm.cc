@@ -1,7 +1,7 @@
 // Lives that are all elections.
 #include <algorithm>
 
-#include "bus/engine/ids.h"
+#include "bus/state/ids.h"
 #include "tests/sim/schedule.h"
 
 namespace skein::sim {

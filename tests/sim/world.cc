@@ -4,8 +4,8 @@
 #include <numeric>
 #include <utility>
 
-#include "bus/engine/limits.h"
-#include "bus/engine/node.h"
+#include "bus/state/limits.h"
+#include "bus/state/node.h"
 #include "proto/bus.pb.h"
 #include "proto/node_state.pb.h"
 #include "tests/sim/keys.h"

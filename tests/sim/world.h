@@ -16,9 +16,9 @@
 #include <unordered_set>
 #include <vector>
 
-#include "bus/engine/engine.h"
-#include "bus/engine/ids.h"
-#include "bus/engine/slots.h"
+#include "bus/api/engine.h"
+#include "bus/state/ids.h"
+#include "bus/state/slots.h"
 #include "tests/sim/data_plane.h"
 #include "tests/sim/released.h"
 #include "tests/sim/wheel.h"

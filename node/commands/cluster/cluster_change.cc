@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
-#include "bus/bus.h"
-#include "bus/command.h"
+#include "bus/api/command.h"
+#include "bus/runtime/bus.h"
 #include "fmt/format.h"
 #include "node/api/loop.h"
 #include "node/api/node.h"

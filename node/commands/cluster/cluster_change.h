@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "bus/topology.h"
+#include "bus/api/topology.h"
 #include "node/api/call.h"
 
 namespace skein::node {

@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "bus/bus.h"
+#include "bus/runtime/bus.h"
 #include "fmt/format.h"
 #include "node/api/node.h"
 #include "node/commands/cluster/cluster.h"

@@ -1,4 +1,4 @@
-// CLUSTER DOCTOR: collects the status of the members and replies with the diagnosis (bus/diagnosis.h).
+// CLUSTER DOCTOR: collects the status of the members and replies with the diagnosis (bus/diagnosis/diagnosis.h).
 #include <atomic>
 #include <map>
 #include <memory>
@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "bus/diagnosis.h"
+#include "bus/diagnosis/diagnosis.h"
 #include "node/api/node.h"
 #include "node/commands/cluster/cluster.h"
 #include "proto/bus.pb.h"

@@ -7,8 +7,8 @@
 #include <string>
 #include <string_view>
 
-#include "bus/bus.h"
-#include "bus/topology.h"
+#include "bus/api/topology.h"
+#include "bus/runtime/bus.h"
 #include "node/resp/reply.h"
 
 namespace skein::node {

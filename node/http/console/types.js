@@ -54,7 +54,7 @@
 /** @typedef {{unix_ms: number, kind: string, times: number, text: string}} Happened */
 
 /**
- * An entry of CLUSTER DOCTOR (bus/diagnosis.h).
+ * An entry of CLUSTER DOCTOR (bus/diagnosis/diagnosis.h).
  * @typedef {object} Finding
  * @property {"problem" | "risk" | "note"} severity
  * @property {string} code

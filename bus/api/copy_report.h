@@ -1,0 +1,40 @@
+// What the data plane tells the bus about the copies of its data, for write-commit quorum (bus/quorum/README.md).
+#ifndef SKEIN_BUS_API_COPY_REPORT_H_
+#define SKEIN_BUS_API_COPY_REPORT_H_
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+namespace skein::bus {
+
+// A replica that has connected to this node in some term.
+struct ReplicaReport {
+  std::string node_id;  // 40 hex digits
+  uint64_t copy = 0, term = 0;
+  bool connected = false;         // in every storage shard
+  bool left = false;              // it has said that it is shutting down
+  int64_t silent_ms = 0;          // for how long it has owed an answer without making progress
+  std::vector<uint64_t> durable;  // the LSN that it has synced, by storage shard
+};
+
+// Where the log of a storage shard ends. Of two logs with the same last reign, one is a prefix of the other.
+struct LogTip {
+  uint64_t epoch = 0;  // the highest in its history
+  uint64_t reign = 0;  // part of the ID of its last reign
+  uint64_t end = 0;
+};
+
+struct CopyReport {
+  uint64_t folder = 0;  // the random ID of this node's AOF directory; 0 if it has none
+  bool whole = false;   // no storage shard is being replaced or truncated
+  std::vector<ReplicaReport> replicas;
+  // By storage shard; empty unless the data is whole and has a folder ID.
+  std::vector<LogTip> logs = {};
+  std::vector<uint64_t> durable = {};
+  bool shortened = false;  // a log lacks records that it had synced before this process started
+};
+
+}  // namespace skein::bus
+
+#endif  // SKEIN_BUS_API_COPY_REPORT_H_

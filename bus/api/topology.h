@@ -1,0 +1,208 @@
+// What a node believes about the cluster, as an immutable snapshot.
+//
+// Made by the engine, published by the bus thread, read by every loop without a lock and without waiting. A loop keeps
+// a `shared_ptr<const Topology>` of its own and swaps it when a new one arrives in its mailbox.
+#ifndef SKEIN_BUS_API_TOPOLOGY_H_
+#define SKEIN_BUS_API_TOPOLOGY_H_
+
+#include <array>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace skein::bus {
+
+inline constexpr uint32_t kSlots = 16384;
+// Index of a node in Topology::nodes; 0 is always this node itself.
+using NodeIndex = uint16_t;
+inline constexpr NodeIndex kNobody = 0xffff;
+
+struct SlotRange {
+  uint16_t first;
+  uint16_t last;  // inclusive
+  bool operator==(const SlotRange&) const = default;
+};
+
+// cluster-announce-client-*: what clients are told instead of the address that nodes use. Empty or 0: no override.
+struct ClientAddress {
+  std::string ipv4 = "", ipv6 = "";
+  uint16_t port = 0, tls_port = 0;
+  bool operator==(const ClientAddress&) const = default;
+};
+
+// Of a member what seldom changes. Snapshots share it.
+struct MemberIdentity {
+  std::string id = "";        // 40 hex digits
+  std::string shard_id = "";  // 40 hex digits: the replica group (CLUSTER MYSHARDID)
+  std::string ip = "";        // announced address; empty if not known yet (own address before the first MEET)
+  std::string hostname = "";  // cluster-announce-hostname, or empty
+  std::string zone = "";      // availability-zone, or empty
+  ClientAddress client = {};
+};
+
+// Whether a replica group shall gain slots or lose them (engine/scaling.cc). The numbers are part of the protocol.
+enum class GroupStage : uint8_t {
+  kNone = 0,
+  kForming = 1,   // new, and waits for its replicas
+  kFilling = 2,   // new, and gets its share of the slots
+  kSettled = 3,   // has had its share: it gets no second one if an operator empties it
+  kDraining = 4,  // gives all its slots away
+};
+inline GroupStage ToGroupStage(uint32_t number) {
+  return number <= static_cast<uint32_t>(GroupStage::kDraining) ? static_cast<GroupStage>(number) : GroupStage::kNone;
+}
+inline bool IsJoining(GroupStage stage) { return stage == GroupStage::kForming || stage == GroupStage::kFilling; }
+
+struct TopologyNode {
+  std::shared_ptr<const MemberIdentity> identity;  // never null in a snapshot
+  const std::string& id() const { return identity->id; }
+  const std::string& shard_id() const { return identity->shard_id; }
+  const std::string& ip() const { return identity->ip; }
+  const std::string& hostname() const { return identity->hostname; }
+  const std::string& zone() const { return identity->zone; }
+  void SetIdentity(MemberIdentity is) { identity = std::make_shared<const MemberIdentity>(std::move(is)); }
+
+  uint16_t port = 0;      // client port, plain
+  uint16_t tls_port = 0;  // client port, TLS; 0 if none
+  // The one that a client is told that came by TLS, or not; the other if there is no such.
+  uint16_t client_port(bool tls) const { return (tls && tls_port != 0) || port == 0 ? tls_port : port; }
+  // Address and ports for redirections and topology replies, with the overrides. `ipv6`: the client is connected by
+  // IPv6.
+  const std::string& announced_ip(bool ipv6) const {
+    const std::string& special = ipv6 ? identity->client.ipv6 : identity->client.ipv4;
+    return special.empty() ? ip() : special;
+  }
+  uint16_t announced_plain_port() const { return identity->client.port != 0 ? identity->client.port : port; }
+  uint16_t announced_tls_port() const { return identity->client.tls_port != 0 ? identity->client.tls_port : tls_port; }
+  uint16_t announced_port(bool tls) const {
+    const uint16_t plain = announced_plain_port(), secure = announced_tls_port();
+    return (tls && secure != 0) || plain == 0 ? secure : plain;
+  }
+  uint16_t bus_port = 0;
+  uint32_t databases = 1;  // cluster-databases
+  bool primary = true;
+  NodeIndex primary_index = kNobody;  // of a replica
+  NodeIndex successor = kNobody;      // the new node that has its name (engine/successors.h)
+  bool replaced_lost_shard = false;   // within the last day
+  bool myself = false;
+  bool pfail = false;      // suspected by this node ("fail?")
+  bool fail = false;       // agreed by a quorum
+  bool handshake = false;  // met, not yet proven
+  bool no_address = false;
+  bool no_failover = false;
+  GroupStage stage = GroupStage::kNone;
+  bool leaving = false;  // CLUSTER DRAIN NODE
+  bool loading = false;  // a replica whose data is not whole: it answers no reads
+  bool link_up = false;  // outbound link connected
+  uint64_t config_epoch = 0;
+  int64_t ping_sent_ms = 0;      // Unix time of the unanswered ping; 0 if none is pending
+  int64_t pong_received_ms = 0;  // Unix time
+  std::vector<SlotRange> slots;  // sorted; of a primary
+  uint32_t slot_count = 0;
+  uint64_t offset = 0;  // sum of the node's log positions
+};
+
+struct SlotMove {
+  uint16_t slot;
+  std::string peer_id;  // 40 hex digits: migrating to / importing from
+};
+
+// See bus/TRANSFERS.md. The numbers are those of proto::Transfer::Stage.
+enum class TransferStage : uint8_t { kExpected = 1, kInDoubt, kTaken, kGiven, kLeftOver };
+
+struct SlotTransfer {
+  std::string id;  // 40 hex digits
+  TransferStage stage;
+  std::vector<SlotRange> slots;
+};
+
+// The voters of a primary that names its own (bus/ELECTIONS.md).
+struct NamedElectorate {
+  NodeIndex primary;
+  std::vector<NodeIndex> voters;  // including the primary; kNobody for an unknown node
+};
+
+// A shard whose nodes all have successors (engine/lost_shards.h).
+struct LostShardStatus {
+  NodeIndex primary;
+  std::string obstacle;  // why it cannot be replaced, or ""
+};
+
+// Whether the promise of write-commit quorum holds for all slots (kOn), or for none (kOff).
+enum class QuorumState : uint8_t { kOff, kStarting, kOn, kStopping };
+constexpr const char* QuorumStateName(QuorumState state) {
+  constexpr const char* kNames[] = {"off", "starting", "on", "stopping"};
+  return kNames[static_cast<size_t>(state)];
+}
+
+// The configuration of a replica group (bus/quorum/README.md). Unknown nodes are kNobody.
+struct ShardConfiguration {
+  std::string shard_id;
+  uint64_t number = 0;
+  uint32_t takeovers = 0;
+  NodeIndex primary = kNobody;
+  std::vector<NodeIndex> members;  // the in-sync copies, including the primary
+  std::vector<NodeIndex> voters;
+  std::vector<NodeIndex> abstaining = {};  // voters whose nodes.conf was restored, until they are admitted again
+};
+
+struct QuorumStatus {
+  QuorumState state = QuorumState::kOff;
+  std::string waiting_for;  // what keeps the state from becoming kOn or kOff
+  std::vector<ShardConfiguration> groups;
+
+  // ---- This node.
+  bool governed = false;          // its group follows configurations
+  bool leading = false;           // it is the elected primary of `term`
+  uint64_t term = 0;              // only flows of this term count; 0 unless governed
+  uint64_t copy = 0;              // the ID of its data; 0 if it has none on disk
+  std::vector<uint64_t> awaited;  // while leading: the other copies that every reply waits for
+  uint32_t good_replicas = 0;     // while leading: how many of them respond
+  std::string stopped;            // why it does not serve although it is a primary
+  bool verified = false;          // its data is known to be complete (quorum/copy_check.h)
+  // By storage shard, the ID of the node from which it must fetch records before an election, or "". Empty: from none.
+  std::vector<std::string> repair_from;
+};
+
+// A node of another cluster that expects one of its members at this node's address (engine/bootstrap_guard.h).
+struct BootstrapConflict {
+  std::string caller_id;
+  std::string caller_address;  // ip:port
+};
+
+struct Topology {
+  uint64_t version = 0;                 // grows with each publication of this process
+  std::vector<TopologyNode> nodes;      // [0] is this node
+  std::array<NodeIndex, kSlots> owner;  // kNobody: not assigned
+  std::vector<SlotMove> migrating;      // slots this node gives away (CLUSTER SETSLOT MIGRATING)
+  std::vector<SlotMove> importing;      // slots this node takes over
+  std::vector<SlotTransfer> transfers;  // of this node, or of its primary
+  bool transfers_committed = false;     // any successor would inherit them, and no new epoch is pending
+  bool ok = false;                      // cluster_state
+  std::string why_not_ok;               // for the log, when !ok
+  uint64_t current_epoch = 0;
+  uint32_t size = 0;  // primaries that own slots
+  uint32_t slots_assigned = 0, slots_ok = 0, slots_pfail = 0, slots_fail = 0;
+  std::vector<NamedElectorate> electorates;  // for any other primary, all slot owners vote
+  std::string why_not_candidate;             // why this replica does not replace its failed primary
+  // Of a replica: the slots that its primary gives away key by key, in ascending order.
+  std::vector<SlotMove> primary_migrating;
+  QuorumStatus quorum;
+  std::vector<LostShardStatus> lost_shards;
+  uint64_t lost_shards_replaced = 0;  // that this process has learned of
+  std::string state_file_error;       // why the last write of nodes.conf has failed, or ""
+  // If set, this node serves no keys, even with cluster-allow-reads-when-down.
+  std::optional<BootstrapConflict> bootstrap_conflict;
+
+  const TopologyNode& me() const { return nodes[0]; }
+  bool Owns(uint16_t slot) const { return owner[slot] == 0; }
+};
+
+using TopologyPtr = std::shared_ptr<const Topology>;
+
+}  // namespace skein::bus
+
+#endif  // SKEIN_BUS_API_TOPOLOGY_H_

@@ -1,0 +1,106 @@
+// The checks behind Diagnose, and the view of the cluster that they share.
+#ifndef SKEIN_BUS_DIAGNOSIS_DIAGNOSIS_CHECKS_H_
+#define SKEIN_BUS_DIAGNOSIS_DIAGNOSIS_CHECKS_H_
+
+#include <span>
+#include <string>
+#include <vector>
+
+#include "bus/diagnosis/diagnosis.h"
+#include "proto/bus.pb.h"
+
+namespace skein::bus::diagnosis {
+
+using Nodes = std::vector<NodeIndex>;
+using Findings = std::vector<Finding>;
+using enum Finding::Severity;
+
+template <typename Predicate>
+Nodes Where(Nodes nodes, Predicate keep) {
+  std::erase_if(nodes, [&](NodeIndex node) { return !keep(node); });
+  return nodes;
+}
+
+// Whether text from another node is safe in a line that an operator pastes into a shell.
+bool IsPlainWord(const std::string& word);
+
+// Borrows the arguments of its constructor.
+class Cluster {
+ public:
+  Cluster(const Topology& topology, std::span<const proto::NodeStatus* const> accounts);
+
+  const Topology& topology() const { return topology_; }
+  const TopologyNode& operator[](NodeIndex node) const { return topology_.nodes[node]; }
+  // Null if the node is down or has not answered.
+  const proto::NodeStatus* account(NodeIndex node) const { return IsUp(node) ? accounts_[node] : nullptr; }
+  // The same, but also of a node that answers although it is flagged as failing.
+  const proto::NodeStatus* answer(NodeIndex node) const {
+    return node != kNobody && MayAnswer((*this)[node]) ? accounts_[node] : nullptr;
+  }
+  const Nodes& members() const { return members_; }
+  const Nodes& owners() const { return owners_; }  // of slots
+  const Nodes& replicas(NodeIndex primary) const { return replicas_[primary]; }
+  // Null unless write-commit quorum governs the node's shard.
+  const ShardConfiguration* Configuration(NodeIndex node) const { return configurations_[node]; }
+  // All known nodes of a node's shard, including former primaries.
+  Nodes ShardNodes(NodeIndex node) const;
+  // One node of each governed shard whose primary was forgotten. Its slots look unassigned, but still belong to it.
+  Nodes Orphans() const;
+  // Who decides whether this owner may write or is replaced. May contain kNobody.
+  const Nodes& Voters(NodeIndex owner) const;
+  // Those of them that can vote now.
+  Nodes Voting(NodeIndex owner) const;
+  bool HasMajority(NodeIndex owner) const { return 2 * Voting(owner).size() > Voters(owner).size(); }
+
+  // Not flagged as failing, or flagged only because it has stopped.
+  bool IsUp(NodeIndex node) const;
+  Nodes Up(const Nodes& nodes) const;
+  Nodes Down(const Nodes& nodes) const;
+  // Whether no storage shard is partly loaded.
+  bool IsComplete(NodeIndex node) const;
+  // Whether a replica has a complete copy.
+  bool IsSynced(NodeIndex replica) const;
+  // Also in sync, if its shard is governed.
+  bool IsElectable(NodeIndex replica) const;
+  // One of kSharedSettings; empty if the node has not reported it.
+  std::string Setting(NodeIndex node, const std::string& name) const;
+
+  std::string Name(NodeIndex node) const;
+  // The first few, and how many more.
+  std::string Names(const Nodes& nodes) const;
+  // "Primary ... is unreachable", or "has stalled" if it still answers.
+  std::string PrimaryFailure(NodeIndex primary) const;
+  // The shell line that sends `words` to the node.
+  std::string Command(NodeIndex node, const std::string& words) const;
+  // The line for CLUSTER FAILOVER TAKEOVER, in the form that the node accepts.
+  std::string Takeover(NodeIndex node) const;
+
+ private:
+  std::string Host(NodeIndex node) const;
+
+  const Topology& topology_;
+  std::span<const proto::NodeStatus* const> accounts_;
+  Nodes members_, owners_;
+  std::vector<Nodes> replicas_;
+  std::vector<const ShardConfiguration*> configurations_;
+};
+
+void CheckOutages(const Cluster& cluster, Findings* out);                 // diagnosis_outages.cc
+void CheckRedundancy(const Cluster& cluster, Findings* out);              // diagnosis_redundancy.cc
+void CheckNodes(const Cluster& cluster, int64_t unix_ms, Findings* out);  // diagnosis_nodes.cc
+void CheckQuorum(const Cluster& cluster, Findings* out);                  // diagnosis_quorum.cc
+
+// For the owner of a governed shard, or an orphan. Adds to `needed` the nodes whose return may end the outage.
+void CheckGovernedOutage(const Cluster& cluster, NodeIndex node, Nodes* needed, Findings* out);
+// Whether a governed primary reports that its data is not an in-sync copy.
+bool HasLostCopy(const Cluster& cluster, NodeIndex primary);
+// For a shard without a reachable node. `node` is its owner, or an orphan.
+Finding LostShard(const Cluster& cluster, NodeIndex node);
+// For a node with Topology::bootstrap_conflict.
+Finding WipedBootstrapNode(const Cluster& cluster);
+// Makes a spare node, or else a new one, a replica of `primary`.
+std::vector<std::string> NewReplicaCommands(const Cluster& cluster, NodeIndex primary);
+
+}  // namespace skein::bus::diagnosis
+
+#endif  // SKEIN_BUS_DIAGNOSIS_DIAGNOSIS_CHECKS_H_

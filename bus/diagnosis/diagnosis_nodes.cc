@@ -1,0 +1,207 @@
+// What the members report about themselves: settings, certificates, limits and versions.
+#include <algorithm>
+#include <map>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "bus/diagnosis/diagnosis_checks.h"
+#include "bus/diagnosis/diagnosis_copies.h"
+
+namespace skein::bus::diagnosis {
+namespace {
+
+constexpr int64_t kDaySeconds = 86400;
+constexpr int64_t kCertificateWarningDays = 14;
+constexpr int64_t kSilentPrimaryMs = 5000;
+
+bool NearLimit(uint64_t used, uint64_t limit) { return limit != 0 && used >= limit - limit / 10; }
+
+void CheckSetting(const Cluster& cluster, const SharedSetting& shared, Findings* out) {
+  std::map<std::string, Nodes> by_value;
+  for (const NodeIndex node : cluster.members()) {
+    if (const std::string value = cluster.Setting(node, shared.name); IsPlainWord(value))
+      by_value[value].push_back(node);
+  }
+  if (by_value.size() < 2) return;
+  const std::string_view name = shared.name;
+  if (name == "write-commit" && by_value.contains("quorum")) return;  // reported as quorum-partial
+  // In a tie, the value that the primaries serve with is the smaller change.
+  const auto weight = [&](const auto& entry) {
+    return std::pair(entry.second.size(),
+                     std::ranges::count_if(entry.second, [&](NodeIndex node) { return cluster[node].primary; }));
+  };
+  const bool needs_aof = name == "appendonly" && cluster.topology().quorum.state != QuorumState::kOff;
+  const std::string common = needs_aof ? "yes" : std::ranges::max_element(by_value, {}, weight)->first;
+  std::vector<std::string> groups, commands;
+  for (const auto& [value, nodes] : by_value) {
+    groups.push_back(absl::StrCat(value, " on ", cluster.Names(nodes)));
+    if (value == common) continue;
+    for (const NodeIndex node : nodes)
+      commands.push_back(cluster.Command(node, absl::StrCat("CONFIG SET ", shared.name, " ", common)));
+  }
+  out->push_back({kRisk, "unequal-setting", absl::StrCat(shared.name, " differs: ", absl::StrJoin(groups, "; ")),
+                  absl::StrCat("Put one value, such as ", common, ", in every configuration file, and apply it."),
+                  std::move(commands), shared.may_lose});
+}
+
+void CheckCertificate(const Cluster& cluster, NodeIndex node, int64_t now_seconds, Findings* out) {
+  const std::string& directive = cluster.account(node)->certificate_directive();
+  const int64_t expiry = cluster.account(node)->certificate_expiry_unix_seconds();
+  if (!IsPlainWord(directive) || expiry >= now_seconds + kCertificateWarningDays * kDaySeconds) return;
+  const bool expired = expiry <= now_seconds;
+  out->push_back(
+      {expired ? kProblem : kRisk,
+       "certificate-expiry",
+       absl::StrCat("The ", directive, " certificate of ", cluster.Name(node),
+                    expired ? " has expired" : absl::StrCat(" expires in ", (expiry - now_seconds) / 3600, " h")),
+       "Renew the certificate and reload it. The path may stay the same.",
+       {cluster.Command(node, absl::StrCat("CONFIG SET ", directive, " NEW_FILE"))}});
+}
+
+// One finding for all replicas of the primary, because only one of them must be promoted.
+void CheckLastCopy(const Cluster& cluster, NodeIndex primary, Findings* out) {
+  const Nodes holders = Where(cluster.replicas(primary), [&](NodeIndex node) {
+    return cluster.account(node) != nullptr && cluster.account(node)->holds_last_copy();
+  });
+  if (holders.empty() || HasLostCopy(cluster, primary)) return;
+  const Copies copies(cluster, holders);
+  const NodeIndex replica = copies.best();
+  const Nodes& voters = cluster.Voters(primary);
+  const auto votes = std::ranges::count_if(cluster.Up(voters), [&](NodeIndex voter) { return voter != primary; });
+  const bool elected = cluster.Configuration(replica) == nullptr
+                           ? 2 * votes > std::ssize(voters)
+                           : cluster.HasMajority(primary) && cluster.IsElectable(replica);
+  out->push_back(copies.Vet(
+      {kProblem,
+       "primary-lost-data",
+       absl::StrCat("Primary ", cluster.Name(primary), " has restarted without its history, and ",
+                    cluster.Name(replica), " may hold the last copy of the data"),
+       absl::StrCat("Unless the replica takes over within seconds, promote it. To discard its copy instead, send it "
+                    "CLUSTER REPLICATE ",
+                    cluster[primary].id(), "."),
+       {elected ? cluster.Command(replica, "CLUSTER FAILOVER FORCE") : cluster.Takeover(replica)},
+       "Whatever only the primary has. If it has loaded a snapshot, that may be newer than the replica's copy: "
+       "check last_copy_status in the replica's INFO replication first."}));
+}
+
+void CheckDisk(const Cluster& cluster, NodeIndex node, Findings* out) {
+  const proto::NodeStatus& status = *cluster.answer(node);
+  std::vector<std::string> errors, commands;
+  if (status.has_aof_error()) errors.push_back("the AOF: " + status.aof_error());
+  if (status.has_state_file_error()) errors.push_back("nodes.conf: " + status.state_file_error());
+  const bool affects_clients = cluster[node].slot_count != 0 && (!errors.empty() || status.has_save_error());
+  // These two are reported until another attempt succeeds.
+  if (status.has_save_error()) {
+    errors.push_back("the last snapshot: " + status.save_error());
+    commands.push_back(cluster.Command(node, "BGSAVE SCHEDULE"));
+  }
+  if (status.has_rewrite_error()) {
+    errors.push_back("the last AOF rewrite: " + status.rewrite_error());
+    commands.push_back(cluster.Command(node, "BGREWRITEAOF"));
+  }
+  if (errors.empty()) return;
+  commands.push_back(cluster.Command(node, "INFO persistence"));
+  out->push_back(
+      {affects_clients ? kProblem : kRisk, "disk-error",
+       absl::StrCat(cluster.Name(node), " cannot write to its disk (", absl::StrJoin(errors, "; "), ")"),
+       "Free space or repair the disk before you act on other findings. Never delete a file in appendonlydir. The node "
+       "needs no restart.",
+       std::move(commands), "Nothing.", "ops/runbooks/disk-full.md"});
+}
+
+void CheckReplicaAuth(const Cluster& cluster, NodeIndex replica, Findings* out) {
+  const proto::NodeStatus& status = *cluster.account(replica);
+  const NodeIndex primary = cluster[replica].primary_index;
+  if (cluster[replica].primary || !cluster.IsUp(primary)) return;
+  const bool required = cluster.account(primary) != nullptr && cluster.account(primary)->requires_password();
+  if (!status.auth_refused() && !(required && status.lacks_masterauth())) return;
+  out->push_back(
+      {kRisk,
+       "replica-auth",
+       absl::StrCat("Replica ", cluster.Name(replica),
+                    status.auth_refused() ? " cannot authenticate to" : " will be unable to reconnect to",
+                    " its primary ", cluster.Name(primary),
+                    status.lacks_masterauth() ? ": masterauth is not set" : ": masterauth or masteruser is refused"),
+       "Set masterauth to the primary's password, or to an empty string if it has none. The user (masteruser) needs "
+       "+psync. Do the same on the primary, which needs it after a failover, and in the configuration files.",
+       {cluster.Command(replica, "CONFIG SET masterauth NEW_PASSWORD")}});
+}
+
+void CheckStatus(const Cluster& cluster, NodeIndex node, Findings* out) {
+  const proto::NodeStatus& account = *cluster.account(node);
+  const auto add = [&](Finding::Severity severity, const char* code, const std::string& text, const char* fix,
+                       const char* words) {
+    out->push_back({severity, code, absl::StrCat(cluster.Name(node), " ", text), fix, {cluster.Command(node, words)}});
+  };
+  // Findings that would only repeat an outage are left out.
+  const bool slots_missing = cluster.topology().version != 0 && cluster.topology().slots_assigned < kSlots;
+  const bool primary_down = !cluster[node].primary && (!cluster.IsUp(cluster[node].primary_index) ||
+                                                       HasLostCopy(cluster, cluster[node].primary_index));
+  const bool stopped = !StopReason(cluster.topology(), node, &account).empty();
+  const bool explained =
+      !cluster[node].primary && !primary_down && (account.holds_last_copy() || account.auth_refused());
+  if (!account.not_ready().empty() && !explained && !slots_missing && !stopped) {
+    add(kRisk, "not-ready", "is not ready: " + account.not_ready(), "Wait, and check its progress.",
+        "INFO persistence replication");
+  } else if (account.data_age_ms() > kSilentPrimaryMs && !explained && !primary_down) {
+    add(kRisk, "replication-stalled",
+        absl::StrCat("has not heard from its primary for ", account.data_age_ms() / 1000, " s"),
+        "Check the network, masterauth, the TLS settings, and that the replica's disk accepts writes. The replica "
+        "shows its last error.",
+        "INFO replication persistence");
+  }
+  if (NearLimit(account.data(), account.max_memory())) {
+    add(kRisk, "memory-limit", "uses at least 90% of maxmemory",
+        "Unless eviction is intended, add a shard, or raise the limit if the machine has room.",
+        "CONFIG SET maxmemory NEW_LIMIT");
+  }
+  if (NearLimit(account.clients(), account.max_clients())) {
+    add(kRisk, "client-limit", absl::StrCat("has ", account.clients(), " of ", account.max_clients(), " clients"),
+        "Close unused connections, or raise the limit.", "CONFIG SET maxclients NEW_LIMIT");
+  }
+  if (cluster.topology().ok && account.linked() + 1 < account.members()) {
+    add(kNote, "links-missing",
+        absl::StrCat("has bus links to ", account.linked(), " of ", account.members() - 1, " other nodes"),
+        "Check that it can reach the bus port of every node.", "CLUSTER NODES");
+  }
+}
+
+}  // namespace
+
+void CheckNodes(const Cluster& cluster, int64_t unix_ms, Findings* out) {
+  for (const SharedSetting& shared : kSharedSettings) CheckSetting(cluster, shared, out);
+  for (const NodeIndex node : cluster.members()) {
+    if (cluster.answer(node) != nullptr) CheckDisk(cluster, node, out);
+    if (cluster.IsUp(node)) CheckLastCopy(cluster, node, out);
+  }
+  Nodes silent;
+  std::set<std::string> versions;
+  for (const NodeIndex node : cluster.Up(cluster.members())) {
+    if (cluster.account(node) == nullptr) {
+      silent.push_back(node);
+      continue;
+    }
+    versions.insert(cluster.account(node)->version());
+    CheckCertificate(cluster, node, unix_ms / 1000, out);
+    CheckReplicaAuth(cluster, node, out);
+    CheckStatus(cluster, node, out);
+  }
+  if (!silent.empty()) {
+    out->push_back({kNote,
+                    "no-status",
+                    "No status from " + cluster.Names(silent),
+                    "Check whether the node is stopped, busy or running an older version.",
+                    {cluster.Command(silent[0], "INFO server")}});
+  }
+  if (versions.size() > 1) {
+    out->push_back({kNote, "mixed-versions", "Nodes run different versions: " + absl::StrJoin(versions, ", "),
+                    "Complete the upgrade or the rollback."});
+  }
+}
+
+}  // namespace skein::bus::diagnosis

@@ -1,0 +1,254 @@
+// Error texts are those of Redis 7.2.
+#include "bus/elections/failover.h"
+
+#include <algorithm>
+
+#include "absl/strings/str_cat.h"
+#include "bus/state/limits.h"
+
+namespace skein::bus {
+namespace {
+constexpr int64_t kHandOverMs = 5000;
+
+uint64_t Sum(const std::vector<uint64_t>& positions) {
+  uint64_t sum = 0;
+  for (uint64_t p : positions) sum += p;
+  return sum;
+}
+}  // namespace
+
+ManualFailover::ManualFailover(const NodeTable* table, const Electorate* electorate, VotingRight* right, OwnState* own,
+                               const DataState* data, const Promotion* promotion, Candidacy* candidacy,
+                               OwnElectorate* own_electorate, EngineStats* stats, Random* random, Clock clock,
+                               Outbox* out)
+    : table_(table),
+      electorate_(electorate),
+      right_(right),
+      own_(own),
+      data_(data),
+      promotion_(promotion),
+      candidacy_(candidacy),
+      own_electorate_(own_electorate),
+      stats_(stats),
+      random_(random),
+      clock_(clock),
+      out_(out) {}
+
+void ManualFailover::On(uint64_t request, const FailoverCommand& c) {
+  if (own_->record.primary_id().empty())
+    return out_->Fail(request, "ERR You should send CLUSTER FAILOVER to a replica");
+  Node* primary = own_->PrimaryIn(*table_);
+  if (primary == nullptr) return out_->Fail(request, "ERR I'm a replica but my master is unknown to me");
+  const bool lost_data = c.kind == FailoverKind::kPrimaryLostData;
+  if (lost_data && (by_hand_.until_ms != 0 || candidacy_->open())) return out_->Reply(request);
+  if (lost_data && own_->record.no_failover()) return out_->Fail(request, "ERR cluster-replica-no-failover is set");
+  const bool agreed = c.kind == FailoverKind::kAgreed || lost_data;
+  if (agreed && (primary->fail || primary->link() == 0)) {
+    return out_->Fail(request, "ERR Master is down or failed, please use CLUSTER FAILOVER FORCE");
+  }
+  if (c.kind == FailoverKind::kForce && electorate_->ReachableVoters(*primary) < electorate_->Quorum(primary)) {
+    return out_->Fail(
+        request,
+        absl::StrCat(
+            "ERR FORCE needs a majority of voters without the primary (reachable: ",
+            electorate_->ReachableVoters(*primary), ", needed: ", electorate_->Quorum(primary),
+            "). If the primary is running, use CLUSTER FAILOVER; if it is stopped, use CLUSTER FAILOVER TAKEOVER "
+            "on the replica that CLUSTER DOCTOR names"));
+  }
+  if (agreed && !SuccessorCanWrite(*primary, /*yields=*/true)) {
+    return out_->Fail(
+        request,
+        "ERR too few primaries are reachable to confirm another one: wait until they are back, or the slots of "
+        "this primary could not be written");
+  }
+  if (promotion_->pending()) return out_->Reply(request);  // on its way already
+  candidacy_->Cancel();
+  by_hand_ = ByHand();
+  if (agreed) {
+    AskToFreeze(primary);
+    by_hand_.primary_lost_data = lost_data;
+    return out_->Reply(request);
+  }
+  out_->Note(EventKind::kRole,
+             absl::StrCat("takes over from ", Name(*primary), " without its agreement, as requested by an operator"));
+  if (c.kind == FailoverKind::kForce) {
+    by_hand_.primary = primary->id();
+    by_hand_.until_ms = clock_.now() + kHandOverMs;
+    candidacy_->StandByHand(*primary, /*agreed=*/false);
+    return out_->Reply(request);
+  }
+  const NodeId gone = primary->id();
+  candidacy_->TakeOver(*primary);
+  right_->TookOver();
+  own_electorate_->Remove(gone);  // an operator has not waited for it, so neither do we
+  own_->WaitDurable(request);
+}
+
+// A successor is confirmed by as many others as elect one, until it is established. If its primary agrees and yields
+// its voting right, one less will do.
+bool ManualFailover::SuccessorCanWrite(const Node& primary, bool yields) const {
+  if (primary.record().own_electorate) return true;
+  const uint32_t others = electorate_->ReachableVoters(primary) + (yields ? 1 : 0);
+  return electorate_->Voters(&primary) <= kFewOwners || others >= electorate_->Quorum(&primary);
+}
+
+void ManualFailover::AskToFreeze(Node* primary) {
+  by_hand_ = ByHand();
+  by_hand_.primary = primary->id();
+  by_hand_.token = random_->Next() | 1;
+  by_hand_.until_ms = clock_.now() + kHandOverMs;
+  SendHandOver(*primary, proto::HAND_OVER_FREEZE, by_hand_.token);
+  out_->Note(EventKind::kRole, absl::StrCat("asks ", Name(*primary), " to hand over"));
+}
+
+void ManualFailover::SendHandOver(const Node& to, proto::HandOverStep step, uint64_t token) {
+  auto m = std::make_shared<proto::BusMessage>();
+  m->mutable_hand_over()->set_step(step);
+  m->mutable_hand_over()->set_token(token);
+  if (step == proto::HAND_OVER_FROZEN) {
+    for (uint64_t p : data_->positions) m->mutable_hand_over()->add_positions(p);
+  }
+  out_->SendTo(to, std::move(m));
+}
+
+// A primary that is about to stop: its best replica begins, as if an operator had told it to.
+void ManualFailover::On(uint64_t request, const HandOverCommand& c) {
+  if (!table_->self()->owner() || !table_->self()->record().primary())
+    return out_->Fail(request, "ERR this node has no slots to hand over");
+  if (hand_over_.request != 0) return out_->Fail(request, "ERR a failover is already in progress");
+  Node* best = nullptr;
+  for (const auto& node : table_->all()) {
+    if (node->record().primary_id != table_->self()->id() || node->fail || node->pfail || node->link() == 0) continue;
+    if (node->record().no_failover || (!c.successor.empty() && NodeId::FromHex(c.successor) != node->id())) continue;
+    if (best == nullptr || node->offset > best->offset) best = node.get();
+  }
+  if (best == nullptr) return out_->Fail(request, "ERR no replica can take over");
+  if (!SuccessorCanWrite(*table_->self(), right_->established()))
+    return out_->Fail(request, "ERR too few primaries are reachable to confirm another one");
+  hand_over_ = {request, clock_.now() + kHandOverMs, best->id(), false};
+  SendHandOver(*best, proto::HAND_OVER_STAND, 0);
+  out_->Note(EventKind::kRole, absl::StrCat("hands over to ", Name(*best)));
+}
+
+void ManualFailover::OnMessage(Node* from, const proto::HandOver& m) {
+  Node* primary = own_->PrimaryIn(*table_);
+  if (m.positions_size() > static_cast<int>(kMaxPositions)) {
+    ++stats_->messages_refused;
+    return;
+  }
+  switch (m.step()) {
+    case proto::HAND_OVER_STAND:
+      if (from != primary || promotion_->pending() || by_hand_.until_ms != 0) break;
+      candidacy_->Cancel();
+      return AskToFreeze(primary);
+    case proto::HAND_OVER_FREEZE:
+      return FreezeFor(from, m.token());
+    case proto::HAND_OVER_FROZEN:
+      if (from != primary || by_hand_.until_ms == 0 || m.token() != by_hand_.token) break;
+      by_hand_.frozen = true;
+      by_hand_.target.assign(m.positions().begin(), m.positions().end());
+      return;
+    case proto::HAND_OVER_REFUSED:
+      if (from != primary || by_hand_.until_ms == 0 || m.token() != by_hand_.token) break;
+      out_->Note(EventKind::kRole, absl::StrCat(Name(*from), " does not hand over"));
+      by_hand_ = ByHand();
+      return;
+    case proto::HAND_OVER_SETTLED:
+      hand_over_.settled |= from->id() == hand_over_.to;
+      return;
+    default:
+      break;
+  }
+  ++stats_->messages_refused;
+}
+
+void ManualFailover::FreezeFor(Node* replica, uint64_t token) {
+  bool other = freeze_.until_ms != 0 && freeze_.replica != replica->id();
+  if (!table_->self()->owner() || replica->record().primary_id != table_->self()->id() || promotion_->pending() ||
+      other || token == 0 || !SuccessorCanWrite(*table_->self(), right_->established())) {
+    return SendHandOver(*replica, proto::HAND_OVER_REFUSED, token);
+  }
+  bool again = freeze_.until_ms != 0;
+  freeze_.replica = replica->id();
+  freeze_.token = token;
+  if (again) {
+    if (freeze_.frozen) SendHandOver(*replica, proto::HAND_OVER_FROZEN, token);
+    return;
+  }
+  freeze_.until_ms = clock_.now() + kHandOverMs;
+  freeze_.frozen = false;
+  out_->Add(FreezeWritesEffect{freeze_.until_ms});
+  out_->Note(EventKind::kRole, absl::StrCat("writes are paused: ", Name(*replica), " takes over"));
+}
+
+void ManualFailover::OnFrozen() {
+  if (freeze_.until_ms == 0 || freeze_.frozen || clock_.now() >= freeze_.until_ms) return;
+  freeze_.frozen = true;
+  if (Node* replica = table_->Find(freeze_.replica); replica != nullptr) {
+    SendHandOver(*replica, proto::HAND_OVER_FROZEN, freeze_.token);
+  }
+}
+
+bool ManualFailover::HasAllWrites() const {
+  if (!by_hand_.frozen || data_->age_ms < 0) return false;
+  if (by_hand_.primary_lost_data) return true;
+  if (data_->positions.size() != by_hand_.target.size()) return Sum(data_->positions) >= Sum(by_hand_.target);
+  for (size_t i = 0; i < data_->positions.size(); ++i) {
+    if (data_->positions[i] < by_hand_.target[i]) return false;
+  }
+  return true;
+}
+
+void ManualFailover::Tend() {
+  if (by_hand_.until_ms != 0) {
+    Node* primary = own_->PrimaryIn(*table_);
+    if (primary == nullptr || primary->id() != by_hand_.primary || promotion_->pending()) {
+      by_hand_ = ByHand();
+    } else if (clock_.now() >= by_hand_.until_ms) {
+      out_->Note(EventKind::kRole, "manual failover timed out");
+      by_hand_ = ByHand();
+      candidacy_->Cancel();
+    } else if (by_hand_.frozen && !primary->owner()) {
+      out_->Note(EventKind::kRole, "manual failover aborted: the primary no longer has slots");
+      by_hand_ = ByHand();
+      candidacy_->Cancel();
+    } else if (HasAllWrites() && !candidacy_->active()) {
+      candidacy_->StandByHand(*primary, /*agreed=*/true);
+    }
+  }
+  bool primary = own_->record.primary_id().empty() && own_->claims.any();
+  if (freeze_.until_ms != 0 && (!primary || clock_.now() >= freeze_.until_ms)) {
+    // Without slots there is nothing to be frozen; and it must not outlive a way back.
+    out_->Add(FreezeWritesEffect{0});
+    if (primary) out_->Note(EventKind::kRole, "writes resumed: no replica took over in time");
+    freeze_ = Freeze();
+  }
+  if (hand_over_.request != 0) {
+    const Node* to = table_->Find(hand_over_.to);
+    const bool over = clock_.now() >= hand_over_.until_ms;
+    if (!table_->self()->record().primary()) {
+      // It may need to hear that this node yields its voting right: nobody else could say so when this one has stopped.
+      bool needed = to != nullptr && to->link() != 0 && table_->self()->record().primary_id == to->id();
+      if (hand_over_.settled || !needed || over) {
+        out_->Reply(hand_over_.request);
+        hand_over_ = {};
+      }
+    } else if (!own_->record.primary_id().empty() && !over) {
+      // Not yet durable.
+    } else if (to == nullptr || to->link() == 0) {
+      // It is stopping as well, say: when all are, nobody waits for anybody.
+      out_->Fail(hand_over_.request, "ERR the replica chosen for the failover is no longer available");
+      hand_over_ = {};
+    } else if (over) {
+      out_->Fail(hand_over_.request, "ERR no replica has taken over in time");
+      hand_over_ = {};
+    }
+  }
+}
+
+void ManualFailover::Reset() {
+  by_hand_ = ByHand();
+  freeze_ = Freeze();
+}
+
+}  // namespace skein::bus

@@ -1,0 +1,103 @@
+// Manual failover, on both sides. The replica asks its primary to freeze its writes, waits until it has all of them,
+// and stands for an election that voters grant though the primary lives.
+#ifndef SKEIN_BUS_ELECTIONS_FAILOVER_H_
+#define SKEIN_BUS_ELECTIONS_FAILOVER_H_
+
+#include <cstdint>
+#include <vector>
+
+#include "bus/api/engine.h"
+#include "bus/elections/candidacy.h"
+#include "bus/elections/own_electorate.h"
+#include "bus/ownership/promotion.h"
+#include "bus/ownership/voting_right.h"
+#include "bus/state/clock.h"
+#include "bus/state/electorate.h"
+#include "bus/state/ids.h"
+#include "bus/state/outbox.h"
+#include "bus/state/own_state.h"
+#include "bus/state/shared_state.h"
+#include "bus/state/table.h"
+#include "proto/bus.pb.h"
+
+namespace skein::bus {
+
+class ManualFailover {
+ public:
+  // All of them must outlive this.
+  ManualFailover(const NodeTable* table, const Electorate* electorate, VotingRight* right, OwnState* own,
+                 const DataState* data, const Promotion* promotion, Candidacy* candidacy, OwnElectorate* own_electorate,
+                 EngineStats* stats, Random* random, Clock clock, Outbox* out);
+
+  // Each request gets one reply, possibly in a later step.
+  void On(uint64_t request, const FailoverCommand& c);
+  void On(uint64_t request, const HandOverCommand& c);
+  void OnMessage(Node* from, const proto::HandOver& message);
+  // The data plane has frozen writes.
+  void OnFrozen();
+  // At the end of a step.
+  void Tend();
+  // Tells this node's predecessor that its voting right has arrived, so it may stop.
+  void SendSettled(const Node& predecessor) { SendHandOver(predecessor, proto::HAND_OVER_SETTLED, 0); }
+  // CLUSTER RESET. A HandOverCommand still gets its reply.
+  void Reset();
+
+  // As a replica: it has begun a failover.
+  bool requested() const { return by_hand_.until_ms != 0; }
+  // As a primary: it has asked the data plane to freeze writes, and that has been done.
+  bool freezing() const { return freeze_.until_ms != 0; }
+  bool frozen() const { return freeze_.frozen; }
+  bool FrozenFor(const NodeId& replica) const { return freeze_.frozen && freeze_.replica == replica; }
+  // A HandOverCommand waits for its reply.
+  bool handing_over() const { return hand_over_.request != 0; }
+
+ private:
+  // A failover by hand that this replica has begun.
+  struct ByHand {
+    NodeId primary;
+    uint64_t token = 0;    // 0: without the primary's agreement
+    int64_t until_ms = 0;  // 0: none
+    bool frozen = false;   // the primary's writes, at `target`
+    std::vector<uint64_t> target;
+    bool primary_lost_data = false;  // so `target` is not waited for
+  };
+  // The same, seen by the primary.
+  struct Freeze {
+    NodeId replica;
+    uint64_t token = 0;
+    int64_t until_ms = 0;  // 0: none
+    bool frozen = false;   // the data plane has done it
+  };
+  struct HandOver {
+    uint64_t request = 0;  // 0: none
+    int64_t until_ms = 0;
+    NodeId to;
+    bool settled = false;  // it has our voting right
+  };
+
+  void AskToFreeze(Node* primary);
+  bool SuccessorCanWrite(const Node& primary, bool yields) const;
+  void FreezeFor(Node* replica, uint64_t token);
+  void SendHandOver(const Node& to, proto::HandOverStep step, uint64_t token);
+  bool HasAllWrites() const;
+
+  const NodeTable* table_;
+  const Electorate* electorate_;
+  VotingRight* right_;
+  OwnState* own_;
+  const DataState* data_;
+  const Promotion* promotion_;
+  Candidacy* candidacy_;
+  OwnElectorate* own_electorate_;
+  EngineStats* stats_;
+  Random* random_;
+  const Clock clock_;
+  Outbox* out_;
+  ByHand by_hand_;
+  Freeze freeze_;
+  HandOver hand_over_;
+};
+
+}  // namespace skein::bus
+
+#endif  // SKEIN_BUS_ELECTIONS_FAILOVER_H_

@@ -1,0 +1,76 @@
+// A primary's record is committed when no successor can be elected without knowing it (bus/TRANSFERS.md).
+#ifndef SKEIN_BUS_ELECTIONS_RECORD_COMMIT_H_
+#define SKEIN_BUS_ELECTIONS_RECORD_COMMIT_H_
+
+#include <cstdint>
+#include <map>
+#include <vector>
+
+#include "bus/elections/voting_rules.h"
+#include "bus/ownership/lease.h"
+#include "bus/ownership/promises.h"
+#include "bus/state/clock.h"
+#include "bus/state/electorate.h"
+#include "bus/state/hosts.h"
+#include "bus/state/outbox.h"
+#include "bus/state/own_state.h"
+#include "bus/state/shared_state.h"
+#include "bus/state/table.h"
+
+namespace skein::bus {
+
+class RecordCommit {
+ public:
+  // All of them must outlive this.
+  RecordCommit(const NodeTable* table, const Electorate* electorate, const Promises* promises, const Lease* lease,
+               const OwnState* own, const DiskState* disk, Dirty* dirty, const VotingRules* rules, Gossip* gossip,
+               Clock clock, Outbox* out);
+
+  // ---- As a primary.
+  // Whether every successor will know its transfers and reserved epoch. If need be, AskForCommit asks the voters at the
+  // end of the step.
+  bool CommitRecord();
+  bool CommitGiven(const NodeId& transfer);  // the same for this one, whatever else has changed since
+  bool MayCommit() const;                    // false: a successor may have been elected already
+  void AskForCommit();
+  // After transfers have left OwnState::transfers.
+  void ForgetEndedTransfers();
+
+  // ---- As a voter.
+  // Whether its record is on our disk. If not, and its owner waits for that, it is written now, and SayRecordsKept
+  // tells the owner afterwards.
+  bool RecordKept(const Node& of);
+  void SayRecordsKept();
+  // Before an answer on `link`: sends a node that imports slots the records it must know.
+  void BriefTarget(const Node& target, LinkId link);
+
+  // The members whose records want to be committed, as of the last FindTransferring.
+  void FindTransferring();
+  std::vector<const Node*> Transferring() const;
+  bool any_transferring() const { return !transferring_.empty(); }
+
+ private:
+  bool CommitVersion(uint64_t version);
+  bool EnoughToCommit(const NodeTable::Times& confirmed) const;
+
+  const NodeTable* table_;
+  const Electorate* electorate_;
+  const Promises* promises_;
+  const Lease* lease_;
+  const OwnState* own_;
+  const DiskState* disk_;
+  Dirty* dirty_;
+  const VotingRules* rules_;
+  Gossip* gossip_;
+  const Clock clock_;
+  Outbox* out_;
+  std::vector<NodeId> transferring_;
+  std::vector<NodeId> to_tell_;             // of them, who is to hear when our disk has its record
+  std::map<NodeId, uint64_t> given_since_;  // by transfer: a version of our record from which on all have it as given
+  int64_t next_ask_ms_ = 0;
+  bool wanted_ = false;  // in this step: voters are to be asked
+};
+
+}  // namespace skein::bus
+
+#endif  // SKEIN_BUS_ELECTIONS_RECORD_COMMIT_H_

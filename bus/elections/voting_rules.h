@@ -1,0 +1,54 @@
+// Whom this node may vote for or confirm at present (bus/ELECTIONS.md). The rules have no state of their own.
+#ifndef SKEIN_BUS_ELECTIONS_VOTING_RULES_H_
+#define SKEIN_BUS_ELECTIONS_VOTING_RULES_H_
+
+#include <vector>
+
+#include "bus/ownership/lease.h"
+#include "bus/ownership/promises.h"
+#include "bus/ownership/promotion.h"
+#include "bus/state/electorate.h"
+#include "bus/state/own_state.h"
+#include "bus/state/shared_state.h"
+#include "bus/state/table.h"
+
+namespace skein::bus {
+
+class Candidacy;
+class QuorumMode;
+
+class VotingRules {
+ public:
+  // All of them must outlive this.
+  VotingRules(const NodeTable* table, const Electorate* electorate, const Promises* promises, const Lease* lease,
+              const OwnState* own, const SlotMap* slots, const Promotion* promotion, const Candidacy* candidacy,
+              const QuorumMode* quorum);
+
+  Node* SuccessorOf(const Node& primary) const;  // a primary of its group that was elected later, or null
+  bool Superseded(const Node& primary) const;    // a successor has inherited what it imports
+  bool Replaceable(const Node& primary) const;   // by an election
+  // False: another node may vote about it in this node's place by now.
+  bool MayVoteAbout(const Node& about) const;
+  // Whether votes against `primary` must wait: it has not failed, or what was said before may still count.
+  bool TooEarly(const Node& primary, const Node& candidate) const;
+  // Whether another of its group, `but` aside, may write to `slots` because this node voted for it or confirmed it, or
+  // is this node.
+  bool BoundToAnother(const Node& node, const std::vector<SlotRange>& slots, const Node* but = nullptr) const;
+  bool Withheld(const Node& primary) const;  // the confirmation of it
+  Lease::Terms LeaseTerms() const;
+
+ private:
+  const NodeTable* table_;
+  const Electorate* electorate_;
+  const Promises* promises_;
+  const Lease* lease_;
+  const OwnState* own_;
+  const SlotMap* slots_;
+  const Promotion* promotion_;
+  const Candidacy* candidacy_;
+  const QuorumMode* quorum_;
+};
+
+}  // namespace skein::bus
+
+#endif  // SKEIN_BUS_ELECTIONS_VOTING_RULES_H_

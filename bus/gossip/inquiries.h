@@ -1,0 +1,75 @@
+// What members say of themselves: questions of this node's console, and what this node answers to others.
+//
+// However many ask, this node gathers its answer once at a time, and one answer is good for half a second. A member of
+// an older version never answers: the question ends by its time limit.
+#ifndef SKEIN_BUS_GOSSIP_INQUIRIES_H_
+#define SKEIN_BUS_GOSSIP_INQUIRIES_H_
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "bus/state/clock.h"
+#include "bus/state/ids.h"
+#include "bus/state/outbox.h"
+#include "bus/state/table.h"
+#include "proto/bus.pb.h"
+
+namespace skein::bus {
+
+class Inquiries {
+ public:
+  // All of them must outlive this.
+  Inquiries(const NodeTable* table, Clock clock, Outbox* out) : table_(table), clock_(clock), out_(out) {}
+
+  // An operator's question about a member (InquireCommand), this node included; is replied to once.
+  void Ask(uint64_t request, const std::string& id, bool details);
+  // What a member answers; counts only if it was asked.
+  void OnAnswer(const Node& from, const proto::InquiryAnswer& answer);
+
+  // A member asks, and awaits the answer on the same link.
+  void OnInquiry(LinkId link, const proto::Inquiry& inquiry);
+  // This node's account, as DescribeEffect has asked for it.
+  void OnDescribed(const DescribedEvent& event);
+
+  // Each tick: ends what has lasted too long.
+  void Tend();
+
+  size_t size() const { return asked_.size() + own_[0].waiting.size() + own_[1].waiting.size(); }
+
+ private:
+  struct Asked {
+    uint64_t request;
+    NodeId whom;
+    int64_t until_ms;
+  };
+  struct Inquirer {
+    LinkId link;  // 0: this node's own console
+    uint64_t number;
+  };
+  // This node's account, with details or without.
+  struct Own {
+    std::string account;
+    int64_t good_until_ms = -1;
+    int64_t gathering_until_ms = -1;  // -1: it is not being gathered
+    std::vector<Inquirer> waiting;
+  };
+
+  void Answer(const Inquirer& inquirer, const std::string& account);
+  void Describe(bool details, Inquirer inquirer);
+  void Reply(uint64_t request, OperatorReply::Kind kind, std::string text);
+
+  const NodeTable* table_;
+  const Clock clock_;
+  Outbox* out_;
+  std::map<uint64_t, Asked> asked_;  // by number, which is also the order of their time limits
+  uint64_t last_number_ = 0;
+  std::array<Own, 2> own_;  // [details]
+};
+
+}  // namespace skein::bus
+
+#endif  // SKEIN_BUS_GOSSIP_INQUIRIES_H_

@@ -1,0 +1,72 @@
+// The search for members by seeds: names and addresses under which they may be found when no known address leads to
+// them (cluster-seeds). It says when which address is to be greeted; what may come of that stands in seeds.cc.
+#ifndef SKEIN_BUS_GOSSIP_SEED_SEARCH_H_
+#define SKEIN_BUS_GOSSIP_SEED_SEARCH_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "absl/functional/function_ref.h"
+#include "bus/state/clock.h"
+#include "bus/state/gone.h"
+#include "bus/state/ids.h"
+#include "bus/state/limits.h"
+#include "bus/state/outbox.h"
+#include "bus/state/table.h"
+
+namespace skein::bus {
+
+class SeedSearch {
+ public:
+  // Called for each address at which a member may be.
+  using Greet = absl::FunctionRef<void(const std::string& ip, uint16_t bus_port)>;
+
+  // All of them must outlive this. The seeds are those of `options`.
+  SeedSearch(const NodeTable* table, const EngineOptions* options, Random* random, Clock clock, Outbox* out)
+      : table_(table), options_(options), random_(random), clock_(clock), out_(out) {}
+
+  // The seeds have changed.
+  void Restart();
+  // Goes on with the present round: greets addresses, and has names resolved, a few at a time.
+  void Continue(Greet greet);
+  // Whether it is time to look whether seeds are needed, and then does so: a round of them begins if this node knows
+  // nobody, reaches nobody, or if nobody is known to own slots (`no_slots`); more seldom if only some are out of reach.
+  bool Due() const { return clock_.now() >= next_ms_; }
+  void Look(bool no_slots);
+  // The addresses of a name. False: they are not awaited any more.
+  bool Resolved(uint64_t id, const std::vector<std::string>& ips, Greet greet);
+  // This node itself has answered there: it is not greeted for a while.
+  void ReachedSelf(const std::string& ip, uint16_t bus_port);
+
+  size_t lookups() const { return lookups_.size(); }
+  size_t own_addresses() const { return own_addresses_.size(); }
+
+ private:
+  struct Lookup {
+    uint16_t bus_port;
+    int64_t until_ms;
+  };
+
+  // Whether neither this node nor a member with a good link is there.
+  bool Unknown(const std::string& ip, uint16_t bus_port) const;
+
+  const NodeTable* table_;
+  const EngineOptions* options_;
+  Random* random_;
+  const Clock clock_;
+  Outbox* out_;
+  int64_t next_ms_ = 0;
+  uint32_t rounds_ = 0;    // in a row in which they were needed
+  std::deque<Seed> left_;  // of this round
+  std::map<uint64_t, Lookup> lookups_;
+  uint64_t next_lookup_ = 1;
+  GoneMemory<std::string> own_addresses_{kMaxSeedAddresses};
+};
+
+}  // namespace skein::bus
+
+#endif  // SKEIN_BUS_GOSSIP_SEED_SEARCH_H_

@@ -1,0 +1,101 @@
+// Makes this replica the primary of its group, however that was decided. Win changes the own record; once that is
+// durable the data plane is asked to promote; only after its answer is the record announced.
+#ifndef SKEIN_BUS_OWNERSHIP_PROMOTION_H_
+#define SKEIN_BUS_OWNERSHIP_PROMOTION_H_
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "absl/functional/function_ref.h"
+#include "bus/api/engine.h"
+#include "bus/ownership/lease.h"
+#include "bus/ownership/promises.h"
+#include "bus/ownership/voting_right.h"
+#include "bus/state/clock.h"
+#include "bus/state/epochs.h"
+#include "bus/state/outbox.h"
+#include "bus/state/own_state.h"
+#include "bus/state/shared_state.h"
+#include "bus/state/table.h"
+#include "proto/bus.pb.h"
+
+namespace skein::bus {
+
+// The decision that this node replaces its primary.
+struct Victory {
+  uint64_t epoch = 0;
+  SlotSet claims;
+  int64_t asked_ms = 0;            // when the votes were requested
+  bool agreed = false;             // by the primary, so clients are to see no error
+  std::vector<NodeId> confirming;  // voters whose votes count as confirmations, given at `asked_ms`
+};
+
+class Promotion {
+ public:
+  // All of them must outlive this.
+  Promotion(NodeTable* table, Promises* promises, VotingRight* right, const Lease* lease, OwnState* own, Dirty* dirty,
+            Epochs* epochs, EngineStats* stats, Clock clock, Outbox* out);
+
+  // Takes the claims of `victory`, and the electorate, stage and transfers of `primary`. Not while pending().
+  // `primary` is this node if it is elected again, or does not know its predecessor.
+  void Win(const Victory& victory, const Node& primary, const std::string& why);
+  // After a restart: the loaded record tells of a victory that the data plane may not have heard of.
+  void Resume(uint64_t epoch) { epoch_ = epoch; }
+  // `record` is durable, and was written while epoch() was `epoch`. True: it is held back until OnPromoted.
+  bool HoldRecord(uint64_t epoch, std::shared_ptr<const proto::NodeRecord> record);
+  // The answer of the data plane. Unless it is late, the held record is passed to `announce`.
+  using Announce = absl::FunctionRef<void(std::shared_ptr<const proto::NodeRecord>)>;
+  void OnPromoted(uint64_t epoch, Announce announce);
+  void Cancel();
+
+  // From Win until OnPromoted; else epoch() is 0.
+  bool pending() const { return epoch_ != 0; }
+  uint64_t epoch() const { return epoch_; }
+  const proto::NodeRecord* held_record() const { return held_record_.get(); }
+
+  // A vote in won_epoch() confirms this node even if it arrives late, until ForgetVictory.
+  uint64_t won_epoch() const { return won_.epoch; }
+  void Confirm(const Node& voter);
+  void ForgetVictory() { won_.epoch = 0; }
+
+  // In every step: after an agreed failover, freezes writes until the first lease. `freezing`: a manual failover has
+  // frozen them too, so they are not resumed.
+  void HoldForLease(bool freezing);
+  bool holds_writes() const { return won_.holds; }
+  // The data plane has frozen writes. True: that answers HoldForLease.
+  bool TakeFrozen();
+
+ private:
+  // The newest election that this node has won.
+  struct Won {
+    uint64_t epoch = 0;
+    int64_t asked_ms = 0;       // for the votes
+    bool agreed = false;        // so clients are to see no error
+    int64_t hold_until_ms = 0;  // writes may wait for the first lease; 0: not any more
+    bool holds = false;         // they do
+  };
+
+  void InheritElectorate(const Node& primary);
+
+  NodeTable* table_;
+  Promises* promises_;
+  VotingRight* right_;
+  const Lease* lease_;
+  OwnState* own_;
+  Dirty* dirty_;
+  Epochs* epochs_;
+  EngineStats* stats_;
+  const Clock clock_;
+  Outbox* out_;
+  Won won_;
+  uint64_t epoch_ = 0;
+  uint64_t asked_epoch_ = 0;  // for which the data plane has been asked
+  std::shared_ptr<const proto::NodeRecord> held_record_;
+  uint32_t holds_unanswered_ = 0;  // by the data plane
+};
+
+}  // namespace skein::bus
+
+#endif  // SKEIN_BUS_OWNERSHIP_PROMOTION_H_

@@ -1,0 +1,368 @@
+// A cluster that forms itself (cluster-primaries, cluster-replicas), and heals.
+//
+// Fresh nodes find each other by their seeds. When as many as there shall be see each other, the one with the least id
+// proposes who shall own which slots. Each of them agrees with one proposer at a time, who has one plan at a time, and
+// only if it sees all whom the plan names; with the agreement of all, and only then, it is decided. So no slot
+// of a cluster is given twice. Whoever knows of the decision tells those who do not, also after a restart; who has
+// agreed to the plan also knows it by the records of others, which name its cluster.
+//
+// A proposer that is cut off or dies before it has told anybody finds the others in another cluster, if there are
+// enough without it. It gives its slots up then and joins them (Abandon).
+//
+// The primaries of a plan are spread over the availability zones (zones.h). Who becomes whose replica is not in the
+// plan: see places.cc.
+//
+// Nodes say whether they take part, and only those count. One of a release that does not say so may take part, so the
+// others wait for it: if it does not (it has keys, or no cluster-primaries) and its id is the least, nothing forms
+// before it is upgraded or gone.
+#include "bus/placement/formation.h"
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "bus/placement/idle.h"
+#include "bus/placement/zones.h"
+#include "bus/state/limits.h"
+
+namespace skein::bus {
+namespace {
+
+constexpr int64_t kLookMs = 250;
+// A plan must be decided within the first of these since it was proposed; who agrees with a proposer does so with
+// nobody else for the second, which is longer by what clocks may differ in.
+constexpr int64_t kDecideMs = 3000, kAgreeMs = 4000;
+// How long it is looked at least whether those away come back.
+constexpr int64_t kAwayMs = 1000;
+// How long no slot has an owner before a node logs what keeps a cluster from forming.
+constexpr int64_t kExplainMs = 5000;
+
+proto::Formation ToProto(const FormationPlan& plan, proto::FormationStep step) {
+  proto::Formation formation;
+  formation.set_step(step);
+  formation.set_cluster_id(plan.cluster.Bytes());
+  for (const NodeId& id : plan.members) formation.add_members(id.Bytes());
+  formation.set_primaries(static_cast<uint32_t>(plan.primaries));
+  formation.set_epoch(plan.epoch);
+  return formation;
+}
+
+// An empty one if it is malformed.
+FormationPlan ReadPlan(const proto::Formation& formation) {
+  FormationPlan plan;
+  const auto cluster = NodeId::FromBytes(formation.cluster_id());
+  const auto count = static_cast<size_t>(formation.members_size());
+  if (!cluster || count == 0 || count > kMaxFormed || formation.primaries() == 0 || formation.primaries() > count) {
+    return {};
+  }
+  absl::flat_hash_set<NodeId> seen;
+  for (const std::string& bytes : formation.members()) {
+    const auto id = NodeId::FromBytes(bytes);
+    if (!id || !seen.insert(*id).second) return {};
+    plan.members.push_back(*id);
+  }
+  plan.cluster = *cluster;
+  plan.primaries = formation.primaries();
+  plan.epoch = formation.epoch();
+  return plan;
+}
+
+MessagePtr Message(const FormationPlan& plan, proto::FormationStep step) {
+  auto m = std::make_shared<proto::BusMessage>();
+  *m->mutable_formation() = ToProto(plan, step);
+  return m;
+}
+
+}  // namespace
+
+Formation::Formation(const NodeTable* table, OwnState* own, const SlotMap* slots, Dirty* dirty, Epochs* epochs,
+                     const Promotion* promotion, Places* places, Membership* membership, const EngineOptions* options,
+                     EngineStats* stats, Random* random, Clock clock, Outbox* out)
+    : table_(table),
+      own_(own),
+      slots_(slots),
+      dirty_(dirty),
+      epochs_(epochs),
+      promotion_(promotion),
+      places_(places),
+      membership_(membership),
+      options_(options),
+      stats_(stats),
+      random_(random),
+      clock_(clock),
+      out_(out) {}
+
+void Formation::Load(const proto::NodeState& state) {
+  if (proto::Formation formation; !state.formation().empty() && formation.ParseFromString(state.formation())) {
+    state_.decided = ReadPlan(formation);
+  }
+}
+
+void Formation::Save(proto::NodeState* state) const {
+  if (state_.decided.empty()) return;
+  state->set_formation(ToProto(state_.decided, proto::FORMATION_DECIDED).SerializeAsString());
+}
+
+void Formation::Reset() {
+  state_ = State();
+  places_->Reset();
+}
+
+// ---- Who takes part ------------------------------------------------------------------------------------------------
+
+bool Formation::MayForm() const { return options_->form_primaries != 0 && own_->started(); }
+
+// Fresh ones, by id.
+std::vector<NodeId> Formation::Formable() const {
+  std::vector<NodeId> ids;
+  for (const auto& node : table_->all()) {
+    if (IsIdle(*node, *own_, *promotion_) && MayTakePart(*node) && node->record().cluster.empty())
+      ids.push_back(node->id());
+  }
+  return ids;
+}
+
+// The options do not tell a node that started with keys from one without cluster-primaries, so this names both.
+void Formation::ExplainWaiting() {
+  if (state_.explained || !own_->started() || slots_->unassigned != kSlots) return;
+  if (state_.explain_at_ms == 0) state_.explain_at_ms = clock_.now() + kExplainMs;
+  if (clock_.now() < state_.explain_at_ms) return;
+  std::string who = "this node";
+  if (options_->form_primaries != 0) {
+    const auto& nodes = table_->all();
+    const auto absent = std::find_if(nodes.begin(), nodes.end(), [](const auto& node) { return !MayTakePart(*node); });
+    const size_t wanted = size_t{options_->form_primaries} * (1 + options_->form_replicas);
+    if (absent == nodes.end() || Formable().size() >= wanted) return;
+    who = Name(**absent);
+  } else if (options_->seeds.empty()) {
+    return;
+  }
+  state_.explained = true;
+  out_->Note(EventKind::kConfig,
+             absl::StrCat("no cluster has formed: ", who,
+                          " takes no part, because it started with keys or without cluster-primaries. To load a "
+                          "cluster's RDB files, start the nodes with empty data directories and run 'skein-admin "
+                          "restore'; or give each node the slots of its keys with CLUSTER ADDSLOTSRANGE"));
+}
+
+void Formation::Tend() {
+  ExplainWaiting();
+  if (!MayForm() || clock_.now() < state_.next_look_ms) return;
+  state_.next_look_ms = clock_.now() + kLookMs;
+  if (WasDecided(state_.agreed_to)) Decide(state_.agreed_to);
+  if (!state_.decided.empty()) {
+    SpreadDecision();
+  } else if (membership_->Fresh() && own_->cluster.empty()) {
+    Propose();
+  }
+  if (slots_->unassigned == 0) places_->Tend();
+}
+
+// ---- The plan ------------------------------------------------------------------------------------------------------
+
+// The members of a plan, by their zones: first the primaries.
+std::vector<NodeId> Formation::ChooseAmong(const std::vector<NodeId>& here, size_t wanted) const {
+  const auto zones_of = [this](const std::vector<NodeId>& ids) {
+    Zones zones;
+    for (const NodeId& id : ids) zones.push_back(table_->Find(id)->record().zone);
+    return zones;
+  };
+  std::vector<NodeId> members, replicas;
+  for (size_t at : ChooseMembers(zones_of(here), wanted)) replicas.push_back(here[at]);
+  const std::vector<size_t> primaries = ChoosePrimaries(zones_of(replicas), options_->form_primaries);
+  for (size_t at : primaries) members.push_back(replicas[at]);
+  std::erase_if(replicas, [&](const NodeId& id) { return std::binary_search(members.begin(), members.end(), id); });
+  members.insert(members.end(), replicas.begin(), replicas.end());
+  return members;
+}
+
+void Formation::Propose() {
+  const size_t wanted = size_t{options_->form_primaries} * (1 + options_->form_replicas);
+  const std::vector<NodeId> here = Formable();
+  State& f = state_;
+  if (here.size() < wanted || here.front() != table_->self()->id() || clock_.now() < f.agreed_until_ms) {
+    f.proposed = {};
+    return;
+  }
+  std::vector<NodeId> members = ChooseAmong(here, wanted);
+  if (f.proposed.members != members || clock_.now() - f.proposed_ms >= kDecideMs) {
+    f.proposed = {NodeId::Make(random_), std::move(members), options_->form_primaries};
+    f.proposed_ms = clock_.now();
+    f.agreed = {table_->self()->id()};
+  }
+  const MessagePtr message = Message(f.proposed, proto::FORMATION_PROPOSED);
+  for (const NodeId& id : f.proposed.members) {
+    if (!f.agreed.contains(id)) out_->SendTo(*table_->Find(id), message);
+  }
+  if (f.agreed.size() == f.proposed.members.size()) Decide(f.proposed);  // alone
+}
+
+void Formation::OnMessage(Node* from, const proto::Formation& message) {
+  const FormationPlan plan = ReadPlan(message);
+  if (plan.empty() || !epochs_->Plausible(plan.epoch)) {
+    ++stats_->messages_refused;
+    return;
+  }
+  if (!MayForm()) return;
+  State& f = state_;
+  switch (message.step()) {
+    case proto::FORMATION_PROPOSED:
+      if (MayAgree(*from, plan)) {
+        f.proposed = {};  // it will not be decided any more
+        f.agreed_to = plan;
+        f.agreed_with = from->id();
+        f.agreed_until_ms = clock_.now() + kAgreeMs;
+        out_->SendTo(*from, Message(plan, proto::FORMATION_AGREED));
+      }
+      return;
+    case proto::FORMATION_AGREED:
+      if (f.proposed.cluster != plan.cluster || clock_.now() - f.proposed_ms >= kDecideMs) return;
+      f.agreed.insert(from->id());
+      if (std::all_of(f.proposed.members.begin(), f.proposed.members.end(),
+                      [&f](const NodeId& id) { return f.agreed.contains(id); })) {
+        Decide(f.proposed);
+      }
+      return;
+    case proto::FORMATION_DECIDED:
+      // One who serves another cluster, or a part of this one, is not to be had.
+      if (own_->claims.none() && own_->record.primary_id().empty() &&
+          (own_->cluster.empty() || own_->cluster.id == plan.cluster)) {
+        Decide(plan);
+      }
+      return;
+    default:
+      ++stats_->messages_refused;
+  }
+}
+
+bool Formation::MayAgree(const Node& from, const FormationPlan& plan) {
+  const size_t wanted = size_t{options_->form_primaries} * (1 + options_->form_replicas);
+  if (plan.members.size() != wanted || plan.primaries != options_->form_primaries) {
+    if (clock_.now() >= state_.agreed_until_ms) {
+      out_->Note(EventKind::kConfig,
+                 absl::StrCat("no cluster is formed with ", Name(from), ": it is configured with cluster-primaries ",
+                              plan.primaries, " for ", plan.members.size(), " nodes, here ", options_->form_primaries,
+                              " for ", wanted));
+      state_.agreed_until_ms = clock_.now() + kAgreeMs;
+      state_.agreed_with = {};
+    }
+    return false;
+  }
+  if (!membership_->Fresh() || !own_->cluster.empty()) return false;
+  if (clock_.now() < state_.agreed_until_ms && state_.agreed_with != from.id()) return false;
+  const std::vector<NodeId> here = Formable();
+  // The least of those seen here proposes, and all whom it names are seen.
+  return !here.empty() && here.front() == from.id() &&
+         std::all_of(plan.members.begin(), plan.members.end(),
+                     [&here](const NodeId& id) { return std::binary_search(here.begin(), here.end(), id); }) &&
+         std::binary_search(here.begin(), here.end(), table_->self()->id());
+}
+
+// Whether a plan that this node has agreed to was decided, though nobody has told it so: somebody belongs to its
+// cluster. Its part may have been given to another meanwhile.
+bool Formation::WasDecided(const FormationPlan& plan) const {
+  if (plan.empty() || own_->cluster.id != plan.cluster || !state_.decided.empty() || slots_->unassigned == 0)
+    return false;
+  if (own_->claims.any() || !own_->record.primary_id().empty()) return false;
+  const auto place = static_cast<size_t>(std::find(plan.members.begin(), plan.members.end(), table_->self()->id()) -
+                                         plan.members.begin());
+  return place >= plan.primaries || slots_->owner[plan.SlotsOf(place).first] == kNobody;
+}
+
+// Its part of the plan is this node's from now on.
+void Formation::Decide(const FormationPlan& plan) {
+  const FormationPlan decided = plan;  // it may be the one that is forgotten here
+  const auto first = decided.members.begin(), last = first + static_cast<ptrdiff_t>(decided.primaries);
+  const auto place = std::find(first, last, table_->self()->id());
+  Reset();
+  state_.decided = decided;
+  if (own_->cluster.empty()) membership_->JoinCluster({decided.primaries, decided.cluster});
+  dirty_->state = true;
+  if (place == last) return;
+  const auto at = static_cast<size_t>(place - first);
+  const SlotRange mine = decided.SlotsOf(at);
+  for (uint32_t slot = mine.first; slot <= mine.last; ++slot) own_->claims.set(slot);
+  dirty_->owners = true;
+  out_->Note(EventKind::kSlots, absl::StrCat("a cluster of ", decided.members.size(), " nodes has formed: slots ",
+                                             mine.first, " to ", mine.last, " are this node's"));
+  // Never below what it had: that may be the epoch of an election that it once won.
+  epochs_->Set(std::max(decided.epoch + at + 1, own_->record.config_epoch()), "a cluster has formed");
+}
+
+void Formation::SpreadDecision() {
+  State& f = state_;
+  if (slots_->unassigned == 0) {
+    f.decided = {};
+    f.missing_since_ms = 0;
+    dirty_->state = true;
+    return;
+  }
+  const MessagePtr message = Message(f.decided, proto::FORMATION_DECIDED);
+  NodeId* missing = nullptr;
+  for (size_t at = 0; at < f.decided.primaries; ++at) {
+    if (slots_->owner[f.decided.SlotsOf(at).first] != kNobody) continue;
+    NodeId& id = f.decided.members[at];
+    Node* const node = table_->Find(id);
+    if (node != nullptr && !node->self) out_->SendTo(*node, message);
+    if (missing == nullptr && (node == nullptr || node->fail || node->pfail)) missing = &id;
+  }
+  if (missing == nullptr) {
+    f.missing_since_ms = 0;
+  } else if (f.missing_since_ms == 0) {
+    f.missing_since_ms = clock_.now();
+  } else if (clock_.now() - f.missing_since_ms >= std::max<int64_t>(clock_.timeout(), kAwayMs)) {
+    Substitute(missing);
+  }
+}
+
+// One of the primaries went before it had its slots: nobody has written to them. Of those who have theirs the one with
+// the least id chooses another for it.
+void Formation::Substitute(NodeId* missing) {
+  const FormationPlan& plan = state_.decided;
+  const auto primaries_end = plan.members.begin() + static_cast<ptrdiff_t>(plan.primaries);
+  const auto primaries_in = [&](const Node& candidate) {  // its zone
+    return std::count_if(plan.members.begin(), primaries_end, [&](const NodeId& id) {
+      const Node* node = id == *missing ? nullptr : table_->Find(id);
+      return node != nullptr && node->record().zone == candidate.record().zone;
+    });
+  };
+  const Node* least = nullptr;
+  Node* spare = nullptr;
+  for (const auto& node : table_->all()) {  // by id
+    if (least == nullptr && node->owner() && !node->fail && !node->pfail) least = node.get();
+    const bool chosen = std::find(plan.members.begin(), primaries_end, node->id()) != primaries_end;
+    const bool ours = node->record().cluster.empty() || node->record().cluster == own_->cluster;
+    if (chosen || !ours || node->self || !IsIdle(*node, *own_, *promotion_) || !MayTakePart(*node)) continue;
+    if (spare == nullptr || primaries_in(*node) < primaries_in(*spare)) spare = node.get();
+  }
+  const bool may_be_chosen = least != nullptr && least != table_->self() && IsIdle(*table_->self(), *own_, *promotion_);
+  if (spare == nullptr && !may_be_chosen) return Abandon();
+  if (spare == nullptr || least != table_->self()) return;
+  out_->Note(EventKind::kConfig,
+             absl::StrCat(Name(*spare), " takes the slots of ", missing->Hex(), ", which is unreachable"));
+  std::replace(state_.decided.members.begin(), state_.decided.members.end(), spare->id(), *missing);
+  *missing = spare->id();
+  // If the one that is away has taken the slots unheard, what the other one holds by then counts.
+  state_.decided.epoch = epochs_->Max();
+  state_.missing_since_ms = 0;
+  dirty_->state = true;
+}
+
+// Nobody is left for the rest of the slots. If that is so because members of the plan are in another cluster, this node
+// belongs there, too. Nobody has written to its slots: without the others they were never served, and if they were (see
+// cluster-require-full-coverage), it stays as it is. One that has started with keys does not take part at all.
+void Formation::Abandon() {
+  const std::vector<NodeId>& members = state_.decided.members;
+  const bool elsewhere = std::any_of(members.begin(), members.end(),
+                                     [this](const NodeId& id) { return membership_->InAnotherCluster(id); });
+  if (!elsewhere || state_.served || own_->closing.any()) return;
+  if (own_->claims.any()) {  // first the data plane lets go of them
+    out_->Note(EventKind::kSlots,
+               "the others have formed a cluster without this node: it gives up its slots, to join them");
+    return membership_->GiveUp(own_->claims, {});
+  }
+  membership_->LeaveCluster("another cluster");
+}
+
+}  // namespace skein::bus

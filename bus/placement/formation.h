@@ -1,0 +1,111 @@
+// Fresh nodes agree on who owns which slots (cluster-primaries, cluster-replicas). formation.cc describes the protocol.
+#ifndef SKEIN_BUS_PLACEMENT_FORMATION_H_
+#define SKEIN_BUS_PLACEMENT_FORMATION_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <vector>
+
+#include "absl/container/flat_hash_set.h"
+#include "bus/api/engine.h"
+#include "bus/ownership/promotion.h"
+#include "bus/placement/places.h"
+#include "bus/state/clock.h"
+#include "bus/state/epochs.h"
+#include "bus/state/hosts.h"
+#include "bus/state/ids.h"
+#include "bus/state/outbox.h"
+#include "bus/state/own_state.h"
+#include "bus/state/shared_state.h"
+#include "bus/state/table.h"
+#include "proto/bus.pb.h"
+#include "proto/node_state.pb.h"
+
+namespace skein::bus {
+
+// Who shall own which slots.
+struct FormationPlan {
+  NodeId cluster;               // its id; empty: there is no plan
+  std::vector<NodeId> members;  // all who must agree; first the primaries, in the order of their slots
+  size_t primaries = 0;
+  uint64_t epoch = 0;  // below those that they take
+
+  bool empty() const { return cluster.empty(); }
+  // The slots of the `at`th primary: as many for each, but for one.
+  SlotRange SlotsOf(size_t at) const {
+    return {static_cast<uint16_t>(kSlots * at / primaries), static_cast<uint16_t>(kSlots * (at + 1) / primaries - 1)};
+  }
+};
+
+class Formation {
+ public:
+  // All of them must outlive this.
+  Formation(const NodeTable* table, OwnState* own, const SlotMap* slots, Dirty* dirty, Epochs* epochs,
+            const Promotion* promotion, Places* places, Membership* membership, const EngineOptions* options,
+            EngineStats* stats, Random* random, Clock clock, Outbox* out);
+
+  // A decided plan is persisted until every slot has an owner.
+  void Load(const proto::NodeState& state);
+  void Save(proto::NodeState* state) const;
+  // By every tick. Once every slot has an owner it drives Places.
+  void Tend();
+  void OnMessage(Node* from, const proto::Formation& message);
+  // This node serves slots. They may be written to, so it does not give them up for another cluster any more.
+  void MarkServed() { state_.served = true; }
+  // Forgets all plans and agreements.
+  void Reset();
+
+  // A decided plan is still being sent to the others.
+  bool spreading() const { return !state_.decided.empty(); }
+
+ private:
+  struct State {
+    // As the one who proposes: those who have agreed, itself included. Decided before `proposed_ms` is too long ago.
+    FormationPlan proposed;
+    int64_t proposed_ms = 0;
+    absl::flat_hash_set<NodeId> agreed;
+    // As one who was asked: to what it has agreed, and with whom. Nobody else gets an agreement until then.
+    FormationPlan agreed_to;
+    NodeId agreed_with;
+    int64_t agreed_until_ms = 0;
+    // All had agreed: this is how it is. Told to those who do not know it yet, until every slot has an owner.
+    FormationPlan decided;
+    bool served = false;  // this node has served slots since then: they may have been written to
+
+    int64_t next_look_ms = 0;
+    int64_t missing_since_ms = 0;  // that a primary of `decided` is away; 0: none is
+    int64_t explain_at_ms = 0;     // when to log why no cluster forms; 0: not set
+    bool explained = false;
+  };
+
+  bool MayForm() const;
+  std::vector<NodeId> Formable() const;
+  std::vector<NodeId> ChooseAmong(const std::vector<NodeId>& here, size_t wanted) const;
+  void ExplainWaiting();
+  void Propose();
+  bool MayAgree(const Node& from, const FormationPlan& plan);
+  bool WasDecided(const FormationPlan& plan) const;
+  void Decide(const FormationPlan& plan);
+  void SpreadDecision();
+  void Substitute(NodeId* missing);
+  void Abandon();
+
+  const NodeTable* table_;
+  OwnState* own_;
+  const SlotMap* slots_;
+  Dirty* dirty_;
+  Epochs* epochs_;
+  const Promotion* promotion_;
+  Places* places_;
+  Membership* membership_;
+  const EngineOptions* options_;
+  EngineStats* stats_;
+  Random* random_;
+  const Clock clock_;
+  Outbox* out_;
+  State state_;
+};
+
+}  // namespace skein::bus
+
+#endif  // SKEIN_BUS_PLACEMENT_FORMATION_H_

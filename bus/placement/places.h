@@ -1,0 +1,47 @@
+// Makes a spare node, or a surplus replica, the replica of a primary that has too few (cluster-replicas).
+#ifndef SKEIN_BUS_PLACEMENT_PLACES_H_
+#define SKEIN_BUS_PLACEMENT_PLACES_H_
+
+#include <cstdint>
+
+#include "bus/api/engine.h"
+#include "bus/ownership/promotion.h"
+#include "bus/placement/scaling.h"
+#include "bus/state/clock.h"
+#include "bus/state/hosts.h"
+#include "bus/state/own_state.h"
+#include "bus/state/shared_state.h"
+#include "bus/state/table.h"
+
+namespace skein::bus {
+
+class Places {
+ public:
+  // All of them must outlive this.
+  Places(const NodeTable* table, const OwnState* own, const ClusterStatus* status, const Promotion* promotion,
+         const Scaling* scaling, Membership* membership, const EngineOptions* options, Clock clock);
+
+  // Periodically, while every slot has an owner. Follows a primary after the place has stayed free for a while.
+  void Tend();
+  // This node has found a place, and waits whether another one fills it.
+  bool waiting() const { return idle_since_ms_ != 0; }
+  void Reset() { idle_since_ms_ = 0; }
+
+ private:
+  // The primary that this node shall follow, if it is of no use where it is, and how many replicas that one has.
+  Node* PlaceToFill(uint32_t* has) const;
+
+  const NodeTable* table_;
+  const OwnState* own_;
+  const ClusterStatus* status_;
+  const Promotion* promotion_;
+  const Scaling* scaling_;
+  Membership* membership_;
+  const EngineOptions* options_;
+  const Clock clock_;
+  int64_t idle_since_ms_ = 0;
+};
+
+}  // namespace skein::bus
+
+#endif  // SKEIN_BUS_PLACEMENT_PLACES_H_

@@ -1,0 +1,157 @@
+#include "bus/quorum_mode/quorum_failover.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+
+namespace skein::bus {
+namespace {
+
+constexpr int64_t kResignMs = 5000;
+constexpr int64_t kGrantAgainMs = 90;
+// A primary that shuts down stays this long as a replica, at most: its successor may need its vote to remove it.
+constexpr int64_t kLingerMs = 1000;
+
+}  // namespace
+
+void QuorumFailover::On(uint64_t request, const FailoverCommand& c, bool stopped) {
+  const bool takeover = c.kind == FailoverKind::kTakeover;
+  if (own_->record.primary_id().empty() && !(takeover && stopped)) {
+    return out_->Fail(request, "ERR You should send CLUSTER FAILOVER to a replica");
+  }
+  if (takeover) return TakeOver(request);
+  const quorum::ConfigurationPtr configuration = group_->newest();
+  if (!group_->governed() || group_->lost_copy() || !group_->has_copy()) {
+    return out_->Fail(request,
+                      "ERR This replica is not in sync, so it may lack acknowledged writes. Wait until CLUSTER INFO "
+                      "lists it in cluster_quorum_in_sync_nodes");
+  }
+  const auto reachable = std::ranges::count_if(configuration->voters, [&](const NodeId& id) {
+    const Node* const voter = table_->Find(id);
+    return voter != nullptr && !voter->pfail;
+  });
+  if (std::cmp_less(reachable, configuration->majority())) {
+    return out_->Fail(request, absl::StrCat("ERR A failover needs a majority of the shard's voters (reachable: ",
+                                            reachable, ", needed: ", configuration->majority(), ")"));
+  }
+  const Node* const primary = table_->Find(configuration->primary);
+  if (c.kind != FailoverKind::kAgreed) {
+    group_->candidate().Force(configuration->term, clock_.now() + kResignMs);
+  } else if (primary == nullptr || primary->fail || primary->link() == 0) {
+    return out_->Fail(request, "ERR Master is down or failed, please use CLUSTER FAILOVER FORCE");
+  } else {
+    Send(*primary, configuration->term, /*granted=*/false);
+    out_->Note(EventKind::kRole, absl::StrCat("asks ", Name(*primary), " to resign"));
+  }
+  out_->Reply(request);
+}
+
+void QuorumFailover::TakeOver(uint64_t request) {
+  if (!group_->has_copy()) {
+    return out_->Fail(request, "ERR TAKEOVER needs appendonly yes, and a data set that is not being synchronized");
+  }
+  quorum::Configuration first = group_->governed() ? *group_->newest() : quorum::Configuration();
+  // The configuration may be outdated, and must not take slots back from another group.
+  SlotSet slots = ToSet(first.slots) & ~slots_->intrusion.slots;
+  for (const auto& node : table_->all()) {
+    if (!node->owner()) continue;
+    if (node->record().shard_id != group_->id()) {
+      slots &= ~slots_->Of(*node);
+    } else if (!group_->governed()) {
+      slots |= slots_->Of(*node);
+    }
+  }
+  for (const quorum::Transfer& transfer : first.transfers) {
+    if (transfer.stage == quorum::Transfer::Stage::kGiven) slots |= ToSet(transfer.slots);
+  }
+  first.group = group_->id();
+  first.epoch = std::max(first.epoch, epochs_->Max()) + 1;
+  first.version = {first.epoch, random_->Next(), first.version.number + 1};
+  first.slots = ToRanges(slots);
+  ++first.takeovers;
+  first.assigned_unix_ms = clock_.unix_ms();
+  group_->Found(std::move(first), /*takeover=*/true);
+  out_->Note(EventKind::kQuorum, "CLUSTER FAILOVER TAKEOVER: acknowledged writes of this shard may be lost");
+  out_->Reply(request);
+}
+
+void QuorumFailover::On(uint64_t request, const HandOverCommand& c) {
+  const quorum::Leader* const leader = group_->leader();
+  if (leader == nullptr || own_->claims.none()) return out_->Fail(request, "ERR this node has no slots to hand over");
+  if (handing_over()) return out_->Fail(request, "ERR a failover is already in progress");
+  for (const NodeId& id : leader->in_sync().good_replicas()) {
+    const Node* const node = table_->Find(id);
+    if (freezing() || node == nullptr || node->pfail || node->link() == 0 || node->record().no_failover) continue;
+    if (c.successor.empty() || NodeId::FromHex(c.successor) == id) BeginFreeze(*node);
+  }
+  if (!freezing()) return out_->Fail(request, "ERR no replica is in sync");
+  shutdown_ = {request, freeze_.until_ms};
+}
+
+void QuorumFailover::OnMessage(const Node& from, const proto::Resignation& message) {
+  const quorum::ConfigurationPtr configuration = group_->newest();
+  if (!group_->governed() || message.term() != configuration->term) return;
+  if (message.granted()) {
+    if (from.id() != configuration->primary) return;
+    group_->candidate().Force(configuration->term, clock_.now() + kResignMs);
+    leaving_ = message.leaving() ? from.id() : NodeId();
+  } else if (const quorum::Leader* leader = group_->leader(); leader != nullptr && !freezing()) {
+    if (std::ranges::count(leader->in_sync().good_replicas(), from.id()) != 0) BeginFreeze(from);
+  }
+}
+
+void QuorumFailover::BeginFreeze(const Node& successor) {
+  freeze_ = {successor.id(), group_->newest()->term, clock_.now() + kResignMs};
+  out_->Add(FreezeWritesEffect{freeze_.until_ms});
+  out_->Note(EventKind::kRole, absl::StrCat("commands are held: ", Name(successor), " takes over"));
+}
+
+void QuorumFailover::OnFrozen(const std::vector<uint64_t>& ends) {
+  if (freezing()) freeze_.ends = ends;
+}
+
+void QuorumFailover::Send(const Node& to, uint64_t term, bool granted) {
+  auto message = std::make_shared<proto::BusMessage>();
+  message->mutable_resignation()->set_term(term);
+  message->mutable_resignation()->set_granted(granted);
+  message->mutable_resignation()->set_leaving(handing_over());
+  out_->SendTo(to, std::move(message));
+}
+
+void QuorumFailover::Tend() {
+  if (quorum::Leader* const leader = group_->leader(); leader != nullptr && !leaving_.empty()) {
+    leader->in_sync().OnLeft(std::exchange(leaving_, {}));
+  }
+  if (freezing()) TendFreeze();
+  if (handing_over()) TendShutdown();
+}
+
+void QuorumFailover::TendFreeze() {
+  const quorum::Leader* const leader = group_->leader();
+  const Node* const successor = table_->Find(freeze_.successor);
+  const bool leads = leader != nullptr && leader->saved().term == freeze_.term;
+  // Without a link it is stopping too, for example: when all nodes do, none waits for another.
+  if (own_->claims.none() || clock_.now() >= freeze_.until_ms || successor == nullptr || successor->link() == 0 ||
+      (leader != nullptr && !leads) || !group_->governed()) {
+    if (leads) out_->Note(EventKind::kRole, "commands resume: no replica has taken over");
+    out_->Add(FreezeWritesEffect{0});
+    freeze_ = {};
+  } else if (leads && clock_.now() >= freeze_.next_grant_ms && leader->in_sync().AllHave(freeze_.ends)) {
+    freeze_.next_grant_ms = clock_.now() + kGrantAgainMs;
+    Send(*successor, freeze_.term, /*granted=*/true);
+  }
+}
+
+void QuorumFailover::TendShutdown() {
+  if (table_->self()->record().primary()) {
+    if (freezing() || (own_->claims.none() && clock_.now() < shutdown_.until_ms)) return;
+    return out_->Fail(std::exchange(shutdown_, {}).request, "ERR no replica has taken over");
+  }
+  shutdown_.until_ms = std::min(shutdown_.until_ms, clock_.now() + kLingerMs);
+  if (group_->governed() && group_->newest()->HasMember(group_->self()) && clock_.now() < shutdown_.until_ms) return;
+  out_->Reply(std::exchange(shutdown_, {}).request);
+}
+
+}  // namespace skein::bus

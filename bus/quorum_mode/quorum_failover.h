@@ -1,0 +1,78 @@
+// Failover on request under write-commit quorum: CLUSTER FAILOVER, and the shutdown of a primary.
+//
+// In a planned failover the primary holds all commands and waits until every member has its writes. The member then
+// stands for election as usual, so no client gets an error.
+#ifndef SKEIN_BUS_QUORUM_MODE_QUORUM_FAILOVER_H_
+#define SKEIN_BUS_QUORUM_MODE_QUORUM_FAILOVER_H_
+
+#include <cstdint>
+#include <vector>
+
+#include "bus/quorum_mode/quorum_group.h"
+#include "bus/state/clock.h"
+#include "bus/state/outbox.h"
+#include "bus/state/own_state.h"
+#include "bus/state/table.h"
+
+namespace skein::bus {
+
+class QuorumFailover {
+ public:
+  // All of them must outlive this.
+  QuorumFailover(const NodeTable* table, const OwnState* own, const SlotMap* slots, const Epochs* epochs,
+                 QuorumGroup* group, Random* random, Clock clock, Outbox* out)
+      : table_(table),
+        own_(own),
+        slots_(slots),
+        epochs_(epochs),
+        group_(group),
+        random_(random),
+        clock_(clock),
+        out_(out) {}
+
+  // Each request gets one reply, possibly in a later step. `stopped`: this node is a primary that cannot serve.
+  void On(uint64_t request, const FailoverCommand& c, bool stopped);
+  void On(uint64_t request, const HandOverCommand& c);
+  void OnMessage(const Node& from, const proto::Resignation& message);
+  // The data plane holds all commands, and its logs end at `ends`.
+  void OnFrozen(const std::vector<uint64_t>& ends);
+  void Tend();
+
+  bool freezing() const { return freeze_.until_ms != 0; }
+  bool handing_over() const { return shutdown_.request != 0; }
+
+ private:
+  struct Freeze {
+    NodeId successor;
+    uint64_t term = 0;
+    int64_t until_ms = 0;  // 0: none
+    int64_t next_grant_ms = 0;
+    std::vector<uint64_t> ends = {};  // empty until the data plane has answered
+  };
+  struct Shutdown {
+    uint64_t request = 0;  // 0: none
+    int64_t until_ms = 0;
+  };
+
+  void TakeOver(uint64_t request);
+  void BeginFreeze(const Node& successor);
+  void Send(const Node& to, uint64_t term, bool granted);
+  void TendFreeze();
+  void TendShutdown();
+
+  const NodeTable* table_;
+  const OwnState* own_;
+  const SlotMap* slots_;
+  const Epochs* epochs_;
+  QuorumGroup* group_;
+  Random* random_;
+  const Clock clock_;
+  Outbox* out_;
+  Freeze freeze_;
+  Shutdown shutdown_;
+  NodeId leaving_;  // the primary that has resigned in order to shut down
+};
+
+}  // namespace skein::bus
+
+#endif  // SKEIN_BUS_QUORUM_MODE_QUORUM_FAILOVER_H_

@@ -1,0 +1,250 @@
+#include "bus/quorum_mode/quorum_group.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+
+namespace skein::bus {
+namespace {
+
+// The stages that both protocols have share their numbers.
+Transfers ToRecordTransfers(const std::vector<quorum::Transfer>& transfers) {
+  Transfers out;
+  for (const quorum::Transfer& t : transfers) {
+    if (t.stage == quorum::Transfer::Stage::kAborted) continue;
+    out.push_back({t.id, static_cast<TransferStage>(t.stage), t.peer_group, t.slots, t.epoch});
+  }
+  return out;
+}
+
+std::string Summary(const quorum::Configuration& configuration) {
+  if (configuration.ended) return "write-commit quorum has ended for this shard";
+  const auto abbreviated = [](std::string* out, const NodeId& id) { out->append(id.Hex(), 0, 8); };
+  const auto member = [&](std::string* out, const quorum::Member& m) { abbreviated(out, m.node); };
+  return absl::StrCat("primary ", configuration.primary.Hex().substr(0, 8), ", in sync ",
+                      absl::StrJoin(configuration.members, " ", member), ", voters ",
+                      absl::StrJoin(configuration.voters, " ", abbreviated), ", ", CountSlots(configuration.slots),
+                      " slots, ", configuration.transfers.size(), " transfers");
+}
+
+}  // namespace
+
+NodeId QuorumGroup::id() const { return NodeId::FromBytes(parts_.own->record.shard_id()).value_or(NodeId()); }
+
+bool QuorumGroup::governed() const {
+  const quorum::ConfigurationPtr configuration = newest();
+  return configuration != nullptr && !configuration->ended;
+}
+
+quorum::Member QuorumGroup::self() const {
+  return {parts_.table->self()->id(), folder_ == 0 ? 0 : Mix(folder_ + incarnation_) | 1};
+}
+
+void QuorumGroup::OnReport(const CopyReport& report, const std::vector<uint64_t>& ends) {
+  if (std::exchange(folder_, report.folder) != report.folder) parts_.dirty->publish = parts_.dirty->urgent = true;
+  whole_ = report.whole;
+  reported_ = true;
+  check_.OnReport(report);
+  if (!governed()) return;
+  // Restarts before the mode was switched on may have raised the epochs of the logs. The next reign must outrank them.
+  for (const LogTip& log : report.logs) {
+    if (parts_.epochs->Plausible(log.epoch)) parts_.epochs->Observe(log.epoch);
+  }
+  if (!leader_.has_value() || leader_->saved().term != newest()->term) return;
+  leader_->in_sync().OnReport(report.replicas, ends);
+  parts_.consensus->ShareCommitted(newest(), leader_->in_sync().Committed(report.durable));
+}
+
+void QuorumGroup::OnQuery(const Node& from) {
+  if (from.record().shard_id != id() || querying_.size() >= quorum::kMaxMembers) return;
+  if (std::ranges::count(querying_, from.id()) == 0) querying_.push_back(from.id());
+}
+
+void QuorumGroup::AnswerQueries(const CopyReport& report) {
+  if (querying_.empty()) return;
+  auto message = std::make_shared<proto::BusMessage>();
+  const uint64_t term = leader_.has_value() ? leader_->saved().term : 0;
+  Encode(quorum::CopyState{self().copy, term, check_.shortened(), report.logs}, message->mutable_copy_state());
+  for (const NodeId& id : std::exchange(querying_, {})) {
+    if (const Node* to = parts_.table->Find(id); to != nullptr && to->link() != 0) parts_.out->SendTo(*to, message);
+  }
+}
+
+void QuorumGroup::CheckCopy(const quorum::Configuration& configuration) {
+  const bool lost = lost_copy();
+  for (const NodeId& id : check_.Tend(configuration, self().node)) {
+    auto message = std::make_shared<proto::BusMessage>();
+    message->mutable_copy_query();
+    if (const Node* to = parts_.table->Find(id); to != nullptr && to->link() != 0) parts_.out->SendTo(*to, message);
+  }
+  if (lost == lost_copy()) return;
+  parts_.dirty->publish = true;
+  if (lost) return;
+  parts_.out->Note(EventKind::kQuorum,
+                   "this copy has lost records, and cannot be elected until another node supplies them");
+}
+
+bool QuorumGroup::lost_copy() const {
+  return reported_ && governed() &&
+         (!newest()->HasMember(self()) || check_.verdict() == quorum::CopyCheck::Verdict::kShortened);
+}
+
+std::vector<std::string> QuorumGroup::RepairSources() const {
+  std::vector<std::string> ids;
+  if (!candidate_.election_due() || !governed() || !newest()->HasMember(self())) return ids;
+  for (const NodeId& id : check_.sources()) ids.push_back(id.empty() ? "" : id.Hex());
+  return ids;
+}
+
+void QuorumGroup::NoteGroup() {
+  const NodeId before = std::exchange(group_, id());
+  if (before.empty() || before == group_) return;
+  // The data is about to be replaced, so it must not count as the same copy if the node ever returns.
+  // The seed differs in each process, so a value that a crash has undone is not used again.
+  incarnation_ = Mix(incarnation_ + parts_.options->seed);
+  candidate_.Resign();
+  parts_.consensus->Withdraw();
+  leader_.reset();
+  recorded_ = nullptr;
+  parts_.own->record.clear_configuration();
+}
+
+void QuorumGroup::Obey() {
+  NoteGroup();
+  const quorum::ConfigurationPtr configuration = newest();
+  if (configuration == nullptr) return;
+  if (configuration != recorded_) WriteRecord(*configuration);
+  recorded_ = configuration;
+
+  const bool primary = parts_.own->record.primary_id().empty();
+  const bool promoted = promoted_term_ == configuration->term;
+  if (candidate_.Won(*configuration) &&
+      ((promoted && !primary) || (!configuration->ended && !configuration->HasMember(self())))) {
+    candidate_.Resign();
+  }
+  // The votes themselves may have brought the committed offset that this copy does not reach.
+  if (candidate_.Won(*configuration) && !promoted && check_.shortened()) candidate_.Resign();
+  if (!candidate_.Won(*configuration)) {
+    leader_.reset();
+    if (!configuration->ended) FollowPrimary(*configuration);
+    return;
+  }
+  if (!promoted) {
+    leader_.reset();
+    Promote(*configuration);
+  }
+  if (!configuration->ended) TakeSlots(*configuration);
+  // The record of a new primary becomes visible only when the data plane has been promoted.
+  const quorum::ConfigurationPtr& saved = parts_.table->self()->record().configuration;
+  if (!parts_.own->started() || saved == nullptr || saved->term != configuration->term) return;
+  if (!leader_.has_value()) leader_.emplace(parts_.view, parts_.consensus, self(), saved);
+  leader_->OnSaved(saved);
+}
+
+void QuorumGroup::WriteRecord(const quorum::Configuration& configuration) {
+  proto::GroupConfiguration encoded;
+  Encode(configuration, &encoded);
+  if (encoded.SerializeAsString() == parts_.own->record.configuration().SerializeAsString()) return;
+  *parts_.own->record.mutable_configuration() = std::move(encoded);
+  parts_.own->Changed();
+  parts_.dirty->owners = true;  // see VoidClaims
+  parts_.epochs->Observe(configuration.epoch);
+  parts_.out->Note(EventKind::kQuorum,
+                   absl::StrCat("configuration ", configuration.version.number, ": ", Summary(configuration)));
+}
+
+void QuorumGroup::Promote(const quorum::Configuration& configuration) {
+  promoted_term_ = configuration.term;
+  check_.Verify(configuration.term);
+  slots_ = ToSet(configuration.slots);
+  OwnState& own = *parts_.own;
+  for (Closing& closing : own.closings) closing.slots &= ~slots_;
+  own.closing &= ~slots_;
+  own.stand_down = false;
+  // A primary may hold slots that its group has given away since.
+  const SlotSet stale = own.claims & ~own.closing & ~slots_;
+  const Node* const predecessor = own.PrimaryIn(*parts_.table);
+  parts_.promotion->Cancel();
+  parts_.promotion->Win({.epoch = configuration.epoch, .claims = slots_, .confirming = {}},
+                        predecessor != nullptr ? *predecessor : *parts_.table->self(),
+                        absl::StrCat("primary of configuration ", configuration.version.number));
+  if (stale.any()) parts_.membership->GiveUp(stale, {});
+}
+
+void QuorumGroup::TakeSlots(const quorum::Configuration& configuration) {
+  OwnState& own = *parts_.own;
+  if (Transfers transfers = ToRecordTransfers(configuration.transfers); transfers != own.transfers) {
+    own.transfers = std::move(transfers);
+    own.dirty = parts_.dirty->owners = parts_.dirty->push_to_all = true;
+  }
+  if (configuration.epoch > own.record.config_epoch()) parts_.epochs->Set(configuration.epoch, "chosen by the voters");
+  const SlotSet before = std::exchange(slots_, ToSet(configuration.slots));
+  if (slots_ == before) return;
+  own.claims |= slots_ & ~before;
+  own.dirty = parts_.dirty->owners = parts_.dirty->push_to_all = true;
+  if (const SlotSet gone = own.claims & ~own.closing & ~slots_; gone.any()) parts_.membership->GiveUp(gone, {});
+}
+
+// The role changes once the new primary serves, so that clients can be redirected to it. Until then the term alone
+// keeps this node from serving or confirming anything.
+void QuorumGroup::FollowPrimary(const quorum::Configuration& configuration) {
+  OwnState& own = *parts_.own;
+  Node* const primary = parts_.table->Find(configuration.primary);
+  // The primary of an empty group has joined another, and nobody else may be able to end this one.
+  if (primary != nullptr && configuration.slots.empty() && configuration.transfers.empty() &&
+      own.record.primary_id() == primary->id().bytes() && primary->record().shard_id != configuration.group) {
+    Node* const next = primary->record().primary() ? primary : parts_.table->PrimaryOf(*primary);
+    if (next == nullptr || next->self || !next->record().primary()) return;
+    return parts_.membership->Follow(next, absl::StrCat("its primary ", Name(*primary), " has left the empty shard"));
+  }
+  if (primary == nullptr || primary->self || own.record.primary_id() == primary->id().bytes() ||
+      !parts_.view->Announced(configuration)) {
+    return;
+  }
+  if (const SlotSet open = own.claims & ~own.closing; open.any()) parts_.membership->GiveUp(open, {});
+  if (own.claims.any()) return;
+  if (own.record.primary_id().empty()) parts_.right->Replaced(parts_.table->self()->id());
+  parts_.membership->Follow(primary, absl::StrCat("it is the primary of configuration ", configuration.version.number));
+}
+
+// Owners keep distinct epochs by the same rule as EngineCore::ResolveCollision. Other nodes route by epochs, so this
+// one must also outrank a group that wrongly claims its slots.
+uint64_t QuorumGroup::MinEpoch() const {
+  const uint64_t epoch = parts_.own->record.config_epoch();
+  const auto above = std::ranges::count_if(parts_.table->all(), [&](const auto& node) {
+    return node->owner() && node->record().config_epoch == epoch && self().node < node->id();
+  });
+  if (above != 0 && slots_.any()) return parts_.epochs->Max() + static_cast<uint64_t>(above);
+  return std::max(epoch, parts_.slots->intrusion.winning_epoch);
+}
+
+void QuorumGroup::Propose(bool end) {
+  const quorum::ConfigurationPtr configuration = newest();
+  if (configuration == nullptr || configuration->ended || !parts_.own->started()) return;
+  if (!candidate_.Won(*configuration)) {
+    if (!reported_) return;
+    CheckCopy(*configuration);
+    candidate_.Tend(configuration, {self(), whole_ && check_.may_stand(), !parts_.options->no_failover});
+  } else if (leader_.has_value()) {
+    leader_->Tend({parts_.options->min_replicas, MinEpoch(), slots_ & ~parts_.own->claims, end});
+  }
+}
+
+void QuorumGroup::Found(quorum::Configuration first, bool takeover) {
+  candidate_.Found(std::move(first), self());
+  check_.Verify(newest()->term);
+  if (takeover) return;
+  promoted_term_ = newest()->term;
+  slots_ = ToSet(newest()->slots);
+  leader_.reset();
+}
+
+Transfers QuorumGroup::ShownTransfers() const {
+  if (leader_.has_value()) return ToRecordTransfers(leader_->slots().Effective(leader_->saved()));
+  return parts_.table->self()->record().transfers;
+}
+
+}  // namespace skein::bus

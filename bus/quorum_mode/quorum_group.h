@@ -1,0 +1,109 @@
+// Joins this node's replica group to //bus/quorum: it follows the group's configurations with the node's record, role
+// and slots.
+#ifndef SKEIN_BUS_QUORUM_MODE_QUORUM_GROUP_H_
+#define SKEIN_BUS_QUORUM_MODE_QUORUM_GROUP_H_
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "bus/api/copy_report.h"
+#include "bus/ownership/promotion.h"
+#include "bus/ownership/voting_right.h"
+#include "bus/quorum/candidate.h"
+#include "bus/quorum/consensus.h"
+#include "bus/quorum/copy_check.h"
+#include "bus/quorum/leader.h"
+#include "bus/quorum_mode/quorum_view.h"
+#include "bus/state/epochs.h"
+#include "bus/state/hosts.h"
+#include "bus/state/outbox.h"
+#include "bus/state/own_state.h"
+#include "bus/state/shared_state.h"
+
+namespace skein::bus {
+
+class QuorumGroup {
+ public:
+  // All of them must outlive this.
+  struct Parts {
+    const NodeTable* table;
+    OwnState* own;
+    const SlotMap* slots;
+    Dirty* dirty;
+    Epochs* epochs;
+    Promotion* promotion;
+    VotingRight* right;
+    Membership* membership;
+    const EngineOptions* options;
+    const QuorumView* view;
+    quorum::Consensus* consensus;
+    Random* random;
+    Outbox* out;
+  };
+  explicit QuorumGroup(const Parts& parts)
+      : parts_(parts),
+        candidate_(parts.view, parts.consensus, parts.random),
+        check_(parts.view, &parts.consensus->groups()) {}
+
+  void Load(const proto::NodeState& state) { incarnation_ = state.incarnation(); }
+  void Save(proto::NodeState* state) const { state->set_incarnation(incarnation_); }
+  void OnReport(const CopyReport& report, const std::vector<uint64_t>& ends);
+  // A query is answered with the next report, so that the answer is not older than the sender's process.
+  void OnQuery(const Node& from);
+  void AnswerQueries(const CopyReport& report);
+  // Forgets all about the former group if the node has joined another.
+  void NoteGroup();
+  // Brings the node's record, role and slots in line with the newest configuration.
+  void Obey();
+  // Stands for election, or proposes the leader's next change. `end`: the mode is being switched off.
+  void Propose(bool end);
+  // Creates a configuration without a vote. A takeover also promotes this node.
+  void Found(quorum::Configuration first, bool takeover);
+
+  NodeId id() const;
+  // Null if the group has never had one.
+  quorum::ConfigurationPtr newest() const { return parts_.consensus->groups().Newest(id()); }
+  bool governed() const;
+  quorum::Member self() const;
+  // The data on disk has an ID, and can be served.
+  bool has_copy() const { return folder_ != 0 && whole_; }
+  // The data plane has reported data that is not a member of the newest configuration, or that has lost records which
+  // no running node can supply.
+  bool lost_copy() const;
+  quorum::CopyCheck& check() { return check_; }
+  const quorum::CopyCheck& check() const { return check_; }
+  // See QuorumStatus::repair_from.
+  std::vector<std::string> RepairSources() const;
+  // Null unless this node is the elected and promoted primary. It remains after the last configuration.
+  quorum::Leader* leader() { return leader_.has_value() ? &*leader_ : nullptr; }
+  const quorum::Leader* leader() const { return leader_.has_value() ? &*leader_ : nullptr; }
+  quorum::Candidate& candidate() { return candidate_; }
+  // The transfers that the data plane of this primary must obey.
+  Transfers ShownTransfers() const;
+
+ private:
+  void WriteRecord(const quorum::Configuration& configuration);
+  void Promote(const quorum::Configuration& configuration);
+  void TakeSlots(const quorum::Configuration& configuration);
+  void FollowPrimary(const quorum::Configuration& configuration);
+  void CheckCopy(const quorum::Configuration& configuration);
+  uint64_t MinEpoch() const;
+
+  const Parts parts_;
+  quorum::Candidate candidate_;
+  quorum::CopyCheck check_;
+  std::vector<NodeId> querying_;  // distinct nodes of this group
+  std::optional<quorum::Leader> leader_;
+  NodeId group_;                       // that the rest refers to
+  quorum::ConfigurationPtr recorded_;  // in the node's record
+  uint64_t promoted_term_ = 0;
+  SlotSet slots_;  // of the newest configuration of `promoted_term_`
+  uint64_t folder_ = 0, incarnation_ = 0;
+  bool whole_ = false, reported_ = false;
+};
+
+}  // namespace skein::bus
+
+#endif  // SKEIN_BUS_QUORUM_MODE_QUORUM_GROUP_H_

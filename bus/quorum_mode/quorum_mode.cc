@@ -1,0 +1,373 @@
+#include "bus/quorum_mode/quorum_mode.h"
+
+#include <algorithm>
+#include <memory>
+#include <tuple>
+#include <utility>
+#include <variant>
+
+#include "absl/strings/str_cat.h"
+#include "bus/api/quorum_reasons.h"
+#include "glog/logging.h"
+
+namespace skein::bus {
+namespace {
+
+constexpr int64_t kCensusEveryMs = 250;
+// See proto::NodeState.
+constexpr uint32_t kQuorumStateFormat = 2;
+constexpr uint64_t kRestoredVersionSpread = 1 << 20;
+
+}  // namespace
+
+QuorumMode::QuorumMode(const Parts& parts)
+    : parts_(parts),
+      view_(parts.table, parts.slots, parts.epochs, parts.clock),
+      consensus_(&view_, parts.random),
+      group_({parts.table, parts.own, parts.slots, parts.dirty, parts.epochs, parts.promotion, parts.right,
+              parts.membership, parts.options, &view_, &consensus_, parts.random, parts.out}),
+      failover_(parts.table, parts.own, parts.slots, parts.epochs, &group_, parts.random, parts.clock, parts.out),
+      commands_(parts.table, parts.own, parts.slots, &consensus_.groups(), &census_, &group_, parts.dirty, parts.clock,
+                parts.out) {}
+
+// ---- Persistence
+
+void QuorumMode::Load(const proto::NodeState& state) {
+  CHECK(consensus_.Load(state)) << "CheckState has accepted malformed votes";
+  group_.Load(state);
+  group_.NoteGroup();
+  for (const auto& node : parts_.table->all()) OnRecord(node->record());
+  if (state.restored()) OnRestored();
+  if (!in_use() || !AnnounceToken()) return;
+  // Peers ignore a record whose version they know, and the next versions may have been used since the backup.
+  OwnState& own = *parts_.own;
+  own.record.set_version(own.record.version() + parts_.random->Below(kRestoredVersionSpread));
+  own.durable = nullptr;
+}
+
+void QuorumMode::OnRestored() {
+  if (!std::exchange(restored_, true)) consensus_.OnRestored();
+}
+
+bool QuorumMode::AnnounceToken() {
+  if (parts_.own->record.voter_token() == groups().token()) return false;
+  parts_.own->record.set_voter_token(groups().token());
+  parts_.own->Changed();
+  return true;
+}
+
+void QuorumMode::Save(uint64_t write, proto::NodeState* state) {
+  group_.Save(state);
+  consensus_.Save(write, state);
+  if (!in_use()) return;
+  bool needed = group_.governed() || parts_.own->record.founding();
+  groups().ForEach([&](const quorum::Configuration& c) {
+    needed = needed || (!c.ended && c.HasVoter(parts_.table->self()->id()) && view_.HasNodes(c.group));
+  });
+  if (needed) state->set_format(kQuorumStateFormat);
+}
+
+// ---- Events
+
+void QuorumMode::OnRecord(const Record& record) {
+  if (record.configuration != nullptr) consensus_.Learn(record.configuration);
+}
+
+void QuorumMode::OnMessage(const Node& from, const proto::Paxos& in) {
+  std::optional<quorum::Message> message = quorum::Decode(in);
+  if (!message.has_value() || !parts_.epochs->Plausible(std::max(in.configuration().epoch(), in.value().epoch()))) {
+    ++parts_.stats->messages_refused;
+    return;
+  }
+  consensus_.SetSelf(parts_.table->self()->id());
+  // A node never suspects itself, but its vote may be needed to replace it.
+  if (message->configuration->primary == group_.self().node && group_.leader() == nullptr &&
+      std::cmp_greater_equal(StalledMs(), parts_.clock.timeout())) {
+    message->suspects_primary = false;
+  }
+  const quorum::ConfigurationPtr before = groups().Newest(message->configuration->group);
+  consensus_.OnMessage(from.id(), *message);
+  parts_.dirty->publish |= groups().Newest(message->configuration->group) != before;
+}
+
+void QuorumMode::OnMessage(const Node& from, const proto::CopyState& in) {
+  if (std::optional<quorum::CopyState> state = quorum::Decode(in)) {
+    group_.check().OnAnswer(from.id(), *std::move(state));
+  } else {
+    ++parts_.stats->messages_refused;
+  }
+}
+
+void QuorumMode::OnDataPlane(const DataPlaneEvent& event) {
+  if (event.frozen) failover_.OnFrozen(event.positions);
+  group_.OnReport(event.copies, event.positions);
+  // Nobody must wait for records that a stalled data plane cannot send.
+  if (event.healthy) group_.AnswerQueries(event.copies);
+}
+
+void QuorumMode::OnFenced(uint64_t topology) {
+  quorum::Leader* const leader = group_.leader();
+  if (leader != nullptr && leader->saved().term == published_.term && topology >= published_.topology) {
+    leader->in_sync().OnApplied(published_.in_sync);
+  }
+}
+
+void QuorumMode::OnForgotten(const Node& node) {
+  const NodeId& group = node.record().shard_id;
+  const auto remains = [&](const auto& other) { return other.get() != &node && other->record().shard_id == group; };
+  if (quorum::Leader* leader = group_.leader();
+      leader != nullptr && std::ranges::none_of(parts_.table->all(), remains)) {
+    leader->slots().Revoke(leader->saved(), group);
+  }
+}
+
+bool QuorumMode::OnOperator(const OperatorEvent& event) {
+  if (!in_use()) return false;
+  if (std::string error = commands_.WhyRefused(event.command); !error.empty()) {
+    parts_.out->Fail(event.request, std::move(error));
+    return true;
+  }
+  if (const auto* c = std::get_if<TransferCommand>(&event.command)) return commands_.On(event.request, *c);
+  if (const auto* c = std::get_if<FailoverCommand>(&event.command)) return OnFailover(event.request, *c);
+  const auto* const c = std::get_if<HandOverCommand>(&event.command);
+  if (c == nullptr || !governed()) return false;
+  failover_.On(event.request, *c);
+  return true;
+}
+
+bool QuorumMode::OnFailover(uint64_t request, const FailoverCommand& c) {
+  // A node that is cut off may not know that its group is governed by now.
+  const bool takeover = c.kind == FailoverKind::kTakeover;
+  if (takeover && !c.accept_data_loss && (governed() || parts_.options->quorum)) {
+    parts_.out->Fail(request,
+                     "ERR TAKEOVER can lose acknowledged writes, which write-commit quorum otherwise prevents. If no "
+                     "in-sync copy or no majority of voters will return, use CLUSTER FAILOVER TAKEOVER "
+                     "ACCEPT-DATA-LOSS on the node that CLUSTER DOCTOR names after comparing the copies");
+    return true;
+  }
+  if (!governed() && !(takeover && parts_.options->quorum && census_.any_governed())) return false;
+  failover_.On(request, c, !stopped().empty());
+  return true;
+}
+
+// ---- The end of a step
+
+void QuorumMode::Tend() {
+  consensus_.SetSelf(parts_.table->self()->id());
+  if (!in_use() && shown_.state == QuorumState::kOff && !parts_.own->record.founding()) return;
+  group_.NoteGroup();
+  AnnounceToken();
+  const int64_t now = parts_.clock.now();
+  if (parts_.dirty->publish || now >= next_census_ms_) {
+    next_census_ms_ = now + kCensusEveryMs;
+    census_ = QuorumCensus(*parts_.table, groups());
+  }
+  TendFounding();
+  SendPaxos();
+  group_.Obey();
+  failover_.Tend();
+  // The lease decides again afterwards, so clients would see errors without it.
+  const bool has_lease = !parts_.table->self()->owner() || !parts_.lease->over();
+  group_.Propose(census_.may_end() && has_lease && !failover_.freezing());
+  SendPaxos();
+  commands_.Tend();
+  parts_.dirty->vote |= consensus_.needs_save();
+  parts_.dirty->state |= consensus_.wants_save();
+  UpdateStatus();
+}
+
+void QuorumMode::SendPaxos() {
+  for (const quorum::Consensus::Outgoing& outgoing : consensus_.Poll()) {
+    const Node* const to = parts_.table->Find(outgoing.to);
+    if (to == nullptr || to->link() == 0) continue;
+    auto message = std::make_shared<proto::BusMessage>();
+    Encode(outgoing.message, message->mutable_paxos());
+    parts_.out->SendTo(*to, std::move(message));
+  }
+}
+
+bool QuorumMode::ReadyToFound() const {
+  const OwnState& own = *parts_.own;
+  const bool primary = own.started() && own.record.primary_id().empty() && parts_.table->self()->record().primary() &&
+                       !parts_.promotion->pending();
+  const bool slots_settled = own.transfers.empty() && own.migrating.empty() && own.importing.empty() &&
+                             own.closing.none() && own.record.reserved_epoch() <= own.record.config_epoch() &&
+                             !parts_.formation->spreading();
+  return parts_.options->quorum && !group_.governed() && census_.may_found() && primary && slots_settled &&
+         group_.has_copy() && !parts_.status->must_sync && (own.claims.any() || commands_.awaits_founding());
+}
+
+// No election under the other protocol may follow the first configuration, so that is committed beforehand.
+void QuorumMode::TendFounding() {
+  OwnState& own = *parts_.own;
+  bool founding = ReadyToFound();
+  const Record& said = parts_.table->self()->record();
+  if (founding && ToSet(said.claims) == own.claims &&
+      (own.claims.none() ? said.transfers.empty()
+                         : said.founding && said.version == own.record.version() && parts_.commit->CommitRecord())) {
+    quorum::Configuration first;
+    first.group = group_.id();
+    first.slots = ToRanges(own.claims);
+    first.epoch = own.record.config_epoch();
+    first.version = {first.epoch, parts_.random->Next(), 0};
+    if (const quorum::ConfigurationPtr last = group_.newest()) {
+      first.epoch = std::max(first.epoch, last->epoch);
+      if (last->version.generation >= first.version.generation) first.version = last->version;
+      first.version.number = last->version.number + 1;
+    }
+    quorum::MarkAssigned(view_, &first);
+    group_.Found(std::move(first), /*takeover=*/false);
+    founding = false;
+  }
+  if (own.record.founding() == founding) return;
+  own.record.set_founding(founding);
+  own.Changed();
+}
+
+// ---- Status
+
+bool QuorumMode::replaces_lease() const {
+  const quorum::Leader* const leader = group_.leader();
+  return leader != nullptr && !leader->ending();
+}
+
+bool QuorumMode::decides_service() const {
+  return shown_.governed && parts_.table->self()->record().primary() && (!shown_.leading || replaces_lease());
+}
+
+std::string QuorumMode::WhyStopped() const {
+  const Record& said = parts_.table->self()->record();
+  // One that is saving its new role as a replica already redirects clients.
+  const bool primary = said.primary() && parts_.own->record.primary_id().empty();
+  if (!shown_.governed || !primary || failover_.freezing()) return "";
+  const quorum::Leader* const leader = group_.leader();
+  if (leader != nullptr) {
+    switch (leader->stop(parts_.options->min_replicas)) {
+      case quorum::Leader::Stop::kNone:
+        return "";
+      case quorum::Leader::Stop::kTooFewReplicas:
+        return reasons::kTooFewReplicas;
+      case quorum::Leader::Stop::kNoMajority:
+        return reasons::kNoMajority;
+    }
+  }
+  if (group_.lost_copy()) return reasons::kLostCopy;
+  if (group_.newest()->primary != said.id) return reasons::kReplaced;
+  return group_.check().may_stand() ? reasons::kNotElected : reasons::kComparing;
+}
+
+void QuorumMode::UpdateStatus() {
+  const QuorumStatus before = std::move(shown_);
+  const quorum::Leader* const leader = group_.leader();
+  // The data plane obeys only what is on disk, but a primary stops as soon as it knows that it was replaced.
+  const quorum::ConfigurationPtr& saved = parts_.table->self()->record().configuration;
+  const bool in_force = saved != nullptr && !saved->ended;
+  const bool founding = group_.governed() && group_.candidate().Won(*group_.newest());
+  shown_ = {};
+  shown_.state = census_.state();
+  shown_.waiting_for = census_.WaitingFor();
+  shown_.governed = in_force || (group_.governed() && !founding);
+  shown_.leading = leader != nullptr;
+  shown_.term = in_force ? saved->term : 0;
+  // While a move to another group is being saved, the new copy ID must not be offered to the former group.
+  shown_.copy = in_force && saved->group == group_.id() ? group_.self().copy : 0;
+  if (leader != nullptr && in_force) {
+    shown_.awaited = leader->in_sync().awaited();
+    shown_.good_replicas = leader->in_sync().responsive();
+  }
+  shown_.stopped = WhyStopped();
+  shown_.verified = group_.check().verdict() == quorum::CopyCheck::Verdict::kVerified;
+  shown_.repair_from = group_.RepairSources();
+
+  const bool replaceable =
+      !shown_.stopped.empty() &&
+      (leader == nullptr || leader->stop(parts_.options->min_replicas) == quorum::Leader::Stop::kNoMajority);
+  if (!replaceable) {
+    stalled_since_ms_ = -1;
+  } else if (stalled_since_ms_ < 0) {
+    stalled_since_ms_ = parts_.clock.now();
+  }
+  const auto fields = [](const QuorumStatus& s) {
+    return std::tie(s.state, s.waiting_for, s.governed, s.leading, s.term, s.copy, s.awaited, s.good_replicas,
+                    s.stopped, s.verified, s.repair_from);
+  };
+  Dirty& dirty = *parts_.dirty;
+  if (fields(shown_) != fields(before)) dirty.publish = dirty.urgent = dirty.check_state = true;
+  if (replaced_lease_ != replaces_lease()) dirty.lease = dirty.check_state = true;
+  if (shown_.state == before.state) return;
+  dirty.state = true;  // the format of the state file may change
+  parts_.out->Note(EventKind::kQuorum, absl::StrCat("write-commit quorum is ", QuorumStateName(shown_.state)));
+}
+
+uint64_t QuorumMode::StalledMs() const {
+  if (stalled_since_ms_ < 0) return 0;
+  const int64_t ms = parts_.clock.now() - stalled_since_ms_;
+  // One that waits to be elected gets a node timeout for that. Any other has already failed.
+  return static_cast<uint64_t>(group_.lost_copy() || group_.leader() != nullptr ? ms + parts_.clock.timeout() : ms);
+}
+
+std::string QuorumMode::WhyNotAdopt(const Record& record) const {
+  if (!census_.any_governed()) return "";
+  if (!record.knows_quorum) return "runs a release without write-commit quorum: upgrade it, then it can join";
+  // With a higher epoch it would take the slots, without their keys. A real owner becomes known through gossip.
+  for (const auto& node : parts_.table->all()) {
+    const Record& owner = node->record();
+    if (node->owner() && owner.shard_id != record.shard_id && Governed(groups(), owner.shard_id) &&
+        Overlap(owner.claims, record.claims)) {
+      return absl::StrCat("claims slots of ", Name(*node), ": it can join after CLUSTER RESET");
+    }
+  }
+  return "";
+}
+
+bool QuorumMode::MayLeaveGroup() const {
+  if (!governed()) return true;
+  const quorum::ConfigurationPtr configuration = group_.newest();
+  if (!configuration->HasMember(group_.self()) || (configuration->slots.empty() && configuration->transfers.empty()))
+    return true;
+  const auto other = [&](const quorum::Member& m) { return m != group_.self() && !view_.Suspected(m.node); };
+  return std::ranges::count_if(configuration->members, other) >= 2;
+}
+
+void QuorumMode::Publish(const std::vector<NodeIndex>& place, Topology* topology) {
+  topology->quorum = shown_;
+  if (!in_use()) return;
+  const auto index = [&](const NodeId& id) {
+    const Node* const node = parts_.table->Find(id);
+    return node == nullptr ? kNobody : place[node->index];
+  };
+  std::vector<NodeId> listed;
+  for (const auto& node : parts_.table->all()) {
+    if (Governed(groups(), node->record().shard_id)) listed.push_back(node->record().shard_id);
+  }
+  std::ranges::sort(listed);
+  listed.erase(std::unique(listed.begin(), listed.end()), listed.end());
+  for (const NodeId& id : listed) {
+    const quorum::ConfigurationPtr c = groups().Newest(id);
+    ShardConfiguration& shown = topology->quorum.groups.emplace_back();
+    shown = {id.Hex(), c->version.number, c->takeovers, index(c->primary), {}, {}};
+    for (const quorum::Member& member : c->members) {
+      // The node may no longer hold that copy.
+      const bool holds = member.node == group_.self().node ? member == group_.self() && !group_.lost_copy()
+                                                           : view_.InGroup(member.node, id);
+      shown.members.push_back(holds ? index(member.node) : kNobody);
+    }
+    for (const NodeId& voter : c->voters) {
+      shown.voters.push_back(index(voter));
+      const Node* const node = parts_.table->Find(voter);
+      if (node != nullptr && !c->Admits(node->record().voter_token)) shown.abstaining.push_back(index(voter));
+    }
+  }
+  if (group_.lost_copy()) topology->why_not_candidate = reasons::kNotACopy;
+  if (!shown_.governed || !topology->me().primary) return;
+  topology->transfers.clear();
+  for (const Transfer& t : group_.ShownTransfers()) topology->transfers.push_back({t.id.Hex(), t.stage, t.slots});
+  const quorum::Leader* const leader = group_.leader();
+  topology->transfers_committed = leader != nullptr;
+  if (leader != nullptr &&
+      (published_.term != leader->saved().term || published_.in_sync != leader->in_sync().version())) {
+    published_ = {topology->version, leader->saved().term, leader->in_sync().version()};
+  }
+}
+
+}  // namespace skein::bus

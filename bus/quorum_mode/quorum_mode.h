@@ -1,0 +1,126 @@
+// write-commit quorum, as EngineCore sees it (bus/quorum/README.md). While this node's group is governed, that is,
+// has a configuration in force, these components decide in place of Candidacy, ManualFailover and SlotTransfers.
+#ifndef SKEIN_BUS_QUORUM_MODE_QUORUM_MODE_H_
+#define SKEIN_BUS_QUORUM_MODE_QUORUM_MODE_H_
+
+#include <cstdint>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "bus/elections/record_commit.h"
+#include "bus/ownership/lease.h"
+#include "bus/placement/formation.h"
+#include "bus/quorum/consensus.h"
+#include "bus/quorum_mode/quorum_census.h"
+#include "bus/quorum_mode/quorum_commands.h"
+#include "bus/quorum_mode/quorum_failover.h"
+#include "bus/quorum_mode/quorum_group.h"
+#include "bus/quorum_mode/quorum_view.h"
+
+namespace skein::bus {
+
+class QuorumMode {
+ public:
+  // All of them must outlive this.
+  struct Parts {
+    const NodeTable* table;
+    OwnState* own;
+    const SlotMap* slots;
+    const ClusterStatus* status;
+    Dirty* dirty;
+    Epochs* epochs;
+    const Lease* lease;
+    Promotion* promotion;
+    VotingRight* right;
+    RecordCommit* commit;
+    const Formation* formation;
+    Membership* membership;
+    const EngineOptions* options;
+    EngineStats* stats;
+    Random* random;
+    Clock clock;
+    Outbox* out;
+  };
+  explicit QuorumMode(const Parts& parts);
+
+  // ---- Persistence. Load follows the loading of all records.
+  void Load(const proto::NodeState& state);
+  // Before the record is written: it must not name one group and carry the configuration of another.
+  void NoteGroup() { group_.NoteGroup(); }
+  void Save(uint64_t write, proto::NodeState* state);
+  void OnSaved(uint64_t write) { consensus_.OnSaved(write); }
+
+  // ---- Events.
+  // Of any node.
+  void OnRecord(const Record& record);
+  void OnMessage(const Node& from, const proto::Paxos& message);
+  void OnMessage(const Node& from, const proto::Resignation& message) { failover_.OnMessage(from, message); }
+  void OnMessage(const Node& from, const proto::CopyQuery&) { group_.OnQuery(from); }
+  void OnMessage(const Node& from, const proto::CopyState& message);
+  // The state that this process started with was not the last that the node had saved.
+  void OnRestored();
+  void OnDataPlane(const DataPlaneEvent& event);
+  void OnFenced(uint64_t topology);
+  // Before `node` leaves the table.
+  void OnForgotten(const Node& node);
+  // Returns true if it has refused the command or is responsible for it.
+  bool OnOperator(const OperatorEvent& event);
+  QuorumCommands& commands() { return commands_; }
+  // At the end of a step, before the slot map is rebuilt and the state is persisted.
+  void Tend();
+
+  // ---- What the rest of the engine asks.
+  const quorum::Acceptor& groups() const { return consensus_.groups(); }
+  // The mode is configured here, or some group has used it.
+  bool in_use() const { return parts_.options->quorum || !groups().empty(); }
+  // Why an unknown node that has made contact may not join, or "".
+  std::string WhyNotAdopt(const Record& record) const;
+  bool governed() const { return in_use() && group_.governed(); }
+  // Whether the configuration alone decides if this primary serves, so that it needs no lease.
+  bool replaces_lease() const;
+  // Whether that has changed since the last call.
+  bool TakeLeaseChange() { return std::exchange(replaced_lease_, replaces_lease()) != replaces_lease(); }
+  // Whether cluster_state depends on stopped() instead of a majority of the primaries.
+  bool decides_service() const;
+  // Why this governed primary does not serve, or "".
+  const std::string& stopped() const { return shown_.stopped; }
+  // For how long other nodes are to believe that this primary has stalled, so that they replace it.
+  uint64_t StalledMs() const;
+  // Whether this replica may move to another group unasked.
+  bool MayLeaveGroup() const;
+  size_t waiting() const { return commands_.waiting() + failover_.handing_over(); }
+  // `place`: the index in `topology` by Node::index.
+  void Publish(const std::vector<NodeIndex>& place, Topology* topology);
+
+ private:
+  bool OnFailover(uint64_t request, const FailoverCommand& c);
+  bool ReadyToFound() const;
+  void TendFounding();
+  void SendPaxos();
+  // Returns whether the record has changed.
+  bool AnnounceToken();
+  std::string WhyStopped() const;
+  void UpdateStatus();
+
+  const Parts parts_;
+  const QuorumView view_;
+  quorum::Consensus consensus_;
+  QuorumCensus census_;
+  QuorumGroup group_;
+  QuorumFailover failover_;
+  QuorumCommands commands_;
+  QuorumStatus shown_;  // without its groups
+  bool replaced_lease_ = false;
+  bool restored_ = false;  // OnRestored has been called
+  int64_t stalled_since_ms_ = -1;
+  int64_t next_census_ms_ = 0;
+  // The first topology with the present awaited copies, and the InSyncSet::version that it showed.
+  struct {
+    uint64_t topology = 0, term = 0, in_sync = 0;
+  } published_;
+};
+
+}  // namespace skein::bus
+
+#endif  // SKEIN_BUS_QUORUM_MODE_QUORUM_MODE_H_

@@ -1,0 +1,67 @@
+#include "bus/quorum_mode/quorum_view.h"
+
+#include <algorithm>
+
+namespace skein::bus {
+
+bool QuorumView::Suspected(const NodeId& id) const {
+  const Node* const node = table_->Find(id);
+  return node == nullptr || node->pfail;
+}
+
+bool QuorumView::InGroup(const NodeId& id, const NodeId& group) const {
+  const Node* const node = table_->Find(id);
+  return node != nullptr && node->record().shard_id == group;
+}
+
+bool QuorumView::HasNodes(const NodeId& group) const {
+  return std::ranges::any_of(table_->all(), [&](const auto& node) { return node->record().shard_id == group; });
+}
+
+std::vector<NodeId> QuorumView::NodesOf(const NodeId& group) const {
+  std::vector<NodeId> nodes;
+  for (const auto& node : table_->all()) {
+    if (node->record().shard_id == group) nodes.push_back(node->id());
+  }
+  return nodes;
+}
+
+bool QuorumView::ChecksCopies(const NodeId& id) const {
+  const Node* const node = table_->Find(id);
+  return node != nullptr && node->record().checks_copies;
+}
+
+std::vector<uint64_t> QuorumView::TokensOf(const std::vector<NodeId>& voters) const {
+  std::vector<uint64_t> tokens;
+  for (const NodeId& id : voters) {
+    const Node* const node = table_->Find(id);
+    if (node != nullptr && node->record().voter_token != 0) tokens.push_back(node->record().voter_token);
+  }
+  return tokens;
+}
+
+bool QuorumView::Announced(const quorum::Configuration& configuration) const {
+  const Node* const node = table_->Find(configuration.primary);
+  if (node == nullptr || !node->record().primary()) return false;
+  const quorum::ConfigurationPtr& said = node->record().configuration;
+  return said != nullptr && said->term == configuration.term;
+}
+
+std::vector<quorum::EligibleNode> QuorumView::EligibleVoters() const {
+  std::vector<quorum::EligibleNode> nodes;
+  for (const auto& node : table_->all()) {
+    const Record& record = node->record();
+    if (!record.knows_quorum || record.leaving) continue;
+    // Only the setting proves that it has not been downgraded: earlier releases keep fields that they do not know.
+    const bool connected = node->self || (record.wants_quorum && node->out.state == OutLink::kBound);
+    nodes.push_back({node->id(), record.zone, connected, node->pfail});
+  }
+  return nodes;
+}
+
+uint64_t QuorumView::OwnerEpoch(uint16_t slot) const {
+  const Node* const owner = table_->At(slots_->owner[slot]);
+  return owner == nullptr ? 0 : owner->record().config_epoch;
+}
+
+}  // namespace skein::bus

@@ -1,0 +1,45 @@
+// Answers the questions of //bus/quorum from the member table.
+#ifndef SKEIN_BUS_QUORUM_MODE_QUORUM_VIEW_H_
+#define SKEIN_BUS_QUORUM_MODE_QUORUM_VIEW_H_
+
+#include <string>
+#include <vector>
+
+#include "bus/quorum/cluster_view.h"
+#include "bus/state/clock.h"
+#include "bus/state/epochs.h"
+#include "bus/state/shared_state.h"
+#include "bus/state/table.h"
+
+namespace skein::bus {
+
+class QuorumView final : public quorum::ClusterView {
+ public:
+  // All of them must outlive this.
+  QuorumView(const NodeTable* table, const SlotMap* slots, const Epochs* epochs, Clock clock)
+      : table_(table), slots_(slots), epochs_(epochs), clock_(clock) {}
+
+  int64_t now_ms() const override { return clock_.now(); }
+  int64_t unix_ms() const override { return clock_.unix_ms(); }
+  int64_t timeout_ms() const override { return clock_.timeout(); }
+  bool Suspected(const NodeId& node) const override;
+  bool InGroup(const NodeId& node, const NodeId& group) const override;
+  bool HasNodes(const NodeId& group) const override;
+  std::vector<NodeId> NodesOf(const NodeId& group) const override;
+  bool ChecksCopies(const NodeId& node) const override;
+  std::vector<uint64_t> TokensOf(const std::vector<NodeId>& voters) const override;
+  bool Announced(const quorum::Configuration& configuration) const override;
+  std::vector<quorum::EligibleNode> EligibleVoters() const override;
+  uint64_t MaxEpoch() const override { return epochs_->Max(); }
+  uint64_t OwnerEpoch(uint16_t slot) const override;
+
+ private:
+  const NodeTable* table_;
+  const SlotMap* slots_;
+  const Epochs* epochs_;
+  const Clock clock_;
+};
+
+}  // namespace skein::bus
+
+#endif  // SKEIN_BUS_QUORUM_MODE_QUORUM_VIEW_H_

@@ -1,0 +1,91 @@
+// The configuration of a replica group: the value on which its voters agree.
+#ifndef SKEIN_BUS_STATE_CONFIGURATION_H_
+#define SKEIN_BUS_STATE_CONFIGURATION_H_
+
+#include <compare>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "bus/state/ids.h"
+#include "bus/state/slots.h"
+#include "proto/bus.pb.h"
+
+namespace skein::bus::quorum {
+
+inline constexpr size_t kMaxMembers = 65;  // a primary and as many replicas as it accepts
+inline constexpr size_t kMaxVoters = 5;
+
+struct Version {
+  uint64_t generation = 0;  // the epoch at which the first configuration of this sequence was created
+  uint64_t founder = 0;     // random; orders sequences that were created in the same epoch
+  uint64_t number = 0;
+  auto operator<=>(const Version&) const = default;
+};
+
+// A copy of the group's data, and the node that holds it.
+struct Member {
+  NodeId node;
+  uint64_t copy = 0;
+  bool operator==(const Member&) const = default;
+};
+
+// One group's side of an atomic slot migration.
+struct Transfer {
+  // The numbers are part of the protocol.
+  enum class Stage : uint8_t {
+    kExpected = 1,  // target: keys are arriving
+    kInDoubt = 2,   // target: the job has ended, and the source has not decided yet
+    kGiven = 4,     // source: the target has every write; the slots are not served here
+    kLeftOver = 5,  // either: the keys are to be deleted
+    kAborted = 6,   // source: the slots will never be given
+  };
+  NodeId id;
+  Stage stage = Stage::kExpected;
+  NodeId peer_group;
+  std::vector<SlotRange> slots;
+  uint64_t epoch = 0;    // of the source, when this side's entry was made
+  Version peer_version;  // of the other group, at the same time
+
+  bool incoming() const { return stage == Stage::kExpected || stage == Stage::kInDoubt; }
+  bool operator==(const Transfer&) const = default;
+};
+
+struct Configuration {
+  NodeId group;
+  Version version;
+  NodeId primary;
+  uint64_t term = 0;               // random; identifies the election of `primary`
+  uint64_t epoch = 0;              // the config epoch with which gossip routes clients; it never decreases
+  std::vector<Member> members;     // the in-sync copies, including the primary's
+  std::vector<NodeId> voters;      // they choose the successor; sorted
+  std::vector<uint64_t> admitted;  // the tokens of voters that were once restored (rule 14)
+  std::vector<SlotRange> slots;
+  std::vector<Transfer> transfers;
+  bool ended = false;      // the group has returned to asynchronous replication; nobody chooses a successor
+  uint32_t takeovers = 0;  // how often an operator has accepted the loss of data
+  // When the group last got slots other than by a migration. It decides between groups that were given the same slot.
+  int64_t assigned_unix_ms = 0;
+
+  bool HasMember(const Member& member) const;
+  bool HasVoter(const NodeId& node) const;
+  bool Admits(uint64_t token) const;
+  size_t majority() const { return voters.size() / 2 + 1; }
+  // Null if there is none.
+  const Transfer* FindTransfer(const NodeId& id) const;
+  // A copy with the next number.
+  Configuration Successor() const;
+  bool IsSuccessorOf(const Configuration& other) const;
+  bool operator==(const Configuration&) const = default;
+};
+using ConfigurationPtr = std::shared_ptr<const Configuration>;
+
+void Encode(const Configuration& configuration, proto::GroupConfiguration* out);
+// Null if it is malformed or exceeds a limit.
+ConfigurationPtr Decode(const proto::GroupConfiguration& in);
+
+}  // namespace skein::bus::quorum
+
+#endif  // SKEIN_BUS_STATE_CONFIGURATION_H_

@@ -1,0 +1,207 @@
+#include "bus/state/electorate.h"
+
+#include <algorithm>
+#include <map>
+#include <string>
+#include <tuple>
+#include <utility>
+
+#include "bus/state/limits.h"
+#include "bus/state/slots.h"
+#include "proto/node_state.pb.h"
+
+namespace skein::bus {
+
+bool Joining(const Record& r) { return r.imports() && (ToSet(r.claims) & ~IncomingSlots(r.transfers)).none(); }
+
+const Node* Electorate::PrimaryFor(const Node& node) const {
+  if (node.owner()) return &node;
+  Node* primary = table_->PrimaryOf(node);
+  return primary != nullptr && primary->owner() ? primary : nullptr;
+}
+
+bool Electorate::Decides(const Node& voter, const Node* primary) const {
+  if (primary == nullptr) return voter.voter;
+  const Record& r = primary->record();
+  if (!r.own_electorate) return voter.owner();
+  return voter.id() == r.id || std::find(r.witnesses.begin(), r.witnesses.end(), voter.id()) != r.witnesses.end();
+}
+
+uint32_t Electorate::Voters(const Node* primary) const {
+  if (primary == nullptr) return voters_;
+  const Record& r = primary->record();
+  return r.own_electorate ? 1 + static_cast<uint32_t>(r.witnesses.size()) : owners_;
+}
+
+void Electorate::Count() {
+  owners_ = voters_ = 0;
+  for (const auto& node : table_->all()) {
+    node->voter = node->owner();
+    owners_ += node->owner();
+  }
+  if (owners_ <= kFewOwners) {
+    for (const auto& node : table_->all()) {
+      if (!node->owner() || !node->record().own_electorate) continue;
+      for (const NodeId& id : node->record().witnesses) {
+        if (Node* witness = table_->Find(id); witness != nullptr) witness->voter = true;
+      }
+    }
+  }
+  own_voters_.clear();
+  const Node* primary = PrimaryFor(*table_->self());
+  for (const auto& node : table_->all()) {
+    voters_ += node->voter;
+    if (node->self) continue;
+    if (!Decides(*node, primary)) continue;
+    own_voters_.push_back(node->index);
+  }
+  CountUnsettled();
+}
+
+void Electorate::CountUnsettled() {
+  unsettled_.clear();
+  if (table_->self()->record().own_electorate) return;
+  std::map<NodeId, const Node*> givers;  // by group: its latest primary
+  for (const auto& node : table_->all()) {
+    if (!node->owner()) continue;
+    if (!node->self && Joining(node->record())) unsettled_.push_back(node->index);
+    for (const Transfer& transfer : node->record().transfers) {
+      if (transfer.stage == TransferStage::kTaken) givers[transfer.peer_group] = nullptr;
+    }
+  }
+  if (givers.empty()) return;
+  const auto rank = [](const Node& n) { return std::tuple(n.owner(), n.record().primary(), n.record().elected_epoch); };
+  for (const auto& node : table_->all()) {
+    const auto giver = givers.find(node->record().shard_id);
+    if (giver == givers.end()) continue;
+    if (giver->second == nullptr || rank(*node) > rank(*giver->second)) giver->second = node.get();
+  }
+  for (const auto& [group, giver] : givers) {
+    if (giver != nullptr && !giver->owner() && !giver->self) unsettled_.push_back(giver->index);
+  }
+}
+
+Electorate::Choice Electorate::Choose() const {
+  Choice choice{owners_ <= kFewOwners, {}, false};
+  if (!choice.own) return choice;
+  std::vector<NodeId>& witnesses = choice.witnesses;
+  const std::vector<NodeId>& present = table_->self()->record().witnesses;
+  std::vector<NodeId> free;  // replicas, those that are witnesses already first
+  size_t replicas = 0;
+  for (bool already : {true, false}) {
+    for (const auto& node : table_->all()) {
+      if (node->self) continue;
+      if (already && node->owner()) witnesses.push_back(node->id());
+      Node* primary = table_->PrimaryOf(*node);
+      if (primary == nullptr || !primary->owner() || node->fail) continue;
+      replicas += already;
+      if ((std::find(present.begin(), present.end(), node->id()) != present.end()) == already) {
+        free.push_back(node->id());
+      }
+    }
+  }
+  const size_t missing = kFewOwners - witnesses.size();
+  if (free.size() < missing) {
+    choice.lonely = witnesses.empty() && replicas != 0;
+    witnesses.clear();
+  } else {
+    witnesses.insert(witnesses.end(), free.begin(), free.begin() + static_cast<std::ptrdiff_t>(missing));
+  }
+  std::sort(witnesses.begin(), witnesses.end());
+  return choice;
+}
+
+uint32_t Electorate::OwnersAfterTaking(const SlotSet& slots) const {
+  const auto remains = [&](const auto& node) {
+    return node->self || (node->owner() && (ToSet(node->record().claims) & ~slots).any());
+  };
+  return static_cast<uint32_t>(std::ranges::count_if(table_->all(), remains));
+}
+
+std::vector<NodeId> Electorate::WitnessesForTransfer() const {
+  std::vector<NodeId> witnesses;
+  const Node* replica = nullptr;
+  for (const auto& node : table_->all()) {
+    if (node->self) continue;
+    if (node->owner()) witnesses.push_back(node->id());
+    const Node* const primary = table_->PrimaryOf(*node);
+    if (primary == nullptr || node->pfail || (!primary->self && !primary->owner())) continue;
+    // This node's own replicas come first: the source may be giving up all its slots.
+    if (replica == nullptr || primary->self) replica = node.get();
+  }
+  if (witnesses.size() < kFewOwners && replica != nullptr) witnesses.push_back(replica->id());
+  if (witnesses.size() != kFewOwners) return {};
+  std::ranges::sort(witnesses);
+  return witnesses;
+}
+
+bool Electorate::Joins() const {
+  return std::ranges::any_of(
+      past_, [&](const auto& past) { return std::ranges::count(past.others, table_->self()->id()) != 0; });
+}
+
+bool Electorate::RenewPast(PastElectorate past) {
+  std::erase_if(past_, [&](const PastElectorate& p) { return p.others == past.others; });
+  if (past_.size() >= kMaxPastElectorates) return false;
+  AddPast(std::move(past));
+  return true;
+}
+
+bool Electorate::SuccessorKnows(const Node& primary, uint64_t version) const {
+  const Record& old = primary.record();
+  return old.primary() && std::ranges::any_of(table_->all(), [&](const auto& node) {
+           const Record& r = node->record();
+           return r.primary() && r.shard_id == old.shard_id && r.elected_epoch > old.elected_epoch &&
+                  node->knows_version >= version;
+         });
+}
+
+bool Electorate::DropPast(uint64_t durable_version) {
+  return std::erase_if(past_, [&](const PastElectorate& past) {
+           // These may need the word of every owner, so for one that has died its successor speaks.
+           const bool by_successors =
+               past.others.size() == 1 || std::ranges::count(past.others, table_->self()->id()) != 0;
+           uint32_t unaware = 0;
+           for (const NodeId& id : past.others) {
+             Node* node = table_->Find(id);
+             if (by_successors && node != nullptr && !node->self && SuccessorKnows(*node, past.until_version)) continue;
+             unaware += node == nullptr || node->knows_version < past.until_version;
+           }
+           // Without this node: who has not heard of its win believes in the electorate of the one it has replaced.
+           return unaware < past.others.size() / 2 + 1 && durable_version != 0 && durable_version >= past.until_version;
+         }) != 0;
+}
+
+bool Electorate::LeavePast(const NodeId& gone) {
+  bool was = false;
+  for (PastElectorate& past : past_) was |= std::erase(past.others, gone) != 0;
+  std::erase_if(past_, [&](const PastElectorate& past) { return past.others == std::vector{table_->self()->id()}; });
+  return was;
+}
+
+void Electorate::Load(const proto::NodeState& state) {
+  for (const proto::PastElectorate& past : state.past_electorates()) {
+    PastElectorate p{{}, past.until_version()};
+    for (const std::string& bytes : past.members()) {
+      if (auto id = NodeId::FromBytes(bytes)) p.others.push_back(*id);
+    }
+    if (past_.size() < kMaxPastElectorates) past_.push_back(std::move(p));
+  }
+}
+
+void Electorate::Save(proto::NodeState* state) const {
+  for (const PastElectorate& past : past_) {
+    proto::PastElectorate* p = state->add_past_electorates();
+    for (const NodeId& id : past.others) p->add_members(id.Bytes());
+    p->set_until_version(past.until_version);
+  }
+}
+
+uint32_t Electorate::ReachableVoters(const Node& primary) const {
+  uint32_t count = 0;
+  for (const auto& node : table_->all())
+    count += node.get() != &primary && !node->fail && !node->pfail && Decides(*node, &primary);
+  return count;
+}
+
+}  // namespace skein::bus

@@ -1,0 +1,59 @@
+#include "bus/state/epochs.h"
+
+#include <algorithm>
+
+#include "absl/strings/str_cat.h"
+
+namespace skein::bus {
+
+Epochs::Epochs(const NodeTable* table, OwnState* own, Dirty* dirty, const EngineOptions* options, EngineStats* stats,
+               Outbox* out)
+    : table_(table), own_(own), dirty_(dirty), options_(options), stats_(stats), out_(out) {}
+
+bool Epochs::Observe(uint64_t epoch) {
+  if (epoch <= current_) return false;
+  current_ = epoch;
+  return true;
+}
+
+bool Epochs::Plausible(uint64_t epoch) {
+  if (epoch <= current_ || epoch - current_ <= options_->max_epoch_jump) return true;
+  ++stats_->epoch_jumps_refused;
+  return false;
+}
+
+uint64_t Epochs::Max() const {
+  uint64_t max = std::max({current_, own_->record.config_epoch(), own_->record.reserved_epoch()});
+  for (const auto& node : table_->all())
+    max = std::max({max, node->record().config_epoch, node->record().reserved_epoch});
+  return max;
+}
+
+bool Epochs::HasHighest() const { return own_->record.config_epoch() != 0 && own_->record.config_epoch() == Max(); }
+
+void Epochs::Set(uint64_t epoch, const std::string& why) {
+  own_->record.set_config_epoch(epoch);
+  Observe(epoch);
+  own_->Changed();
+  dirty_->owners = dirty_->publish = true;
+  out_->Note(EventKind::kEpoch, absl::StrCat("config epoch set to ", epoch, ": ", why));
+}
+
+void Epochs::Reserve(uint64_t by) {
+  if (own_->record.reserved_epoch() > own_->record.config_epoch()) return;
+  own_->record.set_reserved_epoch(Max() + by);
+  own_->Changed();
+}
+
+bool Epochs::MayHaveSuccessor() const {
+  const auto in_group = [&](const auto& node) {
+    return !node->self && node->record().shard_id.bytes() == own_->record.shard_id();
+  };
+  return own_->claims.any() && std::ranges::any_of(table_->all(), in_group);
+}
+
+// A new epoch applies to all slots of this node. If it was replaced without knowing, it would win them back with old
+// keys, so it takes the epoch only after a majority has committed the reservation (SlotTransfers::Tend).
+void Epochs::Raise(uint64_t by, const std::string& why) { MayHaveSuccessor() ? Reserve(by) : Set(Max() + by, why); }
+
+}  // namespace skein::bus

@@ -1,0 +1,78 @@
+// Plain state that EngineCore shares with its components.
+#ifndef SKEIN_BUS_STATE_SHARED_STATE_H_
+#define SKEIN_BUS_STATE_SHARED_STATE_H_
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "bus/state/ids.h"
+#include "bus/state/node.h"
+#include "bus/state/slots.h"
+#include "bus/state/void_claims.h"
+
+namespace skein::bus {
+
+// Work that the present step leaves for its end (EngineCore::Finish).
+struct Dirty {
+  bool owners = true;       // the slot map must be rebuilt
+  bool lease = true;        // the leases must be counted
+  bool check_state = true;  // cluster_state may have changed
+  bool publish = true;      // the topology has changed
+  bool urgent = true;       // and its publication may not wait
+  // To be persisted as soon as no write is under way: a vote or a record that somebody waits for; and the list of
+  // members, without which a restart would find nobody.
+  bool vote = false, members = false;
+  bool state = false;        // anything else that is persisted: within a second
+  bool push_to_all = false;  // the own record goes to every member, not only to a few
+  bool confirm_now = false;  // the voters are asked for their confirmation without waiting for the round
+};
+
+// The owner of each slot in this node's view. EngineCore::RebuildOwners computes it.
+struct SlotMap {
+  // What an operator has said about the owner of a slot, until records say so or time passes.
+  struct Override {
+    NodeId target;  // empty: nobody
+    uint64_t epoch;
+    int64_t until_ms;
+    int64_t since_ms;
+  };
+
+  SlotSet Of(const Node& node) const {
+    SlotSet slots;
+    for (uint32_t s = 0; s < kSlots; ++s) slots[s] = owner[s] == node.index;
+    return slots;
+  }
+
+  std::vector<uint16_t> owner = std::vector<uint16_t>(kSlots, kNobody);  // Node::index, or kNobody
+  uint32_t unassigned = kSlots;
+  std::map<uint16_t, Override> overrides;
+  Intrusion intrusion;
+};
+
+// What the data plane last reported (DataPlaneEvent).
+struct DataState {
+  std::vector<uint64_t> positions;
+  int64_t age_ms = -1;    // negative: the data is not complete
+  int64_t age_at_ms = 0;  // when the age was reported
+};
+
+// How many of the other members' records are on disk.
+struct DiskState {
+  uint64_t ownership = 0;                     // grows with each new record
+  uint64_t durable_ownership = 0;             // what a restart would find
+  std::optional<uint64_t> writing_ownership;  // of the newest write that is under way
+  int64_t retry_ms = 0;                       // when a failed write is repeated; 0: none has failed
+  std::string error;                          // of the last write; empty if it has succeeded
+};
+
+struct ClusterStatus {
+  bool ok = false;         // cluster_state
+  bool must_sync = false;  // after a restart or a time in the minority: agree with a majority before serving
+};
+
+}  // namespace skein::bus
+
+#endif  // SKEIN_BUS_STATE_SHARED_STATE_H_

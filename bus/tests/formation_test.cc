@@ -1,0 +1,126 @@
+// What one node does of a cluster that forms itself: whom it counts, what it proposes. Whole clusters form in
+// tests/sim.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "bus/tests/rig.h"
+
+namespace skein::bus {
+namespace {
+
+using proto::BusMessage;
+
+// A node that shall be one of two primaries with a replica each, and peers with greater ids, in the order of these, or
+// one with a lesser.
+class FormationTest : public testing::Test {
+ protected:
+  FormationTest() : rig_(Options()) {
+    rig_.Tick();
+    rig_.PersistAll();
+    me_ = rig_.topology().me().id();
+  }
+
+  static EngineOptions Options() {
+    EngineOptions options;
+    options.node_timeout_ms = 15000;
+    options.form_primaries = 2;
+    options.form_replicas = 1;
+    options.availability_zone = "a";
+    return options;
+  }
+
+  // `may_form`: none: a release that does not say.
+  Peer* Add(const std::string& zone, std::optional<bool> may_form = true, bool lesser = false) {
+    const std::string after = peers_.empty() || lesser ? me_ : peers_.back()->hex();
+    std::unique_ptr<Peer> peer;
+    do {
+      peer = std::make_unique<Peer>(++seed_, "10.1.1." + std::to_string(peers_.size() + 1));
+    } while (lesser ? peer->hex() > me_ : peer->hex() < after);
+    peer->record.set_availability_zone(zone);
+    if (may_form.has_value()) peer->record.set_may_form(*may_form);
+    peer->fresh = true;
+    rig_.Join(peer.get());
+    peers_.push_back(std::move(peer));
+    return peers_.back().get();
+  }
+
+  // The ids of the newest plan that it proposes, "" if there is none.
+  std::vector<std::string> Proposed() {
+    const size_t before = rig_.effects.size();
+    rig_.Run(500);
+    const auto sent = rig_.Sent(BusMessage::kFormation, before);
+    std::vector<std::string> ids;
+    if (sent.empty()) return ids;
+    plan_ = sent.back()->formation();
+    EXPECT_EQ(plan_.step(), proto::FORMATION_PROPOSED);
+    for (const std::string& id : plan_.members()) ids.push_back(NodeId::FromBytes(id)->Hex());
+    return ids;
+  }
+
+  void Agree(const Peer& peer) {
+    BusMessage m;
+    *m.mutable_formation() = plan_;
+    m.mutable_formation()->set_step(proto::FORMATION_AGREED);
+    rig_.Receive(m, peer.in, peer.ip);
+  }
+
+  Rig rig_;
+  std::string me_;
+  std::vector<std::unique_ptr<Peer>> peers_;
+  uint64_t seed_ = 0;
+  proto::Formation plan_;
+};
+
+TEST_F(FormationTest, PrimariesAreOfDifferentZones) {
+  const Peer* second = Add("a");
+  const Peer* third = Add("b");
+  EXPECT_TRUE(Proposed().empty()) << "one is missing";
+  const Peer* fourth = Add("b");
+  EXPECT_EQ(Proposed(), (std::vector<std::string>{me_, third->hex(), second->hex(), fourth->hex()}));
+  Agree(*second);
+  Agree(*third);
+  EXPECT_EQ(rig_.topology().me().slot_count, 0u);
+  Agree(*fourth);
+  rig_.PersistAll();
+  EXPECT_EQ(rig_.topology().me().slot_count, kSlots / 2);
+  EXPECT_TRUE(rig_.topology().Owns(0));
+}
+
+TEST_F(FormationTest, OneThatSaysItTakesNoPartDoesNotCount) {
+  Add("b", false, /*lesser=*/true);
+  Add("a");
+  Add("b");
+  EXPECT_TRUE(Proposed().empty()) << "three are too few";
+  Add("b");
+  EXPECT_EQ(Proposed().size(), 4u);
+}
+
+TEST_F(FormationTest, OneThatDoesNotSayIsWaitedFor) {
+  Add("", std::nullopt, /*lesser=*/true);
+  for (int i = 0; i < 3; ++i) Add("b");
+  EXPECT_TRUE(Proposed().empty()) << "the one with the least id proposes";
+}
+
+TEST_F(FormationTest, ItSaysWhereItStandsAndWhetherItTakesPart) {
+  proto::NodeRecord record;
+  ASSERT_TRUE(record.ParseFromString(rig_.Last<PersistEffect>()->state->own_record()));
+  EXPECT_EQ(record.availability_zone(), "a");
+  EXPECT_TRUE(record.may_form());
+  EXPECT_EQ(rig_.topology().me().zone(), "a");
+  AnnounceCommand c{"", "", 7000, 0, 17000};
+  c.availability_zone = "east 1";
+  EXPECT_EQ(rig_.Do(c), "OK");
+  EXPECT_EQ(rig_.topology().me().zone(), "east 1");
+  c.availability_zone = "a\nb";
+  EXPECT_NE(rig_.Do(c).find("'availability-zone a\\nb' has '\\n'"), std::string::npos);
+  c.availability_zone = std::string(254, 'x');
+  EXPECT_NE(rig_.Do(c).find("has 254 bytes"), std::string::npos);
+  EXPECT_EQ(rig_.topology().me().zone(), "east 1");
+}
+
+}  // namespace
+}  // namespace skein::bus
