@@ -80,7 +80,7 @@ int Campaign() {
   auto minutes = [&] { return std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count() / 60; };
   std::atomic<uint64_t> next{FLAGS_seed};
   std::mutex mutex;
-  uint64_t seeds = 0, failed = 0, steps = 0, migrations = 0;
+  uint64_t seeds = 0, failed = 0, steps = 0, migrations = 0, hash = 0;
   int64_t virtual_ms = 0, formed = 0, healed = 0;
   DataStats data;
   auto work = [&] {
@@ -94,6 +94,7 @@ int Campaign() {
       ++seeds;
       migrations += out.migrations;
       steps += out.steps;
+      hash += out.hash;
       virtual_ms += out.virtual_ms;
       formed = std::max(formed, out.formed_ms);
       healed = std::max(healed, out.healed_ms);
@@ -118,6 +119,7 @@ int Campaign() {
   row("failed", static_cast<double>(failed), "");
   row("virtual time", static_cast<double>(virtual_ms) / 3.6e6, "hours");
   row("engine steps", static_cast<double>(steps), "");
+  row("checksum of the traces", static_cast<uint32_t>(hash), "");
   row("promotions", static_cast<double>(data.promotions), "");
   row("migrations", static_cast<double>(migrations), "");
   row("writes acknowledged", static_cast<double>(data.written), "");
