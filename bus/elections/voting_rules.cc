@@ -3,13 +3,12 @@
 #include <algorithm>
 
 #include "bus/elections/candidacy.h"
-#include "bus/quorum_mode/quorum_mode.h"
 
 namespace skein::bus {
 
 VotingRules::VotingRules(const NodeTable* table, const Electorate* electorate, const Promises* promises,
                          const Lease* lease, const OwnState* own, const SlotMap* slots, const Promotion* promotion,
-                         const Candidacy* candidacy, const QuorumMode* quorum)
+                         const Candidacy* candidacy, const Configurations* groups)
     : table_(table),
       electorate_(electorate),
       promises_(promises),
@@ -18,7 +17,7 @@ VotingRules::VotingRules(const NodeTable* table, const Electorate* electorate, c
       slots_(slots),
       promotion_(promotion),
       candidacy_(candidacy),
-      quorum_(quorum) {}
+      groups_(groups) {}
 
 Node* VotingRules::SuccessorOf(const Node& primary) const {
   Node* latest = nullptr;
@@ -41,7 +40,7 @@ bool VotingRules::Superseded(const Node& primary) const {
 
 bool VotingRules::Replaceable(const Node& primary) const {
   const Record& r = primary.record();
-  if (r.founding || Governed(quorum_->groups(), r.shard_id)) return false;
+  if (r.founding || Governed(*groups_, r.shard_id)) return false;
   if (primary.owner()) return true;
   // Without a known owner of what it imports, the record is old and the owners cannot be counted.
   const auto owned = [&](SlotRange slots) { return slots_->owner[slots.first] != kNobody; };

@@ -7,6 +7,7 @@
 #include "bus/ownership/lease.h"
 #include "bus/ownership/promises.h"
 #include "bus/ownership/promotion.h"
+#include "bus/state/configurations.h"
 #include "bus/state/electorate.h"
 #include "bus/state/own_state.h"
 #include "bus/state/shared_state.h"
@@ -15,14 +16,13 @@
 namespace skein::bus {
 
 class Candidacy;
-class QuorumMode;
 
 class VotingRules {
  public:
   // All of them must outlive this.
   VotingRules(const NodeTable* table, const Electorate* electorate, const Promises* promises, const Lease* lease,
               const OwnState* own, const SlotMap* slots, const Promotion* promotion, const Candidacy* candidacy,
-              const QuorumMode* quorum);
+              const Configurations* groups);
 
   Node* SuccessorOf(const Node& primary) const;  // a primary of its group that was elected later, or null
   bool Superseded(const Node& primary) const;    // a successor has inherited what it imports
@@ -46,7 +46,7 @@ class VotingRules {
   const SlotMap* slots_;
   const Promotion* promotion_;
   const Candidacy* candidacy_;
-  const QuorumMode* quorum_;
+  const Configurations* groups_;
 };
 
 }  // namespace skein::bus

@@ -313,7 +313,8 @@ class EngineCore final : public Engine, private Gossip, private Membership, priv
   Promotion promotion_{&table_, &promises_, &right_, &lease_, &own_, &dirty_, &epochs_, &stats_, clock_, &out_};
 
   // Deciding who is a primary and who gets slots.
-  VotingRules rules_{&table_, &electorate_, &promises_, &lease_, &own_, &slots_, &promotion_, &candidacy_, &quorum_};
+  VotingRules rules_{&table_, &electorate_, &promises_,  &lease_,          &own_,
+                     &slots_, &promotion_,  &candidacy_, &quorum_.groups()};
   RecordCommit commit_{&table_, &electorate_, &promises_, &lease_, &own_, &disk_,
                        &dirty_, &rules_,      this,       clock_,  &out_};
   OwnElectorate own_electorate_{&table_,     &electorate_, &lease_,  &own_, &slots_, &dirty_,
@@ -333,8 +334,9 @@ class EngineCore final : public Engine, private Gossip, private Membership, priv
   Formation formation_{&table_, &own_,     &slots_, &dirty_,  &epochs_, &promotion_, &places_,
                        this,    &options_, &stats_, &random_, clock_,   &out_};
 
-  QuorumMode quorum_{{&table_, &own_, &slots_, &status_, &dirty_, &epochs_, &lease_, &promotion_, &right_, &commit_,
-                      &formation_, this, &options_, &stats_, &random_, clock_, &out_}};
+  QuorumMode quorum_{{&table_, &own_, &slots_, &status_, &dirty_, &epochs_, &lease_, &promotion_, &right_,
+                      [this] { return commit_.CommitRecord(); }, &formation_, this, &options_, &stats_, &random_,
+                      clock_, &out_}};
 
   // Nodes that have lost their data directory.
   BootstrapGuard bootstrap_{&table_, &own_, &dirty_, clock_, &out_};

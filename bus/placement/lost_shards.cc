@@ -7,7 +7,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "bus/placement/idle.h"
-#include "bus/quorum_mode/quorum_census.h"
 
 namespace skein::bus {
 namespace {

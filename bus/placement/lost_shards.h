@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "bus/placement/successors.h"
-#include "bus/quorum/acceptor.h"
+#include "bus/state/configurations.h"
 #include "bus/state/epochs.h"
 #include "bus/state/gone.h"
 #include "bus/state/limits.h"
@@ -31,7 +31,7 @@ class LostShards {
     Epochs* epochs;
     const Promotion* promotion;
     const Successors* successors;
-    const quorum::Acceptor* groups;
+    const Configurations* groups;
     Clock clock;
     Outbox* out;
   };

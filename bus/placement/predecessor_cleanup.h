@@ -6,8 +6,8 @@
 #include <map>
 
 #include "bus/placement/successors.h"
-#include "bus/quorum/acceptor.h"
 #include "bus/state/clock.h"
+#include "bus/state/configurations.h"
 #include "bus/state/hosts.h"
 #include "bus/state/shared_state.h"
 #include "bus/state/table.h"
@@ -18,7 +18,7 @@ class PredecessorCleanup {
  public:
   // All of them must outlive this.
   PredecessorCleanup(const NodeTable* table, const SlotMap* slots, const ClusterStatus* status,
-                     const Successors* successors, const quorum::Acceptor* groups, Membership* membership, Clock clock)
+                     const Successors* successors, const Configurations* groups, Membership* membership, Clock clock)
       : table_(table),
         slots_(slots),
         status_(status),
@@ -42,7 +42,7 @@ class PredecessorCleanup {
   const SlotMap* slots_;
   const ClusterStatus* status_;
   const Successors* successors_;
-  const quorum::Acceptor* groups_;
+  const Configurations* groups_;
   Membership* membership_;
   const Clock clock_;
   int64_t next_look_ms_ = 0;

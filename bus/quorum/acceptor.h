@@ -7,19 +7,18 @@
 #include <optional>
 
 #include "bus/quorum/paxos.h"
-#include "bus/state/configuration.h"
+#include "bus/state/configurations.h"
 #include "proto/node_state.pb.h"
 
 namespace skein::bus::quorum {
 
-class Acceptor {
+class Acceptor final : public Configurations {
  public:
   static constexpr size_t kMaxGroups = 16384;
 
   // Remembers `configuration` if it is the newest of its group. Returns whether it was.
   bool Learn(const ConfigurationPtr& configuration);
-  // Null if none is known.
-  ConfigurationPtr Newest(const NodeId& group) const;
+  ConfigurationPtr Newest(const NodeId& group) const override;
   template <typename F>
   void ForEach(F&& visit) const {
     for (const auto& [id, group] : groups_) visit(*group.newest);

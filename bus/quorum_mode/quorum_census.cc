@@ -5,11 +5,6 @@
 
 namespace skein::bus {
 
-bool Governed(const quorum::Acceptor& groups, const NodeId& group) {
-  const quorum::ConfigurationPtr newest = groups.Newest(group);
-  return newest != nullptr && !newest->ended;
-}
-
 QuorumCensus::QuorumCensus(const NodeTable& table, const quorum::Acceptor& groups) {
   for (const auto& node : table.all()) {
     const Record& record = node->record();

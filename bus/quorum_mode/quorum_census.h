@@ -11,9 +11,6 @@
 
 namespace skein::bus {
 
-// Whether the newest known configuration of `group` is in force.
-bool Governed(const quorum::Acceptor& groups, const NodeId& group);
-
 class QuorumCensus {
  public:
   QuorumCensus() = default;

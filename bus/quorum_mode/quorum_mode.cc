@@ -204,7 +204,7 @@ void QuorumMode::TendFounding() {
   const Record& said = parts_.table->self()->record();
   if (founding && ToSet(said.claims) == own.claims &&
       (own.claims.none() ? said.transfers.empty()
-                         : said.founding && said.version == own.record.version() && parts_.commit->CommitRecord())) {
+                         : said.founding && said.version == own.record.version() && parts_.commit_record())) {
     quorum::Configuration first;
     first.group = group_.id();
     first.slots = ToRanges(own.claims);

@@ -4,11 +4,11 @@
 #define SKEIN_BUS_QUORUM_MODE_QUORUM_MODE_H_
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <utility>
 #include <vector>
 
-#include "bus/elections/record_commit.h"
 #include "bus/ownership/lease.h"
 #include "bus/placement/formation.h"
 #include "bus/quorum/consensus.h"
@@ -33,7 +33,7 @@ class QuorumMode {
     const Lease* lease;
     Promotion* promotion;
     VotingRight* right;
-    RecordCommit* commit;
+    std::function<bool()> commit_record;  // whether every elected successor will know this node's record
     const Formation* formation;
     Membership* membership;
     const EngineOptions* options;
