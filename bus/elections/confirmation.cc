@@ -1,34 +1,36 @@
-// Confirmations: those that this node asks for, which are its lease, and those that it gives to other primaries.
+#include "bus/elections/confirmation.h"
+
 #include <algorithm>
 #include <utility>
 #include <vector>
 
-#include "bus/engine/core.h"
+#include "bus/state/limits.h"
 #include "glog/logging.h"
 
 namespace skein::bus {
 
 // A voter renews its lease: it keeps enough voters' answers young, of few voters younger than a third of the timeout.
 // And while we must agree with a majority before serving, those that have not yet said that they agree are asked often.
-void EngineCore::LeaseRound() {
+void Confirmer::LeaseRound() {
   // Of a majority some are to spare, all of a small cluster.
-  const size_t enough = electorate_.Quorum(self_) - 1 + electorate_.Quorum(self_) / 16 + 8;
-  if (status_.must_sync && self_->owner() && now() >= next_fast_sync_ms_) {
+  const size_t enough = electorate_.Quorum(self()) - 1 + electorate_.Quorum(self()) / 16 + 8;
+  if (status_.must_sync && self()->owner() && now() >= next_fast_sync_ms_) {
     next_fast_sync_ms_ = now() + 200;
     size_t left = enough;
     for (size_t i = 0; i < electorate_.own_voters().size() && left > 0; ++i) {
       Node* node = table_.At(electorate_.own_voters()[(sync_cursor_ + i) % electorate_.own_voters().size()]);
       if (node->out.state != OutLink::kBound) continue;
       --left;
-      if (node->synced_ms >= must_sync_since_ms_) continue;
-      if (node->ping_sent_ms == 0 || now() - node->ping_sent_ms > 1000) Ping(node, TellIfSmall());
+      if (node->synced_ms >= status_.must_sync_since_ms) continue;
+      if (node->ping_sent_ms == 0 || now() - node->ping_sent_ms > 1000)
+        heartbeats_.Ping(node, heartbeats_.TellIfSmall());
     }
     sync_cursor_ += 1 + electorate_.own_voters().size() / 8;
   }
-  if (!self_->owner() || (electorate_.own_voters().empty() && electorate_.past().empty()) || now() < next_lease_ms_)
+  if (!self()->owner() || (electorate_.own_voters().empty() && electorate_.past().empty()) || now() < next_lease_ms_)
     return;
   const bool many = electorate_.Many();
-  next_lease_ms_ = many ? next_ping_ms_ : now() + std::clamp<int64_t>(lease_.renewal_ms() / 32, 20, 500);
+  next_lease_ms_ = many ? heartbeats_.next_ping_ms() : now() + std::clamp<int64_t>(lease_.renewal_ms() / 32, 20, 500);
   // After the duration was raised, what is left of the old lease can be shorter than a round.
   if (!lease_.over() && lease_.until_ms() - now() < lease_.renewal_ms() / 8) next_lease_ms_ = now() + 20;
   // With many voters a few late answers do not matter.
@@ -59,37 +61,36 @@ void EngineCore::LeaseRound() {
                                   (node->ping_sent_ms != 0 && now() - node->ping_sent_ms >= late));
     if (useless) continue;
     --wanted;
-    if (node->ping_sent_ms == 0) Ping(node, Tell::kNothing);
+    if (node->ping_sent_ms == 0) heartbeats_.Ping(node, Tell::kNothing);
   }
   for (const PastElectorate& past : electorate_.past()) {
     for (const NodeId& id : past.others) {
       Node* node = table_.Find(id);
-      if (node != nullptr && node->ping_sent_ms == 0) Ping(node, Tell::kNothing);
+      if (node != nullptr && node->ping_sent_ms == 0) heartbeats_.Ping(node, Tell::kNothing);
     }
   }
   if (Node* node = right_.established() ? nullptr : table_.Find(right_.predecessor());
       node != nullptr && node->ping_sent_ms == 0) {
-    Ping(node, Tell::kNothing);
+    heartbeats_.Ping(node, Tell::kNothing);
   }
 }
 
 // With many voters most of what is sent are questions for the lease. An answer that asks in turn makes them three
 // messages in the place of four, and whoever has asked lately is asked again, so voters come to ask each other.
-void EngineCore::AskBack(Node* from, proto::Heartbeat* pong) {
-  const bool wants = electorate_.Many() && self_->owner() && from->voter && from->ping_sent_ms == 0 &&
+void Confirmer::AskBack(Node* from, proto::Heartbeat* pong) {
+  const bool wants = electorate_.Many() && self()->owner() && from->voter && from->ping_sent_ms == 0 &&
                      now() - table_.confirmed_ms(*from) > FreshOfMany() / 2;
-  if (wants) pong->set_ask(Asks(from));
+  if (wants) pong->set_ask(heartbeats_.Asks(from));
 }
 
-// The answer to our newest question.
-void EngineCore::Answered(Node* from, const proto::Heartbeat& pong) {
+void Confirmer::Answered(Node* from, const proto::Heartbeat& pong) {
   // It counts only of those who know that we are a primary.
-  if (!pong.withheld() && self_->record().primary() && pong.your_version() >= own_.primary_since) {
+  if (!pong.withheld() && self()->record().primary() && pong.your_version() >= own_.primary_since) {
     table_.agreed_ms(*from) = from->ping_sent_ms;
     if (!pong.no_mandate()) table_.confirmed_ms(*from) = from->ping_sent_ms;
     if (pong.durable()) {
       from->knows_version = pong.your_version();
-      from->knows_rival = !pong.lasting() && self_->owner();
+      from->knows_rival = !pong.lasting() && self()->owner();
       if (pong.lasting() && !pong.no_mandate()) from->committed_version = pong.your_version();
     }
     const bool since = from->ping_sent_ms >= right_.promoted_ms();
@@ -104,11 +105,11 @@ void EngineCore::Answered(Node* from, const proto::Heartbeat& pong) {
   dirty_.lease |= electorate_.Few() || !right_.established() || regained;
 }
 
-// To its question `seq`, that has just come.
-void EngineCore::Answer(Node* from, uint64_t seq, proto::Heartbeat* pong) {
+void Confirmer::Answer(Node* from, LinkId link, uint64_t seq, proto::Heartbeat* pong) {
+  commit_.BriefTarget(*from, link);
   pong->set_seq(seq);
-  pong->set_stalled_ms(StalledMs());
-  pong->set_loading(self_->loading);
+  pong->set_stalled_ms(heartbeats_.StalledMs());
+  pong->set_loading(self()->loading);
   pong->set_your_version(from->record().version);
   // Confirmed on, it could never be replaced: its bus lives while its data plane stands still.
   const bool stalled = from->stalled_ms >= static_cast<uint64_t>(timeout() / 2);
@@ -120,7 +121,7 @@ void EngineCore::Answer(Node* from, uint64_t seq, proto::Heartbeat* pong) {
   const bool writes = from->owner() || from->record().imports();
   pong->set_lasting(writes && pong->durable() && !promises_.VotedForRival(*from));
   // It could not be given when this node stood down.
-  own_.dirty |= right_.ToBeYielded(self_->id()) && self_->record().primary_id == from->id() && MayYieldTo(*from);
+  own_.dirty |= right_.ToBeYielded(self()->id()) && self()->record().primary_id == from->id() && MayYieldTo(*from);
   // Owners that do not know this node as a voter would not wait for the end of its promise.
   const bool unknown = electorate_.Joins() && !from->record().own_electorate;
   pong->set_no_mandate(unknown || !rules_.MayVoteAbout(*from));
@@ -129,12 +130,12 @@ void EngineCore::Answer(Node* from, uint64_t seq, proto::Heartbeat* pong) {
   if (!pong->withheld() && writes) promises_.Add(*from, {from->id(), now(), 0, {}});
 }
 
-bool EngineCore::MayYieldTo(const Node& successor) const {
+bool Confirmer::MayYieldTo(const Node& successor) const {
   return successor.owner() && !promises_.VotedForRival(successor);
 }
 
 // From now on as many must confirm this node as confirm any other primary.
-void EngineCore::Establish() {
+void Confirmer::Establish() {
   if (Node* node = table_.Find(right_.predecessor()); node != nullptr) {
     failover_.SendSettled(*node);
   }
@@ -142,19 +143,19 @@ void EngineCore::Establish() {
   dirty_.state = dirty_.lease = true;
 }
 
-void EngineCore::UpdateLease() {
+void Confirmer::UpdateLease() {
   dirty_.lease = false;
-  if (self_->owner() && !right_.established()) {
+  if (self()->owner() && !right_.established()) {
     const std::vector<uint16_t>& voters = electorate_.own_voters();
     const auto lasting =
         std::count_if(voters.begin(), voters.end(), [&](uint16_t place) { return table_.At(place)->lasting; });
     // Of two owners the other is all there is to ask.
-    const bool two = !self_->record().own_electorate && voters.size() == 1;
-    const std::ptrdiff_t needed = two ? 1 : electorate_.Quorum(self_);
+    const bool two = !self()->record().own_electorate && voters.size() == 1;
+    const std::ptrdiff_t needed = two ? 1 : electorate_.Quorum(self());
     // After TAKEOVER it votes in the place of an unreachable predecessor, if there is no majority without that vote.
     const Node* const predecessor = table_.Find(right_.predecessor());
     const bool seized = right_.took_over() && !lease_.Held() && (predecessor == nullptr || predecessor->pfail) &&
-                        electorate_.ReachableVoters(*self_) < electorate_.Quorum(self_);
+                        electorate_.ReachableVoters(*self()) < electorate_.Quorum(self());
     if (electorate_.voters() <= kFewOwners || lasting >= needed || seized) Establish();
   }
   dirty_.state |= lease_.EndHold();
@@ -166,10 +167,7 @@ void EngineCore::UpdateLease() {
     lease_.SetDuration(std::min(timeout(), lease_.duration_ms()));
     changed |= lease_.Update(rules_.LeaseTerms());
   }
-  const bool waived = quorum_.replaces_lease();
-  if (quorum_.TakeLeaseChange() || (changed && !waived)) {
-    out_.Add(WritableUntilEffect{waived ? INT64_MAX : lease_.until_ms()});
-  }
+  if (const auto until = protocol_.WritableUntil(changed)) out_.Add(WritableUntilEffect{*until});
 }
 
 }  // namespace skein::bus

@@ -1,16 +1,14 @@
 // CLUSTER subcommands. Replies and error texts are those of Redis 7.2 (https://redis.io/commands/?group=cluster).
+#include "bus/engine/operator.h"
+
 #include <arpa/inet.h>
 
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
-#include "bus/engine/core.h"
 
 namespace skein::bus {
 namespace {
-// How long an operator's word on the owner of a slot stands here against records that do not say so yet.
-constexpr int64_t kUnassignMs = 5000;
-constexpr int64_t kAssignMs = 30000;
 
 template <typename... Handlers>
 struct Overloaded : Handlers... {
@@ -20,17 +18,15 @@ template <typename... Handlers>
 Overloaded(Handlers...) -> Overloaded<Handlers...>;
 }  // namespace
 
-void EngineCore::OnOperator(const OperatorEvent& event) {
-  // A console asks often, and has a limit of its own.
-  if (!std::holds_alternative<InquireCommand>(event.command) && sizes().waiting >= kMaxPending) {
-    return out_.Fail(event.request, "ERR too many cluster commands wait for the disk or the data plane");
-  }
-  if (quorum_.OnOperator(event)) return;
+void OperatorCommands::OnOperator(const OperatorEvent& event) {
+  if (protocol_.OnOperator(event)) return;
   const uint64_t request = event.request;
   std::visit(Overloaded{
-                 [&](const FailoverCommand& c) { failover_.On(request, c); },
-                 [&](const HandOverCommand& c) { failover_.On(request, c); },
-                 [&](const TransferCommand& c) { transfers_.On(request, c); },
+                 [](const FailoverCommand&) {},  // the protocol always takes these three
+                 [](const HandOverCommand&) {},
+                 [](const TransferCommand&) {},
+                 [&](const ReplicateCommand& c) { roles_.On(request, c); },
+                 [&](const SeedsCommand& c) { discovery_.On(request, c); },
                  [&](const ScaleCommand& c) {
                    lost_shards_.set_automatic(c.replace_lost_shards);
                    scaling_.On(request, c);
@@ -43,75 +39,57 @@ void EngineCore::OnOperator(const OperatorEvent& event) {
              event.command);
 }
 
-void EngineCore::On(uint64_t request, const MeetCommand& c) {
+void OperatorCommands::On(uint64_t request, const MeetCommand& c) {
   unsigned char address[sizeof(in6_addr)];
   uint32_t bus_port = c.bus_port != 0 ? c.bus_port : c.port + 10000u;
   bool valid = inet_pton(AF_INET, c.ip.c_str(), address) == 1 || inet_pton(AF_INET6, c.ip.c_str(), address) == 1;
   if (!valid || c.port == 0 || bus_port > 65535) {
     return out_.Fail(request, absl::StrCat("ERR Invalid node address specified: ", c.ip, ":", c.port));
   }
-  if (!StartHandshake(c.ip, c.port, static_cast<uint16_t>(bus_port), NodeId(), Greeting::kMeet)) {
+  if (!links_.StartHandshake(c.ip, c.port, static_cast<uint16_t>(bus_port), NodeId(), Greeting::kMeet)) {
     return out_.Fail(request, "ERR too many CLUSTER MEET handshakes in progress");
   }
   out_.Reply(request);
 }
 
-void EngineCore::ForgetNode(Node* node, int64_t ms, const char* reason) {
-  Note(EventKind::kLeave, absl::StrCat("node ", Name(*node), " left: ", reason));
-  forgotten_.Add(node->id(), now() + ms);
-  own_electorate_.Remove(node->id());
-  quorum_.governed() ? quorum_.OnForgotten(*node) : transfers_.RevokeTo(*node);
-  DropNode(node, "forgotten");
-}
-
-void EngineCore::On(uint64_t request, const ForgetCommand& c) {
+void OperatorCommands::On(uint64_t request, const ForgetCommand& c) {
   if (bootstrap_.Dismiss(c.id)) return own_.WaitDurable(request);
   Node* node = table_.FindHex(c.id);
   if (node == nullptr) {
     auto id = NodeId::FromHex(c.id);
-    if (id && forgotten_.Has(*id, now())) return out_.Reply(request);
+    if (id && identity_.IsForgotten(*id)) return out_.Reply(request);
     return out_.Fail(request, absl::StrCat("ERR Unknown node ", c.id));
   }
   if (node->self) return out_.Fail(request, "ERR I tried hard but I can't forget myself...");
-  if (self_->record().primary_id == node->id()) return out_.Fail(request, "ERR Can't forget my master!");
-  Forget(node, "CLUSTER FORGET");
+  if (self()->record().primary_id == node->id()) return out_.Fail(request, "ERR Can't forget my master!");
+  identity_.Forget(node, "CLUSTER FORGET");
   own_.WaitDurable(request);
 }
 
-void EngineCore::Forget(Node* node, const std::string& why) {
-  auto m = std::make_shared<proto::BusMessage>();
-  m->mutable_forgotten()->set_id(node->id().Bytes());
-  m->mutable_forgotten()->set_ttl_ms(static_cast<uint32_t>(kForgetMs));
-  for (const auto& other : table_.all()) {
-    if (!other->self && other.get() != node) SendTo(*other, m);
-  }
-  ForgetNode(node, kForgetMs, why.c_str());
-}
-
-void EngineCore::On(uint64_t request, const ResetCommand& c) {
-  if (c.has_keys && self_->record().primary()) {
+void OperatorCommands::On(uint64_t request, const ResetCommand& c) {
+  if (c.has_keys && self()->record().primary()) {
     return out_.Fail(request, "ERR CLUSTER RESET can't be called with master nodes containing keys");
   }
   // First the data plane lets go of what it has.
-  if (SlotSet open = own_.claims & ~own_.closing; open.any()) GiveUp(open, {});
-  if (HoldForClosing(request, c)) return;
-  while (!handshakes_.empty()) DropHandshake(handshakes_.back().get(), "reset");
-  LeaveCluster("reset");
+  if (SlotSet open = own_.claims & ~own_.closing; open.any()) ownership_.GiveUp(open, {});
+  if (ownership_.HoldForClosing(request, c)) return;
+  links_.DropHandshakes("reset");
+  identity_.LeaveCluster("reset");
   own_.migrating.clear();
   own_.importing.clear();
   transfers_.Drop();
   slots_.overrides.clear();
-  news_.clear();
+  records_.ForgetNews();
   failures_.ForgetReports();
-  round_.clear();
+  heartbeats_.ForgetRound();
   status_.must_sync = false;
-  attached_until_ms_ = 0;
+  identity_.Detach();
   for (Closing& closing : own_.closings) {
     for (Waiting& w : closing.waiting) own_.waiting.push_back(std::move(w));
   }
   own_.closings.clear();
   own_.claims.reset();
-  durable_claims_.reset();
+  own_.durable_claims.reset();
   own_.closing.reset();
   // A group of its own from now on.
   if (!own_.record.primary_id().empty()) own_.record.set_shard_id(NodeId::Make(&random_).Bytes());
@@ -131,15 +109,14 @@ void EngineCore::On(uint64_t request, const ResetCommand& c) {
   right_ = VotingRight();
   if (c.hard) {
     epochs_.Reset();
-    durable_epoch_ = 0;
+    persistence_.ForgetEpoch();
     promises_.ForgetVotes();
-    NewIdentity();
+    persistence_.NewIdentity();
     own_.record.set_version(0);
     own_.primary_since = 0;
-    AdoptOptions();
-    if (!self_->record().ip_fixed) own_.record.set_ip(self_->record().ip);
-    table_.Remove(self_);
-    self_ = nullptr;
+    persistence_.AdoptOptions();
+    if (!self()->record().ip_fixed) own_.record.set_ip(self()->record().ip);
+    table_.Remove(self());
     Note(EventKind::kConfig, "reset: this node has a new id");
   } else {
     Note(EventKind::kConfig, "reset: all other nodes and slots forgotten");
@@ -147,20 +124,20 @@ void EngineCore::On(uint64_t request, const ResetCommand& c) {
   // Nothing is said in the meantime, and no older record that is still being written may come back as ours.
   quorum_.NoteGroup();
   own_.durable = nullptr;
-  persist_floor_ = next_persist_;
-  RefreshSelf();
+  persistence_.IgnorePendingWrites();
+  persistence_.RefreshSelf();
   own_.WaitDurable(request);
-  RunHeld();
+  ownership_.RunHeld();
 }
 
-bool EngineCore::SlotBusy(uint16_t slot) const {
+bool OperatorCommands::SlotBusy(uint16_t slot) const {
   if (own_.claims[slot] && !own_.closing[slot]) return true;
   uint16_t owner = slots_.owner[slot];
-  return owner != kNobody && owner != self_->index;
+  return owner != kNobody && owner != self()->index;
 }
 
 // Shared by ADDSLOTS and DELSLOTS. Answers errors itself.
-bool EngineCore::ReadRanges(uint64_t request, const std::vector<SlotRange>& ranges, bool del, SlotSet* slots) {
+bool OperatorCommands::ReadRanges(uint64_t request, const std::vector<SlotRange>& ranges, bool del, SlotSet* slots) {
   for (SlotRange r : ranges) {
     if (r.first >= kSlots || r.last >= kSlots) {
       out_.Fail(request, "ERR Invalid or out of range slot");
@@ -186,24 +163,12 @@ bool EngineCore::ReadRanges(uint64_t request, const std::vector<SlotRange>& rang
   return true;
 }
 
-void EngineCore::On(uint64_t request, const AddSlotsCommand& c) {
+void OperatorCommands::On(uint64_t request, const AddSlotsCommand& c) {
   SlotSet slots;
-  if (!ReadRanges(request, c.ranges, false, &slots) || quorum_.commands().AddSlots(request, slots)) return;
-  for (uint32_t s = 0; s < kSlots; ++s) {
-    if (!slots[s]) continue;
-    own_.importing.erase(static_cast<uint16_t>(s));
-    if (slots_.overrides.contains(static_cast<uint16_t>(s))) {
-      SetOverride(static_cast<uint16_t>(s), self_->id(), kUnassignMs);
-    }
-  }
-  own_.claims |= slots;
-  for (Closing& closing : own_.closings) closing.slots &= ~slots;  // taken back before they were gone
-  own_.closing &= ~slots;
-  dirty_.owners = true;
-  own_.WaitDurable(request);
+  if (ReadRanges(request, c.ranges, false, &slots)) protocol_.AddSlots(request, slots);
 }
 
-void EngineCore::On(uint64_t request, const DelSlotsCommand& c) {
+void OperatorCommands::On(uint64_t request, const DelSlotsCommand& c) {
   SlotSet slots;
   if (!ReadRanges(request, c.ranges, true, &slots)) return;
   SlotSet mine = slots & own_.claims & ~own_.closing;
@@ -213,14 +178,15 @@ void EngineCore::On(uint64_t request, const DelSlotsCommand& c) {
     own_.importing.erase(slot);
     own_.migrating.erase(slot);
     slots_.overrides.erase(slot);
-    if (slots_.owner[s] != kNobody && slots_.owner[s] != self_->index) SetOverride(slot, NodeId(), kUnassignMs);
+    if (slots_.owner[s] != kNobody && slots_.owner[s] != self()->index)
+      ownership_.SetOverride(slot, NodeId(), kUnassignMs);
   }
   dirty_.state = true;
   if (mine.none()) return out_.Reply(request);
-  GiveUp(mine, quorum_.commands().DeleteSlots(request, mine));
+  ownership_.GiveUp(mine, protocol_.DeleteSlots(request, mine));
 }
 
-void EngineCore::On(uint64_t request, const FlushSlotsCommand& c) {
+void OperatorCommands::On(uint64_t request, const FlushSlotsCommand& c) {
   if (c.has_keys) return out_.Fail(request, "ERR DB must be empty to perform CLUSTER FLUSHSLOTS.");
   SlotSet mine = own_.claims & ~own_.closing;
   if (mine.none()) return out_.Reply(request);
@@ -228,19 +194,19 @@ void EngineCore::On(uint64_t request, const FlushSlotsCommand& c) {
   for (uint32_t s = 0; s < kSlots; ++s) {
     if (mine[s]) slots_.overrides.erase(static_cast<uint16_t>(s));
   }
-  GiveUp(mine, quorum_.commands().DeleteSlots(request, mine));
+  ownership_.GiveUp(mine, protocol_.DeleteSlots(request, mine));
 }
 
-void EngineCore::On(uint64_t request, const BumpEpochCommand& c) {
-  if (HoldForClosing(request, c)) return;
+void OperatorCommands::On(uint64_t request, const BumpEpochCommand& c) {
+  if (ownership_.HoldForClosing(request, c)) return;
   // It needs no majority: this is how an operator assigns the slots of a majority that is gone.
   const bool bump = !epochs_.HasHighest();
   if (bump) epochs_.Set(epochs_.Max() + 1, "bumped by an operator");
   own_.WaitDurable(request, absl::StrCat(bump ? "BUMPED " : "STILL ", own_.record.config_epoch()));
 }
 
-void EngineCore::On(uint64_t request, const SetConfigEpochCommand& c) {
-  size_t met = std::count_if(handshakes_.begin(), handshakes_.end(), [](const auto& h) { return !h->seed; });
+void OperatorCommands::On(uint64_t request, const SetConfigEpochCommand& c) {
+  size_t met = std::ranges::count_if(links_.handshakes(), [](const auto& h) { return !h->seed; });
   if (table_.size() + met > 1) {
     return out_.Fail(request,
                      "ERR The user can assign a config epoch only when the node does not know any other node.");
@@ -250,16 +216,16 @@ void EngineCore::On(uint64_t request, const SetConfigEpochCommand& c) {
   own_.WaitDurable(request);
 }
 
-void EngineCore::On(uint64_t request, const SaveConfigCommand&) { own_.WaitDurable(request); }
+void OperatorCommands::On(uint64_t request, const SaveConfigCommand&) { own_.WaitDurable(request); }
 
-void EngineCore::On(uint64_t request, const CountFailureReportsCommand& c) {
+void OperatorCommands::On(uint64_t request, const CountFailureReportsCommand& c) {
   Node* node = table_.FindHex(c.id);
   if (node == nullptr) return out_.Fail(request, absl::StrCat("ERR Unknown node ", c.id));
   out_.ReplyInteger(request, failures_.CountReports(node));
 }
 
-void EngineCore::On(uint64_t request, const SetSlotCommand& c) {
-  if (!self_->record().primary() || !own_.record.primary_id().empty()) {
+void OperatorCommands::On(uint64_t request, const SetSlotCommand& c) {
+  if (!self()->record().primary() || !own_.record.primary_id().empty()) {
     return out_.Fail(request, "ERR Please use SETSLOT only with masters.");
   }
   if (c.slot >= kSlots) return out_.Fail(request, "ERR Invalid or out of range slot");
@@ -285,7 +251,7 @@ void EngineCore::On(uint64_t request, const SetSlotCommand& c) {
   own_.WaitDurable(request);
 }
 
-void EngineCore::SetSlotToNode(uint64_t request, const SetSlotCommand& c) {
+void OperatorCommands::SetSlotToNode(uint64_t request, const SetSlotCommand& c) {
   Node* node = table_.FindHex(c.id);
   if (node == nullptr) return out_.Fail(request, absl::StrCat("ERR Unknown node ", c.id));
   if (!node->record().primary()) return out_.Fail(request, "ERR Target node is not a master");
@@ -295,7 +261,7 @@ void EngineCore::SetSlotToNode(uint64_t request, const SetSlotCommand& c) {
                                            " to a different node while I still hold keys for this hash slot."));
   }
   const bool imported = node->self && own_.importing.contains(c.slot);
-  if (imported && (HoldForClosing(request, c) || HoldForEpoch(request, c))) return;
+  if (imported && (ownership_.HoldForClosing(request, c) || ownership_.HoldForEpoch(request, c))) return;
   if (c.keys_in_slot == 0) own_.migrating.erase(c.slot);
   dirty_.publish = true;
   if (node->self) {
@@ -306,18 +272,18 @@ void EngineCore::SetSlotToNode(uint64_t request, const SetSlotCommand& c) {
       own_.claims.set(c.slot);
       for (Closing& closing : own_.closings) closing.slots.reset(c.slot);
       own_.closing.reset(c.slot);
-      SetOverride(c.slot, self_->id(), kAssignMs);
+      ownership_.SetOverride(c.slot, self()->id(), kAssignMs);
     }
     return own_.WaitDurable(request);
   }
-  SetOverride(c.slot, node->id(), kAssignMs);
+  ownership_.SetOverride(c.slot, node->id(), kAssignMs);
   if (!mine) return own_.WaitDurable(request);
   SlotSet slot;
   slot.set(c.slot);
-  GiveUp(slot, {{request, "OK"}});
+  ownership_.GiveUp(slot, {{request, "OK"}});
 }
 
-void EngineCore::On(uint64_t request, const AnnounceCommand& c) {
+void OperatorCommands::On(uint64_t request, const AnnounceCommand& c) {
   if (absl::Status good = CheckAnnounced(c); !good.ok())
     return out_.Fail(request, absl::StrCat("ERR ", good.message()));
   const bool freed = c.ip.empty() && own_.record.ip_fixed();
@@ -331,12 +297,12 @@ void EngineCore::On(uint64_t request, const AnnounceCommand& c) {
   options_.port = c.port;
   options_.tls_port = c.tls_port;
   if (c.bus_port != 0) options_.bus_port = c.bus_port;
-  SayOptions();
+  persistence_.SayOptions();
   if (freed) own_.record.set_ip(ip);  // until others say how they see us
   own_.WaitDurable(request);
 }
 
-void EngineCore::On(uint64_t request, const SettingsCommand& c) {
+void OperatorCommands::On(uint64_t request, const SettingsCommand& c) {
   if (c.node_timeout_ms <= 0) return out_.Fail(request, "ERR cluster-node-timeout must be positive");
   options_.node_timeout_ms = c.node_timeout_ms;
   options_.require_full_coverage = c.require_full_coverage;
@@ -346,7 +312,7 @@ void EngineCore::On(uint64_t request, const SettingsCommand& c) {
   options_.quorum = c.quorum;
   options_.allow_replica_migration = c.allow_replica_migration;
   dirty_.check_state = dirty_.lease = dirty_.publish = true;
-  next_sweep_ms_ = next_ping_ms_ = 0;
+  heartbeats_.PingSoon();
   dirty_.confirm_now = true;
   lease_.LookSoon();
   for (const auto& node : table_.all()) pace_.Stir(*node);

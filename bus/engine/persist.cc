@@ -1,22 +1,26 @@
+#include "bus/engine/persist.h"
+
 #include <algorithm>
 #include <utility>
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "bus/engine/core.h"
 #include "bus/engine/kept_state.h"
 #include "glog/logging.h"
 
 namespace skein::bus {
+namespace {
+constexpr int64_t kGatherMembersMs = 500;
+}  // namespace
 
-void EngineCore::NewIdentity() {
+void Persistence::NewIdentity() {
   own_.record.Clear();
   own_.record.set_id(NodeId::Make(&random_).Bytes());
   own_.record.set_shard_id(NodeId::Make(&random_).Bytes());
   own_.newcomer = true;
 }
 
-void EngineCore::LoadState(const proto::NodeState& state) {
+void Persistence::LoadState(const proto::NodeState& state) {
   DCHECK(CheckState(state).ok()) << CheckState(state);
   const absl::StatusOr<Record> own = ReadOwnRecord(state);
   CHECK(own.ok()) << own.status();
@@ -29,7 +33,7 @@ void EngineCore::LoadState(const proto::NodeState& state) {
   own_.record = *durable;
   own_.durable = std::move(durable);
   own_.primary_since = own_.record.version();
-  own_.claims = durable_claims_ = ToSet(own->claims);
+  own_.claims = own_.durable_claims = ToSet(own->claims);
   own_.cluster = own->cluster;
   own_.transfers = Inherited(own->transfers);
   own_.dirty = own_.transfers != own->transfers;
@@ -50,11 +54,11 @@ void EngineCore::LoadState(const proto::NodeState& state) {
   if (!governed && state.promoting_epoch() != 0 && own->primary() && state.promoting_epoch() == own->elected_epoch) {
     promotion_.Resume(own->elected_epoch);
     own_.durable = nullptr;
-    durable_claims_.reset();
+    own_.durable_claims.reset();
   }
   RefreshSelf();
   for (const proto::KnownNode& known : state.nodes()) {
-    absl::StatusOr<RecordPtr> record = Read(known.record());
+    absl::StatusOr<RecordPtr> record = records_.Read(known.record());
     if (!record.ok() || table_.Find((*record)->id) != nullptr) continue;
     epochs_.Observe((*record)->config_epoch);
     Node* node = table_.Add(*std::move(record));
@@ -72,7 +76,7 @@ void EngineCore::LoadState(const proto::NodeState& state) {
   }
 }
 
-void EngineCore::SayOptions() {
+void Persistence::SayOptions() {
   if (!options_.ip.empty()) {
     own_.record.set_ip(options_.ip);
   } else if (own_.record.ip_fixed()) {
@@ -99,7 +103,7 @@ void EngineCore::SayOptions() {
   own_.record.set_wants_quorum(options_.quorum);
 }
 
-bool EngineCore::AdoptOptions() {
+bool Persistence::AdoptOptions() {
   std::string before = own_.record.SerializeAsString();
   SayOptions();
   own_.record.set_lease_ms(static_cast<uint32_t>(timeout()));
@@ -111,7 +115,7 @@ bool EngineCore::AdoptOptions() {
 
 // The self node's record is the durable one. Before there is one it shows the identity and addresses, and claims
 // nothing.
-void EngineCore::RefreshSelf() {
+void Persistence::RefreshSelf() {
   const proto::NodeRecord& from = own_.durable != nullptr ? *own_.durable : own_.record;
   Record r;
   r.bytes = from.SerializeAsString();
@@ -139,22 +143,47 @@ void EngineCore::RefreshSelf() {
   for (const std::string& bytes : from.witnesses()) {
     if (auto witness = NodeId::FromBytes(bytes)) r.witnesses.push_back(*witness);
   }
-  r.claims = ToRanges(durable_claims_);
+  r.claims = ToRanges(own_.durable_claims);
   r.knows_transfers = from.knows_transfers();
   r.reserved_epoch = from.reserved_epoch();
   r.lease_ms = from.lease_ms();
   CHECK(ReadQuorumFields(from, &r)) << "own record has a bad configuration";
   CHECK(ReadReplacements(from, &r)) << "own record has bad predecessors";
   CHECK(ReadTransfers(from, &r.transfers)) << "own record has bad transfers";
-  if (self_ == nullptr) {
-    self_ = table_.AddSelf(Share(std::move(r)));
+  if (self() == nullptr) {
+    table_.AddSelf(Share(std::move(r)));
   } else {
-    table_.SetRecord(self_, Share(std::move(r)));
+    table_.SetRecord(self(), Share(std::move(r)));
   }
   dirty_.owners = dirty_.publish = dirty_.lease = true;
 }
 
-void EngineCore::PersistNow() {
+void Persistence::OnTick() {
+  if (disk_.retry_ms != 0 && now() >= disk_.retry_ms) {
+    disk_.retry_ms = 0;
+    own_.dirty = true;
+  }
+  if (dirty_.state && persists_.empty() && now() - last_persist_ms_ >= 1000) own_.dirty = true;
+}
+
+void Persistence::PersistIfDue() {
+  bool idle = persists_.empty() && disk_.retry_ms == 0;
+  // What is written grows with the members, so many of them that join or move are written together.
+  bool gathered = !pace_.Many() || now() - last_persist_ms_ >= kGatherMembersMs;
+  if (own_.dirty || (dirty_.vote && idle) || (dirty_.members && idle && gathered)) PersistNow();
+}
+
+bool Persistence::Calm() const {
+  return persists_.empty() && disk_.retry_ms == 0 && !dirty_.state && !dirty_.members && !own_.dirty;
+}
+
+size_t Persistence::waiting() const {
+  size_t count = 0;
+  for (const PendingPersist& p : persists_) count += 1 + p.waiting.size();
+  return count;
+}
+
+void Persistence::PersistNow() {
   quorum_.NoteGroup();
   own_.dirty = dirty_.members = dirty_.state = dirty_.vote = false;
   WriteSlots(own_.claims, &own_.record);
@@ -180,9 +209,9 @@ void EngineCore::PersistNow() {
   state->set_own_record(own->SerializeAsString());
   state->set_current_epoch(epochs_.current());
   state->set_promoting_epoch(promotion_.epoch());
-  if (right_.ToBeYielded(self_->id())) {
+  if (right_.ToBeYielded(self()->id())) {
     auto primary = NodeId::FromBytes(own_.record.primary_id());
-    if (Node* node = primary ? table_.Find(*primary) : nullptr; node != nullptr && MayYieldTo(*node)) {
+    if (Node* node = primary ? table_.Find(*primary) : nullptr; node != nullptr && confirmer_.MayYieldTo(*node)) {
       right_.YieldTo(node->id());
     }
   }
@@ -219,7 +248,7 @@ void EngineCore::PersistNow() {
   out_.Add(PersistEffect{id, std::move(state)});
 }
 
-void EngineCore::OnPersisted(uint64_t id) {
+void Persistence::OnPersisted(uint64_t id) {
   std::shared_ptr<const proto::NodeRecord> newest;
   std::vector<Waiting> done;
   std::vector<std::pair<NodeId, uint64_t>> votes;
@@ -252,26 +281,26 @@ void EngineCore::OnPersisted(uint64_t id) {
   for (Waiting& w : done) out_.Reply(w.request, std::move(w.text));
 }
 
-void EngineCore::TakeDurable(std::shared_ptr<const proto::NodeRecord> own) {
-  if (own->primary_id().empty() && !self_->record().primary()) own_.primary_since = own->version();
+void Persistence::TakeDurable(std::shared_ptr<const proto::NodeRecord> own) {
+  if (own->primary_id().empty() && !self()->record().primary()) own_.primary_since = own->version();
   if (lease_.SetDuration(std::min(own->lease_ms(), own_.record.lease_ms()))) {
     // Only voters that know the longer duration can grant it.
     own_.primary_since = own->version();
     candidacy_.ForgetConfirmations();
-    dirty_.push_to_all |= self_->owner();
-    next_lease_ms_ = 0;
+    dirty_.push_to_all |= self()->owner();
+    confirmer_.RenewSoon();
   }
   own_.durable = std::move(own);
   std::vector<SlotRange> claims;
   CHECK(ReadSlots(*own_.durable, &claims)) << "own record has bad slots";
-  durable_claims_ = ToSet(claims);
+  own_.durable_claims = ToSet(claims);
   RefreshSelf();
-  dirty_.push_to_all |= self_->record().wants_commit();
-  push_own_ = dirty_.urgent = true;
+  dirty_.push_to_all |= self()->record().wants_commit();
+  dirty_.push_own = dirty_.urgent = true;
 }
 
 // Nothing was promised yet, so nothing is taken back: the change stays wanted, and is written again after a while.
-void EngineCore::OnPersistFailed(uint64_t id, const std::string& why) {
+void Persistence::OnPersistFailed(uint64_t id, const std::string& why) {
   bool any = false;
   while (!persists_.empty() && persists_.front().id <= id) {
     any = true;
@@ -291,7 +320,7 @@ void EngineCore::OnPersistFailed(uint64_t id, const std::string& why) {
   dirty_.publish |= std::exchange(disk_.error, why) != why;
 }
 
-uint64_t EngineCore::DecidedEpoch() const {
+uint64_t Persistence::DecidedEpoch() const {
   uint64_t open = promotion_.pending() ? promotion_.epoch() : promoting_on_disk_;
   for (const PendingPersist& p : persists_) open = std::max(open, p.promote_epoch);
   if (open == 0 && candidacy_.open()) open = candidacy_.epoch();

@@ -1,11 +1,33 @@
+#include "bus/engine/publish.h"
+
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
-#include "bus/engine/core.h"
 
 namespace skein::bus {
 
-std::string EngineCore::Coverage() const {
+void TopologyBuilder::OnTick() {
+  dirty_.check_state |= status_.must_sync || lapsed_ != lease_.over();
+  // Times of pings and pongs are shown to people only, so they may be a little old; of many members nothing else is
+  // looked at for their sake.
+  if (now() - last_publish_ms_ >= std::max<int64_t>(1000, static_cast<int64_t>(table_.size()) * 40)) {
+    (pace_.Many() ? times_old_ : dirty_.publish) = true;
+  }
+}
+
+void TopologyBuilder::PublishIfDue() {
+  // A snapshot costs its size, so in a storm of news only some are made; what this node does itself is shown at once,
+  // and before the answer that tells of it.
+  int64_t pause = std::min<int64_t>(500, 5 + static_cast<int64_t>(table_.size()) / 4);
+  auto due = [&] { return dirty_.urgent || out_.has_replies() || now() - last_publish_ms_ >= pause; };
+  publish_pending_ |= dirty_.publish;
+  if (dirty_.check_state || (publish_pending_ && due()) || (dirty_.publish && !pace_.Many())) UpdateState();
+  publish_pending_ |= dirty_.publish;
+  dirty_.publish = false;
+  if ((publish_pending_ || times_old_) && due()) Publish();
+}
+
+std::string TopologyBuilder::Coverage() const {
   if (!options_.require_full_coverage) return "";
   if (slots_.unassigned != 0) return absl::StrCat(slots_.unassigned, " slots are not assigned");
   for (const auto& node : table_.all()) {
@@ -17,55 +39,15 @@ std::string EngineCore::Coverage() const {
   return "";
 }
 
-std::string EngineCore::Majority() const {
-  const Node* primary = electorate_.PrimaryFor(*self_);
-  uint32_t reachable = electorate_.Decides(*self_, primary) ? 1 : 0;
-  for (uint16_t place : electorate_.own_voters()) {
-    const Node* node = table_.At(place);
-    reachable += !node->pfail && !node->fail;
-  }
-  if (reachable < electorate_.Quorum(primary)) {
-    return absl::StrCat("only ", reachable, " of ", electorate_.Voters(primary),
-                        options_.quorum ? " primaries and witnesses" : " voters", " are reachable");
-  }
-  if (self_->owner() && lease_.Held()) return "waiting until the write lease of the replaced primary has expired";
-  if (self_->owner() && lease_.over() && !failover_.frozen() && !promotion_.holds_writes())
-    return "no majority of voters has confirmed this node lately";
-  return "";
-}
-
-// A voter that was away may have been replaced: it first hears from a majority that they believe the same as it does.
-bool EngineCore::Synced() const {
-  if (!self_->owner() || electorate_.Voters(self_) <= 1) return true;
-  uint32_t agree = 1;
-  for (uint16_t place : electorate_.own_voters()) agree += table_.At(place)->synced_ms >= must_sync_since_ms_;
-  return agree >= electorate_.Quorum(self_);
-}
-
-void EngineCore::UpdateState() {
+void TopologyBuilder::UpdateState() {
   dirty_.check_state = false;
-  groups_changed_ = true;
+  dirty_.groups = true;
   lapsed_ = lease_.over();
-  suspects_.clear();
+  status_.suspects.clear();
   for (const auto& node : table_.all()) {
-    if (node->pfail || node->fail) suspects_.push_back(node->index);
+    if (node->pfail || node->fail) status_.suspects.push_back(node->index);
   }
-  const bool by_configuration = quorum_.decides_service();
-  std::string why = by_configuration ? quorum_.stopped() : Majority();
-  if (by_configuration) {
-    status_.must_sync = false;
-  } else if (!why.empty()) {
-    if (electorate_.voters() > 1) {
-      status_.must_sync = true;
-      must_sync_since_ms_ = now();
-      sync_delay_ms_ = std::clamp<int64_t>(timeout(), 500, 5000);
-    }
-    regained_ms_ = -1;
-  } else {
-    if (regained_ms_ < 0) regained_ms_ = now();
-    if (status_.must_sync && (Synced() || now() - regained_ms_ >= sync_delay_ms_)) status_.must_sync = false;
-    if (status_.must_sync) why = "waiting until a majority of voters agrees on the configuration";
-  }
+  std::string why = protocol_.WhyNotServing();
   // What an operator wants to know first.
   if (std::string coverage = Coverage(); !coverage.empty()) why = std::move(coverage);
   if (bootstrap_.conflict().has_value()) why = bootstrap_.Reason();
@@ -81,7 +63,7 @@ void EngineCore::UpdateState() {
   why_not_ok_ = std::move(why);
 }
 
-TopologyNode EngineCore::Describe(const Node& node) const {
+TopologyNode TopologyBuilder::Describe(const Node& node) const {
   TopologyNode t;
   const Record& r = node.record();
   t.identity = r.identity;
@@ -104,13 +86,13 @@ TopologyNode EngineCore::Describe(const Node& node) const {
   t.link_up = node.self || node.out.state == OutLink::kBound;
   t.config_epoch = r.config_epoch;
   t.ping_sent_ms = node.unanswered_ms != 0 ? node.unanswered_unix_ms : 0;
-  t.pong_received_ms = node.self ? 0 : now_.unix_ms - (now() - table_.heard_ms(node));
+  t.pong_received_ms = node.self ? 0 : clock_.unix_ms() - (now() - table_.heard_ms(node));
   t.offset = node.offset;
   t.loading = node.loading && !t.primary;
   return t;
 }
 
-void EngineCore::Publish() {
+void TopologyBuilder::Publish() {
   publish_pending_ = dirty_.urgent = times_old_ = false;
   last_publish_ms_ = now();
   auto t = std::make_shared<Topology>();
@@ -123,10 +105,10 @@ void EngineCore::Publish() {
     place[node.index] = static_cast<NodeIndex>(t->nodes.size());
     t->nodes.push_back(Describe(node));
   };
-  t->nodes.reserve(table_.size() + handshakes_.size());
-  self_->offset = 0;
-  for (uint64_t p : data_.positions) self_->offset += p;
-  add(*self_);
+  t->nodes.reserve(table_.size() + links_.handshakes().size());
+  self()->offset = 0;
+  for (uint64_t p : data_.positions) self()->offset += p;
+  add(*self());
   for (const auto& node : table_.all()) {
     if (!node->self) add(*node);
   }
@@ -141,7 +123,7 @@ void EngineCore::Publish() {
       t->electorates.back().voters.push_back(witness == nullptr ? kNobody : place[witness->index]);
     }
   }
-  for (const auto& h : handshakes_) {
+  for (const auto& h : links_.handshakes()) {
     if (h->seed) continue;
     TopologyNode n;
     n.SetIdentity({h->shown_id.Hex(), h->shown_id.Hex(), h->ip, ""});
@@ -166,10 +148,11 @@ void EngineCore::Publish() {
   // this node's MOVED would send clients back and forth.
   for (const auto& [slot, o] : slots_.overrides) {
     const uint16_t giver = slots_.owner[slot];
-    if (o.target != self_->id() || giver == kNobody || giver == self_->index || own_.importing.contains(slot)) continue;
+    if (o.target != self()->id() || giver == kNobody || giver == self()->index || own_.importing.contains(slot))
+      continue;
     if (own_.claims[slot] && !own_.closing[slot]) t->importing.push_back({slot, table_.At(giver)->id().Hex()});
   }
-  const Node* const upstream = Primary();
+  const Node* const upstream = own_.PrimaryIn(table_);
   if (upstream != nullptr) t->primary_migrating = ToSlotMoves(upstream->record().migrating);
   for (const Transfer& one : upstream != nullptr ? upstream->record().transfers : own_.transfers) {
     t->transfers.push_back({one.id.Hex(), one.stage, one.slots});

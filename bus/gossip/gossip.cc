@@ -1,9 +1,13 @@
+#include "bus/gossip/gossip.h"
+
 #include <algorithm>
 #include <bit>
 
 #include "absl/container/flat_hash_set.h"
 #include "absl/strings/str_cat.h"
-#include "bus/engine/core.h"
+#include "bus/gossip/heartbeat.h"
+#include "bus/gossip/identity.h"
+#include "bus/gossip/links.h"
 
 namespace skein::bus {
 namespace {
@@ -12,7 +16,7 @@ constexpr size_t kPushToAll = 16;   // peers up to which the owner tells everyon
 constexpr size_t kRelayFanout = 4;  // peers told by each node that learns something, above that
 }  // namespace
 
-absl::StatusOr<RecordPtr> EngineCore::Read(std::string_view bytes) {
+absl::StatusOr<RecordPtr> RecordExchange::Read(std::string_view bytes) {
   if (options_.records != nullptr) return options_.records->Read(bytes);
   absl::StatusOr<Record> read = ReadRecord(bytes);
   if (!read.ok()) return read.status();
@@ -20,7 +24,7 @@ absl::StatusOr<RecordPtr> EngineCore::Read(std::string_view bytes) {
 }
 
 // Records come several times each, and most of the cost of one is taking it apart. They begin with id and version.
-bool EngineCore::Known(std::string_view bytes) const {
+bool RecordExchange::Known(std::string_view bytes) const {
   constexpr size_t kVersionAt = 2 + 20 + 1;
   if (bytes.size() <= kVersionAt || bytes[0] != '\x0a' || bytes[1] != 20 || bytes[kVersionAt - 1] != '\x10')
     return false;
@@ -35,7 +39,7 @@ bool EngineCore::Known(std::string_view bytes) const {
   return false;
 }
 
-EngineCore::Taken EngineCore::TakeRecord(std::string_view bytes, Node* from) {
+RecordExchange::Taken RecordExchange::TakeRecord(std::string_view bytes, Node* from) {
   if (Known(bytes)) return Taken::kOld;
   absl::StatusOr<RecordPtr> read = Read(bytes);
   if (!read.ok()) {
@@ -43,12 +47,12 @@ EngineCore::Taken EngineCore::TakeRecord(std::string_view bytes, Node* from) {
     return Taken::kRefused;
   }
   const Record& record = **read;
-  if (record.id == self_->id()) {
+  if (record.id == self()->id()) {
     SawOwnRecord(record);
     return Taken::kOld;
   }
   Node* node = table_.Find(record.id);
-  if (node == nullptr && forgotten_.Has(record.id, now())) return Taken::kOld;
+  if (node == nullptr && identity_.IsForgotten(record.id)) return Taken::kOld;
   // Of no use to us or our clients before it knows where it lives; that makes a new version, which will be told as
   // well.
   if (node == nullptr && record.ip.empty()) return Taken::kOld;
@@ -60,11 +64,11 @@ EngineCore::Taken EngineCore::TakeRecord(std::string_view bytes, Node* from) {
     ++stats_.records_refused;
     return Taken::kRefused;
   }
-  if (!IsMembers(record, node, from)) return Taken::kOld;
-  quorum_.OnRecord(record);
+  if (!identity_.IsMembers(record, node, from)) return Taken::kOld;
+  host_.OnRecord(record, node);
   epochs_.Observe(record.config_epoch);
   ++disk_.ownership;
-  dirty_.vote |= record.wants_commit() && self_->voter;
+  dirty_.vote |= record.wants_commit() && self()->voter;
   dirty_.owners |= record.wants_commit() || (node != nullptr && node->record().wants_commit());
   if (node == nullptr) {
     node = table_.Add(*read);
@@ -75,27 +79,24 @@ EngineCore::Taken EngineCore::TakeRecord(std::string_view bytes, Node* from) {
     table_.heard_ms(*node) = node->direct_ms = now();
     node->last_sync_ms = now() - 1000;
     node->out.next_try_ms = now();
-    dirty_.members = groups_changed_ = true;
+    dirty_.members = dirty_.groups = true;
     dirty_.owners |= !node->record().claims.empty();
     Note(EventKind::kJoin, absl::StrCat("node ", Name(*node), " joined: told by ", Name(*from)));
-    TendLink(node);
+    links_.TendLink(node);
   } else {
     dirty_.owners |= record.config_epoch != node->record().config_epoch ||
                      record.primary_id != node->record().primary_id ||
                      record.elected_epoch != node->record().elected_epoch ||
                      (record.lease_ms == 0) != (node->record().lease_ms == 0) ||
                      ToSet(record.claims) != ToSet(node->record().claims);
-    DropOverrides(*node, record.claims);
     if (record.lease_ms > clock_.LeaseOf(*node)) {
       node->lease_raised_at = disk_.ownership;
-      dirty_.vote |= self_->voter;
+      dirty_.vote |= self()->voter;
     }
     if (record.own_electorate != node->record().own_electorate || record.witnesses != node->record().witnesses ||
         record.primary_id != node->record().primary_id) {
       dirty_.owners = dirty_.members = true;  // it counts on our not forgetting it
     }
-    dirty_.confirm_now |=
-        !right_.established() && record.id == right_.predecessor() && record.primary_id == self_->id();
     if (record.ip != node->record().ip || record.bus_port != node->record().bus_port) {
       node->no_address = false;
       dirty_.members = true;  // where to find it after a restart
@@ -107,31 +108,31 @@ EngineCore::Taken EngineCore::TakeRecord(std::string_view bytes, Node* from) {
     node->loading |= node->record().primary() && !record.primary();
     table_.SetRecord(node, *read);
   }
-  dirty_.urgent |= !record.migrating.empty() && node == Primary();
+  dirty_.urgent |= !record.migrating.empty() && node == own_.PrimaryIn(table_);
   node->taken_at = disk_.ownership;
   if (record.imports()) node->asked_version = 0;  // see AskForCommit
-  if (record.primary()) promises_.ReleaseReplaced(*node);
+  host_.OnRecordStored(*node);
   news_.push_back(node->id());
   dirty_.state = dirty_.publish = true;
   dirty_.lease |= !pace_.Many();  // else by the tick, or when owners change
   return Taken::kNew;
 }
 
-void EngineCore::LearnRecord(std::string_view bytes, Node* from) {
+void RecordExchange::LearnRecord(std::string_view bytes, Node* from) {
   TakeRecord(bytes, from);
-  if (dirty_.owners) RebuildOwners();
+  if (dirty_.owners) host_.RebuildOwners();
 }
 
 // Someone holds a newer record of us than we do, so our disk is behind (restored from a copy): speak over it.
-void EngineCore::SawOwnRecord(const Record& record) {
+void RecordExchange::SawOwnRecord(const Record& record) {
   if (record.version <= own_.record.version() || record.version - own_.record.version() > kMaxVersionJump) return;
   own_.record.set_version(record.version);
-  quorum_.OnRestored();
+  host_.OnRestored();
   own_.Changed();
   if (epochs_.Plausible(record.config_epoch)) epochs_.Observe(record.config_epoch);
 }
 
-void EngineCore::SendRecords(const Node& peer, const std::vector<const Node*>& nodes) {
+void RecordExchange::SendRecords(const Node& peer, const std::vector<const Node*>& nodes) {
   std::shared_ptr<proto::BusMessage> m;
   size_t bytes = 0;
   for (const Node* node : nodes) {
@@ -148,7 +149,7 @@ void EngineCore::SendRecords(const Node& peer, const std::vector<const Node*>& n
   if (m != nullptr) SendTo(peer, std::move(m));
 }
 
-std::vector<Node*> EngineCore::PickPeers(size_t n) {
+std::vector<Node*> RecordExchange::PickPeers(size_t n) {
   std::vector<Node*> peers;
   for (const auto& node : table_.all()) {
     if (!node->self && node->link() != 0) peers.push_back(node.get());
@@ -158,7 +159,7 @@ std::vector<Node*> EngineCore::PickPeers(size_t n) {
   return peers;
 }
 
-void EngineCore::PushOwnRecord() {
+void RecordExchange::PushOwnRecord() {
   // The operator's word that a slot has moved can overtake the new owner's record. The push waits a moment for that.
   constexpr int64_t kAwaitClaimMs = 250;
   const auto newest = std::ranges::max_element(slots_.overrides, {}, [](const auto& o) { return o.second.since_ms; });
@@ -167,12 +168,12 @@ void EngineCore::PushOwnRecord() {
       !ToSet(assignee->record().claims)[newest->first]) {
     return;
   }
-  push_own_ = false;
+  dirty_.push_own = false;
   size_t n = dirty_.push_to_all ? table_.size() : table_.size() - 1 <= kPushToAll ? kPushToAll : 2 * kRelayFanout;
   dirty_.push_to_all = false;
   // Who hears that this node has no slots any more, and not yet who has them, would think that nobody does.
   std::vector<const Node*> said = TakersAndSelf();
-  if (const Node* primary = Primary()) said.insert(said.begin(), primary);
+  if (const Node* primary = own_.PrimaryIn(table_)) said.insert(said.begin(), primary);
   // The same holds for a single slot, so the records of those who take slots come first.
   const auto say_first = [&](const NodeId& id) {
     const Node* taker = table_.Find(id);
@@ -184,22 +185,22 @@ void EngineCore::PushOwnRecord() {
   if (own_.migrating.empty() || n + 1 >= table_.size()) return;
   // Replicas must know of a migration before its first key is deleted.
   for (const auto& node : table_.all()) {
-    if (node->record().primary_id == self_->id()) SendRecords(*node, said);
+    if (node->record().primary_id == self()->id()) SendRecords(*node, said);
   }
 }
 
-std::vector<const Node*> EngineCore::TakersAndSelf() const {
+std::vector<const Node*> RecordExchange::TakersAndSelf() const {
   std::vector<const Node*> nodes;
   for (const Transfer& t : own_.transfers) {
     const uint16_t taker = slots_.owner[t.slots.front().first];
-    if (!t.incoming() && taker != kNobody && taker != self_->index) nodes.push_back(table_.At(taker));
+    if (!t.incoming() && taker != kNobody && taker != self()->index) nodes.push_back(table_.At(taker));
   }
-  nodes.push_back(self_);
+  nodes.push_back(self());
   return nodes;
 }
 
 // What was new to us is probably new to others. In small clusters the owner has told everyone.
-void EngineCore::RelayNews() {
+void RecordExchange::RelayNews() {
   if (news_.empty()) return;
   std::sort(news_.begin(), news_.end());
   news_.erase(std::unique(news_.begin(), news_.end()), news_.end());
@@ -211,7 +212,7 @@ void EngineCore::RelayNews() {
   for (Node* peer : PickPeers(kRelayFanout)) SendRecords(*peer, nodes);
 }
 
-void EngineCore::StartSync(Node* peer) {
+void RecordExchange::StartSync(Node* peer) {
   auto m = std::make_shared<proto::BusMessage>();
   proto::Sync* sync = m->mutable_sync();
   if (table_.size() <= kAllAtOnce) {
@@ -227,7 +228,7 @@ void EngineCore::StartSync(Node* peer) {
   SendTo(*peer, std::move(m));
 }
 
-void EngineCore::OnSync(Node* from, const proto::Sync& sync) {
+void RecordExchange::OnSync(Node* from, const proto::Sync& sync) {
   if (sync.have_size() > static_cast<int>(kMaxNodes) || sync.want_size() > static_cast<int>(kMaxNodes) ||
       (sync.buckets_size() != 0 && sync.buckets_size() != NodeTable::kBuckets)) {
     ++stats_.messages_refused;
@@ -254,7 +255,7 @@ void EngineCore::OnSync(Node* from, const proto::Sync& sync) {
     auto id = NodeId::FromBytes(have.id());
     if (!id || !named.insert(*id).second) continue;
     Node* node = table_.Find(*id);
-    if (node == nullptr ? !forgotten_.Has(*id, now()) : have.version() > node->record().version) {
+    if (node == nullptr ? !identity_.IsForgotten(*id) : have.version() > node->record().version) {
       reply->add_want(id->Bytes());
     } else if (node != nullptr && have.version() < node->record().version) {
       give.push_back(node);
@@ -275,7 +276,7 @@ void EngineCore::OnSync(Node* from, const proto::Sync& sync) {
   if (reply->have_size() != 0 || reply->covered() != 0 || reply->want_size() != 0) SendTo(*from, std::move(answer));
 }
 
-void EngineCore::OnRecords(Node* from, const proto::Records& records) {
+void RecordExchange::OnRecords(Node* from, const proto::Records& records) {
   if (records.record_size() > static_cast<int>(kMaxNodes)) {
     ++stats_.messages_refused;
     return;
@@ -283,17 +284,6 @@ void EngineCore::OnRecords(Node* from, const proto::Records& records) {
   for (const std::string& bytes : records.record()) TakeRecord(bytes, from);
 }
 
-void EngineCore::OnForgotten(Node* from, const proto::Forgotten& message) {
-  auto id = NodeId::FromBytes(message.id());
-  Node* node = id ? table_.Find(*id) : nullptr;
-  if (!id || *id == self_->id() || node == from || self_->record().primary_id == *id) return;
-  int64_t ms = std::min<int64_t>(message.ttl_ms(), kForgetMs);
-  if (ms <= 0) return;
-  if (node != nullptr) {
-    ForgetNode(node, ms, "forgotten by another node");
-  } else {
-    forgotten_.Add(*id, now() + ms);
-  }
-}
+void RecordExchange::Ping(Node* node, Tell tell) { heartbeats_.Ping(node, tell); }
 
 }  // namespace skein::bus

@@ -1,53 +1,38 @@
+#include "bus/gossip/heartbeat.h"
+
 #include <algorithm>
 #include <utility>
 
-#include "bus/engine/core.h"
 #include "bus/gossip/ages.h"
+#include "bus/gossip/gossip.h"
+#include "bus/gossip/links.h"
+#include "bus/gossip/reports.h"
+#include "bus/state/limits.h"
 #include "glog/logging.h"
 
 namespace skein::bus {
 namespace {
-constexpr int64_t kTickMs = 100;                        // the longest time between two
 constexpr int kAgeSteps = 24;                           // of one node timeout, in View::ages
 constexpr size_t kAges = 512, kAgesOfFewVoters = 2048;  // in a view
 constexpr size_t kSuspectsInView = 32;                  // sent
 constexpr int kMaxSuspectsInView = 1000;                // taken
-constexpr uint32_t kDialsPerTick = 64;
-constexpr uint32_t kDeadDialsPerTick = 4;
 }  // namespace
 
-uint64_t EngineCore::StalledMs() const {
-  return stalled_since_ms_ < 0 ? quorum_.StalledMs()
-                               : static_cast<uint64_t>(std::max<int64_t>(1, now() - stalled_since_ms_));
+void Heartbeats::ExcuseSilence() {
+  for (const auto& node : table_.all()) {
+    int64_t& heard = table_.heard_ms(*node);
+    heard = std::max(heard, now() - timeout() / 2);
+    node->direct_ms = std::max(node->direct_ms, now() - timeout() / 2);
+    if (node->unanswered_ms != 0) node->unanswered_ms = now();
+    node->ping_sent_ms = 0;
+    node->out.asked_ms = 0;
+  }
 }
 
-void EngineCore::OnTick() {
-  // What the driver was told to leave out was not missed.
-  int64_t gap = now() - std::max(last_tick_ms_, std::min(calm_until_ms_, now()) - kTickMs);
-  last_tick_ms_ = now();
-  dials_left_ = kDialsPerTick;
-  dead_dials_left_ = kDeadDialsPerTick;
-  if (gap > std::max<int64_t>(1000, timeout() / 4)) {
-    // We stood still ourselves: the silence says nothing about the others yet.
-    for (const auto& node : table_.all()) {
-      int64_t& heard = table_.heard_ms(*node);
-      heard = std::max(heard, now() - timeout() / 2);
-      node->direct_ms = std::max(node->direct_ms, now() - timeout() / 2);
-      if (node->unanswered_ms != 0) node->unanswered_ms = now();
-      node->ping_sent_ms = 0;
-      node->out.asked_ms = 0;
-    }
-  }
-  failures_.CheckOwnHealth(gap, StalledMs());
-  successors_.Tend();
-  lost_shards_.Tend();
-  cleanup_.Tend();
-  TendHandshakes();
-  inquiries_.Tend();
-  TendSeeds();
+void Heartbeats::TendMembers() {
   table_.dues().SetWidth(std::clamp<int64_t>(timeout() / 128, 1, 100));
   if (now() >= next_sweep_ms_) {
-    table_.heard_ms(*self_) = now();
+    table_.heard_ms(*self()) = now();
     const int64_t earliest = table_.HastenSilent(now() - pace_.Unheard());
     // Times only grow, so none becomes too early before the earliest does.
     next_sweep_ms_ = !pace_.Many() ? now() : std::max(now() + pace_.PingInterval(), earliest + pace_.Unheard());
@@ -57,39 +42,14 @@ void EngineCore::OnTick() {
     if (node == nullptr || node->self) return;
     if (const int64_t next = TendNode(node); next != Dues::kNever) table_.dues().Set(place, next);
   });
-  failures_.CheckWatched();
-  failures_.SendFailed(true);
-  PingRound();
-  LeaseRound();
-  RelayNews();
-  scaling_.Tend();
-  formation_.Tend();
-  forgotten_.Purge(now());
-  promises_.Purge();
-  ExpireHeld();
-  if (!slots_.overrides.empty()) {
-    for (const auto& [slot, o] : slots_.overrides) dirty_.owners |= now() >= o.until_ms;
-  }
-  dirty_.lease |= lease_.Due();
-  dirty_.check_state |= status_.must_sync || lapsed_ != lease_.over();
-  if (disk_.retry_ms != 0 && now() >= disk_.retry_ms) {
-    disk_.retry_ms = 0;
-    own_.dirty = true;
-  }
-  if (dirty_.state && persists_.empty() && now() - last_persist_ms_ >= 1000) own_.dirty = true;
-  // Times of pings and pongs are shown to people only, so they may be a little old; of many members nothing else is
-  // looked at for their sake.
-  if (now() - last_publish_ms_ >= std::max<int64_t>(1000, static_cast<int64_t>(table_.size()) * 40)) {
-    (pace_.Many() ? times_old_ : dirty_.publish) = true;
-  }
 }
 
 // Returns when to look again if nothing happens; kNever: when it has not been heard of for long (see HastenSilent).
-int64_t EngineCore::TendNode(Node* node) {
-  TendLink(node);
+int64_t Heartbeats::TendNode(Node* node) {
+  links_.TendLink(node);
   if (node->out.state != OutLink::kBound && node->unanswered_ms == 0) {
     node->unanswered_ms = now();
-    node->unanswered_unix_ms = now_.unix_ms;
+    node->unanswered_unix_ms = clock_.unix_ms();
   }
   const int64_t heard = table_.heard_ms(*node);
   bool due = now() - heard > pace_.Unheard();
@@ -113,32 +73,32 @@ int64_t EngineCore::TendNode(Node* node) {
   return pace_.Together(heard + pace_.Unheard());
 }
 
-void EngineCore::Ping(Node* node, Tell tell) {
+void Heartbeats::Ping(Node* node, Tell tell) {
   if (node->out.state != OutLink::kBound) return;
   if (node->out.asked_ms == 0) node->out.asked_ms = now();
   auto m = std::make_shared<proto::BusMessage>();
   proto::Heartbeat* ping = m->mutable_ping();
   ping->set_seq(Asks(node));
-  ping->set_stalled_ms(StalledMs());
-  ping->set_loading(self_->loading);
+  ping->set_stalled_ms(host_.StalledMs());
+  ping->set_loading(self()->loading);
   if (tell != Tell::kNothing) FillView(ping->mutable_view(), tell);
   Send(node->out.id, std::move(m));
 }
 
 // From now on `node` owes an answer to what has this number.
-uint64_t EngineCore::Asks(Node* node) {
+uint64_t Heartbeats::Asks(Node* node) {
   pace_.Stir(*node);
   node->ping_seq = ++ping_seq_;
   node->ping_sent_ms = now();
   if (node->unanswered_ms == 0) {
     node->unanswered_ms = now();
-    node->unanswered_unix_ms = now_.unix_ms;
+    node->unanswered_unix_ms = clock_.unix_ms();
   }
   return node->ping_seq;
 }
 
 // One member at a time, in rounds over a shuffled list: whatever the size of the cluster, the same bytes a second.
-void EngineCore::PingRound() {
+void Heartbeats::PingRound() {
   if (table_.size() <= 1 || now() < next_ping_ms_) return;
   next_ping_ms_ = now() + pace_.PingInterval();
   for (size_t tries = 0; tries < 4; ++tries) {  // skip a few that cannot be reached
@@ -157,23 +117,22 @@ void EngineCore::PingRound() {
   }
 }
 
-void EngineCore::FillView(proto::View* view, Tell tell) {
+void Heartbeats::FillView(proto::View* view, Tell tell) {
   view->set_digest(table_.digest());
   view->set_members(table_.members());
   view->set_node_count(static_cast<uint32_t>(table_.size()));
   view->set_current_epoch(epochs_.current());
-  view->set_version(promotion_.pending() ? own_.record.version() : self_->record().version);
-  view->set_decided_epoch(DecidedEpoch());
+  host_.FillOwnStatus(view);
   for (uint64_t p : data_.positions) view->add_positions(p);
-  for (size_t i = 0; i < std::min(suspects_.size(), kSuspectsInView); ++i) {
-    if (++suspect_cursor_ >= suspects_.size()) suspect_cursor_ = 0;
-    const Node* node = table_.At(suspects_[suspect_cursor_]);
+  for (size_t i = 0; i < std::min(status_.suspects.size(), kSuspectsInView); ++i) {
+    if (++suspect_cursor_ >= status_.suspects.size()) suspect_cursor_ = 0;
+    const Node* node = table_.At(status_.suspects[suspect_cursor_]);
     if (node != nullptr && (node->pfail || node->fail)) view->add_suspects(node->id().Bytes());
   }
   if (tell == Tell::kAll) FillAges(view);
 }
 
-void EngineCore::FillAges(proto::View* view) {
+void Heartbeats::FillAges(proto::View* view) {
   const int64_t unit = std::max<int64_t>(1, (timeout() + kAgeSteps - 1) / kAgeSteps);
   std::vector<int64_t>& heard = table_.heard();
   // Voters hear half of each other directly all the time (see LeaseRound), so they need others to tell less.
@@ -182,7 +141,7 @@ void EngineCore::FillAges(proto::View* view) {
   view->set_age_first(static_cast<uint32_t>(pulse_cursor_));
   view->set_age_unit_ms(static_cast<uint32_t>(unit));
   view->set_age_count(static_cast<uint32_t>(count));
-  table_.heard_ms(*self_) = now();
+  table_.heard_ms(*self()) = now();
   std::string* const ages = view->mutable_ages();
   ages->resize((count + 1) / 2);
   const size_t before_end = std::min(count, heard.size() - pulse_cursor_);
@@ -191,44 +150,42 @@ void EngineCore::FillAges(proto::View* view) {
   pulse_cursor_ = (pulse_cursor_ + count) % heard.size();
 }
 
-void EngineCore::TakeStall(Node* from, uint64_t ms) {
+void Heartbeats::TakeStall(Node* from, uint64_t ms) {
   if (ms >= static_cast<uint64_t>(timeout())) pace_.Stir(*from);
   from->stalled_ms = ms;
   if (ms >= static_cast<uint64_t>(timeout()) && !from->pfail) failures_.Check(from);
 }
 
-void EngineCore::TakeLoading(Node* from, bool loading) {
+void Heartbeats::TakeLoading(Node* from, bool loading) {
   if (std::exchange(from->loading, loading) != loading && !from->record().primary()) dirty_.publish = true;
 }
 
-void EngineCore::OnPing(Node* from, LinkId link, const proto::Heartbeat& ping) {
+void Heartbeats::OnPing(Node* from, LinkId link, const proto::Heartbeat& ping) {
   TakeStall(from, ping.stalled_ms());
   TakeLoading(from, ping.loading());
   auto m = std::make_shared<proto::BusMessage>();
   proto::Heartbeat* pong = m->mutable_pong();
-  commit_.BriefTarget(*from, link);
-  Answer(from, ping.seq(), pong);
+  confirmations_.Answer(from, link, ping.seq(), pong);
   if (ping.has_view()) FillView(pong->mutable_view(), ping.view().age_count() == 0 ? Tell::kDigest : Tell::kAll);
-  AskBack(from, pong);
+  confirmations_.AskBack(from, pong);
   Send(link, std::move(m));
   if (ping.has_view()) OnView(from, ping.view(), true);
 }
 
-void EngineCore::OnPong(Node* from, LinkId link, const proto::Heartbeat& pong) {
+void Heartbeats::OnPong(Node* from, LinkId link, const proto::Heartbeat& pong) {
   TakeStall(from, pong.stalled_ms());
   TakeLoading(from, pong.loading());
   if (link == from->out.id) from->out.asked_ms = 0;
-  if (pong.seq() == from->ping_seq && from->ping_sent_ms != 0) Answered(from, pong);
+  if (pong.seq() == from->ping_seq && from->ping_sent_ms != 0) confirmations_.Answered(from, pong);
   if (pong.ask() != 0) {
     auto m = std::make_shared<proto::BusMessage>();
-    commit_.BriefTarget(*from, link);
-    Answer(from, pong.ask(), m->mutable_pong());
+    confirmations_.Answer(from, link, pong.ask(), m->mutable_pong());
     Send(link, std::move(m));
   }
   if (pong.has_view()) OnView(from, pong.view(), false);
 }
 
-void EngineCore::OnView(Node* from, const proto::View& view, bool may_sync) {
+void Heartbeats::OnView(Node* from, const proto::View& view, bool may_sync) {
   if (!epochs_.Plausible(view.current_epoch())) return;
   if (epochs_.Observe(view.current_epoch())) dirty_.state = dirty_.publish = true;
   if (view.positions_size() <= static_cast<int>(kMaxPositions)) {
@@ -240,20 +197,20 @@ void EngineCore::OnView(Node* from, const proto::View& view, bool may_sync) {
   }
   if (view.members() == table_.members()) TakeAges(from, view);
   if (view.suspects_size() <= kMaxSuspectsInView) {
-    for (const std::string& id : view.suspects()) TakeReport(from, id);
+    for (const std::string& id : view.suspects()) reports_.TakeReport(from, id);
   }
   if (view.digest() == table_.digest()) {
     from->synced_ms = now();
     dirty_.check_state |= status_.must_sync && electorate_.Few();  // of many the next tick is soon enough
   } else if (may_sync && now() - from->last_sync_ms >= 100) {
     from->last_sync_ms = now();
-    StartSync(from);
+    records_.StartSync(from);
   }
 }
 
 // That others have heard of a member spares us a ping, but does not excuse a ping that it owes us (see
 // FailureDetector).
-void EngineCore::TakeAges(Node* from, const proto::View& view) {
+void Heartbeats::TakeAges(Node* from, const proto::View& view) {
   std::vector<int64_t>& heard = table_.heard();
   const std::string& ages = view.ages();
   const int64_t unit = view.age_unit_ms();
@@ -270,7 +227,7 @@ void EngineCore::TakeAges(Node* from, const proto::View& view) {
 }
 
 // A message from the node itself.
-void EngineCore::Heard(Node* node) {
+void Heartbeats::Heard(Node* node) {
   table_.heard_ms(*node) = node->direct_ms = now();
   if (node->pfail || node->fail) failures_.Returned(node);
 }

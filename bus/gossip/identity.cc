@@ -4,23 +4,27 @@
 //  * new nodes that have found each other before they found a cluster, or two, each end in one.
 // A newcomer is a node that counts itself among the members of a cluster of which no owner of slots has taken it in
 // yet; to those it goes on introducing itself.
+#include "bus/gossip/identity.h"
+
 #include <algorithm>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "bus/engine/core.h"
+#include "bus/gossip/gossip.h"
+#include "bus/gossip/links.h"
 
 namespace skein::bus {
 namespace {
 constexpr int64_t kStrangerMs =
     10 * 60000;                     // for how long a node of another cluster is remembered, and not told of again
 constexpr int64_t kDoubtMs = 5000;  // in which a node without an id may prove to be new, as this one is
+constexpr int64_t kAttachedMs = 5000;
 
 // Of whom nothing ties to the cluster but that it was found.
 bool Nobody(const Record& record) { return record.cluster.empty() && record.claims.empty() && record.primary(); }
 }  // namespace
 
-void EngineCore::JoinCluster(const ClusterId& cluster) {
+void ClusterIdentity::JoinCluster(const ClusterId& cluster) {
   if (cluster == own_.cluster) return;
   if (own_.cluster.empty() && own_.newcomer) {  // who was found before and has joined another one meanwhile
     for (const auto& node : table_.all()) {
@@ -38,24 +42,21 @@ void EngineCore::JoinCluster(const ClusterId& cluster) {
 }
 
 // As a new node from now on, which knows nobody and may join any cluster.
-void EngineCore::LeaveCluster(const char* reason) {
+void ClusterIdentity::LeaveCluster(const char* reason) {
   std::vector<Node*> others;
   for (const auto& node : table_.all()) {
     if (!node->self) others.push_back(node.get());
   }
-  for (Node* node : others) DropNode(node, reason);
-  formation_.Reset();
+  for (Node* node : others) links_.DropNode(node, reason);
   bootstrap_.Clear();
   own_.newcomer = true;
-  // Its group's configuration may still name it.
-  if (quorum_.governed()) own_.record.set_shard_id(NodeId::Make(&random_).Bytes());
-  quorum_.NoteGroup();
+  host_.OnLeaveCluster();
   JoinCluster(ClusterId());
 }
 
 // What members that have no slots say does not bind this node while it knows of no slots either: whom they have found
 // may be gone.
-void EngineCore::FindCluster() {
+void ClusterIdentity::FindCluster() {
   if (!own_.cluster.empty() || (slots_.unassigned == kSlots && own_.claims.none())) return;
   ClusterId least;
   for (const auto& node : table_.all()) {
@@ -65,13 +66,13 @@ void EngineCore::FindCluster() {
   JoinCluster(least);
 }
 
-void EngineCore::TendCluster() {
+void ClusterIdentity::TendCluster() {
   for (const NodeId& id : strays_) {
     Node* node = table_.Find(id);
     if (node == nullptr || node->record().cluster == own_.cluster) continue;
     Note(EventKind::kLeave, absl::StrCat("node ", Name(*node), " left: it has joined another cluster"));
     electorate_.LeavePast(id);
-    DropNode(node, "another cluster");
+    links_.DropNode(node, "another cluster");
   }
   strays_.clear();
   if (!own_.cluster.empty()) {
@@ -81,16 +82,16 @@ void EngineCore::TendCluster() {
     }
     return;
   }
-  if (!own_.record.primary_id().empty() || !self_->record().primary()) return;
+  if (!own_.record.primary_id().empty() || !self()->record().primary()) return;
   // With all slots claimed by this node its record tells of both at once, so that nobody finds a whole cluster without
   // id.
-  const bool whole = slots_.unassigned == 0 && slots_.owner[0] == self_->index && status_.ok;
+  const bool whole = slots_.unassigned == 0 && slots_.owner[0] == self()->index && status_.ok;
   if (!whole && !(own_.claims & ~own_.closing).all()) return;
   FindCluster();  // others may remember the one that has lost all its slots
   if (own_.cluster.empty()) JoinCluster({epochs_.Max(), NodeId::Make(&random_)});
 }
 
-void EngineCore::TendNewcomer() {
+void ClusterIdentity::TendNewcomer() {
   if (!own_.newcomer) return;
   bool known = own_.claims.any() || !own_.record.primary_id().empty();
   for (const auto& node : table_.all()) known |= node->knows_version != 0 && !node->record().claims.empty();
@@ -99,12 +100,12 @@ void EngineCore::TendNewcomer() {
   dirty_.state = true;
 }
 
-Greeting EngineCore::GreetingTo(const Node& node) const {
+Greeting ClusterIdentity::GreetingTo(const Node& node) const {
   if (node.introduce != Greeting::kNone) return node.introduce;
   return own_.newcomer && !node.record().claims.empty() ? Greeting::kSeed : Greeting::kNone;
 }
 
-bool EngineCore::IsMembers(const Record& record, const Node* node, const Node* from) {
+bool ClusterIdentity::IsMembers(const Record& record, const Node* node, const Node* from) {
   if (record.cluster.empty()) return node != nullptr || !departed_.Has(record.id, now());
   if (own_.cluster.empty() && (!record.claims.empty() || slots_.unassigned != kSlots)) JoinCluster(record.cluster);
   if (own_.cluster.empty() || record.cluster == own_.cluster) return true;
@@ -124,27 +125,27 @@ bool EngineCore::IsMembers(const Record& record, const Node* node, const Node* f
   return true;
 }
 
-void EngineCore::Stray(const Node& node) {
+void ClusterIdentity::Stray(const Node& node) {
   departed_.Add(node.id(), now() + kStrangerMs);
   strays_.push_back(node.id());
 }
 
-bool EngineCore::InAnotherCluster(const NodeId& id) const {
+bool ClusterIdentity::InAnotherCluster(const NodeId& id) const {
   return departed_.Has(id, now()) || strangers_.Has(id, now());
 }
 
-bool EngineCore::HasLeft(const Node& node, std::string_view record) {
-  if (own_.cluster.empty() || Known(record)) return false;
-  absl::StatusOr<RecordPtr> read = Read(record);
+bool ClusterIdentity::HasLeft(const Node& node, std::string_view record) {
+  if (own_.cluster.empty() || records_.Known(record)) return false;
+  absl::StatusOr<RecordPtr> read = records_.Read(record);
   if (!read.ok() || !Elsewhere(**read)) return false;
   if (Nobody(node.record())) Stray(node);
   return true;
 }
 
-bool EngineCore::MayAdopt(const Handshake& handshake, const Record& record, const proto::Welcome& welcome) {
+bool ClusterIdentity::MayAdopt(const Handshake& handshake, const Record& record, const proto::Welcome& welcome) {
   const bool elsewhere = Elsewhere(record);
   const std::string who = absl::StrCat(record.id.Hex(), " at ", handshake.ip, ":", handshake.bus_port);
-  if (const std::string why = elsewhere ? "" : quorum_.WhyNotAdopt(record); !why.empty()) {
+  if (const std::string why = elsewhere ? "" : host_.WhyNotAdopt(record); !why.empty()) {
     if (!strangers_.Has(record.id, now())) Note(EventKind::kAddress, absl::StrCat("the node ", who, " ", why));
     strangers_.Add(record.id, now() + kStrangerMs);
     return false;
@@ -175,6 +176,53 @@ bool EngineCore::MayAdopt(const Handshake& handshake, const Record& record, cons
   }
   strangers_.Add(record.id, now() + kStrangerMs);
   return false;
+}
+
+void ClusterIdentity::OnAdopted(const Record& record, const proto::Welcome& welcome) {
+  if (own_.cluster.empty() && !record.claims.empty()) JoinCluster(record.cluster);
+  if (!welcome.fresh() && record.cluster.empty()) attached_until_ms_ = now() + kAttachedMs;
+  forgotten_.Expire(record.id);  // an operator's MEET is stronger than an earlier FORGET
+  departed_.Expire(record.id);
+}
+
+bool ClusterIdentity::Fresh() const {
+  return now() >= attached_until_ms_ && slots_.unassigned == kSlots && own_.claims.none() && self()->record().primary();
+}
+
+void ClusterIdentity::PurgeStrangers() {
+  strangers_.Purge(now());
+  doubtful_.Purge(now());
+  departed_.Purge(now());
+}
+
+void ClusterIdentity::Forget(Node* node, const std::string& why) {
+  auto m = std::make_shared<proto::BusMessage>();
+  m->mutable_forgotten()->set_id(node->id().Bytes());
+  m->mutable_forgotten()->set_ttl_ms(static_cast<uint32_t>(kForgetMs));
+  for (const auto& other : table_.all()) {
+    if (!other->self && other.get() != node) SendTo(*other, m);
+  }
+  ForgetNode(node, kForgetMs, why.c_str());
+}
+
+void ClusterIdentity::OnForgotten(Node* from, const proto::Forgotten& message) {
+  auto id = NodeId::FromBytes(message.id());
+  Node* node = id ? table_.Find(*id) : nullptr;
+  if (!id || *id == self()->id() || node == from || self()->record().primary_id == *id) return;
+  int64_t ms = std::min<int64_t>(message.ttl_ms(), kForgetMs);
+  if (ms <= 0) return;
+  if (node != nullptr) {
+    ForgetNode(node, ms, "forgotten by another node");
+  } else {
+    forgotten_.Add(*id, now() + ms);
+  }
+}
+
+void ClusterIdentity::ForgetNode(Node* node, int64_t ms, const char* reason) {
+  Note(EventKind::kLeave, absl::StrCat("node ", Name(*node), " left: ", reason));
+  forgotten_.Add(node->id(), now() + ms);
+  host_.OnForgotten(*node);
+  links_.DropNode(node, "forgotten");
 }
 
 }  // namespace skein::bus

@@ -1,19 +1,24 @@
+#include "bus/gossip/links.h"
+
 #include <arpa/inet.h>
 
 #include <algorithm>
 #include <bit>
 
 #include "absl/strings/str_cat.h"
-#include "bus/engine/core.h"
+#include "bus/gossip/gossip.h"
+#include "bus/gossip/heartbeat.h"
+#include "bus/gossip/identity.h"
 
 namespace skein::bus {
 namespace {
 constexpr int64_t kHelloRetryMs = 200;
 constexpr int64_t kMaxBackoffMs = 2000;
-constexpr int64_t kAttachedMs = 5000;
+constexpr uint32_t kDialsPerTick = 64;
+constexpr uint32_t kDeadDialsPerTick = 4;
 }  // namespace
 
-Node* EngineCore::Sender(LinkId link) {
+Node* PeerLinks::Sender(LinkId link) {
   const bool in = link % 2 == 0;
   Node* node = recent_[link & (recent_.size() - 1)];
   if (node == nullptr || (in ? node->in : node->out.id) != link) {
@@ -34,13 +39,13 @@ Node* EngineCore::Sender(LinkId link) {
 }
 
 // Forgets the link in every map, then tells the driver.
-void EngineCore::Close(LinkId link, const char* reason) {
+void PeerLinks::Close(LinkId link, const char* reason) {
   if (link == 0) return;
   OnLinkDown(link);
   out_.Add(CloseEffect{link, reason});
 }
 
-void EngineCore::Dial(OutLink* out, Outbound whom, Text ip, uint16_t bus_port) {
+void PeerLinks::Dial(OutLink* out, Outbound whom, Text ip, uint16_t bus_port) {
   out->id = next_link_;
   next_link_ += 2;
   out->state = OutLink::kDialing;
@@ -50,24 +55,24 @@ void EngineCore::Dial(OutLink* out, Outbound whom, Text ip, uint16_t bus_port) {
   out->ip = std::move(ip);
 }
 
-void EngineCore::Greet(OutLink* out, const NodeId& expected, Greeting as) {
+void PeerLinks::Greet(OutLink* out, const NodeId& expected, Greeting as) {
   out->state = OutLink::kGreeting;
   out->next_try_ms = now() + kHelloRetryMs;
   auto m = std::make_shared<proto::BusMessage>();
   proto::Hello* hello = m->mutable_hello();
-  hello->set_id(self_->id().Bytes());
+  hello->set_id(self()->id().Bytes());
   if (!expected.empty()) hello->set_expected_id(expected.Bytes());
   hello->set_meet(as == Greeting::kMeet);
   if (as == Greeting::kSeed) {
     hello->set_introduce(true);
-    hello->set_fresh(Fresh() || (own_.newcomer && !expected.empty()));
+    hello->set_fresh(identity_.Fresh() || (own_.newcomer && !expected.empty()));
   }
   hello->set_your_ip(out->ip.str());
-  hello->set_record(self_->record().bytes);
+  hello->set_record(self()->record().bytes);
   Send(out->id, std::move(m));
 }
 
-void EngineCore::OnLinkUp(LinkId link) {
+void PeerLinks::OnLinkUp(LinkId link) {
   auto it = outbound_.find(link);
   if (it == outbound_.end()) {
     ++stats_.late_events;
@@ -78,7 +83,7 @@ void EngineCore::OnLinkUp(LinkId link) {
   out->since_ms = now();
   if (!own_.started()) return Close(link, "starting");
   if (it->second.node != nullptr) {
-    Greet(out, it->second.node->id(), GreetingTo(*it->second.node));
+    Greet(out, it->second.node->id(), identity_.GreetingTo(*it->second.node));
   } else {
     // One that is being answered (it has an id) has introduced itself already.
     const Handshake& h = *it->second.handshake;
@@ -87,7 +92,7 @@ void EngineCore::OnLinkUp(LinkId link) {
 }
 
 // After a failure the next try waits longer, with jitter so that many nodes do not come at once.
-void EngineCore::LostOut(OutLink* out) {
+void PeerLinks::LostOut(OutLink* out) {
   bool was_bound = out->state == OutLink::kBound;
   out->state = OutLink::kNone;
   out->id = 0;
@@ -102,7 +107,7 @@ void EngineCore::LostOut(OutLink* out) {
   out->next_try_ms = now() + wait;
 }
 
-void EngineCore::OnLinkDown(LinkId link) {
+void PeerLinks::OnLinkDown(LinkId link) {
   gone_links_.Add(link, INT64_MAX);
   recent_[link & (recent_.size() - 1)] = nullptr;
   if (link % 2 == 0) {
@@ -124,39 +129,39 @@ void EngineCore::OnLinkDown(LinkId link) {
     node->ping_sent_ms = 0;
     if (node->unanswered_ms == 0) {
       node->unanswered_ms = now();
-      node->unanswered_unix_ms = now_.unix_ms;
+      node->unanswered_unix_ms = clock_.unix_ms();
     }
   }
 }
 
 // What a Welcome with our own id would say.
-void EngineCore::ReachedSelf(LinkId link) {
+void PeerLinks::ReachedSelf(LinkId link) {
   auto it = outbound_.find(link);
   if (it == outbound_.end()) return OnLinkDown(link);
   const Outbound whom = it->second;
-  if (whom.handshake != nullptr) return WelcomeFromHandshake(whom.handshake, self_->id(), {});
-  WelcomeFromNode(whom.node, self_->id(), {});
+  if (whom.handshake != nullptr) return WelcomeFromHandshake(whom.handshake, self()->id(), {});
+  WelcomeFromNode(whom.node, self()->id(), {});
 }
 
-void EngineCore::OnHello(const MessageEvent& event, const proto::Hello& hello) {
+void PeerLinks::OnHello(const MessageEvent& event, const proto::Hello& hello) {
   auto id = NodeId::FromBytes(hello.id());
   if (!id || event.link % 2 != 0 || hello.record().size() > kMaxRecordBytes || !PlausibleIp(hello.your_ip(), true)) {
     return Refuse(event.link, "bad hello");
   }
-  Node* node = *id == self_->id() ? nullptr : table_.Find(*id);
+  Node* node = *id == self()->id() ? nullptr : table_.Find(*id);
   if (Node* before = Sender(event.link); before != nullptr && before != node) {
     return Refuse(event.link, "identity changed");
   }
-  const bool knows_us = hello.expected_id() == self_->id().bytes();
-  if (node != nullptr && !knows_us && HasLeft(*node, hello.record())) node = nullptr;
+  const bool knows_us = hello.expected_id() == self()->id().bytes();
+  if (node != nullptr && !knows_us && identity_.HasLeft(*node, hello.record())) node = nullptr;
   if (node == nullptr) bootstrap_.OnHello(hello, event.remote_ip);
   // A stranger may tell us our address if we have none; to move it takes a member.
-  if (hello.meet() && *id != self_->id() && (node != nullptr || own_.record.ip().empty())) {
+  if (hello.meet() && *id != self()->id() && (node != nullptr || own_.record.ip().empty())) {
     LearnOwnIp(hello.your_ip(), "CLUSTER MEET");
   }
   // A seed is no operator: it brings no forgotten node back, and joins only those of whom one is fresh.
-  bool introduced = !hello.meet() && hello.introduce() && (hello.fresh() || Fresh()) && !forgotten_.Has(*id, now()) &&
-                    (knows_us || hello.expected_id().empty());
+  bool introduced = !hello.meet() && hello.introduce() && (hello.fresh() || identity_.Fresh()) &&
+                    !identity_.IsForgotten(*id) && (knows_us || hello.expected_id().empty());
   if (node != nullptr) {
     if (node->in != event.link) {
       LinkId old = node->in;
@@ -170,35 +175,36 @@ void EngineCore::OnHello(const MessageEvent& event, const proto::Hello& hello) {
       node->no_address = false;
       dirty_.members = dirty_.publish = true;
     }
-    if (TakeRecord(hello.record(), node) == Taken::kRefused) ++stats_.messages_refused;
-    Heard(node);
+    if (records_.TakeRecord(hello.record(), node) == RecordExchange::Taken::kRefused) ++stats_.messages_refused;
+    heartbeats_.Heard(node);
     // It lives and knows us: no reason to wait with our own link.
     if (node->out.state == OutLink::kNone || node->out.state == OutLink::kGreeting) {
       node->out.next_try_ms = std::min(node->out.next_try_ms, now());
     }
-  } else if ((hello.meet() || introduced) && *id != self_->id() && own_.started()) {
+  } else if ((hello.meet() || introduced) && *id != self()->id() && own_.started()) {
     absl::StatusOr<Record> record = ReadRecord(hello.record());
     if (!record.ok() || record->id != *id) return Refuse(event.link, "bad hello");
     // Two clusters: the other side says so, as it has found us.
     // What a node that has moved says of its own address is older than what its link shows.
     const std::string& ip = record->ip_fixed ? record->ip : event.remote_ip;
     Greeting as = introduced ? Greeting::kSeed : Greeting::kNone;
-    if (!Elsewhere(*record) && !StartHandshake(ip, record->port, record->bus_port, *id, as)) ++stats_.messages_refused;
-  } else if (*id != self_->id()) {
+    if (!identity_.Elsewhere(*record) && !StartHandshake(ip, record->port, record->bus_port, *id, as))
+      ++stats_.messages_refused;
+  } else if (*id != self()->id()) {
     ++stats_.messages_from_strangers;
   }
   auto m = std::make_shared<proto::BusMessage>();
   proto::Welcome* welcome = m->mutable_welcome();
-  welcome->set_id(self_->id().Bytes());
+  welcome->set_id(self()->id().Bytes());
   welcome->set_known(node != nullptr);
-  welcome->set_fresh(Fresh() || (own_.newcomer && node != nullptr));
+  welcome->set_fresh(identity_.Fresh() || (own_.newcomer && node != nullptr));
   if (PlausibleIp(event.remote_ip, false)) welcome->set_your_ip(event.remote_ip);
-  welcome->set_record(self_->record().bytes);
+  welcome->set_record(self()->record().bytes);
   Send(event.link, std::move(m));
   if (node != nullptr) TendLink(node);
 }
 
-void EngineCore::OnWelcome(const MessageEvent& event, const proto::Welcome& welcome) {
+void PeerLinks::OnWelcome(const MessageEvent& event, const proto::Welcome& welcome) {
   auto it = outbound_.find(event.link);
   auto id = NodeId::FromBytes(welcome.id());
   if (it == outbound_.end()) {
@@ -213,8 +219,8 @@ void EngineCore::OnWelcome(const MessageEvent& event, const proto::Welcome& welc
   WelcomeFromNode(it->second.node, *id, welcome);
 }
 
-void EngineCore::WelcomeFromHandshake(Handshake* handshake, const NodeId& id, const proto::Welcome& welcome) {
-  if (id == self_->id()) {
+void PeerLinks::WelcomeFromHandshake(Handshake* handshake, const NodeId& id, const proto::Welcome& welcome) {
+  if (id == self()->id()) {
     std::string address = absl::StrCat(handshake->ip, ":", handshake->bus_port);
     seeds_.ReachedSelf(handshake->ip, handshake->bus_port);
     if (!handshake->seed) Note(EventKind::kAddress, absl::StrCat("the node at ", address, " is this node itself"));
@@ -223,18 +229,15 @@ void EngineCore::WelcomeFromHandshake(Handshake* handshake, const NodeId& id, co
   if (!handshake->id.empty() && handshake->id != id) return DropHandshake(handshake, "wrong node");
   Node* node = table_.Find(id);
   if (node == nullptr) {
-    absl::StatusOr<RecordPtr> record = Read(welcome.record());
+    absl::StatusOr<RecordPtr> record = records_.Read(welcome.record());
     if (!record.ok() || (*record)->id != id || !epochs_.Plausible((*record)->config_epoch)) {
       ++stats_.messages_refused;
       return DropHandshake(handshake, "bad welcome");
     }
-    if (!MayAdopt(*handshake, **record, welcome)) {
-      return DropHandshake(handshake, Elsewhere(**record) ? "another cluster" : "not adopted");
+    if (!identity_.MayAdopt(*handshake, **record, welcome)) {
+      return DropHandshake(handshake, identity_.Elsewhere(**record) ? "another cluster" : "not adopted");
     }
-    if (own_.cluster.empty() && !(*record)->claims.empty()) JoinCluster((*record)->cluster);
-    if (!welcome.fresh() && (*record)->cluster.empty()) attached_until_ms_ = now() + kAttachedMs;
-    forgotten_.Expire(id);  // an operator's MEET is stronger than an earlier FORGET
-    departed_.Expire(id);
+    identity_.OnAdopted(**record, welcome);
     epochs_.Observe((*record)->config_epoch);
     node = table_.Add(*std::move(record));
     if (node == nullptr) return DropHandshake(handshake, "too many nodes");
@@ -247,8 +250,8 @@ void EngineCore::WelcomeFromHandshake(Handshake* handshake, const NodeId& id, co
     } else if (handshake->id.empty()) {
       node->introduce = Greeting::kMeet;
     }
-    news_.push_back(id);
-    quorum_.OnRecord(node->record());
+    records_.AddNews(id);
+    host_.OnRecord(node->record(), nullptr);
     ++disk_.ownership;  // its record is not on disk yet
     dirty_.owners = dirty_.members = dirty_.publish = dirty_.lease = true;
     Note(EventKind::kJoin, absl::StrCat("node ", Name(*node), " joined: ", handshake->seed ? "found by a seed" : "met",
@@ -267,7 +270,7 @@ void EngineCore::WelcomeFromHandshake(Handshake* handshake, const NodeId& id, co
   }
 }
 
-void EngineCore::WelcomeFromNode(Node* node, const NodeId& id, const proto::Welcome& welcome) {
+void PeerLinks::WelcomeFromNode(Node* node, const NodeId& id, const proto::Welcome& welcome) {
   if (id != node->id()) {
     LinkId link = node->out.id;
     if (!node->no_address) {
@@ -275,16 +278,16 @@ void EngineCore::WelcomeFromNode(Node* node, const NodeId& id, const proto::Welc
     }
     node->no_address = dirty_.publish = true;
     node->out.failures = std::max<uint32_t>(node->out.failures, 6);
-    return Close(link, id == self_->id() ? "self" : "wrong node");
+    return Close(link, id == self()->id() ? "self" : "wrong node");
   }
-  if (!welcome.known() && HasLeft(*node, welcome.record())) {
+  if (!welcome.known() && identity_.HasLeft(*node, welcome.record())) {
     node->out.failures = std::max<uint32_t>(node->out.failures, 6);
     return Close(node->out.id, "another cluster");
   }
   node->no_address = false;
   node->seen_ip = node->out.ip;
-  if (TakeRecord(welcome.record(), node) == Taken::kRefused) ++stats_.messages_refused;
-  Heard(node);
+  if (records_.TakeRecord(welcome.record(), node) == RecordExchange::Taken::kRefused) ++stats_.messages_refused;
+  heartbeats_.Heard(node);
   Observe(node, welcome.your_ip());
   if (!welcome.known()) {
     // It lives, but has not heard of us yet, or has forgotten us: say Hello again, ever more seldom.
@@ -303,7 +306,7 @@ void EngineCore::WelcomeFromNode(Node* node, const NodeId& id, const proto::Welc
   if (node->out.state == OutLink::kGreeting) Bound(node);
 }
 
-void EngineCore::Bound(Node* node) {
+void PeerLinks::Bound(Node* node) {
   node->out.state = OutLink::kBound;
   node->introduce = Greeting::kNone;
   node->out.since_ms = now();
@@ -312,12 +315,11 @@ void EngineCore::Bound(Node* node) {
   node->unanswered_ms = 0;
   node->ping_sent_ms = 0;
   dirty_.publish = true;
-  Ping(node, TellIfSmall());
+  heartbeats_.Ping(node, heartbeats_.TellIfSmall());
 }
 
 // A stranger's address must be acceptable, and there must be room.
-bool EngineCore::StartHandshake(const std::string& ip, uint16_t port, uint16_t bus_port, const NodeId& id,
-                                Greeting as) {
+bool PeerLinks::StartHandshake(const std::string& ip, uint16_t port, uint16_t bus_port, const NodeId& id, Greeting as) {
   if (!PlausibleIp(ip, false) || bus_port == 0) return false;
   for (const auto& h : handshakes_) {
     if (h->ip != ip || h->bus_port != bus_port) continue;
@@ -340,19 +342,19 @@ bool EngineCore::StartHandshake(const std::string& ip, uint16_t port, uint16_t b
   handshakes_.push_back(std::move(h));
   dirty_.publish |= !handshakes_.back()->seed;
   if (own_.started())
-    Dial(&handshakes_.back()->out, {nullptr, handshakes_.back().get()}, Text(ip, self_->shared_record()), bus_port);
+    Dial(&handshakes_.back()->out, {nullptr, handshakes_.back().get()}, Text(ip, self()->shared_record()), bus_port);
   return true;
 }
 
-void EngineCore::DropHandshake(Handshake* handshake, const char* reason) {
+void PeerLinks::DropHandshake(Handshake* handshake, const char* reason) {
   Close(handshake->out.id, reason);
   auto it = std::find_if(handshakes_.begin(), handshakes_.end(), [&](const auto& h) { return h.get() == handshake; });
   handshakes_.erase(it);
   dirty_.publish = true;
 }
 
-void EngineCore::TendHandshakes() {
-  TendNewcomer();
+void PeerLinks::TendHandshakes() {
+  identity_.TendNewcomer();
   for (size_t i = handshakes_.size(); i-- > 0;) {
     Handshake* h = handshakes_[i].get();
     if (now() >= h->until_ms) {
@@ -361,7 +363,7 @@ void EngineCore::TendHandshakes() {
              absl::StrCat("no node completed the handshake at ", h->ip, ":", h->bus_port, ": given up"));
       DropHandshake(h, "handshake timeout");
     } else if (h->out.state == OutLink::kNone && now() >= h->out.next_try_ms && own_.started()) {
-      Dial(&h->out, {nullptr, h}, Text(h->ip, self_->shared_record()), h->bus_port);
+      Dial(&h->out, {nullptr, h}, Text(h->ip, self()->shared_record()), h->bus_port);
     } else if (h->out.state == OutLink::kGreeting && now() >= h->out.next_try_ms + 1000) {
       Close(h->out.id, "no welcome");
     }
@@ -369,7 +371,7 @@ void EngineCore::TendHandshakes() {
 }
 
 // Keeps one outbound link to each member.
-void EngineCore::TendLink(Node* node) {
+void PeerLinks::TendLink(Node* node) {
   OutLink& out = node->out;
   int64_t patience = std::max<int64_t>(timeout() / 2, 500);
   if (out.state == OutLink::kNone && own_.started() && dials_left_ > 0 && now() >= out.next_try_ms) {
@@ -387,14 +389,14 @@ void EngineCore::TendLink(Node* node) {
     if (now() - out.since_ms > patience && node->direct_ms < now() - patience) {
       Close(out.id, "no welcome");
     } else {
-      Greet(&out, node->id(), GreetingTo(*node));
+      Greet(&out, node->id(), identity_.GreetingTo(*node));
     }
   } else if (out.state == OutLink::kBound && out.asked_ms != 0 && now() - out.asked_ms > patience) {
     Close(out.id, "no pong");  // perhaps only the connection is dead
   }
 }
 
-void EngineCore::LearnOwnIp(const std::string& ip, const char* how) {
+void PeerLinks::LearnOwnIp(const std::string& ip, const char* how) {
   if (options_.ip.empty() && PlausibleIp(ip, false) && own_.record.ip() != ip) {
     Note(EventKind::kAddress, absl::StrCat("own address is ", ip, ", learnt from ", how));
     own_.record.set_ip(ip);
@@ -403,9 +405,9 @@ void EngineCore::LearnOwnIp(const std::string& ip, const char* how) {
 }
 
 // What `from` sees as our address. One that differs does not move a node that others see where it was.
-void EngineCore::Observe(Node* from, const std::string& ip) {
+void PeerLinks::Observe(Node* from, const std::string& ip) {
   if (!PlausibleIp(ip, false)) return;
-  from->observed_me = Text(ip, self_->shared_record());
+  from->observed_me = Text(ip, self()->shared_record());
   if (own_.record.ip() == ip || !options_.ip.empty()) return;
   size_t news = 0, olds = 0;
   for (const auto& node : table_.all()) {
@@ -415,7 +417,7 @@ void EngineCore::Observe(Node* from, const std::string& ip) {
   if (news > olds) LearnOwnIp(ip, "how others see us");
 }
 
-void EngineCore::DropNode(Node* node, const char* reason) {
+void PeerLinks::DropNode(Node* node, const char* reason) {
   Close(node->out.id, reason);
   for (auto it = inbound_.begin(); it != inbound_.end();) {
     LinkId link = it->first;
@@ -432,6 +434,27 @@ void EngineCore::DropNode(Node* node, const char* reason) {
   electorate_.Remove(*node);
   table_.Remove(node);
   dirty_.owners = dirty_.members = dirty_.publish = dirty_.lease = true;
+}
+
+void PeerLinks::Refuse(LinkId link, const char* why) {
+  ++stats_.messages_refused;
+  Close(link, why);
+}
+
+void PeerLinks::DropHandshakes(const char* reason) {
+  while (!handshakes_.empty()) DropHandshake(handshakes_.back().get(), reason);
+}
+
+void PeerLinks::RenewDialBudget() {
+  dials_left_ = kDialsPerTick;
+  dead_dials_left_ = kDeadDialsPerTick;
+}
+
+void PeerLinks::AddSizes(EngineSizes* sizes) const {
+  sizes->handshakes = handshakes_.size();
+  sizes->inbound = inbound_.size();
+  sizes->outbound = outbound_.size();
+  sizes->gone_links = gone_links_.size();
 }
 
 }  // namespace skein::bus

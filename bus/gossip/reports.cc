@@ -1,13 +1,14 @@
-// What other nodes say about failures.
-#include "bus/engine/core.h"
+#include "bus/gossip/reports.h"
+
+#include "bus/gossip/heartbeat.h"
 
 namespace skein::bus {
 
-void EngineCore::TakeReport(Node* from, std::string_view suspect) {
-  if (Node* node = failures_.TakeReport(*from, suspect); node != nullptr) Ping(node, Tell::kNothing);
+void FailureReports::TakeReport(Node* from, std::string_view suspect) {
+  if (Node* node = failures_.TakeReport(*from, suspect); node != nullptr) heartbeats_.Ping(node, Tell::kNothing);
 }
 
-void EngineCore::OnSuspicions(Node* from, const proto::Suspicions& message) {
+void FailureReports::OnSuspicions(Node* from, const proto::Suspicions& message) {
   if (message.suspect_size() + message.cleared_size() > static_cast<int>(kMaxNodes)) {
     ++stats_.messages_refused;
     return;
@@ -16,7 +17,7 @@ void EngineCore::OnSuspicions(Node* from, const proto::Suspicions& message) {
   for (const std::string& id : message.cleared()) failures_.TakeCleared(*from, id);
 }
 
-void EngineCore::OnFailed(Node* from, const proto::Failed& message) {
+void FailureReports::OnFailed(Node* from, const proto::Failed& message) {
   if (message.id_size() > static_cast<int>(kMaxNodes)) {
     ++stats_.messages_refused;
     return;

@@ -1,16 +1,18 @@
+#include "bus/ownership/ownership.h"
+
 #include <algorithm>
 #include <tuple>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "bus/engine/core.h"
+#include "bus/ownership/roles.h"
 
 namespace skein::bus {
 
 // The owner of a slot is the primary that claims it with the highest epoch; between equal epochs the smaller id, which
 // is also the one that takes a new epoch then (ResolveCollision), so its claim stands in the end too. The same records
 // give the same owners everywhere. Void claims do not count.
-void EngineCore::RebuildOwners() {
+void SlotOwnership::RebuildOwners() {
   dirty_.owners = false;
   std::vector<uint16_t> before = slots_.owner;
   std::fill(slots_.owner.begin(), slots_.owner.end(), kNobody);
@@ -24,8 +26,8 @@ void EngineCore::RebuildOwners() {
   std::sort(claimants.begin(), claimants.end(),
             [&](const Node* a, const Node* b) { return before_in_rank(a->record(), b->record()); });
   Record own;
-  own.id = self_->id();
-  own.configuration = quorum_.groups().Newest(*NodeId::FromBytes(own_.record.shard_id()));
+  own.id = self()->id();
+  own.configuration = groups_.Newest(*NodeId::FromBytes(own_.record.shard_id()));
   own.shard_id = *NodeId::FromBytes(own_.record.shard_id());
   own.config_epoch = own_.record.config_epoch();
   own.elected_epoch = own_.record.elected_epoch();
@@ -49,30 +51,28 @@ void EngineCore::RebuildOwners() {
       }
     }
   };
-  const SlotSet own_void = voided.Of(*self_) != nullptr ? *voided.Of(*self_) : SlotSet();
+  const SlotSet own_void = voided.Of(*self()) != nullptr ? *voided.Of(*self()) : SlotSet();
   SlotSet lost;
   // A claim of ours counts against others with the epoch that we are about to have.
   const uint64_t own_epoch = own_.record.config_epoch();
   contested(own_.claims & ~own_.closing, [&](uint32_t first, uint32_t end, const Node* other) {
     if (other == nullptr) return;
     const Record& r = other->record();
-    if (r.config_epoch > own_epoch || (r.config_epoch == own_epoch && r.id < self_->id())) {
+    if (r.config_epoch > own_epoch || (r.config_epoch == own_epoch && r.id < self()->id())) {
       SetRange(&lost, first, end - 1);
     }
   });
-  if (self_->record().primary()) {
+  if (self()->record().primary()) {
     contested(OpenClaims() & ~own_void, [&](uint32_t first, uint32_t end, const Node* other) {
-      if (other != nullptr && before_in_rank(self_->record(), other->record())) return;
-      std::fill(slots_.owner.begin() + first, slots_.owner.begin() + end, self_->index);
+      if (other != nullptr && before_in_rank(self()->record(), other->record())) return;
+      std::fill(slots_.owner.begin() + first, slots_.owner.begin() + end, self()->index);
     });
   }
-  commit_.FindTransferring();
-  transfers_.RepeatVerdictsNow();
   RankGivenSlots(voided, &lost);
   lost |= own_.claims & ~own_.closing & own_void;
   ApplyOverrides();
   for (const auto& [slot, o] : slots_.overrides) {
-    if (o.target == self_->id()) lost.reset(slot);
+    if (o.target == self()->id()) lost.reset(slot);
   }
   for (const auto& node : table_.all()) node->owned = 0;
   slots_.unassigned = 0;
@@ -80,20 +80,20 @@ void EngineCore::RebuildOwners() {
     end = RunEnd(slots_.owner.data(), s);
     (slots_.owner[s] == kNobody ? slots_.unassigned : table_.At(slots_.owner[s])->owned) += end - s;
   }
-  own_electorate_.Count();
-  FindCluster();
+  host_.OnOwnersChanged();
+  identity_.FindCluster();
   if (slots_.owner != before) dirty_.publish = true;
-  dirty_.lease = dirty_.check_state = groups_changed_ = true;
+  dirty_.lease = dirty_.check_state = dirty_.groups = true;
   if (lost.any()) {
     Note(EventKind::kSlots, absl::StrCat(lost.count(), " slots go to nodes that claim them with a higher epoch"));
-    own_.stand_down |= (own_.claims & ~own_.closing & ~lost).none() && GroupOwner() != nullptr;
+    own_.stand_down |= (own_.claims & ~own_.closing & ~lost).none() && roles_.GroupOwner() != nullptr;
     GiveUp(lost, {});
   }
 }
 
 // A slot that has been given away is claimed with the epoch of that moment, whatever epoch the giver or its successor
 // has since. So nobody takes it back from the target by accident.
-void EngineCore::RankGivenSlots(const VoidClaims& voided, SlotSet* lost) {
+void SlotOwnership::RankGivenSlots(const VoidClaims& voided, SlotSet* lost) {
   SlotSet given;
   for (const auto& node : table_.all()) {
     for (const Transfer& t : node->self ? own_.transfers : node->record().transfers) {
@@ -122,7 +122,7 @@ void EngineCore::RankGivenSlots(const VoidClaims& voided, SlotSet* lost) {
     const Record& r = node->record();
     if (!r.claims.empty()) add(*node, node->self ? OpenClaims() : ToSet(r.claims), r.config_epoch, false);
   }
-  add(*self_, own_.claims & ~own_.closing, own_.record.config_epoch(), true);
+  add(*self(), own_.claims & ~own_.closing, own_.record.config_epoch(), true);
   std::ranges::sort(claims, [](const Claim& a, const Claim& b) {  // the one that wins comes last
     return std::tie(a.epoch, a.config_epoch, b.node->id()) < std::tie(b.epoch, b.config_epoch, a.node->id());
   });
@@ -139,7 +139,7 @@ void EngineCore::RankGivenSlots(const VoidClaims& voided, SlotSet* lost) {
   }
 }
 
-void EngineCore::ApplyOverrides() {
+void SlotOwnership::ApplyOverrides() {
   if (slots_.overrides.empty()) return;
   const SlotSet open = OpenClaims();
   bool outdone = false;
@@ -171,13 +171,17 @@ void EngineCore::ApplyOverrides() {
   if (outdone && own_.closing.none()) epochs_.Raise(1, "the previous owner of a migrated slot has raised its epoch");
 }
 
-void EngineCore::SetOverride(uint16_t slot, const NodeId& target, int64_t ms) {
+void SlotOwnership::SetOverride(uint16_t slot, const NodeId& target, int64_t ms) {
   slots_.overrides[slot] = {target, epochs_.Max(), now() + ms, now()};
   dirty_.owners = dirty_.publish = true;
 }
 
+void SlotOwnership::ExpireOverrides() {
+  for (const auto& [slot, o] : slots_.overrides) dirty_.owners |= now() >= o.until_ms;
+}
+
 // A claim that comes after the operator's word is newer than it.
-void EngineCore::DropOverrides(const Node& node, const std::vector<SlotRange>& claims) {
+void SlotOwnership::DropOverrides(const Node& node, const std::vector<SlotRange>& claims) {
   if (slots_.overrides.empty()) return;
   SlotSet fresh = ToSet(claims) & ~ToSet(node.record().claims);
   dirty_.owners |= std::erase_if(slots_.overrides,
@@ -185,13 +189,13 @@ void EngineCore::DropOverrides(const Node& node, const std::vector<SlotRange>& c
 }
 
 // Closes the slots here at once; they leave our record when the data plane has let go of them.
-void EngineCore::GiveUp(const SlotSet& slots, std::vector<Waiting> waiting) {
+void SlotOwnership::GiveUp(const SlotSet& slots, std::vector<Waiting> waiting) {
   own_.closing |= slots;
   own_.closings.push_back({slots, 0, std::move(waiting)});
   dirty_.owners = dirty_.publish = dirty_.urgent = true;
 }
 
-void EngineCore::OnFenced(uint64_t version) {
+void SlotOwnership::OnFenced(uint64_t version) {
   bool any = false;
   while (!own_.closings.empty() && own_.closings.front().version != 0 && own_.closings.front().version <= version) {
     own_.claims &= ~own_.closings.front().slots;
@@ -204,18 +208,18 @@ void EngineCore::OnFenced(uint64_t version) {
   for (const Closing& c : own_.closings) own_.closing |= c.slots;
   dirty_.owners = true;
   own_.Changed();
-  if (own_.stand_down && own_.claims.none()) StandDown();
+  if (own_.stand_down && own_.claims.none()) roles_.StandDown();
   RunHeld();
 }
 
-bool EngineCore::HoldForClosing(uint64_t request, OperatorCommand command) {
+bool SlotOwnership::HoldForClosing(uint64_t request, OperatorCommand command) {
   if (own_.closing.none()) return false;
   held_.push_back({{request, std::move(command)}, INT64_MAX});
   return true;
 }
 
 // The last step of a key-by-key migration waits until this node's epoch is above that of the slot's owner.
-bool EngineCore::HoldForEpoch(uint64_t request, const SetSlotCommand& command) {
+bool SlotOwnership::HoldForEpoch(uint64_t request, const SetSlotCommand& command) {
   const Node* const owner = slots_.owner[command.slot] == kNobody ? nullptr : table_.At(slots_.owner[command.slot]);
   if (owner == nullptr || owner->self || owner->record().config_epoch < own_.record.config_epoch() ||
       !epochs_.MayHaveSuccessor()) {
@@ -226,7 +230,7 @@ bool EngineCore::HoldForEpoch(uint64_t request, const SetSlotCommand& command) {
   return true;
 }
 
-void EngineCore::ExpireHeld() {
+void SlotOwnership::ExpireHeld() {
   std::erase_if(held_, [&](const HeldCommand& held) {
     if (now() < held.until_ms) return false;
     out_.Fail(held.event.request,
@@ -236,29 +240,9 @@ void EngineCore::ExpireHeld() {
   });
 }
 
-void EngineCore::RunHeld() {
+void SlotOwnership::RunHeld() {
   if (own_.closing.any() || held_.empty()) return;
-  for (const HeldCommand& held : std::exchange(held_, {})) OnOperator(held.event);
-}
-
-// Owners of slots must have epochs of their own. Of those that share one, the greatest id keeps it; the others move up,
-// each by its rank, so that all who see the same collision choose different epochs at once.
-void EngineCore::ResolveCollision() {
-  uint64_t epoch = self_->record().config_epoch;
-  if (!self_->record().primary() || own_.claims.none() || own_.closing.any() || !own_.started() ||
-      own_.record.config_epoch() != epoch) {
-    return;
-  }
-  uint64_t above = 0;
-  bool reserved = false;
-  for (const auto& node : table_.all()) {
-    reserved |= node->record().config_epoch == epoch && node->record().reserved_epoch != 0;
-    above += !node->self && node->record().primary() && node->record().config_epoch == epoch &&
-             !node->record().claims.empty() && self_->id() < node->id();
-  }
-  if (above == 0) return;
-  if (reserved) return epochs_.Reserve();  // migrations at the same time collide often, so this has to be safe
-  epochs_.Raise(above, absl::StrCat("collision on epoch ", epoch));
+  for (const HeldCommand& held : std::exchange(held_, {})) host_.OnOperator(held.event);
 }
 
 }  // namespace skein::bus

@@ -1,9 +1,9 @@
-// Replicas that move to primaries that have lost all of theirs, as Redis does (cluster-allow-replica-migration).
+#include "bus/placement/migration.h"
+
 #include <algorithm>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "bus/engine/core.h"
 #include "glog/logging.h"
 
 namespace skein::bus {
@@ -14,7 +14,7 @@ constexpr int64_t kOrphanMs = 5000;
 }  // namespace
 
 // What TendMigration finds by counting once for all.
-bool EngineCore::Orphaned(const Node& primary) const {
+bool ReplicaMigration::Orphaned(const Node& primary) const {
   if (!primary.owner() || !primary.had_replicas || primary.fail) return false;
   return std::none_of(table_.all().begin(), table_.all().end(), [&](const auto& node) {
     return node->record().primary_id == primary.id() && !node->fail && !node->pfail;
@@ -24,14 +24,14 @@ bool EngineCore::Orphaned(const Node& primary) const {
 // Of the primaries with the most working replicas, the replica with the smallest id moves, one at a time, or the first
 // that stands in another zone than the orphan: all who see the same choose the same. A release that does not look at
 // zones (see places.cc) takes the smallest: if that one is of it, it moves, and else it waits.
-void EngineCore::TendMigration() {
+void ReplicaMigration::TendMigration() {
   if (now() < next_migration_look_ms_) return;
   next_migration_look_ms_ = now() + kOrphanLookMs;
-  if (!groups_changed_ && !dirty_.check_state && !orphans_ && pace_.Many()) {
+  if (!dirty_.groups && !dirty_.check_state && !orphans_ && pace_.Many()) {
     DCHECK(std::none_of(table_.all().begin(), table_.all().end(), [&](const auto& n) { return Orphaned(*n); }));
     return;
   }
-  groups_changed_ = orphans_ = false;
+  dirty_.groups = orphans_ = false;
   std::vector<uint32_t> working(table_.places(), 0);
   uint32_t most = 0;
   for (const auto& node : table_.all()) {
@@ -52,9 +52,9 @@ void EngineCore::TendMigration() {
       orphan = node.get();
     }
   }
-  Node* primary = Primary();
+  Node* primary = own_.PrimaryIn(table_);
   if (orphan == nullptr || primary == nullptr || !options_.allow_replica_migration || !status_.ok) return;
-  if (!orphan->reachable() || !MayChangeGroup()) return;
+  if (!orphan->reachable() || !membership_.MayChangeGroup()) return;
   uint32_t ours = working[primary->index];
   if (ours <= std::max<uint32_t>(options_.migration_barrier, 1) || ours != most) return;
   const Node* moves = nullptr;
@@ -66,8 +66,8 @@ void EngineCore::TendMigration() {
     if (moves == nullptr || apart) moves = node.get();
     if (apart || !moves->record().may_form.has_value()) break;
   }
-  if (moves != self_) return;
-  Follow(orphan, absl::StrCat("it has no working replica, and ", Name(*primary), " has ", ours));
+  if (moves != self()) return;
+  membership_.Follow(orphan, absl::StrCat("it has no working replica, and ", Name(*primary), " has ", ours));
 }
 
 }  // namespace skein::bus

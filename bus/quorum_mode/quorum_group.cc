@@ -210,7 +210,7 @@ void QuorumGroup::FollowPrimary(const quorum::Configuration& configuration) {
   parts_.membership->Follow(primary, absl::StrCat("it is the primary of configuration ", configuration.version.number));
 }
 
-// Owners keep distinct epochs by the same rule as EngineCore::ResolveCollision. Other nodes route by epochs, so this
+// Owners keep distinct epochs by the same rule as Elections::ResolveCollision. Other nodes route by epochs, so this
 // one must also outrank a group that wrongly claims its slots.
 uint64_t QuorumGroup::MinEpoch() const {
   const uint64_t epoch = parts_.own->record.config_epoch();

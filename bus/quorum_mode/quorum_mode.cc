@@ -73,6 +73,25 @@ void QuorumMode::OnRecord(const Record& record) {
   if (record.configuration != nullptr) consensus_.Learn(record.configuration);
 }
 
+bool QuorumMode::OnMessage(Node* from, const proto::BusMessage& message) {
+  switch (message.body_case()) {
+    case proto::BusMessage::kPaxos:
+      OnMessage(*from, message.paxos());
+      return true;
+    case proto::BusMessage::kResignation:
+      failover_.OnMessage(*from, message.resignation());
+      return true;
+    case proto::BusMessage::kCopyQuery:
+      group_.OnQuery(*from);
+      return true;
+    case proto::BusMessage::kCopyState:
+      OnMessage(*from, message.copy_state());
+      return true;
+    default:
+      return false;
+  }
+}
+
 void QuorumMode::OnMessage(const Node& from, const proto::Paxos& in) {
   std::optional<quorum::Message> message = quorum::Decode(in);
   if (!message.has_value() || !parts_.epochs->Plausible(std::max(in.configuration().epoch(), in.value().epoch()))) {
@@ -135,6 +154,15 @@ bool QuorumMode::OnOperator(const OperatorEvent& event) {
   return true;
 }
 
+bool QuorumMode::AddSlots(uint64_t request, const SlotSet& slots) { return commands_.AddSlots(request, slots); }
+
+std::vector<Waiting> QuorumMode::DeleteSlots(uint64_t request, const SlotSet& slots) {
+  return commands_.DeleteSlots(request, slots);
+}
+
+// Its group's configuration may still name this node.
+void QuorumMode::OnLeaveCluster() { parts_.own->record.set_shard_id(NodeId::Make(parts_.random).Bytes()); }
+
 bool QuorumMode::OnFailover(uint64_t request, const FailoverCommand& c) {
   // A node that is cut off may not know that its group is governed by now.
   const bool takeover = c.kind == FailoverKind::kTakeover;
@@ -152,7 +180,8 @@ bool QuorumMode::OnFailover(uint64_t request, const FailoverCommand& c) {
 
 // ---- The end of a step
 
-void QuorumMode::Tend() {
+void QuorumMode::Tend(Phase phase) {
+  if (phase != Phase::kBeforeOwners) return;
   consensus_.SetSelf(parts_.table->self()->id());
   if (!in_use() && shown_.state == QuorumState::kOff && !parts_.own->record.founding()) return;
   group_.NoteGroup();
@@ -233,6 +262,15 @@ bool QuorumMode::replaces_lease() const {
 
 bool QuorumMode::decides_service() const {
   return shown_.governed && parts_.table->self()->record().primary() && (!shown_.leading || replaces_lease());
+}
+
+std::optional<int64_t> QuorumMode::WritableUntil(bool outdated) {
+  return outdated ? std::optional(INT64_MAX) : std::nullopt;
+}
+
+std::string QuorumMode::WhyNotServing() {
+  parts_.status->must_sync = false;
+  return stopped();
 }
 
 std::string QuorumMode::WhyStopped() const {

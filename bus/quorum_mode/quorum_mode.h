@@ -5,11 +5,13 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "bus/ownership/lease.h"
+#include "bus/ownership/ownership_protocol.h"
 #include "bus/placement/formation.h"
 #include "bus/quorum/consensus.h"
 #include "bus/quorum_mode/quorum_census.h"
@@ -20,14 +22,14 @@
 
 namespace skein::bus {
 
-class QuorumMode {
+class QuorumMode final : public OwnershipProtocol {
  public:
   // All of them must outlive this.
   struct Parts {
     const NodeTable* table;
     OwnState* own;
     const SlotMap* slots;
-    const ClusterStatus* status;
+    ClusterStatus* status;
     Dirty* dirty;
     Epochs* epochs;
     const Lease* lease;
@@ -44,6 +46,18 @@ class QuorumMode {
   };
   explicit QuorumMode(const Parts& parts);
 
+  // ---- OwnershipProtocol
+  void Tend(Phase phase) override;
+  bool Calm() const override { return !in_use(); }
+  bool OnMessage(Node* from, const proto::BusMessage& message) override;
+  bool OnOperator(const OperatorEvent& event) override;
+  bool AddSlots(uint64_t request, const SlotSet& slots) override;
+  std::vector<Waiting> DeleteSlots(uint64_t request, const SlotSet& slots) override;
+  void OnForgotten(const Node& node) override;
+  void OnLeaveCluster() override;
+  std::optional<int64_t> WritableUntil(bool outdated) override;
+  std::string WhyNotServing() override;
+
   // ---- Persistence. Load follows the loading of all records.
   void Load(const proto::NodeState& state);
   // Before the record is written: it must not name one group and carry the configuration of another.
@@ -54,21 +68,10 @@ class QuorumMode {
   // ---- Events.
   // Of any node.
   void OnRecord(const Record& record);
-  void OnMessage(const Node& from, const proto::Paxos& message);
-  void OnMessage(const Node& from, const proto::Resignation& message) { failover_.OnMessage(from, message); }
-  void OnMessage(const Node& from, const proto::CopyQuery&) { group_.OnQuery(from); }
-  void OnMessage(const Node& from, const proto::CopyState& message);
   // The state that this process started with was not the last that the node had saved.
   void OnRestored();
   void OnDataPlane(const DataPlaneEvent& event);
   void OnFenced(uint64_t topology);
-  // Before `node` leaves the table.
-  void OnForgotten(const Node& node);
-  // Returns true if it has refused the command or is responsible for it.
-  bool OnOperator(const OperatorEvent& event);
-  QuorumCommands& commands() { return commands_; }
-  // At the end of a step, before the slot map is rebuilt and the state is persisted.
-  void Tend();
 
   // ---- What the rest of the engine asks.
   const quorum::Acceptor& groups() const { return consensus_.groups(); }
@@ -94,6 +97,8 @@ class QuorumMode {
   void Publish(const std::vector<NodeIndex>& place, Topology* topology);
 
  private:
+  void OnMessage(const Node& from, const proto::Paxos& message);
+  void OnMessage(const Node& from, const proto::CopyState& message);
   bool OnFailover(uint64_t request, const FailoverCommand& c);
   bool ReadyToFound() const;
   void TendFounding();

@@ -1,4 +1,4 @@
-// What components may ask of EngineCore, which implements these interfaces. Each call takes effect before it returns.
+// Narrow interfaces to RecordExchange, Roles and SlotOwnership. Each call takes effect before it returns.
 #ifndef SKEIN_BUS_STATE_HOSTS_H_
 #define SKEIN_BUS_STATE_HOSTS_H_
 

@@ -56,6 +56,7 @@ struct OwnState {
   std::vector<Waiting> waiting;  // for the next persist
 
   SlotSet claims, closing;
+  SlotSet durable_claims;
   std::deque<Closing> closings;
   Transfers transfers;
   std::map<uint16_t, NodeId> migrating, importing;  // key by key: the other node, by slot

@@ -1,4 +1,4 @@
-// Plain state that EngineCore shares with its components.
+// Plain state that the components of the engine share.
 #ifndef SKEIN_BUS_STATE_SHARED_STATE_H_
 #define SKEIN_BUS_STATE_SHARED_STATE_H_
 
@@ -26,11 +26,13 @@ struct Dirty {
   // members, without which a restart would find nobody.
   bool vote = false, members = false;
   bool state = false;        // anything else that is persisted: within a second
+  bool groups = true;        // roles, owners or failures have changed since ReplicaMigration looked
+  bool push_own = false;     // the own record is to be sent
   bool push_to_all = false;  // the own record goes to every member, not only to a few
   bool confirm_now = false;  // the voters are asked for their confirmation without waiting for the round
 };
 
-// The owner of each slot in this node's view. EngineCore::RebuildOwners computes it.
+// The owner of each slot in this node's view. SlotOwnership computes it.
 struct SlotMap {
   // What an operator has said about the owner of a slot, until records say so or time passes.
   struct Override {
@@ -55,8 +57,9 @@ struct SlotMap {
 // What the data plane last reported (DataPlaneEvent).
 struct DataState {
   std::vector<uint64_t> positions;
-  int64_t age_ms = -1;    // negative: the data is not complete
-  int64_t age_at_ms = 0;  // when the age was reported
+  int64_t age_ms = -1;            // negative: the data is not complete
+  int64_t age_at_ms = 0;          // when the age was reported
+  int64_t stalled_since_ms = -1;  // negative: it makes progress
 };
 
 // How many of the other members' records are on disk.
@@ -71,6 +74,8 @@ struct DiskState {
 struct ClusterStatus {
   bool ok = false;         // cluster_state
   bool must_sync = false;  // after a restart or a time in the minority: agree with a majority before serving
+  int64_t must_sync_since_ms = 0;
+  std::vector<uint16_t> suspects;  // Node::index of the suspected and failed members, when `ok` was computed
 };
 
 }  // namespace skein::bus

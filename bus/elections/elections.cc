@@ -1,0 +1,194 @@
+#include "bus/elections/elections.h"
+
+#include <algorithm>
+#include <variant>
+
+#include "absl/strings/str_cat.h"
+#include "bus/state/limits.h"
+
+namespace skein::bus {
+
+void Elections::Begin() {
+  if (table_.size() > 1) {
+    status_.must_sync = true;
+    status_.must_sync_since_ms = now();
+    sync_delay_ms_ = 2000;
+  }
+}
+
+void Elections::Tend(Phase phase) {
+  switch (phase) {
+    case Phase::kBeforeOwners:
+      return;
+    case Phase::kAfterOwners:
+      return ResolveCollision();
+    case Phase::kTransfers:
+      return transfers_.Tend();
+    case Phase::kRole:
+      return TendRole();
+  }
+}
+
+bool Elections::Calm() const {
+  return voter_.waiting() == 0 && !candidacy_.active() && !failover_.requested() && !failover_.freezing() &&
+         !failover_.handing_over() && electorate_.past().empty() && electorate_.owners() > kFewOwners &&
+         right_.established() && own_.transfers.empty() && !commit_.any_transferring();
+}
+
+bool Elections::OnMessage(Node* from, const proto::BusMessage& message) {
+  switch (message.body_case()) {
+    case proto::BusMessage::kVoteRequest:
+      voter_.OnVoteRequest(from, message.vote_request());
+      return true;
+    case proto::BusMessage::kVoteReply:
+      candidacy_.OnVoteReply(from, message.vote_reply());
+      return true;
+    case proto::BusMessage::kHandOver:
+      failover_.OnMessage(from, message.hand_over());
+      return true;
+    case proto::BusMessage::kTransferVerdict:
+      transfers_.OnVerdict(message.transfer_verdict());
+      return true;
+    case proto::BusMessage::kRecordKept:
+      from->asked_version = 0;  // see AskForCommit
+      return true;
+    default:
+      return false;
+  }
+}
+
+bool Elections::OnOperator(const OperatorEvent& event) {
+  if (const auto* failover = std::get_if<FailoverCommand>(&event.command)) {
+    failover_.On(event.request, *failover);
+  } else if (const auto* hand_over = std::get_if<HandOverCommand>(&event.command)) {
+    failover_.On(event.request, *hand_over);
+  } else if (const auto* transfer = std::get_if<TransferCommand>(&event.command)) {
+    transfers_.On(event.request, *transfer);
+  } else {
+    return false;
+  }
+  return true;
+}
+
+bool Elections::AddSlots(uint64_t request, const SlotSet& slots) {
+  for (uint32_t s = 0; s < kSlots; ++s) {
+    if (!slots[s]) continue;
+    own_.importing.erase(static_cast<uint16_t>(s));
+    if (slots_.overrides.contains(static_cast<uint16_t>(s))) {
+      ownership_.SetOverride(static_cast<uint16_t>(s), self()->id(), kUnassignMs);
+    }
+  }
+  own_.claims |= slots;
+  for (Closing& closing : own_.closings) closing.slots &= ~slots;  // taken back before they were gone
+  own_.closing &= ~slots;
+  dirty_.owners = true;
+  own_.WaitDurable(request);
+  return true;
+}
+
+std::vector<Waiting> Elections::DeleteSlots(uint64_t request, const SlotSet&) { return {{request, "OK"}}; }
+
+void Elections::OnForgotten(const Node& node) { transfers_.RevokeTo(node); }
+
+std::optional<int64_t> Elections::WritableUntil(bool outdated) {
+  return outdated ? std::optional(lease_.until_ms()) : std::nullopt;
+}
+
+std::string Elections::WhyNotServing() {
+  std::string why = Majority();
+  if (!why.empty()) {
+    if (electorate_.voters() > 1) {
+      status_.must_sync = true;
+      status_.must_sync_since_ms = now();
+      sync_delay_ms_ = std::clamp<int64_t>(timeout(), 500, 5000);
+    }
+    regained_ms_ = -1;
+  } else {
+    if (regained_ms_ < 0) regained_ms_ = now();
+    if (status_.must_sync && (Synced() || now() - regained_ms_ >= sync_delay_ms_)) status_.must_sync = false;
+    if (status_.must_sync) why = "waiting until a majority of voters agrees on the configuration";
+  }
+  return why;
+}
+
+std::string Elections::Majority() const {
+  const Node* primary = electorate_.PrimaryFor(*self());
+  uint32_t reachable = electorate_.Decides(*self(), primary) ? 1 : 0;
+  for (uint16_t place : electorate_.own_voters()) {
+    const Node* node = table_.At(place);
+    reachable += !node->pfail && !node->fail;
+  }
+  if (reachable < electorate_.Quorum(primary)) {
+    return absl::StrCat("only ", reachable, " of ", electorate_.Voters(primary),
+                        options_.quorum ? " primaries and witnesses" : " voters", " are reachable");
+  }
+  if (self()->owner() && lease_.Held()) return "waiting until the write lease of the replaced primary has expired";
+  if (self()->owner() && lease_.over() && !failover_.frozen() && !promotion_.holds_writes())
+    return "no majority of voters has confirmed this node lately";
+  return "";
+}
+
+// A voter that was away may have been replaced: it first hears from a majority that they believe the same as it does.
+bool Elections::Synced() const {
+  if (!self()->owner() || electorate_.Voters(self()) <= 1) return true;
+  uint32_t agree = 1;
+  for (uint16_t place : electorate_.own_voters()) agree += table_.At(place)->synced_ms >= status_.must_sync_since_ms;
+  return agree >= electorate_.Quorum(self());
+}
+
+// A replica stays with its group: it follows whoever took its primary's place, and never another replica.
+// So does a primary without slots: its successor may have none either, before or after a migration.
+void Elections::TendRole() {
+  if (own_.started() && self()->record().primary() && own_.record.primary_id().empty() && own_.claims.none() &&
+      own_.importing.empty()) {
+    if (Node* successor = rules_.SuccessorOf(*self())) {
+      right_.Replaced(self()->id());
+      roles_.Follow(successor, "it was elected in the place of this node");
+    }
+    return;
+  }
+  Node* primary = own_.PrimaryIn(table_);
+  if (primary == nullptr || promotion_.pending() || own_.record.primary_id() != primary->id().bytes()) return;
+  if (!primary->record().primary()) {
+    Node* next = table_.PrimaryOf(*primary);
+    if (next != nullptr && !next->self && next->record().primary()) {
+      roles_.Follow(next, absl::StrCat("its primary ", Name(*primary), " is a replica of it"));
+    }
+    return;
+  }
+  if (primary->owned == 0 && !primary->record().claims.empty()) {
+    if (Node* owner = roles_.GroupOwner(); owner != nullptr && owner != primary) {
+      return roles_.Follow(owner, absl::StrCat("it has taken over from ", Name(*primary)));
+    }
+  }
+  if (primary->owned == 0) {
+    if (Node* next = rules_.SuccessorOf(*primary))
+      return roles_.Follow(next, absl::StrCat("it has taken over from ", Name(*primary)));
+  }
+  if (own_.record.shard_id() != primary->record().shard_id.bytes()) {
+    own_.record.set_shard_id(primary->record().shard_id.Bytes());
+    own_.Changed();
+  }
+}
+
+// Owners of slots must have epochs of their own. Of those that share one, the greatest id keeps it; the others move up,
+// each by its rank, so that all who see the same collision choose different epochs at once.
+void Elections::ResolveCollision() {
+  uint64_t epoch = self()->record().config_epoch;
+  if (!self()->record().primary() || own_.claims.none() || own_.closing.any() || !own_.started() ||
+      own_.record.config_epoch() != epoch) {
+    return;
+  }
+  uint64_t above = 0;
+  bool reserved = false;
+  for (const auto& node : table_.all()) {
+    reserved |= node->record().config_epoch == epoch && node->record().reserved_epoch != 0;
+    above += !node->self && node->record().primary() && node->record().config_epoch == epoch &&
+             !node->record().claims.empty() && self()->id() < node->id();
+  }
+  if (above == 0) return;
+  if (reserved) return epochs_.Reserve();  // migrations at the same time collide often, so this has to be safe
+  epochs_.Raise(above, absl::StrCat("collision on epoch ", epoch));
+}
+
+}  // namespace skein::bus

@@ -1,0 +1,113 @@
+// Loads and saves the node's state, and holds back the records, votes and replies that wait for the disk.
+#ifndef SKEIN_BUS_ENGINE_PERSIST_H_
+#define SKEIN_BUS_ENGINE_PERSIST_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "bus/api/engine.h"
+#include "bus/elections/candidacy.h"
+#include "bus/elections/confirmation.h"
+#include "bus/elections/record_commit.h"
+#include "bus/elections/voter.h"
+#include "bus/gossip/bootstrap_guard.h"
+#include "bus/gossip/gossip.h"
+#include "bus/ownership/lease.h"
+#include "bus/ownership/promises.h"
+#include "bus/ownership/promotion.h"
+#include "bus/ownership/voting_right.h"
+#include "bus/placement/formation.h"
+#include "bus/quorum_mode/quorum_mode.h"
+#include "bus/state/component.h"
+#include "bus/state/electorate.h"
+#include "bus/state/epochs.h"
+#include "bus/state/ids.h"
+#include "bus/state/own_state.h"
+#include "bus/state/pace.h"
+#include "bus/state/shared_state.h"
+#include "proto/bus.pb.h"
+#include "proto/node_state.pb.h"
+
+namespace skein::bus {
+
+struct PersistenceParts : Component {
+  const EngineOptions& options_;
+  Random& random_;
+  const Pace& pace_;
+  Electorate& electorate_;
+  OwnState& own_;
+  DiskState& disk_;
+  Dirty& dirty_;
+  Epochs& epochs_;
+  BootstrapGuard& bootstrap_;
+  Promises& promises_;
+  VotingRight& right_;
+  Lease& lease_;
+  Promotion& promotion_;
+  Formation& formation_;
+  RecordCommit& commit_;
+  Candidacy& candidacy_;
+  Voter& voter_;
+  QuorumMode& quorum_;
+  RecordExchange& records_;
+  Confirmer& confirmer_;
+};
+
+class Persistence : private PersistenceParts {
+ public:
+  explicit Persistence(const PersistenceParts& parts) : PersistenceParts(parts) {}
+
+  // ---- At start, and for CLUSTER RESET
+  void NewIdentity();
+  void LoadState(const proto::NodeState& state);
+  void SayOptions();    // into the own record
+  bool AdoptOptions();  // true if they change the own record
+  void RefreshSelf();
+  void Begin() { last_persist_ms_ = now(); }
+  void ForgetEpoch() { durable_epoch_ = 0; }
+  // The records that are being written will not become this node's.
+  void IgnorePendingWrites() { persist_floor_ = next_persist_; }
+
+  // ---- Writing
+  void OnTick();
+  // At the end of a step.
+  void PersistIfDue();
+  void OnPersisted(uint64_t id);
+  void OnPersistFailed(uint64_t id, const std::string& why);
+  // Makes `own` the record that other nodes see.
+  void TakeDurable(std::shared_ptr<const proto::NodeRecord> own);
+
+  uint64_t DecidedEpoch() const;  // see View.decided_epoch
+  bool Calm() const;              // everything is on disk
+  size_t waiting() const;         // writes and requests
+
+ private:
+  struct PendingPersist {
+    uint64_t id;
+    std::shared_ptr<const proto::NodeRecord> own;
+    std::vector<Waiting> waiting;
+    std::vector<std::pair<NodeId, uint64_t>> votes;  // to be sent when durable: candidate, epoch
+    uint64_t ask_epoch;                              // of our own election that begins then; 0: none
+    uint64_t promote_epoch;                          // of the election won that `own` tells of; 0: none
+    uint64_t epoch;                                  // the current one
+    uint64_t ownership;                              // see DiskState
+    NodeId heir;                                     // see VotingRight
+  };
+
+  void PersistNow();
+
+  uint64_t next_persist_ = 1, persist_floor_ = 0;
+  std::deque<PendingPersist> persists_;
+  int64_t last_persist_ms_ = 0;
+  uint64_t promoting_on_disk_ = 0, durable_epoch_ = 0;  // what a restart would find
+  bool names_checked_ = true;                           // see NodeState
+};
+
+}  // namespace skein::bus
+
+#endif  // SKEIN_BUS_ENGINE_PERSIST_H_

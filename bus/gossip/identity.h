@@ -1,0 +1,95 @@
+// Which cluster this node belongs to, and which nodes are admitted to it or forgotten.
+#ifndef SKEIN_BUS_GOSSIP_IDENTITY_H_
+#define SKEIN_BUS_GOSSIP_IDENTITY_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "bus/gossip/bootstrap_guard.h"
+#include "bus/gossip/gossip_host.h"
+#include "bus/gossip/handshake.h"
+#include "bus/state/component.h"
+#include "bus/state/electorate.h"
+#include "bus/state/epochs.h"
+#include "bus/state/gone.h"
+#include "bus/state/ids.h"
+#include "bus/state/limits.h"
+#include "bus/state/own_state.h"
+#include "bus/state/shared_state.h"
+#include "proto/bus.pb.h"
+
+namespace skein::bus {
+
+class PeerLinks;
+class RecordExchange;
+
+struct ClusterIdentityParts : Component {
+  Random& random_;
+  Electorate& electorate_;
+  OwnState& own_;
+  const SlotMap& slots_;
+  const ClusterStatus& status_;
+  Dirty& dirty_;
+  const Epochs& epochs_;
+  BootstrapGuard& bootstrap_;
+  PeerLinks& links_;
+  RecordExchange& records_;
+  GossipHost& host_;
+};
+
+class ClusterIdentity : private ClusterIdentityParts {
+ public:
+  explicit ClusterIdentity(const ClusterIdentityParts& parts) : ClusterIdentityParts(parts) {}
+
+  // ---- This node. See Membership for the first three.
+  bool Fresh() const;
+  void JoinCluster(const ClusterId& cluster);
+  void LeaveCluster(const char* reason);
+  // Stops waiting for the slots of a cluster that it has found.
+  void Detach() { attached_until_ms_ = 0; }
+  void FindCluster();   // after the slot map was rebuilt
+  void TendCluster();   // at the end of a step
+  void TendNewcomer();  // in every tick
+
+  // ---- Admission
+  Greeting GreetingTo(const Node& node) const;
+  bool Elsewhere(const Record& record) const {
+    return !own_.cluster.empty() && !record.cluster.empty() && record.cluster != own_.cluster;
+  }
+  // Whether `record`, newer than that of `node` (null: of an unknown one), is a member's; `from` has sent it.
+  bool IsMembers(const Record& record, const Node* node, const Node* from);
+  // Whether `node`, which does not know us any more, says by its record that it is another cluster's.
+  bool HasLeft(const Node& node, std::string_view record);
+  bool InAnotherCluster(const NodeId& id) const;
+  // Whether the unknown node at the other end becomes a member.
+  bool MayAdopt(const Handshake& handshake, const Record& record, const proto::Welcome& welcome);
+  void OnAdopted(const Record& record, const proto::Welcome& welcome);
+  void PurgeStrangers();
+  size_t strangers() const { return strangers_.size() + doubtful_.size() + departed_.size(); }
+
+  // ---- CLUSTER FORGET
+  // Tells all members to forget `node`, and forgets it.
+  void Forget(Node* node, const std::string& why);
+  void OnForgotten(Node* from, const proto::Forgotten& message);
+  bool IsForgotten(const NodeId& id) const { return forgotten_.Has(id, now()); }
+  void PurgeForgotten() { forgotten_.Purge(now()); }
+  size_t forgotten() const { return forgotten_.size(); }
+
+ private:
+  void Stray(const Node& node);
+  void ForgetNode(Node* node, int64_t ms, const char* reason);
+
+  GoneMemory<NodeId> forgotten_{kMaxForgotten};
+  int64_t attached_until_ms_ = 0;  // has found a cluster without an id, and will soon be told of its slots
+  GoneMemory<NodeId> strangers_{kMaxStrangers};  // of other clusters, that seeds have led to
+  GoneMemory<NodeId> doubtful_{kMaxStrangers};   // perhaps of other clusters, since they were met
+  GoneMemory<NodeId> departed_{kMaxStrangers};   // were told to us as members, and have joined other clusters
+  std::vector<NodeId> strays_;                   // of them, those that this step has found out about
+};
+
+}  // namespace skein::bus
+
+#endif  // SKEIN_BUS_GOSSIP_IDENTITY_H_

@@ -1,0 +1,77 @@
+// Computes the owner of each slot from the records, and closes the slots that this node loses.
+#ifndef SKEIN_BUS_OWNERSHIP_OWNERSHIP_H_
+#define SKEIN_BUS_OWNERSHIP_OWNERSHIP_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <vector>
+
+#include "bus/gossip/identity.h"
+#include "bus/ownership/ownership_host.h"
+#include "bus/state/component.h"
+#include "bus/state/configurations.h"
+#include "bus/state/epochs.h"
+#include "bus/state/hosts.h"
+#include "bus/state/own_state.h"
+#include "bus/state/shared_state.h"
+#include "bus/state/void_claims.h"
+
+namespace skein::bus {
+
+class Roles;
+
+// How long an operator's choice of a slot's owner overrides records that do not show it yet.
+inline constexpr int64_t kUnassignMs = 5000;
+inline constexpr int64_t kAssignMs = 30000;
+
+struct SlotOwnershipParts : Component {
+  OwnState& own_;
+  SlotMap& slots_;
+  Dirty& dirty_;
+  Epochs& epochs_;
+  const Configurations& groups_;
+  ClusterIdentity& identity_;
+  Roles& roles_;
+  OwnershipHost& host_;
+};
+
+class SlotOwnership final : public TransferHost, private SlotOwnershipParts {
+ public:
+  explicit SlotOwnership(const SlotOwnershipParts& parts) : SlotOwnershipParts(parts) {}
+
+  void RebuildOwners() override;
+  // `waiting` is answered when the slots have left the durable record.
+  void GiveUp(const SlotSet& slots, std::vector<Waiting> waiting);
+  void OnFenced(uint64_t version);
+
+  // ---- See SlotMap::Override.
+  void SetOverride(uint16_t slot, const NodeId& target, int64_t ms);
+  // Before a record with `claims` replaces that of `node`.
+  void DropOverrides(const Node& node, const std::vector<SlotRange>& claims);
+  void ExpireOverrides();
+
+  // ---- Commands that must wait. The first two return whether the command was put aside for RunHeld.
+  bool HoldForClosing(uint64_t request, OperatorCommand command);
+  bool HoldForEpoch(uint64_t request, const SetSlotCommand& command);
+  void RunHeld() override;
+  void ExpireHeld();
+  size_t held() const { return held_.size(); }
+
+ private:
+  struct HeldCommand {
+    OperatorEvent event;
+    int64_t until_ms;  // then it fails
+  };
+
+  void RankGivenSlots(const VoidClaims& voided, SlotSet* lost);
+  void ApplyOverrides();
+  SlotSet OpenClaims() const { return own_.durable_claims & own_.claims & ~own_.closing; }
+
+  // Commands that raise our epoch wait until no slot is on its way out: the record still names such a slot, and a
+  // higher epoch would claim it anew from whoever has it now.
+  std::vector<HeldCommand> held_;
+};
+
+}  // namespace skein::bus
+
+#endif  // SKEIN_BUS_OWNERSHIP_OWNERSHIP_H_

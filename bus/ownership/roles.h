@@ -1,0 +1,61 @@
+// Whom this node follows: CLUSTER REPLICATE, a primary that was replaced, a primary that stands down.
+#ifndef SKEIN_BUS_OWNERSHIP_ROLES_H_
+#define SKEIN_BUS_OWNERSHIP_ROLES_H_
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "bus/api/engine.h"
+#include "bus/gossip/identity.h"
+#include "bus/ownership/ownership_host.h"
+#include "bus/ownership/promotion.h"
+#include "bus/ownership/voting_right.h"
+#include "bus/state/component.h"
+#include "bus/state/electorate.h"
+#include "bus/state/hosts.h"
+#include "bus/state/ids.h"
+#include "bus/state/own_state.h"
+#include "bus/state/shared_state.h"
+
+namespace skein::bus {
+
+class SlotOwnership;
+
+struct RolesParts : Component {
+  const EngineOptions& options_;
+  Random& random_;
+  Electorate& electorate_;
+  OwnState& own_;
+  DataState& data_;
+  Dirty& dirty_;
+  VotingRight& right_;
+  Promotion& promotion_;
+  ClusterIdentity& identity_;
+  SlotOwnership& ownership_;
+  OwnershipHost& host_;
+};
+
+class Roles final : public Membership, private RolesParts {
+ public:
+  explicit Roles(const RolesParts& parts) : RolesParts(parts) {}
+
+  void On(uint64_t request, const ReplicateCommand& c);
+  void StandDown();
+  // Another node of this group that owns slots, or null.
+  Node* GroupOwner() const;
+
+  // ---- Membership
+  bool Fresh() const override { return identity_.Fresh(); }
+  bool InAnotherCluster(const NodeId& id) const override { return identity_.InAnotherCluster(id); }
+  bool MayChangeGroup() const override { return !host_.FailoverInProgress() && host_.MayLeaveGroup(); }
+  void JoinCluster(const ClusterId& cluster) override { identity_.JoinCluster(cluster); }
+  void LeaveCluster(const char* reason) override { identity_.LeaveCluster(reason); }
+  void Forget(Node* node, const std::string& why) override { identity_.Forget(node, why); }
+  void Follow(Node* primary, const std::string& why) override;
+  void GiveUp(const SlotSet& slots, std::vector<Waiting> waiting) override;
+};
+
+}  // namespace skein::bus
+
+#endif  // SKEIN_BUS_OWNERSHIP_ROLES_H_
