@@ -26,8 +26,8 @@ def files_since(commit: str, changes: str) -> set[str]:
     return {name for name in done.stdout.decode().split("\0") if name and (bazel.ROOT / name).is_file()}
 
 
-def moved_since(commit: str) -> set[str]:
-    """The later names of the commit's files. A single comparison would miss those that have also changed much."""
+def moved_since(commit: str, folder: str) -> set[str]:
+    """The later names of the commit's files in a folder. A single comparison misses those that also changed much."""
     def git(*arguments: str) -> list[str]:
         return subprocess.check_output(["git", "-c", "diff.renameLimit=0", *arguments], cwd=bazel.ROOT,
                                        stdin=subprocess.DEVNULL, text=True).splitlines()
@@ -35,7 +35,7 @@ def moved_since(commit: str) -> set[str]:
     original = set(git("ls-tree", "-r", "--name-only", commit))
     moved: set[str] = set()
     for line in git("log", "--reverse", "--topo-order", "--find-renames", "--diff-filter=R", "--name-status",
-                    "--format=", commit + ".."):
+                    "--format=", commit + "..", "--", folder):
         _, before, after = line.split("\t")
         if before in original or before in moved:
             moved.add(after)
@@ -78,7 +78,7 @@ def prefetches() -> bazel.Counts:
 
 def run(full: bool) -> bazel.Counts:
     """Unless `full`, clang-tidy reads only the files that have changed since the last release, newest first."""
-    new = sorted(files_since(releases.FIRST, "A") - moved_since(releases.FIRST))
+    new = sorted(files_since(releases.FIRST, "A") - moved_since(releases.FIRST, "bus"))
     sources = [name for name in new if name.endswith((".cc", ".h"))]
     python = [name for name in new if name.endswith(".py")]
     counts = check(sources, "clang-format", "--dry-run", "-Werror")
