@@ -53,7 +53,9 @@ struct EngineOptions {
   uint16_t tls_port = 0;
   uint16_t bus_port = 16379;
   ClientAddress client;
-  uint32_t databases = 1;  // cluster-databases
+  uint32_t databases = 1;    // cluster-databases
+  bool unsharded = false;    // cluster-sharding no
+  bool brings_data = false;  // see NodeRecord
   int64_t node_timeout_ms = 15000;
   bool require_full_coverage = true;
   bool bootstrap = false;  // an empty state gives this node all slots

@@ -183,6 +183,7 @@ struct Topology {
   bool transfers_committed = false;     // any successor would inherit them, and no new epoch is pending
   bool ok = false;                      // cluster_state
   std::string why_not_ok;               // for the log, when !ok
+  bool unsharded = false;               // cluster-sharding no
   uint64_t current_epoch = 0;
   uint32_t size = 0;  // primaries that own slots
   uint32_t slots_assigned = 0, slots_ok = 0, slots_pfail = 0, slots_fail = 0;

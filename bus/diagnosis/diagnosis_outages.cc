@@ -31,6 +31,13 @@ NodeIndex SlotRecipient(const Cluster& cluster) {
   std::erase_if(primaries,
                 [&](NodeIndex node) { return cluster.Configuration(node) != nullptr && !cluster.HasMajority(node); });
   if (primaries.empty()) return kNobody;
+  if (cluster.topology().unsharded) {
+    // An empty node must not become the primary beside a converted server, nor beside what may be one.
+    if (std::ranges::any_of(primaries, [&](NodeIndex node) { return cluster.account(node) == nullptr; }))
+      return kNobody;
+    return std::ranges::max(
+        primaries, {}, [&](NodeIndex node) { return std::pair(cluster.account(node)->keys(), cluster[node].id()); });
+  }
   return std::ranges::min(primaries, {},
                           [&](NodeIndex node) { return std::tie(cluster[node].slot_count, cluster[node].id()); });
 }
@@ -165,6 +172,27 @@ void CheckCoverage(const Cluster& cluster, Findings* out) {
   out->push_back(std::move(finding));
 }
 
+// A converted server that has joined an unsharded cluster after that had formed.
+void CheckUnservedData(const Cluster& cluster, Findings* out) {
+  if (!cluster.topology().unsharded || cluster.owners().empty()) return;
+  for (const NodeIndex node : cluster.members()) {
+    const proto::NodeStatus* const account = cluster.account(node);
+    if (account == nullptr || account->keys() == 0 || !cluster[node].primary ||
+        cluster[node].shard_id() == cluster[cluster.owners()[0]].shard_id()) {
+      continue;
+    }
+    out->push_back({kProblem,
+                    "unserved-data",
+                    absl::StrCat(cluster.Name(node), " has ", account->keys(),
+                                 " keys that are not served, because the cluster has formed without them"),
+                    "To serve them instead of the cluster's data, stop all nodes, delete this node's nodes.conf, empty "
+                    "the others' data directories, and start this node first. To discard them, restart this node "
+                    "without its AOF and RDB files.",
+                    {},
+                    "ALL KEYS of either the cluster or this node."});
+  }
+}
+
 Finding ReplacedShard(const Cluster& cluster, const LostShardStatus& lost) {
   Finding finding{kProblem,
                   "shard-lost",
@@ -289,6 +317,7 @@ void CheckOutages(const Cluster& cluster, Findings* out) {
   const Nodes orphans = cluster.Orphans();
   for (const NodeIndex orphan : orphans) CheckGovernedOutage(cluster, orphan, &reported, out);
   if (orphans.empty()) CheckCoverage(cluster, out);
+  CheckUnservedData(cluster, out);
   for (const NodeIndex node : cluster.Down(cluster.members())) {
     if (std::ranges::count(reported, node) != 0 || cluster.answer(node) != nullptr) continue;
     out->push_back({kRisk,

@@ -86,7 +86,8 @@ void Persistence::SayOptions() {
   own_.record.set_hostname(options_.hostname);
   own_.record.set_name(options_.name);
   own_.record.set_availability_zone(options_.availability_zone);
-  own_.record.set_may_form(options_.form_primaries != 0);
+  own_.record.set_may_form(options_.form_primaries != 0 && !options_.brings_data);
+  own_.record.set_brings_data(options_.brings_data);
   own_.record.set_preferred_endpoint(static_cast<proto::EndpointType>(options_.preferred_endpoint));
   own_.record.set_port(options_.port);
   own_.record.set_tls_port(options_.tls_port);
@@ -129,6 +130,7 @@ void Persistence::RefreshSelf() {
   r.zone = from.availability_zone();
   ReadClientFields(from, &r);
   if (from.has_may_form()) r.may_form = from.may_form();
+  r.brings_data = from.brings_data();
   r.port = static_cast<uint16_t>(from.port());
   r.tls_port = static_cast<uint16_t>(from.tls_port());
   r.bus_port = static_cast<uint16_t>(from.bus_port());
@@ -205,6 +207,7 @@ void Persistence::PersistNow() {
   auto own = std::make_shared<proto::NodeRecord>(own_.record);
   auto state = std::make_shared<proto::NodeState>();
   state->set_format(1);
+  state->set_unsharded(options_.unsharded);
   state->set_names_checked(names_checked_);
   state->set_own_record(own->SerializeAsString());
   state->set_current_epoch(epochs_.current());

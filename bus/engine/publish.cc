@@ -158,6 +158,7 @@ void TopologyBuilder::Publish() {
     t->transfers.push_back({one.id.Hex(), one.stage, one.slots});
   }
   t->transfers_committed = transfers_.committed();
+  t->unsharded = options_.unsharded;
   t->ok = status_.ok;
   t->why_not_ok = why_not_ok_;
   t->state_file_error = disk_.error;

@@ -30,6 +30,8 @@ enum class CloseReason : uint8_t {
   kWrongClass,  // a message that has no place on links of this class
   kBadHello,
   kNoCommonVersion,
+  kPeerIsSharded,
+  kPeerIsUnsharded,
   kSelf,
   // Of the handshake with a secret, or with TLS.
   kPeerHasNoSecret,
@@ -96,6 +98,10 @@ constexpr const char* CloseReasonName(CloseReason reason) {
       return "bad-hello";
     case CloseReason::kNoCommonVersion:
       return "no-common-version";
+    case CloseReason::kPeerIsSharded:
+      return "peer-is-sharded";
+    case CloseReason::kPeerIsUnsharded:
+      return "peer-is-unsharded";
     case CloseReason::kSelf:
       return "self";
     case CloseReason::kBadTag:
@@ -165,6 +171,12 @@ constexpr const char* CloseReasonHint(CloseReason reason) {
   switch (reason) {
     case CloseReason::kSelf:
       return "another node has the same ID: give each node its own dir, and do not copy nodes.conf";
+    case CloseReason::kPeerIsSharded:
+      return "this node has cluster-sharding no, and the peer has cluster-sharding yes or is older than 0.3.0: all "
+             "nodes of a cluster need the same setting";
+    case CloseReason::kPeerIsUnsharded:
+      return "the peer has cluster-sharding no, and this node has cluster-sharding yes: all nodes of a cluster need "
+             "the same setting";
     case CloseReason::kPeerHasNoSecret:
       return "this node has a cluster-secret and the peer offers none: set the same one there";
     case CloseReason::kPeerHasSecret:
@@ -172,8 +184,8 @@ constexpr const char* CloseReasonHint(CloseReason reason) {
     case CloseReason::kBadProof:
       return "the peer does not know this node's cluster-secret, or is an impostor";
     case CloseReason::kHandshakeEnded:
-      return "the peer closed the connection during the handshake: compare cluster-secret and tls-cluster on both, and "
-             "see the peer's log";
+      return "the peer closed the connection during the handshake: compare cluster-secret, tls-cluster and "
+             "cluster-sharding on both, and see the peer's log";
     case CloseReason::kPeerHasNoTls:
       return "this node has tls-cluster yes and the peer does not use TLS: set tls-cluster yes there";
     case CloseReason::kPeerHasTls:

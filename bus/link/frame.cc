@@ -12,7 +12,7 @@ constexpr uint32_t kMagic = 0x424e4b53;  // "SKNB", as little-endian bytes
 constexpr uint8_t kPlainLayout = 1, kTaggedLayout = 2;
 constexpr size_t kIdBytes = 40;
 constexpr size_t kHelloBytes = 2 + 2 + 4 + kIdBytes;
-constexpr uint32_t kHasNonce = 1, kForPublishing = 2;  // of a Hello's flags
+constexpr uint32_t kHasNonce = 1, kForPublishing = 2, kUnshardedFlag = 4;  // of a Hello's flags
 constexpr size_t kChallengeBytes = 2 + 2 + kNonceBytes;
 constexpr size_t kChecksumAt = 12;
 
@@ -125,7 +125,8 @@ std::string EncodeHello(const Hello& hello) {
   auto* at = reinterpret_cast<uint8_t*>(payload.data());
   Put16(at, hello.min_version);
   Put16(at + 2, hello.max_version);
-  Put32(at + 4, (hello.has_nonce ? kHasNonce : 0) | (hello.link_class == LinkClass::kPublish ? kForPublishing : 0));
+  Put32(at + 4, (hello.has_nonce ? kHasNonce : 0) | (hello.link_class == LinkClass::kPublish ? kForPublishing : 0) |
+                    (hello.unsharded ? kUnshardedFlag : 0));
   memcpy(at + 8, hello.node_id.data(), std::min(hello.node_id.size(), kIdBytes));
   if (hello.has_nonce) payload += Text(hello.nonce);
   return Frame(FrameType::kHello, payload);
@@ -134,6 +135,7 @@ std::string EncodeHello(const Hello& hello) {
 std::string EncodeChallenge(const Challenge& challenge) {
   std::string payload(4, '\0');
   Put16(reinterpret_cast<uint8_t*>(payload.data()), challenge.version);
+  if (challenge.unsharded) payload[2] = kUnshardedFlag;
   payload += Text(challenge.nonce);
   return Frame(FrameType::kChallenge, payload);
 }
@@ -150,6 +152,7 @@ std::string EncodeAccept(const Acceptance& accept) {
 bool DecodeChallenge(std::string_view payload, Challenge* challenge) {
   if (payload.size() < kChallengeBytes) return false;
   challenge->version = Get16(reinterpret_cast<const uint8_t*>(payload.data()));
+  challenge->unsharded = (static_cast<uint8_t>(payload[2]) & kUnshardedFlag) != 0;
   memcpy(challenge->nonce.data(), payload.data() + 4, kNonceBytes);
   return challenge->version != 0;
 }
@@ -177,6 +180,7 @@ bool DecodeHello(std::string_view payload, Hello* hello) {
   hello->node_id = std::string(id);
   hello->has_nonce = (Get32(at + 4) & kHasNonce) != 0;
   hello->link_class = (Get32(at + 4) & kForPublishing) != 0 ? LinkClass::kPublish : LinkClass::kControl;
+  hello->unsharded = (Get32(at + 4) & kUnshardedFlag) != 0;
   if (hello->has_nonce) {
     if (payload.size() < kHelloBytes + kNonceBytes) return false;
     memcpy(hello->nonce.data(), at + kHelloBytes, kNonceBytes);

@@ -71,12 +71,14 @@ struct Hello {
   bool has_nonce = false;  // it has a secret, and will prove it
   Nonce nonce{};
   LinkClass link_class = LinkClass::kControl;  // of a dialler
+  bool unsharded = false;                      // cluster-sharding no
 };
 // The answer of a side with a secret: nothing of itself. Then a Proof, and an Accept with which the other side proves
 // itself.
 struct Challenge {
   uint16_t version = 0;
   Nonce nonce{};
+  bool unsharded = false;
 };
 struct Acceptance {
   std::string node_id;

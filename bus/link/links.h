@@ -62,6 +62,7 @@ inline constexpr LinkId kPublishLinks = LinkId{1} << 63;
 inline constexpr size_t kAutoWorkers = static_cast<size_t>(-1);
 
 struct LinksOptions {
+  bool unsharded = false;  // cluster-sharding no; both ends of a link must agree
   uint32_t max_inbound = 4096;
   uint32_t max_outbound = 16384;
   // Inbound connections that have not proven themselves (with neither TLS nor a secret: said a valid Hello): in all,

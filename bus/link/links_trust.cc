@@ -10,8 +10,15 @@ namespace skein::bus {
 
 namespace {
 
-// A proof for one class is none for the other.
-const char* PurposeOf(LinkClass link_class) { return link_class == LinkClass::kPublish ? "bus publish" : "bus"; }
+// A proof for one class, or one setting of cluster-sharding, is none for the other.
+const char* PurposeOf(LinkClass link_class, bool unsharded) {
+  if (link_class == LinkClass::kPublish) return unsharded ? "unsharded bus publish" : "bus publish";
+  return unsharded ? "unsharded bus" : "bus";
+}
+
+CloseReason ShardingMismatch(bool peer_unsharded) {
+  return peer_unsharded ? CloseReason::kPeerIsUnsharded : CloseReason::kPeerIsSharded;
+}
 
 constexpr size_t kMaxPairings = 16384;
 
@@ -51,12 +58,13 @@ void Links::QueueHandshake(Link* link, std::string frame) {
 void Links::QueueHello(Link* link) {
   Hello mine;
   mine.node_id = node_id_;
+  mine.unsharded = options_.unsharded;
   if (link->outbound) mine.link_class = link->link_class;
   if (link->outbound && options_.secrets != nullptr) {
     link->handshake = std::make_unique<SecretHandshake>();
     link->handshake->secrets = options_.secrets;
     Introduction& about = link->handshake->about;
-    about.purpose = PurposeOf(link->link_class);
+    about.purpose = PurposeOf(link->link_class, options_.unsharded);
     about.min_version = mine.min_version;
     about.max_version = mine.max_version;
     about.dialler_id = node_id_;
@@ -103,6 +111,7 @@ void Links::HandleHello(Link* link, const Hello& hello) {
   link->version = NegotiateVersion(mine, hello);
   if (link->version == 0) return End(link, CloseReason::kNoCommonVersion);
   link->peer_id = hello.node_id;
+  if (hello.unsharded != options_.unsharded) return End(link, ShardingMismatch(hello.unsharded));
   if (!link->outbound) link->link_class = hello.link_class;
   if (!proves) {
     if (!Proven(link) || link->outbound) return;
@@ -111,7 +120,7 @@ void Links::HandleHello(Link* link, const Hello& hello) {
   link->handshake = std::make_unique<SecretHandshake>();
   link->handshake->secrets = options_.secrets;
   Introduction& about = link->handshake->about;
-  about.purpose = PurposeOf(link->link_class);
+  about.purpose = PurposeOf(link->link_class, options_.unsharded);
   about.min_version = hello.min_version;
   about.max_version = hello.max_version;
   about.version = link->version;
@@ -120,7 +129,7 @@ void Links::HandleHello(Link* link, const Hello& hello) {
   about.acceptor_id = node_id_;
   about.acceptor_nonce = NewNonce();
   link->state = Link::State::kProof;
-  QueueHandshake(link, EncodeChallenge({link->version, about.acceptor_nonce}));
+  QueueHandshake(link, EncodeChallenge({link->version, about.acceptor_nonce, options_.unsharded}));
 }
 
 // Either this node has dialled itself, as by a name in cluster-seeds that also leads to it, or another one has its id.
@@ -144,6 +153,7 @@ void Links::HandleChallenge(Link* link, const Challenge& challenge) {
     return End(link, CloseReason::kNoCommonVersion);
   }
   if (challenge.nonce == about.dialler_nonce) return End(link, CloseReason::kReflected);
+  if (challenge.unsharded != options_.unsharded) return End(link, ShardingMismatch(challenge.unsharded));
   about.version = link->version = challenge.version;
   about.acceptor_nonce = challenge.nonce;
   link->state = Link::State::kProof;

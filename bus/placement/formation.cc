@@ -113,9 +113,22 @@ void Formation::Reset() {
 
 bool Formation::MayForm() const { return options_->form_primaries != 0 && own_->started(); }
 
-// Fresh ones, by id.
+// Only an unsharded cluster has any.
+std::vector<const Node*> Formation::NodesWithData() const {
+  std::vector<const Node*> nodes;
+  for (const auto& node : table_->all()) {
+    if (node->record().brings_data) nodes.push_back(node.get());
+  }
+  return nodes;
+}
+
+// Fresh ones, by id. A node that brings data comes first, so it proposes, and nothing forms without it.
 std::vector<NodeId> Formation::Formable() const {
   std::vector<NodeId> ids;
+  for (const Node* node : NodesWithData()) {
+    if (!ids.empty() || !IsIdle(*node, *own_, *promotion_) || !node->record().cluster.empty()) return {};
+    ids.push_back(node->id());
+  }
   for (const auto& node : table_->all()) {
     if (IsIdle(*node, *own_, *promotion_) && MayTakePart(*node) && node->record().cluster.empty())
       ids.push_back(node->id());
@@ -128,6 +141,17 @@ void Formation::ExplainWaiting() {
   if (state_.explained || !own_->started() || slots_->unassigned != kSlots) return;
   if (state_.explain_at_ms == 0) state_.explain_at_ms = clock_.now() + kExplainMs;
   if (clock_.now() < state_.explain_at_ms) return;
+  if (const std::vector<const Node*> with_data = NodesWithData(); !with_data.empty()) {
+    state_.explained = true;
+    return out_->Note(
+        EventKind::kConfig,
+        with_data.size() == 1
+            ? absl::StrCat("no cluster has formed: ", Name(*with_data[0]),
+                           " has data, and becomes the primary once it has cluster-primaries 1 and reaches as many "
+                           "empty nodes as cluster-replicas")
+            : absl::StrCat("no cluster has formed: both ", Name(*with_data[0]), " and ", Name(*with_data[1]),
+                           " have data. Keep it on one node, and restart the others without their AOF and RDB files"));
+  }
   std::string who = "this node";
   if (options_->form_primaries != 0) {
     const auto& nodes = table_->all();
@@ -163,6 +187,7 @@ void Formation::Tend() {
 
 // The members of a plan, by their zones: first the primaries.
 std::vector<NodeId> Formation::ChooseAmong(const std::vector<NodeId>& here, size_t wanted) const {
+  if (options_->brings_data) return {here.begin(), here.begin() + static_cast<ptrdiff_t>(wanted)};
   const auto zones_of = [this](const std::vector<NodeId>& ids) {
     Zones zones;
     for (const NodeId& id : ids) zones.push_back(table_->Find(id)->record().zone);
@@ -252,11 +277,12 @@ bool Formation::MayAgree(const Node& from, const FormationPlan& plan) {
   if (!membership_->Fresh() || !own_->cluster.empty()) return false;
   if (clock_.now() < state_.agreed_until_ms && state_.agreed_with != from.id()) return false;
   const std::vector<NodeId> here = Formable();
-  // The least of those seen here proposes, and all whom it names are seen.
-  return !here.empty() && here.front() == from.id() &&
-         std::all_of(plan.members.begin(), plan.members.end(),
-                     [&here](const NodeId& id) { return std::binary_search(here.begin(), here.end(), id); }) &&
-         std::binary_search(here.begin(), here.end(), table_->self()->id());
+  // The first of those seen here proposes, and all whom it names are seen.
+  const auto seen = [&here](const NodeId& id) {
+    return id == here.front() || std::binary_search(here.begin() + 1, here.end(), id);
+  };
+  return !here.empty() && here.front() == from.id() && std::ranges::all_of(plan.members, seen) &&
+         seen(table_->self()->id());
 }
 
 // Whether a plan that this node has agreed to was decided, though nobody has told it so: somebody belongs to its

@@ -79,6 +79,7 @@ class Formation {
   };
 
   bool MayForm() const;
+  std::vector<const Node*> NodesWithData() const;
   std::vector<NodeId> Formable() const;
   std::vector<NodeId> ChooseAmong(const std::vector<NodeId>& here, size_t wanted) const;
   void ExplainWaiting();

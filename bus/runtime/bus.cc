@@ -2,15 +2,28 @@
 
 #include <algorithm>
 
+#include "absl/strings/str_cat.h"
 #include "bus/engine/kept_state.h"
 #include "bus/runtime/bus_options.h"
 #include "bus/runtime/bus_thread.h"
 #include "bus/runtime/state_file.h"
+#include "bus/state/node.h"
 #include "proto/bus.pb.h"
 #include "proto/node_state.pb.h"
 
 namespace skein::bus {
 namespace {
+
+// The setting is fixed once the node has slots or knows another node.
+absl::Status CheckSharding(const BusOptions& options, const std::string& path, const proto::NodeState& state) {
+  if (state.unsharded() == options.unsharded) return absl::OkStatus();
+  const absl::StatusOr<Record> own = ReadOwnRecord(state);
+  if (own.ok() && own->primary() && own->claims.empty() && state.nodes().empty()) return absl::OkStatus();
+  return absl::FailedPreconditionError(absl::StrCat(
+      path, " belongs to a cluster with 'cluster-sharding ", state.unsharded() ? "no" : "yes",
+      "', which cannot be changed: restore that setting. To start a new cluster from this node's data instead, move "
+      "the file away; see docs/unsharded.md"));
+}
 
 // Whether the engine can go on from what the state file holds.
 absl::Status CheckKept(const BusOptions& options) {
@@ -20,7 +33,7 @@ absl::Status CheckKept(const BusOptions& options) {
   if (*state == nullptr) return absl::OkStatus();
   if (absl::Status readable = CheckState(**state); !readable.ok())
     return UnreadableState(path, std::string(readable.message()));
-  return absl::OkStatus();
+  return CheckSharding(options, path, **state);
 }
 
 }  // namespace

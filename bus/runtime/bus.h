@@ -34,7 +34,9 @@ struct BusOptions {
   std::string announce_ip, announce_hostname;
   uint16_t port = 6379, tls_port = 0;  // announced client ports
   ClientAddress announce_client;
-  uint32_t databases = 1;  // cluster-databases
+  uint32_t databases = 1;    // cluster-databases
+  bool unsharded = false;    // cluster-sharding no
+  bool brings_data = false;  // see NodeRecord
   int64_t node_timeout_ms = 15000;
   bool require_full_coverage = true;
   bool bootstrap = false;

@@ -42,6 +42,7 @@ LinksOptions MakeLinksOptions(const BusOptions& options) {
   links.connect_timeout_ms = HalfTimeout(options.node_timeout_ms);
   links.dead_after_ms = options.node_timeout_ms;
   links.buffer_limit = LinkBufferLimit(options.link_buffer_limit);
+  links.unsharded = options.unsharded;
   links.bind = options.bind;
   links.workers = WorkersFor(options.io_threads);
   links.renew_within_ms =
@@ -57,6 +58,8 @@ EngineOptions MakeEngineOptions(const BusOptions& options, uint16_t bus_port) {
   engine.hostname = options.announce_hostname;
   engine.client = options.announce_client;
   engine.databases = options.databases;
+  engine.unsharded = options.unsharded;
+  engine.brings_data = options.brings_data;
   engine.port = options.port;
   engine.tls_port = options.tls_port;
   engine.bus_port = options.announce_bus_port != 0 ? options.announce_bus_port : bus_port;

@@ -19,6 +19,8 @@ namespace {
 
 constexpr std::string_view kMagic = "SKEIN BUS STATE\n";
 constexpr uint32_t kVersion = 1;
+// The same layout. Releases without cluster-sharding refuse it, instead of running the node as a sharded one.
+constexpr uint32_t kUnshardedVersion = 2;
 constexpr size_t kHeaderBytes = 16 + 4 + 4 + 4;  // magic, version, length, checksum
 constexpr uint64_t kMaxBytes = 256u << 20;
 
@@ -82,9 +84,9 @@ absl::StatusOr<StatePtr> Decode(const std::string& path, std::string_view bytes)
   uint32_t version = Get32(bytes.substr(16));
   uint32_t length = Get32(bytes.substr(20));
   uint32_t checksum = Get32(bytes.substr(24));
-  if (version > kVersion) {
+  if (version > kUnshardedVersion) {
     return absl::FailedPreconditionError(absl::StrCat(path, " was written by a newer Skein (format ", version,
-                                                      ", this one reads up to ", kVersion,
+                                                      ", this one reads up to ", kUnshardedVersion,
                                                       "). Start that version, or move the file away"));
   }
   std::string_view payload = bytes.substr(kHeaderBytes);
@@ -118,7 +120,7 @@ absl::Status WriteWhole(int fd, const std::string& path, std::string_view bytes)
 }
 
 // With `stamp`, the file holds its own creation time, which is returned. The directory is not synced.
-absl::StatusOr<uint64_t> ReplaceStateFile(const std::string& path, std::string payload, bool stamp) {
+absl::StatusOr<uint64_t> ReplaceStateFile(const std::string& path, uint32_t version, std::string payload, bool stamp) {
   // One writer at a time, by the lock: the name aside needs no randomness, and a left-over is overwritten.
   std::string aside = path + ".new";
   Fd fd(open(aside.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644));
@@ -128,7 +130,7 @@ absl::StatusOr<uint64_t> ReplaceStateFile(const std::string& path, std::string p
   payload += addition.SerializeAsString();  // concatenated messages are merged
 
   std::string bytes(kMagic);
-  Put32(&bytes, kVersion);
+  Put32(&bytes, version);
   Put32(&bytes, static_cast<uint32_t>(payload.size()));
   std::string covered = bytes + payload;
   Put32(&bytes, Crc32c(covered.data(), covered.size()));
@@ -198,9 +200,11 @@ absl::Status SaveState(const std::string& path, const proto::NodeState& state) {
   if (!state.SerializeToString(&payload) || payload.size() > kMaxBytes) {
     return absl::InternalError("the cluster state is too large to be written");
   }
-  absl::StatusOr<uint64_t> created = ReplaceStateFile(path, payload, /*stamp=*/true);
+  const uint32_t version = state.unsharded() ? kUnshardedVersion : kVersion;
+  absl::StatusOr<uint64_t> created = ReplaceStateFile(path, version, payload, /*stamp=*/true);
   // If writing or renaming changes the creation time on this file system, every start would look like a restore.
-  if (created.ok() && *created != FileCreated(path)) created = ReplaceStateFile(path, payload, /*stamp=*/false);
+  if (created.ok() && *created != FileCreated(path))
+    created = ReplaceStateFile(path, version, payload, /*stamp=*/false);
   if (!created.ok()) return created.status();
   std::string folder = Folder(path);
   Fd folder_fd(open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));

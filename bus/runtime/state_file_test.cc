@@ -98,7 +98,7 @@ TEST_F(StateFile, ForeignAndNewerFilesAreRefused) {
   EXPECT_EQ(LoadState(path_).status().code(), absl::StatusCode::kFailedPrecondition);
   ASSERT_TRUE(SaveState(path_, Sample()).ok());
   std::string newer = Read();
-  newer[16] = 2;
+  newer[16] = 3;
   Write(newer);
   absl::Status refused = LoadState(path_).status();
   EXPECT_EQ(refused.code(), absl::StatusCode::kFailedPrecondition);

@@ -98,6 +98,7 @@ absl::StatusOr<Record> ReadRecord(std::string_view bytes) {
   out.zone = in.availability_zone();
   ReadClientFields(in, &out);
   if (in.has_may_form()) out.may_form = in.may_form();
+  out.brings_data = in.brings_data();
   out.identity = std::make_shared<const MemberIdentity>(
       MemberIdentity{out.id.Hex(), out.shard_id.Hex(), in.ip(), in.hostname(), in.availability_zone(), out.client});
   out.ip_fixed = in.ip_fixed();

@@ -55,6 +55,7 @@ struct Record {
   std::vector<NodeId> witnesses;
   ClusterId cluster;             // empty: none that has an id
   std::optional<bool> may_form;  // see NodeRecord
+  bool brings_data = false;
   GroupStage stage = GroupStage::kNone;
   bool leaving = false;
   bool knows_transfers = false;

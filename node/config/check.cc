@@ -76,7 +76,27 @@ absl::Status CheckPorts(const Config& c) {
   return absl::OkStatus();
 }
 
+absl::Status CheckUnsharded(const Config& c) {
+  if (c.cluster_sharding) return absl::OkStatus();
+  if (!c.cluster_enabled) {
+    return BadConfig(
+        "'cluster-sharding no' with 'cluster-enabled no': failover needs the cluster bus; set 'cluster-enabled yes', "
+        "or remove cluster-sharding for a standalone server");
+  }
+  if (c.storage_shards > 1) {
+    return BadConfig(Cat("'storage-shards ", c.storage_shards,
+                         "' with 'cluster-sharding no': the node has exactly one storage shard, so that every "
+                         "transaction is atomic; remove storage-shards or set it to 1"));
+  }
+  if (c.cluster_primaries > 1) {
+    return BadConfig(Cat("'cluster-primaries ", c.cluster_primaries,
+                         "' with 'cluster-sharding no': an unsharded cluster has one primary; set it to 1"));
+  }
+  return absl::OkStatus();
+}
+
 absl::Status CheckCluster(const Config& c) {
+  if (absl::Status status = CheckUnsharded(c); !status.ok()) return status;
   if (!c.cluster_enabled) {
     if (c.storage_shards > 1) {
       return BadConfig(Cat("'storage-shards ", c.storage_shards,
@@ -156,8 +176,8 @@ absl::Status CheckCombinations(const Config& c) {
   }
   if (c.write_commit == WriteCommit::kQuorum && !c.cluster_enabled) {
     return BadConfig(
-        "'write-commit quorum' with 'cluster-enabled no': the voters are cluster nodes; set 'cluster-enabled yes', or "
-        "use 'write-commit replica'");
+        "'write-commit quorum' with 'cluster-enabled no': the voters are cluster nodes; set 'cluster-enabled yes' "
+        "(with 'cluster-sharding no' for clients without cluster support), or use 'write-commit replica'");
   }
   if (c.write_commit == WriteCommit::kQuorum && c.cluster_replace_lost_shards) {
     return BadConfig(
@@ -187,7 +207,7 @@ uint32_t LoopCount(const Config& c) {
 }
 
 uint32_t ShardCount(const Config& c) {
-  if (!c.cluster_enabled) return 1;
+  if (!Sharded(c)) return 1;
   return c.storage_shards != 0 ? c.storage_shards : LoopCount(c);
 }
 

@@ -138,6 +138,7 @@ struct Config {
   bool debug_active_expire = true;  // DEBUG SET-ACTIVE-EXPIRE: whether expired keys are looked for unasked
   // cluster
   bool cluster_enabled = true;
+  bool cluster_sharding = true;
   bool cluster_bootstrap = false;
   uint32_t cluster_primaries = 0, cluster_replicas = 1;  // 0 primaries: an operator makes the cluster
   bool cluster_replace_lost_shards = false;
@@ -232,9 +233,15 @@ inline uint64_t BacklogOfShard(const Config& config) {
   return std::min(size, (std::max(size, config.maxmemory / 16) + shards - 1) / shards);
 }
 
-// How many databases clients can select. In a cluster, the data set may have more.
+// Whether clients see a cluster: slots, redirections and their restrictions. `cluster_enabled` says only that the node
+// runs the bus.
+inline bool Sharded(const Config& config) { return config.cluster_enabled && config.cluster_sharding; }
+// Whether the node runs the bus, but clients see a standalone server.
+inline bool Unsharded(const Config& config) { return config.cluster_enabled && !config.cluster_sharding; }
+
+// How many databases clients can select. In a sharded cluster, the data set may have more.
 inline uint32_t UsableDatabases(const Config& config) {
-  return config.cluster_enabled ? config.cluster_databases : config.databases;
+  return Sharded(config) ? config.cluster_databases : config.databases;
 }
 
 using ConfigPtr = std::shared_ptr<const Config>;

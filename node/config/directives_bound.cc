@@ -254,7 +254,8 @@ void AddData(std::vector<Directive>* rows) {
           Integer("storage-shards", &Config::storage_shards, 0, 256, kImmutable,
                   "Number of partitions of a new data set, each with its own tables and log; 0: one per loop. Existing "
                   "data keeps its number, and a replica adopts its primary's."),
-          Integer("databases", &Config::databases, 1, 1024, kImmutable, "Number of databases on a standalone node."),
+          Integer("databases", &Config::databases, 1, 1024, kImmutable,
+                  "Number of databases on a standalone node or in an unsharded cluster."),
           Integer("cluster-databases", &Config::cluster_databases, 1, 1024, kImmutable,
                   "Number of databases in cluster mode. A replica needs at least as many as its primary."),
           String("dir", &Config::dir, Directive::kProtected,
@@ -340,6 +341,9 @@ void AddCluster(std::vector<Directive>* rows) {
       {
           Bool("cluster-enabled", &Config::cluster_enabled, kImmutable,
                "Run as a cluster node; no: run as a standalone server with one storage shard."),
+          Bool("cluster-sharding", &Config::cluster_sharding, kImmutable,
+               "Divide the keys among primaries; no: one primary holds all keys, and clients see a standalone server "
+               "with automatic failover. Use the same value on all nodes."),
           Bool("cluster-bootstrap", &Config::cluster_bootstrap, kImmutable,
                "Assign all slots to this node if it starts with an empty directory."),
           Integer("cluster-primaries", &Config::cluster_primaries, 0, 500, 0,

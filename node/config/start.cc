@@ -53,7 +53,7 @@ storage::DataSetOptions DataSetOptionsOf(const Config& config, ImportCommand imp
   options.limits = config.value_limits();
   options.save = SaveOptionsOf(config);
   options.append_file = config.appendfilename;
-  if (config.cluster_enabled) options.cluster_databases = config.cluster_databases;
+  if (Sharded(config)) options.cluster_databases = config.cluster_databases;
   // What another server has taken is not for this one's limits to refuse.
   Config lenient = config;
   lenient.proto_max_bulk_len = storage::kMaxString;
@@ -65,9 +65,9 @@ storage::DataSetOptions DataSetOptionsOf(const Config& config, ImportCommand imp
   }
   options.follow = !config.replicaof.empty();
   options.shards = ShardCount(config);
-  // Outside a cluster one shard is not a default but the only number there is.
-  options.shards_configured = ShardsConfigured(config) || !config.cluster_enabled;
-  options.shards_fixed = !config.cluster_enabled;
+  // Outside a sharded cluster one shard is not a default but the only number there is.
+  options.shards_configured = ShardsConfigured(config) || !Sharded(config);
+  options.shards_fixed = !Sharded(config);
   return options;
 }
 
@@ -105,7 +105,9 @@ bus::BusOptions BusOptionsOf(const Config& config) {
   options.announce_hostname = config.cluster_announce_hostname;
   options.announce_client = {config.cluster_announce_client_ipv4, config.cluster_announce_client_ipv6,
                              config.cluster_announce_client_port, config.cluster_announce_client_tls_port};
-  options.databases = config.cluster_databases;
+  options.unsharded = Unsharded(config);
+  // An unsharded replica adopts its primary's databases, as a standalone one does, so there is nothing to compare.
+  if (!options.unsharded) options.databases = config.cluster_databases;
   options.announce_human_name = config.cluster_announce_human_nodename;
   options.availability_zone = config.availability_zone;
   options.preferred_endpoint = config.cluster_preferred_endpoint_type == "hostname" ? bus::EndpointPreference::kHostname

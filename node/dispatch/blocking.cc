@@ -59,9 +59,10 @@ void Blocking::Cancel(const ClientSession& s, std::string_view why) {
     if (waiting == nullptr || waiting->ticket != ticket) return;  // its reply is on its way, or has arrived
     // Under write-commit quorum, a timeout is a read like any other: it says that the keys are empty.
     const bool read = why.empty() && host.state().gate.routing->governs();
+    const uint16_t slot = host.state().gate.routing->unsharded() ? storage::kNoSlot : waiting->work().slot;
     GiveUp(
         host, client, [&](ReplyWriter& reply) { why.empty() ? reply.NullArray() : reply.Error(why); },
-        read ? executor_->PointOf(host, waiting->work().slot, 0, /*write=*/false) : LogPoint());
+        read ? executor_->PointOf(host, slot, 0, /*write=*/false) : LogPoint());
     SendAnswers();
   };
   locks_->WithShard(locks_->shards().OfSlot(s.block->slot), cancel);
@@ -209,11 +210,12 @@ void Blocking::Review() {
       }
       Buffer error;
       ReplyWriter refusal(&error, work.caller.resp);
-      if (config.cluster_enabled) {
-        gate.PassesRouting(work.slot, *work.spec, work.caller, config, &refusal);
-      } else if (!gate.Redirects(work.spec->flags, work.caller, config, &refusal) && work.may_write() &&
-                 !gate.is_primary()) {
-        refusal.Error(kStateChanged);
+      if (!gate.Redirects(work.spec->flags, work.caller, config, &refusal)) {
+        if (!Sharded(config) && work.may_write() && !gate.is_primary()) {
+          refusal.Error(kStateChanged);
+        } else {
+          gate.PassesRouting(work.slot, *work.spec, work.caller, config, &refusal);
+        }
       }
       if (!error.empty()) GiveUp(*host, id, [&](ReplyWriter& reply) { reply.Raw(error.view()); });
     }

@@ -187,7 +187,7 @@ void Dispatcher::PrepareBatch(const ClientSession& s, bool authenticated) {
     const size_t first = batch.further_keys.size();
     for (size_t k = 1; k < positions_.size() && batch.further_keys.size() < kMostFurtherKeys; ++k) {
       const std::string_view key = argv[positions_[k]];
-      batch.further_keys.emplace_back(key, config.cluster_enabled ? p.slot : storage::KeySlot(key));
+      batch.further_keys.emplace_back(key, Sharded(config) ? p.slot : storage::KeySlot(key));
     }
     p.further_keys = std::span(batch.further_keys).subspan(first);
   }

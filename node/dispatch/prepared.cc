@@ -37,7 +37,7 @@ void Prepare(Args argv, CommandInfo* info, bool authenticated, const Config& con
     p->slot = storage::KeySlot(argv[p->key_index]);
     p->multiple_keys = positions->size() > 1;
     const auto elsewhere = [&](uint32_t i) { return storage::KeySlot(argv[i]) != p->slot; };
-    if (config.cluster_enabled && std::any_of(positions->begin() + 1, positions->end(), elsewhere))
+    if (Sharded(config) && std::any_of(positions->begin() + 1, positions->end(), elsewhere))
       return decide(Kind::kCrossSlot);
   } else {
     p->slot = 0;  // without valid keys the command itself finds the error, on any shard

@@ -121,7 +121,7 @@ Outcome Transactions::Watch(ClientSession& s, Prepared& p, Args argv) {
   const Config& config = loop_->config();
   const Args keys = argv.subspan(1);
   const uint16_t slot = storage::KeySlot(keys.front());
-  if (config.cluster_enabled && std::ranges::any_of(keys, [slot](auto key) { return storage::KeySlot(key) != slot; })) {
+  if (Sharded(config) && std::ranges::any_of(keys, [slot](auto key) { return storage::KeySlot(key) != slot; })) {
     return responder_->Reject(s, p, kCrossSlot);
   }
   if (s.transaction != nullptr && s.transaction->watched_bytes > config.client_query_buffer_limit) {
@@ -217,7 +217,7 @@ const char* Transactions::MakePlan(const Transaction& t, Plan* plan) {
   };
   auto crosses = [this, last = storage::kNoSlot](uint16_t slot) mutable {
     const uint16_t before = std::exchange(last, slot);
-    return loop_->config().cluster_enabled && before != storage::kNoSlot && before != slot;
+    return Sharded(loop_->config()) && before != storage::kNoSlot && before != slot;
   };
   bool all_shards = false, migrates = false;
   for (const QueuedCommands::Command& c : t.queued.commands()) {

@@ -77,7 +77,7 @@ void LogRepetitions(bool all) { Output().WriteSummaries(all); }
 
 void LogBanner(const Config& config, uint32_t loops, uint32_t shards) {
   std::string mode = "no cluster";
-  if (config.cluster_enabled) mode = Cat("bus port ", BusPort(config));
+  if (config.cluster_enabled) mode = Cat("bus port ", BusPort(config), Unsharded(config) ? ", unsharded" : "");
   LOG(INFO) << "skein-node " << kSkeinVersion << " (commands of Redis " << kRedisVersion << "), pid " << getpid()
             << ", port " << config.port << ", " << mode << ", " << loops << " loops, " << shards << " shards, dir "
             << config.dir << ", " << (config.config_file.empty() ? "no configuration file" : config.config_file);

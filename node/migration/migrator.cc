@@ -58,7 +58,7 @@ const char* AddressParcel(Args argv, const MigrateWords& words, const Loop& loop
   const Args credentials = argv.subspan(words.first_credential, words.credentials);
   parcel->credentials.assign(credentials.begin(), credentials.end());
   parcel->replace = words.replace;
-  parcel->asking = loop.config().cluster_enabled;
+  parcel->asking = Sharded(loop.config());
   parcel->encoding = {.valkey = loop.config().rdb_dialect == "valkey",
                       .compress = loop.config().rdbcompression,
                       .short_backlen = loop.config().rdb_listpack_backlen == "short"};
@@ -92,7 +92,7 @@ void Migrator::Begin(Call& call) {
   auto job = std::make_shared<Job>();
   job->slot = keys.empty() ? 0 : storage::KeySlot(keys.front());
   const auto elsewhere = [&job](std::string_view key) { return storage::KeySlot(key) != job->slot; };
-  if (call.config->cluster_enabled && std::ranges::any_of(keys, elsewhere)) {
+  if (Sharded(*call.config) && std::ranges::any_of(keys, elsewhere)) {
     return parts_.home->routing().WriteRedirect(Verdict::kCrossSlot, job->slot, *call.config, call.caller, call.reply);
   }
   if (const char* error = AddressParcel(call.argv, words, *call.loop, *parts_.node, &job->parcel))
@@ -149,7 +149,7 @@ bool Migrator::Start(Job& job, ShardHost& host) {
                                                .first_key = nullptr,
                                                .slot = job.slot,
                                                .multiple_keys = false,
-                                               .whole = !loop_->config().cluster_enabled},
+                                               .whole = !Sharded(loop_->config())},
                                               host, &reply);
   if (done.how == WorkResult::kNoRoom) return false;
   if (job.flying.empty()) {
@@ -221,7 +221,7 @@ ShardDone Migrator::DeleteTaken(const Job& job, ShardHost& host) {
     }
   }
   const storage::Lsn end = shard.End();
-  const uint16_t slot = loop_->config().cluster_enabled ? job.slot : storage::kNoSlot;
+  const uint16_t slot = Sharded(loop_->config()) ? job.slot : storage::kNoSlot;
   return {WorkResult::kRan, parts_.executor->PointOf(host, slot, end, /*write=*/end != 0)};
 }
 

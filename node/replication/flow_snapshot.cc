@@ -73,7 +73,7 @@ void FlowReceiver::FillSpool() {
 }
 
 void FlowReceiver::OnShape(const LogsyncAnswer& answer) {
-  if (!loop_->config().cluster_enabled && answer.shards != 1) {
+  if (!Sharded(loop_->config()) && answer.shards != 1) {
     return Fail("its data set has " + std::to_string(answer.shards) +
                 " shards; with cluster-enabled no there is exactly one");
   }

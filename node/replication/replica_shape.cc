@@ -24,7 +24,7 @@ void ReplicaControl::OnOtherShape(const Upstream& upstream, DataShape shape) {
 
 bool ReplicaControl::Reshape(DataShape shape) {
   if (reshaping_.load() || stopping_.load() || ReadMonoMs() < reshape_again_ms_) return false;
-  if (shape.shards != 1 && !node_->config()->cluster_enabled) return false;
+  if (shape.shards != 1 && !Sharded(*node_->config())) return false;
   reshaping_.store(true);
   ++turn_;
   UpdateGuard();

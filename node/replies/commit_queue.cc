@@ -158,7 +158,10 @@ void CommitQueue::HoldRefusal(ClientSession& s, size_t begin) {
   if (!quorum_.governs() || quorum_.deposed() || log(0) == nullptr) return;
   if (s.refusal_awaits.has_value() || s.exec != nullptr || begin >= s.out.size()) return;
   const std::string_view reply = s.out.view().substr(begin);
-  if (!reply.starts_with("-MOVED ") && !reply.starts_with("-TRYAGAIN ") && !reply.starts_with("-CLUSTERDOWN ")) return;
+  const auto has_code = [reply](std::string_view code) { return reply.starts_with(code); };
+  const bool elsewhere = home_->routing().unsharded() ? has_code("-READONLY ") || has_code("-MASTERDOWN ")
+                                                      : has_code("-MOVED ") || has_code("-CLUSTERDOWN ");
+  if (!elsewhere && !has_code("-TRYAGAIN ")) return;
   Barrier barrier{s.out_base + begin, s.out_base + s.out.size(), 0, 0, 1, loop_->latest_cycles(), /*write=*/false};
   barrier.refusal = true;
   PushBarrier(s, barrier);
@@ -378,8 +381,10 @@ void CommitQueue::FailBarriers(ClientSession& s, std::string_view why, absl::Fun
     if (b.write && fails(b)) last_failed_write = i;
   }
   const bool retried = why == kDeposed || why == kQuorumOverdue;
+  std::string no_effect(why);
+  if (retried && home_->routing().unsharded()) no_effect.replace(0, why.find(' '), "MASTERDOWN");
   Buffer error, in_doubt;
-  ReplyWriter(&error, s.st.resp).Error(retried && beside_writes ? InDoubt(why, kPipelineInDoubt) : std::string(why));
+  ReplyWriter(&error, s.st.resp).Error(retried && beside_writes ? InDoubt(why, kPipelineInDoubt) : no_effect);
   ReplyWriter(&in_doubt, s.st.resp).Error(InDoubt(why));
   Buffer out;
   out.Append({s.out.data() + s.sent, static_cast<size_t>(s.barriers.front().begin - s.out_base) - s.sent});

@@ -104,6 +104,7 @@ void Publisher::Forget(ClientSession& s) {
 }
 
 void Publisher::DropForeignChannels() {
+  if (home_->routing().unsharded()) return;
   constexpr auto kKind = SubscriptionKind::kShardChannel;
   std::vector<std::pair<ClientSession*, std::string>> lost;
   broker_.registry(loop_->index()).ForEach(kKind, [&](const Channel& channel) {
@@ -123,7 +124,9 @@ void Publisher::DropForeignChannels() {
 
 void Publisher::Publish(Call& call, bool sharded) {
   const bus::Topology* const topology = home_->topology();
-  const bool for_peers = !home_->gate().starting && topology != nullptr && topology->nodes.size() > 1;
+  // In an unsharded cluster messages travel only from the primary, as they do in Redis replication.
+  const bool for_peers = !home_->gate().starting && topology != nullptr && topology->nodes.size() > 1 &&
+                         (!topology->unsharded || topology->Owns(0));
   const size_t receivers =
       outbox_->Publish(sharded ? Kind::kShardChannel : Kind::kChannel, call.argv[1], call.argv[2], for_peers);
   call.reply->Integer(static_cast<int64_t>(receivers));

@@ -90,7 +90,7 @@ const Routine* LoopScripts::Admit(const CommandSpec& spec, Args argv, size_t* ke
   const Routine* const routine = Find(spec, argv[1], reply);
   if (routine == nullptr) return nullptr;
   const char* wrong = CountKeys(spec, argv, keys);
-  if ((routine->flags & kScriptNoCluster) != 0 && env_.loop->config().cluster_enabled) {
+  if ((routine->flags & kScriptNoCluster) != 0 && Sharded(env_.loop->config())) {
     wrong = "ERR Can not run script on cluster, 'no-cluster' flag is set.";
   } else if (wrong == nullptr && (spec.flags & kFlagReadonly) != 0 &&
              (routine->flags & (kScriptNoWrites | kScriptUndeclared)) == 0) {

@@ -25,8 +25,8 @@ const char* ErrorOf(Verdict verdict) {
 
 // Whether clients take this reply to mean that the command has not run, and may repeat it.
 bool SuggestsNoEffect(std::string_view reply) {
-  constexpr std::string_view kCodes[] = {"-CLUSTERDOWN ", "-LOADING ",  "-MISCONF ",  "-NOREPLICAS ",
-                                         "-READONLY ",    "-TRYAGAIN ", "-UNBLOCKED "};
+  constexpr std::string_view kCodes[] = {"-CLUSTERDOWN ", "-MASTERDOWN ", "-LOADING ",  "-MISCONF ",
+                                         "-NOREPLICAS ",  "-READONLY ",   "-TRYAGAIN ", "-UNBLOCKED "};
   return std::ranges::any_of(kCodes, [reply](std::string_view code) { return reply.starts_with(code); });
 }
 
@@ -142,8 +142,7 @@ bool ScriptRun::MayTouchKeys(const CommandInfo& info, Words command, ReplyWriter
   const uint16_t first = storage::KeySlot(command[positions_[0]]);
   return std::ranges::all_of(positions_, [&](uint32_t i) {
     const uint16_t slot = i == positions_[0] ? first : storage::KeySlot(command[i]);
-    return slot != first && call_.config->cluster_enabled ? Refuse(reply, kTwoSlots)
-                                                          : MayTouch(spec, command[i], slot, reply);
+    return slot != first && Sharded(*call_.config) ? Refuse(reply, kTwoSlots) : MayTouch(spec, command[i], slot, reply);
   });
 }
 
@@ -160,7 +159,7 @@ bool ScriptRun::MayTouch(const CommandSpec& spec, std::string_view key, uint16_t
   ShardHost& host = shards_.OfSlot(slot);
   if (slot == slot_ && env_.locks->Holds(host) && host.state().gate.routing->Plain(slot)) [[likely]]
     return Use(spec, host, reply);
-  if (call_.config->cluster_enabled && slot != slot_ && slot_ != storage::kNoSlot && (flags_ & kScriptCrossSlot) == 0 &&
+  if (Sharded(*call_.config) && slot != slot_ && slot_ != storage::kNoSlot && (flags_ & kScriptCrossSlot) == 0 &&
       env_.home->routing().state(slot) != SlotState::kForeign) {
     return Refuse(reply, kTwoSlots);
   }
@@ -174,7 +173,11 @@ bool ScriptRun::MayTouch(const CommandSpec& spec, std::string_view key, uint16_t
   };
   const Verdict verdict = host.state().gate.routing->Decide(slot, spec, call_.caller, /*multiple_keys=*/true,
                                                             call_.config->cluster_allow_reads_when_down, presence);
-  if (verdict != Verdict::kServe) return Refuse(reply, ErrorOf(verdict));
+  if (verdict != Verdict::kServe) {
+    if (Sharded(*call_.config)) return Refuse(reply, ErrorOf(verdict));
+    host.state().gate.routing->WriteRedirect(verdict, slot, *call_.config, call_.caller, reply);
+    return false;
+  }
   if (slot != slot_) env_.executor->unit().beyond_slot = true;
   if (slot_ == storage::kNoSlot) slot_ = slot;
   return Use(spec, host, reply);

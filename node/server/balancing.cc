@@ -9,7 +9,7 @@ namespace skein::node {
 namespace {
 
 BalanceSettings BalanceSettingsOf(const Config& config) {
-  return {.scale = {config.cluster_primaries, config.cluster_replicas, config.cluster_auto_balance,
+  return {.scale = {config.cluster_primaries, config.cluster_replicas, config.cluster_auto_balance && Sharded(config),
                     config.cluster_replace_lost_shards},
           .delay_ms = config.cluster_auto_balance_delay,
           .bytes_per_second = config.cluster_balance_rate,

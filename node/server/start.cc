@@ -21,6 +21,7 @@
 #include "node/replication/replica_control.h"
 #include "node/server/node_impl.h"
 #include "storage/import/import.h"
+#include "storage/rdb/libraries.h"
 
 namespace skein::node {
 namespace {
@@ -139,7 +140,7 @@ absl::Status NodeImpl::Load(const storage::DataSetOptions& options) {
     data = options_.open_data(options);
   }
   if (!data.ok()) return data.status();
-  has_keys_ = HasKeys(**data);
+  has_keys_ = HasKeys(**data) || (Unsharded(*config()) && !(*data)->shard(storage::kLibraryShard).libraries().empty());
   while (!ExchangeData(&*data)) std::this_thread::sleep_for(kExchangeAgain);
   has_data_.store(true, std::memory_order_release);
   data->reset();
@@ -187,7 +188,8 @@ absl::Status NodeImpl::JoinCluster(bool restored) {
   bus::BusOptions bus_options = BusOptionsOf(*config());
   bus_options.restored = restored;
   // Who becomes a replica unasked loses what it has.
-  if (has_keys_) bus_options.form_primaries = 0;
+  bus_options.brings_data = has_keys_ && bus_options.unsharded;
+  if (has_keys_ && !bus_options.unsharded) bus_options.form_primaries = 0;
   absl::StatusOr<std::unique_ptr<bus::Bus>> bus = options_.start_bus(bus_options, std::move(callbacks));
   if (!bus.ok()) return bus.status();
   owned_bus_ = *std::move(bus);

@@ -27,6 +27,9 @@ bool AwaitsRoomForExpiry(const ShardWork& work, ShardHost& host) {
          shard.ExpiringKeyCount(work.caller.db) + shard.PartlyExpiringKeyCount(work.caller.db) != 0;
 }
 
+// As the patterns of SORT do.
+bool MayReadUnnamedKeys(const CommandSpec& spec) { return (spec.flags & kFlagMovableKeys) != 0; }
+
 // After the command, so that a key that it found expired stays tracked. A script's commands are tracked one by one.
 void TrackReads(const Call& call, ShardHost& host) {
   if ((call.spec->flags & kFlagReadonly) == 0 || RunsScript(*call.spec)) return;
@@ -67,7 +70,8 @@ Executor::Executor(EventLoop* loop, Loop* api, Node* node, ShardLocks* locks, Ho
       home_(home),
       memory_(memory),
       meter_(meter),
-      cluster_(loop->config().cluster_enabled) {}
+      cluster_(loop->config().cluster_enabled),
+      sharded_(Sharded(loop->config())) {}
 
 // ---- Admission
 
@@ -84,6 +88,7 @@ bool Executor::Outdated(ShardHost& host, uint16_t slot) const {
   const bus::Topology* const known = host.state().gate.routing->topology();
   if (newest == nullptr || known == nullptr) return false;
   if (known->me().primary && !newest->me().primary) return true;
+  if (!sharded_) slot = 0;
   return slot != storage::kNoSlot && known->Owns(slot) && !newest->Owns(slot);
 }
 
@@ -146,13 +151,15 @@ bool Executor::MayServe(const ShardWork& work, ShardHost& host, ReplyWriter* rep
     reply->Error(kReadOnly);
     return false;
   }
-  if (cluster_ && work.slot != storage::kNoSlot) {
-    if (!own.PassesRouting(work.slot, spec, work.caller, config, reply)) return false;
+  // In an unsharded cluster any slot stands for all, so FLUSHALL and its like are routed as other writes are.
+  const uint16_t slot = work.slot == storage::kNoSlot && write && !sharded_ ? 0 : work.slot;
+  if (cluster_ && slot != storage::kNoSlot) {
+    if (!own.PassesRouting(slot, spec, work.caller, config, reply)) return false;
     const Verdict verdict =
-        gate.routing->Decide(work.slot, spec, work.caller, work.multiple_keys, config.cluster_allow_reads_when_down,
+        gate.routing->Decide(slot, spec, work.caller, work.multiple_keys, config.cluster_allow_reads_when_down,
                              [&] { return FindKeysOf(work, host); });
     if (verdict != Verdict::kServe) {
-      gate.routing->WriteRedirect(verdict, work.slot, config, work.caller, reply);
+      gate.routing->WriteRedirect(verdict, slot, config, work.caller, reply);
       return false;
     }
   }
@@ -243,7 +250,7 @@ ShardDone Executor::Run(const ShardWork& work, ShardHost& host, ReplyWriter* rep
   call.shard->Begin(loop_->now_unix_ms(), may_write);
   if (work.disposable_argv) [[unlikely]]
     call.shard->AddDisposable(work.argv);
-  cluster_ ? RunConfined(call, work.slot) : work.spec->run(call);
+  sharded_ ? RunConfined(call, work.slot) : work.spec->run(call);
   if (call.caller.tracks) [[unlikely]]
     TrackReads(call, host);
   const storage::Lsn end = call.shard->End();
@@ -254,8 +261,8 @@ ShardDone Executor::Run(const ShardWork& work, ShardHost& host, ReplyWriter* rep
                       {ReadCycles() - began, SlotStats::WireSize(work.argv), reply->buffer()->size() - start});
   }
   if (may_write) memory_->AfterWrite(host);
-  // Outside of a cluster the keys of one command may be in any slots.
-  const bool whole = work.whole || (work.multiple_keys && !cluster_);
+  // Outside of a sharded cluster the keys of one command may be in any slots.
+  const bool whole = work.whole || (!sharded_ && (work.multiple_keys || MayReadUnnamedKeys(*work.spec)));
   const bool waits = waiting != nullptr && waiting->awaited.has_value();
   return {waits ? WorkResult::kWaits : WorkResult::kRan,
           PointOf(host, whole ? storage::kNoSlot : work.slot, end, may_write)};
@@ -295,7 +302,7 @@ void Executor::Join(ShardHost& host) {
 }
 
 LogPoints Executor::EndUnit(const ShardWork& work) {
-  const bool whole = unit_.beyond_slot || work.whole || (work.multiple_keys && !cluster_);
+  const bool whole = unit_.beyond_slot || work.whole || (work.multiple_keys && !sharded_);
   LogPoints points;
   for (ShardHost* host : unit_.hosts) {
     const storage::Lsn end = host->shard()->End();
@@ -349,9 +356,10 @@ void Executor::RunInside(Call& call, CommandInfo& info) {
   const uint64_t began = ReadCycles();
   if (spec.scope == Scope::kAllShards) {
     RunOnAllShards(call);
-  } else if (cluster_ && call.shard != nullptr) {
+  } else if (sharded_ && call.shard != nullptr) {
     RunConfined(call, RoutedSlot(call));
   } else {
+    if (!sharded_ && MayReadUnnamedKeys(spec)) unit_.beyond_slot = true;
     spec.run(call);
   }
   if (call.caller.tracks && call.shard != nullptr) [[unlikely]]

@@ -110,7 +110,7 @@ class Executor {
   HomeShards* const home_;
   MemoryLimit* const memory_;
   CommandMeter* const meter_;
-  const bool cluster_;
+  const bool cluster_, sharded_;
   const storage::Saver* saver_ = nullptr;
   bool gating_ = false;
   int64_t lease_checked_ms_ = -1;  // when the node last had its lease

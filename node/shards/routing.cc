@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "node/api/refusals.h"
 #include "node/config/alone.h"
 
 namespace skein::node {
@@ -19,6 +20,13 @@ void Routing::Apply(bus::TopologyPtr topology) {
   ok_ = t.ok;
   primary_ = t.me().primary;
   governs_ = primary_ && t.quorum.governed;
+  if (t.unsharded) {
+    states_.fill(!primary_                          ? SlotState::kReplica
+                 : t.me().slot_count == bus::kSlots ? SlotState::kOwned
+                 : t.slots_assigned == bus::kSlots  ? SlotState::kForeign
+                                                    : SlotState::kNobody);
+    return;
+  }
   const bus::NodeIndex upstream = primary_ ? bus::kNobody : t.me().primary_index;
   for (uint32_t slot = 0; slot < bus::kSlots; ++slot) {
     const bus::NodeIndex owner = t.owner[slot];
@@ -34,6 +42,28 @@ void Routing::Apply(bus::TopologyPtr topology) {
     if (states_[m.slot] == SlotState::kForeign) states_[m.slot] = SlotState::kImporting;
   }
   ApplyTransfers();
+}
+
+Verdict Routing::DecideUnsharded(bool write, bool allow_reads_when_down) const {
+  const SlotState s = states_[0];
+  if (s == SlotState::kOwned) {
+    const bool stale_read = !write && allow_reads_when_down && !topology_->bootstrap_conflict.has_value();
+    return ok_ || stale_read ? Verdict::kServe : Verdict::kDown;
+  }
+  if (write && s != SlotState::kNobody) return Verdict::kNotPrimary;
+  // Whether a replica serves reads without its primary is up to replica-serve-stale-data.
+  return s == SlotState::kReplica ? Verdict::kServe : Verdict::kUnbound;
+}
+
+void Routing::WriteUnshardedRefusal(Verdict verdict, ReplyWriter* reply) const {
+  if (verdict == Verdict::kNotPrimary) return reply->Error(kReadOnly);
+  if (verdict == Verdict::kUnbound) {
+    return reply->Error(states_[0] == SlotState::kNobody
+                            ? "MASTERDOWN The cluster has no primary yet: see CLUSTER DOCTOR"
+                            : "MASTERDOWN This node is neither the primary nor one of its replicas");
+  }
+  reply->Error("MASTERDOWN This node cannot serve as the primary: " +
+               (ok_ ? std::string("no majority of voters has confirmed it lately") : topology_->why_not_ok));
 }
 
 void Routing::ApplyTransfers() {
@@ -68,6 +98,7 @@ std::string_view PreferredEndpoint(const bus::TopologyNode& node, const Config& 
 
 void Routing::WriteRedirect(Verdict verdict, uint16_t slot, const Config& config, const Caller& caller,
                             ReplyWriter* reply) const {
+  if (unsharded()) return WriteUnshardedRefusal(verdict, reply);
   switch (verdict) {
     case Verdict::kCrossSlot:
       return reply->Error("CROSSSLOT Keys in request don't hash to the same slot");
@@ -88,6 +119,7 @@ void Routing::WriteRedirect(Verdict verdict, uint16_t slot, const Config& config
       return reply->Error(alone ? std::string("CLUSTERDOWN Hash slot not served; ") + kAlone
                                 : "CLUSTERDOWN Hash slot not served");
     }
+    case Verdict::kNotPrimary:
     case Verdict::kMoved:
     case Verdict::kAsk:
       break;

@@ -37,6 +37,7 @@ enum class Verdict : uint8_t {
   kUnbound,       // CLUSTERDOWN Hash slot not served
   kDown,          // CLUSTERDOWN The cluster is down
   kDownReadOnly,  // CLUSTERDOWN The cluster is down and only accepts read commands
+  kNotPrimary,    // READONLY; only in an unsharded cluster
 };
 
 // A loop's view of the cluster: the snapshot, and what a command needs of it at hand. The loop's thread only.
@@ -58,6 +59,8 @@ class Routing {
   // The slots of which an atomic migration keeps keys here that are not this group's. Null: none.
   const std::shared_ptr<const storage::SlotSet>& hidden() const { return hidden_; }
   bool is_primary() const { return primary_; }
+  // cluster-sharding no: all slots have the same state, and errors are those of a standalone server.
+  bool unsharded() const { return topology_ != nullptr && topology_->unsharded; }
   // The node's group is governed by write-commit quorum.
   bool governed() const { return topology_ != nullptr && topology_->quorum.governed; }
   // And the node is a primary, whether or not it is still elected.
@@ -72,6 +75,7 @@ class Routing {
   template <typename Look>
   Verdict Decide(uint16_t slot, const CommandSpec& spec, const Caller& caller, bool multiple_keys,
                  bool allow_reads_when_down, Look&& presence) const {
+    if (unsharded()) return DecideUnsharded((spec.flags & kFlagWrite) != 0, allow_reads_when_down);
     const SlotState s = states_[slot];
     if (s == SlotState::kNobody) return Verdict::kUnbound;
     if (!ok_) {
@@ -110,6 +114,8 @@ class Routing {
                      ReplyWriter* reply) const;
 
  private:
+  Verdict DecideUnsharded(bool write, bool allow_reads_when_down) const;
+  void WriteUnshardedRefusal(Verdict verdict, ReplyWriter* reply) const;
   void ApplyTransfers();
   bool PrimaryMigrates(uint16_t slot) const;
 

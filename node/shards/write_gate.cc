@@ -13,6 +13,7 @@ bool WriteGate::PassesGuard(const CommandSpec& spec, Target target, ReplyWriter*
   const bool write = (spec.flags & kFlagWrite) != 0;
   const bool uses_data = target != Target::kNoShard || spec.scope == Scope::kAllShards;
   if (guard.catching_up && (write || uses_data) && (spec.flags & kFlagLoading) == 0) {
+    if (routing->unsharded()) return refuse("MASTERDOWN This node is recovering recent writes from its replicas");
     // What Redis says at this moment, and what cluster clients retry on.
     return refuse("CLUSTERDOWN The cluster is down: this node is recovering recent writes from its replicas");
   }
@@ -31,8 +32,17 @@ bool WriteGate::PassesGuard(const CommandSpec& spec, Target target, ReplyWriter*
 }
 
 bool WriteGate::Redirects(uint32_t flags, const Caller& caller, const Config& config, ReplyWriter* reply) const {
-  if (!caller.redirect || !guard.replica || config.cluster_enabled || config.replicaof.empty()) return false;
+  if (!caller.redirect || !guard.replica || Sharded(config)) return false;
   if ((flags & (caller.readonly ? kFlagWrite : kFlagWrite | kFlagReadonly)) == 0) return false;
+  if (routing->unsharded()) {
+    const bus::Topology& topology = *routing->topology();
+    if (topology.owner[0] == bus::kNobody || topology.Owns(0)) return false;
+    const bus::TopologyNode& primary = topology.nodes[topology.owner[0]];
+    reply->Error(fmt::format("REDIRECT {}:{}", PreferredEndpoint(primary, config, caller.ipv6),
+                             primary.announced_port(caller.tls)));
+    return true;
+  }
+  if (config.replicaof.empty()) return false;
   reply->Error(fmt::format("REDIRECT {}:{}", config.replicaof[0], config.replicaof[1]));
   return true;
 }
@@ -47,7 +57,7 @@ bool WriteGate::PassesRouting(uint16_t slot, const CommandSpec& spec, const Call
 }
 
 bool WriteGate::ServesChannels(uint16_t slot, const Caller& caller, const Config& config, ReplyWriter* reply) const {
-  if (!config.cluster_enabled) return true;
+  if (!Sharded(config)) return true;
   const SlotState state = routing->state(slot);
   Verdict verdict = Verdict::kMoved;
   if (state == SlotState::kNobody) {

@@ -35,8 +35,8 @@ struct WriteGate {
                      ReplyWriter* reply) const;
   bool ServesChannels(uint16_t slot, const Caller& caller, const Config& config, ReplyWriter* reply) const;
 
-  // Whether a standalone replica sends a command with these flags to its primary (CLIENT CAPA redirect). If so, this
-  // writes the error.
+  // Whether a standalone or unsharded replica sends a command with these flags to its primary (CLIENT CAPA redirect).
+  // If so, this writes the error.
   bool Redirects(uint32_t flags, const Caller& caller, const Config& config, ReplyWriter* reply) const;
 };
 

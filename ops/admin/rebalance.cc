@@ -242,6 +242,11 @@ absl::Status RunRebalance(const Arguments& arguments, Output& output) {
   access.timeout = std::chrono::seconds(10);
   ASSIGN_OR_RETURN(Cluster cluster, Cluster::Open(entry, access));
   if (!cluster.map().clustered) return absl::AbortedError(NotClustered(entry).message());
+  ASSIGN_OR_RETURN(const Reply info, cluster.Call(entry, {"CLUSTER", "INFO"}));
+  if (InfoField(info.text, "cluster_sharding") == "no") {
+    return absl::AbortedError(
+        entry.Text() + " has 'cluster-sharding no': one primary holds all keys, so there is nothing to rebalance");
+  }
   std::set<std::string> emptied;
   for (const std::string& name : arguments.Values("--empty")) {
     ASSIGN_OR_RETURN(const std::string id, PrimaryIdNamed(cluster.map(), name));

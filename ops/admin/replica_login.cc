@@ -15,8 +15,10 @@ bool ListHas(const Reply& list, const std::string& text) {
 // A cluster replica does after a failover. `presumed`: a primary counts even if none is connected.
 absl::StatusOr<bool> ServesReplicas(Connection& connection, bool presumed) {
   ASSIGN_OR_RETURN(const Reply info, connection.Call({"INFO", "replication", "cluster"}));
+  const bool member =
+      InfoField(info.text, "cluster_enabled") == "1" || InfoField(info.text, "cluster_sharding") == "no";
   return InfoNumber(info.text, "connected_slaves") > 0 || !InfoField(info.text, "sync_replica0").empty() ||
-         (InfoField(info.text, "role") == "master" ? presumed : InfoField(info.text, "cluster_enabled") == "1");
+         (InfoField(info.text, "role") == "master" ? presumed : member);
 }
 
 // `suffix` follows "master", or its alias "primary".

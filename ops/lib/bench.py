@@ -21,6 +21,7 @@
   ops/bench replica    CPU time that a replica adds to a write on its primary
   ops/bench quorum     throughput of write-commit quorum against write-commit replica, Valkey with WAITAOF, and the
                        default mode
+  ops/bench unsharded  CPU time per request in an unsharded cluster, against a standalone node with the same replicas
   ops/bench migration  moving 1000 slots with a million keys under load: time, errors, latency, CPU time per key
   ops/bench import     skein-admin import of two million keys under writes, from three Redis primaries to four of
                        Skein: lost writes, cutover time, and the tool's memory, also at ten times the size
@@ -59,6 +60,7 @@ import bench_snapshot
 import bench_stalls
 import bench_storm
 import bench_threads
+import bench_unsharded
 import launcher
 import resp
 import servers
@@ -138,7 +140,7 @@ def main() -> int:
     parser.add_argument("what", nargs="?",
                         choices=("throughput", "commands", "memory", "stalls", "always", "everysec", "snapshot",
                                  "storm", "fullsync", "follow", "replica", "recovery", "scripts", "migration",
-                                 "threads", "acl", "quorum", "import", "loads", "defrag", "all"))
+                                 "threads", "acl", "quorum", "unsharded", "import", "loads", "defrag", "all"))
     parser.add_argument("--quick", action="store_true", help="do an eighth of the work")
     parser.add_argument("--json", action="store_true", help="results as JSON on standard output, instead of tables")
     parser.add_argument("--chart", metavar="FILE", help="with loads: also write a chart, as SVG")
@@ -146,7 +148,7 @@ def main() -> int:
     parser.add_argument("--layouts", default="1x1,1x4,2x2", metavar="LxS,...",
                         help="client loops x storage shards to measure (1x1,1x4,2x2)")
     parser.add_argument("--pipelines", type=lambda text: [int(part) for part in text.split(",")],
-                        metavar="P,...", help="of 1, 16 and 64 (all; with commands and quorum 1,16)")
+                        metavar="P,...", help="of 1, 16 and 64 (all; with commands, quorum and unsharded 1,16)")
     parser.add_argument("--only", type=lambda text: text.upper().split(","), metavar="NAME,...",
                         help="with loads, commands, scripts, threads and stalls: these; commands also takes the "
                              "families bitmap, hyperloglog, geo and groups")
@@ -210,7 +212,7 @@ def main() -> int:
              "stalls": bench_stalls.stalls, "always": bench_log.always,
              "everysec": bench_log.everysec, "snapshot": bench_snapshot.snapshot, "storm": bench_storm.storm,
              "fullsync": bench_replication.fullsync, "follow": bench_replication.follow,
-             "replica": bench_replication.replica,
+             "replica": bench_replication.replica, "unsharded": bench_unsharded.unsharded,
              "recovery": bench_log.recovery, "scripts": bench_scripts.scripts, "migration": bench_migration.migration,
              "threads": bench_threads.threads, "acl": bench_acl.acl, "quorum": bench_quorum.quorum,
              "import": bench_import.live_import, "loads": bench_loads.loads, "defrag": bench_defrag.defrag}

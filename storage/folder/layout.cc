@@ -99,7 +99,8 @@ absl::StatusOr<std::optional<Manifest>> LoadManifestFrom(const std::string& dir,
     return absl::FailedPreconditionError(
         path + ": manifest=" + std::to_string(count) + ", config=" + std::to_string(options.shards) +
         ": the storage shard count is fixed when the data is created; set storage-shards to " + std::to_string(count) +
-        ", or change it with skein-aof reshard" + SeeRunbook("shard-count"));
+        (options.shards_fixed ? " and run it in a sharded cluster" : "") + ", or change it with skein-aof reshard" +
+        SeeRunbook("shard-count"));
   }
   // A cluster node is limited by the databases that hold keys, which is checked after loading.
   if (manifest->databases > options.databases && !inherited && options.cluster_databases == 0) {

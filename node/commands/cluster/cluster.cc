@@ -25,11 +25,25 @@
 namespace skein::node {
 namespace {
 
+constexpr char kClusterDisabled[] = "ERR This instance has cluster support disabled";
+
 // Runs a subcommand, or refuses it as Redis does where there is no cluster.
 template <void (*kRun)(Call&)>
 void InCluster(Call& call) {
-  if (!call.config->cluster_enabled) return call.reply->Error("ERR This instance has cluster support disabled");
+  if (!call.config->cluster_enabled) return call.reply->Error(kClusterDisabled);
   kRun(call);
+}
+
+// For what only cluster clients send. Some clients detect a standalone server by this error.
+template <void (*kRun)(Call&)>
+void ForClusterClients(Call& call) {
+  Sharded(*call.config) ? kRun(call) : call.reply->Error(kClusterDisabled);
+}
+
+// For what moves slots without an election.
+template <void (*kRun)(Call&)>
+void WithShards(Call& call) {
+  Unsharded(*call.config) ? call.reply->Error(kOneShardOnly) : InCluster<kRun>(call);
 }
 
 EndpointView ViewOf(Call& call) {
@@ -45,7 +59,14 @@ EndpointView ViewOf(Call& call) {
 void MyId(Call& call) { call.reply->Bulk(call.loop->topology()->me().id()); }
 void MyShardId(Call& call) { call.reply->Bulk(call.loop->topology()->me().shard_id()); }
 void KeySlotOf(Call& call) { call.reply->Integer(storage::KeySlot(call.argv[2])); }
-void Nodes(Call& call) { call.reply->Verbatim("txt", NodesText(*call.loop->topology(), ViewOf(call))); }
+
+void Nodes(Call& call) {
+  // StackExchange.Redis takes any server that answers this for a sharded cluster, whatever INFO says.
+  if (Unsharded(*call.config) && call.session != nullptr && call.session->state().lib_name.starts_with("SE.Redis")) {
+    return call.reply->Error(kClusterDisabled);
+  }
+  call.reply->Verbatim("txt", NodesText(*call.loop->topology(), ViewOf(call)));
+}
 
 // What these say is asked for while a node starts, too; then it may not know yet.
 template <void (*kReply)(const bus::Topology&, const EndpointView&, ReplyWriter*)>
@@ -202,19 +223,19 @@ constexpr uint32_t kEarly = kFlagLoading | kFlagStale;
 constexpr CommandSpec kSubcommandRows[] = {
     OnSession("addslots", -3, kChange, 0, InCluster<ClusterAddSlots>),
     OnSession("addslotsrange", -4, kChange, 0, InCluster<ClusterAddSlotsRange>),
-    OnSession("bumpepoch", 2, kChange, 0, InCluster<ClusterBumpEpoch>),
+    OnSession("bumpepoch", 2, kChange, 0, WithShards<ClusterBumpEpoch>),
     OnSession("cancelslotmigrations", 2, kChange, 0, InCluster<ClusterCancelSlotMigrations>),
     OnSession("count-failure-reports", 3, kAdminRead, 0, InCluster<ClusterCountFailureReports>),
     OnSlot("countkeysinslot", 3, kRead, 0, InCluster<ClusterCountKeysInSlot>, RouteBySlot),
-    OnSession("delslots", -3, kChange, 0, InCluster<ClusterDelSlots>),
-    OnSession("delslotsrange", -4, kChange, 0, InCluster<ClusterDelSlotsRange>),
+    OnSession("delslots", -3, kChange, 0, WithShards<ClusterDelSlots>),
+    OnSession("delslotsrange", -4, kChange, 0, WithShards<ClusterDelSlotsRange>),
     OnSession("doctor", 2, kAdminRead | kFlagNoscript, 0, InCluster<ClusterDoctor>),
     OnSession("drain", -2, kChange, 0, InCluster<ClusterDrain>),
     OnSession("events", -2, kRead, 0, InCluster<ClusterEvents>),
     OnSession("failover", -2, kChange, 0, InCluster<ClusterFailover>),
     OnSlot("flushslot", -3, kFlagWrite | kFlagAdmin | kFlagNoAsyncLoading, kAclKeyspace, InCluster<ClusterFlushSlot>,
            RouteBySlot),
-    OnSession("flushslots", 2, kChange | kFlagLocksAll, 0, InCluster<ClusterFlushSlots>),
+    OnSession("flushslots", 2, kChange | kFlagLocksAll, 0, WithShards<ClusterFlushSlots>),
     OnSession("forget", 3, kChange, 0, InCluster<ClusterForget>),
     OnSlot("getkeysinslot", 4, kRead, 0, InCluster<ClusterGetKeysInSlot>, RouteBySlot),
     OnSession("getslotmigrations", 2, kChange, 0, InCluster<ClusterGetSlotMigrations>),
@@ -223,8 +244,8 @@ constexpr CommandSpec kSubcommandRows[] = {
     OnSession("keyslot", 3, kRead, 0, InCluster<KeySlotOf>),
     OnSession("links", 2, kRead, 0, InCluster<ClusterLinks>),
     OnSession("meet", -4, kChange, 0, InCluster<ClusterMeet>),
-    OnSession("migrateslots", -4, kChange, 0, InCluster<ClusterMigrateSlots>),
-    OnSession("migration", -4, kChange, 0, InCluster<ClusterMigration>),
+    OnSession("migrateslots", -4, kChange, 0, WithShards<ClusterMigrateSlots>),
+    OnSession("migration", -4, kChange, 0, WithShards<ClusterMigration>),
     OnSession("myid", 2, kRead, 0, InCluster<MyId>),
     OnSession("myshardid", 2, kRead, 0, InCluster<MyShardId>),
     OnSession("nodes", 2, kRead, 0, InCluster<Nodes>),
@@ -234,19 +255,20 @@ constexpr CommandSpec kSubcommandRows[] = {
     OnSession("reset", -2, kAdminRead | kFlagNoscript | kFlagLocksAll, 0, InCluster<ClusterReset>),
     OnSession("saveconfig", 2, kChange, 0, InCluster<ClusterSaveConfig>),
     OnSession("set-config-epoch", 3, kChange, 0, InCluster<ClusterSetConfigEpoch>),
-    OnSession("setslot", -4, kChange, 0, InCluster<ClusterSetSlot>),
+    OnSession("setslot", -4, kChange, 0, WithShards<ClusterSetSlot>),
     OnSession("shards", 2, kEarly, 0, InCluster<Early<ReplyShards>>),
     OnSession("slaves", 3, kAdminRead, 0, InCluster<Replicas>),
     OnSession("slot-stats", -4, kRead | kFlagLocksAll, 0, InCluster<ClusterSlotStats>),
-    OnSession("slotflow", -7, kChange | kFlagNoscript | kFlagNoMulti, 0, InCluster<ClusterSlotFlow>),
-    OnSession("slots", 2, kEarly, 0, InCluster<Early<ReplySlots>>),
+    OnSession("slotflow", -7, kChange | kFlagNoscript | kFlagNoMulti, 0, WithShards<ClusterSlotFlow>),
+    OnSession("slots", 2, kEarly, 0, ForClusterClients<Early<ReplySlots>>),
 };
 constexpr auto kSubcommands = SubcommandsOf("cluster", kSubcommandRows);
 
 constexpr CommandSpec kRows[] = {
     Container("cluster", kSubcommands),
-    OnSession("asking", 1, kFlagFast, kAclConnection, InCluster<Asking>),
-    OnSession("clusterscan", -2, kFlagReadonly | kFlagLocksAll, kAclKeyspace, InCluster<ClusterScan>, kScanCursor),
+    OnSession("asking", 1, kFlagFast, kAclConnection, ForClusterClients<Asking>),
+    OnSession("clusterscan", -2, kFlagReadonly | kFlagLocksAll, kAclKeyspace, ForClusterClients<ClusterScan>,
+              kScanCursor),
     WithSecrets(Secrets::kMigrateAuth, OnSession("migrate", -6, kFlagWrite | kFlagMovableKeys,
                                                  kAclKeyspace | kAclDangerous, Migrate, kMigrateKeys)),
     OnSession("readonly", 1, kFlagFast | kEarly, kAclConnection, WithRedirections<Readonly>),

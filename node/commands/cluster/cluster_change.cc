@@ -16,6 +16,7 @@
 #include "node/api/node.h"
 #include "node/commands/families.h"
 #include "node/commands/parse.h"
+#include "node/config/config.h"
 #include "node/migration/slot_migrations.h"
 #include "node/replication/discard_policy.h"
 #include "node/replication/replication.h"
@@ -62,7 +63,14 @@ void AskWithKeyCount(Call& call, const std::function<OperatorCommand(uint64_t ke
 template <typename Command>
 void ChangeSlots(Call& call, bool ranges) {
   std::vector<SlotRange> slots;
-  if (ParseSlots(call, 2, ranges, &slots)) Ask(call, Command{std::move(slots)});
+  if (!ParseSlots(call, 2, ranges, &slots)) return;
+  uint32_t count = 0;
+  for (const SlotRange range : slots) count += range.last - range.first + 1;
+  if (Unsharded(*call.config) && count != storage::kSlots) {
+    return call.reply->Error(
+        "ERR with 'cluster-sharding no', one primary owns all slots: use CLUSTER ADDSLOTSRANGE 0 16383");
+  }
+  Ask(call, Command{std::move(slots)});
 }
 
 // Defers the reply. The result takes the outcome of a preparatory step, and asks the engine if that has succeeded.

@@ -12,6 +12,9 @@
 
 namespace skein::node {
 
+inline constexpr char kOneShardOnly[] =
+    "ERR not allowed with 'cluster-sharding no': one primary owns all slots. To replace it, use CLUSTER FAILOVER";
+
 // A slot as a word; none if it is no number below 16384. And the error that says so.
 std::optional<uint16_t> ParseSlot(std::string_view word);
 void BadSlot(Call& call);

@@ -8,7 +8,9 @@
 #include "node/api/loop.h"
 #include "node/api/node.h"
 #include "node/commands/cluster/cluster.h"
+#include "node/commands/cluster/cluster_change.h"
 #include "node/commands/parse.h"
+#include "node/config/config.h"
 
 namespace skein::node {
 namespace {
@@ -27,6 +29,7 @@ void SetDrainMark(Call& call, bus::MarkCommand mark) {
 void ClusterDrain(Call& call) {
   if (call.argv.size() > 3) return call.reply->SyntaxError();
   const std::string_view what = call.argv.size() == 3 ? call.argv[2] : "SLOTS";
+  if (IsWord(what, "SLOTS") && Unsharded(*call.config)) return call.reply->Error(kOneShardOnly);
   if (IsWord(what, "SLOTS")) return SetDrainMark(call, bus::MarkCommand::kDrainSlots);
   if (IsWord(what, "NODE")) return SetDrainMark(call, bus::MarkCommand::kDrainNode);
   if (IsWord(what, "CANCEL")) return SetDrainMark(call, bus::MarkCommand::kCancelDrain);

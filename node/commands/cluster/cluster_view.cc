@@ -282,6 +282,7 @@ std::string InfoText(const Topology& topology, const bus::BusStats& stats, bool 
   text += fmt::format("cluster_fail_reason:{}\r\n", FailReason(topology, serves));
   text += fmt::format("cluster_lost_shards:{}\r\ncluster_lost_shards_replaced:{}\r\n", topology.lost_shards.size(),
                       topology.lost_shards_replaced);
+  if (topology.unsharded) text += "cluster_sharding:no\r\n";
   text += QuorumInfoText(topology);
   uint64_t sent = 0, received = 0;
   for (const bus::MessageCount& count : stats.messages) {

@@ -118,7 +118,7 @@ void Hello(Call& call) {
   r.Bulk("id");
   r.Integer(static_cast<int64_t>(client.id));
   r.Bulk("mode");
-  r.Bulk(call.config->cluster_enabled ? "cluster" : "standalone");
+  r.Bulk(Sharded(*call.config) ? "cluster" : "standalone");
   r.Bulk("role");
   r.Bulk(IsReplica(*call.node) ? "replica" : "master");
   r.Bulk("modules");
@@ -157,7 +157,7 @@ void Select(Call& call) {
   if (db < std::numeric_limits<int32_t>::min() || db > std::numeric_limits<int32_t>::max()) {
     return call.reply->Error("ERR value is out of range, value must between -2147483648 and 2147483647");
   }
-  if (call.config->cluster_enabled && call.config->cluster_databases == 1 && db != 0)
+  if (Sharded(*call.config) && call.config->cluster_databases == 1 && db != 0)
     return call.reply->Error("ERR SELECT is not allowed in cluster mode");
   if (db < 0 || db >= int64_t{UsableDatabases(*call.config)}) {
     return call.reply->Error("ERR DB index is out of range");

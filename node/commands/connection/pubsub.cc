@@ -36,7 +36,7 @@ void Unsubscribe(Call& call) {
 
 // Whether shard channels of these names are this node's to serve; else the error has been written.
 bool MayUse(Call& call, Args channels) {
-  if (!call.config->cluster_enabled || channels.empty()) return true;
+  if (!Sharded(*call.config) || channels.empty()) return true;
   const uint16_t slot = storage::KeySlot(channels[0]);
   for (const std::string_view channel : channels.subspan(1)) {
     if (storage::KeySlot(channel) != slot) {

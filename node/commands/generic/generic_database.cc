@@ -87,9 +87,9 @@ void RunFlushall(Call& call) {
   call.reply->Ok();
 }
 
-// With several shards the node is in cluster mode, where SWAPDB is refused; so a swap is one effect of one shard.
+// With several shards the cluster is sharded, where SWAPDB is refused; so a swap is one effect of one shard.
 void RunSwapdb(Call& call) {
-  if (call.config->cluster_enabled) return call.reply->Error("ERR SWAPDB is not allowed in cluster mode");
+  if (Sharded(*call.config)) return call.reply->Error("ERR SWAPDB is not allowed in cluster mode");
   int64_t first = 0, second = 0;
   if (!ParseIndex(call, call.argv[1], "ERR invalid first DB index", &first)) return;
   if (!ParseIndex(call, call.argv[2], "ERR invalid second DB index", &second)) return;

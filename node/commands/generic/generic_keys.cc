@@ -41,7 +41,7 @@ bool ParseDatabase(Call& call, std::string_view text, uint32_t* db) {
     call.reply->Error("ERR value is out of range, value must between -2147483648 and 2147483647");
     return false;
   }
-  if (n < 0 || n >= (call.config->cluster_enabled ? call.config->cluster_databases : call.shard->databases())) {
+  if (n < 0 || n >= (Sharded(*call.config) ? call.config->cluster_databases : call.shard->databases())) {
     call.reply->Error("ERR DB index is out of range");
     return false;
   }
@@ -51,8 +51,7 @@ bool ParseDatabase(Call& call, std::string_view text, uint32_t* db) {
 
 // While a slot moves key by key, the key in the other database may be on the other node. Writes the error.
 bool RefusesMovingSlot(Call& call, uint16_t slot) {
-  const bus::TopologyPtr topology =
-      call.config->cluster_enabled && call.node != nullptr ? call.node->topology() : nullptr;
+  const bus::TopologyPtr topology = Sharded(*call.config) && call.node != nullptr ? call.node->topology() : nullptr;
   if (topology == nullptr || (std::ranges::count(topology->migrating, slot, &bus::SlotMove::slot) == 0 &&
                               std::ranges::count(topology->importing, slot, &bus::SlotMove::slot) == 0)) {
     return false;
@@ -120,7 +119,7 @@ void RunCopy(Call& call) {
 }
 
 void RunMove(Call& call) {
-  if (call.config->cluster_enabled && call.config->cluster_databases == 1)
+  if (Sharded(*call.config) && call.config->cluster_databases == 1)
     return call.reply->Error("ERR MOVE is not allowed in cluster mode");
   uint32_t to_db = 0;
   if (!ParseDatabase(call, call.argv[2], &to_db)) return;

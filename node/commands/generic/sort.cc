@@ -96,7 +96,7 @@ struct SortOptions {
 
 // False: the error has been written.
 bool TakePattern(Call& call, std::string_view option, const Pattern& pattern, uint16_t slot) {
-  if (!call.config->cluster_enabled || pattern.is_element() || (option == "BY" && pattern.is_constant()) ||
+  if (!Sharded(*call.config) || pattern.is_element() || (option == "BY" && pattern.is_constant()) ||
       pattern.StaysIn(slot)) {
     return true;
   }

@@ -8,14 +8,18 @@
 #include "node/commands/rows.h"
 #include "node/commands/server/replication_info.h"
 #include "node/commands/server/server_figures.h"
+#include "node/commands/server/unsharded_roles.h"
+#include "node/config/config.h"
 
 namespace skein::node {
 namespace {
 
-void ReplicaOf(Call& call) { call.node->replication()->ReplicaOf(call); }
+void ReplicaOf(Call& call) {
+  Unsharded(*call.config) ? UnshardedReplicaOf(call) : call.node->replication()->ReplicaOf(call);
+}
 
 void Failover(Call& call) {
-  if (call.config->cluster_enabled) return call.reply->Error("ERR FAILOVER not allowed in cluster mode.");
+  if (Sharded(*call.config)) return call.reply->Error("ERR FAILOVER not allowed in cluster mode.");
   FailoverRequest request;
   request.abort = call.argv.size() == 2 && IsWord(call.argv[1], "ABORT");
   for (Args words = call.argv.subspan(request.abort ? 2 : 1); !words.empty();) {
@@ -34,6 +38,7 @@ void Failover(Call& call) {
       return call.reply->SyntaxError();
     }
   }
+  if (Unsharded(*call.config)) return UnshardedFailover(call, request);
   call.node->replication()->Failover(call, request);
 }
 

@@ -49,7 +49,7 @@ std::vector<uint16_t> ServedSlots(const bus::Topology* topology) {
 }
 
 std::string ParseTrackedSlots(const Call& call, Args* rest, std::vector<uint16_t>* slots) {
-  if (!call.config->cluster_enabled) return "ERR SLOTS parameter cannot be used in non-cluster mode";
+  if (!Sharded(*call.config)) return "ERR SLOTS parameter cannot be used in non-cluster mode";
   if (!slots->empty()) return "ERR SLOTS parameter already specified";
   int64_t count;
   if (!ParseBetween((*rest)[1], 1, storage::kSlots, &count)) return "ERR SLOTS count must be between 1 and 16384";

@@ -62,7 +62,7 @@ void Server(const InfoView& v) {
   v.Line("redis_git_sha1", BuildCommit());
   v.Line("redis_git_dirty", BuildIsDirty() ? 1 : 0);
   v.Line("redis_build_id", fmt::format("{:016x}", BuildId()));
-  v.Line("redis_mode", v.config->cluster_enabled ? "cluster" : "standalone");
+  v.Line("redis_mode", Sharded(*v.config) ? "cluster" : "standalone");
   v.Line("os", fmt::format("{} {} {}", os.sysname, os.release, os.machine));
   v.Line("arch_bits", sizeof(void*) * 8);
   v.Line("monotonic_clock", "POSIX clock_gettime");
@@ -132,7 +132,10 @@ void Cpu(const InfoView& v) {
 
 void Modules(const InfoView&) {}
 
-void Cluster(const InfoView& v) { v.Line("cluster_enabled", v.config->cluster_enabled ? 1 : 0); }
+void Cluster(const InfoView& v) {
+  v.Line("cluster_enabled", Sharded(*v.config) ? 1 : 0);
+  if (Unsharded(*v.config)) v.Line("cluster_sharding", "no");
+}
 
 void Keyspace(const InfoView& v) {
   const std::vector<DatabaseFigures> databases = v.figures->Databases();

@@ -44,6 +44,7 @@ absl::Status Cluster::ReadMap(const Address& address) {
     if (!absl::IsAborted(nodes.status())) return nodes.status();
     const absl::StatusOr<Reply> info = Call(address, {"INFO", "cluster"});
     if (!info.ok() || InfoField(info->text, "cluster_enabled") != "0") return nodes.status();
+    if (InfoField(info->text, "cluster_sharding") == "no") return nodes.status();
     if (access_.identities == nullptr) {
       ASSIGN_OR_RETURN(const Reply server, Call(address, {"INFO", "server"}));
       access_.identities = std::make_shared<Identities>(/*clustered=*/false, address, InfoField(server.text, "run_id"));
