@@ -21,6 +21,7 @@ ROOMS = [
     "sync",
     "migration",
     "balance",
+    "sentinel",
     "http",
     "commands",
     "server",

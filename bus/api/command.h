@@ -113,6 +113,11 @@ struct FailoverCommand {
   bool accept_data_loss = false;  // kTakeover needs it under write-commit quorum
 };
 
+// SENTINEL FAILOVER: another node is to act as on FailoverCommand kAgreed. Answered once the request has been sent.
+struct RequestFailoverCommand {
+  std::string replica_id;
+};
+
 // Said to a primary that is about to stop (SIGTERM, SHUTDOWN): its best replica takes over as by FailoverCommand
 // kAgreed. Answered "OK" once this node is its replica and that is durable, else with an error within a bounded time.
 struct HandOverCommand {
@@ -147,7 +152,8 @@ using OperatorCommand =
     std::variant<MeetCommand, ForgetCommand, ResetCommand, AddSlotsCommand, DelSlotsCommand, FlushSlotsCommand,
                  BumpEpochCommand, SetConfigEpochCommand, SaveConfigCommand, CountFailureReportsCommand, SetSlotCommand,
                  AnnounceCommand, SettingsCommand, SeedsCommand, ReplicateCommand, FailoverCommand, HandOverCommand,
-                 InquireCommand, ScaleCommand, MarkCommand, TransferCommand, ReplaceLostShardsCommand>;
+                 InquireCommand, ScaleCommand, MarkCommand, TransferCommand, ReplaceLostShardsCommand,
+                 RequestFailoverCommand>;
 
 // The reply, RESP-neutral: an error text (with its code: "ERR Slot 5 is already busy"), a status ("OK", "BUMPED 3"), or
 // a number.

@@ -30,6 +30,7 @@ struct SlotRange {
 struct ClientAddress {
   std::string ipv4 = "", ipv6 = "";
   uint16_t port = 0, tls_port = 0;
+  uint16_t sentinel_port = 0;  // 0: it has none
   bool operator==(const ClientAddress&) const = default;
 };
 

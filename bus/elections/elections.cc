@@ -62,6 +62,8 @@ bool Elections::OnOperator(const OperatorEvent& event) {
     failover_.On(event.request, *failover);
   } else if (const auto* hand_over = std::get_if<HandOverCommand>(&event.command)) {
     failover_.On(event.request, *hand_over);
+  } else if (const auto* requested = std::get_if<RequestFailoverCommand>(&event.command)) {
+    failover_.On(event.request, *requested);
   } else if (const auto* transfer = std::get_if<TransferCommand>(&event.command)) {
     transfers_.On(event.request, *transfer);
   } else {

@@ -84,6 +84,14 @@ void ManualFailover::On(uint64_t request, const FailoverCommand& c) {
   own_->WaitDurable(request);
 }
 
+void ManualFailover::On(uint64_t request, const RequestFailoverCommand& c) {
+  const Node* const replica = table_->FindHex(c.replica_id);
+  if (replica == nullptr || replica->link() == 0) return out_->Fail(request, "ERR there is no link to the replica");
+  SendHandOver(*replica, proto::HAND_OVER_REQUESTED, 0);
+  out_->Note(EventKind::kRole, absl::StrCat("asks ", Name(*replica), " to take over, as requested by an operator"));
+  out_->Reply(request);
+}
+
 // A successor is confirmed by as many others as elect one, until it is established. If its primary agrees and yields
 // its voting right, one less will do.
 bool ManualFailover::SuccessorCanWrite(const Node& primary, bool yields) const {

@@ -32,6 +32,7 @@ class ManualFailover {
   // Each request gets one reply, possibly in a later step.
   void On(uint64_t request, const FailoverCommand& c);
   void On(uint64_t request, const HandOverCommand& c);
+  void On(uint64_t request, const RequestFailoverCommand& c);
   void OnMessage(Node* from, const proto::HandOver& message);
   // The data plane has frozen writes.
   void OnFrozen();

@@ -10,6 +10,8 @@ void ModeSwitch::Tend(Phase phase) {
 bool ModeSwitch::Calm() const { return elections_->Calm() && quorum_->Calm(); }
 
 bool ModeSwitch::OnMessage(Node* from, const proto::BusMessage& message) {
+  if (message.hand_over().step() == proto::HAND_OVER_REQUESTED)
+    return OnOperator({/*request=*/0, FailoverCommand{FailoverKind::kAgreed}});  // nobody awaits the reply
   const bool about_own_group = message.has_hand_over() || message.has_transfer_verdict();
   if (about_own_group && quorum_->governed()) return true;
   return quorum_->OnMessage(from, message) || elections_->OnMessage(from, message);

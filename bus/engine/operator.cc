@@ -22,8 +22,9 @@ void OperatorCommands::OnOperator(const OperatorEvent& event) {
   if (protocol_.OnOperator(event)) return;
   const uint64_t request = event.request;
   std::visit(Overloaded{
-                 [](const FailoverCommand&) {},  // the protocol always takes these three
+                 [](const FailoverCommand&) {},  // the protocol always takes these four
                  [](const HandOverCommand&) {},
+                 [](const RequestFailoverCommand&) {},
                  [](const TransferCommand&) {},
                  [&](const ReplicateCommand& c) { roles_.On(request, c); },
                  [&](const SeedsCommand& c) { discovery_.On(request, c); },

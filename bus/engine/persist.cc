@@ -96,6 +96,7 @@ void Persistence::SayOptions() {
   own_.record.set_client_ipv6(options_.client.ipv6);
   own_.record.set_client_port(options_.client.port);
   own_.record.set_client_tls_port(options_.client.tls_port);
+  own_.record.set_sentinel_port(options_.client.sentinel_port);
   own_.record.set_databases(options_.databases > 1 ? options_.databases : 0);
   own_.record.set_no_failover(options_.no_failover);
   own_.record.set_software(kSoftware);

@@ -14,7 +14,7 @@ absl::Status Bad(const std::string& what) { return absl::InvalidArgumentError(ab
 
 void ReadClientFields(const proto::NodeRecord& in, Record* out) {
   out->client = {in.client_ipv4(), in.client_ipv6(), static_cast<uint16_t>(in.client_port()),
-                 static_cast<uint16_t>(in.client_tls_port())};
+                 static_cast<uint16_t>(in.client_tls_port()), static_cast<uint16_t>(in.sentinel_port())};
   out->databases = std::max(in.databases(), 1u);
 }
 
@@ -63,6 +63,7 @@ absl::StatusOr<Record> ReadRecord(std::string_view bytes) {
   if (in.port() > 65535 || in.tls_port() > 65535 || in.bus_port() > 65535 || in.bus_port() == 0) return Bad("bad port");
   if (!PlausibleIp(in.ip(), true) || !PlausibleIp(in.ipv6(), true)) return Bad("bad address");
   if (in.client_port() > 65535 || in.client_tls_port() > 65535) return Bad("bad client port");
+  if (in.sentinel_port() > 65535) return Bad("bad sentinel port");
   if (!PlausibleIp(in.client_ipv4(), true) || !PlausibleIp(in.client_ipv6(), true)) return Bad("bad client address");
   if (const std::string fault = HostnameFault(in.hostname()); !fault.empty()) return Bad("its host name " + fault);
   if (const std::string fault = NodeNameFault(in.name()); !fault.empty()) return Bad("its name " + fault);

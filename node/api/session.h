@@ -50,6 +50,7 @@ struct ClientState {
   bool authenticated = false;
   bool readonly = false, asking = false, no_evict = false, no_touch = false;
   bool tls = false, ipv6 = false;
+  bool sentinel = false;                                    // it came by sentinel-port
   bool unix_socket = false;                                 // then both addresses are "/path:0"
   bool redirect = false;                                    // CLIENT CAPA redirect
   uint32_t channels = 0, patterns = 0, shard_channels = 0;  // subscribed to

@@ -58,6 +58,21 @@ absl::Status CheckAddresses(const Config& c) {
 
 uint16_t ClientPort(const Config& c) { return c.port != 0 ? c.port : c.tls_port; }
 
+absl::Status CheckSentinel(const Config& c) {
+  if (c.sentinel_port == 0) return absl::OkStatus();
+  if (!Unsharded(c)) {
+    return BadConfig("'sentinel-port' needs an unsharded cluster: set 'cluster-enabled yes' and 'cluster-sharding no'");
+  }
+  for (const uint16_t other : {c.port, c.tls_port, c.http_port, BusPort(c)}) {
+    if (other == c.sentinel_port)
+      return BadConfig(
+          Cat("'sentinel-port ", other, "' is already a client, HTTP or cluster bus port; choose another"));
+  }
+  if (SentinelUsesTls(c) && c.tls_port == 0) return BadConfig("'sentinel-tls yes' needs a tls-port to send clients to");
+  const std::string fault = c.sentinel_primary_name.empty() ? "is empty" : bus::NodeNameFault(c.sentinel_primary_name);
+  return fault.empty() ? absl::OkStatus() : BadConfig(Cat("sentinel-primary-name ", fault));
+}
+
 absl::Status CheckPorts(const Config& c) {
   if (ClientPort(c) == 0 && c.unixsocket.empty()) {
     return BadConfig("'port 0' without tls-port or unixsocket: clients could not connect");
@@ -73,7 +88,7 @@ absl::Status CheckPorts(const Config& c) {
   if (c.http_port != 0 && (c.http_port == c.port || c.http_port == c.tls_port)) {
     return BadConfig(Cat("'http-port ", c.http_port, "' is already a client port; choose another"));
   }
-  return absl::OkStatus();
+  return CheckSentinel(c);
 }
 
 absl::Status CheckUnsharded(const Config& c) {

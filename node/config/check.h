@@ -34,6 +34,9 @@ inline bool ShardsConfigured(const Config& config) { return config.storage_shard
 inline bool TlsInUse(const Config& config) {
   return config.tls_port != 0 || config.tls_replication || (config.cluster_enabled && config.tls_cluster);
 }
+inline bool SentinelUsesTls(const Config& config) {
+  return config.sentinel_tls == "yes" || (config.sentinel_tls == "auto" && config.port == 0);
+}
 // cluster-port, or the clients' port (the TLS one if there is no other) + 10000.
 uint16_t BusPort(const Config& config);
 // The save points: save, or what holds where it was not said.

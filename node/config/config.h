@@ -154,6 +154,10 @@ struct Config {
   uint16_t cluster_announce_port = 0, cluster_announce_tls_port = 0, cluster_announce_bus_port = 0;
   std::string cluster_announce_client_ipv4, cluster_announce_client_ipv6;
   uint16_t cluster_announce_client_port = 0, cluster_announce_client_tls_port = 0;
+  uint16_t sentinel_port = 0, sentinel_announce_port = 0;  // 0: none
+  std::string sentinel_primary_name = "mymaster";
+  std::string sentinel_tls = "auto";
+  bool sentinel_auth = true;
   std::string cluster_preferred_endpoint_type = "ip";  // ip | hostname | unknown-endpoint
   bool cluster_require_full_coverage = true;
   bool cluster_slot_stats_enabled = false;

@@ -88,6 +88,7 @@ std::vector<Directive> DefragDirectives();
 std::vector<Directive> AccessDirectives();
 std::vector<Directive> ProcessDirectives();
 std::vector<Directive> TlsDirectives();
+std::vector<Directive> SentinelDirectives();
 std::vector<Directive> ReplicationDirectives();
 std::vector<Directive> CompatDirectives();
 }  // namespace internal

@@ -198,8 +198,9 @@ void AddNetwork(std::vector<Directive>* rows) {
       rows->end(),
       {
           Integer("port", &Config::port, 0, 65535, 0, "TCP port for clients; 0: none."),
-          Integer("http-port", &Config::http_port, 0, 65535, kImmutable,
-                  "TCP port for the console at /, and for /livez, /readyz and /metrics (Prometheus); 0: none."),
+          Integer(
+              "http-port", &Config::http_port, 0, 65535, kImmutable,
+              "TCP port for the console at /, and for /livez, /readyz, /primary and /metrics (Prometheus); 0: none."),
           {.name = "bind",
            .type = Type::kWords,
            .field = &Config::bind,

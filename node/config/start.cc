@@ -108,6 +108,10 @@ bus::BusOptions BusOptionsOf(const Config& config) {
   options.unsharded = Unsharded(config);
   // An unsharded replica adopts its primary's databases, as a standalone one does, so there is nothing to compare.
   if (!options.unsharded) options.databases = config.cluster_databases;
+  if (config.sentinel_port != 0) {
+    options.announce_client.sentinel_port =
+        config.sentinel_announce_port != 0 ? config.sentinel_announce_port : config.sentinel_port;
+  }
   options.announce_human_name = config.cluster_announce_human_nodename;
   options.availability_zone = config.availability_zone;
   options.preferred_endpoint = config.cluster_preferred_endpoint_type == "hostname" ? bus::EndpointPreference::kHostname

@@ -68,6 +68,15 @@ void Blocking::Cancel(const ClientSession& s, std::string_view why) {
   locks_->WithShard(locks_->shards().OfSlot(s.block->slot), cancel);
 }
 
+void Blocking::Disconnect(const ClientSession& s) {
+  const auto end = [this, client = s.st.id](ShardHost& host) {
+    if (host.state().blocked.Get(client) == nullptr) return;  // its reply is on its way
+    GiveUp(host, client, [](ReplyWriter&) {});
+    SendAnswers();
+  };
+  locks_->WithShard(locks_->shards().OfSlot(s.block->slot), end);
+}
+
 void Blocking::Forget(ClientSession& s) {
   if (s.block == nullptr) return;
   s.block->probe->OnClose();
@@ -79,6 +88,7 @@ void Blocking::TakeReply(const PendingAnswer& answer) {
   ClientSession* const s = connections_->Find(answer.client);
   if (s == nullptr || s->closing || s->deferred_ticket != answer.ticket) return;
   if (answer.overflow != Overflow::kNone && !s->muted()) connections_->limits().Drop(*s, answer.overflow);
+  if (answer.reply.empty() && answer.overflow == Overflow::kNone) s->st.close_after_reply = true;  // see Disconnect
   End(*s);
   deferred_->Complete(answer.client, answer.ticket, [&](ReplyWriter& writer) { writer.Raw(answer.reply); },
                       {&answer.point, 1});
@@ -217,7 +227,10 @@ void Blocking::Review() {
           gate.PassesRouting(work.slot, *work.spec, work.caller, config, &refusal);
         }
       }
-      if (!error.empty()) GiveUp(*host, id, [&](ReplyWriter& reply) { reply.Raw(error.view()); });
+      if (error.empty()) continue;
+      GiveUp(*host, id, [&](ReplyWriter& reply) {
+        if (!Unsharded(config)) reply.Raw(error.view());  // otherwise as Disconnect
+      });
     }
   }
   SendAnswers();

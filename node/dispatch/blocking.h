@@ -33,6 +33,9 @@ class Blocking {
   void Cancel(const ClientSession& s, std::string_view why);
   // It is being closed.
   void Forget(ClientSession& s);
+  // Ends the wait without a reply, and closes the connection after earlier replies. Job queue workers reconnect after
+  // that, whereas an error ends them.
+  void Disconnect(const ClientSession& s);
   Deadlines& deadlines() { return deadlines_; }
   size_t timeouts() const { return deadlines_.size(); }
 

@@ -75,6 +75,7 @@ RespLimits Dispatcher::RequestLimits(const ClientSession& s) const {
 }
 
 void Dispatcher::OnClose(ClientSession& s) {
+  if (s.st.sentinel) parts_.sentinel->Forget(s);
   parts_.waits->Forget(s);
   parts_.blocking->Forget(s);
   transactions_.Discard(s);
@@ -119,9 +120,13 @@ size_t Dispatcher::ExecuteInput(ClientSession& s, char* data, size_t size) {
     Batch& batch = *batch_;
     const size_t parsed = batch.size;
     parts_.connections->io().gathering().CountCommands(parsed);
-    PrepareBatch(s, limits.authenticated);
-    if (parsed > 1 || !batch.further_keys.empty()) Prefetch(s);
-    if (const std::optional<size_t> done = ExecuteBatch(s, limits, size)) return *done;
+    if (s.st.sentinel) [[unlikely]] {
+      if (const std::optional<size_t> done = ExecuteSentinelBatch(s, size)) return *done;
+    } else {
+      PrepareBatch(s, limits.authenticated);
+      if (parsed > 1 || !batch.further_keys.empty()) Prefetch(s);
+      if (const std::optional<size_t> done = ExecuteBatch(s, limits, size)) return *done;
+    }
     locks_.UnlockAll();
     if (parts_.publisher->pending_bytes() > kMessageBytes) parts_.publisher->Deliver();
     parts_.publisher->SendToPeers(kMessageBytes);
@@ -321,6 +326,22 @@ std::optional<size_t> Dispatcher::ExecuteBatch(ClientSession& s, const RespLimit
     if (outcome == Outcome::kAgain) return p.begin;
     if (s.st.close_after_reply || s.st.close_now) return size;
     if (outcome == Outcome::kStop) return p.end;
+  }
+  return std::nullopt;
+}
+
+std::optional<size_t> Dispatcher::ExecuteSentinelBatch(ClientSession& s, size_t size) {
+  SessionLimits& limits = parts_.connections->limits();
+  for (size_t i = 0; i < batch_->size; ++i) {
+    const Prepared& p = batch_->commands[i];
+    if (!limits.Check(s)) return size;
+    if (limits.Postpones(s, size - p.begin)) {
+      responder_.Park(s, Park::kOutput);
+      return p.begin;
+    }
+    parts_.sentinel->Execute(s, batch_->argv(i));
+    if (s.st.close_after_reply || s.st.close_now) return size;
+    if (s.park == Park::kDeferred) return p.end;
   }
   return std::nullopt;
 }

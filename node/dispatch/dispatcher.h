@@ -18,6 +18,7 @@
 #include "node/dispatch/prepared.h"
 #include "node/dispatch/responder.h"
 #include "node/dispatch/script_engine.h"
+#include "node/dispatch/sentinel_handler.h"
 #include "node/dispatch/transactions.h"
 #include "node/net/connection_handler.h"
 #include "node/replies/ack_waits.h"
@@ -42,6 +43,7 @@ class Dispatcher final : public ConnectionHandler {
     AckWaits* waits;
     Blocking* blocking;
     ScriptEngine* scripts;
+    SentinelHandler* sentinel;
   };
   explicit Dispatcher(const Parts& parts);
   ~Dispatcher();
@@ -82,6 +84,7 @@ class Dispatcher final : public ConnectionHandler {
   void Prefetch(const ClientSession& s);
   // Returns how much of the input is done with, if the session cannot go on with the next batch.
   std::optional<size_t> ExecuteBatch(ClientSession& s, const RespLimits& limits, size_t size);
+  std::optional<size_t> ExecuteSentinelBatch(ClientSession& s, size_t size);
   // The commands [begin, end) of the batch have taken `cycles` together.
   void CountTime(const ClientSession& s, size_t begin, size_t end, uint64_t cycles);
 

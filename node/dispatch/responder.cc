@@ -36,7 +36,9 @@ void Responder::CountUnusual(ClientSession& s, CommandInfo* info, bool executed,
   }
   if (out.size() > start && out.data()[start] == '-') {
     if (executed) ++info->stats.failed_calls;
-    meter_->CountError(out.view().substr(start));
+    const std::string_view error = out.view().substr(start);
+    meter_->CountError(error);
+    s.needs_primary |= error.starts_with("-READONLY ") || error.starts_with("-MASTERDOWN ");
   }
   ClientReplyMode& now = s.st.reply_mode;
   const bool skipped = mode == ClientReplyMode::kSkipThis && now == mode;

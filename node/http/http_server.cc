@@ -127,8 +127,10 @@ class HttpServer::Callbacks {
 
 std::optional<HttpServer::Answer> HttpServer::Respond(MHD_Connection* connection, std::string_view path,
                                                       std::unique_ptr<Asking>* asking) {
-  if (path == "/livez" || path == "/readyz") {
-    const absl::Status status = path == "/livez" ? sources_.alive() : sources_.ready();
+  if (path == "/livez" || path == "/readyz" || path == "/primary") {
+    const absl::Status status = path == "/livez"    ? sources_.alive()
+                                : path == "/readyz" ? sources_.ready()
+                                                    : sources_.primary();
     return Answer{status.ok() ? 200U : 503U, kText, Line(status)};
   }
   if (path != kMetricsPath) return Show(connection, path, asking);
@@ -144,7 +146,7 @@ std::optional<HttpServer::Answer> HttpServer::Show(MHD_Connection* connection, s
                                                    std::unique_ptr<Asking>* asking) {
   if (!Console::Has(path)) {
     return Answer{MHD_HTTP_NOT_FOUND, kText,
-                  "not found; the available paths are /livez, /readyz, /metrics and / (the console)\n"};
+                  "not found; the available paths are /livez, /readyz, /primary, /metrics and / (the console)\n"};
   }
   const char* const authorization = MHD_lookup_connection_value(connection, MHD_HEADER_KIND, "Authorization");
   const char* const host = MHD_lookup_connection_value(connection, MHD_HEADER_KIND, "Host");

@@ -2,6 +2,7 @@
 //
 //   /livez    200 while the node's loops go on, else 503 and why
 //   /readyz   200 while clients are to be sent here, else 503 and why
+//   /primary  200 on a primary that accepts writes, else 503 and why
 //   /metrics  what INFO and CLUSTER INFO say, in Prometheus' format (metrics.h)
 //   /         the console (console.h), for people
 #ifndef SKEIN_NODE_HTTP_HTTP_SERVER_H_
@@ -30,7 +31,7 @@ namespace skein::node {
 
 // Where the answers come from. All are called on the server's thread.
 struct HttpSources {
-  std::function<absl::Status()> alive, ready;
+  std::function<absl::Status()> alive, ready, primary;
   std::function<bool()> has_cluster_info;  // otherwise asking for it would count as an error reply
   OwnQuery::Serve serve;
   ConsoleSources console;

@@ -39,6 +39,16 @@ absl::Status ClientEndpoints::Open(const Config& config, bool any_port) {
   if (absl::Status status = BindTcp(config, /*tls=*/true, any_port, &secure); !status.ok()) return status;
   SetTcp(std::move(plain), std::move(secure));
 
+  if (config.sentinel_port != 0) {
+    absl::StatusOr<std::vector<ListenSocket>> made =
+        BindAll(config.bind, any_port ? 0 : config.sentinel_port, static_cast<int>(config.tcp_backlog), /*tls=*/false);
+    if (!made.ok()) return made.status();
+    for (ListenSocket& socket : *made) {
+      socket.MarkSentinel();
+      sentinel_.push_back(std::make_shared<const ListenSocket>(std::move(socket)));
+    }
+  }
+
   const absl::StatusOr<UnixSocketOptions> options = UnixSocketOptionsOf(config);
   if (!options.ok() || options->path.empty()) return options.status();
   absl::StatusOr<ListenSocket> local = BindUnix(*options, static_cast<int>(config.tcp_backlog));
@@ -100,6 +110,7 @@ void ClientEndpoints::Close() {
   }
   plain_.clear();
   secure_.clear();
+  sentinel_.clear();
   local_.clear();
 }
 
@@ -107,6 +118,7 @@ ListenSockets ClientEndpoints::sockets() const {
   const storage::MutexLock lock(&mutex_);
   ListenSockets all = plain_;
   all.insert(all.end(), secure_.begin(), secure_.end());
+  all.insert(all.end(), sentinel_.begin(), sentinel_.end());
   all.insert(all.end(), local_.begin(), local_.end());
   return all;
 }

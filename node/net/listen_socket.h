@@ -17,7 +17,7 @@ namespace skein::node {
 class ListenSocket {
  public:
   ListenSocket(int fd, bool tls) : fd_(fd), tls_(tls) {}
-  ListenSocket(ListenSocket&& o) noexcept : fd_(o.fd_), tls_(o.tls_) { o.fd_ = -1; }
+  ListenSocket(ListenSocket&& o) noexcept : fd_(o.fd_), tls_(o.tls_), sentinel_(o.sentinel_) { o.fd_ = -1; }
   ListenSocket& operator=(ListenSocket&&) = delete;
   ~ListenSocket();
   int fd() const { return fd_; }
@@ -25,10 +25,14 @@ class ListenSocket {
   int Release() { return std::exchange(fd_, -1); }
   bool tls() const { return tls_; }  // its clients speak TLS
   uint16_t port() const;
+  // It is sentinel-port, on which sentinel-tls decides about TLS.
+  bool sentinel() const { return sentinel_; }
+  void MarkSentinel() { sentinel_ = true; }
 
  private:
   int fd_;
   bool tls_;
+  bool sentinel_ = false;
 };
 
 // Shared by ClientEndpoints and the Listener, which learns of a change later.

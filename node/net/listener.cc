@@ -12,6 +12,7 @@
 #include <string_view>
 #include <utility>
 
+#include "node/config/check.h"
 #include "node/net/connections.h"
 #include "node/util/address.h"
 
@@ -110,7 +111,7 @@ void Listener::OnReadable(Watch& watch) {
         accept4(watch.socket->fd(), reinterpret_cast<sockaddr*>(&peer), &peer_size, SOCK_NONBLOCK | SOCK_CLOEXEC);
     if (fd >= 0) {
       if (!inherited) SetTcpOptions(fd, keepalive);
-      Admit(fd, peer, watch.socket->tls());
+      Admit(fd, peer, *watch.socket);
       continue;
     }
     if (errno == EAGAIN) watch.keepalive = keepalive;
@@ -124,9 +125,10 @@ void Listener::OnReadable(Watch& watch) {
   }
 }
 
-void Listener::Admit(int fd, const sockaddr_storage& peer, bool tls) {
+void Listener::Admit(int fd, const sockaddr_storage& peer, const ListenSocket& socket) {
   LoopStats& stats = loop_->stats();
   const Config& config = loop_->config();
+  const bool tls = socket.sentinel() ? SentinelUsesTls(config) : socket.tls();
   Admission admission = limiter_->Admit();
   if (!admission) {
     ++stats.rejected;
@@ -154,6 +156,7 @@ void Listener::Admit(int fd, const sockaddr_storage& peer, bool tls) {
   auto session = std::make_unique<ClientSession>(fd, std::move(admission));
   session->st.addr = AddressText(unix_socket ? own : peer);
   session->st.laddr = AddressText(own);
+  session->st.sentinel = socket.sentinel();
   session->st.tls = tls;
   session->st.ipv6 = peer.ss_family == AF_INET6;
   session->st.unix_socket = unix_socket;

@@ -39,7 +39,7 @@ class Listener {
     int keepalive = -1;  // the tcp-keepalive that waiting connections have inherited; -1: unknown
   };
   void OnReadable(Watch& watch);
-  void Admit(int fd, const sockaddr_storage& peer, bool tls);
+  void Admit(int fd, const sockaddr_storage& peer, const ListenSocket& socket);
   void Arm();
 
   EventLoop* const loop_;

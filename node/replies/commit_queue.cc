@@ -60,6 +60,11 @@ void CommitQueue::OnTopology(const bus::Topology& topology) {
     FailUnconfirmed(kDeposed);
   }
   quorum_.Apply(topology, shards_.count());
+  // These clients cannot look for a new primary while they wait here.
+  if (Unsharded(loop_->config()) && quorum_.governs() && !quorum_.deposed() && !topology.quorum.stopped.empty()) {
+    ReleaseDurable();
+    FailUnconfirmed(kQuorumOverdue);
+  }
   if (!waits_.empty()) waits_.LookAgain();
 }
 

@@ -10,6 +10,7 @@ ClientSession* InvalidationSender::Resolve(const Trackers::Recipient& recipient)
   ClientSession* const s = connections_->Find(recipient.client);
   if (s == nullptr || (!recipient.redirected && !s->st.tracking.on())) return nullptr;
   if (recipient.broken_redirect == 0) {
+    if (s->st.sentinel) return nullptr;
     // With RESP2, only a subscriber can tell a message from a reply.
     return s->st.resp == 3 || (recipient.redirected && s->st.subscribed()) ? s : nullptr;
   }

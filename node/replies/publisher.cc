@@ -130,6 +130,7 @@ void Publisher::Publish(Call& call, bool sharded) {
   const size_t receivers =
       outbox_->Publish(sharded ? Kind::kShardChannel : Kind::kChannel, call.argv[1], call.argv[2], for_peers);
   call.reply->Integer(static_cast<int64_t>(receivers));
+  if (call.session != nullptr) static_cast<ClientSession*>(call.session)->needs_primary = true;
 }
 
 void Publisher::SendToPeers(size_t least_bytes) {

@@ -104,6 +104,10 @@ absl::Status NodeImpl::StartHttp(const Config& config) {
       std::move(sockets),
       {.alive = [this] { return Alive(); },
        .ready = [this] { return Ready(); },
+       .primary =
+           [this] {
+             return stopping() ? absl::UnavailableError("the node is stopping") : loop(0).role().CheckWritable();
+           },
        .has_cluster_info = [this] { return bus() != nullptr && !starting() && !loading().loading; },
        .serve = [this](int fd) { ServeOwn(fd); },
        .console = {.cluster = [this] { return ShownCluster(); },

@@ -36,12 +36,14 @@ LoopImpl::LoopImpl(NodeImpl* node, SharedParts* shared, uint32_t index)
       waits_(&loop_, &shared->shards, &connections_, &commits_, &deferred_, &replication_),
       survey_(&loop_, &shared->apis, &shared->placement, &locks_, &deferred_),
       blocking_(&loop_, &shared->blocking, &locks_, &home_, &executor_, &outbox_, &connections_, &deferred_),
+      role_({node, &loop_, &home_, &connections_, &commits_, &waits_, &blocking_}),
+      sentinel_(node, this, &connections_, &role_, FindCommand),
       busy_({node, &loop_, &locks_, &connections_, &publisher_, &replication_, &commits_, &waits_, &blocking_,
              &dispatcher_, &listener_}),
       scripts_({&loop_, &outbox_, &locks_, &home_, &meter_, &executor_, &connections_, &deferred_, &busy_},
                &shared->scripts, &shared->libraries),
       dispatcher_({&loop_, &outbox_, &locks_, &home_, &memory_, &meter_, &executor_, &connections_, &publisher_,
-                   &commits_, &waits_, &blocking_, &scripts_}),
+                   &commits_, &waits_, &blocking_, &scripts_, &sentinel_}),
       migration_({node, &loop_, &locks_, &home_, &memory_, &executor_, &commits_, &deferred_, &scripts_},
                  &node->migration_control().loops()),
       tick_(&loop_, [this] { Tick(); }) {
@@ -85,6 +87,8 @@ void LoopImpl::OnGateChanged(const bus::Topology* before) {
   }
   migration_.OnGateChanged(before);
   blocking_.Review();
+  role_.Update();
+  sentinel_.PublishEvents();
 }
 
 void LoopImpl::ResetStats() {

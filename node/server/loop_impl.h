@@ -25,6 +25,8 @@
 #include "node/runtime/message_outbox.h"
 #include "node/runtime/timer.h"
 #include "node/scripting/loop_scripts.h"
+#include "node/sentinel/primary_role.h"
+#include "node/sentinel/sentinel_sessions.h"
 #include "node/server/busy_loop.h"
 #include "node/shards/executor.h"
 #include "node/shards/home_shards.h"
@@ -50,6 +52,7 @@ class LoopImpl final : public Loop, private EventLoop::Handler, private HomeShar
   CommitQueue& commits() { return commits_; }
   AckWaits& waits() { return waits_; }
   DeferredReplies& deferred() { return deferred_; }
+  const PrimaryRole& role() const { return role_; }
   LoopSurvey& survey() { return survey_; }
   LoopReplication& replication() { return replication_; }
 
@@ -167,6 +170,8 @@ class LoopImpl final : public Loop, private EventLoop::Handler, private HomeShar
   AckWaits waits_;
   LoopSurvey survey_;
   Blocking blocking_;
+  PrimaryRole role_;
+  SentinelSessions sentinel_;
   BusyLoop busy_;
   LoopScripts scripts_;
   Dispatcher dispatcher_;

@@ -98,6 +98,8 @@ void LoopImpl::Tick() {
   // A log that has failed or recovered is noticed even if its writer does not say so.
   OnProgress();
   commits_.Tick();
+  role_.Update();
+  sentinel_.PublishEvents();
   replication_.Tick();
   if (leads) node_->control().Tick();
   upkeep_.Tick();

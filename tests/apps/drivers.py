@@ -18,10 +18,14 @@ ORDINARY_ERRORS = {"errorstat_MOVED", "errorstat_NOSCRIPT"}
 
 
 @contextlib.contextmanager
-def started(driver: str, nodes: list[harness.Node]) -> Iterator[subprocess.Popen]:
-    """The driver's process; it ends with the block, and so do the workers that it has started."""
+def started(driver: str, nodes: list[harness.Node], port: str = "port") -> Iterator[subprocess.Popen]:
+    """The driver's process; it ends with the block, and so do the workers that it has started.
+
+    `port` is the directive whose values it gets as arguments.
+    """
     path = FOLDER / driver
-    with subprocess.Popen([INTERPRETERS[path.suffix], path, *(str(node.port) for node in nodes)], cwd=path.parent,
+    ports = [str(node.directives[port]) for node in nodes]
+    with subprocess.Popen([INTERPRETERS[path.suffix], path, *ports], cwd=path.parent,
                           stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, start_new_session=True) as running:
         try:
             yield running

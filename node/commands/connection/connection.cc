@@ -97,7 +97,7 @@ void Hello(Call& call) {
   }
   if (user.has_value() && !Authenticate(call, *user, *password)) return;
   ClientState& client = call.session->state();
-  if (!client.authenticated) {
+  if (!client.authenticated && (!client.sentinel || call.config->sentinel_auth)) {
     return call.reply->Error(
         "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> "
         "<pass> option can be used to authenticate the client and select the RESP protocol version at the same time");
@@ -108,7 +108,7 @@ void Hello(Call& call) {
 
   ReplyWriter& r = *call.reply;
   const std::string& zone = call.config->availability_zone;
-  r.Map(zone.empty() ? 7 : 8);
+  r.Map((client.sentinel ? 6 : 7) + (zone.empty() ? 0 : 1));
   r.Bulk("server");
   r.Bulk("redis");
   r.Bulk("version");
@@ -118,9 +118,13 @@ void Hello(Call& call) {
   r.Bulk("id");
   r.Integer(static_cast<int64_t>(client.id));
   r.Bulk("mode");
-  r.Bulk(Sharded(*call.config) ? "cluster" : "standalone");
-  r.Bulk("role");
-  r.Bulk(IsReplica(*call.node) ? "replica" : "master");
+  if (client.sentinel) {
+    r.Bulk("sentinel");
+  } else {
+    r.Bulk(Sharded(*call.config) ? "cluster" : "standalone");
+    r.Bulk("role");
+    r.Bulk(IsReplica(*call.node) ? "replica" : "master");
+  }
   r.Bulk("modules");
   r.Array(0);
   if (!zone.empty()) {

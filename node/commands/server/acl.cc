@@ -49,7 +49,7 @@ void FinishChange(Call& call, const ReplicaLockoutCheck& lockout, std::function<
       if (!client.account->outdated() && !client.subscribed()) return;
       // The session keeps its outdated user, which a running transaction or script may be using.
       UserPtr user = client.account;
-      if (!node->acl()->Refresh(&user) || !MayKeepSubscriptions(*user, session.subscriptions()))
+      if (!node->acl()->Refresh(&user) || (!client.sentinel && !MayKeepSubscriptions(*user, session.subscriptions())))
         session.Close(/*after_replies=*/client.id == self);
     });
     for (FlowClient& flow : node->replication()->Flows(loop)) {

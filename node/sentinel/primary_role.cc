@@ -1,0 +1,95 @@
+#include "node/sentinel/primary_role.h"
+
+#include <utility>
+
+#include "glog/logging.h"
+#include "node/util/clock.h"
+
+namespace skein::node {
+namespace {
+
+constexpr uint64_t kSweepMs = 10;
+constexpr int64_t kGraceMs = 1000;
+// How long a load balancer or a DNS record may keep sending clients to a former primary.
+constexpr int64_t kStragglerMs = 60'000;
+constexpr char kNotPrimary[] = "the node is not a primary";
+
+const char* WhyNotServing(const WriteGate& gate) {
+  if (gate.starting) return "the node is starting";
+  if (gate.guard.catching_up) return "the node is recovering recent writes from its replicas";
+  const bus::Topology* const topology = gate.routing->topology();
+  if (!gate.is_primary() || (topology != nullptr && topology->me().slot_count == 0)) return kNotPrimary;
+  return topology == nullptr || topology->ok ? nullptr : "the cluster is down";
+}
+
+// An error tells the client that its command had no effect, which a closed connection does not.
+bool IsAboutToRun(const ClientSession& s) { return s.st.net_in == 0 || (s.park != Park::kNo && !s.st.blocked); }
+
+}  // namespace
+
+absl::Status PrimaryRole::CheckServing() const {
+  // The bus may be ahead of the loop.
+  const bus::TopologyPtr newest = parts_.node->topology();
+  if (newest != nullptr && newest->me().slot_count == 0) return absl::UnavailableError(kNotPrimary);
+  if (newest != nullptr && !newest->ok) return absl::UnavailableError(newest->why_not_ok);
+  if (const char* const why = why_not_serving_.load()) return absl::UnavailableError(why);
+  const bus::Bus* const bus = parts_.node->bus();
+  if (bus != nullptr && bus->writable_until_ms() <= ReadMonoMs())
+    return absl::UnavailableError("the node has no write lease");
+  return absl::OkStatus();
+}
+
+absl::Status PrimaryRole::CheckWritable() const {
+  if (absl::Status status = CheckServing(); !status.ok()) return status;
+  const char* const why = why_read_only_.load();
+  return why == nullptr ? absl::OkStatus() : absl::UnavailableError(why);
+}
+
+const char* PrimaryRole::WhyReadOnly() const {
+  if (parts_.home->gate().guard.few_replicas) return "the node has fewer replicas than min-replicas-to-write";
+  for (uint32_t shard = 0; shard < parts_.commits->shard_count(); ++shard) {
+    if (!parts_.commits->failure(shard).empty()) return "the node cannot write its AOF";
+  }
+  const storage::Saver* const saver = parts_.node->data().saver();
+  return saver != nullptr && saver->refuses_writes() ? "the node cannot save its snapshot" : nullptr;
+}
+
+void PrimaryRole::Update() {
+  const char* const why = WhyNotServing(parts_.home->gate());
+  why_read_only_.store(why == nullptr ? WhyReadOnly() : nullptr);
+  why_not_serving_.store(why);
+  EventLoop& loop = *parts_.loop;
+  if (!Unsharded(loop.config()) || parts_.home->topology() == nullptr || loop.stopped()) return;
+
+  const bool was_owner = std::exchange(owner_, parts_.home->topology()->Owns(0));
+  const bool was_serving = std::exchange(serving_, why == nullptr);
+  if (serving_) return;
+  if (owner_ || was_owner) stragglers_until_ms_ = loop.now_mono_ms() + kStragglerMs;
+  if (was_serving) {
+    LOG_IF(INFO, loop.index() == 0) << "closing client connections: " << why;
+    first_kept_id_ = loop.loops().NextClientId();
+    grace_until_ms_ = loop.now_mono_ms() + kGraceMs;
+  }
+  if (stragglers_until_ms_ != 0) sweep_.Start(0);
+}
+
+void PrimaryRole::Sweep() {
+  const bool grace = parts_.loop->now_mono_ms() < grace_until_ms_;
+  // A primary that has stopped may be cut off, so a subscriber could wait there for ever.
+  const bool stopped = owner_ && !serving_ && first_kept_id_ != 0;
+  for (ClientSession* s : parts_.connections->sessions()) {
+    if (s->internal || s->st.sentinel || s->st.close_after_reply || (grace && IsAboutToRun(*s))) continue;
+    const bool straggler = !serving_ && s->needs_primary && s->st.created_ms < stragglers_until_ms_;
+    if (s->st.id < first_kept_id_ || straggler || (stopped && s->st.subscribed())) Dismiss(*s);
+  }
+  // This also finds sessions that were moving between loops.
+  if (grace) sweep_.Start(kSweepMs);
+}
+
+void PrimaryRole::Dismiss(ClientSession& s) {
+  s.Close(/*after_replies=*/true);
+  if (s.wait != nullptr) parts_.waits->Finish(s, {});
+  if (s.block != nullptr) parts_.blocking->Disconnect(s);
+}
+
+}  // namespace skein::node

@@ -1,0 +1,252 @@
+#include "node/sentinel/sentinel_commands.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "fmt/format.h"
+#include "node/api/command.h"
+#include "node/api/loop.h"
+#include "node/api/node.h"
+#include "node/api/refusals.h"
+#include "node/util/version.h"
+#include "node/util/words.h"
+
+namespace skein::node {
+namespace {
+
+constexpr char kNoSuchPrimary[] = "ERR No such master with that name";
+
+// The description of one instance. All values are strings, also in RESP3.
+class InstanceFields {
+ public:
+  InstanceFields(const Call& call, std::string_view type, std::string_view name, const SentinelInstance& instance) {
+    const bus::TopologyNode& node = *instance.node;
+    const auto since = [&](int64_t ms) { return ms == 0 ? 0 : std::max<int64_t>(0, call.loop->now_unix_ms() - ms); };
+    const int64_t silence = since(node.pong_received_ms), timeout = call.config->cluster_node_timeout;
+    const bool agreed_down = type == "master" && instance.down && node.fail;
+    Add("name", name).Add("ip", instance.host).Add("port", instance.port).Add("runid", node.id());
+    Add("flags", fmt::format("{}{}{}{}", instance.down ? "s_down," : "", agreed_down ? "o_down," : "", type,
+                             node.link_up ? "" : ",disconnected"));
+    Add("link-pending-commands", 0).Add("link-refcount", 1).Add("last-ping-sent", since(node.ping_sent_ms));
+    Add("last-ok-ping-reply", silence).Add("last-ping-reply", silence);
+    if (instance.down) Add("s-down-time", std::max<int64_t>(0, silence - timeout));
+    if (agreed_down) Add("o-down-time", std::max<int64_t>(0, silence - timeout));
+    Add("down-after-milliseconds", timeout);
+    if (type == "sentinel") {
+      Add("last-hello-message", silence);
+    } else {
+      Add("info-refresh", silence).Add("role-reported", node.primary ? "master" : "slave");
+      Add("role-reported-time", silence);
+    }
+  }
+
+  template <typename T>
+  InstanceFields& Add(std::string_view name, const T& value) {
+    fields_.emplace_back(name, fmt::format("{}", value));
+    return *this;
+  }
+
+  void Write(ReplyWriter* reply) const {
+    reply->Map(fields_.size());
+    for (const auto& [name, value] : fields_) {
+      reply->Bulk(name);
+      reply->Bulk(value);
+    }
+  }
+
+ private:
+  std::vector<std::pair<std::string_view, std::string>> fields_;
+};
+
+void ReplyPrimary(Call& call, const SentinelView& view) {
+  if (!view.knows_primary()) return call.reply->Error(kNoSuchPrimary);
+  InstanceFields(call, "master", call.config->sentinel_primary_name, *view.primary)
+      .Add("config-epoch", view.primary->node->config_epoch)
+      .Add("num-slaves", view.replicas.size())
+      .Add("num-other-sentinels", view.sentinels.size())
+      .Add("quorum", view.majority())
+      .Add("failover-timeout", 2 * call.config->cluster_node_timeout)
+      .Add("parallel-syncs", std::max<size_t>(1, view.replicas.size()))
+      .Write(call.reply);
+}
+
+void ReplyPrimaries(Call& call, const SentinelView& view) {
+  call.reply->Array(view.knows_primary() ? 1 : 0);
+  if (view.knows_primary()) ReplyPrimary(call, view);
+}
+
+// A null makes the client ask the next sentinel. During an election the old address stays, as in Redis Sentinel:
+// ioredis gives up for good if +switch-master arrives while it is still asking.
+void ReplyAddress(Call& call, const SentinelView& view) {
+  if (call.argv[2] != call.config->sentinel_primary_name || !view.knows_primary()) return call.reply->NullArray();
+  call.reply->Array(2);
+  call.reply->Bulk(view.primary->host);
+  call.reply->BulkInteger(view.primary->port);
+}
+
+void ReplyReplicas(Call& call, const SentinelView& view) {
+  call.reply->Array(view.replicas.size());
+  for (const SentinelInstance& replica : view.replicas) {
+    InstanceFields(call, "slave", replica.address(), replica)
+        .Add("master-link-down-time", 0)
+        .Add("master-link-status", replica.down || view.primary->down ? "err" : "ok")
+        .Add("master-host", view.primary->host)
+        .Add("master-port", view.primary->port)
+        .Add("slave-priority", replica.node->no_failover ? 0 : 100)
+        .Add("slave-repl-offset", replica.node->offset)
+        .Add("replica-announced", 1)
+        .Write(call.reply);
+  }
+}
+
+void ReplySentinels(Call& call, const SentinelView& view) {
+  call.reply->Array(view.sentinels.size());
+  for (const SentinelInstance& sentinel : view.sentinels) {
+    InstanceFields(call, "sentinel", sentinel.node->id(), sentinel)
+        .Add("voted-leader", "?")
+        .Add("voted-leader-epoch", 0)
+        .Write(call.reply);
+  }
+}
+
+void CheckQuorum(Call& call, const SentinelView& view) {
+  const std::string usable = fmt::format("{} usable Sentinels.", view.usable_voters);
+  if (view.usable_voters < view.majority()) {
+    call.reply->Error(fmt::format("NOQUORUM {} A failover needs {}: see CLUSTER DOCTOR", usable, view.majority()));
+  } else if (view.voters < 3) {
+    call.reply->Error(fmt::format("NOQUORUM {} An automatic failover needs a cluster with three voters", usable));
+  } else {
+    call.reply->Status(fmt::format("OK {} Quorum and failover authorization can be reached", usable));
+  }
+}
+
+void StartFailover(Call& call, const SentinelView& view) {
+  if (call.argv.size() > 4 || (call.argv.size() == 4 && !IsWord(call.argv[3], "coordinated")))
+    return call.reply->SyntaxError();
+  if (view.candidate == nullptr) return call.reply->Error("NOGOODSLAVE No suitable replica to promote");
+  if (view.usable_voters < view.majority()) return CheckQuorum(call, view);
+  if (view.primary->down || !view.primary->node->link_up)
+    return call.reply->Error("INPROG The primary is down. If no replica is elected, see CLUSTER DOCTOR");
+  bus::OperatorCommand command = bus::RequestFailoverCommand{view.candidate->id()};
+  if (view.candidate->myself) command = bus::FailoverCommand{bus::FailoverKind::kAgreed};
+  const auto owed = std::make_shared<DeferredReply>(call.node->Defer(call));
+  call.node->bus()->Submit(std::move(command), [owed](bus::OperatorReply result) {
+    owed->Complete([result = std::move(result)](ReplyWriter& reply) {
+      result.kind == bus::OperatorReply::Kind::kError ? reply.Error(result.text) : reply.Ok();
+    });
+  });
+}
+
+void ReplyId(Call& call, const SentinelView& /*view*/) {
+  const bus::Topology* const topology = call.loop->topology();
+  topology == nullptr ? call.reply->Error(kLoading) : call.reply->Bulk(topology->me().id());
+}
+
+void ReplyUsage(Call& call, const SentinelView& /*view*/) {
+  constexpr std::string_view kLines[] = {
+      "SENTINEL <subcommand> [<argument> ...], where <subcommand> is one of:",
+      "CKQUORUM <name>",
+      "    Check that this node reaches enough voters for a failover.",
+      "FAILOVER <name> [COORDINATED]",
+      "    Let a replica take over without losing writes.",
+      "GET-MASTER-ADDR-BY-NAME <name>",
+      "    Show the host and port of the primary.",
+      "MASTER <name>",
+      "    Describe the primary.",
+      "MASTERS",
+      "    The same, as a list.",
+      "MYID",
+      "    Show this node's ID.",
+      "REPLICAS <name>",
+      "    Describe the replicas.",
+      "SENTINELS <name>",
+      "    Describe the other nodes that have a sentinel-port.",
+      "HELP",
+      "    Show this list.",
+  };
+  call.reply->Array(std::size(kLines));
+  for (const std::string_view line : kLines) call.reply->Status(line);
+}
+
+struct SentinelSubcommand {
+  const char* name;
+  int arity;
+  bool checks_name;  // the first argument must be sentinel-primary-name
+  void (*run)(Call&, const SentinelView&);
+};
+
+constexpr SentinelSubcommand kSentinelSubcommands[] = {
+    {"ckquorum", 3, true, CheckQuorum},
+    {"failover", -3, true, StartFailover},
+    {"get-master-addr-by-name", 3, false, ReplyAddress},
+    {"get-primary-addr-by-name", 3, false, ReplyAddress},
+    {"help", 2, false, ReplyUsage},
+    {"master", 3, true, ReplyPrimary},
+    {"masters", 2, false, ReplyPrimaries},
+    {"myid", 2, false, ReplyId},
+    {"primaries", 2, false, ReplyPrimaries},
+    {"primary", 3, true, ReplyPrimary},
+    {"replicas", 3, true, ReplyReplicas},
+    {"sentinels", 3, true, ReplySentinels},
+    {"slaves", 3, true, ReplyReplicas},
+};
+
+}  // namespace
+
+void RunSentinel(Call& call, const SentinelView& view) {
+  for (const SentinelSubcommand& sub : kSentinelSubcommands) {
+    if (!IsWord(call.argv[1], sub.name)) continue;
+    CommandSpec spec = *call.spec;
+    spec.parent = std::exchange(spec.name, sub.name);
+    spec.arity = sub.arity;
+    if (!ArityOk(spec, call.argv.size())) return WrongArity(spec, call.reply);
+    if (sub.checks_name && call.argv[2] != call.config->sentinel_primary_name) return call.reply->Error(kNoSuchPrimary);
+    return sub.run(call, view);
+  }
+  const auto container = [&](Args) { return call.spec; };
+  UnknownCommand(call.argv, container, call.reply);
+}
+
+void RunSentinelInfo(Call& call, const SentinelView& view) {
+  std::string text;
+  const auto add = [&](std::string_view section, const std::string& fields) {
+    const auto selects = [&](std::string_view word) {
+      return IsWord(word, section) || IsWord(word, "all") || IsWord(word, "default") || IsWord(word, "everything");
+    };
+    if (call.argv.size() == 1 || std::ranges::any_of(call.argv.subspan(1), selects))
+      text += fmt::format("{}# {}\r\n{}", text.empty() ? "" : "\r\n", section, fields);
+  };
+  add("Server", fmt::format("redis_version:{}\r\nredis_mode:sentinel\r\nprocess_id:{}\r\nrun_id:{}\r\ntcp_port:{}\r\n"
+                            "uptime_in_seconds:{}\r\n",
+                            kRedisVersion, getpid(), call.node->run_id(), call.config->sentinel_port,
+                            (call.loop->now_unix_ms() - call.node->start_time_ms()) / 1000));
+  add("Clients", fmt::format("connected_clients:{}\r\n", call.node->connected_clients()));
+  std::string fields = fmt::format(
+      "sentinel_masters:{}\r\nsentinel_tilt:0\r\nsentinel_tilt_since_seconds:-1\r\nsentinel_total_tilt:0\r\n"
+      "sentinel_running_scripts:0\r\nsentinel_scripts_queue_length:0\r\nsentinel_simulate_failure_flags:0\r\n",
+      view.knows_primary() ? 1 : 0);
+  if (view.knows_primary()) {
+    const SentinelInstance& primary = *view.primary;
+    const char* const status = !primary.down ? "ok" : primary.node->fail ? "odown" : "sdown";
+    fields += fmt::format("master0:name={},status={},address={}:{},slaves={},sentinels={}\r\n",
+                          call.config->sentinel_primary_name, status, primary.host, primary.port, view.replicas.size(),
+                          view.sentinels.size() + 1);
+  }
+  add("Sentinel", fields);
+  call.reply->Bulk(text);
+}
+
+void RunSentinelRole(Call& call) {
+  call.reply->Array(2);
+  call.reply->Bulk("sentinel");
+  call.reply->Array(1);
+  call.reply->Bulk(call.config->sentinel_primary_name);
+}
+
+}  // namespace skein::node
