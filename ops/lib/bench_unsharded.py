@@ -59,7 +59,7 @@ def unsharded(options: argparse.Namespace) -> Row:
     rows: list[Row] = []
     with bench_log.folder() as place, contextlib.ExitStack() as stack:
         groups = {name: stack.enter_context(_group(place, name)) for name in TOPOLOGIES}
-        for pipeline in options.pipelines or (1, 16):
+        for pipeline in options.command_pipelines:
             requests = (48000 if pipeline == 1 else 320000) // (8 if options.quick else 1)
             for label, words in LOADS.items():
                 runs: dict[str, list[float]] = {name: [] for name in groups}
@@ -76,6 +76,6 @@ def unsharded(options: argparse.Namespace) -> Row:
                 rows.append({"load": label, "pipeline": pipeline, "goal": GOAL, **compared})
     if not options.json:
         bench_peers.show_notes(
-            "skein: cluster-sharding no; standalone: cluster-enabled no; each has two replicas and appendfsync everysec",
+            "skein: cluster-sharding no; standalone: cluster-enabled no; both with two replicas, appendfsync everysec",
             "medians of %d rounds; the goal is a ratio of at least %.2f" % (options.pairs, GOAL))
     return {"unsharded": rows}

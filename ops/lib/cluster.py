@@ -18,6 +18,7 @@ import resp
 FOLDER = pathlib.Path(os.environ.get("SKEIN_CLUSTER_DIR", bazel.ROOT / ".cluster"))
 SLOTS = 16384
 BUS_OFFSET = 10000
+SENTINEL_NAME = "mymaster"  # the default of sentinel-primary-name
 START_TIMEOUT = 60  # seconds until a node answers, be it that it is loading
 FORM_TIMEOUT = 60  # seconds until every node says cluster_state:ok
 
@@ -35,6 +36,7 @@ class Plan:
     binary: str
     replicas: int = 0  # of each primary
     write_commit: str = "memory"
+    unsharded: bool = False
 
     @property
     def primaries(self):
@@ -53,6 +55,10 @@ class Plan:
         above = port + BUS_OFFSET + self.total
         return above if above <= 65535 else None
 
+    def sentinel_port(self, port: int) -> int | None:
+        """Where the node at this port answers as a Sentinel: the next ports above those of the clients."""
+        return port + self.total if self.unsharded else None
+
     def first_primary_of(self, port):
         """The primary that the replica at this port gets when the cluster is formed."""
         return self.port + (port - self.port) % self.nodes
@@ -64,6 +70,8 @@ class Plan:
         text = "%d nodes from port %d" % (self.total, self.port)
         if self.replicas:
             text += ", %d of them replicas" % (self.nodes * self.replicas)
+        if self.unsharded:
+            text += ", with --unsharded"
         return text if self.write_commit == "memory" else text + ", with --write-commit " + self.write_commit
 
     def save(self):
@@ -118,7 +126,8 @@ def check_ports(plan, already=()):
     for port in plan.ports:
         if port in already:
             continue
-        for wanted, what in ((port, "clients"), (port + BUS_OFFSET, "the cluster bus"), (plan.http_port(port), "HTTP")):
+        for wanted, what in ((port, "clients"), (port + BUS_OFFSET, "the cluster bus"), (plan.http_port(port), "HTTP"),
+                             (plan.sentinel_port(port), "Sentinel")):
             if wanted and not ports.is_free(wanted):
                 raise Problem("port %d (%s of node %d) is taken by %s; choose another first port with --port"
                               % (wanted, what, port, ports.holder(wanted) or "another process"))
@@ -138,6 +147,7 @@ def _configuration(plan, port):
         "bind 127.0.0.1",
         "port %d" % port,
         "cluster-enabled yes",
+        *(["cluster-sharding no", "sentinel-port %d" % plan.sentinel_port(port)] if plan.unsharded else []),
         "cluster-config-file nodes.conf",
         "cluster-node-timeout 5000",
         "appendonly yes",
@@ -230,6 +240,11 @@ def replication(port):
             return resp.fields(client.call("INFO", "replication"))
     except (OSError, resp.Error):
         return None
+
+
+def primary_port(plan: Plan) -> int:
+    """The port of the first node that is a primary now."""
+    return next((port for port in plan.ports if (replication(port) or {}).get("role") == "master"), plan.port)
 
 
 def await_replicas(plan):

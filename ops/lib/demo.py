@@ -13,11 +13,11 @@ import time
 from typing import Any
 
 import redis
-from redis.cluster import ClusterNode, RedisCluster
 
 import cluster
 import process
 import terminal
+from load import client_name, connect, disconnect
 
 WRITERS = 4
 CALM = 4  # seconds before the kill, and after everything is served again
@@ -50,8 +50,7 @@ class Load:
             thread.start()
 
     def _client(self):
-        return RedisCluster(startup_nodes=[ClusterNode("127.0.0.1", port) for port in self.plan.ports],
-                            socket_timeout=2, socket_connect_timeout=2)
+        return connect(self.plan, 2)
 
     def _write(self, index):
         client, number = None, 0
@@ -93,7 +92,7 @@ class Load:
             for key, value in kept.items():
                 total += 1
                 missing += client.get(key) != value.encode()
-        client.disconnect_connection_pools()
+        disconnect(client)
         return missing, total
 
 
@@ -131,8 +130,8 @@ def run(plan):
     victim = next((port for port, node in nodes.items() if node["role"] == "primary" and node["id"] in followed), None)
     if victim is None:
         raise cluster.Problem("no primary has a replica that follows it; start with ops/up --replicas 1")
-    terminal.say("  %d clients write, each one key at a time (python3-redis RedisCluster); then the primary at port %d "
-                 "is killed (SIGKILL)" % (WRITERS, victim))
+    terminal.say("  %d clients write, each one key at a time (%s); then the primary at port %d "
+                 "is killed (SIGKILL)" % (WRITERS, client_name(plan), victim))
     # python3-redis tells of each node that it cannot reach, and trips over those when it drops them.
     logging.getLogger("redis").setLevel(logging.CRITICAL)
     logging.getLogger("redis.cluster").setLevel(logging.CRITICAL)

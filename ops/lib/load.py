@@ -1,9 +1,11 @@
-"""A short load by a cluster client that follows MOVED: python3-redis."""
+"""A short load by python3-redis, which follows MOVED or asks the Sentinel ports."""
 
 import time
+from typing import Any
 
 import redis
 from redis.cluster import ClusterNode, RedisCluster
+from redis.sentinel import Sentinel
 
 import cluster
 import resp
@@ -12,6 +14,26 @@ import terminal
 KEYS = 10000
 KEPT_SECONDS = 600
 PREFIX = "skein-demo:"
+
+
+def client_name(plan: cluster.Plan) -> str:
+    return "python3-redis " + ("Sentinel" if plan.unsharded else "RedisCluster")
+
+
+def connect(plan: cluster.Plan, timeout: float) -> Any:
+    """A client that finds the right node by itself."""
+    options: dict[str, Any] = {"socket_timeout": timeout, "socket_connect_timeout": timeout}
+    if plan.unsharded:
+        addresses: list[Any] = [("127.0.0.1", plan.sentinel_port(port)) for port in plan.ports]
+        return Sentinel(addresses, **options).master_for(cluster.SENTINEL_NAME)
+    return RedisCluster(startup_nodes=[ClusterNode("127.0.0.1", port) for port in plan.ports], **options)
+
+
+def disconnect(client: Any) -> None:
+    if isinstance(client, RedisCluster):
+        client.disconnect_connection_pools()
+    else:
+        client.connection_pool.disconnect()
 
 
 def _show_redirection(plan):
@@ -35,7 +57,8 @@ def _show_redirection(plan):
 def run(plan):
     """Shows the load, or says what the client said against it."""
     try:
-        _show_redirection(plan)
+        if not plan.unsharded:
+            _show_redirection(plan)
         _write_and_read(plan)
     except (redis.RedisError, redis.exceptions.RedisClusterException, resp.Error) as error:
         raise cluster.Problem("the cluster does not serve the load: %s" % error) from error
@@ -43,7 +66,7 @@ def run(plan):
 
 def _write_and_read(plan, seconds=2.0):
     """Writes and reads keys one command at a time, and checks what it reads."""
-    client = RedisCluster(startup_nodes=[ClusterNode("127.0.0.1", port) for port in plan.ports], socket_timeout=10)
+    client = connect(plan, 10)
     # What a person did not ask for goes away by itself; what is there of theirs is not touched.
     written, operations, latencies = 0, 0, []
     start = time.perf_counter()
@@ -63,9 +86,9 @@ def _write_and_read(plan, seconds=2.0):
             if after - start >= seconds:
                 break
     finally:
-        client.disconnect_connection_pools()
+        disconnect(client)
     latencies.sort()
     rate = operations / (time.perf_counter() - start)
-    terminal.say("  %s SET and GET by python3-redis RedisCluster, one at a time: %s a second, median %d µs, p99 %d µs"
-                 % (terminal.count(operations), terminal.count(rate), latencies[len(latencies) // 2] * 1e6,
-                    latencies[len(latencies) * 99 // 100] * 1e6))
+    terminal.say("  %s SET and GET by %s, one at a time: %s a second, median %d µs, p99 %d µs"
+                 % (terminal.count(operations), client_name(plan), terminal.count(rate),
+                    latencies[len(latencies) // 2] * 1e6, latencies[len(latencies) * 99 // 100] * 1e6))

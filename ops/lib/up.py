@@ -40,7 +40,7 @@ def keep_binary(built):
 def bring_up(options):
     before = cluster.Plan.load()
     alive = cluster.running(before) if before else []
-    wanted = cluster.Plan(options.nodes, options.port, "", options.replicas, options.write_commit)
+    wanted = cluster.Plan(options.nodes, options.port, "", options.replicas, options.write_commit, options.unsharded)
     if alive and not before.same(wanted):
         raise cluster.Problem("a cluster of %s is running; stop it first with ops/down" % before.words())
     # Cheap refusals come before the build.
@@ -52,7 +52,7 @@ def bring_up(options):
         binary, changed = built, False
     else:
         binary, changed = keep_binary(built)
-    plan = cluster.Plan(options.nodes, options.port, binary, options.replicas, options.write_commit)
+    plan = cluster.Plan(options.nodes, options.port, binary, options.replicas, options.write_commit, options.unsharded)
 
     if len(alive) == plan.total:
         terminal.say("  the cluster is running already; nothing was changed")
@@ -75,7 +75,8 @@ def bring_up(options):
         for port in missing:
             cluster.start_node(plan, port)
     with terminal.Step("waiting for the nodes to find each other over the bus"
-                       if before and keep else "spreading the slots, and letting the nodes find each other over the bus"):
+                       if plan.unsharded or before and keep else
+                       "spreading the slots, and letting the nodes find each other over the bus"):
         if before and keep:
             cluster.await_ok(plan)
             cluster.await_replicas(plan)
@@ -94,10 +95,12 @@ def whole(text, low, high):
 
 def main():
     parser = argparse.ArgumentParser(prog="ops/up", description=__doc__)
-    parser.add_argument("--nodes", type=lambda text: whole(text, 1, 100), default=3, metavar="N",
+    parser.add_argument("--nodes", type=lambda text: whole(text, 1, 100), metavar="N",
                         help="primaries, 1 to 100 (3)")
-    parser.add_argument("--replicas", type=lambda text: whole(text, 0, 5), default=1, metavar="N",
-                        help="replicas of each primary, 0 to 5 (1)")
+    parser.add_argument("--replicas", type=lambda text: whole(text, 0, 5), metavar="N",
+                        help="replicas of each primary, 0 to 5 (1; 2 with --unsharded)")
+    parser.add_argument("--unsharded", action="store_true",
+                        help="one primary that clients see as a standalone server, and a Sentinel port on each node")
     parser.add_argument("--port", type=lambda text: whole(text, 1, 55535), default=7000, metavar="P",
                         help="client port of the first node; the bus listens 10000 above (7000)")
     parser.add_argument("--write-commit", choices=("memory", "disk", "replica", "quorum"), default="memory",
@@ -107,12 +110,21 @@ def main():
                         help="start a stopped cluster again with its data, instead of creating a new one")
     parser.add_argument("--no-install", action="store_true", help="skip the dependency check")
     options = parser.parse_args()
+    if options.unsharded and options.nodes not in (None, 1):
+        parser.error("--unsharded has one primary; use --replicas for more nodes")
+    if options.nodes is None:
+        options.nodes = 1 if options.unsharded else 3
+    if options.replicas is None:
+        options.replicas = 2 if options.unsharded else 1
+    if options.unsharded and options.demo and options.replicas < 2:
+        parser.error("--unsharded --demo needs at least 2 replicas, because an election needs three voters")
     if options.port + options.nodes * (1 + options.replicas) - 1 > 55535:
         parser.error("the last node's bus port would be past 65535; choose a lower --port")
     try:
         with cluster.locked():
             plan = bring_up(options)
-            with terminal.Step("a short load by a cluster client that follows MOVED"):
+            with terminal.Step("a short load by a client that asks Sentinel for the primary" if plan.unsharded else
+                               "a short load by a cluster client that follows MOVED"):
                 load.run(plan)
             if options.demo:
                 terminal.say()
@@ -124,7 +136,12 @@ def main():
     terminal.say()
     well = subprocess.run(cluster.status_command(plan), check=False).returncode == 0
     terminal.say()
-    terminal.say("  connect   redis-cli -c -p %d" % plan.port)
+    if plan.unsharded:
+        terminal.say("  connect   redis-cli -p %d" % cluster.primary_port(plan))
+        terminal.say("  sentinel  %s (primary name: %s)" % (
+            ", ".join("127.0.0.1:%d" % plan.sentinel_port(port) for port in plan.ports), cluster.SENTINEL_NAME))
+    else:
+        terminal.say("  connect   redis-cli -c -p %d" % plan.port)
     if plan.http_port(plan.port):
         terminal.say("  console   http://127.0.0.1:%d" % plan.http_port(plan.port))
     terminal.say("  watch     ops/status --watch")

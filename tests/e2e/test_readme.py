@@ -214,6 +214,23 @@ def test_up_takes_a_commit_mode(ops: Ops, mode: str) -> None:
     assert code == 1 and "with --write-commit " + mode in said, said
 
 
+@skein_only
+@pytest.mark.unsanitized
+def test_up_unsharded_fails_over_and_keeps_its_data(ops: Ops) -> None:
+    port = free_ports(3)
+    up = ("up", "--no-install", "--port", port, "--write-commit", "quorum")
+    code, said = ops(*up, "--unsharded", "--demo")
+    assert code == 0 and "; 0 of them cannot be read" in said and "sentinel  127.0.0.1:%d" % (port + 3) in said, said
+    harness.run([*re.findall(r"connect +(.*)", said)[0].split(), "-n", 3, "MSET", "a", 1, "b", 2])
+    ops("down")
+    code, said = ops(*up, "--keep-data", "--nodes", 1, "--replicas", 2)
+    assert code == 1 and "with --unsharded" in said, said
+    code, said = ops(*up, "--keep-data", "--unsharded")
+    assert code == 0, said
+    assert harness.run([*re.findall(r"connect +(.*)", said)[0].split(), "-n", 3, "GET", "b"]).stdout == "2\n"
+    assert ops(*up, "--unsharded", "--nodes", 3)[0] == 2
+
+
 def test_up_names_a_busy_port(ops: Ops, make_node: Callable[..., Any]) -> None:
     node = make_node().start()
     code, said = ops("up", "--no-install", "--port", node.port)

@@ -146,8 +146,9 @@ def test_no_command_makes_a_second_shard_or_writer(make_node: MakeNode) -> None:
     replica.call("CLUSTER", "REPLICATE", primary.node_id())
     await_that(lambda: linked(replica))
     for node in nodes:
-        for command in ("DELSLOTS 1", "DELSLOTSRANGE 0 16383", "FLUSHSLOTS", "BUMPEPOCH", "DRAIN", "MIGRATION IMPORT 0 9",
-                        "SETSLOT 1 NODE " + spare.node_id(), "MIGRATESLOTS SLOTSRANGE 0 9 NODE " + spare.node_id()):
+        for command in ("DELSLOTS 1", "DELSLOTSRANGE 0 16383", "FLUSHSLOTS", "BUMPEPOCH", "DRAIN",
+                        "MIGRATION IMPORT 0 9", "SETSLOT 1 NODE " + spare.node_id(),
+                        "MIGRATESLOTS SLOTSRANGE 0 9 NODE " + spare.node_id()):
             with pytest.raises(resp.Error, match="cluster-sharding no"):
                 node.call("CLUSTER", *command.split())
         assert replies(node, "CLUSTER ADDSLOTSRANGE 0 16383", "REPLICAOF 127.0.0.1 %d" % spare.port,
@@ -195,7 +196,8 @@ def test_a_torn_write_is_undone_whole(make_node: MakeNode, commands: list[Any]) 
     assert counters(unsharded.await_primary([node.start()])) == {1}
 
 
-@pytest.mark.parametrize("topology", [{"cluster_enabled": "no"}, {"cluster_sharding": "no", "cluster_bootstrap": "yes"}],
+@pytest.mark.parametrize("topology",
+                         [{"cluster_enabled": "no"}, {"cluster_sharding": "no", "cluster_bootstrap": "yes"}],
                          ids=["standalone", "unsharded"])
 def test_reads_across_slots_wait_for_the_commit(make_node: MakeNode, topology: dict[str, str]) -> None:
     primary = make_node(appendonly="yes", write_commit="replica", cluster_node_timeout=600000, **topology).start()
@@ -252,3 +254,18 @@ def test_failover_and_a_rolling_restart_keep_all_data(make_node: MakeNode, mode:
         node.start()
         unsharded.await_settled(nodes)
     await_that(lambda: all(counters(node) == {4} for node in nodes), lambda: quorum.logs(nodes))
+
+
+def test_replicas_adopt_the_databases_of_a_new_primary(make_node: MakeNode) -> None:
+    primary, _, larger = nodes = unsharded.form(make_node, cluster_node_timeout=3000)
+    primary.call(*SCRIPT[0])
+    larger.terminate()
+    larger.directives["databases"] = 32
+    larger.start()
+    unsharded.await_settled(nodes)
+    primary.call("FAILOVER", "TO", "127.0.0.1", larger.port)
+    await_that(lambda: replies(larger, "SELECT 31", "SET a 1") == [b"OK"] * 2, lambda: quorum.logs(nodes))
+    unsharded.await_settled(nodes)
+    larger.kill()
+    successor = unsharded.await_primary(nodes)
+    assert counters(successor) == {1} and replies(successor, "SELECT 31", "GET a") == [b"OK", b"1"]

@@ -172,14 +172,16 @@ def test_nodes_that_disagree_stay_apart(make_node: MakeNode, binary: str | None,
 
 @BINARIES
 @pytest.mark.parametrize("was_unsharded", [False, True])
-def test_a_restart_with_the_other_setting_is_refused(make_node: MakeNode, binary: str | None, was_unsharded: bool) -> None:
+def test_a_restart_with_the_other_setting_is_refused(make_node: MakeNode, binary: str | None,
+                                                     was_unsharded: bool) -> None:
     common = {"name": "node", "appendonly": "yes", "cluster_bootstrap": "yes", "storage_shards": 1}
     both = [make_node(binary=binary, **common), make_node(cluster_sharding="no", **common)]
     node, changed = reversed(both) if was_unsharded else both
     doctor.write_keys(node.start())
     node.kill()
     before = files(node)
-    assert ("newer Skein" if binary and was_unsharded else "belongs to a cluster with 'cluster-sharding") in refusal(changed)
+    reason = "newer Skein" if binary and was_unsharded else "belongs to a cluster with 'cluster-sharding"
+    assert reason in refusal(changed)
     assert files(node) == before
     doctor.expect_keys(node.start())
 
