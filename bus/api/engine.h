@@ -71,6 +71,7 @@ struct EngineOptions {
   // cluster-primaries and cluster-replicas, of each: fresh nodes form such a cluster among themselves, and those that
   // serve nothing become replicas where one is missing. 0 primaries: not this node.
   uint32_t form_primaries = 0, form_replicas = 0;
+  bool witness = false;       // cluster-witness; requires form_primaries 0
   bool quorum = false;        // write-commit quorum
   uint32_t min_replicas = 0;  // min-replicas-to-write
   // Up to so many members, or voters, everything is looked at in each step; of more, what a step has not changed waits

@@ -96,6 +96,7 @@ struct TopologyNode {
   bool no_failover = false;
   GroupStage stage = GroupStage::kNone;
   bool leaving = false;  // CLUSTER DRAIN NODE
+  bool witness = false;  // cluster-witness
   bool loading = false;  // a replica whose data is not whole: it answers no reads
   bool link_up = false;  // outbound link connected
   uint64_t config_epoch = 0;

@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/status/statusor.h"
 #include "bus/api/topology.h"
 
 namespace skein::proto {
@@ -58,6 +59,22 @@ inline constexpr size_t kMaxFindings = 256;
 // node has not answered.
 std::vector<Finding> Diagnose(const Topology& topology, std::span<const proto::NodeStatus* const> accounts,
                               int64_t unix_ms);
+
+// Whether every slot would accept reads and writes without some nodes, after any automatic failover.
+struct StopVerdict {
+  struct Remark {
+    std::string code;  // stable, for scripts
+    std::string text;
+  };
+  std::vector<std::string> nodes;  // that the names stand for, as ip:port
+  std::vector<std::string> down;   // other nodes that do not answer
+  std::vector<Remark> reasons;     // why not; empty if it would
+  std::vector<Remark> warnings;
+};
+// Each of `names` stands for all nodes with that ID prefix, address, node name, host or zone. NotFound if there is
+// none.
+absl::StatusOr<StopVerdict> CanStop(const Topology& topology, std::span<const proto::NodeStatus* const> accounts,
+                                    std::span<const std::string> names);
 
 // Whether to ask a node for its status. A primary that has stalled or stopped is flagged as failing so that it can be
 // replaced, but it still answers and votes.

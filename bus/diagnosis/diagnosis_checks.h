@@ -65,6 +65,7 @@ class Cluster {
   // One of kSharedSettings; empty if the node has not reported it.
   std::string Setting(NodeIndex node, const std::string& name) const;
 
+  std::string Host(NodeIndex node) const;
   std::string Name(NodeIndex node) const;
   // The first few, and how many more.
   std::string Names(const Nodes& nodes) const;
@@ -76,8 +77,6 @@ class Cluster {
   std::string Takeover(NodeIndex node) const;
 
  private:
-  std::string Host(NodeIndex node) const;
-
   const Topology& topology_;
   std::span<const proto::NodeStatus* const> accounts_;
   Nodes members_, owners_;

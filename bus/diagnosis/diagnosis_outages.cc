@@ -26,7 +26,8 @@ std::string Forget(const Cluster& cluster, NodeIndex on, NodeIndex gone) {
 NodeIndex SlotRecipient(const Cluster& cluster) {
   Nodes primaries = cluster.Up(cluster.owners());
   if (primaries.empty())
-    primaries = Where(cluster.Up(cluster.members()), [&](NodeIndex node) { return cluster[node].primary; });
+    primaries = Where(cluster.Up(cluster.members()),
+                      [&](NodeIndex node) { return cluster[node].primary && !cluster[node].witness; });
   // A governed shard takes slots only by a decision of its voters.
   std::erase_if(primaries,
                 [&](NodeIndex node) { return cluster.Configuration(node) != nullptr && !cluster.HasMajority(node); });

@@ -116,13 +116,16 @@ Finding NeedsPrimary(const Cluster& cluster, const Shard& shard, const std::stri
                         "Nothing.",
                         kRunbook});
   }
-  return copies.Show({kProblem,
-                      "failover-pending",
-                      cause + "; an automatic failover is expected",
-                      "Wait two node timeouts. If no replica is elected, start the election yourself.",
-                      {elect},
-                      "Nothing.",
-                      kRunbook});
+  const bool only_suspected =
+      shard.primary != kNobody && cluster[shard.primary].pfail && !cluster[shard.primary].link_up;
+  return copies.Show(
+      {kProblem,
+       "failover-pending",
+       cause + "; an automatic failover is expected" + (only_suspected ? " unless its voters still reach it" : ""),
+       "Wait two node timeouts. If no replica is elected, start the election yourself.",
+       {elect},
+       "Nothing.",
+       kRunbook});
 }
 
 Finding NoMajority(const Cluster& cluster, const Shard& shard) {
@@ -194,11 +197,12 @@ void CheckCopies(const Cluster& cluster, const Shard& shard, Findings* out) {
 void CheckVoters(const Cluster& cluster, const Shard& shard, Findings* out) {
   const Nodes& voters = shard.configuration.voters;
   if (voters.size() == 1) {
-    out->push_back({kRisk,
-                    "too-few-voters",
-                    shard.name + " has a single voter, and cannot fail over without it",
-                    "Add nodes with write-commit quorum until the cluster has three. A voter needs no data.",
-                    {cluster.Command(shard.primary, kMeet)}});
+    out->push_back(
+        {kRisk,
+         "too-few-voters",
+         shard.name + " has a single voter, and cannot fail over without it",
+         "Add nodes with write-commit quorum until the cluster has three. A witness (cluster-witness yes) is enough.",
+         {cluster.Command(shard.primary, kMeet)}});
   } else if (cluster.Voting(shard.primary).size() == voters.size() / 2 + 1) {
     out->push_back({kRisk,
                     "voter-majority-at-risk",

@@ -1,12 +1,14 @@
-// What would not survive the loss of one node or of one zone.
+// What would not survive the loss of one node, host or zone.
 #include <algorithm>
 #include <map>
-#include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "bus/diagnosis/diagnosis_checks.h"
+#include "bus/diagnosis/diagnosis_stops.h"
 
 namespace skein::bus::diagnosis {
 namespace {
@@ -19,7 +21,7 @@ std::vector<std::string> AddReplica(const Cluster& cluster, NodeIndex primary) {
 
 bool IsSpare(const Cluster& cluster, NodeIndex index) {
   const TopologyNode& node = cluster[index];
-  return node.primary && node.slot_count == 0 && !node.leaving && node.stage == GroupStage::kNone &&
+  return node.primary && node.slot_count == 0 && !node.leaving && !node.witness && node.stage == GroupStage::kNone &&
          cluster.replicas(index).empty() && cluster.account(index) != nullptr && cluster.account(index)->keys() == 0;
 }
 
@@ -41,7 +43,9 @@ void CheckFailover(const Cluster& cluster, NodeIndex primary, Findings* out) {
   if (replicas.empty()) return;
   const std::string text = absl::StrCat("Primary ", cluster.Name(primary), " cannot fail over automatically: ");
   if (!governed && cluster.Voters(primary).size() < 3) {
-    out->push_back({kRisk, "too-few-voters", text + "an election needs three voters", "Add another replica.",
+    out->push_back({kRisk, "too-few-voters", text + "an election needs three voters",
+                    "Restart any node that is down, or add another replica. A witness (cluster-witness yes) also "
+                    "counts, and needs only CLUSTER MEET.",
                     AddReplica(cluster, primary)});
   } else if (std::ranges::all_of(replicas, [&](NodeIndex node) { return cluster[node].no_failover; })) {
     out->push_back(
@@ -53,65 +57,137 @@ void CheckFailover(const Cluster& cluster, NodeIndex primary, Findings* out) {
   }
 }
 
-void CheckShardZones(const Cluster& cluster, Findings* out) {
-  const Nodes together = Where(cluster.Up(cluster.owners()), [&](NodeIndex primary) {
-    const std::string& zone = cluster[primary].zone();
-    const Nodes replicas = cluster.Up(cluster.replicas(primary));
-    return !zone.empty() && !replicas.empty() &&
-           std::ranges::all_of(replicas, [&](NodeIndex node) { return cluster[node].zone() == zone; });
-  });
-  if (together.empty()) return;
-  out->push_back({kRisk, "shard-in-one-zone", "No replica in another zone for " + cluster.Names(together),
-                  "Add a replica in another zone. Repeat for each primary.", AddReplica(cluster, together[0])});
-}
+// Nodes that can fail together: the zones or the hosts.
+struct Domains {
+  using NameOf = const std::string& (TopologyNode::*)() const;
+  Domains(const Cluster& cluster, const char* kind_name, NameOf name_of) : kind(kind_name), of(name_of) {
+    for (const NodeIndex node : cluster.members()) nodes[(cluster[node].*of)()].push_back(node);
+    nodes.erase("");
+  }
+  // A cluster in a single one is presumably meant to be there.
+  Finding::Severity severity() const { return nodes.size() > 1 ? kRisk : kNote; }
 
-// Failovers that move votes out of `zone` without giving another zone half of them.
-std::vector<std::string> SpreadVotes(const Cluster& cluster, const std::string& zone,
-                                     std::map<std::string, size_t> votes) {
+  const char* kind;
+  NameOf of;
+  std::map<std::string, Nodes> nodes;
+};
+
+// The domains whose loss stops a shard, and the first such shard.
+struct WeakDomains {
+  void Add(const std::string& name, const ShardForecast& stopped) {
+    if (names.empty()) shard = stopped;
+    if (names.empty() || names.back() != name) names.push_back(name);
+  }
+  std::vector<std::string> names;
+  ShardForecast shard;
+};
+
+// Failovers that move votes out of `from` without giving another domain half of them.
+std::vector<std::string> SpreadVotes(const Cluster& cluster, const Domains& domains, const std::string& from) {
+  std::map<std::string, size_t> votes;
+  for (const NodeIndex primary : cluster.owners()) ++votes[(cluster[primary].*domains.of)()];
   std::vector<std::string> commands;
   const size_t total = cluster.owners().size();
   for (const NodeIndex primary : cluster.Up(cluster.owners())) {
-    if (cluster[primary].zone() != zone || 2 * votes[zone] < total) continue;
+    if ((cluster[primary].*domains.of)() != from || 2 * votes[from] < total) continue;
     for (const NodeIndex replica : cluster.Up(cluster.replicas(primary))) {
-      const std::string& target = cluster[replica].zone();
+      const std::string& target = (cluster[replica].*domains.of)();
       if (target.empty() || !cluster.IsElectable(replica) || 2 * (votes[target] + 1) >= total) continue;
       commands.push_back(cluster.Command(replica, "CLUSTER FAILOVER"));
       ++votes[target];
-      --votes[zone];
+      --votes[from];
       break;
     }
   }
   return commands;
 }
 
-void CheckVoterZones(const Cluster& cluster, NodeIndex owner, Finding::Severity severity, Findings* out) {
-  const Nodes& voters = cluster.Voters(owner);
+// Adds the remedy for a shard that has no majority without the domain `name`.
+Finding WithMoreVotes(const Cluster& cluster, const Domains& domains, const std::string& name, NodeIndex owner,
+                      Finding finding) {
   const bool governed = cluster.Configuration(owner) != nullptr;
-  if (voters.size() < 3) return;
-  std::map<std::string, size_t> votes;
-  for (const NodeIndex voter : voters) {
-    if (voter != kNobody) ++votes[cluster[voter].zone()];
+  absl::StrAppend(&finding.fix, "Spread the voters over at least three ", domains.kind, "s: ");
+  if (governed || cluster.owners().size() < 3) {
+    absl::StrAppend(&finding.fix, "add nodes with ", governed ? "write-commit quorum" : "cluster-witness yes",
+                    " there. Shards choose their voters by themselves.");
+    finding.commands = {cluster.Command(0, "CLUSTER MEET NEW_HOST NEW_PORT")};
+  } else {
+    finding.fix += "promote replicas there, adding them first if necessary.";
+    finding.commands = SpreadVotes(cluster, domains, name);
   }
-  for (const auto& [zone, count] : votes) {
-    if (zone.empty() || 2 * count < voters.size()) continue;
-    const std::string text =
-        absl::StrCat("Zone ", zone, " holds ", count, " of ", voters.size(), " voters; without it ",
-                     governed ? "a shard" : "the cluster", " has no majority");
-    if (std::ranges::count(*out, text, &Finding::text) != 0) continue;
-    if (governed) {
-      out->push_back({severity,
-                      "majority-in-one-zone",
-                      text,
-                      "Add nodes with write-commit quorum in other zones, up to three zones. Shards spread their "
-                      "voters by themselves.",
-                      {cluster.Command(0, "CLUSTER MEET NEW_HOST NEW_PORT")}});
-      continue;
+  return finding;
+}
+
+void ReportWeak(const Cluster& cluster, const StopForecast& forecast, const Domains& domains, const WeakDomains& weak,
+                Findings* out) {
+  if (weak.names.empty()) return;
+  const Finding::Severity severity = domains.severity();
+  Finding finding{severity, "single-point-of-failure",
+                  absl::StrCat("The cluster would not keep serving without ", domains.kind, " ", weak.names[0], ". ",
+                               forecast.Explain(weak.shard).text),
+                  cluster.Down(cluster.members()).empty() ? "" : "First restart the nodes that are down. "};
+  if (weak.names.size() > 1) {
+    absl::StrAppend(&finding.text,
+                    ". It also depends on each of: ", absl::StrJoin(weak.names.begin() + 1, weak.names.end(), ", "));
+  }
+  if (weak.shard.outage == ShardForecast::Outage::kNoMajority) {
+    return out->push_back(WithMoreVotes(cluster, domains, weak.names[0], weak.shard.owner, std::move(finding)));
+  }
+  absl::StrAppend(&finding.fix, "Add a replica outside that ", domains.kind, ", and ask again.");
+  finding.commands = AddReplica(cluster, weak.shard.owner);
+  out->push_back(std::move(finding));
+}
+
+// Whether the zone alone has half of the shard's votes, which this then reports.
+bool ReportZoneMajority(const Cluster& cluster, const Domains& zones, const std::string& zone, NodeIndex owner,
+                        Findings* out) {
+  const Nodes& voters = cluster.Voters(owner);
+  const auto count =
+      std::ranges::count_if(voters, [&](NodeIndex n) { return n != kNobody && cluster[n].zone() == zone; });
+  if (voters.size() < 3 || 2 * count < std::ssize(voters)) return false;
+  const std::string text =
+      absl::StrCat("Zone ", zone, " holds ", count, " of ", voters.size(), " voters; without it ",
+                   cluster.Configuration(owner) != nullptr ? "a shard" : "the cluster", " has no majority");
+  if (std::ranges::count(*out, text, &Finding::text) == 0) {
+    const Finding::Severity severity = zones.severity();
+    out->push_back(WithMoreVotes(cluster, zones, zone, owner, {severity, "majority-in-one-zone", text, ""}));
+  }
+  return true;
+}
+
+void CheckZones(const Cluster& cluster, const StopForecast& forecast, Findings* out) {
+  const Domains zones(cluster, "zone", &TopologyNode::zone);
+  Nodes together;
+  WeakDomains weak;
+  for (const auto& zone : zones.nodes) {
+    const auto inside = [&](NodeIndex node) { return cluster[node].zone() == zone.first; };
+    for (const ShardForecast& shard : forecast.Without(zone.second)) {
+      const bool reported = !shard.has_majority() && ReportZoneMajority(cluster, zones, zone.first, shard.owner, out);
+      if (shard.serves()) continue;
+      const Nodes replicas = cluster.Up(cluster.replicas(shard.owner));
+      if (zones.nodes.size() > 1 && inside(shard.owner) && !replicas.empty() && std::ranges::all_of(replicas, inside)) {
+        together.push_back(shard.owner);
+      } else if (!reported) {
+        weak.Add(zone.first, shard);
+      }
     }
-    out->push_back({severity, "majority-in-one-zone", text,
-                    "Spread the voters over at least three zones: promote replicas in other zones, adding them first "
-                    "if necessary.",
-                    SpreadVotes(cluster, zone, votes)});
   }
+  ReportWeak(cluster, forecast, zones, weak, out);
+  if (together.empty()) return;
+  out->push_back({kRisk, "shard-in-one-zone", "No replica in another zone for " + cluster.Names(together),
+                  "Add a replica in another zone. Repeat for each primary.", AddReplica(cluster, together[0])});
+}
+
+void CheckHosts(const Cluster& cluster, const StopForecast& forecast, Findings* out) {
+  const Domains hosts(cluster, "host", &TopologyNode::ip);
+  WeakDomains weak;
+  for (const auto& [ip, nodes] : hosts.nodes) {
+    if (hosts.nodes.size() == 1 && (ip.starts_with("127.") || ip == "::1")) return;  // a local trial
+    for (const ShardForecast& shard : forecast.Without(nodes)) {
+      if (!shard.serves()) weak.Add(ip, shard);
+    }
+  }
+  ReportWeak(cluster, forecast, hosts, weak, out);
 }
 
 }  // namespace
@@ -125,13 +201,12 @@ std::vector<std::string> NewReplicaCommands(const Cluster& cluster, NodeIndex pr
 void CheckRedundancy(const Cluster& cluster, Findings* out) {
   CheckReplicas(cluster, out);
   for (const NodeIndex primary : cluster.Up(cluster.owners())) CheckFailover(cluster, primary, out);
-  std::set<std::string> zones;
-  for (const NodeIndex node : cluster.members()) zones.insert(cluster[node].zone());
-  zones.erase("");
-  // A cluster in a single zone is presumably meant to be there.
-  const Finding::Severity severity = zones.size() > 1 ? kRisk : kNote;
-  if (zones.size() > 1) CheckShardZones(cluster, out);
-  for (const NodeIndex owner : cluster.owners()) CheckVoterZones(cluster, owner, severity, out);
+  const StopForecast forecast(cluster);
+  // An outage has findings of its own, and would be blamed on every host and zone.
+  const auto is_out = [](const ShardForecast& shard) { return !shard.serves() || shard.fails_over; };
+  if (std::ranges::any_of(forecast.Without({}), is_out)) return;
+  CheckZones(cluster, forecast, out);
+  CheckHosts(cluster, forecast, out);
 }
 
 }  // namespace skein::bus::diagnosis

@@ -92,7 +92,10 @@ class Diagnosis : public testing::Test {
   std::vector<Finding> All() const {
     std::vector<const proto::NodeStatus*> accounts(topology_.nodes.size());
     for (size_t i = 0; i < accounts_.size(); ++i) accounts[i] = &accounts_[i];
-    return Diagnose(topology_, accounts, kNow * 1000);
+    std::vector<Finding> findings = Diagnose(topology_, accounts, kNow * 1000);
+    // All these nodes share one host.
+    std::erase_if(findings, [](const Finding& f) { return f.text.find("without host h.") != std::string::npos; });
+    return findings;
   }
   Lines Codes() const {
     Lines codes;

@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "bus/placement/witness.h"
 
 namespace skein::bus {
 namespace {
@@ -19,6 +20,7 @@ Overloaded(Handlers...) -> Overloaded<Handlers...>;
 }  // namespace
 
 void OperatorCommands::OnOperator(const OperatorEvent& event) {
+  if (std::string why = WhyNotForWitness(table_, event.command); !why.empty()) return out_.Fail(event.request, why);
   if (protocol_.OnOperator(event)) return;
   const uint64_t request = event.request;
   std::visit(Overloaded{

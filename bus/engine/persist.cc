@@ -88,6 +88,7 @@ void Persistence::SayOptions() {
   own_.record.set_availability_zone(options_.availability_zone);
   own_.record.set_may_form(options_.form_primaries != 0 && !options_.brings_data);
   own_.record.set_brings_data(options_.brings_data);
+  own_.record.set_witness(options_.witness);
   own_.record.set_preferred_endpoint(static_cast<proto::EndpointType>(options_.preferred_endpoint));
   own_.record.set_port(options_.port);
   own_.record.set_tls_port(options_.tls_port);

@@ -138,7 +138,7 @@ std::vector<NodeId> Formation::Formable() const {
 
 // The options do not tell a node that started with keys from one without cluster-primaries, so this names both.
 void Formation::ExplainWaiting() {
-  if (state_.explained || !own_->started() || slots_->unassigned != kSlots) return;
+  if (state_.explained || options_->witness || !own_->started() || slots_->unassigned != kSlots) return;
   if (state_.explain_at_ms == 0) state_.explain_at_ms = clock_.now() + kExplainMs;
   if (clock_.now() < state_.explain_at_ms) return;
   if (const std::vector<const Node*> with_data = NodesWithData(); !with_data.empty()) {
@@ -155,7 +155,8 @@ void Formation::ExplainWaiting() {
   std::string who = "this node";
   if (options_->form_primaries != 0) {
     const auto& nodes = table_->all();
-    const auto absent = std::find_if(nodes.begin(), nodes.end(), [](const auto& node) { return !MayTakePart(*node); });
+    const auto absent = std::find_if(nodes.begin(), nodes.end(),
+                                     [](const auto& node) { return !MayTakePart(*node) && !node->record().witness; });
     const size_t wanted = size_t{options_->form_primaries} * (1 + options_->form_replicas);
     if (absent == nodes.end() || Formable().size() >= wanted) return;
     who = Name(**absent);

@@ -79,7 +79,7 @@ const Node* LostShards::ChooseHeir(const Node& owner, const std::vector<const No
   };
   std::vector<const Node*> spares;
   for (const auto& node : parts_.table->all()) {
-    if (!IsIdle(*node, *parts_.own, *parts_.promotion) || node->record().leaving ||
+    if (!IsIdle(*node, *parts_.own, *parts_.promotion) || node->record().leaving || node->record().witness ||
         std::ranges::count(others, node->id(), &Shard::heir) != 0) {
       continue;
     }

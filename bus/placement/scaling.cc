@@ -33,7 +33,7 @@ void Scaling::On(uint64_t request, MarkCommand c) {
   const GroupStage stage = ToGroupStage(own_->record.group_stage());
   const auto other_primary = [](const auto& node) {
     const Record& record = node->record();
-    return !node->self && record.primary() && record.stage != GroupStage::kDraining;
+    return !node->self && record.primary() && !record.witness && record.stage != GroupStage::kDraining;
   };
   switch (c) {
     case MarkCommand::kDrainSlots:
@@ -76,6 +76,7 @@ void Scaling::Tend() {
   if (!scale_.has_value() || clock_.now() < next_scaling_look_ms_) return;
   next_scaling_look_ms_ = clock_.now() + kScalingLookMs;
   if (!own_->started() || !status_->ok || own_->cluster.empty() || own_->newcomer || promotion_->pending()) return;
+  if (options_->witness) return SetStage(GroupStage::kNone, nullptr);
   if (scale_->primaries != 0 && options_->form_primaries == 0) TakePartAgain();
   if (!own_->record.primary_id().empty()) return;
   const GroupStage stage = ToGroupStage(own_->record.group_stage());
@@ -135,7 +136,7 @@ const Node* Scaling::NextFounder() const {
   uint32_t groups = 0, staying = 0;
   for (const auto& node : table_->all()) {
     const Record& record = node->record();
-    staying += !node->fail && !record.leaving;
+    staying += !node->fail && !record.leaving && !record.witness;
     if (const Node* primary = table_->PrimaryOf(*node)) followed[primary->index] = true;
     if (node->keeps_slots()) {
       ++groups;

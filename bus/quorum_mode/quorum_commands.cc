@@ -14,6 +14,32 @@ constexpr int64_t kDecisionMs = 5000;
 constexpr int64_t kFoundWithinMs = 1000;  // the job repeats its request much sooner
 constexpr int64_t kVerdictsEveryMs = 250;
 
+// A primary that has stopped is suspected, but still votes.
+bool IsAnswering(const Node& node) { return node.reachable() || (node.link() != 0 && node.stalled_ms != 0); }
+
+// A running node of a shard with slots that has no majority without `voter`, or null.
+const Node* NeedsVoteOf(const NodeTable& table, const quorum::Acceptor& groups, const Node& voter) {
+  const auto in_force = [&](const Node& node) {
+    const quorum::ConfigurationPtr c = groups.Newest(node.record().shard_id);
+    return c != nullptr && !c->ended && !c->slots.empty() ? c : nullptr;
+  };
+  // A lost shard is given up by forgetting its nodes, and a node whose address has been reused does not return.
+  const auto survives = [&](const auto& n) {
+    return n->record().shard_id == voter.record().shard_id && IsAnswering(*n);
+  };
+  if (voter.no_address || (in_force(voter) != nullptr && std::ranges::none_of(table.all(), survives))) return nullptr;
+  for (const auto& node : table.all()) {
+    const quorum::ConfigurationPtr c = in_force(*node);
+    if (c == nullptr || !c->HasVoter(voter.id()) || !IsAnswering(*node)) continue;
+    const auto remains = [&](const NodeId& id) {
+      const Node* const other = table.Find(id);
+      return other != nullptr && other != &voter && IsAnswering(*other) && c->Admits(other->record().voter_token);
+    };
+    if (2 * std::ranges::count_if(c->voters, remains) <= std::ssize(c->voters)) return node.get();
+  }
+  return nullptr;
+}
+
 }  // namespace
 
 bool QuorumCommands::GovernsOwnerOf(uint16_t slot) const {
@@ -82,11 +108,15 @@ std::string QuorumCommands::WhyNotAssign(const std::vector<SlotRange>& slots) co
 
 std::string QuorumCommands::WhyNotForget(const ForgetCommand& c) const {
   const Node* const node = table_->FindHex(c.id);
-  if (node == nullptr || node->self || !node->owner() || node->pfail || node->link() == 0 ||
-      !Governed(*groups_, node->record().shard_id)) {
-    return "";
+  if (node == nullptr || node->self) return "";
+  if (node->owner() && node->reachable() && Governed(*groups_, node->record().shard_id)) {
+    return "ERR This node is a running primary with slots. Move its slots or stop it first";
   }
-  return "ERR This node is a running primary with slots. Move its slots or stop it first";
+  const Node* const dependent = NeedsVoteOf(*table_, *groups_, *node);
+  if (dependent == nullptr) return "";
+  return absl::StrCat(
+      "ERR The shard of ", Name(*dependent), " has no majority of voters without this node. ",
+      IsAnswering(*node) ? "Use CLUSTER DRAIN NODE on it first" : "Restart it, or see CLUSTER DOCTOR if it is lost");
 }
 
 std::string QuorumCommands::WhyNotLeave(const OperatorCommand& command) const {

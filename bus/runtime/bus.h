@@ -41,6 +41,7 @@ struct BusOptions {
   bool require_full_coverage = true;
   bool bootstrap = false;
   uint32_t form_primaries = 0, form_replicas = 0;  // as in EngineOptions
+  bool witness = false;                            // cluster-witness
   bool no_failover = false;
   uint32_t replica_validity_factor = 10, migration_barrier = 1;  // as in EngineOptions
   bool allow_replica_migration = true;

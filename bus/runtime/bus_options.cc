@@ -66,7 +66,8 @@ EngineOptions MakeEngineOptions(const BusOptions& options, uint16_t bus_port) {
   engine.node_timeout_ms = options.node_timeout_ms;
   engine.require_full_coverage = options.require_full_coverage;
   engine.bootstrap = options.bootstrap;
-  engine.form_primaries = options.form_primaries;
+  engine.witness = options.witness;
+  engine.form_primaries = options.witness ? 0 : options.form_primaries;
   engine.form_replicas = options.form_replicas;
   engine.no_failover = options.no_failover;
   engine.replica_validity_factor = options.replica_validity_factor;

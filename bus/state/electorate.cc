@@ -84,30 +84,40 @@ void Electorate::CountUnsettled() {
 Electorate::Choice Electorate::Choose() const {
   Choice choice{owners_ <= kFewOwners, {}, false};
   if (!choice.own) return choice;
-  std::vector<NodeId>& witnesses = choice.witnesses;
-  const std::vector<NodeId>& present = table_->self()->record().witnesses;
-  std::vector<NodeId> free;  // replicas, those that are witnesses already first
-  size_t replicas = 0;
-  for (bool already : {true, false}) {
-    for (const auto& node : table_->all()) {
-      if (node->self) continue;
-      if (already && node->owner()) witnesses.push_back(node->id());
-      Node* primary = table_->PrimaryOf(*node);
-      if (primary == nullptr || !primary->owner() || node->fail) continue;
-      replicas += already;
-      if ((std::find(present.begin(), present.end(), node->id()) != present.end()) == already) {
-        free.push_back(node->id());
-      }
+  std::vector<const Node*> voters = {table_->self()}, free;
+  bool any_replica = false;
+  for (const auto& node : table_->all()) {
+    if (node->self) continue;
+    if (node->owner()) {
+      voters.push_back(node.get());
+    } else if (!node->fail) {
+      const bool replica = PrimaryFor(*node) != nullptr;
+      any_replica |= replica;
+      if (replica || node->record().witness) free.push_back(node.get());
     }
   }
-  const size_t missing = kFewOwners - witnesses.size();
-  if (free.size() < missing) {
-    choice.lonely = witnesses.empty() && replicas != 0;
-    witnesses.clear();
-  } else {
-    witnesses.insert(witnesses.end(), free.begin(), free.begin() + static_cast<std::ptrdiff_t>(missing));
+  if (!any_replica) return choice;
+  const bool sole_owner = voters.size() == 1;
+  const auto cost = [&](const Node* node) {
+    const Record& r = node->record();
+    const auto same_zone = std::ranges::count_if(voters, [&](const Node* v) { return v->record().zone == r.zone; });
+    const auto same_host = std::ranges::count_if(voters, [&](const Node* v) { return v->record().ip == r.ip; });
+    const bool is_new = std::ranges::count(table_->self()->record().witnesses, r.id) == 0;
+    return std::tuple(r.leaving, same_zone, same_host, !r.witness, is_new);
+  };
+  while (voters.size() <= kFewOwners) {
+    if (free.empty()) {
+      choice.lonely = sole_owner;
+      return choice;
+    }
+    const Node* const best = voters.emplace_back(std::ranges::min(free, {}, cost));
+    // One voter of three can be switched off, but not two.
+    std::erase_if(free, [&](const Node* n) { return n == best || (best->record().leaving && n->record().leaving); });
   }
-  std::sort(witnesses.begin(), witnesses.end());
+  for (const Node* voter : voters) {
+    if (!voter->self) choice.witnesses.push_back(voter->id());
+  }
+  std::ranges::sort(choice.witnesses);
   return choice;
 }
 

@@ -63,8 +63,8 @@ class Electorate {
   const std::vector<uint16_t>& unsettled() const { return unsettled_; }
 
   // Whom this node, an owner of slots, should have decide about it. With one or two owners three nodes decide: the
-  // owners and as many replicas as are missing. If there are too few replicas the owner decides alone, so that nobody
-  // can replace it. Larger clusters need no witnesses.
+  // owners and as many replicas or nodes with cluster-witness as are missing, spread over zones and hosts. If there
+  // are too few the owner decides alone, so that nobody can replace it. Larger clusters need no witnesses.
   struct Choice {
     bool own;                       // itself and `witnesses`; else all owners
     std::vector<NodeId> witnesses;  // sorted

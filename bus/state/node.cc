@@ -24,6 +24,7 @@ bool ReadQuorumFields(const proto::NodeRecord& in, Record* out) {
   out->founding = in.founding();
   out->checks_copies = in.software().starts_with("skein ");
   out->voter_token = out->checks_copies ? in.voter_token() : 0;
+  out->witness = out->checks_copies && in.witness();
   if (!in.has_configuration()) return true;
   out->configuration = quorum::Decode(in.configuration());
   if (out->configuration == nullptr) return false;

@@ -58,6 +58,7 @@ struct Record {
   bool brings_data = false;
   GroupStage stage = GroupStage::kNone;
   bool leaving = false;
+  bool witness = false;  // cluster-witness
   bool knows_transfers = false;
   Transfers transfers;
   std::vector<MigratingSlots> migrating;  // of other nodes only
@@ -88,7 +89,8 @@ absl::StatusOr<Record> ReadRecord(std::string_view bytes);
 
 // Copies the fields that concern clients only, unchecked.
 void ReadClientFields(const proto::NodeRecord& in, Record* out);
-// Copies the fields of write-commit quorum. False: the configuration is malformed, or another group's.
+// Copies the fields of write-commit quorum and cluster-witness. False: the configuration is malformed, or another
+// group's.
 bool ReadQuorumFields(const proto::NodeRecord& in, Record* out);
 // Copies what the node has replaced. False: an ID is malformed, or there are too many.
 bool ReadReplacements(const proto::NodeRecord& in, Record* out);

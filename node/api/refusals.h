@@ -43,6 +43,9 @@ inline constexpr std::string_view kDeposed = "CLUSTERDOWN this node is no longer
 inline constexpr std::string_view kQuorumOverdue =
     "CLUSTERDOWN an in-sync copy has not answered, and could not be removed: see CLUSTER DOCTOR";
 
+inline constexpr char kIsWitness[] =
+    "ERR This node is a witness (cluster-witness yes) and holds no data: connect to the primary";
+
 }  // namespace skein::node
 
 #endif  // SKEIN_NODE_API_REFUSALS_H_

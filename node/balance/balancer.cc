@@ -21,6 +21,9 @@ constexpr uint32_t kMostDoublings = 5;
 // A failover that does not succeed holds writes back for 5 s.
 constexpr int64_t kFailoverAgainMs = 15000;
 constexpr int64_t kFilledAgainMs = 1000;
+// A primary obeys its former voters until they have saved the change and said so, which its record does not show. It
+// asks them at least twice a second.
+constexpr int64_t kFormerVoterMs = 1500;
 
 bool HasItsShare(const bus::Topology& cluster) {
   if (cluster.me().stage != GroupStage::kFilling || cluster.me().slot_count == 0 || AnyDrains(cluster)) return false;
@@ -65,6 +68,7 @@ std::vector<bus::OperatorCommand> Balancer::Tick(const View& view, SlotMigration
     commands.emplace_back(bus::FailoverCommand{bus::FailoverKind::kAgreed});
   }
 
+  WatchLeases(view);
   WatchJoins(view);
   const bool drains = cluster.me().stage == GroupStage::kDraining;
   const bool gives = cluster.me().slot_count != 0 && (drains || !joining_.empty());
@@ -93,6 +97,15 @@ bool Balancer::ShallSpreadZones(const View& view) {
   }
   const int64_t settle_ms = std::max(view.settings.delay_ms, 2 * view.settings.node_timeout_ms);
   return zones_.Due(view.cluster, scale.primaries == 0 ? 0 : scale.replicas, settle_ms, view.now_ms);
+}
+
+void Balancer::WatchLeases(const View& view) {
+  // An unmarked node may be marked and replaced as a voter between two ticks.
+  if (IsMarkedForDrain(view.cluster) ? IsNeededForLease(view.cluster) : !view.cluster.electorates.empty()) {
+    needed_for_lease_ms_ = view.now_ms;
+  } else if (needed_for_lease_ms_.has_value() && view.now_ms - *needed_for_lease_ms_ >= kFormerVoterMs) {
+    needed_for_lease_ms_.reset();
+  }
 }
 
 void Balancer::WatchJoins(const View& view) {
@@ -186,8 +199,11 @@ void Balancer::Failed(int64_t now_ms, std::string why) {
 
 std::string Balancer::Status(const bus::Topology& cluster, const BalanceSettings& settings) const {
   const TopologyNode& primary = OwnPrimary(cluster);
-  const bool marked = cluster.me().leaving || primary.stage == GroupStage::kDraining;
-  std::string waits(marked ? DrainWaitsFor(cluster, settings.scale.primaries == 0 ? 0 : settings.scale.replicas) : "");
+  const bool marked = IsMarkedForDrain(cluster);
+  const uint32_t replicas =
+      std::max(settings.min_replicas, settings.scale.primaries == 0 ? 0 : settings.scale.replicas);
+  std::string waits(marked ? DrainWaitsFor(cluster, replicas) : "");
+  if (marked && waits.empty() && needed_for_lease_ms_.has_value()) waits = kAnotherVoter;
   if (!waits.empty() && !cluster.ok) {
     waits = "the cluster to be up";
   } else if (!waits.empty() && !(cluster.migrating.empty() && cluster.importing.empty())) {

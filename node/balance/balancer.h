@@ -20,6 +20,7 @@ struct BalanceSettings {
   int64_t delay_ms = 0;           // cluster-auto-balance-delay
   uint64_t bytes_per_second = 0;  // cluster-balance-rate
   int64_t node_timeout_ms = 0;
+  uint32_t min_replicas = 0;  // min-replicas-to-write, if it is enforced
 };
 
 class Balancer {
@@ -51,6 +52,7 @@ class Balancer {
 
   bool ShallSpreadZones(const View& view);
   void WatchJoins(const View& view);
+  void WatchLeases(const View& view);
   // Whether an operator moves slots of this node, which starts the delay again.
   bool OperatorMoves(const View& view, const std::vector<MigrationJob>& jobs);
   void WatchJob(const View& view, const std::vector<MigrationJob>& jobs, SlotMigrations& migrations);
@@ -62,6 +64,7 @@ class Balancer {
   std::optional<bus::ScaleCommand> told_;
   int64_t next_command_ms_ = 0;
   ZoneSpread zones_;
+  std::optional<int64_t> needed_for_lease_ms_;  // when this node last may have been, if that is recent
 
   std::vector<std::string> joining_;  // ids of groups, sorted
   int64_t disturbed_ms_ = 0;          // when the delay last started

@@ -1,15 +1,37 @@
 #include "node/balance/drain.h"
 
 #include <algorithm>
+#include <vector>
 
 #include "node/balance/copies.h"
 
 namespace skein::node {
 namespace {
 
+const bus::TopologyNode& PrimaryOrSelf(const bus::Topology& cluster, const bus::TopologyNode& node) {
+  return node.primary_index == bus::kNobody ? node : cluster.nodes[node.primary_index];
+}
+
+bool IsInDrainingGroup(const bus::Topology& cluster, const bus::TopologyNode& node) {
+  return PrimaryOrSelf(cluster, node).stage == bus::GroupStage::kDraining;
+}
+
+// Whether `voters` has this node or, since a drained group is removed as a whole, another node of that group.
+bool HasOwnVoter(const bus::Topology& cluster, const std::vector<bus::NodeIndex>& voters) {
+  const bool whole_group = IsInDrainingGroup(cluster, cluster.me());
+  return std::ranges::any_of(voters, [&](bus::NodeIndex voter) {
+    return voter == 0 || (whole_group && voter != bus::kNobody &&
+                          &PrimaryOrSelf(cluster, cluster.nodes[voter]) == &OwnPrimary(cluster));
+  });
+}
+
 bool VotesForAnyShard(const bus::Topology& cluster) {
-  return std::ranges::any_of(cluster.quorum.groups,
-                             [](const auto& group) { return std::ranges::count(group.voters, 0); });
+  return std::ranges::any_of(cluster.quorum.groups, [&](const bus::ShardConfiguration& group) {
+    // An empty shard that has been switched off never changes its voters, and needs none.
+    const bool abandoned = group.primary != bus::kNobody && cluster.nodes[group.primary].slot_count == 0 &&
+                           IsSuspected(cluster.nodes[group.primary]);
+    return !abandoned && HasOwnVoter(cluster, group.voters);
+  });
 }
 
 // Whether `node` is a working replica of this replica's primary, and stays.
@@ -30,15 +52,31 @@ std::string_view GroupWaitsFor(const bus::Topology& cluster, uint32_t replicas) 
 
 }  // namespace
 
-const bus::TopologyNode& OwnPrimary(const bus::Topology& cluster) {
-  const bus::NodeIndex primary = cluster.me().primary_index;
-  return cluster.nodes[primary == bus::kNobody ? 0 : primary];
+const bus::TopologyNode& OwnPrimary(const bus::Topology& cluster) { return PrimaryOrSelf(cluster, cluster.me()); }
+
+bool IsMarkedForDrain(const bus::Topology& cluster) {
+  return cluster.me().leaving || IsInDrainingGroup(cluster, cluster.me());
+}
+
+bool IsNeededForLease(const bus::Topology& cluster) {
+  const auto stays = [&](bus::NodeIndex index) {
+    if (index == bus::kNobody) return false;
+    const bus::TopologyNode& node = cluster.nodes[index];
+    // A shard that still has slots is not drained, nor is a primary that has yet to fail over.
+    const bool departs = node.leaving
+                             ? node.slot_count == 0
+                             : IsInDrainingGroup(cluster, node) && PrimaryOrSelf(cluster, node).slot_count == 0;
+    return !departs && !IsSuspected(node) && !HasOwnVoter(cluster, {index});
+  };
+  return std::ranges::any_of(cluster.electorates, [&](const bus::NamedElectorate& electorate) {
+    return HasOwnVoter(cluster, electorate.voters) &&
+           2 * std::ranges::count_if(electorate.voters, stays) <= std::ssize(electorate.voters);
+  });
 }
 
 std::string_view DrainWaitsFor(const bus::Topology& cluster, uint32_t replicas) {
   const std::string_view group = GroupWaitsFor(cluster, replicas);
-  return group.empty() && cluster.me().leaving && VotesForAnyShard(cluster) ? "another node to vote in its place"
-                                                                            : group;
+  return group.empty() && (VotesForAnyShard(cluster) || IsNeededForLease(cluster)) ? kAnotherVoter : group;
 }
 
 bool ShallSucceed(const bus::Topology& cluster) {

@@ -27,7 +27,7 @@ Parties Choose(const bus::Topology& cluster, int64_t sign, Predicate takes_part)
   Parties parties;
   for (size_t i = 0; i < cluster.nodes.size(); ++i) {
     const TopologyNode& node = cluster.nodes[i];
-    const bool gone = node.slot_count == 0 && (node.fail || node.leaving || node.handshake);
+    const bool gone = node.slot_count == 0 && (node.fail || node.leaving || node.witness || node.handshake);
     if (node.primary && !gone && takes_part(node)) {
       parties.push_back({static_cast<bus::NodeIndex>(i), sign * node.slot_count});
     }

@@ -54,7 +54,7 @@ std::string_view WhyNotSynchronized(const bus::Topology& cluster, const Replicat
   std::string_view why;
   if (!me.primary) {
     why = WhyReplicaWaits(cluster, state);
-  } else if (state.fills_up_to.has_value() && !me.leaving && !bus::IsJoining(me.stage)) {
+  } else if (state.fills_up_to.has_value() && !me.leaving && !me.witness && !bus::IsJoining(me.stage)) {
     why = WhySpareWaits(cluster, *state.fills_up_to);
   }
   return why.empty() && PredecessorVotes(cluster) ? "the node that this one replaces is still a voter" : why;

@@ -205,6 +205,13 @@ absl::Status CheckCombinations(const Config& c) {
   if (c.write_commit == WriteCommit::kReplica && !c.appendonly) {
     return BadConfig("'write-commit replica' with 'appendonly no': this mode requires the AOF; set 'appendonly yes'");
   }
+  if (c.cluster_witness && !c.cluster_enabled) {
+    return BadConfig(
+        "'cluster-witness yes' with 'cluster-enabled no': a witness votes in a cluster; remove one of them");
+  }
+  if (c.cluster_witness && c.cluster_bootstrap) {
+    return BadConfig("'cluster-witness yes' with 'cluster-bootstrap yes': a witness has no slots; remove one of them");
+  }
   if (!IsFileName(c.dbfilename)) return BadConfig("dbfilename can't be a path, just a filename");
   if (absl::Status status = CheckPorts(c); !status.ok()) return status;
   if (!IsFileName(c.appendfilename)) return BadConfig("appendfilename can't be a path, just a filename");

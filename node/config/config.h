@@ -141,6 +141,7 @@ struct Config {
   bool cluster_sharding = true;
   bool cluster_bootstrap = false;
   uint32_t cluster_primaries = 0, cluster_replicas = 1;  // 0 primaries: an operator makes the cluster
+  bool cluster_witness = false;
   bool cluster_replace_lost_shards = false;
   bool cluster_auto_balance = false;
   int64_t cluster_auto_balance_delay = 30000;  // milliseconds

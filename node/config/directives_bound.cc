@@ -353,6 +353,9 @@ void AddCluster(std::vector<Directive>* rows) {
                   "on all nodes; 0: disabled."),
           Integer("cluster-replicas", &Config::cluster_replicas, 0, 10, 0,
                   "Number of replicas per primary, with cluster-primaries."),
+          Bool("cluster-witness", &Config::cluster_witness, kImmutable,
+               "Vote in elections without ever holding slots or data. A witness does not count toward "
+               "cluster-primaries and cluster-replicas."),
           Bool("cluster-auto-balance", &Config::cluster_auto_balance, 0,
                "Move an equal share of the slots to primaries that join. With cluster-primaries, new nodes start "
                "shards until that number is reached. With availability-zone, planned failovers spread the primaries "

@@ -10,6 +10,7 @@
 
 #include "bus/runtime/seeds.h"
 #include "node/config/check.h"
+#include "node/config/saved_role.h"
 #include "node/config/text.h"
 #include "node/util/version.h"
 #include "storage/base/limits.h"
@@ -126,6 +127,7 @@ bus::BusOptions BusOptionsOf(const Config& config) {
   options.bootstrap = config.cluster_bootstrap;
   options.form_primaries = config.cluster_primaries;
   options.form_replicas = config.cluster_replicas;
+  options.witness = config.cluster_witness;
   options.no_failover = config.cluster_replica_no_failover;
   options.replica_validity_factor = config.cluster_replica_validity_factor;
   options.migration_barrier = config.cluster_migration_barrier;
@@ -199,6 +201,7 @@ absl::StatusOr<UnixSocketOptions> UnixSocketOptionsOf(const Config& config) {
 
 absl::Status CheckBeforeOpening(const Config& config) {
   if (absl::Status status = CheckCombinations(config); !status.ok()) return status;
+  if (absl::Status status = CheckSavedRole(config); !status.ok()) return status;
   if (absl::Status status = CheckWritable(config, "logfile", config.logfile); !status.ok()) return status;
   if (absl::Status status = UnixSocketOptionsOf(config).status(); !status.ok()) return status;
   if (absl::Status status = TlsContextOf(config).status(); !status.ok()) return status;

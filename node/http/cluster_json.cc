@@ -71,6 +71,7 @@ void Describe(const ClusterView& view, const bus::TopologyNode& node, const Told
   const bool replica = !node.primary && node.primary_index < view.cluster->nodes.size();
   json->Text("primary", replica ? view.cluster->nodes[node.primary_index].id() : "");
   json->Flag("is_primary", node.primary);
+  json->Flag("is_witness", node.witness);
   json->Flag("linked", node.myself || node.link_up);
   json->Number("epoch", node.config_epoch);
   json->Number("slot_count", node.slot_count);

@@ -40,6 +40,7 @@ absl::Status CheckExport(const bus::Topology& topology, const ExportOrder& order
   const bus::TopologyNode* const target = FindMember(topology, order.target_id);
   if (target == nullptr) return JobRefusal("Unknown node name: " + order.target_id);
   if (target->myself) return JobRefusal("Target node can not be this node.");
+  if (target->witness) return JobRefusal("Target node is a witness (cluster-witness yes) and cannot hold slots");
   return target->primary ? absl::OkStatus() : JobRefusal("Target node is not a primary");
 }
 

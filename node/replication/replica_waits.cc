@@ -39,7 +39,9 @@ void ReplicaControl::TendFolderId() {
   const bus::TopologyPtr topology = node_->topology();
   if (topology == nullptr || stopping_.load()) return;
   if (!config->appendonly) return folder_id_.Clear();
-  const bool wanted = config->write_commit == WriteCommit::kQuorum || topology->quorum.governed;
+  // A voter that restarts with an AOF but no ID counts as restored.
+  const bool wanted = config->write_commit == WriteCommit::kQuorum || topology->quorum.governed ||
+                      topology->quorum.state == bus::QuorumState::kOn;
   if (wanted && node_->data().logged() && !node_->data().aside() && folder_id_.needs_load()) {
     folder_id_.LoadInBackground(node_->DataOptions(*config));
   }

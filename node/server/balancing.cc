@@ -2,6 +2,7 @@
 #include <string>
 #include <utility>
 
+#include "node/config/check.h"
 #include "node/replication/replica_control.h"
 #include "node/server/node_impl.h"
 
@@ -13,7 +14,8 @@ BalanceSettings BalanceSettingsOf(const Config& config) {
                     config.cluster_replace_lost_shards},
           .delay_ms = config.cluster_auto_balance_delay,
           .bytes_per_second = config.cluster_balance_rate,
-          .node_timeout_ms = config.cluster_node_timeout};
+          .node_timeout_ms = config.cluster_node_timeout,
+          .min_replicas = MinReplicas(config)};
 }
 
 }  // namespace

@@ -74,8 +74,8 @@ absl::Status NodeImpl::Ready() const {
         absl::StrCat("the node knows of no owner for ", bus::kSlots - assigned, " of ", bus::kSlots, " slots"));
   }
   if (cluster->bootstrap_conflict.has_value()) return absl::UnavailableError(cluster->why_not_ok);
-  if (cluster->me().leaving &&
-      DrainWaitsFor(*cluster, config()->cluster_primaries == 0 ? 0 : config()->cluster_replicas).empty()) {
+  const uint32_t replicas = config()->cluster_primaries == 0 ? 0 : config()->cluster_replicas;
+  if (cluster->me().leaving && DrainWaitsFor(*cluster, std::max(replicas, MinReplicas(*config()))).empty()) {
     return absl::UnavailableError("the node is drained, and can be removed");
   }
   ReplicationState state{control_->following() && !control_->loading(), control_->linked(), control_->was_linked(),

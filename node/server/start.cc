@@ -17,6 +17,7 @@
 #include "bus/util/quiet_signals.h"
 #include "node/commands/server/memory_peak.h"
 #include "node/config/check.h"
+#include "node/config/saved_role.h"
 #include "node/replication/damaged_copy.h"
 #include "node/replication/replica_control.h"
 #include "node/server/node_impl.h"
@@ -133,14 +134,18 @@ absl::Status NodeImpl::Load(const storage::DataSetOptions& options) {
   const std::optional<storage::DumpHead> dump = storage::FindDump(options).value_or(std::nullopt);
   const bus::Bus::SavedQuorum quorum =
       config()->cluster_enabled ? bus::Bus::ReadSavedQuorum(BusOptionsOf(*config())) : bus::Bus::SavedQuorum();
-  // Whatever the state file says: it may be from before the node became a voter.
-  const bool restored = config()->write_commit == WriteCommit::kQuorum && CopyIdWasDeleted(options);
+  // The state file alone does not decide: it may be from before the node became a voter.
+  const bool restored =
+      (config()->write_commit == WriteCommit::kQuorum || quorum.takes_part) && CopyIdWasDeleted(options);
   absl::StatusOr<std::unique_ptr<storage::DataSet>> data = options_.open_data(options);
   if (!data.ok() && quorum.other_member && SetDamagedCopyAside(options, data.status())) {
     data = options_.open_data(options);
   }
   if (!data.ok()) return data.status();
   has_keys_ = HasKeys(**data) || (Unsharded(*config()) && !(*data)->shard(storage::kLibraryShard).libraries().empty());
+  if (config()->cluster_witness && (has_keys_ || !(*data)->shard(storage::kLibraryShard).libraries().empty())) {
+    return NotAWitness(*config(), HasKeys(**data) ? "keys" : "function libraries");
+  }
   while (!ExchangeData(&*data)) std::this_thread::sleep_for(kExchangeAgain);
   has_data_.store(true, std::memory_order_release);
   data->reset();

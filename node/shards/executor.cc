@@ -146,6 +146,11 @@ bool Executor::MayServe(const ShardWork& work, ShardHost& host, ReplyWriter* rep
     reply->Error(kLoading);
     return false;
   }
+  // Function libraries are the only data that routing does not keep from a witness.
+  if (config.cluster_witness && work.slot == storage::kNoSlot && write && (spec.flags & kFlagDenyOom) != 0) {
+    reply->Error(kIsWitness);
+    return false;
+  }
   if (cluster_ && work.slot == storage::kNoSlot && write &&
       !(own.routing->is_primary() && gate.routing->is_primary())) {
     reply->Error(kReadOnly);

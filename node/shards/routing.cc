@@ -56,6 +56,7 @@ Verdict Routing::DecideUnsharded(bool write, bool allow_reads_when_down) const {
 }
 
 void Routing::WriteUnshardedRefusal(Verdict verdict, ReplyWriter* reply) const {
+  if (topology_->me().witness) return reply->Error(kIsWitness);
   if (verdict == Verdict::kNotPrimary) return reply->Error(kReadOnly);
   if (verdict == Verdict::kUnbound) {
     return reply->Error(states_[0] == SlotState::kNobody

@@ -11,7 +11,7 @@ namespace skein::admin {
 namespace {
 
 std::vector<Command> Commands() {
-  std::vector<Command> commands = {StatusCommand(), DoctorCommand(), RebalanceCommand(),
+  std::vector<Command> commands = {StatusCommand(), DoctorCommand(), CanStopCommand(), RebalanceCommand(),
                                    DrainCommand(),  ConfigCommand(), AclCommand()};
   for (Command& command : DataCommands()) commands.push_back(std::move(command));
   commands.push_back(KubernetesCommand());

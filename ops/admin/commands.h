@@ -12,6 +12,7 @@ namespace skein::admin {
 
 Command StatusCommand();
 Command DoctorCommand();
+Command CanStopCommand();
 Command RebalanceCommand();
 Command DrainCommand();
 Command ConfigCommand();

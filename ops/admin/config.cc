@@ -28,6 +28,7 @@ bool IsLeftOutOfDiff(std::string_view name) {
                                            "replicaof",
                                            "replica-announce-ip",
                                            "cluster-config-file",
+                                           "cluster-witness",
                                            "availability-zone"};
   return std::ranges::count(kPerNode, name) != 0 || name.ends_with("-port") || IdentifiesNode(name) ||
          name.find("slave") != std::string_view::npos;

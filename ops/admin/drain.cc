@@ -64,7 +64,16 @@ class DrainWatcher {
     if (whole_node_ || !cluster_.Refresh().ok() || !cluster_.map().Assigned().all()) return;
     left_ = 0;
     for (const Node& node : cluster_.map().nodes) left_ += shard_.contains(node.id) ? node.slots.count() : 0;
-    if (left_ == 0) state_ = "drained";
+    if (left_ != 0) return;
+    // The rest of its shard may still be needed as voters.
+    for (const Node& node : cluster_.map().nodes) {
+      if (!shard_.contains(node.id) || node.failed || node.address == address_) continue;
+      const absl::StatusOr<Reply> other = cluster_.Call(node.address, {"CLUSTER", "DRAIN", "STATUS"});
+      if (!other.ok() || InfoField(other->text, "state") != "draining") continue;
+      waiting_for_ = InfoField(other->text, "waiting_for");
+      return;
+    }
+    state_ = "drained";
   }
 
   Cluster& cluster_;
@@ -80,6 +89,10 @@ class DrainWatcher {
 // What the drain will do, or why it cannot.
 absl::StatusOr<std::string> DescribeDrain(const ClusterMap& map, const Node& node, bool whole_node) {
   const std::string name = node.address.Text();
+  if (node.witness) {
+    if (whole_node) return name + " is a witness, and leaves the cluster.";
+    return absl::FailedPreconditionError(name + " is a witness and has no slots: use --node");
+  }
   if (whole_node && node.slots.any() && map.ReplicasOf(node.id).empty()) {
     return name + " has no replica to take over its slots, so the drain waits until it gets one.";
   }

@@ -44,6 +44,7 @@ absl::Status ReadClusterStatus(Connection& connection, NodeStatus* node) {
   if (myself == nullptr) return absl::InternalError(node->address.Text() + ": CLUSTER NODES does not list the node");
   node->id = myself->id;
   node->primary = myself->is_primary();
+  node->witness = myself->witness;
   node->primary_id = myself->primary_id;
   node->slots = myself->slots;
   node->migrating = myself->migrating;

@@ -25,6 +25,7 @@ struct NodeStatus {
   // The rest is set only for a node that is up.
   std::string id;
   bool primary = false;
+  bool witness = false;  // also counts as a primary
   std::string primary_id;
   bool following = false;  // a replica whose link is up
   int64_t offset = 0;

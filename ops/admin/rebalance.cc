@@ -47,6 +47,7 @@ absl::StatusOr<std::string> PrimaryIdNamed(const ClusterMap& map, const std::str
     return absl::NotFoundError(
         fmt::format("'{}' does not name one node; the primaries are {}", name, fmt::join(primaries, ", ")));
   }
+  if (found[0]->witness) return absl::NotFoundError(name + " is a witness, which never has slots");
   if (found[0]->is_primary()) return found[0]->id;
   return absl::NotFoundError(fmt::format("{} is a replica: name its primary, {}", name, found[0]->primary_id));
 }

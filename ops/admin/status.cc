@@ -77,9 +77,11 @@ int64_t BytesBehind(const NodeStatus& replica, const NodeStatus& primary) {
   return std::max<int64_t>(0, primary.offset - replica.offset);
 }
 
+const char* RoleName(const NodeStatus& node) { return node.witness ? "witness" : node.primary ? "primary" : "replica"; }
+
 std::string RoleText(const NodeStatus& node, const NodeStatuses& nodes) {
   const NodeStatus* const primary = PrimaryOf(node, nodes);
-  if (primary == nullptr) return node.primary ? "primary" : "replica";
+  if (primary == nullptr) return RoleName(node);
   const Address& address = primary->address;
   return fmt::format("replica of {}, {} behind{}",
                      address.host == node.address.host ? std::to_string(address.port) : address.Text(),
@@ -190,7 +192,7 @@ Json NodeJson(const NodeStatus& node, const NodeStatuses& nodes) {
   if (!node.up()) return json;
   Json slots = Json::Array();
   for (const auto& [first, last] : RangesOf(node.slots)) slots.Add(Json::Array().Add(first).Add(last));
-  json.Set("id", node.id).Set("role", node.primary ? "primary" : "replica").Set("slots", slots);
+  json.Set("id", node.id).Set("role", RoleName(node)).Set("slots", slots);
   if (!node.primary) json.Set("primary_id", node.primary_id).Set("following", node.following);
   if (const NodeStatus* primary = PrimaryOf(node, nodes)) json.Set("bytes_behind", BytesBehind(node, *primary));
   json.Set("keys", node.keys).Set("memory", node.memory).Set("clients", node.clients);

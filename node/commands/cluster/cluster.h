@@ -7,6 +7,7 @@
 namespace skein::node {
 
 // cluster_doctor.cc
+void ClusterCanStop(Call& call);
 void ClusterDoctor(Call& call);
 
 // cluster_drain.cc

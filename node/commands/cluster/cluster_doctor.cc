@@ -1,9 +1,12 @@
-// CLUSTER DOCTOR: collects the status of the members and replies with the diagnosis (bus/diagnosis/diagnosis.h).
+// CLUSTER DOCTOR and CAN-STOP: collect the status of the members and reply with the diagnosis (bus/diagnosis).
 #include <atomic>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -15,6 +18,8 @@
 
 namespace skein::node {
 namespace {
+
+using MemberStatuses = std::span<const proto::NodeStatus* const>;
 
 void WriteFinding(const bus::Finding& finding, ReplyWriter& reply) {
   const auto field = [&reply](std::string_view name, std::string_view value) {
@@ -33,11 +38,41 @@ void WriteFinding(const bus::Finding& finding, ReplyWriter& reply) {
   field("runbook", finding.runbook);
 }
 
+void WriteDiagnosis(const bus::Topology& topology, MemberStatuses accounts, ReplyWriter& reply) {
+  const std::vector<bus::Finding> findings = bus::Diagnose(topology, accounts, storage::WallClock());
+  reply.Array(findings.size());
+  for (const bus::Finding& finding : findings) WriteFinding(finding, reply);
+}
+
+void WriteStopVerdict(const bus::StopVerdict& verdict, ReplyWriter& reply) {
+  reply.Map(5);
+  reply.Bulk("can-stop");
+  reply.Integer(verdict.reasons.empty() ? 1 : 0);
+  for (const auto& [name, nodes] : {std::pair("nodes", &verdict.nodes), {"down", &verdict.down}}) {
+    reply.Bulk(name);
+    reply.Array(nodes->size());
+    for (const std::string& node : *nodes) reply.Bulk(node);
+  }
+  for (const auto& [name, remarks] : {std::pair("reasons", &verdict.reasons), {"warnings", &verdict.warnings}}) {
+    reply.Bulk(name);
+    reply.Array(remarks->size());
+    for (const bus::StopVerdict::Remark& remark : *remarks) {
+      reply.Map(2);
+      reply.Bulk("code");
+      reply.Bulk(remark.code);
+      reply.Bulk("text");
+      reply.Bulk(remark.text);
+    }
+  }
+}
+
 // Asks the reachable members in batches, then replies. Each answer writes only its own entry; the thread that completes
 // a batch owns everything else.
 class StatusSurvey : public std::enable_shared_from_this<StatusSurvey> {
  public:
-  explicit StatusSurvey(Call& call) : node_(call.node), reply_(node_->Defer(call)) {
+  using Report = std::function<void(const bus::Topology&, MemberStatuses, ReplyWriter&)>;
+
+  StatusSurvey(Call& call, Report report) : node_(call.node), report_(std::move(report)), reply_(node_->Defer(call)) {
     const bus::TopologyPtr topology = node_->topology();
     for (const bus::TopologyNode& member : topology->nodes) {
       if (!member.handshake && bus::MayAnswer(member)) answers_.try_emplace(member.id());
@@ -77,12 +112,11 @@ class StatusSurvey : public std::enable_shared_from_this<StatusSurvey> {
       const auto answer = answers_.find(member.id());
       accounts.push_back(answer != answers_.end() && answer->second.has_value() ? &*answer->second : nullptr);
     }
-    const std::vector<bus::Finding> findings = bus::Diagnose(*topology, accounts, storage::WallClock());
-    reply.Array(findings.size());
-    for (const bus::Finding& finding : findings) WriteFinding(finding, reply);
+    report_(*topology, accounts, reply);
   }
 
   Node* const node_;
+  const Report report_;
   DeferredReply reply_;
   Answers answers_;
   Answers::iterator next_;
@@ -91,6 +125,18 @@ class StatusSurvey : public std::enable_shared_from_this<StatusSurvey> {
 
 }  // namespace
 
-void ClusterDoctor(Call& call) { std::make_shared<StatusSurvey>(call)->AskNextBatch(); }
+void ClusterDoctor(Call& call) { std::make_shared<StatusSurvey>(call, WriteDiagnosis)->AskNextBatch(); }
+
+void ClusterCanStop(Call& call) {
+  constexpr size_t kMaxNames = 1000;
+  if (call.argv.size() - 2 > kMaxNames) return call.reply->Error("ERR Too many names: name hosts or zones instead");
+  const auto report = [names = std::vector<std::string>(call.argv.begin() + 2, call.argv.end())](
+                          const bus::Topology& topology, MemberStatuses accounts, ReplyWriter& reply) {
+    const absl::StatusOr<bus::StopVerdict> verdict = bus::CanStop(topology, accounts, names);
+    if (!verdict.ok()) return reply.Error("ERR " + std::string(verdict.status().message()));
+    WriteStopVerdict(*verdict, reply);
+  };
+  std::make_shared<StatusSurvey>(call, report)->AskNextBatch();
+}
 
 }  // namespace skein::node

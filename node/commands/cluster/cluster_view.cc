@@ -60,6 +60,7 @@ std::string FlagsText(const TopologyNode& node) {
   add(node.handshake, "handshake");
   add(node.no_address, "noaddr");
   add(node.no_failover, "nofailover");
+  add(node.witness, "witness");
   return flags.empty() ? "noflags" : flags;
 }
 
@@ -283,6 +284,7 @@ std::string InfoText(const Topology& topology, const bus::BusStats& stats, bool 
   text += fmt::format("cluster_lost_shards:{}\r\ncluster_lost_shards_replaced:{}\r\n", topology.lost_shards.size(),
                       topology.lost_shards_replaced);
   if (topology.unsharded) text += "cluster_sharding:no\r\n";
+  if (topology.me().witness) text += "cluster_witness:yes\r\n";
   text += QuorumInfoText(topology);
   uint64_t sent = 0, received = 0;
   for (const bus::MessageCount& count : stats.messages) {

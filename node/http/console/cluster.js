@@ -19,7 +19,8 @@ export const title = (node) => node.says?.name || address(node);
 export const isReplica = (node) => !node.is_primary || !!node.says?.follows;
 
 /** @param {Member} node */
-export const role = (node) => (isReplica(node) ? "replica" : node.slot_count > 0 ? "primary" : "no slots");
+export const role = (node) =>
+  (isReplica(node) ? "replica" : node.slot_count > 0 ? "primary" : node.is_witness ? "witness" : "no slots");
 
 /** Undefined unless write-commit quorum governs the shard. @param {Cluster} cluster @param {string} shard */
 export const configuration = (cluster, shard) => cluster.quorum?.shards.find(({ id }) => id === shard);

@@ -43,6 +43,7 @@
  * @property {"ok" | "loading" | "joining" | "suspected" | "failed"} state
  * @property {string} primary id; empty: it follows none
  * @property {boolean} is_primary
+ * @property {boolean} is_witness
  * @property {boolean} linked to the node that serves the page
  * @property {number} epoch
  * @property {number} slot_count

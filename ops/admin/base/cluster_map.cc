@@ -46,6 +46,7 @@ bool AddNode(std::string_view line, const Address& asked, std::vector<Node>* nod
   }
   if (words[kPrimaryColumn] != "-") node.primary_id = words[kPrimaryColumn];
   node.myself = flagged("myself");
+  node.witness = flagged("witness");
   node.failed = flagged("fail") || flagged("noaddr");
   for (size_t i = kFirstSlotColumn; i < words.size(); ++i) {
     if (words[i].starts_with('[')) {
@@ -120,7 +121,7 @@ const Node* ClusterMap::Owner(int slot) const {
 std::vector<const Node*> ClusterMap::Primaries() const {
   std::vector<const Node*> found;
   for (const Node& node : nodes) {
-    if (node.is_primary() && (node.slots.any() || !node.failed)) found.push_back(&node);
+    if (node.is_primary() && !node.witness && (node.slots.any() || !node.failed)) found.push_back(&node);
   }
   return found;
 }

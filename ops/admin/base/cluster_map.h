@@ -29,10 +29,11 @@ struct Node {
   std::string hostname;    // empty unless announced
   std::string primary_id;  // empty for a primary
   Slots slots;
-  Slots migrating;      // key by key; known only of `myself`
-  Slots importing;      // likewise
-  bool myself = false;  // the node that was asked
-  bool failed = false;  // flagged fail or noaddr
+  Slots migrating;       // key by key; known only of `myself`
+  Slots importing;       // likewise
+  bool myself = false;   // the node that was asked
+  bool failed = false;   // flagged fail or noaddr
+  bool witness = false;  // cluster-witness: a primary that never has slots
 
   bool open_slots() const { return migrating.any() || importing.any(); }
   bool is_primary() const { return primary_id.empty(); }
@@ -54,7 +55,7 @@ struct ClusterMap {
   const Node* Find(std::string_view id) const;
   const Node* Myself() const;
   const Node* Owner(int slot) const;
-  // Includes empty primaries, unless they have failed.
+  // Includes empty primaries, unless they have failed or are witnesses.
   std::vector<const Node*> Primaries() const;
   std::vector<const Node*> ReplicasOf(std::string_view id) const;
   // The nodes that a user may mean by HOST:PORT, or by at least 6 leading characters of an ID.
