@@ -48,7 +48,7 @@ using X509Ptr = std::unique_ptr<X509, Deleter<X509, X509_free>>;
 
 class StreamImpl final : public TlsStream {
  public:
-  StreamImpl(std::shared_ptr<const TlsContextImpl> context, int fd, Role role);
+  StreamImpl(std::shared_ptr<const TlsContextImpl> context, int fd, Role role, const std::string& server_name);
 
   int Handshake() override;
   ssize_t Read(void* to, size_t length) override;
@@ -126,7 +126,7 @@ StreamImpl::Borrow::~Borrow() {
   s_->ahead_ = s_->saved_.data();
 }
 
-StreamImpl::StreamImpl(std::shared_ptr<const TlsContextImpl> context, int fd, Role role)
+StreamImpl::StreamImpl(std::shared_ptr<const TlsContextImpl> context, int fd, Role role, const std::string& server_name)
     : context_(std::move(context)),
       fd_(fd),
       ssl_(SSL_new(role == Role::kDial ? context_->client() : context_->server())) {
@@ -137,6 +137,8 @@ StreamImpl::StreamImpl(std::shared_ptr<const TlsContextImpl> context, int fd, Ro
   SSL_set_bio(ssl_.get(), bio, bio);
   switch (role) {
     case Role::kDial:
+      // A name that is too long is left out.
+      if (!server_name.empty() && SSL_set_tlsext_host_name(ssl_.get(), server_name.c_str()) != 1) ERR_clear_error();
       SSL_set_connect_state(ssl_.get());
       return;
     case Role::kAcceptPeer:
@@ -456,8 +458,8 @@ TlsPeer StreamImpl::peer() const {
 
 }  // namespace
 
-std::unique_ptr<TlsStream> TlsStream::Create(TlsContextPtr context, int fd, Role role) {
-  return std::make_unique<StreamImpl>(std::static_pointer_cast<const TlsContextImpl>(std::move(context)), fd, role);
+std::unique_ptr<TlsStream> TlsStream::Create(TlsContextPtr context, int fd, Role role, const std::string& server_name) {
+  return std::make_unique<StreamImpl>(std::static_pointer_cast<const TlsContextImpl>(std::move(context)), fd, role, server_name);
 }
 
 }  // namespace skein::bus

@@ -51,6 +51,40 @@ bool HasRelativeTime(const CommandSpec& spec, Args argv) {
   return false;
 }
 
+// Before 7.0, Redis replicates relative TTLs. Returns such a command with an absolute time, kept in *time, so that it
+// can run at time 0 and find a key whose earlier TTL has run out only here. Empty for any other command.
+std::vector<std::string_view> WithAbsoluteTime(std::string_view name, Args argv, std::string* time) {
+  const auto find = [&](size_t from, std::string_view option) {
+    while (from < argv.size() && !IsWord(argv[from], option)) ++from;
+    return from;
+  };
+  size_t at = 2;
+  if (name == "set") {
+    at = std::min(find(3, "ex"), find(3, "px")) + 1;
+  } else if (name == "restore" || name == "restore-asking") {
+    if (find(4, "absttl") < argv.size()) return {};
+  } else if (name != "expire" && name != "pexpire") {
+    return {};
+  }
+  int64_t ttl = 0;
+  if (at >= argv.size() || !ParseInt64(argv[at], &ttl) || ttl <= 0) return {};
+  const bool seconds = name == "expire" || (name == "set" && IsWord(argv[at - 1], "ex"));
+  if (__builtin_mul_overflow(ttl, seconds ? 1000 : 1, &ttl) || __builtin_add_overflow(ttl, storage::WallClock(), &ttl)) {
+    return {};
+  }
+  std::vector<std::string_view> words(argv.begin(), argv.end());
+  *time = std::to_string(ttl);
+  words[at] = *time;
+  if (name == "set") {
+    words[at - 1] = "PXAT";
+  } else if (name.starts_with("restore")) {
+    words.emplace_back("ABSTTL");
+  } else {
+    words[0] = "PEXPIREAT";
+  }
+  return words;
+}
+
 // Redis logs an approximate trim as the exact one that it came to, but keeps its LIMIT, which no longer counts and
 // which a client could not send. These are the words of XADD or XTRIM without it.
 std::vector<std::string_view> WithoutTrimLimit(std::vector<std::string_view> argv) {
@@ -203,7 +237,10 @@ absl::Status RunImportedCommand(const Config& config, const std::vector<storage:
   if (IsWord(argv[0], "xadd") || IsWord(argv[0], "xtrim")) {
     return runner.Run(*spec, shards[shard], WithoutTrimLimit(argv), &first);
   }
-  absl::Status status = runner.Run(*spec, shards[shard], argv, &first);
+  std::string time;
+  const std::vector<std::string_view> absolute = WithAbsoluteTime(spec->name, argv, &time);
+  absl::Status status = absolute.empty() ? runner.Run(*spec, shards[shard], argv, &first)
+                                         : runner.Run(*FindCommand(absolute), shards[shard], absolute, &first);
   const std::optional<UnsupportedTarget> target = status.ok() ? std::nullopt : TargetOfRestore(db, argv);
   return target ? Overwritten(config, shards, *target) : status;
 }

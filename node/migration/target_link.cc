@@ -83,7 +83,7 @@ absl::StatusOr<TargetLink> TargetLink::Dial(const MigrateTarget& target, Patienc
 }
 
 absl::Status TargetLink::Connect(const std::string& ip, const MigrateTarget& target, Patience patience) {
-  Dialer dialer(ip, target.port, target.tls);
+  Dialer dialer(target.host, ip, target.port, target.tls);
   while (true) {
     const absl::StatusOr<Dialer::Next> next = dialer.Advance();
     if (!next.ok()) return next.status();

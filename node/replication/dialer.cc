@@ -49,7 +49,7 @@ absl::StatusOr<Dialer::Next> Dialer::Advance() {
     getsockopt(fd(), SOL_SOCKET, SO_ERROR, &error, &size);
     if (error != 0) return Unreachable(error);
     if (tls_ == nullptr) return Next::kDone;
-    channel_->set_tls(bus::TlsStream::Create(tls_, fd(), bus::TlsStream::Role::kDial));
+    channel_->set_tls(bus::TlsStream::Create(tls_, fd(), bus::TlsStream::Role::kDial, IsAddress(host_) ? "" : host_));
   }
   const int result = channel_->tls()->Handshake();
   if (result == 0) return Next::kDone;

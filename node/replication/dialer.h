@@ -21,9 +21,9 @@ class Dialer {
 
   static bool IsAddress(const std::string& host);
 
-  // `ip` is numeric, and `tls` null for plain TCP.
-  Dialer(std::string ip, std::string port, bus::TlsContextPtr tls)
-      : ip_(std::move(ip)), port_(std::move(port)), tls_(std::move(tls)) {}
+  // `ip` is the numeric address of `host`, and `tls` null for plain TCP.
+  Dialer(std::string host, std::string ip, std::string port, bus::TlsContextPtr tls)
+      : host_(std::move(host)), ip_(std::move(ip)), port_(std::move(port)), tls_(std::move(tls)) {}
 
   // Unavailable: the address cannot be reached, or refuses the connection.
   absl::StatusOr<Next> Advance();
@@ -35,7 +35,7 @@ class Dialer {
  private:
   absl::StatusOr<Next> Connect();
 
-  const std::string ip_, port_;
+  const std::string host_, ip_, port_;
   const bus::TlsContextPtr tls_;
   std::unique_ptr<FlowChannel> channel_;
 };

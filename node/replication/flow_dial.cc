@@ -76,7 +76,7 @@ void FlowDial::Connect() {
   callbacks_.state(FlowState::kConnecting);
   bus::TlsContextPtr tls = upstream_.tls ? loop_->node().tls_context() : nullptr;
   if (upstream_.tls && tls == nullptr) return Fail("there are no certificates for TLS");
-  dialer_.emplace(address, std::to_string(upstream_.port), std::move(tls));
+  dialer_.emplace(upstream_.host, address, std::to_string(upstream_.port), std::move(tls));
   AdvanceDialer();
 }
 

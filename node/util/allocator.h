@@ -34,8 +34,6 @@ bool PurgeAllocator();
 
 // Bytes of the process in physical memory; 0 if unknown.
 uint64_t ResidentBytes();
-// Physical memory of the machine.
-uint64_t SystemMemory();
 
 }  // namespace skein::node
 

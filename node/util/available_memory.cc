@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <chrono>
 #include <cstdint>
 #include <fstream>
 #include <optional>
@@ -33,11 +34,24 @@ size_t CgroupMemoryLimit(const std::string& root) {
   return lowest;
 }
 
+size_t PhysicalMemory() {
+  return static_cast<size_t>(sysconf(_SC_PHYS_PAGES)) * static_cast<size_t>(sysconf(_SC_PAGESIZE));
+}
+
 }  // namespace
 
+size_t SystemMemory() {
+  thread_local size_t bytes = 0;
+  thread_local std::chrono::steady_clock::time_point next_read;
+  if (const auto now = std::chrono::steady_clock::now(); now >= next_read) {
+    bytes = std::min(PhysicalMemory(), CgroupMemoryLimit(""));
+    next_read = now + std::chrono::seconds(1);
+  }
+  return bytes;
+}
+
 size_t AvailableMemory(const std::string& root) {
-  const size_t physical = static_cast<size_t>(sysconf(_SC_PHYS_PAGES)) * static_cast<size_t>(sysconf(_SC_PAGESIZE));
-  size_t available = ReadKilobyteField(root + "/proc/meminfo", "MemAvailable:").value_or(physical);
+  size_t available = ReadKilobyteField(root + "/proc/meminfo", "MemAvailable:").value_or(PhysicalMemory());
   const auto apply = [&](size_t limit, std::string_view usage) {
     if (limit == SIZE_MAX) return;
     const size_t used = ReadKilobyteField(root + "/proc/self/status", usage).value_or(0);

@@ -11,6 +11,9 @@ namespace skein::node {
 // RLIMIT_DATA and RLIMIT_AS. Reads several files of /proc and /sys below `root`. Any thread.
 size_t AvailableMemory(const std::string& root = "");
 
+// The machine's memory, or the limit of the cgroup or an ancestor if that is lower. Up to a second old. Any thread.
+size_t SystemMemory();
+
 }  // namespace skein::node
 
 #endif  // SKEIN_NODE_UTIL_AVAILABLE_MEMORY_H_

@@ -212,7 +212,10 @@ absl::StatusOr<std::vector<std::string>> ActionOperands(const Arguments& argumen
   std::string input(kMaxInputBytes + 1, '\0');
   input.resize(std::fread(input.data(), 1, input.size(), stdin));
   if (input.size() > kMaxInputBytes) return absl::InvalidArgumentError("-x: standard input is longer than 1 MiB");
-  if (input.ends_with('\n')) input.pop_back();
+  if (input.starts_with("\xff\xfe") || input.starts_with("\xfe\xff")) {
+    return absl::InvalidArgumentError("-x: standard input is in UTF-16; save the file as UTF-8");
+  }
+  input = WithoutFileMarks(input);
   // A missing file upstream in a pipeline must not remove a password.
   if (input.empty()) return absl::InvalidArgumentError("-x: standard input is empty");
   operands.push_back(std::move(input));

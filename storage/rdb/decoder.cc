@@ -25,6 +25,7 @@ namespace {
 constexpr char kSkippable[] = "skein/rdb/skippable";
 
 constexpr uint16_t kFirstVersionWithUnsummedPayloads = 12;
+constexpr int kFirstVersionWithHashTemplates = 15;
 
 struct Head {
   bool valkey;
@@ -54,8 +55,8 @@ absl::Status TakeFooter(std::string_view* payload, bool* valkey) {
   uint64_t checksum;
   std::memcpy(&version, payload->data() + size, sizeof(version));
   std::memcpy(&checksum, payload->data() + size + sizeof(version), sizeof(checksum));
-  *valkey = version == rdb::kValkeyVersion;
-  if (version > rdb::kMaxRedisVersion && !*valkey) return wrong();
+  *valkey = version >= rdb::kValkeyVersion;
+  if (version > rdb::kMaxVersion) return wrong();
   // Redis 8.4 and later leave the checksum out in slot migrations, and log such payloads.
   const bool unsummed = checksum == 0 && version >= kFirstVersionWithUnsummedPayloads && !*valkey;
   if (!unsummed && checksum != RdbCrc64(0, payload->substr(0, size + sizeof(version)))) return wrong();
@@ -98,6 +99,8 @@ class Reading {
   absl::Status Idle();
   absl::Status Frequency();
   absl::Status SlotInfo();
+  absl::Status HashTemplate();
+  absl::Status Unknown(uint8_t code);
   absl::Status Item(uint8_t type);
   absl::Status Value(uint8_t type);
   absl::Status UnsupportedValue(uint8_t type);
@@ -121,6 +124,7 @@ class Reading {
   std::string key_;
   std::string value_;
   std::string metadata_;  // the classes of the next key's metadata
+  HashTemplates templates_;
 };
 
 absl::Status Reading::ReadHead() {
@@ -131,12 +135,12 @@ absl::Status Reading::ReadHead() {
   }
   info_.version = head.version;
   info_.valkey = head.valkey;
-  const bool known = head.valkey ? head.version == rdb::kValkeyVersion
-                                 : head.version >= rdb::kMinVersion && head.version <= rdb::kMaxRedisVersion;
+  const bool known = head.valkey ? head.version >= rdb::kValkeyVersion && head.version <= rdb::kMaxVersion
+                                 : head.version >= rdb::kMinVersion && head.version < rdb::kValkeyVersion;
   if (known) return absl::OkStatus();
   return absl::UnimplementedError(
-      fmt::format("RDB version {}{} is not known: versions {} to {} of Redis and {} of Valkey are read", head.version,
-                  head.valkey ? " of Valkey" : "", rdb::kMinVersion, rdb::kMaxRedisVersion, rdb::kValkeyVersion));
+      fmt::format("RDB version {}{} is not known", head.version,
+                  head.valkey ? " of Valkey" : ""));
 }
 
 absl::Status Reading::Aux() {
@@ -232,10 +236,27 @@ bool IsNothing(const Entry& entry) {
   return entry.type() != ValueType::kStream && RowOf(entry.type()).size(entry) == 0;
 }
 
-absl::Status Reading::Item(uint8_t type) {
-  if (rdb::TypeName(type, info_.valkey).empty()) {
-    return absl::DataLossError(fmt::format("unknown type or opcode {}", type));
+absl::Status Reading::Unknown(uint8_t code) {
+  if (info_.version <= (info_.valkey ? rdb::kValkeyVersion : rdb::kMaxRedisVersion)) {
+    return absl::DataLossError(fmt::format("unknown type or opcode {}", code));
   }
+  // Types are numbered upwards from 0, and opcodes downwards from 255.
+  constexpr uint8_t kLowestOpcode = 128;
+  std::string_view key;
+  if (code < kLowestOpcode && !reader_.String(&key_, &key)) return reader_.status();
+  return absl::UnimplementedError(
+      fmt::format("{} {} of RDB version {}, which this version does not support",
+                  code < kLowestOpcode ? "key " + QuoteUserData(key) + " has type" : "the file has opcode", code,
+                  info_.version));
+}
+
+absl::Status Reading::HashTemplate() {
+  if (info_.valkey || info_.version < kFirstVersionWithHashTemplates) return Unknown(rdb::kHashTemplate);
+  return ReadHashTemplate(&reader_, &templates_) ? absl::OkStatus() : reader_.status();
+}
+
+absl::Status Reading::Item(uint8_t type) {
+  if (rdb::TypeName(type, info_.valkey).empty()) return Unknown(type);
   std::string_view text;
   if (!reader_.String(&key_, &text)) return reader_.status();
   // The value may push the key out of the window.
@@ -250,7 +271,7 @@ absl::Status Reading::Item(uint8_t type) {
 absl::Status Reading::Value(uint8_t type) {
   const bool is_string = type == rdb::kTypeString;
   EntryPtr entry;
-  if (!is_string) entry = ReadValue(type, info_.valkey, &reader_);
+  if (!is_string) entry = ReadValue(type, info_.valkey, &reader_, templates_);
   if (is_string ? !ReadString(&reader_, &value_, &item_.string, &entry) : entry == nullptr) return ValueError();
   // Redis passes over collections of nothing as well.
   if (!is_string && IsNothing(*entry)) return absl::OkStatus();
@@ -283,7 +304,9 @@ absl::Status Reading::RefusePreviewLibrary() {
 absl::Status Reading::ModuleData() {
   uint64_t id = 0;
   if (!reader_.Length(&id)) return reader_.status();
-  if (options_.skip_unsupported && !SkipModuleData(&reader_)) return reader_.status();
+  bool empty = false;
+  if (!SkipModuleAux(&reader_, &empty)) return reader_.status();
+  if (empty) return absl::OkStatus();
   const std::string module = rdb::ModuleName(id);
   return Skip({RdbUnsupported::Kind::kModuleData, 0, {}, module}, "the file has data of the module " + module);
 }
@@ -358,6 +381,9 @@ absl::Status Reading::Run() {
         break;
       case rdb::kFunction2:
         status = Library();
+        break;
+      case rdb::kHashTemplate:
+        status = HashTemplate();
         break;
       case rdb::kSlotInfo:
         status = SlotInfo();
@@ -441,6 +467,7 @@ bool EveryReleaseReads(std::string_view payload) {
   uint16_t version = 0;
   std::memcpy(&version, payload.data() + payload.size() - rdb::kFooterSize, sizeof(version));
   const bool summed = payload.find_first_not_of('\0', payload.size() - sizeof(uint64_t)) != std::string_view::npos;
+  if (static_cast<uint8_t>(payload[0]) >= rdb::kTypeHashTemplateListpack) return false;
   return summed && (version <= kMaxVersionOfFirstRelease || version == rdb::kValkeyVersion);
 }
 

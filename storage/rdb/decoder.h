@@ -1,4 +1,4 @@
-// Reads the RDB format: files of versions 1 to 14 and Valkey's 80, and the payloads of RESTORE.
+// Reads the RDB format: the files of Redis and Valkey, and the payloads of RESTORE.
 //
 // Hostile input is expected: every length is checked against what is there before memory is taken for it, and nothing
 // is delivered that was not read whole. One thread at a time.

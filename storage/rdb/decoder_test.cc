@@ -142,6 +142,27 @@ TEST(RdbDecoder, DeliversFunctionLibraries) {
   EXPECT_EQ(seen.libraries, std::vector<std::string>{"#!lua name=mylib\nredis.register_function('f', function() end)"});
 }
 
+TEST(RdbDecoder, RefusesNeitherLaterVersionsNorEmptyModuleData) {
+  for (const char* name : {"later-redis.rdb", "later-valkey.rdb", "empty-search.rdb"}) {
+    Remembered seen;
+    EXPECT_EQ(MessageOf(ReadBytes(Fixture(name), &seen).status()), "") << name;
+    EXPECT_EQ(seen.items.size(), 1u) << name;
+  }
+}
+
+TEST(RdbDecoder, ReadsHashTemplates) {
+  const std::string file = Fixture("hash-templates.rdb");
+  Remembered seen;
+  ASSERT_EQ(MessageOf(ReadBytes(file, &seen).status()), "");
+  ASSERT_EQ(seen.items.size(), 4u);
+  for (const Item& item : seen.items) EXPECT_EQ(item.value, "{a=x, b=y}") << item.key;
+  for (size_t bit = 0; bit < 8 * file.size(); ++bit) {
+    std::string damaged = file;
+    damaged[bit / 8] ^= static_cast<char>(1 << bit % 8);
+    EXPECT_FALSE(ReadBytes(damaged, &seen).ok()) << bit;
+  }
+}
+
 struct Refusal {
   const char* fixture;
   const char* message;
@@ -158,8 +179,8 @@ TEST(RdbDecoder, NamesWhatItCannotHold) {
       {"module-aux", "data of the module ReJSON-RL"},
       {"slot-import", "slots were being moved to this node (import '0123456789abcdef')"},
       {"version-0", "RDB version 0 is not known"},
-      {"version-15", "RDB version 15 is not known"},
-      {"version-81", "RDB version 81 of Valkey is not known"},
+      {"later-type", "key 'cart:7' has type 40 of RDB version 17"},
+      {"later-opcode", "the file has opcode 242 of RDB version 81"},
       {"version-valkey-11", "RDB version 11 of Valkey is not known"},
   };
   for (const Refusal& refusal : refusals) {

@@ -70,6 +70,11 @@ std::string_view TypeName(uint8_t type, bool valkey) {
       return "stream (version 5)";
     case kTypeArray:
       return valkey ? "" : "sparse array";
+    case kTypeHashTemplateListpack:
+    case kTypeHashTemplateListpackRef:
+    case kTypeHashTemplateArray:
+    case kTypeHashTemplateArrayRef:
+      return valkey ? "" : "hash (template)";
     default:
       return "";
   }

@@ -1,4 +1,4 @@
-// The numbers of the RDB format, and the names of what it can hold. Source: Redis 7.4, 8.8 and Valkey 9.0.
+// The numbers of the RDB format, and the names of what it can hold. Source: Redis 7.4 to 8.10 and Valkey 9.0.
 #ifndef SKEIN_STORAGE_RDB_FORMAT_H_
 #define SKEIN_STORAGE_RDB_FORMAT_H_
 
@@ -12,14 +12,17 @@ inline constexpr std::string_view kRedisMagic = "REDIS";    // and four digits
 inline constexpr std::string_view kValkeyMagic = "VALKEY";  // and three
 inline constexpr size_t kHeadSize = 9;
 
-// Versions that are read. Valkey left 12 to 79 to others, and began its own magic with 80.
+// Valkey left versions 12 to 79 to others, and began its own magic with 80. A new version only adds types and opcodes, so
+// versions after kMaxRedisVersion and kValkeyVersion are read as long as they use none of them.
 inline constexpr int kMinVersion = 1;
 inline constexpr int kFirstVersionWithChecksum = 5;
-inline constexpr int kMaxRedisVersion = 14;
+inline constexpr int kMaxRedisVersion = 15;
 inline constexpr int kValkeyVersion = 80;
+inline constexpr int kMaxVersion = 99;
 
 // What stands before a key, or instead of one.
 enum Opcode : uint8_t {
+  kHashTemplate = 242,   // Redis 8.10: field names that hashes share; id, count, names
   kSlotImport = 243,     // Valkey 80: a slot was being moved here; id, number of ranges, first and last of each
   kKeyMetadata = 243,    // Redis 8.6: what modules have attached to the next key
   kSlotInfo = 244,       // hints for the reader's tables: slot, keys, expiring keys
@@ -59,6 +62,11 @@ inline constexpr uint8_t kTypeHashListpackTimedPreGa = 23;
 inline constexpr uint8_t kTypeHashTimed = 24;
 inline constexpr uint8_t kTypeHashListpackTimed = 25;
 inline constexpr uint8_t kTypeValkeyHashTimed = 22;
+// Redis 8.10: the field names come first or, in the "Ref" forms, from a template.
+inline constexpr uint8_t kTypeHashTemplateListpack = 29;
+inline constexpr uint8_t kTypeHashTemplateListpackRef = 30;
+inline constexpr uint8_t kTypeHashTemplateArray = 31;
+inline constexpr uint8_t kTypeHashTemplateArrayRef = 32;
 inline constexpr uint8_t kTypeStream = 15;
 inline constexpr uint8_t kTypeStream2 = 19;  // with more counters
 inline constexpr uint8_t kTypeStream3 = 21;  // with the consumers' active times

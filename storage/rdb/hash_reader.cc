@@ -3,6 +3,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "storage/keyspace/hash.h"
 #include "storage/rdb/format.h"
@@ -100,9 +101,92 @@ bool ReadPackedHash(PackedList::Kind kind, bool timed, RdbReader* reader, HashBu
   return list.whole() || reader->Damaged("a packed hash is damaged");
 }
 
+using FieldNames = std::vector<std::string>;
+
+// The names of a template are sorted, so duplicates are adjacent.
+bool AddFieldName(std::string_view name, RdbReader* reader, FieldNames* names) {
+  if (!names->empty() && name == names->back()) return reader->Damaged("duplicate field in a hash template");
+  names->emplace_back(name);
+  return true;
+}
+
+bool ReadFieldNames(RdbReader* reader, FieldNames* names) {
+  uint64_t count = 0;
+  if (!reader->Length(&count)) return false;
+  RdbScratch storage;
+  for (std::string_view name; count > 0; --count) {
+    if (!reader->String(&storage.text, &name) || !AddFieldName(name, reader, names)) return false;
+  }
+  return true;
+}
+
+// The names in front of a value that refers to no template.
+bool ReadOwnFieldNames(RdbReader* reader, FieldNames* names) {
+  constexpr uint64_t kAsListpack = 0, kAsStrings = 1;
+  uint64_t layout = 0;
+  if (!reader->Length(&layout)) return false;
+  if (layout == kAsStrings) return ReadFieldNames(reader, names);
+  if (layout != kAsListpack) return reader->Damaged("unknown layout of a hash template");
+  RdbScratch storage;
+  std::string_view bytes;
+  if (!reader->String(&storage.text, &bytes)) return false;
+  PackedList list(PackedList::Kind::kListpack, bytes);
+  IntText scratch;
+  for (std::string_view name; list.Next(&name, &scratch);) {
+    if (!AddFieldName(name, reader, names)) return false;
+  }
+  return list.whole() || reader->Damaged("a hash template is damaged");
+}
+
+const FieldNames* FindTemplate(const HashTemplates& templates, uint64_t id, RdbReader* reader) {
+  if (const auto found = templates.find(id); found != templates.end()) return &found->second;
+  reader->Damaged("unknown hash template " + std::to_string(id));
+  return nullptr;
+}
+
+// A listpack of a template's ID and the values. The ID counts only if `names` is null.
+bool ReadPackedValues(const FieldNames* names, const HashTemplates& templates, RdbReader* reader, HashBuilder* hash) {
+  constexpr std::string_view kMismatch = "the values of a hash do not match its template";
+  RdbScratch storage;
+  std::string_view bytes;
+  if (!reader->String(&storage.text, &bytes)) return false;
+  PackedList list(PackedList::Kind::kListpack, bytes);
+  IntText scratch;
+  std::string_view value;
+  int64_t id = 0;
+  if (!list.Next(&value, &scratch) || !ParseCanonicalInteger(value, &id)) return reader->Damaged(kMismatch);
+  if (names == nullptr) names = FindTemplate(templates, static_cast<uint64_t>(id), reader);
+  if (names == nullptr) return false;
+  for (const std::string& name : *names) {
+    if (!list.Next(&value, &scratch)) return reader->Damaged(kMismatch);
+    if (!hash->Add(name, value)) return false;
+  }
+  return (!list.Next(&value, &scratch) && list.whole()) || reader->Damaged(kMismatch);
+}
+
+// A template's ID if `names` is null, and a string for each name.
+bool ReadPlainValues(const FieldNames* names, const HashTemplates& templates, RdbReader* reader, HashBuilder* hash) {
+  if (uint64_t id = 0; names == nullptr && reader->Length(&id)) names = FindTemplate(templates, id, reader);
+  if (names == nullptr) return false;
+  RdbScratch storage;
+  for (const std::string& name : *names) {
+    std::string_view value;
+    if (!reader->String(&storage.text, &value) || !hash->Add(name, value)) return false;
+  }
+  return true;
+}
+
 }  // namespace
 
-EntryPtr ReadHash(uint8_t form, bool valkey, RdbReader* reader) {
+bool ReadHashTemplate(RdbReader* reader, HashTemplates* templates) {
+  uint64_t id = 0;
+  if (!reader->Length(&id)) return false;
+  const auto [entry, added] = templates->try_emplace(id);
+  return added ? ReadFieldNames(reader, &entry->second) : reader->Damaged("duplicate hash template");
+}
+
+EntryPtr ReadHash(uint8_t form, bool valkey, RdbReader* reader, const HashTemplates& templates) {
+  FieldNames names;
   HashBuilder hash(reader);
   UnixMillis first = kNoExpiry;
   bool read = false;
@@ -131,6 +215,18 @@ EntryPtr ReadHash(uint8_t form, bool valkey, RdbReader* reader) {
       break;
     case rdb::kTypeHashListpackTimedPreGa:
       read = ReadPackedHash(PackedList::Kind::kListpack, /*timed=*/true, reader, &hash);
+      break;
+    case rdb::kTypeHashTemplateListpack:
+      read = ReadOwnFieldNames(reader, &names) && ReadPackedValues(&names, templates, reader, &hash);
+      break;
+    case rdb::kTypeHashTemplateListpackRef:
+      read = ReadPackedValues(nullptr, templates, reader, &hash);
+      break;
+    case rdb::kTypeHashTemplateArray:
+      read = ReadOwnFieldNames(reader, &names) && ReadPlainValues(&names, templates, reader, &hash);
+      break;
+    case rdb::kTypeHashTemplateArrayRef:
+      read = ReadPlainValues(nullptr, templates, reader, &hash);
       break;
     default:
       break;

@@ -45,11 +45,11 @@ TEST(DumpPayload, IsNotCopiedWithoutNeed) {
   EXPECT_EQ(item->string.data(), payload.data() + 2);
 }
 
-TEST(DumpPayload, IsTakenUpToVersion14AndOf80) {
+TEST(DumpPayload, IsTakenInLaterVersionsToo) {
   for (uint16_t version = 0; version < 300; ++version) {
     PayloadStorage storage;
     const auto item = DecodeDumpPayload(Payload(std::string_view("\0\1v", 3), version), &storage);
-    if (version <= 14 || version == 80) {
+    if (version <= 99) {
       EXPECT_TRUE(item.ok()) << version;
     } else {
       EXPECT_EQ(MessageOf(item.status()), "DUMP payload version or checksum are wrong") << version;

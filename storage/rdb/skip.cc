@@ -41,18 +41,34 @@ bool ReadTag(RdbReader* reader, Tag last, Tag* tag) {
   return true;
 }
 
-}  // namespace
-
-bool SkipModuleData(RdbReader* reader) {
+// Counts the fields other than integers that are zero.
+bool SkipModuleFields(RdbReader* reader, uint64_t* significant) {
   for (ModuleField field{}; ReadTag(reader, ModuleField::kString, &field);) {
     if (field == ModuleField::kEnd) return true;
+    uint64_t integer = 1;
     const bool skipped = field == ModuleField::kString   ? SkipString(reader)
                          : field == ModuleField::kDouble ? SkipNumber<double>(reader)
                          : field == ModuleField::kFloat  ? SkipNumber<float>(reader)
-                                                         : SkipLength(reader);
+                                                         : reader->Length(&integer);
     if (!skipped) break;
+    if (integer != 0) ++*significant;
   }
   return false;
+}
+
+}  // namespace
+
+bool SkipModuleData(RdbReader* reader) {
+  uint64_t ignored = 0;
+  return SkipModuleFields(reader, &ignored);
+}
+
+bool SkipModuleAux(RdbReader* reader, bool* empty) {
+  uint64_t significant = 0;
+  if (!SkipModuleFields(reader, &significant)) return false;
+  // The server writes the first field: 1 before the keys, 2 after them.
+  *empty = significant <= 1;
+  return true;
 }
 
 bool SkipArray(RdbReader* reader) {

@@ -10,8 +10,11 @@
 
 namespace skein::storage {
 
-// What a module has saved, after the module's ID: a value, or auxiliary data.
+// What a module has saved, after the module's ID: a value, or key metadata.
 bool SkipModuleData(RdbReader* reader);
+
+// The same for auxiliary data. It is `*empty` if it has only integers that are zero, such as a count of indexes.
+bool SkipModuleAux(RdbReader* reader, bool* empty);
 
 // A value of the array type of Redis 8.8.
 bool SkipArray(RdbReader* reader);

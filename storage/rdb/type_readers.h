@@ -7,10 +7,11 @@
 
 #include "storage/keyspace/entry_ops.h"
 #include "storage/rdb/reader.h"
+#include "storage/rdb/value_reader.h"
 
 namespace skein::storage {
 
-EntryPtr ReadHash(uint8_t form, bool valkey, RdbReader* reader);
+EntryPtr ReadHash(uint8_t form, bool valkey, RdbReader* reader, const HashTemplates& templates);
 EntryPtr ReadList(uint8_t form, RdbReader* reader);
 EntryPtr ReadSet(uint8_t form, RdbReader* reader);
 EntryPtr ReadSortedSet(uint8_t form, RdbReader* reader);

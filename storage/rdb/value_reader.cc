@@ -22,6 +22,10 @@ std::optional<ValueType> HeldType(uint8_t form, bool valkey) {
     case rdb::kTypeHashListpackTimedPreGa:
     case rdb::kTypeHashTimed:
     case rdb::kTypeHashListpackTimed:
+    case rdb::kTypeHashTemplateListpack:
+    case rdb::kTypeHashTemplateListpackRef:
+    case rdb::kTypeHashTemplateArray:
+    case rdb::kTypeHashTemplateArrayRef:
       if (valkey) return std::nullopt;
       return ValueType::kHash;
     case rdb::kTypeList:
@@ -55,10 +59,10 @@ std::optional<ValueType> HeldType(uint8_t form, bool valkey) {
 
 bool CanReadValue(uint8_t type, bool valkey) { return HeldType(type, valkey).has_value(); }
 
-EntryPtr ReadValue(uint8_t type, bool valkey, RdbReader* reader) {
+EntryPtr ReadValue(uint8_t type, bool valkey, RdbReader* reader, const HashTemplates& templates) {
   switch (HeldType(type, valkey).value_or(ValueType::kString)) {
     case ValueType::kHash:
-      return ReadHash(type, valkey, reader);
+      return ReadHash(type, valkey, reader, templates);
     case ValueType::kList:
       return ReadList(type, reader);
     case ValueType::kSet:

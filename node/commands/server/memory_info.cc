@@ -6,6 +6,7 @@
 #include "fmt/format.h"
 #include "node/commands/server/info_view.h"
 #include "node/commands/server/memory_use.h"
+#include "node/util/available_memory.h"
 
 namespace skein::node {
 namespace {

@@ -85,6 +85,14 @@ absl::StatusOr<Address> Address::Parse(std::string_view text) {
 
 std::string Address::Text() const { return host + ":" + std::to_string(port); }
 
+std::string WithoutFileMarks(std::string_view text) {
+  constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
+  if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
+  if (text.ends_with('\n')) text.remove_suffix(1);
+  if (text.ends_with('\r')) text.remove_suffix(1);
+  return std::string(text);
+}
+
 std::vector<Option> AccessOptions(Side side) {
   std::vector<Option> options = {
       {"user", "NAME", "the ACL user"},
@@ -97,7 +105,7 @@ std::vector<Option> AccessOptions(Side side) {
       {"cacertdir", "DIR", "a directory of CA certificates"},
       {"cert", "FILE", "a client certificate"},
       {"key", "FILE", "its private key"},
-      {"sni", "NAME", "the server name to send"},
+      {"sni", "NAME", "the server name to send (default: the host, if that is a name)"},
       {"insecure", "", "do not verify certificates"},
       {"tls-ciphers", "LIST", "the ciphers for TLS 1.2"},
       {"tls-ciphersuites", "LIST", "the cipher suites for TLS 1.3"},

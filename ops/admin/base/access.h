@@ -35,7 +35,7 @@ struct Access {
   std::string user;                 // empty: the default user
   std::string password;             // empty: no AUTH
   std::shared_ptr<ssl_ctx_st> tls;  // null: plain TCP
-  std::string sni;
+  std::string sni;  // empty: the host, if that is a name
   std::string password_hint;  // appended to NOAUTH errors: how to give a password for this side
   std::chrono::milliseconds connect_timeout{5000};
   std::chrono::milliseconds timeout{30000};  // of a read or write that makes no progress
@@ -47,6 +47,9 @@ enum class Side : uint8_t {
   kTarget,  // --user, -a or --pass, --askpass, --tls, --cacert, ...; REDISCLI_AUTH
   kSource,  // --source-user, --source-pass, --source-askpass, --source-tls, ...; SKEIN_SOURCE_AUTH
 };
+
+// The text of a file without its UTF-8 byte-order mark and its final LF, CR LF or CR.
+std::string WithoutFileMarks(std::string_view text);
 
 // Every command has those of kTarget. A command with a source adds those of kSource to its options.
 std::vector<Option> AccessOptions(Side side);

@@ -1,5 +1,6 @@
 #include "ops/admin/base/connection.h"
 
+#include <arpa/inet.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -38,13 +39,23 @@ std::string TlsFailure(const SSL* tls) {
   return text;
 }
 
+bool IsHostName(const std::string& host) {
+  in_addr ignored{};
+  return host.find(':') == std::string::npos && inet_pton(AF_INET, host.c_str(), &ignored) != 1;
+}
+
 absl::Status Authenticate(Connection& connection, const Access& access) {
   if (access.user.empty() && access.password.empty()) return absl::OkStatus();
-  ASSIGN_OR_RETURN(const Reply reply,
-                   connection.Try(access.user.empty() ? Words{"AUTH", access.password}
-                                                      : Words{"AUTH", access.user, access.password}));
+  const auto attempt = [&](const std::string& password) {
+    return connection.Try(access.user.empty() ? Words{"AUTH", password} : Words{"AUTH", access.user, password});
+  };
+  ASSIGN_OR_RETURN(Reply reply, attempt(access.password));
+  // "$(cat FILE)" keeps the CR of a file that was saved on Windows.
+  if (const std::string typed = WithoutFileMarks(access.password); reply.is_error() && typed != access.password) {
+    ASSIGN_OR_RETURN(reply, attempt(typed));
+  }
   // As in redis-cli, a password that the server does not need is no obstacle.
-  if (!reply.is_error() || reply.text.find("without any password configured") != std::string::npos) {
+  if (!reply.is_error() || reply.text.find("without any password configured") != std::string::npos || reply.text.ends_with("no password is set")) {
     return absl::OkStatus();
   }
   return absl::UnauthenticatedError(connection.Check(reply).message());
@@ -104,7 +115,8 @@ absl::Status Connection::Connect() {
 absl::Status Connection::Handshake(const Access& access) {
   tls_ = SSL_new(access.tls.get());
   if (tls_ == nullptr || SSL_set_fd(tls_, fd_) != 1) return Fail("OpenSSL cannot create a session");
-  if (!access.sni.empty() && SSL_set_tlsext_host_name(tls_, access.sni.c_str()) != 1) return Fail("invalid SNI name");
+  const std::string& name = access.sni.empty() && IsHostName(address_.host) ? address_.host : access.sni;
+  if (!name.empty() && SSL_set_tlsext_host_name(tls_, name.c_str()) != 1) return Fail("invalid SNI name");
   while (true) {
     ERR_clear_error();
     const int result = SSL_connect(tls_);

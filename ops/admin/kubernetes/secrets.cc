@@ -24,7 +24,13 @@ struct PodSecrets {
   bool operator==(const PodSecrets&) const = default;
 };
 
-std::string PasswordRule(const std::string& password) { return " #" + Sha256().Add(password).Finish(); }
+// If the Secret was made from a file saved on Windows, the password works both as stored and as typed.
+std::string PasswordRule(const std::string& password) {
+  std::string rule = " #" + Sha256().Add(password).Finish();
+  const std::string typed = WithoutFileMarks(password);
+  if (!typed.empty() && typed != password) rule += " #" + Sha256().Add(typed).Finish();
+  return rule;
+}
 
 class SecretFiles {
  public:

@@ -2,7 +2,7 @@
 """Makes the fixtures of this folder again: those of redis-server 7.0 (on the path) and those made by hand.
 
     make.py            all of them
-    make.py by-hand    without redis-server: what its versions 1 to 14, Valkey 9 and modules would write
+    make.py by-hand    without redis-server: what its versions 1 to 15, Valkey 9 and modules would write
 
 A test names every file, so none is made for nothing. Times and memory sizes in the auxiliary fields differ from run to
 run.
@@ -160,11 +160,21 @@ def by_hand():
     many = string(b"cart:7") + stream_node(b"f" * 4000, 1000) + length(1000) + b"\x05\x00"
     refuse("stream-growth", redis(9), b"\x0f" + many + b"\x00")
     refuse("slot-import", VALKEY, b"\xf3" + string(b"0123456789abcdef") + b"\x01" + length(5) + length(9))
-    refuse("module-aux", redis(9), b"\xf7" + module_id("ReJSON-RL", 3) + b"\x02\x02\x00")
+    refuse("module-aux", redis(9), b"\xf7" + module_id("ReJSON-RL", 3) + b"\x02\x02\x02\x01\x00")
     refuse("function-preview", redis(10), b"\xf6" + string(b"mylib") + string(b"LUA") + b"\x00" + string(b"return 1"))
     write("refused-version-0.rdb", redis(0), fine)
-    write("refused-version-15.rdb", redis(15), fine)
-    write("refused-version-81.rdb", b"VALKEY081", fine)
+    refuse("later-type", redis(17), b"\x28" + string(b"cart:7"))
+    refuse("later-opcode", b"VALKEY081", b"\xf2")
+    write("later-redis.rdb", redis(17), fine)
+    write("later-valkey.rdb", b"VALKEY081", fine)
+    write("empty-search.rdb", redis(12), b"\xf7" + module_id("scdtype00", 1) + b"\x02\x01\x00"
+          + b"\xf7" + module_id("ft_index0", 23) + b"\x02\x01\x02\x00\x00" + fine)
+    names, values = b"\x02" + string(b"a") + string(b"b"), string(b"x") + string(b"y")
+    packed_names = string(b"\x0d\0\0\0\x02\0\x81a\x02\x81b\x02\xff")
+    packed_values = string(b"\x0f\0\0\0\x03\0\x07\x01\x81x\x02\x81y\x02\xff")
+    write("hash-templates.rdb", redis(15), b"\xf2\x07" + names + SELECT
+          + b"\x1d" + string(b"29") + b"\x00" + packed_names + packed_values + b"\x1e" + string(b"30") + packed_values
+          + b"\x1f" + string(b"31") + b"\x01" + names + values + b"\x20" + string(b"32") + b"\x07" + values)
     write("refused-version-valkey-11.rdb", b"VALKEY011", fine)
 
 
