@@ -459,7 +459,8 @@ TlsPeer StreamImpl::peer() const {
 }  // namespace
 
 std::unique_ptr<TlsStream> TlsStream::Create(TlsContextPtr context, int fd, Role role, const std::string& server_name) {
-  return std::make_unique<StreamImpl>(std::static_pointer_cast<const TlsContextImpl>(std::move(context)), fd, role, server_name);
+  return std::make_unique<StreamImpl>(std::static_pointer_cast<const TlsContextImpl>(std::move(context)), fd, role,
+                                      server_name);
 }
 
 }  // namespace skein::bus

@@ -64,7 +64,8 @@ class TlsStream {
     kDial           // verifies the server against the CA; does not compare host names (as Redis does)
   };
   // With kDial, `server_name` is sent as SNI unless it is empty.
-  static std::unique_ptr<TlsStream> Create(TlsContextPtr context, int fd, Role role, const std::string& server_name = "");
+  static std::unique_ptr<TlsStream> Create(TlsContextPtr context, int fd, Role role,
+                                           const std::string& server_name = "");
   virtual ~TlsStream() = default;
 
   // 0: done. -EAGAIN: go on when wants_write() says. Other negative errno: failed, see error().

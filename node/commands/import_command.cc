@@ -69,7 +69,8 @@ std::vector<std::string_view> WithAbsoluteTime(std::string_view name, Args argv,
   int64_t ttl = 0;
   if (at >= argv.size() || !ParseInt64(argv[at], &ttl) || ttl <= 0) return {};
   const bool seconds = name == "expire" || (name == "set" && IsWord(argv[at - 1], "ex"));
-  if (__builtin_mul_overflow(ttl, seconds ? 1000 : 1, &ttl) || __builtin_add_overflow(ttl, storage::WallClock(), &ttl)) {
+  if (__builtin_mul_overflow(ttl, seconds ? 1000 : 1, &ttl) ||
+      __builtin_add_overflow(ttl, storage::WallClock(), &ttl)) {
     return {};
   }
   std::vector<std::string_view> words(argv.begin(), argv.end());

@@ -139,8 +139,7 @@ absl::Status Reading::ReadHead() {
                                  : head.version >= rdb::kMinVersion && head.version < rdb::kValkeyVersion;
   if (known) return absl::OkStatus();
   return absl::UnimplementedError(
-      fmt::format("RDB version {}{} is not known", head.version,
-                  head.valkey ? " of Valkey" : ""));
+      fmt::format("RDB version {}{} is not known", head.version, head.valkey ? " of Valkey" : ""));
 }
 
 absl::Status Reading::Aux() {
@@ -244,10 +243,9 @@ absl::Status Reading::Unknown(uint8_t code) {
   constexpr uint8_t kLowestOpcode = 128;
   std::string_view key;
   if (code < kLowestOpcode && !reader_.String(&key_, &key)) return reader_.status();
-  return absl::UnimplementedError(
-      fmt::format("{} {} of RDB version {}, which this version does not support",
-                  code < kLowestOpcode ? "key " + QuoteUserData(key) + " has type" : "the file has opcode", code,
-                  info_.version));
+  return absl::UnimplementedError(fmt::format(
+      "{} {} of RDB version {}, which this version does not support",
+      code < kLowestOpcode ? "key " + QuoteUserData(key) + " has type" : "the file has opcode", code, info_.version));
 }
 
 absl::Status Reading::HashTemplate() {

@@ -343,7 +343,8 @@ TEST(RdbDecoder, RefusesStringsThatAreTooLong) {
   };
   EXPECT_NE(message(std::string_view("\0\1k\x0bvalue678901", 15)).find("the value of key 'k': a string of 11 bytes"),
             std::string::npos);
-  EXPECT_NE(message(std::string_view("\0\1k\xc3\5\x14\0a\xe0\x0a\0", 11)).find("a string of 20 bytes exceeds the limit of 10"),
+  EXPECT_NE(message(std::string_view("\0\1k\xc3\5\x14\0a\xe0\x0a\0", 11))
+                .find("a string of 20 bytes exceeds the limit of 10"),
             std::string::npos);
 }
 

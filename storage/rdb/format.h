@@ -12,8 +12,8 @@ inline constexpr std::string_view kRedisMagic = "REDIS";    // and four digits
 inline constexpr std::string_view kValkeyMagic = "VALKEY";  // and three
 inline constexpr size_t kHeadSize = 9;
 
-// Valkey left versions 12 to 79 to others, and began its own magic with 80. A new version only adds types and opcodes, so
-// versions after kMaxRedisVersion and kValkeyVersion are read as long as they use none of them.
+// Valkey left versions 12 to 79 to others, and began its own magic with 80. A new version only adds types and opcodes,
+// so versions after kMaxRedisVersion and kValkeyVersion are read as long as they use none of them.
 inline constexpr int kMinVersion = 1;
 inline constexpr int kFirstVersionWithChecksum = 5;
 inline constexpr int kMaxRedisVersion = 15;

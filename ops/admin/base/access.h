@@ -35,8 +35,8 @@ struct Access {
   std::string user;                 // empty: the default user
   std::string password;             // empty: no AUTH
   std::shared_ptr<ssl_ctx_st> tls;  // null: plain TCP
-  std::string sni;  // empty: the host, if that is a name
-  std::string password_hint;  // appended to NOAUTH errors: how to give a password for this side
+  std::string sni;                  // empty: the host, if that is a name
+  std::string password_hint;        // appended to NOAUTH errors: how to give a password for this side
   std::chrono::milliseconds connect_timeout{5000};
   std::chrono::milliseconds timeout{30000};  // of a read or write that makes no progress
   // Set by Cluster::Open, and checked by every new connection. Null: any server is accepted.

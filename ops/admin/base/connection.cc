@@ -55,7 +55,8 @@ absl::Status Authenticate(Connection& connection, const Access& access) {
     ASSIGN_OR_RETURN(reply, attempt(typed));
   }
   // As in redis-cli, a password that the server does not need is no obstacle.
-  if (!reply.is_error() || reply.text.find("without any password configured") != std::string::npos || reply.text.ends_with("no password is set")) {
+  if (!reply.is_error() || reply.text.find("without any password configured") != std::string::npos ||
+      reply.text.ends_with("no password is set")) {
     return absl::OkStatus();
   }
   return absl::UnauthenticatedError(connection.Check(reply).message());

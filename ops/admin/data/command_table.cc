@@ -60,18 +60,23 @@ std::string Lowercase(std::string_view text) {
   return lower;
 }
 
-CommandTable::CommandTable(const Reply& commands) {
+CommandTable::CommandTable(const Reply& commands, const Reply& further) {
   constexpr size_t kSubcommands = 9;
-  for (const Reply& command : commands.elements) {
-    Add(command);
-    for (const Reply& subcommand : command.At(kSubcommands).elements) Add(subcommand);
+  for (const Reply* list : {&commands, &further}) {
+    for (const Reply& command : list->elements) {
+      Add(command);
+      for (const Reply& subcommand : command.At(kSubcommands).elements) Add(subcommand);
+    }
   }
 }
 
 void CommandTable::Add(const Reply& command) {
-  constexpr size_t kFlags = 2, kKeySpecs = 8;
+  constexpr size_t kFlags = 2, kFirstKey = 3, kKeySpecs = 8;
   Entry entry;
   entry.administrative = Lists(command.At(kFlags), "admin");
+  entry.writes = Lists(command.At(kFlags), "write");
+  // Before Redis 7.0, there are no key specifications.
+  if (command.At(kKeySpecs).is_null() && command.At(kFirstKey).integer > 0) entry.changed.emplace_back();
   int specs = 0;
   for (const Reply& reply : command.At(kKeySpecs).elements) {
     if (Lists(reply.Field("flags"), "not_key")) continue;

@@ -30,10 +30,11 @@ class CommandTable {
     std::vector<KeySpec> changed;  // leaves out keys that are only read
     bool several_keys = false;
     bool administrative = false;
+    bool writes = false;
   };
 
-  // From the reply to COMMAND.
-  explicit CommandTable(const Reply& commands);
+  // From replies to COMMAND. `further` adds the commands that `commands` lacks.
+  explicit CommandTable(const Reply& commands, const Reply& further = {});
 
   // By a name in lower case, such as "get" or "xgroup|create". Null if there is none.
   const Entry* Find(const std::string& name) const;

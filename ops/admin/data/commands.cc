@@ -2,6 +2,8 @@
 
 #include "ops/admin/base/access.h"
 #include "ops/admin/base/status_macros.h"
+#include "ops/admin/data/key_selection.h"
+#include "ops/admin/data/sentinels.h"
 
 namespace skein::admin {
 namespace {
@@ -68,10 +70,13 @@ Command ImportCommand() {
       .about =
           "Checks the source, copies and verifies its keys, and follows its writes until the cutover, which\n"
           "--cutover or SIGUSR1 requests. The cutover pauses the source's writes and leaves them paused, so\n"
-          "that you can switch the clients. The source's data is never changed. --dry-run only checks.\n",
+          "that you can switch the clients. The source's data is never changed. --dry-run only checks.\n"
+          "If the source refuses PSYNC or cannot be paused, you must stop its writers before the cutover.\n",
       .options = {{"--cutover", "", "cut over as soon as the copy is verified"},
                   {"--cutover-timeout", "MS", "resume writes if a cutover takes longer (default 1000)"},
                   {"--hold", "SECONDS", "how long the source stays paused after the cutover (default 3600)"},
+                  {"--method", "METHOD", "replication or scan (default: replication, if the source allows PSYNC)"},
+                  {"--no-pause", "", "never pause the source; you stop its writers before the cutover"},
                   {"--replace", "", "overwrite and delete the target's data, as after an interrupted import"},
                   {"--allow-fewer-keys", "", "replace a target that has over twice as many keys as the source"},
                   SkipOption(),
@@ -79,15 +84,25 @@ Command ImportCommand() {
                   MemoryOption(),
                   RetryOption()},
       .examples = {"skein-admin import redis.example:6379 127.0.0.1:7000 --dry-run",
-                   "skein-admin import redis.example:6379 127.0.0.1:7000 --cutover"},
+                   "skein-admin import redis.example:6379 127.0.0.1:7000 --cutover",
+                   "skein-admin import sentinel.example:26379 127.0.0.1:7000 --sentinel mymaster"},
       .run = RunImport};
+  for (Option& option : Sentinels::Options()) command.options.push_back(std::move(option));
   for (Option& option : AccessOptions(Side::kSource)) command.options.push_back(std::move(option));
+  return command;
+}
+
+Command WithKeySelection(Command command) {
+  const std::vector<Option> options = KeySelection::Options();
+  command.options.insert(command.options.begin(), options.begin(), options.end());
   return command;
 }
 
 }  // namespace
 
-std::vector<Command> DataCommands() { return {ImportCommand(), BackupCommand(), VerifyCommand(), RestoreCommand()}; }
+std::vector<Command> DataCommands() {
+  return {WithKeySelection(ImportCommand()), BackupCommand(), VerifyCommand(), WithKeySelection(RestoreCommand())};
+}
 
 absl::StatusOr<std::chrono::seconds> RetryLimit(const Arguments& arguments) {
   ASSIGN_OR_RETURN(const int64_t seconds, arguments.Integer("--retry-for", 120, 0, 86400));

@@ -1,10 +1,12 @@
-// The end of an import: pauses the source's writes and lets the target catch up.
+// The end of an import: once the source's writes are paused or stopped, the target catches up.
 #ifndef SKEIN_OPS_ADMIN_DATA_CUTOVER_H_
 #define SKEIN_OPS_ADMIN_DATA_CUTOVER_H_
 
 #include <chrono>
+#include <functional>
 
 #include "ops/admin/data/mirror.h"
+#include "ops/admin/data/write_watch.h"
 
 namespace skein::admin {
 
@@ -13,10 +15,20 @@ struct CutoverLimits {
   std::chrono::seconds hold;          // how long the source stays paused after a successful one
 };
 
+struct Cutover {
+  Mirror& mirror;
+  Primaries& source;
+  Target& target;
+  const CommandTable& commands;
+  CutoverLimits limits;
+  std::function<absl::Status()> confirm_primary;  // fails if another server may have taken over the source's writes
+  std::function<void()> show_progress;
+};
+
 // Requires mirror.complete(). On success the target and its replicas have every write that the source has acknowledged,
-// and the result is the time from the start of the pause until then. After a failure, which is temporary if it is
-// Unavailable, the source accepts writes again within the timeout, even if this process dies.
-absl::StatusOr<Clock::duration> CutOver(Mirror& mirror, Primaries& source, Target& target, const CutoverLimits& limits);
+// and the result is for how long it has had to take no writes. After a failure, which is temporary if it is
+// Unavailable, the source accepts writes again.
+absl::StatusOr<Clock::duration> CutOver(const Cutover& cutover);
 
 }  // namespace skein::admin
 

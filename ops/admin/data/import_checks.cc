@@ -9,6 +9,7 @@
 #include "ops/admin/data/key_reader.h"
 #include "ops/admin/data/key_scan.h"
 #include "ops/admin/data/mirror.h"
+#include "ops/admin/data/write_watch.h"
 #include "storage/base/wall_clock.h"
 
 namespace skein::admin {
@@ -20,11 +21,13 @@ constexpr int64_t kMaxClockSkewMs = 1000;
 struct KeyCensus {
   struct Unsupported {
     uint64_t keys = 0;
-    Key example;
+    std::string example;
   };
   Demand demand;
   std::map<std::string, Unsupported> unsupported;  // by type
-  Key largest;
+  Key smallest = {0, "skein-admin"};
+  uint64_t smallest_bytes = UINT64_MAX;
+  std::string largest;
   uint64_t largest_bytes = 0;
 };
 
@@ -41,12 +44,16 @@ absl::Status CountKeys(Primaries& source, std::span<const Key> keys, KeyCensus* 
     if (type == "none") continue;
     if (!kSupported.contains(type)) {
       KeyCensus::Unsupported& unsupported = census->unsupported[type];
-      if (++unsupported.keys == 1) unsupported.example = keys[i];
+      if (++unsupported.keys == 1) unsupported.example = source.Describe(keys[i]);
       continue;
     }
     census->demand.Add(keys[i], sizes[i]);
+    if (sizes[i] < census->smallest_bytes) {
+      census->smallest = keys[i];
+      census->smallest_bytes = sizes[i];
+    }
     if (sizes[i] <= census->largest_bytes) continue;
-    census->largest = keys[i];
+    census->largest = source.Describe(keys[i]);
     census->largest_bytes = sizes[i];
   }
   return absl::OkStatus();
@@ -105,7 +112,7 @@ absl::Status CheckCommands(Primaries& source, Target& target, const CommandTable
       findings->problems.push_back(text + "; if no application needs them, pass --ignore-commands");
     }
   }
-  if (!several_keys.empty() && !source.clustered() && nodes.clustered()) {
+  if (!several_keys.empty() && !source.clustered() && nodes.sharded()) {
     findings->warnings.push_back(
         fmt::format("in a cluster, these commands of the source's clients need all their keys in one slot: {}",
                     fmt::join(several_keys, ", ")));
@@ -117,9 +124,14 @@ absl::Status CheckCommands(Primaries& source, Target& target, const CommandTable
 absl::Status CheckClocks(Primaries& source, Primaries& target, ImportFindings* findings) {
   std::set<int64_t> offsets;
   for (Primaries* side : {&source, &target}) {
-    ASSIGN_OR_RETURN(const std::vector<Reply> infos, side->CallAll({"INFO", "server"}));
+    const auto replies = side->CallAll(side->before_7() ? Words{"TIME"} : Words{"INFO", "server"});
+    if (absl::IsAborted(replies.status())) return absl::OkStatus();  // ChooseMethod reports it
+    RETURN_IF_ERROR(replies.status());
     const int64_t now = storage::WallClock();
-    for (const Reply& info : infos) offsets.insert(InfoNumber(info.text, "server_time_usec") / 1000 - now);
+    for (const Reply& reply : *replies) {
+      const int64_t time = side->before_7() ? MillisOfTime(reply) : InfoNumber(reply.text, "server_time_usec") / 1000;
+      offsets.insert(time == 0 ? 0 : time - now);
+    }
   }
   if (const int64_t skew = *offsets.rbegin() - *offsets.begin(); skew > kMaxClockSkewMs) {
     findings->warnings.push_back(
@@ -128,22 +140,10 @@ absl::Status CheckClocks(Primaries& source, Primaries& target, ImportFindings* f
   return absl::OkStatus();
 }
 
-// The timeout is invalid, so nothing is paused. Permissions are checked before it is parsed.
-absl::Status CheckPause(Primaries& source, ImportFindings* findings) {
-  for (const Primary& primary : source.all()) {
-    absl::Status status = source.links().Call(primary.address, {"CLIENT", "PAUSE", "never"}).status();
-    if (absl::IsUnavailable(status)) return status;
-    if (Message(status).find("timeout") != std::string::npos) continue;
-    findings->problems.push_back(Message(status) + "; the cutover needs CLIENT PAUSE on the source");
-    break;
-  }
-  return absl::OkStatus();
-}
-
 void ReportKeys(const KeyCensus& census, bool skip_unsupported, ImportFindings* findings) {
   for (const auto& [type, found] : census.unsupported) {
     const std::string text = fmt::format("Skein lacks the type {}, which the source uses for {}, such as {}", type,
-                                         Count(found.keys, "key"), found.example.Text());
+                                         Count(found.keys, "key"), found.example);
     if (skip_unsupported) {
       findings->warnings.push_back(text);
     } else {
@@ -152,14 +152,42 @@ void ReportKeys(const KeyCensus& census, bool skip_unsupported, ImportFindings* 
   }
   if (census.largest_bytes >= kStallingKeyBytes) {
     findings->warnings.push_back(fmt::format("{} takes {}; the source will block while it serializes that key",
-                                             census.largest.Text(), SizeText(census.largest_bytes)));
+                                             census.largest, SizeText(census.largest_bytes)));
   }
 }
 
+absl::StatusOr<uint64_t> CountSelected(Primaries& servers) {
+  ASSIGN_OR_RETURN(KeyScan scan, KeyScan::Begin(&servers, ~Slots()));
+  if (servers.selection().everything()) return scan.total();
+  uint64_t count = 0;
+  while (!scan.done()) {
+    ASSIGN_OR_RETURN(const std::vector<Key> keys, scan.Next());
+    count += keys.size();
+  }
+  return count;
+}
+
+// A selective import shares the target with other data, and with other libraries.
+absl::Status CheckNothingReplaced(Target& target, uint64_t keys, const storage::Libraries& libraries) {
+  constexpr std::string_view kAdvice =
+      "pass --replace to make it a copy of the source, for example to repeat an interrupted import";
+  if (target.primaries().selection().everything()) return target.CheckEmpty(kAdvice);
+  if (keys > 0) {
+    return absl::FailedPreconditionError(
+        fmt::format("the target has {} in the selection; {}", Count(keys, "key"), kAdvice));
+  }
+  std::string ignored;
+  ASSIGN_OR_RETURN(storage::Libraries present, ReadLibraries(target.primaries(), &ignored));
+  for (const auto& [name, code] : libraries) {
+    if (AddLibrary(*code, &present)) continue;
+    return absl::FailedPreconditionError(
+        fmt::format("the target has a different library {}; {}", Quote(name), kAdvice));
+  }
+  return absl::OkStatus();
+}
+
 // After the source has lost its data, the target of an earlier import may be the only copy.
-void CheckKeyCounts(const Primaries& target, ImportFindings* findings) {
-  uint64_t keys = 0;
-  for (const Primary& primary : target.all()) keys += primary.Keys();
+void CheckKeyCounts(uint64_t keys, ImportFindings* findings) {
   if (2 * findings->demand.keys >= keys) return;
   findings->problems.push_back(
       fmt::format("the target has {}, but the source has only {}; if this is the right source and it has not lost "
@@ -178,19 +206,17 @@ absl::Status CheckBothSides(Primaries& source, Target& target, const CommandTabl
                             ImportFindings* findings) {
   RETURN_IF_ERROR(source.Refresh());
   RETURN_IF_ERROR(target.primaries().Refresh());
+  std::string conflict;
+  ASSIGN_OR_RETURN(const storage::Libraries libraries, ReadLibraries(source, &conflict));
+  ASSIGN_OR_RETURN(const uint64_t present, CountSelected(target.primaries()));
   if (!arguments.Has("--replace")) {
-    RETURN_IF_ERROR(NoteRefusal(target.CheckEmpty("pass --replace to make it a copy of the source, for example to "
-                                                  "repeat an interrupted import"),
-                                findings));
+    RETURN_IF_ERROR(NoteRefusal(CheckNothingReplaced(target, present, libraries), findings));
   } else if (!arguments.Has("--allow-fewer-keys")) {
-    CheckKeyCounts(target.primaries(), findings);
+    CheckKeyCounts(present, findings);
   }
   RETURN_IF_ERROR(NoteRefusal(target.CheckDatabases(findings->demand), findings));
   if (!arguments.Has("--ignore-memory")) RETURN_IF_ERROR(NoteRefusal(target.CheckMemory(findings->demand), findings));
   RETURN_IF_ERROR(CheckCommands(source, target, commands, arguments.Has("--ignore-commands"), findings));
-  RETURN_IF_ERROR(CheckPause(source, findings));
-  std::string conflict;
-  RETURN_IF_ERROR(ReadLibraries(source, &conflict).status());
   if (!conflict.empty()) {
     findings->problems.push_back(fmt::format(
         "the source's primaries have different code in the library {}; load the same code on all", Quote(conflict)));
@@ -206,9 +232,13 @@ absl::StatusOr<ImportFindings> CheckImport(Primaries& source, Target& target, co
   RETURN_IF_ERROR(patience.Retry([&] { return TakeCensus(source, output, &census); }));
   ImportFindings findings;
   RETURN_IF_ERROR(patience.Retry([&] {
-    findings = {.demand = census.demand, .problems = {}, .warnings = {}};
+    findings = {.demand = census.demand, .method = {}, .problems = {}, .warnings = {}};
     ReportKeys(census, arguments.Has("--skip-unsupported"), &findings);
-    return CheckBothSides(source, target, commands, arguments, &findings);
+    RETURN_IF_ERROR(CheckBothSides(source, target, commands, arguments, &findings));
+    ASSIGN_OR_RETURN(findings.method, ChooseMethod(source, target.primaries(), census.smallest, arguments,
+                                                   &findings.problems, &findings.warnings));
+    if (!findings.method.needs_stopped_writers()) return absl::OkStatus();
+    return NoteRefusal(WriteWatch::Begin(&source, &commands).status(), &findings);
   }));
   return findings;
 }

@@ -7,12 +7,14 @@
 #include <vector>
 
 #include "ops/admin/data/command_table.h"
+#include "ops/admin/data/import_method.h"
 #include "ops/admin/data/target.h"
 
 namespace skein::admin {
 
 struct ImportFindings {
   Demand demand;
+  ImportMethod method;
   std::vector<std::string> problems;  // they stop the import, and say which option overrides them
   std::vector<std::string> warnings;
 };

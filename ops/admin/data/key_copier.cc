@@ -4,6 +4,7 @@
 
 #include "fmt/format.h"
 #include "ops/admin/base/status_macros.h"
+#include "ops/admin/data/command_table.h"
 
 namespace skein::admin {
 namespace {
@@ -26,8 +27,16 @@ void KeyCopier::MarkChanged(Key key) {
   if (changed_.insert(std::move(key)).second) changed_bytes_ += bytes;
 }
 
-void KeyCopier::MarkChanged(Key key, const std::string& name, const Words& words, const WriteFeed& feed) {
-  if (!large_.Follow(key, name, words, feed)) MarkChanged(std::move(key));
+void KeyCopier::MarkChanged(std::vector<Key> keys, const std::string& name, const Words& words, const WriteFeed& feed) {
+  const std::optional<ListMove> move = AsListMove(name, words);
+  if (move && keys.size() == 2) {
+    keys = large_.FollowMove(keys[0], keys[1], *move, words, feed);
+  } else if (move && keys.size() == 1 && keys[0].name != words[2]) {  // the destination is not selected
+    if (large_.Follow(keys[0], Lowercase(move->pop), {move->pop, words[1]}, feed)) return;
+  } else {
+    std::erase_if(keys, [&](const Key& key) { return large_.Follow(key, name, words, feed); });
+  }
+  for (Key& key : keys) MarkChanged(std::move(key));
 }
 
 bool KeyCopier::full() const {
@@ -39,7 +48,7 @@ std::optional<Clock::time_point> KeyCopier::deferred_since() const {
 }
 
 absl::Status KeyCopier::Flush(bool everything) {
-  RETURN_IF_ERROR(large_.Flush(*target_, &changed_));
+  RETURN_IF_ERROR(large_.Flush(&changed_));
   const Clock::time_point start = Clock::now();
   if (start >= next_large_copy_) everything = true;
   if (everything) {
@@ -63,19 +72,27 @@ absl::Status KeyCopier::Flush(bool everything) {
 
 absl::Status KeyCopier::CopyChanged(std::span<const Key> keys, bool everything) {
   ASSIGN_OR_RETURN(const std::vector<uint64_t> sizes, AskEach(*source_, {"MEMORY", "USAGE"}, keys));
+  for (size_t i = 0; i < keys.size(); ++i) {
+    if (sizes[i] < kLargeKeyBytes || large_.Tracks(keys[i])) continue;
+    if (!everything && deferred_.size() < kMaxDeferredKeys) {
+      if (deferred_.empty()) deferred_since_ = Clock::now();
+      deferred_.insert(keys[i]);
+      continue;
+    }
+    const Clock::time_point start = Clock::now();
+    RETURN_IF_ERROR(replicates_ ? CopyAndTrack(large_.WithPartners(keys[i])) : CopyRun(keys.subspan(i, 1)));
+    next_large_copy_ += (Clock::now() - start) * (kRestFactor + 1);
+  }
   std::vector<Key> small;
   std::vector<uint64_t> small_sizes;
   for (size_t i = 0; i < keys.size(); ++i) {
-    if (sizes[i] < kLargeKeyBytes) {
+    // A key that is tracked by now has just been copied as a partner.
+    if (sizes[i] >= kLargeKeyBytes || large_.Tracks(keys[i])) continue;
+    if (large_.HasPartners(keys[i])) {
+      RETURN_IF_ERROR(CopyAndTrack(keys.subspan(i, 1)));
+    } else {
       small.push_back(keys[i]);
       small_sizes.push_back(sizes[i]);
-    } else if (!everything && deferred_.size() < kMaxDeferredKeys) {
-      if (deferred_.empty()) deferred_since_ = Clock::now();
-      deferred_.insert(keys[i]);
-    } else {
-      const Clock::time_point start = Clock::now();
-      RETURN_IF_ERROR(CopyAndTrack(keys[i]));
-      next_large_copy_ += (Clock::now() - start) * (kRestFactor + 1);
     }
   }
   return ForEachRun(small, small_sizes, [this](std::span<const Key> run) { return CopyRun(run); });
@@ -94,21 +111,39 @@ absl::Status KeyCopier::CopyRun(std::span<const Key> keys) {
   return Write(keys, values);
 }
 
-absl::Status KeyCopier::CopyAndTrack(const Key& key) {
-  Request request(key, {"MULTI"});
-  request.Add({"DUMP", key.name});
-  request.Add({"PEXPIRETIME", key.name});
+absl::Status KeyCopier::CopyAndTrack(std::span<const Key> keys) {
+  // During a slot migration, a transaction cannot span keys.
+  if (source_->unsettled()[keys[0].slot()]) keys = keys.first(1);
+  Request request(keys[0], {"MULTI"});
+  for (const Key& key : keys) {
+    MarkChanged(key);  // in case of a failure
+    request.Add({"DUMP", key.name});
+    request.Add({source_->before_7() ? "PTTL" : "PEXPIRETIME", key.name});
+  }
   request.Add({"INFO", "replication"});
   request.Add({"EXEC"});
   RETURN_IF_ERROR(source_->Execute({&request, 1}));
-  RETURN_IF_ERROR(StatusOf(request.address, request.reply));
+  RETURN_IF_ERROR(CheckTransaction(request, 2 * keys.size() + 1));
   std::vector<Reply>& replies = request.reply.elements;
-  if (replies.size() != 3) return absl::InternalError(request.address.Text() + ": unexpected reply to EXEC");
-  for (const Reply& reply : replies) RETURN_IF_ERROR(StatusOf(request.address, reply));
-  KeyValue value = KeyValue::Of(replies[0], replies[1]);
-  RETURN_IF_ERROR(Write({&key, 1}, {&value, 1}));
-  const std::string& info = replies[2].text;
-  large_.Track(key, value, InfoField(info, "master_replid"), InfoNumber(info, "master_repl_offset"));
+  std::vector<KeyValue> values;
+  std::vector<bool> exact;
+  for (size_t i = 0; i < keys.size(); ++i) {
+    int64_t time = replies[2 * i + 1].integer;
+    if (source_->before_7() && time >= 0) {
+      ASSIGN_OR_RETURN(const std::vector<int64_t> times, ReadExpiries(*source_, keys.subspan(i, 1)));
+      time = times[0];
+    }
+    values.push_back(KeyValue::Of(replies[2 * i], time));
+    exact.push_back(replies[2 * i].is_null() == values[i].payload.empty() && !values[i].unsupported());
+  }
+  RETURN_IF_ERROR(Write(keys, values));
+  const std::string id = InfoField(replies.back().text, "master_replid");
+  const int64_t offset = InfoNumber(replies.back().text, "master_repl_offset");
+  for (size_t i = 0; i < keys.size(); ++i) {
+    changed_.erase(keys[i]);
+    deferred_.erase(keys[i]);
+    if (exact[i]) large_.Track(keys[i], values[i], id, offset);
+  }
   return absl::OkStatus();
 }
 
@@ -121,9 +156,10 @@ absl::Status KeyCopier::Write(std::span<const Key> keys, std::span<KeyValue> val
     if (value.unsupported()) {
       if (!skip_unsupported_) {
         return absl::FailedPreconditionError(
-            key.Text() + " has a type that Skein lacks; delete it on the source, or pass --skip-unsupported");
+            source_->Describe(key) +
+            " has a type that Skein lacks; delete it on the source, or pass --skip-unsupported");
       }
-      if (!skipped_.contains(key)) output_->Warn("skipping " + key.Text() + ", whose type Skein lacks");
+      if (!skipped_.contains(key)) output_->Warn("skipping " + source_->Describe(key) + ", whose type Skein lacks");
       if (skipped_.size() < kMaxRememberedSkips) skipped_.insert(key);
       value = {};
     }

@@ -6,8 +6,10 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <vector>
 
 #include "ops/admin/data/large_keys.h"
+#include "ops/admin/data/target.h"
 
 namespace skein::admin {
 
@@ -15,21 +17,26 @@ namespace skein::admin {
 // can be repeated after any failure, and does not depend on the order of writes or on the slots that they span.
 class KeyCopier {
  public:
-  // The pointers outlive this object.
-  KeyCopier(Primaries* source, Target* target, bool skip_unsupported, Output* output)
-      : source_(source), target_(target), skip_unsupported_(skip_unsupported), output_(output) {}
+  // The pointers outlive this object. `replicates`: the source's commands are known, not only their keys.
+  KeyCopier(Primaries* source, Target* target, bool skip_unsupported, bool replicates, Output* output)
+      : source_(source),
+        target_(target),
+        skip_unsupported_(skip_unsupported),
+        replicates_(replicates),
+        output_(output),
+        large_(source, &target->primaries()) {}
 
   void MarkChanged(Key key);
-  // The same for a command that the feed has just read, and that changes only this key.
-  void MarkChanged(Key key, const std::string& name, const Words& words, const WriteFeed& feed);
+  // The same for the selected keys that a command changes, which the feed has just read.
+  void MarkChanged(std::vector<Key> keys, const std::string& name, const Words& words, const WriteFeed& feed);
   // Whether Flush is due, to keep memory bounded.
   bool full() const;
   // Brings the changed keys up to date. Large ones may be deferred to spare the source, unless `everything`.
   absl::Status Flush(bool everything);
   // Copies keys that a scan has found.
   absl::Status Copy(std::span<const Key> keys);
-  // The target's copy of these slots cannot be relied on.
-  void Distrust(const Slots& slots) { large_.Forget(slots); }
+  // The target's copy of these slots cannot be relied on. Returns them, with any others that this affects.
+  Slots Distrust(const Slots& slots) { return large_.Distrust(slots); }
   void OnOutage() { large_.Abandon(&changed_); }
 
   // Whether the key is known to be out of date.
@@ -42,13 +49,15 @@ class KeyCopier {
  private:
   absl::Status CopyChanged(std::span<const Key> keys, bool everything);
   absl::Status CopyRun(std::span<const Key> keys);
-  absl::Status CopyAndTrack(const Key& key);
+  // The keys share a database and, in a cluster, a slot.
+  absl::Status CopyAndTrack(std::span<const Key> keys);
   // Clears the values that are skipped.
   absl::Status Write(std::span<const Key> keys, std::span<KeyValue> values);
 
   Primaries* const source_;
   Target* const target_;
   const bool skip_unsupported_;
+  const bool replicates_;
   Output* const output_;
   LargeKeys large_;
   KeySet changed_;

@@ -14,12 +14,16 @@
 
 namespace skein::admin {
 
+// The reply of PEXPIRETIME and PTTL for a missing key.
+inline constexpr int64_t kNoSuchKey = -2;
+
 struct KeyValue {
   std::string payload;  // of DUMP; empty if the key does not exist
   storage::UnixMillis expire_at = storage::kNoExpiry;
 
   // From the replies to DUMP and PEXPIRETIME.
-  static KeyValue Of(Reply& dump, const Reply& time);
+  static KeyValue Of(Reply& dump, int64_t time);
+  bool is_stream() const;
   // Whether the key exists with a type that Skein lacks.
   bool unsupported() const;
 };
@@ -31,12 +35,22 @@ absl::StatusOr<std::vector<uint64_t>> AskEach(Primaries& servers, const Words& c
 absl::Status ForEachRun(std::span<const Key> keys, std::span<const uint64_t> sizes,
                         absl::FunctionRef<absl::Status(std::span<const Key>)> fn);
 
+// What PEXPIRETIME answers for each key, also on servers that lack it.
+absl::StatusOr<std::vector<int64_t>> ReadExpiries(Primaries& servers, std::span<const Key> keys);
+
+// From the reply to TIME.
+storage::UnixMillis MillisOfTime(const Reply& time);
+
+// Fails unless the request is a transaction whose `commands` have all succeeded.
+absl::Status CheckTransaction(const Request& request, size_t commands);
+
 // A value and its time are not read atomically, so a write in between must cause another read.
 absl::StatusOr<std::vector<KeyValue>> ReadValues(Primaries& servers, std::span<const Key> keys);
 
 // Whether both have the same type, contents and expiry times. Keys and hash fields that expire by `horizon` count as
 // absent. Encodings are ignored, and so is what Redis changes without telling its replicas: the times of consumers and
-// deliveries, delivery counts, the read counters of groups, and the state of idempotent producers.
+// deliveries, delivery counts, the read counters of groups, and the state of idempotent producers. If `a` is a stream
+// of Redis 5 or 6, the counters that those lack are ignored too.
 bool SameValue(const KeyValue& a, const KeyValue& b, storage::UnixMillis horizon);
 
 }  // namespace skein::admin

@@ -12,7 +12,9 @@ absl::StatusOr<KeyScan> KeyScan::Begin(Primaries* servers, const Slots& slots) {
     const Slots here = slots & primary.claim.owned;
     if (here.none()) continue;
     for (const auto& [db, keys] : KeysByDatabase(infos[i].text)) {
-      scan.cursors_.push_back({.node = primary.address, .db = db, .slots = here});
+      const std::optional<uint32_t> selected = servers->SelectedDb(db);
+      if (!selected) continue;
+      scan.cursors_.push_back({.node = primary.address, .db = *selected, .slots = here});
       scan.total_ += keys;
     }
   }
@@ -26,7 +28,9 @@ absl::StatusOr<std::vector<Key>> KeyScan::Next() {
   ASSIGN_OR_RETURN(const Reply reply,
                    servers_->links().Call(cursor.node, {"SCAN", cursor.position, "COUNT", "1000"}, cursor.db));
   for (const Reply& name : reply.At(1).elements) {
-    if (cursor.slots[storage::KeySlot(name.text)]) keys.push_back({cursor.db, name.text});
+    if (cursor.slots[storage::KeySlot(name.text)] && servers_->selection().Matches(name.text)) {
+      keys.push_back({cursor.db, name.text});
+    }
   }
   seen_ += reply.At(1).elements.size();
   cursor.position = reply.At(0).text;

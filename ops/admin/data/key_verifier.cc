@@ -25,6 +25,10 @@ absl::Status KeyVerifier::CompareInto(std::span<const Key> keys, KeySet* suspect
       if (originals[i].unsupported() && copies[i].payload.empty()) continue;  // the copier has reported it
       if (SameValue(originals[i], copies[i], horizon)) {
         ++equal_;
+        // The comparison ignores part of a consumer group's state, and whatever is about to expire.
+        if (!replicates_ && (originals[i].is_stream() || !SameValue(originals[i], copies[i], 0))) {
+          copier_->MarkChanged(run[i]);
+        }
       } else {
         suspects->insert(run[i]);
       }
@@ -41,7 +45,9 @@ absl::Status KeyVerifier::Resolve() {
   }
   const std::vector<Key> to_compare = std::exchange(recopied_, {});
   for (const Key& key : std::exchange(suspects_, {})) {
-    if (++repaired_ <= kMaxListedRepairs) output_->Warn(key.Text() + " differs on the target; copying it again");
+    if (++repaired_ <= kMaxListedRepairs && replicates_) {
+      output_->Warn(key.Text() + " differs on the target; copying it again");
+    }
     copier_->MarkChanged(key);
     recopied_.push_back(key);
   }

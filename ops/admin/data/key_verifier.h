@@ -14,9 +14,9 @@ namespace skein::admin {
 // moment of the comparison: if they do not mention it, it really differs.
 class KeyVerifier {
  public:
-  // The pointers outlive this object.
-  KeyVerifier(Primaries* source, Target* target, KeyCopier* copier, Output* output)
-      : source_(source), target_(target), copier_(copier), output_(output) {}
+  // The pointers outlive this object. Unless the import `replicates`, it can miss writes, so differences are expected.
+  KeyVerifier(Primaries* source, Target* target, KeyCopier* copier, bool replicates, Output* output)
+      : source_(source), target_(target), copier_(copier), replicates_(replicates), output_(output) {}
 
   // Call these only when the copier has caught up.
   absl::Status Compare(std::span<const Key> keys);
@@ -39,6 +39,7 @@ class KeyVerifier {
   Primaries* const source_;
   Target* const target_;
   KeyCopier* const copier_;
+  const bool replicates_;
   Output* const output_;
   KeySet suspects_;
   std::vector<Key> recopied_;

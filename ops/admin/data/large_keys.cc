@@ -1,10 +1,9 @@
 #include "ops/admin/data/large_keys.h"
 
 #include <algorithm>
-#include <set>
+#include <utility>
 
-#include "ops/admin/data/command_table.h"
-#include "storage/base/wall_clock.h"
+#include "ops/admin/base/status_macros.h"
 #include "storage/rdb/format.h"
 
 namespace skein::admin {
@@ -12,110 +11,159 @@ namespace {
 
 constexpr size_t kMaxTrackedKeys = 16384;
 constexpr size_t kMaxTrackedName = 1024;
-// The target expires keys by its own clock, so a command could find a key missing that the source still had.
-constexpr storage::UnixMillis kExpiryMargin = 120'000;
-
-bool ExpiresSoon(storage::UnixMillis at) {
-  return at != storage::kNoExpiry && at < storage::WallClock() + kExpiryMargin;
-}
-
-// Whether the effect of a command, as a primary propagates it, depends only on the key's value.
-bool IsRepeatable(const std::string& name, const Words& words) {
-  static const std::set<std::string_view> kNames = {"append",
-                                                    "bitfield",
-                                                    "setbit",
-                                                    "setrange",
-                                                    "hdel",
-                                                    "hincrby",
-                                                    "hmset",
-                                                    "hset",
-                                                    "hsetnx",
-                                                    "linsert",
-                                                    "lpop",
-                                                    "lpush",
-                                                    "lpushx",
-                                                    "lrem",
-                                                    "lset",
-                                                    "ltrim",
-                                                    "rpop",
-                                                    "rpush",
-                                                    "rpushx",
-                                                    "sadd",
-                                                    "srem",
-                                                    "xack",
-                                                    "xclaim",
-                                                    "xdel",
-                                                    "xgroup",
-                                                    "zadd",
-                                                    "zincrby",
-                                                    "zpopmax",
-                                                    "zpopmin",
-                                                    "zremrangebylex",
-                                                    "zremrangebyrank",
-                                                    "zrem",
-                                                    "zremrangebyscore"};
-  if (name != "xadd" && name != "xtrim") return kNames.contains(name);
-  // An idempotent XADD depends on the time, and trimming with ACKED on how Redis has divided the stream into blocks.
-  return std::ranges::none_of(words, [](std::string_view word) {
-    const std::string start = Lowercase(word.substr(0, 5));
-    return start.starts_with("idmp") || start == "acked";
-  });
-}
+constexpr size_t kMaxPartnerPairs = 8192;
+constexpr size_t kMaxPartners = 1024;
 
 }  // namespace
 
 void LargeKeys::Track(const Key& key, const KeyValue& value, std::string replication_id, int64_t offset) {
-  if (value.payload.empty() || key.name.size() > kMaxTrackedName) return;
-  const auto type = static_cast<uint8_t>(value.payload[0]);
-  // Hash fields with a TTL expire on the target by its own clock.
-  if (type >= storage::rdb::kTypeHashTimedPreGa && type <= storage::rdb::kTypeHashListpackTimed) return;
+  if (key.name.size() > kMaxTrackedName) return;
+  const auto type = static_cast<uint8_t>(value.payload.empty() ? 0 : value.payload[0]);
   if (tracked_.size() >= kMaxTrackedKeys) tracked_.erase(tracked_.begin());
-  tracked_[key] = {std::move(replication_id), offset, value.expire_at};
+  tracked_[key] = {std::move(replication_id), offset, value.expire_at,
+                   type >= storage::rdb::kTypeHashTimedPreGa && type <= storage::rdb::kTypeHashListpackTimed};
 }
 
-void LargeKeys::Forget(const Slots& slots) {
+Slots LargeKeys::Distrust(Slots slots) {
+  if ((slots & giver_slots_).any()) {
+    slots |= std::exchange(taker_slots_, {});
+    giver_slots_.reset();
+  }
   std::erase_if(tracked_, [&](const auto& entry) { return slots[entry.first.slot()]; });
+  return slots;
+}
+
+std::vector<Key> LargeKeys::WithPartners(const Key& key) {
+  std::vector<Key> group = {key};
+  KeySet seen = {key};
+  for (size_t next = 0; next < group.size(); ++next) {
+    const auto found = partners_.find(group[next]);
+    if (found == partners_.end()) continue;
+    for (const Key& partner : found->second) {
+      if (seen.insert(partner).second) group.push_back(partner);
+    }
+  }
+  if (group.size() <= kMaxPartners) return group;
+  // The lists that are still in use become partners again.
+  for (const Key& member : group) partners_.erase(member);
+  return {key};
+}
+
+LargeKeys::Copy* LargeKeys::Find(const Key& key, const WriteFeed& feed) {
+  const auto found = tracked_.find(key);
+  return found != tracked_.end() && found->second.replication_id == feed.replication_id() ? &found->second : nullptr;
+}
+
+void LargeKeys::Enlist(const Key& key, const Copy& copy, const Words& words) {
+  batch_.keys.try_emplace(key, copy.expire_at);
+  batch_.bytes += sizeof(Request);
+  for (const std::string_view word : words) batch_.bytes += sizeof(word) + word.size();
 }
 
 bool LargeKeys::Follow(const Key& key, const std::string& name, const Words& words, const WriteFeed& feed) {
-  const auto found = tracked_.find(key);
-  if (found == tracked_.end()) return false;
-  Copy& copy = found->second;
-  if (copy.replication_id != feed.replication_id() || ExpiresSoon(copy.expire_at)) return false;
-  if (feed.offset() <= copy.offset) return true;
-  if (name == "pexpireat" && words.size() == 3) {
-    copy.expire_at = static_cast<storage::UnixMillis>(ops::ParseNumber(words[2], INT64_MAX).value_or(0));
-    if (ExpiresSoon(copy.expire_at)) return false;
-  } else if (!IsRepeatable(name, words)) {
+  Copy* const copy = Find(key, feed);
+  if (copy == nullptr) return false;
+  if (feed.offset() <= copy->offset) return true;
+  if (ChangesOnlyExpiry(name)) {
+    batch_.expiries.insert(key);
+  } else if (const Words repeated = RepeatedForm(name, words, key.name); !repeated.empty() && !copy->timed_fields) {
+    // Before 7.0, Redis also claims entries that have been deleted.
+    batch_.commands.Add(key, repeated, /*needs_result=*/name == "xclaim" && source_->before_7());
+  } else if (const Words fields = ChangedFields(name, words); !fields.empty()) {
+    copy->timed_fields = true;
+    for (const std::string_view field : fields) batch_.fields[key].emplace(field);
+    batch_.expiries.insert(key);  // either side may lose it with the last field
+  } else {
     return false;
   }
-  keys_.push_back(key);
-  queued_bytes_ += sizeof(Request) + requests_.emplace_back(key, words).bytes.size();
+  Enlist(key, *copy, words);
   return true;
 }
 
-absl::Status LargeKeys::Flush(Target& target, KeySet* changed) {
-  absl::Status status = target.primaries().Execute(requests_);
-  if (status.ok()) {
-    commands_sent_ += requests_.size();
-    std::vector<Key> doubtful;
-    for (size_t i = 0; i < requests_.size(); ++i) {
-      if (requests_[i].redirected || requests_[i].reply.is_error()) doubtful.push_back(std::move(keys_[i]));
-    }
-    keys_ = std::move(doubtful);
+std::vector<Key> LargeKeys::FollowMove(const Key& from, const Key& to, const ListMove& move, const Words& words,
+                                       const WriteFeed& feed) {
+  for (const Key* key : {&from, &to}) {
+    if (const Copy* copy = Find(*key, feed); copy != nullptr && copy->timed_fields) Forget(*key);  // it was a hash
   }
+  const Copy* const giver = Find(from, feed);
+  const Copy* const taker = Find(to, feed);
+  const bool pops = giver != nullptr && feed.offset() > giver->offset;
+  const bool pushes = taker != nullptr && feed.offset() > taker->offset;
+  if (pops) {
+    Enlist(from, *giver, words);
+    batch_.commands.Add(from, from == to ? words : Words{move.pop, from.name}, /*needs_result=*/true);
+  }
+  if (pops && pushes && from != to) {
+    Enlist(to, *taker, words);
+    batch_.commands.AddPushOfPopped(to, move.push);
+    giver_slots_.set(from.slot());
+    taker_slots_.set(to.slot());
+  }
+  if (pushes && !pops && from.name.size() <= kMaxTrackedName) {
+    if (++partner_pairs_ % kMaxPartnerPairs == 0) partners_.clear();
+    partners_[to].insert(from);
+    partners_[from].insert(to);
+  }
+  std::vector<Key> changed;
+  if (giver == nullptr) changed.push_back(from);
+  if (taker == nullptr || (pushes && !pops)) changed.push_back(to);
+  return changed;
+}
+
+absl::Status LargeKeys::CopyExpiries(KeySet* failed) {
+  const std::vector<Key> keys(batch_.expiries.begin(), batch_.expiries.end());
+  ASSIGN_OR_RETURN(const std::vector<int64_t> times, ReadExpiries(*source_, keys));
+  ReplayQueue commands;
+  for (size_t i = 0; i < keys.size(); ++i) {
+    const auto found = tracked_.find(keys[i]);
+    if (found == tracked_.end() || times[i] == kNoSuchKey) {
+      failed->insert(keys[i]);
+      continue;
+    }
+    const std::string time = std::to_string(times[i]);
+    commands.Add(keys[i], times[i] < 0 ? Words{"PERSIST", keys[i].name} : Words{"PEXPIREAT", keys[i].name, time});
+    found->second.expire_at = times[i] < 0 ? storage::kNoExpiry : times[i];
+  }
+  return commands.Send(*target_, failed);
+}
+
+absl::Status LargeKeys::FindExpired(KeySet* failed) {
+  constexpr storage::UnixMillis kClockMargin = 200;  // INFO may show a cached time
+  const auto expires = [](const auto& entry) { return entry.second != storage::kNoExpiry; };
+  if (std::ranges::none_of(batch_.keys, expires)) return absl::OkStatus();
+  ASSIGN_OR_RETURN(const std::vector<Reply> infos, target_->CallAll({"INFO", "server"}));
+  storage::UnixMillis now = 0;
+  for (const Reply& info : infos) now = std::max(now, InfoNumber(info.text, "server_time_usec") / 1000);
+  for (const auto& entry : batch_.keys) {
+    if (expires(entry) && entry.second <= now + kClockMargin) failed->insert(entry.first);
+  }
+  return absl::OkStatus();
+}
+
+absl::Status LargeKeys::Send(KeySet* failed) {
+  RETURN_IF_ERROR(batch_.commands.Send(*target_, failed));
+  commands_sent_ += batch_.commands.size();
+  RETURN_IF_ERROR(CopyFields(*source_, *target_, batch_.fields, failed));
+  RETURN_IF_ERROR(CopyExpiries(failed));
+  RETURN_IF_ERROR(FindExpired(failed));
+  batch_.commands.AddTakers(failed);
+  return absl::OkStatus();
+}
+
+absl::Status LargeKeys::Flush(KeySet* changed) {
+  KeySet failed;
+  absl::Status status = Send(&failed);
+  if (status.ok()) std::erase_if(batch_.keys, [&](const auto& entry) { return !failed.contains(entry.first); });
   Abandon(changed);
   return status;
 }
 
 void LargeKeys::Abandon(KeySet* changed) {
-  for (Key& key : keys_) {
+  for (const auto& [key, expire_at] : batch_.keys) {
     Forget(key);
-    changed->insert(std::move(key));
+    changed->insert(key);
   }
-  keys_.clear();
-  requests_.clear();
-  queued_bytes_ = 0;
+  batch_ = {};
 }
 
 }  // namespace skein::admin

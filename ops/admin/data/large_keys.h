@@ -7,8 +7,10 @@
 #include <unordered_map>
 #include <vector>
 
+#include "ops/admin/data/field_copier.h"
 #include "ops/admin/data/key_reader.h"
-#include "ops/admin/data/target.h"
+#include "ops/admin/data/replay_queue.h"
+#include "ops/admin/data/replay_rules.h"
 #include "ops/admin/data/write_feed.h"
 
 namespace skein::admin {
@@ -17,33 +19,65 @@ namespace skein::admin {
 // doubt the key stops being tracked, and the caller copies it again.
 class LargeKeys {
  public:
-  // The target has this value, which the source had at this place. The key is not tracked if its type is unsuitable.
+  // The pointers outlive this object.
+  LargeKeys(Primaries* source, Primaries* target) : source_(source), target_(target) {}
+
+  // The target has this value, which the source had at this place. The key may be absent.
   void Track(const Key& key, const KeyValue& value, std::string replication_id, int64_t offset);
   bool Tracks(const Key& key) const { return tracked_.contains(key); }
   void Forget(const Key& key) { tracked_.erase(key); }
-  void Forget(const Slots& slots);
+  // Forgets the keys of these slots, and of those that may have got wrong elements from them. Returns all of them.
+  Slots Distrust(Slots slots);
+  // The key, and the lists between which and it elements move, directly or not. The stream does not name a moved
+  // element, so it is taken from the target's copy of the first list. Both must be tracked from the same offset.
+  std::vector<Key> WithPartners(const Key& key);
+  bool HasPartners(const Key& key) const { return partners_.contains(key); }
 
-  // Takes the command that the feed has just read, which changes only this key. False if the key must be copied.
+  // These take the command that the feed has just read. Follow is called for each key that it changes, and returns
+  // false if the key must be copied. FollowMove returns the keys that must be copied.
   bool Follow(const Key& key, const std::string& name, const Words& words, const WriteFeed& feed);
+  std::vector<Key> FollowMove(const Key& from, const Key& to, const ListMove& move, const Words& words,
+                              const WriteFeed& feed);
   // Sends the commands taken. Adds the keys that must be copied to *changed.
-  absl::Status Flush(Target& target, KeySet* changed);
+  absl::Status Flush(KeySet* changed);
   // The same without sending, so that no command waits through an outage.
   void Abandon(KeySet* changed);
 
-  size_t queued_bytes() const { return queued_bytes_; }
+  size_t queued_bytes() const { return batch_.bytes; }
   uint64_t commands_sent() const { return commands_sent_; }
 
  private:
   struct Copy {
     std::string replication_id;
     int64_t offset = 0;
-    storage::UnixMillis expire_at = storage::kNoExpiry;
+    storage::UnixMillis expire_at = storage::kNoExpiry;  // on the target
+    // The target expires hash fields by its own clock, so these are copied instead of repeating commands on them.
+    bool timed_fields = false;
+  };
+  struct Batch {
+    // Every key in it, with the time at which the target expires the key.
+    std::unordered_map<Key, storage::UnixMillis, KeyHash> keys;
+    ReplayQueue commands;
+    FieldsByKey fields;
+    KeySet expiries;  // to be read from the source
+    size_t bytes = 0;
   };
 
+  Copy* Find(const Key& key, const WriteFeed& feed);
+  void Enlist(const Key& key, const Copy& copy, const Words& words);
+  absl::Status Send(KeySet* failed);
+  absl::Status CopyExpiries(KeySet* failed);
+  // A command may have found such a key missing, although the source still had it.
+  absl::Status FindExpired(KeySet* failed);
+
+  Primaries* const source_;
+  Primaries* const target_;
   std::unordered_map<Key, Copy, KeyHash> tracked_;
-  std::vector<Key> keys_;  // of requests_
-  std::vector<Request> requests_;
-  size_t queued_bytes_ = 0;
+  std::unordered_map<Key, KeySet, KeyHash> partners_;
+  size_t partner_pairs_ = 0;
+  Slots giver_slots_;  // elements have been moved from these slots of the target
+  Slots taker_slots_;  // to these
+  Batch batch_;
   uint64_t commands_sent_ = 0;
 };
 

@@ -41,7 +41,8 @@ absl::StatusOr<Connection*> Links::Connect(const Place& place) {
     }
     links_.erase(found);
   }
-  const auto& [address, db] = place;
+  const Address& address = place.first;
+  const uint32_t db = number_ ? number_(place.second) : place.second;
   ASSIGN_OR_RETURN(std::unique_ptr<Connection> connection, Connection::Open(address, access_));
   if (check_) RETURN_IF_ERROR(check_(*connection));
   // Reading every key must not disturb eviction. Redis 7.0 refuses this.
@@ -50,7 +51,7 @@ absl::StatusOr<Connection*> Links::Connect(const Place& place) {
     ASSIGN_OR_RETURN(const Reply reply, connection->Try({"SELECT", std::to_string(db)}));
     if (reply.IsError("ERR")) {
       return absl::FailedPreconditionError(
-          fmt::format("{} has no database {}; set cluster-databases (in a cluster) or databases to at least {}",
+          fmt::format("{} has no database {}; set cluster-databases (in a sharded cluster) or databases to at least {}",
                       address.Text(), db, uint64_t{db} + 1));
     }
     RETURN_IF_ERROR(StatusOf(address, reply));

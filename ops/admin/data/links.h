@@ -59,6 +59,12 @@ class Links {
     links_.clear();
   }
 
+  // Closes all connections. A request for database N then goes to the server's database `number(N)`.
+  void RenumberDatabases(std::function<uint32_t(uint32_t)> number) {
+    number_ = std::move(number);
+    links_.clear();
+  }
+
   // The databases in which a connection to this server is open.
   std::vector<uint32_t> Databases(const Address& address) const;
   // The servers to which a connection has failed with requests in flight, since the last call.
@@ -76,6 +82,7 @@ class Links {
 
   Access access_;
   std::function<absl::Status(Connection&)> check_;  // may be null
+  std::function<uint32_t(uint32_t)> number_;        // likewise
   std::map<Place, Link> links_;
   std::set<Address> broken_;
 };

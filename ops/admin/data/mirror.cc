@@ -36,9 +36,16 @@ std::optional<uint64_t> OtherDatabase(const std::string& name, const Words& word
 }  // namespace
 
 absl::StatusOr<storage::Libraries> ReadLibraries(Primaries& source, std::string* conflict) {
-  ASSIGN_OR_RETURN(const std::vector<Reply> dumps, source.CallAll({"FUNCTION", "DUMP"}));
   storage::Libraries libraries;
-  for (const Reply& dump : dumps) {
+  if (source.before_7()) return libraries;
+  const absl::StatusOr<std::vector<Reply>> dumps = source.CallAll({"FUNCTION", "DUMP"});
+  if (absl::IsAborted(dumps.status())) {
+    ASSIGN_OR_RETURN(const std::vector<Reply> infos, source.CallAll({"INFO", "memory"}));
+    const auto has_some = [](const Reply& info) { return InfoNumber(info.text, "number_of_libraries") > 0; };
+    if (std::ranges::none_of(infos, has_some)) return libraries;
+  }
+  RETURN_IF_ERROR(dumps.status());
+  for (const Reply& dump : *dumps) {
     ASSIGN_OR_RETURN(const std::vector<std::string> codes, storage::DecodeLibrariesPayload(dump.text));
     for (const std::string& code : codes) {
       if (!AddLibrary(code, &libraries)) *conflict = storage::LibraryName(code);
@@ -47,13 +54,22 @@ absl::StatusOr<storage::Libraries> ReadLibraries(Primaries& source, std::string*
   return libraries;
 }
 
-Mirror::Mirror(Primaries* source, Target* target, const CommandTable* commands, bool skip_unsupported, Output* output)
+Mirror::Mirror(Primaries* source, Target* target, const CommandTable* commands, const ImportMethod& method,
+               bool skip_unsupported, Output* output)
     : source_(source),
       target_(target),
       commands_(commands),
-      copier_(source, target, skip_unsupported, output),
-      verifier_(source, target, &copier_, output),
-      passes_(source, &target->primaries(), &copier_, &verifier_) {}
+      method_(method),
+      copier_(source, target, skip_unsupported, method.replicates, output),
+      verifier_(source, target, &copier_, method.replicates, output),
+      passes_(source, &target->primaries(), &copier_, &verifier_) {
+  passes_.SetVerifying(method.replicates);
+}
+
+void Mirror::SetVerifying(bool verifying) {
+  passes_.SetVerifying(verifying);
+  if (verifying) libraries_changed_ = true;
+}
 
 Clock::duration Mirror::lag() const {
   return Clock::now() - std::min(caught_up_, copier_.deferred_since().value_or(caught_up_));
@@ -61,9 +77,9 @@ Clock::duration Mirror::lag() const {
 
 void Mirror::Invalidate(const Slots& slots) {
   if (slots.none()) return;
-  copier_.Distrust(slots);
-  verifier_.Drop(slots);
-  passes_.Invalidate(slots);
+  const Slots affected = copier_.Distrust(slots);
+  verifier_.Drop(affected);
+  passes_.Invalidate(affected);
   libraries_changed_ = true;
 }
 
@@ -81,6 +97,7 @@ absl::Status Mirror::NoteChanges() {
         "normal and maxmemory-clients exceed the largest value on both sides");
   }
   Invalidate(lost | of_source.moved | of_target.moved | of_target.flushed);
+  if (!method_.replicates) Invalidate(of_source.flushed);
   return absl::OkStatus();
 }
 
@@ -92,12 +109,16 @@ absl::Status Mirror::Survey() {
 
 void Mirror::Disconnect() {
   for (auto& [address, feed] : feeds_) feed.Disconnect();
+  subscriptions_.clear();
 }
 
 absl::Status Mirror::ConnectFeeds() {
-  std::erase_if(feeds_, [this](const auto& entry) {
+  const auto is_gone = [this](const auto& entry) {
     return std::ranges::count(source_->all(), entry.first, &Primary::address) == 0;
-  });
+  };
+  std::erase_if(feeds_, is_gone);
+  std::erase_if(subscriptions_, is_gone);
+  if (!method_.replicates) return absl::OkStatus();
   absl::Status status;
   std::vector<std::pair<const Primary*, WriteFeed*>> requested;
   for (const Primary& primary : source_->all()) {
@@ -124,24 +145,49 @@ bool Mirror::NoteCommand(const Words& words, const WriteFeed& feed) {
   }
   const std::vector<std::string_view> names = commands_->ChangedKeys(name, words);
   const std::optional<uint64_t> other_db = OtherDatabase(name, words);
+  std::vector<Key> keys;
+  const auto add = [&](uint64_t source_db, std::string_view key_name) {
+    const std::optional<uint32_t> db = source_->selection().Place(static_cast<uint32_t>(source_db), key_name);
+    if (db) verifier_.OnChanged(keys.emplace_back(Key{*db, std::string(key_name)}));
+  };
   for (const std::string_view key_name : names) {
-    Key key{feed.db(), std::string(key_name)};
-    verifier_.OnChanged(key);
-    if (other_db) {
-      Key other{static_cast<uint32_t>(*other_db), key.name};
-      verifier_.OnChanged(other);
-      copier_.MarkChanged(std::move(other));
-    }
-    if (names.size() == 1) {
-      copier_.MarkChanged(std::move(key), name, words, feed);
-    } else {
-      copier_.MarkChanged(std::move(key));
-    }
+    add(feed.db(), key_name);
+    if (other_db) add(*other_db, key_name);
   }
+  copier_.MarkChanged(std::move(keys), name, words, feed);
   return !names.empty();
 }
 
+absl::Status Mirror::MakeRoom() {
+  if (!copier_.full()) return absl::OkStatus();
+  RETURN_IF_ERROR(CheckInterrupt());
+  return copier_.Flush(/*everything=*/false);
+}
+
+absl::Status Mirror::ReadNotifications(const Primary& primary) {
+  if (!subscriptions_.contains(primary.address)) {
+    ASSIGN_OR_RETURN(NotificationFeed feed, NotificationFeed::Open(primary.address, source_->links().access()));
+    subscriptions_.emplace(primary.address, std::move(feed));
+    Invalidate(primary.claim.owned);
+  }
+  for (NotificationFeed& feed = subscriptions_.at(primary.address);;) {
+    RETURN_IF_ERROR(MakeRoom());
+    const absl::StatusOr<std::optional<Key>> next = feed.Next();
+    if (!next.ok()) subscriptions_.erase(primary.address);
+    if (!next.ok() || !next->has_value()) return next.status();
+    if (const std::optional<uint32_t> db = source_->selection().Place((*next)->db, (*next)->name)) {
+      Key key{*db, (*next)->name};
+      verifier_.OnChanged(key);
+      copier_.MarkChanged(std::move(key));
+    }
+  }
+}
+
 absl::Status Mirror::ReadFeeds() {
+  if (method_.subscribes) {
+    for (const Primary& primary : source_->all()) RETURN_IF_ERROR(ReadNotifications(primary));
+  }
+  if (!method_.replicates) return absl::OkStatus();
   ASSIGN_OR_RETURN(const std::vector<Reply> infos, source_->CallAll({"INFO", "replication"}));
   Words words;
   for (size_t i = 0; i < infos.size(); ++i) {
@@ -156,11 +202,12 @@ absl::Status Mirror::ReadFeeds() {
     WriteFeed& feed = found->second;
     RETURN_IF_ERROR(feed.KeepAlive());
     for (const int64_t end = InfoNumber(info, "master_repl_offset"); feed.offset() < end;) {
-      if (copier_.full()) {
-        RETURN_IF_ERROR(CheckInterrupt());
-        RETURN_IF_ERROR(copier_.Flush(/*everything=*/false));
-      }
+      RETURN_IF_ERROR(MakeRoom());
       RETURN_IF_ERROR(feed.Next(&words));
+      if (source_->before_7() && Lowercase(words[0]).starts_with("eval")) {
+        return absl::FailedPreconditionError(primary.address.Text() +
+                                             " replicates scripts instead of their effects; pass --method scan");
+      }
       // Such as FLUSHALL and SWAPDB.
       if (!NoteCommand(words, feed)) Invalidate(primary.claim.owned);
     }
@@ -171,7 +218,7 @@ absl::Status Mirror::ReadFeeds() {
 absl::Status Mirror::CopyLibraries() {
   std::string conflict;  // normal while a library is being replaced node by node
   ASSIGN_OR_RETURN(const storage::Libraries libraries, ReadLibraries(*source_, &conflict));
-  RETURN_IF_ERROR(target_->LoadLibraries(libraries, "FLUSH"));
+  RETURN_IF_ERROR(target_->LoadLibraries(libraries, source_->selection().everything() ? "FLUSH" : "REPLACE"));
   libraries_changed_ = false;
   return absl::OkStatus();
 }

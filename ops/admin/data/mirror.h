@@ -7,6 +7,8 @@
 #include <utility>
 
 #include "ops/admin/data/command_table.h"
+#include "ops/admin/data/import_method.h"
+#include "ops/admin/data/notification_feed.h"
 #include "ops/admin/data/slot_passes.h"
 
 namespace skein::admin {
@@ -15,7 +17,8 @@ namespace skein::admin {
 class Mirror {
  public:
   // The pointers outlive this object.
-  Mirror(Primaries* source, Target* target, const CommandTable* commands, bool skip_unsupported, Output* output);
+  Mirror(Primaries* source, Target* target, const CommandTable* commands, const ImportMethod& method,
+         bool skip_unsupported, Output* output);
 
   // Catches up, and copies or verifies one batch of keys.
   absl::Status Step();
@@ -26,6 +29,10 @@ class Mirror {
   // Closes the replication streams, so that the source does not buffer them during an outage.
   void Disconnect();
 
+  // For the scan method, which verifies only during a cutover. See SlotPasses::SetVerifying.
+  void SetVerifying(bool verifying);
+
+  const ImportMethod& method() const { return method_; }
   // Whether all slots are copied and verified.
   bool complete() const { return passes_.phase() == SlotPasses::Phase::kDone && !libraries_changed_; }
   // The target has all writes that are older than this.
@@ -39,6 +46,8 @@ class Mirror {
   void Invalidate(const Slots& slots);
   absl::Status ConnectFeeds();
   absl::Status ReadFeeds();
+  absl::Status ReadNotifications(const Primary& primary);
+  absl::Status MakeRoom();
   // False if the command's keys are unknown.
   bool NoteCommand(const Words& words, const WriteFeed& feed);
   absl::Status CopyLibraries();
@@ -46,10 +55,12 @@ class Mirror {
   Primaries* const source_;
   Target* const target_;
   const CommandTable* const commands_;
+  const ImportMethod method_;
   KeyCopier copier_;
   KeyVerifier verifier_;
   SlotPasses passes_;
   std::map<Address, WriteFeed> feeds_;
+  std::map<Address, NotificationFeed> subscriptions_;
   bool libraries_changed_ = true;
   size_t setbacks_ = 0;  // failovers and broken connections since the copy was last complete
   Clock::time_point caught_up_ = Clock::now();

@@ -98,6 +98,29 @@ std::vector<std::pair<uint32_t, uint64_t>> KeysByDatabase(std::string_view info)
   return databases;
 }
 
+std::pair<int, int> RedisVersion(std::string_view info) {
+  const std::string version = InfoField(info, "redis_version");
+  std::vector<std::string_view> parts = Fields(version, ".");
+  parts.resize(2);
+  return {ops::ParseNumber(parts[0], INT32_MAX).value_or(0), ops::ParseNumber(parts[1], INT32_MAX).value_or(0)};
+}
+
+void Primaries::Select(const KeySelection& selection, Side side) {
+  selection_ = selection;
+  side_ = side;
+  if (side == Side::kTarget) return;
+  links_.RenumberDatabases([selection](uint32_t db) { return selection.SourceDb(db).value_or(0); });
+}
+
+std::optional<uint32_t> Primaries::SelectedDb(uint32_t db) const {
+  if (side_ == Side::kSource) return selection_.TargetDb(db);
+  return selection_.SourceDb(db) ? std::optional(db) : std::nullopt;
+}
+
+std::string Primaries::Describe(const Key& key) const {
+  return Key{side_ == Side::kSource ? selection_.SourceDb(key.db).value_or(0) : key.db, key.name}.Text();
+}
+
 absl::StatusOr<Primary> Primaries::Ask(Links& links, const Address& address) {
   Primary primary;
   primary.address = address;
@@ -107,8 +130,8 @@ absl::StatusOr<Primary> Primaries::Ask(Links& links, const Address& address) {
   } else {
     primary.claim.owned.set();
   }
-  ASSIGN_OR_RETURN(Reply info, links.Call(address, {"INFO", "server", "persistence", "stats", "replication",
-                                                    "commandstats", "keyspace"}));
+  const Words sections = {"INFO", "server", "persistence", "stats", "replication", "commandstats", "keyspace"};
+  ASSIGN_OR_RETURN(Reply info, links.Call(address, before_7_ ? Words{"INFO", "all"} : sections));
   if (InfoNumber(info.text, "loading") != 0) return absl::UnavailableError(address.Text() + " is loading its data");
   primary.info = std::move(info.text);
   return primary;
@@ -140,7 +163,11 @@ absl::StatusOr<Primary> Primaries::AskPrimaryOf(Links& probes, Primary server) {
 }
 
 absl::StatusOr<std::vector<Primary>> Primaries::AskSingle() {
-  if (!primaries_.empty()) {
+  Address located;
+  if (locate_) {
+    ASSIGN_OR_RETURN(located, locate_());
+  }
+  if (!primaries_.empty() && (!locate_ || located == primaries_[0].address)) {
     absl::StatusOr<Primary> same = Ask(links_, primaries_[0].address);
     if (same.ok() && InfoField(same->info, "role") == "master") return std::vector<Primary>{*std::move(same)};
     if (!same.ok() && !absl::IsUnavailable(same.status())) return same.status();
@@ -148,7 +175,9 @@ absl::StatusOr<std::vector<Primary>> Primaries::AskSingle() {
   Access unchecked = cluster_.access();
   unchecked.identities = nullptr;
   Links probes(std::move(unchecked));
-  ASSIGN_OR_RETURN(const Primary found, primaries_.empty() ? FindFirstPrimary(probes) : FindNextPrimary(probes));
+  ASSIGN_OR_RETURN(const Primary found, primaries_.empty() ? FindFirstPrimary(probes)
+                                        : locate_          ? FindLocatedPrimary(probes, located)
+                                                           : FindNextPrimary(probes));
   cluster_.access().identities->ExpectServer(found.address, InfoField(found.info, "run_id"));
   ASSIGN_OR_RETURN(Primary primary, Ask(links_, found.address));
   return std::vector<Primary>{std::move(primary)};
@@ -189,6 +218,18 @@ absl::StatusOr<Primary> Primaries::FindNextPrimary(Links& probes) {
   }
   if (!failure.ok()) return failure;
   return absl::UnavailableError(fmt::format("{} now replicates an unrelated server", last.address.Text()));
+}
+
+absl::StatusOr<Primary> Primaries::FindLocatedPrimary(Links& probes, const Address& located) {
+  ASSIGN_OR_RETURN(Primary found, Ask(probes, located));
+  if (InfoField(found.info, "role") != "master") return absl::UnavailableError(located.Text() + " is not a primary");
+  const Primary& last = primaries_[0];
+  const bool promoted = InfoField(found.info, "master_replid2") == InfoField(last.info, "master_replid");
+  if (located != last.address && !promoted && 2 * found.Keys() < last.Keys()) {
+    wiped_.Update(absl::AbortedError(fmt::format("{} has replaced {} with {} of its {}", located.Text(),
+                                                 last.address.Text(), found.Keys(), Count(last.Keys(), "key"))));
+  }
+  return found;
 }
 
 void Primaries::NoteBrokenLinks() {

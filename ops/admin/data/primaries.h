@@ -3,6 +3,8 @@
 #define SKEIN_OPS_ADMIN_DATA_PRIMARIES_H_
 
 #include <cstdint>
+#include <functional>
+#include <optional>
 #include <span>
 #include <string>
 #include <utility>
@@ -10,6 +12,7 @@
 
 #include "ops/admin/base/cluster.h"
 #include "ops/admin/data/claim.h"
+#include "ops/admin/data/key_selection.h"
 #include "ops/admin/data/links.h"
 
 namespace skein::admin {
@@ -38,7 +41,19 @@ struct SlotChanges {
 // Temporary failures are Unavailable. Used by one thread.
 class Primaries {
  public:
-  explicit Primaries(Cluster cluster) : cluster_(std::move(cluster)), links_(cluster_.access()) {}
+  // `before_7`: it runs a Redis version before 7.0.
+  explicit Primaries(Cluster cluster, bool before_7 = false)
+      : cluster_(std::move(cluster)), links_(cluster_.access()), before_7_(before_7) {}
+
+  // From now on, scans list only these keys, and databases go by their numbers on the target, also on the source.
+  void Select(const KeySelection& selection, Side side);
+  const KeySelection& selection() const { return selection_; }
+  // The number by which a database of these servers goes. Nothing if it is not selected.
+  std::optional<uint32_t> SelectedDb(uint32_t db) const;
+  // Key::Text, with the number of the key's database on these servers.
+  std::string Describe(const Key& key) const;
+  // From now on, `locate` decides which single server is the primary.
+  void set_locator(std::function<absl::StatusOr<Address>()> locate) { locate_ = std::move(locate); }
 
   // Asks each primary for its slots. Must succeed once before the other methods are used. A failure changes nothing.
   absl::Status Refresh();
@@ -57,10 +72,13 @@ class Primaries {
   // Slots that are being migrated key by key, or that not exactly one primary claims.
   const Slots& unsettled() const { return unsettled_; }
   bool clustered() const { return cluster_.map().clustered; }
+  // Whether the keys of one command must share a slot.
+  bool sharded() const { return clustered() && InfoField(primaries_[0].info, "redis_mode") != "standalone"; }
+  bool before_7() const { return before_7_; }
   bool is_skein() const { return !InfoField(primaries_[0].info, "skein_version").empty(); }
   // Keys that the primaries have evicted since the first Refresh.
   int64_t evicted() const { return evicted_; }
-  // Not OK once a primary has restarted with less than half of its keys.
+  // Not OK once a primary has restarted with less than half of its keys, or was replaced by such a server.
   const absl::Status& wiped() const { return wiped_; }
   Links& links() { return links_; }
 
@@ -71,6 +89,7 @@ class Primaries {
   // These only read, through `probes`, which accepts any server. They decide which single server is the right one.
   absl::StatusOr<Primary> FindFirstPrimary(Links& probes);
   absl::StatusOr<Primary> FindNextPrimary(Links& probes);
+  absl::StatusOr<Primary> FindLocatedPrimary(Links& probes, const Address& located);
   // The primary that this server is, or replicates.
   absl::StatusOr<Primary> AskPrimaryOf(Links& probes, Primary server);
   void Adopt(std::vector<Primary> primaries);
@@ -79,6 +98,10 @@ class Primaries {
 
   Cluster cluster_;
   Links links_;
+  bool before_7_;
+  KeySelection selection_;
+  Side side_ = Side::kTarget;
+  std::function<absl::StatusOr<Address>()> locate_;  // may be null
   std::vector<Primary> primaries_;
   std::vector<uint16_t> owners_;  // by slot, an index into primaries_
   Slots unsettled_;
@@ -87,6 +110,9 @@ class Primaries {
   absl::Status wiped_;
   Clock::time_point next_refresh_;
 };
+
+// The major and minor number of redis_version in the text of INFO server.
+std::pair<int, int> RedisVersion(std::string_view info);
 
 // The databases that have keys, from the text of INFO keyspace, each with the number of its keys.
 std::vector<std::pair<uint32_t, uint64_t>> KeysByDatabase(std::string_view info);

@@ -30,11 +30,20 @@ absl::StatusOr<std::unique_ptr<storage::File>> OpenToRead(const std::string& pat
   return absl::FailedPreconditionError(file.status().message());
 }
 
+// Whether the rest of the file is the end mark of a diskless transfer, which `redis-cli --rdb -` cannot remove.
+bool IsTransferMark(storage::File& file, uint64_t offset) {
+  constexpr size_t kMarkBytes = 40;
+  std::string rest(kMarkBytes + 1, '\0');
+  rest.resize(file.ReadAt(offset, rest.data(), rest.size()).value_or(0));
+  return rest.size() == kMarkBytes && rest.find_first_not_of("0123456789abcdef") == std::string::npos;
+}
+
 // Adds one file to the contents.
 class Census final : public storage::RdbVisitor {
  public:
-  Census(const std::string& path, RdbContents* contents, Output* output)
-      : path_(path), contents_(contents), output_(output) {}
+  Census(const std::string& path, const KeySelection* selection, bool skip_unsupported, RdbContents* contents,
+         Output* output)
+      : path_(path), selection_(selection), skip_unsupported_(skip_unsupported), contents_(contents), output_(output) {}
 
   absl::Status OnLibrary(std::string_view source) override {
     if (!AddLibrary(source, &contents_->libraries)) {
@@ -45,11 +54,13 @@ class Census final : public storage::RdbVisitor {
   }
   absl::Status OnItem(const storage::RdbItem& item) override {
     constexpr uint64_t kBytesPerKey = 24;
-    const Key key{item.db, std::string(item.key)};
+    slots_.set(storage::KeySlot(item.key));
+    ++keys_;
+    const std::optional<uint32_t> db = selection_->Place(item.db, item.key);
+    if (!db) return absl::OkStatus();
+    const Key key{*db, std::string(item.key)};
     if (contents_->demand.keys == 0) contents_->first_key = key;
     contents_->demand.Add(key, kBytesPerKey + key.name.size() + ValueBytes(item));
-    slots_.set(key.slot());
-    ++keys_;
     const uint64_t payload = ValueBytes(item) >= kLargeValueBytes ? PayloadOf(item).size() : 0;
     if (payload > contents_->largest_payload) {
       contents_->largest_payload = payload;
@@ -58,6 +69,12 @@ class Census final : public storage::RdbVisitor {
     return absl::OkStatus();
   }
   absl::Status OnSkipped(const storage::RdbUnsupported& skipped) override {
+    const bool of_key = skipped.kind != storage::RdbUnsupported::Kind::kModuleData;
+    if (of_key && !selection_->Place(skipped.db, skipped.key)) return absl::OkStatus();
+    if (!skip_unsupported_) {
+      return absl::FailedPreconditionError(
+          fmt::format("Skein does not support {}; pass --skip-unsupported to leave it out", skipped.Describe()));
+    }
     output_->Warn(fmt::format("{}: skipping {}", path_, skipped.Describe()));
     ++contents_->skipped;
     return absl::OkStatus();
@@ -68,6 +85,8 @@ class Census final : public storage::RdbVisitor {
 
  private:
   const std::string path_;
+  const KeySelection* const selection_;
+  const bool skip_unsupported_;
   RdbContents* const contents_;
   Output* const output_;
   Slots slots_;
@@ -168,7 +187,7 @@ absl::Status RdbFiles::CheckSha256(const Input& input) const {
 absl::Status RdbFiles::ReadOne(const Input& input, std::string_view label, storage::RdbVisitor* visitor) const {
   Clock::time_point next_progress;
   storage::RdbDecoderOptions options;
-  options.skip_unsupported = skip_unsupported_;
+  options.skip_unsupported = skip_unsupported_ || !selection_.everything();  // Census then decides
   options.progress = [&](uint64_t offset) {
     if (Clock::now() < next_progress) return;
     next_progress = Clock::now() + std::chrono::milliseconds(100);
@@ -180,7 +199,7 @@ absl::Status RdbFiles::ReadOne(const Input& input, std::string_view label, stora
     return absl::FailedPreconditionError(Message(info.status()) +
                                          (skippable ? "; pass --skip-unsupported to leave it out" : ""));
   }
-  if (!info.ok() || info->size == input.bytes) return info.status();
+  if (!info.ok() || info->size == input.bytes || IsTransferMark(*input.file, info->size)) return info.status();
   return absl::DataLossError(fmt::format(
       "{} continues after the end of the RDB data; if it is an append-only file, start a node on it instead",
       input.path));
@@ -198,7 +217,7 @@ absl::StatusOr<RdbContents> RdbFiles::Verify() const {
   RdbContents contents;
   Slots seen;
   for (const Input& input : inputs_) {
-    Census census(input.path, &contents, output_);
+    Census census(input.path, &selection_, skip_unsupported_, &contents, output_);
     RETURN_IF_ERROR(ReadOne(input, "verifying", &census));
     if (input.listed && (census.keys() != input.listed->keys || (census.slots() & ~input.listed->slots).any())) {
       return absl::DataLossError(input.path + " does not have the keys and slots that the manifest lists");

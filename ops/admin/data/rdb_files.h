@@ -32,7 +32,11 @@ class RdbFiles {
   // `operands` are one folder, or files. `output` outlives the result.
   static absl::StatusOr<RdbFiles> Open(std::span<const std::string> operands, bool skip_unsupported, Output* output);
 
-  // Checks every byte. Lists skipped keys and other doubts as warnings.
+  // An unsupported key outside the selection is no obstacle.
+  void Select(const KeySelection& selection) { selection_ = selection; }
+  const KeySelection& selection() const { return selection_; }
+
+  // Checks every byte. Lists skipped keys and other doubts as warnings. Counts only the selected keys.
   absl::StatusOr<RdbContents> Verify() const;
   // Refuses files that are only some of those that a manifest in their folder lists.
   absl::Status CheckNoPartMissing() const;
@@ -60,6 +64,7 @@ class RdbFiles {
   Output* output_;
   std::vector<Input> inputs_;
   uint64_t total_bytes_ = 0;
+  KeySelection selection_;
 };
 
 // The DUMP payload with which `restore` sends a value.

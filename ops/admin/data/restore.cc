@@ -17,11 +17,13 @@ constexpr int kMaxRestoreRounds = 10;
 // Sends the keys of some slots to the target, in batches.
 class Loader final : public storage::RdbVisitor {
  public:
-  Loader(Target* target, const Slots& slots, bool merge, Patience* patience)
-      : target_(target), slots_(slots), merge_(merge), patience_(patience) {}
+  Loader(Target* target, const KeySelection* selection, const Slots& slots, bool merge, Patience* patience)
+      : target_(target), selection_(selection), slots_(slots), merge_(merge), patience_(patience) {}
 
   absl::Status OnItem(const storage::RdbItem& item) override {
-    Key key{item.db, std::string(item.key)};
+    const std::optional<uint32_t> db = selection_->Place(item.db, item.key);
+    if (!db) return absl::OkStatus();
+    Key key{*db, std::string(item.key)};
     if (!slots_[key.slot()]) return absl::OkStatus();
     const bool expired = item.expire_at != storage::kNoExpiry && item.expire_at <= storage::WallClock();
     expired_ += expired ? 1 : 0;
@@ -49,6 +51,7 @@ class Loader final : public storage::RdbVisitor {
 
  private:
   Target* const target_;
+  const KeySelection* const selection_;
   const Slots slots_;
   const bool merge_;
   Patience* const patience_;
@@ -105,7 +108,7 @@ absl::StatusOr<uint64_t> Load(const RdbFiles& files, const RdbContents& contents
   uint64_t expired = 0;
   RETURN_IF_ERROR(WriteConfirmed(target, patience, output, [&](const Slots& slots) {
     RETURN_IF_ERROR(patience.Retry(load_libraries));
-    Loader loader(&target, slots, arguments.Has("--merge"), &patience);
+    Loader loader(&target, &files.selection(), slots, arguments.Has("--merge"), &patience);
     RETURN_IF_ERROR(files.Read("restoring", &loader));
     if (slots.all()) expired = loader.expired();
     return loader.Flush();
@@ -142,16 +145,24 @@ absl::Status RunRestore(const Arguments& arguments, Output& output) {
   const bool replace = arguments.Has("--replace");
   const bool merge = arguments.Has("--merge");
   if (replace && merge) return absl::InvalidArgumentError("--replace and --merge cannot be combined");
+  ASSIGN_OR_RETURN(const KeySelection selection, KeySelection::Read(arguments));
+  if (replace && !selection.everything()) {
+    return absl::InvalidArgumentError(
+        "--replace would also delete the keys that are not selected; use --merge with --db, --match and --exclude");
+  }
   ASSIGN_OR_RETURN(const std::chrono::seconds retry_limit, RetryLimit(arguments));
   const std::span<const std::string> operands = arguments.operands();
   ASSIGN_OR_RETURN(Target target, Target::Open(operands.back(), arguments));
-  ASSIGN_OR_RETURN(const RdbFiles files,
+  ASSIGN_OR_RETURN(RdbFiles files,
                    RdbFiles::Open(operands.first(operands.size() - 1), arguments.Has("--skip-unsupported"), &output));
+  files.Select(selection);
   ASSIGN_OR_RETURN(RdbContents contents, files.Verify());
   if (arguments.Has("--skip-functions")) contents.libraries.clear();
   RETURN_IF_ERROR(target.Lock("restore", arguments.dry_run(), &output));
   if (!replace && !merge)
-    RETURN_IF_ERROR(target.CheckEmpty("pass --replace to delete its data, or --merge to keep it"));
+    RETURN_IF_ERROR(target.CheckEmpty(selection.everything()
+                                          ? "pass --replace to delete its data, or --merge to keep it"
+                                          : "pass --merge to add the selected keys"));
   RETURN_IF_ERROR(target.CheckDatabases(contents.demand));
   RETURN_IF_ERROR(target.CheckPayload(contents.largest_key, contents.largest_payload));
   if (!arguments.Has("--ignore-memory")) RETURN_IF_ERROR(target.CheckMemory(contents.demand));
@@ -170,7 +181,7 @@ absl::Status RunRestore(const Arguments& arguments, Output& output) {
   const absl::StatusOr<uint64_t> expired = Load(files, contents, arguments, target, patience, output);
   if (!expired.ok()) {
     output.Warn(fmt::format("the target may hold part of the data; run the command again with {}",
-                            merge ? "--merge" : "--replace"));
+                            merge || !selection.everything() ? "--merge" : "--replace"));
     return expired.status();
   }
   output.Say(fmt::format("Restored {} to {}{}.", ContentsText(contents.demand.keys - *expired, contents),

@@ -14,6 +14,13 @@ void SlotPasses::Invalidate(const Slots& slots) {
   std::erase_if(pass_->batch, [&](const Key& key) { return slots[key.slot()]; });
 }
 
+void SlotPasses::SetVerifying(bool verifying) {
+  verifies_ = verifying;
+  unverified_ = verifying ? ~uncopied_ : Slots();
+  if (pass_ && pass_->verifying) pass_.reset();
+  verifier_->Drop(~Slots());
+}
+
 SlotPasses::Phase SlotPasses::phase() const {
   if (pass_) return pass_->verifying ? Phase::kVerifying : Phase::kCopying;
   if (Copyable().any()) return Phase::kCopying;
@@ -54,7 +61,7 @@ absl::Status SlotPasses::Step() {
   RETURN_IF_ERROR(HandleBatch(pass));
   pass.batch.clear();
   if (!pass.target_keys.done() || !pass.source_keys.done()) return absl::OkStatus();
-  if (!pass.verifying) unverified_ |= pass.slots;
+  if (!pass.verifying && verifies_) unverified_ |= pass.slots;
   pass_.reset();
   return absl::OkStatus();
 }

@@ -23,6 +23,8 @@ class SlotPasses {
 
   // These slots must be copied again.
   void Invalidate(const Slots& slots);
+  // True starts the verification of all slots anew. False ends it, and leaves it out after later copies.
+  void SetVerifying(bool verifying);
   // Handles one batch of keys. Call it only when the copier has caught up. After a failure, it can be called again.
   absl::Status Step();
 
@@ -53,6 +55,7 @@ class SlotPasses {
   KeyVerifier* const verifier_;
   Slots uncopied_ = ~Slots();
   Slots unverified_;
+  bool verifies_ = true;
   std::optional<Pass> pass_;
 };
 

@@ -28,18 +28,23 @@ bool AddLibrary(std::string_view source, storage::Libraries* libraries) {
 
 absl::StatusOr<Primaries> OpenPrimaries(std::string_view operand, const Arguments& arguments, Side side) {
   ASSIGN_OR_RETURN(Cluster cluster, Cluster::Open(operand, arguments, side));
+  return OpenPrimaries(std::move(cluster));
+}
+
+absl::StatusOr<Primaries> OpenPrimaries(Cluster cluster) {
+  const std::string operand = cluster.entry().Text();
   if (const Slots unassigned = ~cluster.map().Assigned(); unassigned.any()) {
     return absl::FailedPreconditionError(fmt::format(
         "the cluster of {} has no owner for slots {}; create or repair it first", operand, RangesText(unassigned)));
   }
-  constexpr uint64_t kOldestRedis = 7;
   ASSIGN_OR_RETURN(const Reply info, cluster.Call(cluster.entry(), {"INFO", "server"}));
   const std::string version = InfoField(info.text, "redis_version");
-  if (ops::ParseNumber(version.substr(0, version.find('.'))).value_or(0) < kOldestRedis) {
+  const int major = RedisVersion(info.text).first;
+  if (major < 5) {
     return absl::FailedPreconditionError(
-        fmt::format("{} runs Redis {}, but 7.0 or later is required; restore its RDB files instead", operand, version));
+        fmt::format("{} runs Redis {}, but 5.0 or later is required; restore its RDB files instead", operand, version));
   }
-  Primaries primaries(std::move(cluster));
+  Primaries primaries(std::move(cluster), /*before_7=*/major < 7);
   RETURN_IF_ERROR(primaries.Refresh());
   return primaries;
 }

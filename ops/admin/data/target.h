@@ -28,6 +28,7 @@ struct Demand {
 
 // Opens the cluster of an operand HOST:PORT. FailedPrecondition unless all slots are assigned.
 absl::StatusOr<Primaries> OpenPrimaries(std::string_view operand, const Arguments& arguments, Side side);
+absl::StatusOr<Primaries> OpenPrimaries(Cluster cluster);
 
 class Target {
  public:

@@ -63,8 +63,8 @@ absl::StatusOr<bool> WriteFeed::ReadAnswer() {
   if (!offset || words[0] != "+FULLRESYNC") {
     const absl::Status refusal = StatusOf(primary_, {Reply::Type::kError, line.substr(1), 0, {}});
     if (absl::IsUnavailable(refusal)) return refusal;
-    return absl::FailedPreconditionError(
-        Message(refusal) + "; import needs PSYNC and REPLCONF on the source; without them, restore its RDB files");
+    return absl::FailedPreconditionError(Message(refusal) +
+                                         "; allow PSYNC and REPLCONF on the source, or pass --method scan");
   }
   RETURN_IF_ERROR(SkipSnapshot());
   replication_id_ = words[1];

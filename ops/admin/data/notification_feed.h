@@ -1,0 +1,37 @@
+// The keyspace notifications of one source primary.
+#ifndef SKEIN_OPS_ADMIN_DATA_NOTIFICATION_FEED_H_
+#define SKEIN_OPS_ADMIN_DATA_NOTIFICATION_FEED_H_
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string_view>
+
+#include "ops/admin/base/connection.h"
+#include "ops/admin/data/key.h"
+
+namespace skein::admin {
+
+// The key, in the source's database, that a notification names. Nothing if the channel is of another kind.
+std::optional<Key> NotifiedKey(std::string_view channel, std::string_view message);
+
+// Notifications can be disabled, and some writes cause none. They only shorten the comparison at the cutover.
+class NotificationFeed {
+ public:
+  // Subscribes. Aborted if the server refuses that.
+  static absl::StatusOr<NotificationFeed> Open(const Address& primary, const Access& access);
+
+  // The next changed key. Nothing once all have been returned that had changed before the first call of this series.
+  // After a failure, the feed must be replaced.
+  absl::StatusOr<std::optional<Key>> Next();
+
+ private:
+  NotificationFeed() = default;
+
+  std::unique_ptr<Connection> connection_;
+  bool pinged_ = false;
+};
+
+}  // namespace skein::admin
+
+#endif  // SKEIN_OPS_ADMIN_DATA_NOTIFICATION_FEED_H_

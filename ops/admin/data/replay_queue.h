@@ -1,0 +1,40 @@
+// Commands on single keys that wait to be repeated on the target.
+#ifndef SKEIN_OPS_ADMIN_DATA_REPLAY_QUEUE_H_
+#define SKEIN_OPS_ADMIN_DATA_REPLAY_QUEUE_H_
+
+#include <cstddef>
+#include <string_view>
+#include <vector>
+
+#include "ops/admin/data/primaries.h"
+
+namespace skein::admin {
+
+// The commands of each key run in order, and at most once.
+class ReplayQueue {
+ public:
+  // `needs_result`: an empty reply means that the command has not had its effect.
+  void Add(const Key& key, const Words& words, bool needs_result = false);
+  // Pushes the element that the command added last pops from another list, which may be on another node.
+  void AddPushOfPopped(const Key& key, std::string_view push);
+  // Adds the keys on which a command may have gone wrong to *failed. After a failure, any command may have run.
+  absl::Status Send(Primaries& target, KeySet* failed);
+  // Adds the lists that have got an element from one of *keys, directly or not.
+  void AddTakers(KeySet* keys) const;
+
+  size_t size() const { return steps_.size(); }
+
+ private:
+  struct Step {
+    Key key;
+    Request request;
+    bool needs_result = false;
+    std::string_view push;  // a literal; if set, the request is made from the reply of the step before
+  };
+
+  std::vector<Step> steps_;
+};
+
+}  // namespace skein::admin
+
+#endif  // SKEIN_OPS_ADMIN_DATA_REPLAY_QUEUE_H_

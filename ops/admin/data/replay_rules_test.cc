@@ -1,0 +1,46 @@
+#include "ops/admin/data/replay_rules.h"
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <random>
+
+#include "ops/admin/data/notification_feed.h"
+
+namespace skein::admin {
+namespace {
+
+TEST(RepeatedForm, TellsTheOptionsOfAStreamFromItsData) {
+  const auto form = [](std::string_view command) { return RepeatedForm("xadd", Split(command, " "), "s"); };
+  EXPECT_EQ(form("XADD s MAXLEN = 5 LIMIT 9 1-1 limit acked"), Split("XADD s MAXLEN = 5 1-1 limit acked", " "));
+  EXPECT_TRUE(form("XADD s MAXLEN 5 ACKED 1-1 f v").empty());
+  EXPECT_TRUE(form("XADD s MAXLEN ~ 5 1-1 f v").empty());
+}
+
+TEST(ReplayRules, TakeAnyArguments) {
+  const Words pool = Split("xadd xtrim smove lmove rpoplpush hsetex hdel fields limit maxlen = 1 k", " ");
+  std::mt19937 random(1);
+  for (int round = 0; round < 5000; ++round) {
+    Words words(1 + random() % 7);
+    std::ranges::generate(words, [&] { return pool[random() % pool.size()]; });
+    const std::string name(words[0]);
+    EXPECT_LE(RepeatedForm(name, words, "k").size(), words.size());
+    EXPECT_LT(ChangedFields(name, words).size(), words.size());
+    EXPECT_TRUE(!AsListMove(name, words) || words.size() >= 3);
+  }
+}
+
+TEST(NotifiedKey, IsAnyKeyOnEitherChannel) {
+  std::mt19937 random(1);
+  for (uint32_t db = 0; db < 2000; ++db) {
+    std::string name(random() % 8, ' ');
+    std::ranges::generate(name, [&] { return "_:@1"[random() % 5]; });
+    const std::string channel = fmt::format("__keyspace@{}__:", db);
+    EXPECT_TRUE(NotifiedKey(channel + name, "set") == (Key{db, name}));
+    EXPECT_TRUE(NotifiedKey(fmt::format("__keyevent@{}__:set", db), name) == (Key{db, name}));
+    EXPECT_FALSE(NotifiedKey(channel.substr(0, random() % channel.size()), name).has_value());
+  }
+}
+
+}  // namespace
+}  // namespace skein::admin

@@ -1,0 +1,99 @@
+"""skein-admin import follows a write to a large key at the cost of the write."""
+
+import random
+
+import pytest
+
+import harness
+import job_queue
+import redis_primary
+import unsharded
+from conftest import skein_only
+from mixed_data import FAR_FUTURE_MS, content
+from replicas import await_that
+from test_admin import Factory
+from test_admin_import import call_all, every_peer, single, start_import  # noqa: F401
+from test_admin_import_faults import empty_target
+
+pytestmark = skein_only
+# flake8: noqa: F811
+ELEMENTS = [job_queue.job(number) for number in range(1500)]
+
+
+def dumps(node: harness.Node) -> int:
+    return int(node.info("commandstats")["cmdstat_dump"].split(",")[0].partition("=")[2])
+
+
+@pytest.mark.parametrize("peer", [pytest.param("7.0", marks=pytest.mark.core), "redis", "valkey"])
+def test_no_write_has_a_large_key_copied_again(make_node: Factory, make_cluster: Factory, start_import: Factory,
+                                               peer: str) -> None:
+    source, target = single(make_node, peer), make_cluster(2)
+    job_queue.prepare(source)
+    pairs = [word for pair in enumerate(ELEMENTS) for word in pair]
+    for words in (["SADD", "a", *ELEMENTS], ["SADD", "b", *ELEMENTS], ["HSET", "h", *pairs], ["ZADD", "z", *pairs]):
+        source.call(*words)
+    writes = ["RPOPLPUSH queue active", "BLMOVE active done LEFT RIGHT 1", "LMOVE done queue LEFT LEFT", "DEL active",
+              "LMOVE queue queue LEFT RIGHT", "LMPOP 1 queue LEFT", "RPUSH active #", "BRPOPLPUSH active queue 1",
+              "SADD a #", "SMOVE a b #", "SPOP b 2", "EXPIRE a 5000 NX", "PERSIST a", "ZMPOP 1 z MIN", "EXPIRE z 100",
+              "GEOADD z 1 1 #", "HINCRBYFLOAT h n 0.5", "XADD events MAXLEN ~ 2000 LIMIT 100 * state acked",
+              "XREADGROUP GROUP audit c STREAMS events >", "XAUTOCLAIM events audit d 0 0"]
+    if peer != "7.0":
+        writes += ["HPEXPIREAT h %d FIELDS 2 # n" % FAR_FUTURE_MS, "HINCRBY h new# 1", "HSETEX h EX 5000 FIELDS 1 x #",
+                   "HPERSIST h FIELDS 1 x", "HGETDEL h FIELDS 1 10#"]
+    tool = start_import(source, target[0])
+    tool.await_line("In sync")
+
+    def copied_keys(number: int) -> int:
+        before = dumps(source)
+        call_all(source, "MULTI", *[write.replace("#", str(number)) for write in writes], "EXEC")
+        await_that(lambda: content(target) == content([source]))
+        return dumps(source) - before
+
+    # The first writes have the keys copied, and show which lists belong together.
+    assert [copied_keys(number) for number in range(7)][3:] == [0] * 4
+    tool.cut_over()
+    if peer != "7.0":
+        times = ("HPEXPIRETIME", "h", "FIELDS", 4, 6, "n", "x", 106)
+        assert harness.owner(target, "h").call(*times) == source.call(*times)
+
+
+@every_peer
+def test_random_writes_to_large_keys(make_node: Factory, start_import: Factory, peer: str) -> None:
+    source, target = single(make_node, peer), empty_target(make_node)
+    chance = random.Random(peer)
+    choices = {"l": ["big0", "big1", "small0", "small1", "small2"], "w": ["small0", "small1"], "side": ["LEFT", "RIGHT"],
+               "n": list(map(str, range(1, 30)))}
+    writes = ["LMOVE l l side side"] * 12 + [
+        "RPUSH l n n", "LREM l 1 n", "LPOP l", "DEL w", "PEXPIRE w n", "PERSIST w", "PERSIST l", "EXPIRE l 5000",
+        "HSET h n n", "HINCRBY h n 1", "HPEXPIRE h n FIELDS 1 n", "HPERSIST h FIELDS 2 n n", "HDEL h n"]
+    for key in ("big0", "big1"):
+        source.call("RPUSH", key, *ELEMENTS)
+    source.call("HSET", "h", *[word for element in ELEMENTS for word in (element, element)])
+    tool = start_import(source, target)
+    tool.await_line("In sync")
+    with source.client() as client:
+        for _ in range(15):
+            for _ in range(600):
+                client.pipeline([[chance.choice(choices.get(word, [word])) for word in chance.choice(writes).split()]])
+            redis_primary.await_same(source, target)
+    assert tool.cut_over()["commands_repeated"] > 0
+
+
+def test_an_unsharded_target_takes_16_databases(make_node: Factory, start_import: Factory) -> None:
+    source, target = single(make_node), unsharded.form(make_node)
+    job_queue.prepare(source)
+    for db in range(16):
+        call_all(source, "SELECT %d" % db, "MSET a %d b 1" % db)
+    with job_queue.Load(source) as load:
+        tool = start_import(source, target[1])
+        tool.await_line("In sync")
+        load.await_more(100)
+        target[0].kill()
+        call_all(source, "SELECT 15", "RENAME a c", "MOVE c 14")
+        tool.await_line("Copying")
+        load.await_more(100)
+        tool.cut_over()
+    primary = unsharded.await_primary(target[1:])
+    assert not load.lost(primary) and "one slot" not in tool.said()
+    for db in range(16):
+        assert content([primary], db) == content([source], db), db
