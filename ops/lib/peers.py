@@ -8,16 +8,23 @@ FOLDER = pathlib.Path.home() / ".cache" / "skein-peers"
 
 def _server(name: str) -> str:
     variable = "SKEIN_%s_SERVER" % name.upper()
-    path = os.path.abspath(os.environ.get(variable) or FOLDER / name / "bin" / (name + "-server"))
+    program = name.removeprefix("old_") + "-server"
+    folder = FOLDER.with_name("skein-old-redis") if name == "old_redis" else FOLDER / name
+    path = os.path.abspath(os.environ.get(variable) or folder / "bin" / program)
     if not (os.path.isfile(path) and os.access(path, os.X_OK)):
-        raise RuntimeError("%s is not an executable file: run `ops/install full`, or set %s to the path of %s-server"
-                           % (path, variable, name))
+        raise RuntimeError("%s is not an executable file: run `ops/install full`, or set %s to the path of %s"
+                           % (path, variable, program))
     return path
 
 
 def redis() -> str:
     """The path of redis-server 8.8. Raises RuntimeError if it is not installed."""
     return _server("redis")
+
+
+def old_redis() -> str:
+    """The path of redis-server 6.2; SKEIN_OLD_REDIS_SERVER may name version 5 or 6.0 instead."""
+    return _server("old_redis")
 
 
 def valkey() -> str:

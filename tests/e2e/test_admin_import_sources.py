@@ -22,7 +22,6 @@ from test_admin_import_faults import empty_target
 
 pytestmark = skein_only
 # flake8: noqa: F811
-every_old = pytest.mark.parametrize("version", peers.OLD_REDIS)
 
 
 def disabling(*commands: str) -> dict[str, Any]:
@@ -35,7 +34,7 @@ MANAGED = disabling("PSYNC", "SYNC", "REPLCONF", "CONFIG", "CLIENT")
 def server(make_node: Factory, peer: str, **directives: Any) -> harness.Node:
     if peer in PEERS:
         return single(make_node, peer, **directives)
-    node: harness.Node = make_node(binary=peers.old_redis(peer), cluster_enabled="no", **directives).start()
+    node: harness.Node = make_node(binary=peers.old_redis(), cluster_enabled="no", **directives).start()
     return node
 
 
@@ -58,7 +57,7 @@ def assert_same_queue(make_node: Factory, source: harness.Node, target: list[har
 
 
 @pytest.mark.parametrize("peer, events", [pytest.param("7.0", "EA", marks=pytest.mark.core), ("redis", "KAm"),
-                                          ("valkey", ""), *[(version, "EA") for version in peers.OLD_REDIS]])
+                                          ("valkey", ""), ("old", "EA")])
 def test_a_managed_source_under_a_job_queue(make_node: Factory, make_cluster: Factory, start_import: Factory, peer: str,
                                             events: str) -> None:
     source, target = server(make_node, peer, notify_keyspace_events=events, **MANAGED), make_cluster(2)
@@ -210,8 +209,7 @@ def test_a_source_under_sentinel_and_a_job_queue(make_node: Factory, make_cluste
     assert_same_queue(make_node, source.primary, target, load)
 
 
-@pytest.mark.parametrize("peer, options", [("redis", []), ("valkey", ["--method", "scan"]),
-                                           *[(version, []) for version in peers.OLD_REDIS]])
+@pytest.mark.parametrize("peer, options", [("redis", []), ("valkey", ["--method", "scan"]), ("old", [])])
 def test_no_cutover_from_a_deposed_primary(make_node: Factory, start_import: Factory, peer: str,
                                            options: list[str]) -> None:
     source, target = Watched(make_node, peer, 2, down_after=4000000), empty_target(make_node)
@@ -224,15 +222,13 @@ def test_no_cutover_from_a_deposed_primary(make_node: Factory, start_import: Fac
     assert target.call("MGET", "early", "late") == [b"1", b"1"]
 
 
-@every_old
-def test_an_old_server_under_a_job_queue(make_node: Factory, make_cluster: Factory, start_import: Factory,
-                                         version: str) -> None:
-    source, target = server(make_node, version), make_cluster(2)
+def test_an_old_server_under_a_job_queue(make_node: Factory, make_cluster: Factory, start_import: Factory) -> None:
+    source, target = server(make_node, "old"), make_cluster(2)
     mixed_data.fill(source.port, 3000)
     job_queue.prepare(source)
     checks = admin_json("import", at(source), at(target[0]), "--dry-run")
     assert (checks["method"], checks["stop_writers"], source.info("stats")["sync_full"]) == (
-        "replication", version < "6.2", "0")
+        "replication", source.info("server")["redis_version"] < "6.2", "0")
     with job_queue.Load(source) as load:
         tool = start_import(source, target[0])
         tool.await_line("In sync")
@@ -246,9 +242,8 @@ def test_an_old_server_under_a_job_queue(make_node: Factory, make_cluster: Facto
     assert_same_queue(make_node, source, target, load)
 
 
-@every_old
-def test_an_old_cluster(make_node: Factory, start_import: Factory, version: str) -> None:
-    source, target = [make_node(binary=peers.old_redis(version)).start() for _ in range(2)], empty_target(make_node)
+def test_an_old_cluster(make_node: Factory, start_import: Factory) -> None:
+    source, target = [make_node(binary=peers.old_redis()).start() for _ in range(2)], empty_target(make_node)
     for node, (first, last) in zip(source, harness.spread(2)):
         node.call("CLUSTER", "ADDSLOTS", *range(first, last + 1))
     source[0].call("CLUSTER", "MEET", "127.0.0.1", source[1].port)
@@ -262,9 +257,8 @@ def test_an_old_cluster(make_node: Factory, start_import: Factory, version: str)
     assert content([target]) == content(reference(make_node, node) for node in source)
 
 
-@every_old
-def test_a_replica_of_an_old_server_applies_relative_ttls(make_node: Factory, version: str) -> None:
-    primary, node = server(make_node, version), empty_target(make_node)
+def test_a_replica_of_an_old_server_applies_relative_ttls(make_node: Factory) -> None:
+    primary, node = server(make_node, "old"), empty_target(make_node)
     call_all(primary, "MSET a 1 b 1 c 1")
     redis_primary.attach(node, primary.port)
     primary.call("RESTORE", "d", 5000000, primary.call("DUMP", "a"))
