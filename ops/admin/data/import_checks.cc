@@ -16,6 +16,7 @@ namespace skein::admin {
 namespace {
 
 constexpr uint64_t kStallingKeyBytes = uint64_t{64} << 20;
+constexpr uint64_t kMaxSampleBytes = 4096;
 constexpr int64_t kMaxClockSkewMs = 1000;
 
 struct KeyCensus {
@@ -51,6 +52,8 @@ absl::Status CountKeys(Primaries& source, std::span<const Key> keys, KeyCensus* 
     if (sizes[i] < census->smallest_bytes) {
       census->smallest = keys[i];
       census->smallest_bytes = sizes[i];
+      // ChooseMethod dumps it. A missing key with the same prefix stands in for a large one.
+      if (sizes[i] > kMaxSampleBytes) census->smallest.name += ":skein-admin";
     }
     if (sizes[i] <= census->largest_bytes) continue;
     census->largest = source.Describe(keys[i]);
