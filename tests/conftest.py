@@ -108,7 +108,7 @@ def single(tmp_path_factory):
 
 @pytest.fixture(scope="session")
 def faulty_calls(tmp_path_factory):
-    """The library that delays or fails a node's reads, writes and syncs (tests/crash/faulty_disk.c)."""
+    """The library that delays or fails a node's reads, writes and syncs (ops/chaos/targets/faulty_disk.c)."""
     return faulty_disk.library(tmp_path_factory.mktemp("faults"))
 
 

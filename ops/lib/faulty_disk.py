@@ -1,10 +1,10 @@
-"""Controls tests/crash/faulty_disk.c, which delays or fails a node's reads, writes and syncs."""
+"""Controls ops/chaos/targets/faulty_disk.c, which delays or fails a node's reads, writes and syncs."""
 
 import os
 import pathlib
 import subprocess
 
-SOURCE = pathlib.Path(__file__).resolve().parents[2] / "tests" / "crash" / "faulty_disk.c"
+SOURCE = pathlib.Path(__file__).resolve().parents[1] / "chaos" / "targets" / "faulty_disk.c"
 
 
 def library(folder: pathlib.Path) -> pathlib.Path:

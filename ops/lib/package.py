@@ -1,6 +1,7 @@
 """Builds installable packages, without network access:
 
   deb          skein_VERSION_ARCH.deb: programs, service, configuration, manual, for Debian and its relatives
+               skein-chaos_VERSION_all.deb: the chaos harness
   archive      skein-VERSION-linux-ARCH.tar.gz: programs with their libraries, for any other Linux
   image-files  a folder that deploy/Containerfile copies into the container image (see ops/image)
 """
@@ -9,6 +10,7 @@ import argparse
 import os
 import pathlib
 import sys
+from typing import Callable
 
 import bazel
 import package_archive
@@ -17,7 +19,9 @@ import package_files
 import package_image
 import terminal
 
-KINDS = {"deb": package_debian.make, "archive": package_archive.make, "image-files": package_image.make}
+KINDS: dict[str, Callable[[package_files.Build, pathlib.Path], list[pathlib.Path]]] = {
+    "deb": package_debian.make, "archive": lambda build, out: [package_archive.make(build, out)],
+    "image-files": lambda build, out: [package_image.make(build, out)]}
 BY_DEFAULT = ["deb", "archive"]
 
 
@@ -42,9 +46,9 @@ def make(options: argparse.Namespace) -> int:
     options.out.mkdir(parents=True, exist_ok=True)
     build = package_files.find_build(options.binaries, options.package_version)
     for kind in options.kinds or BY_DEFAULT:
-        made = KINDS[kind](build, options.out)
-        size = "" if made.is_dir() else ", " + terminal.size(made.stat().st_size)
-        terminal.say("%s%s" % (made, size))
+        for made in KINDS[kind](build, options.out):
+            size = "" if made.is_dir() else ", " + terminal.size(made.stat().st_size)
+            terminal.say("%s%s" % (made, size))
     return 0
 
 

@@ -6,6 +6,7 @@ import tarfile
 import tempfile
 
 import bazel
+import package_chaos
 import package_files
 import package_manual
 
@@ -32,6 +33,8 @@ def fill(build: package_files.Build, tree: pathlib.Path) -> None:
     (tree / "VERSION").write_text("%s commit %s\n" % (build.version, build.commit), encoding="utf-8")
     package_manual.write(build, tree / "man")
     package_files.write_runbooks(tree)
+    package_chaos.write(tree / "share", tree)
+    (tree / "bin" / "skein-chaos").symlink_to("../share/chaos/skein-chaos")
     shutil.copy(SOURCES / "skein.conf", tree)
     shutil.copy(SOURCES / "archive.md", tree / "README.md")
     shutil.copy(bazel.ROOT / "LICENSE", tree)

@@ -1,4 +1,4 @@
-"""The Debian package, made by debhelper from deploy/package/debian."""
+"""The Debian packages, made by debhelper from deploy/package/debian."""
 
 import email.utils
 import pathlib
@@ -7,6 +7,7 @@ import subprocess
 import tempfile
 
 import bazel
+import package_chaos
 import package_files
 import package_manual
 
@@ -20,7 +21,7 @@ def changelog(build: package_files.Build) -> str:
             % (build.version, build.version, build.commit, maintainer, email.utils.format_datetime(build.date())))
 
 
-def make(build: package_files.Build, out: pathlib.Path) -> pathlib.Path:
+def make(build: package_files.Build, out: pathlib.Path) -> list[pathlib.Path]:
     package_files.need({"dh": "debhelper", "dpkg-shlibdeps": "dpkg-dev", "make": "make"})
     with tempfile.TemporaryDirectory(prefix="skein-package-") as work:
         tree = pathlib.Path(work) / "skein"
@@ -31,15 +32,16 @@ def make(build: package_files.Build, out: pathlib.Path) -> pathlib.Path:
             (tree / name).chmod(0o755)
         package_manual.write(build, tree / "man")
         package_files.write_runbooks(tree)
+        package_chaos.write(tree / "skein-chaos", tree)
         (tree / "debian" / "changelog").write_text(changelog(build), encoding="utf-8")
-        with open(tree / "debian" / "control", "a", encoding="utf-8") as control:  # It ends with the description.
-            control.write(" .\n Built from commit %s.\n" % build.commit)
+        control = tree / "debian" / "control"
+        control.write_text(control.read_text(encoding="utf-8").replace("@COMMIT@", build.commit), encoding="utf-8")
         environment = dict(bazel.environment(), LC_ALL="C.UTF-8", DEB_RULES_REQUIRES_ROOT="no",
                            SOURCE_DATE_EPOCH=str(build.time))
         # Folders and files must not get the caller's modes.
         done = subprocess.run(["debian/rules", "binary"], cwd=tree, env=environment, stdin=subprocess.DEVNULL,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, umask=0o022, check=False)
-        made = list(pathlib.Path(work).glob("*.deb"))
-        if done.returncode != 0 or len(made) != 1:
+        made = sorted(pathlib.Path(work).glob("*.deb"), reverse=True)
+        if done.returncode != 0 or len(made) != 2:
             raise package_files.Refused("debhelper failed:\n%s" % done.stdout.strip())
-        return package_files.place(made[0], out)
+        return [package_files.place(one, out) for one in made]

@@ -4,6 +4,7 @@ import itertools
 import pathlib
 import re
 
+import package_chaos
 import package_files
 
 NODE_FILES = """.SH FILES
@@ -89,9 +90,30 @@ def tool_page(tool: str, build: package_files.Build) -> str:
     page = head(tool, TOOLS[tool], build)
     page += ".SH SYNOPSIS\n%s\n" % escape(usage.removeprefix("Usage:").strip())
     page += ".SH DESCRIPTION\n" + filled(rest)
-    for name in re.findall(r"^  ([a-z]+) {2,}", rest, re.MULTILINE):
+    for name in re.findall(r"^  ([a-z][a-z-]*) {2,}", rest, re.MULTILINE):
         page += ".SH %s\n%s" % (escape(name.upper()), filled(ask(name)))
     return page + TOOL_END
+
+
+def chaos_page(build: package_files.Build) -> str:
+    def ask(*words: str) -> str:
+        """argparse's help without its usage lines, with each option as a tagged paragraph."""
+        text = package_files.output("env", "COLUMNS=1000", str(package_chaos.PROGRAM), *words, "--help")
+        page = ""
+        for line in text.partition("\n\n")[2].splitlines():
+            if line.startswith(("  -", "  {")):
+                option, _, line = line.strip().partition("  ")
+                page += ".TP\n\\fB%s\\fR\n%s" % (escape(option), line and escape(line.strip()) + "\n")
+            elif line.endswith(":") and not line.startswith(" "):
+                page += ".SS %s\n" % escape(line[:-1].capitalize())
+            else:
+                page += escape(line.strip()) + "\n" if line else ".PP\n"
+        return page
+
+    page = head("skein-chaos", "tests a Skein, Redis or Valkey cluster under load and faults", build)
+    page += ".SH SYNOPSIS\n" + verbatim(["skein-chaos [options]", "skein-chaos campaign CONFIGURATION [options]"])
+    page += ".SH DESCRIPTION\n" + ask() + ".SH CAMPAIGN\n" + ask("campaign")
+    return page + ".SH FILES\n.TP\n.I /usr/share/doc/skein\\-chaos/chaos.md\nThe manual.\n" + TOOL_END
 
 
 def write(build: package_files.Build, folder: pathlib.Path) -> None:
@@ -99,5 +121,6 @@ def write(build: package_files.Build, folder: pathlib.Path) -> None:
     folder.mkdir(parents=True)
     node = package_files.output(str(build.programs["skein-node"]), "--help")
     (folder / "skein-node.1").write_text(node_page(node, build), encoding="utf-8")
+    (folder / "skein-chaos.1").write_text(chaos_page(build), encoding="utf-8")
     for tool in TOOLS:
         (folder / (tool + ".1")).write_text(tool_page(tool, build), encoding="utf-8")

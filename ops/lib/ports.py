@@ -8,7 +8,7 @@ import random
 import socket
 
 BUS_OFFSET = 10000
-# Below the bus ports of ops/up and tests/chaos; with BUS_OFFSET added, below the ports of outgoing connections.
+# Below the bus ports of ops/up and skein-chaos; with BUS_OFFSET added, below the ports of outgoing connections.
 FIRST, END = 11000, 17000
 MAX_RESERVATIONS = 200
 

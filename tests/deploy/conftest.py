@@ -15,6 +15,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 sys.path.insert(0, str(ROOT / "ops" / "lib"))
 
+from debian_root import binaries, clean, installed, packages, system  # noqa: E402, F401
 from kubernetes import local, tools  # noqa: E402
 from kubernetes.cluster import Cluster, Failed  # noqa: E402
 from kubernetes.namespace import Namespace  # noqa: E402

@@ -15,96 +15,17 @@ import shutil
 import socket
 import stat
 import subprocess
-from typing import Any, Callable, Iterator
+from typing import Callable, Iterator
 
 import pytest
 
 import ports
 import process
 import resp
-from programs import PROGRAMS, ROOT
+from debian_root import IN_ROOT, NEWER, entering, install_chaos, need, remove, run, within
+from programs import ROOT
 
-NEWER = "999.0"
 UNIT = "lib/systemd/system/skein.service"
-IN_ROOT = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C.UTF-8", "DEBIAN_FRONTEND": "noninteractive"}
-
-
-def need(command: str, package: str) -> None:
-    if shutil.which(command, path="/usr/sbin:/usr/bin:/sbin:/bin") is None:
-        pytest.skip("there is no %s here: apt-get install %s" % (command, package))
-
-
-def run(*words: Any, code: int = 0, **more: Any) -> str:
-    """Runs a command that must end with `code`; returns all that it says."""
-    done = subprocess.run([str(word) for word in words], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                          stderr=subprocess.STDOUT, text=True, timeout=600, check=False, **more)
-    assert done.returncode == code, "%s: exit code %d\n%s" % (" ".join(map(str, words)), done.returncode, done.stdout)
-    return done.stdout
-
-
-@pytest.fixture(scope="session")
-def binaries(tmp_path_factory: pytest.TempPathFactory) -> pathlib.Path:
-    folder = tmp_path_factory.mktemp("binaries")
-    for name, program in PROGRAMS.items():
-        if not os.path.exists(program):
-            pytest.skip("%s is not built: ops/test --only build" % program)
-        shutil.copy(program, folder / name)
-    return folder
-
-
-@pytest.fixture(scope="session")
-def packages(binaries: pathlib.Path, tmp_path_factory: pytest.TempPathFactory) -> dict[str, pathlib.Path]:
-    """The packages as they are, and a Debian package of a later version."""
-    need("dh", "debhelper")
-    out = tmp_path_factory.mktemp("dist")
-    run(ROOT / "ops" / "package", "--binaries", binaries, "--out", out)
-    made = {path.name.split(".")[-1]: path for path in out.iterdir()}
-    run(ROOT / "ops" / "package", "deb", "--binaries", binaries, "--out", out, "--package-version", NEWER)
-    newer = next(out.glob("skein_%s_*.deb" % NEWER))
-    return {"deb": made["deb"], "archive": made["gz"], "newer": newer}
-
-
-def remove(tree: pathlib.Path) -> None:
-    run("rm", "-rf", "--one-file-system", tree)
-
-
-@pytest.fixture(scope="session")
-def clean(tmp_path_factory: pytest.TempPathFactory) -> Iterator[pathlib.Path]:
-    """The root of a Debian 12 with apt and little else."""
-    need("mmdebstrap", "mmdebstrap")
-    if os.geteuid() != 0:
-        pytest.skip("a Debian root is made and entered by root alone")
-    root = tmp_path_factory.mktemp("clean") / "root"
-    run("mmdebstrap", "--quiet", "--mode=root", "--variant=apt", "--dpkgopt=force-unsafe-io",
-        "--skip=cleanup/apt/lists", "bookworm", root)
-    yield root
-    remove(root)
-
-
-@pytest.fixture(scope="session")
-def installed(clean: pathlib.Path, packages: dict[str, pathlib.Path]) -> Iterator[pathlib.Path]:
-    """The same with the package, installed by apt with what it depends on."""
-    root = clean.with_name("installed")
-    run("cp", "-a", clean, root)
-    shutil.copy(packages["deb"], root / "root" / "skein.deb")
-    shutil.copy(packages["newer"], root / "root" / "newer.deb")
-    said = within(root, "apt-get", "-y", "install", "--no-install-recommends", "/root/skein.deb")
-    assert "Setting up skein (" in said
-    yield root
-    remove(root)
-
-
-@pytest.fixture
-def system(installed: pathlib.Path, tmp_path: pathlib.Path) -> Iterator[pathlib.Path]:
-    """A copy of it that a test may change."""
-    root = tmp_path / "system"
-    run("cp", "-a", installed, root)
-    yield root
-    remove(root)
-
-
-def within(root: pathlib.Path, *words: str, code: int = 0) -> str:
-    return run("chroot", root, *words, code=code, env=IN_ROOT)
 
 
 def directives(root: pathlib.Path) -> dict[str, str]:
@@ -291,6 +212,29 @@ def test_the_service_under_systemd(system: pathlib.Path) -> None:
         assert "unknown directive 'nonsense'" in enter("journalctl", "--unit=skein", "--output=cat")
         enter("dpkg", "--remove", "skein")
         enter("systemctl", "is-active", "skein", code=3)
+
+
+def test_skein_chaos_starts_the_installed_node(system: pathlib.Path, packages: dict[str, pathlib.Path]) -> None:
+    assert not (system / "usr/bin/python3").exists(), "the server's package needs no Python"
+    install_chaos(system, packages)
+    nobody = [*entering(system), "setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", "skein-chaos"]
+    said = run(*nobody, "--short", "--rate=400", "--page=/tmp/chaos.html", "--only=cut-primary-off", env=IN_ROOT)
+    assert said.endswith("1 passed, 0 failed\n")
+    assert "0 of 1 rounds failed" in run(*nobody, "campaign", "quorum", "--only=stop-cluster", env=IN_ROOT)
+    manual = gzip.decompress((system / "usr/share/man/man1/skein-chaos.1.gz").read_bytes()).decode()
+    assert "\\-\\-kill\\-command" in manual and "\\-\\-jobs" in manual and "tests/" not in manual
+    assert (system / "usr/share/doc/skein-chaos/chaos.md").exists()
+    within(system, "dpkg", "--purge", "skein")
+    assert "skein-node is not installed" in within(system, "skein-chaos", code=2)
+    within(system, "dpkg", "--purge", "skein-chaos")
+    assert run("find", system / "usr", "-name", "*skein*") == ""
+
+
+def test_skein_chaos_starts_the_node_of_its_archive(packages: dict[str, pathlib.Path], tmp_path: pathlib.Path) -> None:
+    run("tar", "-C", tmp_path, "--strip-components=1", "-xf", packages["archive"])
+    said = run(tmp_path / "bin/skein-chaos", "--short", "--rate=400", "--only", "clock-jumps", "slow-disk",
+               cwd=tmp_path, env=IN_ROOT)
+    assert said.endswith("2 passed, 0 failed\n")
 
 
 def test_the_debian_package_names_its_commit(binaries: pathlib.Path, packages: dict[str, pathlib.Path]) -> None:

@@ -56,7 +56,7 @@ def lines_of(script: str) -> list[list[str]]:
 # Not run here: ops/test runs this very test, ops/install changes the machine, the others take minutes
 # or hours as they stand there and have tests of their own below.
 ELSEWHERE = ("ops/test", "ops/install", "ops/bench", "tests/crash/run", "tests/cluster/run", "tests/sim/run",
-             "tests/failover/run", "tests/chaos/run", "tests/chaos/campaign")
+             "tests/failover/run", "tests/chaos/run", "tests/chaos/campaign", "skein-chaos")
 
 
 def free_ports(count: int) -> int:

@@ -58,7 +58,7 @@ def test_a_pinned_reader_finds_the_stale_reads_of_a_primary_that_wakes_up(tmp_pa
 
 def test_a_campaign_that_cannot_run_is_no_verdict(tmp_path: pathlib.Path) -> None:
     assert "not a program" in rounds(tmp_path, "quorum --node=/no/such --jobs=2", 2)
-    assert "only for tests/chaos/run" in rounds(tmp_path, "quorum --suite=failover", 2)
+    assert "do not work in a campaign" in rounds(tmp_path, "quorum --suite=failover", 2)
     assert not list(tmp_path.iterdir())
 
 

@@ -70,21 +70,21 @@ def test_what_a_replica_had_may_never_be_lost() -> None:
 
 
 def test_a_refused_write_must_not_be_there() -> None:
-    assert kinds(final(b"2", A, R)) == ["refused write is there"]
+    assert kinds(final(b"2", A, R)) == ["refused write applied"]
     assert final(b"2", A, R).unexplained(may_lose=True)
-    assert kinds(text(b"1;2;", A, R)) == ["refused write is there"]
+    assert kinds(text(b"1;2;", A, R)) == ["refused write applied"]
 
 
 def test_a_value_nobody_wrote() -> None:
-    assert kinds(final(b"7", A)) == ["value nobody wrote"]
-    assert kinds(text(b"1;9;", A)) == ["value nobody wrote"]
+    assert kinds(final(b"7", A)) == ["unknown value"]
+    assert kinds(text(b"1;9;", A)) == ["unknown value"]
 
 
 def test_a_journal_shows_what_is_there_twice_or_out_of_order_or_missing() -> None:
     assert kinds(text(b"1;2;3;", A, A, A)) == []
     assert kinds(text(b"1;3;", A, U, A)) == []
-    assert kinds(text(b"1;2;2;", A, A, U)) == ["there twice"]
-    assert kinds(text(b"1;2;1;", A, A, A)) == ["there twice"]
+    assert kinds(text(b"1;2;2;", A, A, U)) == ["duplicate write"]
+    assert kinds(text(b"1;2;1;", A, A, A)) == ["duplicate write"]
     assert kinds(text(b"1;3;2;", A, A, A)) == ["out of order"]
     lost = text(b"1;", A, A)
     assert kinds(lost) == ["lost"] and lost.lost == 1
@@ -106,19 +106,19 @@ def group(reads: Sequence[Any], final: Any, *outcomes: Outcome, kind: type[Group
 def test_a_transaction_is_there_whole_or_not_at_all() -> None:
     assert group([(1, 1)], (2, 2), A, A) == []
     assert group([], (1, 1), A, U) == group([], (2, 2), A, U) == []  # one that was not answered
-    assert group([], (2, 1), A, U) == group([], (0, 1), A) == group([], (1, 2), A, A) == ["half a transaction"]
-    assert group([(1, 0)], (2, 2), A, A) == ["half a transaction"]
+    assert group([], (2, 1), A, U) == group([], (0, 1), A) == group([], (1, 2), A, A) == ["partial transaction"]
+    assert group([(1, 0)], (2, 2), A, A) == ["partial transaction"]
     assert group([], (1, 1), A, A) == ["lost"]
     assert group([(0, 0)], (2, 2), A, A) == ["stale read"]
-    assert group([], (2, 2), A, R) == ["refused write is there"]
+    assert group([], (2, 2), A, R) == ["refused write applied"]
 
 
 def test_a_script_is_there_whole_or_not_at_all() -> None:
     assert group([(1, 1)], (1, 1), A, U, kind=ScriptGroup) == group([], (2, 2), A, U, kind=ScriptGroup) == []
-    assert group([(1, 0)], (2, 2), A, A, kind=ScriptGroup) == ["half a script"]
+    assert group([(1, 0)], (2, 2), A, A, kind=ScriptGroup) == ["partial script"]
     assert group([], (1, 1), A, A, kind=ScriptGroup) == ["lost"]
     half = judge([made(ScriptGroup, A, U)], [], {"k": (2, 1)})
-    assert [finding.kind for finding in half.unexplained(may_lose=True, replicas_too=True)] == ["half a script"]
+    assert [finding.kind for finding in half.unexplained(may_lose=True, replicas_too=True)] == ["partial script"]
 
 
 @pytest.fixture(scope="module")
@@ -126,7 +126,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Router]:
     """A client of one real node."""
     with local_fleet(tmp_path_factory.mktemp("node"), "--loopback", "--primaries=1", "--replicas=0") as fleet:
         fleet.nodes[0].call("FUNCTION", "LOAD", steps.LIBRARY)
-        with contextlib.closing(Router(fleet.nodes)) as router:
+        with contextlib.closing(Router(fleet)) as router:
             yield router
 
 
@@ -139,7 +139,7 @@ def test_every_reader_sees_a_real_script_that_breaks_off(cluster: Router, way: s
         assert cluster.step(slot, way, [*second[:ran], ("NO-SUCH-COMMAND", "k")])[1] is U
         for reader in steps.WAYS:
             numbers = clients.number_of(cluster.step(slot, reader, clients.group_reads("{k}"))[0])
-            assert group([], numbers, A, U, kind=ScriptGroup) == (["half a script"] if 0 < ran < len(second) else [])
+            assert group([], numbers, A, U, kind=ScriptGroup) == (["partial script"] if 0 < ran < len(second) else [])
 
 
 def test_reads_while_it_goes_on() -> None:

@@ -45,10 +45,10 @@ CASES: dict[str, tuple[Writes, Reads, list[int], list[str]]] = {
     "two orders": ([(0, 9, A), (0, 9, A)], [(1, 2, [2, 1])], [1, 2], ["out of order"]),
     "a gap in a read": ([(0, 9, A), (0, 9, A)], [(1, 2, [2])], [1, 2], ["out of order"]),
     "read before it was sent": ([(2, 3, A)], [(0, 1, [1])], [1], ["value from the future"]),
-    "applied twice": ([(0, 1, U)], [], [1, 1], ["there twice"]),
-    "refused, and there": ([(0, 1, R)], [], [1], ["refused write is there"]),
-    "refused, and read": ([(0, 1, R)], [(2, 3, [1])], [], [VANISHED, "refused write is there"]),
-    "garbage": ([(0, 1, A)], [(2, 3, [1, -1])], [1, 7], ["value nobody wrote"] * 2),
+    "applied twice": ([(0, 1, U)], [], [1, 1], ["duplicate write"]),
+    "refused, and there": ([(0, 1, R)], [], [1], ["refused write applied"]),
+    "refused, and read": ([(0, 1, R)], [(2, 3, [1])], [], [VANISHED, "refused write applied"]),
+    "garbage": ([(0, 1, A)], [(2, 3, [1, -1])], [1, 7], ["unknown value"] * 2),
 }
 
 

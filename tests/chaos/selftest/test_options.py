@@ -16,10 +16,12 @@ def faults(line: str) -> list[str]:
 
 
 @pytest.mark.parametrize("line, words", [
-    ("--only kill-primry", "is it kill-primary?"), ("--rounds 0", "not between"), ("--calm nan", "not between"),
+    ("--only kill-primry", "did you mean kill-primary?"), ("--rounds 0", "not between"), ("--calm nan", "not between"),
     ("--cluster host", "not HOST:PORT"), ("--cluster host:70000", "not between"), ("--prefix {a}", "without braces"),
-    ("--pods a --zoo", "only for a local fleet"), ("--pods a --wires", "--wires is only for"),
+    ("--pods a --zoo", "only for a local cluster"), ("--pods a --wires", "--wires is only for"),
     ("--selector a=b", "only for --pods"), ("--pods a --containers b", "not allowed with"),
+    ("--cluster a:1 --kill-command x", "needs --start-command"), ("--pause-command x", "only for --cluster"),
+    ("--cluster a:1 --clean-up *", "not a run ID"), ("--witness --primaries 3", "has one primary"),
     ("--set maxmemory", "not NAME=VALUE"), ("--page /no/such/folder/a.html", "cannot write")])
 def test_bad_input_is_refused(line: str, words: str, capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit, match="2"):
@@ -27,7 +29,7 @@ def test_bad_input_is_refused(line: str, words: str, capsys: pytest.CaptureFixtu
     assert words in capsys.readouterr().err
 
 
-@pytest.mark.parametrize("option, words", [("--node=/no/such", "not a program"), ("--node=true", "none of skein-node"),
+@pytest.mark.parametrize("option, words", [("--node=/no/such", "not a program"), ("--node=true", "is not skein-node"),
                                            ("--set=no-such=1", "no-such")])
 def test_a_server_that_does_not_start_is_no_verdict(option: str, words: str, tmp_path: pathlib.Path) -> None:
     assert words in chaos(tmp_path, option, "--only=calm", code=2)
@@ -40,7 +42,8 @@ def test_the_fronts_keep_their_faults() -> None:
     assert [len(faults("--suite failover --short " + how)) for how in ("", "--fsync always", "--wires")] == [6, 7, 3]
 
 
-@pytest.mark.parametrize("page", ["tests/chaos/README.md", "docs/testing.md"])
+@pytest.mark.parametrize("page", ["tests/chaos/README.md", "docs/testing.md", "docs/chaos.md"])
 def test_the_commands_of_the_manual_are_understood(page: str) -> None:
-    lines = re.findall(r"^tests/chaos/run(.*)", (RUN.parents[2] / page).read_text(), re.M)
+    text = (RUN.parents[2] / page).read_text().replace("\\\n", "")
+    lines = re.findall(r"^(?:tests/chaos/run|skein-chaos)(?! campaign)(.*)", text, re.M)
     assert lines and all(map(faults, lines))

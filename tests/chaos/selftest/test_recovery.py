@@ -59,7 +59,7 @@ def test_a_round_that_does_not_recover_fails(play: Play) -> None:
         scene.fleet.patience = 1
         full_syncs.disconnect(scene, scene.pair()[1])
         return Operator(scene).recover()
-    assert "does not follow its primary" in play(act)
+    assert "is not replicating from its primary" in play(act)
 
 
 def test_a_round_without_its_full_synchronization_fails(play: Play, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -2,6 +2,8 @@
 
 import os
 import pathlib
+import re
+import shlex
 import signal
 from typing import Any, Iterator
 
@@ -59,8 +61,9 @@ def test_nothing_is_written_without_consent(fleet: Fleet, tmp_path: pathlib.Path
     before = loads()
     assert any(before)
     said = chaos(tmp_path, target(fleet), code=2)
-    assert "holds 20000 keys" in said and "Sends CLUSTER FAILOVER" in said and "no --yes" in said
+    assert "holds 20000 keys" in said and "Sends CLUSTER FAILOVER" in said and "or --yes" in said
     assert "not possible without control of the processes" in said and "Kills" not in said
+    assert "slots move with your keys" in said and "Moves slots" not in said
     assert "nothing was done" in answered(tmp_path, b"\n", target(fleet), code=2)
     assert loads() == before
 
@@ -90,3 +93,41 @@ def test_ctrl_c_brings_slots_back(fleet: Fleet, tmp_path: pathlib.Path) -> None:
         output(run, 130)
     assert written == {b"mine:"}
     assert "Chaos run: interrupted" in (tmp_path / "chaos.html").read_text()
+
+
+def test_the_keys_of_a_killed_run_are_deleted_later(fleet: Fleet, tmp_path: pathlib.Path) -> None:
+    """The prefix is not a pattern, and a replica that is down does not prevent it."""
+    with started(tmp_path, target(fleet), "--yes", "--only=calm", "--calm=300", "--rate=100", "--prefix=[*") as run:
+        await_true(lambda: all(node.call("KEYS", "[^t]*") for node in fleet.roles()), 60, "no key is written")
+        run.kill()
+        advice = re.search(r"delete them with (.*)\.", run.communicate()[0])
+    assert advice
+    replica = fleet.nodes[-1]
+    replica.end(clean=False)
+    replica.await_end(clean=False)
+    try:
+        assert "nothing was done" in chaos(tmp_path, target(fleet), *shlex.split(advice[1]), code=2)
+        assert re.search("Deleted [1-9]", chaos(tmp_path, target(fleet), "--yes", *shlex.split(advice[1])))
+    finally:
+        replica.start()
+        fleet.await_well()
+
+
+def test_a_missing_permission_is_a_failure_of_the_harness(fleet: Fleet, tmp_path: pathlib.Path) -> None:
+    for node in fleet.nodes:
+        node.call("ACL", "SETUSER", "limited", "on", ">" + PASSWORD, "~skein-chaos:*", "+@all")
+    words = (target(fleet), *QUICK, "--yes", "--only=calm", "--user=limited")
+    chaos(tmp_path, *words)  # It needs no access to other keys.
+    for node in fleet.nodes:
+        node.call("ACL", "SETUSER", "limited", "-append")
+    said = chaos(tmp_path, *words, code=2)
+    assert "check its permissions" in said and "The harness failed" in said
+
+
+def test_a_cluster_near_maxmemory_is_refused(fleet: Fleet, tmp_path: pathlib.Path) -> None:
+    node = fleet.nodes[1]
+    node.call("CONFIG", "SET", "maxmemory", int(node.info("memory")["used_memory"]) + (20 << 20))
+    try:
+        assert "could evict your keys" in chaos(tmp_path, target(fleet), "--yes", code=2)
+    finally:
+        node.call("CONFIG", "SET", "maxmemory", 0)

@@ -20,7 +20,7 @@ AT_NODE = "redis-cli -h 127.0.0.2 -p 7001 "
     (b"1", None, ["lost"], []),
     (None, b"2", ["common key lost"], ["common key lost"]),
     (None, None, ["common key lost", "lost"], ["common key lost"]),
-    (b"1", b"3", ["value nobody wrote"], ["value nobody wrote"])])
+    (b"1", b"3", ["unknown value"], ["unknown value"])])
 def test_which_keys_must_survive(common: bytes | None, late: bytes | None, in_quorum_mode: list[str],
                                  otherwise: list[str]) -> None:
     verdict = Verdict()
@@ -30,7 +30,7 @@ def test_which_keys_must_survive(common: bytes | None, late: bytes | None, in_qu
     assert [one.kind for one in survival.unexplained(verdict, lossless=False)] == otherwise
 
 
-@pytest.mark.parametrize("kind", ["half a transaction", "there twice", "refused write is there", "out of order"])
+@pytest.mark.parametrize("kind", ["partial transaction", "duplicate write", "refused write applied", "out of order"])
 def test_a_recovery_excuses_only_losses(kind: str) -> None:
     assert survival.unexplained(Verdict(findings=[Finding(kind, "key", "")]), lossless=False)
 

@@ -1,0 +1,182 @@
+"""Runs seeded rounds of short faults against one configuration, and counts lost writes and stale reads.
+
+A round is one fault or a pair, the recovery, and the checks. Its seed selects the fault, and one or two replicas.
+It also takes the options of skein-chaos for a local cluster, such as --node, --timeout, --set and --only.
+With --unsharded, rounds with one replica have a witness. With --witness, all rounds do.
+
+Exit code: 0 passed, 1 the cluster failed, 2 the harness failed, 130 interrupted.
+"""
+
+import argparse
+import collections
+import contextlib
+import multiprocessing
+import multiprocessing.connection
+import os
+import signal
+import statistics
+import time
+
+import console
+import installation
+import options as command_line
+import plan
+from faults import catalogue
+from needs import Need
+from rounds import Result, Round, serve
+from targets import namespaces
+
+# The first four get their strongest setting for the disk. That of write-commit quorum must not need one.
+CONFIGURATIONS = {
+    "quorum": (installation.skein_node, ["--write-commit=quorum"]),
+    "replica": (installation.skein_node, ["--write-commit=replica", "--fsync=always"]),
+    "redis": (installation.redis, ["--fsync=always"]),
+    "valkey": (installation.valkey, ["--fsync=always"]),
+    "disk": (installation.skein_node, ["--write-commit=disk"]),
+    "memory": (installation.skein_node, ["--write-commit=memory"]),
+    "no-aof": (installation.skein_node, ["--write-commit=memory", "--set=appendonly=no", "--set=save=3600 1"])}
+# Replicas stay in their groups.
+COMMON = ["--linearizable", "--timeout=1000", "--rate=100", "--calm=0.2", "--set=cluster-migration-barrier=100",
+          "--page=" + os.devnull]
+
+
+def faults_of(configuration: str, unsharded: bool = False) -> list[str]:
+    """The short faults count every loss as a failure, and the recovery faults need Skein."""
+    short = [] if configuration in ("disk", "memory", "no-aof") else catalogue.campaign(configuration == "quorum")
+    if unsharded and short:
+        short = [name for name in short if Need.MOVE not in catalogue.FAULTS[name].needs] + catalogue.KINDS["witnesses"]
+    return short if configuration in ("redis", "valkey") else [*short, *catalogue.RECOVERY]
+
+
+def schedule(faults: list[str], seeds: range, replicas: int | None) -> list[Round]:
+    """Each fault runs with one and with two replicas in turn. Sorted so that a fleet serves many rounds."""
+    rounds = []
+    for seed in seeds:
+        turn, index = divmod(seed, len(faults))  # Single faults and pairs alternate, and both get either count.
+        alternating = 1 if faults[index] in catalogue.KINDS["witnesses"] else 1 + (turn + index // 2) % 2
+        rounds.append(Round(seed, faults[index], replicas or alternating))
+    return sorted(rounds, key=lambda one: (one.fault in catalogue.RECOVERY, one.replicas))
+
+
+def _pauses(results: list[Result]) -> str:
+    pauses = [result.pause for result in results if result.pause is not None]
+    return "median %.2f, maximum %.2f" % (statistics.median(pauses), max(pauses)) if pauses else "unknown"
+
+
+def summary(name: str, results: list[Result]) -> str:
+    return ("%s: %d rounds, %d with lost writes, %d of %d acknowledged writes lost, %d of %d reads stale, "
+            "%d rounds with other failures; write pause in node timeouts: %s" % (
+                name, len(results), sum(result.lost > 0 for result in results), sum(result.lost for result in results),
+                sum(result.acknowledged for result in results), sum(result.stale for result in results),
+                sum(result.reads for result in results), sum(result.other for result in results), _pauses(results)))
+
+
+def _tell_round(result: Result) -> None:
+    console.say("seed %d, %s, %d replica%s, %.1f s: %s" % (
+        result.round.seed, result.round.fault, result.round.replicas, "s" * (result.round.replicas != 1),
+        result.seconds, result.words))
+    for words in result.findings:
+        console.say("    FAILED: " + words, "red")
+    if result.error:
+        console.say("    HARNESS FAILED: " + result.error, "yellow")
+    if result.logs:
+        console.say("    logs: " + result.logs)
+        console.say("    to repeat: --only %s --seed %d --replicas %d --rounds 1" % (
+            result.round.fault, result.round.seed, result.round.replicas))
+
+
+def _tell_faults(results: list[Result]) -> None:
+    by_fault = collections.defaultdict(list)
+    for result in results:
+        by_fault[result.round.fault].append(result)
+    line = "  %-29s %6s %6s %6s %6s  %s"
+    console.say(line % ("", "rounds", "failed", "lost", "stale", "write pause in node timeouts"), "bold")
+    for name, some in sorted(by_fault.items()):
+        console.say(line % (name, len(some), sum(bool(one.findings) for one in some), sum(one.lost for one in some),
+                            sum(one.stale for one in some), _pauses(some)))
+
+
+def _run(rounds: list[Round], options: argparse.Namespace, jobs: int, results: list[Result]) -> None:
+    """Each job is a process, since a process has its own range of addresses. Raises RuntimeError if one cannot run."""
+    todo, busy = collections.deque(rounds), []
+    with contextlib.ExitStack() as stack:
+        for _ in range(min(jobs, len(rounds))):
+            ours, theirs = multiprocessing.Pipe()
+            job = multiprocessing.get_context("spawn").Process(target=serve, args=(theirs, options))
+            job.start()
+            stack.callback(job.join)
+            stack.callback(job.terminate)  # It then stops its fleet.
+            theirs.close()
+            ours.send(todo.popleft())
+            busy.append(ours)
+        while busy:
+            ready = multiprocessing.connection.wait(busy)
+            for pipe in [pipe for pipe in busy if pipe in ready]:
+                try:
+                    result = pipe.recv()
+                except EOFError:
+                    raise RuntimeError("a job has ended unexpectedly") from None
+                if isinstance(result, str):
+                    raise RuntimeError(result)
+                results.append(result)
+                _tell_round(result)
+                pipe.send(todo[0] if todo else None)
+                if todo:
+                    todo.popleft()
+                else:
+                    busy.remove(pipe)
+
+
+def main(arguments: list[str]) -> int:
+    parser = argparse.ArgumentParser(prog="skein-chaos campaign", description=__doc__, allow_abbrev=False,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("configuration", choices=CONFIGURATIONS,
+                        help="Skein with this write-commit (no-aof: memory with snapshots only), "
+                        "or Redis or Valkey")
+    parser.add_argument("--rounds", type=command_line.number(1, 10 ** 6), metavar="N", help="rounds (one per fault)")
+    parser.add_argument("--seed", type=int, default=1, metavar="N", help="seed of the first round (1)")
+    parser.add_argument("--jobs", type=command_line.number(1, 64), default=1, metavar="N",
+                        help="clusters that run in parallel (1)")
+    parser.add_argument("--replicas", type=command_line.number(1, 100), metavar="N",
+                        help="replicas per primary (1 and 2 in turn)")
+    parser.add_argument("--primaries", "--nodes", type=command_line.number(1, 1000), metavar="N",
+                        help="number of primaries (3; 1 in recovery rounds with two replicas)")
+    own, rest = parser.parse_known_args(arguments)
+    program, settings = CONFIGURATIONS[own.configuration]
+    network = "--namespaces" if namespaces.possible() else "--wires"  # The proxy takes more CPU time than the nodes.
+    options = command_line.parse([*COMMON, network, *settings, *rest])
+    if options.unsharded and own.primaries not in (None, 1):
+        parser.error("an unsharded cluster has one primary: remove --primaries")
+    options.primaries = 1 if options.unsharded else own.primaries
+    replicas = own.replicas or (1 if options.witness else None)
+    if options.zoo or options.suite or options.idle or options.upgrade_from:
+        parser.error("--zoo, --suite, --idle and --upgrade-from do not work in a campaign")
+    faults = [one.name for one in plan.wanted(options)] if options.only else [
+        name for name in faults_of(own.configuration, options.unsharded) if name not in plan.skipped(options)]
+    if not faults:
+        parser.error("--skip leaves no fault")
+    if own.configuration in ("redis", "valkey") and catalogue.RECOVERY.keys() & faults:
+        parser.error("the recovery faults need Skein")
+    seeds = range(own.seed, own.seed + (own.rounds or len(faults)))
+    for number in (signal.SIGTERM, signal.SIGHUP):
+        if signal.getsignal(number) != signal.SIG_IGN:  # nohup
+            signal.signal(number, signal.default_int_handler)
+    results: list[Result] = []
+    began = time.monotonic()
+    try:
+        options.node = options.node or program()
+        _run(schedule(faults, seeds, replicas), options, own.jobs, results)
+        code = 1 if any(result.findings for result in results) else 2 if any(result.error for result in results) else 0
+    except KeyboardInterrupt:
+        code = 130
+    except RuntimeError as error:
+        console.complain(str(error))
+        code = 2
+    if results:
+        _tell_faults(results)
+        if incomplete := sum(bool(result.error) for result in results):
+            console.say("The harness failed in %d rounds, which are incomplete." % incomplete, "bold")
+        console.say("%d of %d rounds failed; took %.0f s" % (
+            sum(bool(result.findings) for result in results), len(results), time.monotonic() - began))
+        console.say(summary(own.configuration, results), "bold")
+    return code

@@ -1,0 +1,50 @@
+"""All faults by name, and the sets of them that have names."""
+
+from types import ModuleType
+
+from faults import (bus, clocks, commands, cuts, delay, disks, large, mixes, modes, moves, pairs, processes, snapshots,
+                    upgrades, wipes, witnesses, zoo)
+from faults.fault import Fault
+from faults.recovery import damage, full_syncs, outages
+
+
+def _faults(*modules: ModuleType) -> dict[str, Fault]:
+    return {one.name: one for module in modules for one in vars(module).values()
+            if isinstance(one, Fault) and one.act.__module__ == module.__name__}
+
+
+LONG = {**_faults(commands, processes, snapshots, disks, wipes, clocks, cuts, delay, bus, upgrades, moves, large, pairs,
+                  modes, witnesses), **{one.name: one for one in mixes.GENERATED}, **_faults(mixes)}
+RECOVERY = {one.name: one for one in (*full_syncs.FAULTS, *damage.FAULTS, *outages.FAULTS)}
+FAULTS = {**LONG, **RECOVERY, **_faults(zoo)}
+KINDS = {one.kind: [name for name in FAULTS if FAULTS[name].kind == one.kind] for one in FAULTS.values()}
+ALIASES = {"freeze-one": "stop-primary", "cut-one-way": "mute-primary"}
+
+# What the short forms of the two suites below leave out.
+SHORT = ["clock-jumps", "lag-and-kill", "move-slots", "move-and-kill-both"]
+# For running and unsharded clusters, which allow few of those.
+SHORT_BASIC = ["failover-by-hand", "kill-primary", "stop-primary", "cut-primary-off"]
+# The judge must find nothing before the zoo, and nothing after it.
+ZOO = ["calm", *KINDS["zoo"], "calm"]
+SUITES = {
+    "cluster": ["kill-a-few", "stop-primary", "hostile-connections", "restart-one-by-one", "resize-workers",
+                "tls-churn", "cut-minority", "mute-primary", "restart-all-at-once"],
+    "failover": [name for name in (*KINDS["processes"], "failover-by-hand", *KINDS["snapshots"], *KINDS["disks"],
+                                   *KINDS["cuts"]) if name not in ("restart-primary", "kill-a-few", "cut-minority")],
+}
+# With --wires, or else by appendfsync.
+SHORT_FAILOVER = {
+    "everysec": ["kill-primary", "restart-everything", "terminate-primary", "failover-by-hand", "stop-primary",
+                 "hanging-disk"],
+    "always": ["kill-replica", "kill-pair", "kill-everything", "kill-primary-in-full-sync", "kill-pair-in-rewrite",
+               "slow-disk", "full-disk-of-primary"],
+    "wires": ["cut-primary-off", "mute-primary", "cut-replication"],
+}
+# The rounds of tests/chaos/campaign, in turn. Moves have many variants, and so several turns.
+CAMPAIGN = ["move-slots", "cut-link-and-kill-primary", "move-and-another", "switch-quorum", "move-and-another",
+            *(one.name for one in mixes.GENERATED), "move-and-another"]
+
+
+def campaign(quorum: bool) -> list[str]:
+    """Other configurations get the same fault for each seed, but for the switch."""
+    return [name if quorum or name != "switch-quorum" else "move-slots" for name in CAMPAIGN]

@@ -1,0 +1,28 @@
+"""Finds the default servers, in a checkout or an installed package. Raises RuntimeError if one is missing."""
+
+import os
+import pathlib
+import shutil
+
+import peers
+
+_ROOT = pathlib.Path(__file__).resolve().parents[2]  # of the checkout or the archive
+_CHECKOUT = (_ROOT / "WORKSPACE").exists()
+
+
+def skein_node() -> str:
+    if _CHECKOUT:
+        import servers  # It needs Bazel, and is not packaged.
+        return servers.built_node()
+    path = os.environ.get("SKEIN_NODE") or shutil.which("%s/bin/skein-node" % _ROOT) or shutil.which("skein-node")
+    if not path:
+        raise RuntimeError("skein-node is not installed: install the skein package, or use --node or --cluster")
+    return path
+
+
+def redis() -> str:
+    return peers.redis() if _CHECKOUT else "redis-server"
+
+
+def valkey() -> str:
+    return peers.valkey() if _CHECKOUT else "valkey-server"

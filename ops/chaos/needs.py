@@ -1,0 +1,36 @@
+"""What a fault may need of a target."""
+
+import enum
+
+
+class Need(enum.Enum):
+    """Each value tells a user what is missing, unless the target has a more exact reason."""
+
+    KILL = "control of the processes: a local cluster, --containers, --pods or --kill-command"
+    STOP = "a way to shut nodes down: a local cluster, --containers, --pods or --stop-command"
+    STAY_DOWN = "processes that stay down until they are started: a local cluster, --containers or --kill-command"
+    FREEZE = "processes that can be paused: a local cluster, --containers or --pause-command"
+    LOCAL = "a local cluster"
+    SKEIN = "a local cluster of skein-node"
+    DISK = "a local cluster of skein-node, and a C compiler or --faulty-disk"
+    CLOCK = "a local cluster and a C compiler"
+    POWER = "a local cluster with --linearizable, a C compiler, and extended attributes in TMPDIR"
+    CUT = "a local cluster with --wires or --namespaces, or --containers"
+    ISOLATE = "a local cluster with --wires or --namespaces, --containers or --isolate-command"
+    DELAY = "a local cluster with --wires"
+    SEEDS = "a local cluster of skein-node with --namespaces"
+    TLS = "a local cluster of skein-node with --tls"
+    UPGRADE = "a local cluster with --upgrade-from"
+    LOAD = "clients, which --idle disables"
+    LOG = "appendonly yes on every node"
+    REPLICAS = "a replica of every primary"
+    MAJORITY = "at least three primaries, or an unsharded cluster of at least three nodes"
+    SHARDS = "at least three primaries"
+    UNSHARDED = "an unsharded cluster"
+    WITNESS = "a witness"
+    MOVE = "at least two primaries that support CLUSTER MIGRATESLOTS or MIGRATE"
+    ATOMIC = "servers that support CLUSTER MIGRATESLOTS"
+    BY_KEY = "servers that accept MIGRATE, which write-commit quorum refuses"
+    QUORUM = "servers that support write-commit quorum"
+    RECOVERY = "skein-chaos campaign"
+    LINEAR = "--linearizable, or write-commit quorum"

@@ -1,0 +1,186 @@
+"""A relay for replication only, which can stop a full synchronization at a chosen frame.
+
+Local nodes announce the relay's port as their client port. The bus and the harness's clients connect directly.
+node/replication/PROTOCOL.md describes what passes through it.
+"""
+
+import contextlib
+import dataclasses
+import enum
+import socket
+import struct
+import threading
+from typing import BinaryIO, Callable, Iterator, Sequence
+
+from connection import ignoring_peer_errors
+from needs import Need
+from node import Address, Node
+from targets import net
+
+_HEADER = struct.Struct("<II8x")  # the size of the payload, and the type
+SNAPSHOT, END_OF_SNAPSHOT, ACKNOWLEDGEMENT = 2, 3, 16
+
+
+class Point(enum.Enum):
+    """How much of a full synchronization a replica has received for one storage shard."""
+
+    START = enum.auto()  # the reply that announces it
+    MIDDLE = enum.auto()  # the first frame of the snapshot, which has more
+    END = enum.auto()  # the snapshot, without the frame that ends it
+    COMPLETE = enum.auto()  # that frame too, but no later record
+
+
+@dataclasses.dataclass(eq=False)
+class Flow:
+    sockets: tuple[socket.socket, socket.socket]  # to the replica, and to the primary
+    replica: str = ""  # its node ID
+    shard: int = 0
+    held_at: Point | None = None
+    snapshot_lsn: int | None = None
+    acknowledged: bool = False  # the replica has acknowledged the snapshot
+
+
+class Relay(net.Loopback):
+    OFFERS = frozenset({Need.RECOVERY})
+    ANNOUNCED_PORT = net.PORT + 1
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._listeners: list[socket.socket] = []
+        self._changed = threading.Condition()  # guards the following
+        self._flows: set[Flow] = set()
+        self._blocked: set[str] = set()
+        self._holds: dict[tuple[str, int], Point] = {}  # by replica and storage shard
+
+    def place(self, node: Node) -> None:
+        super().place(node)
+        self._listeners.append(socket.create_server((node.address[0], self.ANNOUNCED_PORT)))
+        threading.Thread(target=self._accept, args=(self._listeners[-1], node.address), daemon=True).start()
+
+    def block(self, *replicas: Node) -> None:
+        """Closes their flows, and lets new ones wait. Frames that were held back never arrive."""
+        with self._changed:
+            self._blocked.update(node.id for node in replicas)
+            for flow in [flow for flow in self._flows if flow.replica in self._blocked]:
+                self._end(flow)
+
+    def hold(self, replica: Node, points: Sequence[Point]) -> None:
+        """Unblocks the replica, and lets its full synchronization proceed to a point for each storage shard."""
+        with self._changed:
+            self._holds.update({(replica.id, shard): point for shard, point in enumerate(points)})
+            self._blocked.discard(replica.id)
+            self._changed.notify_all()
+
+    def held(self, replica: Node) -> dict[int, Flow]:
+        """The flows that have reached their points, by storage shard."""
+        with self._changed:
+            return {flow.shard: flow for flow in self._flows if flow.replica == replica.id and self._is_held(flow)}
+
+    def heal(self) -> None:
+        with self._changed:
+            self._blocked.clear()
+            self._holds.clear()
+            self._changed.notify_all()
+
+    def close(self) -> None:
+        self.heal()
+        _shut(self._listeners)
+
+    def _is_held(self, flow: Flow) -> bool:
+        return flow.held_at is not None and self._holds.get((flow.replica, flow.shard)) is flow.held_at
+
+    def _end(self, flow: Flow) -> None:
+        with self._changed:
+            _shut(flow.sockets)
+            self._flows.discard(flow)
+            self._changed.notify_all()
+
+    def _accept(self, listener: socket.socket, target: Address) -> None:
+        with listener, ignoring_peer_errors():
+            while True:
+                threading.Thread(target=self._join, args=(listener.accept()[0], target), daemon=True).start()
+
+    def _join(self, near: socket.socket, target: Address) -> None:
+        with near, ignoring_peer_errors(), socket.create_connection(target) as far:
+            flow = Flow((near, far))
+            with self._changed:
+                self._flows.add(flow)
+            back = threading.Thread(target=self._carry, args=(flow, far, near, self._from_primary), daemon=True)
+            back.start()
+            self._carry(flow, near, far, self._from_replica)
+            back.join()
+
+    def _carry(self, flow: Flow, source: socket.socket, sink: socket.socket,
+               messages: Callable[[Flow, BinaryIO], Iterator[bytes]]) -> None:
+        with contextlib.suppress(OSError, ValueError), source.makefile("rb") as stream:
+            sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            for message in messages(flow, stream):
+                sink.sendall(message)
+        self._end(flow)
+
+    def _from_replica(self, flow: Flow, stream: BinaryIO) -> Iterator[bytes]:
+        while not flow.replica:
+            command, words = _command(stream)
+            if words[0].upper() == b"LOGSYNC":
+                with self._changed:
+                    flow.replica, flow.shard = words[2].decode(), int(words[5].split(b"/")[0])
+                    self._changed.wait_for(lambda: flow.replica not in self._blocked or flow not in self._flows)
+            yield command
+        for kind, frame in _frames(stream):
+            if kind == ACKNOWLEDGEMENT and flow.snapshot_lsn is not None:
+                flow.acknowledged |= _lsn(frame) >= flow.snapshot_lsn
+            yield frame
+
+    def _from_primary(self, flow: Flow, stream: BinaryIO) -> Iterator[bytes]:
+        for line in stream:
+            yield line
+            if line.startswith(b"+FULL "):
+                yield from self._snapshot(flow, stream)
+            if line.startswith((b"+FULL ", b"+CONTINUE ")):
+                yield from (frame for _, frame in _frames(stream))
+
+    def _snapshot(self, flow: Flow, stream: BinaryIO) -> Iterator[bytes]:
+        self._reach(flow, Point.START)
+        begun = False
+        for kind, frame in _frames(stream):
+            if kind == END_OF_SNAPSHOT:
+                self._reach(flow, Point.END)
+                flow.snapshot_lsn = _lsn(frame)
+                yield frame
+                self._reach(flow, Point.COMPLETE)
+                return
+            if kind == SNAPSHOT and begun:
+                self._reach(flow, Point.MIDDLE)
+            begun |= kind == SNAPSHOT
+            yield frame
+
+    def _reach(self, flow: Flow, point: Point) -> None:
+        with self._changed:
+            flow.held_at = point
+            self._changed.wait_for(lambda: not self._is_held(flow) or flow not in self._flows)
+            flow.held_at = None
+
+
+def _command(stream: BinaryIO) -> tuple[bytes, list[bytes]]:
+    """The bytes and the arguments of a RESP command. Raises ValueError at the end of the stream."""
+    parts = [stream.readline()]
+    for _ in range(int(parts[0][1:])):
+        parts.append(stream.readline())
+        parts.append(stream.read(int(parts[-1][1:]) + 2))
+    return b"".join(parts), [part[:-2] for part in parts[2::2]]
+
+
+def _frames(stream: BinaryIO) -> Iterator[tuple[int, bytes]]:
+    while len(header := stream.read(_HEADER.size)) == _HEADER.size:
+        size, kind = _HEADER.unpack(header)
+        yield kind, header + stream.read(size)
+
+
+def _lsn(frame: bytes) -> int:
+    return int.from_bytes(frame[_HEADER.size:_HEADER.size + 8], "little")
+
+
+def _shut(sockets: Sequence[socket.socket]) -> None:
+    for one in sockets:
+        with contextlib.suppress(OSError):
+            one.shutdown(socket.SHUT_RDWR)

@@ -1,0 +1,124 @@
+"""--cluster with the user's commands for faults. Here they ask the test, which owns the nodes and their network."""
+
+import os
+import pathlib
+import shlex
+import signal
+import socketserver
+import sys
+import threading
+from typing import Iterator
+
+import pytest
+
+from driver import chaos, local_fleet, output, started
+from errors import await_true
+from fleet import Fleet
+from needs import Need
+from targets import namespaces, user_commands
+from targets.local_node import local
+
+SEND = ("import socket, sys; s = socket.create_connection(('127.0.0.1', %d));"
+        "s.sendall(' '.join(sys.argv[1:]).encode() + b'\\n'); sys.exit(s.recv(2) != b'ok')")
+
+
+class Site(socketserver.TCPServer):
+    def __init__(self, fleet: Fleet) -> None:
+        super().__init__(("127.0.0.1", 0), Handler)
+        self.fleet = fleet
+        self.done: list[str] = []
+
+    def command(self, action: str) -> str:
+        return "%s %s $NODE_ID $NODE_HOST:$NODE_PORT@$NODE_BUS_PORT $PEER_HOSTS" % (
+            shlex.join([sys.executable, "-S", "-c", SEND % self.server_address[1]]), action)
+
+    def options(self, **commands: str) -> list[str]:
+        return ["--cluster=%s:%d" % self.fleet.nodes[0].address, "--calm=0", "--rate=200", *(
+            "--%s-command=%s" % (action, commands.get(action, self.command(action)))
+            for action in user_commands.ACTIONS)]
+
+
+class Handler(socketserver.StreamRequestHandler):
+    server: Site
+
+    def handle(self) -> None:
+        action, name, address, *peers = self.rfile.readline().decode().split()
+        fleet = self.server.fleet
+        node, = (node for node in fleet.nodes if node.id == name)
+        assert address == "%s:7000@17000" % node.announced
+        assert set(peers) == {other.announced for other in fleet.others(node)}
+        if action in ("kill", "stop"):
+            node.end(action == "stop")
+            node.await_end(action == "stop")
+        elif action == "start":
+            node.start()
+        elif action in ("pause", "resume"):
+            node.freeze(action == "pause")
+        elif action == "isolate":
+            fleet.net.isolate(node, fleet.others(node))
+        else:
+            fleet.net.heal()
+        self.server.done.append(action)
+        self.wfile.write(b"ok")
+
+
+@pytest.fixture(scope="module")
+def fleet(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Fleet]:
+    with local_fleet(tmp_path_factory.mktemp("fleet"), "--timeout=3000",
+                     "--namespaces" if namespaces.possible() else "--loopback") as made:
+        yield made
+
+
+@pytest.fixture
+def site(fleet: Fleet) -> Iterator[Site]:
+    """Every run must leave the cluster healthy and empty, with the same primaries."""
+    roles = fleet.roles()
+    with Site(fleet) as made:
+        threading.Thread(target=made.serve_forever, daemon=True).start()
+        yield made
+        made.shutdown()
+    fleet.await_well()
+    assert fleet.roles() == roles and not any(node.key_counts() for node in roles)
+
+
+def test_the_plan_shows_the_commands_and_runs_none(site: Site, tmp_path: pathlib.Path) -> None:
+    said = chaos(tmp_path, *site.options(), code=2)
+    assert "To kill a node, it runs: " + site.command("kill") in said and "Kills a primary" in said
+    assert not site.done
+
+
+@pytest.mark.parametrize("fault, actions", [
+    ("kill-primary", "kill start"), ("terminate-primary", "stop start"), ("kill-pair", "kill kill start start"),
+    ("stop-primary", "pause resume"), ("cut-primary-off", "isolate reconnect")])
+def test_the_commands_cause_the_fault(site: Site, tmp_path: pathlib.Path, fault: str, actions: str) -> None:
+    if "isolate" in actions and not site.fleet.can(Need.CUT):
+        pytest.skip("network namespaces need root")
+    assert chaos(tmp_path, *site.options(), "--yes", "--only", fault).endswith("1 passed, 0 failed\n")
+    assert site.done == actions.split()
+
+
+@pytest.mark.parametrize("fault, commands, words", [
+    ("kill-pair", {"kill": "echo no access; exit 7"}, "exited with code 7\nno access"),
+    ("kill-primary", {"kill": "sleep 600"}, "did not finish within --command-timeout"),
+    ("kill-primary", {"kill": "true"}, "the node is still running"),
+    ("stop-primary", {"pause": "true", "resume": "true"}, "the node still replies"),
+    ("cut-primary-off", {"isolate": "true", "reconnect": "true"}, "other nodes still reach the node")])
+def test_a_bad_command_is_a_failure_of_the_harness(site: Site, tmp_path: pathlib.Path, fault: str,
+                                                   commands: dict[str, str], words: str) -> None:
+    said = chaos(tmp_path, *site.options(**commands), "--yes", "--command-timeout=2", "--only", fault, code=2)
+    assert words in said and said.endswith("0 passed, 0 failed, incomplete\n"), said
+    assert "The harness failed" in (tmp_path / "chaos.html").read_text()
+
+
+def test_an_automatic_restart_is_a_failure_of_the_harness(site: Site, tmp_path: pathlib.Path) -> None:
+    restart = "%s && %s" % (site.command("kill"), site.command("start"))
+    said = chaos(tmp_path, *site.options(kill=restart), "--yes", "--only=kill-a-few", code=2)
+    assert "must prevent an automatic restart" in said
+
+
+def test_ctrl_c_starts_the_killed_node(site: Site, tmp_path: pathlib.Path) -> None:
+    with started(tmp_path, *site.options(), "--yes", "--only=kill-primary", "--rounds=99") as run:
+        await_true(lambda: site.done, 60, "no node is killed")
+        os.killpg(run.pid, signal.SIGINT)
+        output(run, 130)
+    assert all(local(node).pid for node in site.fleet.nodes)

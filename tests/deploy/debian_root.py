@@ -1,0 +1,103 @@
+"""Fixtures that build the packages and install them in a clean Debian 12, and ways to run commands there."""
+
+import os
+import pathlib
+import shutil
+import subprocess
+from typing import Any, Iterator
+
+import pytest
+
+from programs import PROGRAMS, ROOT
+
+NEWER = "999.0"
+IN_ROOT = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C.UTF-8", "DEBIAN_FRONTEND": "noninteractive"}
+
+
+def need(command: str, package: str) -> None:
+    if shutil.which(command, path="/usr/sbin:/usr/bin:/sbin:/bin") is None:
+        pytest.skip("there is no %s here: apt-get install %s" % (command, package))
+
+
+def run(*words: Any, code: int = 0, **more: Any) -> str:
+    """Runs a command that must end with `code`; returns all that it says."""
+    done = subprocess.run([str(word) for word in words], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT, text=True, timeout=600, check=False, **more)
+    assert done.returncode == code, "%s: exit code %d\n%s" % (" ".join(map(str, words)), done.returncode, done.stdout)
+    return done.stdout
+
+
+@pytest.fixture(scope="session")
+def binaries(tmp_path_factory: pytest.TempPathFactory) -> pathlib.Path:
+    folder = tmp_path_factory.mktemp("binaries")
+    for name, program in PROGRAMS.items():
+        if not os.path.exists(program):
+            pytest.skip("%s is not built: ops/test --only build" % program)
+        shutil.copy(program, folder / name)
+    return folder
+
+
+@pytest.fixture(scope="session")
+def packages(binaries: pathlib.Path, tmp_path_factory: pytest.TempPathFactory) -> dict[str, pathlib.Path]:
+    """The packages as they are, and a Debian package of a later version."""
+    need("dh", "debhelper")
+    out = tmp_path_factory.mktemp("dist")
+    run(ROOT / "ops" / "package", "--binaries", binaries, "--out", out)
+    made = {name: next(out.glob(pattern))
+            for name, pattern in (("deb", "skein_*.deb"), ("chaos", "skein-chaos_*_all.deb"), ("archive", "*.gz"))}
+    run(ROOT / "ops" / "package", "deb", "--binaries", binaries, "--out", out, "--package-version", NEWER)
+    newer = next(out.glob("skein_%s_*.deb" % NEWER))
+    return {**made, "newer": newer}
+
+
+def remove(tree: pathlib.Path) -> None:
+    run("rm", "-rf", "--one-file-system", tree)
+
+
+@pytest.fixture(scope="session")
+def clean(tmp_path_factory: pytest.TempPathFactory) -> Iterator[pathlib.Path]:
+    """The root of a Debian 12 with apt and little else."""
+    need("mmdebstrap", "mmdebstrap")
+    if os.geteuid() != 0:
+        pytest.skip("a Debian root is made and entered by root alone")
+    root = tmp_path_factory.mktemp("clean") / "root"
+    run("mmdebstrap", "--quiet", "--mode=root", "--variant=apt", "--dpkgopt=force-unsafe-io",
+        "--skip=cleanup/apt/lists", "bookworm", root)
+    yield root
+    remove(root)
+
+
+@pytest.fixture(scope="session")
+def installed(clean: pathlib.Path, packages: dict[str, pathlib.Path]) -> Iterator[pathlib.Path]:
+    """The same with the package, installed by apt with what it depends on."""
+    root = clean.with_name("installed")
+    run("cp", "-a", clean, root)
+    shutil.copy(packages["deb"], root / "root" / "skein.deb")
+    shutil.copy(packages["newer"], root / "root" / "newer.deb")
+    said = within(root, "apt-get", "-y", "install", "--no-install-recommends", "/root/skein.deb")
+    assert "Setting up skein (" in said
+    yield root
+    remove(root)
+
+
+@pytest.fixture
+def system(installed: pathlib.Path, tmp_path: pathlib.Path) -> Iterator[pathlib.Path]:
+    """A copy of it that a test may change."""
+    root = tmp_path / "system"
+    run("cp", "-a", installed, root)
+    yield root
+    remove(root)
+
+
+def within(root: pathlib.Path, *words: str, code: int = 0) -> str:
+    return run("chroot", root, *words, code=code, env=IN_ROOT)
+
+
+def entering(root: pathlib.Path) -> list[str]:
+    """The words before a command that runs in the root with /proc. The mount ends with the command."""
+    return ["unshare", "--mount", "sh", "-c", 'mount -t proc proc "$0/proc" && exec chroot "$0" "$@"', str(root)]
+
+
+def install_chaos(root: pathlib.Path, made: dict[str, pathlib.Path]) -> None:
+    shutil.copy(made["chaos"], root / "root" / "skein-chaos.deb")
+    within(root, "apt-get", "-y", "install", "--no-install-recommends", "/root/skein-chaos.deb")
