@@ -32,7 +32,8 @@ struct CopyReport {
   // By storage shard; empty unless the data is whole and has a folder ID.
   std::vector<LogTip> logs = {};
   std::vector<uint64_t> durable = {};
-  bool shortened = false;  // a log lacks records that it had synced before this process started
+  bool shortened = false;     // a log lacks records that it had synced before this process started
+  bool replies_wait = false;  // for the confirmation of replicas
 };
 
 }  // namespace skein::bus

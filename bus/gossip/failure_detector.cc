@@ -33,6 +33,25 @@ bool FailureDetector::Silent(const Node& node) const {
   return now - life > Patience() && now - node.unanswered_ms >= clock_.timeout() / 4;
 }
 
+// Under write-commit quorum, a primary needs no majority of the primaries, so their reports do not show that it has
+// stopped. It has failed only if no node hears from it, or if it says so itself.
+bool FailureDetector::ServesOthers(const Node& node) const {
+  const quorum::ConfigurationPtr& configuration = node.record().configuration;
+  return node.owner() && configuration != nullptr && !configuration->ended &&
+         node.stalled_ms < static_cast<uint64_t>(clock_.timeout()) &&
+         clock_.now() - table_->heard_ms(node) <= clock_.timeout();
+}
+
+// A partition may heal in part. One sign of life does not show that: a node that starts reports all members as heard.
+void FailureDetector::ReviewFailure(Node* node) {
+  Trouble& trouble = node->change_trouble();
+  if (!ServesOthers(*node)) trouble.unheard_ms = clock_.now();
+  if (table_->heard_ms(*node) - std::max(trouble.fail_ms, trouble.unheard_ms) <= clock_.timeout()) return;
+  node->fail = false;
+  changed_ = true;
+  out_->Note(EventKind::kReturn, absl::StrCat("node ", Name(*node), " is reachable for other nodes: no longer failed"));
+}
+
 void FailureDetector::Watch(Node* node) {
   if (node->watched || node->pfail || node->unanswered_ms == 0) return;
   if (clock_.now() - node->unanswered_ms < clock_.timeout() / 4) return;
@@ -63,7 +82,7 @@ void FailureDetector::Check(Node* node) {
     return;
   }
   if (now - node->trouble().reported_ms > clock_.timeout() / 2) Report(node, false);
-  if (!node->fail) TryFail(node);
+  node->fail ? ReviewFailure(node) : TryFail(node);
 }
 
 void FailureDetector::Suspect(Node* node, const std::string& why) {
@@ -147,7 +166,7 @@ void FailureDetector::Remove(const Node& node) {
 }
 
 void FailureDetector::TryFail(Node* node) {
-  if (!node->pfail || node->fail) return;
+  if (!node->pfail || node->fail || ServesOthers(*node)) return;
   const Node* primary = Judged(*node);
   const uint32_t voters = electorate_->Voters(primary), quorum = electorate_->Quorum(primary);
   // With many voters most reports come before there can be enough of them.

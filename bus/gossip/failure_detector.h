@@ -62,6 +62,8 @@ class FailureDetector {
 
  private:
   bool Silent(const Node& node) const;
+  bool ServesOthers(const Node& node) const;
+  void ReviewFailure(Node* node);
   void Clear(Node* node);
   void TryFail(Node* node);
   void Fail(Node* node, const std::string& why);

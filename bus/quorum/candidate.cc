@@ -28,9 +28,11 @@ void Candidate::Tend(const ConfigurationPtr& newest, const Standing& standing) {
     gone_ms_ = -1;
   }
   const bool named = newest->primary == standing.self.node;
+  // This node may be the only one that reaches the primary. The voters ignore it unless they suspect the primary too.
+  const bool doubted = !cluster_->Announced(*newest) || cluster_->Reported(newest->primary);
   const bool gone = named || cluster_->Suspected(newest->primary) ||
                     !cluster_->InGroup(newest->primary, newest->group) ||
-                    (!cluster_->Announced(*newest) && now - seen_ms_ > cluster_->timeout_ms());
+                    (doubted && now - seen_ms_ > cluster_->timeout_ms());
   const bool entitled = named || forced(newest->term);
   if (!gone && !entitled) {
     gone_ms_ = -1;
@@ -65,7 +67,7 @@ void Candidate::Found(Configuration first, const Member& self) {
   against_ = {};
   first.members = {self};
   first.voters.clear();
-  first.voters = ChooseVoters(first, cluster_->EligibleVoters());
+  first.voters = ChooseVoters(first, cluster_->EligibleVoters(), cluster_->VoterLimit());
   first.admitted = cluster_->TokensOf(first.voters);
   first.ended = false;
   consensus_->Withdraw();

@@ -2,6 +2,7 @@
 #ifndef SKEIN_BUS_QUORUM_CLUSTER_VIEW_H_
 #define SKEIN_BUS_QUORUM_CLUSTER_VIEW_H_
 
+#include <cstddef>
 #include <cstdint>
 #include <vector>
 
@@ -18,6 +19,8 @@ class ClusterView {
   virtual int64_t timeout_ms() const = 0;
   // Unknown nodes are suspected.
   virtual bool Suspected(const NodeId& node) const = 0;
+  // Whether another node has recently reported that it suspects `node`.
+  virtual bool Reported(const NodeId& node) const = 0;
   // Whether `node` is known and says that it belongs to `group`.
   virtual bool InGroup(const NodeId& node, const NodeId& group) const = 0;
   virtual bool HasNodes(const NodeId& group) const = 0;
@@ -30,6 +33,8 @@ class ClusterView {
   // Whether the primary of `configuration` has announced that it is the primary in this term.
   virtual bool Announced(const Configuration& configuration) const = 0;
   virtual std::vector<EligibleNode> EligibleVoters() const = 0;
+  // The most voters that every known node supports.
+  virtual size_t VoterLimit() const = 0;
   virtual uint64_t MaxEpoch() const = 0;
   // The config epoch of the slot's owner; 0 if it has none.
   virtual uint64_t OwnerEpoch(uint16_t slot) const = 0;

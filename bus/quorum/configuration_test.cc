@@ -24,6 +24,20 @@ TEST(Configuration, SurvivesEncoding) {
   EXPECT_EQ(*Decode(encoded), WithTransfer());
 }
 
+TEST(Configuration, ManyVotersAreEncodedWithinTheLimitsOfTheLastRelease) {
+  proto::GroupConfiguration encoded;
+  Encode(FirstConfiguration(kMaxVoters), &encoded);
+  ASSERT_EQ(encoded.voters_size(), 1);
+  EXPECT_TRUE(NodeId::FromBytes(encoded.voters(0)).has_value());
+  ASSERT_NE(Decode(encoded), nullptr);
+  EXPECT_EQ(*Decode(encoded), FirstConfiguration(kMaxVoters));
+
+  encoded.mutable_members(2)->set_node(encoded.members(1).node());
+  EXPECT_EQ(Decode(encoded), nullptr) << "a voter is listed twice";
+  Encode(FirstConfiguration(kMaxVoters + 1), &encoded);
+  EXPECT_EQ(Decode(encoded), nullptr);
+}
+
 TEST(Configuration, MalformedOnesAreRefused) {
   const std::function<void(proto::GroupConfiguration*)> spoilers[] = {
       [](auto* c) { c->set_group("short"); },

@@ -12,6 +12,9 @@ constexpr int64_t kReportGapMs = 500;
 constexpr int64_t kSuspectSilenceMs = 100;
 // A copy is admitted once it lags by no more than this, because writes then wait for it.
 constexpr int64_t kAdmitLagMs = 500;
+// The node timeouts that stopping a whole cluster may take. A stopped member does not stay for good, because the voters
+// that can remove it now may be gone when it is needed.
+constexpr int64_t kStoppedTimeouts = 4;
 
 bool Reaches(const std::vector<uint64_t>& durable, const std::vector<uint64_t>& goal) {
   return !goal.empty() && std::ranges::equal(durable, goal, std::greater_equal<>());
@@ -39,10 +42,12 @@ void InSyncSet::OnSaved(const Configuration& configuration) {
   NoteFailures();
 }
 
-void InSyncSet::OnReport(const std::vector<ReplicaReport>& replicas, const std::vector<uint64_t>& ends) {
+void InSyncSet::OnReport(const std::vector<ReplicaReport>& replicas, const std::vector<uint64_t>& ends, bool needed) {
   const int64_t now = cluster_->now_ms();
   if (reported_ms_ == 0 || now - reported_ms_ > kReportGapMs) awake_ms_ = now;
   reported_ms_ = now;
+  idle_ = !needed && ends == ends_;
+  ends_ = ends;
   for (Copy& copy : copies_) copy.report.connected = false;
   for (const ReplicaReport& report : replicas) {
     const Member member{NodeId::FromHex(report.node_id).value_or(NodeId()), report.copy};
@@ -55,10 +60,14 @@ void InSyncSet::OnReport(const std::vector<ReplicaReport>& replicas, const std::
     // A node has one copy, so any other that it had is gone.
     if (report.connected) OnLeft(member.node);
     copy->report = report;
-    copy->left = !report.connected && (copy->left || report.left);
+    copy->left &= !report.connected;
+    copy->stopped = !report.connected && (copy->stopped || report.left);
     if (report.connected) copy->connected_ms = now;
   }
-  for (Copy& copy : copies_) Advance(&copy, ends);
+  for (Copy& copy : copies_) {
+    copy.left |= copy.stopped && needed;
+    Advance(&copy, ends);
+  }
   NoteFailures();
   std::erase_if(copies_, [&](const Copy& copy) {
     if (copy.stage >= Stage::kProposed || (copy.report.connected && copy.failed_ms < 0)) return false;
@@ -88,13 +97,27 @@ void InSyncSet::OnLeft(const NodeId& node) {
   for (Copy& copy : copies_) copy.left |= copy.member.node == node;
 }
 
+void InSyncSet::OnStopped(const NodeId& node) {
+  for (Copy& copy : copies_) copy.stopped |= copy.member.node == node;
+}
+
+std::vector<NodeId> InSyncSet::stopped() const {
+  std::vector<NodeId> nodes;
+  for (const Copy& copy : copies_) {
+    if (copy.stopped) nodes.push_back(copy.member.node);
+  }
+  return nodes;
+}
+
 bool InSyncSet::HasFailed(const Copy& copy) const {
   if (copy.left || !cluster_->InGroup(copy.member.node, group_)) return true;
   if (copy.stage == Stage::kBehind) return false;
   const bool suspected = cluster_->Suspected(copy.member.node);
   const int64_t observed_ms = reported_ms_ - std::max(awake_ms_, copy.since_ms);
   if (!copy.report.connected) {
-    return suspected || std::min(observed_ms, reported_ms_ - copy.connected_ms) >= cluster_->timeout_ms() / 2;
+    const int64_t absent_ms = std::min(observed_ms, reported_ms_ - copy.connected_ms);
+    if (copy.stopped) return absent_ms >= kStoppedTimeouts * cluster_->timeout_ms();
+    return suspected || absent_ms >= cluster_->timeout_ms() / 2;
   }
   return std::min(observed_ms, copy.report.silent_ms) >= (suspected ? kSuspectSilenceMs : cluster_->timeout_ms());
 }
@@ -141,13 +164,13 @@ void InSyncSet::Propose(uint32_t min_replicas, Configuration* next) {
 std::vector<NodeId> InSyncSet::good_replicas() const {
   std::vector<NodeId> nodes;
   for (const Copy& copy : copies_) {
-    if (copy.stage == Stage::kMember && copy.failed_ms < 0) nodes.push_back(copy.member.node);
+    if (copy.stage == Stage::kMember && copy.responds()) nodes.push_back(copy.member.node);
   }
   return nodes;
 }
 
 uint32_t InSyncSet::responsive() const {
-  const auto responds = [](const Copy& copy) { return copy.stage != Stage::kBehind && copy.failed_ms < 0; };
+  const auto responds = [](const Copy& copy) { return copy.stage != Stage::kBehind && copy.responds(); };
   return static_cast<uint32_t>(std::ranges::count_if(copies_, responds));
 }
 
@@ -162,8 +185,9 @@ int64_t InSyncSet::FailedForMs() const {
 }
 
 bool InSyncSet::AllHave(const std::vector<uint64_t>& ends) const {
-  return std::ranges::all_of(
-      copies_, [&](const Copy& copy) { return copy.stage == Stage::kBehind || Reaches(copy.report.durable, ends); });
+  return !ends.empty() && std::ranges::all_of(copies_, [&](const Copy& copy) {
+    return copy.stage == Stage::kBehind || (copy.stopped && idle_) || Reaches(copy.report.durable, ends);
+  });
 }
 
 uint64_t InSyncSet::Committed(std::vector<uint64_t> durable) const {

@@ -20,10 +20,14 @@ class InSyncSet {
 
   // A configuration of this term is on disk, so no earlier proposal can still be chosen.
   void OnSaved(const Configuration& configuration);
-  // `ends`: where the primary's logs end.
-  void OnReport(const std::vector<ReplicaReport>& replicas, const std::vector<uint64_t>& ends);
+  // `ends`: where the primary's logs end. `needed`: a client or a migration waits for the copies.
+  void OnReport(const std::vector<ReplicaReport>& replicas, const std::vector<uint64_t>& ends, bool needed);
   // The copies on `node` are not coming back soon.
   void OnLeft(const NodeId& node);
+  // `node` shuts down cleanly. The whole cluster may be stopping, and then its copy should remain electable, so it
+  // stays a member until it is needed, or for a few node timeouts.
+  void OnStopped(const NodeId& node);
+  std::vector<NodeId> stopped() const;
 
   // The data plane must wait for these. The list has a version, and OnApplied says which one all loops use.
   std::vector<uint64_t> awaited() const;
@@ -40,7 +44,7 @@ class InSyncSet {
   uint32_t responsive() const;
   // For how long a member has been considered failed, at most; -1 if none is.
   int64_t FailedForMs() const;
-  // Whether every awaited copy has synced the logs up to `ends`.
+  // Whether every awaited copy has synced the logs up to `ends`, except stopped ones that nothing waits for.
   bool AllHave(const std::vector<uint64_t>& ends) const;
   // The sum of the commit points, if the primary has synced its logs up to `durable`; 0 if a copy has not reported.
   uint64_t Committed(std::vector<uint64_t> durable) const;
@@ -64,7 +68,9 @@ class InSyncSet {
     ReplicaReport report = {};
     int64_t connected_ms = 0;  // when it last was
     int64_t failed_ms = -1;    // since when it is considered failed
-    bool left = false;
+    bool left = false, stopped = false;
+
+    bool responds() const { return failed_ms < 0 && !stopped; }
   };
 
   Copy* Find(const Member& member);
@@ -78,6 +84,8 @@ class InSyncSet {
   NodeId group_;
   std::vector<Copy> copies_;  // without the primary's
   uint64_t version_ = 0;
+  std::vector<uint64_t> ends_;  // of the last report
+  bool idle_ = false;           // it had the same ends as the one before, and nothing waited
   int64_t reported_ms_ = 0;
   int64_t awake_ms_ = 0;  // since when reports have come without a gap; silence during a gap may have been this node's
 };

@@ -10,10 +10,10 @@ namespace {
 class InSyncSetTest : public testing::Test {
  protected:
   InSyncSetTest() { set_.OnSaved(saved_); }
-  void Report(std::vector<uint64_t> durable, const std::vector<uint64_t>& ends) {
+  void Report(std::vector<uint64_t> durable, const std::vector<uint64_t>& ends, bool needed = false) {
     cluster_.now += 100;
     replica_.durable = std::move(durable);
-    set_.OnReport({replica_}, ends);
+    set_.OnReport({replica_}, ends, needed);
   }
   Configuration Proposal(uint32_t min_replicas = 0) {
     Configuration next = saved_.Successor();
@@ -70,6 +70,28 @@ TEST_F(InSyncSetTest, ASilentMemberIsAwaitedUntilItsRemovalIsSaved) {
   EXPECT_EQ(set_.awaited(), replica_only_);
   set_.OnSaved(next);
   EXPECT_TRUE(set_.awaited().empty());
+}
+
+TEST_F(InSyncSetTest, AStoppedMemberStaysUntilItIsNeeded) {
+  MakeMember();
+  replica_.connected = false;
+  replica_.left = true;
+  cluster_.suspected.insert(Id(2));
+  StaySilent(3000);
+  EXPECT_TRUE(Proposal().HasMember(CopyOn(2)));
+  EXPECT_TRUE(set_.good_replicas().empty());
+  EXPECT_TRUE(set_.AllHave({2, 2})) << "it must not delay a planned failover";
+  Report({1, 1}, {2, 2}, /*needed=*/true);
+  EXPECT_FALSE(set_.AllHave({2, 2}));
+  EXPECT_FALSE(Proposal().HasMember(CopyOn(2)));
+}
+
+TEST_F(InSyncSetTest, AStoppedMemberIsRemovedInTheEnd) {
+  MakeMember();
+  set_.OnStopped(Id(2));
+  replica_.connected = false;
+  StaySilent(4100);
+  EXPECT_FALSE(Proposal().HasMember(CopyOn(2)));
 }
 
 TEST_F(InSyncSetTest, APauseOfThePrimaryIsNotHeldAgainstAMember) {

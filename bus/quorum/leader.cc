@@ -3,13 +3,16 @@
 #include <algorithm>
 #include <memory>
 #include <utility>
+#include <vector>
 
 #include "bus/quorum/voters.h"
 
 namespace skein::bus::quorum {
 namespace {
 
-constexpr int64_t kVotersEveryMs = 250;
+// The choice of voters looks at every node, so a large cluster repeats it less often.
+constexpr int64_t kVotersEveryMs = 250, kVotersEveryMsPerNode = 2;
+constexpr size_t kSpareVoters = 2;
 // A group without slots ends after this, so that its nodes are free to join others.
 constexpr int64_t kUnusedMs = 1000;
 // A decision takes a few writes to disk. It is overdue after a quarter of the node timeout, but at least this.
@@ -34,6 +37,27 @@ void Leader::OnSaved(ConfigurationPtr saved) {
   slots_.OnSaved(*saved_);
 }
 
+// Every group loses a shared voter at the same moment. While enough others remain, its replacement waits for a node
+// timeout, so that it does not delay the elections that the same failure causes.
+bool Leader::PostponesVoters() {
+  const auto runs = [&](const NodeId& voter) { return !cluster_->Suspected(voter); };
+  const size_t running = static_cast<size_t>(std::ranges::count_if(saved_->voters, runs));
+  if (running == saved_->voters.size()) {
+    voter_lost_ms_ = -1;
+    return false;
+  }
+  if (voter_lost_ms_ < 0) voter_lost_ms_ = cluster_->now_ms();
+  return running >= saved_->majority() + kSpareVoters && cluster_->now_ms() - voter_lost_ms_ < cluster_->timeout_ms();
+}
+
+void Leader::ProposeVoters(Configuration* next) {
+  std::vector<EligibleNode> nodes = cluster_->EligibleVoters();
+  next_voters_ms_ = cluster_->now_ms() + std::max(kVotersEveryMs, kVotersEveryMsPerNode * std::ssize(nodes));
+  const size_t limit = cluster_->VoterLimit();
+  if (!PostponesVoters() || next->voters.size() > limit) next->voters = ChooseVoters(*next, std::move(nodes), limit);
+  next->admitted = cluster_->TokensOf(next->voters);
+}
+
 void Leader::Tend(const Wishes& wishes) {
   if (proposed_ || saved_->ended) return;
   const int64_t now = cluster_->now_ms();
@@ -42,11 +66,7 @@ void Leader::Tend(const Wishes& wishes) {
   next.epoch = std::max(next.epoch, wishes.min_epoch);
   in_sync_.Propose(wishes.min_replicas, &next);
   slots_.Propose(wishes.released, &next);
-  if (now >= next_voters_ms_ || next.members != unchanged.members) {
-    next_voters_ms_ = now + kVotersEveryMs;
-    next.voters = ChooseVoters(next, cluster_->EligibleVoters());
-    next.admitted = cluster_->TokensOf(next.voters);
-  }
+  if (now >= next_voters_ms_ || next.members != unchanged.members) ProposeVoters(&next);
   const bool settled = next.transfers.empty() && slots_.idle();
   if (!settled || !next.slots.empty()) used_ms_ = now;
   if (next == unchanged) {

@@ -41,6 +41,9 @@ class Leader {
   Stop stop(uint32_t min_replicas) const;
 
  private:
+  bool PostponesVoters();
+  void ProposeVoters(Configuration* next);
+
   const ClusterView* cluster_;
   Consensus* consensus_;
   ConfigurationPtr saved_;
@@ -49,7 +52,8 @@ class Leader {
   bool proposed_ = false;  // a successor of `saved_`
   bool ending_ = false;
   int64_t next_voters_ms_ = 0;
-  int64_t used_ms_;  // when the group last had slots or transfers
+  int64_t voter_lost_ms_ = -1;  // since when some voter is suspected
+  int64_t used_ms_;             // when the group last had slots or transfers
 };
 
 }  // namespace skein::bus::quorum

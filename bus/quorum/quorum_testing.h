@@ -49,6 +49,7 @@ struct FakeCluster final : ClusterView {
   int64_t unix_ms() const override { return now_ms(); }
   int64_t timeout_ms() const override { return 1000; }
   bool Suspected(const NodeId& node) const override { return suspected.contains(node); }
+  bool Reported(const NodeId&) const override { return false; }
   bool InGroup(const NodeId&, const NodeId&) const override { return true; }
   bool HasNodes(const NodeId&) const override { return true; }
   std::vector<NodeId> NodesOf(const NodeId&) const override { return {Id(1), Id(2), Id(3)}; }
@@ -56,6 +57,7 @@ struct FakeCluster final : ClusterView {
   std::vector<uint64_t> TokensOf(const std::vector<NodeId>&) const override { return {}; }
   bool Announced(const Configuration&) const override { return true; }
   std::vector<EligibleNode> EligibleVoters() const override { return {}; }
+  size_t VoterLimit() const override { return kMaxVoters; }
   uint64_t MaxEpoch() const override { return 1; }
   uint64_t OwnerEpoch(uint16_t) const override { return 1; }
 

@@ -1,34 +1,98 @@
 #include "bus/quorum/voters.h"
 
 #include <algorithm>
+#include <optional>
+#include <span>
 #include <tuple>
+#include <utility>
 
 namespace skein::bus::quorum {
+namespace {
 
-std::vector<NodeId> ChooseVoters(const Configuration& configuration, std::vector<EligibleNode> nodes) {
-  std::erase_if(nodes, [&](const EligibleNode& node) {
-    return !configuration.HasVoter(node.id) && (!node.connected || node.suspected);
-  });
-  if (nodes.empty()) return {configuration.primary};
-  const size_t running = static_cast<size_t>(std::ranges::count(nodes, false, &EligibleNode::suspected));
-  const size_t count = running >= kMaxVoters ? kMaxVoters : nodes.size() >= 3 ? 3 : 1;
-  // Nodes that fail together are not suspected at the same moment, and must not end up as the majority.
-  const bool shrinks = count < configuration.voters.size();
-  std::vector<NodeId> voters;
-  std::vector<std::string_view> zones;  // of `voters`
-  const auto cost = [&](const EligibleNode& node) {
-    const bool member = std::ranges::count(configuration.members, node.id, &Member::node) != 0;
-    // The hash spreads the work of many groups over the cluster.
-    return std::tuple(count == 1 && node.id != configuration.primary, node.suspected, shrinks && !node.connected,
-                      std::ranges::count(zones, node.zone), !configuration.HasVoter(node.id), !member,
-                      Mix(node.id.Hash() ^ configuration.group.Hash()));
-  };
-  while (voters.size() < count) {
-    const auto best = std::ranges::min_element(nodes, {}, cost);
-    voters.push_back(best->id);
-    zones.push_back(best->zone);
-    nodes.erase(best);
+constexpr size_t kFewestVoters = 3;  // that tolerate a failure
+
+// A failure domain: the zone or the host.
+using Domain = std::string_view EligibleNode::*;
+
+// The domain that has more than half of `nodes` (Boyer and Moore's majority vote).
+std::optional<std::string_view> MajorityDomain(std::span<const EligibleNode> nodes, Domain domain) {
+  std::string_view leading;
+  size_t lead = 0;
+  for (const EligibleNode& node : nodes) {
+    if (lead == 0) leading = node.*domain;
+    lead = node.*domain == leading ? lead + 1 : lead - 1;
   }
+  if (2 * std::ranges::count(nodes, leading, domain) <= std::ssize(nodes)) return std::nullopt;
+  return leading;
+}
+
+// The best `count` of `nodes`, in an order of which every prefix is spread as evenly as possible.
+std::vector<EligibleNode> Spread(const std::vector<EligibleNode>& nodes, size_t count) {
+  // Of two domains, one has the majority. It should be the one that asynchronous elections depend on as well.
+  std::vector<EligibleNode> owners = nodes;
+  std::erase_if(owners, [](const EligibleNode& node) { return !node.owner; });
+  const std::optional<std::string_view> main_zone = MajorityDomain(owners, &EligibleNode::zone);
+  const std::optional<std::string_view> main_host = MajorityDomain(owners, &EligibleNode::host);
+
+  struct Option {
+    const EligibleNode* node;
+    bool in_main_zone, on_main_host;
+    size_t zone_voters = 0, host_voters = 0;
+  };
+  std::vector<Option> options;
+  options.reserve(nodes.size());
+  for (const EligibleNode& node : nodes) options.push_back({&node, node.zone == main_zone, node.host == main_host});
+  const auto cost = [](const Option& o) {
+    return std::tuple(o.node->suspected, o.zone_voters, !o.in_main_zone, o.host_voters, !o.on_main_host,
+                      !o.node->witness, o.node->id);
+  };
+  std::vector<EligibleNode> chosen;
+  while (chosen.size() < count) {
+    const auto best = std::ranges::min_element(options, {}, cost);
+    const EligibleNode& voter = chosen.emplace_back(*best->node);
+    options.erase(best);
+    for (Option& option : options) {
+      option.zone_voters += option.node->zone == voter.zone;
+      option.host_voters += option.node->host == voter.host;
+    }
+  }
+  return chosen;
+}
+
+// The length of the longest odd prefix that survives the loss of any zone and any host, as far as one does.
+size_t BestVoterCount(std::span<const EligibleNode> spread) {
+  const auto weakness = [&](size_t count) {
+    return std::pair(MajorityDomain(spread.first(count), &EligibleNode::zone).has_value(),
+                     MajorityDomain(spread.first(count), &EligibleNode::host).has_value());
+  };
+  size_t best = kFewestVoters;
+  for (size_t count = best + 2; count <= spread.size(); count += 2) {
+    if (weakness(count) <= weakness(best)) best = count;
+  }
+  return best;
+}
+
+}  // namespace
+
+std::vector<NodeId> ChooseVoters(const Configuration& configuration, std::vector<EligibleNode> nodes, size_t limit) {
+  std::erase_if(nodes, [&](const EligibleNode& node) {
+    return (!node.connected || node.suspected) && !configuration.HasVoter(node.id);
+  });
+  if (nodes.size() < kFewestVoters) {
+    std::erase_if(nodes, [](const EligibleNode& node) { return !node.connected || node.suspected; });
+    const bool primary = nodes.empty() || std::ranges::count(nodes, configuration.primary, &EligibleNode::id) != 0;
+    return {primary ? configuration.primary : Spread(nodes, 1).front().id};
+  }
+  const size_t running = static_cast<size_t>(std::ranges::count(nodes, false, &EligibleNode::suspected));
+  std::vector<EligibleNode> chosen = Spread(nodes, std::clamp(running, kFewestVoters, limit));
+  const size_t count = BestVoterCount(chosen);
+  if (count < configuration.voters.size()) {
+    // Nodes that fail together are not suspected at the same moment, and must not end up as the majority.
+    for (EligibleNode& node : nodes) node.suspected |= !node.connected;
+    chosen = Spread(nodes, count);
+  }
+  std::vector<NodeId> voters(count);
+  std::ranges::transform(std::span(chosen).first(count), voters.begin(), &EligibleNode::id);
   std::ranges::sort(voters);
   return voters;
 }

@@ -1,7 +1,9 @@
-// Chooses the voters of a replica group.
+// Chooses the voters of a replica group. The choice depends only on the cluster's nodes, so that all groups arrive at
+// the same voters: independent sets would fail independently, and one stopped group takes the cluster down.
 #ifndef SKEIN_BUS_QUORUM_VOTERS_H_
 #define SKEIN_BUS_QUORUM_VOTERS_H_
 
+#include <cstddef>
 #include <string_view>
 #include <vector>
 
@@ -13,14 +15,18 @@ namespace skein::bus::quorum {
 // A node that stays in the cluster and can vote.
 struct EligibleNode {
   NodeId id;
-  std::string_view zone;
+  std::string_view zone = {};
+  std::string_view host = {};
   bool connected = false;  // a node becomes a voter only while it is
   bool suspected = false;  // a voter is replaced once it is
+  bool owner = false;      // of slots
+  bool witness = false;    // it exists only to vote
 };
 
-// Five voters, or three or one if there are too few nodes; sorted. They are spread over the zones, and otherwise stay
-// as in `configuration`. A single voter is the primary, if `nodes` has it.
-std::vector<NodeId> ChooseVoters(const Configuration& configuration, std::vector<EligibleNode> nodes);
+// An odd number of voters, at most `limit`; sorted. They are spread over the zones and then the hosts, and there are
+// fewer than possible if that keeps a zone or host from having a majority. Three voters stay while there are three
+// nodes, even suspected ones. A single voter is the primary, if `nodes` has it.
+std::vector<NodeId> ChooseVoters(const Configuration& configuration, std::vector<EligibleNode> nodes, size_t limit);
 
 }  // namespace skein::bus::quorum
 

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
+
 #include "bus/quorum/quorum_testing.h"
 
 namespace skein::bus::quorum {
@@ -9,15 +11,20 @@ namespace {
 
 std::vector<EligibleNode> Running(int count) {
   std::vector<EligibleNode> nodes;
-  for (int n = 1; n <= count; ++n) nodes.push_back({Id(n), "", /*connected=*/true, /*suspected=*/false});
+  for (int n = 1; n <= count; ++n) nodes.push_back({.id = Id(n), .connected = true});
   return nodes;
 }
 
+std::vector<NodeId> Choose(const Configuration& configuration, const std::vector<EligibleNode>& nodes) {
+  return ChooseVoters(configuration, nodes, kMaxVoters);
+}
+
 TEST(ChooseVoters, TheirNumberDependsOnTheCluster) {
-  for (const auto& [nodes, voters] : {std::pair(1, 1u), {2, 1}, {3, 3}, {4, 3}, {5, 5}, {9, 5}}) {
-    EXPECT_EQ(ChooseVoters(FirstConfiguration(0), Running(nodes)).size(), voters) << nodes << " nodes";
+  for (const auto& [nodes, voters] : {std::pair(1, 1u), {2, 1}, {3, 3}, {4, 3}, {5, 5}, {8, 7}, {40, 11}}) {
+    EXPECT_EQ(Choose(FirstConfiguration(0), Running(nodes)).size(), voters) << nodes << " nodes";
   }
-  EXPECT_EQ(ChooseVoters(FirstConfiguration(0), Running(2)), std::vector{Id(1)});
+  EXPECT_EQ(Choose(FirstConfiguration(0), Running(2)), std::vector{Id(1)});
+  EXPECT_EQ(ChooseVoters(FirstConfiguration(11), Running(40), kMaxLegacyVoters).size(), 5u);
 }
 
 TEST(ChooseVoters, ASmallerSetKeepsTheConnectedVoters) {
@@ -27,7 +34,7 @@ TEST(ChooseVoters, ASmallerSetKeepsTheConnectedVoters) {
     nodes[lost - 1].connected = false;
     std::vector expected{Id(1), Id(2), Id(3), Id(4)};
     std::erase(expected, Id(lost));
-    EXPECT_EQ(ChooseVoters(FirstConfiguration(5), nodes), expected);
+    EXPECT_EQ(Choose(FirstConfiguration(5), nodes), expected);
   }
 }
 
@@ -35,23 +42,53 @@ TEST(ChooseVoters, OnlyASuspectedVoterIsReplaced) {
   const Configuration configuration = FirstConfiguration(5);
   std::vector<EligibleNode> nodes = Running(6);
   nodes[1].connected = false;
-  EXPECT_EQ(ChooseVoters(configuration, nodes), configuration.voters);
+  EXPECT_EQ(Choose(configuration, nodes), configuration.voters);
   nodes[1].suspected = true;
-  EXPECT_EQ(ChooseVoters(configuration, nodes), (std::vector{Id(1), Id(3), Id(4), Id(5), Id(6)}));
+  EXPECT_EQ(Choose(configuration, nodes), (std::vector{Id(1), Id(3), Id(4), Id(5), Id(6)}));
 }
 
 TEST(ChooseVoters, ThreeStayWhenOneOfThreeNodesFails) {
   std::vector<EligibleNode> nodes = Running(3);
   nodes[2].suspected = true;
-  EXPECT_EQ(ChooseVoters(FirstConfiguration(3), nodes).size(), 3u);
+  EXPECT_EQ(Choose(FirstConfiguration(3), nodes).size(), 3u);
 }
 
-TEST(ChooseVoters, NoZoneOfThreeHasAMajority) {
-  std::vector<EligibleNode> nodes = Running(9);
-  for (size_t i = 0; i < nodes.size(); ++i) nodes[i].zone = i < 5 ? "a" : i < 7 ? "b" : "c";
-  const std::vector<NodeId> voters = ChooseVoters(FirstConfiguration(5), nodes);
-  ASSERT_EQ(voters.size(), 5u);
-  EXPECT_GT(voters[2], Id(5));
+TEST(ChooseVoters, AWitnessIsPreferred) {
+  std::vector<EligibleNode> nodes = Running(4);
+  nodes[3].witness = true;
+  EXPECT_EQ(Choose(FirstConfiguration(3), nodes), (std::vector{Id(1), Id(2), Id(4)}));
+}
+
+TEST(ChooseVoters, OfTwoZonesThatWithMostPrimariesHasTheMajority) {
+  std::vector<EligibleNode> nodes = Running(6);
+  for (size_t i = 3; i < 6; ++i) {
+    nodes[i].zone = "b";
+    nodes[i].owner = true;
+  }
+  EXPECT_EQ(Choose(FirstConfiguration(5), nodes), (std::vector{Id(1), Id(2), Id(4), Id(5), Id(6)}));
+}
+
+TEST(ChooseVoters, AllGroupsAgreeAndNoneOfThreeDomainsHasAMajority) {
+  constexpr std::string_view kNames[] = {"a", "b", "c", "d"};
+  Random random(1);
+  for (int round = 0; round < 200; ++round) {
+    const auto domain = round % 2 == 0 ? &EligibleNode::zone : &EligibleNode::host;
+    std::vector<EligibleNode> nodes = Running(3 + static_cast<int>(random.Below(30)));
+    // The domains differ in size.
+    for (size_t i = 0; i < nodes.size(); ++i) nodes[i].*domain = kNames[i < 3 ? i : random.Below(1 + random.Below(4))];
+    const std::vector<NodeId> voters = Choose(FirstConfiguration(0), nodes);
+    for (const std::string_view name : kNames) {
+      const auto votes_there = [&](const EligibleNode& node) {
+        return node.*domain == name && std::ranges::binary_search(voters, node.id);
+      };
+      EXPECT_LT(2 * std::ranges::count_if(nodes, votes_there), std::ssize(voters)) << "round " << round;
+    }
+    Configuration other = FirstConfiguration(5);
+    other.group = Id(kGroup + 1);
+    other.primary = Id(3);
+    std::ranges::reverse(nodes);
+    EXPECT_EQ(Choose(other, nodes), voters) << "round " << round;
+  }
 }
 
 }  // namespace

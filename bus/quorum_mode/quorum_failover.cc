@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -11,7 +12,7 @@ namespace {
 
 constexpr int64_t kResignMs = 5000;
 constexpr int64_t kGrantAgainMs = 90;
-// A primary that shuts down stays this long as a replica, at most: its successor may need its vote to remove it.
+// A primary that shuts down stays this long as a replica, at most, if its successor needs its vote to remove it.
 constexpr int64_t kLingerMs = 1000;
 
 }  // namespace
@@ -28,11 +29,7 @@ void QuorumFailover::On(uint64_t request, const FailoverCommand& c, bool stopped
                       "ERR This replica is not in sync, so it may lack acknowledged writes. Wait until CLUSTER INFO "
                       "lists it in cluster_quorum_in_sync_nodes");
   }
-  const auto reachable = std::ranges::count_if(configuration->voters, [&](const NodeId& id) {
-    const Node* const voter = table_->Find(id);
-    return voter != nullptr && !voter->pfail;
-  });
-  if (std::cmp_less(reachable, configuration->majority())) {
+  if (const size_t reachable = ReachableVoters(); reachable < configuration->majority()) {
     return out_->Fail(request, absl::StrCat("ERR A failover needs a majority of the shard's voters (reachable: ",
                                             reachable, ", needed: ", configuration->majority(), ")"));
   }
@@ -46,6 +43,13 @@ void QuorumFailover::On(uint64_t request, const FailoverCommand& c, bool stopped
     out_->Note(EventKind::kRole, absl::StrCat("asks ", Name(*primary), " to resign"));
   }
   out_->Reply(request);
+}
+
+size_t QuorumFailover::ReachableVoters() const {
+  return static_cast<size_t>(std::ranges::count_if(group_->newest()->voters, [&](const NodeId& id) {
+    const Node* const voter = table_->Find(id);
+    return voter != nullptr && !voter->pfail;
+  }));
 }
 
 void QuorumFailover::TakeOver(uint64_t request) {
@@ -87,16 +91,20 @@ void QuorumFailover::On(uint64_t request, const HandOverCommand& c) {
     if (c.successor.empty() || NodeId::FromHex(c.successor) == id) BeginFreeze(*node);
   }
   if (!freezing()) return out_->Fail(request, "ERR no replica is in sync");
-  shutdown_ = {request, freeze_.until_ms};
+  const quorum::ConfigurationPtr configuration = group_->newest();
+  const bool decisive = configuration->HasVoter(table_->self()->id()) && ReachableVoters() <= configuration->majority();
+  shutdown_ = {request, freeze_.until_ms, decisive};
 }
 
 void QuorumFailover::OnMessage(const Node& from, const proto::Resignation& message) {
   const quorum::ConfigurationPtr configuration = group_->newest();
   if (!group_->governed() || message.term() != configuration->term) return;
   if (message.granted()) {
-    if (from.id() != configuration->primary) return;
+    if (from.id() != configuration->primary || std::cmp_greater(message.stopped_size(), quorum::kMaxMembers)) return;
     group_->candidate().Force(configuration->term, clock_.now() + kResignMs);
-    leaving_ = message.leaving() ? from.id() : NodeId();
+    stopped_.clear();
+    for (const std::string& id : message.stopped()) stopped_.push_back(NodeId::FromBytes(id).value_or(NodeId()));
+    leaving_ = message.leaving() && std::ranges::count(stopped_, from.id()) == 0 ? from.id() : NodeId();
   } else if (const quorum::Leader* leader = group_->leader(); leader != nullptr && !freezing()) {
     if (std::ranges::count(leader->in_sync().good_replicas(), from.id()) != 0) BeginFreeze(from);
   }
@@ -117,12 +125,17 @@ void QuorumFailover::Send(const Node& to, uint64_t term, bool granted) {
   message->mutable_resignation()->set_term(term);
   message->mutable_resignation()->set_granted(granted);
   message->mutable_resignation()->set_leaving(handing_over());
+  if (const quorum::Leader* const leader = group_->leader()) {
+    for (const NodeId& id : leader->in_sync().stopped()) message->mutable_resignation()->add_stopped(id.Bytes());
+    if (handing_over() && !shutdown_.lingers) message->mutable_resignation()->add_stopped(table_->self()->id().Bytes());
+  }
   out_->SendTo(to, std::move(message));
 }
 
 void QuorumFailover::Tend() {
-  if (quorum::Leader* const leader = group_->leader(); leader != nullptr && !leaving_.empty()) {
-    leader->in_sync().OnLeft(std::exchange(leaving_, {}));
+  if (quorum::Leader* const leader = group_->leader()) {
+    if (!leaving_.empty()) leader->in_sync().OnLeft(std::exchange(leaving_, {}));
+    for (const NodeId& id : std::exchange(stopped_, {})) leader->in_sync().OnStopped(id);
   }
   if (freezing()) TendFreeze();
   if (handing_over()) TendShutdown();
@@ -150,7 +163,8 @@ void QuorumFailover::TendShutdown() {
     return out_->Fail(std::exchange(shutdown_, {}).request, "ERR no replica has taken over");
   }
   shutdown_.until_ms = std::min(shutdown_.until_ms, clock_.now() + kLingerMs);
-  if (group_->governed() && group_->newest()->HasMember(group_->self()) && clock_.now() < shutdown_.until_ms) return;
+  const bool member = group_->governed() && group_->newest()->HasMember(group_->self());
+  if (shutdown_.lingers && member && clock_.now() < shutdown_.until_ms) return;
   out_->Reply(std::exchange(shutdown_, {}).request);
 }
 

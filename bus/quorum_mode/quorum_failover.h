@@ -52,8 +52,10 @@ class QuorumFailover {
   struct Shutdown {
     uint64_t request = 0;  // 0: none
     int64_t until_ms = 0;
+    bool lingers = false;  // until it has been removed, which needs its own vote
   };
 
+  size_t ReachableVoters() const;
   void TakeOver(uint64_t request);
   void BeginFreeze(const Node& successor);
   void Send(const Node& to, uint64_t term, bool granted);
@@ -70,7 +72,9 @@ class QuorumFailover {
   Outbox* out_;
   Freeze freeze_;
   Shutdown shutdown_;
-  NodeId leaving_;  // the primary that has resigned in order to shut down
+  // From the last resignation in favor of this node.
+  NodeId leaving_;               // the primary, if it shuts down as soon as it has been removed
+  std::vector<NodeId> stopped_;  // see InSyncSet::OnStopped
 };
 
 }  // namespace skein::bus

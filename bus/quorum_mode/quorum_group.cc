@@ -54,7 +54,7 @@ void QuorumGroup::OnReport(const CopyReport& report, const std::vector<uint64_t>
     if (parts_.epochs->Plausible(log.epoch)) parts_.epochs->Observe(log.epoch);
   }
   if (!leader_.has_value() || leader_->saved().term != newest()->term) return;
-  leader_->in_sync().OnReport(report.replicas, ends);
+  leader_->in_sync().OnReport(report.replicas, ends, report.replies_wait || !newest()->transfers.empty());
   parts_.consensus->ShareCommitted(newest(), leader_->in_sync().Committed(report.durable));
 }
 

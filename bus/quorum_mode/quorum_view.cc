@@ -9,6 +9,12 @@ bool QuorumView::Suspected(const NodeId& id) const {
   return node == nullptr || node->pfail;
 }
 
+bool QuorumView::Reported(const NodeId& id) const {
+  const Node* const node = table_->Find(id);
+  const auto recent = [&](const auto& report) { return clock_.now() - report.second < clock_.timeout(); };
+  return node != nullptr && std::ranges::any_of(node->trouble().reports, recent);
+}
+
 bool QuorumView::InGroup(const NodeId& id, const NodeId& group) const {
   const Node* const node = table_->Find(id);
   return node != nullptr && node->record().shard_id == group;
@@ -51,12 +57,26 @@ std::vector<quorum::EligibleNode> QuorumView::EligibleVoters() const {
   std::vector<quorum::EligibleNode> nodes;
   for (const auto& node : table_->all()) {
     const Record& record = node->record();
-    if (!record.knows_quorum || record.leaving) continue;
+    const Node* const primary = record.primary() ? node.get() : table_->PrimaryOf(*node);
+    const bool drained =
+        primary != nullptr && primary->record().stage == GroupStage::kDraining && primary->record().claims.empty();
+    if (!record.knows_quorum || record.leaving || drained) continue;
     // Only the setting proves that it has not been downgraded: earlier releases keep fields that they do not know.
     const bool connected = node->self || (record.wants_quorum && node->out.state == OutLink::kBound);
-    nodes.push_back({node->id(), record.zone, connected, node->pfail});
+    nodes.push_back({.id = node->id(),
+                     .zone = record.zone,
+                     .host = record.ip.empty() ? node->seen_ip.str() : record.ip,
+                     .connected = connected,
+                     .suspected = node->pfail,
+                     .owner = node->owner(),
+                     .witness = record.witness});
   }
   return nodes;
+}
+
+size_t QuorumView::VoterLimit() const {
+  const auto upgraded = [](const auto& node) { return node->record().checks_copies; };
+  return std::ranges::all_of(table_->all(), upgraded) ? quorum::kMaxVoters : quorum::kMaxLegacyVoters;
 }
 
 uint64_t QuorumView::OwnerEpoch(uint16_t slot) const {

@@ -23,6 +23,7 @@ class QuorumView final : public quorum::ClusterView {
   int64_t unix_ms() const override { return clock_.unix_ms(); }
   int64_t timeout_ms() const override { return clock_.timeout(); }
   bool Suspected(const NodeId& node) const override;
+  bool Reported(const NodeId& node) const override;
   bool InGroup(const NodeId& node, const NodeId& group) const override;
   bool HasNodes(const NodeId& group) const override;
   std::vector<NodeId> NodesOf(const NodeId& group) const override;
@@ -30,6 +31,7 @@ class QuorumView final : public quorum::ClusterView {
   std::vector<uint64_t> TokensOf(const std::vector<NodeId>& voters) const override;
   bool Announced(const quorum::Configuration& configuration) const override;
   std::vector<quorum::EligibleNode> EligibleVoters() const override;
+  size_t VoterLimit() const override;
   uint64_t MaxEpoch() const override { return epochs_->Max(); }
   uint64_t OwnerEpoch(uint16_t slot) const override;
 

@@ -1,6 +1,7 @@
 #include "bus/state/configuration.h"
 
 #include <algorithm>
+#include <string>
 #include <utility>
 
 #include "bus/state/limits.h"
@@ -10,6 +11,31 @@ namespace {
 
 // Far above any that can be reached, so that adding to it cannot overflow.
 constexpr uint64_t kMaxNumber = uint64_t{1} << 62;
+
+// Release 0.2.0 refuses a record or state file that lists more than five voters, and drops unknown fields when it
+// encodes a configuration again. To allow a rollback, a larger set is therefore stored among the members, with this
+// copy ID (real ones are odd) and reversed node IDs. The list of voters then names one node that does not exist, so
+// that release preserves the configuration, but neither votes nor reaches a majority in it.
+constexpr uint64_t kVoterCopy = 2;
+constexpr char kPlaceholderVoter[] = "voters among members";
+
+std::string Reversed(std::string bytes) {
+  std::ranges::reverse(bytes);
+  return bytes;
+}
+
+void EncodeVoters(const std::vector<NodeId>& voters, proto::GroupConfiguration* out) {
+  if (voters.size() <= kMaxLegacyVoters) {
+    for (const NodeId& voter : voters) out->add_voters(voter.Bytes());
+    return;
+  }
+  out->add_voters(kPlaceholderVoter);
+  for (const NodeId& voter : voters) {
+    proto::GroupConfiguration::Member* const added = out->add_members();
+    added->set_node(Reversed(voter.Bytes()));
+    added->set_copy(kVoterCopy);
+  }
+}
 
 void EncodeVersion(const Version& version, proto::ConfigurationVersion* out) {
   out->set_generation(version.generation);
@@ -37,18 +63,25 @@ bool DecodeTransfer(const proto::GroupConfiguration::Transfer& in, Transfer* out
 }
 
 bool DecodeLists(const proto::GroupConfiguration& in, Configuration* out) {
-  if (std::cmp_greater(in.members_size(), kMaxMembers) || std::cmp_greater(in.voters_size(), kMaxVoters) ||
-      std::cmp_greater(in.transfers_size(), kMaxTransfers) || std::cmp_greater(in.admitted_size(), kMaxVoters)) {
+  if (std::cmp_greater(in.members_size(), kMaxMembers + kMaxVoters) ||
+      std::cmp_greater(in.voters_size(), kMaxLegacyVoters) || std::cmp_greater(in.transfers_size(), kMaxTransfers) ||
+      std::cmp_greater(in.admitted_size(), kMaxVoters)) {
     return false;
   }
   out->admitted.assign(in.admitted().begin(), in.admitted().end());
+  const bool among_members = in.voters_size() == 1 && in.voters(0) == kPlaceholderVoter;
   for (const auto& member : in.members()) {
+    if (among_members && member.copy() == kVoterCopy) {
+      if (!DecodeId(Reversed(member.node()), &out->voters.emplace_back())) return false;
+      continue;
+    }
     out->members.push_back({NodeId(), member.copy()});
     if (!DecodeId(member.node(), &out->members.back().node) || member.copy() == 0) return false;
   }
   for (const std::string& voter : in.voters()) {
-    if (!DecodeId(voter, &out->voters.emplace_back())) return false;
+    if (!among_members && !DecodeId(voter, &out->voters.emplace_back())) return false;
   }
+  if (out->members.size() > kMaxMembers || out->voters.size() > kMaxVoters) return false;
   for (const auto& transfer : in.transfers()) {
     if (!DecodeTransfer(transfer, &out->transfers.emplace_back())) return false;
   }
@@ -92,7 +125,7 @@ void Encode(const Configuration& configuration, proto::GroupConfiguration* out) 
     added->set_node(member.node.Bytes());
     added->set_copy(member.copy);
   }
-  for (const NodeId& voter : configuration.voters) out->add_voters(voter.Bytes());
+  EncodeVoters(configuration.voters, out);
   for (const uint64_t token : configuration.admitted) out->add_admitted(token);
   WriteSlots(ToSet(configuration.slots), out->mutable_slots());
   for (const Transfer& transfer : configuration.transfers) {

@@ -16,7 +16,8 @@
 namespace skein::bus::quorum {
 
 inline constexpr size_t kMaxMembers = 65;  // a primary and as many replicas as it accepts
-inline constexpr size_t kMaxVoters = 5;
+inline constexpr size_t kMaxVoters = 11;
+inline constexpr size_t kMaxLegacyVoters = 5;  // release 0.2.0 takes no part in decisions of more
 
 struct Version {
   uint64_t generation = 0;  // the epoch at which the first configuration of this sequence was created

@@ -139,8 +139,9 @@ struct OutLink {
 // What is known of a member only while something is wrong.
 struct Trouble {
   int64_t fail_ms = 0;
-  int64_t reported_ms = 0;                       // when we last sent our suspicion to the voters
-  int64_t orphan_since_ms = 0;                   // 0: it is not one
+  int64_t unheard_ms = 0;       // while it is failed: when nobody had last heard from it for a node timeout
+  int64_t reported_ms = 0;      // when we last sent our suspicion to the voters
+  int64_t orphan_since_ms = 0;  // 0: it is not one
   absl::flat_hash_map<NodeId, int64_t> reports;  // voter that suspects it -> when it said so
 };
 

@@ -240,19 +240,22 @@ void CommitQueue::PassBarriers(ClientSession& s, bool waited) {
 }
 
 bool CommitQueue::ReleaseDurable() {
-  return waits_.Release([this](uint32_t shard) { return ReachedOf(shard); },
-                        [this](uint32_t shard, const LogWaits::Waiter& first) {
-                          if (first.session_id == 0) return followers_->OnDurable(shard);
-                          ClientSession* const s = connections_->Find(first.session_id);
-                          if (s == nullptr) return;
-                          if (first.wait) return on_wait_(*s, {});
-                          s->gate = Gate::kNone;
-                          PassBarriers(*s, /*waited=*/true);
-                          connections_->io().Touch(*s);
-                        });
+  const bool released = waits_.Release([this](uint32_t shard) { return ReachedOf(shard); },
+                                       [this](uint32_t shard, const LogWaits::Waiter& first) {
+                                         if (first.session_id == 0) return followers_->OnDurable(shard);
+                                         ClientSession* const s = connections_->Find(first.session_id);
+                                         if (s == nullptr) return;
+                                         if (first.wait) return on_wait_(*s, {});
+                                         s->gate = Gate::kNone;
+                                         PassBarriers(*s, /*waited=*/true);
+                                         connections_->io().Touch(*s);
+                                       });
+  UpdateRepliesWait();
+  return released;
 }
 
 bool CommitQueue::Announce() {
+  UpdateRepliesWait();
   return !waits_.Announce(for_disk_) || !waits_.AnyReached([this](uint32_t shard) { return ReachedOf(shard); });
 }
 
@@ -301,6 +304,7 @@ bool CommitQueue::AnyOverdue() const {
 }
 
 void CommitQueue::Tick() {
+  UpdateRepliesWait();
   if (quorum_.governs()) {
     if (!waits_.empty() && AnyOverdue()) FailUnconfirmed(kQuorumOverdue);
     return;

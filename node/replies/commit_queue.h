@@ -87,6 +87,8 @@ class CommitQueue {
   // `now`: some may have come already.
   void ExpectAcks(bool now);
   bool has_acks() const { return acks_.load(std::memory_order_relaxed); }
+  // Any thread. Under write-commit quorum, whether a reply waits. It is updated at least with every tick.
+  bool replies_wait() const { return replies_wait_.load(std::memory_order_relaxed); }
   // `others_wait` runs after the flag is cleared, and tells whether anything else still waits for them.
   void TakeAcks(absl::FunctionRef<bool()> others_wait);
 
@@ -117,6 +119,9 @@ class CommitQueue {
   uint32_t probe_queue() const { return shards_.count(); }
   // Whether a reply has waited for longer than the removal of a failed in-sync copy takes.
   bool AnyOverdue() const;
+  void UpdateRepliesWait() {
+    if (quorum_.governs()) replies_wait_.store(!waits_.empty(), std::memory_order_relaxed);
+  }
   // Replies that wait for replicas get the error `why`.
   void FailUnconfirmed(std::string_view why);
   void FailReplies(uint32_t shard, LogWaits::Queue replies);
@@ -141,7 +146,7 @@ class CommitQueue {
   bool logged_ = false;
   bool for_replica_ = false;  // the commit point is a replica that has the write, where there is one
   bool for_disk_ = false;     // it is on the disk
-  std::atomic<bool> awaits_acks_{false}, acks_{false};
+  std::atomic<bool> awaits_acks_{false}, acks_{false}, replies_wait_{false};
 };
 
 }  // namespace skein::node

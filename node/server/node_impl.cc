@@ -197,6 +197,7 @@ void NodeImpl::DataPlane(bus::DataPlane* data_plane) {
   for (auto& loop : loops_) {
     const int64_t alive = loop->events().alive_ms();
     if (alive != 0 && now - alive > limit) data_plane->healthy = false;
+    data_plane->copies.replies_wait |= loop->commits().replies_wait();
   }
   // An in-sync replica can take over from a primary that cannot write its log, without loss.
   const bus::TopologyPtr cluster = topology();

@@ -30,6 +30,14 @@ def await_in_sync(*copies: harness.Node) -> None:
                lambda: logs(copies))
 
 
+def await_voters(nodes: Sequence[harness.Node], count: int) -> None:
+    """Until their shards have the same `count` voters. A single voter is each shard's own primary."""
+    def shared() -> bool:
+        return (all(field(node, "voters") == str(count) for node in nodes)
+                and (count == 1 or len({field(node, "voter_nodes") for node in nodes}) == 1))
+    await_that(shared, lambda: logs(nodes))
+
+
 def await_value(node: harness.Node, key: str, value: bytes) -> None:
     await_that(lambda: node.call("GET", key) is not None, lambda: logs([node]))
     assert node.call("GET", key) == value
@@ -59,6 +67,5 @@ def form(make_node: MakeNode, primaries: int, replicas: int, spares: int = 0, **
     if directives.get("write_commit", "quorum") == "quorum":
         await_state(nodes, "on")
         await_in_sync(nodes[0], *nodes[primaries:primaries + replicas])
-        voters = 5 if len(nodes) >= 5 else 3 if len(nodes) >= 3 else 1
-        await_that(lambda: all(field(node, "voters") == str(voters) for node in nodes[:primaries + replicas]))
+        await_voters(nodes[:primaries + replicas], min(11, (len(nodes) - 1) | 1))
     return nodes

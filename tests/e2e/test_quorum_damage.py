@@ -203,6 +203,7 @@ def test_a_sole_member_is_repaired_from_a_former_one(make_node: MakeNode, how: s
     primary, replica, voter = form(make_node, 1, 1, 1, cluster_node_timeout=2000)
     write_around_backups(primary, primary)
     replica.terminate()
+    primary.call("GET", "b")  # an idle shard would keep the replica in sync
     await_in_sync(primary)
     crash(primary, voter)
     damage(primary, how)

@@ -6,6 +6,7 @@
 #include <functional>
 #include <vector>
 
+#include "tests/sim/availability.h"
 #include "tests/sim/quorum_runs.h"
 #include "tests/sim/scenario.h"
 
@@ -179,7 +180,40 @@ bool Formation(int nodes, uint64_t seed) {
   return ms >= 0 && (ms < 5000 || nodes > 80);
 }
 
+std::string Summary(const Recoveries& runs) {
+  const std::vector<double>& took = runs.timeouts;
+  std::string text = std::to_string(took.size()) + " of " + std::to_string(took.size() + runs.down.size());
+  if (!took.empty()) text += Number(", median %.2f, worst %.2f", took[took.size() / 2], took.back());
+  for (const uint64_t seed : runs.down) text += "; down: seed " + std::to_string(seed);
+  return runs.failure.empty() ? text : runs.failure;
+}
+
+bool CompareModes(Outage outage, int nodes, uint64_t rounds, uint64_t seed) {
+  const Recoveries off = MeasureRecoveries(outage, nodes, /*quorum=*/false, seed, rounds);
+  const Recoveries on = MeasureRecoveries(outage, nodes, /*quorum=*/true, seed, rounds);
+  Row(std::string(Name(outage)) + ", " + std::to_string(nodes) + " nodes", Summary(off), Summary(on));
+  return off.failure.empty() && on.failure.empty() && on.down.size() * 100 <= rounds;
+}
+
 }  // namespace
+
+int Availability(const std::string& only, int nodes, uint64_t rounds, uint64_t seed) {
+  std::vector<Outage> outages;
+  for (int i = 0; i <= static_cast<int>(Outage::kLast); ++i) {
+    if (only.empty() || only == Name(static_cast<Outage>(i))) outages.push_back(static_cast<Outage>(i));
+  }
+  if (outages.empty() || (nodes != 0 && (nodes < 6 || nodes % 2 != 0))) {
+    std::fprintf(stderr, "--only must be sixth, primaries, zone or cut, and --nodes even and at least 6\n");
+    return 2;
+  }
+  Row("recoveries, and their node timeouts", "default mode", "quorum");
+  bool well = true;
+  for (const int size : nodes != 0 ? std::vector{nodes} : std::vector{6, 30, 120, 1000}) {
+    for (const Outage outage : outages)
+      well &= CompareModes(outage, size, rounds != 0 ? rounds : size < 500 ? 100 : 2, seed);
+  }
+  return well ? 0 : 1;
+}
 
 int Calm(int nodes, int replicas, int64_t timeout_ms, double virtual_s, uint64_t seed) {
   World world(seed, Options(timeout_ms));

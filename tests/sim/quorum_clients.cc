@@ -70,7 +70,7 @@ void QuorumClients::Step() {
   bus::Random& random = world_.random();
   const int part = static_cast<int>(random.Below(kParts));
   const bool write = random.Below(2) == 0;
-  for (int n = 0; n < world_.size(); ++n) {
+  for (int n = 0; !idle_ && n < world_.size(); ++n) {
     // Few clients write, so most keys of a primary that cannot commit stay readable.
     const auto blocked = [n](const Command& command) { return command.node == n && command.write; };
     if (Serves(n, part, write) && (!write || std::ranges::count_if(waiting_, blocked) < 4)) SendTo(n, part, write);

@@ -23,6 +23,8 @@ class QuorumClients {
 
   // While set, any error that a client could get is a failure.
   void ForbidErrors(bool forbid) { forbids_errors_ = forbid; }
+  // While set, Step sends no new commands.
+  void SetIdle(bool idle) { idle_ = idle; }
   // The parts with an acknowledged write that began after the last call of Mark.
   Parts written() const { return written_; }
   void Mark();
@@ -51,7 +53,7 @@ class QuorumClients {
   QuorumOracle& oracle_;
   const QuorumPlant plant_;
   std::vector<Command> waiting_;
-  bool forbids_errors_ = false;
+  bool forbids_errors_ = false, idle_ = false;
   Parts written_;
   int64_t mark_ms_ = 0;
   uint64_t acknowledged_ = 0;

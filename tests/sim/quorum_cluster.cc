@@ -86,7 +86,11 @@ std::string QuorumCluster::UnsettledGroup(const bus::Topology& t) const {
   const size_t copies = std::ranges::count(t.nodes, group->shard_id, &bus::TopologyNode::shard_id);
   if (group->members.size() != copies || t.quorum.good_replicas != copies - 1) return "lacks an in-sync replica";
   if (!group->abstaining.empty()) return "has a voter that abstains";
-  const size_t voters = t.nodes.size() >= 5 ? 5 : t.nodes.size() >= 3 ? 3 : 1;
+  for (const bus::ShardConfiguration& other : t.quorum.groups) {
+    const bool serves = other.primary != bus::kNobody && t.nodes[other.primary].slot_count != 0;
+    if (serves && group->voters.size() > 1 && other.voters != group->voters) return "does not share its voters";
+  }
+  const size_t voters = std::min(bus::quorum::kMaxVoters, (t.nodes.size() - 1) | 1);
   return group->voters.size() != voters || std::ranges::count(group->voters, bus::kNobody) != 0 ? "lacks a voter" : "";
 }
 

@@ -148,6 +148,7 @@ void QuorumPlane::Promote(int n, uint64_t epoch) {
   Node& node = nodes_[n];
   plant_ == QuorumPlant::kAnswersOldPrimary ? void(node.upstream = {}) : Follow(n, {});
   node.last_write = {};
+  node.last_read = 0;
   node.repair_from.clear();
   for (Log& log : node.logs) {
     BeginReign(&log, epoch);
@@ -227,6 +228,8 @@ void QuorumPlane::Report(int n, bus::DataPlaneEvent* event) const {
     event->copies.logs.push_back({last.epoch, reign, log.end()});
     event->copies.durable.push_back(log.durable);
   }
+  event->copies.replies_wait = !Probed(n, node.last_read);
+  for (int p = 0; p < kParts; ++p) event->copies.replies_wait |= Committed(n, ShardOf(p)) < node.last_write[p];
   event->data_age_ms = !following(n)                               ? 0
                        : node.heard_ms < 0 || !event->copies.whole ? -1
                                                                    : world_.now() - node.heard_ms;
@@ -237,6 +240,7 @@ void QuorumPlane::Report(int n, bus::DataPlaneEvent* event) const {
     report.node_id = progress->node_id;
     report.copy = progress->copy;
     report.term = progress->term;
+    report.left = progress->left;
     report.connected = progress->connected[0] && progress->connected[1];
     report.durable.assign(progress->durable.begin(), progress->durable.end());
     if (plant_ == QuorumPlant::kOneShardBehind) {
@@ -254,6 +258,12 @@ void QuorumPlane::Report(int n, bus::DataPlaneEvent* event) const {
 bool QuorumPlane::connected(int n) const {
   return std::ranges::all_of(nodes_[n].flows,
                              [](const Flow& flow) { return flow.primary >= 0 && flow.loaded_ms == 0; });
+}
+
+void QuorumPlane::SayGoodbye(int n) {
+  for (const Flow& flow : nodes_[n].flows) {
+    if (flow.progress != nullptr && !world_.IsCut(n, flow.primary)) flow.progress->left = true;
+  }
 }
 
 void QuorumPlane::Disconnect(int n, int shard) {
@@ -321,6 +331,7 @@ void QuorumPlane::Send(int n, int shard) {
   if (flow.progress == nullptr) return;
   Progress& progress = *flow.progress;
   progress.connected[shard] = true;
+  progress.left = false;
   int64_t& owes_since = progress.owes_since_ms[shard];
   for (; !flow.up.empty() && flow.up.front().at_ms <= world_.now() && !world_.IsCut(n, flow.primary);
        flow.up.pop_front()) {

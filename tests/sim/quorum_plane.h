@@ -32,6 +32,8 @@ class QuorumPlane final : public DataPlane {
 
   // Syncs logs, and moves records, probes and confirmations.
   void Step();
+  // A replica tells its primary that it is shutting down.
+  void SayGoodbye(int n);
   // The node must be down.
   void LoseFolder(int n);
   // The node, which must be down, loses synced records but keeps its copy ID. `rolled_back`: it also forgets that it
@@ -49,7 +51,7 @@ class QuorumPlane final : public DataPlane {
   Lsns Ends(int n) const;
   bool AllCommitted(int n, const Lsns& ends) const;
   // Returns the probe that a read must wait for.
-  uint64_t RequestProbe(int n) { return ++nodes_[n].probe; }
+  uint64_t RequestProbe(int n) { return nodes_[n].last_read = ++nodes_[n].probe; }
   bool Probed(int n, uint64_t probe) const;
 
   bool governs(int n) const { return nodes_[n].governs; }
@@ -82,6 +84,7 @@ class QuorumPlane final : public DataPlane {
     uint64_t term = 0, copy = 0, probe = 0;
     std::string node_id;
     Lsns durable{};
+    bool left = false;
     std::array<bool, kStorageShards> connected{};
     std::array<int64_t, kStorageShards> owes_since_ms{-1, -1};
   };
@@ -119,6 +122,7 @@ class QuorumPlane final : public DataPlane {
     int64_t heard_ms = -1;
     // As a primary.
     std::array<size_t, kParts> last_write{};
+    uint64_t last_read = 0;  // its probe
     std::vector<std::weak_ptr<Progress>> board;
     std::vector<std::shared_ptr<Progress>> awaited;
     uint64_t term = 0, probe = 0;

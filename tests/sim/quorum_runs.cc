@@ -165,6 +165,7 @@ class QuorumRun {
   void ShutDown(int n, const ReplyPtr& reply, uint32_t life) {
     if (world_.life(n) != life || healing_) return;
     if (!reply->done) return cluster_.After(10, [=, this] { ShutDown(n, reply, life); });
+    cluster_.plane().SayGoodbye(n);
     world_.Crash(n);
     cluster_.After(Below(3 * timeout()), [=, this] { Revive(n); });
   }
@@ -229,7 +230,9 @@ class QuorumRun {
       case 3:
         return FailOver(Below(2) == 0 ? bus::FailoverKind::kAgreed : bus::FailoverKind::kForce);
       case 4:
-        if (const int n = PickOwner(); n >= 0) ShutDown(n, world_.Command(n, bus::HandOverCommand{}), world_.life(n));
+        if (const int n = Below(4) == 0 ? PickReplica() : PickOwner(); n >= 0) {
+          ShutDown(n, world_.Command(n, bus::HandOverCommand{}), world_.life(n));
+        }
         return;
       case 5:
         return Below(2) == 0 ? world_.Heal() : MoveReplica();

@@ -2,6 +2,7 @@
 // sim --rounds N | --minutes M       random seeds from --seed on, over --jobs threads; prints a table
 // sim --calm --nodes N --hours H     an idle cluster: how fast, and what a node sends
 // sim --figures [--only NAME --nodes N]  promotion, false accusations, bytes, formation, many failures at once
+// sim --availability [--only OUTAGE --nodes N --rounds N]  both modes under the same faults
 // sim --orders --nodes N --late K     all orders of the first messages of N new nodes with K of them late
 // sim --plant NAME|all               an error planted on purpose: how many seeds until it is seen
 #include <gflags/gflags.h>
@@ -34,6 +35,7 @@ DEFINE_bool(figures, false, "measure and print the table of figures");
 DEFINE_string(
     only, "",
     "one figure: formation, promotion, accusations, bytes, many, quorum-resume or quorum-bytes; at --nodes, if given");
+DEFINE_bool(availability, false, "compare both modes under the same faults; --only sixth, primaries, zone or cut");
 DEFINE_string(plant, "", "an error to plant, or all");
 DEFINE_bool(storms, false, "with --rounds, --minutes and --plant: storms; seeds from 1000000000 on are");
 DEFINE_bool(operators, false, "like --storms, with unequal timeouts and operator commands; seeds from 1500000000 on");
@@ -187,6 +189,7 @@ int main(int argc, char** argv) {
   if (FLAGS_migrations && FLAGS_seed < skein::sim::kMigrations) FLAGS_seed += skein::sim::kMigrations;
   if (FLAGS_quorum && FLAGS_seed < skein::sim::kQuorumRuns) FLAGS_seed += skein::sim::kQuorumRuns;
   if (FLAGS_orders) return skein::sim::AllOrders();
+  if (FLAGS_availability) return skein::sim::Availability(FLAGS_only, FLAGS_nodes, FLAGS_rounds, FLAGS_seed);
   if (FLAGS_calm) {
     double seconds = FLAGS_hours * 3600 + FLAGS_minutes * 60;
     return skein::sim::Calm(FLAGS_nodes, FLAGS_replicas, FLAGS_timeout, seconds, FLAGS_seed);

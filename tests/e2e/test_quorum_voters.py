@@ -1,0 +1,90 @@
+"""write-commit quorum: the voters that all shards share, and what survives the loss of nodes."""
+
+import os
+from typing import Any
+
+import pytest
+
+import harness
+import process
+from conftest import skein_only
+from quorum import SETTINGS, MakeNode, await_in_sync, await_value, await_voters, await_writable, field, form
+from replicas import await_that, linked
+
+pytestmark = skein_only
+PREVIOUS = os.environ.get("SKEIN_PREVIOUS_NODE")
+KEYS = "bca"  # one for each of three shards
+
+
+def three_shards(make_node: MakeNode, hosts: str, **directives: Any) -> list[harness.Node]:
+    """Three primaries, their replicas, then spare nodes; one on 127.0.0.N for each digit of `hosts`."""
+    settings = {**SETTINGS, "client_loops": 1, "storage_shards": 1, **directives}
+    nodes = [make_node(bind="127.0.0.1 127.0.0.2 127.0.0.3".split(), cluster_announce_ip="127.0.0." + host,
+                       **settings).launch() for host in hosts]
+    for node in nodes:
+        node.await_start()
+    harness.form(nodes[:3])
+    for node in nodes[3:]:
+        nodes[0].call("CLUSTER", "MEET", node.announced, node.port)
+    harness.await_whole(nodes)
+    for primary, replica in zip(nodes, nodes[3:6]):
+        replica.call("CLUSTER", "REPLICATE", primary.node_id())
+    for primary, replica, key in zip(nodes, nodes[3:], KEYS):
+        await_in_sync(primary, replica)
+        await_that(lambda: primary.call("SET", key, "kept"))  # noqa: B023
+    return nodes
+
+
+@pytest.mark.core
+def test_no_host_of_three_has_a_majority_of_the_voters(make_node: MakeNode) -> None:
+    nodes = three_shards(make_node, "12321111")
+    await_voters(nodes[:6], 5)  # of seven, four would be on the first host
+    for node in nodes:
+        if node.announced == "127.0.0.1":
+            node.kill()
+    for node, key in zip((nodes[3], nodes[1], nodes[2]), KEYS):
+        await_value(node, key, b"kept")
+
+
+@pytest.mark.parametrize("first", ["replica", "primary"])
+def test_a_clean_stop_leaves_every_copy_electable(make_node: MakeNode, first: str) -> None:
+    primary, replica, voter = form(make_node, 1, 1, 1, cluster_node_timeout=60000)
+    primary.call("SET", "b", "kept")
+    early, late = (replica, primary) if first == "replica" else (primary, replica)
+    assert early.terminate() == 0
+    assert process.holds_for(lambda: field(late, "in_sync") == "2", 0.5)
+    for node in (late, voter):
+        assert node.terminate() == 0
+    for node in (early, voter):
+        node.directives["cluster_node_timeout"] = 1000
+        node.start()
+    await_value(early, "b", b"kept")
+
+
+@pytest.mark.upgrade
+@pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE; run ops/test --only upgrade")
+def test_shards_share_their_voters_after_an_upgrade_and_can_be_rolled_back(make_node: MakeNode) -> None:
+    nodes = three_shards(make_node, "11111111", binary=PREVIOUS, cluster_node_timeout=5000)
+
+    def restart(binary: str, *indexes: int) -> None:
+        for index in indexes:
+            node = nodes[index]
+            assert node.terminate() == 0
+            node.binary = binary
+            node.start()
+            if index < 6:
+                await_that(lambda: linked(node))  # noqa: B023
+                await_in_sync(node, nodes[(index + 3) % 6])
+            harness.await_whole(nodes)
+
+    restart(harness.BINARY, 3, 4, 5, 0, 1, 2, 6)
+    await_voters(nodes[:6], 5)
+    restart(harness.BINARY, 7)
+    await_voters(nodes[:6], 7)
+    restart(str(PREVIOUS), 0)
+    await_voters(nodes[:6], 5)
+    restart(str(PREVIOUS), 1, 2, 3, 4, 5, 6, 7)
+    nodes[0].kill()
+    for node, key in zip((nodes[3], nodes[1], nodes[2]), KEYS):
+        await_value(node, key, b"kept")
+    await_writable(nodes[3])
