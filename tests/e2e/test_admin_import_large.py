@@ -57,6 +57,23 @@ def test_no_write_has_a_large_key_copied_again(make_node: Factory, make_cluster:
         assert harness.owner(target, "h").call(*times) == source.call(*times)
 
 
+def test_moves_back_and_forth_are_pipelined(make_node: Factory, start_import: Factory) -> None:
+    source, target = single(make_node), empty_target(make_node)
+    job_queue.prepare(source)
+    tool = start_import(source, target)
+    tool.await_line("In sync")
+    cycle = ["RPOPLPUSH queue active", "LPUSH active x", "RPOPLPUSH active queue", "LREM active -1 x",
+             "LMOVE queue queue RIGHT LEFT"]
+    for count in (1, 1, 1, 1000):
+        copies, reads = dumps(source), int(target.info("stats")["total_reads_processed"])
+        call_all(source, "MULTI", *cycle * count, "EXEC")
+        if count == 1:
+            await_that(lambda: content([target]) == content([source]))
+    tool.cut_over()
+    assert dumps(source) == copies and int(target.info("stats")["total_reads_processed"]) - reads < 1000
+    assert content([target]) == content([source])
+
+
 @every_peer
 def test_random_writes_to_large_keys(make_node: Factory, start_import: Factory, peer: str) -> None:
     source, target = single(make_node, peer), empty_target(make_node)

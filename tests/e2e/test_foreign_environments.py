@@ -23,7 +23,8 @@ pytestmark = skein_only
 def test_a_password_file_from_windows(make_node: Factory, text: str) -> None:
     node = empty_target(make_node)
     words = ["config", at(node), "set", "requirepass", "-x"]
-    wide = subprocess.run([harness.admin_binary(), *words], input=text.encode("utf-16"), capture_output=True, check=False)
+    wide = subprocess.run([harness.admin_binary(), *words], input=text.encode("utf-16"), capture_output=True,
+                          check=False)
     assert wide.returncode == 2 and b"UTF-16" in wide.stderr
     admin(*words, answer=text)
     assert node.call("AUTH", "secret") == b"OK"
@@ -49,7 +50,8 @@ def test_relative_ttls_of_old_servers_lose_no_key(make_node: Factory) -> None:
                                           b"SET b 2 XX PX 5000000")] + [[b"RESTORE", b"c", b"5000000", payload]]
     node = make_node(cluster_enabled="no", appendonly="yes")
     (node.folder / "appendonly.aof").write_bytes(b"".join(
-        b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in words) for words in commands))
+        b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in words)
+        for words in commands))
     node.start()
     assert [4800 < node.call("TTL", key) <= 5000 for key in "abc"] == [True] * 3
 

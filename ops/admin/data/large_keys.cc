@@ -57,7 +57,7 @@ LargeKeys::Copy* LargeKeys::Find(const Key& key, const WriteFeed& feed) {
 void LargeKeys::Enlist(const Key& key, const Copy& copy, const Words& words) {
   batch_.keys.try_emplace(key, copy.expire_at);
   batch_.bytes += sizeof(Request);
-  for (const std::string_view word : words) batch_.bytes += sizeof(word) + word.size();
+  for (const std::string_view word : words) batch_.bytes += sizeof(std::string) + word.size();
 }
 
 bool LargeKeys::Follow(const Key& key, const std::string& name, const Words& words, const WriteFeed& feed) {

@@ -3,6 +3,7 @@
 #define SKEIN_OPS_ADMIN_DATA_REPLAY_QUEUE_H_
 
 #include <cstddef>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -27,10 +28,19 @@ class ReplayQueue {
  private:
   struct Step {
     Key key;
-    Request request;
+    std::vector<std::string> words;
     bool needs_result = false;
-    std::string_view push;  // a literal; if set, the request is made from the reply of the step before
+    bool takes = false;  // it pushes the reply of the step before
+    std::string reply;
+
+    bool lacks_element() const { return takes && words.size() == 2; }
   };
+
+  // Divides the steps into pipelines. A push that lacks its element comes a round after the pop, and holds up only the
+  // commands of its own key.
+  std::vector<std::vector<size_t>> Rounds() const;
+  // Supplies the elements that the ends of the lists show. Otherwise, moves back and forth would each take a round.
+  absl::Status PredictElements(Primaries& target);
 
   std::vector<Step> steps_;
 };
