@@ -187,8 +187,10 @@ void QuorumMode::Tend(Phase phase) {
   group_.NoteGroup();
   AnnounceToken();
   const int64_t now = parts_.clock.now();
-  if (parts_.dirty->publish || now >= next_census_ms_) {
-    next_census_ms_ = now + kCensusEveryMs;
+  // A census visits every node, so a large cluster takes it less often, and not for each new record.
+  const size_t nodes = parts_.table->size();
+  if ((parts_.dirty->publish && nodes <= parts_.options->small_cluster) || now >= next_census_ms_) {
+    next_census_ms_ = now + std::max(kCensusEveryMs, static_cast<int64_t>(nodes));
     census_ = QuorumCensus(*parts_.table, groups());
   }
   TendFounding();

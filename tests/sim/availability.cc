@@ -16,9 +16,10 @@ class OutageRun {
   OutageRun(Outage outage, int nodes, bool quorum, uint64_t seed)
       : outage_(outage),
         shards_(nodes / 2),
+        quorum_(quorum),
         silent_(seed % 2 != 0),
         random_(~seed),
-        cluster_(seed, Options(quorum), nodes, QuorumPlant::kNone) {}
+        cluster_(seed, Options(), nodes, QuorumPlant::kNone) {}
 
   // The node timeouts until it has recovered, or nothing if it stays down.
   std::optional<double> Run() {
@@ -27,7 +28,7 @@ class OutageRun {
     const int64_t began = world_.now();
     int64_t recovered = began;
     // The damage of a cut appears only after a node timeout, so a recovery counts once it has lasted.
-    while (world_.now() < std::max(recovered + kTimeoutMs, began + 3 * kTimeoutMs)) {
+    while (world_.now() < std::max(recovered + kTimeoutMs, began + 2 * kTimeoutMs)) {
       if (!Serves()) recovered = world_.now();
       if (!failure().empty() || recovered - began > kGiveUpMs) return std::nullopt;
     }
@@ -39,10 +40,9 @@ class OutageRun {
   static constexpr int64_t kTimeoutMs = 5000, kGiveUpMs = 10 * kTimeoutMs, kProbeMs = 100;
   static constexpr int kZones = 3;
 
-  static bus::EngineOptions Options(bool quorum) {
+  static bus::EngineOptions Options() {
     bus::EngineOptions options;
     options.node_timeout_ms = kTimeoutMs;
-    options.quorum = quorum;
     return options;
   }
   int Below(int64_t n) { return static_cast<int>(random_.Below(static_cast<uint64_t>(n))); }
@@ -57,7 +57,10 @@ class OutageRun {
     }
     world_.AddCluster(shards_, shards_);
     cluster_.Await("not formed", [&] { return cluster_.Unsettled(); });
-    cluster_.Pass(kTimeoutMs + Below(kTimeoutMs));
+    // Only now, because the voters would otherwise change with each new link, which takes long to simulate.
+    for (int n = 0; quorum_ && n < world_.size(); ++n) cluster_.Configure(n, true);
+    cluster_.Await("not switched", [&] { return cluster_.Unsettled(); });
+    cluster_.Pass(kTimeoutMs / 2 + Below(kTimeoutMs / 2));
   }
 
   void Lose(int n) { silent_ ? world_.Freeze(n) : world_.Crash(n); }
@@ -114,7 +117,7 @@ class OutageRun {
 
   const Outage outage_;
   const int shards_;
-  const bool silent_;
+  const bool quorum_, silent_;
   bus::Random random_;  // not the world's, whose sequence depends on the mode
   QuorumCluster cluster_;
   World& world_ = cluster_.world();

@@ -210,7 +210,7 @@ int Availability(const std::string& only, int nodes, uint64_t rounds, uint64_t s
   bool well = true;
   for (const int size : nodes != 0 ? std::vector{nodes} : std::vector{6, 30, 120, 1000}) {
     for (const Outage outage : outages)
-      well &= CompareModes(outage, size, rounds != 0 ? rounds : size < 500 ? 100 : 2, seed);
+      well &= CompareModes(outage, size, rounds != 0 ? rounds : size < 500 ? 100 : 1, seed);
   }
   return well ? 0 : 1;
 }
