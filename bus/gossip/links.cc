@@ -169,6 +169,8 @@ void PeerLinks::OnHello(const MessageEvent& event, const proto::Hello& hello) {
       Close(old, "replaced");
       node->in = event.link;
       inbound_[event.link] = node;
+      // Its connection was lost unnoticed, as in a reboot. Ours may be dead too, which only sending reveals.
+      if (old != 0 && node->ping_sent_ms == 0) heartbeats_.Ping(node, Tell::kNothing);
     }
     if (PlausibleIp(event.remote_ip, false) && node->seen_ip.str() != event.remote_ip) {
       node->seen_ip = Text(event.remote_ip, node->shared_record());

@@ -71,7 +71,7 @@ struct LinksOptions {
   uint32_t max_unproven_per_address = 256;
   int64_t hello_timeout_ms = 2000;
   int64_t connect_timeout_ms = 2000;  // until a dialled link is up
-  int64_t dead_after_ms = 15000;      // keepalive and user timeout
+  int64_t dead_after_ms = 15000;      // see SetLinkOptions
   // Links of a withdrawn secret or older certificates are closed, spread over so long, to be made anew.
   int64_t renew_within_ms = 10000;
   size_t buffer_limit = 64u << 20;  // bytes a link may hold, sending and receiving

@@ -222,11 +222,13 @@ bool IsOtherEnd(int fd, const SocketAddress& remote) {
 
 void SetLinkOptions(int fd, int64_t dead_after_ms) {
   dead_after_ms = std::clamp<int64_t>(dead_after_ms, 1000, 600'000);
-  int idle = static_cast<int>(std::max<int64_t>(1, dead_after_ms / 2000));
+  // Heartbeats detect failures. Probes only keep NAT entries alive and clear abandoned connections. They are rare
+  // because most links of a large cluster are idle, so frequent ones would be most of its traffic.
+  constexpr int kIdleSeconds = 120;
   SetOption(fd, IPPROTO_TCP, TCP_NODELAY, 1);
   SetOption(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
-  SetOption(fd, IPPROTO_TCP, TCP_KEEPIDLE, idle);
-  SetOption(fd, IPPROTO_TCP, TCP_KEEPINTVL, std::max(1, idle / 3));
+  SetOption(fd, IPPROTO_TCP, TCP_KEEPIDLE, kIdleSeconds);
+  SetOption(fd, IPPROTO_TCP, TCP_KEEPINTVL, std::max(1, static_cast<int>(dead_after_ms / 6000)));
   SetOption(fd, IPPROTO_TCP, TCP_KEEPCNT, 3);
   SetOption(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, static_cast<int>(dead_after_ms));
 }

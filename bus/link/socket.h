@@ -107,7 +107,7 @@ int ConnectResult(int fd);
 // connection.
 bool IsOtherEnd(int fd, const SocketAddress& remote);
 
-// TCP_NODELAY, and keepalive and user timeout that notice within about `dead_after_ms` that the peer is gone.
+// TCP_NODELAY and keepalive. The connection fails when sent data stays unacknowledged for `dead_after_ms`.
 void SetLinkOptions(int fd, int64_t dead_after_ms);
 
 }  // namespace skein::bus
