@@ -3,7 +3,6 @@
 #define SKEIN_BUS_LINK_LINK_H_
 
 #include <cstdint>
-#include <deque>
 #include <memory>
 #include <optional>
 #include <string>
@@ -61,7 +60,7 @@ struct Link {
 
   // Queued since the last dispatch of a write job; `unsent_bytes` also counts what jobs took and have not written.
   // Messages wait until the link is up, frames of the handshake do not.
-  std::deque<Outgoing> queue, handshake_queue;
+  SendQueue queue, handshake_queue;
   size_t queue_bytes = 0;
   size_t unsent_bytes = 0;
   size_t unsent_messages = 0;

@@ -10,10 +10,9 @@
 namespace skein::bus {
 namespace {
 
-constexpr size_t kFirstInput = 4 << 10;    // what a link that receives little keeps
+constexpr size_t kFirstInput = 4 << 10;    // the smallest receive buffer; an idle link has none
 constexpr size_t kLargestRead = 64 << 10;  // what one that is flooded grows to, but for a frame that needs more
 constexpr size_t kOutputChunk = 64 << 10;  // how much is encoded before it is written
-constexpr size_t kKeptOutput = 16 << 10;
 
 }  // namespace
 
@@ -35,14 +34,7 @@ void WriteResult::Clear() {
   error = 0;
 }
 
-void LinkIo::Take(std::deque<Outgoing>* queue) {
-  if (sending_.empty()) {
-    sending_.swap(*queue);
-  } else {
-    for (Outgoing& out : *queue) sending_.push_back(std::move(out));
-    queue->clear();
-  }
-}
+void LinkIo::Take(SendQueue* queue) { sending_.splice(sending_.end(), *queue); }
 
 void LinkIo::SetTags(const SecretKey& sending, const SecretKey& receiving) {
   sending_tags_ = std::make_unique<FrameTags>(sending);
@@ -178,7 +170,7 @@ bool LinkIo::MakeRoom(size_t limit) {
 void LinkIo::Compact() {
   if (begin_ == end_) {
     begin_ = end_ = 0;
-    if (capacity_ > kFirstInput && !last_read_full_) {
+    if (!last_read_full_) {
       input_.reset();
       capacity_ = 0;
     }
@@ -216,11 +208,12 @@ void LinkIo::Write(const JobBudget& budget, WriteResult* result) {
     }
     written_ += static_cast<size_t>(n);
     result->bytes += static_cast<uint64_t>(n);
-    while (!encoded_.empty() && encoded_.front().end <= written_) {
-      if (encoded_.front().is_message) result->kinds.push_back(encoded_.front().kind);
-      result->done_bytes += encoded_.front().bytes;
-      encoded_.pop_front();
+    auto frame = encoded_.begin();
+    for (; frame != encoded_.end() && frame->end <= written_; ++frame) {
+      if (frame->is_message) result->kinds.push_back(frame->kind);
+      result->done_bytes += frame->bytes;
     }
+    encoded_.erase(encoded_.begin(), frame);
     if (result->bytes >= budget.bytes && has_output()) {
       result->more = true;
       break;
@@ -229,7 +222,10 @@ void LinkIo::Write(const JobBudget& budget, WriteResult* result) {
   if (written_ == output_.size()) {
     output_.clear();
     written_ = 0;
-    if (output_.capacity() > kKeptOutput) output_.shrink_to_fit();
+  }
+  if (!has_output()) {
+    output_.shrink_to_fit();
+    encoded_.shrink_to_fit();
   }
   PublishMemory();
 }

@@ -8,7 +8,7 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
-#include <deque>
+#include <list>
 #include <memory>
 #include <optional>
 #include <string>
@@ -33,6 +33,9 @@ struct Outgoing {
   std::string frame;  // if there is no message
   uint32_t bytes = 0;
 };
+
+// Unlike a deque, an empty list holds no memory, and most links are idle.
+using SendQueue = std::list<Outgoing>;
 
 // A frame of the handshake: whole and checked, not decoded.
 struct HandshakeFrame {
@@ -71,7 +74,7 @@ class LinkIo {
   explicit LinkIo(std::unique_ptr<Transport> transport) : transport_(std::move(transport)) {}
 
   // Adds to what write jobs send: the snapshot a job takes along at its dispatch. Not while lent.
-  void Take(std::deque<Outgoing>* queue);
+  void Take(SendQueue* queue);
   bool has_output() const { return !sending_.empty() || written_ < output_.size(); }
 
   // Messages bear tags from now on, in both directions. Not while lent.
@@ -119,10 +122,10 @@ class LinkIo {
   bool last_read_full_ = false;
   uint64_t moved_bytes_ = 0;
   // To send: messages, then their encoding, of which [written_, size) is not yet written.
-  std::deque<Outgoing> sending_;
+  SendQueue sending_;
   std::string output_;
   size_t written_ = 0;
-  std::deque<Encoded> encoded_;
+  std::vector<Encoded> encoded_;  // the frames that are not completely written
   std::atomic<size_t> memory_{0};
   std::atomic<bool> abandoned_{false};
 };

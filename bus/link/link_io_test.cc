@@ -66,7 +66,7 @@ Outgoing Out(const MessagePtr& message) {
 // The bytes that a link writes for these.
 std::string Wire(const std::vector<MessagePtr>& messages) {
   Side side;
-  std::deque<Outgoing> queue;
+  SendQueue queue;
   for (const MessagePtr& message : messages) queue.push_back(Out(message));
   side.io.Take(&queue);
   WriteResult result;
@@ -145,6 +145,13 @@ TEST(LinkIo, EverySplitOfTheBytesGivesTheSameMessages) {
   }
 }
 
+TEST(LinkIo, AnIdleLinkHasNoReceiveBuffer) {
+  Side side;
+  side.transport->input = Wire(Sequence(2, [](size_t) { return 10; }));
+  ExpectSequence(Drain(&side).messages, 2);
+  EXPECT_EQ(side.io.input_memory(), 0u);
+}
+
 TEST(LinkIo, LongMessagesInSmallPieces) {
   std::string wire = Wire(Sequence(4, [](size_t i) { return 100'000 + i * 30'000; }));
   std::mt19937 random(1);
@@ -162,7 +169,7 @@ TEST(LinkIo, L28_APartialWriteResumesAtTheRightByte) {
   std::mt19937 random(2);
   for (int round = 0; round < 20; ++round) {
     Side side;
-    std::deque<Outgoing> queue;
+    SendQueue queue;
     std::vector<MessagePtr> sent = Sequence(50, [&](size_t) { return random() % 3000; });
     size_t total = 0, done = 0, bytes = 0, messages = 0;
     side.transport->next_write = [&] { return random() % 400; };  // 0: blocked
@@ -194,7 +201,7 @@ TEST(LinkIo, L28_APartialWriteResumesAtTheRightByte) {
 
 TEST(LinkIo, L28_AMessageCountsAsSentWithItsLastByte) {
   Side side;
-  std::deque<Outgoing> queue;
+  SendQueue queue;
   std::vector<size_t> ends;
   for (uint64_t i = 0; i < 4; ++i) {
     queue.push_back(Out(Ping(i, 5 * i)));
@@ -218,7 +225,7 @@ TEST(LinkIo, L28_AMessageCountsAsSentWithItsLastByte) {
 
 TEST(LinkIo, L27_AWriteJobStopsAtTheSnapshotOfItsDispatch) {
   Side side;
-  std::deque<Outgoing> queue;
+  SendQueue queue;
   queue.push_back(Out(Ping(0, 10)));
   queue.push_back(Out(Ping(1, 10)));
   // What the owner queues while the job runs is not the job's.
@@ -333,7 +340,7 @@ TEST(LinkIo, L30_EveryJobKeepsItsBudget) {
   EXPECT_LT(result.messages.size(), 10u);
 
   Side writer;
-  std::deque<Outgoing> queue;
+  SendQueue queue;
   for (uint64_t i = 0; i < 100; ++i) queue.push_back(Out(Ping(i, 10)));
   writer.io.Take(&queue);
   WriteResult written;
