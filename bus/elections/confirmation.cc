@@ -38,7 +38,9 @@ void Confirmer::LeaseRound() {
   // Beside those that have answered lately so many are asked that there are enough: those that have answered last.
   std::vector<std::pair<int64_t, uint16_t>> stale;
   stale.reserve(electorate_.own_voters().size());
-  size_t wanted = enough;
+  // Spare answers only matter when some are missing, and then there is still time to ask for them.
+  const bool ample = !many && AsksOnlySome() && lease_.until_ms() - now() > lease_.renewal_ms() / 2;
+  size_t wanted = ample ? electorate_.Quorum(self()) + 1 : enough;
   for (uint16_t place : electorate_.own_voters()) {
     const int64_t confirmed = table_.confirmed_ms()[place];
     if (now() - confirmed > fresh) {
@@ -57,8 +59,8 @@ void Confirmer::LeaseRound() {
     std::pop_heap(stale.begin(), stale.end(), later);
     Node* node = table_.At(stale.back().second);
     stale.pop_back();
-    const bool useless = many && (node->out.state != OutLink::kBound || node->pfail || node->fail ||
-                                  (node->ping_sent_ms != 0 && now() - node->ping_sent_ms >= late));
+    const bool useless = AsksOnlySome() && (node->out.state != OutLink::kBound || node->pfail || node->fail ||
+                                            (node->ping_sent_ms != 0 && now() - node->ping_sent_ms >= late));
     if (useless) continue;
     --wanted;
     if (node->ping_sent_ms == 0) heartbeats_.Ping(node, Tell::kNothing);
@@ -78,8 +80,9 @@ void Confirmer::LeaseRound() {
 // With many voters most of what is sent are questions for the lease. An answer that asks in turn makes them three
 // messages in the place of four, and whoever has asked lately is asked again, so voters come to ask each other.
 void Confirmer::AskBack(Node* from, proto::Heartbeat* pong) {
-  const bool wants = electorate_.Many() && self()->owner() && from->voter && from->ping_sent_ms == 0 &&
-                     now() - table_.confirmed_ms(*from) > FreshOfMany() / 2;
+  const int64_t aging = electorate_.Many() ? FreshOfMany() / 2 : lease_.renewal_ms() / 4;
+  const bool wants = AsksOnlySome() && self()->owner() && from->voter && from->ping_sent_ms == 0 &&
+                     now() - table_.confirmed_ms(*from) > aging;
   if (wants) pong->set_ask(heartbeats_.Asks(from));
 }
 

@@ -59,6 +59,8 @@ class Confirmer final : public Confirmations, private ConfirmerParts {
   bool MayYieldTo(const Node& successor) const;
 
  private:
+  // There are too many voters to ask all of them in each round.
+  bool AsksOnlySome() const { return !electorate_.Few() || electorate_.Many(); }
   // With many voters: how old an answer may become before another is asked for. Together with the time in which
   // others can be asked if that one does not come, less than the lease it gives.
   int64_t FreshOfMany() const { return lease_.renewal_ms() * 3 / 4; }
