@@ -18,7 +18,9 @@ void TopologyBuilder::OnTick() {
 void TopologyBuilder::PublishIfDue() {
   // A snapshot costs its size, so in a storm of news only some are made; what this node does itself is shown at once,
   // and before the answer that tells of it.
-  int64_t pause = std::min<int64_t>(500, 5 + static_cast<int64_t>(table_.size()) / 4);
+  routing_pending_ |= dirty_.check_state;
+  const auto members = static_cast<int64_t>(table_.size());
+  const int64_t pause = std::min<int64_t>(500, pace_.Many() && !routing_pending_ ? 4 * members : 5 + members / 4);
   auto due = [&] { return dirty_.urgent || out_.has_replies() || now() - last_publish_ms_ >= pause; };
   publish_pending_ |= dirty_.publish;
   if (dirty_.check_state || (publish_pending_ && due()) || (dirty_.publish && !pace_.Many())) UpdateState();
@@ -94,7 +96,7 @@ TopologyNode TopologyBuilder::Describe(const Node& node) const {
 }
 
 void TopologyBuilder::Publish() {
-  publish_pending_ = dirty_.urgent = times_old_ = false;
+  publish_pending_ = routing_pending_ = dirty_.urgent = times_old_ = false;
   last_publish_ms_ = now();
   auto t = std::make_shared<Topology>();
   t->version = ++version_;

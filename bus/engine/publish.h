@@ -68,7 +68,8 @@ class TopologyBuilder : private TopologyBuilderParts {
   TopologyPtr topology_;
   uint64_t version_ = 0;
   bool publish_pending_ = false;
-  bool times_old_ = false;  // nothing but times would change
+  bool routing_pending_ = false;  // owners, roles or failures may have changed; new links and members can wait longer
+  bool times_old_ = false;        // nothing but times would change
   int64_t last_publish_ms_ = 0;
   std::string why_not_ok_;
   bool lapsed_ = false;  // the lease, when the state was last looked at

@@ -16,6 +16,7 @@ constexpr int kAgeSteps = 24;                           // of one node timeout, 
 constexpr size_t kAges = 512, kAgesOfFewVoters = 2048;  // in a view
 constexpr size_t kSuspectsInView = 32;                  // sent
 constexpr int kMaxSuspectsInView = 1000;                // taken
+constexpr int64_t kSyncEveryMs = 100;
 }  // namespace
 
 void Heartbeats::ExcuseSilence() {
@@ -202,7 +203,9 @@ void Heartbeats::OnView(Node* from, const proto::View& view, bool may_sync) {
   if (view.digest() == table_.digest()) {
     from->synced_ms = now();
     dirty_.check_state |= status_.must_sync && electorate_.Few();  // of many the next tick is soon enough
-  } else if (may_sync && now() - from->last_sync_ms >= 100) {
+  } else if (may_sync && now() - from->last_sync_ms >= kSyncEveryMs && now() >= next_sync_ms_) {
+    // While a large cluster changes, nearly every ping shows a difference, and mostly the same one.
+    if (pace_.Many()) next_sync_ms_ = now() + kSyncEveryMs;
     from->last_sync_ms = now();
     records_.StartSync(from);
   }

@@ -74,7 +74,7 @@ class Heartbeats : private HeartbeatsParts {
   void TakeAges(Node* from, const proto::View& view);
 
   std::vector<uint16_t> round_;  // by Node::index: members in the order of this round, taken from the back
-  int64_t next_ping_ms_ = 0, next_sweep_ms_ = 0;
+  int64_t next_ping_ms_ = 0, next_sweep_ms_ = 0, next_sync_ms_ = 0;
   uint64_t ping_seq_ = 0;
   size_t pulse_cursor_ = 0, suspect_cursor_ = 0;  // where the next view goes on
 };

@@ -1,0 +1,83 @@
+// The work that a node saves in a large cluster.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <deque>
+#include <set>
+#include <string>
+#include <variant>
+
+#include "bus/tests/rig.h"
+
+namespace skein::bus {
+namespace {
+
+constexpr int64_t kTimeout = 5000;
+
+// One of 41 primaries.
+struct Primary {
+  explicit Primary(size_t small_cluster) : rig(Options(small_cluster)) {
+    rig.Tick();
+    rig.PersistAll();
+    for (uint32_t i = 0; i < 40; ++i) {
+      Peer& peer = peers.emplace_back(i + 1, "10.1.1." + std::to_string(i + 1));
+      rig.Join(&peer);
+      peer.Claim(i, i, i + 1);
+      rig.SendRecord(peer, peer);
+    }
+    EXPECT_EQ(rig.Do(AddSlotsCommand{{{40, 16383}}}), "OK");
+    Run(kTimeout);
+  }
+  static EngineOptions Options(size_t small_cluster) {
+    EngineOptions options = WithTimeout(kTimeout);
+    options.small_cluster = small_cluster;
+    return options;
+  }
+  // Returns the least that was left of the lease.
+  int64_t Run(int64_t ms) {
+    int64_t least = INT64_MAX;
+    for (; ms > 0; ms -= 100) {
+      rig.Tick();
+      rig.PersistAll();
+      least = std::min(least, rig.Last<WritableUntilEffect>()->mono_ms - rig.now.mono_ms);
+      for (; answered < rig.effects.size(); ++answered) {
+        const auto* send = std::get_if<SendEffect>(&rig.effects[answered]);
+        if (send == nullptr || !send->message->has_ping() || silent.contains(send->link)) continue;
+        proto::BusMessage pong;
+        pong.mutable_pong()->set_seq(send->message->ping().seq());
+        pong.mutable_pong()->set_your_version(99);
+        rig.Receive(pong, send->link);
+      }
+    }
+    return least;
+  }
+
+  Rig rig;
+  std::deque<Peer> peers;
+  std::set<LinkId> silent;
+  size_t answered = 0;  // of the effects
+};
+
+TEST(LargeCluster, TheLeaseOutlastsTheLossOfAllVotersButAMajority) {
+  Primary primary(64);
+  EXPECT_GT(primary.Run(2 * kTimeout), kTimeout / 2);
+  for (size_t i = 0; i < 20; ++i) primary.silent.insert(primary.peers[i].out);
+  EXPECT_GT(primary.Run(2 * kTimeout), kTimeout / 4);
+  primary.silent.insert(primary.peers[20].out);
+  EXPECT_LE(primary.Run(kTimeout), 0);
+}
+
+TEST(LargeCluster, RecordsAreComparedWithOnePeerAtATime) {
+  Primary primary(8);
+  proto::BusMessage ping;
+  ping.mutable_ping()->mutable_view()->set_digest(1);
+  for (int round = 0; round < 2; ++round) {
+    primary.Run(100);
+    const size_t before = primary.rig.effects.size();
+    for (const Peer& peer : primary.peers) primary.rig.Receive(ping, peer.in, peer.ip);
+    EXPECT_EQ(primary.rig.Sent(proto::BusMessage::kSync, before).size(), 1u);
+  }
+}
+
+}  // namespace
+}  // namespace skein::bus
