@@ -14,6 +14,7 @@ namespace skein::bus {
 namespace {
 constexpr int64_t kHelloRetryMs = 200;
 constexpr int64_t kMaxBackoffMs = 2000;
+constexpr size_t kShortRound = 16;  // members up to which the rounds of pings soon test every link
 constexpr uint32_t kDialsPerTick = 64;
 constexpr uint32_t kDeadDialsPerTick = 4;
 }  // namespace
@@ -170,7 +171,7 @@ void PeerLinks::OnHello(const MessageEvent& event, const proto::Hello& hello) {
       node->in = event.link;
       inbound_[event.link] = node;
       // Its connection was lost unnoticed, as in a reboot. Ours may be dead too, which only sending reveals.
-      if (old != 0 && node->ping_sent_ms == 0) heartbeats_.Ping(node, Tell::kNothing);
+      if (old != 0 && table_.size() > kShortRound && node->ping_sent_ms == 0) heartbeats_.Ping(node, Tell::kNothing);
     }
     if (PlausibleIp(event.remote_ip, false) && node->seen_ip.str() != event.remote_ip) {
       node->seen_ip = Text(event.remote_ip, node->shared_record());

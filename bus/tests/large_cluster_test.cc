@@ -67,6 +67,13 @@ TEST(LargeCluster, TheLeaseOutlastsTheLossOfAllVotersButAMajority) {
   EXPECT_LE(primary.Run(kTimeout), 0);
 }
 
+TEST(LargeCluster, AMemberThatReconnectsUnexpectedlyHasItsOtherLinkTested) {
+  Primary primary(64);
+  const size_t before = primary.rig.effects.size();
+  primary.rig.Hello(&primary.peers[0]);
+  EXPECT_EQ(primary.rig.Sent(proto::BusMessage::kPing, before).size(), 1u);
+}
+
 TEST(LargeCluster, RecordsAreComparedWithOnePeerAtATime) {
   Primary primary(8);
   proto::BusMessage ping;

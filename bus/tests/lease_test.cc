@@ -108,13 +108,6 @@ TEST(Lease, WhoDecidesNothingIsNotAskedInTurnNorAnybodyInASmallCluster) {
   EXPECT_EQ(few.AskedBackBy(few.b), 0u);
 }
 
-TEST(Lease, AMemberThatReconnectsUnexpectedlyHasItsOtherLinkTested) {
-  Owner o(64);
-  const size_t before = o.rig.effects.size();
-  o.rig.Hello(&o.replica);
-  EXPECT_EQ(o.rig.Sent(BusMessage::kPing, before).size(), 1u);
-}
-
 // The connection on which pings go unanswered is closed, though the member answers on its own.
 TEST(Lease, AnswersOnAnotherLinkDoNotExcuseADeadOne) {
   Owner o(1);
