@@ -69,7 +69,8 @@ def test_a_replaced_primary_closes_its_connections(make_node: MakeNode, write_co
     assert_refuses_and_closes(old, "READONLY")
 
 
-@pytest.mark.parametrize("write_commit, reply", [("quorum", b"-INDOUBT"), ("replica", b"-UNBLOCKED"), ("memory", b"+OK")])
+@pytest.mark.parametrize("write_commit, reply",
+                         [("quorum", b"-INDOUBT"), ("replica", b"-UNBLOCKED"), ("memory", b"+OK")])
 def test_an_isolated_primary_answers_and_then_closes(make_node: MakeNode, write_commit: str, reply: bytes) -> None:
     primary, *replicas = nodes = sentinels.form(make_node, write_commit=write_commit, client_loops=2)
     with primary.client(launcher.START_TIMEOUT) as writer, closes_its_clients(primary):

@@ -56,7 +56,8 @@ def redis_sentinel(make_node: MakeNode, tmp_path: pathlib.Path) -> Iterator[int]
     with contextlib.ExitStack() as running:
         for index in range(3):
             port, file = harness.free_port(), tmp_path / ("sentinel-%d.conf" % index)
-            file.write_text("bind 127.0.0.1\nport %d\nsentinel monitor mymaster 127.0.0.1 %d 2\n" % (port, primary.port))
+            file.write_text("bind 127.0.0.1\nport %d\nsentinel monitor mymaster 127.0.0.1 %d 2\n"
+                            % (port, primary.port))
             sentinel = subprocess.Popen([peers.redis(), file, "--sentinel"], cwd=tmp_path, stdout=subprocess.DEVNULL)
             running.callback(running.enter_context(sentinel).kill)
 
@@ -107,6 +108,18 @@ def test_any_node_starts_a_failover(make_node: MakeNode, write_commit: str) -> N
     await_that(lambda: all(one["slave-priority"] == b"0" for one in sentinels.listed(nodes[0], "REPLICAS")))
     with pytest.raises(resp.Error, match="^NOGOODSLAVE"):
         sentinels.ask(nodes[0], "FAILOVER")
+
+
+def test_a_witness_is_a_sentinel_but_no_replica(make_node: MakeNode) -> None:
+    *copies, witness = nodes = unsharded.make(make_node, each=sentinels.ports, cluster_replicas=1)
+    witness.directives["cluster_witness"] = "yes"
+    for node in nodes:
+        node.start()
+    primary, replica = unsharded.await_settled(copies)
+    sentinels.await_healthy(nodes, replicas=1)
+    assert len(sentinels.listed(primary, "SENTINELS")) == 2
+    await_that(lambda: sentinels.ask(witness, "FAILOVER"))
+    await_that(lambda: sentinels.ask(witness, ADDRESS[1]) == [b"127.0.0.1", b"%d" % replica.port])
 
 
 def test_events_and_replies_after_kills(make_node: MakeNode) -> None:
