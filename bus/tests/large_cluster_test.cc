@@ -24,6 +24,7 @@ struct Primary {
       rig.Join(&peer);
       peer.Claim(i, i, i + 1);
       rig.SendRecord(peer, peer);
+      Run(100);
     }
     EXPECT_EQ(rig.Do(AddSlotsCommand{{{40, 16383}}}), "OK");
     Run(kTimeout);
