@@ -165,6 +165,7 @@ void TopologyBuilder::Publish() {
   t->ok = status_.ok;
   t->why_not_ok = why_not_ok_;
   t->state_file_error = disk_.error;
+  if (!own_.cluster.empty()) t->cluster_id = own_.cluster.id.Hex();
   t->bootstrap_conflict = bootstrap_.conflict();
   t->why_not_candidate = candidacy_.why_not_stand();
   quorum_.Publish(place, t.get());

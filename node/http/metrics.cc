@@ -64,6 +64,8 @@ constexpr Row kRows[] = {
     {"rdb_changes_since_last_save", "redis_rdb_changes_since_last_save", Kind::kGauge, "Changes since the last save."},
     {"rdb_bgsave_in_progress", "redis_rdb_bgsave_in_progress", Kind::kGauge, "Whether a save is in progress."},
     {"rdb_last_save_time", "redis_rdb_last_save_timestamp_seconds", Kind::kGauge, "When data was last saved."},
+    {"last_backup_time", "skein_last_backup_timestamp_seconds", Kind::kGauge,
+     "When skein-admin last completed a backup from this process; 0: never."},
     {"rdb_last_bgsave_status", "redis_rdb_last_bgsave_status", Kind::kGauge, "Whether the last save succeeded."},
     {"rdb_last_bgsave_time_sec", "redis_rdb_last_bgsave_duration_sec", Kind::kGauge, "How long the last save took."},
     {"rdb_current_bgsave_time_sec", "redis_rdb_current_bgsave_duration_sec", Kind::kGauge,

@@ -9,6 +9,7 @@
 #include "node/replication/loop_replication.h"
 #include "node/replication/redis_link.h"
 #include "node/replication/replica_control.h"
+#include "storage/base/wall_clock.h"
 #include "storage/follow/flows.h"
 
 namespace skein::node {
@@ -99,6 +100,11 @@ void ReplicaControl::BeginSync(Call& call) {
 }
 
 void ReplicaControl::Replconf(Call& call) {
+  // Only skein-admin knows whether the snapshots that it has fetched have become a complete backup.
+  if (call.argv.size() == 3 && SameName(call.argv[1], "backup-complete") && call.argv[2] == "1") {
+    last_backup_time_ = storage::WallClock() / 1000;
+    return call.reply->Ok();
+  }
   static_cast<ClientSession&>(*call.session).replconf.Take(call.argv, call.reply);
 }
 

@@ -166,6 +166,7 @@ class ReplicaControl final : public Replication {
   mutable std::mutex status_mutex_;
   uint32_t statuses_;
   std::unique_ptr<FlowStatus[]> status_;
+  std::atomic<int64_t> last_backup_time_{0};
   std::atomic<bool> following_, stopping_{false};
   std::atomic<bool> lacks_replicas_{false};  // some loop may answer NOREPLICAS
   std::atomic<bool> newcomer_{false};        // it was no replica before it was told whom to follow

@@ -70,6 +70,7 @@ ReplicationInfo ReplicaControl::Info() const {
     info.lost_bytes += status_[i].lost_bytes.load();
   }
   node_->sync_clients().Describe(&info);
+  info.last_backup_time = last_backup_time_.load();
   info.full_sync = full_sync_.phase();
   info.failover = failover_.state();
   info.sync_full = counts_.full.load();

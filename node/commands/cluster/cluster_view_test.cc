@@ -82,8 +82,8 @@ TEST(ClusterInfo, L37_EachCountOfTheBusStandsUnderItsName) {
   };
   for (const auto& [name, value] : expected) EXPECT_EQ(fields[name], value) << name;
   EXPECT_FALSE(fields.contains("cluster_stats_messages_ping_received"));
-  // With the eleven that tell of the cluster: few fields, and none beside these.
-  EXPECT_EQ(fields.size(), expected.size() + 11);
+  // With the twelve that tell of the cluster: few fields, and none beside these.
+  EXPECT_EQ(fields.size(), expected.size() + 12);
 }
 
 TEST(ClusterNodes, AReplicaShowsItsPrimarysEpoch) {

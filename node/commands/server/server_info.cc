@@ -109,6 +109,7 @@ void Clients(const InfoView& v) {
 
 void Persistence(const InfoView& v) {
   *v.out += PersistenceFields(*v.node, v.figures->changes(), v.figures->snapshot_kept_bytes());
+  *v.out += fmt::format("last_backup_time:{}\r\n", v.replication.last_backup_time);
 }
 
 void ReplicationSection(const InfoView& v) {
