@@ -29,6 +29,10 @@ cc_library(name = "hiredis", linkopts = ["-lhiredis"])
 
 cc_library(name = "microhttpd", linkopts = ["-lmicrohttpd"])
 
+cc_library(name = "curl", linkopts = ["-lcurl"])
+
+cc_library(name = "expat", linkopts = ["-lexpat"])
+
 cc_library(name = "isal", linkopts = ["-lisal"])
 
 cc_library(name = "lzf", linkopts = ["-llzf"])

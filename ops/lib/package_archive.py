@@ -27,6 +27,7 @@ def fill(build: package_files.Build, tree: pathlib.Path) -> None:
         (tree / "lib" / "as" / name).symlink_to("../" + loader)
     (tree / "lib" / loader).chmod(0o755)
     packages = {library.package for library in libraries} | package_files.STATICALLY_LINKED
+    packages.add(package_files.write_ca_certificates(tree / "lib" / "ca-certificates.crt"))
     package_files.copy_licences(packages, tree / "libraries")
     versions = package_files.output("dpkg-query", "--show", "--showformat=${Package} ${Version}\\n", *sorted(packages))
     (tree / "libraries" / "VERSIONS").write_text(versions, encoding="utf-8")

@@ -172,6 +172,16 @@ def libraries(programs: tuple[pathlib.Path, ...]) -> list[Library]:
     return [Library(name, path, packages[path]) for name, path in sorted(found.items())]
 
 
+def write_ca_certificates(bundle: pathlib.Path) -> str:
+    """Writes the public authorities, without any that were added to this machine. Returns the name of their package."""
+    files = sorted(pathlib.Path("/usr/share/ca-certificates/mozilla").glob("*.crt"))
+    if not files:
+        raise Refused("the CA certificates are missing; install with: apt-get install ca-certificates")
+    bundle.parent.mkdir(parents=True, exist_ok=True)
+    bundle.write_bytes(b"\n".join(file.read_bytes() for file in files))
+    return "ca-certificates"
+
+
 def copy_licences(packages: set[str], folder: pathlib.Path) -> None:
     """FOLDER/PACKAGE/copyright for each package."""
     for package in sorted(packages):

@@ -39,6 +39,7 @@ def make(build: package_files.Build, out: pathlib.Path) -> pathlib.Path:
         target.mkdir(parents=True, exist_ok=True)
         shutil.copy(library.path, target / library.name)
     packages = {library.package for library in libraries} | package_files.STATICALLY_LINKED
+    packages.add(package_files.write_ca_certificates(tree / "etc" / "ssl" / "certs" / "ca-certificates.crt"))
     package_files.copy_licences(packages, tree / "usr" / "share" / "doc")
     # Where scanners of images look for packages that dpkg itself did not install.
     for package in sorted(packages):

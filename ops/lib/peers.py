@@ -8,7 +8,7 @@ FOLDER = pathlib.Path.home() / ".cache" / "skein-peers"
 
 def _server(name: str) -> str:
     variable = "SKEIN_%s_SERVER" % name.upper()
-    program = name.removeprefix("old_") + "-server"
+    program = name if name == "minio" else name.removeprefix("old_") + "-server"
     folder = FOLDER.with_name("skein-old-redis") if name == "old_redis" else FOLDER / name
     path = os.path.abspath(os.environ.get(variable) or folder / "bin" / program)
     if not (os.path.isfile(path) and os.access(path, os.X_OK)):
@@ -30,3 +30,8 @@ def old_redis() -> str:
 def valkey() -> str:
     """The path of valkey-server 9.1. Raises RuntimeError if it is not installed."""
     return _server("valkey")
+
+
+def minio() -> str:
+    """The path of MinIO, for the tests of backups. Raises RuntimeError if it is not installed."""
+    return _server("minio")

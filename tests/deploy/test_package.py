@@ -266,6 +266,8 @@ def test_the_archive_needs_no_library_of_the_system(clean: pathlib.Path, package
             maps = pathlib.Path("/proc/%d/maps" % node.pid).read_text(encoding="utf-8")
             loaded = {line.split()[-1] for line in maps.splitlines() if ".so" in line}
             assert len(loaded) > 10 and all(name.startswith("%s/lib/" % home) for name in loaded), sorted(loaded)
+            assert "libcurl" not in maps and (home / "lib" / "libcurl.so.4").exists()
+            assert "BEGIN CERTIFICATE" in (home / "lib" / "ca-certificates.crt").read_text()
             assert pathlib.Path("/proc/%d/comm" % node.pid).read_text(encoding="ascii") == "skein-node\n"
             assert "1 of 1 nodes up" in within(root, "/opt/%s/bin/skein-admin" % home.name, "status",
                                                "127.0.0.1:%d" % port)

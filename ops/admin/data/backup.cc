@@ -3,6 +3,8 @@
 
 #include <algorithm>
 #include <atomic>
+#include <cstdint>
+#include <cstdio>
 #include <thread>
 
 #include "fmt/format.h"
@@ -11,49 +13,38 @@
 #include "ops/admin/data/commands.h"
 #include "ops/admin/data/snapshot.h"
 #include "ops/admin/data/target.h"
-#include "storage/base/file.h"
+#include "ops/admin/http/client.h"
+#include "ops/admin/store/series.h"
+#include "ops/admin/store/stream.h"
 #include "storage/base/wall_clock.h"
 
 namespace skein::admin {
 namespace {
 
-constexpr size_t kMaxParallelSnapshots = 32;
-// A file has this suffix until all are complete, so that *.rdb does not match an interrupted backup.
-constexpr std::string_view kPartialSuffix = ".partial";
-
-absl::Status CheckBackupFolder(const std::string& folder) {
-  storage::FileSystem& fs = *storage::RealFileSystem();
-  const auto names = fs.List(folder);
-  if (names.ok() && std::ranges::any_of(*names, [](const std::string& name) { return name != "lost+found"; })) {
-    return absl::FailedPreconditionError(folder + " is not empty; choose a new folder for each backup");
-  }
-  absl::Status status = names.status();
-  if (status.ok() || absl::IsNotFound(status))
-    status = fs.CheckWritable(names.ok() ? folder : storage::DirName(folder));
-  return status.ok() ? status : absl::FailedPreconditionError(status.message());
-}
+constexpr size_t kClusterIdDigits = 12;
+constexpr size_t kMaxClusterName = 100;
 
 // Takes snapshots in rounds, until every slot is in one of them.
 class Backup {
  public:
-  Backup(Primaries* cluster, std::string folder, Output* output)
-      : cluster_(cluster), folder_(std::move(folder)), output_(output) {}
+  Backup(Primaries* cluster, BackupWriter* writer, Output* output)
+      : cluster_(cluster), writer_(writer), output_(output) {}
 
   absl::StatusOr<BackupManifest> Run(Patience& patience) {
     manifest_.created = ops::TimeText(storage::WallClock());
-    while (missing_.any()) RETURN_IF_ERROR(patience.Endure(Round()));
-    for (const BackupFile& file : manifest_.files) {
-      RETURN_IF_ERROR(fs_.Rename(PartialPath(file.name), storage::JoinPath(folder_, file.name)));
+    absl::Status status = writer_->Prepare();
+    while (status.ok() && missing_.any()) status = patience.Endure(Round());
+    std::vector<std::string> names;
+    names.reserve(manifest_.files.size());
+    for (const BackupFile& file : manifest_.files) names.push_back(file.name);
+    if (!status.ok()) {
+      writer_->Discard(names);
+      return status;
     }
-    RETURN_IF_ERROR(fs_.SyncDir(folder_));
-    RETURN_IF_ERROR(fs_.ReplaceFile(storage::JoinPath(folder_, kManifestName), manifest_.Text()));
-    RETURN_IF_ERROR(fs_.SyncDir(storage::DirName(folder_)));
+    RETURN_IF_ERROR(writer_->Commit(names, manifest_.Text()));
+    // For the metric. Earlier releases refuse this option, and the backup is complete in any case.
+    cluster_->CallAll({"REPLCONF", "backup-complete", "1"}).IgnoreError();
     return manifest_;
-  }
-
-  // After a failure. What cannot be removed is harmless without a manifest.
-  void RemovePartialFiles() {
-    for (const BackupFile& file : manifest_.files) fs_.RemoveFile(PartialPath(file.name)).IgnoreError();
   }
 
  private:
@@ -64,10 +55,6 @@ class Backup {
     absl::StatusOr<BackupFile> result;
   };
 
-  std::string PartialPath(const std::string& name) const {
-    return storage::JoinPath(folder_, name).append(kPartialSuffix);
-  }
-
   // Succeeds if it has saved some slots.
   absl::Status Round() {
     RETURN_IF_ERROR(cluster_->Refresh());
@@ -75,8 +62,7 @@ class Backup {
     std::vector<Job> jobs;
     for (const Primary& primary : cluster_->all()) {
       const Slots slots = missing_ & primary.claim.owned & ~cluster_->unsettled();
-      if (slots.any())
-        jobs.push_back({primary.address, slots, fmt::format("part-{}.rdb", ++files_named_), BackupFile()});
+      if (slots.any()) jobs.push_back({primary.address, slots, writer_->FileName(++files_named_), BackupFile()});
     }
     RunJobs(jobs);
     const Slots missing_before = missing_;
@@ -84,10 +70,7 @@ class Backup {
     for (Job& job : jobs) {
       if (!job.result.ok()) {
         if (failure.ok() || absl::IsUnavailable(failure)) failure = job.result.status();
-        // Another backup may have created the file.
-        if (!absl::IsAlreadyExists(job.result.status())) fs_.RemoveFile(PartialPath(job.name)).IgnoreError();
       } else if (job.result->slots.any()) {
-        job.result->name = job.name;
         missing_ &= ~job.result->slots;
         manifest_.files.push_back(*std::move(job.result));
       }
@@ -109,12 +92,16 @@ class Backup {
     ShowProgress();
     std::atomic<size_t> next = 0;
     std::vector<std::jthread> threads;
-    while (threads.size() < std::min(jobs.size(), kMaxParallelSnapshots)) {
+    while (threads.size() < std::min(jobs.size(), writer_->max_open_files())) {
       threads.emplace_back([&] {
         for (size_t i = next++; i < jobs.size(); i = next++) {
           Job& job = jobs[i];
-          job.result = SaveSnapshot(job.node, access, clustered, job.slots, PartialPath(job.name), progress);
-          if (job.result.ok()) slots_saved_ += job.result->slots.count();
+          job.result = SaveSnapshot(job.node, access, clustered, job.slots, *writer_, job.name, progress);
+          if (job.result.ok()) {
+            slots_saved_ += job.result->slots.count();
+          } else if (!absl::IsUnavailable(job.result.status())) {
+            next = jobs.size();  // the backup has failed
+          }
           ShowProgress();
         }
       });
@@ -123,9 +110,8 @@ class Backup {
 
   void ShowProgress() { output_->Progress("saving slots", slots_saved_, kSlots, SizeText(received_) + " received"); }
 
-  storage::FileSystem& fs_ = *storage::RealFileSystem();
   Primaries* const cluster_;
-  const std::string folder_;
+  BackupWriter* const writer_;
   Output* const output_;
   Slots missing_ = ~Slots();
   BackupManifest manifest_;
@@ -144,7 +130,7 @@ void ReportBackupPlan(const Primaries& cluster, const std::string& folder, Outpu
   output.Result(Json::Object().Set("dry_run", true).Set("folder", folder).Set("primaries", nodes));
 }
 
-void ReportBackup(const BackupManifest& manifest, const std::string& folder, Output& output) {
+void ReportBackup(const BackupManifest& manifest, const std::string& folder, bool streamed, Output& output) {
   uint64_t keys = 0;
   uint64_t bytes = 0;
   Json files = Json::Array();
@@ -158,40 +144,96 @@ void ReportBackup(const BackupManifest& manifest, const std::string& folder, Out
                   .Set("sha256", file.sha256)
                   .Set("slots", RangesText(file.slots)));
   }
-  output.Say(fmt::format("Saved {} to {} ({}, {}).", Count(keys, "key"), folder, Count(manifest.files.size(), "file"),
-                         SizeText(bytes)));
+  const std::string text = fmt::format("Saved {} to {} ({}, {}).", Count(keys, "key"), folder,
+                                       Count(manifest.files.size(), "file"), SizeText(bytes));
+  streamed ? output.Warn(text) : output.Say(text);
   output.Result(Json::Object().Set("folder", folder).Set("keys", keys).Set("bytes", bytes).Set("files", files));
+}
+
+absl::StatusOr<Primaries> OpenBackupSource(const Arguments& arguments) {
+  ASSIGN_OR_RETURN(Primaries cluster, OpenPrimaries(arguments.operands()[0], arguments, Side::kTarget));
+  if (cluster.is_skein()) return cluster;
+  return absl::FailedPreconditionError(fmt::format(
+      "the primary {} is not a Skein node; use redis-cli --rdb to save its data", cluster.all()[0].address.Text()));
+}
+
+absl::Status TakeBackup(Primaries& cluster, BackupWriter& writer, const Arguments& arguments, Output& output) {
+  if (arguments.dry_run()) {
+    ReportBackupPlan(cluster, writer.Text(), output);
+    return absl::OkStatus();
+  }
+  const bool streamed = arguments.operands()[1] == kStreamOperand;
+  if (!streamed) DeferInterrupts();  // a stream needs no cleanup, and a full pipe would delay the signal
+  ASSIGN_OR_RETURN(const std::chrono::seconds retry_limit, RetryLimit(arguments));
+  Patience patience(retry_limit, &output);
+  ASSIGN_OR_RETURN(const BackupManifest manifest, Backup(&cluster, &writer, &output).Run(patience));
+  ReportBackup(manifest, writer.Text(), streamed, output);
+  return absl::OkStatus();
+}
+
+absl::Status TakeSingleBackup(BackupWriter& writer, const Arguments& arguments, Output& output) {
+  if (arguments.Has("--cluster-name")) return absl::InvalidArgumentError("--cluster-name needs --keep");
+  RETURN_IF_ERROR(writer.CheckNew());
+  ASSIGN_OR_RETURN(Primaries cluster, OpenBackupSource(arguments));
+  return TakeBackup(cluster, writer, arguments, output);
+}
+
+absl::StatusOr<std::string> SeriesName(Primaries& cluster, const Arguments& arguments) {
+  std::string name = arguments.Value("--cluster-name");
+  if (!arguments.Has("--cluster-name")) {
+    if (cluster.clustered()) {
+      ASSIGN_OR_RETURN(const Reply info, cluster.links().Call(cluster.all()[0].address, {"CLUSTER", "INFO"}));
+      name = InfoField(info.text, "cluster_id").substr(0, kClusterIdDigits);
+    }
+    if (name.empty()) {
+      return absl::FailedPreconditionError(
+          "--keep needs --cluster-name here, because a single server or a node of an earlier release reports no "
+          "cluster ID");
+    }
+  }
+  if (name.size() <= kMaxClusterName && PercentEncoded(name) == name) return name;
+  return absl::InvalidArgumentError("--cluster-name takes up to 100 letters, digits, dots, dashes and underscores");
+}
+
+absl::Status AddToSeries(Store& store, const Arguments& arguments, Output& output) {
+  ASSIGN_OR_RETURN(const int64_t keep, arguments.Integer("--keep", 1, 1, 100000));
+  ASSIGN_OR_RETURN(Primaries cluster, OpenBackupSource(arguments));
+  ASSIGN_OR_RETURN(const std::string cluster_name, SeriesName(cluster, arguments));
+  const BackupSeries series(&store, cluster_name, &output);
+  ASSIGN_OR_RETURN(const std::string name, series.NewName());
+  if (std::ranges::all_of(cluster.all(), [](const Primary& primary) { return primary.Keys() == 0; })) {
+    // Empty backups would displace those that the cluster may be about to be restored from.
+    output.Say("The cluster has no keys, so no backup was taken.");
+    output.Result(Json::Object().Set("keys", 0).Set("skipped", true));
+    return absl::OkStatus();
+  }
+  const std::unique_ptr<Store> backup = store.Child(name);
+  std::unique_ptr<storage::FileLock> lock;
+  if (!arguments.dry_run()) {
+    RETURN_IF_ERROR(store.Prepare());
+    ASSIGN_OR_RETURN(lock, store.Lock());
+    // Under a lock, no incomplete backup is still being written, and the new one may need their space.
+    if (lock != nullptr) RETURN_IF_ERROR(series.DeleteBefore(name, /*keep=*/SIZE_MAX, /*dry_run=*/false));
+    RETURN_IF_ERROR(backup->CheckNew());
+  }
+  RETURN_IF_ERROR(TakeBackup(cluster, *backup, arguments, output));
+  return series.DeleteBefore(name, keep - 1, arguments.dry_run());
 }
 
 }  // namespace
 
 absl::Status RunBackup(const Arguments& arguments, Output& output) {
-  const std::string& node = arguments.operands()[0];
-  std::string folder = arguments.operands()[1];
-  while (folder.size() > 1 && folder.ends_with('/')) folder.pop_back();
+  const std::string& location = arguments.operands()[1];
   ASSIGN_OR_RETURN(const std::chrono::seconds retry_limit, RetryLimit(arguments));
-  RETURN_IF_ERROR(CheckBackupFolder(folder));
-  ASSIGN_OR_RETURN(Primaries cluster, OpenPrimaries(node, arguments, Side::kTarget));
-  if (!cluster.is_skein()) {
-    return absl::FailedPreconditionError(fmt::format(
-        "the primary {} is not a Skein node; use redis-cli --rdb to save its data", cluster.all()[0].address.Text()));
+  if (location == kStreamOperand) {
+    if (output.json() || arguments.Has("--keep")) {
+      return absl::InvalidArgumentError("--json and --keep do not apply to a backup on standard output");
+    }
+    return TakeSingleBackup(*NewStreamWriter(stdout), arguments, output);
   }
-  if (arguments.dry_run()) {
-    ReportBackupPlan(cluster, folder, output);
-    return absl::OkStatus();
-  }
-  DeferInterrupts();
   umask(arguments.Has("--group-readable") ? 0027 : 0077);
-  RETURN_IF_ERROR(storage::RealFileSystem()->CreateDir(folder));
-  Patience patience(retry_limit, &output);
-  Backup backup(&cluster, folder, &output);
-  const absl::StatusOr<BackupManifest> manifest = backup.Run(patience);
-  if (manifest.ok()) {
-    ReportBackup(*manifest, folder, output);
-  } else {
-    backup.RemovePartialFiles();
-  }
-  return manifest.status();
+  ASSIGN_OR_RETURN(const std::unique_ptr<Store> store, OpenStore(location, retry_limit, &output));
+  return arguments.Has("--keep") ? AddToSeries(*store, arguments, output) : TakeSingleBackup(*store, arguments, output);
 }
 
 }  // namespace skein::admin

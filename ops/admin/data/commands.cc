@@ -13,30 +13,38 @@ Option RetryOption() {
 }
 Option SkipOption() { return {"--skip-unsupported", "", "leave out keys of types that Skein lacks, and list them"}; }
 Option MemoryOption() { return {"--ignore-memory", "", "proceed although the data seems too large for the target"}; }
+Option LatestOption() { return {"--latest", "", "use the newest complete backup of a series (backup --keep)"}; }
+Option ClusterNameOption() { return {"--cluster-name", "NAME", "the cluster's name in a series, instead of its ID"}; }
 
 Command BackupCommand() {
-  return {
-      .name = "backup",
-      .operands = "NODE FOLDER",
-      .min_operands = 2,
-      .max_operands = 2,
-      .summary = "save a cluster's keys and functions as RDB files",
-      .about =
-          "FOLDER must be new or empty. Every slot is saved exactly once, even if slots move meanwhile.\n"
-          "The manifest with the checksums is written last; without it, the backup is incomplete.\n",
-      .options = {{"--group-readable", "", "let the group read the backup, in addition to its owner"}, RetryOption()},
-      .examples = {"skein-admin backup 127.0.0.1:7000 /srv/backup/monday"},
-      .run = RunBackup};
+  return {.name = "backup",
+          .operands = "NODE (FOLDER | s3://BUCKET/PREFIX | -)",
+          .min_operands = 2,
+          .max_operands = 2,
+          .summary = "save a cluster's keys and functions as RDB files",
+          .about =
+              "The folder or prefix must be new or empty, unless --keep is given. - is standard output. For S3, set\n"
+              "AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and AWS_REGION or AWS_ENDPOINT_URL.\n"
+              "Every slot is saved exactly once, even if slots move meanwhile.\n"
+              "The manifest with the checksums is written last; without it, the backup is incomplete.\n",
+          .options = {{"--keep", "N", "add a backup to a series, and keep the newest N of this cluster"},
+                      ClusterNameOption(),
+                      {"--group-readable", "", "let the group read the backup, in addition to its owner"},
+                      RetryOption()},
+          .examples = {"skein-admin backup 127.0.0.1:7000 /srv/backup/monday",
+                       "skein-admin backup 127.0.0.1:7000 s3://backups/shop --keep 7",
+                       "skein-admin backup 127.0.0.1:7000 - | gzip >monday.gz"},
+          .run = RunBackup};
 }
 
 Command VerifyCommand() {
   return {.name = "verify",
-          .operands = "FOLDER | FILE...",
+          .operands = "FOLDER | s3://BUCKET/PREFIX | - | FILE...",
           .min_operands = 1,
           .max_operands = Command::kAnyNumber,
           .summary = "check a backup or RDB files without a cluster",
           .about = "Checks the manifest and the checksums, and decodes every key.\n",
-          .options = {SkipOption()},
+          .options = {LatestOption(), ClusterNameOption(), SkipOption(), RetryOption()},
           .examples = {"skein-admin verify /srv/backup/monday"},
           .run = RunVerify};
 }
@@ -44,13 +52,15 @@ Command VerifyCommand() {
 Command RestoreCommand() {
   return {
       .name = "restore",
-      .operands = "(FOLDER | FILE...) TARGET",
+      .operands = "(FOLDER | s3://BUCKET/PREFIX | - | FILE...) TARGET",
       .min_operands = 2,
       .max_operands = Command::kAnyNumber,
       .summary = "load a backup or RDB files into a cluster of any size",
       .about = "Verifies all files before it writes. The target must be empty unless --replace or --merge is given.\n",
       .options = {{"--replace", "", "delete the target's keys and functions first"},
                   {"--merge", "", "keep the target's data, but overwrite keys and libraries of the same name"},
+                  LatestOption(),
+                  ClusterNameOption(),
                   {"--skip-functions", "", "leave out the function libraries"},
                   SkipOption(),
                   MemoryOption(),

@@ -15,8 +15,6 @@ struct evp_md_ctx_st;
 
 namespace skein::admin {
 
-inline constexpr std::string_view kManifestName = "MANIFEST";
-
 struct BackupFile {
   std::string name;  // within the folder
   uint64_t bytes = 0;

@@ -10,13 +10,15 @@
 #include "fmt/format.h"
 #include "ops/admin/base/interrupt.h"
 #include "ops/admin/base/status_macros.h"
+#include "ops/admin/data/commands.h"
+#include "ops/admin/store/series.h"
+#include "ops/admin/store/stream.h"
 #include "storage/base/file.h"
 #include "storage/rdb/encoder.h"
 
 namespace skein::admin {
 namespace {
 
-constexpr uint64_t kMaxManifestBytes = uint64_t{16} << 20;
 // Smaller values are below every proto-max-bulk-len, and are not worth compressing.
 constexpr uint64_t kLargeValueBytes = uint64_t{256} << 10;
 
@@ -36,6 +38,23 @@ bool IsTransferMark(storage::File& file, uint64_t offset) {
   std::string rest(kMarkBytes + 1, '\0');
   rest.resize(file.ReadAt(offset, rest.data(), rest.size()).value_or(0));
   return rest.size() == kMarkBytes && rest.find_first_not_of("0123456789abcdef") == std::string::npos;
+}
+
+absl::StatusOr<BackupManifest> ReadBackupManifest(BackupReader& backup) {
+  const auto file = backup.Open(std::string(kManifestName));
+  if (absl::IsNotFound(file.status())) {
+    return absl::DataLossError(
+        fmt::format("{} has no {}, so it is not a complete backup; pass --latest for a series of backups, or name the "
+                    "files to load RDB files from elsewhere",
+                    backup.Text(), kManifestName));
+  }
+  RETURN_IF_ERROR(file.status());
+  ASSIGN_OR_RETURN(const uint64_t size, (*file)->Size());
+  std::string text(std::min(size, kMaxManifestBytes), '\0');
+  RETURN_IF_ERROR((*file)->ReadAt(0, text.data(), text.size()).status());
+  absl::StatusOr<BackupManifest> manifest = BackupManifest::Parse(text);
+  if (manifest.ok()) return manifest;
+  return absl::DataLossError(fmt::format("{}/{}: {}", backup.Text(), kManifestName, Message(manifest.status())));
 }
 
 // Adds one file to the contents.
@@ -99,62 +118,86 @@ std::string PayloadOf(const storage::RdbItem& item) {
   return storage::EncodeDumpPayload(item, {.compress = ValueBytes(item) >= kLargeValueBytes});
 }
 
-absl::StatusOr<RdbFiles> RdbFiles::Open(std::span<const std::string> operands, bool skip_unsupported, Output* output) {
+absl::StatusOr<RdbFiles> RdbFiles::Open(std::span<const std::string> operands, const Arguments& arguments,
+                                        Output* output) {
   // A large cluster's backup has more files than the usual soft limit. If this fails, opening them reports it.
   if (rlimit limit{}; getrlimit(RLIMIT_NOFILE, &limit) == 0) {
     limit.rlim_cur = limit.rlim_max;
     setrlimit(RLIMIT_NOFILE, &limit);
   }
-  RdbFiles files(skip_unsupported, output);
+  const bool latest = arguments.Has("--latest");
+  if (!latest && arguments.Has("--cluster-name")) return absl::InvalidArgumentError("--cluster-name needs --latest");
+  RdbFiles files(arguments.Has("--skip-unsupported"), output);
   for (const std::string& path : operands) {
     std::error_code ignored;  // opening the file reports it
-    const bool folder = std::filesystem::is_directory(path, ignored);
-    if (folder && operands.size() > 1) {
-      return absl::InvalidArgumentError(path + " is a folder; give either one backup folder or RDB files");
+    const bool stream = path == kStreamOperand;
+    const bool store = !stream && (IsUrl(path) || std::filesystem::is_directory(path, ignored));
+    if (latest && !store) return absl::InvalidArgumentError("--latest needs a folder or S3 prefix, not " + path);
+    if (!store && !stream) {
+      ASSIGN_OR_RETURN(std::unique_ptr<storage::File> file, OpenToRead(path));
+      RETURN_IF_ERROR(files.AddFile(path, std::move(file), std::nullopt));
+      files.named_files_.push_back(path);
+    } else if (operands.size() > 1) {
+      return absl::InvalidArgumentError(path + " is not a file; give either one backup or RDB files");
+    } else {
+      RETURN_IF_ERROR(stream ? files.AddStream() : files.AddStore(path, arguments));
     }
-    RETURN_IF_ERROR(folder ? files.AddFolder(path) : files.AddFile(path, std::nullopt));
   }
   return files;
 }
 
-absl::Status RdbFiles::AddFolder(const std::string& folder) {
-  storage::FileSystem& fs = *storage::RealFileSystem();
-  const std::string path = storage::JoinPath(folder, kManifestName);
-  const absl::StatusOr<std::string> text = fs.ReadFile(path, kMaxManifestBytes);
-  if (absl::IsNotFound(text.status())) {
-    return absl::DataLossError(
-        fmt::format("{} has no {}, so it is not a complete backup; to load RDB files from elsewhere, name the files",
-                    folder, kManifestName));
+absl::Status RdbFiles::AddStore(const std::string& location, const Arguments& arguments) {
+  ASSIGN_OR_RETURN(const std::chrono::seconds retry_limit, RetryLimit(arguments));
+  ASSIGN_OR_RETURN(std::unique_ptr<Store> store, OpenStore(location, retry_limit, output_));
+  if (arguments.Has("--latest")) {
+    std::optional<std::string> cluster;
+    if (arguments.Has("--cluster-name")) cluster = arguments.Value("--cluster-name");
+    ASSIGN_OR_RETURN(const std::string name, LatestBackup(*store, cluster));
+    store = store->Child(name);
+    output_->Say("The latest backup is " + store->Text() + ".");
   }
-  if (!text.ok()) return absl::FailedPreconditionError(text.status().message());
-  const absl::StatusOr<BackupManifest> manifest = BackupManifest::Parse(*text);
-  if (!manifest.ok()) return absl::DataLossError(fmt::format("{}: {}", path, Message(manifest.status())));
-  ASSIGN_OR_RETURN(const std::vector<std::string> names, fs.List(folder));
+  return AddBackup(*store);
+}
+
+absl::Status RdbFiles::AddStream() {
+  ASSIGN_OR_RETURN(SpooledStream stream, SpoolStream(stdin));
+  if (stream.backup != nullptr) return AddBackup(*stream.backup);
+  return AddFile("standard input", std::move(stream.rdb), std::nullopt);
+}
+
+absl::Status RdbFiles::AddBackup(BackupReader& backup) {
+  ASSIGN_OR_RETURN(const BackupManifest manifest, ReadBackupManifest(backup));
+  ASSIGN_OR_RETURN(const std::vector<std::string> names, backup.RequiredNames());
   for (const std::string& name : names) {
-    if (name.ends_with(".rdb") && std::ranges::count(manifest->files, name, &BackupFile::name) == 0) {
-      return absl::DataLossError(storage::JoinPath(folder, name) + " is not in the manifest; move it away");
+    if (std::ranges::count(manifest.files, name, &BackupFile::name) == 0) {
+      return absl::DataLossError(storage::JoinPath(backup.Text(), name) + " is not in the manifest; move it away");
     }
   }
-  for (const BackupFile& file : manifest->files) RETURN_IF_ERROR(AddFile(storage::JoinPath(folder, file.name), file));
+  for (const BackupFile& listed : manifest.files) {
+    auto file = backup.Open(listed.name);
+    if (!file.ok())
+      return absl::IsNotFound(file.status()) ? absl::DataLossError(file.status().message()) : file.status();
+    RETURN_IF_ERROR(AddFile(storage::JoinPath(backup.Text(), listed.name), *std::move(file), listed));
+  }
   return absl::OkStatus();
 }
 
-absl::Status RdbFiles::AddFile(const std::string& path, std::optional<BackupFile> listed) {
-  ASSIGN_OR_RETURN(std::unique_ptr<storage::File> file, OpenToRead(path));
+absl::Status RdbFiles::AddFile(const std::string& path, std::unique_ptr<storage::File> file,
+                               std::optional<BackupFile> listed) {
   ASSIGN_OR_RETURN(const uint64_t bytes, file->Size());
   if (listed && bytes != listed->bytes) {
     return absl::DataLossError(fmt::format(
         "{} has {} bytes, but the manifest says {}; use an intact copy of the backup", path, bytes, listed->bytes));
   }
-  inputs_.push_back({path, std::move(file), bytes, total_bytes_, std::move(listed)});
+  inputs_.push_back({path, std::make_unique<HashedFile>(std::move(file)), bytes, total_bytes_, std::move(listed)});
   total_bytes_ += bytes;
   return absl::OkStatus();
 }
 
 absl::Status RdbFiles::CheckNoPartMissing() const {
   std::map<std::string, std::set<std::string>> names_by_folder;
-  for (const Input& input : inputs_) {
-    names_by_folder[storage::DirName(input.path)].insert(std::filesystem::path(input.path).filename().string());
+  for (const std::string& path : named_files_) {
+    names_by_folder[storage::DirName(path)].insert(std::filesystem::path(path).filename().string());
   }
   for (const auto& [folder, names] : names_by_folder) {
     const auto text = storage::RealFileSystem()->ReadFile(storage::JoinPath(folder, kManifestName), kMaxManifestBytes);
@@ -171,15 +214,12 @@ absl::Status RdbFiles::CheckNoPartMissing() const {
   return absl::OkStatus();
 }
 
-absl::Status RdbFiles::CheckSha256(const Input& input) const {
-  Sha256 sha256;
-  std::string buffer(size_t{4} << 20, '\0');
-  for (uint64_t offset = 0; offset < input.bytes; offset += buffer.size()) {
-    ASSIGN_OR_RETURN(const size_t size, input.file->ReadAt(offset, buffer.data(), buffer.size()));
-    sha256.Add({buffer.data(), size});
-    output_->Progress("checksums", input.bytes_before + offset, total_bytes_);
-  }
-  if (input.listed && sha256.Finish() == input.listed->sha256) return absl::OkStatus();
+absl::Status RdbFiles::VerifyOne(const Input& input, storage::RdbVisitor* visitor) const {
+  absl::Status status = ReadOne(input, "verifying", visitor);
+  // Damage can look like an unsupported type, so a wrong checksum takes precedence over errors of decoding.
+  if (!input.listed || !(status.ok() || absl::IsDataLoss(status) || absl::IsFailedPrecondition(status))) return status;
+  ASSIGN_OR_RETURN(const std::string checksum, input.file->Checksum());
+  if (checksum == input.listed->sha256) return status;
   return absl::DataLossError(input.path +
                              " does not match its checksum in the manifest; use an intact copy of the backup");
 }
@@ -211,14 +251,11 @@ absl::Status RdbFiles::Read(std::string_view label, storage::RdbVisitor* visitor
 }
 
 absl::StatusOr<RdbContents> RdbFiles::Verify() const {
-  for (const Input& input : inputs_) {
-    if (input.listed) RETURN_IF_ERROR(CheckSha256(input));
-  }
   RdbContents contents;
   Slots seen;
   for (const Input& input : inputs_) {
     Census census(input.path, &selection_, skip_unsupported_, &contents, output_);
-    RETURN_IF_ERROR(ReadOne(input, "verifying", &census));
+    RETURN_IF_ERROR(VerifyOne(input, &census));
     if (input.listed && (census.keys() != input.listed->keys || (census.slots() & ~input.listed->slots).any())) {
       return absl::DataLossError(input.path + " does not have the keys and slots that the manifest lists");
     }

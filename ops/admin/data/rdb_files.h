@@ -1,4 +1,4 @@
-// The input of `restore` and `verify`: a backup folder or RDB files.
+// The input of `restore` and `verify`: a backup or RDB files.
 #ifndef SKEIN_OPS_ADMIN_DATA_RDB_FILES_H_
 #define SKEIN_OPS_ADMIN_DATA_RDB_FILES_H_
 
@@ -9,8 +9,10 @@
 #include <string>
 #include <vector>
 
+#include "ops/admin/data/hashed_file.h"
 #include "ops/admin/data/manifest.h"
 #include "ops/admin/data/target.h"
+#include "ops/admin/store/store.h"
 #include "storage/base/file.h"
 #include "storage/rdb/decoder.h"
 
@@ -29,8 +31,9 @@ struct RdbContents {
 // Whatever is wrong with the files is reported as DataLoss or FailedPrecondition.
 class RdbFiles {
  public:
-  // `operands` are one folder, or files. `output` outlives the result.
-  static absl::StatusOr<RdbFiles> Open(std::span<const std::string> operands, bool skip_unsupported, Output* output);
+  // `operands` are one folder, S3 URL or "-", or files. `output` outlives the result.
+  static absl::StatusOr<RdbFiles> Open(std::span<const std::string> operands, const Arguments& arguments,
+                                       Output* output);
 
   // An unsupported key outside the selection is no obstacle.
   void Select(const KeySelection& selection) { selection_ = selection; }
@@ -48,16 +51,18 @@ class RdbFiles {
  private:
   struct Input {
     std::string path;
-    std::unique_ptr<storage::File> file;  // stays open, so that the file that was verified is the one loaded
+    std::unique_ptr<HashedFile> file;  // stays open, so that the file that was verified is the one loaded
     uint64_t bytes = 0;
     uint64_t bytes_before = 0;         // of the earlier files
     std::optional<BackupFile> listed;  // what the manifest says
   };
 
   RdbFiles(bool skip_unsupported, Output* output) : skip_unsupported_(skip_unsupported), output_(output) {}
-  absl::Status AddFolder(const std::string& folder);
-  absl::Status AddFile(const std::string& path, std::optional<BackupFile> listed);
-  absl::Status CheckSha256(const Input& input) const;
+  absl::Status AddStore(const std::string& location, const Arguments& arguments);
+  absl::Status AddStream();
+  absl::Status AddBackup(BackupReader& backup);
+  absl::Status AddFile(const std::string& path, std::unique_ptr<storage::File> file, std::optional<BackupFile> listed);
+  absl::Status VerifyOne(const Input& input, storage::RdbVisitor* visitor) const;
   absl::Status ReadOne(const Input& input, std::string_view label, storage::RdbVisitor* visitor) const;
 
   bool skip_unsupported_;
@@ -65,6 +70,7 @@ class RdbFiles {
   std::vector<Input> inputs_;
   uint64_t total_bytes_ = 0;
   KeySelection selection_;
+  std::vector<std::string> named_files_;  // the operands that are files
 };
 
 // The DUMP payload with which `restore` sends a value.

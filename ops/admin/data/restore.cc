@@ -132,8 +132,7 @@ std::string ContentsText(uint64_t keys, const RdbContents& contents) {
 }  // namespace
 
 absl::Status RunVerify(const Arguments& arguments, Output& output) {
-  ASSIGN_OR_RETURN(const RdbFiles files,
-                   RdbFiles::Open(arguments.operands(), arguments.Has("--skip-unsupported"), &output));
+  ASSIGN_OR_RETURN(const RdbFiles files, RdbFiles::Open(arguments.operands(), arguments, &output));
   ASSIGN_OR_RETURN(const RdbContents contents, files.Verify());
   output.Say(
       fmt::format("Verified {}: {}.", Count(files.size(), "file"), ContentsText(contents.demand.keys, contents)));
@@ -153,8 +152,7 @@ absl::Status RunRestore(const Arguments& arguments, Output& output) {
   ASSIGN_OR_RETURN(const std::chrono::seconds retry_limit, RetryLimit(arguments));
   const std::span<const std::string> operands = arguments.operands();
   ASSIGN_OR_RETURN(Target target, Target::Open(operands.back(), arguments));
-  ASSIGN_OR_RETURN(RdbFiles files,
-                   RdbFiles::Open(operands.first(operands.size() - 1), arguments.Has("--skip-unsupported"), &output));
+  ASSIGN_OR_RETURN(RdbFiles files, RdbFiles::Open(operands.first(operands.size() - 1), arguments, &output));
   files.Select(selection);
   ASSIGN_OR_RETURN(RdbContents contents, files.Verify());
   if (arguments.Has("--skip-functions")) contents.libraries.clear();

@@ -9,7 +9,6 @@
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/data/links.h"
 #include "ops/admin/data/target.h"
-#include "storage/base/file.h"
 #include "storage/rdb/decoder.h"
 #include "storage/rdb/encoder.h"
 #include "storage/rdb/format.h"
@@ -21,7 +20,7 @@ constexpr std::chrono::milliseconds kWatchInterval(20);
 constexpr std::chrono::milliseconds kLongestTrustedGap(250);
 
 // The RDB that follows SYNC, as a file that can be read once, from front to back.
-class Transfer final : public storage::File {
+class Transfer final : public ReadOnlyFile {
  public:
   Transfer(Connection* connection, uint64_t size, const std::function<void(uint64_t)>* progress)
       : connection_(connection), size_(size), progress_(progress) {}
@@ -42,16 +41,11 @@ class Transfer final : public storage::File {
     return size;
   }
   absl::StatusOr<uint64_t> Size() override { return size_; }
-  absl::Status WriteAt(uint64_t /*offset*/, const std::vector<iovec>& /*pieces*/) override { return ReadOnly(); }
-  absl::Status Truncate(uint64_t /*size*/) override { return ReadOnly(); }
-  absl::Status Sync() override { return ReadOnly(); }
 
   // Such as "REDIS0010", once reading has begun.
   const std::string& head() const { return head_; }
 
  private:
-  static absl::Status ReadOnly() { return absl::InternalError("a transfer cannot be written"); }
-
   Connection* const connection_;
   const uint64_t size_;
   const std::function<void(uint64_t)>* const progress_;
@@ -62,7 +56,7 @@ class Transfer final : public storage::File {
 // Writes the functions of a transfer, and its keys in some slots, in the RDB version of the transfer.
 class SlotFilter final : public storage::RdbVisitor {
  public:
-  SlotFilter(const Transfer* transfer, const Slots& slots, bool short_backlen, storage::File* file)
+  SlotFilter(const Transfer* transfer, const Slots& slots, bool short_backlen, FileWriter* file)
       : transfer_(transfer), short_backlen_(short_backlen), file_(file) {
     result_.slots = slots;
   }
@@ -88,7 +82,7 @@ class SlotFilter final : public storage::RdbVisitor {
   absl::StatusOr<BackupFile> Finish() {
     Encoder().End();
     if (!Drain()) return status_;
-    RETURN_IF_ERROR(file_->Sync());
+    RETURN_IF_ERROR(file_->Finish());
     result_.sha256 = sha256_.Finish();
     return result_;
   }
@@ -105,7 +99,7 @@ class SlotFilter final : public storage::RdbVisitor {
     return *encoder_;
   }
   bool Drain() {
-    if (status_.ok()) status_ = file_->WriteAt(result_.bytes, buffer_);
+    if (status_.ok()) status_ = file_->Append(buffer_);
     sha256_.Add(buffer_);
     result_.bytes += buffer_.size();
     buffer_.clear();
@@ -114,7 +108,7 @@ class SlotFilter final : public storage::RdbVisitor {
 
   const Transfer* const transfer_;
   const bool short_backlen_;
-  storage::File* const file_;
+  FileWriter* const file_;
   std::string buffer_;
   std::optional<storage::RdbEncoder> encoder_;
   Sha256 sha256_;
@@ -145,7 +139,8 @@ void SlotWatch::Observe(const Claim& claim, Clock::time_point now) {
 }
 
 absl::StatusOr<BackupFile> SaveSnapshot(const Address& node, const Access& access, bool clustered, const Slots& wanted,
-                                        const std::string& path, const std::function<void(uint64_t)>& progress) {
+                                        BackupWriter& writer, const std::string& name,
+                                        const std::function<void(uint64_t)>& progress) {
   ASSIGN_OR_RETURN(const std::unique_ptr<Connection> connection, Connection::Open(node, access));
   RETURN_IF_ERROR(connection->Call({"REPLCONF", "rdb-only", "1"}).status());
   // If CONFIG is disabled or denied, the default is assumed.
@@ -170,12 +165,13 @@ absl::StatusOr<BackupFile> SaveSnapshot(const Address& node, const Access& acces
   if (line[0] != '$' || !size) return StatusOf(node, {Reply::Type::kError, line.substr(1), 0, {}});
   if (watch.held().none()) return BackupFile();
 
-  ASSIGN_OR_RETURN(const std::unique_ptr<storage::File> file,
-                   storage::RealFileSystem()->Open(path, storage::FileSystem::Mode::kCreateNew));
+  ASSIGN_OR_RETURN(const std::unique_ptr<FileWriter> file, writer.Create(name));
   Transfer transfer(connection.get(), *size, &progress);
   SlotFilter filter(&transfer, watch.held(), config.At(1).text == "short", file.get());
   RETURN_IF_ERROR(storage::ReadRdb(&transfer, "the snapshot of " + node.Text(), 0, {}, &filter).status());
-  return filter.Finish();
+  ASSIGN_OR_RETURN(BackupFile saved, filter.Finish());
+  saved.name = name;
+  return saved;
 }
 
 }  // namespace skein::admin

@@ -9,6 +9,7 @@
 #include "ops/admin/data/claim.h"
 #include "ops/admin/data/manifest.h"
 #include "ops/admin/data/patience.h"
+#include "ops/admin/store/store.h"
 
 namespace skein::admin {
 
@@ -27,10 +28,11 @@ class SlotWatch {
   Clock::time_point last_time_;
 };
 
-// Writes and syncs `path`, unless the result has no slots. Its slots are those of `wanted` that did not move while the
-// node took the snapshot; its name is left empty. `progress` is told of each further number of bytes received.
+// Writes the file `name`, unless the result has no slots. Its slots are those of `wanted` that did not move while the
+// node took the snapshot. `progress` is told of each further number of bytes received.
 absl::StatusOr<BackupFile> SaveSnapshot(const Address& node, const Access& access, bool clustered, const Slots& wanted,
-                                        const std::string& path, const std::function<void(uint64_t)>& progress);
+                                        BackupWriter& writer, const std::string& name,
+                                        const std::function<void(uint64_t)>& progress);
 
 }  // namespace skein::admin
 

@@ -10,6 +10,7 @@ namespace skein::admin {
 
 absl::Status RunResize(const Release& release, const Arguments& arguments, Output& output);
 absl::Status RunRollout(const Release& release, const Arguments& arguments, Output& output);
+absl::Status RunServiceRouter(const Release& release, const Arguments& arguments, Output& output);
 absl::Status WritePodSecrets(const Release& release, const Arguments& arguments, Output& output);
 absl::Status WatchPodSecrets(const Release& release, const Arguments& arguments, Output& output);
 absl::Status RunScheduledBackup(const Release& release, const Arguments& arguments, Output& output);

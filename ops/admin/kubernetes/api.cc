@@ -2,14 +2,14 @@
 
 #include <google/protobuf/struct.pb.h>
 #include <google/protobuf/util/json_util.h>
-#include <openssl/ssl.h>
 
 #include <algorithm>
 #include <cstdlib>
 #include <map>
+#include <utility>
 
 #include "fmt/format.h"
-#include "ops/admin/base/connection.h"
+#include "ops/admin/base/interrupt.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/kubernetes/release.h"
 #include "storage/base/file.h"
@@ -21,12 +21,12 @@ using JsonValue = google::protobuf::Value;
 
 constexpr std::string_view kAccountFolder = "/var/run/secrets/kubernetes.io/serviceaccount";
 constexpr std::string_view kFieldManager = "skein-admin";
-constexpr size_t kMaxResponseBytes = size_t{64} << 20;
+constexpr char kPodNameLabel[] = "statefulset.kubernetes.io/pod-name";
 constexpr int kPodsPerPage = 100;
 constexpr int kMaxListedPods = 100000;
 
-absl::StatusOr<std::string> ReadAccountFile(std::string_view name) {
-  return storage::RealFileSystem()->ReadFile(storage::JoinPath(kAccountFolder, name), uint64_t{1} << 20);
+absl::StatusOr<std::string> ReadAccountFile(std::string_view folder, std::string_view name) {
+  return storage::RealFileSystem()->ReadFile(storage::JoinPath(folder, name), uint64_t{1} << 20);
 }
 
 absl::StatusOr<JsonValue> ParseJson(const absl::StatusOr<std::string>& text) {
@@ -57,12 +57,6 @@ const JsonValue& ElementWith(const JsonValue& list, std::string_view key, std::s
     if (TextAt(element, key) == text) return element;
   }
   return JsonValue::default_instance();
-}
-
-std::string PercentEncoded(std::string_view text) {
-  std::string encoded;
-  for (const char c : text) encoded += fmt::format("%{:02X}", static_cast<unsigned char>(c));
-  return encoded;
 }
 
 Json PatchOperation(std::string_view operation, const std::string& path) {
@@ -99,56 +93,45 @@ StatefulSetState SetStateOf(const JsonValue& set) {
 
 }  // namespace
 
-absl::StatusOr<KubernetesApi> KubernetesApi::InCluster() {
+absl::StatusOr<KubernetesApi> KubernetesApi::InCluster(const Arguments& arguments, std::chrono::seconds timeout) {
   const char* const host = std::getenv("KUBERNETES_SERVICE_HOST");
   const char* const port = std::getenv("KUBERNETES_SERVICE_PORT");
-  const absl::StatusOr<std::string> name = ReadAccountFile("namespace");
+  const std::string account = arguments.Value("--account", kAccountFolder);
+  const absl::StatusOr<std::string> name = ReadAccountFile(account, "namespace");
   if (host == nullptr || port == nullptr || !name.ok()) {
     return absl::FailedPreconditionError("this action runs only in a pod that has a service account token");
   }
-  KubernetesApi api;
+  KubernetesApi api(HttpOptions{.ca_file = account + "/ca.crt", .timeout = timeout});
+  const bool ipv6 = std::string_view(host).find(':') != std::string_view::npos;
+  api.url_ = ipv6 ? fmt::format("https://[{}]:{}", host, port) : fmt::format("https://{}:{}", host, port);
+  api.account_ = account;
   api.namespace_ = *name;
-  ASSIGN_OR_RETURN(api.address_, Address::Parse(fmt::format("{}:{}", host, port)));
-  ASSIGN_OR_RETURN(
-      const Arguments arguments,
-      Arguments::Parse(Command(), {"--pass=", "--tls", fmt::format("--cacert={}/ca.crt", kAccountFolder)}));
-  ASSIGN_OR_RETURN(api.access_, ReadAccess(arguments));
-  // The same authority signs the certificates of kubelets, which must not receive the token.
-  X509_VERIFY_PARAM* const checks = SSL_CTX_get0_param(api.access_.tls.get());
-  if (X509_VERIFY_PARAM_set1_ip_asc(checks, host) != 1) {
-    api.access_.sni = host;
-    if (X509_VERIFY_PARAM_set1_host(checks, host, 0) != 1) return absl::InternalError("invalid API server name");
-  }
   return api;
 }
 
-// With HTTP/1.0, the response is not chunked and ends with the connection.
 absl::StatusOr<std::string> KubernetesApi::Request(std::string_view method, const std::string& path,
-                                                   const std::string& body) const {
-  ASSIGN_OR_RETURN(const std::string token, ReadAccountFile("token"));  // the kubelet renews it
-  ASSIGN_OR_RETURN(const std::unique_ptr<Connection> connection, Connection::Open(address_, access_));
-  connection->QueueRaw(
-      fmt::format("{} {} HTTP/1.0\r\nHost: {}\r\nAuthorization: Bearer {}\r\nAccept: application/json\r\n"
-                  "Content-Type: application/{}\r\nContent-Length: {}\r\n\r\n{}",
-                  method, path, access_.sni.empty() ? "kubernetes.default.svc" : access_.sni, token,
-                  method == "PATCH" ? "json-patch+json" : "json", body.size(), body));
-  RETURN_IF_ERROR(connection->Flush());
-  ASSIGN_OR_RETURN(const std::string status_line, connection->ReadLine());
-  std::string response;
-  for (auto more = connection->Peek(); more.ok(); more = connection->Peek()) {
-    response += *more;
-    connection->Consume(more->size());
-    if (response.size() > kMaxResponseBytes) return absl::ResourceExhaustedError("the API's response exceeds 64 MiB");
-  }
-  const size_t end_of_headers = response.find("\r\n\r\n");
-  response.erase(0, end_of_headers == std::string::npos ? end_of_headers : end_of_headers + 4);
-  const std::vector<std::string_view> words = Split(status_line, " ");
-  const std::string_view code = words.size() > 1 ? words[1] : "";
-  if (code.starts_with('2')) return response;
+                                                   const std::string& body) {
+  RETURN_IF_ERROR(
+      Sleep(std::chrono::ceil<std::chrono::milliseconds>(next_request_ - std::chrono::steady_clock::now())));
+  ASSIGN_OR_RETURN(const std::string token, ReadAccountFile(account_, "token"));  // the kubelet renews it
+  const std::string type = method == "PATCH" ? "json-patch+json" : "json";
+  absl::StatusOr<HttpResponse> response = http_.Send(
+      {.method = std::string(method),
+       .url = url_ + path,
+       .headers = {"Authorization: Bearer " + token, "Accept: application/json", "Content-Type: application/" + type},
+       .body = body});
+  if (!response.ok())
+    return absl::Status(response.status().code(), "the Kubernetes API: " + Message(response.status()));
+  if (response->ok()) return std::move(response->body);
+  next_request_ = std::chrono::steady_clock::now() + response->retry_after;
+  const long code = response->status;
   const std::string text = fmt::format("the Kubernetes API replied {} to {}: {}", code, method,
-                                       TextAt(ParseJson(response).value_or(JsonValue()), "message"));
-  if (code == "401" || code == "403") return absl::PermissionDeniedError(text);
-  return code == "404" ? absl::NotFoundError(text) : absl::UnavailableError(text);
+                                       TextAt(ParseJson(response->body).value_or(JsonValue()), "message"));
+  if (code == 401 || code == 403) return absl::PermissionDeniedError(text);
+  if (code == 404) return absl::NotFoundError(text);
+  // A conflict, an expired page token, or a failed test in a patch: the caller reads the objects again.
+  const bool outdated = code == 409 || code == 410 || code == 422;
+  return outdated || response->temporary() ? absl::UnavailableError(text) : absl::FailedPreconditionError(text);
 }
 
 std::string KubernetesApi::SetPath(const std::string& name) const {
@@ -157,7 +140,7 @@ std::string KubernetesApi::SetPath(const std::string& name) const {
 }
 
 absl::StatusOr<std::vector<StatefulSetState>> KubernetesApi::Read(const std::vector<std::string>& names,
-                                                                  const std::string& selector) const {
+                                                                  const std::string& selector) {
   std::vector<StatefulSetState> sets;
   sets.reserve(names.size());
   std::map<std::string, std::pair<PodState*, std::string>> wanted;  // by pod, with the template's revision
@@ -182,7 +165,7 @@ absl::StatusOr<std::vector<StatefulSetState>> KubernetesApi::Read(const std::vec
   return sets;
 }
 
-absl::Status KubernetesApi::SetPartition(const StatefulSetState& set, int partition) const {
+absl::Status KubernetesApi::SetPartition(const StatefulSetState& set, int partition) {
   Json patch = Json::Array();
   patch.Add(PatchOperation("test", "/metadata/generation").Set("value", set.generation));
   patch.Add(PatchOperation("add", "/spec/updateStrategy/rollingUpdate")
@@ -190,7 +173,7 @@ absl::Status KubernetesApi::SetPartition(const StatefulSetState& set, int partit
   return Request("PATCH", SetPath(set.name), patch.Text()).status();
 }
 
-absl::Status KubernetesApi::Disown(const std::string& set) const {
+absl::Status KubernetesApi::Disown(const std::string& set) {
   ASSIGN_OR_RETURN(const JsonValue object, ParseJson(Request("GET", SetPath(set))));
   const auto& managers = At(object, "metadata.managedFields").list_value();
   for (int i = 0; i < managers.values_size(); ++i) {
@@ -204,11 +187,31 @@ absl::Status KubernetesApi::Disown(const std::string& set) const {
   return absl::OkStatus();
 }
 
-absl::Status KubernetesApi::DeletePod(const PodState& pod) const {
+absl::Status KubernetesApi::DeletePod(const PodState& pod) {
   const Json options = Json::Object().Set("preconditions", Json::Object().Set("uid", pod.uid));
   const std::string path = fmt::format("/api/v1/namespaces/{}/pods/{}", namespace_, PercentEncoded(pod.name));
   const absl::Status status = Request("DELETE", path, options.Text()).status();
   return absl::IsNotFound(status) ? absl::OkStatus() : status;
+}
+
+std::string KubernetesApi::ServicePath(const std::string& name) const {
+  return fmt::format("/api/v1/namespaces/{}/services/{}?fieldManager={}", namespace_, PercentEncoded(name),
+                     kFieldManager);
+}
+
+absl::StatusOr<ServiceState> KubernetesApi::ReadService(const std::string& name) {
+  ASSIGN_OR_RETURN(const JsonValue service, ParseJson(Request("GET", ServicePath(name))));
+  const auto& selector = At(service, "spec.selector").struct_value().fields();
+  const auto pod = selector.find(std::string(kPodNameLabel));
+  return ServiceState{name, TextAt(service, "metadata.resourceVersion"),
+                      pod == selector.end() ? "" : pod->second.string_value()};
+}
+
+absl::Status KubernetesApi::SelectPod(const ServiceState& service, const std::string& pod) {
+  Json patch = Json::Array();
+  patch.Add(PatchOperation("test", "/metadata/resourceVersion").Set("value", service.version));
+  patch.Add(PatchOperation("add", "/spec/selector").Set("value", Json::Object().Set(kPodNameLabel, pod)));
+  return Request("PATCH", ServicePath(service.name), patch.Text()).status();
 }
 
 }  // namespace skein::admin

@@ -50,7 +50,7 @@ struct KubernetesAction {
 constexpr KubernetesAction kKubernetesActions[] = {
     {"resize", true, RunResize},        {"roll", true, RunRollout},           {"secrets", false, WritePodSecrets},
     {"reload", false, WatchPodSecrets}, {"backup", true, RunScheduledBackup}, {"restore", true, RunInitialRestore},
-    {"test", true, RunReleaseTest}};
+    {"test", true, RunReleaseTest},     {"route", false, RunServiceRouter}};
 
 absl::Status RunKubernetes(const Arguments& arguments, Output& output) {
   const std::string& name = arguments.operands()[0];
@@ -73,38 +73,40 @@ absl::Status RunKubernetes(const Arguments& arguments, Output& output) {
 }  // namespace
 
 Command KubernetesCommand() {
-  return {
-      .name = "kubernetes",
-      .operands = "ACTION",
-      .min_operands = 1,
-      .max_operands = 1,
-      .summary = "the tasks that the Helm chart runs in its pods",
-      .about =
-          "Actions:\n"
-          "  resize    drain and remove the pods beyond the sizes of --set\n"
-          "  roll      restart outdated pods one at a time, each while all others are healthy\n"
-          "  secrets   write the node's ACL file from the mounted Secrets\n"
-          "  reload    keep applying changed Secrets to the node of this pod\n"
-          "  backup    add a backup to --folder, and delete the oldest ones\n"
-          "  restore   load a backup from --folder into the empty cluster\n"
-          "  test      check every node, then write and read a key\n\n"
-          "Passwords and certificates come from --files. --dry-run and the options below it do not apply.\n",
-      .options = {{"--files", "DIR", "where the Secrets are mounted (/etc/skein)"},
-                  {"--domain", "NAME", "the DNS name of the headless Service"},
-                  {"--set", "NAME=PODS", "a StatefulSet and its size; repeatable"},
-                  {"--replicas", "N", "the replicas of each primary (0)"},
-                  {"--primaries", "N", "resize: the new number of primaries"},
-                  {"--grace", "SECONDS", "resize: how long drained pods keep redirecting clients (10)"},
-                  {"--selector", "LABELS", "roll: the labels of the pods"},
-                  {"--only", "NAME", "roll: restart only the pods of this StatefulSet"},
-                  {"--folder", "DIR", "the folder for generated files (secrets, reload) or backups (backup, restore)"},
-                  {"--interval", "SECONDS", "reload: the time between checks (10)"},
-                  {"--keep", "N", "backup: how many backups to keep (7)"},
-                  {"--name", "NAME", "restore: the backup to load (the newest)"},
-                  {"--service", "HOST", "test: the Service of the clients"},
-                  {"--timeout", "SECONDS", "test, restore: the longest wait for a healthy cluster (180, 3600)"}},
-      .examples = {"skein-admin kubernetes test --domain kv-skein-nodes --set kv-skein=6 --replicas 1"},
-      .run = RunKubernetes};
+  return {.name = "kubernetes",
+          .operands = "ACTION",
+          .min_operands = 1,
+          .max_operands = 1,
+          .summary = "the tasks that the Helm chart runs in its pods",
+          .about =
+              "Actions:\n"
+              "  resize    drain and remove the pods beyond the sizes of --set\n"
+              "  roll      restart outdated pods one at a time, each while all others are healthy\n"
+              "  route     point --service at --pod whenever its node is the primary\n"
+              "  secrets   write the node's ACL file from the mounted Secrets\n"
+              "  reload    keep applying changed Secrets to the node of this pod\n"
+              "  backup    add a backup to --folder, and delete the oldest ones\n"
+              "  restore   load a backup from --folder into the empty cluster\n"
+              "  test      check every node, then write and read a key\n\n"
+              "Passwords and certificates come from --files. --dry-run and the options below it do not apply.\n",
+          .options = {{"--files", "DIR", "where the Secrets are mounted (/etc/skein)"},
+                      {"--domain", "NAME", "the DNS name of the headless Service"},
+                      {"--set", "NAME=PODS", "a StatefulSet and its size; repeatable"},
+                      {"--replicas", "N", "the replicas of each primary (0)"},
+                      {"--primaries", "N", "resize: the new number of primaries"},
+                      {"--grace", "SECONDS", "resize: how long drained pods keep redirecting clients (10)"},
+                      {"--selector", "LABELS", "roll: the labels of the pods"},
+                      {"--only", "NAME", "roll: restart only the pods of this StatefulSet"},
+                      {"--folder", "DIR", "for generated files (secrets, reload); folder or S3 URL (backup, restore)"},
+                      {"--interval", "SECONDS", "reload: the time between checks (10)"},
+                      {"--keep", "N", "backup: how many backups to keep (7)"},
+                      {"--name", "NAME", "restore: the backup to load (the newest)"},
+                      {"--service", "NAME", "test, route: the Service of the clients"},
+                      {"--pod", "NAME", "route: the name of this pod"},
+                      {"--account", "DIR", "roll, route: where the service account is mounted"},
+                      {"--timeout", "SECONDS", "test, restore: the longest wait for a healthy cluster (180, 3600)"}},
+          .examples = {"skein-admin kubernetes test --domain kv-skein-nodes --set kv-skein=6 --replicas 1"},
+          .run = RunKubernetes};
 }
 
 }  // namespace skein::admin

@@ -27,7 +27,7 @@ class Rollout {
       const absl::StatusOr<bool> done = Advance();
       if (done.ok() && *done) return absl::OkStatus();
       denials = absl::IsPermissionDenied(done.status()) || absl::IsNotFound(done.status()) ? denials + 1 : 0;
-      if (denials == kMaxDenials) return done.status();
+      if (denials == kMaxDenials || absl::IsFailedPrecondition(done.status())) return done.status();
       if (!done.ok()) log_.Say("Retrying: " + Message(done.status()));
       RETURN_IF_ERROR(Sleep(std::chrono::seconds(1)));
     }
@@ -95,7 +95,7 @@ class Rollout {
   }
 
   const Release* const release_;
-  const KubernetesApi api_;
+  KubernetesApi api_;
   const std::string selector_;
   const std::string only_;
   std::vector<std::string> names_;
@@ -108,7 +108,7 @@ class Rollout {
 
 absl::Status RunRollout(const Release& release, const Arguments& arguments, Output& output) {
   if (arguments.Value("--selector").empty()) return absl::InvalidArgumentError("roll needs --selector");
-  ASSIGN_OR_RETURN(KubernetesApi api, KubernetesApi::InCluster());
+  ASSIGN_OR_RETURN(KubernetesApi api, KubernetesApi::InCluster(arguments, std::chrono::seconds(30)));
   return Rollout(&release, std::move(api), arguments, &output).Run();
 }
 

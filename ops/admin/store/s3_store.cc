@@ -1,0 +1,238 @@
+// Backups in S3-compatible object storage.
+#include <algorithm>
+#include <cstdlib>
+#include <random>
+#include <set>
+#include <utility>
+
+#include "fmt/format.h"
+#include "ops/admin/base/reply.h"
+#include "ops/admin/base/status_macros.h"
+#include "ops/admin/store/s3_client.h"
+#include "ops/admin/store/store.h"
+#include "ops/admin/store/xml.h"
+
+namespace skein::admin {
+namespace {
+
+constexpr size_t kPartBytes = size_t{8} << 20;
+constexpr int kMaxParts = 10000;         // the limit of S3
+constexpr int kPartsPerDoubling = 1500;  // so that they hold more than a terabyte
+constexpr size_t kMaxParallelUploads = 4;
+
+// Holds one part in memory. A file that fits in it takes a single request.
+class Upload final : public FileWriter {
+ public:
+  Upload(S3Client client, std::string key) : client_(std::move(client)), key_(std::move(key)) {}
+  ~Upload() override {
+    if (upload_id_.empty()) return;
+    client_.Call({.method = "DELETE", .key = key_, .query = {{"uploadId", upload_id_}}, .retry = false}).IgnoreError();
+  }
+
+  absl::Status Append(std::string_view bytes) override {
+    size_ += bytes.size();
+    while (!bytes.empty()) {
+      if (buffer_.size() == PartSize()) RETURN_IF_ERROR(SendPart());
+      buffer_.reserve(PartSize());
+      const std::string_view taken = bytes.substr(0, PartSize() - buffer_.size());
+      buffer_ += taken;
+      bytes.remove_prefix(taken.size());
+    }
+    return absl::OkStatus();
+  }
+
+  absl::Status Finish() override {
+    if (parts_ == 0) return client_.Call({.method = "PUT", .key = key_, .body = buffer_}).status();
+    RETURN_IF_ERROR(SendPart());
+    const std::string body = "<CompleteMultipartUpload>" + part_list_ + "</CompleteMultipartUpload>";
+    const auto response = client_.Call({.method = "POST",
+                                        .key = key_,
+                                        .query = {{"uploadId", upload_id_}},
+                                        .headers = {{"content-type", "application/xml"}},
+                                        .body = body,
+                                        .result = "CompleteMultipartUploadResult"});
+    // The upload is also unknown after an attempt that succeeded, but whose response was lost.
+    if (!absl::IsNotFound(response.status())) RETURN_IF_ERROR(response.status());
+    upload_id_.clear();
+    ASSIGN_OR_RETURN(const S3Object object, client_.Find(key_));
+    if (object.bytes == size_) return absl::OkStatus();
+    return absl::AbortedError(
+        fmt::format("{} has {} bytes, but {} were uploaded", client_.Url(key_), object.bytes, size_));
+  }
+
+ private:
+  size_t PartSize() const { return kPartBytes << (parts_ / kPartsPerDoubling); }
+
+  absl::Status SendPart() {
+    if (parts_ == kMaxParts) return absl::ResourceExhaustedError(client_.Url(key_) + " exceeds 10000 parts");
+    if (parts_ == 0) {
+      const S3Request start{
+          .method = "POST", .key = key_, .query = {{"uploads", ""}}, .result = "InitiateMultipartUploadResult"};
+      ASSIGN_OR_RETURN(const HttpResponse started, client_.Call(start));
+      upload_id_ = XmlElement::Parse(started.body).Field("UploadId");
+    }
+    const S3Request part{.method = "PUT",
+                         .key = key_,
+                         .query = {{"partNumber", std::to_string(++parts_)}, {"uploadId", upload_id_}},
+                         .body = buffer_};
+    ASSIGN_OR_RETURN(const HttpResponse response, client_.Call(part));
+    part_list_ +=
+        fmt::format("<Part><PartNumber>{}</PartNumber><ETag>{}</ETag></Part>", parts_, XmlEscaped(response.etag));
+    buffer_.clear();
+    return absl::OkStatus();
+  }
+
+  S3Client client_;
+  const std::string key_;
+  std::string upload_id_;  // while a multipart upload is open
+  std::string buffer_;
+  std::string part_list_;
+  int parts_ = 0;
+  uint64_t size_ = 0;
+};
+
+// Reads one version of an object in ranges, so that what is restored is what was verified.
+class RemoteFile final : public ReadOnlyFile {
+ public:
+  RemoteFile(std::shared_ptr<S3Client> client, S3Object object)
+      : client_(std::move(client)), object_(std::move(object)) {}
+
+  absl::StatusOr<uint64_t> Size() override { return object_.bytes; }
+  absl::StatusOr<size_t> ReadAt(uint64_t offset, char* out, size_t size) override {
+    size_t done = 0;
+    while (done < size && offset + done < object_.bytes) {
+      const uint64_t at = offset + done;
+      if (at < start_ || at - start_ >= range_.size()) RETURN_IF_ERROR(Fetch(at));
+      done += range_.copy(out + done, size - done, at - start_);
+      if (offset + done == start_ + range_.size()) std::string().swap(range_);  // all files of a backup stay open
+    }
+    return done;
+  }
+
+ private:
+  absl::Status Fetch(uint64_t offset) {
+    const uint64_t size = std::min<uint64_t>(kPartBytes, object_.bytes - offset);
+    S3Request request{.key = object_.key,
+                      .headers = {{"range", fmt::format("bytes={}-{}", offset, offset + size - 1)}}};
+    if (!object_.etag.empty()) request.headers.emplace("if-match", object_.etag);
+    ASSIGN_OR_RETURN(HttpResponse response, client_->Call(request));
+    if (response.body.size() != size) {
+      return absl::AbortedError(
+          fmt::format("the store returned {} bytes for a range of {}", response.body.size(), size));
+    }
+    start_ = offset;
+    range_ = std::move(response.body);
+    return absl::OkStatus();
+  }
+
+  const std::shared_ptr<S3Client> client_;
+  const S3Object object_;
+  uint64_t start_ = 0;
+  std::string range_;
+};
+
+class S3Store final : public Store {
+ public:
+  // `prefix` is empty or ends with a slash.
+  S3Store(std::shared_ptr<S3Client> client, std::string prefix)
+      : client_(std::move(client)), prefix_(std::move(prefix)) {}
+
+  std::string Text() const override {
+    std::string url = client_->Url(prefix_);
+    url.pop_back();
+    return url;
+  }
+
+  absl::Status CheckNew() override {
+    ASSIGN_OR_RETURN(const std::vector<std::string> names, List());
+    if (names.empty()) return absl::OkStatus();
+    return absl::FailedPreconditionError(Text() + " is not empty; choose a new prefix for each backup, or use --keep");
+  }
+
+  // Two backups that start together under one prefix must not overwrite each other's files.
+  std::string FileName(size_t number) const override {
+    return fmt::format("part-{}-{:08x}.rdb", number, std::random_device()());
+  }
+  size_t max_open_files() const override { return kMaxParallelUploads; }
+
+  absl::StatusOr<std::unique_ptr<FileWriter>> Create(const std::string& name) override {
+    return std::make_unique<Upload>(client_->Clone(), prefix_ + name);
+  }
+
+  absl::Status Commit(const std::vector<std::string>& names, std::string_view manifest) override {
+    ASSIGN_OR_RETURN(const std::vector<std::string> present, List());
+    if (std::ranges::count(present, kManifestName) != 0) {
+      Discard(names);
+      return absl::AbortedError("another backup has been written to " + Text() + " meanwhile");
+    }
+    for (const std::string& name : names) {
+      if (std::ranges::binary_search(present, name)) continue;
+      return absl::AbortedError(client_->Url(prefix_ + name) +
+                                " has been deleted, perhaps by a later backup with --keep");
+    }
+    return client_->Call({.method = "PUT", .key = prefix_ + std::string(kManifestName), .body = manifest}).status();
+  }
+
+  void Discard(const std::vector<std::string>& names) override {
+    for (const std::string& name : names) {
+      if (!client_->Call({.method = "DELETE", .key = prefix_ + name, .retry = false}).ok()) return;
+    }
+  }
+
+  absl::StatusOr<std::unique_ptr<storage::File>> Open(const std::string& name) override {
+    ASSIGN_OR_RETURN(S3Object object, client_->Find(prefix_ + name));
+    return std::make_unique<RemoteFile>(client_, std::move(object));
+  }
+
+  absl::StatusOr<std::vector<std::string>> List() override {
+    ASSIGN_OR_RETURN(const std::vector<S3Object> objects, client_->List(prefix_));
+    std::set<std::string> names;
+    for (const S3Object& object : objects) {
+      const std::string rest = object.key.substr(prefix_.size());
+      names.insert(rest.substr(0, rest.find('/')));
+    }
+    names.erase("");  // the placeholder of a folder
+    return std::vector<std::string>(names.begin(), names.end());
+  }
+
+  std::unique_ptr<Store> Child(const std::string& name) const override {
+    return std::make_unique<S3Store>(client_, prefix_ + name + "/");
+  }
+
+  absl::Status Delete() override {
+    ASSIGN_OR_RETURN(std::vector<std::string> names, List());
+    std::erase_if(names, [](const std::string& name) { return !name.starts_with("part-") || !name.ends_with(".rdb"); });
+    names.emplace(names.begin(), kManifestName);
+    for (const std::string& name : names) {
+      const absl::Status status = client_->Call({.method = "DELETE", .key = prefix_ + name}).status();
+      if (!absl::IsNotFound(status)) RETURN_IF_ERROR(status);
+    }
+    return absl::OkStatus();
+  }
+
+ private:
+  const std::shared_ptr<S3Client> client_;
+  const std::string prefix_;
+};
+
+std::string EnvironmentVariable(const char* name) {
+  const char* const value = std::getenv(name);
+  return value == nullptr ? "" : value;
+}
+
+}  // namespace
+
+absl::StatusOr<std::unique_ptr<Store>> OpenS3(std::string_view url, std::chrono::seconds retry_limit, Output* output) {
+  const std::vector<std::string_view> parts = Split(url, "/");
+  if (!url.starts_with("s3://") || url.starts_with("s3:///") || parts.size() < 2 ||
+      std::ranges::any_of(parts, [](std::string_view part) { return part == "." || part == ".."; })) {
+    return absl::InvalidArgumentError(Quote(url) + " is not of the form s3://BUCKET/PREFIX");
+  }
+  std::string prefix;
+  for (size_t i = 2; i < parts.size(); ++i) prefix.append(parts[i]).append("/");
+  ASSIGN_OR_RETURN(S3Settings settings, S3Settings::Read(std::string(parts[1]), EnvironmentVariable));
+  return std::make_unique<S3Store>(std::make_shared<S3Client>(std::move(settings), retry_limit, output),
+                                   std::move(prefix));
+}
+
+}  // namespace skein::admin

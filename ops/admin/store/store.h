@@ -1,0 +1,99 @@
+// Where backups are kept: a folder, a prefix in object storage, or a stream. See README.md.
+#ifndef SKEIN_OPS_ADMIN_STORE_STORE_H_
+#define SKEIN_OPS_ADMIN_STORE_STORE_H_
+
+#include <sys/uio.h>
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "ops/admin/base/output.h"
+#include "storage/base/file.h"
+
+namespace skein::admin {
+
+inline constexpr std::string_view kManifestName = "MANIFEST";
+inline constexpr uint64_t kMaxManifestBytes = uint64_t{16} << 20;
+
+// One file of a new backup. Used by one thread. Destroying it before Finish has succeeded abandons the file.
+class FileWriter {
+ public:
+  virtual ~FileWriter() = default;
+  virtual absl::Status Append(std::string_view bytes) = 0;
+  virtual absl::Status Finish() = 0;
+};
+
+// Errors are never Unavailable: what can be retried has been.
+class BackupWriter {
+ public:
+  virtual ~BackupWriter() = default;
+  // For messages.
+  virtual std::string Text() const = 0;
+  // Checks that a new backup can go here, and changes nothing.
+  virtual absl::Status CheckNew() = 0;
+  virtual absl::Status Prepare() { return absl::OkStatus(); }
+
+  virtual std::string FileName(size_t number) const { return "part-" + std::to_string(number) + ".rdb"; }
+  virtual size_t max_open_files() const { return 32; }
+  // The only method that several threads may call at once. The result must not outlive this object.
+  virtual absl::StatusOr<std::unique_ptr<FileWriter>> Create(const std::string& name) = 0;
+
+  // Makes these finished files a complete backup. It may have done so even if it fails.
+  virtual absl::Status Commit(const std::vector<std::string>& names, std::string_view manifest) = 0;
+  // Instead of Commit. What it cannot delete is harmless without a manifest.
+  virtual void Discard(const std::vector<std::string>& names) = 0;
+};
+
+// Used by one thread, together with the files that it opens.
+class BackupReader {
+ public:
+  virtual ~BackupReader() = default;
+  // For messages.
+  virtual std::string Text() const = 0;
+  // NotFound if there is no such file. The result may outlive this object.
+  virtual absl::StatusOr<std::unique_ptr<storage::File>> Open(const std::string& name) = 0;
+  // The files that the manifest must list.
+  virtual absl::StatusOr<std::vector<std::string>> RequiredNames() { return std::vector<std::string>(); }
+};
+
+// A folder or prefix that holds one backup, or a series of them.
+class Store : public BackupWriter, public BackupReader {
+ public:
+  std::string Text() const override = 0;
+  // The names of its files and subfolders, sorted. None if it does not exist.
+  virtual absl::StatusOr<std::vector<std::string>> List() = 0;
+  virtual std::unique_ptr<Store> Child(const std::string& name) const = 0;
+  // Deletes this backup, starting with its manifest.
+  virtual absl::Status Delete() = 0;
+  // Excludes other processes that call this. Null in object storage and read-only folders.
+  virtual absl::StatusOr<std::unique_ptr<storage::FileLock>> Lock() { return std::unique_ptr<storage::FileLock>(); }
+};
+
+class ReadOnlyFile : public storage::File {
+ public:
+  absl::Status WriteAt(uint64_t /*offset*/, const std::vector<iovec>& /*pieces*/) final { return Sync(); }
+  absl::Status Truncate(uint64_t /*size*/) final { return Sync(); }
+  absl::Status Sync() final { return absl::InternalError("the file is read-only"); }
+};
+
+inline bool IsUrl(std::string_view location) { return location.find("://") != std::string_view::npos; }
+
+std::unique_ptr<Store> OpenFolder(std::string path);
+// Each request is retried for `retry_limit`. `output` outlives the result and its files.
+absl::StatusOr<std::unique_ptr<Store>> OpenS3(std::string_view url, std::chrono::seconds retry_limit, Output* output);
+
+inline absl::StatusOr<std::unique_ptr<Store>> OpenStore(const std::string& location, std::chrono::seconds retry_limit,
+                                                        Output* output) {
+  if (IsUrl(location)) return OpenS3(location, retry_limit, output);
+  return OpenFolder(location);
+}
+
+}  // namespace skein::admin
+
+#endif  // SKEIN_OPS_ADMIN_STORE_STORE_H_

@@ -1,0 +1,122 @@
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <fstream>
+#include <map>
+#include <random>
+
+#include "ops/admin/store/s3_client.h"
+#include "ops/admin/store/stream.h"
+#include "ops/admin/store/xml.h"
+
+namespace skein::admin {
+namespace {
+
+using Texts = std::map<std::string, std::string>;
+using Stdio = std::unique_ptr<std::FILE, int (*)(std::FILE*)>;
+
+absl::StatusOr<S3Settings> SettingsOf(const std::string& bucket, Texts variables) {
+  variables.insert({{"HOME", testing::TempDir()}, {"AWS_ACCESS_KEY_ID", "id"}, {"AWS_SECRET_ACCESS_KEY", "key"}});
+  return S3Settings::Read(bucket, [&](const char* name) { return variables[name]; });
+}
+
+std::string UrlOf(const absl::StatusOr<S3Settings>& settings) {
+  return settings.ok() ? SignS3Request(*settings, {.key = "a b/c"}, "20260101T000000Z").url : "refused";
+}
+
+std::string Mutated(std::string text, std::mt19937& random) {
+  const std::string piece = text.substr(random() % text.size(), random() % 9);
+  text.replace(random() % text.size(), random() % 4, piece);
+  if (random() % 2 == 0) text[random() % text.size()] = static_cast<char>(random());
+  return text;
+}
+
+TEST(S3Signature, MatchesThePublishedTestVector) {
+  const auto example =
+      SettingsOf("examplebucket", {{"AWS_SECRET_ACCESS_KEY", "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY"}});
+  S3Settings settings = example.value();
+  settings.host = "examplebucket.s3.amazonaws.com";
+  EXPECT_THAT(SignS3Request(settings, {.key = "test.txt", .headers = {{"range", "bytes=0-9"}}}, "20130524T000000Z")
+                  .headers.back(),
+              testing::EndsWith("f0e8bdb87c964420e857bd35b5d6ed310bd44f0170aba48dd91039c6036bdb41"));
+}
+
+TEST(S3Settings, ChoosesTheAddress) {
+  EXPECT_EQ(UrlOf(SettingsOf("b", {{"AWS_REGION", "eu-west-1"}})), "https://b.s3.eu-west-1.amazonaws.com/a%20b/c");
+  EXPECT_EQ(UrlOf(SettingsOf("b.c", {})), "https://s3.us-east-1.amazonaws.com/b.c/a%20b/c");
+  EXPECT_EQ(UrlOf(SettingsOf("b", {{"AWS_ENDPOINT_URL", "http://[::1]:9/s3/\n"}})), "http://[::1]:9/s3/b/a%20b/c");
+  for (const char* endpoint : {"store:9000", "ftp://store", "http://", "http:///a", "http://u:p@store", "http://a?b"}) {
+    EXPECT_EQ(UrlOf(SettingsOf("b", {{"AWS_ENDPOINT_URL", endpoint}})), "refused") << endpoint;
+  }
+  EXPECT_EQ(UrlOf(SettingsOf("b", {{"AWS_REGION", "a/b"}})), "refused");
+  EXPECT_EQ(UrlOf(SettingsOf("b", {{"AWS_SECRET_ACCESS_KEY", ""}})), "refused");
+  EXPECT_EQ(UrlOf(SettingsOf("b", {{"AWS_PROFILE", "unknown"}})), "refused");
+}
+
+TEST(S3Settings, ReadsProfiles) {
+  const std::string path = testing::TempDir() + "/config";
+  const std::string text =
+      "[default]\nregion=other\n[profile p]\r\ns3 =\n  addressing_style = virtual\nservices = own\n# region = no\n"
+      "[services own]\ns3 =\n  endpoint_url = https://store.invalid\nsqs =\n  endpoint_url = https://queue.invalid\n";
+  const auto read = [&](const std::string& content) {
+    std::ofstream(path) << content;
+    return SettingsOf("b", {{"AWS_CONFIG_FILE", path}, {"AWS_PROFILE", "p"}});
+  };
+  EXPECT_EQ(UrlOf(read(text)), "https://b.store.invalid/a%20b/c");
+  EXPECT_EQ(read(text).value().region, "us-east-1");
+  std::mt19937 random(1);
+  for (int i = 0; i < 200; ++i) {
+    EXPECT_THAT(UrlOf(read(Mutated(text, random))), testing::AnyOf("refused", testing::EndsWith("/a%20b/c")));
+  }
+}
+
+TEST(Xml, ReadsOnlyCompleteDocuments) {
+  const std::string text = " <?xml version=\"1.0\"?><A><B>" + XmlEscaped("<&>") + "&#34;</B><C/></A>";
+  EXPECT_EQ(XmlElement::Parse(text).Field("B"), "<&>\"");
+  for (size_t size = 0; size < text.size(); ++size) EXPECT_EQ(XmlElement::Parse(text.substr(0, size)).name, "");
+  std::string deep;
+  for (int i = 0; i < 100; ++i) deep.insert(0, "<a>").append("</a>");
+  EXPECT_EQ(XmlElement::Parse(deep).name, "");
+}
+
+std::string SampleStream() {
+  const Stdio file(std::tmpfile(), std::fclose);
+  const auto writer = NewStreamWriter(file.get());
+  EXPECT_TRUE(writer->Prepare().ok());
+  const auto a = writer->Create("a").value(), b = writer->Create("b").value();
+  EXPECT_TRUE(a->Append("one\n").ok() && b->Append("end\n").ok() && a->Append("").ok() && a->Append("two").ok());
+  EXPECT_TRUE(writer->Commit({"a", "b"}, "list").ok());
+  std::rewind(file.get());
+  std::string bytes(1000, '\0');
+  bytes.resize(std::fread(bytes.data(), 1, bytes.size(), file.get()));
+  return bytes;
+}
+
+absl::StatusOr<SpooledStream> Spooled(std::string bytes) {
+  return SpoolStream(Stdio(fmemopen(bytes.data(), bytes.size(), "r"), std::fclose).get());
+}
+
+TEST(BackupStream, SeparatesInterleavedFiles) {
+  const SpooledStream stream = Spooled(SampleStream()).value();
+  for (const auto& [name, expected] : Texts{{"a", "one\ntwo"}, {"b", "end\n"}, {"MANIFEST", "list"}}) {
+    std::string bytes(100, '\0');
+    bytes.resize(stream.backup->Open(name).value()->ReadAt(0, bytes.data(), bytes.size()).value());
+    EXPECT_EQ(bytes, expected);
+  }
+}
+
+TEST(BackupStream, DamagedFramingIsDataLoss) {
+  const std::string bytes = SampleStream();
+  for (size_t size = 1; size < bytes.size(); ++size) {
+    EXPECT_TRUE(absl::IsDataLoss(Spooled(bytes.substr(0, size)).status())) << size;
+  }
+  EXPECT_TRUE(absl::IsDataLoss(Spooled(bytes + "\n").status()));
+  std::mt19937 random(1);
+  for (int i = 0; i < 500; ++i) {
+    const absl::Status status = Spooled(Mutated(bytes, random)).status();
+    EXPECT_TRUE(status.ok() || absl::IsDataLoss(status)) << status;
+  }
+}
+
+}  // namespace
+}  // namespace skein::admin

@@ -1,0 +1,120 @@
+"""Backups through pipes, in a series with retention, and of unsharded clusters."""
+
+import pathlib
+import random
+import subprocess
+import time
+import urllib.request
+
+import pytest
+
+import harness
+import mixed_data
+import unsharded
+from conftest import skein_only
+from replicas import await_that
+from test_admin import Factory, admin, admin_json, at
+from test_admin_backup import LIBRARY, filled, finish, start_admin
+
+pytestmark = skein_only
+
+
+def piped(*words: str, data: bytes = b"", code: int = 0) -> bytes:
+    done = subprocess.run([harness.admin_binary(), *words], input=data, capture_output=True, timeout=120, check=False)
+    assert done.returncode == code, done.stderr
+    return done.stdout
+
+
+@pytest.mark.core
+def test_only_an_intact_stream_changes_the_target(make_cluster: Factory, make_node: Factory) -> None:
+    nodes, target = filled(make_cluster, 2, keys=300), make_node(cluster_enabled="no").start()
+    target.call("SET", "kept", 1)
+    stream = piped("backup", at(nodes[0]), "-")
+    places = [0, 25, len(stream) - 20, *random.Random(1).sample(range(len(stream)), 3)]
+    for damaged in (b"", stream[:-4], stream[:len(stream) // 2], stream + stream,
+                    *(stream[:place] + bytes([stream[place] ^ 1]) + stream[place + 1:] for place in places)):
+        piped("restore", "-", at(target), "--replace", data=damaged, code=2)
+    assert target.call("KEYS", "*") == [b"kept"]
+    piped("restore", "-", at(target), "--replace", data=stream)
+    assert mixed_data.content([target]) == mixed_data.content(nodes)
+
+
+def test_a_stream_can_be_a_plain_rdb_file(make_node: Factory) -> None:
+    node = make_node(cluster_enabled="no").start()
+    node.call("SET", "large", random.Random(1).randbytes(3 << 20))
+    node.call("SAVE")
+    for data in ((node.folder / "dump.rdb").read_bytes(), piped("backup", at(node), "-")):
+        assert b"1 key" in piped("verify", "-", data=data)
+
+
+def test_only_a_complete_backup_sets_the_metric(make_node: Factory, tmp_path: pathlib.Path) -> None:
+    port = harness.free_port()
+    node = make_node(cluster_enabled="no", http_port=port).start()
+
+    def metric() -> float:
+        with urllib.request.urlopen("http://127.0.0.1:%d/metrics" % port, timeout=30) as page:
+            return next(float(line.split()[1]) for line in page if line.startswith(b"skein_last_backup_timestamp_sec"))
+
+    with open("/dev/full", "wb") as full:
+        assert subprocess.call([harness.admin_binary(), "backup", at(node), "-"], stdout=full, timeout=120) == 1
+    admin("backup", at(node), tmp_path / "backup", "--dry-run")
+    assert metric() == 0
+    started = int(time.time())
+    admin("backup", at(node), tmp_path / "backup")
+    assert started <= metric() <= time.time()
+
+
+@pytest.mark.core
+def test_retention_deletes_only_older_backups_of_this_cluster(make_cluster: Factory, tmp_path: pathlib.Path) -> None:
+    (ours,), (theirs,), series = filled(make_cluster, 1, keys=10), filled(make_cluster, 1, keys=20), tmp_path / "series"
+    await_that(lambda: all(node.cluster_info()["cluster_id"] for node in (ours, theirs)))
+
+    def back_up(node: harness.Node, year: int) -> pathlib.Path:
+        made = pathlib.Path(admin_json("backup", at(node), series, "--keep", 2)["folder"])
+        return made.rename(series / (str(year) + made.name[4:]))
+
+    first, second = back_up(ours, 2001), back_up(ours, 2002)
+    (series / ("2003" + first.name[4:])).mkdir()  # interrupted
+    assert second.name in admin("verify", series, "--latest")
+    foreign = back_up(theirs, 2000)
+    assert "Would delete %s" % first in admin("backup", at(ours), series, "--keep", 2, "--dry-run") and first.exists()
+    third = back_up(ours, 2004)
+    ours.call("FLUSHALL")
+    assert "no backup was taken" in admin("backup", at(ours), series, "--keep", 1)
+    assert set(series.glob("2*")) == {foreign, second, third}
+    said = admin("restore", series, at(ours), "--latest", code=2)
+    assert foreign.name in said and third.name in said
+
+
+def test_a_single_server_needs_a_name_for_its_series(make_node: Factory, tmp_path: pathlib.Path) -> None:
+    words = ["backup", at(make_node(cluster_enabled="no").start()), tmp_path / "series"]
+    assert "needs --cluster-name" in admin(*words, "--keep", 1, code=2)
+    assert "letters" in admin(*words, "--keep", 1, "--cluster-name", "a/b", code=2)
+    assert "--keep takes 1" in admin(*words, "--keep", 0, "--cluster-name", "a", code=2)
+
+
+def test_an_unsharded_cluster_keeps_its_databases_through_failovers(make_node: Factory, tmp_path: pathlib.Path) -> None:
+    old = unsharded.form(make_node, cluster_node_timeout=3000)
+    mixed_data.fill(old[0].port, 3000)
+    with old[0].client() as client:
+        for db in range(16):
+            client.pipeline([["SELECT", db], ["RPUSH", "queue", db], ["SET", db, 1, "PXAT", mixed_data.FAR_FUTURE_MS]])
+        client.pipeline([["SWAPDB", 0, 15], ["FUNCTION", "LOAD", LIBRARY]])
+    expected = [mixed_data.content(old[:1], db) for db in range(16)]
+    old[0].call("CONFIG", "SET", "snapshot-max-rate", "1kb")
+    tool = start_admin("backup", at(old[1]), tmp_path / "backup")
+    await_that((tmp_path / "backup").exists)
+    old[0].kill()
+    finish(tool)
+    for node in old[1:]:
+        node.kill()
+
+    new = unsharded.form(make_node, cluster_node_timeout=3000)
+    new[0].call("CLIENT", "PAUSE", 60000, "WRITE")
+    tool = start_admin("restore", tmp_path / "backup", at(new[1]))
+    await_that(lambda: b"cmd=function|restore" in new[0].call("CLIENT", "LIST"))
+    new[0].kill()
+    finish(tool)
+    primary = unsharded.await_primary(new[1:])
+    assert [mixed_data.content([primary], db) for db in range(16)] == expected
+    assert primary.call("FCALL", "answer", 0) == 42
