@@ -28,6 +28,11 @@ SETS: dict[str, tuple[str, ...]] = {
     "zones": ("zones={a,b,c}", "replicasPerPrimary=2", "updateZone=b"),
     "tls": ("tls.enabled=true", "tls.issuer.name=ca", "tls.issuer.kind=Issuer", "tls.authClients=optional"),
     "backups": ("backup.schedule=@daily", "backup.claimName=backups", "restore.claimName=backups"),
+    "object storage": ("backup.schedule=@daily", "backup.url=s3://b/p", "backup.secretName=s3", "restore.url=s3://b",
+                       "restore.secretName=s3", *MONITORING),
+    "unsharded": ("sharding=false",),
+    "witness, tls": ("sharding=false", "witness.enabled=true", "zones={1,2}", "witness.zone=0", "writeCommit=quorum",
+                     "tls.enabled=true", "tls.issuer.name=ca", "updateZone=witness"),
     "node ports": ("external.enabled=true", "zones={1,2}"),
     "load balancers": ("external.enabled=true", "external.type=LoadBalancer", "primaries=1", "zones={a,b}",
                        "external.addresses={192.0.2.1,192.0.2.2}"),
@@ -111,6 +116,13 @@ def test_pods_are_confined(render: Render, name: str) -> None:
     (["auth.usersSecret=users", "reload.enabled=false"], "needs the container reload"),
     (["reload.enabled=true", "config.user=app on"], "Move the users to auth.usersSecret"),
     (["backup.schedule=@daily"], "schedule needs claimName"),
+    (["backup.url=s3://b"], "backup: url and secretName"),
+    (["restore.url=s3://b", "restore.claimName=c"], "either url or a volume"),
+    (["sharding=false", "primaries=2"], "there is one primary"),
+    (["sharding=false", "replicasPerPrimary=0"], "needs two replicas"),
+    (["sharding=false", "external.enabled=true"], "set service.type"),
+    (["witness.enabled=true"], "witness: needs sharding=false"),
+    (["sharding=false", "witness.enabled=true", "zones={a,b}", "witness.zone=a"], "a zone that is not in zones"),
     (["restore.backup=monday"], "restore: needs claimName"),
     (["external.enabled=true", "external.type=LoadBalancer"], "give one for each of the 6 pods"),
     (["external.enabled=true", "endpointType=hostname"], "cannot resolve the names of pods"),
@@ -129,6 +141,7 @@ def test_bad_values_are_refused_in_words(helm: Helm, values: list[str], said: st
     ("persistence: {size: 8589934592}", "storage: 8589934592"),
     # As `helm upgrade --reuse-values` sees a release of chart 0.1.0.
     ("{rollout: null, jobs: null, backup: null, restore: null, external: null}", "name: kv-skein-rollout"),
+    ("{sharding: null, sentinel: null, witness: null}", "cluster-primaries 3"),
 ])
 def test_ordinary_values_are_accepted(helm: Helm, tmp_path: pathlib.Path, text: str, expected: str) -> None:
     (tmp_path / "values.yaml").write_text(text)
@@ -196,6 +209,18 @@ def test_quorum_is_one_value(render: Render) -> None:
     assert "write-commit quorum\nappendonly yes\n" in configuration(render("writeCommit=quorum"))
 
 
+def test_an_unsharded_cluster_has_three_voters(render: Render) -> None:
+    (nodes,) = of(render("sharding=false"), "StatefulSet")
+    assert nodes["spec"]["replicas"] == 3
+    objects = render("sharding=false", "witness.enabled=true")
+    assert "cluster-primaries 1\ncluster-replicas 1\n" in configuration(objects)
+    copies, witness = (one["spec"] for one in of(objects, "StatefulSet"))
+    assert (copies["replicas"], witness["replicas"]) == (2, 1)
+    assert not copies["selector"]["matchLabels"].items() <= witness["template"]["metadata"]["labels"].items()
+    assert witness["updateStrategy"]["rollingUpdate"] == {"partition": 1}, "it would restart together with a copy"
+    assert "/serviceaccount" not in json.dumps([witness, copies["template"]["spec"]["containers"]])
+
+
 def test_memory_limit_leaves_room_beside_the_data(render: Render) -> None:
     assert "maxmemory %d\n" % (3 * 2 ** 30 // 4) in configuration(render())
     assert "maxmemory 1000000000\n" in configuration(render("resources.limits.memory=2G", "maxmemoryPercent=50"))
@@ -222,8 +247,8 @@ def test_the_node_takes_the_configuration(render: Render, node: pathlib.Path, tm
     if "tls" in name:
         certificates.authority(tmp_path / "tls")
         certificates.secret(tmp_path / "tls", "tls", 1, ["kv-skein"])
-    pod = of(objects, "StatefulSet")[0]["spec"]["template"]["spec"]
-    for container in pod.get("initContainers", ()):
+    pod = of(objects, "StatefulSet")[-1]["spec"]["template"]["spec"]
+    for container in (one for one in pod.get("initContainers", ()) if one["name"] == "secrets"):
         passes(PROGRAMS["skein-admin"], *container["command"][1:], *container["args"], "--files", str(tmp_path),
                "--folder", str(tmp_path))
     passes(str(node), *map(in_pod, pod["containers"][0]["args"]), "--check-config")
@@ -232,7 +257,7 @@ def test_the_node_takes_the_configuration(render: Render, node: pathlib.Path, tm
 def test_alerts_fire_when_they_should(render: Render, tmp_path: pathlib.Path) -> None:
     if shutil.which("promtool") is None:
         pytest.skip("promtool is not here: run ops/install deploy (Debian's package prometheus)")
-    (rules,) = of(render(*MONITORING), "PrometheusRule")
+    (rules,) = of(render(*SETS["object storage"], "backup.maxAgeHours=1"), "PrometheusRule")
     (tmp_path / "rules.yaml").write_text(yaml.safe_dump(rules["spec"]))
     shutil.copy(HERE / "alerts_test.yaml", tmp_path)
     passes("promtool", "test", "rules", str(tmp_path / "alerts_test.yaml"))

@@ -1,6 +1,9 @@
 # The reference of the chart's values. What is misspelt, out of range or does not fit together is refused in words.
 
 # ---- The cluster
+# false: one primary holds all keys, and clients need no cluster support (README.md). primaries is then 1, and
+# replicasPerPrimary is raised to 2 unless there is a witness. Stays as it is once installed.
+sharding: true
 # The 16384 slots are shared by so many primaries, and each has so many replicas: primaries * (1 + replicasPerPrimary)
 # pods. An upgrade can change both (README.md).
 primaries: 3
@@ -16,13 +19,26 @@ autoBalance: true
 # StatefulSet, wherever there is room.
 zones: []
 
+# ---- With sharding: false
+sentinel:
+  primaryName: mymaster
+  auth: true           # whether the Sentinel port requires the password
+# A small pod that votes and holds no data, so that two copies can fail over.
+witness:
+  enabled: false       # stays as it is once installed, as do zone and size
+  zone: ""             # required with zones, and then none of them
+  size: 1Gi            # of its volume
+  resources:
+    requests: {cpu: 20m, memory: 64Mi}
+    limits: {memory: 256Mi}
+
 # ---- Upgrades
 rollout:
   # A Job restarts the pods one at a time, in all zones, each only while all others are healthy. It has a Role that may
   # patch the release's StatefulSets, and list and delete pods. false: Kubernetes restarts them without that check, and
   # with zones only those of updateZone.
   guarded: true
-# Limits the restarts of an upgrade to this zone. "": all zones, or none with rollout.guarded=false.
+# Limits the restarts of an upgrade to this zone, or to "witness". "": all zones, or none with rollout.guarded=false.
 updateZone: ""
 
 # ---- The data
@@ -54,11 +70,18 @@ jobs:
 backup:
   schedule: ""         # as in a CronJob, such as "0 3 * * *"; "": no backups
   claimName: ""        # a PersistentVolumeClaim of yours; the backups go to its folder RELEASE-skein
+  url: ""              # or object storage: s3://BUCKET/PREFIX
+  # With url: a Secret whose keys become environment variables (AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION,
+  # AWS_ENDPOINT_URL) and files in /etc/skein/s3.
+  secretName: ""
+  maxAgeHours: 26      # the alert SkeinBackupTooOld fires after so long without a backup
   keep: 7              # how many; the oldest are deleted after a backup has succeeded
 # `helm install` loads a backup into the new cluster. Upgrades ignore these values.
 restore:
-  claimName: ""        # the PersistentVolumeClaim that has the backups; "": no restore
+  claimName: ""        # the PersistentVolumeClaim that has the backups; "" and no url: no restore
   folder: ""           # within it; "": RELEASE-skein
+  url: ""              # or object storage, as in backup.url
+  secretName: ""       # as in backup.secretName
   backup: ""           # such as 2026-03-02T03-00-00Z; "": the newest
 
 # ---- The node
@@ -106,13 +129,13 @@ reload:
   enabled: null
   seconds: 10          # between two checks
   image: valkey/valkey:9.0   # only for the interactive client that `helm install` suggests; it needs valkey-cli
-  resources:
+  resources:           # also of the container `route`
     requests: {cpu: 5m, memory: 16Mi}
     limits: {cpu: 200m, memory: 32Mi}
 
 # ---- Clients
 service:
-  type: ClusterIP      # the others do not help clients of a cluster, which connect to each pod
+  type: ClusterIP      # the others help only with sharding: false, since cluster clients connect to each pod
   annotations: {}
 # A Service for each pod, for clients outside Kubernetes. All clients are then redirected to these addresses.
 external:

@@ -161,17 +161,21 @@ class Release:
         return list(pods)
 
     def _check_nodes(self, pods: list[str], values: Object) -> bool:
-        replicas = values["replicasPerPrimary"]
-        assert len(pods) == values["primaries"] * (1 + replicas), pods
+        primaries, replicas = values["primaries"], values["replicasPerPrimary"]
+        witnesses = int(values.get("witness", {}).get("enabled", False))
+        if not values.get("sharding", True):
+            primaries, replicas = 1, max(replicas, 2 - witnesses)
+        assert len(pods) == primaries * (1 + replicas) + witnesses, pods
         views = [self.shards(pod) for pod in pods]
         assert all(view == views[0] for view in views), views
-        assert [len(others) for others in views[0].values()] == values["primaries"] * [replicas], views[0]
+        assert [len(others) for others in views[0].values()] == primaries * [replicas], views[0]
         for pod in pods:
             info = self.info(pod, "CLUSTER", "INFO") | self.info(pod, "INFO", "replication")
             assert info["cluster_state"] == "ok" and info.get("master_link_status", "up") == "up", (pod, info)
-            if values["writeCommit"] == "quorum":
+            if values["writeCommit"] == "quorum" and info.get("cluster_witness") != "yes":
                 assert info["cluster_quorum_state"] == "on", (pod, info)
                 assert int(info["cluster_quorum_in_sync"]) == 1 + replicas, (pod, info)
+                assert not witnesses or int(info["cluster_quorum_voters"]) >= 3, (pod, info)
         return True
 
     def fill(self, count: int) -> None:
@@ -192,7 +196,9 @@ class Release:
         """Clients write during the block, and the report is filled in after it. Fails if writes do not resume, or if
         an acknowledged write is missing. With `reconnect`, one client connects and authenticates for every write."""
         client, name, report = self.namespace.client, uuid.uuid4().hex, Report()
-        client.request("start_load", name=name, host=self.service, access=self.access, reconnect=reconnect)
+        sentinels = [] if self.values().get("sharding", True) else [self.host(pod) for pod in self.pods()]
+        client.request("start_load", name=name, host=self.service, access=self.access, reconnect=reconnect,
+                       sentinels=sentinels)
         try:
             yield report
         except BaseException:

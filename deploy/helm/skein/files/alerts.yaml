@@ -17,7 +17,7 @@
 - alert: SkeinPrimaryWithoutReplica
   expr: >-
     (redis_connected_slaves{SERIES} < REPLICAS)
-    and on (pod) (redis_instance_info{SERIES,role="master"} == 1)
+    and on (pod) (redis_instance_info{SERIES,role="master",pod!="NAME-witness-0"} == 1)
   for: 5m
   labels: {severity: warning}
   annotations:
@@ -117,7 +117,7 @@
 - alert: SkeinReplicaNotInSync
   expr: >-
     (skein_quorum_in_sync_copies{SERIES} - 1 < REPLICAS)
-    and on (pod) (redis_instance_info{SERIES,role="master"} == 1)
+    and on (pod) (redis_instance_info{SERIES,role="master",pod!="NAME-witness-0"} == 1)
   for: 5m
   labels: {severity: warning}
   annotations:
@@ -126,7 +126,7 @@
 - alert: SkeinVoterMajorityAtRisk
   expr: >-
     (2 * (skein_quorum_voters_reachable{SERIES} - 1) <= skein_quorum_voters{SERIES})
-    and on (pod) (redis_instance_info{SERIES,role="master"} == 1)
+    and on (pod) (redis_instance_info{SERIES,role="master",pod!="NAME-witness-0"} == 1)
   for: 5m
   labels: {severity: warning}
   annotations:

@@ -9,13 +9,15 @@
       "cluster-replicas" "replicasPerPrimary" "availability-zone" "zones" "write-commit" "writeCommit"
       "cluster-preferred-endpoint-type" "endpointType" "tls-cert-file" "tls.secretName" "tls-key-file" "tls.secretName"
       "tls-ca-cert-file" "tls.secretName" "tls-auth-clients" "tls.authClients" "tls-cluster" "tls.enabled"
-      "tls-replication" "tls.enabled" "cluster-auto-balance" "autoBalance" }}
+      "tls-replication" "tls.enabled" "cluster-auto-balance" "autoBalance" "cluster-sharding" "sharding"
+      "cluster-witness" "witness.enabled" "sentinel-port" "" "sentinel-primary-name" "sentinel.primaryName" "sentinel-auth" "sentinel.auth" }}
 {{- range $name, $_ := $values.config }}
 {{- if hasKey $own (lower $name) }}
 {{- $value := get $own (lower $name) }}
 {{- fail (printf "\n\nconfig: %s is set by the chart%s" $name (empty $value | ternary "" (printf "; use the value %s" $value))) }}
 {{- end }}
 {{- end }}
+{{- include "skein.checkUnsharded" . }}
 {{- with $values.zones }}
 {{- if lt (len .) (int (add 1 $values.replicasPerPrimary)) }}
 {{- fail (printf "\n\nzones: %d are too few for a primary and its %d replicas to be in different ones. Name %d at least, or none" (len .) (int $values.replicasPerPrimary) (add 1 $values.replicasPerPrimary)) }}
@@ -32,7 +34,7 @@
 {{- fail "\n\nwriteCommit: quorum needs the append-only file, to which it syncs every write: remove appendonly from config" }}
 {{- end }}
 {{- end }}
-{{- if and $values.updateZone (not (has $values.updateZone $values.zones)) }}
+{{- if and $values.updateZone (not (has $values.updateZone $values.zones)) (not (and $values.witness.enabled (eq $values.updateZone "witness"))) }}
 {{- fail (printf "\n\nupdateZone: %s is none of the zones (%s)" $values.updateZone (join ", " $values.zones)) }}
 {{- end }}
 {{- if and $values.auth.existingSecret (or $values.auth.password $values.auth.previousPassword $values.auth.clusterSecret) }}
@@ -46,8 +48,8 @@
 {{- if and $values.tls.enabled (not $values.tls.secretName) (not $values.tls.issuer) }}
 {{- fail "\n\ntls: enabled needs certificates: name a Secret that has them (tls.secretName), or an issuer of cert-manager (tls.issuer)" }}
 {{- end }}
-{{- range ($values.zones | default (list "")) }}
-{{- $set := include "skein.set" (list $ .) }}
+{{- range (include "skein.sets" . | fromJsonArray) }}
+{{- $set := .name }}
 {{- if gt (len $set) 52 }}
 {{- fail (printf "\n\nthe StatefulSet's name %s has %d characters, and Kubernetes takes 52: choose a shorter release name" $set (len $set)) }}
 {{- end }}
@@ -62,16 +64,39 @@
 {{- end }}
 {{- end }}
 {{- include "skein.checkAuth" . }}
-{{- if and $values.backup.schedule (not $values.backup.claimName) }}
-{{- fail "\n\nbackup: schedule needs claimName, a PersistentVolumeClaim of yours for the backups" }}
+{{- if and $values.backup.schedule (not $values.backup.claimName) (not $values.backup.url) }}
+{{- fail "\n\nbackup: schedule needs claimName, a PersistentVolumeClaim of yours for the backups, or url" }}
+{{- end }}
+{{- range $name, $place := pick $values "backup" "restore" }}
+{{- if and $place.url (or $place.claimName $place.folder) }}
+{{- fail (printf "\n\n%s: give either url or a volume, not both" $name) }}
+{{- else if ne (empty $place.url) (empty $place.secretName) }}
+{{- fail (printf "\n\n%s: url and secretName, a Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, need each other" $name) }}
+{{- end }}
 {{- end }}
 {{- if and $values.backup.schedule (gt (len (include "skein.name" .)) 45) }}
 {{- fail "\n\nbackup: the CronJob's name would exceed the 52 characters that Kubernetes allows: choose a shorter release name" }}
 {{- end }}
-{{- if and (or $values.restore.backup $values.restore.folder) (not $values.restore.claimName) }}
-{{- fail "\n\nrestore: needs claimName, the PersistentVolumeClaim that has the backups" }}
+{{- if and (or $values.restore.backup $values.restore.folder) (not $values.restore.claimName) (not $values.restore.url) }}
+{{- fail "\n\nrestore: needs claimName, the PersistentVolumeClaim that has the backups, or url" }}
 {{- end }}
 {{- include "skein.checkInstalled" . }}
+{{- end }}
+
+{{- define "skein.checkUnsharded" -}}
+{{- with .Values }}
+{{- if .sharding }}
+{{- if .witness.enabled }}{{ fail "\n\nwitness: needs sharding=false; the primaries of a sharded cluster vote for each other" }}{{ end }}
+{{- else if ne 1 (int .primaries) }}
+{{- fail "\n\nprimaries: with sharding=false there is one primary; remove this value" }}
+{{- else if eq 0 (int .replicasPerPrimary) }}
+{{- fail "\n\nreplicasPerPrimary: sharding=false needs two replicas to fail over, or one and witness.enabled=true" }}
+{{- else if .external.enabled }}
+{{- fail "\n\nexternal: with sharding=false, clients need only one address; set service.type to LoadBalancer or NodePort instead" }}
+{{- else if and .witness.enabled .zones (or (not .witness.zone) (has .witness.zone .zones) (has "witness" .zones)) }}
+{{- fail "\n\nwitness.zone: name a zone that is not in zones, so that the loss of any zone leaves a majority" }}
+{{- end }}
+{{- end }}
 {{- end }}
 
 {{- define "skein.checkAuth" -}}

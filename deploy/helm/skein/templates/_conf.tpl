@@ -24,6 +24,12 @@ include /etc/skein/secret/auth.conf
 cluster-secret-file /etc/skein/secret/cluster-secret
 cluster-seeds {{ include "skein.nodes" . }}:16379
 cluster-node-timeout {{ int .Values.nodeTimeout }}
+{{- if not .Values.sharding }}
+cluster-sharding no
+sentinel-port 26379
+sentinel-primary-name {{ .Values.sentinel.primaryName }}
+sentinel-auth {{ include "skein.word" .Values.sentinel.auth }}
+{{- end }}
 {{- if .Values.formCluster }}
 cluster-primaries {{ int .Values.primaries }}
 cluster-replicas {{ int .Values.replicasPerPrimary }}

@@ -1,13 +1,19 @@
 {{/*
 Every template begins with this. It turns numeric zone names into strings, and adds the values that
-`helm upgrade --reuse-values` lacks when the release was installed with an earlier chart.
+`helm upgrade --reuse-values` lacks when the release was installed with an earlier chart. Without sharding, it also
+replaces the default size.
 */}}
 {{- define "skein.normalize" -}}
 {{- $_ := set .Values "zones" (toStrings (.Values.zones | default list)) }}
 {{- $_ = set .Values "updateZone" (toString .Values.updateZone) }}
 {{- range $name, $default := dict "rollout" (dict "guarded" true) "jobs" (dict "resources" .Values.reload.resources)
-      "backup" dict "restore" dict "external" dict }}
+      "backup" dict "restore" dict "external" dict "sharding" true "sentinel" dict "witness" dict }}
 {{- if not (hasKey $.Values $name) }}{{ $_ = set $.Values $name $default }}{{ end }}
+{{- end }}
+{{- $_ = set .Values.witness "zone" (dig "zone" "" .Values.witness | toString) }}
+{{- if not .Values.sharding }}
+{{- if eq 3 (int .Values.primaries) }}{{ $_ = set .Values "primaries" 1 }}{{ end }}
+{{- if and (eq 1 (int .Values.replicasPerPrimary)) (not .Values.witness.enabled) }}{{ $_ = set .Values "replicasPerPrimary" 2 }}{{ end }}
 {{- end }}
 {{- end }}
 
@@ -29,6 +35,7 @@ Every template begins with this. It turns numeric zone names into strings, and a
 {{ .Values.tls.secretName | default (printf "%s-tls" (include "skein.name" .)) }}
 {{- end }}
 
+{{/* The number of pods that hold data. */}}
 {{- define "skein.pods" -}}
 {{ mul .Values.primaries (add 1 .Values.replicasPerPrimary) }}
 {{- end }}
@@ -49,6 +56,19 @@ Every template begins with this. It turns numeric zone names into strings, and a
 {{- div (sub (add (include "skein.pods" $root | int) $zones) (add 1 (index . 1))) $zones }}
 {{- end }}
 
+{{/* The StatefulSets, as JSON. `group` is what updateZone calls one. */}}
+{{- define "skein.sets" -}}
+{{- $sets := list }}
+{{- range $index, $zone := (.Values.zones | default (list "")) }}
+{{- $sets = append $sets (dict "name" (include "skein.set" (list $ $zone)) "pods" (include "skein.podsOfZone" (list $ $index))
+      "zone" $zone "group" $zone "witness" false) }}
+{{- end }}
+{{- if .Values.witness.enabled }}
+{{- $sets = append $sets (dict "name" (include "skein.set" (list . "witness")) "pods" "1" "zone" .Values.witness.zone "group" "witness" "witness" true) }}
+{{- end }}
+{{- toJson $sets }}
+{{- end }}
+
 {{/* The names of all pods, separated by spaces, in an order that a resize only extends or shortens. */}}
 {{- define "skein.podNames" -}}
 {{- $zones := .Values.zones | default (list "") }}
@@ -56,14 +76,15 @@ Every template begins with this. It turns numeric zone names into strings, and a
 {{- range until (include "skein.pods" . | int) }}
 {{- $names = append $names (printf "%s-%d" (include "skein.set" (list $ (index $zones (mod . (len $zones))))) (div . (len $zones))) }}
 {{- end }}
+{{- if .Values.witness.enabled }}{{ $names = append $names (printf "%s-0" (include "skein.set" (list . "witness"))) }}{{ end }}
 {{- join " " $names }}
 {{- end }}
 
 {{/* "true" or nothing: whether some pods are still to be restarted for an earlier upgrade. */}}
 {{- define "skein.updating" -}}
 {{- $updating := false }}
-{{- range (.Values.zones | default (list "")) }}
-{{- $status := (lookup "apps/v1" "StatefulSet" $.Release.Namespace (include "skein.set" (list $ .))).status | default dict }}
+{{- range (include "skein.sets" . | fromJsonArray) }}
+{{- $status := (lookup "apps/v1" "StatefulSet" $.Release.Namespace .name).status | default dict }}
 {{- $updating = or $updating (ne (get $status "currentRevision") (get $status "updateRevision")) }}
 {{- end }}
 {{- if $updating }}true{{ end }}

@@ -5,6 +5,7 @@ to the cluster, `lookup` finds nothing, and so nothing is refused.
 {{- define "skein.checkInstalled" -}}
 {{- $live := lookup "v1" "ConfigMap" .Release.Namespace (include "skein.name" .) }}
 {{- if .Release.IsUpgrade }}
+{{- include "skein.checkTopology" (list . $live) }}
 {{- include "skein.checkFixed" (list . $live) }}
 {{- include "skein.checkStatefulSets" . }}
 {{- else if .Values.persistence.enabled }}
@@ -17,6 +18,23 @@ to the cluster, `lookup` finds nothing, and so nothing is refused.
 skein/primaries: {{ .Values.primaries | toString | quote }}
 skein/zones: {{ join " " .Values.zones | quote }}
 skein/tls: {{ .Values.tls.enabled | toString | quote }}
+{{- if not .Values.sharding }}
+skein/topology: {{ include "skein.topology" . | quote }}
+{{- end }}
+{{- end }}
+
+{{- define "skein.topology" -}}
+sharding={{ .Values.sharding }}
+{{- with .Values.witness }}{{ if .enabled }},witness.enabled=true,witness.zone={{ .zone }},witness.size={{ .size }}{{ end }}{{ end }}
+{{- end }}
+
+{{/* Of (list $ ConfigMap). */}}
+{{- define "skein.checkTopology" -}}
+{{- $was := dig "metadata" "annotations" "skein/topology" "sharding=true" (index . 1) }}
+{{- $now := include "skein.topology" (index . 0) }}
+{{- if and (index . 1) (ne $was $now) }}
+{{- fail (printf "\n\nthis cluster was installed with '%s', and cannot change to '%s'. Install a release of another name, and restore a backup into it" $was $now) }}
+{{- end }}
 {{- end }}
 
 {{/* Of the live ConfigMap; nothing with formCluster=false. */}}
@@ -104,9 +122,10 @@ every volume counts as a member, although a resize may have emptied it.
 {{- end }}
 {{- end }}
 {{- $discard := printf "To delete their data instead:\n  kubectl --namespace %s delete pvc %s" $root.Release.Namespace (join " " $claims) }}
-{{- if and $claims $root.Values.restore.claimName }}
+{{- if and $claims (or $root.Values.restore.claimName $root.Values.restore.url) }}
 {{- fail (printf "\n\nrestore: an earlier release has left volumes, and a restore needs an empty cluster. Install without restore to use them. %s" $discard) }}
 {{- else if and $claims $live }}
+{{- include "skein.checkTopology" . }}
 {{- $primaries := dig "metadata" "annotations" "skein/primaries" "0" $live | int }}
 {{- $replicas := include "skein.installedReplicas" $live | default $root.Values.replicasPerPrimary | int }}
 {{- $zones := dig "metadata" "annotations" "skein/zones" "" $live }}

@@ -1,10 +1,15 @@
-{{/* What the containers `secrets` and `reload` of a node's pod have in common. */}}
-{{- define "skein.reloadContainer" -}}
+{{/* What the containers beside a node have in common. */}}
+{{- define "skein.sideContainer" -}}
 image: {{ include "skein.image" . | quote }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 command: [skein-admin, kubernetes]
 resources: {{- toYaml .Values.reload.resources | nindent 2 }}
 securityContext: {{- include "skein.confined" . | nindent 2 }}
+{{- end }}
+
+{{/* The containers `secrets` and `reload`. */}}
+{{- define "skein.reloadContainer" -}}
+{{ include "skein.sideContainer" . }}
 volumeMounts:
   - {name: generated, mountPath: /run/skein}
   {{- include "skein.secretMounts" . | nindent 2 }}
@@ -42,6 +47,7 @@ The metadata and spec of a pod that runs `skein-admin kubernetes`. Takes a dict:
   args     the action and its own options
   account  optional: a ServiceAccount
   claim    optional: a PersistentVolumeClaim to mount at /backups
+  s3       optional: a Secret with the variables and files for object storage
 */}}
 {{- define "skein.adminPod" -}}
 {{- $root := .root -}}
@@ -61,8 +67,8 @@ spec:
       args:
         {{- toYaml .args | nindent 8 }}
         - --domain={{ include "skein.nodes" $root }}.{{ $root.Release.Namespace }}.svc.{{ $root.Values.clusterDomain }}
-        {{- range $index, $zone := ($root.Values.zones | default (list "")) }}
-        - --set={{ include "skein.set" (list $root $zone) }}={{ include "skein.podsOfZone" (list $root $index) }}
+        {{- range (include "skein.sets" $root | fromJsonArray) }}
+        - --set={{ .name }}={{ .pods }}
         {{- end }}
         {{- if $root.Values.formCluster }}
         - --replicas={{ int $root.Values.replicasPerPrimary }}
@@ -74,9 +80,17 @@ spec:
         {{- if .claim }}
         - {name: backups, mountPath: /backups}
         {{- end }}
+      {{- with .s3 }}
+        - {name: s3, mountPath: /etc/skein/s3, readOnly: true}
+      envFrom: [{secretRef: {name: {{ quote . }}}}]
+      {{- end }}
   volumes:
     {{- /* Argo CD runs the hook of scale.yaml before the first installation too, when there are no Secrets yet. */}}
     {{- include "skein.secretVolumes" (list $root (eq .task "scale")) | nindent 4 }}
+    {{- with .s3 }}
+    - name: s3
+      secret: {secretName: {{ quote . }}, defaultMode: 0440}
+    {{- end }}
     {{- with .claim }}
     - name: backups
       persistentVolumeClaim: {claimName: {{ quote . }}}

@@ -2,7 +2,7 @@
 {{- $name := include "skein.name" . }}
 {{- with .Values.backup }}
 {{- if .schedule }}
-{{- $args := list "backup" (printf "--folder=/backups/%s" $name) (printf "--keep=%d" (.keep | default 7 | int)) }}
+{{- $args := list "backup" (printf "--folder=%s" (.url | default (printf "/backups/%s" $name))) (printf "--keep=%d" (.keep | default 7 | int)) }}
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -15,12 +15,12 @@ spec:
     spec:
       backoffLimit: 4
       activeDeadlineSeconds: 86400
-      template: {{- include "skein.adminPod" (dict "root" $ "task" "backup" "args" $args "claim" .claimName) | nindent 8 }}
+      template: {{- include "skein.adminPod" (dict "root" $ "task" "backup" "args" $args "claim" .claimName "s3" .secretName) | nindent 8 }}
 {{- end }}
 {{- end }}
 {{- with .Values.restore }}
-{{- if .claimName }}
-{{- $args := list "restore" (printf "--folder=/backups/%s" (.folder | default $name)) (printf "--name=%s" (.backup | default "")) }}
+{{- if or .claimName .url }}
+{{- $args := list "restore" (printf "--folder=%s" (.url | default (printf "/backups/%s" (.folder | default $name)))) (printf "--name=%s" (.backup | default "")) }}
 ---
 apiVersion: batch/v1
 kind: Job
@@ -29,6 +29,6 @@ spec:
   # A second attempt would find the keys of the first, and refuse.
   backoffLimit: 0
   activeDeadlineSeconds: 86400
-  template: {{- include "skein.adminPod" (dict "root" $ "task" "restore" "args" $args "claim" .claimName) | nindent 4 }}
+  template: {{- include "skein.adminPod" (dict "root" $ "task" "restore" "args" $args "claim" .claimName "s3" .secretName) | nindent 4 }}
 {{- end }}
 {{- end }}

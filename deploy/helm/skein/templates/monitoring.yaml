@@ -1,3 +1,4 @@
+{{- include "skein.normalize" . }}
 {{- if .Values.metrics.podMonitor.enabled }}
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
@@ -18,6 +19,10 @@ spec:
 {{- end }}
 {{- if .Values.metrics.alerts.enabled }}
 {{- $series := printf "namespace=%q,app_kubernetes_io_instance=%q" .Release.Namespace .Release.Name }}
+{{- $rules := .Files.Get "files/alerts.yaml" }}
+{{- if .Values.backup.schedule }}
+{{- $rules = print $rules (.Files.Get "files/backup-alerts.yaml" | replace "HOURS" (.Values.backup.maxAgeHours | default 26 | toString)) }}
+{{- end }}
 {{- $limit := "+Inf" }}
 {{- with (.Values.resources.limits).memory }}{{ $limit = include "skein.bytes" (list "resources.limits.memory" .) }}{{ end }}
 ---
@@ -32,8 +37,8 @@ spec:
   groups:
     - name: {{ include "skein.name" . }}
       rules:
-        {{- .Files.Get "files/alerts.yaml" | replace "MEMORY_LIMIT" $limit | replace "SERIES" $series | replace "NAMESPACE" .Release.Namespace
-              | replace "NAME" (include "skein.name" .) | replace "PODS" (include "skein.pods" .)
+        {{- $rules | replace "MEMORY_LIMIT" $limit | replace "SERIES" $series | replace "NAMESPACE" .Release.Namespace
+              | replace "NAME" (include "skein.name" .) | replace "PODS" (include "skein.podNames" . | splitList " " | len | toString)
               | replace "REPLICAS" (.Values.replicasPerPrimary | toString) | nindent 8 }}
 {{- end }}
 {{- if .Values.metrics.dashboard.enabled }}

@@ -1,3 +1,4 @@
+{{- include "skein.normalize" . }}
 {{- if .Values.podDisruptionBudget.enabled }}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -26,7 +27,7 @@ spec:
   ingress:
     - ports: [{port: bus}]
       from: {{- toYaml (list $own) | nindent 8 }}
-    - ports: [{port: redis}]
+    - ports: [{port: redis}{{ if not .Values.sharding }}, {port: sentinel}{{ end }}]
       {{- with .Values.networkPolicy.clients }}
       from: {{- toYaml (concat (list $own $jobs) .) | nindent 8 }}
       {{- end }}

@@ -17,7 +17,7 @@ metadata:
 rules:
   - apiGroups: [apps]
     resources: [statefulsets]
-    resourceNames: {{- range (.Values.zones | default (list "")) }}{{ include "skein.set" (list $ .) | list | toYaml | nindent 6 }}{{ end }}
+    resourceNames: {{- range (include "skein.sets" . | fromJsonArray) }}{{ .name | list | toYaml | nindent 6 }}{{ end }}
     verbs: [get, patch]
   - apiGroups: [""]
     resources: [pods]

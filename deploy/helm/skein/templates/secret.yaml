@@ -41,6 +41,11 @@ spec:
     - {{ $service }}.{{ .Values.clusterDomain }}
     - {{ $service }}
     - {{ include "skein.name" . }}
+    {{- if not .Values.sharding }}
+    {{- range list (printf ".%s.svc.%s" .Release.Namespace .Values.clusterDomain) (printf ".%s.svc" .Release.Namespace) "" }}
+    - {{ include "skein.name" $ }}-sentinel{{ . }}
+    {{- end }}
+    {{- end }}
   # Nodes are each other's clients.
   usages: [digital signature, key encipherment, server auth, client auth]
 {{- end }}

@@ -1,3 +1,4 @@
+{{- include "skein.normalize" . }}
 # Every pod, ready or not: how nodes find each other, and the names of the pods.
 apiVersion: v1
 kind: Service
@@ -11,8 +12,11 @@ spec:
   ports:
     - {name: redis, port: 6379, targetPort: redis}
     - {name: bus, port: 16379, targetPort: bus}
+    {{- if not .Values.sharding }}
+    - {name: sentinel, port: 26379, targetPort: sentinel}
+    {{- end }}
 ---
-# Where clients begin: any node that is ready.
+# Where clients begin: {{ .Values.sharding | ternary "any node that is ready" "the primary" }}.
 apiVersion: v1
 kind: Service
 metadata:
@@ -23,10 +27,14 @@ metadata:
   {{- end }}
 spec:
   type: {{ .Values.service.type }}
+  {{- if .Values.sharding }}
   selector: {{- include "skein.selector" . | nindent 4 }}
+  {{- else }}
+  # The primary's pod sets the selector. It stays selected while it terminates, until it has failed over.
+  publishNotReadyAddresses: true
+  {{- end }}
   ports:
     - {name: redis, port: 6379, targetPort: redis}
-{{- include "skein.normalize" . }}
 {{- include "skein.checkExternal" . }}
 {{- if .Values.external.enabled }}
 {{- $external := .Values.external }}

@@ -6,14 +6,16 @@
 {{- if include "skein.scales" . }}{{ $conf = regexReplaceAll "cluster-(primaries|replicas) [0-9]+\n" $conf "" }}{{ end }}
 {{- if .Values.external.enabled }}{{ $conf = cat $conf (pick .Values.external "type" "firstNodePort" "addresses" | toJson) }}{{ end }}
 {{- $guarded := and .Release.IsUpgrade .Values.rollout.guarded }}
-{{- range $index, $zone := (.Values.zones | default (list "")) }}
-{{- $pods := include "skein.podsOfZone" (list $ $index) }}
+{{- range $set := (include "skein.sets" . | fromJsonArray) }}
+{{- $zone := $set.zone }}
+{{- $pods := $set.pods }}
+{{- $routes := not (or $.Values.sharding $set.witness) }}
 {{- with $ }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ include "skein.set" (list . $zone) }}
+  name: {{ $set.name }}
   labels: {{- include "skein.labels" . | nindent 4 }}
 spec:
   replicas: {{ $pods }}
@@ -21,7 +23,7 @@ spec:
   podManagementPolicy: Parallel
   updateStrategy:
     type: RollingUpdate
-    {{- if or $guarded (and $zone (ne $zone .Values.updateZone)) }}
+    {{- if or $guarded (and $set.group (ne $set.group .Values.updateZone)) }}
     # No pod restarts until the Job of rollout.yaml lowers this, or updateZone names the zone.
     rollingUpdate: {partition: {{ $pods }}}
     {{- else if .Release.IsUpgrade }}
@@ -34,12 +36,18 @@ spec:
       {{- with $zone }}
       skein/zone: {{ quote . }}
       {{- end }}
+      {{- if .Values.witness.enabled }}
+      skein/witness: {{ quote $set.witness }}
+      {{- end }}
   template:
     metadata:
       labels:
         {{- include "skein.selector" . | nindent 8 }}
         {{- with $zone }}
         skein/zone: {{ quote . }}
+        {{- end }}
+        {{- if .Values.witness.enabled }}
+        skein/witness: {{ quote $set.witness }}
         {{- end }}
         {{- with .Values.podLabels }}{{ toYaml . | nindent 8 }}{{ end }}
       annotations:
@@ -48,6 +56,9 @@ spec:
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
       automountServiceAccountToken: false
+      {{- if $routes }}
+      serviceAccountName: {{ $name }}-route
+      {{- end }}
       enableServiceLinks: false
       terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
       securityContext: {{- include "skein.podSecurity" . | nindent 8 }}
@@ -82,8 +93,18 @@ spec:
                 labelSelector: {matchLabels: {{ include "skein.selector" . | fromYaml | toJson }}}
           {{- end }}
       {{- end }}
-      {{- if $reloads }}
+      {{- if or $reloads $routes }}
       initContainers:
+      {{- end }}
+      {{- if $routes }}
+        - name: route
+          restartPolicy: Always
+          args: [route, --service={{ $name }}, --pod=$(POD_NAME)]
+          env: [{name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}]
+          {{- include "skein.sideContainer" . | nindent 10 }}
+          volumeMounts: [{name: account, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}]
+      {{- end }}
+      {{- if $reloads }}
         - name: secrets
           args: [secrets]
           {{- include "skein.reloadContainer" . | nindent 10 }}
@@ -100,6 +121,9 @@ spec:
             - --cluster-announce-human-nodename=$(POD_NAME)
             {{- with $zone }}
             - --availability-zone={{ . }}
+            {{- end }}
+            {{- if $set.witness }}
+            - --cluster-witness=yes
             {{- end }}
             {{- /* The rest is not in skein.conf, which pods of the previous release read when they restart. */}}
             {{- if and (not .Values.persistence.enabled) .Values.formCluster (not (hasKey .Values.config "cluster-replace-lost-shards")) }}
@@ -130,6 +154,9 @@ spec:
             - {name: redis, containerPort: 6379}
             - {name: bus, containerPort: 16379}
             - {name: http, containerPort: 9121}
+            {{- if not .Values.sharding }}
+            - {name: sentinel, containerPort: 26379}
+            {{- end }}
           startupProbe:
             httpGet: {path: /livez, port: http}
             periodSeconds: 1
@@ -149,7 +176,7 @@ spec:
           lifecycle:
             preStop:
               sleep: {seconds: {{ .Values.preStopSeconds }}}
-          resources: {{- toYaml .Values.resources | nindent 12 }}
+          resources: {{- toYaml ($set.witness | ternary .Values.witness .Values).resources | nindent 12 }}
           securityContext: {{- include "skein.confined" . | nindent 12 }}
           volumeMounts:
             - {name: data, mountPath: /data}
@@ -165,6 +192,15 @@ spec:
         - name: config
           configMap: {name: {{ $name }}}
         {{- include "skein.secretVolumes" (list . false) | nindent 8 }}
+        {{- if $routes }}
+        # Only the container `route` gets the token.
+        - name: account
+          projected:
+            sources:
+              - serviceAccountToken: {path: token}
+              - configMap: {name: kube-root-ca.crt}
+              - downwardAPI: {items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]}
+        {{- end }}
         {{- with .Values.auth.usersSecret }}
         - name: users
           secret: {secretName: {{ quote . }}, defaultMode: 0440, items: [{key: users.acl, path: users.acl}]}
@@ -185,7 +221,7 @@ spec:
         {{- with .Values.persistence.storageClass }}
         storageClassName: {{ quote . }}
         {{- end }}
-        resources: {requests: {storage: {{ include "skein.word" .Values.persistence.size }}}}
+        resources: {requests: {storage: {{ include "skein.word" ($set.witness | ternary .Values.witness .Values.persistence).size }}}}
   {{- end }}
 {{- end }}
 {{- end }}

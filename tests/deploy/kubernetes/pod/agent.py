@@ -7,6 +7,7 @@ import urllib.request
 from typing import Any
 
 import resp
+from arrivals import Arrivals
 from routing import Access, Router, connect
 from writers import Load
 
@@ -17,6 +18,7 @@ BATCH = 1000
 class Agent:
     def __init__(self) -> None:
         self._loads: dict[str, Load] = {}
+        self._arrivals: list[Arrivals] = []
 
     def ask(self, host: str, access: Access, words: list[Any]) -> Any:
         with connect(host, access, TIMEOUT) as client:
@@ -42,8 +44,21 @@ class Agent:
         with connect(host, access, TIMEOUT) as client:
             return int(client.socket.getpeercert()["serialNumber"], 16)
 
-    def start_load(self, name: str, host: str, access: Access, reconnect: bool) -> None:
-        self._loads[name] = Load(host, access, reconnect)
+    def watch_arrivals(self, hosts: list[str], access: Access) -> None:
+        self._arrivals = [Arrivals(host, access) for host in hosts]
+        for one in self._arrivals:
+            one.start()
+
+    def arrivals(self, node: str) -> list[float]:
+        """When writes first reached that node through each host. Empty until all have, which ends the watch."""
+        if not all(node in one.first for one in self._arrivals):
+            return []
+        for one in self._arrivals:
+            one.finish.set()
+        return [one.first[node] for one in self._arrivals]
+
+    def start_load(self, name: str, host: str, access: Access, reconnect: bool, sentinels: list[str]) -> None:
+        self._loads[name] = Load(host, access, reconnect, sentinels)
         self._loads[name].start()
 
     def finish_load(self, name: str, access: Access) -> dict[str, Any]:

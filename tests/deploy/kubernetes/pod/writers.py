@@ -93,20 +93,37 @@ class LibraryWriter(Writer):
         return ""
 
 
+class SentinelWriter(Writer):
+    failures = (Exception,)
+
+    def __init__(self, keys: list[str], sentinels: list[str], access: Access) -> None:
+        super().__init__(keys, "", access)
+        options = {"username": access["user"], "password": access["password"], "socket_timeout": 1}
+        self._client = redis.Sentinel([(host, 26379) for host in sentinels], sentinel_kwargs=options,
+                                      **options).master_for("mymaster")
+
+    def write(self, key: str, text: str) -> str:
+        self._client.append(key, text)
+        return ""
+
+
 def key_near(prefix: str, slot: int) -> str:
     keys = ("%s:%d" % (prefix, number) for number in itertools.count())
     return next(key for key in keys if abs(binascii.crc_hqx(key.encode(), 0) % SLOTS - slot) < 100)
 
 
 class Load:
-    def __init__(self, service: str, access: Access, reconnect: bool) -> None:
+    def __init__(self, service: str, access: Access, reconnect: bool, sentinels: list[str]) -> None:
         prefix = "load:" + uuid.uuid4().hex[:8]
         self._service = service
         self._probes = [Writer([key_near(prefix, SLOTS * (2 * index + 1) // (2 * PROBES))], service, access)
                         for index in range(PROBES)]
         spread = [["%s:%s:%d" % (prefix, name, number) for number in range(SPREAD_KEYS)] for name in "ab"]
         self._plain = [*self._probes, Writer(spread[0], service, access, reconnect)]
-        self._library = [LibraryWriter(spread[1], service, access)] if redis and not access["authority"] else []
+        self._library: list[Writer] = []
+        if redis and not access["authority"]:
+            self._library.append(SentinelWriter(spread[1], sentinels, access) if sentinels
+                                 else LibraryWriter(spread[1], service, access))
         self._writers = [*self._plain, *self._library]
 
     def start(self) -> None:
