@@ -16,6 +16,10 @@ constexpr int64_t kAdmitLagMs = 500;
 // that can remove it now may be gone when it is needed.
 constexpr int64_t kStoppedTimeouts = 4;
 
+int64_t SilenceLimitMs(const ClusterView& cluster, const NodeId& node) {
+  return cluster.Suspected(node) ? kSuspectSilenceMs : cluster.timeout_ms();
+}
+
 bool Reaches(const std::vector<uint64_t>& durable, const std::vector<uint64_t>& goal) {
   return !goal.empty() && std::ranges::equal(durable, goal, std::greater_equal<>());
 }
@@ -79,7 +83,8 @@ void InSyncSet::OnReport(const std::vector<ReplicaReport>& replicas, const std::
 void InSyncSet::Advance(Copy* copy, const std::vector<uint64_t>& ends) {
   const int64_t now = cluster_->now_ms();
   if (copy->stage == Stage::kBehind && Reaches(copy->report.durable, copy->goal)) {
-    if (now - copy->since_ms <= kAdmitLagMs) {
+    // Without writes, a copy that has stopped answering probes still has every record.
+    if (now - copy->since_ms <= kAdmitLagMs && copy->report.silent_ms < SilenceLimitMs(*cluster_, copy->member.node)) {
       copy->stage = Stage::kAdmitted;
       copy->admitted_in = ++version_;
     }
@@ -119,7 +124,7 @@ bool InSyncSet::HasFailed(const Copy& copy) const {
     if (copy.stopped) return absent_ms >= kStoppedTimeouts * cluster_->timeout_ms();
     return suspected || absent_ms >= cluster_->timeout_ms() / 2;
   }
-  return std::min(observed_ms, copy.report.silent_ms) >= (suspected ? kSuspectSilenceMs : cluster_->timeout_ms());
+  return std::min(observed_ms, copy.report.silent_ms) >= SilenceLimitMs(*cluster_, copy.member.node);
 }
 
 void InSyncSet::NoteFailures() {

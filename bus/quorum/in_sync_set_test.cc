@@ -53,6 +53,15 @@ TEST_F(InSyncSetTest, AReplicaIsProposedWhenItHasAllThatWasCommittedWithoutIt) {
   EXPECT_EQ(set_.awaited(), replica_only_) << "the proposal may still be chosen";
 }
 
+TEST_F(InSyncSetTest, ASilentReplicaIsNotAwaitedAlthoughItHasEveryRecord) {
+  replica_.silent_ms = 1000;
+  Report({5, 5}, {5, 5});
+  EXPECT_TRUE(set_.awaited().empty());
+  replica_.silent_ms = 0;
+  Report({5, 5}, {5, 5});
+  EXPECT_EQ(set_.awaited(), replica_only_);
+}
+
 TEST_F(InSyncSetTest, AFlowOfAnotherTermDoesNotCount) {
   replica_.term = kTerm + 1;
   Report({5, 5}, {5, 5});

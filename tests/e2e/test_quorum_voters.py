@@ -18,7 +18,7 @@ KEYS = "bca"  # one for each of three shards
 
 def three_shards(make_node: MakeNode, hosts: str, **directives: Any) -> list[harness.Node]:
     """Three primaries, their replicas, then spare nodes; one on 127.0.0.N for each digit of `hosts`."""
-    settings = {**SETTINGS, "client_loops": 1, "storage_shards": 1, **directives}
+    settings: dict[str, Any] = {**SETTINGS, "client_loops": 1, "storage_shards": 1, **directives}
     nodes = [make_node(bind="127.0.0.1 127.0.0.2 127.0.0.3".split(), cluster_announce_ip="127.0.0." + host,
                        **settings).launch() for host in hosts]
     for node in nodes:
@@ -59,6 +59,15 @@ def test_a_clean_stop_leaves_every_copy_electable(make_node: MakeNode, first: st
         node.directives["cluster_node_timeout"] = 1000
         node.start()
     await_value(early, "b", b"kept")
+
+
+def test_a_paused_replica_is_not_awaited_again_by_a_shard_without_writes(make_node: MakeNode) -> None:
+    primary, replica, _ = form(make_node, 1, 1, 1)
+    replica.freeze()
+    await_that(lambda: primary.call("GET", "b") is None)
+    await_in_sync(primary)
+    number = field(primary, "configuration")
+    assert process.holds_for(lambda: primary.call("GET", "b") is None and field(primary, "configuration") == number, 2)
 
 
 @pytest.mark.upgrade
