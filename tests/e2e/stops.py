@@ -19,7 +19,7 @@ def on_host(number: int) -> dict[str, Any]:
 
 
 def form(make_node: quorum.MakeNode, mode: str, roles: str, hosts: str = "", **directives: Any) -> list[harness.Node]:
-    """One node for each character of `roles`: P is a primary, a digit a replica of that node, W a witness and S a spare.
+    """One node per character of `roles`: P is a primary, a digit a replica of that node, W a witness and S a spare.
     Each digit of `hosts` is a node's host, which is also its zone. KEYS are on every copy."""
     nodes = []
     for index, role in enumerate(roles):

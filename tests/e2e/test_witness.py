@@ -97,8 +97,10 @@ def test_what_clients_and_operators_see(make_node: MakeNode, mode: str, sharding
                           (replica, ["CLUSTER", "REPLICATE", witness.node_id()])):
         with pytest.raises(resp.Error, match="is a witness"):
             node.call(*command)
-    assert witness.cluster_info()["cluster_witness"] == "yes" and b" master,witness " in primary.call("CLUSTER", "NODES")
-    assert sorted(node["role"] for node in admin_json("status", at(witness))["nodes"]) == ["primary", "replica", "witness"]
+    assert witness.cluster_info()["cluster_witness"] == "yes"
+    assert b" master,witness " in primary.call("CLUSTER", "NODES")
+    shown = admin_json("status", at(witness))["nodes"]
+    assert sorted(node["role"] for node in shown) == ["primary", "replica", "witness"]
     doctor.await_findings(witness, "", 0)
     admin("doctor", at(primary), "--strict")
     replica.kill()
@@ -107,10 +109,32 @@ def test_what_clients_and_operators_see(make_node: MakeNode, mode: str, sharding
     assert b"NEW_HOST" in finding[b"commands"][-1] and not doctor.findings(primary, "not-ready")
 
 
+@pytest.mark.parametrize("mode", stops.MODES)
+def test_it_answers_sentinel_clients(make_node: MakeNode, mode: str) -> None:
+    primary, replica, witness = nodes = two_copies(make_node, mode)
+    witness.terminate()
+    witness.directives["sentinel_port"] = port = harness.free_port()
+    witness.start()
+    harness.await_voters(nodes)
+    stops.await_redundant(nodes)
+    with resp.Client(port) as sentinel:
+        def names(node: harness.Node) -> bool:
+            return sentinel.call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster") == [b"127.0.0.1", b"%d" % node.port]
+
+        await_that(lambda: names(primary))
+        assert len(sentinel.call("SENTINEL", "REPLICAS", "mymaster")) == 1
+        sentinel.call("SENTINEL", "FAILOVER", "mymaster")
+        await_that(lambda: names(replica) and linked(primary))
+        stops.await_redundant(nodes)
+        replica.kill()
+        await_that(lambda: names(primary))
+
+
 def test_balancing_passes_it_by(make_node: MakeNode) -> None:
     first, second, witness = nodes = stops.form(make_node, "memory", "PPW", cluster_auto_balance="yes",
                                                 cluster_auto_balance_delay=0)
-    for node, words in ((witness, "SETSLOT 0 IMPORTING " + first.node_id()), (witness, "DRAIN"), (witness, "ADDSLOTS 0"),
+    for node, words in ((witness, "SETSLOT 0 IMPORTING " + first.node_id()), (witness, "DRAIN"),
+                        (witness, "ADDSLOTS 0"),
                         (first, "SETSLOT 0 MIGRATING " + witness.node_id()),
                         (witness, "SETSLOT 0 NODE " + witness.node_id()),
                         (first, "MIGRATESLOTS SLOTSRANGE 0 0 NODE " + witness.node_id())):
