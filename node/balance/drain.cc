@@ -42,7 +42,13 @@ bool StaysInGroup(const bus::Topology& cluster, const bus::TopologyNode& node) {
 
 std::string_view GroupWaitsFor(const bus::Topology& cluster, uint32_t replicas) {
   const bus::TopologyNode& primary = OwnPrimary(cluster);
-  if (primary.slot_count == 0) return "";
+  if (primary.slot_count == 0) {
+    // A replaced primary loses its slots before it follows its successor.
+    const auto succeeds = [&](const auto& node) {
+      return node.slot_count != 0 && node.shard_id() == primary.shard_id();
+    };
+    return std::ranges::any_of(cluster.nodes, succeeds) ? "the failover to end" : "";
+  }
   if (primary.stage == bus::GroupStage::kDraining) return "slots to move";
   if (primary.leaving || primary.fail || primary.pfail) return "a replica that stays to take over";
   const auto staying = std::count_if(cluster.nodes.begin(), cluster.nodes.end(),
