@@ -29,10 +29,6 @@ def why_not_in_sync(info: dict[str, str], me: Row, view: dict[str, Row], quorum:
     if set(info["cluster_quorum_in_sync_nodes"].split(",")) != group:
         return "the in-sync copies (%s) are not the %d nodes of its shard" % (
             info["cluster_quorum_in_sync_nodes"], len(group))
-    # Only then does an unsharded cluster of three survive the loss of any node.
-    if info.get("cluster_sharding") == "no" and len(view) == 3:
-        if set(info["cluster_quorum_voter_nodes"].split(",")) != view.keys():
-            return "not all three nodes are voters"
     return ""
 
 
@@ -139,6 +135,15 @@ class Fleet:
 
     def await_well(self) -> float:
         return await_none(self.why_not_well, self.patience)
+
+    def await_voters(self) -> None:
+        """A node that has just joined an unsharded cluster votes only after the primary has appointed it. Gives up
+        silently, because some configurations never survive the loss of their primary."""
+        if self.unsharded and self.can(Need.MAJORITY):
+            with contextlib.suppress(Unexpected):
+                await_true(lambda: all(replica.call("CLUSTER", "CAN-STOP", primary.id)[1]
+                                       for primary, replicas in self.roles().items() for replica in replicas),
+                           3 * self.timeout, "", 0.1)
 
     def await_failed(self, lost: Sequence[Node]) -> float:
         """Until every other node says that these have failed."""

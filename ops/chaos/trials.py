@@ -55,6 +55,7 @@ class Trials:
     def run(self, fault: Fault, seed: int) -> Trial:
         fleet, ours = self._fleet, self._fleet.can(Need.LOCAL)
         fleet.await_well()
+        fleet.await_voters()
         if ours:
             for node in fleet.roles():
                 node.call("FLUSHALL")

@@ -7,11 +7,11 @@ import pytest
 
 import harness
 from conftest import skein_only
+from import_sources import single
 from redis_primary import attach
 from replicas import Wire, await_that
 from test_admin import Factory, admin, at
 from test_admin_backup import finish, start_admin
-from test_admin_import import single
 
 pytestmark = skein_only
 

@@ -1,8 +1,6 @@
 """skein-admin import, from live servers and clusters of Redis 7.0, Redis 8.8 and Valkey 9.1."""
 
-import contextlib
 import itertools
-import json
 import pathlib
 import pty
 import re
@@ -16,68 +14,20 @@ import pytest
 import harness
 import migrations
 import mixed_data
-import peers
-import process
 import replicas
 import resp
 import test_formation
 import test_tls
 from conftest import skein_only
+from import_sources import PEERS, Import, peer_directives, single
 from mixed_data import FAR_FUTURE_MS, Writer, content
 from replicas import await_that
 from test_admin import Factory, admin, admin_json, at
 from test_admin_backup import LIBRARY, Nodes
 
 pytestmark = skein_only
-PEERS: dict[str, Callable[[], str]] = {"7.0": lambda: "redis-server", "redis": peers.redis, "valkey": peers.valkey}
 every_peer = pytest.mark.parametrize("peer", PEERS)
 KEYS = 6000
-
-
-def peer_directives(peer: str) -> dict[str, Any]:
-    return {"binary": PEERS[peer](), "repl_diskless_sync_delay": 0}
-
-
-def single(make_node: Factory, peer: str = "redis", **directives: Any) -> harness.Node:
-    node: harness.Node = make_node(**peer_directives(peer), cluster_enabled="no", **directives).start()
-    return node
-
-
-class Import:
-    """A running import. Its cutover has time to spare, since tests do not judge speed."""
-
-    def __init__(self, folder: pathlib.Path, source: harness.Node, target: harness.Node, *options: Any) -> None:
-        folder.mkdir()
-        self.log = folder / "stderr"
-        with open(self.log, "w", encoding="utf-8") as log:
-            self.process = subprocess.Popen(
-                [harness.admin_binary(), "import", at(source), at(target), "--json", "--cutover-timeout", "10000",
-                 *map(str, options)], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log, text=True)
-        self.read = 0
-
-    def said(self) -> str:
-        return self.log.read_text(encoding="utf-8")
-
-    def await_line(self, text: str) -> None:
-        """Waits for this text behind that of the previous call."""
-        process.wait_until(lambda: text in self.said()[self.read:] or self.process.poll() is not None, 90)
-        assert text in self.said()[self.read:], self.said()
-        self.read = self.said().index(text, self.read) + len(text)
-
-    def finish(self, code: int = 0) -> dict[str, Any]:
-        report = self.process.communicate(timeout=120)[0]
-        assert self.process.returncode == code, self.said()
-        return dict(json.loads(report))
-
-    @contextlib.contextmanager
-    def suspended(self) -> Iterator[None]:
-        self.process.send_signal(signal.SIGSTOP)
-        yield
-        self.process.send_signal(signal.SIGCONT)
-
-    def cut_over(self) -> dict[str, Any]:
-        self.process.send_signal(signal.SIGUSR1)
-        return self.finish()
 
 
 @pytest.fixture

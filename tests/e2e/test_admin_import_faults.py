@@ -8,10 +8,11 @@ import harness
 import mixed_data
 import replicas
 from conftest import skein_only
+from import_sources import single
 from mixed_data import content
 from replicas import await_that
 from test_admin import Factory, admin, at
-from test_admin_import import call_all, single, start_import  # noqa: F401
+from test_admin_import import call_all, start_import  # noqa: F401
 
 pytestmark = skein_only
 # flake8: noqa: F811

@@ -9,10 +9,11 @@ import job_queue
 import redis_primary
 import unsharded
 from conftest import skein_only
+from import_sources import single
 from mixed_data import FAR_FUTURE_MS, content
 from replicas import await_that
 from test_admin import Factory
-from test_admin_import import call_all, every_peer, single, start_import  # noqa: F401
+from test_admin_import import call_all, every_peer, start_import  # noqa: F401
 from test_admin_import_faults import empty_target
 
 pytestmark = skein_only
@@ -78,7 +79,8 @@ def test_moves_back_and_forth_are_pipelined(make_node: Factory, start_import: Fa
 def test_random_writes_to_large_keys(make_node: Factory, start_import: Factory, peer: str) -> None:
     source, target = single(make_node, peer), empty_target(make_node)
     chance = random.Random(peer)
-    choices = {"l": ["big0", "big1", "small0", "small1", "small2"], "w": ["small0", "small1"], "side": ["LEFT", "RIGHT"],
+    choices = {"l": ["big0", "big1", "small0", "small1", "small2"], "w": ["small0", "small1"],
+               "side": ["LEFT", "RIGHT"],
                "n": list(map(str, range(1, 30)))}
     writes = ["LMOVE l l side side"] * 12 + [
         "RPUSH l n n", "LREM l 1 n", "LPOP l", "DEL w", "PEXPIRE w n", "PERSIST w", "PERSIST l", "EXPIRE l 5000",

@@ -2,7 +2,6 @@
 
 import re
 import signal
-from typing import Any
 
 import pytest
 
@@ -13,29 +12,16 @@ import peers
 import redis_primary
 import replicas
 from conftest import skein_only
+from import_sources import MANAGED, Watched, disabling, peer_directives, server, single
 from mixed_data import content
 from replicas import await_that
 from test_admin import Factory, admin, admin_json, at
 from test_admin_backup import LIBRARY
-from test_admin_import import PEERS, call_all, is_paused, peer_directives, single, start_import  # noqa: F401
+from test_admin_import import call_all, is_paused, start_import  # noqa: F401
 from test_admin_import_faults import empty_target
 
 pytestmark = skein_only
 # flake8: noqa: F811
-
-
-def disabling(*commands: str) -> dict[str, Any]:
-    return {"rename_command": [word for name in commands for word in ("--rename-command", name, "")][1:]}
-
-
-MANAGED = disabling("PSYNC", "SYNC", "REPLCONF", "CONFIG", "CLIENT")
-
-
-def server(make_node: Factory, peer: str, **directives: Any) -> harness.Node:
-    if peer in PEERS:
-        return single(make_node, peer, **directives)
-    node: harness.Node = make_node(binary=peers.old_redis(), cluster_enabled="no", **directives).start()
-    return node
 
 
 def reference(make_node: Factory, source: harness.Node) -> harness.Node:
@@ -140,31 +126,6 @@ def test_the_documented_permissions_suffice_for_the_scan_method(make_node: Facto
     assert "follows keyspace notifications" in admin("import", at(source), at(target), "--cutover", "--source-user",
                                                      "reader", "--source-pass", "one")
     assert content([target]) == content([source])
-
-
-class Watched:
-    """A primary, its replica, and Sentinels that call them "shop"."""
-
-    def __init__(self, make_node: Factory, peer: str, count: int, down_after: int = 30000) -> None:
-        self.primary, self.replica = server(make_node, peer), server(make_node, peer)
-        redis_primary.attach(self.replica, self.primary.port)
-        self.sentinels = [make_node(binary=self.primary.binary) for _ in range(count)]
-        for node in self.sentinels:
-            (node.folder / "sentinel.conf").write_text(
-                "port %d\nbind 127.0.0.1\nsentinel monitor shop 127.0.0.1 %d %d\n"
-                "sentinel down-after-milliseconds shop %d\n" % (node.port, self.primary.port, count // 2 + 1, down_after))
-            node.command = lambda: [self.primary.binary, "sentinel.conf", "--sentinel"]
-            node.start()
-        await_that(lambda: all(len(node.call("SENTINEL", "SENTINELS", "shop")) == count - 1
-                               and node.call("SENTINEL", "REPLICAS", "shop") for node in self.sentinels))
-
-    def named(self) -> int:
-        return int(self.sentinels[-1].call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "shop")[1])
-
-    def follow_advice(self, text: str) -> None:
-        for node in self.sentinels:
-            assert at(node) in text
-            node.call(*re.findall(r"'(SENTINEL SET .*?)'", text)[0].split())
 
 
 @pytest.mark.core

@@ -4,14 +4,14 @@ import pytest
 
 import harness
 import migrations
-import mixed_data
 import process
 from conftest import skein_only
+from import_sources import Import, single
 from mixed_data import content
 from replicas import await_that
 from test_admin import Factory, admin, at
 from test_admin_backup import finish, start_admin
-from test_admin_import import Import, call_all, single, start_import  # noqa: F401
+from test_admin_import import call_all, start_import  # noqa: F401
 from test_admin_import_faults import empty_target
 
 pytestmark = skein_only

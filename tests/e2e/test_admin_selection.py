@@ -6,10 +6,11 @@ import pytest
 
 import harness
 from conftest import skein_only
+from import_sources import single
 from mixed_data import content
 from test_admin import Factory, admin, admin_json, at
 from test_admin_backup import LIBRARY
-from test_admin_import import call_all, single, start_import  # noqa: F401
+from test_admin_import import call_all, start_import  # noqa: F401
 from test_admin_import_faults import empty_target
 
 pytestmark = skein_only

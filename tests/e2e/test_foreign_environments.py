@@ -11,8 +11,8 @@ import pytest
 import harness
 import test_tls
 from conftest import skein_only
+from import_sources import single
 from test_admin import Factory, admin, at
-from test_admin_import import single
 from test_admin_import_faults import empty_target
 from test_resident_memory import memory_cgroup
 

@@ -72,4 +72,5 @@ def wipe_witness_and_kill_primary(scene: Scene) -> str:
     """Replaces a witness with a new one, whose vote must then replace a killed primary."""
     node, primary = _witness(scene), scene.primary()
     joined = wipes.rejoin(scene, node, wipes.wipe(scene, node), primary)
+    scene.fleet.await_voters()
     return "witness %s wiped, %s; %s" % (node, joined, replace(scene, primary))
