@@ -80,7 +80,9 @@ RecordExchange::Taken RecordExchange::TakeRecord(std::string_view bytes, Node* f
     node->last_sync_ms = now() - 1000;
     node->out.next_try_ms = now();
     dirty_.members = dirty_.groups = true;
-    dirty_.owners |= !node->record().claims.empty();
+    // The record that makes it a voter may have arrived before its own.
+    const auto names_it = [&](const auto& n) { return std::ranges::count(n->record().witnesses, node->id()) != 0; };
+    dirty_.owners |= !node->record().claims.empty() || std::ranges::any_of(table_.all(), names_it);
     Note(EventKind::kJoin, absl::StrCat("node ", Name(*node), " joined: told by ", Name(*from)));
     links_.TendLink(node);
   } else {

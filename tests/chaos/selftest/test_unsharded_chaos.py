@@ -14,7 +14,7 @@ from judge.history import Outcome, Verdict
 from needs import Need
 
 SHORT = {"quorum": "pause-primary-alone unplug-group-alone mute-primary-alone kill-witness-and-primary shorten-primary",
-         "replica": "kill-primary-alone wipe-witness-and-kill-primary",
+         "replica": "kill-witness restore-primary",
          "disk": "flip-tail-primary", "memory": "kill-cluster", "no-aof": "sync-transfer-kill-primary"}
 
 
@@ -22,6 +22,11 @@ SHORT = {"quorum": "pause-primary-alone unplug-group-alone mute-primary-alone ki
 def test_a_short_campaign_passes(configuration: str, tmp_path: pathlib.Path) -> None:
     said = rounds(tmp_path, "%s --unsharded --timeout=2000 --only %s" % (configuration, SHORT[configuration]), 0)
     assert "0 of %d rounds failed" % len(SHORT[configuration].split()) in said
+
+
+def test_a_new_witness_votes_in_whichever_order_the_records_arrive(tmp_path: pathlib.Path) -> None:
+    chaos(tmp_path, "--witness", "--loopback", "--calm=0", "--rate=400", "--rounds=6",
+          "--only=wipe-witness-and-kill-primary")
 
 
 def test_a_campaign_has_faults_of_witnesses_and_no_slot_migrations() -> None:
