@@ -62,7 +62,7 @@ std::optional<std::string> SentinelSessions::Authorize(ClientSession& s, const C
   }
   if (!failover) return std::nullopt;
   constexpr std::string_view kEquivalent[] = {"cluster", "failover"};
-  return acl.Authorize(*s.st.account, *lookup_(kEquivalent), kEquivalent, 0, AclContext::kTopLevel, &s);
+  return acl.Authorize(*s.st.account, *lookup_(Args(kEquivalent)), kEquivalent, 0, AclContext::kTopLevel, &s);
 }
 
 void SentinelSessions::Execute(ClientSession& s, Args argv) {
