@@ -143,7 +143,7 @@ class Fleet:
             with contextlib.suppress(Unexpected):
                 await_true(lambda: all(replica.call("CLUSTER", "CAN-STOP", primary.id)[1]
                                        for primary, replicas in self.roles().items() for replica in replicas),
-                           3 * self.timeout, "", 0.1)
+                           3 * self.timeout, "the primary cannot be replaced yet", 0.1)
 
     def await_failed(self, lost: Sequence[Node]) -> float:
         """Until every other node says that these have failed."""
