@@ -98,7 +98,8 @@ void Confirmer::Answered(Node* from, const proto::Heartbeat& pong) {
     }
     const bool since = from->ping_sent_ms >= right_.promoted_ms();
     from->lasting |= pong.lasting() && since;
-    if (!right_.established() && pong.yields() && from->id() == right_.predecessor() && since) Establish();
+    const bool yields = pong.yields() && from->id() == right_.predecessor() && !right_.joins_electorate();
+    if (!right_.established() && yields && since) Establish();
   }
   from->ping_sent_ms = 0;
   from->unanswered_ms = 0;
@@ -116,9 +117,10 @@ void Confirmer::Answer(Node* from, LinkId link, uint64_t seq, proto::Heartbeat* 
   pong->set_your_version(from->record().version);
   // Confirmed on, it could never be replaced: its bus lives while its data plane stands still.
   const bool stalled = from->stalled_ms >= static_cast<uint64_t>(timeout() / 2);
-  // After a restart this node must know how long its promise lasts.
+  // After a restart this node must know to whom it has promised, and for how long.
+  const bool election_durable = disk_.durable_ownership >= from->elected_at || promises_.Binding(*from) != nullptr;
   const bool duration_durable = disk_.durable_ownership >= from->lease_raised_at;
-  pong->set_withheld(stalled || !duration_durable || rules_.Withheld(*from));
+  pong->set_withheld(stalled || !election_durable || !duration_durable || rules_.Withheld(*from));
   pong->set_yields(right_.YieldedTo(from->id()));
   pong->set_durable(commit_.RecordKept(*from));
   const bool writes = from->owner() || from->record().imports();

@@ -1,6 +1,7 @@
 #include "bus/elections/own_electorate.h"
 
 #include <algorithm>
+#include <iterator>
 
 #include "bus/state/limits.h"
 
@@ -47,6 +48,11 @@ void OwnElectorate::Tend() {
   if (electorate_->past().size() >= kMaxPastElectorates || lease_->Count(rules_->LeaseTerms()) <= clock_.now() ||
       !Confirmed(choice))
     return;
+  // Candidates may count the voters of this record or of the one before, and their majorities must intersect.
+  if (choice.own && !said.empty()) {
+    choice.witnesses = NextStep(said, choice.witnesses);
+    if (table_->self()->record().witnesses != said || !Confirmed(choice) || !commit_->CommitRecord()) return;
+  }
   // Before the first of them, any two primaries may have thought that they decide.
   if (!own_->record.own_electorate()) {
     for (const auto& node : table_->all()) {
@@ -58,6 +64,23 @@ void OwnElectorate::Tend() {
   own_->record.clear_witnesses();
   for (const NodeId& id : choice.witnesses) own_->record.add_witnesses(id.Bytes());
   own_->Changed();
+}
+
+// Adds or removes one voter. Adding first keeps a failover possible in between.
+std::vector<NodeId> OwnElectorate::NextStep(std::vector<NodeId> voters, const std::vector<NodeId>& wanted) const {
+  std::ranges::sort(voters);
+  std::vector<NodeId> missing, surplus;
+  std::ranges::set_difference(wanted, voters, std::back_inserter(missing));
+  std::ranges::set_difference(voters, wanted, std::back_inserter(surplus));
+  if (!missing.empty() && voters.size() <= kFewOwners) {
+    voters.insert(std::ranges::upper_bound(voters, missing[0]), missing[0]);
+  } else if (!surplus.empty()) {
+    std::erase(voters, std::ranges::min(surplus, {}, [&](const NodeId& id) {
+                 const Node* const node = table_->Find(id);
+                 return node == nullptr || node->fail ? -1 : table_->confirmed_ms()[node->index];
+               }));
+  }
+  return voters;
 }
 
 // Where all owners decide, this node may hear that a voter has no slots any more before it hears who has them. It

@@ -41,6 +41,7 @@ class OwnElectorate {
   bool AnotherJoins(const Node& target) const;
 
  private:
+  std::vector<NodeId> NextStep(std::vector<NodeId> voters, const std::vector<NodeId>& wanted) const;
   bool Confirmed(const Electorate::Choice& by);
 
   NodeTable* table_;

@@ -93,6 +93,8 @@ proto::VoteRefusal Voter::Judge(const AskedVote& asked, bool* wait) {
   if (primary->self && !(asked.agreed && failover_->FrozenFor(asked.candidate))) {
     return proto::VOTE_REFUSAL_PRIMARY_ALIVE;
   }
+  // An earlier successor may have left this node's electorate, so the two would not exclude each other.
+  if (primary->self && promises_->RivalMayLive(*primary, candidate)) return proto::VOTE_REFUSAL_RECENTLY_VOTED;
   if (asked.agreed || asked.forced) {
     if (!rules_->MayVoteAbout(*primary)) return proto::VOTE_REFUSAL_NOT_A_VOTER;
     const bool bound = rules_->BoundToAnother(*candidate, primary->record().stake(), primary);
@@ -113,7 +115,7 @@ proto::VoteRefusal Voter::Judge(const AskedVote& asked, bool* wait) {
 void Voter::GrantVote(const AskedVote& asked) {
   const std::vector<SlotRange> stake =
       ToRanges(ToSet(asked.claims) | IncomingSlots(table_->Find(asked.primary)->record().transfers));
-  promises_->AddVote({asked.epoch, asked.candidate, asked.primary, clock_.now() + asked.valid_ms, stake, asked.agreed});
+  promises_->AddVote({asked.epoch, asked.candidate, asked.primary, clock_.now() + asked.valid_ms, stake});
   unsent_votes_.emplace_back(asked.candidate, asked.epoch);
   dirty_->vote = dirty_->lease = true;
   Node* candidate = table_->Find(asked.candidate);

@@ -83,6 +83,7 @@ RecordExchange::Taken RecordExchange::TakeRecord(std::string_view bytes, Node* f
     // The record that makes it a voter may have arrived before its own.
     const auto names_it = [&](const auto& n) { return std::ranges::count(n->record().witnesses, node->id()) != 0; };
     dirty_.owners |= !node->record().claims.empty() || std::ranges::any_of(table_.all(), names_it);
+    if (record.elected_epoch != 0) node->elected_at = disk_.ownership;
     Note(EventKind::kJoin, absl::StrCat("node ", Name(*node), " joined: told by ", Name(*from)));
     links_.TendLink(node);
   } else {
@@ -91,6 +92,10 @@ RecordExchange::Taken RecordExchange::TakeRecord(std::string_view bytes, Node* f
                      record.elected_epoch != node->record().elected_epoch ||
                      (record.lease_ms == 0) != (node->record().lease_ms == 0) ||
                      ToSet(record.claims) != ToSet(node->record().claims);
+    if (record.elected_epoch > node->record().elected_epoch) {
+      node->elected_at = disk_.ownership;
+      dirty_.members = true;
+    }
     if (record.lease_ms > clock_.LeaseOf(*node)) {
       node->lease_raised_at = disk_.ownership;
       dirty_.vote |= self()->voter;
@@ -113,7 +118,6 @@ RecordExchange::Taken RecordExchange::TakeRecord(std::string_view bytes, Node* f
   dirty_.urgent |= !record.migrating.empty() && node == own_.PrimaryIn(table_);
   node->taken_at = disk_.ownership;
   if (record.imports()) node->asked_version = 0;  // see AskForCommit
-  host_.OnRecordStored(*node);
   news_.push_back(node->id());
   dirty_.state = dirty_.publish = true;
   dirty_.lease |= !pace_.Many();  // else by the tick, or when owners change

@@ -92,7 +92,7 @@ class Lease {
   size_t Others() const {
     const Node* self = table_->self();
     const bool more = !right_->established() && !self->record().own_electorate;
-    return electorate_->Voters(self) - 1 + (more ? 2 : 0);
+    return electorate_->Voters(self) - 1 + (more ? 2 : right_->joins_electorate() ? 1 : 0);
   }
 
   NodeTable* table_;

@@ -13,6 +13,9 @@ namespace skein::bus {
 void Promises::Load(const proto::NodeState& state) {
   last_vote_epoch_ = state.last_vote_epoch();
   vote_floor_ = state.vote_floor();
+  for (const proto::SavedPromise& saved : state.promises()) {
+    if (const auto to = NodeId::FromBytes(saved.to())) loaded_.push_back({*to, 0, saved.epoch(), {{0, kSlots - 1}}});
+  }
   for (const proto::CastVote& vote : state.votes()) {
     auto candidate = NodeId::FromBytes(vote.candidate()), primary = NodeId::FromBytes(vote.primary());
     if (candidate && primary && votes_.size() < kMaxVotes) {
@@ -24,6 +27,13 @@ void Promises::Load(const proto::NodeState& state) {
 void Promises::Save(proto::NodeState* state) const {
   state->set_last_vote_epoch(last_vote_epoch_);
   state->set_vote_floor(vote_floor_);
+  for (const auto& node : table_->all()) {
+    const Promise* const promise = Binding(*node);
+    if (node->self || (promise == nullptr && !node->owner())) continue;
+    proto::SavedPromise* const saved = state->add_promises();
+    saved->set_to(node->id().Bytes());
+    if (promise != nullptr) saved->set_epoch(promise->epoch);
+  }
   for (const CastVote& vote : votes_) {
     proto::CastVote* cast = state->add_votes();
     cast->set_epoch(vote.epoch);
@@ -33,6 +43,10 @@ void Promises::Save(proto::NodeState* state) const {
 }
 
 void Promises::Begin() {
+  for (Promise& promise : std::exchange(loaded_, {})) {
+    promise.at_ms = clock_.now();
+    if (const Node* const to = table_->Find(promise.to)) Add(*to, std::move(promise));
+  }
   for (CastVote& vote : votes_) {
     const Node* const candidate = table_->Find(vote.candidate);
     vote.until_ms = clock_.now() + 2 * (candidate != nullptr ? clock_.LeaseOf(*candidate) : clock_.timeout());
@@ -135,11 +149,11 @@ bool Promises::VotedForRival(const Node& primary) const {
   return found;
 }
 
-bool Promises::RivalMayLive(const Node& primary) const {
+bool Promises::RivalMayLive(const Node& primary, const Node* but) const {
   if (!VotedForRival(primary)) return false;
   for (const CastVote& vote : votes_) {
     const Node* candidate = Rival(vote, primary);
-    if (candidate == nullptr) continue;
+    if (candidate == nullptr || candidate == but) continue;
     uint32_t dead = electorate_->Decides(*table_->self(), &primary) && candidate->pfail && !primary.self ? 1 : 0;
     for (const auto& [id, at_ms] : candidate->trouble().reports) {
       Node* reporter = table_->Find(id);
@@ -185,11 +199,17 @@ void Promises::Release(const NodeId& group, const NodeId& node) {
   if (all.empty()) promises_.erase(it);
 }
 
-void Promises::ReleaseReplaced(const Node& winner) {
-  for (const CastVote& vote : votes_) {
-    if (vote.agreed && vote.candidate == winner.id() && winner.record().elected_epoch == vote.epoch) {
-      Release(winner.record().shard_id, vote.primary);
-    }
+const Promise* Promises::Binding(const Node& to) const {
+  const auto group = promises_.find(to.record().shard_id);
+  if (group == promises_.end()) return nullptr;
+  const auto* const found = std::ranges::find(group->second, to.id(), &Promise::to);
+  return found == group->second.end() || Expired(*found) || GaveWay(*found) ? nullptr : found;
+}
+
+void Promises::InheritFromPredecessor() {
+  for (const auto& node : table_->all()) {
+    if (!node->owner() || node->record().shard_id == table_->self()->record().shard_id) continue;
+    Add(*node, {node->id(), clock_.now(), 0, {}});
   }
 }
 

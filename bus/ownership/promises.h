@@ -27,7 +27,6 @@ struct CastVote {
   NodeId candidate, primary;
   int64_t until_ms;               // the election may be won until then
   std::vector<SlotRange> claims;  // wanted; empty after a restart: not known
-  bool agreed = false;            // the primary has to vote for it as well
 };
 
 // A vote for `to`, or a confirmation of it as a primary. It counts for as long as a lease of `to`, unless `to` gives
@@ -66,14 +65,16 @@ class Promises {
   // Whether a vote was for another of the group of `primary`, in a later election than its own that may have been won.
   bool VotedForRival(const Node& primary) const;
   // The same, but for rivals whose time for votes is over and of whom a quorum says that they are dead.
-  bool RivalMayLive(const Node& primary) const;
+  bool RivalMayLive(const Node& primary, const Node* but = nullptr) const;
 
   // `to` is a member.
   void Add(const Node& to, Promise promise);
   // What was promised to `node`, of the replica group `group` (a shard id), binds no more.
   void Release(const NodeId& group, const NodeId& node);
-  // Whoever has won with its primary's agreement has that one's vote, which binds it: what was promised to it is void.
-  void ReleaseReplaced(const Node& winner);
+  // The promise that `to` may still rely on, or null.
+  const Promise* Binding(const Node& to) const;
+  // This node has replaced a voter, which may have just confirmed the owners of the other groups.
+  void InheritFromPredecessor();
   // Whether one of the group of `node`, but it and `but` (null: nobody), may write to `slots` because of a promise.
   bool BoundToAnother(const Node& node, const std::vector<SlotRange>& slots, const Node* but) const;
   // Before this time there may be promises that are not known here, made before a restart or by the node whose voting
@@ -103,6 +104,7 @@ class Promises {
   // but heartbeats (which decide elections; that only ends rivalries).
   uint64_t rivals_version_ = 1;
   absl::flat_hash_map<NodeId, OfGroup> promises_;  // by the shard id of the group
+  std::vector<Promise> loaded_;                    // from Load until Begin
   int64_t unknown_before_ms_ = 0;
 };
 

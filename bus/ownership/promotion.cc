@@ -38,6 +38,9 @@ void Promotion::Win(const Victory& victory, const Node& primary, const std::stri
   }
   own_->record.clear_primary_id();
   if (!primary.self) InheritElectorate(primary);
+  // With its own vote, half of the electorate that has elected it would be a majority.
+  const auto voters = static_cast<size_t>(own_->record.witnesses_size());
+  if (victory.asked_ms != 0 && voters > primary.record().witnesses.size() && voters % 2 == 0) right_->JoinElectorate();
   own_->record.set_group_stage(static_cast<uint32_t>(primary.record().stage));
   own_->transfers = Inherited(primary.record().transfers);
   own_->record.set_config_epoch(std::max(own_->record.config_epoch(), epoch));  // an operator may have raised it
@@ -91,6 +94,7 @@ void Promotion::OnPromoted(uint64_t epoch, Announce announce) {
   right_->Promoted(clock_.now());
   if (won_.agreed) won_.hold_until_ms = clock_.now() + std::min(clock_.timeout(), kFirstLeaseMs);
   for (const auto& node : table_->all()) node->lasting = false;
+  if (!own_->record.own_electorate()) promises_->InheritFromPredecessor();
   promises_->UnknownBefore(std::max(clock_.now(), lease_->held_until_ms()));
   out_->Note(EventKind::kRole, absl::StrCat("primary since epoch ", epoch, ", ", own_->claims.count(), " slots"));
 }

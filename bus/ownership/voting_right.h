@@ -17,11 +17,13 @@ class VotingRight {
     if (auto id = NodeId::FromBytes(state.predecessor())) predecessor_ = *id;
     established_ = predecessor_.empty();
     took_over_ = state.took_over();
+    joins_ = state.joins_electorate();
     if (auto id = NodeId::FromBytes(state.seat_to())) heir_ = durable_heir_ = *id;
   }
   void Save(proto::NodeState* state) const {
     if (!predecessor_.empty()) state->set_predecessor(predecessor_.Bytes());
     state->set_took_over(took_over_);
+    state->set_joins_electorate(joins_);
     if (!heir_.empty()) state->set_seat_to(heir_.Bytes());
   }
 
@@ -30,11 +32,14 @@ class VotingRight {
   void Won(const NodeId& predecessor) {
     predecessor_ = predecessor;
     heir_ = NodeId();
-    took_over_ = false;
+    took_over_ = joins_ = false;
   }
   // It won by FAILOVER TAKEOVER, which is the operator's statement that an unreachable predecessor is gone.
   void TookOver() { took_over_ = true; }
   bool took_over() const { return took_over_; }
+  // It adds itself to a named electorate of even size. Its vote is a new one, which no predecessor can yield.
+  void JoinElectorate() { joins_ = true; }
+  bool joins_electorate() const { return joins_; }
   // And is a primary now. Until it is established it needs as many others for its lease as for an election.
   void Promoted(int64_t now_ms) {
     established_ = false;
@@ -43,7 +48,7 @@ class VotingRight {
   void Establish() {
     established_ = true;
     predecessor_ = NodeId();
-    took_over_ = false;
+    took_over_ = joins_ = false;
   }
   bool established() const { return established_; }
   // While not established, and after, if this node was replaced before that; else nobody.
@@ -65,7 +70,7 @@ class VotingRight {
   bool YieldedTo(const NodeId& node) const { return durable_heir_ == node; }
 
  private:
-  bool established_ = true, took_over_ = false;
+  bool established_ = true, took_over_ = false, joins_ = false;
   NodeId predecessor_;
   int64_t promoted_ms_ = 0;
   NodeId heir_, durable_heir_;  // this node itself: it is to be yielded; see NodeState.seat_to
