@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "bus/api/quorum_reasons.h"
 #include "bus/diagnosis/diagnosis_checks.h"
@@ -12,9 +13,10 @@
 namespace skein::bus {
 namespace diagnosis {
 
-Cluster::Cluster(const Topology& topology, std::span<const proto::NodeStatus* const> accounts)
+Cluster::Cluster(const Topology& topology, std::span<const proto::NodeStatus* const> accounts, int64_t unix_ms)
     : topology_(topology),
       accounts_(accounts),
+      unix_ms_(unix_ms),
       replicas_(topology.nodes.size()),
       configurations_(topology.nodes.size()) {
   std::map<std::string_view, const ShardConfiguration*> by_shard;
@@ -62,6 +64,12 @@ bool Cluster::IsUp(NodeIndex node) const {
   if (node == kNobody) return false;
   if (!(*this)[node].fail && !(*this)[node].pfail) return true;
   return (*this)[node].link_up && !StopReason(topology_, node, accounts_[node]).empty();
+}
+
+bool Cluster::MayBeRunning(NodeIndex node) const {
+  int64_t timeout_ms = 0;
+  return MayAnswer((*this)[node]) || (absl::SimpleAtoi(Setting(0, "cluster-node-timeout"), &timeout_ms) &&
+                                      unix_ms_ - (*this)[node].pong_received_ms < timeout_ms);
 }
 
 Nodes Cluster::Up(const Nodes& nodes) const {
@@ -148,7 +156,7 @@ const char* SeverityName(Finding::Severity severity) {
 
 std::vector<Finding> Diagnose(const Topology& topology, std::span<const proto::NodeStatus* const> accounts,
                               int64_t unix_ms) {
-  const diagnosis::Cluster cluster(topology, accounts);
+  const diagnosis::Cluster cluster(topology, accounts, unix_ms);
   // Any other advice would build on a cluster that should not exist.
   if (topology.bootstrap_conflict.has_value()) return {WipedBootstrapNode(cluster)};
   std::vector<Finding> findings;

@@ -27,7 +27,7 @@ bool IsPlainWord(const std::string& word);
 // Borrows the arguments of its constructor.
 class Cluster {
  public:
-  Cluster(const Topology& topology, std::span<const proto::NodeStatus* const> accounts);
+  Cluster(const Topology& topology, std::span<const proto::NodeStatus* const> accounts, int64_t unix_ms);
 
   const Topology& topology() const { return topology_; }
   const TopologyNode& operator[](NodeIndex node) const { return topology_.nodes[node]; }
@@ -54,6 +54,9 @@ class Cluster {
 
   // Not flagged as failing, or flagged only because it has stopped.
   bool IsUp(NodeIndex node) const;
+  // Also true for a failed node without a link, until it has been silent towards all members for a node timeout since
+  // this node started.
+  bool MayBeRunning(NodeIndex node) const;
   Nodes Up(const Nodes& nodes) const;
   Nodes Down(const Nodes& nodes) const;
   // Whether no storage shard is partly loaded.
@@ -79,6 +82,7 @@ class Cluster {
  private:
   const Topology& topology_;
   std::span<const proto::NodeStatus* const> accounts_;
+  int64_t unix_ms_;
   Nodes members_, owners_;
   std::vector<Nodes> replicas_;
   std::vector<const ShardConfiguration*> configurations_;

@@ -90,7 +90,7 @@ NodeIndex BestCopy(const Cluster& cluster, const Nodes& nodes) {
 Copies::Copies(const Cluster& cluster, const Nodes& candidates)
     : cluster_(cluster), best_(BestCopy(cluster, candidates)), candidates_(candidates) {
   for (const NodeIndex node : cluster.ShardNodes(best_)) {
-    if (node != best_) (MayAnswer(cluster[node]) ? others_ : unreachable_).push_back(node);
+    if (node != best_) (cluster.MayBeRunning(node) ? others_ : unreachable_).push_back(node);
   }
 }
 

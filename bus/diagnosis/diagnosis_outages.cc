@@ -264,6 +264,10 @@ Finding LostShard(const Cluster& cluster, NodeIndex node) {
     finding.fix += copies.empty() ? " None of them is in sync, so ask again after the restart."
                                   : " Only an in-sync copy can be elected: " + cluster.Names(copies) + ".";
   }
+  if (const Nodes unsure = Where(lost, [&](NodeIndex one) { return cluster.MayBeRunning(one); }); !unsure.empty()) {
+    finding.fix += " Ask again later: " + cluster.Names(unsure) + " may be running but has not answered.";
+    return finding;
+  }
   const NodeIndex recipient = SlotRecipient(cluster);
   if (recipient == kNobody) return finding;
   for (const NodeIndex gone : lost) finding.commands.push_back(Forget(cluster, recipient, gone));

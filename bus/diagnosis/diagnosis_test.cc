@@ -489,5 +489,18 @@ TEST_F(Diagnosis, RecognizesAStoppedPrimaryThatReportsAnotherOutage) {
   EXPECT_EQ(All().at(1).commands, Lines{On(1, kTakeover)});
 }
 
+TEST_F(Diagnosis, GivesUpNoCopyBeforeItHasBeenSilentForANodeTimeout) {
+  for (const auto& lost : std::vector<std::vector<size_t>>{{1}, {1, 3}}) {
+    Make(2, 4);
+    Set(0, "cluster-node-timeout", "1000");
+    Lose(lost);
+    topology_.nodes[1].pong_received_ms = kNow * 1000 - 999;
+    EXPECT_EQ(First().commands, Lines{});
+    ExpectAdvice("h:7001 may be running but has not answered");
+    --topology_.nodes[1].pong_received_ms;
+    EXPECT_NE(First().commands, Lines{});
+  }
+}
+
 }  // namespace
 }  // namespace skein::bus

@@ -47,8 +47,6 @@ def recover_moved_cluster(groups: list[tuple[harness.Node, list[harness.Node]]],
     for one, other in (primaries, reversed(primaries)):
         await_that(lambda: view(one)[other.node_id()][0] & {"fail", "fail?"})
     for node in replicas if previous else replicas + primaries:
-        # Until it has connected to a restarted primary, a node lists that copy as unreachable.
-        await_findings(node, "no-in-sync-copy", 2, saying="(primary, %d keys" % (2 * KEYS))
         found = await_findings(node, "no-in-sync-copy", 2, saying="(replica, %d keys" % KEYS)
         assert {target(finding) for finding in found} == {primary.port for primary in primaries}
     for finding in found:
