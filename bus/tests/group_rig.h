@@ -15,11 +15,12 @@ using proto::BusMessage;
 inline constexpr int64_t kTimeout = 1000;
 
 // Answers whatever was asked of the peer: it confirms this node.
-inline void Confirm(Rig* rig, const Peer& peer, bool withheld = false, bool durable = true, uint64_t version = 99) {
+inline void Confirm(Rig* rig, const Peer& peer, bool withheld = false, bool durable = true, uint64_t version = 99, bool lasting = false) {
   BusMessage pong;
   pong.mutable_pong()->set_withheld(withheld);
   pong.mutable_pong()->set_your_version(version);
   pong.mutable_pong()->set_durable(durable);
+  pong.mutable_pong()->set_lasting(lasting);
   auto pings = rig->Sent(BusMessage::kPing);
   const uint64_t last = pings.empty() ? 0 : pings.back()->ping().seq();
   for (uint64_t seq = last > 40 ? last - 40 : 1; seq <= last; ++seq) {

@@ -170,7 +170,7 @@ TEST(Promise, AFormerElectorateIsObeyedUntilTheNewOneIsOnDisks) {
   auto run = [&](const std::vector<Peer*>& peers, bool durable) {
     for (int i = 0; i < 40; ++i) {
       rig.Tick();
-      for (Peer* peer : peers) Confirm(&rig, *peer, false, durable, own().version());
+      for (Peer* peer : peers) Confirm(&rig, *peer, false, durable, own().version(), /*lasting=*/durable);
       rig.PersistAll();
     }
   };
@@ -193,9 +193,11 @@ TEST(Promise, AFormerElectorateIsObeyedUntilTheNewOneIsOnDisks) {
   rig.Receive(failed, s.in, s.ip);
   run({&s, &t}, false);
   const proto::NodeRecord now = own();
+  EXPECT_EQ(now.witnesses_size(), 3);  // r is removed only when the addition is committed
   ASSERT_EQ(std::count(now.witnesses().begin(), now.witnesses().end(), t.id()), 1);
   EXPECT_EQ(rig.Last<PersistEffect>()->state->past_electorates_size(), 1);
   run({&s, &t}, true);
+  EXPECT_EQ(own().witnesses_size(), 2);
   EXPECT_EQ(rig.Last<PersistEffect>()->state->past_electorates_size(), 0);
 }
 
@@ -332,6 +334,69 @@ TEST(Promise, WhoHasWonByAgreementIsConfirmedAtOnce) {
     k.rig.SendRecord(k.b, k.r);
     EXPECT_EQ(k.Ping(k.r).withheld(), !agreed);
   }
+}
+
+void Elect(Group* k, uint64_t epoch) {
+  k->r.record.clear_primary_id();
+  k->r.record.set_elected_epoch(epoch);
+  k->r.Claim(0, 4999, epoch);
+  k->rig.SendRecord(k->b, k->r);
+}
+
+TEST(Promise, ARestartedVoterConfirmsNoSuccessorWhileThePredecessorMayWrite) {
+  for (const bool knew : {false, true}) {
+    Group k(Group::kOwner);
+    ASSERT_FALSE(k.Ping(k.a).withheld());
+    const StatePtr before = k.rig.Last<PersistEffect>()->state;
+    Elect(&k, 8);
+    k.rig.PersistAll();
+    Rig again(WithTimeout(kTimeout), knew ? k.rig.Last<PersistEffect>()->state : before);
+    again.Tick();
+    again.PersistAll();
+    for (Peer* peer : {&k.b, &k.r}) again.Hello(peer);
+    again.PersistAll();
+    EXPECT_FALSE(again.Ping(k.b).withheld());
+    EXPECT_TRUE(again.Ping(k.r).withheld());
+    again.Run(kTimeout);
+    EXPECT_FALSE(again.Ping(k.r).withheld());
+  }
+}
+
+TEST(Promise, AWinnerIsConfirmedOnlyOnceARestartCannotForgetIt) {
+  Group k(Group::kOwner);
+  Elect(&k, 8);
+  EXPECT_TRUE(k.Ping(k.r).withheld());
+  k.rig.PersistAll();
+  EXPECT_FALSE(k.Ping(k.r).withheld());
+}
+
+// The request may be so late that the primary has taken the candidate for dead, and writes again.
+TEST(Promise, AVoteInACoordinatedFailoverKeepsThePromiseToThePrimary) {
+  Group k(Group::kOwner);
+  ASSERT_FALSE(k.Ping(k.a).withheld());
+  BusMessage request = k.Request(9);
+  request.mutable_vote_request()->set_agreed(true);
+  ASSERT_EQ(k.Ask(request, k.r), "granted");
+  Elect(&k, 9);
+  k.rig.PersistAll();
+  EXPECT_TRUE(k.Ping(k.r).withheld());
+}
+
+TEST(Promise, AWinnerFromOutsideAnEvenElectorateDoesNotCountItsOwnVote) {
+  Group k(Group::kReplica, true);
+  k.a.record.clear_witnesses();
+  for (const Peer* peer : {&k.b, &k.c, &k.r}) k.a.record.add_witnesses(peer->id());
+  k.a.record.set_version(k.a.record.version() + 1);
+  k.rig.SendRecord(k.a, k.a);
+  ASSERT_GE(k.StandsAfter(), 0);
+  const uint64_t epoch = k.Asked(0);
+  for (const Peer* peer : {&k.b, &k.c, &k.r}) k.Vote(*peer, epoch);
+  k.rig.PersistAll();
+  k.rig.Step(PromotedEvent{epoch});
+  const auto writes = [&] { return k.rig.Last<WritableUntilEffect>()->mono_ms > k.rig.now.mono_ms; };
+  EXPECT_TRUE(writes());
+  k.RunConfirmed(2 * kTimeout);
+  EXPECT_FALSE(writes());
 }
 
 }  // namespace

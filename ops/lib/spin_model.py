@@ -1,4 +1,4 @@
-"""Searches tests/model/model.pml with Spin. With all rules no assertion may fail; without any one rule, one must."""
+"""Searches the models in tests/model with Spin. With all rules no assertion may fail; without any one rule, one must."""
 
 import argparse
 import dataclasses
@@ -11,7 +11,8 @@ import tempfile
 import bazel
 import terminal
 
-MODEL = bazel.ROOT / "tests" / "model" / "model.pml"
+MODELS = bazel.ROOT / "tests" / "model"
+QUORUM, ELECTIONS = "model.pml", "elections.pml"
 MEMORY_MIB = 3500
 STEP_SECONDS = 1800
 
@@ -20,6 +21,7 @@ STEP_SECONDS = 1800
 class Search:
     bounds: str  # macros of the model
     removed: str = ""  # the rule that is left out
+    model: str = QUORUM
 
     @property
     def macros(self) -> list[str]:
@@ -28,6 +30,12 @@ class Search:
 
 def _without(bounds: str, rules: str) -> dict[str, Search]:
     return {"without-" + rule.lower(): Search(bounds, rule) for rule in rules.split()}
+
+
+def _lease(name: str, bounds: str, rules: str = "") -> dict[str, Search]:
+    """One search of the election model, and the same without each of `rules`."""
+    return {"lease-" + ("without-" + rule.lower() if rule else name): Search(bounds, rule, ELECTIONS)
+            for rule in ["", *rules.split()]}
 
 
 SEARCHES = {
@@ -44,6 +52,12 @@ SEARCHES = {
     **_without("NODES=3 WRITES=1 CHANGES=2", "NUMBER"),
     **_without("WRITES=1", "SYNC MEMBER FENCE SHRINK GROW CATCHUP COPY RESTART INHERIT DIRTY PROBE"),
     **_without("WRITES=1 MOVE=1", "FREEZE TARGET GIVEN"),
+    **_lease("restarts", "NODES=3 ELECTIONS=2 RESTARTS=2 FORCE", "LEASE PROMISE CONSENT HOLD"),
+    **_lease("changes", "NODES=3 ELECTIONS=2 CHANGES=3", "RIVAL STALE COMMIT ONCE"),
+    **_lease("spare", "NODES=4 ELECTIONS=2 CHANGES=1", "SINGLE JOIN LASTING"),
+    **_lease("replace", "NODES=4 ELECTIONS=1 CHANGES=2 RESTARTS=1"),
+    **_lease("owners", "OWNERS NODES=5 GROUP=3 ELECTIONS=2", "ESTABLISH YIELD KEEP"),
+    **_lease("five", "OWNERS NODES=6 GROUP=2 ELECTIONS=1 RESTARTS=1", "RECALL SAVED"),
 }
 
 
@@ -58,15 +72,15 @@ def _tool(folder: str, *words: str) -> str:
 def _search(search: Search) -> tuple[bool, str, str]:
     """Whether the outcome is the expected one, that outcome in words, and the steps that violate an assertion."""
     # Breadth first finds the shortest counterexample. That of NUMBER is too deep for it.
-    shortest = search.removed not in ("", "NUMBER")
+    shortest = search.model == QUORUM and search.removed not in ("", "NUMBER")
     with tempfile.TemporaryDirectory(prefix="skein-model-") as folder:
-        shutil.copy(MODEL, folder)
-        _tool(folder, "spin", "-a", *search.macros, MODEL.name)
+        shutil.copy(MODELS / search.model, folder)
+        _tool(folder, "spin", "-a", *search.macros, search.model)
         _tool(folder, "cc", "-w", *(["-O0", "-DBFS"] if shortest else ["-O1"]), "-DSAFETY", "-DNOREDUCE",
               "-DMEMLIM=%d" % MEMORY_MIB, "-o", "pan", "pan.c")
         report = _tool(folder, "./pan", "-E", "-n", "-w22" if search.removed else "-w24")
         if re.search(r"^pan:\d+: assertion violated", report, re.MULTILINE):
-            trail = _tool(folder, "spin", "-t", "-T", "-B", *search.macros, MODEL.name).splitlines()
+            trail = _tool(folder, "spin", "-t", "-T", "-B", *search.macros, search.model).splitlines()
             steps = [line for line in trail if not line.startswith("spin")]
             return bool(search.removed), "an assertion fails after %d steps" % len(steps), "\n".join(steps)
     states = re.search(r"(\S+) states, stored", report)
@@ -82,7 +96,7 @@ def run(names: list[str] | None = None) -> bazel.Counts:
     counts = bazel.Counts()
     for name in names or SEARCHES:
         expected, words, steps = _search(SEARCHES[name])
-        terminal.say("  %-18s %s%s" % (name, "" if expected else terminal.paint("FAILED: ", "red"), words))
+        terminal.say("  %-24s %s%s" % (name, "" if expected else terminal.paint("FAILED: ", "red"), words))
         if steps and (names or not expected):
             terminal.say(steps)
         if expected:
