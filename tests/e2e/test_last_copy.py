@@ -297,6 +297,7 @@ def test_a_replica_that_is_moved_away_with_the_last_copy_keeps_its_files(make_no
 
 
 @pytest.mark.parametrize("factor", [0, 10])
+@pytest.mark.core
 def test_a_restarted_replica_is_elected_while_its_primary_is_down(make_node: Make, factor: int) -> None:
     primary, replica, *_ = shard(make_node, 3, cluster_replica_validity_factor=factor)
     with stopped(replica):

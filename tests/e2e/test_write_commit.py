@@ -194,6 +194,7 @@ def test_a_node_of_the_last_release_that_shuts_down_is_not_waited_for(make_node:
     assert upgraded.call("SET", "key", "alone") == b"OK"
 
 
+@pytest.mark.core
 def test_a_restarted_primary_waits_for_its_replica(make_node: Callable[..., harness.Node]) -> None:
     directives = {"appendonly": "yes", "write_commit": "replica", "cluster_node_timeout": 60000}
     nodes = [make_node(cluster_bootstrap="yes", **directives).start()]
