@@ -190,8 +190,9 @@ class Bus {
   virtual void Frozen(std::vector<uint64_t> positions) = 0;
   // Any thread. CLOCK_MONOTONIC milliseconds until which writes are allowed.
   virtual int64_t writable_until_ms() const = 0;
+  // Any thread. The counters as of the last turn of the bus thread.
+  virtual BusStats stats() const = 0;
   // Any thread; asynchronous, answered on the bus thread (if that has stopped: at once, empty).
-  virtual void GetStats(std::function<void(BusStats)> done) = 0;
   // The last events, oldest first.
   virtual void GetEvents(std::function<void(std::vector<ClusterEvent>)> done) = 0;
   virtual void ResetEvents() = 0;

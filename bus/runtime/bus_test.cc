@@ -78,9 +78,12 @@ class Node {
     return reply.get_future().get();
   }
   BusStats Stats() {
-    std::promise<BusStats> stats;
-    bus_->GetStats([&](BusStats s) { stats.set_value(std::move(s)); });
-    return stats.get_future().get();
+    for (int turn = 0; turn < 2; ++turn) {  // the current one must have ended
+      std::promise<void> answered;
+      bus_->GetLinks([&](const auto&) { answered.set_value(); });
+      answered.get_future().wait();
+    }
+    return bus_->stats();
   }
 
  private:

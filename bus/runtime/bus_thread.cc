@@ -18,6 +18,7 @@
 #include "bus/runtime/own_view.h"
 #include "bus/runtime/persister.h"
 #include "bus/runtime/publisher.h"
+#include "bus/runtime/shared_stats.h"
 #include "bus/runtime/state_file.h"
 #include "bus/util/mailbox.h"
 #include "bus/util/quiet_signals.h"
@@ -109,8 +110,10 @@ class BusThread : public Bus, private LinkHandler {
   int64_t writable_until_ms() const override { return writable_until_.load(std::memory_order_acquire); }
   uint16_t bus_port() const override { return bus_port_; }
 
-  void GetStats(std::function<void(BusStats)> done) override {
-    if (!mailbox_.Post([this, done] { done(Stats()); })) done({});
+  BusStats stats() const override {
+    BusStats stats = stats_.Get();
+    stats.publishes_dropped += publishes_dropped_.load(std::memory_order_relaxed);
+    return stats;
   }
   void GetLinks(std::function<void(std::vector<LinkInfo>)> done) override {
     if (!mailbox_.Post([this, done] { done(LinkInfos()); })) done({});
@@ -208,7 +211,10 @@ class BusThread : public Bus, private LinkHandler {
     if (!published_) Publish(engine_->topology());
     // Nobody is told of an identity that could still be lost.
     if (persists_wanted_ == 0) Open(absl::OkStatus());
-    while (!stopping_) uv_run(&loop_, UV_RUN_ONCE);
+    while (!stopping_) {
+      uv_run(&loop_, UV_RUN_ONCE);
+      UpdateStats();
+    }
     Close();
   }
 
@@ -376,52 +382,11 @@ class BusThread : public Bus, private LinkHandler {
     published_ = true;
     links_->SetNodeId(topology->me().id());
     publisher_->SetTopology(topology);
+    UpdateStats();  // whoever sees the result of an election also sees it counted
     if (callbacks_.publish) callbacks_.publish(std::move(topology));
   }
 
-  BusStats Stats() const {
-    const LinkCounters& counters = links_->counters();
-    BusStats stats;
-    for (int kind = 1; kind < 256; ++kind) {
-      if (!IsKnownKind(static_cast<uint8_t>(kind))) continue;
-      auto at = static_cast<size_t>(kind);
-      stats.messages.push_back({MessageKindName(static_cast<uint8_t>(kind)), counters.sent[at], counters.received[at]});
-    }
-    if (counters.unknown_received > 0) stats.messages.push_back({"unknown", 0, counters.unknown_received});
-    stats.bytes_sent = counters.bytes_sent;
-    stats.bytes_received = counters.bytes_received;
-    stats.reads_inline = counters.reads_inline;
-    stats.writes_inline = counters.writes_inline;
-    stats.accepts_inline = counters.accepts_inline;
-    stats.reads_offloaded = counters.reads_offloaded;
-    stats.writes_offloaded = counters.writes_offloaded;
-    stats.accepts_offloaded = counters.accepts_offloaded;
-    stats.io_threads = links_->workers();
-    stats.links_closing = links_->closing();
-    stats.links_refused_by_limit = counters.of(CloseReason::kInboundCeiling) +
-                                   counters.of(CloseReason::kUnprovenCeiling) + counters.of(CloseReason::kAddressLimit);
-    stats.links_closed_over_buffer_limit = counters.of(CloseReason::kOverBufferLimit);
-    for (size_t i = 1; i < counters.closed.size(); ++i) {
-      auto reason = static_cast<CloseReason>(i);
-      if (reason != CloseReason::kEngine && counters.closed[i] > 0) {
-        stats.closes.emplace_back(CloseReasonName(reason), counters.closed[i]);
-      }
-    }
-    for (const auto& [reason, count] : counters.closed_by_engine) stats.closes.emplace_back(reason, count);
-    stats.inbound = links_->inbound();
-    stats.outbound = links_->outbound();
-    stats.unproven = links_->unproven();
-    stats.persist_failures = persist_failures_;
-    const PublisherCounters publishing = publisher_->counters();
-    stats.publishes_dropped = publishing.dropped + publishes_dropped_.load(std::memory_order_relaxed);
-    stats.publishes_refused = publishing.refused;
-    stats.epoch_jumps_refused = engine_->stats().epoch_jumps_refused;
-    stats.messages_refused = engine_->stats().messages_refused;
-    stats.elections_started = engine_->stats().elections_started;
-    stats.elections_won = engine_->stats().elections_won;
-    stats.votes_given = engine_->stats().votes_given;
-    return stats;
-  }
+  void UpdateStats() { stats_.Update(*links_, publisher_->totals(), engine_->stats(), persist_failures_); }
 
   std::vector<LinkInfo> LinkInfos() const {
     std::vector<LinkInfo> infos;
@@ -468,6 +433,7 @@ class BusThread : public Bus, private LinkHandler {
   uint64_t fenced_fed_ = 0;
   uint64_t persists_wanted_ = 0;
   uint64_t persist_failures_ = 0;
+  SharedStats stats_;
   ClusterEvents events_;
   bool published_ = false;
   bool opened_ = false;

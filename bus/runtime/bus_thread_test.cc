@@ -44,9 +44,12 @@ struct Node {
     if (started.ok()) bus = *std::move(started);
   }
   BusStats Stats() {
-    std::promise<BusStats> stats;
-    bus->GetStats([&](BusStats s) { stats.set_value(std::move(s)); });
-    return stats.get_future().get();
+    for (int turn = 0; turn < 2; ++turn) {  // the current one must have ended
+      std::promise<void> answered;
+      bus->GetLinks([&](const auto&) { answered.set_value(); });
+      answered.get_future().wait();
+    }
+    return bus->stats();
   }
   OperatorReply Do(OperatorCommand command) {
     std::promise<OperatorReply> reply;

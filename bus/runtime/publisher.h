@@ -54,6 +54,8 @@ class Publisher {
   void OnLinkDown(LinkId link, size_t unsent, int64_t now_ms);
 
   PublisherCounters counters() const;
+  // Without the gauges, which take a pass over all peers.
+  const PublisherCounters& totals() const { return counters_; }
 
  private:
   struct Peer {

@@ -135,14 +135,14 @@ void EnableCrashReport(bool enabled) { crash_report_enabled.store(enabled); }
 CrashStack::CrashStack() {
   stack_t stack{};
   if (sigaltstack(nullptr, &stack) != 0 || (stack.ss_flags & SS_DISABLE) == 0) return;
-  memory_.resize(kCrashStackBytes);
-  stack = {.ss_sp = memory_.data(), .ss_flags = 0, .ss_size = memory_.size()};
+  memory_ = std::make_unique_for_overwrite<char[]>(kCrashStackBytes);
+  stack = {.ss_sp = memory_.get(), .ss_flags = 0, .ss_size = kCrashStackBytes};
   sigaltstack(&stack, nullptr);
 }
 
 CrashStack::~CrashStack() {
   const stack_t none{.ss_sp = nullptr, .ss_flags = SS_DISABLE, .ss_size = 0};
-  if (!memory_.empty()) sigaltstack(&none, nullptr);
+  if (memory_ != nullptr) sigaltstack(&none, nullptr);
 }
 
 }  // namespace skein::node

@@ -2,6 +2,7 @@
 #ifndef SKEIN_NODE_LOG_CRASH_REPORT_H_
 #define SKEIN_NODE_LOG_CRASH_REPORT_H_
 
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -22,7 +23,7 @@ class CrashStack {
   CrashStack& operator=(const CrashStack&) = delete;
 
  private:
-  std::vector<char> memory_;  // empty: the thread already had a signal stack
+  std::unique_ptr<char[]> memory_;  // null: the thread already had a signal stack
 };
 
 }  // namespace skein::node

@@ -8,11 +8,11 @@
 namespace skein::node {
 namespace {
 
-constexpr std::chrono::milliseconds kPeriod(100);
+constexpr std::chrono::milliseconds kPeriod(100), kPeriodWithoutAof(1000);
 
 }  // namespace
 
-StallWatchdog::StallWatchdog(std::function<void()> look) : look_(std::move(look)) {
+StallWatchdog::StallWatchdog(std::function<bool()> look) : look_(std::move(look)) {
   thread_ = std::thread([this] { Run(); });
 }
 
@@ -28,7 +28,8 @@ StallWatchdog::~StallWatchdog() {
 void StallWatchdog::Run() {
   pthread_setname_np(pthread_self(), "watchdog");
   std::unique_lock<std::mutex> lock(mutex_);
-  while (!changed_.wait_for(lock, kPeriod, [this] { return stop_; })) look_();
+  bool has_aof = true;
+  while (!changed_.wait_for(lock, has_aof ? kPeriod : kPeriodWithoutAof, [this] { return stop_; })) has_aof = look_();
 }
 
 }  // namespace skein::node

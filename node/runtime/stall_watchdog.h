@@ -12,14 +12,15 @@ namespace skein::node {
 
 class StallWatchdog {
  public:
-  // Calls `look` ten times a second, on a thread of its own, until it is destroyed.
-  explicit StallWatchdog(std::function<void()> look);
+  // Calls `look` ten times a second, on a thread of its own, until it is destroyed. While it returns false, because
+  // there is no AOF, it is called once a second.
+  explicit StallWatchdog(std::function<bool()> look);
   ~StallWatchdog();
 
  private:
   void Run();
 
-  const std::function<void()> look_;
+  const std::function<bool()> look_;
   std::mutex mutex_;
   std::condition_variable changed_;
   bool stop_ = false;

@@ -110,6 +110,7 @@ absl::Status NodeImpl::Open() {
       LOG(WARNING) << "loop " << loop->index() << ": an AOF write is blocked; another thread serves the "
                    << "clients meanwhile. Is the disk busy?";
     }
+    return this->config()->appendonly;
   });
 
   if (absl::Status status = StartHttp(config); !status.ok()) return status;

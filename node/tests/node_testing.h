@@ -93,7 +93,7 @@ class HandBus final : public bus::Bus {
   void Promoted(uint64_t) override {}
   void Frozen(std::vector<uint64_t>) override {}
   int64_t writable_until_ms() const override { return writable_until_.load(); }
-  void GetStats(std::function<void(bus::BusStats)> done) override { done({}); }
+  bus::BusStats stats() const override { return {}; }
   void GetEvents(std::function<void(std::vector<bus::ClusterEvent>)> done) override { done({}); }
   void ResetEvents() override {}
   void GetLinks(std::function<void(std::vector<bus::LinkInfo>)> done) override { done({}); }

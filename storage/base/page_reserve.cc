@@ -221,7 +221,7 @@ void PageReserve::Refill() {
   uint32_t wanted = wanted_.load(std::memory_order_relaxed);
   const bool idle = taken == seen_taken_ && missed == seen_missed_;
   if (missed != seen_missed_ || (!idle && ready() * 4 <= wanted)) {
-    wanted = std::min(wanted * 2, kMost);
+    wanted = std::clamp(wanted * 2, kBusy, kMost);
   } else if (idle) {
     wanted = std::max(wanted / 2, kLeast);
   }

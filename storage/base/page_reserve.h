@@ -62,8 +62,9 @@ class PageReserve {
  public:
   // What Take gives.
   static constexpr size_t kPiece = 256 << 10;
-  // Kept ready: the least, when nothing happens, and the most, however fast it goes.
-  static constexpr uint32_t kLeast = 8;
+  // Kept ready: when idle, as soon as the reserve runs short, and at most.
+  static constexpr uint32_t kLeast = 1;
+  static constexpr uint32_t kBusy = 8;
   static constexpr uint32_t kMost = 32;
 
   // Makes the pages of [begin, begin + size) present; false if the system has no memory for them.

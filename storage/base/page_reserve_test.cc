@@ -108,7 +108,7 @@ TEST(PageReserve, KeepsMoreWhileItRunsShortAndLessWhenIdle) {
   for (int round = 0; round < 10; ++round) {
     while (void* piece = reserve.Take()) taken.push_back(piece);
     reserve.Refill();
-    EXPECT_EQ(reserve.wanted(), std::min(wanted * 2, PageReserve::kMost));
+    EXPECT_EQ(reserve.wanted(), std::clamp(wanted * 2, PageReserve::kBusy, PageReserve::kMost));
     EXPECT_EQ(reserve.ready(), reserve.wanted());
     wanted = reserve.wanted();
   }
@@ -226,7 +226,10 @@ class ReservedMemory : public testing::Test {
   }
   // Until the reserve has what a burst of `bytes` takes.
   static void Await(size_t bytes) {
-    while (ReadReserve().ready < bytes / PageReserve::kPiece) std::this_thread::yield();
+    while (ReadReserve().ready < bytes / PageReserve::kPiece) {
+      if (ReadReserve().wanted < PageReserve::kBusy) Allocate(64);  // it grows only on demand
+      std::this_thread::yield();
+    }
   }
 };
 

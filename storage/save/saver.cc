@@ -272,7 +272,8 @@ void SaverImpl::ThreadMain() {
       continue;
     }
     if (stopping_) return;
-    wake_.wait_for(lock, env_.tick, [this] { return next_.has_value() || stopping_; });
+    const bool nothing_to_watch = logs_ == nullptr && options_.save_points.empty();
+    wake_.wait_for(lock, env_.tick * (nothing_to_watch ? 10 : 1), [this] { return next_.has_value() || stopping_; });
     if (!next_.has_value() && !stopping_ && !cancelling_) Tick(lock);
   }
 }

@@ -64,15 +64,12 @@ void WriteEvent(const bus::ClusterEvent& event, ReplyWriter& reply) {
 }  // namespace
 
 void ClusterInfo(Call& call) {
-  auto owed = std::make_shared<DeferredReply>(call.node->Defer(call));
-  call.node->bus()->GetStats([owed, node = call.node](bus::BusStats stats) {
-    owed->Complete([stats = std::move(stats), node](ReplyWriter& reply) {
-      const bool serves = node->replication() == nullptr || !node->replication()->catching_up();
-      const auto running = std::ranges::count(node->migrations()->Jobs(), false, &MigrationJob::ended);
-      reply.Verbatim("txt", InfoText(*node->topology(), stats, serves) +
-                                fmt::format("cluster_slot_migration_active_tasks:{}\r\n", running));
-    });
-  });
+  Node* const node = call.node;
+  const bool serves = node->replication() == nullptr || !node->replication()->catching_up();
+  const auto running = std::ranges::count(node->migrations()->Jobs(), false, &MigrationJob::ended);
+  const bus::TopologyPtr topology = node->topology();
+  call.reply->Verbatim("txt", InfoText(*topology, node->bus()->stats(), serves) +
+                                  fmt::format("cluster_slot_migration_active_tasks:{}\r\n", running));
 }
 
 void ClusterLinks(Call& call) {

@@ -1,0 +1,34 @@
+// A copy of the counters of the bus thread, so that CLUSTER INFO need not wait for that thread.
+#ifndef SKEIN_BUS_RUNTIME_SHARED_STATS_H_
+#define SKEIN_BUS_RUNTIME_SHARED_STATS_H_
+
+#include <cstdint>
+#include <vector>
+
+#include "bus/api/engine.h"
+#include "bus/link/links.h"
+#include "bus/runtime/bus.h"
+#include "bus/runtime/publisher.h"
+#include "storage/base/mutex.h"
+
+namespace skein::bus {
+
+class SharedStats {
+ public:
+  SharedStats();
+
+  // The bus thread.
+  void Update(const Links& links, const PublisherCounters& publishing, const EngineStats& engine,
+              uint64_t persist_failures);
+  // Any thread.
+  BusStats Get() const;
+
+ private:
+  std::vector<uint8_t> kinds_;  // of the entries of BusStats::messages
+  mutable storage::Mutex mutex_;
+  BusStats stats_ ABSL_GUARDED_BY(mutex_);
+};
+
+}  // namespace skein::bus
+
+#endif  // SKEIN_BUS_RUNTIME_SHARED_STATS_H_
