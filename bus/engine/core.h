@@ -78,7 +78,6 @@ class EngineCore final : public Engine, private GossipHost, private OwnershipHos
 
   // ---- GossipHost
   void OnRecord(const Record& record, const Node* known) override;
-  void OnRecordStored(const Node& node) override;
   void OnRestored() override { quorum_.OnRestored(); }
   std::string WhyNotAdopt(const Record& record) const override { return quorum_.WhyNotAdopt(record); }
   void RebuildOwners() override { ownership_.RebuildOwners(); }

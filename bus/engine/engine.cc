@@ -259,10 +259,6 @@ void EngineCore::OnRecord(const Record& record, const Node* known) {
       !right_.established() && record.id == right_.predecessor() && record.primary_id == table_.self()->id();
 }
 
-void EngineCore::OnRecordStored(const Node& node) {
-  if (node.record().primary()) promises_.ReleaseReplaced(node);
-}
-
 void EngineCore::OnForgotten(const Node& node) {
   own_electorate_.Remove(node.id());
   protocol_.OnForgotten(node);

@@ -28,8 +28,6 @@ class GossipHost {
  public:
   // A member's record has been accepted. `known` still has the previous one; null for a new member.
   virtual void OnRecord(const Record& record, const Node* known) = 0;
-  // A record that came by gossip is now in the table.
-  virtual void OnRecordStored(const Node& node) = 0;
   // A peer has a newer record of this node than its own disk.
   virtual void OnRestored() = 0;
   // Why an unknown node that has made contact may not join, or "".

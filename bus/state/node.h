@@ -179,7 +179,7 @@ struct Node {
   // For committed records (record_commit.cc).
   uint64_t taken_at = 0;           // DiskState::ownership when its record came
   uint64_t lease_raised_at = 0;    // the same for the record that last lengthened its leases
-  uint64_t elected_at = 0;  // DiskState::ownership when its latest election became known
+  uint64_t elected_at = 0;         // DiskState::ownership when its latest election became known
   uint64_t committed_version = 0;  // of our record: it will vote for no successor that lacks it
   uint64_t asked_version = 0;      // of our record, when it was last asked for that
   int64_t unanswered_unix_ms = 0;

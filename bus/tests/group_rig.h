@@ -15,7 +15,8 @@ using proto::BusMessage;
 inline constexpr int64_t kTimeout = 1000;
 
 // Answers whatever was asked of the peer: it confirms this node.
-inline void Confirm(Rig* rig, const Peer& peer, bool withheld = false, bool durable = true, uint64_t version = 99, bool lasting = false) {
+inline void Confirm(Rig* rig, const Peer& peer, bool withheld = false, bool durable = true, uint64_t version = 99,
+                    bool lasting = false) {
   BusMessage pong;
   pong.mutable_pong()->set_withheld(withheld);
   pong.mutable_pong()->set_your_version(version);

@@ -319,23 +319,6 @@ TEST(Promise, AnAgreedVoteDoesNotEndThePromiseToThePrimary) {
   EXPECT_EQ(k.Ask(k.Request(11), k.r), "granted");
 }
 
-TEST(Promise, WhoHasWonByAgreementIsConfirmedAtOnce) {
-  for (const bool agreed : {true, false}) {
-    Group k(Group::kOwner);
-    k.RunConfirmed(1100);
-    ASSERT_FALSE(k.Ping(k.a).no_mandate());
-    BusMessage m = k.Request(9);
-    m.mutable_vote_request()->set_agreed(agreed);
-    m.mutable_vote_request()->set_forced(!agreed);
-    ASSERT_EQ(k.Ask(m, k.r), "granted");
-    k.r.record.clear_primary_id();
-    k.r.Claim(0, 4999, 9);
-    k.r.record.set_elected_epoch(9);
-    k.rig.SendRecord(k.b, k.r);
-    EXPECT_EQ(k.Ping(k.r).withheld(), !agreed);
-  }
-}
-
 void Elect(Group* k, uint64_t epoch) {
   k->r.record.clear_primary_id();
   k->r.record.set_elected_epoch(epoch);
