@@ -27,7 +27,7 @@ bool IsPlainWord(const std::string& word);
 // Borrows the arguments of its constructor.
 class Cluster {
  public:
-  Cluster(const Topology& topology, std::span<const proto::NodeStatus* const> accounts, int64_t unix_ms);
+  Cluster(const Topology& topology, std::span<const proto::NodeStatus* const> accounts, int64_t unix_ms = 0);
 
   const Topology& topology() const { return topology_; }
   const TopologyNode& operator[](NodeIndex node) const { return topology_.nodes[node]; }

@@ -32,6 +32,13 @@ void OwnElectorate::Tend() {
   // A new owner does not count as a voter yet.
   const auto joins = [](const Node* node) { return node->owner() && Joining(node->record()); };
   if (own_->record.own_electorate() && std::ranges::any_of(commit_->Transferring(), joins)) return;
+  // A predecessor is about to become a replica, and then remains a voter.
+  const auto steps_down = [&](const NodeId& id) {
+    const Node* const node = table_->Find(id);
+    return node != nullptr && !node->pfail && !node->owner() && !node->record().claims.empty() &&
+           node->record().shard_id == table_->self()->record().shard_id;
+  };
+  if (std::ranges::any_of(table_->self()->record().witnesses, steps_down)) return;
   Electorate::Choice choice = electorate_->Choose();
   if (choice.own) {
     if (choice.lonely && !lonely_ && !own_->record.wants_quorum()) {
@@ -49,9 +56,11 @@ void OwnElectorate::Tend() {
       !Confirmed(choice))
     return;
   // Candidates may count the voters of this record or of the one before, and their majorities must intersect.
-  if (choice.own && !said.empty()) {
-    choice.witnesses = NextStep(said, choice.witnesses);
-    if (table_->self()->record().witnesses != said || !Confirmed(choice) || !commit_->CommitRecord()) return;
+  if (choice.own && own_->record.own_electorate()) {
+    if (table_->self()->record().witnesses != said || electorate_->Dismisses()) return;
+    // An electorate of two tolerates no failure, so it is skipped in both directions.
+    if (!said.empty() && !choice.witnesses.empty()) choice.witnesses = NextStep(said, choice.witnesses);
+    if (!said.empty() && (!Confirmed(choice) || !commit_->CommitRecord())) return;
   }
   // Before the first of them, any two primaries may have thought that they decide.
   if (!own_->record.own_electorate()) {

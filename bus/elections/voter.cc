@@ -93,8 +93,8 @@ proto::VoteRefusal Voter::Judge(const AskedVote& asked, bool* wait) {
   if (primary->self && !(asked.agreed && failover_->FrozenFor(asked.candidate))) {
     return proto::VOTE_REFUSAL_PRIMARY_ALIVE;
   }
-  // An earlier successor may have left this node's electorate, so the two would not exclude each other.
-  if (primary->self && promises_->RivalMayLive(*primary, candidate)) return proto::VOTE_REFUSAL_RECENTLY_VOTED;
+  // A successor would not obey the voters that this node is dismissing.
+  if (primary->self && electorate_->Dismisses()) return proto::VOTE_REFUSAL_PRIMARY_ALIVE;
   if (asked.agreed || asked.forced) {
     if (!rules_->MayVoteAbout(*primary)) return proto::VOTE_REFUSAL_NOT_A_VOTER;
     const bool bound = rules_->BoundToAnother(*candidate, primary->record().stake(), primary);

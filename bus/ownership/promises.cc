@@ -149,11 +149,11 @@ bool Promises::VotedForRival(const Node& primary) const {
   return found;
 }
 
-bool Promises::RivalMayLive(const Node& primary, const Node* but) const {
+bool Promises::RivalMayLive(const Node& primary) const {
   if (!VotedForRival(primary)) return false;
   for (const CastVote& vote : votes_) {
     const Node* candidate = Rival(vote, primary);
-    if (candidate == nullptr || candidate == but) continue;
+    if (candidate == nullptr) continue;
     uint32_t dead = electorate_->Decides(*table_->self(), &primary) && candidate->pfail && !primary.self ? 1 : 0;
     for (const auto& [id, at_ms] : candidate->trouble().reports) {
       Node* reporter = table_->Find(id);

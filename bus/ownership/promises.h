@@ -65,7 +65,7 @@ class Promises {
   // Whether a vote was for another of the group of `primary`, in a later election than its own that may have been won.
   bool VotedForRival(const Node& primary) const;
   // The same, but for rivals whose time for votes is over and of whom a quorum says that they are dead.
-  bool RivalMayLive(const Node& primary, const Node* but = nullptr) const;
+  bool RivalMayLive(const Node& primary) const;
 
   // `to` is a member.
   void Add(const Node& to, Promise promise);

@@ -150,6 +150,11 @@ bool Electorate::Joins() const {
       past_, [&](const auto& past) { return std::ranges::count(past.others, table_->self()->id()) != 0; });
 }
 
+bool Electorate::Dismisses() const {
+  const Record& own = table_->self()->record();
+  return own.own_electorate && own.witnesses.empty() && !past_.empty();
+}
+
 bool Electorate::RenewPast(PastElectorate past) {
   std::erase_if(past_, [&](const PastElectorate& p) { return p.others == past.others; });
   if (past_.size() >= kMaxPastElectorates) return false;
@@ -167,6 +172,7 @@ bool Electorate::SuccessorKnows(const Node& primary, uint64_t version) const {
 }
 
 bool Electorate::DropPast(uint64_t durable_version) {
+  const bool dismisses = Dismisses();
   return std::erase_if(past_, [&](const PastElectorate& past) {
            // These may need the word of every owner, so for one that has died its successor speaks.
            const bool by_successors =
@@ -175,7 +181,7 @@ bool Electorate::DropPast(uint64_t durable_version) {
            for (const NodeId& id : past.others) {
              Node* node = table_->Find(id);
              if (by_successors && node != nullptr && !node->self && SuccessorKnows(*node, past.until_version)) continue;
-             unaware += node == nullptr || node->knows_version < past.until_version;
+             unaware += node == nullptr || node->knows_version < past.until_version || (dismisses && node->knows_rival);
            }
            // Without this node: who has not heard of its win believes in the electorate of the one it has replaced.
            return unaware < past.others.size() / 2 + 1 && durable_version != 0 && durable_version >= past.until_version;

@@ -80,6 +80,8 @@ class Electorate {
   const std::vector<PastElectorate>& past() const { return past_; }
   // This node is becoming a voter, and no majority of the other owners knows that yet.
   bool Joins() const;
+  // This node has become its own electorate, but its former voters could still elect a successor.
+  bool Dismisses() const;
   // There must be room: fewer than kMaxPastElectorates.
   void AddPast(PastElectorate past) { past_.push_back(std::move(past)); }
   // The same, but one with the same members is extended instead. False: there is no room.

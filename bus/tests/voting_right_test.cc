@@ -346,19 +346,5 @@ TEST(VotingRight, WhetherAWinnerHasItIsKnownAfterARestart) {
   }
 }
 
-TEST(VotingRight, APrimaryThatMayHaveBeenReplacedConsentsToNoOtherFailover) {
-  Replaced k;
-  k.Freeze(k.r);
-  ASSERT_TRUE(k.Vote(k.r, 9));
-  for (int i = 0; i < 60; ++i) {
-    k.rig.Tick();
-    for (const Peer* peer : {&k.b, &k.c, &k.r, &k.s}) k.rig.Ping(*peer);
-  }
-  k.Freeze(k.s);
-  EXPECT_FALSE(k.Vote(k.s, 10));
-  k.Decided(k.r, 9);
-  EXPECT_TRUE(k.Vote(k.s, 11));
-}
-
 }  // namespace
 }  // namespace skein::bus

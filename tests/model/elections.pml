@@ -16,11 +16,12 @@
 #define HOLD      9   /* the winner of a forced election waits for the old lease */
 #define COMMIT    10  /* the electorate changes only after a majority has saved the current record */
 #define LASTING   11  /* a voter with an undecided vote does not count towards that */
-#define SINGLE    12  /* a change adds or removes one voter */
+#define SINGLE    12  /* a change adds or removes one voter, or all of them */
 #define ESTABLISH 13  /* a winner counts its own vote only once it is established */
 #define YIELD     14  /* a voting right is yielded only once */
-#define ONCE      15  /* a primary that may have been replaced consents to no other failover */
+#define PAST      15  /* a primary that dismisses all voters obeys them until they have saved that */
 #define JOIN      16  /* that also holds for a winner from outside a named electorate of even size */
+#define SETTLE    17  /* until then, it names no others and consents to no failover */
 #ifndef OFF
 #define OFF 0
 #endif
@@ -48,6 +49,7 @@
 
 /* Records of primaries. Record e is the result of the election in epoch e; changes of electorate follow. */
 byte owner[RECORDS], epoch[RECORDS], electorate[RECORDS];  /* no electorate: the record does not exist yet */
+byte past[RECORDS];   /* the dismissed electorate, while it is obeyed */
 byte knows[RECORDS];  /* the voters that have given a lasting promise for the record */
 byte established, yielded;  /* sets of epochs */
 
@@ -119,7 +121,8 @@ inline count_lease(p) {
   support = confirmed[p] | early[p];
   leased = PRIMARY(p) && HAS(support, p);
   if :: ON(ESTABLISH) && !HAS(established, epoch[view[p]]) -> REMOVE(support, p) :: else fi;
-  leased = leased && (MAJORITY(support, electorate[view[p]]) || !ON(LEASE))
+  leased = leased && (MAJORITY(support, electorate[view[p]]) || !ON(LEASE));
+  leased = leased && (past[view[p]] == 0 || MAJORITY(support, past[view[p]]) || !ON(PAST))
 }
 
 /* Voter v has saved record r, and no election that it knows of can supersede it. */
@@ -138,6 +141,9 @@ inline acknowledge(v, r) {
   fi
 #else
   if
+  :: HAS(past[r], v) ->
+     ADD(knows[r], v);
+     if :: !MAJORITY(~knows[r], past[r] & ~BIT(owner[r])) -> past[r] = 0; knows[r] = 0 :: else fi
   :: (changes < CHANGES || !HAS(established, epoch[r])) && r == view[owner[r]] && HAS(electorate[r], v) ->
      ADD(knows[r], v);
      if :: MAJORITY(knows[r], electorate[r]) -> ADD(established, epoch[r]) :: else fi
@@ -212,6 +218,7 @@ inline change(p, set) {
      changes++; j = ELECTIONS + changes;
      printf("node %d names electorate %d (a bit set) in record %d\n", p, set, j);
      owner[j] = p; epoch[j] = epoch[view[p]]; electorate[j] = set;
+     past[j] = (set == BIT(p) && SIZE(electorate[view[p]]) > 2 -> electorate[view[p]] : 0);
      knows[view[p]] = 0; view[p] = j; save(p)
   :: else
   fi
@@ -227,7 +234,8 @@ inline restart(v) {
 
 #define IS_EPOCH (x >= 1 && x <= ELECTIONS)
 #define MAY_STAND (IS_EPOCH && n < GROUP && kind[x] == 0 && !PRIMARY(n) && standing[n] == 0 && x > epoch[view[n]])
-#define MAY_CHANGE (changes < CHANGES && PRIMARY(n) && x < NODES && x != n)
+#define SETTLED (past[view[n]] == 0 || !ON(SETTLE))
+#define MAY_CHANGE (changes < CHANGES && PRIMARY(n) && SETTLED && x < NODES && x != n)
 #define OWN electorate[view[n]]
 
 active proctype cluster() {
@@ -255,12 +263,12 @@ active proctype cluster() {
        :: d_step { MAY_STAND -> stand(n, x, forced) }
 #endif
        :: d_step { IS_EPOCH && kind[x] != 0 && HAS(electorate[replaces[x]] & ~votes[x], n) && standing[n] == 0 &&
-                   !(ON(STALE) && NEWER(view[n], replaces[x])) ->
-            find_rival(n, view[n]);
-            if :: n != OLD(x) || (kind[x] == coordinated && !(ON(ONCE) && live_rival)) -> vote(n, x) :: else fi }
+                   !(ON(STALE) && NEWER(view[n], replaces[x])) && (n != OLD(x) || (kind[x] == coordinated && SETTLED)) ->
+            vote(n, x) }
        :: d_step { IS_EPOCH && standing[n] == x && MAJORITY(votes[x], OWN) &&
                    (kind[x] != coordinated || HAS(votes[x], OLD(x)) || !ON(CONSENT)) -> win(n, x) }
        :: d_step { MAY_CHANGE -> x = OWN ^ BIT(x); change(n, x) }
+       :: d_step { MAY_CHANGE && OWN != BIT(n) -> change(n, BIT(n)) }
        :: d_step { MAY_CHANGE && (!ON(SINGLE) || OWN == BIT(n)) && n != NODES - 1 && x != NODES - 1 ->
             x = OWN ^ BIT(x) ^ BIT(NODES - 1); change(n, x) }
        :: d_step { x == 0 && restarts < RESTARTS && standing[n] == 0 -> restart(n) }
