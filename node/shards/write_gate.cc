@@ -19,6 +19,10 @@ bool WriteGate::PassesGuard(const CommandSpec& spec, Target target, ReplyWriter*
   }
   if (write && guard.few_replicas) return refuse("NOREPLICAS Not enough good replicas to write.");
   if (write && guard.replica) return refuse(kReadOnly);
+  // ROLE still says master, so a client would take an outdated value for the current one.
+  if (uses_data && routing->unsharded() && !routing->is_primary() && !guard.replica && (spec.flags & kFlagStale) == 0) {
+    return refuse("MASTERDOWN This node has been replaced as the primary");
+  }
   if (guard.stale && (spec.flags & kFlagStale) == 0) {
     return refuse("MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.");
   }

@@ -269,3 +269,21 @@ def test_replicas_adopt_the_databases_of_a_new_primary(make_node: MakeNode) -> N
     larger.kill()
     successor = unsharded.await_primary(nodes)
     assert counters(successor) == {1} and replies(successor, "SELECT 31", "GET a") == [b"OK", b"1"]
+
+
+def test_a_replaced_primary_serves_no_old_value_while_its_role_is_master(make_node: MakeNode) -> None:
+    old, *replicas = unsharded.form(make_node, write_commit="replica")
+    old.kill()
+    unsharded.await_primary(replicas).call("SET", "key", "new")
+    old.launch()
+
+    def is_replica() -> bool:
+        with contextlib.suppress(OSError, resp.Error), old.client() as client:
+            for _ in range(100000):
+                value, role = client.pipeline([("GET", "key"), ("ROLE",)])
+                if isinstance(role, list) and role[0] == b"slave":
+                    return True
+                assert value is not None
+        return False
+
+    await_that(is_replica)
