@@ -1,4 +1,4 @@
-"""Searches the models in tests/model with Spin. With all rules no assertion may fail; without any one rule, one must."""
+"""Searches tests/model with Spin. With all rules no assertion may fail; without any one rule, one must."""
 
 import argparse
 import dataclasses
