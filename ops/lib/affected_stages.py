@@ -19,7 +19,7 @@ RULES = [
     ("tests/released/*", "core core-asan"),
     ("tests/apps/*", "lint scripts core apps"),
     ("tests/crash/* ops/chaos/targets/faulty_disk.c", "lint scripts core e2e crash chaos"),
-    ("tests/chaos/* ops/chaos/*", "lint scripts core chaos upgrade"),
+    ("tests/chaos/* ops/chaos/*", "lint scripts core apps chaos upgrade"),
     ("tests/e2e/test_*.py tests/compat/*", "lint scripts core core-asan e2e upgrade legacy"),
     ("ops/bench ops/lib/bench*", "lint scripts e2e"),
     ("ops/admin/kubernetes/*", _NATIVE + " deploy"),

@@ -59,9 +59,9 @@ DEFAULT_STAGES = {
     "sim": Stage("cluster simulator, optimised", lambda _: bazel.test("sim", "-c", "opt", "//tests/sim:tests")),
     "asan": Stage("unit tests under ASan and UBSan", sanitized_units("asan")),
     "corpus": Stage("replay of the fuzz corpora", lambda _: fuzzers.replay()),
-    "core-asan": Stage("core system tests on the ASan node", lambda _: system_tests.sanitized_core("asan")),
 }
 STAGES = DEFAULT_STAGES | {
+    "core-asan": Stage("core system tests on the ASan node", lambda _: system_tests.sanitized_core("asan")),
     "tsan": Stage("threaded unit tests under TSan", sanitized_units("tsan", "--test_tag_filters=threads")),
     "core-tsan": Stage("core system tests on the TSan node", lambda _: system_tests.sanitized_core("tsan")),
     "fuzz": Stage("live fuzzing", lambda options: fuzzers.fuzz(options.fuzz_seconds)),

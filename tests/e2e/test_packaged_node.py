@@ -27,9 +27,9 @@ def test_the_packaged_node_keeps_a_key(make_node: Callable[..., harness.Node], t
     for archive in out.glob("*.tar.gz"):
         subprocess.run(["tar", "-C", out, "-xf", archive], check=True)
     program, = out.glob("**/bin/skein-node")
-    node = make_node(binary=str(program), cluster_enabled="no", appendonly="yes")
+    node = make_node(binary=str(program), cluster_enabled="no", appendonly="yes", appendfsync="always")
     node.start()
     node.call("SET", "key", kind)
-    node.stop()
+    node.kill()
     node.start()
     assert node.call("GET", "key") == kind.encode()
