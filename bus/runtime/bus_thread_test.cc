@@ -295,7 +295,7 @@ TEST(BusThread, EveryCommandIsAnsweredOnceAlsoByAStop) {
   node.bus->Submit(BumpEpochCommand{}, done);
   EXPECT_EQ(answers, 11);
   EXPECT_EQ(errors, 11);
-  EXPECT_TRUE(node.Stats().messages.empty());
+  EXPECT_FALSE(node.Stats().messages.empty());  // the last counters remain
   EXPECT_TRUE(node.bus->Stop().ok());
 }
 
