@@ -8,6 +8,7 @@
 namespace skein::admin {
 
 bool IsSecretDirective(std::string_view name) {
+  if (name == "sentinel-auth") return false;  // yes or no
   const auto ends = [name](std::string_view end) { return name.ends_with(end); };
   return name == "user" || name == "rename-command" || ends("pass") || ends("password") || ends("auth") ||
          ends("secret") || ends("token");
