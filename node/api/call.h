@@ -49,6 +49,7 @@ struct Caller {
   bool queued : 1 = false;    // it is part of a transaction
   bool tracks : 1 = false;    // CLIENT TRACKING remembers the keys that it reads
   bool ipv6 : 1 = false;      // it came by IPv6, and is told IPv6 addresses
+  bool imported : 1 = false;  // the AOF or the replication stream of Redis or Valkey
 };
 static_assert(sizeof(Caller) == 16, "it is copied for every command, in two registers");
 

@@ -67,6 +67,7 @@ enum AclCategory : uint32_t {
   kAclConnection = 1u << 18,
   kAclTransaction = 1u << 19,
   kAclScripting = 1u << 20,
+  kAclFirstOfModules = 1u << 21,  // node/api/module_acl.h
 };
 
 // A key specification (COMMAND INFO, "key specs"): index or keyword search, range or keynum.

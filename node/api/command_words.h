@@ -7,6 +7,7 @@
 #include <string>
 
 #include "node/api/command.h"
+#include "node/api/module_acl.h"
 
 namespace skein::node {
 
@@ -38,28 +39,30 @@ inline constexpr FlagWord kCommandFlagWords[] = {
     {kFlagAllowBusy, "allow_busy"},
 };
 
-inline constexpr FlagWord kAclCategoryWords[] = {
-    {kAclKeyspace, "@keyspace"},
-    {kAclRead, "@read"},
-    {kAclWrite, "@write"},
-    {kAclSet, "@set"},
-    {kAclSortedSet, "@sortedset"},
-    {kAclList, "@list"},
-    {kAclHash, "@hash"},
-    {kAclString, "@string"},
-    {kAclBitmap, "@bitmap"},
-    {kAclHyperLogLog, "@hyperloglog"},
-    {kAclGeo, "@geo"},
-    {kAclStream, "@stream"},
-    {kAclPubsub, "@pubsub"},
-    {kAclAdmin, "@admin"},
-    {kAclFast, "@fast"},
-    {kAclSlow, "@slow"},
-    {kAclBlocking, "@blocking"},
-    {kAclDangerous, "@dangerous"},
-    {kAclConnection, "@connection"},
-    {kAclTransaction, "@transaction"},
-    {kAclScripting, "@scripting"},
+inline constexpr FlagWord kAclCategoryWords[] = {{kAclKeyspace, "@keyspace"},
+                                                 {kAclRead, "@read"},
+                                                 {kAclWrite, "@write"},
+                                                 {kAclSet, "@set"},
+                                                 {kAclSortedSet, "@sortedset"},
+                                                 {kAclList, "@list"},
+                                                 {kAclHash, "@hash"},
+                                                 {kAclString, "@string"},
+                                                 {kAclBitmap, "@bitmap"},
+                                                 {kAclHyperLogLog, "@hyperloglog"},
+                                                 {kAclGeo, "@geo"},
+                                                 {kAclStream, "@stream"},
+                                                 {kAclPubsub, "@pubsub"},
+                                                 {kAclAdmin, "@admin"},
+                                                 {kAclFast, "@fast"},
+                                                 {kAclSlow, "@slow"},
+                                                 {kAclBlocking, "@blocking"},
+                                                 {kAclDangerous, "@dangerous"},
+                                                 {kAclConnection, "@connection"},
+                                                 {kAclTransaction, "@transaction"},
+                                                 {kAclScripting, "@scripting"},
+#define SKEIN_MODULE_CATEGORY(Name, category, ...) {ModuleAcl(storage::ModuleId::k##Name), "@" category},
+                                                 SKEIN_MODULES(SKEIN_MODULE_CATEGORY)
+#undef SKEIN_MODULE_CATEGORY
 };
 
 inline constexpr FlagWord kKeySpecFlagWords[] = {

@@ -10,7 +10,7 @@ namespace {
 constexpr UnsupportedCommands kUnsupported[] = {
     {"module|load module|loadex module|unload", "Skein does not support modules"},
     {"json.*", "Skein does not support JSON"},
-    {"bf.* cf.* cms.* tdigest.* topk.*", "Skein does not support Bloom filters and other probabilistic types"},
+    {"cf.* cms.* tdigest.* topk.*", "Skein does not support probabilistic types other than Bloom filters"},
     {"ft.*", "Skein does not support search indexes"},
     {"ts.*", "Skein does not support time series"},
     {"arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen armget armset arnext arop "

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "node/api/command.h"
+#include "storage/modules/registry.h"
 
 namespace skein::node {
 
@@ -31,6 +32,11 @@ std::span<const CommandSpec> ScriptingCommands();      // scripting.cc
 std::span<const CommandSpec> ReplicationCommands();    // replication.cc
 std::span<const CommandSpec> ClusterCommands();        // cluster.cc
 std::span<const CommandSpec> CommandCommands();        // command.cc: COMMAND itself
+
+// Those of module types, such as BloomCommands.
+#define SKEIN_MODULE_FAMILY(Name, ...) std::span<const CommandSpec> Name##Commands();
+SKEIN_MODULES(SKEIN_MODULE_FAMILY)
+#undef SKEIN_MODULE_FAMILY
 
 // The families that need sessions or the bus: node_families.cc.
 std::vector<std::span<const CommandSpec>> NodeFamilies();

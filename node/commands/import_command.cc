@@ -121,6 +121,7 @@ class Runner {
     ReplyWriter reply(&buffer_, 2);
     Call call{.spec = &spec, .argv = argv, .reply = &reply, .caller = {}};
     call.caller.db = db_;
+    call.caller.imported = true;
     call.config = &config_;
     call.shard = shard;
     call.first_key = first_key;
@@ -173,15 +174,15 @@ absl::Status RunSplit(Runner& runner, const CommandSpec& spec, const std::vector
   const std::string_view name = spec.name;
   if (name == "msetex") return RunSplitMsetex(runner, shards, argv);
   const bool pairs = name == "mset" || name == "msetnx";
-  if (!pairs && name != "del" && name != "unlink") {
+  // Above 1, each key has its own arguments, as in JSON.MSET.
+  const auto step = static_cast<size_t>(spec.keys[0].step);
+  if (step == 1 && name != "del" && name != "unlink") {
     return absl::UnimplementedError("its keys belong to several shards: load the file with storage-shards 1");
   }
-  static constexpr std::string_view kOne[] = {"SET", "DEL"};
-  const size_t step = pairs ? 2 : 1;
-  if (pairs && argv.size() % 2 != 1) return absl::InvalidArgumentError("its arguments are wrong");
+  if ((argv.size() - 1) % step != 0) return absl::InvalidArgumentError("its arguments are wrong");
   for (size_t i = 1; i < argv.size(); i += step) {
-    std::vector<std::string_view> words = {kOne[pairs ? 0 : 1], argv[i]};
-    if (pairs) words.push_back(argv[i + 1]);
+    std::vector<std::string_view> words = {pairs ? "SET" : name};
+    std::ranges::copy(argv.subspan(i, step), std::back_inserter(words));
     const CommandSpec* one = FindCommand(words);
     const storage::Key key(words[1]);
     storage::Shard* shard = shards[key.slot % shards.size()];

@@ -63,6 +63,9 @@ class Table {
                             SortedSetCommands(), StreamCommands(),        TransactionCommands(), GenericCommands(),
                             ExpireCommands(),    SerializationCommands(), WaitCommands(),        CommandCommands(),
                             BitmapCommands(),    HyperLogLogCommands(),   GeoCommands()};
+#define SKEIN_ADD_FAMILY(Name, ...) families.push_back(Name##Commands());
+    SKEIN_MODULES(SKEIN_ADD_FAMILY)
+#undef SKEIN_ADD_FAMILY
     for (const auto family : NodeFamilies()) families.push_back(family);
     for (const auto family : families) {
       for (const CommandSpec& spec : family) {

@@ -114,6 +114,9 @@ struct Config {
   uint64_t stream_node_max_bytes = 4096;
   uint64_t stream_idmp_duration = 100, stream_idmp_maxsize = 100;
   uint64_t hll_sparse_max_bytes = 3000;
+  uint64_t bf_initial_size = 100;
+  uint64_t bf_expansion_factor = 2;
+  double bf_error_rate = 0.01;
   storage::ValueLimits value_limits() const {
     return {{hash_max_listpack_entries, hash_max_listpack_value},
             {set_max_intset_entries, set_max_listpack_entries, set_max_listpack_value},

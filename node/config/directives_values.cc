@@ -1,9 +1,24 @@
 // The directives that say what small collections are called, which is what people tune and tests look at.
+#include <string>
 #include <vector>
 
+#include "fmt/format.h"
 #include "node/config/directives.h"
+#include "node/util/numbers.h"
 
 namespace skein::node::internal {
+namespace {
+
+absl::Status ParseBloomErrorRate(const std::vector<std::string>& words, Config* config) {
+  double rate = 0;
+  if (words.size() != 1 || !ParseDouble(words[0], &rate) || rate <= 0 || rate >= 1) {
+    return absl::InvalidArgumentError("argument must be a number above 0 and below 1");
+  }
+  config->bf_error_rate = rate;
+  return absl::OkStatus();
+}
+
+}  // namespace
 
 std::vector<Directive> ValueDirectives() {
   using Type = Directive::Type;
@@ -60,6 +75,23 @@ std::vector<Directive> ValueDirectives() {
        .help = "Messages that a stream remembers for each producer, unless XCFGSET sets another value."},
       bytes("hll-sparse-max-bytes", "", &Config::hll_sparse_max_bytes,
             "Maximum size of a HyperLogLog in the sparse encoding."),
+      {.name = "bf-initial-size",
+       .type = Type::kInteger,
+       .field = &Config::bf_initial_size,
+       .min = 1,
+       .max = 1 << 30,
+       .help = "Capacity of a Bloom filter that is created without one."},
+      {.name = "bf-expansion-factor",
+       .type = Type::kInteger,
+       .field = &Config::bf_expansion_factor,
+       .min = 0,
+       .max = 32768,
+       .help = "Default ratio between the capacities of consecutive layers of a Bloom filter; 0: it does not grow."},
+      {.name = "bf-error-rate",
+       .type = Type::kCustom,
+       .help = "False positive rate of a Bloom filter that is created without one.",
+       .parse = ParseBloomErrorRate,
+       .format = [](const Config& config) { return std::vector{fmt::format("{}", config.bf_error_rate)}; }},
       {.name = "list-max-listpack-size",
        .alias = "list-max-ziplist-size",
        .type = Type::kInteger,

@@ -63,6 +63,7 @@ std::string FormatKeyspaceEvents(uint32_t events) {
 
 uint32_t ClassOfEvent(std::string_view event) {
   if (IsOneOf(event, kOfStrings)) return kStrings;
+  if (event.find('.') != std::string_view::npos) return kModules;
   if (event.starts_with('h')) return kHashes;  // hset, hdel, hexpired, …
   if (event.starts_with('z')) return kSorted;  // zadd, zincr, zrem, …
   if (event.starts_with("geo")) return kSorted;

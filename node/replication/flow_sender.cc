@@ -114,8 +114,8 @@ void FlowSender::Start() {
   if (log == nullptr || host_->loading() || asks_only) {
     return Refuse("LOADING the shard is being synchronized with its own primary, or has no log; try again");
   }
-  if (LevelOf(flow_.request.version) < storage::kEffectLevel && host_->needs_newest_level())
-    return Refuse(kReplicaTooOld);
+  if (const uint8_t needed = host_->needed_level(); needed > LevelOf(flow_version()))
+    return Refuse(ReplicaTooOld(needed));
   if (flow_.request.term != 0) {
     const bus::Topology* const topology = loop_->home().topology();
     if (topology == nullptr || !topology->quorum.leading || topology->quorum.term != flow_.request.term)
@@ -240,6 +240,7 @@ void FlowSender::OnSnapshotBegun(storage::Lsn lsn) {
   if (closed_) return;
   // While the snapshot waited for another one.
   if (backlog() != source_) return Close(kLogReplaced);
+  if (host_->needed_level() > LevelOf(flow_version())) return Close("it runs an older version: upgrade it first");
   storage::KillPoint("flow.base-begun");
   seat_.SetStage(AckBoard::Stage::kSending);
   host_->log()->Kick();

@@ -26,12 +26,15 @@ inline constexpr uint32_t kNodeIdFlowVersion = 4;
 inline constexpr uint32_t kSavedPositionFlowVersion = 6;
 // The highest record level (storage/log/effect.h) that a replica of this version can read.
 inline uint8_t LevelOf(uint32_t flow_version) {
-  static_assert(storage::kEffectLevel == 3, "a new level needs a new flow version; versions 3 and 4 read level 2");
-  return static_cast<uint8_t>(flow_version >= 5 ? 3 : std::min<uint32_t>(flow_version - 1, 2));
+  static_assert(storage::kEffectLevel == 4, "a new level needs a new flow version; versions 3 and 4 read level 2");
+  if (flow_version >= 6) return 4;
+  return static_cast<uint8_t>(flow_version == 5 ? 3 : std::min<uint32_t>(flow_version - 1, 2));
 }
 
-inline constexpr char kReplicaTooOld[] =
-    "ERR LOGSYNC: upgrade this replica first: it cannot load the primary's consumer groups or idempotent producers";
+inline std::string ReplicaTooOld(uint8_t needed_level) {
+  return std::string("ERR LOGSYNC: upgrade this replica first: it cannot load the primary's ")
+      .append(storage::KeysOfLevel(needed_level));
+}
 
 // What a replica says of itself and of one of its shards.
 struct LogsyncRequest {

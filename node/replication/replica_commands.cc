@@ -57,8 +57,9 @@ void ReplicaControl::BeginFlow(Call& call) {
     return RefuseShape(call, *request, proof);
   }
   // On every flow, so that such a replica restricts no storage shard.
-  for (uint32_t i = 0; i < request->shards && !asks_only && LevelOf(request->version) < storage::kEffectLevel; ++i) {
-    if (node_->shards().at(i).needs_newest_level()) return call.reply->Error(kReplicaTooOld);
+  for (uint32_t i = 0; i < request->shards && !asks_only; ++i) {
+    const uint8_t needed = node_->shards().at(i).needed_level();
+    if (needed > LevelOf(request->version)) return call.reply->Error(ReplicaTooOld(needed));
   }
   if (request->ip.empty()) {
     const std::string& from = session.st.addr;

@@ -112,7 +112,7 @@ class ShardHost final : public storage::MutationObserver {
   // ---- Any thread
   ShardLock& lock() { return lock_; }
   MemoryUse& memory() { return memory_; }
-  bool needs_newest_level() const { return shard_->NeedsNewestLevel(); }
+  uint8_t needed_level() const { return shard_->NeededLevel(); }
   // These are as of the last Publish. The last log is the newest that the shard has or had: where its LSNs are.
   storage::Log* current_log() const { return has_log_.load(std::memory_order_acquire) ? last_log() : nullptr; }
   storage::Log* last_log() const { return last_log_.load(std::memory_order_acquire); }

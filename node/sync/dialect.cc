@@ -4,6 +4,7 @@
 
 #include "fmt/format.h"
 #include "storage/base/user_data.h"
+#include "storage/keyspace/module_entry.h"
 
 namespace skein::node {
 namespace {
@@ -14,6 +15,11 @@ std::string_view FeatureOfVersion(int version) {
   if (version == storage::kRdbVersionOfTimedFields) return "hash field TTLs need Redis 8.0 or Valkey 9";
   if (version == storage::kRdbVersionOfProducers) return "idempotent producers (XADD IDMP, XCFGSET) need Redis 8.6";
   return "entries released by XNACK need Redis 8.8";
+}
+
+absl::Status ReplicaCannotHold(std::string_view key, std::string_view why) {
+  return absl::FailedPreconditionError(fmt::format(
+      "the replica cannot hold key {}: {}; delete the key or use such a replica", storage::QuoteUserData(key), why));
 }
 
 }  // namespace
@@ -34,12 +40,15 @@ Dialect Dialect::Of(const ReplconfOptions& options) {
 
 absl::Status Dialect::Require(int needed, std::string_view key) const {
   if (needed <= version) return absl::OkStatus();
-  return absl::FailedPreconditionError(
-      fmt::format("the replica cannot hold key {}: {}; delete the key or use such a replica",
-                  storage::QuoteUserData(key), FeatureOfVersion(needed)));
+  return ReplicaCannotHold(key, FeatureOfVersion(needed));
 }
 
 absl::Status Dialect::Require(const storage::RdbItem& item) const {
+  if (replica && item.type == storage::ValueType::kModule) {
+    const storage::ModuleFormat format = storage::ModuleEntry::FormatOf(*item.entry);
+    const auto why = storage::ModuleEntry::TypeOf(*item.entry).Incompatibility(format, valkey);
+    if (why) return ReplicaCannotHold(item.key, *why);
+  }
   return Require(storage::RequiredRdbVersion(item), item.key);
 }
 

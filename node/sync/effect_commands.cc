@@ -4,6 +4,8 @@
 
 #include "storage/keyspace/hash.h"
 #include "storage/keyspace/list.h"
+#include "storage/keyspace/module_entry.h"
+#include "storage/shard/module_effects.h"
 
 namespace skein::node {
 namespace {
@@ -42,6 +44,16 @@ void AddHashSetKeep(const KeyEffect& e, ChangeText* out) {
     if (!storage::Hash(*e.before).Find(e.words[i], &field) || field.expire_at < e.now) continue;
     out->Add(e.db, {"HPEXPIREAT", e.key, std::to_string(field.expire_at), "FIELDS", "1", e.words[i]});
   }
+}
+
+bool AddModuleCommands(const KeyEffect& e, const Dialect& dialect, ChangeText* out) {
+  const storage::EffectRow& row = storage::RowOf(e.verb);
+  const std::string_view before = e.before == nullptr ? std::string_view() : storage::ModuleEntry::BytesOf(*e.before);
+  const auto add = [&](std::string_view command, storage::ModuleWords words) {
+    out->Add(e.db, {command, e.key}, words);
+  };
+  const storage::ModuleType& type = storage::ModuleOf(row.module).type();
+  return type.ToCommands(storage::ModuleEffectIndex(row), e.words, before, dialect.valkey, add);
 }
 
 }  // namespace
@@ -108,6 +120,7 @@ bool AddCommands(const KeyEffect& e, const Dialect& dialect, ChangeText* out) {
       out->Add(e.db, {storage::RowOf(e.verb).name, e.key}, e.words);
       return true;
     default:
+      if (storage::RowOf(e.verb).module_effect != nullptr) return AddModuleCommands(e, dialect, out);
       return IsStreamEffect(e.verb) && AddStreamCommands(e, dialect, out);
   }
 }

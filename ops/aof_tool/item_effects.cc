@@ -9,6 +9,7 @@
 
 #include "storage/keyspace/hash.h"
 #include "storage/keyspace/list.h"
+#include "storage/keyspace/module_entry.h"
 #include "storage/keyspace/set.h"
 #include "storage/keyspace/sorted_set.h"
 #include "storage/keyspace/stream.h"
@@ -119,6 +120,15 @@ void ShowStream(const RdbItem& item, Show fn) {
   if (stream.producers() != nullptr) ShowProducers(item, *stream.producers(), fn);
 }
 
+void ShowModuleValue(const RdbItem& item, Show fn) {
+  const storage::ModuleType& type = storage::ModuleEntry::TypeOf(*item.entry);
+  type.Rebuild(storage::ModuleEntry::BytesOf(*item.entry), [&](size_t index, storage::ModuleWords words) {
+    Effect effect{item.db, {type.effects()[index].name, item.key}};
+    effect.argv.insert(effect.argv.end(), words.begin(), words.end());
+    fn(effect);
+  });
+}
+
 }  // namespace
 
 void ForEachEffect(const RdbItem& item, Show fn) {
@@ -139,6 +149,9 @@ void ForEachEffect(const RdbItem& item, Show fn) {
       break;
     case storage::ValueType::kStream:
       ShowStream(item, fn);
+      break;
+    case storage::ValueType::kModule:
+      ShowModuleValue(item, fn);
       break;
   }
   if (item.expire_at == storage::kNoExpiry) return;

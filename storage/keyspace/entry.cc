@@ -7,11 +7,14 @@
 #include "storage/base/memory.h"
 #include "storage/keyspace/entry_blob.h"
 #include "storage/keyspace/entry_ops.h"
+#include "storage/keyspace/module_entry.h"
 #include "storage/keyspace/value_type.h"
 
 namespace skein::storage {
 
-std::string_view TypeName(ValueType type) { return RowOf(type).name; }
+std::string_view TypeName(const Entry& entry) {
+  return entry.type() == ValueType::kModule ? ModuleEntry::FormatOf(entry).name : RowOf(entry.type()).name;
+}
 
 std::string_view EncodingName(Encoding encoding) {
   switch (encoding) {

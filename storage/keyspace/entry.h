@@ -15,7 +15,10 @@
 
 namespace skein::storage {
 
-enum class ValueType : uint8_t { kString = 0, kList, kSet, kSortedSet, kHash, kStream };
+class Entry;
+
+// kModule stands for all types of storage/modules/registry.h.
+enum class ValueType : uint8_t { kString = 0, kList, kSet, kSortedSet, kHash, kStream, kModule };
 
 // What OBJECT ENCODING answers.
 enum class Encoding : uint8_t {
@@ -32,7 +35,7 @@ enum class Encoding : uint8_t {
 };
 
 // "string", "list", … as TYPE answers.
-std::string_view TypeName(ValueType type);
+std::string_view TypeName(const Entry& entry);
 // "int", "embstr", "raw", … as OBJECT ENCODING answers.
 std::string_view EncodingName(Encoding encoding);
 
@@ -104,6 +107,7 @@ class Entry {
   friend class List;
   friend class SortedSetOps;  // storage/keyspace/sorted_set.h: of sorted sets
   friend class SortedSet;
+  friend class ModuleEntry;
   friend class StreamOps;  // storage/keyspace/stream.h: of streams
 
   // How the value bytes are to be read; each type numbers its forms from 0.

@@ -94,6 +94,7 @@ class EntryOps {
   friend class ListOps;
   friend class SortedSetOps;
   friend class StreamOps;
+  friend class ModuleEntry;
 
   static size_t SizeOf(size_t key_size, bool has_expiry, size_t value_size);
   static size_t SizeOf(const Entry* entry);

@@ -8,6 +8,7 @@
 #include "glog/logging.h"
 #include "storage/base/memory.h"
 #include "storage/base/prefetch.h"
+#include "storage/keyspace/module_entry.h"
 #include "storage/keyspace/reclaimer.h"
 #include "storage/keyspace/stream.h"
 
@@ -25,14 +26,14 @@ constexpr size_t kBucketsPerEntry = 10;
 
 const Table Database::kEmptyTable;
 
-Database::Database(uint32_t shard_index, uint32_t shard_count, uint64_t* sum, std::atomic<uint64_t>* newest_level_keys)
+Database::Database(uint32_t shard_index, uint32_t shard_count, uint64_t* sum, LevelTotals* level_totals)
     : shard_index_(shard_index),
       shard_count_(shard_count),
       reciprocal_(((uint64_t{1} << 32) + shard_count - 1) / shard_count),
       locals_((kSlots - shard_index + shard_count - 1) / shard_count),
       pages_(LocalOf(kSlots - 1) / kPageSlots + 1),  // a lookup of another shard's slot stays in bounds
       sum_(sum != nullptr ? sum : &sum_of_its_own_),
-      level_census_(newest_level_keys) {
+      level_census_(level_totals) {
   CHECK_LT(shard_index, shard_count);
   CHECK_LE(shard_count, kSlots);
 }
@@ -55,9 +56,11 @@ void Database::UpdateIndex(Table* index, uint64_t hash, Entry* before, Entry* af
   }
 }
 
+void Database::Indexed::ReadModule() { level = ModuleOf(ModuleEntry::IdOf(*entry)).level; }
+
 void Database::Indexed::ReadStream() {
   const Stream stream(*entry);
-  newest_level = stream.level() == kGroupLevel;
+  if (stream.level() == kGroupLevel) level = kGroupLevel;
   unswept = stream.abandoned() > 0;
   if (stream.producers() != nullptr) part_due = stream.producers()->NextDue();
 }
@@ -71,8 +74,8 @@ void Database::UpdateIndexes(const Key& key, const Indexed& before, const Indexe
   }
   if (before.part_due != kNoExpiry || after.part_due != kNoExpiry) {
     part_expires_.Replace({before.part_due, before.entry}, {after.part_due, after.entry});
-    partly_expiring_streams_ += after.newest_level && after.part_due != kNoExpiry ? 1 : 0;
-    partly_expiring_streams_ -= before.newest_level && before.part_due != kNoExpiry ? 1 : 0;
+    partly_expiring_streams_ += after.level == kGroupLevel && after.part_due != kNoExpiry ? 1 : 0;
+    partly_expiring_streams_ -= before.level == kGroupLevel && before.part_due != kNoExpiry ? 1 : 0;
   }
   if (before.unswept || after.unswept) {
     const auto due = [](const Indexed& one) {
@@ -80,7 +83,10 @@ void Database::UpdateIndexes(const Key& key, const Indexed& before, const Indexe
     };
     unswept_.Replace(due(before), due(after));
   }
-  if (before.newest_level != after.newest_level) level_census_.Count(key.slot, after.newest_level ? 1 : -1);
+  if (before.level != after.level) {
+    level_census_.Count(key.slot, before.level, -1);
+    level_census_.Count(key.slot, after.level, 1);
+  }
 }
 
 uint64_t Database::bytes_in_slot(uint16_t slot) const {
@@ -386,7 +392,7 @@ bool Database::RelocateIndexBucket(uint32_t index, Relocator* relocator) {
 Keyspace::Keyspace(uint32_t databases, uint32_t shard_index, uint32_t shard_count, BackgroundFree* background)
     : shard_index_(shard_index), shard_count_(shard_count), reclaimer_(std::make_unique<Reclaimer>(background)) {
   for (uint32_t i = 0; i < databases; ++i) {
-    databases_.push_back(std::make_unique<Database>(shard_index, shard_count, &entry_bytes_, &newest_level_keys_));
+    databases_.push_back(std::make_unique<Database>(shard_index, shard_count, &entry_bytes_, &level_totals_));
   }
 }
 
@@ -395,12 +401,12 @@ Keyspace::~Keyspace() = default;
 std::unique_ptr<Database> Keyspace::Detach(uint32_t db) {
   databases_[db]->LeaveSum();
   return std::exchange(databases_[db],
-                       std::make_unique<Database>(shard_index_, shard_count_, &entry_bytes_, &newest_level_keys_));
+                       std::make_unique<Database>(shard_index_, shard_count_, &entry_bytes_, &level_totals_));
 }
 
 void Keyspace::Attach(uint32_t db, std::unique_ptr<Database> detached) {
   CHECK_EQ(databases_[db]->size(), 0u);
-  detached->JoinSum(&entry_bytes_, &newest_level_keys_);
+  detached->JoinSum(&entry_bytes_, &level_totals_);
   databases_[db] = std::move(detached);
 }
 

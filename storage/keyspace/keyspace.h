@@ -30,9 +30,8 @@ class Reclaimer;  // memory that is no longer part of the data, but not yet free
 class Database {
  public:
   // For the slots s with s % shard_count == shard_index. The bytes of its entries are also counted in *sum, until
-  // LeaveSum; null: nowhere else. `newest_level_keys`: likewise, for its LevelCensus.
-  Database(uint32_t shard_index, uint32_t shard_count, uint64_t* sum = nullptr,
-           std::atomic<uint64_t>* newest_level_keys = nullptr);
+  // LeaveSum; null: nowhere else. `level_totals`: likewise, for its LevelCensus.
+  Database(uint32_t shard_index, uint32_t shard_count, uint64_t* sum = nullptr, LevelTotals* level_totals = nullptr);
   ~Database();
   Database(const Database&) = delete;
   Database& operator=(const Database&) = delete;
@@ -135,10 +134,10 @@ class Database {
     level_census_.Leave();
   }
   // After LeaveSum: it is counted in these, as in the constructor.
-  void JoinSum(uint64_t* sum, std::atomic<uint64_t>* newest_level_keys) {
+  void JoinSum(uint64_t* sum, LevelTotals* level_totals) {
     sum_ = sum;
     *sum_ += entry_bytes_;
-    level_census_.Join(newest_level_keys);
+    level_census_.Join(level_totals);
   }
   // Of the tables, and of the index of expiring keys.
   const TableContext& context() const { return context_; }
@@ -212,13 +211,15 @@ class Database {
           expire_at(e->expire_at()),
           part_due(e->type() == ValueType::kHash ? Hash(*e).NextDue() : kNoExpiry) {
       if (e->type() == ValueType::kStream) ReadStream();
+      if (e->type() == ValueType::kModule) ReadModule();
     }
+    void ReadModule();
     void ReadStream();
     Entry* entry = nullptr;  // null: there is none
     UnixMillis expire_at = kNoExpiry;
     UnixMillis part_due = kNoExpiry;
-    bool newest_level = false;  // it is a stream that LevelCensus counts
-    bool unswept = false;       // it is a stream with abandoned pending entries
+    uint8_t level = 0;     // for LevelCensus; 0 below kGroupLevel
+    bool unswept = false;  // it is a stream with abandoned pending entries
   };
   // Below 0 it wraps around, and back again. The slot has a page.
   void CountEntryBytes(uint16_t slot, uint64_t more) {
@@ -293,7 +294,7 @@ class Keyspace {
   // The sum of Database::allocated_bytes.
   uint64_t allocated_bytes() const;
   // What the LevelCensus of all databases counts. Any thread.
-  uint64_t newest_level_keys() const { return newest_level_keys_.load(std::memory_order_relaxed); }
+  const LevelTotals& level_totals() const { return level_totals_; }
   // Bytes that wait to be freed.
   uint64_t reclaiming_bytes() const;
   // Frees a bounded amount of what waits and is not the background thread's; true if more is left.
@@ -304,7 +305,7 @@ class Keyspace {
   const uint32_t shard_index_;
   const uint32_t shard_count_;
   uint64_t entry_bytes_ = 0;
-  std::atomic<uint64_t> newest_level_keys_{0};
+  LevelTotals level_totals_;
   std::vector<std::unique_ptr<Database>> databases_;
   std::unique_ptr<Reclaimer> reclaimer_;
 };

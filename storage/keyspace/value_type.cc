@@ -2,6 +2,7 @@
 
 #include "storage/keyspace/hash.h"
 #include "storage/keyspace/list.h"
+#include "storage/keyspace/module_entry.h"
 #include "storage/keyspace/set.h"
 #include "storage/keyspace/sorted_set.h"
 #include "storage/keyspace/stream.h"
@@ -25,6 +26,8 @@ const ValueTypeRow& RowOf(ValueType type) {
       return HashOps::kRow;
     case ValueType::kStream:
       return StreamOps::kRow;
+    case ValueType::kModule:
+      return ModuleEntry::kRow;
   }
   return kUnknown;
 }

@@ -16,7 +16,13 @@ namespace skein::storage {
 //   1  the other types; names of events; serialized values
 //   2  function libraries; streams
 //   3  consumer groups; idempotent producers
-inline constexpr uint8_t kEffectLevel = 3;
+//   4  JSON documents; Bloom filters
+inline constexpr uint8_t kEffectLevel = 4;
+
+// The keys that need a level from 3 on, for messages.
+constexpr std::string_view KeysOfLevel(uint8_t level) {
+  return level == 3 ? "consumer groups or idempotent producers" : "JSON documents or Bloom filters";
+}
 
 // Views; whoever makes one says how long they live.
 struct LoggedEffect {

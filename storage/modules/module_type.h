@@ -1,8 +1,8 @@
 // What a module type implements. The keyspace, snapshots, logs, replication, migration and the tools use nothing else.
 //
-// A value is a string of 1 to ModuleValue::kMaxBytes unaligned bytes, which is stored next to its key. It holds the data
-// or points to it. Snapshots and COPY copy these bytes and call Share. Another thread may then read and drop the copy,
-// so a change must first copy the shared parts that it touches.
+// A value is a string of 1 to ModuleValue::kMaxBytes unaligned bytes, which is stored next to its key. It holds the
+// data or points to it. Snapshots and COPY copy these bytes and call Share. Another thread may then read and drop the
+// copy, so a change must first copy the shared parts that it touches.
 #ifndef SKEIN_STORAGE_MODULES_MODULE_TYPE_H_
 #define SKEIN_STORAGE_MODULES_MODULE_TYPE_H_
 

@@ -26,13 +26,12 @@ SKEIN_MODULES(SKEIN_MODULE_TYPE)
 
 struct Module {
   ModuleId id;
-  const char* acl_category;  // with its "@"
   const char* name;
   uint8_t level;  // of its values and effects (storage/log/effect.h)
   const ModuleType& (*type)();
 };
 
-#define SKEIN_MODULE_ROW(Name, category, name, level) {ModuleId::k##Name, "@" category, name, level, Name##Type},
+#define SKEIN_MODULE_ROW(Name, category, name, level) {ModuleId::k##Name, name, level, Name##Type},
 inline constexpr Module kModuleRegistry[] = {SKEIN_MODULES(SKEIN_MODULE_ROW)};
 #undef SKEIN_MODULE_ROW
 

@@ -14,6 +14,7 @@
 #include "storage/rdb/format.h"
 #include "storage/rdb/input.h"
 #include "storage/rdb/libraries.h"
+#include "storage/rdb/module_value.h"
 #include "storage/rdb/reader.h"
 #include "storage/rdb/skip.h"
 #include "storage/rdb/value_reader.h"
@@ -102,8 +103,8 @@ class Reading {
   absl::Status HashTemplate();
   absl::Status Unknown(uint8_t code);
   absl::Status Item(uint8_t type);
-  absl::Status Value(uint8_t type);
-  absl::Status UnsupportedValue(uint8_t type);
+  absl::Status Value(uint8_t type, uint64_t module_id);
+  absl::Status UnsupportedValue(uint8_t type, uint64_t module_id);
   absl::Status ValueError() const;
   // Reports what has been skipped, or refuses it.
   absl::Status Skip(const RdbUnsupported& unsupported, const std::string& refusal);
@@ -209,12 +210,12 @@ absl::Status Reading::Skip(const RdbUnsupported& unsupported, const std::string&
   return status;
 }
 
-absl::Status Reading::UnsupportedValue(uint8_t type) {
+absl::Status Reading::UnsupportedValue(uint8_t type, uint64_t module_id) {
   std::string what(rdb::TypeName(type, info_.valkey));
   if (type == rdb::kTypeModule) {
-    uint64_t id = 0;
-    if (!reader_.Length(&id)) return reader_.status();
-    what += " of module " + rdb::ModuleName(id);
+    const std::string name = rdb::ModuleName(module_id);
+    what += " of module " + name;
+    if (IsModuleTypeName(name)) what += fmt::format(" in encoding {}", rdb::ModuleVersion(module_id));
   }
   const std::string refusal = fmt::format("key {} is a {}", QuoteUserData(key_), what);
   // Only its module knows where such a value ends.
@@ -259,17 +260,20 @@ absl::Status Reading::Item(uint8_t type) {
   if (!reader_.String(&key_, &text)) return reader_.status();
   // The value may push the key out of the window.
   if (text.data() != key_.data()) key_ = text;
-  absl::Status status =
-      type == rdb::kTypeString || CanReadValue(type, info_.valkey) ? Value(type) : UnsupportedValue(type);
+  uint64_t module_id = 0;
+  if (type == rdb::kTypeModule && !reader_.Length(&module_id)) return reader_.status();
+  absl::Status status = type == rdb::kTypeString || CanReadValue(type, module_id, info_.valkey)
+                            ? Value(type, module_id)
+                            : UnsupportedValue(type, module_id);
   item_ = {.db = item_.db, .key = {}, .string = {}};
   metadata_.clear();
   return status;
 }
 
-absl::Status Reading::Value(uint8_t type) {
+absl::Status Reading::Value(uint8_t type, uint64_t module_id) {
   const bool is_string = type == rdb::kTypeString;
   EntryPtr entry;
-  if (!is_string) entry = ReadValue(type, info_.valkey, &reader_, templates_);
+  if (!is_string) entry = ReadValue(type, module_id, info_.valkey, &reader_, templates_);
   if (is_string ? !ReadString(&reader_, &value_, &item_.string, &entry) : entry == nullptr) return ValueError();
   // Redis passes over collections of nothing as well.
   if (!is_string && IsNothing(*entry)) return absl::OkStatus();
@@ -443,13 +447,14 @@ absl::StatusOr<RdbItem> DecodeDumpPayload(std::string_view payload, PayloadStora
     return absl::UnimplementedError("the value has metadata of a module, which this version does not support");
   }
   const std::string_view name = rdb::TypeName(type, valkey);
-  if (name.empty()) return bad;
+  uint64_t module_id = 0;
+  if (name.empty() || (type == rdb::kTypeModule && !reader.Length(&module_id))) return bad;
   RdbItem item;
   if (type == rdb::kTypeString) {
     if (reader.String(&storage->bytes, &item.string)) return item;
-  } else if (!CanReadValue(type, valkey)) {
+  } else if (!CanReadValue(type, module_id, valkey)) {
     return absl::UnimplementedError(fmt::format("the value is a {}, which this version does not support", name));
-  } else if ((storage->entry = ReadValue(type, valkey, &reader)) != nullptr) {
+  } else if ((storage->entry = ReadValue(type, module_id, valkey, &reader)) != nullptr) {
     if (IsNothing(*storage->entry)) return bad;
     item.type = storage->entry->type();
     item.entry = storage->entry.get();

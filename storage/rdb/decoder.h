@@ -32,7 +32,7 @@ struct RdbUnsupported {
   Kind kind = Kind::kKey;
   uint32_t db = 0;
   std::string_view key;
-  std::string_view what;  // the type ("module value of module ReJSON-RL"), the metadata classes, or the module
+  std::string_view what;  // the type ("module value of module TSDB-TYPE"), the metadata classes, or the module
 
   // One printable line: "key 'cart:7' in database 0 (sparse array)".
   std::string Describe() const;

@@ -171,12 +171,12 @@ struct Refusal {
 TEST(RdbDecoder, NamesWhatItCannotHold) {
   const Refusal refusals[] = {
       {"6-module-preview", "key 'cart:7' is a module value (preview of 4.0), which"},
-      {"7-module", "key 'cart:7' is a module value of module ReJSON-RL, which"},
+      {"7-module", "key 'cart:7' is a module value of module TSDB-TYPE, which"},
       {"key-metadata", "key 'cart:7' has metadata of a module (KMT1)"},
       {"array", "key 'cart:7' is a sparse array"},
       {"stream-growth", "a node that is too large when it is unpacked"},
       {"function-preview", "the function library 'mylib'"},
-      {"module-aux", "data of the module ReJSON-RL"},
+      {"module-aux", "data of the module TSDB-TYPE"},
       {"slot-import", "slots were being moved to this node (import '0123456789abcdef')"},
       {"version-0", "RDB version 0 is not known"},
       {"later-type", "key 'cart:7' has type 40 of RDB version 17"},
@@ -201,7 +201,7 @@ TEST(RdbDecoder, SkipsAndReportsWhatItCannotHoldIfAskedTo) {
   const auto info = ReadBytes(Fixture("skipped.rdb"), &seen, {.skip_unsupported = true});
   ASSERT_TRUE(info.ok()) << MessageOf(info.status());
   EXPECT_EQ(seen.skipped, (std::vector<std::string>{"the auxiliary data of module scdtype00",
-                                                    "key 'json\\n' in database 3 (module value of module ReJSON-RL)",
+                                                    "key 'series\\n' in database 3 (module value of module TSDB-TYPE)",
                                                     "key 'array' in database 3 (sparse array)",
                                                     "the module metadata of key 'third' in database 3 (KMT1)"}));
   EXPECT_EQ(info->skipped, 4u);

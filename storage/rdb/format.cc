@@ -3,8 +3,9 @@
 namespace skein::storage::rdb {
 namespace {
 
+constexpr std::string_view kCharacters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+
 std::string SixBitName(uint64_t bits, size_t size) {
-  static constexpr char kCharacters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
   std::string name(size, ' ');
   for (; size > 0; --size, bits >>= 6) name[size - 1] = kCharacters[bits & 63];
   return name;
@@ -81,6 +82,12 @@ std::string_view TypeName(uint8_t type, bool valkey) {
 }
 
 std::string ModuleName(uint64_t id) { return SixBitName(id >> 10, 9); }
+
+uint64_t EncodeModuleId(std::string_view name, uint32_t version) {
+  uint64_t id = 0;
+  for (const char c : name) id = id << 6 | kCharacters.find(c);
+  return id << 10 | version;
+}
 
 std::string MetadataClassName(uint32_t id) { return SixBitName(id >> 8, 4); }
 

@@ -81,6 +81,8 @@ std::string_view TypeName(uint8_t type, bool valkey);
 
 // The name of a module from its id: nine characters of six bits each, above ten bits of version.
 std::string ModuleName(uint64_t id);
+inline uint32_t ModuleVersion(uint64_t id) { return id & 1023; }
+uint64_t EncodeModuleId(std::string_view name, uint32_t version);
 // The name of a class of key metadata from its id: four such characters, above eight bits of version and flags.
 std::string MetadataClassName(uint32_t id);
 

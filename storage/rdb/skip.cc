@@ -4,12 +4,11 @@
 #include <string_view>
 
 #include "storage/rdb/format.h"
+#include "storage/rdb/module_value.h"
 
 namespace skein::storage {
 namespace {
 
-// The tags in front of the fields that a module saves.
-enum class ModuleField : uint8_t { kEnd, kSigned, kUnsigned, kFloat, kDouble, kString };
 // The tags in front of the elements of an array.
 enum class ArrayElement : uint8_t { kString, kInteger, kDouble, kShortString };
 

@@ -5,6 +5,7 @@
 
 #include "storage/base/copy_once.h"
 #include "storage/rdb/format.h"
+#include "storage/rdb/module_value.h"
 #include "storage/rdb/type_readers.h"
 
 namespace skein::storage {
@@ -57,9 +58,12 @@ std::optional<ValueType> HeldType(uint8_t form, bool valkey) {
 
 }  // namespace
 
-bool CanReadValue(uint8_t type, bool valkey) { return HeldType(type, valkey).has_value(); }
+bool CanReadValue(uint8_t type, uint64_t module_id, bool valkey) {
+  return type == rdb::kTypeModule ? CanReadModuleValue(module_id) : HeldType(type, valkey).has_value();
+}
 
-EntryPtr ReadValue(uint8_t type, bool valkey, RdbReader* reader, const HashTemplates& templates) {
+EntryPtr ReadValue(uint8_t type, uint64_t module_id, bool valkey, RdbReader* reader, const HashTemplates& templates) {
+  if (type == rdb::kTypeModule) return ReadModuleValue(module_id, reader);
   switch (HeldType(type, valkey).value_or(ValueType::kString)) {
     case ValueType::kHash:
       return ReadHash(type, valkey, reader, templates);

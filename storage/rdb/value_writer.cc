@@ -8,6 +8,7 @@
 #include "storage/keyspace/set.h"
 #include "storage/keyspace/sorted_set.h"
 #include "storage/rdb/format.h"
+#include "storage/rdb/module_value.h"
 #include "storage/rdb/stream_writer.h"
 
 namespace skein::storage {
@@ -108,6 +109,8 @@ uint8_t ValueTypeOf(const RdbItem& item, bool valkey, bool active_times) {
       return rdb::kTypeSortedSet;
     case ValueType::kStream:
       return StreamTypeOf(Stream(*item.entry), valkey, active_times);
+    case ValueType::kModule:
+      return rdb::kTypeModule;
     default:
       LOG(FATAL) << "a type that cannot be held";
   }
@@ -121,6 +124,7 @@ void WriteValue(const RdbItem& item, uint8_t type, bool short_backlen, Compressi
   if (item.type == ValueType::kSortedSet) return WriteSortedSet(SortedSet(*item.entry), luck, writer, pause);
   if (item.type == ValueType::kStream)
     return WriteStream(Stream(*item.entry), type, short_backlen, luck, writer, pause);
+  if (item.type == ValueType::kModule) return WriteModuleValue(*item.entry, luck, writer, pause);
   const Hash hash(*item.entry);
   if (type == rdb::kTypeHash) return WriteHash(hash, luck, writer, pause);
   if (type == rdb::kTypeValkeyHashTimed) return WriteValkeyHash(hash, luck, writer, pause);

@@ -94,9 +94,7 @@ absl::Status ParseEffects(const ShardOptions& options, uint32_t db, std::string_
                  " arguments");
     }
     const LoggedEffect::Words rest = LoggedEffect::Words(words).subspan(first + own);
-    if (row->check != nullptr) {
-      if (const char* why = row->check(rest, options.databases)) return bad(why);
-    }
+    if (const char* why = row->Check(rest, options.databases)) return bad(why);
     const ParsedEffect effect{row,
                               db,
                               row->keys > 0 ? Key(words[first + 1]) : Key({}, kNoSlot),
@@ -153,7 +151,7 @@ absl::Status Shard::ApplyRecords(std::span<const RecordRef> records, size_t* app
     for (; at < ends[i]; ++at) {
       const ParsedEffect& e = effects[at];
       const AppliedEffect effect{e.db, e.key, parsed.WordsOf(e), e.event};
-      e.row->apply(*this, effect);
+      e.row->Apply(*this, effect);
       if (on_applied) on_applied(*e.row, effect);
     }
     if (!listeners_.empty()) EndListenersRecord();

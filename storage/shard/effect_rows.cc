@@ -8,7 +8,9 @@
 #include "storage/base/limits.h"
 #include "storage/keyspace/entry.h"
 #include "storage/keyspace/list.h"
+#include "storage/keyspace/module_entry.h"
 #include "storage/keyspace/stream.h"
+#include "storage/shard/module_effects.h"
 #include "storage/shard/shard.h"
 #include "storage/values/sorted_block.h"
 
@@ -385,9 +387,25 @@ constexpr EffectRow kRows[] = {
 
 }  // namespace
 
-const EffectRow& RowOf(Verb verb) { return kRows[static_cast<size_t>(verb)]; }
+const EffectRow& RowOf(Verb verb) {
+  if (verb >= Verb::kFirstOfModules) [[unlikely]]
+    return ModuleRowOf(verb);
+  return kRows[static_cast<size_t>(verb)];
+}
+
+const char* EffectRow::Check(Words words, uint32_t databases) const {
+  if (check != nullptr) return check(words, databases);
+  return module_effect != nullptr && module_effect->check != nullptr ? module_effect->check(words) : nullptr;
+}
+
+void EffectRow::Apply(Shard& shard, const AppliedEffect& e) const {
+  if (module_effect == nullptr) return apply(shard, e);
+  shard.ChangeModuleValue(e.db, e.key, module, ModuleEffectIndex(*this), e.words, e.event,
+                          [&](ModuleValue& value) { module_effect->apply(value, e.words); });
+}
 
 Verb RestoreVerbOf(const Entry& value) {
+  if (value.type() == ValueType::kModule) return ModuleRestoreVerb(ModuleEntry::IdOf(value));
   if (value.type() != ValueType::kStream) return Verb::kRestore;
   return Stream(value).level() == kStreamLevel ? Verb::kRestoreStream : Verb::kRestoreGroups;
 }
@@ -396,7 +414,7 @@ const EffectRow* FindEffect(std::string_view name) {
   for (const EffectRow& row : kRows) {
     if (row.name == name) return &row;
   }
-  return nullptr;
+  return FindModuleEffect(name);
 }
 
 }  // namespace skein::storage

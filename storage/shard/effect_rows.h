@@ -15,6 +15,8 @@ namespace skein::storage {
 
 class Entry;
 class Shard;
+struct ModuleEffect;
+enum class ModuleId : uint8_t;
 
 enum class Verb : uint8_t {
   kSet,
@@ -70,6 +72,7 @@ enum class Verb : uint8_t {
   kProducersSet,
   kProducersRecord,
   kProducersExpire,
+  kFirstOfModules = 128,  // storage/shard/module_effects.h numbers the rest
 };
 
 // An effect out of a record, its words checked.
@@ -91,6 +94,12 @@ struct EffectRow {
   // What is wrong with the words, or null. Null: nothing can be.
   const char* (*check)(std::span<const std::string_view> words, uint32_t databases);
   void (*apply)(Shard& shard, const AppliedEffect& effect);
+  // Set, instead of `check` and `apply`, for an effect that a module type defines.
+  const ModuleEffect* module_effect = nullptr;
+  ModuleId module = {};
+
+  const char* Check(std::span<const std::string_view> words, uint32_t databases) const;
+  void Apply(Shard& shard, const AppliedEffect& effect) const;
 };
 
 const EffectRow& RowOf(Verb verb);

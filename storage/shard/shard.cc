@@ -223,7 +223,7 @@ uint64_t Shard::ExpiringKeyCount(uint32_t db) const { return keyspace_->db(db).e
 
 uint64_t Shard::PartlyExpiringKeyCount(uint32_t db) const { return keyspace_->db(db).partly_expiring_hashes(); }
 
-bool Shard::NeedsNewestLevel() const { return keyspace_->newest_level_keys() != 0; }
+uint8_t Shard::NeededLevel() const { return keyspace_->level_totals().Highest(); }
 
 uint64_t Shard::AverageTtlMillis(uint32_t db) const {
   const UnixMillis mean = keyspace_->db(db).mean_expiry();

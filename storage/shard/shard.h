@@ -50,6 +50,8 @@ enum class ListEnd : uint8_t;  // storage/keyspace/list.h
 enum class Verb : uint8_t;     // storage/shard/effect_rows.h
 class Keyspace;
 class Log;
+enum class ModuleId : uint8_t;
+class ModuleValue;
 class Prefetcher;
 struct ScoredMember;  // storage/values/sorted_block.h
 class SortedTree;     // storage/values/sorted_tree.h
@@ -320,6 +322,14 @@ class Shard {
   // "XIDMPEXPIRE key time most": see StreamProducers::Expire.
   void ProducersExpire(uint32_t db, const Key& key, UnixMillis time, uint64_t most);
 
+  // ---- Module types (storage/modules/module_type.h). The key holds a value of this type, or is not there.
+  // Logs the type's effect with `words`, and calls `change`, which must do the same as the effect's `apply`.
+  void ChangeModuleValue(uint32_t db, const Key& key, ModuleId id, size_t effect,
+                         std::span<const std::string_view> words, std::string_view event,
+                         absl::FunctionRef<void(ModuleValue&)> change);
+  // Whether the log, a slot migration or a listener reads the arguments of effects.
+  bool RecordsEffects() const { return export_ != nullptr || (log_ != nullptr && !applying_) || !listeners_.empty(); }
+
   // "FLUSHDB" / "FLUSHALL" of this shard. Tables are detached at once; freed in the background if `lazy`. Returns how
   // many keys went.
   uint64_t FlushDb(uint32_t db, bool lazy);
@@ -361,8 +371,8 @@ class Shard {
   uint8_t level() const { return level_; }
   // The highest that has been written or applied since this shard was made.
   uint8_t highest_level() const { return highest_level_; }
-  // Whether it has a key that only a reader of the newest level can load. Any thread.
-  bool NeedsNewestLevel() const;
+  // The level that a reader of its keys needs; 0 if that is below 3. Any thread.
+  uint8_t NeededLevel() const;
   // What small collections may be called from now on.
   void set_limits(const ValueLimits& limits) { options_.limits = limits; }
 
@@ -520,8 +530,6 @@ class Shard {
                                  LoggedEffect::Words rest = {});
   void LogEffect(uint32_t db, uint16_t slot, Verb verb, std::string_view event, LoggedEffect::Words words,
                  LoggedEffect::Words rest, bool disposable);
-  // Whether the log, a slot migration or a listener reads the arguments of Append.
-  bool RecordsEffects() const { return export_ != nullptr || (log_ != nullptr && !applying_) || !listeners_.empty(); }
   void EndListenersRecord();
   // The mutation hook: tells the observers. After the change itself.
   void Announce(uint32_t db, uint16_t slot, std::string_view key, std::string_view event, bool exists);

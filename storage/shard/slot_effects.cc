@@ -9,6 +9,7 @@
 
 #include "storage/keyspace/hash.h"
 #include "storage/keyspace/list.h"
+#include "storage/keyspace/module_entry.h"
 #include "storage/keyspace/set.h"
 #include "storage/keyspace/sorted_set.h"
 #include "storage/keyspace/stream.h"
@@ -17,6 +18,7 @@
 #include "storage/rdb/encoder.h"
 #include "storage/shard/decimal.h"
 #include "storage/shard/group_text.h"
+#include "storage/shard/module_effects.h"
 
 namespace skein::storage {
 namespace {
@@ -73,6 +75,7 @@ class LargeValueWriter {
     if (item_.type == ValueType::kList) AsList();
     if (item_.type == ValueType::kSet) AsSet();
     if (item_.type == ValueType::kSortedSet) AsSortedSet();
+    if (item_.type == ValueType::kModule) AsModule();
     if (item_.expire_at != kNoExpiry) Write(Verb::kPexpireAt, std::array{item_.key, Decimal(item_.expire_at).text()});
   }
 
@@ -116,6 +119,13 @@ class LargeValueWriter {
         Write(Verb::kAppend, std::array{item_.key, part.substr(at, kPartBytes)});
     };
     item_.entry != nullptr ? item_.entry->ForEachPart(0, item_.entry->string_size(), append) : append(item_.string);
+  }
+
+  void AsModule() {
+    const Entry& entry = *item_.entry;
+    ModuleEntry::TypeOf(entry).Rebuild(ModuleEntry::BytesOf(entry), [&](size_t effect, ModuleWords words) {
+      Write(ModuleVerb(ModuleEntry::IdOf(entry), effect), {&item_.key, 1}, words);
+    });
   }
 
   void AsHash() {

@@ -8,6 +8,7 @@
 #include "storage/base/prefetch.h"
 #include "storage/keyspace/hash.h"
 #include "storage/keyspace/keyspace.h"
+#include "storage/keyspace/stream.h"
 #include "storage/shard/decimal.h"
 #include "storage/shard/effect_rows.h"
 #include "storage/shard/slot_effects.h"
@@ -15,17 +16,18 @@
 namespace skein::storage {
 namespace {
 
-absl::Status TargetIsOlder() {
+absl::Status TargetIsOlder(uint8_t level) {
   return absl::FailedPreconditionError(
-      "the slots hold a stream with consumer groups or idempotent producers, and the target or one of its replicas "
-      "runs an older release: upgrade it first");
+      "the slots hold " + std::string(KeysOfLevel(level)) +
+      ", and the target or one of its replicas runs an older release: upgrade it first");
 }
 
 }  // namespace
 
 absl::Status SlotExport::CheckLevel(Shard& shard) const {
   for (uint32_t db = 0; level_ < kEffectLevel && db < shard.databases(); ++db) {
-    if (shard.KeyCount(db) != 0 && shard.keyspace().db(db).level_census().AnyIn(slots_)) return TargetIsOlder();
+    const uint8_t needed = shard.KeyCount(db) == 0 ? 0 : shard.keyspace().db(db).level_census().HighestIn(slots_);
+    if (needed > level_) return TargetIsOlder(needed);
   }
   return absl::OkStatus();
 }
@@ -72,8 +74,8 @@ void SlotExport::OnEffect(Shard& shard, uint32_t db, uint16_t slot, Verb verb, L
     status_ = absl::AbortedError("the keys of the source have been flushed");
   }
   if (slot >= kSlots || !slots_[slot]) return;
-  if (level_ < kEffectLevel && RowOf(verb).level == kEffectLevel) {
-    status_ = TargetIsOlder();
+  if (RowOf(verb).level > std::max(level_, kStreamLevel)) {
+    status_ = TargetIsOlder(RowOf(verb).level);
   } else if (RowOf(verb).keys == 2 || verb == Verb::kMove) {
     OnTwoKeys(shard, db, slot, verb, words);
   } else if (Passed(db, slot, words[0])) {

@@ -51,7 +51,7 @@ absl::Status Shard::Import(SlotImport& effects, size_t* next, size_t most) {
       ParseCanonicalInteger(words[0], &at);
       Restore(e.db, e.key, value.release(), at == 0 ? kNoExpiry : at, e.event, words[1]);
     } else {
-      e.row->apply(*this, {e.db, e.key, words, e.event});
+      e.row->Apply(*this, {e.db, e.key, words, e.event});
     }
     applying_ = false;
     // Last, so that a large element is not in the message, the log and the value at the same time.

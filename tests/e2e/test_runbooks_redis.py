@@ -53,7 +53,7 @@ def test_L46_from_redis_what_cannot_be_held(make_sandbox):
     shutil.copy(harness.ROOT / "storage" / "rdb" / "testdata" / "refused-7-module.rdb", sandbox.dir / "dump.rdb")
     said = sandbox.refused()
     page.expect(sandbox, said)
-    assert "ReJSON-RL" in said
+    assert "TSDB-TYPE" in said
 
 
 def test_L46_back_to_redis(make_sandbox):

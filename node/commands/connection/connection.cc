@@ -15,6 +15,7 @@
 #include "node/api/session.h"
 #include "node/commands/connection/client_tracking.h"
 #include "node/commands/families.h"
+#include "node/commands/module_list.h"
 #include "node/commands/parse.h"
 #include "node/commands/rows.h"
 #include "node/config/config.h"
@@ -126,7 +127,7 @@ void Hello(Call& call) {
     r.Bulk(IsReplica(*call.node) ? "replica" : "master");
   }
   r.Bulk("modules");
-  r.Array(0);
+  client.sentinel ? r.Array(0) : ReplyModuleList(r);
   if (!zone.empty()) {
     r.Bulk("availability_zone");
     r.Bulk(zone);

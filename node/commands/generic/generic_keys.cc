@@ -88,7 +88,7 @@ void RunTouch(Call& call) { CountExisting(call, Touch::kYes); }
 
 void RunType(Call& call) {
   const Entry* entry = FindToRead(call, call.key(1), Touch::kNo);
-  call.reply->Status(entry == nullptr ? "none" : storage::TypeName(entry->type()));
+  call.reply->Status(entry == nullptr ? "none" : storage::TypeName(*entry));
 }
 
 void RunRename(Call& call) { RenameKey(call, false); }

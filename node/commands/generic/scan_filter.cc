@@ -1,5 +1,8 @@
 #include "node/commands/generic/scan_filter.h"
 
+#include <algorithm>
+
+#include "absl/strings/ascii.h"
 #include "node/commands/parse.h"
 #include "node/util/glob.h"
 #include "storage/base/slot.h"
@@ -23,7 +26,8 @@ const char* ScanFilter::Set(std::string_view option, std::string_view value) {
 
 bool ScanFilter::Matches(const storage::Entry& entry) const {
   return (pattern == "*" || GlobMatch(pattern, entry.key())) &&
-         (type.data() == nullptr || IsWord(type, storage::TypeName(entry.type())));
+         (type.data() == nullptr ||
+          std::ranges::equal(type, storage::TypeName(entry), {}, absl::ascii_tolower, absl::ascii_tolower));
 }
 
 uint16_t SlotOfPattern(std::string_view pattern) {

@@ -5,29 +5,15 @@
 #include <cstring>
 #include <limits>
 
+#include "storage/base/murmur.h"
+
 namespace skein::node::hll {
 namespace {
 
 static_assert(std::endian::native == std::endian::little);
 
 constexpr uint32_t kRankBits = 64 - kIndexBits;
-
-// Austin Appleby's MurmurHash64A, with the seed that the format requires.
-uint64_t HashElement(std::string_view bytes) {
-  constexpr uint64_t kSeed = 0xadc83b19, kMultiplier = 0xc6a4a7935bd1e995;
-  const auto fold = [](uint64_t x) { return x ^ x >> 47; };
-  uint64_t hash = kSeed ^ bytes.size() * kMultiplier;
-  for (; bytes.size() >= 8; bytes.remove_prefix(8)) {
-    uint64_t word;
-    std::memcpy(&word, bytes.data(), 8);
-    hash = (hash ^ fold(word * kMultiplier) * kMultiplier) * kMultiplier;
-  }
-  if (!bytes.empty()) {
-    for (size_t i = 0; i < bytes.size(); ++i) hash ^= uint64_t{static_cast<uint8_t>(bytes[i])} << 8 * i;
-    hash *= kMultiplier;
-  }
-  return fold(fold(hash) * kMultiplier);
-}
+constexpr uint64_t kElementSeed = 0xadc83b19;
 
 // The two series of Otmar Ertl's estimator, summed until they stop changing. Sigma corrects for the share `x` of empty
 // registers, and tau for the share `1 - x` of saturated ones.
@@ -54,7 +40,7 @@ double ErtlTau(double x) {
 }  // namespace
 
 Observation Observe(std::string_view element) {
-  const uint64_t hash = HashElement(element);
+  const uint64_t hash = storage::MurmurHash64A(element, kElementSeed);
   return {static_cast<uint32_t>(hash % kRegisterCount),
           static_cast<uint8_t>(std::countr_zero(hash >> kIndexBits | uint64_t{1} << kRankBits) + 1)};
 }

@@ -162,7 +162,7 @@ void RunCommandList(Call& call) {
     if (call.argv.size() != 5 || !IsWord(call.argv[2], "filterby")) return call.reply->SyntaxError();
     word = call.argv[4];
     if (IsWord(call.argv[3], "module")) {
-      filter = Filter::kModule;  // there are no modules
+      filter = Filter::kModule;
     } else if (IsWord(call.argv[3], "aclcat")) {
       filter = Filter::kCategory;
     } else if (IsWord(call.argv[3], "pattern")) {
@@ -171,12 +171,14 @@ void RunCommandList(Call& call) {
       return call.reply->SyntaxError();
     }
   }
-  const uint32_t category = filter == Filter::kCategory ? CategoryOf(word) : 0;
+  uint32_t category = filter == Filter::kCategory ? CategoryOf(word) : 0;
+  for (const storage::Module& module : storage::kModuleRegistry) {
+    if (filter == Filter::kModule && word == module.name) category = ModuleAcl(module.id);
+  }
   std::vector<std::string> names;
   const auto offer = [&](const CommandSpec& spec) {
     std::string name = FullName(spec);
-    const bool wanted = filter == Filter::kNone ||
-                        (filter == Filter::kCategory && (CategoriesOf(spec) & category) != 0) ||
+    const bool wanted = filter == Filter::kNone || (CategoriesOf(spec) & category) != 0 ||
                         (filter == Filter::kPattern && GlobMatch(word, name, GlobCase::kIgnore));
     if (wanted) names.push_back(std::move(name));
   };

@@ -11,6 +11,7 @@
 #include "node/api/node.h"
 #include "node/commands/families.h"
 #include "node/commands/help.h"
+#include "node/commands/module_list.h"
 #include "node/commands/parse.h"
 #include "node/commands/rows.h"
 #include "node/commands/server/server_figures.h"
@@ -85,12 +86,12 @@ void Shutdown(Call& call) {
   if (!call.node->RequestShutdown(std::move(request)).ok()) refuse();
 }
 
-void ModuleList(Call& call) { call.reply->Array(0); }
+void ModuleList(Call& call) { ReplyModuleList(*call.reply); }
 
 void ModuleHelp(Call& call) {
   static constexpr std::string_view kLines[] = {
       "LIST",
-      "    Reply with an empty array, because Skein has no modules.",
+      "    Name the Redis modules whose types are built in.",
   };
   ReplyHelp(call, "MODULE", kLines);
 }

@@ -14,6 +14,7 @@
 #include "fmt/format.h"
 #include "node/api/command_words.h"
 #include "node/api/node.h"
+#include "node/commands/module_list.h"
 #include "node/commands/parse.h"
 #include "node/commands/server/info_value.h"
 #include "node/commands/server/info_view.h"
@@ -131,7 +132,12 @@ void Cpu(const InfoView& v) {
   v.Seconds("used_cpu_user_main_thread", v.figures->loops.front().cpu_user_micros);
 }
 
-void Modules(const InfoView&) {}
+void Modules(const InfoView& v) {
+  for (const storage::Module& module : storage::kModuleRegistry) {
+    v.Line("module",
+           fmt::format("name={},ver={},api=1,filters=0,usedby=[],using=[],options=[]", module.name, kModuleVersion));
+  }
+}
 
 void Cluster(const InfoView& v) {
   v.Line("cluster_enabled", Sharded(*v.config) ? 1 : 0);

@@ -170,7 +170,7 @@ TEST_F(ConsumerGroups, TheShardKnowsWhetherAKeyNeedsLevelThree) {
                                                            {"XADD v IDMPAUTO p * f v", true},
                                                            {"FLUSHDB", false}}) {
     h_.Run(command);
-    EXPECT_EQ(h_.shard(0).NeedsNewestLevel(), needs) << command;
+    EXPECT_EQ(h_.shard(0).NeededLevel() == 3, needs) << command;
   }
 }
 

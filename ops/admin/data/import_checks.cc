@@ -11,6 +11,7 @@
 #include "ops/admin/data/mirror.h"
 #include "ops/admin/data/write_watch.h"
 #include "storage/base/wall_clock.h"
+#include "storage/rdb/module_value.h"
 
 namespace skein::admin {
 namespace {
@@ -43,7 +44,7 @@ absl::Status CountKeys(Primaries& source, std::span<const Key> keys, KeyCensus* 
     RETURN_IF_ERROR(StatusOf(types[i].address, types[i].reply));
     const std::string& type = types[i].reply.text;
     if (type == "none") continue;
-    if (!kSupported.contains(type)) {
+    if (!kSupported.contains(type) && !storage::IsModuleTypeName(type)) {
       KeyCensus::Unsupported& unsupported = census->unsupported[type];
       if (++unsupported.keys == 1) unsupported.example = source.Describe(keys[i]);
       continue;

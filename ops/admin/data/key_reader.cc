@@ -139,7 +139,11 @@ bool KeyValue::unsupported() const {
   uint16_t version = 0;
   std::memcpy(&version, payload.data() + payload.size() - storage::rdb::kFooterSize, sizeof(version));
   const auto type = static_cast<uint8_t>(payload[0]);
-  return type != storage::rdb::kTypeString && !storage::CanReadValue(type, version >= storage::rdb::kValkeyVersion);
+  storage::RdbInput value(std::string_view(payload).substr(1));
+  uint64_t module_id = 0;
+  if (type == storage::rdb::kTypeModule && !storage::RdbReader(&value, 0).Length(&module_id)) return true;
+  return type != storage::rdb::kTypeString &&
+         !storage::CanReadValue(type, module_id, version >= storage::rdb::kValkeyVersion);
 }
 
 absl::StatusOr<std::vector<uint64_t>> AskEach(Primaries& servers, const Words& command, std::span<const Key> keys) {

@@ -113,7 +113,7 @@ def by_hand():
 
     for number, name, body in (
             (6, "module-preview", module_id("graphdata", 5)),
-            (7, "module", module_id("ReJSON-RL", 3) + b"\x00")):
+            (7, "module", module_id("TSDB-TYPE", 3) + b"\x00")):
         refuse("%d-%s" % (number, name), redis(9), bytes([number]) + string(b"cart:7") + body)
     # Streams: a node, the length, the counters, no groups. The last one names a long field once for 1000 entries.
     one = string(b"cart:7") + stream_node(b"f", 1) + b"\x01\x05\x00"
@@ -154,13 +154,13 @@ def by_hand():
     refuse("array", redis(14), b"\x1c" + string(b"cart:7") + array)
     expiry = b"\xfc" + struct.pack("<q", 2000000000123)
     write("skipped.rdb", redis(14), aux(b"redis-ver", b"8.8.0") + b"\xf7" + module_id("scdtype00", 2) + fields
-          + b"\xfe\x03" + expiry + b"\x07" + string(b"json\n") + module_id("ReJSON-RL", 3) + fields
+          + b"\xfe\x03" + expiry + b"\x07" + string(b"series\n") + module_id("TSDB-TYPE", 3) + fields
           + b"\x00" + string(b"first") + string(b"1") + metadata + b"\x1c" + string(b"array") + array
           + b"\x00" + string(b"second") + string(b"2") + expiry + metadata + b"\x00" + string(b"third") + string(b"3"))
     many = string(b"cart:7") + stream_node(b"f" * 4000, 1000) + length(1000) + b"\x05\x00"
     refuse("stream-growth", redis(9), b"\x0f" + many + b"\x00")
     refuse("slot-import", VALKEY, b"\xf3" + string(b"0123456789abcdef") + b"\x01" + length(5) + length(9))
-    refuse("module-aux", redis(9), b"\xf7" + module_id("ReJSON-RL", 3) + b"\x02\x02\x02\x01\x00")
+    refuse("module-aux", redis(9), b"\xf7" + module_id("TSDB-TYPE", 3) + b"\x02\x02\x02\x01\x00")
     refuse("function-preview", redis(10), b"\xf6" + string(b"mylib") + string(b"LUA") + b"\x00" + string(b"return 1"))
     write("refused-version-0.rdb", redis(0), fine)
     refuse("later-type", redis(17), b"\x28" + string(b"cart:7"))
