@@ -97,6 +97,7 @@ struct TopologyNode {
   GroupStage stage = GroupStage::kNone;
   bool leaving = false;  // CLUSTER DRAIN NODE
   bool witness = false;  // cluster-witness
+  bool older = false;    // it runs a release before 0.3.0
   bool loading = false;  // a replica whose data is not whole: it answers no reads
   bool link_up = false;  // outbound link connected
   uint64_t config_epoch = 0;

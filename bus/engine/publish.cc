@@ -85,6 +85,7 @@ TopologyNode TopologyBuilder::Describe(const Node& node) const {
   t.stage = r.stage;
   t.leaving = r.leaving;
   t.witness = r.witness;
+  t.older = !node.self && !r.checks_copies;
   t.replaced_lost_shard = !r.replaced_shard.empty();
   t.link_up = node.self || node.out.state == OutLink::kBound;
   t.config_epoch = r.config_epoch;

@@ -44,9 +44,29 @@ void LoopReplication::Add(NewFlow flow, AckBoard::Seat seat, FlowSender::Counts*
   SetLevels();
 }
 
+void LoopReplication::OnTopology(const bus::Topology& topology) {
+  const bool older = std::ranges::any_of(topology.nodes, [&](const bus::TopologyNode& node) {
+    return node.older && node.shard_id() == topology.me().shard_id();
+  });
+  if (std::exchange(has_older_member_, older) != older) SetLevels();
+}
+
+// An older member also counts while it is disconnected, as after a restart or a failover, so that it can return. One
+// that has joined after the first newer key is refused instead.
+uint8_t LoopReplication::LevelOfMembers() const {
+  constexpr uint8_t kOlderLevel = 3;
+  bool restricts = has_older_member_;
+  for (uint32_t i = 0; restricts && i < node_->shards().count(); ++i) {
+    restricts = node_->shards().at(i).needed_level() <= kOlderLevel;
+  }
+  return restricts ? kOlderLevel : storage::kEffectLevel;
+}
+
 void LoopReplication::SetLevels() {
+  if (home_->hosts().empty()) return;
+  const uint8_t of_members = LevelOfMembers();
   for (ShardHost* const host : home_->hosts()) {
-    uint8_t level = storage::kEffectLevel;
+    uint8_t level = of_members;
     for (const auto& s : senders_) {
       if (s->host().index == host->index && !s->closed()) level = std::min(level, LevelOf(s->flow_version()));
     }
@@ -266,7 +286,7 @@ void LoopReplication::Tick() {
     }
     status.backlog_bytes.store(backlog == nullptr ? 0 : backlog->bytes(), std::memory_order_relaxed);
   }
-  if (reap_) Reap();
+  if (reap_ || has_older_member_) Reap();
 }
 
 void LoopReplication::NoteOrigins() {

@@ -99,6 +99,7 @@ class LoopReplication final : public LogFollowers {
   void Leave(std::string_view why);
   // Nothing of it is left when this returns: waits for what has been lent.
   void Stop();
+  void OnTopology(const bus::Topology& topology);
 
  private:
   void Reap();
@@ -106,6 +107,7 @@ class LoopReplication final : public LogFollowers {
   void NoteOrigins();
   // Shards write what all that follow them can read.
   void SetLevels();
+  uint8_t LevelOfMembers() const;
 
   ReplicationHost* const node_;
   EventLoop* const loop_;
@@ -121,6 +123,7 @@ class LoopReplication final : public LogFollowers {
   std::vector<uint64_t> again_;
   std::map<uint32_t, std::optional<storage::Lsn>> told_;  // by shard: what rewrites know of replicas
   bool reap_ = false;
+  bool has_older_member_ = false;  // in this node's shard of the cluster
   int64_t drain_until_ms_ = 0;
 };
 

@@ -82,6 +82,7 @@ void LoopImpl::OnGateChanged(const bus::Topology* before) {
   if (index() == 0) SetLogRole(is_primary());
   if (topology() != before) {
     commits_.OnTopology(*topology());
+    replication_.OnTopology(*topology());
     if (topology()->quorum.governed != (before != nullptr && before->quorum.governed)) OnConfig();
     publisher_.DropForeignChannels();
   }

@@ -16,15 +16,14 @@ def error(node, *words):
     return str(raised.value)
 
 
-def test_there_are_no_modules(single):
-    assert single.call("MODULE", "LIST") == []
+def test_modules_cannot_be_loaded(single):
     assert b"LIST" in single.call("MODULE", "HELP")
     assert error(single, "MODULE", "load", "x.so") == (
         "ERR unknown subcommand 'load'. Try MODULE HELP. (Skein does not support modules)")
 
 
 @pytest.mark.parametrize("command, reason", [
-    ("MODULE LOADEX x", "modules"), ("MODULE UNLOAD x", "modules"), ("json.GET k", "JSON"), ("BF.ADD k v", "Bloom"),
+    ("MODULE LOADEX x", "modules"), ("MODULE UNLOAD x", "modules"), ("json.GET k", "JSON"),
     ("CF.ADD k v", "Bloom"), ("FT._LIST", "search"), ("CLUSTER SYNCSLOTS x", "internal"), ("TRIMSLOTS", "internal"),
     ("XIDMPRECORD k", "internal"), ("CLIENT IMPORT-SOURCE ON", "import mode")])
 def test_the_reason_is_given(single, command, reason):

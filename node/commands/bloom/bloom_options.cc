@@ -2,11 +2,11 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <random>
 
 #include "node/commands/module_key.h"
 #include "node/config/config.h"
 #include "node/util/numbers.h"
+#include "node/util/random.h"
 #include "node/util/words.h"
 
 namespace skein::node {
@@ -18,9 +18,8 @@ constexpr double kMaxBloomError = 0.25;
 bool ParseBloomRate(std::string_view word, double* rate) { return ParseDouble(word, rate) && *rate > 0 && *rate < 1; }
 
 storage::BloomSeed RandomBloomSeed() {
-  thread_local std::mt19937 random(std::random_device{}());
   storage::BloomSeed seed;
-  for (char& byte : seed) byte = static_cast<char>(random());
+  for (char& byte : seed) byte = static_cast<char>(RandomBelow(256));
   return seed;
 }
 
