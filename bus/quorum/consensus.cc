@@ -89,7 +89,7 @@ std::vector<Consensus::Outgoing> Consensus::Poll() {
   while (true) {
     if (proposer() == nullptr) proposer_.reset();
     if (proposer_.has_value()) {
-      const Proposer::Request request = proposer_->Poll(cluster_->now_ms());
+      const Proposer::Request request = proposer_->Poll(cluster_->now_ms(), cluster_->timeout_ms() / 8);
       for (const NodeId& to : request.to) outbox_.push_back({to, request.message});
     }
     if (outbox_.empty()) return for_others;

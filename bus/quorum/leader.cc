@@ -13,6 +13,7 @@ namespace {
 // The choice of voters looks at every node, so a large cluster repeats it less often.
 constexpr int64_t kVotersEveryMs = 250, kVotersEveryMsPerNode = 2;
 constexpr size_t kSpareVoters = 2;
+constexpr int64_t kSettleMsPerNode = 25;
 // A group without slots ends after this, so that its nodes are free to join others.
 constexpr int64_t kUnusedMs = 1000;
 // A decision takes a few writes to disk. It is overdue after a quarter of the node timeout, but at least this.
@@ -50,11 +51,25 @@ bool Leader::PostponesVoters() {
   return running >= saved_->majority() + kSpareVoters && cluster_->now_ms() - voter_lost_ms_ < cluster_->timeout_ms();
 }
 
+// While a large cluster forms or grows, the best voters change with each new link, for all groups at once. Voters that
+// are all running therefore stay until the number of connected nodes has stopped rising.
+bool Leader::AwaitsMoreNodes(const std::vector<EligibleNode>& nodes) {
+  const int64_t connected = std::ranges::count(nodes, true, &EligibleNode::connected);
+  most_connected_ = std::min<int64_t>(most_connected_, std::ssize(nodes));
+  if (connected > most_connected_) {
+    most_connected_ = connected;
+    grew_ms_ = cluster_->now_ms();
+  }
+  return nodes.size() > kMaxVoters && voter_lost_ms_ < 0 &&
+         cluster_->now_ms() - grew_ms_ < std::min(cluster_->timeout_ms(), kSettleMsPerNode * std::ssize(nodes));
+}
+
 void Leader::ProposeVoters(Configuration* next) {
   std::vector<EligibleNode> nodes = cluster_->EligibleVoters();
   next_voters_ms_ = cluster_->now_ms() + std::max(kVotersEveryMs, kVotersEveryMsPerNode * std::ssize(nodes));
   const size_t limit = cluster_->VoterLimit();
-  if (!PostponesVoters() || next->voters.size() > limit) next->voters = ChooseVoters(*next, std::move(nodes), limit);
+  const bool postponed = PostponesVoters() || (AwaitsMoreNodes(nodes) && next->members == saved_->members);
+  if (!postponed || next->voters.size() > limit) next->voters = ChooseVoters(*next, std::move(nodes), limit);
   next->admitted = cluster_->TokensOf(next->voters);
 }
 

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "bus/quorum/cluster_view.h"
 #include "bus/quorum/consensus.h"
@@ -42,6 +43,7 @@ class Leader {
 
  private:
   bool PostponesVoters();
+  bool AwaitsMoreNodes(const std::vector<EligibleNode>& nodes);
   void ProposeVoters(Configuration* next);
 
   const ClusterView* cluster_;
@@ -53,7 +55,9 @@ class Leader {
   bool ending_ = false;
   int64_t next_voters_ms_ = 0;
   int64_t voter_lost_ms_ = -1;  // since when some voter is suspected
-  int64_t used_ms_;             // when the group last had slots or transfers
+  int64_t most_connected_ = 0;
+  int64_t grew_ms_ = 0;  // when that last rose
+  int64_t used_ms_;      // when the group last had slots or transfers
 };
 
 }  // namespace skein::bus::quorum

@@ -21,21 +21,22 @@ Proposer::Proposer(ConfigurationPtr base, ConfigurationPtr wanted, bool suspects
       suspects_primary_(suspects_primary),
       random_(random),
       ballot_{1, random->Next()},
+      phase_began_ms_(now_ms),
       send_at_ms_(now_ms) {}
 
 void Proposer::BeginPhase(proto::Paxos::Step phase, int64_t at_ms) {
   phase_ = phase;
   answered_.clear();
-  send_at_ms_ = at_ms;
+  phase_began_ms_ = send_at_ms_ = at_ms;
   if (phase == proto::Paxos::ACCEPT) return;
   highest_accepted_ = {};
   value_ = nullptr;
 }
 
-Proposer::Request Proposer::Poll(int64_t now_ms) {
+Proposer::Request Proposer::Poll(int64_t now_ms, int64_t longest_pause_ms) {
   Request request;
   if (now_ms < send_at_ms_) return request;
-  send_at_ms_ = now_ms + kRepeatMs;
+  send_at_ms_ = now_ms + std::max(kRepeatMs, std::min(now_ms - phase_began_ms_, longest_pause_ms));
   request.message = {phase_, base_, ballot_};
   if (phase_ == proto::Paxos::ACCEPT) request.message.value = value_;
   request.message.suspects_primary = suspects_primary_;

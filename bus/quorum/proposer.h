@@ -21,8 +21,9 @@ class Proposer {
     Message message;
     std::vector<NodeId> to;
   };
-  // What is to be sent now; `to` is empty if nothing is. Requests are repeated until they are answered.
-  Request Poll(int64_t now_ms);
+  // What is to be sent now; `to` is empty if nothing is. Requests are repeated until they are answered, with pauses
+  // that grow to `longest_pause_ms`, because all groups share the voters and could overload them.
+  Request Poll(int64_t now_ms, int64_t longest_pause_ms = 0);
   // Takes PROMISE, ACCEPTED or REJECT. Returns the successor once it is chosen; it may be another proposer's.
   ConfigurationPtr OnAnswer(const NodeId& from, const Message& answer, int64_t now_ms);
 
@@ -40,7 +41,7 @@ class Proposer {
   std::vector<NodeId> answered_;                      // in this phase
   Ballot highest_accepted_;
   ConfigurationPtr value_;
-  int64_t send_at_ms_;
+  int64_t phase_began_ms_, send_at_ms_;
   uint32_t rejections_ = 0;
 };
 

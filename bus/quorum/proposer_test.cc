@@ -28,6 +28,14 @@ TEST_F(ProposerTest, NeedsAMajorityOfDistinctVotersInBothPhases) {
   EXPECT_EQ(Answer(1, proto::Paxos::ACCEPTED), wanted_);
 }
 
+TEST_F(ProposerTest, RepeatsRequestsLessAndLessOften) {
+  std::vector<int> sent;
+  for (int now = 100; now <= 2000; now += 100) {
+    if (!proposer_.Poll(now, 600).to.empty()) sent.push_back(now);
+  }
+  EXPECT_EQ(sent, (std::vector{100, 200, 400, 800, 1400, 2000}));
+}
+
 TEST_F(ProposerTest, AdoptsTheValueOfTheHighestBallot) {
   const ConfigurationPtr highest = Elected(*base_, 9);
   Answer(1, proto::Paxos::PROMISE, {1, 2}, highest);

@@ -56,13 +56,14 @@ struct FakeCluster final : ClusterView {
   bool ChecksCopies(const NodeId&) const override { return true; }
   std::vector<uint64_t> TokensOf(const std::vector<NodeId>&) const override { return {}; }
   bool Announced(const Configuration&) const override { return true; }
-  std::vector<EligibleNode> EligibleVoters() const override { return {}; }
+  std::vector<EligibleNode> EligibleVoters() const override { return eligible; }
   size_t VoterLimit() const override { return kMaxVoters; }
   uint64_t MaxEpoch() const override { return 1; }
   uint64_t OwnerEpoch(uint16_t) const override { return 1; }
 
   int64_t now = 1000;
   std::set<NodeId> suspected;
+  std::vector<EligibleNode> eligible;
 };
 
 }  // namespace skein::bus::quorum
