@@ -10,7 +10,7 @@
 
 namespace skein::bus {
 namespace {
-constexpr int64_t kGatherMembersMs = 500;
+constexpr int64_t kGatherMembersMs = 1000;
 }  // namespace
 
 void Persistence::NewIdentity() {

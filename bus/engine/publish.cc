@@ -20,7 +20,9 @@ void TopologyBuilder::PublishIfDue() {
   // and before the answer that tells of it.
   routing_pending_ |= dirty_.check_state;
   const auto members = static_cast<int64_t>(table_.size());
-  const int64_t pause = std::min<int64_t>(500, pace_.Many() && !routing_pending_ ? 4 * members : 5 + members / 4);
+  const int64_t pause = std::min<int64_t>(500, !pace_.Many()      ? 5 + members / 4
+                                               : routing_pending_ ? 2 * members
+                                                                  : 4 * members);
   auto due = [&] { return dirty_.urgent || out_.has_replies() || now() - last_publish_ms_ >= pause; };
   publish_pending_ |= dirty_.publish;
   if (dirty_.check_state || (publish_pending_ && due()) || (dirty_.publish && !pace_.Many())) UpdateState();

@@ -58,7 +58,8 @@ void PeerLinks::Dial(OutLink* out, Outbound whom, Text ip, uint16_t bus_port) {
 
 void PeerLinks::Greet(OutLink* out, const NodeId& expected, Greeting as) {
   out->state = OutLink::kGreeting;
-  out->next_try_ms = now() + kHelloRetryMs;
+  // In a large cluster, a peer that does not answer may be overloaded by the greetings of all others.
+  out->next_try_ms = now() + std::max(kHelloRetryMs, pace_.Many() ? std::min(timeout() / 4, kMaxBackoffMs) : 0);
   auto m = std::make_shared<proto::BusMessage>();
   proto::Hello* hello = m->mutable_hello();
   hello->set_id(self()->id().Bytes());

@@ -36,10 +36,12 @@ void SlotSweeper::OnTopology(const bus::Topology* before) {
     while (more) more = DeleteSome(slot);
   }
   std::erase_if(lost_, [&](const auto& lost) { return !stray(lost.first); });
-  for (uint16_t slot = 0; slot < storage::kSlots; ++slot) {
-    if (!before->Owns(slot) || !stray(slot)) continue;
-    const ShardHost& host = HostOf(slot);
-    if (host.home == loop_->index() && host.shard()->KeyCountInSlot(slot) != 0) lost_[slot] = kNever;
+  for (const bus::SlotRange owned : before->me().slots) {
+    for (uint16_t slot = owned.first; slot <= owned.last; ++slot) {
+      if (!stray(slot)) continue;
+      const ShardHost& host = HostOf(slot);
+      if (host.home == loop_->index() && host.shard()->KeyCountInSlot(slot) != 0) lost_[slot] = kNever;
+    }
   }
   const int64_t due_ms = loop_->now_mono_ms() + loop_->config().cluster_node_timeout;
   bus::SlotSet migrating;

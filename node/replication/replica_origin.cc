@@ -38,7 +38,11 @@ void ReplicaControl::TendOrigins() {
   if (topology == nullptr || node_->starting() || stopping_.load()) return;
   lost_data_failover_.Tick(origins_.refusing());
   const ConfigPtr config = node_->config();
-  const bool alone = std::ranges::count(topology->nodes, topology->me().shard_id(), &bus::TopologyNode::shard_id) == 1;
+  // The flags come first: comparing the shard IDs of a large cluster costs more than the rest of a tick.
+  const auto& nodes = topology->nodes;
+  const bool paired = topology->me().primary_index != bus::kNobody ||
+                      std::ranges::find(nodes, 0, &bus::TopologyNode::primary_index) != nodes.end();
+  const bool alone = !paired && std::ranges::count(nodes, topology->me().shard_id(), &bus::TopologyNode::shard_id) == 1;
   // While the storage shard count changes, a restart would load the previous data, which the file describes.
   if (alone || node_->data().aside()) return;
   constexpr int64_t kShortestPeriodMs = 1000;

@@ -21,6 +21,7 @@ bool LosesSlots(const Routing& before, const Routing& now, uint32_t shard, uint3
   if (before.topology() == nullptr) return false;
   // The majority may have promoted a replica.
   if (before.topology()->ok && !now.topology()->ok) return true;
+  if (now.HasSameStates(before)) return false;
   for (uint32_t i = shard; i < storage::kSlots; i += shards) {
     const auto slot = static_cast<uint16_t>(i);
     if (AuthorityOver(now.state(slot)) < AuthorityOver(before.state(slot))) return true;

@@ -1,6 +1,7 @@
 #include "node/shards/routing.h"
 
 #include <algorithm>
+#include <cstring>
 #include <string>
 #include <utility>
 
@@ -65,6 +66,10 @@ void Routing::WriteUnshardedRefusal(Verdict verdict, ReplyWriter* reply) const {
   }
   reply->Error("MASTERDOWN This node cannot serve as the primary: " +
                (ok_ ? std::string("no majority of voters has confirmed it lately") : topology_->why_not_ok));
+}
+
+bool Routing::HasSameStates(const Routing& other) const {
+  return std::memcmp(states_.data(), other.states_.data(), sizeof(states_)) == 0;
 }
 
 void Routing::ApplyTransfers() {

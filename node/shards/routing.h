@@ -49,6 +49,7 @@ class Routing {
   const bus::Topology* topology() const { return topology_.get(); }
   const bus::TopologyPtr& topology_ptr() const { return topology_; }
   SlotState state(uint16_t slot) const { return states_[slot]; }
+  bool HasSameStates(const Routing& other) const;
   // Nothing to think about: our slot, in a cluster that is well.
   bool Plain(uint16_t slot) const { return ok_ && states_[slot] == SlotState::kOwned; }
   // It is on the move: only a look at its shard can tell what becomes of a command.
