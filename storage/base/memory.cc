@@ -26,7 +26,7 @@ decltype(mallctl) mallctl __attribute__((weak));
 // shrinks. That holds for large runs of them too, which would be given back at once (oversize_threshold), and a large
 // keyspace leaves such runs. The environment variable MALLOC_CONF goes before this.
 extern "C" const char* malloc_conf;
-const char* malloc_conf = "background_thread:true,oversize_threshold:0";
+const char* malloc_conf = "background_thread:true,max_background_threads:1,oversize_threshold:0";
 
 namespace skein::storage {
 namespace memory_internal {

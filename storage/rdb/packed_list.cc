@@ -4,6 +4,7 @@
 #include <array>
 #include <charconv>
 #include <cstring>
+#include <vector>
 
 #include "storage/rdb/format.h"
 
@@ -61,8 +62,8 @@ bool PackedList::Next(std::string_view* element, IntText* scratch) {
 
 std::span<const std::string_view> PackedList::NextBatch() {
   constexpr size_t kBatch = 258;  // a multiple of 2 and 3
-  thread_local std::array<std::string_view, kBatch> elements;
-  thread_local std::array<IntText, kBatch> texts;
+  thread_local std::vector<std::string_view> elements(kBatch);
+  thread_local std::vector<IntText> texts(kBatch);
   size_t count = 0;
   while (count < kBatch && Next(&elements[count], &texts[count])) ++count;
   return {elements.data(), count};
