@@ -12,6 +12,7 @@
   ops/bench acl        Skein alone: CPU time of a restricted user against an unrestricted one
   ops/bench defrag     Skein alone: CPU time with activedefrag against without
   ops/bench memory     bytes per key, and per element of each type
+  ops/bench expiry     how soon expired keys are deleted and announced, among ten times as many with a longer TTL
   ops/bench always     appendfsync always: writes per second, and p99 latency of concurrent reads
   ops/bench everysec   CPU time that the AOF adds to a write
   ops/bench snapshot   memory and latency during BGSAVE and BGREWRITEAOF under write load
@@ -47,6 +48,7 @@ from typing import Sequence
 import bench_acl
 import bench_commands
 import bench_defrag
+import bench_expiry
 import bench_import
 import bench_loads
 import bench_log
@@ -139,7 +141,7 @@ def main() -> int:
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("what", nargs="?",
                         choices=("throughput", "commands", "memory", "stalls", "always", "everysec", "snapshot",
-                                 "storm", "fullsync", "follow", "replica", "recovery", "scripts", "migration",
+                                 "expiry", "storm", "fullsync", "follow", "replica", "recovery", "scripts", "migration",
                                  "threads", "acl", "quorum", "unsharded", "import", "loads", "defrag", "all"))
     parser.add_argument("--quick", action="store_true", help="do an eighth of the work")
     parser.add_argument("--json", action="store_true", help="results as JSON on standard output, instead of tables")
@@ -157,7 +159,7 @@ def main() -> int:
                              "loads, commands, scripts, memory, stalls. With threads: the build for the baseline rows")
     parser.add_argument("--keys", type=int,
                         help="keys that commands choose among (1,000,000); with memory, fullsync, follow, "
-                             "migration, import: keys written")
+                             "expiry, migration, import: keys written")
     parser.add_argument("--slots", type=int, help="with migration: slots that move (1000)")
     parser.add_argument("--valkey", metavar="PATH", type=lambda path: os.path.abspath(path),
                         help="the valkey-server to use, like SKEIN_VALKEY_SERVER")
@@ -174,6 +176,7 @@ def main() -> int:
     options.pairs = options.pairs or (2 if options.quick else 5)
     options.memory_keys = [options.keys] if options.keys else ([1000000] if options.quick else [1000000, 10000000])
     options.memory_fields = options.keys or 500000
+    options.expiry_keys = options.keys or (625000 if options.quick else 5000000)
     options.sync_keys = options.keys or (250000 if options.quick else 2000000)
     options.migration_keys = options.keys or (125000 if options.quick else 1000000)
     if options.slots is None:
@@ -209,7 +212,7 @@ def main() -> int:
         terminal.say(terminal.paint("  the machine is busy (load %.1f): the figures are unreliable" % busy,
                                     "yellow"))
     every = {"throughput": throughput, "commands": bench_commands.commands, "memory": bench_memory.memory,
-             "stalls": bench_stalls.stalls, "always": bench_log.always,
+             "stalls": bench_stalls.stalls, "always": bench_log.always, "expiry": bench_expiry.expiry,
              "everysec": bench_log.everysec, "snapshot": bench_snapshot.snapshot, "storm": bench_storm.storm,
              "fullsync": bench_replication.fullsync, "follow": bench_replication.follow,
              "replica": bench_replication.replica, "unsharded": bench_unsharded.unsharded,

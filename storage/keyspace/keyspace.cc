@@ -70,6 +70,8 @@ void Database::UpdateIndexes(const Key& key, const Indexed& before, const Indexe
   const bool has = after.expire_at != kNoExpiry;
   if (had || has) {
     UpdateIndex(&expires_, key.hash, had ? before.entry : nullptr, has ? after.entry : nullptr);
+    expiry_bounds_.FollowTable();
+    if (has && (!had || after.expire_at < before.expire_at)) expiry_bounds_.Schedule(key.hash, after.expire_at);
     expiry_sum_ += (has ? after.expire_at : 0) - (had ? before.expire_at : 0);
   }
   if (before.part_due != kNoExpiry || after.part_due != kNoExpiry) {
@@ -98,7 +100,9 @@ uint64_t Database::bytes_in_slot(uint16_t slot) const {
 void Database::PrefetchForInsert(const Key& key, bool expires) const {
   const uint32_t local = LocalOf(key.slot);
   if (const Page* const page = pages_[local / kPageSlots].page) PrefetchToRead(&page->entry_bytes[local % kPageSlots]);
-  if (expires) PrefetchToRead(expires_.HeadOf(key.hash));
+  if (!expires) return;
+  PrefetchToRead(expires_.HeadOf(key.hash));
+  expiry_bounds_.PrefetchFor(key.hash);
 }
 
 void Database::InsertIntoTable(const Key& key, Entry* entry) {
@@ -267,6 +271,7 @@ bool Database::FreeSome(size_t entries, Reclaimer* large) {
     if (!expires_.PopBucket(&index_context_, count)) break;
     ++freed;
   }
+  expiry_bounds_.FollowTable();
   freed += part_expires_.Forget(entries - std::min(freed, entries));
   freed += unswept_.Forget(entries - std::min(freed, entries));
   while (freed < entries && free_page_ < pages_.size()) {

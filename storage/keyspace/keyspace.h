@@ -19,6 +19,7 @@
 #include "storage/keyspace/due_index.h"
 #include "storage/keyspace/entry.h"
 #include "storage/keyspace/entry_ops.h"
+#include "storage/keyspace/expiry_bounds.h"
 #include "storage/keyspace/hash.h"
 #include "storage/keyspace/level_census.h"
 #include "storage/keyspace/table.h"
@@ -100,11 +101,8 @@ class Database {
   static bool ScanHasPassed(uint64_t cursor, uint64_t hash);
   // Up to `limit` entries of a slot.
   void ForEachInSlot(uint16_t slot, size_t limit, const std::function<void(const Entry&)>& fn) const;
-  // The entries with a time to live, one bucket of the index a call; see Table::ScanBucket.
-  template <typename F>
-  uint64_t ScanExpiring(uint64_t cursor, F&& fn) const {
-    return expires_.ScanBucket(cursor, fn);
-  }
+  // Finds the keys that have expired.
+  ExpiryBounds& expiry_bounds() { return expiry_bounds_; }
   // The entries of which a part goes by itself (fields of hashes, messages of producers), in the order in which they
   // do.
   uint64_t partly_expiring() const { return part_expires_.size(); }
@@ -249,6 +247,7 @@ class Database {
   // The index has a version of its own, which nobody saves: it holds nothing that the tables do not.
   TableContext index_context_;
   Table expires_;
+  ExpiryBounds expiry_bounds_{&expires_, &index_context_.bytes};
   DueIndex part_expires_;
   DueIndex unswept_;  // all are due at once
   uint64_t partly_expiring_streams_ = 0;

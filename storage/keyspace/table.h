@@ -142,6 +142,12 @@ class alignas(32) Table {
   // a table that does not change.
   Bucket* BucketAt(uint32_t index) const { return At(index); }
 
+  // The number of the bucket for this hash, in a table that has buckets.
+  uint32_t IndexOf(uint64_t hash) const {
+    const uint32_t half = FloorPow2(buckets_);
+    const auto index = static_cast<uint32_t>(hash & ((uint64_t{half} << 1) - 1));
+    return index < buckets_ ? index : index & (half - 1);
+  }
   // The first bucket that Find(hash) reads; null if the table has none.
   const Bucket* HeadOf(uint64_t hash) const { return buckets_ == 0 ? nullptr : At(IndexOf(hash)); }
   // The entry of one bucket that Find(hash) will most likely return, or null. Reads no entry.
@@ -213,11 +219,6 @@ class alignas(32) Table {
 
   static uint32_t FloorPow2(uint32_t n) { return 1u << (31 - __builtin_clz(n)); }
 
-  uint32_t IndexOf(uint64_t hash) const {
-    const uint32_t half = FloorPow2(buckets_);
-    const auto index = static_cast<uint32_t>(hash & ((uint64_t{half} << 1) - 1));
-    return index < buckets_ ? index : index & (half - 1);
-  }
   // How many low bits of the hash all entries of a bucket share.
   uint32_t DepthOf(uint32_t index) const {
     const uint32_t bits = 31 - __builtin_clz(buckets_);

@@ -2,9 +2,13 @@
 #include <gtest/gtest.h>
 
 #include <array>
+#include <map>
 #include <memory>
+#include <random>
 #include <string>
+#include <vector>
 
+#include "storage/keyspace/keyspace.h"
 #include "storage/shard/shard.h"
 
 namespace skein::storage {
@@ -45,6 +49,50 @@ TEST_F(BackgroundWorkTest, LongLivedKeysDoNotDelayExpiryInOtherDatabases) {
   Fill(39, "timer", 1000, kStart + 1);
   for (int tick = 0; tick < 3; ++tick) ExpireCycle();
   EXPECT_EQ(shard_.KeyCount(39), 0U);
+}
+
+TEST(ExpiryBounds, TheWorkDependsOnTheExpiredKeysOnly) {
+  constexpr uint32_t kKeys = 20'000, kDue = 20;
+  Database db(0, 1);
+  for (uint32_t i = 0; i < kKeys; ++i) {
+    const std::string name = std::to_string(i);
+    db.Insert(name, EntryOps::NewString(name, StringValue::Of("v"), i < kKeys - kDue ? 1000 : 10, 0));
+  }
+  std::vector<const Entry*> due;
+  EXPECT_EQ(db.expiry_bounds().Sweep(10, kKeys, &due).work, 0U);
+  EXPECT_LT(db.expiry_bounds().Sweep(11, kKeys, &due).work, 10 * kDue);
+  EXPECT_EQ(due.size(), kDue);
+  EXPECT_EQ(db.expiry_bounds().Sweep(1000, kKeys, &due).work, 0U);
+}
+
+TEST_F(BackgroundWorkTest, NoExpiredKeyIsMissedWhileTheIndexGrowsAndShrinks) {
+  std::mt19937 random(1);
+  std::map<std::string, UnixMillis> model;
+  UnixMillis now = kStart;
+  for (const int writes : {12'000, 2000, 0, 500, 0, 0, 10, 0, 0, 0, 300, 0}) {
+    for (int i = 0; i < writes; ++i) {
+      const std::string key = std::to_string(random() % 20'000);
+      shard_.SetString(0, key, "v", model[key] = now + 1 + static_cast<UnixMillis>(random() % 3000), "set");
+      if (i % 50 != 0) continue;
+      shard_.Begin(++now);
+      shard_.ExpireSome(4);
+    }
+    shard_.Begin(now += 1000);
+    // The first sweep may have begun earlier.
+    for (int sweeps = 0; sweeps < 2;) sweeps += shard_.ExpireSome(kStep).more_due ? 0 : 1;
+    std::erase_if(model, [now](const auto& key) { return key.second < now; });
+    ASSERT_EQ(shard_.KeyCount(0), model.size());
+  }
+}
+
+TEST_F(BackgroundWorkTest, KeysThatExpireDuringAnImportGoAfterIt) {
+  Fill(0, "{import}", 500, kStart + 1);
+  Hide("import");
+  ExpireCycle();
+  EXPECT_EQ(shard_.KeyCount(0), 500U);
+  shard_.set_hidden(nullptr);
+  shard_.Begin(kLater + 2000);
+  EXPECT_EQ(shard_.ExpireSome(1000).expired, 500U);
 }
 
 TEST_F(BackgroundWorkTest, MassExpiryDoesNotDelayOtherDatabases) {

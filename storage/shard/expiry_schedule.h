@@ -1,4 +1,4 @@
-// Which database active expiry samples next. Each has its own position, so a large one does not delay the others.
+// Which database active expiry visits next. Each has its own position, so a large one does not delay the others.
 #ifndef SKEIN_STORAGE_SHARD_EXPIRY_SCHEDULE_H_
 #define SKEIN_STORAGE_SHARD_EXPIRY_SCHEDULE_H_
 
@@ -18,8 +18,7 @@ class Keyspace;
 class ExpirySchedule {
  public:
   struct Position {
-    uint64_t cursor = 0;    // in the index of keys with a TTL
-    bool many_due = false;  // according to the last sample that held any key
+    bool keys_due = false;  // the sweep of keys with a TTL has not finished
     // The last hash with due fields that was skipped because its slot is hidden. The entry is only compared.
     UnixMillis skipped_at = kNoExpiry;
     Entry* skipped = nullptr;

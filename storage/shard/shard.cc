@@ -175,29 +175,25 @@ bool Shard::OmitIfExpired(uint32_t db, const Entry& entry) {
 }
 
 uint32_t Shard::ExpireDueKeys(uint32_t db, uint32_t budget) {
-  // The share of due keys from which on another slice is worth it, as in Redis: one in ten.
-  constexpr uint32_t kWorthwhile = 10;
-  ExpirySchedule::Position& position = expiry_.position(db);
-  uint32_t looked = 0;  // at keys, and at empty buckets
-  uint32_t visible = 0;
-  std::vector<std::string> due;
-  do {
-    uint32_t held = 0;
-    position.cursor = keyspace_->db(db).ScanExpiring(position.cursor, [&](Entry* entry) {
-      ++held;
-      if (IsHidden(entry->key())) return;
-      ++visible;
-      if (IsExpired(*entry)) due.emplace_back(entry->key());
-    });
-    looked += std::max(held, 1u);
-  } while (position.cursor != 0 && looked < budget);
-  // A scan may deliver a key twice.
-  for (const std::string& name : due) {
-    if (const Key key(name); Raw(db, key) != nullptr) DeleteExpired(db, key);
+  // For keys that cannot be deleted now, such as those of an import.
+  constexpr UnixMillis kRetryMillis = 1000;
+  Database& database = keyspace_->db(db);
+  std::vector<const Entry*> due;
+  const ExpiryBounds::Step step = database.expiry_bounds().Sweep(now_, budget, &due);
+  expiry_.position(db).keys_due = step.more;
+  std::vector<Key> keys;
+  keys.reserve(due.size());
+  Prefetcher prefetcher;
+  for (const Entry* entry : due) prefetcher.Add(database, keys.emplace_back(entry->key()));
+  prefetcher.Run();
+  std::string name;  // outlives the entry
+  for (Key& key : keys) {
+    key.bytes = name.assign(key.bytes);
+    const uint64_t before = expired_.keys;
+    if (!IsHidden(key.slot)) DeleteExpired(db, key);
+    if (expired_.keys == before) database.expiry_bounds().Schedule(key.hash, now_ + kRetryMillis);
   }
-  // Empty buckets and hidden keys say nothing about the rest.
-  if (visible != 0 || position.cursor == 0) position.many_due = due.size() * kWorthwhile > visible;
-  return looked;
+  return step.work;
 }
 
 Shard::ExpireSlice Shard::ExpireSome(uint32_t max_keys) {
@@ -210,7 +206,7 @@ Shard::ExpireSlice Shard::ExpireSome(uint32_t max_keys) {
     const uint32_t fields = ExpireDueFields(db, max_keys);
     used += fields;
     if (ExpiringKeyCount(db) != 0) used += ExpireDueKeys(db, max_keys);
-    if (fields == max_keys || (ExpiringKeyCount(db) != 0 && expiry_.position(db).many_due)) expiry_.Push(db);
+    if (fields == max_keys || (ExpiringKeyCount(db) != 0 && expiry_.position(db).keys_due)) expiry_.Push(db);
   }
   return {static_cast<uint32_t>(expired_.keys - before), expiry_.size() != 0};
 }

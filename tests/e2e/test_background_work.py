@@ -78,3 +78,17 @@ def test_a_large_database_does_not_delay_expiry_in_another(make_node: MakeNode) 
     with node.client() as client:
         client.pipeline([["SELECT", 1]] + [["SET", i, 1, "PX", 300] for i in range(1000)])
         assert process.wait_until(lambda: client.call("DBSIZE") == 0, 30)
+
+
+def test_a_few_expired_keys_among_many_are_found_in_one_sweep(make_node: MakeNode) -> None:
+    node = make_node(cluster_enabled="no", notify_keyspace_events="Ex").start()
+    fill(node, "session", 40000, "EX", 86400)
+    with node.client(timeout=60) as subscriber:
+        subscriber.call("SUBSCRIBE", "__keyevent@0__:expired")
+        fill(node, "first", 1000, "PX", 1)
+        events = [subscriber.reply()[2]]
+        fill(node, "later", 1000, "PX", 1)
+        # Sampling would need more than a thousand ticks.
+        assert process.wait_until(lambda: node.call("DBSIZE") == 40000, 30)
+        events += [subscriber.reply()[2] for _ in range(1999)]
+    assert len(set(events)) == 2000
