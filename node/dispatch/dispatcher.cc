@@ -80,6 +80,7 @@ void Dispatcher::OnClose(ClientSession& s) {
   parts_.blocking->Forget(s);
   transactions_.Discard(s);
   parts_.publisher->Forget(s);
+  parts_.meter->Forget(s.st.id);
   if (s.st.script_debug == ScriptDebug::kRunning) parts_.scripts->EndDebugging(s.st.id);
 }
 

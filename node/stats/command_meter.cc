@@ -86,6 +86,13 @@ void CommandMeter::CountDeferredReply(ClientState& client, DeferredCall& call, s
   const CommandSpec& spec = *info->stats.spec;
   if (reply.size() >= large_reply_) Log(CommandLogType::kLargeReply, spec, call.Arguments(), client.id, reply.size());
   if (hot_keys_.active()) CountHotKeys(spec, call.Arguments(), 0, reply.size());
+  if (const auto held = held_entries_.find(client.id); held != held_entries_.end()) {
+    for (auto& [type, entry] : held->second) {
+      entry.unix_seconds = loop_->now_unix_ms() / 1000;
+      logs_.Add(type, std::move(entry));
+    }
+    held_entries_.erase(held);
+  }
 }
 
 void CommandMeter::CountInside(const Call& call, CommandInfo& info, uint64_t cycles, std::string_view reply) {
@@ -138,7 +145,11 @@ void CommandMeter::Log(CommandLogType type, const CommandSpec& spec, Args argv, 
   const ClientState* const state = find_client_(client);
   entry.client_addr = state != nullptr ? state->addr : "?:0";
   if (state != nullptr) entry.client_name = state->name;
-  logs_.Add(type, std::move(entry));
+  if (state != nullptr && state->blocked) {
+    held_entries_[client].emplace_back(type, std::move(entry));
+  } else {
+    logs_.Add(type, std::move(entry));
+  }
 }
 
 void CommandMeter::AddMonitorLine(const CommandSpec& spec, const Caller& caller, Args argv) {

@@ -7,7 +7,9 @@
 #include <functional>
 #include <string>
 #include <string_view>
+#include <unordered_map>
 #include <utility>
+#include <vector>
 
 #include "node/api/call.h"
 #include "node/api/diagnostics.h"
@@ -83,6 +85,8 @@ class CommandMeter {
   }
   // The reply that `call` was owed has been written.
   void CountDeferredReply(ClientState& client, DeferredCall& call, std::string_view reply);
+  // The client has disconnected.
+  void Forget(uint64_t client) { held_entries_.erase(client); }
 
   // A command inside a transaction or a script has run.
   void CountInside(const Call& call, CommandInfo& info, uint64_t cycles, std::string_view reply);
@@ -120,6 +124,8 @@ class CommandMeter {
   bool tracks_latency_ = true;
   uint64_t script_client_ = 0, script_calls_ = 0;  // of the running script
   std::string script_error_;                       // of its last failed command; not counted again if it ends with it
+  // By client, the log entries of its blocked command. They are added when it is answered, as in Redis.
+  std::unordered_map<uint64_t, std::vector<std::pair<CommandLogType, CommandLogEntry>>> held_entries_;
   CommandInfos commands_;
   ErrorStats errors_;
 };

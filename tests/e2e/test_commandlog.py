@@ -94,3 +94,22 @@ def test_errors_are_those_of_valkey(start):
     commands = [("COMMANDLOG", *line.split()) for line in ("GET 1 x", "GET x slow", "GET -2 x", "LEN x", "RESET x")]
     with start().client() as ours, start(binary=peers.valkey()).client() as valkey:
         assert repr(ours.pipeline(commands)) == repr(valkey.pipeline(commands))
+
+
+@pytest.mark.parametrize("line", ["BLPOP list 0", "XREAD BLOCK 0 STREAMS stream $", "WAIT 1 0"])
+def test_a_blocked_command_is_logged_when_it_is_answered(start, line: str) -> None:
+    node = start(slowlog_log_slower_than=0, commandlog_request_larger_than=0)
+
+    def counts() -> list[int]:
+        return [[entry[1] for entry in logged(node, kind)].count(line.encode().split())
+                for kind in ("slow", "large-request")]
+
+    with node.client() as client:
+        client_id = client.call("CLIENT", "ID")
+        client.send(*line.split())
+        await_that(lambda: node.info()["blocked_clients"] == "1")
+        assert counts() == [0, 0]
+        node.call("RPUSH", "list", "x")
+        node.call("CLIENT", "UNBLOCK", client_id)
+        client.reply()
+        assert counts() == [1, 1]
