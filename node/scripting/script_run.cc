@@ -61,6 +61,7 @@ ScriptRun::ScriptRun(const ScriptEnvironment* env, const Call& call, const UserP
 void ScriptRun::Execute(Words command, ReplyWriter* reply) {
   CommandInfo* const info = env_.meter->commands().Find(command);
   const CommandSpec* const spec = info == nullptr ? nullptr : info->stats.spec;
+  inner_.argv = command;
   inner_.first_key = nullptr;
   inner_.shard = nullptr;
   if (spec == nullptr || (!spec->subcommands.empty() && command.size() > 1)) {
@@ -72,7 +73,6 @@ void ScriptRun::Execute(Words command, ReplyWriter* reply) {
   }
   written_ = written_ || (spec->flags & kFlagWrite) != 0;
   inner_.spec = spec;
-  inner_.argv = command;
   ReplyBudget budget = env_.connections->limits().Budget(inner_.caller);
   ReplyWriter limited(reply->buffer(), reply->resp(), &budget);
   inner_.reply = &limited;
@@ -169,7 +169,9 @@ bool ScriptRun::MayTouch(const CommandSpec& spec, std::string_view key, uint16_t
   const auto presence = [&] {
     const bool here = (db() == call_.caller.db && std::ranges::find(keys_, key) != keys_.end()) ||
                       host.shard()->Find(db(), storage::Key(key, slot), storage::Shard::Touch::kNo) != nullptr;
-    return Routing::Presence{.missing = here ? 0u : 1u, .existing = here ? 1u : 0u};
+    return Routing::Presence{.missing = here ? 0u : 1u,
+                             .existing = here ? 1u : 0u,
+                             .other_database = UsesOtherDatabase({&spec, inner_.argv}, db(), *call_.config)};
   };
   const Verdict verdict = host.state().gate.routing->Decide(slot, spec, call_.caller, /*multiple_keys=*/true,
                                                             call_.config->cluster_allow_reads_when_down, presence);

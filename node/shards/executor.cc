@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "node/api/confine.h"
+#include "node/api/database_arguments.h"
 #include "node/api/refusals.h"
 #include "node/util/numbers.h"
 #include "storage/save/saver.h"
@@ -44,6 +45,15 @@ uint32_t DatabaseAfter(const QueuedCall& call, uint32_t db, const Config& config
   const bool selects = call.spec->scope == Scope::kSession && std::string_view(call.spec->name) == "select" &&
                        ParseInt64(call.argv[1], &chosen) && chosen >= 0 && chosen < int64_t{UsableDatabases(config)};
   return selects ? static_cast<uint32_t>(chosen) : db;
+}
+
+bool UsesOtherDatabase(const QueuedCall& call, uint32_t db, const Config& config) {
+  return !call.spec->keys.empty() &&
+         std::ranges::any_of(DatabaseArguments(call.spec->name, call.argv), [&](uint32_t i) {
+           int64_t named = 0;
+           return ParseInt64(call.argv[i], &named) && named != db && named >= 0 &&
+                  named < int64_t{UsableDatabases(config)};
+         });
 }
 
 const CommandSpec& JudgedAs(uint32_t flags) {
@@ -115,8 +125,10 @@ Routing::Presence Executor::FindKeysOf(const ShardWork& work, ShardHost& host) {
   if (host.loading()) return {};                            // the guard refuses the command
   std::vector<std::pair<uint32_t, std::string_view>> keys;  // with their databases
   uint32_t db = work.caller.db;
+  Routing::Presence found{.one_key = true};
   const auto add = [&](const QueuedCall& call) {
     db = DatabaseAfter(call, db, loop_->config());
+    found.other_database = found.other_database || UsesOtherDatabase(call, db, loop_->config());
     std::vector<uint32_t> positions;
     if (call.spec->scope != Scope::kSession || (call.spec->acl & kAclTransaction) != 0) {
       FindKeys(*call.spec, call.argv, &positions);
@@ -125,7 +137,6 @@ Routing::Presence Executor::FindKeysOf(const ShardWork& work, ShardHost& host) {
   };
   add({work.spec, work.argv});
   std::ranges::for_each(work.queued, add);
-  Routing::Presence found{.one_key = true};
   storage::Shard& shard = *host.shard();
   shard.Begin(loop_->now_unix_ms(), /*admitted=*/false);
   for (const auto& key : keys) {

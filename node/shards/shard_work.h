@@ -25,6 +25,8 @@ struct QueuedCall {
 
 // The selected database after a queued command has run in `db`.
 uint32_t DatabaseAfter(const QueuedCall& call, uint32_t db, const Config& config);
+// Whether the command uses a key in a database other than `db`, as MOVE does.
+bool UsesOtherDatabase(const QueuedCall& call, uint32_t db, const Config& config);
 
 struct ShardWork {
   const CommandSpec* spec;

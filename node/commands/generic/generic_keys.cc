@@ -4,7 +4,6 @@
 #include <limits>
 #include <string>
 
-#include "node/api/node.h"
 #include "node/commands/generic/generic.h"
 #include "node/commands/lookup.h"
 #include "node/commands/parse.h"
@@ -46,17 +45,6 @@ bool ParseDatabase(Call& call, std::string_view text, uint32_t* db) {
     return false;
   }
   *db = static_cast<uint32_t>(n);
-  return true;
-}
-
-// While a slot moves key by key, the key in the other database may be on the other node. Writes the error.
-bool RefusesMovingSlot(Call& call, uint16_t slot) {
-  const bus::TopologyPtr topology = Sharded(*call.config) && call.node != nullptr ? call.node->topology() : nullptr;
-  if (topology == nullptr || (std::ranges::count(topology->migrating, slot, &bus::SlotMove::slot) == 0 &&
-                              std::ranges::count(topology->importing, slot, &bus::SlotMove::slot) == 0)) {
-    return false;
-  }
-  call.reply->Error("TRYAGAIN Multiple keys request during rehashing of slot");
   return true;
 }
 
@@ -111,7 +99,6 @@ void RunCopy(Call& call) {
   if (to_db == call.caller.db && from.bytes == to.bytes) {
     return call.reply->Error("ERR source and destination objects are the same");
   }
-  if (to_db != call.caller.db && RefusesMovingSlot(call, from.slot)) return;
   if (FindToRead(call, from) == nullptr) return call.reply->Integer(0);
   if (call.shard->Find(to_db, to, call.touch()) != nullptr && !replace) return call.reply->Integer(0);
   call.shard->Copy(call.caller.db, from, to_db, to);
@@ -125,7 +112,6 @@ void RunMove(Call& call) {
   if (!ParseDatabase(call, call.argv[2], &to_db)) return;
   if (to_db == call.caller.db) return call.reply->Error("ERR source and destination objects are the same");
   const Key key = call.key(1);
-  if (RefusesMovingSlot(call, key.slot)) return;
   if (FindToWrite(call, key) == nullptr) return call.reply->Integer(0);
   if (call.shard->Find(to_db, key, call.touch()) != nullptr) return call.reply->Integer(0);
   call.shard->Move(call.caller.db, key, to_db);
