@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "node/api/command_words.h"
+#include "node/api/database_arguments.h"
 #include "node/config/text.h"
 #include "node/util/glob.h"
 #include "node/util/words.h"
@@ -16,18 +17,6 @@ absl::Status PatternAfterAll(std::string_view what, std::string_view items) {
   return absl::InvalidArgumentError(Cat("Adding a pattern after the * pattern (or the 'all", what,
                                         "' flag) is not valid and does not have any effect. Try 'reset", what,
                                         "' to start with an empty list of ", items));
-}
-
-// The positions of the arguments that name databases.
-std::vector<uint32_t> DatabaseArguments(std::string_view command, Args argv) {
-  if (command == "select") return {1};
-  if (command == "swapdb") return {1, 2};
-  if (command == "move") return {2};
-  std::vector<uint32_t> positions;
-  for (uint32_t i = 3; command == "copy" && i + 1 < argv.size(); ++i) {
-    if (IsWord(argv[i], "db")) positions.push_back(++i);
-  }
-  return positions;
 }
 
 }  // namespace
@@ -148,6 +137,11 @@ bool Selector::AllowsKey(std::string_view key, uint32_t key_spec_flags) const {
   const int needed = (reads ? kRead : 0) | (writes ? kWrite : 0);
   return std::ranges::any_of(
       keys_, [&](const KeyPattern& pattern) { return (pattern.access & needed) == needed && pattern.Matches(key); });
+}
+
+bool Selector::AllowsReading(uint32_t db, std::string_view key) const {
+  return (!databases_ || std::ranges::binary_search(*databases_, int64_t{db})) &&
+         (all_keys_ || AllowsKey(key, KeySpec::kAccess));
 }
 
 Denial Selector::CheckKeys(const CommandSpec& spec, Args argv) const {

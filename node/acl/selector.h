@@ -32,6 +32,7 @@ class Selector {
   Denial Check(const CommandSpec& spec, Args argv, uint32_t db) const;
   // A pattern, as in PSUBSCRIBE, must equal an allowed one.
   bool AllowsChannel(std::string_view channel, bool is_pattern) const;
+  bool AllowsReading(uint32_t db, std::string_view key) const;
 
   // These return rules that reproduce the permissions.
   std::string Describe() const;

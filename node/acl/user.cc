@@ -134,6 +134,11 @@ Denial User::Check(const CommandSpec& spec, Args argv, uint32_t db) const {
   return furthest;
 }
 
+bool User::AllowsReading(uint32_t db, std::string_view key) const {
+  return std::ranges::any_of(rules_.selectors,
+                             [&](const Selector& selector) { return selector.AllowsReading(db, key); });
+}
+
 bool User::AllowsChannel(std::string_view channel, bool is_pattern) const {
   return std::ranges::any_of(rules_.selectors,
                              [&](const Selector& selector) { return selector.AllowsChannel(channel, is_pattern); });

@@ -55,6 +55,8 @@ class User {
   bool AcceptsPassword(std::string_view password) const;
   Denial Check(const CommandSpec& spec, Args argv, uint32_t db) const;
   bool AllowsChannel(std::string_view channel, bool is_pattern) const;
+  // By its key and database permissions, whatever commands it may run.
+  bool AllowsReading(uint32_t db, std::string_view key) const;
 
   // Whether it may do everything, regardless of later changes.
   bool allows_all() const { return allows_all_; }

@@ -52,18 +52,23 @@ LoopSet Broker::Enqueue(const ListedMessage& message) {
     if ((message.loops & LoopBit(loop)) == 0) continue;
     Audience& audience = audiences_[loop];
     const size_t before = audience.inbox.messages.bytes();
-    if (before > kMaxInboxBytes) {
+    if ((message.for_subscribers() ? audience.subscriber_bytes : before) > kMaxInboxBytes) {
       if (message.kind == ListedMessage::Kind::kMonitorLine) {
         audience.inbox.lost_monitor_lines = true;
       } else if (message.invalidates()) {
         audience.inbox.lost_invalidations = true;
       } else {
         ++audience.dropped;
+        const auto note = [&audience](Subscriber& subscriber, const Channel*) {
+          audience.inbox.overrun.insert(&subscriber);
+        };
+        audience.registry.ForEachReceiver(message.sharded(), message.channel, note);
       }
       continue;
     }
     audience.inbox.messages.Add(message);
     const size_t after = audience.inbox.messages.bytes();
+    if (message.for_subscribers()) audience.subscriber_bytes += after - before;
     sizes_[loop].bytes.store(after, std::memory_order_release);
     if (before == 0) wake |= LoopBit(loop);
     if (before <= kCongestedBytes && after > kCongestedBytes) ++congested_;
@@ -103,6 +108,7 @@ void Broker::Take(uint32_t loop, Inbox* empty) {
 
 void Broker::TakeLocked(uint32_t loop, Inbox* empty) {
   std::swap(audiences_[loop].inbox, *empty);
+  audiences_[loop].subscriber_bytes = 0;
   sizes_[loop].bytes.store(0, std::memory_order_relaxed);
   if (empty->messages.bytes() > kCongestedBytes) --congested_;
 }

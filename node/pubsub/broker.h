@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <set>
 #include <string_view>
 #include <vector>
 
@@ -29,7 +30,8 @@ namespace skein::node {
 // Thread-safe.
 class Broker {
  public:
-  // Above the first size of any inbox, PUBLISH waits. Above the second, what cannot wait is dropped.
+  // Above the first size of any inbox, PUBLISH waits. Above the second, what cannot wait is dropped. For messages
+  // to subscribers only such messages count, so tracking and MONITOR cannot displace them.
   static constexpr size_t kCongestedBytes = size_t{8} << 20, kMaxInboxBytes = size_t{64} << 20;
 
   struct Receivers {
@@ -39,6 +41,7 @@ class Broker {
   struct Inbox {
     MessageList messages;
     bool lost_monitor_lines = false, lost_invalidations = false;
+    std::set<const Subscriber*> overrun;  // they have lost a message, and may no longer exist
   };
 
   explicit Broker(uint32_t loops);
@@ -75,6 +78,7 @@ class Broker {
     Registry registry;
     bool monitored = false;
     Inbox inbox;
+    size_t subscriber_bytes = 0;  // of the inbox
     uint64_t dropped = 0;
   };
   struct alignas(64) InboxSize {

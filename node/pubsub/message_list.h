@@ -5,22 +5,43 @@
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
+#include <map>
+#include <memory>
 #include <string_view>
 
+#include "node/pubsub/trackers.h"
 #include "node/util/buffer.h"
 #include "node/util/loop_set.h"
 
 namespace skein::node {
 
 struct ListedMessage {
-  // An invalidation has its key in `channel`, and an array of Trackers::Recipient in `text`.
-  enum class Kind : uint8_t { kChannel, kShardChannel, kKeyspaceEvent, kMonitorLine, kInvalidateKey, kInvalidateAll };
+  // An invalidation has its key in `channel`, and an array of Trackers::Recipient or a Broadcast in `text`.
+  enum class Kind : uint8_t {
+    kChannel,
+    kShardChannel,
+    kKeyspaceEvent,
+    kMonitorLine,
+    kInvalidateKey,
+    kInvalidateAll,
+    kBroadcast
+  };
+  struct Broadcast {
+    const Trackers::Group* group;  // each list that holds the message keeps it alive
+    uint64_t author;
+  };
 
   Kind kind;
   std::string_view channel, text;
   LoopSet loops = 0;       // that have a receiver
   bool for_peers = false;  // other nodes get it too
 
+  Broadcast broadcast() const {
+    Broadcast value{};
+    std::memcpy(&value, text.data(), sizeof(value));
+    return value;
+  }
+  bool for_subscribers() const { return kind < Kind::kMonitorLine; }
   bool invalidates() const { return kind >= Kind::kInvalidateKey; }
   bool sharded() const { return kind == Kind::kShardChannel; }
 };
@@ -35,6 +56,9 @@ class MessageList {
     bytes_.Append({reinterpret_cast<const char*>(&header), sizeof(header)});
     bytes_.Append(message.channel);
     bytes_.Append(message.text);
+    if (message.kind != ListedMessage::Kind::kBroadcast) return;
+    const Trackers::Group* const group = message.broadcast().group;
+    if (auto& kept = groups_[group]; kept == nullptr) kept = group->shared_from_this();
   }
 
   // `fn` must not change the list.
@@ -53,6 +77,7 @@ class MessageList {
   void Clear() {
     constexpr size_t kKeptBytes = size_t{256} << 10;
     bytes_.capacity() > kKeptBytes ? bytes_.Release() : bytes_.Clear();
+    if (!groups_.empty()) groups_.clear();
   }
 
  private:
@@ -64,6 +89,7 @@ class MessageList {
   };
 
   Buffer bytes_;
+  std::map<const Trackers::Group*, std::shared_ptr<const Trackers::Group>> groups_;
 };
 
 }  // namespace skein::node

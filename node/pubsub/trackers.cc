@@ -1,6 +1,7 @@
 #include "node/pubsub/trackers.h"
 
 #include <iterator>
+#include <utility>
 
 namespace skein::node {
 namespace {
@@ -52,7 +53,8 @@ absl::Status Trackers::CheckPrefixes(const Tracker& tracker, const std::vector<s
   return absl::OkStatus();
 }
 
-absl::Status Trackers::Enable(uint64_t client, uint32_t loop, const Options& options) {
+absl::Status Trackers::Enable(uint64_t client, uint32_t loop, std::shared_ptr<const User> user,
+                              const Options& options) {
   const MutexLock lock(&mutex_);
   const auto [entry, added] = trackers_.try_emplace(client);
   Tracker& tracker = entry->second;
@@ -61,20 +63,58 @@ absl::Status Trackers::Enable(uint64_t client, uint32_t loop, const Options& opt
     return status;
   }
   tracker.loop = loop;
+  tracker.user = std::move(user);
   tracker.redirect = options.redirect;
   tracker.noloop = options.noloop;
   tracker.broadcast = options.broadcast;
   for (const std::string& prefix : options.prefixes) AddPrefix(client, prefix, &tracker);
   if (options.broadcast && options.prefixes.empty()) AddPrefix(client, "", &tracker);
+  DropGroups(tracker);
   count_ = trackers_.size();
   ++version_;
   return absl::OkStatus();
 }
 
+void Trackers::SetUser(uint64_t client, std::shared_ptr<const User> user) {
+  const MutexLock lock(&mutex_);
+  const auto tracker = trackers_.find(client);
+  if (tracker == trackers_.end()) return;
+  tracker->second.user = std::move(user);
+  DropGroups(tracker->second);
+}
+
+void Trackers::ReplaceUser(const User* outdated, const std::shared_ptr<const User>& user) {
+  const MutexLock lock(&mutex_);
+  for (auto& [client, tracker] : trackers_) {
+    if (tracker.user.get() != outdated) continue;
+    tracker.user = user;
+    DropGroups(tracker);
+  }
+}
+
+void Trackers::DropGroups(const Tracker& tracker) {
+  for (const std::string& prefix : tracker.prefixes) by_prefix_.at(prefix).groups.clear();
+}
+
+void Trackers::MakeGroups(Prefix* prefix) const {
+  std::unordered_map<const User*, std::shared_ptr<Group>> by_user;
+  for (const uint64_t client : prefix->clients) {
+    const Tracker& tracker = trackers_.at(client);
+    std::shared_ptr<Group>& group = by_user[tracker.user.get()];
+    if (group == nullptr) {
+      group = std::make_shared<Group>();
+      group->user = tracker.user;
+      prefix->groups.push_back(group);
+    }
+    Address(client, tracker, /*author=*/0, &group->recipients);
+    group->ignored_authors.push_back(tracker.noloop ? client : 0);
+  }
+}
+
 void Trackers::AddPrefix(uint64_t client, const std::string& prefix, Tracker* tracker) {
   if (!tracker->prefixes.insert(prefix).second) return;
   tracker->prefix_bytes += prefix.size() + kPrefixOverhead;
-  std::set<uint64_t>& clients = by_prefix_[prefix];
+  std::set<uint64_t>& clients = by_prefix_[prefix].clients;
   if (clients.empty()) ++prefix_lengths_[prefix.size()];
   clients.insert(client);
   prefix_count_ = by_prefix_.size();
@@ -84,10 +124,11 @@ void Trackers::Disable(uint64_t client) {
   const MutexLock lock(&mutex_);
   const auto tracker = trackers_.find(client);
   if (tracker == trackers_.end()) return;
+  DropGroups(tracker->second);
   for (const std::string& prefix : tracker->second.prefixes) {
     const auto clients = by_prefix_.find(prefix);
-    clients->second.erase(client);
-    if (!clients->second.empty()) continue;
+    clients->second.clients.erase(client);
+    if (!clients->second.clients.empty()) continue;
     by_prefix_.erase(clients);
     if (--prefix_lengths_[prefix.size()] == 0) prefix_lengths_.erase(prefix.size());
   }
@@ -99,7 +140,10 @@ void Trackers::Disable(uint64_t client) {
 void Trackers::Remove(uint64_t client) {
   Disable(client);
   const MutexLock lock(&mutex_);
-  receivers_.erase(client);
+  if (receivers_.erase(client) == 0) return;
+  for (const auto& [id, tracker] : trackers_) {
+    if (tracker.redirect == client) DropGroups(tracker);
+  }
 }
 
 std::vector<std::string> Trackers::PrefixesOf(uint64_t client) const {
@@ -113,8 +157,7 @@ void Trackers::Address(uint64_t client, const Tracker& tracker, uint64_t author,
   if (tracker.noloop && client == author) return;
   const auto receiver = receivers_.find(tracker.redirect);
   const bool redirected = receiver != receivers_.end();
-  out->list.push_back(
-      {redirected ? tracker.redirect : client, redirected ? 0 : tracker.redirect, redirected, tracker.broadcast});
+  out->list.push_back({redirected ? tracker.redirect : client, redirected ? 0 : tracker.redirect, redirected});
   out->loops |= LoopBit(redirected ? receiver->second : tracker.loop);
 }
 
@@ -128,15 +171,16 @@ void Trackers::FindReaders(std::span<const uint64_t> readers, uint64_t author, R
   }
 }
 
-void Trackers::FindByPrefix(std::string_view key, uint64_t author, Recipients* out) const {
-  out->list.clear();
-  out->loops = 0;
+void Trackers::FindByPrefix(std::string_view key, Groups* out) {
+  out->clear();
   const MutexLock lock(&mutex_);
   for (const auto& [length, count] : prefix_lengths_) {
     if (length > key.size()) break;
-    const auto clients = by_prefix_.find(key.substr(0, length));
-    if (clients == by_prefix_.end()) continue;
-    for (const uint64_t client : clients->second) Address(client, trackers_.at(client), author, out);
+    const auto found = by_prefix_.find(key.substr(0, length));
+    if (found == by_prefix_.end()) continue;
+    Prefix& prefix = found->second;
+    if (prefix.groups.empty()) MakeGroups(&prefix);
+    out->insert(out->end(), prefix.groups.begin(), prefix.groups.end());
   }
 }
 

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <set>
 #include <span>
 #include <string>
@@ -20,6 +21,8 @@
 
 namespace skein::node {
 
+class User;  // node/acl/user.h
+
 // Thread-safe.
 class Trackers {
  public:
@@ -31,18 +34,29 @@ class Trackers {
   struct Recipient {
     uint64_t client;
     uint64_t broken_redirect;  // other than 0: the client is told that this receiver is gone
-    bool redirected, broadcast;
+    bool redirected;
   };
   struct Recipients {
     std::vector<Recipient> list;
     LoopSet loops = 0;
   };
 
+  // The clients of one user that track one prefix. It never changes, so all their invalidations can share it.
+  struct Group : std::enable_shared_from_this<Group> {
+    std::shared_ptr<const User> user;  // may be outdated
+    Recipients recipients;
+    std::vector<uint64_t> ignored_authors;  // for each recipient: its tracking client if that has NOLOOP, or else 0
+  };
+  using Groups = std::vector<std::shared_ptr<const Group>>;
+
   // A receiver stays on its loop until it is removed.
   void AddReceiver(uint64_t client, uint32_t loop);
   bool IsReceiver(uint64_t client) const;
   // Turns tracking on, or changes its options and adds prefixes. The error's message is the whole reply.
-  absl::Status Enable(uint64_t client, uint32_t loop, const Options& options);
+  absl::Status Enable(uint64_t client, uint32_t loop, std::shared_ptr<const User> user, const Options& options);
+  // The client has authenticated again.
+  void SetUser(uint64_t client, std::shared_ptr<const User> user);
+  void ReplaceUser(const User* outdated, const std::shared_ptr<const User>& user);
   void Disable(uint64_t client);
   // The connection has closed.
   void Remove(uint64_t client);
@@ -56,7 +70,7 @@ class Trackers {
   // These replace the contents of `out`.
   // `readers` have read the key. `author` has changed it, or is 0.
   void FindReaders(std::span<const uint64_t> readers, uint64_t author, Recipients* out) const;
-  void FindByPrefix(std::string_view key, uint64_t author, Recipients* out) const;
+  void FindByPrefix(std::string_view key, Groups* out);
   void FindAll(Recipients* out) const;
 
  private:
@@ -66,10 +80,18 @@ class Trackers {
     bool noloop = false, broadcast = false;
     std::set<std::string, std::less<>> prefixes;
     size_t prefix_bytes = 0;
+    std::shared_ptr<const User> user;
+  };
+  struct Prefix {
+    std::set<uint64_t> clients;
+    Groups groups;  // made from `clients` on demand
   };
 
   static absl::Status CheckPrefixes(const Tracker& tracker, const std::vector<std::string>& added);
   void AddPrefix(uint64_t client, const std::string& prefix, Tracker* tracker) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void MakeGroups(Prefix* prefix) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  // After any change of the tracker or its receiver.
+  void DropGroups(const Tracker& tracker) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Address(uint64_t client, const Tracker& tracker, uint64_t author, Recipients* out) const
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
@@ -78,7 +100,7 @@ class Trackers {
   alignas(64) mutable storage::Mutex mutex_;
   std::unordered_map<uint64_t, Tracker> trackers_ ABSL_GUARDED_BY(mutex_);
   std::unordered_map<uint64_t, uint32_t> receivers_ ABSL_GUARDED_BY(mutex_);  // with their loops
-  std::map<std::string, std::set<uint64_t>, std::less<>> by_prefix_ ABSL_GUARDED_BY(mutex_);
+  std::map<std::string, Prefix, std::less<>> by_prefix_ ABSL_GUARDED_BY(mutex_);
   std::map<size_t, size_t> prefix_lengths_ ABSL_GUARDED_BY(mutex_);  // how many of by_prefix_ have each length
 };
 

@@ -2,9 +2,22 @@
 
 #include <algorithm>
 #include <cstring>
+#include <set>
 #include <utility>
 
 namespace skein::node {
+namespace {
+
+void EncodeInvalidation(Args keys, int resp, Buffer* out) {
+  ReplyWriter push(out, resp);
+  push.Push(resp == 3 ? 2 : 3);
+  if (resp == 2) push.Bulk("message");
+  push.Bulk(resp == 3 ? "invalidate" : "__redis__:invalidate");
+  keys.empty() ? push.Null() : push.Array(keys.size());
+  for (const std::string_view key : keys) push.Bulk(key);
+}
+
+}  // namespace
 
 ClientSession* InvalidationSender::Resolve(const Trackers::Recipient& recipient) {
   ClientSession* const s = connections_->Find(recipient.client);
@@ -28,37 +41,64 @@ ClientSession* InvalidationSender::Resolve(const Trackers::Recipient& recipient)
 
 void InvalidationSender::Write(ClientSession& s, Args keys) {
   Buffer text;
-  ReplyWriter push(&text, s.st.resp);
-  push.Push(s.st.resp == 3 ? 2 : 3);
-  if (s.st.resp == 2) push.Bulk("message");
-  push.Bulk(s.st.resp == 3 ? "invalidate" : "__redis__:invalidate");
-  keys.empty() ? push.Null() : push.Array(keys.size());
-  for (const std::string_view key : keys) push.Bulk(key);
+  EncodeInvalidation(keys, s.st.resp, &text);
   connections_->Push(s, text.view());
 }
 
 void InvalidationSender::Send(const ListedMessage& message) {
+  if (message.kind == ListedMessage::Kind::kBroadcast) {
+    const auto [group, author] = message.broadcast();
+    return broadcasts_[group].push_back({message.channel, author});
+  }
   const bool all = message.kind == ListedMessage::Kind::kInvalidateAll;
   Trackers::Recipient recipient{};
   for (size_t at = 0; at < message.text.size(); at += sizeof(recipient)) {
     std::memcpy(&recipient, message.text.data() + at, sizeof(recipient));
-    ClientSession* const s = Resolve(recipient);
-    if (s == nullptr) continue;
-    if (recipient.broadcast && !all) {
-      broadcasts_[recipient.client].push_back(message.channel);
-    } else {
-      Write(*s, all ? Args() : Args(&message.channel, 1));
+    if (ClientSession* const s = Resolve(recipient)) Write(*s, all ? Args() : Args(&message.channel, 1));
+  }
+}
+
+std::vector<std::string_view> InvalidationSender::KeysOf(const Sources& sources) const {
+  std::vector<std::string_view> keys;
+  for (const auto& [group, ignored] : sources) {
+    for (const Change& change : broadcasts_.at(group)) {
+      if (ignored == 0 || change.author != ignored) keys.push_back(change.key);
     }
   }
+  std::ranges::sort(keys);
+  keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
+  return keys;
 }
 
 void InvalidationSender::Finish() {
   if (broadcasts_.empty()) return;
-  for (auto& [client, keys] : std::exchange(broadcasts_, {})) {
-    std::ranges::sort(keys);
-    keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
-    if (ClientSession* const s = connections_->Find(client)) Write(*s, keys);
+  std::map<ClientSession*, Sources> by_receiver;
+  for (const auto& [group, changes] : broadcasts_) {
+    std::set<uint64_t> authors;
+    for (const Change& change : changes) authors.insert(change.author);
+    for (size_t i = 0; i < group->ignored_authors.size(); ++i) {
+      const uint64_t ignored = authors.contains(group->ignored_authors[i]) ? group->ignored_authors[i] : 0;
+      if (ignored != 0 && authors.size() == 1) continue;
+      ClientSession* const s = Resolve(group->recipients.list[i]);
+      if (s == nullptr) continue;
+      // The connections of a pool often redirect to one receiver.
+      Sources& sources = by_receiver[s];
+      if (sources.empty() || sources.back() != std::pair(group, ignored)) sources.emplace_back(group, ignored);
+    }
   }
+  // Receivers of the same keys share one encoding.
+  std::map<Sources, std::vector<ClientSession*>> by_sources;
+  for (auto& [s, sources] : by_receiver) by_sources[std::move(sources)].push_back(s);
+  for (const auto& [sources, receivers] : by_sources) {
+    const std::vector<std::string_view> keys = KeysOf(sources);
+    Buffer encoded[2];  // RESP2, RESP3
+    for (ClientSession* s : receivers) {
+      Buffer& text = encoded[s->st.resp == 3 ? 1 : 0];
+      if (text.empty()) EncodeInvalidation(keys, s->st.resp, &text);
+      connections_->Push(*s, text.view());
+    }
+  }
+  broadcasts_.clear();
 }
 
 void InvalidationSender::SendFlush(const Trackers& trackers) {

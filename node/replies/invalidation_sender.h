@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <map>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "node/net/connections.h"
@@ -25,13 +26,22 @@ class InvalidationSender {
   void SendFlush(const Trackers& trackers);
 
  private:
+  struct Change {
+    std::string_view key;
+    uint64_t author;
+  };
+  // The groups whose changes a receiver gets, each with the author whose changes it does not, or 0.
+  using Sources = std::vector<std::pair<const Trackers::Group*, uint64_t>>;
+
+  // Sorted, and each once.
+  std::vector<std::string_view> KeysOf(const Sources& sources) const;
   // Null if the recipient is not on this loop, or cannot be sent invalidations.
   ClientSession* Resolve(const Trackers::Recipient& recipient);
   // No keys: everything is invalid.
   void Write(ClientSession& s, Args keys);
 
   Connections* const connections_;
-  std::map<uint64_t, std::vector<std::string_view>> broadcasts_;  // by receiver
+  std::map<const Trackers::Group*, std::vector<Change>> broadcasts_;
 };
 
 }  // namespace skein::node

@@ -180,6 +180,17 @@ void Publisher::Deliver(Broker::Inbox* inbox) {
   for (Buffer& text : encoded_) {
     if (text.capacity() > 4 * kRunBytes) text.Release();
   }
+  if (inbox->lost_monitor_lines || !inbox->overrun.empty()) CloseOverrun(inbox);
+}
+
+void Publisher::CloseOverrun(Broker::Inbox* inbox) {
+  for (ClientSession* s : connections_->sessions()) {
+    if (!inbox->overrun.contains(s->subscriber.get()) || s->st.close_now) continue;
+    LOG(WARNING) << "closing subscriber " << s->st.addr
+                 << ": it lost a message because more than 64 MiB of messages were waiting for its loop";
+    s->Close(/*after_replies=*/false);
+  }
+  inbox->overrun.clear();
   if (!std::exchange(inbox->lost_monitor_lines, false)) return;
   for (ClientSession* s : monitors_) {
     LOG(WARNING) << "closing monitor " << s->st.addr << ": more than 64 MiB of commands were waiting for it";

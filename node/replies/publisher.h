@@ -54,6 +54,8 @@ class Publisher {
   void Confirm(ClientSession& s, std::string_view what, SubscriptionKind kind, const std::string_view* name);
   void TakeAndDeliver();
   void Deliver(Broker::Inbox* inbox);
+  // Disconnects the subscribers and monitors that have lost a message.
+  void CloseOverrun(Broker::Inbox* inbox);
   void DeliverOne(const ListedMessage& message);
   // Messages that have the same receivers are copied to each of them at once.
   void AddToRun(const ListedMessage& message);

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "node/acl/access_control.h"
 #include "node/runtime/loops.h"
 
 namespace skein::node {
@@ -18,9 +19,19 @@ void MessageOutbox::InvalidateForReaders(std::string_view key, std::span<const u
   AddInvalidation(ListedMessage::Kind::kInvalidateKey, key);
 }
 
-void MessageOutbox::InvalidateForPrefixes(std::string_view key, uint64_t author) {
-  broker_->trackers().FindByPrefix(key, author, &recipients_);
-  AddInvalidation(ListedMessage::Kind::kInvalidateKey, key);
+void MessageOutbox::InvalidateForPrefixes(uint32_t db, std::string_view key, uint64_t author) {
+  broker_->trackers().FindByPrefix(key, &groups_);
+  for (const auto& group : groups_) {
+    if (!group->user->needs_no_check()) {
+      UserPtr user = group->user;
+      loop_->loops().acl().Refresh(&user);
+      if (user != group->user) broker_->trackers().ReplaceUser(group->user.get(), user);
+      if (!user->AllowsReading(db, key)) continue;
+    }
+    const ListedMessage::Broadcast broadcast{group.get(), author};
+    const std::string_view text(reinterpret_cast<const char*>(&broadcast), sizeof(broadcast));
+    Add({ListedMessage::Kind::kBroadcast, key, text, group->recipients.loops});
+  }
 }
 
 void MessageOutbox::InvalidateAll() {

@@ -31,7 +31,8 @@ class MessageOutbox {
   uint64_t author() const { return author_; }
   void set_author(uint64_t client) { author_ = client; }
   void InvalidateForReaders(std::string_view key, std::span<const uint64_t> readers, uint64_t author);
-  void InvalidateForPrefixes(std::string_view key, uint64_t author);
+  // Only for the users that may read the key.
+  void InvalidateForPrefixes(uint32_t db, std::string_view key, uint64_t author);
   // All tracking clients drop their caches. They are told once, however many shards and databases a command empties.
   void InvalidateAll();
 
@@ -59,6 +60,7 @@ class MessageOutbox {
   uint64_t author_ = 0;
   uint64_t invalidated_all_ = 0;  // Trackers::version, if messages_ holds a kInvalidateAll
   Trackers::Recipients recipients_;
+  Trackers::Groups groups_;
 };
 
 }  // namespace skein::node

@@ -142,7 +142,7 @@ void ShardHost::Invalidate(const storage::Change& change) {
   const uint64_t author = change.event.ends_with("expired") || change.event == "evicted" ? 0 : outbox.author();
   state().tracked.Remove(change.key,
                          [&](auto key, auto readers) { outbox.InvalidateForReaders(key, readers, author); });
-  if (outbox.broker().trackers().prefix_count() != 0) outbox.InvalidateForPrefixes(change.key, author);
+  if (outbox.broker().trackers().prefix_count() != 0) outbox.InvalidateForPrefixes(change.db, change.key, author);
 }
 
 void ShardHost::InvalidateAll() {

@@ -240,3 +240,55 @@ def test_the_cache_of_node_redis_through_a_migration_and_a_failover(make_node: M
     done = harness.run(["node", harness.ROOT / "tests" / "e2e" / "js" / "node_redis_cache.js",
                         *(node.port for node in nodes)], timeout=180)
     assert json.loads(done.stdout.splitlines()[-1]) == {"fresh": ["written", "migrated", "failed over"], "cached": True}
+
+
+@pytest.mark.core
+def test_broadcasts_obey_key_permissions(make_node: MakeNode) -> None:
+    node = make_node(cluster_enabled="no", client_loops=2).start()
+    node.call(*"ACL SETUSER shop on nopass +@all ~a %R~b %W~c (~d) (~e db=1)".split())
+    with spread_clients(node, 4) as clients:
+        shop, admin, receiver = Cache(clients[0], "BCAST"), Cache(clients[1], "BCAST"), Cache(clients[2])
+        clients[3].call("AUTH", "shop", "")
+        Cache(clients[3], "BCAST REDIRECT %d" % receiver.call("CLIENT ID"))
+
+        def told() -> list[bytes]:
+            admin.call("MSET a 1 b 1 c 1 d 1 e 1")
+            return [b"".join(key or b"*" for key in cache.take()) for cache in (shop, receiver, admin)]
+
+        assert told() == [b"abcde", b"abd", b"abcde"]
+        shop.call("AUTH shop x")
+        assert told() == [b"abd", b"abd", b"abcde"]
+        admin.call("SELECT 1")
+        assert told() == [b"abde", b"abde", b"abcde"]
+        admin.call("ACL SETUSER shop resetkeys clearselectors ~c")
+        assert told() == told() == [b"c", b"c", b"abcde"]
+        shop.call("HELLO 3 AUTH default x")
+        assert told() == [b"abcde", b"c", b"abcde"]
+
+
+def test_a_broadcast_is_queued_once_for_all_its_clients(make_node: MakeNode) -> None:
+    node = make_node(cluster_enabled="no", client_loops=1).start()
+    with contextlib.ExitStack() as stack:
+        caches = [stack.enter_context(tracking(node, "BCAST")) for _ in range(300)]
+        subscriber = stack.enter_context(node.client())
+        subscriber.call("SUBSCRIBE", "news")
+        writes = [["MSET", *["k", 1] * 12000], ["SET", "last", 1], ["PUBLISH", "news", "x"]]
+        stack.enter_context(node.client()).pipeline([["MULTI"], *writes, ["EXEC"]])
+        assert subscriber.call("PING") == [b"message", b"news", b"x"]
+        assert all(cache.take() == [b"k", b"last"] for cache in caches)
+
+
+@pytest.mark.core
+def test_a_subscriber_gets_every_message_or_is_disconnected(make_node: MakeNode) -> None:
+    node = make_node(cluster_enabled="no", client_loops=1).start()
+    large, news = b"x" * 2**20, ["PUBLISH", "news", "x"]
+    with tracking(node, "BCAST"), contextlib.ExitStack() as stack:
+        writer, flooded, by_name, by_pattern, bystander = (stack.enter_context(node.client()) for _ in range(5))
+        for client, channel in ((flooded, "flood"), (by_name, "news"), (bystander, "other")):
+            client.call("SUBSCRIBE", channel)
+        writer.pipeline([["MULTI"], *[["SET", large, 1]] * 66, news, ["EXEC"]])
+        assert by_name.reply() == [b"message", b"news", b"x"]
+        by_pattern.call("PSUBSCRIBE", "n*")
+        writer.pipeline([["MULTI"], *[["PUBLISH", "flood", large]] * 66, news, ["EXEC"]])
+        assert by_name.socket.recv(1) == by_pattern.socket.recv(1) == b""
+        assert bystander.call("PING") == [b"pong", b""]

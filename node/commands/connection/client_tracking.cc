@@ -69,7 +69,7 @@ const char* CheckTrackingModes(const TrackingRequest& request, const TrackingSta
 void StartTracking(const TrackingRequest& request, Trackers& trackers, ClientState& client, uint32_t loop,
                    ReplyWriter& reply) {
   if (const char* const error = CheckTrackingModes(request, client.tracking)) return reply.Error(error);
-  if (const absl::Status status = trackers.Enable(client.id, loop, request.options); !status.ok())
+  if (const absl::Status status = trackers.Enable(client.id, loop, client.account, request.options); !status.ok())
     return reply.Error(std::string(status.message()));
   client.tracking = {.mode = request.mode(), .noloop = request.options.noloop, .redirect = request.options.redirect};
   reply.Ok();

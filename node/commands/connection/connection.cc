@@ -19,6 +19,7 @@
 #include "node/commands/parse.h"
 #include "node/commands/rows.h"
 #include "node/config/config.h"
+#include "node/pubsub/trackers.h"
 #include "node/replication/replication.h"
 #include "node/util/version.h"
 
@@ -31,7 +32,9 @@ bool Authenticate(Call& call, std::string_view name, std::string_view password) 
     call.reply->Error("WRONGPASS invalid username-password pair or user is disabled.");
     return false;
   }
-  LogIn(std::move(user), &call.session->state());
+  ClientState& client = call.session->state();
+  if (client.tracking.on()) call.node->trackers()->SetUser(client.id, user);
+  LogIn(std::move(user), &client);
   return true;
 }
 
