@@ -144,8 +144,8 @@ Outcome Dispatcher::ExecuteOnSession(ClientSession& s, Prepared& p, Args argv) {
   // As in Redis, a node whose data is all held by a script answers next to nothing.
   const bool probes = shards_.any_held_long() && (spec.flags & kFlagAllowBusy) == 0 && !s.internal;
   if (p.info->locks == CommandLocks::kAll) {
-    if (ShardHost* const missing = locks_.TryLockAll(shards_.hosts()))
-      return responder_.ParkUnlessBusy(s, p, Park::kProgress, missing->lock().busy());
+    if (const ShardLock* const missing = locks_.TryLockAll(shards_.hosts()))
+      return responder_.ParkUnlessBusy(s, p, Park::kProgress, missing->busy());
   } else if ((p.info->locks == CommandLocks::kAny || probes) && locks_.TryLockAny() == nullptr) {
     return responder_.ParkUnlessBusy(s, p, Park::kProgress, shards_.AllBusy());
   }
@@ -177,8 +177,13 @@ Outcome Dispatcher::ExecuteOnSession(ClientSession& s, Prepared& p, Args argv) {
 
 Outcome Dispatcher::ExecuteUnit(ClientSession& s, Prepared& p, Args argv) {
   const CommandSpec& spec = p.spec();
-  if (parts_.loop->in_script() && !p.info->runs_in_script)
+  // A script that declares no keys may use any.
+  const bool all = p.key_index < 0 || s.script_retry == ScriptRetry::kAllShards;
+  if (parts_.loop->in_script() && !p.info->runs_in_script) {
+    // On another loop it would wait for the same script, and lose its place in the queue.
+    if (all) return responder_.ParkUnlessBusy(s, p, Park::kProgress, parts_.scripts->overdue());
     return responder_.ParkUnlessBusy(s, p, Park::kScript, responder_.BusyHere(s));
+  }
   ShardWork work = p.Work(s.caller(), argv);
   if (p.info->script) work.judged_as = &JudgedAs(parts_.scripts->Inspect(spec, argv).flags);
   if (responder_.Paused(work.judged_as->flags)) return responder_.Park(s, Park::kPause);
@@ -188,16 +193,9 @@ Outcome Dispatcher::ExecuteUnit(ClientSession& s, Prepared& p, Args argv) {
   }
 
   const absl::Cleanup unlock = [this] { locks_.UnlockCrossShard(); };
-  if (s.script_retry == ScriptRetry::kCrossShardLock) {
-    locks_.UnlockAll();
-    if (!locks_.TryLockCrossShard())
-      return responder_.ParkUnlessBusy(s, p, Park::kProgress, shards_.cross_shard_lock().busy());
-  }
-  // A script that declares no keys may use any.
-  const bool all = p.key_index < 0 || s.script_retry == ScriptRetry::kAllShards;
   const std::span<ShardHost* const> hosts = all ? shards_.hosts() : shards_.hosts().subspan(p.shard, 1);
-  if (ShardHost* const missing = locks_.TryLockAll(hosts))
-    return responder_.ParkUnlessBusy(s, p, Park::kProgress, missing->lock().busy());
+  if (const ShardLock* const missing = locks_.TryLockAll(hosts, s.script_retry == ScriptRetry::kCrossShardLock))
+    return responder_.ParkUnlessBusy(s, p, Park::kProgress, missing->busy());
   const Outcome outcome = RunUnit(s, p, work, hosts);
   parts_.blocking->SendAnswers();
   return outcome;

@@ -225,7 +225,8 @@ const char* Transactions::MakePlan(const Transaction& t, Plan* plan) {
     const Args argv = plan->calls.emplace_back(QueuedCall{&spec, Args(plan->words).subspan(c.begin, c.argc)}).argv;
     if (spec.scope == Scope::kSession) {
       for (const std::string_view channel : ShardChannelsOf(*c.info, argv)) {
-        if (crosses(storage::KeySlot(channel))) return kCrossSlot;
+        plan->channel_slot = storage::KeySlot(channel);
+        if (crosses(plan->channel_slot)) return kCrossSlot;
       }
       // Whatever it reports or changes may be about any shard.
       all_shards = all_shards || (spec.flags & (kFlagFast | kFlagScriptCache)) == 0 || (spec.flags & kFlagAdmin) != 0;
@@ -255,18 +256,13 @@ const char* Transactions::MakePlan(const Transaction& t, Plan* plan) {
 }
 
 const ShardLock* Transactions::Lock(Plan* plan) {
-  // Its scripts cannot start again, because earlier commands will have run.
-  if (plan->may_cross) {
-    locks_->UnlockAll();
-    if (!locks_->TryLockCrossShard()) return &shards_.cross_shard_lock();
-  }
   if (plan->hosts.empty()) {
     ShardHost* const any = locks_->TryLockAny();
     if (any == nullptr) return &shards_.at(0).lock();
     plan->hosts.push_back(any);
   }
-  ShardHost* const missing = locks_->TryLockAll(plan->hosts);
-  return missing == nullptr ? nullptr : &missing->lock();
+  // Its scripts cannot start again, because earlier commands will have run.
+  return locks_->TryLockAll(plan->hosts, plan->may_cross);
 }
 
 Outcome Transactions::Exec(ClientSession& s, Prepared& p, Args argv) {
@@ -305,7 +301,10 @@ Outcome Transactions::Run(ClientSession& s, Prepared& p, Args argv, const Plan& 
                        .whole = plan.whole,
                        .queued = plan.calls};
   Responder::Reply reply(responder_, s, work.caller);
-  const ShardDone admitted = executor_->BeginUnit(work, plan.hosts, reply.writer());
+  const bool served = plan.channel_slot == storage::kNoSlot ||
+                      home_->gate().ServesChannels(plan.channel_slot, work.caller, loop_->config(), reply.writer());
+  const ShardDone admitted =
+      served ? executor_->BeginUnit(work, plan.hosts, reply.writer()) : ShardDone{WorkResult::kRefused};
   if (admitted.how == WorkResult::kNoRoom) return responder_->Park(s, Park::kProgress);
   if (admitted.how == WorkResult::kRefused) {
     SayDiscarded(&s.out, reply.start());

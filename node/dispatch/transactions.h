@@ -49,7 +49,7 @@ class Transactions {
     QueuedCommands::Views words;
     absl::InlinedVector<QueuedCall, 8> calls;
     absl::InlinedVector<ShardHost*, 8> hosts;  // in ascending order; none: any one
-    uint16_t slot = storage::kNoSlot;
+    uint16_t slot = storage::kNoSlot, channel_slot = storage::kNoSlot;
     uint32_t flags = 0;
     bool whole = false, may_cross = false;
   };

@@ -11,6 +11,7 @@
 namespace skein::node {
 
 void BusyLoop::ServeOnce(uint64_t client, absl::FunctionRef<bool()> go_on) {
+  served_ = true;
   Connections& connections = *parts_.connections;
   const ShardLocks::Suspension locks(parts_.locks);
   const Dispatcher::Suspension batch(parts_.dispatcher);
@@ -22,7 +23,8 @@ void BusyLoop::ServeOnce(uint64_t client, absl::FunctionRef<bool()> go_on) {
   connections.secure().Serve();
   // Whoever has killed the script is served after its end, so that nothing behind that command is refused.
   if (!go_on()) return parts_.loop->FlushWakes();
-  if (parts_.loop->TakeProgress()) {
+  if (parts_.loop->TakeProgress() || parts_.locks->waiting()) {
+    parts_.locks->BeginRetries();
     parts_.commits->CheckLogs();
     connections.OnProgress();
   }
@@ -31,6 +33,7 @@ void BusyLoop::ServeOnce(uint64_t client, absl::FunctionRef<bool()> go_on) {
   connections.ResumeSessions();
   parts_.locks->RunTasks();
   SendReplies();
+  parts_.locks->EndRetries();
   connections.MoveScriptWaiters();
   parts_.loop->FlushWakes();
 }

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <utility>
 
 #include "node/dispatch/dispatcher.h"
 #include "node/net/listener.h"
@@ -36,11 +37,14 @@ class BusyLoop final : public BusyService {
   bool stopping() const override;
   bool abandons_scripts() const override;
   [[noreturn]] void EndProcess() override;
+  // Whether ServeOnce has run since the last call.
+  bool TakeServed() { return std::exchange(served_, false); }
 
  private:
   void SendReplies();
 
   const Parts parts_;
+  bool served_ = false;
 };
 
 }  // namespace skein::node

@@ -68,7 +68,10 @@ class LoopImpl final : public Loop, private EventLoop::Handler, private HomeShar
   // While all loops stand still.
   void TakeShards();
   // In a control message that is about to wait for other loops.
-  void ReleaseLocks() { locks_.UnlockAll(); }
+  void ReleaseLocks() {
+    locks_.UnlockAll();
+    locks_.StopWaiting();
+  }
 
   // ---- Stopping; in control messages
   // No further command starts, and what was answered still goes out.

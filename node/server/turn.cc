@@ -13,6 +13,7 @@ void LoopImpl::OnThreadStart() {
 }
 
 void LoopImpl::OnProgress() {
+  locks_.BeginRetries();
   commits_.CheckLogs();
   commits_.ReleaseDurable();
   replication_.OnProgress();
@@ -33,6 +34,11 @@ void LoopImpl::EndOfBatch() {
   blocking_.ServeHomeShards();
   deferred_.CompleteEarly();
   connections_.ResumeSessions();
+  // Clients that have waited for a long script run before the next request is read, which may be another one.
+  if (busy_.TakeServed()) [[unlikely]] {
+    connections_.OnProgress();
+    connections_.ResumeSessions();
+  }
   migration_.Advance();
   locks_.RunTasks();
   publisher_.Deliver();
@@ -55,6 +61,7 @@ bool LoopImpl::EndOfTurn() {
   commits_.ReleaseHeld();
   if (loop_.draining()) CheckDrained();
   upkeep_.EndOfTurn(connections_.io().TakeWorked());
+  locks_.EndRetries();
   return true;
 }
 

@@ -98,8 +98,6 @@ void MemoryLimit::Tend(ShardHost& host) {
 }
 
 void MemoryLimit::Tick() {
-  // The client may be gone. Otherwise its next attempt renews the wait.
-  shards_.multi_lock_waits().End(loop_->index());
   for (ShardHost* host : home_->hosts()) {
     if (const ShardGuard guard(locks_, host); guard && !loop_->paused()) RenewSurvey(*host);
     Tend(*host);
@@ -128,11 +126,6 @@ void MemoryLimit::WakeFor(ShardHost& host) {
 }
 
 void MemoryLimit::OnTurn() {
-  if (!shards_.multi_lock_waits().AllowsSlice(&waits_ended_)) [[unlikely]] {
-    if (!retry_.active() && std::ranges::any_of(shards_.hosts(), InRound)) retry_.Start(kRetryMs);
-    spent_nanos_ = 0;
-    return;
-  }
   for (ShardHost* host : std::exchange(helps_all_shards_, false) ? shards_.hosts() : home_->hosts()) {
     if (!InRound(host)) continue;
     Tend(*host);

@@ -90,7 +90,6 @@ class MemoryLimit {
   EvictionPlan plan_;
   std::vector<storage::EvictionSurvey> surveys_;
   bool helps_all_shards_ = false;  // in its next turn it evicts for them, whoever their home loop is
-  uint64_t waits_ended_ = 0;       // see MultiLockWaits::AllowsSlice
   int64_t spent_nanos_ = 0;        // on eviction in this turn
   int64_t seen_over_ms_ = 0;       // the last tick, if the node was above its limit then
 };

@@ -5,12 +5,14 @@
 
 #include <atomic>
 #include <cstdint>
+#include <set>
+#include <utility>
 
 #include "absl/base/thread_annotations.h"
 #include "glog/logging.h"
 #include "node/runtime/event_loop.h"
-#include "node/util/clock.h"
 #include "node/util/loop_set.h"
+#include "storage/base/mutex.h"
 
 namespace skein::node {
 
@@ -18,8 +20,12 @@ class ABSL_LOCKABLE alignas(64) ShardLock {
  public:
   static constexpr uint32_t kNobody = UINT32_MAX;
 
+  bool FreeFor(uint32_t loop) const {
+    const uint32_t next = next_.load(std::memory_order_seq_cst);
+    return holder() == kNobody && (next == kNobody || next == loop);
+  }
   bool TryLock(uint32_t loop) {
-    if (holder() != kNobody || !MayTake(loop)) return false;
+    if (!FreeFor(loop)) return false;
     uint32_t nobody = kNobody;
     return holder_.compare_exchange_strong(nobody, loop, std::memory_order_acquire, std::memory_order_relaxed);
   }
@@ -38,14 +44,19 @@ class ABSL_LOCKABLE alignas(64) ShardLock {
   bool HasWaiter(uint32_t loop) const { return (waiters_.load(std::memory_order_relaxed) & LoopBit(loop)) != 0; }
   LoopSet TakeWaiters() { return waiters_.exchange(0, std::memory_order_seq_cst); }
 
-  // Keeps other loops from taking the lock until `until` (ReadCycles), unless one of them has reserved it first.
-  // Without this, a loop that releases the lock would always have it again before a woken one arrives.
-  void Reserve(uint32_t loop, uint64_t until) {
-    if (MayTake(loop)) reservation_.store((until & ~kLoopMask) | loop, std::memory_order_relaxed);
+  // While there are reservations, only the loop with the lowest ticket can take the lock. Without them, a loop that
+  // releases the lock would always have it again before a woken one arrives.
+  void Reserve(uint32_t loop, uint64_t ticket) {
+    const storage::MutexLock lock(&mutex_);
+    reservations_.emplace(ticket, loop);
+    next_.store(reservations_.begin()->second);
   }
-  void CancelReservation(uint32_t loop) {
-    uint64_t reservation = reservation_.load(std::memory_order_relaxed);
-    if (reservation != 0 && (reservation & kLoopMask) == loop) reservation_.compare_exchange_strong(reservation, 0);
+  // Undoes one Reserve. Returns the loops to wake.
+  LoopSet CancelReservation(uint32_t loop, uint64_t ticket) {
+    const storage::MutexLock lock(&mutex_);
+    reservations_.erase(reservations_.find({ticket, loop}));
+    next_.store(reservations_.empty() ? kNobody : reservations_.begin()->second);
+    return holder() == kNobody ? TakeWaiters() : 0;
   }
 
   // The holder is a script or a transaction that keeps it for long, or waits for another loop: nobody may wait in
@@ -57,19 +68,13 @@ class ABSL_LOCKABLE alignas(64) ShardLock {
   void set_busy(const char* error) { busy_.store(error, std::memory_order_release); }
 
  private:
-  static constexpr uint64_t kLoopMask = 0xff;
-
-  bool MayTake(uint32_t loop) {
-    uint64_t reservation = reservation_.load(std::memory_order_relaxed);
-    if (reservation == 0 || (reservation & kLoopMask) == loop) return true;
-    return reservation < ReadCycles() && reservation_.compare_exchange_strong(reservation, 0);
-  }
-
   std::atomic<uint32_t> holder_{kNobody};
+  std::atomic<uint32_t> next_{kNobody};  // the loop of the first reservation
   std::atomic<bool> held_long_{false};
   std::atomic<LoopSet> waiters_{0};
-  std::atomic<uint64_t> reservation_{0};  // its end, with the loop in the low bits
   std::atomic<const char*> busy_{nullptr};
+  storage::Mutex mutex_;
+  std::multiset<std::pair<uint64_t, uint32_t>> reservations_ ABSL_GUARDED_BY(mutex_);  // ticket and loop
 };
 
 }  // namespace skein::node

@@ -1,9 +1,11 @@
 #include "node/shards/shard_lock.h"
 
+#include <array>
 #include <thread>
 #include <vector>
 
 #include "gtest/gtest.h"
+#include "node/shards/lock_waits.h"
 
 namespace skein::node {
 namespace {
@@ -37,16 +39,61 @@ TEST(ShardLock, NamesEachWaiterOnce) {
   EXPECT_EQ(lock.Unlock(), 0u);
 }
 
-TEST(ShardLock, AReservationKeepsOthersOutUntilItEnds) {
-  ShardLock lock;
-  lock.Reserve(1, UINT64_MAX);
-  lock.Reserve(2, UINT64_MAX);
-  EXPECT_FALSE(lock.TryLock(2));
-  ASSERT_TRUE(lock.TryLock(1));
-  lock.CancelReservation(1);
-  lock.Unlock();
-  lock.Reserve(1, ReadCycles() / 2);
-  EXPECT_TRUE(lock.TryLock(2));
+class LockWaitsTest : public testing::Test {
+ protected:
+  static constexpr uint32_t kOther = 9;
+
+  // Twice, with enough time in between to reserve.
+  void Fail(LockWaits& waits, const std::vector<ShardLock*>& locks) {
+    for (int i = 0; i < 2; ++i) waits.OnFailure(locks, now_ += LockWaits::kPatienceNanos);
+  }
+  LoopSet QuietRound(LockWaits& waits) {
+    waits.BeginRound();
+    return waits.EndRound(now_ += LockWaits::kLingerNanos);
+  }
+
+  ShardLock a_, b_;
+  std::array<LockWaits, 2> loops_{LockWaits(0), LockWaits(1)};
+  int64_t now_ = 0;
+};
+
+TEST_F(LockWaitsTest, TheOlderWaitGetsAllLocksAndPassesThemOnIfItsClientLeaves) {
+  ASSERT_TRUE(a_.TryLock(kOther));
+  Fail(loops_[1], {&a_, &b_});
+  ASSERT_TRUE(b_.TryLock(kOther));
+  Fail(loops_[0], {&b_});
+  a_.Unlock();
+  Fail(loops_[1], {&a_, &b_});
+  b_.Unlock();
+  EXPECT_TRUE(a_.FreeFor(1) && b_.FreeFor(1));
+  EXPECT_FALSE(a_.FreeFor(kOther) || b_.FreeFor(0));
+  b_.AddWaiter(0);
+  EXPECT_EQ(QuietRound(loops_[1]), LoopBit(0));
+  EXPECT_TRUE(a_.FreeFor(kOther) && b_.FreeFor(0) && !b_.FreeFor(1));
+}
+
+TEST_F(LockWaitsTest, ALoopThatKeepsLosingTheLockGetsItForAWholeRound) {
+  for (uint32_t turn = 0; turn <= LockWaits::kShortTurns; ++turn) {
+    ASSERT_TRUE(a_.TryLock(kOther));
+    Fail(loops_[0], {&a_});
+    a_.Unlock();
+    ASSERT_TRUE(a_.TryLock(0));
+    loops_[0].OnTaken(a_);
+    a_.Unlock();
+  }
+  EXPECT_FALSE(a_.FreeFor(kOther));
+  QuietRound(loops_[0]);
+  EXPECT_TRUE(a_.FreeFor(kOther) && loops_[0].empty());
+}
+
+TEST_F(LockWaitsTest, WaitingForALongScriptLeavesOtherShardsFree) {
+  ASSERT_TRUE(a_.TryLock(kOther) && b_.TryLock(kOther));
+  Fail(loops_[0], {&a_, &b_});
+  b_.set_held_long(true);
+  a_.Unlock();
+  Fail(loops_[0], {&a_, &b_});
+  b_.Unlock();
+  EXPECT_TRUE(a_.FreeFor(kOther) && !b_.FreeFor(kOther));
 }
 
 }  // namespace

@@ -2,9 +2,12 @@
 
 #include <algorithm>
 #include <chrono>
+#include <optional>
 #include <thread>
 
+#include "absl/container/inlined_vector.h"
 #include "node/runtime/loops.h"
+#include "node/util/clock.h"
 #include "storage/base/spin_pause.h"
 
 namespace skein::node {
@@ -15,36 +18,49 @@ constexpr double kSpinNanos = 25'000;
 // After so long the holder is asked to release what its next command does not need. Waiting for the end of a short
 // batch is cheaper than moving the shard between two caches for every command.
 constexpr double kAskNanos = 15'000;
-// A loop that has waited so long reserves the lock, for so long.
-constexpr double kStarvingNanos = 500'000, kReservationNanos = 3'000'000;
 constexpr uint64_t kRetryMs = 1;
 constexpr std::chrono::microseconds kLockSleep(20);
 // One hold in so many is timed. A prime, so that it does not keep step with a workload.
 constexpr uint64_t kTimedHolds = 31;
 
+// Puts a loop that waits in place before all other reservations, whose loops may be waiting for it.
+class UrgentReservation {
+ public:
+  UrgentReservation(EventLoop* loop, ShardLock* lock) : loop_(loop), lock_(lock) { lock->Reserve(loop->index(), 0); }
+  ~UrgentReservation() { loop_->NotifyProgressLater(lock_->CancelReservation(loop_->index(), 0)); }
+  UrgentReservation(const UrgentReservation&) = delete;
+  UrgentReservation& operator=(const UrgentReservation&) = delete;
+
+ private:
+  EventLoop* const loop_;
+  ShardLock* const lock_;
+};
+
 }  // namespace
 
 ShardLocks::ShardLocks(EventLoop* loop, ShardSet* shards, MessageOutbox* outbox)
-    : loop_(loop), shards_(shards), outbox_(outbox), wanted_(shards->wanted_from(loop->index())), retry_(loop, [loop] {
-        loop->NotifyProgress();
-      }) {
+    : loop_(loop),
+      shards_(shards),
+      outbox_(outbox),
+      wanted_(shards->wanted_from(loop->index())),
+      waits_(loop->index()),
+      retry_(loop, [loop] { loop->NotifyProgress(); }) {
   Reset();
 }
 
 void ShardLocks::Reset() {
-  DCHECK(!holds_any());
+  DCHECK(!holds_any() && !waiting());
   marks_.assign(shards_->count(), {});
   unwritten_.clear();
-  reserved_.clear();
   tasks_.clear();
 }
 
 // ---- Taking
 
 void ShardLocks::OnTaken(ShardHost& host) {
-  Marks& marks = marks_[host.index];
-  marks.held = true;
-  marks.waiting_since = 0;
+  marks_[host.index].held = true;
+  if (waiting()) [[unlikely]]
+    waits_.OnTaken(host.lock());
   held_.push_back(&host);
   ShardHost::State& state = host.state();
   state.outbox = outbox_;
@@ -58,12 +74,19 @@ void ShardLocks::OnTaken(ShardHost& host) {
 }
 
 bool ShardLocks::SpinFor(ShardHost& host) {
-  if (!Spin(host.lock(), &marks_[host.index].waiting_since)) return false;
+  if (Acquire(host)) return true;
+  NoteFailure(shards_->hosts().subspan(host.index, 1));
+  return false;
+}
+
+bool ShardLocks::Acquire(ShardHost& host) {
+  if (LockIfFree(host)) return true;
+  if (!Spin(host.lock())) return false;
   OnTaken(host);
   return true;
 }
 
-bool ShardLocks::Spin(ShardLock& lock, uint64_t* waiting_since) {
+bool ShardLocks::Spin(ShardLock& lock) {
   const uint32_t me = loop_->index();
   const uint64_t began = ReadCycles();
   // As a waiter, this loop has already seen the present holder outlast a spin.
@@ -84,29 +107,20 @@ bool ShardLocks::Spin(ShardLock& lock, uint64_t* waiting_since) {
   lock.AddWaiter(me);
   if (lock.TryLock(me)) return true;
   ++loop_->stats().lock_waits;
-  if (*waiting_since == 0) *waiting_since = began;
-  if (began - *waiting_since > loop_->rate().Cycles(kStarvingNanos)) {
-    lock.Reserve(me, began + loop_->rate().Cycles(kReservationNanos));
-    if (std::ranges::find(reserved_, &lock) == reserved_.end()) reserved_.push_back(&lock);
-  }
-  if (!lock.held_long() && !retry_.active()) retry_.Start(kRetryMs);
   return false;
 }
 
-ShardHost* ShardLocks::TryLockAll(std::span<ShardHost* const> hosts) {
-  UnlockAll(hosts.empty() ? nullptr : hosts.front());
-  for (ShardHost* host : hosts) {
-    if (TryLock(*host)) continue;
-    // The reservations stay, so that the next attempt gets further.
-    const std::vector<ShardLock*> reserved = std::exchange(reserved_, {});
-    UnlockAll();
-    reserved_ = reserved;
-    // Pausing eviction does not help against a long script.
-    if (hosts.size() > 1 && !host->lock().held_long()) shards_->multi_lock_waits().Begin(loop_->index());
-    return host;
+const ShardLock* ShardLocks::TryLockAll(std::span<ShardHost* const> hosts, bool cross_shard) {
+  UnlockAll(hosts.empty() || cross_shard ? nullptr : hosts.front());
+  const ShardLock* missing = cross_shard && !TryLockCrossShard() ? &shards_->cross_shard_lock() : nullptr;
+  for (size_t i = 0; i < hosts.size() && missing == nullptr; ++i) {
+    if (!Acquire(*hosts[i])) missing = &hosts[i]->lock();
   }
-  if (hosts.size() > 1) shards_->multi_lock_waits().End(loop_->index());
-  return nullptr;
+  if (missing == nullptr) return nullptr;
+  UnlockAll();
+  if (cross_shard) UnlockCrossShard();
+  NoteFailure(hosts, cross_shard);
+  return missing;
 }
 
 ShardHost* ShardLocks::TryLockAny() {
@@ -117,26 +131,50 @@ ShardHost* ShardLocks::TryLockAny() {
     if (Take(nth(i))) return &nth(i);
   }
   for (uint32_t i = 0; i < count; ++i) {
-    if (SpinFor(nth(i))) return &nth(i);
+    if (Acquire(nth(i))) return &nth(i);
   }
+  // One reservation is enough.
+  uint32_t awaited = 0;
+  while (awaited < count && nth(awaited).lock().held_long()) ++awaited;
+  NoteFailure(shards_->hosts().subspan(nth(awaited).index, 1));
   return nullptr;
 }
 
 bool ShardLocks::Lock(ShardHost& host) {
-  while (!TryLock(host)) {
+  if (LockIfFree(host)) return true;
+  const int64_t urgent_at = ReadClockNanos(CLOCK_MONOTONIC) + LockWaits::kPatienceNanos;
+  std::optional<UrgentReservation> reservation;
+  while (!Acquire(host)) {
     if (host.lock().held_long()) return false;
+    if (!reservation.has_value() && ReadClockNanos(CLOCK_MONOTONIC) > urgent_at)
+      reservation.emplace(loop_, &host.lock());
     loop_->FlushWakes();
     std::this_thread::sleep_for(kLockSleep);
   }
   return true;
 }
 
+// ---- Waiting
+
+void ShardLocks::NoteFailure(std::span<ShardHost* const> hosts, bool cross_shard) {
+  absl::InlinedVector<ShardLock*, 16> locks;
+  if (cross_shard) locks.push_back(&shards_->cross_shard_lock());
+  for (ShardHost* host : hosts) locks.push_back(&host->lock());
+  if (const LoopSet wake = waits_.OnFailure(locks, ReadClockNanos(CLOCK_MONOTONIC))) loop_->NotifyProgressLater(wake);
+  if (!retry_.active() && waits_.NeedsPolling()) retry_.Start(kRetryMs);
+}
+
+void ShardLocks::EndRound() {
+  loop_->NotifyProgressLater(waits_.EndRound(ReadClockNanos(CLOCK_MONOTONIC)));
+  loop_->FlushWakes();
+  if (!retry_.active() && waits_.NeedsPolling()) retry_.Start(kRetryMs);
+}
+
 // ---- Scripts
 
 bool ShardLocks::TryLockCrossShard() {
   ShardLock& lock = shards_->cross_shard_lock();
-  cross_shard_ = cross_shard_ || lock.TryLock(loop_->index()) || Spin(lock, &cross_shard_waiting_since_);
-  if (cross_shard_) cross_shard_waiting_since_ = 0;
+  cross_shard_ = cross_shard_ || lock.TryLock(loop_->index()) || Spin(lock);
   return cross_shard_;
 }
 
@@ -145,7 +183,9 @@ void ShardLocks::UnlockCrossShard() {
 }
 
 bool ShardLocks::LockInPlace(ShardHost& host, absl::FunctionRef<bool()> meanwhile) {
-  while (!TryLock(host)) {
+  if (Acquire(host)) return true;
+  const UrgentReservation of_shard(loop_, &host.lock()), of_cross_shard(loop_, &shards_->cross_shard_lock());
+  while (!Acquire(host)) {
     if (TryLockCrossShard()) {
       shards_->awaited().store(&host);
     } else if (const ShardHost* const awaited = shards_->awaited().load(); awaited != nullptr && Holds(*awaited)) {
@@ -215,9 +255,6 @@ void ShardLocks::Release(ShardLock& lock) {
     lock.set_busy(nullptr);
     lock.set_held_long(false);
     --shards_->long_holds();
-  }
-  if (!reserved_.empty() && std::erase(reserved_, &lock) != 0) [[unlikely]] {
-    lock.CancelReservation(loop_->index());
   }
   if (const LoopSet waiters = lock.Unlock()) loop_->NotifyProgressLater(waiters);
 }

@@ -1,7 +1,8 @@
 // The shard locks that one loop holds, and how it gets them. The loop's thread.
 //
 // A loop spins briefly for a lock. If that fails, the caller puts its work aside, and EventLoop::NotifyProgress tells
-// it when to try again. Several locks are taken in ascending order, and given up if one is missing.
+// it when to try again. Several locks are taken in ascending order, and given up if one is missing. LockWaits
+// ensures that a retry succeeds eventually.
 //
 // Releasing a lock commits the loop's messages and publishes the log's new records. System calls, such as writing those
 // records and waking other loops, come afterwards.
@@ -18,6 +19,7 @@
 #include "node/runtime/event_loop.h"
 #include "node/runtime/message_outbox.h"
 #include "node/runtime/timer.h"
+#include "node/shards/lock_waits.h"
 #include "node/shards/shard_host.h"
 #include "node/shards/shard_set.h"
 
@@ -46,14 +48,26 @@ class ShardLocks {
     UnlockAll();
     return SpinFor(host);
   }
-  // Exactly these, which are in ascending order. Returns null, or one that is missing: then none is held.
-  ShardHost* TryLockAll(std::span<ShardHost* const> hosts);
+  // Exactly these, which are in ascending order, and with `cross_shard` that lock too. Returns null, or a lock that is
+  // missing: then none is held.
+  const ShardLock* TryLockAll(std::span<ShardHost* const> hosts, bool cross_shard = false);
   // Any one. Null: none is to be had.
   ShardHost* TryLockAny();
   // Waits, unless the lock is held_long. For rare work that cannot easily be put aside.
   bool Lock(ShardHost& host);
 
+  // ---- Waiting
+  bool waiting() const { return !waits_.empty(); }
+  // The loop retries all work that it has put aside between these two. It holds no lock at either.
+  void BeginRetries() { waits_.BeginRound(); }
+  void EndRetries() {
+    if (waiting()) EndRound();
+  }
+  // Cancels the loop's reservations, before it stands still.
+  void StopWaiting() { loop_->NotifyProgressLater(waits_.Clear()); }
+
   // ---- Scripts, which find out late what they need
+  // After a failure, the script starts again with TryLockAll.
   bool TryLockCrossShard();
   // Waits for a lock while holding others, calling `meanwhile` until that returns false. Only the holder of the
   // cross-shard lock may do that, so there is no deadlock. A script that did not take that lock before its first write
@@ -106,7 +120,6 @@ class ShardLocks {
  private:
   struct Marks {
     bool held = false, unwritten = false;
-    uint64_t waiting_since = 0;  // cycles; 0: the last attempt succeeded
   };
 
   bool Take(ShardHost& host) {
@@ -116,7 +129,11 @@ class ShardLocks {
   }
   void OnTaken(ShardHost& host);
   bool SpinFor(ShardHost& host);
-  bool Spin(ShardLock& lock, uint64_t* waiting_since);
+  // These two do not record a failure in waits_.
+  bool Acquire(ShardHost& host);
+  bool Spin(ShardLock& lock);
+  void NoteFailure(std::span<ShardHost* const> hosts, bool cross_shard = false);
+  void EndRound();
   void Release(ShardHost& host);
   void Release(ShardLock& lock);
   void ReleaseAll(const ShardHost* kept);
@@ -130,9 +147,8 @@ class ShardLocks {
   std::vector<ShardHost*> held_;
   std::vector<uint32_t> unwritten_;
   bool cross_shard_ = false;  // that lock is held
-  uint64_t cross_shard_waiting_since_ = 0;
-  std::vector<ShardLock*> reserved_;
-  Timer retry_;  // a reservation ends without a wake-up
+  LockWaits waits_;
+  Timer retry_;  // starts the next round of retries
   std::vector<std::pair<ShardHost*, std::function<void(ShardHost&)>>> tasks_;
   const ShardHost* timed_ = nullptr;  // a hold that is being timed
   uint64_t timed_since_ = 0;

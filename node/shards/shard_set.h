@@ -13,7 +13,6 @@
 #include "node/shards/ack_board.h"
 #include "node/shards/copy_board.h"
 #include "node/shards/memory_monitor.h"
-#include "node/shards/multi_lock_waits.h"
 #include "node/shards/shard_host.h"
 #include "node/shards/shard_lock.h"
 #include "storage/data_set.h"
@@ -47,7 +46,6 @@ class ShardSet {
   std::atomic<ShardHost*>& awaited() { return awaited_; }
   // Set while another loop wants a lock that this loop holds.
   std::atomic<bool>& wanted_from(uint32_t loop) { return wanted_[loop].flag; }
-  MultiLockWaits& multi_lock_waits() { return multi_lock_waits_; }
   // The number of locks that are held_long.
   std::atomic<uint32_t>& long_holds() { return long_holds_; }
   bool any_held_long() const { return long_holds_.load(std::memory_order_relaxed) != 0; }
@@ -86,7 +84,6 @@ class ShardSet {
   std::atomic<bool> short_of_memory_{false}, dividing_excess_{false};
   std::atomic<uint64_t> eviction_floor_{0};
   ShardLock cross_shard_lock_;
-  MultiLockWaits multi_lock_waits_;
   MemoryMonitor memory_monitor_;
 };
 

@@ -196,6 +196,30 @@ def test_key_by_key(make_cluster):
     assert (sizes(source), sizes(target)) == ({}, {3: 1})
 
 
+@pytest.mark.core
+def test_a_transaction_is_routed_before_its_first_command_runs(make_cluster) -> None:
+    source, target = make_cluster(2, cluster_databases=4)
+    key = TAG + "key"
+    source.call("SET", key, 0)
+    target.call("CLUSTER", "SETSLOT", 0, "IMPORTING", source.node_id())
+    source.call("CLUSTER", "SETSLOT", 0, "MIGRATING", target.node_id())
+    for node in (source, target):
+        for command in (["MOVE", key, 1], ["COPY", key, key, "REPLACE", "DB", 1]):
+            reply = run(node, 0, ["ASKING"], ["MULTI"], ["INCR", key], command, ["EXEC"])[-1]
+            assert str(reply).startswith("TRYAGAIN")
+            assert run(node, 0, ["ASKING"], ["GET", key])[1] == b"0"
+        assert "non local key" in run(node, 0, ["ASKING"], ["EVAL", "redis.call('MOVE', KEYS[1], 1)", 1, key])[1]
+        source.call("MIGRATE", "127.0.0.1", target.port, key, 0, 5000)
+    with source.client() as client:
+        client.pipeline([["MULTI"], ["CLIENT", "SETNAME", "ran"], ["SPUBLISH", key, "x"]])
+        for node in (target, source):
+            node.call("CLUSTER", "SETSLOT", 0, "NODE", target.node_id())
+        await_that(lambda: str(run(source, 0, ["SPUBLISH", key, "x"])[0]).startswith("MOVED"))
+        with pytest.raises(resp.Error, match="^MOVED"):
+            client.call("EXEC")
+        assert client.call("CLIENT", "GETNAME") is None
+
+
 def test_a_moving_key_is_looked_for_in_the_database_that_select_has_chosen(make_cluster):
     source, target = make_cluster(2, cluster_databases=4)
     key, other = TAG + "key", TAG + "other"

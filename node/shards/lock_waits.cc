@@ -1,0 +1,102 @@
+#include "node/shards/lock_waits.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace skein::node {
+
+bool LockWaits::BehindLongHold(const Wait& wait) {
+  return std::ranges::any_of(wait.needs, [](const Need& need) { return need.lock->held_long(); });
+}
+
+bool LockWaits::BehindOwnScript(const Wait& wait) const {
+  return std::ranges::any_of(wait.needs, [this](const Need& need) { return need.lock->holder() == loop_; });
+}
+
+bool LockWaits::NeedsPolling() const { return !std::ranges::all_of(waits_, BehindLongHold); }
+
+LoopSet LockWaits::Set(const Wait& wait, Need& need, Reserved reserved) const {
+  const bool had = std::exchange(need.reserved, reserved) != Reserved::kNo, has = reserved != Reserved::kNo;
+  if (has && !had) need.lock->Reserve(loop_, wait.ticket);
+  return had && !has ? need.lock->CancelReservation(loop_, wait.ticket) : 0;
+}
+
+LoopSet LockWaits::Cancel(Wait& wait) const {
+  LoopSet wake = 0;
+  for (Need& need : wait.needs) wake |= Set(wait, need, Reserved::kNo);
+  return wake;
+}
+
+// A long script must not stop the shards on which only short commands run.
+LoopSet LockWaits::ReserveOnlyLongHolds(Wait& wait) {
+  LoopSet wake = 0;
+  for (Need& need : wait.needs) {
+    const bool keeps = need.lock->held_long() || need.reserved == Reserved::kBehindLongHold;
+    wake |= Set(wait, need, keeps ? Reserved::kBehindLongHold : Reserved::kNo);
+  }
+  return wake;
+}
+
+LoopSet LockWaits::OnFailure(std::span<ShardLock* const> locks, int64_t now) {
+  auto wait = std::ranges::find_if(
+      waits_, [locks](const Wait& other) { return std::ranges::equal(other.needs, locks, {}, &Need::lock); });
+  if (wait == waits_.end()) {
+    wait = waits_.insert(waits_.end(), Wait());
+    wait->ticket = static_cast<uint64_t>(now);
+    for (ShardLock* lock : locks) wait->needs.push_back({lock});
+  }
+  // If this prolonged the wait, a loop could keep its ticket by running one script after another.
+  if (BehindOwnScript(*wait)) return 0;
+  wait->quiet = false;
+  wait->failed_at = now;
+  if (wait->failing_since == 0) wait->failing_since = now;
+  if (BehindLongHold(*wait)) return ReserveOnlyLongHolds(*wait);
+  // Further reservations are useless while an earlier one has not been granted.
+  const auto pending = [this](const Need& need) {
+    return need.reserved != Reserved::kNo && !need.lock->FreeFor(loop_);
+  };
+  if (now - wait->failing_since < kPatienceNanos || std::ranges::any_of(wait->needs, pending)) return 0;
+  for (Need& need : wait->needs) {
+    if (need.reserved == Reserved::kNo && !need.lock->FreeFor(loop_)) Set(*wait, need, Reserved::kYes);
+  }
+  return 0;
+}
+
+void LockWaits::OnTaken(const ShardLock& lock) {
+  const auto held = [this](const Need& need) { return need.lock->holder() == loop_; };
+  const auto reserved = [](const Need& need) { return need.reserved != Reserved::kNo; };
+  for (Wait& wait : waits_) {
+    if (wait.failed_at == 0 || wait.needs.back().lock != &lock || !std::ranges::all_of(wait.needs, held)) continue;
+    wait.failed_at = 0;
+    if (std::ranges::none_of(wait.needs, reserved) || ++wait.turns > kShortTurns) continue;
+    wait.failing_since = 0;
+    Cancel(wait);
+  }
+}
+
+void LockWaits::BeginRound() {
+  for (Wait& wait : waits_) wait.quiet = wait.quiet || !BehindOwnScript(wait);
+}
+
+LoopSet LockWaits::EndRound(int64_t now) {
+  LoopSet wake = 0;
+  for (auto wait = waits_.begin(); wait != waits_.end();) {
+    if (BehindOwnScript(*wait)) {
+      wake |= ReserveOnlyLongHolds(*wait++);
+    } else if (wait->quiet && (wait->failed_at == 0 || now - wait->failed_at >= kLingerNanos)) {
+      wake |= Cancel(*wait);
+      wait = waits_.erase(wait);
+    } else {
+      ++wait;
+    }
+  }
+  return wake;
+}
+
+LoopSet LockWaits::Clear() {
+  LoopSet wake = 0;
+  for (Wait& wait : std::exchange(waits_, {})) wake |= Cancel(wait);
+  return wake;
+}
+
+}  // namespace skein::node

@@ -1,0 +1,50 @@
+"""A command that waits for shard locks is overtaken by a bounded number of later commands."""
+
+import concurrent.futures
+import threading
+from collections.abc import Callable
+
+import pytest
+
+import harness
+import placement
+import resp
+from conftest import skein_only
+
+pytestmark = skein_only
+LOOPS = 4
+TAGS = [placement.tag(shard, LOOPS) for shard in range(LOOPS)]
+# Holds its storage shard for ARGV[1] microseconds.
+SLOW = """#!lua
+local function now() local time = redis.call('TIME') return time[1] * 1e6 + time[2] end
+local deadline = now() + ARGV[1]
+while now() < deadline do end
+"""
+REQUESTS = [["DBSIZE"], ["SCAN 0"], ["UNSUBSCRIBE"], ["EVAL return(1) 0"], ["MULTI", "KEYS *", "EXEC"], ["PUBLISH a b"],
+            ["GET " + TAGS[0]], ["EVAL return(redis.call('INCR',KEYS[1])) 1 " + TAGS[1]]]
+
+
+@pytest.mark.parametrize("micros", [pytest.param(5000, marks=pytest.mark.core), 25000], ids=["short", "long"])
+def test_no_request_starves_behind_slow_scripts(make_node: Callable[..., harness.Node], micros: int) -> None:
+    node = make_node(cluster_bootstrap="yes", client_loops=LOOPS, storage_shards=LOOPS).start()
+    node.await_state("ok")
+    most = 150
+    finished: list[str] = []  # since the current request was sent
+    stop = threading.Event()
+
+    def work(client: resp.Client, tag: str) -> None:
+        while not stop.is_set() and len(finished) <= most:
+            client.call("EVAL", SLOW, 1, tag, micros)
+            finished.append(tag)
+
+    with placement.spread_clients(node, 3 * LOOPS) as clients, concurrent.futures.ThreadPoolExecutor(2 * LOOPS) as pool:
+        workers = [pool.submit(work, client, tag) for client, tag in zip(clients[LOOPS:], 2 * TAGS)]
+        try:
+            for number, lines in enumerate(2 * REQUESTS):
+                finished.clear()
+                replies = clients[number % 3].pipeline([line.split() for line in lines])
+                assert len(finished) <= most and not isinstance(replies[-1], resp.Error), (lines, replies)
+        finally:
+            stop.set()
+        for worker in workers:
+            worker.result()
