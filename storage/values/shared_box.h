@@ -1,6 +1,6 @@
 // An object that several values share until one of them changes it. Null stands for an absent one.
 //
-// T is cheap to copy, and has `size_t bytes() const` and `bool DropSome(size_t* budget)` like a SharedMap. Thread: one
+// T is cheap to copy, and has the methods `bytes`, `DropSome` and `Relocate` of a SharedMap. Thread: one
 // thread changes a box; a share may be read and dropped on any other.
 #ifndef SKEIN_STORAGE_VALUES_SHARED_BOX_H_
 #define SKEIN_STORAGE_VALUES_SHARED_BOX_H_
@@ -10,8 +10,10 @@
 #include <cstdint>
 #include <cstdlib>
 #include <new>
+#include <utility>
 
 #include "storage/base/memory.h"
+#include "storage/base/relocator.h"
 
 namespace skein::storage {
 
@@ -25,11 +27,9 @@ class SharedBox {
 
   // Makes *box the only share in an object of the same content, or in a new one, and returns that object.
   static T& Own(SharedBox** box) {
-    if (*box == nullptr || !(*box)->unique()) {
-      auto* const own = new (Allocate(sizeof(SharedBox))) SharedBox;
-      if (*box != nullptr) own->value_ = (*box)->value_;
-      Drop(*box);
-      *box = own;
+    if (*box == nullptr || !(*box)->unique()) [[unlikely]] {
+      void* const memory = Allocate(sizeof(SharedBox));
+      Drop(std::exchange(*box, *box == nullptr ? new (memory) SharedBox : new (memory) SharedBox((*box)->value_)));
     }
     return (*box)->value_;
   }
@@ -47,9 +47,17 @@ class SharedBox {
     Drop(*box);
     *box = nullptr;
   }
+  // As SharedMap::Relocate. A shared box stays where it is.
+  static bool Relocate(SharedBox** box, Relocator* relocator) {
+    if (*box == nullptr || !(*box)->unique()) return true;
+    if (!(*box)->value_.Relocate(relocator)) return false;
+    *box = relocator->Relocate(*box);
+    return true;
+  }
 
  private:
   SharedBox() = default;
+  explicit SharedBox(const T& value) : value_(value) {}
   bool unique() const { return owners_.load(std::memory_order_acquire) == 1; }
 
   std::atomic<uint32_t> owners_{1};

@@ -10,6 +10,9 @@
 // items can be visited by rank without a second index. It also knows how many items are below each child, so a range is
 // counted and cut out without visiting its items.
 //
+// An Item may also have a type `Totals`, with `+`, `-` and a member `weight`, and methods `totals()` and `weight()`.
+// Each inner node then knows the totals below each child.
+//
 // Thread: one thread changes a map; a copy may be read and destroyed on any other.
 #ifndef SKEIN_STORAGE_VALUES_SHARED_MAP_H_
 #define SKEIN_STORAGE_VALUES_SHARED_MAP_H_
@@ -20,6 +23,7 @@
 #include <functional>
 #include <span>
 #include <tuple>
+#include <type_traits>
 #include <utility>
 
 #include "absl/container/inlined_vector.h"
@@ -39,6 +43,7 @@ class SharedMap : private SharedMapNodes<Item> {
 
  public:
   using Key = typename Item::Key;
+  using Totals = typename Nodes::Totals;
 
   // ---- Reading. Pointers and references are valid until the next change.
   uint64_t size() const { return size_; }
@@ -68,6 +73,35 @@ class SharedMap : private SharedMapNodes<Item> {
     const Node* node = root_.get();
     while (node->level > 0) node = Children(node).back().node.get();
     return Items(node).back();
+  }
+  Totals totals() const { return empty() ? Totals() : Nodes::TotalsOf(root_.get()); }
+  // The item at which the sum of the weights exceeds `*weight`. Subtracts the weights before it.
+  const Item& AtWeight(uint64_t* weight) const {
+    uint64_t left = *weight;
+    const Node* node = root_.get();
+    while (node->level > 0) {
+      const Child* child = Children(node).data();
+      for (; left >= child->totals.weight; ++child) left -= child->totals.weight;
+      node = child->node.get();
+    }
+    const Item* item = Items(node).data();
+    for (; left >= item->weight(); ++item) left -= item->weight();
+    *weight = left;
+    return *item;
+  }
+  // The last item whose key is not above `key`, or else the first; and the weight before it. The map is not empty.
+  const Item& Floor(const Key& key, uint64_t* weight) const {
+    uint64_t sum = 0;
+    const Node* node = root_.get();
+    while (node->level > 0) {
+      const size_t at = ChildFor(node, key);
+      for (const Child& child : Children(node).first(at)) sum += child.totals.weight;
+      node = Children(node)[at].node.get();
+    }
+    const size_t at = std::max<size_t>(UpperBound(node, key), 1) - 1;
+    for (const Item& item : Items(node).first(at)) sum += item.weight();
+    *weight = sum;
+    return Items(node)[at];
   }
   // Visits the items whose keys are not below `from`, in order, until `fn` returns false.
   template <typename F>
@@ -109,16 +143,17 @@ class SharedMap : private SharedMapNodes<Item> {
   }
 
   // ---- Changing
-  // The item with this key, which must exist. The caller may change anything but its key and its rank.
+  // The item with this key, which must exist. The caller may change anything but its key, rank and totals.
   Item& Change(const Key& key) {
     Node* node = Own(&root_);
     while (node->level > 0) node = Own(&Children(node)[ChildFor(node, key)].node);
     return Items(node)[LowerBound(node, key)];
   }
-  // The same through `change`, which may also change its rank.
+  // The same through `change`, which may also change its rank and totals, and its key if the order stays.
   template <typename F>
   void Update(const Key& key, F&& change) {
-    UpdateBelow(&root_, key, change);
+    Totals growth;
+    UpdateBelow(&root_, key, change, &growth);
   }
   // No item has its key.
   void Insert(Item item) {
@@ -152,6 +187,25 @@ class SharedMap : private SharedMapNodes<Item> {
   // Gives up about `*budget` nodes, which it subtracts; true if more is left. The map can then only be dropped further
   // or destroyed. Items that have a DropSome method are dropped in steps too.
   bool DropSome(size_t* budget) { return DropSomeBelow(&root_, budget); }
+
+  // ---- Defragmenting
+  // Relocates the unshared nodes, and the items that have a method like this one. False if the budget was spent first:
+  // the nodes remember where the next call continues, so maps can be nested to any depth. A map that changes between
+  // calls may have nodes skipped or visited twice.
+  bool Relocate(Relocator* relocator) {
+    if constexpr (requires(Item item) { item.Relocate(relocator); }) {
+      return Relocate(relocator, [relocator](Item& item) { return item.Relocate(relocator); });
+    } else {
+      return Relocate(relocator, nullptr);
+    }
+  }
+  // The same with a function in place of the items' method. It may move what a key is a view of.
+  template <typename F>
+  bool Relocate(Relocator* relocator, const F& relocate_item) {
+    return empty() || RelocateBelow(&root_, relocator, relocate_item);
+  }
+  // Whether the last call was interrupted.
+  bool relocating() const { return !empty() && root_.unique() && root_.get()->resume != 0; }
 
  private:
   // An item, or a subtree with a lower bound of its items, that ForEachByRank has yet to visit.
@@ -250,16 +304,19 @@ class SharedMap : private SharedMapNodes<Item> {
 
   // Returns the item's new rank.
   template <typename F>
-  static int64_t UpdateBelow(Ref* ref, const Key& key, F& change) {
+  static int64_t UpdateBelow(Ref* ref, const Key& key, F& change, Totals* growth) {
     Node* const node = Own(ref);
     if (node->level == 0) {
       Item& item = Items(node)[LowerBound(node, key)];
+      if constexpr (Nodes::kTotaled) *growth = item.totals();
       change(item);
+      if constexpr (Nodes::kTotaled) *growth = item.totals() - *growth;
       return RankOf(item);
     }
     Child& child = Children(node)[ChildFor(node, key)];
-    const int64_t rank = UpdateBelow(&child.node, key, change);
-    Refresh(&child, rank);
+    const int64_t rank = UpdateBelow(&child.node, key, change, growth);
+    Nodes::RefreshKeyAndRank(&child, rank);
+    if constexpr (Nodes::kTotaled) child.totals = child.totals + *growth;
     return rank;
   }
 
@@ -345,6 +402,30 @@ class SharedMap : private SharedMapNodes<Item> {
     }
   }
 
+  template <typename F>
+  static bool RelocateBelow(Ref* ref, Relocator* relocator, const F& relocate_item) {
+    if (!ref->unique()) return true;
+    if (ref->get()->resume == 0) ref->Relocate(relocator);
+    Node* const node = ref->get();
+    if (node->level == 0 && std::is_null_pointer_v<F>) return true;
+    for (size_t at = std::max<size_t>(std::exchange(node->resume, 0), 1) - 1; at < node->count;) {
+      bool finished = true;
+      if (node->level > 0) {
+        Child& child = Children(node)[at];
+        finished = RelocateBelow(&child.node, relocator, relocate_item);
+        child.first = FirstKey(child.node.get());
+      } else if constexpr (!std::is_null_pointer_v<F>) {
+        finished = relocate_item(Items(node)[at]);
+      }
+      if (finished) ++at;
+      if (at < node->count && (!finished || relocator->spent())) {
+        node->resume = static_cast<uint8_t>(at + 1);
+        return false;
+      }
+    }
+    return true;
+  }
+
   static bool DropSomeBelow(Ref* ref, size_t* budget) {
     Node* const node = ref->get();
     if (node == nullptr) return false;
@@ -368,6 +449,20 @@ class SharedMap : private SharedMapNodes<Item> {
   uint64_t size_ = 0;
   size_t bytes_ = 0;
 };
+
+// SharedMap::relocating and Relocate for an object that consists of several parts with these methods.
+template <typename... Parts>
+bool AnyRelocating(const Parts&... parts) {
+  return (parts.relocating() || ...);
+}
+template <typename First, typename... Rest>
+bool RelocateInTurn(Relocator* relocator, First& first, Rest&... rest) {
+  if constexpr (sizeof...(rest) == 0) {
+    return first.Relocate(relocator);
+  } else {
+    return (AnyRelocating(rest...) || first.Relocate(relocator)) && RelocateInTurn(relocator, rest...);
+  }
+}
 
 }  // namespace skein::storage
 

@@ -17,13 +17,26 @@
 
 #include "storage/base/memory.h"
 #include "storage/base/prefetch.h"
+#include "storage/base/relocator.h"
 
 namespace skein::storage {
+
+template <typename Item>
+struct SharedMapTotals {
+  struct Type {};
+};
+template <typename Item>
+requires requires { typename Item::Totals; }
+struct SharedMapTotals<Item> {
+  using Type = typename Item::Totals;
+};
 
 template <typename Item>
 struct SharedMapNodes {
   using Key = typename Item::Key;
   static constexpr bool kRanked = requires(const Item& item) { item.rank(); };
+  using Totals = typename SharedMapTotals<Item>::Type;
+  static constexpr bool kTotaled = !std::is_empty_v<Totals>;
 
   // Its elements follow it: items in a leaf, children otherwise. Only the root can have less than the full capacity.
   struct alignas(8) Node {
@@ -31,6 +44,7 @@ struct SharedMapNodes {
     uint8_t level = 0;  // 0: a leaf
     uint8_t count = 0;
     uint8_t capacity = 0;
+    uint8_t resume = 0;  // 1 + the element at which relocation continues; 0 if it was not interrupted here
   };
 
   // One share in a node.
@@ -50,6 +64,8 @@ struct SharedMapNodes {
       if (node_ != nullptr && node_->owners.fetch_sub(1, std::memory_order_acq_rel) == 1) Free(node_);
     }
     Node* get() const { return node_; }
+    // It is unique.
+    void Relocate(Relocator* relocator) { node_ = relocator->Relocate(node_); }
     // Pairs with the release of a dropped share: its reads happen before the changes that follow this.
     bool unique() const { return node_->owners.load(std::memory_order_acquire) == 1; }
 
@@ -62,6 +78,7 @@ struct SharedMapNodes {
     Ref node;
     uint64_t size;  // of the items below it
     [[no_unique_address]] std::conditional_t<kRanked, int64_t, std::tuple<>> lowest_rank = {};
+    [[no_unique_address]] Totals totals = {};
   };
 
   static constexpr size_t kNodeBytes = 1024;
@@ -105,8 +122,18 @@ struct SharedMapNodes {
     };
     return node->level == 0 ? lowest_of(Items(node)) : lowest_of(Children(node));
   }
+  static Totals TotalsOf(const Node* node) {
+    Totals sum;
+    for (size_t i = 0; i < node->count; ++i)
+      sum = sum + (node->level == 0 ? Items(node)[i].totals() : Children(node)[i].totals);
+    return sum;
+  }
   // After a change below a child, which has brought no rank below `new_rank` there.
   static void Refresh(Child* child, int64_t new_rank) {
+    RefreshKeyAndRank(child, new_rank);
+    if constexpr (kTotaled) child->totals = TotalsOf(child->node.get());
+  }
+  static void RefreshKeyAndRank(Child* child, int64_t new_rank) {
     child->first = FirstKey(child->node.get());
     if constexpr (kRanked) child->lowest_rank = LowestRank(child->node.get(), std::min(child->lowest_rank, new_rank));
   }
@@ -154,6 +181,7 @@ struct SharedMapNodes {
     Ref copy = AllocateNode<T>(node->level, node->capacity);
     std::uninitialized_copy_n(Elements<T>(node).data(), node->count, Elements<T>(copy.get()).data());
     copy.get()->count = node->count;
+    copy.get()->resume = node->resume;
     return copy;
   }
   // Replaces a shared node with a copy, so that it may be changed.
