@@ -102,7 +102,8 @@ uint64_t Shard::ListRemove(uint32_t db, const Key& key, int64_t count, std::stri
   const List list(*at.entry());
   const ListElement wanted = ListElement::Of(element);
   bool found = false;
-  list.ForEach(0, list.size(), [&](const ListElement& shown) { return !(found = shown == wanted); });
+  const auto differs = [&](const ListElement& shown) { return !(found = shown == wanted); };
+  count < 0 ? list.ForEachBackwards(0, list.size(), differs) : list.ForEach(0, list.size(), differs);
   if (!found) return 0;
   if (!Append(db, key.slot, Verb::kListRemove, "lrem", {key.bytes, Decimal(count).text(), element})) return 0;
   uint64_t gone = 0;

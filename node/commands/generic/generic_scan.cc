@@ -105,14 +105,17 @@ void RunScan(Call& call) {
   storage::Shard& shard = *call.shard;
   const uint64_t first = query.cursor & kShardMask;
   const auto count = static_cast<uint64_t>(query.filter.count);
-  if (shard.index() < first || (shard.index() > first && shard.KeyCount(call.caller.db) > count)) return;
+  // In a sharded cluster, as in Redis, a pattern with a hash tag visits only the keys of that slot.
+  const uint16_t slot = Sharded(*call.config) ? SlotOfPattern(query.filter.pattern) : kNoSlot;
+  const uint64_t keys = slot == kNoSlot ? shard.KeyCount(call.caller.db) : shard.KeyCountInSlot(call.caller.db, slot);
+  if (shard.index() < first || (shard.index() > first && keys > count)) return;
 
   ScanPage page;
   Buffer* const out = call.reply->buffer();
   const size_t head = out->size();
   out->Append({reinterpret_cast<const char*>(&page), sizeof(page)});
   const uint64_t from = shard.index() == first ? (query.cursor >> kShardBits) & kScanMask : 0;
-  page.next = shard.Scan(call.caller.db, from, count, kNoSlot, [&](const Entry& entry) {
+  page.next = shard.Scan(call.caller.db, from, count, slot, [&](const Entry& entry) {
     ++page.visited;
     if (!query.filter.Matches(entry) || shard.IsHidden(entry.key()) || shard.OmitIfExpired(call.caller.db, entry))
       return;
