@@ -43,7 +43,7 @@ class StreamCommands {
   bool TrimRuns(const Dialect& dialect) {
     if (dialect.version < storage::kRdbVersionOfProducers) return false;
     const auto end = static_cast<uint64_t>(NumberInEffect(words_[words_.size() - 2]) + NumberInEffect(words_.back()));
-    const std::optional<StreamId> limit = stream_.At(end - 1).id().Next();
+    const std::optional<StreamId> limit = stream_.IdAt(end - 1).Next();
     if (limit.has_value()) out_->Add(db_, {"XTRIM", key_, "MINID", StreamIdText(*limit).text(), "ACKED"});
     return limit.has_value();
   }

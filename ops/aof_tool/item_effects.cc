@@ -99,13 +99,11 @@ void ShowProducers(const RdbItem& item, const storage::StreamProducers& producer
 
 void ShowStream(const RdbItem& item, Show fn) {
   const storage::Stream stream(*item.entry);
+  std::string numbers;
   stream.ForEach(0, stream.size(), [&](const storage::StreamEntry& entry) {
     const storage::StreamIdText id(entry.id());
     Effect effect{item.db, {"XADD", item.key, id.text()}};
-    entry.ForEachPair([&](std::string_view field, std::string_view value) {
-      effect.argv.push_back(field);
-      effect.argv.push_back(value);
-    });
+    entry.AppendWords(&effect.argv, &numbers);
     fn(effect);
   });
   if (stream.size() == 0) {

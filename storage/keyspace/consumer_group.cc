@@ -6,11 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "storage/keyspace/digest_chain.h"
-
 namespace skein::storage {
-
-// ---- One group -----------------------------------------------------------------------------------------------------
 
 void ConsumerGroup::ForEachOwner(absl::FunctionRef<void(const PendingIds&)> fn) const {
   consumers_.ForEach([fn](const Consumer& consumer) { fn(consumer.pending); });
@@ -145,84 +141,22 @@ void ConsumerGroup::SetInStream(StreamId id, bool in_stream) {
   pending_.MoveTo(in_stream, id);
 }
 
-// ---- All groups of a stream ----------------------------------------------------------------------------------------
-
-ValueDigest StreamGroups::Digest(ValueDigest before) const {
-  DigestChain chain{before};
-  groups_.ForEach([&](const ConsumerGroup& group) {
-    chain.AddText(group.name());
-    chain.Add(group.position());
-    chain.Add(group.consumers().size());
-    group.consumers().ForEach([&](const Consumer& consumer) { chain.AddText(consumer.key()); });
-    chain.Add(group.pending().size());
-    group.pending().ForEach([&](const PendingEntry& entry) {
-      chain.Add(entry.delivery);
-      entry.released() ? chain.Add(entry.key()) : chain.AddText(entry.consumer());
-    });
-  });
-  return chain.digest;
+bool ConsumerGroup::Relocate(Relocator* relocator) {
+  return (consumers_.relocating() || RelocateInTurn(relocator, pending_, released_)) &&
+         consumers_.Relocate(relocator, [&](Consumer& consumer) { return RelocateConsumer(consumer, relocator); }) &&
+         name_.Relocate(relocator);
 }
 
-void StreamGroups::Count(const ConsumerGroup& group) {
-  group_bytes_ += group.bytes();
-  abandoned_ += group.pending().abandoned();
-  highest_id_ = std::max(highest_id_, group.highest_id());
-}
-
-void StreamGroups::Uncount(const ConsumerGroup& group) {
-  group_bytes_ -= group.bytes();
-  abandoned_ -= group.pending().abandoned();
-}
-
-void StreamGroups::Add(ConsumerGroup group) {
-  Count(group);
-  groups_.Insert(std::move(group));
-}
-
-void StreamGroups::Change(std::string_view name, absl::FunctionRef<void(ConsumerGroup&)> change) {
-  ConsumerGroup& group = groups_.Change(name);
-  const uint64_t pending = group.pending().size();
-  Uncount(group);
-  change(group);
-  Count(group);
-  if (group.pending().size() < pending) ForgetPendingRanges();
-}
-
-void StreamGroups::Acknowledge(std::string_view name, std::span<const StreamId> ids) {
-  ConsumerGroup& group = groups_.Change(name);
-  Uncount(group);
-  for (const StreamId id : ids) {
-    group.Acknowledge(id);
-    pending_ranges_.Forget(id);
+bool ConsumerGroup::RelocateConsumer(Consumer& consumer, Relocator* relocator) {
+  // Each pending entry points to the name. More than these take far more memory than the slab that the name holds.
+  constexpr uint64_t kMostRepointed = 1024;
+  if (!consumer.pending.Relocate(relocator)) return false;
+  const uint64_t hits = relocator->hits();
+  if (consumer.pending.size() <= kMostRepointed) consumer.name.Relocate(relocator);
+  if (relocator->hits() != hits) {
+    consumer.pending.ForEach([&](const PendingId& one) { pending_.SetOwner(one.id, consumer.name.get()); });
   }
-  Count(group);
-}
-
-void StreamGroups::ChangeEach(absl::FunctionRef<bool(const ConsumerGroup&)> wanted,
-                              absl::FunctionRef<void(ConsumerGroup&)> change) {
-  // A name stays where it is when its group is copied.
-  std::vector<std::string_view> names;
-  groups_.ForEach([&](const ConsumerGroup& group) {
-    if (wanted(group)) names.push_back(group.name());
-  });
-  for (const std::string_view name : names) Change(name, change);
-}
-
-ConsumerGroup StreamGroups::Take(std::string_view name) {
-  ConsumerGroup group = *groups_.Find(name);
-  Uncount(group);
-  groups_.Erase(name);
-  ForgetPendingRanges();
-  return group;
-}
-
-void StreamGroups::Sweep() {
-  std::string_view name;
-  groups_.ForEachFrom({}, [&name](const ConsumerGroup& group) {
-    name = group.name();
-    return group.pending().abandoned() == 0;
-  });
-  Change(name, [](ConsumerGroup& group) { group.Sweep(); });
+  return true;
 }
 
 }  // namespace skein::storage

@@ -14,7 +14,6 @@
 #include "absl/functional/function_ref.h"
 #include "storage/base/types.h"
 #include "storage/keyspace/pending_entries.h"
-#include "storage/keyspace/pending_ranges.h"
 #include "storage/keyspace/stream_id.h"
 #include "storage/keyspace/value_type.h"
 #include "storage/values/shared_map.h"
@@ -102,6 +101,7 @@ class ConsumerGroup {
   bool DropSome(size_t* budget) {
     return pending_.DropSome(budget) || consumers_.DropSome(budget) || released_.DropSome(budget);
   }
+  bool Relocate(Relocator* relocator);
 
  private:
   // `fn` is given the list of each consumer, and that of the released entries.
@@ -113,6 +113,7 @@ class ConsumerGroup {
   void ChangeIds(PendingIds& ids, const F& change);
   // `ids`: the list of the entry's new owner.
   void Put(const PendingEntry& entry, PendingIds& ids, InStream in_stream);
+  bool RelocateConsumer(Consumer& consumer, Relocator* relocator);
 
   SharedName name_;
   GroupPosition position_;
@@ -121,46 +122,6 @@ class ConsumerGroup {
   PendingIds released_;
   StreamId highest_id_;
   size_t owner_bytes_ = 0;  // of the consumers' names and lists, and of released_
-};
-
-// The groups of one stream.
-class StreamGroups {
- public:
-  const SharedMap<ConsumerGroup>& all() const { return groups_; }
-  size_t bytes() const { return groups_.bytes() + group_bytes_ + pending_ranges_.bytes(); }
-  const PendingRanges& pending_ranges() const { return pending_ranges_; }
-  // No higher ID was ever pending in a group.
-  StreamId highest_id() const { return highest_id_; }
-  // How many abandoned entries the groups hold.
-  uint64_t abandoned() const { return abandoned_; }
-  // Leaves out the consumers' times, which a replica need not share (Shard::GroupTouchConsumer).
-  ValueDigest Digest(ValueDigest before) const;
-
-  // No group has its name.
-  void Add(ConsumerGroup group);
-  // The group exists.
-  void Change(std::string_view name, absl::FunctionRef<void(ConsumerGroup&)> change);
-  // The group exists, and these distinct entries are pending in it.
-  void Acknowledge(std::string_view name, std::span<const StreamId> ids);
-  // Changes every group for which `wanted` is true.
-  void ChangeEach(absl::FunctionRef<bool(const ConsumerGroup&)> wanted, absl::FunctionRef<void(ConsumerGroup&)> change);
-  ConsumerGroup Take(std::string_view name);
-  // Removes some abandoned entries. There is one at least.
-  void Sweep();
-  void AddPendingRange(const StreamIdRange& range) { pending_ranges_.Add(range); }
-  void ForgetPendingRanges() { pending_ranges_ = PendingRanges(); }
-  bool DropSome(size_t* budget) { return groups_.DropSome(budget); }
-
- private:
-  // Adds a group to the sums below, or subtracts it.
-  void Count(const ConsumerGroup& group);
-  void Uncount(const ConsumerGroup& group);
-
-  SharedMap<ConsumerGroup> groups_;
-  PendingRanges pending_ranges_;
-  size_t group_bytes_ = 0;
-  uint64_t abandoned_ = 0;
-  StreamId highest_id_;
 };
 
 }  // namespace skein::storage

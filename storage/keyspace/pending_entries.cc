@@ -6,6 +6,21 @@
 
 namespace skein::storage {
 
+std::optional<StreamId> PendingEntries::LowestFrom(StreamId from) const {
+  std::optional<StreamId> lowest;
+  entries_.ForEachFrom(from, [&lowest](const PendingEntry& entry) {
+    lowest = entry.key();
+    return false;
+  });
+  return lowest;
+}
+
+bool PendingEntries::MayHave(const StreamIdRange& range) const {
+  if (range.first == range.last) return Find(range.first) != nullptr;
+  const std::optional<StreamId> lowest = LowestFrom(range.first);
+  return lowest && *lowest <= range.last;
+}
+
 uint64_t PendingEntries::CountInStream(const StreamIdRange& range) const {
   if (range.first == range.last) {
     const PendingEntry* const entry = entries_.in_stream.Find(range.first);

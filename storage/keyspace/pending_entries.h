@@ -10,6 +10,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string_view>
 #include <utility>
 
@@ -49,6 +50,11 @@ class SharedName {
   const SharedBytes* get() const { return bytes_; }
   std::string_view view() const { return bytes_->view(); }
   size_t bytes() const { return SharedBytes::Allocated(view().size()); }
+  // Invalidates get() and view(). Always finishes.
+  bool Relocate(Relocator* relocator) {
+    bytes_ = bytes_->Relocate(relocator);
+    return true;
+  }
 
  private:
   SharedBytes* bytes_;
@@ -91,6 +97,10 @@ class PendingEntries {
     const PendingEntry* const entry = entries_.Find(id);
     return entry == nullptr || IsAbandoned(*entry) ? nullptr : entry;
   }
+  // The lowest ID from `from` on that is pending or abandoned.
+  std::optional<StreamId> LowestFrom(StreamId from) const;
+  // Whether an ID in the range is pending. In a range of several IDs, abandoned entries count too.
+  bool MayHave(const StreamIdRange& range) const;
   // Whether a pending entry is in the first part of a PendingMap.
   bool IsInStream(StreamId id) const { return entries_.IsInStream(id); }
   // Visits the entries from `from` on that were delivered up to `latest`, in order, until `fn` returns false. This
@@ -107,6 +117,10 @@ class PendingEntries {
   // ---- Reading only the entries that are in the stream. The IDs given are not below its lowest ID.
   // Takes logarithmic time.
   uint64_t CountInStream(const StreamIdRange& range) const;
+  // How many entries ForEachInStream passes.
+  uint64_t CountWithAbandoned(const StreamIdRange& range) const {
+    return entries_.in_stream.CountBetween(range.first, range.last);
+  }
   template <typename F>
   void ForEachInStream(const StreamIdRange& range, F&& fn) const {
     entries_.in_stream.ForEachFrom(range.first, [&](const PendingEntry& entry) {
@@ -135,6 +149,10 @@ class PendingEntries {
   // Removes up to `most` abandoned entries. There is one at least.
   void Sweep(size_t most) { SweepOwner(former_owners_.front().key(), most); }
   bool DropSome(size_t* budget) { return entries_.DropSome(budget) || former_owners_.DropSome(budget); }
+  // Leaves out the former owners, which are about to be swept.
+  bool Relocate(Relocator* relocator) { return entries_.Relocate(relocator); }
+  // The name of a pending entry's owner has moved.
+  void SetOwner(StreamId id, const SharedBytes* owner) { entries_.Part(IsInStream(id)).Change(id).owner = owner; }
 
  private:
   // A deleted consumer. It keeps its name alive, so no other consumer's name has the same address.

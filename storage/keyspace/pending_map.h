@@ -78,6 +78,8 @@ struct PendingMap {
     Part(!is_in_stream).Erase(id);
   }
   bool DropSome(size_t* budget) { return in_stream.DropSome(budget) || deleted.DropSome(budget); }
+  bool relocating() const { return AnyRelocating(in_stream, deleted); }
+  bool Relocate(Relocator* relocator) { return RelocateInTurn(relocator, in_stream, deleted); }
 
   SharedMap<Item> in_stream, deleted;
 };

@@ -25,6 +25,8 @@ class PendingRanges {
   void Add(const StreamIdRange& range);
   // Forgets the range that contains `id`, if there is one.
   void Forget(StreamId id);
+  bool relocating() const { return ranges_.relocating(); }
+  bool Relocate(Relocator* relocator) { return ranges_.Relocate(relocator); }
 
  private:
   struct Item {

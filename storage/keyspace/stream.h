@@ -1,9 +1,7 @@
 // A stream: entries of fields and values in the order of their ids, counters that outlive the entries, consumer
 // groups, and the messages of idempotent producers.
 //
-// Each entry is one element of a ListTree, so streams are shared, trimmed and freed as large lists are. Ids only grow,
-// which lets a binary search find them. Thread: the shard's; a key that is in no table may be read and made on
-// any.
+// Thread: the shard's; a key that is in no table may be read and made on any.
 #ifndef SKEIN_STORAGE_KEYSPACE_STREAM_H_
 #define SKEIN_STORAGE_KEYSPACE_STREAM_H_
 
@@ -16,10 +14,11 @@
 #include "absl/functional/function_ref.h"
 #include "storage/keyspace/consumer_group.h"
 #include "storage/keyspace/entry.h"
+#include "storage/keyspace/stream_entries.h"
+#include "storage/keyspace/stream_groups.h"
 #include "storage/keyspace/stream_id.h"
 #include "storage/keyspace/stream_producers.h"
 #include "storage/keyspace/value_type.h"
-#include "storage/values/list_tree.h"
 #include "storage/values/shared_box.h"
 
 namespace skein::storage {
@@ -31,7 +30,7 @@ inline constexpr uint8_t kStreamLevel = 2;
 class StreamIdText {
  public:
   explicit StreamIdText(StreamId id);
-  std::string_view text() const { return {bytes_, size_}; }
+  std::string_view text() const { return {bytes_ + sizeof(bytes_) - size_, size_}; }
 
  private:
   static constexpr size_t kMostDigits = 20;
@@ -45,53 +44,33 @@ struct StreamCounters {
   uint64_t entries_added = 0;
 };
 
-// One entry, as a view of its stream. In memory: the two parts of the id, the number of words, and each word behind its
-// length. All numbers are varints.
-class StreamEntry {
- public:
-  // Whether an entry may have these fields and values: 1 GiB at most, so that it fits a listpack of an RDB file.
-  static bool Fits(std::span<const std::string_view> words);
-
-  explicit StreamEntry(std::string_view encoded);
-  StreamId id() const { return id_; }
-  // Fields and values together.
-  uint64_t words() const { return words_; }
-  // What the words take in memory.
-  size_t bytes() const { return body_.size(); }
-  void ForEachPair(absl::FunctionRef<void(std::string_view field, std::string_view value)> fn) const;
-
- private:
-  StreamId id_;
-  uint64_t words_;
-  std::string_view body_;
-};
-
 // Reads the stream of a key, which must not change meanwhile. Indexes are counted from 0, the oldest entry.
 class Stream {
  public:
-  using Visit = absl::FunctionRef<void(const StreamEntry&)>;
+  using Visit = StreamEntries::Visit;
 
   // entry.type() == kStream.
   explicit Stream(const Entry& entry);
 
-  uint64_t size() const { return head_.entries->size(); }
-  // What the entries take side by side, which depends on the content alone.
-  uint64_t packed_bytes() const { return head_.entries->listpack_bytes(); }
+  uint64_t size() const { return entries().size(); }
+  // What the entries take side by side as text with their field names, which depends on the content alone.
+  uint64_t packed_bytes() const { return entries().packed_bytes(); }
   const StreamCounters& counters() const { return head_.counters; }
-  StreamEntry At(uint64_t index) const { return StreamEntry(head_.entries->At(index).text()); }
+  StreamEntry At(uint64_t index) const { return entries().At(index); }
+  StreamId IdAt(uint64_t index) const { return entries().IdAt(index); }
   // Of the entries that are there; 0-0 if there are none.
-  StreamId lowest_id() const { return size() == 0 ? StreamId() : At(0).id(); }
-  StreamId highest_id() const { return size() == 0 ? StreamId() : At(size() - 1).id(); }
+  StreamId lowest_id() const { return size() == 0 ? StreamId() : IdAt(0); }
+  StreamId highest_id() const { return size() == 0 ? StreamId() : IdAt(size() - 1); }
   // How many entries have a lower id, and how many have no higher one.
   uint64_t CountBelow(StreamId id) const;
   uint64_t CountUpTo(StreamId id) const;
-  std::optional<uint64_t> IndexOf(StreamId id) const;
+  std::optional<uint64_t> IndexOf(StreamId id) const { return entries().IndexOf(id); }
   bool Has(StreamId id) const { return IndexOf(id).has_value(); }
   // The IDs at both ends of the entries [first, last), which are one at least.
-  StreamIdRange RangeOf(uint64_t first, uint64_t last) const { return {At(first).id(), At(last - 1).id()}; }
+  StreamIdRange RangeOf(uint64_t first, uint64_t last) const { return {IdAt(first), IdAt(last - 1)}; }
   // The entries [first, last).
-  void ForEach(uint64_t first, uint64_t last, Visit fn) const;
-  void ForEachBackwards(uint64_t first, uint64_t last, Visit fn) const;
+  void ForEach(uint64_t first, uint64_t last, Visit fn) const { entries().ForEach(first, last, fn); }
+  void ForEachBackwards(uint64_t first, uint64_t last, Visit fn) const { entries().ForEachBackwards(first, last, fn); }
 
   // The record level that a reader needs for this stream.
   uint8_t level() const { return head_.groups != nullptr || head_.producers != nullptr ? kGroupLevel : kStreamLevel; }
@@ -101,6 +80,7 @@ class Stream {
   const SharedMap<ConsumerGroup>& groups() const;
   // It has a group.
   const PendingRanges& pending_ranges() const { return head_.groups->value().pending_ranges(); }
+  const GroupIndex* group_index() const { return head_.groups->value().index(); }
   // How many abandoned entries its groups hold (storage/keyspace/pending_entries.h).
   uint64_t abandoned() const { return head_.groups == nullptr ? 0 : head_.groups->value().abandoned(); }
   // The index of the first entry that a group at this position has not read.
@@ -117,13 +97,14 @@ class Stream {
  private:
   friend class StreamOps;
 
+  const StreamEntries& entries() const { return head_.entries->value(); }
   // Whether XDEL has removed an entry at or after `id` from between those that are there. `lowest`: lowest_id().
   bool HasGapFrom(StreamId id, StreamId lowest) const;
   int64_t AddedUpTo(StreamId id, StreamId lowest) const;
 
   // The value bytes of the key.
   struct Head {
-    ListTree* entries;
+    SharedBox<StreamEntries>* entries;
     StreamCounters counters;
     SharedBox<StreamGroups>* groups;  // null: there are none
     SharedBox<StreamProducers>* producers;
@@ -148,14 +129,16 @@ class StreamOps {
 
   // The stream has no group of this name.
   static void AddGroup(Entry* entry, ConsumerGroup group);
-  // The group exists.
-  static void ChangeGroup(Entry* entry, std::string_view name, absl::FunctionRef<void(ConsumerGroup&)> change);
+  // See StreamGroups::Change.
+  static void ChangeGroup(Entry* entry, std::string_view name, absl::FunctionRef<void(ConsumerGroup&)> change,
+                          std::span<const Delivery> deliveries = {});
   // The group exists. Returns what the caller is to free for it.
   [[nodiscard]] static Entry* RemoveGroup(Entry* entry, std::string_view name);
   // See StreamGroups.
   static void Acknowledge(Entry* entry, std::string_view group, std::span<const StreamId> ids) {
     OwnGroups(entry).Acknowledge(group, ids);
   }
+  static GroupSearch SearchGroups(Entry* entry) { return OwnGroups(entry).Search(); }
   static void AddPendingRange(Entry* entry, const StreamIdRange& range) { OwnGroups(entry).AddPendingRange(range); }
   // Removes from a group that exists the pending entries of the stream's entries in `range`, which begins at the lowest
   // ID or above. Returns what the caller is to free for them, or null.
@@ -174,12 +157,12 @@ class StreamOps {
   friend class Stream;
   using Head = Stream::Head;
 
-  static Entry* NewWith(std::string_view key, uint32_t access, ListTree* entries);
   static Entry* NewWith(ConsumerGroup group);
   static Head HeadOf(const Entry& entry);
-  // The same with a tree that may be changed. SetHead must follow.
-  static Head OwnHead(const Entry& entry);
   static void SetHead(Entry* entry, const Head& head);
+  static StreamEntries& OwnEntries(Entry* entry);
+  // As RemoveRange, without telling the groups.
+  static Entry* EraseEntries(Entry* entry, uint64_t first, uint64_t last);
   // The stream's groups, which may now be changed.
   static StreamGroups& OwnGroups(Entry* entry);
   // Tells the groups that the stream has no entry in `range` (storage/keyspace/pending_map.h).
@@ -187,6 +170,7 @@ class StreamOps {
   // The same for the IDs above `before` that the last ID has just passed. They can be pending only after XSETID.
   static void NoteLastIdRaised(Entry* entry, StreamId before);
   static bool DropSome(Entry* entry);
+  static uint64_t Relocate(Entry* entry, uint64_t cursor, Relocator* relocator);
 };
 
 }  // namespace skein::storage

@@ -37,6 +37,18 @@ void Producer::Forget(ByAge message) {
 
 void Producer::NoteOldest() { oldest_ = by_age_.empty() ? 0 : TimeOfMessage(by_age_.front().id); }
 
+bool Producer::Relocate(Relocator* relocator) {
+  const auto relocate_name = [&](ByName& message) {
+    by_age_.Update({message.id, message.name.view()}, [&](ByAge& same) {
+      message.name.Relocate(relocator);
+      same.name = message.name.view();
+    });
+    return true;
+  };
+  return (by_name_.relocating() || by_age_.Relocate(relocator)) && by_name_.Relocate(relocator, relocate_name) &&
+         name_.Relocate(relocator);
+}
+
 // ---- All producers of a stream -------------------------------------------------------------------------------------
 
 ValueDigest StreamProducers::Digest(ValueDigest before) const {

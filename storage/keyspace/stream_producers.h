@@ -68,6 +68,7 @@ class Producer {
   Key key() const { return name(); }
   int64_t rank() const { return oldest_; }
   bool DropSome(size_t* budget) { return by_age_.DropSome(budget) || by_name_.DropSome(budget); }
+  bool Relocate(Relocator* relocator);
 
  private:
   struct ByName {
@@ -116,6 +117,7 @@ class StreamProducers {
   // Forgets up to `most` messages that have expired by `now`, oldest first.
   void Expire(UnixMillis now, uint64_t most);
   bool DropSome(size_t* budget) { return producers_.DropSome(budget); }
+  bool Relocate(Relocator* relocator) { return producers_.Relocate(relocator); }
 
  private:
   UnixMillis lifetime() const { return static_cast<UnixMillis>(settings_.limits.seconds) * 1000; }

@@ -15,8 +15,8 @@
 namespace skein::storage {
 namespace {
 
-// A node names its common fields once, and every entry in memory has a copy, so a small hostile node could fill the
-// memory. Its entries may take so many times its size, which no node of up to so many entries reaches.
+// A node names its common fields once, and every entry in memory may need a copy, so a small hostile node could fill
+// the memory. Its entries may take so many times its size, which no node of up to so many entries reaches.
 constexpr uint64_t kMostGrowth = 128;
 
 // Appends the entries of one node to a stream.

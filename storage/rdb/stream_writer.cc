@@ -104,13 +104,14 @@ void ForEachNode(const Stream& stream, absl::FunctionRef<void(Node)> fn) {
   std::vector<StreamEntry> node;
   size_t bytes = 0;
   stream.ForEach(0, stream.size(), [&](const StreamEntry& entry) {
-    if (node.size() == kNodeEntries || (!node.empty() && bytes + entry.bytes() > kNodeBytes)) {
+    const size_t more = entry.bytes();
+    if (node.size() == kNodeEntries || (!node.empty() && bytes + more > kNodeBytes)) {
       fn(node);
       node.clear();
       bytes = 0;
     }
     node.push_back(entry);
-    bytes += entry.bytes();
+    bytes += more;
   });
   if (!node.empty()) fn(node);
 }

@@ -1,3 +1,5 @@
+#include <malloc.h>
+
 #include <random>
 #include <string>
 #include <vector>
@@ -6,6 +8,7 @@
 #include "storage/keyspace/defragmenter.h"
 #include "storage/keyspace/list.h"
 #include "storage/keyspace/sorted_set.h"
+#include "storage/keyspace/stream.h"
 #include "storage/shard/digest.h"
 #include "storage/shard/snapshot_fixture.h"
 
@@ -16,7 +19,23 @@ extern "C" int mallctl(const char* name, void* old, size_t* old_size, void* fres
 namespace skein::storage {
 namespace {
 
-constexpr int kValueTypes = 6;
+// The last three are streams: plain, with a few large groups and producers, and with many small ones.
+constexpr int kValueTypes = 8;
+
+void AddStreamState(Shard& shard, uint32_t db, const Key& key, uint32_t number, uint32_t owners) {
+  const StreamId id{number + 1u, 0};
+  const std::string name = std::to_string(number % owners);
+  const GroupRef group{db, key, name};
+  shard.GroupCreate(group, {});
+  shard.GroupRead(group, std::to_string(number % 2 * number), kNow, {id, 1}, {&id, 1});
+  const Delivery released{id, 0, 1};
+  if (number % 5 == 0) shard.GroupRelease(group, {&released, 1});
+  if (number % 7 == 0) shard.StreamDelete(db, key, {&id, 1});
+  shard.keyspace().db(db).Edit(key, [&](Entry* entry) {
+    StreamOps::OwnProducers(entry).Record({name, std::to_string(number)}, id);
+    return entry;
+  });
+}
 
 // Adds an element of about `size` bytes to a value of this type. Some keys and fields expire.
 void AddElement(Shard& shard, uint32_t db, const std::string& name, int type, uint32_t number, size_t size) {
@@ -31,7 +50,8 @@ void AddElement(Shard& shard, uint32_t db, const std::string& name, int type, ui
   if (type == 3) shard.SortedSetAdd(db, key, {&member, 1}, "zadd");
   if (type == 4) shard.HashSet(db, key, words, "hset");
   if (type == 4 && number % 3 == 0) shard.HashExpire(db, key, kNow + 5000, {words, 1}, "hexpire");
-  if (type == 5) shard.StreamAdd(db, key, {number + 1u, 0}, words);
+  if (type >= 5) shard.StreamAdd(db, key, {number + 1u, 0}, words);
+  if (type >= 6) AddStreamState(shard, db, key, number, type == 6 ? 3 : 301);
   if (name.back() == '1') shard.SetExpiry(db, key, kNow + 1000);
   shard.End();
 }
@@ -111,6 +131,22 @@ TEST_F(DefragmentationTest, ALargeValueOfAnyTypeIsMovedWholeInBoundedSteps) {
     EXPECT_GT(moved, shard.entry_bytes() * 97 / 100) << type;
     EXPECT_EQ(defragmenter.visited_bytes(), shard.entry_bytes()) << type;
     EXPECT_EQ(defragmenter.key_hits(), 1u);
+  }
+}
+
+TEST_F(DefragmentationTest, NoAllocationOfASmallValueOfAnyTypeStaysBehind) {
+  for (int type = 0; type < kValueTypes; ++type) {
+    for (const size_t size : {1, 100, 600, 3000}) {
+      Shard shard({0, 1, 1}, nullptr);
+      for (uint32_t i = 0; i < (type == 0 ? 3 : 40); ++i) {
+        AddElement(shard, 0, "small", type, i, size);
+        Relocator relocator(UINT64_MAX, Relocator::Moves::kAll);
+        Entry* const entry = shard.keyspace().db(0).Find(Key("small"));
+        ASSERT_EQ(EntryOps::RelocateValue(entry, 0, &relocator), 0u);
+        ASSERT_GE(relocator.moved_bytes() + malloc_usable_size(entry), entry->memory_usage())
+            << type << " " << size << " " << i;
+      }
+    }
   }
 }
 

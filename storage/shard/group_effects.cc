@@ -29,8 +29,8 @@ class LocatedGroup {
   auto InStream() const {
     return [this](StreamId id) { return stream().Has(id); };
   }
-  void Change(absl::FunctionRef<void(ConsumerGroup&)> change) {
-    Edit([&](Entry* entry) { StreamOps::ChangeGroup(entry, ref_.name, change); });
+  void Change(absl::FunctionRef<void(ConsumerGroup&)> change, std::span<const Delivery> deliveries = {}) {
+    Edit([&](Entry* entry) { StreamOps::ChangeGroup(entry, ref_.name, change, deliveries); });
   }
   void Acknowledge(std::span<const StreamId> ids) {
     Edit([&](Entry* entry) { StreamOps::Acknowledge(entry, ref_.name, ids); });
@@ -137,11 +137,13 @@ void Shard::GroupPutConsumer(const GroupRef& ref, std::string_view consumer, con
   }
   bool created = false;
   bool earlier = std::ranges::any_of(deliveries, [&times](const Delivery& one) { return one.time < times.seen; });
-  group.Change([&](ConsumerGroup& changed) {
-    const uint64_t before = changed.pending().size();
-    created = changed.PutConsumer(consumer, times, deliveries, group.InStream());
-    earlier |= changed.pending().size() > before;
-  });
+  group.Change(
+      [&](ConsumerGroup& changed) {
+        const uint64_t before = changed.pending().size();
+        created = changed.PutConsumer(consumer, times, deliveries, group.InStream());
+        earlier |= changed.pending().size() > before;
+      },
+      deliveries);
   if (earlier) AnnounceClaimable(ref);
   if (created) Announce(ref.db, ref.key.slot, ref.key.bytes, "xgroup-createconsumer", true);
 }
@@ -176,10 +178,12 @@ void Shard::GroupRead(const GroupRef& ref, std::string_view consumer, UnixMillis
   absl::InlinedVector<Delivery, 16> deliveries;
   for (const StreamId id : ids) deliveries.push_back({id, time, 1});
   bool created = false;
-  group.Change([&](ConsumerGroup& changed) {
-    changed.set_position(position);
-    created = changed.PutConsumer(consumer, times, deliveries, /*in_stream=*/[](StreamId) { return true; });
-  });
+  group.Change(
+      [&](ConsumerGroup& changed) {
+        changed.set_position(position);
+        created = changed.PutConsumer(consumer, times, deliveries, /*in_stream=*/[](StreamId) { return true; });
+      },
+      deliveries);
   if (created) Announce(ref.db, ref.key.slot, ref.key.bytes, "xgroup-createconsumer", true);
 }
 
@@ -193,9 +197,11 @@ void Shard::GroupRelease(const GroupRef& ref, std::span<const Delivery> deliveri
     for (const auto& [id, count] : texts) words.insert(words.end(), {id.text(), count.text()});
   }
   if (!Append(ref.db, ref.key.slot, Verb::kGroupRelease, "", {ref.key.bytes, ref.name}, words)) return;
-  group.Change([&](ConsumerGroup& changed) {
-    for (const Delivery& one : deliveries) changed.Release(one.id, one.count, group.InStream());
-  });
+  group.Change(
+      [&](ConsumerGroup& changed) {
+        for (const Delivery& one : deliveries) changed.Release(one.id, one.count, group.InStream());
+      },
+      deliveries);
   AnnounceClaimable(ref);
 }
 

@@ -165,11 +165,10 @@ class LargeValueWriter {
     const Stream stream(*item_.entry);
     WriteEmptyStream(item_, out_);
     std::vector<std::string_view> pairs;
+    std::string numbers;
     stream.ForEach(0, stream.size(), [&](const StreamEntry& entry) {
       pairs.clear();
-      entry.ForEachPair([&pairs](std::string_view field, std::string_view value) {
-        pairs.insert(pairs.end(), {field, value});
-      });
+      entry.AppendWords(&pairs, &numbers);
       Write(Verb::kStreamAdd, std::array{item_.key, StreamIdText(entry.id()).text()}, pairs);
     });
     const StreamCounters& counters = stream.counters();

@@ -199,3 +199,48 @@ def test_memory_returns_after_scattered_deletions(make_node: MakeNode, command: 
     assert process.wait_until(is_compact, PATIENCE, 0.2)
     assert process.wait_until(lambda: node.info("memory")["active_defrag_running"] == "0", PATIENCE)
     assert node.call("DEBUG", "DIGEST") == digest
+
+
+# Lua that creates a small value at `key`.
+ADD = "call('XADD', key, 1, 'text', 'hello')"
+READ = ADD + " call('XGROUP', 'CREATE', key, 'g', 0) call('XREADGROUP', 'GROUP', 'g', key, 'STREAMS', key, '>')"
+SMALL_VALUES = {
+    "string": "call('SET', key, long)",
+    "bitmap": "call('SETBIT', key, 9, 1) call('SETBIT', key, 9000, 1)",
+    "hash": "for i = 1, 12 do call('HSET', key, i, text) end call('HSETEX', key, 'EX', 9999, 'FIELDS', 1, 'f', long)",
+    "list": "for i = 1, 12 do call('RPUSH', key, text) end call('RPUSH', key, long)",
+    "set": "for i = 1, 12 do call('SADD', key, i .. text) end",
+    "zset": "for i = 1, 12 do call('ZADD', key, i, i .. text) end",
+    "stream": ADD,
+    "group": READ + " call('XACK', key, 'g', 1)",
+    "pending": READ,
+    "producer": "for i = 1, 3 do call('XADD', key, 'IDMP', key, i .. text, '*', 'f', 'v') end",
+}
+
+
+@pytest.mark.parametrize("kind", SMALL_VALUES)
+def test_small_values_of_every_type_are_defragmented(make_node: MakeNode, kind: str) -> None:
+    """The bounds hold at any size if the waste is a small part of the memory that the values once took."""
+    size, batch = 16 * MIB, 700
+    node = make_node(cluster_enabled="no", client_loops=1, activedefrag="no", active_defrag_ignore_bytes=1,
+                     active_defrag_threshold_lower=1, active_defrag_cycle_min=25, stream_idmp_duration=9999,
+                     enable_debug_command="yes").start()
+
+    def memory(name: str) -> int:
+        return int(node.info("memory")[name])
+
+    def run(lua: str, first: int) -> None:
+        node.call("EVAL", "local call, text, long = redis.call, ('t'):rep(100), ('l'):rep(1500) "
+                  "for n = ARGV[1], ARGV[2] do local key = 'key:' .. n %s end" % lua, 0, first, first + batch - 1)
+
+    count, before = 0, memory("allocator_frag_bytes")
+    while memory("used_memory_dataset") < size:
+        run(SMALL_VALUES[kind], count)
+        count += batch
+    for first in range(0, count, batch):
+        run("if n % 7 ~= 0 then call('DEL', key) end", first)
+    digest = node.call("DEBUG", "DIGEST")
+    node.await_condition(lambda: memory("allocator_frag_bytes") > before + size / 4, "has no fragmentation")
+    node.call("CONFIG", "SET", "activedefrag", "yes")
+    node.await_condition(lambda: memory("allocator_frag_bytes") < before + size / 12, "stays fragmented", 60, 0.2)
+    assert node.call("DEBUG", "DIGEST") == digest

@@ -53,7 +53,7 @@ void AcknowledgedRuns::SearchGap() {
   // end is cheaper to search again.
   const bool at_end = next_ == end_ || count_ == most_;
   if (next_ - first == count_ - taken || (at_end && next_ - first < kMixedBatch)) return;
-  const storage::StreamId last = stream_.At(next_ - 1).id();
+  const storage::StreamId last = stream_.IdAt(next_ - 1);
   pending_ranges_.push_back({next_id_, last});
   next_id_ = last.Next().value_or(last);
 }

@@ -132,11 +132,11 @@ enum class References : uint8_t { kKeep, kDelete, kAcknowledged };
 // Takes one of these options off `words`, unless one was given before. False: it took nothing, and replied nothing.
 bool TakeReferences(Args* words, std::optional<References>* references);
 // Removes the `count` (above 0) oldest entries from the pending entries of all groups.
-void DropReferencesToOldest(Call& call, const storage::Key& key, const storage::Stream& stream, uint64_t count);
+void DropReferencesToOldest(Call& call, const storage::Key& key, storage::Stream stream, uint64_t count);
 // Trims up to `most` of the entries before the index `end` that all groups have acknowledged. Returns how many.
 // `approximate`: it may stop early, and leave the rest to the next call.
-uint64_t TrimAcknowledged(Call& call, const storage::Key& key, const storage::Stream& stream, uint64_t end,
-                          uint64_t most, bool approximate);
+uint64_t TrimAcknowledged(Call& call, const storage::Key& key, storage::Stream stream, uint64_t end, uint64_t most,
+                          bool approximate);
 
 }  // namespace streams
 }  // namespace skein::node

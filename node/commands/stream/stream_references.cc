@@ -1,19 +1,23 @@
 // Deleting entries with regard to the consumer groups that refer to them: XDELEX, XACKDEL, and trimming.
 #include <algorithm>
+#include <map>
 #include <optional>
 #include <set>
-#include <string>
+#include <span>
+#include <string_view>
 #include <vector>
 
 #include "node/commands/lookup.h"
 #include "node/commands/parse.h"
 #include "node/commands/stream/acknowledged_runs.h"
 #include "node/commands/stream/stream.h"
+#include "storage/shard/group_search.h"
 
 namespace skein::node {
 namespace {
 
 using storage::ConsumerGroup;
+using storage::GroupSearch;
 using storage::Key;
 using storage::Stream;
 using storage::StreamId;
@@ -45,27 +49,65 @@ bool ParseDeleteOptions(Call& call, Args words, DeleteOptions* o) {
 }
 
 // Whether a group has yet to read or to acknowledge the entry. `acknowledging` is about to do the latter.
-bool IsStillNeeded(const Stream& stream, StreamId id, const ConsumerGroup* acknowledging = nullptr) {
+bool IsStillNeeded(Call& call, const Key& key, Stream* stream, StreamId id, const ConsumerGroup* acknowledging) {
+  if (stream->groups().empty()) return false;
   bool needed = false;
-  stream.groups().ForEachFrom({}, [&](const ConsumerGroup& group) {
-    needed = group.position().last_id < id || (&group != acknowledging && group.pending().Find(id) != nullptr);
-    return !needed;
+  SearchGroups(*call.shard, call.caller.db, key, stream, [&](const GroupSearch& search) {
+    needed = search.LowestPosition() < id || search.IsPending(id, acknowledging);
   });
   return needed;
 }
 
-// Effects on a group invalidate views of all groups.
-std::vector<std::string> GroupNames(const Stream& stream) {
-  std::vector<std::string> names;
-  stream.groups().ForEach([&names](const ConsumerGroup& group) { names.emplace_back(group.name()); });
-  return names;
+// Removes these entries from the pending entries of all groups.
+void DropReferences(Call& call, const Key& key, Stream stream, std::span<const StreamId> ids) {
+  if (stream.groups().empty()) return;
+  std::map<std::string_view, std::vector<StreamId>> held;  // a name stays where it is when its group changes
+  SearchGroups(*call.shard, call.caller.db, key, &stream, [&](const GroupSearch& search) {
+    for (const StreamId id : ids) {
+      search.ForEachHolder({id, id}, [&](const ConsumerGroup& group) {
+        held[group.name()].push_back(id);
+        return true;
+      });
+    }
+  });
+  for (const auto& [name, pending] : held) call.shard->GroupAcknowledge({call.caller.db, key, name}, pending);
+}
+
+using StreamRuns = std::vector<storage::Shard::StreamRun>;
+
+// Finds what AcknowledgedRuns finds, but entry by entry instead of group by group. Gives up when that is slower.
+std::optional<StreamRuns> ProbeAcknowledged(const Stream& stream, const GroupSearch& search, uint64_t end,
+                                            uint64_t most) {
+  const uint64_t groups = stream.groups().size();
+  if (groups <= storage::StreamGroups::kFew || std::min(end, most) > groups) return std::nullopt;
+  StreamRuns runs;
+  for (uint64_t index = 0; index < end && most > 0; ++index) {
+    if (index == groups) return std::nullopt;
+    if (search.IsPending(stream.IdAt(index))) continue;
+    if (runs.empty() || runs.back().index + runs.back().count != index) runs.push_back({index, 0});
+    ++runs.back().count;
+    --most;
+  }
+  return runs;
+}
+
+// Returns how many entries the runs have. `size`: of the stream.
+uint64_t TrimRuns(Call& call, const Key& key, uint64_t size, std::span<const storage::Shard::StreamRun> runs) {
+  uint64_t count = 0;
+  for (const storage::Shard::StreamRun& run : runs) count += run.count;
+  if (runs.size() == 1 && runs.front().index == 0) {
+    call.shard->StreamTrim(call.caller.db, key, size - count);
+  } else {
+    call.shard->StreamTrimRuns(call.caller.db, key, runs);
+  }
+  return count;
 }
 
 // `group_name`: that of XACKDEL, which deletes only what it acknowledges.
 void DeleteEntries(Call& call, Args words, std::optional<std::string_view> group_name) {
   const Key key = call.key(1);
   bool refused;
-  const std::optional<Stream> stream = streams::AsStream(call, FindToWrite(call, key), &refused);
+  std::optional<Stream> stream = streams::AsStream(call, FindToWrite(call, key), &refused);
   DeleteOptions o;
   if (refused || !ParseDeleteOptions(call, words, &o)) return;
   const ConsumerGroup* const group = stream && group_name ? stream->groups().Find(*group_name) : nullptr;
@@ -85,7 +127,7 @@ void DeleteEntries(Call& call, Args words, std::optional<std::string_view> group
     const bool repeated = !seen.insert(id).second;
     if (group != nullptr && (repeated || group->pending().Find(id) == nullptr)) {
       call.reply->Integer(kEntryNotFound);
-    } else if (o.references == References::kAcknowledged && IsStillNeeded(*stream, id, group)) {
+    } else if (o.references == References::kAcknowledged && IsStillNeeded(call, key, &*stream, id, group)) {
       call.reply->Integer(kEntryStillNeeded);
     } else {
       doomed.push_back(id);
@@ -93,8 +135,7 @@ void DeleteEntries(Call& call, Args words, std::optional<std::string_view> group
     }
   }
   if (o.references == References::kDelete) {
-    for (const std::string& name : GroupNames(*stream))
-      call.shard->GroupAcknowledge({call.caller.db, key, name}, doomed);
+    DropReferences(call, key, *stream, doomed);
   } else if (group != nullptr) {
     call.shard->GroupAcknowledge({call.caller.db, key, *group_name}, ids);
   }
@@ -117,22 +158,27 @@ bool TakeReferences(Args* words, std::optional<References>* references) {
   return references->has_value();
 }
 
-void DropReferencesToOldest(Call& call, const Key& key, const Stream& stream, uint64_t count) {
-  for (const std::string& name : GroupNames(stream))
-    call.shard->GroupAcknowledgeOldest({call.caller.db, key, name}, count);
+void DropReferencesToOldest(Call& call, const Key& key, Stream stream, uint64_t count) {
+  std::set<std::string_view> names;
+  SearchGroups(*call.shard, call.caller.db, key, &stream, [&](const GroupSearch& search) {
+    search.ForEachHolder(stream.RangeOf(0, count), [&names](const ConsumerGroup& group) {
+      names.insert(group.name());
+      return true;
+    });
+  });
+  for (const std::string_view name : names) call.shard->GroupAcknowledgeOldest({call.caller.db, key, name}, count);
 }
 
-uint64_t TrimAcknowledged(Call& call, const Key& key, const Stream& stream, uint64_t end, uint64_t most,
-                          bool approximate) {
+uint64_t TrimAcknowledged(Call& call, const Key& key, Stream stream, uint64_t end, uint64_t most, bool approximate) {
   constexpr uint64_t kApproximateSteps = 50'000;  // about a millisecond
-  stream.groups().ForEach(
-      [&](const ConsumerGroup& group) { end = std::min(end, stream.FirstUnread(group.position())); });
+  std::optional<StreamRuns> probed;
+  SearchGroups(*call.shard, call.caller.db, key, &stream, [&](const GroupSearch& search) {
+    end = std::min(end, stream.CountUpTo(search.LowestPosition()));
+    probed = ProbeAcknowledged(stream, search, end, most);
+  });
+  if (probed) return TrimRuns(call, key, stream.size(), *probed);
   const AcknowledgedRuns found(stream, end, most, approximate ? kApproximateSteps : UINT64_MAX);
-  if (found.runs().size() == 1 && found.runs().front().index == 0) {
-    call.shard->StreamTrim(call.caller.db, key, stream.size() - found.count());
-  } else {
-    call.shard->StreamTrimRuns(call.caller.db, key, found.runs());
-  }
+  TrimRuns(call, key, stream.size(), found.runs());
   call.shard->GroupsNotePending(call.caller.db, key, found.pending_ranges());
   return found.count();
 }
