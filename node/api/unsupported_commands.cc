@@ -9,7 +9,6 @@ namespace {
 
 constexpr UnsupportedCommands kUnsupported[] = {
     {"module|load module|loadex module|unload", "Skein does not support modules"},
-    {"json.*", "Skein does not support JSON"},
     {"cf.* cms.* tdigest.* topk.*", "Skein does not support probabilistic types other than Bloom filters"},
     {"ft.*", "Skein does not support search indexes"},
     {"ts.*", "Skein does not support time series"},

@@ -37,6 +37,10 @@ cc_library(name = "isal", linkopts = ["-lisal"])
 
 cc_library(name = "lzf", linkopts = ["-llzf"])
 
+cc_library(name = "simdjson", linkopts = ["-lsimdjson"])
+
+cc_library(name = "re2", linkopts = ["-lre2"])
+
 # The C++ build, whose errors run destructors; with cjson and bit.
 # Static, so that node/scripting/string_table.cc can replace luaS_newlstr.
 cc_library(

@@ -9,6 +9,7 @@
                        --only limiter,handover,queue,waiters
   ops/bench threads    two loops against the peers and against one loop; with --against, one loop against that build;
                        --only lone,clients,pipeline,publish,scaling,scripts,baseline
+  ops/bench json       JSON documents and Bloom filters, as a multiple of the cost of strings in Redis
   ops/bench acl        Skein alone: CPU time of a restricted user against an unrestricted one
   ops/bench defrag     Skein alone: CPU time with activedefrag against without
   ops/bench memory     bytes per key, and per element of each type
@@ -50,6 +51,7 @@ import bench_commands
 import bench_defrag
 import bench_expiry
 import bench_import
+import bench_json
 import bench_loads
 import bench_log
 import bench_memory
@@ -140,7 +142,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="ops/bench", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("what", nargs="?",
-                        choices=("throughput", "commands", "memory", "stalls", "always", "everysec", "snapshot",
+                        choices=("throughput", "commands", "json", "memory", "stalls", "always", "everysec", "snapshot",
                                  "expiry", "storm", "fullsync", "follow", "replica", "recovery", "scripts", "migration",
                                  "threads", "acl", "quorum", "unsharded", "import", "loads", "defrag", "all"))
     parser.add_argument("--quick", action="store_true", help="do an eighth of the work")
@@ -214,7 +216,7 @@ def main() -> int:
     every = {"throughput": throughput, "commands": bench_commands.commands, "memory": bench_memory.memory,
              "stalls": bench_stalls.stalls, "always": bench_log.always, "expiry": bench_expiry.expiry,
              "everysec": bench_log.everysec, "snapshot": bench_snapshot.snapshot, "storm": bench_storm.storm,
-             "fullsync": bench_replication.fullsync, "follow": bench_replication.follow,
+             "fullsync": bench_replication.fullsync, "follow": bench_replication.follow, "json": bench_json.documents,
              "replica": bench_replication.replica, "unsharded": bench_unsharded.unsharded,
              "recovery": bench_log.recovery, "scripts": bench_scripts.scripts, "migration": bench_migration.migration,
              "threads": bench_threads.threads, "acl": bench_acl.acl, "quorum": bench_quorum.quorum,

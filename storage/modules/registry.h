@@ -9,7 +9,8 @@
 // node::NameCommands(). The order is not stored in any file.
 // clang-format off
 #define SKEIN_MODULES(X) \
-  X(Bloom, "bloom", "bf", 4)
+  X(Bloom, "bloom", "bf", 4) \
+  X(Json, "json", "ReJSON", 4)
 // clang-format on
 
 namespace skein::storage {

@@ -375,6 +375,14 @@ def test_bench_measures_the_cost_of_activedefrag(ops: Ops) -> None:
 
 
 @skein_only
+def test_bench_measures_json(ops: Ops) -> None:
+    code, said = ops("bench", "json", "--no-install", "--quick", "--json", "--pairs", 1)
+    assert code == 0, said
+    rows = json.loads(said)["json"]
+    assert rows and all(row["multiple"] > 0 for row in rows)
+
+
+@skein_only
 def test_bench_measures_threads(ops: Ops) -> None:
     code, said = ops("bench", "threads", "--no-install", "--quick", "--json", "--pairs", 1, "--keys", 10000,
                      "--only", "lone,publish,scaling,scripts,baseline", "--against", harness.BINARY)

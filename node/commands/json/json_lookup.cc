@@ -1,0 +1,62 @@
+#include "node/commands/json/json_lookup.h"
+
+#include "node/commands/module_key.h"
+#include "node/commands/parse.h"
+#include "node/commands/working_memory.h"
+#include "storage/modules/json/document.h"
+
+namespace skein::node {
+
+bool FailJson(Call& call, std::string_view error, std::string_view rest) {
+  call.reply->Error(std::string(error).append(rest));
+  return false;
+}
+
+bool CheckJsonArity(Call& call, bool valid) {
+  return valid || FailJson(call, "ERR wrong number of arguments for '", std::string(call.spec->name) + "' command");
+}
+
+bool ParseJsonInteger(Call& call, size_t argument, int64_t* value) {
+  return argument >= call.argv.size() || ParseInt64(call.argv[argument], value) ||
+         FailJson(call, "Couldn't parse as integer");
+}
+
+bool ParseJsonText(Call& call, std::string_view* text, std::string* buffer, const json::ParseOptions& options) {
+  if (text->size() > json::kBlockBytes && !IsImported(call) &&
+      !CheckWorkingMemory(call, text->size() * json::kParseMemoryFactor)) {
+    return false;
+  }
+  const json::Parsed parsed = json::Parse(*text, buffer, options);
+  *text = parsed.text;
+  return parsed.error.empty() || FailJson(call, "ERR ", parsed.error);
+}
+
+bool CheckJsonReplySize(Call& call, uint64_t bytes) {
+  return bytes <= kMaxJsonReplyBytes || FailJson(call, "ERR the reply would be larger than 1 GiB; select fewer values");
+}
+
+uint64_t TextSizeOf(const json::Matches& matches) {
+  uint64_t size = 0;
+  for (const json::Match& match : matches) size += match.value.text_size();
+  return size;
+}
+
+bool JsonKey::Open(const storage::Entry* entry, size_t argument_bytes) {
+  const std::optional<std::string_view> stored = ModuleBytes(entry, storage::ModuleId::kJson);
+  if (!stored) return FailJson(call_, "Existing key has wrong Redis type");
+  stored_ = *stored;
+  budget_ = IsImported(call_) ? json::WorkBudget::Unlimited() : json::WorkBudget(root().extent() + argument_bytes);
+  return true;
+}
+
+bool JsonKey::OpenToRead(size_t argument) { return Open(FindToRead(call_, call_.key(argument))); }
+
+json::Value JsonKey::root() const { return json::RootOf(stored_); }
+
+bool JsonKey::SelectIn(const json::Value& root, const json::Path& path, json::Matches* matches) {
+  if (!CheckJsonPath(call_, path)) return false;
+  const std::string_view error = json::Select(path, root, &budget_, matches);
+  return error.empty() || FailJson(call_, "ERR ", error);
+}
+
+}  // namespace skein::node

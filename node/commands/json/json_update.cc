@@ -1,0 +1,228 @@
+// The JSON commands that change values of one type, and return a result for each match.
+#include <algorithm>
+#include <cmath>
+#include <optional>
+#include <string>
+
+#include "node/commands/json/json.h"
+#include "node/commands/json/json_reply.h"
+#include "node/commands/json/json_writer.h"
+
+namespace skein::node {
+namespace {
+
+struct JsonResult {
+  bool matched = false;  // the value has the command's type
+  std::optional<int64_t> integer;
+  std::string text;
+};
+
+class JsonUpdate {
+ public:
+  // Returns false after an error reply.
+  using Change = absl::FunctionRef<bool(JsonWriter&, const json::Match&, JsonResult*)>;
+
+  JsonUpdate(Call& call, std::string_view path) : call_(call), path_(path) {}
+
+  // Changes the matches of this type. Returns false after an error reply.
+  bool Apply(json::Type type, Change change) {
+    JsonWriter writer(call_);
+    json::Matches matches;
+    if (!writer.Open()) return false;
+    if (!writer.exists()) return FailJson(call_, kJsonNoKey);
+    if (!writer.Select(path_, &matches)) return false;
+    results_.resize(matches.size());
+    const bool changed = writer.ForEach(matches, [&](size_t index, const json::Match& match) {
+      results_[index].matched = match.value.type() == type;
+      return !results_[index].matched || change(writer, match, &results_[index]);
+    });
+    if (changed) writer.Commit(call_.spec->name);
+    return changed;
+  }
+
+  bool is_legacy() const { return path_.is_legacy(); }
+
+  // A legacy path gives the last result, or else this error.
+  void Reply(std::string_view no_match) const {
+    if (is_legacy()) {
+      const auto last =
+          std::find_if(results_.rbegin(), results_.rend(), [](const JsonResult& result) { return result.matched; });
+      return last == results_.rend() ? call_.reply->Error(no_match) : ReplyOne(*last);
+    }
+    call_.reply->Array(results_.size());
+    for (const JsonResult& result : results_) ReplyOne(result);
+  }
+
+  void ReplyNumbers() const {
+    ReplyWriter& reply = *call_.reply;
+    if (reply.resp() == 3) {
+      reply.Array(results_.size());
+      for (const JsonResult& result : results_) result.matched ? ReplyJsonNumber(reply, result.text) : reply.Null();
+      return;
+    }
+    if (is_legacy()) return Reply("ERR Path does not exist or does not contains a number");
+    std::string list = "[";
+    for (const JsonResult& result : results_) {
+      if (list.size() > 1) list.push_back(',');
+      list.append(result.matched ? std::string_view(result.text) : "null");
+    }
+    list.push_back(']');
+    reply.Bulk(list);
+  }
+
+ private:
+  void ReplyOne(const JsonResult& result) const {
+    if (result.integer) return call_.reply->Integer(*result.integer);
+    result.text.empty() ? call_.reply->Null() : call_.reply->Bulk(result.text);
+  }
+
+  Call& call_;
+  const json::Path path_;
+  absl::InlinedVector<JsonResult, 1> results_;
+};
+
+// `on_integers` returns true on overflow.
+void RunJsonArithmetic(Call& call, bool (*on_integers)(int64_t, int64_t, int64_t*),
+                       double (*on_reals)(double, double)) {
+  std::optional<json::Number> operand;
+  const auto compute = [&](JsonWriter& writer, const json::Match& match, JsonResult* result) {
+    if (!operand) {
+      std::string_view text = call.argv[3];
+      std::string buffer;
+      if (!ParseJsonText(call, &text, &buffer)) return false;
+      if (json::Value(text).type() != json::Type::kNumber) return FailJson(call, "bad input number");
+      operand = json::Number::Of(text);
+    }
+    const json::Number number = match.value.number();
+    if (number.integer && operand->integer) {
+      int64_t integer = 0;
+      if (on_integers(*number.integer, *operand->integer, &integer)) return FailJson(call, "ERR numeric overflow");
+      result->text = std::to_string(integer);
+    } else {
+      const double real = on_reals(number.real, operand->real);
+      if (!std::isfinite(real)) return FailJson(call, "ERR result is not a number");
+      json::AppendDouble(real, &result->text);
+    }
+    return writer.Set(match, result->text);
+  };
+  JsonUpdate update(call, call.argv[2]);
+  if (update.Apply(json::Type::kNumber, compute)) update.ReplyNumbers();
+}
+
+bool PowerOverflows(int64_t base, int64_t exponent, int64_t* power) {
+  for (*power = 1; exponent > 0; exponent /= 2) {
+    if (exponent % 2 == 1 && __builtin_mul_overflow(*power, base, power)) return true;
+    if (exponent > 1 && __builtin_mul_overflow(base, base, &base)) return true;
+  }
+  return exponent < 0;
+}
+
+// Without an index, appends.
+void InsertJsonElements(Call& call, std::optional<int64_t> index, Args elements) {
+  std::string items = "[", buffer;
+  for (std::string_view text : elements) {
+    if (!ParseJsonText(call, &text, &buffer)) return;
+    items.append(text).push_back(',');
+  }
+  items.back() = ']';
+  const auto insert = [&](JsonWriter& writer, const json::Match& array, JsonResult* result) {
+    const int64_t size = array.value.size();
+    const int64_t position = !index ? size : *index < 0 ? *index + size : *index;
+    if (position < 0 || position > size) return FailJson(call, "ERR index out of bounds");
+    result->integer = size + elements.size();
+    return writer.Insert(array, position, items);
+  };
+  JsonUpdate update(call, call.argv[2]);
+  if (update.Apply(json::Type::kArray, insert)) update.Reply(kJsonNoArray);
+}
+
+// The array is not empty.
+uint32_t NearestJsonElement(int64_t index, int64_t size) {
+  return std::clamp<int64_t>(index < 0 ? index + size : index, 0, size - 1);
+}
+
+}  // namespace
+
+void RunJsonNumincrby(Call& call) {
+  RunJsonArithmetic(
+      call, [](int64_t a, int64_t b, int64_t* sum) { return __builtin_add_overflow(a, b, sum); },
+      [](double a, double b) { return a + b; });
+}
+
+void RunJsonNummultby(Call& call) {
+  RunJsonArithmetic(
+      call, [](int64_t a, int64_t b, int64_t* product) { return __builtin_mul_overflow(a, b, product); },
+      [](double a, double b) { return a * b; });
+}
+
+void RunJsonNumpowby(Call& call) {
+  RunJsonArithmetic(call, PowerOverflows, [](double a, double b) { return std::pow(a, b); });
+}
+
+void RunJsonToggle(Call& call) {
+  JsonUpdate update(call, call.argv[2]);
+  const auto toggle = [&](JsonWriter& writer, const json::Match& match, JsonResult* result) {
+    result->text.append(match.value.boolean() ? "false" : "true");
+    if (!update.is_legacy()) result->integer = match.value.boolean() ? 0 : 1;
+    return writer.Set(match, result->text);
+  };
+  if (update.Apply(json::Type::kBoolean, toggle)) update.Reply("ERR Path does not exist or not a bool");
+}
+
+void RunJsonStrappend(Call& call) {
+  const bool has_path = call.argv.size() > 3;
+  std::string_view text = call.argv[has_path ? 3 : 2];
+  std::string buffer;
+  std::optional<int64_t> added;
+  const auto append = [&](JsonWriter& writer, const json::Match& string, JsonResult* result) {
+    if (!added) {
+      if (!ParseJsonText(call, &text, &buffer)) return false;
+      if (json::Value(text).type() != json::Type::kString) return FailJson(call, kJsonNotString);
+      added = json::Value(text).size();
+    }
+    result->integer = string.value.size() + *added;
+    return writer.Append(string, text);
+  };
+  JsonUpdate update(call, has_path ? call.argv[2] : ".");
+  if (update.Apply(json::Type::kString, append)) update.Reply("ERR Path does not exist or not a string");
+}
+
+void RunJsonArrappend(Call& call) { InsertJsonElements(call, std::nullopt, call.argv.subspan(3)); }
+
+void RunJsonArrinsert(Call& call) {
+  int64_t index = 0;
+  if (ParseJsonInteger(call, 3, &index)) InsertJsonElements(call, index, call.argv.subspan(4));
+}
+
+void RunJsonArrpop(Call& call) {
+  int64_t index = -1;
+  if (!CheckJsonArity(call, call.argv.size() <= 4) || !ParseJsonInteger(call, 3, &index)) return;
+  const auto pop = [index](JsonWriter& writer, const json::Match& array, JsonResult* result) {
+    if (const uint32_t size = array.value.size(); size > 0) {
+      const uint32_t position = NearestJsonElement(index, size);
+      result->text = array.value.At(position)->ToText();
+      writer.Erase(array.location, position, 1);
+    }
+    return true;
+  };
+  JsonUpdate update(call, JsonPathArgument(call));
+  if (update.Apply(json::Type::kArray, pop)) update.Reply(kJsonNoArray);
+}
+
+void RunJsonArrtrim(Call& call) {
+  int64_t start = 0, stop = 0;
+  if (!ParseJsonInteger(call, 3, &start) || !ParseJsonInteger(call, 4, &stop)) return;
+  const auto trim = [&](JsonWriter& writer, const json::Match& array, JsonResult* result) {
+    const uint32_t size = array.value.size();
+    const uint32_t end = size == 0 || start >= size ? 0 : NearestJsonElement(stop, size) + 1;
+    const uint32_t first = end == 0 ? 0 : std::min(NearestJsonElement(start, size), end);
+    writer.Erase(array.location, end, size - end);
+    writer.Erase(array.location, 0, first);
+    result->integer = end - first;
+    return true;
+  };
+  JsonUpdate update(call, call.argv[2]);
+  if (update.Apply(json::Type::kArray, trim)) update.Reply(kJsonNoArray);
+}
+
+}  // namespace skein::node

@@ -1,0 +1,15 @@
+// Reads the CBOR (RFC 8949, with the typed arrays of RFC 8746) in which Redis 8.8 saves documents.
+#ifndef SKEIN_STORAGE_MODULES_JSON_CBOR_H_
+#define SKEIN_STORAGE_MODULES_JSON_CBOR_H_
+
+#include <string>
+#include <string_view>
+
+namespace skein::storage::json {
+
+// Appends JSON text, which must still go through Parse. False if the input is malformed or has no JSON equivalent.
+bool CborToJson(std::string_view cbor, std::string* out);
+
+}  // namespace skein::storage::json
+
+#endif  // SKEIN_STORAGE_MODULES_JSON_CBOR_H_

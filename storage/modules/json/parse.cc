@@ -1,0 +1,302 @@
+// The only file that includes simdjson, whose header is slow to compile.
+#include "storage/modules/json/parse.h"
+
+#include <simdjson.h>
+
+#include <algorithm>
+#include <charconv>
+#include <cmath>
+#include <cstdint>
+#include <utility>
+#include <vector>
+
+#include "absl/container/flat_hash_map.h"
+#include "absl/container/flat_hash_set.h"
+#include "glog/logging.h"
+
+namespace skein::storage::json {
+namespace {
+
+namespace dom = simdjson::dom;
+
+// Each thread keeps a parser for inputs up to this size.
+constexpr size_t kKeptParserBytes = size_t{16} << 10;
+constexpr std::string_view kNotUtf8 = "invalid JSON: the text is not UTF-8";
+
+bool IsDigit(char c) { return c >= '0' && c <= '9'; }
+bool IsNumberPart(char c) { return IsDigit(c) || c == '.' || c == '-' || c == '+' || c == 'e' || c == 'E'; }
+
+// Recognizes the most common canonical scalars, for which starting simdjson would be most of a command's work.
+bool IsPlainScalar(std::string_view text) {
+  if (text.empty() || text.size() > 64) return false;
+  if (text.front() == '"') {
+    return text.size() > 1 && text.back() == '"' &&
+           std::ranges::none_of(Inside(text), [](char c) { return NeedsEscape(c) || (c & 0x80) != 0; });
+  }
+  if (text.front() > '0' && text.front() <= '9') return text.size() < 19 && std::ranges::all_of(text, IsDigit);
+  return text == "0" || text == "true" || text == "false" || text == "null";
+}
+
+// simdjson rejects integers beyond 64 bits. This turns them into floating-point numbers.
+std::string WithoutHugeIntegers(std::string_view input) {
+  std::string out;
+  const char* const limit = input.data() + input.size();
+  for (const char* at = input.data(); at < limit;) {
+    const char* const end =
+        *at == '"' ? SkipString(at, limit) : std::max(at + 1, std::find_if_not(at, limit, IsNumberPart));
+    out.append(at, end);
+    int64_t negative;
+    uint64_t positive;
+    const auto read = *at == '-' ? std::from_chars(at, end, negative) : std::from_chars(at, end, positive);
+    if (read.ec == std::errc::result_out_of_range && read.ptr == end) out.append(".0");
+    at = end;
+  }
+  return out;
+}
+
+bool HasDuplicateNames(dom::object object) {
+  constexpr size_t kFew = 32;
+  if (object.size() > kFew) {
+    absl::flat_hash_set<std::string_view> names(object.size());
+    for (const dom::key_value_pair member : object) {
+      if (!names.insert(member.key).second) return true;
+    }
+    return false;
+  }
+  std::string_view names[kFew];
+  std::string_view* end = names;
+  for (const dom::key_value_pair member : object) {
+    if (std::find(names, end, member.key) != end) return true;
+    *end++ = member.key;
+  }
+  return false;
+}
+
+// A repeated member has its first position and its last value.
+std::string WithoutDuplicateNames(std::string_view object) {
+  std::vector<std::string_view> members;
+  absl::flat_hash_map<std::string_view, size_t> positions;
+  const char* const limit = object.data() + object.size();
+  for (const char* at = object.data() + 1; at < limit;) {
+    const char* const colon = SkipString(at, limit);
+    const char* const end = SkipValue(colon + 1, limit);
+    const size_t position = positions.try_emplace(std::string_view(at, colon), members.size()).first->second;
+    members.resize(positions.size());
+    members[position] = {at, end};
+    at = end + 1;
+  }
+  std::string out = "{";
+  for (const std::string_view member : members) out.append(member).push_back(',');
+  out.back() = '}';
+  return out;
+}
+
+// Walks a parsed document and its source together, and rewrites only the tokens that are not canonical.
+class Canonicalizer {
+ public:
+  Canonicalizer(std::string_view source, const ParseOptions& options, std::string* out)
+      : options_(options), out_(*out), at_(source.data()), kept_(at_), limit_(at_ + source.size()) {
+    out_.clear();
+    FindBackslash();
+  }
+
+  Parsed Run(dom::element root) {
+    PassValue(root, 0);
+    if (!error_.empty()) return {{}, error_};
+    if (out_.empty() && minified_.empty()) return {{kept_, at_}, {}};
+    DropUpTo(at_);
+    return out_.size() > kMaxDocumentBytes ? Parsed{{}, kTooLarge} : Parsed{out_, {}};
+  }
+
+ private:
+  // Omits the source from the current position to `end`. The caller may append a replacement.
+  void DropUpTo(const char* end) {
+    out_.append(kept_, at_ - kept_);
+    kept_ = at_ = end;
+  }
+  void FindBackslash() {
+    const std::string_view rest(at_, limit_);
+    backslash_ = at_ + std::min(rest.find('\\'), rest.size());
+  }
+  // A token follows.
+  void PassSpace() {
+    if (*at_ <= ' ') [[unlikely]]
+      MinifyRest();
+  }
+  // Continues on a copy of the remaining source that has no white space.
+  void MinifyRest() {
+    DropUpTo(at_);
+    size_t size = limit_ - at_;
+    minified_.resize(size + simdjson::SIMDJSON_PADDING);
+    CHECK(simdjson::minify(at_, limit_ - at_, minified_.data(), size) == simdjson::SUCCESS);
+    kept_ = at_ = minified_.data();
+    limit_ = at_ + size;
+    FindBackslash();
+  }
+  void PassPunctuation() {
+    PassSpace();
+    ++at_;
+  }
+  const char* AfterDigits(const char* at) const {
+    while (at < limit_ && IsDigit(*at)) ++at;
+    return at;
+  }
+
+  [[gnu::always_inline]] void PassValue(dom::element value, size_t depth) {
+    PassSpace();
+    if (*at_ == '"') {
+      PassString(value.get_string().value_unsafe());
+    } else if (*at_ <= '9') {
+      PassNumber(value);
+    } else if (*at_ != '[' && *at_ != '{') {
+      at_ += *at_ == 'f' ? 5 : 4;
+    } else if (depth == options_.max_depth) {
+      error_ = kTooDeep;
+    } else if (*at_ == '[') {
+      PassArray(value.get_array().value_unsafe(), depth + 1);
+    } else {
+      PassObject(value.get_object().value_unsafe(), depth + 1);
+    }
+  }
+
+  void PassString(std::string_view content) {
+    if (backslash_ < at_ + content.size() + 2) return RewriteString(content);
+    at_ += content.size() + 2;
+  }
+  void RewriteString(std::string_view content) {
+    if (!IsUtf8(content)) error_ = kNotUtf8;
+    DropUpTo(SkipString(at_, limit_));
+    out_.push_back('"');
+    AppendEscaped(content, &out_);
+    out_.push_back('"');
+    FindBackslash();
+  }
+
+  void PassNumber(dom::element value) {
+    const char* end = AfterDigits(at_ + 1);
+    if (value.type() != dom::element_type::DOUBLE) {
+      if (at_[0] == '-' && at_[1] == '0') return RewriteNumber(-0.0);
+    } else {
+      // A decimal of up to 15 digits, without trailing zeros, is the shortest text of its double.
+      const double number = value.get_double().value_unsafe();
+      if (*end != '.' || std::fabs(number) < 1e-5) return RewriteNumber(number);
+      end = AfterDigits(end + 1);
+      const bool exponent = end < limit_ && (*end == 'e' || *end == 'E');
+      if (exponent || end - at_ > 16 || (end[-1] == '0' && end[-2] != '.')) return RewriteNumber(number);
+    }
+    at_ = end;
+  }
+  void RewriteNumber(double number) {
+    DropUpTo(std::find_if_not(at_, limit_, IsNumberPart));
+    if (std::isfinite(number)) return AppendDouble(number, &out_);
+    error_ = "a number is out of range for the FPHA type";
+  }
+
+  static bool HasOnlyFloats(dom::array array) {
+    for (const dom::element element : array) {
+      if (element.type() != dom::element_type::DOUBLE) return false;
+    }
+    return true;
+  }
+  void PassArray(dom::array array, size_t depth) {
+    const bool narrow = options_.float_arrays && HasOnlyFloats(array);
+    ++at_;
+    if (array.begin() == array.end()) return PassPunctuation();
+    for (const dom::element element : array) {
+      if (narrow) {
+        PassSpace();
+        RewriteNumber(ShortestIn(*options_.float_arrays, element.get_double().value_unsafe()));
+      } else {
+        PassValue(element, depth);
+      }
+      if (!error_.empty()) return;
+      PassPunctuation();
+    }
+  }
+
+  void PassObject(dom::object object, size_t depth) {
+    const size_t start = out_.size() + (at_++ - kept_);
+    if (object.begin() == object.end()) return PassPunctuation();
+    // One bit for each name rules out duplicates in most small objects.
+    uint64_t seen[8] = {}, collisions = 0;
+    for (const dom::key_value_pair member : object) {
+      const std::string_view name = member.key;
+      const uint64_t bit = uint64_t{1} << (name.empty() ? 0 : (name.front() * 5 + name.back()) & 63);
+      collisions |= seen[name.size() % 8] & bit;
+      seen[name.size() % 8] |= bit;
+      PassSpace();
+      PassString(name);
+      PassPunctuation();
+      PassValue(member.value, depth);
+      if (!error_.empty()) return;
+      PassPunctuation();
+    }
+    if (collisions == 0 || !HasDuplicateNames(object)) return;
+    DropUpTo(at_);
+    out_.replace(start, std::string::npos, WithoutDuplicateNames(std::string_view(out_).substr(start)));
+  }
+
+  const ParseOptions& options_;
+  std::string& out_;
+  std::string minified_;
+  const char* at_;
+  const char* kept_;  // the result so far is out_, followed by the source from here to at_
+  const char* limit_;
+  const char* backslash_ = nullptr;  // the next one, or limit_
+  std::string_view error_;
+};
+
+std::string_view MessageOf(simdjson::error_code code) {
+  switch (code) {
+    case simdjson::MEMALLOC:
+      return kNoParseMemory;
+    case simdjson::DEPTH_ERROR:
+      return kTooDeep;
+    case simdjson::UTF8_ERROR:
+      return kNotUtf8;
+    case simdjson::EMPTY:
+      return "invalid JSON: the text is empty";
+    case simdjson::NUMBER_ERROR:
+      return "invalid JSON: a number is malformed or out of range";
+    case simdjson::STRING_ERROR:
+      return "invalid JSON: a string has an invalid escape sequence";
+    case simdjson::UNESCAPED_CHARS:
+      return "invalid JSON: a string has an unescaped control character";
+    case simdjson::UNCLOSED_STRING:
+      return "invalid JSON: a string has no closing quote";
+    default:
+      return "invalid JSON: check the brackets and commas, and that strings are in double quotes";
+  }
+}
+
+Parsed ParseWith(dom::parser& parser, std::string_view input, std::string* buffer, const ParseOptions& options) {
+  dom::element root;
+  simdjson::error_code code = parser.parse(input.data(), input.size()).get(root);
+  if (code == simdjson::SUCCESS) return Canonicalizer(input, options, buffer).Run(root);
+  if (code != simdjson::NUMBER_ERROR) return {{}, MessageOf(code)};
+  const std::string widened = WithoutHugeIntegers(input);
+  code = parser.parse(widened.data(), widened.size()).get(root);
+  if (code != simdjson::SUCCESS) return {{}, MessageOf(code)};
+  // The result is in the buffer, because a widened number is always rewritten.
+  return Canonicalizer(widened, options, buffer).Run(root);
+}
+
+}  // namespace
+
+Parsed Parse(std::string_view input, std::string* buffer, const ParseOptions& options) {
+  if (IsPlainScalar(input)) return {input, {}};
+  if (input.empty()) return {{}, MessageOf(simdjson::EMPTY)};
+  if (input.size() > kMaxDocumentBytes) return {{}, kTooLarge};
+  // Some versions of simdjson skip a byte order mark.
+  if ((input.front() & 0x80) != 0) return {{}, MessageOf(simdjson::TAPE_ERROR)};
+  if (input.size() <= kKeptParserBytes) {
+    thread_local dom::parser kept;
+    return ParseWith(kept, input, buffer, options);
+  }
+  dom::parser parser;
+  return ParseWith(parser, input, buffer, options);
+}
+
+bool IsUtf8(std::string_view bytes) { return bytes.empty() || simdjson::validate_utf8(bytes.data(), bytes.size()); }
+
+}  // namespace skein::storage::json
