@@ -4,6 +4,7 @@
 #include <cstdlib>
 #include <cstring>
 #include <new>
+#include <utility>
 
 #include "glog/logging.h"
 #include "storage/base/memory.h"
@@ -18,6 +19,10 @@ constexpr size_t kPieceBytes = size_t{14} << 10;
 // Children of an inner part: four levels of them are more than the longest string.
 constexpr int kFanoutBits = 6;
 constexpr uint64_t kFanout = uint64_t{1} << kFanoutBits;
+
+constexpr char kZeroPiece[kPieceBytes] = {};
+
+bool AllZero(std::string_view bytes) { return std::memcmp(bytes.data(), kZeroPiece, bytes.size()) == 0; }
 
 }  // namespace
 
@@ -166,26 +171,40 @@ const LongString::Piece* LongString::FindPiece(uint64_t index) const {
   return static_cast<const Piece*>(part);
 }
 
-LongString::Piece* LongString::OwnPiece(uint64_t index, bool overwritten) {
+LongString::Part** LongString::OwnPlace(uint64_t index) {
   Part** place = &root_;
   for (uint8_t level = levels_; level > 0; --level) {
     auto* const inner = static_cast<Inner*>(OwnPart(place, level));
     place = &inner->children[index >> (kFanoutBits * (level - 1)) & (kFanout - 1)];
   }
+  return place;
+}
+
+void LongString::WritePiece(uint64_t index, size_t at, std::string_view bytes) {
+  if (AllZero(bytes)) {
+    const Piece* const piece = FindPiece(index);
+    if (piece == nullptr) return;
+    const std::string_view old(piece->bytes, Piece::kRoom);
+    if (AllZero(old.substr(at + bytes.size())) && AllZero(old.substr(0, at))) {
+      DropPart(std::exchange(*OwnPlace(index), nullptr));
+      bytes_ -= BytesOf(0);
+      return;
+    }
+  }
+  Part** const place = OwnPlace(index);
   const bool is_new = *place == nullptr;
   auto* const piece = static_cast<Piece*>(OwnPart(place, 0));
-  if (is_new && !overwritten) std::memset(piece->bytes, 0, sizeof(piece->bytes));
-  return piece;
+  if (is_new && bytes.size() != Piece::kRoom) std::memset(piece->bytes, 0, sizeof(piece->bytes));
+  CopyToColdMemory(piece->bytes + at, bytes.data(), bytes.size());
 }
 
 void LongString::ForEach(uint64_t offset, uint64_t size, Visit fn) const {
-  static constexpr char kZeros[Piece::kRoom] = {};
   DCHECK_LE(offset + size, size_);
   while (size > 0) {
     const Piece* const piece = FindPiece(offset / Piece::kRoom);
     const uint64_t at = offset % Piece::kRoom;
     const uint64_t count = std::min<uint64_t>(size, Piece::kRoom - at);
-    fn({(piece == nullptr ? kZeros : piece->bytes) + at, count});
+    fn({(piece == nullptr ? kZeroPiece : piece->bytes) + at, count});
     offset += count;
     size -= count;
   }
@@ -206,7 +225,7 @@ void LongString::Write(uint64_t offset, std::string_view bytes) {
     const uint64_t at = offset % Piece::kRoom;
     const size_t count = std::min<uint64_t>(bytes.size(), Piece::kRoom - at);
     if (count < bytes.size()) PrefetchToRead(FindPiece(offset / Piece::kRoom + 1));
-    CopyToColdMemory(OwnPiece(offset / Piece::kRoom, count == Piece::kRoom)->bytes + at, bytes.data(), count);
+    WritePiece(offset / Piece::kRoom, at, bytes.substr(0, count));
     offset += count;
     bytes.remove_prefix(count);
   }
@@ -217,8 +236,7 @@ bool LongString::Assign(std::string_view text) {
   if ((text.size() - 1) / Piece::kRoom < (size_ - 1) / Piece::kRoom) return false;
   Write(0, text);
   if (text.size() < size_) {
-    Piece* const last = OwnPiece(text.size() / Piece::kRoom, /*overwritten=*/false);
-    std::memset(last->bytes + text.size() % Piece::kRoom, 0, size_ - text.size());
+    Write(text.size(), {kZeroPiece, size_ - text.size()});
     size_ = text.size();
   }
   return true;

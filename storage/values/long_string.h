@@ -2,8 +2,8 @@
 //
 // Such strings are shared, not copied: a snapshot or a copy takes a share, which costs nothing. Whoever changes a
 // string that others read as well replaces the pieces that he changes, once each; what nobody reads any more is freed
-// by who drops it last, on whatever thread. A part with several owners never changes. Pieces that hold zeros alone,
-// because the string was written to far behind its end, need not be there.
+// by who drops it last, on whatever thread. A part with several owners never changes. Pieces that hold only zeros
+// are not stored, however they were written.
 //
 // Thread: one changes; any may read and drop a share that it was given.
 #ifndef SKEIN_STORAGE_VALUES_LONG_STRING_H_
@@ -67,8 +67,9 @@ class LongString {
   // The part in this place, made if there is none, and replaced by a copy if others have a share in it.
   Part* OwnPart(Part** place, uint8_t level);
   const Piece* FindPiece(uint64_t index) const;
-  // `overwritten`: the caller is about to write all of it.
-  Piece* OwnPiece(uint64_t index, bool overwritten);
+  // Where the pointer to this piece is, below parts that may be changed.
+  Part** OwnPlace(uint64_t index);
+  void WritePiece(uint64_t index, size_t at, std::string_view bytes);
 
   std::atomic<uint32_t> owners_{1};
   uint8_t levels_ = 0;  // above the pieces

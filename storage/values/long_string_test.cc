@@ -31,7 +31,7 @@ TEST(LongString, HoldsWhatIsWrittenWhereverThatIs) {
     LongString* const string = LongString::New(want);
     for (int i = 0; i < 300; ++i) {
       const size_t offset = random() % most;
-      const std::string bytes(random() % 40'000, static_cast<char>('b' + i % 20));
+      const std::string bytes(random() % 40'000, static_cast<char>(i % 3));
       string->Write(offset, bytes);
       WriteTo(&want, offset, bytes);
       ASSERT_EQ(string->size(), want.size());
@@ -59,6 +59,23 @@ TEST(LongString, FarBehindItsEndZerosTakeNoMemory) {
   std::string first;
   string->ForEach(0, 7, [&first](std::string_view part) { first += part; });
   EXPECT_EQ(first, std::string("begin\0\0", 7));
+  LongString::Drop(string);
+}
+
+TEST(LongString, WrittenZerosTakeNoMemory) {
+  std::string want(500'000, '\0');
+  want[300'000] = 'x';
+  LongString* string = LongString::New(want);
+  const size_t bytes = string->bytes();
+  EXPECT_LT(bytes, 16'000u);
+  ASSERT_TRUE(string->Assign(std::string(500'010, 'y')) && string->Assign(want));
+  EXPECT_EQ(string->bytes(), bytes);
+  LongString* const share = string->Share();
+  string = LongString::Own(string);
+  string->Write(300'000, std::string(1, '\0'));
+  EXPECT_LT(string->bytes(), 1000u);
+  EXPECT_EQ(TextOf(*share), want);
+  LongString::Drop(share);
   LongString::Drop(string);
 }
 
