@@ -40,7 +40,7 @@ bool AddListInsert(const KeyEffect& e, ChangeText* out) {
 void AddHashSetKeep(const KeyEffect& e, ChangeText* out) {
   out->Add(e.db, {"HSET", e.key}, e.words);
   for (size_t i = 0; i < e.words.size(); i += 2) {
-    storage::FieldValue field;
+    storage::FoundField field;
     if (!storage::Hash(*e.before).Find(e.words[i], &field) || field.expire_at < e.now) continue;
     out->Add(e.db, {"HPEXPIREAT", e.key, std::to_string(field.expire_at), "FIELDS", "1", e.words[i]});
   }

@@ -14,6 +14,7 @@
 #include "storage/keyspace/sorted_set.h"
 #include "storage/keyspace/stream.h"
 #include "storage/shard/group_text.h"
+#include "storage/values/kept_texts.h"
 
 namespace skein::ops {
 namespace {
@@ -31,10 +32,11 @@ void ShowString(const RdbItem& item, Show fn) {
 
 void ShowHash(const RdbItem& item, Show fn) {
   const storage::Hash hash(*item.entry);
+  storage::KeptTexts texts;
   Effect effect{item.db, {"HSET", item.key}};
   hash.ForEach([&](const storage::FieldValue& pair) {
-    effect.argv.push_back(pair.field);
-    effect.argv.push_back(pair.value);
+    effect.argv.push_back(texts.Keep(pair.field));
+    effect.argv.push_back(texts.Keep(pair.value));
   });
   fn(effect);
   hash.ForEach([&](const storage::FieldValue& pair) {
@@ -67,11 +69,12 @@ void ShowList(const RdbItem& item, Show fn) {
 
 void ShowSortedSet(const RdbItem& item, Show fn) {
   std::deque<std::string> scores;
+  storage::KeptTexts texts;
   Effect effect{item.db, {"ZADD", item.key}};
   storage::SortedSet(*item.entry).ForEach([&](const storage::ScoredMember& member) {
     char text[32];
     effect.argv.push_back(scores.emplace_back(text, std::to_chars(text, std::end(text), member.score).ptr));
-    effect.argv.push_back(member.member);
+    effect.argv.push_back(texts.Keep(member.member));
   });
   fn(effect);
 }

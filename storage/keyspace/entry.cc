@@ -72,7 +72,7 @@ Encoding Entry::encoding() const {
 
 bool Entry::integer(int64_t* number) const {
   if (type() != ValueType::kString || form() != kFormInt) return false;
-  std::memcpy(number, value(), sizeof(*number));
+  *number = LoadNarrow(value(), value_size_);
   return true;
 }
 
@@ -82,13 +82,8 @@ std::string_view Entry::string(IntText* scratch) const {
     case kFormEmbedded:
     case kFormRaw:
       return {value(), value_size_};
-    case kFormInt: {
-      int64_t number;
-      std::memcpy(&number, value(), sizeof(number));
-      const auto [end, error] = std::to_chars(scratch->bytes, scratch->bytes + sizeof(scratch->bytes), number);
-      DCHECK(error == std::errc());
-      return {scratch->bytes, static_cast<size_t>(end - scratch->bytes)};
-    }
+    case kFormInt:
+      return scratch->Format(LoadNarrow(value(), value_size_));
     case kFormPieces: {
       const size_t size = EntryOps::GetLong(this)->size();
       scratch->whole = std::make_unique_for_overwrite<char[]>(size);

@@ -12,6 +12,7 @@
 
 #include "absl/functional/function_ref.h"
 #include "storage/base/types.h"
+#include "storage/values/narrow_integer.h"
 
 namespace skein::storage {
 
@@ -40,8 +41,7 @@ std::string_view TypeName(const Entry& entry);
 std::string_view EncodingName(Encoding encoding);
 
 // Room for the text of a value that has none in memory, or not in one piece: an integer, a long string.
-struct IntText {
-  char bytes[24];
+struct IntText : NumberText {
   std::unique_ptr<char[]> whole;  // a long string's, once it has been asked for
 };
 
@@ -55,7 +55,7 @@ bool ParseCanonicalInteger(std::string_view text, int64_t* value);
 //   uint8   key size, or uint32 with "long key"
 //   int64   expiry, if it has one
 //   key bytes, value bytes
-// The value bytes are a string, an int64, a small collection, or a pointer to a value of its own.
+// The value bytes are a string, a narrow integer, a small collection, or a pointer to a value of its own.
 // 16-byte key, 16-byte string and expiry come to 47 bytes, which is one allocation of 48.
 class Entry {
  public:
@@ -101,6 +101,10 @@ class Entry {
   friend class EntryOps;  // storage/keyspace/entry_ops.h: makes, changes and frees entries
   friend class HashOps;   // storage/keyspace/hash.h: the same of hashes
   friend class Hash;
+  template <typename Piece>
+  friend class PackedValue;  // storage/keyspace/packed_value.h
+  template <typename Piece, typename Tree>
+  friend class PackedOrTree;
   friend class SetOps;  // storage/keyspace/set.h: of sets
   friend class Set;
   friend class ListOps;  // storage/keyspace/list.h: of lists

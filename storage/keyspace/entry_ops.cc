@@ -54,8 +54,8 @@ void EntryOps::SetForm(Entry* entry, Entry::Form form) {
   entry->head_ = (entry->head_ & ((1u << Entry::kFormShift) - 1)) | (uint32_t{form} << Entry::kFormShift);
 }
 
-EntryOps::Blob* EntryOps::NewBlob(size_t size, size_t capacity) {
-  const size_t bytes = AllocationSize(sizeof(Blob) + std::max(size, capacity));
+EntryOps::Blob* EntryOps::NewBlob(size_t size) {
+  const size_t bytes = AllocationSize(sizeof(Blob) + size);
   auto* blob = new (Allocate(bytes)) Blob;
   blob->size = size;
   blob->units = Blob::UnitsOf(bytes);
@@ -97,8 +97,8 @@ Entry* EntryOps::New(std::string_view key, UnixMillis expire_at, uint32_t access
 
 Entry* EntryOps::NewString(std::string_view key, const StringValue& value, UnixMillis expire_at, uint32_t access) {
   if (value.is_integer) {
-    Entry* entry = New(key, expire_at, access, ValueType::kString, Entry::kFormInt, sizeof(int64_t));
-    std::memcpy(Value(entry), &value.integer, sizeof(int64_t));
+    Entry* entry = New(key, expire_at, access, ValueType::kString, Entry::kFormInt, NarrowWidth(value.integer));
+    StoreNarrow(Value(entry), entry->value_size_, value.integer);
     return entry;
   }
   if (value.text.size() <= kEmbedLimit) {
@@ -112,7 +112,7 @@ Entry* EntryOps::NewString(std::string_view key, const StringValue& value, UnixM
     return entry;
   }
   Entry* entry = New(key, expire_at, access, ValueType::kString, Entry::kFormExternal, kPointerSize);
-  Blob* blob = NewBlob(value.text.size(), 0);
+  Blob* blob = NewBlob(value.text.size());
   CopyToColdMemory(blob->bytes, value.text.data(), value.text.size());
   SetPointer(entry, blob);
   return entry;
@@ -121,7 +121,7 @@ Entry* EntryOps::NewString(std::string_view key, const StringValue& value, UnixM
 Entry* EntryOps::NewUnwrittenString(std::string_view key, size_t size, uint32_t access, char** data) {
   DCHECK(size > kEmbedLimit && size <= kBlobLimit);
   Entry* const entry = New(key, kNoExpiry, access, ValueType::kString, Entry::kFormExternal, kPointerSize);
-  Blob* const blob = NewBlob(size, 0);
+  Blob* const blob = NewBlob(size);
   SetPointer(entry, blob);
   *data = blob->bytes;
   return entry;
@@ -132,7 +132,7 @@ bool EntryOps::RewriteString(Entry* entry, const StringValue& value, UnixMillis 
   if (!value.is_integer && value.text.size() > kEmbedLimit) return false;
   const std::string_view key = entry->key();
   const bool has_expiry = expire_at != kNoExpiry;
-  const size_t value_size = value.is_integer ? sizeof(int64_t) : value.text.size();
+  const size_t value_size = value.is_integer ? NarrowWidth(value.integer) : value.text.size();
   const size_t capacity = AllocationSize(SizeOf(entry));
   if (AllocationSize(SizeOf(key.size(), has_expiry, value_size)) != capacity) return false;
   // A value that points into this entry could be overwritten before it is copied.
@@ -153,7 +153,7 @@ bool EntryOps::RewriteString(Entry* entry, const StringValue& value, UnixMillis 
     std::memcpy(const_cast<char*>(entry->key().data()) - sizeof(UnixMillis), &expire_at, sizeof(expire_at));
   }
   if (value.is_integer) {
-    std::memcpy(Value(entry), &value.integer, sizeof(int64_t));
+    StoreNarrow(Value(entry), entry->value_size_, value.integer);
   } else if (value_size != 0) {
     std::memcpy(Value(entry), value.text.data(), value_size);
   }
@@ -187,6 +187,15 @@ void EntryOps::PrefetchString(const Entry* entry) {
   for (size_t at = kLine; at < bytes + kLine; at += kLine) PrefetchToRead(entry->bytes() + std::min(at, bytes - 1));
 }
 
+Entry* EntryOps::CopyEntry(const Entry* entry, std::string_view key, UnixMillis expire_at) {
+  if (const auto repack = RowOf(entry->type()).repack) {
+    if (Entry* const repacked = repack(*entry, key, expire_at)) return repacked;
+  }
+  Entry* const copy = New(key, expire_at, entry->access(), entry->type(), entry->form(), entry->value_size_);
+  std::memcpy(Value(copy), entry->value(), entry->value_size_);
+  return copy;
+}
+
 Entry* EntryOps::WithExpiry(Entry* entry, UnixMillis expire_at) {
   const std::string_view key = entry->key();
   const bool has_expiry = expire_at != kNoExpiry;
@@ -202,8 +211,7 @@ Entry* EntryOps::WithExpiry(Entry* entry, UnixMillis expire_at) {
     if (has_expiry) std::memcpy(from, &expire_at, sizeof(expire_at));
     return entry;
   }
-  Entry* fresh = New(key, expire_at, entry->access(), entry->type(), entry->form(), entry->value_size_);
-  std::memcpy(Value(fresh), entry->value(), entry->value_size_);
+  Entry* const fresh = CopyEntry(entry, key, expire_at);
   std::free(entry);
   return fresh;
 }
@@ -252,16 +260,17 @@ Entry* EntryOps::WriteString(Entry* entry, size_t offset, std::string_view bytes
 Entry* EntryOps::Grow(Entry* entry, size_t new_size, char** data) {
   if (entry->form() == Entry::kFormExternal) {
     Blob* blob = GetBlob(entry);
-    const size_t wanted = new_size > blob->capacity() ? std::min(2 * new_size, kBlobLimit) : blob->capacity();
     if (blob->shared()) {
       // A snapshot reads the old one.
-      Blob* const fresh = NewBlob(blob->size, wanted);
+      Blob* const fresh = NewBlob(new_size);
+      fresh->size = blob->size;
       std::memcpy(fresh->bytes, blob->bytes, fresh->size);
       DropBlob(blob);
       blob = fresh;
       SetPointer(entry, blob);
     } else if (new_size > blob->capacity()) {
-      const size_t bytes = AllocationSize(sizeof(Blob) + wanted);
+      // Size classes grow geometrically, so repeated appends take linear time without a further reserve.
+      const size_t bytes = AllocationSize(sizeof(Blob) + new_size);
       blob = static_cast<Blob*>(Reallocate(blob, bytes));
       blob->units = Blob::UnitsOf(bytes);
       SetPointer(entry, blob);
@@ -277,7 +286,7 @@ Entry* EntryOps::Grow(Entry* entry, size_t new_size, char** data) {
   const std::string_view key = entry->key();
   const size_t kept = old.size();
   if (new_size > kEmbedLimit) {
-    Blob* blob = NewBlob(new_size, std::min(2 * new_size, kBlobLimit));
+    Blob* blob = NewBlob(new_size);
     std::memcpy(blob->bytes, old.data(), kept);
     std::memset(blob->bytes + kept, 0, new_size - kept);
     Entry* fresh =
@@ -304,15 +313,14 @@ Entry* EntryOps::Grow(Entry* entry, size_t new_size, char** data) {
 }
 
 Entry* EntryOps::CopyAs(const Entry* entry, std::string_view key) {
-  Entry* copy = New(key, entry->expire_at(), entry->access(), entry->type(), entry->form(), entry->value_size_);
+  Entry* const copy = CopyEntry(entry, key, entry->expire_at());
   if (entry->type() == ValueType::kString && entry->form() == Entry::kFormExternal) {
     const Blob* blob = GetBlob(entry);
-    Blob* fresh = NewBlob(blob->size, 0);
+    Blob* fresh = NewBlob(blob->size);
     std::memcpy(fresh->bytes, blob->bytes, blob->size);
     SetPointer(copy, fresh);
     return copy;
   }
-  std::memcpy(Value(copy), entry->value(), entry->value_size_);
   if (entry->in_pieces()) GetLong(entry)->Share();
   if (entry->type() != ValueType::kString) RowOf(entry->type()).share(*entry);
   return copy;
@@ -328,8 +336,7 @@ Entry* EntryOps::ShareString(const Entry* entry) {
 }
 
 Entry* EntryOps::RenameAs(Entry* entry, std::string_view key) {
-  Entry* fresh = New(key, entry->expire_at(), entry->access(), entry->type(), entry->form(), entry->value_size_);
-  std::memcpy(Value(fresh), entry->value(), entry->value_size_);
+  Entry* const fresh = CopyEntry(entry, key, entry->expire_at());
   std::free(entry);
   return fresh;
 }

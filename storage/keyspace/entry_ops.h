@@ -12,7 +12,7 @@
 
 namespace skein::storage {
 
-// Strings up to this size stand in the entry itself; longer ones in an allocation of their own, with room to grow.
+// Strings up to this size stand in the entry itself; longer ones in an allocation of their own.
 inline constexpr size_t kEmbedLimit = 4096;
 // Still longer ones stand in pieces, which snapshots and copies share (storage/values/long_string.h).
 inline constexpr size_t kBlobLimit = size_t{64} << 10;
@@ -89,6 +89,10 @@ class EntryOps {
  private:
   struct Blob;
   friend class Entry;
+  template <typename Piece>
+  friend class PackedValue;
+  template <typename Piece, typename Tree>
+  friend class PackedOrTree;
   friend class HashOps;
   friend class SetOps;
   friend class ListOps;
@@ -100,6 +104,8 @@ class EntryOps {
   static size_t SizeOf(const Entry* entry);
   static Entry* New(std::string_view key, UnixMillis expire_at, uint32_t access, ValueType type, Entry::Form form,
                     size_t value_size);
+  // A copy of the entry alone, which takes no share in what is outside of it.
+  static Entry* CopyEntry(const Entry* entry, std::string_view key, UnixMillis expire_at);
   static char* Value(Entry* entry) { return const_cast<char*>(entry->value()); }
   static LongString* GetLong(const Entry* entry);
   static Blob* GetBlob(const Entry* entry);
@@ -109,7 +115,7 @@ class EntryOps {
   static Entry* ToPieces(Entry* entry);
   // Makes a string that is not in pieces `new_size` bytes long, no shorter than it was; *data: its bytes.
   static Entry* Grow(Entry* entry, size_t new_size, char** data);
-  static Blob* NewBlob(size_t size, size_t capacity);
+  static Blob* NewBlob(size_t size);
   static void DropBlob(Blob* blob);
 };
 

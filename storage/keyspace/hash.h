@@ -35,18 +35,16 @@ class Hash {
   explicit Hash(const Entry& entry);
 
   uint64_t size() const { return tree_ != nullptr ? tree_->size() : pairs_.size(); }
-  bool Find(std::string_view field, FieldValue* found) const;
-  bool Contains(std::string_view field) const {
-    FieldValue found;
-    return Find(field, &found);
-  }
+  bool Find(std::string_view field, FoundField* found) const;
+  bool Contains(std::string_view field) const;
   // Where such a field stands, if it is here. `hash` is HashKey(field).
   PackedPairs PieceOf(uint64_t hash) const { return tree_ != nullptr ? tree_->PieceOf(hash) : pairs_; }
   void ForEach(Visit fn) const;
   // As HashTree::Scan; a packed one is shown whole.
   uint64_t Scan(uint64_t cursor, size_t count, Visit fn) const;
   // The field at this place, < size(), in the order in which ForEach shows them.
-  FieldValue At(uint64_t place) const;
+  void At(uint64_t place, FoundField* found) const;
+  std::string_view FieldAt(uint64_t place, NumberText* scratch) const;
   // Whether a field may go by itself.
   bool expires() const;
   // No field goes before this time; kNoExpiry if none ever will.
@@ -82,14 +80,9 @@ class HashOps {
   friend class Hash;
 
   static char* Value(const Entry* entry) { return const_cast<char*>(entry->value()); }
-  static HashTree* TreeOf(const Entry& entry);  // null: packed
-  // The same hash in an entry with at least `room` bytes for it.
-  static Entry* Resize(Entry* entry, size_t room);
   static Entry* ToTree(Entry* entry);
-  // The same with room for a pair of `bytes` more: a larger piece, or a tree. `count`: how many pairs it then has.
-  static Entry* MakeRoom(Entry* entry, uint32_t count, size_t bytes, const HashLimits& limits);
-  // The entry's tree, to be changed.
-  static HashTree* OwnTree(Entry* entry);
+  // The same with this much room: a larger piece, or a tree. `count`: how many pairs it then has.
+  static Entry* MakeRoom(Entry* entry, uint32_t count, size_t room, const HashLimits& limits);
 };
 
 }  // namespace skein::storage

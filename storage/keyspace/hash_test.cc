@@ -61,7 +61,7 @@ TEST_F(HashTest, CopiesAreOfTheirOwn) {
     const EntryPtr copy(EntryOps::CopyAs(entry_.get(), "copy"));
     EXPECT_TRUE(Erase("1"));
     EXPECT_FALSE(Set("2", "changed"));
-    FieldValue found;
+    FoundField found;
     ASSERT_TRUE(Hash(*copy).Find("1", &found));
     ASSERT_TRUE(Hash(*copy).Find("2", &found));
     EXPECT_EQ(found.value, "vvvvv");

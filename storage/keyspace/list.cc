@@ -4,20 +4,18 @@
 
 #include <algorithm>
 #include <cstdlib>
-#include <cstring>
 #include <vector>
 
 #include "glog/logging.h"
-#include "storage/base/memory.h"
+#include "storage/keyspace/packed_value.h"
 
 namespace skein::storage {
 namespace {
 
-// What takes more stands in a tree, whose leaves have this room; what has shrunk to a quarter comes back.
+// What takes more stands in a tree, whose leaves have this room; what has shrunk by a quarter comes back.
 constexpr size_t kMostPackedList = 1016;
 
-// Leaves that are freed in a tenth of a millisecond.
-constexpr size_t kListStepLeaves = 512;
+using ListValue = PackedOrTree<PackedElements, ListTree>;
 
 // Of a listpack, around its elements.
 constexpr uint64_t kListpackHead = 7;
@@ -40,15 +38,9 @@ Most MostOf(const ListLimits& limits, bool shrunk) {
 
 // ---- Reading -------------------------------------------------------------------------------------------------------
 
-ListTree* ListOps::TreeOf(const Entry& entry) {
+List::List(const Entry& entry) : tree_(ListValue::TreeOf(entry)), elements_(ListOps::Value(&entry)) {
   DCHECK(entry.type() == ValueType::kList);
-  if (entry.form() < Entry::kFormTree) return nullptr;
-  ListTree* tree;
-  std::memcpy(static_cast<void*>(&tree), Value(&entry), sizeof(void*));
-  return tree;
 }
-
-List::List(const Entry& entry) : tree_(ListOps::TreeOf(entry)), elements_(ListOps::Value(&entry)) {}
 
 void List::ForEach(uint64_t first, uint64_t last, Visit fn) const {
   if (tree_ != nullptr) return tree_->ForEach(first, last, fn);
@@ -71,7 +63,7 @@ bool ListOps::IsListpack(const Entry& entry) {
 }
 
 void ListOps::SetListpack(Entry* entry, bool listpack) {
-  if (TreeOf(*entry) != nullptr) {
+  if (ListValue::TreeOf(*entry) != nullptr) {
     EntryOps::SetForm(entry, listpack ? Entry::kFormTreeListpack : Entry::kFormTree);
   } else {
     EntryOps::SetForm(entry, listpack ? Entry::kFormPacked : Entry::kFormPackedTable);
@@ -100,19 +92,7 @@ Entry* ListOps::ApplyLimits(Entry* entry, const ListLimits& limits) {
 // ---- Changing ------------------------------------------------------------------------------------------------------
 
 Entry* ListOps::NewPacked(std::string_view key, UnixMillis expire_at, uint32_t access, size_t room) {
-  // All that the allocation has.
-  const size_t around = EntryOps::SizeOf(key.size(), expire_at != kNoExpiry, 0);
-  room = std::min(AllocationSize(around + room) - around, PackedElements::kMostRoom);
-  Entry* const entry = EntryOps::New(key, expire_at, access, ValueType::kList, Entry::kFormPacked, room);
-  PackedElements::Make(Value(entry), room);
-  return entry;
-}
-
-Entry* ListOps::NewTree(const Entry* like, ListTree* tree) {
-  Entry* const entry =
-      EntryOps::New(like->key(), like->expire_at(), like->access(), ValueType::kList, Entry::kFormTree, sizeof(void*));
-  std::memcpy(Value(entry), static_cast<const void*>(&tree), sizeof(void*));
-  return entry;
+  return ListValue::New(key, expire_at, access, ValueType::kList, Entry::kFormPacked, room);
 }
 
 Entry* ListOps::New(std::string_view key, UnixMillis expire_at, uint32_t access,
@@ -126,23 +106,11 @@ Entry* ListOps::New(std::string_view key, UnixMillis expire_at, uint32_t access,
   return NewPacked(key, expire_at, access, room <= kMostPackedList ? room : PackedElements::RoomFor(0));
 }
 
-ListTree* ListOps::OwnTree(Entry* entry) {
-  ListTree* const tree = TreeOf(*entry);
-  ListTree* const own = ListTree::Own(tree);
-  if (own != tree) std::memcpy(Value(entry), static_cast<const void*>(&own), sizeof(void*));
-  return own;
-}
-
 Entry* ListOps::MakeRoom(Entry* entry, size_t bytes) {
   const PackedElements elements(Value(entry));
   const size_t wanted = PackedElements::RoomFor(elements.bytes() + bytes);
-  Entry* fresh;
-  if (wanted <= kMostPackedList) {
-    fresh = NewPacked(entry->key(), entry->expire_at(), entry->access(), wanted);
-    PackedElements(Value(fresh)).Take(elements, 0, elements.size());
-  } else {
-    fresh = NewTree(entry, ListTree::Of(elements));
-  }
+  if (wanted <= kMostPackedList) return ListValue::Resize(entry, wanted);
+  Entry* const fresh = ListValue::NewTree(*entry, ListTree::Of(elements));
   SetListpack(fresh, IsListpack(*entry));
   std::free(entry);
   return fresh;
@@ -150,17 +118,16 @@ Entry* ListOps::MakeRoom(Entry* entry, size_t bytes) {
 
 Entry* ListOps::Compact(Entry* entry) {
   PackedElements elements(Value(entry));
-  ListTree* const tree = TreeOf(*entry);
-  if (tree != nullptr && !tree->InOnePiece(&elements)) return entry;
-  const size_t wanted = PackedElements::RoomFor(elements.bytes());
-  if (tree != nullptr ? wanted > kMostPackedList / 4 : wanted * 2 >= elements.room()) return entry;
+  ListTree* const tree = ListValue::TreeOf(*entry);
+  if (tree == nullptr) return elements.size() == 0 ? entry : ListValue::Shrink(entry);
+  if (!tree->InOnePiece(&elements)) return entry;
+  const size_t wanted = elements.RoomNeeded();
+  if (wanted > kMostPackedList * 3 / 4) return entry;
   Entry* const fresh = NewPacked(entry->key(), entry->expire_at(), entry->access(), wanted);
   PackedElements(Value(fresh)).Take(elements, 0, elements.size());
   SetListpack(fresh, IsListpack(*entry));
-  if (tree != nullptr) {
-    elements.ShareOutside();
-    ListTree::Drop(tree);
-  }
+  elements.ShareOutside();
+  ListTree::Drop(tree);
   std::free(entry);
   return fresh;
 }
@@ -170,7 +137,7 @@ Entry* ListOps::InsertElement(Entry* entry, uint64_t index, const ListElement& e
     if (PackedElements(Value(entry)).Insert(static_cast<uint32_t>(index), element)) return entry;
     entry = MakeRoom(entry, PackedElements::SizeOf(element));
   }
-  OwnTree(entry)->Insert(index, element, ListTree::Leaves::kLarge);
+  ListValue::OwnTree(entry)->Insert(index, element, ListTree::Leaves::kLarge);
   return entry;
 }
 
@@ -197,20 +164,20 @@ Entry* ListOps::Set(Entry* entry, uint64_t index, std::string_view text, const L
   while (entry->form() < Entry::kFormTree && !PackedElements(Value(entry)).Set(static_cast<uint32_t>(index), element)) {
     entry = MakeRoom(entry, PackedElements::SizeOf(element));
   }
-  if (entry->form() >= Entry::kFormTree) OwnTree(entry)->Set(index, element);
+  if (entry->form() >= Entry::kFormTree) ListValue::OwnTree(entry)->Set(index, element);
   Shrink(entry, limits);
-  return entry;
+  return Compact(entry);
 }
 
 Entry* ListOps::Erase(Entry* entry, uint64_t first, uint64_t last, const ListLimits& limits, Free free) {
   if (entry->form() < Entry::kFormTree) {
     PackedElements(Value(entry)).Erase(static_cast<uint32_t>(first), static_cast<uint32_t>(last));
   } else {
-    ListTree* const tree = OwnTree(entry);
+    ListTree* const tree = ListValue::OwnTree(entry);
     if (last - first == 1) {
       tree->Erase(first);
     } else if (ListTree* const gone = tree->Cut(first, last)) {
-      free(NewTree(entry, gone));
+      free(ListValue::NewTree(*entry, gone));
     }
   }
   Shrink(entry, limits);
@@ -262,45 +229,13 @@ const ValueTypeRow ListOps::kRow = {
     .name = "list",
     .encoding = [](const Entry& entry) { return IsListpack(entry) ? Encoding::kListPack : Encoding::kQuickList; },
     .size = [](const Entry& entry) { return List(entry).size(); },
-    .outside_bytes =
-        [](const Entry& entry) {
-          const ListTree* const tree = TreeOf(entry);
-          return tree != nullptr ? tree->bytes() : PackedElements(Value(&entry)).OutsideBytes();
-        },
-    .share =
-        [](const Entry& entry) {
-          if (ListTree* const tree = TreeOf(entry)) {
-            tree->Share();
-          } else {
-            PackedElements(Value(&entry)).ShareOutside();
-          }
-        },
-    .drop =
-        [](const Entry& entry) {
-          if (ListTree* const tree = TreeOf(entry)) {
-            ListTree::Drop(tree);
-          } else {
-            PackedElements(Value(&entry)).DropOutside();
-          }
-        },
-    .drop_some =
-        [](const Entry& entry) {
-          if (ListTree* const tree = TreeOf(entry)) return ListTree::DropSome(tree, kListStepLeaves);
-          PackedElements(Value(&entry)).DropOutside();
-          return false;
-        },
-    .read_once =
-        [](Entry* entry) {
-          if (TreeOf(*entry) != nullptr) OwnTree(entry)->ReadOnce();
-        },
-    .relocate = [](Entry* entry, uint64_t cursor, Relocator* relocator) -> uint64_t {
-      if (ListTree* const tree = TreeOf(*entry)) {
-        EntryOps::SetPointer(entry, ListTree::Relocate(tree, &cursor, relocator));
-        return cursor;
-      }
-      PackedElements(Value(entry)).RelocateOutside(relocator);
-      return 0;
-    },
+    .outside_bytes = ListValue::OutsideBytes,
+    .share = ListValue::Share,
+    .drop = ListValue::Drop,
+    .drop_some = ListValue::DropSome,
+    .read_once = ListValue::ReadOnce,
+    .relocate = ListValue::Relocate,
+    .repack = ListValue::Repack,
     .apply_limits = [](Entry* entry, const ValueLimits& limits) { return ApplyLimits(entry, limits.list); },
     .digest =
         [](const Entry& entry, uint64_t seed) {

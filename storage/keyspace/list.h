@@ -78,7 +78,6 @@ class ListOps {
   friend class List;
 
   static char* Value(const Entry* entry) { return const_cast<char*>(entry->value()); }
-  static ListTree* TreeOf(const Entry& entry);  // null: packed
   static bool IsListpack(const Entry& entry);
   // Gives it this name.
   static void SetListpack(Entry* entry, bool listpack);
@@ -87,14 +86,11 @@ class ListOps {
   static void Shrink(Entry* entry, const ListLimits& limits);
   // An empty packed one, called a listpack, with at least `room` bytes for it.
   static Entry* NewPacked(std::string_view key, UnixMillis expire_at, uint32_t access, size_t room);
-  static Entry* NewTree(const Entry* like, ListTree* tree);
   // The same list with room for `bytes` more: in the entry, or in a tree.
   static Entry* MakeRoom(Entry* entry, size_t bytes);
   // The same in no more room than it needs; in the entry, if it has become small.
   static Entry* Compact(Entry* entry);
   static Entry* InsertElement(Entry* entry, uint64_t index, const ListElement& element);
-  // The entry's tree, to be changed.
-  static ListTree* OwnTree(Entry* entry);
 };
 
 }  // namespace skein::storage

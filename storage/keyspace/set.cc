@@ -3,11 +3,11 @@
 #include <xxhash.h>
 
 #include <algorithm>
-#include <charconv>
 #include <cstdlib>
 
 #include "storage/base/memory.h"
 #include "storage/keyspace/entry_ops.h"
+#include "storage/keyspace/packed_value.h"
 
 namespace skein::storage {
 namespace {
@@ -25,15 +25,12 @@ constexpr HashLimits kNoListpack{0, 0};
 
 size_t BlockRoomFor(std::span<const std::string_view> members) {
   size_t bytes = 0;
-  for (size_t i = 0; i < members.size() && bytes <= kMostSetReserved; ++i) bytes += members[i].size();
+  for (size_t i = 0; i < members.size() && bytes <= kMostSetReserved; ++i) bytes += SortedBlock::SizeOf(members[i]);
   const size_t room = SortedBlock::RoomFor(members.size(), bytes);
   return room <= kMostSetReserved ? room : SortedBlock::RoomFor(0, 0);
 }
 
-std::string_view TextOf(int64_t value, IntText* scratch) {
-  char* const end = std::to_chars(scratch->bytes, scratch->bytes + sizeof(scratch->bytes), value).ptr;
-  return {scratch->bytes, static_cast<size_t>(end - scratch->bytes)};
-}
+using BlockValue = PackedValue<SortedBlock>;
 
 HashLimits AsHashLimits(const SetLimits& limits) { return {limits.members, limits.bytes}; }
 
@@ -47,10 +44,7 @@ Set::Set(const Entry& entry) : integers_(SetOps::Value(&entry)) {
 }
 
 bool Set::Contains(std::string_view member) const {
-  if (members_) {
-    FieldValue found;
-    return members_->Find(member, &found);
-  }
+  if (members_) return members_->Contains(member);
   if (block_) return block_->Find(member, SortedBlock::TagOf(HashKey(member))) >= 0;
   int64_t value;
   uint32_t place;
@@ -63,7 +57,7 @@ void Set::ForEach(Visit fn) const {
     return block_->ForEach(0, block_->size(), /*backwards=*/false, [&](const ScoredMember& at) { fn(at.member); });
   }
   IntText scratch;
-  for (uint32_t place = 0; place < integers_.size(); ++place) fn(TextOf(integers_.At(place), &scratch));
+  for (uint32_t place = 0; place < integers_.size(); ++place) fn(scratch.Format(integers_.At(place)));
 }
 
 uint64_t Set::Scan(uint64_t cursor, size_t count, Visit fn) const {
@@ -73,8 +67,8 @@ uint64_t Set::Scan(uint64_t cursor, size_t count, Visit fn) const {
 }
 
 std::string_view Set::At(uint64_t place, IntText* scratch) const {
-  if (block_) return block_->MemberAt(static_cast<uint32_t>(place));
-  return members_ ? members_->At(place).field : TextOf(integers_.At(static_cast<uint32_t>(place)), scratch);
+  if (block_) return block_->MemberAt(static_cast<uint32_t>(place), scratch);
+  return members_ ? members_->FieldAt(place, scratch) : scratch->Format(integers_.At(static_cast<uint32_t>(place)));
 }
 
 // ---- Changing ------------------------------------------------------------------------------------------------------
@@ -82,16 +76,21 @@ std::string_view Set::At(uint64_t place, IntText* scratch) const {
 Entry* SetOps::New(std::string_view key, UnixMillis expire_at, uint32_t access,
                    std::span<const std::string_view> members, const SetLimits& limits) {
   // As in Redis, the first member decides; what follows the integers turns them into members.
-  size_t width = PackedIntegers::WidthOf(0);
+  size_t width = NarrowWidth(0);
   size_t count = 0;
   for (int64_t value; count < members.size() && ParseCanonicalInteger(members[count], &value); ++count) {
-    width = std::max(width, PackedIntegers::WidthOf(value));
+    width = std::max(width, NarrowWidth(value));
   }
   if ((count == 0 && !members.empty()) || members.size() > std::min(limits.integers, kMostIntegers)) {
     return NewBlock(key, expire_at, access, BlockRoomFor(members));
   }
+  return NewIntegers(key, expire_at, access, count, width);
+}
+
+Entry* SetOps::NewIntegers(std::string_view key, UnixMillis expire_at, uint32_t access, size_t count, size_t width) {
   const size_t around = EntryOps::SizeOf(key.size(), expire_at != kNoExpiry, 0);
-  const size_t room = AllocationSize(around + PackedIntegers::RoomFor(count, width)) - around;
+  const size_t room =
+      std::min<size_t>(AllocationSize(around + PackedIntegers::RoomFor(count, width)) - around, UINT16_MAX);
   Entry* const entry = EntryOps::New(key, expire_at, access, ValueType::kSet, Entry::kFormIntegers, room);
   PackedIntegers::Make(Value(entry), width);
   return entry;
@@ -112,28 +111,33 @@ Entry* SetOps::Of(std::string_view key, std::span<const std::string_view> member
 }
 
 Entry* SetOps::Resize(Entry* entry, size_t count, size_t width) {
-  const std::string_view key = entry->key();
-  const size_t around = EntryOps::SizeOf(key.size(), entry->has_expiry(), 0);
-  const size_t room = AllocationSize(around + PackedIntegers::RoomFor(count, width)) - around;
-  Entry* const fresh =
-      EntryOps::New(key, entry->expire_at(), entry->access(), ValueType::kSet, Entry::kFormIntegers, room);
-  PackedIntegers::Make(Value(fresh), width).Take(PackedIntegers(Value(entry)));
+  Entry* const fresh = NewIntegers(entry->key(), entry->expire_at(), entry->access(), count, width);
+  PackedIntegers(Value(fresh)).Take(PackedIntegers(Value(entry)));
   std::free(entry);
   return fresh;
+}
+
+Entry* SetOps::Repack(const Entry& entry, std::string_view key, UnixMillis expire_at) {
+  if (Hash::IsIn(entry)) return HashOps::kRow.repack(entry, key, expire_at);
+  if (entry.form() == Entry::kFormBlock) return BlockValue::Repack(entry, key, expire_at);
+  const PackedIntegers integers(Value(&entry));
+  Entry* const copy = NewIntegers(key, expire_at, entry.access(), integers.size(), integers.width());
+  PackedIntegers(Value(copy)).Take(integers);
+  return copy;
 }
 
 Entry* SetOps::ToMembers(Entry* entry, size_t bytes, const SetLimits& limits) {
   const PackedIntegers integers(Value(entry));
   IntText scratch;
   for (uint32_t place = 0; place < integers.size(); ++place) {
-    bytes = std::max(bytes, TextOf(integers.At(place), &scratch).size());
+    bytes = std::max(bytes, scratch.Format(integers.At(place)).size());
   }
   HashLimits as = AsHashLimits(limits);
   if (integers.size() >= limits.members || bytes > limits.bytes) as = kNoListpack;
   Entry* members = NewBlock(entry->key(), entry->expire_at(), entry->access(), SortedBlock::RoomFor(0, 0));
   for (uint32_t place = 0; place < integers.size(); ++place) {
     bool added;
-    members = AddMember(members, TextOf(integers.At(place), &scratch), as, &added);
+    members = AddMember(members, scratch.Format(integers.At(place)), as, &added);
   }
   std::free(entry);
   return members;
@@ -149,9 +153,9 @@ Entry* SetOps::AddInteger(Entry* entry, int64_t value, const SetLimits& limits, 
     // Too many for an "intset", and Redis does not look whether they would do for a "listpack".
     IntText scratch;
     entry = ToMembers(entry, 0, {0, 0, 0});
-    return AddMember(entry, TextOf(value, &scratch), kNoListpack, added);
+    return AddMember(entry, scratch.Format(value), kNoListpack, added);
   }
-  const size_t width = std::max(integers.width(), PackedIntegers::WidthOf(value));
+  const size_t width = std::max(integers.width(), NarrowWidth(value));
   if (width != integers.width() || PackedIntegers::RoomFor(count, width) > entry->value_size_) {
     entry = Resize(entry, count, width);
   }
@@ -160,19 +164,7 @@ Entry* SetOps::AddInteger(Entry* entry, int64_t value, const SetLimits& limits, 
 }
 
 Entry* SetOps::NewBlock(std::string_view key, UnixMillis expire_at, uint32_t access, size_t room) {
-  const size_t around = EntryOps::SizeOf(key.size(), expire_at != kNoExpiry, 0);
-  room = std::min(AllocationSize(around + room) - around, SortedBlock::kMostRoom);
-  Entry* const entry = EntryOps::New(key, expire_at, access, ValueType::kSet, Entry::kFormBlock, room);
-  SortedBlock::Make(Value(entry), room);
-  return entry;
-}
-
-Entry* SetOps::ResizeBlock(Entry* entry, size_t room) {
-  Entry* const fresh = NewBlock(entry->key(), entry->expire_at(), entry->access(), room);
-  const SortedBlock block(Value(entry));
-  SortedBlock(Value(fresh)).Take(block, 0, block.size());
-  std::free(entry);
-  return fresh;
+  return BlockValue::New(key, expire_at, access, ValueType::kSet, Entry::kFormBlock, room);
 }
 
 Entry* SetOps::ToHash(Entry* entry, const HashLimits& limits) {
@@ -198,7 +190,7 @@ Entry* SetOps::AddMember(Entry* entry, std::string_view member, const HashLimits
       return entry;
     } else {
       const size_t room = block.RoomWith({member, 0});
-      entry = room <= kMostSetBlock ? ResizeBlock(entry, room) : ToHash(entry, HashLimits::None());
+      entry = room <= kMostSetBlock ? BlockValue::Resize(entry, room) : ToHash(entry, HashLimits::None());
     }
   }
   return HashOps::Set(entry, {member, {}, kNoExpiry}, limits, added);
@@ -221,7 +213,7 @@ Entry* SetOps::Erase(Entry* entry, std::string_view member, bool* erased) {
     *erased = place >= 0;
     if (!*erased) return entry;
     block.Erase(static_cast<uint32_t>(place));
-    return block.RoomNeeded() * 2 < block.room() ? ResizeBlock(entry, block.RoomNeeded()) : entry;
+    return block.size() == 0 ? entry : BlockValue::Shrink(entry);
   }
   PackedIntegers integers(Value(entry));
   int64_t value;
@@ -230,7 +222,9 @@ Entry* SetOps::Erase(Entry* entry, std::string_view member, bool* erased) {
   if (!*erased) return entry;
   integers.Erase(place);
   const size_t wanted = PackedIntegers::RoomFor(integers.size(), integers.width());
-  return wanted * 2 < entry->value_size_ ? Resize(entry, integers.size(), integers.width()) : entry;
+  const size_t all = EntryOps::SizeOf(entry);
+  return IsWorthShrinking(all - entry->value_size_ + wanted, all) ? Resize(entry, integers.size(), integers.width())
+                                                                  : entry;
 }
 
 Entry* SetOps::ApplyLimits(Entry* entry, const SetLimits& limits) {
@@ -273,6 +267,7 @@ const ValueTypeRow SetOps::kRow = {
     .relocate = [](Entry* entry, uint64_t cursor, Relocator* relocator) -> uint64_t {
       return Hash::IsIn(*entry) ? HashOps::kRow.relocate(entry, cursor, relocator) : 0;
     },
+    .repack = Repack,
     .apply_limits = [](Entry* entry, const ValueLimits& limits) { return ApplyLimits(entry, limits.set); },
     .digest =
         [](const Entry& entry, uint64_t seed) {

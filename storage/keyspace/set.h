@@ -26,6 +26,7 @@ namespace skein::storage {
 // Reads the set of an entry, which must not change meanwhile.
 class Set {
  public:
+  // The view is valid only during the call; see KeptTexts.
   using Visit = absl::FunctionRef<void(std::string_view member)>;
 
   // entry.type() == kSet.
@@ -38,8 +39,6 @@ class Set {
   uint64_t Scan(uint64_t cursor, size_t count, Visit fn) const;
   // The member at this place, < size(), in the order in which ForEach shows them. A view of the entry, or of *scratch.
   std::string_view At(uint64_t place, IntText* scratch) const;
-  // Whether it is held as integers.
-  bool of_integers() const { return !members_ && !block_; }
 
  private:
   PackedIntegers integers_;
@@ -68,6 +67,10 @@ class SetOps {
   friend class Set;
 
   static char* Value(const Entry* entry) { return const_cast<char*>(entry->value()); }
+  // An entry with room for `count` integers of `width` bytes each.
+  static Entry* NewIntegers(std::string_view key, UnixMillis expire_at, uint32_t access, size_t count, size_t width);
+  // See ValueTypeRow::repack.
+  static Entry* Repack(const Entry& entry, std::string_view key, UnixMillis expire_at);
   // The same integers with room for `count` of `width` bytes each.
   static Entry* Resize(Entry* entry, size_t count, size_t width);
   static Entry* AddInteger(Entry* entry, int64_t value, const SetLimits& limits, bool* added);
@@ -76,7 +79,6 @@ class SetOps {
 
   // An entry with an empty block of at least `room` bytes.
   static Entry* NewBlock(std::string_view key, UnixMillis expire_at, uint32_t access, size_t room);
-  static Entry* ResizeBlock(Entry* entry, size_t room);
   // The same set, held as a hash instead of a block.
   static Entry* ToHash(Entry* entry, const HashLimits& limits);
   // Add, for a set that is not held as integers.

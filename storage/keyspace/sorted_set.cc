@@ -5,11 +5,10 @@
 #include <algorithm>
 #include <bit>
 #include <cstdlib>
-#include <cstring>
 
 #include "glog/logging.h"
-#include "storage/base/memory.h"
 #include "storage/keyspace/entry_ops.h"
+#include "storage/keyspace/packed_value.h"
 
 namespace skein::storage {
 namespace {
@@ -18,13 +17,7 @@ namespace {
 constexpr size_t kMostPacked = 60000;
 constexpr size_t kMostPackedTable = 1016;
 
-// Leaves that are freed in a tenth of a millisecond.
-constexpr size_t kStepLeaves = 512;
-
-// For a packed set that needs `room` bytes in an entry with `around` others: all that the allocation has.
-size_t WholeRoom(size_t room, size_t around) {
-  return std::min(AllocationSize(around + room) - around, SortedBlock::kMostRoom);
-}
+using SortedValue = PackedOrTree<SortedBlock, SortedTree>;
 
 bool IsBehind(const LexBound& min, std::string_view member) {
   if (min.kind <= LexBound::kBehindAll) return min.kind == LexBound::kBeforeAll;
@@ -40,15 +33,9 @@ bool IsBefore(const LexBound& max, std::string_view member) {
 
 // ---- Reading -------------------------------------------------------------------------------------------------------
 
-SortedTree* SortedSetOps::TreeOf(const Entry& entry) {
+SortedSet::SortedSet(const Entry& entry) : tree_(SortedValue::TreeOf(entry)), block_(SortedSetOps::Value(&entry)) {
   DCHECK(entry.type() == ValueType::kSortedSet);
-  if (entry.form() != Entry::kFormTree) return nullptr;
-  SortedTree* tree;
-  std::memcpy(static_cast<void*>(&tree), Value(&entry), sizeof(void*));
-  return tree;
 }
-
-SortedSet::SortedSet(const Entry& entry) : tree_(SortedSetOps::TreeOf(entry)), block_(SortedSetOps::Value(&entry)) {}
 
 bool SortedSet::Find(std::string_view member, double* score) const {
   const uint64_t hash = HashKey(member);
@@ -61,8 +48,9 @@ bool SortedSet::Find(std::string_view member, double* score) const {
 RankRange SortedSet::Between(const LexBound& min, const LexBound& max, bool backwards) const {
   const uint64_t count = size();
   if (count == 0 || min.kind == LexBound::kBehindAll || max.kind == LexBound::kBeforeAll) return {};
-  const ScoredMember first_member = At(0);
-  const ScoredMember last_member = At(count - 1);
+  NumberText first_text, last_text, scratch;
+  const ScoredMember first_member = At(0, &first_text);
+  const ScoredMember last_member = At(count - 1, &last_text);
   const double first = first_member.score;
   const double last = last_member.score;
   if (tree_ == nullptr && first != last) {
@@ -71,11 +59,11 @@ RankRange SortedSet::Between(const LexBound& min, const LexBound& max, bool back
     uint64_t begin = 0;
     uint64_t end = count;
     if (backwards) {
-      while (end > 0 && !IsBefore(max, At(end - 1).member)) --end;
-      for (begin = end; begin > 0 && IsBehind(min, At(begin - 1).member);) --begin;
+      while (end > 0 && !IsBefore(max, At(end - 1, &scratch).member)) --end;
+      for (begin = end; begin > 0 && IsBehind(min, At(begin - 1, &scratch).member);) --begin;
     } else {
-      while (begin < count && !IsBehind(min, At(begin).member)) ++begin;
-      for (end = begin; end < count && IsBefore(max, At(end).member);) ++end;
+      while (begin < count && !IsBehind(min, At(begin, &scratch).member)) ++begin;
+      for (end = begin; end < count && IsBefore(max, At(end, &scratch).member);) ++end;
     }
     return {begin, end};
   }
@@ -108,11 +96,8 @@ uint64_t SortedSet::Scan(uint64_t cursor, size_t count, Visit fn) const {
 // ---- Changing ------------------------------------------------------------------------------------------------------
 
 Entry* SortedSetOps::New(std::string_view key, UnixMillis expire_at, uint32_t access, size_t bytes) {
-  const size_t room = WholeRoom(bytes > 0 && bytes <= kMostPackedTable ? bytes : SortedBlock::RoomFor(1, 0),
-                                EntryOps::SizeOf(key.size(), expire_at != kNoExpiry, 0));
-  Entry* const entry = EntryOps::New(key, expire_at, access, ValueType::kSortedSet, Entry::kFormPacked, room);
-  SortedBlock::Make(Value(entry), room);
-  return entry;
+  const size_t room = bytes > 0 && bytes <= kMostPackedTable ? bytes : SortedBlock::RoomFor(1, 0);
+  return SortedValue::New(key, expire_at, access, ValueType::kSortedSet, Entry::kFormPacked, room);
 }
 
 Entry* SortedSetOps::Of(std::string_view key, std::span<const ScoredMember> members, const SortedSetLimits& limits) {
@@ -126,43 +111,17 @@ Entry* SortedSetOps::Of(std::string_view key, std::span<const ScoredMember> memb
   return entry;
 }
 
-Entry* SortedSetOps::Resize(Entry* entry, size_t room, const RankRange& gone) {
-  const std::string_view key = entry->key();
-  const size_t all = WholeRoom(room, EntryOps::SizeOf(key.size(), entry->has_expiry(), 0));
-  Entry* const fresh =
-      EntryOps::New(key, entry->expire_at(), entry->access(), ValueType::kSortedSet, entry->form(), all);
-  const SortedBlock block(Value(entry));
-  SortedBlock made = SortedBlock::Make(Value(fresh), all);
-  made.Take(block, 0, static_cast<uint32_t>(gone.begin));
-  made.Take(block, static_cast<uint32_t>(gone.end), block.size());
-  std::free(entry);
-  return fresh;
-}
-
-void SortedSetOps::SetTree(Entry* entry, SortedTree* tree) {
-  std::memcpy(Value(entry), static_cast<const void*>(&tree), sizeof(void*));
-}
-
 Entry* SortedSetOps::ToTree(Entry* entry) {
   SortedTree* const tree = SortedTree::New();
   SortedSet(*entry).ForEach([tree](const ScoredMember& member) { tree->Set(member, HashKey(member.member)); });
-  Entry* const fresh = EntryOps::New(entry->key(), entry->expire_at(), entry->access(), ValueType::kSortedSet,
-                                     Entry::kFormTree, sizeof(void*));
-  SetTree(fresh, tree);
+  Entry* const fresh = SortedValue::NewTree(*entry, tree);
   EntryOps::Free(entry);
   return fresh;
 }
 
 Entry* SortedSetOps::MakeRoom(Entry* entry, size_t room) {
   const size_t most = entry->form() == Entry::kFormPacked ? kMostPacked : kMostPackedTable;
-  return room <= most ? Resize(entry, room) : ToTree(entry);
-}
-
-SortedTree* SortedSetOps::OwnTree(Entry* entry) {
-  SortedTree* const tree = TreeOf(*entry);
-  SortedTree* const own = SortedTree::Own(tree);
-  if (own != tree) SetTree(entry, own);
-  return own;
+  return room <= most ? SortedValue::Resize(entry, room) : ToTree(entry);
 }
 
 Entry* SortedSetOps::Set(Entry* entry, const ScoredMember& member, const SortedSetLimits& limits, bool* added) {
@@ -185,14 +144,14 @@ Entry* SortedSetOps::Set(Entry* entry, const ScoredMember& member, const SortedS
     if (block.Insert(block.CountBefore(SortedBound::Before(member)), member, tag)) return entry;
     entry = MakeRoom(entry, block.RoomWith(member));
   }
-  *added = OwnTree(entry)->Set(member, hash);
+  *added = SortedValue::OwnTree(entry)->Set(member, hash);
   return entry;
 }
 
 Entry* SortedSetOps::Erase(Entry* entry, std::string_view member, bool* erased) {
   const uint64_t hash = HashKey(member);
   if (entry->form() == Entry::kFormTree) {
-    *erased = OwnTree(entry)->Erase(member, hash);
+    *erased = SortedValue::OwnTree(entry)->Erase(member, hash);
     return entry;
   }
   SortedBlock block(Value(entry));
@@ -200,31 +159,38 @@ Entry* SortedSetOps::Erase(Entry* entry, std::string_view member, bool* erased) 
   *erased = place >= 0;
   if (place < 0) return entry;
   block.Erase(static_cast<uint32_t>(place));
-  const size_t wanted = block.RoomNeeded();
-  return wanted * 2 < block.room() ? Resize(entry, wanted) : entry;
+  return block.size() == 0 ? entry : SortedValue::Shrink(entry);
 }
 
 Entry* SortedSetOps::EraseRange(Entry* entry, const RankRange& range) {
   if (range.size() == 0) return entry;
   if (entry->form() == Entry::kFormTree) {
-    OwnTree(entry)->EraseRange(range.begin, range.end);
+    SortedValue::OwnTree(entry)->EraseRange(range.begin, range.end);
     return entry;
   }
   const SortedBlock block(Value(entry));
   size_t used = block.used();
   for (uint64_t i = range.begin; i < range.end; ++i) used -= block.SizeAt(static_cast<uint32_t>(i));
   block.DropOutside(static_cast<uint32_t>(range.begin), static_cast<uint32_t>(range.end));
-  return Resize(entry, SortedBlock::RoomFor(block.size() - range.size(), used, block.width()), range);
+  const size_t room = SortedBlock::RoomFor(block.size() - range.size(), used, block.width());
+  Entry* const fresh =
+      SortedValue::New(entry->key(), entry->expire_at(), entry->access(), entry->type(), entry->form(), room);
+  SortedBlock rest(Value(fresh));
+  rest.Take(block, 0, static_cast<uint32_t>(range.begin));
+  rest.Take(block, static_cast<uint32_t>(range.end), block.size());
+  std::free(entry);
+  return fresh;
 }
 
 Entry* SortedSetOps::ApplyLimits(Entry* entry, const SortedSetLimits& limits) {
   if (entry->form() != Entry::kFormPacked) return entry;
   const SortedBlock block(Value(entry));
   bool within = block.size() <= limits.members;
-  for (uint32_t i = 0; within && i < block.size(); ++i) within = block.MemberAt(i).size() <= limits.bytes;
+  block.ForEach(0, block.size(), /*backwards=*/false,
+                [&](const ScoredMember& at) { within = within && at.member.size() <= limits.bytes; });
   if (within) return entry;
   EntryOps::SetForm(entry, Entry::kFormPackedTable);
-  return block.room() > kMostPackedTable ? ToTree(entry) : entry;
+  return block.RoomNeeded() > kMostPackedTable ? ToTree(entry) : entry;
 }
 
 // ---- The row -------------------------------------------------------------------------------------------------------
@@ -236,51 +202,19 @@ const ValueTypeRow SortedSetOps::kRow = {
           return entry.form() == Entry::kFormPacked ? Encoding::kListPack : Encoding::kSkipList;
         },
     .size = [](const Entry& entry) { return SortedSet(entry).size(); },
-    .outside_bytes =
-        [](const Entry& entry) {
-          const SortedTree* const tree = TreeOf(entry);
-          return tree != nullptr ? tree->bytes() : SortedBlock(Value(&entry)).OutsideBytes();
-        },
-    .share =
-        [](const Entry& entry) {
-          if (SortedTree* const tree = TreeOf(entry)) {
-            tree->Share();
-          } else {
-            SortedBlock(Value(&entry)).ShareOutside();
-          }
-        },
+    .outside_bytes = SortedValue::OutsideBytes,
+    .share = SortedValue::Share,
     // What finds members by their names is no part of it: who goes on changing the set does not copy that.
     .share_to_read =
         [](Entry* copy) {
-          if (const SortedTree* const tree = TreeOf(*copy)) {
-            SetTree(copy, tree->ShareToRead());
-          } else {
-            SortedBlock(Value(copy)).ShareOutside();
-          }
+          const SortedTree* const tree = SortedValue::TreeOf(*copy);
+          tree != nullptr ? EntryOps::SetPointer(copy, tree->ShareToRead()) : SortedValue::Share(*copy);
         },
-    .drop =
-        [](const Entry& entry) {
-          if (SortedTree* const tree = TreeOf(entry)) {
-            SortedTree::Drop(tree);
-          } else {
-            SortedBlock(Value(&entry)).DropOutside();
-          }
-        },
-    .drop_some =
-        [](const Entry& entry) {
-          if (SortedTree* const tree = TreeOf(entry)) return SortedTree::DropSome(tree, kStepLeaves);
-          SortedBlock(Value(&entry)).DropOutside();
-          return false;
-        },
-    .read_once =
-        [](Entry* entry) {
-          if (SortedTree* const tree = TreeOf(*entry)) tree->ReadOnce();
-        },
-    .relocate = [](Entry* entry, uint64_t cursor, Relocator* relocator) -> uint64_t {
-      if (SortedTree* const tree = TreeOf(*entry)) return tree->Relocate(cursor, relocator);
-      SortedBlock(Value(entry)).RelocateOutside(relocator);
-      return 0;
-    },
+    .drop = SortedValue::Drop,
+    .drop_some = SortedValue::DropSome,
+    .read_once = SortedValue::ReadOnce,
+    .relocate = SortedValue::Relocate,
+    .repack = SortedValue::Repack,
     .apply_limits = [](Entry* entry, const ValueLimits& limits) { return ApplyLimits(entry, limits.sorted_set); },
     .digest =
         [](const Entry& entry, uint64_t seed) {

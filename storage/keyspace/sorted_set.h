@@ -58,9 +58,9 @@ class SortedSet {
   // Those between two members, where all have one score. Where they have not, it means little, and of a packed one
   // exactly what it does in Redis, which also looks from the other end when it goes `backwards`.
   RankRange Between(const LexBound& min, const LexBound& max, bool backwards) const;
-  // The member at this rank, < size().
-  ScoredMember At(uint64_t rank) const {
-    return tree_ != nullptr ? tree_->At(rank) : block_.At(static_cast<uint32_t>(rank));
+  // The member at this rank, < size(). A view of the entry, or of *scratch.
+  ScoredMember At(uint64_t rank, NumberText* scratch) const {
+    return tree_ != nullptr ? tree_->At(rank, scratch) : block_.At(static_cast<uint32_t>(rank), scratch);
   }
   void ForEach(Visit fn) const;
   // Those of a range, from its first member on or from its last one back.
@@ -94,15 +94,9 @@ class SortedSetOps {
   friend class SortedSet;
 
   static char* Value(const Entry* entry) { return const_cast<char*>(entry->value()); }
-  static SortedTree* TreeOf(const Entry& entry);  // null: packed
-  static void SetTree(Entry* entry, SortedTree* tree);
-  // The same in an entry with at least `room` bytes for it, without the members of `gone`, which are no longer its own.
-  static Entry* Resize(Entry* entry, size_t room, const RankRange& gone = {});
   static Entry* ToTree(Entry* entry);
-  // Resize, or ToTree if `room` is too much for an entry.
+  // A larger entry, or a tree if `room` is too much for an entry.
   static Entry* MakeRoom(Entry* entry, size_t room);
-  // The entry's tree, to be changed.
-  static SortedTree* OwnTree(Entry* entry);
 };
 
 }  // namespace skein::storage

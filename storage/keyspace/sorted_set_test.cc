@@ -44,7 +44,8 @@ TEST_F(SortedSetTest, IsAListpackUntilItOutgrowsTheLimits) {
   EXPECT_TRUE(Set("one more", 1, {100, 66}));
   EXPECT_EQ(entry_->encoding(), Encoding::kSkipList);
   EXPECT_EQ(SortedSet(*entry_).size(), 101u);
-  EXPECT_EQ(SortedSet(*entry_).At(1).member, std::string(64, 'm') + "7");
+  NumberText scratch;
+  EXPECT_EQ(SortedSet(*entry_).At(1, &scratch).member, std::string(64, 'm') + "7");
   EXPECT_EQ(entry_->key(), "key");
   EXPECT_EQ(entry_->expire_at(), 5000);
   EXPECT_EQ(entry_->access(), 7u);
@@ -126,7 +127,8 @@ TEST_F(SortedSetTest, ShrinksWithItsMembers) {
   for (int i = 0; i < 50; ++i) EXPECT_TRUE(Erase(std::to_string(i)));
   entry_.reset(SortedSetOps::EraseRange(entry_.release(), {10, 50}));
   EXPECT_EQ(SortedSet(*entry_).size(), 10u);
-  EXPECT_EQ(SortedSet(*entry_).At(9).member, "59");
+  NumberText scratch;
+  EXPECT_EQ(SortedSet(*entry_).At(9, &scratch).member, "59");
   EXPECT_LT(entry_->memory_usage(), large / 5);
 }
 

@@ -39,6 +39,9 @@ struct ValueTypeRow {
   void (*read_once)(Entry* entry) = nullptr;
   // See EntryOps::RelocateValue.
   uint64_t (*relocate)(Entry* entry, uint64_t cursor, Relocator* relocator) = nullptr;
+  // For a value that uses the spare room of its entry: a copy of the entry in the smallest allocation that holds it,
+  // without a share in what is outside. If this or its result is null, the value's bytes are copied as they are.
+  Entry* (*repack)(const Entry& entry, std::string_view key, UnixMillis expire_at) = nullptr;
   // One that was made under other limits, as it is called under these. Returns the entry, or the one that replaces it.
   Entry* (*apply_limits)(Entry* entry, const ValueLimits& limits) = nullptr;
   // Of the content, whatever its encoding and order where order means nothing. `seed`: of key and type.

@@ -23,7 +23,7 @@ void Shard::HashSetKeepExpiry(uint32_t db, const Key& key, std::span<const std::
   if (HoldsOther(db, key, ValueType::kHash)) return;
   // The time that the field has now, if it is still to come.
   const auto time_of = [this](const Entry& entry, std::string_view field) {
-    FieldValue found;
+    FoundField found;
     return Hash(entry).Find(field, &found) && found.expire_at >= now_ ? found.expire_at : kNoExpiry;
   };
   const Entry* const present = Raw(db, key);
@@ -76,7 +76,7 @@ void Shard::ExpireFields(uint32_t db, const Key& key, std::span<const std::strin
   if (!hash.expires()) return;
   std::vector<std::string_view> passed;
   for (const std::string_view field : fields) {
-    FieldValue found;
+    FoundField found;
     if (hash.Find(field, &found) && found.expire_at != kNoExpiry && found.expire_at < now_) passed.push_back(field);
   }
   if (!passed.empty()) expired_.fields += HashDelete(db, key, passed, "hexpired");

@@ -107,7 +107,7 @@ void SlotExport::OnHashSetKeep(Shard& shard, uint32_t db, std::string_view key, 
   AddEffect(db, Verb::kHashSet, {&key, 1}, pairs);
   const Hash hash(*shard.keyspace().db(db).Find(Key(key)));
   for (size_t i = 0; i < pairs.size(); i += 2) {
-    FieldValue found;
+    FoundField found;
     if (!hash.Find(pairs[i], &found) || found.expire_at == kNoExpiry || found.expire_at < shard.now()) continue;
     AddEffect(db, Verb::kHashPexpireAt, std::array{key, Decimal(found.expire_at).text(), pairs[i]});
   }

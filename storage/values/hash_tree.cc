@@ -18,8 +18,6 @@ namespace {
 constexpr size_t kHashLeafRoom = 1016;
 constexpr size_t kHashJoinBelow = kHashLeafRoom / 3;
 constexpr size_t kHashJoinUpTo = kHashLeafRoom * 3 / 4;
-// How often a leaf that shrinks is looked at: measuring its pairs takes as long as deleting one.
-constexpr uint32_t kSettleEvery = 4;
 
 // The order is that of the upper 48 bits of the hash; pairs of one order stand in one leaf. The lowest eight are the
 // tag.
@@ -93,40 +91,6 @@ HashTree* HashTree::New() {
   return tree;
 }
 
-void HashTree::Drop(HashTree* tree) {
-  if (tree->owners_.fetch_sub(1, std::memory_order_acq_rel) != 1) return;
-  if (tree->root_ != nullptr) Nodes::Drop(tree->root_);
-  std::free(tree);
-}
-
-bool HashTree::DropSome(HashTree* tree, size_t leaves) {
-  if (tree->owners_.load(std::memory_order_acquire) == 1) {
-    if (Nodes::DropSome(tree->root_, &leaves)) return true;
-    tree->root_ = nullptr;
-  }
-  Drop(tree);
-  return false;
-}
-
-HashTree* HashTree::Relocate(HashTree* tree, uint64_t* cursor, Relocator* relocator) {
-  tree = relocator->RelocateOwned(tree, tree->owners_);
-  if (tree->owners_.load(std::memory_order_acquire) != 1 || Nodes::Relocate(&tree->root_, cursor, relocator))
-    *cursor = 0;
-  return tree;
-}
-
-HashTree* HashTree::Own(HashTree* tree) {
-  if (tree->owners_.load(std::memory_order_acquire) == 1) return tree;
-  auto* const own = new (Allocate(sizeof(HashTree))) HashTree;
-  own->root_ = tree->root_;
-  own->root_->owners.fetch_add(1, std::memory_order_relaxed);
-  own->size_ = tree->size_;
-  own->bytes_ = tree->bytes_;
-  own->timed_ = tree->timed_;
-  Drop(tree);
-  return own;
-}
-
 // ---- Reading -------------------------------------------------------------------------------------------------------
 
 const HashTree::Leaf* HashTree::LeafOf(uint64_t order, uint64_t* end) const {
@@ -147,12 +111,8 @@ PackedPairs HashTree::PieceOf(uint64_t hash) const {
   return LeafOf(OrderOf(hash), &end)->piece();
 }
 
-bool HashTree::Find(std::string_view field, uint64_t hash, FieldValue* found) const {
-  const PackedPairs pairs = PieceOf(hash);
-  const int place = pairs.Find(field, PackedPairs::TagOf(hash));
-  if (place < 0) return false;
-  *found = pairs.At(static_cast<uint32_t>(place));
-  return true;
+bool HashTree::Find(std::string_view field, uint64_t hash, FoundField* found) const {
+  return PieceOf(hash).Find(field, PackedPairs::TagOf(hash), found);
 }
 
 void HashTree::ForEach(Visit fn) const {
@@ -180,15 +140,15 @@ uint64_t HashTree::Scan(uint64_t cursor, size_t count, Visit fn) const {
   return cursor == kEnd ? 0 : cursor;
 }
 
-FieldValue HashTree::At(uint64_t rank) const {
-  DCHECK_LT(rank, size_);
+PackedPairs HashTree::PieceAt(uint64_t* rank) const {
+  DCHECK_LT(*rank, size_);
   const Node* node = root_;
   while (node->level != 0) {
     const Child* child = static_cast<const Inner*>(node)->children;
-    for (; rank >= child->sum.fields; ++child) rank -= child->sum.fields;
+    for (; *rank >= child->sum.fields; ++child) *rank -= child->sum.fields;
     node = child->node;
   }
-  return static_cast<const Leaf*>(node)->piece().At(static_cast<uint32_t>(rank));
+  return static_cast<const Leaf*>(node)->piece();
 }
 
 void HashTree::ForEachDue(UnixMillis now, size_t most, Visit fn) const {
@@ -275,24 +235,26 @@ bool HashTree::Set(const FieldValue& pair, uint64_t hash) {
     if (place < 0) {
       if (pairs.Append(pair, PackedPairs::TagOf(hash))) {
         ++size_;
-        bytes_ += PackedPairs::BytesOutside(pair);
+        bytes_ += pairs.OutsideBytes(pairs.size() - 1, pairs.size());
         Update(path);
         return true;
       }
     } else {
-      const size_t outside = PackedPairs::BytesOutside(pairs.At(static_cast<uint32_t>(place)));
-      if (pairs.Replace(static_cast<uint32_t>(place), pair)) {
-        bytes_ += PackedPairs::BytesOutside(pair) - outside;
+      const auto at = static_cast<uint32_t>(place);
+      const size_t outside = pairs.OutsideBytes(at, at + 1), used = pairs.used();
+      if (pairs.Replace(at, pair)) {
+        bytes_ += pairs.OutsideBytes(at, at + 1) - outside;
         if (pairs.expires()) Update(path);
+        if (pairs.used() < used) Settle(path);
         return false;
       }
     }
-    MakeRoom(path, PackedPairs::SizeOf(pair));
+    MakeRoom(path, pairs.RoomWith(place, pair));
   }
 }
 
 bool HashTree::SetExpiry(std::string_view field, uint64_t hash, UnixMillis at) {
-  FieldValue found;
+  FoundField found;
   // Before anything is replaced for it.
   if (!Find(field, hash, &found)) return false;
   if (at != kNoExpiry) timed_ = true;
@@ -304,61 +266,56 @@ bool HashTree::SetExpiry(std::string_view field, uint64_t hash, UnixMillis at) {
       Update(path);
       return true;
     }
-    MakeRoom(path, pairs.SizeAt(place) + sizeof(at));
+    MakeRoom(path, pairs.RoomWithExpiry(at));
   }
 }
 
-void HashTree::MakeRoom(const Path& path, size_t bytes) {
+void HashTree::MakeRoom(const Path& path, size_t room) {
+  if (room > kHashLeafRoom && Split(path)) return;
+  CHECK_LE(room, PackedPairs::kMostRoom) << "too many fields of one hash";
+  Resize(path, room);
+}
+
+void HashTree::Resize(const Path& path, size_t room) {
+  Leaf* const resized = Nodes::Resized(*path.leaf, room);
+  bytes_ += Nodes::BytesOf(resized) - Nodes::BytesOf(path.leaf);
+  *PlaceOf(path, path.depth) = resized;
+  std::free(path.leaf);
+}
+
+bool HashTree::Split(const Path& path) {
   Leaf* const leaf = path.leaf;
   const PackedPairs pairs = leaf->piece();
-  const uint32_t count = pairs.size();
-  const size_t wanted = PackedPairs::RoomFor(count + 1, pairs.LiveBytes() + bytes);
-  Node** const place = PlaceOf(path, path.depth);
-  bytes_ -= Nodes::BytesOf(leaf);
-
-  struct Placed {
-    uint64_t order;
-    uint32_t place;
-  };
-  absl::InlinedVector<Placed, 256> placed;
-  uint32_t half = 0;  // how many stay, in the order of hashes
-  if (wanted > kHashLeafRoom && count > 1) {
-    for (uint32_t i = 0; i < count; ++i) placed.push_back({OrderOf(HashKey(pairs.At(i).field)), i});
-    std::sort(placed.begin(), placed.end(), [](const Placed& a, const Placed& b) { return a.order < b.order; });
-    size_t left = 0;
-    while (half + 1 < count && left * 2 < wanted) left += pairs.SizeAt(placed[half++].place);
-    // Equal orders stay together.
-    const uint32_t middle = half;
-    while (half < count && placed[half].order == placed[half - 1].order) ++half;
-    if (half == count) {
-      half = middle;
-      while (half > 0 && placed[half].order == placed[half - 1].order) --half;
+  absl::InlinedVector<uint64_t, 256> orders;
+  pairs.ForEach([&orders](const FieldValue& pair) { orders.push_back(OrderOf(HashKey(pair.field))); });
+  const auto [lowest, highest] = std::ranges::minmax(orders);
+  if (lowest == highest) return false;
+  // Orders are spread evenly, so this is near the median.
+  const uint64_t cut = highest - (highest - lowest) / 2;
+  const auto half = [&](bool lower) {
+    const auto chosen = [&](uint32_t place) { return (orders[place] < cut) == lower; };
+    uint32_t count = 0;
+    size_t bytes = 0;
+    for (uint32_t place = 0; place < orders.size(); ++place) {
+      if (!chosen(place)) continue;
+      ++count;
+      bytes += pairs.SizeAt(place);
     }
-  }
-  if (half == 0) {
-    CHECK_LE(wanted, PackedPairs::kMostRoom) << "too many fields of one hash";
-    Leaf* const larger = Nodes::NewLeaf(wanted);
-    larger->piece().Take(pairs, 0, count);
-    bytes_ += Nodes::BytesOf(larger);
-    *place = larger;
-    std::free(leaf);
-    return;
-  }
-  size_t left_bytes = 0;
-  size_t right_bytes = 0;
-  for (uint32_t i = 0; i < count; ++i) (i < half ? left_bytes : right_bytes) += pairs.SizeAt(placed[i].place);
-  // Either may be the one that the new pair belongs to.
-  Leaf* const left = Nodes::NewLeaf(PackedPairs::RoomFor(half + 1, left_bytes + bytes));
-  Leaf* const right = Nodes::NewLeaf(PackedPairs::RoomFor(count - half + 1, right_bytes + bytes));
-  for (uint32_t i = 0; i < count; ++i) (i < half ? left : right)->piece().TakeOne(pairs, placed[i].place);
-  bytes_ += Nodes::BytesOf(left) + Nodes::BytesOf(right);
-  *place = left;
+    Leaf* const made = Nodes::NewLeaf(PackedPairs::RoomFor(count, bytes, pairs.width()));
+    made->piece().TakeChosen(pairs, count, chosen);
+    return made;
+  };
+  Leaf* const left = half(/*lower=*/true);
+  Leaf* const right = half(/*lower=*/false);
+  bytes_ += Nodes::BytesOf(left) + Nodes::BytesOf(right) - Nodes::BytesOf(leaf);
+  *PlaceOf(path, path.depth) = left;
   if (path.depth > 0) {
     Child& child = path.nodes[path.depth - 1]->children[path.indexes[path.depth - 1]];
     child = Describe(child.sum.first, left);
   }
   std::free(leaf);
-  InsertChild(path, path.depth, Describe(placed[half].order, right));
+  InsertChild(path, path.depth, Describe(cut, right));
+  return true;
 }
 
 void HashTree::InsertChild(const Path& path, size_t depth, const Child& child) {
@@ -401,16 +358,17 @@ void HashTree::InsertChild(const Path& path, size_t depth, const Child& child) {
 }
 
 bool HashTree::Erase(std::string_view field, uint64_t hash) {
-  FieldValue found;
   // Before anything is replaced for it.
-  if (!Find(field, hash, &found)) return false;
-  bytes_ -= PackedPairs::BytesOutside(found);
+  const int found = PieceOf(hash).Find(field, PackedPairs::TagOf(hash));
+  if (found < 0) return false;
+  const auto place = static_cast<uint32_t>(found);
   Path path;
   PackedPairs pairs = Descend(OrderOf(hash), &path)->piece();
-  pairs.Erase(static_cast<uint32_t>(pairs.Find(field, PackedPairs::TagOf(hash))));
+  bytes_ -= pairs.OutsideBytes(place, place + 1);
+  pairs.Erase(place);
   --size_;
   Update(path);
-  if (pairs.size() % kSettleEvery == 0) Settle(path);
+  Settle(path);
   return true;
 }
 
@@ -422,15 +380,14 @@ void HashTree::Settle(const Path& path) {
     std::free(leaf);
     return RemoveChild(path, path.depth);
   }
-  const size_t live = pairs.LiveBytes();
-  const size_t wanted = PackedPairs::RoomFor(pairs.size(), live);
+  const size_t wanted = pairs.RoomNeeded();
   if (wanted < kHashJoinBelow && path.depth > 0 && path.nodes[path.depth - 1]->count > 1) {
     Inner* const parent = path.nodes[path.depth - 1];
     const uint32_t at = path.indexes[path.depth - 1];
     const uint32_t beside = at + 1u < parent->count ? at + 1 : at - 1;
     auto* const neighbour = static_cast<Leaf*>(parent->children[beside].node);
     const PackedPairs others = neighbour->piece();
-    const size_t together = PackedPairs::RoomFor(pairs.size() + others.size(), live + others.LiveBytes());
+    const size_t together = pairs.RoomJoined(others);
     if (together <= kHashJoinUpTo) {
       Leaf* const joined = Nodes::NewLeaf(together);
       joined->piece().Take(pairs, 0, pairs.size());
@@ -444,13 +401,7 @@ void HashTree::Settle(const Path& path) {
       return JoinInner(path, path.depth);
     }
   }
-  if (pairs.room() - wanted > pairs.room() / 3 && pairs.room() > kHashJoinBelow) {
-    Leaf* const smaller = Nodes::NewLeaf(wanted);
-    smaller->piece().Take(pairs, 0, pairs.size());
-    bytes_ += Nodes::BytesOf(smaller) - Nodes::BytesOf(leaf);
-    *PlaceOf(path, path.depth) = smaller;
-    std::free(leaf);
-  }
+  if (Nodes::IsTooLarge(*leaf)) Resize(path, wanted);
 }
 
 void HashTree::RemoveChild(const Path& path, size_t depth) {

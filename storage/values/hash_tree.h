@@ -12,7 +12,6 @@
 #ifndef SKEIN_STORAGE_VALUES_HASH_TREE_H_
 #define SKEIN_STORAGE_VALUES_HASH_TREE_H_
 
-#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <string_view>
@@ -21,37 +20,22 @@
 #include "storage/base/types.h"
 #include "storage/values/packed_pairs.h"
 #include "storage/values/shared_nodes.h"
+#include "storage/values/shared_tree.h"
 
 namespace skein::storage {
 
-class HashTree {
+class HashTree : public SharedTree<HashTree> {
  public:
   using Visit = absl::FunctionRef<void(const FieldValue&)>;
 
   // An empty one with one owner. Whoever has a share gives it up with Drop.
   static HashTree* New();
-  HashTree* Share() {
-    owners_.fetch_add(1, std::memory_order_relaxed);
-    return this;
-  }
-  static void Drop(HashTree* tree);
-  // The same in steps of about `leaves` leaves; true if more is left. What is left is not a usable tree.
-  static bool DropSome(HashTree* tree, size_t leaves);
-  // The share in `tree` becomes the only one in a tree of the same content: the same one, or another head over the same
-  // nodes. Only then may it be changed.
-  static HashTree* Own(HashTree* tree);
-  // Relocates the unshared parts from `*cursor` on, until the budget is spent. The cursor is 0 at the start and at the
-  // end. Returns the tree, which may have moved.
-  [[nodiscard]] static HashTree* Relocate(HashTree* tree, uint64_t* cursor, Relocator* relocator);
-  // For a share that Own has given and that will be read by one ForEach more: that gives up each piece as soon as it
-  // has been shown, so that whoever changes the hash meanwhile copies only what has not been read. Empty after it.
-  void ReadOnce() { read_once_ = true; }
 
   // ---- Reading. `hash` is HashKey(field).
   uint64_t size() const { return size_; }
   // What it takes in memory, as the allocator counts; what it shares with others included.
   size_t bytes() const { return bytes_; }
-  bool Find(std::string_view field, uint64_t hash, FieldValue* found) const;
+  bool Find(std::string_view field, uint64_t hash, FoundField* found) const;
   // The leaf where such a field stands, if it is here.
   PackedPairs PieceOf(uint64_t hash) const;
   // In the order of hashes.
@@ -59,8 +43,8 @@ class HashTree {
   // Whole leaves from `cursor` on until `count` fields have been shown. Returns where to go on, 0 after the last one.
   // What is there from the first call (0) to the last is shown, whatever changes meanwhile.
   uint64_t Scan(uint64_t cursor, size_t count, Visit fn) const;
-  // The field at this rank in the order of hashes, < size().
-  FieldValue At(uint64_t rank) const;
+  // The leaf of the field at this rank, < size(), in the order of ForEach. *rank becomes its place there.
+  PackedPairs PieceAt(uint64_t* rank) const;
   // Up to `most` fields whose time is `now` or earlier.
   void ForEachDue(UnixMillis now, size_t most, Visit fn) const;
   // At this time, to the second, no field has gone yet; kNoExpiry if none ever will.
@@ -77,6 +61,8 @@ class HashTree {
   bool Erase(std::string_view field, uint64_t hash);
 
  private:
+  friend SharedTree;
+
   // What an inner node has for a child.
   struct Sum {
     uint64_t first;   // the first order that belongs there
@@ -93,6 +79,7 @@ class HashTree {
   struct Path;
 
   HashTree() = default;
+  HashTree(const HashTree&) = default;
 
   // The child for this order, which is below `end`, where the node ends; and where the child ends.
   static uint32_t IndexOf(const Inner& inner, uint64_t order, uint64_t end);
@@ -107,8 +94,11 @@ class HashTree {
   Leaf* Descend(uint64_t order, Path* path);
   // What the nodes above the leaf say of it.
   void Update(const Path& path);
-  // Makes room for `bytes` more in the leaf: a larger one, or two.
-  void MakeRoom(const Path& path, size_t bytes);
+  // The leaf needs this much room: enlarges or splits it. After a split, either half may need room again.
+  void MakeRoom(const Path& path, size_t room);
+  void Resize(const Path& path, size_t room);
+  // False if all fields of the leaf have one order.
+  bool Split(const Path& path);
   void InsertChild(const Path& path, size_t depth, const Child& child);
   void RemoveChild(const Path& path, size_t depth);
   // After a field has gone: joins small neighbours, gives back what is too much.
@@ -117,12 +107,9 @@ class HashTree {
   void LowerRoot();
   Node** PlaceOf(const Path& path, size_t depth);
 
-  std::atomic<uint32_t> owners_{1};
-  bool read_once_ = false;
-  mutable Node* root_ = nullptr;  // what is read once goes while it is read
+  bool timed_ = false;  // some field has, or once had, a time to go at
   uint64_t size_ = 0;
   uint64_t bytes_ = 0;
-  bool timed_ = false;  // some field has, or once had, a time to go at
 };
 
 }  // namespace skein::storage

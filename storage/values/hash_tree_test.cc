@@ -75,7 +75,7 @@ TEST(HashTree, HoldsWhatAMapHoldsAndItsSharesStayAsTheyWere) {
     }
     EXPECT_EQ(tree->NextExpiry(), next == kNoExpiry ? next : next / 1000 * 1000);
     for (const auto& [field, value] : model) {
-      FieldValue found;
+      FoundField found;
       ASSERT_TRUE(tree->Find(field, HashKey(field), &found));
       EXPECT_EQ(found.value, value.first);
     }
@@ -92,7 +92,12 @@ TEST(HashTree, FindsFieldsByRankAndThoseThatAreDue) {
   HashTree* tree = HashTree::New();
   for (int i = 0; i < 5000; ++i) Set(tree, std::to_string(i), "v", i % 10 == 0 ? i * 1000 : kNoExpiry);
   std::set<std::string> seen;
-  for (uint64_t rank = 0; rank < tree->size(); ++rank) seen.emplace(tree->At(rank).field);
+  for (uint64_t rank = 0; rank < tree->size(); ++rank) {
+    uint64_t place = rank;
+    const PackedPairs pairs = tree->PieceAt(&place);
+    NumberText scratch;
+    seen.emplace(pairs.FieldAt(static_cast<uint32_t>(place), &scratch));
+  }
   EXPECT_EQ(seen.size(), 5000u);
   EXPECT_EQ(tree->NextExpiry(), 0);
   std::set<std::string> due;
@@ -183,7 +188,7 @@ TEST(HashTree, WhatIsReadOnceIsGivenUpWhileItIsRead) {
   constexpr int kFields = 20'000;
   for (int i = 0; i < kFields; ++i) Set(tree, std::to_string(i), "old");
   const auto place = [&tree](const std::string& field) {
-    FieldValue found;
+    FoundField found;
     EXPECT_TRUE(tree->Find(field, HashKey(field), &found));
     return found.value.data();
   };

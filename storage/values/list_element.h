@@ -1,4 +1,5 @@
-// An element of a list: a text, or the number of which the text is the one and only decimal form.
+// An element of a list or of another collection: a text, or the number of which the text is the one and only decimal
+// form.
 #ifndef SKEIN_STORAGE_VALUES_LIST_ELEMENT_H_
 #define SKEIN_STORAGE_VALUES_LIST_ELEMENT_H_
 
@@ -7,6 +8,7 @@
 #include <cstdint>
 #include <string_view>
 
+#include "storage/values/narrow_integer.h"
 #include "storage/values/shared_bytes.h"
 
 namespace skein::storage {
@@ -19,12 +21,12 @@ class ListElement {
     char bytes[20];
   };
 
-  static ListElement Of(std::string_view text) {
-    // Most texts are no number, and show it at once.
-    const bool may_be =
-        !text.empty() && text.size() <= sizeof(Scratch) && (text[0] == '-' || IsDigit(text[0])) && IsDigit(text.back());
-    return may_be ? Parse(text) : ListElement(text);
+  // A quick test that rules out most other texts.
+  static bool MayBeNumber(std::string_view text) {
+    return !text.empty() && text.size() <= sizeof(Scratch) && (text[0] == '-' || IsDigit(text[0])) &&
+           IsDigit(text.back());
   }
+  static ListElement Of(std::string_view text) { return MayBeNumber(text) ? Parse(text) : ListElement(text); }
   static ListElement Of(int64_t number) {
     ListElement element{std::string_view()};
     element.is_number_ = true;
@@ -50,6 +52,12 @@ class ListElement {
   std::string_view text() const { return text_; }
   // Null unless it was made from shared bytes.
   SharedBytes* shared() const { return is_shared_ ? SharedBytes::OfView(text_) : nullptr; }
+  // The bytes of the text, or those of the number as a narrow integer.
+  size_t narrow_size() const { return is_number_ ? NarrowWidth(number_) : text_.size(); }
+  void WriteNarrow(char* at) const {
+    if (is_number_) return StoreNarrow(at, narrow_size(), number_);
+    text_.copy(at, text_.size());
+  }
   bool operator==(const ListElement& other) const {
     return is_number_ == other.is_number_ && number_ == other.number_ && text_ == other.text_;
   }

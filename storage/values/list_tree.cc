@@ -21,6 +21,13 @@ constexpr size_t kSmallestRoom = 120;
 constexpr size_t kLargeLeafRoom = 7160;
 constexpr uint64_t kLargeLeavesFrom = 1 << 20;
 
+// The room up to which a leaf grows. Half an element stays unused in each, so long elements need larger leaves.
+size_t FullRoom(uint64_t elements, uint64_t bytes) {
+  constexpr uint64_t kElements = 48;
+  return std::clamp<uint64_t>(bytes * kElements / std::max<uint64_t>(elements, 1), kListLeafRoom,
+                              kLargestInSlab - sizeof(SharedNode));
+}
+
 }  // namespace
 
 // The way from the root to a leaf, and a place there.
@@ -47,38 +54,6 @@ ListTree* ListTree::Of(const PackedElements& elements) {
   tree->root_ = leaf;
   tree->sum_ = SumOf(tree->root_);
   return tree;
-}
-
-void ListTree::Drop(ListTree* tree) {
-  if (tree->owners_.fetch_sub(1, std::memory_order_acq_rel) != 1) return;
-  if (tree->root_ != nullptr) Nodes::Drop(tree->root_);
-  std::free(tree);
-}
-
-bool ListTree::DropSome(ListTree* tree, size_t leaves) {
-  if (tree->owners_.load(std::memory_order_acquire) == 1) {
-    if (tree->root_ != nullptr && Nodes::DropSome(tree->root_, &leaves)) return true;
-    tree->root_ = nullptr;
-  }
-  Drop(tree);
-  return false;
-}
-
-ListTree* ListTree::Relocate(ListTree* tree, uint64_t* cursor, Relocator* relocator) {
-  tree = relocator->RelocateOwned(tree, tree->owners_);
-  if (tree->owners_.load(std::memory_order_acquire) != 1 || Nodes::Relocate(&tree->root_, cursor, relocator))
-    *cursor = 0;
-  return tree;
-}
-
-ListTree* ListTree::Own(ListTree* tree) {
-  if (tree->owners_.load(std::memory_order_acquire) == 1) return tree;
-  auto* const own = new (Allocate(sizeof(ListTree))) ListTree;
-  own->root_ = tree->root_;
-  own->root_->owners.fetch_add(1, std::memory_order_relaxed);
-  own->sum_ = tree->sum_;
-  Drop(tree);
-  return own;
 }
 
 size_t ListTree::bytes() const { return AllocationSize(sizeof(ListTree)) + sum_.memory; }
@@ -250,11 +225,11 @@ void ListTree::Insert(uint64_t index, const ListElement& element, Leaves leaves)
     PackedElements piece = path.leaf->piece();
     if (piece.Insert(path.place + (behind ? 1 : 0), element)) return Add(path, SumOf(element));
     const size_t bytes = PackedElements::SizeOf(element);
-    if ((index == 0 || index == size()) && PackedElements::RoomFor(piece.bytes() + bytes) > kListLeafRoom) {
+    size_t full = leaves == Leaves::kLarge ? FullRoom(piece.size() + 1, piece.bytes() + bytes) : kListLeafRoom;
+    if ((index == 0 || index == size()) && piece.size() > 0 && piece.RoomNeeded() + bytes > full) {
       // A list that grows at an end has full leaves behind it. The last one of a small list is small.
-      const bool large = leaves == Leaves::kLarge && sum_.listpack >= kLargeLeavesFrom;
-      const uint64_t room =
-          large ? kLargeLeafRoom : std::clamp<uint64_t>(sum_.memory / 8, kSmallestRoom, kListLeafRoom);
+      if (leaves == Leaves::kLarge && sum_.listpack >= kLargeLeavesFrom) full = std::max(full, kLargeLeafRoom);
+      const uint64_t room = std::clamp<uint64_t>(sum_.memory / 16, kSmallestRoom, full);
       Leaf* const leaf = Nodes::NewLeaf(std::max<size_t>(room, PackedElements::RoomFor(bytes)));
       leaf->piece().Insert(0, element);
       return InsertBeside(path, path.depth, behind, leaf);
@@ -268,10 +243,13 @@ void ListTree::Set(uint64_t index, const ListElement& element) {
   while (true) {
     const Path path = Descend(index);
     PackedElements piece = path.leaf->piece();
+    const size_t before = piece.bytes();
     Sum change = -SumOf(piece.At(path.place));
     if (piece.Set(path.place, element)) {
       change += SumOf(element);
-      return Add(path, change);
+      Add(path, change);
+      if (piece.bytes() < before) Settle(path);
+      return;
     }
     MakeRoom(path, PackedElements::SizeOf(element));
   }
@@ -292,9 +270,8 @@ void ListTree::MakeRoom(const Path& path, size_t bytes) {
   const PackedElements piece = leaf->piece();
   const uint32_t count = piece.size();
   const size_t wanted = PackedElements::RoomFor(piece.bytes() + bytes);
-  if (wanted <= kListLeafRoom || count < 2) {
-    Leaf* const larger = Nodes::NewLeaf(wanted);
-    larger->piece().Take(piece, 0, count);
+  if (wanted <= FullRoom(count + 1, piece.bytes() + bytes) || count < 2) {
+    Leaf* const larger = Nodes::Resized(*leaf, wanted);
     *PlaceOf(path, path.depth) = larger;
     Add(path, {0, Nodes::BytesOf(larger) - Nodes::BytesOf(leaf), 0});
     return Nodes::DropCopied(leaf);
@@ -387,8 +364,7 @@ void ListTree::Settle(const Path& path) {
       return SettleInner(path, path.depth - 1);
     }
   }
-  Leaf* const smaller = Nodes::NewLeaf(std::max(wanted, kSmallestRoom));
-  smaller->piece().Take(piece, 0, piece.size());
+  Leaf* const smaller = Nodes::Resized(*leaf, std::max(wanted, kSmallestRoom));
   *PlaceOf(path, path.depth) = smaller;
   Add(path, {0, Nodes::BytesOf(smaller) - Nodes::BytesOf(leaf), 0});
   Nodes::DropCopied(leaf);

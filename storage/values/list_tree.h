@@ -1,6 +1,6 @@
 // A large list: a tree of packed elements in their order.
 //
-// A leaf is a piece of a few kilobytes at most; inner nodes know for each child how many elements are below it. So the
+// A leaf is a piece of 1 to 14 KiB; inner nodes know for each child how many elements are below it. So the
 // n-th element is found in logarithmic time, and so are the places where a range is cut out.
 //
 // Trees are shared, not copied: a snapshot, a copy or a migration takes a share, which costs nothing. Whoever changes a
@@ -10,7 +10,6 @@
 #ifndef SKEIN_STORAGE_VALUES_LIST_TREE_H_
 #define SKEIN_STORAGE_VALUES_LIST_TREE_H_
 
-#include <atomic>
 #include <cstddef>
 #include <cstdint>
 
@@ -18,10 +17,11 @@
 #include "storage/values/list_element.h"
 #include "storage/values/packed_elements.h"
 #include "storage/values/shared_nodes.h"
+#include "storage/values/shared_tree.h"
 
 namespace skein::storage {
 
-class ListTree {
+class ListTree : public SharedTree<ListTree> {
  public:
   // Shown elements, until it returns false.
   using Visit = absl::FunctionRef<bool(const ListElement&)>;
@@ -31,23 +31,6 @@ class ListTree {
   // One of these elements, which take no more than a leaf. What stands outside of them is now the tree's as well, which
   // nobody has counted (see PackedElements::ShareOutside).
   static ListTree* Of(const PackedElements& elements);
-  ListTree* Share() {
-    owners_.fetch_add(1, std::memory_order_relaxed);
-    return this;
-  }
-  static void Drop(ListTree* tree);
-  // The same in steps of about `leaves` leaves; true if more is left. What is left is not a usable tree.
-  static bool DropSome(ListTree* tree, size_t leaves);
-  // The share in `tree` becomes the only one in a tree of the same content: the same one, or another head over the same
-  // nodes. Only then may it be changed.
-  static ListTree* Own(ListTree* tree);
-  // Relocates the unshared parts from `*cursor` on, until the budget is spent. The cursor is 0 at the start and at the
-  // end. Returns the tree, which may have moved.
-  [[nodiscard]] static ListTree* Relocate(ListTree* tree, uint64_t* cursor, Relocator* relocator);
-  // For a share that Own has given and whose whole content one ForEach more will read: that gives up each piece as soon
-  // as it has been shown, so that whoever changes the list meanwhile copies only what has not been read. Empty after
-  // it.
-  void ReadOnce() { read_once_ = true; }
 
   // ---- Reading. Indexes are counted from 0.
   uint64_t size() const { return sum_.elements; }
@@ -66,7 +49,8 @@ class ListTree {
   void ForEachBackwards(uint64_t first, uint64_t last, Visit fn) const;
 
   // ---- Changing. `element` is no part of this tree.
-  // kLarge: a tree of more than a megabyte grows by larger leaves, which take less memory and longer to search.
+  // kLarge: a tree of long elements or of more than a megabyte grows by larger leaves, which take less memory and
+  // longer to search.
   enum class Leaves : uint8_t { kSmall, kLarge };
   // It will stand at this index, <= size().
   void Insert(uint64_t index, const ListElement& element, Leaves leaves = Leaves::kSmall);
@@ -77,6 +61,8 @@ class ListTree {
   ListTree* Cut(uint64_t first, uint64_t last);
 
  private:
+  friend SharedTree;
+
   // Of what is below a node.
   struct Sum {
     Sum& operator+=(const Sum& other) {
@@ -98,6 +84,7 @@ class ListTree {
   struct Path;
 
   ListTree() = default;
+  ListTree(const ListTree&) = default;
 
   static Sum SumOf(const Node* node);
   static Sum SumOf(const ListElement& element);
@@ -122,10 +109,7 @@ class ListTree {
   // Puts one node in the place of a child and the next one.
   static void Join(Inner* parent, uint32_t left, Node* joined);
 
-  std::atomic<uint32_t> owners_{1};
-  bool read_once_ = false;
-  mutable Node* root_ = nullptr;  // what is read once goes while it is read
-  Sum sum_;                       // of the root
+  Sum sum_;  // of the root
 };
 
 }  // namespace skein::storage

@@ -9,10 +9,13 @@
 namespace skein::storage {
 namespace {
 
-// Longer texts stand outside: they would leave a leaf no room for others.
-constexpr size_t kMostInsideElement = 256;
 constexpr size_t kMostShort = 63;  // texts whose length stands in the first byte
 constexpr size_t kMostBack = 127;  // lengths that take one byte behind an element
+
+// A long text would leave a leaf no room for others. One that already has an allocation is worth sharing sooner.
+bool StandsOutside(const ListElement& element) {
+  return element.text().size() > (element.shared() != nullptr ? 256 : 1024);
+}
 
 // The text of an element that is stored outside.
 SharedBytes* OutsideText(const char* element) {
@@ -63,13 +66,13 @@ size_t PackedElements::SizeOf(const ListElement& element) {
   if (element.is_number()) return NumberSize(element.number()) + 1;
   const size_t size = element.text().size();
   if (size <= kMostShort) return 2 + size;
-  if (size > kMostInsideElement) return 1 + sizeof(void*) + 1;
+  if (StandsOutside(element)) return 1 + sizeof(void*) + 1;
   return 2 + size + (2 + size <= kMostBack ? 1 : 2);
 }
 
 size_t PackedElements::ListpackSizeOf(const ListElement& element) {
   const size_t text = element.text().size();
-  if (element.is_number() || text <= kMostInsideElement) return SizeOf(element);
+  if (!StandsOutside(element)) return SizeOf(element);
   size_t size = (text < 4096 ? 2 : 5) + text;
   for (size_t rest = size; rest > 0; rest >>= 7) ++size;
   return size;
@@ -108,7 +111,7 @@ ListElement PackedElements::ReadOther(const char* at) {
       return ListElement::Of(Load<int64_t>(at + 1));
     default:
       DCHECK_EQ(head, kApart);
-      return ListElement(OutsideText(at)->view());
+      return ListElement(OutsideText(at));
   }
 }
 
@@ -135,7 +138,7 @@ void PackedElements::Write(const ListElement& element, char* at) {
     at[1 + text.size()] = static_cast<char>(1 + text.size());
     return;
   }
-  if (text.size() > kMostInsideElement) {
+  if (StandsOutside(element)) {
     CHECK_LE(text.size(), UINT32_MAX) << "an element of a list is too long";
     SharedBytes* outside = element.shared();
     if (outside != nullptr) {
@@ -276,8 +279,7 @@ uint32_t PackedElements::Middle() const {
 // ---- All elements --------------------------------------------------------------------------------------------------
 
 size_t PackedElements::BytesOutside(const ListElement& element) {
-  const size_t size = element.text().size();
-  return size <= kMostInsideElement ? 0 : SharedBytes::Allocated(size);
+  return StandsOutside(element) ? SharedBytes::Allocated(element.text().size()) : 0;
 }
 
 size_t PackedElements::OutsideBytes() const {

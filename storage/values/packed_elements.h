@@ -42,6 +42,7 @@ class PackedElements {
   size_t bytes() const { return size_t{Get(kEndAt)} - Get(kBeginAt); }
   // The room for elements that take so many bytes.
   static constexpr size_t RoomFor(size_t bytes) { return kHead + bytes; }
+  size_t RoomNeeded() const { return RoomFor(bytes()); }
 
   // ---- Reading. Places are counted from 0.
   ListElement At(uint32_t place) const { return Read(Find(place)); }

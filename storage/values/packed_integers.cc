@@ -11,29 +11,9 @@ PackedIntegers PackedIntegers::Make(char* at, size_t width) {
   return made;
 }
 
-int64_t PackedIntegers::At(uint32_t place) const {
-  const size_t at = kHead + place * width();
-  switch (width()) {
-    case sizeof(int16_t):
-      return Get<int16_t>(at);
-    case sizeof(int32_t):
-      return Get<int32_t>(at);
-    default:
-      return Get<int64_t>(at);
-  }
-}
-
 void PackedIntegers::Write(uint32_t place, int64_t value) {
-  DCHECK_LE(WidthOf(value), width());
-  const size_t at = kHead + place * width();
-  switch (width()) {
-    case sizeof(int16_t):
-      return Put(at, static_cast<int16_t>(value));
-    case sizeof(int32_t):
-      return Put(at, static_cast<int32_t>(value));
-    default:
-      return Put(at, value);
-  }
+  DCHECK_LE(NarrowWidth(value), width());
+  StoreNarrow(at_ + kHead + place * width(), width(), value);
 }
 
 bool PackedIntegers::Find(int64_t value, uint32_t* place) const {

@@ -1,7 +1,7 @@
-// Different integers in ascending order, side by side in one piece of memory that can stand anywhere.
+// Different integers in ascending order, side by side within an entry.
 //
 //   uint16  how many there are
-//   uint16  bytes of each: 2, 4 or 8, as the widest needs
+//   uint16  bytes of each: 1 to 8, as the widest needs
 //   the integers
 //
 // Nothing here is aligned. One thread at a time, unless all only read.
@@ -11,6 +11,8 @@
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
+
+#include "storage/values/narrow_integer.h"
 
 namespace skein::storage {
 
@@ -22,16 +24,12 @@ class PackedIntegers {
   // None yet, each of `width` bytes.
   static PackedIntegers Make(char* at, size_t width);
 
-  static size_t WidthOf(int64_t value) {
-    if (value == static_cast<int16_t>(value)) return 2;
-    return value == static_cast<int32_t>(value) ? 4 : 8;
-  }
   // The room for so many.
   static size_t RoomFor(size_t count, size_t width) { return kHead + count * width; }
 
   uint32_t size() const { return Get<uint16_t>(0); }
   size_t width() const { return Get<uint16_t>(2); }
-  int64_t At(uint32_t place) const;
+  int64_t At(uint32_t place) const { return LoadNarrow(at_ + kHead + place * width(), width()); }
   // Whether it is here; *place: where it stands, or would.
   bool Find(int64_t value, uint32_t* place) const;
 

@@ -6,6 +6,7 @@
 #include <memory>
 #include <random>
 #include <string>
+#include <utility>
 #include <vector>
 
 namespace skein::storage {
@@ -38,7 +39,8 @@ TEST(PackedPairs, HoldWhatAListHolds) {
     auto memory = std::make_unique<char[]>(room);
     PackedPairs pairs = PackedPairs::Make(memory.get(), room);
     for (int step = 0; step < 600; ++step) {
-      const std::string field = "f" + std::to_string(below(40)) + std::string(below(20) == 0 ? 70 : 0, 'x');
+      const std::string field =
+          std::to_string(below(40) * 1000) + std::string(below(2) * (below(10) == 0 ? 114 + below(3) : 1), 'x');
       const int place = pairs.Find(field, TagOf(field));
       const auto at = std::find_if(model.begin(), model.end(), [&](const Pair& p) { return p.field == field; });
       ASSERT_EQ(place, at == model.end() ? -1 : at - model.begin());
@@ -47,12 +49,14 @@ TEST(PackedPairs, HoldWhatAListHolds) {
         pairs.Erase(static_cast<uint32_t>(place));
         model.erase(at);
       } else {
-        constexpr size_t kSizes[] = {0, 3, 3, 3, 16, 255, 256, 600};
-        const Pair pair{field, std::string(kSizes[below(8)], static_cast<char>('a' + below(26))),
-                        below(4) == 0 ? static_cast<UnixMillis>(below(1000)) : kNoExpiry};
+        constexpr size_t kSizes[] = {0, 3, 3, 3, 16, 217, 218, 600};
+        const Pair pair{field,
+                        below(3) == 0 ? std::to_string(random() << below(33))
+                                      : std::string(kSizes[below(8)], static_cast<char>('a' + below(26))),
+                        below(4) == 0 ? static_cast<UnixMillis>(below(1000) << step / 12) : kNoExpiry};
         const FieldValue view{pair.field, pair.value, pair.expire_at};
         while (!(place < 0 ? pairs.Append(view, TagOf(field)) : pairs.Replace(static_cast<uint32_t>(place), view))) {
-          room = PackedPairs::RoomFor(pairs.size() + 1, pairs.LiveBytes() + PackedPairs::SizeOf(view));
+          room = pairs.RoomWith(place, view);
           auto larger = std::make_unique<char[]>(room);
           PackedPairs fresh = PackedPairs::Make(larger.get(), room);
           fresh.Take(pairs, 0, pairs.size());
@@ -85,6 +89,27 @@ TEST(PackedPairs, HoldWhatAListHolds) {
   EXPECT_GT(times_set, 1000);
 }
 
+TEST(PackedPairs, StoreOnlyCanonicalIntegersInBinary) {
+  const std::pair<std::string, size_t> cases[] = {{"0", 1},
+                                                  {"-128", 1},
+                                                  {"128", 2},
+                                                  {"9223372036854775807", 8},
+                                                  {"-9223372036854775808", 8},
+                                                  {"9223372036854775808", 19},
+                                                  {"007", 3},
+                                                  {"-0", 2},
+                                                  {"+10", 3},
+                                                  {"1e3", 3},
+                                                  {"", 0}};
+  for (const auto& [text, bytes] : cases) {
+    char memory[100];
+    PackedPairs pairs = PackedPairs::Make(memory, sizeof(memory));
+    ASSERT_TRUE(pairs.Append({text, text, INT64_MAX}, 1));
+    EXPECT_EQ(pairs.used(), 1 + 2 * bytes) << text;
+    EXPECT_EQ(All(pairs)[0], (Pair{text, text, INT64_MAX}));
+  }
+}
+
 TEST(PackedPairs, ShareWhatStandsOutside) {
   const std::string large(10000, 'v');
   char one[200];
@@ -97,7 +122,7 @@ TEST(PackedPairs, ShareWhatStandsOutside) {
   first.ShareOutside();
   ASSERT_TRUE(first.Replace(0, {"f", "short", kNoExpiry}));
   EXPECT_EQ(first.OutsideBytes(), 0u);
-  EXPECT_EQ(second.At(0).value, large);
+  EXPECT_EQ(All(second)[0].value, large);
   second.DropOutside();
 }
 

@@ -4,8 +4,9 @@
 // ordered, and when nodes are split and joined, is for the tree to say (storage/values/list_tree.h).
 //
 // A Piece has, as PackedElements: Make(at, room), room(), kMostRoom, ShareOutside(), DropOutside() and
-// RelocateOutside(). Thread: one
-// changes a tree; whoever has a share in a node may read it and give it up.
+// RelocateOutside(). A Sum that owns something has Share() and Drop().
+//
+// Thread: one changes a tree; whoever has a share in a node may read it and give it up.
 #ifndef SKEIN_STORAGE_VALUES_SHARED_NODES_H_
 #define SKEIN_STORAGE_VALUES_SHARED_NODES_H_
 
@@ -18,24 +19,42 @@
 #include <new>
 
 #include "storage/base/memory.h"
+#include "storage/base/prefetch.h"
 #include "storage/base/relocator.h"
 
 namespace skein::storage {
+
+// Whether to move `needed` bytes out of an allocation of `allocated`. The margin keeps a large block from moving
+// whenever one element comes or goes.
+inline bool IsWorthShrinking(size_t needed, size_t allocated) {
+  const size_t wanted = needed + needed / 32;
+  // No size class is within an eighth of the next.
+  return wanted <= allocated - allocated / 8 && AllocationSize(wanted) < allocated;
+}
+
+struct SharedNode {
+  std::atomic<uint32_t> owners{1};
+  uint8_t level = 0;  // 0: a leaf
+  uint8_t count = 0;  // of an inner node: children there are, and room for them
+  uint8_t capacity = 0;
+  uint8_t spare = 0;
+};
 
 template <typename Piece, typename Sum, uint32_t kFanout>
 struct SharedNodes {
   static_assert(kFanout <= UINT8_MAX);
 
-  struct Node {
-    std::atomic<uint32_t> owners{1};
-    uint8_t level = 0;  // 0: a leaf
-    uint8_t count = 0;  // of an inner node: children there are, and room for them
-    uint8_t capacity = 0;
-    uint8_t unused = 0;  // what follows is aligned
-  };
+  using Node = SharedNode;
 
   struct Leaf : Node {
     Piece piece() const { return Piece(bytes); }
+    // 24 bits for the tree's own use, in the bytes that only inner nodes need otherwise.
+    uint32_t number() const { return count | capacity << 8 | spare << 16; }
+    void set_number(uint32_t number) {
+      count = static_cast<uint8_t>(number);
+      capacity = static_cast<uint8_t>(number >> 8);
+      spare = static_cast<uint8_t>(number >> 16);
+    }
     char bytes[];
   };
 
@@ -62,11 +81,22 @@ struct SharedNodes {
     Child children[];
   };
 
-  static Leaf* NewLeaf(size_t room) {
+  static Leaf* NewLeaf(size_t room, uint32_t number = 0) {
     const size_t bytes = AllocationSize(sizeof(Leaf) + std::min(room, Piece::kMostRoom));
     auto* const leaf = new (Allocate(bytes)) Leaf;
+    leaf->set_number(number);
     Piece::Make(leaf->bytes, std::min(bytes - sizeof(Leaf), Piece::kMostRoom));
     return leaf;
+  }
+
+  // A copy of the leaf with another room. It takes no share in what is outside.
+  static Leaf* Resized(const Leaf& leaf, size_t room) {
+    Leaf* const copy = NewLeaf(room, leaf.number());
+    copy->piece().Take(leaf.piece(), 0, leaf.piece().size());
+    return copy;
+  }
+  static bool IsTooLarge(const Leaf& leaf) {
+    return IsWorthShrinking(sizeof(Leaf) + leaf.piece().RoomNeeded(), sizeof(Leaf) + leaf.piece().room());
   }
 
   static Inner* NewInner(uint8_t level, size_t children) {
@@ -90,7 +120,10 @@ struct SharedNodes {
       static_cast<Leaf*>(node)->piece().DropOutside();
     } else {
       auto* const inner = static_cast<Inner*>(node);
-      for (uint32_t i = 0; i < inner->count; ++i) Drop(inner->children[i].node);
+      for (uint32_t i = 0; i < inner->count; ++i) {
+        Drop(inner->children[i].node);
+        DropSum(inner->children[i].sum);
+      }
     }
     std::free(node);
   }
@@ -106,6 +139,7 @@ struct SharedNodes {
     auto* const inner = static_cast<Inner*>(node);
     for (; inner->count > 0; --inner->count) {
       if (DropSome(inner->children[inner->count - 1].node, leaves)) return true;
+      DropSum(inner->children[inner->count - 1].sum);
     }
     std::free(inner);
     return false;
@@ -120,8 +154,10 @@ struct SharedNodes {
       static_cast<Leaf*>(node)->piece().ShareOutside();
     } else {
       const auto* const inner = static_cast<Inner*>(node);
+      for (uint32_t i = 0; i < inner->count; ++i) PrefetchToWrite(inner->children[i].node);
       for (uint32_t i = 0; i < inner->count; ++i) {
         inner->children[i].node->owners.fetch_add(1, std::memory_order_relaxed);
+        ShareSum(inner->children[i].sum);
       }
     }
     Drop(node);
@@ -133,16 +169,20 @@ struct SharedNodes {
     return (*place)->owners.load(std::memory_order_acquire) == 1 ? *place : Replace(place);
   }
 
-  // Relocates the unshared nodes from this one down. See Relocator::VisitChildren.
-  static bool Relocate(Node** place, uint64_t* cursor, Relocator* relocator) {
+  // Relocates the unshared nodes from this one down, and calls moved(leaf) for each leaf that has moved. See
+  // Relocator::VisitChildren.
+  template <typename F>
+  static bool Relocate(Node** place, uint64_t* cursor, Relocator* relocator, const F& moved) {
     if ((*place)->owners.load(std::memory_order_acquire) != 1) return true;
+    const uint64_t hits = relocator->hits();
     Node* const node = *place = relocator->Relocate(*place);
     if (node->level == 0) {
+      if (relocator->hits() != hits) moved(static_cast<Leaf*>(node));
       static_cast<Leaf*>(node)->piece().RelocateOutside(relocator);
       return true;
     }
     return relocator->VisitChildren(node->level, node->count, cursor, [&](uint32_t i) {
-      return Relocate(&static_cast<Inner*>(node)->children[i].node, cursor, relocator);
+      return Relocate(&static_cast<Inner*>(node)->children[i].node, cursor, relocator, moved);
     });
   }
 
@@ -157,18 +197,28 @@ struct SharedNodes {
     // alone.
     const auto* const inner = static_cast<Inner*>(node);
     const uint32_t count = inner->count;
-    Node* children[kFanout];
-    for (uint32_t i = 0; i < count; ++i) children[i] = inner->children[i].node;
+    Child children[kFanout];
+    std::copy_n(inner->children, count, children);
     DropCopied(node);
-    for (uint32_t i = 0; i < count; ++i) TakeApart(children[i], fn);
+    for (uint32_t i = 0; i < count; ++i) {
+      DropSum(children[i].sum);
+      TakeApart(children[i].node, fn);
+    }
   }
 
  private:
+  static void ShareSum(const Sum& sum) {
+    if constexpr (requires { sum.Share(); }) sum.Share();
+  }
+  static void DropSum(const Sum& sum) {
+    if constexpr (requires { sum.Drop(); }) sum.Drop();
+  }
+
   static Node* Replace(Node** place) {
     Node* const node = *place;
     if (node->level == 0) {
       const Piece piece = static_cast<Leaf*>(node)->piece();
-      Leaf* const copy = NewLeaf(piece.room());
+      Leaf* const copy = NewLeaf(piece.room(), static_cast<Leaf*>(node)->number());
       std::memcpy(copy->bytes, static_cast<Leaf*>(node)->bytes, piece.room());
       *place = copy;
     } else {

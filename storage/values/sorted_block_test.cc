@@ -23,8 +23,9 @@ uint8_t TagOf(std::string_view member) { return SortedBlock::TagOf(HashKey(membe
 
 Model All(const SortedBlock& block) {
   Model all;
+  NumberText scratch;
   for (uint32_t i = 0; i < block.size(); ++i) {
-    const ScoredMember member = block.At(i);
+    const ScoredMember member = block.At(i, &scratch);
     EXPECT_TRUE(all.insert({member.score, std::string(member.member)}).second);
     EXPECT_EQ(*all.rbegin(), std::pair(member.score, std::string(member.member))) << "not in order";
   }
@@ -32,7 +33,7 @@ Model All(const SortedBlock& block) {
     const uint32_t begin = block.size() / 4, end = block.size() - block.size() / 3;
     uint32_t shown = 0;
     block.ForEach(begin, end, backwards, [&](const ScoredMember& member) {
-      const ScoredMember expected = block.At(backwards ? end - 1 - shown : begin + shown);
+      const ScoredMember expected = block.At(backwards ? end - 1 - shown : begin + shown, &scratch);
       EXPECT_EQ(std::pair(member.score, member.member), std::pair(expected.score, expected.member));
       ++shown;
     });
@@ -52,7 +53,8 @@ TEST(SortedBlock, HoldsWhatASetHolds) {
     auto memory = std::make_unique<char[]>(room);
     SortedBlock block = SortedBlock::Make(memory.get(), room);
     for (int step = 0; step < 600; ++step) {
-      const std::string member = std::to_string(below(60)) + std::string(below(20) == 0 ? 400 : 0, 'x');
+      const std::string member = std::to_string((static_cast<int64_t>(below(8)) - 4) << 8 * below(8)) +
+                                 std::string(below(3) != 0 ? 0 : below(2) * 215 + 1, 'x');
       // The scores widen as the block fills.
       constexpr double kScales[] = {0, 1, -20'000, 0.5};
       const double score = step > 200 && below(20) == 0
@@ -99,20 +101,9 @@ TEST(SortedBlock, HoldsWhatASetHolds) {
 }
 
 TEST(SortedBlock, StoresScoresExactlyInTheNarrowestWidth) {
-  const std::pair<double, size_t> cases[] = {{0, 0},
-                                             {-0.0, 8},
-                                             {1, 2},
-                                             {32767, 2},
-                                             {-32768, 2},
-                                             {32768, 4},
-                                             {-32769, 4},
-                                             {2147483647, 4},
-                                             {-2147483648.0, 4},
-                                             {2147483648.0, 8},
-                                             {-2147483649.0, 8},
-                                             {0.5, 8},
-                                             {5e-324, 8},
-                                             {HUGE_VAL, 8}};
+  const std::pair<double, size_t> cases[] = {
+      {0, 0},          {-0.0, 8},   {127, 1},     {-128, 1},      {128, 2}, {-32769, 3}, {1.8e12, 6},  {0x1p51 - 1, 7},
+      {1 - 0x1p51, 7}, {0x1p51, 8}, {-0x1p51, 8}, {-HUGE_VAL, 7}, {0.5, 8}, {5e-324, 7}, {HUGE_VAL, 8}};
   for (const auto& [score, width] : cases) {
     char one[100];
     char two[100];
@@ -140,7 +131,8 @@ TEST(SortedBlock, SharesLargeMembers) {
   first.ShareOutside();
   first.Erase(0);
   EXPECT_EQ(first.OutsideBytes(), 0u);
-  EXPECT_EQ(second.MemberAt(0), large);
+  NumberText scratch;
+  EXPECT_EQ(second.MemberAt(0, &scratch), large);
   second.DropOutside();
 }
 

@@ -15,10 +15,10 @@ namespace skein::storage {
 
 SortedTree* SortedTree::New() {
   auto* const tree = new (Allocate(sizeof(SortedTree))) SortedTree;
-  Leaf* const leaf = NewLeaf(SortedBlock::RoomFor(1, 0), 0);
+  Leaf* const leaf = Nodes::NewLeaf(SortedBlock::RoomFor(1, 0), 0);
   tree->leaves_.Push(reinterpret_cast<uint64_t>(leaf));
   tree->root_ = leaf;
-  tree->bytes_ = BytesOf(leaf);
+  tree->bytes_ = Nodes::BytesOf(leaf);
   return tree;
 }
 
@@ -31,34 +31,19 @@ SortedTree* SortedTree::ShareToRead() const {
   return share;
 }
 
-SortedTree* SortedTree::Own(SortedTree* tree) {
-  if (tree->owners_.load(std::memory_order_acquire) == 1) return tree;
-  auto* const own = new (Allocate(sizeof(SortedTree))) SortedTree(*tree);
-  Drop(tree);
-  return own;
-}
-
 SortedTree::SortedTree(const SortedTree& other)
-    : root_(other.root_),
+    : SharedTree(other),
       size_(other.size_),
       bytes_(other.bytes_),
       leaves_(other.leaves_.Copy()),
       free_numbers_(other.free_numbers_),
-      index_(other.index_.Copy()) {
-  root_->owners.fetch_add(1, std::memory_order_relaxed);
-}
+      index_(other.index_.Copy()) {}
 
-void SortedTree::Drop(SortedTree* tree) {
-  if (tree->owners_.fetch_sub(1, std::memory_order_acq_rel) != 1) return;
-  if (tree->root_ != nullptr) DropNode(tree->root_);
-  tree->~SortedTree();
-  std::free(tree);
-}
+void SortedTree::Drop(SortedTree* tree) { SharedTree::Drop(tree); }
 
 bool SortedTree::DropSome(SortedTree* tree, size_t leaves) {
-  if (tree->owners_.load(std::memory_order_acquire) == 1) {
-    if (tree->root_ != nullptr && DropNodes(tree->root_, &leaves)) return true;
-    tree->root_ = nullptr;
+  if (!tree->is_shared()) {
+    if (tree->DropNodes(&leaves)) return true;
     // A part of the index takes as long as some two hundred leaves.
     constexpr size_t kPart = 256;
     for (; tree->index_.DropSome(); leaves -= kPart) {
@@ -67,6 +52,19 @@ bool SortedTree::DropSome(SortedTree* tree, size_t leaves) {
   }
   Drop(tree);
   return false;
+}
+
+SortedTree* SortedTree::Relocate(SortedTree* tree, uint64_t* cursor, Relocator* relocator) {
+  // Set in the cursor of the index, which follows the nodes. No node has enough children to set it.
+  constexpr uint64_t kInIndex = uint64_t{1} << 63;
+  size_t page = 0;
+  if (!tree->is_shared()) {
+    const auto moved = [tree](Leaf* leaf) { tree->SetLeaf(leaf); };
+    if (*cursor < kInIndex && !Nodes::Relocate(&tree->root_, cursor, relocator, moved)) return tree;
+    page = tree->index_.Relocate(*cursor < kInIndex ? 0 : *cursor - kInIndex, relocator);
+  }
+  *cursor = page == 0 ? 0 : kInIndex + page;
+  return tree;
 }
 
 // ---- Reading -------------------------------------------------------------------------------------------------------
@@ -81,7 +79,7 @@ const SortedTree::Leaf* SortedTree::LeafOf(uint32_t number) const {
 
 bool SortedTree::Find(std::string_view member, uint64_t hash, double* score) const {
   return index_.Find(hash, [&](uint32_t number) {
-    const SortedBlock block = LeafOf(number)->block();
+    const SortedBlock block = LeafOf(number)->piece();
     const int place = block.Find(member, SortedBlock::TagOf(hash));
     if (place >= 0) *score = block.ScoreAt(static_cast<uint32_t>(place));
     return place >= 0;
@@ -102,27 +100,29 @@ uint64_t SortedTree::CountBefore(const SortedBound& bound) const {
   uint64_t before = 0;
   while (node->level != 0) {
     const auto* const inner = static_cast<const Inner*>(node);
-    const uint32_t at = inner->IndexOf(bound);
+    const uint32_t at = IndexOf(*inner, bound);
     node = inner->children[at].node;
     PrefetchToRead(node);
-    for (uint32_t i = 0; i < at; ++i) before += inner->children[i].members;
+    for (uint32_t i = 0; i < at; ++i) before += inner->children[i].sum.members;
   }
-  return before + static_cast<const Leaf*>(node)->block().CountBefore(bound);
+  return before + static_cast<const Leaf*>(node)->piece().CountBefore(bound);
 }
 
-ScoredMember SortedTree::At(uint64_t rank) const {
+ScoredMember SortedTree::At(uint64_t rank, NumberText* scratch) const {
   DCHECK_LT(rank, size_);
   const Node* node = root_;
   while (node->level != 0) {
     const auto* const inner = static_cast<const Inner*>(node);
-    node = inner->children[inner->IndexOf(&rank)].node;
+    node = inner->children[IndexOf(*inner, &rank)].node;
   }
-  return static_cast<const Leaf*>(node)->block().At(static_cast<uint32_t>(rank));
+  return static_cast<const Leaf*>(node)->piece().At(static_cast<uint32_t>(rank), scratch);
 }
 
 void SortedTree::ForEach(Visit fn) const {
   if (!read_once_) return ForEach(0, size_, /*backwards=*/false, fn);
-  if (Node* const root = std::exchange(root_, nullptr)) TakeApart(root, fn);
+  if (Node* const root = std::exchange(root_, nullptr)) {
+    Nodes::TakeApart(root, [fn](const SortedBlock& block) { block.ForEach(0, block.size(), /*backwards=*/false, fn); });
+  }
 }
 
 void SortedTree::ForEach(uint64_t begin, uint64_t end, bool backwards, Visit fn) const {
@@ -134,9 +134,10 @@ uint64_t SortedTree::Scan(uint64_t cursor, size_t count, Visit fn) const {
   size_t shown = 0;
   do {
     cursor = index_.Scan(cursor, [&](uint32_t known, uint32_t number) {
-      const SortedBlock block = LeafOf(number)->block();
+      const SortedBlock block = LeafOf(number)->piece();
       block.FindTagged(static_cast<uint8_t>(known), [&](uint32_t place) {
-        const ScoredMember member = block.At(place);
+        NumberText scratch;
+        const ScoredMember member = block.At(place, &scratch);
         if (MemberIndex::KnownOf(HashKey(member.member)) == known) fn(member);
         return false;
       });

@@ -12,7 +12,6 @@
 #ifndef SKEIN_STORAGE_VALUES_SORTED_TREE_H_
 #define SKEIN_STORAGE_VALUES_SORTED_TREE_H_
 
-#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <string_view>
@@ -20,35 +19,24 @@
 #include "absl/functional/function_ref.h"
 #include "storage/values/member_index.h"
 #include "storage/values/shared_array.h"
+#include "storage/values/shared_tree.h"
 #include "storage/values/sorted_block.h"
 
 namespace skein::storage {
 
-class SortedTree {
+class SortedTree : public SharedTree<SortedTree> {
  public:
   using Visit = absl::FunctionRef<void(const ScoredMember&)>;
 
   // An empty one with one owner. Whoever has a share gives it up with Drop.
   static SortedTree* New();
-  SortedTree* Share() {
-    owners_.fetch_add(1, std::memory_order_relaxed);
-    return this;
-  }
   // A tree of the same content that can be read in order, and no more: no Find, Scan or change. It costs nothing to who
   // changes this one but the nodes that he changes.
   SortedTree* ShareToRead() const;
+  // As those of SharedTree, including the index.
   static void Drop(SortedTree* tree);
-  // The same in steps of about `leaves` leaves; true if more is left. What is left is not a usable tree.
   static bool DropSome(SortedTree* tree, size_t leaves);
-  // The share in `tree` becomes the only one in a tree of the same content: the same one, or another head over the same
-  // nodes. Only then may it be changed.
-  static SortedTree* Own(SortedTree* tree);
-  // Relocates the unshared nodes and index pages from `cursor` on, until the budget is spent. Returns where to go on.
-  // The cursor is 0 at the start and at the end.
-  uint64_t Relocate(uint64_t cursor, Relocator* relocator);
-  // For a tree to read that will be read by one ForEach more: that gives up each piece as soon as it has been shown, so
-  // that whoever changes the set meanwhile copies only what has not been read. Empty after it.
-  void ReadOnce() { read_once_ = true; }
+  [[nodiscard]] static SortedTree* Relocate(SortedTree* tree, uint64_t* cursor, Relocator* relocator);
 
   // ---- Reading. `hash` is HashKey(member).
   uint64_t size() const { return size_; }
@@ -61,7 +49,7 @@ class SortedTree {
   // How many members stand before this place.
   uint64_t CountBefore(const SortedBound& bound) const;
   // The member at this rank, < size().
-  ScoredMember At(uint64_t rank) const;
+  ScoredMember At(uint64_t rank, NumberText* scratch) const;
   void ForEach(Visit fn) const;
   // Those of the ranks [begin, end), from the first on or from the last back.
   void ForEach(uint64_t begin, uint64_t end, bool backwards, Visit fn) const;
@@ -78,11 +66,17 @@ class SortedTree {
   void EraseRange(uint64_t begin, uint64_t end);
 
  private:
-  struct Node;
-  struct Leaf;
-  struct Inner;
-  struct Child;
+  friend SharedTree;
+
   class Separator;
+  struct Sum;
+  // Children of an inner node, which then takes one and a half kilobytes.
+  static constexpr uint32_t kFanout = 63;
+  using Nodes = SharedNodes<SortedBlock, Sum, kFanout>;
+  using Node = Nodes::Node;
+  using Leaf = Nodes::Leaf;
+  using Inner = Nodes::Inner;
+  using Child = Nodes::Child;
   struct Path;
   struct Plain {  // what the places of leaves own: nothing
     static void Prefetch(uint64_t) {}
@@ -96,20 +90,14 @@ class SortedTree {
   ~SortedTree() = default;
 
   // ---- Nodes (sorted_tree_nodes.cc)
-  static Leaf* NewLeaf(size_t room, uint32_t number);
-  static Inner* NewInner(uint8_t level, size_t children);
-  static size_t BytesOf(const Node* node);
-  static void DropNode(Node* node);
-  static bool DropNodes(Node* node, size_t* leaves);
-  static void FreeInner(Inner* inner);
-  // Shows what is below a node, and drops the share in it bit by bit.
-  static void TakeApart(Node* node, Visit fn);
+  // The child to which this place belongs.
+  static uint32_t IndexOf(const Inner& inner, const SortedBound& bound);
+  // The child of this rank, which becomes the rank within it.
+  static uint32_t IndexOf(const Inner& inner, uint64_t* rank);
   static void Show(const Node* node, uint64_t begin, uint64_t end, bool backwards, Visit fn);
   static uint64_t CountOf(const Node* node);
   // The node in this place, replaced by a copy if others have a share in it.
   Node* OwnNode(Node** place);
-  Node* ReplaceNode(Node** place);
-  bool RelocateNode(Node** place, uint64_t* cursor, Relocator* relocator);
 
   // ---- Leaves by their numbers
   const Leaf* LeafOf(uint32_t number) const;
@@ -143,9 +131,6 @@ class SortedTree {
   void JoinInner(const Path& path, size_t depth);
   void LowerRoot();
 
-  std::atomic<uint32_t> owners_{1};
-  bool read_once_ = false;
-  mutable Node* root_ = nullptr;  // what is read once goes while it is read
   uint64_t size_ = 0;
   uint64_t bytes_ = 0;         // of the nodes, and what they have outside
   SharedArray<Plain> leaves_;  // by number; for a free one the next that is free

@@ -21,7 +21,7 @@ constexpr size_t kJoinUpTo = kLeafRoom * 3 / 4;
 
 // ---- Leaves by their numbers ---------------------------------------------------------------------------------------
 
-void SortedTree::SetLeaf(Leaf* leaf) { *leaves_.Own(leaf->number) = reinterpret_cast<uint64_t>(leaf); }
+void SortedTree::SetLeaf(Leaf* leaf) { *leaves_.Own(leaf->number()) = reinterpret_cast<uint64_t>(leaf); }
 
 bool SortedTree::CanNumber() const { return free_numbers_ != 0 || leaves_.size() <= MemberIndex::kMostNumber; }
 
@@ -58,7 +58,7 @@ void SortedTree::Descend(Path* path, F&& choose) {
     auto* const inner = static_cast<Inner*>(node);
     const uint32_t at = choose(*inner);
     path->is_first = path->is_first && at == 0;
-    path->is_last = path->is_last && at + 1 == inner->count;
+    path->is_last = path->is_last && at + 1u == inner->count;
     CHECK_LT(path->depth, Path::kMostLevels);
     path->nodes[path->depth] = inner;
     path->indexes[path->depth++] = at;
@@ -68,7 +68,7 @@ void SortedTree::Descend(Path* path, F&& choose) {
 }
 
 void SortedTree::DescendTo(const SortedBound& bound, Path* path) {
-  Descend(path, [&bound](const Inner& inner) { return inner.IndexOf(bound); });
+  Descend(path, [&bound](const Inner& inner) { return IndexOf(inner, bound); });
 }
 
 SortedTree::Node** SortedTree::PlaceOf(const Path& path, size_t depth) {
@@ -77,11 +77,11 @@ SortedTree::Node** SortedTree::PlaceOf(const Path& path, size_t depth) {
 
 void SortedTree::Count(const Path& path, uint64_t gained) {
   size_ += gained;
-  for (size_t i = 0; i < path.depth; ++i) path.nodes[i]->children[path.indexes[i]].members += gained;
+  for (size_t i = 0; i < path.depth; ++i) path.nodes[i]->children[path.indexes[i]].sum.members += gained;
 }
 
 void SortedTree::ReplaceLeaf(Path* path, Leaf* leaf) {
-  bytes_ += BytesOf(leaf) - BytesOf(path->leaf);
+  bytes_ += Nodes::BytesOf(leaf) - Nodes::BytesOf(path->leaf);
   std::free(path->leaf);
   path->leaf = leaf;
   *PlaceOf(*path, path->depth) = leaf;
@@ -99,7 +99,7 @@ bool SortedTree::Set(const ScoredMember& member, uint64_t hash) {
   if (old == member.score) return false;
   Path path;
   DescendTo(SortedBound::Before({member.member, old}), &path);
-  SortedBlock block = path.leaf->block();
+  SortedBlock block = path.leaf->piece();
   const auto place = static_cast<uint32_t>(block.Find(member.member, SortedBlock::TagOf(hash)));
   // It stays in this leaf if others of it are before and behind the new place, or if there is no other leaf there.
   const uint32_t before = block.CountBefore(SortedBound::Before(member));
@@ -119,29 +119,32 @@ void SortedTree::Insert(const ScoredMember& member, uint64_t hash) {
   DescendTo(bound, &path);
   Count(path, 1);
   bytes_ += SortedBlock::BytesOutside(member.member);
-  SortedBlock block = path.leaf->block();
+  SortedBlock block = path.leaf->piece();
   const uint32_t place = block.CountBefore(bound);
-  if (block.Insert(place, member, SortedBlock::TagOf(hash))) return index_.Insert(hash, path.leaf->number);
+  if (block.Insert(place, member, SortedBlock::TagOf(hash))) return index_.Insert(hash, path.leaf->number());
   const size_t wanted = block.RoomWith(member);
   if (wanted > kLeafRoom && block.size() > 0 && CanNumber()) return Split(path, place, member, hash);
   CHECK_LE(wanted, SortedBlock::kMostRoom) << "too many members in one sorted set";
-  Leaf* const larger = NewLeaf(wanted, path.leaf->number);
-  larger->block().Take(block, 0, place);
-  larger->block().Insert(place, member, SortedBlock::TagOf(hash));
-  larger->block().Take(block, place, block.size());
+  Leaf* const larger = Nodes::NewLeaf(wanted, path.leaf->number());
+  larger->piece().Take(block, 0, place);
+  larger->piece().Insert(place, member, SortedBlock::TagOf(hash));
+  larger->piece().Take(block, place, block.size());
   ReplaceLeaf(&path, larger);
-  index_.Insert(hash, larger->number);
+  index_.Insert(hash, larger->number());
 }
 
 void SortedTree::Split(Path path, uint32_t place, const ScoredMember& member, uint64_t hash) {
   Leaf* const old = path.leaf;
-  const SortedBlock block = old->block();
+  const SortedBlock block = old->piece();
   // The members with the new one among them, as they will follow each other.
   const uint32_t count = block.size() + 1;
   const auto size_at = [&](uint32_t i) {
     return i == place ? SortedBlock::SizeOf(member.member) : block.SizeAt(i < place ? i : i - 1);
   };
-  const auto member_at = [&](uint32_t i) { return i == place ? member : block.At(i < place ? i : i - 1); };
+  NumberText scratch[2];  // for two neighbours
+  const auto member_at = [&](uint32_t i) {
+    return i == place ? member : block.At(i < place ? i : i - 1, &scratch[i % 2]);
+  };
   size_t left_bytes = 0;
   uint32_t cut = 0;  // so many stay on the left
   const size_t all_bytes = block.used() + size_at(place);
@@ -155,9 +158,10 @@ void SortedTree::Split(Path path, uint32_t place, const ScoredMember& member, ui
   }
   const size_t width = block.WidthWith(member.score);
   const auto make = [&](uint32_t begin, uint32_t end, size_t bytes, uint32_t number) {
-    const bool is_alone = end - begin == 1;  // more will come to it
-    Leaf* const leaf = NewLeaf(is_alone ? kLeafRoom : SortedBlock::RoomFor(end - begin, bytes, width), number);
-    SortedBlock into = leaf->block();
+    // More will come to a leaf at an end. In a small set, its unused room would matter.
+    const bool reserves = end - begin == 1 && bytes_ > 32 * kLeafRoom;
+    Leaf* const leaf = Nodes::NewLeaf(reserves ? kLeafRoom : SortedBlock::RoomFor(end - begin, bytes, width), number);
+    SortedBlock into = leaf->piece();
     if (place < begin || place >= end) {
       const uint32_t shift = place < begin ? 1 : 0;
       into.Take(block, begin - shift, end - shift);
@@ -169,7 +173,7 @@ void SortedTree::Split(Path path, uint32_t place, const ScoredMember& member, ui
     return leaf;
   };
   // The larger part keeps the number.
-  const uint32_t number = old->number;
+  const uint32_t number = old->number();
   const uint32_t fresh = Number();
   const bool left_keeps = cut * 2 >= count;
   Leaf* const left = make(0, cut, left_bytes, left_keeps ? number : fresh);
@@ -180,51 +184,49 @@ void SortedTree::Split(Path path, uint32_t place, const ScoredMember& member, ui
   } else {
     Renumber(block, 0, old_cut, number, fresh);
   }
-  index_.Insert(hash, (place < cut ? left : right)->number);
-  const Child child{Separator::Between(member_at(cut - 1), member_at(cut)), right, count - cut};
+  index_.Insert(hash, (place < cut ? left : right)->number());
+  const Child child{right, {Separator::Between(member_at(cut - 1), member_at(cut)), count - cut}};
   ReplaceLeaf(&path, left);
   SetLeaf(right);
-  bytes_ += BytesOf(right) + child.begin.bytes();
-  if (path.depth > 0) path.nodes[path.depth - 1]->children[path.indexes[path.depth - 1]].members = cut;
+  bytes_ += Nodes::BytesOf(right) + child.sum.begin.bytes();
+  if (path.depth > 0) path.nodes[path.depth - 1]->children[path.indexes[path.depth - 1]].sum.members = cut;
   InsertChild(path, path.depth, child);
 }
 
 void SortedTree::InsertChild(const Path& path, size_t depth, const Child& child) {
   if (depth == 0) {
-    Inner* const root = NewInner(static_cast<uint8_t>(root_->level + 1), 2);
-    root->Insert(0, {{}, root_, CountOf(root_)});
+    Inner* const root = Nodes::NewInner(static_cast<uint8_t>(root_->level + 1), 2);
+    root->Insert(0, {root_, {{}, CountOf(root_)}});
     root->Insert(1, child);
     root_ = root;
-    bytes_ += BytesOf(root);
+    bytes_ += Nodes::BytesOf(root);
     return;
   }
   Inner* inner = path.nodes[depth - 1];
   const uint32_t at = path.indexes[depth - 1] + 1;
   if (inner->count < inner->capacity) return inner->Insert(at, child);
-  if (inner->capacity < kSortedFanout) {
-    Inner* const larger = NewInner(static_cast<uint8_t>(inner->level), std::min(kSortedFanout, inner->capacity * 2));
-    std::copy(inner->children, inner->children + inner->count, larger->children);
-    larger->count = inner->count;
+  if (inner->capacity < kFanout) {
+    Inner* const larger = Nodes::NewInner(inner->level, std::min(kFanout, inner->capacity * 2u));
+    larger->Take(*inner, 0, inner->count);
     larger->Insert(at, child);
-    bytes_ += BytesOf(larger) - BytesOf(inner);
+    bytes_ += Nodes::BytesOf(larger) - Nodes::BytesOf(inner);
     *PlaceOf(path, depth - 1) = larger;
     std::free(inner);
     return;
   }
   // Where leaves are full, so are the nodes above them.
   const uint32_t left = path.is_last ? inner->count : path.is_first ? 1 : inner->count / 2;
-  Inner* const right = NewInner(static_cast<uint8_t>(inner->level), kSortedFanout);
-  std::copy(inner->children + left, inner->children + inner->count, right->children);
-  right->count = inner->count - left;
-  inner->count = left;
+  Inner* const right = Nodes::NewInner(inner->level, kFanout);
+  right->Take(*inner, left, inner->count);
+  inner->count = static_cast<uint8_t>(left);
   if (at <= left && right->count > 0) {
     inner->Insert(at, child);
   } else {
     right->Insert(at - left, child);
   }
-  bytes_ += BytesOf(right);
-  if (depth > 1) path.nodes[depth - 2]->children[path.indexes[depth - 2]].members = CountOf(inner);
-  InsertChild(path, depth - 1, {std::exchange(right->children[0].begin, {}), right, CountOf(right)});
+  bytes_ += Nodes::BytesOf(right);
+  if (depth > 1) path.nodes[depth - 2]->children[path.indexes[depth - 2]].sum.members = CountOf(inner);
+  InsertChild(path, depth - 1, {right, {std::exchange(right->children[0].sum.begin, {}), CountOf(right)}});
 }
 
 // ---- Erasing -------------------------------------------------------------------------------------------------------
@@ -235,15 +237,15 @@ bool SortedTree::Erase(std::string_view member, uint64_t hash) {
   if (!Find(member, hash, &score)) return false;
   Path path;
   DescendTo(SortedBound::Before({member, score}), &path);
-  EraseAt(&path, static_cast<uint32_t>(path.leaf->block().Find(member, SortedBlock::TagOf(hash))), hash);
+  EraseAt(&path, static_cast<uint32_t>(path.leaf->piece().Find(member, SortedBlock::TagOf(hash))), hash);
   return true;
 }
 
 void SortedTree::EraseAt(Path* path, uint32_t place, uint64_t hash) {
-  SortedBlock block = path->leaf->block();
-  bytes_ -= SortedBlock::BytesOutside(block.MemberAt(place));
+  SortedBlock block = path->leaf->piece();
+  bytes_ -= block.OutsideBytes(place, place + 1);
   block.Erase(place);
-  index_.Erase(hash, path->leaf->number);
+  index_.Erase(hash, path->leaf->number());
   Count(*path, static_cast<uint64_t>(-1));
   Settle(path);
 }
@@ -253,23 +255,23 @@ void SortedTree::EraseRange(uint64_t begin, uint64_t end) {
   while (begin < end) {
     uint64_t rank = begin;
     Path path;
-    Descend(&path, [&rank](const Inner& inner) { return inner.IndexOf(&rank); });
-    const SortedBlock block = path.leaf->block();
+    Descend(&path, [&rank](const Inner& inner) { return IndexOf(inner, &rank); });
+    const SortedBlock block = path.leaf->piece();
     const auto first = static_cast<uint32_t>(rank);
     const auto last = static_cast<uint32_t>(std::min<uint64_t>(rank + end - begin, block.size()));
     absl::InlinedVector<uint64_t, 64> hashes;
     size_t used = block.used();
+    for (uint32_t i = first; i < last; ++i) used -= block.SizeAt(i);
     block.ForEach(first, last, /*backwards=*/false, [&](const ScoredMember& gone) {
       bytes_ -= SortedBlock::BytesOutside(gone.member);
-      used -= SortedBlock::SizeOf(gone.member);
       hashes.push_back(HashKey(gone.member));
       index_.Prefetch(hashes.back());
     });
-    for (const uint64_t hash : hashes) index_.Erase(hash, path.leaf->number);
+    for (const uint64_t hash : hashes) index_.Erase(hash, path.leaf->number());
     const uint32_t rest = block.size() - (last - first);
-    Leaf* const leaf = NewLeaf(SortedBlock::RoomFor(rest, used, block.width()), path.leaf->number);
-    leaf->block().Take(block, 0, first);
-    leaf->block().Take(block, last, block.size());
+    Leaf* const leaf = Nodes::NewLeaf(SortedBlock::RoomFor(rest, used, block.width()), path.leaf->number());
+    leaf->piece().Take(block, 0, first);
+    leaf->piece().Take(block, last, block.size());
     block.DropOutside(first, last);
     ReplaceLeaf(&path, leaf);
     Count(path, uint64_t{first} - last);
@@ -280,19 +282,16 @@ void SortedTree::EraseRange(uint64_t begin, uint64_t end) {
 
 void SortedTree::Settle(Path* path) {
   Leaf* const leaf = path->leaf;
-  const SortedBlock block = leaf->block();
+  const SortedBlock block = leaf->piece();
   if (block.size() == 0 && path->depth > 0) {
-    FreeNumber(leaf->number);
-    bytes_ -= BytesOf(leaf);
+    FreeNumber(leaf->number());
+    bytes_ -= Nodes::BytesOf(leaf);
     std::free(leaf);
     return RemoveChild(*path, path->depth);
   }
   const size_t wanted = block.RoomNeeded();
   if (wanted < kJoinBelow && path->depth > 0 && JoinLeaf(*path)) return;
-  if (block.room() - wanted <= block.room() / 4 || block.room() <= kJoinBelow) return;
-  Leaf* const smaller = NewLeaf(wanted, leaf->number);
-  smaller->block().Take(block, 0, block.size());
-  ReplaceLeaf(path, smaller);
+  if (Nodes::IsTooLarge(*leaf)) ReplaceLeaf(path, Nodes::Resized(*leaf, wanted));
 }
 
 bool SortedTree::JoinLeaf(const Path& path) {
@@ -302,31 +301,24 @@ bool SortedTree::JoinLeaf(const Path& path) {
   const uint32_t left = at + 1 < parent->count ? at : at - 1;
   auto* const first = static_cast<Leaf*>(parent->children[left].node);
   auto* const second = static_cast<Leaf*>(parent->children[left + 1].node);
-  const SortedBlock a = first->block();
-  const SortedBlock b = second->block();
-  const size_t together =
-      SortedBlock::RoomFor(a.size() + b.size(), a.used() + b.used(), std::max(a.width(), b.width()));
+  const SortedBlock a = first->piece();
+  const SortedBlock b = second->piece();
+  const size_t together = a.RoomJoined(b);
   if (together > kJoinUpTo) return false;
   const bool first_keeps = a.size() >= b.size();
-  const uint32_t gone = (first_keeps ? second : first)->number;
-  Leaf* const joined = NewLeaf(together, (first_keeps ? first : second)->number);
-  joined->block().Take(a, 0, a.size());
-  joined->block().Take(b, 0, b.size());
+  const uint32_t gone = (first_keeps ? second : first)->number();
+  Leaf* const joined = Nodes::NewLeaf(together, (first_keeps ? first : second)->number());
+  joined->piece().Take(a, 0, a.size());
+  joined->piece().Take(b, 0, b.size());
   const SortedBlock& moved = first_keeps ? b : a;
-  Renumber(moved, 0, moved.size(), gone, joined->number);
+  Renumber(moved, 0, moved.size(), gone, joined->number());
   FreeNumber(gone);
   SetLeaf(joined);
-  bytes_ += BytesOf(joined) - BytesOf(first) - BytesOf(second);
-  std::free(path.leaf);
-  Leaf* const neighbour = path.leaf == first ? second : first;
-  if (neighbour->owners.load(std::memory_order_acquire) == 1) {
-    std::free(neighbour);
-  } else {
-    neighbour->block().ShareOutside();
-    DropNode(neighbour);
-  }
+  bytes_ += Nodes::BytesOf(joined) - Nodes::BytesOf(first) - Nodes::BytesOf(second);
+  Nodes::DropCopied(first);
+  Nodes::DropCopied(second);
   parent->children[left].node = joined;
-  parent->children[left].members = joined->block().size();
+  parent->children[left].sum.members = joined->piece().size();
   RemoveFrom(parent, left + 1);
   JoinInner(path, path.depth);
   return true;
@@ -334,7 +326,7 @@ bool SortedTree::JoinLeaf(const Path& path) {
 
 void SortedTree::RemoveFrom(Inner* inner, uint32_t at) {
   // What is before the second child becomes the first one's, and then that of who is first.
-  Separator& separator = inner->children[at == 0 && inner->count > 1 ? 1 : at].begin;
+  Separator& separator = inner->children[at == 0 && inner->count > 1 ? 1 : at].sum.begin;
   bytes_ -= separator.bytes();
   std::exchange(separator, {}).Drop();
   inner->Remove(at);
@@ -344,12 +336,12 @@ void SortedTree::RemoveChild(const Path& path, size_t depth) {
   Inner* const inner = path.nodes[depth - 1];
   RemoveFrom(inner, path.indexes[depth - 1]);
   if (inner->count > 0) return JoinInner(path, depth);
-  bytes_ -= BytesOf(inner);
+  bytes_ -= Nodes::BytesOf(inner);
   std::free(inner);
   if (depth > 1) return RemoveChild(path, depth - 1);
   // Nothing is left at all.
-  root_ = NewLeaf(SortedBlock::RoomFor(1, 0), 0);
-  bytes_ += BytesOf(root_);
+  root_ = Nodes::NewLeaf(SortedBlock::RoomFor(1, 0), 0);
+  bytes_ += Nodes::BytesOf(root_);
   BeginNumbers();
 }
 
@@ -357,34 +349,24 @@ void SortedTree::JoinInner(const Path& path, size_t depth) {
   if (depth == 1) return LowerRoot();
   Inner* const inner = path.nodes[depth - 1];
   Inner* const parent = path.nodes[depth - 2];
-  if (inner->count >= kSortedFanout / 4 || parent->count < 2) return;
+  if (inner->count >= kFanout / 4 || parent->count < 2) return;
   const uint32_t at = path.indexes[depth - 2];
   const uint32_t left = at + 1 < parent->count ? at : at - 1;
   auto* const first = static_cast<Inner*>(parent->children[left].node);
   auto* const second = static_cast<Inner*>(parent->children[left + 1].node);
   const uint32_t middle = first->count;
   const uint32_t together = middle + second->count;
-  if (together > kSortedFanout * 3 / 4) return;
-  Inner* const joined = NewInner(static_cast<uint8_t>(inner->level), together);
-  std::copy(first->children, first->children + first->count, joined->children);
-  std::copy(second->children, second->children + second->count, joined->children + middle);
-  joined->count = together;
-  bytes_ += BytesOf(joined) - BytesOf(first) - BytesOf(second);
-  Inner* const neighbour = inner == first ? second : first;
-  std::free(inner);
-  if (neighbour->owners.load(std::memory_order_acquire) == 1) {
-    std::free(neighbour);
-  } else {
-    for (uint32_t i = 0; i < neighbour->count; ++i) {
-      neighbour->children[i].node->owners.fetch_add(1, std::memory_order_relaxed);
-      neighbour->children[i].begin.Share();
-    }
-    DropNode(neighbour);
-  }
+  if (together > kFanout * 3 / 4) return;
+  Inner* const joined = Nodes::NewInner(inner->level, together);
+  joined->Take(*first, 0, first->count);
+  joined->Take(*second, 0, second->count);
+  bytes_ += Nodes::BytesOf(joined) - Nodes::BytesOf(first) - Nodes::BytesOf(second);
+  Nodes::DropCopied(first);
+  Nodes::DropCopied(second);
   // What the second began with is now between two children.
-  joined->children[middle].begin = std::exchange(parent->children[left + 1].begin, {});
+  joined->children[middle].sum.begin = std::exchange(parent->children[left + 1].sum.begin, {});
   parent->children[left].node = joined;
-  parent->children[left].members += parent->children[left + 1].members;
+  parent->children[left].sum.members += parent->children[left + 1].sum.members;
   parent->Remove(left + 1);
   JoinInner(path, depth - 1);
 }
@@ -392,10 +374,9 @@ void SortedTree::JoinInner(const Path& path, size_t depth) {
 void SortedTree::LowerRoot() {
   while (root_->level != 0 && static_cast<Inner*>(root_)->count == 1) {
     auto* const root = static_cast<Inner*>(root_);
-    bytes_ -= BytesOf(root);
+    bytes_ -= Nodes::BytesOf(root);
     root_ = root->children[0].node;
-    root_->owners.fetch_add(1, std::memory_order_relaxed);
-    DropNode(root);
+    Nodes::DropCopied(root);
   }
   if (root_->level == 0) BeginNumbers();
 }
@@ -407,9 +388,9 @@ void SortedTree::BeginNumbers() {
   }
   free_numbers_ = 0;
   leaves_.Push(reinterpret_cast<uint64_t>(leaf));
-  const uint32_t before = leaf->number;
-  leaf->number = 0;
-  if (before != 0) Renumber(leaf->block(), 0, leaf->block().size(), before, 0);
+  const uint32_t before = leaf->number();
+  leaf->set_number(0);
+  if (before != 0) Renumber(leaf->piece(), 0, leaf->piece().size(), before, 0);
 }
 
 }  // namespace skein::storage

@@ -2,7 +2,6 @@
 #ifndef SKEIN_STORAGE_VALUES_SORTED_TREE_NODES_H_
 #define SKEIN_STORAGE_VALUES_SORTED_TREE_NODES_H_
 
-#include <algorithm>
 #include <atomic>
 #include <bit>
 #include <cstdint>
@@ -14,20 +13,6 @@
 #include "storage/values/sorted_tree.h"
 
 namespace skein::storage {
-
-// Children of an inner node, which then takes one and a half kilobytes.
-inline constexpr uint32_t kSortedFanout = 63;
-
-struct SortedTree::Node {
-  std::atomic<uint32_t> owners{1};
-  uint32_t level : 8 = 0;    // 0: a leaf
-  uint32_t number : 24 = 0;  // of a leaf
-};
-
-struct SortedTree::Leaf : Node {
-  SortedBlock block() const { return SortedBlock(bytes); }
-  char bytes[];
-};
 
 // Where one child ends and the next begins: a score, and the first bytes of a member where the score alone does not
 // tell them apart. Who holds one in a node owns it.
@@ -67,42 +52,29 @@ class SortedTree::Separator {
   uint64_t bits_ = 0;
 };
 
-struct SortedTree::Child {
+// What an inner node has for a child.
+struct SortedTree::Sum {
+  void Share() const { begin.Share(); }
+  void Drop() const { begin.Drop(); }
+
   Separator begin;  // the first child of a node has none: what is before the others is its
-  Node* node = nullptr;
   uint64_t members = 0;
 };
 
-struct SortedTree::Inner : Node {
-  // The child to which this place belongs.
-  uint32_t IndexOf(const SortedBound& bound) const {
-    uint32_t low = 0;
-    for (uint32_t high = count; high - low > 1;) {
-      const uint32_t middle = (low + high) / 2;
-      (children[middle].begin.IsBefore(bound) ? low : high) = middle;
-    }
-    return low;
+inline uint32_t SortedTree::IndexOf(const Inner& inner, const SortedBound& bound) {
+  uint32_t low = 0;
+  for (uint32_t high = inner.count; high - low > 1;) {
+    const uint32_t middle = (low + high) / 2;
+    (inner.children[middle].sum.begin.IsBefore(bound) ? low : high) = middle;
   }
-  // The child of this rank, which becomes the rank within it.
-  uint32_t IndexOf(uint64_t* rank) const {
-    uint32_t at = 0;
-    for (; *rank >= children[at].members; ++at) *rank -= children[at].members;
-    return at;
-  }
-  void Insert(uint32_t at, const Child& child) {
-    std::copy_backward(children + at, children + count, children + count + 1);
-    children[at] = child;
-    ++count;
-  }
-  // The node and what it begins with are the caller's.
-  void Remove(uint32_t at) {
-    std::copy(children + at + 1, children + count, children + at);
-    --count;
-  }
-  uint32_t count = 0;
-  uint32_t capacity = 0;
-  Child children[];
-};
+  return low;
+}
+
+inline uint32_t SortedTree::IndexOf(const Inner& inner, uint64_t* rank) {
+  uint32_t at = 0;
+  for (; *rank >= inner.children[at].sum.members; ++at) *rank -= inner.children[at].sum.members;
+  return at;
+}
 
 // The way from the root to a leaf.
 struct SortedTree::Path {
@@ -116,7 +88,10 @@ struct SortedTree::Path {
 
 inline SortedTree::Node* SortedTree::OwnNode(Node** place) {
   // Pairs with the release of who dropped its share: what it read is read before this is changed.
-  return (*place)->owners.load(std::memory_order_acquire) == 1 ? *place : ReplaceNode(place);
+  if ((*place)->owners.load(std::memory_order_acquire) == 1) return *place;
+  Node* const node = Nodes::Own(place);
+  if (node->level == 0) SetLeaf(static_cast<Leaf*>(node));
+  return node;
 }
 
 }  // namespace skein::storage

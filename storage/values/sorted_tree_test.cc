@@ -101,7 +101,8 @@ class Twin {
     const auto first = std::next(ordered_.begin(), static_cast<ptrdiff_t>(begin));
     ASSERT_EQ(shown.size(), end - begin);
     ASSERT_TRUE(std::equal(shown.begin(), shown.end(), first));
-    ASSERT_EQ(tree_->At(begin).member, first->second);
+    NumberText scratch;
+    ASSERT_EQ(tree_->At(begin, &scratch).member, first->second);
   }
 
  private:
@@ -223,8 +224,9 @@ TEST(SortedTree, WhatIsReadOnceIsGivenUpWhileItIsRead) {
   SortedTree* const tree = SortedTree::New();
   constexpr int kMembers = 20'000;
   // Fractions from the start, since widening the scores of a leaf would move it as well.
-  for (int i = 0; i < kMembers; ++i) Set(tree, std::to_string(100'000 + i), i + 0.25);
-  const auto place = [tree](int rank) { return tree->At(static_cast<uint64_t>(rank)).member.data(); };
+  for (int i = 0; i < kMembers; ++i) Set(tree, "m" + std::to_string(100'000 + i), i + 0.25);
+  NumberText scratch;
+  const auto place = [&](int rank) { return tree->At(static_cast<uint64_t>(rank), &scratch).member.data(); };
   SortedTree* const share = tree->ShareToRead();
   share->ReadOnce();
   int shown = 0;
@@ -233,7 +235,7 @@ TEST(SortedTree, WhatIsReadOnceIsGivenUpWhileItIsRead) {
     if (++shown != kMembers / 2) return;
     for (const int i : {10, kMembers / 4, kMembers * 3 / 4, kMembers - 10}) {
       const char* const before = place(i);
-      Set(tree, std::to_string(100'000 + i), i + 0.5);
+      Set(tree, "m" + std::to_string(100'000 + i), i + 0.5);
       EXPECT_EQ(place(i) == before, i < shown) << i;
     }
   });
@@ -255,6 +257,10 @@ TEST(SortedTree, TakesFewBytesAMember) {
   EXPECT_LT(bytes(), 37.5);
   std::reverse(order.begin(), order.end());
   EXPECT_LT(bytes(), 37.5);
+  for (const size_t stride : {7, 1001, 7919}) {
+    for (size_t i = 0; i < order.size(); ++i) order[i] = static_cast<int>(i * stride % order.size());
+    EXPECT_LT(bytes(), 42) << stride;
+  }
   std::shuffle(order.begin(), order.end(), std::minstd_rand(3));
   EXPECT_LT(bytes(), 40);
 }

@@ -5,11 +5,11 @@
 #include <algorithm>
 #include <cmath>
 #include <cstdint>
-#include <deque>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <unordered_map>
+#include <unordered_set>
 #include <vector>
 
 #include "node/commands/generic/generic.h"
@@ -21,6 +21,7 @@
 #include "storage/keyspace/list.h"
 #include "storage/keyspace/set.h"
 #include "storage/keyspace/sorted_set.h"
+#include "storage/values/kept_texts.h"
 
 namespace skein::node {
 namespace {
@@ -32,8 +33,9 @@ using storage::ValueType;
 
 // Texts that stand nowhere else, such as those of numbers.
 struct Texts {
-  std::deque<std::string> elements;
+  storage::KeptTexts elements;
   std::unordered_map<const Entry*, std::string> values;  // one copy of each, however often a pattern names it
+  std::unordered_set<std::string> numbers;               // of hash fields, likewise
 };
 
 class Pattern {
@@ -69,9 +71,10 @@ class Pattern {
       return std::nullopt;
     }
     if (!field_.empty()) {
-      storage::FieldValue found;
+      storage::FoundField found;
       if (!LiveHash(call, *entry).Find(field_, &found)) return std::nullopt;
-      return found.value;
+      if (found.value.data() != found.value_text.bytes) return found.value;
+      return *texts->numbers.emplace(found.value).first;
     }
     if (const auto it = texts->values.find(entry); it != texts->values.end()) return it->second;
     IntText scratch;
@@ -150,15 +153,15 @@ void ReadElements(const Entry& entry, Texts* texts, std::vector<Item>* items) {
   if (entry.type() == ValueType::kSet) {
     const storage::Set set(entry);
     items->reserve(set.size());
-    set.ForEach([&](std::string_view member) {
-      items->push_back({set.of_integers() ? texts->elements.emplace_back(member) : member, 0, std::nullopt});
-    });
+    set.ForEach([&](std::string_view member) { items->push_back({texts->elements.Keep(member), 0, std::nullopt}); });
     return;
   }
   if (entry.type() == ValueType::kSortedSet) {
     const storage::SortedSet set(entry);
     items->reserve(set.size());
-    set.ForEach([&](const storage::ScoredMember& member) { items->push_back({member.member, 0, std::nullopt}); });
+    set.ForEach([&](const storage::ScoredMember& member) {
+      items->push_back({texts->elements.Keep(member.member), 0, std::nullopt});
+    });
     return;
   }
   const storage::List list(entry);
@@ -166,7 +169,7 @@ void ReadElements(const Entry& entry, Texts* texts, std::vector<Item>* items) {
   list.ForEach(0, list.size(), [&](const storage::ListElement& element) {
     storage::ListElement::Scratch scratch;
     const std::string_view text = element.text(&scratch);
-    items->push_back({element.is_number() ? texts->elements.emplace_back(text) : text, 0, std::nullopt});
+    items->push_back({texts->elements.Keep(text), 0, std::nullopt});
     return true;
   });
 }

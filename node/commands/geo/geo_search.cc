@@ -9,6 +9,7 @@
 #include "node/commands/geo/geo_area.h"
 #include "node/commands/geo/geo_query.h"
 #include "node/commands/sorted_set/sorted_set_lookup.h"
+#include "storage/values/kept_texts.h"
 
 namespace skein::node {
 namespace {
@@ -18,7 +19,7 @@ using storage::SortedBound;
 using storage::SortedSet;
 
 struct GeoMatch {
-  ScoredMember member;  // a view of the source
+  ScoredMember member;  // a view of the source, or a kept text
   double distance;      // in metres
   size_t sequence;      // orders equal distances as they were found
 };
@@ -32,12 +33,13 @@ geo::Area AreaOfQuery(const GeoQuery& query) {
 }
 
 // Stops after `limit` matches.
-void FindGeoMatches(const SortedSet& set, const geo::Area& area, size_t limit, GeoMatches* matches) {
+void FindGeoMatches(const SortedSet& set, const geo::Area& area, size_t limit, storage::KeptTexts* texts,
+                    GeoMatches* matches) {
   constexpr uint64_t kStep = 256;  // ForEach cannot stop early
   const auto test = [&](const ScoredMember& member) {
     if (matches->size() == limit) return;
     if (const std::optional<double> distance = area.DistanceIfInside(geo::PointOf(member.score))) {
-      matches->push_back({member, *distance, matches->size()});
+      matches->push_back({{texts->Keep(member.member), member.score}, *distance, matches->size()});
     }
   };
   for (const geo::Cell& cell : area.Cells()) {
@@ -94,8 +96,9 @@ void RunGeoQuery(Call& call, GeoSyntax syntax) {
   if (refused) return;
   const std::optional<GeoQuery> query = ParseGeoQuery(call, syntax, set ? &*set : nullptr);
   if (!query) return;
+  storage::KeptTexts texts;
   GeoMatches matches;
-  if (set) FindGeoMatches(*set, AreaOfQuery(*query), query->any ? query->count : SIZE_MAX, &matches);
+  if (set) FindGeoMatches(*set, AreaOfQuery(*query), query->any ? query->count : SIZE_MAX, &texts, &matches);
   OrderGeoMatches(*query, &matches);
   if (query->destination == 0) return ReplyGeoMatches(*call.reply, *query, matches);
   StoreGeoMatches(call, *query, matches, syntax.form == GeoSyntax::kSearch ? "geosearchstore" : "georadiusstore");

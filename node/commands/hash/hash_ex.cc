@@ -10,7 +10,7 @@
 namespace skein::node {
 namespace {
 
-using storage::FieldValue;
+using storage::FoundField;
 using storage::Key;
 using storage::kNoExpiry;
 using storage::UnixMillis;
@@ -108,7 +108,7 @@ void RunHgetex(Call& call) {
   ChangedFields changed(words.fields.size());
   call.reply->Array(words.fields.size());
   for (const std::string_view field : words.fields) {
-    FieldValue found;
+    FoundField found;
     if (!hash || !hash->Find(field, &found) || (at_once && changed.Has(field))) {
       call.reply->Null();
       continue;
@@ -138,7 +138,7 @@ void RunHsetex(Call& call) {
     const std::optional<LiveHash> hash = FindToChange(call, key, fields);
     const bool wanted = words.condition == Words::Condition::kAllThere;
     for (const std::string_view field : fields) {
-      FieldValue found;
+      FoundField found;
       if ((hash && hash->Find(field, &found)) != wanted) return call.reply->Integer(0);
     }
   }
@@ -159,7 +159,7 @@ void RunHgetdel(Call& call) {
   ChangedFields changed(fields.size());
   call.reply->Array(fields.size());
   for (const std::string_view field : fields) {
-    FieldValue found;
+    FoundField found;
     if (!hash || !hash->Find(field, &found) || changed.Has(field)) {
       call.reply->Null();
       continue;

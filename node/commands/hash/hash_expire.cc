@@ -8,7 +8,7 @@
 namespace skein::node {
 namespace {
 
-using storage::FieldValue;
+using storage::FoundField;
 using storage::Key;
 using storage::kNoExpiry;
 using storage::UnixMillis;
@@ -87,7 +87,7 @@ void Expire(Call& call, bool seconds, bool absolute) {
   ChangedFields changed(fields.size());
   call.reply->Array(fields.size());
   for (const std::string_view field : fields) {
-    FieldValue found;
+    FoundField found;
     const bool again = changed.Has(field);
     if (!hash || !hash->Find(field, &found) || (again && past)) {
       call.reply->Integer(kNoField);
@@ -110,7 +110,7 @@ void TimeToLive(Call& call, bool seconds, bool left) {
   if (refused || !ParseFieldsAlone(call, &fields)) return;
   call.reply->Array(fields.size());
   for (const std::string_view field : fields) {
-    FieldValue found;
+    FoundField found;
     if (!hash || !hash->Find(field, &found)) {
       call.reply->Integer(kNoField);
     } else if (found.expire_at == kNoExpiry) {
@@ -149,7 +149,7 @@ void RunHpersist(Call& call) {
   ChangedFields changed(fields.size());
   call.reply->Array(fields.size());
   for (const std::string_view field : fields) {
-    FieldValue found;
+    FoundField found;
     if (!hash || !hash->Find(field, &found)) {
       call.reply->Integer(kNoField);
     } else if (found.expire_at == kNoExpiry || changed.Has(field)) {

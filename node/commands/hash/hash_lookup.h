@@ -17,7 +17,7 @@ class LiveHash {
   LiveHash(const Call& call, const storage::Entry& entry)
       : hash_(entry), entry_(&entry), shard_(call.shard), db_(call.caller.db) {}
 
-  bool Find(std::string_view field, storage::FieldValue* found) const {
+  bool Find(std::string_view field, storage::FoundField* found) const {
     return hash_.Find(field, found) && IsLive(*found);
   }
   template <typename F>

@@ -14,6 +14,7 @@ namespace skein::node {
 namespace {
 
 using storage::FieldValue;
+using storage::FoundField;
 
 std::optional<LiveHash> Read(Call& call, bool* refused) { return AsHash(call, FindToRead(call, call.key(1)), refused); }
 
@@ -46,7 +47,7 @@ void RunHget(Call& call) {
   bool refused;
   const std::optional<LiveHash> hash = Read(call, &refused);
   if (refused) return;
-  FieldValue found;
+  FoundField found;
   if (hash && hash->Find(call.argv[2], &found)) return call.reply->Bulk(found.value);
   call.reply->Null();
   ExpireAsked(call, hash);
@@ -58,7 +59,7 @@ void RunHmget(Call& call) {
   if (refused) return;
   call.reply->Array(call.argv.size() - 2);
   for (size_t i = 2; i < call.argv.size(); ++i) {
-    FieldValue found;
+    FoundField found;
     if (hash && hash->Find(call.argv[i], &found)) {
       call.reply->Bulk(found.value);
     } else {
@@ -85,7 +86,7 @@ void RunHstrlen(Call& call) {
   bool refused;
   const std::optional<LiveHash> hash = Read(call, &refused);
   if (refused) return;
-  FieldValue found;
+  FoundField found;
   call.reply->Integer(hash && hash->Find(call.argv[2], &found) ? static_cast<int64_t>(found.value.size()) : 0);
   ExpireAsked(call, hash);
 }
@@ -93,7 +94,7 @@ void RunHstrlen(Call& call) {
 void RunHexists(Call& call) {
   bool refused;
   const std::optional<LiveHash> hash = Read(call, &refused);
-  FieldValue found;
+  FoundField found;
   if (refused) return;
   call.reply->Integer(hash && hash->Find(call.argv[2], &found) ? 1 : 0);
   ExpireAsked(call, hash);
@@ -120,16 +121,18 @@ void RunHrandfield(Call& call) {
     });
     size = live.size();
   }
-  const auto at = [&](uint64_t place) { return hash->all().At(live.empty() ? place : live[place]); };
+  FoundField pair;
+  const auto read = [&](uint64_t place) { hash->all().At(live.empty() ? place : live[place], &pair); };
   if (!counted) {
     if (size == 0) return call.reply->Null();
-    return call.reply->Bulk(at(RandomBelow(size)).field);
+    read(RandomBelow(size));
+    return call.reply->Bulk(pair.field);
   }
   const Draw places(size, count);
   const bool in_pairs = with_values && call.reply->resp() > 2;
   call.reply->Array(places.size() * (with_values && !in_pairs ? 2 : 1));
   places.ForEach(*call.reply, [&](uint64_t place) {
-    const FieldValue pair = at(place);
+    read(place);
     if (in_pairs) call.reply->Array(2);
     call.reply->Bulk(pair.field);
     if (with_values) call.reply->Bulk(pair.value);

@@ -10,7 +10,7 @@
 namespace skein::node {
 namespace {
 
-using storage::FieldValue;
+using storage::FoundField;
 using storage::Key;
 
 // Whether the key may take fields: it holds a hash, or nothing. *hash: that, if there is one. `asked`: the fields that
@@ -55,7 +55,7 @@ void RunHsetnx(Call& call) {
   const Key key = call.key(1);
   std::optional<LiveHash> hash;
   if (!FindHash(call, key, &hash, call.argv.subspan(2, 1))) return;
-  FieldValue found;
+  FoundField found;
   if (hash && hash->Find(call.argv[2], &found)) return call.reply->Integer(0);
   call.shard->HashSet(call.caller.db, key, call.argv.subspan(2), "hset");
   call.reply->Integer(1);
@@ -75,7 +75,7 @@ void RunHincrby(Call& call) {
   const Key key = call.key(1);
   std::optional<LiveHash> hash;
   if (!FindHash(call, key, &hash, call.argv.subspan(2, 1))) return;
-  FieldValue found;
+  FoundField found;
   int64_t value = 0;
   if (hash && hash->Find(call.argv[2], &found) && !ParseInt64(found.value, &value)) {
     return call.reply->Error("ERR hash value is not an integer");
@@ -96,7 +96,7 @@ void RunHincrbyfloat(Call& call) {
   const Key key = call.key(1);
   std::optional<LiveHash> hash;
   if (!FindHash(call, key, &hash, call.argv.subspan(2, 1))) return;
-  FieldValue found;
+  FoundField found;
   long double value = 0;
   if (hash && hash->Find(call.argv[2], &found) && !ParseLongDouble(found.value, &value)) {
     return call.reply->Error("ERR hash value is not a float");

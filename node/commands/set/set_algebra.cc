@@ -1,9 +1,7 @@
 // Intersections, unions and differences.
 #include <algorithm>
 #include <cstdint>
-#include <deque>
 #include <optional>
-#include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -13,6 +11,7 @@
 #include "node/commands/set/set.h"
 #include "node/commands/set/set_lookup.h"
 #include "node/config/config.h"
+#include "storage/values/kept_texts.h"
 
 namespace skein::node {
 namespace {
@@ -33,7 +32,7 @@ bool FindSets(Call& call, Args keys, Sets* sets) {
   return true;
 }
 
-// Calls `fn` with each member that all sets have, and the one that showed it, until it returns false.
+// Calls `fn` with each member that all sets have, until it returns false.
 template <typename F>
 void Intersect(Sets sets, F&& fn) {
   if (std::any_of(sets.begin(), sets.end(), [](const auto& set) { return !set; })) return;
@@ -43,7 +42,7 @@ void Intersect(Sets sets, F&& fn) {
   sets[0]->ForEach([&](std::string_view member) {
     if (!more) return;
     if (std::all_of(sets.begin() + 1, sets.end(), [&](const auto& set) { return set->Contains(member); })) {
-      more = fn(*sets[0], member);
+      more = fn(member);
     }
   });
 }
@@ -52,8 +51,8 @@ void Intersect(Sets sets, F&& fn) {
 class Result {
  public:
   void Intersect(const Sets& sets) {
-    node::Intersect(sets, [&](const Set& from, std::string_view member) {
-      Add(from, member);
+    node::Intersect(sets, [&](std::string_view member) {
+      Add(member);
       return true;
     });
   }
@@ -63,7 +62,7 @@ class Result {
       if (!set) continue;
       set->ForEach([&](std::string_view member) {
         if (seen.contains(member)) return;
-        Add(*set, member);
+        Add(member);
         seen.insert(members_.back());
       });
     }
@@ -72,7 +71,7 @@ class Result {
     if (!sets[0]) return;
     sets[0]->ForEach([&](std::string_view member) {
       const auto has = [&](const auto& set) { return set && set->Contains(member); };
-      if (std::none_of(sets.begin() + 1, sets.end(), has)) Add(*sets[0], member);
+      if (std::none_of(sets.begin() + 1, sets.end(), has)) Add(member);
     });
   }
   const std::vector<std::string_view>& members() const { return members_; }
@@ -82,15 +81,10 @@ class Result {
     size_t operator()(std::string_view member) const { return storage::HashKey(member); }
   };
 
-  // A member that `from` has just shown.
-  void Add(const Set& from, std::string_view member) {
-    // Of integers there is no text but what was shown.
-    if (from.of_integers()) member = texts_.emplace_back(member);
-    members_.push_back(member);
-  }
+  void Add(std::string_view shown) { members_.push_back(texts_.Keep(shown)); }
 
   std::vector<std::string_view> members_;
-  std::deque<std::string> texts_;
+  storage::KeptTexts texts_;
 };
 
 using SetOperation = void (Result::*)(const Sets&);
@@ -147,7 +141,7 @@ void RunSintercard(Call& call) {
   Sets sets;
   if (!FindSets(call, call.argv.subspan(2, static_cast<size_t>(count)), &sets)) return;
   int64_t found = 0;
-  Intersect(std::move(sets), [&](const Set&, std::string_view) { return ++found != limit; });
+  Intersect(std::move(sets), [&](std::string_view) { return ++found != limit; });
   call.reply->Integer(found);
 }
 

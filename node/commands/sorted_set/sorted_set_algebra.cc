@@ -2,7 +2,6 @@
 #include <algorithm>
 #include <cmath>
 #include <cstdint>
-#include <deque>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -13,6 +12,7 @@
 #include "node/commands/sorted_set/sorted_set.h"
 #include "node/commands/sorted_set/sorted_set_lookup.h"
 #include "storage/keyspace/set.h"
+#include "storage/values/kept_texts.h"
 
 namespace skein::node {
 namespace {
@@ -38,8 +38,6 @@ struct Source {
     if (sorted) sorted->ForEach(fn);
     if (plain) plain->ForEach([&](std::string_view member) { fn(ScoredMember{member, 1}); });
   }
-  // Of integers there is no text but what is shown.
-  bool lends_members() const { return !plain || !plain->of_integers(); }
   double Weigh(double score) const {
     score *= weight;
     return std::isnan(score) ? 0 : score;
@@ -118,7 +116,7 @@ class Combination {
     if (operation == Operation::kUnite) {
       Unite();
     } else if (operation == Operation::kIntersect) {
-      Intersect([this](const ScoredMember& member) { Add(sources_[0], member); });
+      Intersect([this](const ScoredMember& member) { Add(member); });
     } else {
       Subtract();
     }
@@ -170,11 +168,8 @@ class Combination {
 
   // COUNT is a sum in which every score is 1.
   double Counted(double score) const { return aggregate_ == Aggregate::kCount ? 1 : score; }
-  // A member that `from` has just shown, with the score of the result.
-  void Add(const Source& from, ScoredMember member) {
-    if (!from.lends_members()) member.member = texts_.emplace_back(member.member);
-    members_.push_back(member);
-  }
+  // A member that a source has just shown, with the score of the result.
+  void Add(const ScoredMember& member) { members_.push_back({texts_.Keep(member.member), member.score}); }
   void Unite() {
     absl::flat_hash_map<std::string_view, size_t> places;
     for (const Source& source : sources_) {
@@ -185,7 +180,7 @@ class Combination {
           combined = Combine(combined, score, aggregate_);
           return;
         }
-        Add(source, {member.member, score});
+        Add({member.member, score});
         places.emplace(members_.back().member, members_.size() - 1);
       });
     }
@@ -209,7 +204,7 @@ class Combination {
     sources_[0].ForEach([&](const ScoredMember& member) {
       double score;
       const auto has = [&](const Source& source) { return source.Find(member.member, &score); };
-      if (std::none_of(sources_.begin() + 1, sources_.end(), has)) Add(sources_[0], member);
+      if (std::none_of(sources_.begin() + 1, sources_.end(), has)) Add(member);
     });
   }
 
@@ -218,7 +213,7 @@ class Combination {
   bool with_scores_ = false;
   uint64_t limit_ = 0;
   std::vector<ScoredMember> members_;
-  std::deque<std::string> texts_;
+  storage::KeptTexts texts_;
 };
 
 void Reply(Call& call, Operation operation) {

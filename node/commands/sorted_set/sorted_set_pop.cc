@@ -117,13 +117,14 @@ void RunZrandmember(Call& call) {
   bool refused;
   const std::optional<SortedSet> set = ReadSortedSet(call, &refused);
   if (refused) return;
+  storage::NumberText scratch;
   if (!counted) {
     if (!set) return call.reply->Null();
-    return call.reply->Bulk(set->At(RandomBelow(set->size())).member);
+    return call.reply->Bulk(set->At(RandomBelow(set->size()), &scratch).member);
   }
   const Draw places(set ? set->size() : 0, count);
   MembersHead(call, places.size(), with_scores);
-  places.ForEach(*call.reply, [&](uint64_t place) { ReplyMember(call, set->At(place), with_scores); });
+  places.ForEach(*call.reply, [&](uint64_t place) { ReplyMember(call, set->At(place, &scratch), with_scores); });
 }
 
 }  // namespace skein::node

@@ -12,6 +12,7 @@
 #include "node/commands/parse.h"
 #include "node/commands/sorted_set/sorted_set.h"
 #include "node/commands/sorted_set/sorted_set_lookup.h"
+#include "storage/values/kept_texts.h"
 
 namespace skein::node {
 namespace {
@@ -216,7 +217,9 @@ void RunZrangestore(Call& call) {
   const std::optional<SortedSet> set = AsSortedSet(call, FindToRead(call, Key(call.argv[2])), &refused);
   if (refused || !MayLogNew(call)) return;
   std::vector<ScoredMember> members;
-  if (set) set->ForEach(query.In(*set), false, [&](const ScoredMember& member) { members.push_back(member); });
+  storage::KeptTexts texts;
+  const auto keep = [&](const ScoredMember& member) { members.push_back({texts.Keep(member.member), member.score}); };
+  if (set) set->ForEach(query.In(*set), false, keep);
   StoreSortedSet(call, call.key(1), members, "zrangestore");
 }
 

@@ -1,0 +1,39 @@
+// Signed integers in as few bytes as they need: little-endian, unaligned.
+#ifndef SKEIN_STORAGE_VALUES_NARROW_INTEGER_H_
+#define SKEIN_STORAGE_VALUES_NARROW_INTEGER_H_
+
+#include <bit>
+#include <charconv>
+#include <cstddef>
+#include <cstdint>
+#include <cstring>
+#include <string_view>
+
+namespace skein::storage {
+
+// From 1 to 8 bytes.
+inline size_t NarrowWidth(int64_t value) {
+  return std::bit_width(static_cast<uint64_t>(value ^ (value >> 63))) / 8 + 1;
+}
+
+// `width` is from 1 to 8. Reads the 8 bytes that end with the integer, so a header must precede it.
+inline int64_t LoadNarrow(const char* at, size_t width) {
+  int64_t word;
+  std::memcpy(&word, at + width - sizeof(word), sizeof(word));
+  return word >> (64 - 8 * width);
+}
+
+// `width` is from 0 to 8.
+inline void StoreNarrow(char* at, size_t width, int64_t value) {
+  for (size_t i = 0; i < width; ++i, value >>= 8) at[i] = static_cast<char>(value);
+}
+
+// Room for the decimal form of an integer.
+struct NumberText {
+  std::string_view Format(int64_t value) { return {bytes, std::to_chars(bytes, bytes + sizeof(bytes), value).ptr}; }
+  char bytes[24];
+};
+
+}  // namespace skein::storage
+
+#endif  // SKEIN_STORAGE_VALUES_NARROW_INTEGER_H_
