@@ -13,6 +13,7 @@
   ops/bench acl        Skein alone: CPU time of a restricted user against an unrestricted one
   ops/bench defrag     Skein alone: CPU time with activedefrag against without
   ops/bench memory     bytes per key, and per element of each type
+  ops/bench datasets   memory of realistic data sets: fresh, after churn and after a restart; --only carts,jobs
   ops/bench expiry     how soon expired keys are deleted and announced, among ten times as many with a longer TTL
   ops/bench always     appendfsync always: writes per second, and p99 latency of concurrent reads
   ops/bench everysec   CPU time that the AOF adds to a write
@@ -48,6 +49,7 @@ from typing import Sequence
 
 import bench_acl
 import bench_commands
+import bench_datasets
 import bench_defrag
 import bench_expiry
 import bench_import
@@ -144,7 +146,8 @@ def main() -> int:
     parser.add_argument("what", nargs="?",
                         choices=("throughput", "commands", "json", "memory", "stalls", "always", "everysec", "snapshot",
                                  "expiry", "storm", "fullsync", "follow", "replica", "recovery", "scripts", "migration",
-                                 "threads", "acl", "quorum", "unsharded", "import", "loads", "defrag", "all"))
+                                 "threads", "acl", "quorum", "unsharded", "import", "loads", "defrag", "datasets",
+                                 "all"))
     parser.add_argument("--quick", action="store_true", help="do an eighth of the work")
     parser.add_argument("--json", action="store_true", help="results as JSON on standard output, instead of tables")
     parser.add_argument("--chart", metavar="FILE", help="with loads: also write a chart, as SVG")
@@ -154,11 +157,12 @@ def main() -> int:
     parser.add_argument("--pipelines", type=lambda text: [int(part) for part in text.split(",")],
                         metavar="P,...", help="of 1, 16 and 64 (all; with commands, quorum and unsharded 1,16)")
     parser.add_argument("--only", type=lambda text: text.upper().split(","), metavar="NAME,...",
-                        help="with loads, commands, scripts, threads and stalls: these; commands also takes the "
-                             "families bitmap, hyperloglog, geo and groups")
+                        help="with loads, commands, scripts, threads, datasets and stalls: these; commands also takes "
+                             "the families bitmap, hyperloglog, geo and groups")
     parser.add_argument("--against", metavar="PATH", type=lambda path: os.path.abspath(path),
                         help="compare with another build of skein-node instead of the peers: with throughput, "
-                             "loads, commands, scripts, memory, stalls. With threads: the build for the baseline rows")
+                             "loads, commands, scripts, memory, datasets, stalls. With threads: the build for the "
+                             "baseline rows")
     parser.add_argument("--keys", type=int,
                         help="keys that commands choose among (1,000,000); with memory, fullsync, follow, "
                              "expiry, migration, import: keys written")
@@ -192,11 +196,12 @@ def main() -> int:
     options.keys = options.keys or 1000000
     options.command_pipelines = options.pipelines or [1, 16]
     options.pipelines = options.pipelines or list(PIPELINES)
-    comparable = ("throughput", "loads", "commands", "scripts", "memory", "threads", "stalls")
+    comparable = ("throughput", "loads", "commands", "scripts", "memory", "datasets", "threads", "stalls")
     if options.against is not None and (options.what not in comparable or not os.access(options.against, os.X_OK)):
         parser.error("--against must name a program, and applies to %s" % ", ".join(comparable))
     names = {"scripts": bench_scripts.names, "threads": bench_threads.names, "loads": bench_loads.names,
-             "stalls": bench_stalls.names}.get(options.what, bench_commands.names)()
+             "stalls": bench_stalls.names,
+             "datasets": bench_datasets.names}.get(options.what, bench_commands.names)()
     if options.what == "threads" and "BASELINE" in (options.only or ()) and options.against is None:
         parser.error("--only baseline needs --against")
     if options.only is not None and not set(options.only) <= names:
@@ -215,6 +220,7 @@ def main() -> int:
                                     "yellow"))
     every = {"throughput": throughput, "commands": bench_commands.commands, "memory": bench_memory.memory,
              "stalls": bench_stalls.stalls, "always": bench_log.always, "expiry": bench_expiry.expiry,
+             "datasets": bench_datasets.datasets,
              "everysec": bench_log.everysec, "snapshot": bench_snapshot.snapshot, "storm": bench_storm.storm,
              "fullsync": bench_replication.fullsync, "follow": bench_replication.follow, "json": bench_json.documents,
              "replica": bench_replication.replica, "unsharded": bench_unsharded.unsharded,
