@@ -13,7 +13,13 @@ bool LockWaits::BehindOwnScript(const Wait& wait) const {
   return std::ranges::any_of(wait.needs, [this](const Need& need) { return need.lock->holder() == loop_; });
 }
 
-bool LockWaits::NeedsPolling() const { return !std::ranges::all_of(waits_, BehindLongHold); }
+bool LockWaits::NeedsPolling() const {
+  const auto wakes_loop = [this](const Need& need) { return need.lock->held_long() && need.lock->HasWaiter(loop_); };
+  const auto delays_others = [](const Need& need) { return need.reserved == Reserved::kYes; };
+  return std::ranges::any_of(waits_, [&](const Wait& wait) {
+    return std::ranges::none_of(wait.needs, wakes_loop) || std::ranges::any_of(wait.needs, delays_others);
+  });
+}
 
 LoopSet LockWaits::Set(const Wait& wait, Need& need, Reserved reserved) const {
   const bool had = std::exchange(need.reserved, reserved) != Reserved::kNo, has = reserved != Reserved::kNo;
@@ -29,9 +35,11 @@ LoopSet LockWaits::Cancel(Wait& wait) const {
 
 // A long script must not stop the shards on which only short commands run.
 LoopSet LockWaits::ReserveOnlyLongHolds(Wait& wait) {
+  // Commands that get BUSY do not wait, but a stream of them would keep the reservations alive.
+  const bool refused = std::ranges::any_of(wait.needs, [](const Need& need) { return need.lock->busy() != nullptr; });
   LoopSet wake = 0;
   for (Need& need : wait.needs) {
-    const bool keeps = need.lock->held_long() || need.reserved == Reserved::kBehindLongHold;
+    const bool keeps = need.lock->held_long() || (need.reserved == Reserved::kBehindLongHold && !refused);
     wake |= Set(wait, need, keeps ? Reserved::kBehindLongHold : Reserved::kNo);
   }
   return wake;

@@ -96,6 +96,32 @@ TEST_F(LockWaitsTest, WaitingForALongScriptLeavesOtherShardsFree) {
   EXPECT_TRUE(a_.FreeFor(kOther) && !b_.FreeFor(kOther));
 }
 
+TEST_F(LockWaitsTest, CommandsThatGetBusyReserveNoFreeLock) {
+  ASSERT_TRUE(a_.TryLock(kOther) && b_.TryLock(kOther));
+  a_.set_held_long(true);
+  b_.set_held_long(true);
+  Fail(loops_[0], {&a_, &b_});
+  a_.set_held_long(false);
+  a_.Unlock();
+  Fail(loops_[0], {&a_, &b_});
+  EXPECT_FALSE(a_.FreeFor(kOther));
+  b_.set_busy("BUSY");
+  Fail(loops_[0], {&a_, &b_});
+  EXPECT_TRUE(a_.FreeFor(kOther));
+}
+
+TEST_F(LockWaitsTest, ALoopSleepsOnlyIfItDelaysNobodyAndWillBeWoken) {
+  ASSERT_TRUE(a_.TryLock(kOther) && b_.TryLock(kOther));
+  Fail(loops_[0], {&a_, &b_});
+  b_.AddWaiter(0);
+  b_.set_held_long(true);
+  EXPECT_TRUE(loops_[0].NeedsPolling());
+  Fail(loops_[0], {&a_, &b_});
+  EXPECT_FALSE(loops_[0].NeedsPolling());
+  b_.TakeWaiters();
+  EXPECT_TRUE(loops_[0].NeedsPolling());
+}
+
 }  // namespace
 
 }  // namespace skein::node
