@@ -13,6 +13,7 @@
 #include "storage/data_set_flows.h"
 #include "storage/data_set_saver.h"
 #include "storage/folder/flip.h"
+#include "storage/folder/key_use_file.h"
 #include "storage/folder/layout.h"
 #include "storage/folder/log_set.h"
 #include "storage/folder/manifest.h"
@@ -55,6 +56,7 @@ class DataSetImpl : public DataSet {
       shard_options.index = i;
       Log* const log = now != nullptr && !options.shards_inherited ? &now->log(i) : nullptr;
       shards_.push_back(std::make_unique<Shard>(shard_options, log));
+      shards_.back()->set_access_rule(options.access_rule);
       shards_.back()->set_loading(options.shards_inherited);
       if (options.shards_inherited) shards_.back()->set_decides_expiry(false);
     }
@@ -83,6 +85,9 @@ class DataSetImpl : public DataSet {
     if (!recovered.ok()) return verdict.ok() && verdict->newest != Newest::kLog ? verdict : recovered;
     for (const std::unique_ptr<Shard>& shard : shards_) shard->set_decides_expiry(!options_.follow);
     report_ = logs->report();
+    ForEachShardInParallel([this](Shard& shard) {
+      LoadKeyUse(FileSystemOf(options_), AppendDir(options_), &shard, report_.shards[shard.index()].end);
+    });
     for (uint32_t i = 0; i < shard_count(); ++i) {
       const RecoveryReport::PerShard& found = report_.shards[i];
       LOG(INFO) << "shard " << i << ": loaded " << found.keys << " keys of a base, replayed " << found.records
@@ -184,10 +189,26 @@ class DataSetImpl : public DataSet {
   }
   absl::Status Close() override {
     const std::shared_ptr<LogSet> logs = switch_.logs();
-    return logs != nullptr ? logs->Close() : absl::OkStatus();
+    if (logs == nullptr) return absl::OkStatus();
+    if (absl::Status status = logs->Close(); !status.ok() || !logged() || aside()) return status;
+    const auto deadline = std::chrono::steady_clock::now() + kKeyUseSaveTime;
+    ForEachShardInParallel([&](Shard& shard) {
+      if (shard.log() != nullptr)
+        SaveKeyUse(FileSystemOf(options_), AppendDir(options_), shard, shard.log()->end(), deadline);
+    });
+    return absl::OkStatus();
   }
 
  private:
+  static constexpr std::chrono::seconds kKeyUseSaveTime{5};
+
+  void ForEachShardInParallel(absl::FunctionRef<void(Shard&)> fn) {
+    const auto one = [&](uint32_t i) {
+      fn(*shards_[i]);
+      return absl::OkStatus();
+    };
+    InParallel(shard_count(), one).IgnoreError();
+  }
   void SayWhenItEnded(uint64_t off) const {
     LOG(WARNING) << AppendDir(options_) << ": the AOF was disabled at Unix time " << off / 1000
                  << ", and no file contains later writes: loading the AOF" << SeeRunbook("switched-off");

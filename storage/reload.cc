@@ -21,12 +21,13 @@ void ForEachEntryOf(const Shard& shard, const std::function<void(uint32_t db, co
 }
 
 void CopyKeys(const Shard& from, Shard* to) {
-  ForEachEntryOf(from, [to](uint32_t db, const Entry& entry) {
+  ForEachEntryOf(from, [&from, to](uint32_t db, const Entry& entry) {
     IntText scratch;
     RdbItem item;
     item.db = db;
     item.key = entry.key();
     item.expire_at = entry.expire_at();
+    item.use = from.UseOf(entry);
     SetValue(entry, &scratch, &item);
     to->LoadItem(item);
   });

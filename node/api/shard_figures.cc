@@ -3,7 +3,6 @@
 #include "node/util/random.h"
 #include "storage/base/wall_clock.h"
 #include "storage/keyspace/reclaimer.h"
-#include "storage/log/backlog.h"
 #include "storage/log/log.h"
 
 namespace skein::node {
@@ -26,6 +25,7 @@ double StaleFraction(const storage::Database& database) {
 ShardFigures ShardFigures::Of(storage::Shard& shard) {
   ShardFigures f;
   f.index = shard.index();
+  f.memory = MemoryAccount::Of(shard);
   f.used_bytes = shard.used_bytes();
   f.expired_keys = shard.expired_keys();
   f.evicted_keys = shard.evicted_keys();
@@ -36,11 +36,6 @@ ShardFigures ShardFigures::Of(storage::Shard& shard) {
   f.lazyfree_pending = shard.keyspace().reclaimer()->pending_objects();
   f.lazyfreed = shard.keyspace().reclaimer()->freed_objects();
   if (storage::Log* const log = shard.log(); log != nullptr) {
-    f.pending_bytes = log->pending_bytes();
-    if (const storage::Backlog* const backlog = log->backlog()) {
-      f.backlog_bytes = backlog->memory();
-      f.backlog_extra_bytes = backlog->extra_memory();
-    }
     f.end = log->end();
     f.durable = log->durable();
   }

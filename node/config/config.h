@@ -123,13 +123,14 @@ struct Config {
             {zset_max_listpack_entries, zset_max_listpack_value},
             {list_max_listpack_size}};
   }
-  uint64_t maxmemory = 0;  // of values, tables and log tails; 0: no limit
+  uint64_t maxmemory = 0;  // see MemoryAccount; 0: no limit
   std::string maxmemory_policy = "noeviction";
   uint32_t maxmemory_samples = 5;
   uint32_t lfu_log_factor = 10, lfu_decay_time = 1;
   storage::EvictionRule eviction_rule() const;
   storage::AccessRule access_rule() const {
-    return {maxmemory_policy.find("lfu") != std::string::npos, lfu_log_factor, lfu_decay_time};
+    const bool lfu = maxmemory_policy.ends_with("lfu");
+    return {lfu, lfu_log_factor, lfu_decay_time, lfu || maxmemory_policy.ends_with("lru")};
   }
   bool activedefrag = true;
   uint64_t active_defrag_ignore_bytes = 32u << 20;

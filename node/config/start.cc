@@ -52,6 +52,7 @@ storage::DataSetOptions DataSetOptionsOf(const Config& config, ImportCommand imp
   options.skip_unsupported = config.skip_unsupported_keys;
   options.databases = std::max(config.databases, UsableDatabases(config));
   options.limits = config.value_limits();
+  options.access_rule = config.access_rule();
   options.save = SaveOptionsOf(config);
   options.append_file = config.appendfilename;
   if (Sharded(config)) options.cluster_databases = config.cluster_databases;

@@ -60,6 +60,7 @@ constexpr Row kRows[] = {
     {"mem_clients_normal", "redis_mem_clients_normal", Kind::kGauge, "Bytes in client buffers."},
     {"mem_not_counted_for_evict", "redis_mem_not_counted_for_eviction_bytes", Kind::kGauge,
      "Bytes that maxmemory does not count."},
+    {"mem_counted_for_evict", "skein_mem_counted_for_eviction_bytes", Kind::kGauge, "Bytes that maxmemory limits."},
     {"loading", "redis_loading_dump_file", Kind::kGauge, "Whether data is being loaded."},
     {"rdb_changes_since_last_save", "redis_rdb_changes_since_last_save", Kind::kGauge, "Changes since the last save."},
     {"rdb_bgsave_in_progress", "redis_rdb_bgsave_in_progress", Kind::kGauge, "Whether a save is in progress."},

@@ -40,10 +40,15 @@ void Delivery::Restore(const storage::RdbItem& item) {
   const std::string ttl = std::to_string(
       item.expire_at == storage::kNoExpiry ? 0 : std::max<int64_t>(1, item.expire_at - storage::WallClock()));
   const std::string_view command = parcel_.asking ? "RESTORE-ASKING" : "RESTORE";
-  out_ += parcel_.replace ? "*5\r\n" : "*4\r\n";
+  const bool has_use = item.use.kind != storage::KeyUse::Kind::kUnknown;
+  out_.append("*").append(std::to_string(4 + (parcel_.replace ? 1 : 0) + (has_use ? 2 : 0))).append("\r\n");
   for (const std::string_view word : {command, item.key, std::string_view(ttl), std::string_view(payload)})
     AddWord(word);
   if (parcel_.replace) AddWord("REPLACE");
+  if (has_use) {
+    AddWord(item.use.kind == storage::KeyUse::Kind::kFrequency ? "FREQ" : "IDLETIME");
+    AddWord(std::to_string(item.use.value));
+  }
   if (out_.size() >= kFlushBytes) Flush();
   if (++outstanding_ == kMaxOutstanding) ReadOutstanding();
 }

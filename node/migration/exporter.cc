@@ -60,6 +60,7 @@ absl::Status Exporter::Transfer() {
   std::string level;
   SKEIN_STEP(flow_.Send(SlotFlow::Frame::kBegin, FunctionsPayload(worker_)));
   SKEIN_STEP(flow_.Expect(SlotFlow::Frame::kOk, &level));
+  sends_hints_ = level.size() > 1 && (level[1] & SlotFlow::kWantsUseHints) != 0;
   storage::KillPoint("migrate.accepted");
   worker_.PinTerm();
   SKEIN_STEP(BeginScans(level.empty() ? kUnstatedLevel : static_cast<uint8_t>(level[0])));
@@ -93,10 +94,12 @@ absl::Status Exporter::BeginScans(uint8_t level) {
 absl::Status Exporter::Collect(uint32_t shard, size_t keys, bool* scanned) {
   if (worker_.task()->cancelled().load()) return absl::CancelledError("cancelled");
   absl::StatusOr<std::vector<storage::SlotExport::Piece>> pieces;
+  std::vector<std::string> hints;
   SKEIN_STEP(worker_.OnShard(shard, [&](const MigrationParts&, ShardHost& host) {
     storage::SlotExport* const running = host.shard()->running_export();
     if (running == nullptr) return absl::AbortedError("this node's data set has been replaced");
     pieces = running->Take(*host.shard(), keys);
+    hints = running->hints().Take();
     if (scanned != nullptr) *scanned &= running->scanned();
     return pieces.status();
   }));
@@ -121,6 +124,10 @@ absl::Status Exporter::Collect(uint32_t shard, size_t keys, bool* scanned) {
     key_bytes_ += body_.size() - before - piece.effects.size();
     if (body_.size() >= kUsualFrame) SKEIN_STEP(Flush());
   }
+  for (const std::string& batch : hints) {
+    if (sends_hints_) hints_ += batch;
+    if (hints_.size() >= kUsualFrame) SKEIN_STEP(FlushWithHints());
+  }
   return absl::OkStatus();
 }
 
@@ -133,9 +140,14 @@ absl::Status Exporter::Flush() {
   return absl::OkStatus();
 }
 
+absl::Status Exporter::FlushWithHints() {
+  SKEIN_STEP(Flush());
+  return hints_.empty() ? absl::OkStatus() : flow_.Send(SlotFlow::Frame::kUseHints, std::exchange(hints_, {}));
+}
+
 absl::Status Exporter::SendChanges() {
   for (uint32_t shard = 0; shard < worker_.shards(); ++shard) SKEIN_STEP(Collect(shard, 0));
-  return Flush();
+  return FlushWithHints();
 }
 
 absl::Status Exporter::SendKeys() {

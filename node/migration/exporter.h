@@ -32,6 +32,7 @@ class Exporter {
   absl::Status Collect(uint32_t shard, size_t keys, bool* scanned = nullptr);
   absl::Status SendChanges();
   absl::Status Flush();
+  absl::Status FlushWithHints();
   absl::Status Tell(bus::TransferStep step);
   bool StillGiven() const;
 
@@ -40,8 +41,10 @@ class Exporter {
   const uint64_t bytes_per_second_;
   const MigrationJob job_;
   const std::shared_ptr<const storage::SlotSet> slots_;
-  std::string body_;        // of the next frame
-  bool urgent_ = false;     // likewise
+  std::string body_;     // of the next frame
+  bool urgent_ = false;  // likewise
+  bool sends_hints_ = false;
+  std::string hints_;       // follow that frame
   uint64_t key_bytes_ = 0;  // that the scans have found
   int64_t frozen_ms_ = 0;   // since when; 0: never
 };

@@ -76,7 +76,9 @@ absl::Status Importer::Begin() {
       return absl::OkStatus();
     }));
   }
-  return flow_.Send(SlotFlow::Frame::kOk, std::string(1, static_cast<char>(level)));
+  std::string reply(1, static_cast<char>(level));
+  if (worker_.node().config()->access_rule().evicts_by_use) reply += SlotFlow::kWantsUseHints;
+  return flow_.Send(SlotFlow::Frame::kOk, reply);
 }
 
 absl::Status Importer::Expect() {
@@ -99,6 +101,10 @@ absl::Status Importer::Follow() {
     SKEIN_STEP(flow_.Receive(&type, &payload));
     if (type == Frame::kEffects || type == Frame::kUrgentEffects) {
       SKEIN_STEP(Apply(payload, type == Frame::kUrgentEffects));
+      continue;
+    }
+    if (type == Frame::kUseHints) {
+      SKEIN_STEP(ApplyHints(payload));
       continue;
     }
     if (type == Frame::kPrepare) {
@@ -124,6 +130,8 @@ absl::Status Importer::Apply(std::string_view body, bool urgent) {
       if (!parts.memory->HasRoom(host)) {
         return absl::ResourceExhaustedError("the target has no room for the keys (maxmemory)");
       }
+      if (!urgent && parts.memory->AwaitsFreeing(host))
+        return absl::UnavailableError("the target is waiting for memory to be freed (mem_not_counted_for_evict)");
       return host.shard()->Import(effects_, &next, urgent ? MigrationPace::kMostKeys : worker_.slice());
     };
     while (next < effects_.size()) {
@@ -133,6 +141,15 @@ absl::Status Importer::Apply(std::string_view body, bool urgent) {
   }
   worker_.board().Count(*worker_.task(), body.size());
   storage::KillPoint("migrate.piece-taken");
+  return absl::OkStatus();
+}
+
+absl::Status Importer::ApplyHints(std::string_view hints) {
+  const MigrationWorker::ShardStep apply = [hints](const MigrationParts& parts, ShardHost& host) {
+    return host.shard()->ApplyUseHints(hints, parts.loop->now_unix_ms()) ? absl::OkStatus()
+                                                                         : absl::DataLossError("malformed use hints");
+  };
+  for (uint32_t shard = 0; shard < worker_.shards(); ++shard) SKEIN_STEP(worker_.OnShard(shard, apply));
   return absl::OkStatus();
 }
 

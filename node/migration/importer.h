@@ -23,6 +23,7 @@ class Importer {
   absl::Status Begin();
   // Until the last frame has been acknowledged.
   absl::Status Follow();
+  absl::Status ApplyHints(std::string_view hints);
   absl::Status Apply(std::string_view body, bool urgent);
   absl::Status Prepare(std::string_view functions);
   // Until all that has arrived is safe in this group.

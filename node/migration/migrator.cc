@@ -173,7 +173,7 @@ void Migrator::Pack(Call& call) {
   std::vector<const storage::Entry*> entries;
   size_t bytes = 0;
   for (const std::string& key : job.keys) {
-    const storage::Entry* const entry = call.shard->Find(job.caller.db, storage::Key(key), call.touch());
+    const storage::Entry* const entry = call.shard->Find(job.caller.db, storage::Key(key), storage::Shard::Touch::kNo);
     ++(entry != nullptr ? loop.stats().keyspace_hits : loop.stats().keyspace_misses);
     if (entry == nullptr || !names.insert(key).second) continue;
     job.flying.emplace_back(key);
@@ -182,7 +182,7 @@ void Migrator::Pack(Call& call) {
   }
   if (entries.empty()) return call.reply->Status("NOKEY");
   // Large values are shared with the chunk, not copied.
-  auto values = std::make_unique<storage::PackedChunk>(bytes);
+  auto values = std::make_unique<storage::PackedChunk>(bytes, call.shard->access_rule(), call.shard->now());
   for (const storage::Entry* const entry : entries) values->Add(job.caller.db, entry);
   job.parcel.values = std::move(values);
   job.database = &call.shard->keyspace().db(job.caller.db);

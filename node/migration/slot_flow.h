@@ -29,8 +29,11 @@ class SlotFlow {
     kPrepare,
     kLast,
     kEnd,
-    kUrgentEffects
+    kUrgentEffects,
+    kUseHints
   };
+  // A flag in the second byte of the reply to kBegin.
+  static constexpr char kWantsUseHints = 1;
 
   // `worker` outlives this.
   explicit SlotFlow(MigrationWorker* worker) : worker_(worker) {}

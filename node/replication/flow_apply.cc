@@ -102,7 +102,8 @@ bool FlowReceiver::Process() {
       return false;
     }
     std::optional<ShardGuard> guard;
-    if (frame.type == FrameType::kRecords && transfer_ == nullptr && !guard.emplace(loop_->locks(), host_)) {
+    const bool needs_lock = frame.type == FrameType::kRecords || frame.type == FrameType::kUseHints;
+    if (needs_lock && transfer_ == nullptr && !guard.emplace(loop_->locks(), host_)) {
       waits_ = true;
       return false;
     }
@@ -120,6 +121,9 @@ bool FlowReceiver::OnFrame(const Frame& frame) {
       if (transfer_ != nullptr || !DecodeRecords(frame.payload, &lsn, &bytes)) break;
       return OnRecords(lsn, bytes);
     }
+    case FrameType::kUseHints:
+      if (transfer_ != nullptr || !host_->shard()->ApplyUseHints(frame.payload, loop_->now_unix_ms())) break;
+      return true;
     case FrameType::kSnapshot:
       if (transfer_ == nullptr) break;
       transfer_->Feed(frame.payload);

@@ -26,6 +26,7 @@ bool Known(uint8_t type) {
     case FrameType::kAsk:
     case FrameType::kAck:
     case FrameType::kProbe:
+    case FrameType::kUseHints:
     case FrameType::kProbeAnswer:
     case FrameType::kEnd:
       return true;

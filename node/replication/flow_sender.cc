@@ -308,7 +308,8 @@ void FlowSender::GoOnline() {
 
 bool FlowSender::drained() const {
   return closed_ || (online_ && pending_.empty() && later_.empty() && !ask_due_ &&
-                     !(quorum_.has_value() && quorum_->probe_due()) && frame_left_ == 0 && cursor_->lag() == 0);
+                     !(quorum_.has_value() && quorum_->probe_due()) && frame_left_ == 0 && cursor_->lag() == 0 &&
+                     !hints_.Due(cursor_->lsn()));
 }
 
 void FlowSender::Send() {
@@ -324,6 +325,7 @@ void FlowSender::Send() {
       if (!later_.empty()) pending_ += std::exchange(later_, {});
       if (std::exchange(ask_due_, false)) pending_ += EncodeAck(FrameType::kAsk, asked_);
       if (quorum_.has_value() && quorum_->probe_due()) pending_ += quorum_->TakeProbe();
+      while (!rerun_ && pending_.size() < kFrameBytes && hints_.Due(cursor_->lsn())) pending_ += *hints_.Pop();
       if (cursor_->lag() != 0 && !rerun_) {
         const size_t n = cursor_->Peek(pieces, kPieces, kFrameBytes);
         for (size_t i = 0; i < n; ++i) frame_left_ += pieces[i].iov_len;

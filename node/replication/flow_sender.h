@@ -19,6 +19,7 @@
 #include "node/replication/flow_feed.h"
 #include "node/replication/flow_frame.h"
 #include "node/replication/flow_spill.h"
+#include "node/replication/hint_queue.h"
 #include "node/replication/logsync.h"
 #include "node/replication/quorum_flow.h"
 #include "node/replication/replication.h"
@@ -77,6 +78,8 @@ class FlowSender {
   void Probe(uint64_t number) {
     if (quorum_.has_value()) quorum_->Probe(number);
   }
+  bool takes_hints() const { return !closed_ && flow_.request.version >= kUseHintsFlowVersion; }
+  HintQueue& hints() { return hints_; }
   // Says why, if that can be said at once, and closes. The loop removes it once it may be: see idle.
   void Close(std::string_view why);
 
@@ -168,6 +171,7 @@ class FlowSender {
   bool in_step_ = false;                     // see AckBoard::Seat::KeepStep
   storage::Lsn received_ = 0, durable_ = 0;  // acknowledged
   std::optional<QuorumFlow> quorum_;
+  HintQueue hints_;
 };
 
 }  // namespace skein::node

@@ -90,7 +90,6 @@ Staging FullSync::StagingOf(uint32_t shard, bool fetches) const {
 absl::StatusOr<std::unique_ptr<FullSync::Transfer>> FullSync::Begin(LoopReplication& loop, const Offer& offer) {
   storage::StagedLoad::Options options{.data = node_->DataOptions(loop.config()),
                                        .shard = offer.shard,
-                                       .access_rule = loop.config().access_rule(),
                                        .plain = offer.plain,
                                        .in_memory = offer.staging != Staging::kFile};
   options.data.shards = offer.shape ? offer.shape->shards : node_->shard_count();

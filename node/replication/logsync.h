@@ -24,6 +24,8 @@ inline constexpr uint32_t kOldestFlowVersion = 1;
 inline constexpr uint32_t kNodeIdFlowVersion = 4;
 // From this version on, a restarted primary can compare its RDB file with that of a replica.
 inline constexpr uint32_t kSavedPositionFlowVersion = 6;
+// From this version on, a replica accepts use hints.
+inline constexpr uint32_t kUseHintsFlowVersion = 6;
 // The highest record level (storage/log/effect.h) that a replica of this version can read.
 inline uint8_t LevelOf(uint32_t flow_version) {
   static_assert(storage::kEffectLevel == 4, "a new level needs a new flow version; versions 3 and 4 read level 2");

@@ -42,6 +42,23 @@ void LoopReplication::Add(NewFlow flow, AckBoard::Seat seat, FlowSender::Counts*
   senders_.back()->Start();
   // A flow that was refused does not lower the level.
   SetLevels();
+  ShareUseHints();
+}
+
+void LoopReplication::ShareUseHints() {
+  constexpr size_t kQueuedBytesOfNode = size_t{8} << 20;
+  for (ShardHost* const host : home_->hosts()) {
+    const auto takes = [host](const auto& sender) { return &sender->host() == host && sender->takes_hints(); };
+    const ShardGuard guard(locks_, host);
+    if (!guard) continue;
+    for (const std::string& batch : host->shard()->TakeUseHints(std::ranges::any_of(senders_, takes))) {
+      if (host->log() == nullptr) break;
+      const auto frame = std::make_shared<const std::string>(EncodeFrame(FrameType::kUseHints, batch));
+      for (const auto& sender : senders_) {
+        if (takes(sender)) sender->hints().Push(host->log()->end(), frame, kQueuedBytesOfNode / node_->shard_count());
+      }
+    }
+  }
 }
 
 void LoopReplication::OnTopology(const bus::Topology& topology) {
@@ -259,6 +276,7 @@ void LoopReplication::OnProgress() {
 }
 
 void LoopReplication::Tick() {
+  if (loop_->config().access_rule().evicts_by_use) ShareUseHints();
   for (size_t i = 0; i < senders_.size(); ++i) senders_[i]->Tick();
   for (size_t i = 0; i < receivers_.size(); ++i) receivers_[i]->Tick();
   for (const auto& inquiry : inquiries_) inquiry->Tick();

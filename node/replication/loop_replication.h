@@ -108,6 +108,8 @@ class LoopReplication final : public LogFollowers {
   // Shards write what all that follow them can read.
   void SetLevels();
   uint8_t LevelOfMembers() const;
+  // Gives the senders the use hints that their shards have collected.
+  void ShareUseHints();
 
   ReplicationHost* const node_;
   EventLoop* const loop_;

@@ -56,7 +56,7 @@ class ScratchData {
     for (uint32_t db = 0; db < std::min(from.databases(), shard_->databases()); ++db) {
       storage::IntText digits;
       const storage::Entry* const entry = from.Find(db, key, storage::Shard::Touch::kNo);
-      if (entry != nullptr) shard_->LoadItem(storage::ItemOf(db, *entry, &digits));
+      if (entry != nullptr) shard_->LoadItem(storage::ItemOf(from, db, *entry, &digits));
     }
   }
 

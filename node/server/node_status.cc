@@ -42,7 +42,7 @@ Part PartOf(Loop& loop) {
   Part part;
   part.stats = loop.stats();
   for (const ShardFigures& shard : loop.shard_figures()) {
-    part.data += shard.used_bytes;
+    part.data += shard.memory.data;
     part.expired += shard.expired_keys;
     part.evicted += shard.evicted_keys;
     part.keys += shard.keys;

@@ -4,9 +4,9 @@
 #include <optional>
 #include <utility>
 
+#include "node/api/memory_account.h"
 #include "node/util/random.h"
 #include "storage/keyspace/keyspace.h"
-#include "storage/log/backlog.h"
 
 namespace skein::node {
 namespace {
@@ -21,6 +21,8 @@ constexpr uint64_t kNear = 8, kUnseen = 64;
 // The quota of a round in which shards only sample their keys.
 constexpr uint64_t kOnlySurvey = 1;
 constexpr uint64_t kRetryMs = 1;
+// Too little to make any write wait, even in all shards together.
+constexpr uint64_t kSmallAofBuffer = 16 << 10;
 
 bool InRound(ShardHost* host) { return host->memory().quota.load(std::memory_order_acquire) != 0; }
 bool MayEvict(ShardHost* host) { return host->memory().may_evict.load(std::memory_order_acquire); }
@@ -36,25 +38,61 @@ uint32_t PolicyOf(const Config& config) {
 }  // namespace
 
 void MemoryLimit::Publish(ShardHost& host) {
-  // What waits to be freed is as good as free.
-  uint64_t used = host.shard()->used_bytes() - host.shard()->reclaiming_bytes();
-  uint64_t pinned = 0, unwritten = 0;
-  if (storage::Log* const log = host.log()) {
-    unwritten = log->pending_bytes();
-    // What replicas that lag keep beyond its limit has a limit of its own, and is not made room for by refusing writes.
-    if (const storage::Backlog* const backlog = log->backlog()) {
-      const uint64_t all = backlog->memory();
-      pinned = std::min(all, backlog->extra_memory());
-      used += all - pinned;
-    }
-  }
+  const MemoryAccount account = MemoryAccount::Of(*host.shard());
+  // A log that has failed refuses its own writes. Those of other shards must not wait for it.
+  const bool log_failed = account.aof_buffer > kSmallAofBuffer && absl::IsFailedPrecondition(host.log()->MayWrite());
   const ShardHost::State& state = host.state();
   const uint64_t entry_bytes = host.shard()->entry_bytes();
   ShardHost::MemoryUse& use = host.memory();
   use.unpaid.store(state.unpaid + entry_bytes - std::min(state.entry_bytes, entry_bytes), std::memory_order_relaxed);
-  use.pinned.store(pinned, std::memory_order_relaxed);
-  use.stored.store(used, std::memory_order_relaxed);
-  use.used.store(used + unwritten, std::memory_order_release);
+  use.pinned.store(account.replica_lag, std::memory_order_relaxed);
+  use.aof_buffer.store(log_failed ? 0 : account.aof_buffer, std::memory_order_relaxed);
+  // Snapshots write large values last, so a single one would otherwise hold writes until the end.
+  use.snapshot_retained.store(account.snapshot_retained - account.largest_retained, std::memory_order_relaxed);
+  use.lazy_free.store(account.lazy_free, std::memory_order_relaxed);
+  use.used.store(account.counted(), std::memory_order_release);
+}
+
+bool MemoryLimit::NearLimit() const {
+  uint64_t all = shards_.other_bytes();
+  for (ShardHost* host : shards_.hosts()) {
+    const ShardHost::MemoryUse& use = host->memory();
+    all += use.used.load() + use.aof_buffer.load() + use.snapshot_retained.load() + use.lazy_free.load();
+  }
+  return IsNear(all, loop_->config().maxmemory);
+}
+
+MemoryLimit::Overflow MemoryLimit::PublishedOverflow() const {
+  uint64_t aof_buffer = 0, retained = 0, lazy_free = 0;
+  const bool long_holds = shards_.any_held_long();
+  for (ShardHost* host : shards_.hosts()) {
+    // Writes to other shards must not wait for a script.
+    if (long_holds && host->lock().held_long()) continue;
+    aof_buffer += host->memory().aof_buffer.load(std::memory_order_relaxed);
+    retained += host->memory().snapshot_retained.load(std::memory_order_relaxed);
+    lazy_free += host->memory().lazy_free.load(std::memory_order_relaxed);
+  }
+  const uint64_t limit = loop_->config().maxmemory, own = MemoryAccount::TransientLimit(limit);
+  const auto beyond = [own](uint64_t bytes) { return bytes - std::min(bytes, own); };
+  const uint64_t excess = beyond(aof_buffer) + beyond(retained) + beyond(lazy_free);
+  if (excess == 0 || UsedByAll() + excess <= limit) return Overflow::kNone;
+  return aof_buffer > own ? Overflow::kAofBuffer : Overflow::kDeletedData;
+}
+
+MemoryLimit::Overflow MemoryLimit::FindOverflow(ShardHost& host) {
+  if (loop_->config().maxmemory == 0 || PublishedOverflow() == Overflow::kNone) return Overflow::kNone;
+  refresh_due_ = true;
+  Publish(host);
+  return PublishedOverflow();
+}
+
+void MemoryLimit::RefreshAll() {
+  for (ShardHost* host : shards_.hosts()) {
+    const ShardGuard guard(locks_, host);
+    if (!guard) continue;
+    host->shard()->Housekeep();  // what the background thread's queue had no room for
+    Publish(*host);
+  }
 }
 
 uint64_t MemoryLimit::UsedByAll() const {
@@ -67,13 +105,8 @@ bool MemoryLimit::Exhausted() const {
   const Config& config = loop_->config();
   if (config.maxmemory == 0 || UsedByAll() <= config.maxmemory) return false;
   if (PolicyOf(config) != 0 && std::ranges::any_of(shards_.hosts(), MayEvict)) return false;
-  // A refusal needs current figures: a shard may just have evicted its last key, or written its log.
-  uint64_t used = shards_.other_bytes();
-  for (ShardHost* host : shards_.hosts()) {
-    used += host->memory().stored.load(std::memory_order_relaxed);
-    if (const storage::Log* const log = host->current_log()) used += log->pending_bytes();
-  }
-  return used > config.maxmemory;
+  // A refusal needs current figures: a shard may just have evicted its last key.
+  return UsedByAll() > config.maxmemory;
 }
 
 void MemoryLimit::AccountForWrite(ShardHost& host) {
@@ -86,7 +119,17 @@ void MemoryLimit::AccountForWrite(ShardHost& host) {
   if (HasSpareRoom(host)) return;
   // The next write, to whatever shard, sees what this one has added or deleted.
   Publish(host);
-  if (!shards_.short_of_memory() && IsNear(UsedByAll(), loop_->config().maxmemory)) shards_.set_short_of_memory(true);
+  if (shards_.short_of_memory()) return;
+  NearLimit() ? shards_.set_short_of_memory(true) : GrantRoom(host);
+}
+
+void MemoryLimit::GrantRoom(ShardHost& host) {
+  const uint64_t unseen = loop_->config().maxmemory / kUnseen / shards_.count();
+  ShardHost::State& state = host.state();
+  state.entry_bytes = host.shard()->entry_bytes();
+  state.room_from = state.entry_bytes - std::min(state.entry_bytes, unseen);
+  state.room_until = state.entry_bytes + unseen;
+  state.room_until_lsn = host.end() + unseen;
 }
 
 void MemoryLimit::Tend(ShardHost& host) {
@@ -126,6 +169,7 @@ void MemoryLimit::WakeFor(ShardHost& host) {
 }
 
 void MemoryLimit::OnTurn() {
+  if (std::exchange(refresh_due_, false)) RefreshAll();
   for (ShardHost* host : std::exchange(helps_all_shards_, false) ? shards_.hosts() : home_->hosts()) {
     if (!InRound(host)) continue;
     Tend(*host);
@@ -139,9 +183,9 @@ bool MemoryLimit::MakeRoom(ShardHost& host) {
   ShardHost::State& state = host.state();
   ShardHost::MemoryUse& use = host.memory();
   const uint64_t limit = loop_->config().maxmemory, used = UsedByAll();
-  shards_.set_short_of_memory(IsNear(used, limit));
-  const uint64_t before = std::exchange(state.entry_bytes, host.shard()->entry_bytes());
-  state.room_until = state.entry_bytes + limit / kUnseen / shards_.count();
+  shards_.set_short_of_memory(IsNear(used, limit) || NearLimit());
+  const uint64_t before = state.entry_bytes;
+  GrantRoom(host);
   const bool fits = used <= limit || limit == 0;
   const uint32_t policy = PolicyOf(loop_->config());
   if (fits || policy == 0) {
@@ -205,15 +249,20 @@ bool MemoryLimit::EvictionLags(ShardHost& host, uint64_t request_bytes) {
 bool MemoryLimit::HoldsWrite(const ShardWork& work, ShardHost& host) {
   host.state().allocated_before_write.reset();  // an admitted write may have been redirected or refused
   const uint64_t bytes = work.request_bytes();
-  // Commands such as FLUSHALL do not wait for defragmentation.
-  const bool paced = host.shard()->writes_held() && work.spec->scope != Scope::kAllShards;
+  // Commands such as FLUSHALL do not wait for defragmentation or transient memory.
+  const bool exempt = work.spec->scope == Scope::kAllShards;
+  const bool paced = host.shard()->writes_held() && !exempt;
   const bool may_grow = (work.judged_as->flags & (kFlagDenyOom | kFlagMayReplicate)) != 0;
-  if (!paced && !(may_grow && EvictionLags(host, bytes))) return false;
-  const bool small = bytes <= SmallWriteBudget::kLargestRequest;
+  const Overflow overflow = exempt ? Overflow::kNone : FindOverflow(host);
+  // Every write adds to the AOF buffer, even if it allocates nothing.
+  const bool overflows = overflow == Overflow::kAofBuffer || (overflow == Overflow::kDeletedData && may_grow);
+  if (!overflows && !paced && !(may_grow && EvictionLags(host, bytes))) return false;
+  const bool small = bytes <= SmallWriteBudget::kLargestRequest && overflow != Overflow::kAofBuffer;
   if (small && small_writes_.Available(loop_->now_mono_ms())) {
     host.state().allocated_before_write = host.shard()->keyspace().allocated_bytes();
     return false;
   }
+  if (overflows) ++loop_->stats().transient_write_holds;
   // Defragmentation wakes the large writes that it holds. The others need the timer.
   if ((small || !paced) && !retry_.active()) retry_.Start(kRetryMs);
   return true;

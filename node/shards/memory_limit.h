@@ -8,6 +8,9 @@
 // A shard's home loop and its writers evict its quota, one time slice in each turn. The next round begins only when all
 // have finished, so a busy shard does not lose its keys in place of an idle one. While the rounds are behind, a shard
 // also evicts as much as it grows. If it cannot, its writes wait, and so do large writes to any shard.
+//
+// Transient memory (node/api/memory_account.h) never causes eviction or an error. Each kind may take its own limit, and
+// together they may take what is free of maxmemory. Beyond that, writes wait. None of it needs a write to be freed.
 #ifndef SKEIN_NODE_SHARDS_MEMORY_LIMIT_H_
 #define SKEIN_NODE_SHARDS_MEMORY_LIMIT_H_
 
@@ -38,10 +41,15 @@ class MemoryLimit {
   // Whether that is so without a look at the other shards.
   bool HasSpareRoom(ShardHost& host) const {
     if (loop_->config().maxmemory == 0) return true;
-    return host.shard()->entry_bytes() <= host.state().room_until && !shards_.short_of_memory();
+    const ShardHost::State& state = host.state();
+    const uint64_t bytes = host.shard()->entry_bytes();
+    return !shards_.short_of_memory() && bytes >= state.room_from && bytes <= state.room_until &&
+           host.end() <= state.room_until_lsn;
   }
 
-  // Whether a write has to wait for eviction or defragmentation. EventLoop::NotifyProgress follows.
+  // Whether transient memory is beyond its bounds.
+  bool AwaitsFreeing(ShardHost& host) { return FindOverflow(host) != Overflow::kNone; }
+  // Whether a write has to wait for that, for eviction or for defragmentation. EventLoop::NotifyProgress follows.
   bool HoldsWrite(const ShardWork& work, ShardHost& host);
   // After each write, outside of its bracket.
   void AfterWrite(ShardHost& host) {
@@ -56,8 +64,18 @@ class MemoryLimit {
   void OnTurn();
 
  private:
+  enum class Overflow : uint8_t { kNone, kDeletedData, kAofBuffer };
+
+  Overflow FindOverflow(ShardHost& host);
+  Overflow PublishedOverflow() const;
+  // Transient memory shrinks without a write that would publish it.
+  void RefreshAll();
+  // Whether counted and transient memory together are near the limit.
+  bool NearLimit() const;
   // Keeps the node below the limit as far as this shard can. False: there is no room.
   bool MakeRoom(ShardHost& host);
+  // Lets the shard and its log change by a small part of the limit before a write publishes them again.
+  void GrantRoom(ShardHost& host);
   void Tend(ShardHost& host);
   void AccountForWrite(ShardHost& host);
   // Whether eviction is too far behind for a request of this size.
@@ -90,6 +108,7 @@ class MemoryLimit {
   EvictionPlan plan_;
   std::vector<storage::EvictionSurvey> surveys_;
   bool helps_all_shards_ = false;  // in its next turn it evicts for them, whoever their home loop is
+  bool refresh_due_ = false;       // see RefreshAll
   int64_t spent_nanos_ = 0;        // on eviction in this turn
   int64_t seen_over_ms_ = 0;       // the last tick, if the node was above its limit then
 };

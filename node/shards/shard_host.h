@@ -52,14 +52,16 @@ class ShardHost final : public storage::MutationObserver {
     BlockedClients blocked;
     TrackedKeys tracked;
     // See MemoryLimit.
-    uint64_t room_until = 0, evicted = 0, entry_bytes = 0, unpaid = 0;
+    storage::Lsn room_until_lsn = 0;
+    uint64_t room_from = 0, room_until = 0, evicted = 0, entry_bytes = 0, unpaid = 0;
     std::optional<uint64_t> allocated_before_write;  // if the SmallWriteBudget pays for it
   };
 
   // The shard's part of maxmemory. Any thread.
   struct alignas(64) MemoryUse {
-    std::atomic<uint64_t> used{0};
-    std::atomic<uint64_t> stored{0};    // `used` without the records that the log has yet to write
+    std::atomic<uint64_t> used{0};  // MemoryAccount::counted
+    // The transient memory that writes may have to wait for.
+    std::atomic<uint64_t> aof_buffer{0}, snapshot_retained{0}, lazy_free{0};
     std::atomic<uint64_t> unpaid{0};    // growth that eviction has yet to make up for
     std::atomic<uint64_t> pinned{0};    // by replicas that lag; not part of `used`
     std::atomic<bool> may_evict{true};  // false: at the last try there was nothing

@@ -84,7 +84,7 @@ absl::Status WriteKeys(const Shard& shard, RdbEncoder* encoder, Appender* out, M
       uint64_t keys = 0;
       cursor = shard.Scan(db, cursor, kScanStep, kNoSlot, [&](const Entry& entry) {
         IntText scratch;
-        encoder->Add(ItemOf(db, entry, &scratch));
+        encoder->Add(ItemOf(shard, db, entry, &scratch));
         ++keys;
       });
       meter->Add(keys);
@@ -115,12 +115,12 @@ absl::Status WriteBase(FileSystem* fs, const std::string& path, const Shard& sha
 
 }  // namespace
 
-RdbItem ItemOf(uint32_t db, const Entry& entry, IntText* scratch) {
+RdbItem ItemOf(const Shard& shard, uint32_t db, const Entry& entry, IntText* scratch) {
   RdbItem item;
   item.db = db;
   item.key = entry.key();
   item.expire_at = entry.expire_at();
-  item.access = entry.access();
+  item.use = shard.UseOf(entry);
   SetValue(entry, scratch, &item);
   return item;
 }

@@ -24,7 +24,7 @@ namespace skein::storage {
 using OfflineProgress = std::function<void(std::string_view phase, uint64_t done, uint64_t total)>;
 
 // The entry as an RDB file carries it; its views are of the entry and of `scratch`.
-RdbItem ItemOf(uint32_t db, const Entry& entry, IntText* scratch);
+RdbItem ItemOf(const Shard& shard, uint32_t db, const Entry& entry, IntText* scratch);
 
 struct LayoutWriterOptions {
   uint32_t databases = 16;

@@ -11,6 +11,7 @@
 
 #include "absl/status/status.h"
 #include "storage/base/types.h"
+#include "storage/keyspace/access.h"
 #include "storage/keyspace/limits.h"
 #include "storage/log/log.h"
 
@@ -71,6 +72,7 @@ struct DataSetOptions {
   LoadProgress* progress = nullptr;       // told how far Open has read; null: nobody
   SaveOptions save;
   ValueLimits limits = {};
+  AccessRule access_rule = {};
   std::string append_file = "appendonly.aof";  // --appendfilename: what a folder of Redis or Valkey calls its files
   // In a cluster, only databases below this one may hold keys at startup. 0: not in a cluster.
   uint32_t cluster_databases = 0;

@@ -69,7 +69,9 @@ class BaseVisitor : public RdbVisitor {
       if (SkipMisplacedKey(item)) return absl::OkStatus();
       return absl::DataLossError("a key of another shard than " + PlaceOf(shard_, manifest_.shards.size()));
     }
-    ++keys_;
+    if (++keys_ == 1 && sink_ != nullptr) {
+      if (const std::optional<BaseHead> found = head().value_or(std::nullopt)) sink_->SetBaseTime(found->time);
+    }
     return sink_ == nullptr ? absl::OkStatus() : sink_->Load(item);
   }
   absl::StatusOr<std::optional<BaseHead>> head() const { return head_.Finish(); }

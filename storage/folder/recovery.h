@@ -30,6 +30,8 @@ namespace skein::storage {
 class RecordSink {
  public:
   virtual ~RecordSink() = default;
+  // Before the first key: when the base was taken.
+  virtual void SetBaseTime(UnixMillis /*time*/) {}
   // A key of the base; the views live until it returns. Whether it belongs to the shard has been checked.
   virtual absl::Status Load(const RdbItem& /*item*/) { return absl::OkStatus(); }
   // The same of a function library.
@@ -46,6 +48,7 @@ class ShardSink : public RecordSink {
  public:
   // `shard` outlives the sink. It decides no expiry from now on: a key that is past its time goes when its DEL comes.
   explicit ShardSink(Shard* shard);
+  void SetBaseTime(UnixMillis time) override { shard_->set_loading_time(time); }
   absl::Status Load(const RdbItem& item) override;
   absl::Status LoadLibrary(std::string_view source) override;
   void LoadEnd() override;

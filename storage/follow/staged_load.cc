@@ -189,7 +189,7 @@ absl::Status StagedLoad::Read(const Source& source) {
   shard.databases = options_.data.databases;
   shard.limits = options_.data.limits;
   tables_.push_back(std::make_unique<Shard>(shard, nullptr));
-  tables_.front()->set_access_rule(options_.access_rule);
+  tables_.front()->set_access_rule(options_.data.access_rule);
   if (options_.in_memory && !options_.data.append_only) return Decode(source, nullptr);
 
   std::random_device random;
@@ -214,8 +214,7 @@ absl::Status StagedLoad::Create(SaveFile* copy) {
 absl::Status StagedLoad::Decode(const Source& source, SaveFile* copy) {
   SourceFile file(source, options_.plain ? nullptr : copy);
   Loader loader(this, options_.plain ? copy : nullptr);
-  const RdbDecoderOptions decoding{.now = head_.time,
-                                   .skip_unsupported = options_.plain && options_.data.skip_unsupported};
+  const RdbDecoderOptions decoding{.skip_unsupported = options_.plain && options_.data.skip_unsupported};
   const absl::StatusOr<RdbInfo> info = ReadRdb(&file, kPrimaryRdb, 0, decoding, &loader);
   if (!info.ok()) return info.status();
   if (absl::Status status = file.ExpectEndAt(info->size); !status.ok()) return status;

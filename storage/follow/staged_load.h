@@ -27,7 +27,6 @@ class StagedLoad {
   struct Options {
     DataSetOptions data = {};  // of the data set that will take it
     uint32_t shard = 0;
-    AccessRule access_rule = {};
     bool plain = false;      // an RDB file of Redis or Valkey instead of a base; it starts a new history
     bool in_memory = false;  // the keys are loaded as they arrive, and there is a file only with data.append_only
   };

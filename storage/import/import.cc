@@ -129,7 +129,6 @@ absl::StatusOr<uint64_t> LoadRdb(const DataSetOptions& options, File* file, cons
                                  const std::vector<bool>& wanted = {}) {
   Loader loader(options, path, now, shards, wanted, report);
   RdbDecoderOptions decoder;
-  decoder.now = WallClock();
   decoder.verify_checksum = options.save.checksum;
   decoder.skip_unsupported = options.skip_unsupported;
   uint64_t told = 0;

@@ -20,11 +20,16 @@ struct AccessRule {
   bool counts = false;         // a counter, not a clock
   uint32_t log_factor = 10;    // how slowly it grows (lfu-log-factor)
   uint32_t decay_minutes = 1;  // in which it falls by one; 0: it does not (lfu-decay-time)
+  bool evicts_by_use = false;  // an LRU or LFU policy: key use is saved, replicated and migrated
   bool operator==(const AccessRule&) const = default;
 };
 
 // Of a new key: so it is not the first to go before it has been used again.
 inline constexpr uint32_t kFirstFrequency = 5;
+
+// Clocks of loops and nodes differ. A last use up to this far in the future counts as now, and has not wrapped around.
+inline constexpr uint32_t kMaxSkewMinutes = 60;
+inline constexpr uint32_t kMaxIdleSeconds = kAccessMask - kMaxSkewMinutes * 60;
 
 inline uint32_t MinuteOf(UnixMillis now) { return static_cast<uint32_t>(now / 60'000) & 0xffff; }
 
@@ -33,11 +38,15 @@ inline uint32_t FrequencyOf(uint32_t access, UnixMillis now, const AccessRule& r
   const uint32_t counter = access & 0xff;
   if (rule.decay_minutes == 0) return counter;
   const uint32_t elapsed = (MinuteOf(now) - (access >> 8)) & 0xffff;
+  if (elapsed > 0xffff - kMaxSkewMinutes) return counter;
   return counter - std::min(counter, elapsed / rule.decay_minutes);
 }
 
 // Seconds since its last use.
-inline uint32_t IdleSecondsOf(uint32_t access, UnixMillis now) { return (LruClock(now) - access) & kAccessMask; }
+inline uint32_t IdleSecondsOf(uint32_t access, UnixMillis now) {
+  const uint32_t idle = (LruClock(now) - access) & kAccessMask;
+  return idle > kMaxIdleSeconds ? 0 : idle;
+}
 
 inline uint32_t FirstAccess(UnixMillis now, const AccessRule& rule) {
   return rule.counts ? MinuteOf(now) << 8 | kFirstFrequency : LruClock(now);
@@ -53,6 +62,31 @@ inline uint32_t NextAccess(uint32_t access, UnixMillis now, const AccessRule& ru
   if (counter < 255 && uint64_t{random} * one_in < (uint64_t{1} << 32)) ++counter;
   return MinuteOf(now) << 8 | counter;
 }
+
+// The use of a key independent of any clock, as RDB files and RESTORE state it.
+struct KeyUse {
+  enum class Kind : uint8_t { kUnknown, kIdleSeconds, kFrequency };
+
+  static KeyUse Idle(uint64_t seconds) {
+    return {Kind::kIdleSeconds, static_cast<uint32_t>(std::min<uint64_t>(seconds, kMaxIdleSeconds))};
+  }
+  static KeyUse Frequency(uint8_t counter) { return {Kind::kFrequency, counter}; }
+  // Unknown unless the policy evicts by use.
+  static KeyUse Of(uint32_t access, UnixMillis now, const AccessRule& rule) {
+    if (!rule.evicts_by_use) return {};
+    return rule.counts ? KeyUse{Kind::kFrequency, FrequencyOf(access, now, rule)} : Idle(IdleSecondsOf(access, now));
+  }
+
+  // Access data for an entry; that of a new key if the rule tracks something else.
+  uint32_t ToAccess(UnixMillis now, const AccessRule& rule) const {
+    if (kind != (rule.counts ? Kind::kFrequency : Kind::kIdleSeconds)) return FirstAccess(now, rule);
+    return rule.counts ? MinuteOf(now) << 8 | value : (LruClock(now) - value) & kAccessMask;
+  }
+  bool operator==(const KeyUse&) const = default;
+
+  Kind kind = Kind::kUnknown;
+  uint32_t value = 0;
+};
 
 // A maxmemory-policy.
 struct EvictionRule {

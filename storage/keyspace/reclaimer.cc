@@ -8,8 +8,6 @@ namespace {
 
 // Entries freed in a step: about a tenth of a millisecond when none is in the processor's cache.
 constexpr size_t kStepEntries = 1024;
-// Freeing values below this takes the allocator no longer than freeing small ones.
-constexpr size_t kLargeValue = 256u << 10;
 
 thread_local uint64_t largest_job = 0;
 
@@ -85,11 +83,13 @@ void Reclaimer::Add(Entry* entry) {
   if (bytes < kLargeValue) {
     EntryOps::Free(entry);
   } else {
+    borrowed_.OnDeleted(entry->key());
     Hand(std::make_unique<EntryJob>(entry, freed_), bytes, 1);
   }
 }
 
 bool Reclaimer::Step() {
+  borrowed_.Prune();
   if (!jobs_.empty() && !jobs_.front()->Step()) jobs_.pop_front();
   return !jobs_.empty();
 }

@@ -12,12 +12,16 @@
 #include <memory>
 
 #include "storage/base/background_free.h"
+#include "storage/keyspace/borrowed_values.h"
 #include "storage/keyspace/keyspace.h"
 
 namespace skein::storage {
 
 class Reclaimer {
  public:
+  // Freeing values below this takes the allocator no longer than freeing small ones.
+  static constexpr size_t kLargeValue = 256u << 10;
+
   // `background` may be null.
   explicit Reclaimer(BackgroundFree* background);
   ~Reclaimer();
@@ -32,6 +36,7 @@ class Reclaimer {
   // Frees a bounded amount of what waits on this thread; true if more is left.
   bool Step();
   uint64_t bytes() const;
+  BorrowedValues& borrowed() { return borrowed_; }
 
   // An object is a large value, or a key of a database. Those that are freed at once are not counted.
   uint64_t pending_objects() const { return handed_objects_ - freed_->objects; }
@@ -56,6 +61,7 @@ class Reclaimer {
   std::shared_ptr<Freed> freed_ = std::make_shared<Freed>();
   uint64_t handed_ = 0, handed_objects_ = 0, objects_at_reset_ = 0;
   std::deque<std::unique_ptr<BackgroundFree::Job>> jobs_;  // for Step
+  BorrowedValues borrowed_;
 };
 
 }  // namespace skein::storage

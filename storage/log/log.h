@@ -87,7 +87,7 @@ class Log {
   virtual Lsn durable() const = 0;
   // Everything before this has been given to the operating system: the death of the process cannot lose it.
   virtual Lsn written() const = 0;
-  // Bytes appended and not yet written: what MayWrite limits and what maxmemory counts.
+  // Bytes appended and not yet written: what MayWrite limits.
   virtual uint64_t pending_bytes() const = 0;
 
   // For how long the disk has kept a write or sync of this log waiting, in milliseconds; 0: it keeps none.

@@ -22,7 +22,7 @@ void Distribute(const Shard& from, std::vector<ShardSink>* to) {
       cursor = from.Scan(db, cursor, kStep, kNoSlot, [&](const Entry& entry) {
         IntText scratch;
         // A sink takes whatever has been checked already.
-        (*to)[KeySlot(entry.key()) % to->size()].Load(ItemOf(db, entry, &scratch)).IgnoreError();
+        (*to)[KeySlot(entry.key()) % to->size()].Load(ItemOf(from, db, entry, &scratch)).IgnoreError();
       });
     } while (cursor != 0);
   }

@@ -181,14 +181,14 @@ absl::Status Reading::Expiry(bool millis) {
 absl::Status Reading::Idle() {
   uint64_t seconds;
   if (!reader_.Length(&seconds)) return reader_.status();
-  item_.access = AccessOfIdle(options_.now, seconds);
+  item_.use = KeyUse::Idle(seconds);
   return absl::OkStatus();
 }
 
 absl::Status Reading::Frequency() {
   uint8_t counter;
   if (!reader_.Little(&counter)) return reader_.status();
-  item_.access = AccessOfFrequency(options_.now, counter);
+  item_.use = KeyUse::Frequency(counter);
   return absl::OkStatus();
 }
 

@@ -48,14 +48,13 @@ class RdbVisitor {
   }
   // The source of a function library, which has a name.
   virtual absl::Status OnLibrary(std::string_view /*source*/) { return absl::OkStatus(); }
-  // The views live until it returns. `item.access` is 0 unless the file says otherwise (LFU or idle time: see below).
+  // The views live until it returns.
   virtual absl::Status OnItem(const RdbItem& item) = 0;
   // Only with RdbDecoderOptions::skip_unsupported. Whoever sets that must tell the user what was skipped.
   virtual absl::Status OnSkipped(const RdbUnsupported& /*skipped*/) { return absl::OkStatus(); }
 };
 
 struct RdbDecoderOptions {
-  UnixMillis now = 0;                // for idle times, which are counted back from it into an LRU clock
   bool verify_checksum = true;       // rdbchecksum; a checksum of 0 in the file is never checked
   uint64_t max_string = kMaxString;  // longer strings are refused
   // Told now and then: bytes read so far. For progress bars. May be null.

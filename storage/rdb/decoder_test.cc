@@ -13,8 +13,6 @@
 namespace skein::storage {
 namespace {
 
-constexpr UnixMillis kNow = 1'800'000'000'000;
-
 using Item = Remembered::Item;
 
 Item Plain(std::string key, std::string value) { return {0, std::move(key), std::move(value), kNoExpiry, 0}; }
@@ -35,7 +33,7 @@ class Version : public testing::TestWithParam<int> {};
 TEST_P(Version, IsRead) {
   const std::string file = Fixture("version-" + std::to_string(GetParam()) + ".rdb");
   Remembered seen;
-  const auto info = ReadBytes(file, &seen, {.now = kNow});
+  const auto info = ReadBytes(file, &seen);
   ASSERT_TRUE(info.ok()) << MessageOf(info.status());
   EXPECT_EQ(info->version, GetParam());
   EXPECT_EQ(info->valkey, GetParam() == 80);
@@ -52,8 +50,8 @@ TEST_P(Version, IsRead) {
       {9, "plain", "in nine", kNoExpiry, 0},
   };
   if (GetParam() == 9) {
-    expected.push_back({9, "idle", "i", kNoExpiry, LruClock(kNow - 60'000)});
-    expected.push_back({9, "freq", "f", kNoExpiry, AccessOfFrequency(kNow, 7)});
+    expected.push_back({9, "idle", "i", kNoExpiry, 60});
+    expected.push_back({9, "freq", "f", kNoExpiry, 7});
   }
   EXPECT_EQ(seen.items, expected);
   EXPECT_EQ(seen.hints.size(), GetParam() == 7 ? 1u : 0u);
@@ -99,14 +97,14 @@ TEST(RdbDecoder, ReadsTheStringsOfRedisServer) {
 
 TEST(RdbDecoder, ReadsWhatWasUsedWhen) {
   Remembered seen;
-  ASSERT_TRUE(ReadBytes(Fixture("lru-7.0.rdb"), &seen, {.now = kNow}).ok());
+  ASSERT_TRUE(ReadBytes(Fixture("lru-7.0.rdb"), &seen).ok());
   ASSERT_NE(seen.Find("idle"), nullptr);
-  EXPECT_EQ(seen.Find("idle")->access, LruClock(kNow - 5'000'000));
-  EXPECT_EQ(seen.Find("k")->access, LruClock(kNow));
+  EXPECT_EQ(seen.Find("idle")->use, 5000u);
+  EXPECT_EQ(seen.Find("k")->use, 0u);
   Remembered frequent;
-  ASSERT_TRUE(ReadBytes(Fixture("lfu-7.0.rdb"), &frequent, {.now = kNow}).ok());
+  ASSERT_TRUE(ReadBytes(Fixture("lfu-7.0.rdb"), &frequent).ok());
   ASSERT_NE(frequent.Find("freq"), nullptr);
-  EXPECT_EQ(frequent.Find("freq")->access & 0xff, 77u);
+  EXPECT_EQ(frequent.Find("freq")->use, 77u);
 }
 
 TEST(RdbDecoder, LooksAtNothingBehindTheEnd) {

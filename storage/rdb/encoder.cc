@@ -8,7 +8,7 @@
 namespace skein::storage {
 namespace {
 
-// What stands before a key: the database, and when the key goes.
+// What stands before a key: its database, or its expiration and use.
 constexpr size_t kMaxHead = 19;
 
 void WriteLibraries(const Libraries& libraries, RdbWriter* writer) {
@@ -95,9 +95,12 @@ void RdbEncoder::SizeHint(uint32_t db, uint64_t keys, uint64_t expiring) {
 void RdbEncoder::Add(const RdbItem& item) {
   BeginCall();
   SelectDb(item.db);
-  char bytes[1 + sizeof(item.expire_at) + 1];
+  char bytes[kMaxHead + 1];
   char* end = bytes;
   if (item.expire_at != kNoExpiry) end = PutLittle(PutByte(end, rdb::kExpireTimeMs), item.expire_at);
+  if (item.use.kind == KeyUse::Kind::kIdleSeconds) end = PutLength(PutByte(end, rdb::kIdle), item.use.value);
+  if (item.use.kind == KeyUse::Kind::kFrequency)
+    end = PutByte(PutByte(end, rdb::kFreq), static_cast<uint8_t>(item.use.value));
   const uint8_t type = ValueTypeOf(item, options_.valkey, options_.active_times);
   end = PutByte(end, type);
   out_->append(bytes, static_cast<size_t>(end - bytes));

@@ -1,7 +1,6 @@
 // Writes the RDB format: whole files, as redis-server and Valkey read them, and the payloads of DUMP.
 //
 // Pure: bytes in, bytes out, no clock, no file. One thread at a time. Source: the RDB format of Redis 7.0 (version 10).
-// Access data is not written: redis-server writes it only under a maxmemory-policy that goes by it.
 #ifndef SKEIN_STORAGE_RDB_ENCODER_H_
 #define SKEIN_STORAGE_RDB_ENCODER_H_
 

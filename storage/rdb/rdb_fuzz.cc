@@ -22,7 +22,7 @@ constexpr uint64_t kMaxString = 1 << 20;
 // With the checksum that it should have had, damage is found by what it means or not at all.
 void ReadFile(std::string_view bytes, bool verify) {
   Remembered seen;
-  const auto info = ReadBytes(bytes, &seen, {.now = 1, .verify_checksum = verify, .max_string = kMaxString, .skip_unsupported = !verify});
+  const auto info = ReadBytes(bytes, &seen, {.verify_checksum = verify, .max_string = kMaxString, .skip_unsupported = !verify});
   if (!info.ok()) {
     CHECK(absl::IsDataLoss(info.status()) || absl::IsUnimplemented(info.status())) << info.status();
     return;
@@ -41,7 +41,7 @@ void ReadFile(std::string_view bytes, bool verify) {
     view.string = item.value;
     view.expire_at = item.expire_at;
     encoder.Add(view);
-    item.access = 0;
+    item.use = 0;
   }
   encoder.End();
   Remembered twice;

@@ -146,7 +146,7 @@ struct Remembered : RdbVisitor {
     std::string key;
     std::string value;
     UnixMillis expire_at;
-    uint32_t access;
+    uint32_t use;  // idle seconds or frequency
     bool operator==(const Item&) const = default;
   };
   absl::Status OnAux(std::string_view name, std::string_view value) override {
@@ -162,7 +162,7 @@ struct Remembered : RdbVisitor {
     return absl::OkStatus();
   }
   absl::Status OnItem(const RdbItem& item) override {
-    items.push_back({item.db, std::string(item.key), TextOf(item), item.expire_at, item.access});
+    items.push_back({item.db, std::string(item.key), TextOf(item), item.expire_at, item.use.value});
     return absl::OkStatus();
   }
   absl::Status OnSkipped(const RdbUnsupported& unsupported) override {

@@ -151,6 +151,7 @@ absl::Status Shard::ApplyRecords(std::span<const RecordRef> records, size_t* app
     for (; at < ends[i]; ++at) {
       const ParsedEffect& e = effects[at];
       const AppliedEffect effect{e.db, e.key, parsed.WordsOf(e), e.event};
+      TouchForEffect(*e.row, effect);
       e.row->Apply(*this, effect);
       if (on_applied) on_applied(*e.row, effect);
     }

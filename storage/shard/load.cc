@@ -25,7 +25,7 @@ Entry* Shard::Adopt(Entry* entry, UnixMillis expire_at, uint32_t access) const {
 void Shard::Load(const RdbItem& item, const Key& key) {
   CHECK_LT(item.db, databases());
   listeners_.clear();
-  const uint32_t access = item.access != 0 ? item.access : AccessNow(nullptr);
+  const uint32_t access = AccessOfLoaded(item.use);
   if (item.entry != nullptr) {
     return PutEntry(item.db, key, Adopt(EntryOps::CopyAs(item.entry, key.bytes), item.expire_at, access));
   }

@@ -69,10 +69,10 @@ TEST(LoadItem, KeepsAccessDataIfThereIsAny) {
   shard.Begin(1'700'000'000'000);
   shard.End();
   RdbItem item = ItemOf(0, "said", "v");
-  item.access = 77;
+  item.use = KeyUse::Idle(77);
   shard.LoadItem(item);
   shard.LoadItem(ItemOf(0, "unsaid", "v"));
-  EXPECT_EQ(shard.Find(0, Key("said"), Shard::Touch::kNo)->access(), 77u);
+  EXPECT_EQ(shard.Find(0, Key("said"), Shard::Touch::kNo)->access(), LruClock(1'700'000'000'000 - 77'000));
   EXPECT_EQ(shard.Find(0, Key("unsaid"), Shard::Touch::kNo)->access(), LruClock(1'700'000'000'000));
 }
 

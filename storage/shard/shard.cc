@@ -9,6 +9,7 @@
 #include "storage/base/wall_clock.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/keyspace/prefetcher.h"
+#include "storage/keyspace/reclaimer.h"
 #include "storage/keyspace/sorted_set.h"
 #include "storage/log/log.h"
 #include "storage/shard/effect_listener.h"
@@ -105,15 +106,22 @@ Entry* Shard::Find(uint32_t db, const Key& key, Touch touch) {
   if (touch == Touch::kYes) {
     // Written only when it differs: a read that writes costs a cache line.
     const uint32_t access = AccessNow(entry);
-    if (entry->access() != access) entry->set_access(access);
+    if (entry->access() != access) {
+      entry->set_access(access);
+      if ((collects_hints_ && hints_.HasRoom(/*replaces=*/false)) || export_ != nullptr) [[unlikely]]
+        ShareUse(key.slot, HintOf(db, *entry, /*replaces=*/false));
+    }
   }
   return entry;
 }
 
 bool Shard::IsExpired(const Entry& entry) const { return entry.has_expiry() && now_ > entry.expire_at(); }
 
+// Counters decay by this node's clock, and only while it runs: a log has no reads that would make up for the decay.
+UnixMillis Shard::AccessTime() const { return access_rule_.counts && applying_ ? WallClock() : RealTime(now_); }
+
 uint32_t Shard::AccessNow(const Entry* entry) {
-  const UnixMillis now = RealTime(now_);
+  const UnixMillis now = AccessTime();
   if (!access_rule_.counts) [[likely]]
     return LruClock(now);
   if (entry == nullptr) return FirstAccess(now, access_rule_);
@@ -279,7 +287,7 @@ absl::StatusOr<SnapshotStart> Shard::BeginSnapshot(const SnapshotOptions& option
     start.timed_fields = start.timed_fields || PartlyExpiringKeyCount(db) != 0;
   }
   start.libraries = libraries_;
-  snapshot_ = std::make_unique<Snapshot>(options, index(), keyspace_.get());
+  snapshot_ = std::make_unique<Snapshot>(options, index(), keyspace_.get(), access_rule_);
   snapshot_sink_ = options.sink.get();
   return start;
 }
@@ -347,7 +355,9 @@ void Shard::DetachDatabase(uint32_t db) {
   ++flushes_;
   std::unique_ptr<Database> detached = keyspace_->Detach(db);
   if (snapshot_ != nullptr) snapshot_->Keep(&detached);
-  if (detached != nullptr) keyspace_->FreeLater(std::move(detached));
+  if (detached == nullptr) return;
+  keyspace_->reclaimer()->borrowed().OnFlushed(detached.get());
+  keyspace_->FreeLater(std::move(detached));
 }
 
 // ---- Accounting ----------------------------------------------------------------------------------------------------
@@ -355,6 +365,17 @@ void Shard::DetachDatabase(uint32_t db) {
 uint64_t Shard::used_bytes() const { return keyspace_->bytes() + snapshot_kept_bytes(); }
 
 uint64_t Shard::reclaiming_bytes() const { return keyspace_->reclaiming_bytes(); }
+
+Shard::Memory Shard::memory() const {
+  const BorrowedValues::Retained values = keyspace_->reclaimer()->borrowed().retained();
+  Memory memory{.lazy_free = reclaiming_bytes(), .snapshot_retained = values.bytes, .largest_retained = values.largest};
+  for (uint32_t db = 0; db < databases(); ++db) memory.live += keyspace_->db(db).bytes();
+  if (snapshot_ != nullptr) {
+    memory.snapshot_buffer = snapshot_->buffer_bytes();
+    memory.snapshot_retained += snapshot_->detached_bytes();
+  }
+  return memory;
+}
 
 bool Shard::Housekeep() { return keyspace_->Reclaim(); }
 

@@ -39,6 +39,7 @@
 #include "storage/shard/expiry_schedule.h"
 #include "storage/shard/slot_guard.h"
 #include "storage/shard/snapshot.h"
+#include "storage/shard/use_hints.h"
 
 namespace skein::storage {
 
@@ -413,7 +414,7 @@ class Shard {
   // While it is loading it holds a part of something: snapshots are refused with FailedPrecondition.
   void set_loading(bool yes) { loading_ = yes; }
   bool loading() const { return loading_; }
-  // When the loading takes place: items that do not say when they were last used are taken to be used then.
+  // The idle times of loaded items count back from this time. Items without one were last used then.
   void set_loading_time(UnixMillis now) { now_ = now; }
   // Puts a key of a base or an RDB file into the tables: no log, no observers, whatever the key held goes. Not inside a
   // bracket. For recovery and import.
@@ -467,11 +468,21 @@ class Shard {
   // What EvictSome has seen last.
   const EvictionSurvey& eviction_survey() { return evictor_.survey(); }
   uint64_t evicted_keys() const { return expired_.evicted; }  // counted with those that expired
-  // How the use of keys is remembered.
-  void set_access_rule(const AccessRule& rule) { access_rule_ = rule; }
-  const AccessRule& access_rule() const { return access_rule_; }
   // Bytes of the entries of all databases. Costs nothing to ask.
   uint64_t entry_bytes() const;
+
+  // ---- Key use (key_use.cc)
+  // How the use of keys is remembered. Until this is called, as in offline tools, the loaded items decide.
+  void set_access_rule(const AccessRule& rule);
+  const AccessRule& access_rule() const { return access_rule_; }
+  KeyUse UseOf(const Entry& entry) const;
+  // For RESTORE with IDLETIME or FREQ.
+  void SetAccess(uint32_t db, const Key& key, uint32_t access);
+  UseHint HintOf(uint32_t db, const Entry& entry, bool replaces) const;
+  // Returns the batches of hints for replicas since the last call. `collect`: whether to collect any until the next.
+  std::vector<std::string> TakeUseHints(bool collect);
+  // Ignores the hints for missing keys, other shards and another policy. False: they are malformed.
+  bool ApplyUseHints(std::string_view hints, UnixMillis now);
 
   // ---- Whole-keyspace reads ----------------------------------------------------------------------------------------
   uint64_t KeyCount(uint32_t db) const;  // expired but not yet deleted keys included, as in Redis
@@ -497,6 +508,15 @@ class Shard {
   uint64_t used_bytes() const;
   // Of those, what has been deleted and waits to be freed.
   uint64_t reclaiming_bytes() const;
+  // Memory by what it is for. All but `live` is freed without any command.
+  struct Memory {
+    uint64_t live = 0;               // keys, values and tables
+    uint64_t lazy_free = 0;          // see reclaiming_bytes
+    uint64_t snapshot_buffer = 0;    // copies on their way to a file or a replica
+    uint64_t snapshot_retained = 0;  // flushed databases and deleted large values that a snapshot still needs
+    uint64_t largest_retained = 0;   // the largest of those values
+  };
+  Memory memory() const;
   // Keys expired (lazily or actively) since start, or since this count was last reset.
   uint64_t expired_keys() const { return expired_.keys; }
   // The same of fields, and how many of them have gone without being asked for.
@@ -521,6 +541,13 @@ class Shard {
   Entry* Raw(uint32_t db, const Key& key) const;
   // Access data of a key that is made or used now; `entry` is what it had, or null.
   uint32_t AccessNow(const Entry* entry);
+  // The time against which access data is read and written.
+  UnixMillis AccessTime() const;
+  uint32_t AccessOfLoaded(const KeyUse& use);
+  // Counts an effect of a record as a use of its key, as the command's lookup did on the primary.
+  void TouchForEffect(const EffectRow& row, const AppliedEffect& effect);
+  // Tells replicas and a migration's target of new access data.
+  void ShareUse(uint16_t slot, const UseHint& hint);
   // Appends an effect to the open record, unless the effects are being applied from one. Before the change itself, so
   // that the arguments may be views of what it frees. False: the slot guard refuses it, and nothing may change.
   [[nodiscard]] bool Append(uint32_t db, uint16_t slot, Verb verb, std::string_view event,
@@ -596,6 +623,9 @@ class Shard {
   } expired_;
   uint64_t changes_ = 0;
   AccessRule access_rule_;
+  bool has_access_rule_ = false;
+  bool collects_hints_ = false;
+  UseHints hints_;
   Evictor evictor_;
   std::unique_ptr<Snapshot> snapshot_;
   const SnapshotSink* snapshot_sink_ = nullptr;  // of snapshot_

@@ -49,6 +49,7 @@ absl::StatusOr<std::vector<SlotExport::Piece>> SlotExport::Take(Shard& shard, si
           });
       for (const Entry* entry : found) {
         AddValue(db_, *entry);
+        if (shard.access_rule().evicts_by_use) hints_.Add(shard.HintOf(db_, *entry, /*replaces=*/true));
         bytes += entry->memory_usage();
       }
       done += found.size();

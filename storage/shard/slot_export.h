@@ -40,6 +40,8 @@ class SlotExport {
   absl::StatusOr<std::vector<Piece>> Take(Shard& shard, size_t keys);
   bool scanned() const { return db_ == kScanned; }
   bool Covers(uint16_t slot) const { return slots_[slot]; }
+  // The use of the keys. It must reach the target after the pieces that have been taken so far.
+  UseHints& hints() { return hints_; }
 
   // From the shard, before the change itself.
   void OnEffect(Shard& shard, uint32_t db, uint16_t slot, Verb verb, LoggedEffect::Words words,
@@ -63,6 +65,7 @@ class SlotExport {
   uint32_t db_ = 0, slot_ = 0;  // that are being scanned
   uint64_t cursor_ = 0;
   std::vector<Piece> pieces_;
+  UseHints hints_;
   uint64_t bytes_ = 0;
   absl::Status status_;
 };

@@ -26,8 +26,11 @@ void SnapshotBudget::Remove(uint64_t n) {
 
 // ---- PackedChunk ---------------------------------------------------------------------------------------------------
 
-PackedChunk::PackedChunk(size_t bytes)
-    : capacity_(AllocationSize(std::max(bytes, kBytes))), buffer_(static_cast<char*>(Allocate(capacity_))) {}
+PackedChunk::PackedChunk(size_t bytes, const AccessRule& rule, UnixMillis now)
+    : capacity_(AllocationSize(std::max(bytes, kBytes))),
+      buffer_(static_cast<char*>(Allocate(capacity_))),
+      rule_(rule),
+      now_(now) {}
 
 PackedChunk::~PackedChunk() {
   if (shared_ != 0) {
@@ -76,7 +79,7 @@ void PackedChunk::ForEach(const std::function<void(const RdbItem&)>& fn) const {
       const Entry* const entry = EntryAt(buffer_ + at);
       item.key = entry->key();
       item.expire_at = entry->expire_at();
-      item.access = entry->access();
+      item.use = KeyUse::Of(entry->access(), now_, rule_);
       SetValue(*entry, text, &item);
       if (entry->encoding() == Encoding::kInt) ++text;
       fn(item);

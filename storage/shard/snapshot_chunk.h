@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "storage/keyspace/borrowed_values.h"
 #include "storage/keyspace/entry_ops.h"
 #include "storage/shard/snapshot.h"
 
@@ -46,8 +47,8 @@ class PackedChunk final : public SnapshotChunk {
   // and little enough that the first bytes are written soon.
   static constexpr size_t kBytes = 64u << 10;
 
-  // For entries of `bytes` packed bytes together, at least.
-  explicit PackedChunk(size_t bytes);
+  // For entries of `bytes` packed bytes together, at least. Its items state their use by `rule`, as of `now`.
+  explicit PackedChunk(size_t bytes, const AccessRule& rule = {}, UnixMillis now = 0);
   ~PackedChunk() override;
   PackedChunk(const PackedChunk&) = delete;
   PackedChunk& operator=(const PackedChunk&) = delete;
@@ -55,6 +56,7 @@ class PackedChunk final : public SnapshotChunk {
   // ---- The shard's thread, while it is being filled
   // False, and nothing done, if there is no room for it.
   bool Add(uint32_t db, const Entry* entry);
+  void Keep(BorrowedValues::Loan loan) { loans_.push_back(std::move(loan)); }
   // Whether it is time to hand it over.
   bool full() const { return used_ + shared_ >= kBytes - kBytes / 16; }
   // It is complete, and goes to another thread.
@@ -78,6 +80,9 @@ class PackedChunk final : public SnapshotChunk {
   BudgetShare share_;  // destroyed after what it counts: see the destructor
   const size_t capacity_;
   char* const buffer_;
+  const AccessRule rule_;
+  const UnixMillis now_;
+  std::vector<BorrowedValues::Loan> loans_;
   size_t used_ = 0;
   uint64_t shared_ = 0;  // bytes of values that entries here own a share of
   bool large_ = false;

@@ -5,6 +5,7 @@
 
 #include "glog/logging.h"
 #include "storage/base/prefetch.h"
+#include "storage/base/wall_clock.h"
 #include "storage/keyspace/reclaimer.h"
 
 namespace skein::storage {
@@ -27,8 +28,13 @@ struct Snapshot::Batch {
   Bucket* heads[kBuckets];
 };
 
-Snapshot::Snapshot(const SnapshotOptions& options, uint32_t shard, Keyspace* keyspace)
-    : budget_(options.budget), sink_(options.sink), shard_(shard), keyspace_(keyspace) {
+Snapshot::Snapshot(const SnapshotOptions& options, uint32_t shard, Keyspace* keyspace, const AccessRule& rule)
+    : budget_(options.budget),
+      sink_(options.sink),
+      shard_(shard),
+      keyspace_(keyspace),
+      rule_(rule),
+      began_(WallClock()) {
   CHECK(budget_ != nullptr && sink_ != nullptr);
   CHECK_GT(budget_->limit(), 0u);
   parts_.resize(keyspace_->databases());
@@ -62,8 +68,10 @@ void Snapshot::Keep(std::unique_ptr<Database>* detached) {
   }
 }
 
-uint64_t Snapshot::kept_bytes() const {
-  uint64_t sum = chunk_ == nullptr ? 0 : chunk_->bytes();
+uint64_t Snapshot::kept_bytes() const { return detached_bytes() + (chunk_ == nullptr ? 0 : chunk_->bytes()); }
+
+uint64_t Snapshot::detached_bytes() const {
+  uint64_t sum = 0;
   if (kept_ != 0) {
     for (const Part& part : parts_) sum += part.kept == nullptr ? 0 : part.kept->bytes();
   }
@@ -94,9 +102,12 @@ void Snapshot::SaveChain(uint32_t db, const Bucket& head) {
       const Entry* const entry = Bucket::EntryOf(word);
       if (chunk_ == nullptr || !chunk_->Add(db, entry)) {
         HandOver();
-        chunk_ = std::make_unique<PackedChunk>(EntryOps::PackedSize(entry));
+        chunk_ = std::make_unique<PackedChunk>(EntryOps::PackedSize(entry), rule_, began_);
         CHECK(chunk_->Add(db, entry));
       }
+      // Such a chunk has no share of the budget.
+      if (chunk_->bytes() >= budget_->limit() && entry->memory_usage() >= Reclaimer::kLargeValue) [[unlikely]]
+        chunk_->Keep(keyspace_->reclaimer()->borrowed().Lend(parts_[db].database, *entry));
       ++saved_keys_;
     }
   }

@@ -26,7 +26,7 @@ namespace skein::storage {
 class Snapshot {
  public:
   // Begins: costs the same however much the databases hold. `keyspace` outlives this.
-  Snapshot(const SnapshotOptions& options, uint32_t shard, Keyspace* keyspace);
+  Snapshot(const SnapshotOptions& options, uint32_t shard, Keyspace* keyspace, const AccessRule& rule);
   // End has been called.
   ~Snapshot() = default;
   Snapshot(const Snapshot&) = delete;
@@ -42,6 +42,10 @@ class Snapshot {
   bool overfull() const { return budget_->overfull(); }
   uint64_t saved_keys() const { return saved_keys_; }
   uint64_t kept_bytes() const;
+  // Of those, the detached databases.
+  uint64_t detached_bytes() const;
+  // Of the chunks that have not been written yet.
+  uint64_t buffer_bytes() const { return budget_->bytes() + (chunk_ == nullptr ? 0 : chunk_->bytes()); }
 
  private:
   // A database as it was called when the snapshot began.
@@ -67,6 +71,8 @@ class Snapshot {
   const std::shared_ptr<SnapshotSink> sink_;
   const uint32_t shard_;
   Keyspace* const keyspace_;
+  const AccessRule rule_;
+  const UnixMillis began_;
   std::vector<Part> parts_;  // never grows: tables point to its elements
   size_t kept_ = 0;          // how many of them are kept
   std::unique_ptr<PackedChunk> chunk_;

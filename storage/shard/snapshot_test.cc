@@ -333,7 +333,7 @@ TEST(SnapshotChunk, MayBeReadTwice) {
         const int n = std::stoi(std::string(items[i].key.substr(3)));
         EXPECT_EQ(items[i].string, std::to_string(n * 1000));
         EXPECT_EQ(items[i].expire_at, kNow + n);
-        EXPECT_EQ(items[i].access, LruClock(kNow));
+        EXPECT_EQ(items[i].use, KeyUse());
       }
     }
     void End(uint32_t, absl::Status) override {}

@@ -14,6 +14,7 @@
 #include "node/config/config.h"
 #include "storage/base/copy_once.h"
 #include "storage/base/limits.h"
+#include "storage/base/wall_clock.h"
 #include "storage/rdb/decoder.h"
 #include "storage/rdb/encoder.h"
 #include "storage/shard/effect_rows.h"
@@ -156,9 +157,10 @@ void RunRestore(Call& call) {
   Store(call, key, *item, &decoded, expire_at);
   const bool lfu = UsesLfu(*call.config);
   if (lfu ? o.frequency >= 0 : o.idle_seconds >= 0) {
-    Entry* const entry = call.shard->Find(db, key, Touch::kNo);
-    entry->set_access(lfu ? storage::AccessOfFrequency(now, static_cast<uint8_t>(o.frequency))
-                          : storage::AccessOfIdle(now, static_cast<uint64_t>(o.idle_seconds)));
+    const auto use = lfu ? storage::KeyUse::Frequency(static_cast<uint8_t>(o.frequency))
+                         : storage::KeyUse::Idle(static_cast<uint64_t>(o.idle_seconds));
+    // The commands of a Redis primary or AOF run at time 0.
+    call.shard->SetAccess(db, key, use.ToAccess(now != 0 ? now : storage::WallClock(), call.config->access_rule()));
   }
   call.reply->Ok();
 }

@@ -41,6 +41,21 @@ void ScriptMemory(const InfoView& v) {
   Bytes(v, "used_memory_scripts", f.script_bytes + f.library_bytes);
 }
 
+void AccountedMemory(const InfoView& v) {
+  const MemoryAccount account = v.figures->memory();
+  const ScriptFigures scripts = v.figures->Scripts();
+  v.Line("mem_counted_for_evict", account.counted() + scripts.script_bytes + scripts.library_bytes);
+  v.Line("mem_not_counted_for_evict", account.transient());
+  v.Line("mem_replication_backlog", account.backlog);
+  v.Line("mem_total_replication_buffers", account.backlog + account.replica_lag);
+  v.Line("mem_clients_slaves", account.replica_lag);
+  v.Line("mem_aof_buffer", account.aof_buffer);
+  v.Line("mem_snapshot_buffer", account.snapshot_buffer);
+  v.Line("mem_snapshot_retained", account.snapshot_retained);
+  v.Line("mem_lazyfree_pending", account.lazy_free);
+  v.Line("mem_transient_limit", MemoryAccount::TransientLimit(v.config->maxmemory));
+}
+
 }  // namespace
 
 void WriteMemoryInfo(const InfoView& v) {
@@ -74,15 +89,9 @@ void WriteMemoryInfo(const InfoView& v) {
   }
   v.Decimal("mem_fragmentation_ratio", RatioOf(m.rss, m.used));
   v.Line("mem_fragmentation_bytes", Difference(m.rss, m.used));
-  // As in Redis: of what replicas are sent from, the backlog as far as its limit, and what beyond it their lag keeps.
-  const uint64_t replicas = v.figures->backlog_bytes(), extra = v.figures->backlog_extra_bytes();
-  v.Line("mem_not_counted_for_evict", extra);
-  v.Line("mem_replication_backlog", replicas - extra);
-  v.Line("mem_total_replication_buffers", replicas);
-  v.Line("mem_clients_slaves", extra);
+  AccountedMemory(v);
   v.Line("mem_clients_normal", v.figures->client_bytes());
   v.Line("mem_cluster_links", v.figures->Recent().bus_link_bytes);
-  v.Line("mem_aof_buffer", v.figures->pending_bytes());
   v.Line("mem_allocator", AllocatorName());
   v.Line("mem_overhead_db_hashtable_rehashing", 0);  // tables grow one bucket at a time, without a second copy
   v.Line("active_defrag_running", v.total.defrag_cpu_percent);

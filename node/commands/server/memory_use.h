@@ -22,7 +22,9 @@ inline int64_t Difference(uint64_t a, uint64_t b) { return static_cast<int64_t>(
 // In bytes.
 struct MemoryUse {
   explicit MemoryUse(const Figures& figures)
-      : data(figures.used_bytes()), used(allocator ? allocator->allocated : data), peak(PeakMemory(used)) {}
+      : data(figures.memory().data),
+        used(allocator ? allocator->allocated : figures.used_bytes()),
+        peak(PeakMemory(used)) {}
 
   uint64_t overhead() const { return used - std::min(used, data); }
   // Of what has been allocated since startup, as in Redis.

@@ -81,6 +81,7 @@ LoopStats Figures::Total() const {
     sum.expire_slices_cut += s.expire_slices_cut;
     sum.over_maxmemory_ms += s.over_maxmemory_ms;
     sum.over_maxmemory_now_ms += s.over_maxmemory_now_ms;
+    sum.transient_write_holds += s.transient_write_holds;
     sum.defrag_hits += s.defrag_hits;
     sum.defrag_misses += s.defrag_misses;
     sum.defrag_key_hits += s.defrag_key_hits;
@@ -165,14 +166,10 @@ ScriptFigures Figures::Scripts() const {
 uint64_t Figures::used_bytes() const {
   return SumOfShards(*this, [](const ShardFigures& s) { return s.used_bytes; });
 }
-uint64_t Figures::pending_bytes() const {
-  return SumOfShards(*this, [](const ShardFigures& s) { return s.pending_bytes; });
-}
-uint64_t Figures::backlog_bytes() const {
-  return SumOfShards(*this, [](const ShardFigures& s) { return s.backlog_bytes; });
-}
-uint64_t Figures::backlog_extra_bytes() const {
-  return SumOfShards(*this, [](const ShardFigures& s) { return s.backlog_extra_bytes; });
+MemoryAccount Figures::memory() const {
+  MemoryAccount sum;
+  for (const ShardFigures& shard : Shards()) sum += shard.memory;
+  return sum;
 }
 uint64_t Figures::evicted_keys() const {
   return SumOfShards(*this, [](const ShardFigures& s) { return s.evicted_keys; });

@@ -47,10 +47,8 @@ struct Figures {
   std::vector<ShardFigures> Shards() const;
   std::vector<DatabaseFigures> Databases() const;
   ScriptFigures Scripts() const;
-  uint64_t used_bytes() const;     // of all shards
-  uint64_t pending_bytes() const;  // of all logs
-  uint64_t backlog_bytes() const;
-  uint64_t backlog_extra_bytes() const;
+  uint64_t used_bytes() const;  // of all shards
+  MemoryAccount memory() const;
   uint64_t expired_keys() const;
   uint64_t evicted_keys() const;
   uint64_t expired_fields() const;

@@ -168,7 +168,7 @@ void Shards(const InfoView& v) {
   for (const ShardFigures& s : v.figures->Shards()) {
     v.Line(fmt::format("shard{}", s.index),
            fmt::format("keys={},used_bytes={},lsn={},durable_lsn={},pending_bytes={},expired_keys={}", s.keys,
-                       s.used_bytes, s.end, s.durable, s.pending_bytes, s.expired_keys));
+                       s.used_bytes, s.end, s.durable, s.memory.aof_buffer, s.expired_keys));
   }
 }
 

@@ -47,11 +47,11 @@ std::vector<Field> Describe(const Figures& figures) {
   whole("peak.allocated", m.peak);
   whole("total.allocated", m.used);
   whole("startup.allocated", m.startup);
-  whole("replication.backlog", figures.backlog_bytes() - figures.backlog_extra_bytes());
-  whole("clients.slaves", figures.backlog_extra_bytes());
+  whole("replication.backlog", figures.memory().backlog);
+  whole("clients.slaves", figures.memory().replica_lag);
   whole("clients.normal", figures.client_bytes());
   whole("cluster.links", figures.Recent().bus_link_bytes);
-  whole("aof.buffer", figures.pending_bytes());
+  whole("aof.buffer", figures.memory().aof_buffer);
   whole("lua.caches", scripts.script_bytes);
   whole("functions.caches", scripts.library_bytes);
   const std::vector<DatabaseFigures> databases = figures.Databases();
@@ -111,7 +111,7 @@ void MemoryStats(Call& call) {
 
 std::string Diagnose(const Figures& figures, const Config& config) {
   constexpr uint64_t kSmall = 5u << 20;
-  const uint64_t data = figures.used_bytes(), clients = figures.client_bytes(), rss = ResidentBytes();
+  const uint64_t data = figures.memory().data, clients = figures.client_bytes(), rss = ResidentBytes();
   const std::optional<AllocatorFigures> allocator = ReadAllocator();
   const uint64_t used = allocator ? allocator->allocated : data;
   if (used < kSmall) return "There is too little data for an analysis: the node uses less than 5 MiB.";

@@ -141,6 +141,7 @@ void SkeinStats(const InfoView& v) {
   v.Line("writes_refused", t.writes_refused);
   v.Line("wait_timeouts", t.wait_timeouts);
   v.Line("active_defrag_write_holds", t.defrag_write_holds);
+  v.Line("mem_transient_write_holds", t.transient_write_holds);
 }
 
 }  // namespace
