@@ -15,6 +15,8 @@
   ops/bench memory     bytes per key, and per element of each type
   ops/bench datasets   memory of realistic data sets: fresh, after churn and after a restart; --only carts,jobs
   ops/bench expiry     how soon expired keys are deleted and announced, among ten times as many with a longer TTL
+  ops/bench hitrate    cache hit rate with LRU and LFU under a Zipf load with scans, at equal resident memory, before
+                       and after a failover
   ops/bench always     appendfsync always: writes per second, and p99 latency of concurrent reads
   ops/bench everysec   CPU time that the AOF adds to a write
   ops/bench snapshot   memory and latency during BGSAVE and BGREWRITEAOF under write load
@@ -52,6 +54,7 @@ import bench_commands
 import bench_datasets
 import bench_defrag
 import bench_expiry
+import bench_hit_rate
 import bench_import
 import bench_json
 import bench_loads
@@ -147,7 +150,7 @@ def main() -> int:
                         choices=("throughput", "commands", "json", "memory", "stalls", "always", "everysec", "snapshot",
                                  "expiry", "storm", "fullsync", "follow", "replica", "recovery", "scripts", "migration",
                                  "threads", "acl", "quorum", "unsharded", "import", "loads", "defrag", "datasets",
-                                 "all"))
+                                 "hitrate", "all"))
     parser.add_argument("--quick", action="store_true", help="do an eighth of the work")
     parser.add_argument("--json", action="store_true", help="results as JSON on standard output, instead of tables")
     parser.add_argument("--chart", metavar="FILE", help="with loads: also write a chart, as SVG")
@@ -226,6 +229,7 @@ def main() -> int:
              "replica": bench_replication.replica, "unsharded": bench_unsharded.unsharded,
              "recovery": bench_log.recovery, "scripts": bench_scripts.scripts, "migration": bench_migration.migration,
              "threads": bench_threads.threads, "acl": bench_acl.acl, "quorum": bench_quorum.quorum,
+             "hitrate": bench_hit_rate.hit_rate,
              "import": bench_import.live_import, "loads": bench_loads.loads, "defrag": bench_defrag.defrag}
     parts = every.values() if options.what == "all" else [every["loads"]] * with_loads + [every[options.what]]
     result: Row = {"load_before": busy}
