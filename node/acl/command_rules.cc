@@ -11,8 +11,8 @@ namespace skein::node {
 namespace {
 
 // Categories of Redis whose commands are out of scope. Rules may name them, so that its ACL files load.
-constexpr std::string_view kForeignCategories[] = {"@array",  "@cms",     "@cuckoo",     "@json",
-                                                   "@search", "@tdigest", "@timeseries", "@topk"};
+constexpr std::string_view kForeignCategories[] = {"@array",   "@cms",        "@cuckoo", "@search",
+                                                   "@tdigest", "@timeseries", "@topk"};
 
 absl::Status UnknownName() { return absl::InvalidArgumentError("Unknown command or category name in ACL"); }
 

@@ -39,6 +39,7 @@ inline constexpr FlagWord kCommandFlagWords[] = {
     {kFlagAllowBusy, "allow_busy"},
 };
 
+#define SKEIN_MODULE_CATEGORY(Name, category, ...) {ModuleAcl(storage::ModuleId::k##Name), "@" category},
 inline constexpr FlagWord kAclCategoryWords[] = {{kAclKeyspace, "@keyspace"},
                                                  {kAclRead, "@read"},
                                                  {kAclWrite, "@write"},
@@ -60,10 +61,8 @@ inline constexpr FlagWord kAclCategoryWords[] = {{kAclKeyspace, "@keyspace"},
                                                  {kAclConnection, "@connection"},
                                                  {kAclTransaction, "@transaction"},
                                                  {kAclScripting, "@scripting"},
-#define SKEIN_MODULE_CATEGORY(Name, category, ...) {ModuleAcl(storage::ModuleId::k##Name), "@" category},
-                                                 SKEIN_MODULES(SKEIN_MODULE_CATEGORY)
+                                                 SKEIN_MODULES(SKEIN_MODULE_CATEGORY)};
 #undef SKEIN_MODULE_CATEGORY
-};
 
 inline constexpr FlagWord kKeySpecFlagWords[] = {
     {KeySpec::kRo, "RO"},

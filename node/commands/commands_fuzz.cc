@@ -74,6 +74,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   node::Harness h(1, /*cluster=*/size % 4 >= 2);
   storage::Shard replayed(storage::ShardOptions{}, nullptr);
   h.config.proto_max_bulk_len = 1 << 16;
+  h.config.maxmemory = 1 << 20;  // limits Bloom filters
   h.resp = size % 2 == 0 ? 2 : 3;
   while (!in.empty()) {
     const std::string_view line = in.substr(0, in.find('\n'));

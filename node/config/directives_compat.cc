@@ -157,7 +157,9 @@ std::vector<Group> ReplicationGroups() {
 std::vector<Group> SecurityGroups() {
   constexpr uint32_t kHidden = Directive::kHidden | Directive::kMultiLine;
   return {
-      {Role::kFixed, "modules are not supported", {{"loadmodule", "", "", Type::kWords, 0, 0, kHidden}}},
+      {Role::kFixed,
+       "modules are not supported; JSON and Bloom filters are built in",
+       {{"loadmodule", "", "", Type::kWords, 0, 0, kHidden}}},
       {Role::kKept,
        "modules are not supported",
        {{"enable-module-command", "", "no", Type::kEnum, 0, 0, Directive::kImmutable, {"no", "yes", "local"}}}},

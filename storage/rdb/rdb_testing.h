@@ -22,6 +22,7 @@
 #include "storage/keyspace/set.h"
 #include "storage/keyspace/sorted_set.h"
 #include "storage/keyspace/stream.h"
+#include "storage/keyspace/value_type.h"
 #include "storage/rdb/crc64.h"
 #include "storage/rdb/decoder.h"
 
@@ -98,11 +99,12 @@ inline std::string TextOf(const Stream& stream) {
 }
 
 // The string, the fields of a hash as "{f=v, f=v @time}", the members of a set as "[m, m]", the elements of a list as
-// "(e, e)", or the members of a sorted set, in their order, as "(m=score, m=score)".
+// "(e, e)", or the members of a sorted set, in their order, as "(m=score, m=score)". A module value is a digest.
 inline std::string TextOf(const RdbItem& item) {
   IntText scratch;
   if (item.type == ValueType::kString) return std::string(StringOf(item, &scratch));
   if (item.type == ValueType::kStream) return TextOf(Stream(*item.entry));
+  if (item.type == ValueType::kModule) return std::to_string(RowOf(item.type).digest(*item.entry, 0).low);
   if (item.type == ValueType::kList) {
     std::string text;
     const List list(*item.entry);

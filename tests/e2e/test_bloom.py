@@ -75,7 +75,7 @@ def test_the_replies_are_those_recorded_from_redis(node: harness.Node, name: str
 
 
 def test_the_filters_in_a_file_of_redis_answer_and_are_written_the_same(make_node: MakeNode) -> None:
-    node = make_node(cluster_enabled="no", skip_unsupported_keys="yes")
+    node = make_node(cluster_enabled="no")
     file = (RECORDED / "redis-8.8" / "dump.rdb").read_bytes()
     node.folder.mkdir(exist_ok=True)
     (node.folder / "dump.rdb").write_bytes(file)

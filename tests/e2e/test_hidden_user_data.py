@@ -67,7 +67,7 @@ def test_a_key_that_a_valkey_replica_cannot_hold(make_node: MakeNode, hide: str)
 
 @both_settings
 @pytest.mark.parametrize("name, content", [
-    ("appendonly.aof", resp.encode("JSON.SET", PRIVATE, "$", "1")),
+    ("appendonly.aof", resp.encode("TS.ADD", PRIVATE, "*", "1")),
     ("appendonly.aof", resp.encode("XCLAIM", "k", PRIVATE, "consumer", 0, "1-1")),
     ("dump.rdb", b"REDIS0010\x00%c%s\x20truncated" % (len(PRIVATE), PRIVATE.encode()))],
     ids=["unsupported", "error", "damaged"])

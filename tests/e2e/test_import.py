@@ -161,12 +161,12 @@ def test_what_cannot_be_held_is_named(tmp_path):
     with Peer(folder, "--appendonly", "yes", "--appendfsync", "always") as peer, peer.client() as client:
         client.call("SET", "a", "1")
     with open(next(folder.glob("appendonlydir/*.incr.aof")), "ab") as file:
-        file.write(resp.encode("JSON.SET", "cart", "$", "{}"))
+        file.write(resp.encode("TS.ADD", "cart", "*", "1"))
     node = harness.Node(folder, cluster_enabled="no", appendonly="yes")
     try:
         node.launch()
         assert node.wait() == 2
-        assert "cannot load key 'cart' in database 0 (Skein does not support JSON)" in node.log_text()
+        assert "cannot load key 'cart' in database 0 (Skein does not support time series)" in node.log_text()
         assert not any(".imported-" in path.name for path in folder.iterdir())
     finally:
         node.clean_up()

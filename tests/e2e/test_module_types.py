@@ -391,3 +391,29 @@ def test_a_rollback_needs_the_keys_deleted_and_the_aof_rewritten(kind: Kind, sta
     node.terminate()
     node.binary = str(PREVIOUS)
     assert node.start().call("KEYS", "*") == [b"kept"]
+
+
+@pytest.mark.upgrade
+@needs_previous
+@pytest.mark.parametrize("restart", [False, True])
+def test_an_older_replica_returns_after_the_keys_came_and_went(kind: Kind, start: MakeNode, restart: bool) -> None:
+    primary, old = run(start(appendonly="yes"), [["SET", "kept", 1]]), start(binary=PREVIOUS, appendonly="yes")
+    follow(old, primary)
+    old.terminate()
+    await_that(lambda: primary.call(*kind.create(SMALL, 10)))
+    run(primary, [["DEL", SMALL], ["SET", "b", 1]])
+    if restart:
+        rewrite(primary, [])
+        primary.terminate()
+        primary.start()
+    old.directives["replicaof"] = ("127.0.0.1", primary.port)
+    old.start()
+    await_that(lambda: old.call("EXISTS", "kept", "b") == 2, old.log_text)
+
+
+@pytest.mark.upgrade
+@needs_previous
+def test_both_versions_accept_the_line_that_hides_json_from_dapr(start: MakeNode) -> None:
+    for version in ({"binary": PREVIOUS}, {}):
+        with pytest.raises(resp.Error, match="^ERR unknown command"):
+            start(rename_command=("JSON.GET", ""), **version).call("JSON.GET")

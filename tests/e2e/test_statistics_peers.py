@@ -259,4 +259,4 @@ def test_the_fields_of_both_peers_exist(runs: list[Run]) -> None:
         return {*run.info(), *client, *(name.decode() for name in run.admin.call("MEMORY", "STATS")[::2])}
 
     ours, redis, valkey = map(fields, runs)
-    assert redis & valkey - ours <= {"module", "reply_buffer_expands", "reply_buffer_shrinks"}
+    assert redis & valkey - ours <= {"reply_buffer_expands", "reply_buffer_shrinks"}

@@ -23,7 +23,7 @@ def test_modules_cannot_be_loaded(single):
 
 
 @pytest.mark.parametrize("command, reason", [
-    ("MODULE LOADEX x", "modules"), ("MODULE UNLOAD x", "modules"), ("json.GET k", "JSON"),
+    ("MODULE LOADEX x", "modules"), ("MODULE UNLOAD x", "modules"), ("ts.GET k", "time series"),
     ("CF.ADD k v", "Bloom"), ("FT._LIST", "search"), ("CLUSTER SYNCSLOTS x", "internal"), ("TRIMSLOTS", "internal"),
     ("XIDMPRECORD k", "internal"), ("CLIENT IMPORT-SOURCE ON", "import mode")])
 def test_the_reason_is_given(single, command, reason):
@@ -31,7 +31,7 @@ def test_the_reason_is_given(single, command, reason):
     assert usual.startswith(("ERR unknown command '", "ERR unknown subcommand '")) and reason in said
 
 
-@pytest.mark.parametrize("command", ["JSON", "ARGH", "VADDX", "LOAD", "CLIENT LOAD", "MODULE LOADER"])
+@pytest.mark.parametrize("command", ["TS", "ARGH", "VADDX", "LOAD", "CLIENT LOAD", "MODULE LOADER"])
 def test_other_unknown_commands_get_no_reason(single, command):
     assert "Skein" not in error(single, *command.split())
 
