@@ -16,11 +16,11 @@
 #include "storage/log/log.h"
 #include "storage/log/log_tail.h"
 #include "storage/log/position.h"
-#include "storage/log/records.h"
+#include "storage/log/record_log.h"
 
 namespace skein::storage {
 
-class AofLog final : public Log {
+class AofLog final : public RecordLog {
  public:
   // A log that is not open yet: nothing but Start may be called.
   explicit AofLog(const AofOptions& options) : options_(options) {}
@@ -41,9 +41,6 @@ class AofLog final : public Log {
   // Whether it has ever kept a backlog.
   bool replicated() const { return replicated_; }
 
-  // Of a restarted log, before its shard has it: no record before its end is later.
-  void set_latest(UnixMillis time) { latest_ = time; }
-
   // While it is provisional, nobody relies on it yet: that it cannot be written is no reason to refuse writes. Any
   // thread.
   void set_provisional(bool yes) { provisional_.store(yes, std::memory_order_relaxed); }
@@ -56,7 +53,6 @@ class AofLog final : public Log {
   void Publish() override;
   void Recycle() override;
   void Write(BlockingSection blocking) override;
-  Lsn end() const override { return end_.load(std::memory_order_relaxed); }
   Lsn durable() const override { return writer_->durable(); }
   Lsn written() const override { return writer_->written(); }
   int64_t DiskBusyMs() const override { return writer_->DiskBusyMs(); }
@@ -69,27 +65,20 @@ class AofLog final : public Log {
   void AskSync(Lsn lsn) override { writer_->AskSync(lsn); }
   void set_fsync(AppendFsync policy) override { writer_->set_fsync(policy); }
 
-  const std::vector<Reign>& history() const override { return history_.all(); }
-  absl::Status AppendRecords(std::string_view records, bool disposable) override;
-  Lsn BeginReign(uint64_t epoch, UnixMillis now) override;
-  void set_follows(bool yes) override { follows_ = yes; }
   void KeepBacklog(uint64_t bytes) override;
   Backlog* backlog() override { return backlog_.get(); }
-  // The reigns that began before `lsn`. Any thread.
-  std::vector<Reign> HistoryUpTo(Lsn lsn) const { return history_.UpTo(lsn); }
 
   AofWriter& writer() { return *writer_; }
   const AofWriter& writer() const { return *writer_; }
 
  private:
-  void OpenRecord(uint32_t db, uint16_t slot);
   void Encode(const LoggedEffect& effect);
   absl::Status WhyNot() const;
-  void PutRecord(UnixMillis time, std::string_view bytes, bool disposable = false);
+  void Store(RecordKind kind, std::string_view record, bool disposable) override;
   void CopyToBacklog();
   // Call at the end of a record. The backlog shares a large body with the tail instead of copying it.
   void ShareLargeRecord(Lsn start) {
-    if (end() - start >= kLeastShared && backlog_ != nullptr) [[unlikely]]
+    if (tail_.position() - start >= kLeastShared && backlog_ != nullptr) [[unlikely]]
       ShareWithBacklog(start + kRecordHeaderSize);
   }
   void ShareWithBacklog(Lsn body);
@@ -98,25 +87,14 @@ class AofLog final : public Log {
   static constexpr uint64_t kLeastShared = uint64_t{4} << 20;
 
   const AofOptions options_;
-  // Guarded by the shard's lock, but for the end, which others may read.
-  std::atomic<Lsn> end_{0};
   std::atomic<bool> provisional_{false};
+  // Guarded by the shard's lock.
   Lsn kicked_ = 0;
-  Lsn timed_ = 0;           // end of the last time record, or where the log was opened
-  UnixMillis latest_ = 0;   // of all records: a time record is not earlier, whatever the clock does
   char* header_ = nullptr;  // of the open record; null: none is open
-  uint32_t record_db_ = 0;
-  uint32_t current_db_ = 0;
-  uint16_t record_slot_ = kNoSlot;
-  uint8_t record_level_ = 0;
   LogTail tail_;
-  bool follows_ = false;
   bool replicated_ = false;
-  ReignList history_;
   std::unique_ptr<Backlog> backlog_;
   LogTail::Mark copied_;               // how far the tail is in the backlog
-  std::vector<RecordView> taken_;      // of AppendRecords, kept for its room
-  std::vector<Reign> begun_;           // likewise
   std::unique_ptr<AofWriter> writer_;  // ends before the tail goes
 };
 

@@ -1,0 +1,89 @@
+// What the logs with and without a file have in common: LSNs, record headers and the history of reigns. A subclass
+// stores the bytes. Guarded by the shard's lock; end() may be called from any thread.
+#ifndef SKEIN_STORAGE_LOG_RECORD_LOG_H_
+#define SKEIN_STORAGE_LOG_RECORD_LOG_H_
+
+#include <algorithm>
+#include <atomic>
+#include <cstdint>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "storage/base/prefetch.h"
+#include "storage/base/types.h"
+#include "storage/log/history.h"
+#include "storage/log/log.h"
+#include "storage/log/record.h"
+#include "storage/log/records.h"
+
+namespace skein::storage {
+
+class RecordLog : public Log {
+ public:
+  Lsn end() const final { return end_.load(std::memory_order_relaxed); }
+  void AppendTime(UnixMillis now) override;
+  absl::Status AppendRecords(std::string_view records, bool disposable) final;
+  Lsn BeginReign(uint64_t epoch, UnixMillis now) final;
+  void set_follows(bool yes) final { follows_ = yes; }
+  const std::vector<Reign>& history() const final { return history_.all(); }
+  // The reigns that began before `lsn`. Any thread.
+  std::vector<Reign> HistoryUpTo(Lsn lsn) const { return history_.UpTo(lsn); }
+  // Of a restarted log, before its shard has it: no record before its end is later.
+  void set_latest(UnixMillis time) { latest_ = time; }
+
+ protected:
+  UnixMillis latest() const { return latest_; }
+  bool follows() const { return follows_; }
+  void SetPosition(Lsn end, std::vector<Reign> history);
+
+  // Begins a data record, which is being written at `at`.
+  void OpenHeader(const char* at, uint32_t db, uint16_t slot) {
+    constexpr size_t kAhead = 256, kLine = 64;  // the memory of the next records
+    for (size_t line = 0; line < 2; ++line) PrefetchToWrite(at + kAhead + line * kLine);
+    open_.db = static_cast<uint16_t>(current_db_ = db);
+    open_.slot = slot;
+    open_.level = 0;
+  }
+  // Accounts for an effect of that record. True: a SELECT must precede it.
+  bool NoteEffect(uint32_t db, uint16_t slot, const LoggedEffect& effect) {
+    if (slot != open_.slot) open_.slot = kNoSlot;
+    open_.level = std::max(open_.level, effect.level);
+    return std::exchange(current_db_, db) != db;
+  }
+  // Ends that record, which has `size` bytes in all, and writes its header to `out`. Returns the new end.
+  Lsn CloseHeader(UnixMillis time, uint64_t size, char* out) {
+    open_.lsn = end();
+    open_.time = time;
+    open_.body_size = size - kRecordHeaderSize;
+    EncodeRecordHeaderUnsummed(open_, out);
+    return Advance(time, size);
+  }
+
+ private:
+  // Stores a whole record, which starts at end().
+  virtual void Store(RecordKind kind, std::string_view record, bool disposable) = 0;
+
+  void Put(RecordKind kind, UnixMillis time, std::string_view record, bool disposable = false);
+  Lsn Advance(UnixMillis time, uint64_t size) {
+    const Lsn next = end() + size;
+    latest_ = std::max(latest_, time);
+    end_.store(next, std::memory_order_relaxed);
+    return next;
+  }
+
+  std::atomic<Lsn> end_{0};
+  Lsn timed_ = 0;          // end of the last time record, or where the log was opened
+  UnixMillis latest_ = 0;  // of all records: a time record is not earlier, whatever the clock does
+  RecordHeader open_;
+  uint32_t current_db_ = 0;
+  bool follows_ = false;
+  ReignList history_;
+  std::vector<RecordView> taken_;  // of AppendRecords, kept for its capacity
+  std::vector<Reign> begun_;       // likewise
+};
+
+}  // namespace skein::storage
+
+#endif  // SKEIN_STORAGE_LOG_RECORD_LOG_H_
