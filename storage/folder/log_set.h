@@ -20,6 +20,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "storage/base/file.h"
+#include "storage/base/kill_point.h"
 #include "storage/folder/manifest.h"
 #include "storage/folder/manifest_store.h"
 #include "storage/folder/options.h"
@@ -202,7 +203,9 @@ class LogSet {
   absl::Status FlipInherited();
   struct NewFiles;
   absl::Status ReplaceFiles(const std::vector<Replacement>& replacements, bool* intact);
-  absl::Status MakeFiles(const Replacement& replacement, NewFiles* files);
+  // Adds an empty incr file to a base that has been written, and makes both durable. Lists neither.
+  absl::Status MakeFiles(const BaseHead& head, const NewBase& base, KillPointName made_point, NewFiles* files);
+  void ResetSizes(uint32_t shard, uint64_t base);
   absl::Status AdoptFiles(const BaseHead& head, NewFiles* files);
   absl::Status CutFiles(uint32_t shard, Lsn lsn, RecordSink* sink);
   void MakeLogs(uint32_t count, const AofOptions& tuning);

@@ -1,5 +1,4 @@
-// What changes the files of an open data set: rotations, new bases, the way back from a failed sync, removing what is
-// not listed any more.
+// What changes the files of an open data set: rotations, new bases, removing what is not listed any more.
 //
 // A change that fails or is killed at any step leaves the whole old state or the whole new one, on disk and in memory.
 // The steps stand in storage/FORMAT.md.
@@ -222,58 +221,6 @@ absl::Status LogSet::InstallBase(uint32_t shard, const NewBase& base, Lsn lsn, L
   sizes.base = size;
   sizes.after_rewrite = size + logs_[shard]->writer().counters().file_size;
   for (const auto& [sequence, bytes] : sizes.incrs) sizes.after_rewrite += bytes;
-  return absl::OkStatus();
-}
-
-absl::Status LogSet::Revive(uint32_t shard, const NewBase& base, Lsn lsn) {
-  const std::lock_guard<std::mutex> one_at_a_time(changes_[shard]->mutex);
-  AofWriter& writer = logs_[shard]->writer();
-  absl::StatusOr<std::shared_ptr<NewIncr>> made = MakeIncr(shard);
-  if (!made.ok()) {
-    RemoveLogged(base.path);
-    return made.status();
-  }
-  const std::shared_ptr<NewIncr> incr = *std::move(made);
-  KillPoint("revive.file-made");
-  uint64_t size = 0;
-  if (absl::Status status = MakeNameDurable(shard, base.path, &size); !status.ok()) {
-    RemoveLogged(incr->path);
-    RemoveLogged(base.path);
-    return status;
-  }
-  KillPoint("revive.folder-synced");
-  Manifest::Shard before, after;
-  bool listing = false;
-  FileChange change;
-  change.begin = [&, this](Lsn at) -> absl::StatusOr<AofFile> {
-    absl::StatusOr<AofFile> file = BeginIncr(incr.get(), at, HistoryUpTo(shard, at));
-    if (!file.ok()) return file.status();
-    listing = true;
-    const absl::Status listed = store_->Edit([&](Manifest* next) {
-      Manifest::Shard& entry = next->shards[shard];
-      before = entry;
-      entry.base = {base.sequence, lsn};
-      entry.incrs = {{incr->header.sequence, at}};
-      entry.durable = at;
-      entry.history = HistoryUpTo(shard, at);
-      after = entry;
-      return absl::OkStatus();
-    });
-    if (!listed.ok()) return listed;
-    KillPoint("revive.listed");
-    return file;
-  };
-  if (absl::Status status = writer.Revive(lsn, std::move(change)); !status.ok()) {
-    // Listed or not, both are true; but what may be listed stays.
-    if (!listing || store_->Settle().ok()) {
-      RemoveLogged(incr->path);
-      RemoveLogged(base.path);
-    }
-    return status;
-  }
-  RemoveUnlisted(shard, before, after);
-  const std::lock_guard<std::mutex> lock(sizes_mutex_);
-  sizes_[shard] = {.incrs = {}, .base = size, .after_rewrite = size + writer.counters().file_size};
   return absl::OkStatus();
 }
 

@@ -1,4 +1,4 @@
-// What replication changes in the files of an open data set: a shard replaced as a whole, reigns listed, files held.
+// Replacing all files of a shard, for replication or after a failed sync; cutting a log, listing reigns, holding files.
 #include <algorithm>
 #include <chrono>
 #include <utility>
@@ -33,7 +33,14 @@ absl::Status LogSet::ReplaceFiles(const std::vector<Replacement>& replacements, 
   std::vector<NewFiles> files(count);
   absl::Status status;
   *intact = true;
-  for (size_t i = 0; i < count && status.ok(); ++i) status = MakeFiles(replacements[i], &files[i]);
+  for (size_t i = 0; i < count && status.ok(); ++i) {
+    const BaseHead& head = replacements[i].head;
+    files[i].one_at_a_time = std::unique_lock(changes_[head.shard]->mutex);
+    const NewBase base = NextBase(head.shard);
+    files[i].paths.push_back(base.path);
+    status = replacements[i].save(base.path);
+    if (status.ok()) status = MakeFiles(head, base, "reload.file-made", &files[i]);
+  }
   if (status.ok()) {
     KillPoint("reload.folder-synced");
     status = store_->Edit([&](Manifest* next) {
@@ -59,17 +66,46 @@ absl::Status LogSet::ReplaceFiles(const std::vector<Replacement>& replacements, 
   return status;
 }
 
-absl::Status LogSet::MakeFiles(const Replacement& replacement, NewFiles* files) {
-  const BaseHead& head = replacement.head;
-  files->one_at_a_time = std::unique_lock(changes_[head.shard]->mutex);
-  const NewBase base = NextBase(head.shard);
-  files->paths.push_back(base.path);
-  if (absl::Status status = replacement.save(base.path); !status.ok()) return status;
+absl::Status LogSet::Revive(uint32_t shard, const NewBase& base, Lsn lsn) {
+  NewFiles files;
+  files.one_at_a_time = std::unique_lock(changes_[shard]->mutex);
+  files.paths.push_back(base.path);
+  BaseHead head;
+  head.shard = shard;
+  head.lsn = lsn;
+  head.history = HistoryUpTo(shard, lsn);
+  bool listing = false;
+  FileChange change;
+  change.begin = [&, this](Lsn) -> absl::StatusOr<AofFile> {
+    listing = true;
+    const absl::Status listed = store_->Edit([&](Manifest* next) {
+      files.before = std::exchange(next->shards[shard], files.after);
+      return absl::OkStatus();
+    });
+    if (!listed.ok()) return listed;
+    KillPoint("revive.listed");
+    return std::move(files.incr);
+  };
+  absl::Status status = MakeFiles(head, base, "revive.file-made", &files);
+  if (status.ok()) {
+    KillPoint("revive.folder-synced");
+    status = logs_[shard]->writer().Revive(lsn, std::move(change));
+  }
+  if (status.ok()) {
+    RemoveUnlisted(shard, files.before, files.after);
+    ResetSizes(shard, files.base_size);
+  } else if (!listing || store_->Settle().ok()) {  // files that may be listed stay
+    for (const std::string& path : files.paths) RemoveLogged(path);
+  }
+  return status;
+}
+
+absl::Status LogSet::MakeFiles(const BaseHead& head, const NewBase& base, KillPointName made_point, NewFiles* files) {
   const absl::StatusOr<std::shared_ptr<NewIncr>> made = MakeIncr(head.shard);
   if (!made.ok()) return made.status();
   NewIncr& incr = **made;
   files->paths.push_back(incr.path);
-  KillPoint("reload.file-made");
+  KillPoint(made_point);
   // Its header has the old history, which may be longer than the new one.
   if (absl::Status status = incr.file->Truncate(0); !status.ok()) return status;
   absl::StatusOr<AofFile> begun = BeginIncr(&incr, head.lsn, head.history);
@@ -90,10 +126,13 @@ absl::Status LogSet::AdoptFiles(const BaseHead& head, NewFiles* files) {
     return status;
   }
   changes_[head.shard]->replacing.store(false);
-  const uint64_t size = files->base_size;
-  const std::lock_guard<std::mutex> lock(sizes_mutex_);
-  sizes_[head.shard] = {.incrs = {}, .base = size, .after_rewrite = size + log.writer().counters().file_size};
+  ResetSizes(head.shard, files->base_size);
   return absl::OkStatus();
+}
+
+void LogSet::ResetSizes(uint32_t shard, uint64_t base) {
+  const std::lock_guard<std::mutex> lock(sizes_mutex_);
+  sizes_[shard] = {.incrs = {}, .base = base, .after_rewrite = base + logs_[shard]->writer().counters().file_size};
 }
 
 // ---- Cutting a loser's log -----------------------------------------------------------------------------------------
