@@ -189,8 +189,11 @@ class DataSetImpl : public DataSet {
   }
   absl::Status Close() override {
     const std::shared_ptr<LogSet> logs = switch_.logs();
-    if (logs == nullptr) return absl::OkStatus();
-    if (absl::Status status = logs->Close(); !status.ok() || !logged() || aside()) return status;
+    return logs != nullptr ? logs->Close() : absl::OkStatus();
+  }
+  absl::Status CloseForShutdown() override {
+    const std::shared_ptr<FileLock> folder = lock();  // Close would release it
+    if (absl::Status status = Close(); !status.ok() || folder == nullptr || !logged() || aside()) return status;
     const auto deadline = std::chrono::steady_clock::now() + kKeyUseSaveTime;
     ForEachShardInParallel([&](Shard& shard) {
       if (shard.log() != nullptr)

@@ -104,6 +104,8 @@ class DataSet {
   // Drains, syncs and ends the writers. Call after the loops have ended, so that all they have appended is written. The
   // status is that of the last syncs.
   virtual absl::Status Close() = 0;
+  // Close, which then saves the use of keys for the next start. No other thread may use the shards.
+  virtual absl::Status CloseForShutdown() { return Close(); }
 };
 
 }  // namespace skein::storage

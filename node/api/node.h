@@ -56,9 +56,9 @@ struct LoopStats {
   uint64_t nested_cycles = 0;                                 // of commands inside transactions and scripts
   uint64_t expire_nanos = 0, expire_slices_cut = 0;           // active expiration, and how often it ran out of time
   uint64_t over_maxmemory_ms = 0, over_maxmemory_now_ms = 0;  // loop 0: in total, and since it was last below
+  uint64_t transient_write_holds = 0;
   // Active defragmentation: allocations and keys, moved or not; how often writes had to wait; how long passes have
   // run, in total and without a break; and its present share of the loop.
-  uint64_t transient_write_holds = 0;
   uint64_t defrag_hits = 0, defrag_misses = 0, defrag_key_hits = 0, defrag_key_misses = 0, defrag_write_holds = 0;
   uint64_t defrag_ms = 0, defrag_now_ms = 0, defrag_cpu_percent = 0;
   uint64_t payloads_checked = 0;                   // by RESTORE

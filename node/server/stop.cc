@@ -195,7 +195,7 @@ absl::Status NodeImpl::Stop() {
   }
   // Logs drain and sync, writers end.
   if (data_ != nullptr) {
-    const absl::Status closed = data_->Close();
+    const absl::Status closed = data_->CloseForShutdown();
     if (!closed.ok()) LOG(ERROR) << "closing the data set: " << closed.message();
     if (status.ok()) status = closed;
   }

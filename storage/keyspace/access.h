@@ -27,8 +27,9 @@ struct AccessRule {
 // Of a new key: so it is not the first to go before it has been used again.
 inline constexpr uint32_t kFirstFrequency = 5;
 
-// Clocks of loops and nodes differ. A last use up to this far in the future counts as now, and has not wrapped around.
-inline constexpr uint32_t kMaxSkewMinutes = 60;
+// Clocks of loops and nodes differ, and a snapshot sees reads from after its start. A last use up to this far in the
+// future counts as now, and has not wrapped around.
+inline constexpr uint32_t kMaxSkewMinutes = 24 * 60;
 inline constexpr uint32_t kMaxIdleSeconds = kAccessMask - kMaxSkewMinutes * 60;
 
 inline uint32_t MinuteOf(UnixMillis now) { return static_cast<uint32_t>(now / 60'000) & 0xffff; }
