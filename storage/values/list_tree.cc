@@ -109,30 +109,6 @@ ListElement ListTree::At(uint64_t index) const {
   return static_cast<const Leaf*>(node)->piece().At(static_cast<uint32_t>(index));
 }
 
-uint64_t ListTree::PartitionPoint(Visit before) const {
-  if (size() == 0) return 0;
-  const auto begins_before = [before](const Child& child) {
-    const Node* node = child.node;
-    while (node->level != 0) node = static_cast<const Inner*>(node)->children[0].node;
-    return before(static_cast<const Leaf*>(node)->piece().At(0));
-  };
-  uint64_t index = 0;
-  const Node* node = root_;
-  while (node->level != 0) {
-    const Child* const children = static_cast<const Inner*>(node)->children;
-    const Child* const chosen = std::partition_point(children + 1, children + node->count, begins_before) - 1;
-    for (const Child* child = children; child != chosen; ++child) index += child->sum.elements;
-    node = chosen->node;
-  }
-  const PackedElements piece = static_cast<const Leaf*>(node)->piece();
-  piece.ForEach(0, piece.size(), [&](const ListElement& element) {
-    const bool passed = before(element);
-    index += passed ? 1 : 0;
-    return passed;
-  });
-  return index;
-}
-
 void ListTree::ForEach(uint64_t first, uint64_t last, Visit fn) const {
   DCHECK(first <= last && last <= size());
   if (read_once_) {

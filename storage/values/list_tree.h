@@ -41,9 +41,6 @@ class ListTree : public SharedTree<ListTree> {
   // Whether all elements stand in one piece, and which it is.
   bool InOnePiece(PackedElements* piece) const;
   ListElement At(uint64_t index) const;
-  // The index of the first element for which `before` is false, or size(). It is true for all earlier elements and for
-  // no later one.
-  uint64_t PartitionPoint(Visit before) const;
   // The elements [first, last).
   void ForEach(uint64_t first, uint64_t last, Visit fn) const;
   void ForEachBackwards(uint64_t first, uint64_t last, Visit fn) const;
