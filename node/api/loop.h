@@ -91,6 +91,8 @@ class Loop {
   // ---- Sessions
   // All sessions of this loop. `fn` may mark sessions for closing, not destroy them.
   virtual void ForEachSession(const std::function<void(Session&)>& fn) = 0;
+  // Null if this loop has no such session, or is closing it.
+  virtual Session* FindSession(uint64_t client_id) = 0;
   // Answers the running command (kSession), now or once what the session has written is where `what` says, or its time
   // is over: how many have it. The session's later commands wait behind it.
   virtual void Wait(Call& call, const WaitFor& what) = 0;

@@ -106,6 +106,11 @@ void LoopImpl::ForEachSession(const std::function<void(Session&)>& fn) {
   }
 }
 
+Session* LoopImpl::FindSession(uint64_t client_id) {
+  ClientSession* const s = connections_.Find(client_id);
+  return s == nullptr || s->st.close_now ? nullptr : s;
+}
+
 bool LoopImpl::Unblock(uint64_t client_id, bool with_error) {
   ClientSession* const s = connections_.Find(client_id);
   if (s == nullptr || (s->wait == nullptr && s->block == nullptr)) return false;

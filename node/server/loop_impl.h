@@ -105,6 +105,7 @@ class LoopImpl final : public Loop, private EventLoop::Handler, private HomeShar
   uint64_t published_dropped() const override { return outbox_.broker().dropped(index()); }
   size_t migrate_cached_sockets() const override { return migration_.migrator().cached_links(); }
   void ForEachSession(const std::function<void(Session&)>& fn) override;
+  Session* FindSession(uint64_t client_id) override;
   void Wait(Call& call, const WaitFor& what) override { waits_.Wait(call, what); }
   bool Unblock(uint64_t client_id, bool with_error) override;
   void DiscardTransaction(Session& s) override { dispatcher_.transactions().Discard(static_cast<ClientSession&>(s)); }

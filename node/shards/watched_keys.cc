@@ -1,7 +1,5 @@
 #include "node/shards/watched_keys.h"
 
-#include <algorithm>
-
 #include "storage/keyspace/keyspace.h"
 
 namespace skein::node {
@@ -20,11 +18,11 @@ const std::string& WatchedKeys::NameOf(uint32_t db, std::string_view key) {
 }
 
 size_t WatchedKeys::Watch(uint64_t client, Shard* shard, uint32_t db, std::string_view key) {
-  std::vector<uint64_t>& watchers = by_key_[NameOf(db, key)];
-  if (std::find(watchers.begin(), watchers.end(), client) != watchers.end()) return 0;
+  std::set<uint64_t>& watchers = by_key_[NameOf(db, key)];
+  if (watchers.contains(client)) return 0;
   // Whether it exists is found out first: an expired key goes now, which is no change for who comes now.
   const bool exists = Exists(shard, db, key);
-  watchers.push_back(client);
+  watchers.insert(client);
   clients_[client].keys.push_back({shard, db, std::string(key), exists});
   return 2 * (sizeof(Key) + key.size());  // by client and by name
 }
@@ -34,7 +32,7 @@ void WatchedKeys::Drop(uint64_t client) {
   if (at == clients_.end()) return;
   for (const Key& key : at->second.keys) {
     const auto watched = by_key_.find(NameOf(key.db, key.name));
-    std::erase(watched->second, client);
+    watched->second.erase(client);
     if (watched->second.empty()) by_key_.erase(watched);
   }
   clients_.erase(at);

@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -49,7 +50,7 @@ class WatchedKeys {
   void Drop(uint64_t client);
 
   std::unordered_map<uint64_t, Client> clients_;
-  std::unordered_map<std::string, std::vector<uint64_t>> by_key_;  // database and name
+  std::unordered_map<std::string, std::set<uint64_t>> by_key_;  // database and name
   std::string name_;
 };
 

@@ -79,14 +79,11 @@ void StartTracking(const TrackingRequest& request, Trackers& trackers, ClientSta
 void StartRedirectedTracking(Call& call, const TrackingRequest& request) {
   Trackers* const trackers = call.node->trackers();
   const auto pin = [trackers, id = request.options.redirect](Loop& loop) {
-    std::string found;
-    loop.ForEachSession([&](Session& session) {
-      if (session.state().id != id) return;
-      session.state().receives_redirects = true;
-      trackers->AddReceiver(id, loop.index());
-      found = "1";
-    });
-    return found;
+    Session* const receiver = loop.FindSession(id);
+    if (receiver == nullptr) return std::string();
+    receiver->state().receives_redirects = true;
+    trackers->AddReceiver(id, loop.index());
+    return std::string("1");
   };
   // This runs only if the session still exists.
   const auto start = [request, trackers, session = call.session, loop = call.loop->index()](
