@@ -149,29 +149,30 @@ struct Item {
 
 bool HasOrder(const Entry& entry) { return entry.type() == ValueType::kList || entry.type() == ValueType::kSortedSet; }
 
-void ReadElements(const Entry& entry, Texts* texts, std::vector<Item>* items) {
-  if (entry.type() == ValueType::kSet) {
-    const storage::Set set(entry);
-    items->reserve(set.size());
-    set.ForEach([&](std::string_view member) { items->push_back({texts->elements.Keep(member), 0, std::nullopt}); });
-    return;
-  }
-  if (entry.type() == ValueType::kSortedSet) {
-    const storage::SortedSet set(entry);
-    items->reserve(set.size());
-    set.ForEach([&](const storage::ScoredMember& member) {
-      items->push_back({texts->elements.Keep(member.member), 0, std::nullopt});
+size_t CountElements(const Entry& entry) {
+  if (entry.type() == ValueType::kSet) return storage::Set(entry).size();
+  return entry.type() == ValueType::kList ? storage::List(entry).size() : storage::SortedSet(entry).size();
+}
+
+// The elements [begin, end), which are all of a set. `entry` may be null if there are none.
+std::vector<Item> ReadElements(const Entry* entry, size_t begin, size_t end, Texts* texts) {
+  std::vector<Item> items;
+  if (begin == end) return items;
+  items.reserve(end - begin);
+  const auto add = [&](std::string_view text) { items.push_back({texts->elements.Keep(text), 0, std::nullopt}); };
+  if (entry->type() == ValueType::kSet) {
+    storage::Set(*entry).ForEach(add);
+  } else if (entry->type() == ValueType::kSortedSet) {
+    storage::SortedSet(*entry).ForEach({begin, end}, /*backwards=*/false,
+                                       [&](const storage::ScoredMember& scored) { add(scored.member); });
+  } else {
+    storage::List(*entry).ForEach(begin, end, [&](const storage::ListElement& element) {
+      storage::ListElement::Scratch scratch;
+      add(element.text(&scratch));
+      return true;
     });
-    return;
   }
-  const storage::List list(entry);
-  items->reserve(list.size());
-  list.ForEach(0, list.size(), [&](const storage::ListElement& element) {
-    storage::ListElement::Scratch scratch;
-    const std::string_view text = element.text(&scratch);
-    items->push_back({texts->elements.Keep(text), 0, std::nullopt});
-    return true;
-  });
+  return items;
 }
 
 // A number up to the end or to a zero byte, as Redis reads it.
@@ -263,23 +264,23 @@ void RunSort(Call& call) {
   }
   if (stores && !MayLogNew(call)) return;
   Texts texts;
-  std::vector<Item> items;
-  if (entry != nullptr) ReadElements(*entry, &texts, &items);
-  const auto [begin, end] = Limit(o, items.size());
+  const size_t size = entry == nullptr ? 0 : CountElements(*entry);
+  const auto [begin, end] = Limit(o, size);
   bool sorts = !o.by.has_value() || !o.by->is_constant();
   if (!sorts && (stores || call.caller.scripted) && entry != nullptr && entry->type() == ValueType::kSet) {
     // What is stored, or what a script sees, is the same wherever it is done again.
     o.by.reset();
     o.alphabetic = sorts = true;
   }
-  if (sorts) {
-    if (!Sort(call, o, begin, end, &texts, &items)) {
-      return call.reply->Error("ERR One or more scores can't be converted into double");
-    }
-  } else if (o.descending && entry != nullptr && HasOrder(*entry)) {
-    std::reverse(items.begin(), items.end());
+  // An order that stays needs only the elements within the limit.
+  const bool slices = !sorts && entry != nullptr && HasOrder(*entry);
+  const size_t first = !slices ? 0 : o.descending ? size - end : begin;
+  std::vector<Item> items = ReadElements(entry, first, slices ? first + end - begin : size, &texts);
+  if (slices && o.descending) std::reverse(items.begin(), items.end());
+  if (sorts && !Sort(call, o, begin, end, &texts, &items)) {
+    return call.reply->Error("ERR One or more scores can't be converted into double");
   }
-  const std::span<const Item> chosen(items.data() + begin, end - begin);
+  const std::span<const Item> chosen(items.data() + (slices ? 0 : begin), end - begin);
   if (stores) return Store(call, o, chosen, &texts);
   call.reply->Array(chosen.size() * std::max<size_t>(o.get.size(), 1));
   for (const Item& item : chosen) {

@@ -10,6 +10,7 @@
 #include "node/commands/parse.h"
 #include "node/commands/set/set.h"
 #include "node/commands/set/set_lookup.h"
+#include "node/commands/set/subtracted_members.h"
 #include "node/config/config.h"
 #include "storage/values/kept_texts.h"
 
@@ -39,12 +40,16 @@ void Intersect(Sets sets, F&& fn) {
   // The smallest first: it has the fewest to look for.
   std::stable_sort(sets.begin(), sets.end(), [](const auto& a, const auto& b) { return a->size() < b->size(); });
   bool more = true;
-  sets[0]->ForEach([&](std::string_view member) {
+  const auto visit = [&](std::string_view member) {
     if (!more) return;
     if (std::all_of(sets.begin() + 1, sets.end(), [&](const auto& set) { return set->Contains(member); })) {
       more = fn(member);
     }
-  });
+  };
+  for (uint64_t cursor = 0; more;) {
+    cursor = sets[0]->Scan(cursor, 1, visit);
+    if (cursor == 0) break;
+  }
 }
 
 // The result of a command on sets: members of theirs, which must not change while it is used.
@@ -57,7 +62,7 @@ class Result {
     });
   }
   void Unite(const Sets& sets) {
-    absl::flat_hash_set<std::string_view, Hash> seen;
+    absl::flat_hash_set<std::string_view, MemberHash> seen;
     for (const auto& set : sets) {
       if (!set) continue;
       set->ForEach([&](std::string_view member) {
@@ -69,18 +74,17 @@ class Result {
   }
   void Subtract(const Sets& sets) {
     if (!sets[0]) return;
+    SubtractedMembers subtracted(sets[0]->size());
+    for (size_t i = 1; i < sets.size(); ++i) {
+      if (sets[i]) subtracted.Add(*sets[i]);
+    }
     sets[0]->ForEach([&](std::string_view member) {
-      const auto has = [&](const auto& set) { return set && set->Contains(member); };
-      if (std::none_of(sets.begin() + 1, sets.end(), has)) Add(member);
+      if (!subtracted.Contains(member)) Add(member);
     });
   }
   const std::vector<std::string_view>& members() const { return members_; }
 
  private:
-  struct Hash {
-    size_t operator()(std::string_view member) const { return storage::HashKey(member); }
-  };
-
   void Add(std::string_view shown) { members_.push_back(texts_.Keep(shown)); }
 
   std::vector<std::string_view> members_;

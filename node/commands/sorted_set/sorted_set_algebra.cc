@@ -9,6 +9,7 @@
 
 #include "absl/container/flat_hash_map.h"
 #include "node/commands/parse.h"
+#include "node/commands/set/subtracted_members.h"
 #include "node/commands/sorted_set/sorted_set.h"
 #include "node/commands/sorted_set/sorted_set_lookup.h"
 #include "storage/keyspace/set.h"
@@ -37,6 +38,15 @@ struct Source {
   void ForEach(F&& fn) const {
     if (sorted) sorted->ForEach(fn);
     if (plain) plain->ForEach([&](std::string_view member) { fn(ScoredMember{member, 1}); });
+  }
+  // Visits a few members. Returns the next cursor, which is 0 at the start and at the end.
+  template <typename F>
+  uint64_t Scan(uint64_t cursor, const F& fn) const {
+    constexpr uint64_t kStep = 128;
+    if (plain) return plain->Scan(cursor, kStep, [&](std::string_view member) { fn(ScoredMember{member, 1}); });
+    const uint64_t end = std::min(cursor + kStep, size());
+    if (sorted) sorted->ForEach({cursor, end}, /*backwards=*/false, fn);
+    return end == size() ? 0 : end;
   }
   double Weigh(double score) const {
     score *= weight;
@@ -188,8 +198,9 @@ class Combination {
   template <typename F>
   void Intersect(F&& fn) const {
     uint64_t found = 0;
-    sources_[0].ForEach([&](const ScoredMember& member) {
-      if (limit_ != 0 && found == limit_) return;
+    const auto done = [&] { return limit_ != 0 && found == limit_; };
+    const auto visit = [&](const ScoredMember& member) {
+      if (done()) return;
       double score = sources_[0].Weigh(Counted(member.score));
       for (size_t i = 1; i < sources_.size(); ++i) {
         double other;
@@ -198,13 +209,20 @@ class Combination {
       }
       ++found;
       fn({member.member, score});
-    });
+    };
+    for (uint64_t cursor = 0; !done();) {
+      cursor = sources_[0].Scan(cursor, visit);
+      if (cursor == 0) break;
+    }
   }
   void Subtract() {
+    SubtractedMembers subtracted(sources_[0].size());
+    for (size_t i = 1; i < sources_.size(); ++i) {
+      if (sources_[i].sorted) subtracted.Add(*sources_[i].sorted);
+      if (sources_[i].plain) subtracted.Add(*sources_[i].plain);
+    }
     sources_[0].ForEach([&](const ScoredMember& member) {
-      double score;
-      const auto has = [&](const Source& source) { return source.Find(member.member, &score); };
-      if (std::none_of(sources_.begin() + 1, sources_.end(), has)) Add(member);
+      if (!subtracted.Contains(member.member)) Add(member);
     });
   }
 
