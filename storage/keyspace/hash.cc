@@ -104,16 +104,17 @@ Entry* HashOps::Set(Entry* entry, const FieldValue& pair, const HashLimits& limi
   }
   while (entry->form() != Entry::kFormTree) {
     PackedPairs pairs(Value(entry));
-    const uint32_t count = pairs.size();
+    const uint8_t tag = PackedPairs::TagOf(hash);
     const size_t used = pairs.used();
-    const int place = pairs.Find(pair.field, PackedPairs::TagOf(hash));
+    int place;
+    const bool written = pairs.Overwrite(pair, tag, &place);
     *added = place < 0;
-    if (place < 0 ? pairs.Append(pair, PackedPairs::TagOf(hash)) : pairs.Replace(static_cast<uint32_t>(place), pair)) {
+    if (written || (*added ? pairs.Append(pair, tag) : pairs.Replace(static_cast<uint32_t>(place), pair))) {
       if (entry->form() == Entry::kFormPacked && pairs.size() > limits.fields)
         EntryOps::SetForm(entry, Entry::kFormPackedTable);
       return pairs.used() < used ? HashValue::Shrink(entry) : entry;
     }
-    entry = MakeRoom(entry, count + (place < 0 ? 1 : 0), pairs.RoomWith(place, pair), limits);
+    entry = MakeRoom(entry, pairs.size() + (*added ? 1 : 0), pairs.RoomWith(place, pair), limits);
   }
   *added = HashValue::OwnTree(entry)->Set(pair, hash);
   return entry;
@@ -149,7 +150,7 @@ Entry* HashOps::Erase(Entry* entry, std::string_view field, bool* erased) {
   *erased = place >= 0;
   if (place < 0) return entry;
   pairs.Erase(static_cast<uint32_t>(place));
-  return pairs.size() == 0 ? entry : HashValue::Shrink(entry);
+  return HashValue::ShrinkAfterErase(entry);
 }
 
 Entry* HashOps::ApplyLimits(Entry* entry, const HashLimits& limits) {

@@ -119,7 +119,7 @@ Entry* ListOps::MakeRoom(Entry* entry, size_t bytes) {
 Entry* ListOps::Compact(Entry* entry) {
   PackedElements elements(Value(entry));
   ListTree* const tree = ListValue::TreeOf(*entry);
-  if (tree == nullptr) return elements.size() == 0 ? entry : ListValue::Shrink(entry);
+  if (tree == nullptr) return ListValue::ShrinkAfterErase(entry);
   if (!tree->InOnePiece(&elements)) return entry;
   const size_t wanted = elements.RoomNeeded();
   if (wanted > kMostPackedList * 3 / 4) return entry;

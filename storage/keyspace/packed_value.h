@@ -32,15 +32,21 @@ class PackedValue {
     Piece::Make(EntryOps::Value(entry), room);
     return entry;
   }
-  static Entry* Resize(Entry* entry, size_t room) {
+  [[gnu::flatten, gnu::noinline]] static Entry* Resize(Entry* entry, size_t room) {
     Entry* const fresh = Copy(*entry, entry->key(), entry->expire_at(), room);
     std::free(entry);
     return fresh;
   }
-  // Gives back the room that removed elements have left.
-  static Entry* Shrink(Entry* entry) {
-    const size_t needed = PieceOf(*entry).RoomNeeded(), room = entry->value_size_, all = EntryOps::SizeOf(entry);
-    return IsWorthShrinking(all - room + needed, all) ? Resize(entry, needed) : entry;
+  // Gives back unused room beyond `spare` bytes.
+  static Entry* Shrink(Entry* entry, size_t spare = 0) {
+    const size_t needed = PieceOf(*entry).RoomNeeded() + spare;
+    const auto around = static_cast<size_t>(entry->value() - entry->bytes());
+    return IsWorthShrinking(around + needed, around + entry->value_size_) ? Resize(entry, needed) : entry;
+  }
+  // Keeps room for one average element, so that a collection of a steady size does not move.
+  static Entry* ShrinkAfterErase(Entry* entry) {
+    const Piece piece = PieceOf(*entry);
+    return piece.size() == 0 ? entry : Shrink(entry, static_cast<uint32_t>(piece.RoomNeeded()) / piece.size());
   }
   // See ValueTypeRow::repack.
   static Entry* Repack(const Entry& entry, std::string_view key, UnixMillis expire_at) {

@@ -213,7 +213,7 @@ Entry* SetOps::Erase(Entry* entry, std::string_view member, bool* erased) {
     *erased = place >= 0;
     if (!*erased) return entry;
     block.Erase(static_cast<uint32_t>(place));
-    return block.size() == 0 ? entry : BlockValue::Shrink(entry);
+    return BlockValue::ShrinkAfterErase(entry);
   }
   PackedIntegers integers(Value(entry));
   int64_t value;
@@ -221,9 +221,9 @@ Entry* SetOps::Erase(Entry* entry, std::string_view member, bool* erased) {
   *erased = ParseCanonicalInteger(member, &value) && integers.Find(value, &place);
   if (!*erased) return entry;
   integers.Erase(place);
-  const size_t wanted = PackedIntegers::RoomFor(integers.size(), integers.width());
+  const size_t wanted = PackedIntegers::RoomFor(integers.size() + 1, integers.width());
   const size_t all = EntryOps::SizeOf(entry);
-  return IsWorthShrinking(all - entry->value_size_ + wanted, all) ? Resize(entry, integers.size(), integers.width())
+  return IsWorthShrinking(all - entry->value_size_ + wanted, all) ? Resize(entry, integers.size() + 1, integers.width())
                                                                   : entry;
 }
 

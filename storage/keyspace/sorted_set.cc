@@ -159,7 +159,7 @@ Entry* SortedSetOps::Erase(Entry* entry, std::string_view member, bool* erased) 
   *erased = place >= 0;
   if (place < 0) return entry;
   block.Erase(static_cast<uint32_t>(place));
-  return block.size() == 0 ? entry : SortedValue::Shrink(entry);
+  return SortedValue::ShrinkAfterErase(entry);
 }
 
 Entry* SortedSetOps::EraseRange(Entry* entry, const RankRange& range) {

@@ -231,7 +231,8 @@ bool HashTree::Set(const FieldValue& pair, uint64_t hash) {
   while (true) {
     Path path;
     PackedPairs pairs = Descend(OrderOf(hash), &path)->piece();
-    const int place = pairs.Find(pair.field, PackedPairs::TagOf(hash));
+    int place;
+    if (pairs.Overwrite(pair, PackedPairs::TagOf(hash), &place)) return false;
     if (place < 0) {
       if (pairs.Append(pair, PackedPairs::TagOf(hash))) {
         ++size_;

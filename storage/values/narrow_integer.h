@@ -3,7 +3,6 @@
 #define SKEIN_STORAGE_VALUES_NARROW_INTEGER_H_
 
 #include <bit>
-#include <charconv>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
@@ -25,12 +24,19 @@ inline int64_t LoadNarrow(const char* at, size_t width) {
 
 // `width` is from 0 to 8.
 inline void StoreNarrow(char* at, size_t width, int64_t value) {
-  for (size_t i = 0; i < width; ++i, value >>= 8) at[i] = static_cast<char>(value);
+  const auto both_ends = [&](size_t part) {
+    const int64_t upper = value >> 8 * (width - part);
+    std::memcpy(at, &value, part);
+    std::memcpy(at + width - part, &upper, part);
+  };
+  if (width == 0) return;
+  if (width == 1) return both_ends(1);
+  width < 4 ? both_ends(2) : both_ends(4);
 }
 
 // Room for the decimal form of an integer.
 struct NumberText {
-  std::string_view Format(int64_t value) { return {bytes, std::to_chars(bytes, bytes + sizeof(bytes), value).ptr}; }
+  std::string_view Format(int64_t value);
   char bytes[24];
 };
 

@@ -44,10 +44,16 @@ size_t NumberSize(int64_t number) {
 
 ListElement ListElement::Parse(std::string_view text) {
   const size_t first = text[0] == '-' ? 1 : 0;
-  int64_t number = 0;
-  if (text[first] == '0') return text.size() == 1 ? Of(number) : ListElement(text);
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  return error == std::errc() && end == text.data() + text.size() ? Of(number) : ListElement(text);
+  constexpr size_t kMostDigits = 19;  // cannot overflow the magnitude
+  if ((text[first] == '0' && text.size() > 1) || text.size() - first > kMostDigits) return ListElement(text);
+  uint64_t magnitude = 0;
+  for (size_t i = first; i < text.size(); ++i) {
+    const uint64_t digit = static_cast<uint8_t>(text[i]) - uint64_t{'0'};
+    if (digit > 9) return ListElement(text);
+    magnitude = magnitude * 10 + digit;
+  }
+  if (magnitude - first > INT64_MAX) return ListElement(text);
+  return Of(static_cast<int64_t>(first != 0 ? -magnitude : magnitude));
 }
 
 PackedElements PackedElements::Make(char* at, size_t room) {

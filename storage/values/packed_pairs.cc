@@ -41,7 +41,7 @@ std::string_view PackedPairs::FieldAt(uint32_t place, NumberText* scratch) const
   return CodeAt(place) == kOutsideCode ? Outside::At(payload).first() : ReadField(&payload, scratch);
 }
 
-int PackedPairs::Find(std::string_view field, uint8_t tag) const {
+[[gnu::flatten]] int PackedPairs::Find(std::string_view field, uint8_t tag) const {
   NumberText scratch;
   return FindTagged(tag, [&](uint32_t place) { return SameBytes(FieldAt(place, &scratch), field); });
 }
@@ -93,14 +93,33 @@ class PackedPairs::Encoder {
   const ListElement field_, value_;
 };
 
-bool PackedPairs::Append(const FieldValue& pair, uint8_t tag) {
+[[gnu::flatten]] bool PackedPairs::Overwrite(const FieldValue& pair, uint8_t tag, int* place) {
+  bool written = false;
+  *place = FindTagged(tag, [&](uint32_t at) {
+    char* const payload = PayloadAt(at);
+    const size_t code = CodeAt(at);
+    if (code == kOutsideCode) return Outside::At(payload).first() == pair.field;
+    NumberText scratch;
+    const char* old = payload;
+    if (!SameBytes(ReadField(&old, &scratch), pair.field)) return false;
+    const auto offset = static_cast<size_t>(old - payload);
+    const ListElement value = ListElement::Of(pair.value);
+    written = offset + value.narrow_size() == code && ExpiryAt(at) == pair.expire_at &&
+              value.is_number() == (static_cast<uint8_t>(*payload) >= kNumberValue);
+    if (written) value.WriteNarrow(payload + offset);
+    return true;
+  });
+  return written;
+}
+
+[[gnu::flatten]] bool PackedPairs::Append(const FieldValue& pair, uint8_t tag) {
   const Encoder encoder(pair);
   char* const payload = InsertRow(size(), tag, encoder.code(), IntegerOf(pair.expire_at));
   if (payload != nullptr) encoder.Write(payload);
   return payload != nullptr;
 }
 
-bool PackedPairs::Replace(uint32_t place, const FieldValue& pair) {
+[[gnu::flatten]] bool PackedPairs::Replace(uint32_t place, const FieldValue& pair) {
   const Encoder encoder(pair);
   char* const payload = ReplaceRow(place, encoder.code(), IntegerOf(pair.expire_at));
   if (payload != nullptr) encoder.Write(payload);

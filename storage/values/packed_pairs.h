@@ -58,14 +58,20 @@ class PackedPairs : public PackedRows {
     const int place = FindTagged(tag, [](uint32_t) { return true; });
     if (place >= 0) PrefetchToRead(PayloadAt(static_cast<uint32_t>(place)));
   }
-  void At(uint32_t place, FoundField* found) const { Read(place, PayloadAt(place), found); }
+  void At(uint32_t place, FoundField* found) const {
+    found->expire_at = ExpiryAt(place);
+    Read(CodeAt(place), PayloadAt(place), found);
+  }
   std::string_view FieldAt(uint32_t place, NumberText* scratch) const;
   template <typename F>
   void ForEach(F&& fn) const {
     FoundField pair;
     const char* payload = EndOf(0);
-    for (uint32_t place = 0, count = size(); place < count; ++place) {
-      Read(place, payload -= SizeAt(place), &pair);
+    const Columns columns(*this);
+    for (size_t place = 0, count = size(); place < count; ++place) {
+      const size_t code = columns.code(place);
+      pair.expire_at = ~columns.integer(place);
+      Read(code, payload -= SizeOfCode(code), &pair);
       fn(pair);
     }
   }
@@ -73,6 +79,8 @@ class PackedPairs : public PackedRows {
   UnixMillis NextExpiry() const;
 
   // ---- Changing. `pair` holds no view of this block. Without room, these change nothing and return false.
+  // Sets *place as Find does. Replaces the value only if that changes no size and no expiration time.
+  bool Overwrite(const FieldValue& pair, uint8_t tag, int* place);
   // The field must be new.
   bool Append(const FieldValue& pair, uint8_t tag);
   // The pair at `place` has the same field.
@@ -98,10 +106,9 @@ class PackedPairs : public PackedRows {
 
   // Moves *at from the start of a payload to its value.
   static std::string_view ReadField(const char** at, NumberText* scratch);
-  void Read(uint32_t place, const char* payload, FoundField* found) const {
-    const size_t code = CodeAt(place), head = static_cast<uint8_t>(*payload);
-    found->expire_at = ExpiryAt(place);
-    if (code == kOutsideCode || head >= kLongField) return ReadOther(code, payload, found);
+  static void Read(size_t code, const char* payload, FoundField* found) {
+    const size_t head = static_cast<uint8_t>(*payload);
+    if (code > kMostInside || head >= kLongField) return ReadOther(code, payload, found);
     found->field = {payload + 1, head};
     found->value = {payload + 1 + head, code - 1 - head};
   }

@@ -55,7 +55,11 @@ TEST(PackedPairs, HoldWhatAListHolds) {
                                       : std::string(kSizes[below(8)], static_cast<char>('a' + below(26))),
                         below(4) == 0 ? static_cast<UnixMillis>(below(1000) << step / 12) : kNoExpiry};
         const FieldValue view{pair.field, pair.value, pair.expire_at};
-        while (!(place < 0 ? pairs.Append(view, TagOf(field)) : pairs.Replace(static_cast<uint32_t>(place), view))) {
+        int found;
+        const bool written = pairs.Overwrite(view, TagOf(field), &found);
+        ASSERT_EQ(found, place);
+        while (!written &&
+               !(place < 0 ? pairs.Append(view, TagOf(field)) : pairs.Replace(static_cast<uint32_t>(place), view))) {
           room = pairs.RoomWith(place, view);
           auto larger = std::make_unique<char[]>(room);
           PackedPairs fresh = PackedPairs::Make(larger.get(), room);

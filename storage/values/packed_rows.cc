@@ -17,7 +17,7 @@ char* PackedRows::Initialize(char* at, size_t room) {
 
 // ---- One row -------------------------------------------------------------------------------------------------------
 
-void PackedRows::Widen(size_t to) {
+inline void PackedRows::Widen(size_t to) {
   if (to <= width()) return;
   char* const integers = IntegerPlace(size(), 0);
   // From the back, so that none is overwritten before it has been read.
@@ -25,9 +25,9 @@ void PackedRows::Widen(size_t to) {
   at_[kWidthAt] = static_cast<char>(to);
 }
 
-void PackedRows::SetRow(uint32_t place, size_t code, int64_t integer) {
+inline void PackedRows::SetRow(uint32_t place, size_t code, int64_t integer) {
   *CodePlace(size(), place) = static_cast<char>(code);
-  if (code > kSpecial) at_[kFlagsAt] |= code == kOutsideCode ? kMayHaveOutside : kMayHaveNumbers;
+  if (code == kOutsideCode) at_[kOutsideAt] = 1;
   StoreNarrow(IntegerPlace(size(), place), width(), integer);
 }
 
@@ -47,7 +47,7 @@ char* PackedRows::InsertRow(uint32_t place, uint8_t tag, size_t code, int64_t in
     std::memmove(lowest - bytes, lowest, static_cast<size_t>(end - lowest));
     std::memmove(IntegerPlace(count + 1, place + 1), IntegerPlace(count, place), behind * each);
   }
-  std::memmove(CodePlace(count + 1, place + 1), CodePlace(count, place), behind + place * each);
+  if (behind + each != 0) std::memmove(CodePlace(count + 1, place + 1), CodePlace(count, place), behind + place * each);
   std::memmove(TagPlace(place + 1), TagPlace(place), count);
   Put(kUsedAt, used() + bytes);
   Put(kCountAt, count + 1);
@@ -100,13 +100,13 @@ void PackedRows::MoveRow(uint32_t from, uint32_t to) {
 void PackedRows::Erase(uint32_t place) {
   const uint32_t count = size();
   const size_t bytes = SizeAt(place);
-  DropOutside(place, place + 1);
+  if (CodeAt(place) == kOutsideCode) DropOutside(place, place + 1);
   char* const lowest = at_ + room() - used();
   std::memmove(lowest + bytes, lowest, static_cast<size_t>(PayloadAt(place) - lowest));
   const size_t behind = count - 1 - place;
   std::memmove(TagPlace(place), TagPlace(place + 1), count - 1);
   std::memmove(CodePlace(count - 1, place), CodePlace(count, place + 1), behind + place * width());
-  std::memmove(IntegerPlace(count - 1, place), IntegerPlace(count, place + 1), behind * width());
+  if (width() != 0) std::memmove(IntegerPlace(count - 1, place), IntegerPlace(count, place + 1), behind * width());
   Put(kUsedAt, used() - bytes);
   Put(kCountAt, count - 1);
 }
@@ -114,6 +114,14 @@ void PackedRows::Erase(uint32_t place) {
 // ---- Rows of another block -----------------------------------------------------------------------------------------
 
 void PackedRows::Take(const PackedRows& from, uint32_t begin, uint32_t end) {
+  if (size() == 0 && end - begin == from.size()) {
+    DCHECK_LE(from.RoomNeeded(), room());
+    const size_t all = room(), bytes = from.used();
+    std::memcpy(at_, from.at_, kHead + end * (kEach + from.width()));
+    Put(kRoomAt, all);
+    std::memcpy(at_ + all - bytes, from.at_ + from.room() - bytes, bytes);
+    return;
+  }
   if (begin == end) return;
   const uint32_t count = size();
   const uint32_t taken = end - begin;
@@ -134,7 +142,7 @@ void PackedRows::Take(const PackedRows& from, uint32_t begin, uint32_t end) {
   Put(kUsedAt, used() + bytes);
   std::memcpy(at_ + room() - used(), payloads, bytes);
   Put(kCountAt, all);
-  at_[kFlagsAt] |= from.at_[kFlagsAt];
+  at_[kOutsideAt] |= from.at_[kOutsideAt];
 }
 
 void PackedRows::TakeChosen(const PackedRows& from, uint32_t count, absl::FunctionRef<bool(uint32_t)> chosen) {
@@ -170,7 +178,7 @@ size_t PackedRows::Outside::Footprint(size_t bytes) { return FootprintOf(sizeof(
 
 template <typename F>
 void PackedRows::ForEachOutside(uint32_t begin, uint32_t end, F&& fn) const {
-  if ((at_[kFlagsAt] & kMayHaveOutside) == 0) return;
+  if (at_[kOutsideAt] == 0) return;
   char* payload = EndOf(begin);
   for (uint32_t i = begin; i < end; ++i) {
     payload -= SizeAt(i);
@@ -178,7 +186,7 @@ void PackedRows::ForEachOutside(uint32_t begin, uint32_t end, F&& fn) const {
   }
 }
 
-size_t PackedRows::OutsideBytes(uint32_t begin, uint32_t end) const {
+size_t PackedRows::SumOutside(uint32_t begin, uint32_t end) const {
   size_t bytes = 0;
   ForEachOutside(begin, end, [&bytes](const char* payload) {
     const Outside outside = Outside::At(payload);

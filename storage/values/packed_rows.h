@@ -5,7 +5,7 @@
 //   uint16  bytes of the whole block (its room)
 //   uint16  bytes at the end that hold payloads
 //   uint8   bytes of each integer: as many as the widest has needed, and 0 while all are zero
-//   uint8   flags
+//   uint8   whether a payload is, or has been, outside
 //   the tags, a one-byte code for each payload, the integers
 //   free room
 //   the payloads without gaps, the first one at the end
@@ -19,10 +19,15 @@
 
 #include <algorithm>
 #include <atomic>
+#include <bit>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
 #include <string_view>
+
+#if defined(__x86_64__)
+#include <emmintrin.h>
+#endif
 
 #include "absl/functional/function_ref.h"
 #include "storage/base/relocator.h"
@@ -44,7 +49,21 @@ class PackedRows {
   // The first place with this tag that `matches`, or -1.
   template <typename F>
   int FindTagged(uint8_t tag, F&& matches) const {
+#if defined(__x86_64__)
+    const __m128i wanted = _mm_set1_epi8(static_cast<char>(tag));
+    for (uint32_t base = 0, count = size(); base < count; base += 16) {
+      // Reads beyond the tags, but not beyond their codes or the smallest room.
+      const __m128i tags =
+          count < 8 ? _mm_loadu_si64(TagPlace(0)) : _mm_loadu_si128(reinterpret_cast<const __m128i*>(TagPlace(base)));
+      for (unsigned hits = _mm_movemask_epi8(_mm_cmpeq_epi8(tags, wanted)); hits != 0; hits &= hits - 1) {
+        const uint32_t place = base + std::countr_zero(hits);
+        if (place < count && matches(place)) return static_cast<int>(place);
+      }
+    }
+    return -1;
+#else
     return storage::FindTagged(at_ + kHead, size(), tag, matches);
+#endif
   }
 
   void Erase(uint32_t place);
@@ -70,7 +89,7 @@ class PackedRows {
 
   // ---- Payloads outside. Any thread may drop a share.
   size_t OutsideBytes() const { return OutsideBytes(0, size()); }
-  size_t OutsideBytes(uint32_t begin, uint32_t end) const;
+  size_t OutsideBytes(uint32_t begin, uint32_t end) const { return at_[kOutsideAt] != 0 ? SumOutside(begin, end) : 0; }
   void ShareOutside() const;
   void DropOutside() const { DropOutside(0, size()); }
   void DropOutside(uint32_t begin, uint32_t end) const;
@@ -105,17 +124,26 @@ class PackedRows {
   // Makes an empty block of `room` bytes, from RoomFor(0, 0) to kMostRoom. Returns `at`.
   static char* Initialize(char* at, size_t room);
 
-  size_t CodeAt(uint32_t place) const { return static_cast<uint8_t>(*CodePlace(size(), place)); }
-  int64_t IntegerAt(uint32_t place) const {
-    return width() == 0 ? 0 : LoadNarrow(IntegerPlace(size(), place), width());
-  }
+  // For loops, in which CodeAt and IntegerAt would read the header again after each call.
+  class Columns {
+   public:
+    explicit Columns(const PackedRows& rows)
+        : codes_(rows.CodePlace(rows.size(), 0)), integers_(codes_ + rows.size()), width_(rows.width()) {}
+    size_t code(size_t place) const { return static_cast<uint8_t>(codes_[place]); }
+    int64_t integer(size_t place) const { return width_ == 0 ? 0 : LoadNarrow(integers_ + place * width_, width_); }
+
+   private:
+    const char *codes_, *integers_;
+    size_t width_;
+  };
+
+  size_t CodeAt(uint32_t place) const { return Columns(*this).code(place); }
+  int64_t IntegerAt(uint32_t place) const { return Columns(*this).integer(place); }
   size_t WidthWithInteger(int64_t integer) const {
     return integer == 0 ? width() : std::max(width(), NarrowWidth(integer));
   }
   // Where the payload of this place, <= size(), ends. That of the previous place begins there.
-  char* EndOf(uint32_t place) const {
-    return at_ + room() - (at_[kFlagsAt] != 0 ? SumOfSizes<true>(place) : SumOfSizes<false>(place));
-  }
+  char* EndOf(uint32_t place) const { return at_ + room() - SumOfSizes(place); }
   char* PayloadAt(uint32_t place) const { return EndOf(place + 1); }
 
   // These return where the caller writes the payload. Without room, they change nothing and return null or false.
@@ -126,9 +154,8 @@ class PackedRows {
   void MoveRow(uint32_t from, uint32_t to);
 
  private:
-  static constexpr size_t kCountAt = 0, kRoomAt = 2, kUsedAt = 4, kWidthAt = 6, kFlagsAt = 7, kHead = 8;
+  static constexpr size_t kCountAt = 0, kRoomAt = 2, kUsedAt = 4, kWidthAt = 6, kOutsideAt = 7, kHead = 8;
   static constexpr size_t kEach = 2;  // tag and code
-  static constexpr char kMayHaveNumbers = 1, kMayHaveOutside = 2;
 
   uint16_t Get(size_t at) const {
     uint16_t value;
@@ -145,29 +172,34 @@ class PackedRows {
   char* CodePlace(size_t count, size_t place) const { return at_ + kHead + count + place; }
   char* IntegerPlace(size_t count, size_t place) const { return at_ + kHead + count * kEach + place * width(); }
 
-  // Of the first `count` payloads. Adds eight codes at a time, and reads up to 7 bytes before the first.
-  template <bool kAnySpecial>
-  size_t SumOfSizes(uint32_t count) const {
-    constexpr uint64_t kOnes = 0x0001000100010001, kLows = kOnes * UINT8_MAX;
-    const auto four = [](uint64_t lanes) {
-      return kAnySpecial ? lanes - ((lanes + kOnes * (256 - kSpecial)) >> 8 & kOnes) * kSpecial : lanes;
-    };
+  // Of the first `count` payloads.
+  size_t SumOfSizes(size_t count) const {
     const char* const codes = CodePlace(size(), 0);
-    uint64_t sums = 0;
-    const auto add = [&](uint32_t end, uint32_t skipped) {
-      uint64_t eight;
-      std::memcpy(&eight, codes + end - 8, sizeof(eight));
-      eight >>= 8 * skipped;
-      sums += four(eight & kLows) + four(eight >> 8 & kLows);
+#if defined(__x86_64__)
+    // Subtracting kSpecial from a plain code wraps around to a larger byte.
+    const auto sum = [](__m128i some) {
+      return _mm_sad_epu8(_mm_min_epu8(some, _mm_add_epi8(some, _mm_set1_epi8(256 - kSpecial))), _mm_setzero_si128());
     };
-    for (uint32_t end = 8; end <= count; end += 8) add(end, 0);
-    if (count % 8 != 0) add(count, 8 - count % 8);
-    return sums * kOnes >> 48;
+    // The first 0 to 7 codes, without the tags or the header that precede them.
+    const size_t odd = count % 8;
+    __m128i sums =
+        sum(_mm_srl_epi64(_mm_loadu_si64(codes + odd - 8), _mm_cvtsi32_si128(static_cast<int>(64 - 8 * odd))));
+    if ((count & 8) != 0) sums += sum(_mm_loadu_si64(codes + odd));
+    for (size_t at = count % 16; at < count; at += 16) {
+      sums += sum(_mm_loadu_si128(reinterpret_cast<const __m128i*>(codes + at)));
+    }
+    return static_cast<size_t>(sums[0] + sums[1]);
+#else
+    size_t sum = 0;
+    for (size_t at = 0; at < count; ++at) sum += SizeOfCode(static_cast<uint8_t>(codes[at]));
+    return sum;
+#endif
   }
 
   // Makes the integers at least this wide. There must be room.
   void Widen(size_t to);
   void SetRow(uint32_t place, size_t code, int64_t integer);
+  size_t SumOutside(uint32_t begin, uint32_t end) const;
   // Calls fn(payload) for the rows of [begin, end) that are outside.
   template <typename F>
   void ForEachOutside(uint32_t begin, uint32_t end, F&& fn) const;

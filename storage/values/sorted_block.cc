@@ -3,9 +3,26 @@
 namespace skein::storage {
 
 uint32_t SortedBlock::CountBefore(const SortedBound& bound) const {
-  NumberText scratch;
+  const Columns columns(*this);
   uint32_t low = 0;
   uint32_t high = size();
+  // Scores alone decide most searches, and a loop without calls is faster.
+  while (low < high) {
+    const uint32_t middle = (low + high) / 2;
+    const double score = ScoreOf(columns.integer(middle));
+    if (score < bound.score()) {
+      low = middle + 1;
+    } else if (score > bound.score()) {
+      high = middle;
+    } else {
+      return CountBeforeWithin(bound, low, high);
+    }
+  }
+  return low;
+}
+
+[[gnu::noinline]] uint32_t SortedBlock::CountBeforeWithin(const SortedBound& bound, uint32_t low, uint32_t high) const {
+  NumberText scratch;
   while (low < high) {
     const uint32_t middle = (low + high) / 2;
     if (bound.IsBehind(ScoreAt(middle), [&] { return MemberAt(middle, &scratch); })) {
@@ -21,7 +38,7 @@ std::string_view SortedBlock::SpecialMember(size_t code, const char* payload, Nu
   return code == kOutsideCode ? Outside::At(payload).first() : scratch->Format(LoadNarrow(payload, code - kSpecial));
 }
 
-bool SortedBlock::Insert(uint32_t place, const ScoredMember& member, uint8_t tag) {
+[[gnu::flatten]] bool SortedBlock::Insert(uint32_t place, const ScoredMember& member, uint8_t tag) {
   const ListElement element = ListElement::Of(member.member);
   const size_t code = CodeOf(element);
   char* const payload = InsertRow(place, tag, code, IntegerOf(member.score));
@@ -30,7 +47,7 @@ bool SortedBlock::Insert(uint32_t place, const ScoredMember& member, uint8_t tag
   return true;
 }
 
-bool SortedBlock::SetScore(uint32_t place, double score) {
+[[gnu::flatten]] bool SortedBlock::SetScore(uint32_t place, double score) {
   NumberText scratch;
   const uint32_t before = CountBefore(SortedBound::Before({MemberAt(place, &scratch), score}));
   if (!SetInteger(place, IntegerOf(score))) return false;

@@ -31,6 +31,7 @@ class SortedBound {
   static SortedBound Before(const ScoredMember& member) { return {member.score, member.member, kBeforeMember}; }
   static SortedBound Behind(const ScoredMember& member) { return {member.score, member.member, kBehindMember}; }
 
+  double score() const { return score_; }
   // Whether such a member stands before this place. `member` is only asked for where scores are equal.
   template <typename F>
   bool IsBehind(double score, F&& member) const {
@@ -71,7 +72,7 @@ class SortedBlock : public PackedRows {
   }
   double ScoreAt(uint32_t place) const { return ScoreOf(IntegerAt(place)); }
   std::string_view MemberAt(uint32_t place, NumberText* scratch) const {
-    return Member(place, PayloadAt(place), scratch);
+    return Member(CodeAt(place), PayloadAt(place), scratch);
   }
   ScoredMember At(uint32_t place, NumberText* scratch) const { return {MemberAt(place, scratch), ScoreAt(place)}; }
   // Shows those of the places [begin, end), in order or in reverse. Faster than At for each.
@@ -79,10 +80,16 @@ class SortedBlock : public PackedRows {
   void ForEach(uint32_t begin, uint32_t end, bool backwards, F&& fn) const {
     NumberText scratch;
     const char* at = EndOf(backwards ? end : begin);
+    const Columns columns(*this);
     if (backwards) {
-      for (uint32_t i = end; i-- > begin; at += SizeAt(i)) fn(ScoredMember{Member(i, at, &scratch), ScoreAt(i)});
+      for (size_t i = end; i-- > begin; at += SizeOfCode(columns.code(i))) {
+        fn(ScoredMember{Member(columns.code(i), at, &scratch), ScoreOf(columns.integer(i))});
+      }
     } else {
-      for (uint32_t i = begin; i < end; ++i) fn(ScoredMember{Member(i, at -= SizeAt(i), &scratch), ScoreAt(i)});
+      for (size_t i = begin; i < end; ++i) {
+        at -= SizeOfCode(columns.code(i));
+        fn(ScoredMember{Member(columns.code(i), at, &scratch), ScoreOf(columns.integer(i))});
+      }
     }
   }
   // How many stand before this place.
@@ -124,13 +131,13 @@ class SortedBlock : public PackedRows {
     return std::bit_cast<double>(static_cast<uint64_t>(integer) - kWholeLimit);
   }
 
+  uint32_t CountBeforeWithin(const SortedBound& bound, uint32_t low, uint32_t high) const;
   static size_t CodeOf(const ListElement& member) {
     const size_t size = member.narrow_size();
     if (member.is_number()) return kSpecial + size;
     return size <= kMostInside ? size : kOutsideCode;
   }
-  std::string_view Member(uint32_t place, const char* payload, NumberText* scratch) const {
-    const size_t code = CodeAt(place);
+  static std::string_view Member(size_t code, const char* payload, NumberText* scratch) {
     return code <= kMostInside ? std::string_view(payload, code) : SpecialMember(code, payload, scratch);
   }
   static std::string_view SpecialMember(size_t code, const char* payload, NumberText* scratch);
