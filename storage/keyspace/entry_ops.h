@@ -51,7 +51,7 @@ class EntryOps {
   static bool RewriteString(Entry* entry, const StringValue& value, UnixMillis expire_at);
   // The same for a string that is longer than kEmbedLimit, before and after. Its memory_usage() may change.
   static bool RewriteLargeString(Entry* entry, std::string_view text, UnixMillis expire_at);
-  // Prefetches the start of a string, once its entry is in the cache. Does nothing for other types.
+  // Prefetches the start of a string or module value, once its entry is in the cache. Does nothing for other types.
   static void PrefetchString(const Entry* entry);
   // Sets or (kNoExpiry) clears the expiry. Returns the entry, or the one that replaces it (the old one is freed).
   static Entry* WithExpiry(Entry* entry, UnixMillis expire_at);

@@ -21,7 +21,7 @@ class Table;
 
 class Prefetcher {
  public:
-  // `string`: the bytes of a string value are fetched too.
+  // `string`: the bytes of a string or module value are fetched too.
   void Add(const Database& database, const Key& key, bool string = false);
   // Fetches for the keys that have been added, and forgets them.
   void Run();
