@@ -227,7 +227,7 @@ void Dispatcher::Prefetch(const ClientSession& s) {
     ShardHost& host = shards_.at(p.shard);
     if (!locks_.Holds(host)) continue;
     shards[i] = host.shard();
-    const bool string = (p.spec().acl & kAclString) != 0;
+    const bool string = (p.spec().acl & kAclString) != 0 || p.spec().acl >= kAclFirstOfModules;
     shards[i]->Prefetch(s.st.db, *p.key, &prefetcher_, string);
     for (const storage::Key& key : p.further_keys) shards[i]->Prefetch(s.st.db, key, &prefetcher_, string);
     if (host.log() != nullptr) storage::PrefetchToWrite(&host.state().slots[p.slot / shards_.count()]);
