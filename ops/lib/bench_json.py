@@ -23,7 +23,8 @@ def compact(value: Any) -> str:
 
 ORDER = {
     "id": 1048576, "created": "2026-03-14T09:26:53Z",
-    "customer": {"name": "Ada-Example", "email": "ada@example.com", "city": "Rotterdam", "postcode": "3011", "vip": True},
+    "customer": {"name": "Ada-Example", "email": "ada@example.com", "city": "Rotterdam", "postcode": "3011",
+                 "vip": True},
     "items": [{"sku": "SKU-%05d" % (i * 7919), "title": "Stainless-steel-part-%d" % i, "quantity": i + 1,
                "price": round(4.99 + 3 * i, 2), "gift": False} for i in range(9)],
     "total": 944.55, "status": "paid",
@@ -101,11 +102,13 @@ def documents(options: argparse.Namespace) -> Row:
     with tempfile.TemporaryDirectory(prefix="skein-bench-") as folder, bench_peers.running(
             bench_peers.contestants(folder, bench_commands.SERVER_CORE, options)[:2]) as (skein, redis):
         if not options.json:
-            terminal.say(terminal.paint("  %-44s%10s%10s   multiple" % ("CPU µs per request", "cost", "baseline"), "bold"))
+            heading = "  %-44s%10s%10s   multiple" % ("CPU µs per request", "cost", "baseline")
+            terminal.say(terminal.paint(heading, "bold"))
         for row in measure(skein, redis, options):
             rows.append(row)
             if not options.json:
-                terminal.say("  %(label)-44s%(cost)10.2f%(baseline)10.2f   %(multiple).2f (%(low).2f to %(high).2f)" % row)
+                terminal.say("  %(label)-44s%(cost)10.2f%(baseline)10.2f   %(multiple).2f (%(low).2f to %(high).2f)"
+                             % row)
     if not options.json:
         bench_peers.show_notes("The baseline is SET or GET of the same %d bytes in Redis, unless the row names another."
                                % len(DOCUMENT), "A lower multiple is better.")

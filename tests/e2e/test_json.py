@@ -183,6 +183,12 @@ def test_failed_commands_change_nothing(client: resp.Client) -> None:
         assert client.call("JSON.MGET", "k", "{k}new", ".") == [document, None]
 
 
+def test_deep_matches_are_limited_by_their_memory(client: resp.Client) -> None:
+    client.call("JSON.SET", "k", "$", "[" * 127 + ",".join(["123456789"] * 260000) + "]" * 127)
+    with pytest.raises(resp.Error, match="too many values"):
+        client.call("JSON.DEL", "k", "$" + "[0]" * 126 + "[*]")
+
+
 def test_events(node: harness.Node, replica: harness.Node, client: resp.Client) -> None:
     commands = ['set k $ {"a":[1,2],"s":"","b":true}', "mset k $.n 1", 'merge k $ {"n":2,"m":3}', "toggle k b",
                 "numincrby k $..* 1", "nummultby k n 2", "numpowby k n 2", 'strappend k s "x"', "arrappend k a 1",
@@ -202,7 +208,7 @@ def test_redis_py(node: harness.Node, client: resp.Client) -> None:
     api: Any = redis.Redis(port=node.port, decode_responses=True).json()
     assert api.set("k", ".", {"n": 1, "s": "é", "on": True, "list": [1]})
     assert api.set("k", "n", 2, nx=True) is None
-    assert api.numincrby("k", "$.n", 0.5) == [2.5]
+    assert api.numincrby("k", "$.n", 1.5) == [2.5]
     assert api.strappend("k", "!", "s") == api.strlen("k", "s") == 3
     assert api.toggle("k", "on") is False
     assert api.arrappend("k", "list", "x", {"y": None}) == 3

@@ -12,7 +12,8 @@
 namespace skein::storage::json {
 namespace {
 
-constexpr size_t kMaxMatches = 4'000'000;
+// A deep match takes more memory, so it counts as several.
+constexpr size_t kMaxMatches = 4'000'000, kLevelsPerMatch = 8;
 constexpr size_t kMaxEvaluationDepth = 2 * kMaxLoadedDepth + 2;
 constexpr size_t kMaxPatternBytes = 4096, kMaxCachedPatterns = 16;
 constexpr int64_t kMaxPatternMemory = 1 << 20;
@@ -46,7 +47,7 @@ class Evaluator {
   std::string_view Run(Matches* matches) {
     Walk(path_.selectors(), root_, [&](const Value& value) {
       matches->emplace_back(value, location_);
-      return CheckCount(matches->size()) && Spend(location_.size() / 4);
+      return Retain(1 + location_.size() / kLevelsPerMatch) && Spend(location_.size() / 4);
     });
     return error_;
   }
@@ -62,8 +63,9 @@ class Evaluator {
     return false;
   }
   bool Spend(size_t units) { return error_.empty() && (budget_.Spend(units) || Fail(WorkBudget::kExceeded)); }
-  bool CheckCount(size_t count) {
-    return count <= kMaxMatches || !budget_.limited() || Fail("the JSON path matches more than 4000000 values");
+  bool Retain(size_t matches) {
+    return (retained_ += matches) <= kMaxMatches || !budget_.limited() ||
+           Fail("the JSON path matches too many values; select them in parts, for example with slices");
   }
 
   bool Walk(Steps steps, const Value& value, Found found) {
@@ -136,7 +138,7 @@ class Evaluator {
     if (cached.second) {
       Walk(operand.path, root_, [&](const Value& value) {
         values.push_back(value.Measured());
-        return CheckCount(++cached_values_);
+        return Retain(1);
       });
     }
     return std::any_of(values.begin(), values.end(),
@@ -201,14 +203,14 @@ class Evaluator {
   WorkBudget& budget_;
   Location location_;
   std::map<const Operand*, Values> root_operands_;
-  size_t cached_values_ = 0;
+  size_t retained_ = 0;
   std::map<std::string, RE2, std::less<>> patterns_;
   std::string_view error_;
 };
 
 }  // namespace
 
-bool Descend(std::span<const Selector> selectors, Match* match) {
+[[gnu::flatten]] bool Descend(std::span<const Selector> selectors, Match* match) {
   for (const Selector& selector : selectors) {
     const std::optional<Value> child = ChildOf(match->value, selector, &match->location.emplace_back());
     if (!child) return false;
