@@ -19,14 +19,20 @@ void CheckCanonical(const Value& value) {
   CHECK(Parse(text, &buffer, {.max_depth = kMaxLoadedDepth}).text == text);
   if (value.type() == Type::kString) CHECK_EQ(value.string(&buffer).size(), value.size());
   if (!value.is_container()) return;
-  for (uint32_t i = 0, size = value.size(); i < size; ++i) CheckCanonical(*value.At(i));
+  uint32_t position = 0, found = 0;
+  value.ForEach([&](std::string_view name, const Value&) {
+    if (value.type() == Type::kObject) CHECK(value.Find(name, &found) && found == position);
+    CheckCanonical(*value.At(position++));
+    return true;
+  });
+  CHECK_EQ(position, value.size());
 }
 
 void FuzzDocument(std::string_view input) {
   std::string decoded, buffer;
   if (!CborToJson(input, &decoded)) decoded.clear();
   for (const std::string_view text : {input, std::string_view(decoded)}) {
-    for (const ParseOptions& options : {ParseOptions(), ParseOptions{.float_arrays = kFloat16}}) {
+    for (const ParseOptions& options : {ParseOptions(), ParseOptions{.max_depth = 3, .float_arrays = kFloat16}}) {
       if (const Parsed parsed = Parse(text, &buffer, options); parsed.error.empty()) CheckCanonical(Value(parsed.text));
     }
   }

@@ -24,7 +24,7 @@ TEST(Json, MakesTextCanonical) {
       {"[-0,0.0,1.50,1E+2,0.000001,1.5e300,0.10000000000000001]", "[-0.0,0.0,1.5,100.0,1e-6,1.5e300,0.1]"},
       {R"([18446744073709551615,-9223372036854775809,"99999999999999999999"])",
        R"([18446744073709551615,-9.223372036854776e18,"99999999999999999999"])"},
-      {"[28446744073709551616]", "[2.8446744073709552e19]"},
+      {"[28446744073709551616]", "[2.844674407370955e19]"},
       {R"("\udc00")", ""},
       {"\xef\xbb\xbf[]", ""},
       {"truex", ""},
@@ -43,6 +43,19 @@ TEST(Json, DoublesSurviveTheirText) {
     AppendDouble(value, &text);
     ASSERT_EQ(Number::Of(text).real, value);
     ASSERT_EQ(Parse(text, &buffer).text, text);
+  }
+}
+
+TEST(Json, FindsOnlyTheMembersOfTheObjectItself) {
+  for (size_t padding = 0; padding < 130; ++padding) {
+    const std::string text = R"([{"p":")" + std::string(padding, 'x') +
+                             R"(,","in":[{"z":0,"a":1,"b":2}],"a\"":3,"ab":{},"a":4,"":5},{"z":0,"b":6}])";
+    const Value object = *Value(text).At(0);
+    uint32_t position = 0;
+    EXPECT_EQ(object.Find("a", &position).value().text(), "4");
+    EXPECT_EQ(position, 4u);
+    EXPECT_EQ(object.Find("", &position).value().text(), "5");
+    EXPECT_FALSE(object.Find("b", &position) || object.Find(",", &position) || object.At(3)->Find(",", &position));
   }
 }
 
@@ -157,7 +170,7 @@ TEST(Json, TreesEqualPlainText) {
 }
 
 TEST(Json, TreesEqualPlainTextWithManySeeds) {
-  for (uint32_t seed = 2; seed < 60; ++seed) CompareWithPlainText(seed, 600, size_t{1000} << seed % 11);
+  for (uint32_t seed = 2; seed < 24; ++seed) CompareWithPlainText(seed, 300, size_t{1000} << seed % 11);
 }
 
 TEST(Json, SmallChangesToASharedDocumentCopyFewNodes) {

@@ -91,105 +91,102 @@ std::string WithoutDuplicateNames(std::string_view object) {
   return out;
 }
 
-// Walks a parsed document and its source together, and rewrites only the tokens that are not canonical.
+// Walks a parsed document and its source together, and rewrites only the tokens that are not canonical. The methods
+// take a position in the source, and return the next one.
 class Canonicalizer {
  public:
   Canonicalizer(std::string_view source, const ParseOptions& options, std::string* out)
-      : options_(options), out_(*out), at_(source.data()), kept_(at_), limit_(at_ + source.size()) {
+      : options_(options), out_(*out), kept_(source.data()), limit_(kept_ + source.size()) {
     out_.clear();
     FindBackslash();
   }
 
   Parsed Run(dom::element root) {
-    PassValue(root, 0);
+    const char* const end = PassValue(kept_, root, 0);
     if (!error_.empty()) return {{}, error_};
-    if (out_.empty() && minified_.empty()) return {{kept_, at_}, {}};
-    DropUpTo(at_);
+    if (out_.empty() && minified_.empty()) return {{kept_, end}, {}};
+    Omit(end, end);
     return out_.size() > kMaxDocumentBytes ? Parsed{{}, kTooLarge} : Parsed{out_, {}};
   }
 
  private:
-  // Omits the source from the current position to `end`. The caller may append a replacement.
-  void DropUpTo(const char* end) {
-    out_.append(kept_, at_ - kept_);
-    kept_ = at_ = end;
+  // The caller may append a replacement.
+  void Omit(const char* at, const char* end) {
+    out_.append(kept_, at - kept_);
+    kept_ = end;
   }
   void FindBackslash() {
-    const std::string_view rest(at_, limit_);
-    backslash_ = at_ + std::min(rest.find('\\'), rest.size());
+    const std::string_view rest(kept_, limit_);
+    backslash_ = kept_ + std::min(rest.find('\\'), rest.size());
   }
   // A token follows.
-  void PassSpace() {
-    if (*at_ <= ' ') [[unlikely]]
-      MinifyRest();
-  }
+  const char* PassSpace(const char* at) { return *at > ' ' ? at : MinifyRest(at); }
+  const char* PassPunctuation(const char* at) { return PassSpace(at) + 1; }
   // Continues on a copy of the remaining source that has no white space.
-  void MinifyRest() {
-    DropUpTo(at_);
-    size_t size = limit_ - at_;
+  [[gnu::cold, gnu::noinline]] const char* MinifyRest(const char* at) {
+    Omit(at, at);
+    size_t size = limit_ - at;
     minified_.resize(size + simdjson::SIMDJSON_PADDING);
-    CHECK(simdjson::minify(at_, limit_ - at_, minified_.data(), size) == simdjson::SUCCESS);
-    kept_ = at_ = minified_.data();
-    limit_ = at_ + size;
+    CHECK(simdjson::minify(at, limit_ - at, minified_.data(), size) == simdjson::SUCCESS);
+    kept_ = minified_.data();
+    limit_ = kept_ + size;
     FindBackslash();
+    return kept_;
   }
-  void PassPunctuation() {
-    PassSpace();
-    ++at_;
-  }
-  const char* AfterDigits(const char* at) const {
+  const char* PassDigits(const char* at) const {
     while (at < limit_ && IsDigit(*at)) ++at;
     return at;
   }
 
-  [[gnu::always_inline]] void PassValue(dom::element value, size_t depth) {
-    PassSpace();
-    if (*at_ == '"') {
-      PassString(value.get_string().value_unsafe());
-    } else if (*at_ <= '9') {
-      PassNumber(value);
-    } else if (*at_ != '[' && *at_ != '{') {
-      at_ += *at_ == 'f' ? 5 : 4;
-    } else if (depth == options_.max_depth) {
-      error_ = kTooDeep;
-    } else if (*at_ == '[') {
-      PassArray(value.get_array().value_unsafe(), depth + 1);
-    } else {
-      PassObject(value.get_object().value_unsafe(), depth + 1);
-    }
+  const char* PassValue(const char* at, dom::element value, size_t depth) {
+    at = PassSpace(at);
+    if (*at == '"') return PassString(at, value.get_string().value_unsafe());
+    if (*at <= '9') return PassNumber(at, value);
+    if (*at != '[' && *at != '{') return at + (*at == 'f' ? 5 : 4);
+    if (depth == options_.max_depth) return RejectContainer(at);
+    return *at == '[' ? PassArray(at, value.get_array().value_unsafe(), depth + 1)
+                      : PassObject(at, value.get_object().value_unsafe(), depth + 1);
+  }
+  [[gnu::cold, gnu::noinline]] const char* RejectContainer(const char* at) {
+    error_ = kTooDeep;
+    return SkipValue(at, limit_);
   }
 
-  void PassString(std::string_view content) {
-    if (backslash_ < at_ + content.size() + 2) return RewriteString(content);
-    at_ += content.size() + 2;
+  const char* PassString(const char* at, std::string_view content) {
+    const char* const end = at + content.size() + 2;
+    return backslash_ >= end ? end : RewriteString(at, content);
   }
-  void RewriteString(std::string_view content) {
+  [[gnu::noinline]] const char* RewriteString(const char* at, std::string_view content) {
     if (!IsUtf8(content)) error_ = kNotUtf8;
-    DropUpTo(SkipString(at_, limit_));
+    Omit(at, SkipString(at, limit_));
     out_.push_back('"');
     AppendEscaped(content, &out_);
     out_.push_back('"');
     FindBackslash();
+    return kept_;
   }
 
-  void PassNumber(dom::element value) {
-    const char* end = AfterDigits(at_ + 1);
-    if (value.type() != dom::element_type::DOUBLE) {
-      if (at_[0] == '-' && at_[1] == '0') return RewriteNumber(-0.0);
-    } else {
-      // A decimal of up to 15 digits, without trailing zeros, is the shortest text of its double.
-      const double number = value.get_double().value_unsafe();
-      if (*end != '.' || std::fabs(number) < 1e-5) return RewriteNumber(number);
-      end = AfterDigits(end + 1);
-      const bool exponent = end < limit_ && (*end == 'e' || *end == 'E');
-      if (exponent || end - at_ > 16 || (end[-1] == '0' && end[-2] != '.')) return RewriteNumber(number);
-    }
-    at_ = end;
+  const char* PassNumber(const char* at, dom::element value) {
+    const char* end = PassDigits(at + 1);
+    if (value.type() != dom::element_type::DOUBLE)
+      return at[0] == '-' && at[1] == '0' ? RewriteNumber(at, end, -0.0) : end;
+    // A decimal of up to 15 digits, without trailing zeros, is the shortest text of its double.
+    const double number = value.get_double().value_unsafe();
+    if (*end != '.' || std::fabs(number) < 1e-5) return RewriteNumber(at, end, number);
+    end = PassDigits(end + 1);
+    const bool exponent = end < limit_ && (*end == 'e' || *end == 'E');
+    return exponent || end - at > 16 || (end[-1] == '0' && end[-2] != '.') ? RewriteNumber(at, end, number) : end;
   }
-  void RewriteNumber(double number) {
-    DropUpTo(std::find_if_not(at_, limit_, IsNumberPart));
-    if (std::isfinite(number)) return AppendDouble(number, &out_);
-    error_ = "a number is out of range for the FPHA type";
+  // The token reaches at least to `end`.
+  [[gnu::noinline]] const char* RewriteNumber(const char* at, const char* end, double number) {
+    while (end < limit_ && IsNumberPart(*end)) ++end;
+    Omit(at, end);
+    if (std::isfinite(number)) {
+      AppendDouble(number, &out_);
+    } else {
+      error_ = "a number is out of range for the FPHA type";
+    }
+    return end;
   }
 
   static bool HasOnlyFloats(dom::array array) {
@@ -198,25 +195,21 @@ class Canonicalizer {
     }
     return true;
   }
-  void PassArray(dom::array array, size_t depth) {
+  [[gnu::noinline]] const char* NarrowFloat(const char* at, dom::element value) {
+    return RewriteNumber(at, at, ShortestIn(*options_.float_arrays, value.get_double().value_unsafe()));
+  }
+  [[gnu::flatten, gnu::noinline]] const char* PassArray(const char* at, dom::array array, size_t depth) {
     const bool narrow = options_.float_arrays && HasOnlyFloats(array);
-    ++at_;
-    if (array.begin() == array.end()) return PassPunctuation();
-    for (const dom::element element : array) {
-      if (narrow) {
-        PassSpace();
-        RewriteNumber(ShortestIn(*options_.float_arrays, element.get_double().value_unsafe()));
-      } else {
-        PassValue(element, depth);
-      }
-      if (!error_.empty()) return;
-      PassPunctuation();
-    }
+    ++at;
+    if (array.begin() == array.end()) return PassPunctuation(at);
+    for (const dom::element element : array)
+      at = PassPunctuation(narrow ? NarrowFloat(PassSpace(at), element) : PassValue(at, element, depth));
+    return at;
   }
 
-  void PassObject(dom::object object, size_t depth) {
-    const size_t start = out_.size() + (at_++ - kept_);
-    if (object.begin() == object.end()) return PassPunctuation();
+  [[gnu::flatten, gnu::noinline]] const char* PassObject(const char* at, dom::object object, size_t depth) {
+    const size_t start = out_.size() + (at++ - kept_);
+    if (object.begin() == object.end()) return PassPunctuation(at);
     // One bit for each name rules out duplicates in most small objects.
     uint64_t seen[8] = {}, collisions = 0;
     for (const dom::key_value_pair member : object) {
@@ -224,23 +217,23 @@ class Canonicalizer {
       const uint64_t bit = uint64_t{1} << (name.empty() ? 0 : (name.front() * 5 + name.back()) & 63);
       collisions |= seen[name.size() % 8] & bit;
       seen[name.size() % 8] |= bit;
-      PassSpace();
-      PassString(name);
-      PassPunctuation();
-      PassValue(member.value, depth);
-      if (!error_.empty()) return;
-      PassPunctuation();
+      at = PassPunctuation(PassString(PassSpace(at), name));
+      at = PassPunctuation(PassValue(at, member.value, depth));
     }
-    if (collisions == 0 || !HasDuplicateNames(object)) return;
-    DropUpTo(at_);
+    if (collisions != 0) RemoveDuplicates(object, start, at);
+    return at;
+  }
+  // The object starts at offset `start` of the result.
+  [[gnu::noinline]] void RemoveDuplicates(dom::object object, size_t start, const char* end) {
+    if (!error_.empty() || !HasDuplicateNames(object)) return;
+    Omit(end, end);
     out_.replace(start, std::string::npos, WithoutDuplicateNames(std::string_view(out_).substr(start)));
   }
 
   const ParseOptions& options_;
   std::string& out_;
   std::string minified_;
-  const char* at_;
-  const char* kept_;  // the result so far is out_, followed by the source from here to at_
+  const char* kept_;  // the result so far is out_, followed by the source from here on
   const char* limit_;
   const char* backslash_ = nullptr;  // the next one, or limit_
   std::string_view error_;

@@ -4,6 +4,8 @@
 #include <bit>
 #include <charconv>
 
+#include "storage/base/same_bytes.h"
+
 #if defined(__x86_64__)
 #include <immintrin.h>
 #endif
@@ -18,11 +20,49 @@ constexpr char kCurly = 0x20;
 bool Opens(char c) { return (c | kCurly) == '{'; }
 bool Closes(char c) { return (c | kCurly) == '}'; }
 
-// The state of SkipItems. Without kCounts, it ignores commas. The methods return the result, or null to continue.
-template <bool kCounts>
+// A goal ends a scan before the closing bracket. It is shown the container's own commas, as a mask of the bytes from
+// `at` on, and returns the start of the item to stop at, or null.
+struct EndGoal {
+  static const char* PassCommas(const char* /*at*/, uint64_t /*commas*/) { return nullptr; }
+};
+
+struct PositionGoal {
+  const char* PassCommas(const char* at, uint64_t commas) {
+    if (const uint32_t count = std::popcount(commas); count < left) {
+      left -= count;
+      return nullptr;
+    }
+    while (--left > 0) commas &= commas - 1;
+    return at + std::countr_zero(commas) + 1;
+  }
+
+  uint32_t left;
+};
+
+struct NameGoal {
+  bool Reached(const char* member) {
+    if (static_cast<size_t>(limit - member) < name.size() + 2 || member[name.size() + 1] != '"') return false;
+    return found = SameBytes(std::string_view(member + 1, name.size()), name);
+  }
+  const char* PassCommas(const char* at, uint64_t commas) {
+    for (; commas != 0; commas &= commas - 1) {
+      ++passed;
+      if (const char* const member = at + std::countr_zero(commas) + 1; Reached(member)) return member;
+    }
+    return nullptr;
+  }
+
+  const std::string_view name;
+  const char* const limit;
+  uint32_t passed = 0;
+  bool found = false;
+};
+
+// The methods return where the scan ends, or null to continue.
+template <typename Goal>
 struct ContainerScan {
-  const char* PassBytes(const char* end) {
-    for (; at < end; ++at) {
+  const char* PassBytes() {
+    for (; at < limit; ++at) {
       if (*at == '"') {
         quoted = !quoted;
       } else if (quoted) {
@@ -31,11 +71,11 @@ struct ContainerScan {
         ++depth;
       } else if (Closes(*at)) {
         if (--depth < 0) return at;
-      } else if (kCounts && *at == ',' && depth == 0 && --commas == 0) {
+      } else if (*at == ',' && depth == 0 && goal.PassCommas(at, 1) != nullptr) {
         return at + 1;
       }
     }
-    return at == limit ? limit : nullptr;
+    return limit;
   }
 
   // Each mask has one bit for each byte from `at` on.
@@ -43,13 +83,8 @@ struct ContainerScan {
     uint64_t ahead = ~strings;
     for (uint64_t brackets = (opening | closing) & ahead;; brackets &= brackets - 1) {
       const uint64_t passed = brackets ^ (brackets - 1);  // up to the next bracket, or all
-      if (kCounts && depth == 0) {
-        uint64_t own = separators & ahead & passed;
-        if (commas <= static_cast<uint32_t>(std::popcount(own))) {
-          while (--commas > 0) own &= own - 1;
-          return at + std::countr_zero(own) + 1;
-        }
-        commas -= std::popcount(own);
+      if (depth == 0) {
+        if (const char* const item = goal.PassCommas(at, separators & ahead & passed)) return item;
       }
       if (brackets == 0) return nullptr;
       depth += (opening & brackets & passed) != 0 ? 1 : -1;
@@ -60,7 +95,7 @@ struct ContainerScan {
 
   const char* at;
   const char* const limit;
-  uint32_t& commas;
+  Goal& goal;
   int depth = 0;
   bool quoted = false;
 };
@@ -83,27 +118,37 @@ SKEIN_JSON_AVX2 inline uint64_t WindowMask(const char* window, char c, char igno
   return uint64_t{high} << 32 | low;
 }
 
+// The backslashes that are not themselves escaped.
+uint64_t EscapeStarts(uint64_t backslashes) {
+  uint64_t starts = 0;
+  while (backslashes != 0) {
+    const uint64_t first = backslashes & (0 - backslashes);
+    starts |= first;
+    backslashes &= ~(first | first << 1);
+  }
+  return starts;
+}
+
 // The text fills at least one window. The last window overlaps the one before it.
-template <bool kCounts>
-SKEIN_JSON_AVX2 const char* ScanWindows(const char* at, const char* limit, uint32_t& commas) {
-  ContainerScan<kCounts> scan{at, limit, commas};
+template <typename Goal>
+SKEIN_JSON_AVX2 const char* ScanWindows(const char* at, const char* limit, Goal& goal) {
+  ContainerScan<Goal> scan{at, limit, goal};
   while (scan.at < limit) {
     const char* const window = std::min(scan.at, limit - kWindow);
     const ptrdiff_t overlap = scan.at - window;
-    if (WindowMask(window, '\\') != 0) [[unlikely]] {
-      if (const char* const result = scan.PassBytes(window + kWindow)) return result;
-      continue;
-    }
+    const uint64_t escapes = EscapeStarts(WindowMask(window, '\\') >> overlap);
     // A carry-less product with all ones sets the bits from each opening quote up to its closing quote.
-    const __m128i quotes = _mm_cvtsi64_si128(WindowMask(window, '"') >> overlap);
+    const __m128i quotes = _mm_cvtsi64_si128((WindowMask(window, '"') >> overlap) & ~(escapes << 1));
     const uint64_t strings =
         _mm_cvtsi128_si64(_mm_clmulepi64_si128(quotes, _mm_set1_epi8(-1), 0)) ^ (0 - uint64_t{scan.quoted});
     const char* const result =
         scan.PassMasks(strings, WindowMask(window, '{', kCurly) >> overlap, WindowMask(window, '}', kCurly) >> overlap,
-                       kCounts ? WindowMask(window, ',') >> overlap : 0);
+                       WindowMask(window, ',') >> overlap);
     if (result != nullptr) return result;
     scan.quoted = strings >> 63 != 0;
     scan.at = window + kWindow;
+    if (escapes >> 63 != 0 && scan.at < limit) [[unlikely]]
+      ++scan.at;
   }
   return limit;
 }
@@ -111,12 +156,12 @@ SKEIN_JSON_AVX2 const char* ScanWindows(const char* at, const char* limit, uint3
 #undef SKEIN_JSON_AVX2
 #endif
 
-template <bool kCounts>
-const char* ScanContainer(const char* at, const char* limit, uint32_t& commas) {
+template <typename Goal>
+const char* ScanContainer(const char* at, const char* limit, Goal& goal) {
 #if defined(__x86_64__)
-  if (limit - at >= kWindow && HasScanInstructions()) return ScanWindows<kCounts>(at, limit, commas);
+  if (limit - at >= kWindow && HasScanInstructions()) return ScanWindows(at, limit, goal);
 #endif
-  return ContainerScan<kCounts>{at, limit, commas}.PassBytes(limit);
+  return ContainerScan<Goal>{at, limit, goal}.PassBytes();
 }
 
 }  // namespace
@@ -142,8 +187,8 @@ const char* SkipString(const char* at, const char* limit) {
 const char* SkipValue(const char* at, const char* limit) {
   if (*at == '"') return SkipString(at, limit);
   if (Opens(*at)) {
-    uint32_t unused = 0;
-    at = ScanContainer<false>(at + 1, limit, unused);
+    EndGoal goal;
+    at = ScanContainer(at + 1, limit, goal);
     return at == limit ? limit : at + 1;
   }
   while (at < limit && *at != ',' && !Closes(*at)) ++at;
@@ -151,7 +196,18 @@ const char* SkipValue(const char* at, const char* limit) {
 }
 
 const char* SkipItems(const char* at, const char* limit, uint32_t* commas) {
-  return *commas == 0 ? at : ScanContainer<true>(at, limit, *commas);
+  PositionGoal goal{*commas};
+  if (goal.left > 0) at = ScanContainer(at, limit, goal);
+  *commas = goal.left;
+  return at;
+}
+
+const char* FindMember(const char* at, const char* limit, std::string_view name, uint32_t* position) {
+  if (*at != '"') return nullptr;
+  NameGoal goal{name, limit};
+  if (!goal.Reached(at)) at = ScanContainer(at, limit, goal);
+  *position += goal.passed;
+  return goal.found ? at + name.size() + 3 : nullptr;
 }
 
 size_t DepthOf(std::string_view text) {

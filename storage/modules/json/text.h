@@ -23,6 +23,9 @@ const char* SkipValue(const char* at, const char* limit);
 // From the start of an item (an element or member), passes up to *commas separators of its container, and subtracts
 // them. Returns the start of the next item, or else the position of the closing bracket.
 const char* SkipItems(const char* at, const char* limit, uint32_t* commas);
+// From the start of a member or of a closing bracket, finds the value with this escaped name, or returns null. Adds the
+// members that it passes to *position.
+const char* FindMember(const char* at, const char* limit, std::string_view name, uint32_t* position);
 // 0 for a scalar.
 size_t DepthOf(std::string_view text);
 

@@ -32,11 +32,10 @@ struct ItemRun {
     if (object) TakeName();
     return Value::StartingAt(at, limit);
   }
-  std::optional<Value> Find(std::string_view name, uint32_t* position) {
-    for (; !done(); TakeValue(), ++*position) {
-      if (TakeName() == name) return Value::StartingAt(at, limit);
-    }
-    return std::nullopt;
+  std::optional<Value> Find(std::string_view name, uint32_t* position) const {
+    const char* const value = FindMember(at, limit, name, position);
+    if (value == nullptr) return std::nullopt;
+    return Value::StartingAt(value, limit);
   }
   bool ForEach(Value::Visit visit, uint32_t first, bool object) {
     for (Skip(first); !done();) {
@@ -147,7 +146,7 @@ std::optional<Value> Value::At(uint32_t position) const {
   return InLeaf(leaf, position - leaf.first, type() == Type::kObject);
 }
 
-[[gnu::flatten]] std::optional<Value> Value::Find(std::string_view name, uint32_t* position) const {
+std::optional<Value> Value::Find(std::string_view name, uint32_t* position) const {
   *position = 0;
   if (!is_large()) return ItemRun{at_ + 1, at_ + extent_}.Find(name, position);
   std::optional<Value> found;
