@@ -2,7 +2,7 @@
 
 import re
 import statistics
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 import pytest
 
@@ -13,7 +13,7 @@ from conftest import skein_only
 pytestmark = [skein_only, pytest.mark.unsanitized]
 SMALL, LARGE, RUNS = 600, 9600, 5
 
-# For each type: a command that adds the element $i, commands that follow once, and the commands to measure. In those,
+# For each type: commands that add the element $i, commands that follow once, and the commands to measure. In those,
 # $i is a new low number for each run, and $j a new high one. @ begins a key.
 LOADS: dict[str, tuple[str, str, str]] = {
     "string": ("APPEND @a " + "x" * 500, "", """APPEND @a x; STRLEN @a; GETRANGE @a -9 -1; SETRANGE @a $j y;
@@ -41,6 +41,11 @@ LOADS: dict[str, tuple[str, str, str]] = {
         XACKDEL @a g DELREF IDS 1 $i; XACKDEL @a g ACKED IDS 1 $i; XDELEX @a DELREF IDS 1 $i; XDELEX @a ACKED IDS 1 $i;
         XTRIM @a MINID $i DELREF; XTRIM @a MINID $i ACKED; XADD @a MAXLEN 9 * f v; XACK @a g $i; XINFO STREAM @a;
         XREADGROUP GROUP g$i c STREAMS @a >; XGROUP SETID @a g$i 0; XGROUP DESTROY @a g$i"""),
+    "consumers": ("XADD @a $i f v; XREADGROUP GROUP g c$i STREAMS @a >", "", """XACK @a g $j; XCLAIM @a g c$i 0 $j;
+        XGROUP DELCONSUMER @a g c$j; XPENDING @a g - + 3; XAUTOCLAIM @a g d 0 0 COUNT 3; XTRIM @a MINID $i DELREF;
+        XREADGROUP GROUP g d COUNT 1 CLAIM 0 STREAMS @a >; XDEL @a $j; XINFO GROUPS @a"""),
+    "producers": ("XADD @a IDMP p$i m * f v", "",
+                  "XADD @a IDMP p$j m * f v; XADD @a IDMP p$j n * f v; XINFO STREAM @a"),
     "keys": ("SET key:$i v", "SET {tag}a v", "SCAN 0 MATCH {tag}* COUNT 99999; KEYS {tag}*; DBSIZE; EXISTS key:$i"),
 }
 
@@ -77,7 +82,8 @@ def counting_node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Counter]
 
 def measure(counter: Counter, kind: str, size: int) -> dict[str, float]:
     add, setup, commands = LOADS[kind]
-    counter.run(["FLUSHALL", *(add.replace("$i", str(i)) for i in range(1, size + 1)), *setup.split(";")])
+    counter.run(["FLUSHALL", "XGROUP CREATE @a g 0 MKSTREAM" if kind == "consumers" else ""])
+    counter.run(";".join([*(add.replace("$i", str(i)) for i in range(1, size + 1)), setup]).split(";"))
     return {command.strip(): statistics.median(
         counter.run([command.replace("$i", str(i + 1)).replace("$j", str(size - i))])
         for i in range(number * RUNS, (number + 1) * RUNS)) for number, command in enumerate(commands.split(";"))}
@@ -96,3 +102,16 @@ def test_a_difference_reads_each_small_set_once(counter: Counter, add: str, subt
     few, many = (subtract.format(count, " ".join("@%d" % i for i in range(count))) for count in (3, 100))
     assert counter.run([many]) < 2 * counter.run([few])
     assert set(counter.client.call(*many.replace("@", "{k}").split())) == {b"m%d" % i for i in (0, *range(100, 2000))}
+
+
+def test_a_scan_for_a_hash_tag_pages_through_its_slot_alone(make_node: Callable[..., harness.Node]) -> None:
+    node = make_node(cluster_bootstrap="yes", storage_shards=4).start()
+    node.await_state("ok")
+    with node.client() as client:
+        client.pipeline([["SET", "{%d}%d" % (tag, i), 1] for tag in range(40) for i in range(100)])
+        for tag in range(8):
+            pages = [client.call("SCAN", 0, "MATCH", "{%d}*" % tag)]
+            while pages[-1][0] != b"0":
+                pages.append(client.call("SCAN", pages[-1][0], "MATCH", "{%d}*" % tag))
+            assert {key for _, keys in pages for key in keys} == {b"{%d}%d" % (tag, i) for i in range(100)}
+            assert len(pages) < 20

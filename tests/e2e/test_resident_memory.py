@@ -211,6 +211,8 @@ SMALL_VALUES = {
     "list": "for i = 1, 12 do call('RPUSH', key, text) end call('RPUSH', key, long)",
     "set": "for i = 1, 12 do call('SADD', key, i .. text) end",
     "zset": "for i = 1, 12 do call('ZADD', key, i, i .. text) end",
+    "json": "call('JSON.SET', key, '$', cjson.encode({text, {long, long}, {name = long}}))",
+    "bloom": "call('BF.RESERVE', key, 0.01, 500) for i = 1, 9 do call('BF.ADD', key, i) end",
     "stream": ADD,
     "group": READ + " call('XACK', key, 'g', 1)",
     "pending": READ,
