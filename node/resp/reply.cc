@@ -16,6 +16,9 @@ inline char* PutHeader(char* p, char type, uint64_t n) {
   *p++ = type;
   if (n < 10) {
     *p++ = static_cast<char>('0' + n);
+  } else if (n < 100) {
+    *p++ = static_cast<char>('0' + n / 10);
+    *p++ = static_cast<char>('0' + n % 10);
   } else {
     p = std::to_chars(p, p + 20, n).ptr;
   }
