@@ -67,6 +67,7 @@ double ShortestIn(FloatFormat format, double value) {
     std::from_chars(text, std::to_chars(text, std::end(text), static_cast<float>(value), kScientific).ptr, shortest);
     return shortest;
   }
+  if (value == std::trunc(value)) return value;  // as in Redis: 131072 does not become 131000
   constexpr int kDigitsOf16Bits = 5;
   for (int decimals = 0; decimals < kDigitsOf16Bits; ++decimals) {
     std::from_chars(text, std::to_chars(text, std::end(text), value, kScientific, decimals).ptr, shortest);
