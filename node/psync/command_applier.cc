@@ -66,8 +66,10 @@ absl::Status NamingCommand(const Argv& argv, const absl::Status& status) {
 }  // namespace
 
 CommandApplier::CommandApplier(ShardHost* host, ReplicatedWrites* writes, storage::DataSetOptions options,
-                               CommandCheck check, uint32_t db)
-    : host_(host), writes_(writes), shards_{host->shard()}, options_(std::move(options)), check_(check), db_(db) {}
+                               CommandCheck check, uint32_t db, bool valkey)
+    : host_(host), writes_(writes), shards_{host->shard()}, options_(std::move(options)), check_(check), db_(db) {
+  if (valkey) valkey_json_.emplace();
+}
 
 absl::Status CommandApplier::Check(const Argv& argv) const {
   const StreamCommand kind = Classify(argv);
@@ -85,6 +87,10 @@ absl::Status CommandApplier::RunOnData(const Argv& argv) {
                  << storage::UserDataOrRedacted(PrintableText(argv[1]))
                  << "' can differ from the primary's, as can that of later commands of this kind; "
                     "skein-admin import makes an exact copy";
+  }
+  if (valkey_json_) {
+    const auto run = [this](const Argv& words) { return options_.run_command(shards_, db_, 0, words); };
+    if (absl::Status status = valkey_json_->Prepare(argv, run); !status.ok()) return status;
   }
   // The payload of a failed RESTORE is read again, to find out whether its key can be skipped.
   const bool read_again =

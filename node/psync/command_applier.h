@@ -4,6 +4,7 @@
 #define SKEIN_NODE_PSYNC_COMMAND_APPLIER_H_
 
 #include <cstdint>
+#include <optional>
 #include <set>
 #include <string_view>
 #include <utility>
@@ -15,6 +16,7 @@
 #include "node/stats/replicated_writes.h"
 #include "storage/folder/options.h"
 #include "storage/import/skip_log.h"
+#include "storage/import/valkey_json.h"
 
 namespace skein::node {
 
@@ -25,7 +27,7 @@ class CommandApplier {
  public:
   // `options` has the node's databases and `run_command`. `db` is the database that the stream has selected.
   CommandApplier(ShardHost* host, ReplicatedWrites* writes, storage::DataSetOptions options, CommandCheck check,
-                 uint32_t db);
+                 uint32_t db, bool valkey);
 
   // Applies the reader's last unit as one log record. An error names the command. A transaction with an unknown
   // command or database is not applied at all.
@@ -46,6 +48,7 @@ class CommandApplier {
   const CommandCheck check_;
   storage::SkipLog skipped_;
   std::set<std::string_view> warned_;  // kinds of commands whose result can differ
+  std::optional<storage::ValkeyJsonReplay> valkey_json_;
   uint32_t db_;
   bool ack_requested_ = false;
 };

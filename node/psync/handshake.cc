@@ -49,12 +49,11 @@ std::string PrintableText(std::string_view text) {
 }
 
 std::vector<std::vector<std::string>> ReplconfCommands(const std::string& ip, uint16_t port) {
-  std::vector<std::vector<std::string>> commands = {
-      {"REPLCONF", "listening-port", std::to_string(port)},
-      {"REPLCONF", "capa", "eof", "capa", "psync2"},
-      // Valkey chooses the RDB version by this, and needs its newest for hash fields with TTLs. Redis rejects it.
-      {"REPLCONF", "version", "9.0.0"}};
+  std::vector<std::vector<std::string>> commands = {{"REPLCONF", "listening-port", std::to_string(port)},
+                                                    {"REPLCONF", "capa", "eof", "capa", "psync2"}};
   if (!ip.empty()) commands.push_back({"REPLCONF", "ip-address", ip});
+  // Valkey chooses the RDB version by this, and needs its newest for hash fields with TTLs.
+  commands.push_back({"REPLCONF", "version", "9.0.0"});
   return commands;
 }
 

@@ -170,6 +170,7 @@ void PsyncLink::OnLine(std::string_view line) {
   if (step_ == Step::kRdbHead) return BeginFullSync(line);
   // The primary refuses PSYNC while it has replies to send.
   if (--replies_left_ != 0) return;
+  valkey_ = line == "+OK";
   step_ = Step::kPsyncReply;
   socket_->Send(EncodeCommand(PsyncCommand(position_)));
 }
@@ -254,7 +255,7 @@ void PsyncLink::ApplyCommands() {
   if (socket_->input().empty()) return;
   const ShardGuard guard(loop().locks(), &host());
   if (guard && !applier_)
-    applier_.emplace(&host(), &loop().replicated_writes(), node_->DataOptions(loop().config()), check_, db_);
+    applier_.emplace(&host(), &loop().replicated_writes(), node_->DataOptions(loop().config()), check_, db_, valkey_);
   while (true) {
     // The primary's output buffer takes what this node has no room for.
     paused_ = !guard || !host().shard()->MayWrite().ok();

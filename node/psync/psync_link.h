@@ -75,6 +75,7 @@ class PsyncLink final : public RedisLink {
   std::unique_ptr<PrimarySocket> socket_;
   bool paused_ = false;  // nothing is read until the lock is free, or the log or the reload has room
   size_t replies_left_ = 0;
+  bool valkey_ = false;
   RedisPosition announced_;  // by FULLRESYNC
   std::optional<RdbTransfer> transfer_;
   std::unique_ptr<FullSync::Transfer> reload_;

@@ -117,7 +117,9 @@ absl::Status AofRunner::RunOne(const std::string& path, uint64_t offset, UnixMil
     return Refused(At(path, offset), "the file holds commands, which only skein-node can run: start it on this folder");
   }
   ++report_->commands;
-  const absl::Status status = options_.run_command(shards_, db_, annotated, argv);
+  const auto run = [&](const auto& words) { return options_.run_command(shards_, db_, annotated, words); };
+  absl::Status status = report_->valkey ? valkey_json_.Prepare(argv, run) : absl::OkStatus();
+  if (status.ok()) status = run(argv);
   if (status.ok()) return status;
   if (std::string key; IsUnsupportedKey(status, &key)) {
     const std::string why(status.message());

@@ -12,6 +12,7 @@
 #include "storage/base/file.h"
 #include "storage/folder/options.h"
 #include "storage/import/import.h"
+#include "storage/import/valkey_json.h"
 
 namespace skein::storage {
 
@@ -36,6 +37,7 @@ class AofRunner {
   const DataSetOptions& options_;
   const std::vector<Shard*> shards_;
   ImportReport* const report_;
+  ValkeyJsonReplay valkey_json_;
   uint32_t db_ = 0;
   // The commands since MULTI, and where it stands.
   struct Queued {

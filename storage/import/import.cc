@@ -86,6 +86,7 @@ class Loader : public RdbVisitor {
         shards_(shards),
         loaders_(shards) {}
   absl::Status OnAux(std::string_view name, std::string_view value) override {
+    report_->valkey |= name == "valkey-ver";
     int64_t bytes;
     if (name == "used-mem" && options_.progress != nullptr && ParseCanonicalInteger(value, &bytes) && bytes > 0) {
       options_.progress->SetUsedMemory(static_cast<uint64_t>(bytes));

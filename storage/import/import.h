@@ -45,7 +45,8 @@ struct ImportReport {
   uint64_t commands = 0;  // run
   uint64_t expired = 0;   // keys of an RDB file that were past their time
   uint64_t cut_bytes = 0;
-  std::string cut;  // what was cut, in words; empty if nothing was
+  std::string cut;      // what was cut, in words; empty if nothing was
+  bool valkey = false;  // Valkey wrote the RDB file
   SkipLog skipped;
 };
 

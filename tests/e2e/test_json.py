@@ -5,9 +5,11 @@ test_module_types.py covers what JSON has in common with other types.
 
 import json
 import random
+import runpy
 import shlex
 import shutil
-import sys
+import socket
+import types
 from typing import Any, Callable, Iterator
 
 import pytest
@@ -16,10 +18,12 @@ import redis
 import harness
 import resp
 from conftest import skein_only
-from replicas import caught_up, follow, replication
+from replicas import await_that, caught_up, follow, replication
+from test_redis_primary_faults import full_sync, scripted_link
+from test_sync import ask, read_bulk, read_change
 
-sys.path.append(str(harness.ROOT / "tests" / "compat"))
-import record  # noqa: E402
+# Not imported, because ops/chaos has a module of the same name.
+record = types.SimpleNamespace(**runpy.run_path(str(harness.ROOT / "tests" / "compat" / "record.py")))
 
 pytestmark = skein_only
 RECORDINGS = harness.ROOT / "tests" / "compat" / "modules"
@@ -80,6 +84,40 @@ def test_files_of_the_vendors(make_node: MakeNode, vendor: str) -> None:
     rows = [line.split(b"\t") for line in (RECORDINGS / vendor / "expected.tsv").read_bytes().splitlines()]
     expected = {key: content for key, kind, _, content in rows if kind == b"ReJSON-RL"}
     assert {key: server.call("JSON.GET", key) for key in expected} == expected
+
+
+@pytest.mark.parametrize("vendor", ["redis-8.8", "valkey-9.1"])
+def test_replayed_commands_treat_ttls_as_their_source_did(make_node: MakeNode, vendor: str) -> None:
+    valkey, rdb = vendor.startswith("valkey"), (RECORDINGS / vendor / "dump.rdb").read_bytes()
+    lines = ["JSON.MSET a $ {} b $ {} c $ {}", *("EXPIREAT %s 4102444800" % key for key in "abc"),
+             "json.set a . 1", "JSON.MSET c $.x 1 b $ 1", "JSON.CLEAR c", "JSON.CLEAR c", "SET end 1"]
+    commands = b"".join(resp.encode(*line.split()) for line in lines)
+    loader, follower = make_node(cluster_enabled="no", appendonly="yes"), make_node(cluster_enabled="no").start()
+    loader.folder.mkdir(exist_ok=True)
+    (loader.folder / "appendonly.aof").write_bytes(rdb + commands)
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        follower.call("REPLICAOF", *listener.getsockname())
+        with scripted_link(listener, full_sync(rdb) + commands, valkey):
+            await_that(lambda: follower.call("EXISTS", "end"))
+    for server in (loader.start(), follower):
+        assert [server.call("TTL", key) == -1 for key in "abc"] == [valkey, valkey, False]
+        server.terminate()
+        assert server.log_text().count("can differ from Valkey's") == int(valkey)
+
+
+def test_commands_for_a_redis_replica_give_the_same_documents(make_node: MakeNode) -> None:
+    """Another node plays the replica, because the peers have no modules."""
+    source, copy = (make_node(cluster_enabled="no").start() for _ in range(2))
+    lines = (RECORDINGS / "json.txt").read_text().splitlines()
+    commands = [record.split_words(line[2:]) for line in lines if line.startswith("> JSON")]
+    read = ["JSON.MGET", *("{t}j%d" % i for i in range(4)), "$"]
+    with ask(source, "SYNC") as stream, source.client() as writer, copy.client() as replayer:
+        read_bulk(stream)
+        for command in commands:
+            expected = writer.pipeline([command, ["SET", "{t}end", 1], read])[-1]
+            for change in iter(lambda: read_change(stream), [b"SET", b"{t}end", b"1"]):
+                replayer.call(*change)
+            assert replayer.call(*read) == expected, command
 
 
 def test_example_in_the_manual(client: resp.Client) -> None:

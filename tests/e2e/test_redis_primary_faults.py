@@ -33,7 +33,8 @@ def await_stop(replica: harness.Node, text: str) -> None:
 
 
 @contextlib.contextmanager
-def scripted_link(listener: socket.socket, reply: bytes) -> Iterator[tuple[socket.socket, list[bytes]]]:
+def scripted_link(listener: socket.socket, reply: bytes,
+                  valkey: bool = False) -> Iterator[tuple[socket.socket, list[bytes]]]:
     """Accepts a replica and answers its PSYNC with `reply`. Gives the connection and the arguments of PSYNC."""
     listener.settimeout(TIMEOUT)
     connection, _ = listener.accept()
@@ -43,7 +44,8 @@ def scripted_link(listener: socket.socket, reply: bytes) -> Iterator[tuple[socke
             words = [lines.read(int(lines.readline()[1:]) + 2)[:-2] for _ in range(int(lines.readline()[1:]))]
             if words[0] == b"PSYNC":
                 break
-            connection.sendall(b"+OK\r\n" if words[0] == b"REPLCONF" else b"-ERR unknown command\r\n")
+            known = words[0] == b"REPLCONF" and (valkey or words[1] != b"version")
+            connection.sendall(b"+OK\r\n" if known else b"-ERR unknown command\r\n")
         connection.sendall(reply)
         yield connection, words[1:]
 
