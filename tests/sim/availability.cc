@@ -37,7 +37,7 @@ class OutageRun {
   const std::string& failure() const { return world_.failure(); }
 
  private:
-  static constexpr int64_t kTimeoutMs = 5000, kGiveUpMs = 10 * kTimeoutMs, kProbeMs = 100;
+  static constexpr int64_t kTimeoutMs = 5000, kGiveUpMs = 10 * kTimeoutMs, kProbeMs = 100, kFormingPersistMs = 150;
   static constexpr int kZones = 3;
 
   static bus::EngineOptions Options() {
@@ -55,11 +55,15 @@ class OutageRun {
         own->availability_zone = absl::StrCat("z", ZoneOf(n));
       };
     }
+    // On a slow disk, a node saves many changes in one write, which is faster to simulate.
+    const auto usual = world_.faults;
+    world_.faults.persist_min = world_.faults.persist_max = kFormingPersistMs;
     world_.AddCluster(shards_, shards_);
     cluster_.Await("not formed", [&] { return cluster_.Unsettled(); });
     // Only now, because the voters would otherwise change with each new link, which takes long to simulate.
     for (int n = 0; quorum_ && n < world_.size(); ++n) cluster_.Configure(n, true);
     cluster_.Await("not switched", [&] { return cluster_.Unsettled(); });
+    world_.faults = usual;
     cluster_.Pass(kTimeoutMs / 2 + Below(kTimeoutMs / 2));
   }
 

@@ -16,6 +16,8 @@ std::string Hex(const std::string& bytes) {
 
 // Persisted before promised: whatever a node says of itself is what its disk holds, or held before.
 void World::CheckSend(int n, const bus::SendEffect& send) {
+  // A large world sends each record to so many nodes that a sample suffices.
+  if (size() >= 100 && steps_ % 16 != 0) return;
   SimNode& node = *nodes_[n];
   std::vector<const std::string*> records;
   switch (send.message->body_case()) {

@@ -447,7 +447,7 @@ void World::Persist(int n, const bus::PersistEffect& persist) {
   if (plant == Plant::kEarlyPersisted && !fail) {
     At(now_, [this, n, life = nodes_[n]->life, id = persist.id] { Feed(n, life, bus::PersistedEvent{id}); });
   }
-  At(at, [this, n, life = nodes_[n]->life, id = persist.id, fail, state = persist.state] {
+  At(at, [this, n, life = nodes_[n]->life, id = persist.id, fail, state = KeptPart(persist.state)] {
     SimNode& node = *nodes_[n];
     if (!node.up || node.life != life) return;
     if (fail) return Feed(n, life, bus::PersistFailedEvent{id, "No space left on device"});
@@ -487,20 +487,22 @@ std::string World::RecordOnDisk(int n) const {
   return text;
 }
 
+// A large world drops the members from saved states, because they would take quadratic memory (see Restart).
+bus::StatePtr World::KeptPart(bus::StatePtr state) const {
+  if (size() < kLeaveOutTicks) return state;
+  auto less = std::make_shared<proto::NodeState>();
+  less->set_own_record(state->own_record());
+  less->set_current_epoch(state->current_epoch());
+  *less->mutable_votes() = state->votes();
+  return less;
+}
+
 void World::SetDisk(SimNode* node, bus::StatePtr state) {
   proto::NodeRecord own;
   own.ParseFromString(state->own_record());
   std::vector<bus::SlotRange> claims;
   if (!bus::ReadSlots(own, &claims)) Broken("own record with bad slots");
-  if (size() >= kLeaveOutTicks) {
-    // Who else is known is not looked at, and of all would take the square of their number (see Restart).
-    auto less = std::make_shared<proto::NodeState>();
-    less->set_own_record(state->own_record());
-    less->set_current_epoch(state->current_epoch());
-    *less->mutable_votes() = state->votes();
-    state = std::move(less);
-  }
-  node->disk = std::move(state);
+  node->disk = KeptPart(std::move(state));
   node->disk_version = own.version();
   node->disk_record = node->disk->own_record();
   node->disk_claims = bus::ToSet(claims);

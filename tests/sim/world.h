@@ -209,6 +209,7 @@ class World {
   void Step(int n, const bus::Event& event);
   void Do(int n, bus::Effect& effect);
   void Persist(int n, const bus::PersistEffect& persist);
+  bus::StatePtr KeptPart(bus::StatePtr state) const;
   void SetDisk(SimNode* node, bus::StatePtr state);
   bool Late();
   int64_t Delay();
