@@ -1,12 +1,17 @@
 """Idle times and LFU counters survive replication, migration and restarts."""
 
 import os
+import pathlib
+import signal
 from collections.abc import Callable
 
 import pytest
 
 import harness
+import launcher
 import migrations
+import peers
+import runbooks
 from conftest import skein_only
 from replicas import await_that, caught_up, follow
 
@@ -114,6 +119,42 @@ def test_the_aof_alone_has_the_last_rewrite_and_later_writes(make: Make, fault: 
         assert node.terminate() == 0
         file.write_bytes(outdated if fault == "outdated" else file.read_bytes()[:-1] + b"?")
     await_use(node.start(), read="cold")
+
+
+def test_resharding_a_folder(make: Make) -> None:
+    node = make(cluster_enabled="yes", cluster_bootstrap="yes", appendonly="yes", storage_shards=2)
+    node.start().await_state("ok")
+    create_cold_keys(node)
+    use_keys(node)
+    rewrite(node)
+    assert node.terminate() == 0
+    harness.run([runbooks.AOF, "reshard", node.folder, "--to", "3"])
+    node.directives["storage_shards"] = 3
+    await_use(node.start())
+
+
+def test_a_running_node_does_not_scan_the_data_set_that_it_replaces(make: Make) -> None:
+    first, second, replica = nodes = [make(cluster_enabled="yes", appendonly="yes", storage_shards=count)
+                                      for count in (2, 3, 2)]
+    replica.environment["SKEIN_KILL_AT"] = "inherit.closed"
+    harness.form([first.start(), second.start()])
+    create_cold_keys(first)
+    migrations.join(nodes[:2], replica, first)
+    caught_up(first, replica)
+    replica.call("CLUSTER", "REPLICATE", second.node_id())
+    assert replica.wait() == -signal.SIGKILL
+    assert not list(replica.folder.glob("*/key-use-*"))
+
+
+def test_a_redis_replica_reads_the_use_from_the_snapshot(make: Make, tmp_path: pathlib.Path) -> None:
+    node = make().start()
+    create_cold_keys(node)
+    with launcher.Server(peers.redis(), tmp_path / "redis", maxmemory_policy=node.directives["maxmemory_policy"],
+                         lfu_decay_time=0) as peer:
+        peer.call("REPLICAOF", "127.0.0.1", node.port)
+        await_that(lambda: peer.info("replication")["master_link_status"] == "up")
+        use = peer.call("OBJECT", "FREQ" if counts(node) else "IDLETIME", COLD)
+    assert use == pytest.approx(1 if counts(node) else IDLE, rel=0.01)
 
 
 def test_an_atomic_migration(make: Make) -> None:
