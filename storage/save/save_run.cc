@@ -227,12 +227,16 @@ void SaveRun::OnBegun(Part& part, SaveQueue::Begun begun) {
   // An RDB has one head for all; each base has its own.
   if (rdb() && waiting_ == 0 && parts_[0].status.ok()) {
     if (absl::Status status = Head(*rdb_output_, nullptr); !status.ok()) FailAll(status);
-    for (Part& p : parts_) EncodeEarly(p);
   } else if (!rdb() && part.status.ok()) {
     if (absl::Status status = Head(*part.output, &part); !status.ok()) Fail(part, status);
-    EncodeEarly(part);
   }
+  // The reply to BGSAVE must not wait until the early chunks are on disk.
   if (waiting_ == 0) TellBegun();
+  if (!rdb()) {
+    EncodeEarly(part);
+  } else if (waiting_ == 0) {
+    for (Part& p : parts_) EncodeEarly(p);
+  }
 }
 
 void SaveRun::EncodeEarly(Part& part) {

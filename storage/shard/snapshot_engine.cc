@@ -156,6 +156,10 @@ size_t Snapshot::WalkSome(Part* part, size_t entries) {
     for (size_t j = 0; j < now.count; ++j) {
       Bucket* const head = now.heads[j];
       if (head->version() == version) continue;
+      if (budget_->full()) {
+        part->walk = now.begin;
+        return done;
+      }
       const uint64_t before = saved_keys_;
       SaveChain(part->db, *head);
       head->set_version(version);
@@ -176,14 +180,15 @@ size_t Snapshot::WalkSome(Part* part, size_t entries) {
 }
 
 size_t Snapshot::TakeApart(Part* part, size_t entries) {
-  // Between looks at the budget.
-  constexpr size_t kMost = 256;
+  // Between looks at the budget. A few large values can fill it, and all writes wait while it is overfull.
+  constexpr size_t kMost = 4;
   const size_t most = std::min(entries, kMost);
-  if (!part->database->FreeSome(most, keyspace_->reclaimer())) {
-    part->kept.reset();
-    part->database = nullptr;
-    --kept_;
-  }
+  const uint64_t keys = part->database->size();
+  if (part->database->FreeSome(most, keyspace_->reclaimer()))
+    return std::max<size_t>(most, keys - part->database->size());
+  part->kept.reset();
+  part->database = nullptr;
+  --kept_;
   return most;
 }
 

@@ -109,6 +109,19 @@ def test_refilling_during_a_slow_save(make_node: Make, faulty_calls: pathlib.Pat
     await_rest(node, len(keys))
 
 
+def test_a_save_alone_does_not_fill_its_buffer_until_writes_wait(make_node: Make, faulty_calls: pathlib.Path) -> None:
+    node, disk = start(make_node, faulty_calls, "temp-", snapshot_buffer_limit="1mb")
+    write(node, names("page", 100), 200_000)
+    disk.set("pwritev delay 600000")
+    try:
+        node.call("BGSAVE")
+        await_that(lambda: account(node)["mem_snapshot_buffer"] > MIB)
+        write(node, names("small", 10), 1)
+        assert account(node)["mem_snapshot_buffer"] < 4 * MIB
+    finally:
+        disk.set()
+
+
 @pytest.mark.parametrize("policy", ("allkeys-lru", "noeviction"))
 def test_a_flush_makes_room_in_other_storage_shards_at_once(make_node: Make, faulty_calls: pathlib.Path,
                                                             policy: str) -> None:
