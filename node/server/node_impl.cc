@@ -202,7 +202,9 @@ void NodeImpl::DataPlane(bus::DataPlane* data_plane) {
   // An in-sync replica can take over from a primary that cannot write its log, without loss.
   const bus::TopologyPtr cluster = topology();
   const bool replaceable = cluster != nullptr && cluster->quorum.good_replicas != 0;
-  for (const ShardHost* host : shards().hosts()) {
+  for (ShardHost* host : shards().hosts()) {
+    // Redis Sentinel replaces a primary that replies BUSY. Redis Cluster does not.
+    if (host->lock().busy() != nullptr && Unsharded(*config())) data_plane->healthy = false;
     const storage::Log* const log = host->last_log();
     if (log == nullptr) continue;
     if (log->DiskBusyMs() > limit || (replaceable && absl::IsFailedPrecondition(log->MayWrite())))

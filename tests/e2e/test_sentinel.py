@@ -209,6 +209,23 @@ def test_tls_clients_are_given_the_tls_port(make_node: MakeNode, tmp_path: pathl
         address(None)
 
 
+@pytest.mark.parametrize("mode", ["memory", "quorum"])
+def test_a_primary_in_an_endless_script_is_replaced(make_node: MakeNode, mode: str) -> None:
+    nodes = primary, *replicas = sentinels.form(make_node, write_commit=mode, busy_reply_threshold=100)
+    with primary.client() as client:
+        client.send("EVAL", "redis.call('SET', 'half', 1) while true do end", 0)
+        successor = unsharded.await_primary(replicas)
+        assert successor.call("GET", "half") is None
+        await_that(lambda: all(sentinels.ask(node, ADDRESS[1]) == [b"127.0.0.1", b"%d" % successor.port]
+                               for node in replicas))
+        await_that(lambda: sentinels.ask(primary, ADDRESS[1]) != [b"127.0.0.1", b"%d" % primary.port])
+        with primary.client() as operator:
+            operator.send("SHUTDOWN", "NOSAVE")
+            assert primary.wait() == 0
+    primary.start()
+    assert unsharded.await_settled(nodes)[0] is successor and primary.call("GET", "half") is None
+
+
 def test_announced_addresses(make_node: MakeNode) -> None:
     primary, replica, _ = sentinels.form(make_node)
     primary.call("CONFIG", "SET", "cluster-announce-client-ipv4", "127.0.0.9", "cluster-announce-client-port", 1234,

@@ -62,6 +62,8 @@ void UnshardedFailover(Call& call, const FailoverRequest& request) {
   }
   auto owed = std::make_shared<DeferredReply>(call.node->Defer(call));
   call.node->bus()->Submit(std::move(command), [owed](bus::OperatorReply answer) {
+    if (answer.text.starts_with("ERR no replica has taken over"))
+      answer.text += "; a slow one still may, so check ROLE";
     owed->Complete([answer = std::move(answer)](ReplyWriter& reply) {
       answer.kind == bus::OperatorReply::Kind::kError ? reply.Error(answer.text) : reply.Ok();
     });
