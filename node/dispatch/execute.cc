@@ -135,8 +135,11 @@ Outcome Dispatcher::ExecuteOnShard(ClientSession& s, Prepared& p, Args argv) {
 Outcome Dispatcher::ExecuteOnSession(ClientSession& s, Prepared& p, Args argv) {
   const CommandSpec& spec = p.spec();
   if (responder_.Paused(spec.flags)) return responder_.Park(s, Park::kPause);
-  if (parts_.loop->in_script() && !p.info->runs_in_script)
-    return responder_.ParkUnlessBusy(s, p, Park::kScript, responder_.BusyHere(s));
+  if (parts_.loop->in_script() && !p.info->runs_in_script) {
+    const auto hosts = shards_.hosts().first(p.info->locks == CommandLocks::kAll ? shards_.count() : 0);
+    const char* const busy = responder_.ParkBehindScript(s, &locks_, hosts);
+    return busy != nullptr ? responder_.Reject(s, p, busy) : Outcome::kAgain;
+  }
   if (p.info->publishes && parts_.outbox->broker().congested()) [[unlikely]] {
     parts_.publisher->Deliver();
     if (parts_.outbox->broker().congested()) return responder_.Park(s, Park::kProgress);
@@ -179,10 +182,11 @@ Outcome Dispatcher::ExecuteUnit(ClientSession& s, Prepared& p, Args argv) {
   const CommandSpec& spec = p.spec();
   // A script that declares no keys may use any.
   const bool all = p.key_index < 0 || s.script_retry == ScriptRetry::kAllShards;
+  const std::span<ShardHost* const> hosts = all ? shards_.hosts() : shards_.hosts().subspan(p.shard, 1);
+  const bool cross_shard = s.script_retry == ScriptRetry::kCrossShardLock;
   if (parts_.loop->in_script() && !p.info->runs_in_script) {
-    // On another loop it would wait for the same script, and lose its place in the queue.
-    if (all) return responder_.ParkUnlessBusy(s, p, Park::kProgress, parts_.scripts->overdue());
-    return responder_.ParkUnlessBusy(s, p, Park::kScript, responder_.BusyHere(s));
+    const char* const busy = responder_.ParkBehindScript(s, &locks_, hosts, cross_shard);
+    return busy != nullptr ? responder_.Reject(s, p, busy) : Outcome::kAgain;
   }
   ShardWork work = p.Work(s.caller(), argv);
   if (p.info->script) work.judged_as = &JudgedAs(parts_.scripts->Inspect(spec, argv).flags);
@@ -193,8 +197,7 @@ Outcome Dispatcher::ExecuteUnit(ClientSession& s, Prepared& p, Args argv) {
   }
 
   const absl::Cleanup unlock = [this] { locks_.UnlockCrossShard(); };
-  const std::span<ShardHost* const> hosts = all ? shards_.hosts() : shards_.hosts().subspan(p.shard, 1);
-  if (const ShardLock* const missing = locks_.TryLockAll(hosts, s.script_retry == ScriptRetry::kCrossShardLock))
+  if (const ShardLock* const missing = locks_.TryLockAll(hosts, cross_shard))
     return responder_.ParkUnlessBusy(s, p, Park::kProgress, missing->busy());
   const Outcome outcome = RunUnit(s, p, work, hosts);
   parts_.blocking->SendAnswers();

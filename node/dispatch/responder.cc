@@ -21,6 +21,23 @@ Outcome Responder::Reject(ClientSession& s, Prepared& p, Write write) {
   return Outcome::kDone;
 }
 
+const char* Responder::ParkBehindScript(ClientSession& s, ShardLocks* locks, std::span<ShardHost* const> hosts,
+                                        bool cross_shard) {
+  // On another loop it would wait for the same script.
+  const bool needs_all = hosts.size() == locks->shards().count();
+  const char* const busy = scripts_->overdue();
+  if (busy != nullptr && (needs_all || !connections_->CanMove(s))) return busy;
+  // A session that moves loses its place in the queues, and may meet the next script there. So it moves only away from
+  // a script that accounts for at least half of its wait.
+  const int64_t waited_ms = loop_->now_mono_ms() - s.st.last_active_ms;
+  const bool stays = needs_all || (busy == nullptr && waited_ms > 2 * scripts_->running_ms());
+  if (stays && !hosts.empty()) locks->KeepPlace(hosts, cross_shard);
+  Park(s, stays ? Park::kProgress : Park::kScript);
+  // The loop decides again after the script's next step.
+  if (stays) loop_->NotifyProgressLater(LoopBit(loop_->index()));
+  return nullptr;
+}
+
 void Responder::EndTracked() {
   outbox_->set_author(0);
   // The invalidations of its own write leave with the reply, so that its next read cannot hit the old value.

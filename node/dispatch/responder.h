@@ -13,6 +13,7 @@
 #include "node/replies/commit_queue.h"
 #include "node/replies/publisher.h"
 #include "node/runtime/message_outbox.h"
+#include "node/shards/shard_locks.h"
 #include "node/stats/command_meter.h"
 
 namespace skein::node {
@@ -113,10 +114,10 @@ class Responder {
       return false;
     return !loop_->pause().writes_only || (flags & (kFlagWrite | kFlagMayReplicate)) != 0;
   }
-  // For a command that cannot run in the middle of the loop's script: its BUSY error, or null if it is to wait.
-  const char* BusyHere(const ClientSession& s) const {
-    return connections_->CanMove(s) ? nullptr : scripts_->overdue();
-  }
+  // Parks a session whose command cannot run in the middle of the loop's script, or returns the BUSY error to refuse
+  // it with. `hosts` and `cross_shard` are what the command will pass to ShardLocks::TryLockAll.
+  const char* ParkBehindScript(ClientSession& s, ShardLocks* locks, std::span<ShardHost* const> hosts,
+                               bool cross_shard = false);
   // Parks the session, unless `busy` is an error to refuse the command with.
   Outcome ParkUnlessBusy(ClientSession& s, Prepared& p, node::Park why, const char* busy) {
     return busy != nullptr ? Reject(s, p, busy) : Park(s, why);

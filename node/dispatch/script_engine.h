@@ -22,6 +22,8 @@ class ScriptEngine {
   virtual ScriptRetry TakeRetry() = 0;
   // The BUSY error, if the script that this loop is running has passed busy-reply-threshold. Else null.
   virtual const char* overdue() const = 0;
+  // How long the current script has run; 0 if there is none.
+  virtual int64_t running_ms() const = 0;
 
   // After SCRIPT DEBUG: an EVAL begins to be debugged, and what follows is for the debugger. Answers later.
   virtual void Debug(ClientSession& s, const CommandSpec* spec, Args argv) = 0;

@@ -243,8 +243,9 @@ const char* Transactions::MakePlan(const Transaction& t, Plan* plan) {
       all_shards = all_shards || spec.scope == Scope::kAllShards || c.info->script;
     }
     if (c.slot != storage::kNoSlot) need(c.slot);
+    // Nothing can be compiled in the middle of another script. Exec then only waits for the plan's locks.
     const ScriptEngine::Traits traits =
-        c.info->script ? scripts_->Inspect(spec, argv) : ScriptEngine::Traits{spec.flags, false};
+        c.info->script && !loop_->in_script() ? scripts_->Inspect(spec, argv) : ScriptEngine::Traits{spec.flags, false};
     plan->flags |= traits.flags;
     plan->may_cross = plan->may_cross || traits.may_cross;
   }
@@ -272,13 +273,13 @@ Outcome Transactions::Exec(ClientSession& s, Prepared& p, Args argv) {
     Discard(s);
     return responder_->Fail(s, p, "EXECABORT Transaction discarded because of previous errors.");
   }
-  if (loop_->in_script() &&
-      !std::ranges::all_of(t.queued.commands(), [](const auto& c) { return c.info->runs_in_script; })) {
-    const char* const busy = responder_->BusyHere(s);
-    return busy != nullptr ? abort(busy) : responder_->Park(s, Park::kScript);
-  }
   Plan plan;
   if (const char* const error = MakePlan(t, &plan)) return abort(error);
+  if (loop_->in_script() &&
+      !std::ranges::all_of(t.queued.commands(), [](const auto& c) { return c.info->runs_in_script; })) {
+    const char* const busy = responder_->ParkBehindScript(s, locks_, plan.hosts, plan.may_cross);
+    return busy != nullptr ? abort(busy) : Outcome::kAgain;
+  }
   if (responder_->Paused(plan.flags)) return responder_->Park(s, Park::kPause);
   const absl::Cleanup unlock = [this] { locks_->UnlockCrossShard(); };
   if (const ShardLock* const missing = Lock(&plan)) {

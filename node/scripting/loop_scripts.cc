@@ -119,6 +119,8 @@ void LoopScripts::Run(Call& call) {
 
 const char* LoopScripts::overdue() const { return run_ == nullptr ? nullptr : run_->overdue(); }
 
+int64_t LoopScripts::running_ms() const { return run_ == nullptr ? 0 : run_->Describe().duration_ms; }
+
 ScriptFigures LoopScripts::Figures() {
   if (run_ == nullptr) Tick();
   const ScriptSources& sources = scripts_.sources();

@@ -38,6 +38,7 @@ class LoopScripts final : public Scripts, public ScriptEngine {
   Traits Inspect(const CommandSpec& spec, Args argv) override;
   ScriptRetry TakeRetry() override { return std::exchange(retry_, ScriptRetry::kNo); }
   const char* overdue() const override;
+  int64_t running_ms() const override;
   void Debug(ClientSession& s, const CommandSpec* spec, Args argv) override;
   void EndDebugging(uint64_t client) override;
 

@@ -45,7 +45,7 @@ LoopSet LockWaits::ReserveOnlyLongHolds(Wait& wait) {
   return wake;
 }
 
-LoopSet LockWaits::OnFailure(std::span<ShardLock* const> locks, int64_t now) {
+LoopSet LockWaits::OnFailure(std::span<ShardLock* const> locks, int64_t now, bool after_script) {
   auto wait = std::ranges::find_if(
       waits_, [locks](const Wait& other) { return std::ranges::equal(other.needs, locks, {}, &Need::lock); });
   if (wait == waits_.end()) {
@@ -56,6 +56,7 @@ LoopSet LockWaits::OnFailure(std::span<ShardLock* const> locks, int64_t now) {
   // If this prolonged the wait, a loop could keep its ticket by running one script after another.
   if (BehindOwnScript(*wait)) return 0;
   wait->quiet = false;
+  wait->after_script = wait->after_script || after_script;
   wait->failed_at = now;
   if (wait->failing_since == 0) wait->failing_since = now;
   if (BehindLongHold(*wait)) return ReserveOnlyLongHolds(*wait);
@@ -70,16 +71,23 @@ LoopSet LockWaits::OnFailure(std::span<ShardLock* const> locks, int64_t now) {
   return 0;
 }
 
-void LockWaits::OnTaken(const ShardLock& lock) {
+void LockWaits::OnTaken(const ShardLock& lock, bool in_script) {
   const auto held = [this](const Need& need) { return need.lock->holder() == loop_; };
   const auto reserved = [](const Need& need) { return need.reserved != Reserved::kNo; };
   for (Wait& wait : waits_) {
     if (wait.failed_at == 0 || wait.needs.back().lock != &lock || !std::ranges::all_of(wait.needs, held)) continue;
+    if (wait.after_script && in_script) continue;
     wait.failed_at = 0;
+    // Queued scripts renew their waits during every other script, so each must use up its ticket.
+    if (wait.after_script) {
+      Cancel(wait);
+      wait.needs.clear();
+    }
     if (std::ranges::none_of(wait.needs, reserved) || ++wait.turns > kShortTurns) continue;
     wait.failing_since = 0;
     Cancel(wait);
   }
+  std::erase_if(waits_, [](const Wait& wait) { return wait.needs.empty(); });
 }
 
 void LockWaits::BeginRound() {

@@ -38,8 +38,9 @@ class LockWaits {
   bool NeedsPolling() const;
 
   // `locks` are in the order in which they are taken. The loop has released those that it got.
-  LoopSet OnFailure(std::span<ShardLock* const> locks, int64_t now);
-  void OnTaken(const ShardLock& lock);
+  // `after_script`: the work also waits for the end of the loop's script.
+  LoopSet OnFailure(std::span<ShardLock* const> locks, int64_t now, bool after_script = false);
+  void OnTaken(const ShardLock& lock, bool in_script = false);
 
   // All work that was put aside is retried between these two.
   void BeginRound();
@@ -59,6 +60,7 @@ class LockWaits {
     int64_t failed_at = 0;      // 0: the last attempt succeeded
     uint32_t turns = 0;         // successes with a reservation
     bool quiet = false;         // no failure since the round began
+    bool after_script = false;  // see OnFailure
   };
 
   static bool BehindLongHold(const Wait& wait);

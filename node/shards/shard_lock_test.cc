@@ -122,6 +122,21 @@ TEST_F(LockWaitsTest, ALoopSleepsOnlyIfItDelaysNobodyAndWillBeWoken) {
   EXPECT_TRUE(loops_[0].NeedsPolling());
 }
 
+TEST_F(LockWaitsTest, AQueuedScriptKeepsItsPlaceForOneTurn) {
+  ASSERT_TRUE(a_.TryLock(kOther));
+  a_.set_held_long(true);
+  loops_[0].OnFailure(std::array{&a_}, ++now_, /*after_script=*/true);
+  a_.set_held_long(false);
+  a_.Unlock();
+  for (const bool in_script : {true, false}) {
+    EXPECT_FALSE(a_.FreeFor(kOther));
+    ASSERT_TRUE(a_.TryLock(0));
+    loops_[0].OnTaken(a_, in_script);
+    a_.Unlock();
+  }
+  EXPECT_TRUE(a_.FreeFor(kOther) && loops_[0].empty());
+}
+
 }  // namespace
 
 }  // namespace skein::node

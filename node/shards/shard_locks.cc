@@ -60,7 +60,7 @@ void ShardLocks::Reset() {
 void ShardLocks::OnTaken(ShardHost& host) {
   marks_[host.index].held = true;
   if (waiting()) [[unlikely]]
-    waits_.OnTaken(host.lock());
+    waits_.OnTaken(host.lock(), loop_->in_script());
   held_.push_back(&host);
   ShardHost::State& state = host.state();
   state.outbox = outbox_;
@@ -156,11 +156,12 @@ bool ShardLocks::Lock(ShardHost& host) {
 
 // ---- Waiting
 
-void ShardLocks::NoteFailure(std::span<ShardHost* const> hosts, bool cross_shard) {
+void ShardLocks::NoteFailure(std::span<ShardHost* const> hosts, bool cross_shard, bool after_script) {
   absl::InlinedVector<ShardLock*, 16> locks;
   if (cross_shard) locks.push_back(&shards_->cross_shard_lock());
   for (ShardHost* host : hosts) locks.push_back(&host->lock());
-  if (const LoopSet wake = waits_.OnFailure(locks, ReadClockNanos(CLOCK_MONOTONIC))) loop_->NotifyProgressLater(wake);
+  if (const LoopSet wake = waits_.OnFailure(locks, ReadClockNanos(CLOCK_MONOTONIC), after_script))
+    loop_->NotifyProgressLater(wake);
   if (!retry_.active() && waits_.NeedsPolling()) retry_.Start(kRetryMs);
 }
 

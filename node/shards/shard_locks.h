@@ -63,6 +63,10 @@ class ShardLocks {
   void EndRetries() {
     if (waiting()) EndRound();
   }
+  // Waits for these locks like a failed TryLockAll, for a command that cannot start until the loop's script has ended.
+  void KeepPlace(std::span<ShardHost* const> hosts, bool cross_shard) {
+    NoteFailure(hosts, cross_shard, /*after_script=*/true);
+  }
   // Cancels the loop's reservations, before it stands still.
   void StopWaiting() { loop_->NotifyProgressLater(waits_.Clear()); }
 
@@ -132,7 +136,7 @@ class ShardLocks {
   // These two do not record a failure in waits_.
   bool Acquire(ShardHost& host);
   bool Spin(ShardLock& lock);
-  void NoteFailure(std::span<ShardHost* const> hosts, bool cross_shard = false);
+  void NoteFailure(std::span<ShardHost* const> hosts, bool cross_shard = false, bool after_script = false);
   void EndRound();
   void Release(ShardHost& host);
   void Release(ShardLock& lock);

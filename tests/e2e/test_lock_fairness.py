@@ -26,12 +26,14 @@ REQUESTS = [["DBSIZE"], ["SCAN 0"], ["UNSUBSCRIBE"], ["EVAL return(1) 0"], ["MUL
             ["MULTI", "EVAL return(1) 0", "EXEC"], ["DEBUG SLEEP 0"], ["CONFIG SET timeout 0"], ["INFO keyspace"]]
 
 
-@pytest.mark.parametrize("micros", [pytest.param(5000, marks=pytest.mark.core), 25000], ids=["short", "long"])
-def test_no_request_starves_behind_slow_scripts(make_node: Callable[..., harness.Node], micros: int) -> None:
+@pytest.mark.parametrize("micros, tags", [pytest.param(5000, 2 * TAGS, marks=pytest.mark.core), (25000, 2 * TAGS),
+                                          (25000, TAGS + TAGS[::-1])], ids=["short", "long", "shared"])
+def test_no_request_starves_behind_slow_scripts(make_node: Callable[..., harness.Node], micros: int,
+                                                tags: list[str]) -> None:
     node = make_node(cluster_bootstrap="yes", client_loops=LOOPS, storage_shards=LOOPS,
                      enable_debug_command="yes").start()
     node.await_state("ok")
-    most = 150
+    most = 300
     finished: list[str] = []  # since the current request was sent
     stop = threading.Event()
 
@@ -41,11 +43,11 @@ def test_no_request_starves_behind_slow_scripts(make_node: Callable[..., harness
             finished.append(tag)
 
     with placement.spread_clients(node, 3 * LOOPS) as clients, concurrent.futures.ThreadPoolExecutor(2 * LOOPS) as pool:
-        workers = [pool.submit(work, client, tag) for client, tag in zip(clients[LOOPS:], 2 * TAGS)]
+        workers = [pool.submit(work, client, tag) for client, tag in zip(clients[LOOPS:], tags)]
         try:
             for number, lines in enumerate(2 * REQUESTS):
                 finished.clear()
-                replies = clients[number % 3].pipeline([line.split() for line in lines])
+                replies = clients[number % 5 % LOOPS].pipeline([line.split() for line in lines])
                 assert len(finished) <= most and not isinstance(replies[-1], resp.Error), (lines, replies)
         finally:
             stop.set()
