@@ -17,8 +17,8 @@ from bench_peers import Row
 SERVER_CORE = 0
 FIGURES = ("used_memory", "resident")
 BATCH_BYTES = 32 << 10  # larger pipelines would grow the servers' buffers
-# Cluster mode would add a table for each slot to the peers, which weighs much at these sizes.
-DIRECTIVES = {"cluster-enabled": "no"}
+# Skein has a table for each slot in both modes, and the peers only in cluster mode.
+MODES = {"cluster": {"cluster-enabled": "yes"}, "standalone": {"cluster-enabled": "no"}}
 
 
 def names() -> set[str]:
@@ -59,7 +59,7 @@ def usage(contestants: Sequence[servers.Server]) -> dict[str, dict[str, float]]:
     return found
 
 
-def measure(name: str, contestants: Sequence[servers.Server], scale: float) -> list[Row]:
+def measure(name: str, contestants: Sequence[servers.Server], phases: list[list[bytearray]]) -> list[Row]:
     empty = usage(contestants)
 
     def row(state: str) -> Row:
@@ -70,32 +70,39 @@ def measure(name: str, contestants: Sequence[servers.Server], scale: float) -> l
             {server: [now[server][figure] - empty[server][figure]] for server in now}) for figure in FIGURES}}
 
     rows = []
-    for state, commands in zip(("fresh", "churned"), realistic_data.phases(name, scale)):
-        batches = encode(commands)
+    for state, batches in zip(("fresh", "churned"), phases):
         for server in contestants:
             send(server, batches)
         rows.append(row(state))
     for server in contestants:
         server.call("SAVE")
+        server.full_at = server.call("DBSIZE")
         server.kill()
         server.start()
     return [*rows, row("restarted")]
 
 
+def show(mode: str, rows: list[Row]) -> None:
+    for figure in FIGURES:
+        bench_peers.show_head("%s: %s, MiB" % (mode, figure), rows[0][figure])
+        for row in rows:
+            bench_peers.show("%s, %s" % (row["name"], row["state"]), row[figure], 1)
+        ratios = [row[figure]["ratio"] for row in rows]
+        terminal.say("  median ratio %.2f, lowest %.2f" % (statistics.median(ratios), min(ratios)))
+
+
 def datasets(options: argparse.Namespace) -> Row:
-    rows = []
+    rows: dict[str, list[Row]] = {mode: [] for mode in MODES}
     for name in realistic_data.DATA_SETS:
         if options.what == "datasets" and options.only is not None and name.upper() not in options.only:
             continue
-        with tempfile.TemporaryDirectory(prefix="skein-bench-") as folder, \
-                bench_peers.running(bench_peers.contestants(folder, SERVER_CORE, options, DIRECTIVES)) as contestants:
-            rows += measure(name, contestants, 1 / 8 if options.quick else 1)
+        phases = [encode(commands) for commands in realistic_data.phases(name, 1 / 8 if options.quick else 1)]
+        for mode, directives in MODES.items():
+            with tempfile.TemporaryDirectory(prefix="skein-bench-") as folder, \
+                    bench_peers.running(bench_peers.contestants(folder, SERVER_CORE, options, directives)) as running:
+                rows[mode] += measure(name, running, phases)
     if not options.json:
-        for figure in FIGURES:
-            bench_peers.show_head(figure + ", MiB", rows[0][figure])
-            for row in rows:
-                bench_peers.show("%s, %s" % (row["name"], row["state"]), row[figure], 1)
-            ratios = [row[figure]["ratio"] for row in rows]
-            terminal.say("  median ratio %.2f, lowest %.2f" % (statistics.median(ratios), min(ratios)))
-        bench_peers.show_notes("one round; growth over an empty standalone server, after MEMORY PURGE")
+        for mode in MODES:
+            show(mode, rows[mode])
+        bench_peers.show_notes("one round; growth over an empty server, after MEMORY PURGE")
     return {"datasets": rows}

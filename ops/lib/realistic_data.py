@@ -212,7 +212,7 @@ def bitmaps(r: Source, count: int) -> Commands:
         yield from record(day)
     yield CHURN
     for day in range(3):
-        yield "DEL", *("active:%d:%d" % (tenant, day) for tenant in range(count))
+        yield from (("DEL", "active:%d:%d" % (tenant, day)) for tenant in range(count))
         yield from record(7 + day)
 
 
