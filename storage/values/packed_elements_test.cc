@@ -53,7 +53,7 @@ TEST_F(PackedElementsTest, KeepsEveryKindOfTextAsItIs) {
   cases.push_back({"12345", 4});
   cases.push_back({"9223372036854775808", 21});
   cases.push_back({"-9223372036854775809", 22});
-  for (const size_t size : {62, 63, 64, 125, 126, 127, 128, 255, 256, 257, 5000}) {
+  for (const size_t size : {62, 63, 64, 125, 126, 127, 128, 255, 256, 257, 1024, 1025, 5000}) {
     cases.push_back({std::string(size, 'x'), 0});
   }
   for (const auto& [text, bytes] : cases) {
@@ -72,7 +72,7 @@ TEST_F(PackedElementsTest, KeepsEveryKindOfTextAsItIs) {
       return true;
     });
     EXPECT_EQ(backwards, std::deque<std::string>(3, text));
-    EXPECT_EQ(piece.OutsideBytes() > 0, text.size() > 256);
+    EXPECT_EQ(piece.OutsideBytes() > 0, text.size() > 1024);
     piece.DropOutside();
   }
 }

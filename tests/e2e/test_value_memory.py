@@ -60,6 +60,7 @@ def usage(node: harness.Node) -> dict[bytes, int]:
     """Bytes by key prefix."""
     sums: dict[bytes, int] = collections.defaultdict(int)
     with node.client() as client:
+        client.call("READONLY")
         keys = client.call("KEYS", "*")
         for key, size in zip(keys, client.pipeline([("MEMORY", "USAGE", key, "SAMPLES", 0) for key in keys])):
             sums[key.partition(b":")[0]] += size
@@ -83,7 +84,8 @@ def test_memory_does_not_depend_on_how_a_value_arrived(make_node: MakeNode, data
 
     def check(node: harness.Node, way: str) -> None:
         now = usage(node)
-        assert not {kind: (size, now[kind]) for kind, size in written.items() if not 0.8 < now[kind] / size < 1.15}, way
+        # A copy lacks the room that deleted elements have left.
+        assert not {kind: (size, now[kind]) for kind, size in written.items() if not 0.75 < now[kind] / size < 1.1}, way
 
     replica = migrations.join([source], make_node(), source)
     replicas.caught_up(source, replica)
@@ -102,11 +104,12 @@ def test_memory_does_not_depend_on_how_a_value_arrived(make_node: MakeNode, data
 
 
 def test_a_ttl_or_a_new_name_does_not_inflate_a_collection(make_node: MakeNode) -> None:
-    node = make_node(cluster_enabled="no").start()
+    node = make_node(cluster_bootstrap="yes").start()
+    node.await_state("ok")
     write(node, (command for command in collections_of("small", range(20, 60, 4)) if command[0] != "EXPIRE"))
     before = sum(usage(node).values())
     for key in node.call("KEYS", "*"):
-        write(node, [("EXPIRE", key, 9999), ("RENAME", key, key + b"x")])
+        write(node, [("EXPIRE", key, 9999), ("RENAME", key, b"{%s}" % key)])
     assert sum(usage(node).values()) < before * 1.05
 
 
