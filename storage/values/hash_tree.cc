@@ -288,9 +288,13 @@ bool HashTree::Split(const Path& path) {
   Leaf* const leaf = path.leaf;
   const PackedPairs pairs = leaf->piece();
   absl::InlinedVector<uint64_t, 256> orders;
-  pairs.ForEach([&orders](const FieldValue& pair) { orders.push_back(OrderOf(HashKey(pair.field))); });
-  const auto [lowest, highest] = std::ranges::minmax(orders);
-  if (lowest == highest) return false;
+  uint64_t lowest = UINT64_MAX, highest = 0;
+  pairs.ForEach([&](const FieldValue& pair) {
+    const uint64_t order = orders.emplace_back(OrderOf(HashKey(pair.field)));
+    lowest = std::min(lowest, order);
+    highest = std::max(highest, order);
+  });
+  if (lowest >= highest) return false;
   // Orders are spread evenly, so this is near the median.
   const uint64_t cut = highest - (highest - lowest) / 2;
   const auto half = [&](bool lower) {
