@@ -56,6 +56,29 @@ def collections_of(kind: str, sizes: Iterable[int]) -> Commands:
         yield from (("EXPIRE", name, 9999) for name in key.values())
 
 
+def other_types(kind: str, sizes: Iterable[int]) -> Commands:
+    """Values that grow in many steps. Documents and pending entries then lose a third."""
+    for size in sizes:
+        array, members, bloom, hll, geo, group = ("%s-%s:%d" % (kind, name, size)
+                                                  for name in ("array", "object", "bloom", "hll", "geo", "group"))
+        yield "JSON.SET", array, "$", '{"items":[]}'
+        yield "JSON.SET", members, "$", "{}"
+        yield "XGROUP", "CREATE", group, "g", 0, "MKSTREAM"
+        for number in range(size):
+            item = '{"id":%d,"name":"item-%d","price":1.5}' % (number, number)
+            yield "JSON.ARRAPPEND", array, "$.items", item
+            yield "JSON.SET", members, "$.m%d" % number, item
+            yield "BF.ADD", bloom, number
+            yield "PFADD", hll, number
+            yield "GEOADD", geo, number * 7.919 % 180, number % 80, "place-%d" % number
+            yield "XADD", group, number + 1, "item", item
+            yield "XREADGROUP", "GROUP", "g", number % 2, "STREAMS", group, ">"
+        for number in reversed(range(0, size, 3)):
+            yield "JSON.DEL", array, "$.items[%d]" % number
+            yield "JSON.DEL", members, "$.m%d" % number
+            yield "XACK", group, "g", number + 1
+
+
 def usage(node: harness.Node) -> dict[bytes, int]:
     """Bytes by key prefix."""
     sums: dict[bytes, int] = collections.defaultdict(int)
@@ -72,13 +95,14 @@ def applications() -> Commands:
         yield from itertools.chain(*realistic_data.phases(name, 0.004))
 
 
-@pytest.mark.parametrize("data", [pytest.param("small", marks=pytest.mark.core), "large", "applications"])
+@pytest.mark.parametrize("data", [pytest.param("small", marks=pytest.mark.core), "large", "others", "applications"])
 def test_memory_does_not_depend_on_how_a_value_arrived(make_node: MakeNode, data: str) -> None:
-    source, target = make_node(cluster_bootstrap="yes").start(), make_node()
+    source, target = make_node(cluster_bootstrap="yes", appendonly="yes").start(), make_node()
     source.await_state("ok")
     write(source, {"small": itertools.chain(strings(), collections_of("small", range(3, 60, 4))),
                    "large": itertools.chain(collections_of("medium", (900, 1300, 1700)),
                                             collections_of("large", [18_000])),
+                   "others": itertools.chain(other_types("small", range(3, 60, 8)), other_types("large", (700, 2000))),
                    "applications": applications()}[data])
     written = usage(source)
 
@@ -87,6 +111,9 @@ def test_memory_does_not_depend_on_how_a_value_arrived(make_node: MakeNode, data
         # A copy lacks the room that deleted elements have left.
         assert not {kind: (size, now[kind]) for kind, size in written.items() if not 0.75 < now[kind] / size < 1.1}, way
 
+    source.kill()
+    source.start().await_state("ok")
+    check(source, "AOF replay")
     replica = migrations.join([source], make_node(), source)
     replicas.caught_up(source, replica)
     check(replica, "replication")
@@ -100,7 +127,7 @@ def test_memory_does_not_depend_on_how_a_value_arrived(make_node: MakeNode, data
     check(target, "RESTORE")
     target.kill()
     target.start().await_state("ok")
-    check(target, "restart")
+    check(target, "snapshot")
 
 
 def test_a_ttl_or_a_new_name_does_not_inflate_a_collection(make_node: MakeNode) -> None:
