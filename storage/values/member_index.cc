@@ -150,6 +150,7 @@ uint64_t MemberIndex::Scan(uint64_t cursor, absl::FunctionRef<void(uint32_t, uin
 size_t MemberIndex::Relocate(size_t first, Relocator* relocator) {
   for (size_t at = first; at < pages_.size(); ++at) {
     if (at != first && relocator->spent()) return at;
+    pages_.RelocateAt(at, relocator);
     uint64_t* const place = pages_.Own(at);
     Page* const page = Owners::PageOf(*place);
     *place = reinterpret_cast<uint64_t>(relocator->RelocateOwned(page, page->owners));

@@ -7,16 +7,17 @@
 
 #include <algorithm>
 #include <atomic>
+#include <bit>
 #include <cstddef>
 #include <cstdint>
 #include <cstdlib>
 #include <cstring>
 #include <new>
 #include <utility>
-#include <vector>
 
 #include "storage/base/memory.h"
 #include "storage/base/prefetch.h"
+#include "storage/base/relocator.h"
 
 namespace skein::storage {
 
@@ -26,22 +27,25 @@ class SharedArray {
  public:
   SharedArray() = default;
   SharedArray(SharedArray&& other) noexcept
-      : segments_(std::exchange(other.segments_, {})),
+      : segments_(std::exchange(other.segments_, nullptr)),
+        capacity_(std::exchange(other.capacity_, 0)),
         size_(std::exchange(other.size_, 0)),
         bytes_(std::exchange(other.bytes_, 0)) {}
   SharedArray& operator=(SharedArray&&) = delete;
   ~SharedArray() {
     while (DropLast()) {
     }
+    std::free(static_cast<void*>(segments_));
   }
 
   // Another of the same content.
   SharedArray Copy() const {
     SharedArray copy;
-    copy.segments_ = segments_;
+    copy.Reserve(capacity_);
+    std::copy_n(segments_, segment_count(), copy.segments_);
     copy.size_ = size_;
     copy.bytes_ = bytes_;
-    const size_t count = segments_.size();
+    const size_t count = segment_count();
     for (size_t i = 0; i < count; ++i) {
       PrefetchToWrite(segments_[std::min(i + kAhead, count - 1)]);
       segments_[i]->owners.fetch_add(1, std::memory_order_relaxed);
@@ -50,49 +54,53 @@ class SharedArray {
   }
 
   size_t size() const { return size_; }
-  size_t bytes() const {
-    return bytes_ + (segments_.empty() ? 0 : AllocationSize(segments_.capacity() * sizeof(void*)));
-  }
+  size_t bytes() const { return bytes_ + (size_ == 0 ? 0 : AllocationSize(capacity_ * sizeof(void*))); }
   uint64_t operator[](size_t at) const { return segments_[at / kSlots]->slots[at % kSlots]; }
   // The word, to be changed.
   uint64_t* Own(size_t at) { return &OwnSegment(at / kSlots, 0)->slots[at % kSlots]; }
 
   void Push(uint64_t word) {
+    const size_t index = size_ / kSlots;
     if (size_ % kSlots == 0) {
-      segments_.push_back(NewSegment(1));
-      bytes_ += BytesOf(*segments_.back());
+      if (index == capacity_) Reserve(std::bit_ceil(index + 1));
+      segments_[index] = NewSegment(1);
+      bytes_ += BytesOf(*segments_[index]);
     }
-    Segment* const last = OwnSegment(segments_.size() - 1, size_ % kSlots + 1);
+    Segment* const last = OwnSegment(index, size_ % kSlots + 1);
     last->slots[size_++ % kSlots] = word;
   }
   // Takes the last word away.
   uint64_t Pop() {
     const uint64_t word = *Own(--size_);
-    const size_t left = size_ % kSlots;
-    Segment* const last = segments_.back();
+    const size_t index = size_ / kSlots, left = size_ % kSlots;
+    Segment* const last = segments_[index];
     if (left > 0 && left * 4 >= last->capacity) return word;
     bytes_ -= BytesOf(*last);
     if (left > 0) {
       Segment* const smaller = NewSegment(left * 2);
       std::memcpy(smaller->slots, last->slots, left * sizeof(uint64_t));
-      segments_.back() = smaller;
+      segments_[index] = smaller;
       bytes_ += BytesOf(*smaller);
-    } else {
-      segments_.pop_back();
-      if (segments_.size() * 4 < segments_.capacity()) segments_.shrink_to_fit();
+    } else if (index * 4 < capacity_) {
+      Reserve(index);
     }
     std::free(last);
     return word;
   }
   // Gives up the last segment with its words; false: there is none.
   bool DropLast() {
-    if (segments_.empty()) return false;
-    const size_t begin = (segments_.size() - 1) * kSlots;
-    bytes_ -= BytesOf(*segments_.back());
-    DropSegment(segments_.back(), size_ - begin);
-    segments_.pop_back();
+    if (size_ == 0) return false;
+    const size_t index = segment_count() - 1, begin = index * kSlots;
+    bytes_ -= BytesOf(*segments_[index]);
+    DropSegment(segments_[index], size_ - begin);
     size_ = begin;
     return true;
+  }
+  // Relocates the unshared memory that begins with this word. Visiting all words relocates the whole array.
+  void RelocateAt(size_t at, Relocator* relocator) {
+    if (at == 0) segments_ = relocator->Relocate(segments_);
+    Segment*& segment = segments_[at / kSlots];
+    if (at % kSlots == 0) segment = relocator->RelocateOwned(segment, segment->owners);
   }
 
  private:
@@ -107,6 +115,13 @@ class SharedArray {
     uint64_t slots[];
   };
 
+  size_t segment_count() const { return (size_ + kSlots - 1) / kSlots; }
+  void Reserve(size_t capacity) {
+    auto** const fresh = capacity == 0 ? nullptr : static_cast<Segment**>(Allocate(capacity * sizeof(void*)));
+    if (fresh != nullptr) std::copy_n(segments_, segment_count(), fresh);
+    std::free(static_cast<void*>(std::exchange(segments_, fresh)));
+    capacity_ = capacity;
+  }
   static Segment* NewSegment(size_t slots) {
     const size_t bytes = AllocationSize(sizeof(Segment) + std::min(kSlots, slots) * sizeof(uint64_t));
     auto* const segment = new (Allocate(bytes)) Segment;
@@ -148,7 +163,8 @@ class SharedArray {
     return fresh;
   }
 
-  std::vector<Segment*> segments_;
+  Segment** segments_ = nullptr;  // not a vector, whose memory cannot be relocated
+  size_t capacity_ = 0;
   size_t size_ = 0;
   size_t bytes_ = 0;  // of the segments
 };

@@ -182,7 +182,9 @@ struct SharedNodes {
       return true;
     }
     return relocator->VisitChildren(node->level, node->count, cursor, [&](uint32_t i) {
-      return Relocate(&static_cast<Inner*>(node)->children[i].node, cursor, relocator, moved);
+      Child& child = static_cast<Inner*>(node)->children[i];
+      if constexpr (requires { child.sum.Relocate(relocator); }) child.sum.Relocate(relocator);
+      return Relocate(&child.node, cursor, relocator, moved);
     });
   }
 

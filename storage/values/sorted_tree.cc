@@ -55,14 +55,20 @@ bool SortedTree::DropSome(SortedTree* tree, size_t leaves) {
 }
 
 SortedTree* SortedTree::Relocate(SortedTree* tree, uint64_t* cursor, Relocator* relocator) {
-  // Set in the cursor of the index, which follows the nodes. No node has enough children to set it.
-  constexpr uint64_t kInIndex = uint64_t{1} << 63;
-  size_t page = 0;
-  if (!tree->is_shared()) {
-    const auto moved = [tree](Leaf* leaf) { tree->SetLeaf(leaf); };
-    if (*cursor < kInIndex && !Nodes::Relocate(&tree->root_, cursor, relocator, moved)) return tree;
-    page = tree->index_.Relocate(*cursor < kInIndex ? 0 : *cursor - kInIndex, relocator);
+  // The cursor passes the nodes, the leaves' numbers and the index. No node has enough children to reach these values.
+  constexpr uint64_t kInNumbers = uint64_t{2} << 62, kInIndex = uint64_t{3} << 62;
+  if (tree->is_shared()) {
+    *cursor = 0;
+    return tree;
   }
+  if (*cursor == 0) tree = relocator->Relocate(tree);
+  const auto moved = [tree](Leaf* leaf) { tree->SetLeaf(leaf); };
+  if (*cursor < kInNumbers && !Nodes::Relocate(&tree->root_, cursor, relocator, moved)) return tree;
+  for (*cursor = std::max(*cursor, kInNumbers); *cursor - kInNumbers < tree->leaves_.size();) {
+    tree->leaves_.RelocateAt((*cursor)++ - kInNumbers, relocator);
+    if (relocator->spent()) return tree;
+  }
+  const size_t page = tree->index_.Relocate(std::max(*cursor, kInIndex) - kInIndex, relocator);
   *cursor = page == 0 ? 0 : kInIndex + page;
   return tree;
 }

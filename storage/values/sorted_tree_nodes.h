@@ -38,6 +38,9 @@ class SortedTree::Separator {
   void Drop() const {
     if (has_text()) SharedBytes::Drop(text());
   }
+  void Relocate(Relocator* relocator) {
+    if (has_text()) bits_ = kText | reinterpret_cast<uint64_t>(text()->Relocate(relocator));
+  }
   size_t bytes() const { return has_text() ? SharedBytes::Allocated(text()->view().size()) : 0; }
 
  private:
@@ -56,6 +59,7 @@ class SortedTree::Separator {
 struct SortedTree::Sum {
   void Share() const { begin.Share(); }
   void Drop() const { begin.Drop(); }
+  void Relocate(Relocator* relocator) { begin.Relocate(relocator); }
 
   Separator begin;  // the first child of a node has none: what is before the others is its
   uint64_t members = 0;

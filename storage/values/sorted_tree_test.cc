@@ -283,5 +283,25 @@ TEST(SortedTree, ShrinksWithItsMembers) {
   SortedTree::Drop(tree);
 }
 
+TEST(SortedTree, RelocationLeavesNothingBehind) {
+  for (const int count : {1, 12, 3000}) {
+    SortedTree* tree = SortedTree::New();
+    const auto member = [](int i) { return std::string(100, 'm') + std::to_string(i); };
+    for (int i = 0; i < count; ++i) tree->Set({member(i), 1}, HashKey(member(i)));
+    for (const uint64_t budget : {uint64_t{1}, UINT64_MAX}) {
+      uint64_t cursor = 0, moved = 0;
+      do {
+        Relocator relocator(budget, Relocator::Moves::kAll);
+        tree = SortedTree::Relocate(tree, &cursor, &relocator);
+        moved += relocator.moved_bytes();
+      } while (cursor != 0);
+      EXPECT_GE(moved, tree->bytes()) << count;
+    }
+    double score;
+    for (int i = 0; i < count; ++i) EXPECT_TRUE(tree->Find(member(i), HashKey(member(i)), &score));
+    SortedTree::Drop(tree);
+  }
+}
+
 }  // namespace
 }  // namespace skein::storage
