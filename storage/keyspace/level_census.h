@@ -8,9 +8,9 @@
 #include <atomic>
 #include <bitset>
 #include <cstdint>
-#include <map>
 #include <utility>
 
+#include "absl/container/flat_hash_map.h"
 #include "storage/base/types.h"
 
 namespace skein::storage {
@@ -63,7 +63,8 @@ class LevelCensus {
 
  private:
   LevelTotals* totals_;
-  std::map<std::pair<uint16_t, uint8_t>, int64_t> keys_;  // by slot and level
+  // By slot and level. Separate nodes would lie between the values, and keep pages resident after defragmentation.
+  absl::flat_hash_map<std::pair<uint16_t, uint8_t>, int64_t> keys_;
 };
 
 }  // namespace skein::storage
