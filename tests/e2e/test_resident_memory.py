@@ -201,22 +201,22 @@ def test_memory_returns_after_scattered_deletions(make_node: MakeNode, command: 
     assert node.call("DEBUG", "DIGEST") == digest
 
 
-# Lua that creates a small value at `key`.
-ADD = "call('XADD', key, 1, 'text', 'hello')"
-READ = ADD + " call('XGROUP', 'CREATE', key, 'g', 0) call('XREADGROUP', 'GROUP', 'g', key, 'STREAMS', key, '>')"
+# Commands that create a small value at the key @. A script's garbage would itself keep pages resident.
+TEXTS, LONG = ["t" * 100 + str(i) for i in range(12)], "l" * 1500
+READ = "XADD @ 1 text hello; XGROUP CREATE @ g 0; XREADGROUP GROUP g @ STREAMS @ >"
 SMALL_VALUES = {
-    "string": "call('SET', key, long)",
-    "bitmap": "call('SETBIT', key, 9, 1) call('SETBIT', key, 9000, 1)",
-    "hash": "for i = 1, 12 do call('HSET', key, i, text) end call('HSETEX', key, 'EX', 9999, 'FIELDS', 1, 'f', long)",
-    "list": "for i = 1, 12 do call('RPUSH', key, text) end call('RPUSH', key, long)",
-    "set": "for i = 1, 12 do call('SADD', key, i .. text) end",
-    "zset": "for i = 1, 12 do call('ZADD', key, i, i .. text) end",
-    "json": "call('JSON.SET', key, '$', cjson.encode({text, {long, long}, {name = long}}))",
-    "bloom": "call('BF.RESERVE', key, 0.01, 500) for i = 1, 9 do call('BF.ADD', key, i) end",
-    "stream": ADD,
-    "group": READ + " call('XACK', key, 'g', 1)",
+    "string": "SET @ " + LONG,
+    "bitmap": "SETBIT @ 9 1; SETBIT @ 9000 1",
+    "hash": "HSET @ %s; HSETEX @ EX 9999 FIELDS 1 f %s" % (" ".join(TEXTS), LONG),
+    "list": "RPUSH @ %s %s" % (" ".join(TEXTS), LONG),
+    "set": "SADD @ " + " ".join(TEXTS),
+    "zset": "ZADD @ 1 " + " 1 ".join(TEXTS),
+    "json": 'JSON.SET @ $ [1,["%s","%s"],{"name":"%s"}]' % (LONG, LONG, LONG),
+    "bloom": "BF.RESERVE @ 0.01 500; BF.MADD @ a b c",
+    "stream": "XADD @ 1 text hello",
+    "group": READ + "; XACK @ g 1",
     "pending": READ,
-    "producer": "for i = 1, 3 do call('XADD', key, 'IDMP', key, i .. text, '*', 'f', 'v') end",
+    "producer": ";".join("XADD @ IDMP @ %s * f v" % text for text in TEXTS[:3]),
 }
 
 
@@ -226,23 +226,22 @@ def test_small_values_of_every_type_are_defragmented(make_node: MakeNode, kind: 
     size, batch = 16 * MIB, 700
     node = make_node(cluster_enabled="no", client_loops=1, activedefrag="no", active_defrag_ignore_bytes=1,
                      active_defrag_threshold_lower=1, active_defrag_cycle_min=25, stream_idmp_duration=9999,
-                     enable_debug_command="yes").start()
+                     enable_debug_command="yes", slowlog_log_slower_than=-1).start()
 
     def memory(name: str) -> int:
         return int(node.info("memory")[name])
 
-    def run(lua: str, first: int) -> None:
-        node.call("EVAL", "local call, text, long = redis.call, ('t'):rep(100), ('l'):rep(1500) "
-                  "for n = ARGV[1], ARGV[2] do local key = 'key:' .. n %s end" % lua, 0, first, first + batch - 1)
-
     count, before = 0, memory("allocator_frag_bytes")
-    while memory("used_memory_dataset") < size:
-        run(SMALL_VALUES[kind], count)
-        count += batch
-    for first in range(0, count, batch):
-        run("if n % 7 ~= 0 then call('DEL', key) end", first)
+    with node.client() as client:
+        while memory("used_memory_dataset") < size:
+            replies = client.pipeline([command.replace("@", "key:%d" % n).split() for n in range(count, count + batch)
+                                       for command in SMALL_VALUES[kind].split(";")])
+            assert not [reply for reply in replies if isinstance(reply, Exception)]
+            count += batch
+        for first in range(0, count, batch):
+            client.call("DEL", *("key:%d" % n for n in range(first, first + batch) if n % 7))
     digest = node.call("DEBUG", "DIGEST")
     node.await_condition(lambda: memory("allocator_frag_bytes") > before + size / 4, "has no fragmentation")
     node.call("CONFIG", "SET", "activedefrag", "yes")
-    node.await_condition(lambda: memory("allocator_frag_bytes") < before + size / 12, "stays fragmented", 60, 0.2)
+    node.await_condition(lambda: memory("allocator_frag_bytes") < before + size / 12, "stays fragmented", 30, 0.2)
     assert node.call("DEBUG", "DIGEST") == digest

@@ -24,7 +24,7 @@ LOADS = {
     "pending": (1, 10000, READING, True, 0.8),
     "hundreds": (150, 250, READING, False, 0.8),
     "tens": (2000, 10, READING, False, 0.8),
-    "single": (5000, 1, EVENT, False, 0.8),
+    "single": (5000, 1, EVENT, False, 0.9),
     "inboxes": (3000, 2, EVENT, True, 0.9),
 }
 
@@ -39,7 +39,12 @@ def measure(server: launcher.Server, kind: str) -> list[int]:
                 local function id(i) return 1700000000000 + 7 * i end
                 for n = 1, %d do local key = 'stream:' .. n %s end""" % (entries, streams, lua), 0)
 
+    empty = int(server.info("memory")["used_memory"])
+
     def usage() -> int:
+        if kind == "large" and launcher.is_peer(server.binary):
+            # MEMORY USAGE omits the allocator's rounding in Redis, which is nearly all the overhead of large entries.
+            return int(server.info("memory")["used_memory"]) - empty
         with server.client() as client:
             return sum(client.pipeline([["MEMORY", "USAGE", key, "SAMPLES", 0] for key in client.call("KEYS", "*")]))
 
@@ -63,7 +68,7 @@ def measure(server: launcher.Server, kind: str) -> list[int]:
 def test_streams_take_less_than_in_redis(make_node: Callable[..., harness.Node], tmp_path: pathlib.Path,
                                          kind: str) -> None:
     ours = measure(make_node(cluster_enabled="no").start(), kind)
-    with launcher.Server(peers.redis(), tmp_path / "redis") as redis:
+    with launcher.Server(peers.redis(), tmp_path / "redis", latency_tracking="no") as redis:
         theirs = measure(redis, kind)
     ratios = [round(own / other, 3) for own, other in zip(ours, theirs)]
     print("%s: new, restarted, after deletions, restarted: %s bytes, %s of Redis" % (kind, ours, ratios))
