@@ -1,7 +1,7 @@
 """Bloom filters: recorded replies, both vendors' formats, limits and clients. See also test_module_types.py."""
 
+import runpy
 import struct
-import sys
 from typing import Any, Iterator
 
 import pytest
@@ -10,12 +10,10 @@ import redis
 import harness
 import resp
 from conftest import skein_only
+from module_source import ModuleSource
 from redis_primary import MakeNode, start_primary
 from replicas import await_that, linked, replication
-
-sys.path.append(str(harness.ROOT / "tests" / "compat"))
-
-import record  # noqa: E402
+from test_admin_import import start_import  # noqa: F401
 
 pytestmark = skein_only
 RECORDED = harness.ROOT / "tests" / "compat" / "modules"
@@ -51,9 +49,9 @@ def payload(value: bytes) -> bytes:
     return value + struct.pack("<HQ", 12, 0)
 
 
-def valkey_value(blob_first: bool) -> bytes:
+def valkey_value(blob_first: bool, count: int = 20) -> bytes:
     head = b"\x07\x81" + bytes.fromhex("6e5a2899f96dac01") + struct.pack("<5BdBd2B", 2, 1, 2, 2, 4, 0.05, 4, 0.5, 2, 1)
-    blob, counts = bytes([5, len(VALKEY_BLOB)]) + VALKEY_BLOB, bytes([2, 20, 2, 20])
+    blob, counts = bytes([5, len(VALKEY_BLOB)]) + VALKEY_BLOB, bytes([2, 20, 2, count])
     return head + (blob + counts if blob_first else counts + blob) + b"\0"
 
 
@@ -63,14 +61,15 @@ def redis_header(flags: int = 5, size: int = 8, bits: int = 64, hashes: int = 3,
 
 @pytest.mark.parametrize("name", [pytest.param("bloom.txt", marks=pytest.mark.core), "bloom-resp3.txt"])
 def test_the_replies_are_those_recorded_from_redis(node: harness.Node, name: str) -> None:
+    record = runpy.run_path(str(RECORDED.parent / "record.py"))  # ops/chaos has a module of that name
     lines = iter((RECORDED / name).read_text(encoding="utf-8").splitlines())
     with node.client() as client:
         for line in lines:
             if line.startswith("! resp "):
                 client.call("HELLO", line.split()[2])
             elif line.startswith("> "):
-                client.send(*record.split_words(line[2:]))
-                assert record.escape(client.raw_reply()) == next(lines), line
+                client.send(*record["split_words"](line[2:]))
+                assert record["escape"](client.raw_reply()) == next(lines), line
         assert client.call("DBSIZE") > 1
 
 
@@ -98,7 +97,8 @@ def test_the_filters_in_a_file_of_redis_answer_and_are_written_the_same(make_nod
 def test_a_filter_of_valkey_keeps_its_hashing(node: harness.Node, command: list[Any]) -> None:
     node.call(*command)
     assert node.call("TYPE", "f") == b"bloomfltr" and positives(node, "f", 200) == VALKEY_POSITIVES
-    assert node.call("DUMP", "f")[:-10] == valkey_value(False)
+    # One item is a false positive when it is added, and is not counted.
+    assert node.call("DUMP", "f")[:-10] == valkey_value(False, 19 if command[0] == "BF.INSERT" else 20)
     node.call("BF.MADD", "f", *items(5000))
     node.call("DEBUG", "RELOAD")
     assert len(positives(node, "f", 5000)) == 5000
@@ -113,7 +113,8 @@ def test_a_filter_of_an_early_redisbloom_grows(node: harness.Node, flags: int, e
 
 
 @pytest.mark.parametrize("dialect", ["redis", "valkey"])
-@pytest.mark.parametrize("error, options", [(0.01, "20000"), (0.001, "20000"), (0.01, "3000"), (0.05, "20000 NONSCALING")])
+@pytest.mark.parametrize("error, options",
+                         [(0.01, "20000"), (0.001, "20000"), (0.01, "3000"), (0.05, "20000 NONSCALING")])
 def test_the_error_rate(node: harness.Node, dialect: str, error: float, options: str) -> None:
     node.call("CONFIG", "SET", "rdb-dialect", dialect)
     node.call("BF.RESERVE", "f", str(error), *options.split())
@@ -200,6 +201,23 @@ def test_a_replica_of_the_other_vendor_is_refused(node: harness.Node, make_node:
     await_that(lambda: linked(replica))
     node.call("BF.ADD", "f", "a")
     await_that(lambda: "hashing needs Redis" in str(replication(node).get("sync_last_refusal")))
+
+
+def test_an_import_repeats_additions_to_a_large_filter(node: harness.Node, make_node: MakeNode,
+                                                       start_import: Any) -> None:  # noqa: F811
+    target = make_node(cluster_enabled="no", bf_initial_size=7).start()
+    node.call("BF.INSERT", "f", "CAPACITY", 20000, "ERROR", "1e-9", "ITEMS", *items(19990))
+    with ModuleSource(node) as source:
+        def copies_after(*commands: list[Any]) -> int:
+            source.write(list(commands))
+            await_that(lambda: target.call("DUMP", "f") == node.call("DUMP", "f"))
+            return source.dumped.count(b"f")
+
+        start_import(source, target).await_line("In sync")
+        copies = copies_after(["BF.ADD", "f", "first"])
+        assert copies_after(["BF.ADD", "f", "a"], ["BF.MADD", "f", *items(20, "b")],
+                            ["BF.INSERT", "f", "CAPACITY", 5, "ITEMS", "c"]) == copies
+        assert copies_after(["DEL", "f"], ["BF.ADD", "f", "a"]) > copies
 
 
 def test_redis_py(node: harness.Node) -> None:

@@ -14,6 +14,7 @@ import migrations
 import quorum
 import resp
 from conftest import skein_only
+from module_source import ModuleSource
 from redis_primary import MakeNode
 from replicas import await_that, caught_up, follow, linked
 from test_admin import Factory, admin, admin_json, at
@@ -113,7 +114,7 @@ def test_clients_can_detect_the_type(kind: Kind, start: MakeNode) -> None:
     node = start()
     modules = node.call("MODULE", "LIST")
     assert {module[1].decode() for module in modules} == {each.module for each in KINDS}
-    assert resp.as_map(node.call("HELLO"))[b"modules"] == modules
+    assert resp.as_map(node.call("HELLO"))["modules"] == modules
     assert "module:name=%s,ver=" % kind.module in node.call("INFO", "modules").decode()
     commands = node.call("COMMAND", "LIST", "FILTERBY", "MODULE", kind.module)
     assert kind.read("")[0].lower().encode() in commands
@@ -292,13 +293,15 @@ def test_backup_and_restore(kind: Kind, make_cluster: Factory, start: MakeNode, 
     assert state(target) == state(source)
 
 
-def test_live_import(kind: Kind, make_cluster: Factory, start: MakeNode, start_import: Factory) -> None:  # noqa: F811
-    source, target = run(start(), kind.filling()), make_cluster(1)[0]
-    tool = start_import(source, target)
-    tool.await_line("In sync")
-    expected = state(run(source, kind.changes()))
-    tool.cut_over()
-    assert state(target) == expected
+@pytest.mark.parametrize("method", ["replication", "scan"])
+def test_live_import(kind: Kind, method: str, start: MakeNode, start_import: Factory) -> None:  # noqa: F811
+    node, target = run(start(), kind.filling()), start()
+    with ModuleSource(node) as source:
+        tool = start_import(source, target, "--method", method)
+        tool.await_line("In sync")
+        source.write(kind.changes())
+        tool.cut_over()
+    assert state(target) == state(node)
 
 
 def test_skein_aof(kind: Kind, start: MakeNode, tmp_path: pathlib.Path) -> None:

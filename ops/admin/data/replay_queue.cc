@@ -83,7 +83,8 @@ absl::Status ReplayQueue::Send(Primaries& target, KeySet* failed) {
       Step& step = steps_[round[i]];
       Reply& reply = requests[i].reply;
       const bool empty = reply.type != Reply::Type::kString && reply.elements.empty();
-      if (requests[i].redirected || reply.is_error() || (step.needs_result && empty)) failed->insert(step.key);
+      const bool error = reply.is_error() || std::ranges::any_of(reply.elements, &Reply::is_error);
+      if (requests[i].redirected || error || (step.needs_result && empty)) failed->insert(step.key);
       step.reply = std::move(reply.text);
     }
   }

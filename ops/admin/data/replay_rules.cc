@@ -33,6 +33,15 @@ Words RepeatedStreamWrite(Words words) {
   return words;
 }
 
+// It must not create the filter, because the target may have other defaults.
+Words RepeatedBloomWrite(const std::string& name, Words words) {
+  if (words.size() < 3) return {};
+  if (name != "bf.insert") words.insert(words.begin() + 2, "ITEMS");
+  words.insert(words.begin() + 2, "NOCREATE");
+  words[0] = "BF.INSERT";
+  return words;
+}
+
 }  // namespace
 
 Words RepeatedForm(const std::string& name, const Words& words, std::string_view key) {
@@ -44,6 +53,7 @@ Words RepeatedForm(const std::string& name, const Words& words, std::string_view
   static const std::set<std::string_view> kRepeatable(kList.begin(), kList.end());
   if (kRepeatable.contains(name)) return words;
   if (IsAnyOf(name, {"xadd", "xtrim"})) return RepeatedStreamWrite(words);
+  if (IsAnyOf(name, {"bf.add", "bf.madd", "bf.insert"})) return RepeatedBloomWrite(name, words);
   if (IsAnyOf(name, {"del", "unlink"})) return {"UNLINK", key};
   // It is propagated only if it has moved the member.
   if (name == "smove" && words.size() == 4) return {key == words[2] ? "SADD" : "SREM", key, words[3]};
