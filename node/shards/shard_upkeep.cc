@@ -4,10 +4,10 @@ namespace skein::node {
 namespace {
 
 // Active expiry: keys looked at in one bracket, time for one slice, and the wait before the next if more is due. So it
-// takes at most about a tenth of the loop's time, and no client waits for more than one slice.
+// takes at most about a fifth of the loop's time, and no client waits for more than one slice.
 constexpr uint32_t kExpireKeys = 32;
 constexpr int64_t kExpireSliceNanos = 200'000;
-constexpr uint64_t kExpirePauseMs = 2;
+constexpr uint64_t kExpirePauseMs = 1;
 
 }  // namespace
 
