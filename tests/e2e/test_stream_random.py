@@ -84,7 +84,7 @@ def contents(server: launcher.Server) -> dict[Any, Any]:
             found[key] = [info[name] for name in ("entries", "entries-added", "max-deleted-entry-id")]
             for group in map(resp.as_map, info["groups"]):
                 found[key, group["name"]] = (group["last-delivered-id"], group["entries-read"], group["lag"],
-                                              [(name, owner, count) for name, owner, _, count in group["pending"]])
+                                             [(name, owner, count) for name, owner, _, count in group["pending"]])
     return found
 
 
