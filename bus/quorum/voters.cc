@@ -42,15 +42,18 @@ std::vector<EligibleNode> Spread(const std::vector<EligibleNode>& nodes, size_t 
   std::vector<Option> options;
   options.reserve(nodes.size());
   for (const EligibleNode& node : nodes) options.push_back({&node, node.zone == main_zone, node.host == main_host});
-  const auto cost = [](const Option& o) {
+  // Owners get the majority if they can, because the default mode also survives the loss of all replicas.
+  size_t others_left = (count - 1) / 2;
+  const auto cost = [&](const Option& o) {
     return std::tuple(o.node->suspected, o.zone_voters, !o.in_main_zone, o.host_voters, !o.on_main_host,
-                      !o.node->witness, o.node->id);
+                      !o.node->witness, !o.node->owner && others_left == 0, o.node->id);
   };
   std::vector<EligibleNode> chosen;
   while (chosen.size() < count) {
     const auto best = std::ranges::min_element(options, {}, cost);
     const EligibleNode& voter = chosen.emplace_back(*best->node);
     options.erase(best);
+    others_left -= !voter.owner && others_left != 0;
     for (Option& option : options) {
       option.zone_voters += option.node->zone == voter.zone;
       option.host_voters += option.node->host == voter.host;

@@ -53,6 +53,15 @@ TEST(ChooseVoters, ThreeStayWhenOneOfThreeNodesFails) {
   EXPECT_EQ(Choose(FirstConfiguration(3), nodes).size(), 3u);
 }
 
+TEST(ChooseVoters, OwnersGetTheMajority) {
+  for (const int count : {4, 6, 12, 40}) {
+    std::vector<EligibleNode> nodes = Running(count);
+    for (int n = count / 2; n < count; ++n) nodes[n].owner = true;
+    const std::vector<NodeId> voters = Choose(FirstConfiguration(0), nodes);
+    EXPECT_EQ(voters[voters.size() / 2], nodes[count / 2].id) << count << " nodes";
+  }
+}
+
 TEST(ChooseVoters, AWitnessIsPreferred) {
   std::vector<EligibleNode> nodes = Running(4);
   nodes[3].witness = true;

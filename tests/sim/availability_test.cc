@@ -86,6 +86,12 @@ TEST_P(QuorumOutages, AnyNodeMayBeMissingAfterACleanStopInAnyOrder) {
   ExpectWrites();
 }
 
+TEST_P(QuorumOutages, AllReplicasMayBeLostAtOnce) {
+  for (const int n : {3, 4, 5}) world_.Crash(n);
+  cluster_.Pass(kTimeoutMs);
+  ExpectWrites();
+}
+
 TEST_P(QuorumOutages, APrimaryThatMostVotersReachStays) {
   CutFirstFrom({1, 2});
   ExpectWrites();
