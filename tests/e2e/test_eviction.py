@@ -71,6 +71,8 @@ def test_a_replica_and_a_restart_have_what_was_not_evicted(make_node):
     client = redis.Redis(port=node.port)
     assert process.wait_until(lambda: replica.info("replication")["master_link_status"] == "up", 30)
     write(client, ("key:%d" % i for i in range(20000)))
+    # The last write may have exceeded the limit.
+    assert process.wait_until(lambda: int(node.info("memory")["mem_counted_for_evict"]) <= LIMIT, 30)
     names = set(client.scan_iter(count=1000))
     assert 1000 < len(names) < 10000
     follower = redis.Redis(port=replica.port)
