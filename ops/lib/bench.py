@@ -16,7 +16,7 @@
   ops/bench datasets   memory of realistic data sets: fresh, after churn and after a restart; --only carts,jobs
   ops/bench expiry     how soon expired keys are deleted and announced, among ten times as many with a longer TTL
   ops/bench hitrate    cache hit rate with LRU and LFU under a Zipf load with scans, at equal resident memory, before
-                       and after a failover
+                       and after a failover; --only allkeys-lru
   ops/bench always     appendfsync always: writes per second, and p99 latency of concurrent reads
   ops/bench everysec   CPU time that the AOF adds to a write
   ops/bench snapshot   memory and latency during BGSAVE and BGREWRITEAOF under write load
@@ -203,7 +203,7 @@ def main() -> int:
     if options.against is not None and (options.what not in comparable or not os.access(options.against, os.X_OK)):
         parser.error("--against must name a program, and applies to %s" % ", ".join(comparable))
     names = {"scripts": bench_scripts.names, "threads": bench_threads.names, "loads": bench_loads.names,
-             "stalls": bench_stalls.names,
+             "stalls": bench_stalls.names, "hitrate": bench_hit_rate.names,
              "datasets": bench_datasets.names}.get(options.what, bench_commands.names)()
     if options.what == "threads" and "BASELINE" in (options.only or ()) and options.against is None:
         parser.error("--only baseline needs --against")

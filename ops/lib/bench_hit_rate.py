@@ -9,6 +9,7 @@ import contextlib
 import itertools
 import os
 import random
+import resource
 import tempfile
 from collections.abc import Iterator, Sequence
 
@@ -26,7 +27,17 @@ BATCH = 500
 # A cycle is a scan of new keys, then four times as many Zipf reads: one for every 10 keys of the key space.
 WARM_CYCLES, MEASURED_CYCLES = 10, 3
 FIGURES = {"steady": "hits, %", "failover": "hits after a failover, %", "resident": "resident MiB",
-           "resident_failover": "resident MiB after it"}
+           "resident_failover": "resident MiB after it", "resident_files": "of that, program and libraries"}
+
+
+def names() -> set[str]:
+    return {policy.upper() for policy in POLICIES}
+
+
+def resident_files(server: servers.Server) -> int:
+    assert server.process is not None
+    with open("/proc/%d/statm" % server.process.pid, encoding="ascii") as file:
+        return int(file.read().split()[2]) * resource.getpagesize()
 
 
 class Cache:
@@ -118,12 +129,16 @@ def one_round(policy: str, seed: int, options: argparse.Namespace) -> dict[str, 
         for cache in caches:
             cache.fail_over()
         measure("failover", "resident_failover")
+        for cache in caches:
+            rows[cache.server.name]["resident_files"] = resident_files(cache.server) / MIB
     return rows
 
 
 def hit_rate(options: argparse.Namespace) -> Row:
     results = []
     for policy in POLICIES:
+        if options.only and policy.upper() not in options.only:
+            continue
         rounds = [one_round(policy, seed, options) for seed in range(options.pairs)]
         runs = {name: [rows[name] for rows in rounds] for name in rounds[0]}
         compared = {figure: bench_peers.compare_figure(runs, figure, not figure.startswith("resident"))
