@@ -113,7 +113,7 @@ void RunHrandfield(Call& call) {
   // Of those that are live: places of the others are passed over.
   std::vector<uint64_t> live;
   uint64_t size = hash ? hash->all().size() : 0;
-  if (hash && hash->all().expires()) {
+  if (hash && hash->timed() && hash->all().NextExpiry() < call.shard->now()) {
     uint64_t place = 0;
     hash->all().ForEach([&](const FieldValue& pair) {
       if (hash->IsLive(pair)) live.push_back(place);
