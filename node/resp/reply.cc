@@ -29,7 +29,7 @@ inline char* PutHeader(char* p, char type, uint64_t n) {
 
 }  // namespace
 
-[[gnu::noinline]] bool ReplyWriter::Extend(size_t n) {
+bool ReplyWriter::Extend(size_t n) {
   end_ = 0;
   if (!limit_->Allows(out_->size() - start_ + n)) return false;
   if (!out_->TryReserve(n + ReplyLimit::kStep)) {
@@ -78,7 +78,7 @@ void ReplyWriter::Integer(int64_t n) {
   out_->Advance(p - start);
 }
 
-[[gnu::flatten]] void ReplyWriter::Bulk(std::string_view bytes) {
+void ReplyWriter::Bulk(std::string_view bytes) {
   if (!Fits(kHeaderRoom + bytes.size() + 2)) return;
   char* start = out_->Reserve(kHeaderRoom + bytes.size() + 2);
   char* p = PutHeader(start, '$', bytes.size());

@@ -1,6 +1,5 @@
 #include "storage/keyspace/entry.h"
 
-#include <charconv>
 #include <cstring>
 
 #include "glog/logging.h"
@@ -9,6 +8,7 @@
 #include "storage/keyspace/entry_ops.h"
 #include "storage/keyspace/module_entry.h"
 #include "storage/keyspace/value_type.h"
+#include "storage/values/list_element.h"
 
 namespace skein::storage {
 
@@ -43,16 +43,10 @@ std::string_view EncodingName(Encoding encoding) {
 }
 
 bool ParseCanonicalInteger(std::string_view text, int64_t* value) {
-  if (text.empty() || text.size() > 20) return false;
-  const size_t first = text[0] == '-' ? 1 : 0;
-  if (first == text.size()) return false;
-  if (text[first] == '0') {
-    if (text.size() != 1) return false;
-    *value = 0;
-    return true;
-  }
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), *value);
-  return error == std::errc() && end == text.data() + text.size();
+  if (!ListElement::MayBeNumber(text)) return false;
+  const ListElement element = ListElement::Of(text);
+  if (element.is_number()) *value = element.number();
+  return element.is_number();
 }
 
 Encoding Entry::encoding() const {

@@ -95,7 +95,8 @@ Entry* EntryOps::New(std::string_view key, UnixMillis expire_at, uint32_t access
   return entry;
 }
 
-Entry* EntryOps::NewString(std::string_view key, const StringValue& value, UnixMillis expire_at, uint32_t access) {
+[[gnu::flatten]] Entry* EntryOps::NewString(std::string_view key, const StringValue& value, UnixMillis expire_at,
+                                            uint32_t access) {
   if (value.is_integer) {
     Entry* entry = New(key, expire_at, access, ValueType::kString, Entry::kFormInt, NarrowWidth(value.integer));
     StoreNarrow(Value(entry), entry->value_size_, value.integer);
@@ -127,7 +128,7 @@ Entry* EntryOps::NewUnwrittenString(std::string_view key, size_t size, uint32_t 
   return entry;
 }
 
-bool EntryOps::RewriteString(Entry* entry, const StringValue& value, UnixMillis expire_at) {
+[[gnu::flatten]] bool EntryOps::RewriteString(Entry* entry, const StringValue& value, UnixMillis expire_at) {
   if (entry->type() != ValueType::kString || entry->form() >= Entry::kFormExternal) return false;
   if (!value.is_integer && value.text.size() > kEmbedLimit) return false;
   const std::string_view key = entry->key();

@@ -180,6 +180,7 @@ void HashTree::ForEachDue(UnixMillis now, size_t most, Visit fn) const {
 }
 
 UnixMillis HashTree::NextExpiry() const {
+  if (!timed_) return kNoExpiry;
   const uint32_t due = root_->level == 0 ? DueAt(static_cast<const Leaf*>(root_)->piece().NextExpiry())
                                          : DueBelow(*static_cast<const Inner*>(root_));
   return due == kNever ? kNoExpiry : UnixMillis{due} * 1000;
