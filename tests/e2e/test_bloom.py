@@ -93,7 +93,7 @@ def test_the_filters_in_a_file_of_redis_answer_and_are_written_the_same(make_nod
 @pytest.mark.parametrize("command", [
     ["RESTORE", "f", 0, payload(valkey_value(True))], ["RESTORE", "f", 0, payload(valkey_value(False))],
     ["BF.LOAD", "f", VALKEY_DUMP],
-    ["BF.INSERT", "f", "CAPACITY", 20, "ERROR", "0.05", "TIGHTENING", "0.5", "SEED", SEED, "ITEMS", *items(20)]])
+    ["BF.INSERT", "f", "CAPACITY", 20, "ERROR", "0.1", "TIGHTENING", "0.5", "SEED", SEED, "ITEMS", *items(20)]])
 def test_a_filter_of_valkey_keeps_its_hashing(node: harness.Node, command: list[Any]) -> None:
     node.call(*command)
     assert node.call("TYPE", "f") == b"bloomfltr" and positives(node, "f", 200) == VALKEY_POSITIVES
@@ -124,6 +124,12 @@ def test_the_error_rate(node: harness.Node, dialect: str, error: float, options:
     print("measured", rate)
     # A full filter that cannot grow has no margin, so sampling decides on which side of the rate it falls.
     assert error / 5 < rate <= error * (1.1 if "NONSCALING" in options else 1)
+
+
+@pytest.mark.parametrize("tightening", ["0.5", "0.9"])
+def test_the_error_rate_with_a_seed(node: harness.Node, tightening: str) -> None:
+    node.call("BF.INSERT", "f", "CAPACITY", 3000, "TIGHTENING", tightening, "SEED", SEED, "ITEMS", *items(20000))
+    assert len(positives(node, "f", 30000, "other")) <= 300
 
 
 @pytest.mark.parametrize("dialect", ["redis", "valkey"])
@@ -158,6 +164,7 @@ def test_a_refused_command_changes_nothing(node: harness.Node) -> None:
         ("is full", "BF.ADD", "full", "c"), ("OOM", "BF.ADD", "steep", "c"), ("would exceed", "BF.ADD", "exact", "c"),
         ("OOM", "BF.RESERVE", "new", "0.01", 1 << 30), ("would exceed", "BF.RESERVE", "new", "1e-300", 1 << 30),
         ("item exists", "BF.RESERVE", "full", "0.01", 5), ("range", "BF.RESERVE", "new", "0.1", 5, "EXPANSION", 32769),
+        ("halves", "BF.INSERT", "new", "SEED", "s" * 32),
         ("32 bytes", "BF.INSERT", "new", "SEED", "x"), ("BUSYKEY", "BF.LOAD", "full", VALKEY_DUMP),
         ("not found", "BF.LOADCHUNK", "new", 9, "12345678"), ("bad data", "BF.LOADCHUNK", "full", 1, redis_header()),
         *(("does not fit", "BF.LOADCHUNK", "full", cursor, "12345678") for cursor in (10, 100, -1)),
@@ -189,7 +196,7 @@ def test_the_commands_that_the_vendors_log_are_imported(make_node: MakeNode) -> 
     node.folder.mkdir(exist_ok=True)
     (node.folder / "appendonly.aof").write_bytes(
         resp.encode("BF.INSERT", "full", "CAPACITY", 1, "NONSCALING", "ITEMS", "a") + resp.encode("BF.ADD", "full", "b")
-        + resp.encode("BF.INSERT", "f", "CAPACITY", 20, "ERROR", "0.05", "SEED", SEED, "NONSCALING")
+        + resp.encode("BF.INSERT", "f", "CAPACITY", 20, "ERROR", "0.05", "SEED", SEED, "EXPANSION", 2)
         + resp.encode("BF.MADD", "f", *items(20)) + resp.encode("BF.LOAD", "loaded", VALKEY_DUMP))
     assert node.start().call("TYPE", "full") == b"MBbloom--"
     assert positives(node, "f", 200) == positives(node, "loaded", 200) == VALKEY_POSITIVES

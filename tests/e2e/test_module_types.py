@@ -61,7 +61,7 @@ def document(size: int) -> str:
 
 KINDS = [
     bloom("MBbloom--"),
-    bloom("bloomfltr", "SEED", "s" * 32),
+    bloom("bloomfltr", "SEED", bytes(range(32))),
     Kind("ReJSON-RL", "ReJSON", "json", b"json.arrappend", lambda key, size: ["JSON.SET", key, "$", document(size)],
          lambda key, number: ["JSON.ARRAPPEND", key, "$.log", number], lambda key: ["JSON.GET", key, "$.log"]),
 ]
@@ -188,7 +188,7 @@ def test_a_snapshot_has_the_values_of_one_instant(kind: Kind, start: MakeNode) -
 
 def test_the_aof_and_the_stream_of_redis(kind: Kind, start: MakeNode) -> None:
     source, replica = run(start(), kind.filling()), start()
-    commands = [["DEL", SMALL], kind.create(SMALL, 10), *kind.changes()]
+    commands = [kind.create("new", 10), kind.change("new", 1), *kind.changes()]
     rdb = saved(source)
     expected = state(run(source, commands))
     assert state(start({"appendonly.aof": rdb + encoded(commands)}, appendonly="yes")) == expected
@@ -196,7 +196,7 @@ def test_the_aof_and_the_stream_of_redis(kind: Kind, start: MakeNode) -> None:
         replica.call("REPLICAOF", *listener.getsockname())
         with scripted_link(listener, full_sync(rdb) + encoded([*commands, ["SET", "end", 1]])):
             await_that(lambda: replica.call("EXISTS", "end"))
-    assert state(replica) == expected
+    assert state(replica) == expected and replica.call(*kind.read("new")) == source.call(*kind.read("new"))
 
 
 def test_quorum_writes_survive_the_primary(kind: Kind, make_node: MakeNode) -> None:

@@ -17,6 +17,11 @@ constexpr double kMaxBloomError = 0.25;
 
 bool ParseBloomRate(std::string_view word, double* rate) { return ParseDouble(word, rate) && *rate > 0 && *rate < 1; }
 
+// Such a seed makes an item's two hashes equal, which multiplies the error rate.
+bool HasEqualHalves(const storage::BloomSeed& seed) {
+  return std::equal(seed.begin() + seed.size() / 2, seed.end(), seed.begin());
+}
+
 storage::BloomSeed RandomBloomSeed() {
   storage::BloomSeed seed;
   for (char& byte : seed) byte = static_cast<char>(RandomBelow(256));
@@ -69,7 +74,8 @@ const char* BloomRequest::ParseInsertOption(std::string_view name, std::string_v
   return nullptr;
 }
 
-const char* BloomRequest::ParseInsert(Args argv) {
+const char* BloomRequest::ParseInsert(const Call& call) {
+  const Args argv = call.argv;
   size_t i = 2;
   for (; i < argv.size() && !IsWord(argv[i], "items"); ++i) {
     if (IsWord(argv[i], "nocreate")) {
@@ -82,6 +88,9 @@ const char* BloomRequest::ParseInsert(Args argv) {
     }
   }
   if (i < argv.size()) items_ = argv.subspan(i + 1);
+  if (options_.seed && HasEqualHalves(*options_.seed) && !IsImported(call)) {
+    return "ERR the halves of the seed must differ; use 32 random bytes";
+  }
   // Valkey replicates every new filter with a seed. It needs no items, and has wider limits.
   if (options_.seed) return nullptr;
   if (options_.capacity > kMaxBloomCapacity) return "Bad capacity";
@@ -93,11 +102,11 @@ const char* BloomRequest::ParseInsert(Args argv) {
 std::optional<std::string> BloomRequest::NewHeader(const Call& call) const {
   storage::BloomOptions options = options_;
   if (options.expansion == 0) options.scaling = false;
-  if (!options.seed) {
-    // The rates of all layers add up to the requested one.
-    options.error = std::min(options.error, kMaxBloomError) / (options.scaling ? 2 : 1);
-    if (call.config->rdb_dialect == "valkey" && !IsImported(call)) options.seed = RandomBloomSeed();
+  // Valkey gives the first layer the whole error rate. Otherwise, the rates of all layers add up to it.
+  if (!options.seed || !IsImported(call)) {
+    options.error = std::min(options.error, kMaxBloomError) * (options.scaling ? 1 - options.tightening : 1);
   }
+  if (!options.seed && call.config->rdb_dialect == "valkey" && !IsImported(call)) options.seed = RandomBloomSeed();
   return storage::BloomHeader::New(options);
 }
 

@@ -17,7 +17,7 @@ class BloomRequest {
 
   // Both return the error reply, or null.
   const char* ParseReserve(Args argv);
-  const char* ParseInsert(Args argv);
+  const char* ParseInsert(const Call& call);
 
   // The header of the new filter. Nothing if it would exceed a limit.
   std::optional<std::string> NewHeader(const Call& call) const;

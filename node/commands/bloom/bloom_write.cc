@@ -139,7 +139,7 @@ void RunBfMadd(Call& call) { AddBloomItems(call, BloomRequest(*call.config), cal
 
 void RunBfInsert(Call& call) {
   BloomRequest request(*call.config);
-  if (const char* error = request.ParseInsert(call.argv)) return call.reply->Error(error);
+  if (const char* error = request.ParseInsert(call)) return call.reply->Error(error);
   AddBloomItems(call, request, request.items(), /*as_array=*/true);
 }
 
