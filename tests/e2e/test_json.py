@@ -20,6 +20,7 @@ import resp
 from conftest import skein_only
 from replicas import await_that, caught_up, follow, replication
 from test_redis_primary_faults import full_sync, scripted_link
+from test_resident_memory import peak
 from test_sync import ask, read_bulk, read_change
 
 # Not imported, because ops/chaos has a module of the same name.
@@ -219,6 +220,62 @@ def test_failed_commands_change_nothing(client: resp.Client) -> None:
         with pytest.raises(resp.Error, match=error):
             client.call(*("JSON." + command).split())
         assert client.call("JSON.MGET", "k", "{k}new", ".") == [document, None]
+
+
+def test_mset_with_a_missing_parent_changes_nothing(client: resp.Client) -> None:
+    client.call("JSON.MSET", "a", "$", 1, "b", "$", "{}")
+    for rest in ["b $.x.y 1", "b $ 1 b $.x 1"]:
+        assert client.call("JSON.MSET", "a", "$", 2, *rest.split()) is None
+        assert client.call("JSON.MGET", "a", "b", ".") == [b"1", b"{}"]
+
+
+def test_unsigned_arithmetic_is_exact(client: resp.Client) -> None:
+    client.call("JSON.SET", "k", "$", 2 ** 64 - 1)
+    for command, operand in [("INCR", 1), ("MULT", -1), ("MULT", 2 ** 64 - 1), ("POW", 3)]:
+        with pytest.raises(resp.Error, match="overflow"):
+            client.call("JSON.NUM%sBY" % command, "k", "$", operand)
+    for operand, result in [(-1, 2 ** 64 - 2), (-2 ** 63, 2 ** 63 - 2), (2 ** 63, 2 ** 64 - 2)]:
+        assert client.call("JSON.NUMINCRBY", "k", ".", operand) == client.call("JSON.GET", "k") == text(result)
+
+
+def test_only_slow_regular_expressions_exceed_the_work_limit(client: resp.Client) -> None:
+    draw = random.Random(1)
+    client.call("JSON.SET", "k", "$", text(["".join(draw.choices("ab", k=180)) for _ in range(10000)]))
+    for pattern, count in [("^.{0,100}$", 0), (r"^\\p{L}+$", 10000), ("[a-z0-9._]{1,64}@[a-z]{2,63}", 0)]:
+        assert len(client.call("JSON.STRLEN", "k", '$[?(@=~"%s")]' % pattern)) == count
+    with pytest.raises(resp.Error, match="too much work"):
+        client.call("JSON.STRLEN", "k", '$[?(@=~"a.{170}c"%s)]' % ('||@=~"b.{170}c"' * 20))
+
+
+def test_writes_with_many_matches(node: harness.Node, client: resp.Client) -> None:
+    numbers = list(range(9000))
+    client.call("JSON.SET", "k", "$", text([2 ** 63 - 1, *numbers, 2 ** 63 - 1]))
+    with pytest.raises(resp.Error, match="overflow"):
+        client.call("JSON.NUMINCRBY", "k", "$[1:]", 1)
+    assert client.call("JSON.GET", "k", "$[1:-1]") == text(numbers)
+    for command, result in [
+        ("NUMINCRBY k $[*] 1", [n + 1 for n in numbers]), ("NUMINCRBY k $[0:,0:] 1", [n + 2 for n in numbers]),
+        ("DEL k $[::2]", numbers[1::2]), ("CLEAR k $[*]", [0] * 9000), ("MERGE k $[*] 3", [3] * 9000),
+        ("MSET k $[0] 5 k $[*] 1 k $[0] 2", [2] + [1] * 8999), ("MSET k $[*] 1 k $ [1] k $[0] 2", [2]),
+    ]:
+        client.call("JSON.SET", "k", "$", text(numbers))
+        client.call("EXPIRE", "k", 9999)
+        before = int(replication(node)["master_repl_offset"])
+        client.call(*("JSON." + command).split())
+        assert int(replication(node)["master_repl_offset"]) - before < 2 * len(text(numbers)), command
+        assert client.call("JSON.GET", "k") == text(result) and client.call("TTL", "k") > 0, command
+        client.call("RENAME", "k", command)
+
+
+def test_wildcard_arithmetic_needs_little_memory(make_node: MakeNode) -> None:
+    server, count = make_node(cluster_enabled="no").start(), 150000
+    with server.client(timeout=300) as connection:
+        if b"jemalloc" not in connection.call("INFO", "memory"):
+            pytest.skip("sanitizers retain freed memory")
+        connection.call("JSON.SET", "k", "$", text([0] * count))
+        before = peak(server)
+        assert connection.call("JSON.NUMINCRBY", "k", "$[*]", 1) == text([1] * count)
+        assert peak(server) - before < 100 * count
 
 
 def test_deep_matches_are_limited_by_their_memory(client: resp.Client) -> None:

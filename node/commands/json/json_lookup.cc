@@ -53,6 +53,14 @@ bool JsonKey::OpenToRead(size_t argument) { return Open(FindToRead(call_, call_.
 
 json::Value JsonKey::root() const { return json::RootOf(stored_); }
 
+bool JsonKey::SelectEach(const json::Path& path, json::MatchVisitor visit) {
+  if (!CheckJsonPath(call_, path)) return false;
+  bool visited = true;
+  const std::string_view error =
+      json::SelectEach(path, root(), &budget_, [&](const json::Match& match) { return visited = visit(match); });
+  return visited && (error.empty() || FailJson(call_, "ERR ", error));
+}
+
 bool JsonKey::SelectIn(const json::Value& root, const json::Path& path, json::Matches* matches) {
   if (!CheckJsonPath(call_, path)) return false;
   const std::string_view error = json::Select(path, root, &budget_, matches);

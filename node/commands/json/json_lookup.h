@@ -56,6 +56,7 @@ class JsonKey {
   json::Value root() const;
   bool Select(const json::Path& path, json::Matches* matches) { return SelectIn(root(), path, matches); }
   bool SelectIn(const json::Value& root, const json::Path& path, json::Matches* matches);
+  bool SelectEach(const json::Path& path, json::MatchVisitor visit);
   bool Spend(size_t work) { return budget_.Spend(work) || FailJson(call_, "ERR ", json::WorkBudget::kExceeded); }
 
  private:

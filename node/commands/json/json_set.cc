@@ -9,6 +9,7 @@
 
 #include "node/commands/json/json.h"
 #include "node/commands/json/json_writer.h"
+#include "node/commands/module_key.h"
 #include "node/commands/parse.h"
 
 namespace skein::node {
@@ -64,8 +65,11 @@ JsonStored SetJsonValue(Call& call, JsonWriter& writer, const json::Path& path, 
   if (!matches.empty() && condition == JsonCondition::kIfAbsent && path.is_static()) return JsonStored::kNo;
   if (matches.empty() || condition == JsonCondition::kIfAbsent) return CreateJsonValue(call, writer, path, text);
   KeepOutermost(&matches);
-  return StoredUnlessFailed(
-      std::all_of(matches.begin(), matches.end(), [&](const json::Match& match) { return writer.Set(match, text); }));
+  for (const json::Match& match : matches) {
+    if (!writer.Set(match, text)) return JsonStored::kFailed;
+    writer.Compact();
+  }
+  return JsonStored::kYes;
 }
 
 void FinishJsonStore(Call& call, JsonWriter& writer, JsonStored stored, std::string_view event) {
@@ -177,6 +181,8 @@ void RunJsonMset(Call& call) {
     if (!ParseJsonText(call, &text, &buffers.emplace_back())) return;
     const JsonStored stored = SetJsonValue(call, *writer, json::Path(call.argv[i + 1]), text, JsonCondition::kAlways);
     if (stored == JsonStored::kFailed) return;
+    // A replayed command has succeeded at its source, so its other values must not be lost.
+    if (stored == JsonStored::kNo && !IsImported(call)) return call.reply->Null();
     stored_all &= stored == JsonStored::kYes;
   }
   for (JsonWriter& writer : writers) writer.Commit("json.mset");
@@ -212,8 +218,10 @@ void RunJsonDel(Call& call) {
       (std::all_of(matches.begin(), matches.end(), in_root) && matches.size() == writer.root().size())) {
     writer.DeleteKey("json.del");
   } else {
-    for (const json::Match& match : matches)
+    for (const json::Match& match : matches) {
       writer.Erase({match.location.data(), match.location.size() - 1}, match.location.back(), 1);
+      writer.Compact();
+    }
     writer.Commit("json.del");
   }
   call.reply->Integer(matches.size());
@@ -231,6 +239,7 @@ void RunJsonClear(Call& call) {
     const std::string_view text = ClearedJsonText(match.value);
     if (text.empty()) continue;
     if (!writer.Set(match, text)) return;
+    writer.Compact();
     ++cleared;
   }
   writer.Commit("json.clear");

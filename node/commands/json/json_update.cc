@@ -1,5 +1,6 @@
 // The JSON commands that change values of one type, and return a result for each match.
 #include <algorithm>
+#include <charconv>
 #include <cmath>
 #include <optional>
 #include <string>
@@ -12,7 +13,6 @@ namespace skein::node {
 namespace {
 
 struct JsonResult {
-  bool matched = false;  // the value has the command's type
   std::optional<int64_t> integer;
   std::string text;
 };
@@ -27,15 +27,23 @@ class JsonUpdate {
   // Changes the matches of this type. Returns false after an error reply.
   bool Apply(json::Type type, Change change) {
     JsonWriter writer(call_);
-    json::Matches matches;
     if (!writer.Open()) return false;
     if (!writer.exists()) return FailJson(call_, kJsonNoKey);
-    if (!writer.Select(path_, &matches)) return false;
-    results_.resize(matches.size());
-    const bool changed = writer.ForEach(matches, [&](size_t index, const json::Match& match) {
-      results_[index].matched = match.value.type() == type;
-      return !results_[index].matched || change(writer, match, &results_[index]);
-    });
+    const auto visit = [&](size_t index, const json::Match& match) {
+      if (index >= results_.size()) results_.resize(index + 1);
+      if (match.value.type() != type) return true;
+      JsonResult result;
+      if (!change(writer, match, &result)) return false;
+      results_[index] = Pack(result);
+      return true;
+    };
+    bool changed = false;
+    if (type != json::Type::kArray && !path_.is_static() && !json::MayRepeat(path_)) {
+      changed = writer.SelectEach(path_, [&](const json::Match& match) { return visit(results_.size(), match); });
+    } else {
+      json::Matches matches;
+      changed = writer.Select(path_, &matches) && writer.ForEach(matches, visit);
+    }
     if (changed) writer.Commit(call_.spec->name);
     return changed;
   }
@@ -46,45 +54,76 @@ class JsonUpdate {
   void Reply(std::string_view no_match) const {
     if (is_legacy()) {
       const auto last =
-          std::find_if(results_.rbegin(), results_.rend(), [](const JsonResult& result) { return result.matched; });
+          std::find_if(results_.rbegin(), results_.rend(), [](const Packed& result) { return result.matched; });
       return last == results_.rend() ? call_.reply->Error(no_match) : ReplyOne(*last);
     }
     call_.reply->Array(results_.size());
-    for (const JsonResult& result : results_) ReplyOne(result);
+    for (const Packed& result : results_) ReplyOne(result);
   }
 
   void ReplyNumbers() const {
     ReplyWriter& reply = *call_.reply;
     if (reply.resp() == 3) {
       reply.Array(results_.size());
-      for (const JsonResult& result : results_) result.matched ? ReplyJsonNumber(reply, result.text) : reply.Null();
+      for (const Packed& result : results_) result.matched ? ReplyJsonNumber(reply, TextOf(result)) : reply.Null();
       return;
     }
     if (is_legacy()) return Reply("ERR Path does not exist or does not contains a number");
     std::string list = "[";
-    for (const JsonResult& result : results_) {
+    for (const Packed& result : results_) {
       if (list.size() > 1) list.push_back(',');
-      list.append(result.matched ? std::string_view(result.text) : "null");
+      list.append(result.matched ? TextOf(result) : "null");
     }
     list.push_back(']');
     reply.Bulk(list);
   }
 
  private:
-  void ReplyOne(const JsonResult& result) const {
-    if (result.integer) return call_.reply->Integer(*result.integer);
-    result.text.empty() ? call_.reply->Null() : call_.reply->Bulk(result.text);
+  // A command can have millions of results.
+  struct Packed {
+    uint64_t matched : 1;  // the value has the command's type
+    uint64_t is_integer : 1;
+    uint64_t number : 33;  // the integer, or the offset in texts_
+    uint64_t text_size : 29;
+  };
+  static_assert(json::kMaxDocumentBytes <= size_t{1} << 29);
+
+  Packed Pack(const JsonResult& result) {
+    if (result.integer) return {1, 1, static_cast<uint64_t>(*result.integer), 0};
+    texts_.append(result.text);
+    return {1, 0, texts_.size() - result.text.size(), result.text.size()};
+  }
+  std::string_view TextOf(const Packed& result) const {
+    return std::string_view(texts_).substr(result.number, result.text_size);
+  }
+
+  void ReplyOne(const Packed& result) const {
+    if (result.is_integer) return call_.reply->Integer(result.number);
+    result.text_size == 0 ? call_.reply->Null() : call_.reply->Bulk(TextOf(result));
   }
 
   Call& call_;
   const json::Path path_;
-  absl::InlinedVector<JsonResult, 1> results_;
+  absl::InlinedVector<Packed, 1> results_;
+  std::string texts_;
 };
 
+// Holds both signed and unsigned 64-bit integers.
+using WideInteger = __int128_t;
+
+std::optional<WideInteger> WideIntegerOf(const json::Number& number, std::string_view text) {
+  if (number.integer) return *number.integer;
+  uint64_t integer = 0;
+  const auto read = std::from_chars(text.data(), text.data() + text.size(), integer);
+  if (read.ec != std::errc() || read.ptr != text.data() + text.size()) return std::nullopt;
+  return integer;
+}
+
 // `on_integers` returns true on overflow.
-void RunJsonArithmetic(Call& call, bool (*on_integers)(int64_t, int64_t, int64_t*),
+void RunJsonArithmetic(Call& call, bool (*on_integers)(WideInteger, WideInteger, WideInteger*),
                        double (*on_reals)(double, double)) {
   std::optional<json::Number> operand;
+  std::optional<WideInteger> right;
   const auto compute = [&](JsonWriter& writer, const json::Match& match, JsonResult* result) {
     if (!operand) {
       std::string_view text = call.argv[3];
@@ -92,24 +131,29 @@ void RunJsonArithmetic(Call& call, bool (*on_integers)(int64_t, int64_t, int64_t
       if (!ParseJsonText(call, &text, &buffer)) return false;
       if (json::Value(text).type() != json::Type::kNumber) return FailJson(call, "bad input number");
       operand = json::Number::Of(text);
+      right = WideIntegerOf(*operand, text);
     }
     const json::Number number = match.value.number();
-    if (number.integer && operand->integer) {
-      int64_t integer = 0;
-      if (on_integers(*number.integer, *operand->integer, &integer)) return FailJson(call, "ERR numeric overflow");
-      result->text = std::to_string(integer);
+    if (const auto left = WideIntegerOf(number, match.value.text()); left && right) {
+      // As in Redis, signed operands must give a signed result.
+      const WideInteger highest = number.integer && operand->integer ? uint64_t{INT64_MAX} : UINT64_MAX;
+      WideInteger integer = 0;
+      if (on_integers(*left, *right, &integer) || integer < INT64_MIN || integer > highest)
+        return FailJson(call, "ERR numeric overflow");
+      result->text =
+          integer < 0 ? std::to_string(static_cast<int64_t>(integer)) : std::to_string(static_cast<uint64_t>(integer));
     } else {
       const double real = on_reals(number.real, operand->real);
       if (!std::isfinite(real)) return FailJson(call, "ERR result is not a number");
       json::AppendDouble(real, &result->text);
     }
-    return writer.Set(match, result->text);
+    return writer.Set(match, writer.Keep(result->text));
   };
   JsonUpdate update(call, call.argv[2]);
   if (update.Apply(json::Type::kNumber, compute)) update.ReplyNumbers();
 }
 
-bool PowerOverflows(int64_t base, int64_t exponent, int64_t* power) {
+bool PowerOverflows(WideInteger base, WideInteger exponent, WideInteger* power) {
   for (*power = 1; exponent > 0; exponent /= 2) {
     if (exponent % 2 == 1 && __builtin_mul_overflow(*power, base, power)) return true;
     if (exponent > 1 && __builtin_mul_overflow(base, base, &base)) return true;
@@ -145,13 +189,13 @@ uint32_t NearestJsonElement(int64_t index, int64_t size) {
 
 void RunJsonNumincrby(Call& call) {
   RunJsonArithmetic(
-      call, [](int64_t a, int64_t b, int64_t* sum) { return __builtin_add_overflow(a, b, sum); },
+      call, [](WideInteger a, WideInteger b, WideInteger* sum) { return __builtin_add_overflow(a, b, sum); },
       [](double a, double b) { return a + b; });
 }
 
 void RunJsonNummultby(Call& call) {
   RunJsonArithmetic(
-      call, [](int64_t a, int64_t b, int64_t* product) { return __builtin_mul_overflow(a, b, product); },
+      call, [](WideInteger a, WideInteger b, WideInteger* product) { return __builtin_mul_overflow(a, b, product); },
       [](double a, double b) { return a * b; });
 }
 
@@ -164,7 +208,7 @@ void RunJsonToggle(Call& call) {
   const auto toggle = [&](JsonWriter& writer, const json::Match& match, JsonResult* result) {
     result->text.append(match.value.boolean() ? "false" : "true");
     if (!update.is_legacy()) result->integer = match.value.boolean() ? 0 : 1;
-    return writer.Set(match, result->text);
+    return writer.Set(match, writer.Keep(result->text));
   };
   if (update.Apply(json::Type::kBoolean, toggle)) update.Reply("ERR Path does not exist or not a bool");
 }

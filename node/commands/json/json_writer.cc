@@ -22,7 +22,7 @@ bool JsonWriter::Open() {
 }
 
 json::Value JsonWriter::root() {
-  if (edits_.empty()) return original_.root();
+  if (!edited()) return original_.root();
   if (!draft_) draft_.emplace(original_.stored());
   for (; drafted_ < edits_.size(); ++drafted_) json::EditDocument(*draft_, edits_[drafted_]);
   return draft_->root();
@@ -44,11 +44,30 @@ bool JsonWriter::ForEach(const json::Matches& matches, absl::FunctionRef<bool(si
       return false;
     }
     previous = &match;
+    Compact();
   }
   return true;
 }
 
+bool JsonWriter::SelectEach(const json::Path& path, json::MatchVisitor visit) {
+  return original_.SelectEach(path, [&](const json::Match& match) {
+    Compact();
+    return visit(match);
+  });
+}
+
+void JsonWriter::Compact() {
+  constexpr size_t kMinEdits = 4096;
+  if (edits_.size() < kMinEdits || (!compacted_ && edits_.size() * sizeof(json::Edit) < base_size_)) return;
+  root();
+  edits_.clear();
+  texts_.clear();
+  drafted_ = 0;
+  compacted_ = true;
+}
+
 void JsonWriter::SetRoot(std::string_view text) {
+  compacted_ = false;
   edits_.clear();
   edits_.emplace_back().text = text;
   drafted_ = added_size_ = 0;
@@ -100,12 +119,13 @@ bool JsonWriter::Add(json::Edit::Kind kind, const json::Match& target, std::stri
   edit.kind = kind;
   edit.location = target.location;
   edit.text = text;
-  if (edits_.size() == 1 && !original_.root().is_large())
+  if (edits_.size() == 1 && !compacted_ && !original_.root().is_large())
     edit.offset = target.value.start() - original_.stored().data();
   return true;
 }
 
 void JsonWriter::Commit(std::string_view event) {
+  if (compacted_) SetRoot(Keep(root().ToText()));
   draft_.reset();
   std::span<const json::Edit> edits = edits_;
   if (!edits.empty() && edits.front().replaces_root()) {

@@ -28,13 +28,19 @@ class JsonWriter {
   bool Spend(size_t work) { return original_.Spend(work); }
 
   // These three include the edits so far. Views of an edited document last until the next call of root or Select.
-  bool exists() const { return original_.exists() || !edits_.empty(); }
+  bool exists() const { return original_.exists() || edited(); }
   json::Value root();
   bool Select(const json::Path& path, json::Matches* matches) { return original_.SelectIn(root(), path, matches); }
 
   // Visits matches of the unedited document from last to first, so that an edit leaves the remaining locations valid.
   // A match that repeats or contains a visited one is shown with its edits.
   bool ForEach(const json::Matches& matches, absl::FunctionRef<bool(size_t index, const json::Match&)> visit);
+
+  // Visits matches of the unedited document without storing them. An edit must not move or change another match.
+  bool SelectEach(const json::Path& path, json::MatchVisitor visit);
+  // Call between matches. Once the edits outweigh the document, keeps only their result, which Commit then logs whole.
+  // Invalidates kept texts, and views of an edited document.
+  void Compact();
 
   // The texts are canonical, and must last until Commit. See json::Edit.
   std::string_view Keep(std::string text) { return texts_.emplace_front(std::move(text)); }
@@ -49,6 +55,7 @@ class JsonWriter {
   void DeleteKey(std::string_view event);
 
  private:
+  bool edited() const { return compacted_ || !edits_.empty(); }
   bool Add(json::Edit::Kind kind, const json::Match& target, std::string_view text);
 
   Call& call_;
@@ -57,6 +64,7 @@ class JsonWriter {
   absl::InlinedVector<json::Edit, 1> edits_;  // only the first may replace the root
   std::forward_list<std::string> texts_;
   std::optional<json::Draft> draft_;
+  bool compacted_ = false;                 // the draft includes edits that are no longer listed
   size_t drafted_ = 0;                     // edits that the draft includes
   size_t base_size_ = 0, added_size_ = 0;  // their sum bounds the size of the result
   size_t checked_memory_ = size_t{64} << 10;

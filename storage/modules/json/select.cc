@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <compare>
+#include <ctime>
 #include <map>
 #include <memory>
 #include <optional>
@@ -17,6 +18,7 @@ constexpr size_t kMaxMatches = 4'000'000, kLevelsPerMatch = 8;
 constexpr size_t kMaxEvaluationDepth = 2 * kMaxLoadedDepth + 2;
 constexpr size_t kMaxPatternBytes = 4096, kMaxCachedPatterns = 16;
 constexpr int64_t kMaxPatternMemory = 1 << 20;
+constexpr size_t kNanosecondsPerUnit = 64;
 // Bytes that are scanned for one unit of work.
 constexpr size_t kBytesPerUnit = 64;
 
@@ -40,14 +42,19 @@ std::partial_ordering OrderOf(const Value& left, const Value& right) {
   return left.string(&left_buffer) <=> right.string(&right_buffer);
 }
 
+uint64_t ThreadCpuNanoseconds() {
+  timespec now{};
+  clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now);
+  return now.tv_sec * 1'000'000'000 + now.tv_nsec;
+}
+
 class Evaluator {
  public:
   Evaluator(const Path& path, const Value& root, WorkBudget* budget) : path_(path), root_(root), budget_(*budget) {}
 
-  std::string_view Run(Matches* matches) {
+  std::string_view Run(MatchVisitor visit) {
     Walk(path_.selectors(), root_, [&](const Value& value) {
-      matches->emplace_back(value, location_);
-      return Retain(1 + location_.size() / kLevelsPerMatch) && Spend(location_.size() / 4);
+      return Retain(1 + location_.size() / kLevelsPerMatch) && Spend(location_.size() / 4) && visit({value, location_});
     });
     return error_;
   }
@@ -194,8 +201,15 @@ class Evaluator {
     if (expression.error_code() == RE2::ErrorPatternTooLarge) return Fail(kTooComplex);
     if (!expression.ok()) return false;
     const std::string_view text = subject.string(&buffer);
-    return Spend(text.size() * expression.ProgramSize() / kBytesPerUnit) &&
-           RE2::PartialMatch({text.data(), text.size()}, expression);
+    // A search cannot be interrupted, so the budget must cover its worst case.
+    const size_t worst_case = text.size() * expression.ProgramSize() / kBytesPerUnit;
+    if (!WorkBudget(budget_).Spend(worst_case)) return Fail(WorkBudget::kExceeded);
+    // Most searches are far faster than that. RE2 does not report its work, so large programs are timed.
+    const bool timed = worst_case > text.size();
+    const uint64_t start = timed ? ThreadCpuNanoseconds() : 0;
+    const bool matched = RE2::PartialMatch({text.data(), text.size()}, expression);
+    const size_t work = timed ? (ThreadCpuNanoseconds() - start) / kNanosecondsPerUnit : worst_case;
+    return Spend(std::min(work, worst_case)) && matched;
   }
 
   const Path& path_;
@@ -219,8 +233,23 @@ class Evaluator {
   return true;
 }
 
+bool MayRepeat(const Path& path) {
+  const auto steps = path.selectors();
+  return std::any_of(steps.begin(), steps.end(), [](const Selector& step) { return step.step_size > 1; }) ||
+         std::count_if(steps.begin(), steps.end(), [](const Selector& step) { return step.recursive; }) > 1;
+}
+
+std::string_view SelectEach(const Path& path, const Value& root, WorkBudget* budget, MatchVisitor visit) {
+  return Evaluator(path, root, budget).Run(visit);
+}
+
 std::string_view Select(const Path& path, const Value& root, WorkBudget* budget, Matches* matches) {
-  if (!path.is_static()) return Evaluator(path, root, budget).Run(matches);
+  if (!path.is_static()) {
+    return SelectEach(path, root, budget, [matches](const Match& match) {
+      matches->push_back(match);
+      return true;
+    });
+  }
   if (!Descend(path.selectors(), &matches->emplace_back(root))) matches->pop_back();
   return {};
 }

@@ -44,6 +44,11 @@ class WorkBudget {
 
 // Appends the matches of a valid path. Returns a static error message, or nothing.
 [[nodiscard]] std::string_view Select(const Path& path, const Value& root, WorkBudget* budget, Matches* matches);
+// The same without storing them. `visit` returns whether to continue.
+using MatchVisitor = absl::FunctionRef<bool(const Match&)>;
+[[nodiscard]] std::string_view SelectEach(const Path& path, const Value& root, WorkBudget* budget, MatchVisitor visit);
+// Whether the path can match one value several times.
+bool MayRepeat(const Path& path);
 // Moves a match down along the selectors of a static path. False if there is no such value.
 bool Descend(std::span<const Selector> selectors, Match* match);
 
