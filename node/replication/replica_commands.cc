@@ -139,8 +139,12 @@ void ReplicaControl::ReplicaOf(Call& call) {
     }
   }
   node_->NoteReplicaOf({upstream.host, std::to_string(upstream.port)});
-  Follow(upstream);
-  call.reply->Ok();
+  // The client's next INFO or ROLE must show the new role.
+  auto owed = std::make_shared<DeferredReply>(node_->Defer(call));
+  node_->Post(0, [this, upstream, owed](LoopReplication&) {
+    DoFollow(upstream);
+    owed->Complete([](ReplyWriter& reply) { reply.Ok(); });
+  });
 }
 
 std::vector<FlowClient> ReplicaControl::Flows(Loop& loop) const {

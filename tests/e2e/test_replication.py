@@ -67,6 +67,13 @@ def test_a_killed_replica_goes_on_where_its_log_ends(make_logged):
 
 
 @pytest.mark.core
+def test_the_role_has_changed_when_replicaof_replies(make_alone):
+    primary, replica = make_alone().start(), make_alone().start()
+    with replica.client() as client:
+        _, hello = client.pipeline([("REPLICAOF", "127.0.0.1", primary.port), ("HELLO", 2)])
+    assert hello[hello.index(b"role") + 1] == b"replica"
+
+
 def test_a_cut_heals_by_partial_resynchronization(make_alone):
     primary, replica = make_alone(repl_backlog_size="64mb").start(), make_alone().start()
     wire = Wire(primary.port)
