@@ -2,6 +2,7 @@
 
 import collections
 import itertools
+import random
 from collections.abc import Iterable
 from typing import Any
 
@@ -163,3 +164,13 @@ def test_commands_that_collect_integer_elements_keep_their_texts(make_node: Make
                   stored("GEOSEARCHSTORE", "GEOADD", *area)):
         assert sorted(found) == texts
     assert node.call("ZRANGEBYLEX", "ZADD", b"(" + texts[3], b"[" + texts[-4]) == texts[4:-3]
+
+
+def test_the_dump_of_a_long_sparse_bitmap_is_small(make_node: MakeNode) -> None:
+    node = make_node(cluster_enabled="no").start()
+    write(node, [("SETRANGE", "bits", 1 << 20, random.Random(1).randbytes(300_000)), ("SETBIT", "bits", 32 << 23, 1)])
+    payload, value = node.call("DUMP", "bits"), node.call("GET", "bits")
+    assert len(payload) < 1 << 20
+    for target in (node, make_node(binary="redis-server", cluster_enabled="no").start()):
+        target.call("RESTORE", "copy", 0, payload)
+        assert target.call("GET", "copy") == value
