@@ -30,7 +30,7 @@ def back_up(release: Release, job: str) -> str:
 def test_a_deleted_namespace_is_restored_from_its_backup(local_cluster: LocalCluster,
                                                          make_namespace: Callable[[], Namespace]) -> None:
     def backups() -> list[str]:
-        return re.findall(r"^\d\S+Z$", local_cluster.run("ls", folder), re.MULTILINE)
+        return re.findall(r"^\d\S+Z-\w{12}$", local_cluster.run("ls", folder), re.MULTILINE)
 
     first = Release(make_namespace())
     claim_backups(first.namespace)
@@ -42,12 +42,15 @@ def test_a_deleted_namespace_is_restored_from_its_backup(local_cluster: LocalClu
     first.fill(10)
     back_up(first, "first")
     (oldest,) = backups()
-    local_cluster.run("mkdir", folder + "/2020-01-01T00-00-00Z", folder + "/mine")  # interrupted, and not a backup
+    local_cluster.run("mkdir", folder + "/2020" + oldest[4:])  # interrupted
+    spared = {"mine", "2019-01-01T00-00-00Z", "2019-01-01T00-00-00Z-other"}
+    for name in spared:
+        local_cluster.run("cp", "-a", folder + "/" + oldest, folder + "/" + name)
     back_up(first, "second")
     first.fill(KEYS)
     first.namespace.kubectl("patch", "cronjob/kv-skein-backup", "--patch", '{"spec": {"schedule": "* * * * *"}}')
     wait_for("a scheduled backup to replace the oldest", lambda: oldest not in backups(), 180)
-    assert len(backups()) == 2 and "mine" in local_cluster.run("ls", folder)
+    assert len(backups()) == 2 and spared <= set(local_cluster.run("ls", folder).split())
     first.namespace.delete(wait=True)
 
     second = Release(make_namespace())

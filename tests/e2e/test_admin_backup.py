@@ -320,3 +320,13 @@ def test_a_restore_repeats_what_a_failover_has_lost(make_cluster: Factory, make_
     nodes[1].call("CLIENT", "UNPAUSE")
     assert "writing them again" in finish(tool)
     assert mixed_data.content(nodes[1:]) == mixed_data.content([source])
+
+
+def test_a_sparse_bitmap_is_measured_as_it_is_sent(make_node: Factory, tmp_path: pathlib.Path) -> None:
+    source = make_node(binary="redis-server", cluster_enabled="no").start()
+    target = make_node(cluster_enabled="no", proto_max_bulk_len="1mb").start()
+    source.call("SETBIT", "bits", 100 << 23, 1)  # over 1 MiB even when compressed
+    source.call("SAVE")
+    target.call("SET", "kept", 1)
+    said = admin("restore", source.folder / "dump.rdb", at(target), "--replace", "--retry-for", 1, code=2)
+    assert '"bits"' in said and "proto-max-bulk-len" in said and target.call("KEYS", "*") == [b"kept"]

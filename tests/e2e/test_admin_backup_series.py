@@ -2,6 +2,7 @@
 
 import pathlib
 import random
+import signal
 import subprocess
 import time
 import urllib.request
@@ -118,3 +119,39 @@ def test_an_unsharded_cluster_keeps_its_databases_through_failovers(make_node: F
     primary = unsharded.await_primary(new[1:])
     assert [mixed_data.content([primary], db) for db in range(16)] == expected
     assert primary.call("FCALL", "answer", 0) == 42
+
+
+def test_a_damaged_or_misdated_backup_displaces_no_other(make_cluster: Factory, tmp_path: pathlib.Path) -> None:
+    (node,), series = filled(make_cluster, 1, keys=10), tmp_path / "series"
+
+    def back_up(year: int) -> pathlib.Path:
+        made = pathlib.Path(admin_json("backup", at(node), series, "--keep", 2, "--cluster-name", "a")["folder"])
+        return made.rename(series / (str(year) + made.name[4:]))
+
+    intact = back_up(2001)
+    (back_up(2002) / "part-1.rdb").unlink()
+    (back_up(2003) / "part-1.rdb").write_bytes(b"REDIS")
+    newer = back_up(2004)
+    assert intact.exists()
+    assert {newer, back_up(2999)} == set(series.glob("2*"))
+    assert "in the future" in admin("verify", series, "--latest", code=2)
+
+
+def test_a_backup_does_not_overwrite_one_that_began_later(make_node: Factory, tmp_path: pathlib.Path) -> None:
+    slow, quick = (make_node(cluster_enabled="no").start() for _ in range(2))
+    quick.call("SET", "k", 1)
+    slow.process.send_signal(signal.SIGSTOP)
+    with subprocess.Popen([harness.admin_binary(), "backup", at(slow), tmp_path / "backup"]) as tool:
+        await_that(lambda: ":%04X 01 " % slow.port in pathlib.Path("/proc/net/tcp").read_text(encoding="ascii"))
+        admin("backup", at(quick), tmp_path / "backup")
+        slow.process.send_signal(signal.SIGCONT)
+    assert tool.returncode == 1 and admin_json("verify", tmp_path / "backup")["keys"] == 1
+
+
+def test_mistakes_with_a_stream(make_node: Factory, tmp_path: pathlib.Path) -> None:
+    node = make_node(cluster_enabled="no").start()
+    closed = subprocess.run(["sh", "-c", '"$0" backup "$1" - >&-', harness.admin_binary(), at(node)],
+                            capture_output=True, timeout=120, check=False)
+    assert closed.returncode == 1 and b"Bad file descriptor" in closed.stderr
+    (tmp_path / "saved").write_bytes(piped("backup", at(node), "-"))
+    assert "as standard input" in admin("verify", tmp_path / "saved", code=2)

@@ -82,7 +82,7 @@ restore:
   folder: ""           # within it; "": RELEASE-skein
   url: ""              # or object storage, as in backup.url
   secretName: ""       # as in backup.secretName
-  backup: ""           # such as 2026-03-02T03-00-00Z; "": the newest
+  backup: ""           # such as 2026-03-02T03-00-00Z-5f0c1d9e27ab; "": the newest
 
 # ---- The node
 image:

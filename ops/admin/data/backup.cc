@@ -11,6 +11,7 @@
 #include "ops/admin/base/interrupt.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/data/commands.h"
+#include "ops/admin/data/rdb_files.h"
 #include "ops/admin/data/snapshot.h"
 #include "ops/admin/data/target.h"
 #include "ops/admin/http/client.h"
@@ -213,11 +214,12 @@ absl::Status AddToSeries(Store& store, const Arguments& arguments, Output& outpu
     RETURN_IF_ERROR(store.Prepare());
     ASSIGN_OR_RETURN(lock, store.Lock());
     // Under a lock, no incomplete backup is still being written, and the new one may need their space.
-    if (lock != nullptr) RETURN_IF_ERROR(series.DeleteBefore(name, /*keep=*/SIZE_MAX, /*dry_run=*/false));
+    if (lock != nullptr) RETURN_IF_ERROR(series.DeleteBefore(name, /*keep=*/SIZE_MAX, /*dry_run=*/false, nullptr));
     RETURN_IF_ERROR(backup->CheckNew());
   }
   RETURN_IF_ERROR(TakeBackup(cluster, *backup, arguments, output));
-  return series.DeleteBefore(name, keep - 1, arguments.dry_run());
+  return series.DeleteBefore(name, keep - 1, arguments.dry_run(),
+                             [&](Store& older) { return RdbFiles::CheckSizes(older, &output); });
 }
 
 }  // namespace

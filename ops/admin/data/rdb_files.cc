@@ -80,7 +80,9 @@ class Census final : public storage::RdbVisitor {
     const Key key{*db, std::string(item.key)};
     if (contents_->demand.keys == 0) contents_->first_key = key;
     contents_->demand.Add(key, kBytesPerKey + key.name.size() + ValueBytes(item));
-    const uint64_t payload = ValueBytes(item) >= kLargeValueBytes ? PayloadOf(item).size() : 0;
+    // An entry, such as a sparse bitmap, can be far larger when serialized than in memory.
+    const bool small = item.entry == nullptr && item.string.size() < kLargeValueBytes;
+    const uint64_t payload = small ? 0 : PayloadOf(item).size();
     if (payload > contents_->largest_payload) {
       contents_->largest_payload = payload;
       contents_->largest_key = key;
@@ -115,7 +117,12 @@ class Census final : public storage::RdbVisitor {
 }  // namespace
 
 std::string PayloadOf(const storage::RdbItem& item) {
-  return storage::EncodeDumpPayload(item, {.compress = ValueBytes(item) >= kLargeValueBytes});
+  const bool in_pieces = item.type == storage::ValueType::kString && item.entry != nullptr;
+  if (!in_pieces && ValueBytes(item) < kLargeValueBytes) {
+    std::string payload = storage::EncodeDumpPayload(item, {.compress = false});
+    if (payload.size() < kLargeValueBytes) return payload;
+  }
+  return storage::EncodeDumpPayload(item, {.compress = true});
 }
 
 absl::StatusOr<RdbFiles> RdbFiles::Open(std::span<const std::string> operands, const Arguments& arguments,
@@ -135,6 +142,9 @@ absl::StatusOr<RdbFiles> RdbFiles::Open(std::span<const std::string> operands, c
     if (latest && !store) return absl::InvalidArgumentError("--latest needs a folder or S3 prefix, not " + path);
     if (!store && !stream) {
       ASSIGN_OR_RETURN(std::unique_ptr<storage::File> file, OpenToRead(path));
+      if (IsSavedStream(*file)) {
+        return absl::InvalidArgumentError(path + " is a backup stream; give - instead, and the file as standard input");
+      }
       RETURN_IF_ERROR(files.AddFile(path, std::move(file), std::nullopt));
       files.named_files_.push_back(path);
     } else if (operands.size() > 1) {
@@ -157,6 +167,10 @@ absl::Status RdbFiles::AddStore(const std::string& location, const Arguments& ar
     output_->Say("The latest backup is " + store->Text() + ".");
   }
   return AddBackup(*store);
+}
+
+absl::Status RdbFiles::CheckSizes(BackupReader& backup, Output* output) {
+  return RdbFiles(/*skip_unsupported=*/false, output).AddBackup(backup);
 }
 
 absl::Status RdbFiles::AddStream() {

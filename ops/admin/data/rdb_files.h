@@ -48,6 +48,9 @@ class RdbFiles {
 
   size_t size() const { return inputs_.size(); }
 
+  // Reads only the manifest. DataLoss if it is damaged, or a file is missing or has another size.
+  static absl::Status CheckSizes(BackupReader& backup, Output* output);
+
  private:
   struct Input {
     std::string path;

@@ -53,8 +53,6 @@ absl::Status RunScheduledBackup(const Release& release, const Arguments& argumen
   }
   // The pods that share the volume have a common fsGroup, but may run as different users.
   std::vector<std::string> words = {source->Text(), folder, fmt::format("--keep={}", keep), "--group-readable"};
-  // A folder on a volume belongs to one release. A bucket may be shared, so names in it have the cluster ID.
-  if (!IsUrl(folder)) words.emplace_back("--cluster-name=");
   return RunDataCommand(release, "backup", std::move(words), output);
 }
 
@@ -67,7 +65,8 @@ absl::Status RunInitialRestore(const Release& release, const Arguments& argument
   ASSIGN_OR_RETURN(const auto lock, store->Lock());
   std::string name = arguments.Value("--name");
   if (name.empty()) {
-    ASSIGN_OR_RETURN(name, LatestBackup(*store, std::nullopt));
+    // A folder on a volume is named after the release, so its clusters succeed each other. A bucket may be shared.
+    ASSIGN_OR_RETURN(name, LatestBackup(*store, std::nullopt, /*any_cluster=*/!IsUrl(folder)));
   }
   ASSIGN_OR_RETURN(const Access access, release.MakeAccess());
   RETURN_IF_ERROR(release.AwaitHealthy(access, std::chrono::seconds(timeout), output));

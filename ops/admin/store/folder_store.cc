@@ -61,6 +61,11 @@ class FolderStore final : public Store {
   }
 
   absl::Status Commit(const std::vector<std::string>& names, std::string_view manifest) override {
+    ASSIGN_OR_RETURN(const std::vector<std::string> present, RequiredNames());
+    if (!present.empty()) {
+      Discard(names);
+      return absl::AbortedError("another backup has been written to " + folder_ + " meanwhile");
+    }
     for (const std::string& name : names) RETURN_IF_ERROR(fs_.Rename(PartialPath(name), Path(name)));
     RETURN_IF_ERROR(fs_.SyncDir(folder_));
     RETURN_IF_ERROR(fs_.ReplaceFile(Path(kManifestName), manifest));

@@ -12,6 +12,10 @@
 namespace skein::admin {
 namespace {
 
+constexpr std::time_t kClockToleranceSeconds = 3600;
+
+std::string NameOfTime(std::time_t time) { return fmt::format("{:%Y-%m-%dT%H-%M-%SZ}", fmt::gmtime(time)); }
+
 // Nothing if the name is not that of a backup.
 std::optional<std::string> ClusterOfBackup(std::string_view name) {
   constexpr std::string_view kTime = "0000-00-00T00-00-00Z";
@@ -39,14 +43,15 @@ absl::StatusOr<std::vector<std::string>> NewestFirst(Store& store) {
 absl::StatusOr<std::string> BackupSeries::NewName() const {
   ASSIGN_OR_RETURN(const std::vector<std::string> names, store_->List());
   while (true) {
-    std::string name = fmt::format("{:%Y-%m-%dT%H-%M-%SZ}", fmt::gmtime(std::time(nullptr)));
+    std::string name = NameOfTime(std::time(nullptr));
     if (!cluster_.empty()) name.append("-").append(cluster_);
     if (!std::ranges::binary_search(names, name)) return name;
     RETURN_IF_ERROR(Sleep(std::chrono::milliseconds(100)));
   }
 }
 
-absl::Status BackupSeries::DeleteBefore(const std::string& name, size_t keep, bool dry_run) const {
+absl::Status BackupSeries::DeleteBefore(const std::string& name, size_t keep, bool dry_run,
+                                        const std::function<absl::Status(Store&)>& check) const {
   ASSIGN_OR_RETURN(const std::vector<std::string> names, NewestFirst(*store_));
   size_t complete_seen = 0;
   for (const std::string& older : names) {
@@ -54,14 +59,23 @@ absl::Status BackupSeries::DeleteBefore(const std::string& name, size_t keep, bo
     RETURN_IF_ERROR(CheckInterrupt());
     const std::unique_ptr<Store> backup = store_->Child(older);
     ASSIGN_OR_RETURN(const bool complete, IsComplete(*backup));
-    if (complete && ++complete_seen <= keep) continue;
+    if (complete && complete_seen < keep) {
+      const absl::Status intact = check ? check(*backup) : absl::OkStatus();
+      // A user who may write but not read backups can still delete old ones.
+      if (absl::IsDataLoss(intact)) {
+        output_->Warn("warning: a damaged backup does not count for --keep: " + Message(intact));
+      } else {
+        ++complete_seen;
+      }
+      continue;
+    }
     if (!dry_run) RETURN_IF_ERROR(backup->Delete());
     output_->Say(fmt::format("{} {}.", dry_run ? "Would delete" : "Deleted", backup->Text()));
   }
   return absl::OkStatus();
 }
 
-absl::StatusOr<std::string> LatestBackup(Store& store, const std::optional<std::string>& cluster) {
+absl::StatusOr<std::string> LatestBackup(Store& store, const std::optional<std::string>& cluster, bool any_cluster) {
   ASSIGN_OR_RETURN(const std::vector<std::string> names, NewestFirst(store));
   std::set<std::string> clusters;
   std::vector<std::string> latest;
@@ -70,6 +84,12 @@ absl::StatusOr<std::string> LatestBackup(Store& store, const std::optional<std::
     if (!owner || (cluster && owner != cluster) || clusters.contains(*owner)) continue;
     ASSIGN_OR_RETURN(const bool complete, IsComplete(*store.Child(name)));
     if (!complete) continue;
+    if (name > NameOfTime(std::time(nullptr) + kClockToleranceSeconds)) {
+      return absl::FailedPreconditionError(fmt::format(
+          "{} is dated in the future, so it may not be the latest; check the clock, or name the backup that you want",
+          store.Child(name)->Text()));
+    }
+    if (any_cluster) return name;
     clusters.insert(*owner);
     latest.push_back(name);
   }

@@ -3,6 +3,7 @@
 #define SKEIN_OPS_ADMIN_STORE_SERIES_H_
 
 #include <cstddef>
+#include <functional>
 #include <optional>
 #include <string>
 #include <utility>
@@ -20,8 +21,10 @@ class BackupSeries {
 
   // Waits for the next second if a backup has begun in this one.
   absl::StatusOr<std::string> NewName() const;
-  // Of the backups before `name`, deletes the incomplete ones, and all but the newest `keep` complete ones.
-  absl::Status DeleteBefore(const std::string& name, size_t keep, bool dry_run) const;
+  // Of the backups before `name`, deletes the incomplete ones, and all but the newest `keep` complete ones. One
+  // for which `check`, which may be null, returns DataLoss does not count towards `keep`.
+  absl::Status DeleteBefore(const std::string& name, size_t keep, bool dry_run,
+                            const std::function<absl::Status(Store&)>& check) const;
 
  private:
   Store* const store_;
@@ -29,8 +32,10 @@ class BackupSeries {
   Output* const output_;
 };
 
-// The name of the newest complete backup. Without `cluster`, a store with backups of several clusters is refused.
-absl::StatusOr<std::string> LatestBackup(Store& store, const std::optional<std::string>& cluster);
+// The name of the newest complete backup. Without `cluster`, a store with backups of several clusters is refused,
+// unless `any_cluster`.
+absl::StatusOr<std::string> LatestBackup(Store& store, const std::optional<std::string>& cluster,
+                                         bool any_cluster = false);
 
 }  // namespace skein::admin
 

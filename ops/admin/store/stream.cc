@@ -171,6 +171,11 @@ absl::StatusOr<SpooledStream> SpoolAny(std::FILE* in) {
 
 std::unique_ptr<BackupWriter> NewStreamWriter(std::FILE* out) { return std::make_unique<StreamWriter>(out); }
 
+bool IsSavedStream(storage::File& file) {
+  std::string head(kStreamHead.size(), '\0');
+  return file.ReadAt(0, head.data(), head.size()).ok() && head == kStreamHead;
+}
+
 absl::StatusOr<SpooledStream> SpoolStream(std::FILE* in) {
   if (isatty(fileno(in)) != 0) {
     return absl::InvalidArgumentError("standard input is a terminal; redirect it from a file or a pipe");

@@ -14,6 +14,8 @@ inline constexpr char kStreamOperand[] = "-";
 // `out` outlives the result.
 std::unique_ptr<BackupWriter> NewStreamWriter(std::FILE* out);
 
+bool IsSavedStream(storage::File& file);
+
 // Exactly one member is set.
 struct SpooledStream {
   std::unique_ptr<BackupReader> backup;  // each of its files can be opened once
