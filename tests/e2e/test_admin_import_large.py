@@ -11,6 +11,7 @@ import unsharded
 from conftest import skein_only
 from import_sources import single
 from mixed_data import FAR_FUTURE_MS, content
+from module_source import ModuleSource
 from replicas import await_that
 from test_admin import Factory
 from test_admin_import import call_all, every_peer, start_import  # noqa: F401
@@ -41,6 +42,9 @@ def test_no_write_has_a_large_key_copied_again(make_node: Factory, make_cluster:
     if peer != "7.0":
         writes += ["HPEXPIREAT h %d FIELDS 2 # n" % FAR_FUTURE_MS, "HINCRBY h new# 1", "HSETEX h EX 5000 FIELDS 1 x #",
                    "HPERSIST h FIELDS 1 x", "HGETDEL h FIELDS 1 10#"]
+    if peer == "redis":
+        writes += ["XCFGSET events IDMP-DURATION 500#", *["XADD events IDMP p # * f v"] * 2,
+                   "XADD events IDMPAUTO p MAXLEN ~ 2000 LIMIT 100 * f #"]
     tool = start_import(source, target[0])
     tool.await_line("In sync")
 
@@ -53,9 +57,14 @@ def test_no_write_has_a_large_key_copied_again(make_node: Factory, make_cluster:
     # The first writes have the keys copied, and show which lists belong together.
     assert [copied_keys(number) for number in range(7)][3:] == [0] * 4
     tool.cut_over()
+    assert "other clients" not in tool.said()
     if peer != "7.0":
         times = ("HPEXPIRETIME", "h", "FIELDS", 4, 6, "n", "x", 106)
         assert harness.owner(target, "h").call(*times) == source.call(*times)
+    if peer == "redis":
+        repeated = [harness.owner(target, "events").call("XADD", "events", *words.split())
+                    for words in ("IDMPAUTO p * f 6", "IDMP p 6 * f v")]
+        assert repeated == [entry[0] for entry in source.call("XREVRANGE", "events", "+", "-", "COUNT", 2)]
 
 
 def test_moves_back_and_forth_are_pipelined(make_node: Factory, start_import: Factory) -> None:
@@ -116,3 +125,46 @@ def test_an_unsharded_target_takes_16_databases(make_node: Factory, start_import
     assert not load.lost(primary) and "one slot" not in tool.said()
     for db in range(16):
         assert content([primary], db) == content([source], db), db
+
+
+@pytest.mark.parametrize("maxmemory", [0, 1])
+def test_the_first_write_is_repeated_unless_the_source_is_full(make_node: Factory, start_import: Factory,
+                                                               maxmemory: int) -> None:
+    source, target = single(make_node, "7.0"), empty_target(make_node)
+    source.call("RPUSH", "queue", *["%01000d" % number for number in range(2000)])
+    source.call("CONFIG", "SET", "maxmemory", maxmemory)
+    tool = start_import(source, target)
+    tool.await_line("In sync")
+    source.call("LPOP", "queue")
+    assert tool.cut_over()["commands_repeated"] == (0 if maxmemory else 1)
+    assert content([target]) == content([source])
+
+
+def test_writes_to_filters_and_documents_are_repeated(make_node: Factory, start_import: Factory) -> None:
+    node, target = empty_target(make_node), empty_target(make_node)
+    call_all(node, "BF.RESERVE filter 0.001 100000", 'JSON.SET doc $ {"a":[],"n":1,"s":"%s"}' % ("x" * 100000))
+    node.call("BF.MADD", "filter", *range(1000))
+    writes = ["BF.INSERT filter CAPACITY 5 ITEMS #", "JSON.ARRAPPEND doc $.a #", "JSON.NUMINCRBY doc $.n 2"]
+    with ModuleSource(node) as source:
+        start_import(source, target).await_line("In sync")
+        for number in ("-1", "-2"):
+            before = len(source.dumped)
+            source.write([write.replace("#", number).split() for write in writes])
+            await_that(lambda: all(target.call("DUMP", key) == node.call("DUMP", key) for key in ("filter", "doc")))
+        assert len(source.dumped) == before
+
+
+@pytest.mark.parametrize("early_worker", [False, True])
+def test_a_job_taken_from_the_target_is_copied_again(make_node: Factory, start_import: Factory,
+                                                     early_worker: bool) -> None:
+    source, target = single(make_node), empty_target(make_node)
+    source.call("RPUSH", "queue", *["%01000d" % number for number in range(2000)])
+    tool = start_import(source, target)
+    tool.await_line("In sync")
+    call_all(source, "LPOP queue", "PEXPIREAT queue %d" % FAR_FUTURE_MS)
+    await_that(lambda: target.call("TTL", "queue") > 0)
+    if early_worker:
+        target.call("LPOP", "queue")
+    tool.cut_over()
+    assert content([target]) == content([source])
+    assert ("other clients have written to the target" in tool.said()) == early_worker

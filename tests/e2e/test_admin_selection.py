@@ -62,3 +62,14 @@ def test_what_the_target_cannot_hold_may_be_left_out(make_node: Factory, make_cl
         assert "in database 9" in admin(*words, at(target), "--db", "9:0", code=2)
         admin(*words, at(target), "--db", "9:0", "--exclude", "array")
         assert target.call("DEL", "k") == 1
+
+
+def test_a_selection_is_not_taken_for_all_the_data(make_node: Factory) -> None:
+    source, target = single(make_node), empty_target(make_node)
+    call_all(source, *DATA, "SAVE")
+    importing = ["import", at(source), at(target), "--cutover", "--cutover-timeout", 10000]
+    for words in (importing, ["restore", source.folder / "dump.rdb", at(target)]):
+        for mistake in ("--match=typo*", "--db=7", "--db=99:0"):
+            assert "check --db" in admin(*words, mistake, code=2)
+    said = admin(*importing, "--db=7", "--allow-fewer-keys")
+    assert "other keys were not copied" in said and "shut down" not in said

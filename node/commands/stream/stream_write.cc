@@ -31,6 +31,7 @@ struct Options {
   bool approximate = false;
   int64_t limit = -1;  // of entries that go; 0: none, -1: not given
   bool creates = true;
+  bool replay = false;  // skein-admin import repeats an idempotent addition as another server has logged it
   std::optional<References> references;
   std::optional<streams::Idempotence> idempotence;
 };
@@ -64,6 +65,9 @@ bool ParseOptions(Call& call, bool adds, Args* words, Options* o) {
       *words = words->subspan(2);
     } else if (adds && IsWord(word, "nomkstream")) {
       o->creates = false;
+      *words = words->subspan(1);
+    } else if (adds && IsWord(word, "replay") && streams::BeginsWithIdempotence(words->subspan(1))) {
+      o->replay = true;
       *words = words->subspan(1);
     } else if (adds && streams::BeginsWithIdempotence(*words)) {
       if (!streams::ParseIdempotence(call, words, &o->idempotence)) return false;
@@ -163,7 +167,7 @@ bool ParseAddition(Call& call, bool logged, Addition* a) {
   Args words = call.argv.subspan(2);
   if (!ParseOptions(call, /*adds=*/true, &words, &a->options)) return false;
   if (!words.empty() && !ParseWantedId(call, words[0], &a->wanted)) return false;
-  if (a->options.idempotence && a->wanted.given != WantedId::Given::kNothing && !logged) {
+  if (a->options.idempotence && a->wanted.given != WantedId::Given::kNothing && !logged && !a->options.replay) {
     return Refuse(call, "ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs");
   }
   if (!CheckOptions(call, /*adds=*/true, a->options)) return false;
@@ -181,7 +185,8 @@ bool ParseAddition(Call& call, bool logged, Addition* a) {
 // The ID with which an idempotent addition is answered if it repeats an earlier one.
 std::optional<StreamId> EarlierId(const Call& call, const Stream& stream, const Addition& a, bool logged) {
   // The server that wrote the log has decided, at another time and perhaps with other limits.
-  if (logged) return a.wanted.id <= stream.counters().last_id ? std::optional(a.wanted.id) : std::nullopt;
+  if (logged || a.options.replay)
+    return a.wanted.id <= stream.counters().last_id ? std::optional(a.wanted.id) : std::nullopt;
   return stream.producers() == nullptr ? std::nullopt : stream.producers()->Find(a.message(), call.shard->now());
 }
 

@@ -56,6 +56,7 @@ absl::Status Finish(const Cutover& cutover, Clock::time_point deadline) {
   RETURN_IF_ERROR(cutover.mirror.CatchUp(/*everything=*/true));
   RETURN_IF_ERROR(cutover.target.AwaitReplicas(std::chrono::duration_cast<milliseconds>(deadline - Clock::now())));
   RETURN_IF_ERROR(cutover.mirror.Survey());
+  RETURN_IF_ERROR(cutover.mirror.CheckTargetUnused());
   return CheckComplete(cutover.mirror);
 }
 

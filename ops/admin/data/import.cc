@@ -121,8 +121,9 @@ struct ImportRun {
     next_attempt = Clock::now() + kCutoverInterval;
     if (paused) next_attempt += limits.timeout;
     if (++failed_attempts % kCutoverAttempts != 0) return absl::OkStatus();
-    const std::string text = fmt::format("{} cutovers have failed; {}", kCutoverAttempts,
-                                         paused ? "reduce the writes, or raise --cutover-timeout" : Message(failure));
+    const std::string text =
+        fmt::format("{} cutovers have failed; {}", kCutoverAttempts,
+                    paused && mirror.complete() ? "reduce the writes, or raise --cutover-timeout" : Message(failure));
     if (cut_over_at_once) return absl::UnavailableError(text);
     cutover_signalled = false;
     output.Warn(text + "; following until the next SIGUSR1");
@@ -178,23 +179,29 @@ absl::Status ReportFindings(const ImportFindings& findings, const Primaries& sou
 
 void ReportCutover(const ImportRun& run, Clock::duration took, Output& output) {
   const Mirror& mirror = run.mirror;
+  const bool whole = run.source.primaries().selection().everything();
   std::vector<std::string> paused;
   for (const Primary& primary : run.source.primaries().all()) {
     if (mirror.method().pauses) paused.push_back(primary.address.Text());
   }
   output.Say(fmt::format("Verified {}; repaired {}, skipped {}.", Count(mirror.verifier().equal(), "key"),
                          mirror.verifier().repaired(), mirror.copier().skipped()));
-  output.Say(fmt::format("Cut over in {}. The target has every write that the source has acknowledged.",
-                         DurationText(Seconds(took))));
+  output.Say(fmt::format("Cut over in {}. The target has every write that the source has acknowledged{}.",
+                         DurationText(Seconds(took)), whole ? "" : " for the selected keys"));
+  const char* sentinels = run.source.has_sentinels() ? ", and then restore the Sentinels' down-after-milliseconds" : "";
   if (paused.empty()) {
     output.Say("The source is not paused, and later writes to it are not copied. Start the clients on the target.");
+  } else if (!whole) {
+    output.Say(fmt::format("All writes to the source are paused for {} s, and its other keys were not copied.",
+                           run.limits.hold.count()));
+    output.Say(fmt::format("Switch the clients of the selected keys to the target. Then run CLIENT UNPAUSE on {}{}.",
+                           fmt::join(paused, ", "), sentinels));
   } else {
     output.Say(
         fmt::format("Switch the clients to the target and shut down the source, which accepts writes again in {} s.",
                     run.limits.hold.count()));
     output.Say(
-        fmt::format("To stay on the source instead, run CLIENT UNPAUSE on {}{}.", fmt::join(paused, ", "),
-                    run.source.has_sentinels() ? ", and then restore the Sentinels' down-after-milliseconds" : ""));
+        fmt::format("To stay on the source instead, run CLIENT UNPAUSE on {}{}.", fmt::join(paused, ", "), sentinels));
   }
   output.Result(Json::Object()
                     .Set("method", std::string(mirror.method().name()))

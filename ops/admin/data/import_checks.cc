@@ -218,6 +218,10 @@ absl::Status CheckBothSides(Primaries& source, Target& target, const CommandTabl
   } else if (!arguments.Has("--allow-fewer-keys")) {
     CheckKeyCounts(present, findings);
   }
+  if (findings->demand.keys == 0 && !source.selection().everything() && !arguments.Has("--allow-fewer-keys")) {
+    findings->problems.emplace_back(
+        "no key is selected; check --db, --match and --exclude, or pass --allow-fewer-keys");
+  }
   RETURN_IF_ERROR(NoteRefusal(target.CheckDatabases(findings->demand), findings));
   if (!arguments.Has("--ignore-memory")) RETURN_IF_ERROR(NoteRefusal(target.CheckMemory(findings->demand), findings));
   RETURN_IF_ERROR(CheckCommands(source, target, commands, arguments.Has("--ignore-commands"), findings));

@@ -13,6 +13,8 @@ constexpr size_t kMaxChangedKeys = 20000;
 constexpr size_t kMaxQueuedBytes = size_t{4} << 20;
 constexpr size_t kCopyBatchKeys = 1000;
 constexpr uint64_t kLargeKeyBytes = uint64_t{64} << 10;
+// Tracking a key takes its own round trips, so a scan does it only where a second copy would cost much more.
+constexpr uint64_t kTrackedByScanBytes = uint64_t{1} << 20;
 constexpr size_t kMaxDeferredKeys = 1000;
 // After copying changed large keys, the copier leaves them alone for this many times as long as it took.
 constexpr int kRestFactor = 4;
@@ -103,7 +105,17 @@ absl::Status KeyCopier::Copy(std::span<const Key> keys) {
   std::ranges::copy_if(keys, std::back_inserter(wanted),
                        [this](const Key& key) { return !large_.Tracks(key) && !IsPending(key); });
   ASSIGN_OR_RETURN(const std::vector<uint64_t> sizes, AskEach(*source_, {"MEMORY", "USAGE"}, wanted));
-  return ForEachRun(wanted, sizes, [this](std::span<const Key> run) { return CopyRun(run); });
+  std::vector<Key> small;
+  std::vector<uint64_t> small_sizes;
+  for (size_t i = 0; i < wanted.size(); ++i) {
+    if (replicates_ && sizes[i] >= kTrackedByScanBytes) {
+      RETURN_IF_ERROR(CopyAndTrack({&wanted[i], 1}));
+    } else {
+      small.push_back(std::move(wanted[i]));
+      small_sizes.push_back(sizes[i]);
+    }
+  }
+  return ForEachRun(small, small_sizes, [this](std::span<const Key> run) { return CopyRun(run); });
 }
 
 absl::Status KeyCopier::CopyRun(std::span<const Key> keys) {
@@ -123,6 +135,11 @@ absl::Status KeyCopier::CopyAndTrack(std::span<const Key> keys) {
   request.Add({"INFO", "replication"});
   request.Add({"EXEC"});
   RETURN_IF_ERROR(source_->Execute({&request, 1}));
+  if (request.reply.IsError("OOM")) {  // above maxmemory, Redis 7.0 refuses even a transaction that only reads
+    RETURN_IF_ERROR(CopyRun(keys));
+    for (const Key& key : keys) changed_.erase(key);
+    return absl::OkStatus();
+  }
   RETURN_IF_ERROR(CheckTransaction(request, 2 * keys.size() + 1));
   std::vector<Reply>& replies = request.reply.elements;
   std::vector<KeyValue> values;

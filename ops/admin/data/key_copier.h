@@ -44,6 +44,7 @@ class KeyCopier {
   std::optional<Clock::time_point> deferred_since() const;
   uint64_t keys_copied() const { return keys_copied_; }
   uint64_t commands_sent() const { return large_.commands_sent(); }
+  CallCounts TakeRepeatedCalls() { return large_.TakeCalls(); }
   uint64_t skipped() const { return skipped_.size(); }
 
  private:

@@ -64,6 +64,10 @@ bool LargeKeys::Follow(const Key& key, const std::string& name, const Words& wor
   Copy* const copy = Find(key, feed);
   if (copy == nullptr) return false;
   if (feed.offset() <= copy->offset) return true;
+  // Valkey's JSON commands differ from those of Redis and Skein.
+  if (name.starts_with("json.") && !InfoField(source_->all()[0].info, "valkey_version").empty()) {
+    return false;
+  }
   if (ChangesOnlyExpiry(name)) {
     batch_.expiries.insert(key);
   } else if (const Words repeated = RepeatedForm(name, words, key.name); !repeated.empty() && !copy->timed_fields) {
@@ -124,6 +128,7 @@ absl::Status LargeKeys::CopyExpiries(KeySet* failed) {
     commands.Add(keys[i], times[i] < 0 ? Words{"PERSIST", keys[i].name} : Words{"PEXPIREAT", keys[i].name, time});
     found->second.expire_at = times[i] < 0 ? storage::kNoExpiry : times[i];
   }
+  commands.CountCalls(&calls_);
   return commands.Send(*target_, failed);
 }
 
@@ -141,6 +146,10 @@ absl::Status LargeKeys::FindExpired(KeySet* failed) {
 }
 
 absl::Status LargeKeys::Send(KeySet* failed) {
+  batch_.commands.CountCalls(&calls_);
+  for (const auto& [key, fields] : batch_.fields) {
+    for (const char* name : {"hset", "hdel", "hpexpireat"}) calls_[name] += std::ssize(fields);
+  }
   RETURN_IF_ERROR(batch_.commands.Send(*target_, failed));
   commands_sent_ += batch_.commands.size();
   RETURN_IF_ERROR(CopyFields(*source_, *target_, batch_.fields, failed));

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <string>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "ops/admin/data/field_copier.h"
@@ -45,6 +46,8 @@ class LargeKeys {
 
   size_t queued_bytes() const { return batch_.bytes; }
   uint64_t commands_sent() const { return commands_sent_; }
+  // At least the write commands sent since the last call.
+  CallCounts TakeCalls() { return std::exchange(calls_, {}); }
 
  private:
   struct Copy {
@@ -79,6 +82,7 @@ class LargeKeys {
   Slots taker_slots_;  // to these
   Batch batch_;
   uint64_t commands_sent_ = 0;
+  CallCounts calls_;
 };
 
 }  // namespace skein::admin

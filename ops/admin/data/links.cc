@@ -49,6 +49,9 @@ absl::StatusOr<Connection*> Links::Connect(const Place& place) {
   RETURN_IF_ERROR(connection->Try({"CLIENT", "NO-TOUCH", "ON"}).status());
   if (db != 0) {
     ASSIGN_OR_RETURN(const Reply reply, connection->Try({"SELECT", std::to_string(db)}));
+    if (reply.IsError("ERR") && number_) {
+      return absl::FailedPreconditionError(fmt::format("{} has no database {}; check --db", address.Text(), db));
+    }
     if (reply.IsError("ERR")) {
       return absl::FailedPreconditionError(
           fmt::format("{} has no database {}; set cluster-databases (in a sharded cluster) or databases to at least {}",

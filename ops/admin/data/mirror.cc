@@ -62,7 +62,8 @@ Mirror::Mirror(Primaries* source, Target* target, const CommandTable* commands, 
       method_(method),
       copier_(source, target, skip_unsupported, method.replicates, output),
       verifier_(source, target, &copier_, method.replicates, output),
-      passes_(source, &target->primaries(), &copier_, &verifier_) {
+      passes_(source, &target->primaries(), &copier_, &verifier_),
+      target_watch_(&target->primaries(), commands) {
   passes_.SetVerifying(method.replicates);
 }
 
@@ -88,6 +89,7 @@ absl::Status Mirror::NoteChanges() {
   if (!source_->wiped().ok()) {
     return absl::AbortedError(Message(source_->wiped()) + "; the target keeps them, and may now be their only copy");
   }
+  target_watch_.NotePrimaries();
   const SlotChanges of_source = source_->TakeChanges();
   const Slots lost = of_source.lost | of_target.lost;
   if (complete()) setbacks_ = 0;
@@ -105,6 +107,17 @@ absl::Status Mirror::Survey() {
   RETURN_IF_ERROR(source_->Refresh());
   RETURN_IF_ERROR(target_->primaries().Refresh());
   return NoteChanges();
+}
+
+absl::Status Mirror::CheckTargetUnused() {
+  // The scan method has just compared all keys, and a selection shares the target with other applications.
+  if (!method_.replicates || !source_->selection().everything()) return absl::OkStatus();
+  const std::vector<std::string> foreign = target_watch_.TakeForeign(copier_.TakeRepeatedCalls());
+  if (foreign.empty()) return absl::OkStatus();
+  Invalidate(~Slots());
+  return absl::UnavailableError(fmt::format(
+      "other clients have written to the target ({}), so all keys are copied again; stop them until the cutover",
+      fmt::join(foreign, ", ")));
 }
 
 void Mirror::Disconnect() {

@@ -10,6 +10,7 @@
 #include "ops/admin/data/import_method.h"
 #include "ops/admin/data/notification_feed.h"
 #include "ops/admin/data/slot_passes.h"
+#include "ops/admin/data/target_watch.h"
 
 namespace skein::admin {
 
@@ -26,6 +27,8 @@ class Mirror {
   absl::Status CatchUp(bool everything);
   // Looks for failovers and slot migrations on both sides.
   absl::Status Survey();
+  // Right after Survey. If other clients have written to the target, the copy starts over and this is Unavailable.
+  absl::Status CheckTargetUnused();
   // Closes the replication streams, so that the source does not buffer them during an outage.
   void Disconnect();
 
@@ -59,6 +62,7 @@ class Mirror {
   KeyCopier copier_;
   KeyVerifier verifier_;
   SlotPasses passes_;
+  TargetWatch target_watch_;
   std::map<Address, WriteFeed> feeds_;
   std::map<Address, NotificationFeed> subscriptions_;
   bool libraries_changed_ = true;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "ops/admin/base/status_macros.h"
+#include "ops/admin/data/command_table.h"
 #include "ops/admin/data/list_ends.h"
 
 namespace skein::admin {
@@ -15,6 +16,10 @@ void ReplayQueue::Add(const Key& key, const Words& words, bool needs_result) {
 
 void ReplayQueue::AddPushOfPopped(const Key& key, std::string_view push) {
   steps_.push_back({key, {std::string(push), key.name}, false, true, {}});
+}
+
+void ReplayQueue::CountCalls(CallCounts* calls) const {
+  for (const Step& step : steps_) ++(*calls)[Lowercase(step.words[0])];
 }
 
 void ReplayQueue::AddTakers(KeySet* keys) const {
@@ -83,8 +88,8 @@ absl::Status ReplayQueue::Send(Primaries& target, KeySet* failed) {
       Step& step = steps_[round[i]];
       Reply& reply = requests[i].reply;
       const bool empty = reply.type != Reply::Type::kString && reply.elements.empty();
-      const bool error = reply.is_error() || std::ranges::any_of(reply.elements, &Reply::is_error);
-      if (requests[i].redirected || error || (step.needs_result && empty)) failed->insert(step.key);
+      const bool refused = reply.is_error() || std::ranges::any_of(reply.elements, &Reply::is_error);
+      if (requests[i].redirected || refused || (step.needs_result && empty)) failed->insert(step.key);
       step.reply = std::move(reply.text);
     }
   }

@@ -3,6 +3,8 @@
 #define SKEIN_OPS_ADMIN_DATA_REPLAY_QUEUE_H_
 
 #include <cstddef>
+#include <cstdint>
+#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -10,6 +12,8 @@
 #include "ops/admin/data/primaries.h"
 
 namespace skein::admin {
+
+using CallCounts = std::map<std::string, int64_t>;  // by command, in lower case
 
 // The commands of each key run in order, and at most once.
 class ReplayQueue {
@@ -23,6 +27,7 @@ class ReplayQueue {
   // Adds the lists that have got an element from one of *keys, directly or not.
   void AddTakers(KeySet* keys) const;
 
+  void CountCalls(CallCounts* calls) const;
   size_t size() const { return steps_.size(); }
 
  private:

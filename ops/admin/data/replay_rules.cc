@@ -18,9 +18,12 @@ Words RepeatedStreamWrite(Words words) {
   for (size_t at = 2; at < words.size();) {
     const std::string option = Lowercase(words[at]);
     const std::string_view next = at + 1 < words.size() ? words[at + 1] : "";
-    // An idempotent XADD depends on the time, and such trimming on how Redis has divided the stream into blocks.
-    if (option.starts_with("idmp") || option == "acked" || next == "~") return {};
-    if (option == "limit" && !next.empty()) {
+    // Such trimming depends on how Redis has divided the stream into blocks.
+    if (option == "acked" || next == "~") return {};
+    if (IsAnyOf(option, {"idmp", "idmpauto"})) {
+      words.insert(words.begin() + at, "REPLAY");
+      at += option == "idmp" ? 4 : 3;
+    } else if (option == "limit" && !next.empty()) {
       words.erase(words.begin() + at, words.begin() + at + 2);
     } else if (IsAnyOf(option, {"maxlen", "minid"})) {
       at += next == "=" ? 3 : 2;
@@ -33,13 +36,23 @@ Words RepeatedStreamWrite(Words words) {
   return words;
 }
 
-// It must not create the filter, because the target may have other defaults.
-Words RepeatedBloomWrite(const std::string& name, Words words) {
-  if (words.size() < 3) return {};
-  if (name != "bf.insert") words.insert(words.begin() + 2, "ITEMS");
-  words.insert(words.begin() + 2, "NOCREATE");
-  words[0] = "BF.INSERT";
-  return words;
+// A new filter would take the target's defaults, so the result fails instead of creating one.
+Words RepeatedBloomWrite(const std::string& name, const Words& words) {
+  size_t before_items = 1;
+  if (name == "bf.insert") {
+    before_items = 2;
+    while (before_items < words.size() && Lowercase(words[before_items]) != "items") ++before_items;
+  }
+  if (before_items + 1 >= words.size()) return {};
+  Words repeated = {"BF.INSERT", words[1], "NOCREATE", "ITEMS"};
+  repeated.insert(repeated.end(), words.begin() + before_items + 1, words.end());
+  return repeated;
+}
+
+// Whether a JSON command names one place. Versions of the module differ in what other paths match.
+bool HasPlainPath(const Words& words) {
+  return words.size() < 3 ||
+         (words[2].find_first_of("*?:,(\\") == std::string_view::npos && words[2].find("..") == std::string_view::npos);
 }
 
 }  // namespace
@@ -47,13 +60,14 @@ Words RepeatedBloomWrite(const std::string& name, Words words) {
 Words RepeatedForm(const std::string& name, const Words& words, std::string_view key) {
   static const std::vector<std::string_view> kList = Split(
       "append bitfield setbit setrange hdel hincrby hmset hset hsetnx linsert lpop lpush lpushx lrem lset ltrim rpop "
-      "rpush rpushx sadd srem xack xackdel xclaim xdel xdelex xgroup xnack xsetid zadd zincrby zpopmax zpopmin zrem "
-      "zremrangebylex zremrangebyrank zremrangebyscore",
+      "rpush rpushx sadd srem xack xackdel xcfgset xclaim xdel xdelex xgroup xnack xsetid zadd zincrby zpopmax "
+      "zpopmin zrem zremrangebylex zremrangebyrank zremrangebyscore",
       " ");
   static const std::set<std::string_view> kRepeatable(kList.begin(), kList.end());
   if (kRepeatable.contains(name)) return words;
   if (IsAnyOf(name, {"xadd", "xtrim"})) return RepeatedStreamWrite(words);
   if (IsAnyOf(name, {"bf.add", "bf.madd", "bf.insert"})) return RepeatedBloomWrite(name, words);
+  if (name.starts_with("json.") && name != "json.mset" && HasPlainPath(words)) return words;
   if (IsAnyOf(name, {"del", "unlink"})) return {"UNLINK", key};
   // It is propagated only if it has moved the member.
   if (name == "smove" && words.size() == 4) return {key == words[2] ? "SADD" : "SREM", key, words[3]};

@@ -17,6 +17,19 @@ TEST(RepeatedForm, TellsTheOptionsOfAStreamFromItsData) {
   EXPECT_TRUE(form("XADD s MAXLEN ~ 5 1-1 f v").empty());
 }
 
+TEST(RepeatedForm, AvoidsWhatDependsOnTheModule) {
+  const auto form = [](std::string_view command) {
+    const Words words = Split(command, " ");
+    return RepeatedForm(std::string(words[0]), words, words[1]);
+  };
+  EXPECT_EQ(form("bf.madd k a b"), Split("BF.INSERT k NOCREATE ITEMS a b", " "));
+  EXPECT_EQ(form("bf.insert items CAPACITY 5 ITEMS items"), Split("BF.INSERT items NOCREATE ITEMS items", " "));
+  EXPECT_EQ(form("json.set k $.a[1] 2"), Split("json.set k $.a[1] 2", " "));
+  for (const char* copied : {"bf.insert k CAPACITY 5", "json.del k $..a", "json.mset k $ 1 j $ 2"}) {
+    EXPECT_TRUE(form(copied).empty()) << copied;
+  }
+}
+
 TEST(ReplayRules, TakeAnyArguments) {
   const Words pool = Split("xadd xtrim smove lmove rpoplpush hsetex hdel fields limit maxlen = 1 k", " ");
   std::mt19937 random(1);

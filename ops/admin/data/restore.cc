@@ -156,6 +156,9 @@ absl::Status RunRestore(const Arguments& arguments, Output& output) {
   files.Select(selection);
   ASSIGN_OR_RETURN(RdbContents contents, files.Verify());
   if (arguments.Has("--skip-functions")) contents.libraries.clear();
+  if (!selection.everything() && contents.demand.keys == 0 && contents.libraries.empty()) {
+    return absl::FailedPreconditionError("no key is selected; check --db, --match and --exclude");
+  }
   RETURN_IF_ERROR(target.Lock("restore", arguments.dry_run(), &output));
   if (!replace && !merge)
     RETURN_IF_ERROR(target.CheckEmpty(selection.everything()
