@@ -49,7 +49,8 @@ LoopSet LockWaits::OnFailure(std::span<ShardLock* const> locks, int64_t now, boo
   auto wait = std::ranges::find_if(
       waits_, [locks](const Wait& other) { return std::ranges::equal(other.needs, locks, {}, &Need::lock); });
   if (wait == waits_.end()) {
-    wait = waits_.insert(waits_.end(), Wait());
+    waits_.emplace_back();
+    wait = waits_.end() - 1;
     wait->ticket = static_cast<uint64_t>(now);
     for (ShardLock* lock : locks) wait->needs.push_back({lock});
   }
