@@ -135,7 +135,7 @@ def one_round(policy: str, seed: int, options: argparse.Namespace) -> dict[str, 
 
 
 def hit_rate(options: argparse.Namespace) -> Row:
-    results = []
+    results: list[Row] = []
     for policy in POLICIES:
         if options.only and policy.upper() not in options.only:
             continue
