@@ -200,12 +200,17 @@ def test_a_repair_reaches_back_beyond_a_rewrite(make_node: MakeNode) -> None:
 
 @pytest.mark.parametrize("how", ["boundary", "rollback"])
 def test_a_sole_member_is_repaired_from_a_former_one(make_node: MakeNode, how: str) -> None:
-    primary, replica, voter = form(make_node, 1, 1, 1, cluster_node_timeout=2000)
-    write_around_backups(primary, primary)
-    replica.terminate()
-    primary.call("GET", "b")  # an idle shard would keep the replica in sync
-    await_in_sync(primary)
-    crash(primary, voter)
+    for _ in range(10):
+        primary, replica, voter = form(make_node, 1, 1, 1, cluster_node_timeout=2000)
+        write_around_backups(primary, primary)
+        replicated = int(replication(replica)["master_repl_offset"])
+        replica.terminate()
+        primary.call("GET", "b")  # an idle shard would keep the replica in sync
+        await_in_sync(primary)
+        crash(primary, voter)
+        # The primary may have logged the time since, and no other copy could supply that record.
+        if sum(map(int, (primary.folder / "synced-offsets").read_text().split()[::2])) <= replicated:
+            break
     damage(primary, how)
     start(primary, voter)
     await_unelectable(primary)
