@@ -35,7 +35,7 @@ std::map<std::string, std::string> Fields(const std::string& text, std::vector<s
     EXPECT_NE(end, std::string::npos);
     const std::string line = text.substr(at, end - at);
     at = end + 2;
-    if (line.empty()) continue;
+    if (line.empty() || line.starts_with("module:")) continue;  // one line for each module
     if (line.starts_with("# ")) {
       if (sections != nullptr) sections->push_back(line.substr(2));
       continue;
