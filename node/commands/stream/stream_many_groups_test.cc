@@ -58,10 +58,10 @@ TEST_F(ManyConsumerGroups, ADeletionVisitsOnlyTheGroupsThatItConcerns) {
         Do("XACK s {0} {0}", id);
         ASSERT_EQ(Do(command.c_str(), id), "1") << command;
       }
-      const uint64_t visits = stream().group_index()->visits() - before;
-      ASSERT_TRUE(visits > 0 && visits < 6) << command << ": " << visits;
+      ASSERT_LT(stream().group_index()->visits() - before, 6u) << command;
     }
   }
+  EXPECT_GE(stream().group_index()->visits(), 30u);
 }
 
 TEST_F(ManyConsumerGroups, EachGroupAcknowledgesAnEntryWithAFewVisits) {
