@@ -46,7 +46,7 @@ void Intersect(Sets sets, F&& fn) {
       more = fn(member);
     }
   };
-  for (uint64_t cursor = 0; more;) {
+  for (uint64_t cursor = 0; more;) {  // NOLINT(bugprone-infinite-loop): `visit` updates it
     cursor = sets[0]->Scan(cursor, 1, visit);
     if (cursor == 0) break;
   }
