@@ -283,7 +283,8 @@ def test_a_subscriber_gets_every_message_or_is_disconnected(make_node: MakeNode)
     node = make_node(cluster_enabled="no", client_loops=1).start()
     large, news = b"x" * 2**20, ["PUBLISH", "news", "x"]
     with tracking(node, "BCAST"), contextlib.ExitStack() as stack:
-        writer, flooded, by_name, by_pattern, bystander = (stack.enter_context(node.client()) for _ in range(5))
+        clients = [stack.enter_context(node.client(timeout=120)) for _ in range(5)]
+        writer, flooded, by_name, by_pattern, bystander = clients
         for client, channel in ((flooded, "flood"), (by_name, "news"), (bystander, "other")):
             client.call("SUBSCRIBE", channel)
         writer.pipeline([["MULTI"], *[["SET", large, 1]] * 66, news, ["EXEC"]])
