@@ -35,7 +35,7 @@ def commands(page: pathlib.Path) -> list[str]:
     found = []
     for block in blocks(page, "sh"):
         command = ""
-        for line in block.splitlines():
+        for line in block.replace("\\\n", "").splitlines():
             command += re.sub(r"(^|\s+)#\s.*$", "", line)
             if not command:
                 continue
