@@ -5,6 +5,7 @@
 #include <glog/logging.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -46,6 +47,22 @@ bool IsLoopback(const sockaddr_storage& a) {
   return IN6_IS_ADDR_LOOPBACK(&in);
 }
 
+// Empty for a wildcard address, or after an error.
+std::string LocalAddress(int fd) {
+  sockaddr_storage own{};
+  socklen_t size = sizeof(own);
+  if (getsockname(fd, reinterpret_cast<sockaddr*>(&own), &size) != 0) return {};
+  const std::string text = AddressText(own);
+  const bool wildcard = own.ss_family != AF_UNIX && (text.starts_with("0.0.0.0:") || text.starts_with("[::]:"));
+  return wildcard ? std::string() : text;
+}
+
+// Cheaper than an accept4 that fails, for which the kernel first allocates a socket.
+bool BacklogIsEmpty(int fd) {
+  pollfd watched{fd, POLLIN, 0};
+  return poll(&watched, 1, 0) == 0;
+}
+
 // `seconds`: of tcp-keepalive. Connections inherit these options from a listening socket.
 void SetTcpOptions(int fd, int seconds) {
   const int on = 1, keep = seconds > 0 ? 1 : 0, idle = seconds, interval = std::max(1, seconds / 3), count = 3;
@@ -79,6 +96,7 @@ void Listener::SetSockets(const ListenSockets& sockets) {
   for (const std::shared_ptr<const ListenSocket>& socket : sockets) {
     Watch& watch = *watches_.emplace_back(std::make_unique<Watch>());
     watch.socket = socket;
+    watch.address = LocalAddress(socket->fd());
     watch.listener = this;
     uv_poll_init(loop_->uv(), &watch.poll, socket->fd());
     watch.poll.data = &watch;
@@ -111,7 +129,8 @@ void Listener::OnReadable(Watch& watch) {
         accept4(watch.socket->fd(), reinterpret_cast<sockaddr*>(&peer), &peer_size, SOCK_NONBLOCK | SOCK_CLOEXEC);
     if (fd >= 0) {
       if (!inherited) SetTcpOptions(fd, keepalive);
-      Admit(fd, peer, *watch.socket);
+      Admit(fd, peer, watch);
+      if (inherited && BacklogIsEmpty(watch.socket->fd())) return;
       continue;
     }
     if (errno == EAGAIN) watch.keepalive = keepalive;
@@ -125,7 +144,8 @@ void Listener::OnReadable(Watch& watch) {
   }
 }
 
-void Listener::Admit(int fd, const sockaddr_storage& peer, const ListenSocket& socket) {
+void Listener::Admit(int fd, const sockaddr_storage& peer, const Watch& watch) {
+  const ListenSocket& socket = *watch.socket;
   LoopStats& stats = loop_->stats();
   const Config& config = loop_->config();
   const bool tls = socket.sentinel() ? SentinelUsesTls(config) : socket.tls();
@@ -136,9 +156,8 @@ void Listener::Admit(int fd, const sockaddr_storage& peer, const ListenSocket& s
     Refuse(fd, tls ? std::string_view() : kFull);
     return;
   }
-  sockaddr_storage own{};
-  socklen_t own_size = sizeof(own);
-  if (getsockname(fd, reinterpret_cast<sockaddr*>(&own), &own_size) != 0) {
+  std::string own = watch.address.empty() ? LocalAddress(fd) : watch.address;
+  if (own.empty()) {
     close(fd);  // gone before it was let in
     return;
   }
@@ -150,12 +169,12 @@ void Listener::Admit(int fd, const sockaddr_storage& peer, const ListenSocket& s
   }
   bus::TlsContextPtr certificates = tls ? tls_context_() : nullptr;
   if (tls && certificates == nullptr) return Refuse(fd, {});  // CONFIG SET has just closed the TLS port
-  const bool unix_socket = own.ss_family == AF_UNIX;
+  const bool unix_socket = peer.ss_family == AF_UNIX;
   ++stats.connections;
 
   auto session = std::make_unique<ClientSession>(fd, std::move(admission));
-  session->st.addr = AddressText(unix_socket ? own : peer);
-  session->st.laddr = AddressText(own);
+  session->st.addr = unix_socket ? own : AddressText(peer);
+  session->st.laddr = std::move(own);
   session->st.sentinel = socket.sentinel();
   session->st.tls = tls;
   session->st.ipv6 = peer.ss_family == AF_INET6;

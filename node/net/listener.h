@@ -7,6 +7,7 @@
 
 #include <functional>
 #include <memory>
+#include <string>
 #include <vector>
 
 #include "bus/tls/tls.h"
@@ -36,10 +37,11 @@ class Listener {
     std::shared_ptr<const ListenSocket> socket;
     Listener* listener = nullptr;
     uv_poll_t poll;
-    int keepalive = -1;  // the tcp-keepalive that waiting connections have inherited; -1: unknown
+    std::string address;  // the local address of all its connections; empty if it is bound to a wildcard
+    int keepalive = -1;   // the tcp-keepalive that waiting connections have inherited; -1: unknown
   };
   void OnReadable(Watch& watch);
-  void Admit(int fd, const sockaddr_storage& peer, const ListenSocket& socket);
+  void Admit(int fd, const sockaddr_storage& peer, const Watch& watch);
   void Arm();
 
   EventLoop* const loop_;

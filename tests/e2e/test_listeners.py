@@ -59,6 +59,15 @@ def test_clients_of_the_unix_socket_are_local(make_node, path):
     assert not path.exists()
 
 
+@pytest.mark.parametrize("bind", ["*", "127.0.0.1 127.0.0.2"])
+def test_laddr_is_the_address_that_the_client_dialled(make_node, bind):
+    node = make_node(cluster_enabled="no").start()
+    node.call("CONFIG", "SET", "bind", bind)
+    for host in ("127.0.0.1", "127.0.0.2"):
+        with resp.Client(node.port, host) as client:
+            assert " laddr=%s:%d " % (host, node.port) in client.call("CLIENT", "INFO").decode()
+
+
 def test_a_standalone_node_needs_no_tcp_port_and_replaces_a_stale_socket(make_node, path):
     node = make_node(cluster_enabled="no", unixsocket=path)
     node.directives["port"] = 0
