@@ -1,7 +1,6 @@
 #include "node/dispatch/dispatcher.h"
 
 #include <algorithm>
-#include <array>
 #include <span>
 #include <utility>
 
@@ -9,18 +8,13 @@
 #include "glog/logging.h"
 #include "node/resp/error_for_log.h"
 #include "storage/base/limits.h"
-#include "storage/base/prefetch.h"
 
 namespace skein::node {
 namespace {
 
 // A backlog of input is executed in slices of this size, with other clients in between.
 constexpr size_t kInputSlice = size_t{128} << 10;
-constexpr size_t kBatchCommands = 32;
-// More lines than this would be displaced from the cache before they are used.
-constexpr size_t kMostFurtherKeys = 256;
-// Cheap commands are timed in runs of so many.
-constexpr size_t kTimedRun = 8;
+const size_t kBatchCommands = getenv("BATCH") ? atoi(getenv("BATCH")) : 128;
 // Messages are delivered, and passed to the bus, at the end of the turn or when they are so many bytes.
 constexpr size_t kMessageBytes = size_t{256} << 10;
 
@@ -34,19 +28,6 @@ bool IsCheap(const Prepared& p) { return p.info != nullptr && p.info->cheap; }
 
 }  // namespace
 
-struct Dispatcher::Batch {
-  Batch() { further_keys.reserve(kMostFurtherKeys); }
-  Args argv(size_t i) const { return {args.data() + commands[i].argv_begin, commands[i].argc}; }
-
-  RequestParser parser;
-  PartialCommand partial;
-  std::vector<std::string_view> args;
-  std::array<Prepared, kBatchCommands> commands{};
-  size_t size = 0;
-  // The keys of its commands other than their first ones. The commands point into it, so it must not grow.
-  std::vector<storage::Key> further_keys;
-};
-
 Dispatcher::Dispatcher(const Parts& parts)
     : parts_(parts),
       acl_(parts.loop->loops().acl()),
@@ -56,13 +37,16 @@ Dispatcher::Dispatcher(const Parts& parts)
                  parts.scripts),
       transactions_(parts.loop, &responder_, parts.locks, parts.home, parts.executor, parts.memory, parts.meter,
                     parts.commits, parts.blocking, parts.scripts),
-      batch_(std::make_unique<Batch>()) {}
+      batch_(std::make_unique<CommandBatch>()),
+      run_(parts.loop, parts.outbox, parts.locks, parts.home, parts.memory, parts.meter, parts.executor,
+           &parts.connections->limits(), parts.commits, parts.blocking),
+      prefetch_(parts.locks) {}
 
 Dispatcher::~Dispatcher() = default;
 
 Dispatcher::Suspension::Suspension(Dispatcher* dispatcher)
     : dispatcher_(dispatcher),
-      batch_(std::exchange(dispatcher->batch_, std::make_unique<Batch>())),
+      batch_(std::exchange(dispatcher->batch_, std::make_unique<CommandBatch>())),
       unit_(std::exchange(dispatcher->parts_.executor->unit(), {})) {}
 
 Dispatcher::Suspension::~Suspension() {
@@ -118,14 +102,13 @@ size_t Dispatcher::ExecuteInput(ClientSession& s, char* data, size_t size) {
     const RespLimits limits = RequestLimits(s);
     if (limits.authenticated) s.was_authenticated = true;
     const ParseResult stopped = Parse(s, limits, {data, size}, &position);
-    Batch& batch = *batch_;
+    CommandBatch& batch = *batch_;
     const size_t parsed = batch.size;
     parts_.connections->io().gathering().CountCommands(parsed);
     if (s.st.sentinel) [[unlikely]] {
       if (const std::optional<size_t> done = ExecuteSentinelBatch(s, size)) return *done;
     } else {
       PrepareBatch(s, limits.authenticated);
-      if (parsed > 1 || !batch.further_keys.empty()) Prefetch(s);
       if (const std::optional<size_t> done = ExecuteBatch(s, limits, size)) return *done;
     }
     locks_.UnlockAll();
@@ -149,7 +132,7 @@ size_t Dispatcher::ExecuteInput(ClientSession& s, char* data, size_t size) {
 }
 
 ParseResult Dispatcher::Parse(ClientSession& s, const RespLimits& limits, std::string_view input, size_t* position) {
-  Batch& batch = *batch_;
+  CommandBatch& batch = *batch_;
   batch.size = 0;
   batch.args.clear();
   batch.parser.ReleaseUnquoted();
@@ -180,7 +163,7 @@ ParseResult Dispatcher::Parse(ClientSession& s, const RespLimits& limits, std::s
 }
 
 void Dispatcher::PrepareBatch(const ClientSession& s, bool authenticated) {
-  Batch& batch = *batch_;
+  CommandBatch& batch = *batch_;
   const Config& config = parts_.loop->config();
   CommandInfos& infos = parts_.meter->commands();
   batch.further_keys.clear();
@@ -191,7 +174,7 @@ void Dispatcher::PrepareBatch(const ClientSession& s, bool authenticated) {
             &positions_, &p);
     if (!p.multiple_keys || p.kind != Prepared::Kind::kShard) continue;
     const size_t first = batch.further_keys.size();
-    for (size_t k = 1; k < positions_.size() && batch.further_keys.size() < kMostFurtherKeys; ++k) {
+    for (size_t k = 1; k < positions_.size() && batch.further_keys.size() < CommandBatch::kMostFurtherKeys; ++k) {
       const std::string_view key = argv[positions_[k]];
       batch.further_keys.emplace_back(key, Sharded(config) ? p.slot : storage::KeySlot(key));
     }
@@ -201,83 +184,51 @@ void Dispatcher::PrepareBatch(const ClientSession& s, bool authenticated) {
 
 // Takes the shards of the whole batch at once. If two loops each held a part of them, they would exchange locks, and
 // the shards' cache lines, for every command.
-void Dispatcher::LockBatch() {
-  absl::InlinedVector<uint32_t, kBatchCommands> needed;
-  for (const Prepared& p : std::span(batch_->commands).first(batch_->size)) {
-    if (p.kind == Prepared::Kind::kShard && std::ranges::find(needed, p.shard) == needed.end())
-      needed.push_back(p.shard);
+void Dispatcher::LockShardsOf(std::span<const Prepared> commands) {
+  if (locks_.held().size() == shards_.count()) return;
+  absl::InlinedVector<ShardHost*, CommandBatch::kMostCommands> needed;
+  for (size_t i = 0; i < commands.size() && needed.size() < shards_.count(); ++i) {
+    if (commands[i].kind != Prepared::Kind::kShard) continue;
+    if (ShardHost* const host = &shards_.at(commands[i].shard); std::ranges::count(needed, host) == 0)
+      needed.push_back(host);
   }
-  std::ranges::sort(needed);
-  for (const uint32_t shard : needed) {
-    if (!locks_.TryLock(shards_.at(shard))) break;
-  }
-}
-
-// A table may be read only under its lock, so shards that are in use are left out.
-void Dispatcher::Prefetch(const ClientSession& s) {
-  if (s.queuing()) return;
-  LockBatch();
-  const Batch& batch = *batch_;
-  std::array<const storage::Shard*, kBatchCommands> shards;  // NOLINT(cppcoreguidelines-pro-type-member-init)
-  bool fields = false;
-  for (size_t i = 0; i < batch.size; ++i) {
-    const Prepared& p = batch.commands[i];
-    shards[i] = nullptr;
-    if (p.kind != Prepared::Kind::kShard || p.key_index < 0) continue;
-    ShardHost& host = shards_.at(p.shard);
-    if (!locks_.Holds(host)) continue;
-    shards[i] = host.shard();
-    const bool string = (p.spec().acl & kAclString) != 0 || p.spec().acl >= kAclFirstOfModules;
-    shards[i]->Prefetch(s.st.db, *p.key, &prefetcher_, string);
-    for (const storage::Key& key : p.further_keys) shards[i]->Prefetch(s.st.db, key, &prefetcher_, string);
-    if (host.log() != nullptr) storage::PrefetchToWrite(&host.state().slots[p.slot / shards_.count()]);
-    fields = fields || p.info->field != 0;
-  }
-  prefetcher_.Run();
-  if (!fields) return;
-  std::array<storage::Shard::FieldHint, kBatchCommands> hints;
-  for (size_t i = 0; i < batch.size; ++i) {
-    const Prepared& p = batch.commands[i];
-    if (shards[i] != nullptr && p.info->field != 0)
-      hints[i] = shards[i]->PrefetchPiece(s.st.db, *p.key, batch.argv(i)[p.info->field]);
-  }
-  for (size_t i = 0; i < batch.size; ++i) storage::Shard::PrefetchField(hints[i]);
-}
-
-// Nearly every command has its key in the first argument, and a wrong guess only wastes a prefetch. One shard is locked
-// at a time, and none is waited for.
-void Dispatcher::Anticipate(std::span<const Input> inputs) {
-  struct Guess {
-    uint32_t shard, db;
-    storage::Key key;
-  };
-  absl::InlinedVector<Guess, SocketBatch::kMost> guesses;
-  for (const auto& [session, bytes] : inputs) {
-    if (const std::string_view word = PeekFirstArgument(bytes); !word.empty()) {
-      const storage::Key key(word);
-      guesses.push_back({key.slot % shards_.count(), session->st.db, key});
-    }
-  }
-  if (shards_.count() > 1) std::ranges::sort(guesses, {}, &Guess::shard);
-  for (size_t begin = 0, end = 0; begin < guesses.size(); begin = end) {
-    ShardHost& host = shards_.at(guesses[begin].shard);
-    while (end < guesses.size() && guesses[end].shard == host.index) ++end;
-    if (end - begin == 1 || !locks_.LockIfFree(host)) continue;
-    for (size_t i = begin; i < end; ++i)
-      host.shard()->Prefetch(guesses[i].db, guesses[i].key, &prefetcher_, /*string=*/true);
-    prefetcher_.Run();
-    locks_.Unlock(host);
-  }
+  std::ranges::sort(needed, {}, &ShardHost::index);
+  locks_.TryLockSome(needed);
 }
 
 std::optional<size_t> Dispatcher::ExecuteBatch(ClientSession& s, const RespLimits& limits, size_t size) {
-  Batch& batch = *batch_;
+  CommandBatch& batch = *batch_;
+  if ((batch.size <= 1 && batch.further_keys.empty()) || s.queuing())
+    return ExecuteEach(s, limits, size, 0, batch.size);
+  const bool fields = prefetch_.FetchKeys(batch, s.st.db);
+  CommandRun::Span run = run_.Plan(s, batch, 0);
+  LockShardsOf(batch.range(0, batch.size));
+  if (fields) prefetch_.FetchFields(batch, s.st.db);
+  for (size_t next = 0; next < batch.size;) {
+    if (next != 0) run = run_.Plan(s, batch, next);
+    if (run.begin == next) {
+      if (locks_.contended()) locks_.UnlockAll();
+      if (next != 0 || !locks_.holds_any()) LockShardsOf(batch.range(next, run.end));
+      next = run_.Execute(s, batch, next, run.end);
+      if (s.closing || s.st.close_now) return size;
+      if (next != run.begin) continue;
+    }
+    // What precedes the run, or a run that could not start.
+    const size_t end = run.begin == next ? run.end : run.begin;
+    if (const std::optional<size_t> done = ExecuteEach(s, limits, size, std::exchange(next, end), end)) return done;
+  }
+  return std::nullopt;
+}
+
+std::optional<size_t> Dispatcher::ExecuteEach(ClientSession& s, const RespLimits& limits, size_t size, size_t begin,
+                                              size_t end) {
+  CommandBatch& batch = *batch_;
   EventLoop& loop = *parts_.loop;
   SessionIo& io = parts_.connections->io();
   CommandMeter& meter = *parts_.meter;
   uint64_t start = loop.NoteCycles();
-  size_t run_begin = 0;
-  for (size_t i = 0; i < batch.size; ++i) {
+  size_t group_begin = begin;
+  for (size_t i = begin; i < end; ++i) {
     Prepared& p = batch.commands[i];
     const bool cheap = IsCheap(p);
     // A run of commands on one shard keeps its lock, unless they are expensive and another loop is waiting.
@@ -313,15 +264,15 @@ std::optional<size_t> Dispatcher::ExecuteBatch(ClientSession& s, const RespLimit
       s.st.tracking.caching = KeepsCaching(s, p);
     // RESET or CONFIG SET may have changed what the client may send.
     if (p.kind == Prepared::Kind::kSession && RequestLimits(s) != limits) [[unlikely]]
-      batch.size = i + 1;
-    if (i + 1 == batch.size || outcome != Outcome::kDone || i + 1 - run_begin == kTimedRun || !IsCheap(p) ||
+      batch.size = end = i + 1;
+    if (i + 1 == end || outcome != Outcome::kDone || i + 1 - group_begin == CommandBatch::kTimedGroup || !IsCheap(p) ||
         !IsCheap(batch.commands[i + 1])) {
       loop.FreshenClock();  // for the next command
       const uint64_t now = loop.latest_cycles();
-      const size_t end = outcome == Outcome::kAgain ? i : i + 1;  // what has run: [run_begin, end)
-      if (end > run_begin) CountTime(s, run_begin, end, now - start);
+      const size_t group_end = outcome == Outcome::kAgain ? i : i + 1;
+      if (group_end > group_begin) batch.CountTime(&meter, s.st.id, group_begin, group_end, now - start);
       start = now;
-      run_begin = i + 1;
+      group_begin = i + 1;
     }
     if (s.closing) return size;
     if (outcome == Outcome::kAgain) return p.begin;
@@ -345,23 +296,6 @@ std::optional<size_t> Dispatcher::ExecuteSentinelBatch(ClientSession& s, size_t 
     if (s.park == Park::kDeferred) return p.end;
   }
   return std::nullopt;
-}
-
-void Dispatcher::CountTime(const ClientSession& s, size_t begin, size_t end, uint64_t cycles) {
-  const Batch& batch = *batch_;
-  CommandMeter& meter = *parts_.meter;
-  const uint64_t each = cycles / (end - begin);
-  for (size_t i = begin; i < end; ++i) {
-    if (batch.commands[i].info != nullptr) meter.AddTime(*batch.commands[i].info, each);
-  }
-  if (!meter.IsSlow(cycles)) [[likely]]
-    return;
-  // A slow run is attributed to its last command, unless every command is logged.
-  const bool all = meter.IsSlow(0);
-  for (size_t i = all ? begin : end - 1; i < end; ++i) {
-    if (batch.commands[i].info != nullptr)
-      meter.LogSlow(batch.commands[i].spec(), batch.argv(i), s.st.id, all ? each : cycles);
-  }
 }
 
 }  // namespace skein::node

@@ -14,7 +14,10 @@
 #include <string_view>
 #include <vector>
 
+#include "node/dispatch/batch.h"
 #include "node/dispatch/blocking.h"
+#include "node/dispatch/command_run.h"
+#include "node/dispatch/key_prefetch.h"
 #include "node/dispatch/prepared.h"
 #include "node/dispatch/responder.h"
 #include "node/dispatch/script_engine.h"
@@ -23,7 +26,6 @@
 #include "node/net/connection_handler.h"
 #include "node/replies/ack_waits.h"
 #include "node/resp/resp.h"
-#include "storage/keyspace/prefetcher.h"
 
 namespace skein::node {
 
@@ -48,7 +50,7 @@ class Dispatcher final : public ConnectionHandler {
   explicit Dispatcher(const Parts& parts);
   ~Dispatcher();
 
-  void Anticipate(std::span<const Input> inputs) override;
+  void Anticipate(std::span<const Input> inputs) override { prefetch_.GuessKeys(inputs); }
   size_t OnInput(ClientSession& s, char* data, size_t size) override;
   void OnClose(ClientSession& s) override;
   void OnLeave(ClientSession& s) override { transactions_.OnLeave(s); }
@@ -57,7 +59,6 @@ class Dispatcher final : public ConnectionHandler {
   Transactions& transactions() { return transactions_; }
   const Transactions& transactions() const { return transactions_; }
 
-  struct Batch;
   // While it lives, other sessions' input can be executed in the middle of a command.
   class Suspension {
    public:
@@ -68,7 +69,7 @@ class Dispatcher final : public ConnectionHandler {
 
    private:
     Dispatcher* const dispatcher_;
-    std::unique_ptr<Batch> batch_;
+    std::unique_ptr<CommandBatch> batch_;
     Executor::Unit unit_;
   };
 
@@ -80,13 +81,12 @@ class Dispatcher final : public ConnectionHandler {
   // Reads commands from `*position` on into the batch. Returns why it stopped.
   ParseResult Parse(ClientSession& s, const RespLimits& limits, std::string_view input, size_t* position);
   void PrepareBatch(const ClientSession& s, bool authenticated);
-  void LockBatch();
-  void Prefetch(const ClientSession& s);
+  void LockShardsOf(std::span<const Prepared> commands);
   // Returns how much of the input is done with, if the session cannot go on with the next batch.
   std::optional<size_t> ExecuteBatch(ClientSession& s, const RespLimits& limits, size_t size);
+  // The same for the commands [begin, end), each with all checks.
+  std::optional<size_t> ExecuteEach(ClientSession& s, const RespLimits& limits, size_t size, size_t begin, size_t end);
   std::optional<size_t> ExecuteSentinelBatch(ClientSession& s, size_t size);
-  // The commands [begin, end) of the batch have taken `cycles` together.
-  void CountTime(const ClientSession& s, size_t begin, size_t end, uint64_t cycles);
 
   Outcome Execute(ClientSession& s, Prepared& p, Args argv);
   // Refuses what cannot run in the session's or the node's present state. False: it can.
@@ -107,9 +107,10 @@ class Dispatcher final : public ConnectionHandler {
   ShardSet& shards_;
   Responder responder_;
   Transactions transactions_;
-  std::unique_ptr<Batch> batch_;
+  std::unique_ptr<CommandBatch> batch_;
   std::vector<uint32_t> positions_;
-  storage::Prefetcher prefetcher_;
+  CommandRun run_;
+  KeyPrefetch prefetch_;
   Waiting first_wait_;  // kept, so that it need not be cleared for every command
 };
 

@@ -109,19 +109,19 @@ void CommitQueue::HoldSeveral(ClientSession& s, size_t begin, std::span<const Lo
   for (LogPoint point : points) {
     if (point.quorum || wants_quorum()) point.write = write;
     if (point.wrote != 0) NoteWrite(s, point);
-    if (point.need != 0) AddBarrier(s, begin, point, /*may_merge=*/false);
+    if (point.need != 0) AddBarrier(s, begin, s.out.size(), point, /*may_merge=*/false);
   }
 }
 
-void CommitQueue::AddBarrier(ClientSession& s, size_t begin, const LogPoint& point, bool may_merge) {
+void CommitQueue::AddBarrier(ClientSession& s, size_t begin, size_t end, const LogPoint& point, bool may_merge) {
   if (s.exec != nullptr) [[unlikely]]
     return s.exec->points.push_back({point.shard, point.write, point.quorum, point.need});
-  if (begin >= s.out.size()) return;
+  if (begin >= end) return;
   const uint32_t shard = point.shard;
   const bool write = point.write && (counts_replicas() || point.quorum || wants_quorum());
   // A record that every copy has taken proves as much as a probe.
   const uint64_t probe = point.quorum && point.probes && point.wrote == 0 ? quorum_.RequestProbe() : 0;
-  const uint64_t from = s.out_base + begin, to = s.out_base + s.out.size();
+  const uint64_t from = s.out_base + begin, to = s.out_base + end;
   if (may_merge && !s.barriers.empty()) {
     Barrier& last = s.barriers.back();
     // (Not where several shards' barriers stand over the same bytes.)

@@ -50,9 +50,11 @@ class CommitQueue {
   storage::Lsn Committed(uint32_t shard, const storage::Log& log);
 
   // The session's latest reply, from `begin` in s.replies() on, depends on this point.
-  void Hold(ClientSession& s, size_t begin, const LogPoint& point) {
+  void Hold(ClientSession& s, size_t begin, const LogPoint& point) { Hold(s, begin, s.out.size(), point); }
+  // The same for a reply that ends at `end`. Replies must be held in their order.
+  void Hold(ClientSession& s, size_t begin, size_t end, const LogPoint& point) {
     if (point.wrote != 0) NoteWrite(s, point);
-    if (point.need != 0) AddBarrier(s, begin, point, /*may_merge=*/true);
+    if (point.need != 0) AddBarrier(s, begin, end, point, /*may_merge=*/true);
   }
   void Hold(ClientSession& s, size_t begin, std::span<const LogPoint> points) {
     points.size() == 1 ? Hold(s, begin, points.front()) : HoldSeveral(s, begin, points);
@@ -101,7 +103,7 @@ class CommitQueue {
     s.wrote[point.shard] = point.wrote;
   }
   void HoldSeveral(ClientSession& s, size_t begin, std::span<const LogPoint> points);
-  void AddBarrier(ClientSession& s, size_t begin, const LogPoint& point, bool may_merge);
+  void AddBarrier(ClientSession& s, size_t begin, size_t end, const LogPoint& point, bool may_merge);
   void PushBarrier(ClientSession& s, Barrier barrier);
   // Gives the first barrier, a refusal, the commit point of the last write that it still waits for.
   void UpdateRefusal(ClientSession& s);

@@ -28,9 +28,6 @@ bool AwaitsRoomForExpiry(const ShardWork& work, ShardHost& host) {
          shard.ExpiringKeyCount(work.caller.db) + shard.PartlyExpiringKeyCount(work.caller.db) != 0;
 }
 
-// As the patterns of SORT do.
-bool MayReadUnnamedKeys(const CommandSpec& spec) { return (spec.flags & kFlagMovableKeys) != 0; }
-
 // After the command, so that a key that it found expired stays tracked. A script's commands are tracked one by one.
 void TrackReads(const Call& call, ShardHost& host) {
   if ((call.spec->flags & kFlagReadonly) == 0 || RunsScript(*call.spec)) return;
@@ -85,9 +82,8 @@ Executor::Executor(EventLoop* loop, Loop* api, Node* node, ShardLocks* locks, Ho
 
 // ---- Admission
 
-bool Executor::HasLease() {
+bool Executor::CheckLease() {
   const int64_t now = loop_->now_mono_ms();
-  if (!cluster_ || lease_checked_ms_ == now) return true;
   if (node_->bus()->writable_until_ms() <= now) return false;
   lease_checked_ms_ = now;
   return true;
@@ -187,16 +183,28 @@ bool Executor::MayServe(const ShardWork& work, ShardHost& host, ReplyWriter* rep
   return own.PassesGuard(spec, target, reply) && gate.PassesGuard(spec, target, reply);
 }
 
-inline ShardDone Executor::Admit(const ShardWork& work, ShardHost& host, ReplyWriter* reply) {
+inline bool Executor::EnterShard(ShardHost& host) {
   ShardHost::State& state = host.state();
   if (state.last_command_ms != loop_->now_mono_ms()) state.last_command_ms = loop_->now_mono_ms();
-  const WriteGate& own = home_->gate();
+  return state.gate.changes == home_->gate().changes && state.gate.Open() && !state.holds.any() && !state.frozen;
+}
+
+bool Executor::AdmitsRun() {
+  if (loop_->paused() || meter_->has_monitors() || meter_->hot_keys().active()) return false;
+  return std::ranges::all_of(locks_->held(), [this](ShardHost* host) {
+    const ShardHost::State& state = host->state();
+    const Routing& routing = *state.gate.routing;
+    // The last condition rules out AwaitsRoomForExpiry.
+    return EnterShard(*host) && routing.topology() == home_->routing().topology() && state.slot_stats == nullptr &&
+           !(routing.governs() && host->snapshot_running());
+  });
+}
+
+inline ShardDone Executor::Admit(const ShardWork& work, ShardHost& host, ReplyWriter* reply) {
   // What the checks would find of nearly every command.
-  const bool usual =
-      work.slot != storage::kNoSlot && state.gate.changes == own.changes && own.Open(work.slot) &&
-      state.gate.Open(work.slot) && !state.holds.any() && !state.frozen && !AwaitsRoomForExpiry(work, host) &&
-      (!work.may_write() ||
-       (memory_->HasSpareRoom(host) && !locks_->shards().any_held_long() && HasLease() && MayWrite(host).ok()));
+  const bool usual = EnterShard(host) && work.slot != storage::kNoSlot && home_->gate().Open(work.slot) &&
+                     host.state().gate.routing->Plain(work.slot) && !AwaitsRoomForExpiry(work, host) &&
+                     (!work.may_write() || (memory_->HasSpareRoom(host) && TakesWrite(host)));
   return usual ? ShardDone{WorkResult::kRan} : AdmitWithChecks(work, host, reply);
 }
 
@@ -230,17 +238,6 @@ ShardDone Executor::AdmitWithChecks(const ShardWork& work, ShardHost& host, Repl
   ++loop_->stats().writes_refused;
   reply->Error(TextOf(room));
   return {WorkResult::kRefused};
-}
-
-LogPoint Executor::PointOf(ShardHost& host, uint16_t slot, storage::Lsn end, bool write) {
-  LogPoint point{.shard = host.index, .write = write, .wrote = end};
-  if (host.log() == nullptr || (end == 0 && !gating_)) return point;
-  ShardHost::State& state = host.state();
-  storage::Lsn& last = slot == storage::kNoSlot ? state.whole : state.slots[slot / locks_->shards().count()];
-  if (end != 0) last = end;
-  point.quorum = state.gate.routing->governs();
-  if (gating_) point.need = slot == storage::kNoSlot ? host.log()->end() : std::max(last, state.whole);
-  return point;
 }
 
 // ---- Single commands
@@ -277,8 +274,7 @@ ShardDone Executor::Run(const ShardWork& work, ShardHost& host, ReplyWriter* rep
                       {ReadCycles() - began, SlotStats::WireSize(work.argv), reply->buffer()->size() - start});
   }
   if (may_write) memory_->AfterWrite(host);
-  // Outside of a sharded cluster the keys of one command may be in any slots.
-  const bool whole = work.whole || (!sharded_ && (work.multiple_keys || MayReadUnnamedKeys(*work.spec)));
+  const bool whole = work.whole || SpansSlots(*work.spec, work.multiple_keys);
   const bool waits = waiting != nullptr && waiting->awaited.has_value();
   return {waits ? WorkResult::kWaits : WorkResult::kRan,
           PointOf(host, whole ? storage::kNoSlot : work.slot, end, may_write)};
@@ -375,7 +371,7 @@ void Executor::RunInside(Call& call, CommandInfo& info) {
   } else if (sharded_ && call.shard != nullptr) {
     RunConfined(call, RoutedSlot(call));
   } else {
-    if (!sharded_ && MayReadUnnamedKeys(spec)) unit_.beyond_slot = true;
+    if (SpansSlots(spec, /*multiple_keys=*/false)) unit_.beyond_slot = true;
     spec.run(call);
   }
   if (call.caller.tracks && call.shard != nullptr) [[unlikely]]

@@ -6,6 +6,7 @@
 #ifndef SKEIN_NODE_SHARDS_EXECUTOR_H_
 #define SKEIN_NODE_SHARDS_EXECUTOR_H_
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <span>
@@ -14,6 +15,7 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "node/api/call.h"
+#include "node/api/confine.h"
 #include "node/api/node.h"
 #include "node/runtime/event_loop.h"
 #include "node/shards/home_shards.h"
@@ -21,6 +23,7 @@
 #include "node/shards/shard_locks.h"
 #include "node/shards/shard_work.h"
 #include "node/stats/command_meter.h"
+#include "storage/save/saver.h"
 
 namespace skein::node {
 
@@ -48,6 +51,24 @@ class Executor {
   // `waiting` null: it may not wait.
   ShardDone Run(const ShardWork& work, ShardHost& host, ReplyWriter* reply, Waiting* waiting = nullptr,
                 ValueReferences* references = nullptr);
+
+  // ---- Runs (node/dispatch/command_run.h)
+  // Whether the locked shards take any read for a slot that is open in the loop's own gate, and nobody observes
+  // single commands.
+  bool AdmitsRun();
+  // Whether such a shard also takes a write now, if there is memory for it.
+  bool TakesWrite(ShardHost& host) {
+    return !locks_->shards().any_held_long() && HasLease() && (saver_ == nullptr || !saver_->refuses_writes()) &&
+           host.shard()->MayWrite().ok();
+  }
+  // `call` has its first key.
+  LogPoint RunAdmitted(Call& call, ShardHost& host, bool multiple_keys, bool write) {
+    const uint16_t slot = call.first_key->slot;
+    call.shard = host.shard();
+    call.shard->Begin(loop_->now_unix_ms(), write);
+    sharded_ ? RunConfined(call, slot) : call.spec->run(call);
+    return PointOf(host, SpansSlots(*call.spec, multiple_keys) ? storage::kNoSlot : slot, call.shard->End(), write);
+  }
 
   // ---- Units
   struct Unit {
@@ -90,13 +111,20 @@ class Executor {
   // Whether a write may start: OK, Unavailable (wait for room) or FailedPrecondition (the error for the client).
   absl::Status MayWrite(ShardHost& host) const;
   // Whether the node holds its write lease.
-  bool HasLease();
+  bool HasLease() { return !cluster_ || lease_checked_ms_ == loop_->now_mono_ms() || CheckLease(); }
   // Whether the node has lost its role or the slot, and a long script has kept the shard from learning that.
   bool Outdated(ShardHost& host, uint16_t slot) const;
   // What a reply waits for that has looked at the slot (kNoSlot: at the shard), and appended up to `end` (0: nothing).
   LogPoint PointOf(ShardHost& host, uint16_t slot, storage::Lsn end, bool write);
 
  private:
+  bool CheckLease();
+  // Outside of a sharded cluster, the keys of one command may be in any slots, as may those of SORT's patterns.
+  bool SpansSlots(const CommandSpec& spec, bool multiple_keys) const {
+    return !sharded_ && (multiple_keys || (spec.flags & kFlagMovableKeys) != 0);
+  }
+  // Notes that the shard is in use. False: its state calls for AdmitWithChecks.
+  bool EnterShard(ShardHost& host);
   ShardDone Admit(const ShardWork& work, ShardHost& host, ReplyWriter* reply);
   // As MayWrite, but regardless of defragmentation.
   absl::Status MayLog(ShardHost& host) const;
@@ -117,6 +145,17 @@ class Executor {
   Unit unit_;
   LogPoints observed_;
 };
+
+inline LogPoint Executor::PointOf(ShardHost& host, uint16_t slot, storage::Lsn end, bool write) {
+  LogPoint point{.shard = host.index, .write = write, .wrote = end};
+  if (host.log() == nullptr || (end == 0 && !gating_)) return point;
+  ShardHost::State& state = host.state();
+  storage::Lsn& last = slot == storage::kNoSlot ? state.whole : state.slots[slot / locks_->shards().count()];
+  if (end != 0) last = end;
+  point.quorum = state.gate.routing->governs();
+  if (gating_) point.need = slot == storage::kNoSlot ? host.log()->end() : std::max(last, state.whole);
+  return point;
+}
 
 }  // namespace skein::node
 

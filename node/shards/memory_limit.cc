@@ -123,6 +123,36 @@ void MemoryLimit::AccountForWrite(ShardHost& host) {
   NearLimit() ? shards_.set_short_of_memory(true) : GrantRoom(host);
 }
 
+bool MemoryLimit::RunAllowance::Admit(ShardHost& host) {
+  if (left_ == 0 && limit_->HasSpareRoom(host)) return true;
+  if (left_ == 0) left_ = limit_->MakeHeadroom(host);
+  before_ = host.shard()->entry_bytes();
+  return left_ != 0;
+}
+
+void MemoryLimit::RunAllowance::Charge(ShardHost& host) {
+  if (left_ == 0) return limit_->AccountForWrite(host);
+  const uint64_t after = host.shard()->entry_bytes(), change = std::max(after, before_) - std::min(after, before_);
+  if (change >= left_) return Settle();
+  left_ -= change;
+}
+
+void MemoryLimit::RunAllowance::Settle() {
+  if (std::exchange(left_, 0) == 0) return;
+  for (ShardHost* host : limit_->locks_->held()) limit_->AccountForWrite(*host);
+}
+
+uint64_t MemoryLimit::MakeHeadroom(ShardHost& host) {
+  // The write that exceeds the limit must be the last one if nothing can be evicted for the next.
+  if (PolicyOf(loop_->config()) == 0 || !MayEvict(&host) || host.state().unpaid != 0) return 0;
+  if (AwaitsFreeing(host) || !MakeRoom(host)) return 0;
+  for (ShardHost* other : locks_->held()) {
+    if (InRound(other)) MakeRoom(*other);
+  }
+  const uint64_t limit = loop_->config().maxmemory, free = limit - std::min(limit, UsedByAll());
+  return std::min(free / shards_.count(), kSmallQuota) * locks_->held().size();
+}
+
 void MemoryLimit::GrantRoom(ShardHost& host) {
   const uint64_t unseen = loop_->config().maxmemory / kUnseen / shards_.count();
   ShardHost::State& state = host.state();

@@ -56,6 +56,32 @@ class MemoryLimit {
     if (loop_->config().maxmemory != 0) AccountForWrite(host);
   }
 
+  // Takes the place of those calls for a run of small writes. A full cache then looks at the limit once for several
+  // writes, as long as they fit into what the last eviction has freed. The loop keeps its locks while this lives.
+  class RunAllowance {
+   public:
+    explicit RunAllowance(MemoryLimit* limit) : limit_(limit->loop_->config().maxmemory != 0 ? limit : nullptr) {}
+    ~RunAllowance() { Settle(); }
+    RunAllowance(const RunAllowance&) = delete;
+    RunAllowance& operator=(const RunAllowance&) = delete;
+
+    // False: the write needs HoldsWrite and HasRoom.
+    bool BeforeWrite(ShardHost& host) { return limit_ == nullptr || Admit(host); }
+    void AfterWrite(ShardHost& host) {
+      if (limit_ != nullptr) Charge(host);
+    }
+
+   private:
+    bool Admit(ShardHost& host);
+    void Charge(ShardHost& host);
+    // Publishes the writes that `left_` has admitted.
+    void Settle();
+
+    MemoryLimit* const limit_;  // null: there is none
+    uint64_t left_ = 0;         // bytes by which the data may change before the next look
+    uint64_t before_ = 0;       // the shard's entry bytes
+  };
+
   // ---- Without it
   // Whether the node is above its limit with nothing to evict, as far as it has been published.
   bool Exhausted() const;
@@ -78,6 +104,8 @@ class MemoryLimit {
   void GrantRoom(ShardHost& host);
   void Tend(ShardHost& host);
   void AccountForWrite(ShardHost& host);
+  // Evicts as needed, and returns the locked shards' part of the free memory. 0: writes must be checked one by one.
+  uint64_t MakeHeadroom(ShardHost& host);
   // Whether eviction is too far behind for a request of this size.
   bool EvictionLags(ShardHost& host, uint64_t request_bytes);
   // Counts the time that the node spends above its limit, from one tick to the next.

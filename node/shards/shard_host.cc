@@ -14,9 +14,11 @@ ShardHost::ShardHost(storage::Shard* shard, uint32_t shard_count, uint32_t home,
     : index(shard->index()),
       home(home),
       shard_(shard),
+      keyspace_(shard->keyspace()),
       shard_count_(shard_count),
       on_libraries_(std::move(on_libraries)) {
   state_.slots.resize(storage::kSlots / shard_count + 1);
+  slot_ends_ = state_.slots.data();
   if (log() != nullptr) {
     state_.whole = libraries_end_ = end_ = log()->end();
     last_log_ = log();

@@ -25,6 +25,8 @@
 #include "node/shards/write_gate.h"
 #include "node/shards/write_holds.h"
 #include "storage/base/mutex.h"
+#include "storage/base/prefetch.h"
+#include "storage/keyspace/keyspace.h"
 #include "storage/log/log.h"
 #include "storage/shard/shard.h"
 
@@ -113,6 +115,13 @@ class ShardHost final : public storage::MutationObserver {
 
   // ---- Any thread
   ShardLock& lock() { return lock_; }
+  const storage::Database* PeekDatabase(uint32_t db, const storage::EpochReader::Section& section) const {
+    return keyspace_.PeekDatabase(db, section);
+  }
+  // Prefetches the slot's element of State::slots.
+  void PrefetchSlotEnd(uint16_t slot, bool writes) const {
+    if (has_log_.load(std::memory_order_relaxed)) storage::PrefetchTo(writes, slot_ends_ + slot / shard_count_);
+  }
   MemoryUse& memory() { return memory_; }
   uint8_t needed_level() const { return shard_->NeededLevel(); }
   // These are as of the last Publish. The last log is the newest that the shard has or had: where its LSNs are.
@@ -138,6 +147,8 @@ class ShardHost final : public storage::MutationObserver {
   void OnLibraries(const storage::Libraries& libraries) override;
 
   storage::Shard* const shard_;
+  const storage::Keyspace& keyspace_;
+  const storage::Lsn* slot_ends_ = nullptr;  // State::slots, only for its address
   const uint32_t shard_count_;
   const LibraryListener on_libraries_;
   std::atomic<storage::Log*> last_log_{nullptr};

@@ -14,10 +14,10 @@ namespace skein::node {
 namespace {
 
 // Longer than a batch of ordinary commands, and about what sleeping and being woken costs.
-constexpr double kSpinNanos = 25'000;
+const double kSpinNanos = getenv("SPIN") ? atoi(getenv("SPIN")) * 1000 : 50'000;
 // After so long the holder is asked to release what its next command does not need. Waiting for the end of a short
 // batch is cheaper than moving the shard between two caches for every command.
-constexpr double kAskNanos = 15'000;
+const double kAskNanos = getenv("ASK") ? atoi(getenv("ASK")) * 1000 : 35'000;
 constexpr uint64_t kRetryMs = 1;
 constexpr std::chrono::microseconds kLockSleep(20);
 // One hold in so many is timed. A prime, so that it does not keep step with a workload.
@@ -61,6 +61,7 @@ void ShardLocks::OnTaken(ShardHost& host) {
   marks_[host.index].held = true;
   if (waiting()) [[unlikely]]
     waits_.OnTaken(host.lock(), loop_->in_script());
+  if (!holds_any() && ++periods_ % kTimedHolds == 0) period_since_ = ReadCycles();
   held_.push_back(&host);
   ShardHost::State& state = host.state();
   state.outbox = outbox_;
@@ -121,6 +122,14 @@ const ShardLock* ShardLocks::TryLockAll(std::span<ShardHost* const> hosts, bool 
   if (cross_shard) UnlockCrossShard();
   NoteFailure(hosts, cross_shard);
   return missing;
+}
+
+void ShardLocks::TryLockSome(std::span<ShardHost* const> hosts) {
+  if (holds_any() && std::ranges::all_of(hosts, [this](ShardHost* host) { return LockIfFree(*host); })) return;
+  UnlockAll();
+  for (ShardHost* host : hosts) {
+    if (!TryLock(*host)) return;
+  }
 }
 
 ShardHost* ShardLocks::TryLockAny() {
@@ -276,7 +285,9 @@ void ShardLocks::Unlock(ShardHost& host) {
   // Other locks are those of a unit that has not ended.
   if (!holds_any() && !outbox_->empty()) outbox_->Commit();
   Release(host);
-  if (!holds_any()) loop_->FlushWakes();
+  if (holds_any()) return;
+  EndPeriod();
+  loop_->FlushWakes();
 }
 
 void ShardLocks::ReleaseAll(const ShardHost* kept) {
@@ -285,7 +296,14 @@ void ShardLocks::ReleaseAll(const ShardHost* kept) {
     if (host != kept) Release(*host);
     return host != kept;
   });
-  if (!holds_any() && contended()) wanted_.store(false, std::memory_order_relaxed);
+  if (!holds_any()) EndPeriod();
+}
+
+void ShardLocks::EndPeriod() {
+  if (contended()) wanted_.store(false, std::memory_order_relaxed);
+  if (period_since_ == 0) return;
+  const double nanos = loop_->rate().Nanos(ReadCycles() - std::exchange(period_since_, 0));
+  loop_->stats().lock_time_nanos += kTimedHolds * static_cast<uint64_t>(nanos);
 }
 
 // ---- Tasks

@@ -51,6 +51,8 @@ class ShardLocks {
   // Exactly these, which are in ascending order, and with `cross_shard` that lock too. Returns null, or a lock that is
   // missing: then none is held.
   const ShardLock* TryLockAll(std::span<ShardHost* const> hosts, bool cross_shard = false);
+  // As many of these as it can get, from the first on. They are in ascending order. Other locks may be released.
+  void TryLockSome(std::span<ShardHost* const> hosts);
   // Any one. Null: none is to be had.
   ShardHost* TryLockAny();
   // Waits, unless the lock is held_long. For rare work that cannot easily be put aside.
@@ -141,6 +143,7 @@ class ShardLocks {
   void Release(ShardHost& host);
   void Release(ShardLock& lock);
   void ReleaseAll(const ShardHost* kept);
+  void EndPeriod();
   void RunPendingTasks();
 
   EventLoop* const loop_;
@@ -156,6 +159,8 @@ class ShardLocks {
   std::vector<std::pair<ShardHost*, std::function<void(ShardHost&)>>> tasks_;
   const ShardHost* timed_ = nullptr;  // a hold that is being timed
   uint64_t timed_since_ = 0;
+  uint64_t periods_ = 0;       // in which it has held any lock
+  uint64_t period_since_ = 0;  // 0: the present one is not timed
 };
 
 // Holds a shard's lock for a scope, if it is to be had. A lock that was held before stays so.

@@ -23,7 +23,9 @@ struct WriteGate {
   uint64_t changes = 0;
 
   // Whether commands for the slot need no further check.
-  bool Open(uint16_t slot) const { return !starting && !guard.any() && routing->Plain(slot); }
+  bool Open(uint16_t slot) const { return Open() && routing->Plain(slot); }
+  // The same, apart from routing.
+  bool Open() const { return !starting && !guard.any(); }
   bool is_primary() const { return routing->is_primary() && !guard.replica; }
 
   // Where a command runs, as far as the guard cares.

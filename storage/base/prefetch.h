@@ -13,9 +13,16 @@ inline void PrefetchToRead(const void* address) {
 }
 
 inline void PrefetchToWrite(const void* address) {
+#ifdef __x86_64__
+  // Without -mprfchw the built-in function fetches for reading, which leaves the line shared with other cores.
+  asm volatile("prefetchw (%0)" : : "r"(address));
+#else
   __builtin_prefetch(address, /*rw=*/1);
   asm volatile("");
+#endif
 }
+
+inline void PrefetchTo(bool write, const void* address) { write ? PrefetchToWrite(address) : PrefetchToRead(address); }
 
 }  // namespace skein::storage
 

@@ -9,6 +9,7 @@ namespace skein::storage {
 bool Defragmenter::Step(Keyspace& keyspace, Relocator* relocator) {
   // Empty buckets cost nothing of the budget.
   constexpr int kMostBuckets = 1024;
+  const Keyspace::Exclusive exclusive(&keyspace);
   for (int i = 0; i < kMostBuckets && !relocator->spent() && db_ < keyspace.databases(); ++i) {
     Database& database = keyspace.db(db_);
     if (!large_.empty()) {

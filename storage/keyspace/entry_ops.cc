@@ -179,16 +179,6 @@ bool EntryOps::RewriteLargeString(Entry* entry, std::string_view text, UnixMilli
   return WithExpiry(entry, expire_at) == entry;
 }
 
-void EntryOps::PrefetchString(const Entry* entry) {
-  // From there on the processor's own prefetcher keeps ahead.
-  constexpr size_t kMostBytes = 1280, kLine = 64;
-  const bool string = entry->type() == ValueType::kString;
-  if (!string && entry->type() != ValueType::kModule) return;
-  if (string && entry->form() == Entry::kFormExternal) return PrefetchToRead(GetBlob(entry));
-  const size_t bytes = std::min(SizeOf(entry), kMostBytes);
-  for (size_t at = kLine; at < bytes + kLine; at += kLine) PrefetchToRead(entry->bytes() + std::min(at, bytes - 1));
-}
-
 Entry* EntryOps::CopyEntry(const Entry* entry, std::string_view key, UnixMillis expire_at) {
   if (const auto repack = RowOf(entry->type()).repack) {
     if (Entry* const repacked = repack(*entry, key, expire_at)) return repacked;

@@ -51,8 +51,8 @@ class EntryOps {
   static bool RewriteString(Entry* entry, const StringValue& value, UnixMillis expire_at);
   // The same for a string that is longer than kEmbedLimit, before and after. Its memory_usage() may change.
   static bool RewriteLargeString(Entry* entry, std::string_view text, UnixMillis expire_at);
-  // Prefetches the start of a string or module value, once its entry is in the cache. Does nothing for other types.
-  static void PrefetchString(const Entry* entry);
+  // Of the entry itself, without what it points to.
+  static size_t SizeOf(const Entry* entry);
   // Sets or (kNoExpiry) clears the expiry. Returns the entry, or the one that replaces it (the old one is freed).
   static Entry* WithExpiry(Entry* entry, UnixMillis expire_at);
   // Overwrites a string from `offset` on; it is "raw" then, and has grown where it had to, with zeros up to `offset`.
@@ -101,7 +101,6 @@ class EntryOps {
   friend class ModuleEntry;
 
   static size_t SizeOf(size_t key_size, bool has_expiry, size_t value_size);
-  static size_t SizeOf(const Entry* entry);
   static Entry* New(std::string_view key, UnixMillis expire_at, uint32_t access, ValueType type, Entry::Form form,
                     size_t value_size);
   // A copy of the entry alone, which takes no share in what is outside of it.

@@ -39,6 +39,7 @@ Database::Database(uint32_t shard_index, uint32_t shard_count, uint64_t* sum, Le
 }
 
 Database::~Database() {
+  set_retired(nullptr);
   while (FreeSome(1u << 16)) {
   }
 }
@@ -101,7 +102,7 @@ void Database::PrefetchForInsert(const Key& key, bool expires) const {
   const uint32_t local = LocalOf(key.slot);
   if (const Page* const page = pages_[local / kPageSlots].page) PrefetchToRead(&page->entry_bytes[local % kPageSlots]);
   if (!expires) return;
-  PrefetchToRead(expires_.HeadOf(key.hash));
+  PrefetchToRead(expires_.PeekHead(key.hash));
   expiry_bounds_.PrefetchFor(key.hash);
 }
 
@@ -110,11 +111,10 @@ void Database::InsertIntoTable(const Key& key, Entry* entry) {
   DCHECK_EQ(SlotOf(local), key.slot) << "not a slot of this shard";
   PageRef& ref = pages_[local / kPageSlots];
   if (ref.page == nullptr) {
-    ref.page = static_cast<Page*>(AllocateLines(sizeof(Page)));
-    new (ref.page) Page();
+    StoreShared(ref.page, new (AllocateLines(sizeof(Page))) Page());
     context_.bytes += AllocationSize(sizeof(Page));
   }
-  ref.page->tables[local % kPageSlots].Insert(key.hash, entry, &context_);
+  ref.page->tables[local % kPageSlots].Insert(key.hash, entry, &context_, EntryOps::SizeOf(entry));
   ref.occupied |= uint64_t{1} << (local % kPageSlots);
   ++ref.keys;
   ++keys_;
@@ -143,9 +143,9 @@ Entry* Database::Extract(const Key& key) {
   --ref.keys;
   if (table.size() == 0) ref.occupied &= ~(uint64_t{1} << (local % kPageSlots));
   if (ref.keys == 0) {
-    std::free(ref.page);
-    context_.bytes -= AllocationSize(sizeof(Page));
-    ref = PageRef();
+    Page* const page = ref.page;
+    StoreShared(ref.page, nullptr);
+    context_.Free(page, sizeof(Page));
   }
   return entry;
 }
@@ -182,7 +182,7 @@ Entry* Database::Put(const Key& key, const StringValue& value, UnixMillis expire
   const size_t fresh_usage = fresh->memory_usage();
   CountEntryBytes(key.slot, fresh_usage - old->memory_usage());
   allocated_bytes_ += fresh_usage;
-  MutableTable(key.slot).Replace(at, fresh, &context_);
+  MutableTable(key.slot).Replace(at, fresh, &context_, EntryOps::SizeOf(fresh));
   UpdateIndexes(key, before, Indexed(fresh));
   return old;
 }
@@ -277,10 +277,7 @@ bool Database::FreeSome(size_t entries, Reclaimer* large) {
   while (freed < entries && free_page_ < pages_.size()) {
     PageRef& ref = pages_[free_page_];
     if (ref.occupied == 0) {
-      if (ref.page != nullptr) {
-        std::free(ref.page);
-        context_.bytes -= AllocationSize(sizeof(Page));
-      }
+      if (ref.page != nullptr) context_.Free(ref.page, sizeof(Page));
       ref = PageRef();
       ++free_page_;
       continue;
@@ -396,21 +393,33 @@ bool Database::RelocateIndexBucket(uint32_t index, Relocator* relocator) {
 
 Keyspace::Keyspace(uint32_t databases, uint32_t shard_index, uint32_t shard_count, BackgroundFree* background)
     : shard_index_(shard_index), shard_count_(shard_count), reclaimer_(std::make_unique<Reclaimer>(background)) {
-  for (uint32_t i = 0; i < databases; ++i) {
-    databases_.push_back(std::make_unique<Database>(shard_index, shard_count, &entry_bytes_, &level_totals_));
-  }
+  for (uint32_t i = 0; i < databases; ++i) databases_.push_back(NewDatabase());
 }
 
 Keyspace::~Keyspace() = default;
 
+std::unique_ptr<Database> Keyspace::NewDatabase() {
+  auto database = std::make_unique<Database>(shard_index_, shard_count_, &entry_bytes_, &level_totals_);
+  database->set_retired(&retired_);
+  return database;
+}
+
+void Keyspace::Swap(uint32_t a, uint32_t b) {
+  const Exclusive exclusive(this);
+  databases_[a].swap(databases_[b]);
+}
+
 std::unique_ptr<Database> Keyspace::Detach(uint32_t db) {
+  const Exclusive exclusive(this);
   databases_[db]->LeaveSum();
-  return std::exchange(databases_[db],
-                       std::make_unique<Database>(shard_index_, shard_count_, &entry_bytes_, &level_totals_));
+  databases_[db]->set_retired(nullptr);
+  return std::exchange(databases_[db], NewDatabase());
 }
 
 void Keyspace::Attach(uint32_t db, std::unique_ptr<Database> detached) {
   CHECK_EQ(databases_[db]->size(), 0u);
+  const Exclusive exclusive(this);
+  detached->set_retired(&retired_);
   detached->JoinSum(&entry_bytes_, &level_totals_);
   databases_[db] = std::move(detached);
 }
@@ -433,6 +442,9 @@ uint64_t Keyspace::allocated_bytes() const {
 
 uint64_t Keyspace::reclaiming_bytes() const { return reclaimer_->bytes(); }
 
-bool Keyspace::Reclaim() { return reclaimer_->Step(); }
+bool Keyspace::Reclaim() {
+  retired_.Collect();
+  return reclaimer_->Step();
+}
 
 }  // namespace skein::storage

@@ -70,7 +70,7 @@ class Database {
     const size_t fresh_usage = fresh->memory_usage();
     CountEntryBytes(key.slot, fresh_usage - usage);
     allocated_bytes_ += fresh != old ? fresh_usage : fresh_usage - std::min(usage, fresh_usage);
-    if (fresh != old) MutableTable(key.slot).Replace(at, fresh, &context_);
+    if (fresh != old) MutableTable(key.slot).Replace(at, fresh, &context_, EntryOps::SizeOf(fresh));
     UpdateIndexes(key, before, Indexed(fresh));
   }
   // See EntryOps::WriteString. The key exists.
@@ -83,6 +83,15 @@ class Database {
   void Insert(const Key& key, Entry* entry);
   // Extract and free. False if there is none.
   bool Erase(const Key& key);
+
+  // The table of a slot, or null. Like Table's Peek functions, other threads may call it.
+  const Table* PeekTable(uint16_t slot) const {
+    const uint32_t local = LocalOf(slot);
+    const Page* const page = LoadShared(pages_[local / kPageSlots].page);
+    return page == nullptr ? nullptr : &page->tables[local % kPageSlots];
+  }
+  // See TableContext::retired.
+  void set_retired(RetiredMemory* retired) { context_.retired = retired; }
 
   // Prefetches what inserting the key touches besides its table.
   void PrefetchForInsert(const Key& key, bool expires) const;
@@ -168,8 +177,6 @@ class Database {
   bool RelocateIndexBucket(uint32_t index, Relocator* relocator);
 
  private:
-  friend class Prefetcher;
-
   static constexpr uint32_t kPageSlots = 64;
   struct Page {
     Table tables[kPageSlots];
@@ -238,7 +245,7 @@ class Database {
   const uint64_t reciprocal_;
   const uint32_t locals_;
   std::vector<PageRef> pages_;
-  uint64_t keys_ = 0;
+  alignas(64) uint64_t keys_ = 0;  // apart from what other threads read
   uint64_t entry_bytes_ = 0;
   uint64_t allocated_bytes_ = 0;
   uint64_t sum_of_its_own_ = 0;
@@ -276,7 +283,26 @@ class Keyspace {
   uint32_t databases() const { return static_cast<uint32_t>(databases_.size()); }
   Database& db(uint32_t i) { return *databases_[i]; }
   const Database& db(uint32_t i) const { return *databases_[i]; }
-  void Swap(uint32_t a, uint32_t b) { databases_[a].swap(databases_[b]); }
+  // For a thread without the shard's lock, which may give it to a Prefetcher until its section ends. Null: not now.
+  const Database* PeekDatabase(uint32_t i, const EpochReader::Section& /*section*/) const {
+    return exclusive_.load(std::memory_order_acquire) ? nullptr : databases_[i].get();
+  }
+  // While it lives, no such thread reads the keyspace.
+  class Exclusive {
+   public:
+    explicit Exclusive(Keyspace* keyspace) : flag_(keyspace->exclusive_) {
+      flag_.store(true);
+      WaitForReaders();
+    }
+    ~Exclusive() { flag_.store(false, std::memory_order_release); }
+    Exclusive(const Exclusive&) = delete;
+    Exclusive& operator=(const Exclusive&) = delete;
+
+   private:
+    std::atomic<bool>& flag_;
+  };
+
+  void Swap(uint32_t a, uint32_t b);
   // Empties a database at once and returns what it held, to be given to FreeLater in the end.
   std::unique_ptr<Database> Detach(uint32_t db);
   // Replaces an empty database, which no snapshot uses, with one detached from a keyspace of the same slots.
@@ -301,10 +327,15 @@ class Keyspace {
   Reclaimer* reclaimer() { return reclaimer_.get(); }
 
  private:
+  std::unique_ptr<Database> NewDatabase();
+
+  uint64_t entry_bytes_ = 0;
+  RetiredMemory retired_;
+  LevelTotals level_totals_;
+  // From here on, members rarely change.
+  alignas(64) std::atomic<bool> exclusive_{false};
   const uint32_t shard_index_;
   const uint32_t shard_count_;
-  uint64_t entry_bytes_ = 0;
-  LevelTotals level_totals_;
   std::vector<std::unique_ptr<Database>> databases_;
   std::unique_ptr<Reclaimer> reclaimer_;
 };

@@ -1,50 +1,58 @@
 #include "storage/keyspace/prefetcher.h"
 
+#include <algorithm>
+#include <span>
+#include <utility>
+
 #include "storage/base/prefetch.h"
 #include "storage/keyspace/keyspace.h"
 
 namespace skein::storage {
+namespace {
 
-void Prefetcher::Add(const Database& database, const Key& key, bool string) {
-  // A smaller string has been fetched with its entry.
-  constexpr uint64_t kSmallEntry = 64;
-  const Table& table = database.SlotTable(key.slot);
-  PrefetchToRead(&table);
-  lookups_.push_back({&table, key.hash, string && database.entry_bytes_ > database.keys_ * kSmallEntry});
+void PrefetchEntry(uint64_t word, Prefetcher::Use use) {
+  constexpr size_t kLine = 64, kStart = 256;
+  const auto* const entry = reinterpret_cast<const char*>(Bucket::EntryOf(word));
+  const size_t bytes = use.whole ? Bucket::SizeHintOf(word) : std::min(Bucket::SizeHintOf(word), kStart);
+  for (size_t at = 0; at < bytes; at += kLine) PrefetchTo(use.writes, entry + at);
+  PrefetchTo(use.writes, entry + bytes - 1);
 }
 
-inline bool Prefetcher::Search(Lookup* lookup) {
-  if (lookup->bucket == nullptr) return false;
-  lookup->entry = Table::LikelyEntry(*lookup->bucket, lookup->hash);
-  if (lookup->entry == nullptr) {
-    lookup->bucket = lookup->bucket->next();
-    if (lookup->bucket != nullptr) PrefetchToRead(lookup->bucket);
-    return lookup->bucket != nullptr;
-  }
-  lookup->bucket = nullptr;
-  PrefetchToRead(lookup->entry);
-  PrefetchToRead(reinterpret_cast<const char*>(lookup->entry) + 40);  // a 48-byte entry often lies on two lines
-  return false;
+}  // namespace
+
+void Prefetcher::Add(const Database& database, const Key& key, Use use) {
+  const Table* const table = database.PeekTable(key.slot);
+  if (table == nullptr) return;
+  PrefetchToRead(table);
+  lookups_[size_] = {table, key.hash, nullptr, use};
+  if (++size_ == lookups_.size()) Run();
 }
 
 void Prefetcher::Run() {
-  bool overflows = false, strings = false;
-  for (Lookup& lookup : lookups_) {
-    lookup.bucket = lookup.table->HeadOf(lookup.hash);
+  std::span<Lookup> open(lookups_.data(), std::exchange(size_, 0));
+  for (Lookup& lookup : open) {
+    lookup.bucket = lookup.table->PeekHead(lookup.hash);
     if (lookup.bucket != nullptr) PrefetchToRead(lookup.bucket);
-    strings |= lookup.string;
   }
-  for (Lookup& lookup : lookups_) overflows |= Search(&lookup);
-  // A chain of more than two buckets is rare.
-  if (overflows) {
-    for (Lookup& lookup : lookups_) Search(&lookup);
-  }
-  if (strings) {
-    for (const Lookup& lookup : lookups_) {
-      if (lookup.string && lookup.entry != nullptr) EntryOps::PrefetchString(lookup.entry);
+  // A longer chain is rare.
+  constexpr int kBuckets = 2;
+  for (int i = 0; i < kBuckets; ++i) {
+    size_t left = 0;
+    for (const Lookup& lookup : open) {
+      if (lookup.bucket == nullptr) continue;
+      if (const uint64_t word = Table::PeekWord(*lookup.bucket, lookup.hash); word != 0) {
+        PrefetchEntry(word, lookup.use);
+      } else if (const Bucket* const next = lookup.bucket->PeekNext()) {
+        PrefetchToRead(next);
+        open[left++] = {lookup.table, lookup.hash, next, lookup.use};
+      } else if (lookup.use.writes) {
+        // It will be inserted.
+        PrefetchToWrite(lookup.bucket);
+        PrefetchToWrite(lookup.table);
+      }
     }
+    open = open.first(left);
   }
-  lookups_.clear();
 }
 
 }  // namespace skein::storage

@@ -1,14 +1,15 @@
 // Fetches the memory that several lookups will read, so that their cache misses overlap.
 //
 // A lookup reads a table, a bucket and an entry, and finds each through the one before. The prefetcher takes all
-// lookups through one of these steps before the next. It changes nothing.
+// lookups through one of these steps before the next. It changes nothing, and reads no entry.
 //
-// One thread, which must keep the databases from changing between Add and Run.
+// One thread. From Add to Run it either owns the databases and does not change them, or is in an EpochReader::Section.
 #ifndef SKEIN_STORAGE_KEYSPACE_PREFETCHER_H_
 #define SKEIN_STORAGE_KEYSPACE_PREFETCHER_H_
 
+#include <array>
+#include <cstddef>
 #include <cstdint>
-#include <vector>
 
 #include "storage/base/types.h"
 
@@ -16,13 +17,16 @@ namespace skein::storage {
 
 struct Bucket;
 class Database;
-class Entry;
 class Table;
 
 class Prefetcher {
  public:
-  // `string`: the bytes of a string or module value are fetched too.
-  void Add(const Database& database, const Key& key, bool string = false);
+  struct Use {
+    bool whole;   // of a large entry, more than the start is needed
+    bool writes;  // so other cores must give up their copies
+  };
+
+  void Add(const Database& database, const Key& key, Use use = {});
   // Fetches for the keys that have been added, and forgets them.
   void Run();
 
@@ -30,15 +34,12 @@ class Prefetcher {
   struct Lookup {
     const Table* table;
     uint64_t hash;
-    bool string;
-    const Bucket* bucket = nullptr;  // to be searched next
-    const Entry* entry = nullptr;
+    const Bucket* bucket;  // to be searched next
+    Use use;
   };
 
-  // Searches the lookup's bucket. Returns true if another bucket has to be searched.
-  static bool Search(Lookup* lookup);
-
-  std::vector<Lookup> lookups_;
+  std::array<Lookup, 128> lookups_{};
+  size_t size_ = 0;
 };
 
 }  // namespace skein::storage

@@ -46,10 +46,7 @@ void* NewLines(size_t buckets, TableContext* context) {
   return AllocateLines(bytes);
 }
 
-void FreeLines(void* p, size_t buckets, TableContext* context) {
-  context->bytes -= AllocationSize(buckets * sizeof(Bucket));
-  std::free(p);
-}
+void FreeLines(void* p, size_t buckets, TableContext* context) { context->Free(p, buckets * sizeof(Bucket)); }
 
 void* NewDirectory(uint32_t capacity, TableContext* context) {
   const size_t bytes = capacity * sizeof(void*);
@@ -57,10 +54,7 @@ void* NewDirectory(uint32_t capacity, TableContext* context) {
   return Allocate(bytes);
 }
 
-void FreeDirectory(void* p, uint32_t capacity, TableContext* context) {
-  context->bytes -= AllocationSize(capacity * sizeof(void*));
-  std::free(p);
-}
+void FreeDirectory(void* p, uint32_t capacity, TableContext* context) { context->Free(p, capacity * sizeof(void*)); }
 
 // A directory of `used` pointers gets room for `wanted`.
 void* ResizeDirectory(void* p, uint32_t used, uint32_t wanted, TableContext* context) {
@@ -75,7 +69,33 @@ void* ResizeDirectory(void* p, uint32_t used, uint32_t wanted, TableContext* con
   return fresh;
 }
 
+// The lower 48 bits of the entry's word.
+uint64_t SizedPointer(const Entry* entry, size_t bytes) {
+  const auto address = reinterpret_cast<uint64_t>(entry);
+  DCHECK_EQ(address & ~Bucket::kEntryMask, 0u);
+  uint64_t hint = 0;
+  while (hint < Bucket::kSizeMask && Bucket::kSizeHints[hint] < bytes) ++hint;
+  return address | hint;
+}
+
+// The writer's side of a sequence lock.
+class Resizing {
+ public:
+  explicit Resizing(uint32_t* count) : count_(*count) { StoreShared(count_, count_ + 1); }
+  ~Resizing() { StoreShared(count_, count_ + 1); }
+  Resizing(const Resizing&) = delete;
+  Resizing& operator=(const Resizing&) = delete;
+
+ private:
+  uint32_t& count_;
+};
+
 }  // namespace
+
+void TableContext::Free(void* allocation, size_t size) {
+  bytes -= AllocationSize(size);
+  retired != nullptr ? retired->Add(allocation) : std::free(allocation);
+}
 
 void Table::TakeVersion(Bucket* head, TableContext* context) {
   if (context->saver != nullptr) context->saver->Save(*head);
@@ -109,7 +129,7 @@ Table::Position Table::FindEntry(uint64_t hash, const Entry* entry) const {
   const uint64_t wanted = TagOf(hash) | reinterpret_cast<uint64_t>(entry);
   for (Bucket* b = head; b != nullptr; b = b->next()) {
     for (uint64_t& word : b->words) {
-      if (word == wanted) return {head, &word};
+      if ((word & ~Bucket::kSizeMask) == wanted) return {head, &word};
     }
   }
   return {};
@@ -134,7 +154,7 @@ void Table::RelocateBucket(uint32_t index, Relocator* relocator, absl::FunctionR
     if (b->next() != nullptr) b->set_next(relocator->Relocate(b->next()));
     for (uint64_t& word : b->words) {
       if (word == 0) return;
-      word = (word & ~Bucket::kPointerMask) | reinterpret_cast<uint64_t>(relocate(Bucket::EntryOf(word)));
+      word = (word & ~Bucket::kEntryMask) | reinterpret_cast<uint64_t>(relocate(Bucket::EntryOf(word)));
     }
   }
 }
@@ -144,7 +164,7 @@ void Table::Append(Bucket* head, uint64_t word, TableContext* context) {
   while (b->words[Bucket::kEntries - 1] != 0 && b->next() != nullptr) b = b->next();
   for (uint64_t& place : b->words) {
     if (place != 0) continue;
-    place = word;
+    StoreShared(place, word);
     return;
   }
   auto* fresh = static_cast<Bucket*>(NewLines(1, context));
@@ -154,21 +174,20 @@ void Table::Append(Bucket* head, uint64_t word, TableContext* context) {
   b->set_next(fresh);
 }
 
-void Table::Insert(uint64_t hash, Entry* entry, TableContext* context) {
-  DCHECK_EQ(reinterpret_cast<uint64_t>(entry) >> 48, 0u);
+void Table::Insert(uint64_t hash, Entry* entry, TableContext* context, size_t bytes) {
   if (buckets_ == 0) {
     AddLast(context);
   }
   Bucket* const head = At(IndexOf(hash));
   BeforeBucketChange(head, context);
-  Append(head, TagOf(hash) | reinterpret_cast<uint64_t>(entry), context);
+  Append(head, TagOf(hash) | SizedPointer(entry, bytes), context);
   ++size_;
   if (size_ > GrowAbove(buckets_) && buckets_ < kMaxBuckets) Split(context);
 }
 
-void Table::Replace(Position at, Entry* entry, TableContext* context) {
+void Table::Replace(Position at, Entry* entry, TableContext* context, size_t bytes) {
   BeforeBucketChange(at.head, context);
-  *at.word = (*at.word & ~Bucket::kPointerMask) | reinterpret_cast<uint64_t>(entry);
+  StoreShared(*at.word, (*at.word & ~Bucket::kPointerMask) | SizedPointer(entry, bytes));
 }
 
 void Table::Erase(Position at, TableContext* context) {
@@ -181,8 +200,8 @@ void Table::Erase(Position at, TableContext* context) {
   }
   uint32_t last = Bucket::kEntries - 1;
   while (b->words[last] == 0) --last;
-  *at.word = b->words[last];
-  b->words[last] = 0;
+  StoreShared(*at.word, b->words[last]);
+  StoreShared(b->words[last], 0);
   if (last == 0 && before != nullptr) {
     before->set_next(nullptr);
     FreeLines(b, 1, context);
@@ -218,7 +237,7 @@ void Table::Split(TableContext* context) {
     for (uint64_t& place : b->words) {
       const uint64_t word = place;
       if (word == 0) break;
-      place = 0;
+      StoreShared(place, 0);
       ++context->moves;
       const uint64_t bits = by_tag ? word >> 56 : HashKey(Bucket::EntryOf(word)->key());
       if ((bits & bit) != 0) {
@@ -229,7 +248,7 @@ void Table::Split(TableContext* context) {
         keep = keep->next();
         kept = 0;
       }
-      keep->words[kept++] = word;
+      StoreShared(keep->words[kept++], word);
     }
   }
   Bucket* rest = keep->next();
@@ -277,6 +296,7 @@ Bucket** Table::SegmentPlace(uint32_t segment, uint32_t segments) {
 }
 
 void Table::AddLast(TableContext* context) {
+  const Resizing resizing(&resizes_);
   const uint32_t segment = buckets_ >> kSegmentBits;
   const uint32_t used = buckets_ & (kSegmentBuckets - 1);
   const uint32_t capacity = SegmentCapacity(segment, used + 1, kSegmentBuckets);
@@ -285,35 +305,39 @@ void Table::AddLast(TableContext* context) {
     if (segment == 1) {
       auto** directory = static_cast<void**>(NewDirectory(DirectoryCapacity(2), context));
       directory[0] = root_;
-      root_ = directory;
+      StoreShared(root_, directory);
     } else if (segment > 1 && segment < kDirectory) {
-      root_ = ResizeDirectory(root_, segment, segment + 1, context);
+      StoreShared(root_, ResizeDirectory(root_, segment, segment + 1, context));
     } else if (segment >= kDirectory && segment % kDirectory == 0) {
       const uint32_t leaves = segment >> kDirectoryBits;
       if (leaves == 1) {
         auto** top = static_cast<void**>(NewDirectory(DirectoryCapacity(2), context));
         top[0] = root_;
-        root_ = top;
+        StoreShared(root_, top);
       } else {
-        root_ = ResizeDirectory(root_, leaves, leaves + 1, context);
+        StoreShared(root_, ResizeDirectory(root_, leaves, leaves + 1, context));
       }
-      static_cast<void**>(root_)[leaves] = NewDirectory(kDirectory, context);
+      StoreShared(static_cast<void**>(root_)[leaves], NewDirectory(kDirectory, context));
     }
-    *SegmentPlace(segment, segment + 1) = static_cast<Bucket*>(NewLines(capacity, context));
+    StoreShared(*SegmentPlace(segment, segment + 1), static_cast<Bucket*>(NewLines(capacity, context)));
   } else if (const uint32_t old = SegmentCapacity(segment, used, kSegmentBuckets); old != capacity) {
     Bucket** const place = SegmentPlace(segment, segment + 1);
     auto* fresh = static_cast<Bucket*>(NewLines(capacity, context));
     std::memcpy(static_cast<void*>(fresh), *place, used * sizeof(Bucket));
     context->moves += used;
     FreeLines(*place, old, context);
-    *place = fresh;
+    StoreShared(*place, fresh);
   }
-  std::memset(static_cast<void*>(*SegmentPlace(segment, segment + 1) + used), 0, sizeof(Bucket));
-  ++buckets_;
+  // A reader may still have this bucket from before the table shrank.
+  Bucket& last = (*SegmentPlace(segment, segment + 1))[used];
+  for (uint64_t& word : last.words) StoreShared(word, 0);
+  StoreShared(last.link, 0);
+  StoreShared(buckets_, buckets_ + 1);
 }
 
 void Table::RemoveLast(TableContext* context) {
-  --buckets_;
+  const Resizing resizing(&resizes_);
+  StoreShared(buckets_, buckets_ - 1);
   const uint32_t segment = buckets_ >> kSegmentBits;
   const uint32_t used = buckets_ & (kSegmentBuckets - 1);
   Bucket** const place = SegmentPlace(segment, segment + 1);
@@ -325,28 +349,28 @@ void Table::RemoveLast(TableContext* context) {
     std::memcpy(static_cast<void*>(fresh), *place, used * sizeof(Bucket));
     context->moves += used;
     FreeLines(*place, old, context);
-    *place = fresh;
+    StoreShared(*place, fresh);
     return;
   }
   // The segment goes, and perhaps directory room with it. `segment` is how many are left.
   FreeLines(*place, old, context);
   if (segment == 0) {
-    root_ = nullptr;
+    StoreShared(root_, nullptr);
   } else if (segment == 1) {
     void* const first = static_cast<void**>(root_)[0];
     FreeDirectory(root_, DirectoryCapacity(2), context);
-    root_ = first;
+    StoreShared(root_, first);
   } else if (segment < kDirectory) {
-    root_ = ResizeDirectory(root_, segment + 1, segment, context);
+    StoreShared(root_, ResizeDirectory(root_, segment + 1, segment, context));
   } else if (segment % kDirectory == 0) {
     const uint32_t leaves = segment >> kDirectoryBits;
     FreeDirectory(static_cast<void**>(root_)[leaves], kDirectory, context);
     if (leaves == 1) {
       void* const first = static_cast<void**>(root_)[0];
       FreeDirectory(root_, DirectoryCapacity(2), context);
-      root_ = first;
+      StoreShared(root_, first);
     } else {
-      root_ = ResizeDirectory(root_, leaves + 1, leaves, context);
+      StoreShared(root_, ResizeDirectory(root_, leaves + 1, leaves, context));
     }
   }
 }

@@ -1,7 +1,9 @@
 // A hash table of entries that grows and shrinks one bucket at a time: linear hashing over cache-line buckets.
 //
-// A bucket is 64 bytes: seven entry pointers, whose upper 16 bits carry a tag of the hash, and a word with the pointer
-// to an overflow bucket and the bucket's version. With n buckets, and 2^L <= n < 2^(L+1), a hash belongs to the bucket
+// A bucket is 64 bytes: seven entry pointers, and a word with the pointer to an overflow bucket and the bucket's
+// version. An entry pointer carries a tag of the hash in its upper 16 bits, and the entry's rough size in its lowest 3.
+//
+// With n buckets, and 2^L <= n < 2^(L+1), a hash belongs to the bucket
 // of its low L+1 bits if there is one of that number, else to that of its low L bits. Growing splits one bucket in two,
 // shrinking merges two in one, so no operation ever moves more than a chain of entries and, at most, copies one
 // segment.
@@ -9,7 +11,11 @@
 // Buckets stand in segments of 8 KiB. Only the last one is smaller, in steps, as long as the table is small; one
 // segment needs no directory, up to 512 need one, more need two levels of them.
 //
-// Which entries a table holds is its owner's business: it never frees one. Thread: the owner's.
+// Which entries a table holds is its owner's business: it never frees one.
+//
+// Thread: the owner's. If TableContext::retired is set, other threads may call the Peek functions during an
+// EpochReader::Section. Their results may be out of date, and only serve for prefetching.
+//
 // Source: W. Litwin, "Linear hashing: a new tool for file and table addressing" (1980).
 #ifndef SKEIN_STORAGE_KEYSPACE_TABLE_H_
 #define SKEIN_STORAGE_KEYSPACE_TABLE_H_
@@ -18,12 +24,14 @@
 #include <emmintrin.h>
 #endif
 
+#include <algorithm>
 #include <bit>
 #include <cstddef>
 #include <cstdint>
 #include <string_view>
 
 #include "absl/functional/function_ref.h"
+#include "storage/base/epochs.h"
 #include "storage/base/relocator.h"
 #include "storage/keyspace/entry.h"
 
@@ -54,20 +62,30 @@ struct TableContext {
   uint16_t version = 0;
   // Null while no snapshot runs.
   BucketSaver* saver = nullptr;
+  // Null if no other thread reads the tables.
+  RetiredMemory* retired = nullptr;
+
+  // Frees an allocation of `size` bytes, which new readers can no longer reach.
+  void Free(void* allocation, size_t size);
 };
 
 struct alignas(64) Bucket {
   static constexpr uint32_t kEntries = 7;
   static constexpr uint64_t kPointerMask = (uint64_t{1} << 48) - 1;
+  static constexpr uint64_t kSizeMask = 7, kEntryMask = kPointerMask & ~kSizeMask;
+  // Beyond the last size, the processor's own prefetcher keeps ahead.
+  static constexpr uint16_t kSizeHints[kSizeMask + 1] = {48, 96, 160, 256, 384, 576, 832, 1152};
 
   // Dense over the whole chain: the first empty word (0) ends it.
   uint64_t words[kEntries];
   uint64_t link;
 
   // NOLINTBEGIN(performance-no-int-to-ptr): the pointer's upper bits are the tag's.
-  static Entry* EntryOf(uint64_t word) { return reinterpret_cast<Entry*>(word & kPointerMask); }
+  static Entry* EntryOf(uint64_t word) { return reinterpret_cast<Entry*>(word & kEntryMask); }
   Bucket* next() const { return reinterpret_cast<Bucket*>(link & kPointerMask); }
+  const Bucket* PeekNext() const { return reinterpret_cast<Bucket*>(LoadShared(link) & kPointerMask); }
   // NOLINTEND(performance-no-int-to-ptr)
+  static size_t SizeHintOf(uint64_t word) { return kSizeHints[word & kSizeMask]; }
   // Bit i is set if word i has this tag, or is empty and the tag is 0. A search with branches would be mispredicted
   // for most keys.
   uint32_t Matches(uint64_t tag) const {
@@ -87,10 +105,10 @@ struct alignas(64) Bucket {
     return matches;
 #endif
   }
-  void set_next(Bucket* b) { link = (link & ~kPointerMask) | reinterpret_cast<uint64_t>(b); }
+  void set_next(Bucket* b) { StoreShared(link, (link & ~kPointerMask) | reinterpret_cast<uint64_t>(b)); }
   // Of the chain that starts here.
   uint16_t version() const { return static_cast<uint16_t>(link >> 48); }
-  void set_version(uint16_t v) { link = (link & kPointerMask) | (uint64_t{v} << 48); }
+  void set_version(uint16_t v) { StoreShared(link, (link & kPointerMask) | (uint64_t{v} << 48)); }
 };
 static_assert(sizeof(Bucket) == 64);
 
@@ -124,12 +142,12 @@ class alignas(32) Table {
   Position Find(uint64_t hash, std::string_view key) const;
   // The position of this very entry, which is not looked at.
   Position FindEntry(uint64_t hash, const Entry* entry) const;
-  // `entry`'s key is not in the table. Splits at most one bucket.
-  void Insert(uint64_t hash, Entry* entry, TableContext* context);
+  // `entry`'s key is not in the table. Splits at most one bucket. `bytes`: how much of the entry to prefetch.
+  void Insert(uint64_t hash, Entry* entry, TableContext* context, size_t bytes = 0);
   // Merges at most one pair of buckets.
   void Erase(Position at, TableContext* context);
   // Puts another entry of the same key in its place.
-  void Replace(Position at, Entry* entry, TableContext* context);
+  void Replace(Position at, Entry* entry, TableContext* context, size_t bytes = 0);
   // Must precede every change of a bucket's chain and of what its entries hold (access data excepted). The one place
   // where a snapshot saves a bucket before it changes.
   static void BeforeBucketChange(Bucket* head, TableContext* context) {
@@ -143,23 +161,35 @@ class alignas(32) Table {
   Bucket* BucketAt(uint32_t index) const { return At(index); }
 
   // The number of the bucket for this hash, in a table that has buckets.
-  uint32_t IndexOf(uint64_t hash) const {
-    const uint32_t half = FloorPow2(buckets_);
-    const auto index = static_cast<uint32_t>(hash & ((uint64_t{half} << 1) - 1));
-    return index < buckets_ ? index : index & (half - 1);
+  uint32_t IndexOf(uint64_t hash) const { return IndexAmong(hash, buckets_); }
+  // The first bucket that Find(hash) reads; null if the table has none, or is being resized.
+  const Bucket* PeekHead(uint64_t hash) const {
+    const uint32_t resizes = LoadShared(resizes_), buckets = LoadShared(buckets_);
+    if (buckets == 0 || resizes % 2 != 0) return nullptr;
+    const uint32_t index = IndexAmong(hash, buckets), segment = index >> kSegmentBits;
+    const auto load = [&](void* const& pointer) {
+      void* const value = LoadShared(pointer);
+      return LoadShared(resizes_) == resizes ? value : nullptr;
+    };
+    void* at = load(root_);
+    if (at != nullptr && buckets > kSegmentBuckets * kDirectory)
+      at = load(static_cast<void**>(at)[segment >> kDirectoryBits]);
+    if (at != nullptr && buckets > kSegmentBuckets) at = load(static_cast<void**>(at)[segment & (kDirectory - 1)]);
+    return at == nullptr ? nullptr : static_cast<const Bucket*>(at) + (index & (kSegmentBuckets - 1));
   }
-  // The first bucket that Find(hash) reads; null if the table has none.
-  const Bucket* HeadOf(uint64_t hash) const { return buckets_ == 0 ? nullptr : At(IndexOf(hash)); }
-  // The entry of one bucket that Find(hash) will most likely return, or null. Reads no entry.
-  static const Entry* LikelyEntry(const Bucket& bucket, uint64_t hash) {
-    const uint32_t matches = bucket.Matches(TagOf(hash));
-    return matches == 0 ? nullptr : Bucket::EntryOf(bucket.words[std::countr_zero(matches)]);
+  // The word of one bucket whose entry Find(hash) will most likely return, or 0. Only the owner may read that entry.
+  static uint64_t PeekWord(const Bucket& bucket, uint64_t hash) {
+    const uint64_t tag = TagOf(hash);
+    uint64_t least = UINT64_MAX;
+#pragma GCC unroll 7
+    for (const uint64_t& word : bucket.words) least = std::min(least, LoadShared(word) ^ tag);
+    return least <= Bucket::kPointerMask ? least ^ tag : 0;
   }
   // Hints the start of each entry in one bucket.
   static void PrefetchEntries(const Bucket& bucket);
 
   // Relocates the memory of bucket `index` < buckets(), and replaces each of its entries with what `relocate` returns.
-  // A snapshot does not count this as a change.
+  // A snapshot does not count this as a change. No other thread may read the table meanwhile.
   void RelocateBucket(uint32_t index, Relocator* relocator, absl::FunctionRef<Entry*(Entry*)> relocate);
 
   // SCAN. A cursor is a point in the order of bit-reversed hashes, stored reversed, so that 0 is the start; it has at
@@ -219,6 +249,13 @@ class alignas(32) Table {
 
   static uint32_t FloorPow2(uint32_t n) { return 1u << (31 - __builtin_clz(n)); }
 
+  static uint32_t IndexAmong(uint64_t hash, uint32_t buckets) {
+    const uint32_t half = FloorPow2(buckets);
+    const auto index = static_cast<uint32_t>(hash & ((uint64_t{half} << 1) - 1));
+    // A branch would often be mispredicted.
+    return index - (half & -uint32_t{index >= buckets});
+  }
+
   // How many low bits of the hash all entries of a bucket share.
   uint32_t DepthOf(uint32_t index) const {
     const uint32_t bits = 31 - __builtin_clz(buckets_);
@@ -247,6 +284,7 @@ class alignas(32) Table {
   void* root_ = nullptr;
   uint64_t size_ = 0;
   uint32_t buckets_ = 0;
+  uint32_t resizes_ = 0;  // a sequence lock for root_, buckets_ and the directories: odd while they change
 };
 static_assert(sizeof(Table) == 32);
 

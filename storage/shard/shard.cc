@@ -43,12 +43,6 @@ void Shard::AddListener(std::unique_ptr<EffectListener> listener) { listeners_.p
   std::erase_if(listeners_, [this](const auto& listener) { return !listener->OnRecordEnd(*this); });
 }
 
-void Shard::Begin(UnixMillis now, bool admitted) {
-  now_ = now;
-  // What deletes saves a bucket first.
-  deletes_expired_ = decides_expiry_ && (admitted || !SnapshotDelaysExpiry());
-}
-
 bool Shard::SnapshotDelaysExpiry() const { return snapshot_ != nullptr && snapshot_->overfull(); }
 
 void Shard::AddDisposable(std::span<const std::string_view> arguments) {
@@ -73,8 +67,8 @@ Lsn Shard::End() {
 
 // ---- Lookup --------------------------------------------------------------------------------------------------------
 
-void Shard::Prefetch(uint32_t db, const Key& key, Prefetcher* prefetcher, bool string) const {
-  prefetcher->Add(keyspace_->db(db), key, string);
+void Shard::Prefetch(uint32_t db, const Key& key, Prefetcher* prefetcher) const {
+  prefetcher->Add(keyspace_->db(db), key);
 }
 
 Shard::FieldHint Shard::PrefetchPiece(uint32_t db, const Key& key, std::string_view field) const {

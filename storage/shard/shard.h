@@ -137,7 +137,11 @@ class Shard {
   // expiry decision inside it uses this one value. All effects inside one bracket are one record.
   // `admitted`: MayWrite has been asked. If not (a read), keys whose time has passed are not deleted while the snapshot
   // has no room, only reported absent.
-  void Begin(UnixMillis now, bool admitted = true);
+  void Begin(UnixMillis now, bool admitted = true) {
+    now_ = now;
+    // What deletes saves a bucket first.
+    deletes_expired_ = decides_expiry_ && (admitted || snapshot_ == nullptr || !SnapshotDelaysExpiry());
+  }
   // Lets the shard read the large ones among these arguments with CopyOnce, unless they are keys. They must be on the
   // heap and stay there until End.
   void AddDisposable(std::span<const std::string_view> arguments);
@@ -148,8 +152,8 @@ class Shard {
   SlotGuard& slot_guard() { return slot_guard_; }
 
   // ---- Lookup
-  // Adds the memory that Find(db, key) will read. See Prefetcher::Add.
-  void Prefetch(uint32_t db, const Key& key, Prefetcher* prefetcher, bool string = false) const;
+  // Adds the memory that Find(db, key) will read.
+  void Prefetch(uint32_t db, const Key& key, Prefetcher* prefetcher) const;
   // Prefetches a field of a hash or a member of a set, after its key: what leads to it, then itself.
   struct FieldHint {
     const char* piece = nullptr;          // of the hash, that would hold it; null: the key holds none

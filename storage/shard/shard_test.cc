@@ -279,7 +279,7 @@ TEST_F(ShardTest, PrefetchChangesNothing) {
   const Picture before = PictureOf(shard);
   Prefetcher prefetcher;
   for (int i = 0; i < 6000; ++i) {
-    shard.Prefetch(0, "{p}" + std::to_string(i), &prefetcher, /*string=*/true);
+    shard.Prefetch(0, "{p}" + std::to_string(i), &prefetcher);
     shard.Prefetch(i % 2, std::to_string(i), &prefetcher);  // mostly in tables without buckets
     if (i % 100 == 99) prefetcher.Run();
   }

@@ -97,6 +97,7 @@ LoopStats Figures::Total() const {
     sum.wait_timeouts += s.wait_timeouts;
     sum.lock_holds += s.lock_holds;
     sum.lock_hold_nanos += s.lock_hold_nanos;
+    sum.lock_time_nanos += s.lock_time_nanos;
     sum.lock_spins += s.lock_spins;
     sum.lock_waits += s.lock_waits;
     sum.script_restarts += s.script_restarts;

@@ -128,6 +128,7 @@ void SkeinStats(const InfoView& v) {
   v.Line("commands_handed_over", t.handed_over);
   v.Line("shard_lock_holds", t.lock_holds);
   v.Line("shard_lock_hold_usec", t.lock_hold_nanos / 1000);
+  v.Line("shard_lock_time_usec", t.lock_time_nanos / 1000);
   v.Line("shard_lock_spins", t.lock_spins);
   v.Line("shard_lock_waits", t.lock_waits);
   v.Line("script_restarts", t.script_restarts);

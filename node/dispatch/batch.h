@@ -1,0 +1,43 @@
+// The commands that have been parsed together from one session's input.
+#ifndef SKEIN_NODE_DISPATCH_BATCH_H_
+#define SKEIN_NODE_DISPATCH_BATCH_H_
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <string_view>
+#include <vector>
+
+#include "node/dispatch/prepared.h"
+#include "node/resp/resp.h"
+#include "node/stats/command_meter.h"
+
+namespace skein::node {
+
+struct CommandBatch {
+  // Enough to pay for moving the state of the storage shards to this core's cache.
+  static constexpr size_t kMostCommands = 128;
+  // More lines than this would be displaced from the cache before they are used.
+  static constexpr size_t kMostFurtherKeys = 512;
+  // Cheap commands are timed in groups of so many.
+  static constexpr size_t kTimedGroup = 8;
+
+  CommandBatch() { further_keys.reserve(kMostFurtherKeys); }
+  Args argv(size_t i) const { return {args.data() + commands[i].argv_begin, commands[i].argc}; }
+  std::span<const Prepared> range(size_t begin, size_t end) const { return {commands.data() + begin, end - begin}; }
+  // The commands [begin, end) have taken `cycles` together.
+  void CountTime(CommandMeter* meter, uint64_t client, size_t begin, size_t end, uint64_t cycles) const;
+
+  RequestParser parser;
+  PartialCommand partial;
+  std::vector<std::string_view> args;
+  size_t size = 0;
+  // The keys of its commands other than their first ones. The commands point into it, so it must not grow.
+  std::vector<storage::Key> further_keys;
+  std::array<Prepared, kMostCommands> commands{};
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_DISPATCH_BATCH_H_

@@ -1,0 +1,133 @@
+#include "node/dispatch/command_run.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "node/acl/user.h"
+
+namespace skein::node {
+namespace {
+
+constexpr size_t kShortestRun = 2;
+constexpr size_t kLargestRunRequest = 8 << 10;
+// A command that is not known to be cheap joins a run if its calls have taken less than this on average.
+constexpr double kQuickNanos = 3000;
+
+bool NeedsOnlyReplies(const ClientSession& s) {
+  return !s.queuing() && s.exec == nullptr && !s.muted() && !s.st.asking && !s.st.receives_pushes() &&
+         s.st.script_debug != ScriptDebug::kRunning;
+}
+
+}  // namespace
+
+CommandRun::Span CommandRun::Plan(const ClientSession& s, const CommandBatch& batch, size_t from) const {
+  const WriteGate& gate = home_.gate();
+  if (!NeedsOnlyReplies(s) || !gate.Open()) return {batch.size, batch.size};
+  const User* const restricted = s.st.account->needs_no_check() ? nullptr : s.st.account.get();
+  const Routing& routing = *gate.routing;
+  const uint64_t quick = loop_.rate().Cycles(kQuickNanos);
+  const auto joins = [&](size_t i) {
+    const Prepared& p = batch.commands[i];
+    if (p.kind != Prepared::Kind::kShard || p.key_index < 0 || !routing.Plain(p.slot)) return false;
+    const CommandInfo& info = *p.info;
+    if (info.script || info.waits || p.end - p.begin > kLargestRunRequest) return false;
+    if (!info.cheap && info.cycles >= quick * info.stats.calls) return false;
+    return restricted == nullptr || !restricted->Check(p.spec(), batch.argv(i), s.st.db);
+  };
+  for (size_t begin = from, end = from; begin < batch.size; begin = ++end) {
+    while (end < batch.size && joins(end)) ++end;
+    if (end - begin >= kShortestRun) return {begin, end};
+  }
+  return {batch.size, batch.size};
+}
+
+size_t CommandRun::Execute(ClientSession& s, const CommandBatch& batch, size_t begin, size_t end) {
+  if (s.st.account->outdated() || s.output_bytes() > SessionLimits::kMinOutputMark || !executor_.AdmitsRun())
+    return begin;
+  const size_t reply_begin = s.out.size();
+  ReplyBudget budget = limits_.Budget(s.caller(), s.output_bytes());
+  s.executing = true;
+  end = ExecuteLocked(s, batch, begin, end, &budget);
+  blocking_.SendAnswers();
+  if (end == batch.size) locks_.UnlockAll();
+  Record(s, batch, begin, end, reply_begin);
+  s.executing = false;
+  s.TakePushes();
+  return end;
+}
+
+[[gnu::flatten]] size_t CommandRun::ExecuteLocked(ClientSession& s, const CommandBatch& batch, size_t begin, size_t end,
+                                                  ReplyBudget* budget) {
+  ReplyWriter reply(&s.out, s.st.resp);
+  Call call = executor_.CallOf(batch.commands[begin].spec(), {}, &reply, s.caller());
+  call.references = s.tls == nullptr ? &s.references : nullptr;
+  // The budget does not know of the run's earlier replies.
+  const size_t output_end = s.out.size() + ReplyLimit::kStep;
+  const std::span<ShardHost* const> hosts = locks_.shards().hosts();
+  MemoryLimit::RunAllowance allowance(&memory_);
+  loop_.FreshenClock();
+  uint64_t started = loop_.latest_cycles();
+  size_t i = begin, group_begin = begin;
+  const auto end_group = [&] {
+    loop_.FreshenClock();
+    const uint64_t now = loop_.latest_cycles();
+    results_[i - 1].cycles = std::max<uint64_t>(1, now - std::exchange(started, now));
+    group_begin = i;
+  };
+  while (i < end && s.out.size() < output_end) {
+    const Prepared& p = batch.commands[i];
+    ShardHost& host = *hosts[p.shard];
+    const bool write = (p.spec().flags & (kFlagWrite | kFlagMayReplicate)) != 0;
+    if (!locks_.Holds(host) || (write && !(executor_.TakesWrite(host) && allowance.BeforeWrite(host)))) break;
+    reply = ReplyWriter(&s.out, s.st.resp, budget);
+    call.spec = &p.spec();
+    call.argv = batch.argv(i);
+    call.first_key = &*p.key;
+    call.further_keys = p.further_keys;
+    Result& result = results_[i++];
+    result.point = executor_.RunAdmitted(call, host, p.multiple_keys, write);
+    if (write) allowance.AfterWrite(host);
+    // The clients that it has unblocked are answered before the next command.
+    const bool last = host.state().blocked.any_ready() || reply.overflowed();
+    if (last) [[unlikely]] {
+      blocking_.Serve(host);
+      s.last_spec = call.spec;
+      limits_.Settle(s, *budget, reply);
+    }
+    if (!outbox_.empty()) [[unlikely]]
+      outbox_.Commit();
+    result.reply_end = s.out.size();
+    result.cycles = 0;
+    if (last || i == end) break;
+    if (i - group_begin == CommandBatch::kTimedGroup || !p.info->cheap || !batch.commands[i].info->cheap) {
+      end_group();
+      if (locks_.contended()) break;
+    }
+  }
+  if (group_begin != i) end_group();
+  return i;
+}
+
+void CommandRun::Record(ClientSession& s, const CommandBatch& batch, size_t begin, size_t end, size_t reply_begin) {
+  uint64_t handed_over = 0;
+  for (size_t i = begin, group_begin = begin; i < end; ++i) {
+    const Prepared& p = batch.commands[i];
+    const Result& result = results_[i];
+    const std::string_view reply(s.out.data() + reply_begin, result.reply_end - reply_begin);
+    meter_.CountCall(p.info);
+    if (reply.starts_with('-')) [[unlikely]] {
+      ++p.info->stats.failed_calls;
+      meter_.CountError(reply);
+    }
+    meter_.NoteReply(/*executed=*/true, reply.size());
+    meter_.End(s.st, *p.info, batch.argv(i), p.end - p.begin, /*began=*/0);
+    commits_.Hold(s, reply_begin, result.reply_end, result.point);
+    if (result.cycles != 0) batch.CountTime(&meter_, s.st.id, std::exchange(group_begin, i + 1), i + 1, result.cycles);
+    handed_over += locks_.shards().at(p.shard).home != loop_.index() ? 1 : 0;
+    reply_begin = result.reply_end;
+  }
+  loop_.stats().handed_over += handed_over;
+  if (end != begin) s.last_spec = &batch.commands[end - 1].spec();
+}
+
+}  // namespace skein::node

@@ -1,0 +1,72 @@
+// Executes consecutive pipelined commands with as little work as possible under the shard locks. The loop's thread.
+//
+// The session, permissions and routing are checked before locking, and the shards once for the whole run. Statistics
+// and commit barriers follow after unlocking. The commands run in order, each with its own log record. A run never
+// refuses or postpones a command: it ends there, and Dispatcher::Execute decides.
+#ifndef SKEIN_NODE_DISPATCH_COMMAND_RUN_H_
+#define SKEIN_NODE_DISPATCH_COMMAND_RUN_H_
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+
+#include "node/dispatch/batch.h"
+#include "node/dispatch/blocking.h"
+#include "node/net/session_limits.h"
+#include "node/replies/commit_queue.h"
+#include "node/shards/executor.h"
+
+namespace skein::node {
+
+class CommandRun {
+ public:
+  CommandRun(EventLoop* loop, MessageOutbox* outbox, ShardLocks* locks, HomeShards* home, MemoryLimit* memory,
+             CommandMeter* meter, Executor* executor, SessionLimits* limits, CommitQueue* commits, Blocking* blocking)
+      : loop_(*loop),
+        outbox_(*outbox),
+        locks_(*locks),
+        home_(*home),
+        memory_(*memory),
+        meter_(*meter),
+        executor_(*executor),
+        limits_(*limits),
+        commits_(*commits),
+        blocking_(*blocking) {}
+
+  struct Span {
+    size_t begin, end;
+  };
+  // The first run from `from` on; if there is none, an empty one at the end of the batch. Commands before it can make
+  // the plan invalid. Needs no lock.
+  Span Plan(const ClientSession& s, const CommandBatch& batch, size_t from) const;
+  // Executes the commands [begin, end) of a plan with the locks that the loop holds, and returns where it has stopped.
+  // At the end of the batch it releases the locks.
+  size_t Execute(ClientSession& s, const CommandBatch& batch, size_t begin, size_t end);
+
+ private:
+  struct Result {
+    LogPoint point;
+    size_t reply_end = 0;
+    uint64_t cycles = 0;  // of the timed group that it ends; 0: it ends none
+  };
+
+  size_t ExecuteLocked(ClientSession& s, const CommandBatch& batch, size_t begin, size_t end, ReplyBudget* budget);
+  // The first reply starts at `reply_begin`.
+  void Record(ClientSession& s, const CommandBatch& batch, size_t begin, size_t end, size_t reply_begin);
+
+  EventLoop& loop_;
+  MessageOutbox& outbox_;
+  ShardLocks& locks_;
+  HomeShards& home_;
+  MemoryLimit& memory_;
+  CommandMeter& meter_;
+  Executor& executor_;
+  SessionLimits& limits_;
+  CommitQueue& commits_;
+  Blocking& blocking_;
+  std::array<Result, CommandBatch::kMostCommands> results_;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_DISPATCH_COMMAND_RUN_H_

@@ -1,0 +1,52 @@
+#include "node/dispatch/key_prefetch.h"
+
+#include "absl/container/inlined_vector.h"
+#include "node/net/client_session.h"
+#include "storage/keyspace/keyspace.h"
+
+namespace skein::node {
+
+bool KeyPrefetch::FetchKeys(const CommandBatch& batch, uint32_t db) {
+  const storage::EpochReader::Section section(&reader_);
+  bool fields = false;
+  for (const Prepared& p : batch.range(0, batch.size)) {
+    if (p.kind != Prepared::Kind::kShard || p.key_index < 0) continue;
+    const ShardHost& host = shards_.at(p.shard);
+    const storage::Database* const database = host.PeekDatabase(db, section);
+    if (database == nullptr) continue;
+    const CommandSpec& spec = p.spec();
+    const storage::Prefetcher::Use use{.whole = (spec.acl & kAclString) != 0 || spec.acl >= kAclFirstOfModules,
+                                       .writes = (spec.flags & kFlagWrite) != 0};
+    prefetcher_.Add(*database, *p.key, use);
+    for (const storage::Key& key : p.further_keys) prefetcher_.Add(*database, key, use);
+    host.PrefetchSlotEnd(p.slot, use.writes);
+    fields |= p.info->field != 0;
+  }
+  prefetcher_.Run();
+  return fields;
+}
+
+// Nearly every command has its key in the first argument, and a wrong guess only wastes a prefetch.
+void KeyPrefetch::GuessKeys(std::span<const ConnectionHandler::Input> inputs) {
+  const storage::EpochReader::Section section(&reader_);
+  for (const auto& [session, bytes] : inputs) {
+    const std::string_view word = PeekFirstArgument(bytes);
+    if (word.empty()) continue;
+    const storage::Key key(word);
+    if (const storage::Database* const database = shards_.OfSlot(key.slot).PeekDatabase(session->st.db, section))
+      prefetcher_.Add(*database, key, {.whole = true, .writes = false});
+  }
+  prefetcher_.Run();
+}
+
+void KeyPrefetch::FetchFields(const CommandBatch& batch, uint32_t db) const {
+  absl::InlinedVector<storage::Shard::FieldHint, CommandBatch::kMostCommands> hints;
+  for (size_t i = 0; i < batch.size; ++i) {
+    const Prepared& p = batch.commands[i];
+    if (p.kind != Prepared::Kind::kShard || p.info->field == 0 || !locks_.Holds(shards_.at(p.shard))) continue;
+    hints.push_back(shards_.at(p.shard).shard()->PrefetchPiece(db, *p.key, batch.argv(i)[p.info->field]));
+  }
+  for (const storage::Shard::FieldHint& hint : hints) storage::Shard::PrefetchField(hint);
+}
+
+}  // namespace skein::node

@@ -1,0 +1,93 @@
+#include "storage/base/epochs.h"
+
+#include <algorithm>
+#include <chrono>
+#include <cstdlib>
+#include <thread>
+
+#include "storage/base/mutex.h"
+#include "storage/base/spin_pause.h"
+
+namespace skein::storage {
+namespace {
+
+alignas(64) std::atomic<uint64_t> current_epoch{0};
+
+struct ReaderList {
+  Mutex mutex;
+  std::vector<const EpochReader*> readers ABSL_GUARDED_BY(mutex);
+};
+
+ReaderList& AllReaders() {
+  static auto* const list = new ReaderList;
+  return *list;
+}
+
+bool AnySectionBefore(uint64_t epoch) {
+  ReaderList& list = AllReaders();
+  const MutexLock lock(&list.mutex);
+  return std::ranges::any_of(list.readers, [epoch](const EpochReader* one) { return one->InSectionBefore(epoch); });
+}
+
+void FreeRetired(std::vector<void*>* allocations) {
+  for (void* allocation : *allocations) std::free(allocation);
+  allocations->clear();
+}
+
+}  // namespace
+
+EpochReader::EpochReader() {
+  ReaderList& list = AllReaders();
+  const MutexLock lock(&list.mutex);
+  list.readers.push_back(this);
+}
+
+EpochReader::~EpochReader() {
+  ReaderList& list = AllReaders();
+  const MutexLock lock(&list.mutex);
+  std::erase(list.readers, this);
+}
+
+EpochReader::Section::Section(EpochReader* reader) : reader_(reader) {
+  reader->epoch_.store(current_epoch.load());
+  // An owner that has missed this store had advanced the epoch before. Reading that makes its earlier writes visible.
+  static_cast<void>(current_epoch.load());
+}
+
+void WaitForReaders() {
+  constexpr uint64_t kSpins = 300;  // longer than a section whose thread is running
+  const uint64_t epoch = ++current_epoch;
+  for (uint64_t tries = 0; AnySectionBefore(epoch); ++tries) {
+    tries < kSpins ? SpinPause() : std::this_thread::sleep_for(std::chrono::microseconds(20));
+  }
+}
+
+RetiredMemory::~RetiredMemory() {
+  FreeRetired(&recent_);
+  FreeRetired(&waiting_);
+}
+
+void RetiredMemory::Add(void* allocation) {
+  constexpr size_t kInterval = 16;
+  recent_.push_back(allocation);
+  if (size() >= kLimit) {
+    WaitForReaders();
+    FreeRetired(&recent_);
+    FreeRetired(&waiting_);
+  } else if (recent_.size() % kInterval == 0) {
+    Collect();
+  }
+}
+
+void RetiredMemory::Collect() {
+  while (size() != 0) {
+    if (waiting_.empty()) {
+      waiting_.swap(recent_);
+      epoch_ = ++current_epoch;
+    }
+    if (AnySectionBefore(epoch_)) return;
+    FreeRetired(&waiting_);
+  }
+}
+
+}  // namespace skein::storage
