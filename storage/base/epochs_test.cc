@@ -1,0 +1,46 @@
+#include "storage/base/epochs.h"
+
+#include <atomic>
+#include <cstdlib>
+#include <optional>
+#include <thread>
+
+#include "gtest/gtest.h"
+
+namespace skein::storage {
+namespace {
+
+TEST(Epochs, MemoryIsKeptOnlyForSectionsThatBeganBeforeItWasRetired) {
+  EpochReader early, late, idle;
+  RetiredMemory retired;
+  std::optional<EpochReader::Section> before(&early);
+  retired.Add(std::malloc(8));
+  retired.Collect();
+  EXPECT_EQ(retired.size(), 1u);
+  const EpochReader::Section after(&late);
+  retired.Add(std::malloc(8));
+  retired.Collect();
+  EXPECT_EQ(retired.size(), 2u);
+  before.reset();
+  retired.Collect();
+  EXPECT_EQ(retired.size(), 1u);
+}
+
+TEST(Epochs, AtTheLimitTheOwnerWaitsForAStalledReader) {
+  EpochReader reader;
+  std::optional<EpochReader::Section> section(&reader);
+  RetiredMemory retired;
+  for (size_t i = 1; i < RetiredMemory::kLimit; ++i) retired.Add(std::malloc(8));
+  ASSERT_EQ(retired.size(), RetiredMemory::kLimit - 1);
+  std::atomic<bool> ended{false};
+  const std::jthread thread([&] {
+    ended = true;
+    section.reset();
+  });
+  retired.Add(std::malloc(8));
+  EXPECT_TRUE(ended);
+  EXPECT_EQ(retired.size(), 0u);
+}
+
+}  // namespace
+}  // namespace skein::storage
