@@ -8,6 +8,7 @@
 #include "glog/logging.h"
 #include "node/api/refusals.h"
 #include "node/psync/handshake.h"
+#include "node/psync/lookahead.h"
 #include "node/util/words.h"
 #include "storage/base/user_data.h"
 #include "storage/base/wall_clock.h"
@@ -127,6 +128,15 @@ absl::Status CommandApplier::Run(const Argv& argv) {
       break;
   }
   return absl::OkStatus();
+}
+
+size_t CommandApplier::Prefetch(std::string_view in) {
+  const storage::Shard& shard = *host_->shard();
+  if (db_ >= shard.databases()) return 0;
+  const size_t size =
+      LookAhead(in, [&](std::string_view key) { shard.Prefetch(db_, storage::Key(key), &prefetcher_); });
+  prefetcher_.Run();
+  return size;
 }
 
 absl::Status CommandApplier::Apply(CommandReader& unit) {

@@ -17,6 +17,7 @@
 #include "storage/folder/options.h"
 #include "storage/import/skip_log.h"
 #include "storage/import/valkey_json.h"
+#include "storage/keyspace/prefetcher.h"
 
 namespace skein::node {
 
@@ -29,6 +30,8 @@ class CommandApplier {
   CommandApplier(ShardHost* host, ReplicatedWrites* writes, storage::DataSetOptions options, CommandCheck check,
                  uint32_t db, bool valkey);
 
+  // Prefetches the keys of some commands at the start of `in`. Returns the size of those commands.
+  size_t Prefetch(std::string_view in);
   // Applies the reader's last unit as one log record. An error names the command. A transaction with an unknown
   // command or database is not applied at all.
   absl::Status Apply(CommandReader& unit);
@@ -46,6 +49,7 @@ class CommandApplier {
   const std::vector<storage::Shard*> shards_;
   const storage::DataSetOptions options_;
   const CommandCheck check_;
+  storage::Prefetcher prefetcher_;
   storage::SkipLog skipped_;
   std::set<std::string_view> warned_;  // kinds of commands whose result can differ
   std::optional<storage::ValkeyJsonReplay> valkey_json_;

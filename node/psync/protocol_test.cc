@@ -5,6 +5,7 @@
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "node/psync/handshake.h"
+#include "node/psync/lookahead.h"
 #include "node/psync/stream_testing.h"
 #include "node/replication/logsync.h"
 
@@ -89,6 +90,20 @@ TEST(CommandReader, LimitsTheSizeOfAUnit) {
   EXPECT_EQ(ReadUnits(set + set + set, 100, 27).size(), 3U);
   EXPECT_THAT(ReadUnits(set, 100, 26), ElementsAre("error"));
   EXPECT_THAT(ReadUnits(EncodeCommand({"MULTI"}) + set + set, 1, 60), ElementsAre("error"));
+}
+
+TEST(LookAhead, ShowsTheKeysOfSomeWholeCommands) {
+  const std::string del = "*2\r\n$3\r\nDEL\r\n$1\r\nk\r\n", whole = del + "*1\r\n$4\r\nPING\r\n" + del;
+  std::string keys;
+  const auto note = [&](std::string_view key) { keys += key; };
+  for (const char* const rest : {"", "*3\r\n$3\r\nSET\r\n$1\r\nx\r\n", "*x\r\n", "DEL x\r\n"}) {
+    keys.clear();
+    EXPECT_EQ(LookAhead(whole + rest, note), whole.size());
+    EXPECT_EQ(keys, "kk");
+  }
+  std::string many;
+  for (size_t i = 0; i <= kLookaheadCommands; ++i) many += del;
+  EXPECT_EQ(LookAhead(many, note), kLookaheadCommands * del.size());
 }
 
 }  // namespace

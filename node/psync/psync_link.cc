@@ -256,16 +256,21 @@ void PsyncLink::ApplyCommands() {
   const ShardGuard guard(loop().locks(), &host());
   if (guard && !applier_)
     applier_.emplace(&host(), &loop().replicated_writes(), node_->DataOptions(loop().config()), check_, db_, valkey_);
+  size_t prefetched = 0;  // bytes at the start of the input
   while (true) {
     // The primary's output buffer takes what this node has no room for.
     paused_ = !guard || !host().shard()->MayWrite().ok();
     if (paused_) break;
     const absl::StatusOr<size_t> size = reader_.Next(socket_->input());
     if (size.ok() && *size == 0) break;
+    // A lone command has no other whose cache misses could overlap with its own.
+    if (prefetched == 0 && size.ok() && *size < socket_->input().size())
+      prefetched = applier_->Prefetch(socket_->input());
     if (const absl::Status applied = size.ok() ? applier_->Apply(reader_) : size.status(); !applied.ok()) {
       return Stop(fmt::format("at offset {}: {}", position_.offset, TextOf(applied)));
     }
     socket_->Consume(*size);
+    prefetched -= std::min(prefetched, *size);
     position_.offset += static_cast<int64_t>(*size);
     db_ = applier_->db();
   }

@@ -3,7 +3,6 @@
 #ifndef SKEIN_STORAGE_FOLDER_ITEM_BATCH_H_
 #define SKEIN_STORAGE_FOLDER_ITEM_BATCH_H_
 
-#include <algorithm>
 #include <memory>
 #include <span>
 #include <utility>
@@ -21,30 +20,7 @@ class ItemBatch {
   ItemBatch(size_t items, size_t bytes) : most_items_(items), least_bytes_(bytes) { items_.reserve(items); }
 
   // Copies the item. False, and nothing has been taken, if it is full.
-  bool Add(const RdbItem& item) {
-    if (item.string.size() > kBlobLimit) return AddLong(item);
-    const size_t size = item.key.size() + item.string.size();
-    if (items_.size() == most_items_ || (!items_.empty() && size > capacity_ - used_)) return false;
-    // Of other values a share is taken.
-    if (item.entry != nullptr && !entries_.empty() && entry_bytes_ > least_bytes_) return false;
-    if (size > capacity_ - used_ || bytes_ == nullptr) {
-      capacity_ = std::max(least_bytes_, size);
-      bytes_ = std::make_unique_for_overwrite<char[]>(capacity_);
-      used_ = 0;
-    }
-    char* const at = bytes_.get() + used_;
-    std::copy(item.key.begin(), item.key.end(), at);
-    std::copy(item.string.begin(), item.string.end(), at + item.key.size());
-    used_ += size;
-    RdbItem& copy = items_.emplace_back(item);
-    copy.key = {at, item.key.size()};
-    copy.string = {at + item.key.size(), item.string.size()};
-    if (item.entry != nullptr) {
-      copy.entry = entries_.emplace_back(EntryOps::CopyAs(item.entry, {})).get();
-      entry_bytes_ += copy.entry->memory_usage();
-    }
-    return true;
-  }
+  bool Add(const RdbItem& item);
   // Live until Clear.
   std::span<const RdbItem> items() const { return items_; }
   // The values of which it has a share, where the items are not wanted any more.
@@ -66,13 +42,7 @@ class ItemBatch {
 
  private:
   // Whoever takes it out of here only takes a share of it.
-  bool AddLong(RdbItem item) {
-    if (!items_.empty()) return false;
-    const EntryPtr entry(EntryOps::NewString({}, StringValue::Of(item.string), kNoExpiry, 0));
-    item.string = {};
-    item.entry = entry.get();
-    return Add(item);
-  }
+  bool AddLong(RdbItem item);
 
   size_t most_items_, least_bytes_;
   std::vector<RdbItem> items_;

@@ -88,6 +88,14 @@ Entry* HashOps::New(std::string_view key, UnixMillis expire_at, uint32_t access,
   return HashValue::New(key, expire_at, access, type, Entry::kFormPacked, room);
 }
 
+Entry* HashOps::TryPack(std::span<const ListElement> words) {
+  if (words.size() % 2 != 0) return nullptr;
+  const size_t room = PackedPairs::RoomToFill(words);
+  if (room > kMostPackedHash) return nullptr;
+  EntryPtr entry(HashValue::New({}, kNoExpiry, 0, ValueType::kHash, Entry::kFormPacked, room));
+  return HashValue::PieceOf(*entry).Fill(words) ? entry.release() : nullptr;
+}
+
 Entry* HashOps::ToTree(Entry* entry) {
   HashTree* const tree = HashTree::New();
   const PackedPairs pairs(Value(entry));
@@ -157,6 +165,7 @@ Entry* HashOps::ApplyLimits(Entry* entry, const HashLimits& limits) {
   if (entry->form() != Entry::kFormPacked) return entry;
   const PackedPairs pairs(Value(entry));
   bool within = pairs.size() <= limits.fields;
+  if (within && pairs.TextSizeBound() <= limits.bytes) return entry;
   pairs.ForEach([&](const FieldValue& pair) {
     within = within && pair.field.size() <= limits.bytes && pair.value.size() <= limits.bytes;
   });

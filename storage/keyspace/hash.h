@@ -66,6 +66,9 @@ class HashOps {
   // that it is about to take, for which it has room if they are few.
   static Entry* New(std::string_view key, UnixMillis expire_at, uint32_t access,
                     std::span<const std::string_view> words = {}, ValueType type = ValueType::kHash);
+  // What Set would make of these fields and values without limits, built in one pass and without a key. Null unless
+  // they are whole pairs with different fields, and fit into the entry.
+  static Entry* TryPack(std::span<const ListElement> words);
   // Sets value and time of the field. `pair` holds no views of the entry. *added: it is new.
   static Entry* Set(Entry* entry, const FieldValue& pair, const HashLimits& limits, bool* added);
   // The field goes at this time; kNoExpiry: not by itself. Nothing if there is no such field.

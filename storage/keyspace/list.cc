@@ -106,6 +106,14 @@ Entry* ListOps::New(std::string_view key, UnixMillis expire_at, uint32_t access,
   return NewPacked(key, expire_at, access, room <= kMostPackedList ? room : PackedElements::RoomFor(0));
 }
 
+Entry* ListOps::TryPack(std::span<const ListElement> elements) {
+  const size_t room = PackedElements::RoomToFill(elements);
+  if (room > kMostPackedList) return nullptr;
+  Entry* const entry = NewPacked({}, kNoExpiry, 0, room);
+  ListValue::PieceOf(*entry).Fill(elements);
+  return entry;
+}
+
 Entry* ListOps::MakeRoom(Entry* entry, size_t bytes) {
   const PackedElements elements(Value(entry));
   const size_t wanted = PackedElements::RoomFor(elements.bytes() + bytes);

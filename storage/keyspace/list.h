@@ -58,6 +58,8 @@ class ListOps {
   // which it has room if they are few.
   static Entry* New(std::string_view key, UnixMillis expire_at, uint32_t access,
                     std::span<const std::string_view> elements = {});
+  // A list of these, built in one pass and without a key. Null unless they fit into the entry.
+  static Entry* TryPack(std::span<const ListElement> elements);
   // One after the other, so that the last one stands at the end.
   static Entry* Push(Entry* entry, ListEnd end, std::span<const std::string_view> elements, const ListLimits& limits);
   // `index` <= size().

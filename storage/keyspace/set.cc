@@ -110,6 +110,27 @@ Entry* SetOps::Of(std::string_view key, std::span<const std::string_view> member
   return entry;
 }
 
+Entry* SetOps::TryPack(std::span<const ListElement> members) {
+  if (members.empty()) return nullptr;
+  if (members.front().is_number()) return TryPackIntegers(members);
+  const size_t room = SortedBlock::RoomToFill(members, /*width=*/0);
+  if (room > kMostSetBlock) return nullptr;
+  EntryPtr entry(NewBlock({}, kNoExpiry, 0, room));
+  return BlockValue::PieceOf(*entry).Fill(members, {}, /*width=*/0) ? entry.release() : nullptr;
+}
+
+Entry* SetOps::TryPackIntegers(std::span<const ListElement> members) {
+  if (members.size() > kMostIntegers) return nullptr;
+  for (size_t i = 1; i < members.size(); ++i) {
+    if (!members[i].is_number() || members[i].number() <= members[i - 1].number()) return nullptr;
+  }
+  const size_t width = std::max(NarrowWidth(members.front().number()), NarrowWidth(members.back().number()));
+  Entry* const entry = NewIntegers({}, kNoExpiry, 0, members.size(), width);
+  PackedIntegers integers(Value(entry));
+  for (const ListElement& member : members) integers.Insert(integers.size(), member.number());
+  return entry;
+}
+
 Entry* SetOps::Resize(Entry* entry, size_t count, size_t width) {
   Entry* const fresh = NewIntegers(entry->key(), entry->expire_at(), entry->access(), count, width);
   PackedIntegers(Value(fresh)).Take(PackedIntegers(Value(entry)));
@@ -232,6 +253,7 @@ Entry* SetOps::ApplyLimits(Entry* entry, const SetLimits& limits) {
   if (entry->form() == Entry::kFormBlock) {
     const Set set(*entry);
     bool within = set.size() <= limits.members;
+    if (within && BlockValue::PieceOf(*entry).TextSizeBound() <= limits.bytes) return entry;
     set.ForEach([&](std::string_view member) { within = within && member.size() <= limits.bytes; });
     return within ? entry : ToHash(entry, kNoListpack);
   }

@@ -55,6 +55,9 @@ class SetOps {
                     std::span<const std::string_view> members, const SetLimits& limits);
   // A set of these, which are different: integers if there is nothing else, and else in their order.
   static Entry* Of(std::string_view key, std::span<const std::string_view> members, const SetLimits& limits);
+  // What Add would make of these without limits, built in one pass and without a key. Null unless they are different,
+  // fit into the entry, and either are ascending integers or begin with another member.
+  static Entry* TryPack(std::span<const ListElement> members);
   // `member` is no view of the entry. *added: it is new.
   static Entry* Add(Entry* entry, std::string_view member, const SetLimits& limits, bool* added);
   static Entry* Erase(Entry* entry, std::string_view member, bool* erased);
@@ -69,6 +72,7 @@ class SetOps {
   static char* Value(const Entry* entry) { return const_cast<char*>(entry->value()); }
   // An entry with room for `count` integers of `width` bytes each.
   static Entry* NewIntegers(std::string_view key, UnixMillis expire_at, uint32_t access, size_t count, size_t width);
+  static Entry* TryPackIntegers(std::span<const ListElement> members);
   // See ValueTypeRow::repack.
   static Entry* Repack(const Entry& entry, std::string_view key, UnixMillis expire_at);
   // The same integers with room for `count` of `width` bytes each.

@@ -111,6 +111,19 @@ Entry* SortedSetOps::Of(std::string_view key, std::span<const ScoredMember> memb
   return entry;
 }
 
+Entry* SortedSetOps::TryPack(std::span<const ListElement> members, std::span<const double> scores) {
+  ListElement::Scratch left, right;
+  for (size_t i = 1; i < members.size(); ++i) {
+    if (scores[i - 1] < scores[i]) continue;
+    if (scores[i - 1] > scores[i] || members[i - 1].text(&left) > members[i].text(&right)) return nullptr;
+  }
+  const size_t width = SortedBlock::WidthOf(scores);
+  const size_t room = SortedBlock::RoomToFill(members, width);
+  if (room > kMostPacked) return nullptr;
+  EntryPtr entry(SortedValue::New({}, kNoExpiry, 0, ValueType::kSortedSet, Entry::kFormPacked, room));
+  return SortedValue::PieceOf(*entry).Fill(members, scores, width) ? entry.release() : nullptr;
+}
+
 Entry* SortedSetOps::ToTree(Entry* entry) {
   SortedTree* const tree = SortedTree::New();
   SortedSet(*entry).ForEach([tree](const ScoredMember& member) { tree->Set(member, HashKey(member.member)); });
@@ -186,6 +199,7 @@ Entry* SortedSetOps::ApplyLimits(Entry* entry, const SortedSetLimits& limits) {
   if (entry->form() != Entry::kFormPacked) return entry;
   const SortedBlock block(Value(entry));
   bool within = block.size() <= limits.members;
+  if (within && block.TextSizeBound() <= limits.bytes) return entry;
   block.ForEach(0, block.size(), /*backwards=*/false,
                 [&](const ScoredMember& at) { within = within && at.member.size() <= limits.bytes; });
   if (within) return entry;

@@ -81,6 +81,9 @@ class SortedSetOps {
   static Entry* New(std::string_view key, UnixMillis expire_at, uint32_t access, size_t bytes = 0);
   // One of these, which are different and in their order.
   static Entry* Of(std::string_view key, std::span<const ScoredMember> members, const SortedSetLimits& limits);
+  // What Set would make of these members and their scores without limits, built in one pass and without a key. Null
+  // unless they are different, in order, and fit into the entry. No score is NaN.
+  static Entry* TryPack(std::span<const ListElement> members, std::span<const double> scores);
   // Sets the score of the member, which is no view of the entry. *added: it is new.
   static Entry* Set(Entry* entry, const ScoredMember& member, const SortedSetLimits& limits, bool* added);
   static Entry* Erase(Entry* entry, std::string_view member, bool* erased);

@@ -16,16 +16,19 @@ namespace {
 // The hash that is being read.
 class HashBuilder {
  public:
-  explicit HashBuilder(RdbReader* reader) : reader_(reader), entry_(HashOps::New({}, kNoExpiry, 0)) {}
+  explicit HashBuilder(RdbReader* reader) : reader_(reader) {}
 
-  // Makes room for the first fields and values.
-  void Reserve(std::span<const std::string_view> words) { entry_.reset(HashOps::New({}, kNoExpiry, 0, words)); }
+  // Takes all fields and values at once. False: they must be added one by one.
+  bool TryPack(std::span<const ListElement> words) {
+    if (!words.empty()) entry_.reset(HashOps::TryPack(words));
+    return entry_ != nullptr;
+  }
   bool Add(std::string_view field, std::string_view value, UnixMillis expire_at = kNoExpiry) {
     bool added;
-    entry_.reset(HashOps::Set(entry_.release(), {field, value, expire_at}, HashLimits::None(), &added));
+    entry_.reset(HashOps::Set(Take().release(), {field, value, expire_at}, HashLimits::None(), &added));
     return added || reader_->Damaged("duplicate field in a hash");
   }
-  EntryPtr Take() { return std::move(entry_); }
+  EntryPtr Take() { return entry_ != nullptr ? std::move(entry_) : EntryPtr(HashOps::New({}, kNoExpiry, 0)); }
 
  private:
   RdbReader* const reader_;
@@ -81,14 +84,12 @@ bool ReadValkeyPairs(RdbReader* reader, HashBuilder* hash) {
 
 // A packed list of fields and values; where `timed`, with the time behind them, 0 for none.
 bool ReadPackedHash(PackedList::Kind kind, bool timed, RdbReader* reader, HashBuilder* hash) {
-  RdbScratch storage;
   std::string_view bytes;
-  if (!reader->String(&storage.text, &bytes)) return false;
+  if (!reader->PackedString(&bytes)) return false;
+  if (!timed && hash->TryPack(PackedList::ReadAll(kind, bytes))) return true;
   PackedList list(kind, bytes);
   const size_t each = timed ? 3 : 2;
-  std::span<const std::string_view> words = list.NextBatch();
-  if (!timed) hash->Reserve(words);
-  for (; !words.empty(); words = list.NextBatch()) {
+  for (auto words = list.NextBatch(); !words.empty(); words = list.NextBatch()) {
     if (words.size() % each != 0) return reader->Damaged("a packed hash ends within a field");
     for (size_t i = 0; i < words.size(); i += each) {
       UnixMillis at = 0;
@@ -127,9 +128,8 @@ bool ReadOwnFieldNames(RdbReader* reader, FieldNames* names) {
   if (!reader->Length(&layout)) return false;
   if (layout == kAsStrings) return ReadFieldNames(reader, names);
   if (layout != kAsListpack) return reader->Damaged("unknown layout of a hash template");
-  RdbScratch storage;
   std::string_view bytes;
-  if (!reader->String(&storage.text, &bytes)) return false;
+  if (!reader->PackedString(&bytes)) return false;
   PackedList list(PackedList::Kind::kListpack, bytes);
   IntText scratch;
   for (std::string_view name; list.Next(&name, &scratch);) {
@@ -147,9 +147,8 @@ const FieldNames* FindTemplate(const HashTemplates& templates, uint64_t id, RdbR
 // A listpack of a template's ID and the values. The ID counts only if `names` is null.
 bool ReadPackedValues(const FieldNames* names, const HashTemplates& templates, RdbReader* reader, HashBuilder* hash) {
   constexpr std::string_view kMismatch = "the values of a hash do not match its template";
-  RdbScratch storage;
   std::string_view bytes;
-  if (!reader->String(&storage.text, &bytes)) return false;
+  if (!reader->PackedString(&bytes)) return false;
   PackedList list(PackedList::Kind::kListpack, bytes);
   IntText scratch;
   std::string_view value;

@@ -23,7 +23,7 @@ class RdbInput {
 
   // The next `size` bytes in one piece, which stays until the next call. Null if fewer are left, or reading failed:
   // nothing is taken then, and no memory either.
-  const char* Take(uint64_t size) {
+  [[gnu::always_inline]] const char* Take(uint64_t size) {
     if (size > static_cast<uint64_t>(end_ - at_) && !Refill(size)) return nullptr;
     const char* const taken = at_;
     at_ += size;

@@ -18,7 +18,7 @@ constexpr uint64_t kPacked = 2;  // a listpack
 // The list that is being read.
 class ListBuilder {
  public:
-  explicit ListBuilder(RdbReader* reader) : reader_(reader), entry_(ListOps::New({}, kNoExpiry, 0)) {}
+  explicit ListBuilder(RdbReader* reader) : reader_(reader) {}
 
   // A string, which is the next element.
   bool ReadElement() {
@@ -30,17 +30,22 @@ class ListBuilder {
   // A string with the next ones.
   bool ReadPacked(PackedList::Kind kind) {
     std::string_view bytes;
-    if (!reader_->String(&storage_.text, &bytes)) return false;
+    if (!reader_->PackedString(&bytes)) return false;
+    if (entry_ == nullptr && TryPack(PackedList::ReadAll(kind, bytes))) return true;
     PackedList list(kind, bytes);
     for (auto elements = list.NextBatch(); !elements.empty(); elements = list.NextBatch()) Add(elements);
     return list.whole() || reader_->Damaged("a packed list is damaged");
   }
-  EntryPtr Take() { return std::move(entry_); }
+  EntryPtr Take() { return entry_ != nullptr ? std::move(entry_) : EntryPtr(ListOps::New({}, kNoExpiry, 0)); }
 
  private:
+  bool TryPack(std::span<const ListElement> elements) {
+    if (!elements.empty()) entry_.reset(ListOps::TryPack(elements));
+    return entry_ != nullptr;
+  }
   // What it is called is for the shard to say that takes it.
   void Add(std::span<const std::string_view> elements) {
-    if (List(*entry_).size() == 0) entry_.reset(ListOps::New({}, kNoExpiry, 0, elements));
+    if (entry_ == nullptr) entry_.reset(ListOps::New({}, kNoExpiry, 0, elements));
     entry_.reset(ListOps::Push(entry_.release(), ListEnd::kRight, elements, {}));
   }
 

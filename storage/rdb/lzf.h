@@ -1,4 +1,5 @@
-// LZF, the compression of strings in RDB files: liblzf, with sizes and errors in our words. Any thread.
+// LZF, the compression of strings in RDB files. Any thread. liblzf compresses; its decompression is slow on the short
+// runs of listpacks, and is not used.
 #ifndef SKEIN_STORAGE_RDB_LZF_H_
 #define SKEIN_STORAGE_RDB_LZF_H_
 

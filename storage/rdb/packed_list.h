@@ -8,12 +8,20 @@
 #include <string_view>
 
 #include "storage/keyspace/entry.h"
+#include "storage/values/list_element.h"
 
 namespace skein::storage {
 
 class PackedList {
  public:
   enum class Kind : uint8_t { kListpack, kZiplist, kZipmap };
+
+  // The fields and values of a hash at the default limit.
+  static constexpr size_t kMostAtOnce = 1024;
+
+  // All elements, valid until the thread's next call. None if there are more than kMostAtOnce, or the list is
+  // malformed.
+  static std::span<ListElement> ReadAll(Kind kind, std::string_view bytes);
 
   // Views the bytes.
   PackedList(Kind kind, std::string_view bytes);
@@ -22,17 +30,20 @@ class PackedList {
   // malformed: see whole().
   bool Next(std::string_view* element, IntText* scratch);
   // The next elements, valid until the thread's next call; none where Next would return false. Only the last batch can
-  // end within a pair or a triple. A small collection is one batch, so its entry can be allocated at its final size.
+  // end within a pair or a triple.
   std::span<const std::string_view> NextBatch();
   // The end has been reached, and it is where it should be.
   bool whole() const { return whole_; }
 
  private:
-  bool NextOfListpack(std::string_view* element, IntText* scratch);
-  bool NextOfZiplist(std::string_view* element, IntText* scratch);
-  bool NextOfZipmap(std::string_view* element);
+  // These give a string as a text even if it is that of a number.
+  bool NextAsWritten(ListElement* element);
+  bool NextOfListpack(ListElement* element);
+  bool NextOfZiplist(ListElement* element);
+  bool NextOfZipmap(ListElement* element);
   bool Take(size_t size, std::string_view* taken);
-  bool TakeNumber(size_t size, std::string_view* element, IntText* scratch);
+  bool TakeText(size_t size, ListElement* element);
+  bool TakeNumber(size_t size, ListElement* element);
 
   const Kind kind_;
   std::string_view left_;

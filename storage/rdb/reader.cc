@@ -26,7 +26,7 @@ bool RdbReader::SizeAllowed(uint64_t size) {
   return Fail(absl::UnimplementedError(fmt::format("a string of {} bytes exceeds the limit of {}", size, max_string_)));
 }
 
-bool RdbReader::LengthOrEncoding(uint64_t* length, bool* encoded) {
+[[gnu::always_inline]] inline bool RdbReader::LengthOrEncoding(uint64_t* length, bool* encoded) {
   uint8_t first;
   if (!Little(&first)) return false;
   *encoded = false;

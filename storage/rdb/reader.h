@@ -34,7 +34,7 @@ class RdbReader {
 
   // A number, its lowest byte first.
   template <typename T>
-  bool Little(T* number) {
+  [[gnu::always_inline]] bool Little(T* number) {
     const char* const at = in_->Take(sizeof(T));
     if (at == nullptr) {
       Truncated();
@@ -54,6 +54,8 @@ class RdbReader {
   bool String(std::string* storage, std::string_view* text, uint64_t most,
               absl::FunctionRef<void(std::string_view)> part);
 
+  // As String, with storage that the reader reuses. For listpacks and the like, which are many and small.
+  bool PackedString(std::string_view* text) { return String(&packed_.text, text); }
   // As String, but `*text` lives until *storage changes.
   bool LastingString(std::string* storage, std::string_view* text);
 
@@ -80,6 +82,7 @@ class RdbReader {
 
   RdbInput* const in_;
   const uint64_t max_string_;
+  RdbScratch packed_;
   absl::Status status_;
   bool cannot_hold_ = false;
 };

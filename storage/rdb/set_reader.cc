@@ -1,9 +1,9 @@
 // Sets as the RDB format has them.
-#include <charconv>
 #include <cstring>
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "storage/keyspace/set.h"
 #include "storage/rdb/format.h"
@@ -16,19 +16,21 @@ namespace {
 // The set that is being read.
 class SetBuilder {
  public:
-  explicit SetBuilder(RdbReader* reader)
-      : reader_(reader), entry_(SetOps::New({}, kNoExpiry, 0, {}, SetLimits::None())) {}
+  explicit SetBuilder(RdbReader* reader) : reader_(reader) {}
 
-  // Makes room for the first members.
-  void Reserve(std::span<const std::string_view> members) {
-    entry_.reset(SetOps::New({}, kNoExpiry, 0, members, SetLimits::None()));
+  // Takes all members at once. False: they must be added one by one.
+  bool TryPack(std::span<const ListElement> members) {
+    entry_.reset(SetOps::TryPack(members));
+    return entry_ != nullptr;
   }
   bool Add(std::string_view member) {
     bool added;
-    entry_.reset(SetOps::Add(entry_.release(), member, SetLimits::None(), &added));
+    entry_.reset(SetOps::Add(Take().release(), member, SetLimits::None(), &added));
     return added || reader_->Damaged("duplicate member in a set");
   }
-  EntryPtr Take() { return std::move(entry_); }
+  EntryPtr Take() {
+    return entry_ != nullptr ? std::move(entry_) : EntryPtr(SetOps::New({}, kNoExpiry, 0, {}, SetLimits::None()));
+  }
 
  private:
   RdbReader* const reader_;
@@ -46,12 +48,11 @@ bool ReadSetMembers(RdbReader* reader, SetBuilder* set) {
 }
 
 bool ReadPackedSet(RdbReader* reader, SetBuilder* set) {
-  RdbScratch storage;
   std::string_view bytes;
-  if (!reader->String(&storage.text, &bytes)) return false;
+  if (!reader->PackedString(&bytes)) return false;
+  if (set->TryPack(PackedList::ReadAll(PackedList::Kind::kListpack, bytes))) return true;
   PackedList list(PackedList::Kind::kListpack, bytes);
-  std::span<const std::string_view> members = list.NextBatch();
-  for (set->Reserve(members); !members.empty(); members = list.NextBatch()) {
+  for (auto members = list.NextBatch(); !members.empty(); members = list.NextBatch()) {
     for (const std::string_view member : members) {
       if (!set->Add(member)) return false;
     }
@@ -61,9 +62,8 @@ bool ReadPackedSet(RdbReader* reader, SetBuilder* set) {
 
 // Four bytes with the width of each, four with their number, the integers in ascending order.
 bool ReadIntegers(RdbReader* reader, SetBuilder* set) {
-  RdbScratch storage;
   std::string_view bytes;
-  if (!reader->String(&storage.text, &bytes)) return false;
+  if (!reader->PackedString(&bytes)) return false;
   uint32_t head[2];
   const bool has_head = bytes.size() >= sizeof(head);
   if (has_head) std::memcpy(head, bytes.data(), sizeof(head));
@@ -71,14 +71,17 @@ bool ReadIntegers(RdbReader* reader, SetBuilder* set) {
       bytes.size() - sizeof(head) != uint64_t{head[0]} * head[1]) {
     return reader->Damaged("a set of integers is damaged");
   }
-  for (const char* at = bytes.data() + sizeof(head); at != bytes.data() + bytes.size(); at += head[0]) {
-    int64_t value = 0;
-    std::memcpy(&value, at, head[0]);
-    const int unused = 64 - 8 * static_cast<int>(head[0]);
-    value = static_cast<int64_t>(static_cast<uint64_t>(value) << unused) >> unused;
-    char digits[24];
-    const char* const end = std::to_chars(digits, digits + sizeof(digits), value).ptr;
-    if (!set->Add({digits, static_cast<size_t>(end - digits)})) return false;
+  const size_t width = head[0], count = head[1];
+  const auto integer = [&](size_t i) { return LoadNarrow(bytes.data() + sizeof(head) + i * width, width); };
+  if (count <= PackedList::kMostAtOnce) {
+    thread_local std::vector<ListElement> members;
+    members.clear();
+    for (size_t i = 0; i < count; ++i) members.push_back(ListElement::Of(integer(i)));
+    if (set->TryPack(members)) return true;
+  }
+  IntText scratch;
+  for (size_t i = 0; i < count; ++i) {
+    if (!set->Add(scratch.Format(integer(i)))) return false;
   }
   return true;
 }

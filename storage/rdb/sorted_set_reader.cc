@@ -15,35 +15,43 @@
 namespace skein::storage {
 namespace {
 
-// The sorted set that is being read.
-class SortedSetBuilder {
- public:
-  explicit SortedSetBuilder(RdbReader* reader) : reader_(reader), entry_(SortedSetOps::New({}, kNoExpiry, 0)) {}
-
-  // Makes room for the first members, each of which is followed by its score.
-  void Reserve(std::span<const std::string_view> words) {
-    size_t bytes = 0;
-    for (size_t i = 0; i < words.size(); i += 2) bytes += SortedBlock::SizeOf(words[i]);
-    entry_.reset(SortedSetOps::New({}, kNoExpiry, 0, SortedBlock::RoomFor(words.size() / 2, bytes)));
-  }
-  bool Add(std::string_view member, double score) {
-    if (std::isnan(score)) return reader_->Damaged("a score is not a number");
-    bool added;
-    entry_.reset(SortedSetOps::Set(entry_.release(), {member, score}, SortedSetLimits::None(), &added));
-    return added || reader_->Damaged("duplicate member in a sorted set");
-  }
-  EntryPtr Take() { return std::move(entry_); }
-
- private:
-  RdbReader* const reader_;
-  EntryPtr entry_;
-};
-
 bool ParseScore(std::string_view text, double* score) {
   if (text.starts_with('+')) text.remove_prefix(1);
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), *score);
   return error == std::errc() && end == text.data() + text.size();
 }
+
+// The sorted set that is being read.
+class SortedSetBuilder {
+ public:
+  explicit SortedSetBuilder(RdbReader* reader) : reader_(reader) {}
+
+  // Takes the result of PackedList::ReadAll, and overwrites it. False: the members must be added one by one.
+  bool TryPack(std::span<ListElement> words) {
+    if (words.empty() || words.size() % 2 != 0) return false;
+    const size_t count = words.size() / 2;
+    double scores[PackedList::kMostAtOnce / 2];
+    for (size_t i = 0; i < count; ++i) {
+      const ListElement& score = words[2 * i + 1];
+      scores[i] = static_cast<double>(score.number());
+      if (!score.is_number() && (!ParseScore(score.text(), &scores[i]) || std::isnan(scores[i]))) return false;
+      words[i] = words[2 * i];
+    }
+    entry_.reset(SortedSetOps::TryPack(words.first(count), {scores, count}));
+    return entry_ != nullptr;
+  }
+  bool Add(std::string_view member, double score) {
+    if (std::isnan(score)) return reader_->Damaged("a score is not a number");
+    bool added;
+    entry_.reset(SortedSetOps::Set(Take().release(), {member, score}, SortedSetLimits::None(), &added));
+    return added || reader_->Damaged("duplicate member in a sorted set");
+  }
+  EntryPtr Take() { return entry_ != nullptr ? std::move(entry_) : EntryPtr(SortedSetOps::New({}, kNoExpiry, 0)); }
+
+ private:
+  RdbReader* const reader_;
+  EntryPtr entry_;
+};
 
 // A byte with the length of its text, or one of three that stand for themselves.
 bool ReadScoreText(RdbReader* reader, double* score) {
@@ -84,12 +92,11 @@ bool ReadMembers(bool as_text, RdbReader* reader, SortedSetBuilder* set) {
 
 // Members with the texts of their scores.
 bool ReadPacked(PackedList::Kind kind, RdbReader* reader, SortedSetBuilder* set) {
-  RdbScratch storage;
   std::string_view bytes;
-  if (!reader->String(&storage.text, &bytes)) return false;
+  if (!reader->PackedString(&bytes)) return false;
+  if (set->TryPack(PackedList::ReadAll(kind, bytes))) return true;
   PackedList list(kind, bytes);
-  std::span<const std::string_view> words = list.NextBatch();
-  for (set->Reserve(words); !words.empty(); words = list.NextBatch()) {
+  for (auto words = list.NextBatch(); !words.empty(); words = list.NextBatch()) {
     for (size_t i = 0; i < words.size(); i += 2) {
       double score = 0;
       if (i + 1 == words.size() || !ParseScore(words[i + 1], &score)) {

@@ -272,6 +272,25 @@ void PackedElements::Take(const PackedElements& from, uint32_t first, uint32_t l
   Put(kCountAt, (Get(kCountAt) & kOutside) | (from.Get(kCountAt) & kOutside) | (count + last - first));
 }
 
+[[gnu::flatten]] size_t PackedElements::RoomToFill(std::span<const ListElement> elements) {
+  size_t bytes = 0;
+  for (const ListElement& element : elements) {
+    if (StandsOutside(element)) return SIZE_MAX;
+    bytes += SizeOf(element);
+  }
+  return RoomFor(bytes);
+}
+
+[[gnu::flatten]] void PackedElements::Fill(std::span<const ListElement> elements) {
+  size_t end = kHead;
+  for (const ListElement& element : elements) {
+    Write(element, at_ + end);
+    end += SizeOf(element);
+  }
+  Put(kEndAt, end);
+  Put(kCountAt, elements.size());
+}
+
 uint32_t PackedElements::Middle() const {
   const char* const begin = at_ + Get(kBeginAt);
   const size_t half = bytes() / 2;

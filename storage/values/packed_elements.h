@@ -19,6 +19,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
+#include <span>
 #include <string_view>
 
 #include "storage/base/relocator.h"
@@ -75,6 +76,11 @@ class PackedElements {
   // Appends those of the places [first, last) of another piece, as they stand there: what is outside of it is now this
   // one's as well, which nobody has counted (see ShareOutside). There is room.
   void Take(const PackedElements& from, uint32_t first, uint32_t last);
+
+  // ---- Filling a piece that has just been made
+  // SIZE_MAX if an element would be outside.
+  static size_t RoomToFill(std::span<const ListElement> elements);
+  void Fill(std::span<const ListElement> elements);
 
   // ---- Sizes
   // Bytes that an element takes here.

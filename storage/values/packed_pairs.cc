@@ -4,6 +4,7 @@
 
 #include "storage/base/same_bytes.h"
 #include "storage/values/list_element.h"
+#include "storage/values/row_filler.h"
 
 namespace skein::storage {
 
@@ -73,19 +74,22 @@ class PackedPairs::Encoder {
   explicit Encoder(const FieldValue& pair)
       : pair_(pair), field_(ListElement::Of(pair.field)), value_(ListElement::Of(pair.value)) {}
 
-  size_t code() const {
-    const size_t size = (field_.narrow_size() < kLongField ? 1 : 2) + field_.narrow_size() + value_.narrow_size();
-    return size <= kMostInside ? size : kOutsideCode;
+  size_t code() const { return CodeOf(field_, value_); }
+  void Write(char* payload) const {
+    code() == kOutsideCode ? Outside::Write(payload, pair_.field, pair_.value) : WriteInside(field_, value_, payload);
   }
 
-  void Write(char* payload) const {
-    if (code() == kOutsideCode) return Outside::Write(payload, pair_.field, pair_.value);
-    const size_t size = field_.narrow_size();
-    const size_t head = field_.is_number() ? kLongField + size : std::min(size, kLongField);
-    *payload++ = static_cast<char>(head | (value_.is_number() ? kNumberValue : 0));
+  static size_t CodeOf(const ListElement& field, const ListElement& value) {
+    const size_t size = (field.narrow_size() < kLongField ? 1 : 2) + field.narrow_size() + value.narrow_size();
+    return size <= kMostInside ? size : kOutsideCode;
+  }
+  static void WriteInside(const ListElement& field, const ListElement& value, char* payload) {
+    const size_t size = field.narrow_size();
+    const size_t head = field.is_number() ? kLongField + size : std::min(size, kLongField);
+    *payload++ = static_cast<char>(head | (value.is_number() ? kNumberValue : 0));
     if (head == kLongField) *payload++ = static_cast<char>(size);
-    field_.WriteNarrow(payload);
-    value_.WriteNarrow(payload + size);
+    field.WriteNarrow(payload);
+    value.WriteNarrow(payload + size);
   }
 
  private:
@@ -124,6 +128,29 @@ class PackedPairs::Encoder {
   char* const payload = ReplaceRow(place, encoder.code(), IntegerOf(pair.expire_at));
   if (payload != nullptr) encoder.Write(payload);
   return payload != nullptr;
+}
+
+[[gnu::flatten]] size_t PackedPairs::RoomToFill(std::span<const ListElement> words) {
+  size_t bytes = 0;
+  for (size_t i = 0; i < words.size(); i += 2) {
+    const size_t code = Encoder::CodeOf(words[i], words[i + 1]);
+    if (code == kOutsideCode) return SIZE_MAX;
+    bytes += code;
+  }
+  return RoomFor(words.size() / 2, bytes);
+}
+
+[[gnu::flatten]] bool PackedPairs::Fill(std::span<const ListElement> words) {
+  Filler filler(*this, words.size() / 2, /*width=*/0);
+  ListElement::Scratch scratch;
+  for (size_t i = 0; i < words.size(); i += 2) {
+    const ListElement &field = words[i], &value = words[i + 1];
+    const uint8_t tag = TagOf(HashKey(field.text(&scratch)));
+    if (filler.Has(tag, [&](size_t place) { return words[2 * place] == field; })) return false;
+    Encoder::WriteInside(field, value, filler.Add(tag, Encoder::CodeOf(field, value), IntegerOf(kNoExpiry)));
+  }
+  filler.Finish();
+  return true;
 }
 
 size_t PackedPairs::SizeOf(const FieldValue& pair) { return SizeOfCode(Encoder(pair).code()); }

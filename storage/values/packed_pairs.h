@@ -9,10 +9,12 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <span>
 #include <string_view>
 
 #include "storage/base/prefetch.h"
 #include "storage/base/types.h"
+#include "storage/values/list_element.h"
 #include "storage/values/narrow_integer.h"
 #include "storage/values/packed_rows.h"
 
@@ -86,6 +88,12 @@ class PackedPairs : public PackedRows {
   // The pair at `place` has the same field.
   bool Replace(uint32_t place, const FieldValue& pair);
   bool SetExpiry(uint32_t place, UnixMillis at) { return SetInteger(place, IntegerOf(at)); }
+
+  // ---- Filling an empty block. `words` are fields, each followed by its value.
+  // SIZE_MAX if a pair would be outside.
+  static size_t RoomToFill(std::span<const ListElement> words);
+  // False, and the block stays empty, if a field is repeated.
+  bool Fill(std::span<const ListElement> words);
 
   // ---- Sizes
   static size_t SizeOf(const FieldValue& pair);  // of its payload

@@ -15,6 +15,16 @@ char* PackedRows::Initialize(char* at, size_t room) {
   return at;
 }
 
+size_t PackedRows::TextSizeBound() const {
+  if (at_[kOutsideAt] != 0) return SIZE_MAX;
+  size_t bound = sizeof(NumberText);
+  const Columns columns(*this);
+  for (size_t place = 0, count = size(); place < count; ++place) {
+    bound = std::max(bound, SizeOfCode(columns.code(place)));
+  }
+  return bound;
+}
+
 // ---- One row -------------------------------------------------------------------------------------------------------
 
 inline void PackedRows::Widen(size_t to) {

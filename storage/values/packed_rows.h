@@ -78,6 +78,8 @@ class PackedRows {
   size_t used() const { return Get(kUsedAt); }                          // of all payloads
   size_t width() const { return static_cast<uint8_t>(at_[kWidthAt]); }  // of each integer
   size_t SizeAt(uint32_t place) const { return SizeOfCode(CodeAt(place)); }
+  // A quick bound on the length of any text in a payload, including that of an integer.
+  size_t TextSizeBound() const;
   // The room for `count` rows whose payloads add up to `bytes`.
   static size_t RoomFor(size_t count, size_t bytes, size_t width = 0) {
     return kHead + std::max<size_t>(count * (kEach + width) + bytes, 1 + kTagsOverread);
@@ -116,6 +118,8 @@ class PackedRows {
     Texts* texts;
     uint32_t first_size, second_size;
   };
+
+  class Filler;
 
   // A code up to kMostInside is the size of plain bytes. kSpecial plus 1 to 8 is a narrow integer of that width.
   static constexpr size_t kSpecial = kMostInside + 1, kOutsideCode = kSpecial + sizeof(Outside);

@@ -7,6 +7,7 @@
 #include <bit>
 #include <cstddef>
 #include <cstdint>
+#include <span>
 #include <string_view>
 
 #include "storage/base/same_bytes.h"
@@ -100,6 +101,13 @@ class SortedBlock : public PackedRows {
   bool Insert(uint32_t place, const ScoredMember& member, uint8_t tag);
   // Gives the member at `place` another score, and the place where it then belongs. False likewise.
   bool SetScore(uint32_t place, double score);
+
+  // ---- Filling an empty block, in the given order. `scores` has one for each member, or is empty if all are zero.
+  static size_t WidthOf(std::span<const double> scores);
+  // `width` is WidthOf(scores). SIZE_MAX if a member would be outside.
+  static size_t RoomToFill(std::span<const ListElement> members, size_t width);
+  // False, and the block stays empty, if a member is repeated.
+  bool Fill(std::span<const ListElement> members, std::span<const double> scores, size_t width);
 
   // ---- Sizes
   static size_t SizeOf(std::string_view member) { return SizeOfCode(CodeOf(ListElement::Of(member))); }
