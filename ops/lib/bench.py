@@ -9,6 +9,12 @@
                        --only limiter,handover,queue,waiters
   ops/bench threads    two loops against the peers and against one loop; with --against, one loop against that build;
                        --only lone,clients,pipeline,publish,scaling,scripts,baseline
+  ops/bench scaling    deep pipelines: two loops against one, two processes and the peers, and the time under locks;
+                       --only get,set,zipf,standalone-get,standalone-set,aof-get,aof-set,mix,evict,replica
+  ops/bench cores      throughput by number of loops, beside the peers with as many io-threads, and an estimate for
+                       8 and 16 cores; --only takes the loads of scaling (get,set)
+  ops/bench latency    p50, p99 and p99.9 without pipelining at fixed request rates, with one loop and with default
+                       settings; --only get,set
   ops/bench json       JSON documents and Bloom filters, as a multiple of the cost of strings in Redis
   ops/bench acl        Skein alone: CPU time of a restricted user against an unrestricted one
   ops/bench defrag     Skein alone: CPU time with activedefrag against without
@@ -51,12 +57,14 @@ from typing import Sequence
 
 import bench_acl
 import bench_commands
+import bench_cores
 import bench_datasets
 import bench_defrag
 import bench_expiry
 import bench_hit_rate
 import bench_import
 import bench_json
+import bench_latency
 import bench_loads
 import bench_log
 import bench_memory
@@ -64,6 +72,7 @@ import bench_migration
 import bench_peers
 import bench_quorum
 import bench_replication
+import bench_scaling
 import bench_scripts
 import bench_snapshot
 import bench_stalls
@@ -143,6 +152,10 @@ def throughput(options: argparse.Namespace) -> Row:
     return {"throughput": results}
 
 
+def numbers(text: str) -> list[int]:
+    return [int(part) for part in text.split(",")]
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(prog="ops/bench", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
@@ -150,22 +163,27 @@ def main() -> int:
                         choices=("throughput", "commands", "json", "memory", "stalls", "always", "everysec", "snapshot",
                                  "expiry", "storm", "fullsync", "follow", "replica", "recovery", "scripts", "migration",
                                  "threads", "acl", "quorum", "unsharded", "import", "loads", "defrag", "datasets",
-                                 "hitrate", "all"))
+                                 "hitrate", "scaling", "cores", "latency", "all"))
     parser.add_argument("--quick", action="store_true", help="do an eighth of the work")
     parser.add_argument("--json", action="store_true", help="results as JSON on standard output, instead of tables")
-    parser.add_argument("--chart", metavar="FILE", help="with loads: also write a chart, as SVG")
+    parser.add_argument("--chart", metavar="FILE", help="with loads and cores: also write a chart, as SVG")
     parser.add_argument("--pairs", type=int, help="rounds (5; 2 with --quick)")
     parser.add_argument("--layouts", default="1x1,1x4,2x2", metavar="LxS,...",
                         help="client loops x storage shards to measure (1x1,1x4,2x2)")
-    parser.add_argument("--pipelines", type=lambda text: [int(part) for part in text.split(",")],
+    parser.add_argument("--pipelines", type=numbers,
                         metavar="P,...", help="of 1, 16 and 64 (all; with commands, quorum and unsharded 1,16)")
     parser.add_argument("--only", type=lambda text: text.upper().split(","), metavar="NAME,...",
-                        help="with loads, commands, scripts, threads, datasets and stalls: these; commands also takes "
-                             "the families bitmap, hyperloglog, geo and groups")
+                        help="the loads or commands to measure, as listed above; commands also takes the families "
+                             "bitmap, hyperloglog, geo and groups")
     parser.add_argument("--against", metavar="PATH", type=lambda path: os.path.abspath(path),
                         help="compare with another build of skein-node instead of the peers: with throughput, "
-                             "loads, commands, scripts, memory, datasets, stalls. With threads: the build for the "
-                             "baseline rows")
+                             "loads, commands, scripts, memory, datasets, stalls, latency, scaling (one loop). "
+                             "With threads: the build for the baseline rows")
+    parser.add_argument("--no-peers", action="store_true", help="with scaling and cores: measure only Skein")
+    parser.add_argument("--loops", type=numbers, metavar="N,...",
+                        help="with cores: numbers of loops besides 1 (powers of two, and the number of cores)")
+    parser.add_argument("--rates", type=numbers, default=[10000, 40000], metavar="R,...",
+                        help="with latency: requests per second (10000,40000)")
     parser.add_argument("--keys", type=int,
                         help="keys that commands choose among (1,000,000); with memory, fullsync, follow, "
                              "expiry, migration, import: keys written")
@@ -176,7 +194,8 @@ def main() -> int:
     parser.add_argument("--appendfsync", choices=("always", "everysec", "no"), help="measure with the append-only file")
     parser.add_argument("--write-commit", choices=("memory", "disk", "replica", "quorum"), default="quorum",
                         help="with quorum: the mode to measure (quorum)")
-    parser.add_argument("--load-pipeline", type=int, default=1, metavar="P", help="with snapshot: pipeline depth of the writes (1)")
+    parser.add_argument("--load-pipeline", type=int, default=1, metavar="P",
+                        help="with snapshot: pipeline depth of the writes (1)")
     parser.add_argument("--no-install", action="store_true", help="skip the dependency check")
     options = parser.parse_args()
     for_throughput = ("layouts", "pipelines", "keys", "clients", "appendfsync")
@@ -199,11 +218,21 @@ def main() -> int:
     options.keys = options.keys or 1000000
     options.command_pipelines = options.pipelines or [1, 16]
     options.pipelines = options.pipelines or list(PIPELINES)
-    comparable = ("throughput", "loads", "commands", "scripts", "memory", "datasets", "threads", "stalls")
+    comparable = ("throughput", "loads", "commands", "scripts", "memory", "datasets", "threads", "stalls", "scaling",
+                  "latency")
     if options.against is not None and (options.what not in comparable or not os.access(options.against, os.X_OK)):
         parser.error("--against must name a program, and applies to %s" % ", ".join(comparable))
+    if options.no_peers and options.what not in ("scaling", "cores"):
+        parser.error("--no-peers applies to scaling and cores")
+    if not all(1 <= loops <= bench_cores.MAX_LOOPS for loops in options.loops or ()):
+        parser.error("--loops takes 1 to %d" % bench_cores.MAX_LOOPS)
+    if not all(100 <= rate <= 1000000 for rate in options.rates):
+        parser.error("--rates takes 100 to 1000000")
+    if options.chart and not os.access(os.path.dirname(os.path.abspath(options.chart)), os.W_OK):
+        parser.error("--chart must name a file in a writable directory")
     names = {"scripts": bench_scripts.names, "threads": bench_threads.names, "loads": bench_loads.names,
              "stalls": bench_stalls.names, "hitrate": bench_hit_rate.names,
+             "scaling": bench_scaling.names, "cores": bench_scaling.names, "latency": bench_latency.names,
              "datasets": bench_datasets.names}.get(options.what, bench_commands.names)()
     if options.what == "threads" and "BASELINE" in (options.only or ()) and options.against is None:
         parser.error("--only baseline needs --against")
@@ -230,6 +259,7 @@ def main() -> int:
              "recovery": bench_log.recovery, "scripts": bench_scripts.scripts, "migration": bench_migration.migration,
              "threads": bench_threads.threads, "acl": bench_acl.acl, "quorum": bench_quorum.quorum,
              "hitrate": bench_hit_rate.hit_rate,
+             "scaling": bench_scaling.scaling, "cores": bench_cores.cores, "latency": bench_latency.latency,
              "import": bench_import.live_import, "loads": bench_loads.loads, "defrag": bench_defrag.defrag}
     parts = every.values() if options.what == "all" else [every["loads"]] * with_loads + [every[options.what]]
     result: Row = {"load_before": busy}

@@ -94,11 +94,8 @@ def contestants(load: Load, layout: str, folder: str, cores: set[int],
         some = bench_peers.contestants(folder, cores, options, load.directives)
     else:
         some = bench_peers.contestants(folder, BOTH_CORES, options, load.directives, skein={})
-        threaded = bench_peers.contestants(os.path.join(folder, "threaded"), BOTH_CORES, options, load.directives,
-                                           peer={"io-threads": 2})
-        for server in (server for server in threaded if server.redis):
-            server.name += "+io"
-            some.append(server)
+        if options.against is None:
+            some += bench_peers.threaded_peers(folder, BOTH_CORES, 2, load.directives, "+io")
     if load.tls:
         certificate, key, _ = bench_storm.certificates(folder)
         for server in some:

@@ -42,6 +42,14 @@ def contestants(folder: str, cores: int | Iterable[int], options: argparse.Names
     return [server(SKEIN, skein), *(server(name, peer, redis=True, binary=path) for name, path in binaries().items())]
 
 
+def threaded_peers(folder: str, cores: Iterable[int], threads: int, directives: Directives,
+                   suffix: str = "") -> list[servers.Server]:
+    """Redis and Valkey with that many io-threads, and `suffix` after their names; not yet started."""
+    return [servers.Server(name + suffix, os.path.join(folder, name + suffix), cores,
+                           {**directives, "io-threads": threads}, redis=True, binary=path)
+            for name, path in binaries().items()]
+
+
 @contextlib.contextmanager
 def running(some: Sequence[servers.Server]) -> Iterator[Sequence[servers.Server]]:
     """Starts them together, since a peer takes two seconds to become a cluster."""

@@ -2,7 +2,6 @@
 
 import argparse
 import contextlib
-import functools
 import os
 import tempfile
 import time
@@ -11,22 +10,23 @@ from typing import Callable, NamedTuple, Sequence
 import bench_commands
 import bench_flood
 import bench_peers
+import bench_scaling
+import bench_traffic
 import resp
 import servers
 import terminal
 from bench_commands import CLIENT_CORE, SERVER_CORE
+from bench_flood import Figures, Traffic
 from bench_peers import SKEIN, Row
+from bench_traffic import SCRIPT, VALUE
 
 BOTH_CORES = (SERVER_CORE, CLIENT_CORE)
 TWO_LOOPS = {"client-loops": 2}
 CPU, RATE = "CPU µs", "requests/s"
-VALUE = "value:0123456789"
 COMMANDS = {"GET": "GET key:N", "SET": "SET key:N " + VALUE}
-REPLY_SIZES = {"GET": len("$16\r\n%s\r\n" % VALUE), "SET": len("+OK\r\n")}
-SCRIPT = "return redis.call('SET', KEYS[1], ARGV[1])"
 FLOOD_SECONDS = 4
+PUBLISH_DEPTH = 1000
 
-Figures = dict[str, float]  # of one run
 Run = Callable[[servers.Server, float, argparse.Namespace], Figures]  # the number is the share of the full work
 
 
@@ -44,9 +44,9 @@ def requests(command: str, pipeline: int, count: int, clients: int | None = None
 
 def publish(subscribers: int, pipelines: int) -> Run:
     """One publisher, which sends its next pipeline when all subscribers have the last."""
-    request = bench_flood.DEPTH * resp.encode("PUBLISH", "channel", VALUE)
-    reply_bytes = bench_flood.DEPTH * len(":%d\r\n" % subscribers)
-    message_bytes = bench_flood.DEPTH * len(resp.encode("message", "channel", VALUE))
+    request = PUBLISH_DEPTH * resp.encode("PUBLISH", "channel", VALUE)
+    reply_bytes = PUBLISH_DEPTH * len(":%d\r\n" % subscribers)
+    message_bytes = PUBLISH_DEPTH * len(resp.encode("message", "channel", VALUE))
 
     def run(server: servers.Server, share: float, _: argparse.Namespace) -> Figures:
         rounds = max(int(pipelines * share), 1)
@@ -63,14 +63,9 @@ def publish(subscribers: int, pipelines: int) -> Run:
             spent = server.cpu() - before
             for listener in listeners:  # A close might be noticed only during the next run.
                 listener.call("UNSUBSCRIBE")
-        return {CPU: spent * 1e6 / (rounds * bench_flood.DEPTH)}
+        return {CPU: spent * 1e6 / (rounds * PUBLISH_DEPTH)}
 
     return run
-
-
-@functools.lru_cache(maxsize=2)
-def _pipelines(command: str, keys: int) -> list[bytes]:
-    return bench_flood.encode_pipelines(bench_commands.random_words(command), keys)
 
 
 def _lock_use(server: servers.Server) -> tuple[int, int]:
@@ -82,25 +77,24 @@ def _shards(server: servers.Server) -> int:
     return int(server.call("CONFIG", "GET", "storage-shards")[1]) or len(server.info("loops"))
 
 
-def _flood(server: servers.Server, command: str, reply_size: int, share: float, keys: int) -> Figures:
-    pipelines = _pipelines(command, keys)
-    locks_before = _lock_use(server)
-    server_before, own_before = server.cpu(), time.process_time()
-    count, seconds = bench_flood.run(server.port, pipelines, reply_size, FLOOD_SECONDS * share)
+def _flood(server: servers.Server, traffic: Traffic, share: float) -> Figures:
+    locks_before, began = _lock_use(server), time.monotonic()
+    run = bench_flood.run([server], traffic, FLOOD_SECONDS * share)
+    seconds = time.monotonic() - began
     holds, held_usec = (after - before for before, after in zip(locks_before, _lock_use(server)))
-    return {RATE: count / seconds, "server cores used": (server.cpu() - server_before) / seconds,
-            "client cores used": (time.process_time() - own_before) / seconds,
-            "µs for which a lock is held": held_usec / max(holds, 1),
+    return {RATE: run["ops_per_second"], "server cores used": run["server_cores"],
+            "client cores used": run["generator_cores"], "µs for which a lock is held": held_usec / max(holds, 1),
             "share of the time that it is held": held_usec / 1e6 / seconds / _shards(server)}
 
 
-def flood(command: str) -> Run:
-    return lambda server, share, options: _flood(server, COMMANDS[command], REPLY_SIZES[command], share, options.keys)
+def flood(traffic: Callable[[int], Traffic]) -> Run:
+    return lambda server, share, options: _flood(server, traffic(options.keys), share)
 
 
 def flood_scripts(server: servers.Server, share: float, options: argparse.Namespace) -> Figures:
-    digest = server.call("SCRIPT", "LOAD", ("#!lua\n" if server.name == "shebang" else "") + SCRIPT).decode()
-    return _flood(server, "EVALSHA %s 1 key:N %s" % (digest, VALUE), REPLY_SIZES["SET"], share, options.keys)
+    script = ("#!lua\n" if server.name == "shebang" else "") + SCRIPT
+    server.call("SCRIPT", "LOAD", script)
+    return _flood(server, bench_traffic.uniform(bench_traffic.evalsha(script), options.keys), share)
 
 
 def with_peers(folder: str, options: argparse.Namespace) -> list[servers.Server]:
@@ -141,7 +135,8 @@ GROUPS = (
         Load("publish", "PUBLISH to 2 subscribers", publish(2, 400), 1.2),
         Load("publish", "PUBLISH to 100 subscribers", publish(100, 48), 1.2))),
     Group("two loops against one", RATE, with_itself("one loop", bench_peers.ONE_LOOP), [
-        Load("scaling", command + ", deep pipelines", flood(command), 1.7) for command in COMMANDS]),
+        Load("scaling", load.name.upper() + ", deep pipelines", flood(load.traffic), 1.7)
+        for load in bench_scaling.chosen(list(COMMANDS))]),
     Group("two loops, no shebang", RATE, with_itself("shebang", TWO_LOOPS), [
         Load("scripts", "EVALSHA of one SET", flood_scripts, None)]),
     Group("one loop", CPU, with_baseline, [

@@ -15,7 +15,10 @@ from typing import Any, Callable, Iterator
 import pytest
 
 import bench_commands
+import bench_flood
+import bench_latency
 import bench_replay
+import bench_traffic
 import harness
 import links
 import resp
@@ -380,6 +383,59 @@ def test_bench_measures_json(ops: Ops) -> None:
     assert code == 0, said
     rows = json.loads(said)["json"]
     assert rows and all(row["multiple"] > 0 for row in rows)
+
+
+@skein_only
+def test_bench_measures_scaling(ops: Ops) -> None:
+    quick = ("bench", "scaling", "--no-install", "--quick", "--pairs", 1, "--keys", 10500)
+    code, said = ops(*quick, "--json", "--only", "mix")
+    assert code == 0, said
+    row, = json.loads(said)["scaling"]
+    rates = {name: figures["ops_per_second"] for name, figures in row["medians"].items()}
+    assert row["to_two_processes"]["ratio"] == rates["two loops"] / rates["two processes"]
+    best = max(rates[peer] for peer in ("redis", "valkey", "redis+io", "valkey+io"))
+    assert row["to_peer"]["ratio"] == rates["two loops"] / best
+    code, said = ops(*quick, "--only", "zipf,replica", "--against", harness.BINARY)
+    assert code == 0 and all(text in said for text in ("zipf", "replica", "one loop ÷ other")), said
+    assert ops(*quick, "--only", "lone")[0] == 2
+
+
+@skein_only
+def test_bench_sweeps_cores(ops: Ops, tmp_path: pathlib.Path) -> None:
+    code, said = ops("bench", "cores", "--no-install", "--quick", "--json", "--pairs", 1, "--keys", 10000,
+                     "--only", "standalone-get", "--loops", 5, "--no-peers", "--chart", tmp_path / "cores.svg")
+    assert code == 0, said
+    row, = json.loads(said)["cores"]
+    assert [(point["loops"], point["generators"]) for point in row["points"]] == [(1, 1), (5, 2)]
+    assert "standalone-get" in (tmp_path / "cores.svg").read_text(encoding="utf-8")
+    assert ops("bench", "cores", "--no-install", "--loops", 0)[0] == 2
+    assert [estimate["serial_share"] > 0 for estimate in row["estimates"]] == [True, True]
+
+
+@skein_only
+def test_bench_measures_latency(ops: Ops) -> None:
+    bench_latency.generator()  # built outside of the time limit
+    code, said = ops("bench", "latency", "--no-install", "--quick", "--json", "--pairs", 1, "--keys", 10000,
+                     "--only", "get", "--rates", 2000)
+    assert code == 0, said
+    rows = json.loads(said[said.index("{\n"):])["latency"]
+    plain = ["skein", "redis", "valkey"]
+    assert [list(row["medians"]) for row in rows] == [plain, [*plain, "redis+io", "valkey+io"]]
+    assert all(0 < x["p50_us"] < x["p99_us"] <= x["p999_us"] for row in rows for x in row["medians"].values())
+    assert ops("bench", "latency", "--no-install", "--rates", 0)[0] == 2
+
+
+@skein_only
+def test_bench_generators_reject_wrong_replies(tmp_path: pathlib.Path) -> None:
+    with servers.Server("skein", tmp_path / "node", os.sched_getaffinity(0), {}, binary=harness.BINARY) as server:
+        server.fill(0, 1000, size=17)
+        with pytest.raises(RuntimeError, match="unexpected replies"):
+            bench_flood.run([server], bench_traffic.gets(1000), 0.01)
+        server.call("CONFIG", "SET", "min-replicas-to-write", 1)
+        with pytest.raises(RuntimeError, match="answers with errors.*NOREPLICAS"):
+            bench_flood.run([server], bench_traffic.sets(1000), 0.01)
+        with pytest.raises(RuntimeError, match="unexpected reply: -NOREPLICAS"):
+            bench_latency.one_run(server, "SET", rate=1000, seconds=0.01, clients=2, keys=1000)
 
 
 @skein_only
