@@ -2,9 +2,11 @@
 
 import collections
 import contextlib
+import os
 import re
 import statistics
 import sys
+from typing import Iterator, TextIO
 
 import terminal
 from faults import catalogue
@@ -13,14 +15,24 @@ from record import Run, Trial
 _CONTROL = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f]")
 
 
+@contextlib.contextmanager
+def _unless_gone(stream: TextIO) -> Iterator[None]:
+    """A terminal or pipe that is gone affects neither the clean-up nor, at Python's last flush, the exit code."""
+    try:
+        yield
+    except OSError:
+        with open(os.devnull, "wb") as nowhere:
+            os.dup2(nowhere.fileno(), stream.fileno())
+
+
 def say(text: str, *styles: str) -> None:
-    """Servers' text cannot steer the terminal, and a terminal that is gone does not keep a run from cleaning up."""
-    with contextlib.suppress(OSError):
+    """Servers' text cannot steer the terminal."""
+    with _unless_gone(sys.stdout):
         terminal.say(terminal.paint(_CONTROL.sub("?", text), *styles))
 
 
 def complain(text: str) -> None:
-    with contextlib.suppress(OSError):
+    with _unless_gone(sys.stderr):
         print("skein-chaos: " + _CONTROL.sub("?", text), file=sys.stderr)
 
 

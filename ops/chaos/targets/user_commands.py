@@ -17,6 +17,7 @@ from errors import NO_ANSWER, CannotRun, Unexpected, await_true
 from needs import Need
 from node import Access, Address, Node, Row
 from targets.net import Network
+from undo import uninterrupted
 
 # Each has an option --NAME-command.
 ACTIONS = {"kill": "kill a node, as SIGKILL does", "stop": "shut a node down, as SIGTERM does",
@@ -76,6 +77,7 @@ class CommandNode(Node):
         self._pending: _Invocation | None = None
         self._stopped_run = ""  # the run_id of the process that was told to end
         self._down = False
+        self._starting = False  # The clean-up after Ctrl-C then waits for that start instead of running a second one.
 
     def run(self, action: str) -> None:
         self._launch(action)
@@ -103,16 +105,25 @@ class CommandNode(Node):
                             "automatic restart" % self)
 
     def start(self) -> None:
+        if self._starting:
+            return
         if self._pending:  # The command for another node failed while this one was being stopped.
             with contextlib.suppress(CannotRun):
                 self.await_end(clean=False)
         self._down = False
         if not self._run_id():
             self._launch("start")
+            self._starting = True
 
     def await_start(self) -> None:
-        self._finish()
-        self.expect("start", self._run_id, "the node is not reachable: check the command and the node's log")
+        try:
+            with uninterrupted():
+                self._finish()
+            self.expect("start", self._run_id, "the node is not reachable: check the command and the node's log")
+        except CannotRun:
+            self._starting = False
+            raise
+        self._starting = False
         super().await_start()
 
     def freeze(self, frozen: bool) -> None:

@@ -122,3 +122,26 @@ def test_ctrl_c_starts_the_killed_node(site: Site, tmp_path: pathlib.Path) -> No
         os.killpg(run.pid, signal.SIGINT)
         output(run, 130)
     assert all(local(node).pid for node in site.fleet.nodes)
+
+
+@pytest.mark.parametrize("fault, during, stop, actions", [
+    ("kill-replica", "kill", signal.SIGTERM, "kill start"), ("kill-replica", "start", signal.SIGINT, "kill start"),
+    ("stop-primary", "pause", signal.SIGHUP, "pause resume")])
+def test_a_command_runs_once_despite_a_signal(site: Site, tmp_path: pathlib.Path, fault: str, during: str, stop: int,
+                                              actions: str) -> None:
+    calls = tmp_path / "calls"
+    slow = "echo >>%s; sleep 0.5; kill -%d $PPID; sleep 1; %s" % (calls, stop, site.command(during))
+    chaos(tmp_path, *site.options(**{during: slow}), "--yes", "--only", fault, code=130)
+    assert calls.read_text() == "\n" and site.done == actions.split()
+
+
+def test_ctrl_c_also_ends_the_reader_of_the_output(site: Site, tmp_path: pathlib.Path) -> None:
+    """As in `skein-chaos | tee log`."""
+    with started(tmp_path, *site.options(), "--yes", "--only=stop-primary",
+                 before=["env", "-uPYTHONUNBUFFERED"]) as run:
+        await_true(lambda: site.done, 60, "no node is paused")
+        assert run.stdout
+        run.stdout.close()
+        os.killpg(run.pid, signal.SIGINT)
+        assert run.wait(400) == 130
+    assert site.done == ["pause", "resume"] and "interrupted" in (tmp_path / "chaos.html").read_text()
