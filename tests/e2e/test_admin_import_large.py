@@ -38,7 +38,8 @@ def test_no_write_has_a_large_key_copied_again(make_node: Factory, make_cluster:
               "LMOVE queue queue LEFT RIGHT", "LMPOP 1 queue LEFT", "RPUSH active #", "BRPOPLPUSH active queue 1",
               "SADD a #", "SMOVE a b #", "SPOP b 2", "EXPIRE a 5000 NX", "PERSIST a", "ZMPOP 1 z MIN", "EXPIRE z 100",
               "GEOADD z 1 1 #", "HINCRBYFLOAT h n 0.5", "XADD events MAXLEN ~ 2000 LIMIT 100 * state acked",
-              "XREADGROUP GROUP audit c STREAMS events >", "XAUTOCLAIM events audit d 0 0"]
+              "XREADGROUP GROUP audit c STREAMS events >", "XAUTOCLAIM events audit d 0 0",
+              "RENAME b {b}2", "SADD {b}2 x#", "RENAMENX {b}2 b"]
     if peer != "7.0":
         writes += ["HPEXPIREAT h %d FIELDS 2 # n" % FAR_FUTURE_MS, "HINCRBY h new# 1", "HSETEX h EX 5000 FIELDS 1 x #",
                    "HPERSIST h FIELDS 1 x", "HGETDEL h FIELDS 1 10#"]
@@ -67,6 +68,34 @@ def test_no_write_has_a_large_key_copied_again(make_node: Factory, make_cluster:
         assert repeated == [entry[0] for entry in source.call("XREVRANGE", "events", "+", "-", "COUNT", 2)]
 
 
+@pytest.mark.parametrize("write", ["SORT z ALPHA LIMIT 0 1 STORE result", "GEORADIUS z 1 1 1 km STORE result",
+                                   "GEORADIUSBYMEMBER z here 1 km STOREDIST result", "RENAME z result"])
+def test_the_key_that_a_result_comes_from_is_not_copied(make_node: Factory, start_import: Factory, write: str) -> None:
+    source, target = single(make_node), empty_target(make_node)
+    source.call("ZADD", "z", *[word for n in range(2000) for word in (n, random.Random(n).randbytes(500).hex())])
+    call_all(source, "GEOADD z 1 1 here")
+    tool = start_import(source, target)
+    tool.await_line("In sync")
+    before = int(target.info("stats")["total_net_input_bytes"])
+    call_all(source, "MULTI", "PEXPIREAT z %d" % FAR_FUTURE_MS, write, "ZADD z 1 later", "EXEC")
+    tool.cut_over()
+    assert int(target.info("stats")["total_net_input_bytes"]) - before < 500000
+    assert content([target]) == content([source])
+
+
+def test_the_scan_method_leaves_a_busy_large_key_for_the_cutover(make_node: Factory, start_import: Factory) -> None:
+    source, target = single(make_node, notify_keyspace_events="EA"), empty_target(make_node)
+    source.call("RPUSH", "queue", *ELEMENTS)
+    tool = start_import(source, target, "--method", "scan")
+    tool.await_line("In sync")
+    before = dumps(source)
+    for number in range(1, 6):
+        source.call("RPOPLPUSH", "queue", "active")
+        await_that(lambda: target.call("LLEN", "active") == number)
+    assert dumps(source) - before == 5
+    assert tool.cut_over()["keys_verified"] == 2 and content([target]) == content([source])
+
+
 def test_moves_back_and_forth_are_pipelined(make_node: Factory, start_import: Factory) -> None:
     source, target = single(make_node), empty_target(make_node)
     job_queue.prepare(source)
@@ -93,7 +122,8 @@ def test_random_writes_to_large_keys(make_node: Factory, start_import: Factory, 
                "n": list(map(str, range(1, 30)))}
     writes = ["LMOVE l l side side"] * 12 + [
         "RPUSH l n n", "LREM l 1 n", "LPOP l", "DEL w", "PEXPIRE w n", "PERSIST w", "PERSIST l", "EXPIRE l 5000",
-        "HSET h n n", "HINCRBY h n 1", "HPEXPIRE h n FIELDS 1 n", "HPERSIST h FIELDS 2 n n", "HDEL h n"]
+        "HSET h n n", "HINCRBY h n 1", "HPEXPIRE h n FIELDS 1 n", "HPERSIST h FIELDS 2 n n", "HDEL h n",
+        "RENAME w w", "RENAMENX big0 big2", "RENAMENX big2 big0", "RENAME big2 big0"]
     for key in ("big0", "big1"):
         source.call("RPUSH", key, *ELEMENTS)
     source.call("HSET", "h", *[word for element in ELEMENTS for word in (element, element)])
@@ -144,7 +174,8 @@ def test_writes_to_filters_and_documents_are_repeated(make_node: Factory, start_
     node, target = empty_target(make_node), empty_target(make_node)
     call_all(node, "BF.RESERVE filter 0.001 100000", 'JSON.SET doc $ {"a":[],"n":1,"s":"%s"}' % ("x" * 100000))
     node.call("BF.MADD", "filter", *range(1000))
-    writes = ["BF.INSERT filter CAPACITY 5 ITEMS #", "JSON.ARRAPPEND doc $.a #", "JSON.NUMINCRBY doc $.n 2"]
+    writes = ["BF.INSERT filter CAPACITY 5 ITEMS #", "JSON.ARRAPPEND doc $.a #", "JSON.NUMINCRBY doc $.n 2",
+              "JSON.MSET doc $.m #"]
     with ModuleSource(node) as source:
         start_import(source, target).await_line("In sync")
         for number in ("-1", "-2"):

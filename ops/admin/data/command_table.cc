@@ -96,7 +96,13 @@ std::vector<std::string_view> CommandTable::ChangedKeys(const std::string& name,
   const Entry* entry = Find(name);
   if (entry != nullptr && entry->changed.empty() && words.size() > 1) entry = Find(name + "|" + Lowercase(words[1]));
   std::vector<std::string_view> keys;
-  if (entry == nullptr) return keys;
+  // Their key specifications do not tell the destination from the key that is only read.
+  if (name == "sort" || name == "georadius" || name == "georadiusbymember") {
+    for (size_t i = 2; i + 1 < words.size(); ++i) {
+      if (Lowercase(words[i]).starts_with("store")) keys.push_back(words[i + 1]);
+    }
+  }
+  if (entry == nullptr || !keys.empty()) return keys;
   for (const KeySpec& spec : entry->changed) AppendKeys(spec, words, &keys);
   return keys;
 }

@@ -80,6 +80,7 @@ absl::StatusOr<Clock::duration> CutOverByPause(const Cutover& cutover) {
 // Compares all keys, and copies those that differ.
 absl::Status CompareAll(const Cutover& cutover, const WriteWatch& watch) {
   Mirror& mirror = cutover.mirror;
+  RETURN_IF_ERROR(mirror.CatchUp(/*everything=*/true));
   mirror.SetVerifying(true);
   absl::Status status;
   while (status.ok() && !mirror.complete() && mirror.passes().phase() != SlotPasses::Phase::kWaiting) {

@@ -35,6 +35,9 @@ void KeyCopier::MarkChanged(std::vector<Key> keys, const std::string& name, cons
     keys = large_.FollowMove(keys[0], keys[1], *move, words, feed);
   } else if (move && keys.size() == 1 && keys[0].name != words[2]) {  // the destination is not selected
     if (large_.Follow(keys[0], Lowercase(move->pop), {move->pop, words[1]}, feed)) return;
+  } else if ((name == "rename" || name == "renamenx") && keys.size() == 2 &&
+             large_.FollowRename(keys[0], keys[1], feed)) {
+    keys.pop_back();
   } else {
     std::erase_if(keys, [&](const Key& key) { return large_.Follow(key, name, words, feed); });
   }
@@ -52,7 +55,8 @@ std::optional<Clock::time_point> KeyCopier::deferred_since() const {
 absl::Status KeyCopier::Flush(bool everything) {
   RETURN_IF_ERROR(large_.Flush(&changed_));
   const Clock::time_point start = Clock::now();
-  if (start >= next_large_copy_) everything = true;
+  // Without the commands, each write would cost another copy, so large keys wait for the cutover while there is room.
+  if (start >= next_large_copy_ && (replicates_ || deferred_.size() >= kMaxDeferredKeys)) everything = true;
   if (everything) {
     changed_.merge(deferred_);
     deferred_.clear();

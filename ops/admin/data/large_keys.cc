@@ -114,6 +114,24 @@ std::vector<Key> LargeKeys::FollowMove(const Key& from, const Key& to, const Lis
   return changed;
 }
 
+bool LargeKeys::FollowRename(const Key& from, const Key& to, const WriteFeed& feed) {
+  const Copy* const found = Find(from, feed);
+  // Fields that were read from the source may belong to a later key of the same name.
+  if (found == nullptr || feed.offset() <= found->offset || found->timed_fields) return false;
+  if (const Copy* const replaced = Find(to, feed); replaced != nullptr && feed.offset() <= replaced->offset)
+    return false;
+  if (to.name.size() > kMaxTrackedName || (target_->sharded() && from.slot() != to.slot())) return false;
+  const Copy copy = *found;
+  Forget(from);
+  tracked_[to] = copy;
+  for (const Key* key : {&from, &to}) Enlist(*key, copy, {key->name});
+  batch_.commands.AddRename(from, to);
+  batch_.fields.erase(to);
+  batch_.expiries.erase(from);
+  batch_.expiries.insert(to);
+  return true;
+}
+
 absl::Status LargeKeys::CopyExpiries(KeySet* failed) {
   const std::vector<Key> keys(batch_.expiries.begin(), batch_.expiries.end());
   ASSIGN_OR_RETURN(const std::vector<int64_t> times, ReadExpiries(*source_, keys));

@@ -39,6 +39,8 @@ class LargeKeys {
   bool Follow(const Key& key, const std::string& name, const Words& words, const WriteFeed& feed);
   std::vector<Key> FollowMove(const Key& from, const Key& to, const ListMove& move, const Words& words,
                               const WriteFeed& feed);
+  // False if `to` must be copied. `from` must be in either case.
+  bool FollowRename(const Key& from, const Key& to, const WriteFeed& feed);
   // Sends the commands taken. Adds the keys that must be copied to *changed.
   absl::Status Flush(KeySet* changed);
   // The same without sending, so that no command waits through an outage.

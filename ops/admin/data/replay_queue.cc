@@ -18,13 +18,16 @@ void ReplayQueue::AddPushOfPopped(const Key& key, std::string_view push) {
   steps_.push_back({key, {std::string(push), key.name}, false, true, {}});
 }
 
+void ReplayQueue::AddRename(const Key& from, const Key& to) { Add(to, {"RENAME", from.name, to.name}); }
+
 void ReplayQueue::CountCalls(CallCounts* calls) const {
   for (const Step& step : steps_) ++(*calls)[Lowercase(step.words[0])];
 }
 
 void ReplayQueue::AddTakers(KeySet* keys) const {
-  for (size_t i = 1; i < steps_.size(); ++i) {
-    if (steps_[i].takes && keys->contains(steps_[i - 1].key)) keys->insert(steps_[i].key);
+  for (size_t i = 0; i < steps_.size(); ++i) {
+    const std::optional<Key> giver = steps_[i].takes ? steps_[i - 1].key : steps_[i].former_key();
+    if (giver && keys->contains(*giver)) keys->insert(steps_[i].key);
   }
 }
 
@@ -34,6 +37,10 @@ std::vector<std::vector<size_t>> ReplayQueue::Rounds() const {
   for (size_t i = 0, previous = 0; i < steps_.size(); ++i) {
     size_t& round = round_of[steps_[i].key];
     if (steps_[i].lacks_element()) round = std::max(round, previous + 1);
+    if (const std::optional<Key> former = steps_[i].former_key()) {
+      size_t& other = round_of[*former];
+      round = other = std::max(round, other);
+    }
     if (round == rounds.size()) rounds.emplace_back();
     rounds[round].push_back(i);
     previous = round;

@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -22,9 +23,11 @@ class ReplayQueue {
   void Add(const Key& key, const Words& words, bool needs_result = false);
   // Pushes the element that the command added last pops from another list, which may be on another node.
   void AddPushOfPopped(const Key& key, std::string_view push);
+  // The target must accept both keys in one command.
+  void AddRename(const Key& from, const Key& to);
   // Adds the keys on which a command may have gone wrong to *failed. After a failure, any command may have run.
   absl::Status Send(Primaries& target, KeySet* failed);
-  // Adds the lists that have got an element from one of *keys, directly or not.
+  // Adds the keys that have got an element or their value from one of *keys, directly or not.
   void AddTakers(KeySet* keys) const;
 
   void CountCalls(CallCounts* calls) const;
@@ -39,6 +42,9 @@ class ReplayQueue {
     std::string reply;
 
     bool lacks_element() const { return takes && words.size() == 2; }
+    std::optional<Key> former_key() const {
+      return words[0] == "RENAME" ? std::optional(Key{key.db, words[1]}) : std::nullopt;
+    }
   };
 
   // Divides the steps into pipelines. A push that lacks its element comes a round after the pop, and holds up only the

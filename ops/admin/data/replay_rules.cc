@@ -55,6 +55,15 @@ bool HasPlainPath(const Words& words) {
          (words[2].find_first_of("*?:,(\\") == std::string_view::npos && words[2].find("..") == std::string_view::npos);
 }
 
+// The part of JSON.MSET for one key. Several paths of a key could affect each other.
+Words RepeatedJsonMset(const Words& words, std::string_view key) {
+  Words repeated = {words[0]};
+  for (size_t i = 1; i + 2 < words.size(); i += 3) {
+    if (words[i] == key) repeated.insert(repeated.end(), {key, words[i + 1], words[i + 2]});
+  }
+  return repeated.size() == 4 && HasPlainPath(repeated) ? repeated : Words();
+}
+
 }  // namespace
 
 Words RepeatedForm(const std::string& name, const Words& words, std::string_view key) {
@@ -67,7 +76,8 @@ Words RepeatedForm(const std::string& name, const Words& words, std::string_view
   if (kRepeatable.contains(name)) return words;
   if (IsAnyOf(name, {"xadd", "xtrim"})) return RepeatedStreamWrite(words);
   if (IsAnyOf(name, {"bf.add", "bf.madd", "bf.insert"})) return RepeatedBloomWrite(name, words);
-  if (name.starts_with("json.") && name != "json.mset" && HasPlainPath(words)) return words;
+  if (name == "json.mset") return RepeatedJsonMset(words, key);
+  if (name.starts_with("json.") && HasPlainPath(words)) return words;
   if (IsAnyOf(name, {"del", "unlink"})) return {"UNLINK", key};
   // It is propagated only if it has moved the member.
   if (name == "smove" && words.size() == 4) return {key == words[2] ? "SADD" : "SREM", key, words[3]};

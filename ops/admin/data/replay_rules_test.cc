@@ -25,7 +25,9 @@ TEST(RepeatedForm, AvoidsWhatDependsOnTheModule) {
   EXPECT_EQ(form("bf.madd k a b"), Split("BF.INSERT k NOCREATE ITEMS a b", " "));
   EXPECT_EQ(form("bf.insert items CAPACITY 5 ITEMS items"), Split("BF.INSERT items NOCREATE ITEMS items", " "));
   EXPECT_EQ(form("json.set k $.a[1] 2"), Split("json.set k $.a[1] 2", " "));
-  for (const char* copied : {"bf.insert k CAPACITY 5", "json.del k $..a", "json.mset k $ 1 j $ 2"}) {
+  EXPECT_EQ(form("json.mset k $.a 1 j $ k"), Split("json.mset k $.a 1", " "));
+  for (const char* copied :
+       {"bf.insert k CAPACITY 5", "json.del k $..a", "json.mset k $ 1 k $.a 2", "json.mset k $.* 1"}) {
     EXPECT_TRUE(form(copied).empty()) << copied;
   }
 }
