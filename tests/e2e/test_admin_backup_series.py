@@ -90,7 +90,8 @@ def test_retention_deletes_only_older_backups_of_this_cluster(make_cluster: Fact
 def test_a_single_server_needs_a_name_for_its_series(make_node: Factory, tmp_path: pathlib.Path) -> None:
     words = ["backup", at(make_node(cluster_enabled="no").start()), tmp_path / "series"]
     assert "needs --cluster-name" in admin(*words, "--keep", 1, code=2)
-    assert "letters" in admin(*words, "--keep", 1, "--cluster-name", "a/b", code=2)
+    for name in ("a/b", ""):  # An unset shell variable must not select the backups without a cluster's name.
+        assert "letters" in admin(*words, "--keep", 1, "--cluster-name", name, code=2)
     assert "--keep takes 1" in admin(*words, "--keep", 0, "--cluster-name", "a", code=2)
 
 

@@ -1,6 +1,7 @@
 """skein-admin import does not report success, or hang, when either side misbehaves."""
 
 import os
+import signal
 
 import pytest
 
@@ -100,3 +101,35 @@ def test_trimming_with_acked_is_not_repeated_on_a_large_stream(make_node: Factor
     tool.cut_over()
     assert source.call("XLEN", "s") == 5001  # Redis has stopped at its first block, in which all entries are pending
     assert content([target]) == content([source])
+
+
+@pytest.mark.parametrize("options", [pytest.param([], marks=pytest.mark.core), ["--method", "scan"]], ids=str)
+def test_no_cutover_while_a_promoted_replica_takes_the_writes(make_node: Factory, start_import: Factory,
+                                                              options: list[str]) -> None:
+    primary, replica, target = single(make_node, "7.0"), single(make_node, "7.0"), empty_target(make_node)
+    replicas.follow(replica, primary)
+    call_all(primary, "SET early 1", "WAIT 1 0")
+    tool = start_import(primary, target, *options)
+    tool.await_line("In sync")
+    call_all(replica, "REPLICAOF NO ONE", "SET late 1")
+    tool.process.send_signal(signal.SIGUSR1)
+    tool.await_line("%s has been promoted" % at(replica))
+    primary.call("REPLICAOF", "127.0.0.1", replica.port)
+    assert tool.finish()["paused"] == [at(replica)]
+    assert target.call("MGET", "early", "late") == [b"1", b"1"]
+
+
+@pytest.mark.core
+@pytest.mark.parametrize("command", ["import", "restore"])
+def test_added_keys_do_not_evict_those_of_the_target(make_node: Factory, command: str) -> None:
+    source, target = single(make_node, "7.0"), empty_target(make_node)
+    for number in range(100):
+        source.call("SET", "new:%d" % number, os.urandom(50000))
+        target.call("SET", number, os.urandom(50000))
+    source.call("SAVE")
+    limit = int(target.info("memory")["used_memory"]) + (3 << 20)
+    target.call("CONFIG", "SET", "maxmemory", limit, "maxmemory-policy", "allkeys-lru")
+    words = ([at(source), "--match=new:*", "--cutover"] if command == "import" else
+             [str(source.folder / "dump.rdb"), "--merge"])
+    assert "that it uses" in admin(command, *words, at(target), code=2)
+    assert target.call("EXISTS", *range(100)) == target.call("DBSIZE") == 100

@@ -226,3 +226,17 @@ def test_a_replica_of_an_old_server_applies_relative_ttls(make_node: Factory) ->
     call_all(primary, "EXPIRE a 5000", "PEXPIRE b 5000000", "SET c 2 EX 5000 XX", "SETEX e 5000 1")
     redis_primary.await_offset(primary, node)
     assert replicas.linked(node) and all(4800 < node.call("TTL", key) <= 5000 for key in "abcde")
+
+
+@pytest.mark.parametrize("index, method", enumerate(["replication", "scan"]))
+def test_the_documented_permissions_suffice_on_an_old_server(make_node: Factory, index: int, method: str) -> None:
+    source, target = server(make_node, "old"), empty_target(make_node)
+    if source.info("server")["redis_version"] < "6":
+        pytest.skip("Redis 5 has no users")
+    mixed_data.fill(source.port, 100)
+    page = (harness.ROOT / "docs" / "migrating.md").read_text(encoding="utf-8")
+    rules = [rule for rule in re.findall(r"`(~\* .*?)`", page)[index].split() if "|" not in rule and rule != "&*"]
+    source.call("ACL", "SETUSER", "reader", "on", ">one", *rules, *re.findall(r"`(\+time .*?)`", page)[0].split())
+    assert "Method: " + method in admin("import", at(source), at(target), "--cutover", "--source-user", "reader",
+                                        "--source-pass", "one")
+    assert content([target]) == content([reference(make_node, source)])

@@ -164,6 +164,36 @@ def test_retention_spares_everything_else(make_node: Factory, minio: Minio, buck
     assert made[2] in admin("verify", url, "--latest", "--cluster-name", "shop")
 
 
+@pytest.mark.parametrize("backup_first", [False, True])
+def test_retention_spares_a_backup_that_is_being_restored(make_node: Factory, minio: Minio, bucket: str,
+                                                          backup_first: bool) -> None:
+    node = holding(make_node, 9)
+    backup = ["backup", at(node), "s3://" + bucket, "--keep", 1, "--cluster-name", "shop"]
+    good, expected = admin_json(*backup)["folder"], mixed_data.content([node])
+    uploading, half_restored, backup_ended = threading.Event(), threading.Event(), threading.Event()
+
+    def stall(exchange: Exchange) -> None:
+        if exchange.command == "PUT":
+            uploading.set()
+            half_restored.wait(100)
+        elif "range" in exchange.headers and 0 < node.call("DBSIZE") < len(expected):
+            half_restored.set()
+            backup_ended.wait(100)
+        exchange.reply(*exchange.forward(minio.address))
+
+    with through(stall):
+        early = start_admin(*backup) if backup_first else None
+        assert not early or uploading.wait(100)
+        restore = start_admin("restore", good, at(node), "--replace")
+        assert half_restored.wait(100)
+        scheduled = early or start_admin(*backup)
+        scheduled.wait(100)
+        backup_ended.set()
+        finish(restore)
+    assert "being restored" in finish(scheduled, 2)
+    assert mixed_data.content([node]) == expected and len(minio.keys(bucket)) == 2
+
+
 def test_listings_have_several_pages(make_node: Factory, minio: Minio, bucket: str) -> None:
     minio.request("PUT", bucket + "/0-[1-1001]", b"x")  # curl expands the range
     made = admin_json("backup", at(holding(make_node, 1)), "s3://" + bucket, "--keep", 1, "--cluster-name", "shop")

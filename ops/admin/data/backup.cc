@@ -33,8 +33,11 @@ class Backup {
 
   absl::StatusOr<BackupManifest> Run(Patience& patience) {
     manifest_.created = ops::TimeText(storage::WallClock());
+    // A half-restored cluster would pass for a complete backup, and retention would delete what the restore reads.
+    RETURN_IF_ERROR(CheckNoRestore(*cluster_));
     absl::Status status = writer_->Prepare();
     while (status.ok() && missing_.any()) status = patience.Endure(Round());
+    if (status.ok()) status = CheckNoRestore(*cluster_);
     std::vector<std::string> names;
     names.reserve(manifest_.files.size());
     for (const BackupFile& file : manifest_.files) names.push_back(file.name);
@@ -192,8 +195,8 @@ absl::StatusOr<std::string> SeriesName(Primaries& cluster, const Arguments& argu
           "cluster ID");
     }
   }
-  if (name.size() <= kMaxClusterName && PercentEncoded(name) == name) return name;
-  return absl::InvalidArgumentError("--cluster-name takes up to 100 letters, digits, dots, dashes and underscores");
+  if (!name.empty() && name.size() <= kMaxClusterName && PercentEncoded(name) == name) return name;
+  return absl::InvalidArgumentError("--cluster-name takes 1 to 100 letters, digits, dots, dashes and underscores");
 }
 
 absl::Status AddToSeries(Store& store, const Arguments& arguments, Output& output) {

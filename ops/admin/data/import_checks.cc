@@ -223,7 +223,10 @@ absl::Status CheckBothSides(Primaries& source, Target& target, const CommandTabl
         "no key is selected; check --db, --match and --exclude, or pass --allow-fewer-keys");
   }
   RETURN_IF_ERROR(NoteRefusal(target.CheckDatabases(findings->demand), findings));
-  if (!arguments.Has("--ignore-memory")) RETURN_IF_ERROR(NoteRefusal(target.CheckMemory(findings->demand), findings));
+  if (!arguments.Has("--ignore-memory")) {
+    const bool keeps_data = !source.selection().everything();
+    RETURN_IF_ERROR(NoteRefusal(target.CheckMemory(findings->demand, keeps_data), findings));
+  }
   RETURN_IF_ERROR(CheckCommands(source, target, commands, arguments.Has("--ignore-commands"), findings));
   if (!conflict.empty()) {
     findings->problems.push_back(fmt::format(

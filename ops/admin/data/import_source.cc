@@ -53,7 +53,7 @@ absl::Status ImportSource::CheckSentinels(const ImportMethod& method, std::chron
 }
 
 absl::Status ImportSource::ConfirmPrimary() {
-  return sentinels_ ? sentinels_->ConfirmPrimary(primaries_.all()[0].address) : absl::OkStatus();
+  return sentinels_ ? sentinels_->ConfirmPrimary(primaries_.all()[0].address) : primaries_.CheckNoReplicaPromoted();
 }
 
 }  // namespace skein::admin

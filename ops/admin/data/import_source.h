@@ -21,7 +21,7 @@ class ImportSource {
   absl::StatusOr<CommandTable> ReadCommands(Primaries& target);
   // FailedPrecondition, with the steps to take, if Sentinel would make a cutover unsafe.
   absl::Status CheckSentinels(const ImportMethod& method, std::chrono::seconds hold);
-  // Unavailable if Sentinel may have moved the writes to another server.
+  // Unavailable if a failover may have moved the writes to another server.
   absl::Status ConfirmPrimary();
 
   Primaries& primaries() { return primaries_; }

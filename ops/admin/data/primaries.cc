@@ -12,6 +12,8 @@ namespace {
 
 constexpr std::chrono::milliseconds kRefreshInterval(250);
 constexpr int kMaxRedirections = 5;
+constexpr size_t kMaxFormerReplicas = 8;
+constexpr std::chrono::seconds kFormerReplicaTimeout(2);
 
 // The value of `name` in "a=1,b=2".
 std::string_view Attribute(std::string_view list, std::string_view name) {
@@ -246,8 +248,34 @@ void Primaries::NoteRestart(const Primary& now) {
       fmt::format("{} has restarted with {} of its {}", now.address.Text(), now.Keys(), Count(before->Keys(), "key"))));
 }
 
+void Primaries::NoteFormerReplicas(const Primary& before, const Primary& now) {
+  for (Address& replica : before.Replicas()) former_replicas_.push_back(std::move(replica));
+  for (const Address& replica : now.Replicas()) std::erase(former_replicas_, replica);
+  while (former_replicas_.size() > kMaxFormerReplicas) former_replicas_.erase(former_replicas_.begin());
+}
+
+absl::Status Primaries::CheckNoReplicaPromoted() const {
+  Access access = cluster_.access();
+  access.identities = nullptr;
+  access.connect_timeout = access.timeout = kFormerReplicaTimeout;
+  Links probes(std::move(access));
+  for (const Address& replica : former_replicas_) {
+    const absl::StatusOr<Reply> info = probes.Call(replica, {"INFO", "replication"});
+    if (!info.ok() || InfoField(info->text, "role") != "master" ||
+        InfoField(info->text, "master_replid2") != InfoField(primaries_[0].info, "master_replid")) {
+      continue;
+    }
+    return absl::UnavailableError(
+        fmt::format("{} has been promoted, but {} is still a primary; make one a replica of the other, or repeat the "
+                    "import from the one that the clients use",
+                    replica.Text(), primaries_[0].address.Text()));
+  }
+  return absl::OkStatus();
+}
+
 void Primaries::Adopt(std::vector<Primary> primaries) {
   NoteBrokenLinks();
+  if (!clustered() && !primaries_.empty()) NoteFormerReplicas(primaries_[0], primaries[0]);
   for (const Primary& before : primaries_) {
     if (WithHistoryOf(before, primaries) == nullptr) changes_.lost |= before.claim.owned;
   }

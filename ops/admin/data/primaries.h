@@ -60,6 +60,8 @@ class Primaries {
   // The same, unless the last one is recent and nothing has failed since.
   absl::Status RefreshIfDue();
   SlotChanges TakeChanges();
+  // Unavailable if a former replica of this single server has been promoted, so that clients may be writing to it.
+  absl::Status CheckNoReplicaPromoted() const;
 
   // Sends each request to the owner of its slot and follows redirections. Temporary errors fail the call; other error
   // replies are left in the requests.
@@ -95,6 +97,7 @@ class Primaries {
   void Adopt(std::vector<Primary> primaries);
   void NoteBrokenLinks();
   void NoteRestart(const Primary& now);
+  void NoteFormerReplicas(const Primary& before, const Primary& now);
 
   Cluster cluster_;
   Links links_;
@@ -103,7 +106,8 @@ class Primaries {
   Side side_ = Side::kTarget;
   std::function<absl::StatusOr<Address>()> locate_;  // may be null
   std::vector<Primary> primaries_;
-  std::vector<uint16_t> owners_;  // by slot, an index into primaries_
+  std::vector<uint16_t> owners_;          // by slot, an index into primaries_
+  std::vector<Address> former_replicas_;  // of a single server, oldest first
   Slots unsettled_;
   SlotChanges changes_;
   int64_t evicted_ = 0;

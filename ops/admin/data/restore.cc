@@ -154,19 +154,21 @@ absl::Status RunRestore(const Arguments& arguments, Output& output) {
   ASSIGN_OR_RETURN(Target target, Target::Open(operands.back(), arguments));
   ASSIGN_OR_RETURN(RdbFiles files, RdbFiles::Open(operands.first(operands.size() - 1), arguments, &output));
   files.Select(selection);
+  // From now on, no backup of the target can displace the one that is being read.
+  RETURN_IF_ERROR(target.Lock("restore", arguments.dry_run(), &output));
   ASSIGN_OR_RETURN(RdbContents contents, files.Verify());
   if (arguments.Has("--skip-functions")) contents.libraries.clear();
   if (!selection.everything() && contents.demand.keys == 0 && contents.libraries.empty()) {
     return absl::FailedPreconditionError("no key is selected; check --db, --match and --exclude");
   }
-  RETURN_IF_ERROR(target.Lock("restore", arguments.dry_run(), &output));
+  RETURN_IF_ERROR(target.primaries().Refresh());
   if (!replace && !merge)
     RETURN_IF_ERROR(target.CheckEmpty(selection.everything()
                                           ? "pass --replace to delete its data, or --merge to keep it"
                                           : "pass --merge to add the selected keys"));
   RETURN_IF_ERROR(target.CheckDatabases(contents.demand));
   RETURN_IF_ERROR(target.CheckPayload(contents.largest_key, contents.largest_payload));
-  if (!arguments.Has("--ignore-memory")) RETURN_IF_ERROR(target.CheckMemory(contents.demand));
+  if (!arguments.Has("--ignore-memory")) RETURN_IF_ERROR(target.CheckMemory(contents.demand, /*keeps_data=*/merge));
   if (replace) RETURN_IF_ERROR(files.CheckNoPartMissing());
   if (arguments.dry_run()) {
     output.Say(fmt::format("Would {}restore {} to {}.", replace ? "delete the target's data and " : "",

@@ -98,17 +98,20 @@ absl::Status Target::CheckDatabases(const Demand& demand) {
   return absl::OkStatus();
 }
 
-absl::Status Target::CheckMemory(const Demand& demand) {
+absl::Status Target::CheckMemory(const Demand& demand, bool keeps_data) {
   ASSIGN_OR_RETURN(const std::vector<Reply> infos, primaries_.CallAll({"INFO", "memory"}));
   for (size_t i = 0; i < infos.size(); ++i) {
     const Primary& primary = primaries_.all()[i];
     const std::string_view setting = InfoNumber(infos[i].text, "maxmemory") > 0 ? "maxmemory" : "total_system_memory";
     const auto limit = static_cast<uint64_t>(InfoNumber(infos[i].text, setting));
     const uint64_t needed = demand.BytesIn(primary.claim.owned);
-    if (limit > 0 && needed > limit) {
+    const auto kept =
+        static_cast<uint64_t>(keeps_data && primary.Keys() > 0 ? InfoNumber(infos[i].text, "used_memory") : 0);
+    if (limit > 0 && needed > 0 && needed + kept > limit) {
+      const std::string besides = kept > 0 ? " in addition to the " + SizeText(kept) + " that it uses" : "";
       return absl::FailedPreconditionError(
-          fmt::format("{} would receive about {}, but its {} is {}; add memory or primaries, or pass --ignore-memory",
-                      primary.address.Text(), SizeText(needed), setting, SizeText(limit)));
+          fmt::format("{} would receive about {}{}, but its {} is {}; add memory or primaries, or pass --ignore-memory",
+                      primary.address.Text(), SizeText(needed), besides, setting, SizeText(limit)));
     }
   }
   return absl::OkStatus();
@@ -189,8 +192,7 @@ absl::Status Target::AwaitReplicas(std::chrono::milliseconds timeout) {
 
 absl::StatusOr<SlotChanges> Target::TakeChanges() {
   if (primaries_.evicted() == 0) return primaries_.TakeChanges();
-  return absl::ResourceExhaustedError(
-      "the target has reached maxmemory and evicted keys; add memory or primaries, and run again with --replace");
+  return absl::ResourceExhaustedError("the target has reached maxmemory and evicted keys; add memory or primaries");
 }
 
 }  // namespace skein::admin

@@ -42,7 +42,8 @@ class Target {
   // These fail with FailedPrecondition. `advice` ends the message.
   absl::Status CheckEmpty(std::string_view advice);
   absl::Status CheckDatabases(const Demand& demand);
-  absl::Status CheckMemory(const Demand& demand);
+  // `keeps_data`: the keys are added to those that the target has.
+  absl::Status CheckMemory(const Demand& demand, bool keeps_data);
   absl::Status CheckPayload(const Key& key, uint64_t bytes) const;
   // Whether every primary allows RESTORE of this key. Writes nothing, but waits while writes are paused.
   absl::Status CheckMayRestore(const Key& key);

@@ -84,4 +84,20 @@ absl::StatusOr<std::string> TargetLock::CallIfAllowed(Connection& connection, co
   return std::string();
 }
 
+absl::Status CheckNoRestore(Primaries& cluster) {
+  const std::string prefix = fmt::format("{}restore:", kLockPrefix);
+  for (const Primary& primary : cluster.all()) {
+    const Reply clients = cluster.links().Call(primary.address, {"CLIENT", "LIST", "TYPE", "normal"}).value_or(Reply());
+    for (const std::string_view line : Split(clients.text, "\n")) {
+      const std::string_view name = ClientField(line, "name=");
+      if (!name.starts_with(prefix)) continue;
+      return absl::FailedPreconditionError(
+          fmt::format("the cluster is being restored by {0}; try again afterwards. If its host is down, run CLIENT "
+                      "KILL NAME {0} on every primary",
+                      name));
+    }
+  }
+  return absl::OkStatus();
+}
+
 }  // namespace skein::admin

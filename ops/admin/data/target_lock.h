@@ -8,6 +8,7 @@
 
 #include "ops/admin/base/connection.h"
 #include "ops/admin/base/output.h"
+#include "ops/admin/data/primaries.h"
 
 namespace skein::admin {
 
@@ -38,6 +39,9 @@ class TargetLock {
   bool established_ = false;
   bool warned_ = false;
 };
+
+// FailedPrecondition if a restore has the lock. Primaries that do not list their clients are passed over.
+absl::Status CheckNoRestore(Primaries& cluster);
 
 }  // namespace skein::admin
 
