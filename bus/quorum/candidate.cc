@@ -57,7 +57,7 @@ void Candidate::Tend(const ConfigurationPtr& newest, const Standing& standing) {
   Configuration next = newest->Successor();
   next.primary = standing.self.node;
   next.term = term_;
-  next.epoch = std::max(next.epoch, cluster_->MaxEpoch()) + 1;
+  next.epoch = cluster_->DistinctEpoch(next.group, std::max(next.epoch, cluster_->MaxEpoch()) + 1);
   consensus_->Propose(newest, std::make_shared<const Configuration>(std::move(next)), suspects);
 }
 

@@ -36,6 +36,8 @@ class ClusterView {
   // The most voters that every known node supports.
   virtual size_t VoterLimit() const = 0;
   virtual uint64_t MaxEpoch() const = 0;
+  // An epoch of at least `least` for `group`. Groups that have lost their primaries together get different ones.
+  virtual uint64_t DistinctEpoch(const NodeId& group, uint64_t least) const = 0;
   // The config epoch of the slot's owner; 0 if it has none.
   virtual uint64_t OwnerEpoch(uint16_t slot) const = 0;
 

@@ -38,11 +38,15 @@ void Leader::OnSaved(ConfigurationPtr saved) {
   slots_.OnSaved(*saved_);
 }
 
+size_t Leader::RunningVoters() const {
+  const auto runs = [&](const NodeId& voter) { return !cluster_->Suspected(voter); };
+  return static_cast<size_t>(std::ranges::count_if(saved_->voters, runs));
+}
+
 // Every group loses a shared voter at the same moment. While enough others remain, its replacement waits for a node
 // timeout, so that it does not delay the elections that the same failure causes.
 bool Leader::PostponesVoters() {
-  const auto runs = [&](const NodeId& voter) { return !cluster_->Suspected(voter); };
-  const size_t running = static_cast<size_t>(std::ranges::count_if(saved_->voters, runs));
+  const size_t running = RunningVoters();
   if (running == saved_->voters.size()) {
     voter_lost_ms_ = -1;
     return false;
@@ -52,23 +56,25 @@ bool Leader::PostponesVoters() {
 }
 
 // While a large cluster forms or grows, the best voters change with each new link, for all groups at once. Voters that
-// are all running therefore stay until the number of connected nodes has stopped rising.
-bool Leader::AwaitsMoreNodes(const std::vector<EligibleNode>& nodes) {
+// are all running therefore stay until the number of connected nodes has stopped rising. Each failover changes the best
+// voters too, so they also stay for a while after a failure.
+bool Leader::AwaitsSettledCluster(const std::vector<EligibleNode>& nodes) {
   const int64_t connected = std::ranges::count(nodes, true, &EligibleNode::connected);
   most_connected_ = std::min<int64_t>(most_connected_, std::ssize(nodes));
   if (connected > most_connected_) {
     most_connected_ = connected;
-    grew_ms_ = cluster_->now_ms();
+    unsettled_ms_ = cluster_->now_ms();
   }
+  if (voter_lost_ms_ >= 0) unsettled_ms_ = cluster_->now_ms();
   return nodes.size() > kMaxVoters && voter_lost_ms_ < 0 &&
-         cluster_->now_ms() - grew_ms_ < std::min(cluster_->timeout_ms(), kSettleMsPerNode * std::ssize(nodes));
+         cluster_->now_ms() - unsettled_ms_ < std::min(cluster_->timeout_ms(), kSettleMsPerNode * std::ssize(nodes));
 }
 
 void Leader::ProposeVoters(Configuration* next) {
   std::vector<EligibleNode> nodes = cluster_->EligibleVoters();
   next_voters_ms_ = cluster_->now_ms() + std::max(kVotersEveryMs, kVotersEveryMsPerNode * std::ssize(nodes));
   const size_t limit = cluster_->VoterLimit();
-  const bool postponed = PostponesVoters() || (AwaitsMoreNodes(nodes) && next->members == saved_->members);
+  const bool postponed = PostponesVoters() || (AwaitsSettledCluster(nodes) && next->members == saved_->members);
   if (!postponed || next->voters.size() > limit) next->voters = ChooseVoters(*next, std::move(nodes), limit);
   next->admitted = cluster_->TokensOf(next->voters);
 }
@@ -97,10 +103,13 @@ void Leader::Tend(const Wishes& wishes) {
 }
 
 Leader::Stop Leader::stop(uint32_t min_replicas) const {
-  if (in_sync_.FailedForMs() < std::max(cluster_->timeout_ms() / 4, kLeastOverdueMs)) return Stop::kNone;
-  return in_sync_.good_replicas().size() < min_replicas && saved_->members.size() <= size_t{min_replicas} + 1
-             ? Stop::kTooFewReplicas
-             : Stop::kNoMajority;
+  const int64_t failed_ms = in_sync_.FailedForMs();
+  if (failed_ms < std::max(cluster_->timeout_ms() / 4, kLeastOverdueMs)) return Stop::kNone;
+  if (in_sync_.good_replicas().size() < min_replicas && saved_->members.size() <= size_t{min_replicas} + 1) {
+    return Stop::kTooFewReplicas;
+  }
+  // Running voters may be busy with other groups. A primary that stops is flagged as failing, which adds to their work.
+  return RunningVoters() >= saved_->majority() && failed_ms < cluster_->timeout_ms() ? Stop::kNone : Stop::kNoMajority;
 }
 
 }  // namespace skein::bus::quorum

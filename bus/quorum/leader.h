@@ -42,8 +42,9 @@ class Leader {
   Stop stop(uint32_t min_replicas) const;
 
  private:
+  size_t RunningVoters() const;
   bool PostponesVoters();
-  bool AwaitsMoreNodes(const std::vector<EligibleNode>& nodes);
+  bool AwaitsSettledCluster(const std::vector<EligibleNode>& nodes);
   void ProposeVoters(Configuration* next);
 
   const ClusterView* cluster_;
@@ -56,8 +57,8 @@ class Leader {
   int64_t next_voters_ms_ = 0;
   int64_t voter_lost_ms_ = -1;  // since when some voter is suspected
   int64_t most_connected_ = 0;
-  int64_t grew_ms_ = 0;  // when that last rose
-  int64_t used_ms_;      // when the group last had slots or transfers
+  int64_t unsettled_ms_ = 0;  // when that last rose, or a failed voter was replaced
+  int64_t used_ms_;           // when the group last had slots or transfers
 };
 
 }  // namespace skein::bus::quorum

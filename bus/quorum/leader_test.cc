@@ -41,5 +41,32 @@ TEST_F(GrowingCluster, ReplacesAFailedVoterAtOnce) {
   EXPECT_TRUE(ProposesAfter(0));
 }
 
+TEST_F(GrowingCluster, KeepsItsNewVotersDuringTheFailovers) {
+  ASSERT_FALSE(ProposesAfter(0));
+  cluster_.suspected.insert(Id(2));
+  cluster_.eligible[1].suspected = true;
+  ASSERT_TRUE(ProposesAfter(cluster_.timeout_ms()));
+  const ConfigurationPtr chosen = consensus_.proposer()->wanted();
+  consensus_.Learn(chosen);
+  leader_.OnSaved(chosen);
+  cluster_.eligible[19].owner = true;
+  EXPECT_FALSE(ProposesAfter(300));
+  EXPECT_TRUE(ProposesAfter(cluster_.timeout_ms()));
+}
+
+TEST_F(GrowingCluster, WaitsLongerForRunningVotersBeforeItStops) {
+  Configuration next = first_->Successor();
+  next.members.push_back(CopyOn(2));
+  cluster_.suspected = {Id(2), Id(3)};
+  leader_.OnSaved(Shared(next));
+  cluster_.now += cluster_.timeout_ms() / 2;
+  EXPECT_EQ(leader_.stop(0), Leader::Stop::kNoMajority);
+  cluster_.suspected.erase(Id(3));
+  EXPECT_EQ(leader_.stop(0), Leader::Stop::kNone);
+  EXPECT_EQ(leader_.stop(1), Leader::Stop::kTooFewReplicas);
+  cluster_.now += cluster_.timeout_ms() / 2;
+  EXPECT_EQ(leader_.stop(0), Leader::Stop::kNoMajority);
+}
+
 }  // namespace
 }  // namespace skein::bus::quorum

@@ -7,6 +7,8 @@ namespace skein::bus::quorum {
 namespace {
 
 constexpr int64_t kRepeatMs = 90;  // a little less than a tick
+// The voters of a large cluster get the requests of many groups at once, and repeating them only delays the answers.
+constexpr int64_t kLargeClusterRepeatMs = 500;
 // After a rejection, a random pause of up to this, doubled for each further one, lets one of two proposers finish.
 constexpr uint64_t kBackoffMs = 50;
 constexpr uint32_t kMaxDoublings = 6;
@@ -36,7 +38,10 @@ void Proposer::BeginPhase(proto::Paxos::Step phase, int64_t at_ms) {
 Proposer::Request Proposer::Poll(int64_t now_ms, int64_t longest_pause_ms) {
   Request request;
   if (now_ms < send_at_ms_) return request;
-  send_at_ms_ = now_ms + std::max(kRepeatMs, std::min(now_ms - phase_began_ms_, longest_pause_ms));
+  int64_t pause_ms = now_ms - phase_began_ms_;
+  const bool may_be_ignored = suspects_primary_ && phase_ == proto::Paxos::PREPARE;
+  if (base_->voters.size() == kMaxVoters && !may_be_ignored) pause_ms = std::max(pause_ms, kLargeClusterRepeatMs);
+  send_at_ms_ = now_ms + std::max(kRepeatMs, std::min(pause_ms, longest_pause_ms));
   request.message = {phase_, base_, ballot_};
   if (phase_ == proto::Paxos::ACCEPT) request.message.value = value_;
   request.message.suspects_primary = suspects_primary_;

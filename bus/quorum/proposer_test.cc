@@ -36,6 +36,15 @@ TEST_F(ProposerTest, RepeatsRequestsLessAndLessOften) {
   EXPECT_EQ(sent, (std::vector{100, 200, 400, 800, 1400, 2000}));
 }
 
+TEST_F(ProposerTest, InALargeClusterSoonRepeatsOnlyWhatVotersMayHaveIgnored) {
+  for (const bool suspects_primary : {false, true}) {
+    Proposer proposer(Shared(FirstConfiguration(kMaxVoters)), wanted_, suspects_primary, &random_, 0);
+    int sent = 0;
+    for (int now = 0; now < 1000; now += 100) sent += !proposer.Poll(now, 600).to.empty();
+    EXPECT_EQ(sent, suspects_primary ? 5 : 2);
+  }
+}
+
 TEST_F(ProposerTest, AdoptsTheValueOfTheHighestBallot) {
   const ConfigurationPtr highest = Elected(*base_, 9);
   Answer(1, proto::Paxos::PROMISE, {1, 2}, highest);

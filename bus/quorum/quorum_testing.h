@@ -59,6 +59,7 @@ struct FakeCluster final : ClusterView {
   std::vector<EligibleNode> EligibleVoters() const override { return eligible; }
   size_t VoterLimit() const override { return kMaxVoters; }
   uint64_t MaxEpoch() const override { return 1; }
+  uint64_t DistinctEpoch(const NodeId&, uint64_t least) const override { return least; }
   uint64_t OwnerEpoch(uint16_t) const override { return 1; }
 
   int64_t now = 1000;

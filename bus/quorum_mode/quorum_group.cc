@@ -217,7 +217,9 @@ uint64_t QuorumGroup::MinEpoch() const {
   const auto above = std::ranges::count_if(parts_.table->all(), [&](const auto& node) {
     return node->owner() && node->record().config_epoch == epoch && self().node < node->id();
   });
-  if (above != 0 && slots_.any()) return parts_.epochs->Max() + static_cast<uint64_t>(above);
+  if (above != 0 && slots_.any()) {
+    return parts_.view->DistinctEpoch(id(), parts_.epochs->Max() + static_cast<uint64_t>(above));
+  }
   return std::max(epoch, parts_.slots->intrusion.winning_epoch);
 }
 

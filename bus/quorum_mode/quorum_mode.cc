@@ -106,6 +106,7 @@ void QuorumMode::OnMessage(const Node& from, const proto::Paxos& in) {
   }
   const quorum::ConfigurationPtr before = groups().Newest(message->configuration->group);
   consensus_.OnMessage(from.id(), *message);
+  only_voted_ = message->configuration->group != group_.id();
   parts_.dirty->publish |= groups().Newest(message->configuration->group) != before;
 }
 
@@ -183,6 +184,8 @@ bool QuorumMode::OnFailover(uint64_t request, const FailoverCommand& c) {
 void QuorumMode::Tend(Phase phase) {
   if (phase != Phase::kBeforeOwners) return;
   consensus_.SetSelf(parts_.table->self()->id());
+  // All groups wait for the same voters, so these leave their own group to the next step.
+  if (std::exchange(only_voted_, false)) return SendPaxos();
   if (!in_use() && shown_.state == QuorumState::kOff && !parts_.own->record.founding()) return;
   group_.NoteGroup();
   AnnounceToken();
@@ -202,8 +205,6 @@ void QuorumMode::Tend(Phase phase) {
   group_.Propose(census_.may_end() && has_lease && !failover_.freezing());
   SendPaxos();
   commands_.Tend();
-  parts_.dirty->vote |= consensus_.needs_save();
-  parts_.dirty->state |= consensus_.wants_save();
   UpdateStatus();
 }
 
@@ -215,6 +216,8 @@ void QuorumMode::SendPaxos() {
     Encode(outgoing.message, message->mutable_paxos());
     parts_.out->SendTo(*to, std::move(message));
   }
+  parts_.dirty->vote |= consensus_.needs_save();
+  parts_.dirty->state |= consensus_.wants_save();
 }
 
 bool QuorumMode::ReadyToFound() const {

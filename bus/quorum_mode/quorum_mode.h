@@ -117,7 +117,8 @@ class QuorumMode final : public OwnershipProtocol {
   QuorumCommands commands_;
   QuorumStatus shown_;  // without its groups
   bool replaced_lease_ = false;
-  bool restored_ = false;  // OnRestored has been called
+  bool restored_ = false;    // OnRestored has been called
+  bool only_voted_ = false;  // this step has brought a Paxos message about another group
   int64_t stalled_since_ms_ = -1;
   int64_t next_census_ms_ = 0;
   // The first topology with the present awaited copies, and the InSyncSet::version that it showed.

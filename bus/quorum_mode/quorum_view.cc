@@ -1,6 +1,8 @@
 #include "bus/quorum_mode/quorum_view.h"
 
 #include <algorithm>
+#include <iterator>
+#include <set>
 
 namespace skein::bus {
 
@@ -77,6 +79,18 @@ std::vector<quorum::EligibleNode> QuorumView::EligibleVoters() const {
 size_t QuorumView::VoterLimit() const {
   const auto upgraded = [](const auto& node) { return node->record().checks_copies; };
   return std::ranges::all_of(table_->all(), upgraded) ? quorum::kMaxVoters : quorum::kMaxLegacyVoters;
+}
+
+// Each of n such groups uses its own remainder modulo n. Primaries count before they are suspected and after they are
+// replaced, so that all candidates see the same ones. Counting all groups would soon exhaust max_epoch_jump.
+uint64_t QuorumView::DistinctEpoch(const NodeId& group, uint64_t least) const {
+  std::set<NodeId> groups;
+  for (const auto& node : table_->all()) {
+    if ((node->pfail || node->watched) && !node->record().claims.empty()) groups.insert(node->record().shard_id);
+  }
+  if (!groups.contains(group)) return least;
+  const auto rank = static_cast<uint64_t>(std::distance(groups.begin(), groups.find(group)));
+  return least + (rank + groups.size() - least % groups.size()) % groups.size();
 }
 
 uint64_t QuorumView::OwnerEpoch(uint16_t slot) const {

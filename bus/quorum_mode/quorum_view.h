@@ -33,6 +33,7 @@ class QuorumView final : public quorum::ClusterView {
   std::vector<quorum::EligibleNode> EligibleVoters() const override;
   size_t VoterLimit() const override;
   uint64_t MaxEpoch() const override { return epochs_->Max(); }
+  uint64_t DistinctEpoch(const NodeId& group, uint64_t least) const override;
   uint64_t OwnerEpoch(uint16_t slot) const override;
 
  private:

@@ -24,6 +24,9 @@ class OutageRun {
   // The node timeouts until it has recovered, or nothing if it stays down.
   std::optional<double> Run() {
     Form();
+    world_.on_note = [this](int, const bus::NoteEffect& note) {
+      epoch_changes_ += note.kind == bus::EventKind::kEpoch;
+    };
     Inject();
     const int64_t began = world_.now();
     int64_t recovered = began;
@@ -35,6 +38,7 @@ class OutageRun {
     return static_cast<double>(recovered - began) / kTimeoutMs;
   }
   const std::string& failure() const { return world_.failure(); }
+  int epoch_changes() const { return epoch_changes_; }
 
  private:
   static constexpr int64_t kTimeoutMs = 5000, kGiveUpMs = 10 * kTimeoutMs, kProbeMs = 100, kFormingPersistMs = 150;
@@ -126,6 +130,7 @@ class OutageRun {
   QuorumCluster cluster_;
   World& world_ = cluster_.world();
   int cut_off_ = -1;
+  int epoch_changes_ = 0;
 };
 
 }  // namespace
@@ -141,6 +146,7 @@ Recoveries MeasureRecoveries(Outage outage, int nodes, bool quorum, uint64_t fir
     OutageRun run(outage, nodes, quorum, seed);
     const std::optional<double> timeouts = run.Run();
     timeouts.has_value() ? out.timeouts.push_back(*timeouts) : out.down.push_back(seed);
+    out.epoch_changes += run.epoch_changes();
     if (!run.failure().empty()) out.failure = absl::StrCat("seed ", seed, ": ", run.failure());
   }
   std::ranges::sort(out.timeouts);

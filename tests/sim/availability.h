@@ -23,6 +23,7 @@ struct Recoveries {
   // reported the cluster as up, for good. Ascending.
   std::vector<double> timeouts;
   std::vector<uint64_t> down;  // the seeds of the other runs
+  int epoch_changes = 0;       // decisions that were needed only because two primaries had the same epoch
   std::string failure;         // a violated invariant, or ""
 };
 

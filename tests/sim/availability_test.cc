@@ -18,6 +18,9 @@ void ExpectRecovery(Outage outage, int nodes, uint64_t seeds) {
     ASSERT_EQ(runs.failure, "");
     ASSERT_EQ(runs.down, std::vector<uint64_t>());
     EXPECT_LE(runs.timeouts.back(), 2);
+    if (quorum) {
+      EXPECT_EQ(runs.epoch_changes, 0);
+    }
   }
 }
 
