@@ -249,11 +249,7 @@ void PeerLinks::WelcomeFromHandshake(Handshake* handshake, const NodeId& id, con
     node->seen_ip = handshake->out.ip;
     node->last_sync_ms = now() - 1000;
     // Also to one that has introduced itself here: our answer may be lost, and then it does not know us.
-    if (handshake->seed) {
-      node->introduce = Greeting::kSeed;
-    } else if (handshake->id.empty()) {
-      node->introduce = Greeting::kMeet;
-    }
+    node->introduce = handshake->seed ? Greeting::kSeed : Greeting::kMeet;
     records_.AddNews(id);
     host_.OnRecord(node->record(), nullptr);
     ++disk_.ownership;  // its record is not on disk yet

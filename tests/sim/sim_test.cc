@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "proto/bus.pb.h"
 #include "tests/sim/scenario.h"
 
 namespace skein::sim {
@@ -88,6 +89,23 @@ TEST(Sim, TheSameSeedGivesTheSameRun) {
 }
 
 // The default timeout, as redis-cli --cluster create makes it: every node meets the first.
+TEST(Sim, AMeetIsCompletedByTheNodeThatAnsweredTooLate) {
+  World world(1, {});
+  world.AddNode(/*bootstrap=*/true);
+  world.AddNode();
+  world.Run(500);
+  world.on_send = [](int from, int, bus::MessagePtr message) -> bus::MessagePtr {
+    if (from == 0 && message->has_welcome()) return std::make_shared<proto::BusMessage>();
+    return message;
+  };
+  world.Command(1, bus::MeetCommand{world.ip(0), world.topology(0)->me().port, world.topology(0)->me().bus_port});
+  world.Run(2 * world.node_timeout_ms());
+  ASSERT_EQ(world.sizes(0).nodes, 2u);
+  ASSERT_EQ(world.sizes(1).nodes, 1u);
+  world.on_send = nullptr;
+  EXPECT_TRUE(world.RunUntil(world.node_timeout_ms(), [&] { return world.sizes(1).nodes == 2; }));
+}
+
 TEST(Sim, ThreeNodesFormWithinTwoSeconds) {
   for (uint64_t seed = 1; seed <= 20; ++seed) {
     World world(seed, bus::EngineOptions{});
