@@ -93,6 +93,7 @@ struct TopologyNode {
   bool fail = false;       // agreed by a quorum
   bool handshake = false;  // met, not yet proven
   bool no_address = false;
+  bool forgot_us = false;  // it answers, but does not know this node
   bool no_failover = false;
   GroupStage stage = GroupStage::kNone;
   bool leaving = false;  // CLUSTER DRAIN NODE

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "bus/diagnosis/diagnosis_checks.h"
@@ -48,6 +49,23 @@ void CheckSetting(const Cluster& cluster, const SharedSetting& shared, Findings*
   out->push_back({kRisk, "unequal-setting", absl::StrCat(shared.name, " differs: ", absl::StrJoin(groups, "; ")),
                   absl::StrCat("Put one value, such as ", common, ", in every configuration file, and apply it."),
                   std::move(commands), shared.may_lose});
+}
+
+// Only the nodes of an unsharded cluster report it. CONFIG SET cannot change it.
+void CheckDatabases(const Cluster& cluster, Findings* out) {
+  std::map<uint32_t, Nodes> by_count;
+  for (const NodeIndex node : cluster.members()) {
+    uint32_t count = 0;
+    if (!cluster[node].witness && absl::SimpleAtoi(cluster.Setting(node, "databases"), &count))
+      by_count[count].push_back(node);
+  }
+  if (by_count.size() < 2) return;
+  const auto group = [&](std::string* text, const auto& entry) {
+    absl::StrAppend(text, entry.first, " on ", cluster.Names(entry.second));
+  };
+  out->push_back({kRisk, "unequal-setting", "databases differs: " + absl::StrJoin(by_count, "; ", group),
+                  absl::StrCat("Put databases ", by_count.rbegin()->first,
+                               " in every configuration file, and restart the changed nodes one at a time.")});
 }
 
 void CheckCertificate(const Cluster& cluster, NodeIndex node, int64_t now_seconds, Findings* out) {
@@ -176,6 +194,7 @@ void CheckStatus(const Cluster& cluster, NodeIndex node, Findings* out) {
 
 void CheckNodes(const Cluster& cluster, int64_t unix_ms, Findings* out) {
   for (const SharedSetting& shared : kSharedSettings) CheckSetting(cluster, shared, out);
+  CheckDatabases(cluster, out);
   for (const NodeIndex node : cluster.members()) {
     if (cluster.answer(node) != nullptr) CheckDisk(cluster, node, out);
     if (cluster.IsUp(node)) CheckLastCopy(cluster, node, out);

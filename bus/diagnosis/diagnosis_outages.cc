@@ -49,6 +49,22 @@ std::string AddSlots(const Cluster& cluster, NodeIndex on, const std::vector<Slo
   return cluster.Command(on, words);
 }
 
+void CheckMembership(const Cluster& cluster, Findings* out) {
+  const Nodes peers = Where(cluster.Up(cluster.members()), [](NodeIndex node) { return node != 0; });
+  const Nodes unaware = Where(peers, [&](NodeIndex node) { return cluster[node].forgot_us; });
+  if (2 * unaware.size() <= peers.size()) return;
+  const std::string meet = absl::StrCat("CLUSTER MEET ", cluster.Host(0), " ", cluster[0].client_port(/*tls=*/false),
+                                        " ", cluster[0].bus_port);
+  out->push_back(
+      {kProblem,
+       "node-forgotten",
+       absl::StrCat(cluster.Name(0), " was forgotten by ", cluster.Names(unaware), " (CLUSTER FORGET or RESET)"),
+       "If it was removed on purpose, stop it. Otherwise add it again before you act on other findings. All nodes know "
+       "it about a minute later.",
+       {cluster.Command(unaware[0], meet)},
+       "Its own keys, if another node has taken over its slots."});
+}
+
 void CheckState(const Cluster& cluster, Findings* out) {
   if (!cluster.topology().ok) {
     out->push_back({kProblem,
@@ -299,6 +315,7 @@ Finding WipedBootstrapNode(const Cluster& cluster) {
 }
 
 void CheckOutages(const Cluster& cluster, Findings* out) {
+  CheckMembership(cluster, out);
   CheckState(cluster, out);
   CheckPastLosses(cluster, out);
   Nodes reported;

@@ -121,6 +121,7 @@ std::string Elections::Majority() const {
     reachable += !node->pfail && !node->fail;
   }
   if (reachable < electorate_.Quorum(primary)) {
+    if (options_.quorum && electorate_.Voters(primary) == 1) return "the primary is unreachable";
     return absl::StrCat("only ", reachable, " of ", electorate_.Voters(primary),
                         options_.quorum ? " primaries and witnesses" : " voters", " are reachable");
   }

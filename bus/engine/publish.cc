@@ -83,6 +83,7 @@ TopologyNode TopologyBuilder::Describe(const Node& node) const {
   t.fail = node.fail;
   t.pfail = node.pfail && !node.fail;
   t.no_address = node.no_address;
+  t.forgot_us = node.forgot_us;
   t.no_failover = r.no_failover;
   t.stage = r.stage;
   t.leaving = r.leaving;

@@ -14,7 +14,8 @@ namespace skein::bus {
 namespace {
 constexpr int64_t kHelloRetryMs = 200;
 constexpr int64_t kMaxBackoffMs = 2000;
-constexpr size_t kShortRound = 16;  // members up to which the rounds of pings soon test every link
+constexpr size_t kShortRound = 16;           // members up to which the rounds of pings soon test every link
+constexpr uint32_t kGreetingsOfNewNode = 5;  // by then gossip has usually told a peer of this node
 constexpr uint32_t kDialsPerTick = 64;
 constexpr uint32_t kDeadDialsPerTick = 4;
 }  // namespace
@@ -293,6 +294,7 @@ void PeerLinks::WelcomeFromNode(Node* node, const NodeId& id, const proto::Welco
     // It lives, but has not heard of us yet, or has forgotten us: say Hello again, ever more seldom.
     node->unanswered_ms = 0;
     node->out.failures++;
+    if (node->out.failures >= kGreetingsOfNewNode) dirty_.publish |= !std::exchange(node->forgot_us, true);
     // Often enough that its answers keep it from being suspected.
     int64_t slow = std::clamp<int64_t>(timeout() / 3, 100, kMaxBackoffMs);
     node->out.next_try_ms = now() + std::min<int64_t>(slow, kHelloRetryMs * node->out.failures);
@@ -309,6 +311,7 @@ void PeerLinks::WelcomeFromNode(Node* node, const NodeId& id, const proto::Welco
 void PeerLinks::Bound(Node* node) {
   node->out.state = OutLink::kBound;
   node->introduce = Greeting::kNone;
+  node->forgot_us = false;
   node->out.since_ms = now();
   node->out.failures = 0;
   node->out.asked_ms = 0;

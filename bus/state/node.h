@@ -160,6 +160,7 @@ struct Node {
   bool no_address = false;               // another node answers at its address
   bool had_replicas = false;             // so that its loss of them all is noticed
   bool knows_rival = false;              // it has voted for a successor of ours that may have won
+  bool forgot_us = false;                // it keeps answering that it does not know us
   Greeting introduce = Greeting::kNone;  // until it knows us
   int64_t direct_ms = 0;                 // last message from it itself
   uint64_t stalled_ms = 0;               // for how long its data plane has, as it says

@@ -155,8 +155,8 @@ LogsyncRequest ReplicaControl::Request(uint32_t shard) const {
   const bus::TopologyPtr topology = node_->topology();
   r.replica_id = topology != nullptr ? topology->me().id() : node_->replication_id();
   r.ip = config->replica_announce_ip;
-  // After a FAILOVER, a standalone primary connects to this port.
-  const bool tls = node_->port() == 0 || (topology == nullptr && config->tls_replication && node_->tls_port() != 0);
+  // ROLE and INFO show this port, and a standalone primary connects to it after a FAILOVER.
+  const bool tls = node_->port() == 0 || (!Sharded(*config) && config->tls_replication && node_->tls_port() != 0);
   r.port = config->replica_announce_port != 0 ? config->replica_announce_port : tls ? node_->tls_port() : node_->port();
   r.shard = shard;
   r.shards = node_->shard_count();

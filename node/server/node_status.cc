@@ -203,6 +203,11 @@ proto::NodeStatus NodeImpl::OwnStatus() const {
     setting->set_name(shared.name);
     setting->set_value(DirectiveValue(*FindDirective(shared.name), *now));
   }
+  if (Unsharded(*now)) {
+    proto::NodeStatus::Setting* const setting = account.add_setting();
+    setting->set_name("databases");
+    setting->set_value(std::to_string(ConfiguredShape(*now).databases));
+  }
   if (const bus::TlsContextPtr tls = tls_context(); tls != nullptr) {
     const bus::CertificateExpiry expiry = bus::FirstExpiry(*tls);
     account.set_certificate_directive(expiry.directive);

@@ -3,6 +3,7 @@
 import contextlib
 import functools
 import json
+import pathlib
 import signal
 import threading
 import urllib.request
@@ -21,6 +22,7 @@ from conftest import skein_only
 from quorum import MakeNode
 from replicas import await_that, caught_up, linked
 from test_admin import admin, admin_json, at
+from test_tls import Site
 
 pytestmark = skein_only
 Nodes = list[harness.Node]
@@ -254,6 +256,35 @@ def test_failover_and_a_rolling_restart_keep_all_data(make_node: MakeNode, mode:
         node.start()
         unsharded.await_settled(nodes)
     await_that(lambda: all(counters(node) == {4} for node in nodes), lambda: quorum.logs(nodes))
+
+
+def test_a_replica_says_that_its_only_primary_is_unreachable(make_node: MakeNode) -> None:
+    primary, replica = unsharded.form(make_node, 2, cluster_require_full_coverage="no")
+    primary.kill()
+    doctor.await_findings(replica, "cluster-down", saying="the primary is unreachable")
+
+
+@doctor.remedy("node-forgotten", "CLUSTER MEET")
+def test_the_doctor_tells_a_node_that_it_was_forgotten(make_node: MakeNode) -> None:
+    primary, _, forgotten = unsharded.form(make_node, **MODES["memory"])
+    doctor.write_keys(primary)
+    primary.call("CLUSTER", "FORGET", forgotten.call("CLUSTER", "MYID"))
+    doctor.follow(forgotten, "node-forgotten")
+    doctor.await_findings(forgotten, "node-forgotten", 0)
+    doctor.expect_keys(primary)
+
+
+def test_the_doctor_reports_unequal_databases(make_node: MakeNode) -> None:
+    primary, *_ = unsharded.form(make_node, each=lambda index: {"databases": 4 if index else 32})
+    doctor.await_findings(primary, "unequal-setting", saying="Put databases 32")
+
+
+def test_role_lists_tls_ports_under_tls_replication(make_node: MakeNode, tmp_path: pathlib.Path) -> None:
+    site = Site(tmp_path / "site")
+    primary, replica = unsharded.form(make_node, 2, lambda _: site.directives(harness.free_port()),
+                                      tls_replication="yes")
+    assert replica.call("ROLE")[2] == primary.directives["tls_port"]
+    assert [int(port) for _, port, _ in primary.call("ROLE")[2]] == [replica.directives["tls_port"]]
 
 
 def test_replicas_adopt_the_databases_of_a_new_primary(make_node: MakeNode) -> None:
