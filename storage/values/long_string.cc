@@ -16,6 +16,8 @@ namespace {
 // With its head a piece is the largest of the allocator's small size classes: each larger allocation takes a page more
 // than it asks for.
 constexpr size_t kPieceBytes = size_t{14} << 10;
+// The last piece grows in these steps, which are size classes too.
+constexpr size_t kPieceStep = size_t{2} << 10;
 // Children of an inner part: four levels of them are more than the longest string.
 constexpr int kFanoutBits = 6;
 constexpr uint64_t kFanout = uint64_t{1} << kFanoutBits;
@@ -28,37 +30,20 @@ bool AllZero(std::string_view bytes) { return std::memcmp(bytes.data(), kZeroPie
 
 struct LongString::Part {
   std::atomic<uint32_t> owners{1};
-  uint8_t level = 0;       // 0: a piece
-  uint8_t unused[3] = {};  // what follows is aligned
+  uint8_t level = 0;  // 0: a piece
+  uint16_t room = 0;  // of a piece
 };
 
 // What stands behind the end of the string is zero.
 struct LongString::Piece : Part {
   static constexpr size_t kRoom = kPieceBytes - sizeof(Part);
-  char bytes[kRoom];
+  char bytes[];
 };
 
 // A child that is null stands for zeros.
 struct LongString::Inner : Part {
   Part* children[kFanout];
 };
-
-size_t LongString::BytesOf(uint8_t level) { return AllocationSize(level == 0 ? sizeof(Piece) : sizeof(Inner)); }
-
-LongString::Part* LongString::NewPart(uint8_t level) {
-  static_assert(sizeof(Piece) == kPieceBytes);
-  void* const memory = Allocate(BytesOf(level));
-  Part* part;
-  if (level == 0) {
-    part = new (memory) Piece;
-  } else {
-    auto* const inner = new (memory) Inner;
-    std::fill(inner->children, inner->children + kFanout, nullptr);
-    part = inner;
-  }
-  part->level = level;
-  return part;
-}
 
 void LongString::DropPart(Part* part) {
   if (part == nullptr || part->owners.fetch_sub(1, std::memory_order_acq_rel) != 1) return;
@@ -84,30 +69,39 @@ bool LongString::DropParts(Part* part, size_t* pieces) {
   return false;
 }
 
-LongString::Part* LongString::OwnPart(Part** place, uint8_t level) {
-  Part* const part = *place;
-  if (part == nullptr) {
-    bytes_ += BytesOf(level);
-    return *place = NewPart(level);
-  }
+LongString::Inner* LongString::OwnInner(Part** place, uint8_t level) {
+  auto* const old = static_cast<Inner*>(*place);
   // Pairs with the release of who dropped its share: what it read is read before this is changed.
-  if (part->owners.load(std::memory_order_acquire) == 1) return part;
-  void* const memory = Allocate(BytesOf(level));
-  if (level == 0) {
-    auto* const copy = new (memory) Piece;
-    std::memcpy(copy->bytes, static_cast<Piece*>(part)->bytes, sizeof(copy->bytes));
-    *place = copy;
-  } else {
-    auto* const copy = new (memory) Inner;
-    for (uint64_t i = 0; i < kFanout; ++i) {
-      Part* const child = copy->children[i] = static_cast<Inner*>(part)->children[i];
-      if (child != nullptr) child->owners.fetch_add(1, std::memory_order_relaxed);
-    }
-    *place = copy;
+  if (old != nullptr && old->owners.load(std::memory_order_acquire) == 1) return old;
+  if (old == nullptr) bytes_ += AllocationSize(sizeof(Inner));
+  auto* const inner = new (Allocate(sizeof(Inner))) Inner;
+  inner->level = level;
+  for (uint64_t i = 0; i < kFanout; ++i) {
+    Part* const child = inner->children[i] = old == nullptr ? nullptr : old->children[i];
+    if (child != nullptr) child->owners.fetch_add(1, std::memory_order_relaxed);
   }
-  (*place)->level = level;
-  DropPart(part);
-  return *place;
+  DropPart(std::exchange(*place, inner));
+  return inner;
+}
+
+size_t LongString::RoomOf(uint64_t index) const {
+  const size_t needed = sizeof(Part) + std::min<uint64_t>(size_ - index * Piece::kRoom, Piece::kRoom);
+  return (needed + kPieceStep - 1) / kPieceStep * kPieceStep - sizeof(Part);
+}
+
+LongString::Piece* LongString::OwnPiece(uint64_t index, size_t skipped) {
+  Part** const place = OwnPlace(index);
+  auto* const old = static_cast<Piece*>(*place);
+  const size_t room = RoomOf(index);
+  if (old != nullptr && old->room == room && old->owners.load(std::memory_order_acquire) == 1) return old;
+  auto* const piece = new (Allocate(sizeof(Part) + room)) Piece;
+  piece->room = static_cast<uint16_t>(room);
+  bytes_ += old == nullptr ? sizeof(Part) + room : room - old->room;
+  const size_t kept = old == nullptr ? skipped : std::clamp<size_t>(old->room, skipped, room);
+  if (kept > skipped) std::memcpy(piece->bytes + skipped, old->bytes + skipped, kept - skipped);
+  std::memset(piece->bytes + kept, 0, room - kept);
+  DropPart(std::exchange(*place, piece));
+  return piece;
 }
 
 // ---- The string as a whole -----------------------------------------------------------------------------------------
@@ -174,7 +168,7 @@ const LongString::Piece* LongString::FindPiece(uint64_t index) const {
 LongString::Part** LongString::OwnPlace(uint64_t index) {
   Part** place = &root_;
   for (uint8_t level = levels_; level > 0; --level) {
-    auto* const inner = static_cast<Inner*>(OwnPart(place, level));
+    Inner* const inner = OwnInner(place, level);
     place = &inner->children[index >> (kFanoutBits * (level - 1)) & (kFanout - 1)];
   }
   return place;
@@ -184,17 +178,14 @@ void LongString::WritePiece(uint64_t index, size_t at, std::string_view bytes) {
   if (AllZero(bytes)) {
     const Piece* const piece = FindPiece(index);
     if (piece == nullptr) return;
-    const std::string_view old(piece->bytes, Piece::kRoom);
+    const std::string_view old(piece->bytes, piece->room);
     if (AllZero(old.substr(at + bytes.size())) && AllZero(old.substr(0, at))) {
       DropPart(std::exchange(*OwnPlace(index), nullptr));
-      bytes_ -= BytesOf(0);
+      bytes_ -= sizeof(Part) + old.size();
       return;
     }
   }
-  Part** const place = OwnPlace(index);
-  const bool is_new = *place == nullptr;
-  auto* const piece = static_cast<Piece*>(OwnPart(place, 0));
-  if (is_new && bytes.size() != Piece::kRoom) std::memset(piece->bytes, 0, sizeof(piece->bytes));
+  Piece* const piece = OwnPiece(index, at == 0 ? bytes.size() : 0);
   CopyToColdMemory(piece->bytes + at, bytes.data(), bytes.size());
 }
 
@@ -210,17 +201,20 @@ void LongString::ForEach(uint64_t offset, uint64_t size, Visit fn) const {
   }
 }
 
-void LongString::Write(uint64_t offset, std::string_view bytes) {
-  size_ = std::max(size_, offset + bytes.size());
+void LongString::Resize(uint64_t size) {
+  const uint64_t before = std::exchange(size_, size), last = (before - 1) / Piece::kRoom;
+  if (before != 0 && FindPiece(last) != nullptr) OwnPiece(last, 0);
   // Above a root that has no room for all pieces comes another one.
   while (size_ != 0 && (size_ - 1) / Piece::kRoom >> (kFanoutBits * levels_) != 0) {
     ++levels_;
     if (root_ == nullptr) continue;
-    auto* const root = static_cast<Inner*>(NewPart(levels_));
-    root->children[0] = root_;
-    root_ = root;
-    bytes_ += BytesOf(levels_);
+    Part* const below = std::exchange(root_, nullptr);
+    OwnInner(&root_, levels_)->children[0] = below;
   }
+}
+
+void LongString::Write(uint64_t offset, std::string_view bytes) {
+  if (offset + bytes.size() > size_) Resize(offset + bytes.size());
   while (!bytes.empty()) {
     const uint64_t at = offset % Piece::kRoom;
     const size_t count = std::min<uint64_t>(bytes.size(), Piece::kRoom - at);
@@ -237,7 +231,7 @@ bool LongString::Assign(std::string_view text) {
   Write(0, text);
   if (text.size() < size_) {
     Write(text.size(), {kZeroPiece, size_ - text.size()});
-    size_ = text.size();
+    Resize(text.size());
   }
   return true;
 }

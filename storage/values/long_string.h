@@ -1,4 +1,4 @@
-// A long string: pieces of 14 KiB below a tree of pointers, so that no part of it ever moves.
+// A long string: pieces of 14 KiB below a tree of pointers, so that growing moves only the last, shorter piece.
 //
 // Such strings are shared, not copied: a snapshot or a copy takes a share, which costs nothing. Whoever changes a
 // string that others read as well replaces the pieces that he changes, once each; what nobody reads any more is freed
@@ -58,14 +58,17 @@ class LongString {
 
   LongString() = default;
 
-  // A piece is left uninitialized.
-  static Part* NewPart(uint8_t level);
-  static size_t BytesOf(uint8_t level);
   static void DropPart(Part* part);
   static bool DropParts(Part* part, size_t* pieces);
   static bool RelocatePart(Part** place, uint64_t* cursor, Relocator* relocator);
-  // The part in this place, made if there is none, and replaced by a copy if others have a share in it.
-  Part* OwnPart(Part** place, uint8_t level);
+  // The node in this place, made if there is none, and replaced by a copy if others have a share in it.
+  Inner* OwnInner(Part** place, uint8_t level);
+  // The same for a piece, which also gets the room that size_ requires. The caller overwrites its first `skipped`
+  // bytes.
+  Piece* OwnPiece(uint64_t index, size_t skipped);
+  size_t RoomOf(uint64_t index) const;
+  // If it shrinks, it loses only zeros of its last piece.
+  void Resize(uint64_t size);
   const Piece* FindPiece(uint64_t index) const;
   // Where the pointer to this piece is, below parts that may be changed.
   Part** OwnPlace(uint64_t index);

@@ -79,6 +79,23 @@ TEST(LongString, WrittenZerosTakeNoMemory) {
   LongString::Drop(string);
 }
 
+TEST(LongString, ItsLastPieceFollowsItsSize) {
+  std::string want(70'000, 'a');
+  LongString* string = LongString::New(want);
+  for (char letter = 'b'; letter <= 'z'; ++letter) {
+    LongString* const share = string->Share();
+    string = LongString::Own(string);
+    string->Write(want.size() + 2999, {&letter, 1});
+    EXPECT_EQ(TextOf(*share), want);
+    LongString::Drop(share);
+    WriteTo(&want, want.size() + 2999, {&letter, 1});
+    if (letter % 2 == 0 && string->Assign(want.substr(2500))) want.erase(0, 2500);
+    EXPECT_EQ(TextOf(*string), want);
+    EXPECT_LT(string->bytes(), want.size() + 3000);
+  }
+  LongString::Drop(string);
+}
+
 TEST(LongString, ASharedOneStaysAsItIs) {
   std::string want(1'000'000, 'a');
   LongString* string = LongString::New(want);
