@@ -37,14 +37,14 @@ uint32_t PackedEntrySize(StreamId id, uint64_t words, size_t text) {
   return static_cast<uint32_t>(size + coding::VarintSize(size));
 }
 
-// Whether more entries of `bytes` each would fill some larger allocation better than `filled` bytes fill theirs.
-bool FillsLargerBlockBetter(size_t filled, size_t bytes) {
+// The next size at which more entries of `bytes` each fill an allocation better than `filled` bytes fill theirs, or 0.
+size_t BetterBlockSize(size_t filled, size_t bytes) {
   const size_t now = AllocationSize(filled);
-  if ((now - filled) * 64 <= now && bytes * 8 <= now) return false;
+  if ((now - filled) * 64 <= now && bytes * 8 <= now) return 0;
   for (size_t more = filled + bytes; more <= kLargestInSlab; more += bytes) {
-    if (more * (now + sizeof(StreamBlock)) > filled * (AllocationSize(more) + sizeof(StreamBlock))) return true;
+    if (more * (now + sizeof(StreamBlock)) > filled * (AllocationSize(more) + sizeof(StreamBlock))) return more;
   }
-  return false;
+  return 0;
 }
 
 }  // namespace
@@ -171,8 +171,12 @@ void StreamBlock::ShrinkToFit() {
 bool StreamBlock::MakeRoom(size_t bytes, size_t room) {
   const size_t wanted = filled() + bytes;
   if (wanted <= capacity_) return true;
-  if (count_ > 0 && wanted > kUsualBytes && !FillsLargerBlockBetter(filled(), bytes)) return false;
-  Reallocate(std::max(wanted, std::min(filled() + room, kUsualBytes)));
+  if (count_ > 0 && wanted > kUsualBytes && BetterBlockSize(filled(), bytes) == 0) return false;
+  size_t expected = kUsualBytes;
+  if (2 * bytes > kUsualBytes && room > bytes) {
+    for (size_t better = wanted; better != 0; better = BetterBlockSize(better, bytes)) expected = better;
+  }
+  Reallocate(std::max(wanted, std::min(filled() + room, expected)));
   return true;
 }
 

@@ -62,9 +62,13 @@ void StreamEntries::ForEachBackwards(uint64_t first, uint64_t last, Visit fn) co
 // ---- Changing ------------------------------------------------------------------------------------------------------
 
 void StreamEntries::Append(StreamId id, std::span<const std::string_view> words) {
+  // Large entries that pass through a short stream would be copied as their block grows, and again as it empties.
+  constexpr size_t kLargeEntry = 512, kShortStream = size_t{16} << 10;
+  const bool passing = trimmed_ && tail_.size() > 0 && tail_.live_bytes() >= kLargeEntry * tail_.size();
+  const bool own_block = passing && in_tree_.memory < kShortStream;
   // Spare room saves reallocations, and is a small part of the stream.
-  const size_t room = in_tree_.memory / 32;
-  if (tail_.Append(id, words, room)) return;
+  const size_t room = own_block ? 0 : in_tree_.memory / (passing ? 4 : 32);
+  if (!own_block && tail_.Append(id, words, room)) return;
   tail_.ShrinkToFit();
   in_tree_ = in_tree_ + tail_.totals();
   tree_.Insert(std::exchange(tail_, {}));
@@ -92,6 +96,7 @@ void StreamEntries::Remove(const StreamBlock& block) {
 
 std::optional<StreamEntries> StreamEntries::Erase(uint64_t first, uint64_t last) {
   DCHECK(first <= last && last <= size());
+  trimmed_ |= first == 0;
   const uint64_t left = size() - (last - first);
   std::optional<StreamEntries> remains = CutBlocks(first, std::min(last, in_tree_.weight));
   while (size() > left) EraseInBlock(first, size() - left);

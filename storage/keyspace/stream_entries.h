@@ -65,6 +65,7 @@ class StreamEntries {
   SharedMap<StreamBlock> tree_;  // no block is empty
   StreamBlock::Totals in_tree_;
   StreamBlock tail_;
+  bool trimmed_ = false;  // the oldest entry has been erased at some time
 };
 
 }  // namespace skein::storage

@@ -141,6 +141,24 @@ TEST(StreamEntries, StoreFieldNamesOnceAndReturnTheMemoryOfErasedEntries) {
   EXPECT_LT(entries.bytes(), 200u);
 }
 
+TEST(StreamEntries, LargeEntriesPassThroughAShortStreamWithoutMoving) {
+  StreamEntries entries;
+  std::vector<const char*> addresses;
+  const auto address_at = [&entries](uint64_t index) {
+    const char* address = nullptr;
+    entries.At(index).ForEachPair([&address](std::string_view, std::string_view value) { address = value.data(); });
+    return address;
+  };
+  for (uint64_t i = 0; i < 30; ++i) {
+    AppendPlain(entries, {{1, i}, {"f", std::string(1000, 'v')}});
+    addresses.push_back(address_at(entries.size() - 1));
+    if (entries.size() > 3) entries.Erase(0, 1);
+    if (i < 10) continue;
+    EXPECT_TRUE(address_at(0) == addresses[i - 2]);
+    EXPECT_LT(entries.bytes(), 3500u);
+  }
+}
+
 TEST(StreamEntries, ALongRangeIsLeftToBeFreedInSteps) {
   StreamEntries entries;
   for (uint64_t i = 0; i < 4000; ++i) AppendPlain(entries, {{1, i}, {"f", std::string(2000, 'v')}});
