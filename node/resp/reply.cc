@@ -1,5 +1,6 @@
 #include "node/resp/reply.h"
 
+#include <array>
 #include <charconv>
 #include <cmath>
 #include <cstring>
@@ -12,7 +13,7 @@ namespace {
 // "$12\r\n" and the like: at most 1 + 20 + 2 bytes.
 constexpr size_t kHeaderRoom = 24;
 
-inline char* PutHeader(char* p, char type, uint64_t n) {
+constexpr char* PutHeader(char* p, char type, uint64_t n) {
   *p++ = type;
   if (n < 10) {
     *p++ = static_cast<char>('0' + n);
@@ -25,6 +26,33 @@ inline char* PutHeader(char* p, char type, uint64_t n) {
   *p++ = '\r';
   *p++ = '\n';
   return p;
+}
+
+constexpr size_t kShortBulk = 32;
+
+struct ShortBulkHeader {
+  char text[7];
+  uint8_t size;
+};
+
+constexpr auto kShortBulkHeaders = [] {
+  std::array<ShortBulkHeader, kShortBulk + 1> headers{};
+  for (size_t n = 0; n <= kShortBulk; ++n) {
+    headers[n].size = static_cast<uint8_t>(PutHeader(headers[n].text, '$', n) - headers[n].text);
+  }
+  return headers;
+}();
+
+// Copies up to kShortBulk bytes, as two parts that may overlap.
+inline void CopyShort(char* to, const char* from, size_t size) {
+  const auto both_ends = [&](size_t part) {
+    std::memcpy(to, from, part);
+    std::memcpy(to + size - part, from + size - part, part);
+  };
+  if (size > 8) return size > 16 ? both_ends(16) : both_ends(8);
+  if (size >= 4) return both_ends(4);
+  if (size >= 2) return both_ends(2);
+  if (size == 1) *to = *from;
 }
 
 }  // namespace
@@ -78,7 +106,21 @@ void ReplyWriter::Integer(int64_t n) {
   out_->Advance(p - start);
 }
 
+// Most elements of collections are short. Their path calls nothing, so it saves no registers.
 void ReplyWriter::Bulk(std::string_view bytes) {
+  const size_t size = bytes.size(), most = out_->size() + sizeof(ShortBulkHeader) + kShortBulk;
+  if (size > kShortBulk || most > end_ || most > out_->capacity()) return GeneralBulk(bytes);
+  const ShortBulkHeader& header = kShortBulkHeaders[size];
+  char* const start = out_->data() + out_->size();
+  char* const text = start + header.size;
+  out_->Advance(header.size + size + 2);
+  std::memcpy(start, &header, sizeof(header));
+  text[size] = '\r';
+  text[size + 1] = '\n';
+  CopyShort(text, bytes.data(), size);
+}
+
+[[gnu::noinline]] void ReplyWriter::GeneralBulk(std::string_view bytes) {
   if (!Fits(kHeaderRoom + bytes.size() + 2)) return;
   char* start = out_->Reserve(kHeaderRoom + bytes.size() + 2);
   char* p = PutHeader(start, '$', bytes.size());

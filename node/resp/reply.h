@@ -87,6 +87,7 @@ class ReplyWriter {
 
  private:
   void Header(char type, uint64_t n);
+  void GeneralBulk(std::string_view bytes);
   bool Fits(size_t n) { return out_->size() + n <= end_ || Extend(n); }
   bool Extend(size_t n);
 

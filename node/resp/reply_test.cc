@@ -40,6 +40,19 @@ TEST(Reply, TheSameInBoth) {
   same("-WRONGTYPE Operation against a key holding the wrong kind of value\r\n", [](ReplyWriter& r) { r.WrongType(); });
 }
 
+TEST(Reply, BulksOfEverySizeFollowEachOther) {
+  Buffer buffer;
+  ReplyWriter writer(&buffer, 2);
+  std::string want;
+  for (int round = 0; round < 20; ++round) {
+    for (std::string text; text.size() < 40; text += static_cast<char>('0' + round + text.size())) {
+      writer.Bulk(text);
+      want += "$" + std::to_string(text.size()) + "\r\n" + text + "\r\n";
+    }
+  }
+  EXPECT_EQ(buffer.view(), want);
+}
+
 TEST(Reply, Resp3Types) {
   Expect("$-1\r\n", "_\r\n", [](ReplyWriter& r) { r.Null(); });
   Expect("*-1\r\n", "_\r\n", [](ReplyWriter& r) { r.NullArray(); });

@@ -40,6 +40,8 @@ class Hash {
   // Where such a field stands, if it is here. `hash` is HashKey(field).
   PackedPairs PieceOf(uint64_t hash) const { return tree_ != nullptr ? tree_->PieceOf(hash) : pairs_; }
   void ForEach(Visit fn) const;
+  // The same pairs block by block, which saves an indirect call for each.
+  void ForEachPiece(HashTree::VisitPiece fn) const { tree_ != nullptr ? tree_->ForEachPiece(fn) : fn(pairs_); }
   // As HashTree::Scan; a packed one is shown whole.
   uint64_t Scan(uint64_t cursor, size_t count, Visit fn) const;
   // The field at this place, < size(), in the order in which ForEach shows them.

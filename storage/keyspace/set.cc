@@ -52,7 +52,7 @@ bool Set::Contains(std::string_view member) const {
 }
 
 void Set::ForEach(Visit fn) const {
-  if (members_) return members_->ForEach([&](const FieldValue& member) { fn(member.field); });
+  if (members_) return members_->ForEachPiece([fn](PackedPairs pairs) { pairs.ForEachField(fn); });
   if (block_) {
     return block_->ForEach(0, block_->size(), /*backwards=*/false, [&](const ScoredMember& at) { fn(at.member); });
   }

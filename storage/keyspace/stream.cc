@@ -38,9 +38,9 @@ ValueDigest DigestOf(const StreamEntries& entries, const StreamCounters& counter
 
 StreamIdText::StreamIdText(StreamId id) {
   char* const end = bytes_ + sizeof(bytes_);
-  char* at = stream_coding::PutDigitsBefore(end, id.sequence);
+  char* at = PutDigitsBefore(end, id.sequence);
   *--at = '-';
-  size_ = static_cast<size_t>(end - stream_coding::PutDigitsBefore(at, id.ms));
+  size_ = static_cast<size_t>(end - PutDigitsBefore(at, id.ms));
 }
 
 Stream::Stream(const Entry& entry) : head_(StreamOps::HeadOf(entry)) {}

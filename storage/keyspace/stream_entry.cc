@@ -13,15 +13,6 @@ namespace skein::storage {
 namespace stream_coding {
 namespace {
 
-constexpr auto kDigitPairs = [] {
-  std::array<char, 200> pairs{};
-  for (size_t i = 0; i < 100; ++i) {
-    pairs[2 * i] = static_cast<char>('0' + i / 10);
-    pairs[2 * i + 1] = static_cast<char>('0' + i % 10);
-  }
-  return pairs;
-}();
-
 // Whether the text is the only decimal form of a number with up to 19 digits.
 inline bool ParseMagnitude(std::string_view text, uint64_t* magnitude) {
   if (text.empty() || text[0] > '9') return false;
@@ -50,16 +41,6 @@ size_t CountDigits(uint64_t magnitude) {
 }
 
 }  // namespace
-
-char* PutDigitsBefore(char* end, uint64_t number) {
-  for (; number >= 100; number /= 100) std::memcpy(end -= 2, &kDigitPairs[number % 100 * 2], 2);
-  if (number >= 10) {
-    std::memcpy(end -= 2, &kDigitPairs[number * 2], 2);
-  } else {
-    *--end = static_cast<char>('0' + number);
-  }
-  return end;
-}
 
 size_t ValueSize(std::string_view value) {
   uint64_t magnitude;

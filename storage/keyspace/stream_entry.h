@@ -15,6 +15,7 @@
 
 #include "storage/keyspace/stream_id.h"
 #include "storage/keyspace/value_type.h"
+#include "storage/values/narrow_integer.h"
 
 namespace skein::storage {
 namespace stream_coding {
@@ -56,8 +57,6 @@ inline uint64_t TakeMagnitude(const char** at, uint8_t tag) {
 }
 inline bool IsNegative(uint8_t tag) { return tag >= kNegative && tag < kSmall; }
 
-// Writes the digits so that they end at `end`, and returns where they begin.
-char* PutDigitsBefore(char* end, uint64_t number);
 // At most one more than the text behind its length.
 size_t ValueSize(std::string_view value);
 char* PutValue(char* at, std::string_view value);
@@ -86,7 +85,7 @@ class StreamEntry {
       if (tag <= coding::kLongText) {
         value = tag == coding::kLongText ? coding::TakeText(&at) : coding::TakeBytes(&at, tag);
       } else {
-        char* begin = coding::PutDigitsBefore(digits + sizeof(digits), coding::TakeMagnitude(&at, tag));
+        char* begin = PutDigitsBefore(digits + sizeof(digits), coding::TakeMagnitude(&at, tag));
         if (coding::IsNegative(tag)) *--begin = '-';
         value = {begin, digits + sizeof(digits)};
       }

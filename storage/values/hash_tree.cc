@@ -116,15 +116,15 @@ bool HashTree::Find(std::string_view field, uint64_t hash, FoundField* found) co
 }
 
 void HashTree::ForEach(Visit fn) const {
+  ForEachPiece([fn](PackedPairs pairs) { pairs.ForEach(fn); });
+}
+
+void HashTree::ForEachPiece(VisitPiece fn) const {
   if (read_once_) {
-    if (Node* const root = std::exchange(root_, nullptr))
-      Nodes::TakeApart(root, [fn](const PackedPairs& pairs) { pairs.ForEach(fn); });
+    if (Node* const root = std::exchange(root_, nullptr)) Nodes::TakeApart(root, fn);
     return;
   }
-  uint64_t cursor = 0;
-  do {
-    cursor = Scan(cursor, std::numeric_limits<size_t>::max(), fn);
-  } while (cursor != 0);
+  for (uint64_t order = 0; order != kEnd;) fn(LeafOf(order, &order)->piece());
 }
 
 uint64_t HashTree::Scan(uint64_t cursor, size_t count, Visit fn) const {

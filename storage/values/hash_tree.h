@@ -27,6 +27,7 @@ namespace skein::storage {
 class HashTree : public SharedTree<HashTree> {
  public:
   using Visit = absl::FunctionRef<void(const FieldValue&)>;
+  using VisitPiece = absl::FunctionRef<void(PackedPairs)>;
 
   // An empty one with one owner. Whoever has a share gives it up with Drop.
   static HashTree* New();
@@ -40,6 +41,7 @@ class HashTree : public SharedTree<HashTree> {
   PackedPairs PieceOf(uint64_t hash) const;
   // In the order of hashes.
   void ForEach(Visit fn) const;
+  void ForEachPiece(VisitPiece fn) const;
   // Whole leaves from `cursor` on until `count` fields have been shown. Returns where to go on, 0 after the last one.
   // What is there from the first call (0) to the last is shown, whatever changes meanwhile.
   uint64_t Scan(uint64_t cursor, size_t count, Visit fn) const;

@@ -34,8 +34,12 @@ inline void StoreNarrow(char* at, size_t width, int64_t value) {
   width < 4 ? both_ends(2) : both_ends(4);
 }
 
+// Writes the digits so that they end at `end`, and returns where they begin.
+char* PutDigitsBefore(char* end, uint64_t number);
+
 // Room for the decimal form of an integer.
 struct NumberText {
+  // The view begins at `bytes`, by which callers tell it from a stored text.
   std::string_view Format(int64_t value);
   char bytes[24];
 };

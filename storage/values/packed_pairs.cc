@@ -10,36 +10,8 @@ namespace skein::storage {
 
 // ---- Reading -------------------------------------------------------------------------------------------------------
 
-inline std::string_view PackedPairs::ReadField(const char** at, NumberText* scratch) {
-  const char* field = *at;
-  size_t size = static_cast<uint8_t>(*field++) & ~kNumberValue;
-  if (size > kLongField) {
-    *at = field + (size - kLongField);
-    return scratch->Format(LoadNarrow(field, size - kLongField));
-  }
-  if (size == kLongField) size = static_cast<uint8_t>(*field++);
-  *at = field + size;
-  return {field, size};
-}
-
-void PackedPairs::ReadOther(size_t code, const char* payload, FoundField* found) {
-  if (code == kOutsideCode) {
-    const Outside outside = Outside::At(payload);
-    found->field = outside.first();
-    found->value = outside.second();
-    return;
-  }
-  const char* value = payload;
-  found->field = ReadField(&value, &found->field_text);
-  found->value = {value, payload + code};
-  if ((static_cast<uint8_t>(*payload) & kNumberValue) != 0) {
-    found->value = found->value_text.Format(LoadNarrow(value, found->value.size()));
-  }
-}
-
 std::string_view PackedPairs::FieldAt(uint32_t place, NumberText* scratch) const {
-  const char* payload = PayloadAt(place);
-  return CodeAt(place) == kOutsideCode ? Outside::At(payload).first() : ReadField(&payload, scratch);
+  return FieldOf(CodeAt(place), PayloadAt(place), scratch);
 }
 
 [[gnu::flatten]] int PackedPairs::Find(std::string_view field, uint8_t tag) const {
@@ -47,7 +19,7 @@ std::string_view PackedPairs::FieldAt(uint32_t place, NumberText* scratch) const
   return FindTagged(tag, [&](uint32_t place) { return SameBytes(FieldAt(place, &scratch), field); });
 }
 
-bool PackedPairs::Find(std::string_view field, uint8_t tag, FoundField* found) const {
+[[gnu::flatten]] bool PackedPairs::Find(std::string_view field, uint8_t tag, FoundField* found) const {
   const auto matches = [&](uint32_t place) {
     At(place, found);
     return SameBytes(found->field, field);
@@ -80,19 +52,26 @@ class PackedPairs::Encoder {
   }
 
   static size_t CodeOf(const ListElement& field, const ListElement& value) {
+    if (IsSmallCount(field, value)) return kSpecial + field.narrow_size() + 1;
     const size_t size = (field.narrow_size() < kLongField ? 1 : 2) + field.narrow_size() + value.narrow_size();
     return size <= kMostInside ? size : kOutsideCode;
   }
   static void WriteInside(const ListElement& field, const ListElement& value, char* payload) {
     const size_t size = field.narrow_size();
-    const size_t head = field.is_number() ? kLongField + size : std::min(size, kLongField);
-    *payload++ = static_cast<char>(head | (value.is_number() ? kNumberValue : 0));
-    if (head == kLongField) *payload++ = static_cast<char>(size);
+    if (!IsSmallCount(field, value)) {
+      const size_t head = field.is_number() ? kLongField + size : std::min(size, kLongField);
+      *payload++ = static_cast<char>(head | (value.is_number() ? kNumberValue : 0));
+      if (head == kLongField) *payload++ = static_cast<char>(size);
+    }
     field.WriteNarrow(payload);
     value.WriteNarrow(payload + size);
   }
 
  private:
+  static bool IsSmallCount(const ListElement& field, const ListElement& value) {
+    return field.is_number() && value.is_number() && value.narrow_size() == 1;
+  }
+
   const FieldValue& pair_;
   const ListElement field_, value_;
 };
@@ -105,11 +84,11 @@ class PackedPairs::Encoder {
     if (code == kOutsideCode) return Outside::At(payload).first() == pair.field;
     NumberText scratch;
     const char* old = payload;
-    if (!SameBytes(ReadField(&old, &scratch), pair.field)) return false;
+    if (!SameBytes(ReadField(code, &old, &scratch), pair.field)) return false;
     const auto offset = static_cast<size_t>(old - payload);
     const ListElement value = ListElement::Of(pair.value);
-    written = offset + value.narrow_size() == code && ExpiryAt(at) == pair.expire_at &&
-              value.is_number() == (static_cast<uint8_t>(*payload) >= kNumberValue);
+    written = offset + value.narrow_size() == SizeOfCode(code) && ExpiryAt(at) == pair.expire_at &&
+              value.is_number() == HasNumberValue(code, payload);
     if (written) value.WriteNarrow(payload + offset);
     return true;
   });
@@ -135,7 +114,7 @@ class PackedPairs::Encoder {
   for (size_t i = 0; i < words.size(); i += 2) {
     const size_t code = Encoder::CodeOf(words[i], words[i + 1]);
     if (code == kOutsideCode) return SIZE_MAX;
-    bytes += code;
+    bytes += SizeOfCode(code);
   }
   return RoomFor(words.size() / 2, bytes);
 }

@@ -4,6 +4,9 @@
 //   uint8   the highest bit: the value is an integer. The others: the field's length, or its width as an integer
 //   uint8   the field's length, only if it is too large for the first byte
 //   the field, the value
+//
+// An integer field with a one-byte integer value, such as a count for an ID, has a special code instead of those
+// lengths.
 #ifndef SKEIN_STORAGE_VALUES_PACKED_PAIRS_H_
 #define SKEIN_STORAGE_VALUES_PACKED_PAIRS_H_
 
@@ -11,6 +14,7 @@
 #include <cstdint>
 #include <span>
 #include <string_view>
+#include <utility>
 
 #include "storage/base/prefetch.h"
 #include "storage/base/types.h"
@@ -77,6 +81,16 @@ class PackedPairs : public PackedRows {
       fn(pair);
     }
   }
+  template <typename F>
+  void ForEachField(F&& fn) const {
+    NumberText scratch;
+    const char* payload = EndOf(0);
+    const Columns columns(*this);
+    for (size_t place = 0, count = size(); place < count; ++place) {
+      const size_t code = columns.code(place);
+      fn(FieldOf(code, payload -= SizeOfCode(code), &scratch));
+    }
+  }
   // The earliest expiration time, or kNoExpiry.
   UnixMillis NextExpiry() const;
 
@@ -112,15 +126,35 @@ class PackedPairs : public PackedRows {
   static int64_t IntegerOf(UnixMillis at) { return ~at; }
   UnixMillis ExpiryAt(uint32_t place) const { return ~IntegerAt(place); }
 
-  // Moves *at from the start of a payload to its value.
-  static std::string_view ReadField(const char** at, NumberText* scratch);
-  static void Read(size_t code, const char* payload, FoundField* found) {
-    const size_t head = static_cast<uint8_t>(*payload);
-    if (code > kMostInside || head >= kLongField) return ReadOther(code, payload, found);
-    found->field = {payload + 1, head};
-    found->value = {payload + 1 + head, code - 1 - head};
+  // These two are for a payload that is inside. ReadField moves *at from its start to its value.
+  static bool HasNumberValue(size_t code, const char* payload) {
+    return code > kMostInside || static_cast<uint8_t>(*payload) >= kNumberValue;
   }
-  static void ReadOther(size_t code, const char* payload, FoundField* found);
+  [[gnu::always_inline]] static std::string_view ReadField(size_t code, const char** at, NumberText* scratch) {
+    size_t size =
+        code > kMostInside ? kLongField + (code - kSpecial - 1) : static_cast<uint8_t>(*(*at)++) & ~kNumberValue;
+    if (size > kLongField) {
+      size -= kLongField;
+      return scratch->Format(LoadNarrow(std::exchange(*at, *at + size), size));
+    }
+    if (size == kLongField) size = static_cast<uint8_t>(*(*at)++);
+    return {std::exchange(*at, *at + size), size};
+  }
+  [[gnu::always_inline]] static std::string_view FieldOf(size_t code, const char* payload, NumberText* scratch) {
+    return code == kOutsideCode ? Outside::At(payload).first() : ReadField(code, &payload, scratch);
+  }
+  [[gnu::always_inline]] static void Read(size_t code, const char* payload, FoundField* found) {
+    if (code == kOutsideCode) {
+      const Outside outside = Outside::At(payload);
+      found->field = outside.first();
+      found->value = outside.second();
+      return;
+    }
+    const char* value = payload;
+    found->field = ReadField(code, &value, &found->field_text);
+    const std::string_view stored(value, payload + SizeOfCode(code));
+    found->value = HasNumberValue(code, payload) ? found->value_text.Format(LoadNarrow(value, stored.size())) : stored;
+  }
 };
 
 }  // namespace skein::storage

@@ -25,6 +25,9 @@ std::vector<Pair> All(const PackedPairs& pairs) {
   pairs.ForEach([&](const FieldValue& pair) {
     all.push_back({std::string(pair.field), std::string(pair.value), pair.expire_at});
   });
+  size_t place = 0;
+  pairs.ForEachField([&](std::string_view field) { EXPECT_EQ(field, all.at(place++).field); });
+  EXPECT_EQ(place, all.size());
   return all;
 }
 
@@ -49,9 +52,9 @@ TEST(PackedPairs, HoldWhatAListHolds) {
         pairs.Erase(static_cast<uint32_t>(place));
         model.erase(at);
       } else {
-        constexpr size_t kSizes[] = {0, 3, 3, 3, 16, 217, 218, 600};
+        constexpr size_t kSizes[] = {0, 1, 3, 3, 16, 217, 218, 600};
         const Pair pair{field,
-                        below(3) == 0 ? std::to_string(random() << below(33))
+                        below(3) == 0 ? std::to_string(below(2) == 0 ? below(200) : random() << below(33))
                                       : std::string(kSizes[below(8)], static_cast<char>('a' + below(26))),
                         below(4) == 0 ? static_cast<UnixMillis>(below(1000) << step / 12) : kNoExpiry};
         const FieldValue view{pair.field, pair.value, pair.expire_at};
@@ -109,7 +112,7 @@ TEST(PackedPairs, StoreOnlyCanonicalIntegersInBinary) {
     char memory[100];
     PackedPairs pairs = PackedPairs::Make(memory, sizeof(memory));
     ASSERT_TRUE(pairs.Append({text, text, INT64_MAX}, 1));
-    EXPECT_EQ(pairs.used(), 1 + 2 * bytes) << text;
+    EXPECT_EQ(pairs.used(), (bytes == 1 ? 0 : 1) + 2 * bytes) << text;
     EXPECT_EQ(All(pairs)[0], (Pair{text, text, INT64_MAX}));
   }
 }

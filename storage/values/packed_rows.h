@@ -121,7 +121,7 @@ class PackedRows {
 
   class Filler;
 
-  // A code up to kMostInside is the size of plain bytes. kSpecial plus 1 to 8 is a narrow integer of that width.
+  // A code up to kMostInside is the size of plain bytes. kSpecial plus 1 to 15 is that many bytes of integers.
   static constexpr size_t kSpecial = kMostInside + 1, kOutsideCode = kSpecial + sizeof(Outside);
   static size_t SizeOfCode(size_t code) { return code < kSpecial ? code : code - kSpecial; }
 

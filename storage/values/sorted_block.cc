@@ -37,10 +37,6 @@ uint32_t SortedBlock::CountBefore(const SortedBound& bound) const {
   return low;
 }
 
-std::string_view SortedBlock::SpecialMember(size_t code, const char* payload, NumberText* scratch) {
-  return code == kOutsideCode ? Outside::At(payload).first() : scratch->Format(LoadNarrow(payload, code - kSpecial));
-}
-
 [[gnu::flatten]] bool SortedBlock::Insert(uint32_t place, const ScoredMember& member, uint8_t tag) {
   const ListElement element = ListElement::Of(member.member);
   const size_t code = CodeOf(element);

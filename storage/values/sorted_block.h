@@ -146,9 +146,9 @@ class SortedBlock : public PackedRows {
     return size <= kMostInside ? size : kOutsideCode;
   }
   static std::string_view Member(size_t code, const char* payload, NumberText* scratch) {
-    return code <= kMostInside ? std::string_view(payload, code) : SpecialMember(code, payload, scratch);
+    if (code <= kMostInside) return {payload, code};
+    return code == kOutsideCode ? Outside::At(payload).first() : scratch->Format(LoadNarrow(payload, code - kSpecial));
   }
-  static std::string_view SpecialMember(size_t code, const char* payload, NumberText* scratch);
 };
 
 }  // namespace skein::storage

@@ -35,6 +35,16 @@ void ReplyFields(Call& call, bool fields, bool values) {
     call.reply->Array(count);
   }
   if (!hash) return;
+  if (fields && !hash->timed()) {
+    return hash->all().ForEachPiece([&call, values](storage::PackedPairs pairs) {
+      ReplyWriter* const reply = call.reply;
+      if (!values) return pairs.ForEachField([reply](std::string_view field) { reply->Bulk(field); });
+      pairs.ForEach([reply](const FieldValue& pair) {
+        reply->Bulk(pair.field);
+        reply->Bulk(pair.value);
+      });
+    });
+  }
   hash->ForEach([&](const FieldValue& pair) {
     if (fields) call.reply->Bulk(pair.field);
     if (values) call.reply->Bulk(pair.value);
