@@ -37,13 +37,6 @@ inline void ChangeModuleValue(Call& call, const storage::Key& key, storage::Modu
   call.shard->ChangeModuleValue(call.caller.db, key, id, effect, words, event, change);
 }
 
-// The same with the effect's own `apply`.
-inline void ApplyModuleEffect(Call& call, const storage::Key& key, storage::ModuleId id, size_t effect,
-                              storage::ModuleWords words, std::string_view event) {
-  const auto apply = storage::ModuleOf(id).type().effects()[effect].apply;
-  ChangeModuleValue(call, key, id, effect, words, event, [&](storage::ModuleValue& value) { apply(value, words); });
-}
-
 }  // namespace skein::node
 
 #endif  // SKEIN_NODE_COMMANDS_MODULE_KEY_H_

@@ -121,6 +121,26 @@ def test_commands_for_a_redis_replica_give_the_same_documents(make_node: MakeNod
             assert replayer.call(*read) == expected, command
 
 
+def test_commands_for_a_redis_replica_do_not_outgrow_the_document(make_node: MakeNode) -> None:
+    source, document = make_node(cluster_enabled="no").start(), text({"n" * 1000: {"a": [1] * 3000}})
+    with ask(source, "SYNC") as stream:
+        read_bulk(stream)
+        for command in (["JSON.DEL", "k", "$.*.a[1:-1]"], ["JSON.NUMINCRBY", "k", "$.*.a[*]", "1"],
+                        ["JSON.MERGE", "k", "$.*", json.dumps(dict.fromkeys(range(3000), 1))]):
+            source.call("JSON.SET", "k", "$", document)
+            source.call(*command)
+            source.call("SET", "end", 1)
+            changes = list(iter(lambda: read_change(stream), [b"SET", b"end", b"1"]))
+            assert sum(len(resp.encode(*change)) for change in changes) < 100_000
+
+
+def test_an_imported_command_may_nest_as_deeply_as_in_valkey(make_node: MakeNode) -> None:
+    server, document = make_node(cluster_enabled="no", appendonly="yes"), b"[" * 128 + b"]" * 128
+    server.folder.mkdir(exist_ok=True)
+    (server.folder / "appendonly.aof").write_bytes(resp.encode("JSON.SET", "k", "$", document))
+    assert server.start().call("JSON.GET", "k") == document
+
+
 def test_example_in_the_manual(client: resp.Client) -> None:
     lines = (harness.ROOT / "docs" / "json.md").read_text().split("```")[1].splitlines()[1:]
     for command, reply in zip(lines[::2], lines[1::2], strict=True):
@@ -238,10 +258,38 @@ def test_unsigned_arithmetic_is_exact(client: resp.Client) -> None:
         assert client.call("JSON.NUMINCRBY", "k", ".", operand) == client.call("JSON.GET", "k") == text(result)
 
 
+def test_filters_compare_unsigned_integers_exactly(client: resp.Client) -> None:
+    ids = [-2 ** 63, 2 ** 63 - 1, 2 ** 63, 10 ** 19 - 1, 10 ** 19, 2 ** 64 - 2, 2 ** 64 - 1]
+    client.call("JSON.SET", "k", "$", text(ids))
+    for position, number in enumerate(ids):
+        assert client.call("JSON.GET", "k", "$[?(@==%d)]" % number) == text([number])
+        assert client.call("JSON.GET", "k", "$[?(@<%d)]" % number) == text(ids[:position])
+
+
+def test_formatting_repeated_matches_counts_as_work(client: resp.Client) -> None:
+    client.call("JSON.SET", "k", "$", text([{"a": "x" * 100_000}]))
+    path = "$[0%s]" % (",0" * 150)
+    for command in (["RESP"], ["OBJKEYS"], ["GET", "SPACE", " "], ["GET", "SPACE", " ", "$"]):
+        with pytest.raises(resp.Error, match="too much work"):
+            client.call("JSON." + command[0], "k", *command[1:], path)
+
+
+def test_a_condition_on_a_small_value_may_search_a_large_one(client: resp.Client) -> None:
+    client.call("JSON.SET", "k", "$", text({"small": [1, 2, 3, 4, 5, 6], "large": [0] * 400_000 + [2]}))
+    assert client.call("JSON.GET", "k", "$.small[?(@==$.large[*])]") == b"[2]"
+
+
+def test_a_slow_search_of_one_long_string_is_rejected(client: resp.Client) -> None:
+    client.call("JSON.SET", "k", "$", text(["".join(random.Random(1).choices("ab", k=500_000))]))
+    assert client.call("JSON.STRLEN", "k", '$[?(@=~"[ab]{20}c")]') == []
+    with pytest.raises(resp.Error, match="too much work"):
+        client.call("JSON.STRLEN", "k", '$[?(@=~"a[ab]{200}c")]')
+
+
 def test_only_slow_regular_expressions_exceed_the_work_limit(client: resp.Client) -> None:
     draw = random.Random(1)
     client.call("JSON.SET", "k", "$", text(["".join(draw.choices("ab", k=180)) for _ in range(10000)]))
-    for pattern, count in [("^.{0,100}$", 0), (r"^\\p{L}+$", 10000), ("[a-z0-9._]{1,64}@[a-z]{2,63}", 0)]:
+    for pattern, count in [("^.{0,100}$", 0), (r"^\\p{L}+$", 10000), ("[a-z0-9._]+@[a-z]{2,20}", 0)]:
         assert len(client.call("JSON.STRLEN", "k", '$[?(@=~"%s")]' % pattern)) == count
     with pytest.raises(resp.Error, match="too much work"):
         client.call("JSON.STRLEN", "k", '$[?(@=~"a.{170}c"%s)]' % ('||@=~"b.{170}c"' * 20))

@@ -19,6 +19,8 @@ namespace {
 struct JsonGetOptions {
   enum class Format : uint8_t { kText, kExpandScalars, kExpand };
 
+  bool copies_text() const { return format == Format::kText && layout.compact(); }
+
   Format format = Format::kText;
   JsonLayout layout;
   absl::InlinedVector<std::string_view, 2> paths;
@@ -102,6 +104,7 @@ void GetJsonPaths(Call& call, JsonKey& key, const JsonGetOptions& options) {
   for (const std::string_view text : options.paths) {
     const json::Path path(text);
     if (!key.Select(path, &results.emplace_back())) return;
+    if (!options.copies_text() && !key.SpendOnContent(results.back())) return;
     size += TextSizeOf(results.back()) + results.back().size() * sizeof(json::Match);
     if (!CheckJsonReplySize(call, size)) return;
     legacy &= path.is_legacy();
@@ -134,6 +137,8 @@ void RunJsonGet(Call& call) {
   const json::Path path(options.paths.front());
   json::Matches matches;
   if (!key.Select(path, &matches)) return;
+  KeepFirstIfLegacy(path, &matches);
+  if (!options.copies_text() && !key.SpendOnContent(matches)) return;
   if (path.is_legacy() && matches.empty()) return call.reply->Error(kJsonNoPath);
   ReplyJsonMatches(call, options.layout, matches, path.is_legacy());
 }
@@ -166,7 +171,9 @@ void RunJsonResp(Call& call) {
   if (!key.exists()) return call.reply->Null();
   const json::Path path(JsonPathArgument(call));
   json::Matches matches;
-  if (!key.Select(path, &matches) || !CheckJsonReplySize(call, TextSizeOf(matches))) return;
+  if (!key.Select(path, &matches)) return;
+  KeepFirstIfLegacy(path, &matches);
+  if (!key.SpendOnContent(matches) || !CheckJsonReplySize(call, TextSizeOf(matches))) return;
   if (path.is_legacy()) {
     return matches.empty() ? call.reply->Error(kJsonNoPath)
                            : ReplyJsonTree(*call.reply, matches.front().value, JsonShape::kTagged);

@@ -33,7 +33,7 @@ class JsonInspection {
   // Returns false after an error reply.
   bool Select() {
     if (!key_.OpenToRead(key_argument_) || (key_.exists() && !key_.Select(path_, &matches_))) return false;
-    if (is_legacy() && matches_.size() > 1) matches_.erase(matches_.begin() + 1, matches_.end());
+    KeepFirstIfLegacy(path_, &matches_);
     return true;
   }
   JsonKey& key() { return key_; }
@@ -110,7 +110,9 @@ void RunJsonStrlen(Call& call) {
 void RunJsonObjkeys(Call& call) {
   JsonInspection inspection(call,
                             {.type = json::Type::kObject, .no_key = kJsonNoKey, .legacy_wrong_type = kJsonNoObject});
-  if (!inspection.Select() || !CheckJsonReplySize(call, TextSizeOf(inspection.matches()))) return;
+  if (!inspection.Select() || !inspection.key().SpendOnContent(inspection.matches()) ||
+      !CheckJsonReplySize(call, TextSizeOf(inspection.matches())))
+    return;
   inspection.Reply([&call](const json::Value& object) {
     call.reply->Array(object.size());
     object.ForEach([&call](std::string_view name, const json::Value&) {
@@ -140,7 +142,7 @@ void RunJsonArrindex(Call& call) {
                                    .legacy_no_key = kJsonNoPath,
                                    .legacy_no_match = kJsonNoPath,
                                    .legacy_wrong_type = "WRONGTYPE wrong type of path value - expected array"});
-  if (!inspection.Select() || !inspection.key().Spend(TextSizeOf(inspection.matches()) / 8)) return;
+  if (!inspection.Select() || !inspection.key().SpendOnContent(inspection.matches())) return;
   inspection.Reply(
       [&](const json::Value& array) { call.reply->Integer(FindJsonElement(array, json::Value(text), start, stop)); });
 }

@@ -21,11 +21,12 @@ bool ParseJsonInteger(Call& call, size_t argument, int64_t* value) {
          FailJson(call, "Couldn't parse as integer");
 }
 
-bool ParseJsonText(Call& call, std::string_view* text, std::string* buffer, const json::ParseOptions& options) {
+bool ParseJsonText(Call& call, std::string_view* text, std::string* buffer, json::ParseOptions options) {
   if (text->size() > json::kBlockBytes && !IsImported(call) &&
       !CheckWorkingMemory(call, text->size() * json::kParseMemoryFactor)) {
     return false;
   }
+  if (IsImported(call)) options.max_depth = json::kMaxLoadedDepth;
   const json::Parsed parsed = json::Parse(*text, buffer, options);
   *text = parsed.text;
   return parsed.error.empty() || FailJson(call, "ERR ", parsed.error);

@@ -29,7 +29,7 @@ bool FailJson(Call& call, std::string_view error, std::string_view rest = {});
 bool CheckJsonArity(Call& call, bool valid);
 bool ParseJsonInteger(Call& call, size_t argument, int64_t* value);  // an absent argument leaves the default
 // Makes *text canonical. It may then be a view of `buffer`.
-bool ParseJsonText(Call& call, std::string_view* text, std::string* buffer, const json::ParseOptions& options = {});
+bool ParseJsonText(Call& call, std::string_view* text, std::string* buffer, json::ParseOptions options = {});
 // Paths can multiply the size of a reply.
 inline constexpr uint64_t kMaxJsonReplyBytes = uint64_t{1} << 30;
 bool CheckJsonReplySize(Call& call, uint64_t bytes);
@@ -40,6 +40,9 @@ inline std::string_view JsonPathArgument(const Call& call, size_t argument = 2) 
 }
 inline bool CheckJsonPath(Call& call, const json::Path& path) {
   return path.error().empty() || FailJson(call, "ERR ", path.error());
+}
+inline void KeepFirstIfLegacy(const json::Path& path, json::Matches* matches) {
+  if (path.is_legacy() && matches->size() > 1) matches->erase(matches->begin() + 1, matches->end());
 }
 
 // The document of one key, as it is at the start of the command.
@@ -58,6 +61,8 @@ class JsonKey {
   bool SelectIn(const json::Value& root, const json::Path& path, json::Matches* matches);
   bool SelectEach(const json::Path& path, json::MatchVisitor visit);
   bool Spend(size_t work) { return budget_.Spend(work) || FailJson(call_, "ERR ", json::WorkBudget::kExceeded); }
+  // For commands that visit every value within the matches.
+  bool SpendOnContent(const json::Matches& matches) { return Spend(TextSizeOf(matches) / 4); }
 
  private:
   Call& call_;

@@ -100,12 +100,19 @@ void FillByEffects(const Value& value, const Location& location, ModuleType::Eff
 // Expresses edits as commands that RedisJSON and valkey-json both execute in the same way.
 class EditTranslator {
  public:
+  // Each command repeats its path, so many of them can be far larger than the document.
+  explicit EditTranslator(size_t document_bytes) : max_path_bytes_(document_bytes + (size_t{64} << 10)) {}
+
+  // False if the replica should get the whole document instead.
+  bool usable() const { return portable_ && path_bytes_ <= max_path_bytes_; }
+
   void Add(Value target, const Edit& edit) {
     std::string path = "$";
     for (const uint32_t position : edit.location) {
       path += StepTo(target, position);
       target = *target.At(position);
     }
+    path_bytes_ += path.size();
     if (edit.kind == Edit::Kind::kErase) return AddErase(target, path, edit.position, edit.position + edit.count);
     if (edit.kind != Edit::Kind::kInsert) {
       return commands_.push_back(
@@ -118,20 +125,24 @@ class EditTranslator {
       commands_.push_back({"JSON.ARRINSERT", path, std::to_string(edit.position)});
     }
     Value(edit.text).ForEach([&](std::string_view name, const Value& item) {
-      if (!array) commands_.push_back({"JSON.SET", path + StepTo(name)});
+      if (!array) AddForItem("JSON.SET", path + StepTo(name));
       commands_.back().emplace_back(item.text());
-      return true;
+      return usable();
     });
   }
 
-  bool Emit(ModuleType::CommandSink emit) const {
-    if (!portable_) return false;
+  void Emit(ModuleType::CommandSink emit) const {
     for (const auto& words : commands_)
       emit(words.front(), std::vector<std::string_view>(words.begin() + 1, words.end()));
-    return true;
   }
 
  private:
+  void AddForItem(const char* command, const std::string& path) {
+    constexpr size_t kCommandOverhead = 32;
+    path_bytes_ += path.size() + kCommandOverhead;
+    commands_.push_back({command, path});
+  }
+
   std::string StepTo(std::string_view name) {
     // How the modules read such names in a path is not known.
     if (name.empty() || name.find('\\') != std::string_view::npos) portable_ = false;
@@ -156,10 +167,12 @@ class EditTranslator {
       return commands_.push_back({"JSON.ARRTRIM", path, std::to_string(first == 0 ? end : 0),
                                   std::to_string((first == 0 ? size : first) - 1)});
     }
-    while (end > first) commands_.push_back({"JSON.DEL", path + StepTo(container, --end)});
+    while (end > first && usable()) AddForItem("JSON.DEL", path + StepTo(container, --end));
   }
 
   std::vector<std::vector<std::string>> commands_;
+  const size_t max_path_bytes_;
+  size_t path_bytes_ = 0;
   bool portable_ = true;
 };
 
@@ -182,15 +195,17 @@ bool EffectToCommands(size_t effect, ModuleWords words, std::string_view before,
     emit("JSON.SET", arguments);
     return true;
   }
-  EditTranslator translator;
+  EditTranslator translator(RootOf(before).extent());
   Draft draft(before);
   std::string buffer;
   for (Edit edit; !words.empty(); words = words.subspan(2)) {
     if (!ReadEdit(words, draft.view(), &edit, &buffer) || edit.replaces_root()) return false;
     translator.Add(draft.root(), edit);
+    if (!translator.usable()) return false;
     if (words.size() > 2) EditDocument(draft, edit);
   }
-  return translator.Emit(emit);
+  translator.Emit(emit);
+  return true;
 }
 
 }  // namespace skein::storage::json

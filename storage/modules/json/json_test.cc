@@ -12,6 +12,8 @@
 #include "storage/modules/json/effects.h"
 #include "storage/modules/json/name_index.h"
 #include "storage/modules/json/parse.h"
+#include "storage/modules/json/pattern.h"
+#include "storage/modules/json/select.h"
 #include "storage/modules/json/sequence.h"
 
 namespace skein::storage::json {
@@ -189,6 +191,26 @@ TEST(Json, SmallChangesToASharedDocumentCopyFewNodes) {
     CheckNodes(TreeOf(document.view()), &nodes);
     EXPECT_LE(nodes.size() - before, 12u);
   }
+}
+
+TEST(Json, TheWorkOfASearchFollowsFromThePattern) {
+  for (const char* cheap : {"", "(", "a{", "\\Q", R"(^\p{L}+$)", "^.{0,900}$", R"(\x{900})", "[a{900}]", R"(\w+@\w+)"})
+    EXPECT_LT(Pattern(cheap).SearchWork(1000), 1000u) << cheap;
+  for (const char* slow :
+       {"a.{99}", "a.{99,}", "a.{1,99}", "^.*a.{99}", "((a|b){10}){10}", "a[[:alpha:]]{99}", R"(\Q[\E.{99})"})
+    EXPECT_GT(Pattern(slow).SearchWork(1000), 10'000u) << slow;
+}
+
+TEST(Json, AnExpensivePathFailsBeforeItHasUsedTheWholeBudget) {
+  std::string text = R"({"rows":[0)", conditions = "@=='x'";
+  while (text.size() < 2'000'000) text.append(",\"").append(1000, 'a').append("\"");
+  for (int i = 0; i < 2000; ++i) conditions += "||@=='x'";
+  Draft document;
+  SetDocument(document, text + "]}");
+  WorkBudget budget(text.size());
+  Matches matches;
+  EXPECT_EQ(Select(Path("$.rows[?" + conditions + "]"), document.root(), &budget, &matches), WorkBudget::kExceeded);
+  EXPECT_TRUE(budget.Spend(3 * text.size()));
 }
 
 TEST(Json, AnObjectOutlivesItsLabels) {

@@ -2,7 +2,6 @@
 #ifndef SKEIN_STORAGE_MODULES_JSON_NUMBER_H_
 #define SKEIN_STORAGE_MODULES_JSON_NUMBER_H_
 
-#include <compare>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -13,11 +12,6 @@ namespace skein::storage::json {
 struct Number {
   // `text` is a canonical number.
   static Number Of(std::string_view text);
-
-  std::partial_ordering Compare(const Number& other) const {
-    if (integer && other.integer) return *integer <=> *other.integer;
-    return real <=> other.real;
-  }
 
   std::optional<int64_t> integer;  // if it is written as one, and fits
   double real = 0;

@@ -1,14 +1,13 @@
 #include "storage/modules/json/select.h"
 
-#include <re2/re2.h>
-
 #include <algorithm>
 #include <compare>
-#include <ctime>
 #include <map>
-#include <memory>
 #include <optional>
 #include <string>
+#include <utility>
+
+#include "storage/modules/json/pattern.h"
 
 namespace skein::storage::json {
 namespace {
@@ -16,9 +15,7 @@ namespace {
 // A deep match takes more memory, so it counts as several.
 constexpr size_t kMaxMatches = 4'000'000, kLevelsPerMatch = 8;
 constexpr size_t kMaxEvaluationDepth = 2 * kMaxLoadedDepth + 2;
-constexpr size_t kMaxPatternBytes = 4096, kMaxCachedPatterns = 16;
-constexpr int64_t kMaxPatternMemory = 1 << 20;
-constexpr size_t kNanosecondsPerUnit = 64;
+constexpr size_t kMaxCachedPatterns = 16;
 // Bytes that are scanned for one unit of work.
 constexpr size_t kBytesPerUnit = 64;
 
@@ -34,18 +31,20 @@ std::optional<Value> ChildOf(const Value& value, const Selector& selector, uint3
   return value.At(*position);
 }
 
+std::partial_ordering OrderOfNumbers(const Value& left, const Value& right) {
+  const Number a = left.number(), b = right.number();
+  if (a.integer && b.integer) return *a.integer <=> *b.integer;
+  if (a.real != b.real || !left.is_integer() || !right.is_integer()) return a.real <=> b.real;
+  // Unsigned integers that round to the same double.
+  return std::pair(left.text_size(), left.text()) <=> std::pair(right.text_size(), right.text());
+}
+
 std::partial_ordering OrderOf(const Value& left, const Value& right) {
   if (left.type() != right.type() || left.is_container()) return std::partial_ordering::unordered;
-  if (left.type() == Type::kNumber) return left.number().Compare(right.number());
+  if (left.type() == Type::kNumber) return OrderOfNumbers(left, right);
   if (left.type() != Type::kString) return left.text() <=> right.text();
   std::string left_buffer, right_buffer;
   return left.string(&left_buffer) <=> right.string(&right_buffer);
-}
-
-uint64_t ThreadCpuNanoseconds() {
-  timespec now{};
-  clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now);
-  return now.tv_sec * 1'000'000'000 + now.tv_nsec;
 }
 
 class Evaluator {
@@ -97,13 +96,19 @@ class Evaluator {
     return more;
   }
 
+  // With its punctuation.
+  static size_t ItemBytes(std::string_view name, const Value& item) {
+    return name.size() + item.extent() + (name.empty() ? 1 : 4);
+  }
   bool SpendOnItem(std::string_view name, const Value& item) {
     return Spend(1 + (name.size() + (item.is_large() ? 0 : item.extent())) / (4 * kBytesPerUnit));
   }
 
   bool WalkChildren(const Filter* filter, Steps rest, const Value& value, Found found) {
     uint32_t next = 0;
+    WorkBudget::Part passed(&budget_);
     return value.ForEach([&](std::string_view name, const Value& child) {
+      passed.Extend(ItemBytes(name, child));
       const uint32_t position = next++;
       const bool selected = filter == nullptr || Holds(*filter, child);
       return SpendOnItem(name, child) && (!selected || WalkChild(position, rest, child, found));
@@ -118,7 +123,10 @@ class Evaluator {
       return value.type() != Type::kArray || WalkSlice(selector, rest, value, found);
     uint32_t position = 0;
     const std::optional<Value> child = ChildOf(value, selector, &position);
-    return !child || WalkChild(position, rest, *child, found);
+    if (!child) return true;
+    WorkBudget::Part part(&budget_);
+    part.Extend(child->extent());
+    return WalkChild(position, rest, *child, found);
   }
 
   bool WalkSlice(const Selector& slice, Steps rest, const Value& array, Found found) {
@@ -127,7 +135,9 @@ class Evaluator {
     const int64_t first = bound(slice.index), end = bound(slice.end);
     int64_t position = first;
     bool more = true;
+    WorkBudget::Part passed(&budget_);
     const auto visit = [&](std::string_view name, const Value& child) {
+      passed.Extend(ItemBytes(name, child));
       more = SpendOnItem(name, child) &&
              ((position - first) % slice.stride != 0 || WalkChild(position, rest, child, found));
       return more && ++position < end;
@@ -136,18 +146,23 @@ class Evaluator {
     return more;
   }
 
+  // Returns the size of the values.
+  size_t CollectFromRoot(Steps steps, Values* values) {
+    size_t bytes = 0;
+    Walk(steps, root_, [&](const Value& value) {
+      bytes += ItemBytes({}, values->emplace_back(value.Measured()));
+      return Retain(1);
+    });
+    return bytes;
+  }
+
   // Whether `test` holds for one of the operand's values.
   bool AnyOf(const Operand& operand, const Value& current, Found test) {
     if (!operand.literal.empty()) return test(Value(operand.literal));
     if (!operand.from_root) return !Walk(operand.path, current, [&](const Value& value) { return !test(value); });
     const auto cached = root_operands_.try_emplace(&operand);
     Values& values = cached.first->second;
-    if (cached.second) {
-      Walk(operand.path, root_, [&](const Value& value) {
-        values.push_back(value.Measured());
-        return Retain(1);
-      });
-    }
+    if (cached.second) budget_.FetchIntoParts([&] { return CollectFromRoot(operand.path, &values); });
     return std::any_of(values.begin(), values.end(),
                        [&](const Value& value) { return !error_.empty() || test(value); });
   }
@@ -181,35 +196,20 @@ class Evaluator {
     return kind == Filter::Kind::kGreater || kind == Filter::Kind::kGreaterOrEqual;
   }
 
-  // An invalid pattern matches nothing, as in Redis.
   bool MatchesPattern(const Value& subject, const Value& pattern) {
     constexpr std::string_view kTooComplex = "the regular expression in the JSON path is too large";
-    if (pattern.size() > kMaxPatternBytes) return Fail(kTooComplex);
+    if (pattern.size() > Pattern::kMaxBytes) return Fail(kTooComplex);
     std::string buffer;
     const std::string_view source = pattern.string(&buffer);
     auto compiled = patterns_.find(source);
     if (compiled == patterns_.end()) {
       if (patterns_.size() == kMaxCachedPatterns) patterns_.erase(patterns_.begin());
-      RE2::Options options(RE2::Quiet);
-      options.set_max_mem(kMaxPatternMemory);
-      options.set_never_capture(true);
-      compiled =
-          patterns_.try_emplace(std::string(source), re2::StringPiece(source.data(), source.size()), options).first;
-      Spend(100 + 8 * (source.size() + std::max(compiled->second.ProgramSize(), 0)));
+      compiled = patterns_.try_emplace(std::string(source), source).first;
+      if (!Spend(compiled->second.compile_work())) return false;
     }
-    const RE2& expression = compiled->second;
-    if (expression.error_code() == RE2::ErrorPatternTooLarge) return Fail(kTooComplex);
-    if (!expression.ok()) return false;
+    if (compiled->second.too_large()) return Fail(kTooComplex);
     const std::string_view text = subject.string(&buffer);
-    // A search cannot be interrupted, so the budget must cover its worst case.
-    const size_t worst_case = text.size() * expression.ProgramSize() / kBytesPerUnit;
-    if (!WorkBudget(budget_).Spend(worst_case)) return Fail(WorkBudget::kExceeded);
-    // Most searches are far faster than that. RE2 does not report its work, so large programs are timed.
-    const bool timed = worst_case > text.size();
-    const uint64_t start = timed ? ThreadCpuNanoseconds() : 0;
-    const bool matched = RE2::PartialMatch({text.data(), text.size()}, expression);
-    const size_t work = timed ? (ThreadCpuNanoseconds() - start) / kNanosecondsPerUnit : worst_case;
-    return Spend(std::min(work, worst_case)) && matched;
+    return Spend(compiled->second.SearchWork(text.size())) && compiled->second.Search(text);
   }
 
   const Path& path_;
@@ -218,7 +218,7 @@ class Evaluator {
   Location location_;
   std::map<const Operand*, Values> root_operands_;
   size_t retained_ = 0;
-  std::map<std::string, RE2, std::less<>> patterns_;
+  std::map<std::string, Pattern, std::less<>> patterns_;
   std::string_view error_;
 };
 

@@ -11,6 +11,7 @@
 #include "storage/modules/json/edit.h"
 #include "storage/modules/json/path.h"
 #include "storage/modules/json/value.h"
+#include "storage/modules/json/work_budget.h"
 
 namespace skein::storage::json {
 
@@ -22,25 +23,6 @@ struct Match {
   Location location;
 };
 using Matches = absl::InlinedVector<Match, 1>;
-
-// The work that a command may spend on one document, in units of about one visited value. It allows several passes
-// over a document of any size, but not quadratic work.
-class WorkBudget {
- public:
-  static constexpr std::string_view kExceeded =
-      "the JSON path needs too much work; use fewer recursive steps, unions or conditions";
-
-  // `bytes`: the size of the document and of the values in the command.
-  explicit WorkBudget(size_t bytes) { Allow(bytes); }
-  void Allow(size_t bytes) { left_ += 4 * static_cast<int64_t>(bytes); }
-  static WorkBudget Unlimited() { return WorkBudget(size_t{1} << 60); }
-  bool limited() const { return left_ < int64_t{1} << 60; }
-  // False once the budget is exceeded.
-  bool Spend(size_t units) { return (left_ -= static_cast<int64_t>(units)) >= 0; }
-
- private:
-  int64_t left_ = 2'000'000;
-};
 
 // Appends the matches of a valid path. Returns a static error message, or nothing.
 [[nodiscard]] std::string_view Select(const Path& path, const Value& root, WorkBudget* budget, Matches* matches);
