@@ -117,6 +117,7 @@ struct Config {
   uint64_t bf_initial_size = 100;
   uint64_t bf_expansion_factor = 2;
   double bf_error_rate = 0.01;
+  bool bf_strict_error_rate = true;
   storage::ValueLimits value_limits() const {
     return {{hash_max_listpack_entries, hash_max_listpack_value},
             {set_max_intset_entries, set_max_listpack_entries, set_max_listpack_value},

@@ -39,8 +39,9 @@ bool ChangeTap::OnRecordEnd(storage::Shard& shard) {
 absl::Status ChangeTap::AddKeyEffect(storage::Shard& shard, uint32_t db, storage::Verb verb) {
   const std::string_view key = words_[0];
   if (absl::Status status = dialect_.Require(VersionNeededBy(verb), key); !status.ok()) return status;
-  // One copy of a stream covers a run of effects on it.
-  if (outdated_ && IsStreamEffect(verb) && outdated_->first == key && outdated_->second == db) return absl::OkStatus();
+  // One copy of a stream or module value covers a run of effects on it.
+  const bool covered = IsStreamEffect(verb) || storage::RowOf(verb).module_effect != nullptr;
+  if (outdated_ && covered && outdated_->first == key && outdated_->second == db) return absl::OkStatus();
   if (absl::Status status = AddOutdatedKey(shard); !status.ok()) return status;
   const storage::Entry* const before = shard.keyspace().db(db).Find(storage::Key(key));
   if (!AddCommands({db, verb, key, ChangeText::Words(words_).subspan(1), before, shard.now()}, dialect_, &record_)) {

@@ -14,6 +14,7 @@ from module_source import ModuleSource
 from redis_primary import MakeNode, start_primary
 from replicas import await_that, linked, replication
 from test_admin_import import start_import  # noqa: F401
+from test_sync import ask, read_bulk, read_change
 
 pytestmark = skein_only
 RECORDED = harness.ROOT / "tests" / "compat" / "modules"
@@ -61,6 +62,7 @@ def redis_header(flags: int = 5, size: int = 8, bits: int = 64, hashes: int = 3,
 
 @pytest.mark.parametrize("name", [pytest.param("bloom.txt", marks=pytest.mark.core), "bloom-resp3.txt"])
 def test_the_replies_are_those_recorded_from_redis(node: harness.Node, name: str) -> None:
+    node.call("CONFIG", "SET", "bf-strict-error-rate", "no")
     record = runpy.run_path(str(RECORDED.parent / "record.py"))  # ops/chaos has a module of that name
     lines = iter((RECORDED / name).read_text(encoding="utf-8").splitlines())
     with node.client() as client:
@@ -95,6 +97,7 @@ def test_the_filters_in_a_file_of_redis_answer_and_are_written_the_same(make_nod
     ["BF.LOAD", "f", VALKEY_DUMP],
     ["BF.INSERT", "f", "CAPACITY", 20, "ERROR", "0.1", "TIGHTENING", "0.5", "SEED", SEED, "ITEMS", *items(20)]])
 def test_a_filter_of_valkey_keeps_its_hashing(node: harness.Node, command: list[Any]) -> None:
+    node.call("CONFIG", "SET", "bf-strict-error-rate", "no")
     node.call(*command)
     assert node.call("TYPE", "f") == b"bloomfltr" and positives(node, "f", 200) == VALKEY_POSITIVES
     # One item is a false positive when it is added, and is not counted.
@@ -114,7 +117,8 @@ def test_a_filter_of_an_early_redisbloom_grows(node: harness.Node, flags: int, e
 
 @pytest.mark.parametrize("dialect", ["redis", "valkey"])
 @pytest.mark.parametrize("error, options",
-                         [(0.01, "20000"), (0.001, "20000"), (0.01, "3000"), (0.05, "20000 NONSCALING")])
+                         [(0.01, "20000"), (0.001, "20000"), (0.01, "3000"), (0.05, "20000 NONSCALING"),
+                          (0.001, "100"), (0.01, "1"), (0.001, "200 EXPANSION 1")])
 def test_the_error_rate(node: harness.Node, dialect: str, error: float, options: str) -> None:
     node.call("CONFIG", "SET", "rdb-dialect", dialect)
     node.call("BF.RESERVE", "f", str(error), *options.split())
@@ -122,8 +126,38 @@ def test_the_error_rate(node: harness.Node, dialect: str, error: float, options:
     assert len(positives(node, "f", 20000)) == 20000
     rate = len(positives(node, "f", 100000, "other")) / 100000
     print("measured", rate)
-    # A full filter that cannot grow has no margin, so sampling decides on which side of the rate it falls.
-    assert error / 5 < rate <= error * (1.1 if "NONSCALING" in options else 1)
+    assert rate <= error
+
+
+@pytest.mark.parametrize("strict", ["yes", "no"])
+def test_a_filter_keeps_its_sizing(node: harness.Node, strict: str) -> None:
+    node.call("CONFIG", "SET", "bf-strict-error-rate", strict)
+    node.call("BF.RESERVE", "f", "0.001", 10)
+    empty = node.call("DUMP", "f")
+    node.call("BF.MADD", "f", *items(500))
+    node.call("CONFIG", "SET", "bf-strict-error-rate", "no" if strict == "yes" else "yes")
+    node.call("RESTORE", "copy", 0, empty)
+    node.call("BF.MADD", "copy", *items(500))
+    assert node.call("DUMP", "copy") == node.call("DUMP", "f")
+
+
+def test_a_redis_replica_gets_the_enlarged_layers(node: harness.Node, make_node: MakeNode) -> None:
+    """A node that imports the commands as an AOF sizes layers as Redis does."""
+    with ask(node, "SYNC") as stream:
+        read_bulk(stream)
+        node.call("BF.RESERVE", "small", "0.001", 10)
+        node.call("BF.RESERVE", "large", "0.1", 50000)
+        for count in (5, 200, 210):
+            node.call("BF.MADD", "small", *items(count))
+        node.call("BF.MADD", "large", *items(55000))
+        node.call("SET", "end", 1)
+        commands = list(iter(lambda: read_change(stream), [b"SET", b"end", b"1"]))
+    assert [command[1] for command in commands if command[0] == b"RESTORE"] == [b"small"]
+    replica = make_node(cluster_enabled="no", appendonly="yes", enable_debug_command="yes")
+    replica.folder.mkdir(exist_ok=True)
+    (replica.folder / "appendonly.aof").write_bytes(b"".join(resp.encode(*command) for command in commands))
+    node.call("DEL", "end")
+    assert replica.start().call("DEBUG", "DIGEST") == node.call("DEBUG", "DIGEST")
 
 
 @pytest.mark.parametrize("tightening", ["0.5", "0.9"])
@@ -185,6 +219,7 @@ def test_the_defaults_apply_only_to_new_filters(make_node: MakeNode) -> None:
     node = make_node(cluster_enabled="no", appendonly="yes").start()
     assert node.call("CONFIG", "GET", "bf-error-rate")[1] == b"0.01"
     node.call("CONFIG", "SET", "bf-initial-size", 1000, "bf-error-rate", "0.1", "bf-expansion-factor", 0)
+    node.call("CONFIG", "SET", "bf-strict-error-rate", "no")
     node.call("BF.ADD", "f", "a")
     node.kill()
     assert node.start().call("BF.DEBUG", "f") == [

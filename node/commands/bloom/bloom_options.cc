@@ -107,6 +107,7 @@ std::optional<std::string> BloomRequest::NewHeader(const Call& call) const {
     options.error = std::min(options.error, kMaxBloomError) * (options.scaling ? 1 - options.tightening : 1);
   }
   if (!options.seed && call.config->rdb_dialect == "valkey" && !IsImported(call)) options.seed = RandomBloomSeed();
+  options.strict = call.config->bf_strict_error_rate && !IsImported(call);
   return storage::BloomHeader::New(options);
 }
 

@@ -80,7 +80,7 @@ class BloomWriter {
  private:
   const char* Grow(const BloomFilter& filter) {
     if (!filter.scaling()) return kBloomFull;
-    const std::optional<storage::BloomLayer> next = filter.NextLayer();
+    const std::optional<storage::BloomLayer> next = IsImported(call_) ? filter.NextVendorLayer() : filter.NextLayer();
     if (!next) return kBloomTooLarge;
     if (!HasMemory(filter.bitmap_bytes(), next->bytes)) return kBloomNoMemory;
     return Apply(storage::kBloomGrow, std::array{storage::RawBytes(*next)});

@@ -1,12 +1,16 @@
-// The bitmap against a model. The commands and formats are tested in tests/e2e/test_bloom.py.
+// The bitmap and the error rate. The commands and formats are tested in tests/e2e/test_bloom.py.
 #include <deque>
+#include <optional>
 #include <random>
 #include <string>
 #include <thread>
 
 #include "gtest/gtest.h"
 #include "storage/base/murmur.h"
+#include "storage/modules/bloom/filter.h"
 #include "storage/modules/bloom/paged_bits.h"
+#include "storage/modules/module_testing.h"
+#include "storage/modules/registry.h"
 
 namespace skein::storage {
 namespace {
@@ -53,6 +57,35 @@ TEST(PagedBits, FollowsAModelAndLeavesItsSharesAlone) {
     }
     live.CheckAndDrop();
     for (ModelBits& share : shares) share.CheckAndDrop();
+  }
+}
+
+// With all layers full.
+double MeasuredErrorRate(const BloomOptions& options, uint32_t layers, int lookups) {
+  TestValue value(BloomType());
+  BloomFilter::Create(value, BloomHeader::New(options).value());
+  int item = 0, positives = 0;
+  for (uint32_t i = 0; i < layers; ++i) {
+    if (i > 0) BloomFilter::Grow(value, BloomHeader(value.view()).NextLayer().value());
+    while (BloomHeader(value.view()).room() > 0) BloomFilter::Add(value.bytes(), std::to_string(++item));
+  }
+  const BloomFilter filter(value.view());
+  for (int i = 0; i < lookups; ++i) positives += filter.Contains({filter, std::to_string(++item)}) ? 1 : 0;
+  return static_cast<double>(positives) / lookups;
+}
+
+TEST(BloomFilter, StaysWithinItsErrorRate) {
+  for (const auto& seed : {std::optional<BloomSeed>(), std::optional(BloomSeed{1})}) {
+    for (const double rate : {0.25, 0.02, 0.002}) {
+      for (const uint64_t capacity : {1, 10, 100}) {
+        for (const uint32_t expansion : {1, 2}) {
+          const BloomOptions options{
+              .capacity = capacity, .error = rate / 2, .expansion = expansion, .seed = seed, .strict = true};
+          EXPECT_LE(MeasuredErrorRate(options, expansion == 1 ? 20 : 7, static_cast<int>(200 / rate)), rate)
+              << capacity << " " << expansion << " " << seed.has_value();
+        }
+      }
+    }
   }
 }
 

@@ -100,7 +100,11 @@ class Bloom final : public ModuleType {
 
   bool ToCommands(size_t effect, ModuleWords words, std::string_view before, bool valkey,
                   CommandSink emit) const override {
-    if (effect == kBloomGrow) return true;  // the replica adds the same layer with the next item
+    if (effect == kBloomGrow) {
+      // The replica adds a layer with the next item. With another size, it could miss items that Skein contains.
+      const auto theirs = before.empty() ? std::nullopt : BloomHeader(before).NextVendorLayer();
+      return theirs && RawBytes(*theirs) == words[0];
+    }
     if (effect == kBloomLoadChunk) {
       const std::string_view header = ChunkCursor(words[0]) == 1 ? words[1] : before;
       if (valkey || header.empty() || BloomHeader(header).valkey()) return false;

@@ -5,6 +5,7 @@
 #include <cmath>
 #include <numbers>
 
+#include "storage/modules/bloom/error_rate.h"
 #include "storage/modules/bloom/paged_bits.h"
 
 namespace skein::storage {
@@ -12,6 +13,12 @@ namespace {
 
 constexpr uint32_t kMaxHashes = 2048;  // the smallest error rate needs 1075
 constexpr uint64_t kMaxLayerCapacity = uint64_t{1} << 48;
+
+// The first layer of a strict filter leaves part of its error rate unused. Layer i gets kSpareShare / i of that rate in
+// addition to its own, so large layers keep the vendor's size, and small ones need not follow a rate that keeps
+// halving.
+constexpr double kFirstLayerShare = 0.8;
+constexpr double kSpareShare = (1 - kFirstLayerShare) / 8;  // the sum of 1 / i over all layers is below 8
 
 bool IsRate(double rate) { return rate > 0 && rate < 1; }
 
@@ -88,7 +95,7 @@ std::optional<std::string> BloomHeader::New(const BloomOptions& options) {
   const std::optional<BloomLayer> first = SizeLayer(options.capacity, options.error, head.flags);
   if (!first) return std::nullopt;
   std::string header(RawBytes(head));
-  header += RawBytes(*first);
+  header += RawBytes(options.strict ? EnlargedLayer(*first, options.error * kFirstLayerShare) : *first);
   if (options.seed) header += RawBytes(BloomValkeyFields{options.error, options.tightening, *options.seed});
   if (!IsValid(header)) return std::nullopt;
   return header;
@@ -108,11 +115,25 @@ double BloomHeader::ErrorOf(size_t index) const {
   return index < head_.layers ? layer(index).error : last().error / 2;
 }
 
-std::optional<BloomLayer> BloomHeader::NextLayer() const {
+std::optional<BloomLayer> BloomHeader::NextVendorLayer() const {
   uint64_t capacity = 0;
   if (__builtin_mul_overflow(last().capacity, head_.expansion, &capacity)) return std::nullopt;
   const std::optional<BloomLayer> next = SizeLayer(capacity, ErrorOf(head_.layers), head_.flags);
   return next && IsValid(With(*next)) ? next : std::nullopt;
+}
+
+// The vendors' formats have no flag for this, but only a strict filter starts with an enlarged layer.
+bool BloomHeader::IsStrict() const {
+  const std::optional<BloomLayer> usual = SizeLayer(layer(0).capacity, ErrorOf(0), head_.flags);
+  return usual && usual->exponent == 0 && layer(0).bytes > usual->bytes;
+}
+
+std::optional<BloomLayer> BloomHeader::NextLayer() const {
+  std::optional<BloomLayer> next = NextVendorLayer();
+  const double rate = ErrorOf(head_.layers) + ErrorOf(0) * kSpareShare / head_.layers;
+  if (!next || !IsStrict() || MeetsErrorRate(*next, rate)) return next;
+  next = EnlargedLayer(*next, rate);
+  return IsValid(With(*next)) ? next : std::nullopt;
 }
 
 std::string BloomHeader::With(const BloomLayer& next) const {

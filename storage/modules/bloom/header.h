@@ -58,6 +58,7 @@ struct BloomOptions {
   bool scaling = true;
   std::optional<BloomSeed> seed = {};  // selects Valkey's hashing
   double tightening = 0.5;             // needs a seed
+  bool strict = false;                 // enlarges layers as error_rate.h describes
 };
 
 // A view of a valid header.
@@ -96,12 +97,16 @@ class BloomHeader {
 
   // The error rate of a layer, or of the next one.
   double ErrorOf(size_t index) const;
-  // The layer that follows a full one. Nothing if it would exceed a limit.
+  // The layer that follows a full one in Redis or Valkey. Nothing if it would exceed a limit.
+  std::optional<BloomLayer> NextVendorLayer() const;
+  // The same, but enlarged if a strict filter needs that.
   std::optional<BloomLayer> NextLayer() const;
   // The header with one more layer. It may be invalid.
   std::string With(const BloomLayer& next) const;
 
  private:
+  bool IsStrict() const;
+
   const char* at_;
   BloomHead head_;
 };
