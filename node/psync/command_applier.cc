@@ -13,6 +13,7 @@
 #include "storage/base/user_data.h"
 #include "storage/base/wall_clock.h"
 #include "storage/import/import.h"
+#include "storage/keyspace/keyspace.h"
 #include "storage/log/record.h"
 
 namespace skein::node {
@@ -131,10 +132,11 @@ absl::Status CommandApplier::Run(const Argv& argv) {
 }
 
 size_t CommandApplier::Prefetch(std::string_view in) {
-  const storage::Shard& shard = *host_->shard();
+  storage::Shard& shard = *host_->shard();
   if (db_ >= shard.databases()) return 0;
-  const size_t size =
-      LookAhead(in, [&](std::string_view key) { shard.Prefetch(db_, storage::Key(key), &prefetcher_); });
+  const storage::Database& database = shard.keyspace().db(db_);
+  const size_t size = LookAhead(
+      in, [&](std::string_view key) { prefetcher_.Add(database, storage::Key(key), {.whole = true, .writes = true}); });
   prefetcher_.Run();
   return size;
 }

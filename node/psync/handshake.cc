@@ -48,10 +48,11 @@ std::string PrintableText(std::string_view text) {
   return text.size() > kShown ? out + "..." : out;
 }
 
-std::vector<std::vector<std::string>> ReplconfCommands(const std::string& ip, uint16_t port) {
+std::vector<std::vector<std::string>> ReplconfCommands(const std::string& ip, uint16_t port, bool compressed) {
   std::vector<std::vector<std::string>> commands = {{"REPLCONF", "listening-port", std::to_string(port)},
                                                     {"REPLCONF", "capa", "eof", "capa", "psync2"}};
   if (!ip.empty()) commands.push_back({"REPLCONF", "ip-address", ip});
+  if (!compressed) commands.push_back({"REPLCONF", "rdb-no-compress", "1"});
   // Valkey chooses the RDB version by this, and needs its newest for hash fields with TTLs.
   commands.push_back({"REPLCONF", "version", "9.0.0"});
   return commands;

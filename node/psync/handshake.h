@@ -25,8 +25,8 @@ absl::StatusOr<std::optional<std::string_view>> TakePsyncLine(std::string_view* 
 std::string PrintableText(std::string_view text);
 
 // The REPLCONF commands to send first. Each gets a reply of one line, and errors can be ignored. `ip` may be empty.
-// Only Valkey accepts the last one.
-std::vector<std::vector<std::string>> ReplconfCommands(const std::string& ip, uint16_t port);
+// Only Valkey accepts the last one. Without `compressed`, they ask for an RDB file that is larger but faster to write.
+std::vector<std::vector<std::string>> ReplconfCommands(const std::string& ip, uint16_t port, bool compressed);
 
 // Asks for the stream after `position`, or for a full synchronization if that has no ID.
 std::vector<std::string> PsyncCommand(const RedisPosition& position);

@@ -21,11 +21,17 @@ PrimarySocket::PrimarySocket(LoopReplication* loop, std::unique_ptr<FlowChannel>
       sent_ms_(created_ms_) {}
 
 bool PrimarySocket::Watch(std::function<void()> on_input) {
-  return watch_.Open(loop_->uv(), channel_->fd(), [this, on_input = std::move(on_input)](int) {
+  on_ready_ = [this, on_input = std::move(on_input)] {
     loop_->FreshenClock();
     Flush();
     if (reading_) on_input();
-  });
+  };
+  return watch_.Open(loop_->uv(), channel_->fd(), [on_ready = on_ready_](int) { on_ready(); });
+}
+
+void PrimarySocket::set_batching(bool yes) {
+  batcher_.reset();
+  if (yes) batcher_.emplace(loop_->uv(), channel_->fd(), on_ready_);
 }
 
 void PrimarySocket::set_reading(bool yes) {

@@ -6,10 +6,12 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
 #include "absl/status/statusor.h"
+#include "node/psync/read_batcher.h"
 #include "node/replication/flow_channel.h"
 #include "node/replication/loop_replication.h"
 #include "node/util/buffer.h"
@@ -24,6 +26,8 @@ class PrimarySocket {
   bool Watch(std::function<void()> on_input);
   // Whether `on_input` is wanted. Initially it is.
   void set_reading(bool yes);
+  // Whether `on_input` may come some milliseconds late, and so less often.
+  void set_batching(bool yes);
 
   // Adds a bounded number of bytes to the input, and returns it. An error: the connection has ended.
   absl::StatusOr<size_t> Read();
@@ -47,7 +51,9 @@ class PrimarySocket {
 
   LoopReplication* const loop_;
   const std::unique_ptr<FlowChannel> channel_;
+  std::function<void()> on_ready_;  // the watches have copies, which outlive this object
   FlowWatch watch_;
+  std::optional<ReadBatcher> batcher_;
   const uint64_t client_id_;
   const int64_t created_ms_;
   int64_t received_ms_, sent_ms_;

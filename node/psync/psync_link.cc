@@ -37,7 +37,8 @@ void PsyncLink::Attach(std::unique_ptr<FlowChannel> channel, Callbacks callbacks
   PublishInfo();
   if (!socket_->Watch([this] { Pump(); })) return Fail(absl::InternalError("cannot poll the connection"));
   const LogsyncRequest self = node_->control().Request(0);
-  const std::vector<std::vector<std::string>> commands = ReplconfCommands(self.ip, self.port);
+  const bool compressed = loop().config().repl_diskless_load == "disabled";  // as in Redis
+  const std::vector<std::vector<std::string>> commands = ReplconfCommands(self.ip, self.port, compressed);
   replies_left_ = commands.size();
   for (const std::vector<std::string>& command : commands) socket_->Send(EncodeCommand(command));
 }
@@ -209,6 +210,7 @@ void PsyncLink::BeginFullSync(std::string_view head) {
   if (!reload.ok()) return Fail(reload.status());
   reload_ = *std::move(reload);
   step_ = Step::kRdb;
+  socket_->set_batching(true);
   PublishInfo();
 }
 
@@ -220,6 +222,7 @@ void PsyncLink::FeedRdb() {
   paused_ = reload_->full() || transfer_->done();
   if (!transfer_->done()) return;
   step_ = Step::kLoaded;
+  socket_->set_batching(false);
   reload_->Finish();
 }
 

@@ -198,7 +198,7 @@ def follow(options: argparse.Namespace) -> Row:
     keys = options.sync_keys
     files = {} if options.appendfsync is None else {"appendonly": "yes", "appendfsync": options.appendfsync,
                                                     "auto-aof-rewrite-percentage": 0}
-    ours = {"cluster-enabled": "no", **files}
+    ours = {"cluster-enabled": "no", **files, "repl-diskless-load": "on-empty-db"}
     theirs = {**REDIS, **files, "repl-diskless-load": "on-empty-db"}
     runs: dict[str, list[Row]] = {}
     with bench_log.folder() as place, servers.Server("primary", os.path.join(place, "primary"), BOTH_CORES, REDIS,
@@ -219,7 +219,7 @@ def follow(options: argparse.Namespace) -> Row:
             bench_peers.show(label, compared[figure])
         bench_peers.show_notes(
             "%s keys of all types; all servers on both cores; medians of %d" % (terminal.count(keys), options.pairs),
-            "the primary and the Redis replica use no disk for the transfer")
+            "the primary has repl-diskless-sync yes, and both replicas repl-diskless-load on-empty-db")
     return {"follow": {"keys": keys, **compared}}
 
 

@@ -18,7 +18,7 @@ namespace skein::storage {
 namespace {
 
 // A batch is handed on once it holds so many keys or bytes.
-constexpr size_t kBatchKeys = 512;
+constexpr size_t kBatchKeys = 2048;
 constexpr size_t kBatchBytes = 256u << 10;
 // Batches that may wait for a thread.
 constexpr size_t kMostWaiting = 8;

@@ -101,7 +101,9 @@ uint64_t Database::bytes_in_slot(uint16_t slot) const {
 void Database::PrefetchForInsert(const Key& key, bool expires) const {
   const uint32_t local = LocalOf(key.slot);
   if (const Page* const page = pages_[local / kPageSlots].page) PrefetchToRead(&page->entry_bytes[local % kPageSlots]);
+  SlotTable(key.slot).PrefetchSplit(1);
   if (!expires) return;
+  expires_.PrefetchSplit(Bucket::kEntries);
   PrefetchToRead(expires_.PeekHead(key.hash));
   expiry_bounds_.PrefetchFor(key.hash);
 }

@@ -93,7 +93,7 @@ class Database {
   // See TableContext::retired.
   void set_retired(RetiredMemory* retired) { context_.retired = retired; }
 
-  // Prefetches what inserting the key touches besides its table.
+  // Prefetches what inserting the key touches besides its bucket. Best after a Prefetcher has run.
   void PrefetchForInsert(const Key& key, bool expires) const;
 
   // ---- All keys ----------------------------------------------------------------------------------------------------

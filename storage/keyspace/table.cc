@@ -143,6 +143,12 @@ void Table::PrefetchEntries(const Bucket& bucket) {
   if (bucket.next() != nullptr) PrefetchToRead(bucket.next());
 }
 
+void Table::PrefetchSplit(uint64_t inserts) const {
+  if (buckets_ == 0 || size_ + inserts <= GrowAbove(buckets_)) return;
+  PrefetchToRead(At(buckets_ - FloorPow2(buckets_)));
+  PrefetchToRead(At(buckets_ - 1) + 1);
+}
+
 void Table::RelocateBucket(uint32_t index, Relocator* relocator, absl::FunctionRef<Entry*(Entry*)> relocate) {
   if (index % kSegmentBuckets == 0) {
     const uint32_t segments = (buckets_ - 1) / kSegmentBuckets + 1;

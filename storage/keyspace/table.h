@@ -185,6 +185,8 @@ class alignas(32) Table {
     for (const uint64_t& word : bucket.words) least = std::min(least, LoadShared(word) ^ tag);
     return least <= Bucket::kPointerMask ? least ^ tag : 0;
   }
+  // Hints the buckets of the next split, if it will happen within `inserts`.
+  void PrefetchSplit(uint64_t inserts) const;
   // Hints the start of each entry in one bucket.
   static void PrefetchEntries(const Bucket& bucket);
 

@@ -46,10 +46,12 @@ void Shard::LoadItems(std::span<const RdbItem> items) {
     for (const RdbItem& item : some) {
       const Key& key = keys.emplace_back(item.key);
       Prefetch(item.db, key, &prefetcher);
-      keyspace_->db(item.db).PrefetchForInsert(key, item.expire_at != kNoExpiry);
       PrefetchToRead(item.entry);
     }
     prefetcher.Run();
+    for (size_t i = 0; i < some.size(); ++i) {
+      keyspace_->db(some[i].db).PrefetchForInsert(keys[i], some[i].expire_at != kNoExpiry);
+    }
     for (size_t i = 0; i < some.size(); ++i) Load(some[i], keys[i]);
   }
 }

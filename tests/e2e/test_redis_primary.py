@@ -300,3 +300,13 @@ def test_tls(make_node: MakeNode, tmp_path: pathlib.Path, kind: str, diskless: s
             client.call("SET", size, os.urandom(size))
             assert client.call("WAIT", 1, 0) == 1
     await_same(primary, replica)
+
+
+@pytest.mark.parametrize("load", ["disabled", "on-empty-db"])
+def test_diskless_loading_asks_for_an_uncompressed_file(make_node: MakeNode, load: str) -> None:
+    primary = start_primary(make_node, repl_diskless_sync="yes")
+    primary.call("SET", "key", "x" * 1000000)
+    replica = start_replica(make_node, repl_diskless_load=load)
+    attach(replica, primary.port)
+    assert replica.call("STRLEN", "key") == 1000000
+    assert (int(replica.info("stats")["total_net_repl_input_bytes"]) < 1000000) == (load == "disabled")
