@@ -78,14 +78,13 @@ void LoopImpl::BeforeWait() {
     return loop_.Wake();
   }
   loop_.BeginIdle();
-  const int64_t pause = connections_.io().gathering().PauseNanos(now_mono_ms());
+  const int64_t pause = connections_.io().gathering().PauseNanos(now_mono_ms(), commits_.waits().worth_a_look());
   if (commits_.probe_wanted() && connections_.io().gathering().delays_probe()) {
     constexpr timespec kProbeDelay{0, Gathering::kPauseNanos};
     clock_nanosleep(CLOCK_MONOTONIC, 0, &kProbeDelay, nullptr);
     loop_.Wake();
-  } else if (pause != 0 && !upkeep_.busy() && !(commits_.waits().worth_a_look() && commits_.for_replica())) {
-    // The end of a sync interrupts the pause. A replica's acknowledgement would not.
-    loop_.Sleep(pause);
+  } else if (pause != 0 && !upkeep_.busy()) {
+    loop_.Sleep(pause);  // the end of a sync interrupts it
   }
 }
 
