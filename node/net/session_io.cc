@@ -31,6 +31,9 @@ constexpr size_t kMostAwaited = size_t{1} << 20;
 constexpr size_t kSecureSendSlice = size_t{256} << 10;
 // The same for large values that are sent without encryption.
 constexpr size_t kSendSlice = size_t{512} << 10;
+// Each further slice costs system calls, so slices are larger once no client has had a small reply for kOnlyLargeMs.
+constexpr size_t kLargeSendSlice = size_t{1088} << 10;
+constexpr int64_t kOnlyLargeMs = 100;
 
 std::unique_ptr<char[]> NewReadBuffer() { return std::make_unique_for_overwrite<char[]>(kSmallRemainder + kReadSize); }
 
@@ -377,7 +380,10 @@ std::string_view SessionIo::BytesToBatch(ClientSession& s) {
 void SessionIo::Send(ClientSession& s) {
   const std::string_view bytes = s.Outgoing();
   if (bytes.empty()) return;
-  if (!s.references.empty()) return Sent(s, bytes.size(), SendGathered(s, std::min(bytes.size(), kSendSlice)));
+  if (!s.references.empty()) {
+    const size_t slice = loop_->now_mono_ms() - small_reply_ms_ > kOnlyLargeMs ? kLargeSendSlice : kSendSlice;
+    return Sent(s, bytes.size(), SendGathered(s, std::min(bytes.size(), slice)));
+  }
   Sent(s, bytes.size(),
        s.tls == nullptr ? OrErrno(send(s.fd, bytes.data(), bytes.size(), MSG_NOSIGNAL))
                         : s.tls->stream->Write(bytes.data(), std::min(bytes.size(), kSecureSendSlice)));
@@ -386,6 +392,8 @@ void SessionIo::Send(ClientSession& s) {
 void SessionIo::Sent(ClientSession& s, size_t offered, ssize_t result) {
   LoopStats& stats = loop_->stats();
   ++stats.writes;
+  const bool remainder = (s.armed & UV_WRITABLE) != 0;
+  if (offered < kSendSlice && !remainder) small_reply_ms_ = loop_->now_mono_ms();
   stats.largest_output = std::max<uint64_t>(stats.largest_output, s.output_bytes());
   if (result >= 0) {
     s.sent += result;

@@ -127,6 +127,7 @@ class SessionIo {
   std::vector<ClientSession*> answered_;
   bool together_ = false;  // FlushAnswered will come
   Fifo<uint64_t> touched_;
+  int64_t small_reply_ms_ = 0;  // CLOCK_MONOTONIC, of the last reply that fitted into one slice
 };
 
 }  // namespace skein::node
