@@ -56,7 +56,7 @@ def test_no_write_has_a_large_key_copied_again(make_node: Factory, make_cluster:
         return dumps(source) - before
 
     # The first writes have the keys copied, and show which lists belong together.
-    assert [copied_keys(number) for number in range(7)][3:] == [0] * 4
+    assert [copied_keys(number) for number in range(7)][3:] == [1] * 4  # the DUMP that finds {b}2 gone
     tool.cut_over()
     assert "other clients" not in tool.said()
     if peer != "7.0":
