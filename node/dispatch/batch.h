@@ -12,6 +12,7 @@
 #include "node/dispatch/prepared.h"
 #include "node/resp/resp.h"
 #include "node/stats/command_meter.h"
+#include "storage/keyspace/prefetcher.h"
 
 namespace skein::node {
 
@@ -36,6 +37,7 @@ struct CommandBatch {
   // The keys of its commands other than their first ones. The commands point into it, so it must not grow.
   std::vector<storage::Key> further_keys;
   std::array<Prepared, kMostCommands> commands{};
+  std::array<storage::Prefetcher::Path, kMostCommands> paths;  // to their first keys
 };
 
 }  // namespace skein::node

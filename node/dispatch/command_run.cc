@@ -49,7 +49,7 @@ size_t CommandRun::Execute(ClientSession& s, const CommandBatch& batch, size_t b
   s.executing = true;
   end = ExecuteLocked(s, batch, begin, end, &budget);
   blocking_.SendAnswers();
-  if (end == batch.size) locks_.UnlockAll();
+  if (end == batch.size || locks_.contended()) locks_.UnlockAll();
   Record(s, batch, begin, end, reply_begin);
   s.executing = false;
   s.TakePushes();
@@ -76,6 +76,7 @@ size_t CommandRun::Execute(ClientSession& s, const CommandBatch& batch, size_t b
   };
   while (i < end && s.out.size() < output_end) {
     const Prepared& p = batch.commands[i];
+    if (i + 1 < batch.size) batch.paths[i + 1].Prefetch();
     ShardHost& host = *hosts[p.shard];
     const bool write = (p.spec().flags & (kFlagWrite | kFlagMayReplicate)) != 0;
     if (!locks_.Holds(host) || (write && !(executor_.TakesWrite(host) && allowance.BeforeWrite(host)))) break;
@@ -85,7 +86,7 @@ size_t CommandRun::Execute(ClientSession& s, const CommandBatch& batch, size_t b
     call.first_key = &*p.key;
     call.further_keys = p.further_keys;
     Result& result = results_[i++];
-    result.point = executor_.RunAdmitted(call, host, p.multiple_keys, write);
+    executor_.RunAdmitted(call, host, p.multiple_keys, write, &result.point);
     if (write) allowance.AfterWrite(host);
     // The clients that it has unblocked are answered before the next command.
     const bool last = host.state().blocked.any_ready() || reply.overflowed();

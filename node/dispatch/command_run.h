@@ -40,7 +40,7 @@ class CommandRun {
   // the plan invalid. Needs no lock.
   Span Plan(const ClientSession& s, const CommandBatch& batch, size_t from) const;
   // Executes the commands [begin, end) of a plan with the locks that the loop holds, and returns where it has stopped.
-  // At the end of the batch it releases the locks.
+  // It releases the locks at the end of the batch, or if another loop has asked for them.
   size_t Execute(ClientSession& s, const CommandBatch& batch, size_t begin, size_t end);
 
  private:

@@ -4,6 +4,7 @@
 #include <span>
 #include <utility>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/container/inlined_vector.h"
 #include "glog/logging.h"
 #include "node/resp/error_for_log.h"
@@ -14,7 +15,6 @@ namespace {
 
 // A backlog of input is executed in slices of this size, with other clients in between.
 constexpr size_t kInputSlice = size_t{128} << 10;
-const size_t kBatchCommands = getenv("BATCH") ? atoi(getenv("BATCH")) : 128;
 // Messages are delivered, and passed to the bus, at the end of the turn or when they are so many bytes.
 constexpr size_t kMessageBytes = size_t{256} << 10;
 
@@ -112,6 +112,7 @@ size_t Dispatcher::ExecuteInput(ClientSession& s, char* data, size_t size) {
       if (const std::optional<size_t> done = ExecuteBatch(s, limits, size)) return *done;
     }
     locks_.UnlockAll();
+    parts_.loop->FlushWakes();
     if (parts_.publisher->pending_bytes() > kMessageBytes) parts_.publisher->Deliver();
     parts_.publisher->SendToPeers(kMessageBytes);
 
@@ -137,7 +138,7 @@ ParseResult Dispatcher::Parse(ClientSession& s, const RespLimits& limits, std::s
   batch.args.clear();
   batch.parser.ReleaseUnquoted();
   // Without a password given, one at a time: AUTH changes the limits of what follows.
-  const size_t most = limits.authenticated ? kBatchCommands : 1;
+  const size_t most = limits.authenticated ? CommandBatch::kMostCommands : 1;
   ParseResult result = ParseResult::kCommand;
   while (result == ParseResult::kCommand && batch.size < most && *position < input.size()) {
     Prepared& p = batch.commands[batch.size];
@@ -200,6 +201,8 @@ std::optional<size_t> Dispatcher::ExecuteBatch(ClientSession& s, const RespLimit
   CommandBatch& batch = *batch_;
   if ((batch.size <= 1 && batch.further_keys.empty()) || s.queuing())
     return ExecuteEach(s, limits, size, 0, batch.size);
+  locks_.set_batch_size(batch.size);
+  const absl::Cleanup ended = [this] { locks_.set_batch_size(0); };
   const bool fields = prefetch_.FetchKeys(batch, s.st.db);
   CommandRun::Span run = run_.Plan(s, batch, 0);
   LockShardsOf(batch.range(0, batch.size));
@@ -207,8 +210,7 @@ std::optional<size_t> Dispatcher::ExecuteBatch(ClientSession& s, const RespLimit
   for (size_t next = 0; next < batch.size;) {
     if (next != 0) run = run_.Plan(s, batch, next);
     if (run.begin == next) {
-      if (locks_.contended()) locks_.UnlockAll();
-      if (next != 0 || !locks_.holds_any()) LockShardsOf(batch.range(next, run.end));
+      if (next != 0) LockShardsOf(batch.range(next, run.end));
       next = run_.Execute(s, batch, next, run.end);
       if (s.closing || s.st.close_now) return size;
       if (next != run.begin) continue;

@@ -6,10 +6,11 @@
 
 namespace skein::node {
 
-bool KeyPrefetch::FetchKeys(const CommandBatch& batch, uint32_t db) {
+bool KeyPrefetch::FetchKeys(CommandBatch& batch, uint32_t db) {
   const storage::EpochReader::Section section(&reader_);
   bool fields = false;
-  for (const Prepared& p : batch.range(0, batch.size)) {
+  for (size_t i = 0; i < batch.size; ++i) {
+    const Prepared& p = batch.commands[i];
     if (p.kind != Prepared::Kind::kShard || p.key_index < 0) continue;
     const ShardHost& host = shards_.at(p.shard);
     const storage::Database* const database = host.PeekDatabase(db, section);
@@ -17,7 +18,7 @@ bool KeyPrefetch::FetchKeys(const CommandBatch& batch, uint32_t db) {
     const CommandSpec& spec = p.spec();
     const storage::Prefetcher::Use use{.whole = (spec.acl & kAclString) != 0 || spec.acl >= kAclFirstOfModules,
                                        .writes = (spec.flags & kFlagWrite) != 0};
-    prefetcher_.Add(*database, *p.key, use);
+    prefetcher_.Add(*database, *p.key, use, &batch.paths[i]);
     for (const storage::Key& key : p.further_keys) prefetcher_.Add(*database, key, use);
     host.PrefetchSlotEnd(p.slot, use.writes);
     fields |= p.info->field != 0;

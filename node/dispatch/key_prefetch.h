@@ -18,7 +18,7 @@ class KeyPrefetch {
   explicit KeyPrefetch(const ShardLocks* locks) : locks_(*locks), shards_(locks->shards()) {}
 
   // These two need no lock. FetchKeys returns whether FetchFields has anything to do.
-  bool FetchKeys(const CommandBatch& batch, uint32_t db);
+  bool FetchKeys(CommandBatch& batch, uint32_t db);
   // For the first commands of several sessions, which have not been parsed yet.
   void GuessKeys(std::span<const ConnectionHandler::Input> inputs);
   // The fields of hashes and the members of sets, in the shards whose locks the loop holds.

@@ -38,7 +38,10 @@ std::optional<uint32_t> ClientPlacement::LeastLoaded(uint32_t from) const {
 std::optional<uint32_t> ClientPlacement::RebalanceTarget(uint32_t from) const {
   if (loops_->at(from).load() < kSaturatedLoad) return std::nullopt;
   const std::optional<uint32_t> other = LeastLoaded(from);
-  return other.has_value() && loops_->at(*other).load() <= kLightLoad ? other : std::nullopt;
+  if (!other.has_value()) return std::nullopt;
+  // A loop that has only a few busy clients idles while they read their replies or wait for the log.
+  const uint32_t most = count(from) >= 2 * count(*other) + 2 ? kSaturatedLoad : kLightLoad;
+  return loops_->at(*other).load() <= most ? other : std::nullopt;
 }
 
 std::shared_ptr<void> ClientPlacement::BeginSurvey() {

@@ -62,12 +62,12 @@ class Executor {
            host.shard()->MayWrite().ok();
   }
   // `call` has its first key.
-  LogPoint RunAdmitted(Call& call, ShardHost& host, bool multiple_keys, bool write) {
+  void RunAdmitted(Call& call, ShardHost& host, bool multiple_keys, bool write, LogPoint* point) {
     const uint16_t slot = call.first_key->slot;
     call.shard = host.shard();
     call.shard->Begin(loop_->now_unix_ms(), write);
     sharded_ ? RunConfined(call, slot) : call.spec->run(call);
-    return PointOf(host, SpansSlots(*call.spec, multiple_keys) ? storage::kNoSlot : slot, call.shard->End(), write);
+    FindPoint(host, SpansSlots(*call.spec, multiple_keys) ? storage::kNoSlot : slot, call.shard->End(), write, point);
   }
 
   // ---- Units
@@ -115,10 +115,16 @@ class Executor {
   // Whether the node has lost its role or the slot, and a long script has kept the shard from learning that.
   bool Outdated(ShardHost& host, uint16_t slot) const;
   // What a reply waits for that has looked at the slot (kNoSlot: at the shard), and appended up to `end` (0: nothing).
-  LogPoint PointOf(ShardHost& host, uint16_t slot, storage::Lsn end, bool write);
+  LogPoint PointOf(ShardHost& host, uint16_t slot, storage::Lsn end, bool write) {
+    LogPoint point;
+    FindPoint(host, slot, end, write, &point);
+    return point;
+  }
 
  private:
   bool CheckLease();
+  // PointOf in place: copying a structure whose fields have just been written stalls the processor.
+  void FindPoint(ShardHost& host, uint16_t slot, storage::Lsn end, bool write, LogPoint* point);
   // Outside of a sharded cluster, the keys of one command may be in any slots, as may those of SORT's patterns.
   bool SpansSlots(const CommandSpec& spec, bool multiple_keys) const {
     return !sharded_ && (multiple_keys || (spec.flags & kFlagMovableKeys) != 0);
@@ -146,15 +152,14 @@ class Executor {
   LogPoints observed_;
 };
 
-inline LogPoint Executor::PointOf(ShardHost& host, uint16_t slot, storage::Lsn end, bool write) {
-  LogPoint point{.shard = host.index, .write = write, .wrote = end};
-  if (host.log() == nullptr || (end == 0 && !gating_)) return point;
+inline void Executor::FindPoint(ShardHost& host, uint16_t slot, storage::Lsn end, bool write, LogPoint* point) {
+  *point = {.shard = host.index, .write = write, .wrote = end};
+  if (host.log() == nullptr || (end == 0 && !gating_)) return;
   ShardHost::State& state = host.state();
   storage::Lsn& last = slot == storage::kNoSlot ? state.whole : state.slots[slot / locks_->shards().count()];
   if (end != 0) last = end;
-  point.quorum = state.gate.routing->governs();
-  if (gating_) point.need = slot == storage::kNoSlot ? host.log()->end() : std::max(last, state.whole);
-  return point;
+  point->quorum = state.gate.routing->governs();
+  if (gating_) point->need = slot == storage::kNoSlot ? host.log()->end() : std::max(last, state.whole);
 }
 
 }  // namespace skein::node

@@ -59,6 +59,10 @@ class ABSL_LOCKABLE alignas(64) ShardLock {
     return holder() == kNobody ? TakeWaiters() : 0;
   }
 
+  // Of the latest holder: see ShardLocks::set_batch_size.
+  uint32_t batch_size() const { return batch_size_.load(std::memory_order_relaxed); }
+  void set_batch_size(uint32_t commands) { batch_size_.store(commands, std::memory_order_relaxed); }
+
   // The holder is a script or a transaction that keeps it for long, or waits for another loop: nobody may wait in
   // place.
   bool held_long() const { return held_long_.load(std::memory_order_acquire); }
@@ -70,6 +74,7 @@ class ABSL_LOCKABLE alignas(64) ShardLock {
  private:
   std::atomic<uint32_t> holder_{kNobody};
   std::atomic<uint32_t> next_{kNobody};  // the loop of the first reservation
+  std::atomic<uint32_t> batch_size_{0};
   std::atomic<bool> held_long_{false};
   std::atomic<LoopSet> waiters_{0};
   std::atomic<const char*> busy_{nullptr};

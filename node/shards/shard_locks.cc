@@ -13,11 +13,13 @@
 namespace skein::node {
 namespace {
 
-// Longer than a batch of ordinary commands, and about what sleeping and being woken costs.
-const double kSpinNanos = getenv("SPIN") ? atoi(getenv("SPIN")) * 1000 : 50'000;
-// After so long the holder is asked to release what its next command does not need. Waiting for the end of a short
-// batch is cheaper than moving the shard between two caches for every command.
-const double kAskNanos = getenv("ASK") ? atoi(getenv("ASK")) * 1000 : 35'000;
+// Longer than an ordinary command, and about what sleeping and being woken costs.
+constexpr double kSpinNanos = 25'000;
+// After so long the holder is asked to release what its next command does not need.
+constexpr double kAskNanos = 15'000;
+// Added for each command of a batch. Waiting for the end of the holder's batch is cheaper than moving the shard between
+// two caches for every command, and a batch that is put aside has to be prepared again.
+constexpr double kNanosPerCommand = 3000;
 constexpr uint64_t kRetryMs = 1;
 constexpr std::chrono::microseconds kLockSleep(20);
 // One hold in so many is timed. A prime, so that it does not keep step with a workload.
@@ -59,6 +61,7 @@ void ShardLocks::Reset() {
 
 void ShardLocks::OnTaken(ShardHost& host) {
   marks_[host.index].held = true;
+  host.lock().set_batch_size(batch_size_);
   if (waiting()) [[unlikely]]
     waits_.OnTaken(host.lock(), loop_->in_script());
   if (!holds_any() && ++periods_ % kTimedHolds == 0) period_since_ = ReadCycles();
@@ -93,15 +96,19 @@ bool ShardLocks::Spin(ShardLock& lock) {
   // As a waiter, this loop has already seen the present holder outlast a spin.
   if (!lock.held_long() && !lock.HasWaiter(me)) {
     ++loop_->stats().lock_spins;
-    const uint64_t deadline = began + loop_->rate().Cycles(kSpinNanos);
-    const uint64_t ask_at = began + loop_->rate().Cycles(kAskNanos);
+    if (!holds_any()) loop_->FlushWakes();  // the lock may be reserved for one of those loops
+    const uint64_t each = loop_->rate().Cycles(kNanosPerCommand);
+    const uint64_t yield_at = began + loop_->rate().Cycles(kSpinNanos);
+    const uint64_t ask_at = began + loop_->rate().Cycles(kAskNanos) + each * batch_size_;
     uint32_t asked = ShardLock::kNobody;
-    for (uint64_t now = began; now < deadline; now = ReadCycles()) {
+    for (uint64_t now = began; now < yield_at + each * std::max(batch_size_, lock.batch_size()); now = ReadCycles()) {
       if (lock.TryLock(me)) return true;
       const uint32_t holder = lock.holder();
       if (now > ask_at && holder != asked && holder != ShardLock::kNobody) {
         shards_->wanted_from(asked = holder).store(true, std::memory_order_relaxed);
       }
+      // The holder may be waiting for this core.
+      if (now > yield_at && !holds_any()) std::this_thread::yield();
       for (int i = 0; i < 4; ++i) storage::SpinPause();
     }
   }

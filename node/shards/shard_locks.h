@@ -38,6 +38,9 @@ class ShardLocks {
   // Another loop wants one of its locks.
   bool contended() const { return wanted_.load(std::memory_order_relaxed); }
 
+  // The number of pipelined commands that the loop is executing together, or 0. Loops spin longer for a batch.
+  void set_batch_size(size_t commands) { batch_size_ = static_cast<uint32_t>(commands); }
+
   // ---- Taking. These succeed if the lock is held already.
   // Without spinning, and without a later notification.
   bool LockIfFree(ShardHost& host) { return Holds(host) || Take(host); }
@@ -154,6 +157,7 @@ class ShardLocks {
   std::vector<ShardHost*> held_;
   std::vector<uint32_t> unwritten_;
   bool cross_shard_ = false;  // that lock is held
+  uint32_t batch_size_ = 0;
   LockWaits waits_;
   Timer retry_;  // starts the next round of retries
   std::vector<std::pair<ShardHost*, std::function<void(ShardHost&)>>> tasks_;

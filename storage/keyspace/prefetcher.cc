@@ -4,7 +4,6 @@
 #include <span>
 #include <utility>
 
-#include "storage/base/prefetch.h"
 #include "storage/keyspace/keyspace.h"
 
 namespace skein::storage {
@@ -20,11 +19,11 @@ void PrefetchEntry(uint64_t word, Prefetcher::Use use) {
 
 }  // namespace
 
-void Prefetcher::Add(const Database& database, const Key& key, Use use) {
+void Prefetcher::Add(const Database& database, const Key& key, Use use, Path* path) {
   const Table* const table = database.PeekTable(key.slot);
   if (table == nullptr) return;
   PrefetchToRead(table);
-  lookups_[size_] = {table, key.hash, nullptr, use};
+  lookups_[size_] = {table, key.hash, nullptr, path != nullptr ? path : &unused_, use};
   if (++size_ == lookups_.size()) Run();
 }
 
@@ -32,7 +31,10 @@ void Prefetcher::Run() {
   std::span<Lookup> open(lookups_.data(), std::exchange(size_, 0));
   for (Lookup& lookup : open) {
     lookup.bucket = lookup.table->PeekHead(lookup.hash);
-    if (lookup.bucket != nullptr) PrefetchToRead(lookup.bucket);
+    if (lookup.bucket == nullptr) continue;
+    PrefetchToRead(lookup.bucket);
+    lookup.path->table = lookup.table;
+    lookup.path->bucket = lookup.bucket;
   }
   // A longer chain is rare.
   constexpr int kBuckets = 2;
@@ -42,9 +44,10 @@ void Prefetcher::Run() {
       if (lookup.bucket == nullptr) continue;
       if (const uint64_t word = Table::PeekWord(*lookup.bucket, lookup.hash); word != 0) {
         PrefetchEntry(word, lookup.use);
+        lookup.path->entry = Bucket::EntryOf(word);
       } else if (const Bucket* const next = lookup.bucket->PeekNext()) {
         PrefetchToRead(next);
-        open[left++] = {lookup.table, lookup.hash, next, lookup.use};
+        open[left++] = {lookup.table, lookup.hash, next, lookup.path, lookup.use};
       } else if (lookup.use.writes) {
         // It will be inserted.
         PrefetchToWrite(lookup.bucket);

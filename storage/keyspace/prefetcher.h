@@ -11,6 +11,7 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "storage/base/prefetch.h"
 #include "storage/base/types.h"
 
 namespace skein::storage {
@@ -26,7 +27,20 @@ class Prefetcher {
     bool writes;  // so other cores must give up their copies
   };
 
-  void Add(const Database& database, const Key& key, Use use = {});
+  // What a lookup has led to. The addresses may be stale, and must not be read.
+  struct Path {
+    // A whole batch does not fit into the first-level cache and TLB, so this helps shortly before the real lookup.
+    void Prefetch() const {
+      PrefetchToRead(table);
+      PrefetchToRead(bucket);
+      PrefetchToRead(entry);
+    }
+    // Prefetching a null pointer would cost a page walk.
+    const void *table = this, *bucket = this, *entry = this;
+  };
+
+  // Run fills in as much of `*path` as it finds.
+  void Add(const Database& database, const Key& key, Use use = {}, Path* path = nullptr);
   // Fetches for the keys that have been added, and forgets them.
   void Run();
 
@@ -35,11 +49,13 @@ class Prefetcher {
     const Table* table;
     uint64_t hash;
     const Bucket* bucket;  // to be searched next
+    Path* path;
     Use use;
   };
 
   std::array<Lookup, 128> lookups_{};
   size_t size_ = 0;
+  Path unused_;
 };
 
 }  // namespace skein::storage
