@@ -72,6 +72,7 @@ size_t Dispatcher::OnInput(ClientSession& s, char* data, size_t size) {
   parts_.loop->RefreshConfig();
   size_t done = 0;
   if (s.exec == nullptr || ContinueExec(s)) done = ExecuteInput(s, data, size);
+  if (done != 0) s.waiting_since_ms = 0;
   locks_.UnlockAll();
   parts_.loop->FlushWakes();
   return done;

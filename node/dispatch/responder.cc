@@ -29,7 +29,8 @@ const char* Responder::ParkBehindScript(ClientSession& s, ShardLocks* locks, std
   if (busy != nullptr && (needs_all || !connections_->CanMove(s))) return busy;
   // A session that moves loses its place in the queues, and may meet the next script there. So it moves only away from
   // a script that accounts for at least half of its wait.
-  const int64_t waited_ms = loop_->now_mono_ms() - s.st.last_active_ms;
+  if (s.waiting_since_ms == 0) s.waiting_since_ms = loop_->now_mono_ms();
+  const int64_t waited_ms = loop_->now_mono_ms() - s.waiting_since_ms;
   const bool stays = needs_all || (busy == nullptr && waited_ms > 2 * scripts_->running_ms());
   if (stays && !hosts.empty()) locks->KeepPlace(hosts, cross_shard);
   Park(s, stays ? Park::kProgress : Park::kScript);

@@ -203,6 +203,7 @@ class ClientSession final : public Session {
   uint64_t tickets = 0;
   DeferredCall deferred_call;
   Park park = Park::kNo;
+  int64_t waiting_since_ms = 0;  // CLOCK_MONOTONIC; when its next command first met a script, or 0
   ScriptRetry script_retry = ScriptRetry::kNo;
   bool caught_up = false;  // its running command has delivered the messages that precede it
   bool executing = false;  // the reply of one of its commands is being written
