@@ -5,12 +5,13 @@
 #include <algorithm>
 #include <condition_variable>
 #include <deque>
-#include <mutex>
+#include <optional>
 #include <string>
 #include <thread>
 #include <utility>
 
 #include "glog/logging.h"
+#include "storage/base/mutex.h"
 #include "storage/base/wall_clock.h"
 #include "storage/folder/item_batch.h"
 
@@ -37,7 +38,7 @@ class ShardLoaders::Worker {
   explicit Worker(size_t index) : thread_([this, index] { Run(index); }) {}
   ~Worker() {
     {
-      const std::lock_guard<std::mutex> lock(mutex_);
+      const MutexLock lock(&mutex_);
       ended_ = true;
     }
     changed_.notify_all();
@@ -45,33 +46,36 @@ class ShardLoaders::Worker {
   }
 
   void Take(Batch batch) {
-    std::unique_lock<std::mutex> lock(mutex_);
-    changed_.wait(lock, [this] { return waiting_.size() < kMostWaiting; });
-    waiting_.push_back(std::move(batch));
-    lock.unlock();
+    {
+      const MutexLock lock(&mutex_);
+      while (waiting_.size() >= kMostWaiting) changed_.wait(mutex_);
+      waiting_.push_back(std::move(batch));
+    }
     changed_.notify_all();
   }
 
  private:
+  std::optional<Batch> Next() {
+    const MutexLock lock(&mutex_);
+    while (!ended_ && waiting_.empty()) changed_.wait(mutex_);
+    if (waiting_.empty()) return std::nullopt;
+    std::optional<Batch> batch(std::move(waiting_.front()));
+    waiting_.pop_front();
+    return batch;
+  }
+
   void Run(size_t index) {
     pthread_setname_np(pthread_self(), ("load-" + std::to_string(index)).c_str());
-    std::unique_lock<std::mutex> lock(mutex_);
-    while (true) {
-      changed_.wait(lock, [this] { return ended_ || !waiting_.empty(); });
-      if (waiting_.empty()) return;
-      const Batch batch = std::move(waiting_.front());
-      waiting_.pop_front();
-      lock.unlock();
+    while (const std::optional<Batch> batch = Next()) {
       changed_.notify_all();
-      batch.shard->LoadItems(batch.items.items());
-      lock.lock();
+      batch->shard->LoadItems(batch->items.items());
     }
   }
 
-  std::mutex mutex_;
-  std::condition_variable changed_;
-  std::deque<Batch> waiting_;
-  bool ended_ = false;
+  Mutex mutex_;
+  std::condition_variable_any changed_;
+  std::deque<Batch> waiting_ ABSL_GUARDED_BY(mutex_);
+  bool ended_ ABSL_GUARDED_BY(mutex_) = false;
   std::thread thread_;
 };
 
