@@ -1,7 +1,7 @@
 // The tables of a shard: for each database one small table a slot, and an index of the keys with a time to live.
 //
 // Nothing here knows of logs, observers or clocks: that is Shard, which is the only user beside tests and snapshots.
-// Thread: the shard's. A database that has been detached may be freed on another thread.
+// Thread: the shard's, except for the Peek functions. A database that has been detached may be freed on another thread.
 #ifndef SKEIN_STORAGE_KEYSPACE_KEYSPACE_H_
 #define SKEIN_STORAGE_KEYSPACE_KEYSPACE_H_
 
