@@ -210,14 +210,15 @@ std::optional<size_t> Dispatcher::ExecuteBatch(ClientSession& s, const RespLimit
   if (fields) prefetch_.FetchFields(batch, s.st.db);
   for (size_t next = 0; next < batch.size;) {
     if (next != 0) run = run_.Plan(s, batch, next);
-    if (run.begin == next) {
+    const bool in_run = run.begin == next;
+    for (size_t before = SIZE_MAX; in_run && next != before && next != run.end;) {
       if (next != 0) LockShardsOf(batch.range(next, run.end));
-      next = run_.Execute(s, batch, next, run.end);
+      before = std::exchange(next, run_.Execute(s, batch, next, run.end));
       if (s.closing || s.st.close_now) return size;
-      if (next != run.begin) continue;
     }
-    // What precedes the run, or a run that could not start.
-    const size_t end = run.begin == next ? run.end : run.begin;
+    // The rest of a run that cannot go on, or what precedes the run.
+    const size_t end = in_run ? run.end : run.begin;
+    if (next == end) continue;
     if (const std::optional<size_t> done = ExecuteEach(s, limits, size, std::exchange(next, end), end)) return done;
   }
   return std::nullopt;

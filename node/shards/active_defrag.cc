@@ -119,6 +119,7 @@ void ActiveDefrag::Step(ShardPass& pass, storage::Shard& shard, int64_t deadline
   LoopStats& stats = loop_->stats();
   const uint64_t key_hits = defragmenter.key_hits(), key_misses = defragmenter.key_misses();
   const uint64_t visited = defragmenter.visited_bytes();
+  const storage::Keyspace::Exclusive exclusive(&shard.keyspace());  // once for all steps
   do {
     storage::Relocator relocator(kStepBudget);
     pass.done = !defragmenter.Step(shard.keyspace(), &relocator);

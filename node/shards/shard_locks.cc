@@ -252,6 +252,7 @@ ShardLocks::Suspension::Suspension(ShardLocks* locks)
     : locks_(locks),
       held_(std::exchange(locks->held_, {})),
       cross_shard_(std::exchange(locks->cross_shard_, false)),
+      batch_size_(std::exchange(locks->batch_size_, 0)),
       outbox_(locks->loop_, &locks->outbox_->broker()) {
   for (const ShardHost* host : held_) locks_->marks_[host->index].held = false;
   locks_->outbox_->Swap(&outbox_);
@@ -262,6 +263,7 @@ ShardLocks::Suspension::~Suspension() {
   for (const ShardHost* host : held_) locks_->marks_[host->index].held = true;
   locks_->held_ = std::move(held_);
   locks_->cross_shard_ = cross_shard_;
+  locks_->batch_size_ = batch_size_;
   locks_->outbox_->Swap(&outbox_);
 }
 

@@ -99,6 +99,7 @@ class ShardLocks {
     ShardLocks* const locks_;
     std::vector<ShardHost*> held_;
     const bool cross_shard_;
+    const uint32_t batch_size_;
     MessageOutbox outbox_;
   };
 

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstdlib>
 #include <thread>
+#include <utility>
 
 #include "storage/base/mutex.h"
 #include "storage/base/spin_pause.h"
@@ -27,11 +28,6 @@ bool AnySectionBefore(uint64_t epoch) {
   ReaderList& list = AllReaders();
   const MutexLock lock(&list.mutex);
   return std::ranges::any_of(list.readers, [epoch](const EpochReader* one) { return one->InSectionBefore(epoch); });
-}
-
-void FreeRetired(std::vector<void*>* allocations) {
-  for (void* allocation : *allocations) std::free(allocation);
-  allocations->clear();
 }
 
 }  // namespace
@@ -62,31 +58,38 @@ void WaitForReaders() {
   }
 }
 
-RetiredMemory::~RetiredMemory() {
-  FreeRetired(&recent_);
-  FreeRetired(&waiting_);
+void RetiredMemory::List::Free() {
+  for (void* allocation : allocations) std::free(allocation);
+  allocations.clear();
+  bytes = 0;
 }
 
-void RetiredMemory::Add(void* allocation) {
+RetiredMemory::~RetiredMemory() {
+  recent_.Free();
+  waiting_.Free();
+}
+
+void RetiredMemory::Add(void* allocation, size_t bytes) {
   constexpr size_t kInterval = 16;
-  recent_.push_back(allocation);
-  if (size() >= kLimit) {
+  recent_.allocations.push_back(allocation);
+  recent_.bytes += bytes;
+  if (this->bytes() >= kLimit) {
     WaitForReaders();
-    FreeRetired(&recent_);
-    FreeRetired(&waiting_);
-  } else if (recent_.size() % kInterval == 0) {
+    recent_.Free();
+    waiting_.Free();
+  } else if (recent_.allocations.size() % kInterval == 0) {
     Collect();
   }
 }
 
 void RetiredMemory::Collect() {
-  while (size() != 0) {
-    if (waiting_.empty()) {
-      waiting_.swap(recent_);
+  while (bytes() != 0) {
+    if (waiting_.bytes == 0) {
+      std::swap(waiting_, recent_);
       epoch_ = ++current_epoch;
     }
     if (AnySectionBefore(epoch_)) return;
-    FreeRetired(&waiting_);
+    waiting_.Free();
   }
 }
 

@@ -56,8 +56,8 @@ void WaitForReaders();
 // Allocations that new sections cannot find, but earlier ones may still read. Thread: the owner's.
 class RetiredMemory {
  public:
-  // With so many allocations, the owner waits for the readers.
-  static constexpr size_t kLimit = 16384;
+  // With so many bytes, the owner waits for the readers.
+  static constexpr size_t kLimit = size_t{1} << 20;
 
   RetiredMemory() = default;
   // No reader may be left.
@@ -66,14 +66,20 @@ class RetiredMemory {
   RetiredMemory& operator=(const RetiredMemory&) = delete;
 
   // Takes the place of std::free.
-  void Add(void* allocation);
+  void Add(void* allocation, size_t bytes);
   // Frees what no reader can see any more. Add calls this at intervals.
   void Collect();
-  size_t size() const { return recent_.size() + waiting_.size(); }
+  size_t bytes() const { return recent_.bytes + waiting_.bytes; }
 
  private:
-  std::vector<void*> recent_;
-  std::vector<void*> waiting_;  // for the sections that began before epoch_
+  struct List {
+    void Free();
+    std::vector<void*> allocations;
+    size_t bytes = 0;
+  };
+
+  List recent_;
+  List waiting_;  // for the sections that began before epoch_
   uint64_t epoch_ = 0;
 };
 

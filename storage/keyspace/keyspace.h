@@ -287,19 +287,19 @@ class Keyspace {
   const Database* PeekDatabase(uint32_t i, const EpochReader::Section& /*section*/) const {
     return exclusive_.load(std::memory_order_acquire) ? nullptr : databases_[i].get();
   }
-  // While it lives, no such thread reads the keyspace.
+  // While it lives, no such thread reads the keyspace. Only the outermost one waits.
   class Exclusive {
    public:
-    explicit Exclusive(Keyspace* keyspace) : flag_(keyspace->exclusive_) {
-      flag_.store(true);
-      WaitForReaders();
+    explicit Exclusive(Keyspace* keyspace) : flag_(keyspace->exclusive_), nested_(flag_.exchange(true)) {
+      if (!nested_) WaitForReaders();
     }
-    ~Exclusive() { flag_.store(false, std::memory_order_release); }
+    ~Exclusive() { flag_.store(nested_, std::memory_order_release); }
     Exclusive(const Exclusive&) = delete;
     Exclusive& operator=(const Exclusive&) = delete;
 
    private:
     std::atomic<bool>& flag_;
+    const bool nested_;
   };
 
   void Swap(uint32_t a, uint32_t b);

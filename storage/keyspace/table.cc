@@ -94,7 +94,7 @@ class Resizing {
 
 void TableContext::Free(void* allocation, size_t size) {
   bytes -= AllocationSize(size);
-  retired != nullptr ? retired->Add(allocation) : std::free(allocation);
+  retired != nullptr ? retired->Add(allocation, size) : std::free(allocation);
 }
 
 void Table::TakeVersion(Bucket* head, TableContext* context) {

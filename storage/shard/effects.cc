@@ -281,6 +281,7 @@ uint64_t Shard::FlushDb(uint32_t db, bool /*lazy*/) {
 uint64_t Shard::FlushAll(bool /*lazy*/) {
   uint64_t keys = 0;
   if (!Append(0, kNoSlot, Verb::kFlushAll, "", {})) return 0;
+  const Keyspace::Exclusive exclusive(keyspace_.get());  // once for all databases
   for (uint32_t db = 0; db < databases(); ++db) {
     keys += KeyCount(db);
     DetachDatabase(db);
