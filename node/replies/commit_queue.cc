@@ -194,7 +194,6 @@ void CommitQueue::ReleaseHeld() {
     if (s->executing) return false;  // its output must stay in place
     s->gate = Gate::kNone;
     PassBarriers(*s);
-    if (s->gate == Gate::kQueue && for_disk_ && !for_replica_) io.gathering().CountSyncWait();
     io.FlushSoon(*s);
     return true;
   });
@@ -224,7 +223,6 @@ void CommitQueue::PassBarriers(ClientSession& s, bool waited) {
       if (waited) {
         const double nanos = loop_->rate().Nanos(now - b.since);
         loop_->stats().commit_waits.Add(static_cast<uint64_t>(nanos), b.replies);
-        connections_->io().gathering().EndSyncWait(for_replica_ ? 0 : static_cast<int64_t>(nanos));
         loop_->latency_monitor().Note(for_replica_ ? LatencyEvent::kReplicaWait : LatencyEvent::kSyncWait,
                                       static_cast<int64_t>(nanos / 1'000'000));
       }

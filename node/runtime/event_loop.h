@@ -102,8 +102,6 @@ class EventLoop : public LoopClock {
   void set_in_script(bool yes) { in_script_.store(yes, std::memory_order_relaxed); }
   // Reports that the loop is alive, and measures its load.
   void Heartbeat();
-  // Sleeps for at most `nanos`. Wake ends the sleep, but events of sockets do not.
-  void Sleep(int64_t nanos) const { mailbox_.Await(nanos); }
   // The time between these two does not count as load. Only the first EndIdle counts.
   void BeginIdle() {
     idle_since_ = ReadCycles();

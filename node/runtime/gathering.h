@@ -4,12 +4,9 @@
 // come some at a time, all are served sooner. A loop with few clients or few requests, or one that has found enough in
 // its last turn, looks at once.
 // Who sends many commands at a time feels a pause less, and comes less often: there it is longer.
-//
-// While every request waits for a sync of the AOF anyway, the pause is a small part of that wait.
 #ifndef SKEIN_NODE_RUNTIME_GATHERING_H_
 #define SKEIN_NODE_RUNTIME_GATHERING_H_
 
-#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 
@@ -17,7 +14,7 @@ namespace skein::node {
 
 class Gathering {
  public:
-  static constexpr int64_t kPauseNanos = 50'000, kLongPauseNanos = 150'000, kMostSyncPauseNanos = 200'000;
+  static constexpr int64_t kPauseNanos = 50'000, kLongPauseNanos = 150'000;
 
   // A client has sent something. `seen` is the client's, 0 at first, for this class alone.
   void Count(uint32_t* seen) {
@@ -30,9 +27,6 @@ class Gathering {
   }
   // What a client has sent held so many commands.
   void CountCommands(size_t commands) { commands_ += commands; }
-  // A reply begins to wait for a sync, or has waited for so long.
-  void CountSyncWait() { ++turn_sync_waits_; }
-  void EndSyncWait(int64_t nanos) { sync_wait_nanos_ = nanos; }
 
   // Under write-commit quorum, when replies need a probe at the end of a turn: whether the loop first pauses for
   // kPauseNanos and reads again. A probe costs as much as several reads, so a busy loop lets half of its clients share
@@ -44,22 +38,16 @@ class Gathering {
   }
   bool delays_probe() const { return probe_delays_ != 0; }
 
-  // At the end of a turn: how long to wait, or 0. `replies_wait`: for a log.
-  int64_t PauseNanos(int64_t now_ms, bool replies_wait = false) {
+  // At the end of a turn: how long to wait, or 0.
+  int64_t PauseNanos(int64_t now_ms) {
     if (now_ms >= since_ms_ + kWindowMs) Judge(now_ms);
     const uint32_t found = turn_;
-    if (turn_sync_waits_ < found) answered_at_once_ms_ = now_ms;
-    turn_ = turn_sync_waits_ = 0;
-    if (replies_wait) {
-      const bool pays = many_unpipelined_ && found <= 2 * kEnough && now_ms >= answered_at_once_ms_ + kOnlyWritersMs;
-      return pays ? std::min(sync_wait_nanos_ / kSyncWaitParts, kMostSyncPauseNanos) : 0;
-    }
+    turn_ = 0;
     return found != 0 && found <= kEnough ? pause_ : 0;
   }
 
  private:
-  static constexpr int64_t kWindowMs = 4, kOnlyWritersMs = 16;
-  static constexpr int64_t kSyncWaitParts = 6;
+  static constexpr int64_t kWindowMs = 4;
   static constexpr uint32_t kReadsPerMs = 30, kClients = 16;
   static constexpr uint32_t kEnough = 8;  // of a turn: more would save nothing
   static constexpr uint32_t kMostProbeDelays = 4;
@@ -67,9 +55,7 @@ class Gathering {
 
   void Judge(int64_t now_ms) {
     const bool pays = clients_ >= kClients && reads_ >= kReadsPerMs * (now_ms - since_ms_);
-    const bool pipelined = commands_ >= kManyAtOnce * uint64_t{reads_};
-    many_unpipelined_ = clients_ >= kClients && !pipelined;
-    pause_ = !pays ? 0 : pipelined ? kLongPauseNanos : kPauseNanos;
+    pause_ = !pays ? 0 : commands_ >= kManyAtOnce * uint64_t{reads_} ? kLongPauseNanos : kPauseNanos;
     probe_share_ = pays ? clients_ / 2 : 0;
     since_ms_ = now_ms;
     reads_ = clients_ = 0;
@@ -82,9 +68,6 @@ class Gathering {
   uint32_t unprobed_ = 0, probe_share_ = 0, probe_delays_ = 0;
   uint64_t commands_ = 0;
   int64_t pause_ = 0;
-  uint32_t turn_sync_waits_ = 0;
-  int64_t sync_wait_nanos_ = 0, answered_at_once_ms_ = 0;
-  bool many_unpipelined_ = false;
 };
 
 }  // namespace skein::node

@@ -17,9 +17,8 @@ class GatheringTest : public testing::Test {
       for (int i = 0; i < requests; ++i) {
         gathering_.Count(&seen_[next_++ % clients]);
         gathering_.CountCommands(commands);
-        if (i < writers_) gathering_.CountSyncWait();
       }
-      pause_ = gathering_.PauseNanos(1'000'000 + turns_++ / 10, /*replies_wait=*/writers_ != 0);
+      pause_ = gathering_.PauseNanos(1'000'000 + turns_++ / 10);
       pauses += pause_ != 0 ? 1 : 0;
     }
     return pauses;
@@ -27,7 +26,6 @@ class GatheringTest : public testing::Test {
 
   Gathering gathering_;
   int64_t pause_ = 0;  // the last
-  int writers_ = 0;    // requests of each turn that wait for a sync
 
  private:
   std::vector<uint32_t> seen_;
@@ -39,24 +37,6 @@ TEST_F(GatheringTest, PaysForManyClientsWithManyRequests) {
   Pauses(5, 50);
   EXPECT_EQ(Pauses(5, 50), 100);
   EXPECT_EQ(Pauses(0, 50), 0) << "from the first turn on in which nobody is there";
-}
-
-TEST_F(GatheringTest, PausesForAPartOfTheSyncWaitWhileOnlyWritersAreActive) {
-  writers_ = 2;
-  gathering_.EndSyncWait(600'000);
-  Pauses(2, 50);
-  EXPECT_EQ(pause_, 100'000);
-  gathering_.EndSyncWait(1'000'000'000);
-  EXPECT_EQ(Pauses(2, 50), 100);
-  EXPECT_EQ(pause_, Gathering::kMostSyncPauseNanos);
-  Pauses(2, 8);
-  EXPECT_EQ(pause_, 0) << "few clients";
-  Pauses(2, 50, /*commands=*/16);
-  EXPECT_EQ(pause_, 0) << "pipelines";
-  EXPECT_EQ(Pauses(3, 50), 0) << "a reader";
-  EXPECT_EQ(Pauses(2, 50), 0) << "the reader may return";
-  Pauses(2, 50);
-  EXPECT_NE(pause_, 0);
 }
 
 TEST_F(GatheringTest, LetsHalfOfManyClientsShareAProbe) {

@@ -1,7 +1,6 @@
 #include "node/runtime/mailbox.h"
 
 #include <glog/logging.h>
-#include <poll.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
@@ -30,12 +29,6 @@ void Mailbox::Wake() {
   const uint64_t one = 1;
   // It can only fail by being full, and then the loop is awake anyway.
   [[maybe_unused]] const ssize_t n = write(fd_, &one, sizeof(one));
-}
-
-bool Mailbox::Await(int64_t nanos) const {
-  pollfd watched{fd_, POLLIN, 0};
-  const timespec limit{nanos / 1'000'000'000, nanos % 1'000'000'000};
-  return ppoll(&watched, 1, &limit, nullptr) == 1;
 }
 
 void Mailbox::Acknowledge() {

@@ -50,8 +50,6 @@ class Mailbox {
   // ---- The loop's thread
   // Becomes readable when somebody has called Wake.
   int fd() const { return fd_; }
-  // Sleeps until it is readable, for at most `nanos`. Returns whether it is.
-  bool Await(int64_t nanos) const;
   // Before taking: later posts make the descriptor readable again.
   void Acknowledge();
   // The oldest message, or null if there is none (or the next one is not linked in yet: its poster wakes the loop).

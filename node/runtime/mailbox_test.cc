@@ -13,8 +13,7 @@ namespace skein::node {
 namespace {
 
 // `alive` counts the messages that exist.
-std::unique_ptr<Message> Counted(
-    std::atomic<int>* alive, std::function<void()> run = [] {}) {
+std::unique_ptr<Message> Counted(std::atomic<int>* alive, std::function<void()> run = [] {}) {
   ++*alive;
   const std::shared_ptr<void> token(alive, [](std::atomic<int>* count) { --*count; });
   return std::make_unique<Message>([token, run = std::move(run)] { run(); }, MessageKind::kImmediate);
@@ -23,14 +22,6 @@ std::unique_ptr<Message> Counted(
 bool Readable(const Mailbox& box, int timeout_ms) {
   pollfd p{box.fd(), POLLIN, 0};
   return poll(&p, 1, timeout_ms) == 1;
-}
-
-TEST(Mailbox, AwaitEndsOnWakeAndLeavesItPending) {
-  Mailbox box;
-  EXPECT_FALSE(box.Await(1000));
-  const std::jthread waker([&] { box.Wake(); });
-  EXPECT_TRUE(box.Await(60'000'000'000));
-  EXPECT_TRUE(Readable(box, 0));
 }
 
 TEST(Mailbox, EverythingOnceAndInTheOrderOfEachPoster) {

@@ -78,13 +78,13 @@ void LoopImpl::BeforeWait() {
     return loop_.Wake();
   }
   loop_.BeginIdle();
-  const int64_t pause = connections_.io().gathering().PauseNanos(now_mono_ms(), commits_.waits().worth_a_look());
+  const timespec pause{0, connections_.io().gathering().PauseNanos(now_mono_ms())};
   if (commits_.probe_wanted() && connections_.io().gathering().delays_probe()) {
     constexpr timespec kProbeDelay{0, Gathering::kPauseNanos};
     clock_nanosleep(CLOCK_MONOTONIC, 0, &kProbeDelay, nullptr);
     loop_.Wake();
-  } else if (pause != 0 && !upkeep_.busy()) {
-    loop_.Sleep(pause);  // the end of a sync interrupts it
+  } else if (pause.tv_nsec != 0 && !commits_.waits().worth_a_look() && !upkeep_.busy()) {
+    clock_nanosleep(CLOCK_MONOTONIC, 0, &pause, nullptr);
   }
 }
 
