@@ -146,7 +146,7 @@ def test_a_redis_replica_gets_the_enlarged_layers(node: harness.Node, make_node:
     with ask(node, "SYNC") as stream:
         read_bulk(stream)
         node.call("BF.RESERVE", "small", "0.001", 10)
-        node.call("BF.RESERVE", "large", "0.1", 50000)
+        node.call("BF.RESERVE", "large", "0.01", 50000)
         for count in (5, 200, 210):
             node.call("BF.MADD", "small", *items(count))
         node.call("BF.MADD", "large", *items(55000))
@@ -189,6 +189,7 @@ def test_writes_to_a_shared_filter_do_not_duplicate_it(node: harness.Node) -> No
 
 def test_a_refused_command_changes_nothing(node: harness.Node) -> None:
     node.call("CONFIG", "SET", "maxmemory", "100mb", "maxmemory-policy", "allkeys-lru")
+    node.call("CONFIG", "SET", "bf-strict-error-rate", "no")  # the cursors below depend on the size
     *added, error = node.call("BF.INSERT", "full", "CAPACITY", 2, "NONSCALING", "ITEMS", "a", "a", "b", "c", "d")
     assert (added, str(error)) == ([1, 0, 1], "ERR non scaling filter is full")
     node.call("BF.INSERT", "steep", "CAPACITY", 1000, "ERROR", "1e-20", "EXPANSION", 32768, "ITEMS", *items(1000))

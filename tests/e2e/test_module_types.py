@@ -187,7 +187,7 @@ def test_a_snapshot_has_the_values_of_one_instant(kind: Kind, start: MakeNode) -
 
 
 def test_the_aof_and_the_stream_of_redis(kind: Kind, start: MakeNode) -> None:
-    source, replica = run(start(), kind.filling()), start()
+    source, replica = run(start(bf_strict_error_rate="no"), kind.filling()), start()
     commands = [kind.create("new", 10), kind.change("new", 1), *kind.changes()]
     rdb = saved(source)
     expected = state(run(source, commands))

@@ -213,15 +213,6 @@ TEST(Json, AnExpensivePathFailsBeforeItHasUsedTheWholeBudget) {
   EXPECT_TRUE(budget.Spend(3 * text.size()));
 }
 
-TEST(Json, AChangeBelowALongNameDoesNotCopyIt) {
-  Draft document;
-  SetDocument(document, std::string("{\"").append(2 * kBlockBytes, 'n').append("\":[1]}"));
-  const char* const before = document.root().At(0)->start();
-  EditDocument(document, {Edit::Kind::kSet, {0, 0}, "2"});
-  EXPECT_TRUE(document.root().At(0)->start() == before);
-  EXPECT_EQ(document.root().At(0)->text(), "[2]");
-}
-
 TEST(Json, AnObjectOutlivesItsLabels) {
   const Link leaf = NewBlock(1, {R"("a":")", std::string(3000, 'x'), R"(",)"}, UINT32_MAX - 40);
   const Link links[] = {leaf, NewNameIndex({&leaf, 1})};

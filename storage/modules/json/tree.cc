@@ -132,9 +132,7 @@ class HeadEditor {
     const TextChange change = ChangeOf(*Locate(item, below), edit, &buffer);
     const std::string_view bytes = leaf.node->bytes();
     const size_t offset = change.erased.data() - bytes.data(), erased = change.erased.size();
-    // A block with one member is not rewritten, and its name hashed again, only because that name is long.
-    const size_t long_name = bytes.size() > kBlockBytes ? item.start() - bytes.data() : 0;
-    if (bytes.size() - long_name - erased + change.inserted.size() > kBlockBytes) {
+    if (bytes.size() - erased + change.inserted.size() > kBlockBytes) {
       return Rewrite(leaf.first, leaf.end(), leaf.count,
                      {bytes.substr(0, offset), change.inserted, bytes.substr(offset + erased)});
     }
