@@ -1,5 +1,4 @@
-// LZF, the compression of strings in RDB files. Any thread. liblzf compresses; its decompression is slow on the short
-// runs of listpacks, and is not used.
+// LZF, the compression of strings in RDB files: liblzf, with sizes and errors in our words. Any thread.
 #ifndef SKEIN_STORAGE_RDB_LZF_H_
 #define SKEIN_STORAGE_RDB_LZF_H_
 

@@ -1,11 +1,8 @@
 #include "storage/rdb/lzf.h"
 
-#include <liblzf/lzf.h>
-
 #include <algorithm>
 #include <random>
 #include <string>
-#include <vector>
 
 #include "gtest/gtest.h"
 
@@ -62,23 +59,6 @@ TEST(Lzf, HandlesTheSmallAndTheUniform) {
     std::string in(size, '\0');
     for (size_t i = 0; i < size; ++i) in[i] = static_cast<char>(i);
     ExpectRoundTrip(in);
-  }
-}
-
-TEST(Lzf, AgreesWithTheLibraryOnDamagedInput) {
-  std::string text(40, 'x');
-  for (int i = 0; i < 8; ++i) text += "element:" + std::to_string(i * 37) + (i % 3 == 0 ? "abcabcabcabcabc" : "");
-  const std::string sound = Compressed(text);
-  for (size_t bit = 0; bit < 8 * sound.size(); ++bit) {
-    std::vector<char> in(sound.begin(), sound.end());
-    in[bit / 8] = static_cast<char>(in[bit / 8] ^ 1 << bit % 8);
-    const std::string_view view(in.data(), in.size());
-    for (const size_t size : {text.size(), std::max<size_t>(LzfSize(view), 1)}) {
-      std::vector<char> ours(size), theirs(size);
-      const bool valid = lzf_decompress(in.data(), in.size(), theirs.data(), size) == size;
-      ASSERT_EQ(LzfDecompress(view, ours.data(), size), valid) << bit;
-      ASSERT_TRUE(!valid || ours == theirs) << bit;
-    }
   }
 }
 
