@@ -66,10 +66,11 @@ TEST_P(QuorumAssignment, TheEarlierOwnerKeepsItsSlotsAndKeys) {
   };
   ForgetOwner(intruder);
   Run(intruder, first_part_);
+  // The simulated data plane may apply the topology after the reply.
+  ASSERT_TRUE(world_.RunUntil(100, [&] { return OwnerAt(intruder) == intruder; }));
   // An intruder with slots would win by its epoch. One without has epoch 0, and must give the slots up again.
   const auto epoch = [&](int n) { return world_.applied(n)->me().config_epoch; };
   ASSERT_EQ(epoch(intruder) > epoch(kOwner), intruder == 1);
-  ASSERT_EQ(OwnerAt(intruder), intruder);
   world_.on_send = deliver;
   world_.Heal();
   cluster_.Pass(kForgottenMs + 5 * kTimeoutMs);
