@@ -229,7 +229,8 @@ def test_a_full_disk_delays_replication_and_loses_nothing(make_node: MakeNode, f
     disk.set("pwritev fail 28")
     replica.call("REPLICAOF", "127.0.0.1", primary.port)
     await_error(replica, "No space left")
-    assert replica.call("KEYS", "*") == [b"own"]
+    # KEYS would wait for the whole log, which fails if the node has tried to append a time record meanwhile.
+    assert (replica.call("GET", "own"), "keys=1," in replica.info("keyspace")["db0"]) == (b"1", True)
     disk.set()
     await_offset(primary, replica)
 

@@ -128,6 +128,8 @@ def test_a_replica_stays_within_the_bound_too(make_node: MakeNode, sizes: tuple[
         write(primary, size, limit)
     # A rewrite or the backlog could cause evictions between the two digests.
     primary.call("CONFIG", "SET", "maxmemory", 0)
+    # redis-benchmark exits without waiting for the rest of its last pipeline, which the primary may still be holding.
+    primary.await_condition(lambda: b"cmd=set " not in primary.call("CLIENT", "LIST"), "still has writers", PATIENCE)
     await_copy(primary, replica)
     assert replica.call("DEBUG", "DIGEST") == primary.call("DEBUG", "DIGEST")
     assert max(peak(primary), peak(replica)) <= 1.15 * limit + CONSTANT
