@@ -80,7 +80,7 @@ def test_a_pipeline_of_writes_stops_at_maxmemory(make_node: MakeNode, policy: st
 
 
 @pytest.mark.core
-def test_pipelines_while_tables_grow_are_flushed_defragmented_saved_and_migrated(
+def test_pipelines_while_tables_grow_are_flushed_saved_and_migrated(
         make_cluster: Callable[..., list[harness.Node]]) -> None:
     node, target = make_cluster(2, client_loops=3, storage_shards=3, cluster_databases=2, active_defrag_ignore_bytes=1,
                                 active_defrag_threshold_lower=0, active_defrag_cycle_min=25)
