@@ -100,8 +100,10 @@ bool Balancer::ShallSpreadZones(const View& view) {
 }
 
 void Balancer::WatchLeases(const View& view) {
-  // An unmarked node may be marked and replaced as a voter between two ticks.
-  if (IsMarkedForDrain(view.cluster) ? IsNeededForLease(view.cluster) : !view.cluster.electorates.empty()) {
+  const bus::Topology& cluster = view.cluster;
+  // Between two ticks, a shard may lose its last slot, and an unmarked node may be marked and replaced as a voter.
+  const bool gives_slots = OwnPrimary(cluster).stage == GroupStage::kDraining && OwnPrimary(cluster).slot_count != 0;
+  if (gives_slots || (IsMarkedForDrain(cluster) ? IsNeededForLease(cluster) : !cluster.electorates.empty())) {
     needed_for_lease_ms_ = view.now_ms;
   } else if (needed_for_lease_ms_.has_value() && view.now_ms - *needed_for_lease_ms_ >= kFormerVoterMs) {
     needed_for_lease_ms_.reset();

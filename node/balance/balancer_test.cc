@@ -157,6 +157,27 @@ TEST_F(BalancerTest, AReplicaIsDrainedWhenAnotherHasItsPlace) {
   EXPECT_TRUE(Says("state:drained"));
 }
 
+TEST_F(BalancerTest, AShardIsNotDrainedBeforeTheLastOwnerHasNamedItsVoters) {
+  cluster_ = ClusterOf({{0, kDraining}, {16384}, {0, kDraining}});
+  Pass(9000);
+  EXPECT_TRUE(Says("waiting_for:another node to vote in its place"));
+  cluster_.electorates = {{1, {1}}};
+  Pass(500);
+  EXPECT_TRUE(Says("state:draining"));
+  Pass(2000);
+  EXPECT_TRUE(Says("state:drained"));
+}
+
+TEST_F(BalancerTest, AShardStillVotesJustAfterItsLastSlotHasMoved) {
+  cluster_ = ClusterOf({{1, kDraining}, {16382}, {1, kDraining}});
+  Pass(100);
+  cluster_ = ClusterOf({{0, kDraining}, {16384}, {0, kDraining}});
+  cluster_.electorates = {{1, {1}}};
+  EXPECT_TRUE(Says("state:draining"));
+  Pass(2000);
+  EXPECT_TRUE(Says("state:drained"));
+}
+
 TEST_F(BalancerTest, UnderQuorumANodeIsDrainedWhenOthersAreInSyncAndVote) {
   settings_.scale.primaries = 1;
   cluster_ = ClusterOf({{0}, {16384}, {0}});

@@ -34,6 +34,12 @@ bool VotesForAnyShard(const bus::Topology& cluster) {
   });
 }
 
+// One or two owners name their voters. That change needs a majority of the former owners.
+bool LastOwnersHaveNoVoters(const bus::Topology& cluster) {
+  const auto owners = std::ranges::count_if(cluster.nodes, [](const auto& node) { return node.slot_count != 0; });
+  return owners <= 2 && std::ssize(cluster.electorates) < owners && cluster.quorum.groups.empty();
+}
+
 // Whether `node` is a working replica of this replica's primary, and stays.
 bool StaysInGroup(const bus::Topology& cluster, const bus::TopologyNode& node) {
   return node.primary_index == cluster.me().primary_index && !node.leaving && !node.fail && !node.pfail &&
@@ -65,6 +71,7 @@ bool IsMarkedForDrain(const bus::Topology& cluster) {
 }
 
 bool IsNeededForLease(const bus::Topology& cluster) {
+  if (IsInDrainingGroup(cluster, cluster.me()) && LastOwnersHaveNoVoters(cluster)) return true;
   const auto stays = [&](bus::NodeIndex index) {
     if (index == bus::kNobody) return false;
     const bus::TopologyNode& node = cluster.nodes[index];
