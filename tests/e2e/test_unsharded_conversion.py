@@ -83,7 +83,8 @@ def test_an_rdb_file_with_more_databases(make_node: MakeNode, mode: str) -> None
 
 
 def test_functions_count_as_data_and_enough_empty_nodes_do_not_win(make_node: MakeNode) -> None:
-    converted, *empty = nodes = unsharded.make(make_node, 4, cluster_replicas=2)
+    # Gossip omits a node that dies before it has learned its own address.
+    converted, *empty = nodes = unsharded.make(make_node, 4, cluster_replicas=2, cluster_announce_ip="127.0.0.1")
     with standalone(converted) as server:
         server.call("FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() return 7 end)")
     start([converted, empty[0]])
