@@ -79,11 +79,13 @@ void LoopImpl::BeforeWait() {
   }
   loop_.BeginIdle();
   const timespec pause{0, connections_.io().gathering().PauseNanos(now_mono_ms())};
+  // A pause is short beside a sync, but not beside a replica's acknowledgement.
+  const bool awaits_replica = commits_.for_replica() && commits_.waits().worth_a_look();
   if (commits_.probe_wanted() && connections_.io().gathering().delays_probe()) {
     constexpr timespec kProbeDelay{0, Gathering::kPauseNanos};
     clock_nanosleep(CLOCK_MONOTONIC, 0, &kProbeDelay, nullptr);
     loop_.Wake();
-  } else if (pause.tv_nsec != 0 && !commits_.waits().worth_a_look() && !upkeep_.busy()) {
+  } else if (pause.tv_nsec != 0 && !awaits_replica && !upkeep_.busy()) {
     clock_nanosleep(CLOCK_MONOTONIC, 0, &pause, nullptr);
   }
 }
