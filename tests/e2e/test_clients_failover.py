@@ -1,5 +1,6 @@
 """Cluster clients of several languages, unchanged, writing and reading while primaries change."""
 
+import contextlib
 import json
 import os
 import pathlib
@@ -44,7 +45,8 @@ class Client:
             self.log.write(line.encode())  # GLIDE's own log
 
     def close(self):
-        self.process.stdin.close()
+        with contextlib.suppress(BrokenPipeError):  # the client has already exited
+            self.process.stdin.close()
         try:
             self.process.wait(5)
         except subprocess.TimeoutExpired:
