@@ -302,12 +302,14 @@ TEST_F(ShardTest, NothingIsAllocatedBeyondTheEntry) {
     bare.End();
     return *allocated - before;
   };
+  // This key keeps the slot's table and the expiry index allocated.
+  by([&] { bare.SetString(0, Key("{" + name + "}"), "v", kNow + 100, "set"); });
   bare.SetString(0, Key(key.bytes), "value-of-16bytes", kNoExpiry, "set");
   EXPECT_EQ(by([&] { bare.SetString(0, key, "another-16-bytes", kNoExpiry, "set"); }), 0u);
   EXPECT_EQ(by([&] { bare.SetInteger(0, key, 1234567, "incr"); }), 32u);
   EXPECT_EQ(by([&] { bare.SetInteger(0, key, 1234568, "incr"); }), 0u);
   EXPECT_EQ(by([&] { bare.SetString(0, key, "value-of-16bytes", kNoExpiry, "set"); }), 48u);
-  EXPECT_EQ(by([&] { bare.SetExpiry(0, key, kNow + 5); }), 64u);  // the first bucket of the index
+  EXPECT_EQ(by([&] { bare.SetExpiry(0, key, kNow + 5); }), 0u);
   EXPECT_EQ(by([&] { bare.SetExpiry(0, key, kNow + 6); }), 0u);
   EXPECT_EQ(by([&] { bare.AppendString(0, key, "x"); }), 0u);
   EXPECT_EQ(by([&] { EXPECT_NE(bare.Find(0, key), nullptr); }), 0u);
