@@ -66,7 +66,7 @@ def test_a_source_that_restarts_with_its_data_is_followed(make_node: Factory, st
     mixed_data.fill(source.port, 600)
     tool = start_import(source, target)
     tool.await_line("In sync")
-    source.call("SAVE")
+    await_that(lambda: source.call("SAVE"))  # refused until Redis has reaped the child of a synchronization
     source.kill()
     source.start().call("SET", "after", 1)
     await_that(lambda: target.call("EXISTS", "after"))

@@ -29,7 +29,7 @@ def reference(make_node: Factory, source: harness.Node) -> harness.Node:
     if int(source.info("server")["redis_version"][0]) >= 7:
         return source
     copy = make_node(**peer_directives("7.0"), cluster_enabled="no")
-    source.call("SAVE")
+    await_that(lambda: source.call("SAVE"))  # refused until Redis has reaped the child of a synchronization
     (copy.folder / "dump.rdb").write_bytes((source.folder / "dump.rdb").read_bytes())
     node: harness.Node = copy.start()
     return node

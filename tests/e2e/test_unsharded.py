@@ -294,7 +294,8 @@ def test_replicas_adopt_the_databases_of_a_new_primary(make_node: MakeNode) -> N
     larger.directives["databases"] = 32
     larger.start()
     unsharded.await_settled(nodes)
-    primary.call("FAILOVER", "TO", "127.0.0.1", larger.port)
+    # The restarted replica is still an in-sync copy, but its bus link may not be up yet.
+    await_that(lambda: primary.call("FAILOVER", "TO", "127.0.0.1", larger.port), lambda: quorum.logs(nodes))
     await_that(lambda: replies(larger, "SELECT 31", "SET a 1") == [b"OK"] * 2, lambda: quorum.logs(nodes))
     unsharded.await_settled(nodes)
     larger.kill()
