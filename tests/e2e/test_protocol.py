@@ -178,6 +178,7 @@ def test_unauthenticated_clients_have_low_limits(make_node):
 
 def test_a_query_larger_than_its_buffer_may_be_closes_the_connection(make_node):
     node = make_node(cluster_bootstrap="yes", client_query_buffer_limit="1mb").start()
+    before = node.memory()
     with node.client() as client:
         client.send_raw(b"*2\r\n$3\r\nGET\r\n$%d\r\n" % (64 * MEBIBYTE))
         with pytest.raises((resp.Closed, ConnectionError)):
@@ -185,7 +186,7 @@ def test_a_query_larger_than_its_buffer_may_be_closes_the_connection(make_node):
             for _ in range(64 * MEBIBYTE // len(chunk)):
                 client.send_raw(chunk)
             client.reply()
-    assert node.memory() < 100 * MEBIBYTE
+    assert node.memory() - before < 32 * MEBIBYTE
     assert process.wait_until(lambda: node.info("clients")["connected_clients"] == "1", 5)
 
 
