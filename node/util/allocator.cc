@@ -38,7 +38,8 @@ std::optional<AllocatorFigures> ReadAllocator() {
   size_t muzzy_pages = 0, dirty_pages = 0;
   Read("stats.arenas.4096.pdirty", &dirty_pages);
   Read("stats.arenas.4096.pmuzzy", &muzzy_pages);  // 4096: all arenas
-  const auto page = static_cast<uint64_t>(sysconf(_SC_PAGESIZE));
+  size_t page = 0;
+  Read("arenas.page", &page);
   return AllocatorFigures{allocated, active, resident, muzzy_pages * page, dirty_pages * page};
 }
 

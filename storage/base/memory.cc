@@ -1,6 +1,7 @@
 #include "storage/base/memory.h"
 
 #include <jemalloc/jemalloc.h>
+#include <unistd.h>
 
 #ifdef __SSE2__
 #include <emmintrin.h>
@@ -59,6 +60,15 @@ thread_local volatile bool allocating_small = false;
 
 }  // namespace
 
+size_t AllocatorPageSize() {
+  static const size_t page = [] {
+    size_t bytes = 0, size = sizeof(bytes);
+    if (mallctl != nullptr && mallctl("arenas.page", &bytes, &size, nullptr, 0) == 0) return bytes;
+    return static_cast<size_t>(sysconf(_SC_PAGESIZE));
+  }();
+  return page;
+}
+
 void* Allocate(size_t size) {
   allocating_small = size <= kLargestInSlab;
   void* p = std::malloc(AllocationSize(size));
@@ -112,7 +122,7 @@ std::atomic<PageReserve*> the_reserve{nullptr};
 
 PageReserve& Reserve() {
   static PageReserve* const reserve = [] {
-    auto* r = new PageReserve();
+    auto* r = new PageReserve(PageReserve::PopulatePages, PageReserve::SystemHasRoom, AllocatorPageSize());
     r->Start();
     the_reserve.store(r, std::memory_order_release);
     return r;
@@ -124,7 +134,7 @@ PageReserve& Reserve() {
 void* AllocateExtent(extent_hooks_t*, void* wanted, size_t size, size_t alignment, bool* zero, bool* commit, unsigned) {
   if (wanted != nullptr) return nullptr;  // an extension at this very address: it can do without
   void* p = nullptr;
-  if (size == PageReserve::kPiece && alignment <= 4096 && allocating_small) p = Reserve().Take();
+  if (size == PageReserve::kPiece && alignment <= AllocatorPageSize() && allocating_small) p = Reserve().Take();
   if (p == nullptr) p = Reserve().Map(size, alignment);
   if (p == nullptr) return nullptr;
   *zero = true;

@@ -24,6 +24,9 @@ inline size_t AllocationSize(size_t size) {
   return memory_internal::SlowClassOf(size);
 }
 
+// The unit in which jemalloc manages memory. In Debian's build for arm64 it is 64 KiB, whatever the kernel's page size.
+size_t AllocatorPageSize();
+
 // The resident bytes that it costs. jemalloc adds a page to each allocation that is too large for a slab.
 inline constexpr size_t kLargestInSlab = size_t{14} << 10;
 inline size_t FootprintOf(size_t size) { return AllocationSize(size) + (size > kLargestInSlab ? 4096 : 0); }

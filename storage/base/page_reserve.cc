@@ -17,7 +17,6 @@ namespace {
 #define MADV_POPULATE_WRITE 23
 #endif
 
-constexpr size_t kPage = 4096;
 // Address space is asked for by so much, at an alignment that suits huge pages, where those are in use.
 constexpr size_t kRegion = 32 << 20;
 constexpr size_t kRegionAlignment = 2 << 20;
@@ -28,6 +27,8 @@ constexpr std::chrono::milliseconds kIdle{1000};
 constexpr std::chrono::milliseconds kRoomHolds{100};
 // What must be left beside the reserve.
 constexpr uint64_t kMargin = 256 << 20;
+
+size_t SystemPageSize() { return static_cast<size_t>(sysconf(_SC_PAGESIZE)); }
 
 // The first number after `name` in a file of the system; false if there is none.
 bool ReadNumber(const char* path, const char* name, uint64_t* value) {
@@ -114,7 +115,7 @@ uintptr_t AddressRanges::Carve(size_t size, size_t alignment) {
 bool PageReserve::PopulatePages(void* begin, size_t size) {
   if (madvise(begin, size, MADV_POPULATE_WRITE) == 0) return true;
   if (errno != EINVAL) return false;
-  for (size_t at = 0; at < size; at += kPage) static_cast<volatile char*>(begin)[at] = 0;
+  for (size_t at = 0; at < size; at += SystemPageSize()) static_cast<volatile char*>(begin)[at] = 0;
   return true;
 }
 
@@ -128,7 +129,8 @@ bool PageReserve::SystemHasRoom(size_t bytes) {
                       "/sys/fs/cgroup/memory/memory.stat", "\ntotal_inactive_file ", bytes);
 }
 
-PageReserve::PageReserve(Populate populate, Room room) : populate_(populate), room_(room) {}
+PageReserve::PageReserve(Populate populate, Room room, size_t piece_alignment)
+    : populate_(populate), room_(room), piece_alignment_(piece_alignment) {}
 
 PageReserve::~PageReserve() {
   stop_.store(true, std::memory_order_seq_cst);
@@ -192,7 +194,7 @@ uintptr_t PageReserve::Carve(size_t size, size_t alignment) {
   if (const uintptr_t at = unused_.Carve(size, alignment)) return at;
   const size_t wanted = (size + kRegion - 1) / kRegion * kRegion;
   const size_t step = std::max(alignment, kRegionAlignment);
-  const size_t mapped = wanted + step - kPage;
+  const size_t mapped = wanted + step - SystemPageSize();
   void* const p = mmap(nullptr, mapped, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
   if (p == MAP_FAILED) return 0;
   const auto begin = reinterpret_cast<uintptr_t>(p);
@@ -204,7 +206,8 @@ uintptr_t PageReserve::Carve(size_t size, size_t alignment) {
 }
 
 void* PageReserve::Map(size_t size, size_t alignment) {
-  return reinterpret_cast<void*>(Carve(size, std::max(alignment, kPage)));  // NOLINT(performance-no-int-to-ptr)
+  const uintptr_t at = Carve(size, std::max(alignment, SystemPageSize()));
+  return reinterpret_cast<void*>(at);  // NOLINT(performance-no-int-to-ptr)
 }
 
 bool PageReserve::Return(void* begin, size_t size) {
@@ -242,7 +245,7 @@ void PageReserve::Refill() {
   }
   if (!has_room_) return;
   while (ready() < wanted) {
-    void* const piece = Map(kPiece, kPage);
+    void* const piece = Map(kPiece, piece_alignment_);
     if (piece == nullptr) return;
     if (!populate_(piece, kPiece)) {
       Return(piece, kPiece);

@@ -77,7 +77,8 @@ class PageReserve {
   // The machine and the control group have left `bytes` and a good margin, apart from what they can drop.
   static bool SystemHasRoom(size_t bytes);
 
-  explicit PageReserve(Populate populate = PopulatePages, Room room = SystemHasRoom);
+  // Pieces are aligned to the system's page size and to `piece_alignment`, a power of two.
+  explicit PageReserve(Populate populate = PopulatePages, Room room = SystemHasRoom, size_t piece_alignment = 1);
   // Ends the thread; the memory stays mapped, as its users may still be there.
   ~PageReserve();
   PageReserve(const PageReserve&) = delete;
@@ -115,6 +116,7 @@ class PageReserve {
 
   const Populate populate_;
   const Room room_;
+  const size_t piece_alignment_;
   std::atomic<void*> pieces_[kMost] = {};
   std::atomic<uint32_t> next_take_{0};
   std::atomic<uint32_t> ready_{0};  // at most as many pieces are there: set after they are, counted down before

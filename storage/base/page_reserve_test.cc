@@ -3,6 +3,7 @@
 #include <jemalloc/jemalloc.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <atomic>
@@ -24,7 +25,7 @@ decltype(mallctl) mallctl __attribute__((weak));
 namespace skein::storage {
 namespace {
 
-constexpr size_t kPage = 4096;
+const size_t kPage = static_cast<size_t>(sysconf(_SC_PAGESIZE));
 
 uint64_t Faults() {
   rusage usage;
@@ -72,7 +73,11 @@ TEST(AddressRanges, KeepsWhatAnAlignmentLeaves) {
   EXPECT_EQ(ranges.bytes(), 200u);
 }
 
+// qemu reports success for any advice that it does not implement, even invalid advice.
+bool PopulatingIsIgnored() { return madvise(nullptr, 0, -1) == 0; }
+
 TEST(PageReserve, PagesArePresentWhenTheyAreTaken) {
+  if (PopulatingIsIgnored()) GTEST_SKIP() << "an emulator ignores MADV_POPULATE_WRITE";
   if (mallctl == nullptr) GTEST_SKIP() << "sanitizers have pages of their own for each of ours";
   PageReserve reserve;
   reserve.Refill();
@@ -163,6 +168,16 @@ TEST(PageReserve, ReturnedAddressesAreUsedAgainAndHoldZeroes) {
   EXPECT_TRUE(std::all_of(piece, piece + PageReserve::kPiece, [](char c) { return c == 0; }));
 }
 
+TEST(PageReserve, PiecesAreAlignedForAnAllocatorWithLargerPages) {
+  constexpr size_t kAlignment = 64 << 10;
+  PageReserve reserve(Untouched, Always, kAlignment);
+  ASSERT_NE(reserve.Map(kPage, kPage), nullptr);
+  reserve.Refill();
+  void* const piece = reserve.Take();
+  ASSERT_NE(piece, nullptr);
+  EXPECT_EQ(reinterpret_cast<uintptr_t>(piece) % kAlignment, 0u);
+}
+
 TEST(PageReserve, MapsLargeAndAligned) {
   PageReserve reserve(Untouched, Always);
   for (const size_t alignment : {kPage, size_t{2} << 20, size_t{64} << 20}) {
@@ -233,7 +248,20 @@ class ReservedMemory : public testing::Test {
   }
 };
 
+TEST_F(ReservedMemory, SmallAllocationsAskForPieces) {
+  std::thread([] {
+    ASSERT_TRUE(AllocateFromReserve(kMaxReservedParts - 1));
+    const ReserveFigures before = ReadReserve();
+    std::vector<void*> kept(200'000);
+    for (void*& p : kept) p = Allocate(64);
+    const ReserveFigures after = ReadReserve();
+    EXPECT_GT(after.taken + after.missed, before.taken + before.missed);
+    for (void* p : kept) std::free(p);
+  }).join();
+}
+
 TEST_F(ReservedMemory, AllocationsTakeNoPageFaults) {
+  if (PopulatingIsIgnored()) GTEST_SKIP() << "an emulator ignores MADV_POPULATE_WRITE";
   std::thread([] {
     ASSERT_TRUE(AllocateFromReserve(1));
     std::vector<void*> kept;
