@@ -25,7 +25,7 @@ void Persistence::LoadState(const proto::NodeState& state) {
   const absl::StatusOr<Record> own = ReadOwnRecord(state);
   CHECK(own.ok()) << own.status();
   auto durable = std::make_shared<proto::NodeRecord>();
-  durable->ParseFromString(state.own_record());
+  CHECK(durable->ParseFromString(state.own_record()));
   for (const auto& [taken, kept] : {std::pair(&durable->hostname(), &own->hostname), {&durable->name(), &own->name}}) {
     LOG_IF(WARNING, *taken != *kept) << "cluster: the name '" << absl::Utf8SafeCEscape(*taken)
                                      << "' is ignored: an older version accepted it, but no other node can read it";

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "bus/api/engine.h"
+#include "glog/logging.h"
 #include "proto/bus.pb.h"
 #include "proto/node_state.pb.h"
 
@@ -80,7 +81,7 @@ class FakeEngine : public Engine {
     TopologyNode me;
     proto::NodeRecord record;
     if (state != nullptr) {
-      record.ParseFromString(state->own_record());
+      CHECK(record.ParseFromString(state->own_record()));
       me.SetIdentity({.id = record.id(), .ip = options.ip});  // 40 hex digits here, for short
     } else {
       me.SetIdentity({.id = MakeId(options.seed), .ip = options.ip});

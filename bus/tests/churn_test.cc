@@ -5,6 +5,7 @@
 
 #include "bus/state/limits.h"
 #include "bus/tests/rig.h"
+#include "glog/logging.h"
 #include "tests/sanitized.h"
 
 namespace skein::bus {
@@ -43,7 +44,7 @@ TEST(Churn, L39_L41_L44_AMillionPeersComeAndGo) {
     Peer peer(1, "10.2.0.1");
     for (uint64_t i = 0; i < kPeers; ++i) {
       peer.record.set_id(NodeId::Make(&random).Bytes());
-      peer.record.SerializeToString(m.mutable_records()->add_record());
+      CHECK(peer.record.SerializeToString(m.mutable_records()->add_record()));
       if (i % 2 == 0) failed.mutable_failed()->add_id(peer.record.id());
     }
     rig.Receive(m, a.in, a.ip);

@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "bus/tests/election_rig.h"
+#include "glog/logging.h"
 
 namespace skein::bus {
 namespace {
@@ -211,7 +212,7 @@ TEST(Election, WonIsWrittenThenPromotedThenOpenedThenSaid) {
     for (const auto& m : k.rig.Sent(BusMessage::kRecords, before)) {
       for (const std::string& bytes : m->records().record()) {
         proto::NodeRecord record;
-        record.ParseFromString(bytes);
+        CHECK(record.ParseFromString(bytes));
         if (record.config_epoch() == epoch) return true;
       }
     }

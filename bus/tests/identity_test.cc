@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "bus/tests/rig.h"
+#include "glog/logging.h"
 
 namespace skein::bus {
 namespace {
@@ -27,7 +28,7 @@ Peer Of(uint64_t seed, const std::string& ip, const std::string& cluster, uint64
 // What the disk has of this node, or would have.
 proto::NodeRecord Own(const Rig& rig) {
   proto::NodeRecord own;
-  own.ParseFromString(rig.Last<PersistEffect>()->state->own_record());
+  CHECK(own.ParseFromString(rig.Last<PersistEffect>()->state->own_record()));
   return own;
 }
 

@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "bus/tests/group_rig.h"
+#include "glog/logging.h"
 
 namespace skein::bus {
 namespace {
@@ -164,7 +165,7 @@ TEST(Promise, AFormerElectorateIsObeyedUntilTheNewOneIsOnDisks) {
   Peer r{3, "10.1.0.4"}, s{5, "10.1.0.6"}, t{6, "10.1.0.7"};
   auto own = [&] {
     proto::NodeRecord record;
-    record.ParseFromString(rig.Last<PersistEffect>()->state->own_record());
+    CHECK(record.ParseFromString(rig.Last<PersistEffect>()->state->own_record()));
     return record;
   };
   auto run = [&](const std::vector<Peer*>& peers, bool durable) {

@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "bus/tests/rig.h"
+#include "glog/logging.h"
 
 namespace skein::bus {
 namespace {
@@ -33,7 +34,7 @@ struct Replaced {
   }
   proto::NodeRecord Own() {
     proto::NodeRecord own;
-    own.ParseFromString(rig.Last<PersistEffect>()->state->own_record());
+    CHECK(own.ParseFromString(rig.Last<PersistEffect>()->state->own_record()));
     return own;
   }
   void Freeze(const Peer& replica) {

@@ -12,7 +12,11 @@ namespace skein::node {
 namespace {
 
 std::string Timestamp(std::string_view format, const google::LogMessageTime& time) {
+#if __has_include(<glog/flags.h>)  // glog 0.7
+  const time_t seconds = std::chrono::system_clock::to_time_t(time.when());
+#else
   const time_t seconds = time.timestamp();
+#endif
   const int millis = time.usec() / 1000;
   if (format == "milliseconds") return std::to_string(int64_t{seconds} * 1000 + millis);
   tm local{};

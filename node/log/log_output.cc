@@ -30,8 +30,13 @@ void LogOutput::SetFormat(LogFormat format) {
 void LogOutput::WriteSummaries(bool all) {
   const std::lock_guard lock(mutex_);
   for (const RepeatFilter::Summary& summary : filter_.TakeSummaries(SteadyMs(), all)) {
+#if __has_include(<glog/flags.h>)  // glog 0.7
+    const google::LogMessageTime time(std::chrono::system_clock::now());
+#else
     const double now = std::chrono::duration<double>(std::chrono::system_clock::now().time_since_epoch()).count();
-    Write(summary.severity, "log_output.cc", __LINE__, {static_cast<std::time_t>(now), now}, summary.text);
+    const google::LogMessageTime time(static_cast<std::time_t>(now), now);
+#endif
+    Write(static_cast<google::LogSeverity>(summary.severity), "log_output.cc", __LINE__, time, summary.text);
   }
 }
 

@@ -2,8 +2,12 @@
 
 #include <gflags/gflags.h>
 #include <glog/logging.h>
-#include <google/protobuf/stubs/logging.h>
 #include <unistd.h>
+#if __has_include(<google/protobuf/stubs/logging.h>)
+#include <google/protobuf/stubs/logging.h>
+#else
+#include <absl/log/globals.h>
+#endif
 
 #include <memory>
 #include <string>
@@ -45,13 +49,19 @@ absl::Status StartLogging(const char* program, const Config& config) {
   SetLogRole(config.replicaof.empty());
   google::AddLogSink(&Output());
   // glog itself writes nothing.
-  for (int severity = 0; severity < google::NUM_SEVERITIES; ++severity) google::SetLogDestination(severity, "");
+  for (int severity = 0; severity < google::NUM_SEVERITIES; ++severity) {
+    google::SetLogDestination(static_cast<google::LogSeverity>(severity), "");
+  }
   SetFlag("stderrthreshold", Cat(google::NUM_SEVERITIES));
   SetFlag("logtostderr", "false");
   SetLogLevel(config.loglevel);
   if (!google::IsGoogleLoggingInitialized()) google::InitGoogleLogging(program);
-  // A peer's malformed message is counted by the bus; it must not be able to fill the log.
+    // A peer's malformed message is counted by the bus; it must not be able to fill the log.
+#if __has_include(<google/protobuf/stubs/logging.h>)
   google::protobuf::SetLogHandler(nullptr);
+#else
+  absl::SetMinLogLevel(absl::LogSeverityAtLeast::kFatal);
+#endif
   return absl::OkStatus();
 }
 

@@ -36,7 +36,7 @@ void CoordinatedFailover::Command(Call& call, const FailoverRequest& request) {
 }
 
 absl::Status CoordinatedFailover::Check(const FailoverRequest& request) const {
-  const auto refuse = absl::FailedPreconditionError;
+  const auto refuse = [](const char* message) { return absl::FailedPreconditionError(message); };
   if (stopped_) return refuse("ERR FAILOVER is not possible during a shutdown.");
   if (state() != FailoverState::kNone) return refuse("ERR FAILOVER already in progress.");
   if (node_->control().following()) return refuse("ERR FAILOVER is not valid when server is a replica.");

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "fmt/format.h"
+#include "fmt/ranges.h"
 #include "ops/admin/base/cluster.h"
 #include "ops/admin/base/output.h"
 #include "ops/admin/base/status_macros.h"

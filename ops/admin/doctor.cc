@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "fmt/format.h"
+#include "fmt/ranges.h"
 #include "ops/admin/base/cluster.h"
 #include "ops/admin/base/output.h"
 #include "ops/admin/base/status_macros.h"

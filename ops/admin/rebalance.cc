@@ -4,6 +4,7 @@
 #include <set>
 
 #include "fmt/format.h"
+#include "fmt/ranges.h"
 #include "ops/admin/base/interrupt.h"
 #include "ops/admin/base/output.h"
 #include "ops/admin/base/status_macros.h"

@@ -7,6 +7,7 @@
 #include <set>
 
 #include "fmt/format.h"
+#include "fmt/ranges.h"
 #include "ops/admin/base/cluster.h"
 #include "ops/admin/base/identities.h"
 #include "ops/admin/base/interrupt.h"

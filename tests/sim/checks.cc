@@ -3,6 +3,7 @@
 #include <unordered_map>
 
 #include "bus/state/limits.h"
+#include "glog/logging.h"
 #include "proto/bus.pb.h"
 #include "tests/sim/world_parts.h"
 
@@ -34,7 +35,7 @@ void World::CheckSend(int n, const bus::SendEffect& send) {
       return;
   }
   proto::NodeRecord disk;
-  disk.ParseFromString(node.disk_record);
+  CHECK(disk.ParseFromString(node.disk_record));
   for (const std::string* bytes : records) {
     proto::NodeRecord said;
     if (!said.ParseFromString(*bytes)) return Broken("node " + std::to_string(n) + " sent an unreadable record");

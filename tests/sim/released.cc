@@ -4,6 +4,7 @@
 
 #include <string>
 
+#include "glog/logging.h"
 #include "proto/bus.pb.h"
 #include "proto/node_state.pb.h"
 
@@ -30,7 +31,7 @@ void Rewrite(std::string* record, Renumber renumber) {
       *out.AddLengthDelimited(number) = field.length_delimited();
     }
   }
-  out.SerializeToString(record);
+  CHECK(out.SerializeToString(record));
 }
 
 void Hide(Release release, std::string* record) {

@@ -1,4 +1,5 @@
 // What must hold of votes and elections, and the planted errors that show that it is looked at.
+#include "glog/logging.h"
 #include "proto/bus.pb.h"
 #include "proto/node_state.pb.h"
 #include "tests/sim/world_parts.h"
@@ -40,7 +41,7 @@ void World::CheckVotes(int n, const bus::SendEffect& send) {
 void World::CheckElected(int n, uint64_t epoch) {
   const SimNode& node = *nodes_[n];
   proto::NodeRecord own;
-  own.ParseFromString(node.disk_record);
+  CHECK(own.ParseFromString(node.disk_record));
   if (own.config_epoch() < epoch || !own.primary_id().empty()) {
     return Broken("node " + std::to_string(n) + " is promoted before that is on its disk");
   }
@@ -75,7 +76,7 @@ bus::MessagePtr World::Tampered(bus::MessagePtr message) {
   } else if (plant == Plant::kStaleRecords && m.has_records() && random_.Below(4) == 0) {
     for (std::string& bytes : *other->mutable_records()->mutable_record()) {
       proto::NodeRecord record;
-      record.ParseFromString(bytes);
+      CHECK(record.ParseFromString(bytes));
       if (record.config_epoch() > 0) record.set_config_epoch(record.config_epoch() - 1);
       record.set_version(record.version() + 1);
       bytes = record.SerializeAsString();

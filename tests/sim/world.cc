@@ -6,6 +6,7 @@
 
 #include "bus/state/limits.h"
 #include "bus/state/node.h"
+#include "glog/logging.h"
 #include "proto/bus.pb.h"
 #include "proto/node_state.pb.h"
 #include "tests/sim/keys.h"
@@ -254,7 +255,7 @@ int World::Find(const std::string& id) const {
 }
 std::string World::cluster(int n) const {
   proto::NodeRecord own;
-  own.ParseFromString(nodes_[n]->disk_record);
+  CHECK(own.ParseFromString(nodes_[n]->disk_record));
   return own.cluster_id();
 }
 bus::TopologyPtr World::topology(int n) const { return nodes_[n]->engine->topology(); }
@@ -499,7 +500,7 @@ bus::StatePtr World::KeptPart(bus::StatePtr state) const {
 
 void World::SetDisk(SimNode* node, bus::StatePtr state) {
   proto::NodeRecord own;
-  own.ParseFromString(state->own_record());
+  CHECK(own.ParseFromString(state->own_record()));
   std::vector<bus::SlotRange> claims;
   if (!bus::ReadSlots(own, &claims)) Broken("own record with bad slots");
   node->disk = KeptPart(std::move(state));

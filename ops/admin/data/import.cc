@@ -7,6 +7,7 @@
 #include <optional>
 
 #include "fmt/format.h"
+#include "fmt/ranges.h"
 #include "ops/admin/base/interrupt.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/data/commands.h"

@@ -5,6 +5,7 @@
 #include <set>
 
 #include "fmt/format.h"
+#include "fmt/ranges.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/data/key_reader.h"
 #include "ops/admin/data/key_scan.h"

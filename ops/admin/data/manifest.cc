@@ -9,6 +9,7 @@
 #include <span>
 
 #include "fmt/format.h"
+#include "fmt/ranges.h"
 #include "ops/admin/data/claim.h"
 #include "ops/aof_tool/text.h"
 

@@ -4,6 +4,7 @@
 #include <cstdlib>
 
 #include "fmt/format.h"
+#include "fmt/ranges.h"
 #include "ops/admin/base/status_macros.h"
 
 namespace skein::admin {

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "fmt/format.h"
+#include "fmt/ranges.h"
 #include "ops/admin/base/status_macros.h"
 
 namespace skein::admin {

@@ -3,6 +3,7 @@
 #include <openssl/rand.h>
 
 #include "fmt/format.h"
+#include "fmt/ranges.h"
 #include "ops/admin/base/interrupt.h"
 #include "ops/admin/base/status_macros.h"
 #include "ops/admin/data/manifest.h"

@@ -239,7 +239,17 @@ class Canonicalizer {
   std::string_view error_;
 };
 
+// Later versions of simdjson have a separate code for integers beyond 64 bits.
+template <typename Code>
+bool IsNumberError(Code code) {
+  if constexpr (requires { Code::BIGINT_ERROR; }) {
+    if (code == Code::BIGINT_ERROR) return true;
+  }
+  return code == Code::NUMBER_ERROR;
+}
+
 std::string_view MessageOf(simdjson::error_code code) {
+  if (IsNumberError(code)) return "invalid JSON: a number is malformed or out of range";
   switch (code) {
     case simdjson::MEMALLOC:
       return kNoParseMemory;
@@ -249,8 +259,6 @@ std::string_view MessageOf(simdjson::error_code code) {
       return kNotUtf8;
     case simdjson::EMPTY:
       return "invalid JSON: the text is empty";
-    case simdjson::NUMBER_ERROR:
-      return "invalid JSON: a number is malformed or out of range";
     case simdjson::STRING_ERROR:
       return "invalid JSON: a string has an invalid escape sequence";
     case simdjson::UNESCAPED_CHARS:
@@ -266,7 +274,7 @@ Parsed ParseWith(dom::parser& parser, std::string_view input, std::string* buffe
   dom::element root;
   simdjson::error_code code = parser.parse(input.data(), input.size()).get(root);
   if (code == simdjson::SUCCESS) return Canonicalizer(input, options, buffer).Run(root);
-  if (code != simdjson::NUMBER_ERROR) return {{}, MessageOf(code)};
+  if (!IsNumberError(code)) return {{}, MessageOf(code)};
   const std::string widened = WithoutHugeIntegers(input);
   code = parser.parse(widened.data(), widened.size()).get(root);
   if (code != simdjson::SUCCESS) return {{}, MessageOf(code)};
