@@ -1,23 +1,19 @@
 """The targets of a folder of C++ sources and its subfolders, found by file name."""
 
+load("@rules_cc//cc:defs.bzl", "cc_binary", "cc_library", "cc_test")
+load("@sys//:detected.bzl", "LIBRARY_COPTS", "PYTHON")
 load(":precompiled.bzl", "sanitizer_copts", "sanitizer_deps")
 
 # Fewer than join_sources.py puts into a unit, to leave room for sources that it must keep apart.
 _SOURCES_PER_OUTPUT = 16
 _SPARE_OUTPUTS = 4
 
-# Where GCC knows that a copy has at most a few KiB, it uses string instructions, which are slower than memcpy.
-_LIBRARY_COPIES = select({
-    "//ops/bazel:gcc_x86_64": ["-mstringop-strategy=libcall"],
-    "//conditions:default": [],
-})
-
 def _joined_sources_impl(ctx):
     sources = ctx.files.srcs
     count = min(len(sources), len(sources) // _SOURCES_PER_OUTPUT + _SPARE_OUTPUTS)
     outputs = [ctx.actions.declare_file("%s_%d.cc" % (ctx.label.name, index)) for index in range(count)]
     ctx.actions.run(
-        executable = "/usr/bin/python3",
+        executable = PYTHON,
         arguments = [ctx.actions.args().add(ctx.file._tool).add_all(sources).add_all("--to", outputs)],
         inputs = sources + [ctx.file._tool],
         outputs = outputs,
@@ -54,7 +50,7 @@ def joined_test(name, srcs, deps, slow = [], sanitized = ["*"], copts = [], **ot
       copts: as for cc_test.
       **others: as for cc_test.
     """
-    native.cc_test(
+    cc_test(
         name = name,
         srcs = _joined(name, srcs),
         args = select({
@@ -79,7 +75,6 @@ def cc_folder(
     """Declares these targets:
 
     NAME             the library, compiled as a few joined units
-    headers          its headers alone, for folders whose includes form a cycle
     testing          test support: *_testing.h, *_testing.cc and test_support
     tests            all *_test.cc
     X_fuzz, X_bench  a program for each X_fuzz.cc and X_bench.cc
@@ -101,15 +96,14 @@ def cc_folder(
     others = exclude + support + tests + fuzzers + benchmarks
     headers = native.glob(["**/*.h"], exclude = others)
 
-    native.cc_library(name = "headers", hdrs = headers)
-    native.cc_library(
+    cc_library(
         name = name,
         srcs = _joined(name, native.glob(["**/*.cc"], exclude = others)) + generated,
         hdrs = headers,
-        copts = sanitizer_copts(hot) + _LIBRARY_COPIES,
+        copts = sanitizer_copts(hot) + LIBRARY_COPTS,
         deps = deps + sanitizer_deps(hot),
     )
-    native.cc_library(
+    cc_library(
         name = "testing",
         testonly = True,
         srcs = _joined("testing", [file for file in support if file.endswith(".cc")]),
@@ -120,7 +114,7 @@ def cc_folder(
     if tests:
         joined_test(name = "tests", srcs = tests, deps = [":testing"], **test_options)
     for source in fuzzers:
-        native.cc_binary(
+        cc_binary(
             name = source[:-len(".cc")],
             testonly = True,
             srcs = [source],
@@ -130,7 +124,7 @@ def cc_folder(
             deps = [":testing"],
         )
     for source in benchmarks:
-        native.cc_binary(
+        cc_binary(
             name = source[:-len(".cc")],
             testonly = True,
             srcs = [source],

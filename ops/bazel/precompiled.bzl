@@ -4,6 +4,7 @@ The optimised build does not use them, so it still reports a missing #include.
 """
 
 load("@bazel_tools//tools/cpp:toolchain_utils.bzl", "find_cpp_toolchain")
+load("@rules_cc//cc:defs.bzl", "CcInfo", "cc_common")
 
 def _precompiled_header_impl(ctx):
     toolchain = find_cpp_toolchain(ctx)

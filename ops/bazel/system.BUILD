@@ -1,4 +1,8 @@
-# Libraries from Debian packages; headers are on the compiler's default path, so a target is its link options.
+# The system's libraries, for WORKSPACE and MODULE.bazel. Headers are on the compiler's default path, so a target is its
+# link options.
+load("@rules_cc//cc:defs.bzl", "cc_library")
+load(":detected.bzl", "ABSL_LINKOPTS", "PROTOBUF_LINKOPTS")
+
 package(default_visibility = ["//visibility:public"])
 
 cc_library(name = "uv", linkopts = ["-luv"])
@@ -9,7 +13,7 @@ cc_library(name = "ssl", linkopts = ["-lssl", "-lcrypto"])
 
 cc_library(name = "crypto", linkopts = ["-lcrypto"])
 
-cc_library(name = "protobuf", linkopts = ["-lprotobuf", "-lpthread"])
+cc_library(name = "protobuf", linkopts = PROTOBUF_LINKOPTS)
 
 cc_library(name = "gflags", linkopts = ["-lgflags"])
 
@@ -63,21 +67,5 @@ cc_library(name = "pthread", linkopts = ["-lpthread"])
 cc_library(
     name = "absl",
     deps = ["@skein//ops/bazel:sanitizer"],
-    linkopts = [
-        "-labsl_statusor",
-        "-labsl_status",
-        "-labsl_cord",
-        "-labsl_hash",
-        "-labsl_city",
-        "-labsl_low_level_hash",
-        "-labsl_raw_hash_set",
-        "-labsl_str_format_internal",
-        "-labsl_strings",
-        "-labsl_symbolize",
-        "-labsl_strings_internal",
-        "-labsl_throw_delegate",
-        "-labsl_raw_logging_internal",
-        "-labsl_int128",
-        "-labsl_base",
-    ],
+    linkopts = ABSL_LINKOPTS,
 )

@@ -1,4 +1,9 @@
-"""Forwards the rules_cc names that Bazel's own embedded repositories load to the native rules of Bazel 4.2."""
+"""Forwards the names of rules_cc to the native rules of Bazel 4.2."""
+
+load(":builtin.bzl", "builtin")
+
+CcInfo = builtin.CcInfo
+cc_common = builtin.cc_common
 
 def cc_library(**kwargs):
     native.cc_library(**kwargs)

@@ -1,0 +1,54 @@
+"""The repository @sys: the libraries of system.BUILD, and in detected.bzl what differs between systems."""
+
+_ABSL_MODULES = [
+    "absl_cord",
+    "absl_flat_hash_map",
+    "absl_statusor",
+    "absl_str_format",
+    "absl_strings",
+    "absl_symbolize",
+]
+
+# Where GCC on x86-64 knows that a copy has at most a few KiB, it uses string instructions, which are slower than memcpy.
+_CALL_MEMCPY = "-mstringop-strategy=libcall"
+
+_REMEDY = "Run `ops/install up`, or see docs/platforms.md."
+
+def _program(ctx, variable, name):
+    """The system's program comes before one in PATH, so that the caller's PATH does not cause a rebuild."""
+    if ctx.os.environ.get(variable):
+        return ctx.os.environ[variable]
+    found = "/usr/bin/" + name if ctx.path("/usr/bin/" + name).exists else ctx.which(name)
+    if not found:
+        fail("%s is not installed. %s" % (name, _REMEDY))
+    return str(found)
+
+def _linkopts(ctx, modules):
+    """Abseil is split into dozens of libraries, differently in each release. Current protobuf needs many of them."""
+    result = ctx.execute([_program(ctx, "SKEIN_PKG_CONFIG", "pkg-config"), "--libs"] + modules)
+    if result.return_code != 0:
+        fail(result.stderr + _REMEDY)
+    libraries = [word for word in result.stdout.strip().split(" ") if word[:2] in ("-l", "-L")]
+    return ["-Wl,--push-state,--as-needed"] + libraries + ["-Wl,--pop-state"]
+
+def _if_supported(ctx, option):
+    result = ctx.execute([_program(ctx, "CC", "gcc"), "-Werror", option, "-fsyntax-only", "-xc", "/dev/null"])
+    return [option] if result.return_code == 0 else []
+
+def _system_libraries_impl(ctx):
+    ctx.symlink(ctx.attr._build_file, "BUILD.bazel")
+    detected = {
+        "ABSL_LINKOPTS": _linkopts(ctx, _ABSL_MODULES),
+        "LIBRARY_COPTS": _if_supported(ctx, _CALL_MEMCPY),
+        "PROTOBUF_LINKOPTS": _linkopts(ctx, ["protobuf"]),
+        "PROTOC": _program(ctx, "SKEIN_PROTOC", "protoc"),
+        "PYTHON": _program(ctx, "SKEIN_PYTHON", "python3"),
+    }
+    ctx.file("detected.bzl", "".join(["%s = %r\n" % item for item in detected.items()]))
+
+system_libraries = repository_rule(
+    implementation = _system_libraries_impl,
+    attrs = {"_build_file": attr.label(default = "//ops/bazel:system.BUILD")},
+    environ = ["CC", "PKG_CONFIG_PATH", "SKEIN_PKG_CONFIG", "SKEIN_PROTOC", "SKEIN_PYTHON"],
+    local = True,
+)
