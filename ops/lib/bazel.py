@@ -11,6 +11,7 @@ import urllib.parse
 import xml.etree.ElementTree
 
 import terminal
+import toolchains
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 
@@ -22,12 +23,16 @@ def environment():
     return env
 
 
-def command(verb, *arguments):
+def command(verb, *arguments, toolchain=None):
+    toolchain = toolchain or toolchains.default(ROOT)
     # BAZEL_OUTPUT_BASE: several checkouts, or a build beside another, on one machine.
     startup = []
     if os.environ.get("BAZEL_OUTPUT_BASE"):
         startup = ["--output_base=" + os.environ["BAZEL_OUTPUT_BASE"]]
-    return ["bazel", *startup, verb, *arguments]
+    # The sanitizers' configurations have their own compiler and linker, and always -Werror.
+    sanitized = not {"--config=asan", "--config=tsan", "--config=fuzz"}.isdisjoint(arguments)
+    options = toolchain.options if verb in ("build", "test", "info") and not sanitized else []
+    return [*toolchain.bazel, *startup, verb, *options, *arguments]
 
 
 def progress_options():
@@ -36,30 +41,30 @@ def progress_options():
     return ["--color=no", "--curses=no", "--show_progress_rate_limit=15", "--noshow_loading_progress"]
 
 
-def query(*arguments):
+def query(*arguments, toolchain=None):
     """The output's lines of a Bazel command that prints a result."""
-    done = subprocess.run(command(*arguments), cwd=ROOT, env=environment(), stdin=subprocess.DEVNULL,
-                          stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+    done = subprocess.run(command(*arguments, toolchain=toolchain), cwd=ROOT, env=environment(),
+                          stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
     if done.returncode != 0:
         raise RuntimeError("bazel %s failed:\n%s" % (" ".join(arguments), done.stderr.strip()))
     return done.stdout.split("\n")[:-1]
 
 
-def build(*arguments):
+def build(*arguments, toolchain=None):
     """Builds; returns the exit code."""
-    return subprocess.run(command("build", *progress_options(), *arguments), cwd=ROOT, env=environment(),
-                          stdin=subprocess.DEVNULL).returncode
+    return subprocess.run(command("build", *progress_options(), *arguments, toolchain=toolchain), cwd=ROOT,
+                          env=environment(), stdin=subprocess.DEVNULL).returncode
 
 
-def output_folder(*options: str) -> pathlib.Path:
-    return pathlib.Path(query("info", *options, "bazel-bin")[0])
+def output_folder(*options: str, toolchain: toolchains.Toolchain | None = None) -> pathlib.Path:
+    return pathlib.Path(query("info", *options, "bazel-bin", toolchain=toolchain)[0])
 
 
-def programs(options: list[str], *targets: str) -> list[pathlib.Path]:
+def programs(options: list[str], *targets: str, toolchain: toolchains.Toolchain | None = None) -> list[pathlib.Path]:
     """Builds the targets and returns their files."""
-    if build(*options, "--keep_going", *targets) != 0:
+    if build(*options, "--keep_going", *targets, toolchain=toolchain) != 0:
         raise RuntimeError("the build failed")
-    folder = output_folder(*options)
+    folder = output_folder(*options, toolchain=toolchain)
     return [folder / target[2:].replace(":", "/") for target in targets]
 
 
@@ -175,13 +180,13 @@ def _count_events(lines, where):
     return counts
 
 
-def test(where, *arguments):
+def test(where, *arguments, toolchain=None):
     """Runs tests and counts their cases. `where` names the stage in the names of failures."""
     with tempfile.TemporaryDirectory(prefix="skein-test-") as folder:
         events = os.path.join(folder, "events.json")
         code = subprocess.run(
             command("test", *progress_options(), "--keep_going", "--build_tests_only",
-                    "--build_event_json_file=" + events, *arguments),
+                    "--build_event_json_file=" + events, *arguments, toolchain=toolchain),
             cwd=ROOT, env=environment(), stdin=subprocess.DEVNULL).returncode
         try:
             with open(events, encoding="utf-8") as file:

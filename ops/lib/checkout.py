@@ -2,6 +2,7 @@
 
 import hashlib
 import pathlib
+import shutil
 import subprocess
 
 
@@ -19,6 +20,19 @@ def changed_files(root: pathlib.Path, base: str) -> set[str]:
     listed = (git(root, "diff", "--no-renames", "--name-only", "-z", fork, "--")
               + git(root, "ls-files", "--others", "--exclude-standard", "-z"))
     return set(listed.split("\0")) - {""}
+
+
+def copy(root: pathlib.Path, target: pathlib.Path) -> None:
+    """Replaces `target` with a clone that also has the uncommitted changes."""
+    if target.exists():
+        shutil.rmtree(target)
+    git(root, "clone", "--quiet", ".", str(target))
+    for name in changed_files(root, "HEAD"):
+        (target / name).unlink(missing_ok=True)
+        if (root / name).is_file():
+            (target / name).parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(root / name, target / name, follow_symlinks=False)
+    git(target, "add", "--all")
 
 
 def newest_first(root: pathlib.Path, base: str) -> list[str]:

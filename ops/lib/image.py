@@ -1,7 +1,8 @@
 """Builds the container image of deploy/Containerfile, with podman, buildah or docker.
 
 In a container it compiles from the checkout, which needs Debian's packages and takes some minutes. With --binaries it
-takes programs that were built on this machine, if that is Debian 12. What follows -- goes to the tool's build command.
+takes programs that were built on this machine, if that is Debian 12. For another architecture, it also compiles on this
+machine. What follows -- goes to the tool's build command.
 """
 
 import argparse
@@ -13,6 +14,7 @@ import subprocess
 import sys
 import tempfile
 
+import architectures
 import bazel
 import package_files
 import package_image
@@ -27,6 +29,8 @@ def parse(words: list[str]) -> argparse.Namespace:
     parser.add_argument("--tag", metavar="NAME", help="name of the image (skein:VERSION)")
     parser.add_argument("--tool", metavar="TOOL",
                         help="podman, buildah or docker, or the path of one (the first one found)")
+    parser.add_argument("--arch", choices=architectures.NAMES,
+                        help="architecture (that of --binaries, or this machine's); see ops/install arm64")
     parser.add_argument("--binaries", type=pathlib.Path, metavar="DIR",
                         help="folder with skein-node, skein-aof and skein-admin")
     parser.add_argument("more", nargs="*", metavar="-- OPTION", help="options for the tool's build command")
@@ -62,8 +66,11 @@ def build(options: argparse.Namespace, work: pathlib.Path) -> int:
     """Returns the tool's exit code."""
     tool = choose(options.tool)
     version, context, more = package_files.source_version(), bazel.ROOT, list(options.more)
-    if options.binaries is not None:
-        programs = package_files.find_build(options.binaries, None)
+    if options.binaries is not None or options.arch not in (None, architectures.NATIVE):
+        package_image.need_debian_12()
+        programs = package_files.find_build(options.binaries, None, options.arch)
+        if programs.architecture.foreign:
+            more += ["--platform", "linux/" + programs.architecture.name]
         package_image.make(programs, work / "build")
         context = work / "context"
         context.mkdir()

@@ -12,6 +12,7 @@ import pathlib
 import sys
 from typing import Callable
 
+import architectures
 import bazel
 import package_archive
 import package_debian
@@ -31,6 +32,8 @@ def parse(words: list[str]) -> argparse.Namespace:
     parser.add_argument("kinds", nargs="*", metavar="KIND", help="packages to build (deb archive)")
     parser.add_argument("--out", type=pathlib.Path, default=bazel.ROOT / "dist", metavar="DIR",
                         help="output directory (dist/ in the checkout)")
+    parser.add_argument("--arch", choices=architectures.NAMES,
+                        help="architecture (that of --binaries, or this machine's); see ops/install arm64")
     parser.add_argument("--binaries", type=pathlib.Path, metavar="DIR",
                         help="folder with skein-node, skein-aof and skein-admin; by default Bazel builds them")
     parser.add_argument("--package-version", metavar="VERSION",
@@ -44,7 +47,7 @@ def parse(words: list[str]) -> argparse.Namespace:
 
 def make(options: argparse.Namespace) -> int:
     options.out.mkdir(parents=True, exist_ok=True)
-    build = package_files.find_build(options.binaries, options.package_version)
+    build = package_files.find_build(options.binaries, options.package_version, options.arch)
     for kind in options.kinds or BY_DEFAULT:
         for made in KINDS[kind](build, options.out):
             size = "" if made.is_dir() else ", " + terminal.size(made.stat().st_size)

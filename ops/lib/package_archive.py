@@ -27,9 +27,10 @@ def fill(build: package_files.Build, tree: pathlib.Path) -> None:
         (tree / "lib" / "as" / name).symlink_to("../" + loader)
     (tree / "lib" / loader).chmod(0o755)
     packages = {library.package for library in libraries} | package_files.STATICALLY_LINKED
-    packages.add(package_files.write_ca_certificates(tree / "lib" / "ca-certificates.crt"))
-    package_files.copy_licences(packages, tree / "libraries")
-    versions = package_files.output("dpkg-query", "--show", "--showformat=${Package} ${Version}\\n", *sorted(packages))
+    packages.add(package_files.write_ca_certificates(tree / "lib" / "ca-certificates.crt", build.architecture.root))
+    package_files.copy_licences(packages, tree / "libraries", build.architecture.root)
+    versions = package_files.output(*build.architecture.dpkg_query, "--show", "--showformat=${Package} ${Version}\\n",
+                                    *sorted(packages))
     (tree / "libraries" / "VERSIONS").write_text(versions, encoding="utf-8")
     (tree / "VERSION").write_text("%s commit %s\n" % (build.version, build.commit), encoding="utf-8")
     package_manual.write(build, tree / "man")
@@ -42,7 +43,7 @@ def fill(build: package_files.Build, tree: pathlib.Path) -> None:
 
 
 def make(build: package_files.Build, out: pathlib.Path) -> pathlib.Path:
-    name = "skein-%s-linux-%s" % (build.version, package_files.architecture())
+    name = "skein-%s-linux-%s" % (build.version, build.architecture.name)
 
     def plain(member: tarfile.TarInfo) -> tarfile.TarInfo:
         """Nothing of who made it, and when, is in the archive."""

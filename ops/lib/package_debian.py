@@ -2,6 +2,7 @@
 
 import email.utils
 import pathlib
+import shlex
 import shutil
 import subprocess
 import tempfile
@@ -10,6 +11,7 @@ import bazel
 import package_chaos
 import package_files
 import package_manual
+import sysroot
 
 SOURCES = bazel.ROOT / "deploy" / "package"
 
@@ -38,8 +40,13 @@ def make(build: package_files.Build, out: pathlib.Path) -> list[pathlib.Path]:
         control.write_text(control.read_text(encoding="utf-8").replace("@COMMIT@", build.commit), encoding="utf-8")
         environment = dict(bazel.environment(), LC_ALL="C.UTF-8", DEB_RULES_REQUIRES_ROOT="no",
                            SOURCE_DATE_EPOCH=str(build.time))
+        command = ["debian/rules", "binary"]
+        if build.architecture.foreign:
+            command = ["dpkg-architecture", "--host-arch", build.architecture.name, "--command", *command]
+            environment["SHLIBDEPS_OPTIONS"] = shlex.join(
+                ["--admindir=%s" % sysroot.DATABASE, *("-l%s" % folder for folder in sysroot.LIBRARIES)])
         # Folders and files must not get the caller's modes.
-        done = subprocess.run(["debian/rules", "binary"], cwd=tree, env=environment, stdin=subprocess.DEVNULL,
+        done = subprocess.run(command, cwd=tree, env=environment, stdin=subprocess.DEVNULL,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, umask=0o022, check=False)
         made = sorted(pathlib.Path(work).glob("*.deb"), reverse=True)
         if done.returncode != 0 or len(made) != 2:

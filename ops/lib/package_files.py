@@ -11,7 +11,10 @@ import subprocess
 import sys
 from typing import Callable
 
+import architectures
 import bazel
+import sysroot
+import toolchains
 
 TARGETS = {"skein-node": "//node:skein-node", "skein-aof": "//ops:skein-aof", "skein-admin": "//ops/admin:skein-admin"}
 
@@ -53,6 +56,11 @@ def output(*command: str) -> str:
     return done.stdout
 
 
+def ask(program: pathlib.Path, *arguments: str) -> str:
+    """What a program prints, under emulation if necessary."""
+    return output(*architectures.of_program(program).emulator, str(program), *arguments)
+
+
 @dataclasses.dataclass(frozen=True)
 class Build:
     """The programs that are packaged."""
@@ -64,6 +72,10 @@ class Build:
 
     def date(self) -> datetime.datetime:
         return datetime.datetime.fromtimestamp(self.time, datetime.timezone.utc)
+
+    @property
+    def architecture(self) -> architectures.Architecture:
+        return architectures.of_program(self.programs["skein-node"])
 
 
 def source_version() -> str:
@@ -87,42 +99,54 @@ def source_time() -> int:
         return int(datetime.datetime.now().timestamp())
 
 
-def compile_programs(*names: str) -> dict[str, pathlib.Path]:
-    if bazel.build("-c", "opt", *(TARGETS[name] for name in names)) != 0:
-        raise Refused("the build failed; run ops/install to install its dependencies")
-    built = pathlib.Path(bazel.query("info", "-c", "opt", "bazel-bin")[0])
-    return {name: built / TARGETS[name][2:].replace(":", "/") for name in names}
+def need_architecture(architecture: str) -> None:
+    if architecture == architectures.NATIVE:
+        return
+    if architecture != "arm64":
+        raise Refused("packages for %s must be built on a machine of that architecture" % architecture)
+    if not sysroot.STAMP.exists() or not shutil.which(sysroot.EMULATOR[0]):
+        raise Refused("qemu or the arm64 libraries are missing: run ops/install arm64")
 
 
-def find_programs(binaries: pathlib.Path | None) -> dict[str, pathlib.Path]:
+def compile_programs(architecture: str, *names: str) -> dict[str, pathlib.Path]:
+    need_architecture(architecture)
+    toolchain = None if architecture == architectures.NATIVE else toolchains.arm64()
+    try:
+        return dict(zip(names, bazel.programs(["-c", "opt"], *(TARGETS[name] for name in names), toolchain=toolchain)))
+    except RuntimeError as error:
+        raise Refused("%s; run ops/install to install its dependencies" % error) from error
+
+
+def find_programs(binaries: pathlib.Path | None, architecture: str | None) -> dict[str, pathlib.Path]:
     """In the folder given, or built. skein-admin is also built if the folder lacks it."""
     if binaries is None:
-        return compile_programs(*TARGETS)
+        return compile_programs(architecture or architectures.NATIVE, *TARGETS)
     programs = {name: binaries / name for name in TARGETS if name != "skein-admin" or (binaries / name).exists()}
     for path in programs.values():
         if not os.access(path, os.X_OK) or not path.is_file():
             raise Refused("--binaries %s: there is no program %s in it" % (binaries, path.name))
         if path.read_bytes()[:4] != b"\x7fELF":
             raise Refused("%s is not a Linux program" % path)
-    return programs if "skein-admin" in programs else programs | compile_programs("skein-admin")
+    architecture = architecture or architectures.of_program(programs["skein-node"]).name
+    for path in programs.values():
+        if (found := architectures.of_program(path).name) != architecture:
+            raise Refused("%s is for %s, not %s" % (path, found, architecture))
+    need_architecture(architecture)
+    return programs if "skein-admin" in programs else programs | compile_programs(architecture, "skein-admin")
 
 
-def find_build(binaries: pathlib.Path | None, version: str | None) -> Build:
+def find_build(binaries: pathlib.Path | None, version: str | None, architecture: str | None) -> Build:
     """The programs, called `version`, or by default what they call themselves, which must be what the sources say."""
     if version is not None and not re.fullmatch(r"[0-9][A-Za-z0-9.+~]*", version):
         raise Refused("'--package-version %s': a version begins with a digit and consists of letters, digits, '.', '+' "
                       "and '~', such as 0.2.0~rc1" % version)
-    programs = find_programs(binaries)
-    said = output(str(programs["skein-node"]), "--version").split()
+    programs = find_programs(binaries, architecture)
+    said = ask(programs["skein-node"], "--version").split()
     if version is None and said[1:2] != [source_version()]:
         raise Refused("%s reports '%s', but node/util/version.h has %s: rebuild it, or set the version with "
                       "--package-version"
                       % (programs["skein-node"], " ".join(said[:2]), source_version()))
     return Build(programs, version or source_version(), said[-1], source_time())
-
-
-def architecture() -> str:
-    return output("dpkg", "--print-architecture").strip()
 
 
 @dataclasses.dataclass(frozen=True)
@@ -134,12 +158,13 @@ class Library:
     package: str
 
 
-def owners(paths: list[pathlib.Path]) -> dict[pathlib.Path, str]:
+def owners(paths: list[pathlib.Path], architecture: architectures.Architecture) -> dict[pathlib.Path, str]:
     """The packages that files are from. dpkg knows each by one of its names: /lib is a link to /usr/lib."""
-    names = {prefix + str(path).removeprefix("/usr"): path for path in paths for prefix in ("", "/usr")}
+    names = {str(architecture.root / prefix / architecture.below_usr(path)): path
+             for path in paths for prefix in ("", "usr")}
     # Half of the names are not found, which makes it fail; what it found it has printed.
-    done = subprocess.run(["dpkg-query", "--search", *names], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                          stderr=subprocess.DEVNULL, text=True, check=False)
+    done = subprocess.run([*architecture.dpkg_query, "--search", *names], stdin=subprocess.DEVNULL,
+                          stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True, check=False)
     found = {}
     for line in done.stdout.splitlines():
         packages, _, name = line.partition(": ")
@@ -159,22 +184,23 @@ STATICALLY_LINKED = {"liblua5.1-0"}
 def libraries(programs: tuple[pathlib.Path, ...]) -> list[Library]:
     """All that the programs load, the loader itself among them."""
     found: dict[str, pathlib.Path] = {}
+    architecture = architectures.of_program(programs[0])
     for program in programs:
-        for line in output("ldd", str(program)).splitlines():
+        for line in output(*architecture.ldd, str(program)).splitlines():
             words = line.split()
             if "not found" in line:
                 raise Refused("%s needs %s, which is not installed here: see ops/install" % (program, words[0]))
             if words[1:2] == ["=>"]:
-                found[words[0]] = pathlib.Path(words[2]).resolve()
+                found[pathlib.Path(words[0]).name] = pathlib.Path(words[2]).resolve()
             elif words[0].startswith("/"):
                 found[pathlib.Path(words[0]).name] = pathlib.Path(words[0]).resolve()
-    packages = owners(list(found.values()))
+    packages = owners(list(found.values()), architecture)
     return [Library(name, path, packages[path]) for name, path in sorted(found.items())]
 
 
-def write_ca_certificates(bundle: pathlib.Path) -> str:
+def write_ca_certificates(bundle: pathlib.Path, root: pathlib.Path) -> str:
     """Writes the public authorities, without any that were added to this machine. Returns the name of their package."""
-    files = sorted(pathlib.Path("/usr/share/ca-certificates/mozilla").glob("*.crt"))
+    files = sorted(root.glob("usr/share/ca-certificates/mozilla/*.crt"))
     if not files:
         raise Refused("the CA certificates are missing; install with: apt-get install ca-certificates")
     bundle.parent.mkdir(parents=True, exist_ok=True)
@@ -182,10 +208,10 @@ def write_ca_certificates(bundle: pathlib.Path) -> str:
     return "ca-certificates"
 
 
-def copy_licences(packages: set[str], folder: pathlib.Path) -> None:
+def copy_licences(packages: set[str], folder: pathlib.Path, root: pathlib.Path) -> None:
     """FOLDER/PACKAGE/copyright for each package."""
     for package in sorted(packages):
-        source = pathlib.Path("/usr/share/doc", package, "copyright")
+        source = root / "usr/share/doc" / package / "copyright"
         if not source.exists():
             raise Refused("%s is missing: what is packaged must bring its licences. Is this a system whose documents "
                           "were left out (path-exclude in /etc/dpkg)?" % source)

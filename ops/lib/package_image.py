@@ -8,20 +8,21 @@ import pathlib
 import shutil
 
 import package_files
+import toolchains
 
 # The base's own: the loader and the libraries that must fit it.
 BASE = "libc6"
 
 
-def debian_12() -> bool:
-    lines = pathlib.Path("/etc/os-release").read_text(encoding="utf-8").splitlines()
-    return "ID=debian" in lines and 'VERSION_ID="12"' in lines
+def need_debian_12() -> None:
+    if not toolchains.is_debian_12():
+        raise package_files.Refused("the image is based on Debian 12, and the libraries of this system do not fit it; "
+                                    "ops/image without --binaries and --arch builds in a container")
 
 
 def make(build: package_files.Build, out: pathlib.Path) -> pathlib.Path:
-    if not debian_12():
-        raise package_files.Refused("the image is based on Debian 12, and the libraries of this system do not fit it; "
-                                    "ops/image without --binaries builds in a container")
+    need_debian_12()
+    architecture = build.architecture
     files = out / "image-files"
     if files.exists():
         shutil.rmtree(files)
@@ -35,14 +36,14 @@ def make(build: package_files.Build, out: pathlib.Path) -> pathlib.Path:
     libraries = [library for library in package_files.libraries(tuple(build.programs.values()))
                  if library.package != BASE]
     for library in libraries:
-        target = tree / "usr" / str(library.path.parent).removeprefix("/usr").lstrip("/")
+        target = tree / "usr" / architecture.below_usr(library.path.parent)
         target.mkdir(parents=True, exist_ok=True)
         shutil.copy(library.path, target / library.name)
     packages = {library.package for library in libraries} | package_files.STATICALLY_LINKED
-    packages.add(package_files.write_ca_certificates(tree / "etc" / "ssl" / "certs" / "ca-certificates.crt"))
-    package_files.copy_licences(packages, tree / "usr" / "share" / "doc")
+    packages.add(package_files.write_ca_certificates(tree / "etc/ssl/certs/ca-certificates.crt", architecture.root))
+    package_files.copy_licences(packages, tree / "usr" / "share" / "doc", architecture.root)
     # Where scanners of images look for packages that dpkg itself did not install.
     for package in sorted(packages):
-        status = package_files.output("dpkg-query", "--status", package)
+        status = package_files.output(*architecture.dpkg_query, "--status", package)
         (tree / "var" / "lib" / "dpkg" / "status.d" / package).write_text(status, encoding="utf-8")
     return files

@@ -84,7 +84,7 @@ def node_page(text: str, build: package_files.Build) -> str:
 def tool_page(tool: str, build: package_files.Build) -> str:
     """The tool's --help, and that of each of its commands."""
     def ask(*words: str) -> str:
-        return package_files.output(str(build.programs[tool]), *words, "--help")
+        return package_files.ask(build.programs[tool], *words, "--help")
 
     usage, _, rest = ask().partition("\n\n")
     page = head(tool, TOOLS[tool], build)
@@ -119,7 +119,7 @@ def chaos_page(build: package_files.Build) -> str:
 def write(build: package_files.Build, folder: pathlib.Path) -> None:
     """A page for each program."""
     folder.mkdir(parents=True)
-    node = package_files.output(str(build.programs["skein-node"]), "--help")
+    node = package_files.ask(build.programs["skein-node"], "--help")
     (folder / "skein-node.1").write_text(node_page(node, build), encoding="utf-8")
     (folder / "skein-chaos.1").write_text(chaos_page(build), encoding="utf-8")
     for tool in TOOLS:

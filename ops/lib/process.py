@@ -1,9 +1,22 @@
 """Processes that outlive the script that started them: known by pid and start time, ended by what was started."""
 
+import ctypes
 import os
 import select
 import signal
 import time
+
+# conda-forge's Python has no functions for these system calls. The numbers are the same on x86-64 and arm64.
+_PIDFD_SEND_SIGNAL = 424
+_PIDFD_OPEN = 434
+_LIBC = ctypes.CDLL(None, use_errno=True)
+
+
+def _system_call(*arguments):
+    result = _LIBC.syscall(*map(ctypes.c_long, arguments))
+    if result < 0:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+    return result
 
 
 def start_time(pid):
@@ -38,7 +51,7 @@ class Handle:
 
     def __init__(self, pid):
         self.pid = pid
-        self._fd = os.pidfd_open(pid)
+        self._fd = _system_call(_PIDFD_OPEN, pid, 0)
 
     def __enter__(self):
         return self
@@ -54,7 +67,7 @@ class Handle:
 
     def signal(self, number):
         try:
-            signal.pidfd_send_signal(self._fd, number)
+            _system_call(_PIDFD_SEND_SIGNAL, self._fd, number, 0, 0)
         except ProcessLookupError:
             pass
 

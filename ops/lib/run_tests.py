@@ -16,6 +16,7 @@ import checkout
 import fuzzers
 import lint
 import passed_stages
+import platform_tests
 import releases
 import spin_model
 import system_tests
@@ -45,7 +46,8 @@ def sanitized_units(config: str, *arguments: str) -> Callable[[argparse.Namespac
 
 def folder_stage(title: str, folder: str) -> Stage:
     def run(options: argparse.Namespace) -> bazel.Counts:
-        markers = "not deploy and not upgrade and not legacy" + (" and not core" if "core" in options.only else "")
+        markers = "not deploy and not upgrade and not legacy and not architectures"
+        markers += " and not core" if "core" in options.only else ""
         return system_tests.run(folder.split("/")[1], [folder], markers)
 
     return Stage(title, run, "full")
@@ -76,6 +78,13 @@ STAGES = DEFAULT_STAGES | {
     "legacy": Stage("clusters with nodes of a7601cc", lambda _: system_tests.beside_release("legacy", releases.SECOND)),
     "deploy": Stage("packages, images and Kubernetes", lambda _: system_tests.deploy(), "deploy"),
 }
+ALL_STAGES = STAGES | {
+    "debian13": Stage("ops/up and ops/test in a fresh Debian 13", lambda _: platform_tests.debian_13(), "debian13"),
+    "conda": Stage("ops/up --conda, and the core system tests on its build", lambda _: platform_tests.conda()),
+    "bazel9": Stage("core system tests on a build by Bazel 9", lambda _: platform_tests.bazel_9()),
+    "arm64": Stage("core system tests under qemu, and mixed architectures", lambda _: platform_tests.arm64(), "arm64"),
+    "arm64-unit": Stage("some unit tests under qemu", lambda _: platform_tests.arm64_units(), "arm64"),
+}
 
 
 def trim_disk_cache():
@@ -101,12 +110,14 @@ def trim_disk_cache():
 
 
 def parse_options(arguments: list[str]) -> argparse.Namespace:
-    listing = "".join("\n  %-10s %s%s" % (name, stage.title, "" if name in DEFAULT_STAGES else " (--full)")
-                      for name, stage in STAGES.items())
+    listing = "".join("\n  %-10s %s%s" % (name, stage.title, "" if name in DEFAULT_STAGES else
+                                          " (--full)" if name in STAGES else " (--only)")
+                      for name, stage in ALL_STAGES.items())
     parser = argparse.ArgumentParser(prog="ops/test", description=__doc__, epilog="stages:" + listing,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--full", action="store_true", help="all stages, with slow unit tests and all linted files")
-    parser.add_argument("--only", action="append", choices=STAGES, metavar="STAGE",
+    parser.add_argument("--full", action="store_true",
+                        help="all stages for this platform, with slow unit tests and all linted files")
+    parser.add_argument("--only", action="append", choices=ALL_STAGES, metavar="STAGE",
                         help="run only this stage (may be repeated)")
     parser.add_argument("--changed", nargs="?", const="HEAD", metavar="COMMIT",
                         help="the stages of --full that the changes since COMMIT need (default: uncommitted changes)")
@@ -133,7 +144,7 @@ def parse_options(arguments: list[str]) -> argparse.Namespace:
 
 
 def run_stage(name: str, options: argparse.Namespace) -> bazel.Counts:
-    stage = STAGES[name]
+    stage = ALL_STAGES[name]
     try:
         # ops/test has installed the packages of the default stages.
         if stage.packages != "default" and not options.no_install:
@@ -148,9 +159,9 @@ def run(options: argparse.Namespace) -> int:
     tests, checks = bazel.Counts(), bazel.Counts()
     results = passed_stages.PassedStages(bazel.ROOT, repr((options.full, options.fuzz_seconds, "core" in options.only)))
     summary = []
-    for name in [name for name in STAGES if name in options.only]:
+    for name in [name for name in ALL_STAGES if name in options.only]:
         start = time.monotonic()
-        terminal.title(STAGES[name].title)
+        terminal.title(ALL_STAGES[name].title)
         counts, took = results.find(name) if options.resume else None, "in an earlier run"
         if counts is None:
             counts = run_stage(name, options)
@@ -158,7 +169,7 @@ def run(options: argparse.Namespace) -> int:
             if not counts.passed and not counts.failed and name != "build":
                 counts.fail("%s: nothing ran" % name)
             results.record(name, counts)
-        (checks if STAGES[name].static else tests).add(counts)
+        (checks if ALL_STAGES[name].static else tests).add(counts)
         summary.append("%-10s %6d passed %4d failed %4d skipped  %s" % (
             name, counts.passed, counts.failed, len(counts.skips), took))
         terminal.say(summary[-1])

@@ -8,7 +8,7 @@ import pathlib
 import re
 
 KIND = os.environ.get("SKEIN_SANITIZER", "")
-SLOWDOWN = 3 if KIND else 1  # a factor for timeouts
+SLOWDOWN = 3 if KIND or os.environ.get("SKEIN_EMULATED") else 1  # a factor for timeouts, also under qemu
 
 _FOLDER_VARIABLE = "SKEIN_SANITIZER_REPORTS"
 _OPTIONS = {"ASAN_OPTIONS": "quarantine_size_mb=32",  # The default is 256 MB for each of dozens of nodes.

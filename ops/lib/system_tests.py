@@ -3,6 +3,7 @@
 import os
 import subprocess
 import tempfile
+from collections.abc import Sequence
 
 import bazel
 import releases
@@ -22,12 +23,13 @@ def build() -> dict[str, str]:
 
 
 def run(stage: str, folders: list[str], markers: str, variables: dict[str, str] | None = None,
-        workers: int = WORKERS) -> bazel.Counts:
+        workers: int = WORKERS, wrapper: Sequence[str] = ()) -> bazel.Counts:
     environment = bazel.environment() | build() | (variables or {})
     with tempfile.TemporaryDirectory(prefix="skein-%s-" % stage) as work:
         report = os.path.join(work, "report.xml")
-        code = subprocess.run(["/usr/bin/python3", "-m", "pytest", "-p", "no:cacheprovider", "-q", "--tb=short",
-                               "--durations=10", "--junitxml=" + report, "-n", str(workers), "-m", markers, *folders],
+        code = subprocess.run([*wrapper, "/usr/bin/python3", "-m", "pytest", "-p", "no:cacheprovider", "-q",
+                               "--tb=short", "--durations=10", "--junitxml=" + report, "-n", str(workers),
+                               "-m", markers, *folders],
                               cwd=bazel.ROOT, env=environment | {"PYTHONDONTWRITEBYTECODE": "1"},
                               stdin=subprocess.DEVNULL, check=False).returncode
         passed, failed, skipped = bazel.count_cases(report) or (0, [], [])

@@ -4,6 +4,7 @@ import argparse
 import os
 import pathlib
 import shlex
+import shutil
 import subprocess
 import sys
 
@@ -109,7 +110,12 @@ def main():
     parser.add_argument("--keep-data", action="store_true",
                         help="start a stopped cluster again with its data, instead of creating a new one")
     parser.add_argument("--no-install", action="store_true", help="skip the dependency check")
+    parser.add_argument("--conda", action="store_true",
+                        help="build with conda-forge's compiler and libraries, without root; later runs do so too, "
+                             "until you delete the link .conda")
     options = parser.parse_args()
+    if options.conda and not (bazel.ROOT / ".conda").exists():
+        parser.error("conda-forge's packages are not installed: run ops/install conda")
     if options.unsharded and options.nodes not in (None, 1):
         parser.error("--unsharded has one primary; use --replicas for more nodes")
     if options.nodes is None:
@@ -136,12 +142,15 @@ def main():
     terminal.say()
     well = subprocess.run(cluster.status_command(plan), check=False).returncode == 0
     terminal.say()
+    client = "redis-cli"
+    if not shutil.which(client) and (bazel.ROOT / ".conda").exists():
+        client = ".conda/bin/redis-cli"
     if plan.unsharded:
-        terminal.say("  connect   redis-cli -p %d" % cluster.primary_port(plan))
+        terminal.say("  connect   %s -p %d" % (client, cluster.primary_port(plan)))
         terminal.say("  sentinel  %s (primary name: %s)" % (
             ", ".join("127.0.0.1:%d" % plan.sentinel_port(port) for port in plan.ports), cluster.SENTINEL_NAME))
     else:
-        terminal.say("  connect   redis-cli -c -p %d" % plan.port)
+        terminal.say("  connect   %s -c -p %d" % (client, plan.port))
     if plan.http_port(plan.port):
         terminal.say("  console   http://127.0.0.1:%d" % plan.http_port(plan.port))
     terminal.say("  watch     ops/status --watch")

@@ -8,6 +8,7 @@ from typing import Callable
 import pytest
 
 import harness
+import toolchains
 from conftest import skein_only
 
 pytestmark = [skein_only, pytest.mark.core, pytest.mark.unsanitized]
@@ -16,6 +17,8 @@ pytestmark = [skein_only, pytest.mark.core, pytest.mark.unsanitized]
 @pytest.mark.parametrize("kind", ["deb", "archive", "image-files"])
 def test_the_packaged_node_keeps_a_key(make_node: Callable[..., harness.Node], tmp_path: pathlib.Path,
                                        kind: str) -> None:
+    if kind == "image-files" and not toolchains.is_debian_12():
+        pytest.skip("the image takes its libraries from Debian 12")
     binaries, out = tmp_path / "binaries", tmp_path / "out"
     binaries.mkdir()
     (binaries / "skein-node").symlink_to(harness.BINARY)

@@ -49,7 +49,7 @@ def runner(tmp_path: pathlib.Path, monkeypatch: pytest.MonkeyPatch) -> Runner:
     made.write(".gitignore", (bazel.ROOT / ".gitignore").read_text())
     made.commit()
     monkeypatch.setattr(bazel, "ROOT", tmp_path)
-    for name, stage in run_tests.STAGES.items():
+    for name, stage in run_tests.ALL_STAGES.items():
         monkeypatch.setattr(stage, "run", functools.partial(made.stage, name))
     return made
 
@@ -97,6 +97,23 @@ def test_changed_files_select_the_stages(runner: Runner) -> None:
     assert runner.run("--changed") == 0 and runner.ran == list(run_tests.STAGES)
     with pytest.raises(SystemExit, match="2"):
         runner.run("--changed", "no-such-branch")
+
+
+def test_another_platform_runs_only_by_name(runner: Runner) -> None:
+    assert runner.run("--full") == 0 and "arm64" not in runner.ran
+    assert runner.run("--only=arm64") == 0 and runner.ran == ["arm64"]
+
+
+def test_a_copy_has_the_uncommitted_changes(runner: Runner, tmp_path_factory: pytest.TempPathFactory) -> None:
+    runner.write("changed")
+    runner.write("deleted")
+    runner.commit()
+    runner.write("changed", "text")
+    runner.write("new/file")
+    (runner.root / "deleted").unlink()
+    copy = tmp_path_factory.mktemp("copy")
+    checkout.copy(runner.root, copy)
+    assert checkout.fingerprint(copy) == checkout.fingerprint(runner.root)
 
 
 def test_the_rules_name_existing_files_and_stages() -> None:
