@@ -12,6 +12,8 @@ namespace {
 
 constexpr int64_t kResignMs = 5000;
 constexpr int64_t kGrantAgainMs = 90;
+// Reads without a key, such as SCAN, are not held, so some reply may always be waiting.
+constexpr int64_t kAwaitRepliesMs = 500;
 // A primary that shuts down stays this long as a replica, at most, if its successor needs its vote to remove it.
 constexpr int64_t kLingerMs = 1000;
 
@@ -116,8 +118,11 @@ void QuorumFailover::BeginFreeze(const Node& successor) {
   out_->Note(EventKind::kRole, absl::StrCat("commands are held: ", Name(successor), " takes over"));
 }
 
-void QuorumFailover::OnFrozen(const std::vector<uint64_t>& ends) {
-  if (freezing()) freeze_.ends = ends;
+void QuorumFailover::OnDataPlane(const DataPlaneEvent& event) {
+  if (!freezing()) return;
+  if (event.frozen && freeze_.ends.empty()) freeze_.await_replies_until_ms = clock_.now() + kAwaitRepliesMs;
+  if (event.frozen) freeze_.ends = event.positions;
+  freeze_.replies_wait = event.copies.replies_wait && clock_.now() < freeze_.await_replies_until_ms;
 }
 
 void QuorumFailover::Send(const Node& to, uint64_t term, bool granted) {
@@ -151,7 +156,8 @@ void QuorumFailover::TendFreeze() {
     if (leads) out_->Note(EventKind::kRole, "commands resume: no replica has taken over");
     out_->Add(FreezeWritesEffect{0});
     freeze_ = {};
-  } else if (leads && clock_.now() >= freeze_.next_grant_ms && leader->in_sync().AllHave(freeze_.ends)) {
+  } else if (leads && clock_.now() >= freeze_.next_grant_ms && !freeze_.replies_wait &&
+             leader->in_sync().AllHave(freeze_.ends)) {
     freeze_.next_grant_ms = clock_.now() + kGrantAgainMs;
     Send(*successor, freeze_.term, /*granted=*/true);
   }

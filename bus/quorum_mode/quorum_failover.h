@@ -1,13 +1,14 @@
 // Failover on request under write-commit quorum: CLUSTER FAILOVER, and the shutdown of a primary.
 //
-// In a planned failover the primary holds all commands and waits until every member has its writes. The member then
-// stands for election as usual, so no client gets an error.
+// In a planned failover the primary holds all commands and waits until every member has its writes and has confirmed
+// its reads. The member then stands for election as usual, so no client gets an error.
 #ifndef SKEIN_BUS_QUORUM_MODE_QUORUM_FAILOVER_H_
 #define SKEIN_BUS_QUORUM_MODE_QUORUM_FAILOVER_H_
 
 #include <cstdint>
 #include <vector>
 
+#include "bus/api/engine.h"
 #include "bus/quorum_mode/quorum_group.h"
 #include "bus/state/clock.h"
 #include "bus/state/outbox.h"
@@ -34,8 +35,7 @@ class QuorumFailover {
   void On(uint64_t request, const FailoverCommand& c, bool stopped);
   void On(uint64_t request, const HandOverCommand& c);
   void OnMessage(const Node& from, const proto::Resignation& message);
-  // The data plane holds all commands, and its logs end at `ends`.
-  void OnFrozen(const std::vector<uint64_t>& ends);
+  void OnDataPlane(const DataPlaneEvent& event);
   void Tend();
 
   bool freezing() const { return freeze_.until_ms != 0; }
@@ -48,6 +48,8 @@ class QuorumFailover {
     int64_t until_ms = 0;  // 0: none
     int64_t next_grant_ms = 0;
     std::vector<uint64_t> ends = {};  // empty until the data plane has answered
+    int64_t await_replies_until_ms = 0;
+    bool replies_wait = false;
   };
   struct Shutdown {
     uint64_t request = 0;  // 0: none

@@ -119,7 +119,7 @@ void QuorumMode::OnMessage(const Node& from, const proto::CopyState& in) {
 }
 
 void QuorumMode::OnDataPlane(const DataPlaneEvent& event) {
-  if (event.frozen) failover_.OnFrozen(event.positions);
+  failover_.OnDataPlane(event);
   group_.OnReport(event.copies, event.positions);
   // Nobody must wait for records that a stalled data plane cannot send.
   if (event.healthy) group_.AnswerQueries(event.copies);

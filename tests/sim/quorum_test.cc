@@ -35,7 +35,9 @@ TEST(Quorum, ASeedRepeatsItsRun) { EXPECT_EQ(RunQuorum(kQuorumRuns + 3).hash, Ru
 
 // tests/sim/README.md says which error each has found.
 TEST(Quorum, RareOrders) {
-  for (const uint64_t seed : {764, 2237, 2509, 2884, 6855}) EXPECT_EQ(RunQuorum(kQuorumRuns + seed).failure, "");
+  for (const uint64_t seed : {712, 764, 2237, 2509, 2884, 6855}) {
+    EXPECT_EQ(RunQuorum(kQuorumRuns + seed).failure, "");
+  }
 }
 
 TEST(Quorum, EveryRuleIsNeeded) {
