@@ -21,7 +21,7 @@ bool TrackedKeys::over_limit() const {
 void TrackedKeys::Add(std::string_view key, uint64_t client, Invalidate evicted) {
   auto entry = table_.lower_bound(key);
   if (entry == table_.end() || entry->first != key) {
-    entry = table_.emplace_hint(entry, std::string(key), Readers());
+    entry = table_.try_emplace(entry, std::string(key));
     name_bytes_ += key.size();
   }
   Readers& readers = entry->second;

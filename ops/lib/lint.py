@@ -5,6 +5,7 @@ C++: clang-format and clang-tidy. Python: flake8, and mypy for everything but te
 
 import pathlib
 import re
+import shutil
 import subprocess
 
 import bazel
@@ -13,6 +14,9 @@ import clang_tidy
 import links
 import releases
 import terminal
+
+# The version of Debian 12 and CI. Others format the same code differently.
+FORMATTER = "clang-format-14"
 
 
 def files_since(commit: str, changes: str) -> set[str]:
@@ -64,6 +68,12 @@ def check(names: list[str], tool: str, *options: str) -> bazel.Counts:
     return counts
 
 
+def formatting(sources: list[str]) -> bazel.Counts:
+    if not shutil.which(FORMATTER):
+        return bazel.Counts(skips=["lint clang-format: %s is not installed" % FORMATTER])
+    return check(sources, FORMATTER, "--dry-run", "-Werror")
+
+
 def prefetches() -> bazel.Counts:
     """GCC can remove a bare prefetch without a warning, so only one header may use it."""
     header = "storage/base/prefetch.h"
@@ -81,7 +91,7 @@ def run(full: bool) -> bazel.Counts:
     new = sorted(files_since(releases.FIRST, "A") - moved_since(releases.FIRST, "bus"))
     sources = [name for name in new if name.endswith((".cc", ".h"))]
     python = [name for name in new if name.endswith(".py")]
-    counts = check(sources, "clang-format", "--dry-run", "-Werror")
+    counts = formatting(sources)
     counts.add(check(python, "flake8"))
     counts.add(check([name for name in python if not is_test(name)], "mypy"))
     changed = [name for name in checkout.newest_first(bazel.ROOT, releases.LATEST) if name in sources]

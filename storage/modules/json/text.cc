@@ -246,7 +246,7 @@ void AppendUnescaped(std::string_view escaped, std::string* out) {
       out->push_back(static_cast<char>(code));
       escaped.remove_prefix(at + 6);
     } else {
-      out->push_back(kShortEscaped[kShortEscapes.find(escaped[at + 1])]);
+      out->push_back(kShortEscaped.at(kShortEscapes.find(escaped[at + 1])));
       escaped.remove_prefix(at + 2);
     }
   }
