@@ -1,6 +1,7 @@
 #include "storage/base/memory.h"
 
 #include <jemalloc/jemalloc.h>
+#include <malloc.h>
 #include <unistd.h>
 
 #ifdef __SSE2__
@@ -86,7 +87,8 @@ void* Reallocate(void* old, size_t size) {
 void* AllocateLines(size_t size) {
   DCHECK_EQ(size % 64, 0u);
   allocating_small = size <= kLargestInSlab;
-  void* p = std::aligned_alloc(64, size);
+  // conda-forge's jemalloc does not replace aligned_alloc, so it could not free what that returns.
+  void* p = memalign(64, size);
   allocating_small = false;
   if (__builtin_expect(p == nullptr, 0)) LOG(FATAL) << "out of memory: " << size << " bytes";
   return p;

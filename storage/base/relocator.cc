@@ -61,7 +61,7 @@ void* Relocator::RelocateBytes(void* allocation) {
   void* copy;
   if (moves_ == Moves::kAll) {
     size = malloc_usable_size(allocation);
-    copy = size % 64 == 0 ? std::aligned_alloc(64, size) : std::malloc(size);
+    copy = size % 64 == 0 ? memalign(64, size) : std::malloc(size);
     CHECK(copy != nullptr);
     std::memcpy(copy, allocation, size);
     std::free(allocation);
