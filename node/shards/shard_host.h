@@ -84,7 +84,8 @@ class ShardHost final : public storage::MutationObserver {
     lock_.AssertHeld();
     return shard_;
   }
-  State& state() {
+  // Clang 19 ignores the assertion when it checks a returned reference.
+  State& state() ABSL_NO_THREAD_SAFETY_ANALYSIS {
     lock_.AssertHeld();
     return state_;
   }
