@@ -50,10 +50,19 @@ def query(*arguments, toolchain=None):
     return done.stdout.split("\n")[:-1]
 
 
+def run_client(words: list[str]) -> int:
+    """Returns the exit code. On an interrupt, the client must cancel its command, or the server would continue."""
+    with subprocess.Popen(words, cwd=ROOT, env=environment(), stdin=subprocess.DEVNULL) as client:
+        try:
+            return client.wait()
+        finally:
+            client.terminate()
+            client.wait()
+
+
 def build(*arguments, toolchain=None):
     """Builds; returns the exit code."""
-    return subprocess.run(command("build", *progress_options(), *arguments, toolchain=toolchain), cwd=ROOT,
-                          env=environment(), stdin=subprocess.DEVNULL).returncode
+    return run_client(command("build", *progress_options(), *arguments, toolchain=toolchain))
 
 
 def output_folder(*options: str, toolchain: toolchains.Toolchain | None = None) -> pathlib.Path:
@@ -184,10 +193,8 @@ def test(where, *arguments, toolchain=None):
     """Runs tests and counts their cases. `where` names the stage in the names of failures."""
     with tempfile.TemporaryDirectory(prefix="skein-test-") as folder:
         events = os.path.join(folder, "events.json")
-        code = subprocess.run(
-            command("test", *progress_options(), "--keep_going", "--build_tests_only",
-                    "--build_event_json_file=" + events, *arguments, toolchain=toolchain),
-            cwd=ROOT, env=environment(), stdin=subprocess.DEVNULL).returncode
+        code = run_client(command("test", *progress_options(), "--keep_going", "--build_tests_only",
+                                  "--build_event_json_file=" + events, *arguments, toolchain=toolchain))
         try:
             with open(events, encoding="utf-8") as file:
                 counts = _count_events(file, where)

@@ -4,6 +4,8 @@ import dataclasses
 import fnmatch
 import functools
 import pathlib
+import subprocess
+import sys
 
 import pytest
 
@@ -121,3 +123,18 @@ def test_the_rules_name_existing_files_and_stages() -> None:
     for patterns, stages in affected_stages.RULES:
         assert [pattern for pattern in patterns.split() if not fnmatch.filter(files, pattern)] == []
         assert set(stages.split()) <= set(run_tests.STAGES)
+
+
+def test_an_interrupt_lets_the_bazel_client_cancel_its_command() -> None:
+    client = "trap 'echo cancelled; exit' TERM; while kill -USR1 $PPID; do sleep 0.1; done"
+    script = """if True:
+        import bazel, signal, sys
+        def interrupt(number, frame):
+            if "wait" in frame.f_code.co_name:
+                signal.signal(number, signal.SIG_IGN)
+                raise KeyboardInterrupt
+        signal.signal(signal.SIGUSR1, interrupt)
+        bazel.run_client(["sh", "-c", sys.argv[1]])"""
+    done = subprocess.run([sys.executable, "-B", "-c", script, client], cwd=bazel.ROOT / "ops" / "lib",
+                          capture_output=True, text=True, timeout=60)
+    assert done.stdout == "cancelled\n" and "KeyboardInterrupt" in done.stderr
