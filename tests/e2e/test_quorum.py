@@ -3,6 +3,7 @@
 import resource
 import shutil
 import signal
+import subprocess
 
 import pytest
 
@@ -219,3 +220,15 @@ def test_planned_failovers_and_a_rolling_restart_give_no_error(make_node: MakeNo
         assert node.terminate() == 0
         assert other.call("INCR", "b")
         await_in_sync(node.start(), other)
+
+
+def test_continuous_reads_without_a_key_do_not_prevent_a_planned_failover(make_node: MakeNode) -> None:
+    primary, replica, _ = form(make_node, 1, 1, 1, cluster_node_timeout=60000)
+    load = ["redis-benchmark", "-p", str(primary.port), "-c", "200", "-n", "2000000000", "SCAN", "0"]
+    with subprocess.Popen(load, stdout=subprocess.DEVNULL) as readers:
+        try:
+            await_that(lambda: "cmdstat_scan" in resp.fields(primary.call("INFO", "commandstats")))
+            replica.call("CLUSTER", "FAILOVER")
+            await_that(lambda: is_primary(replica))
+        finally:
+            readers.kill()
