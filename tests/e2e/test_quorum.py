@@ -3,7 +3,6 @@
 import resource
 import shutil
 import signal
-import subprocess
 
 import pytest
 
@@ -222,13 +221,14 @@ def test_planned_failovers_and_a_rolling_restart_give_no_error(make_node: MakeNo
         await_in_sync(node.start(), other)
 
 
-def test_continuous_reads_without_a_key_do_not_prevent_a_planned_failover(make_node: MakeNode) -> None:
-    primary, replica, _ = form(make_node, 1, 1, 1, cluster_node_timeout=60000)
-    load = ["redis-benchmark", "-p", str(primary.port), "-c", "200", "-n", "2000000000", "SCAN", "0"]
-    with subprocess.Popen(load, stdout=subprocess.DEVNULL) as readers:
-        try:
-            await_that(lambda: "cmdstat_scan" in resp.fields(primary.call("INFO", "commandstats")))
-            replica.call("CLUSTER", "FAILOVER")
-            await_that(lambda: is_primary(replica))
-        finally:
-            readers.kill()
+def test_a_read_that_cannot_be_confirmed_does_not_prevent_a_planned_failover(make_node: MakeNode) -> None:
+    primary, replica, silent = form(make_node, 1, 2, 0, cluster_node_timeout=600000)
+    primary.call("SET", "b", "kept")
+    silent.freeze()
+    with primary.client() as reader:
+        reader.send("GET", "b")
+        assert not reader.readable(0.2)
+        replica.call("CLUSTER", "FAILOVER")
+        await_that(lambda: is_primary(replica))
+    silent.process.send_signal(signal.SIGCONT)
+    await_value(replica, "b", b"kept")
