@@ -95,6 +95,18 @@ def form(nodes):
     await_whole(nodes)
 
 
+def introduce(member: Node, newcomers: list[Node]) -> None:
+    """Repeats CLUSTER MEET until it takes effect, because a handshake can time out on a busy machine."""
+    def all_known() -> bool:
+        listed = member.call("CLUSTER", "NODES").decode()
+        missing = [node for node in newcomers if node.node_id() not in listed]
+        for node in missing:
+            member.call("CLUSTER", "MEET", node.announced, node.port)
+        return not missing
+
+    assert process.wait_until(all_known, 30), member.log_text()[-2000:]
+
+
 def meet(newcomer, node):
     """A node without slots becomes one more of a cluster that is well."""
     known = str(int(node.cluster_info()["cluster_known_nodes"]) + 1)

@@ -24,8 +24,7 @@ def three_shards(make_node: MakeNode, hosts: str, **directives: Any) -> list[har
     for node in nodes:
         node.await_start()
     harness.form(nodes[:3])
-    for node in nodes[3:]:
-        nodes[0].call("CLUSTER", "MEET", node.announced, node.port)
+    harness.introduce(nodes[0], nodes[3:])
     harness.await_whole(nodes)
     for primary, replica in zip(nodes, nodes[3:6]):
         replica.call("CLUSTER", "REPLICATE", primary.node_id())
