@@ -57,7 +57,10 @@ def run_client(words: list[str]) -> int:
             return client.wait()
         finally:
             client.terminate()
-            client.wait()
+            try:
+                client.wait(60)
+            except subprocess.TimeoutExpired:
+                client.kill()
 
 
 def build(*arguments, toolchain=None):
