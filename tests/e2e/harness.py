@@ -90,8 +90,7 @@ def form(nodes):
     for index, (node, (first, last)) in enumerate(zip(nodes, spread(len(nodes)))):
         node.call("CLUSTER", "ADDSLOTSRANGE", first, last)
         node.call("CLUSTER", "SET-CONFIG-EPOCH", index + 1)
-    for node in nodes[1:]:
-        nodes[0].call("CLUSTER", "MEET", node.announced, node.port)
+    introduce(nodes[0], nodes[1:])
     await_whole(nodes)
 
 
