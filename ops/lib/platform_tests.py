@@ -109,9 +109,11 @@ def arm64() -> bazel.Counts:
         raise RuntimeError("this stage needs an x86-64 machine; on arm64, run plain ops/test")
     variables = {"SKEIN_OTHER_NODE": system_tests.build()["SKEIN_NODE"], "SKEIN_EMULATED": "yes"}
     variables |= _build(toolchains.arm64(), system_tests.PROGRAMS)
-    return system_tests.run("arm64", [*system_tests.marked_files("core"), "tests/e2e/test_architectures.py"],
-                            "core or architectures", variables, workers=system_tests.WORKERS // 2,
-                            wrapper=[str(bazel.ROOT / "ops" / "lib" / "with-arm64")])
+    counts = system_tests.run("arm64", [*system_tests.marked_files("core"), "tests/e2e/test_architectures.py"],
+                              "core or architectures", variables, workers=system_tests.WORKERS // 2,
+                              wrapper=[str(bazel.ROOT / "ops" / "lib" / "with-arm64")])
+    counts.add(system_tests.run("arm64", ["tests/deploy/test_image.py"], "architectures", variables, workers=0))
+    return counts
 
 
 def arm64_units() -> bazel.Counts:

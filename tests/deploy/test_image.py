@@ -14,6 +14,7 @@ from typing import Any, Iterator
 
 import pytest
 
+import architectures
 import ports
 import process
 import resp
@@ -59,26 +60,33 @@ def podman(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Podman]:
 
 
 @pytest.fixture(scope="module")
-def base(podman: Podman, tmp_path_factory: pytest.TempPathFactory) -> str:
+def architecture() -> architectures.Architecture:
+    for program in PROGRAMS.values():
+        if not os.path.exists(program):
+            pytest.skip("%s is not built: ops/test --only build" % program)
+    return architectures.of_program(pathlib.Path(PROGRAMS["skein-node"]))
+
+
+@pytest.fixture(scope="module")
+def base(podman: Podman, architecture: architectures.Architecture, tmp_path_factory: pytest.TempPathFactory) -> str:
     """Of Debian 12 just the C library: what is there beyond it, the image must bring."""
     tar = tmp_path_factory.mktemp("base") / "base.tar"
     subprocess.run(["mmdebstrap", "--quiet", "--mode=root", "--variant=extract", "--include=base-files,libc6",
-                    "bookworm", tar], check=True, timeout=300)
-    podman("import", tar, "localhost/debian:12")
+                    "--arch=" + architecture.name, "bookworm", tar], check=True, timeout=300)
+    podman("import", "--arch", architecture.name, tar, "localhost/debian:12")
     tar.unlink()
     return "localhost/debian:12"
 
 
 @pytest.fixture(scope="module")
-def image(podman: Podman, base: str, tmp_path_factory: pytest.TempPathFactory) -> str:
+def image(podman: Podman, base: str, architecture: architectures.Architecture,
+          tmp_path_factory: pytest.TempPathFactory) -> str:
     binaries = tmp_path_factory.mktemp("binaries")
     for name, program in PROGRAMS.items():
-        if not os.path.exists(program):
-            pytest.skip("%s is not built: ops/test --only build" % program)
         if name != "skein-admin":  # which is then built, so a folder with only the other two is enough
             shutil.copy(program, binaries / name)
-    done = subprocess.run([ROOT / "ops" / "image", "--tool", podman.program, "--tag", TAG, "--binaries", binaries, "--",
-                           "--isolation", "chroot", "--pull=never",
+    done = subprocess.run([ROOT / "ops" / "image", "--tool", podman.program, "--tag", TAG, "--binaries", binaries,
+                           "--arch", architecture.name, "--", "--isolation", "chroot", "--pull=never",
                            "--build-context", "%s=container-image://%s" % (DEBIAN, base)],
                           stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=300, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
@@ -166,3 +174,15 @@ def test_what_cannot_be_built_is_refused_in_words(tmp_path: pathlib.Path) -> Non
     tool.write_text("#!/bin/sh\nexit 99\n", encoding="utf-8")
     tool.chmod(0o755)
     assert "there is no program skein-node in it" in refusal("--tool", tool, "--binaries", tmp_path)
+
+
+@pytest.mark.architectures
+def test_the_programs_start_on_the_architecture_that_the_image_declares(
+        podman: Podman, image: str, architecture: architectures.Architecture, tmp_path: pathlib.Path) -> None:
+    assert podman("image", "inspect", image, "--format", "{{.Architecture}}").strip() == architecture.name
+    container = podman("create", "--pull=never", "--arch", architecture.name, image).strip()
+    podman("export", "--output", tmp_path / "image.tar", container)
+    subprocess.run(["tar", "-C", tmp_path, "-xf", tmp_path / "image.tar"], check=True)
+    emulator = [str(ROOT / "ops" / "lib" / "with-arm64")] if architecture.foreign else []
+    for name in PROGRAMS:
+        assert name in subprocess.check_output([*emulator, "chroot", str(tmp_path), name, "--version"], text=True)
