@@ -8,7 +8,8 @@ import pathlib
 import re
 
 KIND = os.environ.get("SKEIN_SANITIZER", "")
-SLOWDOWN = 3 if KIND or os.environ.get("SKEIN_EMULATED") else 1  # a factor for timeouts, also under qemu
+EMULATED = bool(os.environ.get("SKEIN_EMULATED"))  # the node runs under qemu
+SLOWDOWN = 3 if KIND or EMULATED else 1  # a factor for timeouts
 
 _FOLDER_VARIABLE = "SKEIN_SANITIZER_REPORTS"
 _OPTIONS = {"ASAN_OPTIONS": "quarantine_size_mb=32",  # The default is 256 MB for each of dozens of nodes.

@@ -92,6 +92,13 @@ XDELEX x references ids; XACKDEL x group references ids; XNACK x group nackmode 
 XADD x references MAXLEN 6 nextid F V; XTRIM x MINID oldid references; XTRIM x references MAXLEN 4;
 3 XADD x nextid F V; 2 XREADGROUP GROUP group consumer STREAMS x >; XACK x group oldid oldid oldid oldid; XLEN x
 """
+# Floating-point sums have a scenario of their own, because their digits depend on the width of long double.
+PORTABLE_TEMPLATES = ";".join(entry for entry in TEMPLATES.split(";") if "INCRBYFLOAT" not in entry)
+FLOAT_TEMPLATES = """
+4 INCRBYFLOAT k float; 4 HINCRBYFLOAT h field float; SET k v; SET k float; HSET h field v; HSET h field float; GET k;
+HGET h field; INCR k; DEL k h; EXPIREAT k future; HEXPIREAT h future FIELDS 1 field; HEXPIRETIME h FIELDS 1 field;
+OBJECT ENCODING k
+"""
 
 _LONG_MAX, _LONG_MIN = str(2**63 - 1), str(-2**63)
 _NOT_A_TIME = [_LONG_MAX, _LONG_MIN, "X", "''", "1.5", "+5"]
@@ -251,9 +258,9 @@ def _compare_data(session: Session, databases: tuple[int, ...]) -> None:
             session.note("contents of %s in database %d" % (key, database), session.contents(key))
 
 
-def commands(session: Session, chance: random.Random, count: int) -> None:
+def commands(session: Session, chance: random.Random, count: int, templates: str = PORTABLE_TEMPLATES) -> None:
     """Commands in pipelines of random length. The data is compared after every 2000, and at the end."""
-    generator = Generator(chance)
+    generator = Generator(chance, templates)
     for first in range(0, count, 2000):
         left = min(2000, count - first)
         while left:
@@ -261,6 +268,10 @@ def commands(session: Session, chance: random.Random, count: int) -> None:
             session.pipeline(batch)
             left -= len(batch)
         _compare_data(session, (0,) if session.server.directives["cluster_enabled"] == "yes" else DATABASES)
+
+
+def floats(session: Session, chance: random.Random, count: int) -> None:
+    commands(session, chance, count // 4, FLOAT_TEMPLATES)
 
 
 def groups(session: Session, chance: random.Random, count: int, templates: str = GROUP_TEMPLATES) -> None:

@@ -41,7 +41,7 @@ def test_a_command_on_all_storage_shards_is_served_while_all_loops_evict(make_no
     node = make_node(cluster_bootstrap="yes", client_loops=8, storage_shards=8, maxmemory_policy="allkeys-lru",
                      maxmemory_samples=64)
     node.start().await_state("ok")
-    keys = 64000 if sanitizers.KIND else 320000
+    keys = 64000 if sanitizers.KIND or sanitizers.EMULATED else 320000
     for tag in {harness.key_slot(str(i)) % 8: str(i) for i in range(100)}.values():
         fill(node, tag, keys // 8)
     with node.client(timeout=60) as client:

@@ -7,6 +7,7 @@ import sys
 
 import pytest
 
+import architectures
 import harness
 from conftest import skein_only
 
@@ -40,6 +41,8 @@ def assert_all_known(found: list[scenarios.Difference], how_to_repeat: str) -> N
 @pytest.mark.core
 @pytest.mark.parametrize("name", scenarios.SCENARIOS)
 def test_replies_are_those_recorded(name: str, recorded: Recorded, tmp_path: pathlib.Path) -> None:
+    if name == "floats" and architectures.of_program(pathlib.Path(harness.BINARY)).name != "amd64":
+        pytest.skip("recorded with the long double of x86-64")
     assert_all_known(differences(name, tmp_path, recorded[name]), "see tests/compat/README.md")
 
 
@@ -66,7 +69,7 @@ def test_a_reply_of_neither_peer_is_a_difference() -> None:
         list(scenarios.differences(ours, scenarios.Expected("of other commands", redis, valkey)))
 
 
-@pytest.mark.parametrize("name", ["commands-resp2", "cluster-resp2"])
+@pytest.mark.parametrize("name", ["commands-resp2", "cluster-resp2", "floats"])
 def test_the_data_of_random_commands_survives_a_kill(name: str, tmp_path: pathlib.Path) -> None:
     def contents() -> dict[tuple[int, bytes], bytes]:
         found = {}

@@ -7,6 +7,7 @@ from collections.abc import Callable
 import pytest
 
 import harness
+import sanitizers
 from conftest import skein_only
 
 pytestmark = [skein_only, pytest.mark.core, pytest.mark.unsanitized]
@@ -24,7 +25,9 @@ def test_crash_report(make_node: Callable[..., harness.Node], destination: str) 
     assert node.wait() == -signal.SIGABRT
     text = log.read_text(encoding="utf-8")
     assert text.count("CRASH REPORT: " + harness.run([harness.BINARY, "--version"]).stdout.splitlines()[0]) == 1
-    assert "SIGABRT in thread" in text and "skein::node::" in text and "END OF CRASH REPORT" in text
+    assert "SIGABRT in thread" in text and "#3 " in text and "END OF CRASH REPORT" in text
+    # The symbolizer searches executable mappings, and qemu maps the program as data.
+    assert "skein::node::" in text or sanitizers.EMULATED
 
 
 @pytest.mark.parametrize("enabled", ("yes", "no"))

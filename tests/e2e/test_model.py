@@ -143,7 +143,8 @@ class Stream:
             lambda: ["HSTRLEN", key(), field()],
             lambda: ["HDEL", key(), *(field() for _ in range(choice((1, 3, 30))))],
             lambda: ["HINCRBY", key(), field(), self.by()],
-            lambda: ["HINCRBYFLOAT", key(), field(), choice(("0.5", "-1.25", "3"))],
+            # A fraction added to a large integer would be rounded differently on arm64.
+            lambda: ["HINCRBYFLOAT", key(), *choice((("sum", "0.5"), ("sum", "-1.25"), (field(), "3")))],
         ))()
 
     def next(self, session):

@@ -11,6 +11,7 @@ import pytest
 
 import harness
 import process
+import sanitizers
 from conftest import skein_only
 
 pytestmark = [skein_only, pytest.mark.unsanitized]
@@ -77,6 +78,7 @@ def memory_cgroup(limit: int) -> Iterator[pathlib.Path]:
 
 
 @pytest.mark.core
+@pytest.mark.skipif(sanitizers.EMULATED, reason="qemu refuses PR_SET_THP_DISABLE")
 def test_transparent_huge_pages_follow_disable_thp(make_node: MakeNode) -> None:
     def enabled(pid: int) -> bool:
         return "THP_enabled:\t1" in pathlib.Path("/proc/%d/status" % pid).read_text(encoding="ascii")

@@ -6,6 +6,7 @@ from collections.abc import Callable
 import pytest
 
 import harness
+import sanitizers
 
 pytestmark = pytest.mark.core
 MakeNode = Callable[..., harness.Node]
@@ -35,6 +36,7 @@ def test_commands_are_shown_without_credentials(make_node: MakeNode) -> None:
     assert "(redacted)" in shown and SECRET not in shown + node.log_text()
 
 
+@pytest.mark.skipif(sanitizers.EMULATED, reason="the process list shows the arguments of qemu")
 def test_the_process_list_shows_no_credentials(make_node: MakeNode) -> None:
     node = make_node(cluster_secret=[SECRET * 3, SECRET * 4], hz=17, **{f"masterauth={SECRET}": []}).start()
     shown = pathlib.Path(f"/proc/{node.process.pid}/cmdline").read_text(encoding="utf-8").replace("\0", " ")
