@@ -24,6 +24,7 @@ import terminal
 
 DISK_CACHE = pathlib.Path.home() / ".cache" / "skein-bazel"
 DISK_CACHE_LIMIT = 8 << 30
+LINKED_PROGRAM_BYTES = 50 << 20  # larger files in the cache are programs with a sanitizer
 
 
 @dataclasses.dataclass
@@ -88,7 +89,9 @@ ALL_STAGES = STAGES | {
 
 
 def trim_disk_cache():
-    """Bazel never deletes from its disk cache: keep the newest files, up to a limit."""
+    """Bazel never deletes from its disk cache: keep the newest files, up to a limit.
+
+    Linked programs are deleted first, because they take most of the space and only seconds to make again."""
     files = []
     for folder, _, names in os.walk(DISK_CACHE):
         for name in names:
@@ -99,7 +102,7 @@ def trim_disk_cache():
                 continue
             files.append((max(status.st_atime, status.st_mtime), status.st_size, path))
     total = sum(size for _, size, _ in files)
-    for _, size, path in sorted(files):
+    for _, size, path in sorted(files, key=lambda file: (file[1] < LINKED_PROGRAM_BYTES, file)):
         if total <= DISK_CACHE_LIMIT:
             break
         try:

@@ -3,6 +3,7 @@
 import dataclasses
 import fnmatch
 import functools
+import os
 import pathlib
 import subprocess
 import sys
@@ -138,3 +139,16 @@ def test_an_interrupt_lets_the_bazel_client_cancel_its_command() -> None:
     done = subprocess.run([sys.executable, "-B", "-c", script, client], cwd=bazel.ROOT / "ops" / "lib",
                           capture_output=True, text=True, timeout=60)
     assert done.stdout == "cancelled\n" and "KeyboardInterrupt" in done.stderr
+
+
+def test_a_full_cache_loses_linked_programs_before_older_objects(tmp_path: pathlib.Path,
+                                                                 monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(run_tests, "DISK_CACHE", tmp_path)
+    monkeypatch.setattr(run_tests, "LINKED_PROGRAM_BYTES", 100)
+    for second, (name, size) in enumerate({"old.o": 10, "new.o": 10, "old": 100, "new": 100}.items()):
+        (tmp_path / name).write_bytes(bytes(size))
+        os.utime(tmp_path / name, (second, second))
+    for limit, kept in ((120, {"old.o", "new.o", "new"}), (10, {"new.o"})):
+        monkeypatch.setattr(run_tests, "DISK_CACHE_LIMIT", limit)
+        run_tests.trim_disk_cache()
+        assert set(os.listdir(tmp_path)) == kept
