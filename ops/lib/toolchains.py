@@ -46,7 +46,8 @@ def _versions_option(versions: str) -> str:
 def conda_bazel(prefix: pathlib.Path) -> list[str]:
     # The system's bazelrc would select the files of Debian's Bazel, and conda-forge's wrapper splits arguments.
     return ["env", "JAVA_HOME=%s" % (prefix / "lib" / "jvm"), str(prefix / "bin" / "bazel-real"), "--nosystem_rc",
-            "--output_user_root=%s" % (prefix / "share" / "bazel"), "--max_idle_secs=60"]
+            "--output_user_root=%s" % (prefix / "share" / "bazel"), "--max_idle_secs=60",
+            "--host_jvm_args=-Duser.home=%s" % pathlib.Path.home()]  # for the disk cache, because Java ignores HOME
 
 
 def conda(prefix: pathlib.Path) -> Toolchain:
