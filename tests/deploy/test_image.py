@@ -185,4 +185,4 @@ def test_the_programs_start_on_the_architecture_that_the_image_declares(
     subprocess.run(["tar", "-C", tmp_path, "-xf", tmp_path / "image.tar"], check=True)
     emulator = [str(ROOT / "ops" / "lib" / "with-arm64")] if architecture.foreign else []
     for name in PROGRAMS:
-        assert name in subprocess.check_output([*emulator, "chroot", str(tmp_path), name, "--version"], text=True)
+        assert name in subprocess.check_output([*emulator, "chroot", str(tmp_path), name, "--help"], text=True)
