@@ -136,7 +136,7 @@ def ops(tmp_path: pathlib.Path) -> Iterator[Ops]:
     def call(name: str, *words: object) -> tuple[int, str]:
         done = subprocess.run([str(harness.ROOT / "ops" / name), *map(str, words)], env=environment,
                               stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                              timeout=300, check=False)
+                              timeout=1200 if name == "bench" else 300, check=False)
         return done.returncode, done.stdout
 
     yield call

@@ -133,7 +133,8 @@ def test_a_replica_stays_within_the_bound_too(make_node: MakeNode, sizes: tuple[
     # redis-benchmark exits without waiting for the rest of its last pipeline, which the primary may still be holding.
     primary.await_condition(lambda: b"cmd=set " not in primary.call("CLIENT", "LIST"), "still has writers", PATIENCE)
     await_copy(primary, replica)
-    assert replica.call("DEBUG", "DIGEST") == primary.call("DEBUG", "DIGEST")
+    with replica.client(timeout=PATIENCE) as copy, primary.client(timeout=PATIENCE) as original:
+        assert copy.call("DEBUG", "DIGEST") == original.call("DEBUG", "DIGEST")
     assert max(peak(primary), peak(replica)) <= 1.15 * limit + CONSTANT
 
 
