@@ -104,6 +104,16 @@ def bus_cpu(server: servers.Server) -> float:
     return total - sum(cpu for name, cpu in server.cpu_by_thread().items() if not name.startswith("bus"))
 
 
+def handshake_rate(peers: Peers, report: dict[str, float]) -> float:
+    """On a busy machine, a quick run can end before the first handshake. The interval is then extended to it."""
+    seconds = report["seconds"]
+    while report["handshakes"] == 0 and seconds < 30:
+        time.sleep(0.2)
+        report = peers.report()
+        seconds += report["seconds"]
+    return report["handshakes"] / seconds
+
+
 def one_run(server: servers.Server, peers: Peers, setting: str, weather: str,
             options: argparse.Namespace) -> dict[str, float]:
     """A run of redis-benchmark, with bus-io-threads as `setting` says and a storm or none."""
@@ -120,6 +130,7 @@ def one_run(server: servers.Server, peers: Peers, setting: str, weather: str,
         stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, timeout=600, check=False)
     after, bus_after = server.cpu_by_thread(), bus_cpu(server)
     report = peers.report()
+    handshakes = handshake_rate(peers, report) if weather == "dials" else report["handshakes"] / report["seconds"]
     info = dict(line.split(":", 1) for line in server.call("CLUSTER", "INFO").decode().split("\r\n") if line)
     peers.say("storm 0 0 0")
     rows = list(csv.DictReader(io.StringIO(done.stdout)))
@@ -131,7 +142,7 @@ def one_run(server: servers.Server, peers: Peers, setting: str, weather: str,
             "loop_us_per_op": (after["loop"] - before["loop"]) * 1e6 / requests,
             "bus_share": max(bus_after - bus_before, 0) / seconds,
             "messages_per_second": (report["heartbeats"] + report["publishes"]) / seconds,
-            "handshakes_per_second": report["handshakes"] / seconds, "workers": int(info["cluster_bus_io_threads"]),
+            "handshakes_per_second": handshakes, "workers": int(info["cluster_bus_io_threads"]),
             "answer_p50_ms": report["p50_us"] / 1e3, "answer_p99_ms": report["p99_us"] / 1e3,
             "answer_max_ms": report["max_us"] / 1e3, "unanswered": report["heartbeats"] - report["answers"]}
 
