@@ -96,6 +96,7 @@ absl::StatusOr<std::unique_ptr<FullSync::Transfer>> FullSync::Begin(LoopReplicat
   options.data.databases = offer.shape ? offer.shape->databases : node_->data().databases();
   const auto part =
       std::make_shared<Part>(offer, options.data.shards, loop.index(), [this, index = loop.index()] { Wake(index); });
+  FlowStatus* const status = node_->control().flow_status(offer.shape ? 0 : offer.shard);
   {
     const storage::MutexLock lock(&mutex_);
     if (!arrived()) DropOthers(offer.origin.run_id);
@@ -105,6 +106,8 @@ absl::StatusOr<std::unique_ptr<FullSync::Transfer>> FullSync::Begin(LoopReplicat
     }
     absl::Status started = threads_.Run(part->shards, [this, part, options] { Stage(part, options); });
     if (!started.ok()) return started;
+    // The parts of a data set of another shape share one counter, and begin in any order.
+    if (!offer.shape || parts_.empty()) status->synced_bytes.store(0);
     parts_[offer.shard] = part;
     phase_.store(FullSyncPhase::kReceiving);
   }
@@ -116,10 +119,8 @@ absl::StatusOr<std::unique_ptr<FullSync::Transfer>> FullSync::Begin(LoopReplicat
     if (absl::Status status = node_->data().flows()->Discard(host.shard()); !status.ok()) return status;
     OnShardChanged(*host.shard());
   }
-  FlowStatus* const status = node_->control().flow_status(offer.shape ? 0 : offer.shard);
   status->sync_io_ms.store(loop.now_mono_ms());
   status->sync_since_ms.store(loop.now_unix_ms());
-  if (!offer.shape || offer.shard == 0) status->synced_bytes.store(0);
   storage::KillPoint("follow.base-begun");
   return transfer;
 }

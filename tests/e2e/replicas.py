@@ -106,6 +106,7 @@ class Wire(threading.Thread):
         self.port = self.listener.getsockname()[1]
         self.whole = True
         self.limit: int | None = None  # bytes that a connection carries each way before it stands still
+        self.held: bytes | None = None  # data that contains this waits
         self.open: list[socket.socket] = []
         self.start()
 
@@ -133,6 +134,7 @@ class Wire(threading.Thread):
         carried = 0
         try:
             while data := source.recv(65536):
+                process.wait_until(lambda: (held := self.held) is None or held not in data, 1000)
                 sink.sendall(data)
                 carried += len(data)
                 process.wait_until(lambda: self.limit is None or carried <= self.limit, 1000)

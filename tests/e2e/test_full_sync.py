@@ -10,6 +10,7 @@ import pytest
 
 import faulty_disk
 import harness
+import process
 import quorum
 import resp
 from conftest import skein_only
@@ -242,8 +243,12 @@ def test_another_storage_shard_count_is_adopted_after_the_transfer(make_node: Ma
     await_that(lambda: successor.call("DEL", *tags_of([5])) == 0)
     write(successor, "new", NEW, 10000, tags_of([5]))
     wire.limit = 400000
+    wire.held = b"\r\n0/3\r\n"  # the request for storage shard 0, whose late start must not reset the progress
     shard.replica.call("CLUSTER", "REPLICATE", successor.node_id())
     await_transfer(shard.replica)
+    wire.held = None
+    await_that(lambda: successor.info("stats")["sync_full"] == "3")
+    assert process.holds_for(lambda: int(replication(shard.replica)["master_sync_read_bytes"]) > 150000, 0.5)
     assert (shard.replica.call("DBSIZE"), shard.replica.info("server")["storage_shards"]) == (OLD, "2")
     with pytest.raises(resp.Error, match="only partly"):
         shard.replica.call("CLUSTER", "FAILOVER", "TAKEOVER")
