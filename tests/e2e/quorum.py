@@ -30,6 +30,12 @@ def await_in_sync(*copies: harness.Node) -> None:
                lambda: logs(copies))
 
 
+def await_verified(*replicas: harness.Node) -> None:
+    """Until they could replace a running primary. Nodes of earlier releases lack this check."""
+    await_that(lambda: all(node.cluster_info().get("cluster_quorum_copy_verified") != "0" for node in replicas),
+               lambda: logs(replicas))
+
+
 def await_voters(nodes: Sequence[harness.Node], count: int) -> None:
     """Until their shards have the same `count` voters. A single voter is each shard's own primary."""
     def shared() -> bool:
@@ -67,5 +73,6 @@ def form(make_node: MakeNode, primaries: int, replicas: int, spares: int = 0, **
     if directives.get("write_commit", "quorum") == "quorum":
         await_state(nodes, "on")
         await_in_sync(nodes[0], *nodes[primaries:primaries + replicas])
+        await_verified(*nodes[primaries:primaries + replicas])
         await_voters(nodes[:primaries + replicas], min(11, (len(nodes) - 1) | 1))
     return nodes

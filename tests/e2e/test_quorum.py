@@ -71,6 +71,19 @@ def test_a_replaced_primary_admits_doubt_and_returns_no_old_value(make_node: Mak
     assert replica.call("GET", "{b}count") is None
 
 
+def test_a_restarted_replica_is_verified_once_it_has_caught_up(make_node: MakeNode) -> None:
+    primary, replica, _ = form(make_node, 1, 1, 1)
+    assert field(replica, "copy_verified") == "1"
+    replica.kill()
+    await_writable(primary)
+    replica.directives["masterauth"] = "wrong"
+    replica.start()
+    await_that(lambda: field(replica, "state") == "on")
+    assert field(replica, "copy_verified") == "0"
+    replica.call("CONFIG", "SET", "masterauth", "")
+    await_that(lambda: field(replica, "copy_verified") == "1")
+
+
 def test_a_write_does_not_hang_without_a_majority(make_node: MakeNode) -> None:
     primary, replica, voter = form(make_node, 1, 1, 1)
     voter.kill()

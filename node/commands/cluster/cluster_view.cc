@@ -39,9 +39,9 @@ std::string QuorumInfoText(const Topology& topology) {
   return text + fmt::format(
                     "cluster_quorum_waiting_for:{}\r\ncluster_quorum_configuration:{}\r\ncluster_quorum_in_sync:{}\r\n"
                     "cluster_quorum_in_sync_nodes:{}\r\ncluster_quorum_voters:{}\r\ncluster_quorum_voter_nodes:{}\r\n"
-                    "cluster_quorum_takeovers:{}\r\ncluster_quorum_stopped:{}\r\n",
+                    "cluster_quorum_takeovers:{}\r\ncluster_quorum_stopped:{}\r\ncluster_quorum_copy_verified:{:d}\r\n",
                     quorum.waiting_for, own.number, in_sync.size(), ids(in_sync), own.voters.size(), ids(own.voters),
-                    own.takeovers, quorum.stopped);
+                    own.takeovers, quorum.stopped, quorum.verified);
 }
 
 std::string FlagsText(const TopologyNode& node) {
