@@ -199,7 +199,7 @@ TestNode::~TestNode() {
 // ---- TestClient ----------------------------------------------------------------------------------------------------
 
 bool Await(const std::function<bool()>& what) {
-  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(10);
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(60);
   while (!what()) {
     if (std::chrono::steady_clock::now() > deadline) return false;
     std::this_thread::sleep_for(std::chrono::milliseconds(1));

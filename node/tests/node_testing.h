@@ -153,7 +153,7 @@ class TestNode {
   std::unique_ptr<NodeImpl> node_;
 };
 
-// Waits until `what` is true; false after ten seconds.
+// Waits until `what` is true; false after a minute.
 bool Await(const std::function<bool()>& what);
 
 // A blocking client. Reads give up after ten seconds (the test then fails on what it got).
