@@ -50,6 +50,7 @@ import io
 import itertools
 import json
 import os
+import signal
 import subprocess
 import sys
 import tempfile
@@ -275,6 +276,8 @@ def main() -> int:
 
 
 if __name__ == "__main__":
+    # Exiting by an exception stops the servers.
+    signal.signal(signal.SIGTERM, lambda *unused: sys.exit(143))
     try:
         sys.exit(main())
     except KeyboardInterrupt:

@@ -21,6 +21,7 @@ import bench_replay
 import bench_traffic
 import harness
 import links
+import process
 import resp
 import servers
 from conftest import skein_only
@@ -134,9 +135,11 @@ def ops(tmp_path: pathlib.Path) -> Iterator[Ops]:
     environment = environment_for(tmp_path)
 
     def call(name: str, *words: object) -> tuple[int, str]:
-        done = subprocess.run([str(harness.ROOT / "ops" / name), *map(str, words)], env=environment,
+        # Unlike Python's timeout, this sends SIGTERM, so that the script can stop its servers.
+        limit = ["timeout", "--foreground", "--verbose", "--kill-after=60", "1200" if name == "bench" else "300"]
+        done = subprocess.run([*limit, str(harness.ROOT / "ops" / name), *map(str, words)], env=environment,
                               stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                              timeout=1200 if name == "bench" else 300, check=False)
+                              check=False)
         return done.returncode, done.stdout
 
     yield call
@@ -302,6 +305,18 @@ def test_every_command_that_bench_measures_succeeds(make_node: Callable[..., Any
                 replies = client.pipeline([drawn(group.fill, number) for number in range(9)] +
                                           [drawn(command) for _ in range(9)])
                 assert not [reply for reply in replies if isinstance(reply, resp.Error)], command
+
+
+@skein_only
+def test_bench_stops_its_servers_on_sigterm(tmp_path: pathlib.Path) -> None:
+    command = [str(harness.ROOT / "ops" / "bench"), "throughput", "--no-install", "--quick", "--layouts", "1x1",
+               "--pairs", "1", "--keys", "1000"]
+    with subprocess.Popen(command, env=environment_for(tmp_path), stdout=subprocess.PIPE, text=True) as bench:
+        assert any("client-loops" in line for line in bench.stdout or [])
+        children = pathlib.Path("/proc/%d/task/%d/children" % (bench.pid, bench.pid)).read_text("ascii").split()
+        bench.terminate()
+    assert len(children) >= 3
+    assert process.wait_until(lambda: not any(process.start_time(int(pid)) for pid in children), 10)
 
 
 @skein_only
