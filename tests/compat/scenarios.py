@@ -51,6 +51,7 @@ SCENARIOS = {
     "cluster-resp2": Scenario(random_commands.commands, 2, cluster=True, storage_shards=4),
     "cluster-resp3": Scenario(random_commands.commands, 3, cluster=True),
     "floats": Scenario(random_commands.floats, 2),
+    "floats-cluster-resp3": Scenario(random_commands.floats, 3, cluster=True),
     "scripts-resp2": Scenario(random_commands.scripts, 2),
     "scripts-resp3": Scenario(random_commands.scripts, 3),
     **{"%s-resp%d" % (run.__name__, protocol): Scenario(run, protocol, cluster=protocol == 3)

@@ -41,7 +41,7 @@ def assert_all_known(found: list[scenarios.Difference], how_to_repeat: str) -> N
 @pytest.mark.core
 @pytest.mark.parametrize("name", scenarios.SCENARIOS)
 def test_replies_are_those_recorded(name: str, recorded: Recorded, tmp_path: pathlib.Path) -> None:
-    if name == "floats" and architectures.of_program(pathlib.Path(harness.BINARY)).name != "amd64":
+    if name.startswith("floats") and architectures.of_program(pathlib.Path(harness.BINARY)).name != "amd64":
         pytest.skip("recorded with the long double of x86-64")
     assert_all_known(differences(name, tmp_path, recorded[name]), "see tests/compat/README.md")
 
