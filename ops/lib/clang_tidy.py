@@ -16,6 +16,8 @@ import terminal
 sys.path.append(str(bazel.ROOT / "ops" / "bazel"))
 import join_sources  # noqa: E402
 
+# The version of Debian 12 and CI. Others have different checks.
+PROGRAM = "clang-tidy-16"
 CACHE = pathlib.Path.home() / ".cache" / "skein-clang-tidy"
 SETTINGS = bazel.ROOT / ".clang-tidy"
 FILES_PER_UNIT = 64
@@ -48,7 +50,7 @@ def analyze(names: list[str], flags: list[str]) -> dict[str, str]:
                 copy.parent.mkdir(parents=True, exist_ok=True)
                 copy.write_text(join_sources.isolate(name, (bazel.ROOT / name).read_text("utf-8")), encoding="utf-8")
         # The path-sensitive analysis is left out: it takes four times as long as all other checks.
-        done = subprocess.run([bazel.llvm_tool("clang-tidy"), "--quiet", "--config-file=%s" % SETTINGS,
+        done = subprocess.run([PROGRAM, "--quiet", "--config-file=%s" % SETTINGS,
                                "--checks=-clang-analyzer-*", "--warnings-as-errors=-*",
                                "--header-filter=(^|/)(%s)$" % "|".join(names), unit, "--", *flags,
                                "-Wreserved-identifier"],

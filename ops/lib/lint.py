@@ -74,6 +74,14 @@ def formatting(sources: list[str]) -> bazel.Counts:
     return check(sources, FORMATTER, "--dry-run", "-Werror")
 
 
+def analysis(sources: list[str], full: bool) -> bazel.Counts:
+    """Unless `full`, clang-tidy reads only the files that have changed since the last release, newest first."""
+    if not shutil.which(clang_tidy.PROGRAM):
+        return bazel.Counts(skips=["lint clang-tidy: %s is not installed" % clang_tidy.PROGRAM])
+    changed = [name for name in checkout.newest_first(bazel.ROOT, releases.LATEST) if name in sources]
+    return clang_tidy.run(sources) if full else clang_tidy.run_incrementally(changed)
+
+
 def prefetches() -> bazel.Counts:
     """GCC can remove a bare prefetch without a warning, so only one header may use it."""
     header = "storage/base/prefetch.h"
@@ -87,15 +95,13 @@ def prefetches() -> bazel.Counts:
 
 
 def run(full: bool) -> bazel.Counts:
-    """Unless `full`, clang-tidy reads only the files that have changed since the last release, newest first."""
     new = sorted(files_since(releases.FIRST, "A") - moved_since(releases.FIRST, "bus"))
     sources = [name for name in new if name.endswith((".cc", ".h"))]
     python = [name for name in new if name.endswith(".py")]
     counts = formatting(sources)
     counts.add(check(python, "flake8"))
     counts.add(check([name for name in python if not is_test(name)], "mypy"))
-    changed = [name for name in checkout.newest_first(bazel.ROOT, releases.LATEST) if name in sources]
-    counts.add(clang_tidy.run(sources) if full else clang_tidy.run_incrementally(changed))
+    counts.add(analysis(sources, full))
     counts.add(prefetches())
     for page in links.pages():
         broken = links.broken(page)
