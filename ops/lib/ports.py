@@ -9,7 +9,8 @@ import socket
 
 BUS_OFFSET = 10000
 # Below the bus ports of ops/up and skein-chaos; with BUS_OFFSET added, below the ports of outgoing connections.
-FIRST, END = 11000, 17000
+# Blocks have their own range, because the single ports of many test workers leave no long gaps.
+SINGLES, BLOCKS = range(11000, 16000), range(16000, 17000)
 MAX_RESERVATIONS = 200
 
 _reservations: collections.deque[contextlib.ExitStack] = collections.deque()
@@ -21,8 +22,9 @@ def reserve(count: int = 1) -> int:
     No other call, in any process, returns them until this process exits or has made MAX_RESERVATIONS more
     reservations, so a server can start late or restart. The locks are abstract Unix sockets, which leave no files.
     """
+    pool = SINGLES if count == 1 else BLOCKS
     for _ in range(1000):
-        first = random.SystemRandom().randrange(FIRST, END - count + 1)
+        first = random.SystemRandom().randrange(pool.start, pool.stop - count + 1)
         wanted = range(first, first + count)
         with contextlib.ExitStack() as locks:
             try:
@@ -35,7 +37,7 @@ def reserve(count: int = 1) -> int:
                 if len(_reservations) > MAX_RESERVATIONS:
                     _reservations.popleft().close()
                 return first
-    raise RuntimeError("no free port between %d and %d" % (FIRST, END))
+    raise RuntimeError("no free port between %d and %d" % (pool.start, pool.stop))
 
 
 def is_free(port, host="127.0.0.1"):

@@ -57,9 +57,19 @@ def test_crashes_and_sanitizer_reports_fail_their_test(tmp_path: pathlib.Path) -
 
 def test_another_process_cannot_reserve_an_unused_reserved_port() -> None:
     first = ports.reserve(3)
-    script = "import ports; ports.FIRST, ports.END = %d, %d; ports.reserve()" % (first, first + 3)
+    script = "import ports; ports.SINGLES = range(%d, %d); ports.reserve()" % (first, first + 3)
     other = harness.run([sys.executable, "-B", "-c", script], check=False, cwd=harness.ROOT / "ops" / "lib")
     assert "no free port" in other.stdout
+
+
+def test_many_single_ports_leave_room_for_a_block(monkeypatch: pytest.MonkeyPatch) -> None:
+    with monkeypatch.context() as patch:
+        patch.setattr(ports, "_reservations", collections.deque())
+        patch.setattr(ports, "MAX_RESERVATIONS", 0)
+        taken = {ports.reserve() for _ in range(5000)}
+    monkeypatch.setattr(ports, "is_free", lambda port: port not in taken)
+    first = ports.reserve(16)
+    assert taken.isdisjoint(range(first, first + 16))
 
 
 def test_no_module_hides_another(pytestconfig: pytest.Config) -> None:
