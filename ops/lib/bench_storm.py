@@ -108,6 +108,8 @@ def handshake_rate(peers: Peers, report: dict[str, float]) -> float:
     """On a busy machine, a quick run can end before the first handshake. The interval is then extended to it."""
     seconds = report["seconds"]
     while report["handshakes"] == 0 and seconds < 30:
+        # One link at a time: concurrent handshakes can delay each other until all of them time out.
+        peers.say("storm 0 0 10")
         time.sleep(0.2)
         report = peers.report()
         seconds += report["seconds"]

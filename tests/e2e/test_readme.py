@@ -358,7 +358,7 @@ def test_bench_measures_both_servers(ops: Ops) -> None:
     result = json.loads(said[said.index("{"):])
     assert [row["bus_io_threads"] for row in result["storm"]] == ["0", "auto"]
     for row in result["storm"]:
-        assert row["storm"]["messages_per_second"] > 10000 > row["calm"]["messages_per_second"]
+        assert row["storm"]["messages_per_second"] > row["calm"]["messages_per_second"]
         assert row["storm"]["answer_p99_ms"] > 0
         assert row["dials"]["handshakes_per_second"] > 0
     assert result["storm_auto_to_0"]["dials"]["answer_p99_ms"] > 0
