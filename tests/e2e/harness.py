@@ -109,7 +109,7 @@ def introduce(member: Node, newcomers: list[Node]) -> None:
 def meet(newcomer, node):
     """A node without slots becomes one more of a cluster that is well."""
     known = str(int(node.cluster_info()["cluster_known_nodes"]) + 1)
-    newcomer.call("CLUSTER", "MEET", "127.0.0.1", node.port)
+    introduce(newcomer, [node])
     assert process.wait_until(lambda: newcomer.cluster_info()["cluster_known_nodes"] == known and
                               newcomer.cluster_info()["cluster_state"] == "ok", 30), newcomer.log_text()[-2000:]
 

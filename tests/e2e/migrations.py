@@ -66,7 +66,7 @@ def stored(node: harness.Node, slots: Iterable[int]) -> int:
 
 
 def join(nodes: list[harness.Node], newcomer: harness.Node, primary: harness.Node | None = None) -> harness.Node:
-    nodes[0].call("CLUSTER", "MEET", newcomer.announced, newcomer.start().port)
+    harness.introduce(nodes[0], [newcomer.start()])
     nodes.append(newcomer)
     harness.await_whole(nodes)
     if primary is not None:

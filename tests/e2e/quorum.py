@@ -65,8 +65,7 @@ def form(make_node: MakeNode, primaries: int, replicas: int, spares: int = 0, **
     for node in nodes:
         node.await_start().call("CONFIG", "RESETSTAT")
     harness.form(nodes[:primaries])
-    for node in nodes[primaries:]:
-        nodes[0].call("CLUSTER", "MEET", "127.0.0.1", node.port)
+    harness.introduce(nodes[0], nodes[primaries:])
     harness.await_whole(nodes)
     for node in nodes[primaries:primaries + replicas]:
         node.call("CLUSTER", "REPLICATE", nodes[0].node_id())

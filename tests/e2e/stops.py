@@ -32,8 +32,7 @@ def form(make_node: quorum.MakeNode, mode: str, roles: str, hosts: str = "", **d
         node.await_start()
     primaries = nodes[:roles.count("P")]
     harness.form(primaries)
-    for node in nodes[len(primaries):]:
-        nodes[0].call("CLUSTER", "MEET", node.announced, node.port)
+    harness.introduce(nodes[0], nodes[len(primaries):])
     harness.await_whole(nodes)
     for index, primary in enumerate(primaries):
         replicas = [node for node, role in zip(nodes, roles) if role == str(index)]

@@ -15,8 +15,7 @@ def with_replicas(make_node: MakeNode, count: int) -> list[harness.Node]:
     """Two primaries, then the replicas of the first, which owns the key `b`."""
     nodes = [make_node(cluster_node_timeout=60000, client_loops=2, storage_shards=2).start() for _ in range(2 + count)]
     harness.form(nodes[:2])
-    for node in nodes[2:]:
-        nodes[0].call("CLUSTER", "MEET", "127.0.0.1", node.port)
+    harness.introduce(nodes[0], nodes[2:])
     harness.await_whole(nodes)
     for node in nodes[2:]:
         node.call("CLUSTER", "REPLICATE", nodes[0].node_id())

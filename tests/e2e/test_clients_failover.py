@@ -117,8 +117,7 @@ def groups(request, in_memory, tmp_path):
 
 def at_work(nodes, clients, programs, folder):
     harness.form(nodes[:3])
-    for node in nodes[3:]:
-        nodes[0].call("CLUSTER", "MEET", "127.0.0.1", node.port)
+    harness.introduce(nodes[0], nodes[3:])
     for primary, replica in zip(nodes, nodes[3:]):
         await_that(lambda: replica.call("CLUSTER", "REPLICATE", primary.node_id()) == b"OK")
     made = Groups(nodes, clients)

@@ -66,7 +66,7 @@ def make_groups(make_node):
         harness.form(primaries)
         for primary, its in zip(primaries, replicas):
             for replica in its:
-                primaries[0].call("CLUSTER", "MEET", "127.0.0.1", replica.port)
+                harness.introduce(primaries[0], [replica])
                 await_that(lambda: primary.node_id() in view(replica), "they do not meet", PATIENCE)
                 replicate(replica, primary)
         await_agreed([*primaries, *(replica for its in replicas for replica in its)])

@@ -92,8 +92,7 @@ def groups(request, in_memory):
         for node in nodes:
             node.start()
         harness.form(nodes[:primaries])
-        for node in nodes[primaries:]:
-            nodes[0].call("CLUSTER", "MEET", "127.0.0.1", node.port)
+        harness.introduce(nodes[0], nodes[primaries:])
         made = [[primary] + nodes[primaries + index::primaries] for index, primary in enumerate(nodes[:primaries])]
         for primary, *others in made:
             for node in others:
