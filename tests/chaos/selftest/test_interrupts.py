@@ -25,7 +25,9 @@ def processes_in(folder: pathlib.Path) -> list[str]:
 @pytest.mark.parametrize("line", ["run --loopback", "campaign quorum"])
 def test_no_node_or_folder_is_left(tmp_path: pathlib.Path, line: str) -> None:
     program, *words = line.split()
-    with subprocess.Popen([RUN.with_name(program), *words, "--rounds=9", "--only=kill-primary"], cwd=tmp_path,
+    # A shell script starts background jobs, such as this test suite, with SIGINT ignored.
+    command = ["env", "--default-signal=INT", RUN.with_name(program)]
+    with subprocess.Popen([*command, *words, "--rounds=9", "--only=kill-primary"], cwd=tmp_path,
                           stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
                           start_new_session=True, env=environment(tmp_path)) as run:
         try:
