@@ -9,6 +9,8 @@ from replicas import await_that
 MakeNode = Callable[..., harness.Node]
 SETTINGS = {"appendonly": "yes", "write_commit": "quorum", "client_loops": 2, "storage_shards": 2,
             "cluster_node_timeout": 1000}
+# For tests in which no running node may be suspected.
+SAFE_NODE_TIMEOUT = 5000
 
 
 def field(node: harness.Node, name: str) -> str:

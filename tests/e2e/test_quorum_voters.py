@@ -8,7 +8,8 @@ import pytest
 import harness
 import process
 from conftest import skein_only
-from quorum import SETTINGS, MakeNode, await_in_sync, await_value, await_voters, await_writable, field, form
+from quorum import (SAFE_NODE_TIMEOUT, SETTINGS, MakeNode, await_in_sync, await_value, await_voters, await_writable,
+                    field, form)
 from replicas import await_that, linked
 
 pytestmark = skein_only
@@ -36,7 +37,7 @@ def three_shards(make_node: MakeNode, hosts: str, **directives: Any) -> list[har
 
 @pytest.mark.core
 def test_no_host_of_three_has_a_majority_of_the_voters(make_node: MakeNode) -> None:
-    nodes = three_shards(make_node, "12321111")
+    nodes = three_shards(make_node, "12321111", cluster_node_timeout=SAFE_NODE_TIMEOUT)
     await_voters(nodes[:6], 5)  # of seven, four would be on the first host
     for node in nodes:
         if node.announced == "127.0.0.1":
