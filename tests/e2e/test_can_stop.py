@@ -28,7 +28,8 @@ def check_outcome(nodes: list[harness.Node], serves: bool) -> None:
 
 # Host 1 stops.
 @pytest.mark.parametrize("mode, roles, hosts, directives, reason", [
-    pytest.param("memory", "P00", "123", {"cluster_node_timeout": quorum.SAFE_NODE_TIMEOUT}, "", marks=pytest.mark.core),
+    pytest.param("memory", "P00", "123", {"cluster_node_timeout": quorum.SAFE_NODE_TIMEOUT}, "",
+                 marks=pytest.mark.core),
     ("memory", "P0", "12", {}, "no-majority"),
     ("memory", "P0", "21", {}, ""),
     ("memory", "P00", "211", {}, "no-majority"),
