@@ -135,11 +135,12 @@ def ops(tmp_path: pathlib.Path) -> Iterator[Ops]:
     environment = environment_for(tmp_path)
 
     def call(name: str, *words: object) -> tuple[int, str]:
-        # Unlike Python's timeout, this sends SIGTERM, so that the script can stop its servers.
-        limit = ["timeout", "--foreground", "--verbose", "--kill-after=60", "1200" if name == "bench" else "300"]
+        seconds = 1200 if name == "bench" else 300
+        # SIGTERM lets the script stop its servers. Python's timeout sends SIGKILL.
+        limit = ["timeout", "--foreground", "--verbose", str(seconds)]
         done = subprocess.run([*limit, str(harness.ROOT / "ops" / name), *map(str, words)], env=environment,
                               stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                              check=False)
+                              timeout=seconds + 60, check=False)
         return done.returncode, done.stdout
 
     yield call
