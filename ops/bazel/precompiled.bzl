@@ -1,4 +1,4 @@
-"""Precompiled system headers for the sanitizer builds, where parsing them takes a third of the compile time.
+"""Precompiled system headers for the dev and sanitizer builds, where parsing them takes a third of the compile time.
 
 The optimised build does not use them, so it still reports a missing #include.
 """
@@ -50,6 +50,7 @@ precompiled_header = rule(
 def _if_sanitized(values):
     return select({
         "//ops/bazel:precompiled_address": values,
+        "//ops/bazel:precompiled_none": values,
         "//ops/bazel:precompiled_thread": values,
         "//conditions:default": [],
     })
