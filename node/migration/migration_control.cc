@@ -15,7 +15,7 @@
 #include "node/migration/job_checks.h"
 #include "node/migration/loop_migration.h"
 #include "node/migration/step.h"
-#include "node/replication/flow_sender.h"
+#include "node/replication/send/flow_sender.h"
 #include "node/util/random_id.h"
 #include "storage/base/kill_point.h"
 

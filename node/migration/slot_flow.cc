@@ -8,9 +8,9 @@
 
 #include "node/migration/loop_migration.h"
 #include "node/migration/step.h"
-#include "node/replication/flow_proof.h"
-#include "node/replication/logsync.h"
 #include "node/replication/replica_control.h"
+#include "node/replication/wire/flow_proof.h"
+#include "node/replication/wire/logsync.h"
 #include "storage/log/record.h"
 
 namespace skein::node {

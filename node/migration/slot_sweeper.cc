@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "glog/logging.h"
-#include "node/replication/discard_policy.h"
+#include "node/replication/recovery/discard_policy.h"
 
 namespace skein::node {
 namespace {

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "bus/util/resolver.h"
-#include "node/replication/dialer.h"
+#include "node/replication/wire/dialer.h"
 #include "node/util/clock.h"
 #include "node/util/numbers.h"
 

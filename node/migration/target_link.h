@@ -12,7 +12,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "bus/tls/tls.h"
-#include "node/replication/flow_channel.h"
+#include "node/replication/wire/flow_channel.h"
 
 namespace skein::node {
 

@@ -31,7 +31,7 @@
 namespace skein::node {
 
 class Connections;
-class FlowChallenge;  // node/replication/flow_proof.h
+class FlowChallenge;  // node/replication/wire/flow_proof.h
 
 // Replies that may not leave before their shard's commit point has passed `lsn`: bytes [begin, end) of the session's
 // output stream.

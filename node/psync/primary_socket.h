@@ -12,8 +12,8 @@
 
 #include "absl/status/statusor.h"
 #include "node/psync/read_batcher.h"
-#include "node/replication/flow_channel.h"
 #include "node/replication/loop_replication.h"
+#include "node/replication/wire/flow_channel.h"
 #include "node/util/buffer.h"
 
 namespace skein::node {

@@ -7,9 +7,9 @@
 #include "glog/logging.h"
 #include "node/api/refusals.h"
 #include "node/psync/handshake.h"
-#include "node/replication/logsync.h"
 #include "node/replication/loop_replication.h"
 #include "node/replication/replica_control.h"
+#include "node/replication/wire/logsync.h"
 
 namespace skein::node {
 namespace {

@@ -7,7 +7,7 @@
 
 #include <functional>
 
-#include "node/replication/flow_channel.h"
+#include "node/replication/wire/flow_channel.h"
 
 namespace skein::node {
 

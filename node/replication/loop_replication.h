@@ -10,12 +10,12 @@
 #include <string_view>
 #include <vector>
 
-#include "node/replication/flow_inquiry.h"
-#include "node/replication/flow_receiver.h"
-#include "node/replication/flow_sender.h"
 #include "node/replication/host.h"
-#include "node/replication/name_lookup.h"
-#include "node/replication/shape_change.h"
+#include "node/replication/receive/flow_receiver.h"
+#include "node/replication/receive/shape_change.h"
+#include "node/replication/recovery/flow_inquiry.h"
+#include "node/replication/send/flow_sender.h"
+#include "node/replication/wire/name_lookup.h"
 #include "node/replies/commit_queue.h"
 #include "node/shards/home_shards.h"
 #include "node/shards/log_followers.h"

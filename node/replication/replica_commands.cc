@@ -5,10 +5,10 @@
 #include "glog/logging.h"
 #include "node/api/refusals.h"
 #include "node/config/text.h"
-#include "node/replication/database_check.h"
 #include "node/replication/loop_replication.h"
-#include "node/replication/redis_link.h"
+#include "node/replication/receive/redis_link.h"
 #include "node/replication/replica_control.h"
+#include "node/replication/send/database_check.h"
 #include "storage/base/wall_clock.h"
 #include "storage/follow/flows.h"
 

@@ -7,9 +7,9 @@
 #include "glog/logging.h"
 #include "node/api/refusals.h"
 #include "node/config/text.h"
-#include "node/replication/database_check.h"
 #include "node/replication/loop_replication.h"
-#include "node/replication/redis_link.h"
+#include "node/replication/receive/redis_link.h"
+#include "node/replication/send/database_check.h"
 #include "storage/base/kill_point.h"
 #include "storage/follow/flows.h"
 

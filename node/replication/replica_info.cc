@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "node/replication/loop_replication.h"
-#include "node/replication/redis_link.h"
+#include "node/replication/receive/redis_link.h"
 #include "node/replication/replica_control.h"
 
 namespace skein::node {

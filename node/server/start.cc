@@ -18,7 +18,7 @@
 #include "node/commands/server/memory_peak.h"
 #include "node/config/check.h"
 #include "node/config/saved_role.h"
-#include "node/replication/damaged_copy.h"
+#include "node/replication/recovery/damaged_copy.h"
 #include "node/replication/replica_control.h"
 #include "node/server/node_impl.h"
 #include "storage/import/import.h"

@@ -13,8 +13,8 @@
 
 #include "absl/status/status.h"
 #include "node/api/replconf_options.h"
-#include "node/replication/flow_sender.h"
 #include "node/replication/replication.h"
+#include "node/replication/send/flow_sender.h"
 #include "node/sync/change_feed.h"
 #include "node/sync/dialect.h"
 #include "node/sync/replica_notes.h"

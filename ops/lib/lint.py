@@ -95,7 +95,8 @@ def prefetches() -> bazel.Counts:
 
 
 def run(full: bool) -> bazel.Counts:
-    new = sorted(files_since(releases.FIRST, "A") - moved_since(releases.FIRST, "bus"))
+    moved = moved_since(releases.FIRST, "bus") | moved_since(releases.FIRST, "node/replication")
+    new = sorted(files_since(releases.FIRST, "A") - moved)
     sources = [name for name in new if name.endswith((".cc", ".h"))]
     python = [name for name in new if name.endswith(".py")]
     counts = formatting(sources)

@@ -1,4 +1,4 @@
-"""Kills a replica while its data set gives way to one of its primary's number of shards (node/replication/shape_change.h).
+"""Kills a replica while its data set gives way to one of its primary's number of shards (node/replication/receive/shape_change.h).
 
 At every named place on the way, and at random instants of it: what a start finds then is the old data set whole, or the
 primary's; after that the pair agrees as after every other kill.

@@ -18,7 +18,7 @@
 #include "node/commands/parse.h"
 #include "node/config/config.h"
 #include "node/migration/slot_migrations.h"
-#include "node/replication/discard_policy.h"
+#include "node/replication/recovery/discard_policy.h"
 #include "node/replication/replication.h"
 #include "storage/base/slot.h"
 

@@ -1,0 +1,46 @@
+// The bytes that follow a snapshot on a replica's flow, until they can be applied. Reading them early keeps the primary
+// below its output buffer limit while other snapshots arrive and all are loaded. The flow's loop.
+#ifndef SKEIN_NODE_REPLICATION_RECEIVE_FLOW_SPOOL_H_
+#define SKEIN_NODE_REPLICATION_RECEIVE_FLOW_SPOOL_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "node/replication/send/spill_file.h"
+#include "node/replication/wire/flow_channel.h"
+#include "node/util/buffer.h"
+
+namespace skein::node {
+
+class FlowSpool {
+ public:
+  // All but the last piece waits in a SpillFile in `dir`. If that cannot be written, the rest stays with the primary.
+  explicit FlowSpool(std::string dir) : file_(std::move(dir)) {}
+
+  // Reads up to one piece from the connection, and returns its size.
+  size_t Fill(FlowChannel& channel);
+  // Moves the oldest piece to `out`.
+  absl::Status Take(Buffer* out);
+
+  bool empty() const { return read_ == written_ && tail_.empty(); }
+  bool wants_input() const { return !closed_ && tail_.size() < kPieceBytes; }
+  // Whether the connection has ended.
+  bool closed() const { return closed_; }
+
+ private:
+  static constexpr size_t kPieceBytes = size_t{256} << 10;
+
+  SpillFile file_;
+  uint64_t read_ = 0, written_ = 0;  // offsets in the file
+  Buffer tail_;                      // follows the file
+  std::vector<char> piece_;
+  bool closed_ = false;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_REPLICATION_RECEIVE_FLOW_SPOOL_H_

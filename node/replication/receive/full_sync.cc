@@ -1,0 +1,289 @@
+#include "node/replication/receive/full_sync.h"
+
+#include <pthread.h>
+
+#include <algorithm>
+#include <functional>
+#include <utility>
+#include <vector>
+
+#include "glog/logging.h"
+#include "node/replication/loop_replication.h"
+#include "node/replication/replica_control.h"
+#include "node/util/clock.h"
+#include "storage/base/kill_point.h"
+#include "storage/follow/flows.h"
+#include "storage/follow/snapshot_intake.h"
+
+namespace skein::node {
+namespace {
+
+absl::Status WithDiskAdvice(const absl::Status& status, bool appendonly) {
+  if (!absl::IsResourceExhausted(status) && !absl::IsPermissionDenied(status)) return status;
+  return {status.code(), std::string(status.message()) + "; dir must be writable and have room for the snapshot" +
+                             (appendonly ? "" : ", or set repl-diskless-load swapdb to load it into memory")};
+}
+
+}  // namespace
+
+struct FullSync::Part {
+  Part(Offer what, uint32_t count, uint32_t on_loop, std::function<void()> on_room)
+      : offer(std::move(what)), shards(count), loop(on_loop), intake(std::move(on_room)) {}
+
+  const Offer offer;
+  const uint32_t shards, loop;
+  storage::SnapshotIntake intake;
+  // With FullSync's lock.
+  std::optional<int64_t> arrived_ms;
+  std::shared_ptr<storage::StagedLoad> staged;  // once it has been verified
+  uint32_t stream_db = 0;
+  std::optional<absl::Status> outcome;
+};
+
+// ---- One snapshot
+
+FullSync::Transfer::Transfer(FullSync* sync, std::shared_ptr<Part> part) : sync_(sync), part_(std::move(part)) {}
+
+FullSync::Transfer::~Transfer() {
+  const storage::MutexLock lock(&sync_->mutex_);
+  if (!sync_->arrived()) sync_->End(*part_, absl::CancelledError("cancelled"));
+}
+
+void FullSync::Transfer::Feed(std::string_view bytes) {
+  FlowStatus* const status = sync_->node_->control().flow_status(part_->offer.shape ? 0 : part_->offer.shard);
+  status->synced_bytes.fetch_add(bytes.size(), std::memory_order_relaxed);
+  status->sync_io_ms.store(ReadMonoMs(), std::memory_order_relaxed);
+  part_->intake.Feed(std::string(bytes));
+  storage::KillPoint("follow.base-piece");
+}
+
+bool FullSync::Transfer::full() const { return part_->intake.full(); }
+
+void FullSync::Transfer::Finish() {
+  storage::KillPoint("follow.base-fed");
+  const storage::MutexLock lock(&sync_->mutex_);
+  part_->arrived_ms = ReadMonoMs();
+  part_->intake.Finish();
+  sync_->Advance();
+}
+
+std::optional<absl::Status> FullSync::Transfer::outcome() const {
+  const storage::MutexLock lock(&sync_->mutex_);
+  return part_->outcome;
+}
+
+uint32_t FullSync::Transfer::stream_db() const {
+  const storage::MutexLock lock(&sync_->mutex_);
+  return part_->stream_db;
+}
+
+Staging FullSync::StagingOf(uint32_t shard, bool fetches) const {
+  const ConfigPtr config = node_->config();
+  const OriginBoard& origins = node_->control().origins();
+  const bool stranger = !origins.Of(shard).known() || origins.foreign(shard);
+  return ChooseStaging({.diskless_load = config->repl_diskless_load,
+                        .has_keys = origins.has_keys(),
+                        .whole = node_->control().flow_status(shard)->whole.load(),
+                        .lacks_shard_data = fetches || (config->cluster_enabled && stranger)});
+}
+
+absl::StatusOr<std::unique_ptr<FullSync::Transfer>> FullSync::Begin(LoopReplication& loop, const Offer& offer) {
+  storage::StagedLoad::Options options{.data = node_->DataOptions(loop.config()),
+                                       .shard = offer.shard,
+                                       .plain = offer.plain,
+                                       .in_memory = offer.staging != Staging::kFile};
+  options.data.shards = offer.shape ? offer.shape->shards : node_->shard_count();
+  options.data.databases = offer.shape ? offer.shape->databases : node_->data().databases();
+  const auto part =
+      std::make_shared<Part>(offer, options.data.shards, loop.index(), [this, index = loop.index()] { Wake(index); });
+  FlowStatus* const status = node_->control().flow_status(offer.shape ? 0 : offer.shard);
+  {
+    const storage::MutexLock lock(&mutex_);
+    if (!arrived()) DropOthers(offer.origin.run_id);
+    const bool fits = parts_.empty() || parts_.begin()->second->offer.shape == offer.shape;
+    if (stopped_ || arrived() || !fits || parts_.contains(offer.shard)) {
+      return absl::UnavailableError("the previous full synchronization has not ended");
+    }
+    absl::Status started = threads_.Run(part->shards, [this, part, options] { Stage(part, options); });
+    if (!started.ok()) return started;
+    // The parts of a data set of another shape share one counter, and begin in any order.
+    if (!offer.shape || parts_.empty()) status->synced_bytes.store(0);
+    parts_[offer.shard] = part;
+    phase_.store(FullSyncPhase::kReceiving);
+  }
+  auto transfer = std::make_unique<Transfer>(this, part);
+  if (offer.staging == Staging::kFlushFirst) {
+    ShardHost& host = node_->shards().at(offer.shard);
+    const ShardGuard guard(loop.locks(), &host, ShardGuard::Mode::kWait);
+    if (!guard) return absl::UnavailableError("the storage shard is busy");
+    if (absl::Status status = node_->data().flows()->Discard(host.shard()); !status.ok()) return status;
+    OnShardChanged(*host.shard());
+  }
+  status->sync_io_ms.store(loop.now_mono_ms());
+  status->sync_since_ms.store(loop.now_unix_ms());
+  storage::KillPoint("follow.base-begun");
+  return transfer;
+}
+
+void FullSync::Stage(const std::shared_ptr<Part>& part, const storage::StagedLoad::Options& options) {
+  pthread_setname_np(pthread_self(), ("reload-" + std::to_string(options.shard)).c_str());
+  const auto staged = std::make_shared<storage::StagedLoad>(options);
+  const absl::Status status = WithDiskAdvice(
+      staged->Read([&](char* out, size_t size) { return part->intake.Read(out, size); }), options.data.append_only);
+  if (status.ok()) storage::KillPoint("reload.base-synced");
+  {
+    const storage::MutexLock lock(&mutex_);
+    if (part->outcome) return;
+    // The others go too: they may hold the disk space that this one lacked.
+    if (!status.ok()) return EndAll(status);
+    part->staged = staged;
+    part->stream_db = staged->stream_db();
+    Advance();
+  }
+  // Holds on to it, so that no loop has to free its keys or its file.
+  part->intake.AwaitClose();
+}
+
+void FullSync::Wake(uint32_t loop) const {
+  node_->Post(loop, [](LoopReplication& flows) { flows.OnProgress(); });
+}
+
+void FullSync::End(Part& part, const absl::Status& outcome) {
+  if (part.outcome) return;
+  part.outcome = outcome;
+  part.staged.reset();
+  part.intake.Close();
+  if (!stopped_) Wake(part.loop);
+  parts_.erase(parts_.find(part.offer.shard));
+  if (parts_.empty()) phase_.store(FullSyncPhase::kNone);
+}
+
+// ---- All of them
+
+void FullSync::EndAll(const absl::Status& outcome) {
+  while (!parts_.empty()) End(*parts_.begin()->second, outcome);
+}
+
+void FullSync::DropOthers(const std::string& run_id) {
+  if (parts_.empty() || parts_.begin()->second->offer.origin.run_id == run_id) return;
+  EndAll(absl::AbortedError("the primary has restarted"));
+}
+
+void FullSync::SetContinuing(uint32_t shard, const std::optional<std::string>& run_id) {
+  const storage::MutexLock lock(&mutex_);
+  continuing_.erase(shard);
+  if (!run_id) return;
+  continuing_[shard] = *run_id;
+  if (!arrived()) DropOthers(*run_id);
+  Advance();
+}
+
+void FullSync::Advance() {
+  if (phase() == FullSyncPhase::kReceiving) {
+    const Part& first = *parts_.begin()->second;
+    for (uint32_t shard = 0; shard < first.shards; ++shard) {
+      const auto part = parts_.find(shard);
+      const auto source = continuing_.find(shard);
+      const bool continues =
+          !first.offer.shape && source != continuing_.end() && source->second == first.offer.origin.run_id;
+      if (part != parts_.end() ? !part->second->arrived_ms : !continues) return;
+    }
+    phase_.store(FullSyncPhase::kVerifying);
+  }
+  if (AllStaged()) node_->Post(0, [this](LoopReplication&) { Commit(); });
+}
+
+bool FullSync::AllStaged() const {
+  return phase() == FullSyncPhase::kVerifying &&
+         std::ranges::all_of(parts_, [](const auto& part) { return part.second->staged != nullptr; });
+}
+
+void FullSync::Cancel() {
+  const storage::MutexLock lock(&mutex_);
+  if (phase() != FullSyncPhase::kLoading) EndAll(absl::CancelledError("the node no longer follows this primary"));
+}
+
+void FullSync::Stop() {
+  {
+    const storage::MutexLock lock(&mutex_);
+    stopped_ = true;
+    EndAll(absl::CancelledError("the node is stopping"));
+  }
+  threads_.Join();
+}
+
+bool FullSync::excludes_flows() const {
+  const storage::MutexLock lock(&mutex_);
+  return arrived() || (!parts_.empty() && parts_.begin()->second->offer.shape);
+}
+
+bool FullSync::loads_aside() const {
+  const storage::MutexLock lock(&mutex_);
+  return std::ranges::any_of(parts_, [](const auto& part) { return part.second->offer.staging == Staging::kMemory; });
+}
+
+// ---- Installing
+
+void FullSync::Commit() {
+  if (!node_->control().accepts_snapshots()) return Cancel();
+  std::optional<DataShape> shape;
+  {
+    const storage::MutexLock lock(&mutex_);
+    if (!AllStaged()) return;
+    phase_.store(FullSyncPhase::kLoading);
+    shape = parts_.begin()->second->offer.shape;
+  }
+  storage::KillPoint("reload.all-staged");
+  LOG(INFO) << "the primary's snapshots have arrived and are verified; loading them";
+  if (!shape) return Install();
+  if (!node_->control().Reshape(*shape)) OnInstalled(absl::UnavailableError("the data set cannot be exchanged now"));
+}
+
+void FullSync::OnReshaped(const absl::Status& status) {
+  if (phase() == FullSyncPhase::kLoading) status.ok() ? Install() : OnInstalled(status);
+}
+
+void FullSync::Install() {
+  std::vector<std::shared_ptr<storage::StagedLoad>> staged;
+  std::map<uint32_t, DataOrigin> origins;
+  {
+    const storage::MutexLock lock(&mutex_);
+    if (stopped_) return;
+    for (const auto& [shard, part] : parts_) {
+      staged.push_back(part->staged);
+      DataOrigin& origin = origins[shard] = part->offer.origin;
+      origin.history = part->staged->head().history;
+      origin.changed_ms = part->staged->head().time;
+      origin.current_ms = *part->arrived_ms;
+    }
+  }
+  storage::Flows::InstallCallbacks callbacks;
+  callbacks.before = [this] { node_->control().KeepFilesIfRequested(); };
+  callbacks.changed = [this, origins = std::move(origins)](storage::Shard& shard, bool replaced) {
+    if (replaced) {
+      node_->control().origins().Set(shard.index(), origins.at(shard.index()));
+      node_->control().origins().NoteKeys(shard);
+      LOG(INFO) << "shard " << shard.index() << ": full synchronization done, at LSN " << shard.log()->end();
+    }
+    OnShardChanged(shard);
+  };
+  callbacks.done = [this](const absl::Status& status) {
+    node_->Post(0, [this, status](LoopReplication&) { OnInstalled(status); });
+  };
+  node_->data().flows()->Install(staged, std::move(callbacks));
+}
+
+void FullSync::OnInstalled(const absl::Status& status) {
+  LOG_IF(ERROR, !status.ok() && !absl::IsCancelled(status))
+      << "the primary's snapshots cannot be loaded: " << status.message();
+  if (status.ok()) storage::KillPoint("follow.base-done");
+  const storage::MutexLock lock(&mutex_);
+  EndAll(status.ok() ? status : absl::AbortedError(status.message()));
+}
+
+void FullSync::OnShardChanged(const storage::Shard& shard) const {
+  const uint32_t index = shard.index();
+  node_->flows_of(node_->LoopOf(index)).OnShardReplaced(node_->shards().at(index));
+}
+
+}  // namespace skein::node

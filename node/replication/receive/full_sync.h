@@ -1,0 +1,122 @@
+// A replica's full synchronization, across its storage shards. Flows stage their snapshots here while the node keeps
+// its data. Once every storage shard either has a verified snapshot or continues from its own log, the snapshots are
+// installed together, whatever happens to the flows. Any thread, unless stated otherwise.
+#ifndef SKEIN_NODE_REPLICATION_RECEIVE_FULL_SYNC_H_
+#define SKEIN_NODE_REPLICATION_RECEIVE_FULL_SYNC_H_
+
+#include <atomic>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "node/config/config.h"
+#include "node/replication/recovery/data_origin.h"
+#include "node/replication/recovery/discard_policy.h"
+#include "node/replication/replication.h"
+#include "storage/base/mutex.h"
+#include "storage/follow/staged_load.h"
+#include "storage/follow/worker_threads.h"
+#include "storage/shard/shard.h"
+
+namespace skein::node {
+
+class LoopReplication;
+class ReplicationHost;
+
+class FullSync {
+  struct Part;
+
+ public:
+  // A snapshot that a primary is about to send.
+  struct Offer {
+    uint32_t shard = 0;
+    Staging staging = Staging::kFile;
+    // All storage shards must come from the process `origin.run_id`. It is empty for a Redis primary, and for a
+    // restarted primary, which fetches from several replicas.
+    DataOrigin origin = {};
+    std::optional<DataShape> shape = std::nullopt;  // the primary's, if it is not this node's
+    bool plain = false;                             // an RDB file of Redis or Valkey
+  };
+
+  // A flow's handle on its snapshot. LoopReplication::OnProgress runs when there is room again, or an outcome.
+  class Transfer {
+   public:
+    Transfer(FullSync* sync, std::shared_ptr<Part> part);
+    // Drops the snapshot, unless all have arrived.
+    ~Transfer();
+    Transfer(const Transfer&) = delete;
+    Transfer& operator=(const Transfer&) = delete;
+
+    void Feed(std::string_view bytes);
+    bool full() const;
+    void Finish();
+    // OK once the snapshot is the storage shard's data. Nothing until it is, or has been dropped.
+    std::optional<absl::Status> outcome() const;
+    // See StagedLoad.
+    uint32_t stream_db() const;
+
+   private:
+    FullSync* const sync_;
+    const std::shared_ptr<Part> part_;
+  };
+
+  explicit FullSync(ReplicationHost* node) : node_(node) {}
+  ~FullSync() { Stop(); }
+
+  // `fetches`: see FlowReceiver.
+  Staging StagingOf(uint32_t shard, bool fetches) const;
+  // On `loop`, which is the storage shard's home unless the offer has another shape.
+  absl::StatusOr<std::unique_ptr<Transfer>> Begin(LoopReplication& loop, const Offer& offer);
+  // The storage shard needs no snapshot from the process `run_id`. Nothing: that is no longer known.
+  void SetContinuing(uint32_t shard, const std::optional<std::string>& run_id);
+  // Drops all snapshots, unless they are being installed. That begins only on loop 0.
+  void Cancel();
+  // Loop 0. The data set has been exchanged for an empty one of another shape, or could not be.
+  void OnReshaped(const absl::Status& status);
+  // Waits for its threads. While the loops run, and not on one of them.
+  void Stop();
+
+  FullSyncPhase phase() const { return phase_.load(); }
+  // Whether the synchronization no longer needs the primary.
+  bool arrived() const { return phase() > FullSyncPhase::kReceiving; }
+  // Whether no flow should connect now.
+  bool excludes_flows() const;
+  // Whether keys are being loaded into memory while the node serves its old ones.
+  bool loads_aside() const;
+
+ private:
+  // A snapshot's thread.
+  void Stage(const std::shared_ptr<Part>& part, const storage::StagedLoad::Options& options);
+  void Wake(uint32_t loop) const;
+  // Moves to the next phase, if it is due.
+  void Advance() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  bool AllStaged() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void End(Part& part, const absl::Status& outcome) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void EndAll(const absl::Status& outcome) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  // Drops the snapshots that do not fit together with data of this process.
+  void DropOthers(const std::string& run_id) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+
+  // ---- Loop 0
+  void Commit();
+  void Install();
+  void OnInstalled(const absl::Status& status);
+  // On its home loop: the storage shard has lost its log or has one again.
+  void OnShardChanged(const storage::Shard& shard) const;
+
+  ReplicationHost* const node_;
+  storage::WorkerThreads threads_;
+  std::atomic<FullSyncPhase> phase_{FullSyncPhase::kNone};  // changed with the lock
+  mutable storage::Mutex mutex_;
+  std::map<uint32_t, std::shared_ptr<Part>> parts_ ABSL_GUARDED_BY(mutex_);  // by storage shard
+  std::map<uint32_t, std::string> continuing_ ABSL_GUARDED_BY(mutex_);       // likewise
+  bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_REPLICATION_RECEIVE_FULL_SYNC_H_

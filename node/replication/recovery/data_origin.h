@@ -1,0 +1,42 @@
+// Where a storage shard's data came from, and what a full synchronization would do to it. No I/O.
+#ifndef SKEIN_NODE_REPLICATION_RECOVERY_DATA_ORIGIN_H_
+#define SKEIN_NODE_REPLICATION_RECOVERY_DATA_ORIGIN_H_
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "node/replication/replication.h"
+#include "storage/log/record.h"
+
+namespace skein::node {
+
+struct DataOrigin {
+  std::string shard_id;    // as in CLUSTER MYSHARDID; empty outside a cluster
+  std::string primary_id;  // the node that served the data, which may be this one; empty outside a cluster
+  std::string run_id;      // of that node's process
+  std::vector<storage::Reign> history;
+  int64_t current_ms = 0;  // when the data was last known to be current; CLOCK_MONOTONIC, negative before a reboot
+  storage::UnixMillis changed_ms = 0;  // of the last write received, by the primary's clock; 0: unknown
+
+  bool known() const { return !run_id.empty(); }
+};
+
+enum class Replacement : uint8_t {
+  kSameData,    // the primary has another version of this data
+  kOtherShard,  // the node was moved to another shard
+  kUnrelated,   // allowed, but the data may exist nowhere else
+  kLastCopy,    // the primary has lost this data
+};
+
+// Judges a full synchronization from process `run_id` of `primary`. Nothing if that depends on its history.
+std::optional<Replacement> JudgeByIdentity(const DataOrigin& origin, const Upstream& primary,
+                                           const std::string& run_id);
+// Judges the remaining cases. `history` is the primary's.
+Replacement JudgeByHistory(const DataOrigin& origin, const Upstream& primary,
+                           const std::vector<storage::Reign>& history);
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_REPLICATION_RECOVERY_DATA_ORIGIN_H_

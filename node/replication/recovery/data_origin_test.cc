@@ -1,0 +1,64 @@
+#include "node/replication/recovery/data_origin.h"
+
+#include <gtest/gtest.h>
+
+#include "node/replication/recovery/origin_file.h"
+
+namespace skein::node {
+namespace {
+
+Upstream PrimaryOf(const std::string& id, const std::string& shard_id) { return {"host", 1, false, id, shard_id}; }
+
+DataOrigin SampleOrigin(uint64_t first_epoch = 0) {
+  return {"shard", "primary", "run", {storage::NewReign(first_epoch, 0), storage::NewReign(7, 800)}, 5000};
+}
+
+TEST(DataOrigin, IdentityDecidesMostCases) {
+  const DataOrigin origin = SampleOrigin();
+  EXPECT_EQ(JudgeByIdentity({}, PrimaryOf("primary", "shard"), "run"), Replacement::kUnrelated);
+  EXPECT_EQ(JudgeByIdentity(origin, PrimaryOf("primary", "other"), "run"), Replacement::kOtherShard);
+  EXPECT_EQ(JudgeByIdentity(origin, PrimaryOf("primary", "shard"), "run"), Replacement::kSameData);
+  EXPECT_EQ(JudgeByIdentity(origin, PrimaryOf("primary", "shard"), "restarted"), std::nullopt);
+  const DataOrigin standalone{"", "", "run", origin.history};
+  EXPECT_EQ(JudgeByIdentity(standalone, PrimaryOf("", ""), "restarted"), Replacement::kUnrelated);
+}
+
+TEST(DataOrigin, ARestartedPrimaryMustShareAReign) {
+  const DataOrigin origin = SampleOrigin();
+  const Upstream primary = PrimaryOf("primary", "shard");
+  EXPECT_EQ(JudgeByHistory(origin, primary, {origin.history[1], storage::NewReign(8, 900)}), Replacement::kSameData);
+  EXPECT_EQ(JudgeByHistory(origin, primary, {storage::NewReign(0, 0)}), Replacement::kLastCopy);
+  EXPECT_EQ(JudgeByHistory(origin, primary, {}), Replacement::kLastCopy);
+}
+
+TEST(DataOrigin, BetweenUnrelatedMembersTheOlderHistoryWins) {
+  const DataOrigin original = SampleOrigin(0), emptied = SampleOrigin(8);
+  const Upstream successor = PrimaryOf("successor", "shard");
+  EXPECT_EQ(JudgeByHistory(original, successor, emptied.history), Replacement::kLastCopy);
+  EXPECT_EQ(JudgeByHistory(emptied, successor, original.history), Replacement::kUnrelated);
+  EXPECT_EQ(JudgeByHistory(original, successor, SampleOrigin(0).history), Replacement::kUnrelated);
+}
+
+TEST(OriginFile, PreservesTheAgeAcrossAReboot) {
+  const DataOrigin origin = SampleOrigin();
+  const std::vector<DataOrigin> read = DecodeOrigins(EncodeOrigins({origin, {}}, 1000), {origin.history, {}}, 9000);
+  ASSERT_EQ(read.size(), 2u);
+  EXPECT_EQ(read[0].shard_id, "shard");
+  EXPECT_EQ(read[0].primary_id, "primary");
+  EXPECT_EQ(read[0].run_id, "run");
+  EXPECT_EQ(read[0].current_ms, -3000);
+  EXPECT_FALSE(read[1].known());
+}
+
+TEST(OriginFile, IsIgnoredIfItIsTruncatedOrDescribesOtherLogs) {
+  const DataOrigin origin = SampleOrigin();
+  const std::string text = EncodeOrigins({origin}, 0);
+  EXPECT_FALSE(DecodeOrigins(text, {SampleOrigin().history}, 0)[0].known());
+  EXPECT_FALSE(DecodeOrigins(text, {origin.history, origin.history}, 0)[0].known());
+  for (size_t size = 0; size < text.size(); ++size) {
+    EXPECT_FALSE(DecodeOrigins(text.substr(0, size), {origin.history}, 0)[0].known()) << size;
+  }
+}
+
+}  // namespace
+}  // namespace skein::node

@@ -1,0 +1,53 @@
+#include "node/replication/recovery/discard_policy.h"
+
+namespace skein::node {
+
+DiscardVerdict JudgeFullSync(const SyncFacts& facts) {
+  if (!facts.has_keys) return {};
+  if (facts.relation == Replacement::kLastCopy && facts.shard_has_slots) {
+    // The files are kept in case this replica is moved to another shard meanwhile.
+    return {"its data is unrelated to this node's, which may be the last copy; not synchronizing", true};
+  }
+  return {.keep_files = facts.relation == Replacement::kUnrelated || facts.relation == Replacement::kLastCopy};
+}
+
+DiscardVerdict JudgeTruncation(const TruncationFacts& facts) {
+  if (facts.catching_up) return {"the replica's log has diverged from this primary's"};
+  if (facts.common >= facts.end) return {"the primary reports divergence at or beyond the end of the local log"};
+  return {.keep_files = facts.unsaved_records};
+}
+
+Staging ChooseStaging(const StagingFacts& facts) {
+  if (!facts.whole || facts.diskless_load == "flushdb" || facts.diskless_load == "flush-before-load") {
+    return Staging::kFlushFirst;
+  }
+  // If the transfer breaks off, such a node must not pass for a copy of an empty shard.
+  if (!facts.has_keys) return facts.lacks_shard_data ? Staging::kFlushFirst : Staging::kMemory;
+  return facts.diskless_load == "swapdb" ? Staging::kMemory : Staging::kFile;
+}
+
+DiscardVerdict JudgeTakeover(const TakeoverFacts& facts) {
+  if (facts.installing) return {"this node is loading its primary's data; try again when that has finished"};
+  if (!facts.whole || facts.awaits_its_data) {
+    return {
+        "this node is only partly synchronized: let the synchronization finish, or restart the node to load its "
+        "previous files"};
+  }
+  return {};
+}
+
+DiscardVerdict JudgeReset(bool holds_last_copy) {
+  if (!holds_last_copy) return {};
+  return {
+      "this replica may hold the last copy of its shard's data: keep it with CLUSTER FAILOVER FORCE, or first discard "
+      "it with CLUSTER REPLICATE and the primary's ID"};
+}
+
+DiscardVerdict JudgeSlotRelease(const SlotFacts& facts) {
+  if (facts.owner_in_same_shard) return {"this node is about to replicate the new owner"};
+  if (facts.migrating) return {"the keys may still be migrated"};
+  if (facts.owner_down) return {"the new owner is down, so these keys may be the last copy"};
+  return {};
+}
+
+}  // namespace skein::node

@@ -1,0 +1,70 @@
+// The origin of each storage shard's data, and which flows refuse to replace it. Any thread.
+#ifndef SKEIN_NODE_REPLICATION_RECOVERY_ORIGIN_BOARD_H_
+#define SKEIN_NODE_REPLICATION_RECOVERY_ORIGIN_BOARD_H_
+
+#include <cstdint>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "bus/api/topology.h"
+#include "node/replication/recovery/data_origin.h"
+#include "storage/shard/shard.h"
+
+namespace skein::node {
+
+class OriginBoard {
+ public:
+  // The node has a new data set, of unknown origin.
+  void Reset(uint32_t shards);
+  void Set(uint32_t shard, DataOrigin origin);
+  // On the storage shard's thread. While it is being replaced, its previous keys still count: its files have them.
+  void NoteKeys(const storage::Shard& shard);
+  // `snapshot_ms`: when the RDB file was saved from which the primary restarted; 0: there was none.
+  void SetRefusing(uint32_t shard, bool refusing, storage::UnixMillis snapshot_ms = 0);
+  // The primary has answered, and cannot continue this log. At most its first `shared` bytes are also the primary's.
+  // This holds until the next Set.
+  void SetOutdated(uint32_t shard, storage::Lsn shared);
+  // This node has started from an RDB file saved at that time.
+  void SetLoadedSnapshot(storage::UnixMillis saved_ms);
+  void OnTopology(const bus::Topology& topology);
+  // The operator gives the data up, so its origin no longer protects it.
+  void Forget();
+
+  DataOrigin Of(uint32_t shard) const;
+  std::vector<DataOrigin> All() const;
+  bool has_keys() const;
+  bool shard_has_slots() const;
+  // Whether any flow refuses a full synchronization.
+  bool refusing() const;
+  // Whether the refused primary's RDB file may contain every write that this node has received, and later ones.
+  bool PrimaryMayBeNewer() const;
+  storage::UnixMillis loaded_snapshot_ms() const;
+  // Whether the data belongs to a shard other than this node's, or comes from an RDB file of unknown origin.
+  bool foreign(uint32_t shard) const;
+  // For a replica that has not synchronized with its primary since it started or began to follow it: when the data was
+  // last current. Nothing unless the replica may replace the primary with that data.
+  std::optional<int64_t> ElectableAsOf(uint32_t shard) const;
+  // The position with which a log that ends at `end` competes in an election.
+  storage::Lsn RankOf(uint32_t shard, storage::Lsn end) const;
+
+ private:
+  struct Entry {
+    DataOrigin origin;
+    bool has_keys = false, refusing = false;
+    storage::UnixMillis snapshot_ms = 0;  // see SetRefusing
+    std::optional<storage::Lsn> shared;   // see SetOutdated
+  };
+  bool Any(bool Entry::*flag) const;  // under the mutex
+
+  mutable std::mutex mutex_;
+  std::vector<Entry> entries_;  // by storage shard
+  std::string my_id_, shard_id_;
+  storage::UnixMillis loaded_snapshot_ms_ = 0;
+  bool shard_has_slots_ = true, primary_down_ = false;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_REPLICATION_RECOVERY_ORIGIN_BOARD_H_

@@ -1,0 +1,119 @@
+#include "node/replication/recovery/origin_file.h"
+
+#include <pthread.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
+#include "bus/util/quiet_signals.h"
+#include "glog/logging.h"
+#include "node/util/clock.h"
+#include "storage/folder/layout.h"
+
+namespace skein::node {
+namespace {
+
+constexpr char kOriginHeader[] = "skein-data-origin 1";
+constexpr uint64_t kMaxOriginFileSize = 1 << 20;
+
+int64_t UnixOffsetMs() { return ReadClockNanos(CLOCK_REALTIME) / 1'000'000 - ReadMonoMs(); }
+
+std::string FirstReignId(const DataOrigin& origin) {
+  return origin.history.empty() ? std::string() : origin.history.front().IdHex();
+}
+
+bool SameButForTime(const DataOrigin& a, const DataOrigin& b) {
+  return a.shard_id == b.shard_id && a.primary_id == b.primary_id && a.run_id == b.run_id &&
+         FirstReignId(a) == FirstReignId(b);
+}
+
+DataOrigin DecodeOrigin(const std::string& line, const std::vector<storage::Reign>& history, int64_t unix_offset_ms) {
+  const std::vector<std::string> words = absl::StrSplit(line, ' ');
+  int64_t unix_ms = 0;
+  if (words.size() != 5 || !absl::SimpleAtoi(words[4], &unix_ms) || unix_ms < 0) return {};
+  if (std::ranges::find(history, words[3], &storage::Reign::IdHex) == history.end()) return {};
+  return {words[0], words[1], words[2], history, unix_ms - unix_offset_ms};
+}
+
+}  // namespace
+
+std::string EncodeOrigins(const std::vector<DataOrigin>& origins, int64_t unix_offset_ms) {
+  std::string text = absl::StrCat(kOriginHeader, "\n");
+  for (const DataOrigin& origin : origins) {
+    if (!origin.known() || origin.history.empty()) {
+      text += "-\n";
+      continue;
+    }
+    absl::StrAppend(&text, origin.shard_id, " ", origin.primary_id, " ", origin.run_id, " ", FirstReignId(origin), " ",
+                    origin.current_ms + unix_offset_ms, "\n");
+  }
+  return text;
+}
+
+std::vector<DataOrigin> DecodeOrigins(std::string_view text, const std::vector<std::vector<storage::Reign>>& histories,
+                                      int64_t unix_offset_ms) {
+  std::vector<DataOrigin> origins(histories.size());
+  const std::vector<std::string> lines = absl::StrSplit(std::string(text), '\n');
+  if (lines.size() != histories.size() + 2 || lines.front() != kOriginHeader) return origins;
+  for (size_t i = 0; i < origins.size(); ++i) origins[i] = DecodeOrigin(lines[i + 1], histories[i], unix_offset_ms);
+  return origins;
+}
+
+std::vector<DataOrigin> OriginFile::Load(const storage::DataSetOptions& options,
+                                         const std::vector<std::vector<storage::Reign>>& histories) {
+  fs_ = storage::FileSystemOf(options);
+  path_ = storage::JoinPath(options.dir, "data-origin");
+  const absl::StatusOr<std::string> text = fs_->ReadFile(path_, kMaxOriginFileSize);
+  LOG_IF(WARNING, !text.ok() && !absl::IsNotFound(text.status()))
+      << text.status().message() << "; as a replica, this node cannot be elected until it has reached its primary";
+  return DecodeOrigins(text.value_or(""), histories, UnixOffsetMs());
+}
+
+void OriginFile::Save(std::vector<DataOrigin> origins, int64_t period_ms) {
+  const int64_t now = ReadMonoMs();
+  if (std::ranges::equal(origins, saved_, SameButForTime) &&
+      (now - saved_ms_ < period_ms ||
+       std::ranges::equal(origins, saved_, {}, &DataOrigin::current_ms, &DataOrigin::current_ms))) {
+    return;
+  }
+  saved_ = std::move(origins);
+  saved_ms_ = now;
+  const std::lock_guard lock(mutex_);
+  if (stopped_) return;
+  pending_ = EncodeOrigins(saved_, UnixOffsetMs());
+  changed_.notify_one();
+  if (thread_.joinable()) return;
+  const bus::QuietSignals quiet;
+  thread_ = std::thread([this] { Run(); });
+}
+
+void OriginFile::Stop() {
+  {
+    const std::lock_guard lock(mutex_);
+    stopped_ = true;
+  }
+  changed_.notify_one();
+  if (thread_.joinable()) thread_.join();
+}
+
+void OriginFile::Run() {
+  pthread_setname_np(pthread_self(), "data-origin");
+  bool failing = false;
+  std::unique_lock lock(mutex_);
+  while (true) {
+    changed_.wait(lock, [this] { return pending_.has_value() || stopped_; });
+    const std::optional<std::string> text = std::exchange(pending_, std::nullopt);
+    if (!text.has_value()) return;
+    lock.unlock();
+    const absl::Status status = fs_->ReplaceFile(path_, *text);
+    LOG_IF(WARNING, !status.ok() && !failing)
+        << status.message() << "; until this file can be written, a restart may leave this node unable to be elected";
+    failing = !status.ok();
+    lock.lock();
+  }
+}
+
+}  // namespace skein::node

@@ -1,0 +1,59 @@
+// `<dir>/data-origin`, which preserves the origins of the data across a restart. README.md has the format.
+#ifndef SKEIN_NODE_REPLICATION_RECOVERY_ORIGIN_FILE_H_
+#define SKEIN_NODE_REPLICATION_RECOVERY_ORIGIN_FILE_H_
+
+#include <condition_variable>
+#include <cstdint>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <thread>
+#include <vector>
+
+#include "node/replication/recovery/data_origin.h"
+#include "storage/base/file.h"
+#include "storage/folder/options.h"
+
+namespace skein::node {
+
+// `unix_offset_ms` is Unix time minus CLOCK_MONOTONIC.
+std::string EncodeOrigins(const std::vector<DataOrigin>& origins, int64_t unix_offset_ms);
+// One origin for each of the logs whose `histories` are given. It is unknown unless `text` describes that log.
+std::vector<DataOrigin> DecodeOrigins(std::string_view text, const std::vector<std::vector<storage::Reign>>& histories,
+                                      int64_t unix_offset_ms);
+
+class OriginFile {
+ public:
+  OriginFile() = default;
+  ~OriginFile() { Stop(); }
+  OriginFile(const OriginFile&) = delete;
+  OriginFile& operator=(const OriginFile&) = delete;
+
+  // Once, before Save. Waits for the disk. A missing or damaged file gives unknown origins.
+  std::vector<DataOrigin> Load(const storage::DataSetOptions& options,
+                               const std::vector<std::vector<storage::Reign>>& histories);
+  // Loop 0. Writes in the background: at once if an origin has changed, and every `period_ms` if only its time has.
+  void Save(std::vector<DataOrigin> origins, int64_t period_ms);
+  // Completes the last write. Later calls of Save do nothing.
+  void Stop();
+
+ private:
+  void Run();
+
+  storage::FileSystem* fs_ = nullptr;
+  std::string path_;
+  // What Save last queued, and when.
+  std::vector<DataOrigin> saved_;
+  int64_t saved_ms_ = 0;
+
+  std::mutex mutex_;
+  std::condition_variable changed_;
+  std::optional<std::string> pending_;  // a newer text replaces it
+  bool stopped_ = false;
+  std::thread thread_;  // started by the first write
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_REPLICATION_RECOVERY_ORIGIN_FILE_H_

@@ -1,0 +1,23 @@
+#include "node/replication/send/database_check.h"
+
+#include <algorithm>
+
+#include "fmt/format.h"
+
+namespace skein::node {
+
+absl::Status CheckReplicaDatabases(const bus::Topology* topology, const LogsyncRequest& replica) {
+  // A replica serves only its restarted primary, which may have fewer databases.
+  if (topology == nullptr || !topology->me().primary || topology->me().databases == 1 ||
+      replica.kind == LogsyncRequest::Kind::kAsk) {
+    return absl::OkStatus();
+  }
+  const uint32_t needed = topology->me().databases;
+  const auto member = std::ranges::find(topology->nodes, replica.replica_id, &bus::TopologyNode::id);
+  if (member != topology->nodes.end() && member->databases >= needed) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      fmt::format("ERR LOGSYNC: the primary has {} databases: {}set cluster-databases to at least that on the replica",
+                  needed, replica.anonymous() ? "upgrade, and " : ""));
+}
+
+}  // namespace skein::node

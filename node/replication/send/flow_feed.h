@@ -1,0 +1,81 @@
+// What a flow's primary sends out of its files, or as a snapshot: a thread that waits for the disk, the shard and the
+// socket, so that no loop does. The connection is lent to it as long as it runs.
+#ifndef SKEIN_NODE_REPLICATION_SEND_FLOW_FEED_H_
+#define SKEIN_NODE_REPLICATION_SEND_FLOW_FEED_H_
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <thread>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "node/replication/send/flow_spill.h"
+#include "node/replication/wire/flow_channel.h"
+#include "storage/base/types.h"
+#include "storage/follow/flows.h"
+
+namespace skein::node {
+
+class FlowFeed {
+ public:
+  struct Job {
+    uint32_t shard = 0;
+    // Records from `from` up to `to`, where one ends and which the log has reached; else a snapshot.
+    bool records = false;
+    storage::Lsn from = 0, to = 0;
+    FlowSpill* spill = nullptr;  // if set, the records are all that it has or gets; it outlives the feed
+    std::string head;            // is sent first
+    int64_t timeout_ms = 60'000;
+    // Of a snapshot: where it waits for a slow replica, and what the log calls that replica.
+    std::string dir, name;
+    // Where the snapshot has begun (the shard's thread). Not called once the feed is gone.
+    std::function<void(storage::Lsn)> on_begin;
+    // From the thread, as the last thing it does but for ending: up to where the replica has been told everything. An
+    // error: nothing more can be sent, except NotFound: the files do not reach back, and nothing has been sent.
+    std::function<void(absl::StatusOr<storage::Lsn>)> done;
+  };
+
+  FlowFeed(FlowChannel* channel, storage::Flows* flows, Job job);
+  // Cancels, and waits for the thread, which ends with the read that it is in.
+  ~FlowFeed();
+  FlowFeed(const FlowFeed&) = delete;
+  FlowFeed& operator=(const FlowFeed&) = delete;
+  // The thread ends soon, and says so by `done`. Any thread.
+  void Cancel();
+  // Goes on with records from the files up to `to`, unless it has just ended. Not with a spill. Any thread.
+  void Extend(storage::Lsn to) { to_.store(to); }
+  bool extended() const { return to_.load() != job_.to; }
+
+ private:
+  void Run();
+  // Opens records_ at `from`, unless it is open.
+  absl::Status OpenFiles(storage::Lsn from);
+  absl::StatusOr<storage::Lsn> SendRecords();
+  absl::StatusOr<storage::Lsn> SendFromFiles();
+  absl::StatusOr<storage::Lsn> SendFromSpill();
+  absl::StatusOr<storage::Lsn> SendSnapshot();
+  absl::Status Write(std::string_view bytes) { return channel_->WriteAll(bytes, job_.timeout_ms, cancelled_); }
+  absl::Status WriteHead();
+  absl::Status WriteSnapshot(storage::SnapshotStream& stream, const std::atomic<storage::Lsn>& begun);
+  absl::Status WriteRecords(storage::Lsn lsn, std::string_view bytes);
+
+  FlowChannel* const channel_;
+  storage::Flows* const flows_;
+  const Job job_;
+  std::atomic<storage::Lsn> to_;
+  std::atomic<bool> cancelled_{false};
+  std::mutex mutex_;
+  // Changed by the thread, with the mutex.
+  storage::SnapshotStream* stream_ = nullptr;  // while it is read
+  std::unique_ptr<storage::LogFeed> records_;
+  std::thread thread_;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_REPLICATION_SEND_FLOW_FEED_H_

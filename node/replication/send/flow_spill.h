@@ -1,0 +1,64 @@
+// The records that wait for a synchronizing replica of a primary without an AOF: a queue in a SpillFile.
+//
+// The loop adds to it, its own thread writes the file, and a FlowFeed reads it. If the disk refuses or falls behind,
+// the records stay in the backlog, within its limits.
+#ifndef SKEIN_NODE_REPLICATION_SEND_FLOW_SPILL_H_
+#define SKEIN_NODE_REPLICATION_SEND_FLOW_SPILL_H_
+
+#include <atomic>
+#include <condition_variable>
+#include <cstdint>
+#include <deque>
+#include <mutex>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "node/replication/send/spill_file.h"
+#include "storage/log/backlog.h"
+
+namespace skein::node {
+
+class FlowSpill {
+ public:
+  // The file is created in `dir`. `name` starts the log messages.
+  FlowSpill(std::string dir, std::string name);
+  // Cancels, and waits for the thread.
+  ~FlowSpill();
+  FlowSpill(const FlowSpill&) = delete;
+  FlowSpill& operator=(const FlowSpill&) = delete;
+
+  // Takes bytes from the cursor and advances it, or leaves them. Never waits for the disk. The cursor's thread.
+  void Take(storage::Backlog::Cursor* cursor);
+  // The oldest bytes that have not been read. Empty if there are none: it is then exhausted, and takes no more.
+  // Cancelled after Cancel. One thread, which may wait for the disk.
+  absl::Status Read(std::vector<char>* bytes);
+
+  // ---- Any thread
+  void Cancel();
+  bool exhausted() const { return exhausted_.load(); }
+  // The file's space has been freed, so the destructor does not wait.
+  bool ended() const { return ended_.load(); }
+
+ private:
+  void Run();
+
+  const std::string name_;
+  SpillFile file_;
+  std::atomic<bool> exhausted_{false}, ended_{false};
+
+  std::mutex mutex_;  // guards the following, and changes of exhausted_
+  std::condition_variable changed_;
+  uint64_t read_ = 0, written_ = 0;      // offsets in the file
+  std::deque<std::vector<char>> queue_;  // follows what is in the file
+  uint64_t queued_bytes_ = 0;
+  bool writing_ = false;  // the front of the queue
+  bool refused_ = false, cancelled_ = false;
+
+  std::thread thread_;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_REPLICATION_SEND_FLOW_SPILL_H_

@@ -1,0 +1,49 @@
+// The primary's end of a flow whose replica has named a term: it records the replica's confirmations and sends probes.
+#ifndef SKEIN_NODE_REPLICATION_SEND_QUORUM_FLOW_H_
+#define SKEIN_NODE_REPLICATION_SEND_QUORUM_FLOW_H_
+
+#include <algorithm>
+#include <cstdint>
+#include <memory>
+#include <string>
+
+#include "node/shards/copy_board.h"
+#include "storage/base/types.h"
+
+namespace skein::node {
+
+class QuorumFlow {
+ public:
+  QuorumFlow(std::shared_ptr<CopyProgress> progress, uint32_t shard);
+
+  // Whether records are sent from memory, so that the replica's answers are read.
+  void SetConnected(bool connected);
+  void OnLeft() { progress_->left.store(true); }
+  void OnDurable(storage::Lsn lsn);
+  // False if no such probe was sent.
+  bool OnProbeAnswer(uint64_t probe);
+  // Notes whether the replica makes progress. `end`: of the primary's log.
+  void Watch(storage::Lsn end, int64_t now_ms);
+
+  void Probe(uint64_t number) { wanted_probe_ = std::max(wanted_probe_, number); }
+  bool probe_due() const { return wanted_probe_ > sent_probe_; }
+  // The frame of the probe that is due.
+  std::string TakeProbe();
+
+ private:
+  // Something that the replica has to reach.
+  struct Debt {
+    uint64_t reached = 0;
+    int64_t since_ms = -1;  // since when it has neither reached the goal nor come closer; -1: it has reached it
+    void Update(uint64_t now_reached, uint64_t goal, int64_t now_ms);
+  };
+
+  const std::shared_ptr<CopyProgress> progress_;
+  CopyProgress::Shard& shard_;
+  uint64_t wanted_probe_ = 0, sent_probe_ = 0, answered_probe_ = 0;
+  Debt records_, probes_;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_REPLICATION_SEND_QUORUM_FLOW_H_

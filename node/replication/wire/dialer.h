@@ -1,0 +1,45 @@
+// Opens a TCP connection, with TLS if asked, without ever blocking. Replication drives it from an event loop, and
+// migration from a thread that waits.
+#ifndef SKEIN_NODE_REPLICATION_WIRE_DIALER_H_
+#define SKEIN_NODE_REPLICATION_WIRE_DIALER_H_
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "absl/status/statusor.h"
+#include "bus/tls/tls.h"
+#include "node/replication/wire/flow_channel.h"
+
+namespace skein::node {
+
+class Dialer {
+ public:
+  // What to wait for before the next Advance.
+  enum class Next : uint8_t { kDone, kReadable, kWritable };
+
+  static bool IsAddress(const std::string& host);
+
+  // `ip` is the numeric address of `host`, and `tls` null for plain TCP.
+  Dialer(std::string host, std::string ip, std::string port, bus::TlsContextPtr tls)
+      : host_(std::move(host)), ip_(std::move(ip)), port_(std::move(port)), tls_(std::move(tls)) {}
+
+  // Unavailable: the address cannot be reached, or refuses the connection.
+  absl::StatusOr<Next> Advance();
+  // After the first Advance.
+  int fd() const { return channel_->fd(); }
+  // After kDone.
+  std::unique_ptr<FlowChannel> TakeChannel() { return std::move(channel_); }
+
+ private:
+  absl::StatusOr<Next> Connect();
+
+  const std::string host_, ip_, port_;
+  const bus::TlsContextPtr tls_;
+  std::unique_ptr<FlowChannel> channel_;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_REPLICATION_WIRE_DIALER_H_

@@ -1,0 +1,95 @@
+// The handshake of a flow: the words of LOGSYNC and of its answer. Pure. node/replication/PROTOCOL.md has the words.
+#ifndef SKEIN_NODE_REPLICATION_WIRE_LOGSYNC_H_
+#define SKEIN_NODE_REPLICATION_WIRE_LOGSYNC_H_
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "node/api/call.h"
+#include "storage/base/types.h"
+#include "storage/log/effect.h"
+#include "storage/log/record.h"
+
+namespace skein::node {
+
+inline constexpr uint32_t kFlowVersion = 6;
+inline constexpr uint32_t kOldestFlowVersion = 1;
+// From this version on, a member of a cluster identifies itself by its node ID.
+inline constexpr uint32_t kNodeIdFlowVersion = 4;
+// From this version on, a restarted primary can compare its RDB file with that of a replica.
+inline constexpr uint32_t kSavedPositionFlowVersion = 6;
+// From this version on, a replica accepts use hints.
+inline constexpr uint32_t kUseHintsFlowVersion = 6;
+// The highest record level (storage/log/effect.h) that a replica of this version can read.
+inline uint8_t LevelOf(uint32_t flow_version) {
+  static_assert(storage::kEffectLevel == 4, "a new level needs a new flow version; versions 3 and 4 read level 2");
+  if (flow_version >= 6) return 4;
+  return static_cast<uint8_t>(flow_version == 5 ? 3 : std::min<uint32_t>(flow_version - 1, 2));
+}
+
+inline std::string ReplicaTooOld(uint8_t needed_level) {
+  return std::string("ERR LOGSYNC: upgrade this replica first: it cannot load the primary's ")
+      .append(storage::KeysOfLevel(needed_level));
+}
+
+// What a replica says of itself and of one of its shards.
+struct LogsyncRequest {
+  uint32_t version = kFlowVersion;
+  std::string replica_id;  // 40 hex digits: the same for all flows of a replica
+  std::string ip;          // announced; empty: where the connection comes from
+  uint16_t port = 0;       // of its clients
+  uint32_t shard = 0, shards = 1, databases = 16;
+  enum class Kind : uint8_t {
+    kWhole,     // it has what its log says
+    kPart,      // what it has is a part of a snapshot, nothing of it counts
+    kAsk,       // it only wants to be told what the log here is
+    kFailover,  // it is this node's primary, and asks it to take over if its log reaches `end`
+  } kind = Kind::kWhole;
+  // Under write-commit quorum: the term of the replica's configuration, and the ID of its data. Else 0.
+  uint64_t term = 0, copy = 0;
+  storage::Lsn end = 0;
+  std::vector<storage::Reign> history;
+
+  // Whether `replica_id` says nothing about which member of a cluster this is.
+  bool anonymous() const { return version < kNodeIdFlowVersion; }
+};
+
+// argv[0] included. Not more words than a client may send before AUTH, so that it is told what is missing.
+std::vector<std::string> EncodeLogsync(const LogsyncRequest& request);
+// The error's message is the error reply's text, code included.
+absl::StatusOr<LogsyncRequest> DecodeLogsync(Args argv);
+
+// The words of a handshake as they are sent.
+std::string EncodeCommand(const std::vector<std::string>& words);
+
+struct LogsyncAnswer {
+  enum class Kind : uint8_t {
+    kContinue,  // records from the replica's end on
+    kFull,      // a snapshot, then records
+    kParted,    // nothing more: the replica has records past `common` that this log has not. It comes back without them
+    kShape,     // nothing more: the data set here has other numbers of shards or databases. It comes back with these
+    kKnows,     // nothing more: where this log ends, and its history; it was asked for nothing else
+  } kind = Kind::kContinue;
+  uint32_t version = kFlowVersion;
+  storage::Lsn common = 0;             // kParted
+  uint32_t shards = 0, databases = 0;  // kShape
+  storage::Lsn end = 0;                // kKnows, and the history
+  std::vector<storage::Reign> history;
+  std::string follows;  // kKnows: the node in the cluster that it follows, 40 hex digits; empty: none
+  // kKnows, from version 4: when the RDB file was saved from which the node started without a history; 0: none.
+  storage::UnixMillis snapshot_ms = 0;
+  std::string primary_id;  // 40 hex digits
+};
+// A line without its end, as a status reply holds it.
+std::string EncodeAnswer(const LogsyncAnswer& answer);
+absl::StatusOr<LogsyncAnswer> DecodeAnswer(std::string_view line);
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_REPLICATION_WIRE_LOGSYNC_H_
