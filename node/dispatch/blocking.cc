@@ -224,7 +224,7 @@ void Blocking::Review() {
         if (!Sharded(config) && work.may_write() && !gate.is_primary()) {
           refusal.Error(kStateChanged);
         } else {
-          gate.PassesRouting(work.slot, *work.spec, work.caller, config, &refusal);
+          gate.CheckRouting(work.slot, *work.spec, work.caller, config, &refusal);
         }
       }
       if (error.empty()) continue;

@@ -126,7 +126,7 @@ Outcome Dispatcher::ExecuteOnShard(ClientSession& s, Prepared& p, Args argv) {
       return Outcome::kStop;
     }
     parts_.blocking->Serve(host);
-    reply.End(p.info, done.how == WorkResult::kRan, {&done.point, 1});
+    reply.End(p.info, {&done.point, 1}, done.refusal);
   }
   parts_.blocking->SendAnswers();
   return Outcome::kDone;
@@ -160,8 +160,11 @@ Outcome Dispatcher::ExecuteOnSession(ClientSession& s, Prepared& p, Args argv) {
   // Whatever else is refused, a script can be ended.
   const bool kills = (spec.flags & kFlagAllowBusy) != 0 && (spec.acl & kAclScripting) != 0;
   const WriteGate& gate = parts_.home->gate();
-  if (gate.guard.any() && !kills && !gate.PassesGuard(spec, WriteGate::Target::kNoShard, reply.writer())) {
-    reply.End(p.info, /*executed=*/false);
+  const RefusalKind refusal = gate.guard.any() && !kills
+                                  ? gate.CheckGuard(spec, WriteGate::Target::kNoShard, reply.writer())
+                                  : RefusalKind::kNone;
+  if (IsRefusal(refusal)) {
+    reply.End(p.info, {}, refusal);
     return Outcome::kDone;
   }
   Call call = parts_.executor->CallOf(spec, argv, reply.writer(), caller);
@@ -174,7 +177,7 @@ Outcome Dispatcher::ExecuteOnSession(ClientSession& s, Prepared& p, Args argv) {
     reply.EndDeferred(p.info);
     return Outcome::kStop;
   }
-  reply.End(p.info, /*executed=*/true, points);
+  reply.End(p.info, points);
   return Outcome::kDone;
 }
 
@@ -228,7 +231,7 @@ Outcome Dispatcher::RunUnit(ClientSession& s, Prepared& p, const ShardWork& work
   }
   s.st.asking = false;
   parts_.blocking->ServeHeld();
-  reply.End(p.info, admitted.how == WorkResult::kRan, points);
+  reply.End(p.info, points, admitted.refusal);
   return Outcome::kDone;
 }
 

@@ -55,15 +55,15 @@ class Responder {
     ReplyWriter* writer() { return &writer_; }
     size_t start() const { return start_; }
 
-    // `executed` false: it was refused before it started.
-    void End(CommandInfo* info, bool executed, std::span<const LogPoint> points = {}) {
+    void End(CommandInfo* info, std::span<const LogPoint> points = {}, RefusalKind refusal = RefusalKind::kNone) {
+      const bool executed = !IsRefusal(refusal);
       responder_.connections_->limits().Settle(s_, budget_, writer_);
       responder_.Count(s_, info, executed, start_, mode_);
       responder_.meter_->NoteReply(executed, s_.replies()->size() - start_);
       Commit();
       responder_.commits_->Hold(s_, start_, points);
       if (!executed) [[unlikely]]
-        responder_.commits_->HoldRefusal(s_, start_);
+        responder_.commits_->HoldRefusal(s_, start_, refusal);
     }
     // The command has started, and answers later.
     void EndDeferred(CommandInfo* info) {
@@ -99,7 +99,7 @@ class Responder {
     s.st.asking = false;
     Reply reply(this, s, s.caller());
     reply.writer()->Error(error);
-    reply.End(p.info, /*executed=*/true);
+    reply.End(p.info);
     return Outcome::kDone;
   }
 

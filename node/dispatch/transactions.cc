@@ -111,7 +111,7 @@ Outcome Transactions::Execute(ClientSession& s, Prepared& p, Args argv) {
   Responder::Reply reply(responder_, s, caller);
   meter_->Show(p.spec(), caller, argv);
   reply.writer()->Ok();
-  reply.End(p.info, /*executed=*/true);
+  reply.End(p.info);
   return Outcome::kDone;
 }
 
@@ -135,8 +135,8 @@ Outcome Transactions::Watch(ClientSession& s, Prepared& p, Args argv) {
   const ShardWork work{&p.spec(), &JudgedAs(0), s.caller(), argv, nullptr, slot, keys.size() > 1};
   Responder::Reply reply(responder_, s, work.caller);
   s.st.asking = false;
-  const bool served = executor_->MayServe(work, host, reply.writer());
-  if (served) {
+  const RefusalKind refusal = executor_->CheckServes(work, host, reply.writer());
+  if (!IsRefusal(refusal)) {
     Transaction& t = Of(s);
     if (t.watch_id == 0) {
       t.watch_id = ++watches_ * loop_->loops().count() + loop_->index();
@@ -151,7 +151,7 @@ Outcome Transactions::Watch(ClientSession& s, Prepared& p, Args argv) {
     executor_->PointOf(host, storage::kNoSlot, host.shard()->End(), /*write=*/false);
     reply.writer()->Ok();
   }
-  reply.End(p.info, served);
+  reply.End(p.info, {}, refusal);
   return Outcome::kDone;
 }
 
@@ -176,9 +176,9 @@ Outcome Transactions::Queue(ClientSession& s, Prepared& p, Args argv) {
   } else if ((spec.flags & kFlagNoMulti) != 0) {
     refusal.Error("ERR Command not allowed inside a transaction");
   } else if (gate.Redirects(spec.flags, s.caller(), config, &refusal) ||
-             (p.key_index >= 0 && !gate.PassesRouting(p.slot, spec, s.caller(), config, &refusal)) ||
+             (p.key_index >= 0 && IsRefusal(gate.CheckRouting(p.slot, spec, s.caller(), config, &refusal))) ||
              (!channels.empty() && !gate.ServesChannels(storage::KeySlot(channels[0]), s.caller(), config, &refusal)) ||
-             (gate.guard.any() && !gate.PassesGuard(spec, WriteGate::Target::kNoShard, &refusal))) {
+             (gate.guard.any() && IsRefusal(gate.CheckGuard(spec, WriteGate::Target::kNoShard, &refusal)))) {
     // They have written the error.
   } else if ((spec.flags & kFlagDenyOom) != 0 && memory_->Exhausted()) {
     refusal.Error(kOutOfMemory);
@@ -304,13 +304,15 @@ Outcome Transactions::Run(ClientSession& s, Prepared& p, Args argv, const Plan& 
   Responder::Reply reply(responder_, s, work.caller);
   const bool served = plan.channel_slot == storage::kNoSlot ||
                       home_->gate().ServesChannels(plan.channel_slot, work.caller, loop_->config(), reply.writer());
-  const ShardDone admitted =
-      served ? executor_->BeginUnit(work, plan.hosts, reply.writer()) : ShardDone{WorkResult::kRefused};
+  const ShardDone admitted = served ? executor_->BeginUnit(work, plan.hosts, reply.writer())
+                                    : ShardDone{WorkResult::kRefused, RefusalKind::kReroute};
   if (admitted.how == WorkResult::kNoRoom) return responder_->Park(s, Park::kProgress);
   if (admitted.how == WorkResult::kRefused) {
     SayDiscarded(&s.out, reply.start());
     Discard(s);
-    reply.End(p.info, /*executed=*/false, {&admitted.point, 1});
+    // READONLY and MASTERDOWN have become EXECABORT.
+    reply.End(p.info, {&admitted.point, 1},
+              admitted.refusal == RefusalKind::kNotPrimary ? RefusalKind::kOther : admitted.refusal);
     return Outcome::kDone;
   }
 
@@ -325,7 +327,7 @@ Outcome Transactions::Run(ClientSession& s, Prepared& p, Args argv, const Plan& 
   blocking_->ServeHeld();
   if (rest == nullptr) {
     Discard(s);
-    reply.End(p.info, /*executed=*/true, points);
+    reply.End(p.info, points);
     return Outcome::kDone;
   }
 

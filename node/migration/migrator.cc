@@ -222,7 +222,7 @@ ShardDone Migrator::DeleteTaken(const Job& job, ShardHost& host) {
   }
   const storage::Lsn end = shard.End();
   const uint16_t slot = Sharded(loop_->config()) ? job.slot : storage::kNoSlot;
-  return {WorkResult::kRan, parts_.executor->PointOf(host, slot, end, /*write=*/end != 0)};
+  return {WorkResult::kRan, RefusalKind::kNone, parts_.executor->PointOf(host, slot, end, /*write=*/end != 0)};
 }
 
 void Migrator::Answer(const Job& job, std::string_view bytes, const ShardDone& done) {

@@ -42,7 +42,7 @@ struct Barrier {
   uint32_t replies;
   uint64_t since;  // ReadCycles, about when the first of them was made
   bool write;      // they answer writes; set only where that matters: min-replicas-to-write and write-commit quorum
-  bool quorum = false;         // see LogPoint
+  bool fenced = false;         // see LogPoint
   bool follows_write = false;  // the reply of a write was still held back when they were made
   bool refusal = false;        // see CommitQueue::HoldRefusal
   uint64_t probe = 0;          // that the in-sync copies must also have answered; 0: none

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "node/api/refusals.h"
-#include "node/config/check.h"
 #include "storage/base/runbook.h"
 
 namespace skein::node {
@@ -25,7 +24,7 @@ CommitQueue::CommitQueue(EventLoop* loop, Node* node, ShardLocks* locks, HomeSha
 void CommitQueue::Reset() {
   waits_.Reset(probe_queue() + 1);
   failures_.assign(shards_.count(), std::string());
-  replica_commit_.Reset(shards_.count());
+  points_.Reset(shards_.count());
   for (ClientSession* s : connections_->sessions()) {
     CHECK(s->barriers.empty());
     s->wrote.clear();
@@ -38,9 +37,7 @@ void CommitQueue::Reset() {
 void CommitQueue::Configure() {
   const Config& config = loop_->config();
   logged_ = config.appendonly && node_->data().logged();
-  const bool governed = home_->routing().governed();
-  for_disk_ = governed || EffectiveCommit(config) != WriteCommit::kMemory;
-  for_replica_ = governed || WaitsForReplicas(config);
+  points_.Configure(config);
   // What waits may have to wait for something else now.
   waits_.LookAgain();
   if (config.appendonly) return;
@@ -55,50 +52,32 @@ void CommitQueue::Configure() {
 }
 
 void CommitQueue::OnTopology(const bus::Topology& topology) {
-  if (quorum_.Deposes(topology)) {
-    ReleaseDurable();
-    FailUnconfirmed(kDeposed);
-  }
-  quorum_.Apply(topology, shards_.count());
-  // These clients cannot look for a new primary while they wait here.
-  if (Unsharded(loop_->config()) && quorum_.governs() && !quorum_.deposed() && !topology.quorum.stopped.empty()) {
-    ReleaseDurable();
-    FailUnconfirmed(kQuorumOverdue);
-  }
+  const auto fail = [this](CommitFailure why) {
+    if (why) ReleaseDurable();
+    FailUnconfirmed(why);
+  };
+  fail(fence_.Preview(topology));
+  const CommitFailure stopped = fence_.Apply(topology, shards_.count());
+  points_.Configure(loop_->config());
+  fail(stopped);
   if (!waits_.empty()) waits_.LookAgain();
 }
 
-// ---- The commit point
-
-ReplicaCommit::Rules CommitQueue::Rules() const {
+CommitInputs CommitQueue::Inputs() const {
   const bus::Bus* const bus = node_->bus();
   const int64_t now = loop_->now_mono_ms();
-  return {.now_ms = now,
-          .patience_ms = ReplicaPatienceMs(loop_->config().cluster_node_timeout),
+  return {.acks = &shards_.acks(),
+          .now_ms = now,
+          .node_timeout_ms = loop_->config().cluster_node_timeout,
           .min_replicas = loop_->config().min_replicas_to_write,
-          .has_lease = bus == nullptr || bus->writable_until_ms() > now};
-}
-
-storage::Lsn CommitQueue::Committed(uint32_t shard, const storage::Log& log) {
-  storage::Lsn here = for_disk_ ? log.durable() : log.written();
-  if (quorum_.governs()) [[unlikely]] {
-    here = quorum_.Confirmed(shard, here);
-    // Only until enough replicas are in sync, as after the mode is switched on.
-    if (!counts_replicas()) return here;
-  }
-  if (!for_replica_ || home_->gate().guard.replica) return here;
-  return replica_commit_.Confirmed(shards_.acks(), Rules(), shard, here);
+          .has_lease = bus == nullptr || bus->writable_until_ms() > now,
+          .is_replica = home_->gate().guard.replica};
 }
 
 LogWaits::Reached CommitQueue::ReachedOf(uint32_t shard) {
-  if (shard == probe_queue()) return {.committed = quorum_.AnsweredProbe(), .durable = 0};
+  if (shard == probe_queue()) return {.committed = fence_.AnsweredProbe(), .durable = 0};
   const storage::Log& log = *this->log(shard);
   return {.committed = Committed(shard, log), .durable = log.durable()};
-}
-
-bool CommitQueue::EnoughReplicasHave(uint32_t shard, storage::Lsn lsn) {
-  return !counts_replicas() ||
-         replica_commit_.Received(shards_.acks(), loop_->config().min_replicas_to_write, shard) >= lsn;
 }
 
 // ---- Holding and releasing
@@ -107,7 +86,7 @@ void CommitQueue::HoldSeveral(ClientSession& s, size_t begin, std::span<const Lo
   // The reply is that of a write even if the storage shard that fails it was only read.
   const bool write = std::ranges::any_of(points, &LogPoint::write);
   for (LogPoint point : points) {
-    if (point.quorum || wants_quorum()) point.write = write;
+    if (point.fenced || points_.reports_doubt()) point.write = write;
     if (point.wrote != 0) NoteWrite(s, point);
     if (point.need != 0) AddBarrier(s, begin, s.out.size(), point, /*may_merge=*/false);
   }
@@ -115,20 +94,20 @@ void CommitQueue::HoldSeveral(ClientSession& s, size_t begin, std::span<const Lo
 
 void CommitQueue::AddBarrier(ClientSession& s, size_t begin, size_t end, const LogPoint& point, bool may_merge) {
   if (s.exec != nullptr) [[unlikely]]
-    return s.exec->points.push_back({point.shard, point.write, point.quorum, point.need});
+    return s.exec->points.push_back({point.shard, point.write, point.fenced, point.need});
   if (begin >= end) return;
   const uint32_t shard = point.shard;
-  const bool write = point.write && (counts_replicas() || point.quorum || wants_quorum());
+  const bool write = point.write && (point.fenced || points_.separates_writes());
   // A record that every copy has taken proves as much as a probe.
-  const uint64_t probe = point.quorum && point.probes && point.wrote == 0 ? quorum_.RequestProbe() : 0;
+  const uint64_t probe = point.fenced && point.probes && point.wrote == 0 ? fence_.RequestProbe() : 0;
   const uint64_t from = s.out_base + begin, to = s.out_base + end;
   if (may_merge && !s.barriers.empty()) {
     Barrier& last = s.barriers.back();
     // (Not where several shards' barriers stand over the same bytes.)
     const bool alone = s.barriers.size() < 2 || s.barriers[s.barriers.size() - 2].begin != last.begin;
     // A barrier that is being timed must not grow for ever.
-    const bool timed = point.quorum && s.gate == Gate::kQueue && s.barriers.size() == 1;
-    if (last.shard == shard && last.end == from && last.write == write && last.quorum == point.quorum && alone &&
+    const bool timed = point.fenced && s.gate == Gate::kQueue && s.barriers.size() == 1;
+    if (last.shard == shard && last.end == from && last.write == write && last.fenced == point.fenced && alone &&
         !timed && !last.refusal) {
       // The same batch, the same write or sync.
       last.end = to;
@@ -140,11 +119,11 @@ void CommitQueue::AddBarrier(ClientSession& s, size_t begin, size_t end, const L
   }
   storage::Log* const log = this->log(shard);
   if (log == nullptr) return;
-  if (point.wrote == 0 && probe == 0 && !(point.quorum && quorum_.deposed()) && Committed(shard, *log) >= point.need &&
-      (!write || EnoughReplicasHave(shard, point.need))) {
+  if (point.wrote == 0 && probe == 0 && !(point.fenced && fence_.deposed()) && Committed(shard, *log) >= point.need &&
+      !(write && points_.CheckWrite(shard, point.need))) {
     return;
   }
-  Barrier barrier{from, to, point.need, shard, 1, loop_->latest_cycles(), write, point.quorum};
+  Barrier barrier{from, to, point.need, shard, 1, loop_->latest_cycles(), write, point.fenced};
   barrier.probe = probe;
   PushBarrier(s, barrier);
   // The loop that has appended it may be busy.
@@ -159,14 +138,10 @@ void CommitQueue::PushBarrier(ClientSession& s, Barrier barrier) {
   held_.push_back(s.st.id);
 }
 
-void CommitQueue::HoldRefusal(ClientSession& s, size_t begin) {
-  if (!quorum_.governs() || quorum_.deposed() || log(0) == nullptr) return;
+void CommitQueue::HoldRefusal(ClientSession& s, size_t begin, RefusalKind refusal) {
+  if (!fence_.active() || fence_.deposed() || log(0) == nullptr) return;
   if (s.refusal_awaits.has_value() || s.exec != nullptr || begin >= s.out.size()) return;
-  const std::string_view reply = s.out.view().substr(begin);
-  const auto has_code = [reply](std::string_view code) { return reply.starts_with(code); };
-  const bool elsewhere = home_->routing().unsharded() ? has_code("-READONLY ") || has_code("-MASTERDOWN ")
-                                                      : has_code("-MOVED ") || has_code("-CLUSTERDOWN ");
-  if (!elsewhere && !has_code("-TRYAGAIN ")) return;
+  if (refusal != (home_->routing().unsharded() ? RefusalKind::kNotPrimary : RefusalKind::kReroute)) return;
   Barrier barrier{s.out_base + begin, s.out_base + s.out.size(), 0, 0, 1, loop_->latest_cycles(), /*write=*/false};
   barrier.refusal = true;
   PushBarrier(s, barrier);
@@ -175,7 +150,7 @@ void CommitQueue::HoldRefusal(ClientSession& s, size_t begin) {
 
 void CommitQueue::UpdateRefusal(ClientSession& s) {
   const auto pending = [this](const Barrier& b) {
-    return b.write && b.quorum && (quorum_.deposed() || Committed(b.shard, *log(b.shard)) < b.lsn);
+    return b.write && b.fenced && (fence_.deposed() || Committed(b.shard, *log(b.shard)) < b.lsn);
   };
   uint32_t& last = *s.refusal_awaits;
   last = std::min(last, static_cast<uint32_t>(s.barriers.size() - 1));
@@ -183,7 +158,7 @@ void CommitQueue::UpdateRefusal(ClientSession& s) {
   Barrier& refusal = s.barriers.front();
   refusal.shard = s.barriers[last].shard;
   refusal.lsn = last != 0 ? s.barriers[last].lsn : 0;
-  refusal.quorum = last != 0;
+  refusal.fenced = last != 0;
 }
 
 void CommitQueue::ReleaseHeld() {
@@ -211,28 +186,29 @@ void CommitQueue::PassBarriers(ClientSession& s, bool waited) {
     if (b.refusal) [[unlikely]]
       UpdateRefusal(s);
     const storage::Lsn committed = Committed(b.shard, *log(b.shard));
-    const bool probed = b.probe == 0 || quorum_.AnsweredProbe() >= b.probe;
-    if (b.quorum && quorum_.deposed()) {
-      FailBarriers(s, kDeposed, [](const Barrier& other) { return other.quorum; });
-    } else if (committed >= b.lsn && b.write && !EnoughReplicasHave(b.shard, b.lsn)) {
+    const bool probed = b.probe == 0 || fence_.AnsweredProbe() >= b.probe;
+    const CommitFailure rejected = b.write && committed >= b.lsn ? points_.CheckWrite(b.shard, b.lsn) : CommitFailure();
+    if (b.fenced && fence_.deposed()) {
+      FailBarriers(s, fence_.deposed(), [](const Barrier& other) { return other.fenced; });
+    } else if (rejected) {
       // No replica is left to wait for. Later writes fail together with this one, unless they may still be confirmed.
-      FailBarriers(s, kTooFewConfirmed, [shard = b.shard, committed](const Barrier& other) {
+      FailBarriers(s, rejected, [shard = b.shard, committed](const Barrier& other) {
         return other.shard == shard && other.write && other.lsn <= committed;
       });
     } else if (committed >= b.lsn && probed) {
       if (waited) {
         const double nanos = loop_->rate().Nanos(now - b.since);
         loop_->stats().commit_waits.Add(static_cast<uint64_t>(nanos), b.replies);
-        loop_->latency_monitor().Note(for_replica_ ? LatencyEvent::kReplicaWait : LatencyEvent::kSyncWait,
+        loop_->latency_monitor().Note(awaits_replicas() ? LatencyEvent::kReplicaWait : LatencyEvent::kSyncWait,
                                       static_cast<int64_t>(nanos / 1'000'000));
       }
       if (b.refusal) s.refusal_awaits.reset();
       s.barriers.Pop();
-    } else if (committed < b.lsn && !failures_[b.shard].empty()) {
+    } else if (committed < b.lsn && FailureOf(b.shard)) {
       FailBarriers(s, b.shard);
     } else {
       committed >= b.lsn ? waits_.AddReply(probe_queue(), b.probe, s.st.id) : waits_.AddReply(b.shard, b.lsn, s.st.id);
-      if (for_replica_) ExpectAcks(/*now=*/false);  // before the log is looked at once more (log_waits.h)
+      if (awaits_replicas()) ExpectAcks(/*now=*/false);  // before the log is looked at once more (log_waits.h)
       s.gate = Gate::kQueue;
       return;
     }
@@ -256,7 +232,7 @@ bool CommitQueue::ReleaseDurable() {
 
 bool CommitQueue::Announce() {
   UpdateRepliesWait();
-  return !waits_.Announce(for_disk_) || !waits_.AnyReached([this](uint32_t shard) { return ReachedOf(shard); });
+  return !waits_.Announce(points_.on_disk()) || !waits_.AnyReached([this](uint32_t shard) { return ReachedOf(shard); });
 }
 
 // ---- Replicas
@@ -274,27 +250,24 @@ void CommitQueue::ExpectAcks(bool now) {
 
 void CommitQueue::TakeAcks(absl::FunctionRef<bool()> others_wait) {
   acks_.store(false);
-  if (for_replica_) {
+  if (awaits_replicas()) {
     // Remembered, as who has acknowledged may be gone in a moment.
     for (uint32_t shard = 0; shard < failures_.size(); ++shard) {
       if (const storage::Log* const log = this->log(shard)) Committed(shard, *log);
     }
     waits_.LookAgain();
   }
-  if (!others_wait() && (!for_replica_ || waits_.empty())) awaits_acks_.store(false);
+  if (!others_wait() && (!awaits_replicas() || waits_.empty())) awaits_acks_.store(false);
 }
 
 void CommitQueue::OnLeadership(bool primary) {
-  // Without slots it is still elected, and OnTopology sees when it no longer is.
-  if (!primary && quorum_.governs()) return;
-  if (!primary) return FailUnconfirmed(kReplacedUnconfirmed);
+  if (!primary) return FailUnconfirmed(points_.OnDemotion());
   // No reply waits for replicas to confirm what the node already has.
-  for (ShardHost* host : shards_.hosts()) replica_commit_.Begin(host->index, host->end());
+  for (ShardHost* host : shards_.hosts()) points_.OnPromotion(host->index, host->end());
 }
 
-bool CommitQueue::AnyOverdue() const {
-  constexpr int64_t kDecisionMs = 1000;
-  const double limit_nanos = static_cast<double>(2 * loop_->config().cluster_node_timeout + kDecisionMs) * 1e6;
+bool CommitQueue::AnyHasWaited(int64_t ms) const {
+  const double limit_nanos = static_cast<double>(ms) * 1e6;
   const uint64_t now = ReadCycles();
   return std::ranges::any_of(connections_->sessions(), [&](const ClientSession* s) {
     if (s->gate != Gate::kQueue || s->barriers.empty()) return false;
@@ -305,12 +278,7 @@ bool CommitQueue::AnyOverdue() const {
 
 void CommitQueue::Tick() {
   UpdateRepliesWait();
-  if (quorum_.governs()) {
-    if (!waits_.empty() && AnyOverdue()) FailUnconfirmed(kQuorumOverdue);
-    return;
-  }
-  if (for_replica_ && replica_commit_.LeaseOverdue(Rules()) && !home_->gate().guard.replica)
-    FailUnconfirmed(kCutOffUnconfirmed);
+  FailUnconfirmed(points_.OnTick([this](int64_t ms) { return !waits_.empty() && AnyHasWaited(ms); }));
 }
 
 // ---- Failures
@@ -326,12 +294,9 @@ void CommitQueue::CheckLogs() {
   }
 }
 
-void CommitQueue::FailUnconfirmed(std::string_view why) {
-  if (!for_replica_) return;
-  const std::vector<std::string> before = failures_;
-  for (std::string& failure : failures_) {
-    if (failure.empty()) failure = why;
-  }
+void CommitQueue::FailUnconfirmed(CommitFailure why) {
+  if (!why) return;
+  failing_ = why;
   // What was executed in this turn stands in no queue yet.
   for (const uint64_t id : held_) {
     if (ClientSession* const s = connections_->Find(id); s != nullptr && s->gate == Gate::kTurn) PassBarriers(*s);
@@ -341,12 +306,12 @@ void CommitQueue::FailUnconfirmed(std::string_view why) {
     ClientSession* const s = connections_->Find(probes.top().session_id);
     if (s == nullptr) continue;
     s->gate = Gate::kNone;
-    const auto unanswered = [this](const Barrier& b) { return b.probe > quorum_.AnsweredProbe(); };
+    const auto unanswered = [this](const Barrier& b) { return b.probe > fence_.AnsweredProbe(); };
     if (!s->barriers.empty() && !s->executing) FailBarriers(*s, why, unanswered);
     PassBarriers(*s);
     connections_->io().Touch(*s);
   }
-  failures_ = before;
+  failing_ = {};
 }
 
 void CommitQueue::FailShard(uint32_t shard, const std::string& why) {
@@ -376,10 +341,10 @@ void CommitQueue::FailReplies(uint32_t shard, LogWaits::Queue replies) {
 }
 
 void CommitQueue::FailBarriers(ClientSession& s, uint32_t shard) {
-  FailBarriers(s, failures_[shard], [shard](const Barrier& b) { return b.shard == shard; });
+  FailBarriers(s, FailureOf(shard), [shard](const Barrier& b) { return b.shard == shard; });
 }
 
-void CommitQueue::FailBarriers(ClientSession& s, std::string_view why, absl::FunctionRef<bool(const Barrier&)> fails) {
+void CommitQueue::FailBarriers(ClientSession& s, CommitFailure why, absl::FunctionRef<bool(const Barrier&)> fails) {
   s.references.CopyInto(&s.out);
   // Input that has not been executed yet may also hold writes.
   bool beside_writes = s.query_buffer_used() != 0 || s.deferred_ticket != 0;
@@ -389,12 +354,12 @@ void CommitQueue::FailBarriers(ClientSession& s, std::string_view why, absl::Fun
     beside_writes |= b.write || b.follows_write;
     if (b.write && fails(b)) last_failed_write = i;
   }
-  const bool retried = why == kDeposed || why == kQuorumOverdue;
-  std::string no_effect(why);
-  if (retried && home_->routing().unsharded()) no_effect.replace(0, why.find(' '), "MASTERDOWN");
+  std::string no_effect(why.error);
+  if (why.retryable && home_->routing().unsharded()) no_effect.replace(0, why.error.find(' '), "MASTERDOWN");
   Buffer error, in_doubt;
-  ReplyWriter(&error, s.st.resp).Error(retried && beside_writes ? InDoubt(why, kPipelineInDoubt) : no_effect);
-  ReplyWriter(&in_doubt, s.st.resp).Error(InDoubt(why));
+  ReplyWriter(&error, s.st.resp)
+      .Error(why.retryable && beside_writes ? InDoubt(why.error, kPipelineInDoubt) : no_effect);
+  ReplyWriter(&in_doubt, s.st.resp).Error(InDoubt(why.error));
   Buffer out;
   out.Append({s.out.data() + s.sent, static_cast<size_t>(s.barriers.front().begin - s.out_base) - s.sent});
   const uint64_t base = s.out_base + s.sent;
@@ -410,13 +375,13 @@ void CommitQueue::FailBarriers(ClientSession& s, std::string_view why, absl::Fun
     copy_to(b.begin);
     const uint64_t begin = base + out.size();
     if (b.refusal && i < last_failed_write) {
-      ReplyWriter(&out, s.st.resp).Error(InDoubt(why, kPipelineInDoubt));
+      ReplyWriter(&out, s.st.resp).Error(InDoubt(why.error, kPipelineInDoubt));
       s.refusal_awaits.reset();
       at = b.end;
       continue;
     }
     if (!b.refusal && fails(b)) {
-      const bool doubtful = b.write && (b.quorum || quorum_.governs() || wants_quorum());
+      const bool doubtful = b.write && (b.fenced || points_.reports_doubt());
       for (uint32_t n = 0; n < b.replies; ++n) out.Append((doubtful ? in_doubt : error).view());
       loop_->stats().commit_failures += b.replies;
       at = b.end;

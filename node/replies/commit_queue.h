@@ -15,11 +15,11 @@
 #include "node/api/node.h"
 #include "node/net/connections.h"
 #include "node/runtime/event_loop.h"
+#include "node/shards/commit_points.h"
 #include "node/shards/home_shards.h"
 #include "node/shards/log_followers.h"
 #include "node/shards/log_waits.h"
-#include "node/shards/quorum_commit.h"
-#include "node/shards/replica_commit.h"
+#include "node/shards/refusal.h"
 #include "node/shards/shard_locks.h"
 #include "node/shards/shard_work.h"
 
@@ -41,13 +41,12 @@ class CommitQueue {
   // Whether replies and promises rely on what the logs say is durable: not while bases are being written.
   bool logged() const { return logged_; }
   uint32_t shard_count() const { return shards_.count(); }
-  bool for_replica() const { return for_replica_; }
+  bool awaits_replicas() const { return points_.awaits_replicas(); }
   LogWaits& waits() { return waits_; }
   storage::Log* log(uint32_t shard) const { return shards_.at(shard).last_log(); }
   // Why replies for the shard fail; empty: they do not.
   const std::string& failure(uint32_t shard) const { return failures_[shard]; }
-  // How far the log has come for replies: into the kernel, or onto the disk or to a replica if write-commit says so.
-  storage::Lsn Committed(uint32_t shard, const storage::Log& log);
+  storage::Lsn Committed(uint32_t shard, const storage::Log& log) { return points_.Committed(shard, log); }
 
   // The session's latest reply, from `begin` in s.replies() on, depends on this point.
   void Hold(ClientSession& s, size_t begin, const LogPoint& point) { Hold(s, begin, s.out.size(), point); }
@@ -60,11 +59,11 @@ class CommitQueue {
     points.size() == 1 ? Hold(s, begin, points.front()) : HoldSeveral(s, begin, points);
   }
   // The latest reply refuses its command. Clients decide by a pipeline's first error whether to repeat all of it, so
-  // under write-commit quorum that error waits for the writes that arrived with it, and shares their INDOUBT.
-  void HoldRefusal(ClientSession& s, size_t begin);
+  // that error waits for the fenced writes that arrived with it, and shares their INDOUBT.
+  void HoldRefusal(ClientSession& s, size_t begin, RefusalKind refusal);
   // Whether a reply waits for a probe that has not been requested yet (LoopReplication::Probe).
-  bool probe_wanted() const { return quorum_.probe_wanted(); }
-  bool TakeProbeRequest() { return quorum_.TakeProbeRequest(); }
+  bool probe_wanted() const { return fence_.probe_wanted(); }
+  bool TakeProbeRequest() { return fence_.TakeProbeRequest(); }
   bool has_held() const { return !held_.empty(); }
   // After the logs have been written: sends what waited for no more than that, and queues the rest.
   void ReleaseHeld();
@@ -89,7 +88,7 @@ class CommitQueue {
   // `now`: some may have come already.
   void ExpectAcks(bool now);
   bool has_acks() const { return acks_.load(std::memory_order_relaxed); }
-  // Any thread. Under write-commit quorum, whether a reply waits. It is updated at least with every tick.
+  // Any thread. While replies are fenced, whether a reply waits. It is updated at least with every tick.
   bool replies_wait() const { return replies_wait_.load(std::memory_order_relaxed); }
   // `others_wait` runs after the flag is cleared, and tells whether anything else still waits for them.
   void TakeAcks(absl::FunctionRef<bool()> others_wait);
@@ -107,29 +106,25 @@ class CommitQueue {
   void PushBarrier(ClientSession& s, Barrier barrier);
   // Gives the first barrier, a refusal, the commit point of the last write that it still waits for.
   void UpdateRefusal(ClientSession& s);
-  bool wants_quorum() const { return loop_->config().write_commit == WriteCommit::kQuorum; }
-  ReplicaCommit::Rules Rules() const;
+  CommitInputs Inputs() const;
   LogWaits::Reached ReachedOf(uint32_t shard);
-  // Whether replies to writes need min-replicas-to-write replicas, and whether these have the log up to `lsn`.
-  bool counts_replicas() const {
-    return for_replica_ && loop_->config().min_replicas_to_write > (quorum_.governs() ? quorum_.awaited() : 0);
-  }
-  bool EnoughReplicasHave(uint32_t shard, storage::Lsn lsn);
   // `waited`: they have been in the queue of a shard.
   void PassBarriers(ClientSession& s, bool waited = false);
   // Replies wait for probes in the queue after those of the shards.
   uint32_t probe_queue() const { return shards_.count(); }
-  // Whether a reply has waited for longer than the removal of a failed in-sync copy takes.
-  bool AnyOverdue() const;
+  bool AnyHasWaited(int64_t ms) const;
   void UpdateRepliesWait() {
-    if (quorum_.governs()) replies_wait_.store(!waits_.empty(), std::memory_order_relaxed);
+    if (fence_.active()) replies_wait_.store(!waits_.empty(), std::memory_order_relaxed);
   }
-  // Replies that wait for replicas get the error `why`.
-  void FailUnconfirmed(std::string_view why);
+  // Replies that wait for replicas get this error, if it is one.
+  void FailUnconfirmed(CommitFailure why);
+  CommitFailure FailureOf(uint32_t shard) const {
+    return failures_[shard].empty() ? failing_ : CommitFailure{failures_[shard]};
+  }
   void FailReplies(uint32_t shard, LogWaits::Queue replies);
   void FailBarriers(ClientSession& s, uint32_t shard);
   // Puts the error in the place of each reply whose barrier `fails`.
-  void FailBarriers(ClientSession& s, std::string_view why, absl::FunctionRef<bool(const Barrier&)> fails);
+  void FailBarriers(ClientSession& s, CommitFailure why, absl::FunctionRef<bool(const Barrier&)> fails);
 
   EventLoop* const loop_;
   Node* const node_;
@@ -142,12 +137,11 @@ class CommitQueue {
 
   LogWaits waits_;
   std::vector<uint64_t> held_;  // sessions that are looked at after this turn
-  ReplicaCommit replica_commit_;
-  QuorumCommit quorum_{&shards_.copies()};
+  CommitPoints points_{&shards_.copies(), [this] { return Inputs(); }};
+  TermFence& fence_ = points_.fence();
   std::vector<std::string> failures_;  // by shard
+  CommitFailure failing_;              // during FailUnconfirmed
   bool logged_ = false;
-  bool for_replica_ = false;  // the commit point is a replica that has the write, where there is one
-  bool for_disk_ = false;     // it is on the disk
   std::atomic<bool> awaits_acks_{false}, acks_{false}, replies_wait_{false};
 };
 

@@ -110,7 +110,7 @@ bool ScriptRun::MayWrite(const CommandSpec& spec, ShardHost& host, ReplyWriter* 
   if (std::ranges::find(writable_, &host) != writable_.end()) return true;
   Executor& executor = *env_.executor;
   const ShardWork work{&spec, &spec, call_.caller, {}, nullptr, storage::kNoSlot, false};
-  if (!executor.MayServe(work, host, reply)) return false;
+  if (IsRefusal(executor.CheckServes(work, host, reply))) return false;
   const absl::Status room = executor.MayWrite(host);
   if (absl::IsFailedPrecondition(room)) return Refuse(reply, TextOf(room));
   if (host.state().frozen) return Refuse(reply, kFrozen);

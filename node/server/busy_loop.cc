@@ -41,7 +41,7 @@ void BusyLoop::ServeOnce(uint64_t client, absl::FunctionRef<bool()> go_on) {
 void BusyLoop::SendReplies() {
   CommitQueue& commits = *parts_.commits;
   parts_.locks->WriteLogs();
-  if (commits.for_replica()) parts_.replication->AskForNew();
+  if (commits.awaits_replicas()) parts_.replication->AskForNew();
   if (commits.TakeProbeRequest()) parts_.replication->Probe();
   parts_.replication->KeepFeeding();
   if (commits.has_acks()) parts_.waits->CheckAcks();

@@ -55,7 +55,7 @@ bool LoopImpl::EndOfTurn() {
     replication_.Probe();
   }
   if (replication_.has_senders()) {
-    if (commits_.for_replica()) replication_.AskForNew();
+    if (commits_.awaits_replicas()) replication_.AskForNew();
     replication_.Send();
   }
   commits_.ReleaseHeld();
@@ -80,7 +80,7 @@ void LoopImpl::BeforeWait() {
   loop_.BeginIdle();
   const timespec pause{0, connections_.io().gathering().PauseNanos(now_mono_ms())};
   // A pause is short beside a sync, but not beside a replica's acknowledgement.
-  const bool awaits_replica = commits_.for_replica() && commits_.waits().worth_a_look();
+  const bool awaits_replica = commits_.awaits_replicas() && commits_.waits().worth_a_look();
   if (commits_.probe_wanted() && connections_.io().gathering().delays_probe()) {
     constexpr timespec kProbeDelay{0, Gathering::kPauseNanos};
     clock_nanosleep(CLOCK_MONOTONIC, 0, &kProbeDelay, nullptr);

@@ -144,43 +144,40 @@ Routing::Presence Executor::FindKeysOf(const ShardWork& work, ShardHost& host) {
   return found;
 }
 
-bool Executor::MayServe(const ShardWork& work, ShardHost& host, ReplyWriter* reply) {
+RefusalKind Executor::CheckServes(const ShardWork& work, ShardHost& host, ReplyWriter* reply) {
   const CommandSpec& spec = *work.judged_as;
   const Config& config = loop_->config();
   const WriteGate &own = home_->gate(), &gate = host.state().gate;
   const bool write = (spec.flags & kFlagWrite) != 0;
   if (own.starting || gate.starting) {
     reply->Error(kLoading);
-    return false;
+    return RefusalKind::kOther;
   }
   // Function libraries are the only data that routing does not keep from a witness.
   if (config.cluster_witness && work.slot == storage::kNoSlot && write && (spec.flags & kFlagDenyOom) != 0) {
     reply->Error(kIsWitness);
-    return false;
+    return RefusalKind::kOther;
   }
   if (cluster_ && work.slot == storage::kNoSlot && write &&
       !(own.routing->is_primary() && gate.routing->is_primary())) {
     reply->Error(kReadOnly);
-    return false;
+    return RefusalKind::kNotPrimary;
   }
   // In an unsharded cluster any slot stands for all, so FLUSHALL and its like are routed as other writes are.
   const uint16_t slot = work.slot == storage::kNoSlot && write && !sharded_ ? 0 : work.slot;
   if (cluster_ && slot != storage::kNoSlot) {
-    if (!own.PassesRouting(slot, spec, work.caller, config, reply)) return false;
+    if (const RefusalKind why = own.CheckRouting(slot, spec, work.caller, config, reply); IsRefusal(why)) return why;
     const Verdict verdict =
         gate.routing->Decide(slot, spec, work.caller, work.multiple_keys, config.cluster_allow_reads_when_down,
                              [&] { return FindKeysOf(work, host); });
-    if (verdict != Verdict::kServe) {
-      gate.routing->WriteRedirect(verdict, slot, config, work.caller, reply);
-      return false;
-    }
+    if (verdict != Verdict::kServe) return gate.Refuse(verdict, slot, work.caller, config, reply);
   }
   if ((write && !HasLease()) || (work.may_write() && locks_->shards().any_held_long() && Outdated(host, work.slot))) {
-    gate.routing->WriteRedirect(Verdict::kDown, work.slot, config, work.caller, reply);
-    return false;
+    return gate.Refuse(Verdict::kDown, work.slot, work.caller, config, reply);
   }
   const auto target = host.loading() ? WriteGate::Target::kLoadingShard : WriteGate::Target::kShard;
-  return own.PassesGuard(spec, target, reply) && gate.PassesGuard(spec, target, reply);
+  const RefusalKind why = own.CheckGuard(spec, target, reply);
+  return IsRefusal(why) ? why : gate.CheckGuard(spec, target, reply);
 }
 
 inline bool Executor::EnterShard(ShardHost& host) {
@@ -214,7 +211,8 @@ ShardDone Executor::AdmitWithChecks(const ShardWork& work, ShardHost& host, Repl
   if (host.state().frozen && host.state().gate.routing->governs() && work.slot != storage::kNoSlot) {
     return {WorkResult::kNoRoom};
   }
-  if (home_->gate().Redirects(work.all_flags(), work.caller, loop_->config(), reply)) return {WorkResult::kRefused};
+  if (home_->gate().Redirects(work.all_flags(), work.caller, loop_->config(), reply))
+    return {WorkResult::kRefused, RefusalKind::kOther};
   const uint32_t flags = work.judged_as->flags;
   absl::Status room;
   if (work.may_write()) room = MayLog(host);
@@ -228,16 +226,15 @@ ShardDone Executor::AdmitWithChecks(const ShardWork& work, ShardHost& host, Repl
   if (room.ok() && (flags & kFlagDenyOom) != 0 && !memory_->HasRoom(host)) {
     room = absl::ResourceExhaustedError(kOutOfMemory);
   }
-  const size_t start = reply->buffer()->size();
-  if (!MayServe(work, host, reply)) {
+  if (const RefusalKind why = CheckServes(work, host, reply); IsRefusal(why)) {
     // ASK waits until the key's deletion is committed, or a crash could bring it back over the client's next write.
-    const bool asks = reply->buffer()->view().substr(start).starts_with("-ASK ");
-    return {WorkResult::kRefused, asks ? PointOf(host, work.slot, 0, /*write=*/false) : LogPoint()};
+    return {WorkResult::kRefused, why,
+            why == RefusalKind::kAsk ? PointOf(host, work.slot, 0, /*write=*/false) : LogPoint()};
   }
   if (room.ok()) return {WorkResult::kRan};
   ++loop_->stats().writes_refused;
   reply->Error(TextOf(room));
-  return {WorkResult::kRefused};
+  return {WorkResult::kRefused, RefusalKind::kOther};
 }
 
 // ---- Single commands
@@ -276,7 +273,7 @@ ShardDone Executor::Run(const ShardWork& work, ShardHost& host, ReplyWriter* rep
   if (may_write) memory_->AfterWrite(host);
   const bool whole = work.whole || SpansSlots(*work.spec, work.multiple_keys);
   const bool waits = waiting != nullptr && waiting->awaited.has_value();
-  return {waits ? WorkResult::kWaits : WorkResult::kRan,
+  return {waits ? WorkResult::kWaits : WorkResult::kRan, RefusalKind::kNone,
           PointOf(host, whole ? storage::kNoSlot : work.slot, end, may_write)};
 }
 
@@ -334,7 +331,7 @@ LogPoints Executor::EndUnit(const ShardWork& work) {
   if (unit_.uses_libraries && gating_ && home_->gate().is_primary() &&
       std::ranges::count(unit_.hosts, &libraries) == 0) {
     points.push_back({.shard = libraries.index,
-                      .quorum = points.front().quorum,
+                      .fenced = points.front().fenced,
                       .need = libraries.libraries_end(),
                       .probes = false});
   }

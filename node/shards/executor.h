@@ -102,8 +102,8 @@ class Executor {
   LogPoints TakeObserved() { return observed_.empty() ? LogPoints() : std::exchange(observed_, {}); }
 
   // ---- Checks
-  // Ownership and role. Writes the error and returns false.
-  bool MayServe(const ShardWork& work, ShardHost& host, ReplyWriter* reply);
+  // Ownership and role.
+  RefusalKind CheckServes(const ShardWork& work, ShardHost& host, ReplyWriter* reply);
   // Whether the shard has yet to learn of a topology or role that this loop has already shown to clients.
   bool Lags(ShardHost& host) const {
     return host.state().gate.changes < home_->gate().changes && !locks_->shards().any_held_long();
@@ -158,7 +158,7 @@ inline void Executor::FindPoint(ShardHost& host, uint16_t slot, storage::Lsn end
   ShardHost::State& state = host.state();
   storage::Lsn& last = slot == storage::kNoSlot ? state.whole : state.slots[slot / locks_->shards().count()];
   if (end != 0) last = end;
-  point->quorum = state.gate.routing->governs();
+  point->fenced = state.gate.routing->governs();
   if (gating_) point->need = slot == storage::kNoSlot ? host.log()->end() : std::max(last, state.whole);
 }
 

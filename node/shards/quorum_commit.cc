@@ -2,36 +2,61 @@
 
 #include <algorithm>
 
-namespace skein::node {
+#include "glog/logging.h"
+#include "node/api/refusals.h"
 
-bool QuorumCommit::Deposes(const bus::Topology& next) const {
+namespace skein::node {
+namespace {
+
+constexpr CommitFailure kTermEnded{kDeposed, /*retryable=*/true}, kCopySilent{kQuorumOverdue, /*retryable=*/true};
+
+}  // namespace
+
+CommitFailure TermFence::Preview(const bus::Topology& next) const {
   const bus::QuorumStatus& status = next.quorum;
-  return governs_ && !deposed_ && (!status.leading || (status.governed && status.term != term_));
+  const bool ends = !status.leading || (status.governed && status.term != term_);
+  return active_ && !deposed_ && ends ? kTermEnded : CommitFailure();
 }
 
-void QuorumCommit::Apply(const bus::Topology& topology, uint32_t shards) {
+CommitFailure TermFence::Apply(const bus::Topology& topology, uint32_t shards) {
   const bus::QuorumStatus& status = topology.quorum;
-  deposed_ = !status.leading && (deposed_ || governed_ || status.governed);
+  deposed_ = !status.leading && (deposed_ || governed_ || status.governed) ? kTermEnded : CommitFailure();
   governed_ = status.governed;
-  governs_ = status.governed && topology.me().primary;
+  active_ = status.governed && topology.me().primary;
   term_ = status.term;
   std::vector<std::shared_ptr<CopyProgress>> awaited;
   awaited.reserve(status.awaited.size());
   for (const uint64_t copy : status.awaited) awaited.push_back(board_->Find(term_, copy, shards, ""));
+  if (awaited != awaited_) synced_.assign(shards, 0);
   awaited_ = std::move(awaited);
+  // Sentinel clients cannot look for a new primary while they wait here.
+  return topology.unsharded && active_ && !deposed_ && !status.stopped.empty() ? kCopySilent : CommitFailure();
 }
 
-storage::Lsn QuorumCommit::Confirmed(uint32_t shard, storage::Lsn local) const {
-  if (deposed_) return 0;
+storage::Lsn TermFence::Synced(uint32_t shard) {
+  storage::Lsn synced = UINT64_MAX;
+  if (awaited_.empty()) return synced;
   // Sequentially consistent, after the announcement that this loop waits (CommitQueue::NotifyAcks).
-  for (const auto& copy : awaited_) local = std::min(local, copy->shards[shard].durable.load());
-  return local;
+  for (const auto& copy : awaited_) synced = std::min(synced, copy->shards[shard].durable.load());
+  CHECK_GE(synced, synced_[shard]) << "the commit point of storage shard " << shard << " has decreased";
+  return synced_[shard] = synced;
 }
 
-uint64_t QuorumCommit::AnsweredProbe() const {
+uint64_t TermFence::AnsweredProbe() const {
   uint64_t answered = UINT64_MAX;
   for (const auto& copy : awaited_) answered = std::min(answered, copy->probe.load());
   return answered;
+}
+
+storage::Lsn QuorumCommit::Confirmed(const CommitInputs& in, uint32_t shard, storage::Lsn local) {
+  const storage::Lsn synced = fence_->deposed() ? 0 : std::min(local, fence_->Synced(shard));
+  return CountsReplicas(in) ? fallback_->Confirmed(in, shard, synced) : synced;
+}
+
+// Replies wait for as long as the removal of a failed copy can take.
+CommitFailure QuorumCommit::OnTick(const CommitInputs& in, HasWaited waited) {
+  constexpr int64_t kDecisionMs = 1000;
+  return waited(2 * in.node_timeout_ms + kDecisionMs) ? kCopySilent : CommitFailure();
 }
 
 }  // namespace skein::node

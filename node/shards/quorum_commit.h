@@ -1,4 +1,4 @@
-// One loop's view of the commit point under `write-commit quorum` (bus/quorum/README.md). The loop's thread.
+// The policy of `write-commit quorum` (bus/quorum/README.md): every awaited copy has synced the record.
 #ifndef SKEIN_NODE_SHARDS_QUORUM_COMMIT_H_
 #define SKEIN_NODE_SHARDS_QUORUM_COMMIT_H_
 
@@ -8,28 +8,31 @@
 #include <vector>
 
 #include "bus/api/topology.h"
+#include "node/shards/commit_policy.h"
 #include "node/shards/copy_board.h"
-#include "storage/base/types.h"
 
 namespace skein::node {
 
-class QuorumCommit {
+// Tells whether this node is still the elected primary. A reply that is `fenced` (see LogPoint) is valid only if so,
+// whichever policy is in force by the time it could be sent.
+class TermFence {
  public:
   // `board` must outlive this.
-  explicit QuorumCommit(CopyBoard* board) : board_(board) {}
+  explicit TermFence(CopyBoard* board) : board_(board) {}
 
-  // Whether replies that wait now can never be confirmed under `next`.
-  bool Deposes(const bus::Topology& next) const;
-  void Apply(const bus::Topology& topology, uint32_t shards);
+  // Both return why the replies that wait must fail: before the topology is applied, and afterwards.
+  CommitFailure Preview(const bus::Topology& next) const;
+  CommitFailure Apply(const bus::Topology& topology, uint32_t shards);
 
+  bool governed() const { return governed_; }
   // This node is the primary of a governed group, whether or not it is still elected.
-  bool governs() const { return governs_; }
-  // It has been replaced, or waits to be elected.
-  bool deposed() const { return deposed_; }
+  bool active() const { return active_; }
+  // Set if it has been replaced, or waits to be elected.
+  const CommitFailure& deposed() const { return deposed_; }
   size_t awaited() const { return awaited_.size(); }
 
-  // The LSN, at most `local`, up to which every awaited copy has synced the log.
-  storage::Lsn Confirmed(uint32_t shard, storage::Lsn local) const;
+  // The LSN up to which every awaited copy has synced the log.
+  storage::Lsn Synced(uint32_t shard);
   // The probe that a reply must wait for if its command has just run and written nothing; 0: none.
   uint64_t RequestProbe() {
     if (awaited_.empty()) return 0;
@@ -45,8 +48,25 @@ class QuorumCommit {
  private:
   CopyBoard* const board_;
   std::vector<std::shared_ptr<CopyProgress>> awaited_;
+  std::vector<storage::Lsn> synced_;  // by shard: the last result for these copies
   uint64_t term_ = 0;
-  bool governed_ = false, governs_ = false, deposed_ = false, probe_wanted_ = false;
+  CommitFailure deposed_;
+  bool governed_ = false, active_ = false, probe_wanted_ = false;
+};
+
+// A primary that loses its slots is still elected, so only the fence ends its replies.
+class QuorumCommit final : public CommitPolicy {
+ public:
+  // `fallback` applies as well until min-replicas-to-write copies are in sync. Both must outlive this.
+  QuorumCommit(TermFence* fence, CommitPolicy* fallback) : fence_(fence), fallback_(fallback) {}
+
+  storage::Lsn Confirmed(const CommitInputs& in, uint32_t shard, storage::Lsn local) override;
+  bool CountsReplicas(const CommitInputs& in) const override { return in.min_replicas > fence_->awaited(); }
+  CommitFailure OnTick(const CommitInputs& in, HasWaited waited) override;
+
+ private:
+  TermFence* const fence_;
+  CommitPolicy* const fallback_;
 };
 
 }  // namespace skein::node

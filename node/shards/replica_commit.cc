@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "node/api/refusals.h"
 #include "node/shards/ack_board.h"
 
 namespace skein::node {
@@ -12,34 +13,37 @@ int64_t ReplicaPatienceMs(int64_t node_timeout_ms) {
   return std::max(node_timeout_ms, kLeastPatienceMs);
 }
 
-storage::Lsn ReplicaCommit::Confirmed(const AckBoard& board, const Rules& rules, uint32_t shard, storage::Lsn local) {
+storage::Lsn ReplicaCommit::Confirmed(const CommitInputs& in, uint32_t shard, storage::Lsn local) {
   storage::Lsn& confirmed = shards_[shard].confirmed;
-  if (confirmed >= local) return local;
-  if (const auto received = board.Replicated(shard, rules.now_ms - rules.patience_ms)) {
+  if (in.is_replica || confirmed >= local) return local;
+  if (const auto received = in.acks->Replicated(shard, in.now_ms - ReplicaPatienceMs(in.node_timeout_ms))) {
     confirmed = std::max(confirmed, std::min(local, *received));
-  } else if (rules.has_lease) {
+  } else if (in.has_lease) {
     confirmed = local;
   }
   // Remembered now, because the replicas may disconnect before the reply is examined.
-  if (rules.min_replicas != 0) Received(board, rules.min_replicas, shard);
+  if (in.min_replicas != 0) Received(in, shard);
   return confirmed;
 }
 
-storage::Lsn ReplicaCommit::Received(const AckBoard& board, uint32_t min_replicas, uint32_t shard) {
+storage::Lsn ReplicaCommit::Received(const CommitInputs& in, uint32_t shard) {
   PerShard& known = shards_[shard];
-  if (known.received_by < min_replicas) known.received = 0;
-  known.received_by = min_replicas;
-  known.received = std::max(known.received, board.ReceivedBy(shard, min_replicas));
+  if (known.received_by < in.min_replicas) known.received = 0;
+  known.received_by = in.min_replicas;
+  known.received = std::max(known.received, in.acks->ReceivedBy(shard, in.min_replicas));
   return known.received;
 }
 
-bool ReplicaCommit::LeaseOverdue(const Rules& rules) {
-  if (rules.has_lease) {
+CommitFailure ReplicaCommit::OnTick(const CommitInputs& in, HasWaited) {
+  if (in.has_lease) {
     no_lease_since_ms_.reset();
-    return false;
+    return {};
   }
-  if (!no_lease_since_ms_.has_value()) no_lease_since_ms_ = rules.now_ms;
-  return rules.now_ms - *no_lease_since_ms_ > rules.patience_ms;
+  if (!no_lease_since_ms_.has_value()) no_lease_since_ms_ = in.now_ms;
+  if (in.is_replica || in.now_ms - *no_lease_since_ms_ <= ReplicaPatienceMs(in.node_timeout_ms)) return {};
+  return {kCutOffUnconfirmed};
 }
+
+CommitFailure ReplicaCommit::OnDemotion() const { return {kReplacedUnconfirmed}; }
 
 }  // namespace skein::node

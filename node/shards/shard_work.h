@@ -12,6 +12,7 @@
 #include "node/api/call.h"
 #include "node/api/command.h"
 #include "node/api/slot_stats.h"
+#include "node/shards/refusal.h"
 #include "storage/base/slot.h"
 #include "storage/base/types.h"
 
@@ -88,7 +89,7 @@ struct KeptWork {
 struct LogPoint {
   uint32_t shard = 0;
   bool write = false;      // the reply confirms a write; a read that deletes an expired key does not
-  bool quorum = false;     // the command ran under write-commit quorum
+  bool fenced = false;     // the command ran under write-commit quorum: see TermFence
   storage::Lsn need = 0;   // what the reply must wait for; 0: nothing
   storage::Lsn wrote = 0;  // the end of the record that was appended; 0: none
   bool probes = true;      // false: another point of the same reply proves that the node is still the primary
@@ -104,6 +105,7 @@ enum class WorkResult : uint8_t {
 
 struct ShardDone {
   WorkResult how;
+  RefusalKind refusal = RefusalKind::kNone;  // why the executor has refused it
   LogPoint point = {};
 };
 

@@ -5,34 +5,37 @@
 
 namespace skein::node {
 
-bool WriteGate::PassesGuard(const CommandSpec& spec, Target target, ReplyWriter* reply) const {
-  const auto refuse = [reply](const char* error) {
+RefusalKind WriteGate::CheckGuard(const CommandSpec& spec, Target target, ReplyWriter* reply) const {
+  const auto refuse = [reply](RefusalKind type, const char* error) {
     reply->Error(error);
-    return false;
+    return type;
   };
   const bool write = (spec.flags & kFlagWrite) != 0;
   const bool uses_data = target != Target::kNoShard || spec.scope == Scope::kAllShards;
   if (guard.catching_up && (write || uses_data) && (spec.flags & kFlagLoading) == 0) {
-    if (routing->unsharded()) return refuse("MASTERDOWN This node is recovering recent writes from its replicas");
+    if (routing->unsharded())
+      return refuse(RefusalKind::kNotPrimary, "MASTERDOWN This node is recovering recent writes from its replicas");
     // What Redis says at this moment, and what cluster clients retry on.
-    return refuse("CLUSTERDOWN The cluster is down: this node is recovering recent writes from its replicas");
+    return refuse(RefusalKind::kReroute,
+                  "CLUSTERDOWN The cluster is down: this node is recovering recent writes from its replicas");
   }
-  if (write && guard.few_replicas) return refuse("NOREPLICAS Not enough good replicas to write.");
-  if (write && guard.replica) return refuse(kReadOnly);
+  if (write && guard.few_replicas) return refuse(RefusalKind::kOther, "NOREPLICAS Not enough good replicas to write.");
+  if (write && guard.replica) return refuse(RefusalKind::kNotPrimary, kReadOnly);
   // ROLE still says master, so a client would take an outdated value for the current one.
   if (uses_data && routing->unsharded() && !routing->is_primary() && !guard.replica && (spec.flags & kFlagStale) == 0) {
-    return refuse("MASTERDOWN This node has been replaced as the primary");
+    return refuse(RefusalKind::kNotPrimary, "MASTERDOWN This node has been replaced as the primary");
   }
   if (guard.stale && (spec.flags & kFlagStale) == 0) {
-    return refuse("MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.");
+    return refuse(RefusalKind::kNotPrimary,
+                  "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.");
   }
-  if (guard.reshaping && uses_data) return refuse(kReshaping);
+  if (guard.reshaping && uses_data) return refuse(RefusalKind::kOther, kReshaping);
   // Commands that touch no data and may run on stale data are served while loading, so that an operator can intervene.
   // So are administrative ones, which report by themselves why they cannot run. PING is not: it asks for readiness.
   const bool of_session = target == Target::kNoShard && spec.scope == Scope::kSession;
   const uint32_t served = of_session ? kFlagLoading | kFlagStale | kFlagAdmin : kFlagLoading;
   const bool loading = target == Target::kNoShard ? guard.loading : target == Target::kLoadingShard;
-  return !loading || (spec.flags & served) != 0 || refuse(kLoading);
+  return !loading || (spec.flags & served) != 0 ? RefusalKind::kNone : refuse(RefusalKind::kOther, kLoading);
 }
 
 bool WriteGate::Redirects(uint32_t flags, const Caller& caller, const Config& config, ReplyWriter* reply) const {
@@ -51,13 +54,20 @@ bool WriteGate::Redirects(uint32_t flags, const Caller& caller, const Config& co
   return true;
 }
 
-bool WriteGate::PassesRouting(uint16_t slot, const CommandSpec& spec, const Caller& caller, const Config& config,
-                              ReplyWriter* reply) const {
-  if (routing->Plain(slot) || routing->Moving(slot)) return true;
+RefusalKind WriteGate::CheckRouting(uint16_t slot, const CommandSpec& spec, const Caller& caller, const Config& config,
+                                    ReplyWriter* reply) const {
+  if (routing->Plain(slot) || routing->Moving(slot)) return RefusalKind::kNone;
   const Verdict verdict = routing->Decide(slot, spec, caller, /*multiple_keys=*/false,
                                           config.cluster_allow_reads_when_down, [] { return Routing::Presence(); });
-  if (verdict != Verdict::kServe) routing->WriteRedirect(verdict, slot, config, caller, reply);
-  return verdict == Verdict::kServe;
+  return verdict == Verdict::kServe ? RefusalKind::kNone : Refuse(verdict, slot, caller, config, reply);
+}
+
+RefusalKind WriteGate::Refuse(Verdict verdict, uint16_t slot, const Caller& caller, const Config& config,
+                              ReplyWriter* reply) const {
+  routing->WriteRedirect(verdict, slot, config, caller, reply);
+  if (routing->unsharded()) return routing->topology()->me().witness ? RefusalKind::kOther : RefusalKind::kNotPrimary;
+  if (verdict == Verdict::kCrossSlot) return RefusalKind::kOther;
+  return verdict == Verdict::kAsk ? RefusalKind::kAsk : RefusalKind::kReroute;
 }
 
 bool WriteGate::ServesChannels(uint16_t slot, const Caller& caller, const Config& config, ReplyWriter* reply) const {

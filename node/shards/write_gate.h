@@ -10,6 +10,7 @@
 #include "node/api/command.h"
 #include "node/config/config.h"
 #include "node/resp/reply.h"
+#include "node/shards/refusal.h"
 #include "node/shards/role_guard.h"
 #include "node/shards/routing.h"
 
@@ -30,11 +31,14 @@ struct WriteGate {
 
   // Where a command runs, as far as the guard cares.
   enum class Target : uint8_t { kNoShard, kShard, kLoadingShard };
-  // These write the error if they return false.
-  bool PassesGuard(const CommandSpec& spec, Target target, ReplyWriter* reply) const;
+  RefusalKind CheckGuard(const CommandSpec& spec, Target target, ReplyWriter* reply) const;
   // Without a look at the keys, so a slot that is moving passes.
-  bool PassesRouting(uint16_t slot, const CommandSpec& spec, const Caller& caller, const Config& config,
+  RefusalKind CheckRouting(uint16_t slot, const CommandSpec& spec, const Caller& caller, const Config& config,
+                           ReplyWriter* reply) const;
+  // `verdict` is not kServe.
+  RefusalKind Refuse(Verdict verdict, uint16_t slot, const Caller& caller, const Config& config,
                      ReplyWriter* reply) const;
+  // If not, this writes an error of type kReroute.
   bool ServesChannels(uint16_t slot, const Caller& caller, const Config& config, ReplyWriter* reply) const;
 
   // Whether a standalone or unsharded replica sends a command with these flags to its primary (CLIENT CAPA redirect).

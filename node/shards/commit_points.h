@@ -1,0 +1,64 @@
+// One loop's view of the commit points: chooses the policy in force, and applies it. The loop's thread.
+#ifndef SKEIN_NODE_SHARDS_COMMIT_POINTS_H_
+#define SKEIN_NODE_SHARDS_COMMIT_POINTS_H_
+
+#include <cstdint>
+#include <functional>
+#include <utility>
+
+#include "node/config/config.h"
+#include "node/shards/commit_policy.h"
+#include "node/shards/quorum_commit.h"
+#include "node/shards/replica_commit.h"
+#include "storage/log/log.h"
+
+namespace skein::node {
+
+class CommitPoints {
+ public:
+  // `copies` must outlive this.
+  CommitPoints(CopyBoard* copies, std::function<CommitInputs()> inputs) : inputs_(std::move(inputs)), fence_(copies) {}
+  CommitPoints(const CommitPoints&) = delete;
+  CommitPoints& operator=(const CommitPoints&) = delete;
+
+  // The node has a new data set.
+  void Reset(uint32_t shards) { replica_.Reset(shards); }
+  // Also call it after TermFence::Apply.
+  void Configure(const Config& config);
+  TermFence& fence() { return fence_; }
+
+  // The commit point of a storage shard. Nothing else computes it.
+  storage::Lsn Committed(uint32_t shard, const storage::Log& log) {
+    const storage::Lsn local = on_disk_ ? log.durable() : log.written();
+    return awaits_replicas() ? Confirmed(shard, local) : local;
+  }
+  // Why a write that is committed up to `lsn` must not be acknowledged.
+  CommitFailure CheckWrite(uint32_t shard, storage::Lsn lsn);
+
+  bool on_disk() const { return on_disk_; }
+  bool awaits_replicas() const { return policy_ != &local_; }
+  // Whether a write that cannot be committed is answered with INDOUBT.
+  bool reports_doubt() const { return reports_doubt_; }
+  // Whether the replies of writes can fail differently from those of reads.
+  bool separates_writes() const { return awaits_replicas() && (reports_doubt_ || policy_->CountsReplicas(inputs_())); }
+
+  CommitFailure OnTick(CommitPolicy::HasWaited waited) { return policy_->OnTick(inputs_(), waited); }
+  CommitFailure OnDemotion() const { return policy_->OnDemotion(); }
+  // `end`: of the log, when the node begins to take writes.
+  void OnPromotion(uint32_t shard, storage::Lsn end) { replica_.Begin(shard, end); }
+
+ private:
+  storage::Lsn Confirmed(uint32_t shard, storage::Lsn local);
+
+  const std::function<CommitInputs()> inputs_;
+  TermFence fence_;
+  CommitPolicy local_;
+  ReplicaCommit replica_;
+  QuorumCommit quorum_{&fence_, &replica_};
+  CommitPolicy* policy_ = &local_;
+  bool on_disk_ = false, reports_doubt_ = false;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_SHARDS_COMMIT_POINTS_H_
