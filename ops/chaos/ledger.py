@@ -13,6 +13,7 @@ from node import Node
 from slots import slot_of
 
 MARKER = "ledger"  # in each key
+_COUNT, _SIZE = 20, 100  # keys for each storage shard, and bytes in each value
 
 
 def storage_shards(node: Node) -> int:
@@ -33,12 +34,19 @@ class Ledger:
         self._fleet, self._prefix = fleet, prefix
         self._entries: dict[str, survival.Entry] = {}
 
-    def write(self, primary: Node, confirmed_by: int = 0, count: int = 20, size: int = 100) -> list[str]:
+    def write(self, primary: Node, confirmed_by: int = 0, count: int = _COUNT, size: int = _SIZE) -> list[str]:
         """Writes `count` keys to each storage shard, and repeats that until all are acknowledged."""
+        return self._write(primary, _tags(primary), confirmed_by, self._fleet.can(Need.LOG), count, size)
+
+    def write_to_storage_shard(self, primary: Node, shard: int, confirmed_by: int) -> list[str]:
+        """Returns when WAIT reports that so many replicas have the keys."""
+        return self._write(primary, [_tags(primary)[shard]], confirmed_by, False, _COUNT, _SIZE)
+
+    def _write(self, primary: Node, tags: list[str], confirmed_by: int, logged: bool, count: int,
+               size: int) -> list[str]:
         keys = ["%s{%s}%s:%d" % (self._prefix, tag, MARKER, len(self._entries) + number)
-                for tag in _tags(primary) for number in range(count)]
+                for tag in tags for number in range(count)]
         values = {key: random.Random(key).randbytes(size) for key in keys}
-        logged = self._fleet.can(Need.LOG)
         wait = ("WAITAOF", 1, confirmed_by, 5000) if logged else ("WAIT", confirmed_by, 5000)
 
         def why_not() -> str:
@@ -50,7 +58,7 @@ class Ledger:
                 return "writes to %s do not reach its replicas" % primary
             return ""
         await_none(why_not, self._fleet.patience, 0.1)
-        self._entries.update({key: survival.Entry(value) for key, value in values.items()})
+        self._entries.update({key: survival.Entry(value, replicated=confirmed_by > 0) for key, value in values.items()})
         return keys
 
     def write_common(self, primary: Node) -> list[str]:

@@ -143,11 +143,11 @@ class Trials:
         trial.verdict = history.judge(load.keys, load.reads, load.final(patience))
         load.shared.judge(trial.verdict, patience)
         load.spanning.judge(trial.verdict, patience)
-        if Gone.UNCOMMON in scene.gone:
-            lossless = self._fleet.quorum or self._options.strict
-            trial.excuse = "" if lossless else "writes that some copy lacked"
+        if self._fleet.can(Need.RECOVERY):
+            gone = Gone.NOTHING if self._fleet.quorum or self._options.strict else scene.gone
+            trial.excuse = survival.excuse(gone)
             scene.ledger.judge(trial.verdict)
-            return survival.unexplained(trial.verdict, lossless)
+            return survival.unexplained(trial.verdict, gone)
         found = trial.verdict.unexplained(bool(trial.excuse), self._promise.may_lose_replicated(scene.gone))
         if Gone.EMPTIED in scene.gone and not self._strict:
             return [one for one in found if one.kind != "stale read"]

@@ -5,7 +5,7 @@ from types import ModuleType
 from faults import (bus, clocks, commands, cuts, delay, disks, large, mixes, modes, moves, pairs, processes, snapshots,
                     upgrades, wipes, witnesses, zoo)
 from faults.fault import Fault
-from faults.recovery import damage, full_syncs, outages
+from faults.recovery import damage, full_syncs, outages, stalls
 
 
 def _faults(*modules: ModuleType) -> dict[str, Fault]:
@@ -15,7 +15,7 @@ def _faults(*modules: ModuleType) -> dict[str, Fault]:
 
 LONG = {**_faults(commands, processes, snapshots, disks, wipes, clocks, cuts, delay, bus, upgrades, moves, large, pairs,
                   modes, witnesses), **{one.name: one for one in mixes.GENERATED}, **_faults(mixes)}
-RECOVERY = {one.name: one for one in (*full_syncs.FAULTS, *damage.FAULTS, *outages.FAULTS)}
+RECOVERY = {one.name: one for one in (*full_syncs.FAULTS, *damage.FAULTS, *outages.FAULTS, *stalls.FAULTS)}
 FAULTS = {**LONG, **RECOVERY, **_faults(zoo)}
 KINDS = {one.kind: [name for name in FAULTS if FAULTS[name].kind == one.kind] for one in FAULTS.values()}
 ALIASES = {"freeze-one": "stop-primary", "cut-one-way": "mute-primary"}

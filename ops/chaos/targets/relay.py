@@ -1,4 +1,4 @@
-"""A relay for replication only, which can stop a full synchronization at a chosen frame.
+"""A relay for replication only, which can stall single flows and stop a full synchronization at a chosen frame.
 
 Local nodes announce the relay's port as their client port. The bus and the harness's clients connect directly.
 node/replication/PROTOCOL.md describes what passes through it.
@@ -10,7 +10,7 @@ import enum
 import socket
 import struct
 import threading
-from typing import BinaryIO, Callable, Iterator, Sequence
+from typing import BinaryIO, Iterator, Sequence
 
 from connection import ignoring_peer_errors
 from needs import Need
@@ -30,9 +30,25 @@ class Point(enum.Enum):
     COMPLETE = enum.auto()  # that frame too, but no later record
 
 
+class Direction(enum.Enum):
+    RECORDS = "records"  # and everything else that the primary sends
+    ACKS = "acknowledgements"  # and everything else that the replica sends
+
+
+@dataclasses.dataclass(frozen=True)
+class Stall:
+    """One direction of one flow. The replica's flows from other nodes are not affected."""
+
+    primary: Address
+    replica: str  # its node ID
+    shard: int
+    direction: Direction
+
+
 @dataclasses.dataclass(eq=False)
 class Flow:
     sockets: tuple[socket.socket, socket.socket]  # to the replica, and to the primary
+    primary: Address
     replica: str = ""  # its node ID
     shard: int = 0
     held_at: Point | None = None
@@ -51,6 +67,7 @@ class Relay(net.Loopback):
         self._flows: set[Flow] = set()
         self._blocked: set[str] = set()
         self._holds: dict[tuple[str, int], Point] = {}  # by replica and storage shard
+        self._stalls: dict[Stall, bool] = {}  # whether each has held a message back
 
     def place(self, node: Node) -> None:
         super().place(node)
@@ -76,10 +93,20 @@ class Relay(net.Loopback):
         with self._changed:
             return {flow.shard: flow for flow in self._flows if flow.replica == replica.id and self._is_held(flow)}
 
+    def stall(self, stalls: Sequence[Stall]) -> None:
+        """The connections stay open, and their messages wait for heal(). This also applies after a reconnection."""
+        with self._changed:
+            self._stalls.update(dict.fromkeys(stalls, False))
+
+    def has_stalled(self, stalls: Sequence[Stall]) -> bool:
+        with self._changed:
+            return all(self._stalls.get(stall) for stall in stalls)
+
     def heal(self) -> None:
         with self._changed:
             self._blocked.clear()
             self._holds.clear()
+            self._stalls.clear()
             self._changed.notify_all()
 
     def close(self) -> None:
@@ -102,21 +129,29 @@ class Relay(net.Loopback):
 
     def _join(self, near: socket.socket, target: Address) -> None:
         with near, ignoring_peer_errors(), socket.create_connection(target) as far:
-            flow = Flow((near, far))
+            flow = Flow((near, far), target)
             with self._changed:
                 self._flows.add(flow)
-            back = threading.Thread(target=self._carry, args=(flow, far, near, self._from_primary), daemon=True)
+            back = threading.Thread(target=self._carry, args=(flow, far, near, Direction.RECORDS), daemon=True)
             back.start()
-            self._carry(flow, near, far, self._from_replica)
+            self._carry(flow, near, far, Direction.ACKS)
             back.join()
 
-    def _carry(self, flow: Flow, source: socket.socket, sink: socket.socket,
-               messages: Callable[[Flow, BinaryIO], Iterator[bytes]]) -> None:
+    def _carry(self, flow: Flow, source: socket.socket, sink: socket.socket, direction: Direction) -> None:
+        messages = self._from_primary if direction is Direction.RECORDS else self._from_replica
         with contextlib.suppress(OSError, ValueError), source.makefile("rb") as stream:
             sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             for message in messages(flow, stream):
+                self._wait_while_stalled(flow, direction)
                 sink.sendall(message)
         self._end(flow)
+
+    def _wait_while_stalled(self, flow: Flow, direction: Direction) -> None:
+        with self._changed:
+            stall = Stall(flow.primary, flow.replica, flow.shard, direction)
+            if stall in self._stalls:
+                self._stalls[stall] = True
+                self._changed.wait_for(lambda: stall not in self._stalls or flow not in self._flows)
 
     def _from_replica(self, flow: Flow, stream: BinaryIO) -> Iterator[bytes]:
         while not flow.replica:

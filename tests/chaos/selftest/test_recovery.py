@@ -32,6 +32,13 @@ def test_a_short_campaign_passes(configuration: str, tmp_path: pathlib.Path) -> 
     assert not list(tmp_path.glob("skein-chaos-*"))
 
 
+@pytest.mark.parametrize("configuration", ["memory", "quorum"])
+def test_stalled_flows_lose_no_confirmed_write(configuration: str, tmp_path: pathlib.Path) -> None:
+    said = rounds(tmp_path, configuration + " --jobs=2 --timeout=2000 --replicas=2 --only stall-records-alone "
+                  "stall-records-kill-primary stall-records-pause-primary stall-acks-kill-primary", 0)
+    assert "0 of 4 rounds failed" in said
+
+
 @pytest.fixture(name="play")
 def play_fixture(tmp_path: pathlib.Path, monkeypatch: pytest.MonkeyPatch) -> Play:
     """Runs a function as a recovery round that must fail, and returns the findings."""
@@ -66,3 +73,10 @@ def test_a_round_without_its_full_synchronization_fails(play: Play, monkeypatch:
     """Without the rewrite, the replicas continue from the AOF."""
     monkeypatch.setattr(full_syncs, "rewrite", lambda scene, node: setattr(scene.fleet, "patience", 2))
     assert "does not reach its phase" in play(catalogue.FAULTS["sync-start-kill-primary"].act)
+
+
+def test_a_round_without_its_stall_fails(play: Play, monkeypatch: pytest.MonkeyPatch) -> None:
+    def act(scene: Scene) -> str:
+        monkeypatch.setattr(scene.fleet.net, "stall", lambda stalls: setattr(scene.fleet, "patience", 1))
+        return catalogue.FAULTS["stall-records-alone"].act(scene)
+    assert "the flows do not stall" in play(act)

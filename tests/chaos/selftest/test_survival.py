@@ -7,6 +7,7 @@ import pytest
 import advice
 from judge import survival
 from judge.history import Finding, Verdict
+from judge.promise import Gone
 from node import Node
 
 ENTRIES = {"common": survival.Entry(b"1", common=True), "late": survival.Entry(b"2")}
@@ -26,13 +27,21 @@ def test_which_keys_must_survive(common: bytes | None, late: bytes | None, in_qu
     verdict = Verdict()
     survival.judge(ENTRIES, {"common": common, "late": late}, verdict)
     assert (verdict.acknowledged, verdict.lost) == (2, [common, late].count(None))
-    assert [one.kind for one in survival.unexplained(verdict, lossless=True)] == in_quorum_mode
-    assert [one.kind for one in survival.unexplained(verdict, lossless=False)] == otherwise
+    assert [one.kind for one in survival.unexplained(verdict, Gone.NOTHING)] == in_quorum_mode
+    assert [one.kind for one in survival.unexplained(verdict, Gone.UNCOMMON)] == otherwise
+
+
+@pytest.mark.parametrize("replicated, gone, kinds", [
+    (True, Gone.UNREPLICATED, ["lost though replicated"]), (False, Gone.UNREPLICATED, []), (True, Gone.UNCOMMON, [])])
+def test_a_confirmed_key_must_survive_while_the_replicas_run(replicated: bool, gone: Gone, kinds: list[str]) -> None:
+    verdict = Verdict()
+    survival.judge({"key": survival.Entry(b"1", replicated=replicated)}, {"key": None}, verdict)
+    assert [one.kind for one in survival.unexplained(verdict, gone)] == kinds
 
 
 @pytest.mark.parametrize("kind", ["partial transaction", "duplicate write", "refused write applied", "out of order"])
 def test_a_recovery_excuses_only_losses(kind: str) -> None:
-    assert survival.unexplained(Verdict(findings=[Finding(kind, "key", "")]), lossless=False)
+    assert survival.unexplained(Verdict(findings=[Finding(kind, "key", "")]), Gone.UNCOMMON)
 
 
 @pytest.mark.parametrize("severity, commands, followed", [

@@ -16,9 +16,10 @@ KIND = "recovery"
 _MAX_VOTERS = (5, 11)  # in earlier releases, and now
 
 
-def recovery_fault(name: str, about: str, act: Callable[..., str], **arguments: Any) -> Fault:
+def recovery_fault(name: str, about: str, act: Callable[..., str], gone: Gone = Gone.UNCOMMON,
+                   **arguments: Any) -> Fault:
     return Fault(name, KIND, about, functools.partial(act, **arguments), (Need.RECOVERY, Need.SKEIN, Need.REPLICAS),
-                 Gone.UNCOMMON)
+                 gone)
 
 
 def relay(scene: Scene) -> Relay:
