@@ -3,6 +3,9 @@
 #include "bus/link/links.h"
 
 #include <malloc.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/socket.h>
 
 #include <algorithm>
 #include <cstdlib>
@@ -21,6 +24,17 @@ class LinksTest : public ::testing::TestWithParam<LinkMode> {
 
 INSTANTIATE_TEST_SUITE_P(, LinksTest, ::testing::ValuesIn(kLinkModes),
                          [](const auto& param) { return param.param.name; });
+
+TEST(LinkOptions, AnIdleLinkIsProbedWithinAFirewallTimeoutOfThirtySeconds) {
+  const Fd fd(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  SetLinkOptions(fd.get(), LinksOptions().dead_after_ms);
+  int enabled = 0, idle_seconds = 0;
+  socklen_t size = sizeof(int);
+  ASSERT_EQ(getsockopt(fd.get(), SOL_SOCKET, SO_KEEPALIVE, &enabled, &size), 0);
+  ASSERT_EQ(getsockopt(fd.get(), IPPROTO_TCP, TCP_KEEPIDLE, &idle_seconds, &size), 0);
+  EXPECT_EQ(enabled, 1);
+  EXPECT_LT(idle_seconds, 30);
+}
 
 TEST_P(LinksTest, L28_L33_DialMeetTalkAndEnd) {
   Loop loop;

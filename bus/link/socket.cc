@@ -222,9 +222,9 @@ bool IsOtherEnd(int fd, const SocketAddress& remote) {
 
 void SetLinkOptions(int fd, int64_t dead_after_ms) {
   dead_after_ms = std::clamp<int64_t>(dead_after_ms, 1000, 600'000);
-  // Heartbeats detect failures. Probes only keep NAT entries alive and clear abandoned connections. They are rare
-  // because most links of a large cluster are idle, so frequent ones would be most of its traffic.
-  constexpr int kIdleSeconds = 120;
+  // Heartbeats detect failures. Probes only keep NAT entries alive and clear abandoned connections. Most links of a
+  // large cluster are idle, so probes are as rare as a firewall with an idle timeout of 30 seconds allows.
+  constexpr int kIdleSeconds = 25;
   SetOption(fd, IPPROTO_TCP, TCP_NODELAY, 1);
   SetOption(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
   SetOption(fd, IPPROTO_TCP, TCP_KEEPIDLE, kIdleSeconds);

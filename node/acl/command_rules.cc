@@ -51,7 +51,9 @@ absl::Status CommandRules::Resolve(CommandTable table, Rule* rule) {
   if (FindByName(table, name) != nullptr || !UnsupportedReason(name).empty()) return absl::OkStatus();
   const size_t bar = name.rfind('|');
   const CommandSpec* const spec = bar == std::string_view::npos ? nullptr : FindByName(table, name.substr(0, bar));
-  if (spec == nullptr || !rule->allow) return UnknownName();
+  if (!rule->allow) return UnknownName();
+  // Version 0.2.0 accepted any name with these prefixes. Unlike a misspelt denial, such a grant exposes nothing.
+  if (spec == nullptr) return name.starts_with("json.") || name.starts_with("bf.") ? absl::OkStatus() : UnknownName();
   if (spec->parent != nullptr) return absl::InvalidArgumentError("Allowing first-arg of a subcommand is not supported");
   if (bar + 1 == name.size()) return AclSyntaxError();
   if (!spec->subcommands.empty()) return UnknownName();

@@ -146,6 +146,16 @@ def test_passwords_rotate_without_an_outage(node: harness.Node) -> None:
         assert "new-secret" not in str(admin.call("SLOWLOG", "GET", -1)) + node.log_text()
 
 
+def test_a_grant_of_an_unknown_json_or_bloom_command_loads_and_grants_nothing(make_node: MakeNode) -> None:
+    node = make_node(**ALONE)
+    with_file(node, "user app on >pw ~* +json.* +BF.NOSUCH +json.get\n")
+    with node.start().client() as client:
+        for rule in ("-json.*", "-bf.nosuch", "+nosuch.get"):
+            assert "Unknown command" in run(client, "ACL SETUSER app " + rule)
+        assert run(client, "AUTH app pw") == b"OK" and run(client, "JSON.GET key") is None
+        assert run(client, "JSON.SET key $ 1").startswith("NOPERM")
+
+
 AWKWARD = ["""ACL SETUSER quotes on >pw ~a"b ~'c &\\ (+get %R~x*) (~y +select|0) +@json -json.set""",
            "ACL SETUSER halves %R~* %W~* ~more db=3,1 -@all +config -config|set", "ACL SETUSER default >pw nopass -del"]
 
