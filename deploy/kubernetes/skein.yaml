@@ -7,7 +7,7 @@ metadata:
   labels:
     app.kubernetes.io/name: skein
     app.kubernetes.io/instance: skein
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   podSelector:
     matchLabels:
@@ -32,7 +32,7 @@ metadata:
   labels:
     app.kubernetes.io/name: skein
     app.kubernetes.io/instance: skein
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   maxUnavailable: 1
   selector:
@@ -47,7 +47,7 @@ metadata:
   labels:
     app.kubernetes.io/name: skein
     app.kubernetes.io/instance: skein
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
   annotations:
     skein/primaries: "3"
     skein/zones: ""
@@ -82,7 +82,7 @@ metadata:
   labels:
     app.kubernetes.io/name: skein
     app.kubernetes.io/instance: skein
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -101,7 +101,7 @@ metadata:
   labels:
     app.kubernetes.io/name: skein
     app.kubernetes.io/instance: skein
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   type: ClusterIP
   selector:
@@ -118,7 +118,7 @@ metadata:
   labels:
     app.kubernetes.io/name: skein
     app.kubernetes.io/instance: skein
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
 spec:
   replicas: 6
   serviceName: skein-nodes
@@ -158,7 +158,7 @@ spec:
       initContainers:
         - name: secrets
           args: [secrets]
-          image: "skein:0.3.0"
+          image: "skein:0.4.0"
           imagePullPolicy: IfNotPresent
           command: [skein-admin, kubernetes]
           resources:
@@ -177,7 +177,7 @@ spec:
             - {name: secret, mountPath: /etc/skein/secret, readOnly: true}
       containers:
         - name: skein
-          image: "skein:0.3.0"
+          image: "skein:0.4.0"
           imagePullPolicy: IfNotPresent
           command: [skein-node]
           args:
@@ -231,7 +231,7 @@ spec:
             - {name: generated, mountPath: /run/skein, readOnly: true}
         - name: reload
           args: [reload, --interval=10]
-          image: "skein:0.3.0"
+          image: "skein:0.4.0"
           imagePullPolicy: IfNotPresent
           command: [skein-admin, kubernetes]
           resources:

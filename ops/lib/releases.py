@@ -9,7 +9,8 @@ import bazel
 
 FIRST = "4b1a1fa2d9623da738a465d02f40573bd307b275"
 SECOND = "a7601cc6b5f5cf7c6dac779ed9454beefc98aa2c"
-LATEST = "ca12e69a80de25d91e13a0d9b0a151c8b8b8e23b"
+THIRD = "ca12e69a80de25d91e13a0d9b0a151c8b8b8e23b"
+LATEST = "2f4184e956dae0bbe09da8a2252c9c431eb1672f"
 
 CACHE = pathlib.Path.home() / ".cache" / "skein-releases"
 

@@ -47,7 +47,7 @@ def sanitized_units(config: str, *arguments: str) -> Callable[[argparse.Namespac
 
 def folder_stage(title: str, folder: str) -> Stage:
     def run(options: argparse.Namespace) -> bazel.Counts:
-        markers = "not deploy and not upgrade and not legacy and not architectures"
+        markers = "not deploy and not upgrade and not legacy and not legacy_0_2 and not architectures"
         markers += " and not core" if "core" in options.only else ""
         return system_tests.run(folder.split("/")[1], [folder], markers)
 
@@ -77,6 +77,8 @@ STAGES = DEFAULT_STAGES | {
     "upgrade": Stage("upgrade from the last release, and rollback",
                      lambda _: system_tests.beside_release("upgrade", releases.LATEST)),
     "legacy": Stage("clusters with nodes of a7601cc", lambda _: system_tests.beside_release("legacy", releases.SECOND)),
+    "legacy-0.2": Stage("clusters with nodes of 0.2.0",
+                        lambda _: system_tests.beside_release("legacy_0_2", releases.THIRD)),
     "deploy": Stage("packages, images and Kubernetes", lambda _: system_tests.deploy(), "deploy"),
 }
 ALL_STAGES = STAGES | {

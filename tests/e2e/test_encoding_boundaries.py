@@ -199,6 +199,7 @@ def test_migrate_backup_and_export(make_node: MakeNode, tmp_path: pathlib.Path, 
 
 
 @pytest.mark.upgrade
+@pytest.mark.legacy_0_2
 @pytest.mark.skipif("SKEIN_PREVIOUS_NODE" not in os.environ, reason="run ops/test --only upgrade")
 def test_the_previous_release_reads_the_default_form(make_node: MakeNode) -> None:
     node = start_replica(make_node)

@@ -25,7 +25,7 @@ from test_sync import ask, read_bulk, read_change
 pytestmark = skein_only
 Command = list[Any]
 PREVIOUS = os.environ.get("SKEIN_PREVIOUS_NODE")
-needs_previous = pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE; run ops/test --only upgrade")
+needs_previous = pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE")
 SIZES = {"{b}small": 10, "{b}medium": 5000, "{b}large": 500_000}
 SMALL, _, LARGE = SIZES
 SLOT = harness.key_slot(SMALL)
@@ -316,12 +316,33 @@ def test_skein_aof(kind: Kind, start: MakeNode, tmp_path: pathlib.Path) -> None:
     assert state(start({"dump.rdb": (tmp_path / "exported.rdb").read_bytes()})) == expected
 
 
+@pytest.mark.upgrade
+@needs_previous
+def test_the_previous_release_replicates_imports_and_loads_the_type(kind: Kind, make_node: MakeNode) -> None:
+    source, target = nodes = [make_node(appendonly="yes").start(), make_node(binary=PREVIOUS).start()]
+    harness.form(nodes)
+    run(source, kind.filling())
+    replica = migrations.join(nodes, make_node(binary=PREVIOUS), source)
+    expected = state(run(source, [*kind.changes(), ["DEL", SMALL], kind.create(SMALL, 10)]))
+    for giver, taker in ((source, target), (target, source)):
+        migrations.move(giver, taker, SLOT, SLOT)
+        assert state(taker) == expected
+    caught_up(source, replica)
+    assert replica.call("DBSIZE") == len(SIZES)
+    assert replica.terminate() == 0
+    rewrite(source, [])
+    assert source.terminate() == 0
+    source.binary = str(PREVIOUS)
+    source.start()
+    await_that(lambda: state(source) == expected)
+
+
 def assert_refused(node: harness.Node, command: Command) -> None:
     with pytest.raises(resp.Error, match="older version"):
         node.call(*command)
 
 
-@pytest.mark.upgrade
+@pytest.mark.legacy_0_2
 @needs_previous
 def test_an_older_replica_and_the_type_exclude_each_other(kind: Kind, start: MakeNode) -> None:
     primary, old = run(start(appendonly="yes"), kind.filling()), run(start(binary=PREVIOUS), [["SET", "kept", 1]])
@@ -336,7 +357,7 @@ def test_an_older_replica_and_the_type_exclude_each_other(kind: Kind, start: Mak
     assert old.call("KEYS", "*") == [b"stream"]
 
 
-@pytest.mark.upgrade
+@pytest.mark.legacy_0_2
 @needs_previous
 def test_an_older_replica_of_a_replica_waits_with_its_data(kind: Kind, start: MakeNode) -> None:
     primary, middle, old = run(start(), [["SET", "kept", 1]]), start(), start(binary=PREVIOUS)
@@ -349,7 +370,7 @@ def test_an_older_replica_of_a_replica_waits_with_its_data(kind: Kind, start: Ma
     await_that(lambda: old.call("GET", "later"))
 
 
-@pytest.mark.upgrade
+@pytest.mark.legacy_0_2
 @needs_previous
 def test_an_older_member_counts_while_it_is_down(kind: Kind, make_cluster: Factory, make_node: MakeNode) -> None:
     primary = make_cluster(1)[0]
@@ -363,7 +384,7 @@ def test_an_older_member_counts_while_it_is_down(kind: Kind, make_cluster: Facto
     await_that(lambda: old.call("DBSIZE") == 1)
 
 
-@pytest.mark.upgrade
+@pytest.mark.legacy_0_2
 @needs_previous
 def test_a_migration_to_an_older_node_fails_before_a_key_moves(kind: Kind, make_node: MakeNode) -> None:
     source, target = nodes = [make_node().start(), make_node(binary=PREVIOUS).start()]
@@ -377,7 +398,7 @@ def test_a_migration_to_an_older_node_fails_before_a_key_moves(kind: Kind, make_
     migrations.move(source, target, SLOT, SLOT)
 
 
-@pytest.mark.upgrade
+@pytest.mark.legacy_0_2
 @needs_previous
 def test_a_rollback_needs_the_keys_deleted_and_the_aof_rewritten(kind: Kind, start: MakeNode) -> None:
     node = run(start(appendonly="yes"), [*kind.filling(), ["SET", "kept", 1]])
@@ -396,7 +417,7 @@ def test_a_rollback_needs_the_keys_deleted_and_the_aof_rewritten(kind: Kind, sta
     assert node.start().call("KEYS", "*") == [b"kept"]
 
 
-@pytest.mark.upgrade
+@pytest.mark.legacy_0_2
 @needs_previous
 @pytest.mark.parametrize("restart", [False, True])
 def test_an_older_replica_returns_after_the_keys_came_and_went(kind: Kind, start: MakeNode, restart: bool) -> None:
@@ -414,7 +435,7 @@ def test_an_older_replica_returns_after_the_keys_came_and_went(kind: Kind, start
     await_that(lambda: old.call("EXISTS", "kept", "b") == 2, old.log_text)
 
 
-@pytest.mark.upgrade
+@pytest.mark.legacy_0_2
 @needs_previous
 def test_both_versions_accept_the_line_that_hides_json_from_dapr(start: MakeNode) -> None:
     for version in ({"binary": PREVIOUS}, {}):

@@ -70,8 +70,8 @@ def test_a_paused_replica_is_not_awaited_again_by_a_shard_without_writes(make_no
     assert process.holds_for(lambda: primary.call("GET", "b") is None and field(primary, "configuration") == number, 2)
 
 
-@pytest.mark.upgrade
-@pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE; run ops/test --only upgrade")
+@pytest.mark.legacy_0_2
+@pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE; run ops/test --only legacy-0.2")
 def test_shards_share_their_voters_after_an_upgrade_and_can_be_rolled_back(make_node: MakeNode) -> None:
     nodes = three_shards(make_node, "11111111", binary=PREVIOUS, cluster_node_timeout=5000)
 

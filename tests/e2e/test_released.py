@@ -57,6 +57,10 @@ def groups_of(client: resp.Client, key: bytes) -> list[object]:
 
 def value_of(client: resp.Client, kind: bytes, key: bytes) -> object:
     """A value in the form whose digest the tables hold."""
+    if kind == b"ReJSON-RL":
+        return client.call("JSON.GET", key)
+    if kind == b"MBbloom--":
+        return client.call("BF.CARD", key), client.call("BF.MEXISTS", key, *range(2000))
     command, *arguments = typed_keys.READERS[kind]
     reply = client.call(command, key, *arguments)
     if kind == b"hash":
