@@ -41,10 +41,8 @@ absl::Status Exporter::Run() {
   if (status.ok()) {
     status = Transfer();
     worker_.node().OnAllLoops([](LoopReplication& loop) {
-      for (ShardHost* host : loop.home().hosts()) {
-        host->shard()->set_export(nullptr);
-        host->state().holds.Freeze(nullptr);
-      }
+      for (ShardHost* host : loop.home().hosts()) host->shard()->set_export(nullptr);
+      loop.home().FreezeSlots(nullptr);
     });
     worker_.node().loops().NotifyProgress();
     if (frozen_ms_ != 0) board.SetPause(*worker_.task(), ReadMonoMs() - frozen_ms_);
@@ -195,9 +193,7 @@ absl::Status Exporter::HandOver() {
   frozen_ms_ = ReadMonoMs();
   // What is asked of a loop from here on stands behind this in its mailbox.
   for (uint32_t i = 0; i < worker_.node().loop_count(); ++i) {
-    worker_.node().Post(i, [slots = slots_](LoopReplication& loop) {
-      for (ShardHost* host : loop.home().hosts()) host->state().holds.Freeze(slots);
-    });
+    worker_.node().Post(i, [slots = slots_](LoopReplication& loop) { loop.home().FreezeSlots(slots); });
   }
   SKEIN_STEP(SendChanges());
   storage::KillPoint("migrate.frozen");

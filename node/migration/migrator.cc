@@ -65,6 +65,15 @@ const char* AddressParcel(Args argv, const MigrateWords& words, const Loop& loop
   return nullptr;
 }
 
+// The ID of the node that takes new keys of the slot, as far as this node knows; empty if that is this node.
+std::string DestinationOf(const bus::Topology* topology, uint16_t slot) {
+  if (topology == nullptr) return "";
+  const auto move = std::ranges::find(topology->migrating, slot, &bus::SlotMove::slot);
+  if (move != topology->migrating.end()) return move->peer_id;
+  const bus::NodeIndex owner = topology->owner[slot];
+  return topology->Owns(slot) || owner == bus::kNobody ? "" : topology->nodes[owner].id();
+}
+
 }  // namespace
 
 struct Migrator::Job {
@@ -78,6 +87,7 @@ struct Migrator::Job {
 
   std::vector<std::string_view> flying;         // the keys that were found, in the parcel's order
   const storage::Database* database = nullptr;  // where they were found; only compared, as it may be flushed
+  std::string destination;                      // DestinationOf the slot at that time
   bool abandoned = false;
   std::optional<Receipt> receipt;
 };
@@ -156,6 +166,7 @@ bool Migrator::Start(Job& job, ShardHost& host) {
     Answer(job, out.view(), done);
     return true;
   }
+  job.destination = DestinationOf(parts_.home->topology(), job.slot);
   if (worker_ == nullptr) {
     worker_ = std::make_unique<MigrateWorker>([this](Receipt receipt) {
       loop_->Post([this, receipt = std::move(receipt)]() mutable { jobs_.front()->receipt = std::move(receipt); },
@@ -199,6 +210,14 @@ bool Migrator::Land(Job& job, ShardHost& host) {
     return true;
   }
   if (frozen) return false;
+  // A target that has been replaced meanwhile will discard what it has acknowledged.
+  const bool rerouted = job.destination != DestinationOf(parts_.home->topology(), job.slot);
+  if (!job.copy && (rerouted || host.shard()->IsPinned(job.slot))) {
+    Refuse(job,
+           "ERR the slot's owner or migration target changed during MIGRATE: no key was deleted, and the target may "
+           "have copies");
+    return true;
+  }
   const ShardDone done = DeleteTaken(job, host);
   Buffer out;
   ReplyWriter reply(&out, job.caller.resp);

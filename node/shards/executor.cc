@@ -342,6 +342,10 @@ LogPoints Executor::EndUnit(const ShardWork& work) {
 
 void Executor::RunOnAllShards(Call& call) {
   const std::span<ShardHost* const> hosts = locks_->shards().hosts();
+  const auto sealed = [](ShardHost* host) { return host->shard()->any_sealed(); };
+  if (ChangesAllSlots(*call.spec) && std::ranges::any_of(locks_->held(), sealed)) {
+    return call.reply->Error("TRYAGAIN Slots are being handed over to another shard");
+  }
   std::vector<Buffer> partials(hosts.size());
   std::vector<std::string_view> views;
   for (ShardHost* host : hosts) {

@@ -29,6 +29,15 @@ bool LosesSlots(const Routing& before, const Routing& now, uint32_t shard, uint3
   return false;
 }
 
+// A slot is sealed from the start of its cutover until the outcome is known, which can be after a restart or failover.
+void UpdateSealedSlots(ShardHost& host) {
+  storage::SlotSet sealed = host.state().gate.routing->given();
+  if (const storage::SlotSet* frozen = host.state().holds.frozen()) sealed |= *frozen;
+  // Eviction may have found only sealed keys. The writes that have waited must not get OOM for that.
+  if (host.shard()->any_sealed()) host.memory().may_evict.store(true, std::memory_order_release);
+  host.shard()->set_sealed(sealed.any() ? std::make_shared<const storage::SlotSet>(sealed) : nullptr);
+}
+
 }  // namespace
 
 HomeShards::HomeShards(EventLoop* loop, ShardLocks* locks, Observer* observer, const RoleGuard& guard)
@@ -68,6 +77,7 @@ void HomeShards::Distribute() {
     host->shard()->set_decides_expiry(gate_.is_primary() && !frozen());
     host->shard()->set_deletes_omitted(routing().governs());
     host->shard()->set_hidden(routing().hidden());
+    UpdateSealedSlots(*host);
   }
 }
 
@@ -117,6 +127,13 @@ void HomeShards::Freeze(int64_t until_mono_ms) {
   frozen_until_ms_ = until_mono_ms;
   Distribute();
   if (!frozen()) loop_->NotifyProgressLater(~LoopSet{0});
+}
+
+void HomeShards::FreezeSlots(const std::shared_ptr<const storage::SlotSet>& slots) {
+  for (ShardHost* host : hosts_) {
+    host->state().holds.Freeze(slots);
+    UpdateSealedSlots(*host);
+  }
 }
 
 void HomeShards::Tick() {

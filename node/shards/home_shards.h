@@ -56,6 +56,8 @@ class HomeShards {
   void BeginServing();
   // Nothing is appended until then (CLOCK_MONOTONIC), whatever clients ask; 0: no longer.
   void Freeze(int64_t until_mono_ms);
+  // For a cutover: commands on these slots wait, and their keys are not expired or evicted. Null ends it.
+  void FreezeSlots(const std::shared_ptr<const storage::SlotSet>& slots);
   // Ends a freeze whose time is over. Needs no lock.
   void Tick();
 

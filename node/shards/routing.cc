@@ -74,6 +74,7 @@ bool Routing::HasSameStates(const Routing& other) const {
 
 void Routing::ApplyTransfers() {
   storage::SlotSet hidden;
+  given_.reset();
   for (const bus::SlotTransfer& transfer : topology_->transfers) {
     for (const bus::SlotRange range : transfer.slots) {
       for (uint32_t slot = range.first; slot <= range.last; ++slot) {
@@ -82,6 +83,7 @@ void Routing::ApplyTransfers() {
           if (state == SlotState::kOwned) state = SlotState::kGiven;
           if (state == SlotState::kReplica) state = SlotState::kForeign;  // the primary is about to delete the keys
         }
+        given_[slot] = state == SlotState::kGiven;
         hidden[slot] = state == SlotState::kForeign || state == SlotState::kNobody;
       }
     }

@@ -59,6 +59,8 @@ class Routing {
   }
   // The slots of which an atomic migration keeps keys here that are not this group's. Null: none.
   const std::shared_ptr<const storage::SlotSet>& hidden() const { return hidden_; }
+  // The slots in state kGiven.
+  const storage::SlotSet& given() const { return given_; }
   bool is_primary() const { return primary_; }
   // cluster-sharding no: all slots have the same state, and errors are those of a standalone server.
   bool unsharded() const { return topology_ != nullptr && topology_->unsharded; }
@@ -124,6 +126,7 @@ class Routing {
 
   bus::TopologyPtr topology_;
   std::shared_ptr<const storage::SlotSet> hidden_;
+  storage::SlotSet given_;
   bool ok_ = true;
   bool primary_ = true;
   bool governs_ = false;

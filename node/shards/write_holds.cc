@@ -5,12 +5,17 @@
 
 namespace skein::node {
 
+bool ChangesAllSlots(const CommandSpec& spec) {
+  return spec.scope == Scope::kAllShards && (spec.flags & kFlagWrite) != 0 && (spec.acl & kAclKeyspace) != 0;
+}
+
 bool WriteHolds::Concerns(const ShardWork& work) const {
   const auto is_script = [](const QueuedCall& call) { return (call.spec->acl & kAclScripting) != 0; };
   const bool script = is_script({work.spec, work.argv}) || (work.judged_as->flags & kFlagMayReplicate) != 0;
   const bool write = (work.judged_as->flags & kFlagWrite) != 0;
+  const auto any_slot = [&](const QueuedCall& call) { return is_script(call) || ChangesAllSlots(*call.spec); };
   if (frozen_ != nullptr && ((work.slot != storage::kNoSlot && (*frozen_)[work.slot]) || script ||
-                             std::ranges::any_of(work.queued, is_script))) {
+                             ChangesAllSlots(*work.spec) || std::ranges::any_of(work.queued, any_slot))) {
     return true;
   }
   // FLUSHALL, FLUSHDB and SWAPDB by themselves add no key, and MIGRATE notices them.

@@ -15,6 +15,9 @@
 
 namespace skein::node {
 
+// FLUSHALL, FLUSHDB and SWAPDB.
+bool ChangesAllSlots(const CommandSpec& spec);
+
 class WriteHolds {
  public:
   bool any() const { return any_; }
@@ -22,8 +25,9 @@ class WriteHolds {
 
   // Holds these names, in all databases; none releases them. The views live until then.
   void SetKeys(std::unordered_set<std::string_view> names);
-  // For the end of an atomic migration: holds reads of these slots too. Null releases them.
+  // For the end of an atomic migration: holds reads of these slots too, and flushes. Null releases them.
   void Freeze(std::shared_ptr<const storage::SlotSet> slots);
+  const storage::SlotSet* frozen() const { return frozen_.get(); }
   void HoldSlot(uint16_t slot);
   void ReleaseSlot(uint16_t slot);
 

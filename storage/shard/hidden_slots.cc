@@ -11,6 +11,14 @@ namespace skein::storage {
 
 bool Shard::IsHidden(std::string_view key) const { return hidden_ != nullptr && (*hidden_)[KeySlot(key)]; }
 
+bool Shard::IsPinned(uint16_t slot) const {
+  return IsHidden(slot) || (any_sealed() && slot < kSlots && (*sealed_)[slot]);
+}
+
+bool Shard::IsPinned(std::string_view key) const {
+  return (hidden_ != nullptr || any_sealed()) && IsPinned(KeySlot(key));
+}
+
 uint64_t Shard::VisibleKeyCount(uint32_t db) const {
   uint64_t keys = KeyCount(db);
   for (uint32_t slot = index(); hidden_ != nullptr && slot < kSlots; slot += options_.count) {

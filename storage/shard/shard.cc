@@ -94,7 +94,7 @@ Entry* Shard::Find(uint32_t db, const Key& key, Touch touch) {
   Entry* const entry = Raw(db, key);
   if (entry == nullptr) return nullptr;
   if (IsExpired(*entry)) {
-    if (deletes_expired_ && !IsHidden(key.slot)) DeleteExpired(db, key);
+    if (deletes_expired_) DeleteExpired(db, key);
     return nullptr;
   }
   if (touch == Touch::kYes) {
@@ -129,9 +129,9 @@ Shard::Evicted Shard::EvictSome(const EvictionRule& rule, uint64_t bytes, uint64
   DCHECK(decides_expiry_);
   Evicted gone;
   const uint64_t before = entry_bytes();
-  const auto hidden = [this](std::string_view key) { return IsHidden(key); };
+  const auto pinned = [this](std::string_view key) { return IsPinned(key); };
   while (gone.keys < most && gone.bytes < bytes) {
-    const auto [next, spared] = evictor_.Next(*keyspace_, rule, access_rule_, now_, floor, hidden);
+    const auto [next, spared] = evictor_.Next(*keyspace_, rule, access_rule_, now_, floor, pinned);
     gone.more = next.has_value() || spared;
     gone.spared = spared;
     if (!next.has_value()) break;
@@ -148,7 +148,7 @@ uint64_t Shard::entry_bytes() const { return keyspace_->entry_bytes(); }
 // ---- Expiry --------------------------------------------------------------------------------------------------------
 
 void Shard::DeleteExpired(uint32_t db, const Key& key) {
-  if (!Append(db, key.slot, Verb::kDel, "expired", {key.bytes})) return;
+  if (IsPinned(key.slot) || !Append(db, key.slot, Verb::kDel, "expired", {key.bytes})) return;
   EraseEntry(db, key);
   ++expired_.keys;
   Announce(db, key.slot, key.bytes, "expired", false);
@@ -192,7 +192,7 @@ uint32_t Shard::ExpireDueKeys(uint32_t db, uint32_t budget) {
   for (Key& key : keys) {
     key.bytes = name.assign(key.bytes);
     const uint64_t before = expired_.keys;
-    if (!IsHidden(key.slot)) DeleteExpired(db, key);
+    DeleteExpired(db, key);
     if (expired_.keys == before) database.expiry_bounds().Schedule(key.hash, now_ + kRetryMillis);
   }
   return step.work;

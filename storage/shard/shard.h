@@ -447,6 +447,12 @@ class Shard {
   void set_hidden(std::shared_ptr<const SlotSet> slots) { hidden_ = std::move(slots); }
   bool IsHidden(uint16_t slot) const { return hidden_ != nullptr && slot < kSlots && (*hidden_)[slot]; }
   bool IsHidden(std::string_view key) const;
+  // Another node has a final copy of these slots. Their keys stay visible, but are not expired or evicted. Null: none.
+  void set_sealed(std::shared_ptr<const SlotSet> slots) { sealed_ = std::move(slots); }
+  bool any_sealed() const { return sealed_ != nullptr; }
+  // Whether the slot is hidden or sealed.
+  bool IsPinned(uint16_t slot) const;
+  bool IsPinned(std::string_view key) const;
   uint64_t VisibleKeyCount(uint32_t db) const;
   // It is shown every effect from now on; null: nobody is.
   void set_export(std::shared_ptr<SlotExport> slots) { export_ = std::move(slots); }
@@ -607,7 +613,7 @@ class Shard {
   std::unique_ptr<Keyspace> keyspace_;
   std::vector<MutationObserver*> observers_;
   std::vector<std::unique_ptr<EffectListener>> listeners_;
-  std::shared_ptr<const SlotSet> hidden_;
+  std::shared_ptr<const SlotSet> hidden_, sealed_;
   std::shared_ptr<SlotExport> export_;
   std::unique_ptr<DeferredEffects> deferred_;  // from AddDisposable until End
   // From OmitExpired until End: the fields, by database and key.
