@@ -58,6 +58,7 @@ struct SetSlotCommand {
   SetSlotKind kind;
   std::string id;
   uint64_t keys_in_slot;
+  int64_t timeout_ms = 2000;  // of the wait for replicas; 0: none
 };
 // cluster-preferred-endpoint-type: how clients should be told to reach this node.
 enum class EndpointPreference : uint8_t { kIp, kHostname, kUnknown };

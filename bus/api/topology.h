@@ -194,8 +194,8 @@ struct Topology {
   uint32_t slots_assigned = 0, slots_ok = 0, slots_pfail = 0, slots_fail = 0;
   std::vector<NamedElectorate> electorates;  // for any other primary, all slot owners vote
   std::string why_not_candidate;             // why this replica does not replace its failed primary
-  // Of a replica: the slots that its primary gives away key by key, in ascending order.
-  std::vector<SlotMove> primary_migrating;
+  // Of a replica: the slots that its primary gives away and takes over key by key, in ascending order.
+  std::vector<SlotMove> primary_migrating, primary_importing;
   QuorumStatus quorum;
   std::vector<LostShardStatus> lost_shards;
   uint64_t lost_shards_replaced = 0;  // that this process has learned of

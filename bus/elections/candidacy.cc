@@ -171,7 +171,7 @@ void Candidacy::AskForVotes(uint64_t epoch) {
   proto::VoteRequest* request = m->mutable_vote_request();
   request->set_epoch(epoch);
   request->set_primary(primary->record().bytes);
-  WriteSlots(e.claims.any() ? e.claims : IncomingSlots(primary->record().transfers), request->mutable_claim());
+  WriteSlots(e.claims.any() ? e.claims : ToSet(primary->record().stake()), request->mutable_claim());
   for (uint64_t p : data_->positions) request->add_positions(p);
   request->set_valid_ms(static_cast<uint32_t>(VotingTime(clock_.timeout())));
   request->set_agreed(e.agreed);
@@ -215,8 +215,9 @@ void Candidacy::CountVotes() {
   // Others may decide by now than those who were asked.
   if (primary->record().version != e.primary_version) return LostElection("its primary's record has changed");
   if (e.granted.size() < std::max(e.quorum, electorate_->Quorum(primary))) return;
-  // Only by its own vote is the primary bound not to write again when its freeze has run out.
-  if (e.agreed && !Contains(e.granted, primary->id())) return;
+  // Only by its own vote is the primary bound not to write again when its freeze has run out. A primary that imports
+  // its first slot may have no vote.
+  if (e.agreed && e.claims.any() && !Contains(e.granted, primary->id())) return;
   if (e.agreed) promises_->Release(table_->self()->record().shard_id, primary->id());
   if (e.forced) lease_->HoldAfter(*primary, e.primary_lease_ms);
   Win(e.epoch, e.claims, *primary,

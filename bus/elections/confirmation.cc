@@ -90,6 +90,7 @@ void Confirmer::Answered(Node* from, const proto::Heartbeat& pong) {
   // It counts only of those who know that we are a primary.
   if (!pong.withheld() && self()->record().primary() && pong.your_version() >= own_.primary_since) {
     table_.agreed_ms(*from) = from->ping_sent_ms;
+    from->received_version = pong.your_version();
     if (!pong.no_mandate()) table_.confirmed_ms(*from) = from->ping_sent_ms;
     if (pong.durable()) {
       from->knows_version = pong.your_version();

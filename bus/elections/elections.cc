@@ -142,8 +142,7 @@ bool Elections::Synced() const {
 // A replica stays with its group: it follows whoever took its primary's place, and never another replica.
 // So does a primary without slots: its successor may have none either, before or after a migration.
 void Elections::TendRole() {
-  if (own_.started() && self()->record().primary() && own_.record.primary_id().empty() && own_.claims.none() &&
-      own_.importing.empty()) {
+  if (own_.started() && self()->record().primary() && own_.record.primary_id().empty() && own_.claims.none()) {
     if (Node* successor = rules_.SuccessorOf(*self())) {
       right_.Replaced(self()->id());
       roles_.Follow(successor, "it was elected in the place of this node");

@@ -172,7 +172,7 @@ void ManualFailover::OnMessage(Node* from, const proto::HandOver& m) {
 
 void ManualFailover::FreezeFor(Node* replica, uint64_t token) {
   bool other = freeze_.until_ms != 0 && freeze_.replica != replica->id();
-  if (!table_->self()->owner() || replica->record().primary_id != table_->self()->id() || promotion_->pending() ||
+  if (!table_->self()->serves_keys() || replica->record().primary_id != table_->self()->id() || promotion_->pending() ||
       other || token == 0 || !SuccessorCanWrite(*table_->self(), right_->established())) {
     return SendHandOver(*replica, proto::HAND_OVER_REFUSED, token);
   }
@@ -216,7 +216,7 @@ void ManualFailover::Tend() {
       out_->Note(EventKind::kRole, "manual failover timed out");
       by_hand_ = ByHand();
       candidacy_->Cancel();
-    } else if (by_hand_.frozen && !primary->owner()) {
+    } else if (by_hand_.frozen && !primary->serves_keys()) {
       out_->Note(EventKind::kRole, "manual failover aborted: the primary no longer has slots");
       by_hand_ = ByHand();
       candidacy_->Cancel();
@@ -224,7 +224,9 @@ void ManualFailover::Tend() {
       candidacy_->StandByHand(*primary, /*agreed=*/true);
     }
   }
-  bool primary = own_->record.primary_id().empty() && own_->claims.any();
+  // Imported slots are not fenced, so their freeze lasts until the new role is durable.
+  bool primary =
+      (own_->record.primary_id().empty() && own_->claims.any()) || !table_->self()->record().importing.empty();
   if (freeze_.until_ms != 0 && (!primary || clock_.now() >= freeze_.until_ms)) {
     // Without slots there is nothing to be frozen; and it must not outlive a way back.
     out_->Add(FreezeWritesEffect{0});

@@ -29,11 +29,13 @@
 #include "bus/gossip/reports.h"
 #include "bus/gossip/seed_search.h"
 #include "bus/gossip/seeds.h"
+#include "bus/ownership/key_migrations.h"
 #include "bus/ownership/lease.h"
 #include "bus/ownership/ownership.h"
 #include "bus/ownership/promises.h"
 #include "bus/ownership/promotion.h"
 #include "bus/ownership/roles.h"
+#include "bus/ownership/set_slot_replies.h"
 #include "bus/ownership/voting_right.h"
 #include "bus/placement/formation.h"
 #include "bus/placement/lost_shards.h"
@@ -143,6 +145,8 @@ class EngineCore final : public Engine, private GossipHost, private OwnershipHos
                       [this] { return commit_.CommitRecord(); }, &formation_, &roles_, &options_, &stats_, &random_,
                       clock_, &out_}};
   SlotOwnership ownership_{{base_, own_, slots_, dirty_, epochs_, quorum_.groups(), identity_, roles_, *this}};
+  KeyMigrations key_migrations_{{base_, own_, slots_, dirty_, ownership_}};
+  SetSlotReplies set_slot_replies_{{base_, electorate_, own_, dirty_, records_}};
 
   // Deciding who is a primary and who gets slots.
   VotingRules rules_{&table_, &electorate_, &promises_,  &lease_,          &own_,
@@ -179,9 +183,10 @@ class EngineCore final : public Engine, private GossipHost, private OwnershipHos
 
   // The engine's own parts.
   ModeSwitch protocol_{&elections_, &quorum_};
-  Persistence persistence_{{base_,      options_, random_,    pace_,     electorate_, own_,     disk_,
-                            dirty_,     epochs_,  bootstrap_, promises_, right_,      lease_,   promotion_,
-                            formation_, commit_,  candidacy_, voter_,    quorum_,     records_, confirmer_}};
+  Persistence persistence_{
+      {base_,      options_,         random_, pace_,      electorate_, own_,    disk_,      dirty_, epochs_, bootstrap_,
+       promises_,  right_,           lease_,  promotion_, formation_,  commit_, candidacy_, voter_, quorum_, records_,
+       confirmer_, set_slot_replies_}};
   TopologyBuilder builder_{{base_,      options_,    pace_,        electorate_, own_,       slots_,  data_,
                             disk_,      status_,     dirty_,       epochs_,     bootstrap_, lease_,  protocol_,
                             formation_, successors_, lost_shards_, candidacy_,  transfers_, quorum_, links_}};

@@ -39,8 +39,8 @@ EngineSizes EngineCore::sizes() const {
   s.overrides = slots_.overrides.size();
   s.waiting = persistence_.waiting();
   for (const auto& c : own_.closings) s.waiting += 1 + c.waiting.size();
-  s.waiting +=
-      own_.waiting.size() + ownership_.held() + failover_.handing_over() + quorum_.waiting() + lost_shards_.waiting();
+  s.waiting += own_.waiting.size() + ownership_.held() + failover_.handing_over() + quorum_.waiting() +
+               lost_shards_.waiting() + set_slot_replies_.size();
   s.votes = promises_.votes() + voter_.waiting();
   s.news = records_.news();
   s.lookups = seeds_.lookups();
@@ -153,6 +153,7 @@ void EngineCore::Finish() {
     ownership_.RebuildOwners();
     protocol_.Tend(Phase::kAfterOwners);
   }
+  if (dirty_.publish) key_migrations_.FollowFailovers();
   identity_.TendCluster();
   bootstrap_.Tend();
   protocol_.Tend(Phase::kTransfers);
@@ -169,6 +170,7 @@ void EngineCore::Finish() {
   persistence_.PersistIfDue();
   if (dirty_.push_own) records_.PushOwnRecord();
   commit_.AskForCommit();
+  set_slot_replies_.Poll();
   if (dirty_.confirm_now) {
     dirty_.confirm_now = false;
     confirmer_.RenewSoon();
@@ -190,7 +192,7 @@ int64_t EngineCore::CalmUntil() const {
                     records_.news() != 0 || !persistence_.Calm() || builder_.pending() || !slots_.overrides.empty() ||
                     !own_.closings.empty() || formation_.spreading() || places_.waiting() || inquiries_.size() != 0 ||
                     ownership_.held() != 0 || promotion_.pending() || migration_.any_orphans() || dirty_.owners ||
-                    own_.stand_down || !status_.ok || !protocol_.Calm();
+                    set_slot_replies_.size() != 0 || own_.stand_down || !status_.ok || !protocol_.Calm();
   if (busy) return 0;
   // Pings are sent so often that nothing else need be earlier: members that are due, and with many voters the lease.
   if (!table_.self()->owner() || electorate_.Many()) return heartbeats_.next_ping_ms();

@@ -80,6 +80,7 @@ void OperatorCommands::On(uint64_t request, const ResetCommand& c) {
   identity_.LeaveCluster("reset");
   own_.migrating.clear();
   own_.importing.clear();
+  WriteMigrations({}, {}, &own_.record);
   transfers_.Drop();
   slots_.overrides.clear();
   records_.ForgetNews();
@@ -237,6 +238,9 @@ void OperatorCommands::On(uint64_t request, const SetSlotCommand& c) {
     return out_.Fail(request,
                      absl::StrCat("ERR Slot ", c.slot, " is part of an atomic migration: wait for it to finish"));
   }
+  // The successor may already have been elected, without this change.
+  const bool bystander = c.kind == SetSlotKind::kNode && !mine && table_.FindHex(c.id) != self();
+  if (failover_.freezing() && !bystander) return out_.Fail(request, "TRYAGAIN A failover is in progress in this shard");
   if (c.kind == SetSlotKind::kNode) return SetSlotToNode(request, c);
   if (c.kind == SetSlotKind::kStable) {
     own_.migrating.erase(c.slot);
@@ -249,9 +253,11 @@ void OperatorCommands::On(uint64_t request, const SetSlotCommand& c) {
     if (node == nullptr) return out_.Fail(request, absl::StrCat("ERR I don't know about node ", c.id));
     if (!node->record().primary()) return out_.Fail(request, "ERR Target node is not a master");
     (out ? own_.migrating : own_.importing)[c.slot] = node->id();
+    // A former owner that was its own electorate could not be replaced.
+    if (own_.claims.none() && own_.record.witnesses().empty()) own_.record.set_own_electorate(false);
   }
   dirty_.publish = true;
-  own_.WaitDurable(request);
+  own_.WaitReplicated(request, c);
 }
 
 void OperatorCommands::SetSlotToNode(uint64_t request, const SetSlotCommand& c) {
@@ -268,22 +274,14 @@ void OperatorCommands::SetSlotToNode(uint64_t request, const SetSlotCommand& c) 
   if (c.keys_in_slot == 0) own_.migrating.erase(c.slot);
   dirty_.publish = true;
   if (node->self) {
-    // The new epoch is what makes the others believe it.
-    if (imported && !epochs_.HasHighest()) epochs_.Raise(1, "bumped by an operator");
-    own_.importing.erase(c.slot);
-    if (!mine) {
-      own_.claims.set(c.slot);
-      for (Closing& closing : own_.closings) closing.slots.reset(c.slot);
-      own_.closing.reset(c.slot);
-      ownership_.SetOverride(c.slot, self()->id(), kAssignMs);
-    }
-    return own_.WaitDurable(request);
+    ownership_.Take(c.slot);
+    return own_.WaitReplicated(request, c);
   }
   ownership_.SetOverride(c.slot, node->id(), kAssignMs);
-  if (!mine) return own_.WaitDurable(request);
+  if (!mine) return own_.WaitReplicated(request, c);
   SlotSet slot;
   slot.set(c.slot);
-  ownership_.GiveUp(slot, {{request, "OK"}});
+  ownership_.GiveUp(slot, {{request, "OK", c}});
 }
 
 void OperatorCommands::On(uint64_t request, const AnnounceCommand& c) {

@@ -74,6 +74,7 @@ void Persistence::LoadState(const proto::NodeState& state) {
       }
     }
   }
+  own_.dirty |= !own_.importing.empty() && own->importing.empty();  // 0.3.0 does not list them in its record
 }
 
 void Persistence::SayOptions() {
@@ -154,6 +155,7 @@ void Persistence::RefreshSelf() {
   CHECK(ReadQuorumFields(from, &r)) << "own record has a bad configuration";
   CHECK(ReadReplacements(from, &r)) << "own record has bad predecessors";
   CHECK(ReadTransfers(from, &r.transfers)) << "own record has bad transfers";
+  CHECK(ReadMigrations(from, &r.migrating, &r.importing)) << "own record has bad migrations";
   if (self() == nullptr) {
     table_.AddSelf(Share(std::move(r)));
   } else {
@@ -192,11 +194,7 @@ void Persistence::PersistNow() {
   own_.dirty = dirty_.members = dirty_.state = dirty_.vote = false;
   WriteSlots(own_.claims, &own_.record);
   WriteTransfers(own_.transfers, &own_.record);
-  WriteMigrating(own_.migrating, &own_.record);
-  const auto stamp = [&record = own_.record] {
-    record.set_migrating_version(record.migrating().empty() ? 0 : record.version());
-  };
-  stamp();
+  WriteMigrations(own_.migrating, own_.importing, &own_.record);
   // A new version only if there is something new to say: relays and digests go by it.
   const PendingPersist* newest = persists_.empty() ? nullptr : &persists_.back();
   const proto::NodeRecord* said = newest != nullptr                     ? newest->own.get()
@@ -204,7 +202,7 @@ void Persistence::PersistNow() {
                                                                         : own_.durable.get();
   if (said == nullptr || said->SerializeAsString() != own_.record.SerializeAsString()) {
     own_.record.set_version(own_.record.version() + 1);
-    stamp();
+    StampMigrations(&own_.record);
   }
   auto own = std::make_shared<proto::NodeRecord>(own_.record);
   auto state = std::make_shared<proto::NodeState>();
@@ -283,7 +281,9 @@ void Persistence::OnPersisted(uint64_t id) {
   quorum_.OnSaved(id);
   commit_.SayRecordsKept();
   if (ask_epoch != 0) candidacy_.AskForVotes(ask_epoch);
-  for (Waiting& w : done) out_.Reply(w.request, std::move(w.text));
+  for (Waiting& w : done) {
+    w.set_slot ? set_slot_replies_.Add(w.request, *w.set_slot) : out_.Reply(w.request, std::move(w.text));
+  }
 }
 
 void Persistence::TakeDurable(std::shared_ptr<const proto::NodeRecord> own) {

@@ -20,6 +20,7 @@
 #include "bus/ownership/lease.h"
 #include "bus/ownership/promises.h"
 #include "bus/ownership/promotion.h"
+#include "bus/ownership/set_slot_replies.h"
 #include "bus/ownership/voting_right.h"
 #include "bus/placement/formation.h"
 #include "bus/quorum_mode/quorum_mode.h"
@@ -56,6 +57,7 @@ struct PersistenceParts : Component {
   QuorumMode& quorum_;
   RecordExchange& records_;
   Confirmer& confirmer_;
+  SetSlotReplies& set_slot_replies_;
 };
 
 class Persistence : private PersistenceParts {

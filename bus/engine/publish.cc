@@ -149,8 +149,10 @@ void TopologyBuilder::Publish() {
     n.slot_count += end - s;
     n.slots.push_back({static_cast<uint16_t>(s), static_cast<uint16_t>(end - 1)});
   }
-  for (const auto& [slot, peer] : own_.migrating) t->migrating.push_back({slot, peer.Hex()});
-  for (const auto& [slot, peer] : own_.importing) t->importing.push_back({slot, peer.Hex()});
+  if (self()->record().primary()) {  // not during its promotion
+    for (const auto& [slot, peer] : own_.migrating) t->migrating.push_back({slot, peer.Hex()});
+    for (const auto& [slot, peer] : own_.importing) t->importing.push_back({slot, peer.Hex()});
+  }
   // A slot that has been assigned to this node is imported until the claim is durable. Otherwise its giver's ASK and
   // this node's MOVED would send clients back and forth.
   for (const auto& [slot, o] : slots_.overrides) {
@@ -160,7 +162,10 @@ void TopologyBuilder::Publish() {
     if (own_.claims[slot] && !own_.closing[slot]) t->importing.push_back({slot, table_.At(giver)->id().Hex()});
   }
   const Node* const upstream = own_.PrimaryIn(table_);
-  if (upstream != nullptr) t->primary_migrating = ToSlotMoves(upstream->record().migrating);
+  if (upstream != nullptr) {
+    t->primary_migrating = ToSlotMoves(upstream->record().migrating);
+    t->primary_importing = ToSlotMoves(upstream->record().importing);
+  }
   for (const Transfer& one : upstream != nullptr ? upstream->record().transfers : own_.transfers) {
     t->transfers.push_back({one.id.Hex(), one.stage, one.slots});
   }

@@ -113,9 +113,12 @@ RecordExchange::Taken RecordExchange::TakeRecord(std::string_view bytes, Node* f
         !node->record().primary() && record.primary() && !record.claims.empty();  // its primary's place
     // It has nothing of its new primary's yet; its next heartbeat knows better.
     node->loading |= node->record().primary() && !record.primary();
+    // A replica redirects clients by its primary's migrations, and must find them after a restart.
+    if ((record.migrates_keys() || node->record().migrates_keys()) && node == own_.PrimaryIn(table_)) {
+      dirty_.urgent = dirty_.vote = true;
+    }
     table_.SetRecord(node, *read);
   }
-  dirty_.urgent |= !record.migrating.empty() && node == own_.PrimaryIn(table_);
   node->taken_at = disk_.ownership;
   if (record.imports()) node->asked_version = 0;  // see AskForCommit
   news_.push_back(node->id());
@@ -188,11 +191,6 @@ void RecordExchange::PushOwnRecord() {
   for (const auto& [slot, peer] : own_.migrating) say_first(peer);
   if (assignee != nullptr) say_first(assignee->id());
   for (Node* peer : PickPeers(n)) SendRecords(*peer, said);
-  if (own_.migrating.empty() || n + 1 >= table_.size()) return;
-  // Replicas must know of a migration before its first key is deleted.
-  for (const auto& node : table_.all()) {
-    if (node->record().primary_id == self()->id()) SendRecords(*node, said);
-  }
 }
 
 std::vector<const Node*> RecordExchange::TakersAndSelf() const {

@@ -195,6 +195,17 @@ void SlotOwnership::GiveUp(const SlotSet& slots, std::vector<Waiting> waiting) {
   dirty_.owners = dirty_.publish = dirty_.urgent = true;
 }
 
+void SlotOwnership::Take(uint16_t slot) {
+  // The new epoch is what makes the others believe it.
+  if (own_.importing.erase(slot) != 0 && !epochs_.HasHighest()) epochs_.Raise(1, "bumped by an operator");
+  own_.Changed();
+  if (own_.claims[slot] && !own_.closing[slot]) return;
+  own_.claims.set(slot);
+  for (Closing& closing : own_.closings) closing.slots.reset(slot);
+  own_.closing.reset(slot);
+  SetOverride(slot, self()->id(), kAssignMs);
+}
+
 void SlotOwnership::OnFenced(uint64_t version) {
   bool any = false;
   while (!own_.closings.empty() && own_.closings.front().version != 0 && own_.closings.front().version <= version) {

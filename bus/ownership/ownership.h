@@ -42,6 +42,8 @@ class SlotOwnership final : public TransferHost, private SlotOwnershipParts {
   void RebuildOwners() override;
   // `waiting` is answered when the slots have left the durable record.
   void GiveUp(const SlotSet& slots, std::vector<Waiting> waiting);
+  // Claims a slot as CLUSTER SETSLOT NODE does, and ends its import.
+  void Take(uint16_t slot);
   void OnFenced(uint64_t version);
 
   // ---- See SlotMap::Override.

@@ -43,6 +43,10 @@ void Promotion::Win(const Victory& victory, const Node& primary, const std::stri
   if (victory.asked_ms != 0 && voters > primary.record().witnesses.size() && voters % 2 == 0) right_->JoinElectorate();
   own_->record.set_group_stage(static_cast<uint32_t>(primary.record().stage));
   own_->transfers = Inherited(primary.record().transfers);
+  if (!primary.self) {
+    own_->migrating = PeersOf(primary.record().migrating, victory.claims);
+    own_->importing = PeersOf(primary.record().importing, ~victory.claims);
+  }
   own_->record.set_config_epoch(std::max(own_->record.config_epoch(), epoch));  // an operator may have raised it
   own_->record.set_elected_epoch(epoch);
   epochs_->Observe(epoch);

@@ -7,41 +7,76 @@
 #include "proto/bus.pb.h"
 
 namespace skein::bus {
+namespace {
 
-void WriteMigrating(const std::map<uint16_t, NodeId>& targets, proto::NodeRecord* record) {
-  std::map<NodeId, SlotSet> by_target;
-  for (const auto& [slot, target] : targets) by_target[target].set(slot);
-  record->clear_migrating();
-  for (const auto& [target, slots] : by_target) {
+using MigrationEntries = google::protobuf::RepeatedPtrField<proto::NodeRecord>;
+
+// `entries` is a field of `record`.
+void WriteEntries(const PeersBySlot& peers, const proto::NodeRecord& record, MigrationEntries* entries) {
+  std::map<NodeId, SlotSet> by_peer;
+  for (const auto& [slot, peer] : peers) by_peer[peer].set(slot);
+  for (const auto& [peer, slots] : by_peer) {
     // The other half is left for what an earlier release adds after a rollback.
-    if (record->ByteSizeLong() > kMaxRecordBytes / 2) break;
-    proto::NodeRecord* const entry = record->add_migrating();
-    entry->set_id(target.Bytes());
+    if (record.ByteSizeLong() > kMaxRecordBytes / 2) break;
+    proto::NodeRecord* const entry = entries->Add();
+    entry->set_id(peer.Bytes());
     WriteSlots(slots, entry);
   }
 }
 
-bool ReadMigrating(const proto::NodeRecord& record, std::vector<MigratingSlots>* migrating) {
-  if (record.migrating_version() != record.version()) return true;
+bool ReadEntries(const MigrationEntries& entries, std::vector<MigratingSlots>* list) {
   SlotSet seen;
-  for (const proto::NodeRecord& entry : record.migrating()) {
-    const auto target = NodeId::FromBytes(entry.id());
+  for (const proto::NodeRecord& entry : entries) {
+    const auto peer = NodeId::FromBytes(entry.id());
     std::vector<SlotRange> ranges;
-    if (!target || !ReadSlots(entry, &ranges)) return false;
+    if (!peer || !ReadSlots(entry, &ranges)) return false;
     const SlotSet slots = ToSet(ranges);
     if ((seen & slots).any()) return false;
     seen |= slots;
-    migrating->push_back({*target, std::move(ranges)});
+    list->push_back({*peer, std::move(ranges)});
   }
   return true;
 }
 
+}  // namespace
+
+void WriteMigrations(const PeersBySlot& migrating, const PeersBySlot& importing, proto::NodeRecord* record) {
+  record->clear_migrating();
+  record->clear_importing();
+  WriteEntries(migrating, *record, record->mutable_migrating());
+  WriteEntries(importing, *record, record->mutable_importing());
+  StampMigrations(record);
+}
+
+void StampMigrations(proto::NodeRecord* record) {
+  record->set_migrating_version(record->migrating().empty() ? 0 : record->version());
+  record->set_importing_version(record->importing().empty() ? 0 : record->version());
+}
+
+bool ReadMigrations(const proto::NodeRecord& record, std::vector<MigratingSlots>* migrating,
+                    std::vector<MigratingSlots>* importing) {
+  return (record.migrating_version() != record.version() || ReadEntries(record.migrating(), migrating)) &&
+         (record.importing_version() != record.version() || ReadEntries(record.importing(), importing));
+}
+
+PeersBySlot PeersOf(const std::vector<MigratingSlots>& list, const SlotSet& slots) {
+  PeersBySlot peers;
+  for (const auto& [peer, ranges] : list) {
+    for (const SlotRange range : ranges) {
+      for (uint16_t slot = range.first; slot <= range.last; ++slot) {
+        if (slots[slot]) peers[slot] = peer;
+      }
+    }
+  }
+  return peers;
+}
+
 std::vector<SlotMove> ToSlotMoves(const std::vector<MigratingSlots>& migrating) {
   std::vector<SlotMove> moves;
-  for (const auto& [target, ranges] : migrating) {
+  for (const auto& [peer, ranges] : migrating) {
     for (const SlotRange range : ranges) {
       for (uint32_t slot = range.first; slot <= range.last; ++slot)
-        moves.push_back({static_cast<uint16_t>(slot), target.Hex()});
+        moves.push_back({static_cast<uint16_t>(slot), peer.Hex()});
     }
   }
   std::ranges::sort(moves, {}, &SlotMove::slot);

@@ -15,17 +15,20 @@ proto::NodeRecord RecordMigratingAllSlots(int targets) {
     migrating[static_cast<uint16_t>(slot)] = *NodeId::FromBytes(std::string(20, static_cast<char>(1 + slot % targets)));
   }
   proto::NodeRecord record;
-  WriteMigrating(migrating, &record);
+  WriteMigrations(migrating, migrating, &record);
   return record;
 }
 
 TEST(MigratingSlotsInRecord, AreIgnoredAfterAnEarlierReleaseHasChangedIt) {
   proto::NodeRecord record = RecordMigratingAllSlots(2);
-  std::vector<MigratingSlots> current, stale;
-  ASSERT_TRUE(ReadMigrating(record, &current));
+  std::vector<MigratingSlots> current, imports, stale;
+  ASSERT_TRUE(ReadMigrations(record, &current, &imports));
+  EXPECT_EQ(ToSlotMoves(imports).size(), kSlots);
   EXPECT_EQ(ToSlotMoves(current).size(), kSlots);
   record.set_version(record.version() + 1);
-  ASSERT_TRUE(ReadMigrating(record, &stale));
+  ASSERT_TRUE(ReadMigrations(record, &stale, &stale));
+  record.set_migrating_version(record.version());  // as 0.3.0 does
+  ASSERT_TRUE(ReadMigrations(record, &current, &stale));
   EXPECT_TRUE(stale.empty());
 }
 
@@ -33,8 +36,8 @@ TEST(MigratingSlotsInRecord, AreLimitedAndDisjoint) {
   proto::NodeRecord record = RecordMigratingAllSlots(30);
   EXPECT_LT(record.ByteSizeLong(), kMaxRecordBytes);
   *record.mutable_migrating(1) = record.migrating(0);
-  std::vector<MigratingSlots> migrating;
-  EXPECT_FALSE(ReadMigrating(record, &migrating));
+  std::vector<MigratingSlots> migrating, importing;
+  EXPECT_FALSE(ReadMigrations(record, &migrating, &importing));
 }
 
 }  // namespace

@@ -71,7 +71,7 @@ absl::StatusOr<Record> ReadRecord(std::string_view bytes) {
   if (const std::string fault = ZoneFault(in.availability_zone()); !fault.empty()) return Bad("its zone " + fault);
   if (!ReadSlots(in, &out.claims)) return Bad("bad slots");
   if (!out.primary() && !out.claims.empty()) return Bad("a replica claims slots");
-  if (!ReadMigrating(in, &out.migrating)) return Bad("bad migrating slots");
+  if (!ReadMigrations(in, &out.migrating, &out.importing)) return Bad("bad migrating slots");
   if (!ReadTransfers(in, &out.transfers)) return Bad("bad transfers");
   if (!out.primary() && !out.transfers.empty()) return Bad("a replica has transfers");
   if (!ReadQuorumFields(in, &out)) return Bad("bad configuration");
@@ -126,7 +126,10 @@ std::string Name(const Node& node) {
 }
 
 RecordPtr Share(Record record) {
-  const SlotSet incoming = IncomingSlots(record.transfers);
+  SlotSet incoming = IncomingSlots(record.transfers);
+  if (record.primary() && record.claims.empty()) {
+    for (const MigratingSlots& from : record.importing) incoming |= ToSet(from.slots);
+  }
   record.with_incoming = incoming.any() ? ToRanges(incoming | ToSet(record.claims)) : std::vector<SlotRange>();
   record.identity = std::make_shared<const MemberIdentity>(
       MemberIdentity{record.id.Hex(), record.shard_id.Hex(), record.ip, record.hostname, record.zone, record.client});

@@ -61,7 +61,7 @@ struct Record {
   bool witness = false;  // cluster-witness
   bool knows_transfers = false;
   Transfers transfers;
-  std::vector<MigratingSlots> migrating;  // of other nodes only
+  std::vector<MigratingSlots> migrating, importing;
   uint64_t reserved_epoch = 0;
   uint32_t lease_ms = 0;  // see NodeRecord
   bool knows_quorum = false, wants_quorum = false, founding = false;
@@ -70,7 +70,8 @@ struct Record {
   quorum::ConfigurationPtr configuration;  // null: none
   std::vector<NodeId> predecessors;        // see successors.h
   NodeId replaced_shard;                   // see lost_shards.h; empty: none
-  // The claims and the slots on their way to it, if there are such; made by Share.
+  // The claims and the slots on their way to it, if there are such; made by Share. Key-by-key imports count
+  // only while it has no claims, so that it can be replaced.
   std::vector<SlotRange> with_incoming;
 
   bool imports() const { return !with_incoming.empty(); }
@@ -78,6 +79,7 @@ struct Record {
   const std::vector<SlotRange>& stake() const { return imports() ? with_incoming : claims; }
   // Its owner waits until voters have it on their disks.
   bool wants_commit() const { return !transfers.empty() || reserved_epoch > config_epoch || founding; }
+  bool migrates_keys() const { return !migrating.empty() || !importing.empty(); }
   bool primary() const { return primary_id.empty(); }
 };
 // Never changed once it is shared: engines of one process (the simulator) hold equal records together.
@@ -183,6 +185,7 @@ struct Node {
   uint64_t elected_at = 0;         // DiskState::ownership when its latest election became known
   uint64_t committed_version = 0;  // of our record: it will vote for no successor that lacks it
   uint64_t asked_version = 0;      // of our record, when it was last asked for that
+  uint64_t received_version = 0;   // of our record, when it last agreed to us as a primary; perhaps not on its disk
   int64_t unanswered_unix_ms = 0;
   Text seen_ip;      // where it was reached, or came from
   Text observed_me;  // the address it says our link comes from
@@ -191,6 +194,8 @@ struct Node {
   const RecordPtr& shared_record() const { return record_; }
   const NodeId& id() const { return record_->id; }
   bool owner() const { return owned > 0 && record_->primary(); }
+  // Clients write to it: it has slots, or imports its first one key by key.
+  bool serves_keys() const { return owner() || (record_->imports() && !record_->importing.empty()); }
   // The primary of a group that is to have slots in the end.
   bool keeps_slots() const {
     return owner() ? record_->stage != GroupStage::kDraining : IsJoining(record_->stage) && !fail;

@@ -9,12 +9,13 @@
 
 #include <cstdint>
 #include <deque>
-#include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "bus/api/command.h"
 #include "bus/state/ids.h"
 #include "bus/state/node.h"
 #include "bus/state/slots.h"
@@ -28,6 +29,7 @@ namespace skein::bus {
 struct Waiting {
   uint64_t request;
   std::string text;
+  std::optional<SetSlotCommand> set_slot = {};  // its reply also waits for the replicas
 };
 
 // Slots that the data plane has yet to let go of.
@@ -45,6 +47,11 @@ struct OwnState {
     waiting.push_back({request, std::move(text)});
     dirty = true;
   }
+  // The same, and once the replicas have it too.
+  void WaitReplicated(uint64_t request, const SetSlotCommand& command) {
+    waiting.push_back({request, "OK", command});
+    dirty = true;
+  }
   // Nothing is sent before there is a durable record.
   bool started() const { return durable != nullptr; }
   // The primary of this replica; null if it is unknown, or if this node is a primary.
@@ -59,7 +66,7 @@ struct OwnState {
   SlotSet durable_claims;
   std::deque<Closing> closings;
   Transfers transfers;
-  std::map<uint16_t, NodeId> migrating, importing;  // key by key: the other node, by slot
+  PeersBySlot migrating, importing;  // key by key
 
   uint64_t primary_since = 0;  // a version of the record: confirmations of older ones do not count
   bool stand_down = false;     // when the last closing slot is gone, this node follows its new owner

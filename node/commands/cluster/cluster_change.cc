@@ -248,11 +248,11 @@ void ClusterSetSlot(Call& call) {
   if (!slot.has_value()) return BadSlot(call);
   bus::SetSlotCommand command{*slot, bus::SetSlotKind::kStable, std::string(), 0};
   size_t words = call.argv.size();
-  // Valkey's limit on the wait for replicas. There is no such wait here.
   if (words >= 6 && IsWord(call.argv[words - 2], "TIMEOUT")) {
     int64_t ms;
     if (!ParseInt64(call.argv.back(), &ms)) return call.reply->Error("ERR timeout is not an integer or out of range");
     if (ms < 0) return call.reply->Error("ERR timeout is negative");
+    command.timeout_ms = ms;
     words -= 2;
   }
   if (words == 4 && IsWord(call.argv[3], "STABLE")) return Ask(call, command);

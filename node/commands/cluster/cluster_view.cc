@@ -213,8 +213,10 @@ std::string NodeLine(const Topology& topology, NodeIndex index, const EndpointVi
           range.first == range.last ? fmt::format(" {}", range.first) : fmt::format(" {}-{}", range.first, range.last);
     }
     if (node.myself) {
-      for (const bus::SlotMove& move : topology.migrating) line += fmt::format(" [{}->-{}]", move.slot, move.peer_id);
-      for (const bus::SlotMove& move : topology.importing) line += fmt::format(" [{}-<-{}]", move.slot, move.peer_id);
+      for (const bus::SlotMove& move : node.primary ? topology.migrating : topology.primary_migrating)
+        line += fmt::format(" [{}->-{}]", move.slot, move.peer_id);
+      for (const bus::SlotMove& move : node.primary ? topology.importing : topology.primary_importing)
+        line += fmt::format(" [{}-<-{}]", move.slot, move.peer_id);
     }
   }
   line += '\n';

@@ -77,7 +77,7 @@ void OriginBoard::OnTopology(const bus::Topology& topology) {
   const std::lock_guard lock(mutex_);
   my_id_ = me.id();
   shard_id_ = primary.shard_id();
-  shard_has_slots_ = has_slots;
+  shard_has_slots_ = has_slots || !topology.primary_importing.empty();
   primary_down_ = primary.pfail || primary.fail;
 }
 

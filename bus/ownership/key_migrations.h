@@ -1,0 +1,36 @@
+// Keeps this primary's key-by-key migrations going after a failover in either shard.
+#ifndef SKEIN_BUS_OWNERSHIP_KEY_MIGRATIONS_H_
+#define SKEIN_BUS_OWNERSHIP_KEY_MIGRATIONS_H_
+
+#include "bus/ownership/ownership.h"
+#include "bus/state/component.h"
+#include "bus/state/migrating_slots.h"
+#include "bus/state/own_state.h"
+#include "bus/state/shared_state.h"
+
+namespace skein::bus {
+
+struct KeyMigrationsParts : Component {
+  OwnState& own_;
+  const SlotMap& slots_;
+  Dirty& dirty_;
+  SlotOwnership& ownership_;
+};
+
+class KeyMigrations : private KeyMigrationsParts {
+ public:
+  explicit KeyMigrations(const KeyMigrationsParts& parts) : KeyMigrationsParts(parts) {}
+
+  // After any record has changed. The slot map must be up to date, and is so afterwards.
+  void FollowFailovers();
+
+ private:
+  // The primary that has replaced `peer`, or else `peer`.
+  const Node& PrimaryFor(const Node& peer) const;
+  void Retarget(PeersBySlot* peers);
+  void FinishImportsOfPredecessor();
+};
+
+}  // namespace skein::bus
+
+#endif  // SKEIN_BUS_OWNERSHIP_KEY_MIGRATIONS_H_
