@@ -18,6 +18,7 @@
 #include "storage/folder/log_set.h"
 #include "storage/folder/manifest.h"
 #include "storage/folder/recovery.h"
+#include "storage/folder/unit_recovery.h"
 #include "storage/import/import.h"
 #include "storage/log_switch.h"
 #include "storage/reload.h"
@@ -67,9 +68,7 @@ class DataSetImpl : public DataSet {
 
   // Reads the logs. Unless they are the newest data here, they are left as they were.
   absl::StatusOr<Verdict> Recover() {
-    std::vector<ShardSink> sinks;
-    sinks.reserve(shards_.size());
-    for (const std::unique_ptr<Shard>& shard : shards_) sinks.emplace_back(shard.get());
+    std::vector<ShardSink> sinks = SinksOf(shards_);
     const std::shared_ptr<LogSet> logs = switch_.logs();
     absl::StatusOr<Verdict> verdict = Verdict{};
     const auto accept = [&](const Manifest& manifest, const std::vector<ShardRecovery>& found) {
@@ -291,17 +290,15 @@ absl::Status CheckFolder(const DataSetOptions& configured, const std::string& di
   options.databases = std::max(options.databases, (*manifest)->databases);
   const auto count = static_cast<uint32_t>((*manifest)->shards.size());
   std::vector<std::unique_ptr<Shard>> shards = ScratchShards(options, count);
-  std::vector<ShardRecovery> found(count);
-  const absl::Status status = InParallel(count, [&](uint32_t i) {
-    ShardSink sink(shards[i].get());
-    absl::StatusOr<ShardRecovery> recovery = RecoverShard(FileSystemOf(options), dir, **manifest, i, &sink);
-    if (!recovery.ok()) return recovery.status();
-    found[i] = *std::move(recovery);
-    if (absl::Status torn = TornTailMayGo(found[i], options.load_truncated); !torn.ok()) return torn;
-    return CheckAppendable(FileSystemOf(options), found[i]);
-  });
-  if (!status.ok()) return status;
-  verdict = Weigh(options, FoundIn(**manifest, found), &shards);
+  std::vector<ShardSink> sinks = SinksOf(shards);
+  const absl::StatusOr<std::vector<ShardRecovery>> found =
+      RecoverShards(FileSystemOf(options), dir, **manifest, [&](uint32_t i) { return &sinks[i]; });
+  if (!found.ok()) return found.status();
+  for (const ShardRecovery& log : *found) {
+    if (absl::Status status = TornTailMayGo(log, options.load_truncated); !status.ok()) return status;
+    if (absl::Status status = CheckAppendable(FileSystemOf(options), log); !status.ok()) return status;
+  }
+  verdict = Weigh(options, FoundIn(**manifest, *found), &shards);
   if (!verdict.ok()) return verdict.status();
   if (verdict->newest == Newest::kLog) return CheckUsedDatabases(options, shards);
   shards.clear();

@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <future>
-#include <latch>
 #include <utility>
 
 #include "glog/logging.h"
@@ -132,20 +131,7 @@ void LogSwitch::Main() {
 
 absl::Status LogSwitch::BeginSwitch() {
   switching_.store(true, std::memory_order_release);
-  struct Question {
-    explicit Question(uint32_t shards) : answers(shards) {}
-    std::latch answers;
-    std::atomic<bool> whole{true};
-  };
-  const auto question = std::make_shared<Question>(shards_);
-  for (uint32_t i = 0; i < shards_; ++i) {
-    run_on_shard_(i, [question](Shard& shard) {
-      if (shard.loading()) question->whole.store(false);
-      question->answers.count_down();
-    });
-  }
-  question->answers.wait();
-  if (question->whole.load()) return absl::OkStatus();
+  if (VisitShards(run_on_shard_, shards_, [](Shard& shard) { return !shard.loading(); })) return absl::OkStatus();
   EndSwitch();
   // Logs that have begun and ended meanwhile are not what the shard gets, and a start that finds the old log marked as
   // off would be left without either.
@@ -266,14 +252,13 @@ absl::Status LogSwitch::TurnOffNow(LogSet* logs) {
 }
 
 void LogSwitch::DetachShards() {
-  const auto detached = std::make_shared<std::latch>(static_cast<ptrdiff_t>(shards_));
-  for (uint32_t i = 0; i < shards_; ++i) {
-    run_on_shard_(i, [this, detached](Shard& shard) {
-      EndAof(&shard);
-      detached->count_down();
-    });
-  }
-  detached->wait();
+  // The disabled AOF may be loaded later, so its logs must not end on different sides of a unit.
+  const UnitGate::Closure no_units(&saver_->unit_gate());
+  VisitShards(run_on_shard_, shards_, [](Shard&) { return true; });
+  VisitShards(run_on_shard_, shards_, [this](Shard& shard) {
+    EndAof(&shard);
+    return true;
+  });
 }
 
 void LogSwitch::Detach(Shard* shard) {

@@ -125,7 +125,9 @@ void LoopReplication::Send() {
 void LoopReplication::OnShardReplaced(ShardHost& host) {
   CloseSenders(host.index, "the log has been truncated or replaced");
   home_->OnShardReplaced(host);
-  node_->control().flow_status(host.index)->whole.store(!host.loading());
+  node_->control()
+      .flow_status(host.index)
+      ->whole.store(!host.loading() && node_->shards().units().CheckComplete(host.index));
   node_->control().OnFlowChanged();
 }
 
@@ -284,6 +286,9 @@ void LoopReplication::Tick() {
   for (ShardHost* const host : home_->hosts()) {
     const storage::Backlog* const backlog = host->log() == nullptr ? nullptr : host->log()->backlog();
     FlowStatus& status = *node_->control().flow_status(host->index);
+    if (storage::UnitAssembler& units = node_->shards().units(); !units.complete(host->index)) {
+      status.whole.store(!host->loading() && units.CheckComplete(host->index));
+    }
     status.keeps_backlog.store(backlog != nullptr, std::memory_order_relaxed);
     host->set_followed(has_senders());
     std::optional<storage::Lsn> replicated;

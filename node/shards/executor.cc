@@ -9,6 +9,7 @@
 #include "node/api/database_arguments.h"
 #include "node/api/refusals.h"
 #include "node/util/numbers.h"
+#include "storage/log/record_log.h"
 #include "storage/save/saver.h"
 
 namespace skein::node {
@@ -33,6 +34,21 @@ void TrackReads(const Call& call, ShardHost& host) {
   if ((call.spec->flags & kFlagReadonly) == 0 || RunsScript(*call.spec)) return;
   ForEachKey(*call.spec, call.argv,
              [&](uint32_t key, uint32_t) { host.TrackKey(call.argv[key], call.caller.client_id); });
+}
+
+bool MayWriteToSeveral(const ShardWork& work, size_t hosts) {
+  const auto is_script = [](const QueuedCall& call) { return RunsScript(*call.spec); };
+  return work.may_write() && (hosts > 1 || RunsScript(*work.spec) || std::ranges::any_of(work.queued, is_script));
+}
+
+// Makes the open records of these storage shards survive a crash or failover together.
+void TieRecords(std::span<ShardHost* const> hosts, uint32_t shard_count) {
+  std::vector<storage::RecordLog*> logs(shard_count);
+  for (ShardHost* host : hosts) {
+    if (host->shard()->level() < storage::kUnitLevel) return;
+    logs[host->index] = storage::RecordLog::Of(host->log());
+  }
+  storage::RecordLog::MarkUnit(logs);
 }
 
 }  // namespace
@@ -175,7 +191,8 @@ RefusalKind Executor::CheckServes(const ShardWork& work, ShardHost& host, ReplyW
   if ((write && !HasLease()) || (work.may_write() && locks_->shards().any_held_long() && Outdated(host, work.slot))) {
     return gate.Refuse(Verdict::kDown, work.slot, work.caller, config, reply);
   }
-  const auto target = host.loading() ? WriteGate::Target::kLoadingShard : WriteGate::Target::kShard;
+  const bool loading = host.loading() || (gate.guard.replica && !locks_->shards().units().all_complete());
+  const auto target = loading ? WriteGate::Target::kLoadingShard : WriteGate::Target::kShard;
   const RefusalKind why = own.CheckGuard(spec, target, reply);
   return IsRefusal(why) ? why : gate.CheckGuard(spec, target, reply);
 }
@@ -281,6 +298,8 @@ ShardDone Executor::Run(const ShardWork& work, ShardHost& host, ReplyWriter* rep
 
 ShardDone Executor::BeginUnit(const ShardWork& work, std::span<ShardHost* const> hosts, ReplyWriter* reply) {
   DCHECK(unit_.hosts.empty());
+  if (saver_ != nullptr && saver_->unit_gate().closed() && MayWriteToSeveral(work, hosts.size())) [[unlikely]]
+    return {WorkResult::kNoRoom};
   ShardHost* const keyed = work.slot != storage::kNoSlot ? &locks_->shards().OfSlot(work.slot) : nullptr;
   // A redirection comes before any other refusal.
   ShardDone done = keyed != nullptr ? Admit(work, *keyed, reply) : ShardDone{WorkResult::kRan};
@@ -312,6 +331,7 @@ void Executor::Join(ShardHost& host) {
 
 LogPoints Executor::EndUnit(const ShardWork& work) {
   const bool whole = unit_.beyond_slot || work.whole || (work.multiple_keys && !sharded_);
+  if (unit_.hosts.size() > 1 && unit_.may_write) TieRecords(unit_.hosts, locks_->shards().count());
   LogPoints points;
   for (ShardHost* host : unit_.hosts) {
     const storage::Lsn end = host->shard()->End();

@@ -161,7 +161,7 @@ std::vector<std::pair<uint32_t, storage::Lsn>> HomeShards::BeginReigns(uint64_t 
   loop_->RefreshClock();
   std::vector<std::pair<uint32_t, storage::Lsn>> begun;
   for (ShardHost* host : hosts_) {
-    if (host->loading()) {
+    if (host->loading() || !locks_->shards().units().all_complete()) {
       *error =
           "shard " + std::to_string(host->index) +
           " is only partly synchronized; let it finish synchronizing, or restart the node to load its previous data";

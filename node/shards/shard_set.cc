@@ -10,6 +10,7 @@ void ShardSet::Reset(storage::DataSet* data) {
     owned_.push_back(std::make_unique<ShardHost>(&data->shard(i), shards, HomeOf(i), on_libraries_));
     hosts_.push_back(owned_.back().get());
   }
+  units_ = std::make_unique<storage::UnitAssembler>(shards, [this](uint32_t i) { return at(i).current_log(); });
   count_.store(shards, std::memory_order_relaxed);
 }
 

@@ -16,6 +16,7 @@
 #include "node/shards/shard_host.h"
 #include "node/shards/shard_lock.h"
 #include "storage/data_set.h"
+#include "storage/follow/unit_assembler.h"
 
 namespace skein::node {
 
@@ -38,6 +39,8 @@ class ShardSet {
   AckBoard& acks() const { return *acks_; }
   void set_acks(AckBoard* acks) { acks_ = acks; }
   CopyBoard& copies() { return copies_; }
+  // What a replica has received of writes to several storage shards.
+  storage::UnitAssembler& units() const { return *units_; }
 
   // ---- Locks
   // Only the holder of this lock may wait for a shard while it holds another one. See ShardLocks::LockInPlace.
@@ -78,6 +81,7 @@ class ShardSet {
   std::atomic<uint32_t> count_{0};
   AckBoard* acks_ = nullptr;
   CopyBoard copies_;
+  std::unique_ptr<storage::UnitAssembler> units_;
   std::vector<Wanted> wanted_;  // by loop
   std::atomic<uint32_t> long_holds_{0};
   std::atomic<ShardHost*> awaited_{nullptr};

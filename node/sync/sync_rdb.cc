@@ -67,6 +67,7 @@ absl::Status SyncRdb::SaveInto(std::unique_ptr<storage::File> file, storage::Sav
   plan.without_keys = without_keys_;
   plan.rate = [node = node_] { return node->config()->snapshot_max_rate; };
   plan.queue = queue_;
+  if (storage::Saver* const saver = node_->data().saver()) plan.unit_gate = &saver->unit_gate();
   plan.progress = std::make_shared<storage::SaveProgress>();
   for (uint32_t shard = 0; shard < env.shards; ++shard) {
     plan.shards.push_back(shard);

@@ -36,7 +36,8 @@ class CountingSink : public RecordSink {
 void BM_AppendEffect(benchmark::State& state) {
   AofOptions options;
   options.fsync = AppendFsync::kNo;
-  AofLog log(options);
+  UnitFence fence(1, &options);
+  AofLog log(options, &fence);
   AofFile file;
   file.file = std::make_unique<NullFile>();
   log.Start(std::move(file));
@@ -62,7 +63,8 @@ BENCHMARK(BM_AppendEffect)->Arg(16)->Arg(100)->Arg(1000);
 
 void BM_MayWrite(benchmark::State& state) {
   AofOptions options;
-  AofLog log(options);
+  UnitFence fence(1, &options);
+  AofLog log(options, &fence);
   AofFile file;
   file.file = std::make_unique<NullFile>();
   log.Start(std::move(file));

@@ -13,6 +13,7 @@
 #include "storage/folder/layout.h"
 #include "storage/folder/load_progress.h"
 #include "storage/folder/outdated_mark.h"
+#include "storage/folder/unit_recovery.h"
 
 namespace skein::storage {
 namespace {
@@ -71,9 +72,10 @@ void LogSet::MakeLogs(uint32_t count, const AofOptions& tuning) {
     if (aside()) return;
     options_.on_fatal ? options_.on_fatal(why) : DieOfFailedSync(why);
   };
+  fence_ = std::make_unique<UnitFence>(count, &log_options);
   for (uint32_t shard = 0; shard < count; ++shard) {
     log_options.shard = shard;
-    logs_.push_back(std::make_unique<AofLog>(log_options));
+    logs_.push_back(std::make_unique<AofLog>(log_options, fence_.get()));
   }
 }
 
@@ -82,22 +84,24 @@ absl::Status LogSet::Recover(const std::function<RecordSink*(uint32_t shard)>& s
   const auto started = std::chrono::steady_clock::now();
   const uint32_t count = shard_count();
   const Manifest manifest = store_->Get();
-  std::vector<ShardRecovery> found(count);
   std::function<void(uint64_t)> progress;
   if (LoadProgress* const told = options_.progress; told != nullptr) {
     told->Begin(SizeOfListed(fs_, dir_, manifest));
     progress = [told](uint64_t bytes) { told->Add(bytes); };
   }
-  absl::Status status = InParallel(count, [&](uint32_t shard) -> absl::Status {
-    absl::StatusOr<ShardRecovery> recovery = RecoverShard(fs_, dir_, manifest, shard, sink_of(shard), progress);
-    if (!recovery.ok()) return recovery.status();
-    found[shard] = *std::move(recovery);
-    return CheckAppendable(fs_, found[shard]);
-  });
+  absl::StatusOr<std::vector<ShardRecovery>> read = RecoverShards(fs_, dir_, manifest, sink_of, progress);
+  if (!read.ok()) return read.status();
+  std::vector<ShardRecovery> found = *std::move(read);
+  absl::Status status;
+  for (const ShardRecovery& recovery : found) status.Update(CheckAppendable(fs_, recovery));
   for (const ShardRecovery& recovery : found) {
     if (status.ok()) status = TornTailMayGo(recovery, options_.load_truncated);
   }
   if (status.ok() && accept) status = accept(manifest, found);
+  // Before any new reign, which would make the unit look like one that an earlier release has kept.
+  for (uint32_t shard = 0; shard < count && status.ok(); ++shard) {
+    if (found[shard].ends_early) status = RemoveIncompleteUnit(shard, found[shard]);
+  }
   if (!status.ok()) return status;
   for (const ShardRecovery& recovery : found) {
     report_.shards.push_back({.keys = recovery.keys,
@@ -112,6 +116,24 @@ absl::Status LogSet::Recover(const std::function<RecordSink*(uint32_t shard)>& s
   report_.restored = manifest.off != 0 || *marked;
   if (status = OpenLogs(std::move(found)); !status.ok()) return status;
   report_.seconds = std::chrono::duration<double>(std::chrono::steady_clock::now() - started).count();
+  return absl::OkStatus();
+}
+
+absl::Status LogSet::RemoveIncompleteUnit(uint32_t shard, const ShardRecovery& recovery) {
+  absl::Status status = SaveExcludedRecords(fs_, dir_, store_->Get(), shard, recovery, options_.dir);
+  if (!status.ok()) return status;
+  status = store_->Edit([&](Manifest* next) {
+    ShortenLog(recovery.end, &next->shards[shard]);
+    return absl::OkStatus();
+  });
+  if (!status.ok()) return status;
+  KillPoint("cut.listed");
+  const absl::StatusOr<std::unique_ptr<File>> file = fs_->Open(recovery.path, FileSystem::Mode::kWrite);
+  if (!file.ok()) return file.status();
+  if (status = (*file)->Truncate(recovery.size); !status.ok()) return status;
+  KillPoint("cut.truncated");
+  if (status = (*file)->Sync(); !status.ok()) return status;
+  KillPoint("cut.synced");
   return absl::OkStatus();
 }
 
@@ -148,6 +170,12 @@ absl::Status LogSet::OpenLogs(std::vector<ShardRecovery> found) {
   LearnSizes();
 
   for (uint32_t shard = 0; shard < count; ++shard) logs_[shard]->Start(std::move(files[shard]));
+  for (uint32_t shard = 0; shard < count; ++shard) {
+    for (const UnitPart& part : found[shard].dependencies) {
+      // Only a log that follows can still receive a part.
+      if (options_.follow || logs_[part.shard]->StateOf(part) == PartState::kPresent) logs_[shard]->AddDependency(part);
+    }
+  }
   open_ = true;
   return absl::OkStatus();
 }
@@ -208,7 +236,7 @@ LogStats LogSet::stats() const {
     const AofWriter::Counters counters = writer.counters();
     // In this order none is ahead of the next.
     mine.durable = log.durable();
-    mine.written = log.written();
+    mine.written = writer.written();
     mine.end = log.end();
     mine.ok = writer.state() == AofWriter::State::kOk;
     mine.incr_size = counters.file_size;
@@ -239,7 +267,7 @@ absl::Status LogSet::Close() {
   std::vector<Lsn> durable;
   for (const std::unique_ptr<AofLog>& log : logs_) {
     result.Update(log->writer().Join());
-    durable.push_back(log->durable());
+    durable.push_back(log->writer().durable());
   }
   KillPoint("close.logs-ended");
   // What is known to be on disk is written down even if one log failed: it is true for each by itself.

@@ -209,6 +209,8 @@ class LogSet {
   absl::Status AdoptFiles(const BaseHead& head, NewFiles* files);
   absl::Status CutFiles(uint32_t shard, Lsn lsn, RecordSink* sink);
   void MakeLogs(uint32_t count, const AofOptions& tuning);
+  // Truncates a log that ends early, and keeps its remaining records in a file.
+  absl::Status RemoveIncompleteUnit(uint32_t shard, const ShardRecovery& recovery);
   // Begins a reign in every log, which ends where `found` says, lists it and starts the writers.
   absl::Status OpenLogs(std::vector<ShardRecovery> found);
   absl::Status BeginReign(uint32_t shard, const ShardRecovery& recovery, AofFile* file, Reign* reign);
@@ -251,6 +253,7 @@ class LogSet {
   std::shared_ptr<FileLock> lock_;
   std::unique_ptr<ManifestStore> store_;
   RecoveryReport report_;
+  std::unique_ptr<UnitFence> fence_;
   std::vector<std::unique_ptr<AofLog>> logs_;
   bool open_ = false;
   uint64_t remove_step_ = 32u << 20;

@@ -67,6 +67,8 @@ absl::Status LogSet::ReplaceFiles(const std::vector<Replacement>& replacements, 
 }
 
 absl::Status LogSet::Revive(uint32_t shard, const NewBase& base, Lsn lsn) {
+  // As in InstallBase. Logs that have failed, like this one, cannot be waited for.
+  fence_->Sync(shard, lsn).IgnoreError();
   NewFiles files;
   files.one_at_a_time = std::unique_lock(changes_[shard]->mutex);
   files.paths.push_back(base.path);
@@ -125,6 +127,7 @@ absl::Status LogSet::AdoptFiles(const BaseHead& head, NewFiles* files) {
   if (absl::Status status = log.Restart(head.lsn, head.history, head.time, std::move(change)); !status.ok()) {
     return status;
   }
+  log.set_dependencies(head.dependencies);
   changes_[head.shard]->replacing.store(false);
   ResetSizes(head.shard, files->base_size);
   return absl::OkStatus();
@@ -216,6 +219,7 @@ absl::Status LogSet::CutFiles(uint32_t shard, Lsn lsn, RecordSink* sink) {
   const absl::StatusOr<ShardRecovery> left = RecoverShard(fs_, dir(), store_->Get(), shard, sink);
   if (!left.ok()) return left.status();
   logs_[shard]->set_latest(left->latest);
+  logs_[shard]->set_dependencies(left->dependencies);
   changes_[shard]->replacing.store(false);
   return absl::OkStatus();
 }

@@ -88,6 +88,12 @@ absl::StatusOr<Lsn> LogSet::ListStart(uint32_t shard) {
 absl::Status LogSet::TakePlace() {
   CHECK(aside());
   KillPoint("switch.bases-listed");
+  // The bases began at different times, so one may hold a unit whose other parts are only in the logs.
+  for (uint32_t shard = 0; shard < shard_count(); ++shard) {
+    const Lsn end = logs_[shard]->end();
+    if (absl::Status status = WaitDurable(shard, end); !status.ok()) return status;
+    if (absl::Status status = fence_->Sync(shard, end); !status.ok()) return status;
+  }
   const std::string place = AppendDir(options_);
   const absl::StatusOr<std::vector<Move>> moves = MovesFor(options_);
   if (!moves.ok()) return moves.status();

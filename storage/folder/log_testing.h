@@ -24,6 +24,7 @@ class RecordingSink : public RecordSink {
     times.push_back(time);
     return absl::OkStatus();
   }
+  void Clear() override { *this = {}; }
   std::vector<std::string> bodies;
   std::vector<uint32_t> dbs;
   std::vector<UnixMillis> times;

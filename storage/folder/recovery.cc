@@ -88,8 +88,8 @@ class BaseVisitor : public RdbVisitor {
 class ShardReader {
  public:
   ShardReader(FileSystem* fs, const std::string& dir, const Manifest& manifest, uint32_t shard, RecordSink* sink,
-              const std::function<void(uint64_t)>& progress)
-      : fs_(fs), dir_(dir), manifest_(manifest), shard_(shard), sink_(sink), progress_(progress) {}
+              const std::function<void(uint64_t)>& progress, std::optional<Lsn> until)
+      : fs_(fs), dir_(dir), manifest_(manifest), shard_(shard), sink_(sink), progress_(progress), until_(until) {}
 
   absl::StatusOr<ShardRecovery> Run() {
     const Manifest::Shard& entry = manifest_.shards[shard_];
@@ -163,6 +163,7 @@ class ShardReader {
     result_.base_lsn = ref.lsn;
     result_.base_time = base_->time;
     result_.latest = base_->time;
+    result_.dependencies = result_.base_dependencies = base_->dependencies;
     base_path_ = path;
     return absl::OkStatus();
   }
@@ -221,8 +222,8 @@ class ShardReader {
     result_.path = path;
     result_.salt = header.salt;
     uint64_t told = 0;
-    absl::StatusOr<AofReader::Found> found = reader.NextBatch(kRecordBatch, &items_);
-    for (; found.ok() && *found == AofReader::Found::kRecord; found = reader.NextBatch(kRecordBatch, &items_)) {
+    absl::StatusOr<AofReader::Found> found = NextBatch(reader);
+    for (; found.ok() && *found == AofReader::Found::kRecord; found = NextBatch(reader)) {
       if (absl::Status status = Take(reader); !status.ok()) return status;
       if (progress_ && reader.offset() - told >= kProgressStep) {
         progress_(reader.offset() - told);
@@ -237,6 +238,21 @@ class ShardReader {
     result_.size = reader.offset();
     result_.marked = reader.marked();
     return *found == AofReader::Found::kDamage ? Judge(&reader, last) : absl::OkStatus();
+  }
+
+  absl::StatusOr<AofReader::Found> NextBatch(AofReader& reader) {
+    if (until_ == reader.lsn()) return AofReader::Found::kEnd;
+    return reader.NextBatch(until_ ? 1 : kRecordBatch, &items_);
+  }
+
+  absl::Status NoteDependencies(const AofReader::Item& item) {
+    const absl::StatusOr<UnitParts> parts =
+        ReadUnitParts(item.header, item.body, shard_, static_cast<uint32_t>(manifest_.shards.size()));
+    if (!parts.ok()) return parts.status();
+    for (const UnitPart& part : *parts) {
+      if (part.shard != shard_) SetDependency(part, &result_.dependencies);
+    }
+    return absl::OkStatus();
   }
 
   // The records in items_.
@@ -263,6 +279,9 @@ class ShardReader {
         return Lost(at("a record for database " + std::to_string(record.db) + ", which does not exist"));
       }
       if (base_.has_value() && record.lsn < base_->lsn) continue;  // its effects are in the base
+      if (MayBeUnitPart(record, item.body)) {
+        if (absl::Status status = NoteDependencies(item); !status.ok()) return Lost(at(std::string(status.message())));
+      }
       refs_.push_back({record.db, record.time, item.body});
       taken_.push_back(&item);
     }
@@ -300,6 +319,7 @@ class ShardReader {
   const uint32_t shard_;
   RecordSink* const sink_;
   const std::function<void(uint64_t)>& progress_;
+  const std::optional<Lsn> until_;
   std::optional<BaseHead> base_;
   std::string base_path_;
   std::vector<AofReader::Item> items_;
@@ -342,6 +362,15 @@ void ShardSink::LoadEnd() {
   batch_.Clear();
 }
 
+void ShardSink::Clear() {
+  std::string body;
+  AppendResp({"FLUSHALL"}, &body);
+  if (shard_->index() == kLibraryShard) AppendResp({"LIBRESET"}, &body);
+  CHECK(shard_->ApplyRecord(0, WallClock(), body).ok());
+  while (shard_->Housekeep()) {
+  }
+}
+
 absl::Status ShardSink::Apply(uint32_t db, UnixMillis time, std::string_view body) {
   return shard_->ApplyRecord(db, time, body);
 }
@@ -350,10 +379,17 @@ absl::Status ShardSink::ApplyBatch(std::span<const Shard::RecordRef> records, si
   return shard_->ApplyRecords(records, applied);
 }
 
+std::vector<ShardSink> SinksOf(const std::vector<std::unique_ptr<Shard>>& shards) {
+  std::vector<ShardSink> sinks;
+  sinks.reserve(shards.size());
+  for (const std::unique_ptr<Shard>& shard : shards) sinks.emplace_back(shard.get());
+  return sinks;
+}
+
 absl::StatusOr<ShardRecovery> RecoverShard(FileSystem* fs, const std::string& dir, const Manifest& manifest,
                                            uint32_t shard, RecordSink* sink,
-                                           const std::function<void(uint64_t)>& progress) {
-  return ShardReader(fs, dir, manifest, shard, sink, progress).Run();
+                                           const std::function<void(uint64_t)>& progress, std::optional<Lsn> until) {
+  return ShardReader(fs, dir, manifest, shard, sink, progress, until).Run();
 }
 
 absl::Status CheckAppendable(FileSystem* fs, const ShardRecovery& recovery) {

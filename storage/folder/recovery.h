@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -21,6 +22,7 @@
 #include "storage/folder/item_batch.h"
 #include "storage/folder/manifest.h"
 #include "storage/log/record.h"
+#include "storage/log/unit.h"
 #include "storage/rdb/item.h"
 #include "storage/shard/shard.h"
 
@@ -38,6 +40,8 @@ class RecordSink {
   virtual absl::Status LoadLibrary(std::string_view /*source*/) { return absl::OkStatus(); }
   // The base has been read.
   virtual void LoadEnd() {}
+  // Forgets what it has taken: the files are read again, up to an earlier end.
+  virtual void Clear() {}
   virtual absl::Status Apply(uint32_t db, UnixMillis time, std::string_view body) = 0;
   // Several records; `*applied`: how many could be, if not all. The bodies live until it returns.
   virtual absl::Status ApplyBatch(std::span<const Shard::RecordRef> records, size_t* applied);
@@ -52,6 +56,7 @@ class ShardSink : public RecordSink {
   absl::Status Load(const RdbItem& item) override;
   absl::Status LoadLibrary(std::string_view source) override;
   void LoadEnd() override;
+  void Clear() override;
   absl::Status Apply(uint32_t db, UnixMillis time, std::string_view body) override;
   absl::Status ApplyBatch(std::span<const Shard::RecordRef> records, size_t* applied) override;
 
@@ -63,6 +68,8 @@ class ShardSink : public RecordSink {
   Shard* const shard_;
   ItemBatch batch_{kBatch, kBatchBytes};
 };
+
+std::vector<ShardSink> SinksOf(const std::vector<std::unique_ptr<Shard>>& shards);
 
 struct ShardRecovery {
   uint64_t keys = 0;        // of the base
@@ -80,16 +87,20 @@ struct ShardRecovery {
   uint64_t size = 0;       // up to the end of the last whole record
   uint64_t cut_bytes = 0;  // what stands behind it: a torn tail
   std::string cut_reason;
-  Lsn marked = 0;  // highest durable LSN of its marks
+  Lsn marked = 0;                             // highest durable LSN of its marks
+  UnitParts dependencies, base_dependencies;  // of the whole log, and of its base
+  // Whether the files continue after `end`, with a part of an incomplete unit (unit_recovery.h).
+  bool ends_early = false;
 };
 
 // Reads the files of a shard and hands its keys and data records to `sink` (null: only looks). Errors name the file,
 // the place, the way out and its page: DataLoss for damage that is not a torn tail and for what is missing;
 // Unimplemented for what a newer version has written. `progress`, which may be null: told now and then how many more
-// bytes were read.
+// bytes were read. `until`: the log is taken to end at this record boundary, in its last listed file.
 absl::StatusOr<ShardRecovery> RecoverShard(FileSystem* fs, const std::string& dir, const Manifest& manifest,
                                            uint32_t shard, RecordSink* sink,
-                                           const std::function<void(uint64_t bytes)>& progress = nullptr);
+                                           const std::function<void(uint64_t bytes)>& progress = nullptr,
+                                           std::optional<Lsn> until = std::nullopt);
 
 // Whether the log that was read can be continued: its last file can be opened for writing. Changes nothing.
 absl::Status CheckAppendable(FileSystem* fs, const ShardRecovery& recovery);

@@ -9,6 +9,7 @@
 #include "absl/status/statusor.h"
 #include "storage/base/types.h"
 #include "storage/folder/log_set.h"
+#include "storage/folder/lost_file.h"
 
 namespace skein::storage {
 
@@ -27,9 +28,6 @@ struct LostRecords {
 // DataLoss if what is to be kept cannot be read.
 absl::StatusOr<LostRecords> SetLostRecordsAside(std::shared_ptr<LogSet> logs, const std::string& dir, uint32_t shard,
                                                 Lsn from, Lsn to);
-
-// Removes what a process that has died had written by half. At the start of whoever holds the folder's lock.
-void RemoveHalfLostRecords(FileSystem* fs, const std::string& dir);
 
 }  // namespace skein::storage
 

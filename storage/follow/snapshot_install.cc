@@ -106,7 +106,10 @@ absl::Status SnapshotInstall::Exchange(Part& part, Shard& shard) {
 
 absl::Status SnapshotInstall::Serve(Part& part, Shard& shard) {
   const BaseHead& head = part.staged->head();
-  if (logs_ == nullptr) part.memory->Restart(head.lsn, head.history);
+  if (logs_ == nullptr) {
+    part.memory->Restart(head.lsn, head.history);
+    part.memory->set_dependencies(head.dependencies);
+  }
   GiveLog(shard, logs_ == nullptr ? static_cast<Log*>(part.memory) : &logs_->log(shard.index()));
   if (callbacks_.changed) callbacks_.changed(shard, /*replaced=*/true);
   return absl::OkStatus();

@@ -5,6 +5,7 @@
 #include "storage/base/wall_clock.h"
 #include "storage/log/base_head.h"
 #include "storage/log/log.h"
+#include "storage/log/record_log.h"
 
 namespace skein::storage {
 namespace {
@@ -37,6 +38,7 @@ SnapshotStream::SnapshotStream(Env env)
               if (reign.first_lsn < start->lsn) begun->history.push_back(reign);
             }
             said.start = *start;
+            if (const RecordLog* const log = RecordLog::Of(shard.log())) said.dependencies = log->dependencies();
           }
           if (on_begin && !queue->interrupted()) {
             on_begin(shard, start.ok() ? absl::StatusOr<Lsn>(start->lsn) : absl::StatusOr<Lsn>(start.status()));
@@ -71,7 +73,8 @@ void SnapshotStream::Head(const SaveQueue::Begun& begun) {
                  .shard_count = env_.shards,
                  .lsn = begun.start.lsn,
                  .time = begun.time,
-                 .history = begun_->history},
+                 .history = begun_->history,
+                 .dependencies = begun.dependencies},
                 &encoder_);
   encoder_.AddLibraries(begun.start.libraries);
   for (const SnapshotStart::Db& db : begun.start.databases) encoder_.SizeHint(db.db, db.keys, db.expiring);

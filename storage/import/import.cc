@@ -12,6 +12,7 @@
 #include "storage/folder/load_progress.h"
 #include "storage/folder/newest.h"
 #include "storage/folder/recovery.h"
+#include "storage/folder/unit_recovery.h"
 #include "storage/import/aof_runner.h"
 #include "storage/import/redis_manifest.h"
 #include "storage/import/shard_loaders.h"
@@ -383,11 +384,9 @@ absl::Status Merge(const DataSetOptions& options, const std::vector<bool>& from_
   for (uint32_t i = 0; i < count; ++i) {
     LOG(WARNING) << "shard " << i << ": the newest data is in " << (from_dump[i] ? path : AppendDir(options));
   }
-  absl::Status status = InParallel(count, [&](uint32_t i) {
-    if (from_dump[i]) return absl::OkStatus();
-    ShardSink sink(shards[i].get());
-    return RecoverShard(fs, AppendDir(options), **manifest, i, &sink).status();
-  });
+  std::vector<ShardSink> sinks = SinksOf(shards);
+  const auto sink_of = [&](uint32_t i) { return from_dump[i] ? nullptr : &sinks[i]; };
+  absl::Status status = RecoverShards(fs, AppendDir(options), **manifest, sink_of).status();
   if (!status.ok()) return status;
   ImportReport report;
   const absl::StatusOr<std::unique_ptr<File>> file = fs->Open(path, FileSystem::Mode::kRead);

@@ -18,10 +18,12 @@ void AofLog::Start(AofFile file) {
   set_latest(file.latest);
   SetPosition(end, std::move(file.history));
   writer_ = std::make_unique<AofWriter>(options_, std::move(file), &tail_);
+  fence_->Attach(options_.shard, writer_.get());
 }
 
 absl::Status AofLog::Restart(Lsn lsn, std::vector<Reign> history, UnixMillis latest, FileChange change) {
   CHECK(header_ == nullptr && backlog_ == nullptr);
+  fence_->Forget(options_.shard);
   if (absl::Status status = writer_->Restart(lsn, std::move(change)); !status.ok()) return status;
   kicked_ = lsn;
   set_latest(latest);
@@ -31,7 +33,7 @@ absl::Status AofLog::Restart(Lsn lsn, std::vector<Reign> history, UnixMillis lat
 
 LogContinuation AofLog::Release() {
   Kick();
-  return {{end(), history()}, std::move(backlog_), follows(), latest()};
+  return {{end(), history()}, std::move(backlog_), follows(), latest(), dependencies()};
 }
 
 void AofLog::Continue(LogContinuation from, uint64_t offset) {
@@ -44,10 +46,12 @@ void AofLog::Continue(LogContinuation from, uint64_t offset) {
   copied_ = tail_.mark();
   set_follows(from.follows);
   set_latest(from.latest);
+  set_dependencies(std::move(from.dependencies));
 }
 
 absl::Status AofLog::MayWrite() const {
-  if (writer_->state() == AofWriter::State::kOk && pending_bytes() < options_.buffer_limit && !writer_->SyncIsSlow()) {
+  if (writer_->state() == AofWriter::State::kOk && pending_bytes() < options_.buffer_limit && !writer_->SyncIsSlow() &&
+      fence_->Blocker(options_.shard) == nullptr) {
     return absl::OkStatus();
   }
   return WhyNot();
@@ -56,9 +60,11 @@ absl::Status AofLog::MayWrite() const {
 absl::Status AofLog::WhyNot() const {
   // Asked for before looking again, so that room made in between is either seen here or reported.
   writer_->AskForRoom();
-  if (writer_->state() != AofWriter::State::kOk) {
+  const AofWriter* const failed =
+      writer_->state() != AofWriter::State::kOk ? writer_.get() : fence_->Blocker(options_.shard);
+  if (failed != nullptr) {
     if (provisional_.load(std::memory_order_relaxed)) return absl::OkStatus();
-    std::string reason = writer_->Reason();
+    std::string reason = failed->Reason();
     // Empty if it has just come back.
     return reason.empty() ? absl::OkStatus() : absl::FailedPreconditionError(reason);
   }

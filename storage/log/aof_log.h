@@ -17,13 +17,14 @@
 #include "storage/log/log_tail.h"
 #include "storage/log/position.h"
 #include "storage/log/record_log.h"
+#include "storage/log/unit_fence.h"
 
 namespace skein::storage {
 
 class AofLog final : public RecordLog {
  public:
-  // A log that is not open yet: nothing but Start may be called.
-  explicit AofLog(const AofOptions& options) : options_(options) {}
+  // A log that is not open yet: nothing but Start may be called. `fence` outlives it.
+  AofLog(const AofOptions& options, UnitFence* fence) : options_(options), fence_(fence) {}
   ~AofLog() override = default;
 
   // Opens it at file.end, the end of what recovery found and of the new reign's record. Starts the writer. Once.
@@ -53,8 +54,8 @@ class AofLog final : public RecordLog {
   void Publish() override;
   void Recycle() override;
   void Write(BlockingSection blocking) override;
-  Lsn durable() const override { return writer_->durable(); }
-  Lsn written() const override { return writer_->written(); }
+  Lsn durable() const override { return fence_->Limit(UnitFence::kDurable, options_.shard, writer_->durable()); }
+  Lsn written() const override { return fence_->Limit(UnitFence::kWritten, options_.shard, writer_->written()); }
   int64_t DiskBusyMs() const override { return writer_->DiskBusyMs(); }
   uint64_t pending_bytes() const override {
     // The end is read last: it is never behind what is written, unless the log is being restarted.
@@ -62,7 +63,10 @@ class AofLog final : public RecordLog {
     const Lsn end = this->end();
     return end > written ? end - written : 0;
   }
-  void AskSync(Lsn lsn) override { writer_->AskSync(lsn); }
+  void AskSync(Lsn lsn) override {
+    writer_->AskSync(lsn);
+    fence_->AskSync(options_.shard, lsn);
+  }
   void set_fsync(AppendFsync policy) override { writer_->set_fsync(policy); }
 
   void KeepBacklog(uint64_t bytes) override;
@@ -75,6 +79,8 @@ class AofLog final : public RecordLog {
   void Encode(const LoggedEffect& effect);
   absl::Status WhyNot() const;
   void Store(RecordKind kind, std::string_view record, bool disposable) override;
+  bool has_open_record() const override { return header_ != nullptr; }
+  UnitFence* fence() const override { return fence_; }
   void CopyToBacklog();
   // Call at the end of a record. The backlog shares a large body with the tail instead of copying it.
   void ShareLargeRecord(Lsn start) {
@@ -87,6 +93,7 @@ class AofLog final : public RecordLog {
   static constexpr uint64_t kLeastShared = uint64_t{4} << 20;
 
   const AofOptions options_;
+  UnitFence* const fence_;
   std::atomic<bool> provisional_{false};
   // Guarded by the shard's lock.
   Lsn kicked_ = 0;

@@ -1,5 +1,6 @@
 #include "storage/log/base_head.h"
 
+#include <algorithm>
 #include <charconv>
 
 #include "storage/rdb/encoder.h"
@@ -12,6 +13,7 @@ constexpr std::string_view kShards = "skein-shards";
 constexpr std::string_view kLsn = "skein-lsn";
 constexpr std::string_view kTime = "skein-time";
 constexpr std::string_view kReign = "skein-reign";
+constexpr std::string_view kDependency = "skein-depends";
 // Bits of BaseHeadReader::seen_.
 constexpr uint32_t kAll = 15;
 constexpr uint32_t kReignSeen = 16;
@@ -44,6 +46,7 @@ void WriteBaseHead(const BaseHead& head, RdbEncoder* encoder) {
   for (const Reign& reign : head.history) {
     encoder->Aux(kReign, reign.IdHex() + " " + std::to_string(reign.epoch) + " " + std::to_string(reign.first_lsn));
   }
+  for (const UnitPart& part : head.dependencies) encoder->Aux(kDependency, EncodeUnitPart(part));
 }
 
 absl::Status BaseHeadReader::OnAux(std::string_view name, std::string_view value) {
@@ -60,6 +63,12 @@ absl::Status BaseHeadReader::OnAux(std::string_view name, std::string_view value
   if (name == kShards) return once(2, &head_.shard_count);
   if (name == kLsn) return once(4, &head_.lsn);
   if (name == kTime) return once(8, &head_.time);
+  if (name == kDependency) {
+    const std::optional<UnitPart> part = ParseUnitPart(value);
+    if (!part || part->shard >= std::min<uint32_t>(head_.shard_count, kSlots)) return malformed();
+    SetDependency(*part, &head_.dependencies);
+    return absl::OkStatus();
+  }
   if (name != kReign) return absl::OkStatus();
   seen_ |= kReignSeen;
   Reign reign;

@@ -15,6 +15,7 @@
 #include "absl/status/statusor.h"
 #include "storage/base/types.h"
 #include "storage/log/record.h"
+#include "storage/log/unit.h"
 
 namespace skein::storage {
 
@@ -23,9 +24,10 @@ class RdbEncoder;
 struct BaseHead {
   uint32_t shard = 0;
   uint32_t shard_count = 1;
-  Lsn lsn = 0;                 // the base holds the state after every record before this
-  UnixMillis time = 0;         // no record before the LSN is later: the clock once the snapshot had begun
-  std::vector<Reign> history;  // the reigns that began before the LSN, oldest first
+  Lsn lsn = 0;                  // the base holds the state after every record before this
+  UnixMillis time = 0;          // no record before the LSN is later: the clock once the snapshot had begun
+  std::vector<Reign> history;   // the reigns that began before the LSN, oldest first
+  UnitParts dependencies = {};  // of the records before the LSN
 
   bool operator==(const BaseHead&) const = default;
 };

@@ -108,19 +108,24 @@ void MemoryLog::Restart(Lsn end, std::vector<Reign> history) {
   SetPosition(end, std::move(history));
 }
 
-LogContinuation MemoryLog::Release() { return {{end(), history()}, std::move(backlog_), follows(), latest()}; }
+LogContinuation MemoryLog::Release() {
+  return {{end(), history()}, std::move(backlog_), follows(), latest(), dependencies()};
+}
 
 void MemoryLog::Continue(LogContinuation from) {
   Restart(from.position.end, std::move(from.position.history));
   backlog_ = std::move(from.backlog);
   set_follows(from.follows);
   set_latest(from.latest);
+  set_dependencies(std::move(from.dependencies));
 }
 
 bool MemoryLog::Rewind(Lsn lsn) {
   const Lsn data_end = data_end_;
   if (lsn < data_end || lsn > end()) return false;
+  UnitParts kept = dependencies();
   Restart(lsn, HistoryUpTo(lsn));
+  set_dependencies(std::move(kept));
   data_end_ = data_end;
   return true;
 }

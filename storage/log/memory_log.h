@@ -48,6 +48,7 @@ class MemoryLog final : public RecordLog {
 
  private:
   void Store(RecordKind kind, std::string_view record, bool disposable) override;
+  bool has_open_record() const override { return record_ != nullptr; }
   void MoveToBacklog(std::string_view record);
   void Encode(const LoggedEffect& effect);
   // Makes the open record's room so many bytes more than it holds; opens it, if there is none.

@@ -10,6 +10,7 @@
 #include "storage/log/backlog.h"
 #include "storage/log/log.h"
 #include "storage/log/record.h"
+#include "storage/log/unit.h"
 
 namespace skein::storage {
 
@@ -26,6 +27,7 @@ struct LogContinuation {
   std::unique_ptr<Backlog> backlog = nullptr;
   bool follows = false;
   UnixMillis latest = 0;  // the latest time of a record
+  UnitParts dependencies = {};
 };
 
 // A primary begins a *restored* reign when it has loaded an RDB file or a disabled AOF, which may lack any number of

@@ -84,6 +84,8 @@ void EncodeRecordHeader(const RecordHeader& header, char* out) {
   SumRecordHeader(out, header.body_crc);
 }
 
+uint16_t RawSlot(const char* header) { return Get<uint16_t>({header, kRecordHeaderSize}, kSlotAt); }
+
 uint64_t RawBodySize(const char* header) { return Get<uint64_t>({header, kRecordHeaderSize}, kBodySizeAt); }
 
 absl::StatusOr<RecordHeader> DecodeRecordHeader(std::string_view bytes) {

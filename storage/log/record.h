@@ -52,6 +52,8 @@ void EncodeRecordHeaderUnsummed(const RecordHeader& header, char* out);
 void SumRecordHeader(char* header, uint32_t body_crc);
 // The body size in an encoded header, not checked.
 uint64_t RawBodySize(const char* header);
+// Likewise its slot.
+uint16_t RawSlot(const char* header);
 
 // A mark: put down before a group of records, outside the LSN space.
 struct Mark {

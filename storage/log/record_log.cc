@@ -1,11 +1,16 @@
 #include "storage/log/record_log.h"
 
+#include <string>
+
+#include "storage/log/unit_fence.h"
+
 namespace skein::storage {
 
 void RecordLog::SetPosition(Lsn end, std::vector<Reign> history) {
   end_.store(end, std::memory_order_relaxed);
   timed_ = end;
   history_.Set(std::move(history));
+  set_dependencies({});
 }
 
 void RecordLog::AppendTime(UnixMillis now) {
@@ -21,8 +26,9 @@ absl::Status RecordLog::AppendRecords(std::string_view records, bool disposable)
   taken_.clear();
   begun_.clear();
   if (absl::Status status = TakeRecords(records, end(), &taken_, &begun_); !status.ok()) return status;
-  for (const RecordView& record : taken_) Put(record.header.kind, record.header.time, record.bytes, disposable);
+  // The reigns first, so that StateOf never counts their records as those of an earlier reign.
   for (const Reign& reign : begun_) history_.Add(reign);
+  for (const RecordView& record : taken_) Put(record.header.kind, record.header.time, record.bytes, disposable);
   return absl::OkStatus();
 }
 
@@ -37,6 +43,68 @@ Lsn RecordLog::BeginReign(uint64_t epoch, UnixMillis now) {
 void RecordLog::Put(RecordKind kind, UnixMillis time, std::string_view record, bool disposable) {
   Store(kind, record, disposable);
   Advance(time, record.size());
+}
+
+// ---- Units
+
+void RecordLog::MarkUnit(std::span<RecordLog* const> logs) {
+  UnitParts parts;
+  for (uint32_t shard = 0; shard < logs.size(); ++shard) {
+    const RecordLog* const log = logs[shard];
+    if (log == nullptr || !log->has_open_record() || log->history().empty()) continue;
+    parts.push_back({shard, ReignTag(log->history().back()), log->end()});
+  }
+  if (parts.size() < 2) return;
+  for (const UnitPart& named : parts) {
+    const std::string name = std::string(kUnitEffect) + EncodeUnitPart(named);
+    for (const UnitPart& part : parts) {
+      RecordLog& log = *logs[part.shard];
+      const std::string db = std::to_string(log.current_db_);
+      const std::string_view argument = db;
+      log.AppendEffect(log.current_db_, kNoSlot, LoggedEffect(name, {}, {&argument, 1}, {}, kUnitLevel));
+    }
+  }
+  LinkUnit(logs, parts);
+}
+
+void RecordLog::LinkUnit(std::span<RecordLog* const> logs, const UnitParts& parts) {
+  UnitFence* fence = nullptr;
+  UnitParts fenced;  // all or none, except while the AOF is being enabled
+  for (const UnitPart& part : parts) {
+    RecordLog& log = *logs[part.shard];
+    for (const UnitPart& other : parts) {
+      if (other != part) log.AddDependency(other);
+    }
+    if (log.fence() == nullptr) continue;
+    fence = log.fence();
+    fenced.push_back(part);
+  }
+  if (fence != nullptr) fence->Add(fenced);
+}
+
+PartState RecordLog::StateOf(const UnitPart& part) const {
+  const Lsn reached = end();
+  return StateOfPart(part, HistoryUpTo(reached), reached);
+}
+
+UnitParts RecordLog::dependencies() const {
+  const MutexLock lock(&dependencies_mutex_);
+  return dependencies_;
+}
+
+void RecordLog::set_dependencies(UnitParts parts) {
+  const MutexLock lock(&dependencies_mutex_);
+  dependencies_ = std::move(parts);
+}
+
+void RecordLog::AddDependency(const UnitPart& part) {
+  const MutexLock lock(&dependencies_mutex_);
+  SetDependency(part, &dependencies_);
+}
+
+void RecordLog::RemoveDependency(const UnitPart& part) {
+  const MutexLock lock(&dependencies_mutex_);
+  std::erase(dependencies_, part);
 }
 
 }  // namespace skein::storage

@@ -6,19 +6,24 @@
 #include <algorithm>
 #include <atomic>
 #include <cstdint>
+#include <span>
 #include <string_view>
 #include <utility>
 #include <vector>
 
 #include "absl/status/status.h"
+#include "storage/base/mutex.h"
 #include "storage/base/prefetch.h"
 #include "storage/base/types.h"
 #include "storage/log/history.h"
 #include "storage/log/log.h"
 #include "storage/log/record.h"
 #include "storage/log/records.h"
+#include "storage/log/unit.h"
 
 namespace skein::storage {
+
+class UnitFence;
 
 class RecordLog : public Log {
  public:
@@ -33,9 +38,25 @@ class RecordLog : public Log {
   // Of a restarted log, before its shard has it: no record before its end is later.
   void set_latest(UnixMillis time) { latest_ = time; }
 
+  bool follows() const { return follows_; }
+
+  // ---- Units (unit.h)
+  // Null if there is no log.
+  static RecordLog* Of(Log* log) { return dynamic_cast<RecordLog*>(log); }
+  // Makes one unit of the open records, if there are several. `logs` is indexed by storage shard, and may hold nulls.
+  static void MarkUnit(std::span<RecordLog* const> logs);
+  // Notes that the next records of these logs are the parts of a unit.
+  static void LinkUnit(std::span<RecordLog* const> logs, const UnitParts& parts);
+  // Any thread.
+  PartState StateOf(const UnitPart& part) const;
+  UnitParts dependencies() const;
+  void set_dependencies(UnitParts parts);
+  void AddDependency(const UnitPart& part);
+  void RemoveDependency(const UnitPart& part);
+
  protected:
   UnixMillis latest() const { return latest_; }
-  bool follows() const { return follows_; }
+  // Also clears the dependencies.
   void SetPosition(Lsn end, std::vector<Reign> history);
 
   // Begins a data record, which is being written at `at`.
@@ -64,6 +85,8 @@ class RecordLog : public Log {
  private:
   // Stores a whole record, which starts at end().
   virtual void Store(RecordKind kind, std::string_view record, bool disposable) = 0;
+  virtual bool has_open_record() const = 0;
+  virtual UnitFence* fence() const { return nullptr; }
 
   void Put(RecordKind kind, UnixMillis time, std::string_view record, bool disposable = false);
   Lsn Advance(UnixMillis time, uint64_t size) {
@@ -82,6 +105,8 @@ class RecordLog : public Log {
   ReignList history_;
   std::vector<RecordView> taken_;  // of AppendRecords, kept for its capacity
   std::vector<Reign> begun_;       // likewise
+  mutable Mutex dependencies_mutex_;
+  UnitParts dependencies_ ABSL_GUARDED_BY(dependencies_mutex_);
 };
 
 }  // namespace skein::storage

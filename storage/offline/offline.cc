@@ -6,6 +6,7 @@
 #include "storage/base/runbook.h"
 #include "storage/folder/layout.h"
 #include "storage/folder/options.h"
+#include "storage/folder/unit_recovery.h"
 
 namespace skein::storage {
 
@@ -29,7 +30,6 @@ absl::StatusOr<OfflineData> LoadOffline(const OfflinePlace& place, const Offline
   }
   data.manifest = **std::move(manifest);
   const auto count = static_cast<uint32_t>(data.manifest.shards.size());
-  data.found.resize(count);
   ShardOptions shard_options;
   shard_options.count = count;
   shard_options.databases = data.manifest.databases;
@@ -46,14 +46,12 @@ absl::StatusOr<OfflineData> LoadOffline(const OfflinePlace& place, const Offline
     done += bytes;
     progress("reading", done, total);
   };
-  const absl::Status status = InParallel(count, [&](uint32_t i) -> absl::Status {
-    ShardSink sink(data.shards[i].get());
-    absl::StatusOr<ShardRecovery> found = RecoverShard(fs, AppendDir(options), data.manifest, i, &sink,
-                                                       progress ? count_bytes : std::function<void(uint64_t)>());
-    if (found.ok()) data.found[i] = *std::move(found);
-    return found.status();
-  });
-  if (!status.ok()) return status;
+  std::vector<ShardSink> sinks = SinksOf(data.shards);
+  const auto sink_of = [&sinks](uint32_t i) { return &sinks[i]; };
+  absl::StatusOr<std::vector<ShardRecovery>> found = RecoverShards(
+      fs, AppendDir(options), data.manifest, sink_of, progress ? count_bytes : std::function<void(uint64_t)>());
+  if (!found.ok()) return found.status();
+  data.found = *std::move(found);
   return data;
 }
 

@@ -10,6 +10,7 @@
 #include "storage/folder/flip.h"
 #include "storage/folder/layout.h"
 #include "storage/folder/options.h"
+#include "storage/folder/unit_recovery.h"
 
 namespace skein::storage {
 namespace {
@@ -53,7 +54,33 @@ class Restorer {
       return TooEarly(shard, "LSN " + std::to_string(options_.to_lsn[shard]), "LSN " + std::to_string(base_lsn),
                       base_lsn);
     }
-    return FindCut(shard, base_lsn, cut);
+    return FindCut(shard, base_lsn, whole->end, cut);
+  }
+
+  // Moves the cuts back until they divide no unit.
+  absl::Status AlignCuts(const std::vector<ShardRecovery>& found, std::vector<Cut>* cuts) {
+    std::vector<LogPosition> logs(found.size());
+    for (size_t i = 0; i < logs.size(); ++i) {
+      logs[i].history = found[i].history;
+      ShortenLog((*cuts)[i].end, &logs[i]);
+    }
+    if (absl::Status status = ExcludeIncompleteUnits(fs_, AppendDir(from_), manifest_, &logs); !status.ok())
+      return status;
+    return InParallel(static_cast<uint32_t>(logs.size()), [&](uint32_t i) {
+      for (const UnitPart& part : found[i].base_dependencies) {
+        const bool existed = StateOfPart(part, found[part.shard].history, found[part.shard].end) == PartState::kPresent;
+        if (!existed || part.lsn < logs[part.shard].end) continue;
+        return absl::FailedPreconditionError("the base of storage shard " + std::to_string(i) +
+                                             " contains a transaction that also needs the record at LSN " +
+                                             std::to_string(part.lsn) + " of storage shard " +
+                                             std::to_string(part.shard) + "; choose a later point" +
+                                             SeeRunbook("restore-point-in-time"));
+      }
+      Cut& cut = (*cuts)[i];
+      if (cut.end == logs[i].end) return absl::OkStatus();
+      cut = {};
+      return FindCut(i, found[i].base_lsn, logs[i].end, &cut);
+    });
   }
 
   // Copies what is kept into `dir`, the new append-only folder.
@@ -94,7 +121,7 @@ class Restorer {
         std::to_string(base_lsn) + ")" + SeeRunbook("restore-point-in-time"));
   }
 
-  absl::Status FindCut(uint32_t shard, Lsn base_lsn, Cut* cut) {
+  absl::Status FindCut(uint32_t shard, Lsn base_lsn, Lsn limit, Cut* cut) {
     const Manifest::Shard& entry = manifest_.shards[shard];
     bool past = false;
     std::vector<AofReader::Item> items;
@@ -114,7 +141,7 @@ class Restorer {
         for (const AofReader::Item& item : items) {
           const RecordHeader& record = item.header;
           // What is in the base stays, whatever its records say.
-          past = past || (record.end() > base_lsn && !Belongs(shard, record));
+          past = past || record.end() > limit || (record.end() > base_lsn && !Belongs(shard, record));
           const bool data = record.kind == RecordKind::kData;
           if (past) {
             cut->left_records += data ? 1 : 0;
@@ -229,6 +256,7 @@ absl::StatusOr<RestoreReport> Restore(const RestoreOptions& options) {
   std::vector<Cut> cuts(count);
   std::vector<ShardRecovery> found(count);
   absl::Status status = InParallel(count, [&](uint32_t i) { return restorer.Look(i, &cuts[i], &found[i]); });
+  if (status.ok() && count > 1) status = restorer.AlignCuts(found, &cuts);
   if (!status.ok()) return status;
 
   const std::string fresh = AppendDir(to) + ".new";

@@ -16,6 +16,7 @@
 #include "storage/base/wall_clock.h"
 #include "storage/log/base_head.h"
 #include "storage/log/log.h"
+#include "storage/log/record_log.h"
 #include "storage/shard/shard.h"
 
 namespace skein::storage {
@@ -50,6 +51,8 @@ struct SaveRun::Part {
   std::optional<SnapshotStart> start;
   UnixMillis time = 0;                                // when it had begun
   ShardPlace place;                                   // then
+  UnitParts dependencies;                             // then
+  bool follows = false;                               // then
   bool open = false;                                  // more will come of its snapshot
   bool cancelled = false;                             // its snapshot has been told to end
   bool done = false;                                  // a rewrite's base is in place
@@ -119,10 +122,41 @@ absl::Status SaveRun::BeginRdb() {
     return status;
   }
   KillPoint("rdb.made");
+  constexpr std::chrono::milliseconds kRetry(10);
+  while (!StartAllSnapshots()) {
+    if (plan_.queue->WaitUntil(SavePace::Clock::now() + kRetry)) continue;
+    rdb_output_->file.Remove();
+    return absl::CancelledError("cancelled");
+  }
+  return absl::OkStatus();
+}
+
+bool SaveRun::StartAllSnapshots() {
+  const bool gated = plan_.unit_gate != nullptr && env_.shards > 1;
+  const auto idle = [this] {
+    return VisitShards(env_.run_on_shard, env_.shards, [](Shard& shard) { return !shard.snapshot_running(); });
+  };
+  // First with the gate open, so that units do not wait for another snapshot or a long script.
+  if (gated && !idle()) return false;
   // An RDB needs the snapshots of all shards at once. Two that queued up in different orders would wait for each other.
   static std::mutex same_order;
   const std::lock_guard lock(same_order);
+  if (gated) no_units_.emplace(plan_.unit_gate);
+  if (gated && !idle()) {
+    no_units_.reset();
+    return false;
+  }
   for (Part& part : parts_) StartSnapshot(part);
+  return true;
+}
+
+absl::Status SaveRun::CheckUnits() const {
+  const auto saved = [this](const UnitPart& part) { return part.lsn < parts_[part_of_[part.shard]].start->lsn; };
+  for (const Part& part : parts_) {
+    if (part.follows && !std::ranges::all_of(part.dependencies, saved)) {
+      return absl::FailedPreconditionError("the node is still being synchronized with its primary");
+    }
+  }
   return absl::OkStatus();
 }
 
@@ -176,6 +210,10 @@ void SaveRun::StartSnapshot(Part& part) {
                         if (start.ok()) begun.start = *std::move(start);
                         begun.time = WallClock();
                         if (place_of) begun.place = place_of(shard);
+                        if (const RecordLog* const log = RecordLog::Of(shard.log())) {
+                          begun.dependencies = log->dependencies();
+                          begun.follows = log->follows();
+                        }
                         queue->Tell(shard.index(), std::move(begun));
                       };
                       shard.QueueSnapshot({.budget = budget, .sink = queue}, tell, before);
@@ -210,7 +248,7 @@ void SaveRun::Pump() {
 }
 
 void SaveRun::OnBegun(Part& part, SaveQueue::Begun begun) {
-  --waiting_;
+  if (--waiting_ == 0) no_units_.reset();
   used_bytes_ += begun.used_bytes;
   changes_ += begun.changes;
   if (begun.status.ok()) {
@@ -218,6 +256,9 @@ void SaveRun::OnBegun(Part& part, SaveQueue::Begun begun) {
     if (plan_.without_keys) part.start->databases.clear();
     part.time = begun.time;
     part.place = begun.place;
+    part.follows = begun.follows;
+    // After failed syncs, the other parts may never reach the disk. That must not keep the node from starting.
+    if (!part.revive) part.dependencies = std::move(begun.dependencies);
     for (const SnapshotStart::Db& db : part.start->databases) plan_.progress->keys_total += db.keys;
     any_begun_ = any_begun_ || part.status.ok();
   } else {
@@ -226,7 +267,9 @@ void SaveRun::OnBegun(Part& part, SaveQueue::Begun begun) {
   }
   // An RDB has one head for all; each base has its own.
   if (rdb() && waiting_ == 0 && parts_[0].status.ok()) {
-    if (absl::Status status = Head(*rdb_output_, nullptr); !status.ok()) FailAll(status);
+    absl::Status status = CheckUnits();
+    if (status.ok()) status = Head(*rdb_output_, nullptr);
+    if (!status.ok()) FailAll(status);
   } else if (!rdb() && part.status.ok()) {
     if (absl::Status status = Head(*part.output, &part); !status.ok()) Fail(part, status);
   }
@@ -309,7 +352,8 @@ absl::Status SaveRun::Head(Output& output, const Part* part) {
                    .shard_count = env_.shards,
                    .lsn = part->start->lsn,
                    .time = part->time,
-                   .history = env_.logs->HistoryUpTo(part->shard, part->start->lsn)},
+                   .history = env_.logs->HistoryUpTo(part->shard, part->start->lsn),
+                   .dependencies = part->dependencies},
                   &encoder);
     count(*part);
   } else {

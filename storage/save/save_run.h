@@ -23,6 +23,7 @@
 #include "storage/folder/dump_head.h"
 #include "storage/folder/options.h"
 #include "storage/log/record.h"
+#include "storage/log/unit.h"
 #include "storage/rdb/encoder.h"
 #include "storage/save/save_file.h"
 #include "storage/save/saver.h"
@@ -89,6 +90,8 @@ class SaveQueue final : public SnapshotSink {
     uint64_t changes = 0;     // Shard::changes()
     UnixMillis time = 0;      // once it had begun
     ShardPlace place;         // of an RDB file
+    UnitParts dependencies;   // of its log
+    bool follows = false;     // likewise
   };
   struct Event {
     enum class Kind : uint8_t { kBegun, kChunk, kEnd, kInterrupt };
@@ -162,6 +165,7 @@ class SaveRun {
     std::string head;           // its magic and version; empty: the lowest that the data needs
     // Asked before each key is written; an error ends the save. May be null.
     std::function<absl::Status(const RdbItem&)> check;
+    UnitGate* unit_gate = nullptr;  // null if nothing writes meanwhile
   };
   // Prepares a run whose thread has the shards to itself, and runs at full speed. `shards` outlives it.
   static void StepShardsInline(const std::vector<Shard*>& shards, SaverEnv* env, Plan* plan);
@@ -180,6 +184,9 @@ class SaveRun {
   struct Part;
 
   absl::Status BeginRdb();
+  // False if the storage shards are busy with other snapshots.
+  bool StartAllSnapshots();
+  absl::Status CheckUnits() const;
   void BeginRewrite();
   absl::Status PrepareRewrite(Part& part);
   void StartSnapshot(Part& part);
@@ -211,8 +218,9 @@ class SaveRun {
   std::vector<Part> parts_;
   std::vector<size_t> part_of_;  // by shard
   std::unique_ptr<Output> rdb_output_;
-  size_t waiting_ = 0;  // parts whose snapshot has not yet said that it has begun
-  size_t open_ = 0;     // parts that will still say something
+  std::optional<UnitGate::Closure> no_units_;  // until all snapshots of an RDB have begun
+  size_t waiting_ = 0;                         // parts whose snapshot has not yet said that it has begun
+  size_t open_ = 0;                            // parts that will still say something
   bool any_begun_ = false, told_begun_ = false;
   uint64_t changes_ = 0, used_bytes_ = 0;
 };

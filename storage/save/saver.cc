@@ -29,6 +29,7 @@ SaverImpl::SaverImpl(SaverEnv env, const SaveOptions& options)
     status_.last_save = WallClock();
   }
   status_.changes_at_save = env_.changes;
+  unit_gate_.set_on_open(env_.on_room);
   SetOptions(options);
   RemoveLeftovers(env_.fs, env_.dir);
   thread_ = std::thread([this] { ThreadMain(); });
@@ -303,6 +304,7 @@ absl::Status SaverImpl::RunOne(std::unique_lock<std::mutex>& lock, const std::ve
   absl::Status result;
   uint64_t changes = 0;
   {
+    if (here == nullptr) plan.unit_gate = &unit_gate_;
     SaveRun run(env, std::move(plan));
     result = run.Execute();
     changes = run.changes();

@@ -16,6 +16,7 @@
 #include "absl/status/status.h"
 #include "storage/base/types.h"
 #include "storage/folder/options.h"
+#include "storage/save/unit_gate.h"
 
 namespace skein::storage {
 
@@ -82,7 +83,11 @@ class Saver {
   // The whole text of the refusal.
   virtual std::string refusal() const = 0;
 
+  UnitGate& unit_gate() { return unit_gate_; }
+  const UnitGate& unit_gate() const { return unit_gate_; }
+
  protected:
+  UnitGate unit_gate_;
   std::atomic<bool> refuses_writes_{false};
 };
 

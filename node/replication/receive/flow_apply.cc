@@ -198,20 +198,31 @@ bool FlowReceiver::OnRecords(storage::Lsn lsn, std::string_view bytes) {
   return true;
 }
 
+absl::Status FlowReceiver::ApplyTo(ShardHost& host, std::string_view records) {
+  const auto count = loop_->replicated_writes().ForRecords(host.index);
+  absl::Status status = storage::FollowRecords(host.shard(), records, /*disposable=*/true, count);
+  if (status.ok()) host.state().whole = host.log()->end();
+  return status;
+}
+
+void FlowReceiver::OnBadRecord(const absl::Status& status) {
+  LOG(ERROR) << "shard " << host_->index << ": a record of " << upstream_.host << ":" << upstream_.port
+             << " cannot be applied: " << status.message();
+  if (status.code() == absl::StatusCode::kDataLoss) {
+    host_->shard()->set_loading(true);  // a full synchronization mends it
+    status_->whole.store(false);
+  }
+  Fail(TextOf(status));
+}
+
 bool FlowReceiver::Apply(std::string_view records) {
-  const auto count = loop_->replicated_writes().ForRecords(host_->index);
-  if (const absl::Status status = storage::FollowRecords(host_->shard(), records, /*disposable=*/true, count);
-      !status.ok()) {
-    LOG(ERROR) << "shard " << host_->index << ": a record of " << upstream_.host << ":" << upstream_.port
-               << " cannot be applied: " << status.message();
-    if (status.code() == absl::StatusCode::kDataLoss) {
-      host_->shard()->set_loading(true);  // a full synchronization mends it
-      status_->whole.store(false);
-    }
-    Fail(TextOf(status));
+  const size_t independent = units().IndependentBytes(records);
+  if (const absl::Status status = ApplyTo(*host_, records.substr(0, independent)); !status.ok()) {
+    OnBadRecord(status);
     return false;
   }
-  host_->state().whole = end_ = host_->log()->end();
+  end_ = host_->log()->end();
+  if (independent != records.size()) Hold(records.substr(independent));
   if (const auto first = storage::DecodeRecordHeaderUnsummed(records);
       first.ok() && first->kind == storage::RecordKind::kData) {
     changed_ms_ = first->time;

@@ -28,7 +28,7 @@ FlowReceiver::FlowReceiver(LoopReplication* loop, ShardHost* host, FlowStatus* s
     : loop_(loop), host_(host), status_(status), id_(id), fetches_(fetches) {
   status_->down_since_ms.store(loop_->now_mono_ms());
   status_->upstream_end.store(0);
-  status_->whole.store(!host_->loading());
+  status_->whole.store(!host_->loading() && units().complete(host_->index));
 }
 
 FlowReceiver::~FlowReceiver() {
@@ -43,6 +43,7 @@ void FlowReceiver::SetState(FlowState state) {
   if (state == FlowState::kConnected) {
     pause_ms_ = 0;
     full_sync().SetContinuing(host_->index, fetches_ ? std::string() : primary_run_id_);
+    units().Connect(host_->index, primary_run_id_);
     status_->down_since_ms.store(-1);
     const std::lock_guard lock(status_->mutex);
     status_->error.clear();
@@ -95,6 +96,8 @@ void FlowReceiver::Disconnect() {
   transfer_.reset();
   spool_.reset();
   other_shape_.clear();
+  units().Disconnect(host_->index);
+  held_.reset();
   full_sync().SetContinuing(host_->index, std::nullopt);
   out_.clear();
   out_sent_ = 0;
@@ -114,7 +117,9 @@ void FlowReceiver::NoteLog() {
   end_ = host_->log()->end();
 }
 
-bool FlowReceiver::Follows() const { return has_position_ && host_->log() != nullptr && host_->log()->end() == end_; }
+bool FlowReceiver::Follows() const {
+  return has_position_ && host_->log() != nullptr && (held_ || host_->log()->end() == end_);
+}
 
 void FlowReceiver::Fail(std::string_view why, FlowDial::Reason reason) {
   {
@@ -303,13 +308,14 @@ void FlowReceiver::OnProgress() {
   if (step_ == Step::kRedis) return redis().OnProgress();
   for (const std::unique_ptr<SnapshotFetch>& fetch : other_shape_) fetch->Read();
   if (transfer_ != nullptr) return CheckSnapshot();
-  if (!waits_) return;
+  if (!waits_ || (held_ && !CheckHeld())) return;
   if (const ShardGuard guard(loop_->locks(), host_); !guard || !host_->shard()->MayWrite().ok()) return;
   waits_ = false;
   Resume();
 }
 
 void FlowReceiver::Resume() {
+  if (held_) return OnProgress();
   if (channel_ == nullptr || step_ != Step::kStream || waits_) return;
   if (in_done_ < in_.size() && !Process()) {
     if (channel_ != nullptr) Watch();
@@ -325,7 +331,7 @@ void FlowReceiver::OnDurable() {
 }
 
 AckPayload FlowReceiver::Position() const {
-  if (!Follows()) return {};
+  if (!Follows() || !units().all_complete()) return {};
   return {end_, loop_->config().appendonly && !loop_->commits().logged() ? 0 : host_->log()->durable()};
 }
 
@@ -371,6 +377,7 @@ void FlowReceiver::Tick() {
   if (step_ == Step::kPause) return;
   if (silent()) return Fail("nothing was received for repl-timeout");
   if (waits_) OnProgress();
+  if (held_) TickHeld();
   if (channel_ == nullptr || step_ != Step::kStream) return;
   if (transfer_ == nullptr && !Follows()) return Fail(kOwnLogSwitched);
   NoteOrigin();

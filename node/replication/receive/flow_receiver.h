@@ -25,6 +25,7 @@
 #include "node/util/buffer.h"
 #include "storage/base/types.h"
 #include "storage/follow/lost_records.h"
+#include "storage/follow/unit_assembler.h"
 
 namespace skein::node {
 
@@ -121,6 +122,15 @@ class FlowReceiver {
   void OnShape(const LogsyncAnswer& answer);
   void TickOtherShape();
 
+  // flow_units.cc
+  storage::UnitAssembler& units() const;
+  // Waits with these records for the other parts of their unit.
+  void Hold(std::string_view records);
+  // Applies what is complete, for all flows. Returns whether this one is still connected and holds nothing.
+  bool CheckHeld();
+  void ApplyHeld();
+  void TickHeld();
+
   // Gives the connection up and tries again later.
   void Fail(std::string_view why, FlowDial::Reason reason = FlowDial::Reason::kOther);
   void Disconnect();
@@ -141,6 +151,10 @@ class FlowReceiver {
   bool OnFrame(const Frame& frame);
   bool OnRecords(storage::Lsn lsn, std::string_view bytes);
   bool Apply(std::string_view records);
+  // With the lock of `host`, which may belong to another flow.
+  absl::Status ApplyTo(ShardHost& host, std::string_view records);
+  // With the lock.
+  void OnBadRecord(const absl::Status& status);
   // The log parts from the primary's at `lsn`: what is beyond is kept aside, then cut.
   void Part(storage::Lsn lsn);
   void Cut(storage::Lsn lsn, bool unsaved_records);
@@ -176,9 +190,11 @@ class FlowReceiver {
   size_t in_done_ = 0;
   std::string rest_;         // the beginning of a record whose end has not come
   uint64_t rest_needs_ = 0;  // bytes of it before it is worth another look
-  bool waits_ = false;       // for room, the lock or the snapshot: no frame is processed
+  bool waits_ = false;       // for room, the lock, the snapshot or other flows: no frame is processed
+  std::optional<storage::UnitAssembler::Progress> held_;  // while units() has records of this flow
+  int64_t held_ms_ = 0;                                   // when that last changed
   std::unique_ptr<FullSync::Transfer> transfer_;
-  std::unique_ptr<FlowSpool> spool_;  // from the end of the snapshot until what followed it has been applied
+  std::unique_ptr<FlowSpool> spool_;  // what follows a snapshot or held records, until it has been applied
   std::vector<std::unique_ptr<SnapshotFetch>> other_shape_;
   bool has_position_ = false;  // end_ is valid
   storage::Lsn end_ = 0;

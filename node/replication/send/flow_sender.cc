@@ -92,7 +92,7 @@ void FlowSender::Start() {
   const bool asks_only = flow_.request.kind == LogsyncRequest::Kind::kAsk;
   const bool whole = flow_.request.kind == LogsyncRequest::Kind::kWhole;
   const std::optional<std::string> follows = loop_->node().control().follows_id();
-  if (asks_only && !host_->loading() && follows) {
+  if (asks_only && !host_->loading() && loop_->node().shards().units().all_complete() && follows) {
     LogsyncAnswer answer;
     answer.kind = LogsyncAnswer::Kind::kKnows;
     ReplicaControl& control = loop_->node().control();
@@ -111,7 +111,7 @@ void FlowSender::Start() {
     storage::KillPoint("flow.told");
     return Close({});
   }
-  if (log == nullptr || host_->loading() || asks_only) {
+  if (log == nullptr || host_->loading() || asks_only || !loop_->node().shards().units().all_complete()) {
     return Refuse("LOADING the shard is being synchronized with its own primary, or has no log; try again");
   }
   if (const uint8_t needed = host_->needed_level(); needed > LevelOf(flow_version()))

@@ -1,0 +1,319 @@
+"""L20: a write to several storage shards survives a crash, failover or restore entirely or not at all."""
+
+import contextlib
+import os
+import pathlib
+import shutil
+import threading
+import time
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import pytest
+
+import harness
+import quorum
+import resp
+from conftest import skein_only
+from harness import Node
+from replicas import Wire, await_that, caught_up, linked, replication
+from runbooks import AOF
+
+pytestmark = skein_only
+
+Make = Callable[..., Node]
+PREVIOUS = os.environ.get("SKEIN_PREVIOUS_NODE")
+SHARDS = 3
+OPTIONS = {"client_loops": 2, "storage_shards": SHARDS, "appendonly": "yes", "cluster_node_timeout": 15000}
+KEYS_OF = [[key for key in map("key:{:02}".format, range(99)) if harness.key_slot(key) % SHARDS == shard]
+           for shard in range(SHARDS)]
+KEYS = [keys[0] for keys in KEYS_OF]
+INCREMENT = ("EVAL", "for _, key in ipairs(ARGV) do redis.call('INCR', key) end", 0, *KEYS)
+
+
+def values(node: Node) -> list[int]:
+    script = "local v = {} for i, key in ipairs(ARGV) do v[i] = redis.call('GET', key) or 0 end return v"
+    with node.client() as client:
+        client.call("READONLY")
+        return [int(value) for value in client.call("EVAL_RO", script, 0, *KEYS)]
+
+
+def serving(node: Node) -> Node:
+    node.start().await_state("ok")
+    return node
+
+
+def make_primary(make_node: Make, **directives: Any) -> Node:
+    return serving(make_node(**{**OPTIONS, "cluster_bootstrap": "yes", **directives}))
+
+
+def make_proxied(make_node: Make, **directives: Any) -> tuple[Node, Wire]:
+    port = harness.free_port()
+    wire = Wire(port)
+    return make_primary(make_node, port=port, cluster_announce_port=wire.port, cluster_announce_bus_port=port + 10000,
+                        **directives), wire
+
+
+def add_replica(make_node: Make, primary: Node, **directives: Any) -> Node:
+    replica = make_node(**{**OPTIONS, **directives}).start()
+    harness.meet(replica, primary)
+    await_that(lambda: replica.call("CLUSTER", "REPLICATE", primary.node_id()) == b"OK")
+    return replica
+
+
+def await_values(node: Node, expected: list[int]) -> None:
+    await_that(lambda: values(node) == expected, lambda: node.log_text()[-3000:])
+
+
+def promote(replica: Node) -> None:
+    await_that(lambda: replica.call("CLUSTER", "FAILOVER", "TAKEOVER"))
+    await_that(lambda: replication(replica)["role"] == "master" and values(replica))
+
+
+def send_partly(primary: Node, wire: Wire, replica: Node) -> resp.Client:
+    """Runs INCREMENT, whose part in storage shard 1 stalls. Returns when the replica has read that of shard 0."""
+    def received() -> int:
+        return int(replica.info("stats")["total_net_repl_input_bytes"])
+
+    goal = received() + 20000
+    wire.held = KEYS[1].encode()
+    wire.whole = False  # no new connections
+    client = primary.client()
+    padding = "redis.call('SET', '{%s}', string.rep('x', 20000)) " % KEYS[0]
+    client.send("EVAL", padding + INCREMENT[1], *INCREMENT[2:])
+    await_that(lambda: received() >= goal)
+    return client
+
+
+def incr_file(node: Node, shard: int) -> pathlib.Path:
+    return next(node.folder.glob(f"appendonlydir/shard-{shard}/incr.*"))
+
+
+def crash_within(node: Node, commands: list[tuple[Any, ...]]) -> None:
+    """Leaves the files as if the commands had reached all logs but one."""
+    node.call(*INCREMENT)
+    size = incr_file(node, 1).stat().st_size
+    with node.client() as client:
+        client.pipeline(commands)
+    assert values(node) != [1, 1, 1]
+    node.kill()
+    os.truncate(incr_file(node, 1), size)
+
+
+@contextlib.contextmanager
+def incrementing(node: Node) -> Iterator[list[Any]]:
+    """Yields the growing list of successful replies."""
+    replies: list[Any] = []
+    stop = threading.Event()
+
+    def run() -> None:
+        with contextlib.suppress(OSError, resp.Error), node.client() as client:
+            while not stop.is_set():
+                replies.extend(reply for reply in client.pipeline([INCREMENT] * 5) if reply is None)
+
+    threads = [threading.Thread(target=run) for _ in range(3)]
+    for thread in threads:
+        thread.start()
+    try:
+        await_that(lambda: len(replies) > 50)
+        yield replies
+    finally:
+        stop.set()
+        for thread in threads:
+            thread.join()
+
+
+@pytest.mark.parametrize("commands", [
+    pytest.param([INCREMENT], id="script", marks=pytest.mark.core),
+    pytest.param([(*INCREMENT[:2], 1, KEYS[2], *KEYS)], id="undeclared-keys"),
+    pytest.param([("MULTI",), ("FLUSHDB",), ("SET", KEYS[0], 5), ("EXEC",)], id="transaction"),
+    pytest.param([("FLUSHALL",)], id="flushall"),
+])
+def test_a_restart_removes_an_incomplete_unit(make_node: Make, commands: list[tuple[Any, ...]]) -> None:
+    node = make_primary(make_node)
+    crash_within(node, commands)
+    assert values(serving(node)) == [1, 1, 1]
+    lost = list(node.folder.glob("lost-records-*"))
+    assert len(lost) == 2 and "LSN" in harness.run([AOF, "dump", lost[0]]).stdout
+    node.call(*INCREMENT)
+    node.kill()
+    assert values(serving(node)) == [2, 2, 2]
+
+
+@pytest.mark.parametrize("point", ["lost.synced", "cut.listed", "cut.truncated", "cut.synced:2", "open.reign-synced"])
+def test_the_removal_can_be_interrupted(make_node: Make, point: str) -> None:
+    node = make_primary(make_node)
+    crash_within(node, [INCREMENT])
+    node.environment["SKEIN_KILL_AT"] = point
+    assert node.launch().wait() == -9
+    del node.environment["SKEIN_KILL_AT"]
+    assert values(serving(node)) == [1, 1, 1]
+
+
+@pytest.mark.parametrize("policy", ["always", "everysec", "no"])
+def test_kills_under_load_keep_acknowledged_units(make_node: Make, policy: str) -> None:
+    node = make_primary(make_node, appendfsync=policy)
+    for _ in range(5):
+        before = values(node)[0]
+        with incrementing(node) as replies, node.client() as client:
+            assert client.pipeline([("SET", "other", 1), ("WAITAOF", 1, 0, 0)])[1] == [1, 0]
+            node.call("BGREWRITEAOF")
+            node.kill()
+        found = values(serving(node))
+        assert min(found) == max(found) >= before + len(replies)
+
+
+def test_an_rdb_file_divides_no_unit(make_node: Make, tmp_path: pathlib.Path) -> None:
+    node = make_primary(make_node, appendonly="no")
+    with incrementing(node):
+        for i in range(8):
+            node.call("SAVE")
+            shutil.copy(node.folder / "dump.rdb", tmp_path / f"{i}.rdb")
+    for i in range(8):
+        node.kill()
+        shutil.copy(tmp_path / f"{i}.rdb", node.folder / "dump.rdb")
+        found = values(serving(node))
+        assert min(found) == max(found) > 0
+
+
+def test_switching_the_aof_divides_no_unit(make_node: Make) -> None:
+    node = make_primary(make_node)
+    for _ in range(5):
+        with incrementing(node):
+            node.call("CONFIG", "SET", "appendonly", "no")
+            node.kill()
+        found = values(serving(node))
+        assert min(found) == max(found) > 0
+
+
+@pytest.mark.parametrize("option", ["--to-time", "--to-lsn"])
+def test_a_restore_divides_no_unit(make_node: Make, option: str) -> None:
+    node = make_primary(make_node)
+    if option == "--to-time":
+        crash_within(node, [INCREMENT])
+        point, expected = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + 60)), 1
+    else:
+        node.call(*INCREMENT)
+        node.kill()
+        point, expected = "1:150", 0
+    restored = make_node(cluster_bootstrap="yes", **OPTIONS)
+    harness.run([AOF, "restore", node.folder, option, point, "--into", restored.folder])
+    assert values(serving(restored)) == [expected] * SHARDS
+    assert not list(restored.folder.glob("lost-records-*"))
+
+
+@pytest.mark.parametrize("directives", [
+    pytest.param({}, id="aof", marks=pytest.mark.core),
+    pytest.param({"appendonly": "no"}, id="memory"),
+    pytest.param({"write_commit": "replica"}, id="replica"),
+])
+def test_a_failover_drops_a_partly_received_unit(make_node: Make, directives: dict[str, str]) -> None:
+    primary, wire = make_proxied(make_node, **directives)
+    replica = add_replica(make_node, primary, **directives)
+    primary.call(*INCREMENT)
+    await_values(replica, [1, 1, 1])
+    with send_partly(primary, wire, replica):
+        primary.kill()
+    promote(replica)
+    assert values(replica) == [1, 1, 1]
+    wire.held = None
+    primary.start()
+    replica.call(*INCREMENT)
+    replica.call(*INCREMENT)
+    await_values(primary, [3, 3, 3])
+
+
+def test_a_waiting_flow_reads_on_and_resumes(make_node: Make) -> None:
+    primary, wire = make_proxied(make_node, appendonly="no")
+    replica = add_replica(make_node, primary, appendonly="no")
+    await_that(lambda: linked(replica))
+    with send_partly(primary, wire, replica), primary.client() as client:
+        client.pipeline([("SET", "{%s}" % KEYS[0], "x" * 100000), INCREMENT] * 50)
+        await_that(lambda: int(replica.info("stats")["total_net_repl_input_bytes"]) > 5000000)
+        assert values(replica) == [0, 0, 0]
+        wire.held = None
+        assert client.call("WAIT", 1, 0) == 1
+    assert values(replica) == [51, 51, 51]
+
+
+@pytest.mark.parametrize("directives", [{}, {"appendonly": "no"}, {"storage_shards": 2}], ids=str)
+def test_a_replica_never_shows_part_of_a_unit(make_node: Make, directives: dict[str, Any]) -> None:
+    primary = make_primary(make_node)
+    seen: set[tuple[int, ...]] = set()
+
+    def sample() -> bool:
+        seen.add(tuple(values(replica)))
+        return len(seen) > 100
+
+    with incrementing(primary) as replies:
+        replica = add_replica(make_node, primary, **directives)
+        await_that(sample)
+    assert [found for found in seen if min(found) != max(found)] == []
+    await_values(replica, [len(replies)] * SHARDS)
+
+
+def test_a_snapshot_with_part_of_a_unit_cannot_be_promoted(make_node: Make) -> None:
+    primary, wire = make_proxied(make_node, appendonly="no", repl_backlog_size=100000)
+    replica = add_replica(make_node, primary)
+    await_that(lambda: linked(replica))
+    replica.terminate()
+    # Only storage shard 0 outgrows its backlog. The padding separates the stalled part from the handshake.
+    with primary.client() as client:
+        client.call("SET", KEYS_OF[1][1], "x" * 70000)
+        client.pipeline([INCREMENT] + [("SET", "{%s}" % KEYS[0], "x" * 100000)] * 20)
+    wire.held = KEYS[1].encode()
+    replica.start()
+    await_that(lambda: replica.log_text().count("shard 0: full synchronization done") == 2)
+    for _ in range(2):
+        await_that(lambda: "state=connected" in replication(replica)["flow0"])
+        with pytest.raises(resp.Error, match="synchroniz"):
+            replica.call("CLUSTER", "FAILOVER", "TAKEOVER")
+        replica.kill()
+        replica.launch()
+    wire.held = None
+    await_values(replica, [1, 1, 1])
+    promote(replica)
+
+
+def test_a_quorum_failover_keeps_acknowledged_units(make_node: Make) -> None:
+    primary, *replicas = quorum.form(make_node, 1, 2, client_loops=2, storage_shards=SHARDS)
+    with incrementing(primary) as replies:
+        primary.kill()
+    await_that(lambda: any(replication(node)["role"] == "master" for node in replicas))
+    elected = next(node for node in replicas if replication(node)["role"] == "master")
+    quorum.await_writable(elected)
+    found = values(elected)
+    assert min(found) == max(found) >= len(replies)
+    await_values(primary.start(), found)
+
+
+@pytest.mark.upgrade
+@pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE; run ops/test --only upgrade")
+def test_the_previous_release_follows_units_and_may_divide_one(make_node: Make) -> None:
+    primary, wire = make_proxied(make_node)
+    primary.call(*INCREMENT)
+    old, late = add_replica(make_node, primary, binary=PREVIOUS), add_replica(make_node, primary)
+    for node in (old, late):
+        await_values(node, [1, 1, 1])
+    late.terminate()
+    with send_partly(primary, wire, old):
+        await_values(old, [2, 1, 2])
+        primary.kill()
+    old.call("CLUSTER", "FAILOVER", "TAKEOVER")
+    wire.held = None
+    # Its data counts: on a replica that had no part, on one that had all, and after an upgrade or a rollback.
+    for node in (late, primary):
+        await_values(node.start(), [2, 1, 2])
+    quorum.await_writable(old)
+    old.call(*INCREMENT)
+    for node in (primary, late):
+        await_values(node, [3, 2, 3])
+        caught_up(old, node)
+    for node in (primary, late, old):
+        node.kill()
+    old.binary, primary.binary = primary.binary, old.binary
+    for node in (primary, late, old):
+        node.start()
+    for node in (primary, late, old):
+        await_values(node, [3, 2, 3])
+    assert not list(old.folder.glob("lost-records-*"))
