@@ -190,7 +190,7 @@ struct Config {
   uint16_t replica_announce_port = 0;
   bool replica_announced = true;
   bool replica_serve_stale_data = true;
-  std::string repl_diskless_load = "disabled";
+  std::string repl_diskless_load;  // empty: not set
   uint32_t replica_priority = 100;
   bool tls_replication = false;
   // log and diagnostics

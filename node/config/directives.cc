@@ -182,13 +182,15 @@ absl::Status ApplyDirective(const Directive& d, const Words& words, Config* conf
   return ApplyScalar(d, words, config);
 }
 
+bool IsUnset(const Directive& d, const Config& config) { return d.type == Type::kEnum && FieldText(d, config).empty(); }
+
 std::string DirectiveValue(const Directive& d, const Config& config) {
   if (d.type == Type::kCustom) return Join(d.format(config), " ");
   if (d.role == Role::kKept) {
     const auto it = config.kept.find(std::string(d.name));
     return it == config.kept.end() ? std::string(d.standard) : it->second;
   }
-  return FieldText(d, config);
+  return IsUnset(d, config) ? std::string(d.standard) : FieldText(d, config);
 }
 
 std::vector<std::string> DirectiveLines(const Directive& d, const Config& config) {

@@ -50,7 +50,7 @@ struct Directive {
   Field field = {};
   int64_t min = 0, max = std::numeric_limits<int64_t>::max();
   std::vector<std::string_view> choices = {};  // of kEnum
-  std::string_view standard = {};              // default value, if not bound
+  std::string_view standard = {};              // default value, if not bound or if IsUnset
   std::string_view help = {};
   std::string_view why = {};  // kept and fixed
   Parse parse = nullptr;
@@ -72,6 +72,8 @@ std::string_view NearestDirective(std::string_view name);
 // are good, but this cannot be had here (fixed directives).
 absl::Status ApplyDirective(const Directive& directive, const std::vector<std::string>& words, Config* config);
 
+// Whether it is an enumeration whose field is still empty. That differs from setting the value that CONFIG GET shows.
+bool IsUnset(const Directive& directive, const Config& config);
 // The value as CONFIG GET shows it.
 std::string DirectiveValue(const Directive& directive, const Config& config);
 // The lines that set this value, as CONFIG REWRITE writes them, name included; mostly one.

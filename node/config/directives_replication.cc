@@ -86,8 +86,10 @@ std::vector<Directive> ReplicationDirectives() {
        .type = Type::kEnum,
        .field = &Config::repl_diskless_load,
        .choices = {"disabled", "on-empty-db", "swapdb", "flushdb", "flush-before-load"},
+       .standard = "disabled",
        .help = "Where a replica that has keys receives a snapshot: in a temporary file (disabled, on-empty-db), in "
-               "memory next to its keys (swapdb), or in memory after deleting them (flushdb, flush-before-load)."},
+               "memory next to its keys (swapdb), or in memory after deleting them (flushdb, flush-before-load). "
+               "Unless it is set, a replica without an AOF uses memory if the file cannot be written."},
       ReplicationRow("replica-serve-stale-data", "slave-serve-stale-data", Type::kBool,
                      &Config::replica_serve_stale_data,
                      "Whether a replica without a connection to its primary serves reads."),

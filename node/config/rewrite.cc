@@ -53,7 +53,8 @@ absl::Status AddMissing(const std::string& name, const Config& config, std::stri
   std::string added;
   for (const Directive& d : Directives()) {
     if (d.Is(Directive::kHidden) && d.name != "user") continue;
-    if (DirectiveValue(d, said) == DirectiveValue(d, config)) continue;
+    const bool newly_set = IsUnset(d, said) && !IsUnset(d, config);
+    if (DirectiveValue(d, said) == DirectiveValue(d, config) && !newly_set) continue;
     if (d.name == "dir" && SameFolder(said.dir, config.dir)) continue;  // it was made absolute at start
     for (const std::string& line : DirectiveLines(d, config)) Append(&added, line, "\n");
   }

@@ -37,7 +37,8 @@ void PsyncLink::Attach(std::unique_ptr<FlowChannel> channel, Callbacks callbacks
   PublishInfo();
   if (!socket_->Watch([this] { Pump(); })) return Fail(absl::InternalError("cannot poll the connection"));
   const LogsyncRequest self = node_->control().Request(0);
-  const bool compressed = loop().config().repl_diskless_load == "disabled";  // as in Redis
+  const std::string& load = loop().config().repl_diskless_load;
+  const bool compressed = load.empty() || load == "disabled";  // as in Redis
   const std::vector<std::vector<std::string>> commands = ReplconfCommands(self.ip, self.port, compressed);
   replies_left_ = commands.size();
   for (const std::vector<std::string>& command : commands) socket_->Send(EncodeCommand(command));
@@ -206,7 +207,7 @@ void PsyncLink::BeginFullSync(std::string_view head) {
   if (verdict.keep_files) control.file_keeper().Request();
   FullSync& sync = control.full_sync();
   absl::StatusOr<std::unique_ptr<FullSync::Transfer>> reload =
-      sync.Begin(loop(), {.staging = sync.StagingOf(0, /*fetches=*/false), .plain = true});
+      sync.Begin(loop(), {.staging = sync.StagingOf(0, /*fetches=*/false, verdict.keep_files), .plain = true});
   if (!reload.ok()) return Fail(reload.status());
   reload_ = *std::move(reload);
   step_ = Step::kRdb;

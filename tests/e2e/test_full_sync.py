@@ -375,6 +375,7 @@ def test_without_a_writable_disk_the_copy_stays_and_the_advice_works(make_node: 
     write(primary.start(), "new", NEW, 10000)
     write(replica.start(), "old", OLD, 10)
     disk.set("pwritev fail %d" % errno)
+    replica.call("CONFIG", "SET", "repl-diskless-load", "disabled")
     replica.call("REPLICAOF", "127.0.0.1", primary.port)
     await_that(lambda: "repl-diskless-load swapdb" in replication(replica).get("flow0_error", ""), replica.log_text)
     assert replica.call("DBSIZE") == OLD

@@ -21,7 +21,7 @@ constexpr char kSyncFailed[] = "the full synchronization has failed: ";
 FullSync& FlowReceiver::full_sync() const { return loop_->node().control().full_sync(); }
 
 FullSync::Offer FlowReceiver::Offer() const {
-  FullSync::Offer offer{.shard = host_->index, .staging = full_sync().StagingOf(host_->index, fetches_)};
+  FullSync::Offer offer{.shard = host_->index, .staging = full_sync().StagingOf(host_->index, fetches_, unrelated_)};
   if (!fetches_) offer.origin = {upstream_.shard_id, upstream_.id, primary_run_id_, {}};
   return offer;
 }
@@ -48,7 +48,7 @@ void FlowReceiver::CheckSnapshot() {
     const ShardGuard guard(loop_->locks(), host_);
     if (!guard) return;  // the next tick tries again
     transfer_.reset();
-    anew_ = waits_ = false;
+    anew_ = waits_ = unrelated_ = false;
     if (host_->log() == nullptr) return Fail("appendonly was switched off during the full synchronization");
     changed_ms_ = status_->sync_since_ms.load();
     status_->heard_ms.store(heard_ms_, std::memory_order_relaxed);

@@ -16,15 +16,6 @@
 #include "storage/follow/snapshot_intake.h"
 
 namespace skein::node {
-namespace {
-
-absl::Status WithDiskAdvice(const absl::Status& status, bool appendonly) {
-  if (!absl::IsResourceExhausted(status) && !absl::IsPermissionDenied(status)) return status;
-  return {status.code(), std::string(status.message()) + "; dir must be writable and have room for the snapshot" +
-                             (appendonly ? "" : ", or set repl-diskless-load swapdb to load it into memory")};
-}
-
-}  // namespace
 
 struct FullSync::Part {
   Part(Offer what, uint32_t count, uint32_t on_loop, std::function<void()> on_room)
@@ -77,14 +68,17 @@ uint32_t FullSync::Transfer::stream_db() const {
   return part_->stream_db;
 }
 
-Staging FullSync::StagingOf(uint32_t shard, bool fetches) const {
+Staging FullSync::StagingOf(uint32_t shard, bool fetches, bool unrelated) const {
   const ConfigPtr config = node_->config();
   const OriginBoard& origins = node_->control().origins();
   const bool stranger = !origins.Of(shard).known() || origins.foreign(shard);
   return ChooseStaging({.diskless_load = config->repl_diskless_load,
                         .has_keys = origins.has_keys(),
                         .whole = node_->control().flow_status(shard)->whole.load(),
-                        .lacks_shard_data = fetches || (config->cluster_enabled && stranger)});
+                        .lacks_shard_data = fetches || (config->cluster_enabled && stranger),
+                        .appendonly = config->appendonly,
+                        .shortage = fallback_.shortage(),
+                        .may_be_last_copy = fetches || unrelated || origins.refusing()});
 }
 
 absl::StatusOr<std::unique_ptr<FullSync::Transfer>> FullSync::Begin(LoopReplication& loop, const Offer& offer) {
@@ -113,6 +107,9 @@ absl::StatusOr<std::unique_ptr<FullSync::Transfer>> FullSync::Begin(LoopReplicat
   }
   auto transfer = std::make_unique<Transfer>(this, part);
   if (offer.staging == Staging::kFlushFirst) {
+    LOG_IF(WARNING, fallback_.shortage() == Shortage::kMemory)
+        << "shard " << offer.shard
+        << ": deleting the old keys first, because neither dir nor memory can hold a second copy";
     ShardHost& host = node_->shards().at(offer.shard);
     const ShardGuard guard(loop.locks(), &host, ShardGuard::Mode::kWait);
     if (!guard) return absl::UnavailableError("the storage shard is busy");
@@ -128,14 +125,18 @@ absl::StatusOr<std::unique_ptr<FullSync::Transfer>> FullSync::Begin(LoopReplicat
 void FullSync::Stage(const std::shared_ptr<Part>& part, const storage::StagedLoad::Options& options) {
   pthread_setname_np(pthread_self(), ("reload-" + std::to_string(options.shard)).c_str());
   const auto staged = std::make_shared<storage::StagedLoad>(options);
-  const absl::Status status = WithDiskAdvice(
-      staged->Read([&](char* out, size_t size) { return part->intake.Read(out, size); }), options.data.append_only);
+  const ConfigPtr config = node_->config();
+  MemoryWatch memory(fallback_.WatchesMemory(part->offer.staging, *config));
+  const absl::Status status = staged->Read([&](char* out, size_t size) -> absl::StatusOr<size_t> {
+    if (absl::Status left = memory.Check(); !left.ok()) return left;
+    return part->intake.Read(out, memory.Limit(size));
+  });
   if (status.ok()) storage::KillPoint("reload.base-synced");
   {
     const storage::MutexLock lock(&mutex_);
     if (part->outcome) return;
     // The others go too: they may hold the disk space that this one lacked.
-    if (!status.ok()) return EndAll(status);
+    if (!status.ok()) return EndAll(fallback_.OnFailure(status, part->offer.staging, *config));
     part->staged = staged;
     part->stream_db = staged->stream_db();
     Advance();
@@ -201,6 +202,7 @@ bool FullSync::AllStaged() const {
 void FullSync::Cancel() {
   const storage::MutexLock lock(&mutex_);
   if (phase() != FullSyncPhase::kLoading) EndAll(absl::CancelledError("the node no longer follows this primary"));
+  fallback_.Reset();
 }
 
 void FullSync::Stop() {
@@ -278,6 +280,7 @@ void FullSync::OnInstalled(const absl::Status& status) {
       << "the primary's snapshots cannot be loaded: " << status.message();
   if (status.ok()) storage::KillPoint("follow.base-done");
   const storage::MutexLock lock(&mutex_);
+  fallback_.Reset();
   EndAll(status.ok() ? status : absl::AbortedError(status.message()));
 }
 

@@ -15,6 +15,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "node/config/config.h"
+#include "node/replication/receive/staging_fallback.h"
 #include "node/replication/recovery/data_origin.h"
 #include "node/replication/recovery/discard_policy.h"
 #include "node/replication/replication.h"
@@ -68,8 +69,8 @@ class FullSync {
   explicit FullSync(ReplicationHost* node) : node_(node) {}
   ~FullSync() { Stop(); }
 
-  // `fetches`: see FlowReceiver.
-  Staging StagingOf(uint32_t shard, bool fetches) const;
+  // `fetches`: see FlowReceiver. `unrelated`: the primary may lack this node's keys.
+  Staging StagingOf(uint32_t shard, bool fetches, bool unrelated) const;
   // On `loop`, which is the storage shard's home unless the offer has another shape.
   absl::StatusOr<std::unique_ptr<Transfer>> Begin(LoopReplication& loop, const Offer& offer);
   // The storage shard needs no snapshot from the process `run_id`. Nothing: that is no longer known.
@@ -110,6 +111,7 @@ class FullSync {
 
   ReplicationHost* const node_;
   storage::WorkerThreads threads_;
+  StagingFallback fallback_;
   std::atomic<FullSyncPhase> phase_{FullSyncPhase::kNone};  // changed with the lock
   mutable storage::Mutex mutex_;
   std::map<uint32_t, std::shared_ptr<Part>> parts_ ABSL_GUARDED_BY(mutex_);  // by storage shard

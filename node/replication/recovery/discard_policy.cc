@@ -17,12 +17,20 @@ DiscardVerdict JudgeTruncation(const TruncationFacts& facts) {
   return {.keep_files = facts.unsaved_records};
 }
 
+bool MayFallBackToMemory(std::string_view diskless_load, bool appendonly) {
+  return diskless_load.empty() && !appendonly;
+}
+
 Staging ChooseStaging(const StagingFacts& facts) {
   if (!facts.whole || facts.diskless_load == "flushdb" || facts.diskless_load == "flush-before-load") {
     return Staging::kFlushFirst;
   }
   // If the transfer breaks off, such a node must not pass for a copy of an empty shard.
   if (!facts.has_keys) return facts.lacks_shard_data ? Staging::kFlushFirst : Staging::kMemory;
+  if (MayFallBackToMemory(facts.diskless_load, facts.appendonly)) {
+    if (facts.shortage == Shortage::kDisk) return Staging::kMemory;
+    if (facts.shortage == Shortage::kMemory && !facts.may_be_last_copy) return Staging::kFlushFirst;
+  }
   return facts.diskless_load == "swapdb" ? Staging::kMemory : Staging::kFile;
 }
 

@@ -40,12 +40,19 @@ enum class Staging : uint8_t {
   kMemory,
   kFlushFirst,  // in memory, after the old keys have been dropped
 };
+// What the previous attempt ran out of. Memory is tried only after the disk.
+enum class Shortage : uint8_t { kNone, kDisk, kMemory };
 struct StagingFacts {
-  std::string_view diskless_load;  // the value of repl-diskless-load
+  std::string_view diskless_load;  // the value of repl-diskless-load; empty: not set
   bool has_keys = false;
   bool whole = true;
   bool lacks_shard_data = false;  // a cluster member that has never had its shard's data, or is fetching it back
+  bool appendonly = false;
+  Shortage shortage = Shortage::kNone;
+  bool may_be_last_copy = true;  // the primary's data is not known to descend from this node's
 };
+// Whether memory may stand in for a disk that cannot take the snapshot. An AOF needs it as its base file.
+bool MayFallBackToMemory(std::string_view diskless_load, bool appendonly);
 Staging ChooseStaging(const StagingFacts& facts);
 
 // This node becomes a primary, so its data will replace that of the other copies.

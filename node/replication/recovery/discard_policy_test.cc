@@ -41,6 +41,21 @@ TEST(DiscardPolicy, KeysAreDroppedFirstOnlyOnRequest) {
   }
 }
 
+TEST(DiscardPolicy, MemoryStandsInForTheDiskUnlessConfigured) {
+  StagingFacts facts{.diskless_load = "", .has_keys = true, .may_be_last_copy = false};
+  EXPECT_EQ(ChooseStaging(facts), Staging::kFile);
+  for (const Shortage shortage : {Shortage::kDisk, Shortage::kMemory}) {
+    facts.shortage = shortage;
+    EXPECT_EQ(ChooseStaging(facts), shortage == Shortage::kDisk ? Staging::kMemory : Staging::kFlushFirst);
+    StagingFacts configured = facts, logged = facts, last_copy = facts;
+    configured.diskless_load = "disabled";
+    logged.appendonly = last_copy.may_be_last_copy = true;
+    EXPECT_EQ(ChooseStaging(configured), Staging::kFile);
+    EXPECT_EQ(ChooseStaging(logged), Staging::kFile);
+    EXPECT_EQ(ChooseStaging(last_copy), shortage == Shortage::kDisk ? Staging::kMemory : Staging::kFile);
+  }
+}
+
 TEST(DiscardPolicy, ANodeWithNothingToKeepNeedsNoFile) {
   EXPECT_EQ(ChooseStaging({.diskless_load = "disabled"}), Staging::kMemory);
   EXPECT_EQ(ChooseStaging({.diskless_load = "disabled", .lacks_shard_data = true}), Staging::kFlushFirst);

@@ -1,0 +1,48 @@
+// Finds another place for the snapshots of a full synchronization when the disk cannot take them. An attempt fails,
+// and ChooseStaging learns here what it lacked.
+#ifndef SKEIN_NODE_REPLICATION_RECEIVE_STAGING_FALLBACK_H_
+#define SKEIN_NODE_REPLICATION_RECEIVE_STAGING_FALLBACK_H_
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+
+#include "absl/status/status.h"
+#include "node/config/config.h"
+#include "node/replication/recovery/discard_policy.h"
+
+namespace skein::node {
+
+// Any thread.
+class StagingFallback {
+ public:
+  Shortage shortage() const { return shortage_.load(); }
+  // Whether this attempt makes a second copy in memory that the operator has not asked for.
+  bool WatchesMemory(Staging staging, const Config& config) const;
+  // Returns the error of StagedLoad::Read with what happens next, or what the operator can do.
+  absl::Status OnFailure(const absl::Status& error, Staging staging, const Config& config);
+  // The next synchronization tries the disk again.
+  void Reset() { shortage_.store(Shortage::kNone); }
+
+ private:
+  std::atomic<Shortage> shortage_{Shortage::kNone};
+};
+
+// Ends a load before the process runs out of memory, which would lose the old keys too. One thread, not a loop.
+class MemoryWatch {
+ public:
+  explicit MemoryWatch(bool enabled);
+
+  // Before each read. ResourceExhausted if little memory is left.
+  absl::Status Check();
+  // How many of `size` bytes may be read before the next check.
+  size_t Limit(size_t size) const;
+
+ private:
+  const size_t reserve_;  // 0: disabled
+  int64_t next_ms_ = 0;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_REPLICATION_RECEIVE_STAGING_FALLBACK_H_
