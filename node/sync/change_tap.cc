@@ -65,7 +65,7 @@ absl::Status ChangeTap::AddOutdatedKey(storage::Shard& shard) {
   if (absl::Status status = dialect_.Require(item); !status.ok()) return status;
   const std::string payload =
       storage::EncodeDumpPayload(item, {.valkey = dialect_.valkey,
-                                        .compress = false,
+                                        .effort = storage::kCompressQuickly,
                                         .active_times = dialect_.version >= storage::kRdbVersionOfActiveTimes,
                                         .short_backlen = dialect_.replica && dialect_.short_backlen()});
   const std::string expiry = std::to_string(entry->has_expiry() ? entry->expire_at() : 0);

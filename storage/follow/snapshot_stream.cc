@@ -22,7 +22,7 @@ SnapshotStream::SnapshotStream(Env env)
       budget_(std::make_shared<SnapshotBudget>(env_.save.buffer_limit, env_.on_room)),
       queue_(std::make_shared<SaveQueue>()),
       begun_(std::make_shared<Begun>()),
-      encoder_({.compress = env_.compress, .checksum = true}, &out_) {
+      encoder_({.compress = env_.save.compress, .effort = kCompressLongStrings, .checksum = true}, &out_) {
   env_.run_on_shard(
       env_.shard, [queue = queue_, budget = budget_, begun = begun_, on_begin = env_.on_begin](Shard& shard) {
         const auto tell = [&shard, queue, begun, on_begin](absl::StatusOr<SnapshotStart> start) {

@@ -34,7 +34,6 @@ class SnapshotStream {
     uint32_t shards = 1;
     RunOnShard run_on_shard;
     SaveOptions save;               // its limits and words
-    bool compress = false;          // strings, in the stream
     std::function<void()> on_room;  // as of SaverEnv
     OnBegin on_begin;
   };

@@ -89,7 +89,8 @@ class StagedLoad::Loader final : public RdbVisitor {
   Loader(StagedLoad* load, SaveFile* base) : load_(load), options_(load->options_), base_(base) {
     if (options_.in_memory) tables_.emplace(load->tables_);
     if (base == nullptr) return;
-    encoder_.emplace(RdbEncoderOptions{.compress = false}, base->buffer());
+    encoder_.emplace(RdbEncoderOptions{.compress = options_.data.save.compress, .effort = kCompressLongStrings},
+                     base->buffer());
     encoder_->set_drain([this] { return Write().ok(); });
     encoder_->Begin(/*timed_fields=*/true);  // it is not known yet whether there are any
     WriteBaseHead(load->head_, &*encoder_);

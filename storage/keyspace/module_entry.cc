@@ -22,11 +22,12 @@ class ModuleDigester final : public ModuleWriter {
   void Unsigned(uint64_t number) override { XXH3_128bits_update(state_.get(), &number, sizeof(number)); }
   void Double(double number) override { Unsigned(std::bit_cast<uint64_t>(number)); }
   void String(std::string_view text) override {
-    BeginString(text.size());
-    Part(text);
+    StringInParts(text.size(), /*compressible=*/false, [text](PartSink part) { part(text); });
   }
-  void BeginString(uint64_t size) override { Unsigned(size); }
-  void Part(std::string_view bytes) override { XXH3_128bits_update(state_.get(), bytes.data(), bytes.size()); }
+  void StringInParts(uint64_t size, bool /*compressible*/, Parts parts) override {
+    Unsigned(size);
+    parts([this](std::string_view bytes) { XXH3_128bits_update(state_.get(), bytes.data(), bytes.size()); });
+  }
 
   ValueDigest digest() const {
     const XXH128_hash_t hash = XXH3_128bits_digest(state_.get());

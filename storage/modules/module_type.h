@@ -77,12 +77,14 @@ class ModuleReader {
 
 class ModuleWriter {
  public:
+  using PartSink = absl::FunctionRef<void(std::string_view)>;
+  using Parts = absl::FunctionRef<void(PartSink)>;
+
   virtual void Unsigned(uint64_t number) = 0;
   virtual void Double(double number) = 0;
   virtual void String(std::string_view text) = 0;
-  // An uncompressed string, whose `size` bytes follow in calls of Part. The parts are not collected in memory.
-  virtual void BeginString(uint64_t size) = 0;
-  virtual void Part(std::string_view bytes) = 0;
+  // A string that is not collected in memory. `parts` passes its `size` bytes in order, and may be called twice.
+  virtual void StringInParts(uint64_t size, bool compressible, Parts parts) = 0;
 
  protected:
   ~ModuleWriter() = default;

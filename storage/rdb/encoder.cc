@@ -3,7 +3,6 @@
 #include "glog/logging.h"
 #include "storage/rdb/crc64.h"
 #include "storage/rdb/format.h"
-#include "storage/rdb/lzf.h"
 #include "storage/rdb/value_writer.h"
 
 namespace skein::storage {
@@ -29,28 +28,10 @@ uint16_t VersionOf(uint8_t type) {
   return type == rdb::kTypeStream3 ? kRdbVersionOfActiveTimes : kRdbVersion;
 }
 
-bool IsLongSparseString(const RdbItem& item) {
-  return item.type == ValueType::kString && item.entry->string_size() > RdbWriter::kMostCompressed &&
-         item.entry->memory_usage() < item.entry->string_size() / 2;
-}
-
-// LZF streams can be concatenated, so the string needs no contiguous copy.
-void WriteCompressedParts(const Entry& entry, RdbWriter* writer) {
-  std::string compressed, scratch;
-  entry.ForEachPart(0, entry.string_size(), [&](std::string_view part) {
-    scratch.resize(2 * part.size() + 16);  // LZF adds less than 4 %
-    compressed.append(scratch, 0, LzfCompress(part, scratch.data(), scratch.size()));
-  });
-  writer->Byte(rdb::kEncoded << 6 | rdb::kLzf);
-  writer->Length(compressed.size());
-  writer->Length(entry.string_size());
-  writer->Part(compressed);
-}
-
 }  // namespace
 
 RdbEncoder::RdbEncoder(const RdbEncoderOptions& options, std::string* out)
-    : options_(options), out_(out), writer_(options.compress, out) {}
+    : options_(options), out_(out), writer_(options.compress, out, options.effort) {}
 
 void RdbEncoder::EndCall() {
   if (options_.checksum) crc_ = RdbCrc64(crc_, std::string_view(*out_).substr(summed_from_));
@@ -147,15 +128,13 @@ int RequiredRdbVersion(const RdbItem& item) {
 
 std::string EncodeDumpPayload(const RdbItem& item, const RdbEncoderOptions& options) {
   std::string payload;
-  RdbWriter writer(options.compress, &payload);
+  RdbWriter writer(options.compress, &payload, options.effort);
   CompressionLuck luck;
   const uint8_t type = ValueTypeOf(item, options.valkey, options.active_times);
   writer.Byte(type);
   if (item.entry == nullptr) {
     payload.reserve(1 + kMaxHead + item.string.size() + rdb::kFooterSize);
     writer.String(item.string, &luck);
-  } else if (options.compress && IsLongSparseString(item)) {
-    WriteCompressedParts(*item.entry, &writer);
   } else {
     // Growing would leave copies behind, and reserved pages are not resident until they are written.
     constexpr size_t kLargeValue = size_t{1} << 20;

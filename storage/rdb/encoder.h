@@ -28,6 +28,7 @@ struct RdbEncoderOptions {
   // Streams lose their idempotent producers, which Valkey does not have.
   bool valkey = false;
   bool compress = true;  // LZF for strings of more than 20 bytes, where it saves something (rdbcompression)
+  CompressionEffort effort = {};
   bool checksum = true;  // rdbchecksum; without it the checksum is written as 0, as Redis does
   // Whether stream consumers keep an active time that differs from their seen time, which Redis 7.0 cannot read.
   bool active_times = true;

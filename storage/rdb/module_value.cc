@@ -54,9 +54,8 @@ class RdbModuleWriter final : public ModuleWriter {
     Tag(ModuleField::kString).String(text, luck_);
     pause_();
   }
-  void BeginString(uint64_t size) override { Tag(ModuleField::kString).Length(size); }
-  void Part(std::string_view bytes) override {
-    writer_->Part(bytes);
+  void StringInParts(uint64_t size, bool compressible, Parts parts) override {
+    Tag(ModuleField::kString).String(size, parts, compressible ? luck_ : nullptr);
     pause_();
   }
 

@@ -9,6 +9,7 @@
 #include "storage/base/copy_once.h"
 #include "storage/rdb/format.h"
 #include "storage/rdb/lzf.h"
+#include "storage/rdb/lzf_stream.h"
 
 namespace skein::storage {
 
@@ -79,7 +80,8 @@ bool RdbReader::Integer(std::string* storage, std::string_view* text) {
   return true;
 }
 
-bool RdbReader::Compressed(std::string* storage, std::string_view* text) {
+bool RdbReader::Compressed(std::string* storage, std::string_view* text, uint64_t most,
+                           absl::FunctionRef<void(std::string_view)> part) {
   uint64_t compressed;
   uint64_t size;
   if (!Length(&compressed) || !Length(&size)) return false;
@@ -88,6 +90,14 @@ bool RdbReader::Compressed(std::string* storage, std::string_view* text) {
     return Fail(absl::DataLossError(fmt::format("{} bytes do not decompress to {}", compressed, size)));
   }
   if (!SizeAllowed(size) || !SizeAllowed(compressed)) return false;
+  constexpr uint64_t kMaxInOnePiece = 1u << 20;
+  if (size > std::max(most, kMaxInOnePiece)) {
+    *text = {};
+    LzfDecoder decoder(size);
+    bool intact = true;
+    if (!InParts(compressed, [&](std::string_view some) { intact = intact && decoder.Add(some, part); })) return false;
+    return (intact && decoder.complete()) || Damaged("a compressed string is damaged");
+  }
   const char* const bytes = in_->Take(compressed);
   if (bytes == nullptr) return Truncated();
   // Memory that is worth mentioning is taken for what is there, not for what is claimed.
@@ -150,7 +160,7 @@ bool RdbReader::String(std::string* storage, std::string_view* text, uint64_t mo
     case rdb::kInt32:
       return Integer<int32_t>(storage, text);
     case rdb::kLzf:
-      return Compressed(storage, text);
+      return Compressed(storage, text, most, part);
     default:
       return Fail(absl::DataLossError(fmt::format("unknown string encoding {}", length)));
   }

@@ -49,8 +49,8 @@ class RdbReader {
   bool String(std::string* storage, std::string_view* text) {
     return String(storage, text, std::numeric_limits<uint64_t>::max(), [](std::string_view) {});
   }
-  // The same, but one of more than `most` bytes that is written as it is goes to `part`, piece after piece as it is
-  // read, and *text is empty.
+  // The same, but one of more than `most` bytes goes to `part`, piece after piece as it is read, and *text is empty. A
+  // compressed one does so only above 1 MiB.
   bool String(std::string* storage, std::string_view* text, uint64_t most,
               absl::FunctionRef<void(std::string_view)> part);
 
@@ -74,7 +74,8 @@ class RdbReader {
   bool LengthOrEncoding(uint64_t* length, bool* encoded);
   template <typename T>
   bool Integer(std::string* storage, std::string_view* text);
-  bool Compressed(std::string* storage, std::string_view* text);
+  bool Compressed(std::string* storage, std::string_view* text, uint64_t most,
+                  absl::FunctionRef<void(std::string_view)> part);
   bool InParts(uint64_t size, absl::FunctionRef<void(std::string_view)> part);
   bool SizeAllowed(uint64_t size);
   bool Truncated();

@@ -60,15 +60,17 @@ class ListpackBuilder {
     PutLittle(PutLittle(bytes_.data(), static_cast<uint32_t>(size())),
               static_cast<uint16_t>(std::min<size_t>(elements_, UINT16_MAX)));
     if (references_.empty()) return writer->String(bytes_, luck);
-    writer->Length(size());
-    const std::string_view copied = bytes_;
-    size_t at = 0;
-    for (const auto& [offset, text] : references_) {
-      writer->Part(copied.substr(at, offset - at));
-      writer->Part(text);
-      at = offset;
-    }
-    writer->Part(copied.substr(at));
+    const auto parts = [this](absl::FunctionRef<void(std::string_view)> part) {
+      const std::string_view copied = bytes_;
+      size_t at = 0;
+      for (const auto& [offset, text] : references_) {
+        part(copied.substr(at, offset - at));
+        part(text);
+        at = offset;
+      }
+      part(copied.substr(at));
+    };
+    writer->String(size(), parts, luck);
   }
 
  private:

@@ -1,9 +1,7 @@
 #include "storage/rdb/value_reader.h"
 
 #include <optional>
-#include <utility>
 
-#include "storage/base/copy_once.h"
 #include "storage/rdb/format.h"
 #include "storage/rdb/module_value.h"
 #include "storage/rdb/type_readers.h"
@@ -87,10 +85,7 @@ bool ReadString(RdbReader* reader, std::string* storage, std::string_view* text,
     entry->reset(EntryOps::WriteString(entry->release(), size, part));
     size += part.size();
   };
-  if (!reader->String(storage, text, kBlobLimit, append)) return false;
-  // A compressed string comes in one piece.
-  if (text->size() >= kLeastReleased) CopyOnce(std::exchange(*text, {}), append);
-  return true;
+  return reader->String(storage, text, kBlobLimit, append);
 }
 
 }  // namespace skein::storage

@@ -344,7 +344,7 @@ TEST(RdbValue, LargeOnesAreWrittenPieceByPiece) {
     SetValue(*entry, &scratch, &item);
     std::string piece, file;
     size_t most = 0;
-    RdbEncoder encoder({}, &piece);
+    RdbEncoder encoder({.compress = false}, &piece);
     encoder.set_drain([&] {
       most = std::max(most, piece.size());
       file += std::exchange(piece, {});

@@ -16,16 +16,9 @@ namespace {
 
 void WriteLongString(const Entry& entry, CompressionLuck* luck, RdbWriter* writer, absl::FunctionRef<void()> pause) {
   const size_t size = entry.string_size();
-  if (size <= RdbWriter::kMostCompressed) {
-    IntText scratch;
-    writer->String(entry.string(&scratch), luck);
-    return pause();
-  }
-  writer->Length(size);
-  entry.ForEachPart(0, size, [&](std::string_view part) {
-    writer->Part(part);
-    pause();
-  });
+  const auto parts = [&](absl::FunctionRef<void(std::string_view)> part) { entry.ForEachPart(0, size, part); };
+  writer->String(size, parts, luck);
+  pause();
 }
 
 // Pairs after each other, which every version of Redis and Valkey reads and packs as it likes.

@@ -1,18 +1,23 @@
 #include "storage/rdb/writer.h"
 
+#include <algorithm>
 #include <bit>
 #include <cstring>
 #include <limits>
 
+#include "storage/base/copy_once.h"
 #include "storage/keyspace/entry.h"
 #include "storage/rdb/format.h"
 #include "storage/rdb/lzf.h"
+#include "storage/rdb/lzf_stream.h"
 
 namespace skein::storage {
 namespace {
 
-// Strings up to this size are not worth compressing.
-constexpr size_t kCompressFrom = 21;
+// Strings up to this size are compressed in one piece.
+constexpr size_t kMaxShortString = size_t{64} << 10;
+// Earlier releases and Redis 6 cannot decompress longer strings.
+constexpr uint64_t kMaxCompressedString = std::numeric_limits<uint32_t>::max();
 // A compressed string has to save this much, as in Redis.
 constexpr size_t kLeastSaving = 4;
 // What a string needs around its bytes: kind, and two lengths at most.
@@ -52,12 +57,66 @@ void RdbWriter::Length(uint64_t n) {
 
 void RdbWriter::Part(std::string_view bytes) {
   constexpr size_t kAtOnce = size_t{1} << 20;
-  while (!stopped_) {
-    out_->append(bytes.substr(0, kAtOnce));
-    if (bytes.size() <= kAtOnce) return;
-    bytes.remove_prefix(kAtOnce);
+  for (size_t at = 0; at < bytes.size() && !stopped_; at += kAtOnce) {
+    out_->append(bytes.substr(at, kAtOnce));
     if (pause_) pause_();
   }
+}
+
+bool RdbWriter::Compresses(uint64_t size, const CompressionLuck* luck) const {
+  return compress_ && luck != nullptr && size >= effort_.min_size && size <= kMaxCompressedString;
+}
+
+void RdbWriter::CompressedHead(uint64_t compressed, uint64_t size) {
+  char head[kMaxStringHead];
+  const char* const end = PutLength(PutLength(PutByte(head, rdb::kEncoded << 6 | rdb::kLzf), compressed), size);
+  out_->append(head, static_cast<size_t>(end - head));
+}
+
+bool RdbWriter::CompressShort(std::string_view text, CompressionLuck* luck) {
+  const bool quick = text.size() > effort_.quick_above;
+  if (!luck->Try(quick ? 0 : text.size())) return false;
+  // The library gives up when the output is full.
+  const size_t capacity = quick ? text.size() / 16 : text.size() - kLeastSaving;
+  if (scratch_.size() < capacity) scratch_.resize(capacity);
+  const size_t size = LzfCompress(text, scratch_.data(), capacity);
+  luck->Tried(size != 0);
+  if (size == 0) return false;
+  CompressedHead(size, text.size());
+  out_->append(scratch_, 0, size);
+  return true;
+}
+
+// The compressed size precedes the bytes. If they are too many to keep, a second pass produces them again.
+bool RdbWriter::CompressLong(uint64_t size, Parts parts) {
+  const bool quick = size > effort_.quick_above;
+  const uint64_t limit = quick ? size / 8 : size - size / 32;
+  uint64_t read = 0, compressed = 0;
+  const auto encode = [&](LzfSink sink) {
+    LzfEncoder encoder(quick);
+    parts([&](std::string_view part) {
+      for (size_t at = 0; at < part.size() && compressed <= limit && !stopped_; at += kMaxShortString) {
+        const std::string_view some = part.substr(at, kMaxShortString);
+        read += some.size();
+        encoder.Add(some, sink);
+      }
+    });
+    encoder.Finish(sink);
+  };
+  const uint64_t max_kept = std::min(limit, uint64_t{quick ? 1u : 16u} << 20);
+  std::string kept;
+  kept.reserve(max_kept);  // growing would leave copies behind
+  encode([&](std::string_view bytes) {
+    const bool complete = kept.size() == compressed;
+    compressed += bytes.size();
+    if (complete && compressed <= max_kept && compressed <= read) kept += bytes;
+  });
+  if (compressed <= limit) {
+    CompressedHead(compressed, size);
+    kept.size() == compressed ? Part(kept) : encode([this](std::string_view bytes) { Part(bytes); });
+  }
+  Discard(kept);
+  return compressed <= limit;
 }
 
 void RdbWriter::String(std::string_view text, CompressionLuck* luck) {
@@ -67,22 +126,28 @@ void RdbWriter::String(std::string_view text, CompressionLuck* luck) {
     out_->append(head, static_cast<size_t>(end - head));
     return;
   }
-  const bool compressible = text.size() >= kCompressFrom && text.size() <= kMostCompressed;
-  if (compress_ && luck != nullptr && compressible && luck->Try(text.size())) {
-    const size_t room = text.size() - kLeastSaving;
-    if (scratch_.size() < room) scratch_.resize(room);
-    const size_t size = LzfCompress(text, scratch_.data(), room);
-    luck->Tried(size != 0);
-    if (size != 0) {
-      char* end = PutByte(head, rdb::kEncoded << 6 | rdb::kLzf);
-      end = PutLength(PutLength(end, size), text.size());
-      out_->append(head, static_cast<size_t>(end - head));
-      out_->append(scratch_, 0, size);
-      return;
-    }
+  if (text.size() > kMaxShortString) {
+    const auto whole = [text](LzfSink sink) { sink(text); };
+    return String(text.size(), whole, luck);
   }
+  if (Compresses(text.size(), luck) && CompressShort(text, luck)) return;
   out_->append(head, static_cast<size_t>(PutLength(head, text.size()) - head));
-  Part(text);
+  out_->append(text);
+}
+
+void RdbWriter::String(uint64_t size, Parts parts, CompressionLuck* luck) {
+  if (stopped_) return;
+  if (Compresses(size, luck)) {
+    if (size <= kMaxShortString) {
+      std::string whole;
+      whole.reserve(size);
+      parts([&whole](std::string_view part) { whole += part; });
+      return String(whole, luck);
+    }
+    if (CompressLong(size, parts)) return;
+  }
+  Length(size);
+  parts([this](std::string_view part) { Part(part); });
 }
 
 }  // namespace skein::storage

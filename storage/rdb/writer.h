@@ -11,6 +11,8 @@
 #include <string_view>
 #include <utility>
 
+#include "absl/functional/function_ref.h"
+
 namespace skein::storage {
 
 inline char* PutByte(char* at, uint8_t byte) {
@@ -44,13 +46,24 @@ class CompressionLuck {
   uint32_t failed_ = 0, passed_ = 0;
 };
 
+// How much time compression may take.
+struct CompressionEffort {
+  size_t min_size = 21;           // shorter strings are not compressed
+  size_t quick_above = SIZE_MAX;  // longer ones only if they are very repetitive, in about the time of a copy
+};
+// For a full synchronization, where short strings would cost more time than their bytes take to send.
+inline constexpr CompressionEffort kCompressLongStrings{.min_size = 1024};
+// For values inside effects, which clients wait for.
+inline constexpr CompressionEffort kCompressQuickly{.min_size = 1024, .quick_above = 0};
+
 // Appends to `*out`.
 class RdbWriter {
  public:
-  // Longer strings are not compressed: that takes them in one piece, and memory for two more.
-  static constexpr size_t kMostCompressed = size_t{16} << 20;
+  // Passes the bytes of a string to its argument, in order. May be called twice.
+  using Parts = absl::FunctionRef<void(absl::FunctionRef<void(std::string_view)>)>;
 
-  RdbWriter(bool compress, std::string* out) : compress_(compress), out_(out) {}
+  RdbWriter(bool compress, std::string* out, CompressionEffort effort = {})
+      : compress_(compress), effort_(effort), out_(out) {}
   // `pause` is called between two parts of a long string, and may take away what there is. Null, the default: never.
   void set_pause(std::function<void()> pause) { pause_ = std::move(pause); }
   // From now on String appends nothing: the value that is being written is not wanted any more.
@@ -66,11 +79,20 @@ class RdbWriter {
   void Length(uint64_t n);
   // As a number if it is one, compressed where that saves something. `luck` null: never compressed.
   void String(std::string_view text, CompressionLuck* luck);
-  // Bytes of a string whose length has been written.
-  void Part(std::string_view bytes);
+  // The same for a string that is not in one piece. A long one is not collected in memory.
+  void String(uint64_t size, Parts parts, CompressionLuck* luck);
 
  private:
+  bool Compresses(uint64_t size, const CompressionLuck* luck) const;
+  // Both append nothing, and return false, if compression saves too little.
+  bool CompressShort(std::string_view text, CompressionLuck* luck);
+  bool CompressLong(uint64_t size, Parts parts);
+  void CompressedHead(uint64_t compressed, uint64_t size);
+  // Appends, and pauses.
+  void Part(std::string_view bytes);
+
   const bool compress_;
+  const CompressionEffort effort_;
   std::string* const out_;
   std::function<void()> pause_;
   bool stopped_ = false;

@@ -14,12 +14,29 @@
 #include "storage/shard/effect_rows.h"
 #include "storage/shard/shard.h"
 #include "storage/shard/slot_export.h"
+#include "storage/shard/sparse_string.h"
 
 namespace skein::storage {
 namespace {
 
 // A record's slot for an effect on two keys.
 uint16_t CommonSlot(const Key& a, const Key& b) { return a.slot == b.slot ? a.slot : kNoSlot; }
+
+// Sets a long string that is mostly zeros by effects that leave them out, which count as one of `*changes`. False, and
+// nothing has changed, for any other string.
+bool SetIfSparse(Shard& shard, uint32_t db, const Key& key, std::string_view value, UnixMillis expire_at,
+                 std::string_view event, uint64_t* changes) {
+  if (value.size() <= kBlobLimit || !shard.RecordsEffects()) return false;
+  const auto runs = SparseRuns(value, key.bytes.size());
+  if (!runs) return false;
+  const uint64_t before = *changes;
+  shard.SetString(db, key, "", expire_at, event);
+  if (*changes == before) return true;  // the slot guard has refused it
+  shard.SetRange(db, key, value.size() - 1, kZeroByte, kSilentEvent);
+  for (const StringRun& run : *runs) shard.SetRange(db, key, run.offset, run.bytes, kSilentEvent);
+  *changes = before + 1;
+  return true;
+}
 
 }  // namespace
 
@@ -104,6 +121,10 @@ void Shard::SetString(uint32_t db, const Key& key, std::string_view value, UnixM
 }
 
 void Shard::RestoreString(uint32_t db, const Key& key, std::string_view value, UnixMillis expire_at, bool disposable) {
+  if (SetIfSparse(*this, db, key, value, expire_at, "restore", &changes_)) {
+    if (disposable) Discard(value);
+    return;
+  }
   const Decimal expiry(expire_at);
   const std::string_view all[] = {key.bytes, value, "PXAT", expiry.text()};
   const LoggedEffect::Words words(all, expire_at == kNoExpiry ? 2 : 4);
@@ -119,6 +140,7 @@ void Shard::SetComputedString(uint32_t db, const Key& key, size_t size, absl::Fu
   if (size <= kEmbedLimit || size > kBlobLimit) {
     const auto text = std::make_unique_for_overwrite<char[]>(size);
     compute(text.get());
+    if (SetIfSparse(*this, db, key, {text.get(), size}, kNoExpiry, event, &changes_)) return;
     return SetString(db, key, {text.get(), size}, kNoExpiry, event);
   }
   Database& database = keyspace_->db(db);

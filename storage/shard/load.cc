@@ -63,7 +63,7 @@ void Shard::Restore(uint32_t db, const Key& key, Entry* value, UnixMillis expire
     IntText scratch;
     RdbItem item;
     SetValue(*value, &scratch, &item);
-    payload = written = EncodeDumpPayload(item, {.compress = false});
+    payload = written = EncodeDumpPayload(item, {.effort = kCompressQuickly});
   }
   const Verb verb = RestoreVerbOf(*value);
   const Decimal expiry(expire_at == kNoExpiry ? 0 : expire_at);

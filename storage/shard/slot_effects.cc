@@ -19,6 +19,7 @@
 #include "storage/shard/decimal.h"
 #include "storage/shard/group_text.h"
 #include "storage/shard/module_effects.h"
+#include "storage/shard/sparse_string.h"
 
 namespace skein::storage {
 namespace {
@@ -28,7 +29,7 @@ constexpr size_t kLargeValueBytes = size_t{256} << 10;
 void WriteItem(const RdbItem& item, std::string* out) {
   const Decimal time(item.expire_at == kNoExpiry ? 0 : item.expire_at);
   if (item.type != ValueType::kString) {
-    const std::string payload = EncodeDumpPayload(item, {.compress = false});
+    const std::string payload = EncodeDumpPayload(item, {.effort = kCompressQuickly});
     return WriteEffect(Verb::kRestore, std::array<std::string_view, 3>{item.key, time.text(), payload}, {}, out);
   }
   IntText scratch;
@@ -38,8 +39,10 @@ void WriteItem(const RdbItem& item, std::string* out) {
 
 bool IsLarge(const RdbItem& item) {
   constexpr uint64_t kMostGroupItems = 1000;
-  if (item.type == ValueType::kString)
-    return (item.entry != nullptr ? item.entry->string_size() : item.string.size()) > kLargeValueBytes;
+  if (item.type == ValueType::kString) {
+    if (item.entry == nullptr) return item.string.size() > kLargeValueBytes;
+    return item.entry->string_size() > std::min<size_t>(kLargeValueBytes, 2 * item.entry->memory_usage());
+  }
   if (item.type != ValueType::kStream) return item.entry->memory_usage() > kLargeValueBytes;
   const Stream stream(*item.entry);
   uint64_t items = 0;
@@ -113,12 +116,30 @@ class LargeValueWriter {
     batch_bytes_ = 0;
   }
 
+  // Leaves out long runs of zeros.
   void AsString() {
-    const auto append = [this](std::string_view part) {
-      for (size_t at = 0; at < part.size(); at += kPartBytes)
-        Write(Verb::kAppend, std::array{item_.key, part.substr(at, kPartBytes)});
+    size_t read = 0, written = 0;
+    const auto write = [&](size_t offset, std::string_view bytes) {
+      if (offset == written) {
+        Write(Verb::kAppend, std::array{item_.key, bytes});
+      } else {
+        Write(Verb::kSetRange, std::array{item_.key, Decimal(static_cast<int64_t>(offset)).text(), bytes});
+      }
+      written = offset + bytes.size();
     };
-    item_.entry != nullptr ? item_.entry->ForEachPart(0, item_.entry->string_size(), append) : append(item_.string);
+    const auto add = [&](std::string_view text) {
+      for (size_t at = 0; at < text.size(); at += kPartBytes) {
+        const std::string_view part = text.substr(at, kPartBytes);
+        if (const auto runs = SparseRuns(part, item_.key.size())) {
+          for (const StringRun& run : *runs) write(read + run.offset, run.bytes);
+        } else {
+          write(read, part);
+        }
+        read += part.size();
+      }
+    };
+    item_.entry != nullptr ? item_.entry->ForEachPart(0, item_.entry->string_size(), add) : add(item_.string);
+    if (written < read) write(read - 1, kZeroByte);
   }
 
   void AsModule() {

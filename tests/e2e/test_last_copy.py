@@ -1,6 +1,7 @@
 """A replica checks who its primary is, and does not give up the last copy of the data."""
 
 import contextlib
+import os
 import pathlib
 import shutil
 from collections.abc import Callable, Iterator
@@ -377,7 +378,7 @@ def test_outside_a_cluster_the_replaced_files_are_kept(make_alone: Make, make_no
     for keys in (KEYS, 7):
         write(primary, keys)
         # Larger than the steps in which replaced files are freed.
-        primary.call("SET", "large", b"x" * (33 << 20) if keys == 7 else "")
+        primary.call("SET", "large", os.urandom(33 << 20) if keys == 7 else "")
         caught_up(primary, replica)
         if replica.directives["appendonly"] == "no":
             assert replica.call("SAVE") == b"OK"

@@ -179,7 +179,7 @@ def test_a_replica_that_is_being_filled_is_not_ready(make_node: Callable[..., ha
     wire.limit = 1 << 20
     patient = {"cluster_node_timeout": 15000}
     primary = make_node(port=port, cluster_bootstrap="yes", cluster_announce_port=wire.port,
-                        cluster_announce_bus_port=port + 10000, **patient).start()
+                        cluster_announce_bus_port=port + 10000, rdbcompression="no", **patient).start()
     with primary.client(timeout=60) as client:
         client.pipeline([("SET", "key:%d" % index, "x" * 3000) for index in range(4000)])
     replica, witness = (make_node(**patient).start() for _ in range(2))

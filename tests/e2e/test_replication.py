@@ -1,5 +1,7 @@
 """Replicas outside a cluster, attached, cut, killed, restarted, promoted, chained, hold what their primary holds."""
 
+import os
+
 import pytest
 
 import resp
@@ -180,7 +182,7 @@ def test_a_log_that_parts_by_no_data_needs_no_full_synchronization(make_alone):
 def test_a_log_is_cut_while_its_snapshot_is_on_the_way(make_alone, writes):
     primary, middle, last = make_alone().start(), make_alone().start(), make_alone().start()
     with primary.client() as client:
-        client.pipeline([("SET", "key:%d" % i, "x" * 10000) for i in range(3000)])
+        client.pipeline([("SET", "key:%d" % i, os.urandom(10000)) for i in range(3000)])
     follow(middle, primary)
     middle.call("REPLICAOF", "NO", "ONE")
     if writes:
@@ -242,7 +244,7 @@ def test_a_replica_that_has_a_part_is_not_promoted(make_node):
     primary, replica = (make_node(cluster_enabled="no", client_loops=1).start() for _ in range(2))
     replica.call("CONFIG", "SET", "repl-diskless-load", "flush-before-load")
     with primary.client() as client:
-        client.pipeline([("SET", "key:%d" % i, "x" * 10000) for i in range(5000)])
+        client.pipeline([("SET", "key:%d" % i, os.urandom(10000)) for i in range(5000)])
     wire = Wire(primary.port)
     wire.limit = 1 << 20
     replica.call("REPLICAOF", "127.0.0.1", wire.port)

@@ -52,7 +52,7 @@ def fill(node, megabytes):
 
 @pytest.mark.parametrize("stopped_for", [0, 3], ids=["briefly", "beyond repl-timeout"])
 def test_records_that_had_arrived_are_applied(make, stopped_for):
-    primary, replica = make().start(), make(repl_timeout=2 if stopped_for else 60).start()
+    primary, replica = make(rdbcompression="no").start(), make(repl_timeout=2 if stopped_for else 60).start()
     # What the replica has read at full speed makes the kernel's room for it large.
     fill(primary, 30)
     follow(replica, primary)

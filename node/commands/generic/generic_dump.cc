@@ -97,6 +97,12 @@ bool ParseTtl(Call& call, bool absolute, UnixMillis* at) {
   return true;
 }
 
+// DUMP runs on a loop, so it spends little time on long strings. A sparse one must fit in proto-max-bulk-len.
+storage::CompressionEffort DumpEffort(const Entry& entry) {
+  if (entry.type() == storage::ValueType::kString && entry.memory_usage() < entry.string_size() / 2) return {};
+  return {.quick_above = entry.type() == storage::ValueType::kModule ? size_t{4} << 20 : size_t{16} << 20};
+}
+
 void RunDump(Call& call) {
   const Entry* entry = FindToRead(call, call.key(1));
   if (entry == nullptr) return call.reply->Null();
@@ -105,6 +111,7 @@ void RunDump(Call& call) {
   storage::SetValue(*entry, &scratch, &item);
   call.reply->Bulk(storage::EncodeDumpPayload(item, {.valkey = call.config->rdb_dialect == "valkey",
                                                      .compress = call.config->rdbcompression,
+                                                     .effort = DumpEffort(*entry),
                                                      .short_backlen = call.config->rdb_listpack_backlen == "short"}));
 }
 
@@ -112,7 +119,7 @@ void RunDump(Call& call) {
 void Store(Call& call, const Key& key, const RdbItem& item, storage::PayloadStorage* decoded, UnixMillis expire_at) {
   const std::string_view payload = call.argv[3];
   const bool in_payload = item.entry == nullptr && item.string.data() != decoded->bytes.data();
-  // Without a payload, the shard writes one that is uncompressed, and that replicas of earlier releases can read.
+  // Without a payload, the shard writes one that replicas of earlier releases can read.
   const bool needed =
       item.entry == nullptr ? in_payload : !decoded->has_large_lzf && storage::EveryReleaseReads(payload);
   if (!needed && call.shard->IsDisposable(payload)) storage::Discard(payload);

@@ -91,17 +91,11 @@ bool ReadNarrow(ModuleReader& in, T* number) {
 
 void SaveBitmap(const BloomFilter& filter, const BloomLayer& layer, uint64_t offset, std::string_view prefix,
                 ModuleWriter& out) {
-  // Only a nearly empty layer is worth compressing, and that needs a contiguous copy.
-  constexpr uint64_t kMostCopied = 4 << 20;
-  if (layer.bytes <= kMostCopied && layer.items < layer.capacity / 8) {
-    std::string whole(prefix);
-    whole.reserve(prefix.size() + layer.bytes);
-    filter.Read(offset, layer.bytes, [&](std::string_view part) { whole += part; });
-    return out.String(whole);
-  }
-  out.BeginString(prefix.size() + layer.bytes);
-  out.Part(prefix);
-  filter.Read(offset, layer.bytes, [&](std::string_view part) { out.Part(part); });
+  const bool compressible = layer.items < layer.capacity / 8;  // a fuller layer is close to random
+  out.StringInParts(prefix.size() + layer.bytes, compressible, [&](ModuleWriter::PartSink part) {
+    part(prefix);
+    filter.Read(offset, layer.bytes, part);
+  });
 }
 
 void SaveRedisFilter(const BloomFilter& filter, ModuleWriter& out) {

@@ -51,10 +51,8 @@ class JsonModuleType final : public ModuleType {
   void Save(std::string_view value, ModuleWriter& out) const override {
     const json::Value root = json::RootOf(value);
     if (!root.is_large()) return out.String(root.text());
-    // Only a whole string can be compressed.
-    if (root.text_size() <= size_t{256} << 10) return out.String(root.ToText());
-    out.BeginString(root.text_size());
-    root.Write([&out](std::string_view part) { out.Part(part); });
+    out.StringInParts(root.text_size(), /*compressible=*/true,
+                      [&root](ModuleWriter::PartSink part) { root.Write(part); });
   }
 
   std::span<const ModuleEffect> effects() const override { return json::Effects(); }
