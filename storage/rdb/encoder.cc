@@ -28,6 +28,11 @@ uint16_t VersionOf(uint8_t type) {
   return type == rdb::kTypeStream3 ? kRdbVersionOfActiveTimes : kRdbVersion;
 }
 
+// They only serve compression, which takes longer with them.
+bool UsesQuicklists(const RdbEncoderOptions& options) {
+  return options.compress && options.effort.quick_above == SIZE_MAX;
+}
+
 }  // namespace
 
 RdbEncoder::RdbEncoder(const RdbEncoderOptions& options, std::string* out)
@@ -101,7 +106,7 @@ void RdbEncoder::Add(const RdbItem& item) {
   if (item.use.kind == KeyUse::Kind::kIdleSeconds) end = PutLength(PutByte(end, rdb::kIdle), item.use.value);
   if (item.use.kind == KeyUse::Kind::kFrequency)
     end = PutByte(PutByte(end, rdb::kFreq), static_cast<uint8_t>(item.use.value));
-  const uint8_t type = ValueTypeOf(item, options_.valkey, options_.active_times);
+  const uint8_t type = ValueTypeOf(item, options_.valkey, options_.active_times, UsesQuicklists(options_));
   end = PutByte(end, type);
   out_->append(bytes, static_cast<size_t>(end - bytes));
   writer_.String(item.key, &keys_);
@@ -123,14 +128,14 @@ void RdbEncoder::End() {
 }
 
 int RequiredRdbVersion(const RdbItem& item) {
-  return VersionOf(ValueTypeOf(item, /*valkey=*/false, /*active_times=*/false));
+  return VersionOf(ValueTypeOf(item, /*valkey=*/false, /*active_times=*/false, /*quicklists=*/false));
 }
 
 std::string EncodeDumpPayload(const RdbItem& item, const RdbEncoderOptions& options) {
   std::string payload;
   RdbWriter writer(options.compress, &payload, options.effort);
   CompressionLuck luck;
-  const uint8_t type = ValueTypeOf(item, options.valkey, options.active_times);
+  const uint8_t type = ValueTypeOf(item, options.valkey, options.active_times, UsesQuicklists(options));
   writer.Byte(type);
   if (item.entry == nullptr) {
     payload.reserve(1 + kMaxHead + item.string.size() + rdb::kFooterSize);

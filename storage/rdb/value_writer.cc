@@ -9,6 +9,7 @@
 #include "storage/keyspace/sorted_set.h"
 #include "storage/rdb/format.h"
 #include "storage/rdb/module_value.h"
+#include "storage/rdb/quicklist_writer.h"
 #include "storage/rdb/stream_writer.h"
 
 namespace skein::storage {
@@ -87,7 +88,7 @@ void WriteValkeyHash(const Hash& hash, CompressionLuck* luck, RdbWriter* writer,
 
 }  // namespace
 
-uint8_t ValueTypeOf(const RdbItem& item, bool valkey, bool active_times) {
+uint8_t ValueTypeOf(const RdbItem& item, bool valkey, bool active_times, bool quicklists) {
   if (item.type == ValueType::kString) return rdb::kTypeString;
   CHECK(item.entry != nullptr);
   switch (item.type) {
@@ -95,7 +96,7 @@ uint8_t ValueTypeOf(const RdbItem& item, bool valkey, bool active_times) {
       if (Hash(*item.entry).NextExpiry() == kNoExpiry) return rdb::kTypeHash;
       return valkey ? rdb::kTypeValkeyHashTimed : rdb::kTypeHashTimed;
     case ValueType::kList:
-      return rdb::kTypeList;
+      return quicklists && SuitsQuicklist(List(*item.entry)) ? rdb::kTypeListQuicklist2 : rdb::kTypeList;
     case ValueType::kSet:
       return rdb::kTypeSet;
     case ValueType::kSortedSet:
@@ -112,6 +113,7 @@ uint8_t ValueTypeOf(const RdbItem& item, bool valkey, bool active_times) {
 void WriteValue(const RdbItem& item, uint8_t type, bool short_backlen, CompressionLuck* luck, RdbWriter* writer,
                 absl::FunctionRef<void()> pause) {
   if (item.type == ValueType::kString) return WriteLongString(*item.entry, luck, writer, pause);
+  if (type == rdb::kTypeListQuicklist2) return WriteQuicklist(List(*item.entry), luck, writer, pause);
   if (item.type == ValueType::kList) return WriteList(List(*item.entry), luck, writer, pause);
   if (item.type == ValueType::kSet) return WriteSet(Set(*item.entry), luck, writer, pause);
   if (item.type == ValueType::kSortedSet) return WriteSortedSet(SortedSet(*item.entry), luck, writer, pause);

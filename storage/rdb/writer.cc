@@ -75,7 +75,8 @@ void RdbWriter::CompressedHead(uint64_t compressed, uint64_t size) {
 
 bool RdbWriter::CompressShort(std::string_view text, CompressionLuck* luck) {
   const bool quick = text.size() > effort_.quick_above;
-  if (!luck->Try(quick ? 0 : text.size())) return false;
+  // With a reduced effort, a run of failures also suspends the attempts on larger strings.
+  if (!luck->Try(effort_.min_size >= CompressionLuck::kSmall ? 0 : text.size())) return false;
   // The library gives up when the output is full.
   const size_t capacity = quick ? text.size() / 16 : text.size() - kLeastSaving;
   if (scratch_.size() < capacity) scratch_.resize(capacity);

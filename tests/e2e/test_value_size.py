@@ -79,6 +79,26 @@ def test_redis_reads_them_and_its_payloads_stay_small(make_node: MakeNode, kind:
     assert received(redis) < 2 * SMALL
 
 
+def test_the_elements_of_a_list_are_compressed_together(make_node: MakeNode) -> None:
+    node, replica = (make_node(cluster_enabled="no", appendonly="no").start() for _ in range(2))
+    redis, older = start_primary(make_node), start_primary(make_node, "redis-7.0")
+    jobs = [b'{"job":"send_mail","queue":"default","id":%d}' % number for number in range(5000)]
+    for server in (node, redis):
+        server.call("RPUSH", "jobs", *jobs)
+        server.call("SAVE")
+    assert (node.folder / "dump.rdb").stat().st_size < (redis.folder / "dump.rdb").stat().st_size * 1.05
+    chance = random.Random(1)
+    mixed = [b"%d" % (-7) ** power for power in range(25)] + [b"007"]
+    mixed += [b"x" * chance.choice((0, 63, 64, 126, 700, 4095, 4096, 8173)) for _ in range(200)]
+    lists = {"mixed": mixed, "with-large": mixed + [b"y" * 16378] + mixed, "packed": mixed[:26] * 3}
+    for key, elements in lists.items():
+        node.call("RPUSH", key, *elements)
+    for copy in (replica, redis, older):
+        copy.call("CONFIG", "SET", "sanitize-dump-payload", "yes")
+        attach(copy, node.port)
+        assert all(copy.call("LRANGE", key, 0, -1) == elements for key, elements in {"jobs": jobs, **lists}.items())
+
+
 @pytest.mark.parametrize("last", [b"\0", b"x"], ids=["zero", "set"])
 def test_records_leave_out_zeros(make_node: MakeNode, last: bytes) -> None:
     node, replica = (make_node(cluster_enabled="no", appendonly="yes", notify_keyspace_events="EAn").start()
