@@ -208,7 +208,9 @@ TEST(Flows, ASnapshotUnderWritesAndWhatFollowsItIsEverything) {
 
 TEST(Flows, ALargeValueIsStreamedPieceByPiece) {
   FaultFileSystem disk_a, disk_b;
-  ServedData a(Primary(&disk_a));
+  DataSetOptions uncompressed = Primary(&disk_a);
+  uncompressed.save.compress = false;
+  ServedData a(uncompressed);
   constexpr int kGroups = 1000;
   a.Run(0, [](Shard& shard) {
     shard.Begin(1);
