@@ -8,6 +8,7 @@
 #include "bus/quorum/acceptor.h"
 #include "bus/state/announced.h"
 #include "bus/state/ids.h"
+#include "bus/state/invariants.h"
 #include "bus/state/limits.h"
 #include "bus/state/node.h"
 #include "proto/bus.pb.h"
@@ -41,6 +42,7 @@ absl::Status CheckMembers(const proto::NodeState& state, const NodeId& own) {
     if (!record.ok()) return Unreadable("the record of a member", std::string(record.status().message()));
     const std::string part = absl::StrCat("the member ", record->id.Hex());
     if (!seen.insert(record->id).second) return Unreadable(part, "is listed twice");
+    if (HighestEpochOf(*record) > kMaxSavedCounter) return Unreadable(part, "epoch out of range");
     if (!PlausibleIp(known.ip(), true)) return Unreadable(part, "malformed address");
   }
   return absl::OkStatus();
@@ -91,6 +93,8 @@ absl::Status CheckState(const proto::NodeState& state) {
   }
   const absl::StatusOr<Record> own = ReadOwnRecord(state);
   if (!own.ok()) return Unreadable("this node's own record", std::string(own.status().message()));
+  if (HighestEpochOf(*own) > kMaxSavedCounter) return Unreadable("this node's own record", "epoch out of range");
+  if (state.current_epoch() > kMaxSavedCounter) return Unreadable("the current epoch", "out of range");
   if (absl::Status members = CheckMembers(state, own->id); !members.ok()) return members;
   if (absl::Status promises = CheckPromises(state); !promises.ok()) return promises;
   if (!quorum::Acceptor().Load(state)) return Unreadable("the votes of write-commit quorum", "malformed");

@@ -8,6 +8,7 @@
 #include "bus/gossip/heartbeat.h"
 #include "bus/gossip/identity.h"
 #include "bus/gossip/links.h"
+#include "bus/state/invariants.h"
 
 namespace skein::bus {
 namespace {
@@ -58,9 +59,7 @@ RecordExchange::Taken RecordExchange::TakeRecord(std::string_view bytes, Node* f
   if (node == nullptr && record.ip.empty()) return Taken::kOld;
   uint64_t known = node == nullptr ? 0 : node->record().version;
   if (record.version <= known) return Taken::kOld;
-  if (record.version - known > kMaxVersionJump ||
-      !epochs_.Plausible(std::max({record.config_epoch, record.reserved_epoch,
-                                   record.configuration != nullptr ? record.configuration->epoch : 0}))) {
+  if (record.version - known > kMaxVersionJump || !epochs_.Plausible(HighestEpochOf(record))) {
     ++stats_.records_refused;
     return Taken::kRefused;
   }

@@ -9,6 +9,7 @@
 #include "bus/gossip/gossip.h"
 #include "bus/gossip/heartbeat.h"
 #include "bus/gossip/identity.h"
+#include "bus/state/invariants.h"
 
 namespace skein::bus {
 namespace {
@@ -235,7 +236,7 @@ void PeerLinks::WelcomeFromHandshake(Handshake* handshake, const NodeId& id, con
   Node* node = table_.Find(id);
   if (node == nullptr) {
     absl::StatusOr<RecordPtr> record = records_.Read(welcome.record());
-    if (!record.ok() || (*record)->id != id || !epochs_.Plausible((*record)->config_epoch)) {
+    if (!record.ok() || (*record)->id != id || !epochs_.Plausible(HighestEpochOf(**record))) {
       ++stats_.messages_refused;
       return DropHandshake(handshake, "bad welcome");
     }

@@ -3,6 +3,9 @@
 #include <string>
 #include <utility>
 
+#include "bus/state/invariants.h"
+#include "glog/logging.h"
+
 namespace skein::bus::quorum {
 namespace {
 
@@ -14,7 +17,7 @@ std::string Serialize(const Configuration& configuration) {
 
 ConfigurationPtr Parse(const std::string& bytes) {
   proto::GroupConfiguration encoded;
-  return encoded.ParseFromString(bytes) ? Decode(encoded) : nullptr;
+  return encoded.ParseFromString(bytes) && encoded.epoch() <= kMaxSavedCounter ? Decode(encoded) : nullptr;
 }
 
 }  // namespace
@@ -87,11 +90,13 @@ std::optional<Acceptor::Answer> Acceptor::Vote(const Message& request, const Nod
   }
   group.voted = true;
   if (std::exchange(group.promised, request.ballot) != request.ballot) ++changes_;
+  CHECK(group.accepted <= group.promised) << "a promise is lower than an accepted ballot";
   if (request.step == proto::Paxos::PREPARE) {
     return Answer{{proto::Paxos::PROMISE, group.newest, request.ballot, group.accepted, group.value},
                   /*after_save=*/true};
   }
   if (std::exchange(group.accepted, request.ballot) != request.ballot) {
+    CHECK(request.value != nullptr && request.value->IsSuccessorOf(*group.newest));
     group.value = request.value;
     ++changes_;
   }
@@ -125,6 +130,7 @@ bool Acceptor::Load(const proto::NodeState& state) {
                       .committed = in.committed(),
                       .admitted = in.admitted()};
     if (group.newest == nullptr || groups_.size() >= kMaxGroups) return false;
+    if (group.accepted > group.promised || group.promised.round > kMaxSavedCounter) return false;
     if (group.accepted.round != 0 && (group.value == nullptr || !group.value->IsSuccessorOf(*group.newest))) {
       return false;
     }

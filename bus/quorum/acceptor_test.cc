@@ -62,6 +62,11 @@ TEST_F(AcceptorTest, RefusesMalformedState) {
   state = good;
   state.mutable_acceptors(0)->set_configuration("garbage");
   EXPECT_FALSE(Acceptor().Load(state));
+  for (const uint64_t round : {uint64_t{1}, UINT64_MAX}) {
+    state = good;
+    state.mutable_acceptors(0)->set_promised_round(round);
+    EXPECT_FALSE(Acceptor().Load(state)) << round;
+  }
   state = good;
   *state.add_acceptors() = good.acceptors(0);
   EXPECT_FALSE(Acceptor().Load(state));

@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "bus/quorum/voters.h"
+#include "bus/state/invariants.h"
+#include "glog/logging.h"
 
 namespace skein::bus::quorum {
 namespace {
@@ -62,6 +64,10 @@ void Candidate::Tend(const ConfigurationPtr& newest, const Standing& standing) {
 }
 
 void Candidate::Found(Configuration first, const Member& self) {
+  CHECK_NE(self.copy, 0u) << "the primary has no copy";
+  CHECK_LE(first.version.generation, first.epoch);
+  // A takeover outranks by its generation, so it can start counting again.
+  if (first.version.number > kMaxNumber) first.version.number = 0;
   first.primary = self.node;
   first.term = term_ = random_->Next() | 1;
   against_ = {};

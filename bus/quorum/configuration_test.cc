@@ -76,6 +76,12 @@ TEST(PaxosMessage, MalformedOnesAreRefused) {
       [](auto* m) { m->set_step(proto::Paxos::PREPARE); },
       [](auto* m) { m->mutable_value()->mutable_version()->set_number(2); },
       [](auto* m) { m->mutable_value()->set_group(Id(201).Bytes()); },
+      [](auto* m) { m->mutable_accepted()->set_round(2); },
+      [](auto* m) { m->mutable_configuration()->set_epoch(2); },
+      [](auto* m) {
+        m->mutable_value()->set_primary(Id(2).Bytes());
+        m->mutable_value()->mutable_members(0)->set_node(Id(2).Bytes());
+      },
   };
   for (const auto& spoil : spoilers) {
     proto::Paxos encoded = good;

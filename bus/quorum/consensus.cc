@@ -2,6 +2,9 @@
 
 #include <algorithm>
 
+#include "bus/state/invariants.h"
+#include "glog/logging.h"
+
 namespace skein::bus::quorum {
 namespace {
 
@@ -39,6 +42,7 @@ void Consensus::ShareCommitted(const ConfigurationPtr& configuration, uint64_t o
 }
 
 void Consensus::Propose(ConfigurationPtr base, ConfigurationPtr wanted, bool suspects_primary) {
+  if (base->version.number == kMaxNumber) return Withdraw();
   proposer_.emplace(std::move(base), std::move(wanted), suspects_primary, random_, cluster_->now_ms());
 }
 
@@ -54,7 +58,8 @@ void Consensus::OnMessage(const NodeId& from, const Message& message) {
   if (message.step == proto::Paxos::PREPARE || message.step == proto::Paxos::ACCEPT) return OnRequest(from, message);
   if (!proposer_.has_value() || proposer() == nullptr) return;
   if (const ConfigurationPtr chosen = proposer_->OnAnswer(from, message, cluster_->now_ms())) {
-    acceptor_.Learn(chosen);
+    const bool newest = acceptor_.Learn(chosen);
+    CHECK(newest) << "the configuration number does not rise";
     Announce(*message.configuration, chosen);
   }
 }
@@ -108,6 +113,7 @@ void Consensus::Save(uint64_t write, proto::NodeState* state) {
   acceptor_.Save(state);
   save_committed_ms_ = INT64_MAX;
   if (!needs_save()) return;
+  CHECK(saving_.empty() || saving_.back().id <= write) << "a vote could be sent before it is saved";
   if (saving_.size() >= kMaxUnsaved) saving_.pop_front();
   saving_.push_back({write, acceptor_.changes()});
 }

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "bus/quorum/quorum_testing.h"
+#include "bus/state/invariants.h"
 
 namespace skein::bus::quorum {
 namespace {
@@ -117,6 +118,18 @@ TEST_F(Voter, IgnoresASuspicionThatItDoesNotShare) {
   cluster_.suspected.insert(Id(1));
   consensus_.OnMessage(Id(3), prepare_);
   EXPECT_TRUE(consensus_.needs_save());
+}
+
+TEST(Consensus, TheHighestValidNumberGetsNoSuccessor) {
+  FakeCluster cluster;
+  Random random(1);
+  Consensus consensus(&cluster, &random);
+  consensus.SetSelf(Id(1));
+  Configuration last = FirstConfiguration();
+  last.version.number = kMaxNumber;
+  consensus.Learn(Shared(last));
+  consensus.Propose(Shared(last), Elected(last, 8), /*suspects_primary=*/false);
+  EXPECT_TRUE(consensus.Poll().empty());
 }
 
 }  // namespace

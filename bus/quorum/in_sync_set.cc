@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <numeric>
 
+#include "glog/logging.h"
+
 namespace skein::bus::quorum {
 namespace {
 
@@ -153,6 +155,8 @@ void InSyncSet::OnApplied(uint64_t version) {
 
 void InSyncSet::Propose(uint32_t min_replicas, Configuration* next) {
   NoteFailures();
+  // Only a faulty peer can name another primary in this term.
+  if (next->primary != self_.node || !next->HasMember(self_)) return;
   const size_t before = next->members.size();
   for (const Copy& copy : copies_) {
     if (copy.failed_ms >= 0 && next->members.size() > size_t{min_replicas} + 1) std::erase(next->members, copy.member);
@@ -160,6 +164,7 @@ void InSyncSet::Propose(uint32_t min_replicas, Configuration* next) {
   if (next->members.size() != before) return;
   for (Copy& copy : copies_) {
     if (copy.stage != Stage::kReady || copy.failed_ms >= 0) continue;
+    CHECK(!next->HasMember(copy.member));
     copy.stage = Stage::kProposed;
     next->members.push_back(copy.member);
     return;

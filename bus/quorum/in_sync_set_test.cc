@@ -118,5 +118,13 @@ TEST_F(InSyncSetTest, ANewCopyOnAMemberNodeIsNotThatMember) {
   EXPECT_EQ(Proposal().members, std::vector{CopyOn(1)});
 }
 
+TEST_F(InSyncSetTest, TheNamedPrimaryIsNeverRemoved) {
+  MakeMember();
+  set_.OnLeft(Id(2));
+  EXPECT_FALSE(Proposal().HasMember(CopyOn(2)));
+  saved_.primary = Id(2);
+  EXPECT_TRUE(Proposal().HasMember(CopyOn(2)));
+}
+
 }  // namespace
 }  // namespace skein::bus::quorum

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "bus/quorum/voters.h"
+#include "glog/logging.h"
 
 namespace skein::bus::quorum {
 namespace {
@@ -32,6 +33,7 @@ Leader::Leader(const ClusterView* cluster, Consensus* consensus, const Member& s
 
 void Leader::OnSaved(ConfigurationPtr saved) {
   if (saved_ != nullptr && saved->version <= saved_->version) return;
+  CHECK(saved_ == nullptr || saved->term == saved_->term) << "a leader outlives its term";
   saved_ = std::move(saved);
   proposed_ = false;
   in_sync_.OnSaved(*saved_);

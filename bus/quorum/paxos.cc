@@ -1,5 +1,7 @@
 #include "bus/quorum/paxos.h"
 
+#include "bus/state/invariants.h"
+
 namespace skein::bus::quorum {
 namespace {
 
@@ -35,6 +37,10 @@ std::optional<Message> Decode(const proto::Paxos& in) {
   const bool needs_value = message.step == proto::Paxos::ACCEPT || message.accepted.round != 0;
   if (needs_value != in.has_value()) return std::nullopt;
   if (needs_value && (message.value == nullptr || !message.value->IsSuccessorOf(*message.configuration))) {
+    return std::nullopt;
+  }
+  if (message.accepted > message.ballot) return std::nullopt;
+  if (message.step == proto::Paxos::ACCEPT && WhyNotSuccessor(*message.configuration, *message.value) != nullptr) {
     return std::nullopt;
   }
   return message;

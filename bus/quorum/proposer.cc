@@ -3,6 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "bus/state/invariants.h"
+#include "glog/logging.h"
+
 namespace skein::bus::quorum {
 namespace {
 
@@ -24,7 +27,10 @@ Proposer::Proposer(ConfigurationPtr base, ConfigurationPtr wanted, bool suspects
       random_(random),
       ballot_{1, random->Next()},
       phase_began_ms_(now_ms),
-      send_at_ms_(now_ms) {}
+      send_at_ms_(now_ms) {
+  const char* const fault = wanted_ != nullptr ? WhyNotSuccessor(*base_, *wanted_) : nullptr;
+  CHECK(fault == nullptr) << "invalid proposal: " << fault;
+}
 
 void Proposer::BeginPhase(proto::Paxos::Step phase, int64_t at_ms) {
   phase_ = phase;
@@ -59,6 +65,7 @@ ConfigurationPtr Proposer::OnAnswer(const NodeId& from, const Message& answer, i
   if (answer.step == proto::Paxos::REJECT) {
     if (answer.ballot <= ballot_) return nullptr;
     ballot_.round = answer.ballot.round + 1;
+    CHECK(ballot_ > answer.ballot) << "the ballot decreases";
     // The first rejection usually comes from an abandoned ballot.
     const uint64_t pause = rejections_ == 0 ? 0 : random_->Below(kBackoffMs << std::min(rejections_, kMaxDoublings));
     ++rejections_;

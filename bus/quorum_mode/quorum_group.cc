@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "glog/logging.h"
 
 namespace skein::bus {
 namespace {
@@ -121,8 +122,8 @@ void QuorumGroup::Obey() {
 
   const bool primary = parts_.own->record.primary_id().empty();
   const bool promoted = promoted_term_ == configuration->term;
-  if (candidate_.Won(*configuration) &&
-      ((promoted && !primary) || (!configuration->ended && !configuration->HasMember(self())))) {
+  if (candidate_.Won(*configuration) && ((promoted && !primary) || configuration->primary != self().node ||
+                                         (!configuration->ended && !configuration->HasMember(self())))) {
     candidate_.Resign();
   }
   // The votes themselves may have brought the committed offset that this copy does not reach.
@@ -157,6 +158,8 @@ void QuorumGroup::WriteRecord(const quorum::Configuration& configuration) {
 }
 
 void QuorumGroup::Promote(const quorum::Configuration& configuration) {
+  CHECK(configuration.primary == self().node && (configuration.ended || configuration.HasMember(self())))
+      << "only an elected member is promoted";
   promoted_term_ = configuration.term;
   check_.Verify(configuration.term);
   slots_ = ToSet(configuration.slots);

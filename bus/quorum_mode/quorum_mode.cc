@@ -316,6 +316,10 @@ void QuorumMode::UpdateStatus() {
   shown_.copy = in_force && saved->group == group_.id() ? group_.self().copy : 0;
   if (leader != nullptr && in_force) {
     shown_.awaited = leader->in_sync().awaited();
+    const auto not_awaited = [&](const quorum::Member& member) {
+      return member.node != group_.self().node && std::ranges::count(shown_.awaited, member.copy) == 0;
+    };
+    CHECK(std::ranges::none_of(leader->saved().members, not_awaited)) << "replies do not wait for every member";
     shown_.good_replicas = leader->in_sync().responsive();
   }
   shown_.stopped = WhyStopped();

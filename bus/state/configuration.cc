@@ -4,13 +4,11 @@
 #include <string>
 #include <utility>
 
+#include "bus/state/invariants.h"
 #include "bus/state/limits.h"
 
 namespace skein::bus::quorum {
 namespace {
-
-// Far above any that can be reached, so that adding to it cannot overflow.
-constexpr uint64_t kMaxNumber = uint64_t{1} << 62;
 
 // Release 0.2.0 refuses a record or state file that lists more than five voters, and drops unknown fields when it
 // encodes a configuration again. To allow a rollback, a larger set is therefore stored among the members, with this

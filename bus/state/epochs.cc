@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "glog/logging.h"
 
 namespace skein::bus {
 
@@ -32,6 +33,7 @@ uint64_t Epochs::Max() const {
 bool Epochs::HasHighest() const { return own_->record.config_epoch() != 0 && own_->record.config_epoch() == Max(); }
 
 void Epochs::Set(uint64_t epoch, const std::string& why) {
+  CHECK_GE(epoch, own_->record.config_epoch()) << "the config epoch decreases: " << why;
   own_->record.set_config_epoch(epoch);
   Observe(epoch);
   own_->Changed();

@@ -76,6 +76,18 @@ void Meet(Rig* rig, const Peer& peer, bool fresh) {
   rig->Receive(WelcomeFrom(peer, false, fresh), link, peer.ip);
 }
 
+TEST(Identity, ANodeWithAnImplausibleReservedEpochIsNotAdopted) {
+  Rig rig;
+  rig.Tick();
+  rig.PersistAll();
+  Peer a(1, "10.1.0.2");
+  a.record.set_reserved_epoch(UINT64_MAX);
+  Meet(&rig, a, /*fresh=*/true);
+  rig.Tick();
+  EXPECT_EQ(rig.engine->stats().epoch_jumps_refused, 1u);
+  EXPECT_EQ(rig.Find(a.hex()), nullptr);
+}
+
 TEST(Identity, IsWrittenTogetherWithTheSlotsThatMakeACluster) {
   EngineOptions options = WithTimeout(2000);
   options.bootstrap = true;

@@ -73,6 +73,13 @@ TEST(KeptState, APartThatCannotBeReadIsNamed) {
          other.set_hostname("b.example:7000");
          s->mutable_nodes(0)->set_record(other.SerializeAsString());
        }},
+      {"current epoch", [](auto* s) { s->set_current_epoch(UINT64_MAX); }},
+      {"epoch out of range",
+       [](auto* s) {
+         proto::NodeRecord other = RecordOf('b');
+         other.set_reserved_epoch(UINT64_MAX);
+         s->mutable_nodes(0)->set_record(other.SerializeAsString());
+       }},
       {"malformed address", [](auto* s) { s->mutable_nodes(0)->set_ip("fe80::1%eth0"); }},
       {"is listed twice", [](auto* s) { *s->add_nodes() = s->nodes(0); }},
       {"is listed twice", [](auto* s) { s->mutable_nodes(0)->set_record(s->own_record()); }},
