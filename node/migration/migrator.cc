@@ -11,6 +11,7 @@
 #include "node/api/refusals.h"
 #include "node/migration/loop_migration.h"
 #include "node/migration/migrate_worker.h"
+#include "node/replication/loop_replication.h"
 #include "node/util/numbers.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/shard/snapshot_chunk.h"
@@ -84,6 +85,8 @@ struct Migrator::Job {
   bool copy = false;
   std::vector<std::string> keys;
   Parcel parcel;
+  storage::Lsn needs = 0;  // the commit point from which the values may be sent
+  int64_t packed_ms = 0;
 
   std::vector<std::string_view> flying;         // the keys that were found, in the parcel's order
   const storage::Database* database = nullptr;  // where they were found; only compared, as it may be flushed
@@ -127,8 +130,9 @@ void Migrator::AdvanceJobs() {
   if (loop_->paused() && !loop_->draining()) return;
   Job& job = *jobs_.front();
   const bool flying = !job.flying.empty();
-  if (flying && !job.receipt.has_value()) return;
   ShardHost& host = parts_.locks->shards().OfSlot(job.slot);
+  if (job.parcel.values != nullptr) SendIfCommitted(job, host);
+  if (flying && !job.receipt.has_value()) return;
   const ShardGuard guard(parts_.locks, &host);
   if (!guard || !(flying ? Land(job, host) : Start(job, host))) return;
   if (flying) {
@@ -173,8 +177,21 @@ bool Migrator::Start(Job& job, ShardHost& host) {
                   MessageKind::kImmediate);
     });
   }
-  worker_->Send(std::move(job.parcel));
+  job.needs = done.point.need;
+  job.packed_ms = loop_->now_mono_ms();
+  SendIfCommitted(job, host);
   return false;
+}
+
+void Migrator::SendIfCommitted(Job& job, const ShardHost& host) {
+  if (!job.abandoned && worker_ != nullptr) {
+    if (parts_.node->flows_of(loop_->index()).exports().Limit(host, job.needs) >= job.needs) {
+      return worker_->Send(std::exchange(job.parcel, {}));
+    }
+    if (loop_->now_mono_ms() - job.packed_ms < job.parcel.timeout_ms) return;
+  }
+  job.parcel = {};
+  job.receipt = Receipt{{}, "IOERR timeout waiting for the keys to be committed: nothing was sent"};
 }
 
 void Migrator::Pack(Call& call) {

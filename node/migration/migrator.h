@@ -45,6 +45,8 @@ class Migrator {
   // Both return whether the job has been answered.
   bool Start(Job& job, ShardHost& host);
   bool Land(Job& job, ShardHost& host);
+  // Sends the values once they are committed, or gives up with a receipt.
+  void SendIfCommitted(Job& job, const ShardHost& host);
   // Takes the values of the first job, in the executor's bracket.
   static void Pack(Call& call);
   ShardDone DeleteTaken(const Job& job, ShardHost& host);

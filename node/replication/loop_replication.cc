@@ -123,6 +123,7 @@ void LoopReplication::Send() {
 }
 
 void LoopReplication::OnShardReplaced(ShardHost& host) {
+  exports_.OnLogReplaced();
   CloseSenders(host.index, "the log has been truncated or replaced");
   home_->OnShardReplaced(host);
   node_->control()
@@ -252,6 +253,7 @@ void LoopReplication::CloseFlow(uint64_t client_id) {
 }
 
 void LoopReplication::OnDurable(uint32_t shard) {
+  if (receivers_.empty()) loop_->Wake();  // see ExportGate::Limit
   for (const auto& r : receivers_) {
     if (r->shard() == shard) r->OnDurable();
   }

@@ -14,6 +14,7 @@
 #include "node/replication/receive/flow_receiver.h"
 #include "node/replication/receive/shape_change.h"
 #include "node/replication/recovery/flow_inquiry.h"
+#include "node/replication/send/export_gate.h"
 #include "node/replication/send/flow_sender.h"
 #include "node/replication/wire/name_lookup.h"
 #include "node/replies/commit_queue.h"
@@ -37,6 +38,7 @@ class LoopReplication final : public LogFollowers {
   ShardLocks* locks() const { return locks_; }
   HomeShards& home() const { return *home_; }
   CommitQueue& commits() const { return *commits_; }
+  ExportGate& exports() { return exports_; }
   ReplicatedWrites& replicated_writes() { return replicated_writes_; }
   uint32_t index() const { return loop_->index(); }
   uv_loop_t* uv() const { return loop_->uv(); }
@@ -116,6 +118,7 @@ class LoopReplication final : public LogFollowers {
   ShardLocks* const locks_;
   HomeShards* const home_;
   CommitQueue* const commits_;
+  ExportGate exports_{loop_, home_, commits_};
   ReplicatedWrites replicated_writes_;
   NameLookup names_;
   std::vector<std::unique_ptr<FlowSender>> senders_;

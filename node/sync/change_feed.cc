@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "node/util/clock.h"
-#include "storage/log/record.h"
 
 namespace skein::node {
 namespace {
@@ -46,16 +45,9 @@ void ChangeFeed::Push(ChangeText& record) {
   if (was_empty) changed_.notify_one();
 }
 
-void ChangeFeed::PushPing() {
-  std::string ping;
-  storage::AppendResp({"PING"}, &ping);
-  const std::lock_guard lock(mutex_);
-  PieceFor(ping.size()) += ping;
-  Count(ping.size());
-}
-
 std::string& ChangeFeed::PieceFor(size_t size) {
-  return pieces_.empty() || pieces_.back().size() + size > kPieceBytes ? pieces_.emplace_back() : pieces_.back();
+  const bool full = std::exchange(sealed_, false) || pieces_.empty() || pieces_.back().size() + size > kPieceBytes;
+  return full ? pieces_.emplace_back() : pieces_.back();
 }
 
 void ChangeFeed::Count(size_t added) {
@@ -73,9 +65,15 @@ bool ChangeFeed::PassesSoftLimit() {
   return (now - over_soft_since_ms_) / 1000 > limit_.soft_seconds;
 }
 
-absl::StatusOr<std::string> ChangeFeed::Take(std::chrono::milliseconds wait) {
+size_t ChangeFeed::Seal(std::chrono::milliseconds wait) {
   std::unique_lock lock(mutex_);
   changed_.wait_for(lock, wait, [this] { return ended_ || !pieces_.empty(); });
+  sealed_ = true;
+  return pieces_.size();
+}
+
+absl::StatusOr<std::string> ChangeFeed::Take() {
+  std::unique_lock lock(mutex_);
   if (ended_) {
     // The memory is freed here, where no loop waits for it.
     const std::deque<std::string> dropped = std::exchange(pieces_, {});

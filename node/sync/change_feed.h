@@ -27,9 +27,12 @@ class ChangeFeed {
   void Push(ChangeText& record);
   // Ends the feed if a record of this size would pass the hard limit.
   void CheckRoom(uint64_t bytes);
-  void PushPing();
-  // Whole records, or nothing after `wait`. The reason, once the feed has ended.
-  absl::StatusOr<std::string> Take(std::chrono::milliseconds wait);
+  // For bytes that are sent between records without being queued.
+  void CountBypass(size_t bytes) { pushed_ += bytes; }
+  // Waits for records, and returns how many calls of Take get exactly those that have been pushed so far.
+  size_t Seal(std::chrono::milliseconds wait);
+  // Complete records, or nothing. The reason, once the feed has ended.
+  absl::StatusOr<std::string> Take();
   // The first reason counts. It is not OK.
   void End(absl::Status why);
 
@@ -49,6 +52,7 @@ class ChangeFeed {
   std::mutex mutex_;  // guards all that is not atomic
   std::condition_variable changed_;
   std::deque<std::string> pieces_;
+  bool sealed_ = false;  // the last piece must not grow
   int64_t selected_db_ = -1;
   OutputLimit limit_;
   int64_t over_soft_since_ms_ = 0;

@@ -26,7 +26,7 @@ class Tap : public testing::Test {
       storage::AppendResp({words.begin(), words.end()}, &body);
     }
     EXPECT_TRUE(shard_.ApplyRecord(0, 1000, body).ok());
-    const absl::StatusOr<std::string> sent = feed_->Take({});
+    const absl::StatusOr<std::string> sent = feed_->Take();
     if (!sent.ok()) return std::string(sent.status().message());
     std::string text;
     std::vector<std::string_view> words;
@@ -48,6 +48,15 @@ TEST_F(Tap, AnInsertNamesAPivotThatComesFirstOrSendsTheList) {
   EXPECT_EQ(Apply("LINSERT l 1 y"), "LINSERT l BEFORE b y");
   EXPECT_EQ(Apply("LINSERT l 7 z"), "RPUSH l z");
   EXPECT_EQ(Apply("LINSERT l 6 w; RENAME l m"), "MULTI; RESTORE l 5000 payload REPLACE ABSTTL; RENAME l m; EXEC");
+}
+
+TEST_F(Tap, ALaterRecordDoesNotJoinSealedOnes) {
+  ChangeText record;
+  record.Add(0, {"DEL", "a"});
+  feed_->Push(record);
+  EXPECT_EQ(feed_->Seal({}), 1u);
+  Listen(10);
+  EXPECT_EQ(Apply("SET b 1"), "SELECT 0; DEL a");
 }
 
 TEST_F(Tap, AFieldKeepsItsTtl) {

@@ -83,8 +83,9 @@ void SyncClient::Run() {
   pthread_setname_np(pthread_self(), "sync");
   const int64_t began_ms = ReadMonoMs();
   const absl::Status status = Serve();
+  CountTraffic();
   feed_->End(status.ok() ? absl::AbortedError("the RDB transfer is complete") : status);
-  const absl::Status why = feed_->Take({}).status();
+  const absl::Status why = feed_->Take().status();
   if (request_.dialect.replica && absl::IsFailedPrecondition(why)) {
     const int64_t now = ReadMonoMs();
     const int64_t cost_ms = stage_ == Stage::kWritingRdb ? now - began_ms : 0;
@@ -117,8 +118,8 @@ absl::Status SyncClient::Serve() {
 
 // A replica gives up after its repl-timeout unless it gets a newline now and then.
 absl::Status SyncClient::WriteRdb() {
-  if (!request_.dialect.replica) return rdb_.Write(saving_);
-  std::future<absl::Status> written = std::async(std::launch::async, [this] { return rdb_.Write(saving_); });
+  if (!request_.dialect.replica) return WriteCommittedRdb();
+  std::future<absl::Status> written = std::async(std::launch::async, [this] { return WriteCommittedRdb(); });
   while (written.wait_for(std::chrono::milliseconds(500)) == std::future_status::timeout) {
     absl::Status status = ReadInput();
     if (status.ok()) status = Send("\n");
@@ -128,6 +129,16 @@ absl::Status SyncClient::WriteRdb() {
   }
   const absl::Status status = written.get();
   return rdb_.refusal().ok() ? status : rdb_.refusal();
+}
+
+absl::Status SyncClient::WriteCommittedRdb() {
+  if (absl::Status status = rdb_.Write(saving_); !status.ok()) return status;
+  return commit_.Await([this, began_ms = ReadMonoMs()] {
+    if (feed_->ended()) return feed_->Take().status();
+    if ((ReadMonoMs() - began_ms) / 1000 < node_->config()->repl_timeout) return absl::OkStatus();
+    return absl::DeadlineExceededError(
+        "its data was not committed within repl-timeout; BGSAVE saves uncommitted data too");
+  });
 }
 
 absl::Status SyncClient::SendRdb() {
@@ -149,21 +160,47 @@ absl::Status SyncClient::SendChanges() {
   const uint32_t databases = request_.dialect.replica ? std::max(kUsualDatabases, rdb_.highest_db() + 1) : UINT32_MAX;
   absl::Status status;
   while (status.ok()) {
-    const ConfigPtr config = node_->config();
-    feed_->set_limit(config->output_replica);
-    if ((ReadMonoMs() - sent_ms_) / 1000 >= config->repl_ping_replica_period) feed_->PushPing();
-    const absl::StatusOr<std::string> commands = feed_->Take(kLook);
-    if (!commands.ok()) return commands.status();
-    if (feed_->highest_db() >= databases) {
-      return absl::AbortedError(fmt::format("database {} needs a full synchronization", feed_->highest_db()));
+    size_t pieces = feed_->Seal(kLook);
+    if (pieces == 0) CountTraffic();
+    status = pieces == 0 ? KeepAlive() : commit_.Await([this] { return KeepAlive(); });
+    for (; status.ok() && pieces != 0; --pieces) {
+      const absl::StatusOr<std::string> commands = feed_->Take();
+      if (!commands.ok()) return commands.status();
+      if (feed_->highest_db() >= databases) {
+        return absl::AbortedError(fmt::format("database {} needs a full synchronization", feed_->highest_db()));
+      }
+      status = Send(*commands);
+      if (status.ok()) status = KeepAlive();
     }
-    if (!commands->empty()) status = Send(*commands);
-    if (status.ok()) status = ReadInput();
   }
   return status;
 }
 
+absl::Status SyncClient::KeepAlive() {
+  if (feed_->ended()) return feed_->Take().status();
+  const ConfigPtr config = node_->config();
+  feed_->set_limit(config->output_replica);
+  if ((ReadMonoMs() - sent_ms_) / 1000 >= config->repl_ping_replica_period) {
+    constexpr std::string_view kPingCommand = "*1\r\n$4\r\nPING\r\n";
+    feed_->CountBypass(kPingCommand.size());
+    if (absl::Status status = Send(kPingCommand); !status.ok()) return status;
+  }
+  return ReadInput();
+}
+
+void SyncClient::CountTraffic() {
+  counted_ms_ = ReadMonoMs();
+  const uint64_t input = std::exchange(uncounted_input_, 0), output = connection_.channel->TakeWritten();
+  if (input + output == 0) return;
+  const auto count = [loop = &node_->loops().at(0), input, output] {
+    loop->stats().CountReplicationInput(input);
+    loop->stats().CountReplicationOutput(output);
+  };
+  node_->loops().Post(0, count, MessageKind::kImmediate);
+}
+
 absl::Status SyncClient::Send(std::string_view bytes) {
+  if (ReadMonoMs() - counted_ms_ >= kLook.count()) CountTraffic();
   sent_ms_.store(ReadMonoMs());
   return connection_.channel->WriteAll(bytes, int64_t{node_->config()->repl_timeout} * 1000, feed_->ended());
 }
@@ -172,6 +209,7 @@ absl::Status SyncClient::ReadInput() {
   std::array<char, 16384> buffer{};
   const ssize_t n = connection_.channel->Read(buffer.data(), buffer.size());
   if (n <= 0 && n != -EAGAIN) return absl::UnavailableError("it has closed the connection");
+  if (n > 0) uncounted_input_ += static_cast<uint64_t>(n);
   if (!request_.dialect.replica || !request_.psync || stage_ < Stage::kLoadingRdb) return absl::OkStatus();
   if (n < 0) {
     const bool silent = (ReadMonoMs() - heard_ms_) / 1000 > node_->config()->repl_timeout;

@@ -16,6 +16,7 @@
 #include "node/replication/replication.h"
 #include "node/replication/send/flow_sender.h"
 #include "node/sync/change_feed.h"
+#include "node/sync/commit_wait.h"
 #include "node/sync/dialect.h"
 #include "node/sync/replica_notes.h"
 #include "node/sync/sync_rdb.h"
@@ -56,8 +57,13 @@ class SyncClient {
   void Run();
   absl::Status Serve();
   absl::Status WriteRdb();
+  absl::Status WriteCommittedRdb();
   absl::Status SendRdb();
   absl::Status SendChanges();
+  // Between changes: reads acknowledgements and sends a PING if one is due. An error ends the client.
+  absl::Status KeepAlive();
+  // Passes the traffic so far to the statistics of a loop.
+  void CountTraffic();
   absl::Status Send(std::string_view bytes);
   // Takes what the client has sent. An error: it has gone, or a replica has been silent for too long.
   absl::Status ReadInput();
@@ -71,6 +77,9 @@ class SyncClient {
   ReplicaNotes* const notes_;
   const std::shared_ptr<ChangeFeed> feed_;
   SyncRdb rdb_;
+  const CommitWait commit_{node_};
+  uint64_t uncounted_input_ = 0;
+  int64_t counted_ms_ = 0;
   std::string input_;  // an incomplete acknowledgement
   std::atomic<Stage> stage_{Stage::kWritingRdb};
   std::atomic<uint64_t> acknowledged_{0};  // bytes of the feed

@@ -14,7 +14,7 @@ from module_source import ModuleSource
 from redis_primary import MakeNode, start_primary
 from replicas import await_that, linked, replication
 from test_admin_import import start_import  # noqa: F401
-from test_sync import ask, read_bulk, read_change
+from sync_stream import ask, read_bulk, read_change
 
 pytestmark = skein_only
 RECORDED = harness.ROOT / "tests" / "compat" / "modules"

@@ -21,7 +21,7 @@ from conftest import skein_only
 from replicas import await_that, caught_up, follow, replication
 from test_redis_primary_faults import full_sync, scripted_link
 from test_resident_memory import peak
-from test_sync import ask, read_bulk, read_change
+from sync_stream import ask, read_bulk, read_change
 
 # Not imported, because ops/chaos has a module of the same name.
 record = types.SimpleNamespace(**runpy.run_path(str(harness.ROOT / "tests" / "compat" / "record.py")))

@@ -20,7 +20,7 @@ from replicas import await_that, caught_up, follow, linked
 from test_admin import Factory, admin, admin_json, at
 from test_admin_import import start_import  # noqa: F401
 from test_redis_primary_faults import full_sync, scripted_link
-from test_sync import ask, read_bulk, read_change
+from sync_stream import ask, read_bulk, read_change
 
 pytestmark = skein_only
 Command = list[Any]

@@ -3,11 +3,9 @@
 import concurrent.futures
 import os
 import pathlib
-import socket
 import subprocess
 import threading
 from collections.abc import Callable
-from typing import BinaryIO
 
 import pytest
 
@@ -18,6 +16,7 @@ import replicas
 import resp
 import typed_keys
 from conftest import skein_only
+from sync_stream import ask, read_bulk, read_change
 
 pytestmark = skein_only
 Make = Callable[..., harness.Node]
@@ -28,20 +27,6 @@ def node(request: pytest.FixtureRequest, make_node: Make) -> harness.Node:
     made = make_node(cluster_bootstrap="yes", client_loops=2, storage_shards=3, appendonly=request.param)
     made.start().await_state("ok")
     return made
-
-
-def ask(node: harness.Node, *words: str) -> BinaryIO:
-    with socket.create_connection(("127.0.0.1", node.port), 10) as connection:
-        connection.sendall(resp.encode(*words))
-        return connection.makefile("rb")
-
-
-def read_bulk(stream: BinaryIO) -> bytes:
-    return stream.read(int(stream.readline()[1:]))
-
-
-def read_change(stream: BinaryIO) -> list[bytes]:
-    return [read_bulk(stream) + stream.readline().strip() for _ in range(int(stream.readline()[1:]))]
 
 
 def listed(node: harness.Node) -> int:
@@ -129,3 +114,35 @@ def test_a_node_stops_while_it_writes_the_rdb(node: harness.Node) -> None:
     with ask(node, "SYNC"), ask(node, "SYNC"):
         replicas.await_that(lambda: listed(node) == 2)
         assert node.terminate(timeout=10) == 0
+
+
+def test_all_replication_traffic_is_counted(make_node: Make) -> None:
+    size = 1 << 20
+    primary, replica = (make_node(cluster_enabled="no", appendonly="yes", repl_backlog_size=16384).start()
+                        for _ in range(2))
+
+    def await_count(node: harness.Node, direction: str, values: int) -> None:
+        field = "total_net_repl_%s_bytes" % direction
+        replicas.await_that(lambda: int(node.info("stats")[field]) // size == values, lambda: node.info("stats")[field])
+
+    primary.call("SET", "in the snapshot", os.urandom(size))
+    replicas.follow(replica, primary)
+    await_count(primary, "output", 1)
+    await_count(replica, "input", 1)
+    replica.call("CONFIG", "SET", "masterauth", "wrong")
+    replica.call("CLIENT", "KILL", "TYPE", "master")
+    replicas.await_that(lambda: listed(primary) == 0)
+    primary.call("SET", "from the AOF", os.urandom(size))
+    replica.call("CONFIG", "SET", "masterauth", "")
+    await_count(primary, "output", 2)
+    await_count(replica, "input", 2)
+    replicas.await_that(lambda: "from the AOF up to" in primary.log_text())
+    with ask(primary, "SYNC") as stream:
+        read_bulk(stream)
+        await_count(primary, "output", 4)
+
+
+def test_an_impossible_position_gets_a_full_synchronization(make_node: Make) -> None:
+    request = "LOGSYNC 6 %s - 1 0/1 16 whole %d -" % ("a" * 40, 2**64 - 1)
+    with ask(make_node(cluster_enabled="no", appendonly="yes").start(), *request.split()) as stream:
+        assert stream.readline().startswith(b"+FULL ")

@@ -149,6 +149,10 @@ bool FlowReceiver::OnFrame(const Frame& frame) {
         loop_->commits().waits().AddDisk(host_->index, asked_.durable, /*session_id=*/0, /*wait=*/false);
       }
       return true;
+    case FrameType::kCommitted:
+      if (transfer_ != nullptr || !DecodeProbe(frame.payload, &lsn)) break;
+      loop_->exports().SetUpstream(host_->index, lsn);
+      return true;
     case FrameType::kEnd:
       Fail("it ends the flow: " + std::string(frame.payload.substr(0, kMaxEndText)));
       return false;

@@ -35,6 +35,7 @@ FlowReceiver::~FlowReceiver() {
   loop_->node().control().origins().SetRefusing(host_->index, false);
   status_->stopped.store(false);
   Disconnect();
+  loop_->exports().SetUpstream(host_->index, 0);
   SetState(FlowState::kConnect);
 }
 
@@ -172,6 +173,7 @@ RedisLink& FlowReceiver::redis() const { return loop_->node().redis_link(); }
 void FlowReceiver::OnRedis(std::unique_ptr<FlowChannel> channel) {
   Disconnect();
   step_ = Step::kRedis;
+  loop_->exports().SetUpstream(host_->index, ExportGate::kAll);
   redis().Attach(std::move(channel),
                  {.state = [this](FlowState state) { SetState(state); },
                   .failed = [this](FlowDial::Reason reason, const std::string& why) { Fail(why, reason); },
@@ -242,6 +244,7 @@ void FlowReceiver::OnAnswered(FlowDial::Answered answered) {
     loop_->node().control().origins().SetOutdated(host_->index, related ? answer.common : host_->end());
   }
   primary_run_id_ = answer.primary_id;
+  loop_->exports().SetUpstream(host_->index, answer.version < kCommitFlowVersion ? ExportGate::kAll : 0);
   {
     const std::lock_guard lock(status_->mutex);
     status_->primary_id = answer.primary_id;

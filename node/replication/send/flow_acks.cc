@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cstring>
 
+#include "glog/logging.h"
 #include "node/replication/loop_replication.h"
 #include "node/replication/replica_control.h"
 #include "node/replication/send/flow_sender.h"
@@ -87,6 +88,8 @@ bool FlowSender::OnFrame(const Frame& frame) {
   seat_.Acknowledge(received, std::min(ack.durable, sent), heard_ms_);
   if (backlog() == source_) {
     if (quorum_.has_value()) {
+      CHECK(cursor_ == nullptr || cursor_->detached() || durable_ <= source_->end())
+          << "a copy confirms more than the log has";
       quorum_->OnDurable(durable_);
       quorum_->Watch(host_->end(), heard_ms_);
     }

@@ -2,6 +2,7 @@
 
 #include <pthread.h>
 
+#include <chrono>
 #include <utility>
 #include <vector>
 
@@ -40,6 +41,20 @@ void FlowFeed::Cancel() {
   if (stream_ != nullptr) stream_->Cancel();
   if (records_ != nullptr) records_->Cancel();
   if (job_.spill != nullptr) job_.spill->Cancel();
+  changed_.notify_one();
+}
+
+void FlowFeed::SetLimit(storage::Lsn lsn) {
+  if (limit_.load() == lsn) return;
+  const std::lock_guard lock(mutex_);
+  limit_.store(lsn);
+  changed_.notify_one();
+}
+
+absl::Status FlowFeed::AwaitLimit(storage::Lsn lsn) {
+  std::unique_lock lock(mutex_);
+  changed_.wait_for(lock, std::chrono::milliseconds(job_.timeout_ms), [&] { return cancelled_ || limit_ >= lsn; });
+  return limit_ >= lsn ? absl::OkStatus() : absl::UnavailableError("its data was not committed within repl-timeout");
 }
 
 void FlowFeed::Run() {
@@ -57,6 +72,7 @@ void FlowFeed::Run() {
 absl::Status FlowFeed::WriteHead() { return job_.head.empty() ? absl::OkStatus() : Write(job_.head); }
 
 absl::Status FlowFeed::WriteRecords(storage::Lsn lsn, std::string_view bytes) {
+  if (absl::Status status = AwaitLimit(lsn + bytes.size()); !status.ok()) return status;
   std::string frame;
   // A large record is more than a frame may hold; the replica puts it together.
   for (size_t at = 0; at < bytes.size(); at += kPiece) {
@@ -120,6 +136,7 @@ absl::Status FlowFeed::WriteSnapshot(storage::SnapshotStream& stream, const std:
     }
     return absl::OkStatus();
   });
+  if (status.ok()) status = AwaitLimit(begun.load());
   if (status.ok()) status = writer.Write(EncodeSnapshotEnd(begun.load()));
   return status.ok() ? writer.Flush() : status;
 }

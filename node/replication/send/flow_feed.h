@@ -4,6 +4,7 @@
 #define SKEIN_NODE_REPLICATION_SEND_FLOW_FEED_H_
 
 #include <atomic>
+#include <condition_variable>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -50,9 +51,12 @@ class FlowFeed {
   // Goes on with records from the files up to `to`, unless it has just ended. Not with a spill. Any thread.
   void Extend(storage::Lsn to) { to_.store(to); }
   bool extended() const { return to_.load() != job_.to; }
+  // Records beyond `lsn` wait, as does the end of a snapshot that contains them. It is 0 at first. The loop's thread.
+  void SetLimit(storage::Lsn lsn);
 
  private:
   void Run();
+  absl::Status AwaitLimit(storage::Lsn lsn);
   // Opens records_ at `from`, unless it is open.
   absl::Status OpenFiles(storage::Lsn from);
   absl::StatusOr<storage::Lsn> SendRecords();
@@ -69,7 +73,9 @@ class FlowFeed {
   const Job job_;
   std::atomic<storage::Lsn> to_;
   std::atomic<bool> cancelled_{false};
+  std::atomic<storage::Lsn> limit_{0};
   std::mutex mutex_;
+  std::condition_variable changed_;  // of limit_ and cancelled_
   // Changed by the thread, with the mutex.
   storage::SnapshotStream* stream_ = nullptr;  // while it is read
   std::unique_ptr<storage::LogFeed> records_;

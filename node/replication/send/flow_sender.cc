@@ -46,9 +46,12 @@ FlowSender::FlowSender(LoopReplication* loop, ShardHost* host, NewFlow flow, Ack
                        Counts* counts)
     : loop_(loop), host_(host), flow_(std::move(flow)), seat_(std::move(seat)), id_(id), counts_(counts) {
   heard_ms_ = sent_ms_ = loop_->now_mono_ms();
+  NoteMembership();
 }
 
 FlowSender::~FlowSender() = default;
+
+void FlowSender::CountOutput() { loop_->stats().CountReplicationOutput(flow_.channel->TakeWritten()); }
 
 storage::Backlog* FlowSender::backlog() const {
   storage::Log* const log = host_->log();
@@ -136,7 +139,7 @@ void FlowSender::Start() {
       whole ? storage::CommonPoint(ClaimedHistory(), log->end(), r.history, r.end).value_or(kNowhere) : kNowhere;
   // What stands in the log behind its end may be of a level that it does not know: then it gets the state instead.
   const bool readable = r.end == log->end() || host_->shard()->highest_level() <= LevelOf(r.version);
-  if (common == r.end && readable) return Continue(r.end);
+  if (common != kNowhere && common == r.end && readable) return Continue(r.end);
   if (common == log->end() && loop_->node().control().following()) {
     return Refuse("LOADING this node is behind its own replica until it has caught up with its primary; try again");
   }
@@ -180,7 +183,9 @@ std::string FlowSender::Head(LogsyncAnswer::Kind kind) const {
 }
 
 void FlowSender::Continue(storage::Lsn from) {
+  CHECK_LE(from, host_->log()->end());
   answer_ = Head(LogsyncAnswer::Kind::kContinue);
+  ReportCommit(&answer_);
   counts_->partial.fetch_add(1, std::memory_order_relaxed);
   cursor_ = backlog()->Pin(from);
   if (cursor_ != nullptr) {
@@ -201,6 +206,7 @@ void FlowSender::FullSync() {
                     ? "its log ends at LSN " + std::to_string(flow_.request.end)
                     : "it has none")
             << ")";
+  reported_ = 0;
   cursor_.reset();
   spill_.reset();
   seat_.SetStage(AckBoard::Stage::kWaits);
@@ -232,6 +238,7 @@ void FlowSender::Feed(bool records, storage::Lsn from, storage::Lsn to, std::str
     });
   };
   feed_ = std::make_unique<FlowFeed>(flow_.channel.get(), loop_->node().data().flows(), std::move(job));
+  UpdateSendLimit();
 }
 
 std::string FlowSender::Name() const { return "replica " + flow_.addr + ", shard " + std::to_string(host_->index); }
@@ -250,6 +257,7 @@ void FlowSender::OnSnapshotBegun(storage::Lsn lsn) {
 void FlowSender::OnFed(absl::StatusOr<storage::Lsn> reached) {
   feed_.reset();
   lent_ = false;
+  CountOutput();
   heard_ms_ = loop_->now_mono_ms();
   if (closed_) return;
   if (absl::IsNotFound(reached.status())) {
@@ -308,11 +316,12 @@ void FlowSender::GoOnline() {
 
 bool FlowSender::drained() const {
   return closed_ || (online_ && pending_.empty() && later_.empty() && !ask_due_ &&
-                     !(quorum_.has_value() && quorum_->probe_due()) && frame_left_ == 0 && cursor_->lag() == 0 &&
+                     !(quorum_.has_value() && quorum_->probe_due()) && frame_left_ == 0 && Sendable() == 0 &&
                      !hints_.Due(cursor_->lsn()));
 }
 
 void FlowSender::Send() {
+  if (!closed_) UpdateSendLimit();
   if (lent_) return KeepLimit();
   if (!online_ || closed_) return;
   if (backlog() != source_) return Close(kLogReplaced);
@@ -326,8 +335,11 @@ void FlowSender::Send() {
       if (std::exchange(ask_due_, false)) pending_ += EncodeAck(FrameType::kAsk, asked_);
       if (quorum_.has_value() && quorum_->probe_due()) pending_ += quorum_->TakeProbe();
       while (!rerun_ && pending_.size() < kFrameBytes && hints_.Due(cursor_->lsn())) pending_ += *hints_.Pop();
-      if (cursor_->lag() != 0 && !rerun_) {
-        const size_t n = cursor_->Peek(pieces, kPieces, kFrameBytes);
+      const uint64_t sendable = rerun_ ? 0 : Sendable();
+      // It takes no packet of its own, except from Tick.
+      if (sendable != 0 || !pending_.empty()) ReportCommit(&pending_);
+      if (sendable != 0) {
+        const size_t n = cursor_->Peek(pieces, kPieces, std::min(sendable, kFrameBytes));
         for (size_t i = 0; i < n; ++i) frame_left_ += pieces[i].iov_len;
         char head[kRecordsHeadSize];
         EncodeRecordsHead(cursor_->lsn(), pieces, n, head);
@@ -349,7 +361,7 @@ void FlowSender::Send() {
       break;
     }
     sent_ms_ = loop_->now_mono_ms();
-    loop_->stats().CountReplicationOutput(static_cast<uint64_t>(n));
+    CountOutput();
     total += static_cast<uint64_t>(n);
     if (!pending_.empty()) {
       const size_t of_pending = std::min(static_cast<size_t>(n), pending_.size() - pending_sent_);
@@ -399,7 +411,9 @@ void FlowSender::Tick() {
   // The replica may have connected before its new node record arrived.
   if (const absl::Status fits = CheckReplicaDatabases(loop_->home().topology(), flow_.request); !fits.ok())
     return Close(TextOf(fits));
-  if (lent_) return KeepLimit();
+  CountOutput();
+  if (external_) NoteMembership();
+  if (lent_) return Send();
   if (backlog() != source_ || cursor_->detached()) return Close(kLogReplaced);
   int64_t period = int64_t{config.repl_ping_replica_period} * 1000;
   if (config.cluster_enabled) period = std::clamp<int64_t>(config.cluster_node_timeout / 4, 50, period);
@@ -407,6 +421,7 @@ void FlowSender::Tick() {
     sent_ms_ = now;
     later_ += EncodePing({host_->end(), loop_->now_unix_ms()});
   }
+  if (!blocked_) ReportCommit(&later_);
   Send();
   if (quorum_.has_value()) quorum_->Watch(host_->end(), now);
   const auto silent = [&] { return !closed_ && !lent_ && now - heard_ms_ > int64_t{config.repl_timeout} * 1000; };
@@ -434,6 +449,7 @@ void FlowSender::GiveUpSeat() {
 void FlowSender::Close(std::string_view why) {
   if (closed_) return;
   closed_ = true;
+  CountOutput();
   if (quorum_.has_value()) quorum_->SetConnected(false);
   quorum_.reset();
   if (!why.empty()) {

@@ -127,6 +127,15 @@ class FlowSender {
   void GiveUpSeat();
   // What the log calls the replica.
   std::string Name() const;
+  // Adds what has been sent, also by a feed, to the loop's statistics.
+  void CountOutput();
+  // ---- flow_commit.cc
+  void NoteMembership();
+  void UpdateSendLimit();
+  // How many bytes from the cursor on may be sent.
+  uint64_t Sendable() const;
+  // Appends a frame with the commit point, if that has changed.
+  void ReportCommit(std::string* out);
   // ---- flow_lag.cc
   // If it pins too much of the backlog, it goes on from the AOF or a spill, or closes.
   void KeepLimit();
@@ -172,6 +181,8 @@ class FlowSender {
   storage::Lsn received_ = 0, durable_ = 0;  // acknowledged
   std::optional<QuorumFlow> quorum_;
   HintQueue hints_;
+  bool external_ = false;  // the replica is not a node of this cluster
+  storage::Lsn send_limit_ = 0, reported_ = 0;
 };
 
 }  // namespace skein::node

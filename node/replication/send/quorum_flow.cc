@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "glog/logging.h"
 #include "node/replication/wire/flow_frame.h"
 
 namespace skein::node {
@@ -44,6 +45,7 @@ void QuorumFlow::Watch(storage::Lsn end, int64_t now_ms) {
 }
 
 std::string QuorumFlow::TakeProbe() {
+  CHECK_GT(wanted_probe_, sent_probe_);
   sent_probe_ = wanted_probe_;
   return EncodeProbe(FrameType::kProbe, sent_probe_);
 }

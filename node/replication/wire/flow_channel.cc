@@ -36,6 +36,7 @@ ssize_t FlowChannel::Read(void* to, size_t length) {
 
 ssize_t FlowChannel::Write(const iovec* pieces, size_t count) {
   const ssize_t n = WriteSome(pieces, count);
+  if (n > 0) written_.fetch_add(static_cast<uint64_t>(n), std::memory_order_relaxed);
   // Whatever it was, nothing more will arrive; what has stays.
   if (n < 0 && n != -EAGAIN) Cut();
   return n;

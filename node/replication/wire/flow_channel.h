@@ -9,6 +9,7 @@
 
 #include <atomic>
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
@@ -47,6 +48,8 @@ class FlowChannel {
                           absl::FunctionRef<bool()> keep_waiting);
   // For how long those two have waited since the socket last took something.
   int64_t stalled_ms() const { return stalled_ms_; }
+  // The bytes written since the last call. Any thread.
+  uint64_t TakeWritten() { return written_.exchange(0, std::memory_order_relaxed); }
   // Ends both directions; whoever waits for the descriptor wakes. Any thread.
   void Cut();
 
@@ -56,6 +59,7 @@ class FlowChannel {
   const int fd_;
   std::unique_ptr<bus::TlsStream> tls_;
   int64_t stalled_ms_ = 0;
+  std::atomic<uint64_t> written_{0};
 };
 
 // Watches a descriptor on a loop. The loop's thread. Gone: no further call, before the descriptor is closed. An error

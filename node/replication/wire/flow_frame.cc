@@ -24,6 +24,7 @@ bool Known(uint8_t type) {
     case FrameType::kSnapshotEnd:
     case FrameType::kPing:
     case FrameType::kAsk:
+    case FrameType::kCommitted:
     case FrameType::kAck:
     case FrameType::kProbe:
     case FrameType::kUseHints:

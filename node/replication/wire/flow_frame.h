@@ -23,6 +23,7 @@ enum class FrameType : uint8_t {
   kAsk = 5,          // acknowledge as soon as these are reached: received, durable (0: not asked)
   kProbe = 6,        // a number, to be repeated by kProbeAnswer
   kUseHints = 7,     // see storage/shard/use_hints.h
+  kCommitted = 9,    // the commit point, encoded like a probe
   // From the replica
   kAck = 16,          // received, durable
   kProbeAnswer = 17,  // the number of the last probe

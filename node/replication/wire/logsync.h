@@ -18,12 +18,14 @@
 
 namespace skein::node {
 
-inline constexpr uint32_t kFlowVersion = 6;
+inline constexpr uint32_t kFlowVersion = 7;
 inline constexpr uint32_t kOldestFlowVersion = 1;
 // From this version on, a member of a cluster identifies itself by its node ID.
 inline constexpr uint32_t kNodeIdFlowVersion = 4;
 // From this version on, a restarted primary can compare its RDB file with that of a replica.
 inline constexpr uint32_t kSavedPositionFlowVersion = 6;
+// From this version on, a primary reports its commit point.
+inline constexpr uint32_t kCommitFlowVersion = 7;
 // From this version on, a replica accepts use hints.
 inline constexpr uint32_t kUseHintsFlowVersion = 6;
 // The highest record level (storage/log/effect.h) that a replica of this version can read.

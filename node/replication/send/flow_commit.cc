@@ -1,0 +1,39 @@
+// The primary's end of a flow: reports the commit point, and keeps later records from nodes outside the cluster.
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "node/replication/loop_replication.h"
+#include "node/replication/send/flow_sender.h"
+
+namespace skein::node {
+
+void FlowSender::NoteMembership() {
+  const Routing& routing = loop_->home().routing();
+  external_ = routing.topology() != nullptr && flow_.request.term == 0 &&
+              std::ranges::none_of(routing.topology()->nodes, [&](const auto& node) { return node.id() == replica(); });
+}
+
+// Without write-commit quorum, or while too few copies are in sync, the commit itself may wait for this replica.
+void FlowSender::UpdateSendLimit() {
+  send_limit_ = ExportGate::kAll;
+  if (external_ && loop_->home().routing().governed()) {
+    const bus::QuorumStatus& quorum = loop_->home().topology()->quorum;
+    if (!quorum.leading || quorum.awaited.size() >= loop_->config().min_replicas_to_write) {
+      send_limit_ = loop_->exports().Limit(*host_, host_->end());
+    }
+  }
+  if (feed_ != nullptr) feed_->SetLimit(send_limit_);
+}
+
+uint64_t FlowSender::Sendable() const {
+  return std::min(cursor_->lag(), send_limit_ - std::min(send_limit_, cursor_->lsn()));
+}
+
+void FlowSender::ReportCommit(std::string* out) {
+  if (flow_.request.version < kCommitFlowVersion) return;
+  const storage::Lsn committed = loop_->exports().Reported(*host_);
+  if (std::exchange(reported_, committed) != committed) *out += EncodeProbe(FrameType::kCommitted, committed);
+}
+
+}  // namespace skein::node

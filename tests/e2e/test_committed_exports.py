@@ -1,0 +1,105 @@
+"""Only committed changes leave the cluster."""
+
+import contextlib
+import signal
+from collections.abc import Iterator
+from typing import BinaryIO
+
+import pytest
+
+import harness
+import resp
+from conftest import skein_only
+from quorum import MakeNode, form
+from replicas import await_that, follow, linked, replication
+from sync_stream import ask, read_bulk, read_change
+
+pytestmark = skein_only
+
+
+@pytest.fixture
+def group(make_node: MakeNode) -> list[harness.Node]:
+    return form(make_node, 1, 2, cluster_node_timeout=60000, repl_ping_replica_period=1)
+
+
+@contextlib.contextmanager
+def uncommitted(group: list[harness.Node]) -> Iterator[None]:
+    """The first two nodes have the key `b`, which is committed when the block ends."""
+    primary, replica, paused = group
+    paused.process.send_signal(signal.SIGSTOP)
+    with primary.client() as writer:
+        try:
+            writer.send("SET", "b", "pending")
+            await_that(lambda: replica.call("CLUSTER", "COUNTKEYSINSLOT", harness.key_slot("b")) == 1)
+            yield
+        finally:
+            paused.process.send_signal(signal.SIGCONT)
+        assert writer.reply() == b"OK"
+
+
+def next_write(stream: BinaryIO) -> list[bytes]:
+    changes = (read_change(stream) for _ in range(30))
+    return next(change for change in changes if change[0] not in (b"PING", b"SELECT"))
+
+
+def counter(node: harness.Node, direction: str) -> int:
+    return int(node.info("stats")["total_net_repl_%s_bytes" % direction])
+
+
+@pytest.mark.core
+def test_the_stream_of_a_primary_or_replica_waits_for_the_commit(group: list[harness.Node]) -> None:
+    with ask(group[0], "SYNC") as first, ask(group[1], "SYNC") as second:
+        assert read_bulk(first) and read_bulk(second)
+        with uncommitted(group):
+            assert [read_change(stream) for stream in (first, second, first, second)] == [[b"PING"]] * 4
+        assert next_write(first) == next_write(second) == [b"SET", b"b", b"pending"]
+
+
+def test_a_snapshot_waits_for_the_commit(group: list[harness.Node]) -> None:
+    with uncommitted(group):
+        for node in group[:2]:
+            node.call("CONFIG", "SET", "repl-timeout", 3)
+            with ask(node, "SYNC") as stream:
+                assert b"not committed within repl-timeout" in stream.readline()
+            node.call("CONFIG", "SET", "repl-timeout", 60)
+        waiting = ask(group[0], "SYNC")
+    with waiting:
+        assert b"pending" in read_bulk(waiting)
+
+
+def test_a_dropped_write_ends_the_stream(make_node: MakeNode) -> None:
+    primary, *others = form(make_node, 1, 2, cluster_node_timeout=3000)
+    with ask(primary, "SYNC") as stream, primary.client() as writer:
+        assert read_bulk(stream)
+        for node in others:
+            node.kill()
+        writer.send("SET", "b", "dropped")
+        await_that(lambda: "db0" in primary.info("keyspace"))
+        primary.process.send_signal(signal.SIGSTOP)
+        try:
+            for node in others:
+                node.start()
+            await_that(lambda: any(replication(node)["role"] == "master" for node in others))
+        finally:
+            primary.process.send_signal(signal.SIGCONT)
+        await_that(lambda: linked(primary))
+        assert primary.call("DBSIZE") == 0 and b"dropped" not in stream.read()
+
+
+def test_migrate_and_standalone_replicas_wait_for_the_commit(make_node: MakeNode) -> None:
+    group = form(make_node, 1, 2, cluster_node_timeout=60000, storage_shards=1)
+    primary = group[0]
+    target, early, late = (make_node(cluster_enabled="no").start() for _ in range(3))
+    migrate = ("MIGRATE", "127.0.0.1", target.port, "b", 0)
+    follow(early, primary)
+    with uncommitted(group):
+        late.call("REPLICAOF", "127.0.0.1", primary.port)
+        await_that(lambda: counter(late, "input") > 0)
+        with pytest.raises(resp.Error, match="^IOERR .* committed"):
+            primary.call(*migrate, 2000, "COPY")
+        assert [node.call("DBSIZE") for node in (target, early, late)] == [0, 0, 0]
+        client = primary.client()
+        client.send(*migrate, 30000, "COPY")
+    with client:
+        assert client.reply() == b"OK"
+    await_that(lambda: all(node.call("GET", "b") == b"pending" for node in (target, early, late)))
