@@ -177,7 +177,8 @@ void Candidacy::AskForVotes(uint64_t epoch) {
   request->set_agreed(e.agreed);
   request->set_forced(e.forced);
   for (const auto& node : table_->all()) {
-    if (!node->self && electorate_->Decides(*node, primary)) out_->SendTo(*node, m);
+    const bool must_consent = e.agreed && node.get() == primary;
+    if (!node->self && (must_consent || electorate_->Decides(*node, primary))) out_->SendTo(*node, m);
   }
   CountVotes();
 }
@@ -191,7 +192,8 @@ void Candidacy::OnVoteReply(Node* from, const proto::VoteReply& reply) {
     return;
   }
   if (e.phase != Election::kVoting || reply.epoch() != e.epoch || clock_.now() >= e.at_ms || primary == nullptr ||
-      !electorate_->Decides(*from, primary) || Contains(e.granted, from->id()) || Contains(e.refused, from->id())) {
+      (from != primary && !electorate_->Decides(*from, primary)) || Contains(e.granted, from->id()) ||
+      Contains(e.refused, from->id())) {
     ++stats_->votes_ignored;
     return;
   }
@@ -214,14 +216,15 @@ void Candidacy::CountVotes() {
   if (primary == nullptr) return;
   // Others may decide by now than those who were asked.
   if (primary->record().version != e.primary_version) return LostElection("its primary's record has changed");
-  if (e.granted.size() < std::max(e.quorum, electorate_->Quorum(primary))) return;
-  // Only by its own vote is the primary bound not to write again when its freeze has run out. A primary that imports
-  // its first slot may have no vote.
-  if (e.agreed && e.claims.any() && !Contains(e.granted, primary->id())) return;
+  // A primary that imports its first slot may be no voter. Its vote then binds it, but does not count.
+  const bool consents = Contains(e.granted, primary->id());
+  const size_t votes = e.granted.size() - (consents && !electorate_->Decides(*primary, primary) ? 1 : 0);
+  if (votes < std::max(e.quorum, electorate_->Quorum(primary))) return;
+  // Only by its own vote is the primary bound not to write again when its freeze has run out.
+  if (e.agreed && !consents) return;
   if (e.agreed) promises_->Release(table_->self()->record().shard_id, primary->id());
   if (e.forced) lease_->HoldAfter(*primary, e.primary_lease_ms);
-  Win(e.epoch, e.claims, *primary,
-      absl::StrCat("elected by ", e.granted.size(), " of ", electorate_->Voters(primary), " voters"));
+  Win(e.epoch, e.claims, *primary, absl::StrCat("elected by ", votes, " of ", electorate_->Voters(primary), " voters"));
 }
 
 void Candidacy::LostElection(const std::string& why) {

@@ -27,7 +27,8 @@ void Confirmer::LeaseRound() {
     }
     sync_cursor_ += 1 + electorate_.own_voters().size() / 8;
   }
-  if (!self()->owner() || (electorate_.own_voters().empty() && electorate_.past().empty()) || now() < next_lease_ms_)
+  if (!self()->serves_keys() || (electorate_.own_voters().empty() && electorate_.past().empty()) ||
+      now() < next_lease_ms_)
     return;
   const bool many = electorate_.Many();
   next_lease_ms_ = many ? heartbeats_.next_ping_ms() : now() + std::clamp<int64_t>(lease_.renewal_ms() / 32, 20, 500);
@@ -70,6 +71,16 @@ void Confirmer::LeaseRound() {
       Node* node = table_.Find(id);
       if (node != nullptr && node->ping_sent_ms == 0) heartbeats_.Ping(node, Tell::kNothing);
     }
+  }
+  if (!self()->owner()) {
+    // A former owner keeps its witnesses, which own_voters() may lack.
+    for (const NodeId& id : self()->record().witnesses) {
+      Node* node = table_.Find(id);
+      if (node != nullptr && node->ping_sent_ms == 0 && now() - table_.confirmed_ms(*node) > fresh) {
+        heartbeats_.Ping(node, Tell::kNothing);
+      }
+    }
+    return;
   }
   if (Node* node = right_.established() ? nullptr : table_.Find(right_.predecessor());
       node != nullptr && node->ping_sent_ms == 0) {
@@ -165,6 +176,13 @@ void Confirmer::UpdateLease() {
     if (electorate_.voters() <= kFewOwners || lasting >= needed || seized) Establish();
   }
   dirty_.state |= lease_.EndHold();
+  if (!self()->owner() && lease_.until_ms() == INT64_MAX && lease_.Count(rules_.LeaseTerms()) != INT64_MAX) {
+    // A target without slots now needs a lease. Answers from before its import promised nothing.
+    for (const auto& node : table_.all()) {
+      const bool by_vote = table_.confirmed_ms(*node) > table_.agreed_ms(*node);
+      if (!by_vote && node->received_version < own_.primary_since) table_.confirmed_ms(*node) = 0;
+    }
+  }
   bool changed = lease_.Update(rules_.LeaseTerms());
   // A lower timeout applies here before any voter is told.
   if (timeout() < own_.record.lease_ms() && own_.closing.none() && lease_.MayShorten(timeout())) {

@@ -224,7 +224,7 @@ void ManualFailover::Tend() {
       candidacy_->StandByHand(*primary, /*agreed=*/true);
     }
   }
-  // Imported slots are not fenced, so their freeze lasts until the new role is durable.
+  // The freeze of imported slots lasts until the new role is durable.
   bool primary =
       (own_->record.primary_id().empty() && own_->claims.any()) || !table_->self()->record().importing.empty();
   if (freeze_.until_ms != 0 && (!primary || clock_.now() >= freeze_.until_ms)) {

@@ -66,7 +66,7 @@ proto::VoteRefusal Voter::Judge(const AskedVote& asked, bool* wait) {
   Node* primary = table_->Find(asked.primary);
   Node* candidate = table_->Find(asked.candidate);
   if (primary == nullptr || !rules_->Replaceable(*primary)) return proto::VOTE_REFUSAL_UNKNOWN_PRIMARY;
-  if (!electorate_->Decides(*table_->self(), primary)) return proto::VOTE_REFUSAL_NOT_A_VOTER;
+  if (!primary->self && !electorate_->Decides(*table_->self(), primary)) return proto::VOTE_REFUSAL_NOT_A_VOTER;
   if (candidate == nullptr || candidate->record().primary_id != asked.primary)
     return proto::VOTE_REFUSAL_NOT_ITS_REPLICA;
   if (primary->record().version > asked.primary_version) {

@@ -82,7 +82,7 @@ bool VotingRules::Withheld(const Node& primary) const {
 }
 
 Lease::Terms VotingRules::LeaseTerms() const {
-  return {table_->self()->owner() && Withheld(*table_->self()), own_->closing.any()};
+  return {table_->self()->serves_keys() && Withheld(*table_->self()), !own_->closings.empty()};
 }
 
 }  // namespace skein::bus

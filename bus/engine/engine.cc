@@ -195,7 +195,7 @@ int64_t EngineCore::CalmUntil() const {
                     set_slot_replies_.size() != 0 || own_.stand_down || !status_.ok || !protocol_.Calm();
   if (busy) return 0;
   // Pings are sent so often that nothing else need be earlier: members that are due, and with many voters the lease.
-  if (!table_.self()->owner() || electorate_.Many()) return heartbeats_.next_ping_ms();
+  if (!table_.self()->serves_keys() || electorate_.Many()) return heartbeats_.next_ping_ms();
   return std::min({heartbeats_.next_ping_ms(), confirmer_.next_round_ms(), lease_.next_look_ms()});
 }
 

@@ -292,14 +292,20 @@ void Persistence::TakeDurable(std::shared_ptr<const proto::NodeRecord> own) {
     // Only voters that know the longer duration can grant it.
     own_.primary_since = own->version();
     candidacy_.ForgetConfirmations();
-    dirty_.push_to_all |= self()->owner();
+    dirty_.push_to_all |= self()->serves_keys();
     confirmer_.RenewSoon();
   }
   own_.durable = std::move(own);
   std::vector<SlotRange> claims;
   CHECK(ReadSlots(*own_.durable, &claims)) << "own record has bad slots";
   own_.durable_claims = ToSet(claims);
+  const bool was_empty = self()->record().stake().empty();
   RefreshSelf();
+  if (was_empty && self()->record().imports() && self()->serves_keys()) {
+    // Only voters that know of the import make a promise when they answer.
+    own_.primary_since = own_.durable->version();
+    dirty_.push_to_all = dirty_.confirm_now = true;
+  }
   dirty_.push_to_all |= self()->record().wants_commit();
   dirty_.push_own = dirty_.urgent = true;
 }

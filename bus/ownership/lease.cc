@@ -57,9 +57,20 @@ int64_t Lease::AnsweredUntil(const std::vector<uint16_t>& others, size_t need, c
 int64_t Lease::Count(Terms terms, const NodeTable::Times& confirmed) const {
   const Node& self = *table_->self();
   // Slots that are on their way out are open in the data plane until that has let go of them.
-  if (!self.owner()) return terms.closing ? until_ms_ : INT64_MAX;
+  if (!self.serves_keys()) return terms.closing ? until_ms_ : INT64_MAX;
   if (terms.withheld || Held()) return 0;
-  return VotersUntil(electorate_->own_voters(), Others(), confirmed);
+  if (self.owner()) return VotersUntil(electorate_->own_voters(), Others(), confirmed);
+  // It imports its first slot key by key.
+  std::vector<uint16_t> voters;
+  bool alone = true;
+  for (const auto& node : table_->all()) {
+    if (node->self) continue;
+    alone &= node->record().shard_id != self.record().shard_id && node->record().primary_id != self.id();
+    if (electorate_->Decides(*node, &self)) voters.push_back(node->index);
+  }
+  if (alone) return INT64_MAX;
+  // Among the owners it has no vote of its own yet.
+  return VotersUntil(voters, self.record().own_electorate ? Others() : voters.size() + 1, confirmed);
 }
 
 int64_t Lease::VotersUntil(const std::vector<uint16_t>& others, size_t count, const NodeTable::Times& when) const {
@@ -96,7 +107,7 @@ bool Lease::Update(Terms terms) {
   }
   const int64_t until = Count(terms);
   wanted_ = 0;
-  if (until <= clock_.now() && electorate_->Many()) {
+  if (until <= clock_.now() && electorate_->Many() && table_->self()->owner()) {
     const std::vector<uint16_t>& voters = electorate_->own_voters();
     const auto counts = [&](uint16_t place) { return table_->confirmed_ms()[place] + Length() > clock_.now(); };
     const auto have = static_cast<uint32_t>(std::count_if(voters.begin(), voters.end(), counts));
@@ -125,7 +136,7 @@ void Lease::HoldAfter(const Node& primary, int64_t until_ms) {
 bool Lease::Held() const {
   if (clock_.now() >= held_until_ms_) return false;
   const Node* replaced = table_->Find(replaced_);
-  return replaced != nullptr && !replaced->record().claims.empty();
+  return replaced != nullptr && (!replaced->record().claims.empty() || replaced->serves_keys());
 }
 
 bool Lease::EndHold() { return clock_.now() >= held_until_ms_ && !std::exchange(replaced_, NodeId()).empty(); }

@@ -111,7 +111,7 @@ void Promotion::Cancel() {
 // A hand-over that was agreed is a pause for clients, no error: what they write waits for the winner's first lease.
 void Promotion::HoldForLease(bool freezing) {
   if (won_.hold_until_ms == 0) return;
-  const bool waits = table_->self()->owner() && lease_->over() && clock_.now() < won_.hold_until_ms;
+  const bool waits = table_->self()->serves_keys() && lease_->over() && clock_.now() < won_.hold_until_ms;
   if (waits && !won_.holds) {
     out_->Add(FreezeWritesEffect{won_.hold_until_ms});
     ++holds_unanswered_;

@@ -43,6 +43,8 @@ void Roles::Follow(Node* primary, const std::string& why) {
   own_.record.clear_witnesses();
   own_.record.clear_group_stage();
   own_.migrating.clear();
+  // Imported slots stay under the old lease until the data plane has closed them.
+  if (!own_.importing.empty()) GiveUp({}, {});
   own_.importing.clear();
   host_.OnFollow();
   promotion_.ForgetVictory();

@@ -5,6 +5,31 @@
 #include "absl/strings/str_cat.h"
 
 namespace skein::bus {
+namespace {
+
+// A target without slots that has a replica needs a write lease before the first MIGRATE arrives. Returns the voters
+// that it still waits for. Confirmations count if they are of `version` or later, and newer than `since_ms`.
+std::vector<Node*> AwaitedForLease(const NodeTable& table, const Electorate& electorate, uint64_t version,
+                                   int64_t since_ms) {
+  const Node* const self = table.self();
+  if (self->owner() || !self->serves_keys()) return {};
+  std::vector<Node*> awaited;
+  uint32_t confirming = 0;
+  bool alone = true;
+  for (const auto& node : table.all()) {
+    alone &= node->self || node->record().shard_id != self->record().shard_id;
+    if (!electorate.Decides(*node, self)) continue;
+    if (node->self || (node->received_version >= version && table.confirmed_ms()[node->index] > since_ms)) {
+      ++confirming;
+    } else if (!node->pfail && !node->fail) {
+      awaited.push_back(node.get());
+    }
+  }
+  if (alone || confirming >= electorate.Quorum(self)) return {};
+  return awaited;
+}
+
+}  // namespace
 
 void SetSlotReplies::Add(uint64_t request, const SetSlotCommand& command) {
   pending_.push_back({request, command, self()->record().version, now()});
@@ -15,7 +40,9 @@ void SetSlotReplies::Poll() {
 }
 
 std::vector<Node*> SetSlotReplies::Awaited(uint64_t version) const {
-  std::vector<Node*> awaited, voters;
+  std::vector<Node*> awaited =
+      AwaitedForLease(table_, electorate_, own_.primary_since, std::max<int64_t>(0, now() - timeout() / 2));
+  std::vector<Node*> voters;
   bool replica_missing = false;
   uint32_t informed_voters = 0;
   for (const auto& node : table_.all()) {

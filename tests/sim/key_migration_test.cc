@@ -1,6 +1,7 @@
 // Failovers while a slot moves key by key.
 #include <gtest/gtest.h>
 
+#include <cstdint>
 #include <string>
 #include <utility>
 
@@ -11,18 +12,18 @@ namespace {
 
 using bus::SetSlotKind;
 
+bus::EngineOptions Settings() {
+  bus::EngineOptions options;
+  options.node_timeout_ms = 2000;
+  options.allow_replica_migration = false;
+  return options;
+}
+
 // Four shards with one replica each. The parameter says whether the target has no slots.
 class KeyMigration : public testing::TestWithParam<bool> {
  protected:
   static constexpr int kSource = 0, kTarget = 3, kSourceReplica = 4, kTargetReplica = 7;
   static constexpr uint16_t kSlot = 7;
-
-  static bus::EngineOptions Settings() {
-    bus::EngineOptions options;
-    options.node_timeout_ms = 2000;
-    options.allow_replica_migration = false;
-    return options;
-  }
 
   void SetUp() override {
     world_.AddCluster(4, 4, GetParam() ? 1 : 0);
@@ -48,6 +49,15 @@ class KeyMigration : public testing::TestWithParam<bool> {
       world_.Cut(n, other);
       world_.Cut(other, n);
     }
+  }
+  // Whether the data plane would accept a write after ASKING.
+  bool Imports(int n) const {
+    const bus::TopologyPtr& view = world_.applied(n);
+    return view->ok && !view->importing.empty() && !world_.Holds(n) && world_.clock(n) < world_.writable_until(n);
+  }
+  void ExpectOneWriterUntilReplaced() {
+    EXPECT_FALSE(world_.RunUntil(12000, [&] { return Imports(kTarget) && Imports(kTargetReplica); }));
+    EXPECT_TRUE(Imports(kTargetReplica));
   }
   void AwaitRole(int n, bool primary) {
     ASSERT_TRUE(world_.RunUntil(
@@ -190,7 +200,88 @@ TEST_P(KeyMigration, WhatIsAcknowledgedDuringAManualFailoverIsInherited) {
   }
 }
 
+TEST_P(KeyMigration, AnIsolatedTargetStopsBeforeItsSuccessorStarts) {
+  world_.SetNodeTimeout(kTarget, 6000);
+  world_.Run(3000);
+  Open();
+  Isolate(kTarget);
+  ExpectOneWriterUntilReplaced();
+}
+
+TEST_P(KeyMigration, AForcedSuccessorWaitsForTheLease) {
+  Open();
+  Isolate(kTarget);
+  Do(kTargetReplica, bus::FailoverCommand{bus::FailoverKind::kForce});
+  ExpectOneWriterUntilReplaced();
+}
+
+TEST_P(KeyMigration, ATargetThatMissesTheEndOfAManualFailoverDoesNotResume) {
+  world_.SetNodeTimeout(kTarget, 10000);  // longer than the pause
+  world_.Run(3000);
+  Open();
+  world_.on_note = [&](int, const bus::NoteEffect& note) {
+    if (note.text.starts_with("takes the place of")) Isolate(kTarget);
+  };
+  Do(kTargetReplica, bus::FailoverCommand{bus::FailoverKind::kAgreed});
+  AwaitRole(kTargetReplica, true);
+  EXPECT_FALSE(world_.RunUntil(10000, [&] { return Imports(kTarget); }));
+}
+
+TEST_P(KeyMigration, AReplacedTargetAcceptsNothingWhileItStepsDown) {
+  Open();
+  Isolate(kTarget);
+  AwaitRole(kTargetReplica, true);
+  world_.faults.fence_min = world_.faults.fence_max = 200;
+  world_.Heal();
+  EXPECT_FALSE(world_.RunUntil(5000, [&] {
+    return !world_.applied(kTarget)->importing.empty() && world_.clock(kTarget) < world_.writable_until(kTarget);
+  }));
+  EXPECT_EQ(world_.writable_until(kTarget), INT64_MAX);
+}
+
 INSTANTIATE_TEST_SUITE_P(EmptyTarget, KeyMigration, testing::Bool());
+
+// The parameter is the number of owners. The next node is a target without slots.
+class KeyMigrationLease : public testing::TestWithParam<int> {
+ protected:
+  void Start(int replicas) {
+    world_.AddCluster(target_ + 1, replicas, 1);
+    world_.Run(5000);
+    SetSlot(target_, SetSlotKind::kImporting, 0);
+  }
+  void SetSlot(int n, SetSlotKind kind, int peer) {
+    const ReplyPtr reply = world_.Command(n, bus::SetSlotCommand{7, kind, world_.id(peer), 0});
+    for (int ms = 0; ms < 1000 && !reply->done; ++ms) world_.Run(1);
+    EXPECT_EQ(reply->reply.text, "OK");
+  }
+  void ExpectNoRefusal(int n) {
+    for (int ms = 0; ms < 5000; ++ms, world_.Run(1)) {
+      ASSERT_TRUE(world_.Holds(n) || world_.clock(n) < world_.writable_until(n)) << n << " after " << ms;
+    }
+    EXPECT_EQ(world_.failure(), "");
+  }
+
+  const int target_ = GetParam();
+  World world_{1, Settings()};
+};
+
+TEST_P(KeyMigrationLease, HoldsFromTheReplyOnAndAcrossAManualFailover) {
+  Start(target_ + 1);
+  ExpectNoRefusal(target_);
+  const int replica = world_.size() - 1;
+  world_.Command(replica, bus::FailoverCommand{bus::FailoverKind::kAgreed});
+  ExpectNoRefusal(replica);
+  SetSlot(replica, SetSlotKind::kNode, replica);
+  ExpectNoRefusal(replica);
+}
+
+TEST_P(KeyMigrationLease, IsNotNeededWithoutAReplica) {
+  Start(0);
+  for (int n = 0; n < target_; ++n) world_.Cut(n, target_);
+  ExpectNoRefusal(target_);
+}
+
+INSTANTIATE_TEST_SUITE_P(Owners, KeyMigrationLease, testing::Values(1, 2, 3, 6));
 
 }  // namespace
 }  // namespace skein::sim
