@@ -6,6 +6,7 @@ ROOMS = [
     "tls",
     "trust",
     "link",
+    "copies",
     "diagnosis",
     "state",
     "gossip",

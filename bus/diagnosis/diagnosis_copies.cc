@@ -5,47 +5,41 @@
 #include <optional>
 #include <tuple>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "bus/copies/log_version.h"
 
 namespace skein::bus::diagnosis {
 namespace {
 
-// The writes of one copy that another lacks.
-struct Surplus {
-  uint64_t bytes = 0;
-  // The highest epoch of those that were written after the last common reign.
-  uint64_t later_epoch = 0;
-};
-
-// False if the logs have no common reign.
-bool AddSurplus(const proto::DataCopy::Log& log, const proto::DataCopy::Log& other, Surplus* surplus) {
-  for (const proto::DataCopy::Reign& reign : log.reign()) {
-    for (const proto::DataCopy::Reign& its : other.reign()) {
-      if (its.id() != reign.id()) continue;
-      surplus->bytes += reign.bytes() - std::min(reign.bytes(), its.bytes());
-      return true;
-    }
-    surplus->bytes += reign.bytes();
-    surplus->later_epoch = std::max(surplus->later_epoch, reign.epoch());
-  }
-  return false;
-}
+using copies::Surplus;
 
 bool ReportsHistory(const Cluster& cluster, NodeIndex node) {
   return cluster.answer(node) != nullptr && cluster.answer(node)->copy().log_size() != 0;
 }
 
-// Nothing unless both nodes report their logs, and these are related in every storage shard.
-std::optional<Surplus> SurplusOf(const Cluster& cluster, NodeIndex node, NodeIndex other) {
-  if (!ReportsHistory(cluster, node) || !ReportsHistory(cluster, other)) return std::nullopt;
-  const proto::DataCopy &copy = cluster.answer(node)->copy(), &its = cluster.answer(other)->copy();
-  if (copy.log_size() != its.log_size()) return std::nullopt;
-  Surplus surplus;
-  for (int i = 0; i < copy.log_size(); ++i) {
-    if (!AddSurplus(copy.log(i), its.log(i), &surplus)) return std::nullopt;
+std::vector<copies::LogVersion> LogsOf(const Cluster& cluster, NodeIndex node) {
+  std::vector<copies::LogVersion> logs;
+  if (!ReportsHistory(cluster, node)) return logs;
+  for (const proto::DataCopy::Log& log : cluster.answer(node)->copy().log()) {
+    copies::LogVersion& version = logs.emplace_back();
+    for (const auto& reign : log.reign()) version.reigns.push_back({reign.id(), reign.epoch(), reign.bytes()});
   }
-  return surplus;
+  return logs;
+}
+
+std::optional<Surplus> SurplusOf(const Cluster& cluster, NodeIndex node, NodeIndex other) {
+  return copies::SurplusOf(LogsOf(cluster, node), LogsOf(cluster, other));
+}
+
+// Whether `successor` fetches all that `node` has beyond it when it is promoted.
+bool IsFetchedFrom(const Cluster& cluster, NodeIndex node, NodeIndex successor) {
+  return !cluster[node].primary && !cluster[successor].primary &&
+         std::ranges::equal(LogsOf(cluster, node), LogsOf(cluster, successor), [](const auto& log, const auto& other) {
+           const copies::Relation relation = Compare(log, other);
+           return relation == copies::Relation::kIncluded || relation == copies::Relation::kExtends;
+         });
 }
 
 uint64_t KeysOf(const Cluster& cluster, NodeIndex node) {
@@ -121,7 +115,9 @@ std::string Copies::Loss() const {
     if (cluster_.answer(node) == nullptr || !cluster_.IsComplete(node)) {
       unknown.push_back(node);
     } else if (const std::optional<Surplus> surplus = SurplusOf(cluster_, node, best_)) {
-      if (surplus->bytes != 0) absl::StrAppend(&text, " ", name, " loses ", surplus->bytes, " bytes of writes.");
+      if (surplus->bytes == 0) continue;
+      absl::StrAppend(&text, " ", name, " loses ", surplus->bytes, " bytes of writes",
+                      IsFetchedFrom(cluster_, node, best_) ? " if the new primary cannot fetch them." : ".");
     } else if (const uint64_t keys = KeysOf(cluster_, node); keys != 0) {
       absl::StrAppend(&text, " The ", keys, " keys of ", name, " are replaced, and the logs cannot show which copy is ",
                       "newer.");

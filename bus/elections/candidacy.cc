@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "bus/copies/log_version.h"
 
 namespace skein::bus {
 namespace {
@@ -54,10 +55,9 @@ std::string Candidacy::WhyNotStand(const Node& primary) const {
   return "";
 }
 
-// How many siblings should come before us: those with more data and, with as much, those with smaller ids.
+// How many siblings should come before us: those with less to fetch and, with as much, those with smaller ids.
 uint32_t Candidacy::Rank(const Node& primary) const {
-  uint64_t offset = 0;
-  for (uint64_t p : data_->positions) offset += p;
+  const uint64_t offset = copies::OffsetOf(data_->positions);
   uint32_t rank = 0;
   for (const auto& node : table_->all()) {
     if (node->self || node->record().primary_id != primary.id()) continue;
@@ -253,7 +253,9 @@ void Candidacy::TakeOver(const Node& primary) {
 }
 
 void Candidacy::Win(uint64_t epoch, const SlotSet& claims, const Node& primary, const std::string& why) {
-  promotion_->Win({epoch, claims, election_.asked_ms, election_.agreed, election_.confirming}, primary, why);
+  promotion_->Win(
+      {epoch, claims, election_.asked_ms, election_.agreed, election_.confirming, /*in_sync=*/election_.agreed},
+      primary, why);
   election_ = Election();
   why_not_stand_.clear();
 }

@@ -4,17 +4,12 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "bus/copies/log_version.h"
 #include "bus/state/limits.h"
 
 namespace skein::bus {
 namespace {
 constexpr int64_t kHandOverMs = 5000;
-
-uint64_t Sum(const std::vector<uint64_t>& positions) {
-  uint64_t sum = 0;
-  for (uint64_t p : positions) sum += p;
-  return sum;
-}
 }  // namespace
 
 ManualFailover::ManualFailover(const NodeTable* table, const Electorate* electorate, VotingRight* right, OwnState* own,
@@ -200,7 +195,8 @@ void ManualFailover::OnFrozen() {
 bool ManualFailover::HasAllWrites() const {
   if (!by_hand_.frozen || data_->age_ms < 0) return false;
   if (by_hand_.primary_lost_data) return true;
-  if (data_->positions.size() != by_hand_.target.size()) return Sum(data_->positions) >= Sum(by_hand_.target);
+  if (data_->positions.size() != by_hand_.target.size())
+    return copies::OffsetOf(data_->positions) >= copies::OffsetOf(by_hand_.target);
   for (size_t i = 0; i < data_->positions.size(); ++i) {
     if (data_->positions[i] < by_hand_.target[i]) return false;
   }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "bus/copies/log_version.h"
 #include "bus/state/limits.h"
 
 namespace skein::bus {
@@ -44,8 +45,7 @@ void Voter::OnVoteRequest(Node* from, const proto::VoteRequest& request) {
   asked.primary = primary->id;
   asked.primary_version = primary->version;
   asked.epoch = request.epoch();
-  asked.offset = 0;
-  for (uint64_t p : request.positions()) asked.offset += p;
+  asked.offset = copies::OffsetOf(request.positions());
   from->offset = asked.offset;
   asked.agreed = request.agreed();
   asked.forced = request.forced();
@@ -104,8 +104,7 @@ proto::VoteRefusal Voter::Judge(const AskedVote& asked, bool* wait) {
     *wait = true;
     return proto::VOTE_REFUSAL_PRIMARY_ALIVE;
   }
-  uint64_t offset = 0;
-  for (uint64_t p : data_->positions) offset += p;
+  const uint64_t offset = copies::OffsetOf(data_->positions);
   if (own_->PrimaryIn(*table_) == primary && offset > asked.offset && candidacy_->WhyNotStand(*primary).empty())
     return proto::VOTE_REFUSAL_BEHIND;
   return proto::VOTE_REFUSAL_NONE;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "bus/copies/log_version.h"
 
 namespace skein::bus {
 
@@ -113,8 +114,7 @@ void TopologyBuilder::Publish() {
     t->nodes.push_back(Describe(node));
   };
   t->nodes.reserve(table_.size() + links_.handshakes().size());
-  self()->offset = 0;
-  for (uint64_t p : data_.positions) self()->offset += p;
+  self()->offset = copies::OffsetOf(data_.positions);
   add(*self());
   for (const auto& node : table_.all()) {
     if (!node->self) add(*node);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "bus/copies/log_version.h"
 #include "bus/gossip/ages.h"
 #include "bus/gossip/gossip.h"
 #include "bus/gossip/links.h"
@@ -190,8 +191,7 @@ void Heartbeats::OnView(Node* from, const proto::View& view, bool may_sync) {
   if (!epochs_.Plausible(view.current_epoch())) return;
   if (epochs_.Observe(view.current_epoch())) dirty_.state = dirty_.publish = true;
   if (view.positions_size() <= static_cast<int>(kMaxPositions)) {
-    from->offset = 0;
-    for (uint64_t p : view.positions()) from->offset += p;
+    from->offset = copies::OffsetOf(view.positions());
   }
   if (view.version() == from->record().version) {
     from->decided_epoch = std::max(from->decided_epoch, view.decided_epoch());

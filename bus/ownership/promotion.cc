@@ -30,7 +30,7 @@ void Promotion::Win(const Victory& victory, const Node& primary, const std::stri
   ++stats_->elections_won;
   if (!primary.self) right_->Won(primary.id());
   own_->claims = victory.claims;
-  won_ = {epoch, victory.asked_ms, victory.agreed};
+  won_ = {epoch, victory.asked_ms, victory.agreed, victory.in_sync};
   // Nobody else's: who voted for us in an election that we have lost may have promised to another since.
   for (const auto& node : table_->all()) table_->confirmed_ms(*node) = 0;
   for (const NodeId& id : victory.confirming) {
@@ -80,7 +80,7 @@ void Promotion::Confirm(const Node& voter) {
 bool Promotion::HoldRecord(uint64_t epoch, std::shared_ptr<const proto::NodeRecord> record) {
   if (epoch == 0 || epoch != epoch_) return false;
   held_record_ = std::move(record);
-  if (asked_epoch_ != epoch_) out_->Add(PromoteEffect{epoch_});
+  if (asked_epoch_ != epoch_) out_->Add(PromoteEffect{epoch_, won_.in_sync});
   asked_epoch_ = epoch_;
   return true;
 }

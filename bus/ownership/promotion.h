@@ -30,6 +30,7 @@ struct Victory {
   int64_t asked_ms = 0;            // when the votes were requested
   bool agreed = false;             // by the primary, so clients are to see no error
   std::vector<NodeId> confirming;  // voters whose votes count as confirmations, given at `asked_ms`
+  bool in_sync = false;            // see PromoteEffect
 };
 
 class Promotion {
@@ -73,6 +74,7 @@ class Promotion {
     uint64_t epoch = 0;
     int64_t asked_ms = 0;       // for the votes
     bool agreed = false;        // so clients are to see no error
+    bool in_sync = false;       // see PromoteEffect
     int64_t hold_until_ms = 0;  // writes may wait for the first lease; 0: not any more
     bool holds = false;         // they do
   };

@@ -4,6 +4,8 @@
 #include <functional>
 #include <utility>
 
+#include "bus/copies/log_version.h"
+
 namespace skein::bus::quorum {
 namespace {
 
@@ -18,7 +20,11 @@ uint64_t OffsetOf(const std::vector<LogTip>& logs) {
   return offset;
 }
 
-bool Includes(const LogTip& log, const LogTip& other) { return log.reign == other.reign && log.end >= other.end; }
+copies::LogVersion VersionOf(const LogTip& log) { return copies::VersionOfTip(log.reign, log.epoch, log.end); }
+
+bool Includes(const LogTip& log, const LogTip& other) {
+  return Compare(VersionOf(other), VersionOf(log)) == copies::Relation::kIncluded;
+}
 
 }  // namespace
 
@@ -115,7 +121,8 @@ bool CopyCheck::Awaits(const Configuration& newest, const NodeId& peer) const {
 }
 
 void CopyCheck::ChooseSources(const Configuration& newest) {
-  std::vector<LogTip> best = logs_;
+  std::vector<NodeId> nodes;
+  std::vector<std::vector<copies::Offer>> offers(logs_.size());  // by storage shard, then like `nodes`
   for (const auto& [node, answer] : answers_) {
     const CopyState& theirs = answer.state;
     // A failed primary is usually ahead by records that it could not send.
@@ -126,13 +133,13 @@ void CopyCheck::ChooseSources(const Configuration& newest) {
         newest.HasMember({node, theirs.copy}) && !theirs.shortened &&
         OffsetOf(theirs.logs) >= groups_->Committed(group_) &&
         std::ranges::equal(theirs.logs, logs_, std::greater_equal<>(), &LogTip::epoch, &LogTip::epoch);
-    for (size_t i = 0; i < best.size(); ++i) {
-      const LogTip& log = theirs.logs[i];
-      const bool better = log.reign == best[i].reign ? log.end > best[i].end : successor && log.epoch > best[i].epoch;
-      if (!better) continue;
-      best[i] = log;
-      sources_.resize(best.size());
-      sources_[i] = node;
+    nodes.push_back(node);
+    for (size_t i = 0; i < logs_.size(); ++i) offers[i].push_back({VersionOf(theirs.logs[i]), successor});
+  }
+  for (size_t i = 0; i < logs_.size(); ++i) {
+    if (const std::optional<size_t> best = ChooseSource(VersionOf(logs_[i]), offers[i])) {
+      sources_.resize(logs_.size());
+      sources_[i] = nodes[*best];
     }
   }
 }

@@ -171,7 +171,8 @@ void QuorumGroup::Promote(const quorum::Configuration& configuration) {
   const SlotSet stale = own.claims & ~own.closing & ~slots_;
   const Node* const predecessor = own.PrimaryIn(*parts_.table);
   parts_.promotion->Cancel();
-  parts_.promotion->Win({.epoch = configuration.epoch, .claims = slots_, .confirming = {}},
+  const bool elected = configuration.epoch != configuration.version.generation;  // a takeover starts a generation
+  parts_.promotion->Win({.epoch = configuration.epoch, .claims = slots_, .confirming = {}, .in_sync = elected},
                         predecessor != nullptr ? *predecessor : *parts_.table->self(),
                         absl::StrCat("primary of configuration ", configuration.version.number));
   if (stale.any()) parts_.membership->GiveUp(stale, {});

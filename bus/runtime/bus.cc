@@ -45,16 +45,7 @@ absl::StatusOr<std::unique_ptr<Bus>> Bus::Start(const BusOptions& options, BusCa
 
 Bus::Begins Bus::BeginsAs(const BusOptions& options) {
   const absl::StatusOr<StatePtr> state = LoadState(StatePath(options.dir, options.config_file));
-  proto::NodeRecord own, other;
-  if (!state.ok() || *state == nullptr || !own.ParseFromString((*state)->own_record())) return Begins::kPrimary;
-  const bool governed = own.has_configuration() && !own.configuration().ended();
-  if (!own.primary_id().empty() || (*state)->promoting_epoch() != 0 || governed) return Begins::kReplica;
-  const bool followed =
-      !own.id().empty() &&
-      std::any_of((*state)->nodes().begin(), (*state)->nodes().end(), [&](const proto::KnownNode& known) {
-        return other.ParseFromString(known.record()) && other.primary_id() == own.id();
-      });
-  return followed ? Begins::kPrimaryWithReplicas : Begins::kPrimary;
+  return state.ok() && *state != nullptr ? bus::BeginsAs(**state) : Begins::kPrimary;
 }
 
 Bus::SavedQuorum Bus::ReadSavedQuorum(const BusOptions& options) {

@@ -17,6 +17,7 @@
 #include "bus/api/published.h"
 #include "bus/api/topology.h"
 #include "bus/runtime/cluster_events.h"
+#include "bus/state/begins.h"
 #include "bus/tls/tls.h"
 #include "bus/trust/trust.h"
 
@@ -104,7 +105,7 @@ struct BusCallbacks {
   std::function<void(DataPlane*)> data_plane;
   // This node has won an election, and that is durable: stop following, open a reign of `epoch` in every shard, then
   // call Bus::Promoted(epoch). Null: nothing has to be done. Asked again after a restart. Must not block.
-  std::function<void(uint64_t epoch)> promote;
+  std::function<void(uint64_t epoch, bool in_sync)> promote;
   // No shard may write until `until_mono_ms` (0: from now on they may again); once none does, and with where their logs
   // end then, call Bus::Frozen. Null: nothing writes. Must not block.
   std::function<void(int64_t until_mono_ms)> freeze;
@@ -162,10 +163,8 @@ class Bus {
   // and a running node's lock, so that the configuration of a running node can be checked.
   static absl::Status Check(const BusOptions& options);
 
-  // What this node is to begin as, by what it has persisted. A replica, one that takes over or one that must be
-  // elected again (write-commit quorum) begins no reign of its
-  // own before the bus says so. kPrimary if nothing readable is there (Start says why). Changes nothing.
-  enum class Begins : uint8_t { kPrimary, kPrimaryWithReplicas, kReplica };
+  // By what this node has persisted; kPrimary if nothing readable is there (Start says why). Changes nothing.
+  using Begins = bus::Begins;
   static Begins BeginsAs(const BusOptions& options);
   // What the same file says about write-commit quorum. Changes nothing.
   struct SavedQuorum {

@@ -356,7 +356,7 @@ class BusThread : public Bus, private LinkHandler {
     events_.Add(effect.kind, std::move(effect.text), UnixMs());
   }
   void Do(PromoteEffect& effect) {
-    if (callbacks_.promote) return callbacks_.promote(effect.epoch);
+    if (callbacks_.promote) return callbacks_.promote(effect.epoch, effect.in_sync);
     Feed(PromotedEvent{effect.epoch});
   }
   void Do(FreezeWritesEffect& effect) {

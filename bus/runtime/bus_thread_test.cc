@@ -370,7 +370,7 @@ TEST(BusThread, TheDataPlaneIsToldToFreezeAndToTakeOverAndAnswers) {
   std::promise<uint64_t> promoted_to;
   callbacks.data_plane = [](DataPlane* now) { *now = {{1}, true, 3}; };
   callbacks.freeze = [&](int64_t until) { frozen_until.set_value(until); };
-  callbacks.promote = [&](uint64_t epoch) { promoted_to.set_value(epoch); };
+  callbacks.promote = [&](uint64_t epoch, bool) { promoted_to.set_value(epoch); };
   auto bus = StartBus(options, callbacks, [&](const EngineOptions& engine, StatePtr state) {
     return std::make_unique<FakeEngine>(engine, std::move(state), log, [](const Event& event, Now, Effects* effects) {
       if (AskedToAct(event) == nullptr) return;

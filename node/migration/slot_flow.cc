@@ -8,7 +8,7 @@
 
 #include "node/migration/loop_migration.h"
 #include "node/migration/step.h"
-#include "node/replication/replica_control.h"
+#include "node/replication/host.h"
 #include "node/replication/wire/flow_proof.h"
 #include "node/replication/wire/logsync.h"
 #include "storage/log/record.h"
@@ -66,7 +66,7 @@ absl::Status SlotFlow::Dial(const SlotFlowRequest& request) {
   ReplicationHost& node = worker_->node();
   const bus::TopologyPtr topology = worker_->board().topology();
   const bus::TopologyNode* const peer = FindMember(*topology, request.to_id);
-  const std::optional<Upstream> to = peer == nullptr ? std::nullopt : node.control().UpstreamOf(*peer);
+  const std::optional<Upstream> to = peer == nullptr ? std::nullopt : UpstreamOf(*peer, node.config()->tls_replication);
   if (!to.has_value()) return absl::NotFoundError("the other node has no address");
   const bus::TlsContextPtr tls = to->tls ? node.tls_context() : nullptr;
   if (to->tls && tls == nullptr) return absl::FailedPreconditionError("there are no certificates for TLS");
@@ -111,7 +111,7 @@ absl::Status SlotFlow::Accept(std::unique_ptr<FlowChannel> channel, const SlotFl
     LogsyncRequest from;
     from.replica_id = request.from_id;
     FlowChallenge challenge(std::vector<std::string_view>(words.begin(), words.end()), from,
-                            worker_->node().control().unproven_flows());
+                            worker_->node().replication()->unproven_flows());
     const int64_t usual = worker_->ExchangeTimeout(kProofMs);
     std::string payload;
     SKEIN_STEP(link_.Write("+" + challenge.Line() + "\r\n", worker_->patience()));

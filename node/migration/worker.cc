@@ -12,8 +12,8 @@
 #include "node/migration/loop_migration.h"
 #include "node/migration/replica_check.h"
 #include "node/migration/step.h"
+#include "node/replication/host.h"
 #include "node/replication/loop_replication.h"
-#include "node/replication/replica_control.h"
 #include "node/util/clock.h"
 #include "storage/base/kill_point.h"
 
@@ -138,7 +138,7 @@ absl::Status MigrationWorker::AwaitLogs(Safety safety, Replicas replicas, std::o
     }
     const ReplicaGoal goal{ends, safety == Safety::kDurable, electable};
     const bus::TopologyNode* const behind =
-        FindLaggingReplica(*parts.home->topology(), node_->control().board().Look(), goal);
+        FindLaggingReplica(*parts.home->topology(), node_->shards().acks().Look(), goal);
     return behind == nullptr ? absl::OkStatus() : ReplicaIsBehind(*behind);
   };
   for (uint32_t shard = 0; shard < shards_; ++shard) SKEIN_STEP(OnShard(shard, ask));

@@ -8,7 +8,6 @@
 #include "node/api/refusals.h"
 #include "node/psync/handshake.h"
 #include "node/replication/loop_replication.h"
-#include "node/replication/replica_control.h"
 #include "node/replication/wire/logsync.h"
 
 namespace skein::node {
@@ -26,7 +25,7 @@ bool IsCausedByRdb(const absl::Status& status) {
 
 }  // namespace
 
-FlowStatus& PsyncLink::status() const { return *node_->control().flow_status(0); }
+FlowStatus& PsyncLink::status() const { return *loop().copy().flow_status(0); }
 
 // ---- Life cycle
 
@@ -36,7 +35,7 @@ void PsyncLink::Attach(std::unique_ptr<FlowChannel> channel, Callbacks callbacks
   step_ = Step::kReplconfReplies;
   PublishInfo();
   if (!socket_->Watch([this] { Pump(); })) return Fail(absl::InternalError("cannot poll the connection"));
-  const LogsyncRequest self = node_->control().Request(0);
+  const LogsyncRequest self = NewRequest(*node_, 0);
   const std::string& load = loop().config().repl_diskless_load;
   const bool compressed = load.empty() || load == "disabled";  // as in Redis
   const std::vector<std::vector<std::string>> commands = ReplconfCommands(self.ip, self.port, compressed);
@@ -200,14 +199,14 @@ void PsyncLink::BeginFullSync(std::string_view head) {
   absl::StatusOr<RdbTransfer> transfer = RdbTransfer::Begin(head);
   if (!transfer.ok()) return Fail(transfer.status());
   transfer_ = *std::move(transfer);
-  ReplicaControl& control = node_->control();
+  LocalCopy& copy = loop().copy();
   const Replacement relation = announced_.replid == position_.replid ? Replacement::kSameData : Replacement::kUnrelated;
-  const DiscardVerdict verdict = JudgeFullSync({.relation = relation, .has_keys = control.origins().has_keys()});
+  const DiscardVerdict verdict = JudgeFullSync({.relation = relation, .has_keys = copy.origins().has_keys()});
   if (!verdict.allowed()) return Stop(std::string(verdict.refusal));
-  if (verdict.keep_files) control.file_keeper().Request();
-  FullSync& sync = control.full_sync();
+  if (verdict.keep_files) copy.file_keeper().Request();
+  FullSync& sync = copy.full_sync();
   absl::StatusOr<std::unique_ptr<FullSync::Transfer>> reload =
-      sync.Begin(loop(), {.staging = sync.StagingOf(0, /*fetches=*/false, verdict.keep_files), .plain = true});
+      sync.Begin(loop(), {.staging = sync.StagingOf(0, /*source=*/std::nullopt, verdict.keep_files), .plain = true});
   if (!reload.ok()) return Fail(reload.status());
   reload_ = *std::move(reload);
   step_ = Step::kRdb;

@@ -23,7 +23,6 @@ namespace skein::node {
 
 class LoopReplication;
 class RedisLink;
-class ReplicaControl;
 
 // The clients of SYNC and PSYNC.
 class SyncService {
@@ -47,7 +46,6 @@ class ReplicationHost : public Node {
   virtual Loops& loops() = 0;
   virtual ShardSet& shards() = 0;
   virtual LoopReplication& flows_of(uint32_t loop) = 0;
-  virtual ReplicaControl& control() = 0;
   virtual SyncService& sync_clients() = 0;
   virtual RedisLink& redis_link() = 0;
 
@@ -89,6 +87,16 @@ class ReplicationHost : public Node {
   // Runs `fn` on a loop, with the locks of its home shards.
   void Post(uint32_t loop, std::function<void(LoopReplication&)> fn) {
     loops().Post(loop, [this, loop, fn = std::move(fn)] { fn(flows_of(loop)); });
+  }
+  // The same on every loop; then `last`, if any, on loop 0.
+  void PostToAll(const std::function<void(LoopReplication&)>& fn, const std::function<void()>& last = nullptr) {
+    const auto left = std::make_shared<std::atomic<uint32_t>>(loop_count());
+    for (uint32_t i = 0; i < loop_count(); ++i) {
+      Post(i, [this, fn, last, left](LoopReplication& loop) {
+        fn(loop);
+        if (left->fetch_sub(1, std::memory_order_acq_rel) == 1 && last) loops().Post(0, last);
+      });
+    }
   }
   // The same on every loop, and waits. Not on a loop's thread.
   void OnAllLoops(const std::function<void(LoopReplication&)>& fn) {

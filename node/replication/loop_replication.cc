@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "glog/logging.h"
-#include "node/replication/replica_control.h"
 #include "storage/follow/flows.h"
 #include "storage/log/backlog.h"
 
@@ -17,12 +16,16 @@ constexpr int64_t kDrainMs = 1000;
 }  // namespace
 
 LoopReplication::LoopReplication(ReplicationHost* node, EventLoop* loop, ShardLocks* locks, HomeShards* home,
-                                 CommitQueue* commits, CommandMeter* meter)
+                                 CommitQueue* commits, CommandMeter* meter, const RoleStatus* role, LocalCopy* copy,
+                                 FlowEvents* events)
     : node_(node),
       loop_(loop),
       locks_(locks),
       home_(home),
       commits_(commits),
+      role_(role),
+      copy_(copy),
+      events_(events),
       replicated_writes_(meter),
       names_(this) {}
 LoopReplication::~LoopReplication() = default;
@@ -126,10 +129,8 @@ void LoopReplication::OnShardReplaced(ShardHost& host) {
   exports_.OnLogReplaced();
   CloseSenders(host.index, "the log has been truncated or replaced");
   home_->OnShardReplaced(host);
-  node_->control()
-      .flow_status(host.index)
-      ->whole.store(!host.loading() && node_->shards().units().CheckComplete(host.index));
-  node_->control().OnFlowChanged();
+  copy_->flow_status(host.index)->whole.store(!host.loading() && node_->shards().units().CheckComplete(host.index));
+  events_->OnFlowChanged();
 }
 
 void LoopReplication::KeepFeeding() {
@@ -192,42 +193,35 @@ void LoopReplication::Follow(const std::optional<Upstream>& upstream) {
   // Nobody is dialled any more by a node that stops.
   if (!upstream || drain_until_ms_ != 0) return;
   for (ShardHost* const host : home_->hosts()) {
-    receivers_.push_back(
-        std::make_unique<FlowReceiver>(this, host, node_->control().flow_status(host->index), next_flow_id_++));
+    receivers_.push_back(std::make_unique<FlowReceiver>(this, host, copy_->flow_status(host->index), next_flow_id_++));
     receivers_.back()->Begin(*upstream);
   }
 }
 
-void LoopReplication::Inquire(const std::vector<Upstream>& peers,
-                              std::function<void(size_t peer, uint32_t shard, LogKnowledge, std::string follows)> heard,
-                              std::function<void(DataShape)> other_shape) {
+void LoopReplication::Inquire(const role::Ask& ask) {
   inquiries_.clear();
   if (drain_until_ms_ != 0) return;
   for (ShardHost* const host : home_->hosts()) {
-    for (size_t peer = 0; peer < peers.size(); ++peer) {
-      inquiries_.push_back(std::make_unique<FlowInquiry>(
-          this, host->index, peers[peer],
-          [heard, peer, shard = host->index](LogKnowledge theirs, std::string follows) {
-            heard(peer, shard, std::move(theirs), std::move(follows));
-          },
-          other_shape));
+    for (size_t peer = 0; peer < ask.peers.size(); ++peer) {
+      inquiries_.push_back(
+          std::make_unique<FlowInquiry>(this, ask.peers[peer], role::Answered{ask.turn, peer, host->index}));
       inquiries_.back()->Begin();
     }
   }
 }
 
-void LoopReplication::Fetch(const std::vector<std::optional<Upstream>>& from) {
-  inquiries_.clear();
-  receivers_.clear();
+void LoopReplication::Fetch(const role::Sources& sources) {
+  std::erase_if(receivers_, [&](const auto& r) { return r->source() != sources[r->shard()]; });
   if (drain_until_ms_ != 0) return;
   for (ShardHost* const host : home_->hosts()) {
-    if (!from[host->index]) {
-      node_->control().full_sync().SetContinuing(host->index, std::string());
-      continue;
+    const std::optional<role::Source>& source = sources[host->index];
+    if (!source) {
+      copy_->full_sync().SetContinuing(host->index, std::string());
+    } else if (std::ranges::count(receivers_, host->index, &FlowReceiver::shard) == 0) {
+      receivers_.push_back(
+          std::make_unique<FlowReceiver>(this, host, copy_->flow_status(host->index), next_flow_id_++, source));
+      receivers_.back()->Begin(source->peer);
     }
-    receivers_.push_back(std::make_unique<FlowReceiver>(this, host, node_->control().flow_status(host->index),
-                                                        next_flow_id_++, /*fetches=*/true));
-    receivers_.back()->Begin(*from[host->index]);
   }
 }
 
@@ -287,7 +281,7 @@ void LoopReplication::Tick() {
   if (!home_->gate().starting) NoteOrigins();
   for (ShardHost* const host : home_->hosts()) {
     const storage::Backlog* const backlog = host->log() == nullptr ? nullptr : host->log()->backlog();
-    FlowStatus& status = *node_->control().flow_status(host->index);
+    FlowStatus& status = *copy_->flow_status(host->index);
     if (storage::UnitAssembler& units = node_->shards().units(); !units.complete(host->index)) {
       status.whole.store(!host->loading() && units.CheckComplete(host->index));
     }
@@ -315,7 +309,7 @@ void LoopReplication::Tick() {
 }
 
 void LoopReplication::NoteOrigins() {
-  OriginBoard& origins = node_->control().origins();
+  OriginBoard& origins = copy_->origins();
   const bus::Topology* const topology = home_->topology();
   for (ShardHost* const host : home_->hosts()) {
     const ShardGuard guard(locks_, host);
@@ -338,7 +332,7 @@ void LoopReplication::Reap() {
 
 void LoopReplication::StopFeeds() {
   if (drain_until_ms_ == 0) drain_until_ms_ = -1;  // stopping
-  if (index() == 0) node_->control().failover().Stop();
+  if (index() == 0) events_->OnStopping();
   for (const auto& r : receivers_) r->SayGoodbye();
   receivers_.clear();
   inquiries_.clear();

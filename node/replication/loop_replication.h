@@ -12,6 +12,7 @@
 
 #include "node/replication/host.h"
 #include "node/replication/receive/flow_receiver.h"
+#include "node/replication/receive/local_copy.h"
 #include "node/replication/receive/shape_change.h"
 #include "node/replication/recovery/flow_inquiry.h"
 #include "node/replication/send/export_gate.h"
@@ -28,13 +29,16 @@ class LoopReplication final : public LogFollowers {
  public:
   // `commits` may be constructed later.
   LoopReplication(ReplicationHost* node, EventLoop* loop, ShardLocks* locks, HomeShards* home, CommitQueue* commits,
-                  CommandMeter* meter);
+                  CommandMeter* meter, const RoleStatus* role, LocalCopy* copy, FlowEvents* events);
   ~LoopReplication();
   LoopReplication(const LoopReplication&) = delete;
   LoopReplication& operator=(const LoopReplication&) = delete;
 
   // ---- For its flows
   ReplicationHost& node() const { return *node_; }
+  std::shared_ptr<const role::Role> role() const { return role_->get(); }
+  LocalCopy& copy() const { return *copy_; }
+  FlowEvents& events() const { return *events_; }
   ShardLocks* locks() const { return locks_; }
   HomeShards& home() const { return *home_; }
   CommitQueue& commits() const { return *commits_; }
@@ -74,12 +78,9 @@ class LoopReplication final : public LogFollowers {
   void TakeRest();
   // Follows it with every shard of this loop, or nobody.
   void Follow(const std::optional<Upstream>& upstream);
-  // Asks every one of them for every shard of this loop, until it has answered. Follow ends it.
-  void Inquire(const std::vector<Upstream>& peers,
-               std::function<void(size_t peer, uint32_t shard, LogKnowledge, std::string follows)> heard,
-               std::function<void(DataShape)> other_shape);
-  // Takes what these, by shard, know more. Follow ends it.
-  void Fetch(const std::vector<std::optional<Upstream>>& from);
+  // These carry out role::Ask and role::Fetch for the shards of this loop. Follow ends both.
+  void Inquire(const role::Ask& ask);
+  void Fetch(const role::Sources& sources);
   FlowReceiver* FindReceiver(uint64_t id);
   void OnDurable(uint32_t shard) override;
   // Goes on with this receiver in the loop's next turn.
@@ -118,6 +119,9 @@ class LoopReplication final : public LogFollowers {
   ShardLocks* const locks_;
   HomeShards* const home_;
   CommitQueue* const commits_;
+  const RoleStatus* const role_;
+  LocalCopy* const copy_;
+  FlowEvents* const events_;
   ExportGate exports_{loop_, home_, commits_};
   ReplicatedWrites replicated_writes_;
   NameLookup names_;

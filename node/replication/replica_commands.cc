@@ -1,4 +1,5 @@
 // LOGSYNC, SYNC, REPLCONF and REPLICAOF, and the flows as CLIENT LIST and CLIENT KILL see them.
+#include <algorithm>
 #include <utility>
 
 #include "fmt/format.h"
@@ -7,14 +8,14 @@
 #include "node/config/text.h"
 #include "node/replication/loop_replication.h"
 #include "node/replication/receive/redis_link.h"
-#include "node/replication/replica_control.h"
+#include "node/replication/replication_service.h"
 #include "node/replication/send/database_check.h"
 #include "storage/base/wall_clock.h"
 #include "storage/follow/flows.h"
 
 namespace skein::node {
 
-void ReplicaControl::BeginFlow(Call& call) {
+void ReplicationService::BeginFlow(Call& call) {
   auto& session = static_cast<ClientSession&>(*call.session);
   const bus::SecretsPtr secrets = node_->secrets();
   const std::shared_ptr<FlowChallenge> challenge = std::move(session.challenge);
@@ -47,8 +48,8 @@ void ReplicaControl::BeginFlow(Call& call) {
   if (catching_up() && !asks_only) {
     return call.reply->Error("LOADING this primary is recovering recent writes from its replicas");
   }
-  if (reshaping_.load()) return call.reply->Error(kReshaping);
-  if (!asks_only && full_sync_.phase() != FullSyncPhase::kNone) {
+  if (role_.get()->reshaping) return call.reply->Error(kReshaping);
+  if (!asks_only && copy_.full_sync().phase() != FullSyncPhase::kNone) {
     return call.reply->Error("LOADING this node is being synchronized itself");
   }
   if (const absl::Status fits = CheckReplicaDatabases(call.loop->topology(), *request); !fits.ok())
@@ -68,7 +69,8 @@ void ReplicaControl::BeginFlow(Call& call) {
   }
   AckBoard::Seat seat;
   if (!asks_only)
-    seat = board_->Take(request->replica_id, request->ip, request->port, request->shard, request->anonymous());
+    seat = node_->shards().acks().Take(request->replica_id, request->ip, request->port, request->shard,
+                                       request->anonymous());
   if (!seat && !asks_only)
     return call.reply->Error(fmt::format("ERR LOGSYNC: this node has {} replicas already", AckBoard::kMaxReplicas));
 
@@ -84,7 +86,8 @@ void ReplicaControl::BeginFlow(Call& call) {
   const uint32_t shard = moving->flow.request.shard;
   const auto add = [this, moving, shard] {
     node_->Post(node_->LoopOf(shard), [this, moving](LoopReplication& home) {
-      if (!stopping_.load() && !reshaping_.load()) home.Add(std::move(moving->flow), std::move(moving->seat), &counts_);
+      if (!stopping_.load() && !role_.get()->reshaping)
+        home.Add(std::move(moving->flow), std::move(moving->seat), &counts_);
     });
   };
   if (asks_only || node_->data().logged()) return add();
@@ -94,13 +97,29 @@ void ReplicaControl::BeginFlow(Call& call) {
   });
 }
 
-void ReplicaControl::BeginSync(Call& call) {
+// A replica may empty itself on this answer, so it is given only if a full synchronization could begin.
+void ReplicationService::RefuseShape(Call& call, const LogsyncRequest& request, const std::string& proof) {
+  if (following() && !CheckWhole().ok()) return call.reply->Error("LOADING this node is being synchronized itself");
+  if (request.kind != LogsyncRequest::Kind::kAsk &&
+      !node_->shards().acks().Take(request.replica_id, request.ip, request.port, 0, request.anonymous())) {
+    return call.reply->Error(fmt::format("ERR LOGSYNC: this node has {} replicas already", AckBoard::kMaxReplicas));
+  }
+  LogsyncAnswer answer;
+  answer.kind = LogsyncAnswer::Kind::kShape;
+  answer.version = std::min(request.version, kFlowVersion);
+  answer.primary_id = node_->replication_id();
+  answer.shards = node_->shard_count();
+  answer.databases = call.config->databases;
+  call.reply->Status(EncodeAnswer(answer) + (proof.empty() ? "" : " " + proof));
+}
+
+void ReplicationService::BeginSync(Call& call) {
   if (stopping_.load() || node_->data().flows() == nullptr) return call.reply->Error("LOADING the node is stopping");
-  if (reshaping_.load()) return call.reply->Error(kReshaping);
+  if (role_.get()->reshaping) return call.reply->Error(kReshaping);
   if (node_->sync_clients().Begin(call)) ++counts_.full;
 }
 
-void ReplicaControl::Replconf(Call& call) {
+void ReplicationService::Replconf(Call& call) {
   // Only skein-admin knows whether the snapshots that it has fetched have become a complete backup.
   if (call.argv.size() == 3 && SameName(call.argv[1], "backup-complete") && call.argv[2] == "1") {
     last_backup_time_ = storage::WallClock() / 1000;
@@ -109,7 +128,7 @@ void ReplicaControl::Replconf(Call& call) {
   static_cast<ClientSession&>(*call.session).replconf.Take(call.argv, call.reply);
 }
 
-void ReplicaControl::ReplicaOf(Call& call) {
+void ReplicationService::ReplicaOf(Call& call) {
   if (call.config->cluster_enabled) return call.reply->Error("ERR REPLICAOF not allowed in cluster mode.");
   if (failover_.state() != FailoverState::kNone)
     return call.reply->Error("ERR REPLICAOF not allowed while failing over.");
@@ -119,41 +138,36 @@ void ReplicaControl::ReplicaOf(Call& call) {
     node_->NoteReplicaOf({});
     if (!following()) return call.reply->Ok();
     auto owed = std::make_shared<DeferredReply>(node_->Defer(call));
-    node_->Post(0, [this, owed](LoopReplication&) {
-      DoPromote(0, [owed](const absl::Status& status) {
-        owed->Complete([status](ReplyWriter& reply) {
-          status.ok() ? reply.Ok() : reply.Error("ERR " + std::string(status.message()));
-        });
+    return Promote(0, [owed](const absl::Status& status) {
+      owed->Complete([status](ReplyWriter& reply) {
+        status.ok() ? reply.Ok() : reply.Error("ERR " + std::string(status.message()));
       });
     });
-    return;
   }
   const std::optional<int64_t> port = ParseInteger(std::string(call.argv[2]));
   if (!port) return call.reply->Error("ERR value is not an integer or out of range");
   if (*port < 1 || *port > 65535) return call.reply->Error("ERR Invalid master port");
   const Upstream upstream{std::string(call.argv[1]), static_cast<uint16_t>(*port), call.config->tls_replication, ""};
-  {
-    const std::lock_guard lock(mutex_);
-    if (following() && upstream_ == upstream && !status_[0].stopped.load()) {
-      return call.reply->Status("OK Already connected to specified master");
-    }
+  const role::Follow follow{upstream, /*restart=*/copy_.flow_status(0)->stopped.load()};
+  if (role_.get()->primary == upstream && !follow.restart) {
+    return call.reply->Status("OK Already connected to specified master");
   }
   node_->NoteReplicaOf({upstream.host, std::to_string(upstream.port)});
   // The client's next INFO or ROLE must show the new role.
   auto owed = std::make_shared<DeferredReply>(node_->Defer(call));
-  node_->Post(0, [this, upstream, owed](LoopReplication&) {
-    DoFollow(upstream);
+  node_->Post(0, [this, follow, owed](LoopReplication&) {
+    driver_.Handle(follow);
     owed->Complete([](ReplyWriter& reply) { reply.Ok(); });
   });
 }
 
-std::vector<FlowClient> ReplicaControl::Flows(Loop& loop) const {
+std::vector<FlowClient> ReplicationService::Flows(Loop& loop) const {
   std::vector<FlowClient> clients = node_->flows_of(loop.index()).Clients();
   if (loop.index() == 0) node_->sync_clients().List(&clients);
   return clients;
 }
 
-void ReplicaControl::CloseFlow(Loop& loop, uint64_t id) {
+void ReplicationService::CloseFlow(Loop& loop, uint64_t id) {
   node_->flows_of(loop.index()).CloseFlow(id);
   node_->sync_clients().Kill(id);
 }

@@ -6,6 +6,7 @@
 #ifndef SKEIN_NODE_REPLICATION_REPLICATION_H_
 #define SKEIN_NODE_REPLICATION_REPLICATION_H_
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -16,20 +17,9 @@
 #include "absl/status/status.h"
 #include "node/acl/user.h"
 #include "node/api/call.h"
+#include "node/replication/wire/upstream.h"
 
 namespace skein::node {
-
-// Whom a replica follows.
-struct Upstream {
-  std::string host;  // a name or an address
-  uint16_t port = 0;
-  bool tls = false;
-  std::string id;               // its node id (40 hex digits), in a cluster; else empty
-  std::string shard_id = {};    // likewise
-  uint64_t term = 0, copy = 0;  // see LogsyncRequest
-
-  bool operator==(const Upstream&) const = default;
-};
 
 // What a replica knows of one of its flows. A state's name is what INFO shows.
 enum class FlowState : uint8_t { kConnect, kConnecting, kHandshake, kSync, kConnected };
@@ -132,8 +122,8 @@ class Replication {
 
   // ---- Any thread; returns at once ----------------------------------------------------------------------------------
   // Follows this primary from now on, its data replacing what this node has and the primary lacks. The same again
-  // changes nothing. None: it becomes a primary by itself, in a new reign, as by Promote with the next epoch.
-  virtual void Follow(std::optional<Upstream> upstream) = 0;
+  // changes nothing.
+  virtual void Follow(const Upstream& upstream) = 0;
   // Stops following and opens a reign of this epoch in every shard; `done` (any thread) once that is durable, where
   // there is a log on disk, and listed: from then on writes are taken. An error: some shard could not; it follows
   // nobody and takes no writes. Asked again with the same epoch it does not begin another reign.
@@ -152,6 +142,8 @@ class Replication {
   // Whether it is a primary that first asks its replicas for what its log may lack; it is following() meanwhile.
   virtual bool catching_up() const = 0;
   virtual ReplicationInfo Info() const = 0;
+  // The counter behind ReplicationInfo::flows_unproven, which slot migration shares.
+  virtual std::atomic<uint64_t>* unproven_flows() = 0;
   // CLUSTER REPLICATE. If this replica refuses the data of that node, its primary, it now accepts it.
   virtual void DiscardLastCopy(const std::string& primary_id) = 0;
 

@@ -14,8 +14,8 @@
 
 #include "bus/runtime/state_file.h"
 #include "glog/logging.h"
-#include "node/replication/replica_control.h"
 #include "node/replication/replication.h"
+#include "node/replication/replication_service.h"
 #include "node/tests/node_testing.h"
 #include "node/util/random_id.h"
 #include "proto/bus.pb.h"

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "node/config/check.h"
-#include "node/replication/replica_control.h"
+#include "node/replication/replication_service.h"
 #include "node/server/node_impl.h"
 
 namespace skein::node {
@@ -23,8 +23,8 @@ BalanceSettings BalanceSettingsOf(const Config& config) {
 void NodeImpl::TendBalance() {
   const bus::TopologyPtr cluster = topology();
   if (bus() == nullptr || cluster == nullptr || stopping()) return;
-  const Balancer::View view{*cluster, BalanceSettingsOf(*config()), ReadMonoMs(), control_->data_age_ms() >= 0,
-                            control_->linked()};
+  const Balancer::View view{*cluster, BalanceSettingsOf(*config()), ReadMonoMs(), replication_->data_age_ms() >= 0,
+                            replication_->copy().linked()};
   for (bus::OperatorCommand& command : balancer_.Tick(view, *migrations())) {
     // The balancer sees in the topology what has come of it, and says it again if need be.
     bus()->Submit(std::move(command), [](const bus::OperatorReply&) {});

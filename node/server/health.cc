@@ -11,7 +11,7 @@
 #include "node/config/check.h"
 #include "node/http/http_server.h"
 #include "node/net/listen_socket.h"
-#include "node/replication/replica_control.h"
+#include "node/replication/replication_service.h"
 #include "node/server/node_impl.h"
 
 namespace skein::node {
@@ -57,13 +57,13 @@ absl::Status NodeImpl::Ready() const {
     return absl::UnavailableError(
         absl::StrCat("data is being loaded: ", now.loaded_bytes, " of ", now.total_bytes, " bytes"));
   }
-  if (control_->catching_up()) {
+  if (replication_->catching_up()) {
     return absl::UnavailableError("the node is recovering recent writes from its replicas");
   }
   if (const bus::TopologyPtr cluster = topology(); cluster != nullptr && !cluster->quorum.stopped.empty()) {
     return absl::UnavailableError(cluster->quorum.stopped);
   }
-  if (control_->following() && control_->data_age_ms() < 0) {
+  if (replication_->following() && replication_->data_age_ms() < 0) {
     return absl::UnavailableError("the node does not have the data of its primary yet");
   }
   if (!config()->cluster_enabled) return absl::OkStatus();
@@ -78,8 +78,8 @@ absl::Status NodeImpl::Ready() const {
   if (cluster->me().leaving && DrainWaitsFor(*cluster, std::max(replicas, MinReplicas(*config()))).empty()) {
     return absl::UnavailableError("the node is drained, and can be removed");
   }
-  ReplicationState state{control_->following() && !control_->loading(), control_->linked(), control_->was_linked(),
-                         std::nullopt};
+  ReplicationState state{replication_->following() && !replication_->copy().loading(), replication_->copy().linked(),
+                         replication_->copy().was_linked(), std::nullopt};
   if (config()->cluster_primaries != 0 && !has_keys_) state.fills_up_to = config()->cluster_replicas;
   const std::string_view why = WhyNotSynchronized(*cluster, state);
   return why.empty() ? absl::OkStatus() : absl::UnavailableError(std::string(why));

@@ -6,7 +6,7 @@
 #include "node/commands/table.h"
 #include "node/log/logging.h"
 #include "node/migration/migration_control.h"
-#include "node/replication/replica_control.h"
+#include "node/replication/replication_service.h"
 #include "node/server/node_impl.h"
 #include "node/server/shared_parts.h"
 
@@ -18,7 +18,7 @@ LoopImpl::LoopImpl(NodeImpl* node, SharedParts* shared, uint32_t index)
       outbox_(&loop_, &shared->broker),
       locks_(&loop_, &shared->shards, &outbox_),
       home_(&loop_, &locks_, this,
-            {.catching_up = node->control().catching_up(), .replica = node->control().following()}),
+            {.catching_up = node->replication()->catching_up(), .replica = node->replication()->following()}),
       memory_(&loop_, &locks_, &home_),
       upkeep_(&loop_, &locks_, &home_),
       meter_(&loop_, &outbox_, &shared->command_logs, &shared->hot_keys, FindCommand,
@@ -29,7 +29,8 @@ LoopImpl::LoopImpl(NodeImpl* node, SharedParts* shared, uint32_t index)
       executor_(&loop_, this, node, &locks_, &home_, &memory_, &meter_),
       connections_(&loop_, &shared->placement, &shared->client_memory, &dispatcher_),
       publisher_(&loop_, node, &outbox_, &home_, &connections_),
-      replication_(node, &loop_, &locks_, &home_, &commits_, &meter_),
+      replication_(node, &loop_, &locks_, &home_, &commits_, &meter_, &node->replication_service().role(),
+                   &node->replication_service().copy(), &node->replication_service()),
       commits_(&loop_, node, &locks_, &home_, &connections_, &replication_,
                [this](ClientSession& s, std::string_view error) { waits_.OnQueueEntry(s, error); }),
       deferred_(&loop_, &connections_, &commits_, &publisher_, &meter_),

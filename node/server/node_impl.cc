@@ -22,7 +22,7 @@
 #include "node/log/logging.h"
 #include "node/migration/migration_control.h"
 #include "node/psync/psync_link.h"
-#include "node/replication/replica_control.h"
+#include "node/replication/replication_service.h"
 #include "node/sync/sync_clients.h"
 #include "node/util/random_id.h"
 
@@ -92,7 +92,7 @@ storage::DataSetOptions NodeImpl::DataOptions(const Config& config) {
   };
   options.on_durable = [this](uint32_t shard, storage::Lsn durable) {
     if (!has_data_.load(std::memory_order_acquire)) return;
-    control_->synced_offsets().OnDurable(shard, durable);
+    replication_->files().OnDurable(shard, durable);
     for (auto& loop : loops_) {
       if (loop->commits().waits().OnDurable(shard, durable)) loop->events().Wake();
     }
@@ -121,7 +121,7 @@ void NodeImpl::TakeData(std::unique_ptr<storage::DataSet>* data) {
   data_.swap(*data);
   data_->GoOnFrom(**data);
   shards().Reset(data_.get());
-  control_->OnShapeTaken();
+  replication_->OnDataExchanged();
   BeginServing();
 }
 
@@ -138,7 +138,7 @@ void NodeImpl::NoteShape() {
 
 // ---- Replication ---------------------------------------------------------------------------------------------------
 
-Replication* NodeImpl::replication() const { return control_.get(); }
+Replication* NodeImpl::replication() const { return replication_.get(); }
 
 SlotMigrations* NodeImpl::migrations() const { return migrations_.get(); }
 
@@ -151,7 +151,7 @@ void NodeImpl::OnAcks(uint32_t on_loop) {
 }
 
 void NodeImpl::CheckAcks(std::function<void()> done) {
-  control_->OnLoops([this](LoopReplication& flows) { loop(flows.index()).waits().CheckAcks(); }, std::move(done));
+  PostToAll([this](LoopReplication& flows) { loop(flows.index()).waits().CheckAcks(); }, std::move(done));
 }
 
 void NodeImpl::NoteReplicaOf(std::vector<std::string> words) {
@@ -174,7 +174,7 @@ void NodeImpl::Publish(bus::TopologyPtr topology) {
     OnLoop(i, [this, topology, left](LoopImpl& loop) {
       const uint64_t version = topology->version;
       loop.home().ApplyTopology(topology);
-      if (loop.index() == 0 && !loop.home().gate().starting) control_->OnTopology(topology);
+      if (loop.index() == 0 && !loop.home().gate().starting) replication_->OnTopology(topology);
       if (left->fetch_sub(1, std::memory_order_acq_rel) == 1) bus()->Fenced(version);
     });
   }
@@ -183,14 +183,8 @@ void NodeImpl::Publish(bus::TopologyPtr topology) {
 
 void NodeImpl::DataPlane(bus::DataPlane* data_plane) {
   const std::lock_guard lock(swap_mutex_);
-  data_plane->positions.resize(shard_count());
-  for (uint32_t i = 0; i < shard_count(); ++i) data_plane->positions[i] = control_->origins().RankOf(i, ShardEnd(i));
-  data_plane->data_age_ms = control_->catching_up() ? 0 : control_->data_age_ms();
-  data_plane->loading = control_->loading();
-  data_plane->copies = control_->Copies();
-  if (control_->fetching()) data_plane->healthy = false;
+  replication_->Describe(data_plane);
   if (!running_.load(std::memory_order_acquire)) return;
-  TendPromotion();
   const int64_t now = ReadClockNanos(CLOCK_MONOTONIC) / 1'000'000;
   // What is longer than usual work; the bus counts for how long it lasts, and others judge by that.
   const int64_t limit = std::max<int64_t>(100, config()->cluster_node_timeout / 4);
@@ -356,7 +350,7 @@ void NodeImpl::Spread(ConfigPtr next) {
   }
   // What this client asks next sees it.
   if (EventLoop* const here = EventLoop::Current()) here->RefreshConfig();
-  control().OnConfigChanged();
+  replication_->OnConfigChanged();
 }
 
 // ---- The log, switched on and off ----------------------------------------------------------------------------------
@@ -426,7 +420,7 @@ void NodeImpl::LogIsOff(const absl::Status& why) {
 void NodeImpl::ResetStats() {
   data_->ResetStats();
   shared_.acl.log().ResetCounters();
-  FlowSender::Counts& syncs = control_->counts();
+  FlowSender::Counts& syncs = replication_->counts();
   syncs.full = syncs.partial = syncs.partial_refused = 0;
   const EventLoop* const here = EventLoop::Current();
   for (uint32_t i = 0; i < loop_count(); ++i) {

@@ -36,6 +36,7 @@ namespace skein::node {
 class HttpServer;
 class MigrationControl;
 class PsyncLink;
+class ReplicationService;
 class SyncClients;
 
 struct NodeOptions {
@@ -119,7 +120,6 @@ class NodeImpl final : public ReplicationHost {
   Loops& loops() override { return shared_.loops; }
   ShardSet& shards() override { return shared_.shards; }
   LoopReplication& flows_of(uint32_t loop) override { return loops_[loop]->replication(); }
-  ReplicaControl& control() override { return *control_; }
   SyncService& sync_clients() override;
   RedisLink& redis_link() override;
   uint16_t port() const override { return endpoints_.port(); }
@@ -148,6 +148,7 @@ class NodeImpl final : public ReplicationHost {
   // `go_on`, and none serves before all have done it. False: they go on as before. Not on a loop's thread.
   bool Together(const std::function<bool(LoopImpl&)>& ready, const std::function<bool()>& change,
                 const std::function<void(LoopImpl&)>& go_on);
+  ReplicationService& replication_service() { return *replication_; }
   MigrationControl& migration_control() { return *migrations_; }
   const ClientLimiter& limiter() const { return limiter_; }
   // A stop has been asked for with SHUTDOWN NOSAVE, which does not wait for a script that has written.
@@ -185,9 +186,7 @@ class NodeImpl final : public ReplicationHost {
   void Publish(bus::TopologyPtr topology);
   void DataPlane(bus::DataPlane* data_plane);
   // failover.cc
-  void OnPromote(uint64_t epoch);
   void OnFreeze(int64_t until_mono_ms);
-  void TendPromotion();
   void Spread(ConfigPtr config);
   absl::Status ChangeConfig(const std::vector<std::pair<std::string, std::string>>& pairs, bool switched);
   // Moves the client sockets, or changes nothing. `tls`: the certificates that go with `next`.
@@ -209,15 +208,10 @@ class NodeImpl final : public ReplicationHost {
   std::mutex layout_mutex_;
   std::mutex swap_mutex_;  // what the bus thread looks at of the data set is being exchanged
   std::mutex together_;    // one reason to stand still at a time
-  std::unique_ptr<ReplicaControl> control_;
+  std::unique_ptr<ReplicationService> replication_;
   std::unique_ptr<SyncClients> sync_clients_;
   std::unique_ptr<PsyncLink> redis_link_;
   std::unique_ptr<MigrationControl> migrations_;
-  // The bus thread's: the reign that it has asked for.
-  struct {
-    std::atomic<uint64_t> epoch{0};
-    std::atomic<int64_t> again_ms{0};  // CLOCK_MONOTONIC; 0: not to be tried again
-  } promoting_;
   std::unique_ptr<bus::Bus> owned_bus_;
   std::atomic<bus::Bus*> bus_{nullptr};
   int64_t start_time_ms_ = 0;

@@ -15,7 +15,7 @@
 #include "bus/diagnosis/diagnosis.h"
 #include "bus/tls/validity.h"
 #include "node/config/directives.h"
-#include "node/replication/replica_control.h"
+#include "node/replication/replication_service.h"
 #include "node/server/copy_status.h"
 #include "node/server/node_impl.h"
 #include "node/util/allocator.h"
@@ -194,7 +194,7 @@ proto::NodeStatus NodeImpl::OwnStatus() const {
   account.set_loops(loop_count());
   account.set_storage_shards(shard_count());
   if (const absl::Status ready = Ready(); !ready.ok()) account.set_not_ready(std::string(ready.message()));
-  AddReplication(control_->Info(), control_->data_age_ms(), &account);
+  AddReplication(replication_->Info(), replication_->data_age_ms(), &account);
   if (!starting()) AddDiskErrors(data(), &account);
   account.set_requires_password(!shared_.acl.open() && !(now->tls_replication && now->tls_auth_clients_user != "off"));
   account.set_lacks_masterauth(now->masterauth.empty());

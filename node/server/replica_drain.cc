@@ -11,7 +11,6 @@
 
 #include "glog/logging.h"
 #include "node/replication/loop_replication.h"
-#include "node/replication/replica_control.h"
 #include "node/util/clock.h"
 
 namespace skein::node {
@@ -67,14 +66,14 @@ bool ReplicaDrain::Run() {
 void ReplicaDrain::Survey() {
   for (auto& [id, replica] : replicas_) replica.connected = false;
   // A node that is replacing its data set has no replicas.
-  if (node_->control().reshaping()) return;
+  if (node_->flows_of(0).role()->reshaping) return;
   const std::lock_guard same_data(node_->layout_mutex());
   // The log of a replica keeps growing.
-  const bool fixed_goal = node_->control().following() && goal_.size() == node_->shard_count();
+  const bool fixed_goal = node_->replication()->following() && goal_.size() == node_->shard_count();
   goal_.resize(node_->shard_count());
   for (uint32_t i = 0; i < goal_.size() && !fixed_goal; ++i) goal_[i] = node_->ShardEnd(i);
   SurveyRedisReplicas(fixed_goal);
-  const std::vector<AckBoard::View> views = node_->control().board().Look();
+  const std::vector<AckBoard::View> views = node_->shards().acks().Look();
   for (const AckBoard::View& view : views) {
     Replica& replica = replicas_[view.id];
     const auto closed = [](const AckBoard::View::Shard& flow) { return flow.stage == AckBoard::Stage::kNone; };

@@ -19,7 +19,7 @@
 #include "node/config/check.h"
 #include "node/config/saved_role.h"
 #include "node/replication/recovery/damaged_copy.h"
-#include "node/replication/replica_control.h"
+#include "node/replication/replication_service.h"
 #include "node/server/node_impl.h"
 #include "storage/import/import.h"
 #include "storage/rdb/libraries.h"
@@ -93,7 +93,8 @@ absl::Status NodeImpl::Open() {
   data_ = *std::move(empty);
   shards().Reset(data_.get());
 
-  control_ = std::make_unique<ReplicaControl>(this, data_options.follow, begins == Begins::kPrimaryWithReplicas);
+  replication_ =
+      std::make_unique<ReplicationService>(this, data_options.follow, begins == Begins::kPrimaryWithReplicas);
   for (uint32_t i = 0; i < loop_count(); ++i) loops_.push_back(std::make_unique<LoopImpl>(this, &shared_, i));
   loops_[0]->Listen(endpoints_.sockets(), &limiter_);
   if (const bus::TopologyPtr known = config.cluster_enabled ? bus::Bus::LastKnown(bus_options) : nullptr) {
@@ -150,7 +151,7 @@ absl::Status NodeImpl::Load(const storage::DataSetOptions& options) {
   while (!ExchangeData(&*data)) std::this_thread::sleep_for(kExchangeAgain);
   has_data_.store(true, std::memory_order_release);
   data->reset();
-  control_->LoadOrigins(options, dump.has_value() ? dump->saved : 0, quorum.takes_part);
+  replication_->files().Load(options, dump.has_value() ? dump->saved : 0, quorum.takes_part);
   {
     const std::lock_guard<std::mutex> one_at_a_time(config_change_);
     // What clients have changed meanwhile counts for the data set as well.
@@ -171,11 +172,11 @@ absl::Status NodeImpl::Load(const storage::DataSetOptions& options) {
                                [](LoopImpl& loop) { loop.home().WithLocks([&] { loop.home().BeginServing(); }); });
   if (!serves) return absl::CancelledError("stopped while the data set was being loaded");
   OnLoop(0, [this](LoopImpl& loop) {
-    if (loop.topology() != nullptr) control_->OnTopology(loop.home().routing().topology_ptr());
+    if (loop.topology() != nullptr) replication_->OnTopology(loop.home().routing().topology_ptr());
   });
   const ConfigPtr now = config();
   if (!now->replicaof.empty()) {
-    control_->Follow(
+    replication_->Follow(
         Upstream{now->replicaof[0], static_cast<uint16_t>(std::stoi(now->replicaof[1])), now->tls_replication, ""});
   }
   return absl::OkStatus();
@@ -185,7 +186,9 @@ absl::Status NodeImpl::JoinCluster(bool restored) {
   bus::BusCallbacks callbacks;
   callbacks.publish = [this](bus::TopologyPtr t) { FromBus([this, t = std::move(t)] { Publish(t); }); };
   callbacks.deliver = [this](const std::vector<bus::PublishedMessage>& m) { loops().Wake(shared_.broker.Receive(m)); };
-  callbacks.promote = [this](uint64_t epoch) { FromBus([this, epoch] { OnPromote(epoch); }); };
+  callbacks.promote = [this](uint64_t epoch, bool in_sync) {
+    FromBus([=, this] { replication_->OnElected(epoch, in_sync); });
+  };
   callbacks.freeze = [this](int64_t until_mono_ms) { FromBus([this, until_mono_ms] { OnFreeze(until_mono_ms); }); };
   callbacks.describe = [this](bool details, std::function<void(std::string)> done) {
     Describe(details, std::move(done));
@@ -221,7 +224,7 @@ bool NodeImpl::AbandonStart() {
 }
 
 LoadingFigures NodeImpl::loading() const {
-  if (!starting()) return control_->Loading();
+  if (!starting()) return replication_->copy().LoadingStats();
   LoadingFigures figures;
   figures.loading = true;
   figures.since_ms = start_time_ms_;

@@ -17,7 +17,7 @@
 #include "node/http/http_server.h"
 #include "node/migration/migration_control.h"
 #include "node/replication/loop_replication.h"
-#include "node/replication/replica_control.h"
+#include "node/replication/replication_service.h"
 #include "node/server/node_impl.h"
 #include "node/server/replica_drain.h"
 #include "node/server/write_pause.h"
@@ -100,14 +100,14 @@ absl::Status NodeImpl::PrepareStop(const ShutdownOptions& of_signal) {
   const ShutdownOptions options = *shutdown_.options();
   bool save = options.save || (!options.nosave && !EffectiveSave(*config()).empty());
   // The old data may be gone already, and the new data can be loaded without the primary.
-  while (save && !options.force && control_ != nullptr && control_->full_sync().arrived()) {
+  while (save && !options.force && replication_ != nullptr && replication_->copy().full_sync().arrived()) {
     LOG_FIRST_N(INFO, 1) << "loading the primary's snapshots before the final save";
     std::this_thread::sleep_for(std::chrono::milliseconds(10));
   }
   // A part of what is its primary's does not replace what an RDB file holds.
-  const auto has_part = [this] { return control_ != nullptr && !control_->CheckWhole().ok(); };
+  const auto has_part = [this] { return replication_ != nullptr && !replication_->CheckWhole().ok(); };
   if (save && has_part()) {
-    LOG(WARNING) << "stopping without a save: " << control_->CheckWhole().message();
+    LOG(WARNING) << "stopping without a save: " << replication_->CheckWhole().message();
     save = false;
   }
   absl::Status status;
@@ -151,7 +151,7 @@ absl::Status NodeImpl::Stop() {
   reloader_.Stop();
   endpoints_.Close();
   migrations_->Stop();
-  if (control_ != nullptr) control_->BeginStop();  // waits for an exchange of the data set
+  if (replication_ != nullptr) replication_->BeginStop();  // waits for an exchange of the data set
   // What replication has open in the data set ends before it does.
   if (ran) OnAllLoops([](LoopReplication& flows) { flows.StopFeeds(); });
   if (ran) sync_clients().EndAll("this node is shutting down");

@@ -2,7 +2,7 @@
 #include <time.h>
 
 #include "node/commands/server/memory_peak.h"
-#include "node/replication/replica_control.h"
+#include "node/replication/replication_service.h"
 #include "node/server/loop_impl.h"
 #include "node/server/node_impl.h"
 
@@ -110,7 +110,7 @@ void LoopImpl::Tick() {
   role_.Update();
   sentinel_.PublishEvents();
   replication_.Tick();
-  if (leads) node_->control().Tick();
+  if (leads) node_->replication_service().Tick();
   upkeep_.Tick();
 }
 

@@ -154,7 +154,7 @@ def test_a_second_replica_that_is_empty_does_not_win(make_node: Make, elected: b
     await_following(empty, full, KEYS)
 
 
-def test_the_replica_with_more_data_takes_over(make_node: Make) -> None:
+def test_the_replica_that_takes_over_fetches_what_another_has_beyond_it(make_node: Make) -> None:
     primary, ahead, behind, *_ = shard(make_node, 3, 2, cluster_replica_validity_factor=0,
                                        cluster_allow_replica_migration="no")
     behind.kill()
@@ -172,10 +172,9 @@ def test_the_replica_with_more_data_takes_over(make_node: Make) -> None:
     behind.start()
     harness.await_voters([primary, ahead, behind])
     assert behind.call("CONFIG", "SET", "masterauth", "") == b"OK"
-    await_status(behind, "taking over")
+    await_primary(behind)
     assert ahead.call("CONFIG", "SET", "masterauth", "") == b"OK"
-    await_primary(ahead)
-    await_following(behind, ahead, KEYS + 50)
+    await_following(ahead, behind, KEYS + 50)
 
 
 @pytest.mark.parametrize("choice", ["serve", "discard"])

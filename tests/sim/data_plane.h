@@ -10,7 +10,10 @@ class DataPlane {
  public:
   // Before the engine is told that the topology is in force.
   virtual void Apply(int n, const bus::TopologyPtr& topology) = 0;
-  virtual void Promote(int n, uint64_t epoch) = 0;
+  // Answered by World::Opened.
+  virtual void Promote(int n, const bus::PromoteEffect& effect) = 0;
+  // `state` is null for a new node.
+  virtual void Start(int n, const proto::NodeState* state) = 0;
   virtual void Crash(int n) = 0;
   // Fills in the positions, the age of the data and the copies.
   virtual void Report(int n, bus::DataPlaneEvent* event) const = 0;

@@ -144,13 +144,17 @@ void World::Apply(int n, const bus::TopologyPtr& topology) {
   Feed(n, node.life, bus::FencedEvent{t.version});
 }
 
-void World::Promote(int n, uint64_t epoch) {
+void World::Promote(int n, const bus::PromoteEffect& effect) {
+  const uint64_t epoch = effect.epoch;
   CheckElected(n, epoch);
   Log(std::to_string(n) + " is promoted, epoch " + std::to_string(epoch));
   ++data_.promotions;
   SimNode& node = *nodes_[n];
   node.agreed = node.agreed_epoch == epoch;
   if (plant == Plant::kFalsePromotion) At(now_, [=, this] { Feed(n, nodes_[n]->life, bus::PromotedEvent{epoch}); });
+  // Behind the topologies that are on their way: a loop has one mailbox.
+  if (plane != nullptr)
+    return Later(n, std::max<int64_t>(0, node.applied_at - now_), [=, this] { plane->Promote(n, effect); });
   Later(n, Between(faults.promote_min, faults.promote_max), [this, n, epoch] { Opened(n, epoch); });
 }
 
@@ -166,7 +170,6 @@ void World::Opened(int n, uint64_t epoch) {
   node.synced_at = -1;
   node.applied_primary = true;
   node.follows.clear();
-  if (plane != nullptr) plane->Promote(n, epoch);
   if (plant == Plant::kNoPromotion) return;
   Feed(n, node.life, bus::PromotedEvent{epoch});
 }

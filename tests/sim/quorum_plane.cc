@@ -25,6 +25,8 @@ void QuorumPlane::BeginReign(Log* log, uint64_t epoch) {
   Record& record = Append(log);
   record.epoch = std::max(record.epoch, epoch);
   record.reign = record.id;
+  record.reign_start = log->end() - 1;
+  record.reign_epoch = epoch;
   log->reigns = true;
 }
 
@@ -51,7 +53,7 @@ void QuorumPlane::Crash(int n) {
     // Recovery syncs what it keeps of the unsynced tail.
     log.records.resize(log.durable + world_.random().Below(2) * world_.random().Below(log.end() - log.durable + 1));
     log.durable = log.syncing = log.inherited = log.end();
-    log.reigns = false;
+    log.reigns = log.confirmed = false;
   }
   Node restarted;
   restarted.folder = node.folder;
@@ -80,19 +82,6 @@ void QuorumPlane::Shorten(int n, bool rolled_back) {
   }
 }
 
-// Fetches some records, unless the logs diverge.
-void QuorumPlane::Repair(int n, int shard) {
-  const std::vector<std::string>& from = nodes_[n].repair_from;
-  const int peer = from.empty() || from[shard].empty() ? -1 : world_.Find(from[shard]);
-  if (peer < 0 || !world_.Runs(peer) || world_.IsCut(n, peer) || world_.IsCut(peer, n)) return;
-  Log& log = nodes_[n].logs[shard];
-  const std::vector<Record>& source = nodes_[peer].logs[shard].records;
-  if (source.size() <= log.end() || (log.end() != 0 && source[log.end() - 1].id != log.records.back().id)) return;
-  for (size_t count = world_.random().Below(source.size() - log.end() + 1); count > 0; --count) {
-    log.records.push_back(source[log.end()]);
-  }
-}
-
 // ---- Roles
 
 void QuorumPlane::Apply(int n, const bus::TopologyPtr& topology) {
@@ -118,41 +107,17 @@ void QuorumPlane::Apply(int n, const bus::TopologyPtr& topology) {
   // It is verified by what it has in memory.
   node.damaged &=
       !status.verified || std::ranges::any_of(node.logs, [](const Log& log) { return log.durable < log.end(); });
-  node.repair_from = status.repair_from;
-  if (!node.repair_from.empty()) return Follow(n, {n, "", 0, 0});
-
-  if (me.primary) {
-    if (following(n) && (status.leading || !status.governed)) Promote(n, topology->current_epoch);
-  } else if (me.primary_index != bus::kNobody) {
-    const std::string& id = topology->nodes[me.primary_index].id();
-    // A node whose disk was wiped cannot be found; it refuses flows as this node would.
-    const int primary = world_.Find(id);
-    Follow(n, {primary >= 0 ? primary : n, id, status.term, status.copy});
-  }
+  Handle(n, role::TopologyChanged{topology});
 }
 
 void QuorumPlane::Follow(int n, Upstream upstream) {
   Node& node = nodes_[n];
-  if (node.upstream == upstream) return;
-  if (node.upstream.id != upstream.id) node.heard_ms = -1;
   node.upstream = std::move(upstream);
   for (int shard = 0; shard < kStorageShards; ++shard) {
     Disconnect(n, shard);
     for (size_t other = 0; other < nodes_.size() && following(n); ++other) {
       if (nodes_[other].flows[shard].primary == n) Disconnect(static_cast<int>(other), shard);
     }
-  }
-}
-
-void QuorumPlane::Promote(int n, uint64_t epoch) {
-  Node& node = nodes_[n];
-  plant_ == QuorumPlant::kAnswersOldPrimary ? void(node.upstream = {}) : Follow(n, {});
-  node.last_write = {};
-  node.last_read = 0;
-  node.repair_from.clear();
-  for (Log& log : node.logs) {
-    BeginReign(&log, epoch);
-    log.durable = log.syncing = log.inherited = log.end();
   }
 }
 
@@ -218,7 +183,10 @@ void QuorumPlane::Report(int n, bus::DataPlaneEvent* event) const {
   const Lsns ends = Ends(n);
   event->positions.assign(ends.begin(), ends.end());
   event->copies.folder = node.folder;
-  event->copies.whole = std::ranges::all_of(node.flows, [](const Flow& flow) { return flow.loaded_ms == 0; });
+  const role::Role& role = node.machine->role();
+  event->healthy &= !role.restarted || !role.fetching;
+  event->copies.whole =
+      !role.restarted && std::ranges::all_of(node.flows, [](const Flow& flow) { return flow.loaded_ms == 0; });
   for (const Log& log : node.logs) {
     event->copies.shortened |= log.missing != 0;
     if (!event->copies.whole) continue;
@@ -230,7 +198,7 @@ void QuorumPlane::Report(int n, bus::DataPlaneEvent* event) const {
   }
   event->copies.replies_wait = !Probed(n, node.last_read);
   for (int p = 0; p < kParts; ++p) event->copies.replies_wait |= Committed(n, ShardOf(p)) < node.last_write[p];
-  event->data_age_ms = !following(n)                               ? 0
+  event->data_age_ms = !following(n) || role.restarted             ? 0
                        : node.heard_ms < 0 || !event->copies.whole ? -1
                                                                    : world_.now() - node.heard_ms;
   for (const auto& entry : node.board) {
@@ -260,6 +228,11 @@ bool QuorumPlane::connected(int n) const {
                              [](const Flow& flow) { return flow.primary >= 0 && flow.loaded_ms == 0; });
 }
 
+bool QuorumPlane::Stalled(int n, int peer, int shard) const {
+  const auto stall = stalled_until_.find({n, peer, shard});
+  return stall != stalled_until_.end() && world_.now() < stall->second;
+}
+
 void QuorumPlane::SayGoodbye(int n) {
   for (const Flow& flow : nodes_[n].flows) {
     if (flow.progress != nullptr && !world_.IsCut(n, flow.primary)) flow.progress->left = true;
@@ -283,9 +256,10 @@ void QuorumPlane::Connect(int n, int shard) {
   constexpr int64_t kDialAgainMs = 20;
   Node& node = nodes_[n];
   Flow& flow = node.flows[shard];
-  const Upstream& upstream = node.upstream;
-  const int p = upstream.node;
-  if (p < 0 || world_.now() < flow.dial_ms) return;
+  Upstream& upstream = node.upstream;
+  if (upstream.node < 0 || world_.now() < flow.dial_ms) return;
+  // A node whose disk was wiped cannot be found; it refuses flows as this node would.
+  const int found = world_.Find(upstream.id), p = upstream.node = found >= 0 ? found : n;
   flow.dial_ms = world_.now() + kDialAgainMs + static_cast<int64_t>(world_.random().Below(world_.faults.delay_max));
   const bus::TopologyPtr& theirs = world_.applied(p);
   if (!world_.Runs(p) || world_.IsCut(n, p) || world_.IsCut(p, n) || theirs == nullptr || following(p) ||
@@ -315,6 +289,7 @@ void QuorumPlane::Connect(int n, int shard) {
   log.records.resize(common);
   log.durable = log.syncing = std::min(log.durable, common);
   flow.sent = flow.received = common;
+  log.confirmed = true;
 }
 
 // The primary's side.
@@ -347,13 +322,14 @@ void QuorumPlane::Receive(int n, int shard) {
   Node& node = nodes_[n];
   Flow& flow = node.flows[shard];
   Log& log = node.logs[shard];
-  const bool stores = following(n);  // false only by kAnswersOldPrimary
+  const bool stores = node.upstream.node >= 0;  // false only by kAnswersOldPrimary
   if (!world_.IsCut(flow.primary, n)) {
     if (world_.Runs(flow.primary)) node.heard_ms = world_.now();
     if (flow.loaded_ms != 0) {
       if (world_.now() < flow.loaded_ms || !stores) return;
       flow.loaded_ms = 0;
       log.records = std::move(flow.snapshot);
+      log.confirmed = true;
       log.durable = log.syncing = flow.sent = flow.received = log.end();
     }
     const std::vector<Record>& source = nodes_[flow.primary].logs[shard].records;
@@ -374,12 +350,12 @@ void QuorumPlane::Receive(int n, int shard) {
 void QuorumPlane::Step() {
   for (int n = 0; n < world_.size(); ++n) {
     const bool runs = world_.Runs(n);
+    if (runs) StepRole(n);
     for (int shard = 0; shard < kStorageShards; ++shard) {
       Flow& flow = nodes_[n].flows[shard];
       if (flow.primary >= 0 && world_.life(flow.primary) != flow.primary_life) Disconnect(n, shard);
-      if (runs) Repair(n, shard);
       if (runs) Sync(&nodes_[n].logs[shard]);
-      if (runs) flow.primary < 0 ? Connect(n, shard) : Receive(n, shard);
+      if (runs && !Stalled(n, nodes_[n].upstream.node, shard)) flow.primary < 0 ? Connect(n, shard) : Receive(n, shard);
       if (flow.primary >= 0 && flow.loaded_ms == 0 && world_.Runs(flow.primary)) Send(n, shard);
     }
   }

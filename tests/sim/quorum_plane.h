@@ -1,20 +1,27 @@
 // The data plane under write-commit quorum, as node/shards and node/replication implement it: logs, flows,
-// confirmations and probes. A group that is not governed replicates asynchronously over the same flows.
+// confirmations and probes. A group that is not governed replicates asynchronously over the same flows. Roles are
+// decided by the real RoleMachine, which plane_roles.cc drives.
 #ifndef SKEIN_TESTS_SIM_QUORUM_PLANE_H_
 #define SKEIN_TESTS_SIM_QUORUM_PLANE_H_
 
 #include <array>
 #include <cstdint>
 #include <deque>
+#include <functional>
+#include <map>
 #include <memory>
 #include <string>
+#include <tuple>
 #include <vector>
 
+#include "node/replication/role/role_machine.h"
 #include "tests/sim/data_plane.h"
 #include "tests/sim/quorum_oracle.h"
 #include "tests/sim/quorum_plants.h"
 
 namespace skein::sim {
+
+namespace role = node::role;
 
 inline constexpr int kStorageShards = 2;
 inline int ShardOf(int part) { return part % kStorageShards; }
@@ -26,12 +33,18 @@ class QuorumPlane final : public DataPlane {
   QuorumPlane(World* world, int nodes, QuorumPlant plant);
 
   void Apply(int n, const bus::TopologyPtr& topology) override;
-  void Promote(int n, uint64_t epoch) override;
+  void Promote(int n, const bus::PromoteEffect& effect) override;
+  void Start(int n, const proto::NodeState* state) override;
   void Crash(int n) override;
   void Report(int n, bus::DataPlaneEvent* event) const override;
 
   // Syncs logs, and moves records, probes and confirmations.
   void Step();
+  // For so long, nothing reaches node `n` on its connections to `peer` for this storage shard. They stay open.
+  void Stall(int n, int peer, int shard, int64_t ms) { stalled_until_[{n, peer, shard}] = world_.now() + ms; }
+  void EndStalls() { stalled_until_.clear(); }
+  // Called when a node has won an election. It may change what the role machine is told.
+  std::function<void(int n, role::Promote*)> on_elected;
   // A replica tells its primary that it is shutting down.
   void SayGoodbye(int n);
   // The node must be down.
@@ -58,7 +71,7 @@ class QuorumPlane final : public DataPlane {
   bool deposed(int n) const { return nodes_[n].deposed; }
   // Grows whenever waiting replies can no longer be confirmed.
   uint32_t depositions(int n) const { return nodes_[n].depositions; }
-  bool following(int n) const { return nodes_[n].upstream.node >= 0; }
+  bool following(int n) const { return nodes_[n].machine == nullptr || nodes_[n].machine->role().following(); }
   bool connected(int n) const;
   // The ID that the node's present data has had in its present group; 0: none.
   uint64_t copy(int n) const { return nodes_[n].copy; }
@@ -69,14 +82,17 @@ class QuorumPlane final : public DataPlane {
     uint32_t id;                                        // logs with the same record are equal up to it
     std::array<Value, kParts / kStorageShards> values;  // of the storage shard, after it
     uint64_t epoch, reign;                              // see bus::LogTip
+    size_t reign_start;                                 // the index of the record that began the reign
+    uint64_t reign_epoch;
   };
   struct Log {
     std::vector<Record> records;
     size_t durable = 0, syncing = 0;
-    int64_t synced_ms = 0;  // when `syncing` is durable
-    size_t inherited = 0;   // the end at the start or promotion
-    size_t missing = 0;     // see node::SyncedOffsets
-    bool reigns = false;    // this process has begun a reign
+    int64_t synced_ms = 0;   // when `syncing` is durable
+    size_t inherited = 0;    // the end at the start or promotion
+    size_t missing = 0;      // see node::SyncedOffsets
+    bool reigns = false;     // this process has begun a reign
+    bool confirmed = false;  // see role::LocalLog
     size_t end() const { return records.size(); }
   };
   // See node::CopyProgress.
@@ -108,14 +124,18 @@ class QuorumPlane final : public DataPlane {
     int node = -1;
     std::string id;
     uint64_t term = 0, copy = 0;
-    bool operator==(const Upstream&) const = default;
   };
   struct Node {
     uint64_t folder = 0, copy = 0;
     std::string group;
     std::array<Log, kStorageShards> logs;
     bool damaged = false;
-    std::vector<std::string> repair_from;
+    std::unique_ptr<role::RoleMachine> machine;                     // null while the node is down
+    std::multimap<int64_t, role::Event> events;                     // by the time at which they reach the machine
+    std::vector<std::pair<std::string, role::Answered>> inquiries;  // with the ID of the peer
+    std::vector<uint64_t> opened;                                   // epochs that the engine has yet to hear of
+    role::Sources sources;
+    int64_t tick_ms = 0;
     // As a replica.
     Upstream upstream;
     std::array<Flow, kStorageShards> flows;
@@ -133,7 +153,7 @@ class QuorumPlane final : public DataPlane {
   Value ValueAt(int n, int part, size_t lsn) const;
   Record& Append(Log* log);
   void BeginReign(Log* log, uint64_t epoch);
-  void Repair(int n, int shard);
+  bool Stalled(int n, int peer, int shard) const;
   std::shared_ptr<Progress> FindProgress(int n, uint64_t term, uint64_t copy);
   bool Awaits(int n, const Progress& progress) const;
   void Follow(int n, Upstream upstream);
@@ -143,9 +163,20 @@ class QuorumPlane final : public DataPlane {
   void Receive(int n, int shard);
   void Sync(Log* log);
 
+  // plane_roles.cc
+  class Copy;
+  void Handle(int n, const role::Event& event);
+  void Do(int n, const role::Effect& effect);
+  void StepRole(int n);
+  bool Reaches(int n, int peer, int shard) const;
+  // Returns whether the peer has answered.
+  bool Inquire(int n, const std::string& peer_id, role::Answered answer);
+  void Fetch(int n, int shard, const role::Source& source);
+
   World& world_;
   const QuorumPlant plant_;
   std::vector<Node> nodes_;
+  std::map<std::tuple<int, int, int>, int64_t> stalled_until_;
   uint32_t next_record_ = 1;
   uint64_t full_syncs_ = 0;
 };

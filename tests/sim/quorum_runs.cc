@@ -256,7 +256,7 @@ class QuorumRun {
         Strike(OneOf({PickOwner(), PickReplica(), Below(world_.size())}));
       });
     }
-    switch (Below(9)) {
+    switch (Below(10)) {
       case 0:
       case 1:
         world_.Crash(n);
@@ -279,6 +279,12 @@ class QuorumRun {
         return;
       case 7:
         return RestartSoon(n);
+      case 8:
+        for (int other = 0; other < world_.size(); ++other) {
+          if (world_.Follows(other, n)) cluster_.plane().Stall(other, n, Below(kStorageShards), Below(4 * timeout()));
+          if (world_.Follows(n, other)) cluster_.plane().Stall(n, other, Below(kStorageShards), Below(4 * timeout()));
+        }
+        return;
       default:
         // Only the group is split, so its nodes compete for the same voters.
         for (int other = 0; other < world_.size(); ++other) {
@@ -447,6 +453,7 @@ class QuorumRun {
     healing_ = true;
     world_.faults = Faults();
     world_.Heal();
+    cluster_.plane().EndStalls();
     if (wiped_ >= 0) world_.Restart(wiped_, /*new_ip=*/Below(2) == 0, /*lose_disk=*/true);
     for (int n = 0; n < world_.size(); ++n) Revive(n);
     if (wiped_ >= 0) cluster_.Await("a wiped node has not rejoined", [&] { return Rejoin(); });

@@ -14,6 +14,7 @@
 #include <string>
 #include <thread>
 
+#include "tests/sim/failovers.h"
 #include "tests/sim/figures.h"
 #include "tests/sim/migrations.h"
 #include "tests/sim/orders.h"
@@ -42,6 +43,7 @@ DEFINE_bool(operators, false, "like --storms, with unequal timeouts and operator
 DEFINE_bool(starts, false, "with --rounds and --minutes: many new nodes at once; seeds from 2000000000 on are");
 DEFINE_bool(migrations, false, "with --rounds and --minutes: slots that move; seeds from 3000000000 on are");
 DEFINE_bool(quorum, false, "with --rounds, --minutes and --plant: write-commit quorum; seeds from 4000000000 on");
+DEFINE_bool(failovers, false, "with --rounds and --minutes: failovers after stalled flows; seeds from 5000000000 on");
 DEFINE_bool(orders, false,
             "every order in which the first messages of --nodes new nodes can come, of which --late are late");
 DEFINE_int32(late, 2, "with --orders");
@@ -56,7 +58,8 @@ namespace {
 
 int Replay(uint64_t seed) {
   if (seed >= kStarts) {
-    const Outcome out = seed >= kQuorumRuns   ? RunQuorum(seed)
+    const Outcome out = seed >= kFailovers    ? RunFailovers(seed)
+                        : seed >= kQuorumRuns ? RunQuorum(seed)
                         : seed >= kMigrations ? RunMigrations(seed)
                                               : RunStart(seed);
     std::printf("%s%s\n", out.trace.c_str(), out.failure.empty() ? "holds" : out.failure.c_str());
@@ -89,7 +92,8 @@ int Campaign() {
     for (;;) {
       uint64_t seed = next.fetch_add(FLAGS_stride);
       if (FLAGS_rounds > 0 ? seed >= FLAGS_seed + FLAGS_rounds * FLAGS_stride : minutes() >= FLAGS_minutes) return;
-      Outcome out = seed >= kQuorumRuns   ? RunQuorum(seed)
+      Outcome out = seed >= kFailovers    ? RunFailovers(seed)
+                    : seed >= kQuorumRuns ? RunQuorum(seed)
                     : seed >= kMigrations ? RunMigrations(seed)
                                           : RunScenario(seed, FLAGS_nodes);
       std::lock_guard lock(mutex);
@@ -188,6 +192,7 @@ int main(int argc, char** argv) {
   if (FLAGS_starts && FLAGS_seed < skein::sim::kStarts) FLAGS_seed += skein::sim::kStarts;
   if (FLAGS_migrations && FLAGS_seed < skein::sim::kMigrations) FLAGS_seed += skein::sim::kMigrations;
   if (FLAGS_quorum && FLAGS_seed < skein::sim::kQuorumRuns) FLAGS_seed += skein::sim::kQuorumRuns;
+  if (FLAGS_failovers && FLAGS_seed < skein::sim::kFailovers) FLAGS_seed += skein::sim::kFailovers;
   if (FLAGS_orders) return skein::sim::AllOrders();
   if (FLAGS_availability) return skein::sim::Availability(FLAGS_only, FLAGS_nodes, FLAGS_rounds, FLAGS_seed);
   if (FLAGS_calm) {

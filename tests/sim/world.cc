@@ -202,6 +202,7 @@ void World::Start(int n, bus::StatePtr state) {
   if (node.timeout_ms != 0) options.node_timeout_ms = node.timeout_ms;
   if (configure) configure(n, &options);
   if (plant == Plant::kSlowClock && n == 0) node.clock_ppm = -300000;
+  if (plane != nullptr) plane->Start(n, state.get());
   node.engine = bus::Engine::Create(options, std::move(state));
   node.up = true;
   node.next_inbound = 2;
@@ -434,7 +435,7 @@ void World::Do(int n, bus::Effect& effect) {
     notes_.emplace_back(n, std::move(note->text));
     if (notes_.size() > trace_lines) notes_.pop_front();
   } else if (auto* promote = std::get_if<bus::PromoteEffect>(&effect)) {
-    Promote(n, promote->epoch);
+    Promote(n, *promote);
   } else if (auto* freeze = std::get_if<bus::FreezeWritesEffect>(&effect)) {
     FreezeWrites(n, freeze->until_mono_ms);
   } else if (auto* resolve = std::get_if<bus::ResolveEffect>(&effect)) {

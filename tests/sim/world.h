@@ -131,6 +131,7 @@ class World {
   void Follow(int n);                            // a replica catches up now, and not with its next tick
   bool Runs(int n) const;                        // it is up, and neither frozen nor stalled
   const bus::TopologyPtr& applied(int n) const;  // the topology that it goes by; null: none yet
+  void Opened(int n, uint64_t epoch);            // it has carried out a PromoteEffect
   std::function<void(int replica, int primary)> on_replicated;
   // Slots that a node owns and does not serve.
   std::function<bus::SlotSet(int)> closed_slots;
@@ -232,8 +233,7 @@ class World {
   void PlaneStops(int n);
   void Publish(int n, bus::TopologyPtr topology);
   void Apply(int n, const bus::TopologyPtr& topology);
-  void Promote(int n, uint64_t epoch);
-  void Opened(int n, uint64_t epoch);
+  void Promote(int n, const bus::PromoteEffect& effect);
   void FreezeWrites(int n, int64_t until);
   void FeedPlane(int n);
   void Later(int n, int64_t ms, std::function<void()> run);  // in its data plane; waits while that is stalled

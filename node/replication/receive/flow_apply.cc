@@ -10,7 +10,6 @@
 #include "node/api/refusals.h"
 #include "node/replication/loop_replication.h"
 #include "node/replication/receive/flow_receiver.h"
-#include "node/replication/replica_control.h"
 #include "storage/base/kill_point.h"
 #include "storage/base/limits.h"
 #include "storage/follow/flows.h"

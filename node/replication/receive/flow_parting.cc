@@ -6,7 +6,6 @@
 #include "node/replication/loop_replication.h"
 #include "node/replication/receive/flow_receiver.h"
 #include "node/replication/recovery/discard_policy.h"
-#include "node/replication/replica_control.h"
 #include "storage/base/kill_point.h"
 #include "storage/follow/flows.h"
 
@@ -16,7 +15,8 @@ void FlowReceiver::Part(storage::Lsn lsn) {
   Disconnect();
   storage::Log* const log = host_->log();
   if (log == nullptr) return Fail("appendonly was switched off during the handshake");
-  const DiscardVerdict verdict = JudgeTruncation({.common = lsn, .end = log->end(), .catching_up = fetches_});
+  const DiscardVerdict verdict =
+      JudgeTruncation({.common = lsn, .end = log->end(), .catching_up = source_ && !source_->may_truncate});
   if (!verdict.allowed()) return Fail(verdict.refusal);
   if (loop_->node().data().flows()->Rewind(host_->shard(), lsn)) {
     LOG(INFO) << "shard " << host_->index << ": truncating the log to LSN " << lsn
@@ -61,7 +61,7 @@ void FlowReceiver::OnSetAside(uint64_t attempt, storage::Lsn lsn, const absl::St
 void FlowReceiver::Cut(storage::Lsn lsn, bool unsaved_records) {
   const absl::Status begun = loop_->node().data().flows()->CutTo(
       host_->shard(), lsn, [loop = loop_, host = host_, id = id_, attempt = attempt_, lsn](const absl::Status& status) {
-        loop->node().control().flow_status(host->index)->cutting.store(false);
+        loop->copy().flow_status(host->index)->cutting.store(false);
         loop->OnShardReplaced(*host);
         FlowReceiver* const r = loop->FindReceiver(id);
         if (r != nullptr) r->OnCut(attempt, lsn, status);
@@ -73,7 +73,7 @@ void FlowReceiver::Cut(storage::Lsn lsn, bool unsaved_records) {
   if (absl::IsUnavailable(begun)) return Fail(TextOf(begun), FlowDial::Reason::kNotReady);
   LOG(INFO) << "shard " << host_->index << ": the log cannot be truncated at LSN " << lsn << ": " << begun.message();
   if (JudgeTruncation({.common = lsn, .end = host_->end(), .unsaved_records = unsaved_records}).keep_files) {
-    loop_->node().control().file_keeper().Request();
+    loop_->copy().file_keeper().Request();
   }
   anew_ = true;
   Fail("the logs have diverged; a full synchronization follows");

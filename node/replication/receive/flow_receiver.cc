@@ -9,7 +9,6 @@
 #include "node/api/refusals.h"
 #include "node/replication/loop_replication.h"
 #include "node/replication/receive/redis_link.h"
-#include "node/replication/replica_control.h"
 #include "storage/base/kill_point.h"
 #include "storage/follow/flows.h"
 
@@ -24,15 +23,16 @@ constexpr int64_t kReadyPauseMs = 200;
 
 }  // namespace
 
-FlowReceiver::FlowReceiver(LoopReplication* loop, ShardHost* host, FlowStatus* status, uint64_t id, bool fetches)
-    : loop_(loop), host_(host), status_(status), id_(id), fetches_(fetches) {
+FlowReceiver::FlowReceiver(LoopReplication* loop, ShardHost* host, FlowStatus* status, uint64_t id,
+                           std::optional<role::Source> source)
+    : loop_(loop), host_(host), status_(status), id_(id), source_(std::move(source)) {
   status_->down_since_ms.store(loop_->now_mono_ms());
   status_->upstream_end.store(0);
   status_->whole.store(!host_->loading() && units().complete(host_->index));
 }
 
 FlowReceiver::~FlowReceiver() {
-  loop_->node().control().origins().SetRefusing(host_->index, false);
+  loop_->copy().origins().SetRefusing(host_->index, false);
   status_->stopped.store(false);
   Disconnect();
   loop_->exports().SetUpstream(host_->index, 0);
@@ -53,7 +53,7 @@ void FlowReceiver::SetState(FlowState state) {
   shown_ = state;
   status_->state.store(state);
   NoteOrigin();
-  if (changed) loop_->node().control().OnFlowChanged();
+  if (changed) loop_->events().OnFlowChanged();
 }
 
 std::optional<FlowClient> FlowReceiver::Client() const {
@@ -152,7 +152,7 @@ void FlowReceiver::Dial() {
     return;
   }
   if (const ShardGuard guard(loop_->locks(), host_, ShardGuard::Mode::kWait); guard) {
-    loop_->node().control().origins().NoteKeys(*host_->shard());
+    loop_->copy().origins().NoteKeys(*host_->shard());
   }
   heard_ms_ = loop_->now_mono_ms();
   step_ = Step::kDial;
@@ -195,7 +195,7 @@ void FlowReceiver::Stop(const std::string& why) {
 }
 
 LogsyncRequest FlowReceiver::Request() {
-  LogsyncRequest r = loop_->node().control().Request(host_->index);
+  LogsyncRequest r = NewRequest(loop_->node(), host_->index);
   const storage::Log* const log = host_->log();
   if (inquiry_shards_ != 0) {
     r.kind = LogsyncRequest::Kind::kAsk;
@@ -241,7 +241,7 @@ void FlowReceiver::OnAnswered(FlowDial::Answered answered) {
   const bool continues = answer.kind == LogsyncAnswer::Kind::kContinue;
   status_->heard_ms.store(continues ? heard_ms_ : -1, std::memory_order_relaxed);
   if (!continues && !fetches_) {
-    loop_->node().control().origins().SetOutdated(host_->index, related ? answer.common : host_->end());
+    loop_->copy().origins().SetOutdated(host_->index, related ? answer.common : host_->end());
   }
   primary_run_id_ = answer.primary_id;
   loop_->exports().SetUpstream(host_->index, answer.version < kCommitFlowVersion ? ExportGate::kAll : 0);

@@ -18,6 +18,7 @@
 #include "node/replication/receive/snapshot_fetch.h"
 #include "node/replication/recovery/data_origin.h"
 #include "node/replication/replication.h"
+#include "node/replication/role/role_messages.h"
 #include "node/replication/wire/flow_channel.h"
 #include "node/replication/wire/flow_dial.h"
 #include "node/replication/wire/flow_frame.h"
@@ -54,8 +55,9 @@ struct FlowStatus {
 
 class FlowReceiver {
  public:
-  // `fetches`: it takes what it lacks and cuts nothing off.
-  FlowReceiver(LoopReplication* loop, ShardHost* host, FlowStatus* status, uint64_t id, bool fetches = false);
+  // With a `source`, it fetches missing records from a node that is not its primary.
+  FlowReceiver(LoopReplication* loop, ShardHost* host, FlowStatus* status, uint64_t id,
+               std::optional<role::Source> source = std::nullopt);
   ~FlowReceiver();
   FlowReceiver(const FlowReceiver&) = delete;
   FlowReceiver& operator=(const FlowReceiver&) = delete;
@@ -80,6 +82,7 @@ class FlowReceiver {
   void SayGoodbye();
   uint64_t id() const { return id_; }
   uint32_t shard() const;
+  const std::optional<role::Source>& source() const { return source_; }
 
   // The log has been cut, or could not be.
   void OnCut(uint64_t attempt, storage::Lsn lsn, const absl::Status& status);
@@ -170,7 +173,8 @@ class FlowReceiver {
   ShardHost* const host_;
   FlowStatus* const status_;
   const uint64_t id_;
-  const bool fetches_;
+  const std::optional<role::Source> source_;
+  const bool fetches_ = source_.has_value();
   Upstream upstream_;
   std::string primary_run_id_;          // from the last answer
   std::string vetted_run_id_;           // the primary process that may replace the data

@@ -9,7 +9,6 @@
 #include "node/api/refusals.h"
 #include "node/replication/loop_replication.h"
 #include "node/replication/receive/flow_receiver.h"
-#include "node/replication/replica_control.h"
 
 namespace skein::node {
 namespace {
@@ -18,10 +17,10 @@ constexpr char kSyncFailed[] = "the full synchronization has failed: ";
 
 }  // namespace
 
-FullSync& FlowReceiver::full_sync() const { return loop_->node().control().full_sync(); }
+FullSync& FlowReceiver::full_sync() const { return loop_->copy().full_sync(); }
 
 FullSync::Offer FlowReceiver::Offer() const {
-  FullSync::Offer offer{.shard = host_->index, .staging = full_sync().StagingOf(host_->index, fetches_, unrelated_)};
+  FullSync::Offer offer{.shard = host_->index, .staging = full_sync().StagingOf(host_->index, source_, unrelated_)};
   if (!fetches_) offer.origin = {upstream_.shard_id, upstream_.id, primary_run_id_, {}};
   return offer;
 }
@@ -84,7 +83,7 @@ void FlowReceiver::OnShape(const LogsyncAnswer& answer) {
   if (host_->index != 0) return;  // one flow acts for the node
   FullSync::Offer offer = Offer();
   offer.shape = {answer.shards, std::max(answer.databases, loop_->config().databases)};
-  if (offer.staging == Staging::kFlushFirst) return loop_->node().control().OnOtherShape(upstream_, *offer.shape);
+  if (offer.staging == Staging::kFlushFirst) return loop_->events().OnOtherShape(upstream_, *offer.shape);
   LOG(INFO) << "full synchronization with " << upstream_.host << ":" << upstream_.port << ": " << what;
   step_ = Step::kOtherShape;
   SetState(FlowState::kSync);

@@ -6,19 +6,18 @@
 #include "node/replication/loop_replication.h"
 #include "node/replication/receive/flow_receiver.h"
 #include "node/replication/recovery/discard_policy.h"
-#include "node/replication/replica_control.h"
 
 namespace skein::node {
 
 void FlowReceiver::NoteOrigin() {
   if (fetches_ || shown_ != FlowState::kConnected || !Follows()) return;
-  OriginBoard& origins = loop_->node().control().origins();
+  OriginBoard& origins = loop_->copy().origins();
   origins.Set(host_->index,
               {upstream_.shard_id, upstream_.id, primary_run_id_, host_->log()->history(), heard_ms_, changed_ms_});
 }
 
 DataOrigin FlowReceiver::Origin() const {
-  if (!fetches_) return loop_->node().control().origins().Of(host_->index);
+  if (!fetches_) return loop_->copy().origins().Of(host_->index);
   // A primary that fetches from a replica needs the same protection: the replica may have restarted since it answered.
   const storage::Log* const log = host_->log();
   if (log == nullptr || log->history().empty()) return {};
@@ -52,10 +51,9 @@ void FlowReceiver::OnInquiryAnswered(const LogsyncAnswer& answer) {
 }
 
 bool FlowReceiver::Vet(Replacement relation, const LogsyncAnswer& answer) {
-  ReplicaControl& control = loop_->node().control();
-  OriginBoard& origins = control.origins();
+  OriginBoard& origins = loop_->copy().origins();
   const DiscardVerdict verdict = JudgeFullSync({relation, origins.has_keys(), origins.shard_has_slots()});
-  if (verdict.keep_files) control.file_keeper().Request();
+  if (verdict.keep_files) loop_->copy().file_keeper().Request();
   if (!verdict.allowed()) {
     origins.SetRefusing(host_->index, !fetches_, answer.snapshot_ms);
     Fail(verdict.refusal);

@@ -9,7 +9,6 @@
 
 #include "glog/logging.h"
 #include "node/replication/loop_replication.h"
-#include "node/replication/replica_control.h"
 #include "node/util/clock.h"
 #include "storage/base/kill_point.h"
 #include "storage/follow/flows.h"
@@ -41,7 +40,7 @@ FullSync::Transfer::~Transfer() {
 }
 
 void FullSync::Transfer::Feed(std::string_view bytes) {
-  FlowStatus* const status = sync_->node_->control().flow_status(part_->offer.shape ? 0 : part_->offer.shard);
+  FlowStatus* const status = sync_->copy_->flow_status(part_->offer.shape ? 0 : part_->offer.shard);
   status->synced_bytes.fetch_add(bytes.size(), std::memory_order_relaxed);
   status->sync_io_ms.store(ReadMonoMs(), std::memory_order_relaxed);
   part_->intake.Feed(std::string(bytes));
@@ -68,17 +67,19 @@ uint32_t FullSync::Transfer::stream_db() const {
   return part_->stream_db;
 }
 
-Staging FullSync::StagingOf(uint32_t shard, bool fetches, bool unrelated) const {
+Staging FullSync::StagingOf(uint32_t shard, const std::optional<role::Source>& source, bool unrelated) const {
+  const bool fetches = source.has_value();
   const ConfigPtr config = node_->config();
-  const OriginBoard& origins = node_->control().origins();
+  const OriginBoard& origins = copy_->origins();
   const bool stranger = !origins.Of(shard).known() || origins.foreign(shard);
   return ChooseStaging({.diskless_load = config->repl_diskless_load,
                         .has_keys = origins.has_keys(),
-                        .whole = node_->control().flow_status(shard)->whole.load(),
+                        .whole = copy_->flow_status(shard)->whole.load(),
                         .lacks_shard_data = fetches || (config->cluster_enabled && stranger),
                         .appendonly = config->appendonly,
                         .shortage = fallback_.shortage(),
-                        .may_be_last_copy = fetches || unrelated || origins.refusing()});
+                        .may_be_last_copy = fetches || unrelated || origins.refusing(),
+                        .abandonable = fetches && source->abandonable});
 }
 
 absl::StatusOr<std::unique_ptr<FullSync::Transfer>> FullSync::Begin(LoopReplication& loop, const Offer& offer) {
@@ -90,7 +91,7 @@ absl::StatusOr<std::unique_ptr<FullSync::Transfer>> FullSync::Begin(LoopReplicat
   options.data.databases = offer.shape ? offer.shape->databases : node_->data().databases();
   const auto part =
       std::make_shared<Part>(offer, options.data.shards, loop.index(), [this, index = loop.index()] { Wake(index); });
-  FlowStatus* const status = node_->control().flow_status(offer.shape ? 0 : offer.shard);
+  FlowStatus* const status = copy_->flow_status(offer.shape ? 0 : offer.shard);
   {
     const storage::MutexLock lock(&mutex_);
     if (!arrived()) DropOthers(offer.origin.run_id);
@@ -227,7 +228,7 @@ bool FullSync::loads_aside() const {
 // ---- Installing
 
 void FullSync::Commit() {
-  if (!node_->control().accepts_snapshots()) return Cancel();
+  if (!role_->get()->accepts_snapshots()) return Cancel();
   std::optional<DataShape> shape;
   {
     const storage::MutexLock lock(&mutex_);
@@ -238,7 +239,7 @@ void FullSync::Commit() {
   storage::KillPoint("reload.all-staged");
   LOG(INFO) << "the primary's snapshots have arrived and are verified; loading them";
   if (!shape) return Install();
-  if (!node_->control().Reshape(*shape)) OnInstalled(absl::UnavailableError("the data set cannot be exchanged now"));
+  if (!events_->OnOtherShapeStaged(*shape)) OnInstalled(absl::UnavailableError("the data set cannot be exchanged now"));
 }
 
 void FullSync::OnReshaped(const absl::Status& status) {
@@ -260,11 +261,11 @@ void FullSync::Install() {
     }
   }
   storage::Flows::InstallCallbacks callbacks;
-  callbacks.before = [this] { node_->control().KeepFilesIfRequested(); };
+  callbacks.before = [this] { copy_->file_keeper().KeepIfRequested(node_->DataOptions(*node_->config())); };
   callbacks.changed = [this, origins = std::move(origins)](storage::Shard& shard, bool replaced) {
     if (replaced) {
-      node_->control().origins().Set(shard.index(), origins.at(shard.index()));
-      node_->control().origins().NoteKeys(shard);
+      copy_->origins().Set(shard.index(), origins.at(shard.index()));
+      copy_->origins().NoteKeys(shard);
       LOG(INFO) << "shard " << shard.index() << ": full synchronization done, at LSN " << shard.log()->end();
     }
     OnShardChanged(shard);

@@ -19,6 +19,7 @@
 #include "node/replication/recovery/data_origin.h"
 #include "node/replication/recovery/discard_policy.h"
 #include "node/replication/replication.h"
+#include "node/replication/role/role_messages.h"
 #include "storage/base/mutex.h"
 #include "storage/follow/staged_load.h"
 #include "storage/follow/worker_threads.h"
@@ -26,8 +27,11 @@
 
 namespace skein::node {
 
+class FlowEvents;
+class LocalCopy;
 class LoopReplication;
 class ReplicationHost;
+class RoleStatus;
 
 class FullSync {
   struct Part;
@@ -66,11 +70,12 @@ class FullSync {
     const std::shared_ptr<Part> part_;
   };
 
-  explicit FullSync(ReplicationHost* node) : node_(node) {}
+  FullSync(ReplicationHost* node, LocalCopy* copy, const RoleStatus* role, FlowEvents* events)
+      : node_(node), copy_(copy), role_(role), events_(events) {}
   ~FullSync() { Stop(); }
 
-  // `fetches`: see FlowReceiver. `unrelated`: the primary may lack this node's keys.
-  Staging StagingOf(uint32_t shard, bool fetches, bool unrelated) const;
+  // `source`: see FlowReceiver. `unrelated`: the primary may lack this node's keys.
+  Staging StagingOf(uint32_t shard, const std::optional<role::Source>& source, bool unrelated) const;
   // On `loop`, which is the storage shard's home unless the offer has another shape.
   absl::StatusOr<std::unique_ptr<Transfer>> Begin(LoopReplication& loop, const Offer& offer);
   // The storage shard needs no snapshot from the process `run_id`. Nothing: that is no longer known.
@@ -110,6 +115,9 @@ class FullSync {
   void OnShardChanged(const storage::Shard& shard) const;
 
   ReplicationHost* const node_;
+  LocalCopy* const copy_;
+  const RoleStatus* const role_;
+  FlowEvents* const events_;
   storage::WorkerThreads threads_;
   StagingFallback fallback_;
   std::atomic<FullSyncPhase> phase_{FullSyncPhase::kNone};  // changed with the lock

@@ -8,7 +8,6 @@
 #include "glog/logging.h"
 #include "node/config/start.h"
 #include "node/replication/loop_replication.h"
-#include "node/replication/replica_control.h"
 #include "storage/base/kill_point.h"
 
 namespace skein::node {
@@ -73,7 +72,7 @@ absl::Status ShapeChange::Change(DataShape shape) {
   // Twice: what loops had sent each other before they knew has come, and what answers it.
   for (int i = 0; i < 2; ++i) node_->OnAllLoops([](LoopReplication&) {});
 
-  node_->control().KeepFilesIfRequested();
+  files_->KeepIfRequested(node_->DataOptions(*node_->config()));
   const std::shared_ptr<storage::FileLock> lock = before->lock();
   absl::StatusOr<std::unique_ptr<storage::DataSet>> next = absl::UnavailableError("");
   bool append_only = node_->config()->appendonly;

@@ -23,6 +23,7 @@
 
 namespace skein::node {
 
+class FileKeeper;
 class ReplicationHost;
 
 class ShapeChange {
@@ -30,7 +31,7 @@ class ShapeChange {
   // On the thread that has made the change: it has been made, or nothing has changed, and why.
   using Done = std::function<void(const absl::Status&)>;
 
-  explicit ShapeChange(ReplicationHost* node) : node_(node) {}
+  ShapeChange(ReplicationHost* node, FileKeeper* files) : node_(node), files_(files) {}
   ~ShapeChange() { Stop(); }
   ShapeChange(const ShapeChange&) = delete;
   ShapeChange& operator=(const ShapeChange&) = delete;
@@ -48,6 +49,7 @@ class ShapeChange {
   bool Pause(int64_t ms);
 
   ReplicationHost* const node_;
+  FileKeeper* const files_;
   std::mutex mutex_;
   std::condition_variable changed_;
   bool stopping_ = false;

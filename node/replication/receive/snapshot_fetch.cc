@@ -7,14 +7,13 @@
 #include <utility>
 
 #include "node/replication/loop_replication.h"
-#include "node/replication/replica_control.h"
 #include "node/replication/wire/flow_frame.h"
 
 namespace skein::node {
 
 SnapshotFetch::SnapshotFetch(LoopReplication* loop, const Upstream& upstream, FullSync::Offer offer)
     : loop_(loop), offer_(std::move(offer)), heard_ms_(loop->now_mono_ms()) {
-  LogsyncRequest request = loop_->node().control().Request(offer_.shard);
+  LogsyncRequest request = NewRequest(loop_->node(), offer_.shard);
   request.kind = LogsyncRequest::Kind::kPart;
   request.shards = offer_.shape->shards;
   request.databases = offer_.shape->databases;
@@ -40,7 +39,7 @@ void SnapshotFetch::OnAnswered(FlowDial::Answered answered) {
   if (answered.answer.kind != LogsyncAnswer::Kind::kFull || answered.answer.primary_id != offer_.origin.run_id) {
     return Close("the primary has restarted or changed its number of storage shards");
   }
-  absl::StatusOr<std::unique_ptr<FullSync::Transfer>> begun = loop_->node().control().full_sync().Begin(*loop_, offer_);
+  absl::StatusOr<std::unique_ptr<FullSync::Transfer>> begun = loop_->copy().full_sync().Begin(*loop_, offer_);
   if (!begun.ok()) return Close(std::string(begun.status().message()));
   transfer_ = *std::move(begun);
   channel_ = std::move(answered.channel);

@@ -1,14 +1,25 @@
 #include "node/replication/recovery/data_origin.h"
 
 #include <algorithm>
+#include <cstring>
+
+#include "storage/log/position.h"
 
 namespace skein::node {
-namespace {
 
-// 0, unless a primary started this history without its replicas' data (HomeShards::BeginReigns).
-uint64_t FirstEpoch(const std::vector<storage::Reign>& history) { return history.empty() ? 0 : history.front().epoch; }
-
-}  // namespace
+bus::copies::LogVersion VersionOf(const std::vector<storage::Reign>& history, storage::Lsn end) {
+  // An idle primary appends only its reign record and one time record, which has no body.
+  static const size_t kIdleBytes = storage::EncodeReignRecord({}, 0).size() + storage::kRecordHeaderSize;
+  bus::copies::LogVersion version{.first_epoch = history.empty() ? 0 : history.front().epoch};
+  for (auto reign = history.rbegin(); reign != history.rend(); end = reign++->first_lsn) {
+    bus::copies::LogVersion::Reign& added = version.reigns.emplace_back();
+    std::memcpy(&added.id, reign->id.data(), sizeof added.id);
+    added.bytes = end - std::min(end, reign->first_lsn);
+    // Neither restarting nor starting from outdated files gives a primary precedence.
+    added.epoch = added.bytes <= kIdleBytes || storage::IsRestored(*reign) ? 0 : reign->epoch;
+  }
+  return version;
+}
 
 std::optional<Replacement> JudgeByIdentity(const DataOrigin& origin, const Upstream& primary,
                                            const std::string& run_id) {
@@ -22,11 +33,12 @@ std::optional<Replacement> JudgeByIdentity(const DataOrigin& origin, const Upstr
 
 Replacement JudgeByHistory(const DataOrigin& origin, const Upstream& primary,
                            const std::vector<storage::Reign>& history) {
-  if (std::ranges::find_first_of(origin.history, history) != origin.history.end()) return Replacement::kSameData;
+  const bus::copies::LogVersion own = VersionOf(origin.history, 0), offered = VersionOf(history, 0);
+  if (SurplusOf(offered, own).has_value()) return Replacement::kSameData;
   if (origin.primary_id == primary.id) return Replacement::kLastCopy;
   // A successor is followed, unless its data descends from a later loss. This is asymmetric, so two nodes with
   // unrelated data never take over from each other in turn.
-  return FirstEpoch(history) > FirstEpoch(origin.history) ? Replacement::kLastCopy : Replacement::kUnrelated;
+  return BeganAfterLoss(offered, own) ? Replacement::kLastCopy : Replacement::kUnrelated;
 }
 
 }  // namespace skein::node

@@ -7,10 +7,14 @@
 #include <string>
 #include <vector>
 
+#include "bus/copies/log_version.h"
 #include "node/replication/replication.h"
 #include "storage/log/record.h"
 
 namespace skein::node {
+
+// The version of a log with this history that ends at `end`.
+bus::copies::LogVersion VersionOf(const std::vector<storage::Reign>& history, storage::Lsn end);
 
 struct DataOrigin {
   std::string shard_id;    // as in CLUSTER MYSHARDID; empty outside a cluster

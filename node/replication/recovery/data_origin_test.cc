@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "node/replication/recovery/origin_file.h"
+#include "storage/log/position.h"
 
 namespace skein::node {
 namespace {
@@ -37,6 +38,16 @@ TEST(DataOrigin, BetweenUnrelatedMembersTheOlderHistoryWins) {
   EXPECT_EQ(JudgeByHistory(original, successor, emptied.history), Replacement::kLastCopy);
   EXPECT_EQ(JudgeByHistory(emptied, successor, original.history), Replacement::kUnrelated);
   EXPECT_EQ(JudgeByHistory(original, successor, SampleOrigin(0).history), Replacement::kUnrelated);
+}
+
+TEST(VersionOf, OnlyTheWritesOfALaterPrimaryHavePrecedence) {
+  using bus::copies::Relation;
+  const storage::Reign first = storage::NewReign(1, 0), later = storage::NewReign(7, 500);
+  const bus::copies::LogVersion own = VersionOf({first}, 800);
+  EXPECT_EQ(Compare(VersionOf({first}, 900), own), Relation::kExtends);
+  EXPECT_EQ(Compare(VersionOf({first, later}, 700), own), Relation::kSupersedes);
+  EXPECT_EQ(Compare(VersionOf({first, later}, 500 + EncodeReignRecord(later, 0).size()), own), Relation::kDiverges);
+  EXPECT_EQ(Compare(VersionOf({first, storage::NewRestoredReign(7, 500)}, 700), own), Relation::kDiverges);
 }
 
 TEST(OriginFile, PreservesTheAgeAcrossAReboot) {

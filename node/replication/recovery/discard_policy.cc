@@ -22,11 +22,10 @@ bool MayFallBackToMemory(std::string_view diskless_load, bool appendonly) {
 }
 
 Staging ChooseStaging(const StagingFacts& facts) {
-  if (!facts.whole || facts.diskless_load == "flushdb" || facts.diskless_load == "flush-before-load") {
-    return Staging::kFlushFirst;
-  }
+  const bool flushes = facts.diskless_load == "flushdb" || facts.diskless_load == "flush-before-load";
+  if (!facts.whole || (flushes && !facts.abandonable)) return Staging::kFlushFirst;
   // If the transfer breaks off, such a node must not pass for a copy of an empty shard.
-  if (!facts.has_keys) return facts.lacks_shard_data ? Staging::kFlushFirst : Staging::kMemory;
+  if (!facts.has_keys) return facts.lacks_shard_data && !facts.abandonable ? Staging::kFlushFirst : Staging::kMemory;
   if (MayFallBackToMemory(facts.diskless_load, facts.appendonly)) {
     if (facts.shortage == Shortage::kDisk) return Staging::kMemory;
     if (facts.shortage == Shortage::kMemory && !facts.may_be_last_copy) return Staging::kFlushFirst;

@@ -29,7 +29,7 @@ DiscardVerdict JudgeFullSync(const SyncFacts& facts);
 // The primary's log diverges from this node's at `common`.
 struct TruncationFacts {
   storage::Lsn common = 0, end = 0;
-  bool catching_up = false;      // this node is a restarted primary, and the other log is its replica's
+  bool catching_up = false;      // the other log is a replica's, and not known to supersede this one
   bool unsaved_records = false;  // a rewrite has absorbed divergent records, so lost-records-*.aof lacks them
 };
 DiscardVerdict JudgeTruncation(const TruncationFacts& facts);
@@ -50,6 +50,7 @@ struct StagingFacts {
   bool appendonly = false;
   Shortage shortage = Shortage::kNone;
   bool may_be_last_copy = true;  // the primary's data is not known to descend from this node's
+  bool abandonable = false;      // an elected node, which serves its own data if the snapshot does not arrive in time
 };
 // Whether memory may stand in for a disk that cannot take the snapshot. An AOF needs it as its base file.
 bool MayFallBackToMemory(std::string_view diskless_load, bool appendonly);

@@ -4,7 +4,6 @@
 
 #include "glog/logging.h"
 #include "node/replication/loop_replication.h"
-#include "node/replication/replica_control.h"
 
 namespace skein::node {
 namespace {
@@ -15,13 +14,8 @@ constexpr int64_t kAnswerPatienceMs = 2000;
 
 }  // namespace
 
-FlowInquiry::FlowInquiry(LoopReplication* loop, uint32_t shard, Upstream peer, Done done,
-                         std::function<void(DataShape)> other_shape)
-    : loop_(loop),
-      shard_(shard),
-      peer_(std::move(peer)),
-      done_(std::move(done)),
-      other_shape_(std::move(other_shape)) {}
+FlowInquiry::FlowInquiry(LoopReplication* loop, Upstream peer, role::Answered answer)
+    : loop_(loop), peer_(std::move(peer)), answer_(std::move(answer)) {}
 
 void FlowInquiry::Begin() {
   begun_ms_ = loop_->now_mono_ms();
@@ -35,18 +29,19 @@ void FlowInquiry::Begin() {
 }
 
 LogsyncRequest FlowInquiry::Request() const {
-  LogsyncRequest r = loop_->node().control().Request(shard_);
+  LogsyncRequest r = NewRequest(loop_->node(), answer_.shard);
   r.kind = LogsyncRequest::Kind::kAsk;
   return r;
 }
 
 void FlowInquiry::OnFailed(const std::string& why) {
   if (why != error_) {
-    LOG(INFO) << "shard " << shard_ << ": asking " << peer_.host << ":" << peer_.port << ": " << why;
+    LOG(INFO) << "shard " << answer_.shard << ": asking " << peer_.host << ":" << peer_.port << ": " << why;
   }
   error_ = why;
   dial_.reset();
   next_ms_ = loop_->now_mono_ms() + kPauseMs;
+  loop_->events().OnAnswer(answer_);
 }
 
 void FlowInquiry::OnAnswered(FlowDial::Answered answered) {
@@ -55,20 +50,18 @@ void FlowInquiry::OnAnswered(FlowDial::Answered answered) {
     const DataShape shape{a.shards, a.databases};
     OnFailed("its data set has " + std::to_string(shape.shards) + " shards and " + std::to_string(shape.databases) +
              " databases");
-    return other_shape_(shape);
+    return loop_->events().OnOtherShape(peer_, shape);
   }
   if (a.kind != LogsyncAnswer::Kind::kKnows) return OnFailed("unexpected reply to LOGSYNC");
   dial_.reset();
-  const Done done = std::exchange(done_, nullptr);
-  // An RDB file without a position can be compared only by its time.
-  const bool older = a.snapshot_ms != 0 && loop_->node().ShardEnd(shard_) == 0 &&
-                     a.snapshot_ms <= loop_->node().control().origins().loaded_snapshot_ms();
-  if (older) return done({}, std::move(a.follows));
-  done({.end = a.end, .history = std::move(a.history), .from_snapshot = a.snapshot_ms != 0}, std::move(a.follows));
+  answer_.log = VersionOf(a.history, a.end);
+  answer_.follows = std::move(a.follows);
+  answer_.snapshot_ms = a.snapshot_ms;
+  loop_->events().OnAnswer(answer_);
 }
 
 void FlowInquiry::Tick() {
-  if (done_ == nullptr) return;
+  if (answer_.log.has_value()) return;
   const int64_t now = loop_->now_mono_ms();
   if (dial_ != nullptr && now - begun_ms_ > kAnswerPatienceMs) {
     dial_.reset();

@@ -4,35 +4,31 @@
 
 #include <cstdint>
 #include <mutex>
-#include <optional>
 #include <string>
-
-#include "bus/api/topology.h"
 
 namespace skein::node {
 
+class LocalCopy;
 class ReplicationHost;
 
 class LostDataFailover {
  public:
-  explicit LostDataFailover(ReplicationHost* node) : node_(node) {}
+  LostDataFailover(ReplicationHost* node, LocalCopy* copy) : node_(node), copy_(copy) {}
 
-  // Loop 0, on every tick. `needed`: this replica refuses its primary's data.
-  void Tick(bool needed);
+  // Loop 0, on every tick. Whichever replica wins fetches what the others have beyond it.
+  void Tick();
   // Any thread. What happens next, or what the operator has to do; empty while no failover is needed.
   std::string status() const;
 
  private:
   // Empty if this replica may take over.
   std::string Obstacle() const;
-  // How many other replicas of the primary have a longer log, and so go first.
-  int64_t Rank(const bus::Topology& topology) const;
   // Loop 0. `obstacle` is empty if the failover proceeds.
   void Report(const std::string& obstacle);
 
   ReplicationHost* const node_;
-  std::optional<int64_t> since_ms_;  // CLOCK_MONOTONIC; when the failover became necessary
-  int64_t next_ms_ = 0;
+  LocalCopy* const copy_;
+  int64_t next_ms_ = 0;  // CLOCK_MONOTONIC; 0 while no failover is needed
   mutable std::mutex mutex_;
   std::string status_;
 };

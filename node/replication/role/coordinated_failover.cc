@@ -8,7 +8,6 @@
 #include "node/api/refusals.h"
 #include "node/config/text.h"
 #include "node/replication/loop_replication.h"
-#include "node/replication/replica_control.h"
 
 namespace skein::node {
 namespace {
@@ -39,8 +38,8 @@ absl::Status CoordinatedFailover::Check(const FailoverRequest& request) const {
   const auto refuse = [](const char* message) { return absl::FailedPreconditionError(message); };
   if (stopped_) return refuse("ERR FAILOVER is not possible during a shutdown.");
   if (state() != FailoverState::kNone) return refuse("ERR FAILOVER already in progress.");
-  if (node_->control().following()) return refuse("ERR FAILOVER is not valid when server is a replica.");
-  std::vector<AckBoard::View> replicas = node_->control().board().Look();
+  if (node_->replication()->following()) return refuse("ERR FAILOVER is not valid when server is a replica.");
+  std::vector<AckBoard::View> replicas = node_->shards().acks().Look();
   if (replicas.empty()) return refuse("ERR FAILOVER requires connected replicas.");
   if (request.force && (request.timeout_ms == 0 || !request.target)) {
     return refuse("ERR FAILOVER with force option requires both a timeout and target HOST and IP.");
@@ -60,7 +59,7 @@ void CoordinatedFailover::Start(const FailoverRequest& request, const Done& done
   LOG(INFO) << "FAILOVER: pausing writes until a replica has caught up";
   attempt_ = std::make_shared<Attempt>(Attempt{.request = request, .began_ms = ReadMonoMs()});
   state_.store(FailoverState::kWaitingForSync, std::memory_order_release);
-  node_->control().Freeze(INT64_MAX, [this, done, started = std::weak_ptr(attempt_)](std::vector<uint64_t> ends) {
+  node_->replication()->Freeze(INT64_MAX, [this, done, started = std::weak_ptr(attempt_)](std::vector<uint64_t> ends) {
     done(absl::OkStatus());
     if (started.expired()) return;
     attempt_->end = ends.front();
@@ -74,7 +73,7 @@ void CoordinatedFailover::Advance() {
   const FailoverRequest& request = attempt_->request;
   // CONFIG SET appendonly may have replaced the log since the pause began.
   attempt_->end = std::max(*attempt_->end, node_->ShardEnd(0));
-  const std::vector<AckBoard::View> replicas = node_->control().board().Look();
+  const std::vector<AckBoard::View> replicas = node_->shards().acks().Look();
   const auto ready = std::ranges::find_if(replicas, [&](const AckBoard::View& replica) {
     return IsFailoverTarget(request, replica) && !replica.anonymous && IsOnline(replica) &&
            replica.shards.front().received >= *attempt_->end;
@@ -99,7 +98,7 @@ void CoordinatedFailover::Advance() {
 void CoordinatedFailover::Dial() {
   FlowDial::Callbacks callbacks;
   callbacks.request = [this] {
-    LogsyncRequest request = node_->control().Request(0);
+    LogsyncRequest request = NewRequest(*node_, 0);
     request.kind = LogsyncRequest::Kind::kFailover;
     request.end = attempt_->forced ? 0 : *attempt_->end;
     ++attempt_->unanswered;
@@ -126,7 +125,7 @@ void CoordinatedFailover::Tick() {
   constexpr int64_t kRetryMs = 1000;
   if (attempt_ == nullptr) return;
   // By a REPLICAOF that was accepted just before the failover began.
-  if (node_->control().following()) return Abort("this node has become a replica");
+  if (node_->replication()->following()) return Abort("this node has become a replica");
   if (state() == FailoverState::kWaitingForSync) return Advance();
   const int64_t waited_ms = ReadMonoMs() - attempt_->dialled_ms;
   if (attempt_->dial == nullptr) {
@@ -142,7 +141,7 @@ void CoordinatedFailover::FollowTarget() {
   const Upstream target = std::exchange(attempt_, nullptr)->target;
   LOG(INFO) << "FAILOVER: " << target.host << ":" << target.port << " has taken over";
   node_->NoteReplicaOf({target.host, std::to_string(target.port)});
-  node_->control().Follow(target);
+  node_->replication()->Follow(target);
   // Queued behind Follow, so that every loop rejects writes before the paused clients continue.
   node_->Post(0, [this](LoopReplication&) { ResumeWrites(); });
 }
@@ -154,7 +153,7 @@ void CoordinatedFailover::Abort(std::string_view why) {
 }
 
 void CoordinatedFailover::ResumeWrites() {
-  node_->control().Unfreeze();
+  node_->replication()->Unfreeze();
   state_.store(FailoverState::kNone, std::memory_order_release);
 }
 
@@ -183,23 +182,23 @@ void CoordinatedFailover::AnswerPrimary(Call& call, const LogsyncRequest& reques
 void CoordinatedFailover::TakeOver(const LogsyncRequest& request, const Done& done) {
   const auto refuse = [&done](const char* why) { done(absl::FailedPreconditionError(why)); };
   if (stopped_ || node_->starting()) return refuse("the failover target is starting or stopping");
-  ReplicaControl& control = node_->control();
-  const ReplicationInfo info = control.Info();
+  Replication& replication = *node_->replication();
+  const ReplicationInfo info = replication.Info();
   const bool has_primary = info.upstream && !info.upstream->host.empty();
   // The answer to an earlier request was lost.
-  if (!has_primary && predecessor_ == request.replica_id) return control.Promote(0, done);
+  if (!has_primary && predecessor_ == request.replica_id) return replication.Promote(0, done);
   if (!has_primary || info.primary_id != request.replica_id || info.flows.front().last_io_ms < 0)
     return refuse("the failover target is not a replica of this primary");
-  if (const absl::Status whole = control.CheckWhole(); !whole.ok()) return done(whole);
-  if (!control.was_linked()) return refuse("the failover target has not finished its full synchronization");
+  if (const absl::Status whole = replication.CheckWhole(); !whole.ok()) return done(whole);
+  if (!copy_->was_linked()) return refuse("the failover target has not finished its full synchronization");
   if (info.flows.front().received < request.end) return refuse("the failover target has not caught up");
   LOG(INFO) << "FAILOVER: taking over from " << info.upstream->host << ":" << info.upstream->port;
   predecessor_ = request.replica_id;
-  control.Promote(0, [this, done, primary = *info.upstream](const absl::Status& status) {
+  replication.Promote(0, [this, done, primary = *info.upstream](const absl::Status& status) {
     if (status.ok()) {
       node_->NoteReplicaOf({});
     } else if (!absl::IsAborted(status)) {
-      node_->control().Follow(primary);
+      node_->replication()->Follow(primary);
     }
     done(status);
   });

@@ -13,6 +13,7 @@
 
 #include "absl/status/status.h"
 #include "node/replication/host.h"
+#include "node/replication/receive/local_copy.h"
 #include "node/replication/replication.h"
 #include "node/replication/wire/flow_dial.h"
 #include "node/replication/wire/logsync.h"
@@ -21,7 +22,7 @@ namespace skein::node {
 
 class CoordinatedFailover {
  public:
-  explicit CoordinatedFailover(ReplicationHost* node) : node_(node) {}
+  CoordinatedFailover(ReplicationHost* node, const LocalCopy* copy) : node_(node), copy_(copy) {}
 
   // ---- Any thread
   FailoverState state() const { return state_.load(std::memory_order_acquire); }
@@ -65,6 +66,7 @@ class CoordinatedFailover {
   void TakeOver(const LogsyncRequest& request, const Done& done);
 
   ReplicationHost* const node_;
+  const LocalCopy* const copy_;
   std::atomic<FailoverState> state_{FailoverState::kNone};
   std::shared_ptr<Attempt> attempt_;  // null: none, or the roles are being exchanged
   std::string predecessor_;           // run ID of the primary that this node last took over from

@@ -6,7 +6,6 @@
 
 #include "glog/logging.h"
 #include "node/replication/loop_replication.h"
-#include "node/replication/replica_control.h"
 #include "node/replication/send/flow_sender.h"
 
 namespace skein::node {
@@ -97,10 +96,10 @@ bool FlowSender::OnFrame(const Frame& frame) {
     // One that is there but takes nothing, as its disk is full, is not waited for.
     if (in_step_ && (received > received_ || received >= host_->end())) seat_.KeepStep(heard_ms_);
   }
-  if ((received_ == 0 && received != 0) || in_step_ != was_in_step) loop_->node().control().OnFlowChanged();
+  if ((received_ == 0 && received != 0) || in_step_ != was_in_step) loop_->events().OnFlowChanged();
   received_ = std::max(received_, received);
   loop_->node().OnAcks(loop_->index());
-  loop_->node().control().failover().OnAck();
+  loop_->events().OnAck();
   return true;
 }
 

@@ -11,7 +11,6 @@
 #include "node/api/refusals.h"
 #include "node/net/connections.h"
 #include "node/replication/loop_replication.h"
-#include "node/replication/replica_control.h"
 #include "node/replication/send/database_check.h"
 #include "storage/base/kill_point.h"
 #include "storage/log/history.h"
@@ -94,19 +93,19 @@ void FlowSender::Start() {
   storage::Log* const log = host_->log();
   const bool asks_only = flow_.request.kind == LogsyncRequest::Kind::kAsk;
   const bool whole = flow_.request.kind == LogsyncRequest::Kind::kWhole;
-  const std::optional<std::string> follows = loop_->node().control().follows_id();
+  const std::optional<std::string> follows = loop_->role()->FollowedId(loop_->home().routing().governed());
   if (asks_only && !host_->loading() && loop_->node().shards().units().all_complete() && follows) {
     LogsyncAnswer answer;
     answer.kind = LogsyncAnswer::Kind::kKnows;
-    ReplicaControl& control = loop_->node().control();
-    if (!control.was_linked()) answer.snapshot_ms = control.origins().loaded_snapshot_ms();
+    LocalCopy& copy = loop_->copy();
+    const bool following = loop_->role()->following();
+    if (!copy.was_linked()) answer.snapshot_ms = copy.snapshot_ms();
     // An older primary would fetch this replica's RDB file even if its own is newer.
-    const bool incomparable =
-        control.following() && answer.snapshot_ms != 0 && flow_.request.version < kSavedPositionFlowVersion;
+    const bool incomparable = following && answer.snapshot_ms != 0 && flow_.request.version < kSavedPositionFlowVersion;
     // A replica that was just moved here still has another shard's data, which its primary must not fetch.
-    if (log != nullptr && !incomparable && !control.origins().foreign(host_->index)) {
+    if (log != nullptr && !incomparable && !copy.origins().foreign(host_->index)) {
       answer.end = log->end();
-      answer.history = control.following() ? log->history() : ClaimedHistory();
+      answer.history = following ? log->history() : ClaimedHistory();
     }
     answer.follows = *follows;
     answer.primary_id = loop_->node().replication_id();
@@ -140,7 +139,7 @@ void FlowSender::Start() {
   // What stands in the log behind its end may be of a level that it does not know: then it gets the state instead.
   const bool readable = r.end == log->end() || host_->shard()->highest_level() <= LevelOf(r.version);
   if (common != kNowhere && common == r.end && readable) return Continue(r.end);
-  if (common == log->end() && loop_->node().control().following()) {
+  if (common == log->end() && loop_->role()->following()) {
     return Refuse("LOADING this node is behind its own replica until it has caught up with its primary; try again");
   }
   if (whole && r.end != 0) counts_->partial_refused.fetch_add(1, std::memory_order_relaxed);

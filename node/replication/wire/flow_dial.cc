@@ -23,6 +23,21 @@ constexpr size_t kMaxErrors = 1000;
 
 }  // namespace
 
+LogsyncRequest NewRequest(ReplicationHost& node, uint32_t shard) {
+  const ConfigPtr config = node.config();
+  LogsyncRequest r;
+  const bus::TopologyPtr topology = node.topology();
+  r.replica_id = topology != nullptr ? topology->me().id() : node.replication_id();
+  r.ip = config->replica_announce_ip;
+  // ROLE and INFO show this port, and a standalone primary connects to it after a FAILOVER.
+  const bool tls = node.port() == 0 || (!Sharded(*config) && config->tls_replication && node.tls_port() != 0);
+  r.port = config->replica_announce_port != 0 ? config->replica_announce_port : tls ? node.tls_port() : node.port();
+  r.shard = shard;
+  r.shards = node.shard_count();
+  r.databases = config->databases;
+  return r;
+}
+
 FlowDial::FlowDial(LoopReplication* loop, Upstream upstream, Callbacks callbacks)
     : loop_(loop),
       upstream_(std::move(upstream)),

@@ -22,6 +22,10 @@
 namespace skein::node {
 
 class LoopReplication;
+class ReplicationHost;
+
+// What every flow says about this node. The position of the storage shard is left out.
+LogsyncRequest NewRequest(ReplicationHost& node, uint32_t shard);
 
 class FlowDial {
  public:

@@ -1,0 +1,18 @@
+// The role in which a node starts.
+#ifndef SKEIN_BUS_STATE_BEGINS_H_
+#define SKEIN_BUS_STATE_BEGINS_H_
+
+#include <cstdint>
+
+#include "bus/api/engine.h"
+
+namespace skein::bus {
+
+// Only kPrimary begins its reigns at once. kReplica includes a node that was taking over, and one that must be elected
+// again under write-commit quorum.
+enum class Begins : uint8_t { kPrimary, kPrimaryWithReplicas, kReplica };
+Begins BeginsAs(const proto::NodeState& state);
+
+}  // namespace skein::bus
+
+#endif  // SKEIN_BUS_STATE_BEGINS_H_

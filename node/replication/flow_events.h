@@ -1,0 +1,30 @@
+// What flows report to their node. Any thread, unless stated otherwise.
+#ifndef SKEIN_NODE_REPLICATION_FLOW_EVENTS_H_
+#define SKEIN_NODE_REPLICATION_FLOW_EVENTS_H_
+
+#include "node/config/config.h"
+#include "node/replication/role/role_messages.h"
+
+namespace skein::node {
+
+class FlowEvents {
+ public:
+  // A flow has changed its state, or its storage shard has been replaced.
+  virtual void OnFlowChanged() = 0;
+  // A replica has acknowledged records.
+  virtual void OnAck() = 0;
+  virtual void OnAnswer(const role::Answered& answer) = 0;
+  // That node has another number of storage shards or databases.
+  virtual void OnOtherShape(const Upstream& peer, DataShape shape) = 0;
+  // Loop 0. Snapshots of another shape have arrived. Returns whether the data set is being exchanged for them.
+  virtual bool OnOtherShapeStaged(DataShape shape) = 0;
+  // Loop 0. Its flows are closing for good.
+  virtual void OnStopping() = 0;
+
+ protected:
+  ~FlowEvents() = default;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_REPLICATION_FLOW_EVENTS_H_

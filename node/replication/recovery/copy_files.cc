@@ -1,0 +1,108 @@
+#include "node/replication/recovery/copy_files.h"
+
+#include <algorithm>
+#include <cstring>
+#include <utility>
+#include <vector>
+
+#include "node/replication/loop_replication.h"
+#include "storage/log/aof_log.h"
+
+namespace skein::node {
+namespace {
+
+bus::LogTip TipOf(const storage::AofLog& log, storage::Lsn end) {
+  bus::LogTip tip{.end = end};
+  for (const storage::Reign& reign : log.HistoryUpTo(end)) {
+    tip.epoch = std::max(tip.epoch, reign.epoch);
+    std::memcpy(&tip.reign, reign.id.data(), sizeof tip.reign);
+  }
+  return tip;
+}
+
+}  // namespace
+
+void CopyFiles::Load(const storage::DataSetOptions& options, storage::UnixMillis snapshot_ms, bool quorum) {
+  std::vector<std::vector<storage::Reign>> histories(node_->shard_count());
+  node_->OnAllLoops([&](LoopReplication& loop) {
+    for (const ShardHost* host : loop.home().hosts()) {
+      copy_->origins().NoteKeys(*host->shard());
+      if (host->log() != nullptr) histories[host->index] = host->log()->history();
+    }
+  });
+  if (!node_->config()->cluster_enabled) return;
+  if (node_->config()->write_commit == WriteCommit::kQuorum || (quorum && node_->data().logged()))
+    folder_id_.Load(options);
+  std::vector<storage::Lsn> ends(node_->shard_count());
+  for (uint32_t shard = 0; shard < ends.size(); ++shard) ends[shard] = node_->ShardEnd(shard);
+  synced_offsets_.Load(options, folder_id_.get(), ends);
+  if (node_->data().report().restored ||
+      std::ranges::all_of(histories, [](const auto& history) { return history.empty(); }))
+    copy_->origins().SetLoadedSnapshot(snapshot_ms);
+  std::vector<DataOrigin> origins = origin_file_.Load(options, histories);
+  for (uint32_t shard = 0; shard < origins.size(); ++shard) copy_->origins().Set(shard, std::move(origins[shard]));
+}
+
+void CopyFiles::UpdateOrigins(const bus::Topology& topology) {
+  const ConfigPtr config = node_->config();
+  // The flags come first: comparing the shard IDs of a large cluster costs more than the rest of a tick.
+  const auto& nodes = topology.nodes;
+  const bool paired = topology.me().primary_index != bus::kNobody ||
+                      std::ranges::find(nodes, 0, &bus::TopologyNode::primary_index) != nodes.end();
+  const bool alone = !paired && std::ranges::count(nodes, topology.me().shard_id(), &bus::TopologyNode::shard_id) == 1;
+  // While the storage shard count changes, a restart would load the previous data, which the file describes.
+  if (alone || node_->data().aside()) return;
+  constexpr int64_t kShortestPeriodMs = 1000;
+  std::vector<DataOrigin> origins = copy_->origins().All();
+  if (!node_->data().logged()) {
+    // A restart would load an RDB file, which must count as too old for an election.
+    constexpr int64_t kYearMs = int64_t{365} * 24 * 3600 * 1000;
+    for (DataOrigin& origin : origins) origin.current_ms = -kYearMs;
+  }
+  origin_file_.Save(std::move(origins), std::max(kShortestPeriodMs, config->cluster_node_timeout / 2));
+}
+
+void CopyFiles::UpdateFolderId(const bus::QuorumStatus& quorum) {
+  const ConfigPtr config = node_->config();
+  if (!config->appendonly) return folder_id_.Clear();
+  // A voter that restarts with an AOF but no ID counts as restored.
+  const bool wanted =
+      config->write_commit == WriteCommit::kQuorum || quorum.governed || quorum.state == bus::QuorumState::kOn;
+  if (wanted && node_->data().logged() && !node_->data().aside() && folder_id_.needs_load()) {
+    folder_id_.LoadInBackground(node_->DataOptions(*config));
+  }
+}
+
+void CopyFiles::UpdateSyncedOffsets(const bus::QuorumStatus& quorum) {
+  if (!copy_->CheckComplete().ok()) return;
+  const bool wanted = quorum.governed || node_->config()->write_commit == WriteCommit::kQuorum;
+  std::vector<storage::Lsn> durable, ends;
+  for (const ShardHost* host : node_->shards().hosts()) {
+    const storage::Log* const log = host->current_log();
+    if (log == nullptr) return;
+    durable.push_back(log->durable());
+    ends.push_back(node_->ShardEnd(host->index));
+  }
+  synced_offsets_.Tend(wanted ? folder_id_.get() : 0, durable, ends, quorum.verified || !quorum.governed);
+}
+
+bus::CopyReport CopyFiles::Report(bool recovering) const {
+  bus::CopyReport report{.folder = folder_id_.get(),
+                         .whole = copy_->CheckComplete().ok() && !recovering,
+                         .replicas = node_->shards().copies().Report(ReadMonoMs()),
+                         .shortened = synced_offsets_.shortened()};
+  if (report.folder == 0 || !report.whole) return report;
+  for (const ShardHost* host : node_->shards().hosts()) {
+    const auto* const log = dynamic_cast<const storage::AofLog*>(host->current_log());
+    if (log == nullptr) {
+      report.logs.clear();
+      report.durable.clear();
+      break;
+    }
+    report.durable.push_back(log->durable());
+    report.logs.push_back(TipOf(*log, node_->ShardEnd(host->index)));
+  }
+  return report;
+}
+
+}  // namespace skein::node

@@ -1,0 +1,47 @@
+// The files that identify this node's copy across restarts: its origin and, under write-commit quorum, its ID and how
+// far it was synced.
+#ifndef SKEIN_NODE_REPLICATION_RECOVERY_COPY_FILES_H_
+#define SKEIN_NODE_REPLICATION_RECOVERY_COPY_FILES_H_
+
+#include <cstdint>
+
+#include "bus/api/copy_report.h"
+#include "node/replication/host.h"
+#include "node/replication/receive/local_copy.h"
+#include "node/replication/recovery/folder_id.h"
+#include "node/replication/recovery/origin_file.h"
+#include "node/replication/recovery/synced_offsets.h"
+
+namespace skein::node {
+
+class CopyFiles {
+ public:
+  // Both must outlive this.
+  CopyFiles(ReplicationHost* node, LocalCopy* copy) : node_(node), copy_(copy) {}
+
+  // Once, when the data has been loaded. Not on a loop's thread. `quorum`: the node takes part in that mode.
+  void Load(const storage::DataSetOptions& options, storage::UnixMillis snapshot_ms, bool quorum);
+  // Loop 0. These write what has changed, in the background.
+  void UpdateOrigins(const bus::Topology& topology);
+  void UpdateFolderId(const bus::QuorumStatus& quorum);
+  void UpdateSyncedOffsets(const bus::QuorumStatus& quorum);
+  // The data set has been exchanged. While all loops are paused.
+  void OnReplaced() { folder_id_.Clear(); }
+  void Stop() { origin_file_.Stop(); }
+
+  // The writer thread of that log.
+  void OnDurable(uint32_t shard, storage::Lsn lsn) { synced_offsets_.OnDurable(shard, lsn); }
+  // The bus thread. `recovering`: a restarted primary may still lack records.
+  bus::CopyReport Report(bool recovering) const;
+
+ private:
+  ReplicationHost* const node_;
+  LocalCopy* const copy_;
+  OriginFile origin_file_;
+  FolderId folder_id_;
+  SyncedOffsets synced_offsets_;
+};
+
+}  // namespace skein::node
+
+#endif  // SKEIN_NODE_REPLICATION_RECOVERY_COPY_FILES_H_

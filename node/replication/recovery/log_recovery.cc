@@ -1,0 +1,201 @@
+#include "node/replication/recovery/log_recovery.h"
+
+#include <algorithm>
+
+#include "absl/strings/str_cat.h"
+#include "glog/logging.h"
+
+namespace skein::node::role {
+namespace {
+
+using bus::copies::Relation;
+
+// Null unless that node is in this node's shard.
+const bus::TopologyNode* FindMember(const bus::Topology& topology, const std::string& id) {
+  const auto node = std::ranges::find(topology.nodes, id, &bus::TopologyNode::id);
+  return node != topology.nodes.end() && node->shard_id() == topology.me().shard_id() ? &*node : nullptr;
+}
+
+}  // namespace
+
+LogRecovery::LogRecovery(Occasion occasion, std::string predecessor, uint64_t* turn, const Step& step)
+    : failover_(occasion == Occasion::kFailover),
+      predecessor_(std::move(predecessor)),
+      turn_(turn),
+      last_copy_(step.copy->holds_last_copy()),
+      deadline_ms_(step.now_ms + step.settings.node_timeout_ms) {
+  if (!failover_ || last_copy_) return;
+  const std::vector<LocalLog> logs = step.copy->Logs();
+  for (uint32_t shard = 0; shard < logs.size(); ++shard) {
+    if (!logs[shard].confirmed) truncatable_.insert(shard);
+  }
+}
+
+void LogRecovery::Start(const bus::Topology& topology, Step& step) {
+  sources_.assign(step.copy->Logs().size(), std::nullopt);
+  asked_ms_ = step.now_ms;
+  AskPeers(topology, step);
+}
+
+bool LogRecovery::Advance(const bus::Topology& topology, Step& step) {
+  const int64_t timeout = step.settings.node_timeout_ms;
+  const bool complete = step.copy->CheckComplete().ok();
+  if (failover_ && complete && step.now_ms >= deadline_ms_) {
+    step.Log(
+        Note::Level::kWarning,
+        "the other replicas' writes could not be fetched within cluster-node-timeout: continuing without the rest");
+    return true;
+  }
+  if (PeersIn(topology, step) != peers_) {
+    if (fetching_) asked_ms_ = step.now_ms;
+    AskPeers(topology, step);
+  }
+  const std::vector<LocalLog> logs = step.copy->Logs();
+  CHECK_EQ(logs.size(), sources_.size());
+  const bool overdue = step.now_ms - asked_ms_ >= (failover_ ? timeout / 2 : timeout);
+  const bool awaits = !fetching_ && AwaitsReplies(topology, logs);
+  if (awaits && !overdue) return false;
+
+  if (FetchMissing(logs, step)) {
+    if (!std::exchange(fetching_, true)) progress_ms_ = step.now_ms;
+    CheckProgress(topology, logs, step);
+    return false;
+  }
+  if (complete) {
+    if (fetching_) step.Log(Note::Level::kInfo, "this primary has caught up with its replicas");
+    if (awaits)
+      step.Log(Note::Level::kWarning,
+               "not all replicas of this primary have answered in time; none that answered is ahead: continuing with "
+               "the local log");
+    return true;
+  }
+  if (overdue && !std::exchange(fetching_, false)) {
+    step.Log(Note::Level::kError,
+             "the data was only partly fetched, and no reachable replica has the rest: this node will not serve until "
+             "a replica returns, or a restart loads its previous data");
+    asked_ms_ = step.now_ms;
+    AskPeers(topology, step);
+  }
+  return false;
+}
+
+// ---- Ask
+
+std::vector<Upstream> LogRecovery::PeersIn(const bus::Topology& topology, const Step& step) const {
+  const bus::TopologyNode& me = topology.me();
+  std::vector<Upstream> peers;
+  for (const bus::TopologyNode& node : topology.nodes) {
+    const bool peer =
+        failover_ ? &node != &me && node.shard_id() == me.shard_id() && node.id() != predecessor_ && !node.witness
+                  : !node.primary && node.primary_index == 0;
+    if (!peer) continue;
+    if (std::optional<Upstream> address = UpstreamOf(node, step.settings.tls_replication))
+      peers.push_back(*std::move(address));
+  }
+  return peers;
+}
+
+void LogRecovery::AskPeers(const bus::Topology& topology, Step& step) {
+  fetching_ = false;
+  peers_ = PeersIn(topology, step);
+  replies_.assign(sources_.size(), std::vector<Reply>(peers_.size()));
+  step.Log(Note::Level::kInfo,
+           absl::StrCat("asking the ", peers_.size(), " replicas of this primary for writes that its log lacks"));
+  step.effects.emplace_back(Ask{++*turn_, peers_});
+}
+
+void LogRecovery::OnAnswer(Answered answer, const bus::Topology& topology, const Step& step) {
+  Reply& reply = replies_.at(answer.shard).at(answer.peer);
+  reply = {answer.log.has_value() ? Reply::Kind::kUsable : Reply::Kind::kFailed};
+  if (!answer.log.has_value() || answer.log->empty()) return;
+  // An RDB file without a position can be compared only by its time.
+  reply.from_snapshot = answer.snapshot_ms != 0;
+  if (reply.from_snapshot && answer.snapshot_ms <= step.copy->snapshot_ms() &&
+      step.copy->Logs()[answer.shard].version.empty())
+    return;
+
+  // A replica that was reset has the longest log, which ends in a flush. It follows nobody, but is not known as a
+  // primary.
+  const bus::TopologyNode* const peer = FindMember(topology, peers_[answer.peer].id);
+  const bool member = answer.follows.empty()
+                          ? peer != nullptr && peer->primary
+                          : answer.follows == predecessor_ || FindMember(topology, answer.follows) != nullptr;
+  if (failover_ ? member : answer.follows == topology.me().id()) {
+    reply.log = *std::move(answer.log);
+  } else {
+    reply.kind = Reply::Kind::kForeign;
+  }
+}
+
+bool LogRecovery::AwaitsReplies(const bus::Topology& topology, const std::vector<LocalLog>& logs) const {
+  for (size_t peer = 0; peer < peers_.size(); ++peer) {
+    const bus::TopologyNode* const node = FindMember(topology, peers_[peer].id);
+    const bool running = node != nullptr && !node->pfail && !node->fail;
+    for (size_t shard = 0; shard < logs.size(); ++shard) {
+      const Reply& reply = replies_[shard][peer];
+      // After a restart, a foreign or divergent log means that there has been an election, which the bus will report.
+      const Relation relation = Compare(reply.log, logs[shard].version);
+      const bool consistent =
+          reply.kind == Reply::Kind::kUsable && (relation == Relation::kIncluded || relation == Relation::kExtends);
+      if (failover_ ? running && reply.kind == Reply::Kind::kPending : !consistent) return true;
+    }
+  }
+  return false;
+}
+
+// ---- Compare
+
+std::optional<Source> LogRecovery::ChooseSource(uint32_t shard, const LocalLog& own) {
+  const bool truncatable = truncatable_.contains(shard);
+  for (const bool stalled : {false, true}) {
+    std::vector<bus::copies::Offer> offers(peers_.size());
+    for (size_t peer = 0; peer < peers_.size(); ++peer) {
+      if (stalled == stalled_.contains({shard, peers_[peer].id}))
+        offers[peer] = {replies_[shard][peer].log, truncatable};
+    }
+    if (const std::optional<size_t> best = bus::copies::ChooseSource(own.version, offers)) {
+      had_live_source_ |= !replies_[shard][*best].from_snapshot;
+      const bool superseded = Compare(offers[*best].log, own.version) == Relation::kSupersedes;
+      return Source{.peer = peers_[*best], .may_truncate = superseded, .abandonable = failover_};
+    }
+  }
+  return std::nullopt;
+}
+
+// ---- Fetch
+
+bool LogRecovery::FetchMissing(const std::vector<LocalLog>& logs, Step& step) {
+  const Sources before = sources_;
+  bool any = false;
+  for (uint32_t shard = 0; shard < logs.size(); ++shard) {
+    const std::optional<Source>& source = sources_[shard] = ChooseSource(shard, logs[shard]);
+    any |= source.has_value();
+    if (!source.has_value() || source == before[shard]) continue;
+    step.Log(Note::Level::kWarning, absl::StrCat("storage shard ", shard, ": replica ", source->peer.host, ":",
+                                                 source->peer.port, " is ahead of this primary: fetching its log"));
+  }
+  if (sources_ != before) step.effects.emplace_back(Fetch{sources_});
+  return any;
+}
+
+void LogRecovery::CheckProgress(const bus::Topology& topology, const std::vector<LocalLog>& logs, Step& step) {
+  uint64_t progress = 0;
+  bool connected = true;
+  for (size_t shard = 0; shard < logs.size(); ++shard) {
+    progress += logs[shard].progress;
+    connected &= !sources_[shard].has_value() || logs[shard].connected;
+  }
+  if (last_copy_ && progress > progress_) deadline_ms_ = step.now_ms + step.settings.node_timeout_ms;
+  if (std::exchange(progress_, progress) != progress || (connected && !failover_)) progress_ms_ = step.now_ms;
+  if (step.now_ms - progress_ms_ < step.settings.node_timeout_ms / (failover_ ? 4 : 1)) return;
+  step.Log(Note::Level::kWarning, "the replica that was ahead has stopped responding: querying the replicas again");
+  for (uint32_t shard = 0; shard < logs.size(); ++shard) {
+    if (const std::optional<Source>& source = sources_[shard]) stalled_.emplace(shard, source->peer.id);
+  }
+  // In a failover, a silent peer has had its time, and what is left of the limit is needed for fetching.
+  asked_ms_ = step.now_ms - (failover_ ? step.settings.node_timeout_ms / 4 : 0);
+  had_live_source_ = false;
+  AskPeers(topology, step);
+}
+
+}  // namespace skein::node::role

@@ -1,0 +1,103 @@
+#include "node/replication/replication_service.h"
+
+#include <memory>
+#include <utility>
+
+#include "glog/logging.h"
+#include "node/replication/loop_replication.h"
+
+namespace skein::node {
+
+void ReplicationService::Promote(uint64_t epoch, std::function<void(const absl::Status&)> done) {
+  node_->Post(0, [this, epoch, done = std::move(done)](LoopReplication&) { driver_.Promote(epoch, done); });
+}
+
+void ReplicationService::Freeze(int64_t until_mono_ms, std::function<void(std::vector<uint64_t>)> done) {
+  auto ends = std::make_shared<std::vector<uint64_t>>(node_->shard_count());
+  node_->PostToAll(
+      [ends, until_mono_ms](LoopReplication& loop) {
+        loop.home().Freeze(until_mono_ms);
+        for (const ShardHost* host : loop.home().hosts()) {
+          if (host->log() != nullptr && host->index < ends->size()) (*ends)[host->index] = host->log()->end();
+        }
+      },
+      [ends, done = std::move(done)] { done(std::move(*ends)); });
+}
+
+void ReplicationService::Unfreeze() {
+  node_->PostToAll([](LoopReplication& loop) { loop.home().Freeze(0); });
+}
+
+void ReplicationService::DiscardLastCopy(const std::string& primary_id) {
+  if (!copy_.holds_last_copy() || role_.get()->primary.value_or(Upstream()).id != primary_id) return;
+  LOG(WARNING) << "CLUSTER REPLICATE: discarding this replica's copy in favour of the primary's data";
+  copy_.origins().Forget();
+}
+
+void ReplicationService::Describe(bus::DataPlane* data_plane) {
+  const std::shared_ptr<const role::Role> role = role_.get();
+  data_plane->positions.resize(node_->shard_count());
+  for (uint32_t i = 0; i < node_->shard_count(); ++i)
+    data_plane->positions[i] = copy_.origins().RankOf(i, node_->ShardEnd(i));
+  data_plane->data_age_ms = role->restarted ? 0 : copy_.data_age_ms();
+  data_plane->loading = copy_.loading();
+  data_plane->copies = files_.Report(role->restarted);
+  // The replica that is ahead may as well take over.
+  if (role->restarted && role->fetching) data_plane->healthy = false;
+}
+
+void ReplicationService::OnConfigChanged() {
+  const EventLoop* const here = EventLoop::Current();
+  if (here == nullptr || here->index() != 0) return OnFlowChanged();
+  driver_.UpdateGuard();
+}
+
+void ReplicationService::OnDataExchanged() {
+  replicas_.Reset();
+  copy_.Reset();
+  if (!node_->starting()) files_.OnReplaced();
+}
+
+void ReplicationService::BeginStop() {
+  stopping_.store(true);
+  driver_.Stop();
+  copy_.full_sync().Stop();
+  files_.Stop();
+}
+
+void ReplicationService::Tick() {
+  CheckFlows();
+  failover_.Tick();
+  replicas_.Release();
+  replicas_.ExpireBacklogs(!following() && copy_.flow_status(0)->keeps_backlog.load());
+  if (const bus::TopologyPtr topology = node_->topology(); topology != nullptr && !stopping_.load()) {
+    files_.UpdateFolderId(topology->quorum);
+    files_.UpdateSyncedOffsets(topology->quorum);
+  }
+}
+
+void ReplicationService::CheckFlows() {
+  driver_.Handle(role::Tick{});
+  if (!following() || copy_.linked()) copy_.file_keeper().Reset();
+  const bus::TopologyPtr topology = node_->topology();
+  if (topology == nullptr || node_->starting() || stopping_.load()) return;
+  lost_data_failover_.Tick();
+  files_.UpdateOrigins(*topology);
+}
+
+void ReplicationService::OnTopology(const bus::TopologyPtr& topology) {
+  copy_.origins().OnTopology(*topology);
+  driver_.Handle(role::TopologyChanged{topology});
+}
+
+void ReplicationService::OnFlowChanged() {
+  node_->Post(0, [this](LoopReplication&) { CheckFlows(); });
+}
+
+void ReplicationService::OnOtherShape(const Upstream& peer, DataShape shape) {
+  node_->Post(0, [this, peer, shape](LoopReplication&) {
+    if (!stopping_.load()) driver_.OnOtherShape(peer, shape);
+  });
+}
+
+}  // namespace skein::node

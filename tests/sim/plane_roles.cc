@@ -1,0 +1,157 @@
+// The simulator's counterpart of node::RoleDriver: it carries out the effects of each node's RoleMachine on the model.
+#include <algorithm>
+#include <optional>
+#include <utility>
+#include <variant>
+
+#include "absl/strings/str_cat.h"
+#include "bus/state/begins.h"
+#include "tests/sim/quorum_plane.h"
+
+namespace skein::sim {
+
+class QuorumPlane::Copy final : public role::CopyView {
+ public:
+  explicit Copy(const Node* node) : node_(*node) {}
+
+  std::vector<role::LocalLog> Logs() const override {
+    std::vector<role::LocalLog> logs(kStorageShards);
+    std::ranges::transform(node_.logs, logs.begin(), [](const Log& log) {
+      return role::LocalLog{.version = VersionOf(log), .confirmed = log.confirmed, .progress = log.end()};
+    });
+    return logs;
+  }
+  // Snapshots are staged, and installed in an instant.
+  absl::Status CheckComplete() const override { return absl::OkStatus(); }
+  bool holds_last_copy() const override { return false; }
+  int64_t snapshot_ms() const override { return 0; }
+
+  static bus::copies::LogVersion VersionOf(const Log& log) {
+    bus::copies::LogVersion version;
+    for (size_t end = log.end(); end != 0; end = log.records[end - 1].reign_start) {
+      const Record& last = log.records[end - 1];
+      const size_t records = end - last.reign_start;
+      version.reigns.push_back({last.reign, records > 1 ? last.reign_epoch : 0, records});
+      version.first_epoch = last.reign_epoch;
+    }
+    return version;
+  }
+
+ private:
+  const Node& node_;
+};
+
+void QuorumPlane::Start(int n, const proto::NodeState* state) {
+  const bool serves = state == nullptr || plant_ == QuorumPlant::kServesUnelected;
+  const bus::Begins begins = serves ? bus::Begins::kPrimary : bus::BeginsAs(*state);
+  nodes_[n].machine =
+      std::make_unique<role::RoleMachine>(begins != bus::Begins::kPrimary, begins == bus::Begins::kPrimaryWithReplicas);
+}
+
+void QuorumPlane::Promote(int n, const bus::PromoteEffect& effect) {
+  role::Promote event{effect.epoch, role::Promote::Cause::kElection, /*recover=*/!effect.in_sync};
+  if (on_elected) on_elected(n, &event);
+  Handle(n, event);
+}
+
+void QuorumPlane::Handle(int n, const role::Event& event) {
+  const Copy copy(&nodes_[n]);
+  role::Step step{world_.clock(n), {world_.node_timeout_ms()}, &copy};
+  nodes_[n].machine->Handle(event, step);
+  for (const role::Effect& effect : step.effects) Do(n, effect);
+}
+
+void QuorumPlane::Do(int n, const role::Effect& effect) {
+  Node& node = nodes_[n];
+  if (const auto* detach = std::get_if<role::Detach>(&effect)) {
+    Follow(n, {});
+    node.inquiries.clear();
+    node.sources.clear();
+    if (detach->new_primary) node.heard_ms = -1;
+    for (Log& log : node.logs) log.confirmed &= !detach->new_primary;
+    node.events.emplace(world_.now(), role::Detached{detach->turn});
+  } else if (const auto* connect = std::get_if<role::Connect>(&effect)) {
+    Follow(n, {n, connect->primary.id, connect->primary.term, connect->primary.copy});
+  } else if (const auto* ask = std::get_if<role::Ask>(&effect)) {
+    node.inquiries.clear();
+    for (size_t peer = 0; peer < ask->peers.size(); ++peer) {
+      for (uint32_t shard = 0; shard < kStorageShards; ++shard)
+        node.inquiries.emplace_back(ask->peers[peer].id, role::Answered{ask->turn, peer, shard});
+    }
+  } else if (const auto* fetch = std::get_if<role::Fetch>(&effect)) {
+    node.sources = fetch->sources;
+  } else if (const auto* begin = std::get_if<role::BeginReigns>(&effect)) {
+    plant_ == QuorumPlant::kAnswersOldPrimary ? void(node.upstream = {}) : Follow(n, {});
+    node.inquiries.clear();
+    node.sources.clear();
+    node.last_write = {};
+    node.last_read = 0;
+    for (Log& log : node.logs) {
+      BeginReign(&log, log.end() == 0      ? begin->first_epoch
+                       : begin->epoch != 0 ? begin->epoch
+                                           : log.records.back().reign_epoch + 1);
+      log.durable = log.syncing = log.inherited = log.end();
+    }
+    const bool fails = static_cast<int>(world_.random().Below(1000)) < world_.faults.persist_fail;
+    node.events.emplace(world_.now() + static_cast<int64_t>(world_.random().Below(world_.faults.promote_max)),
+                        role::ReignsBegun{begin->turn, fails ? absl::InternalError("disk error") : absl::OkStatus()});
+  } else if (const auto* ended = std::get_if<role::PromotionEnded>(&effect)) {
+    if (ended->status.ok() && ended->promotion.cause == role::Promote::Cause::kElection)
+      node.opened.push_back(ended->promotion.epoch);
+  } else {
+    world_.Log(absl::StrCat(n, ", data plane: ", std::get<role::Note>(effect).text));
+  }
+}
+
+void QuorumPlane::StepRole(int n) {
+  constexpr int64_t kRoleTickMs = 100;
+  Node& node = nodes_[n];
+  while (!node.events.empty() && node.events.begin()->first <= world_.now())
+    Handle(n, node.events.extract(node.events.begin()).mapped());
+  for (const uint64_t epoch : std::exchange(node.opened, {})) world_.Opened(n, epoch);
+  std::erase_if(node.inquiries, [&](const auto& inquiry) { return Inquire(n, inquiry.first, inquiry.second); });
+  for (int shard = 0; shard < std::ssize(node.sources); ++shard) {
+    if (const std::optional<role::Source>& source = node.sources[shard]) Fetch(n, shard, *source);
+  }
+  if (world_.now() < node.tick_ms) return;
+  node.tick_ms = world_.now() + kRoleTickMs;
+  Handle(n, role::Tick{});
+}
+
+bool QuorumPlane::Reaches(int n, int peer, int shard) const {
+  return peer >= 0 && world_.Runs(peer) && !world_.IsCut(n, peer) && !world_.IsCut(peer, n) && !Stalled(n, peer, shard);
+}
+
+bool QuorumPlane::Inquire(int n, const std::string& peer_id, role::Answered answer) {
+  const int peer = world_.Find(peer_id);
+  if (peer >= 0 && world_.up(peer)) {
+    if (!Reaches(n, peer, static_cast<int>(answer.shard))) return false;
+    if (const std::optional<std::string> follows = nodes_[peer].machine->role().FollowedId(nodes_[peer].governed)) {
+      answer.log = Copy::VersionOf(nodes_[peer].logs[answer.shard]);
+      answer.follows = *follows;
+    }
+  }
+  const bool answered = answer.log.has_value();
+  const int64_t at = answered ? world_.Arrival(peer, n) : world_.now();
+  if (at == INT64_MAX) return false;
+  nodes_[n].events.emplace(at, std::move(answer));
+  return answered;
+}
+
+// Fetches some records. A divergent log is truncated first, or stays as it is.
+void QuorumPlane::Fetch(int n, int shard, const role::Source& source) {
+  const int peer = world_.Find(source.peer.id);
+  if (!Reaches(n, peer, shard) || nodes_[peer].machine->role().restarted) return;
+  Log& log = nodes_[n].logs[shard];
+  const std::vector<Record>& theirs = nodes_[peer].logs[shard].records;
+  size_t common = std::min(log.end(), theirs.size());
+  while (common > 0 && log.records[common - 1].id != theirs[common - 1].id) --common;
+  if (common == theirs.size() || (common < log.end() && (common == 0 || !source.may_truncate))) return;
+  log.records.resize(common);
+  log.durable = std::min(log.durable, common);
+  log.syncing = std::min(log.syncing, common);
+  for (size_t count = world_.random().Below(theirs.size() - common + 1); count > 0; --count)
+    log.records.push_back(theirs[log.end()]);
+}
+
+}  // namespace skein::sim
