@@ -107,6 +107,7 @@ class Wire(threading.Thread):
         self.whole = True
         self.limit: int | None = None  # bytes that a connection carries each way before it stands still
         self.held: bytes | None = None  # data that contains this waits
+        self.stalled: list[tuple[str, int]] = []  # the flows, by node ID and storage shard, that carry nothing
         self.open: list[socket.socket] = []
         self.start()
 
@@ -119,21 +120,31 @@ class Wire(threading.Thread):
             if not self.whole:
                 near.close()
                 continue
-            far = socket.create_connection(("127.0.0.1", self.target))
+            try:
+                far = socket.create_connection(("127.0.0.1", self.target))
+            except OSError:
+                near.close()
+                continue
             self.open += [near, far]
             threading.Thread(target=self.join_ends, args=(near, far), daemon=True).start()
 
     def join_ends(self, near: socket.socket, far: socket.socket) -> None:
         with near, far:
-            back = threading.Thread(target=self.carry, args=(far, near), daemon=True)
+            handshake = bytearray()
+            back = threading.Thread(target=self.carry, args=(far, near, handshake), daemon=True)
             back.start()
-            self.carry(near, far)
+            self.carry(near, far, handshake)
             back.join()
 
-    def carry(self, source: socket.socket, sink: socket.socket) -> None:
+    def is_stalled(self, handshake: bytearray) -> bool:
+        return any(node.encode() in handshake and b"\n%d/" % shard in handshake for node, shard in self.stalled)
+
+    def carry(self, source: socket.socket, sink: socket.socket, handshake: bytearray) -> None:
         carried = 0
         try:
             while data := source.recv(65536):
+                handshake += data[:1000 - len(handshake)] if b"LOGSYNC" in data else b""
+                process.wait_until(lambda: not self.is_stalled(handshake), 1000)
                 process.wait_until(lambda: (held := self.held) is None or held not in data, 1000)
                 sink.sendall(data)
                 carried += len(data)

@@ -369,10 +369,10 @@ class Gate(Wire):
         self.opened.set()
         super().__init__(port)
 
-    def carry(self, source, sink):
+    def carry(self, source, sink, handshake):
         if source.getpeername()[1] == self.target:
             sink = self.Kept(self, sink)
-        super().carry(source, sink)
+        super().carry(source, sink, handshake)
 
     class Kept:
         def __init__(self, gate, sink):

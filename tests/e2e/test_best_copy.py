@@ -1,0 +1,190 @@
+"""Before it serves, a new primary has the best version of each log among the replicas that it can reach."""
+
+import os
+import signal
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import pytest
+
+import harness
+from conftest import skein_only
+from harness import Node
+from migrations import join, tags_of
+from replicas import Wire, await_that, caught_up, linked, replication
+
+pytestmark = skein_only
+Make = Callable[..., Node]
+PREVIOUS = os.environ.get("SKEIN_PREVIOUS_NODE")
+TAGS = tags_of(range(2))  # one for each storage shard
+KEYS = 50
+WIRES: dict[Node, Wire] = {}  # to each node
+
+
+@pytest.fixture(autouse=True)
+def close_wires() -> Iterator[None]:
+    yield
+    while WIRES:
+        _, wire = WIRES.popitem()
+        wire.cut()
+        wire.stalled, wire.limit = [], None
+
+
+class Shard:
+    """A primary and its replicas. All replication passes through wires."""
+
+    def __init__(self, make_node: Make, primaries: int = 1, binaries: tuple[str | None, ...] = (None, None),
+                 **directives: Any) -> None:
+        options = {"client_loops": 2, "storage_shards": 2, "appendonly": "yes", "cluster_node_timeout": 15000,
+                   "cluster_allow_replica_migration": "no", **directives}
+
+        def make(binary: str | None = None) -> Node:
+            port = harness.free_port()
+            wire = Wire(port)
+            node = make_node(port=port, cluster_announce_port=wire.port, cluster_announce_bus_port=port + 10000,
+                             binary=binary, **options)
+            WIRES[node] = wire
+            return node
+
+        nodes = [make().start() for _ in range(primaries)]
+        harness.form(nodes)
+        self.primary = nodes[0]
+        self.replicas = [join(nodes, make(binary), self.primary) for binary in binaries]
+        for node in nodes:
+            await_that(lambda: len(node.call("CLUSTER", "REPLICAS", self.primary.node_id())) == len(binaries))
+        if primaries > 1:
+            harness.await_voters(nodes)
+        await_that(lambda: serves(self.primary))
+        for index in range(2):
+            write(self.primary, index, "common", copies=len(binaries))
+
+    def stall(self, replica: Node, index: int) -> None:
+        WIRES[self.primary].stalled.append((replica.node_id(), index))
+
+    def split(self, size: int = 10) -> None:
+        """Puts each of two replicas ahead in one log."""
+        for index, replica in enumerate(self.replicas):
+            self.stall(replica, index)
+            write(self.primary, index, "split", size=size)
+
+
+def write(node: Node, index: int, prefix: str, copies: int = 1, size: int = 10) -> None:
+    with node.client() as client:
+        replies = client.pipeline([("SET", f"{prefix}{i}{TAGS[index]}", "x" * size) for i in range(KEYS)])
+        assert replies == [b"OK"] * KEYS and client.call("WAIT", copies, 0) >= copies
+
+
+def count(node: Node, prefix: str) -> int:
+    return len(node.call("KEYS", prefix + "*"))
+
+
+def serves(node: Node) -> bool:
+    return replication(node)["role"] == "master" and node.call("DEL", TAGS[0]) == 0
+
+
+def take_over(node: Node) -> None:
+    assert node.call("CLUSTER", "FAILOVER", "TAKEOVER") == b"OK"
+    await_that(lambda: replication(node)["role"] == "master", node.log_text)
+
+
+def await_following(replica: Node, primary: Node) -> None:
+    await_that(lambda: replication(replica)["master_port"] == str(WIRES[primary].port) and linked(replica))
+    caught_up(primary, replica)
+
+
+@pytest.mark.parametrize("fault", [pytest.param(Node.kill, marks=pytest.mark.core), Node.freeze])
+def test_an_election_keeps_the_writes_that_wait_has_confirmed(make_node: Make, fault: Callable[[Node], None]) -> None:
+    shard = Shard(make_node, primaries=3, cluster_node_timeout=4000)
+    shard.split()
+    fault(shard.primary)
+    await_that(lambda: any(map(serves, shard.replicas)))
+    other, winner = sorted(shard.replicas, key=serves)
+    assert count(winner, "split") == 2 * KEYS
+    await_following(other, winner)
+    assert count(other, "split") == 2 * KEYS and not list(other.folder.glob("lost-records-*"))
+
+
+@pytest.mark.parametrize("appendonly", ["yes", "no"])
+def test_records_beyond_the_backlog_are_fetched(make_node: Make, appendonly: str) -> None:
+    shard = Shard(make_node, appendonly=appendonly, repl_backlog_size=16384)
+    shard.split(size=20000)
+    shard.primary.kill()
+    take_over(shard.replicas[0])
+    assert shard.replicas[0].call("DBSIZE") == 4 * KEYS
+
+
+def test_a_transaction_is_fetched_from_two_logs(make_node: Make) -> None:
+    shard = Shard(make_node)
+    shard.stall(shard.replicas[0], 1)
+    shard.primary.call("EVAL", "for _, tag in ipairs(ARGV) do redis.call('SET', 'both' .. tag, 1) end", 0, *TAGS)
+    write(shard.primary, 0, "later")
+    shard.primary.kill()
+    take_over(shard.replicas[0])
+    assert (count(shard.replicas[0], "both"), count(shard.replicas[0], "later")) == (2, KEYS)
+
+
+def test_a_frozen_replica_does_not_prevent_the_promotion(make_node: Make) -> None:
+    shard = Shard(make_node, cluster_node_timeout=4000, cluster_replica_no_failover="yes")
+    shard.split()
+    shard.primary.kill()
+    shard.replicas[1].freeze()
+    take_over(shard.replicas[0])
+    assert count(shard.replicas[0], "split") == KEYS
+
+
+def test_a_snapshot_that_stalls_leaves_the_winner_its_own_data(make_node: Make) -> None:
+    shard = Shard(make_node, cluster_node_timeout=4000, cluster_replica_no_failover="yes", appendonly="no",
+                  repl_backlog_size=16384, repl_diskless_load="flushdb", rdbcompression="no")
+    winner, source = shard.replicas
+    shard.split(size=20000)
+    shard.primary.kill()
+    WIRES[source].limit = 10000
+    take_over(winner)
+    assert "could not be fetched" in winner.log_text() and winner.call("DBSIZE") == 3 * KEYS
+
+
+def test_a_winner_that_crashes_asks_again(make_node: Make) -> None:
+    shard = Shard(make_node)
+    winner = shard.replicas[0]
+    shard.split()
+    shard.primary.kill()
+    winner.terminate()
+    winner.environment["SKEIN_KILL_AT"] = "ask.answered"
+    with winner.start().client() as client:
+        client.send("CLUSTER", "FAILOVER", "TAKEOVER")
+        assert winner.wait() == -signal.SIGKILL
+    del winner.environment["SKEIN_KILL_AT"]
+    winner.start()
+    await_that(lambda: replication(winner)["role"] == "master", winner.log_text)
+    assert count(winner, "split") == 2 * KEYS
+
+
+def test_the_writes_of_a_later_primary_outrank_a_longer_log(make_node: Make) -> None:
+    shard = Shard(make_node, binaries=(None,) * 3, cluster_node_timeout=4000, cluster_replica_no_failover="yes")
+    stale, second, current = shard.replicas
+    for replica in (second, current):
+        shard.stall(replica, 0)
+    write(shard.primary, 0, "abandoned", size=1000)
+    shard.primary.kill()
+    stale.terminate()
+    take_over(second)
+    await_following(current, second)
+    await_that(lambda: serves(second))
+    write(second, 0, "later")
+    WIRES[second].cut()
+    stale.start()
+    await_that(lambda: replication(stale)["master_port"] == str(WIRES[second].port))
+    second.kill()
+    take_over(stale)
+    assert (count(stale, "later"), count(stale, "abandoned")) == (KEYS, 0)
+    assert list(stale.folder.glob("lost-records-*"))
+
+
+@pytest.mark.upgrade
+@pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE; run ops/test --only upgrade")
+def test_records_are_fetched_from_the_previous_release(make_node: Make) -> None:
+    shard = Shard(make_node, binaries=(None, PREVIOUS))
+    shard.split()
+    shard.primary.kill()
+    take_over(shard.replicas[0])
+    assert count(shard.replicas[0], "split") == 2 * KEYS
