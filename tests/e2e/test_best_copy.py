@@ -160,7 +160,8 @@ def test_a_winner_that_crashes_asks_again(make_node: Make) -> None:
 
 
 def test_the_writes_of_a_later_primary_outrank_a_longer_log(make_node: Make) -> None:
-    shard = Shard(make_node, binaries=(None,) * 3, cluster_node_timeout=4000, cluster_replica_no_failover="yes")
+    shard = Shard(make_node, primaries=3, binaries=(None,) * 3, cluster_node_timeout=4000,
+                  cluster_replica_no_failover="yes")
     stale, second, current = shard.replicas
     for replica in (second, current):
         shard.stall(replica, 0)
