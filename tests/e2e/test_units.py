@@ -215,9 +215,10 @@ def test_a_failover_drops_a_partly_received_unit(make_node: Make, directives: di
     with send_partly(primary, wire, replica):
         primary.kill()
     promote(replica)
-    assert values(replica) == [1, 1, 1]
+    await_values(replica, [1, 1, 1])
     wire.held = None
     primary.start()
+    quorum.await_writable(replica)
     replica.call(*INCREMENT)
     replica.call(*INCREMENT)
     await_values(primary, [3, 3, 3])
