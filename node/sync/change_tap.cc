@@ -14,7 +14,10 @@ constexpr char kDataReplaced[] = "this node has replaced its data";
 
 }  // namespace
 
-ChangeTap::~ChangeTap() { feed_->End(absl::AbortedError(kDataReplaced)); }
+ChangeTap::~ChangeTap() {
+  feed_->End(absl::AbortedError(kDataReplaced));
+  record_.Clear();
+}
 
 void ChangeTap::OnEffect(storage::Shard& shard, uint32_t db, storage::Verb verb, storage::LoggedEffect::Words words,
                          storage::LoggedEffect::Words rest) {
@@ -26,13 +29,12 @@ void ChangeTap::OnEffect(storage::Shard& shard, uint32_t db, storage::Verb verb,
   const absl::Status status =
       storage::RowOf(verb).keys == 0 ? AddNodeEffect(shard, db, verb) : AddKeyEffect(shard, db, verb);
   if (!status.ok()) return feed_->End(status);
-  feed_->CheckRoom(record_.size());
+  joiner_->OnEffect(shard.index());
 }
 
 bool ChangeTap::OnRecordEnd(storage::Shard& shard) {
   if (const absl::Status status = AddOutdatedKey(shard); !status.ok()) feed_->End(status);
-  if (record_.size() != 0) feed_->Push(record_);
-  record_.Clear();
+  if (!feed_->ended()) joiner_->OnRecordEnd(shard);
   return !feed_->ended();
 }
 
@@ -80,7 +82,7 @@ absl::Status ChangeTap::AddNodeEffect(storage::Shard& shard, uint32_t db, storag
     record_.Add(0, {"FUNCTION", "DELETE", words_[0]});
   } else if (verb == Verb::kLibrarySet || verb == Verb::kLibraryReset) {
     AddLibraries(/*replace_all=*/verb == Verb::kLibraryReset);
-  } else if (only_shard_ || !dialect_.replica) {
+  } else if (joiner_->only_shard() || !dialect_.replica) {
     for (const std::string_view word : words_) record_.NoteDatabase(static_cast<uint32_t>(NumberInEffect(word)));
     record_.Add(db, {storage::RowOf(verb).name}, words_);
   } else if (verb == Verb::kSwapDb) {

@@ -16,6 +16,7 @@
 #include "node/sync/change_feed.h"
 #include "node/sync/change_text.h"
 #include "node/sync/dialect.h"
+#include "node/sync/unit_joiner.h"
 #include "storage/shard/effect_listener.h"
 
 namespace skein::node {
@@ -25,9 +26,9 @@ class ChangeTap final : public storage::EffectListener {
   // Above this, a flush of one storage shard among several ends the feed: a new RDB is cheaper than a list of keys.
   static constexpr uint64_t kMaxFlushedKeys = 65536;
 
-  // `only_shard`: the node has no other storage shard.
-  ChangeTap(std::shared_ptr<ChangeFeed> feed, const Dialect& dialect, bool only_shard)
-      : feed_(std::move(feed)), dialect_(dialect), only_shard_(only_shard) {}
+  // The taps of one client share `joiner`.
+  ChangeTap(std::shared_ptr<UnitJoiner> joiner, const Dialect& dialect, uint32_t shard)
+      : joiner_(std::move(joiner)), feed_(&joiner_->feed()), dialect_(dialect), record_(joiner_->record(shard)) {}
   // Ends the feed.
   ~ChangeTap() override;
   ChangeTap(const ChangeTap&) = delete;
@@ -45,10 +46,10 @@ class ChangeTap final : public storage::EffectListener {
   // Adds RESTORE for `outdated_`, if there is such a key.
   absl::Status AddOutdatedKey(storage::Shard& shard);
 
-  const std::shared_ptr<ChangeFeed> feed_;
+  const std::shared_ptr<UnitJoiner> joiner_;
+  ChangeFeed* const feed_;
   const Dialect dialect_;
-  const bool only_shard_;
-  ChangeText record_;
+  ChangeText& record_;
   std::vector<std::string_view> words_;  // of the current effect
   // A key and its database, which the previous effect has changed in a way that no command expresses.
   std::optional<std::pair<std::string, uint32_t>> outdated_;

@@ -16,7 +16,8 @@ namespace {
 class Tap : public testing::Test {
  protected:
   void Listen(int version, bool only_shard = true) {
-    shard_.AddListener(std::make_unique<ChangeTap>(feed_, Dialect{.replica = true, .version = version}, only_shard));
+    const auto joiner = std::make_shared<UnitJoiner>(feed_, only_shard ? 1 : 2, [] { return UnitJoiner::Hosts(); });
+    shard_.AddListener(std::make_unique<ChangeTap>(joiner, Dialect{.replica = true, .version = version}, 0));
   }
   // Applies one record of effects, and returns the commands or the error. Both are separated by "; ".
   std::string Apply(const std::string& effects) {

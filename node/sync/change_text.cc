@@ -9,17 +9,33 @@ namespace skein::node {
 
 void ChangeText::Add(uint32_t db, std::initializer_list<std::string_view> head, Words middle,
                      std::initializer_list<std::string_view> tail) {
-  if (commands_++ == 0) {
-    first_db_ = db;
-  } else if (db != last_db_) {
-    storage::AppendResp({"SELECT", std::to_string(db)}, &text_);
-  }
+  Select(db);
+  ++commands_;
   last_db_ = db;
   NoteDatabase(db);
   words_.assign(head);
   words_.insert(words_.end(), middle.begin(), middle.end());
   words_.insert(words_.end(), tail);
   storage::AppendResp(words_, &text_);
+}
+
+void ChangeText::Select(uint32_t db) {
+  if (commands_ == 0) {
+    first_db_ = db;
+  } else if (db != last_db_) {
+    storage::AppendResp({"SELECT", std::to_string(db)}, &text_);
+  }
+}
+
+void ChangeText::TakeFrom(ChangeText& other) {
+  if (other.commands_ == 0) return;
+  Select(other.first_db_);
+  commands_ += other.commands_;
+  last_db_ = other.last_db_;
+  NoteDatabase(other.highest_db_);
+  text_.reserve(text_.size() + other.size());
+  storage::CopyOnce(other.text_, [this](std::string_view piece) { text_.append(piece); });
+  other.Clear();
 }
 
 void ChangeText::NoteDatabase(uint32_t db) { highest_db_ = std::max(highest_db_, db); }

@@ -1,4 +1,4 @@
-// The commands of one record, as they are sent after the RDB. Pure.
+// The commands of one record or unit, as they are sent after the RDB. Pure.
 #ifndef SKEIN_NODE_SYNC_CHANGE_TEXT_H_
 #define SKEIN_NODE_SYNC_CHANGE_TEXT_H_
 
@@ -21,6 +21,8 @@ class ChangeText {
            std::initializer_list<std::string_view> tail = {});
   // A command names this database in its arguments.
   void NoteDatabase(uint32_t db);
+  // Adds the commands of `other`, and clears it.
+  void TakeFrom(ChangeText& other);
   void Clear();
 
   // Appends the commands to a stream in which database `*selected` is selected (-1: none), as a transaction if there
@@ -30,6 +32,9 @@ class ChangeText {
   uint32_t highest_db() const { return highest_db_; }
 
  private:
+  // Before commands that begin in this database.
+  void Select(uint32_t db);
+
   std::string text_;
   size_t commands_ = 0;
   uint32_t first_db_ = 0, last_db_ = 0, highest_db_ = 0;

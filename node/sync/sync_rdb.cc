@@ -8,6 +8,7 @@
 #include "node/config/start.h"
 #include "node/replication/loop_replication.h"
 #include "node/sync/change_tap.h"
+#include "node/sync/unit_joiner.h"
 
 namespace skein::node {
 
@@ -41,12 +42,18 @@ absl::Status SyncRdb::SaveInto(std::unique_ptr<storage::File> file, storage::Sav
     node->Post(node->LoopOf(shard),
                [shard, fn = std::move(fn)](LoopReplication& loop) { fn(*loop.node().shards().at(shard).shard()); });
   };
+  const auto joiner = std::make_shared<UnitJoiner>(feed_, env.shards, [node = node_]() -> UnitJoiner::Hosts {
+    const EventLoop* const loop = EventLoop::Current();
+    if (loop == nullptr) return {};
+    return node->flows_of(loop->index()).locks()->held();
+  });
   // This is asked at the instant of a shard's snapshot, so the changes begin where the RDB ends. The file is told no
   // place: it will not lie beside these logs.
-  env.place_of = [this, only_shard = env.shards == 1](const storage::Shard& shard) {
+  env.place_of = [this, joiner](const storage::Shard& shard) {
     if (shard.log() != nullptr) offset_ += shard.log()->end();
     if (feed_ != nullptr) {
-      node_->shards().at(shard.index()).shard()->AddListener(std::make_unique<ChangeTap>(feed_, dialect_, only_shard));
+      const uint32_t index = shard.index();
+      node_->shards().at(index).shard()->AddListener(std::make_unique<ChangeTap>(joiner, dialect_, index));
     }
     return storage::ShardPlace();
   };

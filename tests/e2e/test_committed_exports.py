@@ -1,4 +1,4 @@
-"""Only committed changes leave the cluster."""
+"""Only committed changes leave the cluster, and only as whole transactions."""
 
 import contextlib
 import signal
@@ -13,6 +13,7 @@ from conftest import skein_only
 from quorum import MakeNode, form
 from replicas import await_that, follow, linked, replication
 from sync_stream import ask, read_bulk, read_change
+from test_units import INCREMENT, KEYS, add_replica, await_values, incrementing, make_primary
 
 pytestmark = skein_only
 
@@ -103,3 +104,44 @@ def test_migrate_and_standalone_replicas_wait_for_the_commit(make_node: MakeNode
     with client:
         assert client.reply() == b"OK"
     await_that(lambda: all(node.call("GET", "b") == b"pending" for node in (target, early, late)))
+
+
+def next_transaction(stream: BinaryIO) -> list[list[bytes]]:
+    first = next_write(stream)
+    return list(iter(lambda: next_write(stream), [b"EXEC"])) if first == [b"MULTI"] else [first]
+
+
+@pytest.mark.core
+@pytest.mark.parametrize("aof", ["yes", "no"])
+@pytest.mark.parametrize("layout", ["primary", "replica"])
+def test_a_write_to_several_storage_shards_is_one_transaction(make_node: MakeNode, layout: str, aof: str) -> None:
+    primary = source = make_primary(make_node, appendonly=aof)
+    primary.call(*INCREMENT)
+    if layout == "replica":
+        source = add_replica(make_node, primary, appendonly=aof)
+        await_values(source, [1, 1, 1])
+        await_that(lambda: linked(source))
+    counts = {key.encode(): 1 for key in KEYS}
+    with ask(source, "SYNC") as stream, primary.client() as client:
+        assert read_bulk(stream)
+        with incrementing(primary):
+            for _ in range(20):
+                client.pipeline([INCREMENT, *(("INCR", key) for key in KEYS)])
+        client.call("FLUSHALL")
+        sizes = []
+        while (writes := next_transaction(stream))[0][0] == b"SET":
+            sizes.append(len(writes))
+            for _, key, value, *_ in writes:
+                counts[key] += 1
+                assert int(value) == counts[key]
+        assert set(sizes) == {1, 3} and sizes.count(1) == 60
+        assert writes == [[b"FLUSHALL"]] * 3
+
+
+def test_no_part_of_a_transaction_above_the_output_limit_is_sent(make_node: MakeNode) -> None:
+    node = make_primary(make_node)
+    node.call("CONFIG", "SET", "client-output-buffer-limit", "replica 250000 0 0")
+    with ask(node, "SYNC") as stream:
+        assert read_bulk(stream)
+        node.call("EVAL", "for _, key in ipairs(ARGV) do redis.call('SET', key, ('x'):rep(100000)) end", 0, *KEYS)
+        assert b"SET" not in stream.read()

@@ -145,6 +145,18 @@ def test_a_flush_of_many_keys_in_several_storage_shards(make_node: Make, follow:
     assert replica.call("KEYS", "*") == [b"after"]
 
 
+def test_a_script_in_several_storage_shards_and_databases(make_node: Make, follow: Follow) -> None:
+    node = start(make_node, sharded=True)
+    replica = follow("redis-8.8", node)
+    await_caught_up(node, replica)
+    node.call("SET", "old", 1)
+    node.call("EVAL", "redis.call('FLUSHALL') for i=1,20 do redis.call('SELECT', i % 7) redis.call('INCR', i) end", 0)
+    node.call("SET", "new", 1)
+    await_caught_up(node, replica)
+    random_writes.assert_same(node, replica)
+    assert replica.info("commandstats")["cmdstat_exec"].startswith("calls=1,")
+
+
 def test_slots_that_come_and_go(make_node: Make, follow: Follow) -> None:
     nodes = [make_node(client_loops=2, storage_shards=2 + n, cluster_databases=16).start() for n in range(2)]
     harness.form(nodes)
