@@ -10,6 +10,7 @@
 #include <map>
 #include <thread>
 #include <utility>
+#include <variant>
 
 #include "absl/strings/str_cat.h"
 #include "bus/link/links.h"
@@ -81,6 +82,8 @@ class BusThread : public Bus, private LinkHandler {
     // Shared, so that it survives a refused Post.
     auto shared = std::make_shared<std::function<void(OperatorReply)>>(std::move(done));
     if (!mailbox_.Post([this, command = std::move(command), shared]() mutable {
+          // The data may have become complete since the last tick.
+          if (!closing_ && std::holds_alternative<FailoverCommand>(command)) FeedDataPlane();
           Command(std::move(command), std::move(*shared));
         })) {
       (*shared)(ErrorReply("ERR the cluster bus is stopping or overloaded"));

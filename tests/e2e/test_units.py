@@ -3,6 +3,7 @@
 import contextlib
 import os
 import pathlib
+import resource
 import shutil
 import threading
 import time
@@ -29,6 +30,7 @@ KEYS_OF = [[key for key in map("key:{:02}".format, range(99)) if harness.key_slo
            for shard in range(SHARDS)]
 KEYS = [keys[0] for keys in KEYS_OF]
 INCREMENT = ("EVAL", "for _, key in ipairs(ARGV) do redis.call('INCR', key) end", 0, *KEYS)
+OVERFLOW: list[tuple[Any, ...]] = [("SET", "{%s}" % KEYS[0], "x" * 100000)] * 90  # the backlog of storage shard 0
 
 
 def values(node: Node) -> list[int]:
@@ -253,27 +255,126 @@ def test_a_replica_never_shows_part_of_a_unit(make_node: Make, directives: dict[
     await_values(replica, [len(replies)] * SHARDS)
 
 
-def test_a_snapshot_with_part_of_a_unit_cannot_be_promoted(make_node: Make) -> None:
-    primary, wire = make_proxied(make_node, appendonly="no", repl_backlog_size=100000)
-    replica = add_replica(make_node, primary)
-    await_that(lambda: linked(replica))
+def stall_behind_snapshot(make_node: Make, writes: list[tuple[Any, ...]], **directives: Any) -> tuple[Node, Wire, Node]:
+    """Leaves a stopped replica that needs a snapshot of storage shard 0, and whose flow 1 will stall at `writes`."""
+    primary, wire = make_proxied(make_node, appendonly="no", repl_backlog_size=6000000)
+    replica = add_replica(make_node, primary, **directives)
+    primary.call(*INCREMENT)
+    await_values(replica, [1, 1, 1])
     replica.terminate()
     # Only storage shard 0 outgrows its backlog. The padding separates the stalled part from the handshake.
     with primary.client() as client:
         client.call("SET", KEYS_OF[1][1], "x" * 70000)
-        client.pipeline([INCREMENT] + [("SET", "{%s}" % KEYS[0], "x" * 100000)] * 20)
+        client.pipeline(writes + OVERFLOW)
     wire.held = KEYS[1].encode()
-    replica.start()
-    await_that(lambda: replica.log_text().count("shard 0: full synchronization done") == 2)
-    for _ in range(2):
-        await_that(lambda: "state=connected" in replication(replica)["flow0"])
-        with pytest.raises(resp.Error, match="synchroniz"):
-            replica.call("CLUSTER", "FAILOVER", "TAKEOVER")
-        replica.kill()
-        replica.launch()
-    wire.held = None
-    await_values(replica, [1, 1, 1])
+    return primary, wire, replica
+
+
+def increment(*keys: str) -> tuple[Any, ...]:
+    return (*INCREMENT[:3], *keys)
+
+
+def await_log(node: Node, text: str, start: int) -> None:
+    await_that(lambda: text in node.log_text()[start:], lambda: node.log_text()[-3000:])
+
+
+def start_until(node: Node, text: str) -> None:
+    start = len(node.log_text())
+    await_log(node.launch(), text, start)
+
+
+# Flows 1 and 2 wait at the first unit. The snapshot names the last one, which follows a unit that it has no part in.
+CHAIN = [increment(*(keys[2] for keys in KEYS_OF)), *(("SET", keys[1], "x" * 900000) for keys in KEYS_OF[1:]),
+         increment(KEYS[1], KEYS[2]), increment(KEYS[0], KEYS[2])]
+WAITING = "the snapshots wait for the other parts"
+
+
+@pytest.mark.parametrize("writes", [pytest.param([INCREMENT], id="direct", marks=pytest.mark.core),
+                                    pytest.param(CHAIN, id="transitive")])
+def test_a_snapshot_with_part_of_a_unit_replaces_nothing(make_node: Make, writes: list[tuple[Any, ...]]) -> None:
+    primary, wire, replica = stall_behind_snapshot(make_node, writes)
+    start_until(replica, WAITING)
+    primary.kill()
+    wire.cut()
+    await_log(replica, "part of a transaction whose rest has not arrived", 0)
     promote(replica)
+    await_values(replica, [1, 1, 1])
+
+
+def test_buffered_units_complete_a_snapshot_without_the_primary(make_node: Make) -> None:
+    primary, wire, replica = stall_behind_snapshot(make_node, CHAIN)
+    start_until(replica, WAITING)
+    start = len(replica.log_text())
+    wire.held = None
+    await_log(replica, "loading them", start)
+    primary.kill()
+    promote(replica)
+    await_values(replica, [2, 2, 3])
+
+
+def test_a_snapshot_is_installed_under_a_load_of_units(make_node: Make) -> None:
+    primary, wire, replica = stall_behind_snapshot(make_node, [INCREMENT])
+    start_until(replica, WAITING)
+    with incrementing(primary) as replies:
+        wire.held = None
+        await_that(lambda: min(values(replica)) > 2)
+    await_values(replica, [2 + len(replies)] * SHARDS)
+
+
+def test_a_spool_that_cannot_be_written_does_not_block_a_snapshot(make_node: Make) -> None:
+    primary, wire = make_proxied(make_node, appendonly="no", repl_backlog_size=6000000)
+    replica = add_replica(make_node, primary, appendonly="no", repl_diskless_load="swapdb")
+    primary.call(*INCREMENT)
+    await_values(replica, [1, 1, 1])
+    resource.prlimit(int(replica.info("server")["process_id"]), resource.RLIMIT_FSIZE, (200000, 200000))
+    wire.cut()
+    await_that(lambda: int(replication(primary)["connected_slaves"]) == 0)
+    with primary.client() as client:
+        client.pipeline(CHAIN + OVERFLOW)
+    wire.mend()
+    await_values(replica, [2, 2, 3])
+    assert "which cannot be buffered" in replica.log_text()
+
+
+def test_a_fetched_snapshot_waits_for_its_units(make_node: Make) -> None:
+    options = {"appendonly": "no", "repl_backlog_size": 6000000}
+    primary, wire = make_proxied(make_node, **options)
+    ahead, winner = add_replica(make_node, primary, **options), add_replica(make_node, primary, **options)
+    primary.call(*INCREMENT)
+    for node in (ahead, winner):
+        await_values(node, [1, 1, 1])
+        await_that(lambda: len(node.call("CLUSTER", "REPLICAS", primary.node_id())) == 2)
+    wire.stalled = [(winner.node_id(), shard) for shard in range(SHARDS)]
+    with primary.client() as client:  # storage shard 2 needs no flow
+        client.pipeline([increment(*KEYS[:2])] * 2 + OVERFLOW + [("WAIT", 1, 0)])
+    primary.kill()
+    wire.cut()
+    wire.stalled = []
+    start = len(winner.log_text())
+    promote(winner)
+    await_values(winner, [3, 3, 1])
+    assert WAITING in winner.log_text()[start:]
+
+
+def test_only_a_forced_failover_accepts_part_of_a_unit(make_node: Make) -> None:
+    primary, wire, replica = stall_behind_snapshot(make_node, [INCREMENT], repl_diskless_load="flushdb")
+    start_until(replica, "shard 0: full synchronization done")
+    await_that(lambda: linked(replica))
+    with pytest.raises(resp.Error, match="only partly synchronized"):
+        replica.call("CLUSTER", "FAILOVER", "TAKEOVER")
+    replica.kill()
+    primary.kill()
+    wire.cut()
+    start_until(replica, "shard 0: following")
+    with pytest.raises(resp.Error, match="only partly synchronized"):
+        replica.call("CLUSTER", "FAILOVER")
+    promote(replica)
+    assert "accepting incomplete transactions" in replica.log_text()
+    quorum.await_writable(replica)
+    replica.call(*INCREMENT)
+    replica.kill()
+    await_values(replica.start(), [3, 2, 2])
+    await_values(add_replica(make_node, replica), [3, 2, 2])
 
 
 def test_a_quorum_failover_keeps_acknowledged_units(make_node: Make) -> None:

@@ -18,6 +18,7 @@
 #include "node/commands/parse.h"
 #include "node/config/config.h"
 #include "node/migration/slot_migrations.h"
+#include "node/replication/receive/partial_units.h"
 #include "node/replication/recovery/discard_policy.h"
 #include "node/replication/replication.h"
 #include "storage/base/slot.h"
@@ -101,6 +102,17 @@ bool RefusesPart(Call& call) {
   const absl::Status whole = call.node->replication()->CheckWhole();
   if (!whole.ok()) call.reply->Error("ERR " + std::string(whole.message()));
   return !whole.ok();
+}
+
+void FailOverWithPartialUnits(Call& call, const bus::FailoverCommand& command) {
+  const auto complete = [owed = std::make_shared<DeferredReply>(call.node->Defer(call))](OperatorReply reply) {
+    owed->Complete([reply = std::move(reply)](ReplyWriter& writer) { WriteOperatorReply(writer, reply); });
+  };
+  AcceptPartialUnits(*call.node, [command, complete, node = call.node] {
+    const absl::Status whole = node->replication()->CheckWhole();
+    if (!whole.ok()) return complete({OperatorReply::Kind::kError, "ERR " + std::string(whole.message()), 0});
+    node->bus()->Submit(command, complete);
+  });
 }
 
 // For a command that turns this replica into a primary without slots: deletes the data once the engine has agreed.
@@ -204,6 +216,11 @@ void ClusterFailover(Call& call) {
       return call.reply->SyntaxError();
     }
   }
+  // Under write-commit quorum, FORCE gives up no guarantee.
+  const bus::TopologyPtr topology = call.node->topology();
+  const bool forced = topology != nullptr && topology->quorum.governed ? command.accept_data_loss
+                                                                       : command.kind != bus::FailoverKind::kAgreed;
+  if (forced && IsLeftWithPartialUnits(*call.node)) return FailOverWithPartialUnits(call, command);
   if (!RefusesPart(call)) Ask(call, command);
 }
 

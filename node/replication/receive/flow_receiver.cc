@@ -91,6 +91,7 @@ void FlowReceiver::Begin(Upstream upstream) {
 void FlowReceiver::Disconnect() {
   ++attempt_;
   if (step_ == Step::kRedis) redis().Detach();
+  full_sync().SetStreaming(host_->index, false);
   dial_.reset();
   watch_.Close();
   channel_.reset();
@@ -99,6 +100,10 @@ void FlowReceiver::Disconnect() {
   other_shape_.clear();
   units().Disconnect(host_->index);
   held_.reset();
+  std::string().swap(held_records_);
+  scan_.reset();
+  scan_progress_.reset();
+  scanned_ = 0;
   full_sync().SetContinuing(host_->index, std::nullopt);
   out_.clear();
   out_sent_ = 0;
@@ -260,6 +265,7 @@ void FlowReceiver::OnAnswered(FlowDial::Answered answered) {
   if (answer.kind == LogsyncAnswer::Kind::kContinue && !Follows()) return Fail(kOwnLogSwitched);
   in_.Append(answered.rest);
   step_ = Step::kStream;
+  full_sync().SetStreaming(host_->index, true);
   acked_ms_ = loop_->now_mono_ms();
   if (answer.kind == LogsyncAnswer::Kind::kFull) {
     BeginSnapshot();
@@ -318,6 +324,7 @@ void FlowReceiver::OnProgress() {
 }
 
 void FlowReceiver::Resume() {
+  if (scan_ != nullptr) ScanAhead();
   if (held_) return OnProgress();
   if (channel_ == nullptr || step_ != Step::kStream || waits_) return;
   if (in_done_ < in_.size() && !Process()) {
@@ -374,13 +381,14 @@ void FlowReceiver::Tick() {
   // said meanwhile has not been read yet.
   const auto silent = [&] {
     const bool listening = spool_ != nullptr ? spool_->wants_input() && !full_sync().arrived() : !waits_;
-    return listening && now - heard_ms_ > int64_t{loop_->config().repl_timeout} * 1000;
+    return listening && !CompletesSnapshots() && now - heard_ms_ > int64_t{loop_->config().repl_timeout} * 1000;
   };
   if (silent() && channel_ != nullptr) Read();
   if (step_ == Step::kPause) return;
   if (silent()) return Fail("nothing was received for repl-timeout");
   if (waits_) OnProgress();
   if (held_) TickHeld();
+  ScanAhead();
   if (channel_ == nullptr || step_ != Step::kStream) return;
   if (transfer_ == nullptr && !Follows()) return Fail(kOwnLogSwitched);
   NoteOrigin();

@@ -16,6 +16,7 @@
 #include "node/replication/receive/flow_spool.h"
 #include "node/replication/receive/full_sync.h"
 #include "node/replication/receive/snapshot_fetch.h"
+#include "node/replication/receive/unit_scan.h"
 #include "node/replication/recovery/data_origin.h"
 #include "node/replication/replication.h"
 #include "node/replication/role/role_messages.h"
@@ -133,6 +134,12 @@ class FlowReceiver {
   bool CheckHeld();
   void ApplyHeld();
   void TickHeld();
+  // Looks for the records that staged snapshots wait for. The flow may have failed afterwards.
+  void ScanAhead();
+  // They are not among what has been received.
+  void OnAwaitedRecordMissing();
+  // Whether installed snapshots need records that this flow has buffered, so that it must outlive its connection.
+  bool CompletesSnapshots() const;
 
   // Gives the connection up and tries again later.
   void Fail(std::string_view why, FlowDial::Reason reason = FlowDial::Reason::kOther);
@@ -200,6 +207,11 @@ class FlowReceiver {
   int64_t held_ms_ = 0;                                   // when that last changed
   std::unique_ptr<FullSync::Transfer> transfer_;
   std::unique_ptr<FlowSpool> spool_;  // what follows a snapshot or held records, until it has been applied
+  std::string held_records_;          // for `scan_`
+  std::unique_ptr<UnitScan> scan_;
+  storage::Lsn scanned_ = 0;               // the furthest end of a scan on this connection
+  std::optional<uint64_t> scan_progress_;  // while snapshots wait for this flow
+  int64_t scan_progress_ms_ = 0;           // when that last changed
   std::vector<std::unique_ptr<SnapshotFetch>> other_shape_;
   bool has_position_ = false;  // end_ is valid
   storage::Lsn end_ = 0;

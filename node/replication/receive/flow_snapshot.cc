@@ -47,6 +47,7 @@ void FlowReceiver::CheckSnapshot() {
     const ShardGuard guard(loop_->locks(), host_);
     if (!guard) return;  // the next tick tries again
     transfer_.reset();
+    scan_.reset();
     anew_ = waits_ = unrelated_ = false;
     if (host_->log() == nullptr) return Fail("appendonly was switched off during the full synchronization");
     changed_ms_ = status_->sync_since_ms.load();

@@ -25,6 +25,14 @@ size_t FlowSpool::Fill(FlowChannel& channel) {
   return static_cast<size_t>(n);
 }
 
+absl::StatusOr<std::string> FlowSpool::Peek(uint64_t skip) const {
+  const uint64_t offset = read_ + skip;
+  if (offset >= written_) return std::string(tail_.view().substr(offset - written_));
+  std::string piece(std::min<uint64_t>(kPieceBytes, written_ - offset), '\0');
+  if (absl::Status status = file_.Peek(offset, piece); !status.ok()) return status;
+  return piece;
+}
+
 absl::Status FlowSpool::Take(Buffer* out) {
   if (read_ == written_) {
     out->Append(tail_.view());

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "node/replication/send/spill_file.h"
 #include "node/replication/wire/flow_channel.h"
 #include "node/util/buffer.h"
@@ -25,6 +26,8 @@ class FlowSpool {
   size_t Fill(FlowChannel& channel);
   // Moves the oldest piece to `out`.
   absl::Status Take(Buffer* out);
+  // Copies up to one piece, from `skip` bytes after the oldest.
+  absl::StatusOr<std::string> Peek(uint64_t skip) const;
 
   bool empty() const { return read_ == written_ && tail_.empty(); }
   bool wants_input() const { return !closed_ && tail_.size() < kPieceBytes; }

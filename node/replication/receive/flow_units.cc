@@ -1,7 +1,14 @@
 // The replica's end of a flow while it waits for the other parts of a unit (storage/follow/unit_assembler.h).
+#include <algorithm>
+#include <limits>
 #include <memory>
+#include <optional>
+#include <string>
 #include <string_view>
+#include <utility>
 
+#include "glog/logging.h"
+#include "node/api/refusals.h"
 #include "node/replication/loop_replication.h"
 #include "node/replication/receive/flow_receiver.h"
 #include "storage/save/saver.h"
@@ -12,6 +19,7 @@ storage::UnitAssembler& FlowReceiver::units() const { return loop_->node().shard
 
 void FlowReceiver::Hold(std::string_view records) {
   units().Hold(host_->index, records);
+  held_records_ = records;
   held_ = storage::UnitAssembler::Progress();
   held_ms_ = loop_->now_mono_ms();
   waits_ = true;
@@ -47,6 +55,8 @@ bool FlowReceiver::CheckHeld() {
     return false;
   }
   held_.reset();
+  std::string().swap(held_records_);
+  scan_.reset();
   return true;
 }
 
@@ -60,7 +70,11 @@ void FlowReceiver::TickHeld() {
     heard_ms_ = loop_->now_mono_ms();
     return Watch();
   }
-  if (spool_->closed() && stalled_ms > kClosedTimeoutMs && !full_sync().arrived()) {
+  if (full_sync().arrived()) {
+    held_ms_ = loop_->now_mono_ms();
+    return;
+  }
+  if (spool_->closed() && stalled_ms > kClosedTimeoutMs && !CompletesSnapshots()) {
     return Fail("the connection was lost before all parts of a transaction had arrived");
   }
   // If the other flow were merely stalled, it would have timed out by now.
@@ -68,6 +82,47 @@ void FlowReceiver::TickHeld() {
     anew_ = true;
     Fail("the primary has only part of a transaction; a full synchronization follows");
   }
+}
+
+void FlowReceiver::ScanAhead() {
+  const std::optional<storage::Lsn> last = full_sync().AwaitedRecord(host_->index);
+  if (!last || step_ != Step::kStream) return scan_progress_.reset();
+  if (transfer_ == nullptr && end_ > *last) return full_sync().NoteBuffered(host_->index, end_, {});
+  // Any other flow applies records as they arrive.
+  if (transfer_ == nullptr && !held_) return OnAwaitedRecordMissing();
+  if (scan_ == nullptr) {
+    scan_ = std::make_unique<UnitScan>(host_->index, loop_->node().shard_count(), held_records_ + rest_,
+                                       std::string(in_.view().substr(in_done_)));
+  }
+  const absl::StatusOr<bool> more = scan_->Advance(*last, spool_.get());
+  if (!more.ok()) return Fail(TextOf(more.status()));
+  if (*more) return loop_->CallLater(id_);
+  scanned_ = std::max(scanned_, scan_->end());
+  full_sync().NoteBuffered(host_->index, scan_->end(), scan_->dependencies());
+  if (scan_->end() <= *last) OnAwaitedRecordMissing();
+}
+
+void FlowReceiver::OnAwaitedRecordMissing() {
+  const int64_t now = loop_->now_mono_ms(), timeout = int64_t{loop_->config().repl_timeout} * 1000;
+  const uint64_t progress = scan_ != nullptr ? scan_->progress() : end_ + rest_.size();
+  if (std::exchange(scan_progress_, progress) != progress) scan_progress_ms_ = now;
+  const bool closed = spool_ != nullptr && spool_->closed();
+  const bool full = spool_ != nullptr && !closed && !spool_->wants_input();
+  // A primary that sends only pings for so long has lost the record.
+  const bool absent = now - scan_progress_ms_ > 2 * timeout;
+  if (closed || (!full && now - heard_ms_ > timeout) || (absent && fetches_)) {
+    return Fail("the rest of a transaction in the snapshots has not arrived");
+  }
+  if (!full && !absent) return;
+  LOG(WARNING) << "shard " << host_->index
+               << ": the snapshots no longer wait for the rest of their transactions, which "
+               << (full ? "cannot be buffered" : "the primary does not send");
+  full_sync().NoteBuffered(host_->index, std::numeric_limits<storage::Lsn>::max(), {});
+}
+
+bool FlowReceiver::CompletesSnapshots() const {
+  const bool stalled = held_ && loop_->now_mono_ms() - held_ms_ > int64_t{loop_->config().repl_timeout} * 1000;
+  return end_ < scanned_ && !stalled && !units().all_complete();
 }
 
 }  // namespace skein::node

@@ -13,6 +13,7 @@
 #include "storage/base/kill_point.h"
 #include "storage/follow/flows.h"
 #include "storage/follow/snapshot_intake.h"
+#include "storage/log/record_log.h"
 
 namespace skein::node {
 
@@ -157,7 +158,11 @@ void FullSync::End(Part& part, const absl::Status& outcome) {
   part.intake.Close();
   if (!stopped_) Wake(part.loop);
   parts_.erase(parts_.find(part.offer.shard));
-  if (parts_.empty()) phase_.store(FullSyncPhase::kNone);
+  if (!parts_.empty()) return;
+  phase_.store(FullSyncPhase::kNone);
+  needed_.clear();
+  awaited_.clear();
+  for (auto& [shard, end] : buffered_) end = 0;
 }
 
 // ---- All of them
@@ -225,6 +230,68 @@ bool FullSync::loads_aside() const {
   return std::ranges::any_of(parts_, [](const auto& part) { return part.second->offer.staging == Staging::kMemory; });
 }
 
+// ---- Units
+
+void FullSync::SetStreaming(uint32_t shard, bool streaming) {
+  const storage::MutexLock lock(&mutex_);
+  buffered_.erase(shard);
+  if (streaming) buffered_[shard] = 0;
+  if (AllStaged()) Advance();
+}
+
+std::optional<storage::Lsn> FullSync::AwaitedRecord(uint32_t shard) const {
+  if (phase() != FullSyncPhase::kVerifying) return std::nullopt;
+  const storage::MutexLock lock(&mutex_);
+  const auto found = awaited_.find(shard);
+  return found == awaited_.end() ? std::nullopt : std::optional(found->second);
+}
+
+void FullSync::NoteBuffered(uint32_t shard, storage::Lsn end, const storage::UnitParts& dependencies) {
+  const storage::MutexLock lock(&mutex_);
+  if (!AllStaged()) return;
+  buffered_[shard] = std::max(buffered_[shard], end);
+  Await(dependencies);
+  Advance();
+}
+
+void FullSync::Await(const storage::UnitParts& dependencies) {
+  for (const storage::UnitPart& part : dependencies) {
+    if (part.shard < node_->shard_count() && needed_[part.shard].lsn <= part.lsn) needed_[part.shard] = part;
+  }
+}
+
+storage::PartState FullSync::StateOf(const storage::UnitPart& part) const {
+  if (const auto snapshot = parts_.find(part.shard); snapshot != parts_.end()) {
+    const storage::BaseHead& head = snapshot->second->staged->head();
+    return storage::StateOfPart(part, head.history, head.lsn);
+  }
+  const storage::RecordLog* const log = storage::RecordLog::Of(node_->shards().at(part.shard).current_log());
+  return log == nullptr ? storage::PartState::kUnknown : log->StateOf(part);
+}
+
+bool FullSync::CheckDependencies() {
+  const bool first = needed_.empty();
+  for (const auto& [shard, part] : parts_) {
+    // There is no old data to keep, or no records follow the snapshots.
+    if (part->offer.staging == Staging::kFlushFirst || part->offer.shape) return true;
+    Await(part->staged->head().dependencies);
+  }
+  awaited_.clear();
+  for (const auto& [shard, part] : needed_) {
+    const storage::PartState state = StateOf(part);
+    if (state == storage::PartState::kPresent) continue;
+    const auto flow = buffered_.find(shard);
+    if (flow == buffered_.end()) {
+      EndAll(absl::AbortedError("a snapshot contains part of a transaction whose rest has not arrived"));
+      return false;
+    }
+    // A part that the source itself has lost is not waited for.
+    if (state != storage::PartState::kLost && flow->second <= part.lsn) awaited_[shard] = part.lsn;
+  }
+  LOG_IF(INFO, first && !awaited_.empty()) << "the snapshots wait for the other parts of their transactions";
+  return awaited_.empty();
+}
+
 // ---- Installing
 
 void FullSync::Commit() {
@@ -232,7 +299,7 @@ void FullSync::Commit() {
   std::optional<DataShape> shape;
   {
     const storage::MutexLock lock(&mutex_);
-    if (!AllStaged()) return;
+    if (!AllStaged() || !CheckDependencies()) return;
     phase_.store(FullSyncPhase::kLoading);
     shape = parts_.begin()->second->offer.shape;
   }

@@ -1,6 +1,7 @@
 // A replica's full synchronization, across its storage shards. Flows stage their snapshots here while the node keeps
 // its data. Once every storage shard either has a verified snapshot or continues from its own log, the snapshots are
-// installed together, whatever happens to the flows. Any thread, unless stated otherwise.
+// installed together. If they contain parts of units, the flows must first have received the other parts, and all that
+// those depend on. Any thread, unless stated otherwise.
 #ifndef SKEIN_NODE_REPLICATION_RECEIVE_FULL_SYNC_H_
 #define SKEIN_NODE_REPLICATION_RECEIVE_FULL_SYNC_H_
 
@@ -23,6 +24,7 @@
 #include "storage/base/mutex.h"
 #include "storage/follow/staged_load.h"
 #include "storage/follow/worker_threads.h"
+#include "storage/log/unit.h"
 #include "storage/shard/shard.h"
 
 namespace skein::node {
@@ -80,6 +82,12 @@ class FullSync {
   absl::StatusOr<std::unique_ptr<Transfer>> Begin(LoopReplication& loop, const Offer& offer);
   // The storage shard needs no snapshot from the process `run_id`. Nothing: that is no longer known.
   void SetContinuing(uint32_t shard, const std::optional<std::string>& run_id);
+  // Whether the storage shard has a flow that can bring records.
+  void SetStreaming(uint32_t shard, bool streaming);
+  // The start of the last record of this log that the verified snapshots wait for.
+  std::optional<storage::Lsn> AwaitedRecord(uint32_t shard) const;
+  // The flow can apply its records before `end` without the primary, once the other flows have `dependencies`.
+  void NoteBuffered(uint32_t shard, storage::Lsn end, const storage::UnitParts& dependencies);
   // Drops all snapshots, unless they are being installed. That begins only on loop 0.
   void Cancel();
   // Loop 0. The data set has been exchanged for an empty one of another shape, or could not be.
@@ -88,7 +96,7 @@ class FullSync {
   void Stop();
 
   FullSyncPhase phase() const { return phase_.load(); }
-  // Whether the synchronization no longer needs the primary.
+  // Whether all snapshots have been received.
   bool arrived() const { return phase() > FullSyncPhase::kReceiving; }
   // Whether no flow should connect now.
   bool excludes_flows() const;
@@ -106,8 +114,13 @@ class FullSync {
   void EndAll(const absl::Status& outcome) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   // Drops the snapshots that do not fit together with data of this process.
   void DropOthers(const std::string& run_id) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void Await(const storage::UnitParts& dependencies) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   // ---- Loop 0
+  // Whether the snapshots wait for no record. Drops them if one can no longer arrive.
+  bool CheckDependencies() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  // As it will be after the installation.
+  storage::PartState StateOf(const storage::UnitPart& part) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Commit();
   void Install();
   void OnInstalled(const absl::Status& status);
@@ -124,6 +137,9 @@ class FullSync {
   mutable storage::Mutex mutex_;
   std::map<uint32_t, std::shared_ptr<Part>> parts_ ABSL_GUARDED_BY(mutex_);  // by storage shard
   std::map<uint32_t, std::string> continuing_ ABSL_GUARDED_BY(mutex_);       // likewise
+  std::map<uint32_t, storage::UnitPart> needed_ ABSL_GUARDED_BY(mutex_);     // the last part needed in each log
+  std::map<uint32_t, storage::Lsn> awaited_ ABSL_GUARDED_BY(mutex_);         // those not received at the last check
+  std::map<uint32_t, storage::Lsn> buffered_ ABSL_GUARDED_BY(mutex_);        // for each streaming flow
   bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
 };
 

@@ -37,8 +37,9 @@ DiscardVerdict JudgeTakeover(const TakeoverFacts& facts) {
   if (facts.installing) return {"this node is loading its primary's data; try again when that has finished"};
   if (!facts.whole || facts.awaits_its_data) {
     return {
-        "this node is only partly synchronized: let the synchronization finish, or restart the node to load its "
-        "previous files"};
+        "this node is only partly synchronized: let the synchronization finish. If the primary is gone, force the "
+        "failover once the replication links are down; if that is refused too, first restart the node to load its "
+        "files"};
   }
   return {};
 }

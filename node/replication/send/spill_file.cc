@@ -21,13 +21,18 @@ SpillFile::~SpillFile() {
   if (fd_ >= 0) close(fd_);
 }
 
-absl::Status SpillFile::Read(uint64_t offset, std::vector<char>* bytes) {
-  for (size_t done = 0; done < bytes->size();) {
-    const ssize_t n = pread(fd_, bytes->data() + done, bytes->size() - done, static_cast<off_t>(offset + done));
+absl::Status SpillFile::Peek(uint64_t offset, std::span<char> bytes) const {
+  for (size_t done = 0; done < bytes.size();) {
+    const ssize_t n = pread(fd_, bytes.data() + done, bytes.size() - done, static_cast<off_t>(offset + done));
     if (n < 0 && errno == EINTR) continue;
     if (n <= 0) return storage::ErrnoStatus(n == 0 ? EIO : errno, "reading the temporary file in " + dir_);
     done += static_cast<size_t>(n);
   }
+  return absl::OkStatus();
+}
+
+absl::Status SpillFile::Read(uint64_t offset, std::vector<char>* bytes) {
+  if (absl::Status status = Peek(offset, *bytes); !status.ok()) return status;
   const uint64_t from = freed_.load(), to = (offset + bytes->size()) / kSpaceStep * kSpaceStep;
   if (to > from && fallocate(fd_, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, static_cast<off_t>(from),
                              static_cast<off_t>(to - from)) == 0) {

@@ -28,6 +28,8 @@ class SpillFile {
   absl::Status Write(uint64_t offset, std::span<const char> bytes);
   // Fills `bytes`.
   absl::Status Read(uint64_t offset, std::vector<char>* bytes);
+  // Likewise, but frees no space.
+  absl::Status Peek(uint64_t offset, std::span<char> bytes) const;
   // Frees all its space, which takes long for a large file.
   void Discard();
 
