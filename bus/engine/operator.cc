@@ -73,6 +73,7 @@ void OperatorCommands::On(uint64_t request, const ResetCommand& c) {
   if (c.has_keys && self()->record().primary()) {
     return out_.Fail(request, "ERR CLUSTER RESET can't be called with master nodes containing keys");
   }
+  if (c.has_keys && promotion_.pending()) return out_.Fail(request, "ERR This node has just been elected as a primary");
   // First the data plane lets go of what it has.
   if (SlotSet open = own_.claims & ~own_.closing; open.any()) ownership_.GiveUp(open, {});
   if (ownership_.HoldForClosing(request, c)) return;

@@ -49,7 +49,9 @@ void ReplicationService::BeginFlow(Call& call) {
     return call.reply->Error("LOADING this primary is recovering recent writes from its replicas");
   }
   if (role_.get()->reshaping) return call.reply->Error(kReshaping);
-  if (!asks_only && copy_.full_sync().phase() != FullSyncPhase::kNone) {
+  // A replica that is elected while this one fetches its snapshot needs this node's other logs.
+  const bool recovering = role_.get()->phase == role::Phase::kRecovering && !copy_.full_sync().arrived();
+  if (!asks_only && !recovering && copy_.full_sync().phase() != FullSyncPhase::kNone) {
     return call.reply->Error("LOADING this node is being synchronized itself");
   }
   if (const absl::Status fits = CheckReplicaDatabases(call.loop->topology(), *request); !fits.ok())

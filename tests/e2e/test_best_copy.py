@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 import harness
+import resp
 from conftest import skein_only
 from harness import Node
 from migrations import join, tags_of
@@ -141,6 +142,39 @@ def test_a_snapshot_that_stalls_leaves_the_winner_its_own_data(make_node: Make) 
     WIRES[source].limit = 10000
     take_over(winner)
     assert "could not be fetched" in winner.log_text() and winner.call("DBSIZE") == 3 * KEYS
+
+
+@pytest.mark.core
+def test_a_winner_cannot_be_emptied_while_it_fetches(make_node: Make) -> None:
+    shard = Shard(make_node)
+    winner, other = shard.replicas
+    shard.primary.kill()
+    WIRES[other].stalled.append((winner.node_id(), 0))
+    with winner.client() as client:
+        client.send("CLUSTER", "FAILOVER", "TAKEOVER")
+        await_that(lambda: "asking the" in winner.log_text())
+        for command in (("RESET",), ("REPLICATE", "NO", "ONE")):
+            with pytest.raises(resp.Error):
+                winner.call("CLUSTER", *command)
+        WIRES[other].cut()
+        await_that(lambda: replication(winner)["role"] == "master", winner.log_text)
+    assert count(winner, "common") == 2 * KEYS
+
+
+@pytest.mark.parametrize("appendonly", [pytest.param("yes", marks=pytest.mark.core), "no"])
+def test_the_flush_of_a_replica_that_is_reset_is_not_fetched(make_node: Make, appendonly: str) -> None:
+    shard = Shard(make_node, appendonly=appendonly, repl_backlog_size=16384)
+    winner, source = shard.replicas
+    shard.split(size=20000)
+    shard.primary.kill()
+    WIRES[source].held = b"whole"  # the request for records, but not the inquiry
+    with winner.client() as client:
+        client.send("CLUSTER", "FAILOVER", "TAKEOVER")
+        await_that(lambda: "is ahead of this primary" in winner.log_text())
+        assert source.call("CLUSTER", "RESET") == b"OK"
+        WIRES[source].held = None
+        await_that(lambda: replication(winner)["role"] == "master", winner.log_text)
+    assert count(winner, "common") == 2 * KEYS
 
 
 def test_a_winner_that_crashes_asks_again(make_node: Make) -> None:

@@ -128,6 +128,7 @@ bool QuorumPlane::Inquire(int n, const std::string& peer_id, role::Answered answ
     if (!Reaches(n, peer, static_cast<int>(answer.shard))) return false;
     if (const std::optional<std::string> follows = nodes_[peer].machine->role().FollowedId(nodes_[peer].governed)) {
       answer.log = Copy::VersionOf(nodes_[peer].logs[answer.shard]);
+      answer.end = nodes_[peer].logs[answer.shard].end();
       answer.follows = *follows;
     }
   }
@@ -150,7 +151,7 @@ void QuorumPlane::Fetch(int n, int shard, const role::Source& source) {
   log.records.resize(common);
   log.durable = std::min(log.durable, common);
   log.syncing = std::min(log.syncing, common);
-  for (size_t count = world_.random().Below(theirs.size() - common + 1); count > 0; --count)
+  for (size_t count = world_.random().Below(theirs.size() - common + 1); count > 0 && log.end() < source.end; --count)
     log.records.push_back(theirs[log.end()]);
 }
 

@@ -242,7 +242,9 @@ void ClusterReset(Call& call) {
     hard = IsWord(call.argv[2], "HARD");
     if (!hard && !IsWord(call.argv[2], "SOFT")) return call.reply->SyntaxError();
   }
-  if (!call.loop->is_primary()) return DetachReplica(call, bus::ResetCommand{hard, /*has_keys=*/false});
+  // The keys of a replica count if it turns out to have been elected.
+  const bool replica = call.loop->topology() != nullptr && !call.loop->topology()->me().primary;
+  if (!call.loop->is_primary()) return DetachReplica(call, bus::ResetCommand{hard, /*has_keys=*/replica});
   AskWithKeyCount(call, [hard](uint64_t keys) { return OperatorCommand(bus::ResetCommand{hard, keys != 0}); });
 }
 

@@ -118,7 +118,8 @@ bool FlowReceiver::OnFrame(const Frame& frame) {
     case FrameType::kRecords: {
       std::string_view bytes;
       if (transfer_ != nullptr || !DecodeRecords(frame.payload, &lsn, &bytes)) break;
-      return OnRecords(lsn, bytes);
+      if (source_) bytes = bytes.substr(0, source_->end - std::min(source_->end, lsn));
+      return (source_ && bytes.empty()) || OnRecords(lsn, bytes);
     }
     case FrameType::kUseHints:
       if (transfer_ != nullptr || !host_->shard()->ApplyUseHints(frame.payload, loop_->now_unix_ms())) break;
@@ -130,6 +131,11 @@ bool FlowReceiver::OnFrame(const Frame& frame) {
       return true;
     case FrameType::kSnapshotEnd:
       if (transfer_ == nullptr || !DecodeSnapshotEnd(frame.payload, &lsn)) break;
+      if (source_ && lsn > source_->end) {
+        Fail("its log has changed since it was compared");
+        next_ms_ = INT64_MAX;  // until it has been compared again
+        return false;
+      }
       waits_ = true;
       spool_ = std::make_unique<FlowSpool>(loop_->config().dir);
       transfer_->Finish();

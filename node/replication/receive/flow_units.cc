@@ -87,6 +87,7 @@ void FlowReceiver::TickHeld() {
 void FlowReceiver::ScanAhead() {
   const std::optional<storage::Lsn> last = full_sync().AwaitedRecord(host_->index);
   if (!last || step_ != Step::kStream) return scan_progress_.reset();
+  if (source_ && *last >= source_->end) return Fail("its log has changed since it was compared");
   if (transfer_ == nullptr && end_ > *last) return full_sync().NoteBuffered(host_->index, end_, {});
   // Any other flow applies records as they arrive.
   if (transfer_ == nullptr && !held_) return OnAwaitedRecordMissing();

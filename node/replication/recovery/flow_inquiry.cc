@@ -55,6 +55,7 @@ void FlowInquiry::OnAnswered(FlowDial::Answered answered) {
   if (a.kind != LogsyncAnswer::Kind::kKnows) return OnFailed("unexpected reply to LOGSYNC");
   dial_.reset();
   answer_.log = VersionOf(a.history, a.end);
+  answer_.end = a.end;
   answer_.follows = std::move(a.follows);
   answer_.snapshot_ms = a.snapshot_ms;
   loop_->events().OnAnswer(answer_);

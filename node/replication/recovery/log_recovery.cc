@@ -10,6 +10,8 @@ namespace {
 
 using bus::copies::Relation;
 
+constexpr int64_t kMaxFailoverTimeouts = 10;
+
 // Null unless that node is in this node's shard.
 const bus::TopologyNode* FindMember(const bus::Topology& topology, const std::string& id) {
   const auto node = std::ranges::find(topology.nodes, id, &bus::TopologyNode::id);
@@ -22,9 +24,8 @@ LogRecovery::LogRecovery(Occasion occasion, std::string predecessor, uint64_t* t
     : failover_(occasion == Occasion::kFailover),
       predecessor_(std::move(predecessor)),
       turn_(turn),
-      last_copy_(step.copy->holds_last_copy()),
-      deadline_ms_(step.now_ms + step.settings.node_timeout_ms) {
-  if (!failover_ || last_copy_) return;
+      began_ms_(step.now_ms) {
+  if (!failover_ || step.copy->holds_last_copy()) return;
   const std::vector<LocalLog> logs = step.copy->Logs();
   for (uint32_t shard = 0; shard < logs.size(); ++shard) {
     if (!logs[shard].confirmed) truncatable_.insert(shard);
@@ -40,10 +41,10 @@ void LogRecovery::Start(const bus::Topology& topology, Step& step) {
 bool LogRecovery::Advance(const bus::Topology& topology, Step& step) {
   const int64_t timeout = step.settings.node_timeout_ms;
   const bool complete = step.copy->CheckComplete().ok();
-  if (failover_ && complete && step.now_ms >= deadline_ms_) {
-    step.Log(
-        Note::Level::kWarning,
-        "the other replicas' writes could not be fetched within cluster-node-timeout: continuing without the rest");
+  if (failover_ && complete &&
+      step.now_ms >= std::min(received_ms_ + timeout, began_ms_ + kMaxFailoverTimeouts * timeout)) {
+    step.Log(Note::Level::kWarning,
+             "the other replicas' writes could not be fetched in time: continuing without the rest");
     return true;
   }
   if (PeersIn(topology, step) != peers_) {
@@ -85,10 +86,8 @@ std::vector<Upstream> LogRecovery::PeersIn(const bus::Topology& topology, const 
   const bus::TopologyNode& me = topology.me();
   std::vector<Upstream> peers;
   for (const bus::TopologyNode& node : topology.nodes) {
-    const bool peer =
-        failover_ ? &node != &me && node.shard_id() == me.shard_id() && node.id() != predecessor_ && !node.witness
-                  : !node.primary && node.primary_index == 0;
-    if (!peer) continue;
+    const bool peer = failover_ ? &node != &me && node.shard_id() == me.shard_id() : node.primary_index == 0;
+    if (!peer || node.primary) continue;
     if (std::optional<Upstream> address = UpstreamOf(node, step.settings.tls_replication))
       peers.push_back(*std::move(address));
   }
@@ -114,14 +113,12 @@ void LogRecovery::OnAnswer(Answered answer, const bus::Topology& topology, const
       step.copy->Logs()[answer.shard].version.empty())
     return;
 
-  // A replica that was reset has the longest log, which ends in a flush. It follows nobody, but is not known as a
-  // primary.
-  const bus::TopologyNode* const peer = FindMember(topology, peers_[answer.peer].id);
-  const bool member = answer.follows.empty()
-                          ? peer != nullptr && peer->primary
-                          : answer.follows == predecessor_ || FindMember(topology, answer.follows) != nullptr;
+  // A node that follows nobody may have been reset. Its log is then the longest, and ends in a flush.
+  const bool member =
+      !answer.follows.empty() && (answer.follows == predecessor_ || FindMember(topology, answer.follows) != nullptr);
   if (failover_ ? member : answer.follows == topology.me().id()) {
     reply.log = *std::move(answer.log);
+    reply.end = answer.end;
   } else {
     reply.kind = Reply::Kind::kForeign;
   }
@@ -156,7 +153,10 @@ std::optional<Source> LogRecovery::ChooseSource(uint32_t shard, const LocalLog& 
     if (const std::optional<size_t> best = bus::copies::ChooseSource(own.version, offers)) {
       had_live_source_ |= !replies_[shard][*best].from_snapshot;
       const bool superseded = Compare(offers[*best].log, own.version) == Relation::kSupersedes;
-      return Source{.peer = peers_[*best], .may_truncate = superseded, .abandonable = failover_};
+      return Source{.peer = peers_[*best],
+                    .may_truncate = superseded,
+                    .abandonable = failover_,
+                    .end = replies_[shard][*best].end};
     }
   }
   return std::nullopt;
@@ -185,7 +185,7 @@ void LogRecovery::CheckProgress(const bus::Topology& topology, const std::vector
     progress += logs[shard].progress;
     connected &= !sources_[shard].has_value() || logs[shard].connected;
   }
-  if (last_copy_ && progress > progress_) deadline_ms_ = step.now_ms + step.settings.node_timeout_ms;
+  if (progress_ != 0 && progress > progress_) received_ms_ = step.now_ms;
   if (std::exchange(progress_, progress) != progress || (connected && !failover_)) progress_ms_ = step.now_ms;
   if (step.now_ms - progress_ms_ < step.settings.node_timeout_ms / (failover_ ? 4 : 1)) return;
   step.Log(Note::Level::kWarning, "the replica that was ahead has stopped responding: querying the replicas again");

@@ -21,11 +21,12 @@ class LogRecovery {
     // The primary may have lost any amount of data. It waits a node timeout for replicas that are down, and fetches for
     // as long as that takes, because a replica can take over meanwhile.
     kRestart,
-    // The shard is down until this ends. Only running replicas are awaited, and it takes a node timeout at most.
+    // The shard is down until this ends. Only running replicas are awaited, and it ends after a node timeout without
+    // progress, or ten in total.
     kFailover,
   };
 
-  // `predecessor` is the ID of the replaced primary, which is not asked. `turn` must outlive this, and is raised for
+  // `predecessor` is the ID of the replaced primary. `turn` must outlive this, and is raised for
   // each Ask.
   LogRecovery(Occasion occasion, std::string predecessor, uint64_t* turn, const Step& step);
 
@@ -46,6 +47,7 @@ class LogRecovery {
     enum class Kind : uint8_t { kPending, kFailed, kForeign, kUsable };
     Kind kind = Kind::kPending;
     bus::copies::LogVersion log = {};
+    uint64_t end = 0;
     bool from_snapshot = false;
   };
 
@@ -61,9 +63,7 @@ class LogRecovery {
   const bool failover_;
   const std::string predecessor_;
   uint64_t* const turn_;
-  // Any replica may have replaced a primary that has lost its data, however far behind. Progress extends its deadline.
-  const bool last_copy_;
-  int64_t deadline_ms_;             // of a failover
+  const int64_t began_ms_;
   std::set<uint32_t> truncatable_;  // storage shards whose logs may end in records that the predecessor did not have
 
   std::vector<Upstream> peers_;
@@ -74,7 +74,8 @@ class LogRecovery {
   Sources sources_;
   std::set<std::pair<uint32_t, std::string>> stalled_;  // storage shard and peer ID; used only if no other is ahead
   uint64_t progress_ = 0;
-  int64_t progress_ms_ = 0;
+  int64_t received_ms_ = began_ms_;  // when data last arrived
+  int64_t progress_ms_ = 0;          // the same, or when the present sources were chosen
 };
 
 }  // namespace skein::node::role

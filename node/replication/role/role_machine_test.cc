@@ -121,10 +121,10 @@ TEST_F(Replica, DoesNotWaitForReplicasThatRefuseOrAreSuspected) {
   EXPECT_EQ(phase(), Phase::kPromoting);
 }
 
-TEST_F(Replica, ServesAfterANodeTimeoutHoweverSlowTheOthersAre) {
+TEST_F(Replica, ServesAfterTenNodeTimeoutsHoweverSlowTheOthersAre) {
   Elect();
   Answer(0, Log(9000), Log(100));
-  for (int i = 0; i < 10; ++i) {
+  for (int i = 0; i < 100; ++i) {
     ASSERT_EQ(phase(), Phase::kRecovering);
     Receive(0, 101 + i);
     Pass(kTimeout / 10);
@@ -133,7 +133,7 @@ TEST_F(Replica, ServesAfterANodeTimeoutHoweverSlowTheOthersAre) {
   EXPECT_EQ(phase(), Phase::kPromoting);
 }
 
-TEST_F(Replica, WithTheLastCopyFetchesWhileRecordsArrive) {
+TEST_F(Replica, WithTheLastCopyFetchesUntilNothingArrives) {
   copy_.last_copy = true;
   Elect(/*recover=*/false);
   Answer(0, Log(9000), Log(100));

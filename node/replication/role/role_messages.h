@@ -77,6 +77,7 @@ struct Answered {
   std::optional<bus::copies::LogVersion> log = {};  // none: this attempt has failed
   std::string follows = {};                         // the ID of its primary, if it has one
   int64_t snapshot_ms = 0;                          // see CopyView; 0 once it has reached a primary
+  uint64_t end = 0;                                 // the LSN at which `log` ends
 };
 struct ReignsBegun {
   uint64_t turn;
@@ -108,6 +109,7 @@ struct Source {
   Upstream peer;
   bool may_truncate = false;  // divergent local records give way
   bool abandonable = false;   // the local data must stay usable throughout
+  uint64_t end = UINT64_MAX;  // later records have not been compared, and may be the flush of a CLUSTER RESET
 
   bool operator==(const Source&) const = default;
 };
