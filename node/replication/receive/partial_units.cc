@@ -19,7 +19,7 @@ bool IsLeftWithPartialUnits(Node& node) {
          std::ranges::none_of(info.flows, [](const auto& flow) { return flow.state >= FlowState::kSync; });
 }
 
-void AcceptPartialUnits(Node& node, std::function<void()> done) {
+void AcceptPartialUnits(Node& node, const std::function<void()>& done) {
   auto& replica = dynamic_cast<ReplicationHost&>(node);
   for (const ShardHost* host : replica.shards().hosts()) {
     storage::RecordLog* const log = storage::RecordLog::Of(host->current_log());
@@ -40,7 +40,7 @@ void AcceptPartialUnits(Node& node, std::function<void()> done) {
       loop.copy().flow_status(host->index)->whole.store(!host->loading() && units.CheckComplete(host->index));
     }
   };
-  replica.PostToAll(check, std::move(done));
+  replica.PostToAll(check, done);
 }
 
 }  // namespace skein::node

@@ -12,7 +12,7 @@ class Node;
 // Whether all storage shards are loaded, parts are missing, and no flow is connected that could bring them.
 bool IsLeftWithPartialUnits(Node& node);
 // Gives up the missing parts, with a warning. `done` runs on a loop once the copy counts as complete.
-void AcceptPartialUnits(Node& node, std::function<void()> done);
+void AcceptPartialUnits(Node& node, const std::function<void()>& done);
 
 }  // namespace skein::node
 
