@@ -100,7 +100,7 @@ absl::Status ExcludeIncompleteUnits(FileSystem* fs, const std::string& dir, cons
   // Shortening a log can remove parts of later units. Every round but the last shortens one.
   for (std::vector<LogPosition> before; before != *logs;) {
     before = *logs;
-    const absl::Status status = InParallel(static_cast<uint32_t>(before.size()), [&](uint32_t shard) {
+    absl::Status status = InParallel(static_cast<uint32_t>(before.size()), [&](uint32_t shard) {
       const auto& base = manifest.shards[shard].base;
       return StopAtIncompleteUnit({fs, dir, manifest, shard, base ? base->lsn : 0}, before, shard, &(*logs)[shard]);
     });

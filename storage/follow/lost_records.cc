@@ -20,12 +20,12 @@ absl::StatusOr<LostRecords> SetLostRecordsAside(std::shared_ptr<LogSet> logs, co
   const Lsn held = logs->Listed(shard).incrs.front().lsn;
   const Lsn start = std::clamp(held, from, to);
   lost.bytes_gone = start - from;
-  absl::StatusOr<std::unique_ptr<LogFeed>> feed = LogFeed::Open(logs, shard, start);
-  if (!feed.ok()) return feed.status();
   const FileHeader header{.shard = shard,
                           .shard_count = logs->shard_count(),
                           .start_lsn = start,
                           .history = logs->HistoryUpTo(shard, start)};
+  absl::StatusOr<std::unique_ptr<LogFeed>> feed = LogFeed::Open(std::move(logs), shard, start);
+  if (!feed.ok()) return feed.status();
   const absl::StatusOr<LostFile> file = WriteLostFile(fs, dir, header, [&] { return (*feed)->Next(to, kLostPiece); });
   if (!file.ok()) return file.status();
   if (file->records == 0) return lost;
