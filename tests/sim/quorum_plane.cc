@@ -262,7 +262,9 @@ void QuorumPlane::Connect(int n, int shard) {
   const int found = world_.Find(upstream.id), p = upstream.node = found >= 0 ? found : n;
   flow.dial_ms = world_.now() + kDialAgainMs + static_cast<int64_t>(world_.random().Below(world_.faults.delay_max));
   const bus::TopologyPtr& theirs = world_.applied(p);
-  if (!world_.Runs(p) || world_.IsCut(n, p) || world_.IsCut(p, n) || theirs == nullptr || following(p) ||
+  // Only the term keeps a restarted primary that awaits its election from serving flows.
+  const bool refuses = upstream.term == 0 ? following(p) : nodes_[p].upstream.node >= 0;
+  if (!world_.Runs(p) || world_.IsCut(n, p) || world_.IsCut(p, n) || theirs == nullptr || refuses ||
       !theirs->me().primary || theirs->me().id() != upstream.id) {
     return;
   }
