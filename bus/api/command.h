@@ -83,8 +83,9 @@ struct SettingsCommand {
   uint32_t replica_validity_factor = 10;
   uint32_t migration_barrier = 1;
   bool allow_replica_migration = true;
-  bool quorum = false;        // write-commit quorum
-  uint32_t min_replicas = 0;  // min-replicas-to-write
+  bool quorum = false;            // write-commit quorum
+  uint32_t min_replicas = 0;      // min-replicas-to-write
+  int64_t quorum_timeout_ms = 0;  // as in EngineOptions
 };
 // cluster-primaries, cluster-replicas, cluster-auto-balance and cluster-replace-lost-shards: said after the start, and
 // when they change.

@@ -42,6 +42,8 @@ struct Now {
   int64_t unix_ms;
 };
 
+inline constexpr int64_t kDefaultQuorumTimeoutMs = 400;
+
 struct EngineOptions {
   uint64_t seed = 0;
   std::string ip;        // cluster-announce-ip, or empty: learnt from the first MEET
@@ -74,6 +76,8 @@ struct EngineOptions {
   bool witness = false;       // cluster-witness; requires form_primaries 0
   bool quorum = false;        // write-commit quorum
   uint32_t min_replicas = 0;  // min-replicas-to-write
+  // cluster-quorum-timeout; 0: silence is judged by the node timeout alone.
+  int64_t quorum_timeout_ms = 0;
   // Up to so many members, or voters, everything is looked at in each step; of more, what a step has not changed waits
   // for a tick, and what is sent to all says less. Tests lower it, so that both ways are tried.
   size_t small_cluster = 64;
@@ -99,8 +103,9 @@ struct LinkUpEvent {
 };  // a dialled link is connected
 struct LinkDownEvent {
   LinkId link;
-  bool self = false;  // it was this node that answered
-};                    // of either direction; dialled ones also if connecting failed
+  bool self = false;     // it was this node that answered
+  bool refused = false;  // the attempt to connect has failed, and not by a timeout
+};                       // of either direction; dialled ones also if connecting failed
 struct OperatorEvent {
   uint64_t request;
   OperatorCommand command;
@@ -142,10 +147,15 @@ struct DescribedEvent {
   bool details;
   std::string account;
 };
+// The answer to CheckPort.
+struct PortCheckedEvent {
+  uint64_t id;
+  bool open;
+};
 
 using Event =
     std::variant<MessageEvent, TickEvent, LinkUpEvent, LinkDownEvent, OperatorEvent, PersistedEvent, PersistFailedEvent,
-                 FencedEvent, DataPlaneEvent, PromotedEvent, ResolvedEvent, DescribedEvent>;
+                 FencedEvent, DataPlaneEvent, PromotedEvent, ResolvedEvent, DescribedEvent, PortCheckedEvent>;
 
 // ---- Effects -------------------------------------------------------------------------------------------------------
 struct SendEffect {
@@ -205,10 +215,21 @@ struct ResolveEffect {
 struct DescribeEffect {
   bool details;
 };
+// Try a TCP connection and close it, then feed PortChecked(id).
+struct CheckPortEffect {
+  uint64_t id;
+  std::string ip;
+  uint16_t port;
+  int64_t timeout_ms;
+};
+// The replica with this copy has answered a probe (CopyReport::probe) of this term over the bus.
+struct ProbeAnsweredEffect {
+  uint64_t term, copy, probe;
+};
 
-using Effect =
-    std::variant<SendEffect, DialEffect, CloseEffect, PersistEffect, PublishEffect, ReplyEffect, WritableUntilEffect,
-                 NoteEffect, PromoteEffect, FreezeWritesEffect, ResolveEffect, DescribeEffect>;
+using Effect = std::variant<SendEffect, DialEffect, CloseEffect, PersistEffect, PublishEffect, ReplyEffect,
+                            WritableUntilEffect, NoteEffect, PromoteEffect, FreezeWritesEffect, ResolveEffect,
+                            DescribeEffect, CheckPortEffect, ProbeAnsweredEffect>;
 using Effects = std::vector<Effect>;
 
 inline constexpr size_t kVoteRefusals = 12;

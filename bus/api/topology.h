@@ -169,6 +169,7 @@ struct QuorumStatus {
   bool verified = false;          // its data is known to be complete (quorum/copy_check.h)
   // By storage shard, the ID of the node from which it must fetch records before an election, or "". Empty: from none.
   std::vector<std::string> repair_from;
+  std::vector<std::string> slow;  // while leading: the IDs of replicas that have recently delayed replies
 };
 
 // A node of another cluster that expects one of its members at this node's address (engine/bootstrap_guard.h).

@@ -142,8 +142,8 @@ class EngineCore final : public Engine, private GossipHost, private OwnershipHos
   Roles roles_{
       {base_, options_, random_, electorate_, own_, data_, dirty_, right_, promotion_, identity_, ownership_, *this}};
   QuorumMode quorum_{{&table_, &own_, &slots_, &status_, &dirty_, &epochs_, &lease_, &promotion_, &right_,
-                      [this] { return commit_.CommitRecord(); }, &formation_, &roles_, &options_, &stats_, &random_,
-                      clock_, &out_}};
+                      [this] { return commit_.CommitRecord(); }, &formation_, &roles_, &heartbeats_, &options_,
+                      &stats_, &random_, clock_, &out_}};
   SlotOwnership ownership_{{base_, own_, slots_, dirty_, epochs_, quorum_.groups(), identity_, roles_, *this}};
   KeyMigrations key_migrations_{{base_, own_, slots_, dirty_, ownership_}};
   SetSlotReplies set_slot_replies_{{base_, electorate_, own_, dirty_, records_}};

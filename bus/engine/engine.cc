@@ -78,7 +78,11 @@ void EngineCore::Step(const Event& event, Now now, Effects* effects) {
     void operator()(const MessageEvent& v) { e->OnMessage(v); }
     void operator()(const TickEvent&) { e->OnTick(); }
     void operator()(const LinkUpEvent& v) { e->links_.OnLinkUp(v.link); }
-    void operator()(const LinkDownEvent& v) { v.self ? e->links_.ReachedSelf(v.link) : e->links_.OnLinkDown(v.link); }
+    void operator()(const LinkDownEvent& v) {
+      if (v.refused) return e->links_.OnRefused(v.link);
+      v.self ? e->links_.ReachedSelf(v.link) : e->links_.OnLinkDown(v.link);
+    }
+    void operator()(const PortCheckedEvent& v) { e->quorum_.OnPortChecked(v); }
     void operator()(const OperatorEvent& v) { e->OnOperator(v); }
     void operator()(const PersistedEvent& v) { e->persistence_.OnPersisted(v.id); }
     void operator()(const PersistFailedEvent& v) { e->persistence_.OnPersistFailed(v.id, v.why); }

@@ -311,6 +311,7 @@ void OperatorCommands::On(uint64_t request, const SettingsCommand& c) {
   options_.replica_validity_factor = c.replica_validity_factor;
   options_.migration_barrier = c.migration_barrier;
   options_.min_replicas = c.min_replicas;
+  options_.quorum_timeout_ms = c.quorum_timeout_ms;
   options_.quorum = c.quorum;
   options_.allow_replica_migration = c.allow_replica_migration;
   dirty_.check_state = dirty_.lease = dirty_.publish = true;

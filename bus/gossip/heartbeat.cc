@@ -18,6 +18,18 @@ constexpr size_t kAges = 512, kAgesOfFewVoters = 2048;  // in a view
 constexpr size_t kSuspectsInView = 32;                  // sent
 constexpr int kMaxSuspectsInView = 1000;                // taken
 constexpr int64_t kSyncEveryMs = 100;
+constexpr int64_t kMaxRoundTripMs = 1000;
+
+void NoteAnswer(OutLink* out, int64_t now_ms) {
+  if (out->asked_ms != 0) {
+    // One late answer, as after a pause, must not raise the timeouts much.
+    const int64_t average = out->round_trip_ms, sample = std::min(now_ms - out->asked_ms, kMaxRoundTripMs);
+    out->round_trip_ms = static_cast<uint16_t>(
+        out->answered_ms == 0 || sample < average ? (average + sample) / 2 : (7 * average + sample + 7) / 8);
+  }
+  out->asked_ms = 0;
+  out->answered_ms = now_ms;
+}
 }  // namespace
 
 void Heartbeats::ExcuseSilence() {
@@ -76,11 +88,19 @@ int64_t Heartbeats::TendNode(Node* node) {
 }
 
 void Heartbeats::Ping(Node* node, Tell tell) {
-  if (node->out.state != OutLink::kBound) return;
+  if (node->out.state == OutLink::kBound) SendPing(node, Asks(node), tell);
+}
+
+void Heartbeats::Probe(Node* node) {
+  if (node->out.state == OutLink::kBound) return SendPing(node, 0, Tell::kNothing);
+  links_.TendLink(node);
+}
+
+void Heartbeats::SendPing(Node* node, uint64_t seq, Tell tell) {
   if (node->out.asked_ms == 0) node->out.asked_ms = now();
   auto m = std::make_shared<proto::BusMessage>();
   proto::Heartbeat* ping = m->mutable_ping();
-  ping->set_seq(Asks(node));
+  ping->set_seq(seq);
   ping->set_stalled_ms(host_.StalledMs());
   ping->set_loading(self()->loading);
   if (tell != Tell::kNothing) FillView(ping->mutable_view(), tell);
@@ -177,7 +197,7 @@ void Heartbeats::OnPing(Node* from, LinkId link, const proto::Heartbeat& ping) {
 void Heartbeats::OnPong(Node* from, LinkId link, const proto::Heartbeat& pong) {
   TakeStall(from, pong.stalled_ms());
   TakeLoading(from, pong.loading());
-  if (link == from->out.id) from->out.asked_ms = 0;
+  if (link == from->out.id) NoteAnswer(&from->out, now());
   if (pong.seq() == from->ping_seq && from->ping_sent_ms != 0) confirmations_.Answered(from, pong);
   if (pong.ask() != 0) {
     auto m = std::make_shared<proto::BusMessage>();
@@ -232,6 +252,7 @@ void Heartbeats::TakeAges(Node* from, const proto::View& view) {
 // A message from the node itself.
 void Heartbeats::Heard(Node* node) {
   table_.heard_ms(*node) = node->direct_ms = now();
+  node->out.refused = false;
   if (node->pfail || node->fail) failures_.Returned(node);
 }
 

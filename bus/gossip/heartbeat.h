@@ -55,6 +55,8 @@ class Heartbeats : private HeartbeatsParts {
 
   // Does nothing without an established outbound link.
   void Ping(Node* node, Tell tell);
+  // A ping that renews no lease and replaces no earlier one. Without a link, this dials as soon as it may.
+  void Probe(Node* node);
   uint64_t Asks(Node* node);
   // In large clusters, only the rounds of pings carry the ages of other members.
   Tell TellIfSmall() const { return pace_.Many() ? Tell::kDigest : Tell::kAll; }
@@ -66,6 +68,7 @@ class Heartbeats : private HeartbeatsParts {
 
  private:
   int64_t TendNode(Node* node);
+  void SendPing(Node* node, uint64_t seq, Tell tell);
   void FillView(proto::View* view, Tell tell);
   void FillAges(proto::View* view);
   void TakeStall(Node* from, uint64_t ms);

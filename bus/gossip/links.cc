@@ -138,6 +138,12 @@ void PeerLinks::OnLinkDown(LinkId link) {
   }
 }
 
+void PeerLinks::OnRefused(LinkId link) {
+  const auto it = outbound_.find(link);
+  if (it != outbound_.end() && it->second.node != nullptr) it->second.node->out.refused = true;
+  OnLinkDown(link);
+}
+
 // What a Welcome with our own id would say.
 void PeerLinks::ReachedSelf(LinkId link) {
   auto it = outbound_.find(link);

@@ -56,6 +56,7 @@ class PeerLinks : private PeerLinksParts {
 
   void OnLinkUp(LinkId link);
   void OnLinkDown(LinkId link);
+  void OnRefused(LinkId link);
   void ReachedSelf(LinkId link);
   void OnHello(const MessageEvent& event, const proto::Hello& hello);
   void OnWelcome(const MessageEvent& event, const proto::Welcome& welcome);

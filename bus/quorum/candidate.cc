@@ -13,14 +13,27 @@ namespace {
 
 // Members stand one after the other, so that they rarely compete.
 constexpr int64_t kRankStepMs = 150;
+// A winner saves its victory, begins its reigns and lists them before it announces itself.
+constexpr int64_t kWritesPerPromotion = 8;
 
 }  // namespace
 
-int64_t Candidate::DelayMs(const Configuration& newest, const Member& self) const {
+uint8_t Candidate::Rank(const Configuration& newest, const Member& self) const {
   const auto before = [&](const Member& member) {
-    return member.node != newest.primary && member.node < self.node && !cluster_->Suspected(member.node);
+    return member.node != newest.primary && member.node < self.node && !cluster_->Suspected(member.node) &&
+           cluster_->ResponseOf(member.node) != Response::kNone;
   };
-  return kRankStepMs * std::ranges::count_if(newest.members, before);
+  return static_cast<uint8_t>(std::ranges::count_if(newest.members, before));
+}
+
+bool Candidate::IsGone(const Configuration& newest) const {
+  if (cluster_->Suspected(newest.primary) || !cluster_->InGroup(newest.primary, newest.group)) return true;
+  const int64_t known_ms = cluster_->now_ms() - seen_ms_;
+  if (!cluster_->Announced(newest)) {
+    return known_ms > cluster_->timeout_ms() + kWritesPerPromotion * consensus_->SlowestWriteMs();
+  }
+  // This node may be the only one that reaches the primary. The voters ignore it unless they suspect the primary too.
+  return known_ms > cluster_->timeout_ms() && cluster_->Reported(newest.primary);
 }
 
 void Candidate::Tend(const ConfigurationPtr& newest, const Standing& standing) {
@@ -29,38 +42,39 @@ void Candidate::Tend(const ConfigurationPtr& newest, const Standing& standing) {
     seen_ms_ = now;
     gone_ms_ = -1;
   }
-  const bool named = newest->primary == standing.self.node;
-  // This node may be the only one that reaches the primary. The voters ignore it unless they suspect the primary too.
-  const bool doubted = !cluster_->Announced(*newest) || cluster_->Reported(newest->primary);
-  const bool gone = named || cluster_->Suspected(newest->primary) ||
-                    !cluster_->InGroup(newest->primary, newest->group) ||
-                    (doubted && now - seen_ms_ > cluster_->timeout_ms());
-  const bool entitled = named || forced(newest->term);
-  if (!gone && !entitled) {
-    gone_ms_ = -1;
-    return consensus_->Withdraw();
-  }
-  if (gone_ms_ < 0) gone_ms_ = now;
+  const bool entitled = newest->primary == standing.self.node || forced(newest->term);
   const bool stands = newest->HasMember(standing.self) && standing.whole && (entitled || standing.automatic);
-  // A node that cannot stand may have become a member by a proposal that the primary did not complete.
-  const int64_t delay = !stands ? cluster_->timeout_ms() / 8 : entitled ? 0 : DelayMs(*newest, standing.self);
-  if (now - gone_ms_ < delay) return consensus_->Withdraw();
-
-  const bool suspects = !(stands && entitled);
-  const Proposer* const running = consensus_->proposer();
-  if (running != nullptr && running->base().group == newest->group && (running->wanted() != nullptr) == stands &&
-      suspects_ == suspects) {
+  // It asks early, so that the voters' probes run at the same time as its own. They decide.
+  const bool probes = stands && standing.verified && cluster_->Announced(*newest);
+  const bool doubts = probes && (standing.cut_off || cluster_->ResponseOf(newest->primary) != Response::kPrompt);
+  if (!entitled && !doubts && !IsGone(*newest)) {
+    gone_ms_ = -1;
+    // A proposal that voters may have accepted would otherwise cause a late failover.
+    const Proposer* const running = consensus_->proposer();
+    if (running == nullptr || !running->offered() || !running->stance().suspects_primary || !probes)
+      consensus_->Withdraw();
     return;
   }
-  suspects_ = suspects;
-  if (!stands) return consensus_->Propose(newest, nullptr, suspects);
+  if (gone_ms_ < 0) gone_ms_ = now;
+  Stance stance{.rank = Stance::kLastRank, .suspects_primary = !(stands && entitled)};
+  if (stands) stance.rank = entitled ? 0 : Rank(*newest, standing.self);
+  stance.suspects_port = stance.suspects_primary && probes && standing.cut_off;
+  // A node that cannot stand may have become a member by a proposal that the primary did not complete.
+  if (now - gone_ms_ < (stands ? kRankStepMs * stance.rank : cluster_->timeout_ms() / 8)) return consensus_->Withdraw();
+
+  const Proposer* const running = consensus_->proposer();
+  if (running != nullptr && running->base().group == newest->group && (running->wanted() != nullptr) == stands &&
+      running->stance() == stance) {
+    return;
+  }
+  if (!stands) return consensus_->Propose(newest, nullptr, stance);
   if (term_ == 0 || against_ != newest->version) term_ = random_->Next() | 1;
   against_ = newest->version;
   Configuration next = newest->Successor();
   next.primary = standing.self.node;
   next.term = term_;
   next.epoch = cluster_->DistinctEpoch(next.group, std::max(next.epoch, cluster_->MaxEpoch()) + 1);
-  consensus_->Propose(newest, std::make_shared<const Configuration>(std::move(next)), suspects);
+  consensus_->Propose(newest, std::make_shared<const Configuration>(std::move(next)), stance);
 }
 
 void Candidate::Found(Configuration first, const Member& self) {

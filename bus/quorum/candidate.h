@@ -21,6 +21,8 @@ class Candidate {
     Member self;
     bool whole = false;      // its data can be served
     bool automatic = false;  // it may replace a failed primary unasked
+    bool verified = false;   // it has caught up with the present primary, so it may act on its own probes
+    bool cut_off = false;    // its flows are silent, although both nodes say that they are well
   };
   // Starts, keeps or withdraws the candidacy. `newest` has not ended, and this node has not Won it.
   void Tend(const ConfigurationPtr& newest, const Standing& standing);
@@ -41,7 +43,8 @@ class Candidate {
   void Resign() { term_ = 0; }
 
  private:
-  int64_t DelayMs(const Configuration& newest, const Member& self) const;
+  uint8_t Rank(const Configuration& newest, const Member& self) const;
+  bool IsGone(const Configuration& newest) const;
 
   const ClusterView* cluster_;
   Consensus* consensus_;
@@ -53,9 +56,8 @@ class Candidate {
     int64_t until_ms = 0;
   } forced_;
   uint64_t seen_term_ = 0;
-  int64_t seen_ms_ = 0;    // when `seen_term_` became known
-  int64_t gone_ms_ = -1;   // since when the primary is considered gone
-  bool suspects_ = false;  // as the running proposal says
+  int64_t seen_ms_ = 0;   // when `seen_term_` became known
+  int64_t gone_ms_ = -1;  // since when the primary is considered gone
 };
 
 }  // namespace skein::bus::quorum

@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "bus/quorum/voters.h"
@@ -12,6 +13,13 @@
 
 namespace skein::bus::quorum {
 
+// What this node's own probes say about another node, long before gossip would suspect it.
+enum class Response : uint8_t {
+  kPrompt,
+  kLate,  // it is time for other nodes to start probing too
+  kNone,  // it refuses connections, or has not answered for cluster-quorum-timeout
+};
+
 class ClusterView {
  public:
   virtual int64_t now_ms() const = 0;  // monotonic
@@ -19,6 +27,15 @@ class ClusterView {
   virtual int64_t timeout_ms() const = 0;
   // Unknown nodes are suspected.
   virtual bool Suspected(const NodeId& node) const = 0;
+  // Current only while the node is being probed.
+  virtual Response ResponseOf(const NodeId& node) const = 0;
+  virtual bool AnsweredSince(const NodeId& node, int64_t ms) const = 0;
+  // The result of a recent attempt to connect to its client port.
+  virtual std::optional<bool> PortIsOpen(const NodeId& node) const = 0;
+  // Whether it says that its data is incomplete.
+  virtual bool Loading(const NodeId& node) const = 0;
+  // By how much its copy may trail another before it counts as slow.
+  virtual int64_t LagLimitMs(const NodeId& node) const = 0;
   // Whether another node has recently reported that it suspects `node`.
   virtual bool Reported(const NodeId& node) const = 0;
   // Whether `node` is known and says that it belongs to `group`.

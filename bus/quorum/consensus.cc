@@ -12,6 +12,8 @@ namespace {
 constexpr size_t kMaxUnsaved = 4096;
 constexpr int64_t kShareCommittedMs = 250;
 constexpr int64_t kSaveCommittedMs = 10'000;
+// The duration of a write is remembered for a node timeout and the time of this many.
+constexpr int64_t kRecentWrites = 16;
 
 }  // namespace
 
@@ -19,6 +21,7 @@ void Consensus::SetSelf(const NodeId& self) {
   const NodeId before = std::exchange(self_, self);
   if (before.empty() || before == self) return;
   acceptor_ = Acceptor();
+  accusations_ = Accusations(cluster_);
   proposer_.reset();
   outbox_.clear();
   unsaved_.clear();
@@ -41,9 +44,9 @@ void Consensus::ShareCommitted(const ConfigurationPtr& configuration, uint64_t o
   }
 }
 
-void Consensus::Propose(ConfigurationPtr base, ConfigurationPtr wanted, bool suspects_primary) {
+void Consensus::Propose(ConfigurationPtr base, ConfigurationPtr wanted, Stance stance) {
   if (base->version.number == kMaxNumber) return Withdraw();
-  proposer_.emplace(std::move(base), std::move(wanted), suspects_primary, random_, cluster_->now_ms());
+  proposer_.emplace(std::move(base), std::move(wanted), stance, random_, cluster_->now_ms());
 }
 
 const Proposer* Consensus::proposer() const {
@@ -55,7 +58,14 @@ const Proposer* Consensus::proposer() const {
 void Consensus::OnMessage(const NodeId& from, const Message& message) {
   acceptor_.Learn(message.configuration);
   LearnCommitted(*message.configuration, message.committed);
-  if (message.step == proto::Paxos::PREPARE || message.step == proto::Paxos::ACCEPT) return OnRequest(from, message);
+  if (message.write_ms >= IfRecent(peer_write_) &&
+      std::ranges::count(message.configuration->members, self_, &Member::node) != 0) {
+    peer_write_ = {message.write_ms, cluster_->now_ms()};
+  }
+  if (message.step == proto::Paxos::PREPARE || message.step == proto::Paxos::ACCEPT) {
+    if (!accusations_.Hold(from, message, acceptor_)) Vote(from, message);
+    return;
+  }
   if (!proposer_.has_value() || proposer() == nullptr) return;
   if (const ConfigurationPtr chosen = proposer_->OnAnswer(from, message, cluster_->now_ms())) {
     const bool newest = acceptor_.Learn(chosen);
@@ -64,14 +74,14 @@ void Consensus::OnMessage(const NodeId& from, const Message& message) {
   }
 }
 
-void Consensus::OnRequest(const NodeId& from, const Message& request) {
-  // A replica that only has a bad link must not depose a primary that the voters can reach.
-  const Configuration& base = *request.configuration;
-  const ConfigurationPtr newest = acceptor_.Newest(base.group);
-  if (request.step == proto::Paxos::PREPARE && request.suspects_primary && newest != nullptr &&
-      newest->version == base.version && !cluster_->Suspected(base.primary) && cluster_->Announced(base)) {
-    return;
-  }
+int64_t Consensus::IfRecent(const Duration& duration) const {
+  return cluster_->now_ms() - duration.measured_ms <= cluster_->timeout_ms() + kRecentWrites * duration.ms ? duration.ms
+                                                                                                           : 0;
+}
+
+int64_t Consensus::SlowestWriteMs() const { return std::max(IfRecent(own_write_), IfRecent(peer_write_)); }
+
+void Consensus::Vote(const NodeId& from, const Message& request) {
   std::optional<Acceptor::Answer> answer = acceptor_.Vote(request, self_);
   if (!answer.has_value()) return;
   if (!answer->after_save || acceptor_.changes() <= saved_) return outbox_.push_back({from, answer->message});
@@ -90,6 +100,7 @@ void Consensus::Announce(const Configuration& before, const ConfigurationPtr& ch
 
 std::vector<Consensus::Outgoing> Consensus::Poll() {
   std::vector<Outgoing> for_others;
+  for (const Accusations::Request& held : accusations_.TakeUpheld(acceptor_)) Vote(held.from, held.message);
   // A message to this node leads to at most one answer and one further phase, which then waits for the disk.
   while (true) {
     if (proposer() == nullptr) proposer_.reset();
@@ -104,6 +115,7 @@ std::vector<Consensus::Outgoing> Consensus::Poll() {
       if (newest != nullptr && newest->version == about.version) {
         outgoing.message.committed = acceptor_.Committed(about.group);
       }
+      outgoing.message.write_ms = IfRecent(own_write_);
       outgoing.to == self_ ? OnMessage(self_, outgoing.message) : for_others.push_back(std::move(outgoing));
     }
   }
@@ -115,11 +127,14 @@ void Consensus::Save(uint64_t write, proto::NodeState* state) {
   if (!needs_save()) return;
   CHECK(saving_.empty() || saving_.back().id <= write) << "a vote could be sent before it is saved";
   if (saving_.size() >= kMaxUnsaved) saving_.pop_front();
-  saving_.push_back({write, acceptor_.changes()});
+  saving_.push_back({write, acceptor_.changes(), cluster_->now_ms()});
 }
 
 void Consensus::OnSaved(uint64_t write) {
-  for (; !saving_.empty() && saving_.front().id <= write; saving_.pop_front()) saved_ = saving_.front().changes;
+  for (; !saving_.empty() && saving_.front().id <= write; saving_.pop_front()) {
+    saved_ = saving_.front().changes;
+    own_write_ = {cluster_->now_ms() - saving_.front().began_ms, cluster_->now_ms()};
+  }
   for (; !unsaved_.empty() && unsaved_.front().changes <= saved_; unsaved_.pop_front()) {
     outbox_.push_back(std::move(unsaved_.front().answer));
   }

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "bus/quorum/acceptor.h"
+#include "bus/quorum/accusations.h"
 #include "bus/quorum/cluster_view.h"
 #include "bus/quorum/proposer.h"
 
@@ -18,7 +19,7 @@ namespace skein::bus::quorum {
 class Consensus {
  public:
   // Both must outlive this.
-  Consensus(const ClusterView* cluster, Random* random) : cluster_(cluster), random_(random) {}
+  Consensus(const ClusterView* cluster, Random* random) : cluster_(cluster), random_(random), accusations_(cluster) {}
 
   // Must be called before any other method. A node with a new ID has made no promises.
   void SetSelf(const NodeId& self);
@@ -31,7 +32,7 @@ class Consensus {
   void ShareCommitted(const ConfigurationPtr& configuration, uint64_t offset);
 
   // Replaces the present proposal. It ends when a later configuration than `base` is known. See Proposer.
-  void Propose(ConfigurationPtr base, ConfigurationPtr wanted, bool suspects_primary);
+  void Propose(ConfigurationPtr base, ConfigurationPtr wanted, Stance stance = {});
   // Stops proposing. Another proposer may still complete the proposal.
   void Withdraw() { proposer_.reset(); }
   // Null if there is no proposal.
@@ -44,6 +45,9 @@ class Consensus {
   };
   // Returns the messages for other nodes that are due.
   std::vector<Outgoing> Poll();
+  const Accusations& accusations() const { return accusations_; }
+  // How long this node, or a node that has spoken about its group, has recently needed to save its state.
+  int64_t SlowestWriteMs() const;
 
   // An answer waits for the disk, and no write that covers it has begun.
   bool needs_save() const { return acceptor_.changes() > (saving_.empty() ? saved_ : saving_.back().changes); }
@@ -58,6 +62,10 @@ class Consensus {
  private:
   struct Write {
     uint64_t id, changes;
+    int64_t began_ms;
+  };
+  struct Duration {
+    int64_t ms = 0, measured_ms = 0;
   };
   struct Unsaved {
     uint64_t changes;
@@ -65,18 +73,21 @@ class Consensus {
   };
 
   void LearnCommitted(const Configuration& configuration, uint64_t offset);
-  void OnRequest(const NodeId& from, const Message& request);
+  int64_t IfRecent(const Duration& duration) const;
+  void Vote(const NodeId& from, const Message& request);
   void Announce(const Configuration& before, const ConfigurationPtr& chosen);
 
   const ClusterView* cluster_;
   Random* random_;
   NodeId self_;
   Acceptor acceptor_;
+  Accusations accusations_;
   std::optional<Proposer> proposer_;
   std::vector<Outgoing> outbox_;
   std::deque<Unsaved> unsaved_;
   std::deque<Write> saving_;
   uint64_t saved_ = 0;  // Acceptor::changes on disk
+  Duration own_write_, peer_write_;
   int64_t save_committed_ms_ = INT64_MAX;
   uint64_t shared_ = 0;  // the offset that ShareCommitted last sent
   int64_t shared_ms_ = 0;

@@ -42,7 +42,7 @@ class Contest {
     nodes_[n]->SetSelf(Id(n + 1));
     EXPECT_TRUE(nodes_[n]->Load(keeps_votes_ ? disks_[n] : proto::NodeState()));
     nodes_[n]->Learn(base_);
-    nodes_[n]->Propose(base_, Elected(*base_, ++terms_), /*suspects_primary=*/false);
+    nodes_[n]->Propose(base_, Elected(*base_, ++terms_));
   }
 
   void Act(int n) {
@@ -120,6 +120,39 @@ TEST_F(Voter, IgnoresASuspicionThatItDoesNotShare) {
   EXPECT_TRUE(consensus_.needs_save());
 }
 
+TEST_F(Voter, AnswersAHeldRequestWhenItsOwnProbeFails) {
+  prepare_.suspects_primary = true;
+  consensus_.OnMessage(Id(3), prepare_);
+  EXPECT_EQ(consensus_.accusations().held().size(), 1u);
+  cluster_.silent.insert(Id(1));
+  consensus_.Poll();
+  EXPECT_TRUE(consensus_.needs_save());
+}
+
+TEST_F(Voter, DropsAHeldRequestWhenThePrimaryAnswers) {
+  prepare_.suspects_primary = true;
+  consensus_.OnMessage(Id(3), prepare_);
+  cluster_.answered_ms = ++cluster_.now;
+  consensus_.Poll();
+  cluster_.silent.insert(Id(1));
+  consensus_.Poll();
+  EXPECT_FALSE(consensus_.needs_save());
+}
+
+TEST_F(Voter, JudgesAClientPortByItsOwnConnection) {
+  prepare_.suspects_primary = prepare_.suspects_port = true;
+  for (const bool open : {true, false}) {
+    cluster_.port_open.reset();
+    consensus_.OnMessage(Id(3), prepare_);
+    cluster_.answered_ms = ++cluster_.now;
+    consensus_.Poll();
+    cluster_.port_open = open;
+    consensus_.Poll();
+    EXPECT_EQ(consensus_.needs_save(), !open);
+    EXPECT_TRUE(consensus_.accusations().held().empty());
+  }
+}
+
 TEST(Consensus, TheHighestValidNumberGetsNoSuccessor) {
   FakeCluster cluster;
   Random random(1);
@@ -128,7 +161,7 @@ TEST(Consensus, TheHighestValidNumberGetsNoSuccessor) {
   Configuration last = FirstConfiguration();
   last.version.number = kMaxNumber;
   consensus.Learn(Shared(last));
-  consensus.Propose(Shared(last), Elected(last, 8), /*suspects_primary=*/false);
+  consensus.Propose(Shared(last), Elected(last, 8));
   EXPECT_TRUE(consensus.Poll().empty());
 }
 

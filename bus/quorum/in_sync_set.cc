@@ -8,7 +8,7 @@
 namespace skein::bus::quorum {
 namespace {
 
-// Reports come every 100 ms.
+// Reports come at least every 100 ms.
 constexpr int64_t kReportGapMs = 500;
 // A suspected node that is silent for this long is not merely cut off from the bus.
 constexpr int64_t kSuspectSilenceMs = 100;
@@ -17,13 +17,19 @@ constexpr int64_t kAdmitLagMs = 500;
 // The node timeouts that stopping a whole cluster may take. A stopped member does not stay for good, because the voters
 // that can remove it now may be gone when it is needed.
 constexpr int64_t kStoppedTimeouts = 4;
+// Replies fail soon after this many node timeouts.
+constexpr int64_t kOwedTimeouts = 2;
+constexpr int64_t kProbationTimeouts = 4;
+// A copy that owes an answer for this long is probed, and for this long is reported as slow.
+constexpr int64_t kProbeAfterMs = 40, kReportAfterMs = 500;
 
 int64_t SilenceLimitMs(const ClusterView& cluster, const NodeId& node) {
   return cluster.Suspected(node) ? kSuspectSilenceMs : cluster.timeout_ms();
 }
 
-bool Reaches(const std::vector<uint64_t>& durable, const std::vector<uint64_t>& goal) {
-  return !goal.empty() && std::ranges::equal(durable, goal, std::greater_equal<>());
+Progress ProgressOf(std::vector<uint64_t> lsns, uint64_t probe) {
+  lsns.push_back(probe);
+  return lsns;
 }
 
 }  // namespace
@@ -37,7 +43,9 @@ void InSyncSet::OnSaved(const Configuration& configuration) {
   const int64_t now = cluster_->now_ms();
   group_ = configuration.group;
   std::erase_if(copies_, [&](const Copy& copy) {
-    return copy.stage >= Stage::kProposed && !configuration.HasMember(copy.member);
+    if (copy.stage < Stage::kProposed || configuration.HasMember(copy.member)) return false;
+    OnDropped(copy);
+    return true;
   });
   for (const Member& member : configuration.members) {
     if (member == self_) continue;
@@ -48,14 +56,22 @@ void InSyncSet::OnSaved(const Configuration& configuration) {
   NoteFailures();
 }
 
-void InSyncSet::OnReport(const std::vector<ReplicaReport>& replicas, const std::vector<uint64_t>& ends, bool needed) {
+void InSyncSet::OnDropped(const Copy& copy) {
+  if (!copy.report.connected) return;
+  probation_.Add(copy.member.node, cluster_->now_ms(), kProbationTimeouts * cluster_->timeout_ms());
+}
+
+void InSyncSet::OnReport(const CopyReport& own, const std::vector<uint64_t>& ends, bool needed, bool healthy) {
   const int64_t now = cluster_->now_ms();
-  if (reported_ms_ == 0 || now - reported_ms_ > kReportGapMs) awake_ms_ = now;
+  if (reported_ms_ == 0 || now - reported_ms_ > kReportGapMs || !healthy_) awake_ms_ = now;
   reported_ms_ = now;
+  seen_ms_ = std::max(seen_ms_, now - own.unread_ms);
+  healthy_ = healthy;
+  needed_ = needed;
   idle_ = !needed && ends == ends_;
   ends_ = ends;
   for (Copy& copy : copies_) copy.report.connected = false;
-  for (const ReplicaReport& report : replicas) {
+  for (const ReplicaReport& report : own.replicas) {
     const Member member{NodeId::FromHex(report.node_id).value_or(NodeId()), report.copy};
     if (report.term != term_ || member.copy == 0 || member.copy == self_.copy) continue;
     Copy* copy = Find(member);
@@ -73,20 +89,63 @@ void InSyncSet::OnReport(const std::vector<ReplicaReport>& replicas, const std::
   for (Copy& copy : copies_) {
     copy.left |= copy.stopped && needed;
     Advance(&copy, ends);
+    if (copy.stage != Stage::kBehind)
+      copy.owed.Update(ProgressOf(copy.report.durable, copy.report.probe), ProgressOf(ends, own.probe), now);
   }
+  for (Copy& copy : copies_) MeasureLag(&copy, own);
   NoteFailures();
   std::erase_if(copies_, [&](const Copy& copy) {
-    if (copy.stage >= Stage::kProposed || (copy.report.connected && copy.failed_ms < 0)) return false;
-    version_ += copy.stage != Stage::kBehind;
+    if (copy.stage >= Stage::kProposed) return false;
+    if (copy.report.connected && copy.failed_ms < 0 && !IsDown(copy) && !IsSlow(copy)) return false;
+    if (copy.stage == Stage::kBehind) return true;
+    OnDropped(copy);
+    ++version_;
     return true;
   });
+}
+
+void InSyncSet::MeasureLag(Copy* copy, const CopyReport& own) {
+  if (copy->stage == Stage::kBehind) return;
+  // No reply waits for a record that the primary has not synced itself.
+  const Progress limit = ProgressOf(own.durable, own.probe);
+  Progress best(limit.size());
+  int64_t took_ms = 0;
+  for (const Copy& other : copies_) {
+    const Progress theirs = ProgressOf(other.report.durable, other.report.probe);
+    if (&other == copy || other.stage != Stage::kMember || theirs.size() != limit.size()) continue;
+    for (size_t i = 0; i < best.size(); ++i) best[i] = std::max(best[i], std::min(theirs[i], limit[i]));
+    took_ms = std::max(took_ms, other.owed.took_ms());
+  }
+  Progress progress = ProgressOf(copy->report.durable, copy->report.probe);
+  if (progress.size() != best.size()) progress.assign(best.size(), 0);
+  if (copy->behind.Update(progress, best, reported_ms_)) copy->allowance_ms = took_ms;
+  if (needed_ && AgeMs(copy->owed) >= kReportAfterMs) copy->slow_until_ms = reported_ms_ + cluster_->timeout_ms();
+}
+
+int64_t InSyncSet::AgeMs(const Lag& lag) const { return std::min(lag.AgeMs(seen_ms_), seen_ms_ - awake_ms_); }
+
+bool InSyncSet::IsDown(const Copy& copy) const {
+  const NodeId& node = copy.member.node;
+  if (!needed_ || copy.stage == Stage::kBehind || reported_ms_ - seen_ms_ > cluster_->LagLimitMs(node)) return false;
+  const bool unresponsive = cluster_->ResponseOf(node) == Response::kNone;
+  if (!copy.report.connected) return unresponsive || cluster_->Loading(node);
+  return unresponsive && AgeMs(copy.owed) >= kSuspectSilenceMs;
+}
+
+bool InSyncSet::IsSlow(const Copy& copy) const {
+  return needed_ && AgeMs(copy.behind) >= std::max(cluster_->LagLimitMs(copy.member.node), copy.allowance_ms);
 }
 
 void InSyncSet::Advance(Copy* copy, const std::vector<uint64_t>& ends) {
   const int64_t now = cluster_->now_ms();
   if (copy->stage == Stage::kBehind && Reaches(copy->report.durable, copy->goal)) {
+    const NodeId& node = copy->member.node;
     // Without writes, a copy that has stopped answering probes still has every record.
-    if (now - copy->since_ms <= kAdmitLagMs && copy->report.silent_ms < SilenceLimitMs(*cluster_, copy->member.node)) {
+    const bool responds =
+        copy->report.silent_ms < SilenceLimitMs(*cluster_, node) && cluster_->ResponseOf(node) != Response::kNone;
+    // A slow copy is better than none.
+    const bool barred = probation_.Bars(node, now) && !good_replicas().empty();
+    if (now - copy->since_ms <= kAdmitLagMs && responds && !barred) {
       copy->stage = Stage::kAdmitted;
       copy->admitted_in = ++version_;
     }
@@ -120,13 +179,16 @@ bool InSyncSet::HasFailed(const Copy& copy) const {
   if (copy.left || !cluster_->InGroup(copy.member.node, group_)) return true;
   if (copy.stage == Stage::kBehind) return false;
   const bool suspected = cluster_->Suspected(copy.member.node);
-  const int64_t observed_ms = reported_ms_ - std::max(awake_ms_, copy.since_ms);
+  const int64_t observed_ms = seen_ms_ - std::max(awake_ms_, copy.since_ms);
   if (!copy.report.connected) {
-    const int64_t absent_ms = std::min(observed_ms, reported_ms_ - copy.connected_ms);
+    const int64_t absent_ms = std::min(observed_ms, seen_ms_ - copy.connected_ms);
     if (copy.stopped) return absent_ms >= kStoppedTimeouts * cluster_->timeout_ms();
-    return suspected || absent_ms >= cluster_->timeout_ms() / 2;
+    // If the fault is at this node's port, the replica stands for election after half that time.
+    return suspected || absent_ms >= cluster_->timeout_ms();
   }
-  return std::min(observed_ms, copy.report.silent_ms) >= SilenceLimitMs(*cluster_, copy.member.node);
+  const int64_t silent_ms = copy.report.silent_ms - (reported_ms_ - seen_ms_);
+  return std::min(observed_ms, silent_ms) >= SilenceLimitMs(*cluster_, copy.member.node) ||
+         AgeMs(copy.owed) >= kOwedTimeouts * cluster_->timeout_ms();
 }
 
 void InSyncSet::NoteFailures() {
@@ -153,15 +215,58 @@ void InSyncSet::OnApplied(uint64_t version) {
   }
 }
 
-void InSyncSet::Propose(uint32_t min_replicas, Configuration* next) {
+std::vector<InSyncSet::Removal> InSyncSet::Removals(const Configuration& saved, uint32_t min_replicas) {
   NoteFailures();
+  std::vector<Removal> removals;
   // Only a faulty peer can name another primary in this term.
-  if (next->primary != self_.node || !next->HasMember(self_)) return;
-  const size_t before = next->members.size();
+  if (!healthy_ || saved.primary != self_.node || !saved.HasMember(self_)) return removals;
+  const auto replicas_left = [&] { return saved.members.size() - 1 - removals.size(); };
+  const Copy* slowest = nullptr;
   for (const Copy& copy : copies_) {
-    if (copy.failed_ms >= 0 && next->members.size() > size_t{min_replicas} + 1) std::erase(next->members, copy.member);
+    if (!saved.HasMember(copy.member) || replicas_left() <= min_replicas) continue;
+    if (copy.failed_ms >= 0 || IsDown(copy)) {
+      removals.push_back({copy.member, copy.report.connected ? "does not confirm writes" : "is not connected"});
+    } else if (IsSlow(copy) && (slowest == nullptr || AgeMs(copy.behind) > AgeMs(slowest->behind))) {
+      slowest = &copy;
+    }
   }
-  if (next->members.size() != before) return;
+  // One at a time, because each of two copies can trail the other in a different storage shard.
+  if (slowest != nullptr && removals.empty() && good_replicas().size() > 1) {
+    removals.push_back({slowest->member, "is slower than the other copies"});
+  }
+  return removals;
+}
+
+std::vector<NodeId> InSyncSet::overdue() const {
+  std::vector<NodeId> nodes;
+  for (const Copy& copy : copies_) {
+    const bool owes = needed_ && (!copy.report.connected || copy.owed.AgeMs(reported_ms_) >= kProbeAfterMs);
+    if (copy.stage != Stage::kBehind && owes) nodes.push_back(copy.member.node);
+  }
+  return nodes;
+}
+
+std::vector<NodeId> InSyncSet::Unanswered(uint64_t probe) const {
+  std::vector<NodeId> nodes;
+  for (const Copy& copy : copies_) {
+    if (copy.stage != Stage::kBehind && copy.report.probe < probe) nodes.push_back(copy.member.node);
+  }
+  return nodes;
+}
+
+std::vector<NodeId> InSyncSet::slow() const {
+  std::vector<NodeId> nodes;
+  for (const Copy& copy : copies_) {
+    const NodeId& node = copy.member.node;
+    const bool delays =
+        copy.stage == Stage::kBehind ? probation_.Bars(node, reported_ms_) : reported_ms_ < copy.slow_until_ms;
+    if (delays && copy.report.connected && !cluster_->Suspected(node)) nodes.push_back(node);
+  }
+  return nodes;
+}
+
+void InSyncSet::ProposeAddition(Configuration* next) {
+  if (next->primary != self_.node || !next->HasMember(self_)) return;
   for (Copy& copy : copies_) {
     if (copy.stage != Stage::kReady || copy.failed_ms >= 0) continue;
     CHECK(!next->HasMember(copy.member));

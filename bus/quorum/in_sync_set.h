@@ -9,6 +9,7 @@
 
 #include "bus/api/copy_report.h"
 #include "bus/quorum/cluster_view.h"
+#include "bus/quorum/copy_lag.h"
 #include "bus/state/configuration.h"
 
 namespace skein::bus::quorum {
@@ -20,8 +21,9 @@ class InSyncSet {
 
   // A configuration of this term is on disk, so no earlier proposal can still be chosen.
   void OnSaved(const Configuration& configuration);
-  // `ends`: where the primary's logs end. `needed`: a client or a migration waits for the copies.
-  void OnReport(const std::vector<ReplicaReport>& replicas, const std::vector<uint64_t>& ends, bool needed);
+  // `ends`: where the primary's logs end. `needed`: a client or a migration waits for the copies. `healthy`: see
+  // DataPlaneEvent.
+  void OnReport(const CopyReport& report, const std::vector<uint64_t>& ends, bool needed, bool healthy);
   // The copies on `node` are not coming back soon.
   void OnLeft(const NodeId& node);
   // `node` shuts down cleanly. The whole cluster may be stopping, and then its copy should remain electable, so it
@@ -34,10 +36,21 @@ class InSyncSet {
   uint64_t version() const { return version_; }
   void OnApplied(uint64_t version);
 
-  // Removes failed members from `next`, or else adds one that has caught up. `next` must then be proposed until a
-  // successor is saved.
-  void Propose(uint32_t min_replicas, Configuration* next);
+  struct Removal {
+    Member member;
+    const char* reason;  // completes "it ..."
+  };
+  // The members that should leave `saved`. An unhealthy primary removes none, so that they can replace it.
+  std::vector<Removal> Removals(const Configuration& saved, uint32_t min_replicas);
+  // Adds a copy that has caught up. `next` must then be proposed until a successor is saved.
+  void ProposeAddition(Configuration* next);
 
+  // The nodes whose copies keep a reply waiting, and must be probed.
+  std::vector<NodeId> overdue() const;
+  // The nodes of awaited copies that have not answered this probe.
+  std::vector<NodeId> Unanswered(uint64_t probe) const;
+  // The running nodes that have recently delayed replies.
+  std::vector<NodeId> slow() const;
   // The other members that respond.
   std::vector<NodeId> good_replicas() const;
   // The number of awaited copies that do.
@@ -69,13 +82,26 @@ class InSyncSet {
     int64_t connected_ms = 0;  // when it last was
     int64_t failed_ms = -1;    // since when it is considered failed
     bool left = false, stopped = false;
+    Lag owed = {};             // behind the primary
+    Lag behind = {};           // behind the best of the other members
+    int64_t allowance_ms = 0;  // how long they needed for the goal of `behind`
+    int64_t slow_until_ms = 0;
 
     bool responds() const { return failed_ms < 0 && !stopped; }
   };
 
   Copy* Find(const Member& member);
   void Advance(Copy* copy, const std::vector<uint64_t>& ends);
+  void MeasureLag(Copy* copy, const CopyReport& report);
+  // How long `lag` has lasted while this node could have noticed its end.
+  int64_t AgeMs(const Lag& lag) const;
+  // Whether it has failed by the node timeout. If it cannot be removed, the primary stops.
   bool HasFailed(const Copy& copy) const;
+  // Whether a reply waits for it, and its node does not answer or its data is gone.
+  bool IsDown(const Copy& copy) const;
+  // Whether a reply waits for it, and other members have long confirmed.
+  bool IsSlow(const Copy& copy) const;
+  void OnDropped(const Copy& copy);
   void NoteFailures();
 
   const ClusterView* cluster_;
@@ -83,10 +109,13 @@ class InSyncSet {
   uint64_t term_;
   NodeId group_;
   std::vector<Copy> copies_;  // without the primary's
+  Probation probation_;
   uint64_t version_ = 0;
   std::vector<uint64_t> ends_;  // of the last report
   bool idle_ = false;           // it had the same ends as the one before, and nothing waited
+  bool needed_ = false, healthy_ = true;
   int64_t reported_ms_ = 0;
+  int64_t seen_ms_ = 0;   // the data plane has read all answers that arrived before
   int64_t awake_ms_ = 0;  // since when reports have come without a gap; silence during a gap may have been this node's
 };
 

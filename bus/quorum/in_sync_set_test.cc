@@ -13,16 +13,32 @@ class InSyncSetTest : public testing::Test {
   void Report(std::vector<uint64_t> durable, const std::vector<uint64_t>& ends, bool needed = false) {
     cluster_.now += 100;
     replica_.durable = std::move(durable);
-    set_.OnReport({replica_}, ends, needed);
+    own_.replicas = {replica_};
+    if (second_.connected) own_.replicas.push_back(second_);
+    own_.durable = ends;
+    set_.OnReport(own_, ends, needed, healthy_);
   }
   Configuration Proposal(uint32_t min_replicas = 0) {
     Configuration next = saved_.Successor();
-    set_.Propose(min_replicas, &next);
+    for (const auto& removal : set_.Removals(saved_, min_replicas)) std::erase(next.members, removal.member);
+    if (next.members == saved_.members) set_.ProposeAddition(&next);
     return next;
   }
   void MakeMember() {
     saved_.members.push_back(CopyOn(2));
     set_.OnSaved(saved_);
+  }
+  void MakeTwoMembers() {
+    second_.connected = true;
+    saved_.members.push_back(CopyOn(3));
+    MakeMember();
+  }
+  // Replies wait, and the second replica confirms everything at once.
+  void Trail(int reports) {
+    while (reports-- > 0) {
+      second_.durable = std::vector<uint64_t>(2, ++end_);
+      Report(replica_.durable, second_.durable, /*needed=*/true);
+    }
   }
   void StaySilent(int64_t ms) {
     for (replica_.silent_ms = 0; replica_.silent_ms <= ms; replica_.silent_ms += 100) Report({1, 1}, {2, 2});
@@ -32,6 +48,10 @@ class InSyncSetTest : public testing::Test {
   Configuration saved_ = FirstConfiguration();
   InSyncSet set_{&cluster_, CopyOn(1), kTerm};
   ReplicaReport replica_{Id(2).Hex(), CopyOn(2).copy, kTerm, /*connected=*/true, /*left=*/false, 0, {}};
+  ReplicaReport second_{Id(3).Hex(), CopyOn(3).copy, kTerm, /*connected=*/false, /*left=*/false, 0, {}};
+  CopyReport own_;
+  bool healthy_ = true;
+  uint64_t end_ = 10;
   const std::vector<uint64_t> replica_only_ = {CopyOn(2).copy};
 };
 
@@ -70,7 +90,7 @@ TEST_F(InSyncSetTest, AFlowOfAnotherTermDoesNotCount) {
 
 TEST_F(InSyncSetTest, ASilentMemberIsAwaitedUntilItsRemovalIsSaved) {
   MakeMember();
-  StaySilent(900);
+  StaySilent(800);
   EXPECT_TRUE(Proposal().HasMember(CopyOn(2)));
   StaySilent(1100);
   EXPECT_TRUE(Proposal(/*min_replicas=*/1).HasMember(CopyOn(2)));
@@ -116,6 +136,79 @@ TEST_F(InSyncSetTest, ANewCopyOnAMemberNodeIsNotThatMember) {
   ++replica_.copy;
   Report({0, 0}, {5, 5});
   EXPECT_EQ(Proposal().members, std::vector{CopyOn(1)});
+}
+
+TEST_F(InSyncSetTest, AMemberThatDoesNotAnswerTheBusLeavesAsSoonAsAReplyWaits) {
+  MakeMember();
+  replica_.connected = false;
+  cluster_.silent.insert(Id(2));
+  Report({1, 1}, {1, 1});
+  EXPECT_TRUE(Proposal().HasMember(CopyOn(2)));
+  Report({1, 1}, {2, 2}, /*needed=*/true);
+  EXPECT_TRUE(Proposal(/*min_replicas=*/1).HasMember(CopyOn(2)));
+  EXPECT_FALSE(Proposal().HasMember(CopyOn(2)));
+}
+
+TEST_F(InSyncSetTest, AStuckPrimaryRemovesNobody) {
+  MakeMember();
+  for (replica_.silent_ms = 500; replica_.silent_ms < 5000; replica_.silent_ms += 100) {
+    own_.unread_ms += 100;
+    Report({1, 1}, {2, 2}, /*needed=*/true);
+  }
+  EXPECT_TRUE(Proposal().HasMember(CopyOn(2)));
+  own_.unread_ms = 0;
+  healthy_ = false;
+  set_.OnLeft(Id(2));
+  Report({1, 1}, {2, 2}, /*needed=*/true);
+  EXPECT_TRUE(Proposal().HasMember(CopyOn(2)));
+}
+
+TEST_F(InSyncSetTest, TheOnlyReplicaMayBeSlowUntilRepliesWouldFail) {
+  MakeMember();
+  for (uint64_t lsn = 1; lsn < 20; ++lsn) Report({lsn, lsn}, {100, 100}, /*needed=*/true);
+  EXPECT_TRUE(Proposal().HasMember(CopyOn(2)));
+  EXPECT_EQ(set_.slow(), std::vector{Id(2)});
+  for (uint64_t lsn = 20; lsn < 23; ++lsn) Report({lsn, lsn}, {100, 100}, /*needed=*/true);
+  EXPECT_FALSE(Proposal().HasMember(CopyOn(2))) << "progress is no excuse";
+}
+
+TEST_F(InSyncSetTest, OfTwoCopiesThatTrailEachOtherOneStays) {
+  MakeTwoMembers();
+  second_.durable = {1, 2};
+  for (int i = 0; i < 4; ++i) Report({2, 1}, {2, 2}, /*needed=*/true);
+  EXPECT_EQ(Proposal().members.size(), 2u);
+}
+
+TEST_F(InSyncSetTest, ACopyThatIsAlmostAsFastAsTheOtherStays) {
+  MakeTwoMembers();
+  second_.durable = {1, 1};
+  for (int i = 0; i < 8; ++i) Report({1, 1}, {2, 2}, /*needed=*/true);
+  second_.durable = {2, 2};
+  for (int i = 0; i < 5; ++i) Report({1, 1}, {2, 2}, /*needed=*/true);
+  EXPECT_TRUE(Proposal().HasMember(CopyOn(2)));
+}
+
+TEST_F(InSyncSetTest, ASlowCopyLeavesAndIsReadmittedLaterEachTime) {
+  MakeTwoMembers();
+  replica_.durable = {1, 1};
+  int waited_before = 0;
+  for (int round = 0; round < 3; ++round) {
+    Trail(2);
+    EXPECT_TRUE(Proposal().HasMember(CopyOn(2)));
+    Trail(1);
+    saved_ = Proposal();
+    ASSERT_FALSE(saved_.HasMember(CopyOn(2)));
+    set_.OnSaved(saved_);
+    int waited = 0;
+    for (; !saved_.HasMember(CopyOn(2)) && waited < 100; ++waited) {
+      Report(second_.durable, second_.durable);
+      set_.OnApplied(set_.version());
+      saved_ = Proposal();
+    }
+    set_.OnSaved(saved_);
+    EXPECT_GT(waited, waited_before + 3);
+    waited_before = waited;
+  }
 }
 
 TEST_F(InSyncSetTest, TheNamedPrimaryIsNeverRemoved) {

@@ -36,6 +36,7 @@ void Leader::OnSaved(ConfigurationPtr saved) {
   CHECK(saved_ == nullptr || saved->term == saved_->term) << "a leader outlives its term";
   saved_ = std::move(saved);
   proposed_ = false;
+  removals_.clear();
   in_sync_.OnSaved(*saved_);
   slots_.OnSaved(*saved_);
 }
@@ -81,19 +82,39 @@ void Leader::ProposeVoters(Configuration* next) {
   next->admitted = cluster_->TokensOf(next->voters);
 }
 
-void Leader::Tend(const Wishes& wishes) {
-  if (proposed_ || saved_->ended) return;
+// A primary that was cut off must not remove its healthy replicas when it reaches the voters again.
+void Leader::ReviewRemovals(uint32_t min_replicas) {
+  const Proposer* const proposer = consensus_->proposer();
+  if (removals_.empty() || proposer == nullptr || proposer->offered()) return;
+  const std::vector<InSyncSet::Removal> wanted = in_sync_.Removals(*saved_, min_replicas);
+  const auto stays_wanted = [&](const InSyncSet::Removal& removal) {
+    return std::ranges::count(wanted, removal.member, &InSyncSet::Removal::member) != 0;
+  };
+  if (std::ranges::all_of(removals_, stays_wanted)) return;
+  consensus_->Withdraw();
+  removals_.clear();
+  proposed_ = false;
+}
+
+std::vector<InSyncSet::Removal> Leader::Tend(const Wishes& wishes) {
+  ReviewRemovals(wishes.min_replicas);
+  if (proposed_ || saved_->ended) return {};
   const int64_t now = cluster_->now_ms();
   const Configuration unchanged = saved_->Successor();
   Configuration next = unchanged;
   next.epoch = std::max(next.epoch, wishes.min_epoch);
-  in_sync_.Propose(wishes.min_replicas, &next);
-  slots_.Propose(wishes.released, &next);
+  removals_ = in_sync_.Removals(*saved_, wishes.min_replicas);
+  for (const InSyncSet::Removal& removal : removals_) std::erase(next.members, removal.member);
+  // These two cannot be withdrawn.
+  if (removals_.empty()) {
+    in_sync_.ProposeAddition(&next);
+    slots_.Propose(wishes.released, &next);
+  }
   if (now >= next_voters_ms_ || next.members != unchanged.members) ProposeVoters(&next);
   const bool settled = next.transfers.empty() && slots_.idle();
   if (!settled || !next.slots.empty()) used_ms_ = now;
   if (next == unchanged) {
-    if (!settled || !(wishes.end || now - used_ms_ >= kUnusedMs)) return;
+    if (!settled || !(wishes.end || now - used_ms_ >= kUnusedMs)) return {};
     next.ended = ending_ = true;
     next.members.clear();
     next.voters.clear();
@@ -101,7 +122,8 @@ void Leader::Tend(const Wishes& wishes) {
     next.slots.clear();
   }
   proposed_ = true;
-  consensus_->Propose(saved_, std::make_shared<const Configuration>(std::move(next)), /*suspects_primary=*/false);
+  consensus_->Propose(saved_, std::make_shared<const Configuration>(std::move(next)));
+  return removals_;
 }
 
 Leader::Stop Leader::stop(uint32_t min_replicas) const {

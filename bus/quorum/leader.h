@@ -26,8 +26,8 @@ class Leader {
   };
   // A later configuration of this term is on disk.
   void OnSaved(ConfigurationPtr saved);
-  // Proposes the next change, unless one is undecided or not yet saved.
-  void Tend(const Wishes& wishes);
+  // Proposes the next change, unless one is undecided or not yet saved. Returns the removals that it has proposed.
+  std::vector<InSyncSet::Removal> Tend(const Wishes& wishes);
 
   const Configuration& saved() const { return *saved_; }
   InSyncSet& in_sync() { return in_sync_; }
@@ -46,13 +46,15 @@ class Leader {
   bool PostponesVoters();
   bool AwaitsSettledCluster(const std::vector<EligibleNode>& nodes);
   void ProposeVoters(Configuration* next);
+  void ReviewRemovals(uint32_t min_replicas);
 
   const ClusterView* cluster_;
   Consensus* consensus_;
   ConfigurationPtr saved_;
   InSyncSet in_sync_;
   SlotChanges slots_;
-  bool proposed_ = false;  // a successor of `saved_`
+  bool proposed_ = false;                     // a successor of `saved_`
+  std::vector<InSyncSet::Removal> removals_;  // in that proposal
   bool ending_ = false;
   int64_t next_voters_ms_ = 0;
   int64_t voter_lost_ms_ = -1;  // since when some voter is suspected

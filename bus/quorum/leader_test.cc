@@ -54,6 +54,19 @@ TEST_F(GrowingCluster, KeepsItsNewVotersDuringTheFailovers) {
   EXPECT_TRUE(ProposesAfter(cluster_.timeout_ms()));
 }
 
+TEST_F(GrowingCluster, WithdrawsARemovalThatNoVoterHasAcceptedWhenTheReplicaAnswers) {
+  Configuration next = first_->Successor();
+  next.members.push_back(CopyOn(2));
+  consensus_.Learn(Shared(next));
+  leader_.OnSaved(Shared(next));
+  cluster_.silent = {Id(2)};
+  leader_.in_sync().OnReport({}, {1}, /*needed=*/true, /*healthy=*/true);
+  ASSERT_TRUE(ProposesAfter(0));
+  ASSERT_FALSE(consensus_.proposer()->wanted()->HasMember(CopyOn(2)));
+  cluster_.silent.clear();
+  EXPECT_FALSE(ProposesAfter(0));
+}
+
 TEST_F(GrowingCluster, WaitsLongerForRunningVotersBeforeItStops) {
   Configuration next = first_->Successor();
   next.members.push_back(CopyOn(2));

@@ -1,11 +1,14 @@
 #include "bus/quorum/paxos.h"
 
+#include <algorithm>
+
 #include "bus/state/invariants.h"
 
 namespace skein::bus::quorum {
 namespace {
 
 constexpr uint64_t kMaxRound = uint64_t{1} << 62;
+constexpr int64_t kMaxWriteMs = 60'000;
 
 void EncodeBallot(const Ballot& ballot, proto::Ballot* out) {
   out->set_round(ballot.round);
@@ -22,6 +25,8 @@ void Encode(const Message& message, proto::Paxos* out) {
   if (message.value != nullptr) Encode(*message.value, out->mutable_value());
   out->set_suspects_primary(message.suspects_primary);
   out->set_committed(message.committed);
+  out->set_suspects_port(message.suspects_port);
+  out->set_write_ms(static_cast<uint32_t>(std::min(message.write_ms, kMaxWriteMs)));
 }
 
 std::optional<Message> Decode(const proto::Paxos& in) {
@@ -31,7 +36,9 @@ std::optional<Message> Decode(const proto::Paxos& in) {
                   .accepted = {in.accepted().round(), in.accepted().proposer()},
                   .value = in.has_value() ? Decode(in.value()) : nullptr,
                   .suspects_primary = in.suspects_primary(),
-                  .committed = in.committed()};
+                  .committed = in.committed(),
+                  .suspects_port = in.suspects_port(),
+                  .write_ms = std::min<int64_t>(in.write_ms(), kMaxWriteMs)};
   if (message.configuration == nullptr || message.ballot.round > kMaxRound) return std::nullopt;
   if (message.ballot.round == 0 && message.step != proto::Paxos::DECIDED) return std::nullopt;
   const bool needs_value = message.step == proto::Paxos::ACCEPT || message.accepted.round != 0;

@@ -16,6 +16,10 @@ struct Ballot {
   uint64_t round = 0;     // 0: none
   uint64_t proposer = 0;  // random for each Proposer, so that no ballot is used twice, even after a restart
   auto operator<=>(const Ballot&) const = default;
+
+  // Within a round, a lower rank wins. Release 0.3.0 sends a random one.
+  static Ballot First(uint8_t rank, uint64_t random) { return {1, uint64_t{0xffu - rank} << 56 | random >> 8}; }
+  uint8_t rank() const { return static_cast<uint8_t>(0xffu - (proposer >> 56)); }
 };
 
 // See proto::Paxos.
@@ -27,6 +31,8 @@ struct Message {
   ConfigurationPtr value = nullptr;
   bool suspects_primary = false;
   uint64_t committed = 0;
+  bool suspects_port = false;
+  int64_t write_ms = 0;
 };
 
 void Encode(const Message& message, proto::Paxos* out);

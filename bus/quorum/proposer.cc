@@ -15,17 +15,19 @@ constexpr int64_t kLargeClusterRepeatMs = 500;
 // After a rejection, a random pause of up to this, doubled for each further one, lets one of two proposers finish.
 constexpr uint64_t kBackoffMs = 50;
 constexpr uint32_t kMaxDoublings = 6;
+constexpr int64_t kYieldMs = 150;
+// Each of the two phases may wait for a running write and for its own. The rest is a margin.
+constexpr int64_t kWritesPerDecision = 6;
 constexpr int64_t kAskAgainMs = 1000;  // whether there is a proposal to complete
 
 }  // namespace
 
-Proposer::Proposer(ConfigurationPtr base, ConfigurationPtr wanted, bool suspects_primary, Random* random,
-                   int64_t now_ms)
+Proposer::Proposer(ConfigurationPtr base, ConfigurationPtr wanted, Stance stance, Random* random, int64_t now_ms)
     : base_(std::move(base)),
       wanted_(std::move(wanted)),
-      suspects_primary_(suspects_primary),
+      stance_(stance),
       random_(random),
-      ballot_{1, random->Next()},
+      ballot_(Ballot::First(stance.rank, random->Next())),
       phase_began_ms_(now_ms),
       send_at_ms_(now_ms) {
   const char* const fault = wanted_ != nullptr ? WhyNotSuccessor(*base_, *wanted_) : nullptr;
@@ -45,16 +47,28 @@ Proposer::Request Proposer::Poll(int64_t now_ms, int64_t longest_pause_ms) {
   Request request;
   if (now_ms < send_at_ms_) return request;
   int64_t pause_ms = now_ms - phase_began_ms_;
-  const bool may_be_ignored = suspects_primary_ && phase_ == proto::Paxos::PREPARE;
+  const bool may_be_ignored = stance_.suspects_primary && phase_ == proto::Paxos::PREPARE;
   if (base_->voters.size() == kMaxVoters && !may_be_ignored) pause_ms = std::max(pause_ms, kLargeClusterRepeatMs);
   send_at_ms_ = now_ms + std::max(kRepeatMs, std::min(pause_ms, longest_pause_ms));
   request.message = {phase_, base_, ballot_};
   if (phase_ == proto::Paxos::ACCEPT) request.message.value = value_;
-  request.message.suspects_primary = suspects_primary_;
+  offered_ |= phase_ == proto::Paxos::ACCEPT;
+  request.message.suspects_primary = stance_.suspects_primary;
+  request.message.suspects_port = stance_.suspects_port;
   for (const NodeId& voter : base_->voters) {
     if (std::ranges::count(answered_, voter) == 0) request.to.push_back(voter);
   }
   return request;
+}
+
+int64_t Proposer::PauseAfter(const Message& rejection) {
+  const uint32_t earlier = std::min(rejections_++, kMaxDoublings);
+  const int64_t decision_ms = kWritesPerDecision * rejection.write_ms;
+  if (rejection.ballot.rank() < stance_.rank) return (kYieldMs + decision_ms) << (earlier / 2);
+  // The first rejection usually comes from an abandoned ballot.
+  if (earlier == 0) return 0;
+  const int64_t rival_needs_ms = rejection.ballot.rank() == stance_.rank ? 2 * decision_ms : 0;
+  return static_cast<int64_t>(random_->Below(std::max<uint64_t>(kBackoffMs << earlier, rival_needs_ms)));
 }
 
 ConfigurationPtr Proposer::OnAnswer(const NodeId& from, const Message& answer, int64_t now_ms) {
@@ -66,10 +80,7 @@ ConfigurationPtr Proposer::OnAnswer(const NodeId& from, const Message& answer, i
     if (answer.ballot <= ballot_) return nullptr;
     ballot_.round = answer.ballot.round + 1;
     CHECK(ballot_ > answer.ballot) << "the ballot decreases";
-    // The first rejection usually comes from an abandoned ballot.
-    const uint64_t pause = rejections_ == 0 ? 0 : random_->Below(kBackoffMs << std::min(rejections_, kMaxDoublings));
-    ++rejections_;
-    BeginPhase(proto::Paxos::PREPARE, now_ms + static_cast<int64_t>(pause));
+    BeginPhase(proto::Paxos::PREPARE, now_ms + PauseAfter(answer));
     return nullptr;
   }
   const bool preparing = phase_ == proto::Paxos::PREPARE;

@@ -11,11 +11,22 @@
 
 namespace skein::bus::quorum {
 
+// What a proposer says about itself.
+struct Stance {
+  // After all candidates, whose ranks start at 0.
+  static constexpr uint8_t kLeaderRank = 200, kLastRank = 201;
+
+  uint8_t rank = kLeaderRank;                            // of two proposers, the one with the higher rank yields
+  bool suspects_primary = false, suspects_port = false;  // see proto::Paxos
+
+  bool operator==(const Stance&) const = default;
+};
+
 class Proposer {
  public:
   // Proposes `wanted` as the successor of `base`. With null, it only completes a proposal that a voter has accepted.
-  // `suspects_primary`: see proto::Paxos. `random` must outlive this.
-  Proposer(ConfigurationPtr base, ConfigurationPtr wanted, bool suspects_primary, Random* random, int64_t now_ms);
+  // `random` must outlive this.
+  Proposer(ConfigurationPtr base, ConfigurationPtr wanted, Stance stance, Random* random, int64_t now_ms);
 
   struct Request {
     Message message;
@@ -29,12 +40,16 @@ class Proposer {
 
   const Configuration& base() const { return *base_; }
   const ConfigurationPtr& wanted() const { return wanted_; }
+  const Stance& stance() const { return stance_; }
+  // Whether a voter may have accepted a value from it. Until then, giving up leaves nothing behind.
+  bool offered() const { return offered_; }
 
  private:
   void BeginPhase(proto::Paxos::Step phase, int64_t at_ms);
+  int64_t PauseAfter(const Message& rejection);
 
   ConfigurationPtr base_, wanted_;
-  bool suspects_primary_;
+  Stance stance_;
   Random* random_;
   Ballot ballot_;
   proto::Paxos::Step phase_ = proto::Paxos::PREPARE;  // or ACCEPT
@@ -43,6 +58,7 @@ class Proposer {
   ConfigurationPtr value_;
   int64_t phase_began_ms_, send_at_ms_;
   uint32_t rejections_ = 0;
+  bool offered_ = false;
 };
 
 }  // namespace skein::bus::quorum

@@ -15,7 +15,7 @@ class ProposerTest : public testing::Test {
 
   const ConfigurationPtr base_ = Shared(FirstConfiguration()), wanted_ = Elected(*base_, 8);
   Random random_{1};
-  Proposer proposer_{base_, wanted_, /*suspects_primary=*/false, &random_, 0};
+  Proposer proposer_{base_, wanted_, Stance{.rank = 1}, &random_, 0};
   const Ballot ballot_ = proposer_.Poll(0).message.ballot;
 };
 
@@ -38,7 +38,8 @@ TEST_F(ProposerTest, RepeatsRequestsLessAndLessOften) {
 
 TEST_F(ProposerTest, InALargeClusterSoonRepeatsOnlyWhatVotersMayHaveIgnored) {
   for (const bool suspects_primary : {false, true}) {
-    Proposer proposer(Shared(FirstConfiguration(kMaxVoters)), wanted_, suspects_primary, &random_, 0);
+    Proposer proposer(Shared(FirstConfiguration(kMaxVoters)), wanted_, {.suspects_primary = suspects_primary}, &random_,
+                      0);
     int sent = 0;
     for (int now = 0; now < 1000; now += 100) sent += !proposer.Poll(now, 600).to.empty();
     EXPECT_EQ(sent, suspects_primary ? 5 : 2);
@@ -50,6 +51,14 @@ TEST_F(ProposerTest, AdoptsTheValueOfTheHighestBallot) {
   Answer(1, proto::Paxos::PROMISE, {1, 2}, highest);
   Answer(2, proto::Paxos::PROMISE, {1, 1}, Elected(*base_, 10));
   EXPECT_EQ(proposer_.Poll(0).message.value, highest);
+}
+
+TEST_F(ProposerTest, LetsABetterRankedRivalFinishAtTheSpeedOfTheVotersDisks) {
+  Message rejection{proto::Paxos::REJECT, base_, Ballot::First(0, 0)};
+  rejection.write_ms = 1000;
+  proposer_.OnAnswer(Id(2), rejection, 0);
+  EXPECT_TRUE(proposer_.Poll(4000).to.empty());
+  EXPECT_FALSE(proposer_.Poll(7000).to.empty());
 }
 
 TEST_F(ProposerTest, OutbidsARejectionAndIgnoresEarlierAnswers) {

@@ -3,6 +3,7 @@
 #define SKEIN_BUS_QUORUM_QUORUM_TESTING_H_
 
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -49,6 +50,13 @@ struct FakeCluster final : ClusterView {
   int64_t unix_ms() const override { return now_ms(); }
   int64_t timeout_ms() const override { return 1000; }
   bool Suspected(const NodeId& node) const override { return suspected.contains(node); }
+  Response ResponseOf(const NodeId& node) const override {
+    return silent.contains(node) ? Response::kNone : Response::kPrompt;
+  }
+  bool AnsweredSince(const NodeId&, int64_t ms) const override { return answered_ms > ms; }
+  std::optional<bool> PortIsOpen(const NodeId&) const override { return port_open; }
+  bool Loading(const NodeId&) const override { return false; }
+  int64_t LagLimitMs(const NodeId&) const override { return 150; }
   bool Reported(const NodeId&) const override { return false; }
   bool InGroup(const NodeId&, const NodeId&) const override { return true; }
   bool HasNodes(const NodeId&) const override { return true; }
@@ -63,7 +71,9 @@ struct FakeCluster final : ClusterView {
   uint64_t OwnerEpoch(uint16_t) const override { return 1; }
 
   int64_t now = 1000;
-  std::set<NodeId> suspected;
+  int64_t answered_ms = 0;
+  std::optional<bool> port_open;
+  std::set<NodeId> suspected, silent;
   std::vector<EligibleNode> eligible;
 };
 

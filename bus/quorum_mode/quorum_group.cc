@@ -44,7 +44,10 @@ quorum::Member QuorumGroup::self() const {
   return {parts_.table->self()->id(), folder_ == 0 ? 0 : Mix(folder_ + incarnation_) | 1};
 }
 
-void QuorumGroup::OnReport(const CopyReport& report, const std::vector<uint64_t>& ends) {
+void QuorumGroup::OnReport(const DataPlaneEvent& event) {
+  const CopyReport& report = event.copies;
+  // An idle primary sends something every quarter of the node timeout.
+  flows_silent_ = event.healthy && event.data_age_ms > parts_.view->timeout_ms() / 2;
   if (std::exchange(folder_, report.folder) != report.folder) parts_.dirty->publish = parts_.dirty->urgent = true;
   whole_ = report.whole;
   reported_ = true;
@@ -55,7 +58,8 @@ void QuorumGroup::OnReport(const CopyReport& report, const std::vector<uint64_t>
     if (parts_.epochs->Plausible(log.epoch)) parts_.epochs->Observe(log.epoch);
   }
   if (!leader_.has_value() || leader_->saved().term != newest()->term) return;
-  leader_->in_sync().OnReport(report.replicas, ends, report.replies_wait || !newest()->transfers.empty());
+  leader_->in_sync().OnReport(report, event.positions, report.replies_wait || !newest()->transfers.empty(),
+                              event.healthy);
   parts_.consensus->ShareCommitted(newest(), leader_->in_sync().Committed(report.durable));
 }
 
@@ -231,12 +235,27 @@ void QuorumGroup::Propose(bool end) {
   const quorum::ConfigurationPtr configuration = newest();
   if (configuration == nullptr || configuration->ended || !parts_.own->started()) return;
   if (!candidate_.Won(*configuration)) {
-    if (!reported_) return;
-    CheckCopy(*configuration);
-    candidate_.Tend(configuration, {self(), whole_ && check_.may_stand(), !parts_.options->no_failover});
-  } else if (leader_.has_value()) {
-    leader_->Tend({parts_.options->min_replicas, MinEpoch(), slots_ & ~parts_.own->claims, end});
+    if (reported_) Stand(configuration);
+    return;
   }
+  if (!leader_.has_value()) return;
+  for (const quorum::InSyncSet::Removal& removal :
+       leader_->Tend({parts_.options->min_replicas, MinEpoch(), slots_ & ~parts_.own->claims, end})) {
+    const Node* const node = parts_.table->Find(removal.member.node);
+    parts_.out->Note(EventKind::kQuorum,
+                     absl::StrCat("proposes to remove ", node != nullptr ? Name(*node) : removal.member.node.Hex(),
+                                  " from the in-sync set: it ", removal.reason));
+  }
+}
+
+void QuorumGroup::Stand(const quorum::ConfigurationPtr& configuration) {
+  CheckCopy(*configuration);
+  const Node* const primary = parts_.table->Find(configuration->primary);
+  candidate_.Tend(configuration, {.self = self(),
+                                  .whole = whole_ && check_.may_stand(),
+                                  .automatic = !parts_.options->no_failover,
+                                  .verified = check_.verdict() == quorum::CopyCheck::Verdict::kVerified,
+                                  .cut_off = flows_silent_ && primary != nullptr && primary->stalled_ms == 0});
 }
 
 void QuorumGroup::Found(quorum::Configuration first, bool takeover) {

@@ -49,7 +49,7 @@ class QuorumGroup {
 
   void Load(const proto::NodeState& state) { incarnation_ = state.incarnation(); }
   void Save(proto::NodeState* state) const { state->set_incarnation(incarnation_); }
-  void OnReport(const CopyReport& report, const std::vector<uint64_t>& ends);
+  void OnReport(const DataPlaneEvent& event);
   // A query is answered with the next report, so that the answer is not older than the sender's process.
   void OnQuery(const Node& from);
   void AnswerQueries(const CopyReport& report);
@@ -89,6 +89,7 @@ class QuorumGroup {
   void TakeSlots(const quorum::Configuration& configuration);
   void FollowPrimary(const quorum::Configuration& configuration);
   void CheckCopy(const quorum::Configuration& configuration);
+  void Stand(const quorum::ConfigurationPtr& configuration);
   uint64_t MinEpoch() const;
 
   const Parts parts_;
@@ -102,6 +103,7 @@ class QuorumGroup {
   SlotSet slots_;  // of the newest configuration of `promoted_term_`
   uint64_t folder_ = 0, incarnation_ = 0;
   bool whole_ = false, reported_ = false;
+  bool flows_silent_ = false;  // although this replica is healthy
 };
 
 }  // namespace skein::bus

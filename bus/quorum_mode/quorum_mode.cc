@@ -22,13 +22,15 @@ constexpr uint64_t kRestoredVersionSpread = 1 << 20;
 
 QuorumMode::QuorumMode(const Parts& parts)
     : parts_(parts),
-      view_(parts.table, parts.slots, parts.epochs, parts.clock),
+      liveness_(parts.table, parts.heartbeats, parts.options, parts.clock, parts.out),
+      view_(parts.table, parts.slots, parts.epochs, &liveness_, parts.clock),
       consensus_(&view_, parts.random),
       group_({parts.table, parts.own, parts.slots, parts.dirty, parts.epochs, parts.promotion, parts.right,
               parts.membership, parts.options, &view_, &consensus_, parts.random, parts.out}),
       failover_(parts.table, parts.own, parts.slots, parts.epochs, &group_, parts.random, parts.clock, parts.out),
       commands_(parts.table, parts.own, parts.slots, &consensus_.groups(), &census_, &group_, parts.dirty, parts.clock,
-                parts.out) {}
+                parts.out),
+      read_probes_(parts.table, &group_, parts.clock, parts.out) {}
 
 // ---- Persistence
 
@@ -82,7 +84,8 @@ bool QuorumMode::OnMessage(Node* from, const proto::BusMessage& message) {
       failover_.OnMessage(*from, message.resignation());
       return true;
     case proto::BusMessage::kCopyQuery:
-      group_.OnQuery(*from);
+      message.copy_query().probe() != 0 ? read_probes_.OnQuery(*from, message.copy_query(), shown_)
+                                        : group_.OnQuery(*from);
       return true;
     case proto::BusMessage::kCopyState:
       OnMessage(*from, message.copy_state());
@@ -111,6 +114,7 @@ void QuorumMode::OnMessage(const Node& from, const proto::Paxos& in) {
 }
 
 void QuorumMode::OnMessage(const Node& from, const proto::CopyState& in) {
+  if (in.probe() != 0) return read_probes_.OnAnswer(in);
   if (std::optional<quorum::CopyState> state = quorum::Decode(in)) {
     group_.check().OnAnswer(from.id(), *std::move(state));
   } else {
@@ -120,7 +124,8 @@ void QuorumMode::OnMessage(const Node& from, const proto::CopyState& in) {
 
 void QuorumMode::OnDataPlane(const DataPlaneEvent& event) {
   failover_.OnDataPlane(event);
-  group_.OnReport(event.copies, event.positions);
+  group_.OnReport(event);
+  read_probes_.OnReport(event.copies);
   // Nobody must wait for records that a stalled data plane cannot send.
   if (event.healthy) group_.AnswerQueries(event.copies);
 }
@@ -184,6 +189,7 @@ bool QuorumMode::OnFailover(uint64_t request, const FailoverCommand& c) {
 void QuorumMode::Tend(Phase phase) {
   if (phase != Phase::kBeforeOwners) return;
   consensus_.SetSelf(parts_.table->self()->id());
+  liveness_.NoteStep();
   // All groups wait for the same voters, so these leave their own group to the next step.
   if (std::exchange(only_voted_, false)) return SendPaxos();
   if (!in_use() && shown_.state == QuorumState::kOff && !parts_.own->record.founding()) return;
@@ -204,6 +210,7 @@ void QuorumMode::Tend(Phase phase) {
   const bool has_lease = !parts_.table->self()->owner() || !parts_.lease->over();
   group_.Propose(census_.may_end() && has_lease && !failover_.freezing());
   SendPaxos();
+  ProbeGroup();
   commands_.Tend();
   UpdateStatus();
 }
@@ -218,6 +225,19 @@ void QuorumMode::SendPaxos() {
   }
   parts_.dirty->vote |= consensus_.needs_save();
   parts_.dirty->state |= consensus_.wants_save();
+  for (const quorum::Accusations::Request& request : consensus_.accusations().held()) {
+    liveness_.Probe(request.message.configuration->primary);
+    if (request.message.suspects_port) liveness_.CheckPort(request.message.configuration->primary);
+  }
+}
+
+// Only the members of a group watch its primary, so the traffic of a node does not grow with the cluster.
+void QuorumMode::ProbeGroup() {
+  if (const quorum::Leader* const leader = group_.leader()) {
+    for (const NodeId& node : leader->in_sync().overdue()) liveness_.Probe(node);
+  } else if (group_.governed() && group_.newest()->HasMember(group_.self())) {
+    liveness_.Watch(group_.newest()->primary);
+  }
 }
 
 bool QuorumMode::ReadyToFound() const {
@@ -321,6 +341,7 @@ void QuorumMode::UpdateStatus() {
     };
     CHECK(std::ranges::none_of(leader->saved().members, not_awaited)) << "replies do not wait for every member";
     shown_.good_replicas = leader->in_sync().responsive();
+    for (const NodeId& node : leader->in_sync().slow()) shown_.slow.push_back(node.Hex());
   }
   shown_.stopped = WhyStopped();
   shown_.verified = group_.check().verdict() == quorum::CopyCheck::Verdict::kVerified;
@@ -336,7 +357,7 @@ void QuorumMode::UpdateStatus() {
   }
   const auto fields = [](const QuorumStatus& s) {
     return std::tie(s.state, s.waiting_for, s.governed, s.leading, s.term, s.copy, s.awaited, s.good_replicas,
-                    s.stopped, s.verified, s.repair_from);
+                    s.stopped, s.verified, s.repair_from, s.slow);
   };
   Dirty& dirty = *parts_.dirty;
   if (fields(shown_) != fields(before)) dirty.publish = dirty.urgent = dirty.check_state = true;

@@ -14,11 +14,13 @@
 #include "bus/ownership/ownership_protocol.h"
 #include "bus/placement/formation.h"
 #include "bus/quorum/consensus.h"
+#include "bus/quorum_mode/liveness.h"
 #include "bus/quorum_mode/quorum_census.h"
 #include "bus/quorum_mode/quorum_commands.h"
 #include "bus/quorum_mode/quorum_failover.h"
 #include "bus/quorum_mode/quorum_group.h"
 #include "bus/quorum_mode/quorum_view.h"
+#include "bus/quorum_mode/read_probes.h"
 
 namespace skein::bus {
 
@@ -38,6 +40,7 @@ class QuorumMode final : public OwnershipProtocol {
     std::function<bool()> commit_record;  // whether every elected successor will know this node's record
     const Formation* formation;
     Membership* membership;
+    Heartbeats* heartbeats;
     const EngineOptions* options;
     EngineStats* stats;
     Random* random;
@@ -72,6 +75,7 @@ class QuorumMode final : public OwnershipProtocol {
   void OnRestored();
   void OnDataPlane(const DataPlaneEvent& event);
   void OnFenced(uint64_t topology);
+  void OnPortChecked(const PortCheckedEvent& event) { liveness_.OnPortChecked(event); }
 
   // ---- What the rest of the engine asks.
   const quorum::Acceptor& groups() const { return consensus_.groups(); }
@@ -103,18 +107,21 @@ class QuorumMode final : public OwnershipProtocol {
   bool ReadyToFound() const;
   void TendFounding();
   void SendPaxos();
+  void ProbeGroup();
   // Returns whether the record has changed.
   bool AnnounceToken();
   std::string WhyStopped() const;
   void UpdateStatus();
 
   const Parts parts_;
+  Liveness liveness_;
   const QuorumView view_;
   quorum::Consensus consensus_;
   QuorumCensus census_;
   QuorumGroup group_;
   QuorumFailover failover_;
   QuorumCommands commands_;
+  ReadProbes read_probes_;
   QuorumStatus shown_;  // without its groups
   bool replaced_lease_ = false;
   bool restored_ = false;    // OnRestored has been called

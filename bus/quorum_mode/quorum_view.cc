@@ -11,6 +11,26 @@ bool QuorumView::Suspected(const NodeId& id) const {
   return node == nullptr || node->pfail;
 }
 
+quorum::Response QuorumView::ResponseOf(const NodeId& id) const {
+  const Node* const node = table_->Find(id);
+  return node == nullptr ? quorum::Response::kNone : liveness_->ResponseOf(*node);
+}
+
+bool QuorumView::AnsweredSince(const NodeId& id, int64_t ms) const {
+  const Node* const node = table_->Find(id);
+  return node != nullptr && (node->self || node->out.answered_ms > ms);
+}
+
+bool QuorumView::Loading(const NodeId& id) const {
+  const Node* const node = table_->Find(id);
+  return node != nullptr && node->loading;
+}
+
+int64_t QuorumView::LagLimitMs(const NodeId& id) const {
+  const Node* const node = table_->Find(id);
+  return node == nullptr ? timeout_ms() : liveness_->LagLimitMs(*node);
+}
+
 bool QuorumView::Reported(const NodeId& id) const {
   const Node* const node = table_->Find(id);
   const auto recent = [&](const auto& report) { return clock_.now() - report.second < clock_.timeout(); };
@@ -86,7 +106,8 @@ size_t QuorumView::VoterLimit() const {
 uint64_t QuorumView::DistinctEpoch(const NodeId& group, uint64_t least) const {
   std::set<NodeId> groups;
   for (const auto& node : table_->all()) {
-    if ((node->pfail || node->watched) && !node->record().claims.empty()) groups.insert(node->record().shard_id);
+    const bool failing = node->pfail || node->watched || (!node->self && node->link() == 0);
+    if (failing && !node->record().claims.empty()) groups.insert(node->record().shard_id);
   }
   if (!groups.contains(group)) return least;
   const auto rank = static_cast<uint64_t>(std::distance(groups.begin(), groups.find(group)));

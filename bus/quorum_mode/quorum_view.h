@@ -2,10 +2,12 @@
 #ifndef SKEIN_BUS_QUORUM_MODE_QUORUM_VIEW_H_
 #define SKEIN_BUS_QUORUM_MODE_QUORUM_VIEW_H_
 
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "bus/quorum/cluster_view.h"
+#include "bus/quorum_mode/liveness.h"
 #include "bus/state/clock.h"
 #include "bus/state/epochs.h"
 #include "bus/state/shared_state.h"
@@ -16,13 +18,18 @@ namespace skein::bus {
 class QuorumView final : public quorum::ClusterView {
  public:
   // All of them must outlive this.
-  QuorumView(const NodeTable* table, const SlotMap* slots, const Epochs* epochs, Clock clock)
-      : table_(table), slots_(slots), epochs_(epochs), clock_(clock) {}
+  QuorumView(const NodeTable* table, const SlotMap* slots, const Epochs* epochs, const Liveness* liveness, Clock clock)
+      : table_(table), slots_(slots), epochs_(epochs), liveness_(liveness), clock_(clock) {}
 
   int64_t now_ms() const override { return clock_.now(); }
   int64_t unix_ms() const override { return clock_.unix_ms(); }
   int64_t timeout_ms() const override { return clock_.timeout(); }
   bool Suspected(const NodeId& node) const override;
+  quorum::Response ResponseOf(const NodeId& node) const override;
+  bool AnsweredSince(const NodeId& node, int64_t ms) const override;
+  std::optional<bool> PortIsOpen(const NodeId& node) const override { return liveness_->PortIsOpen(node); }
+  bool Loading(const NodeId& node) const override;
+  int64_t LagLimitMs(const NodeId& node) const override;
   bool Reported(const NodeId& node) const override;
   bool InGroup(const NodeId& node, const NodeId& group) const override;
   bool HasNodes(const NodeId& group) const override;
@@ -40,6 +47,7 @@ class QuorumView final : public quorum::ClusterView {
   const NodeTable* table_;
   const SlotMap* slots_;
   const Epochs* epochs_;
+  const Liveness* liveness_;
   const Clock clock_;
 };
 

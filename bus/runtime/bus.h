@@ -39,6 +39,7 @@ struct BusOptions {
   bool unsharded = false;    // cluster-sharding no
   bool brings_data = false;  // see NodeRecord
   int64_t node_timeout_ms = 15000;
+  int64_t quorum_timeout_ms = 0;  // as in EngineOptions
   bool require_full_coverage = true;
   bool bootstrap = false;
   uint32_t form_primaries = 0, form_replicas = 0;  // as in EngineOptions
@@ -114,6 +115,8 @@ struct BusCallbacks {
   std::function<void(bool details, std::function<void(std::string account)> done)> describe = nullptr;
   // What other nodes have published, in each one's order. On the bus thread; must not block.
   std::function<void(std::vector<PublishedMessage>)> deliver = nullptr;
+  // A replica has answered a probe over the bus. Must not block.
+  std::function<void(uint64_t term, uint64_t copy, uint64_t probe)> probe_answered = nullptr;
 };
 
 // One message counter a type, for CLUSTER INFO (cluster_stats_messages_ping_sent, …).

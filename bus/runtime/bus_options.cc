@@ -75,6 +75,7 @@ EngineOptions MakeEngineOptions(const BusOptions& options, uint16_t bus_port) {
   engine.allow_replica_migration = options.allow_replica_migration;
   engine.quorum = options.quorum;
   engine.min_replicas = options.min_replicas;
+  engine.quorum_timeout_ms = options.quorum_timeout_ms;
   engine.name = options.announce_human_name;
   engine.availability_zone = options.availability_zone;
   engine.preferred_endpoint = options.preferred_endpoint;

@@ -18,7 +18,9 @@
 #include "bus/runtime/cluster_events.h"
 #include "bus/runtime/own_view.h"
 #include "bus/runtime/persister.h"
+#include "bus/runtime/port_checker.h"
 #include "bus/runtime/publisher.h"
+#include "bus/runtime/report_pace.h"
 #include "bus/runtime/shared_stats.h"
 #include "bus/runtime/state_file.h"
 #include "bus/util/mailbox.h"
@@ -196,7 +198,8 @@ class BusThread : public Bus, private LinkHandler {
   void Main() {
     pthread_setname_np(pthread_self(), "bus");
     CHECK_EQ(uv_timer_init(&loop_, &tick_), 0);
-    tick_.data = this;
+    CHECK_EQ(uv_timer_init(&loop_, &report_), 0);
+    tick_.data = report_.data = this;
     LinksOptions links = MakeLinksOptions(options_);
     links.secrets = trust_.secrets;
     links.tls = trust_.tls;
@@ -246,6 +249,7 @@ class BusThread : public Bus, private LinkHandler {
     for (auto& [request, done] : std::exchange(requests_, {})) done(ErrorReply("ERR the node is shutting down"));
     Open(absl::CancelledError("the bus was stopped"));
     uv_close(reinterpret_cast<uv_handle_t*>(&tick_), nullptr);
+    uv_close(reinterpret_cast<uv_handle_t*>(&report_), nullptr);
     uv_close(reinterpret_cast<uv_handle_t*>(&wake_), nullptr);
     uv_run(&loop_, UV_RUN_DEFAULT);
     CHECK_EQ(uv_loop_close(&loop_), 0);
@@ -262,6 +266,7 @@ class BusThread : public Bus, private LinkHandler {
   void OnTick() {
     links_->Tick();
     publisher_->Tick(MonotonicMs());
+    for (const PortCheckedEvent& checked : ports_.Poll(MonotonicMs())) Feed(checked);
     FeedDataPlane();
     Feed(TickEvent{});
   }
@@ -270,9 +275,18 @@ class BusThread : public Bus, private LinkHandler {
     if (callbacks_.data_plane) {
       DataPlane now;
       callbacks_.data_plane(&now);
+      pace_.OnReport(now.copies, MonotonicMs());
+      ScheduleReport();
       Feed(DataPlaneEvent{std::move(now.positions), now.healthy, now.data_age_ms, false, now.loading,
                           std::move(now.copies)});
     }
+  }
+
+  void ScheduleReport() {
+    if (closing_ || !pace_.fast(MonotonicMs())) return;
+    uv_timer_start(
+        &report_, [](uv_timer_t* timer) { static_cast<BusThread*>(timer->data)->FeedDataPlane(); }, ReportPace::kFastMs,
+        0);
   }
 
   void OnMessage(LinkId link, MessagePtr message, const std::string& remote_ip) override {
@@ -280,7 +294,8 @@ class BusThread : public Bus, private LinkHandler {
   }
   void OnLinkUp(LinkId link) override { Feed(LinkUpEvent{link}); }
   void OnLinkDown(LinkId link, const char* reason) override {
-    Feed(LinkDownEvent{link, std::string_view(reason) == CloseReasonName(CloseReason::kSelf)});
+    const auto is = [name = std::string_view(reason)](CloseReason other) { return name == CloseReasonName(other); };
+    Feed(LinkDownEvent{link, is(CloseReason::kSelf), is(CloseReason::kConnectFailed)});
   }
   void OnPublished(LinkId link, MessagePtr message) override { publisher_->OnMessage(link, *message); }
   void OnPublishedEnd() override { publisher_->OnMessagesEnd(); }
@@ -358,7 +373,13 @@ class BusThread : public Bus, private LinkHandler {
     LOG(INFO) << "cluster: " << effect.text;
     events_.Add(effect.kind, std::move(effect.text), UnixMs());
   }
+  void Do(CheckPortEffect& effect) { ports_.Begin(effect, SourceFor(options_.bind, effect.ip), MonotonicMs()); }
+  void Do(ProbeAnsweredEffect& effect) {
+    if (callbacks_.probe_answered) callbacks_.probe_answered(effect.term, effect.copy, effect.probe);
+  }
   void Do(PromoteEffect& effect) {
+    pace_.ExpectCommands(MonotonicMs());
+    ScheduleReport();
     if (callbacks_.promote) return callbacks_.promote(effect.epoch, effect.in_sync);
     Feed(PromotedEvent{effect.epoch});
   }
@@ -425,7 +446,9 @@ class BusThread : public Bus, private LinkHandler {
 
   // ---- The bus thread's own
   uv_loop_t loop_{};
-  uv_timer_t tick_{};
+  uv_timer_t tick_{}, report_{};
+  ReportPace pace_;
+  PortChecker ports_;
   std::unique_ptr<Links> links_;
   std::unique_ptr<Publisher> publisher_;
   Effects effects_;

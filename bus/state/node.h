@@ -130,12 +130,15 @@ enum class Greeting : uint8_t { kNone, kMeet, kSeed };
 struct OutLink {
   enum State : uint8_t { kNone, kDialing, kGreeting, kBound };
   LinkId id = 0;
-  int64_t asked_ms = 0;  // when the first of the pings that it has not answered was sent; 0: none
+  int64_t asked_ms = 0;     // when the first of the pings that it has not answered was sent; 0: none
+  int64_t answered_ms = 0;  // when it last answered one
   State state = kNone;
-  uint32_t failures = 0;    // dials in a row that came to nothing
-  int64_t since_ms = 0;     // of the state
-  int64_t next_try_ms = 0;  // kNone: dial; kGreeting: say Hello again
-  Text ip;                  // dialled
+  bool refused = false;        // the last dial was refused, and nothing has been heard from the node since
+  uint16_t round_trip_ms = 0;  // a moving average
+  uint32_t failures = 0;       // dials in a row that came to nothing
+  int64_t since_ms = 0;        // of the state
+  int64_t next_try_ms = 0;     // kNone: dial; kGreeting: say Hello again
+  Text ip;                     // dialled
 };
 
 // What is known of a member only while something is wrong.

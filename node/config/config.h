@@ -153,6 +153,7 @@ struct Config {
   uint64_t cluster_balance_rate = 16u << 20;   // bytes a second; 0: no limit
   std::string cluster_config_file = "nodes.conf";
   int64_t cluster_node_timeout = 15000;  // milliseconds
+  int64_t cluster_quorum_timeout = 0;    // milliseconds; 0: see QuorumTimeoutMs
   uint16_t cluster_port = 0;             // 0: port + 10000
   std::string cluster_announce_ip, cluster_announce_hostname, cluster_announce_human_nodename;
   std::string availability_zone;

@@ -8,6 +8,7 @@
 #include <cerrno>
 #include <cstring>
 
+#include "bus/api/engine.h"
 #include "bus/runtime/seeds.h"
 #include "node/config/check.h"
 #include "node/config/saved_role.h"
@@ -96,6 +97,11 @@ storage::SaveOptions SaveOptionsOf(const Config& config) {
   return options;
 }
 
+int64_t QuorumTimeoutMs(const Config& config) {
+  if (config.cluster_quorum_timeout != 0) return config.cluster_quorum_timeout;
+  return config.cluster_node_timeout == Config().cluster_node_timeout ? bus::kDefaultQuorumTimeoutMs : 0;
+}
+
 bus::BusOptions BusOptionsOf(const Config& config) {
   bus::BusOptions options;
   options.dir = config.dir;
@@ -124,6 +130,7 @@ bus::BusOptions BusOptionsOf(const Config& config) {
   options.port = config.cluster_announce_port != 0 ? config.cluster_announce_port : config.port;
   options.tls_port = config.cluster_announce_tls_port != 0 ? config.cluster_announce_tls_port : config.tls_port;
   options.node_timeout_ms = config.cluster_node_timeout;
+  options.quorum_timeout_ms = QuorumTimeoutMs(config);
   options.require_full_coverage = config.cluster_require_full_coverage;
   options.bootstrap = config.cluster_bootstrap;
   options.form_primaries = config.cluster_primaries;

@@ -3,6 +3,7 @@
 #ifndef SKEIN_NODE_CONFIG_START_H_
 #define SKEIN_NODE_CONFIG_START_H_
 
+#include <cstdint>
 #include <optional>
 #include <string>
 
@@ -22,6 +23,8 @@ using ImportCommand = absl::Status (*)(const Config& config, const std::vector<s
 // Callbacks are the caller's to add.
 storage::DataSetOptions DataSetOptionsOf(const Config& config, ImportCommand import = nullptr);
 storage::SaveOptions SaveOptionsOf(const Config& config);
+// EngineOptions::quorum_timeout_ms. An operator who has chosen a node timeout expects silence to be judged by it.
+int64_t QuorumTimeoutMs(const Config& config);
 // With cluster-enabled yes.
 bus::BusOptions BusOptionsOf(const Config& config);
 

@@ -66,6 +66,7 @@ void EventLoop::Start() {
     loop.EndIdle();
     ++loop.stats_.turns;
     loop.turn_began_ms_ = uv_now(&loop.uv_);
+    loop.NotePolled();
     loop.handler_->AfterEvents();
   });
   uv_prepare_start(&prepare_, [](uv_prepare_t* handle) {

@@ -68,6 +68,8 @@ class EventLoop : public LoopClock {
   void NotifyProgress();
   // CLOCK_MONOTONIC, of its last tick.
   int64_t alive_ms() const { return alive_ms_.load(std::memory_order_relaxed); }
+  // CLOCK_MONOTONIC: it has handled the input that had arrived by then. INT64_MAX while it waits for more.
+  int64_t polled_ms() const { return polled_ms_.load(std::memory_order_relaxed); }
   // The loop is in the middle of a long script, and serves other clients only between the script's steps.
   bool in_script() const { return in_script_.load(std::memory_order_relaxed); }
   // The share of the last tick in which it had work, in percent. Waiting for a core counts as work.
@@ -105,11 +107,13 @@ class EventLoop : public LoopClock {
   // The time between these two does not count as load. Only the first EndIdle counts.
   void BeginIdle() {
     idle_since_ = ReadCycles();
+    polled_ms_.store(INT64_MAX, std::memory_order_relaxed);
     if (busy_since_ != 0) stats_.busy_cycles += idle_since_ - std::exchange(busy_since_, 0);
   }
   void EndIdle() {
     if (idle_since_ == 0) return;
     busy_since_ = ReadCycles();
+    NotePolled();
     idle_cycles_ += busy_since_ - std::exchange(idle_since_, 0);
   }
 
@@ -131,6 +135,7 @@ class EventLoop : public LoopClock {
   friend class Timer;
 
   bool Run();
+  void NotePolled() { polled_ms_.store(static_cast<int64_t>(turn_began_ms_), std::memory_order_relaxed); }
   void OnMailbox();
   // False: it has to wait.
   bool RunHeldMessages();
@@ -148,6 +153,7 @@ class EventLoop : public LoopClock {
   uv_prepare_t prepare_{};
   std::vector<uv_timer_t*> timers_;
   uint64_t turn_began_ms_ = 0;  // uv_now
+  std::atomic<int64_t> polled_ms_{INT64_MAX};
   LoopSet wakes_ = 0;
 
   ConfigPtr config_;

@@ -192,6 +192,7 @@ void NodeImpl::DataPlane(bus::DataPlane* data_plane) {
     const int64_t alive = loop->events().alive_ms();
     if (alive != 0 && now - alive > limit) data_plane->healthy = false;
     data_plane->copies.replies_wait |= loop->commits().replies_wait();
+    data_plane->copies.unread_ms = std::max(data_plane->copies.unread_ms, now - loop->events().polled_ms());
   }
   // An in-sync replica can take over from a primary that cannot write its log, without loss.
   const bus::TopologyPtr cluster = topology();
@@ -324,11 +325,12 @@ void NodeImpl::Spread(ConfigPtr next) {
   if (next->loglevel != before->loglevel) SetLogLevel(next->loglevel);
   ConfigureLog(*next);
   if (bus::Bus* b = bus()) {
-    b->Submit(bus::SettingsCommand{next->cluster_node_timeout, next->cluster_require_full_coverage,
-                                   next->cluster_replica_no_failover, next->cluster_replica_validity_factor,
-                                   next->cluster_migration_barrier, next->cluster_allow_replica_migration,
-                                   next->write_commit == WriteCommit::kQuorum, MinReplicas(*next)},
-              [](bus::OperatorReply) {});
+    b->Submit(
+        bus::SettingsCommand{next->cluster_node_timeout, next->cluster_require_full_coverage,
+                             next->cluster_replica_no_failover, next->cluster_replica_validity_factor,
+                             next->cluster_migration_barrier, next->cluster_allow_replica_migration,
+                             next->write_commit == WriteCommit::kQuorum, MinReplicas(*next), QuorumTimeoutMs(*next)},
+        [](bus::OperatorReply) {});
     if (next->bus_io_threads != before->bus_io_threads)
       b->SetIoThreads(next->bus_io_threads.value_or(bus::kAutoIoThreads));
     if (next->protected_mode != before->protected_mode) b->SetProtectedMode(next->protected_mode);

@@ -194,6 +194,11 @@ absl::Status NodeImpl::JoinCluster(bool restored) {
     Describe(details, std::move(done));
   };
   callbacks.data_plane = [this](bus::DataPlane* now) { DataPlane(now); };
+  callbacks.probe_answered = [this](uint64_t term, uint64_t copy, uint64_t probe) {
+    const std::lock_guard lock(swap_mutex_);
+    shards().copies().OnProbeAnswer(term, copy, probe);
+    OnAcks(/*on_loop=*/UINT32_MAX);
+  };
   bus::BusOptions bus_options = BusOptionsOf(*config());
   bus_options.restored = restored;
   // Who becomes a replica unasked loses what it has.

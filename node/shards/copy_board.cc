@@ -19,6 +19,14 @@ std::shared_ptr<CopyProgress> CopyBoard::Find(uint64_t term, uint64_t copy, uint
   return progress;
 }
 
+void CopyBoard::OnProbeAnswer(uint64_t term, uint64_t copy, uint64_t probe) {
+  const storage::MutexLock lock(&mutex_);
+  for (const Entry& entry : entries_) {
+    const std::shared_ptr<CopyProgress> progress = entry.progress.lock();
+    if (progress != nullptr && progress->term == term && progress->copy == copy) progress->OnProbeAnswer(probe);
+  }
+}
+
 std::vector<bus::ReplicaReport> CopyBoard::Report(int64_t now_ms) const {
   std::vector<bus::ReplicaReport> reports;
   const storage::MutexLock lock(&mutex_);
@@ -29,6 +37,7 @@ std::vector<bus::ReplicaReport> CopyBoard::Report(int64_t now_ms) const {
     report.node_id = entry.node_id;
     report.copy = progress->copy;
     report.term = progress->term;
+    report.probe = progress->probe.load();
     report.left = progress->left.load();
     report.connected = !report.left;
     for (const CopyProgress::Shard& shard : progress->shards) {

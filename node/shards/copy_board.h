@@ -24,9 +24,13 @@ struct CopyProgress {
 
   CopyProgress(uint64_t term, uint64_t copy, uint32_t shards) : term(term), copy(copy), shards(shards) {}
 
+  void OnProbeAnswer(uint64_t number) {
+    for (uint64_t known = probe.load(); known < number;) probe.compare_exchange_weak(known, number);
+  }
+
   const uint64_t term, copy;
   std::vector<Shard> shards;
-  std::atomic<uint64_t> probe{0};  // the highest that it has answered, on any flow
+  std::atomic<uint64_t> probe{0};  // the highest that it has answered, on any flow or over the bus
   std::atomic<bool> left{false};   // it has said that it is shutting down
 };
 
@@ -36,6 +40,7 @@ class CopyBoard {
   // The entry lasts for as long as somebody holds it. A flow passes the replica's `node_id`, and a loop "".
   std::shared_ptr<CopyProgress> Find(uint64_t term, uint64_t copy, uint32_t shards, const std::string& node_id);
   std::vector<bus::ReplicaReport> Report(int64_t now_ms) const;
+  void OnProbeAnswer(uint64_t term, uint64_t copy, uint64_t probe);
 
   // Probes are numbered before they are sent, so one with a number above last_probe() has not been sent yet.
   uint64_t last_probe() const { return last_probe_.load(); }

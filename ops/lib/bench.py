@@ -32,6 +32,8 @@
   ops/bench replica    CPU time that a replica adds to a write on its primary
   ops/bench quorum     throughput of write-commit quorum against write-commit replica, Valkey with WAITAOF, and the
                        default mode
+  ops/bench failover   how long writes stop when a primary or replica is killed or frozen, beside Valkey and etcd;
+                       --only quorum-3,quorum-2,default,valkey,etcd
   ops/bench unsharded  CPU time per request in an unsharded cluster, against a standalone node with the same replicas
   ops/bench migration  moving 1000 slots with a million keys under load: time, errors, latency, CPU time per key
   ops/bench import     skein-admin import of two million keys under writes, from three Redis primaries to four of
@@ -62,6 +64,7 @@ import bench_cores
 import bench_datasets
 import bench_defrag
 import bench_expiry
+import bench_failover
 import bench_hit_rate
 import bench_import
 import bench_json
@@ -164,7 +167,7 @@ def main() -> int:
                         choices=("throughput", "commands", "json", "memory", "stalls", "always", "everysec", "snapshot",
                                  "expiry", "storm", "fullsync", "follow", "replica", "recovery", "scripts", "migration",
                                  "threads", "acl", "quorum", "unsharded", "import", "loads", "defrag", "datasets",
-                                 "hitrate", "scaling", "cores", "latency", "all"))
+                                 "hitrate", "scaling", "cores", "latency", "failover", "all"))
     parser.add_argument("--quick", action="store_true", help="do an eighth of the work")
     parser.add_argument("--json", action="store_true", help="results as JSON on standard output, instead of tables")
     parser.add_argument("--chart", metavar="FILE", help="with loads and cores: also write a chart, as SVG")
@@ -232,7 +235,7 @@ def main() -> int:
     if options.chart and not os.access(os.path.dirname(os.path.abspath(options.chart)), os.W_OK):
         parser.error("--chart must name a file in a writable directory")
     names = {"scripts": bench_scripts.names, "threads": bench_threads.names, "loads": bench_loads.names,
-             "stalls": bench_stalls.names, "hitrate": bench_hit_rate.names,
+             "stalls": bench_stalls.names, "hitrate": bench_hit_rate.names, "failover": bench_failover.names,
              "scaling": bench_scaling.names, "cores": bench_scaling.names, "latency": bench_latency.names,
              "datasets": bench_datasets.names}.get(options.what, bench_commands.names)()
     if options.what == "threads" and "BASELINE" in (options.only or ()) and options.against is None:
@@ -259,7 +262,7 @@ def main() -> int:
              "replica": bench_replication.replica, "unsharded": bench_unsharded.unsharded,
              "recovery": bench_log.recovery, "scripts": bench_scripts.scripts, "migration": bench_migration.migration,
              "threads": bench_threads.threads, "acl": bench_acl.acl, "quorum": bench_quorum.quorum,
-             "hitrate": bench_hit_rate.hit_rate,
+             "hitrate": bench_hit_rate.hit_rate, "failover": bench_failover.failover,
              "scaling": bench_scaling.scaling, "cores": bench_cores.cores, "latency": bench_latency.latency,
              "import": bench_import.live_import, "loads": bench_loads.loads, "defrag": bench_defrag.defrag}
     parts = every.values() if options.what == "all" else [every["loads"]] * with_loads + [every[options.what]]

@@ -150,6 +150,7 @@ def _configuration(plan, port):
         *(["cluster-sharding no", "sentinel-port %d" % plan.sentinel_port(port)] if plan.unsharded else []),
         "cluster-config-file nodes.conf",
         "cluster-node-timeout 5000",
+        *(["cluster-quorum-timeout 400"] if plan.write_commit == "quorum" else []),
         "appendonly yes",
         "appendfsync everysec",
         *(["write-commit " + plan.write_commit] if plan.write_commit != "memory" else []),

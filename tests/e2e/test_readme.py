@@ -394,6 +394,15 @@ def test_bench_measures_the_cost_of_activedefrag(ops: Ops) -> None:
 
 
 @skein_only
+def test_bench_measures_failovers(ops: Ops) -> None:
+    code, said = ops("bench", "failover", "--no-install", "--json", "--pairs", 1, "--only", "quorum-3,etcd")
+    assert code == 0, said
+    rows = json.loads(said[said.index("{"):])["failover"]
+    assert [row["name"] for row in rows] == ["quorum-3", "etcd"]
+    assert all(row["primary frozen"]["median"] > 0.3 for row in rows), "neither can notice silence sooner"
+
+
+@skein_only
 def test_bench_measures_json(ops: Ops) -> None:
     code, said = ops("bench", "json", "--no-install", "--quick", "--json", "--pairs", 1)
     assert code == 0, said

@@ -17,6 +17,7 @@ class DataPlane {
   virtual void Crash(int n) = 0;
   // Fills in the positions, the age of the data and the copies.
   virtual void Report(int n, bus::DataPlaneEvent* event) const = 0;
+  virtual void OnProbeAnswered(int n, const bus::ProbeAnsweredEffect& answer) = 0;
 
  protected:
   ~DataPlane() = default;

@@ -69,7 +69,7 @@ void World::Dialled(uint32_t index, uint32_t generation, const std::string& ip, 
   uint32_t life = link.life[0];
   if (it == by_address_.end() || port != kBusPort) {  // refused
     FreeLink(index);
-    return Feed(from, life, bus::LinkDownEvent{id});
+    return Feed(from, life, bus::LinkDownEvent{.link = id, .refused = true});
   }
   int to = it->second;
   link.node[1] = to;
@@ -171,6 +171,15 @@ void World::Arrive(Happening& h) {
   const bool greets = message->has_hello();  // no other tells the address
   Feed(to, link.life[1 - h.side],
        bus::MessageEvent{link.id[1 - h.side], std::move(message), greets ? nodes_[from]->ip : std::string()});
+}
+
+void World::CheckPort(int n, const bus::CheckPortEffect& check) {
+  const auto found = by_address_.find(check.ip);
+  const int peer = found == by_address_.end() ? -1 : found->second;
+  const bool dropped = peer >= 0 && (IsCut(n, peer) || IsCut(peer, n) || nodes_[peer]->ailments.port_closed);
+  const bus::PortCheckedEvent result{check.id, peer >= 0 && !dropped};
+  const int64_t at = now_ + (dropped ? check.timeout_ms : 2 * Delay());
+  At(at, [this, n, life = nodes_[n]->life, result] { Feed(n, life, result); });
 }
 
 // Every name is that of a headless service: the addresses of all nodes that are up, perhaps those of a while ago.

@@ -15,7 +15,7 @@ bool QuorumClients::Serves(int n, int part, bool write) const {
   const bus::Topology* const t = world_.applied(n).get();
   if (t == nullptr || !t->Owns(FirstSlot(part)) || !world_.Runs(n) || plane_.following(n) || world_.Holds(n))
     return false;
-  if ((jobs_.Frozen(n) | jobs_.Given(n))[part]) return false;
+  if ((jobs_.Frozen(n) | jobs_.Given(n))[part] || world_.ailments(n).port_closed) return false;
   if (plane_.governs(n) && plane_.deposed(n)) return plant_ == QuorumPlant::kServesUnelected;
   // A read that needs no lease is not covered by the promise.
   return t->ok && ((!write && plane_.governs(n)) || world_.clock(n) < world_.writable_until(n));

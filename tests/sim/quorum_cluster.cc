@@ -45,7 +45,8 @@ void QuorumCluster::Configure(int n, bool quorum) {
   world_.Log(absl::StrCat("write-commit of ", n, quorum ? " becomes quorum" : " is no longer quorum"));
   world_.Command(n, bus::SettingsCommand{options_.node_timeout_ms, options_.require_full_coverage, options_.no_failover,
                                          options_.replica_validity_factor, options_.migration_barrier,
-                                         options_.allow_replica_migration, quorum, options_.min_replicas});
+                                         options_.allow_replica_migration, quorum, options_.min_replicas,
+                                         options_.quorum_timeout_ms});
 }
 
 void QuorumCluster::CheckMembers(int part) {

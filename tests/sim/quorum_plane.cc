@@ -37,13 +37,14 @@ void QuorumPlane::Write(int n, int part, Value value) {
   nodes_[n].last_write[part] = log.end();
 }
 
-void QuorumPlane::Sync(Log* log) {
+void QuorumPlane::Sync(int n, Log* log) {
   if (world_.now() < log->synced_ms) return;
   log->durable = std::max(log->durable, log->syncing);
   if (log->durable >= log->missing) log->missing = 0;
   if (log->durable == log->end()) return;
   log->syncing = log->end();
-  log->synced_ms = world_.now() + static_cast<int64_t>(world_.random().Below(world_.faults.persist_max));
+  log->synced_ms = world_.now() + world_.ailments(n).sync_ms +
+                   static_cast<int64_t>(world_.random().Below(world_.faults.persist_max));
 }
 
 void QuorumPlane::Crash(int n) {
@@ -178,6 +179,11 @@ bool QuorumPlane::Probed(int n, uint64_t probe) const {
   return std::ranges::all_of(nodes_[n].awaited, [&](const auto& p) { return p->probe >= probe || !Awaits(n, *p); });
 }
 
+void QuorumPlane::OnProbeAnswered(int n, const bus::ProbeAnsweredEffect& answer) {
+  const std::shared_ptr<Progress> progress = FindProgress(n, answer.term, answer.copy);
+  progress->probe = std::max(progress->probe, answer.probe);
+}
+
 void QuorumPlane::Report(int n, bus::DataPlaneEvent* event) const {
   const Node& node = nodes_[n];
   const Lsns ends = Ends(n);
@@ -196,6 +202,7 @@ void QuorumPlane::Report(int n, bus::DataPlaneEvent* event) const {
     event->copies.logs.push_back({last.epoch, reign, log.end()});
     event->copies.durable.push_back(log.durable);
   }
+  event->copies.probe = node.probe;
   event->copies.replies_wait = !Probed(n, node.last_read);
   for (int p = 0; p < kParts; ++p) event->copies.replies_wait |= Committed(n, ShardOf(p)) < node.last_write[p];
   event->data_age_ms = !following(n) || role.restarted             ? 0
@@ -209,6 +216,7 @@ void QuorumPlane::Report(int n, bus::DataPlaneEvent* event) const {
     report.copy = progress->copy;
     report.term = progress->term;
     report.left = progress->left;
+    report.probe = progress->probe;
     report.connected = progress->connected[0] && progress->connected[1];
     report.durable.assign(progress->durable.begin(), progress->durable.end());
     if (plant_ == QuorumPlant::kOneShardBehind) {
@@ -230,7 +238,8 @@ bool QuorumPlane::connected(int n) const {
 
 bool QuorumPlane::Stalled(int n, int peer, int shard) const {
   const auto stall = stalled_until_.find({n, peer, shard});
-  return stall != stalled_until_.end() && world_.now() < stall->second;
+  return (peer >= 0 && peer != n && world_.ailments(peer).port_closed) ||
+         (stall != stalled_until_.end() && world_.now() < stall->second);
 }
 
 void QuorumPlane::SayGoodbye(int n) {
@@ -356,7 +365,7 @@ void QuorumPlane::Step() {
     for (int shard = 0; shard < kStorageShards; ++shard) {
       Flow& flow = nodes_[n].flows[shard];
       if (flow.primary >= 0 && world_.life(flow.primary) != flow.primary_life) Disconnect(n, shard);
-      if (runs) Sync(&nodes_[n].logs[shard]);
+      if (runs) Sync(n, &nodes_[n].logs[shard]);
       if (runs && !Stalled(n, nodes_[n].upstream.node, shard)) flow.primary < 0 ? Connect(n, shard) : Receive(n, shard);
       if (flow.primary >= 0 && flow.loaded_ms == 0 && world_.Runs(flow.primary)) Send(n, shard);
     }

@@ -37,6 +37,7 @@ class QuorumPlane final : public DataPlane {
   void Start(int n, const proto::NodeState* state) override;
   void Crash(int n) override;
   void Report(int n, bus::DataPlaneEvent* event) const override;
+  void OnProbeAnswered(int n, const bus::ProbeAnsweredEffect& answer) override;
 
   // Syncs logs, and moves records, probes and confirmations.
   void Step();
@@ -161,7 +162,7 @@ class QuorumPlane final : public DataPlane {
   void Connect(int n, int shard);
   void Send(int n, int shard);
   void Receive(int n, int shard);
-  void Sync(Log* log);
+  void Sync(int n, Log* log);
 
   // plane_roles.cc
   class Copy;

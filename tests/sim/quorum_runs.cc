@@ -7,46 +7,15 @@
 #include "absl/strings/str_cat.h"
 #include "proto/node_state.pb.h"
 #include "tests/sim/quorum_cluster.h"
+#include "tests/sim/quorum_setup.h"
 
 namespace skein::sim {
 namespace {
 
-struct QuorumShape {
-  enum Birth : uint8_t { kWhole, kByCommands, kByItself };
-
-  explicit QuorumShape(uint64_t seed) : calm(seed % 8 == 0), switches(calm || seed % 8 == 5 || seed % 8 == 6) {
-    bus::Random random(~seed);
-    destroys = seed % 8 == 3 || seed % 8 == 4 || seed % 8 == 6;
-    damages = seed % 8 == 2;
-    takes_over = seed % 32 == 7;
-    owners = 1 + static_cast<int>(random.Below(3));
-    empty = static_cast<int>(random.Below(2));
-    replicas = random.Below(6) == 0 ? 0 : 1 + static_cast<int>(random.Below(2));
-    birth = static_cast<Birth>(random.Below(3));
-    if (birth != kWhole) owners += std::exchange(empty, 0);
-    options.node_timeout_ms = calm ? 2000 : 500;
-    options.require_full_coverage = random.Below(3) == 0;
-    options.small_cluster = random.Below(5) == 0 ? 1 : 64;
-    options.allow_replica_migration = !destroys && !damages;
-    options.quorum = !switches || random.Below(2) == 0;
-    options.min_replicas = replicas > 0 && random.Below(3) == 0;
-    if (birth != kByItself) return;
-    options.seeds = {{"skein", 17000}};
-    options.form_primaries = owners;
-    options.form_replicas = replicas;
-  }
-  int nodes() const { return (owners + empty) * (1 + replicas); }
-
-  bool calm, switches, destroys, damages, takes_over;
-  int owners, empty, replicas;
-  Birth birth;
-  bus::EngineOptions options;
-};
-
 class QuorumRun {
  public:
   QuorumRun(uint64_t seed, QuorumPlant plant)
-      : seed_(seed), plant_(plant), shape_(seed), cluster_(seed, shape_.options, shape_.nodes(), plant) {}
+      : seed_(seed), plant_(plant), setup_(seed), cluster_(seed, setup_.options, setup_.nodes(), plant) {}
 
   Outcome Run() {
     Outcome out;
@@ -55,13 +24,13 @@ class QuorumRun {
     cluster_.on_proposal = [this](int n) { Interrupt(n); };
     out.formed_ms = world_.now();
     for (int rounds = 3; rounds > 0 && world_.failure().empty(); --rounds) {
-      shape_.calm ? CalmRound() : TroubledRound();
+      setup_.calm ? CalmRound() : TroubledRound();
       const int64_t since = world_.now();
       Settle();
       out.healed_ms = std::max(out.healed_ms, world_.now() - since);
     }
     if (!world_.failure().empty()) {
-      out.failure = absl::StrCat("seed ", seed_, ", ", shape_.owners + shape_.empty, " groups of ", 1 + shape_.replicas,
+      out.failure = absl::StrCat("seed ", seed_, ", ", setup_.owners + setup_.empty, " groups of ", 1 + setup_.replicas,
                                  ", at ", world_.now(), " ms: ", world_.failure());
       out.trace = world_.Trace() + cluster_.Describe();
     }
@@ -93,13 +62,13 @@ class QuorumRun {
       return t.me().primary_index != bus::kNobody && t.nodes[t.me().primary_index].slot_count != 0;
     });
   }
-  int64_t timeout() const { return shape_.options.node_timeout_ms; }
+  int64_t timeout() const { return setup_.options.node_timeout_ms; }
 
   void Begin() {
-    const int groups = shape_.owners + shape_.empty;
-    if (shape_.birth == QuorumShape::kWhole) world_.AddCluster(groups, groups * shape_.replicas, shape_.empty);
-    while (world_.size() < shape_.nodes()) world_.AddNode();
-    if (shape_.birth == QuorumShape::kByCommands) {
+    const int groups = setup_.owners + setup_.empty;
+    if (setup_.birth == QuorumSetup::kWhole) world_.AddCluster(groups, groups * setup_.replicas, setup_.empty);
+    while (world_.size() < setup_.nodes()) world_.AddNode();
+    if (setup_.birth == QuorumSetup::kByCommands) {
       cluster_.Pass(200);
       for (int n = 0; n < groups; ++n) {
         const auto first = [&](int group) { return FirstSlot(kParts * group / groups); };
@@ -113,7 +82,7 @@ class QuorumRun {
       cluster_.Pass(100);
     }
     cluster_.Await("not formed", [&] {
-      const bool placed = shape_.birth != QuorumShape::kByItself ||
+      const bool placed = setup_.birth != QuorumSetup::kByItself ||
                           Pick([](const auto& t) { return t.me().primary && t.me().slot_count == 0; }) < 0;
       return placed ? cluster_.Unsettled() : "a node has no role";
     });
@@ -155,7 +124,7 @@ class QuorumRun {
   // To another group, and perhaps back.
   void MoveReplica() {
     const int n = PickReplica(), to = PickOwner();
-    if (n < 0 || to < 0 || shape_.destroys || shape_.damages || shape_.options.min_replicas != 0) return;
+    if (n < 0 || to < 0 || setup_.destroys || setup_.damages || setup_.options.min_replicas != 0) return;
     const bus::Topology& t = *world_.applied(n);
     const bus::ReplicateCommand back{t.nodes[t.me().primary_index].id(), false};
     if (Below(2) == 0) cluster_.After(Below(timeout()), [=, this] { world_.Command(n, back); });
@@ -184,7 +153,7 @@ class QuorumRun {
       } else if (action == 1 && Migrate(/*faults=*/false)) {
         cluster_.Await("without faults",
                        [&] { return cluster_.jobs().done() > migrations ? "" : "a migration failed"; });
-      } else if (action > 1 && on_ && shape_.replicas > 0) {
+      } else if (action > 1 && on_ && setup_.replicas > 0) {
         action == 2 ? FailOver(bus::FailoverKind::kAgreed) : void(world_.Command(PickOwner(), bus::HandOverCommand{}));
         cluster_.Await("without faults",
                        [&] { return world_.data().promotions > promotions ? "" : "a failover failed"; });
@@ -207,12 +176,12 @@ class QuorumRun {
     healing_ = false;
     interruptions_ = Below(4);
     // Each needs the settled cluster, in which every replica is in sync and every voter is running.
-    if (shape_.takes_over && PickReplica() >= 0 && Below(2) == 0) return TakeOver();
-    if (shape_.destroys && on_ && shape_.replicas > 0 && world_.size() >= 3)
+    if (setup_.takes_over && PickReplica() >= 0 && Below(2) == 0) return TakeOver();
+    if (setup_.destroys && on_ && setup_.replicas > 0 && world_.size() >= 3)
       Destroy(OneOf({PickOwner(), PickReplica()}));
-    if (shape_.damages && world_.size() >= 3 && Below(3) == 0) {
+    if (setup_.damages && world_.size() >= 3 && Below(3) == 0) {
       RestoreVoter();
-    } else if (shape_.damages && shape_.replicas > 0) {
+    } else if (setup_.damages && setup_.replicas > 0) {
       Damage();
     }
     for (int actions = 2 + Below(6); actions > 0; --actions) {
@@ -222,7 +191,7 @@ class QuorumRun {
   }
 
   void Act() {
-    switch (Below(shape_.switches ? 13 : 10)) {
+    switch (Below(setup_.switches ? 13 : 10)) {
       case 0:
       case 1:
       case 2:
@@ -256,7 +225,7 @@ class QuorumRun {
         Strike(OneOf({PickOwner(), PickReplica(), Below(world_.size())}));
       });
     }
-    switch (Below(10)) {
+    switch (Below(11)) {
       case 0:
       case 1:
         world_.Crash(n);
@@ -285,6 +254,9 @@ class QuorumRun {
           if (world_.Follows(n, other)) cluster_.plane().Stall(n, other, Below(kStorageShards), Below(4 * timeout()));
         }
         return;
+      case 9:
+        world_.ailments(n) = Below(2) == 0 ? Ailments{.port_closed = true} : Ailments{.sync_ms = Below(timeout())};
+        break;
       default:
         // Only the group is split, so its nodes compete for the same voters.
         for (int other = 0; other < world_.size(); ++other) {
@@ -329,6 +301,7 @@ class QuorumRun {
   void Revive(int n) {
     if (n == wiped_ && !healing_) return;
     world_.SetDiskFull(n, false);
+    world_.ailments(n) = {};
     if (!world_.up(n)) {
       world_.RewriteDisk(n, [this](proto::NodeState* state) { Tamper(plant_, state); });
       world_.SetClock(n, Below(100000), Below(20000) - 10000);
@@ -466,7 +439,7 @@ class QuorumRun {
       ForgetLostNodes();
       std::string wrong = cluster_.Unsettled();
       // Without the mode, an elected replica may keep leftover keys (bus/TRANSFERS.md).
-      if (wrong.empty() && !shape_.switches && !shape_.takes_over) wrong = cluster_.LeftoverKeys();
+      if (wrong.empty() && !setup_.switches && !setup_.takes_over) wrong = cluster_.LeftoverKeys();
       settled = wrong.empty() ? settled + 1 : 0;
       if (!wrong.empty()) return wrong;
       for (int p = 0; p < kParts; ++p) clients.Send(p, /*write=*/true);
@@ -478,10 +451,10 @@ class QuorumRun {
 
   const uint64_t seed_;
   const QuorumPlant plant_;
-  const QuorumShape shape_;
+  const QuorumSetup setup_;
   QuorumCluster cluster_;
   World& world_ = cluster_.world();
-  bool on_ = shape_.options.quorum, healing_ = false;
+  bool on_ = setup_.options.quorum, healing_ = false;
   int interruptions_ = 0;  // left in this round
   int wiped_ = -1;
   std::string wiped_group_;

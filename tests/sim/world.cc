@@ -248,6 +248,7 @@ int64_t World::CalmUntil(int n) const {
 bool World::up(int n) const { return nodes_[n]->up; }
 uint32_t World::life(int n) const { return nodes_[n]->life; }
 void World::SetDiskFull(int n, bool full) { nodes_[n]->disk_full = full; }
+Ailments& World::ailments(int n) { return nodes_[n]->ailments; }
 const std::string& World::ip(int n) const { return nodes_[n]->ip; }
 std::string World::id(int n) const { return nodes_[n]->own_id; }
 int World::Find(const std::string& id) const {
@@ -440,12 +441,22 @@ void World::Do(int n, bus::Effect& effect) {
     FreezeWrites(n, freeze->until_mono_ms);
   } else if (auto* resolve = std::get_if<bus::ResolveEffect>(&effect)) {
     Resolve(n, *resolve);
+  } else if (auto* check = std::get_if<bus::CheckPortEffect>(&effect)) {
+    CheckPort(n, *check);
+  } else if (auto* answered = std::get_if<bus::ProbeAnsweredEffect>(&effect)) {
+    plane->OnProbeAnswered(n, *answered);
   }
 }
 
 void World::Persist(int n, const bus::PersistEffect& persist) {
   bool fail = Chance(faults.persist_fail) || nodes_[n]->disk_full;
   int64_t at = now_ + (Late() ? late_ms : Between(faults.persist_min, faults.persist_max));
+  if (SimNode& node = *nodes_[n]; node.ailments.sync_ms != 0) {
+    // It syncs the file and its folder. Requests that arrive meanwhile share the next write.
+    const int64_t write_ms = 2 * node.ailments.sync_ms;
+    if (node.disk_busy_ms - now_ <= write_ms) node.disk_busy_ms = std::max(node.disk_busy_ms, now_) + write_ms;
+    at = node.disk_busy_ms;
+  }
   if (plant == Plant::kEarlyPersisted && !fail) {
     At(now_, [this, n, life = nodes_[n]->life, id = persist.id] { Feed(n, life, bus::PersistedEvent{id}); });
   }

@@ -39,6 +39,12 @@ struct Faults {
   int64_t resolve_max = 50;
 };
 
+// Partial failures of one node. They last across restarts.
+struct Ailments {
+  int64_t sync_ms = 0;       // added to every write to disk
+  bool port_closed = false;  // packets to its client port are dropped
+};
+
 // Ways in which a driver or an engine could be wrong: the simulator plays them to show that it would see them.
 enum class Plant : uint8_t {
   kNone,
@@ -99,6 +105,7 @@ class World {
   void Thaw(int n);
   void SetHealthy(int n, bool healthy);  // of the data plane: a stalled one neither writes nor applies anything
   void SetDiskFull(int n, bool full);
+  Ailments& ailments(int n);
   void SetNodeTimeout(int n, int64_t ms);  // at once if it is up, and for every later start
   std::string RecordOnDisk(int n) const;   // for people
   std::function<void(const proto::NodeState&)> on_written;
@@ -227,6 +234,7 @@ class World {
   void BreakLinks(int n);
   void FreeLink(uint32_t link);
   void Resolve(int n, const bus::ResolveEffect& resolve);
+  void CheckPort(int n, const bus::CheckPortEffect& check);
 
   // plane.cc
   void PlaneTick(int n);

@@ -39,6 +39,8 @@ struct alignas(64) World::SimNode {
   uint64_t disk_id = 0;  // of the Persist effect of this life that is on disk
   uint64_t disk_version = 0;
   bool disk_full = false;
+  Ailments ailments;
+  int64_t disk_busy_ms = 0;  // until when a slow write lasts
   std::string disk_record;
   bus::SlotSet disk_claims;
   std::string disk_group;

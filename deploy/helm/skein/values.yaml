@@ -93,6 +93,9 @@ imagePullSecrets: []   # names of Secrets, for all images
 # Milliseconds of silence after which a node is suspected: when a machine dies, writes to its slots pause a little
 # longer.
 nodeTimeout: 5000
+# With writeCommit: quorum, the milliseconds of silence after which a primary or replica is replaced. 0: nodeTimeout.
+# An image before 0.4.0 needs 0, unless its tag is its version.
+quorumTimeout: 400
 # Further directives, as in a configuration file; `skein-node --help` lists them. A list gives a line for each
 # element:
 #   maxmemory-policy: allkeys-lru

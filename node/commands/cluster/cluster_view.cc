@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/str_join.h"
 #include "fmt/format.h"
 #include "node/commands/server/info_value.h"
 
@@ -36,6 +37,7 @@ std::string QuorumInfoText(const Topology& topology) {
   });
   text += fmt::format("cluster_quorum_voters_reachable:{}\r\n", reachable);
   text += fmt::format("cluster_quorum_voters_abstaining:{}\r\n", own.abstaining.size());
+  text += fmt::format("cluster_quorum_slow_nodes:{}\r\n", absl::StrJoin(quorum.slow, ","));
   return text + fmt::format(
                     "cluster_quorum_waiting_for:{}\r\ncluster_quorum_configuration:{}\r\ncluster_quorum_in_sync:{}\r\n"
                     "cluster_quorum_in_sync_nodes:{}\r\ncluster_quorum_voters:{}\r\ncluster_quorum_voter_nodes:{}\r\n"

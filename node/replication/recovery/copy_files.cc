@@ -90,7 +90,8 @@ bus::CopyReport CopyFiles::Report(bool recovering) const {
   bus::CopyReport report{.folder = folder_id_.get(),
                          .whole = copy_->CheckComplete().ok() && !recovering,
                          .replicas = node_->shards().copies().Report(ReadMonoMs()),
-                         .shortened = synced_offsets_.shortened()};
+                         .shortened = synced_offsets_.shortened(),
+                         .probe = node_->shards().copies().last_probe()};
   if (report.folder == 0 || !report.whole) return report;
   for (const ShardHost* host : node_->shards().hosts()) {
     const auto* const log = dynamic_cast<const storage::AofLog*>(host->current_log());

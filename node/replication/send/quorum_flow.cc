@@ -23,8 +23,7 @@ void QuorumFlow::OnDurable(storage::Lsn lsn) {
 bool QuorumFlow::OnProbeAnswer(uint64_t probe) {
   if (probe > sent_probe_) return false;
   answered_probe_ = std::max(answered_probe_, probe);
-  // The flows of other storage shards raise it too.
-  for (uint64_t known = progress_->probe.load(); known < probe;) progress_->probe.compare_exchange_weak(known, probe);
+  progress_->OnProbeAnswer(probe);
   return true;
 }
 

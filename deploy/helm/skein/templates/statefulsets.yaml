@@ -119,6 +119,10 @@ spec:
             - --cluster-announce-ip=$(POD_IP)
             - --cluster-announce-hostname=$(POD_NAME).{{ include "skein.nodes" . }}.$(POD_NAMESPACE).svc.{{ .Values.clusterDomain }}
             - --cluster-announce-human-nodename=$(POD_NAME)
+            {{- /* Not in the ConfigMap, which pods of 0.3.0 read too during an upgrade. */}}
+            {{- if and (eq .Values.writeCommit "quorum") .Values.quorumTimeout (not (regexMatch "^0\\.[0-3]\\." (toString .Values.image.tag))) }}
+            - --cluster-quorum-timeout={{ int .Values.quorumTimeout }}
+            {{- end }}
             {{- with $zone }}
             - --availability-zone={{ . }}
             {{- end }}

@@ -1,0 +1,64 @@
+// Probes the few nodes that a shard waits for, so that it can act long before the node timeout. The results cause
+// elections and changes of the in-sync set. They never flag a node as failed, and no safety rule depends on them.
+#ifndef SKEIN_BUS_QUORUM_MODE_LIVENESS_H_
+#define SKEIN_BUS_QUORUM_MODE_LIVENESS_H_
+
+#include <cstdint>
+#include <map>
+#include <optional>
+
+#include "bus/api/engine.h"
+#include "bus/gossip/heartbeat.h"
+#include "bus/quorum/cluster_view.h"
+#include "bus/state/clock.h"
+#include "bus/state/outbox.h"
+#include "bus/state/table.h"
+
+namespace skein::bus {
+
+class Liveness {
+ public:
+  // All of them must outlive this.
+  Liveness(const NodeTable* table, Heartbeats* heartbeats, const EngineOptions* options, Clock clock, Outbox* out)
+      : table_(table), heartbeats_(heartbeats), options_(options), clock_(clock), out_(out) {}
+
+  // At least in every tick.
+  void NoteStep();
+  // Both must be repeated in every tick for as long as the result is needed. Watch probes twice per timeout, and Probe
+  // in every tick.
+  void Watch(const NodeId& id);
+  void Probe(const NodeId& id);
+  // Tries its client port, unless there is a recent result.
+  void CheckPort(const NodeId& id);
+  void OnPortChecked(const PortCheckedEvent& event);
+
+  // See ClusterView.
+  quorum::Response ResponseOf(const Node& node) const;
+  std::optional<bool> PortIsOpen(const NodeId& id) const;
+  int64_t LagLimitMs(const Node& node) const;
+
+ private:
+  struct PortCheck {
+    uint64_t id;
+    int64_t expires_ms;
+    std::optional<bool> open = {};
+  };
+
+  int64_t timeout_ms() const;
+  void ProbeEvery(const NodeId& id, int64_t interval_ms);
+
+  const NodeTable* table_;
+  Heartbeats* heartbeats_;
+  const EngineOptions* options_;
+  const Clock clock_;
+  Outbox* out_;
+  int64_t step_ms_ = 0;
+  int64_t awake_ms_ = 0;                 // since when this node has run without a pause
+  std::map<NodeId, int64_t> probed_ms_;  // members that were probed within the last tick
+  std::map<NodeId, PortCheck> ports_;
+  uint64_t port_checks_ = 0;
+};
+
+}  // namespace skein::bus
+
+#endif  // SKEIN_BUS_QUORUM_MODE_LIVENESS_H_

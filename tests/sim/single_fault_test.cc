@@ -1,0 +1,196 @@
+// Under write-commit quorum, a shard with a healthy in-sync copy and a majority of voters serves again by a deadline,
+// after any single fault on any node. The simulated data plane reports only in ticks, so the deadlines are longer than
+// a real node's.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <string>
+
+#include "tests/sim/quorum_cluster.h"
+
+namespace skein::sim {
+namespace {
+
+constexpr int64_t kNodeTimeoutMs = 5000;
+constexpr int64_t kSlowSyncMs = 1000;
+
+struct Layout {
+  int shards, copies;
+};
+
+class FaultyCluster {
+ public:
+  FaultyCluster(uint64_t seed, Layout layout, int64_t quorum_timeout_ms = bus::kDefaultQuorumTimeoutMs)
+      : cluster_(seed, Options(quorum_timeout_ms), layout.shards * layout.copies, QuorumPlant::kNone) {
+    world().AddCluster(layout.shards, layout.shards * (layout.copies - 1));
+    cluster_.Await("not formed", [&] { return cluster_.Unsettled(); });
+    cluster_.Pass(1000 + static_cast<int64_t>(world().random().Below(200)));
+  }
+
+  World& world() { return cluster_.world(); }
+  QuorumCluster& cluster() { return cluster_; }
+  std::string Describe() { return world().failure() + "\n" + world().Trace() + cluster_.Describe(); }
+  size_t InSync(int n) {
+    const bus::Topology& t = *world().applied(n);
+    return std::ranges::find(t.quorum.groups, t.me().shard_id(), &bus::ShardConfiguration::shard_id)->members.size();
+  }
+
+  // The time until every key has taken a new write, or a little more than `limit_ms`.
+  int64_t Outage(int64_t limit_ms) {
+    const int64_t since = world().now();
+    QuorumClients& clients = cluster_.clients();
+    clients.Mark();
+    while (!clients.written().all() && world().now() - since <= limit_ms && world().failure().empty()) {
+      for (int part = 0; part < kParts; ++part) {
+        if (!clients.written()[part]) clients.Send(part, /*write=*/true);
+      }
+      cluster_.Pass(std::max<int64_t>(20, (world().now() - since) / 50));
+    }
+    return world().failure().empty() ? world().now() - since : INT64_MAX;
+  }
+  int64_t LongestOutage(int64_t during_ms, int64_t limit_ms) {
+    int64_t longest = 0;
+    for (const int64_t end = world().now() + during_ms; world().now() < end && longest <= limit_ms;) {
+      longest = std::max(longest, Outage(limit_ms));
+    }
+    return longest;
+  }
+
+ private:
+  static bus::EngineOptions Options(int64_t quorum_timeout_ms) {
+    bus::EngineOptions options;
+    options.node_timeout_ms = kNodeTimeoutMs;
+    options.quorum_timeout_ms = quorum_timeout_ms;
+    options.quorum = true;
+    return options;
+  }
+
+  QuorumCluster cluster_;
+};
+
+struct Fault {
+  const char* name;
+  void (*inject)(QuorumCluster& cluster, int n);
+  // If it strikes a primary, one of two replicas, and the only replica.
+  int64_t primary_ms, spare_ms, only_ms;
+};
+
+void CutAll(World& world, int n, bool out, bool in) {
+  for (int other = 0; other < world.size(); ++other) {
+    if (out) world.Cut(n, other);
+    if (in) world.Cut(other, n);
+  }
+}
+
+constexpr int64_t kByNodeTimeout = kNodeTimeoutMs + 1000;
+constexpr Fault kFaults[] = {
+    {"Crash", [](QuorumCluster& c, int n) { c.world().Crash(n); }, 400, 300, 300},
+    {"Freeze", [](QuorumCluster& c, int n) { c.world().Freeze(n); }, 1300, 500, 900},
+    {"Isolation", [](QuorumCluster& c, int n) { CutAll(c.world(), n, true, true); }, 1500, 500, 900},
+    {"SendsNothing", [](QuorumCluster& c, int n) { CutAll(c.world(), n, true, false); }, 1500, 500, 900},
+    {"ReceivesNothing", [](QuorumCluster& c, int n) { CutAll(c.world(), n, false, true); }, 1500, 500, 900},
+    {"StuckLoops", [](QuorumCluster& c, int n) { c.world().SetHealthy(n, false); }, kByNodeTimeout, 500,
+     kByNodeTimeout},
+    {"ClosedPort", [](QuorumCluster& c, int n) { c.world().ailments(n).port_closed = true; }, kNodeTimeoutMs, 100, 100},
+    {"SlowDisk", [](QuorumCluster& c, int n) { c.world().ailments(n).sync_ms = kSlowSyncMs; }, 2 * kSlowSyncMs + 200,
+     500, 2 * kSlowSyncMs + 200},
+};
+
+class SingleFault : public testing::TestWithParam<Fault> {};
+INSTANTIATE_TEST_SUITE_P(Quorum, SingleFault, testing::ValuesIn(kFaults),
+                         [](const auto& test) { return std::string(test.param.name); });
+
+TEST_P(SingleFault, EveryShardServesByTheDeadline) {
+  const Fault& fault = GetParam();
+  for (const Layout layout : {Layout{1, 3}, Layout{3, 2}, Layout{2, 3}}) {
+    for (int victim = 0; victim < layout.shards * layout.copies; ++victim) {
+      FaultyCluster faulty(victim, layout);
+      const int64_t deadline = victim < layout.shards ? fault.primary_ms
+                               : layout.copies > 2    ? fault.spare_ms
+                                                      : fault.only_ms;
+      fault.inject(faulty.cluster(), victim);
+      ASSERT_LE(faulty.LongestOutage(2 * kNodeTimeoutMs, deadline), deadline)
+          << layout.shards << " shards of " << layout.copies << ", node " << victim << faulty.Describe();
+    }
+  }
+}
+
+TEST(FastFailover, ElectionsFinishAtAnyDiskSpeed) {
+  for (const int64_t sync_ms : {100, 400, 1200, 4000}) {
+    for (uint64_t seed = 0; seed < 4; ++seed) {
+      FaultyCluster faulty(seed, {1, 3});
+      for (const int n : {1, 2}) faulty.world().ailments(n).sync_ms = sync_ms;
+      faulty.world().Crash(0);
+      const int64_t deadline = 1000 + 40 * sync_ms;
+      ASSERT_LE(faulty.Outage(deadline), deadline) << sync_ms << " ms, seed " << seed << faulty.Describe();
+    }
+  }
+}
+
+TEST(FastFailover, AStuckPrimaryKeepsTheReplicaThatOwesItAnAnswer) {
+  FaultyCluster faulty(1, {3, 2});
+  faulty.cluster().plane().Stall(3, 0, 0, 2000);
+  faulty.cluster().Pass(1000);
+  faulty.world().SetHealthy(0, false);
+  EXPECT_LE(faulty.Outage(kByNodeTimeout), kByNodeTimeout) << faulty.Describe();
+  EXPECT_TRUE(faulty.world().Owns(3));
+}
+
+TEST(FastFailover, APauseOfAllNodesChangesNothing) {
+  for (uint64_t seed = 0; seed < 8; ++seed) {
+    FaultyCluster faulty(seed, {3, 2});
+    faulty.world().on_note = [](int, const bus::NoteEffect& note) {
+      EXPECT_FALSE(note.text.starts_with("configuration")) << note.text;
+    };
+    for (int n = 0; n < faulty.world().size(); ++n) faulty.world().Freeze(n);
+    faulty.cluster().Pass(1000);
+    for (int n = 0; n < faulty.world().size(); ++n) faulty.world().Thaw(n);
+    EXPECT_LE(faulty.LongestOutage(2000, 200), 200) << faulty.Describe();
+  }
+}
+
+TEST(FastFailover, OneConfusedReplicaDeposesNobody) {
+  FaultyCluster faulty(1, {1, 3});
+  faulty.world().Cut(0, 1);
+  faulty.world().Cut(1, 0);
+  EXPECT_LE(faulty.LongestOutage(3 * kNodeTimeoutMs, 500), 500) << faulty.Describe();
+  EXPECT_EQ(faulty.world().data().promotions, 0u);
+}
+
+TEST(FastFailover, SlowLinksAndLongCommandsCauseNone) {
+  FaultyCluster faulty(1, {2, 3});
+  faulty.world().faults.delay_min = 30;
+  faulty.world().faults.delay_max = 80;
+  for (int round = 0; round < 6; ++round) {
+    faulty.world().SetHealthy(round % 2, false);
+    faulty.cluster().Pass(3000);
+    faulty.world().SetHealthy(round % 2, true);
+    faulty.cluster().Pass(2000);
+  }
+  EXPECT_EQ(faulty.world().failure(), "");
+  EXPECT_EQ(faulty.world().data().promotions, 0u) << faulty.Describe();
+  EXPECT_EQ(faulty.InSync(0), 3u) << faulty.Describe();
+}
+
+TEST(FastFailover, WithoutAQuorumTimeoutSilenceLastsANodeTimeout) {
+  FaultyCluster faulty(1, {3, 2}, /*quorum_timeout_ms=*/0);
+  faulty.world().Freeze(0);
+  const int64_t outage = faulty.Outage(kByNodeTimeout);
+  EXPECT_GT(outage, kNodeTimeoutMs / 2);
+  EXPECT_LE(outage, kByNodeTimeout) << faulty.Describe();
+}
+
+TEST(FastFailover, ReadsDoNotWaitForTheLoopsOfTheOnlyReplica) {
+  FaultyCluster faulty(1, {3, 2});
+  faulty.cluster().clients().SetIdle(true);
+  faulty.cluster().Pass(100);
+  faulty.world().SetHealthy(3, false);
+  const uint64_t probe = faulty.cluster().plane().RequestProbe(0);
+  faulty.cluster().Pass(150);
+  EXPECT_TRUE(faulty.cluster().plane().Probed(0, probe));
+  EXPECT_EQ(faulty.InSync(0), 2u);
+}
+
+}  // namespace
+}  // namespace skein::sim
