@@ -209,6 +209,17 @@ def test_quorum_is_one_value(render: Render) -> None:
     assert "write-commit quorum\nappendonly yes\n" in configuration(render("writeCommit=quorum"))
 
 
+def test_the_quorum_timeout_reaches_only_images_that_know_it(render: Render) -> None:
+    def timeouts(*values: str) -> list[str]:
+        objects = render("writeCommit=quorum", *values)
+        assert "cluster-quorum-timeout" not in configuration(objects)
+        pod = of(objects, "StatefulSet")[0]["spec"]["template"]["spec"]
+        return [word for word in pod["containers"][0]["args"] if "quorum-timeout" in word]
+
+    assert timeouts() == timeouts("image.tag=0.10.1") == ["--cluster-quorum-timeout=400"]
+    assert timeouts("image.tag=0.3.0") == timeouts("quorumTimeout=0") == []
+
+
 def test_an_unsharded_cluster_has_three_voters(render: Render) -> None:
     (nodes,) = of(render("sharding=false"), "StatefulSet")
     assert nodes["spec"]["replicas"] == 3
