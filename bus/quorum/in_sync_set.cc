@@ -249,7 +249,8 @@ std::vector<NodeId> InSyncSet::overdue() const {
 std::vector<NodeId> InSyncSet::Unanswered(uint64_t probe) const {
   std::vector<NodeId> nodes;
   for (const Copy& copy : copies_) {
-    if (copy.stage != Stage::kBehind && copy.report.probe < probe) nodes.push_back(copy.member.node);
+    const bool owes = copy.report.connected && copy.report.probe < probe;
+    if (copy.stage != Stage::kBehind && owes) nodes.push_back(copy.member.node);
   }
   return nodes;
 }

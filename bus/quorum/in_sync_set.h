@@ -47,7 +47,7 @@ class InSyncSet {
 
   // The nodes whose copies keep a reply waiting, and must be probed.
   std::vector<NodeId> overdue() const;
-  // The nodes of awaited copies that have not answered this probe.
+  // The nodes of connected, awaited copies that have not answered this probe.
   std::vector<NodeId> Unanswered(uint64_t probe) const;
   // The running nodes that have recently delayed replies.
   std::vector<NodeId> slow() const;

@@ -11,6 +11,8 @@ SETTINGS = {"appendonly": "yes", "write_commit": "quorum", "client_loops": 2, "s
             "cluster_node_timeout": 1000}
 # For tests in which no running node may be suspected.
 SAFE_NODE_TIMEOUT = 5000
+# For tests in which a paused replica must stay in sync, although another confirms.
+PATIENT = {"cluster_node_timeout": 600000, "cluster_quorum_timeout": 600000}
 
 
 def field(node: harness.Node, name: str) -> str:

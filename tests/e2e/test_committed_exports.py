@@ -10,7 +10,7 @@ import pytest
 import harness
 import resp
 from conftest import skein_only
-from quorum import MakeNode, form
+from quorum import PATIENT, MakeNode, form
 from replicas import await_that, follow, linked, replication
 from sync_stream import ask, read_bulk, read_change
 from test_units import INCREMENT, KEYS, add_replica, await_values, incrementing, make_primary
@@ -20,7 +20,7 @@ pytestmark = skein_only
 
 @pytest.fixture
 def group(make_node: MakeNode) -> list[harness.Node]:
-    return form(make_node, 1, 2, cluster_node_timeout=60000, repl_ping_replica_period=1)
+    return form(make_node, 1, 2, **PATIENT, repl_ping_replica_period=1)
 
 
 @contextlib.contextmanager
@@ -88,7 +88,7 @@ def test_a_dropped_write_ends_the_stream(make_node: MakeNode) -> None:
 
 
 def test_migrate_and_standalone_replicas_wait_for_the_commit(make_node: MakeNode) -> None:
-    group = form(make_node, 1, 2, cluster_node_timeout=60000, storage_shards=1)
+    group = form(make_node, 1, 2, **PATIENT, storage_shards=1)
     primary = group[0]
     target, early, late = (make_node(cluster_enabled="no").start() for _ in range(3))
     migrate = ("MIGRATE", "127.0.0.1", target.port, "b", 0)
