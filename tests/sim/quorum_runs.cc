@@ -346,8 +346,15 @@ class QuorumRun {
 
   // A voter returns with what it knew before a replica was removed, and meets that replica first.
   void RestoreVoter() {
-    const int replica = PickReplica(), n = Below(world_.size());
-    if (replica < 0 || n == replica) return;
+    const auto votes = [](const bus::Topology& t) {
+      return !t.quorum.groups.empty() && std::ranges::count(t.quorum.groups[0].voters, 0) != 0;
+    };
+    const int replica = Pick([&](const bus::Topology& t) { return votes(t) && !t.me().primary; });
+    if (replica < 0) return;
+    // A node of the same group would still know of the removal, from its own record.
+    const std::string group = world_.applied(replica)->me().shard_id();
+    const int n = Pick([&](const bus::Topology& t) { return votes(t) && t.me().shard_id() != group; });
+    if (n < 0) return;
     proto::NodeState backup;
     world_.RewriteDisk(n, [&](const proto::NodeState* state) { backup = *state; });
     world_.Crash(replica);

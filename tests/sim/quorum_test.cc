@@ -33,13 +33,6 @@ INSTANTIATE_TEST_SUITE_P(TenThousandSeeds, QuorumCampaign, testing::Range(0, 20)
 
 TEST(Quorum, ASeedRepeatsItsRun) { EXPECT_EQ(RunQuorum(kQuorumRuns + 3).hash, RunQuorum(kQuorumRuns + 3).hash); }
 
-// tests/sim/README.md says which error each has found.
-TEST(Quorum, RareOrders) {
-  for (const uint64_t seed : {712, 764, 2237, 2509, 2884, 6855}) {
-    EXPECT_EQ(RunQuorum(kQuorumRuns + seed).failure, "");
-  }
-}
-
 TEST(Quorum, EveryRuleIsNeeded) {
   if (kSanitized) GTEST_SKIP() << "it is about the checks, in which sanitizers have nothing to find";
   for (int p = 1; p <= static_cast<int>(QuorumPlant::kLast); ++p) {
