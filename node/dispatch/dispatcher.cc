@@ -7,6 +7,7 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/container/inlined_vector.h"
 #include "glog/logging.h"
+#include "node/config/text.h"
 #include "node/resp/error_for_log.h"
 #include "storage/base/limits.h"
 
@@ -17,6 +18,15 @@ namespace {
 constexpr size_t kInputSlice = size_t{128} << 10;
 // Messages are delivered, and passed to the bus, at the end of the turn or when they are so many bytes.
 constexpr size_t kMessageBytes = size_t{256} << 10;
+
+bool IsReplicationHandshake(const CommandBatch& batch) {
+  for (size_t i = 0; i < batch.size; ++i) {
+    const Args argv = batch.argv(i);
+    const auto is = [&](size_t at, std::string_view name) { return at < argv.size() && SameName(argv[at], name); };
+    if (!is(0, "auth") && !is(0, "logsync") && !(is(0, "cluster") && is(1, "myid"))) return false;
+  }
+  return true;
+}
 
 // CLIENT CACHING lasts through a transaction, and through commands that only prepare the next one.
 bool KeepsCaching(const ClientSession& s, const Prepared& p) {
@@ -106,6 +116,12 @@ size_t Dispatcher::ExecuteInput(ClientSession& s, char* data, size_t size) {
     CommandBatch& batch = *batch_;
     const size_t parsed = batch.size;
     parts_.connections->io().gathering().CountCommands(parsed);
+    if (s.admission.reserved() && !IsReplicationHandshake(batch)) [[unlikely]] {
+      ++parts_.loop->stats().rejected;
+      responder_.Emit(s, [](ReplyWriter& reply) { reply.Error(kMaxClientsReached); });
+      s.st.close_after_reply = true;
+      return size;
+    }
     if (s.st.sentinel) [[unlikely]] {
       if (const std::optional<size_t> done = ExecuteSentinelBatch(s, size)) return *done;
     } else {

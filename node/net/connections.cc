@@ -12,6 +12,8 @@ namespace {
 constexpr size_t kSessionsPerTick = 64;
 // How often paused sessions look whether CLIENT PAUSE is over.
 constexpr uint64_t kPausePollMs = 5;
+// How long a connection beyond maxclients has to become a replication flow.
+constexpr int64_t kReservedMs = 3000;
 
 }  // namespace
 
@@ -238,6 +240,9 @@ void Connections::ScanSessions() {
     const bool waits_for_client = s.park == Park::kNo || s.park == Park::kOutput;
     if (secure_.HandshakeOverdue(s)) {
       ++loop_->stats().tls_handshake_timeouts;
+      Close(s);
+    } else if (s.admission.reserved() && loop_->now_mono_ms() - s.st.created_ms > kReservedMs) {
+      ++loop_->stats().rejected;
       Close(s);
     } else if (s.low_water != 1) {
       // What a slow client has sent is read now, so that it does not count as idle.

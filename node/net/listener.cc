@@ -9,6 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstring>
 #include <string_view>
 #include <utility>
@@ -35,7 +36,6 @@ constexpr std::string_view kProtectedMode =
     "you started the server manually just for testing, restart it with the '--protected-mode no' option. 4) Setup a an "
     "authentication password for the default user. NOTE: You only need to do one of the above things in order for the "
     "server to start accepting connections from the outside.\r\n";
-constexpr std::string_view kFull = "-ERR max number of clients reached\r\n";
 
 bool IsLoopback(const sockaddr_storage& a) {
   if (a.ss_family == AF_UNIX) return true;
@@ -45,6 +45,16 @@ bool IsLoopback(const sockaddr_storage& a) {
   const in6_addr& in = reinterpret_cast<const sockaddr_in6&>(a).sin6_addr;
   if (IN6_IS_ADDR_V4MAPPED(&in)) return in.s6_addr[12] == 127;
   return IN6_IS_ADDR_LOOPBACK(&in);
+}
+
+// Whether another node of this shard has that address.
+bool IsOfOwnShard(const sockaddr_storage& peer, const bus::Topology& topology) {
+  std::string ip = AddressText(peer);
+  ip.erase(ip.rfind(':'));
+  if (ip.starts_with('[')) ip = ip.substr(1, ip.size() - 2);
+  return std::ranges::any_of(topology.nodes, [&](const bus::TopologyNode& node) {
+    return !node.myself && node.shard_id() == topology.me().shard_id() && node.ip() == ip;
+  });
 }
 
 // Empty for a wildcard address, or after an error.
@@ -83,10 +93,13 @@ void Refuse(int fd, std::string_view text) {
 }  // namespace
 
 Listener::Listener(EventLoop* loop, ClientPlacement* placement, ClientLimiter* limiter,
-                   std::function<bus::TlsContextPtr()> tls_context)
-    : loop_(loop), placement_(placement), limiter_(limiter), tls_context_(std::move(tls_context)), again_(loop, [this] {
-        Arm();
-      }) {}
+                   std::function<bus::TlsContextPtr()> tls_context, std::function<bus::TopologyPtr()> topology)
+    : loop_(loop),
+      placement_(placement),
+      limiter_(limiter),
+      tls_context_(std::move(tls_context)),
+      topology_(std::move(topology)),
+      again_(loop, [this] { Arm(); }) {}
 
 void Listener::SetSockets(const ListenSockets& sockets) {
   for (std::unique_ptr<Watch>& watch : std::exchange(watches_, {})) {
@@ -150,10 +163,14 @@ void Listener::Admit(int fd, const sockaddr_storage& peer, const Watch& watch) {
   const Config& config = loop_->config();
   const bool tls = socket.sentinel() ? SentinelUsesTls(config) : socket.tls();
   Admission admission = limiter_->Admit();
+  if (const bus::TopologyPtr topology = admission || socket.sentinel() ? nullptr : topology_();
+      topology != nullptr && IsOfOwnShard(peer, *topology)) {
+    admission = limiter_->AdmitToReserve();
+  }
   if (!admission) {
     ++stats.rejected;
     // One that speaks TLS could not read it: it sees the end, as in Redis.
-    Refuse(fd, tls ? std::string_view() : kFull);
+    Refuse(fd, tls ? std::string() : "-" + std::string(kMaxClientsReached) + "\r\n");
     return;
   }
   std::string own = watch.address.empty() ? LocalAddress(fd) : watch.address;

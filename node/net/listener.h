@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "bus/api/topology.h"
 #include "bus/tls/tls.h"
 #include "node/net/admission.h"
 #include "node/net/client_placement.h"
@@ -20,9 +21,10 @@ namespace skein::node {
 
 class Listener {
  public:
-  // Before the loop runs. `tls_context` gives the certificates for a new connection.
+  // Before the loop runs. `tls_context` gives the certificates for a new connection. `topology` gives
+  // null outside a cluster.
   Listener(EventLoop* loop, ClientPlacement* placement, ClientLimiter* limiter,
-           std::function<bus::TlsContextPtr()> tls_context);
+           std::function<bus::TlsContextPtr()> tls_context, std::function<bus::TopologyPtr()> topology);
   // Accepts from these sockets from now on. Not after Stop.
   void SetSockets(const ListenSockets& sockets);
   // Takes who is there, without the event loop.
@@ -48,6 +50,7 @@ class Listener {
   ClientPlacement* const placement_;
   ClientLimiter* const limiter_;
   const std::function<bus::TlsContextPtr()> tls_context_;
+  const std::function<bus::TopologyPtr()> topology_;
   std::vector<std::unique_ptr<Watch>> watches_;
   Timer again_;  // after running out of descriptors
 };

@@ -62,7 +62,9 @@ LoopImpl::~LoopImpl() {
 void LoopImpl::Listen(const ListenSockets& sockets, ClientLimiter* limiter) {
   if (loop_.draining() || loop_.stopped()) return;
   if (!listener_.has_value()) {
-    listener_.emplace(&loop_, &connections_.placement(), limiter, [this] { return node_->tls_context(); });
+    listener_.emplace(
+        &loop_, &connections_.placement(), limiter, [this] { return node_->tls_context(); },
+        [this] { return node_->topology(); });
   }
   listener_->SetSockets(sockets);
 }

@@ -13,6 +13,7 @@ import faulty_disk
 import harness
 import ports
 import process
+import resp
 from conftest import skein_only
 from quorum import MakeNode, await_in_sync, await_value, await_verified, await_writable, field, form, logs
 from replicas import Wire, await_that, replication
@@ -173,3 +174,17 @@ def test_a_primary_whose_client_port_is_closed_is_replaced(make_node: MakeNode) 
     wires[0].listener.shutdown(socket.SHUT_RDWR)
     wires[0].cut()
     await_value(await_primary([replica]), "b", b"kept")
+
+
+@pytest.mark.parametrize("password", ["", "secret"])
+def test_maxclients_does_not_lock_out_a_replica(make_node: MakeNode, password: str) -> None:
+    primary, replica, _ = form(make_node, 1, 1, 1, cluster_node_timeout=NEVER)
+    with primary.client() as admin:
+        admin.call("CONFIG", "SET", "maxclients", 1, "requirepass", password)
+        replica.call("CONFIG", "SET", "masterauth", password)
+        replica.call("CLIENT", "KILL", "TYPE", "master")
+        assert admin.call("SET", "b", 1) == b"OK"
+        with pytest.raises(resp.Error, match="^ERR max number of clients reached"):
+            primary.call("PING")
+        with primary.client() as idle:
+            assert idle.at_end()
