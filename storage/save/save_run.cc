@@ -1,68 +1,25 @@
 #include "storage/save/save_run.h"
 
-#include <signal.h>
-#include <unistd.h>
-
 #include <algorithm>
-#include <cerrno>
-#include <latch>
 #include <map>
-#include <optional>
-#include <string_view>
+#include <string>
 #include <utility>
 
-#include "glog/logging.h"
-#include "storage/base/kill_point.h"
 #include "storage/base/wall_clock.h"
 #include "storage/log/base_head.h"
 #include "storage/log/log.h"
 #include "storage/log/record_log.h"
+#include "storage/save/save_run_parts.h"
 #include "storage/shard/shard.h"
 
 namespace skein::storage {
 namespace {
-
-constexpr std::string_view kTempHead = "temp-", kTempTail = ".rdb";
-
-std::string TempName() { return std::string(kTempHead) + std::to_string(getpid()) + std::string(kTempTail); }
 
 absl::Status OfShard(uint32_t shard, const absl::Status& status) {
   return absl::Status(status.code(), "shard " + std::to_string(shard) + ": " + std::string(status.message()));
 }
 
 }  // namespace
-
-struct SaveRun::Output {
-  Output(FileSystem* fs, std::string path, bool incremental_sync, SavePace* pace, const RdbEncoderOptions& options)
-      : file(fs, std::move(path), incremental_sync, pace), encoder(options, file.buffer()) {}
-  // What has been written since it was last asked.
-  uint64_t NewBytes() { return file.written() - std::exchange(counted_, file.written()); }
-  SaveFile file;
-  RdbEncoder encoder;
-
- private:
-  uint64_t counted_ = 0;
-};
-
-struct SaveRun::Part {
-  uint32_t shard = 0;
-  absl::Status status;
-  std::shared_ptr<SnapshotBudget> budget;
-  std::optional<SnapshotStart> start;
-  UnixMillis time = 0;                                // when it had begun
-  ShardPlace place;                                   // then
-  UnitParts dependencies;                             // then
-  bool follows = false;                               // then
-  bool open = false;                                  // more will come of its snapshot
-  bool cancelled = false;                             // its snapshot has been told to end
-  bool done = false;                                  // a rewrite's base is in place
-  std::vector<std::unique_ptr<SnapshotChunk>> early;  // that came before all could be written
-  // Of a rewrite:
-  bool revive = false;
-  SaverLogs::NewBase base;
-  Lsn first_incr = 0;
-  std::unique_ptr<Output> output;
-};
 
 SaveRun::SaveRun(const SaverEnv& env, Plan plan)
     : env_(env),
@@ -107,89 +64,6 @@ absl::Status SaveRun::Execute() {
 }
 
 // ---- Beginning -----------------------------------------------------------------------------------------------------
-
-absl::Status SaveRun::BeginRdb() {
-  rdb_output_ =
-      std::make_unique<Output>(env_.fs, JoinPath(RdbDir(), TempName()), plan_.options.incremental_sync, &pace_,
-                               RdbEncoderOptions{.valkey = plan_.options.valkey,
-                                                 .compress = plan_.options.compress,
-                                                 .checksum = plan_.options.checksum,
-                                                 .active_times = plan_.options.valkey,
-                                                 .short_backlen = plan_.options.short_backlen});
-  if (elsewhere_) {
-    rdb_output_->file.Use(std::move(plan_.into));
-  } else if (absl::Status status = rdb_output_->file.Open(); !status.ok()) {
-    return status;
-  }
-  KillPoint("rdb.made");
-  constexpr std::chrono::milliseconds kRetry(10);
-  while (!StartAllSnapshots()) {
-    if (plan_.queue->WaitUntil(SavePace::Clock::now() + kRetry)) continue;
-    rdb_output_->file.Remove();
-    return absl::CancelledError("cancelled");
-  }
-  return absl::OkStatus();
-}
-
-bool SaveRun::StartAllSnapshots() {
-  const bool gated = plan_.unit_gate != nullptr && env_.shards > 1;
-  const auto idle = [this] {
-    return VisitShards(env_.run_on_shard, env_.shards, [](Shard& shard) { return !shard.snapshot_running(); });
-  };
-  // First with the gate open, so that units do not wait for another snapshot or a long script.
-  if (gated && !idle()) return false;
-  // An RDB needs the snapshots of all shards at once. Two that queued up in different orders would wait for each other.
-  static std::mutex same_order;
-  const std::lock_guard lock(same_order);
-  if (gated) no_units_.emplace(plan_.unit_gate);
-  if (gated && !idle()) {
-    no_units_.reset();
-    return false;
-  }
-  for (Part& part : parts_) StartSnapshot(part);
-  return true;
-}
-
-absl::Status SaveRun::CheckUnits() const {
-  const auto saved = [this](const UnitPart& part) { return part.lsn < parts_[part_of_[part.shard]].start->lsn; };
-  for (const Part& part : parts_) {
-    if (part.follows && !std::ranges::all_of(part.dependencies, saved)) {
-      return absl::FailedPreconditionError("the node is still being synchronized with its primary");
-    }
-  }
-  return absl::OkStatus();
-}
-
-void SaveRun::BeginRewrite() {
-  for (Part& part : parts_) {
-    if (plan_.queue->interrupted()) {
-      FailPart(part, absl::CancelledError("cancelled"));
-      continue;
-    }
-    if (!part.status.ok()) continue;  // another's failed, and this is the first rewrite
-    if (absl::Status status = PrepareRewrite(part); !status.ok()) {
-      Fail(part, status);
-      continue;
-    }
-    StartSnapshot(part);
-  }
-  if (waiting_ == 0) TellBegun();
-}
-
-absl::Status SaveRun::PrepareRewrite(Part& part) {
-  part.revive = !plan_.first && env_.logs->Poisoned(part.shard);
-  part.base = env_.logs->NextBase(part.shard);
-  // The file first: a full disk is found before anything has changed.
-  part.output = std::make_unique<Output>(env_.fs, part.base.path, plan_.options.rewrite_incremental_sync, &pace_,
-                                         RdbEncoderOptions{.compress = plan_.options.compress});
-  if (absl::Status status = part.output->file.Open(); !status.ok()) return status;
-  KillPoint("rewrite.base-made");
-  if (plan_.first || part.revive) return absl::OkStatus();
-  absl::StatusOr<Lsn> first = env_.logs->Rotate(part.shard);
-  if (!first.ok()) return first.status();
-  part.first_incr = *first;
-  return absl::OkStatus();
-}
 
 void SaveRun::StartSnapshot(Part& part) {
   ++open_;
@@ -395,47 +269,6 @@ void SaveRun::Encode(Part& part, SnapshotChunk& chunk) {
   if (!status.ok()) Fail(part, status);
 }
 
-absl::Status SaveRun::FinishRdb() {
-  rdb_output_->encoder.End();
-  SaveFile& file = rdb_output_->file;
-  if (absl::Status status = file.Finish(); !status.ok()) return status;
-  KillPoint("rdb.synced");
-  plan_.progress->bytes_written += rdb_output_->NewBytes();
-  if (plan_.queue->interrupted()) return absl::CancelledError("cancelled");
-  if (elsewhere_) return absl::OkStatus();
-  const std::string path = JoinPath(RdbDir(), plan_.options.rdb_name);
-  if (absl::Status status = env_.fs->Rename(file.path(), path); !status.ok()) return status;
-  KillPoint("rdb.renamed");
-  if (absl::Status status = env_.fs->SyncDir(RdbDir()); !status.ok()) return status;
-  KillPoint("rdb.folder-synced");
-  return absl::OkStatus();
-}
-
-absl::Status SaveRun::FinishRewrite(Part& part) {
-  part.output->encoder.End();
-  if (absl::Status status = part.output->file.Finish(); !status.ok()) return status;
-  KillPoint("rewrite.base-synced");
-  plan_.progress->bytes_written += part.output->NewBytes();
-  const Lsn lsn = part.start->lsn;
-  if (plan_.first) {
-    const absl::StatusOr<Lsn> start = env_.logs->ListStart(part.shard);
-    if (!start.ok()) return start.status();
-    part.first_incr = *start;
-  }
-  if (!part.revive) {
-    if (absl::Status status = env_.logs->WaitDurable(part.shard, lsn, part.base.life); !status.ok()) return status;
-    KillPoint("rewrite.log-durable");
-    env_.logs->AwaitReplicated(part.shard, lsn, [this] { return plan_.queue->interrupted(); });
-  }
-  if (plan_.queue->interrupted()) return absl::CancelledError("cancelled");
-  // From here on the manifest on disk may list the base, whatever is answered: it stays.
-  part.output.reset();
-  const absl::Status status = part.revive ? env_.logs->Revive(part.shard, part.base, lsn)
-                                          : env_.logs->InstallBase(part.shard, part.base, lsn, part.first_incr);
-  part.done = status.ok();
-  return status;
-}
-
 // ---- Failing -------------------------------------------------------------------------------------------------------
 
 void SaveRun::Fail(Part& part, const absl::Status& status) {
@@ -461,73 +294,8 @@ void SaveRun::FailPart(Part& part, const absl::Status& status) {
   }
 }
 
-void SaveRun::DetachLogs() {
-  const auto detached = std::make_shared<std::latch>(static_cast<ptrdiff_t>(env_.shards));
-  for (uint32_t i = 0; i < env_.shards; ++i) {
-    env_.run_on_shard(i, [detached, logs = env_.logs](Shard& shard) {
-      logs->Detach(&shard);
-      detached->count_down();
-    });
-  }
-  detached->wait();
-}
-
 void SaveRun::Close(Part& part) {
   if (std::exchange(part.open, false)) --open_;
-}
-
-// ---- Beside the saver ----------------------------------------------------------------------------------------------
-
-void SaveRun::StepShardsInline(const std::vector<Shard*>& shards, SaverEnv* env, Plan* plan) {
-  env->run_on_shard = [&shards](uint32_t shard, const std::function<void(Shard&)>& fn) { fn(*shards[shard]); };
-  plan->rate = [] { return uint64_t{0}; };
-  plan->step = [&shards] {
-    for (Shard* const shard : shards) shard->StepSnapshot(256);
-  };
-}
-
-absl::Status SaveRdbNow(FileSystem* fs, const std::string& dir, const SaveOptions& options,
-                        const std::vector<Shard*>& shards, const std::function<ShardPlace(const Shard&)>& place_of) {
-  SaverEnv env;
-  env.place_of = place_of;
-  env.fs = fs;
-  env.dir = dir;
-  env.shards = static_cast<uint32_t>(shards.size());
-  SaveRun::Plan plan;
-  plan.kind = SaveStatus::Kind::kRdb;
-  plan.options = options;
-  plan.queue = std::make_shared<SaveQueue>();
-  plan.progress = std::make_shared<SaveProgress>();
-  for (uint32_t i = 0; i < env.shards; ++i) {
-    plan.shards.push_back(i);
-    plan.progress->budgets.push_back(std::make_shared<SnapshotBudget>(options.buffer_limit, nullptr));
-  }
-  SaveRun::StepShardsInline(shards, &env, &plan);
-  return SaveRun(env, std::move(plan)).Execute();
-}
-
-void RemoveLeftovers(FileSystem* fs, const std::string& dir) {
-  const absl::StatusOr<std::vector<std::string>> names = fs->List(dir);
-  if (!names.ok()) return;
-  for (const std::string& name : *names) {
-    if (name.size() <= kTempHead.size() + kTempTail.size() || !name.starts_with(kTempHead) ||
-        !name.ends_with(kTempTail)) {
-      continue;
-    }
-    const std::string digits = name.substr(kTempHead.size(), name.size() - kTempHead.size() - kTempTail.size());
-    if (digits.size() > 9 || !std::all_of(digits.begin(), digits.end(), [](char c) { return c >= '0' && c <= '9'; })) {
-      continue;
-    }
-    // One that another process in this folder is writing now is left to it.
-    const pid_t pid = static_cast<pid_t>(std::stol(digits));
-    if (pid != getpid() && !(kill(pid, 0) != 0 && errno == ESRCH)) continue;
-    const absl::Status status = fs->RemoveFile(JoinPath(dir, name));
-    if (status.ok()) {
-      LOG(INFO) << "removed " << JoinPath(dir, name) << ", left by an interrupted save";
-    } else {
-      LOG(WARNING) << "could not remove " << status.message();
-    }
-  }
 }
 
 }  // namespace skein::storage

@@ -1,6 +1,7 @@
 // One save, from the first snapshot to the renamed file: an RDB file of all shards, or new bases of some.
 //
-// Runs on the saver's thread. The shards' threads only hand over chunks, through SaveQueue.
+// Runs on the saver's thread. The shards' threads only hand over chunks, through SaveQueue. save_run.cc takes the
+// snapshots and encodes them; save_run_rdb.cc and save_run_rewrite.cc begin and finish the two kinds of file.
 #ifndef SKEIN_STORAGE_SAVE_SAVE_RUN_H_
 #define SKEIN_STORAGE_SAVE_SAVE_RUN_H_
 
