@@ -229,7 +229,7 @@ bool Migrator::Land(Job& job, ShardHost& host) {
   if (frozen) return false;
   // A target that has been replaced meanwhile will discard what it has acknowledged.
   const bool rerouted = job.destination != DestinationOf(parts_.home->topology(), job.slot);
-  if (!job.copy && (rerouted || host.shard()->IsPinned(job.slot))) {
+  if (!job.copy && (rerouted || host.shard()->pinned_slots().Contains(job.slot))) {
     Refuse(job,
            "ERR the slot's owner or migration target changed during MIGRATE: no key was deleted, and the target may "
            "have copies");

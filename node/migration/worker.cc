@@ -159,7 +159,9 @@ absl::Status MigrationWorker::Empty(const std::vector<bus::SlotRange>& slots) {
       for (uint64_t deleted = 0; !done && deleted < slice();) {
         const auto one = static_cast<uint16_t>(slot);
         const uint64_t before = data.KeyCount(db);
-        cursor = set[one] && data.IsHidden(one) ? data.DeleteInSlot(db, one, cursor, MigrationPace::kLeastKeys / 2) : 0;
+        cursor = set[one] && data.pinned_slots().IsHidden(one)
+                     ? data.DeleteInSlot(db, one, cursor, MigrationPace::kLeastKeys / 2)
+                     : 0;
         deleted += before - data.KeyCount(db);
         if (cursor == 0) slot += shards_;
         if (slot < bus::kSlots && before != 0) continue;

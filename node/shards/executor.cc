@@ -362,7 +362,7 @@ LogPoints Executor::EndUnit(const ShardWork& work) {
 
 void Executor::RunOnAllShards(Call& call) {
   const std::span<ShardHost* const> hosts = locks_->shards().hosts();
-  const auto sealed = [](ShardHost* host) { return host->shard()->any_sealed(); };
+  const auto sealed = [](ShardHost* host) { return host->shard()->pinned_slots().any_sealed(); };
   if (ChangesAllSlots(*call.spec) && std::ranges::any_of(locks_->held(), sealed)) {
     return call.reply->Error("TRYAGAIN Slots are being handed over to another shard");
   }

@@ -34,8 +34,8 @@ void UpdateSealedSlots(ShardHost& host) {
   storage::SlotSet sealed = host.state().gate.routing->given();
   if (const storage::SlotSet* frozen = host.state().holds.frozen()) sealed |= *frozen;
   // Eviction may have found only sealed keys. The writes that have waited must not get OOM for that.
-  if (host.shard()->any_sealed()) host.memory().may_evict.store(true, std::memory_order_release);
-  host.shard()->set_sealed(sealed.any() ? std::make_shared<const storage::SlotSet>(sealed) : nullptr);
+  if (host.shard()->pinned_slots().any_sealed()) host.memory().may_evict.store(true, std::memory_order_release);
+  host.shard()->pinned_slots().set_sealed(sealed.any() ? std::make_shared<const storage::SlotSet>(sealed) : nullptr);
 }
 
 }  // namespace
@@ -76,7 +76,7 @@ void HomeShards::Distribute() {
     // Who takes no writes decides no expiry.
     host->shard()->set_decides_expiry(gate_.is_primary() && !frozen());
     host->shard()->set_deletes_omitted(routing().governs());
-    host->shard()->set_hidden(routing().hidden());
+    host->shard()->pinned_slots().set_hidden(routing().hidden());
     UpdateSealedSlots(*host);
   }
 }

@@ -31,7 +31,9 @@ class BackgroundWorkTest : public testing::Test {
       shard_.HashExpire(0, key, field_expires_at, std::array<std::string_view, 1>{"f"}, "hexpire");
     }
   }
-  void Hide(std::string_view tag) { shard_.set_hidden(std::make_shared<SlotSet>(SlotSet().set(KeySlot(tag)))); }
+  void Hide(std::string_view tag) {
+    shard_.pinned_slots().set_hidden(std::make_shared<SlotSet>(SlotSet().set(KeySlot(tag))));
+  }
   // What the loop does after one tick.
   void ExpireCycle() {
     shard_.Begin(kLater);
@@ -90,7 +92,7 @@ TEST_F(BackgroundWorkTest, KeysThatExpireDuringAnImportGoAfterIt) {
   Hide("import");
   ExpireCycle();
   EXPECT_EQ(shard_.KeyCount(0), 500U);
-  shard_.set_hidden(nullptr);
+  shard_.pinned_slots().set_hidden(nullptr);
   shard_.Begin(kLater + 2000);
   EXPECT_EQ(shard_.ExpireSome(1000).expired, 500U);
 }
@@ -113,7 +115,7 @@ TEST_F(BackgroundWorkTest, AnImportDoesNotDelayExpiryInOtherSlots) {
   Hide("import");
   for (int tick = 0; tick < 15; ++tick) ExpireCycle();
   EXPECT_EQ(shard_.KeyCount(0), 5100U);
-  shard_.set_hidden(nullptr);
+  shard_.pinned_slots().set_hidden(nullptr);
   ExpireCycle();
   EXPECT_EQ(shard_.KeyCount(0), 5000U);
 }

@@ -77,7 +77,7 @@ void Shard::LogEffect(uint32_t db, uint16_t slot, Verb verb, std::string_view ev
 }
 
 void Shard::Announce(uint32_t db, uint16_t slot, std::string_view key, std::string_view event, bool exists) {
-  if (observers_.empty() || IsHidden(slot)) return;
+  if (observers_.empty() || pinned_.IsHidden(slot)) return;
   const Change change{db, slot, key, event, exists};
   if (reports_new_keys_) [[unlikely]]
     ReportIfNew(change);
@@ -85,7 +85,7 @@ void Shard::Announce(uint32_t db, uint16_t slot, std::string_view key, std::stri
 }
 
 void Shard::ReportKeyEvent(uint32_t db, uint16_t slot, std::string_view key, std::string_view event) {
-  if (IsHidden(slot)) return;
+  if (pinned_.IsHidden(slot)) return;
   for (MutationObserver* observer : observers_) observer->OnKeyEvent(db, key, event);
 }
 

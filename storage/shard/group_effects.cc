@@ -67,7 +67,7 @@ class IdWords {
 }  // namespace
 
 void Shard::AnnounceClaimable(const GroupRef& ref) {
-  if (IsHidden(ref.key.slot)) return;
+  if (pinned_.IsHidden(ref.key.slot)) return;
   const Change change{ref.db, ref.key.slot, ref.key.bytes, kSilentEvent, true};
   for (MutationObserver* observer : observers_) observer->OnClaimable(change);
 }

@@ -73,7 +73,7 @@ void Shard::ExpireFields(uint32_t db, const Key& key, std::span<const std::strin
   const Entry* const entry = Raw(db, key);
   if (entry == nullptr || entry->type() != ValueType::kHash || !DeletesExpiredFields()) return;
   const Hash hash(*entry);
-  if (!hash.expires() || IsPinned(key.slot)) return;
+  if (!hash.expires() || pinned_.Contains(key.slot)) return;
   std::vector<std::string_view> passed;
   for (const std::string_view field : fields) {
     FoundField found;
@@ -105,7 +105,7 @@ uint32_t Shard::ExpireDueFields(uint32_t db, uint32_t budget) {
     const std::string key(due.entry->key());
     const bool stream = due.entry->type() == ValueType::kStream;
     uint32_t gone = 0;
-    if (IsPinned(key) || (stream && level_ < RowOf(Verb::kProducersExpire).level)) {
+    if (pinned_.Contains(key) || (stream && level_ < RowOf(Verb::kProducersExpire).level)) {
       position.skipped_at = due.at;
       position.skipped = due.entry;
     } else if (IsExpired(*due.entry)) {

@@ -2,27 +2,17 @@
 #include <vector>
 
 #include "storage/base/prefetch.h"
-#include "storage/base/slot.h"
 #include "storage/keyspace/keyspace.h"
 #include "storage/shard/effect_rows.h"
 #include "storage/shard/shard.h"
 
 namespace skein::storage {
 
-bool Shard::IsHidden(std::string_view key) const { return hidden_ != nullptr && (*hidden_)[KeySlot(key)]; }
-
-bool Shard::IsPinned(uint16_t slot) const {
-  return IsHidden(slot) || (any_sealed() && slot < kSlots && (*sealed_)[slot]);
-}
-
-bool Shard::IsPinned(std::string_view key) const {
-  return (hidden_ != nullptr || any_sealed()) && IsPinned(KeySlot(key));
-}
-
 uint64_t Shard::VisibleKeyCount(uint32_t db) const {
   uint64_t keys = KeyCount(db);
-  for (uint32_t slot = index(); hidden_ != nullptr && slot < kSlots; slot += options_.count) {
-    if ((*hidden_)[slot]) keys -= keyspace_->db(db).size_in_slot(static_cast<uint16_t>(slot));
+  for (uint32_t at = index(); pinned_.any_hidden() && at < kSlots; at += options_.count) {
+    const auto slot = static_cast<uint16_t>(at);
+    if (pinned_.IsHidden(slot)) keys -= keyspace_->db(db).size_in_slot(slot);
   }
   return keys;
 }

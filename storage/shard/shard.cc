@@ -129,7 +129,7 @@ Shard::Evicted Shard::EvictSome(const EvictionRule& rule, uint64_t bytes, uint64
   DCHECK(decides_expiry_);
   Evicted gone;
   const uint64_t before = entry_bytes();
-  const auto pinned = [this](std::string_view key) { return IsPinned(key); };
+  const auto pinned = [this](std::string_view key) { return pinned_.Contains(key); };
   while (gone.keys < most && gone.bytes < bytes) {
     const auto [next, spared] = evictor_.Next(*keyspace_, rule, access_rule_, now_, floor, pinned);
     gone.more = next.has_value() || spared;
@@ -148,7 +148,7 @@ uint64_t Shard::entry_bytes() const { return keyspace_->entry_bytes(); }
 // ---- Expiry --------------------------------------------------------------------------------------------------------
 
 void Shard::DeleteExpired(uint32_t db, const Key& key) {
-  if (IsPinned(key.slot) || !Append(db, key.slot, Verb::kDel, "expired", {key.bytes})) return;
+  if (pinned_.Contains(key.slot) || !Append(db, key.slot, Verb::kDel, "expired", {key.bytes})) return;
   EraseEntry(db, key);
   ++expired_.keys;
   Announce(db, key.slot, key.bytes, "expired", false);
@@ -258,7 +258,7 @@ std::optional<std::string> Shard::RandomKey(uint32_t db) {
     const Entry* entry = keyspace_->db(db).Random(random_state_ ^ (random_state_ >> 32));
     if (entry == nullptr) return std::nullopt;
     std::string key(entry->key());
-    if (IsHidden(key)) continue;
+    if (pinned_.IsHidden(key)) continue;
     if (!IsExpired(*entry)) return key;
     if (deletes_expired_) DeleteExpired(db, Key(key));
   }

@@ -9,7 +9,6 @@
 #ifndef SKEIN_STORAGE_SHARD_SHARD_H_
 #define SKEIN_STORAGE_SHARD_SHARD_H_
 
-#include <bitset>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -37,6 +36,7 @@
 #include "storage/rdb/item.h"
 #include "storage/shard/evictor.h"
 #include "storage/shard/expiry_schedule.h"
+#include "storage/shard/pinned_slots.h"
 #include "storage/shard/slot_guard.h"
 #include "storage/shard/snapshot.h"
 #include "storage/shard/use_hints.h"
@@ -66,8 +66,6 @@ struct Delivery;
 struct GroupPosition;
 struct ProducedMessage;  // storage/keyspace/stream_producers.h, as the next
 struct ProducerSettings;
-
-using SlotSet = std::bitset<kSlots>;
 
 // One change of one key, or of a whole database (`key` empty, slot kNoSlot), as observers see it.
 struct Change {
@@ -442,17 +440,9 @@ class Shard {
   ExpireSlice ExpireSome(uint32_t max_keys);
 
   // ---- Slots that migrate.
-  // The keys of these slots are a copy of another node's: they do not expire, are not evicted, and observers see
-  // nothing of them. Snapshots hold them. Null: there are none.
-  void set_hidden(std::shared_ptr<const SlotSet> slots) { hidden_ = std::move(slots); }
-  bool IsHidden(uint16_t slot) const { return hidden_ != nullptr && slot < kSlots && (*hidden_)[slot]; }
-  bool IsHidden(std::string_view key) const;
-  // Another node has a final copy of these slots. Their keys stay visible, but are not expired or evicted. Null: none.
-  void set_sealed(std::shared_ptr<const SlotSet> slots) { sealed_ = std::move(slots); }
-  bool any_sealed() const { return sealed_ != nullptr; }
-  // Whether the slot is hidden or sealed.
-  bool IsPinned(uint16_t slot) const;
-  bool IsPinned(std::string_view key) const;
+  PinnedSlots& pinned_slots() { return pinned_; }
+  const PinnedSlots& pinned_slots() const { return pinned_; }
+  // Without the keys of hidden slots.
   uint64_t VisibleKeyCount(uint32_t db) const;
   // It is shown every effect from now on; null: nobody is.
   void set_export(std::shared_ptr<SlotExport> slots) { export_ = std::move(slots); }
@@ -613,7 +603,7 @@ class Shard {
   std::unique_ptr<Keyspace> keyspace_;
   std::vector<MutationObserver*> observers_;
   std::vector<std::unique_ptr<EffectListener>> listeners_;
-  std::shared_ptr<const SlotSet> hidden_, sealed_;
+  PinnedSlots pinned_;
   std::shared_ptr<SlotExport> export_;
   std::unique_ptr<DeferredEffects> deferred_;  // from AddDisposable until End
   // From OmitExpired until End: the fields, by database and key.

@@ -26,7 +26,7 @@ constexpr UnixMillis kStart = 1'700'000'000'000;
 struct Move {
   explicit Move(uint64_t seed) : random(seed) {
     slots.set(Key("a").slot).set(Key("b").slot);
-    target.set_hidden(std::make_shared<SlotSet>(slots));
+    target.pinned_slots().set_hidden(std::make_shared<SlotSet>(slots));
   }
 
   void Begin(uint64_t limit = uint64_t{1} << 30) {

@@ -43,7 +43,7 @@ absl::Status Shard::Import(SlotImport& effects, size_t* next, size_t most) {
     const LoggedEffect::Words words = effects.parsed_.WordsOf(e);
     if (e.row->level > level_)
       return absl::FailedPreconditionError("a replica runs an older release: upgrade it first");
-    if (!IsHidden(e.key.slot)) return absl::FailedPreconditionError("the slots are no longer expected here");
+    if (!pinned_.IsHidden(e.key.slot)) return absl::FailedPreconditionError("the slots are no longer expected here");
     highest_level_ = std::max(highest_level_, e.row->level);
     applying_ = true;
     if (EntryPtr& value = effects.values_[*next]; value != nullptr) {

@@ -118,7 +118,7 @@ void ClusterScan(Call& call) {
     const auto one = static_cast<uint16_t>(slot);
     storage::Shard& shard = *shards[slot % shards.size()];
     Verdict verdict = RouteScan(call, one);
-    if (verdict == Verdict::kServe && shard.IsHidden(one)) verdict = Verdict::kHandingOver;
+    if (verdict == Verdict::kServe && shard.pinned_slots().IsHidden(one)) verdict = Verdict::kHandingOver;
     if (verdict != Verdict::kServe) {
       if (slot != query.slot) break;
       return call.loop->routing().WriteRedirect(verdict, one, *call.config, call.caller, call.reply);
