@@ -1,6 +1,9 @@
 #include "storage/rdb/encoder.h"
 
+#include <cstring>
+
 #include "glog/logging.h"
+#include "storage/base/copy_once.h"
 #include "storage/rdb/crc64.h"
 #include "storage/rdb/format.h"
 #include "storage/rdb/value_writer.h"
@@ -28,9 +31,17 @@ uint16_t VersionOf(uint8_t type) {
   return type == rdb::kTypeStream3 ? kRdbVersionOfActiveTimes : kRdbVersion;
 }
 
-// They only serve compression, which takes longer with them.
-bool UsesQuicklists(const RdbEncoderOptions& options) {
-  return options.compress && options.effort.quick_above == SIZE_MAX;
+uint8_t TypeToWrite(const RdbItem& item, const RdbEncoderOptions& options) {
+  // Blocks only serve compression, which takes longer with them.
+  const bool blocks = item.entry != nullptr && options.compress && options.effort.quick_above != 0 &&
+                      item.type != ValueType::kString && item.entry->memory_usage() >= options.effort.min_size;
+  return ValueTypeOf(item, options.valkey, options.active_times, blocks);
+}
+
+void WriteFooter(uint16_t version, std::string* payload) {
+  RdbWriter writer(/*compress=*/false, payload);
+  writer.Little(version);
+  writer.Little(RdbCrc64(0, *payload));
 }
 
 }  // namespace
@@ -106,7 +117,7 @@ void RdbEncoder::Add(const RdbItem& item) {
   if (item.use.kind == KeyUse::Kind::kIdleSeconds) end = PutLength(PutByte(end, rdb::kIdle), item.use.value);
   if (item.use.kind == KeyUse::Kind::kFrequency)
     end = PutByte(PutByte(end, rdb::kFreq), static_cast<uint8_t>(item.use.value));
-  const uint8_t type = ValueTypeOf(item, options_.valkey, options_.active_times, UsesQuicklists(options_));
+  const uint8_t type = TypeToWrite(item, options_);
   end = PutByte(end, type);
   out_->append(bytes, static_cast<size_t>(end - bytes));
   writer_.String(item.key, &keys_);
@@ -128,14 +139,14 @@ void RdbEncoder::End() {
 }
 
 int RequiredRdbVersion(const RdbItem& item) {
-  return VersionOf(ValueTypeOf(item, /*valkey=*/false, /*active_times=*/false, /*quicklists=*/false));
+  return VersionOf(ValueTypeOf(item, /*valkey=*/false, /*active_times=*/false, /*blocks=*/false));
 }
 
 std::string EncodeDumpPayload(const RdbItem& item, const RdbEncoderOptions& options) {
   std::string payload;
   RdbWriter writer(options.compress, &payload, options.effort);
   CompressionLuck luck;
-  const uint8_t type = ValueTypeOf(item, options.valkey, options.active_times, UsesQuicklists(options));
+  const uint8_t type = TypeToWrite(item, options);
   writer.Byte(type);
   if (item.entry == nullptr) {
     payload.reserve(1 + kMaxHead + item.string.size() + rdb::kFooterSize);
@@ -146,19 +157,33 @@ std::string EncodeDumpPayload(const RdbItem& item, const RdbEncoderOptions& opti
     if (const size_t bytes = item.entry->memory_usage(); bytes > kLargeValue) payload.reserve(bytes + bytes / 8);
     WriteValue(item, type, options.short_backlen, &luck, &writer, [] {});
   }
-  writer.Little(VersionOf(type));
-  const uint64_t checksum = RdbCrc64(0, payload);
-  writer.Little(checksum);
+  WriteFooter(VersionOf(type), &payload);
   return payload;
+}
+
+bool CanDowngradePayload(std::string_view payload) {
+  uint16_t version = 0;
+  std::memcpy(&version, payload.data() + payload.size() - rdb::kFooterSize, sizeof(version));
+  // Valkey has its own meanings for the types from 22 on.
+  const uint8_t first_unknown = version >= rdb::kValkeyVersion ? rdb::kTypeValkeyHashTimed : rdb::kTypeStream4;
+  return static_cast<uint8_t>(payload[0]) < first_unknown;
+}
+
+std::string DowngradePayload(std::string_view payload, bool disposable) {
+  std::string copy;
+  copy.reserve(payload.size());
+  payload.remove_suffix(rdb::kFooterSize);
+  const auto append = [&copy](std::string_view part) { copy += part; };
+  disposable ? CopyOnce(payload, append) : append(payload);
+  WriteFooter(kRdbVersionOfTimedFields, &copy);
+  return copy;
 }
 
 std::string EncodeLibrariesPayload(const Libraries& libraries) {
   std::string payload;
   RdbWriter writer(/*compress=*/true, &payload);
   WriteLibraries(libraries, &writer);
-  writer.Little(static_cast<uint16_t>(kRdbVersion));
-  const uint64_t checksum = RdbCrc64(0, payload);
-  writer.Little(checksum);
+  WriteFooter(kRdbVersion, &payload);
   return payload;
 }
 

@@ -1,4 +1,5 @@
-// Builds one listpack, a node of a stream or list, and writes it as an RDB string. packed_list.h reads it.
+// Builds one listpack, a small collection or a node of a stream or list, and writes it as an RDB string. packed_list.h
+// reads it.
 #ifndef SKEIN_STORAGE_RDB_LISTPACK_BUILDER_H_
 #define SKEIN_STORAGE_RDB_LISTPACK_BUILDER_H_
 
@@ -13,6 +14,7 @@
 #include "storage/base/copy_once.h"
 #include "storage/rdb/format.h"
 #include "storage/rdb/writer.h"
+#include "storage/values/list_element.h"
 
 namespace skein::storage {
 
@@ -26,8 +28,12 @@ class ListpackBuilder {
     const auto number = static_cast<int64_t>(bits);
     if (bits < 0x80) {
       Little(bits, 1);
+    } else if (number >= -(1 << 12) && number < 1 << 12) {
+      Tagged(0xc0 | (bits >> 8 & 0x1f), bits, 1);
     } else if (number == static_cast<int16_t>(number)) {
       Tagged(0xf1, bits, 2);
+    } else if (number >= -(1 << 23) && number < 1 << 23) {
+      Tagged(0xf2, bits, 3);
     } else if (number == static_cast<int32_t>(number)) {
       Tagged(0xf3, bits, 4);
     } else {
@@ -52,6 +58,9 @@ class ListpackBuilder {
       referenced_bytes_ += text.size();
     }
     EndElement(begin);
+  }
+  void Element(const ListElement& element) {
+    element.is_number() ? Number(static_cast<uint64_t>(element.number())) : Text(element.text());
   }
   void Write(CompressionLuck* luck, RdbWriter* writer) {
     Little(0xff, 1);

@@ -68,6 +68,15 @@ TEST(DumpPayload, MayLackItsChecksumSinceVersion12OfRedis) {
   }
 }
 
+TEST(DumpPayload, IsDowngradedOnlyIfVersion12HasItsType) {
+  const std::string_view set("\2\1\1m", 4);
+  ASSERT_TRUE(CanDowngradePayload(Payload(set, 14)));
+  EXPECT_EQ(DowngradePayload(Payload(set, 14), /*disposable=*/false), Payload(set, 12));
+  EXPECT_TRUE(CanDowngradePayload(Payload("\x19", 14)));
+  EXPECT_FALSE(CanDowngradePayload(Payload("\x1a", 14)));
+  EXPECT_FALSE(CanDowngradePayload(Payload("\x16", 81)));
+}
+
 TEST(DumpPayload, NamesTypesThatCannotBeHeld) {
   const auto message = [](std::string_view value, uint16_t version) {
     PayloadStorage storage;

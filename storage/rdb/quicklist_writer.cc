@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "glog/logging.h"
+#include "storage/rdb/block_writer.h"
 #include "storage/rdb/listpack_builder.h"
 
 namespace skein::storage {
@@ -40,8 +41,7 @@ class NodeCounter {
 }  // namespace
 
 bool SuitsQuicklist(const List& list) {
-  constexpr uint64_t kMinElements = 64;
-  if (list.size() < kMinElements) return false;
+  if (list.size() < kMinBlockElements) return false;
   bool fits = true;
   list.ForEachBackwards(0, list.size(), [&fits](const ListElement& element) {
     fits = MaxListpackBytes(element) <= kQuicklistNodeBytes;
@@ -70,7 +70,7 @@ void WriteQuicklist(const List& list, CompressionLuck* luck, RdbWriter* writer, 
       flush();
       node.emplace(/*short_backlen=*/false);
     }
-    element.is_number() ? node->Number(static_cast<uint64_t>(element.number())) : node->Text(element.text());
+    node->Element(element);
     return true;
   });
   flush();

@@ -7,6 +7,7 @@
 #include "storage/keyspace/list.h"
 #include "storage/keyspace/set.h"
 #include "storage/keyspace/sorted_set.h"
+#include "storage/rdb/block_writer.h"
 #include "storage/rdb/format.h"
 #include "storage/rdb/module_value.h"
 #include "storage/rdb/quicklist_writer.h"
@@ -88,19 +89,20 @@ void WriteValkeyHash(const Hash& hash, CompressionLuck* luck, RdbWriter* writer,
 
 }  // namespace
 
-uint8_t ValueTypeOf(const RdbItem& item, bool valkey, bool active_times, bool quicklists) {
+uint8_t ValueTypeOf(const RdbItem& item, bool valkey, bool active_times, bool blocks) {
   if (item.type == ValueType::kString) return rdb::kTypeString;
   CHECK(item.entry != nullptr);
   switch (item.type) {
     case ValueType::kHash:
+      if (blocks && SuitsBlock(*item.entry)) return rdb::kTypeHashListpack;
       if (Hash(*item.entry).NextExpiry() == kNoExpiry) return rdb::kTypeHash;
       return valkey ? rdb::kTypeValkeyHashTimed : rdb::kTypeHashTimed;
     case ValueType::kList:
-      return quicklists && SuitsQuicklist(List(*item.entry)) ? rdb::kTypeListQuicklist2 : rdb::kTypeList;
+      return blocks && SuitsQuicklist(List(*item.entry)) ? rdb::kTypeListQuicklist2 : rdb::kTypeList;
     case ValueType::kSet:
-      return rdb::kTypeSet;
+      return blocks && SuitsBlock(*item.entry) ? rdb::kTypeSetIntset : rdb::kTypeSet;
     case ValueType::kSortedSet:
-      return rdb::kTypeSortedSet;
+      return blocks && SuitsBlock(*item.entry) ? rdb::kTypeSortedSetListpack : rdb::kTypeSortedSet;
     case ValueType::kStream:
       return StreamTypeOf(Stream(*item.entry), valkey, active_times);
     case ValueType::kModule:
@@ -113,6 +115,10 @@ uint8_t ValueTypeOf(const RdbItem& item, bool valkey, bool active_times, bool qu
 void WriteValue(const RdbItem& item, uint8_t type, bool short_backlen, CompressionLuck* luck, RdbWriter* writer,
                 absl::FunctionRef<void()> pause) {
   if (item.type == ValueType::kString) return WriteLongString(*item.entry, luck, writer, pause);
+  if (type == rdb::kTypeHashListpack || type == rdb::kTypeSetIntset || type == rdb::kTypeSortedSetListpack) {
+    WriteBlock(*item.entry, luck, writer);
+    return pause();
+  }
   if (type == rdb::kTypeListQuicklist2) return WriteQuicklist(List(*item.entry), luck, writer, pause);
   if (item.type == ValueType::kList) return WriteList(List(*item.entry), luck, writer, pause);
   if (item.type == ValueType::kSet) return WriteSet(Set(*item.entry), luck, writer, pause);

@@ -11,7 +11,8 @@
 namespace skein::storage {
 
 // The number that stands before the key and says how the value is written. See RdbEncoderOptions for the flags.
-uint8_t ValueTypeOf(const RdbItem& item, bool valkey, bool active_times, bool quicklists);
+// `blocks`: the elements may be grouped, so that they compress together.
+uint8_t ValueTypeOf(const RdbItem& item, bool valkey, bool active_times, bool blocks);
 
 // The value of an item that has an entry, as the `type` that ValueTypeOf gave. `pause` is called after each part of it,
 // and may take away what there is.

@@ -53,7 +53,9 @@ struct CompressionEffort {
 };
 // For a full synchronization, where short strings would cost more time than their bytes take to send.
 inline constexpr CompressionEffort kCompressLongStrings{.min_size = 1024};
-// For values inside effects, which clients wait for.
+// For a value that a command restores or builds as a whole, in its record.
+inline constexpr CompressionEffort kCompressInRecords{.min_size = 1024, .quick_above = size_t{16} << 20};
+// For copies of values that exist already, which must not delay clients or a migration.
 inline constexpr CompressionEffort kCompressQuickly{.min_size = 1024, .quick_above = 0};
 
 // Appends to `*out`.
