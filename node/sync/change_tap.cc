@@ -12,6 +12,13 @@ namespace {
 
 constexpr char kDataReplaced[] = "this node has replaced its data";
 
+// Whether the effect is sent as a new payload. That of a RESTORE effect may have an encoding that the client lacks, and
+// a restored string is logged uncompressed.
+bool IsWholeValue(storage::Verb verb, std::string_view event, ChangeText::Words words) {
+  if (verb == storage::Verb::kSet) return event == "restore" && words[1].size() >= storage::kCompressInRecords.min_size;
+  return storage::RowOf(verb).name == "RESTORE";
+}
+
 }  // namespace
 
 ChangeTap::~ChangeTap() {
@@ -19,15 +26,15 @@ ChangeTap::~ChangeTap() {
   record_.Clear();
 }
 
-void ChangeTap::OnEffect(storage::Shard& shard, uint32_t db, storage::Verb verb, storage::LoggedEffect::Words words,
-                         storage::LoggedEffect::Words rest) {
+void ChangeTap::OnEffect(storage::Shard& shard, uint32_t db, storage::Verb verb, std::string_view event,
+                         storage::LoggedEffect::Words words, storage::LoggedEffect::Words rest) {
   if (feed_->ended()) return;
   // The flush that begins a full synchronization of this node must not empty the client.
   if (shard.loading()) return feed_->End(absl::AbortedError(kDataReplaced));
   words_.assign(words.begin(), words.end());
   words_.insert(words_.end(), rest.begin(), rest.end());
   const absl::Status status =
-      storage::RowOf(verb).keys == 0 ? AddNodeEffect(shard, db, verb) : AddKeyEffect(shard, db, verb);
+      storage::RowOf(verb).keys == 0 ? AddNodeEffect(shard, db, verb) : AddKeyEffect(shard, db, verb, event);
   if (!status.ok()) return feed_->End(status);
   joiner_->OnEffect(shard.index());
 }
@@ -38,23 +45,27 @@ bool ChangeTap::OnRecordEnd(storage::Shard& shard) {
   return !feed_->ended();
 }
 
-absl::Status ChangeTap::AddKeyEffect(storage::Shard& shard, uint32_t db, storage::Verb verb) {
+absl::Status ChangeTap::AddKeyEffect(storage::Shard& shard, uint32_t db, storage::Verb verb, std::string_view event) {
   const std::string_view key = words_[0];
   if (absl::Status status = dialect_.Require(VersionNeededBy(verb), key); !status.ok()) return status;
   // One copy of a stream or module value covers a run of effects on it.
   const bool covered = IsStreamEffect(verb) || storage::RowOf(verb).module_effect != nullptr;
-  if (outdated_ && covered && outdated_->first == key && outdated_->second == db) return absl::OkStatus();
+  if (outdated_ && covered && outdated_->name == key && outdated_->db == db) return absl::OkStatus();
   if (absl::Status status = AddOutdatedKey(shard); !status.ok()) return status;
+  if (IsWholeValue(verb, event, words_)) {
+    outdated_ = {std::string(key), db, storage::kCompressInRecords};
+    return absl::OkStatus();
+  }
   const storage::Entry* const before = shard.keyspace().db(db).Find(storage::Key(key));
   if (!AddCommands({db, verb, key, ChangeText::Words(words_).subspan(1), before, shard.now()}, dialect_, &record_)) {
-    outdated_.emplace(key, db);
+    outdated_ = {std::string(key), db, storage::kCompressQuickly};
   }
   return absl::OkStatus();
 }
 
 absl::Status ChangeTap::AddOutdatedKey(storage::Shard& shard) {
   if (!outdated_.has_value()) return absl::OkStatus();
-  const auto [key, db] = *std::exchange(outdated_, std::nullopt);
+  const auto [key, db, effort] = *std::exchange(outdated_, std::nullopt);
   const storage::Entry* const entry = shard.keyspace().db(db).Find(storage::Key(key));
   if (entry == nullptr) {
     record_.Add(db, {"DEL", key});
@@ -67,7 +78,7 @@ absl::Status ChangeTap::AddOutdatedKey(storage::Shard& shard) {
   if (absl::Status status = dialect_.Require(item); !status.ok()) return status;
   const std::string payload =
       storage::EncodeDumpPayload(item, {.valkey = dialect_.valkey,
-                                        .effort = storage::kCompressQuickly,
+                                        .effort = effort,
                                         .active_times = dialect_.version >= storage::kRdbVersionOfActiveTimes,
                                         .short_backlen = dialect_.replica && dialect_.short_backlen()});
   const std::string expiry = std::to_string(entry->has_expiry() ? entry->expire_at() : 0);

@@ -17,6 +17,7 @@
 #include "node/sync/change_text.h"
 #include "node/sync/dialect.h"
 #include "node/sync/unit_joiner.h"
+#include "storage/rdb/writer.h"
 #include "storage/shard/effect_listener.h"
 
 namespace skein::node {
@@ -34,12 +35,19 @@ class ChangeTap final : public storage::EffectListener {
   ChangeTap(const ChangeTap&) = delete;
   ChangeTap& operator=(const ChangeTap&) = delete;
 
-  void OnEffect(storage::Shard& shard, uint32_t db, storage::Verb verb, storage::LoggedEffect::Words words,
-                storage::LoggedEffect::Words rest) override;
+  void OnEffect(storage::Shard& shard, uint32_t db, storage::Verb verb, std::string_view event,
+                storage::LoggedEffect::Words words, storage::LoggedEffect::Words rest) override;
   bool OnRecordEnd(storage::Shard& shard) override;
 
  private:
-  absl::Status AddKeyEffect(storage::Shard& shard, uint32_t db, storage::Verb verb);
+  // A key that is sent whole, once the previous effect has changed it.
+  struct OutdatedKey {
+    std::string name;
+    uint32_t db;
+    storage::CompressionEffort effort;
+  };
+
+  absl::Status AddKeyEffect(storage::Shard& shard, uint32_t db, storage::Verb verb, std::string_view event);
   absl::Status AddNodeEffect(storage::Shard& shard, uint32_t db, storage::Verb verb);
   absl::Status AddFlush(storage::Shard& shard, uint32_t first_db, uint32_t end_db);
   void AddLibraries(bool replace_all);
@@ -51,8 +59,7 @@ class ChangeTap final : public storage::EffectListener {
   const Dialect dialect_;
   ChangeText& record_;
   std::vector<std::string_view> words_;  // of the current effect
-  // A key and its database, which the previous effect has changed in a way that no command expresses.
-  std::optional<std::pair<std::string, uint32_t>> outdated_;
+  std::optional<OutdatedKey> outdated_;
 };
 
 }  // namespace skein::node

@@ -77,8 +77,6 @@ bool IsStreamEffect(Verb verb) { return verb >= Verb::kStreamAdd && verb <= Verb
 
 bool AddCommands(const KeyEffect& e, const Dialect& dialect, ChangeText* out) {
   switch (e.verb) {
-    case Verb::kRestore:  // its payload may have an encoding that the client lacks
-      return false;
     case Verb::kListInsert:
       return AddListInsert(e, out);
     case Verb::kHashSetKeep:

@@ -4,6 +4,7 @@
 #define SKEIN_STORAGE_SHARD_EFFECT_LISTENER_H_
 
 #include <cstdint>
+#include <string_view>
 
 #include "storage/log/effect.h"
 #include "storage/shard/effect_rows.h"
@@ -14,7 +15,8 @@ class EffectListener {
  public:
   virtual ~EffectListener() = default;
   // Before the change. `words` and then `rest` are the arguments, as storage/FORMAT.md lists them.
-  virtual void OnEffect(Shard& shard, uint32_t db, Verb verb, LoggedEffect::Words words, LoggedEffect::Words rest) = 0;
+  virtual void OnEffect(Shard& shard, uint32_t db, Verb verb, std::string_view event, LoggedEffect::Words words,
+                        LoggedEffect::Words rest) = 0;
   // After the last change of a record, or of a command that made none. False: the shard destroys the listener, as it
   // also does when keys are loaded into it without effects.
   virtual bool OnRecordEnd(Shard& shard) = 0;

@@ -290,14 +290,15 @@ constexpr EffectRow kRows[] = {
      [](Shard& s, const AppliedEffect& e) { s.Delete(e.db, e.key, e.event, /*lazy=*/true); }},
     {"PEXPIREAT", "expire", 0, 1, 1, 1, CheckTime,
      [](Shard& s, const AppliedEffect& e) { s.SetExpiry(e.db, e.key, Number(e.words[0])); }},
-    {"PERSIST", "persist", 0, 1, 0, 0, nullptr, [](Shard& s, const AppliedEffect& e) { s.ClearExpiry(e.db, e.key); }},
+    {"PERSIST", "persist", 0, 1, 0, 0, nullptr,
+     [](Shard& s, const AppliedEffect& e) { s.ClearExpiry(e.db, e.key, e.event); }},
     {"RENAME", "", 0, 2, 1, 1, nullptr,
      [](Shard& s, const AppliedEffect& e) { s.Rename(e.db, e.key, Key(e.words[0])); }},
     {"MOVE", "", 0, 1, 1, 1, CheckMove,
      [](Shard& s, const AppliedEffect& e) { s.Move(e.db, e.key, static_cast<uint32_t>(Number(e.words[0]))); }},
     {"COPY", "", 0, 2, 4, 4, CheckCopy,
      [](Shard& s, const AppliedEffect& e) {
-       s.Copy(e.db, e.key, static_cast<uint32_t>(Number(e.words[2])), Key(e.words[0]));
+       s.Copy(e.db, e.key, static_cast<uint32_t>(Number(e.words[2])), Key(e.words[0]), e.event);
      }},
     {"RESTORE", "restore", 1, 1, 2, 2, CheckTime, ApplyRestore},
     {"FLUSHDB", "", 0, 0, 0, 0, nullptr, [](Shard& s, const AppliedEffect& e) { s.FlushDb(e.db, /*lazy=*/true); }},

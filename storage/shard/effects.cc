@@ -10,11 +10,11 @@
 #include "storage/keyspace/keyspace.h"
 #include "storage/log/log.h"
 #include "storage/shard/decimal.h"
+#include "storage/shard/difference.h"
 #include "storage/shard/effect_listener.h"
 #include "storage/shard/effect_rows.h"
 #include "storage/shard/shard.h"
 #include "storage/shard/slot_export.h"
-#include "storage/shard/sparse_string.h"
 
 namespace skein::storage {
 namespace {
@@ -22,32 +22,17 @@ namespace {
 // A record's slot for an effect on two keys.
 uint16_t CommonSlot(const Key& a, const Key& b) { return a.slot == b.slot ? a.slot : kNoSlot; }
 
-// Sets a long string that is mostly zeros by effects that leave them out, which count as one of `*changes`. False, and
-// nothing has changed, for any other string.
-bool SetIfSparse(Shard& shard, uint32_t db, const Key& key, std::string_view value, UnixMillis expire_at,
-                 std::string_view event, uint64_t* changes) {
-  if (value.size() <= kBlobLimit || !shard.RecordsEffects()) return false;
-  const auto runs = SparseRuns(value, key.bytes.size());
-  if (!runs) return false;
-  const uint64_t before = *changes;
-  shard.SetString(db, key, "", expire_at, event);
-  if (*changes == before) return true;  // the slot guard has refused it
-  shard.SetRange(db, key, value.size() - 1, kZeroByte, kSilentEvent);
-  for (const StringRun& run : *runs) shard.SetRange(db, key, run.offset, run.bytes, kSilentEvent);
-  *changes = before + 1;
-  return true;
-}
-
 }  // namespace
 
-bool Shard::BeginEffect(uint32_t db, uint16_t slot, Verb verb, LoggedEffect::Words words, LoggedEffect::Words rest) {
+bool Shard::BeginEffect(uint32_t db, uint16_t slot, Verb verb, std::string_view event, LoggedEffect::Words words,
+                        LoggedEffect::Words rest) {
   if (!slot_guard_.Allows(slot)) return false;
   ++changes_;
   if (reports_new_keys_) [[unlikely]]
     keys_before_effect_ = KeyCount(db);
   if (export_ != nullptr) [[unlikely]]
     export_->OnEffect(*this, db, slot, verb, words, rest);
-  for (const auto& listener : listeners_) listener->OnEffect(*this, db, verb, words, rest);
+  for (const auto& listener : listeners_) listener->OnEffect(*this, db, verb, event, words, rest);
   if (applying_) highest_level_ = std::max(highest_level_, RowOf(verb).level);
   return true;
 }
@@ -71,7 +56,7 @@ void Shard::LogEffect(uint32_t db, uint16_t slot, Verb verb, std::string_view ev
 
 [[gnu::flatten]] bool Shard::Append(uint32_t db, uint16_t slot, Verb verb, std::string_view event,
                                     std::initializer_list<std::string_view> words, LoggedEffect::Words rest) {
-  if (!BeginEffect(db, slot, verb, words, rest)) return false;
+  if (!BeginEffect(db, slot, verb, event, words, rest)) return false;
   LogEffect(db, slot, verb, event, words, rest, /*disposable=*/false);
   return true;
 }
@@ -121,26 +106,26 @@ void Shard::SetString(uint32_t db, const Key& key, std::string_view value, UnixM
 }
 
 void Shard::RestoreString(uint32_t db, const Key& key, std::string_view value, UnixMillis expire_at, bool disposable) {
-  if (SetIfSparse(*this, db, key, value, expire_at, "restore", &changes_)) {
+  if (StoreSparseString(*this, {db, key, {}, "restore", expire_at}, value)) {
     if (disposable) Discard(value);
     return;
   }
   const Decimal expiry(expire_at);
   const std::string_view all[] = {key.bytes, value, "PXAT", expiry.text()};
   const LoggedEffect::Words words(all, expire_at == kNoExpiry ? 2 : 4);
-  if (!BeginEffect(db, key.slot, Verb::kSet, words)) return;
+  if (!BeginEffect(db, key.slot, Verb::kSet, "restore", words)) return;
   PutText(db, key, value, expire_at, /*keep_expiry=*/false);
   LogEffect(db, key.slot, Verb::kSet, "restore", words, {}, disposable);
   Announce(db, key.slot, key.bytes, "restore", true);
 }
 
 void Shard::SetComputedString(uint32_t db, const Key& key, size_t size, absl::FunctionRef<void(char*)> compute,
-                              std::string_view event) {
+                              std::string_view event, std::span<const std::string_view> sources) {
   // A short string may be a number, and a long one is stored in pieces while the log needs it in one.
   if (size <= kEmbedLimit || size > kBlobLimit) {
     const auto text = std::make_unique_for_overwrite<char[]>(size);
     compute(text.get());
-    if (SetIfSparse(*this, db, key, {text.get(), size}, kNoExpiry, event, &changes_)) return;
+    if (StoreStringAsDifference(*this, {db, key, sources, event}, {text.get(), size})) return;
     return SetString(db, key, {text.get(), size}, kNoExpiry, event);
   }
   Database& database = keyspace_->db(db);
@@ -247,12 +232,12 @@ void Shard::SetExpiry(uint32_t db, const Key& key, UnixMillis at) {
   Announce(db, key.slot, key.bytes, "expire", true);
 }
 
-bool Shard::ClearExpiry(uint32_t db, const Key& key) {
+bool Shard::ClearExpiry(uint32_t db, const Key& key, std::string_view event) {
   const Entry* entry = Raw(db, key);
   if (entry == nullptr || !entry->has_expiry()) return false;
-  if (!Append(db, key.slot, Verb::kPersist, "persist", {key.bytes})) return false;
+  if (!Append(db, key.slot, Verb::kPersist, event, {key.bytes})) return false;
   keyspace_->db(db).SetExpiry(key, kNoExpiry);
-  Announce(db, key.slot, key.bytes, "persist", true);
+  Announce(db, key.slot, key.bytes, event, true);
   return true;
 }
 
@@ -276,17 +261,17 @@ void Shard::Move(uint32_t db, const Key& key, uint32_t to_db) {
   Announce(to_db, key.slot, key.bytes, "move_to", true);
 }
 
-void Shard::Copy(uint32_t db, const Key& from, uint32_t to_db, const Key& to) {
+void Shard::Copy(uint32_t db, const Key& from, uint32_t to_db, const Key& to, std::string_view event) {
   const Entry* const source = Raw(db, from);
   if (source == nullptr || (db == to_db && from.bytes == to.bytes)) return;
-  if (!Append(db, CommonSlot(from, to), Verb::kCopy, "",
+  if (!Append(db, CommonSlot(from, to), Verb::kCopy, event,
               {from.bytes, to.bytes, "DB", Decimal(to_db).text(), "REPLACE"})) {
     return;
   }
   Entry* const copy = EntryOps::CopyAs(source, to.bytes);
   PutEntry(to_db, to, copy);
-  ReportNewKey(to_db, to);
-  Announce(to_db, to.slot, to.bytes, "copy_to", true);
+  if (event.empty()) ReportNewKey(to_db, to);
+  Announce(to_db, to.slot, to.bytes, event.empty() ? "copy_to" : event, true);
 }
 
 // ---- Databases -----------------------------------------------------------------------------------------------------

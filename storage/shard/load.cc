@@ -63,12 +63,14 @@ void Shard::Restore(uint32_t db, const Key& key, Entry* value, UnixMillis expire
     IntText scratch;
     RdbItem item;
     SetValue(*value, &scratch, &item);
-    payload = written = EncodeDumpPayload(item, {.effort = kCompressQuickly});
+    payload = written = EncodeDumpPayload(item, {.effort = kCompressInRecords});
+  } else if (!payload.empty() && !applying_ && RecordsEffects() && !EveryReleaseReads(payload)) {
+    payload = written = DowngradePayload(payload, IsDisposable(payload));
   }
   const Verb verb = RestoreVerbOf(*value);
   const Decimal expiry(expire_at == kNoExpiry ? 0 : expire_at);
   const std::string_view words[] = {key.bytes, expiry.text(), payload};
-  if (!BeginEffect(db, key.slot, verb, words)) return EntryOps::Free(value);
+  if (!BeginEffect(db, key.slot, verb, event, words)) return EntryOps::Free(value);
   LogEffect(db, key.slot, verb, event, words, {}, /*disposable=*/!written.empty());
   PutEntry(db, key, Adopt(EntryOps::RenameAs(value, key.bytes), expire_at, AccessNow(nullptr)));
   Announce(db, key.slot, key.bytes, event, true);

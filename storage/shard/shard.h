@@ -188,9 +188,9 @@ class Shard {
   // store as such get the int encoding. With the event "set" and an expiry observers also see "expire", as in Redis.
   void SetString(uint32_t db, const Key& key, std::string_view value, UnixMillis expire_at, std::string_view event);
   // As SetString without an expiry, for `size` bytes that `compute` writes, if possible straight into the key's new
-  // memory. It may read the key's old value.
+  // memory. It may read the key's old value. `sources`: the keys that it reads (see difference.h).
   void SetComputedString(uint32_t db, const Key& key, size_t size, absl::FunctionRef<void(char*)> compute,
-                         std::string_view event);
+                         std::string_view event, std::span<const std::string_view> sources);
   // As SetString with a number; keeps the expiry. "SET key value KEEPTTL".
   void SetInteger(uint32_t db, const Key& key, int64_t value, std::string_view event);
   // Replaces the string and keeps the expiry. "SET key value KEEPTTL".
@@ -207,15 +207,17 @@ class Shard {
   // Delete.
   void SetExpiry(uint32_t db, const Key& key, UnixMillis at);
   // "PERSIST key". False if the key has no expiry.
-  bool ClearExpiry(uint32_t db, const Key& key);
+  bool ClearExpiry(uint32_t db, const Key& key, std::string_view event = "persist");
   // "RENAME from to": `from` exists; what `to` held goes; value and expiry move. Both in this shard. Nothing if equal.
   void Rename(uint32_t db, const Key& from, const Key& to);
   // "MOVE key db": `key` exists in db and not in `to_db`.
   void Move(uint32_t db, const Key& key, uint32_t to_db);
-  // "COPY from to DB n REPLACE": a copy with the expiry. `from` exists and is not `to`.
-  void Copy(uint32_t db, const Key& from, uint32_t to_db, const Key& to);
+  // "COPY from to DB n REPLACE": a copy with the expiry. `from` exists and is not `to`. Without an `event`,
+  // observers see those of the COPY command.
+  void Copy(uint32_t db, const Key& from, uint32_t to_db, const Key& to, std::string_view event = {});
   // "RESTORE key ms payload": the key holds the value of `value`, an entry of another type than a string, which this
-  // takes, whatever it held before. `payload` is that value as DUMP writes it; empty: this writes it. 0 ms: no expiry.
+  // takes, whatever it held before. `payload` is that value as DUMP writes it, if EveryReleaseReads or
+  // CanDowngradePayload; empty: this writes it. 0 ms: no expiry.
   void Restore(uint32_t db, const Key& key, Entry* value, UnixMillis expire_at, std::string_view event,
                std::string_view payload = {});
   // The same for a string, which is logged as by SetString. `disposable`: the log may read it with CopyOnce.
@@ -378,6 +380,7 @@ class Shard {
   uint8_t NeededLevel() const;
   // What small collections may be called from now on.
   void set_limits(const ValueLimits& limits) { options_.limits = limits; }
+  const ValueLimits& limits() const { return options_.limits; }
 
   // ---- Snapshots (storage/shard/snapshot.h)
   // ------------------------------------------------------------------------------- Begins a snapshot of the state
@@ -427,6 +430,8 @@ class Shard {
   void LoadLibrary(std::string_view source) { PutLibraries({&source, 1}); }
   // Changes (effects on keys; FLUSHALL and FLUSHDB count each key) since start: what save points count.
   uint64_t changes() const { return changes_; }
+  // The effects since changes() was `before` count as one.
+  void CountAsOneChange(uint64_t before) { changes_ = changes_ == before ? before : before + 1; }
 
   // ---- Expiry
   // --------------------------------------------------------------------------------------------------------- Deletes
@@ -553,8 +558,8 @@ class Shard {
   [[nodiscard]] bool Append(uint32_t db, uint16_t slot, Verb verb, std::string_view event,
                             std::initializer_list<std::string_view> words, std::span<const std::string_view> rest = {});
   // The two halves of Append: the second writes to the log, and may follow the change.
-  [[nodiscard]] bool BeginEffect(uint32_t db, uint16_t slot, Verb verb, LoggedEffect::Words words,
-                                 LoggedEffect::Words rest = {});
+  [[nodiscard]] bool BeginEffect(uint32_t db, uint16_t slot, Verb verb, std::string_view event,
+                                 LoggedEffect::Words words, LoggedEffect::Words rest = {});
   void LogEffect(uint32_t db, uint16_t slot, Verb verb, std::string_view event, LoggedEffect::Words words,
                  LoggedEffect::Words rest, bool disposable);
   void EndListenersRecord();

@@ -19,7 +19,7 @@
 #include "storage/shard/decimal.h"
 #include "storage/shard/group_text.h"
 #include "storage/shard/module_effects.h"
-#include "storage/shard/sparse_string.h"
+#include "storage/shard/string_runs.h"
 
 namespace skein::storage {
 namespace {
@@ -130,8 +130,8 @@ class LargeValueWriter {
     const auto add = [&](std::string_view text) {
       for (size_t at = 0; at < text.size(); at += kPartBytes) {
         const std::string_view part = text.substr(at, kPartBytes);
-        if (const auto runs = SparseRuns(part, item_.key.size())) {
-          for (const StringRun& run : *runs) write(read + run.offset, run.bytes);
+        if (const auto sparse = SparseRuns(part, item_.key.size())) {
+          for (const StringRun& run : sparse->runs) write(read + run.offset, run.bytes);
         } else {
           write(read, part);
         }

@@ -1,21 +1,27 @@
-"""A large value that compresses well is small on disk and on the wire, and a sparse one stays small in memory."""
+"""Values take about as few bytes on disk and on the wire as in Redis, and a sparse one stays small in memory."""
 
+import os
 import pathlib
 import random
+import subprocess
 from typing import Any
 
 import pytest
 
 import harness
 import migrations
+import resp
+import runbooks
 from conftest import skein_only
-from redis_primary import MakeNode, attach, await_offset, start_primary
+from redis_primary import MakeNode, attach, await_offset, everything, start_primary
 from replicas import await_that, caught_up, follow, replication
 
 pytestmark = skein_only
 SIZE = 18 << 20
 SMALL = SIZE // 80  # LZF saves at most a factor of 88
 KINDS = ["bitmap", "string", "hash", "list", "set", "zset", "stream", "json", "bloom"]
+PREVIOUS = os.environ.get("SKEIN_PREVIOUS_NODE")
+Command = tuple[Any, ...]
 
 
 def create(node: harness.Node, kind: str) -> None:
@@ -122,6 +128,151 @@ def test_records_leave_out_zeros(make_node: MakeNode, last: bytes) -> None:
     for copy in (replica, node.start()):
         assert all(copy.call("GET", key) == value for key in ("k", "or", "restored", "renamed"))
         assert [copy.call("PEXPIRETIME", key) for key in ("or", "restored")] == [-1, 1 << 42]
+
+
+def pairs(first: Any, second: Any) -> list[Any]:
+    return [word for pair in zip(first, second) for word in pair]
+
+
+NAMES = [b"user:session:%06d" % number for number in range(5000)]
+NUMBERS = [sign * (1 << bits) + step for bits in (0, 7, 12, 15, 23, 31, 53) for sign in (1, -1) for step in (-1, 0)]
+COLLECTIONS: dict[str, Command] = {
+    "list": ("RPUSH", *NAMES), "short list": ("RPUSH", *NAMES[:40]), "numbers": ("RPUSH", *range(10_000), *NUMBERS),
+    "hash": ("HSET", *pairs(NAMES[:400], [*NUMBERS, "007", "", *NAMES])), "large hash": ("HSET", *pairs(NAMES, NAMES)),
+    "set": ("SADD", *NAMES), "narrow integers": ("SADD", *range(-200, 200)),
+    "integers": ("SADD", *range(1 << 20, 400 + (1 << 20))), "wide integers": ("SADD", -1 << 63, *range(200)),
+    "zset": ("ZADD", *pairs([*NUMBERS, "inf", "-inf", 0.1, 1e-300, 1e17, 1e300, *range(90)], [7, *NAMES])),
+    "large zset": ("ZADD", *pairs(range(5000), NAMES)), "stream": ("XADD", 1, *NAMES)}
+
+
+@pytest.mark.parametrize("kind", COLLECTIONS)
+def test_collections_are_no_larger_than_in_redis(make_node: MakeNode, tmp_path: pathlib.Path, kind: str) -> None:
+    node, redis = make_node(cluster_enabled="no", appendonly="yes").start(), start_primary(make_node)
+    older = start_primary(make_node, "redis-7.0", sanitize_dump_payload="yes")
+    name, *words = COLLECTIONS[kind]
+    for server in (node, redis):
+        server.call(name, "k", *words)
+    ours, theirs, expected = node.call("DUMP", "k"), redis.call("DUMP", "k"), everything(redis)
+    limit = len(theirs) * 1.05
+    assert len(ours) < limit
+    redis.call("CONFIG", "SET", "sanitize-dump-payload", "yes")
+    for server in (redis, older, node):
+        server.call("RESTORE", "k", 0, ours, "REPLACE")
+        assert everything(server) == expected
+    attach(older, node.port)
+    log_size, stream_size = logged(node), received(older)
+    node.call("RESTORE", "copy", 0, theirs)
+    await_that(lambda: older.call("EXISTS", "copy"))
+    assert logged(node) - log_size < len(theirs) + 100
+    assert received(older) - stream_size < max(limit, 1024) + 200
+    expected = everything(node)
+    assert everything(older) == expected
+    node.call("SAVE")
+    node.kill()
+    subprocess.run([runbooks.AOF, "export", node.folder, "--rdb", tmp_path / "export.rdb"], check=True)
+    assert max(path.stat().st_size for path in (node.folder / "dump.rdb", tmp_path / "export.rdb")) < 2 * limit + 400
+    assert everything(node.start()) == expected
+
+
+def test_a_restored_string_reaches_a_redis_replica_compressed(make_node: MakeNode) -> None:
+    node, redis = make_node(cluster_enabled="no").start(), start_primary(make_node)
+    create(node, "string")
+    attach(redis, node.port)
+    node.call("RESTORE", "copy", 1 << 42, node.call("DUMP", "k"), "ABSTTL")
+    await_that(lambda: redis.call("EXISTS", "copy"))
+    assert received(redis) < 2 * SMALL
+    assert redis.call("GET", "copy") == node.call("GET", "k") and redis.call("PEXPIRETIME", "copy") == 1 << 42
+
+
+def test_the_result_of_sort_is_compressed(make_node: MakeNode) -> None:
+    node = make_node(cluster_enabled="no", appendonly="yes").start()
+    node.call("SADD", "names", *NAMES)
+    before = logged(node)
+    node.call("SORT", "names", "ALPHA", "STORE", "sorted")
+    assert logged(node) - before < len(b"".join(NAMES)) / 3
+    node.kill()
+    assert node.start().call("LRANGE", "sorted", 0, -1) == NAMES
+
+
+def sources() -> list[Command]:
+    """Large values, each with a TTL that no result may inherit, and small ones to combine with them."""
+    chance = random.Random(1)
+    places = [word for name in NAMES for word in (chance.random(), chance.random(), name)]
+    return [("SADD", "set", *NAMES), ("SADD", "most", *NAMES[3:]), ("SADD", "few", NAMES[9], "new", 7),
+            ("ZADD", "zset", *pairs(range(5000), NAMES)), ("ZADD", "zfew", 0.5, NAMES[9], 3, "new"),
+            ("GEOADD", "places", *places, 50, 50, "far"), ("PFADD", "hll", *NAMES), ("PFADD", "hllfew", "a", "b"),
+            ("SET", "bits", chance.randbytes(300_000)), ("SETBIT", "bit", 2_500_000, 1),
+            *(("PEXPIREAT", key, 1 << 42) for key in ("set", "most", "zset", "places", "hll", "bits"))]
+
+
+# Each result is close to a source or to the old value of its destination.
+RESULTS = """
+SUNIONSTORE a few set; SUNIONSTORE a few set; SDIFFSTORE b set few; SINTERSTORE c set most; SUNIONSTORE most most few;
+SDIFFSTORE most most few; SUNIONSTORE few set; ZUNIONSTORE d 2 zset zfew; ZUNIONSTORE d 2 zset zfew;
+ZDIFFSTORE e 2 zset zfew; ZINTERSTORE f 2 zset most WEIGHTS 1 0; ZRANGESTORE g zset 1000 3999; ZRANGESTORE g g 0 -2;
+ZRANGESTORE a zset +inf 100 BYSCORE REV; ZUNIONSTORE zset 2 zset zfew; GEORADIUS places 0 0 999 km STORE h;
+GEOSEARCHSTORE i places FROMLONLAT 0 0 BYRADIUS 999 km; PFMERGE j hll hllfew; PFMERGE hll hllfew; BITOP OR k bits bit;
+BITOP XOR k k bit; BITOP AND b bits bits; BITOP XOR bits bits bit; BITOP XOR l bits bits; COPY bits m
+"""
+
+
+def results() -> list[list[str]]:
+    return [command.split() for command in RESULTS.split(";")]
+
+
+def events_until(listener: resp.Client, last: bytes) -> list[Any]:
+    return list(iter(lambda: listener.reply()[2:], [b"__keyevent@0__:new", last]))
+
+
+def test_a_result_is_logged_as_a_difference(make_node: MakeNode) -> None:
+    node, replica = (make_node(cluster_enabled="no", appendonly="yes", notify_keyspace_events="EAn").start()
+                     for _ in range(2))
+    reference, redis = start_primary(make_node, notify_keyspace_events="EAn"), start_primary(make_node)
+    for command in sources():
+        assert node.call(*command) == reference.call(*command)
+    follow(replica, node)
+    attach(redis, node.port)
+    redis.call("PFCOUNT", "hll")  # it caches the result
+    with reference.client() as theirs, node.client() as ours, replica.client() as replicated:
+        for listener in (theirs, ours, replicated):
+            listener.call("PSUBSCRIBE", "__key*")
+        start = received(redis)
+        for command in results():
+            before, changes = logged(node), int(node.info("persistence")["rdb_changes_since_last_save"])
+            assert node.call(*command) == reference.call(*command)
+            assert logged(node) - before < 600, command
+            assert int(node.info("persistence")["rdb_changes_since_last_save"]) == changes + 1, command
+        for server in (node, reference):
+            server.call("SET", "last", "")
+        assert events_until(theirs, b"last") == events_until(ours, b"last") == events_until(replicated, b"last")
+    await_that(lambda: redis.call("EXISTS", "last"))
+    assert received(redis) - start < 600 * len(results())
+    expected = everything(reference)
+    assert everything(node) == expected
+    node.kill()
+    for copy in (replica, redis, node.start()):
+        assert everything(copy) == expected
+        assert [copy.call("PFCOUNT", key) for key in ("j", "hll")] == [reference.call("PFCOUNT", "j")] * 2
+
+
+@pytest.mark.upgrade
+@pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE")
+def test_the_previous_release_reads_these_records(make_node: MakeNode) -> None:
+    node, redis = make_node(cluster_enabled="no", appendonly="yes").start(), start_primary(make_node)
+    replica = make_node(binary=PREVIOUS, cluster_enabled="no").start()
+    follow(replica, node)
+    for key, (name, *words) in COLLECTIONS.items():
+        redis.call(name, key, *words)
+        node.call("RESTORE", "theirs " + key, 0, redis.call("DUMP", key))
+        node.call("RESTORE", "ours " + key, 0, node.call("DUMP", "theirs " + key))
+    for command in (*sources(), *results(), ("SORT", "set", "ALPHA", "STORE", "sorted")):
+        node.call(*command)
+    expected = everything(node)
+    caught_up(node, replica)
+    assert everything(replica) == expected
+    node.kill()
+    node.binary = PREVIOUS
+    assert everything(node.start()) == expected
 
 
 def test_a_migration_leaves_out_zeros(make_node: MakeNode) -> None:

@@ -148,7 +148,7 @@ void RunBitop(Call& call) {
       row->compute({result + offset, offset, std::min(size - offset, BitopBlock::kMaxSize)}, sources);
     }
   };
-  call.shard->SetComputedString(call.caller.db, destination, size, compute, "set");
+  call.shard->SetComputedString(call.caller.db, destination, size, compute, "set", call.argv.subspan(kFirstSource));
   call.reply->Integer(static_cast<int64_t>(size));
 }
 

@@ -77,7 +77,7 @@ void ReplyGeoMatches(ReplyWriter& reply, const GeoQuery& query, const GeoMatches
   }
 }
 
-void StoreGeoMatches(Call& call, const GeoQuery& query, const GeoMatches& matches, std::string_view event) {
+void StoreGeoMatches(Call& call, GeoSyntax syntax, const GeoQuery& query, const GeoMatches& matches) {
   if (!MayLogNew(call)) return;
   std::vector<ScoredMember> members;
   members.reserve(matches.size());
@@ -87,7 +87,8 @@ void StoreGeoMatches(Call& call, const GeoQuery& query, const GeoMatches& matche
   std::ranges::sort(members, [](const ScoredMember& a, const ScoredMember& b) {
     return std::tie(a.score, a.member) < std::tie(b.score, b.member);
   });
-  StoreSortedSet(call, call.key(query.destination), members, event);
+  StoreSortedSet(call, call.key(query.destination), call.argv.subspan(syntax.source(), 1), members,
+                 syntax.form == GeoSyntax::kSearch ? "geosearchstore" : "georadiusstore");
 }
 
 void RunGeoQuery(Call& call, GeoSyntax syntax) {
@@ -101,7 +102,7 @@ void RunGeoQuery(Call& call, GeoSyntax syntax) {
   if (set) FindGeoMatches(*set, AreaOfQuery(*query), query->any ? query->count : SIZE_MAX, &texts, &matches);
   OrderGeoMatches(*query, &matches);
   if (query->destination == 0) return ReplyGeoMatches(*call.reply, *query, matches);
-  StoreGeoMatches(call, *query, matches, syntax.form == GeoSyntax::kSearch ? "geosearchstore" : "georadiusstore");
+  StoreGeoMatches(call, syntax, *query, matches);
 }
 
 }  // namespace

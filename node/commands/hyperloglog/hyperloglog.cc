@@ -15,6 +15,7 @@
 #include "node/commands/string_patch.h"
 #include "node/config/config.h"
 #include "storage/log/effect.h"
+#include "storage/shard/difference.h"
 
 namespace skein::node {
 namespace {
@@ -243,11 +244,13 @@ void RunPfmerge(Call& call) {
     if (value.empty()) value = editor.value();
   }
   hll::InvalidateCache(&value);
+  const storage::StoreTarget target{call.caller.db, key, call.argv.subspan(2), "pfadd",
+                                    entry == nullptr ? storage::kNoExpiry : entry->expire_at()};
   if (entry != nullptr && hll::IsDense(old_value) == hll::IsDense(value) &&
       hll::BodyOf(old_value) == hll::BodyOf(value)) {
     // No register has changed, but Redis still invalidates the cache and publishes the event.
     call.shard->SetRange(call.caller.db, key, hll::kStaleOffset, {&value[hll::kStaleOffset], 1}, "pfadd");
-  } else {
+  } else if (!storage::StoreStringAsDifference(*call.shard, target, value)) {
     call.shard->SetStringKeepExpiry(call.caller.db, key, value, "pfadd");
   }
   call.reply->Ok();

@@ -12,6 +12,7 @@
 #include "node/commands/set/set_lookup.h"
 #include "node/commands/set/subtracted_members.h"
 #include "node/config/config.h"
+#include "storage/shard/difference.h"
 #include "storage/values/kept_texts.h"
 
 namespace skein::node {
@@ -111,7 +112,8 @@ void Store(Call& call, SetOperation operation, std::string_view event) {
   const uint64_t size = result.members().size();
   if (size == 0) {
     call.shard->Delete(call.caller.db, to, "del", /*lazy=*/true);
-  } else {
+  } else if (!storage::StoreSetAsDifference(*call.shard, {call.caller.db, to, call.argv.subspan(2), event},
+                                            result.members())) {
     // Made before it replaces what may be one of the sets.
     Entry* const set = storage::SetOps::Of(to.bytes, result.members(), call.config->value_limits().set);
     call.shard->Restore(call.caller.db, to, set, storage::kNoExpiry, event);

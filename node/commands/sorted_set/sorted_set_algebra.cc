@@ -143,6 +143,7 @@ class Combination {
 
   const std::vector<ScoredMember>& members() const { return members_; }
   bool with_scores() const { return with_scores_; }
+  size_t source_count() const { return sources_.size(); }
 
  private:
   bool FindSources(Call& call, Args keys) {
@@ -245,8 +246,9 @@ void Reply(Call& call, Operation operation) {
 void Store(Call& call, Operation operation, std::string_view event) {
   Combination combination;
   if (!combination.Read(call, operation, /*counted=*/2, /*stores=*/true, /*counts=*/false) || !MayLogNew(call)) return;
+  const Args sources = call.argv.subspan(3, combination.source_count());
   combination.Run(operation);
-  StoreSortedSet(call, call.key(1), combination.members(), event);
+  StoreSortedSet(call, call.key(1), sources, combination.members(), event);
 }
 
 }  // namespace

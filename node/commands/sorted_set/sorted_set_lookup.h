@@ -9,6 +9,7 @@
 #include "node/commands/lookup.h"
 #include "node/config/config.h"
 #include "storage/keyspace/sorted_set.h"
+#include "storage/shard/difference.h"
 
 namespace skein::node {
 
@@ -38,12 +39,12 @@ inline void ReplyMember(Call& call, const storage::ScoredMember& member, bool wi
 }
 
 // The key holds these members, which are in their order, whatever it held before; without any it goes. They may be
-// views of what it held. Replies with their number.
-inline void StoreSortedSet(Call& call, const storage::Key& to, std::span<const storage::ScoredMember> members,
-                           std::string_view event) {
+// views of what it held, or of the keys in `sources`. Replies with their number.
+inline void StoreSortedSet(Call& call, const storage::Key& to, Args sources,
+                           std::span<const storage::ScoredMember> members, std::string_view event) {
   if (members.empty()) {
     call.shard->Delete(call.caller.db, to, "del", /*lazy=*/true);
-  } else {
+  } else if (!storage::StoreSortedSetAsDifference(*call.shard, {call.caller.db, to, sources, event}, members)) {
     storage::Entry* const set = storage::SortedSetOps::Of(to.bytes, members, call.config->value_limits().sorted_set);
     call.shard->Restore(call.caller.db, to, set, storage::kNoExpiry, event);
   }

@@ -220,7 +220,7 @@ void RunZrangestore(Call& call) {
   storage::KeptTexts texts;
   const auto keep = [&](const ScoredMember& member) { members.push_back({texts.Keep(member.member), member.score}); };
   if (set) set->ForEach(query.In(*set), false, keep);
-  StoreSortedSet(call, call.key(1), members, "zrangestore");
+  StoreSortedSet(call, call.key(1), call.argv.subspan(2, 1), members, "zrangestore");
 }
 
 void RunZcount(Call& call) { Count(call, By::kScore); }
