@@ -248,11 +248,11 @@ def test_a_result_is_logged_as_a_difference(make_node: MakeNode) -> None:
     await_that(lambda: redis.call("EXISTS", "last"))
     assert received(redis) - start < 600 * len(results())
     expected = everything(reference)
-    assert everything(node) == expected
-    node.kill()
-    for copy in (replica, redis, node.start()):
+    for copy in (node, replica, redis):
         assert everything(copy) == expected
         assert [copy.call("PFCOUNT", key) for key in ("j", "hll")] == [reference.call("PFCOUNT", "j")] * 2
+    node.kill()
+    assert everything(node.start()) == expected
 
 
 @pytest.mark.upgrade
