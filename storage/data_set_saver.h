@@ -35,8 +35,11 @@ class LogSetForSaver final : public SaverLogs {
   absl::Status InstallBase(uint32_t shard, const NewBase& base, Lsn lsn, Lsn first_incr) override {
     return logs_->InstallBase(shard, {base.sequence, base.path, base.life}, lsn, first_incr);
   }
-  absl::Status Revive(uint32_t shard, const NewBase& base, Lsn lsn) override {
-    return logs_->Revive(shard, {base.sequence, base.path, base.life}, lsn);
+  absl::Status Revive(const std::vector<Revival>& logs) override {
+    std::vector<LogSet::Revival> all;
+    all.reserve(logs.size());
+    for (const auto& [shard, base, lsn] : logs) all.push_back({shard, {base.sequence, base.path, base.life}, lsn});
+    return logs_->Revive(all);
   }
   std::vector<Reign> HistoryUpTo(uint32_t shard, Lsn lsn) const override { return logs_->HistoryUpTo(shard, lsn); }
   bool Poisoned(uint32_t shard) const override { return logs_->NeedsRevival(shard); }

@@ -56,7 +56,7 @@ TEST_F(ReviveTest, L15_WritesComeBackOnceTheShardHasBeenSavedAnew) {
   // A read has found that a key has expired.
   Append("after the snapshot");
   const LogSet::NewBase base = WriteBase();
-  const absl::Status revived = set().Revive(0, base, lsn);
+  const absl::Status revived = set().Revive({{0, base, lsn}});
   ASSERT_TRUE(revived.ok()) << revived;
   EXPECT_TRUE(log().MayWrite().ok());
   EXPECT_FALSE(set().NeedsRevival(0));
@@ -86,7 +86,7 @@ TEST_F(ReviveTest, L15_WritesComeBackOnceTheShardHasBeenSavedAnew) {
 TEST_F(ReviveTest, NothingIsRevivedThatLives) {
   Open(AppendFsync::kEverySec);
   const LogSet::NewBase base = WriteBase();
-  EXPECT_EQ(set().Revive(0, base, log().end()).code(), absl::StatusCode::kFailedPrecondition);
+  EXPECT_EQ(set().Revive({{0, base, log().end()}}).code(), absl::StatusCode::kFailedPrecondition);
   EXPECT_FALSE(Exists(BaseName(0, base.sequence)));
   EXPECT_EQ(fs_.List("/appendonlydir/shard-0")->size(), 1u);
   Append("as before");
@@ -110,14 +110,14 @@ TEST_F(ReviveTest, L12_EachOperationOfARevivalMayFailOnce) {
       failed_op = static_cast<int>(removal ? Op::kRemove : op);
       return EIO;
     });
-    const absl::Status revived = set().Revive(0, base, lsn);
+    const absl::Status revived = set().Revive({{0, base, lsn}});
     fs_.SetHook(nullptr);
     finished = failed_op == -1;
     EXPECT_EQ(revived.ok(), finished || failed_op == static_cast<int>(Op::kRemove)) << what << revived;
     EXPECT_EQ(log().MayWrite().ok(), revived.ok()) << what;
     if (!revived.ok()) {
       EXPECT_FALSE(Exists(BaseName(0, base.sequence))) << what;
-      ASSERT_TRUE(set().Revive(0, WriteBase(), lsn).ok()) << what;
+      ASSERT_TRUE(set().Revive({{0, WriteBase(), lsn}}).ok()) << what;
     }
     Append("on");
     EXPECT_TRUE(set().WaitDurable(0, log().end()).ok()) << what;
@@ -138,7 +138,7 @@ TEST_F(ReviveTest, L12_WhatMayBeListedStays) {
     const LogSet::NewBase base = WriteBase();
     std::atomic<uint64_t> count{0};
     fs_.SetHook([&](Op op, const std::string&) { return op != Op::kRemove && count.fetch_add(1) >= step ? EIO : 0; });
-    const absl::Status revived = set().Revive(0, base, log().end());
+    const absl::Status revived = set().Revive({{0, base, log().end()}});
     const std::unique_ptr<FaultFileSystem> killed = fs_.AfterKill();
     fs_.SetHook(nullptr);
     StartAnew();
@@ -162,7 +162,7 @@ TEST_F(ReviveTest, WhatIsInTheBaseIsNotWrittenAgain) {
   // Appended before the snapshot, and never written: the writer stands still.
   Append("in the base");
   const Lsn lsn = log().end();
-  ASSERT_TRUE(set().Revive(0, WriteBase(), lsn).ok());
+  ASSERT_TRUE(set().Revive({{0, WriteBase(), lsn}}).ok());
   const Lsn end = Append("behind it");
   EXPECT_TRUE(set().WaitDurable(0, end).ok());
   const std::string path = kDir + IncrName(0, Entry().incrs[0].sequence);
@@ -177,10 +177,10 @@ TEST_F(ReviveTest, WhatIsInTheBaseIsNotWrittenAgain) {
 TEST_F(ReviveTest, ASnapshotThatTheLogHasPassedIsNoWayBack) {
   Poison();
   const LogSet::NewBase base = WriteBase();
-  EXPECT_EQ(set().Revive(0, base, log().written() - 1).code(), absl::StatusCode::kFailedPrecondition);
+  EXPECT_EQ(set().Revive({{0, base, log().written() - 1}}).code(), absl::StatusCode::kFailedPrecondition);
   EXPECT_FALSE(log().MayWrite().ok());
   EXPECT_FALSE(Exists(BaseName(0, base.sequence)));
-  EXPECT_TRUE(set().Revive(0, WriteBase(), log().end()).ok());
+  EXPECT_TRUE(set().Revive({{0, WriteBase(), log().end()}}).ok());
 }
 
 // Writes to the poisoned file fail as well: the revival does not wait for them.
@@ -199,7 +199,7 @@ TEST_F(ReviveTest, AWriteThatFailsTooDoesNotStandInTheWay) {
   ASSERT_TRUE(progress_.Await([this] { return set().stats().write_errors > 0; }));
   ASSERT_TRUE(set().NeedsRevival(0));
   const Lsn lsn = log().end();
-  ASSERT_TRUE(set().Revive(0, WriteBase(), lsn).ok());
+  ASSERT_TRUE(set().Revive({{0, WriteBase(), lsn}}).ok());
   const Lsn end = Append("on");
   EXPECT_TRUE(set().WaitDurable(0, end).ok());
   EXPECT_TRUE(set().Close().ok());

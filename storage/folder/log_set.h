@@ -112,11 +112,17 @@ class LogSet {
   // more. After any error the base's file has been removed, or stays because the manifest's file may list it: it is not
   // for the caller to remove.
   absl::Status InstallBase(uint32_t shard, const NewBase& base, Lsn lsn, Lsn first_incr);
-  // The way back from a failed sync: the log is at `lsn`, its end, and takes no writes; the base, synced, holds the
-  // state there. Makes a new incr file from there, lists both and nothing older, and lets writes in again.
-  // FailedPrecondition if no sync has failed, or the log went on past `lsn`. After any error the base is gone, as
-  // above, and writes stay off.
-  absl::Status Revive(uint32_t shard, const NewBase& base, Lsn lsn);
+  // A log whose sync has failed, and a synced base with its state at `lsn`.
+  struct Revival {
+    uint32_t shard;
+    NewBase base;
+    Lsn lsn;
+  };
+  // The way back from failed syncs: lists each base with a new incr file and nothing older, and lets writes in again.
+  // They are listed together, so that a crash divides no unit. `logs` is in ascending order. FailedPrecondition if no
+  // sync of one has failed, it went on past `lsn`, or it shares a unit with a failed log that is not among them. After
+  // any error the bases are gone, as above, and writes stay off.
+  absl::Status Revive(const std::vector<Revival>& logs);
   // ---- Replication (storage/follow/flows.h)
   // -------------------------------------------------------------------------------- The shard's content is about to be
   // replaced, its log is detached: no rewrite begins until Replace. Any thread.

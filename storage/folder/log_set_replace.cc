@@ -1,6 +1,8 @@
 // Replacing all files of a shard, for replication or after a failed sync; cutting a log, listing reigns, holding files.
 #include <algorithm>
 #include <chrono>
+#include <map>
+#include <optional>
 #include <utility>
 
 #include "glog/logging.h"
@@ -66,38 +68,51 @@ absl::Status LogSet::ReplaceFiles(const std::vector<Replacement>& replacements, 
   return status;
 }
 
-absl::Status LogSet::Revive(uint32_t shard, const NewBase& base, Lsn lsn) {
-  // As in InstallBase. Logs that have failed, like this one, cannot be waited for.
-  fence_->Sync(shard, lsn).IgnoreError();
-  NewFiles files;
-  files.one_at_a_time = std::unique_lock(changes_[shard]->mutex);
-  files.paths.push_back(base.path);
-  BaseHead head;
-  head.shard = shard;
-  head.lsn = lsn;
-  head.history = HistoryUpTo(shard, lsn);
-  bool listing = false;
-  FileChange change;
-  change.begin = [&, this](Lsn) -> absl::StatusOr<AofFile> {
-    listing = true;
-    const absl::Status listed = store_->Edit([&](Manifest* next) {
-      files.before = std::exchange(next->shards[shard], files.after);
-      return absl::OkStatus();
-    });
-    if (!listed.ok()) return listed;
-    KillPoint("revive.listed");
-    return std::move(files.incr);
-  };
-  absl::Status status = MakeFiles(head, base, "revive.file-made", &files);
-  if (status.ok()) {
-    KillPoint("revive.folder-synced");
-    status = logs_[shard]->writer().Revive(lsn, std::move(change));
+absl::Status LogSet::Revive(const std::vector<Revival>& logs) {
+  const size_t count = logs.size();
+  std::map<uint32_t, Lsn> saved;
+  for (const Revival& log : logs) saved[log.shard] = log.lsn;
+  absl::Status status;
+  // Recovery cannot remove a unit from a base.
+  for (const Revival& log : logs) status.Update(fence_->Sync(log.shard, log.lsn, saved));
+  std::vector<NewFiles> files(count);
+  for (size_t i = 0; i < count; ++i) {
+    const auto& [shard, base, lsn] = logs[i];
+    files[i].one_at_a_time = std::unique_lock(changes_[shard]->mutex);
+    files[i].paths.push_back(base.path);
+    if (changes_[shard]->replacing.load() || logs_[shard]->writer().life() != base.life)
+      status.Update(absl::CancelledError("the log has been replaced"));
+    BaseHead head;
+    head.shard = shard;
+    head.lsn = lsn;
+    head.history = HistoryUpTo(shard, lsn);
+    if (status.ok()) status = MakeFiles(head, base, "revive.file-made", &files[i]);
   }
-  if (status.ok()) {
-    RemoveUnlisted(shard, files.before, files.after);
-    ResetSizes(shard, files.base_size);
-  } else if (!listing || store_->Settle().ok()) {  // files that may be listed stay
-    for (const std::string& path : files.paths) RemoveLogged(path);
+  if (status.ok()) KillPoint("revive.folder-synced");
+  std::optional<absl::Status> listed;
+  const auto list = [&](Manifest* next) {
+    for (size_t i = 0; i < count; ++i) files[i].before = std::exchange(next->shards[logs[i].shard], files[i].after);
+    return absl::OkStatus();
+  };
+  for (size_t i = 0; i < count && status.ok(); ++i) {
+    FileChange change;
+    change.begin = [&, this](Lsn) -> absl::StatusOr<AofFile> {
+      if (!listed.has_value()) listed = store_->Edit(list);
+      if (!listed->ok()) return *listed;
+      KillPoint("revive.listed");
+      return std::move(files[i].incr);
+    };
+    status = logs_[logs[i].shard]->writer().Revive(logs[i].lsn, std::move(change));
+  }
+  if (listed.has_value() && listed->ok()) {
+    for (size_t i = 0; i < count; ++i) {
+      RemoveUnlisted(logs[i].shard, files[i].before, files[i].after);
+      ResetSizes(logs[i].shard, files[i].base_size);
+    }
+  } else if (!listed.has_value() || store_->Settle().ok()) {  // files that may be listed stay
+    for (const NewFiles& made : files) {
+      for (const std::string& path : made.paths) RemoveLogged(path);
+    }
   }
   return status;
 }

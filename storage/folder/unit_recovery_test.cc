@@ -136,6 +136,24 @@ TEST_F(UnitLogsTest, ABaseWaitsForTheOtherParts) {
   EXPECT_EQ(set().log(1).writer().durable(), log(1).end());
 }
 
+TEST_F(UnitLogsTest, LogsThatShareAUnitAreRevivedOnlyTogether) {
+  Open(AppendFsync::kNo, kLogs);
+  const Lsn before = log(1).end();
+  Write(0b011);
+  fs_.SetHook([](Op op, const std::string& path) { return op == Op::kSync && path.ends_with(".aof") ? EIO : 0; });
+  for (const uint32_t shard : {0, 1}) {
+    Flush(shard);
+    ASSERT_FALSE(set().WaitDurable(shard, log(shard).end()).ok());
+    ASSERT_TRUE(set().NeedsRevival(shard));
+  }
+  fs_.SetHook(nullptr);
+  EXPECT_FALSE(set().Revive({{0, WriteBase(0), log(0).end()}}).ok());
+  EXPECT_FALSE(set().Revive({{0, WriteBase(0), log(0).end()}, {1, WriteBase(1), before}}).ok());
+  EXPECT_FALSE(Entry(0).base.has_value());
+  EXPECT_TRUE(set().Revive({{0, WriteBase(0), log(0).end()}, {1, WriteBase(1), log(1).end()}}).ok());
+  for (const uint32_t shard : {0, 1}) EXPECT_TRUE(AwaitDurable(log(shard).end(), shard));
+}
+
 TEST_F(UnitLogsTest, AFailedLogStopsThoseThatWaitForIt) {
   Open(AppendFsync::kAlways, kLogs);
   fs_.SetHook([](Op op, const std::string& path) {

@@ -106,7 +106,7 @@ std::vector<UnitFence::SyncGoal> UnitFence::GoalsFor(uint32_t shard, Lsn lsn) {
   const MutexLock lock(&mutex_);
   for (uint32_t i = 0; i < logs_.size(); ++i) {
     const std::deque<Span>& spans = queues_[kDurable].spans[i];
-    if (!spans.empty()) goals.push_back({logs_[i].writer, spans.back().last + 1, logs_[i].writer->life()});
+    if (!spans.empty()) goals.push_back({i, logs_[i].writer, spans.back().last + 1, logs_[i].writer->life()});
   }
   // Later units must not be merged into what these syncs are to release. The limit is exceeded only until they end.
   if (Queue& queue = queues_[kDurable]; queue.back - queue.front >= kMaxUnits) ++queue.back;
@@ -117,10 +117,13 @@ void UnitFence::AskSync(uint32_t shard, Lsn lsn) {
   for (const SyncGoal& goal : GoalsFor(shard, lsn)) goal.writer->AskSync(goal.lsn);
 }
 
-absl::Status UnitFence::Sync(uint32_t shard, Lsn lsn) {
+absl::Status UnitFence::Sync(uint32_t shard, Lsn lsn, const std::map<uint32_t, Lsn>& saved) {
   AskSync(shard, lsn);
   absl::Status status;
-  for (const SyncGoal& goal : GoalsFor(shard, lsn)) status.Update(goal.writer->WaitDurable(goal.lsn, goal.life));
+  for (const SyncGoal& goal : GoalsFor(shard, lsn)) {
+    const auto end = saved.find(goal.shard);
+    if (end == saved.end() || end->second < goal.lsn) status.Update(goal.writer->WaitDurable(goal.lsn, goal.life));
+  }
   return status;
 }
 

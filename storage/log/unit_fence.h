@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <map>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -47,8 +48,9 @@ class UnitFence {
 
   // Asks for the syncs of other logs that this one needs to be durable up to `lsn`.
   void AskSync(uint32_t shard, Lsn lsn);
-  // The same, and waits for all of them. Returns the first error.
-  absl::Status Sync(uint32_t shard, Lsn lsn);
+  // The same, and waits for all of them. Returns the first error. `saved`: by storage shard, how much of a log becomes
+  // durable together with this one, without a sync.
+  absl::Status Sync(uint32_t shard, Lsn lsn, const std::map<uint32_t, Lsn>& saved = {});
 
  private:
   static constexpr Lsn kNoLimit = ~Lsn{0};
@@ -68,6 +70,7 @@ class UnitFence {
     std::vector<std::deque<Span>> spans;  // by storage shard
   };
   struct SyncGoal {
+    uint32_t shard;
     AofWriter* writer;
     Lsn lsn;
     uint64_t life;

@@ -89,6 +89,7 @@ absl::Status SaveRun::Execute() {
     BeginRewrite();
   }
   Pump();
+  ReviveLogs();
   absl::Status result;
   for (const Part& part : parts_) {
     if (result.ok() && !part.status.ok()) result = OfShard(part.shard, part.status);
@@ -257,8 +258,7 @@ void SaveRun::OnBegun(Part& part, SaveQueue::Begun begun) {
     part.time = begun.time;
     part.place = begun.place;
     part.follows = begun.follows;
-    // After failed syncs, the other parts may never reach the disk. That must not keep the node from starting.
-    if (!part.revive) part.dependencies = std::move(begun.dependencies);
+    part.dependencies = std::move(begun.dependencies);
     for (const SnapshotStart::Db& db : part.start->databases) plan_.progress->keys_total += db.keys;
     any_begun_ = any_begun_ || part.status.ok();
   } else {
@@ -422,18 +422,29 @@ absl::Status SaveRun::FinishRewrite(Part& part) {
     if (!start.ok()) return start.status();
     part.first_incr = *start;
   }
-  if (!part.revive) {
-    if (absl::Status status = env_.logs->WaitDurable(part.shard, lsn, part.base.life); !status.ok()) return status;
-    KillPoint("rewrite.log-durable");
-    env_.logs->AwaitReplicated(part.shard, lsn, [this] { return plan_.queue->interrupted(); });
-  }
+  if (part.revive) return absl::OkStatus();
+  if (absl::Status status = env_.logs->WaitDurable(part.shard, lsn, part.base.life); !status.ok()) return status;
+  KillPoint("rewrite.log-durable");
+  env_.logs->AwaitReplicated(part.shard, lsn, [this] { return plan_.queue->interrupted(); });
   if (plan_.queue->interrupted()) return absl::CancelledError("cancelled");
   // From here on the manifest on disk may list the base, whatever is answered: it stays.
   part.output.reset();
-  const absl::Status status = part.revive ? env_.logs->Revive(part.shard, part.base, lsn)
-                                          : env_.logs->InstallBase(part.shard, part.base, lsn, part.first_incr);
+  const absl::Status status = env_.logs->InstallBase(part.shard, part.base, lsn, part.first_incr);
   part.done = status.ok();
   return status;
+}
+
+void SaveRun::ReviveLogs() {
+  std::vector<SaverLogs::Revival> logs;
+  for (Part& part : parts_) {
+    if (part.revive && plan_.queue->interrupted()) FailPart(part, absl::CancelledError("cancelled"));
+    if (!part.revive || !part.status.ok()) continue;
+    part.output.reset();  // as in FinishRewrite
+    logs.push_back({part.shard, part.base, part.start->lsn});
+  }
+  if (logs.empty()) return;
+  const absl::Status status = env_.logs->Revive(logs);
+  for (const SaverLogs::Revival& log : logs) parts_[part_of_[log.shard]].status = status;
 }
 
 // ---- Failing -------------------------------------------------------------------------------------------------------

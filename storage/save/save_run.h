@@ -47,7 +47,12 @@ class SaverLogs {
   virtual void WakeReplicated() {}
   virtual NewBase NextBase(uint32_t shard) = 0;
   virtual absl::Status InstallBase(uint32_t shard, const NewBase& base, Lsn lsn, Lsn first_incr) = 0;
-  virtual absl::Status Revive(uint32_t shard, const NewBase& base, Lsn lsn) = 0;
+  struct Revival {
+    uint32_t shard;
+    NewBase base;
+    Lsn lsn;
+  };
+  virtual absl::Status Revive(const std::vector<Revival>& logs) = 0;
   virtual std::vector<Reign> HistoryUpTo(uint32_t shard, Lsn lsn) const = 0;
   // Whether a sync of this log has failed, so that only Revive lets writes in again.
   virtual bool Poisoned(uint32_t shard) const = 0;
@@ -200,6 +205,8 @@ class SaveRun {
   void Encode(Part& part, SnapshotChunk& chunk);
   absl::Status FinishRdb();
   absl::Status FinishRewrite(Part& part);
+  // Installs the finished bases of all logs whose sync has failed.
+  void ReviveLogs();
   // The shards have no logs again, all of them, when this returns.
   void DetachLogs();
   // The part's save has failed; of an RDB, everything has.
