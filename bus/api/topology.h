@@ -101,6 +101,7 @@ struct TopologyNode {
   bool older = false;    // it runs a release before 0.3.0
   bool loading = false;  // a replica whose data is not whole: it answers no reads
   bool link_up = false;  // outbound link connected
+  bool reachable() const { return link_up && !pfail && !fail; }
   uint64_t config_epoch = 0;
   int64_t ping_sent_ms = 0;      // Unix time of the unanswered ping; 0 if none is pending
   int64_t pong_received_ms = 0;  // Unix time
@@ -167,8 +168,13 @@ struct QuorumStatus {
   uint32_t good_replicas = 0;     // while leading: how many of them respond
   std::string stopped;            // why it does not serve although it is a primary
   bool verified = false;          // its data is known to be complete (quorum/copy_check.h)
-  // By storage shard, the ID of the node from which it must fetch records before an election, or "". Empty: from none.
-  std::vector<std::string> repair_from;
+  struct RepairSource {
+    std::string id;    // "": none
+    uint64_t end = 0;  // of that node's log when it was compared
+    bool operator==(const RepairSource&) const = default;
+  };
+  // By storage shard, the node from which it must fetch records before an election. Empty: from none.
+  std::vector<RepairSource> repair_from;
 };
 
 // A node of another cluster that expects one of its members at this node's address (engine/bootstrap_guard.h).

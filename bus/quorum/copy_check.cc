@@ -121,6 +121,7 @@ bool CopyCheck::Awaits(const Configuration& newest, const NodeId& peer) const {
 }
 
 void CopyCheck::ChooseSources(const Configuration& newest) {
+  source_ends_.assign(logs_.size(), 0);
   std::vector<NodeId> nodes;
   std::vector<std::vector<copies::Offer>> offers(logs_.size());  // by storage shard, then like `nodes`
   for (const auto& [node, answer] : answers_) {
@@ -140,6 +141,7 @@ void CopyCheck::ChooseSources(const Configuration& newest) {
     if (const std::optional<size_t> best = ChooseSource(VersionOf(logs_[i]), offers[i])) {
       sources_.resize(logs_.size());
       sources_[i] = nodes[*best];
+      source_ends_[i] = answers_.at(nodes[*best]).state.logs[i].end;
     }
   }
 }

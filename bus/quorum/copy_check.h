@@ -54,6 +54,8 @@ class CopyCheck {
   bool shortened() const;
   // By storage shard, the node with the best log if that is better than this node's. Empty if there is none for any.
   const std::vector<NodeId>& sources() const { return sources_; }
+  // Where the log of sources()[shard] ended when it was compared.
+  uint64_t source_end(size_t shard) const { return source_ends_[shard]; }
 
  private:
   struct Answer {
@@ -77,6 +79,7 @@ class CopyCheck {
   std::map<NodeId, Answer> answers_;  // of `peers_`, for a node timeout
   std::vector<LogTip> goal_;          // the first answer of the primary
   std::vector<NodeId> sources_;
+  std::vector<uint64_t> source_ends_;
   int64_t next_query_ms_ = 0;
 };
 

@@ -51,6 +51,7 @@ TEST_F(RestartedCopy, FetchesEachStorageShardFromTheLongestLog) {
   Answer(1, Logs(120, 90));
   EXPECT_EQ(Answer(3, Logs(110, 130)), Verdict::kComparing);
   EXPECT_EQ(check_.sources(), (std::vector{Id(1), Id(3)}));
+  EXPECT_EQ(check_.source_end(1), 130u);
   Report(120, 130);
   EXPECT_EQ(Tend(), Verdict::kBest);
 }

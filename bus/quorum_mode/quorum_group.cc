@@ -93,11 +93,13 @@ bool QuorumGroup::lost_copy() const {
          (!newest()->HasMember(self()) || check_.verdict() == quorum::CopyCheck::Verdict::kShortened);
 }
 
-std::vector<std::string> QuorumGroup::RepairSources() const {
-  std::vector<std::string> ids;
-  if (!candidate_.election_due() || !governed() || !newest()->HasMember(self())) return ids;
-  for (const NodeId& id : check_.sources()) ids.push_back(id.empty() ? "" : id.Hex());
-  return ids;
+std::vector<QuorumStatus::RepairSource> QuorumGroup::RepairSources() const {
+  std::vector<QuorumStatus::RepairSource> sources;
+  if (!candidate_.election_due() || !governed() || !newest()->HasMember(self())) return sources;
+  for (const NodeId& id : check_.sources()) {
+    sources.push_back({id.empty() ? "" : id.Hex(), check_.source_end(sources.size())});
+  }
+  return sources;
 }
 
 void QuorumGroup::NoteGroup() {

@@ -75,7 +75,7 @@ class QuorumGroup {
   quorum::CopyCheck& check() { return check_; }
   const quorum::CopyCheck& check() const { return check_; }
   // See QuorumStatus::repair_from.
-  std::vector<std::string> RepairSources() const;
+  std::vector<QuorumStatus::RepairSource> RepairSources() const;
   // Null unless this node is the elected and promoted primary. It remains after the last configuration.
   quorum::Leader* leader() { return leader_.has_value() ? &*leader_ : nullptr; }
   const quorum::Leader* leader() const { return leader_.has_value() ? &*leader_ : nullptr; }

@@ -5,6 +5,7 @@ import shutil
 import signal
 from collections.abc import Sequence
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -15,7 +16,7 @@ import resp
 import runbooks
 from conftest import skein_only
 from quorum import MakeNode, await_in_sync, await_writable, field, form, logs
-from replicas import await_that, replication
+from replicas import Wire, await_that, replication
 
 pytestmark = skein_only
 
@@ -216,6 +217,33 @@ def test_a_sole_member_is_repaired_from_a_former_one(make_node: MakeNode, how: s
     await_unelectable(primary)
     replica.start()
     assert_nothing_lost([primary, replica])
+
+
+@pytest.mark.core
+def test_a_repair_does_not_fetch_the_flush_of_a_reset(make_node: MakeNode) -> None:
+    wires = []
+
+    def make_proxied(**directives: Any) -> harness.Node:
+        port = harness.free_port()
+        wires.append(Wire(port))
+        return make_node(port=port, cluster_announce_port=wires[-1].port, cluster_announce_bus_port=port + 10000,
+                         **directives)
+
+    primary, replica, voter = form(make_proxied, 1, 1, 1, cluster_node_timeout=4000)
+    write_around_backups(primary, primary)
+    replicated = int(replication(replica)["master_repl_offset"])
+    replica.terminate()
+    primary.call("GET", "b")
+    await_in_sync(primary)
+    crash(primary, voter)
+    damage(primary, "rollback")
+    wires[1].held = b"whole"  # the request for records
+    start(replica, voter, primary)
+    await_that(lambda: "fetching missing records" in primary.log_text(), primary.log_text)
+    await_that(lambda: replica.call("CLUSTER", "RESET"), replica.log_text)
+    wires[1].held = None
+    await_that(lambda: int(replication(primary)["master_repl_offset"]) >= replicated, primary.log_text)
+    assert primary.info("keyspace").get("db0", "").startswith("keys=2,")
 
 
 def test_a_loss_that_no_copy_can_repair_needs_a_takeover(make_node: MakeNode) -> None:

@@ -109,7 +109,7 @@ struct Source {
   Upstream peer;
   bool may_truncate = false;  // divergent local records give way
   bool abandonable = false;   // the local data must stay usable throughout
-  uint64_t end = UINT64_MAX;  // later records have not been compared, and may be the flush of a CLUSTER RESET
+  uint64_t end = 0;           // later records have not been compared, and may be the flush of a CLUSTER RESET
 
   bool operator==(const Source&) const = default;
 };
