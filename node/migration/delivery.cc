@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "node/util/clock.h"
+#include "node/util/numbers.h"
 #include "storage/base/wall_clock.h"
 #include "storage/log/record.h"
 
@@ -21,6 +23,8 @@ absl::Status Delivery::Run(bool select) {
   if ((parcel_.credentials.empty() || Ask(auth)) && (!select || Ask({"SELECT", std::to_string(parcel_.db)}))) {
     parcel_.values->ForEach([this](const storage::RdbItem& item) { Restore(item); });
     ReadOutstanding();
+    std::vector<bool>& taken = receipt_->taken;
+    if (std::count(taken.begin(), taken.end(), true) != 0 && !AwaitReplicas()) taken.assign(taken.size(), false);
   }
   if (!writing_.ok()) Note(kMigrateWriteError);
   if (!reading_.ok()) Note(kMigrateReadError);
@@ -85,6 +89,37 @@ void Delivery::ReadOutstanding() {
     const bool taken = ReadOk();
     if (reading_.ok()) receipt_->taken.push_back(taken);
   }
+}
+
+// The source deletes the keys from all its copies, so a failover of the target must not lose them.
+bool Delivery::AwaitReplicas() {
+  // The replicas are counted again after each WAIT, because one may have failed.
+  constexpr int64_t kWaitMs = 100;
+  const int64_t began_ms = ReadMonoMs();
+  do {
+    const int64_t wanted = parcel_.count_replicas ? parcel_.count_replicas() : 0;
+    if (wanted == 0) return true;
+    if (!writing_.ok() || !reading_.ok()) return false;
+    const std::string count = std::to_string(wanted), timeout = std::to_string(kWaitMs);
+    storage::AppendResp(std::vector<std::string_view>{"WAIT", count, timeout}, &out_);
+    Flush();
+    if (!writing_.ok()) return false;
+    const Patience patience{std::max(patience_.timeout_ms, 10 * kWaitMs), patience_.cancel};
+    const absl::StatusOr<std::string> reply = link_->ReadReply(patience, ':');
+    if (reading_ = reply.status(); !reply.ok()) return false;
+    // MIGRATE has never needed this permission.
+    if (reply->starts_with("-NOPERM") || reply->starts_with("-ERR unknown command")) return true;
+    int64_t confirmed = 0;
+    if (!reply->starts_with(':') || !ParseInt64(std::string_view(*reply).substr(1), &confirmed)) {
+      Note("ERR Target instance replied with error: " + reply->substr(1));
+      return false;
+    }
+    if (confirmed >= wanted) return true;
+  } while (ReadMonoMs() - began_ms < patience_.timeout_ms);
+  Note(
+      "IOERR timeout waiting for the target's replicas: no key was deleted, and the target has copies. Repeat the "
+      "command with REPLACE once they have caught up");
+  return false;
 }
 
 void Delivery::Note(std::string_view error) {

@@ -1,9 +1,10 @@
-// What one MIGRATE says to its target: AUTH, SELECT, and a RESTORE for each key. Runs on a worker's thread.
+// What one MIGRATE says to its target: AUTH, SELECT, a RESTORE for each key, and WAIT. Runs on a worker's thread.
 #ifndef SKEIN_NODE_MIGRATION_DELIVERY_H_
 #define SKEIN_NODE_MIGRATION_DELIVERY_H_
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -26,6 +27,8 @@ struct Parcel {
   bool asking = false;  // RESTORE-ASKING instead of RESTORE
   storage::RdbEncoderOptions encoding;
   std::unique_ptr<storage::SnapshotChunk> values;
+  // How many replicas of the target must have a key before it counts as taken, as of the call. Null: none.
+  std::function<int64_t()> count_replicas;
 };
 
 struct Receipt {
@@ -57,6 +60,8 @@ class Delivery {
   void Flush();
   bool ReadOk();
   void ReadOutstanding();
+  // Returns whether the target's replicas have the keys.
+  bool AwaitReplicas();
   // The client is told of the first error.
   void Note(std::string_view error);
 

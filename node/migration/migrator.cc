@@ -25,20 +25,34 @@ thread_local Migrator* packing = nullptr;
 constexpr size_t kMaxJobs = 1024;
 constexpr int64_t kDefaultTimeoutMs = 1000;
 
-// The ports of a member are known, and tools name the kind that they came by. Otherwise tls-cluster decides.
-bool SpeaksTls(const MigrateTarget& target, const Loop& loop) {
-  if (loop.topology() != nullptr) {
-    for (const bus::TopologyNode& node : loop.topology()->nodes) {
-      if (target.host != node.ip() && target.host != node.hostname() &&
-          target.host != node.announced_ip(/*ipv6=*/false) && target.host != node.announced_ip(/*ipv6=*/true)) {
-        continue;
-      }
-      const auto is = [&target](uint16_t port) { return target.port == std::to_string(port); };
-      if (is(node.tls_port) || is(node.announced_tls_port())) return true;
-      if (is(node.port) || is(node.announced_plain_port())) return false;
+bool IsPort(const MigrateTarget& target, uint16_t port) { return target.port == std::to_string(port); }
+
+bool IsTlsPort(const MigrateTarget& target, const bus::TopologyNode& node) {
+  return IsPort(target, node.tls_port) || IsPort(target, node.announced_tls_port());
+}
+
+// The node of this cluster that has the target's address, or null.
+const bus::TopologyNode* FindMember(const MigrateTarget& target, const bus::Topology* topology) {
+  if (topology == nullptr) return nullptr;
+  for (const bus::TopologyNode& node : topology->nodes) {
+    if (target.host != node.ip() && target.host != node.hostname() &&
+        target.host != node.announced_ip(/*ipv6=*/false) && target.host != node.announced_ip(/*ipv6=*/true)) {
+      continue;
     }
+    if (IsTlsPort(target, node) || IsPort(target, node.port) || IsPort(target, node.announced_plain_port()))
+      return &node;
   }
-  return loop.config().tls_cluster;
+  return nullptr;
+}
+
+// The nodes that could replace `target`. One that has just done so counts too, and will never confirm its writes.
+// So does one that seems to be loading, because that is updated only with each heartbeat.
+int64_t CountReplicas(const bus::Topology& topology, const bus::MemberIdentity& target) {
+  // Under write-commit quorum, the target's reply already covers them.
+  if (topology.quorum.governed) return 0;
+  return std::ranges::count_if(topology.nodes, [&target](const bus::TopologyNode& node) {
+    return node.shard_id() == target.shard_id && node.id() != target.id && node.reachable();
+  });
 }
 
 // Fills in all but the values. Returns the error reply, or null.
@@ -52,7 +66,12 @@ const char* AddressParcel(Args argv, const MigrateWords& words, const Loop& loop
   if (parcel->timeout_ms <= 0) parcel->timeout_ms = kDefaultTimeoutMs;
   parcel->target.host = argv[MigrateWords::kHost];
   parcel->target.port = argv[MigrateWords::kPort];
-  if (SpeaksTls(parcel->target, loop)) {
+  const bus::TopologyNode* const member = FindMember(parcel->target, loop.topology());
+  if (member != nullptr && !words.copy) {
+    parcel->count_replicas = [&node, target = member->identity] { return CountReplicas(*node.topology(), *target); };
+  }
+  // Tools name the kind of port that they came by.
+  if (member != nullptr ? IsTlsPort(parcel->target, *member) : loop.config().tls_cluster) {
     parcel->target.tls = node.tls_context();
     if (parcel->target.tls == nullptr) return "ERR the target speaks TLS, and this node has no certificates";
   }

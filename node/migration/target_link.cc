@@ -114,9 +114,9 @@ absl::Status TargetLink::Write(std::string_view bytes, Patience patience) {
   return absl::OkStatus();
 }
 
-absl::StatusOr<std::string> TargetLink::ReadReply(Patience patience) {
+absl::StatusOr<std::string> TargetLink::ReadReply(Patience patience, char sign) {
   while (true) {
-    if (in_.size() > kMaxReply || (!in_.empty() && in_[0] != '+' && in_[0] != '-')) {
+    if (in_.size() > kMaxReply || (!in_.empty() && in_[0] != sign && in_[0] != '-')) {
       return absl::DataLossError("its reply is neither a status nor an error");
     }
     if (const size_t end = in_.find("\r\n"); end != std::string::npos) {

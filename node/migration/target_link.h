@@ -38,7 +38,8 @@ class TargetLink {
   // These give Unavailable when the connection has broken.
   absl::Status Write(std::string_view bytes, Patience patience);
   // A status or an error reply with its sign, without the line end. DataLoss: the target has sent something else.
-  absl::StatusOr<std::string> ReadReply(Patience patience);
+  // With the `sign` ':', an integer is expected instead of a status.
+  absl::StatusOr<std::string> ReadReply(Patience patience, char sign = '+');
   // Exactly so many bytes. Memory is taken as they arrive.
   absl::Status Read(size_t size, Patience patience, std::string* bytes);
 

@@ -1,5 +1,6 @@
 """Replicas inherit a key-by-key migration. tests/sim/key_migration_test.cc has the rarer orders of events."""
 
+import contextlib
 import os
 import re
 import signal
@@ -13,6 +14,7 @@ import harness
 import resp
 from conftest import skein_only
 from migrations import join, stored, tags_of
+from quorum import cut_replication
 from replicas import await_that, caught_up, linked
 
 pytestmark = skein_only
@@ -103,6 +105,49 @@ def test_a_failover_interrupts_redis_cli(make_node: Make, sides: str, empty: boo
     reshard.finish()
     # redis-cli gives the slot to the side that has more keys.
     assert {stored(shard[0], [0]) for shard in (reshard.source, reshard.target)} == {0, 20000 + len(KEYS)}
+
+
+def migrate(target: harness.Node, timeout: int, *options: str) -> tuple[Any, ...]:
+    return ("MIGRATE", "127.0.0.1", target.port, "", 0, timeout, *options, "KEYS", KEYS[1])
+
+
+@pytest.mark.core
+def test_a_takeover_of_the_target_loses_no_moved_key(make_node: Make) -> None:
+    reshard = Reshard(make_node, cluster_node_timeout=15000)
+    reshard.move_half()
+    target, replica = reshard.target
+    cut_replication(replica)
+    with reshard.source[0].client() as client:
+        client.send(*migrate(target, 60000))
+        await_that(lambda: stored(target, [0]) > len(KEYS) // 2)
+        replica.call("CLUSTER", "FAILOVER", "TAKEOVER")
+        reshard.target.reverse()
+        await_that(lambda: linked(target), target.log_text)
+        with contextlib.suppress(resp.Error):
+            client.reply()
+    reshard.check_open()
+
+
+def test_migrate_waits_for_the_replicas_that_run(make_node: Make) -> None:
+    reshard = Reshard(make_node, cluster_node_timeout=15000)
+    reshard.move_half()
+    source, (target, replica) = reshard.source[0], reshard.target
+    cut_replication(replica)
+    assert source.call(*migrate(target, 60000, "COPY")) == b"OK"
+    with pytest.raises(resp.Error, match="IOERR .* Repeat the command with REPLACE"):
+        source.call(*migrate(target, 1000, "REPLACE"))
+    replica.call("CONFIG", "SET", "masterauth", "")
+    assert source.call(*migrate(target, 60000, "REPLACE")) == b"OK"
+    assert stored(replica, [0]) == len(KEYS) // 2 + 1
+
+    cut_replication(replica)
+    target.call("ACL", "SETUSER", "mover", "on", ">secret", "~*", "+select", "+restore-asking")
+    assert source.call(*migrate(target, 60000, "AUTH2", "mover", "secret")[:-1], KEYS[3]) == b"OK"
+    with source.client() as client:
+        client.send(*migrate(target, 60000, "AUTH2", "default", "any")[:-1], KEYS[5])
+        await_that(lambda: stored(target, [0]) == len(KEYS) // 2 + 3)
+        replica.kill()
+        assert client.reply() == b"OK"
 
 
 def test_replicas_that_join_or_restart_midway(make_node: Make) -> None:
