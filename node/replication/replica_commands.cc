@@ -45,6 +45,7 @@ void ReplicationService::BeginFlow(Call& call) {
     return call.reply->Error("ERR LOGSYNC: this node is the replica itself");
   if (request->kind == LogsyncRequest::Kind::kFailover) return failover_.AnswerPrimary(call, *request, proof);
   const bool asks_only = request->kind == LogsyncRequest::Kind::kAsk;
+  if (asks_only && role_.get()->primary.has_value()) copy_.set_inquired(true);
   if (catching_up() && !asks_only) {
     return call.reply->Error("LOADING this primary is recovering recent writes from its replicas");
   }

@@ -8,6 +8,7 @@
 #include <optional>
 #include <thread>
 #include <utility>
+#include <vector>
 
 #include "glog/logging.h"
 #include "node/replication/loop_replication.h"
@@ -40,6 +41,8 @@ bool IsOwnReplica(const bus::TopologyNode& node) { return !node.primary && node.
 
 bool ReplicaDrain::Run() {
   began_ms_ = ReadMonoMs();
+  AwaitNewPrimary();
+  const int64_t successor_until_ms = ReadMonoMs() + kSuccessorMs;
   Survey();
   if (!replicas_.empty() || ExpectsSuccessor()) pause_->Begin();
   for (bool announced = false;; std::this_thread::sleep_for(kDrainPoll)) {
@@ -48,12 +51,10 @@ bool ReplicaDrain::Run() {
     Survey();
     const bool fails_over = node_->bus() != nullptr && !failed_over_ && (!options->now || options->failover);
     if (fails_over) TryFailover();
-    const int64_t waited_ms = ReadMonoMs() - began_ms_;
-    const int64_t timeout_ms = options->now ? 0 : int64_t{node_->config()->shutdown_timeout} * 1000;
-    if (CountLagging() != 0 && waited_ms < timeout_ms) {
+    if (CountLagging() != 0 && HasTimeLeft(*options)) {
       LOG_IF(INFO, !announced) << "waiting for replicas before shutting down; writes are paused";
       announced = true;
-    } else if (!fails_over || failed_over_ || waited_ms >= kSuccessorMs || !ExpectsSuccessor()) {
+    } else if (!fails_over || failed_over_ || ReadMonoMs() >= successor_until_ms || !ExpectsSuccessor()) {
       LOG_IF(INFO, fails_over && !failed_over_) << "stopping without a hand-over";
       break;
     }
@@ -61,6 +62,41 @@ bool ReplicaDrain::Run() {
   Report();
   if (failed_over_) RedirectClients();
   return true;
+}
+
+bool ReplicaDrain::HasTimeLeft(const ShutdownOptions& options) const {
+  return !options.now && ReadMonoMs() - began_ms_ < int64_t{node_->config()->shutdown_timeout} * 1000;
+}
+
+void ReplicaDrain::AwaitNewPrimary() {
+  for (bool announced = false; FailoverRuns(); announced = true) {
+    const std::optional<ShutdownOptions> options = requests_->options();
+    if (!options.has_value()) return;
+    if (!HasTimeLeft(*options)) {
+      LOG(WARNING) << "shutting down during a failover: the other nodes of the shard may lack writes of this one";
+      return;
+    }
+    LOG_IF(INFO, !announced) << "waiting for the failover of this shard before shutting down";
+    std::this_thread::sleep_for(kDrainPoll);
+  }
+}
+
+bool ReplicaDrain::FailoverRuns() const {
+  const bus::TopologyPtr cluster = node_->topology();
+  // Under write-commit quorum, every node that can be elected has all acknowledged writes.
+  if (cluster == nullptr || cluster->quorum.governed || node_->starting()) return false;
+  const bus::TopologyNode& me = cluster->me();
+  std::vector<const bus::TopologyNode*> others;
+  for (const bus::TopologyNode& node : cluster->nodes) {
+    if (!node.myself && node.shard_id() == me.shard_id() && node.reachable()) others.push_back(&node);
+  }
+  const std::shared_ptr<const role::Role> role = node_->flows_of(0).role();
+  // The replicas of a restarted primary already have what it fetches.
+  if (others.empty() || role->restarted || role->reshaping) return false;
+  if (!role->following()) return !role->predecessor.empty();  // until the promotion is announced
+  const bool failed = me.primary_index < cluster->nodes.size() && cluster->nodes[me.primary_index].fail;
+  const bool electable = !me.no_failover || !std::ranges::all_of(others, &bus::TopologyNode::no_failover);
+  return role->phase != role::Phase::kReplica || node_->flows_of(0).copy().inquired() || (failed && electable);
 }
 
 void ReplicaDrain::Survey() {
@@ -120,11 +156,12 @@ size_t ReplicaDrain::CountLagging() const {
 bool ReplicaDrain::ExpectsSuccessor() const {
   const bus::TopologyPtr cluster = node_->topology();
   if (cluster == nullptr || cluster->me().slot_count == 0) return false;
-  return std::ranges::any_of(cluster->nodes, [this](const bus::TopologyNode& node) {
-    if (!node.link_up || node.pfail || node.fail || node.no_failover) return false;
+  return std::ranges::any_of(cluster->nodes, [&](const bus::TopologyNode& node) {
+    if (!node.reachable()) return false;
     const auto known = replicas_.find(node.id());
-    if (known == replicas_.end()) return IsOwnReplica(node);  // it may be about to connect
-    return known->second.connected && known->second.lagging_when_tried == SIZE_MAX;
+    // It may be about to connect, or not know yet that this node has been elected.
+    if (known == replicas_.end()) return !node.primary && node.shard_id() == cluster->me().shard_id();
+    return !node.no_failover && known->second.connected && known->second.lagging_when_tried == SIZE_MAX;
   });
 }
 

@@ -1,5 +1,5 @@
-// The first step of a shutdown: waits for lagging replicas and, in a cluster, fails over to one that responds.
-// Runs on the thread that stops the node.
+// The first step of a shutdown: lets a failover of the shard end, waits for lagging replicas and, in a cluster, fails
+// over to one that responds. Runs on the thread that stops the node.
 #ifndef SKEIN_NODE_SERVER_REPLICA_DRAIN_H_
 #define SKEIN_NODE_SERVER_REPLICA_DRAIN_H_
 
@@ -38,12 +38,16 @@ class ReplicaDrain {
     bool lags() const { return !online || missing_bytes != 0; }
   };
 
+  // Stays while a new primary may need writes that only this node has, or this node is that primary.
+  void AwaitNewPrimary();
+  bool FailoverRuns() const;
+  bool HasTimeLeft(const ShutdownOptions& options) const;
   // Updates replicas_, and asks them to acknowledge.
   void Survey();
   void SurveyRedisReplicas(bool fixed_goal);
   // The connected replicas that only this node can bring up to date.
   size_t CountLagging() const;
-  // Whether a replica that has not been tried could still take over.
+  // Whether a replica that has not been tried could still take over, or one has yet to connect.
   bool ExpectsSuccessor() const;
   void TryFailover();
   bool FailOverTo(const std::string& id);

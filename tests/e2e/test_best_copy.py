@@ -49,7 +49,7 @@ class Shard:
 
         nodes = [make().start() for _ in range(primaries)]
         harness.form(nodes)
-        self.primary = nodes[0]
+        self.primary, *self.voters = nodes
         self.replicas = [join(nodes, make(binary), self.primary) for binary in binaries]
         for node in nodes:
             await_that(lambda: len(node.call("CLUSTER", "REPLICAS", self.primary.node_id())) == len(binaries))
@@ -175,6 +175,59 @@ def test_the_flush_of_a_replica_that_is_reset_is_not_fetched(make_node: Make, ap
         WIRES[source].held = None
         await_that(lambda: replication(winner)["role"] == "master", winner.log_text)
     assert count(winner, "common") == 2 * KEYS
+
+
+def begin_to_stop(node: Node) -> None:
+    node.process.terminate()
+    await_that(lambda: "waiting for the failover" in node.log_text() or node.process.poll() is not None)
+
+
+@pytest.mark.parametrize("stopped, no_failover", [pytest.param(0, "no", marks=pytest.mark.core), (0, "yes"),
+                                                  pytest.param(1, "no", marks=pytest.mark.core)])
+def test_a_shutdown_during_the_fetch_loses_nothing(make_node: Make, stopped: int, no_failover: str) -> None:
+    shard = Shard(make_node, cluster_node_timeout=60000, shutdown_timeout=600, cluster_replica_no_failover=no_failover)
+    winner, source = shard.replicas
+    shard.split()
+    shard.primary.kill()
+    WIRES[source].held = b"whole"  # the request for records, but not the inquiry
+    winner.call("CLUSTER", "FAILOVER", "TAKEOVER")
+    await_that(lambda: "is ahead of this primary" in winner.log_text())
+    begin_to_stop(shard.replicas[stopped])
+    WIRES[source].held = None
+    assert shard.replicas[stopped].wait() == 0
+    await_that(lambda: count(shard.replicas[1 - stopped], "split") == 2 * KEYS, shard.replicas[stopped].log_text)
+
+
+def test_a_shutdown_before_the_election_loses_nothing(make_node: Make) -> None:
+    shard = Shard(make_node, primaries=3, cluster_node_timeout=4000, shutdown_timeout=600,
+                  cluster_replica_no_failover="yes")
+    other, source = shard.replicas
+    shard.split()
+    shard.primary.kill()
+    await_that(lambda: "has failed" in source.log_text())
+    shard.voters[0].freeze()  # no election can be won
+    source.call("CONFIG", "SET", "cluster-replica-no-failover", "no")
+    await_that(lambda: b"myself,slave " in source.call("CLUSTER", "NODES"))
+    begin_to_stop(source)
+    shard.voters[0].process.send_signal(signal.SIGCONT)
+    assert source.wait() == 0
+    assert count(other, "split") == 2 * KEYS
+
+
+@pytest.mark.parametrize("options", [(), ("NOW",)])
+def test_the_wait_for_a_failover_is_limited(make_node: Make, options: tuple[str, ...]) -> None:
+    shard = Shard(make_node, cluster_node_timeout=600000, shutdown_timeout=600 if options else 1)
+    winner, source = shard.replicas
+    shard.split()
+    shard.primary.kill()
+    WIRES[source].held = b"whole"
+    winner.call("CLUSTER", "FAILOVER", "TAKEOVER")
+    await_that(lambda: "is ahead of this primary" in winner.log_text())
+    with source.client() as client:
+        client.send("SHUTDOWN", *options)
+        assert source.wait() == 0
+    WIRES[source].held = None
+    assert "shutting down during a failover" in source.log_text()
 
 
 def test_a_winner_that_crashes_asks_again(make_node: Make) -> None:

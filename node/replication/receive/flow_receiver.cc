@@ -240,6 +240,7 @@ void FlowReceiver::OnAnswered(FlowDial::Answered answered) {
   if (!loop_->config().cluster_enabled) redis().Forget();
   if (inquiry_shards_ != 0) return OnInquiryAnswered(answer);
   if (answer.kind == LogsyncAnswer::Kind::kKnows) return Fail("unexpected reply to LOGSYNC");
+  if (!fetches_) loop_->copy().set_inquired(false);
   const bool related = answer.kind == LogsyncAnswer::Kind::kContinue || answer.kind == LogsyncAnswer::Kind::kParted;
   if (!(related ? Vet(Replacement::kSameData, answer) : MayReplace(answer))) return;
   // Unless the log continues, the data's age is that of its origin.

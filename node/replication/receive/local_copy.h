@@ -3,6 +3,7 @@
 #ifndef SKEIN_NODE_REPLICATION_RECEIVE_LOCAL_COPY_H_
 #define SKEIN_NODE_REPLICATION_RECEIVE_LOCAL_COPY_H_
 
+#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <vector>
@@ -48,12 +49,16 @@ class LocalCopy final : public role::CopyView {
   bool linked() const;
   // Whether this process has heard from its present primary for every storage shard.
   bool was_linked() const;
+  // Whether another node has asked what this replica has, and may fetch it, since a primary last accepted a flow.
+  bool inquired() const { return inquired_.load(); }
+  void set_inquired(bool inquired) { inquired_.store(inquired); }
 
  private:
   ReplicationHost* const node_;
   const RoleStatus* const role_;
   OriginBoard origins_;
   FileKeeper file_keeper_;
+  std::atomic<bool> inquired_{false};
   mutable storage::Mutex mutex_;
   std::vector<std::unique_ptr<FlowStatus>> flows_ ABSL_GUARDED_BY(mutex_);  // by storage shard
   FullSync full_sync_;
