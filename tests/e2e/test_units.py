@@ -1,6 +1,7 @@
 """L20: a write to several storage shards survives a crash, failover or restore entirely or not at all."""
 
 import contextlib
+import errno
 import os
 import pathlib
 import resource
@@ -12,6 +13,7 @@ from typing import Any
 
 import pytest
 
+import faulty_disk
 import harness
 import quorum
 import resp
@@ -150,6 +152,26 @@ def test_the_removal_can_be_interrupted(make_node: Make, point: str) -> None:
     assert node.launch().wait() == -9
     del node.environment["SKEIN_KILL_AT"]
     assert values(serving(node)) == [1, 1, 1]
+
+
+@pytest.mark.core
+def test_a_crash_after_failed_syncs_divides_no_unit(make_node: Make, faulty_calls: pathlib.Path) -> None:
+    node = make_node(cluster_bootstrap="yes", **OPTIONS)
+    disk = faulty_disk.Disk(faulty_calls, node.folder / "appendonlydir", node.folder / "control")
+    node.environment.update(disk.environment(), SKEIN_KILL_AT="revive.adopted")
+    with serving(node).client() as client:
+        assert client.pipeline([INCREMENT, ("WAITAOF", 1, 0, 0)])[1] == [1, 0]
+    synced = {path: path.stat().st_size for path in node.folder.glob("appendonlydir/shard-*/incr.*")}
+    disk.set("fdatasync fail %d" % errno.EIO)
+    node.call(*INCREMENT)
+    await_that(lambda: node.info("persistence")["aof_fsync_errors"] == str(SHARDS), node.log_text)
+    disk.set()
+    assert node.wait() == -9
+    for path, size in synced.items():
+        if path.exists():
+            os.truncate(path, size)
+    del node.environment["SKEIN_KILL_AT"]
+    assert values(serving(node)) == [2, 2, 2]
 
 
 @pytest.mark.parametrize("policy", ["always", "everysec", "no"])
@@ -321,8 +343,9 @@ def test_a_snapshot_is_installed_under_a_load_of_units(make_node: Make) -> None:
     await_values(replica, [2 + len(replies)] * SHARDS)
 
 
-def test_a_spool_that_cannot_be_written_does_not_block_a_snapshot(make_node: Make) -> None:
-    primary, wire = make_proxied(make_node, appendonly="no", repl_backlog_size=6000000)
+def fall_behind_without_a_disk(make_node: Make, writes: list[tuple[Any, ...]]) -> tuple[Node, Wire, Node]:
+    """Leaves a disconnected replica that needs a snapshot of storage shard 0, and cannot write a spool."""
+    primary, wire = make_proxied(make_node, appendonly="no", repl_backlog_size=12000000)
     replica = add_replica(make_node, primary, appendonly="no", repl_diskless_load="swapdb")
     primary.call(*INCREMENT)
     await_values(replica, [1, 1, 1])
@@ -330,7 +353,24 @@ def test_a_spool_that_cannot_be_written_does_not_block_a_snapshot(make_node: Mak
     wire.cut()
     await_that(lambda: int(replication(primary)["connected_slaves"]) == 0)
     with primary.client() as client:
-        client.pipeline(CHAIN + OVERFLOW)
+        client.pipeline(writes + OVERFLOW * 2)
+    return primary, wire, replica
+
+
+def test_a_replica_without_a_disk_keeps_its_copy_until_the_units_have_arrived(make_node: Make) -> None:
+    primary, wire, replica = fall_behind_without_a_disk(make_node, CHAIN)
+    wire.held = KEYS[1].encode()
+    wire.mend()
+    await_that(lambda: WAITING in replica.log_text() and replica.log_text().count("cannot buffer") >= 2)
+    primary.kill()
+    wire.cut()
+    await_that(lambda: replication(replica)["full_sync_phase"] == "none", replica.log_text)
+    promote(replica)
+    await_values(replica, [1, 1, 1])
+
+
+def test_a_spool_that_cannot_be_written_does_not_block_a_snapshot(make_node: Make) -> None:
+    _, wire, replica = fall_behind_without_a_disk(make_node, CHAIN[:1] + CHAIN[1:3] * 8 + CHAIN[3:])
     wire.mend()
     await_values(replica, [2, 2, 3])
     assert "which cannot be buffered" in replica.log_text()
@@ -375,6 +415,20 @@ def test_only_a_forced_failover_accepts_part_of_a_unit(make_node: Make) -> None:
     replica.kill()
     await_values(replica.start(), [3, 2, 2])
     await_values(add_replica(make_node, replica), [3, 2, 2])
+
+
+def test_a_complete_replica_replaces_the_primary_of_one_with_part_of_a_unit(make_node: Make) -> None:
+    primary, wire, partial = stall_behind_snapshot(make_node, [INCREMENT], repl_diskless_load="flushdb")
+    wire.held = None
+    complete = add_replica(make_node, primary)
+    await_values(complete, [2, 2, 2])
+    wire.held = KEYS[1].encode()
+    start_until(partial, "shard 0: full synchronization done")
+    primary.kill()
+    wire.cut()
+    promote(complete)
+    await_values(partial, [2, 2, 2])
+    assert "accepting incomplete" not in partial.log_text() + complete.log_text()
 
 
 def test_a_quorum_failover_keeps_acknowledged_units(make_node: Make) -> None:

@@ -137,7 +137,7 @@ bool FlowReceiver::OnFrame(const Frame& frame) {
         return false;
       }
       waits_ = true;
-      spool_ = std::make_unique<FlowSpool>(loop_->config().dir);
+      spool_ = std::make_unique<FlowSpool>(loop_->config().dir, loop_->node().shard_count());
       transfer_->Finish();
       return true;
     case FrameType::kPing: {

@@ -3,6 +3,7 @@
 #ifndef SKEIN_NODE_REPLICATION_RECEIVE_FLOW_SPOOL_H_
 #define SKEIN_NODE_REPLICATION_RECEIVE_FLOW_SPOOL_H_
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -19,25 +20,29 @@ namespace skein::node {
 
 class FlowSpool {
  public:
-  // All but the last piece waits in a SpillFile in `dir`. If that cannot be written, the rest stays with the primary.
-  explicit FlowSpool(std::string dir) : file_(std::move(dir)) {}
+  // All but the last piece waits in a SpillFile in `dir`. If that cannot be written, this one of `flows` takes its
+  // share of kMemoryBytes, and the rest stays with the primary.
+  FlowSpool(std::string dir, uint32_t flows)
+      : file_(std::move(dir)), tail_limit_(std::max(kPieceBytes, kMemoryBytes / flows)) {}
 
   // Reads up to one piece from the connection, and returns its size.
   size_t Fill(FlowChannel& channel);
-  // Moves the oldest piece to `out`.
+  // Moves the oldest piece to `out`, or all that is in memory.
   absl::Status Take(Buffer* out);
   // Copies up to one piece, from `skip` bytes after the oldest.
   absl::StatusOr<std::string> Peek(uint64_t skip) const;
 
   bool empty() const { return read_ == written_ && tail_.empty(); }
-  bool wants_input() const { return !closed_ && tail_.size() < kPieceBytes; }
+  bool wants_input() const { return !closed_ && tail_.size() < tail_limit_; }
   // Whether the connection has ended.
   bool closed() const { return closed_; }
 
  private:
   static constexpr size_t kPieceBytes = size_t{256} << 10;
+  static constexpr size_t kMemoryBytes = size_t{16} << 20;
 
   SpillFile file_;
+  const size_t tail_limit_;
   uint64_t read_ = 0, written_ = 0;  // offsets in the file
   Buffer tail_;                      // follows the file
   std::vector<char> piece_;

@@ -66,7 +66,7 @@ void FlowReceiver::TickHeld() {
   if (spool_ == nullptr) {
     if (stalled_ms < kSpoolAfterMs) return;
     // Reading on keeps the primary below its output limit, and shows whether it is still there.
-    spool_ = std::make_unique<FlowSpool>(loop_->config().dir);
+    spool_ = std::make_unique<FlowSpool>(loop_->config().dir, loop_->node().shard_count());
     heard_ms_ = loop_->now_mono_ms();
     return Watch();
   }
