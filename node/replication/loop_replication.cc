@@ -129,8 +129,12 @@ void LoopReplication::OnShardReplaced(ShardHost& host) {
   exports_.OnLogReplaced();
   CloseSenders(host.index, "the log has been truncated or replaced");
   home_->OnShardReplaced(host);
-  copy_->flow_status(host.index)->whole.store(!host.loading() && node_->shards().units().CheckComplete(host.index));
+  CheckWhole(host);
   events_->OnFlowChanged();
+}
+
+void LoopReplication::CheckWhole(const ShardHost& host) {
+  copy_->flow_status(host.index)->whole.store(!host.loading() && node_->shards().units().CheckComplete(host.index));
 }
 
 void LoopReplication::KeepFeeding() {
@@ -282,9 +286,7 @@ void LoopReplication::Tick() {
   for (ShardHost* const host : home_->hosts()) {
     const storage::Backlog* const backlog = host->log() == nullptr ? nullptr : host->log()->backlog();
     FlowStatus& status = *copy_->flow_status(host->index);
-    if (storage::UnitAssembler& units = node_->shards().units(); !units.complete(host->index)) {
-      status.whole.store(!host->loading() && units.CheckComplete(host->index));
-    }
+    if (!node_->shards().units().complete(host->index)) CheckWhole(*host);
     status.keeps_backlog.store(backlog != nullptr, std::memory_order_relaxed);
     host->set_followed(has_senders());
     std::optional<storage::Lsn> replicated;

@@ -53,6 +53,8 @@ class LoopReplication final : public LogFollowers {
   void FreshenClock() const { loop_->FreshenClock(); }
   // With the shard's lock: its content is being replaced, or has been.
   void OnShardReplaced(ShardHost& host);
+  // Updates FlowStatus::whole.
+  void CheckWhole(const ShardHost& host);
 
   // ---- Primary's ends
   bool has_senders() const { return !senders_.empty(); }

@@ -34,10 +34,8 @@ void AcceptPartialUnits(Node& node, const std::function<void()>& done) {
     }
   }
   const auto check = [](LoopReplication& loop) {
-    storage::UnitAssembler& units = loop.node().shards().units();
     for (const ShardHost* host : loop.home().hosts()) {
-      if (units.complete(host->index)) continue;
-      loop.copy().flow_status(host->index)->whole.store(!host->loading() && units.CheckComplete(host->index));
+      if (!loop.node().shards().units().complete(host->index)) loop.CheckWhole(*host);
     }
   };
   replica.PostToAll(check, done);
