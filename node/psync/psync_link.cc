@@ -206,7 +206,7 @@ void PsyncLink::BeginFullSync(std::string_view head) {
   if (verdict.keep_files) copy.file_keeper().Request();
   FullSync& sync = copy.full_sync();
   absl::StatusOr<std::unique_ptr<FullSync::Transfer>> reload =
-      sync.Begin(loop(), {.staging = sync.StagingOf(0, /*source=*/std::nullopt, verdict.keep_files), .plain = true});
+      sync.Begin(loop(), {.staging = sync.StagingOf(0, /*source=*/std::nullopt, announced_.replid), .plain = true});
   if (!reload.ok()) return Fail(reload.status());
   reload_ = *std::move(reload);
   step_ = Step::kRdb;

@@ -191,7 +191,7 @@ absl::Status StagedLoad::Read(const Source& source) {
   shard.limits = options_.data.limits;
   tables_.push_back(std::make_unique<Shard>(shard, nullptr));
   tables_.front()->set_access_rule(options_.data.access_rule);
-  if (options_.in_memory && !options_.data.append_only) return Decode(source, nullptr);
+  if (options_.verify_only || (options_.in_memory && !options_.data.append_only)) return Decode(source, nullptr);
 
   std::random_device random;
   path_ = JoinPath(options_.data.dir, kStagedPrefix + std::to_string(uint64_t{random()} << 32 | random()));

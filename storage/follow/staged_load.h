@@ -27,8 +27,9 @@ class StagedLoad {
   struct Options {
     DataSetOptions data = {};  // of the data set that will take it
     uint32_t shard = 0;
-    bool plain = false;      // an RDB file of Redis or Valkey instead of a base; it starts a new history
-    bool in_memory = false;  // the keys are loaded as they arrive, and there is a file only with data.append_only
+    bool plain = false;        // an RDB file of Redis or Valkey instead of a base; it starts a new history
+    bool in_memory = false;    // the keys are loaded as they arrive, and there is a file only with data.append_only
+    bool verify_only = false;  // nothing is kept, so it cannot be installed
   };
   // Gives at least one byte and at most `size`, or none at the end.
   using Source = std::function<absl::StatusOr<size_t>(char* out, size_t size)>;

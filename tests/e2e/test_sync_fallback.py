@@ -81,14 +81,21 @@ def test_an_aof_needs_the_disk(make_node: MakeNode, make_replica: MakeNode) -> N
     assert replica.call("KEYS", "*") == [b"old"] and FALLBACK not in replica.log_text()
 
 
+def limit_memory(replica: harness.Node) -> None:
+    status = pathlib.Path("/proc/%d/status" % replica.process.pid).read_text()
+    limit = int(status.split("VmData:")[1].split()[0]) * 1024 + 36 * MB  # less than a second copy must leave free
+    resource.prlimit(replica.process.pid, resource.RLIMIT_DATA, (limit, limit))
+
+
 @pytest.mark.unsanitized
-@pytest.mark.parametrize("related", [True, False])
-def test_without_memory_for_both_only_related_keys_are_deleted_first(make_node: MakeNode, make_replica: MakeNode,
-                                                                     related: bool) -> None:
-    primary = make_node(cluster_enabled="no", appendonly="no", repl_backlog_size="16kb").start()
+@pytest.mark.parametrize("kind", ["same", "other", "redis"])
+def test_without_memory_for_both_the_keys_stay_until_a_snapshot_is_verified(make_node: MakeNode, make_replica: MakeNode,
+                                                                            kind: str) -> None:
+    primary = (start_primary(make_node) if kind == "redis" else
+               make_node(cluster_enabled="no", appendonly="no", repl_backlog_size="16kb").start())
     replica = make_replica().start()
     wire = Wire(primary.port)
-    if related:
+    if kind == "same":
         attach(replica, wire.port)
         primary.call("SET", "old", 1)
         same(primary, replica)
@@ -97,14 +104,14 @@ def test_without_memory_for_both_only_related_keys_are_deleted_first(make_node: 
     wire.cut()
     await_that(lambda: replication(primary)["connected_slaves"] == "0")
     fill(primary, "new")
-    status = pathlib.Path("/proc/%d/status" % replica.process.pid).read_text()
-    limit = int(status.split("VmData:")[1].split()[0]) * 1024 + 36 * MB  # less than a second copy must leave free
-    resource.prlimit(replica.process.pid, resource.RLIMIT_DATA, (limit, limit))
+    limit_memory(replica)
+    wire.limit = 3 * MB
     wire.mend()
     replica.call("REPLICAOF", "127.0.0.1", wire.port)
-    if related:
-        same(primary, replica)
-        assert "deleting the old keys first" in replica.log_text()
-    else:
-        await_that(lambda: replica.log_text().count("only repl-diskless-load flushdb") > 1, replica.log_text)
-        assert replica.call("KEYS", "*") == [b"old"]
+    await_that(lambda: "verifies a snapshot" in replica.log_text(), replica.log_text)
+    received = int(replica.info("stats")["total_net_repl_input_bytes"])
+    await_that(lambda: int(replica.info("stats")["total_net_repl_input_bytes"]) > received + MB, replica.log_text)
+    assert replica.call("KEYS", "*") == [b"old"]
+    wire.limit = None
+    await_that(lambda: linked(replica), replica.log_text)
+    assert content(replica) == content(primary) and "deleting the old keys first" in replica.log_text()

@@ -185,7 +185,6 @@ class FlowReceiver {
   Upstream upstream_;
   std::string primary_run_id_;          // from the last answer
   std::string vetted_run_id_;           // the primary process that may replace the data
-  bool unrelated_ = true;               // that process may lack this node's keys
   storage::UnixMillis changed_ms_ = 0;  // see DataOrigin
   uint32_t inquiry_shards_ = 0;         // while the flow only asks for the primary's history: its storage shard count
   Step step_ = Step::kPause;

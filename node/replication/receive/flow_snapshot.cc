@@ -20,7 +20,8 @@ constexpr char kSyncFailed[] = "the full synchronization has failed: ";
 FullSync& FlowReceiver::full_sync() const { return loop_->copy().full_sync(); }
 
 FullSync::Offer FlowReceiver::Offer() const {
-  FullSync::Offer offer{.shard = host_->index, .staging = full_sync().StagingOf(host_->index, source_, unrelated_)};
+  FullSync::Offer offer{.shard = host_->index,
+                        .staging = full_sync().StagingOf(host_->index, source_, primary_run_id_)};
   if (!fetches_) offer.origin = {upstream_.shard_id, upstream_.id, primary_run_id_, {}};
   return offer;
 }
@@ -48,7 +49,7 @@ void FlowReceiver::CheckSnapshot() {
     if (!guard) return;  // the next tick tries again
     transfer_.reset();
     scan_.reset();
-    anew_ = waits_ = unrelated_ = false;
+    anew_ = waits_ = false;
     if (host_->log() == nullptr) return Fail("appendonly was switched off during the full synchronization");
     changed_ms_ = status_->sync_since_ms.load();
     status_->heard_ms.store(heard_ms_, std::memory_order_relaxed);

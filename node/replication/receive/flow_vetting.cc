@@ -62,7 +62,6 @@ bool FlowReceiver::Vet(Replacement relation, const LogsyncAnswer& answer) {
   origins.SetRefusing(host_->index, false);
   if (relation != Replacement::kSameData && !fetches_) origins.SetOutdated(host_->index, /*shared=*/0);
   vetted_run_id_ = answer.primary_id;
-  unrelated_ = relation != Replacement::kSameData;
   return true;
 }
 

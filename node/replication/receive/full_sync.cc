@@ -68,8 +68,9 @@ uint32_t FullSync::Transfer::stream_db() const {
   return part_->stream_db;
 }
 
-Staging FullSync::StagingOf(uint32_t shard, const std::optional<role::Source>& source, bool unrelated) const {
+Staging FullSync::StagingOf(uint32_t shard, const std::optional<role::Source>& source, std::string_view run_id) {
   const bool fetches = source.has_value();
+  if (!fetches) fallback_.OnOffer(run_id);
   const ConfigPtr config = node_->config();
   const OriginBoard& origins = copy_->origins();
   const bool stranger = !origins.Of(shard).known() || origins.foreign(shard);
@@ -79,15 +80,17 @@ Staging FullSync::StagingOf(uint32_t shard, const std::optional<role::Source>& s
                         .lacks_shard_data = fetches || (config->cluster_enabled && stranger),
                         .appendonly = config->appendonly,
                         .shortage = fallback_.shortage(),
-                        .may_be_last_copy = fetches || unrelated || origins.refusing(),
+                        .may_be_last_copy = fetches || origins.refusing(),
                         .abandonable = fetches && source->abandonable});
 }
 
 absl::StatusOr<std::unique_ptr<FullSync::Transfer>> FullSync::Begin(LoopReplication& loop, const Offer& offer) {
-  storage::StagedLoad::Options options{.data = node_->DataOptions(loop.config()),
-                                       .shard = offer.shard,
-                                       .plain = offer.plain,
-                                       .in_memory = offer.staging != Staging::kFile};
+  storage::StagedLoad::Options options{
+      .data = node_->DataOptions(loop.config()),
+      .shard = offer.shard,
+      .plain = offer.plain,
+      .in_memory = offer.staging == Staging::kMemory || offer.staging == Staging::kFlushFirst,
+      .verify_only = offer.staging == Staging::kVerifyOnly};
   options.data.shards = offer.shape ? offer.shape->shards : node_->shard_count();
   options.data.databases = offer.shape ? offer.shape->databases : node_->data().databases();
   const auto part =
@@ -109,7 +112,7 @@ absl::StatusOr<std::unique_ptr<FullSync::Transfer>> FullSync::Begin(LoopReplicat
   }
   auto transfer = std::make_unique<Transfer>(this, part);
   if (offer.staging == Staging::kFlushFirst) {
-    LOG_IF(WARNING, fallback_.shortage() == Shortage::kMemory)
+    LOG_IF(WARNING, fallback_.shortage() == Shortage::kVerified)
         << "shard " << offer.shard
         << ": deleting the old keys first, because neither dir nor memory can hold a second copy";
     ShardHost& host = node_->shards().at(offer.shard);
@@ -299,7 +302,10 @@ void FullSync::Commit() {
   std::optional<DataShape> shape;
   {
     const storage::MutexLock lock(&mutex_);
-    if (!AllStaged() || !CheckDependencies()) return;
+    if (!AllStaged()) return;
+    const auto dropped = [](const auto& part) { return part.second->offer.staging == Staging::kVerifyOnly; };
+    if (std::ranges::any_of(parts_, dropped)) return EndAll(fallback_.OnVerified());
+    if (!CheckDependencies()) return;
     phase_.store(FullSyncPhase::kLoading);
     shape = parts_.begin()->second->offer.shape;
   }

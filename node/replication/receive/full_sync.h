@@ -76,8 +76,8 @@ class FullSync {
       : node_(node), copy_(copy), role_(role), events_(events) {}
   ~FullSync() { Stop(); }
 
-  // `source`: see FlowReceiver. `unrelated`: the primary may lack this node's keys.
-  Staging StagingOf(uint32_t shard, const std::optional<role::Source>& source, bool unrelated) const;
+  // `source`: see FlowReceiver. `run_id` identifies the process that offers the snapshot.
+  Staging StagingOf(uint32_t shard, const std::optional<role::Source>& source, std::string_view run_id);
   // On `loop`, which is the storage shard's home unless the offer has another shape.
   absl::StatusOr<std::unique_ptr<Transfer>> Begin(LoopReplication& loop, const Offer& offer);
   // The storage shard needs no snapshot from the process `run_id`. Nothing: that is no longer known.

@@ -1,6 +1,7 @@
 #include "node/replication/receive/staging_fallback.h"
 
 #include <algorithm>
+#include <functional>
 #include <string>
 
 #include "node/util/available_memory.h"
@@ -19,6 +20,17 @@ bool IsFileError(const absl::Status& error) {
 
 }  // namespace
 
+void StagingFallback::OnOffer(std::string_view run_id) {
+  const size_t primary = std::hash<std::string_view>()(run_id);
+  if (primary_.exchange(primary) != primary) Reset();
+}
+
+absl::Status StagingFallback::OnVerified() {
+  shortage_.store(Shortage::kVerified);
+  return absl::ResourceExhaustedError(
+      "the snapshot is intact, but there is no room for it until the old keys are gone");
+}
+
 bool StagingFallback::WatchesMemory(Staging staging, const Config& config) const {
   return staging == Staging::kMemory && shortage() != Shortage::kNone &&
          MayFallBackToMemory(config.repl_diskless_load, config.appendonly);
@@ -30,7 +42,7 @@ absl::Status StagingFallback::OnFailure(const absl::Status& error, Staging stagi
   };
   if (absl::IsResourceExhausted(error) && WatchesMemory(staging, config)) {
     shortage_.store(Shortage::kMemory);
-    return with("if the old keys are unrelated to the primary's, only repl-diskless-load flushdb deletes them first");
+    return with("a replica now verifies a snapshot without storing it, and then deletes its keys first");
   }
   if (!IsFileError(error) || (staging != Staging::kFile && !config.appendonly)) return error;
   if (MayFallBackToMemory(config.repl_diskless_load, config.appendonly)) {

@@ -6,6 +6,7 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <string_view>
 
 #include "absl/status/status.h"
 #include "node/config/config.h"
@@ -17,15 +18,20 @@ namespace skein::node {
 class StagingFallback {
  public:
   Shortage shortage() const { return shortage_.load(); }
+  // Before each attempt. What was found with another primary process no longer counts.
+  void OnOffer(std::string_view run_id);
   // Whether this attempt makes a second copy in memory that the operator has not asked for.
   bool WatchesMemory(Staging staging, const Config& config) const;
   // Returns the error of StagedLoad::Read with what happens next, or what the operator can do.
   absl::Status OnFailure(const absl::Status& error, Staging staging, const Config& config);
+  // A kVerifyOnly attempt has succeeded. Returns why it ends.
+  absl::Status OnVerified();
   // The next synchronization tries the disk again.
   void Reset() { shortage_.store(Shortage::kNone); }
 
  private:
   std::atomic<Shortage> shortage_{Shortage::kNone};
+  std::atomic<size_t> primary_{0};  // the hash of its run ID
 };
 
 // Ends a load before the process runs out of memory, which would lose the old keys too. One thread, not a loop.

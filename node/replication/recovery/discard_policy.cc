@@ -28,7 +28,8 @@ Staging ChooseStaging(const StagingFacts& facts) {
   if (!facts.has_keys) return facts.lacks_shard_data && !facts.abandonable ? Staging::kFlushFirst : Staging::kMemory;
   if (MayFallBackToMemory(facts.diskless_load, facts.appendonly)) {
     if (facts.shortage == Shortage::kDisk) return Staging::kMemory;
-    if (facts.shortage == Shortage::kMemory && !facts.may_be_last_copy) return Staging::kFlushFirst;
+    if (facts.shortage == Shortage::kMemory && !facts.may_be_last_copy) return Staging::kVerifyOnly;
+    if (facts.shortage == Shortage::kVerified && !facts.may_be_last_copy) return Staging::kFlushFirst;
   }
   return facts.diskless_load == "swapdb" ? Staging::kMemory : Staging::kFile;
 }

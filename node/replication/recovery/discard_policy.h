@@ -39,9 +39,15 @@ enum class Staging : uint8_t {
   kFile,
   kMemory,
   kFlushFirst,  // in memory, after the old keys have been dropped
+  kVerifyOnly,  // nowhere: it shows whether the primary can replace keys that are about to be dropped
 };
-// What the previous attempt ran out of. Memory is tried only after the disk.
-enum class Shortage : uint8_t { kNone, kDisk, kMemory };
+// What the previous attempts with this primary process have found, in this order.
+enum class Shortage : uint8_t {
+  kNone,
+  kDisk,
+  kMemory,
+  kVerified,  // both are short, but its snapshots have arrived intact
+};
 struct StagingFacts {
   std::string_view diskless_load;  // the value of repl-diskless-load; empty: not set
   bool has_keys = false;
@@ -49,7 +55,7 @@ struct StagingFacts {
   bool lacks_shard_data = false;  // a cluster member that has never had its shard's data, or is fetching it back
   bool appendonly = false;
   Shortage shortage = Shortage::kNone;
-  bool may_be_last_copy = true;  // the primary's data is not known to descend from this node's
+  bool may_be_last_copy = true;  // the node fetches from a replica, or refuses its primary
   bool abandonable = false;      // an elected node, which serves its own data if the snapshot does not arrive in time
 };
 // Whether memory may stand in for a disk that cannot take the snapshot. An AOF needs it as its base file.

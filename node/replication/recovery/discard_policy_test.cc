@@ -44,9 +44,11 @@ TEST(DiscardPolicy, KeysAreDroppedFirstOnlyOnRequest) {
 TEST(DiscardPolicy, MemoryStandsInForTheDiskUnlessConfigured) {
   StagingFacts facts{.diskless_load = "", .has_keys = true, .may_be_last_copy = false};
   EXPECT_EQ(ChooseStaging(facts), Staging::kFile);
-  for (const Shortage shortage : {Shortage::kDisk, Shortage::kMemory}) {
+  for (const auto& [shortage, staging] :
+       {std::pair(Shortage::kDisk, Staging::kMemory), std::pair(Shortage::kMemory, Staging::kVerifyOnly),
+        std::pair(Shortage::kVerified, Staging::kFlushFirst)}) {
     facts.shortage = shortage;
-    EXPECT_EQ(ChooseStaging(facts), shortage == Shortage::kDisk ? Staging::kMemory : Staging::kFlushFirst);
+    EXPECT_EQ(ChooseStaging(facts), staging);
     StagingFacts configured = facts, logged = facts, last_copy = facts;
     configured.diskless_load = "disabled";
     logged.appendonly = last_copy.may_be_last_copy = true;
