@@ -46,6 +46,7 @@ absl::Status SaveRun::Execute() {
     BeginRewrite();
   }
   Pump();
+  ReviveLogs();
   absl::Status result;
   for (const Part& part : parts_) {
     if (result.ok() && !part.status.ok()) result = OfShard(part.shard, part.status);
@@ -131,8 +132,7 @@ void SaveRun::OnBegun(Part& part, SaveQueue::Begun begun) {
     part.time = begun.time;
     part.place = begun.place;
     part.follows = begun.follows;
-    // After failed syncs, the other parts may never reach the disk. That must not keep the node from starting.
-    if (!part.revive) part.dependencies = std::move(begun.dependencies);
+    part.dependencies = std::move(begun.dependencies);
     for (const SnapshotStart::Db& db : part.start->databases) plan_.progress->keys_total += db.keys;
     any_begun_ = any_begun_ || part.status.ok();
   } else {
