@@ -82,7 +82,51 @@ int64_t AuthoritiesNotAfter(SSL_CTX* context) {
   return last;
 }
 
+std::string OwnComplaint(SSL_CTX* context) { return Complaint(SSL_CTX_get0_certificate(context)); }
+
+std::string ChainComplaint(SSL_CTX* context) {
+  STACK_OF(X509)* chain = nullptr;
+  SSL_CTX_get0_chain_certs(context, &chain);
+  std::string complaint = OwnComplaint(context);
+  for (int i = 0; i < sk_X509_num(chain) && complaint.empty(); ++i) complaint = Complaint(sk_X509_value(chain, i));
+  return complaint;
+}
+
+std::string AuthoritiesComplaint(SSL_CTX* context) {
+  STACK_OF(X509)* const all = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(context));
+  std::string complaint;
+  for (int i = 0; i < sk_X509_num(all) && (i == 0 || !complaint.empty()); ++i) {
+    complaint = Complaint(sk_X509_value(all, i));
+  }
+  sk_X509_pop_free(all, X509_free);
+  return complaint;
+}
+
 }  // namespace
+
+absl::Status CheckReplacement(const TlsContext& current, const TlsContext& next) {
+  const struct {
+    const char* what;
+    SSL_CTX* (TlsContextImpl::*side)() const;
+    std::string (*complaint)(SSL_CTX*);
+  } checks[] = {
+      {"the certificate in tls-cert-file", &TlsContextImpl::server, OwnComplaint},
+      {"the certificate in tls-client-cert-file", &TlsContextImpl::client, OwnComplaint},
+      {"an intermediate certificate in tls-cert-file", &TlsContextImpl::server, ChainComplaint},
+      {"an intermediate certificate in tls-client-cert-file", &TlsContextImpl::client, ChainComplaint},
+      {"the authority in tls-ca-cert-file", &TlsContextImpl::server, AuthoritiesComplaint},
+  };
+  for (const auto& check : checks) {
+    const auto complaint = [&](const TlsContext& context) {
+      return check.complaint((static_cast<const TlsContextImpl&>(context).*check.side)());
+    };
+    if (const std::string why = complaint(next); !why.empty() && complaint(current).empty()) {
+      return absl::FailedPreconditionError(absl::StrCat(
+          check.what, " ", why, ", so it does not replace a valid one; check the file and the system clock"));
+    }
+  }
+  return absl::OkStatus();
+}
 
 CertificateExpiry FirstExpiry(const TlsContext& context) {
   const auto& loaded = static_cast<const TlsContextImpl&>(context);

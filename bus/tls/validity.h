@@ -1,11 +1,12 @@
-// Certificates that are not valid now. They are no reason to refuse a configuration (a clock may be wrong, a
-// certificate may be valid from tomorrow on), but whoever wonders why connections fail should find them in the log.
+// Certificates that are not valid now. A node starts with them and logs a warning, because its clock may be wrong. They
+// never replace valid ones.
 #ifndef SKEIN_BUS_TLS_VALIDITY_H_
 #define SKEIN_BUS_TLS_VALIDITY_H_
 
 #include <string>
 #include <vector>
 
+#include "absl/status/status.h"
 #include "bus/tls/tls.h"
 
 namespace skein::bus {
@@ -13,6 +14,10 @@ namespace skein::bus {
 // A sentence for each file that has, of its own certificate or of all authorities, none that is valid now; files that
 // cannot be read are TlsContext::Create's to refuse.
 std::vector<std::string> CertificatesOutOfTime(const TlsOptions& options);
+
+// FailedPrecondition if a certificate, a chain or all authorities of `next` are not valid now, and those of `current`
+// are.
+absl::Status CheckReplacement(const TlsContext& current, const TlsContext& next);
 
 struct CertificateExpiry {
   const char* directive;

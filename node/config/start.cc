@@ -9,6 +9,7 @@
 #include <cstring>
 
 #include "bus/runtime/seeds.h"
+#include "bus/tls/validity.h"
 #include "node/config/check.h"
 #include "node/config/saved_role.h"
 #include "node/config/text.h"
@@ -173,6 +174,13 @@ bus::TlsOptions TlsOptionsOf(const Config& config) {
 absl::StatusOr<bus::TlsContextPtr> TlsContextOf(const Config& config) {
   if (!TlsInUse(config)) return bus::TlsContextPtr();
   return bus::TlsContext::Create(TlsOptionsOf(config));
+}
+
+absl::StatusOr<bus::TlsContextPtr> NextTlsContext(const Config& config, const bus::TlsContextPtr& current) {
+  absl::StatusOr<bus::TlsContextPtr> next = TlsContextOf(config);
+  if (!next.ok() || *next == nullptr || current == nullptr) return next;
+  if (absl::Status status = bus::CheckReplacement(*current, **next); !status.ok()) return status;
+  return next;
 }
 
 absl::StatusOr<UnixSocketOptions> UnixSocketOptionsOf(const Config& config) {

@@ -257,7 +257,7 @@ absl::Status NodeImpl::ChangeConfig(const std::vector<std::pair<std::string, std
     return pair.first.size() > 4 && SameName(std::string_view(pair.first).substr(0, 4), "tls-");
   });
   absl::StatusOr<bus::TlsContextPtr> made = tls_context();
-  if (of_tls != pairs.end()) made = TlsContextOf(*next);
+  if (of_tls != pairs.end()) made = NextTlsContext(*next, *made);
   if (!made.ok()) return SetFailed(of_tls->first, TextOf(made.status()));
   // The last step that can fail.
   if (absl::Status status = Rebind(*before, *next, *made); !status.ok()) return status;
@@ -305,7 +305,7 @@ absl::Status NodeImpl::Rebind(const Config& before, const Config& next, const bu
 absl::Status NodeImpl::ReloadCertificates() {
   const std::lock_guard<std::mutex> one_at_a_time(config_change_);
   const ConfigPtr now = config();
-  const absl::StatusOr<bus::TlsContextPtr> made = TlsContextOf(*now);
+  const absl::StatusOr<bus::TlsContextPtr> made = NextTlsContext(*now, tls_context());
   if (!made.ok()) return made.status();
   for (const std::string& warning : bus::CertificatesOutOfTime(TlsOptionsOf(*now))) LOG(WARNING) << warning;
   if (bus() != nullptr && now->tls_cluster) bus()->SetTls(*made);
@@ -366,7 +366,7 @@ void NodeImpl::SwitchLog(const std::vector<std::pair<std::string, std::string>>&
   }
   // ChangeConfig reads these files only after the switch.
   absl::Status files;
-  if (Names(pairs, "tls-")) files = TlsContextOf(*changed).status();
+  if (Names(pairs, "tls-")) files = NextTlsContext(*changed, tls_context()).status();
   if (files.ok() && Names(pairs, "cluster-secret")) files = bus::LoadSecrets(BusOptionsOf(*changed)).status();
   if (!files.ok()) return done(absl::InvalidArgumentError(Cat("ERR CONFIG SET failed - ", TextOf(files))));
   const auto failed = [](std::string_view what, const absl::Status& status) {

@@ -199,3 +199,8 @@ def test_changed_certificates_are_reloaded(make_node, tmp_path):
         os.replace(site.path("renewed.key"), site.path("node.key"))
         await_that(lambda: subject() == "renewed", node.log_text)
         assert connected.call("PING") == b"PONG"
+        site.issue("expired", days=0)
+        for suffix in ".key", ".crt":
+            os.replace(site.path("expired" + suffix), site.path("node" + suffix))
+        await_that(lambda: "does not replace a valid one" in node.log_text(), node.log_text)
+        assert subject() == "renewed"

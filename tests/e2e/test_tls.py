@@ -426,5 +426,7 @@ def test_an_expired_certificate_is_said_in_the_log(make_tls, site):
     assert says in checked.stdout
     good = make_tls()
     assert says not in good.log_text()
-    good.call("CONFIG", "SET", "tls-cert-file", pair["tls_cert_file"], "tls-key-file", pair["tls_key_file"])
-    assert says in good.log_text()
+    with pytest.raises(resp.Error, match="tls-cert-file expired on .* does not replace a valid one"):
+        good.call("CONFIG", "SET", "tls-cert-file", pair["tls_cert_file"], "tls-key-file", pair["tls_key_file"])
+    with resp.Client(good.tls_port, context=site.context()) as client:
+        assert client.call("PING") == b"PONG"
