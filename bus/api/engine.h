@@ -21,6 +21,7 @@
 
 #include "bus/api/command.h"
 #include "bus/api/copy_report.h"
+#include "bus/api/disk_report.h"
 #include "bus/api/event_kind.h"
 #include "bus/api/topology.h"
 
@@ -36,7 +37,7 @@ class RecordPool;
 // Engine-dialled links are odd, inbound links even; each side counts up and never reuses an id.
 using LinkId = uint64_t;
 
-// `mono_ms` orders and measures (CLOCK_MONOTONIC); `unix_ms` is only shown to people and compared with nothing.
+// `mono_ms` orders and measures (CLOCK_MONOTONIC); `unix_ms` is only shown to people and decides nothing.
 struct Now {
   int64_t mono_ms;
   int64_t unix_ms;
@@ -127,6 +128,7 @@ struct DataPlaneEvent {
   bool frozen = false;
   bool loading = false;  // this node answers no reads, as its data is not whole: others are told
   CopyReport copies = {};
+  DiskReport disk = {};
 };
 // The data plane has carried out Promote(epoch): every shard has opened its reign and can take writes.
 struct PromotedEvent {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <string_view>
 
 #include "absl/strings/ascii.h"
@@ -97,6 +98,17 @@ bool Cluster::IsElectable(NodeIndex replica) const {
   if (configuration == nullptr) return IsSynced(replica);
   if (account(replica) != nullptr && account(replica)->why_not_candidate() == reasons::kNotACopy) return false;
   return IsSynced(replica) && std::ranges::count(configuration->members, replica) != 0;
+}
+
+bool Cluster::HasBadDisk(NodeIndex node) const {
+  return answer(node) != nullptr && (answer(node)->has_aof_error() || answer(node)->has_state_file_error());
+}
+
+std::optional<int64_t> Cluster::ClockOffsetMs(NodeIndex node) const {
+  constexpr int64_t kLimit = INT64_MAX / 4;  // differences must not overflow
+  if (node == 0) return 0;
+  if (answer(node) == nullptr || !answer(node)->has_clock_offset_ms()) return std::nullopt;
+  return std::clamp<int64_t>(answer(node)->clock_offset_ms(), -kLimit, kLimit);
 }
 
 std::string Cluster::Setting(NodeIndex node, const std::string& name) const {

@@ -2,6 +2,8 @@
 #ifndef SKEIN_BUS_DIAGNOSIS_DIAGNOSIS_CHECKS_H_
 #define SKEIN_BUS_DIAGNOSIS_DIAGNOSIS_CHECKS_H_
 
+#include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
@@ -14,6 +16,9 @@ namespace skein::bus::diagnosis {
 using Nodes = std::vector<NodeIndex>;
 using Findings = std::vector<Finding>;
 using enum Finding::Severity;
+
+// Wall clocks that differ by this much are reported.
+inline constexpr int64_t kClockSkewMs = 1000;
 
 template <typename Predicate>
 Nodes Where(Nodes nodes, Predicate keep) {
@@ -65,6 +70,10 @@ class Cluster {
   bool IsSynced(NodeIndex replica) const;
   // Also in sync, if its shard is governed.
   bool IsElectable(NodeIndex replica) const;
+  // Whether its AOF or nodes.conf fails or hangs, so that it can neither be promoted nor be relied on to vote.
+  bool HasBadDisk(NodeIndex node) const;
+  // How far its wall clock is known to be ahead of this node's. Nothing if it has not reported its time.
+  std::optional<int64_t> ClockOffsetMs(NodeIndex node) const;
   // One of kSharedSettings; empty if the node has not reported it.
   std::string Setting(NodeIndex node, const std::string& name) const;
 

@@ -1,6 +1,8 @@
-// What the members report about themselves: settings, certificates, limits and versions.
+// What the members report about themselves: settings, disks, clocks, certificates, limits and versions.
 #include <algorithm>
+#include <cstdlib>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -133,6 +135,29 @@ void CheckDisk(const Cluster& cluster, NodeIndex node, Findings* out) {
        std::move(commands), "Nothing.", "ops/runbooks/disk-full.md"});
 }
 
+// No clock is known to be right, so the median stands for the true time.
+void CheckClocks(const Cluster& cluster, Findings* out) {
+  std::vector<std::pair<int64_t, NodeIndex>> clocks;
+  for (const NodeIndex node : cluster.members()) {
+    if (const std::optional<int64_t> offset = cluster.ClockOffsetMs(node)) clocks.emplace_back(*offset, node);
+  }
+  if (clocks.empty()) return;
+  std::ranges::sort(clocks);
+  const auto [median, reference] = clocks[(clocks.size() - 1) / 2];
+  for (const auto& [offset, node] : clocks) {
+    const int64_t skew = offset - median;
+    if (std::abs(skew) < kClockSkewMs) continue;
+    out->push_back({kRisk,
+                    "clock-skew",
+                    absl::StrCat("The clock of ", cluster.Name(node), " is ", (std::abs(skew) + 500) / 1000, " s ",
+                                 skew > 0 ? "ahead of" : "behind", " that of ", cluster.Name(reference),
+                                 ", so a failover or slot migration changes when keys and locks expire"),
+                    "Synchronize the clocks, for example with NTP. Compare server_time_usec with the true time.",
+                    {cluster.Command(node, "INFO server")},
+                    "Setting a primary's clock forward makes its keys expire that much sooner."});
+  }
+}
+
 void CheckReplicaAuth(const Cluster& cluster, NodeIndex replica, Findings* out) {
   const proto::NodeStatus& status = *cluster.account(replica);
   const NodeIndex primary = cluster[replica].primary_index;
@@ -195,6 +220,7 @@ void CheckStatus(const Cluster& cluster, NodeIndex node, Findings* out) {
 void CheckNodes(const Cluster& cluster, int64_t unix_ms, Findings* out) {
   for (const SharedSetting& shared : kSharedSettings) CheckSetting(cluster, shared, out);
   CheckDatabases(cluster, out);
+  CheckClocks(cluster, out);
   for (const NodeIndex node : cluster.members()) {
     if (cluster.answer(node) != nullptr) CheckDisk(cluster, node, out);
     if (cluster.IsUp(node)) CheckLastCopy(cluster, node, out);

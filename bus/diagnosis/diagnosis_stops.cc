@@ -1,6 +1,8 @@
 #include "bus/diagnosis/diagnosis_stops.h"
 
 #include <algorithm>
+#include <cstdlib>
+#include <optional>
 #include <span>
 #include <string>
 #include <utility>
@@ -20,7 +22,7 @@ uint32_t NumericSetting(const Cluster& cluster, NodeIndex node, const std::strin
 }
 
 bool IsUsableReplica(const Cluster& cluster, NodeIndex replica) {
-  if (!cluster.IsUp(replica) || !cluster.IsElectable(replica)) return false;
+  if (!cluster.IsUp(replica) || !cluster.IsElectable(replica) || cluster.HasBadDisk(replica)) return false;
   if (cluster.Configuration(replica) != nullptr || cluster.account(replica) == nullptr) return true;
   const uint64_t max_age_ms = uint64_t{NumericSetting(cluster, replica, "cluster-node-timeout")} *
                               NumericSetting(cluster, replica, "cluster-replica-validity-factor");
@@ -60,6 +62,18 @@ std::string PresentOutage(const Cluster& cluster) {
   return "";
 }
 
+std::string BadDisksAmong(const Cluster& cluster, const Nodes& nodes) {
+  const Nodes bad = Where(nodes, [&](NodeIndex node) { return cluster.HasBadDisk(node); });
+  return bad.empty() ? "" : absl::StrCat(" (", cluster.Names(bad), " cannot write to disk)");
+}
+
+bool HasReplicaWithOtherTime(const Cluster& cluster, NodeIndex primary) {
+  const std::optional<int64_t> own = cluster.ClockOffsetMs(primary);
+  return own.has_value() && std::ranges::any_of(cluster.replicas(primary), [&](NodeIndex replica) {
+           return std::abs(cluster.ClockOffsetMs(replica).value_or(*own) - *own) >= kClockSkewMs;
+         });
+}
+
 void AddWarnings(const Cluster& cluster, const std::vector<ShardForecast>& shards, StopVerdict* verdict) {
   const auto warn = [&](const char* code, const char* text, const auto& applies) {
     Nodes owners;
@@ -72,6 +86,8 @@ void AddWarnings(const Cluster& cluster, const std::vector<ShardForecast>& shard
   };
   warn("asynchronous-failover", " would fail over, which can lose recent writes unless the primary shuts down cleanly",
        [&](const ShardForecast& shard) { return shard.fails_over && cluster.Configuration(shard.owner) == nullptr; });
+  warn("clock-skew", " may fail over to a node with a different clock, which changes when keys and locks expire",
+       [&](const ShardForecast& shard) { return shard.fails_over && HasReplicaWithOtherTime(cluster, shard.owner); });
   warn("one-copy", " would have only one copy", [](const ShardForecast& shard) { return shard.copies == 1; });
   warn("no-majority", " would have no majority of voters, and stop if a copy fails or restarts",
        [](const ShardForecast& shard) { return !shard.has_majority(); });
@@ -85,7 +101,8 @@ StopForecast::StopForecast(const Cluster& cluster) : cluster_(cluster), running_
     const bool owners_vote = cluster.Configuration(owner) == nullptr && voters == cluster.owners();
     Shard shard{owner, voters.size(), owners_vote, owners_vote ? Nodes() : cluster.Voting(owner), {}};
     Nodes copies = Where(cluster.replicas(owner), [&](NodeIndex node) { return IsUsableReplica(cluster, node); });
-    if (cluster.IsUp(owner) && !HasLostCopy(cluster, owner)) copies.push_back(owner);
+    const bool log_fails = cluster.answer(owner) != nullptr && cluster.answer(owner)->has_aof_error();
+    if (cluster.IsUp(owner) && !HasLostCopy(cluster, owner) && !log_fails) copies.push_back(owner);
     for (const NodeIndex node : copies) {
       const bool enforced = cluster.Setting(node, "min-replicas-max-lag") != "0";
       shard.copies.push_back({node, enforced ? NumericSetting(cluster, node, "min-replicas-to-write") : 0});
@@ -98,9 +115,14 @@ std::vector<ShardForecast> StopForecast::Without(const Nodes& nodes) const {
   std::vector<bool> stopped(cluster_.topology().nodes.size());
   for (const NodeIndex node : nodes) stopped[node] = true;
   const auto count_left = [&](const Nodes& voters) {
-    return static_cast<size_t>(std::ranges::count_if(voters, [&](NodeIndex node) { return !stopped[node]; }));
+    Votes votes;
+    for (const NodeIndex node : voters) {
+      votes.running += !stopped[node];
+      votes.durable += !stopped[node] && !cluster_.HasBadDisk(node);
+    }
+    return votes;
   };
-  const size_t owners_left = count_left(running_owners_);
+  const Votes owners_left = count_left(running_owners_);
   std::vector<ShardForecast> result;
   result.reserve(shards_.size());
   for (const Shard& shard : shards_) {
@@ -109,9 +131,9 @@ std::vector<ShardForecast> StopForecast::Without(const Nodes& nodes) const {
   return result;
 }
 
-ShardForecast StopForecast::Predict(const Shard& shard, const std::vector<bool>& stopped, size_t votes) const {
+ShardForecast StopForecast::Predict(const Shard& shard, const std::vector<bool>& stopped, Votes votes) const {
   using enum ShardForecast::Outage;
-  ShardForecast result{.owner = shard.owner, .voters = shard.voters, .votes = votes};
+  ShardForecast result{.owner = shard.owner, .voters = shard.voters};
   result.fails_over = stopped[shard.owner] || std::ranges::count(shard.copies, shard.owner, &Copy::node) == 0;
   bool has_primary = false;
   for (const Copy& copy : shard.copies) {
@@ -123,6 +145,7 @@ ShardForecast StopForecast::Predict(const Shard& shard, const std::vector<bool>&
   }
   // A lease needs a majority all the time, and a configuration only to change.
   const ShardConfiguration* const configuration = cluster_.Configuration(shard.owner);
+  result.votes = configuration == nullptr && !result.fails_over ? votes.running : votes.durable;
   const bool needs_majority =
       configuration == nullptr || result.fails_over || result.copies < configuration->members.size();
   if (result.copies == 0) {
@@ -142,10 +165,10 @@ StopVerdict::Remark StopForecast::Explain(const ShardForecast& shard) const {
   const std::string subject = absl::StrCat("The shard of ", cluster_.Name(shard.owner), " would have ");
   switch (shard.outage) {
     case kNoCopy:
-      return {"no-copy", subject + "no synchronized copy"};
+      return {"no-copy", subject + "no synchronized copy" + BadDisksAmong(cluster_, cluster_.ShardNodes(shard.owner))};
     case kNoMajority:
-      return {"no-majority",
-              absl::StrCat(subject, shard.votes, " of ", shard.voters, " votes, and needs ", shard.voters / 2 + 1)};
+      return {"no-majority", absl::StrCat(subject, shard.votes, " of ", shard.voters, " votes, and needs ",
+                                          shard.voters / 2 + 1, BadDisksAmong(cluster_, cluster_.Voters(shard.owner)))};
     case kFailoverDisabled:
       return {"failover-disabled", subject + "only replicas with cluster-replica-no-failover"};
     case kTooFewReplicas:

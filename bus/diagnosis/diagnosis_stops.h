@@ -52,7 +52,12 @@ class StopForecast {
     std::vector<Copy> copies;  // running and usable
   };
 
-  ShardForecast Predict(const Shard& shard, const std::vector<bool>& stopped, size_t votes) const;
+  struct Votes {
+    size_t running = 0;  // enough to confirm a lease
+    size_t durable = 0;  // an election or a new configuration needs votes that are saved
+  };
+
+  ShardForecast Predict(const Shard& shard, const std::vector<bool>& stopped, Votes votes) const;
 
   const Cluster& cluster_;
   const Nodes running_owners_;

@@ -2,23 +2,24 @@
 #include "bus/elections/failover.h"
 
 #include <algorithm>
+#include <string>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "bus/api/disk_report.h"
 #include "bus/copies/log_version.h"
 #include "bus/state/limits.h"
 
 namespace skein::bus {
-namespace {
-constexpr int64_t kHandOverMs = 5000;
-}  // namespace
 
-ManualFailover::ManualFailover(const NodeTable* table, const Electorate* electorate, VotingRight* right, OwnState* own,
-                               const DataState* data, const Promotion* promotion, Candidacy* candidacy,
-                               OwnElectorate* own_electorate, EngineStats* stats, Random* random, Clock clock,
-                               Outbox* out)
+ManualFailover::ManualFailover(const NodeTable* table, const Electorate* electorate, VotingRight* right,
+                               const Lease* lease, OwnState* own, const DataState* data, const Promotion* promotion,
+                               Candidacy* candidacy, OwnElectorate* own_electorate, EngineStats* stats, Random* random,
+                               Clock clock, Outbox* out)
     : table_(table),
       electorate_(electorate),
       right_(right),
+      lease_(lease),
       own_(own),
       data_(data),
       promotion_(promotion),
@@ -29,6 +30,30 @@ ManualFailover::ManualFailover(const NodeTable* table, const Electorate* elector
       clock_(clock),
       out_(out) {}
 
+std::string ManualFailover::WhyRefused(FailoverKind kind, const Node& primary) const {
+  if (kind == FailoverKind::kTakeover) return "";
+  if (table_->self()->has_disk_fault(kPreventsPromotion)) return kReplicaDiskFails;
+  if (kind == FailoverKind::kForce) {
+    if (!primary.owner() && !primary.record().imports()) return "ERR The primary has no slots to take over";
+    if (HasMajorityWithout(primary)) return "";
+    return absl::StrCat(
+        "ERR FORCE needs a majority of voters without the primary (reachable: ", electorate_->ReachableVoters(primary),
+        ", needed: ", electorate_->Quorum(&primary),
+        "). If the primary is running, use CLUSTER FAILOVER; if it is stopped, use CLUSTER FAILOVER TAKEOVER "
+        "on the replica that CLUSTER DOCTOR names");
+  }
+  if (primary.fail || primary.link() == 0) return "ERR Master is down or failed, please use CLUSTER FAILOVER FORCE";
+  if (!SuccessorCanWrite(primary, /*yields=*/true)) {
+    return "ERR too few primaries are reachable to confirm another one: wait until they are back, or the slots of "
+           "this primary could not be written";
+  }
+  if (primary.has_disk_fault(kStateFileFails) && !HasMajorityWithout(primary)) {
+    return "ERR The primary cannot write nodes.conf, and there is no majority without its vote. Repair its disk, or "
+           "stop it and use CLUSTER FAILOVER TAKEOVER";
+  }
+  return "";
+}
+
 void ManualFailover::On(uint64_t request, const FailoverCommand& c) {
   if (own_->record.primary_id().empty())
     return out_->Fail(request, "ERR You should send CLUSTER FAILOVER to a replica");
@@ -38,24 +63,7 @@ void ManualFailover::On(uint64_t request, const FailoverCommand& c) {
   if (lost_data && (by_hand_.until_ms != 0 || candidacy_->open())) return out_->Reply(request);
   if (lost_data && own_->record.no_failover()) return out_->Fail(request, "ERR cluster-replica-no-failover is set");
   const bool agreed = c.kind == FailoverKind::kAgreed || lost_data;
-  if (agreed && (primary->fail || primary->link() == 0)) {
-    return out_->Fail(request, "ERR Master is down or failed, please use CLUSTER FAILOVER FORCE");
-  }
-  if (c.kind == FailoverKind::kForce && electorate_->ReachableVoters(*primary) < electorate_->Quorum(primary)) {
-    return out_->Fail(
-        request,
-        absl::StrCat(
-            "ERR FORCE needs a majority of voters without the primary (reachable: ",
-            electorate_->ReachableVoters(*primary), ", needed: ", electorate_->Quorum(primary),
-            "). If the primary is running, use CLUSTER FAILOVER; if it is stopped, use CLUSTER FAILOVER TAKEOVER "
-            "on the replica that CLUSTER DOCTOR names"));
-  }
-  if (agreed && !SuccessorCanWrite(*primary, /*yields=*/true)) {
-    return out_->Fail(
-        request,
-        "ERR too few primaries are reachable to confirm another one: wait until they are back, or the slots of "
-        "this primary could not be written");
-  }
+  if (std::string why = WhyRefused(c.kind, *primary); !why.empty()) return out_->Fail(request, std::move(why));
   if (promotion_->pending()) return out_->Reply(request);  // on its way already
   candidacy_->Cancel();
   by_hand_ = ByHand();
@@ -95,6 +103,20 @@ bool ManualFailover::SuccessorCanWrite(const Node& primary, bool yields) const {
   return electorate_->Voters(&primary) <= kFewOwners || others >= electorate_->Quorum(&primary);
 }
 
+bool ManualFailover::HasMajorityWithout(const Node& primary) const {
+  return electorate_->ReachableVoters(primary) >= electorate_->Quorum(&primary);
+}
+
+bool ManualFailover::Offer(const Node& replica) {
+  const Node& self = *table_->self();
+  if (freezing() || handing_over() || promotion_->pending() || !SuccessorCanWrite(self, right_->established()) ||
+      (self.has_disk_fault(kStateFileFails) && !HasMajorityWithout(self))) {
+    return false;
+  }
+  SendHandOver(replica, proto::HAND_OVER_STAND, 0);
+  return true;
+}
+
 void ManualFailover::AskToFreeze(Node* primary) {
   by_hand_ = ByHand();
   by_hand_.primary = primary->id();
@@ -110,6 +132,7 @@ void ManualFailover::SendHandOver(const Node& to, proto::HandOverStep step, uint
   m->mutable_hand_over()->set_token(token);
   if (step == proto::HAND_OVER_FROZEN) {
     for (uint64_t p : data_->positions) m->mutable_hand_over()->add_positions(p);
+    m->mutable_hand_over()->set_abstains(freeze_.abstains);
   }
   out_->SendTo(to, std::move(m));
 }
@@ -123,6 +146,7 @@ void ManualFailover::On(uint64_t request, const HandOverCommand& c) {
   for (const auto& node : table_->all()) {
     if (node->record().primary_id != table_->self()->id() || node->fail || node->pfail || node->link() == 0) continue;
     if (node->record().no_failover || (!c.successor.empty() && NodeId::FromHex(c.successor) != node->id())) continue;
+    if (node->has_disk_fault(kPreventsPromotion)) continue;
     if (best == nullptr || node->offset > best->offset) best = node.get();
   }
   if (best == nullptr) return out_->Fail(request, "ERR no replica can take over");
@@ -142,6 +166,7 @@ void ManualFailover::OnMessage(Node* from, const proto::HandOver& m) {
   switch (m.step()) {
     case proto::HAND_OVER_STAND:
       if (from != primary || promotion_->pending() || by_hand_.until_ms != 0) break;
+      if (table_->self()->has_disk_fault(kPreventsPromotion)) break;
       candidacy_->Cancel();
       return AskToFreeze(primary);
     case proto::HAND_OVER_FREEZE:
@@ -150,6 +175,7 @@ void ManualFailover::OnMessage(Node* from, const proto::HandOver& m) {
       if (from != primary || by_hand_.until_ms == 0 || m.token() != by_hand_.token) break;
       by_hand_.frozen = true;
       by_hand_.target.assign(m.positions().begin(), m.positions().end());
+      if (m.abstains() && !std::exchange(by_hand_.primary_abstains, true)) candidacy_->Cancel();
       return;
     case proto::HAND_OVER_REFUSED:
       if (from != primary || by_hand_.until_ms == 0 || m.token() != by_hand_.token) break;
@@ -175,7 +201,7 @@ void ManualFailover::FreezeFor(Node* replica, uint64_t token) {
   freeze_.replica = replica->id();
   freeze_.token = token;
   if (again) {
-    if (freeze_.frozen) SendHandOver(*replica, proto::HAND_OVER_FROZEN, token);
+    if (freeze_.frozen) SendFrozen(*replica);
     return;
   }
   freeze_.until_ms = clock_.now() + kHandOverMs;
@@ -187,9 +213,29 @@ void ManualFailover::FreezeFor(Node* replica, uint64_t token) {
 void ManualFailover::OnFrozen() {
   if (freeze_.until_ms == 0 || freeze_.frozen || clock_.now() >= freeze_.until_ms) return;
   freeze_.frozen = true;
-  if (Node* replica = table_->Find(freeze_.replica); replica != nullptr) {
-    SendHandOver(*replica, proto::HAND_OVER_FROZEN, freeze_.token);
+  if (const Node* replica = table_->Find(freeze_.replica); replica != nullptr) SendFrozen(*replica);
+}
+
+// A replica that does not report its disk runs a release that would wait for the vote anyway.
+bool ManualFailover::MustAbstain(const Node& replica) const {
+  const Node& self = *table_->self();
+  return self.has_disk_fault(kStateFileFails) && replica.disk_faults.has_value() && HasMajorityWithout(self);
+}
+
+void ManualFailover::SendFrozen(const Node& replica) {
+  if (freeze_.abstains || MustAbstain(replica)) {
+    freeze_.abstains = true;
+    freeze_.until_ms = clock_.now() + kHandOverMs;  // the replica's attempt began earlier, so it ends earlier
+    out_->Add(FreezeWritesEffect{freeze_.until_ms + lease_->duration_ms()});
   }
+  SendHandOver(replica, proto::HAND_OVER_FROZEN, freeze_.token);
+}
+
+// No vote binds a primary that has abstained. It must not write under a lease from before the end of the attempt,
+// because the replica may have won without its knowledge.
+bool ManualFailover::FreezeIsOver() const {
+  if (clock_.now() < freeze_.until_ms) return false;
+  return !freeze_.abstains || std::max(clock_.now(), lease_->until_ms()) >= freeze_.until_ms + lease_->duration_ms();
 }
 
 bool ManualFailover::HasAllWrites() const {
@@ -216,14 +262,23 @@ void ManualFailover::Tend() {
       out_->Note(EventKind::kRole, "manual failover aborted: the primary no longer has slots");
       by_hand_ = ByHand();
       candidacy_->Cancel();
-    } else if (HasAllWrites() && !candidacy_->active()) {
-      candidacy_->StandByHand(*primary, /*agreed=*/true);
+    } else if (by_hand_.primary_abstains && primary->link() == 0) {
+      // A restart would end its freeze.
+      out_->Note(EventKind::kRole, "manual failover aborted: the link to the primary is down");
+      by_hand_ = ByHand();
+      candidacy_->Cancel();
+    } else if (HasAllWrites() && !candidacy_->active() && !table_->self()->has_disk_fault(kPreventsPromotion)) {
+      candidacy_->StandByHand(*primary, /*agreed=*/!by_hand_.primary_abstains);
     }
+  }
+  if (frozen()) {
+    const Node* const replica = table_->Find(freeze_.replica);
+    if (replica != nullptr && clock_.now() < freeze_.until_ms && MustAbstain(*replica)) SendFrozen(*replica);
   }
   // The freeze of imported slots lasts until the new role is durable.
   bool primary =
       (own_->record.primary_id().empty() && own_->claims.any()) || !table_->self()->record().importing.empty();
-  if (freeze_.until_ms != 0 && (!primary || clock_.now() >= freeze_.until_ms)) {
+  if (freeze_.until_ms != 0 && (!primary || FreezeIsOver())) {
     // Without slots there is nothing to be frozen; and it must not outlive a way back.
     out_->Add(FreezeWritesEffect{0});
     if (primary) out_->Note(EventKind::kRole, "writes resumed: no replica took over in time");

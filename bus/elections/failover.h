@@ -1,14 +1,17 @@
 // Manual failover, on both sides. The replica asks its primary to freeze its writes, waits until it has all of them,
-// and stands for an election that voters grant though the primary lives.
+// and stands for an election that voters grant though the primary lives. A primary that cannot save its vote
+// abstains, and the election is then forced.
 #ifndef SKEIN_BUS_ELECTIONS_FAILOVER_H_
 #define SKEIN_BUS_ELECTIONS_FAILOVER_H_
 
 #include <cstdint>
+#include <string>
 #include <vector>
 
 #include "bus/api/engine.h"
 #include "bus/elections/candidacy.h"
 #include "bus/elections/own_electorate.h"
+#include "bus/ownership/lease.h"
 #include "bus/ownership/promotion.h"
 #include "bus/ownership/voting_right.h"
 #include "bus/state/clock.h"
@@ -24,15 +27,20 @@ namespace skein::bus {
 
 class ManualFailover {
  public:
+  // The time limit of one attempt.
+  static constexpr int64_t kHandOverMs = 5000;
+
   // All of them must outlive this.
-  ManualFailover(const NodeTable* table, const Electorate* electorate, VotingRight* right, OwnState* own,
-                 const DataState* data, const Promotion* promotion, Candidacy* candidacy, OwnElectorate* own_electorate,
-                 EngineStats* stats, Random* random, Clock clock, Outbox* out);
+  ManualFailover(const NodeTable* table, const Electorate* electorate, VotingRight* right, const Lease* lease,
+                 OwnState* own, const DataState* data, const Promotion* promotion, Candidacy* candidacy,
+                 OwnElectorate* own_electorate, EngineStats* stats, Random* random, Clock clock, Outbox* out);
 
   // Each request gets one reply, possibly in a later step.
   void On(uint64_t request, const FailoverCommand& c);
   void On(uint64_t request, const HandOverCommand& c);
   void On(uint64_t request, const RequestFailoverCommand& c);
+  // Asks a replica to take over from this node. False: no failover could succeed now.
+  bool Offer(const Node& replica);
   void OnMessage(Node* from, const proto::HandOver& message);
   // The data plane has frozen writes.
   void OnFrozen();
@@ -45,10 +53,10 @@ class ManualFailover {
 
   // As a replica: it has begun a failover.
   bool requested() const { return by_hand_.until_ms != 0; }
-  // As a primary: it has asked the data plane to freeze writes, and that has been done.
+  // As a primary: it has asked the data plane to freeze writes, and that has been done so that it can vote.
   bool freezing() const { return freeze_.until_ms != 0; }
-  bool frozen() const { return freeze_.frozen; }
-  bool FrozenFor(const NodeId& replica) const { return freeze_.frozen && freeze_.replica == replica; }
+  bool frozen() const { return freeze_.frozen && !freeze_.abstains; }
+  bool FrozenFor(const NodeId& replica) const { return frozen() && freeze_.replica == replica; }
   // A HandOverCommand waits for its reply.
   bool handing_over() const { return hand_over_.request != 0; }
 
@@ -61,6 +69,7 @@ class ManualFailover {
     bool frozen = false;   // the primary's writes, at `target`
     std::vector<uint64_t> target;
     bool primary_lost_data = false;  // so `target` is not waited for
+    bool primary_abstains = false;
   };
   // The same, seen by the primary.
   struct Freeze {
@@ -68,6 +77,7 @@ class ManualFailover {
     uint64_t token = 0;
     int64_t until_ms = 0;  // 0: none
     bool frozen = false;   // the data plane has done it
+    bool abstains = false;
   };
   struct HandOver {
     uint64_t request = 0;  // 0: none
@@ -76,15 +86,21 @@ class ManualFailover {
     bool settled = false;  // it has our voting right
   };
 
+  std::string WhyRefused(FailoverKind kind, const Node& primary) const;
   void AskToFreeze(Node* primary);
+  bool HasMajorityWithout(const Node& primary) const;
   bool SuccessorCanWrite(const Node& primary, bool yields) const;
   void FreezeFor(Node* replica, uint64_t token);
+  bool MustAbstain(const Node& replica) const;
+  void SendFrozen(const Node& replica);
+  bool FreezeIsOver() const;
   void SendHandOver(const Node& to, proto::HandOverStep step, uint64_t token);
   bool HasAllWrites() const;
 
   const NodeTable* table_;
   const Electorate* electorate_;
   VotingRight* right_;
+  const Lease* lease_;
   OwnState* own_;
   const DataState* data_;
   const Promotion* promotion_;

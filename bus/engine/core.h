@@ -8,6 +8,7 @@
 #include "bus/api/engine.h"
 #include "bus/elections/candidacy.h"
 #include "bus/elections/confirmation.h"
+#include "bus/elections/disk_failover.h"
 #include "bus/elections/elections.h"
 #include "bus/elections/failover.h"
 #include "bus/elections/own_electorate.h"
@@ -157,8 +158,9 @@ class EngineCore final : public Engine, private GossipHost, private OwnershipHos
                                 &promotion_, &rules_,      &commit_, &records_, clock_,  &out_};
   Candidacy candidacy_{&table_,     &electorate_, &promises_, &lease_,   &own_,   &slots_,  &data_, &dirty_, &epochs_,
                        &promotion_, &rules_,      &records_,  &options_, &stats_, &random_, clock_, &out_};
-  ManualFailover failover_{&table_,     &electorate_,     &right_, &own_,    &data_, &promotion_,
+  ManualFailover failover_{&table_,     &electorate_,     &right_, &lease_, &own_,    &data_, &promotion_,
                            &candidacy_, &own_electorate_, &stats_, &random_, clock_, &out_};
+  DiskFailover disk_failover_{{base_, own_, data_, disk_, quorum_.groups(), records_, failover_}};
   Voter voter_{&table_, &electorate_, &promises_, &own_,    &slots_,   &data_,  &disk_, &dirty_, &epochs_,
                &rules_, &candidacy_,  &failover_, &commit_, &records_, &stats_, clock_, &out_};
   SlotTransfers transfers_{&table_,     &lease_, &own_,      &slots_,  &disk_,           &status_,    &dirty_, &epochs_,

@@ -104,6 +104,7 @@ void EngineCore::Step(const Event& event, Now now, Effects* effects) {
       if (e->table_.self()->loading != v.loading) e->dirty_.urgent = e->dirty_.publish = true;
       e->table_.self()->loading = v.loading;
       if (v.frozen && !e->promotion_.TakeFrozen()) e->failover_.OnFrozen();
+      e->disk_failover_.OnDataPlane(v);
       e->quorum_.OnDataPlane(v);
     }
   };
@@ -133,6 +134,7 @@ void EngineCore::OnTick() {
   failures_.SendFailed(true);
   heartbeats_.PingRound();
   confirmer_.LeaseRound();
+  disk_failover_.OnTick();
   records_.RelayNews();
   scaling_.Tend();
   formation_.Tend();
@@ -147,6 +149,7 @@ void EngineCore::OnTick() {
 
 // What follows from a step, in the order in which one causes the next.
 void EngineCore::Finish() {
+  disk_failover_.UpdateFaults();
   if (failures_.TakeChange()) dirty_.publish = dirty_.check_state = true;
   if (!heartbeat_only_) protocol_.Tend(Phase::kBeforeOwners);
   for (int i = 0; dirty_.owners && i < 4; ++i) {
@@ -192,7 +195,8 @@ int64_t EngineCore::CalmUntil() const {
                     records_.news() != 0 || !persistence_.Calm() || builder_.pending() || !slots_.overrides.empty() ||
                     !own_.closings.empty() || formation_.spreading() || places_.waiting() || inquiries_.size() != 0 ||
                     ownership_.held() != 0 || promotion_.pending() || migration_.any_orphans() || dirty_.owners ||
-                    set_slot_replies_.size() != 0 || own_.stand_down || !status_.ok || !protocol_.Calm();
+                    set_slot_replies_.size() != 0 || own_.stand_down || !status_.ok || !protocol_.Calm() ||
+                    !disk_failover_.Calm();
   if (busy) return 0;
   // Pings are sent so often that nothing else need be earlier: members that are due, and with many voters the lease.
   if (!table_.self()->serves_keys() || electorate_.Many()) return heartbeats_.next_ping_ms();
@@ -273,8 +277,8 @@ void EngineCore::OnLeaveCluster() {
 }
 
 uint64_t EngineCore::StalledMs() const {
-  return data_.stalled_since_ms < 0 ? quorum_.StalledMs()
-                                    : static_cast<uint64_t>(std::max<int64_t>(1, now() - data_.stalled_since_ms));
+  const uint64_t data_plane = disk_failover_.StalledMs();
+  return data_plane != 0 ? data_plane : quorum_.StalledMs();
 }
 
 void EngineCore::FillOwnStatus(proto::View* view) const {

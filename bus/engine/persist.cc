@@ -11,6 +11,7 @@
 namespace skein::bus {
 namespace {
 constexpr int64_t kGatherMembersMs = 1000;
+constexpr int64_t kStateFileHangMs = 5000;
 }  // namespace
 
 void Persistence::NewIdentity() {
@@ -165,6 +166,10 @@ void Persistence::RefreshSelf() {
 }
 
 void Persistence::OnTick() {
+  if (disk_.error.empty() && !persists_.empty() && now() - persists_.front().started_ms > kStateFileHangMs) {
+    disk_.error = absl::StrCat("a write has been running for more than ", kStateFileHangMs / 1000, " s");
+    dirty_.publish = true;
+  }
   if (disk_.retry_ms != 0 && now() >= disk_.retry_ms) {
     disk_.retry_ms = 0;
     own_.dirty = true;
@@ -244,7 +249,7 @@ void Persistence::PersistNow() {
   uint64_t id = next_persist_++;
   quorum_.Save(id, state.get());
   persists_.push_back({id, std::move(own), std::move(own_.waiting), voter_.TakeUnsent(), candidacy_.TakeEpochToSave(),
-                       promotion_.epoch(), epochs_.current(), disk_.ownership, right_.heir()});
+                       promotion_.epoch(), epochs_.current(), disk_.ownership, right_.heir(), now()});
   own_.waiting.clear();
   disk_.writing_ownership = disk_.ownership;
   last_persist_ms_ = now();

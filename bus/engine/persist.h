@@ -99,6 +99,7 @@ class Persistence : private PersistenceParts {
     uint64_t epoch;                                  // the current one
     uint64_t ownership;                              // see DiskState
     NodeId heir;                                     // see VotingRight
+    int64_t started_ms;
   };
 
   void PersistNow();

@@ -18,6 +18,11 @@ constexpr size_t kAges = 512, kAgesOfFewVoters = 2048;  // in a view
 constexpr size_t kSuspectsInView = 32;                  // sent
 constexpr int kMaxSuspectsInView = 1000;                // taken
 constexpr int64_t kSyncEveryMs = 100;
+
+void TakeDiskFaults(Node* from, const proto::Heartbeat& heartbeat) {
+  from->disk_faults.reset();
+  if (heartbeat.has_disk_faults()) from->disk_faults = static_cast<DiskFaults>(heartbeat.disk_faults());
+}
 }  // namespace
 
 void Heartbeats::ExcuseSilence() {
@@ -83,6 +88,7 @@ void Heartbeats::Ping(Node* node, Tell tell) {
   ping->set_seq(Asks(node));
   ping->set_stalled_ms(host_.StalledMs());
   ping->set_loading(self()->loading);
+  FillDiskFaults(*node, ping);
   if (tell != Tell::kNothing) FillView(ping->mutable_view(), tell);
   Send(node->out.id, std::move(m));
 }
@@ -152,6 +158,10 @@ void Heartbeats::FillAges(proto::View* view) {
   pulse_cursor_ = (pulse_cursor_ + count) % heard.size();
 }
 
+void Heartbeats::FillDiskFaults(const Node& to, proto::Heartbeat* heartbeat) const {
+  if (to.record().shard_id == self()->record().shard_id) heartbeat->set_disk_faults(self()->disk_faults.value_or(0));
+}
+
 void Heartbeats::TakeStall(Node* from, uint64_t ms) {
   if (ms >= static_cast<uint64_t>(timeout())) pace_.Stir(*from);
   from->stalled_ms = ms;
@@ -165,9 +175,11 @@ void Heartbeats::TakeLoading(Node* from, bool loading) {
 void Heartbeats::OnPing(Node* from, LinkId link, const proto::Heartbeat& ping) {
   TakeStall(from, ping.stalled_ms());
   TakeLoading(from, ping.loading());
+  TakeDiskFaults(from, ping);
   auto m = std::make_shared<proto::BusMessage>();
   proto::Heartbeat* pong = m->mutable_pong();
   confirmations_.Answer(from, link, ping.seq(), pong);
+  FillDiskFaults(*from, pong);
   if (ping.has_view()) FillView(pong->mutable_view(), ping.view().age_count() == 0 ? Tell::kDigest : Tell::kAll);
   confirmations_.AskBack(from, pong);
   Send(link, std::move(m));
@@ -177,11 +189,13 @@ void Heartbeats::OnPing(Node* from, LinkId link, const proto::Heartbeat& ping) {
 void Heartbeats::OnPong(Node* from, LinkId link, const proto::Heartbeat& pong) {
   TakeStall(from, pong.stalled_ms());
   TakeLoading(from, pong.loading());
+  TakeDiskFaults(from, pong);
   if (link == from->out.id) from->out.asked_ms = 0;
   if (pong.seq() == from->ping_seq && from->ping_sent_ms != 0) confirmations_.Answered(from, pong);
   if (pong.ask() != 0) {
     auto m = std::make_shared<proto::BusMessage>();
     confirmations_.Answer(from, link, pong.ask(), m->mutable_pong());
+    FillDiskFaults(*from, m->mutable_pong());
     Send(link, std::move(m));
   }
   if (pong.has_view()) OnView(from, pong.view(), false);

@@ -1,5 +1,7 @@
 #include "bus/gossip/inquiries.h"
 
+#include <algorithm>
+#include <cstdint>
 #include <memory>
 #include <utility>
 
@@ -10,6 +12,15 @@ namespace skein::bus {
 namespace {
 constexpr int64_t kAnswerMs = 2000;  // more than a healthy node ever needs
 constexpr int64_t kGoodMs = 500;
+
+// A status with only the clock offset, to be appended to the node's own. The node has read its clock between the
+// question and the answer, so a slow network or a busy node is never taken for a wrong clock.
+std::string ClockOffset(int64_t asked_unix_ms, int64_t their_unix_ms, int64_t now_unix_ms) {
+  if (their_unix_ms <= 0 || their_unix_ms > INT64_MAX / 4 || now_unix_ms < asked_unix_ms) return "";
+  proto::NodeStatus status;
+  status.set_clock_offset_ms(their_unix_ms - std::clamp(their_unix_ms, asked_unix_ms, now_unix_ms));
+  return status.SerializeAsString();
+}
 }  // namespace
 
 void Inquiries::Reply(uint64_t request, OperatorReply::Kind kind, std::string text) {
@@ -29,7 +40,7 @@ void Inquiries::Ask(uint64_t request, const std::string& id, bool details) {
   auto message = std::make_shared<proto::BusMessage>();
   message->mutable_inquiry()->set_number(++last_number_);
   message->mutable_inquiry()->set_details(details);
-  asked_.emplace(last_number_, Asked{request, node->id(), clock_.now() + kAnswerMs});
+  asked_.emplace(last_number_, Asked{request, node->id(), clock_.now() + kAnswerMs, clock_.unix_ms()});
   out_->SendTo(*node, std::move(message));
 }
 
@@ -39,7 +50,8 @@ void Inquiries::OnAnswer(const Node& from, const proto::InquiryAnswer& answer) {
   if (answer.account().size() > kMaxAccountBytes) {
     Reply(asked->second.request, OperatorReply::Kind::kError, "ERR the node's reply is too large");
   } else {
-    Reply(asked->second.request, OperatorReply::Kind::kStatus, answer.account());
+    Reply(asked->second.request, OperatorReply::Kind::kStatus,
+          answer.account() + ClockOffset(asked->second.unix_ms, answer.unix_ms(), clock_.unix_ms()));
   }
   asked_.erase(asked);
 }
@@ -77,6 +89,7 @@ void Inquiries::Answer(const Inquirer& inquirer, const std::string& account) {
   auto message = std::make_shared<proto::BusMessage>();
   message->mutable_inquiry_answer()->set_number(inquirer.number);
   message->mutable_inquiry_answer()->set_account(account);
+  message->mutable_inquiry_answer()->set_unix_ms(clock_.unix_ms());
   out_->Send(inquirer.link, std::move(message));
 }
 

@@ -45,6 +45,7 @@ class Inquiries {
     uint64_t request;
     NodeId whom;
     int64_t until_ms;
+    int64_t unix_ms;  // when it was asked
   };
   struct Inquirer {
     LinkId link;  // 0: this node's own console

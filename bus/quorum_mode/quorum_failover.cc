@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "bus/api/disk_report.h"
 
 namespace skein::bus {
 namespace {
@@ -35,16 +36,33 @@ void QuorumFailover::On(uint64_t request, const FailoverCommand& c, bool stopped
     return out_->Fail(request, absl::StrCat("ERR A failover needs a majority of the shard's voters (reachable: ",
                                             reachable, ", needed: ", configuration->majority(), ")"));
   }
+  if (table_->self()->has_disk_fault(kPreventsPromotion)) return out_->Fail(request, kReplicaDiskFails);
+  const bool waits = !group_->check().may_stand() && c.kind != FailoverKind::kPrimaryLostData;
+  if (waits && unanswered_.has_value()) return out_->Fail(request, "ERR a failover is already in progress");
   const Node* const primary = table_->Find(configuration->primary);
   if (c.kind != FailoverKind::kAgreed) {
     group_->candidate().Force(configuration->term, clock_.now() + kResignMs);
   } else if (primary == nullptr || primary->fail || primary->link() == 0) {
     return out_->Fail(request, "ERR Master is down or failed, please use CLUSTER FAILOVER FORCE");
-  } else {
+  } else if (!waits) {
     Send(*primary, configuration->term, /*granted=*/false);
     out_->Note(EventKind::kRole, absl::StrCat("asks ", Name(*primary), " to resign"));
   }
-  out_->Reply(request);
+  if (!waits) return out_->Reply(request);
+  unanswered_ = {request, c.kind, clock_.now() + kResignMs};
+}
+
+void QuorumFailover::TendUnanswered() {
+  const Unanswered asked = *unanswered_;
+  const bool ready = !group_->governed() || group_->lost_copy() || group_->check().may_stand();
+  if (!ready && clock_.now() < asked.until_ms) return;
+  unanswered_.reset();
+  if (own_->record.primary_id().empty()) return out_->Reply(asked.request);
+  if (ready) return On(asked.request, FailoverCommand{asked.kind}, /*stopped=*/false);
+  out_->Fail(asked.request,
+             "ERR This replica has not caught up with its primary, so its copy may lack acknowledged writes. Check "
+             "its link in INFO replication, and wait until CLUSTER INFO shows cluster_quorum_copy_verified:1. If the "
+             "primary is unusable, stop it");
 }
 
 size_t QuorumFailover::ReachableVoters() const {
@@ -90,6 +108,7 @@ void QuorumFailover::On(uint64_t request, const HandOverCommand& c) {
   for (const NodeId& id : leader->in_sync().good_replicas()) {
     const Node* const node = table_->Find(id);
     if (freezing() || node == nullptr || node->pfail || node->link() == 0 || node->record().no_failover) continue;
+    if (node->has_disk_fault(kPreventsPromotion)) continue;
     if (c.successor.empty() || NodeId::FromHex(c.successor) == id) BeginFreeze(*node);
   }
   if (!freezing()) return out_->Fail(request, "ERR no replica is in sync");
@@ -142,6 +161,7 @@ void QuorumFailover::Tend() {
     if (!leaving_.empty()) leader->in_sync().OnLeft(std::exchange(leaving_, {}));
     for (const NodeId& id : std::exchange(stopped_, {})) leader->in_sync().OnStopped(id);
   }
+  if (unanswered_.has_value()) TendUnanswered();
   if (freezing()) TendFreeze();
   if (handing_over()) TendShutdown();
 }

@@ -6,6 +6,7 @@
 #define SKEIN_BUS_QUORUM_MODE_QUORUM_FAILOVER_H_
 
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "bus/api/engine.h"
@@ -51,6 +52,12 @@ class QuorumFailover {
     int64_t await_replies_until_ms = 0;
     bool replies_wait = false;
   };
+  // A CLUSTER FAILOVER that is answered once this copy may stand for election.
+  struct Unanswered {
+    uint64_t request;
+    FailoverKind kind;
+    int64_t until_ms;
+  };
   struct Shutdown {
     uint64_t request = 0;  // 0: none
     int64_t until_ms = 0;
@@ -61,6 +68,7 @@ class QuorumFailover {
   void TakeOver(uint64_t request);
   void BeginFreeze(const Node& successor);
   void Send(const Node& to, uint64_t term, bool granted);
+  void TendUnanswered();
   void TendFreeze();
   void TendShutdown();
 
@@ -72,6 +80,7 @@ class QuorumFailover {
   Random* random_;
   const Clock clock_;
   Outbox* out_;
+  std::optional<Unanswered> unanswered_;
   Freeze freeze_;
   Shutdown shutdown_;
   // From the last resignation in favor of this node.

@@ -11,6 +11,7 @@
 
 #include "absl/container/flat_hash_map.h"
 #include "absl/status/statusor.h"
+#include "bus/api/disk_report.h"
 #include "bus/api/engine.h"
 #include "bus/api/topology.h"
 #include "bus/state/announced.h"
@@ -187,6 +188,8 @@ struct Node {
   uint64_t asked_version = 0;      // of our record, when it was last asked for that
   uint64_t received_version = 0;   // of our record, when it last agreed to us as a primary; perhaps not on its disk
   int64_t unanswered_unix_ms = 0;
+  // Known only of this node, and of the nodes of its shard that report them.
+  std::optional<DiskFaults> disk_faults;
   Text seen_ip;      // where it was reached, or came from
   Text observed_me;  // the address it says our link comes from
 
@@ -202,6 +205,7 @@ struct Node {
   }
   // An open link to it, preferring ours; 0: none.
   LinkId link() const { return out.state == OutLink::kBound ? out.id : in; }
+  bool has_disk_fault(DiskFaults any) const { return (disk_faults.value_or(0) & any) != 0; }
   bool reachable() const { return self || (link() != 0 && !pfail); }
 
   const Trouble& trouble() const { return trouble_ != nullptr ? *trouble_ : kNoTrouble; }

@@ -68,7 +68,7 @@ struct DiskState {
   uint64_t durable_ownership = 0;             // what a restart would find
   std::optional<uint64_t> writing_ownership;  // of the newest write that is under way
   int64_t retry_ms = 0;                       // when a failed write is repeated; 0: none has failed
-  std::string error;                          // of the last write; empty if it has succeeded
+  std::string error;                          // why the last write has failed or hangs, or empty
 };
 
 struct ClusterStatus {

@@ -121,6 +121,12 @@ struct LoadingFigures {
   uint64_t used_memory = 0;  // of the server that wrote the file, as that says; 0: it does not
 };
 
+// What keeps writes from reaching the disk.
+struct DiskStatus {
+  std::string log_error, save_error;  // the MISCONF errors that writes get; empty: none
+  int64_t log_wait_ms = 0;            // the age of the oldest running write or sync of a log
+};
+
 class Node {
  public:
   virtual ~Node() = default;
@@ -135,6 +141,7 @@ class Node {
   virtual Trackers* trackers() const { return nullptr; }          // likewise
   virtual storage::DataSet& data() const = 0;
   virtual LoadingFigures loading() const { return {}; }
+  virtual DiskStatus disk_status() const { return {}; }
   virtual int64_t start_time_ms() const = 0;       // Unix
   virtual const std::string& run_id() const = 0;   // 40 hex digits
   virtual uint64_t connected_clients() const = 0;  // the exact count of admission tokens

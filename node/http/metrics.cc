@@ -203,6 +203,11 @@ void Instance(const InfoFields& info, MetricFamilies* out) {
   const double now = InfoPairs::ToNumber(info["server_time_usec"]).value_or(0) / 1e6;
   const double up = InfoPairs::ToNumber(info["uptime_in_seconds"]).value_or(0);
   out->Add("redis_start_time_seconds", Kind::kGauge, "When the node started.", now - up);
+  out->Add("skein_clock_seconds", Kind::kGauge, "Unix time by the node's wall clock.", now);
+  if (const std::optional<double> wait_ms = InfoPairs::ToNumber(info["aof_disk_wait_ms"])) {
+    out->Add("skein_aof_disk_wait_seconds", Kind::kGauge, "Age of the oldest running write or sync of the AOF.",
+             *wait_ms / 1e3);
+  }
   out->Add("redis_config_maxmemory", Kind::kGauge, "maxmemory.", InfoPairs::ToNumber(info["maxmemory"]).value_or(0));
   out->Add("redis_latest_fork_seconds", Kind::kGauge, "Always 0, because Skein does not fork.",
            InfoPairs::ToNumber(info["latest_fork_usec"]).value_or(0) / 1e6);

@@ -97,6 +97,10 @@ void CommitQueue::AddBarrier(ClientSession& s, size_t begin, size_t end, const L
     return s.exec->points.push_back({point.shard, point.write, point.fenced, point.need});
   if (begin >= end) return;
   const uint32_t shard = point.shard;
+  // The writes that a failed log holds have been answered with its error. Only write-commit memory lets reads see them.
+  if (!failures_[shard].empty() && !(point.write && point.wrote != 0) && !points_.on_disk() && !awaits_replicas())
+      [[unlikely]]
+    return;
   const bool write = point.write && (point.fenced || points_.separates_writes());
   // A record that every copy has taken proves as much as a probe.
   const uint64_t probe = point.fenced && point.probes && point.wrote == 0 ? fence_.RequestProbe() : 0;

@@ -4,6 +4,8 @@
 #include <cstddef>
 #include <vector>
 
+#include "absl/strings/str_cat.h"
+#include "bus/api/disk_report.h"
 #include "storage/log/position.h"
 #include "storage/log/record.h"
 
@@ -46,7 +48,10 @@ LogSummaries SummarizeLogs(HomeShards& home, uint32_t shard_count) {
   return summaries;
 }
 
-void AddDiskErrors(storage::DataSet& data, proto::NodeStatus* status) {
+void AddDiskErrors(storage::DataSet& data, const DiskStatus& disk, proto::NodeStatus* status) {
+  if (disk.log_wait_ms > bus::kLogHangMs) {
+    status->set_aof_error(absl::StrCat("a write or fsync has been running for ", disk.log_wait_ms / 1000, " s"));
+  }
   if (const storage::DataSet::Stats log = data.stats(); !log.last_write_ok) status->set_aof_error(log.last_error);
   if (const storage::Saver* const saver = data.saver(); saver != nullptr) {
     const storage::SaveStatus save = saver->status();

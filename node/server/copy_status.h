@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <map>
 
+#include "node/api/node.h"
 #include "node/shards/home_shards.h"
 #include "proto/bus.pb.h"
 #include "storage/data_set.h"
@@ -18,7 +19,7 @@ using LogSummaries = std::map<uint32_t, proto::DataCopy::Log>;
 LogSummaries SummarizeLogs(HomeShards& home, uint32_t shard_count);
 
 // Any thread.
-void AddDiskErrors(storage::DataSet& data, proto::NodeStatus* status);
+void AddDiskErrors(storage::DataSet& data, const DiskStatus& disk, proto::NodeStatus* status);
 
 }  // namespace skein::node
 

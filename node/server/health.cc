@@ -2,6 +2,7 @@
 #include <glog/logging.h>
 
 #include <algorithm>
+#include <string>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -13,6 +14,7 @@
 #include "node/net/listen_socket.h"
 #include "node/replication/replication_service.h"
 #include "node/server/node_impl.h"
+#include "storage/save/saver.h"
 
 namespace skein::node {
 namespace {
@@ -83,6 +85,23 @@ absl::Status NodeImpl::Ready() const {
   if (config()->cluster_primaries != 0 && !has_keys_) state.fills_up_to = config()->cluster_replicas;
   const std::string_view why = WhyNotSynchronized(*cluster, state);
   return why.empty() ? absl::OkStatus() : absl::UnavailableError(std::string(why));
+}
+
+DiskStatus NodeImpl::disk_status() const {
+  DiskStatus status;
+  if (starting()) return status;
+  for (const ShardHost* host : shared_.shards.hosts()) {
+    const storage::Log* const log = host->current_log();
+    if (log == nullptr) continue;
+    status.log_wait_ms = std::max(status.log_wait_ms, log->DiskBusyMs());
+    if (const absl::Status room = log->MayWrite(); absl::IsFailedPrecondition(room)) {
+      status.log_error = std::string(room.message());
+    }
+  }
+  if (const storage::Saver* const saver = data_->saver(); saver != nullptr && saver->refuses_writes()) {
+    status.save_error = saver->refusal();
+  }
+  return status;
 }
 
 void NodeImpl::ServeOwn(int fd) {

@@ -193,16 +193,19 @@ void NodeImpl::DataPlane(bus::DataPlane* data_plane) {
     if (alive != 0 && now - alive > limit) data_plane->healthy = false;
     data_plane->copies.replies_wait |= loop->commits().replies_wait();
   }
-  // An in-sync replica can take over from a primary that cannot write its log, without loss.
-  const bus::TopologyPtr cluster = topology();
-  const bool replaceable = cluster != nullptr && cluster->quorum.good_replicas != 0;
   for (ShardHost* host : shards().hosts()) {
     // Redis Sentinel replaces a primary that replies BUSY. Redis Cluster does not.
     if (host->lock().busy() != nullptr && Unsharded(*config())) data_plane->healthy = false;
-    const storage::Log* const log = host->last_log();
-    if (log == nullptr) continue;
-    if (log->DiskBusyMs() > limit || (replaceable && absl::IsFailedPrecondition(log->MayWrite())))
-      data_plane->healthy = false;
+  }
+  const DiskStatus disk = disk_status();
+  if (!disk.log_error.empty()) data_plane->disk.faults |= bus::kLogFails;
+  if (disk.log_wait_ms > bus::kLogHangMs) data_plane->disk.faults |= bus::kLogHangs;
+  if (!disk.save_error.empty()) data_plane->disk.faults |= bus::kSnapshotFails;
+  // An in-sync replica can take over from a primary that cannot write its log, without loss.
+  const bus::TopologyPtr cluster = topology();
+  const bool replaceable = cluster != nullptr && cluster->quorum.good_replicas != 0;
+  if (disk.log_wait_ms > limit || (replaceable && !disk.log_error.empty())) {
+    data_plane->disk.only_stall = std::exchange(data_plane->healthy, false);
   }
 }
 

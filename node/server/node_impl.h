@@ -92,6 +92,7 @@ class NodeImpl final : public ReplicationHost {
   Trackers* trackers() const override { return &shared_.broker.trackers(); }
   storage::DataSet& data() const override { return *data_; }
   LoadingFigures loading() const override;
+  DiskStatus disk_status() const override;
   int64_t start_time_ms() const override { return start_time_ms_; }
   const std::string& run_id() const override { return run_id_; }
   uint64_t connected_clients() const override { return limiter_.count(); }

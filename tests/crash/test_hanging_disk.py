@@ -1,6 +1,4 @@
-"""A primary whose disk hangs is failed by the others although its bus answers: who cannot write must not lead."""
-
-import time
+"""A primary whose disk hangs and that has no replica is not flagged as failed, and serves reads."""
 
 import pytest
 
@@ -41,7 +39,7 @@ def flags(node, of):
     return []
 
 
-def test_a_hanging_disk_is_a_failed_primary(cluster):
+def test_a_hanging_disk_does_not_fail_a_primary_without_replicas(cluster):
     nodes, disk = cluster
     bad = nodes[0].node_id()
     keys = [key for key in ("k%d" % index for index in range(1000)) if harness.owner(nodes, key) is nodes[0]]
@@ -56,18 +54,12 @@ def test_a_hanging_disk_is_a_failed_primary(cluster):
         return all({"fail", "fail?"}.isdisjoint(flags(node, bad)) for node in nodes[1:])
     assert process.holds_for(well, 3 * NODE_TIMEOUT)
 
-    # A sync that does not return.
-    disk.set("fdatasync delay %d" % int(NODE_TIMEOUT * 6000))
-    hung = time.monotonic()
-    for key in keys[:20]:
-        nodes[0].call("SET", key, "3")
-    for node in nodes[1:]:
-        assert process.wait_until(lambda: "fail" in flags(node, bad), 6 * NODE_TIMEOUT), flags(node, bad)
-    # Up to a second until the next sync begins, a quarter of the timeout to notice, the timeout itself.
-    assert time.monotonic() - hung < 1 + 2 * NODE_TIMEOUT + 2
-    assert "its data plane has been stalled" in nodes[1].log_text() + nodes[2].log_text()
-    assert nodes[0].call("PING") == b"PONG"
+    # A sync that does not return. No replica could do better.
+    disk.set("fdatasync delay 600000")
+    assert nodes[0].call("SET", keys[0], "3") == b"OK"
+    assert process.wait_until(lambda: int(nodes[0].info("persistence")["aof_disk_wait_ms"]) > 3000 * NODE_TIMEOUT, 60)
+    assert all({"fail", "fail?"}.isdisjoint(flags(node, bad)) for node in nodes[1:])
+    assert nodes[0].call("GET", keys[0]) == b"3"
 
     disk.set()
-    harness.await_whole(nodes, timeout=40)
-    assert nodes[0].call("GET", keys[0]) == b"3"
+    assert nodes[0].call("SET", keys[0], "4") == b"OK"

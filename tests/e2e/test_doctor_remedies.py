@@ -18,7 +18,7 @@ import resp
 from conftest import skein_only
 from doctor import apply, await_findings, expect_keys, follow, write_keys
 from replicas import await_that, linked
-from test_groups import make_groups, view  # noqa: F401
+from test_groups import make_groups  # noqa: F401
 
 pytestmark = skein_only
 Factory = Callable[..., Any]
@@ -48,8 +48,6 @@ def test_full_disks_stop_only_their_shard(make_node: Factory, faulty_calls: path
     for node, command in ((primary, ("SET", "b", 1)), (replica, ("CLUSTER", "SAVECONFIG"))):
         with pytest.raises(resp.Error):
             node.call(*command)
-    if mode == "quorum":
-        await_that(lambda: "fail" in view(other)[primary.node_id()][0])
     expect_keys(other, tag="c")
     await_findings(other, "disk-error", saying=":%d cannot write to its disk (the AOF" % primary.port)
     found = await_findings(other, "disk-error", 2)

@@ -11,7 +11,7 @@ import process
 import resp
 import scaled
 from conftest import skein_only
-from quorum import MakeNode, await_in_sync, await_value, await_writable, cut_replication, field, form
+from quorum import MakeNode, await_in_sync, await_value, await_verified, await_writable, cut_replication, field, form
 from replicas import await_that, replication
 
 pytestmark = skein_only
@@ -245,3 +245,25 @@ def test_a_read_that_cannot_be_confirmed_does_not_prevent_a_planned_failover(mak
         await_that(lambda: is_primary(replica))
     silent.process.send_signal(signal.SIGCONT)
     await_value(replica, "b", b"kept")
+
+
+def test_force_is_refused_by_a_copy_that_has_not_caught_up(make_node: MakeNode) -> None:
+    primary, replica, _ = form(make_node, 1, 2, min_replicas_to_write=2, cluster_node_timeout=60000)
+    replica.kill()
+    with primary.client() as client:
+        client.send("SET", "b", "missed")
+        await_that(lambda: "cmdstat_set" in primary.info("commandstats"))
+        replica.directives["masterauth"] = "wrong"
+        replica.start()
+        await_that(lambda: field(replica, "voters_reachable") == "3")
+
+        def refusal() -> str:
+            with replica.client(60) as operator:
+                return str(operator.pipeline([["CLUSTER", "FAILOVER", "FORCE"]])[0])
+
+        # Other refusals come first, while the replica is starting.
+        await_that(lambda: "has not caught up with its primary" in refusal(), refusal)
+        replica.call("CONFIG", "SET", "masterauth", "")
+        await_verified(replica)
+    assert replica.call("CLUSTER", "FAILOVER", "FORCE") == b"OK"
+    await_value(replica, "b", b"missed")

@@ -1,4 +1,6 @@
 // The simulated data plane of each node: which slots its shards have open, how far its log is, whom it follows.
+#include <utility>
+
 #include "tests/sim/world_parts.h"
 
 namespace skein::sim {
@@ -43,6 +45,11 @@ void World::SetHealthy(int n, bool healthy) {
   FeedPlane(n);
 }
 
+void World::SetDiskFaults(int n, bus::DiskFaults disk) {
+  nodes_[n]->disk_faults = disk;
+  if (nodes_[n]->up) FeedPlane(n);
+}
+
 void World::FeedPlane(int n) {
   SimNode& node = *nodes_[n];
   int64_t age = 0;
@@ -54,6 +61,8 @@ void World::FeedPlane(int n) {
   node.fed_age = age;
   bus::DataPlaneEvent event{{node.position}, node.healthy, age, node.frozen_until > clock(n)};
   if (plane != nullptr) plane->Report(n, &event);
+  event.disk.faults = node.disk_faults;
+  if ((node.disk_faults & bus::kLogHangs) != 0) event.disk.only_stall = std::exchange(event.healthy, false);
   Feed(n, node.life, std::move(event));
 }
 

@@ -98,7 +98,9 @@ class World {
   void Freeze(int n);
   void Thaw(int n);
   void SetHealthy(int n, bool healthy);  // of the data plane: a stalled one neither writes nor applies anything
-  void SetDiskFull(int n, bool full);
+  void SetDiskFull(int n, bool full);  // for nodes.conf
+  // What its data plane reports. It still accepts writes, as it would in the storage shards that work.
+  void SetDiskFaults(int n, bus::DiskFaults disk);
   void SetNodeTimeout(int n, int64_t ms);  // at once if it is up, and for every later start
   std::string RecordOnDisk(int n) const;   // for people
   std::function<void(const proto::NodeState&)> on_written;

@@ -39,6 +39,7 @@ struct alignas(64) World::SimNode {
   uint64_t disk_id = 0;  // of the Persist effect of this life that is on disk
   uint64_t disk_version = 0;
   bool disk_full = false;
+  bus::DiskFaults disk_faults = 0;
   std::string disk_record;
   bus::SlotSet disk_claims;
   std::string disk_group;

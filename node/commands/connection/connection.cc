@@ -4,6 +4,7 @@
 
 #include <strings.h>
 
+#include <algorithm>
 #include <limits>
 #include <optional>
 #include <string>
@@ -54,6 +55,19 @@ void Auth(Call& call) {
 
 void Echo(Call& call) { call.reply->Bulk(call.argv[1]); }
 
+// Redis Sentinel replaces a primary, and passes over a replica, that answers PING with MISCONF. A server that is alone
+// answers PONG, so that connection pools keep using it for reads.
+std::string DiskErrorForSentinel(const Call& call) {
+  const Replication* const replication = call.node->replication();
+  if (call.config->cluster_enabled || call.caller.scripted || replication == nullptr) return "";
+  const DiskStatus disk = call.node->disk_status();
+  const std::string& error = disk.log_error.empty() ? disk.save_error : disk.log_error;
+  if (error.empty() || replication->following()) return error;
+  const ReplicationInfo info = replication->Info();
+  const auto online = [](const auto& replica) { return replica.state == "online"; };
+  return std::ranges::any_of(info.replicas, online) || std::ranges::any_of(info.sync_replicas, online) ? error : "";
+}
+
 void Ping(Call& call) {
   if (call.argv.size() > 2) return WrongArity(*call.spec, call.reply);
   if (!call.caller.scripted && call.caller.resp == 2 && call.session->state().subscribed()) {
@@ -62,6 +76,7 @@ void Ping(Call& call) {
     call.reply->Bulk("pong");
     return call.reply->Bulk(call.argv.size() == 2 ? call.argv[1] : std::string_view());
   }
+  if (const std::string error = DiskErrorForSentinel(call); !error.empty()) return call.reply->Error(error);
   if (call.argv.size() == 2) return call.reply->Bulk(call.argv[1]);
   call.reply->Status("PONG");
 }

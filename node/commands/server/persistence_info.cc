@@ -109,6 +109,7 @@ std::string PersistenceFields(const Node& node, uint64_t changes, uint64_t kept_
   line("aof_fsyncs", log.fsyncs);
   line("aof_write_errors", log.write_errors);
   line("aof_fsync_errors", log.fsync_errors);
+  line("aof_disk_wait_ms", node.disk_status().log_wait_ms);
   line("aof_last_error", InfoValue(log.last_error));
   for (size_t i = 0; i < log.shards.size(); ++i) {
     const storage::DataSet::Stats::PerShard& s = log.shards[i];
