@@ -194,16 +194,19 @@ void NodeImpl::DataPlane(bus::DataPlane* data_plane) {
     data_plane->copies.replies_wait |= loop->commits().replies_wait();
     data_plane->copies.unread_ms = std::max(data_plane->copies.unread_ms, now - loop->events().polled_ms());
   }
-  // An in-sync replica can take over from a primary that cannot write its log, without loss.
-  const bus::TopologyPtr cluster = topology();
-  const bool replaceable = cluster != nullptr && cluster->quorum.good_replicas != 0;
   for (ShardHost* host : shards().hosts()) {
     // Redis Sentinel replaces a primary that replies BUSY. Redis Cluster does not.
     if (host->lock().busy() != nullptr && Unsharded(*config())) data_plane->healthy = false;
-    const storage::Log* const log = host->last_log();
-    if (log == nullptr) continue;
-    if (log->DiskBusyMs() > limit || (replaceable && absl::IsFailedPrecondition(log->MayWrite())))
-      data_plane->healthy = false;
+  }
+  const DiskStatus disk = disk_status();
+  if (!disk.log_error.empty()) data_plane->disk.faults |= bus::kLogFails;
+  if (disk.log_wait_ms > bus::kLogHangMs) data_plane->disk.faults |= bus::kLogHangs;
+  if (!disk.save_error.empty()) data_plane->disk.faults |= bus::kSnapshotFails;
+  // An in-sync replica can take over from a primary that cannot write its log, without loss.
+  const bus::TopologyPtr cluster = topology();
+  const bool replaceable = cluster != nullptr && cluster->quorum.good_replicas != 0;
+  if (disk.log_wait_ms > limit || (replaceable && !disk.log_error.empty())) {
+    data_plane->disk.only_stall = std::exchange(data_plane->healthy, false);
   }
 }
 
@@ -258,7 +261,7 @@ absl::Status NodeImpl::ChangeConfig(const std::vector<std::pair<std::string, std
     return pair.first.size() > 4 && SameName(std::string_view(pair.first).substr(0, 4), "tls-");
   });
   absl::StatusOr<bus::TlsContextPtr> made = tls_context();
-  if (of_tls != pairs.end()) made = TlsContextOf(*next);
+  if (of_tls != pairs.end()) made = NextTlsContext(*next, *made);
   if (!made.ok()) return SetFailed(of_tls->first, TextOf(made.status()));
   // The last step that can fail.
   if (absl::Status status = Rebind(*before, *next, *made); !status.ok()) return status;
@@ -306,7 +309,7 @@ absl::Status NodeImpl::Rebind(const Config& before, const Config& next, const bu
 absl::Status NodeImpl::ReloadCertificates() {
   const std::lock_guard<std::mutex> one_at_a_time(config_change_);
   const ConfigPtr now = config();
-  const absl::StatusOr<bus::TlsContextPtr> made = TlsContextOf(*now);
+  const absl::StatusOr<bus::TlsContextPtr> made = NextTlsContext(*now, tls_context());
   if (!made.ok()) return made.status();
   for (const std::string& warning : bus::CertificatesOutOfTime(TlsOptionsOf(*now))) LOG(WARNING) << warning;
   if (bus() != nullptr && now->tls_cluster) bus()->SetTls(*made);
@@ -368,7 +371,7 @@ void NodeImpl::SwitchLog(const std::vector<std::pair<std::string, std::string>>&
   }
   // ChangeConfig reads these files only after the switch.
   absl::Status files;
-  if (Names(pairs, "tls-")) files = TlsContextOf(*changed).status();
+  if (Names(pairs, "tls-")) files = NextTlsContext(*changed, tls_context()).status();
   if (files.ok() && Names(pairs, "cluster-secret")) files = bus::LoadSecrets(BusOptionsOf(*changed)).status();
   if (!files.ok()) return done(absl::InvalidArgumentError(Cat("ERR CONFIG SET failed - ", TextOf(files))));
   const auto failed = [](std::string_view what, const absl::Status& status) {

@@ -41,6 +41,7 @@ struct alignas(64) World::SimNode {
   bool disk_full = false;
   Ailments ailments;
   int64_t disk_busy_ms = 0;  // until when a slow write lasts
+  bus::DiskFaults disk_faults = 0;
   std::string disk_record;
   bus::SlotSet disk_claims;
   std::string disk_group;
