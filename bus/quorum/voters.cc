@@ -1,6 +1,7 @@
 #include "bus/quorum/voters.h"
 
 #include <algorithm>
+#include <cstdint>
 #include <optional>
 #include <span>
 #include <tuple>
@@ -26,8 +27,15 @@ std::optional<std::string_view> MajorityDomain(std::span<const EligibleNode> nod
   return leading;
 }
 
-// The best `count` of `nodes`, in an order of which every prefix is spread as evenly as possible.
-std::vector<EligibleNode> Spread(const std::vector<EligibleNode>& nodes, size_t count) {
+// Whether `voters` lose their majority with one zone, and with one host.
+std::pair<bool, bool> Weakness(std::span<const EligibleNode> voters) {
+  return {MajorityDomain(voters, &EligibleNode::zone).has_value(),
+          MajorityDomain(voters, &EligibleNode::host).has_value()};
+}
+
+// The best `count` of `nodes`, in an order of which every prefix is spread as evenly as possible. A suspected node is
+// chosen last, or before a zone or host would get more than `domain_limit` voters.
+std::vector<EligibleNode> Spread(const std::vector<EligibleNode>& nodes, size_t count, size_t domain_limit = SIZE_MAX) {
   // Of two domains, one has the majority. It should be the one that asynchronous elections depend on as well.
   std::vector<EligibleNode> owners = nodes;
   std::erase_if(owners, [](const EligibleNode& node) { return !node.owner; });
@@ -45,8 +53,9 @@ std::vector<EligibleNode> Spread(const std::vector<EligibleNode>& nodes, size_t 
   // Owners get the majority if they can, because the default mode also survives the loss of all replicas.
   size_t others_left = (count - 1) / 2;
   const auto cost = [&](const Option& o) {
-    return std::tuple(o.node->suspected, o.zone_voters, !o.in_main_zone, o.host_voters, !o.on_main_host,
-                      !o.node->witness, !o.node->owner && others_left == 0, o.node->id);
+    return std::tuple(o.zone_voters >= domain_limit, o.host_voters >= domain_limit, o.node->suspected, o.zone_voters,
+                      !o.in_main_zone, o.host_voters, !o.on_main_host, !o.node->witness,
+                      !o.node->owner && others_left == 0, o.node->id);
   };
   std::vector<EligibleNode> chosen;
   while (chosen.size() < count) {
@@ -64,15 +73,30 @@ std::vector<EligibleNode> Spread(const std::vector<EligibleNode>& nodes, size_t 
 
 // The length of the longest odd prefix that survives the loss of any zone and any host, as far as one does.
 size_t BestVoterCount(std::span<const EligibleNode> spread) {
-  const auto weakness = [&](size_t count) {
-    return std::pair(MajorityDomain(spread.first(count), &EligibleNode::zone).has_value(),
-                     MajorityDomain(spread.first(count), &EligibleNode::host).has_value());
-  };
   size_t best = kFewestVoters;
   for (size_t count = best + 2; count <= spread.size(); count += 2) {
-    if (weakness(count) <= weakness(best)) best = count;
+    if (Weakness(spread.first(count)) <= Weakness(spread.first(best))) best = count;
   }
   return best;
+}
+
+// A suspected node may only be paused, so it keeps its vote if `chosen` would otherwise depend on one zone or host. Of
+// the sets that avoid this, the one with the most running voters beyond a majority is returned.
+std::vector<EligibleNode> KeepSpread(std::vector<EligibleNode> chosen, const std::vector<EligibleNode>& nodes,
+                                     size_t limit) {
+  if (std::ranges::none_of(nodes, &EligibleNode::suspected)) return chosen;
+  const std::pair<bool, bool> without_suspects = Weakness(chosen);
+  if (!without_suspects.first && !without_suspects.second) return chosen;
+  const auto spare = [](const std::vector<EligibleNode>& voters) {
+    return std::ranges::count(voters, false, &EligibleNode::suspected) - (std::ssize(voters) / 2 + 1);
+  };
+  for (size_t count = kFewestVoters; count <= std::min(limit, nodes.size()); count += 2) {
+    std::vector<EligibleNode> other = Spread(nodes, count, count / 2);
+    if (spare(other) < 0 || Weakness(other) >= without_suspects) continue;
+    if (std::pair(Weakness(other), -spare(other)) < std::pair(Weakness(chosen), -spare(chosen)))
+      chosen = std::move(other);
+  }
+  return chosen;
 }
 
 }  // namespace
@@ -94,8 +118,10 @@ std::vector<NodeId> ChooseVoters(const Configuration& configuration, std::vector
     for (EligibleNode& node : nodes) node.suspected |= !node.connected;
     chosen = Spread(nodes, count);
   }
-  std::vector<NodeId> voters(count);
-  std::ranges::transform(std::span(chosen).first(count), voters.begin(), &EligibleNode::id);
+  chosen.resize(count);
+  chosen = KeepSpread(std::move(chosen), nodes, limit);
+  std::vector<NodeId> voters(chosen.size());
+  std::ranges::transform(chosen, voters.begin(), &EligibleNode::id);
   std::ranges::sort(voters);
   return voters;
 }

@@ -18,14 +18,14 @@ struct EligibleNode {
   std::string_view zone = {};
   std::string_view host = {};
   bool connected = false;  // a node becomes a voter only while it is
-  bool suspected = false;  // a voter is replaced once it is
+  bool suspected = false;  // a voter is replaced once it is, unless the spread needs it
   bool owner = false;      // of slots
   bool witness = false;    // it exists only to vote
 };
 
 // An odd number of voters, at most `limit`; sorted. They are spread over the zones and then the hosts, and there are
-// fewer than possible if that keeps a zone or host from having a majority. Three voters stay while there are three
-// nodes, even suspected ones. A single voter is the primary, if `nodes` has it.
+// fewer than possible if that keeps a zone or host from having a majority. Suspected voters stay as far as that
+// requires, and three voters stay while there are three nodes. A single voter is the primary, if `nodes` has it.
 std::vector<NodeId> ChooseVoters(const Configuration& configuration, std::vector<EligibleNode> nodes, size_t limit);
 
 }  // namespace skein::bus::quorum

@@ -100,5 +100,43 @@ TEST(ChooseVoters, AllGroupsAgreeAndNoneOfThreeDomainsHasAMajority) {
   }
 }
 
+TEST(ChooseVoters, SuspicionGivesNoDomainAMajority) {
+  constexpr std::string_view kNames[] = {"a", "b", "c", "d"};
+  Random random(1);
+  for (int round = 0; round < 200; ++round) {
+    SCOPED_TRACE(round);
+    const auto domain = round % 2 == 0 ? &EligibleNode::zone : &EligibleNode::host;
+    std::vector<EligibleNode> nodes = Running(3 + static_cast<int>(random.Below(30)));
+    for (size_t i = 0; i < nodes.size(); ++i) nodes[i].*domain = kNames[i < 3 ? i : random.Below(1 + random.Below(4))];
+    Configuration configuration = FirstConfiguration(0);
+    const std::vector<NodeId> healthy = configuration.voters = Choose(configuration, nodes);
+    const auto count = [&](const auto& counts) {
+      return 2 * std::ranges::count_if(nodes, [&](const auto& n) { return configuration.HasVoter(n.id) && counts(n); });
+    };
+    // The nodes of a paused domain are suspected one after the other.
+    const std::string_view paused = kNames[random.Below(3)];
+    for (EligibleNode& node : nodes) {
+      if (node.*domain != paused) continue;
+      node.suspected = true;
+      node.connected = random.Below(2) == 0;
+      configuration.voters = Choose(configuration, nodes);
+      const int64_t voters = std::ssize(configuration.voters);
+      for (const std::string_view name : kNames) EXPECT_LT(count([&](auto& n) { return n.*domain == name; }), voters);
+      EXPECT_GT(count([](auto& n) { return !n.suspected; }), voters);
+    }
+    EXPECT_EQ(Choose(configuration, nodes), configuration.voters);
+    for (EligibleNode& node : nodes) node.connected = !(node.suspected = false);
+    EXPECT_EQ(Choose(configuration, nodes), healthy);
+  }
+}
+
+TEST(ChooseVoters, ASuspectedHostKeepsOnlyTheVoteThatTheSpreadNeeds) {
+  constexpr std::string_view kHosts[] = {"c", "c", "a", "b", "a", "b"};
+  std::vector<EligibleNode> nodes = Running(6);
+  for (size_t i = 0; i < 6; ++i) nodes[i].host = kHosts[i];
+  nodes[0].suspected = nodes[1].suspected = true;
+  EXPECT_EQ(Choose(FirstConfiguration(5), nodes), (std::vector{Id(1), Id(3), Id(4), Id(5), Id(6)}));
+}
+
 }  // namespace
 }  // namespace skein::bus::quorum

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <string>
+#include <string_view>
 #include <tuple>
 #include <utility>
 
@@ -81,7 +83,26 @@ void Electorate::CountUnsettled() {
   }
 }
 
+// A failed witness may only be paused, so it stays if its replacement would give one zone or host the majority.
 Electorate::Choice Electorate::Choose() const {
+  const Choice running = ChooseAmong(/*failed_witnesses=*/false);
+  if (running.witnesses.empty()) return running;
+  const Choice kept = ChooseAmong(/*failed_witnesses=*/true);
+  const auto failed = [&](const NodeId& id) { return table_->Find(id)->fail; };
+  // Whether two of the three voters share a zone, and a host.
+  const auto weakness = [&](const Choice& choice) {
+    std::set<std::string_view> zones{table_->self()->record().zone}, hosts{table_->self()->record().ip};
+    for (const NodeId& id : choice.witnesses) {
+      zones.insert(table_->Find(id)->record().zone);
+      hosts.insert(table_->Find(id)->record().ip);
+    }
+    return std::pair(zones.size() <= kFewOwners, hosts.size() <= kFewOwners);
+  };
+  return std::ranges::count_if(kept.witnesses, failed) == 1 && weakness(kept) < weakness(running) ? kept : running;
+}
+
+Electorate::Choice Electorate::ChooseAmong(bool failed_witnesses) const {
+  const std::vector<NodeId>& witnesses = table_->self()->record().witnesses;
   Choice choice{owners_ <= kFewOwners, {}, false};
   if (!choice.own) return choice;
   std::vector<const Node*> voters = {table_->self()}, free;
@@ -90,7 +111,7 @@ Electorate::Choice Electorate::Choose() const {
     if (node->self) continue;
     if (node->owner()) {
       voters.push_back(node.get());
-    } else if (!node->fail) {
+    } else if (!node->fail || (failed_witnesses && std::ranges::count(witnesses, node->id()) != 0)) {
       const bool replica = PrimaryFor(*node) != nullptr;
       any_replica |= replica;
       if (replica || node->record().witness) free.push_back(node.get());
@@ -102,8 +123,8 @@ Electorate::Choice Electorate::Choose() const {
     const Record& r = node->record();
     const auto same_zone = std::ranges::count_if(voters, [&](const Node* v) { return v->record().zone == r.zone; });
     const auto same_host = std::ranges::count_if(voters, [&](const Node* v) { return v->record().ip == r.ip; });
-    const bool is_new = std::ranges::count(table_->self()->record().witnesses, r.id) == 0;
-    return std::tuple(r.leaving, same_zone, same_host, !r.witness, is_new);
+    const bool is_new = std::ranges::count(witnesses, r.id) == 0;
+    return std::tuple(r.leaving, same_zone, same_host, node->fail, !r.witness, is_new);
   };
   while (voters.size() <= kFewOwners) {
     if (free.empty()) {

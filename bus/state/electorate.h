@@ -95,6 +95,8 @@ class Electorate {
   void Save(proto::NodeState* state) const;
 
  private:
+  Choice ChooseAmong(bool failed_witnesses) const;
+
   void CountUnsettled();
   bool SuccessorKnows(const Node& primary, uint64_t version) const;
 

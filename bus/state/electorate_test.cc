@@ -79,6 +79,28 @@ TEST(Electorate, WitnessesStayUnlessTheyFail) {
   EXPECT_EQ(after.witnesses.size(), 2u);
 }
 
+TEST(Electorate, AFailedWitnessStaysIfItsReplacementWouldGiveADomainTheMajority) {
+  for (const auto domain : {&Record::zone, &Record::ip}) {
+    Cluster cluster(1, 2);
+    const auto place = [&](Node* node, const char* name) {
+      Record record = node->record();
+      record.*domain = name;
+      cluster.table.SetRecord(node, Share(std::move(record)));
+      return node;
+    };
+    place(cluster.table.self(), "a");
+    place(cluster.replicas[0], "b");
+    Node* const paused = place(cluster.replicas[1], "c");
+    place(cluster.Add(false, cluster.table.self()->id()), "a");
+    cluster.Obey(cluster.electorate.Choose());
+    paused->fail = true;
+    EXPECT_TRUE(Cluster::Has(cluster.electorate.Choose(), paused));
+    const Node* const spare = place(cluster.Add(false, cluster.table.self()->id()), "c");
+    EXPECT_TRUE(Cluster::Has(cluster.electorate.Choose(), spare));
+    EXPECT_FALSE(Cluster::Has(cluster.electorate.Choose(), paused));
+  }
+}
+
 // Those that may still believe in it are no majority of it any more, nor of it without this node.
 TEST(Electorate, APastOneIsObeyedUntilTooFewBelieveInIt) {
   Cluster cluster(1, 2);

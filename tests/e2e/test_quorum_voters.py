@@ -1,6 +1,7 @@
 """write-commit quorum: the voters that all shards share, and what survives the loss of nodes."""
 
 import os
+import signal
 from typing import Any
 
 import pytest
@@ -44,6 +45,23 @@ def test_no_host_of_three_has_a_majority_of_the_voters(make_node: MakeNode) -> N
             node.kill()
     for node, key in zip((nodes[3], nodes[1], nodes[2]), KEYS):
         await_value(node, key, b"kept")
+
+
+def test_a_paused_host_keeps_a_vote(make_node: MakeNode) -> None:
+    nodes = three_shards(make_node, "123231", cluster_node_timeout=SAFE_NODE_TIMEOUT,
+                         cluster_require_full_coverage="no")
+    await_voters(nodes, 5)
+    running = {node.node_id() for node in nodes if node.announced != "127.0.0.3"}
+    paused = [node for node in nodes if node.announced == "127.0.0.3"]
+    for node in paused:
+        node.freeze()
+    await_that(lambda: nodes[0].call("CLUSTER", "NODES").count(b"fail") == 2)
+    await_that(lambda: running < set(field(nodes[3], "voter_nodes").split(",")))
+    for node in (nodes[0], nodes[5]):
+        node.kill()
+    for node in paused:
+        node.process.send_signal(signal.SIGCONT)
+    await_value(nodes[3], KEYS[0], b"kept")
 
 
 @pytest.mark.parametrize("first", ["replica", "primary"])
