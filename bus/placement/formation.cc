@@ -113,11 +113,11 @@ void Formation::Reset() {
 
 bool Formation::MayForm() const { return options_->form_primaries != 0 && own_->started(); }
 
-// Only an unsharded cluster has any.
+// Only an unsharded cluster has any. A node whose folder was emptied returns with a new ID at its old address.
 std::vector<const Node*> Formation::NodesWithData() const {
   std::vector<const Node*> nodes;
   for (const auto& node : table_->all()) {
-    if (node->record().brings_data) nodes.push_back(node.get());
+    if (node->record().brings_data && !node->no_address) nodes.push_back(node.get());
   }
   return nodes;
 }

@@ -130,6 +130,20 @@ def test_two_nodes_with_data_wait_for_the_operator(make_node: MakeNode, choose: 
     doctor.expect_keys(unsharded.await_settled(nodes)[0])
 
 
+def test_formation_does_not_wait_for_a_node_whose_folder_was_emptied(make_node: MakeNode) -> None:
+    first, second, empty = nodes = unsharded.make(make_node)
+    give_data(first)
+    give_data(second, 5)
+    start(nodes)
+    await_that(lambda: "Keep it on one node" in empty.log_text(), lambda: quorum.logs(nodes))
+    second.kill()
+    shutil.rmtree(second.folder)
+    second.folder.mkdir()
+    second.start()
+    assert unsharded.await_settled(nodes)[0] is first
+    doctor.expect_keys(first)
+
+
 @doctor.remedy("unserved-data")
 def test_a_node_that_comes_too_late_keeps_its_data(make_node: MakeNode) -> None:
     late, *others = nodes = unsharded.make(make_node)
