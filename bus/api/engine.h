@@ -127,6 +127,7 @@ struct DataPlaneEvent {
   bool frozen = false;
   bool loading = false;  // this node answers no reads, as its data is not whole: others are told
   CopyReport copies = {};
+  ReplicaTraits traits = {};
 };
 // The data plane has carried out Promote(epoch): every shard has opened its reign and can take writes.
 struct PromotedEvent {

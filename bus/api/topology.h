@@ -57,6 +57,19 @@ inline GroupStage ToGroupStage(uint32_t number) {
 }
 inline bool IsJoining(GroupStage stage) { return stage == GroupStage::kForming || stage == GroupStage::kFilling; }
 
+// What a node's heartbeats say about it as a replica. Releases before 0.4.0 say nothing, and have the defaults.
+struct ReplicaTraits {
+  static constexpr uint32_t kDefaultPriority = 100;
+
+  uint32_t priority = kDefaultPriority;  // replica-priority
+  bool announced = true;                 // replica-announced
+  bool link_down = false;                // it has a primary, and master_link_status is down
+
+  // Of equally safe copies, the one with the least is promoted. Priority 0 comes last.
+  uint32_t order() const { return priority == 0 ? UINT32_MAX : priority - 1; }
+  bool operator==(const ReplicaTraits&) const = default;
+};
+
 struct TopologyNode {
   std::shared_ptr<const MemberIdentity> identity;  // never null in a snapshot
   const std::string& id() const { return identity->id; }
@@ -107,6 +120,8 @@ struct TopologyNode {
   std::vector<SlotRange> slots;  // sorted; of a primary
   uint32_t slot_count = 0;
   uint64_t offset = 0;  // sum of the node's log positions
+  ReplicaTraits traits;
+  int64_t link_down_since_ms = 0;  // Unix time at which this node learned of traits.link_down
 };
 
 struct SlotMove {

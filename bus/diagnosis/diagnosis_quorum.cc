@@ -108,13 +108,14 @@ Finding NeedsPrimary(const Cluster& cluster, const Shard& shard, const std::stri
   const Copies copies(cluster, shard.successors);
   const std::string elect = cluster.Command(copies.best(), "CLUSTER FAILOVER FORCE");
   if (std::ranges::all_of(shard.successors, [&](NodeIndex node) { return cluster[node].no_failover; })) {
-    return copies.Show({kProblem,
-                        "failover-blocked",
-                        cause + ", and every in-sync replica has cluster-replica-no-failover set",
-                        "Ask the voters to elect an in-sync replica.",
-                        {elect},
-                        "Nothing.",
-                        kRunbook});
+    return copies.Show(
+        {kProblem,
+         "failover-blocked",
+         cause + ", and every in-sync replica has cluster-replica-no-failover set, or replica-priority 0",
+         "Ask the voters to elect an in-sync replica.",
+         {elect},
+         "Nothing.",
+         kRunbook});
   }
   const bool only_suspected =
       shard.primary != kNobody && cluster[shard.primary].pfail && !cluster[shard.primary].link_up;

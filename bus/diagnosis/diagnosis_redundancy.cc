@@ -48,12 +48,14 @@ void CheckFailover(const Cluster& cluster, NodeIndex primary, Findings* out) {
                     "counts, and needs only CLUSTER MEET.",
                     AddReplica(cluster, primary)});
   } else if (std::ranges::all_of(replicas, [&](NodeIndex node) { return cluster[node].no_failover; })) {
-    out->push_back(
-        {kRisk,
-         "failover-disabled",
-         absl::StrCat(text, governed ? "every in-sync" : "every", " replica has cluster-replica-no-failover set"),
-         "Allow a replica to stand for election.",
-         {cluster.Command(replicas[0], "CONFIG SET cluster-replica-no-failover no")}});
+    out->push_back({kRisk,
+                    "failover-disabled",
+                    absl::StrCat(text, governed ? "every in-sync" : "every",
+                                 " replica has cluster-replica-no-failover set, or replica-priority 0"),
+                    "Allow a replica to stand for election.",
+                    {cluster.Command(replicas[0], cluster[replicas[0]].traits.priority == 0
+                                                      ? "CONFIG SET cluster-replica-no-failover no replica-priority 100"
+                                                      : "CONFIG SET cluster-replica-no-failover no")}});
   }
 }
 

@@ -147,7 +147,7 @@ StopVerdict::Remark StopForecast::Explain(const ShardForecast& shard) const {
       return {"no-majority",
               absl::StrCat(subject, shard.votes, " of ", shard.voters, " votes, and needs ", shard.voters / 2 + 1)};
     case kFailoverDisabled:
-      return {"failover-disabled", subject + "only replicas with cluster-replica-no-failover"};
+      return {"failover-disabled", subject + "only replicas with cluster-replica-no-failover or replica-priority 0"};
     case kTooFewReplicas:
       return {"too-few-replicas", absl::StrCat(subject, shard.copies - 1, " of the ", shard.min_replicas,
                                                " replicas that min-replicas-to-write requires")};

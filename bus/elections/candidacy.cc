@@ -1,6 +1,7 @@
 #include "bus/elections/candidacy.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "bus/copies/log_version.h"
@@ -14,6 +15,13 @@ int64_t FirstDelay(int64_t timeout) { return std::clamp<int64_t>(timeout / 40, 1
 int64_t RetryDelay(int64_t timeout) { return std::clamp<int64_t>(timeout / 8, 50, 1000); }
 // For how long votes are waited for.
 int64_t VotingTime(int64_t timeout) { return std::clamp<int64_t>(timeout / 2, 500, 5000); }
+// Replicas of a primary without data ask to replace it once a second.
+constexpr int64_t kDeferMs = 2500;
+// Another replica of `primary` that may stand.
+bool IsRival(const Node& node, const Node& primary) {
+  return !node.self && node.record().primary_id == primary.id() && !node.fail && !node.pfail &&
+         !node.record().no_failover;
+}
 bool Contains(const std::vector<NodeId>& ids, const NodeId& id) {
   return std::find(ids.begin(), ids.end(), id) != ids.end();
 }
@@ -42,7 +50,7 @@ Candidacy::Candidacy(const NodeTable* table, const Electorate* electorate, Promi
       out_(out) {}
 
 std::string Candidacy::WhyNotStand(const Node& primary) const {
-  if (own_->record.no_failover()) return "cluster-replica-no-failover is set";
+  if (own_->record.no_failover()) return "cluster-replica-no-failover is set, or replica-priority is 0";
   if (primary.owner() && electorate_->Voters(&primary) - 1 < electorate_->Quorum(&primary)) {
     return absl::StrCat("without its primary ", electorate_->Voters(&primary) - 1, " of ",
                         electorate_->Voters(&primary), " voters are left, which is no majority");
@@ -55,16 +63,31 @@ std::string Candidacy::WhyNotStand(const Node& primary) const {
   return "";
 }
 
-// How many siblings should come before us: those with less to fetch and, with as much, those with smaller ids.
+// How many siblings should come before us: those with less to fetch and, with as much, by replica-priority and id.
 uint32_t Candidacy::Rank(const Node& primary) const {
   const uint64_t offset = copies::OffsetOf(data_->positions);
+  const auto place = [](const Node& node) { return std::pair(node.traits.order(), node.id()); };
   uint32_t rank = 0;
   for (const auto& node : table_->all()) {
-    if (node->self || node->record().primary_id != primary.id()) continue;
-    if (node->fail || node->pfail || node->record().no_failover) continue;
-    rank += node->offset > offset || (node->offset == offset && node->id() < table_->self()->id());
+    if (!IsRival(*node, primary)) continue;
+    rank += node->offset > offset || (node->offset == offset && place(*node) < place(*table_->self()));
   }
   return rank;
+}
+
+bool Candidacy::DefersToSibling(const Node& primary) {
+  const int64_t now = clock_.now();
+  if (deferral_.last_ms < 0 || now - deferral_.last_ms > 2 * kDeferMs) deferral_.first_ms = now;
+  deferral_.last_ms = now;
+  if (now - deferral_.first_ms >= kDeferMs) return false;
+  bool preferred = false;
+  for (const auto& node : table_->all()) {
+    if (!IsRival(*node, primary) || node->traits.order() >= table_->self()->traits.order()) continue;
+    // Its offset may be outdated, so the first request only asks for it.
+    gossip_->Ping(node.get(), Tell::kDigest);
+    preferred |= now == deferral_.first_ms || node->offset >= copies::OffsetOf(data_->positions);
+  }
+  return preferred;
 }
 
 // Elections of different primaries at the same time must not want the same epoch: each takes the next one by the place

@@ -38,6 +38,9 @@ class Candidacy {
   void Tend();
   // Stands at once, unless this node has voted for another. `agreed`: by `primary`; else it is forced.
   void StandByHand(const Node& primary, bool agreed);
+  // For each request to replace a primary that has lost its data: whether to leave that to a sibling with a better
+  // replica-priority and no less data. Only for the first seconds, because the sibling may be unable to.
+  bool DefersToSibling(const Node& primary);
   // Wins without votes.
   void TakeOver(const Node& primary);
   void Cancel() { election_ = Election(); }
@@ -108,6 +111,9 @@ class Candidacy {
   Election election_;
   std::string why_not_stand_;
   uint64_t ask_epoch_ = 0;
+  struct {
+    int64_t first_ms = 0, last_ms = -1;
+  } deferral_;  // the current series of calls of DefersToSibling
 };
 
 }  // namespace skein::bus

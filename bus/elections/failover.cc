@@ -2,6 +2,7 @@
 #include "bus/elections/failover.h"
 
 #include <algorithm>
+#include <tuple>
 
 #include "absl/strings/str_cat.h"
 #include "bus/copies/log_version.h"
@@ -36,7 +37,9 @@ void ManualFailover::On(uint64_t request, const FailoverCommand& c) {
   if (primary == nullptr) return out_->Fail(request, "ERR I'm a replica but my master is unknown to me");
   const bool lost_data = c.kind == FailoverKind::kPrimaryLostData;
   if (lost_data && (by_hand_.until_ms != 0 || candidacy_->open())) return out_->Reply(request);
-  if (lost_data && own_->record.no_failover()) return out_->Fail(request, "ERR cluster-replica-no-failover is set");
+  if (lost_data && own_->record.no_failover())
+    return out_->Fail(request, "ERR cluster-replica-no-failover is set, or replica-priority is 0");
+  if (lost_data && candidacy_->DefersToSibling(*primary)) return out_->Reply(request);
   const bool agreed = c.kind == FailoverKind::kAgreed || lost_data;
   if (agreed && (primary->fail || primary->link() == 0)) {
     return out_->Fail(request, "ERR Master is down or failed, please use CLUSTER FAILOVER FORCE");
@@ -119,11 +122,15 @@ void ManualFailover::On(uint64_t request, const HandOverCommand& c) {
   if (!table_->self()->owner() || !table_->self()->record().primary())
     return out_->Fail(request, "ERR this node has no slots to hand over");
   if (hand_over_.request != 0) return out_->Fail(request, "ERR a failover is already in progress");
+  // Any replica that can catch up loses nothing.
+  const auto cost = [](const Node& n) {
+    return std::tuple(n.loading || n.traits.link_down, n.traits.order(), UINT64_MAX - n.offset);
+  };
   Node* best = nullptr;
   for (const auto& node : table_->all()) {
     if (node->record().primary_id != table_->self()->id() || node->fail || node->pfail || node->link() == 0) continue;
     if (node->record().no_failover || (!c.successor.empty() && NodeId::FromHex(c.successor) != node->id())) continue;
-    if (best == nullptr || node->offset > best->offset) best = node.get();
+    if (best == nullptr || cost(*node) < cost(*best)) best = node.get();
   }
   if (best == nullptr) return out_->Fail(request, "ERR no replica can take over");
   if (!SuccessorCanWrite(*table_->self(), right_->established()))

@@ -103,6 +103,7 @@ void EngineCore::Step(const Event& event, Now now, Effects* effects) {
       }
       if (e->table_.self()->loading != v.loading) e->dirty_.urgent = e->dirty_.publish = true;
       e->table_.self()->loading = v.loading;
+      e->heartbeats_.AnnounceTraits(v.traits, /*to_all=*/e->options_.unsharded);
       if (v.frozen && !e->promotion_.TakeFrozen()) e->failover_.OnFrozen();
       e->quorum_.OnDataPlane(v);
     }

@@ -96,6 +96,8 @@ TopologyNode TopologyBuilder::Describe(const Node& node) const {
   t.ping_sent_ms = node.unanswered_ms != 0 ? node.unanswered_unix_ms : 0;
   t.pong_received_ms = node.self ? 0 : clock_.unix_ms() - (now() - table_.heard_ms(node));
   t.offset = node.offset;
+  t.traits = node.traits;
+  t.link_down_since_ms = node.link_down_unix_ms;
   t.loading = node.loading && !t.primary;
   return t;
 }

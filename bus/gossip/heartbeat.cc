@@ -125,6 +125,7 @@ void Heartbeats::FillView(proto::View* view, Tell tell) {
   view->set_node_count(static_cast<uint32_t>(table_.size()));
   view->set_current_epoch(epochs_.current());
   host_.FillOwnStatus(view);
+  WriteTraits(self()->traits, view);
   for (uint64_t p : data_.positions) view->add_positions(p);
   for (size_t i = 0; i < std::min(status_.suspects.size(), kSuspectsInView); ++i) {
     if (++suspect_cursor_ >= status_.suspects.size()) suspect_cursor_ = 0;
@@ -162,6 +163,16 @@ void Heartbeats::TakeLoading(Node* from, bool loading) {
   if (std::exchange(from->loading, loading) != loading && !from->record().primary()) dirty_.publish = true;
 }
 
+// Its group ranks it by them, and every node of an unsharded cluster reports them to Sentinel clients.
+void Heartbeats::AnnounceTraits(const ReplicaTraits& traits, bool to_all) {
+  if (!self()->SetTraits(traits, clock_.unix_ms())) return;
+  dirty_.publish = true;
+  for (const auto& node : table_.all()) {
+    if (!node->self && (to_all || node->record().shard_id == self()->record().shard_id))
+      Ping(node.get(), Tell::kDigest);
+  }
+}
+
 void Heartbeats::OnPing(Node* from, LinkId link, const proto::Heartbeat& ping) {
   TakeStall(from, ping.stalled_ms());
   TakeLoading(from, ping.loading());
@@ -193,6 +204,7 @@ void Heartbeats::OnView(Node* from, const proto::View& view, bool may_sync) {
   if (view.positions_size() <= static_cast<int>(kMaxPositions)) {
     from->offset = copies::OffsetOf(view.positions());
   }
+  if (from->SetTraits(ReadTraits(view), clock_.unix_ms())) dirty_.publish = true;
   if (view.version() == from->record().version) {
     from->decided_epoch = std::max(from->decided_epoch, view.decided_epoch());
   }

@@ -60,6 +60,9 @@ class Heartbeats : private HeartbeatsParts {
   Tell TellIfSmall() const { return pace_.Many() ? Tell::kDigest : Tell::kAll; }
   uint64_t StalledMs() const { return host_.StalledMs(); }
 
+  // Adopts this node's traits. A change is sent at once to its replica group, or to all nodes.
+  void AnnounceTraits(const ReplicaTraits& traits, bool to_all);
+
   void Heard(Node* node);
   void OnPing(Node* from, LinkId link, const proto::Heartbeat& ping);
   void OnPong(Node* from, LinkId link, const proto::Heartbeat& pong);

@@ -13,14 +13,22 @@ namespace {
 
 // Members stand one after the other, so that they rarely compete.
 constexpr int64_t kRankStepMs = 150;
+// A member with a better replica-priority must win even if it notices the failure later, or has to verify its copy.
+constexpr int64_t kPriorityStepMs = 1000;
 
 }  // namespace
 
 int64_t Candidate::DelayMs(const Configuration& newest, const Member& self) const {
   const auto before = [&](const Member& member) {
-    return member.node != newest.primary && member.node < self.node && !cluster_->Suspected(member.node);
+    return member.node != newest.primary && member.node < self.node && !cluster_->Suspected(member.node) &&
+           cluster_->PromotionOrder(member.node) == cluster_->PromotionOrder(self.node);
   };
-  return kRankStepMs * std::ranges::count_if(newest.members, before);
+  const auto preferred = [&](const Member& member) {
+    return member.node != newest.primary && !cluster_->Suspected(member.node) &&
+           cluster_->PromotionOrder(member.node) < cluster_->PromotionOrder(self.node);
+  };
+  return kRankStepMs * std::ranges::count_if(newest.members, before) +
+         kPriorityStepMs * std::ranges::count_if(newest.members, preferred);
 }
 
 void Candidate::Tend(const ConfigurationPtr& newest, const Standing& standing) {

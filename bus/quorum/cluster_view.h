@@ -21,6 +21,8 @@ class ClusterView {
   virtual bool Suspected(const NodeId& node) const = 0;
   // Whether another node has recently reported that it suspects `node`.
   virtual bool Reported(const NodeId& node) const = 0;
+  // Members with a lower one stand first (replica-priority).
+  virtual uint32_t PromotionOrder(const NodeId& node) const = 0;
   // Whether `node` is known and says that it belongs to `group`.
   virtual bool InGroup(const NodeId& node, const NodeId& group) const = 0;
   virtual bool HasNodes(const NodeId& group) const = 0;

@@ -50,6 +50,7 @@ struct FakeCluster final : ClusterView {
   int64_t timeout_ms() const override { return 1000; }
   bool Suspected(const NodeId& node) const override { return suspected.contains(node); }
   bool Reported(const NodeId&) const override { return false; }
+  uint32_t PromotionOrder(const NodeId&) const override { return 0; }
   bool InGroup(const NodeId&, const NodeId&) const override { return true; }
   bool HasNodes(const NodeId&) const override { return true; }
   std::vector<NodeId> NodesOf(const NodeId&) const override { return {Id(1), Id(2), Id(3)}; }

@@ -4,6 +4,7 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 
@@ -87,7 +88,12 @@ void QuorumFailover::On(uint64_t request, const HandOverCommand& c) {
   const quorum::Leader* const leader = group_->leader();
   if (leader == nullptr || own_->claims.none()) return out_->Fail(request, "ERR this node has no slots to hand over");
   if (handing_over()) return out_->Fail(request, "ERR a failover is already in progress");
-  for (const NodeId& id : leader->in_sync().good_replicas()) {
+  std::vector<NodeId> successors = leader->in_sync().good_replicas();
+  std::ranges::stable_sort(successors, {}, [&](const NodeId& id) {
+    const Node* const node = table_->Find(id);
+    return node == nullptr ? UINT32_MAX : node->traits.order();
+  });
+  for (const NodeId& id : successors) {
     const Node* const node = table_->Find(id);
     if (freezing() || node == nullptr || node->pfail || node->link() == 0 || node->record().no_failover) continue;
     if (c.successor.empty() || NodeId::FromHex(c.successor) == id) BeginFreeze(*node);

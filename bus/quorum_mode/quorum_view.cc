@@ -17,6 +17,11 @@ bool QuorumView::Reported(const NodeId& id) const {
   return node != nullptr && std::ranges::any_of(node->trouble().reports, recent);
 }
 
+uint32_t QuorumView::PromotionOrder(const NodeId& id) const {
+  const Node* const node = table_->Find(id);
+  return node == nullptr || node->record().no_failover ? UINT32_MAX : node->traits.order();
+}
+
 bool QuorumView::InGroup(const NodeId& id, const NodeId& group) const {
   const Node* const node = table_->Find(id);
   return node != nullptr && node->record().shard_id == group;

@@ -24,6 +24,7 @@ class QuorumView final : public quorum::ClusterView {
   int64_t timeout_ms() const override { return clock_.timeout(); }
   bool Suspected(const NodeId& node) const override;
   bool Reported(const NodeId& node) const override;
+  uint32_t PromotionOrder(const NodeId& node) const override;
   bool InGroup(const NodeId& node, const NodeId& group) const override;
   bool HasNodes(const NodeId& group) const override;
   std::vector<NodeId> NodesOf(const NodeId& group) const override;

@@ -96,6 +96,7 @@ struct DataPlane {
   // It answers no reads: a full synchronization is about to fill it, does so, or has ended halfway.
   bool loading = false;
   CopyReport copies = {};
+  ReplicaTraits traits = {};
 };
 
 struct BusCallbacks {

@@ -105,8 +105,8 @@ class BusThread : public Bus, private LinkHandler {
     mailbox_.PostAlways([this, positions = std::move(positions)]() mutable {
       DataPlane now;
       if (callbacks_.data_plane) callbacks_.data_plane(&now);
-      Feed(
-          DataPlaneEvent{std::move(positions), now.healthy, now.data_age_ms, true, now.loading, std::move(now.copies)});
+      Feed(DataPlaneEvent{std::move(positions), now.healthy, now.data_age_ms, true, now.loading, std::move(now.copies),
+                          now.traits});
     });
   }
 
@@ -271,7 +271,7 @@ class BusThread : public Bus, private LinkHandler {
       DataPlane now;
       callbacks_.data_plane(&now);
       Feed(DataPlaneEvent{std::move(now.positions), now.healthy, now.data_age_ms, false, now.loading,
-                          std::move(now.copies)});
+                          std::move(now.copies), now.traits});
     }
   }
 

@@ -18,6 +18,17 @@ void ReadClientFields(const proto::NodeRecord& in, Record* out) {
   out->databases = std::max(in.databases(), 1u);
 }
 
+ReplicaTraits ReadTraits(const proto::View& view) {
+  return {view.has_replica_priority() ? view.replica_priority() : ReplicaTraits::kDefaultPriority,
+          !view.replica_unannounced(), view.replication_down()};
+}
+
+void WriteTraits(const ReplicaTraits& traits, proto::View* view) {
+  if (traits.priority != ReplicaTraits::kDefaultPriority) view->set_replica_priority(traits.priority);
+  view->set_replica_unannounced(!traits.announced);
+  view->set_replication_down(traits.link_down);
+}
+
 bool ReadQuorumFields(const proto::NodeRecord& in, Record* out) {
   out->knows_quorum = in.knows_quorum();
   out->wants_quorum = in.wants_quorum();

@@ -97,6 +97,9 @@ bool ReadQuorumFields(const proto::NodeRecord& in, Record* out);
 // Copies what the node has replaced. False: an ID is malformed, or there are too many.
 bool ReadReplacements(const proto::NodeRecord& in, Record* out);
 
+ReplicaTraits ReadTraits(const proto::View& view);
+void WriteTraits(const ReplicaTraits& traits, proto::View* view);
+
 // Records by their bytes, while anybody holds them. Not safe for threads.
 class RecordPool {
  public:
@@ -187,8 +190,10 @@ struct Node {
   uint64_t asked_version = 0;      // of our record, when it was last asked for that
   uint64_t received_version = 0;   // of our record, when it last agreed to us as a primary; perhaps not on its disk
   int64_t unanswered_unix_ms = 0;
-  Text seen_ip;      // where it was reached, or came from
-  Text observed_me;  // the address it says our link comes from
+  ReplicaTraits traits;
+  int64_t link_down_unix_ms = 0;  // when traits.link_down became known
+  Text seen_ip;                   // where it was reached, or came from
+  Text observed_me;               // the address it says our link comes from
 
   const Record& record() const { return *record_; }
   const RecordPtr& shared_record() const { return record_; }
@@ -203,6 +208,12 @@ struct Node {
   // An open link to it, preferring ours; 0: none.
   LinkId link() const { return out.state == OutLink::kBound ? out.id : in; }
   bool reachable() const { return self || (link() != 0 && !pfail); }
+
+  // Returns whether they have changed.
+  bool SetTraits(const ReplicaTraits& said, int64_t unix_ms) {
+    if (said.link_down && !traits.link_down) link_down_unix_ms = unix_ms;
+    return std::exchange(traits, said) != said;
+  }
 
   const Trouble& trouble() const { return trouble_ != nullptr ? *trouble_ : kNoTrouble; }
   Trouble& change_trouble() {

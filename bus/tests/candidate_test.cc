@@ -49,6 +49,46 @@ TEST(Candidate, SiblingsWithMoreDataGoFirst) {
   }
 }
 
+TEST(Candidate, PriorityDecidesOnlyBetweenSiblingsWithAsMuchData) {
+  const auto stands_after = [](uint64_t position, uint32_t priority) {
+    Group k(Group::kReplica);
+    BusMessage view;
+    view.mutable_ping()->mutable_view()->add_positions(position);
+    view.mutable_ping()->mutable_view()->set_replica_priority(priority);
+    for (Peer* peer : {&k.r, &k.s}) k.rig.Receive(view, peer->in, peer->ip);
+    return k.StandsAfter();
+  };
+  // This node is at position 100, with priority 100.
+  EXPECT_GE(stands_after(100, 99), 2 * kTimeout / 8);
+  EXPECT_LT(stands_after(100, 101), kTimeout / 8);
+  EXPECT_LT(stands_after(99, 1), kTimeout / 8);
+  EXPECT_GE(stands_after(101, 200), 2 * kTimeout / 8);
+}
+
+TEST(Candidate, APreferredSiblingHasAFewSecondsToReplaceAPrimaryWithoutData) {
+  // The request, of one each second, at which this node asks the primary to freeze.
+  const auto acts_at = [](uint64_t position, uint32_t priority) {
+    Group k(Group::kReplica);
+    BusMessage view;
+    view.mutable_ping()->mutable_view()->add_positions(position);
+    view.mutable_ping()->mutable_view()->set_replica_priority(priority);
+    int request = 0;
+    for (; request < 9; ++request) {
+      k.rig.Receive(view, k.r.in, k.r.ip);
+      EXPECT_EQ(k.rig.Do(FailoverCommand{FailoverKind::kPrimaryLostData}), "OK");
+      if (!k.rig.Sent(BusMessage::kHandOver).empty()) break;
+      for (int tick = 0; tick < 10; ++tick) {
+        k.rig.Tick(100);
+        for (Peer* peer : {&k.a, &k.b, &k.c, &k.r}) Confirm(&k.rig, *peer);
+      }
+    }
+    return request;
+  };
+  EXPECT_EQ(acts_at(100, 100), 0);
+  EXPECT_EQ(acts_at(99, 1), 1);
+  EXPECT_EQ(acts_at(100, 1), 3);
+}
+
 TEST(Candidate, WhatIsCountedIsTheElectorateThatWasAsked) {
   Group k(Group::kReplica);
   ASSERT_GE(k.StandsAfter(), 0);

@@ -75,7 +75,7 @@ std::vector<Directive> ReplicationDirectives() {
       ReplicationRow("replica-announce-port", "slave-announce-port", Type::kInteger, &Config::replica_announce_port,
                      "Port that a replica reports to its primary; 0: its listening port.", 0, 65535),
       ReplicationRow("replica-announced", "", Type::kBool, &Config::replica_announced,
-                     "Whether Sentinel should list this replica to clients (replica_announced in INFO)."),
+                     "Whether SENTINEL REPLICAS lists this replica (replica_announced in INFO)."),
       {.name = "replica-read-only",
        .alias = "slave-read-only",
        .type = Type::kBool,
@@ -94,7 +94,8 @@ std::vector<Directive> ReplicationDirectives() {
                      &Config::replica_serve_stale_data,
                      "Whether a replica without a connection to its primary serves reads."),
       ReplicationRow("replica-priority", "slave-priority", Type::kInteger, &Config::replica_priority,
-                     "Rank for promotion by Sentinel, lowest first (slave_priority in INFO); 0: never promote."),
+                     "Of equally up-to-date replicas, the one with the lowest value is promoted (slave_priority in "
+                     "INFO); 0: never promote automatically."),
       ReplicationRow("tls-replication", "", Type::kBool, &Config::tls_replication,
                      "Connect to the primary with TLS, presenting tls-client-cert-file if it asks for a certificate."),
   };

@@ -25,7 +25,8 @@ std::vector<Directive> SentinelDirectives() {
       {.name = "sentinel-auth",
        .type = Directive::Type::kBool,
        .field = &Config::sentinel_auth,
-       .help = "Clients of sentinel-port must authenticate as on the data port; no: only for SENTINEL FAILOVER."},
+       .help = "Clients of sentinel-port must authenticate as on the data port; no: only for SENTINEL FAILOVER, and to "
+               "see users and other clients."},
       {.name = "sentinel-tls",
        .type = Directive::Type::kEnum,
        .field = &Config::sentinel_tls,

@@ -129,7 +129,7 @@ bus::BusOptions BusOptionsOf(const Config& config) {
   options.form_primaries = config.cluster_primaries;
   options.form_replicas = config.cluster_replicas;
   options.witness = config.cluster_witness;
-  options.no_failover = config.cluster_replica_no_failover;
+  options.no_failover = NeverPromoted(config);
   options.replica_validity_factor = config.cluster_replica_validity_factor;
   options.migration_barrier = config.cluster_migration_barrier;
   options.quorum = config.write_commit == WriteCommit::kQuorum;

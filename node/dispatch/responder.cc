@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "node/api/refusals.h"
+
 namespace skein::node {
 
 void Responder::Answer(ClientSession& s, CommandInfo* rejected, Write write) {
@@ -56,7 +58,8 @@ void Responder::CountUnusual(ClientSession& s, CommandInfo* info, bool executed,
     if (executed) ++info->stats.failed_calls;
     const std::string_view error = out.view().substr(start);
     meter_->CountError(error);
-    s.needs_primary |= error.starts_with("-READONLY ") || error.starts_with("-MASTERDOWN ");
+    s.needs_primary |=
+        error.starts_with("-READONLY ") || error.starts_with("-MASTERDOWN ") || error.substr(1).starts_with(kIsWitness);
   }
   ClientReplyMode& now = s.st.reply_mode;
   const bool skipped = mode == ClientReplyMode::kSkipThis && now == mode;

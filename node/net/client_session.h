@@ -218,7 +218,7 @@ class ClientSession final : public Session {
   bool deaf = false;               // replies reach nobody any more; what the client had sent before is still executed
   bool dropped = false;            // it has exceeded a limit
   bool was_authenticated = false;  // now, or before a RESET
-  bool needs_primary = false;      // it has published, or got READONLY or MASTERDOWN
+  bool needs_primary = false;      // it has published, or was refused because this node is not the primary
   bool stop_reading = false;
   bool closing = false;
   bool internal = false;  // the node itself, for probes and metrics

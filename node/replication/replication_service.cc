@@ -41,6 +41,8 @@ void ReplicationService::Describe(bus::DataPlane* data_plane) {
     data_plane->positions[i] = copy_.origins().RankOf(i, node_->ShardEnd(i));
   data_plane->data_age_ms = role->restarted ? 0 : copy_.data_age_ms();
   data_plane->loading = copy_.loading();
+  const ConfigPtr config = node_->config();
+  data_plane->traits = {config->replica_priority, config->replica_announced, role->following() && !copy_.linked()};
   data_plane->copies = files_.Report(role->restarted);
   // The replica that is ahead may as well take over.
   if (role->restarted && role->fetching) data_plane->healthy = false;

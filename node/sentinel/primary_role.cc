@@ -10,8 +10,6 @@ namespace {
 
 constexpr uint64_t kSweepMs = 10;
 constexpr int64_t kGraceMs = 1000;
-// How long a load balancer or a DNS record may keep sending clients to a former primary.
-constexpr int64_t kStragglerMs = 60'000;
 constexpr char kNotPrimary[] = "the node is not a primary";
 
 const char* WhyNotServing(const WriteGate& gate) {
@@ -63,24 +61,24 @@ void PrimaryRole::Update() {
 
   const bool was_owner = std::exchange(owner_, parts_.home->topology()->Owns(0));
   const bool was_serving = std::exchange(serving_, why == nullptr);
-  if (serving_) return;
-  if (owner_ || was_owner) stragglers_until_ms_ = loop.now_mono_ms() + kStragglerMs;
-  if (was_serving) {
-    LOG_IF(INFO, loop.index() == 0) << "closing client connections: " << why;
+  const bool was_replica = std::exchange(replica_, parts_.home->gate().guard.replica);
+  const bool changed = replica_ != was_replica || (was_serving && !serving_) || (was_owner && !owner_);
+  if (changed) {
+    LOG_IF(INFO, loop.index() == 0) << "closing client connections: "
+                                    << (was_replica && !replica_ ? "the node is no longer a replica" : why);
     first_kept_id_ = loop.loops().NextClientId();
     grace_until_ms_ = loop.now_mono_ms() + kGraceMs;
   }
-  if (stragglers_until_ms_ != 0) sweep_.Start(0);
+  if (changed || !serving_) sweep_.Start(0);
 }
 
 void PrimaryRole::Sweep() {
   const bool grace = parts_.loop->now_mono_ms() < grace_until_ms_;
-  // A primary that has stopped may be cut off, so a subscriber could wait there for ever.
-  const bool stopped = owner_ && !serving_ && first_kept_id_ != 0;
   for (ClientSession* s : parts_.connections->sessions()) {
-    if (s->internal || s->st.sentinel || s->st.close_after_reply || (grace && IsAboutToRun(*s))) continue;
-    const bool straggler = !serving_ && s->needs_primary && s->st.created_ms < stragglers_until_ms_;
-    if (s->st.id < first_kept_id_ || straggler || (stopped && s->st.subscribed())) Dismiss(*s);
+    // A primary that does not serve may be cut off, so a subscriber could wait there for ever.
+    const bool misplaced = !serving_ && (s->needs_primary || (owner_ && s->st.subscribed()));
+    if (!misplaced && s->st.id >= first_kept_id_) continue;
+    if (!s->internal && !s->st.sentinel && !s->st.close_after_reply && !(grace && IsAboutToRun(*s))) Dismiss(*s);
   }
   // This also finds sessions that were moving between loops.
   if (grace) sweep_.Start(kSweepMs);

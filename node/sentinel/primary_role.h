@@ -1,5 +1,6 @@
-// Whether this node serves as a primary, as one loop sees it. When the primary of an unsharded cluster stops serving,
-// this closes the loop's connections, because their clients look for a new primary only when they reconnect.
+// Whether this node serves as a primary, as one loop sees it. In an unsharded cluster this closes the loop's
+// connections when the role changes, and those of clients that need the primary elsewhere, because clients check a
+// node's role and look for the primary only when they reconnect.
 #ifndef SKEIN_NODE_SENTINEL_PRIMARY_ROLE_H_
 #define SKEIN_NODE_SENTINEL_PRIMARY_ROLE_H_
 
@@ -48,10 +49,10 @@ class PrimaryRole {
   const Parts parts_;
   // Null: no such reason.
   std::atomic<const char*> why_not_serving_{"the node is starting"}, why_read_only_{nullptr};
+  bool replica_ = false;  // as ROLE and INFO report it
   bool owner_ = false, serving_ = false;
-  uint64_t first_kept_id_ = 0;       // clients with lower IDs connected before the node stepped down
-  int64_t grace_until_ms_ = 0;       // their waiting commands may still be answered
-  int64_t stragglers_until_ms_ = 0;  // clients that connect earlier may still take this node for the primary
+  uint64_t first_kept_id_ = 0;  // clients with lower IDs connected before the last change of role
+  int64_t grace_until_ms_ = 0;  // their waiting commands may still be answered
   Timer sweep_;
 };
 

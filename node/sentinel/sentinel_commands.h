@@ -8,7 +8,8 @@
 
 namespace skein::node {
 
-// The caller has authorized the command. SENTINEL has at least one argument, and may defer its reply.
+// The caller has authorized the command. `view` knows the primary, except for SENTINEL CKQUORUM. SENTINEL has at least
+// one argument, and may defer its reply.
 void RunSentinel(Call& call, const SentinelView& view);
 void RunSentinelInfo(Call& call, const SentinelView& view);
 void RunSentinelRole(Call& call);

@@ -17,9 +17,41 @@ namespace {
 
 constexpr size_t kMaxSentinelSubscriptions = 256;  // of one client
 
-// These run as on the data port. None may touch data or other clients.
+// These run as on the data port. None may touch data or affect other clients.
+// clang-format off
 constexpr std::string_view kSharedCommands[] = {
-    "auth", "client|getname", "client|id", "client|info", "client|setinfo", "client|setname", "hello", "ping", "quit"};
+    "acl|cat", "acl|genpass", "acl|help", "acl|whoami", "auth", "client|caching", "client|capa", "client|getname",
+    "client|getredir", "client|help", "client|id", "client|info", "client|no-evict", "client|no-touch", "client|reply",
+    "client|setinfo", "client|setname", "client|tracking", "client|trackinginfo", "command", "command|count",
+    "command|docs", "command|getkeys", "command|getkeysandflags", "command|help", "command|info", "command|list",
+    "hello", "ping", "quit"};
+// clang-format on
+// These too, but they describe users and other clients, so they need the same permission as there.
+constexpr std::string_view kRestrictedCommands[] = {"acl|dryrun", "acl|getuser", "acl|list",
+                                                    "acl|log",    "acl|users",   "client|list"};
+
+bool IsRestricted(const CommandSpec& spec) { return std::ranges::count(kRestrictedCommands, FullName(spec)) != 0; }
+
+bool IsSentinelSubcommand(Args argv, std::string_view name) {
+  return argv.size() > 1 && IsWord(argv[0], "sentinel") && IsWord(argv[1], name);
+}
+
+// Whether a node that cannot name the primary serves this command. Many clients try the next Sentinel only if the
+// connection fails, so it closes the connection instead of answering a handshake or a lookup. Subscribers stay, because
+// the next event may be +switch-master, and CKQUORUM tells an operator what is wrong.
+bool ServedWithoutPrimary(const ClientSession& s, Args argv) {
+  return IsSentinelSubcommand(argv, "ckquorum") ||
+         (s.st.subscribed() && !IsWord(argv[0], "sentinel") && !IsWord(argv[0], "info"));
+}
+
+// Applies CLIENT REPLY to the output from `start` on. `before` is the mode in which the command began.
+void ApplyReplyMode(ClientSession& s, ClientReplyMode before, size_t start) {
+  ClientReplyMode& now = s.st.reply_mode;
+  const bool skipped = before == ClientReplyMode::kSkipThis && now == before;
+  if (skipped || now == ClientReplyMode::kOff) s.out.Truncate(start);
+  if (skipped) now = ClientReplyMode::kOn;
+  if (now == ClientReplyMode::kSkipNext) now = ClientReplyMode::kSkipThis;
+}
 
 constexpr CommandSpec OwnCommand(const char* name, int arity) { return {name, arity, 0, 0, Scope::kSession, nullptr}; }
 constexpr CommandSpec kOwnCommands[] = {
@@ -45,27 +77,42 @@ const CommandSpec* SentinelSessions::Find(Args argv) const {
     if (IsWord(argv[0], spec.name)) return &spec;
   }
   const CommandSpec* const spec = lookup_(argv);
-  return spec != nullptr && std::ranges::count(kSharedCommands, FullName(*spec)) != 0 ? spec : nullptr;
+  if (spec == nullptr || std::ranges::count(kSharedCommands, FullName(*spec)) != 0) return spec;
+  // What rename-command hides on the data port stays hidden.
+  return IsRestricted(*spec) && node_->acl()->renames().Find(argv) == spec ? spec : nullptr;
 }
 
 std::optional<std::string> SentinelSessions::Authorize(ClientSession& s, const CommandSpec& spec, Args argv) const {
   AccessControl& acl = *node_->acl();
   const std::string_view name = spec.name;
-  const bool failover = name == "sentinel" && IsWord(argv[1], "failover");
+  const bool failover = IsSentinelSubcommand(argv, "failover"), restricted = IsRestricted(spec);
   const bool authenticated = acl.Refresh(&s.st.account) && (s.st.authenticated || acl.open());
-  if (!authenticated && (spec.flags & kFlagNoAuth) == 0 && (failover || loop_->config().sentinel_auth))
+  if (!authenticated && (spec.flags & kFlagNoAuth) == 0 && (failover || restricted || loop_->config().sentinel_auth))
     return "NOAUTH Authentication required.";
   if (s.st.subscribed() && s.st.resp == 2 && !name.ends_with("subscribe") && name != "ping" && name != "quit") {
     return fmt::format(
         "ERR Can't execute '{}': only (P)SUBSCRIBE / (P)UNSUBSCRIBE / PING / QUIT are allowed in this context",
         FullName(spec));
   }
+  if (restricted) return acl.Authorize(*s.st.account, spec, argv, 0, AclContext::kTopLevel, &s);
   if (!failover) return std::nullopt;
   constexpr std::string_view kEquivalent[] = {"cluster", "failover"};
   return acl.Authorize(*s.st.account, *lookup_(Args(kEquivalent)), kEquivalent, 0, AclContext::kTopLevel, &s);
 }
 
 void SentinelSessions::Execute(ClientSession& s, Args argv) {
+  const Snapshot now = Observe();
+  const SentinelView view = now.View(ChoiceOf(s));
+  if (!view.knows_primary() && !ServedWithoutPrimary(s, argv)) return s.Close(/*after_replies=*/true);
+  const ClientReplyMode mode = s.st.reply_mode;
+  const size_t start = s.out.size();
+  Run(s, argv, view);
+  if (s.park != Park::kDeferred) ApplyReplyMode(s, mode, start);
+  // CLIENT NO-EVICT is accepted without permission, so it must not lift a limit.
+  s.st.no_evict = false;
+}
+
+void SentinelSessions::Run(ClientSession& s, Args argv, const SentinelView& view) {
   ReplyWriter reply(&s.out, s.st.resp);
   const CommandSpec* const spec = Find(argv);
   if (spec == nullptr) {
@@ -91,8 +138,6 @@ void SentinelSessions::Execute(ClientSession& s, Args argv) {
   const std::string_view name = spec->name;
   if (name.ends_with("subscribe")) return ChangeSubscriptions(s, name, argv.subspan(1), &reply);
   if (name == "role") return RunSentinelRole(call);
-  const Snapshot now = Observe();
-  const SentinelView view = now.View(ChoiceOf(s));
   name == "info" ? RunSentinelInfo(call, view) : RunSentinel(call, view);
 }
 
@@ -135,6 +180,7 @@ void SentinelSessions::Forget(ClientSession& s) {
 void SentinelSessions::PublishEvents() {
   if (registry_.empty()) return;
   const Snapshot now = Observe();
+  if (const SentinelView view = now.View({}); !view.knows_primary() && !view.reaches_majority()) CloseSubscribers();
   // A moment without a primary must not hide the switch from one to the next.
   if (now == published_ || now.topology == nullptr || now.topology->owner[0] == bus::kNobody) return;
   const Snapshot before = std::exchange(published_, now);
@@ -146,6 +192,12 @@ void SentinelSessions::PublishEvents() {
   for (const AddressChoice& choice : choices) {
     for (const SentinelEvent& event : SentinelEventsBetween(before.View(choice), now.View(choice), name))
       Deliver(event, choice);
+  }
+}
+
+void SentinelSessions::CloseSubscribers() {
+  for (ClientSession* s : connections_->sessions()) {
+    if (s->st.sentinel && s->st.subscribed() && !s->st.close_after_reply) s->Close(/*after_replies=*/true);
   }
 }
 

@@ -26,7 +26,7 @@ class SentinelSessions final : public SentinelHandler {
 
   void Execute(ClientSession& s, Args argv) override;
   void Forget(ClientSession& s) override;
-  // Tells subscribers what has changed since the last call.
+  // Tells subscribers what has changed since the last call. Disconnects them if this node would miss an election.
   void PublishEvents();
 
  private:
@@ -44,7 +44,9 @@ class SentinelSessions final : public SentinelHandler {
   const CommandSpec* Find(Args argv) const;
   // Returns the error, if the command is refused.
   std::optional<std::string> Authorize(ClientSession& s, const CommandSpec& spec, Args argv) const;
+  void Run(ClientSession& s, Args argv, const SentinelView& view);
   void ChangeSubscriptions(ClientSession& s, std::string_view command, Args names, ReplyWriter* reply);
+  void CloseSubscribers();
   void Deliver(const SentinelEvent& event, const AddressChoice& choice);
 
   Node* const node_;

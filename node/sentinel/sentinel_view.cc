@@ -1,6 +1,7 @@
 #include "node/sentinel/sentinel_view.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "fmt/format.h"
 
@@ -64,6 +65,7 @@ SentinelView MakeSentinelView(const bus::Topology* topology, bool serving, const
   const bus::ShardConfiguration* const group = found == topology->quorum.groups.end() ? nullptr : &*found;
   CountVoters(*topology, group, &view);
 
+  const auto cost = [](const bus::TopologyNode& n) { return std::pair(n.traits.order(), UINT64_MAX - n.offset); };
   for (size_t index = 0; index < topology->nodes.size(); ++index) {
     const bus::TopologyNode& node = topology->nodes[index];
     const std::string host = HostOf(node, choice);
@@ -74,9 +76,9 @@ SentinelView MakeSentinelView(const bus::Topology* topology, bool serving, const
     // A replaced primary keeps that role until it returns.
     const bool down = IsFailing(node) || node.loading || node.primary;
     view.replicas.push_back({&node, host, node.announced_port(choice.tls), down});
-    if (down || !node.link_up || node.no_failover || node.leaving) continue;
+    if (down || !node.link_up || node.traits.link_down || node.no_failover || node.leaving) continue;
     if (group != nullptr && std::ranges::count(group->members, static_cast<bus::NodeIndex>(index)) == 0) continue;
-    if (view.candidate == nullptr || node.offset > view.candidate->offset) view.candidate = &node;
+    if (view.candidate == nullptr || cost(node) < cost(*view.candidate)) view.candidate = &node;
   }
   return view;
 }

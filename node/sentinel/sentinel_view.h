@@ -38,9 +38,11 @@ struct SentinelView {
   const bus::TopologyNode* candidate = nullptr;  // the best replica for a coordinated failover
 
   uint32_t majority() const { return voters / 2 + 1; }
+  // Whether this node would learn of an election.
+  bool reaches_majority() const { return usable_voters >= majority(); }
   // False if another primary may have been elected without this node's knowledge. Clients must then ask elsewhere.
   bool knows_primary() const {
-    return primary.has_value() && (!primary->down || (!primary->node->myself && usable_voters >= majority()));
+    return primary.has_value() && (!primary->down || (!primary->node->myself && reaches_majority()));
   }
 };
 

@@ -325,7 +325,7 @@ void NodeImpl::Spread(ConfigPtr next) {
   ConfigureLog(*next);
   if (bus::Bus* b = bus()) {
     b->Submit(bus::SettingsCommand{next->cluster_node_timeout, next->cluster_require_full_coverage,
-                                   next->cluster_replica_no_failover, next->cluster_replica_validity_factor,
+                                   NeverPromoted(*next), next->cluster_replica_validity_factor,
                                    next->cluster_migration_barrier, next->cluster_allow_replica_migration,
                                    next->write_commit == WriteCommit::kQuorum, MinReplicas(*next)},
               [](bus::OperatorReply) {});

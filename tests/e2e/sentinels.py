@@ -24,8 +24,8 @@ def form(make_node: MakeNode, **directives: Any) -> list[harness.Node]:
 
 
 def await_healthy(nodes: Sequence[harness.Node], replicas: int = 2) -> None:
-    await_that(lambda: all([one["flags"] for one in listed(node, "REPLICAS")] == [b"slave"] * replicas and
-                           ask(node, "CKQUORUM") for node in nodes))
+    await_that(lambda: all(len(usable(node)) == len(listed(node, "REPLICAS")) == replicas and ask(node, "CKQUORUM")
+                           for node in nodes))
 
 
 def port(node: harness.Node) -> int:
@@ -43,6 +43,19 @@ def ask(node: harness.Node, subcommand: str) -> Any:
 
 def listed(node: harness.Node, subcommand: str) -> list[dict[str, bytes]]:
     return [resp.as_map(one) for one in ask(node, subcommand)]
+
+
+def usable(node: harness.Node) -> set[int]:
+    """The ports of the replicas that Redisson and Predis would read from."""
+    return {int(one["port"]) for one in listed(node, "REPLICAS")
+            if (one["flags"], one["master-link-status"]) == (b"slave", b"ok")}
+
+
+def hangs_up(node: harness.Node, *command: Any) -> bool:
+    """Whether its Sentinel port closes the connection without a reply."""
+    with connect(node) as client:
+        client.send(*command)
+        return client.at_end()
 
 
 def require_password(nodes: Sequence[harness.Node], password: str) -> None:

@@ -1,9 +1,11 @@
-"""How clients leave an unsharded primary that no longer serves: closed connections, and GET /primary."""
+"""How clients leave a node of an unsharded cluster that is not, or no longer, the primary: closed connections, and
+GET /primary."""
 
 import contextlib
 import http.client
 import pathlib
 import re
+import shutil
 import signal
 import subprocess
 from collections.abc import Iterator
@@ -17,7 +19,7 @@ import sentinels
 import unsharded
 from conftest import skein_only
 from quorum import MakeNode
-from replicas import await_that
+from replicas import await_that, linked
 
 pytestmark = skein_only
 
@@ -52,7 +54,7 @@ def assert_refuses_and_closes(node: harness.Node, code: str) -> None:
         with pytest.raises(resp.Error, match="^" + code):
             late.call("SET", "late", 1)
         assert late.at_end()
-        assert publisher.call("PUBLISH", "news", "late") == 0 and publisher.at_end()
+        assert publisher.call("PUBLISH", "other", "late") == 0 and publisher.at_end()
         operator.call("CLUSTER", "DOCTOR")
 
 
@@ -65,7 +67,7 @@ def test_a_replaced_primary_closes_its_connections(make_node: MakeNode, write_co
         sentinels.ask(old, "FAILOVER")
         new = unsharded.await_primary(replicas)
         assert subscriber.reply()[2] == b"mymaster 127.0.0.1 %d 127.0.0.1 %d" % (old.port, new.port)
-    await_that(lambda: (check(old), check(new)) == (503, 200))
+    await_that(lambda: (check(old), check(new)) == (503, 200) and linked(old))
     assert_refuses_and_closes(old, "READONLY")
 
 
@@ -80,9 +82,7 @@ def test_an_isolated_primary_answers_and_then_closes(make_node: MakeNode, write_
         assert writer.raw_reply().startswith(reply)
         assert writer.at_end()
     assert check(primary) == 503
-    with sentinels.connect(primary) as client:
-        assert client.call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster") is None
-        assert client.call("SENTINEL", "MASTERS") == []
+    assert sentinels.hangs_up(primary, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")
     assert_refuses_and_closes(primary, "MASTERDOWN")
     with primary.client() as subscriber:
         subscriber.call("SUBSCRIBE", "news")
@@ -90,6 +90,68 @@ def test_an_isolated_primary_answers_and_then_closes(make_node: MakeNode, write_
     for replica in replicas:
         replica.process.send_signal(signal.SIGCONT)
     await_that(lambda: sorted(map(check, nodes)) == [200, 503, 503])
+
+
+@pytest.mark.parametrize("write_commit", ["quorum", "memory"])
+def test_a_promoted_replica_closes_its_connections(make_node: MakeNode, write_commit: str) -> None:
+    """StackExchange.Redis reads a node's role when it connects, and then only once a minute."""
+    _, promoted, other = sentinels.form(make_node, write_commit=write_commit, client_loops=2)
+    with promoted.client(launcher.START_TIMEOUT) as reader, promoted.client(launcher.START_TIMEOUT) as operator, \
+            other.client() as bystander:
+        assert [client.call("ROLE")[0] for client in (reader, bystander)] == [b"slave"] * 2
+        assert operator.call("CLUSTER", "FAILOVER") == b"OK"
+        assert reader.at_end() and operator.at_end()
+        assert promoted.call("ROLE")[0] == b"master"
+        unsharded.await_primary([promoted])
+        assert bystander.call("ROLE")[0] == b"slave"
+
+
+def test_the_command_that_changes_the_role_is_answered(make_node: MakeNode) -> None:
+    primary, spare = (make_node(cluster_sharding="no").start() for _ in range(2))
+    primary.take_all_slots()
+    harness.introduce(primary, [spare])
+    for node, command in ((spare, ("CLUSTER", "REPLICATE", primary.node_id())), (primary, ("FAILOVER",)),
+                          (primary, ("CLUSTER", "FAILOVER", "TAKEOVER")), (spare, ("CLUSTER", "RESET"))):
+        with node.client(launcher.START_TIMEOUT) as operator:
+            assert operator.call(*command) == b"OK"
+            assert operator.at_end()
+        if command[-1] != "RESET":
+            unsharded.await_primary([primary, spare])
+            await_that(lambda: linked(primary) or linked(spare))
+
+
+def test_a_primary_that_returns_empty_closes_its_connections(make_node: MakeNode) -> None:
+    """Until the election, the Sentinel ports and the chart's Service lead to its address, and its ROLE is master."""
+    old, *replicas = sentinels.form(make_node, write_commit="replica")
+    for replica in replicas:
+        replica.freeze()
+    old.kill()
+    shutil.rmtree(old.folder)
+    old.folder.mkdir()
+    old.start()
+    with old.client(launcher.START_TIMEOUT) as reader, old.client(launcher.START_TIMEOUT) as subscriber:
+        assert reader.call("ROLE")[0] == b"master"
+        subscriber.call("SUBSCRIBE", "news")
+        assert_refuses_and_closes(old, "MASTERDOWN")
+        for replica in replicas:
+            replica.process.send_signal(signal.SIGCONT)
+        assert reader.at_end() and subscriber.at_end()
+    await_that(lambda: linked(old))
+    assert_refuses_and_closes(old, "READONLY")
+
+
+def test_nodes_that_were_never_the_primary_do_not_keep_its_clients(make_node: MakeNode) -> None:
+    *copies, witness = nodes = unsharded.make(make_node, cluster_replicas=1)
+    witness.directives["cluster_witness"] = "yes"
+    for node in nodes:
+        node.start()
+    _, replica = unsharded.await_settled(copies)
+    with replica.client() as reader, replica.client() as subscriber:
+        reader.call("GET", "key")
+        subscriber.call("SUBSCRIBE", "news")
+        assert_refuses_and_closes(replica, "READONLY")
+        assert reader.call("GET", "key") is None and subscriber.call("PING") == [b"pong", b""]
+    assert_refuses_and_closes(witness, "ERR This node is a witness")
 
 
 def test_the_check_on_standalone_nodes(make_node: MakeNode) -> None:

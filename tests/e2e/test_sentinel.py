@@ -3,6 +3,7 @@
 import contextlib
 import pathlib
 import re
+import signal
 import subprocess
 from collections.abc import Iterator
 from typing import Any
@@ -11,6 +12,7 @@ import pytest
 
 import harness
 import peers
+import quorum
 import resp
 import sentinels
 import unsharded
@@ -77,7 +79,11 @@ def test_replies_and_events_match_redis_sentinel(make_node: MakeNode, redis_sent
                 "SENTINEL MASTERS", "SENTINEL MYID", "SENTINEL", "SENTINEL NOTHING", "SENTINEL FAILOVER other", "ROLE",
                 "PING", "PING x", "INFO sentinel", "CLIENT SETNAME x", "CLIENT GETNAME", "CLIENT SETINFO LIB-NAME x",
                 "CLIENT ID", "AUTH x", "GET x", "SELECT 1", "UNSUBSCRIBE", "SUBSCRIBE a", "PSUBSCRIBE b*", "PING",
-                "UNSUBSCRIBE", "PUNSUBSCRIBE b*"]
+                "UNSUBSCRIBE", "PUNSUBSCRIBE b*", "CLIENT TRACKING ON OPTIN", "CLIENT CACHING YES", "CLIENT GETREDIR",
+                "CLIENT TRACKING OFF", "CLIENT TRACKINGINFO", "CLIENT TRACKING MAYBE", "CLIENT NO-EVICT ON",
+                "CLIENT REPLY ON", "ACL WHOAMI", "ACL USERS", "SENTINEL PENDING-SCRIPTS", "SENTINEL FLUSHCONFIG",
+                "SENTINEL RESET other", "SENTINEL INFO-CACHE other", "SENTINEL CONFIG GET announce-[hp]* loglevel",
+                "SENTINEL IS-MASTER-DOWN-BY-ADDR 127.0.0.1 1 0 *", "SENTINEL IS-MASTER-DOWN-BY-ADDR 127.0.0.1 x 0 *"]
     with sentinels.connect(sentinels.form(make_node)[0]) as ours, resp.Client(redis_sentinel, timeout=60) as theirs:
         for command in ["HELLO 2", *commands, "HELLO 3", *commands]:
             for client in (ours, theirs):
@@ -91,6 +97,22 @@ def test_replies_and_events_match_redis_sentinel(make_node: MakeNode, redis_sent
                 seen = events_until(subscriber, "+switch-master") + events_until(subscriber, "+slave")
                 events.append({masked(event.encode()) for event in seen if "sdown" not in event})
         assert len(events[0]) == 4 and events[0] <= events[1]
+
+
+def test_every_harmless_command_of_redis_sentinel_is_known(make_node: MakeNode, redis_sentinel: int) -> None:
+    harmful = set(b"acl|deluser acl|load acl|save acl|setuser client|kill client|pause client|unblock client|unpause "
+                  b"publish shutdown sentinel|debug sentinel|monitor sentinel|remove sentinel|set "
+                  b"sentinel|simulate-failure".split())
+    with resp.Client(redis_sentinel, timeout=60) as theirs:
+        names = set(theirs.call("COMMAND", "LIST")) - {b"acl", b"client"}
+    node = single(make_node)
+
+    def unknown(name: bytes) -> bool:
+        with sentinels.connect(node) as client:
+            client.send(*name.split(b"|"))
+            return client.raw_reply().startswith(b"-ERR unknown")
+
+    assert set(filter(unknown, names)) == harmful
 
 
 @pytest.mark.parametrize("write_commit", ["quorum", "memory"])
@@ -135,10 +157,68 @@ def test_events_and_replies_after_kills(make_node: MakeNode) -> None:
                {old.port: b"s_down,slave,disconnected", replica.port: b"slave"})
     # A replica that is alone cannot know whom the others have elected.
     new.kill()
+    await_that(lambda: sentinels.hangs_up(replica, *ADDRESS))
     with sentinels.connect(replica) as client:
-        await_that(lambda: client.call(*ADDRESS) is None)
-        assert client.call("SENTINEL", "MASTERS") == []
-        assert codes(client, "SENTINEL CKQUORUM mymaster", "SENTINEL MASTER mymaster") == ["NOQUORUM", "ERR"]
+        assert codes(client, "SENTINEL CKQUORUM mymaster") == ["NOQUORUM"]
+
+
+def test_a_node_that_cannot_name_the_primary_looks_unreachable(make_node: MakeNode) -> None:
+    """Lettuce, Redisson and Predis ask the next Sentinel only after a failed connection or handshake."""
+    def assert_unreachable(node: harness.Node) -> None:
+        for command in ("HELLO 3", "AUTH secret", "PING", "INFO", "SUBSCRIBE +switch-master", "SENTINEL MASTERS",
+                        "SENTINEL REPLICAS mymaster", " ".join(ADDRESS)):
+            assert sentinels.hangs_up(node, *command.split()), command
+
+    assert_unreachable(make_node(cluster_sharding="no", **sentinels.ports()).start())
+    lonely, *others = reversed(sentinels.form(make_node))
+    with sentinels.connect(lonely) as subscriber, sentinels.connect(lonely) as pooled:
+        subscriber.call("SUBSCRIBE", "+switch-master")
+        pooled.call("PING")
+        for node in others:
+            node.freeze()
+        assert subscriber.at_end()
+        pooled.send(*ADDRESS)
+        assert pooled.at_end()
+    assert_unreachable(lonely)
+    for node in others:
+        node.process.send_signal(signal.SIGCONT)
+    await_that(lambda: sentinels.ask(lonely, ADDRESS[1]))
+
+
+def test_a_restarting_node_never_denies_the_name(make_node: MakeNode) -> None:
+    primary, replica, _ = sentinels.form(make_node, cluster_node_timeout=15000)
+    primary.call("EVAL", "for i = 1, 50000 do redis.call('SET', i, i) end", 0)
+    assert replica.terminate() == 0
+    replica.launch()
+    answers = []
+    while not answers:
+        assert replica.is_running()
+        with contextlib.suppress(OSError):
+            answers.append(sentinels.ask(replica, ADDRESS[1]))
+    assert answers == [[b"127.0.0.1", b"%d" % primary.port]]
+
+
+def test_a_replica_is_listed_with_the_state_of_its_replication_link(make_node: MakeNode) -> None:
+    primary, broken, healthy = nodes = sentinels.form(make_node, write_commit="memory")
+    broken.call("CONFIG", "SET", "replica-priority", 1)
+    quorum.cut_replication(broken)
+    await_that(lambda: all(sentinels.usable(node) == {healthy.port} for node in nodes))
+    await_that(lambda: {int(one["port"]) for one in sentinels.listed(primary, "REPLICAS")
+                        if one["flags"] == b"slave" and int(one["master-link-down-time"]) > 0} == {broken.port})
+    assert sentinels.ask(primary, "FAILOVER") == b"OK"
+    assert unsharded.await_primary(nodes[1:]) is healthy
+    broken.call("CONFIG", "SET", "masterauth", "")
+    sentinels.await_healthy(nodes)
+
+
+def test_an_unannounced_replica_is_not_listed_but_can_be_elected(make_node: MakeNode) -> None:
+    primary, hidden, other = nodes = sentinels.form(make_node)
+    hidden.call("CONFIG", "SET", "replica-announced", "no")
+    other.call("CONFIG", "SET", "replica-priority", 0)
+    await_that(lambda: all([(int(one["port"]), one["slave-priority"]) for one in sentinels.listed(node, "REPLICAS")] ==
+                           [(other.port, b"0")] for node in nodes))
+    primary.kill()
+    assert unsharded.await_primary([hidden, other]) is hidden
 
 
 def test_a_failed_primary_is_named_until_it_is_replaced(make_node: MakeNode) -> None:
@@ -153,9 +233,10 @@ def test_the_port_gives_no_access_to_data(make_node: MakeNode) -> None:
     node = single(make_node)
     with sentinels.connect(node) as client, node.client() as data:
         assert client.call(*ADDRESS) == [b"127.0.0.1", b"%d" % node.port]
-        offered = set(b"auth hello ping quit info role subscribe unsubscribe psubscribe punsubscribe client|id "
-                      b"client|info client|getname client|setname client|setinfo".split())
-        for name in set(data.call("COMMAND", "LIST")) - offered:
+        offered = (rb"auth|hello|ping|quit|info|role|p?(un)?subscribe|command.*|"
+                   rb"acl.(cat|dryrun|genpass|getuser|help|list|log|users|whoami)|"
+                   rb"client.(caching|capa|get.*|help|id|info|list|no-.*|reply|set.*|tracking.*)")
+        for name in (name for name in data.call("COMMAND", "LIST") if not re.fullmatch(offered, name)):
             with pytest.raises(resp.Error, match="^ERR unknown command"):
                 client.call(*name.split(b"|"))
         assert codes(client, "SUBSCRIBE" + " x" * 300) == ["ERR"]
@@ -165,6 +246,40 @@ def test_the_port_gives_no_access_to_data(make_node: MakeNode) -> None:
         data.call("SET", "key", "value")
         assert client.call("PING") == [b"pong", b""]
     assert node.terminate() == 0
+
+
+def test_tracking_on_the_port_reveals_no_keys(make_node: MakeNode) -> None:
+    node = single(make_node)
+    with sentinels.connect(node) as client, sentinels.connect(node) as redirecting, node.client() as data:
+        for one in (client, data):
+            one.call("HELLO", 3)
+        assert client.call("CLIENT", "TRACKING", "ON", "BCAST") == b"OK"
+        assert redirecting.call("CLIENT", "TRACKING", "ON", "BCAST", "REDIRECT", data.call("CLIENT", "ID")) == b"OK"
+        node.call("SET", "key", "value")
+        for one in (client, data):
+            one.send("PING")
+            assert one.raw_reply() == b"+PONG\r\n"
+
+
+def test_client_reply(make_node: MakeNode) -> None:
+    with sentinels.connect(single(make_node)) as client:
+        for command in ("CLIENT REPLY SKIP", "PING 1", "PING 2", "CLIENT REPLY SKIP", "CLIENT LIST", "PING 3",
+                        "CLIENT REPLY OFF", "SENTINEL MASTERS", "CLIENT LIST", "CLIENT REPLY ON", "PING 4"):
+            client.send(*command.split())
+        assert [client.reply() for _ in range(4)] == [b"2", b"3", b"OK", b"4"]
+
+
+def test_users_and_clients_are_shown_only_with_permission(make_node: MakeNode) -> None:
+    node = single(make_node, sentinel_auth="no")
+    node.call("ACL", "SETUSER", "finder", "on", ">find")
+    sentinels.require_password([node], "secret")
+    commands = ("CLIENT LIST", "ACL LIST", "ACL USERS", "ACL GETUSER default", "ACL LOG", "ACL DRYRUN default PING")
+    with sentinels.connect(node) as client:
+        assert codes(client, *commands) == ["NOAUTH"] * 6
+        assert codes(client, "AUTH finder find", *commands) == ["ok"] + ["NOPERM"] * 6
+        assert codes(client, "AUTH secret", *commands) == ["ok"] * 7
+    with sentinels.connect(single(make_node, rename_command=["ACL", "HIDDEN"])) as client:
+        assert codes(client, "ACL LIST", "CLIENT LIST") == ["ERR", "ok"]
 
 
 def test_a_long_pipeline_is_answered_in_order(make_node: MakeNode) -> None:
@@ -218,7 +333,8 @@ def test_a_primary_in_an_endless_script_is_replaced(make_node: MakeNode, mode: s
         assert successor.call("GET", "half") is None
         await_that(lambda: all(sentinels.ask(node, ADDRESS[1]) == [b"127.0.0.1", b"%d" % successor.port]
                                for node in replicas))
-        await_that(lambda: sentinels.ask(primary, ADDRESS[1]) != [b"127.0.0.1", b"%d" % primary.port])
+        await_that(lambda: sentinels.hangs_up(primary, *ADDRESS) or
+                   sentinels.ask(primary, ADDRESS[1]) != [b"127.0.0.1", b"%d" % primary.port])
         with primary.client() as operator:
             operator.send("SHUTDOWN", "NOSAVE")
             assert primary.wait() == 0

@@ -69,8 +69,10 @@ const char* CheckTrackingModes(const TrackingRequest& request, const TrackingSta
 void StartTracking(const TrackingRequest& request, Trackers& trackers, ClientState& client, uint32_t loop,
                    ReplyWriter& reply) {
   if (const char* const error = CheckTrackingModes(request, client.tracking)) return reply.Error(error);
-  if (const absl::Status status = trackers.Enable(client.id, loop, client.account, request.options); !status.ok())
-    return reply.Error(std::string(status.message()));
+  // A client of sentinel-port must not learn of keys, or affect other clients.
+  const absl::Status status =
+      client.sentinel ? absl::OkStatus() : trackers.Enable(client.id, loop, client.account, request.options);
+  if (!status.ok()) return reply.Error(std::string(status.message()));
   client.tracking = {.mode = request.mode(), .noloop = request.options.noloop, .redirect = request.options.redirect};
   reply.Ok();
 }
@@ -112,7 +114,7 @@ void ClientTracking(Call& call) {
   }
   if (!IsWord(call.argv[2], "on")) return call.reply->SyntaxError();
   Trackers& trackers = *call.node->trackers();
-  if (request.redirects && !trackers.IsReceiver(request.options.redirect))
+  if (request.redirects && !call.session->state().sentinel && !trackers.IsReceiver(request.options.redirect))
     return StartRedirectedTracking(call, request);
   StartTracking(request, trackers, call.session->state(), call.loop->index(), *call.reply);
 }

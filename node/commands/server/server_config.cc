@@ -35,8 +35,9 @@ void ConfigGetCommand(Call& call) {
 // Whether a directive appears in CLUSTER NODES, SLOTS, SHARDS or INFO, or in redirections.
 bool ChangesTopology(const ConfigPairs& pairs) {
   return std::ranges::any_of(pairs, [](const auto& pair) {
-    constexpr std::string_view kOthers[] = {"availability-zone", "cluster-replica-no-failover",
-                                            "cluster-require-full-coverage", "port", "tls-port"};
+    constexpr std::string_view kOthers[] = {
+        "availability-zone", "cluster-replica-no-failover", "cluster-require-full-coverage", "port", "replica-priority",
+        "tls-port"};
     const Directive* const directive = FindDirective(pair.first);
     if (directive == nullptr) return false;
     const std::string_view name = directive->name;
