@@ -57,6 +57,7 @@ def test_a_paused_host_keeps_a_vote(make_node: MakeNode) -> None:
         node.freeze()
     await_that(lambda: nodes[0].call("CLUSTER", "NODES").count(b"fail") == 2)
     await_that(lambda: running < set(field(nodes[3], "voter_nodes").split(",")))
+    assert process.holds_for(lambda: field(nodes[3], "voters") == "5", 2)
     for node in (nodes[0], nodes[5]):
         node.kill()
     for node in paused:
