@@ -134,6 +134,7 @@ struct DataPlaneEvent {
   bool loading = false;  // this node answers no reads, as its data is not whole: others are told
   CopyReport copies = {};
   DiskReport disk = {};
+  ReplicaTraits traits = {};
 };
 // The data plane has carried out Promote(epoch): every shard has opened its reign and can take writes.
 struct PromotedEvent {

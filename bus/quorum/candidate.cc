@@ -15,15 +15,24 @@ namespace {
 constexpr int64_t kRankStepMs = 150;
 // A winner saves its victory, begins its reigns and lists them before it announces itself.
 constexpr int64_t kWritesPerPromotion = 8;
+// A member with a better replica-priority must win even if it notices the failure later, or has to verify its copy.
+constexpr int64_t kPriorityStepMs = 1000;
 
 }  // namespace
 
-uint8_t Candidate::Rank(const Configuration& newest, const Member& self) const {
-  const auto before = [&](const Member& member) {
-    return member.node != newest.primary && member.node < self.node && !cluster_->Suspected(member.node) &&
-           cluster_->ResponseOf(member.node) != Response::kNone;
-  };
-  return static_cast<uint8_t>(std::ranges::count_if(newest.members, before));
+Candidate::Turn Candidate::TurnOf(const Configuration& newest, const Member& self) const {
+  Turn turn;
+  const uint32_t own_order = cluster_->PromotionOrder(self.node);
+  for (const Member& member : newest.members) {
+    const uint32_t order = cluster_->PromotionOrder(member.node);
+    if (member.node == newest.primary || std::pair(order, member.node) >= std::pair(own_order, self.node) ||
+        cluster_->Suspected(member.node) || cluster_->ResponseOf(member.node) == Response::kNone) {
+      continue;
+    }
+    ++turn.rank;
+    turn.delay_ms += order < own_order ? kPriorityStepMs : kRankStepMs;
+  }
+  return turn;
 }
 
 bool Candidate::IsGone(const Configuration& newest) const {
@@ -56,12 +65,13 @@ void Candidate::Tend(const ConfigurationPtr& newest, const Standing& standing) {
     return;
   }
   if (gone_ms_ < 0) gone_ms_ = now;
-  Stance stance{.rank = Stance::kLastRank, .suspects_primary = !(stands && entitled)};
-  if (stands) stance.rank = entitled ? 0 : Rank(*newest, standing.self);
-  stance.suspects_port = stance.suspects_primary && probes && standing.cut_off;
   // A node that cannot stand may have become a member by a proposal that the primary did not complete.
-  if (now - gone_ms_ < (stands ? kRankStepMs * stance.rank : cluster_->timeout_ms() / 8)) return consensus_->Withdraw();
+  Turn turn{Stance::kLastRank, cluster_->timeout_ms() / 8};
+  if (stands) turn = entitled ? Turn() : TurnOf(*newest, standing.self);
+  if (now - gone_ms_ < turn.delay_ms) return consensus_->Withdraw();
 
+  const bool suspects = !(stands && entitled);
+  const Stance stance{turn.rank, suspects, suspects && probes && standing.cut_off};
   const Proposer* const running = consensus_->proposer();
   if (running != nullptr && running->base().group == newest->group && (running->wanted() != nullptr) == stands &&
       running->stance() == stance) {

@@ -43,7 +43,12 @@ class Candidate {
   void Resign() { term_ = 0; }
 
  private:
-  uint8_t Rank(const Configuration& newest, const Member& self) const;
+  struct Turn {
+    uint8_t rank = 0;
+    int64_t delay_ms = 0;
+  };
+
+  Turn TurnOf(const Configuration& newest, const Member& self) const;
   bool IsGone(const Configuration& newest) const;
 
   const ClusterView* cluster_;

@@ -58,6 +58,7 @@ struct FakeCluster final : ClusterView {
   bool Loading(const NodeId&) const override { return false; }
   int64_t LagLimitMs(const NodeId&) const override { return 150; }
   bool Reported(const NodeId&) const override { return false; }
+  uint32_t PromotionOrder(const NodeId&) const override { return 0; }
   bool InGroup(const NodeId&, const NodeId&) const override { return true; }
   bool HasNodes(const NodeId&) const override { return true; }
   std::vector<NodeId> NodesOf(const NodeId&) const override { return {Id(1), Id(2), Id(3)}; }

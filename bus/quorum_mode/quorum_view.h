@@ -31,6 +31,7 @@ class QuorumView final : public quorum::ClusterView {
   bool Loading(const NodeId& node) const override;
   int64_t LagLimitMs(const NodeId& node) const override;
   bool Reported(const NodeId& node) const override;
+  uint32_t PromotionOrder(const NodeId& node) const override;
   bool InGroup(const NodeId& node, const NodeId& group) const override;
   bool HasNodes(const NodeId& group) const override;
   std::vector<NodeId> NodesOf(const NodeId& group) const override;

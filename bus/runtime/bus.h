@@ -98,6 +98,7 @@ struct DataPlane {
   bool loading = false;
   CopyReport copies = {};
   DiskReport disk = {};
+  ReplicaTraits traits = {};
 };
 
 struct BusCallbacks {

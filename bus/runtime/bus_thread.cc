@@ -108,7 +108,7 @@ class BusThread : public Bus, private LinkHandler {
       DataPlane now;
       if (callbacks_.data_plane) callbacks_.data_plane(&now);
       Feed(DataPlaneEvent{std::move(positions), now.healthy, now.data_age_ms, true, now.loading, std::move(now.copies),
-                          now.disk});
+                          now.disk, now.traits});
     });
   }
 
@@ -278,7 +278,7 @@ class BusThread : public Bus, private LinkHandler {
       pace_.OnReport(now.copies, MonotonicMs());
       ScheduleReport();
       Feed(DataPlaneEvent{std::move(now.positions), now.healthy, now.data_age_ms, false, now.loading,
-                          std::move(now.copies), now.disk});
+                          std::move(now.copies), now.disk, now.traits});
     }
   }
 

@@ -98,6 +98,9 @@ bool ReadQuorumFields(const proto::NodeRecord& in, Record* out);
 // Copies what the node has replaced. False: an ID is malformed, or there are too many.
 bool ReadReplacements(const proto::NodeRecord& in, Record* out);
 
+ReplicaTraits ReadTraits(const proto::View& view);
+void WriteTraits(const ReplicaTraits& traits, proto::View* view);
+
 // Records by their bytes, while anybody holds them. Not safe for threads.
 class RecordPool {
  public:
@@ -193,8 +196,10 @@ struct Node {
   int64_t unanswered_unix_ms = 0;
   // Known only of this node, and of the nodes of its shard that report them.
   std::optional<DiskFaults> disk_faults;
-  Text seen_ip;      // where it was reached, or came from
-  Text observed_me;  // the address it says our link comes from
+  ReplicaTraits traits;
+  int64_t link_down_unix_ms = 0;  // when traits.link_down became known
+  Text seen_ip;                   // where it was reached, or came from
+  Text observed_me;               // the address it says our link comes from
 
   const Record& record() const { return *record_; }
   const RecordPtr& shared_record() const { return record_; }
@@ -210,6 +215,12 @@ struct Node {
   LinkId link() const { return out.state == OutLink::kBound ? out.id : in; }
   bool has_disk_fault(DiskFaults any) const { return (disk_faults.value_or(0) & any) != 0; }
   bool reachable() const { return self || (link() != 0 && !pfail); }
+
+  // Returns whether they have changed.
+  bool SetTraits(const ReplicaTraits& said, int64_t unix_ms) {
+    if (said.link_down && !traits.link_down) link_down_unix_ms = unix_ms;
+    return std::exchange(traits, said) != said;
+  }
 
   const Trouble& trouble() const { return trouble_ != nullptr ? *trouble_ : kNoTrouble; }
   Trouble& change_trouble() {
