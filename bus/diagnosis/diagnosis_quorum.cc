@@ -184,8 +184,20 @@ void CheckCopies(const Cluster& cluster, const Shard& shard, Findings* out) {
                     shard.replicas.empty() ? NewReplicaCommands(cluster, shard.primary)
                                            : std::vector{cluster.Command(shard.replicas[0], "INFO replication")}});
   }
+  const proto::NodeStatus* const primary = shard.primary == kNobody ? nullptr : cluster.account(shard.primary);
   for (const NodeIndex replica : shard.replicas) {
-    if (std::ranges::count(shard.configuration.members, replica) != 0) continue;
+    const bool member = std::ranges::count(shard.configuration.members, replica) != 0;
+    if (primary != nullptr && std::ranges::count(primary->slow_replica(), cluster[replica].id()) != 0) {
+      out->push_back(
+          {kRisk,
+           "slow-replica",
+           absl::StrCat("Replica ", cluster.Name(replica), " confirms writes slowly, ",
+                        member ? "and every write waits for it" : "so it was left out and cannot be elected"),
+           "Check its disk, its link, and whether clients run slow commands on it.",
+           {cluster.Command(replica, "INFO replication persistence")}});
+      continue;
+    }
+    if (member) continue;
     out->push_back({kRisk,
                     "replica-not-in-sync",
                     absl::StrCat("Replica ", cluster.Name(replica), " is not in sync, so it cannot be elected"),

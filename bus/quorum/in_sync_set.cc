@@ -61,12 +61,12 @@ void InSyncSet::OnDropped(const Copy& copy) {
   probation_.Add(copy.member.node, cluster_->now_ms(), kProbationTimeouts * cluster_->timeout_ms());
 }
 
-void InSyncSet::OnReport(const CopyReport& own, const std::vector<uint64_t>& ends, bool needed, bool healthy) {
+void InSyncSet::OnReport(const CopyReport& own, const std::vector<uint64_t>& ends, bool needed, Health health) {
   const int64_t now = cluster_->now_ms();
-  if (reported_ms_ == 0 || now - reported_ms_ > kReportGapMs || !healthy_) awake_ms_ = now;
+  if (reported_ms_ == 0 || now - reported_ms_ > kReportGapMs || health_ == Health::kLoopsStalled) awake_ms_ = now;
   reported_ms_ = now;
   seen_ms_ = std::max(seen_ms_, now - own.unread_ms);
-  healthy_ = healthy;
+  health_ = health;
   needed_ = needed;
   idle_ = !needed && ends == ends_;
   ends_ = ends;
@@ -219,7 +219,7 @@ std::vector<InSyncSet::Removal> InSyncSet::Removals(const Configuration& saved, 
   NoteFailures();
   std::vector<Removal> removals;
   // Only a faulty peer can name another primary in this term.
-  if (!healthy_ || saved.primary != self_.node || !saved.HasMember(self_)) return removals;
+  if (health_ != Health::kWell || saved.primary != self_.node || !saved.HasMember(self_)) return removals;
   const auto replicas_left = [&] { return saved.members.size() - 1 - removals.size(); };
   const Copy* slowest = nullptr;
   for (const Copy& copy : copies_) {

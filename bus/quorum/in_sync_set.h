@@ -21,9 +21,10 @@ class InSyncSet {
 
   // A configuration of this term is on disk, so no earlier proposal can still be chosen.
   void OnSaved(const Configuration& configuration);
-  // `ends`: where the primary's logs end. `needed`: a client or a migration waits for the copies. `healthy`: see
-  // DataPlaneEvent.
-  void OnReport(const CopyReport& report, const std::vector<uint64_t>& ends, bool needed, bool healthy);
+  // Of the primary's own data plane.
+  enum class Health : uint8_t { kWell, kDiskStalled, kLoopsStalled };
+  // `ends`: where the primary's logs end. `needed`: a client or a migration waits for the copies.
+  void OnReport(const CopyReport& own, const std::vector<uint64_t>& ends, bool needed, Health health);
   // The copies on `node` are not coming back soon.
   void OnLeft(const NodeId& node);
   // `node` shuts down cleanly. The whole cluster may be stopping, and then its copy should remain electable, so it
@@ -92,7 +93,7 @@ class InSyncSet {
 
   Copy* Find(const Member& member);
   void Advance(Copy* copy, const std::vector<uint64_t>& ends);
-  void MeasureLag(Copy* copy, const CopyReport& report);
+  void MeasureLag(Copy* copy, const CopyReport& own);
   // How long `lag` has lasted while this node could have noticed its end.
   int64_t AgeMs(const Lag& lag) const;
   // Whether it has failed by the node timeout. If it cannot be removed, the primary stops.
@@ -113,7 +114,8 @@ class InSyncSet {
   uint64_t version_ = 0;
   std::vector<uint64_t> ends_;  // of the last report
   bool idle_ = false;           // it had the same ends as the one before, and nothing waited
-  bool needed_ = false, healthy_ = true;
+  bool needed_ = false;
+  Health health_ = Health::kWell;
   int64_t reported_ms_ = 0;
   int64_t seen_ms_ = 0;   // the data plane has read all answers that arrived before
   int64_t awake_ms_ = 0;  // since when reports have come without a gap; silence during a gap may have been this node's

@@ -16,7 +16,7 @@ class InSyncSetTest : public testing::Test {
     own_.replicas = {replica_};
     if (second_.connected) own_.replicas.push_back(second_);
     own_.durable = ends;
-    set_.OnReport(own_, ends, needed, healthy_);
+    set_.OnReport(own_, ends, needed, health_);
   }
   Configuration Proposal(uint32_t min_replicas = 0) {
     Configuration next = saved_.Successor();
@@ -50,7 +50,7 @@ class InSyncSetTest : public testing::Test {
   ReplicaReport replica_{Id(2).Hex(), CopyOn(2).copy, kTerm, /*connected=*/true, /*left=*/false, 0, {}};
   ReplicaReport second_{Id(3).Hex(), CopyOn(3).copy, kTerm, /*connected=*/false, /*left=*/false, 0, {}};
   CopyReport own_;
-  bool healthy_ = true;
+  InSyncSet::Health health_ = InSyncSet::Health::kWell;
   uint64_t end_ = 10;
   const std::vector<uint64_t> replica_only_ = {CopyOn(2).copy};
 };
@@ -157,7 +157,7 @@ TEST_F(InSyncSetTest, AStuckPrimaryRemovesNobody) {
   }
   EXPECT_TRUE(Proposal().HasMember(CopyOn(2)));
   own_.unread_ms = 0;
-  healthy_ = false;
+  health_ = InSyncSet::Health::kDiskStalled;
   set_.OnLeft(Id(2));
   Report({1, 1}, {2, 2}, /*needed=*/true);
   EXPECT_TRUE(Proposal().HasMember(CopyOn(2)));

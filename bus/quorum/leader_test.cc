@@ -60,7 +60,7 @@ TEST_F(GrowingCluster, WithdrawsARemovalThatNoVoterHasAcceptedWhenTheReplicaAnsw
   consensus_.Learn(Shared(next));
   leader_.OnSaved(Shared(next));
   cluster_.silent = {Id(2)};
-  leader_.in_sync().OnReport({}, {1}, /*needed=*/true, /*healthy=*/true);
+  leader_.in_sync().OnReport({}, {1}, /*needed=*/true, InSyncSet::Health::kWell);
   ASSERT_TRUE(ProposesAfter(0));
   ASSERT_FALSE(consensus_.proposer()->wanted()->HasMember(CopyOn(2)));
   cluster_.silent.clear();

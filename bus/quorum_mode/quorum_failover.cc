@@ -14,6 +14,8 @@ namespace {
 
 constexpr int64_t kResignMs = 5000;
 constexpr int64_t kGrantAgainMs = 90;
+// A replica can learn that it is in sync before the primary has saved that, so it repeats its request for this long.
+constexpr int64_t kRepeatRequestMs = kResignMs / 2;
 // Reads without a key, such as SCAN, are not held, so some reply may always be waiting.
 constexpr int64_t kAwaitRepliesMs = 500;
 // A primary that shuts down stays this long as a replica, at most, if its successor needs its vote to remove it.
@@ -46,7 +48,7 @@ void QuorumFailover::On(uint64_t request, const FailoverCommand& c, bool stopped
   } else if (primary == nullptr || primary->fail || primary->link() == 0) {
     return out_->Fail(request, "ERR Master is down or failed, please use CLUSTER FAILOVER FORCE");
   } else if (!waits) {
-    Send(*primary, configuration->term, /*granted=*/false);
+    request_ = {configuration->term, clock_.now() + kRepeatRequestMs};
     out_->Note(EventKind::kRole, absl::StrCat("asks ", Name(*primary), " to resign"));
   }
   if (!waits) return out_->Reply(request);
@@ -129,6 +131,7 @@ void QuorumFailover::OnMessage(const Node& from, const proto::Resignation& messa
   if (message.granted()) {
     if (from.id() != configuration->primary || std::cmp_greater(message.stopped_size(), quorum::kMaxMembers)) return;
     group_->candidate().Force(configuration->term, clock_.now() + kResignMs);
+    request_ = {};
     stopped_.clear();
     for (const std::string& id : message.stopped()) stopped_.push_back(NodeId::FromBytes(id).value_or(NodeId()));
     leaving_ = message.leaving() && std::ranges::count(stopped_, from.id()) == 0 ? from.id() : NodeId();
@@ -168,8 +171,17 @@ void QuorumFailover::Tend() {
     for (const NodeId& id : std::exchange(stopped_, {})) leader->in_sync().OnStopped(id);
   }
   if (unanswered_.has_value()) TendUnanswered();
+  if (clock_.now() < request_.until_ms && clock_.now() >= request_.next_ms) RepeatRequest();
   if (freezing()) TendFreeze();
   if (handing_over()) TendShutdown();
+}
+
+void QuorumFailover::RepeatRequest() {
+  const quorum::ConfigurationPtr configuration = group_->newest();
+  const Node* const primary = group_->governed() ? table_->Find(configuration->primary) : nullptr;
+  if (primary == nullptr || configuration->term != request_.term) return;
+  request_.next_ms = clock_.now() + kGrantAgainMs;
+  Send(*primary, request_.term, /*granted=*/false);
 }
 
 void QuorumFailover::TendFreeze() {

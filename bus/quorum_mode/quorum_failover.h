@@ -58,6 +58,11 @@ class QuorumFailover {
     FailoverKind kind;
     int64_t until_ms;
   };
+  // This replica's request that the primary of `term` resign.
+  struct Request {
+    uint64_t term = 0;
+    int64_t until_ms = 0, next_ms = 0;
+  };
   struct Shutdown {
     uint64_t request = 0;  // 0: none
     int64_t until_ms = 0;
@@ -69,6 +74,7 @@ class QuorumFailover {
   void BeginFreeze(const Node& successor);
   void Send(const Node& to, uint64_t term, bool granted);
   void TendUnanswered();
+  void RepeatRequest();
   void TendFreeze();
   void TendShutdown();
 
@@ -81,6 +87,7 @@ class QuorumFailover {
   const Clock clock_;
   Outbox* out_;
   std::optional<Unanswered> unanswered_;
+  Request request_;
   Freeze freeze_;
   Shutdown shutdown_;
   // From the last resignation in favor of this node.

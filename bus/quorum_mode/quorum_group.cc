@@ -58,8 +58,10 @@ void QuorumGroup::OnReport(const DataPlaneEvent& event) {
     if (parts_.epochs->Plausible(log.epoch)) parts_.epochs->Observe(log.epoch);
   }
   if (!leader_.has_value() || leader_->saved().term != newest()->term) return;
+  using Health = quorum::InSyncSet::Health;
+  const Health stall = event.disk.only_stall ? Health::kDiskStalled : Health::kLoopsStalled;
   leader_->in_sync().OnReport(report, event.positions, report.replies_wait || !newest()->transfers.empty(),
-                              event.healthy);
+                              event.healthy ? Health::kWell : stall);
   parts_.consensus->ShareCommitted(newest(), leader_->in_sync().Committed(report.durable));
 }
 

@@ -95,7 +95,7 @@ std::vector<Directive> ReplicationDirectives() {
                      "Whether a replica without a connection to its primary serves reads."),
       ReplicationRow("replica-priority", "slave-priority", Type::kInteger, &Config::replica_priority,
                      "Of equally up-to-date replicas, the one with the lowest value is promoted (slave_priority in "
-                     "INFO); 0: never promote automatically."),
+                     "INFO); 0: last, or never in an unsharded cluster."),
       ReplicationRow("tls-replication", "", Type::kBool, &Config::tls_replication,
                      "Connect to the primary with TLS, presenting tls-client-cert-file if it asks for a certificate."),
   };

@@ -433,6 +433,9 @@ void Quorum(const InfoFields& cluster, MetricFamilies* out) {
   for (const Row& row : kQuorumRows) {
     out->Add(row.name, row.kind, row.help, InfoPairs::ToNumber(cluster[row.field]).value_or(0));
   }
+  const std::string_view slow = cluster["cluster_quorum_slow_nodes"];
+  out->Add("skein_quorum_slow_replicas", Kind::kGauge, "Replicas that have recently delayed this primary's replies.",
+           slow.empty() ? 0 : static_cast<double>(std::ranges::count(slow, ',') + 1));
   out->Add("skein_quorum_stopped", Kind::kGauge, "Whether write-commit quorum keeps this primary from serving.",
            cluster["cluster_quorum_stopped"].empty() ? 0 : 1);
 }

@@ -93,6 +93,7 @@ TEST(Metrics, QuorumFiguresExistOnlyForAGovernedShard) {
   EXPECT_EQ(starting.find("skein_quorum_in_sync_copies"), std::string::npos);
   const std::string on = "cluster_quorum_state:on\r\ncluster_quorum_voters:3\r\ncluster_quorum_in_sync:2\r\n";
   EXPECT_TRUE(Has(MetricsOf("", on), "skein_quorum_in_sync_copies 2"));
+  EXPECT_TRUE(Has(MetricsOf("", on + "cluster_quorum_slow_nodes:a,b\r\n"), "skein_quorum_slow_replicas 2"));
   EXPECT_TRUE(Has(MetricsOf("", on + "cluster_quorum_stopped:\r\n"), "skein_quorum_stopped 0"));
   EXPECT_TRUE(Has(MetricsOf("", on + "cluster_quorum_stopped:waiting\r\n"), "skein_quorum_stopped 1"));
 }

@@ -329,10 +329,10 @@ void NodeImpl::Spread(ConfigPtr next) {
   ConfigureLog(*next);
   if (bus::Bus* b = bus()) {
     b->Submit(
-        bus::SettingsCommand{next->cluster_node_timeout, next->cluster_require_full_coverage,
-                             NeverPromoted(*next), next->cluster_replica_validity_factor,
-                             next->cluster_migration_barrier, next->cluster_allow_replica_migration,
-                             next->write_commit == WriteCommit::kQuorum, MinReplicas(*next), QuorumTimeoutMs(*next)},
+        bus::SettingsCommand{next->cluster_node_timeout, next->cluster_require_full_coverage, NeverPromoted(*next),
+                             next->cluster_replica_validity_factor, next->cluster_migration_barrier,
+                             next->cluster_allow_replica_migration, next->write_commit == WriteCommit::kQuorum,
+                             MinReplicas(*next), QuorumTimeoutMs(*next)},
         [](bus::OperatorReply) {});
     if (next->bus_io_threads != before->bus_io_threads)
       b->SetIoThreads(next->bus_io_threads.value_or(bus::kAutoIoThreads));

@@ -9,6 +9,7 @@ import socket
 
 import pytest
 
+import doctor
 import faulty_disk
 import harness
 import ports
@@ -122,17 +123,30 @@ def test_reads_do_not_wait_for_a_command_on_the_replica(make_node: MakeNode) -> 
 
 
 @pytest.mark.parametrize("replicas", [1, 2])
+@doctor.remedy("slow-replica", "INFO replication persistence")
 def test_a_slow_replica_is_named_and_left_out_unless_it_is_the_only_one(
         make_node: MakeNode, faulty_calls: pathlib.Path, replicas: int) -> None:
     disks: list[faulty_disk.Disk] = []
     primary, slow, *others = form(with_disks(make_node, faulty_calls, disks), 1, replicas, 2 - replicas,
                                   cluster_node_timeout=NEVER)
-    disks[1].set("fdatasync delay 2000")
+    doctor.write_keys(primary)
+    disks[1].set("fdatasync delay 1500")
     await_that(lambda: primary.call("SET", "b", 1) and field(primary, "slow_nodes") == slow.node_id(),
                lambda: logs([primary]))
+    found: list[doctor.Finding] = []
+
+    def reported() -> bool:
+        primary.call("SET", "b", 1)
+        found[:] = doctor.findings(others[0], "slow-replica")
+        return bool(found)
+
+    await_that(reported, lambda: logs([primary]))
+    assert doctor.target(found[0]) == slow.port
+    doctor.apply(found[0])
     assert ("is slower than the other copies" in primary.log_text()) == (replicas == 2)
     disks[1].set()
     await_in_sync(primary, slow, *others[:replicas - 1])
+    doctor.expect_keys(primary)
 
 
 def test_replicas_with_slow_disks_elect_one(make_node: MakeNode, faulty_calls: pathlib.Path) -> None:

@@ -80,6 +80,12 @@ def test_priority_zero_is_not_elected_until_the_doctor_is_followed(make_node: Ma
     doctor.expect_keys(elected)
 
 
+def test_priority_zero_is_still_elected_in_a_sharded_cluster(make_node: MakeNode) -> None:
+    primary, replica, _ = quorum.form(make_node, 1, 1, 1, replica_priority=0)
+    primary.kill()
+    quorum.await_writable(replica)
+
+
 @pytest.mark.upgrade
 @pytest.mark.skipif(not PREVIOUS, reason="needs SKEIN_PREVIOUS_NODE")
 @MODES

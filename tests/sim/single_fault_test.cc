@@ -181,6 +181,21 @@ TEST(FastFailover, WithoutAQuorumTimeoutSilenceLastsANodeTimeout) {
   EXPECT_LE(outage, kByNodeTimeout) << faulty.Describe();
 }
 
+TEST(FastFailover, AReplicaThatHasJustBeenAddedCanAskForTheRole) {
+  FaultyCluster faulty(1, {3, 2});
+  World& world = faulty.world();
+  world.Crash(3);
+  faulty.Outage(1000);
+  faulty.cluster().clients().SetIdle(true);
+  world.ailments(0).sync_ms = 300;
+  world.Restart(3);
+  const auto added = [&] { return world.applied(3) != nullptr && world.applied(3)->quorum.verified; };
+  faulty.cluster().Await("not added", [&] { return added() && faulty.InSync(3) == 2 ? "" : "not in sync"; });
+  world.Command(3, bus::FailoverCommand{bus::FailoverKind::kAgreed});
+  faulty.cluster().Pass(kNodeTimeoutMs);
+  EXPECT_TRUE(world.Owns(3)) << faulty.Describe();
+}
+
 TEST(FastFailover, ReadsDoNotWaitForTheLoopsOfTheOnlyReplica) {
   FaultyCluster faulty(1, {3, 2});
   faulty.cluster().clients().SetIdle(true);
