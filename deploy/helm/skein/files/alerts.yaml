@@ -39,6 +39,20 @@
   annotations:
     summary: "{{ $labels.pod }} cannot write its log"
     description: It refuses writes (MISCONF), mostly as the volume is full or failing. The reply names a page of the runbooks.
+- alert: SkeinDiskHangs
+  expr: skein_aof_disk_wait_seconds{SERIES} > 2
+  for: 30s
+  labels: {severity: critical}
+  annotations:
+    summary: "{{ $labels.pod }} has waited {{ $value | humanizeDuration }} for its disk"
+    description: A write or sync of the AOF does not return. Check the volume. CLUSTER DOCTOR says whether the shard still serves.
+- alert: SkeinClockWrong
+  expr: abs(skein_clock_seconds{SERIES} - timestamp(skein_clock_seconds{SERIES})) > 2
+  for: 5m
+  labels: {severity: warning}
+  annotations:
+    summary: "The clock of {{ $labels.pod }} differs from that of Prometheus by {{ $value | humanizeDuration }}"
+    description: Keys and locks expire too early or too late while it is a primary. Synchronize the clock of its host.
 - alert: SkeinVolumeNearlyFull
   expr: >-
     kubelet_volume_stats_available_bytes{namespace="NAMESPACE",persistentvolumeclaim=~"data-NAME-.+"}
@@ -123,6 +137,13 @@
   annotations:
     summary: "{{ $labels.pod }} has {{ $value }} of REPLICAS replicas in sync"
     description: Only an in-sync replica can be elected. CLUSTER DOCTOR names the others.
+- alert: SkeinReplicaSlow
+  expr: skein_quorum_slow_replicas{SERIES} > 0
+  for: 5m
+  labels: {severity: warning}
+  annotations:
+    summary: "Replicas of {{ $labels.pod }} delay its writes"
+    description: CLUSTER DOCTOR names them. Check their disks, their network and the commands that they run.
 - alert: SkeinVoterMajorityAtRisk
   expr: >-
     (2 * (skein_quorum_voters_reachable{SERIES} - 1) <= skein_quorum_voters{SERIES})
