@@ -45,7 +45,9 @@ def faults_of(configuration: str, unsharded: bool = False) -> list[str]:
     short = [] if configuration in ("disk", "memory", "no-aof") else catalogue.campaign(configuration == "quorum")
     if unsharded and short:
         short = [name for name in short if Need.MOVE not in catalogue.FAULTS[name].needs] + catalogue.KINDS["witnesses"]
-    return short if configuration in ("redis", "valkey") else [*short, *catalogue.RECOVERY]
+    if configuration in ("redis", "valkey"):
+        return short
+    return [*short, *catalogue.RECOVERY, *(catalogue.KINDS["partial"] if configuration == "quorum" else ())]
 
 
 def schedule(faults: list[str], seeds: range, replicas: int | None) -> list[Round]:
@@ -153,6 +155,9 @@ def main(arguments: list[str]) -> int:
         parser.error("--zoo, --suite, --idle and --upgrade-from do not work in a campaign")
     faults = [one.name for one in plan.wanted(options)] if options.only else [
         name for name in faults_of(own.configuration, options.unsharded) if name not in plan.skipped(options)]
+    if options.network != "namespaces":
+        faults = [name for name in faults
+                  if Need.FIREWALL not in catalogue.FAULTS[name].needs or name in (options.only or ())]
     if not faults:
         parser.error("--skip leaves no fault")
     if own.configuration in ("redis", "valkey") and catalogue.RECOVERY.keys() & faults:

@@ -74,6 +74,7 @@ class Fleet:
                  Need.MAJORITY: len(self.nodes if self.unsharded else roles) >= 3,
                  Need.UNSHARDED: self.unsharded, Need.WITNESS: bool(self.witnesses),
                  Need.MOVE: len(roles) >= 2 and (atomic or by_key), Need.BY_KEY: by_key, Need.LINEAR: self.quorum,
+                 Need.PROMISE: self.quorum,
                  Need.QUORUM: all("cluster_quorum_state" in node.cluster_info() for node in self.nodes),
                  Need.LOG: all(node.info("persistence").get("aof_enabled") == "1" for node in self.data_nodes)}
         self.lacks = {need: why for need, why in self.lacks.items() if not found.get(need)}

@@ -115,7 +115,7 @@ class Job:
         self._shape, self._keep = (replicas, witness), bool(self._options.keep)
         self._folder = pathlib.Path(tempfile.mkdtemp(prefix="skein-chaos-")).resolve()
         self._undo.add("delete the folder", lambda: None if self._keep else shutil.rmtree(self._folder))
-        wanted = {Need.CLOCK, Need.POWER}
+        wanted = {Need.CLOCK, Need.POWER, *([Need.DISK] if self._options.write_commit == "quorum" else [])}
         if self._options.only:
             wanted = {need for fault in plan.wanted(self._options) for need in fault.needs}
         options = copy.copy(self._options)

@@ -188,6 +188,12 @@ class Scene:
         with uninterrupted():
             self.fleet.net.isolate(node, self.fleet.others(node))
 
+    def close_client_port(self, node: Node) -> None:
+        self.note("drop the packets from the client port of %s" % node)
+        self.undo.add(_HEAL, self.fleet.net.heal)
+        with uninterrupted():
+            self.fleet.net.close_client_port(node)
+
     def delay(self, some: Sequence[Node], others: Sequence[Node], seconds: float) -> None:
         self.note("delay %s <-> %s by %.0f ms" % (names(some), names(others), seconds * 1000))
         self.undo.add(_HEAL, self.fleet.net.heal)

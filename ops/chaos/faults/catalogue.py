@@ -2,8 +2,8 @@
 
 from types import ModuleType
 
-from faults import (bus, clocks, commands, cuts, delay, disks, large, mixes, modes, moves, pairs, processes, snapshots,
-                    upgrades, wipes, witnesses, zoo)
+from faults import (bus, clocks, commands, cuts, delay, disks, large, mixes, modes, moves, pairs, partial, processes,
+                    snapshots, upgrades, wipes, witnesses, zoo)
 from faults.fault import Fault
 from faults.recovery import damage, full_syncs, outages, stalls
 
@@ -14,7 +14,8 @@ def _faults(*modules: ModuleType) -> dict[str, Fault]:
 
 
 LONG = {**_faults(commands, processes, snapshots, disks, wipes, clocks, cuts, delay, bus, upgrades, moves, large, pairs,
-                  modes, witnesses), **{one.name: one for one in mixes.GENERATED}, **_faults(mixes)}
+                  modes, witnesses), **{one.name: one for one in mixes.GENERATED}, **_faults(mixes),
+        **{one.name: one for one in partial.GENERATED}, **_faults(partial)}
 RECOVERY = {one.name: one for one in (*full_syncs.FAULTS, *damage.FAULTS, *outages.FAULTS, *stalls.FAULTS)}
 FAULTS = {**LONG, **RECOVERY, **_faults(zoo)}
 KINDS = {one.kind: [name for name in FAULTS if FAULTS[name].kind == one.kind] for one in FAULTS.values()}

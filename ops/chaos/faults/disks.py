@@ -27,8 +27,8 @@ def _disk(scene: Scene, node: Node, words: str, *lines: str) -> Iterator[None]:
         scene.note("the disk of %s is healthy" % node)
 
 
-def _slow(scene: Scene, node: Node, timeouts: float) -> ContextManager[None]:
-    delay = scene.fleet.timeout * timeouts * 1000
+def slow_syncs(scene: Scene, node: Node, seconds: float) -> ContextManager[None]:
+    delay = seconds * 1000
     return _disk(scene, node, "takes %d ms per sync" % delay, "fdatasync delay %d" % delay, "fsync delay %d" % delay)
 
 
@@ -36,9 +36,13 @@ def slow_writes(scene: Scene, node: Node, millis: int) -> ContextManager[None]:
     return _disk(scene, node, "takes %d ms per write" % millis, "pwritev delay %d" % millis)
 
 
+def no_space(scene: Scene, node: Node) -> ContextManager[None]:
+    return _disk(scene, node, "is full", "pwritev fail %d" % errno.ENOSPC)
+
+
 @contextlib.contextmanager
 def _full(scene: Scene, node: Node) -> Iterator[None]:
-    with _disk(scene, node, "is full", "pwritev fail %d" % errno.ENOSPC):
+    with no_space(scene, node):
         await_true(lambda: node.info("persistence")["aof_last_write_status"] == "err", 30,
                    "%s does not report that its disk is full" % node)
         yield
@@ -56,7 +60,7 @@ def fill_up(scene: Scene, node: Node) -> str:
 def slow_disk(scene: Scene) -> str:
     """Makes each sync of a node take a quarter of a node timeout."""
     node = scene.random.choice(scene.group(scene.primary()))
-    with _slow(scene, node, 0.25):
+    with slow_syncs(scene, node, scene.fleet.timeout / 4):
         scene.last(1)
     return "each sync of %s took %d ms more, %s" % (node, scene.fleet.timeout * 250, scene.well())
 
@@ -65,7 +69,7 @@ def slow_disk(scene: Scene) -> str:
 def hanging_disk(scene: Scene) -> str:
     """Lets the syncs of a primary hang until a replica has taken over."""
     node = scene.primary()
-    with _slow(scene, node, 4):
+    with slow_syncs(scene, node, 4 * scene.fleet.timeout):
         heir = scene.takeover(node, time.monotonic())
     return "syncs of %s hung, %s, %s" % (node, heir, scene.well())
 

@@ -5,58 +5,17 @@ group acknowledges writes again, or for a few node timeouts if it does not.
 """
 
 import contextlib
-import time
 from typing import Callable, ContextManager, Iterator
 
-import process
-from errors import Unexpected
 from faults import clocks, moves, wipes
 from faults.fault import FAILOVER, Fault, fault
+from faults.victims import ALONE_SECONDS, Victims
 from fleet import names
 from needs import Need
 from node import Node
 from scene import Scene
 
 MIX = (Need.LINEAR, Need.LOCAL, Need.LOG, Need.LOAD, Need.CUT, Need.CLOCK, Need.POWER, *FAILOVER)
-ALONE_SECONDS = 3  # at least so long write-commit replica waits for a replica
-
-
-class Victims:
-    """A replica group, with the roles that it had before the first disturbance."""
-
-    def __init__(self, scene: Scene, primary: Node) -> None:
-        self.scene, self.primary, self.replicas = scene, primary, scene.roles[primary]
-        self.slots = primary.slots()
-        self._out: set[Node] = set()  # down or frozen
-
-    def running(self, nodes: list[Node]) -> list[Node]:
-        return [node for node in nodes if node not in self._out]
-
-    def pick(self, primary: bool) -> Node:
-        """A running node of that role, or else of the group, or else of the cluster."""
-        return self.scene.random.choice(self.running([self.primary] if primary else self.replicas)
-                                        or self.running(self.scene.group(self.primary))
-                                        or self.running(self.scene.fleet.nodes))
-
-    @contextlib.contextmanager
-    def out(self, *nodes: Node) -> Iterator[None]:
-        self._out.update(nodes)
-        yield
-        self._out.difference_update(nodes)
-
-    def await_write(self, seconds: float) -> bool:
-        since = time.monotonic()
-        return bool(process.wait_until(lambda: self.scene.load.shared.written(self.slots, since), seconds))
-
-    def hold(self, must_resume: bool = False) -> None:
-        """Until a disturbance has been noticed, and the pinned readers have had time to ask for newer writes."""
-        scene, fleet = self.scene, self.scene.fleet
-        scene.last(1.2)
-        if self.await_write(fleet.patience if must_resume else max(2 * fleet.timeout, ALONE_SECONDS - fleet.timeout)):
-            scene.last(0.3)
-        elif must_resume:
-            raise Unexpected("the shard of %s accepts no writes during a single fault" % self.primary)
-
 
 # Entering one causes it and gives its description; leaving it ends it.
 Disturbance = Callable[[Victims], ContextManager[str]]
@@ -180,14 +139,8 @@ def _disturb(scene: Scene, primary: Node, first: str, second: str = "", must_res
         if "unplug-group" == (second or first) or not must_resume and scene.random.random() < 0.25:
             scene.last(scene.random.random())
         else:
-            victims.hold(must_resume and _must_resume(victims))
+            victims.hold(must_resume and victims.must_resume())
     return "%s, %s" % (", then ".join(words), scene.well())
-
-
-def _must_resume(victims: Victims) -> bool:
-    """Whether the servers' configuration promises writes while one node of the group is out."""
-    fleet = victims.scene.fleet
-    return fleet.quorum and victims.pick(False).setting("min-replicas-to-write") == "0"
 
 
 def _variants(name: str) -> Iterator[Fault]:

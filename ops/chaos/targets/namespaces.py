@@ -17,6 +17,7 @@ from targets import net, tool
 
 _HUB = "10.77.0.1"
 _CLONE_NEWNET = 0x40000000
+_CLIENT_PORT_RULE = "ipproto tcp sport %d blackhole" % net.PORT
 
 
 def possible() -> bool:
@@ -26,13 +27,14 @@ def possible() -> bool:
 
 
 class Namespaces(net.Blackholes, net.Loopback):
-    OFFERS = frozenset({Need.CUT, Need.SEEDS})
+    OFFERS = frozenset({Need.CUT, Need.FIREWALL, Need.SEEDS})
 
     def __init__(self) -> None:
         if os.geteuid() != 0 or not shutil.which("ip"):
             raise CannotRun("network namespaces need root and iproute2; --wires and --loopback need neither")
         super().__init__()
         self._made: list[str] = []
+        self._closed_ports: list[Node] = []
         self._devices: dict[Node, str] = {}  # at the hub; the node's namespace is named after it
         self._add("hub")
         self._ip("hub", "link set lo up", "addr add %s/32 dev lo" % _HUB)
@@ -63,6 +65,15 @@ class Namespaces(net.Blackholes, net.Loopback):
 
     def ip(self, node: Node, *lines: str) -> None:
         self._ip(self._devices[node], *lines)
+
+    def close_client_port(self, node: Node) -> None:
+        self.ip(node, "rule add " + _CLIENT_PORT_RULE)
+        self._closed_ports.append(node)
+
+    def heal(self) -> None:
+        while self._closed_ports:
+            self.ip(self._closed_ports.pop(), "rule del " + _CLIENT_PORT_RULE)
+        super().heal()
 
     def close(self) -> None:
         _enter("/proc/self/fd/%d" % self._home)

@@ -28,6 +28,10 @@ class Network:
     def delay(self, senders: Sequence[Node], receivers: Sequence[Node], seconds: float) -> None:
         raise CannotRun("this network cannot be delayed")
 
+    def close_client_port(self, node: Node) -> None:
+        """Neither clients nor other nodes get an answer from it. The cluster bus is not affected."""
+        raise CannotRun("this network has no firewall")
+
     def heal(self) -> None:
         """Ends all cuts and delays."""
 

@@ -27,6 +27,17 @@ def test_quorum_loses_nothing_in_a_short_campaign(tmp_path: pathlib.Path) -> Non
     assert not list(tmp_path.glob("skein-chaos-*"))
 
 
+def test_every_shard_serves_during_partial_failures(tmp_path: pathlib.Path) -> None:
+    said = rounds(tmp_path, "quorum --jobs=2 --timeout=2000 --set=cluster-quorum-timeout=800 --only partial", 0)
+    assert re.search(r"^quorum: 1\d rounds, 0 with lost writes, 0 of [1-9]\d* .* 0 of [1-9]\d* reads stale", said, re.M)
+
+
+def test_a_shard_that_stays_down_misses_the_deadline(tmp_path: pathlib.Path) -> None:
+    said = rounds(tmp_path, "quorum --rounds=1 --replicas=1 --set=cluster-replica-no-failover=yes "
+                  "--only hung-syncs-primary", 1)
+    assert re.search(r"the shard of node-\d accepts no writes for \d+ s during a single fault", said), said
+
+
 def test_quorum_is_switched_on_and_off_under_load(tmp_path: pathlib.Path) -> None:
     assert "switched to quorum" in chaos(tmp_path, "--linearizable", "--short", "--rate=300", "--only=switch-quorum")
 
