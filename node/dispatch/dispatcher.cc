@@ -19,11 +19,9 @@ constexpr size_t kInputSlice = size_t{128} << 10;
 // Messages are delivered, and passed to the bus, at the end of the turn or when they are so many bytes.
 constexpr size_t kMessageBytes = size_t{256} << 10;
 
-bool IsReplicationHandshake(const CommandBatch& batch) {
+bool IsOnlyHandshake(const CommandBatch& batch) {
   for (size_t i = 0; i < batch.size; ++i) {
-    const Args argv = batch.argv(i);
-    const auto is = [&](size_t at, std::string_view name) { return at < argv.size() && SameName(argv[at], name); };
-    if (!is(0, "auth") && !is(0, "logsync") && !(is(0, "cluster") && is(1, "myid"))) return false;
+    if (!IsReplicationHandshake(batch.argv(i))) return false;
   }
   return true;
 }
@@ -116,7 +114,7 @@ size_t Dispatcher::ExecuteInput(ClientSession& s, char* data, size_t size) {
     CommandBatch& batch = *batch_;
     const size_t parsed = batch.size;
     parts_.connections->io().gathering().CountCommands(parsed);
-    if (s.admission.reserved() && !IsReplicationHandshake(batch)) [[unlikely]] {
+    if (s.admission.reserved() && !IsOnlyHandshake(batch)) [[unlikely]] {
       ++parts_.loop->stats().rejected;
       responder_.Emit(s, [](ReplyWriter& reply) { reply.Error(kMaxClientsReached); });
       s.st.close_after_reply = true;

@@ -134,7 +134,8 @@ Outcome Dispatcher::ExecuteOnShard(ClientSession& s, Prepared& p, Args argv) {
 
 Outcome Dispatcher::ExecuteOnSession(ClientSession& s, Prepared& p, Args argv) {
   const CommandSpec& spec = p.spec();
-  if (responder_.Paused(spec.flags)) return responder_.Park(s, Park::kPause);
+  // A new primary may need records that only this node has.
+  if (responder_.Paused(spec.flags) && !IsReplicationHandshake(argv)) return responder_.Park(s, Park::kPause);
   if (parts_.loop->in_script() && !p.info->runs_in_script) {
     const auto hosts = shards_.hosts().first(p.info->locks == CommandLocks::kAll ? shards_.count() : 0);
     const char* const busy = responder_.ParkBehindScript(s, &locks_, hosts);

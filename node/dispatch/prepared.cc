@@ -47,4 +47,9 @@ void Prepare(Args argv, CommandInfo* info, bool authenticated, const Config& con
   if (p->key_index >= 0) p->key.emplace(argv[p->key_index], p->slot);
 }
 
+bool IsReplicationHandshake(Args argv) {
+  const auto is = [&](size_t at, std::string_view name) { return at < argv.size() && SameName(argv[at], name); };
+  return is(0, "auth") || is(0, "logsync") || (is(0, "cluster") && is(1, "myid"));
+}
+
 }  // namespace skein::node

@@ -60,6 +60,9 @@ struct Prepared {
 void Prepare(Args argv, CommandInfo* info, bool authenticated, const Config& config, uint32_t shards,
              std::vector<uint32_t>* positions, Prepared* p);
 
+// Whether a replica sends this command to begin a flow.
+bool IsReplicationHandshake(Args argv);
+
 // What has become of a command.
 enum class Outcome : uint8_t {
   kDone,

@@ -57,6 +57,10 @@ void LongScript::Attend() {
   }
   env_.locks->MarkLong(busy_);
   HeedStop();
+  // A new primary waits half a node timeout for the other replicas.
+  if (script.duration_ms >= loop.config().cluster_node_timeout / 4 && run_->DelaysFailover()) {
+    run_->Abort("ERR Script killed: the primary has failed, and the failover needs this replica");
+  }
   env_.busy->ServeOnce(client_, [this] { return run_->aborted().empty(); });
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 
+#include "node/api/node.h"
 #include "node/api/refusals.h"
 #include "node/runtime/loops.h"
 #include "node/scripting/source.h"
@@ -105,14 +106,26 @@ bool ScriptRun::MayRun(const CommandInfo& info, Words command, ReplyWriter* repl
   return spec.keys.empty() ? MayTouchAll(spec, command, reply) : MayTouchKeys(info, command, reply);
 }
 
-// Asked before its first write to a shard alone: one that has begun to write must be able to finish.
+// A failed log stops a script only before its first write, because one that has begun to write must be able to finish.
+absl::Status ScriptRun::CheckLogs(ShardHost& host) const {
+  if (written_) return absl::OkStatus();
+  if (absl::Status room = env_.executor->MayWrite(host); absl::IsFailedPrecondition(room)) return room;
+  if (!MayCrossShards(flags_)) return absl::OkStatus();
+  for (const ShardHost* other : shards_.hosts()) {
+    const storage::Log* const log = other == &host ? nullptr : other->current_log();
+    if (log == nullptr) continue;
+    if (absl::Status room = log->MayWrite(); absl::IsFailedPrecondition(room)) return room;
+  }
+  return absl::OkStatus();
+}
+
+// Checked once for each storage shard that it writes to.
 bool ScriptRun::MayWrite(const CommandSpec& spec, ShardHost& host, ReplyWriter* reply) {
   if (std::ranges::find(writable_, &host) != writable_.end()) return true;
   Executor& executor = *env_.executor;
   const ShardWork work{&spec, &spec, call_.caller, {}, nullptr, storage::kNoSlot, false};
   if (IsRefusal(executor.CheckServes(work, host, reply))) return false;
-  const absl::Status room = executor.MayWrite(host);
-  if (absl::IsFailedPrecondition(room)) return Refuse(reply, TextOf(room));
+  if (const absl::Status logs = CheckLogs(host); !logs.ok()) return Refuse(reply, TextOf(logs));
   if (host.state().frozen) return Refuse(reply, kFrozen);
   if (!written_) {
     const bool needs_memory = (flags_ & kScriptUndeclared) != 0 && (spec.flags & kFlagDenyOom) != 0;
@@ -248,6 +261,15 @@ ScriptRetry ScriptRun::End(size_t start) {
     call_.reply->Error(error);
   }
   return ScriptRetry::kNo;
+}
+
+bool ScriptRun::DelaysFailover() const {
+  const bus::Topology* const known = env_.home->routing().topology();
+  if (written_ || known == nullptr || known->me().primary) return false;
+  const bus::TopologyPtr newest = call_.node->topology();
+  if (newest->me().primary) return true;
+  const bus::NodeIndex primary = newest->me().primary_index;
+  return primary < newest->nodes.size() && (newest->nodes[primary].pfail || newest->nodes[primary].fail);
 }
 
 RunningScript ScriptRun::Describe() const {

@@ -45,10 +45,13 @@ class ScriptRun final : public ScriptHost {
   // Its reply has been written from `start` on. Returns what it needs if it is to start again.
   ScriptRetry End(size_t start);
   RunningScript Describe() const;
+  // Whether it runs on a replica whose primary has failed. The successor cannot read the logs that it has locked.
+  bool DelaysFailover() const;
   const char* overdue() const { return long_.overdue(); }
   uint32_t db() const { return inner_.caller.db; }
 
  private:
+  absl::Status CheckLogs(ShardHost& host) const;
   // These write the error if they return false or null.
   bool MayRun(const CommandInfo& info, Words command, ReplyWriter* reply);
   bool MayWrite(const CommandSpec& spec, ShardHost& host, ReplyWriter* reply);

@@ -32,7 +32,10 @@ class Traffic(NamedTuple):
 def discard(connection: socket.socket, size: int) -> None:
     """Waits for `size` bytes and drops them."""
     while size:
-        dropped = connection.recv_into(_UNUSED, min(size, len(_UNUSED)), socket.MSG_TRUNC)
+        try:
+            dropped = connection.recv_into(_UNUSED, min(size, len(_UNUSED)), socket.MSG_TRUNC)
+        except BlockingIOError:
+            raise RuntimeError("unexpected replies: %d bytes did not arrive within %d s" % (size, TIMEOUT)) from None
         if not dropped:
             raise resp.Closed("the server closed the connection")
         size -= dropped

@@ -124,6 +124,31 @@ def test_a_transaction_is_fetched_from_two_logs(make_node: Make) -> None:
     assert (count(shard.replicas[0], "both"), count(shard.replicas[0], "later")) == (2, KEYS)
 
 
+def test_a_paused_replica_gives_its_records(make_node: Make) -> None:
+    shard = Shard(make_node)
+    shard.split()
+    shard.primary.kill()
+    shard.replicas[1].call("CLIENT", "PAUSE", 600000, "ALL")
+    take_over(shard.replicas[0])
+    assert count(shard.replicas[0], "split") == 2 * KEYS
+    shard.replicas[1].kill()
+
+
+@pytest.mark.parametrize("busy", [0, 1])
+def test_an_endless_script_on_a_replica_gives_way(make_node: Make, busy: int) -> None:
+    shard = Shard(make_node, primaries=3, cluster_node_timeout=4000, busy_reply_threshold=100)
+    shard.replicas[1].call("CONFIG", "SET", "cluster-replica-no-failover", "yes")
+    shard.split()
+    with shard.replicas[busy].client() as reader:
+        reader.send("EVAL_RO", "while true do end", 0)
+        await_that(lambda: "others get BUSY" in shard.replicas[busy].log_text())
+        shard.primary.kill()
+        with pytest.raises(resp.Error, match="the failover needs this replica"):
+            reader.reply()
+    await_that(lambda: serves(shard.replicas[0]))
+    assert count(shard.replicas[0], "split") == 2 * KEYS
+
+
 def test_a_frozen_replica_does_not_prevent_the_promotion(make_node: Make) -> None:
     shard = Shard(make_node, cluster_node_timeout=4000, cluster_replica_no_failover="yes")
     shard.split()

@@ -27,7 +27,9 @@ def group(make_node: MakeNode) -> list[harness.Node]:
 def uncommitted(group: list[harness.Node]) -> Iterator[None]:
     """The first two nodes have the key `b`, which is committed when the block ends."""
     primary, replica, paused = group
-    paused.process.send_signal(signal.SIGSTOP)
+    # A replica that was last heard to be loading is removed as soon as it is disconnected.
+    await_that(lambda: "loading" not in str(primary.call("CLUSTER", "SHARDS")))
+    paused.freeze()
     with primary.client() as writer:
         try:
             writer.send("SET", "b", "pending")

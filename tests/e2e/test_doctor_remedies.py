@@ -15,6 +15,7 @@ import faulty_disk
 import harness
 import quorum
 import resp
+import unsharded
 from conftest import skein_only
 from doctor import apply, await_findings, expect_keys, follow, write_keys
 from replicas import await_that, linked
@@ -135,6 +136,20 @@ def test_a_single_node_becomes_able_to_fail_over(make_node: Factory) -> None:
     expect_keys(next(node for node in replicas if node.port == doctor.target(finding)))
 
 
+@doctor.remedy("failover-disabled", "CONFIG SET cluster-replica-no-failover no replica-priority 100")
+def test_a_replica_with_priority_0_becomes_able_to_fail_over(make_node: Factory) -> None:
+    primary, *replicas = nodes = unsharded.form(make_node)
+    write_keys(primary, replicas=2)
+    for replica in replicas:
+        replica.call("CONFIG", "SET", "replica-priority", 0)
+    (finding,) = await_findings(primary, "failover-disabled")
+    apply(finding)
+    for node in nodes:
+        await_findings(node, "failover-disabled", 0)
+    primary.kill()
+    expect_keys(next(node for node in replicas if node.port == doctor.target(finding)))
+
+
 @doctor.remedy("shard-in-one-zone", "CLUSTER MEET", "CLUSTER REPLICATE")
 @doctor.remedy("majority-in-one-zone", "CLUSTER FAILOVER")
 def test_copies_and_voters_are_spread_over_zones(make_groups: Factory, make_node: Factory) -> None:  # noqa: F811
@@ -192,7 +207,7 @@ def test_a_replica_catches_up_and_is_elected(make_node: Factory) -> None:
     follow(voter, "one-in-sync-copy")
     replica.call("CONFIG", "SET", "masterauth", "", "cluster-node-timeout", NEVER_MS)
     quorum.await_in_sync(primary, replica)
-    primary.kill()
+    primary.freeze()
     follow(voter, "failover-pending")
     await_that(lambda: replica.info("replication")["role"] == "master")
     replica.call("CONFIG", "SET", "cluster-node-timeout", 1000)

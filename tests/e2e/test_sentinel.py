@@ -151,8 +151,9 @@ def test_events_and_replies_after_kills(make_node: MakeNode) -> None:
         old.kill()
         new, replica = unsharded.await_settled(replicas)
         events = events_until(subscriber, "+switch-master")
-        assert "+sdown master mymaster 127.0.0.1 %d" % old.port in events
         assert events[-1] == "+switch-master mymaster 127.0.0.1 %d 127.0.0.1 %d" % (old.port, new.port)
+        # The failover precedes any suspicion, so the old primary is first reported as down in its new role.
+        assert events_until(subscriber, "+sdown")[-1].startswith("+sdown slave 127.0.0.1:%d " % old.port)
     await_that(lambda: {int(one["port"]): one["flags"] for one in sentinels.listed(new, "REPLICAS")} ==
                {old.port: b"s_down,slave,disconnected", replica.port: b"slave"})
     # A replica that is alone cannot know whom the others have elected.

@@ -155,6 +155,23 @@ def test_the_removal_can_be_interrupted(make_node: Make, point: str) -> None:
 
 
 @pytest.mark.core
+def test_a_failed_log_stops_a_script_before_its_first_write(make_node: Make, faulty_calls: pathlib.Path) -> None:
+    node = make_node(cluster_bootstrap="yes", **OPTIONS)
+    disk = faulty_disk.Disk(faulty_calls, node.folder / "appendonlydir", node.folder / "control")
+    node.environment.update(disk.environment())
+    with serving(node).client() as writer:
+        disk.set("pwritev fail %d" % errno.ENOSPC)
+        writer.send("SET", KEYS_OF[-1][1], 1)
+        await_that(lambda: node.info("persistence")["aof_last_write_status"] == "err")
+        for script in (INCREMENT, (*INCREMENT[:2], 1, KEYS[0], *KEYS)):
+            with pytest.raises(resp.Error, match="^MISCONF"):
+                node.call(*script)
+        disk.set()
+    await_that(lambda: node.info("persistence")["aof_last_write_status"] == "ok")
+    assert values(node) == [0, 0, 0]
+
+
+@pytest.mark.core
 def test_a_crash_after_failed_syncs_divides_no_unit(make_node: Make, faulty_calls: pathlib.Path) -> None:
     node = make_node(cluster_bootstrap="yes", **OPTIONS)
     disk = faulty_disk.Disk(faulty_calls, node.folder / "appendonlydir", node.folder / "control")

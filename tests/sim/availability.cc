@@ -38,7 +38,8 @@ class OutageRun {
     return static_cast<double>(recovered - began) / kTimeoutMs;
   }
   const std::string& failure() const { return world_.failure(); }
-  int epoch_changes() const { return epoch_changes_; }
+  // The successor of a crashed primary is elected before it can know of the other crashes, so its epoch may collide.
+  int needless_epoch_changes() const { return std::max(0, epoch_changes_ - crashed_primaries_); }
 
  private:
   static constexpr int64_t kTimeoutMs = 5000, kGiveUpMs = 10 * kTimeoutMs, kProbeMs = 100, kFormingPersistMs = 150;
@@ -71,7 +72,11 @@ class OutageRun {
     cluster_.Pass(kTimeoutMs / 2 + Below(kTimeoutMs / 2));
   }
 
-  void Lose(int n) { silent_ ? world_.Freeze(n) : world_.Crash(n); }
+  void Lose(int n) {
+    if (silent_) return world_.Freeze(n);
+    world_.Crash(n);
+    crashed_primaries_ += n < shards_;
+  }
 
   // `count` of the first `among` nodes, from different shards.
   void LoseRandomNodes(int count, int among) {
@@ -130,6 +135,7 @@ class OutageRun {
   QuorumCluster cluster_;
   World& world_ = cluster_.world();
   int cut_off_ = -1;
+  int crashed_primaries_ = 0;
   int epoch_changes_ = 0;
 };
 
@@ -146,7 +152,7 @@ Recoveries MeasureRecoveries(Outage outage, int nodes, bool quorum, uint64_t fir
     OutageRun run(outage, nodes, quorum, seed);
     const std::optional<double> timeouts = run.Run();
     timeouts.has_value() ? out.timeouts.push_back(*timeouts) : out.down.push_back(seed);
-    out.epoch_changes += run.epoch_changes();
+    out.needless_epoch_changes += run.needless_epoch_changes();
     if (!run.failure().empty()) out.failure = absl::StrCat("seed ", seed, ": ", run.failure());
   }
   std::ranges::sort(out.timeouts);

@@ -22,9 +22,9 @@ struct Recoveries {
   // For each run that recovered unaided: the node timeouts until every shard committed writes and every remaining node
   // reported the cluster as up, for good. Ascending.
   std::vector<double> timeouts;
-  std::vector<uint64_t> down;  // the seeds of the other runs
-  int epoch_changes = 0;       // decisions that were needed only because two primaries had the same epoch
-  std::string failure;         // a violated invariant, or ""
+  std::vector<uint64_t> down;      // the seeds of the other runs
+  int needless_epoch_changes = 0;  // decisions that were needed only because two primaries had the same epoch
+  std::string failure;             // a violated invariant, or ""
 };
 
 // A seed selects the same nodes in both modes. With an odd one they fall silent, and with an even one they crash.

@@ -19,7 +19,7 @@ void ExpectRecovery(Outage outage, int nodes, uint64_t seeds) {
     ASSERT_EQ(runs.down, std::vector<uint64_t>());
     EXPECT_LE(runs.timeouts.back(), 2);
     if (quorum) {
-      EXPECT_EQ(runs.epoch_changes, 0);
+      EXPECT_EQ(runs.needless_epoch_changes, 0);
     }
   }
 }

@@ -71,9 +71,12 @@ bool LogRecovery::Advance(const bus::Topology& topology, Step& step) {
     return true;
   }
   if (overdue && !std::exchange(fetching_, false)) {
-    step.Log(Note::Level::kError,
-             "the data was only partly fetched, and no reachable replica has the rest: this node will not serve until "
-             "a replica returns, or a restart loads its previous data");
+    // The first time, a snapshot may still be loading.
+    if (std::exchange(asked_for_rest_, true)) {
+      step.Log(Note::Level::kError,
+               "the data was only partly fetched, and no reachable replica has the rest: this node will not serve "
+               "until a replica returns, or a restart loads its previous data");
+    }
     asked_ms_ = step.now_ms;
     AskPeers(topology, step);
   }

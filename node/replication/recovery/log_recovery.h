@@ -70,7 +70,7 @@ class LogRecovery {
   std::vector<std::vector<Reply>> replies_;  // by storage shard, then like `peers_`
   int64_t asked_ms_ = 0;
 
-  bool fetching_ = false, had_live_source_ = false;
+  bool fetching_ = false, had_live_source_ = false, asked_for_rest_ = false;
   Sources sources_;
   std::set<std::pair<uint32_t, std::string>> stalled_;  // storage shard and peer ID; used only if no other is ahead
   uint64_t progress_ = 0;
