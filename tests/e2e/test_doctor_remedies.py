@@ -142,7 +142,7 @@ def test_a_replica_with_priority_0_becomes_able_to_fail_over(make_node: Factory)
     write_keys(primary, replicas=2)
     for replica in replicas:
         replica.call("CONFIG", "SET", "replica-priority", 0)
-    (finding,) = await_findings(primary, "failover-disabled")
+    (finding,) = await_findings(primary, "failover-disabled", saying="replica-priority 100")
     apply(finding)
     for node in nodes:
         await_findings(node, "failover-disabled", 0)
