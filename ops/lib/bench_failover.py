@@ -177,7 +177,7 @@ def failover(options: argparse.Namespace) -> Row:
     if not options.json:
         terminal.say()
         terminal.say(terminal.paint(line % ("seconds", *(" ".join(fault) for fault in FAULTS)), "bold"))
-    rows = []
+    rows: list[Row] = []
     for name, setup in SETUPS.items():
         if name not in (options.only or SETUPS):
             continue
