@@ -11,6 +11,7 @@ from faults import catalogue
 from judge import survival
 from judge.atomicity import Span
 from judge.history import Outcome, Verdict
+from judge.promise import Gone
 from needs import Need
 
 SHORT = {"quorum": "pause-primary-alone unplug-group-alone mute-primary-alone kill-witness-and-primary shorten-primary",
@@ -50,7 +51,8 @@ def test_only_the_loss_of_a_whole_write_is_excused(outcome: Outcome, final: list
     for now in (1, 2):
         span.begin(now).outcome = outcome
     span.judge(final, verdict)
-    for found in (verdict.unexplained(may_lose=True, replicas_too=True), survival.unexplained(verdict, False)):
+    excusing = survival.unexplained(verdict, Gone.UNCOMMON)
+    for found in (verdict.unexplained(may_lose=True, replicas_too=True), excusing):
         assert [one.kind for one in found] == ["partial transaction"] * partial
 
 
